@@ -35,7 +35,6 @@ type ACLSpec struct {
 
 var (
 	_ detacher       = (*ACLSpec)(nil)
-	_ inliner        = (*ACLSpec)(nil)
 	_ statusReporter = (*ACLSpec)(nil)
 )
 
@@ -311,28 +310,16 @@ func (s *ACLSpec) refs(r *Resource) (refs []Ref) {
 	return refs
 }
 
+// withoutRef omits the rules that can no longer match: without a remote side they would match everything.
 func (s *ACLSpec) withoutRef(target ID) Spec {
 	if target.Kind == KindVPC {
 		return nil
 	}
-	return s.replaceRemote(target, nil)
-}
-
-func (s *ACLSpec) inlineRef(target *Resource) Spec {
-	if tier, ok := target.Spec.(*TierSpec); ok {
-		return s.replaceRemote(target.ID(), tier.CIDRs)
-	}
-	return s
-}
-
-// replaceRemote returns a copy in which rules name prefixes instead of a tier or group. It
-// omits rules that can no longer match: without a remote side they would match everything.
-func (s *ACLSpec) replaceRemote(target ID, prefixes []netip.Prefix) *ACLSpec {
 	spec := *s
 	spec.Rules = []Rule{}
 	for _, rule := range s.Rules {
 		matchesAnyAddress := !rule.HasRemote()
-		rule.replaceRemote(target, prefixes)
+		rule.removeRemote(target)
 		if matchesAnyAddress || rule.hasUsableRemote() {
 			spec.Rules = append(spec.Rules, rule)
 		}
@@ -340,18 +327,14 @@ func (s *ACLSpec) replaceRemote(target ID, prefixes []netip.Prefix) *ACLSpec {
 	return &spec
 }
 
-// replaceRemote does not modify the rule's slices, which other versions of the spec share.
-func (r *Rule) replaceRemote(target ID, prefixes []netip.Prefix) {
+// removeRemote does not modify the rule's slices, which other versions of the spec share.
+func (r *Rule) removeRemote(target ID) {
 	switch {
 	case target.Kind == KindTier && slices.Contains(r.Tiers, target.Name):
 		r.Tiers = removeName(r.Tiers, target.Name)
 	case target.Kind == KindAddressGroup && slices.Contains(r.AddressGroups, target.Name):
 		r.AddressGroups = removeName(r.AddressGroups, target.Name)
-	default:
-		return
 	}
-	added := slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return slices.Contains(r.CIDRs, p) })
-	r.CIDRs = slices.Concat(r.CIDRs, added) // nil if empty
 }
 
 func (s *ACLSpec) validateRelations(*Validator, *Resource) {}

@@ -179,18 +179,6 @@ func (r *Resource) Detach(target ID) *Resource {
 	return nil
 }
 
-// inliner is a Spec in which a reference stands for a value of its target.
-type inliner interface{ inlineRef(target *Resource) Spec }
-
-// Inline returns a copy of r that has the same effect without referring to
-// target. It returns r if the kind cannot express that.
-func (r *Resource) Inline(target *Resource) *Resource {
-	if spec, ok := r.Spec.(inliner); ok {
-		return r.WithSpec(spec.inlineRef(target))
-	}
-	return r
-}
-
 // dependencyFilter is a Spec that has many referrers.
 type dependencyFilter interface {
 	// affectedReferrers selects the referrers to which a change from old can matter. It may

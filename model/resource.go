@@ -102,7 +102,7 @@ type Resource struct {
 }
 
 // Spec is the kind-specific part of a resource. A kind may also implement the optional interfaces
-// claimer, refResolver, detacher, inliner, dependencyFilter, indirectDependency, allocatable, statusReporter,
+// claimer, refResolver, detacher, dependencyFilter, indirectDependency, allocatable, statusReporter,
 // routeProvider, frontendProvider, disrupter, stateKeeper and HostConfigurer.
 // They are found by type assertion, so a method with a wrong name or signature would be ignored.
 // Each kind therefore declares its own, as in "var _ claimer = (*RouteSpec)(nil)".

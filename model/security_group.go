@@ -34,7 +34,6 @@ type SecurityGroupSpec struct {
 
 var (
 	_ detacher         = (*SecurityGroupSpec)(nil)
-	_ inliner          = (*SecurityGroupSpec)(nil)
 	_ dependencyFilter = (*SecurityGroupSpec)(nil)
 	_ statusReporter   = (*SecurityGroupSpec)(nil)
 )
@@ -139,28 +138,18 @@ func (s *SecurityGroupSpec) refs(r *Resource) (refs []Ref) {
 // affectedReferrers selects none, because members depend only on the group's name.
 func (s *SecurityGroupSpec) affectedReferrers(Spec) Index { return indexNone }
 
+// withoutRef is like the method of ACLSpec. Omitting the last egress rule does not open egress.
 func (s *SecurityGroupSpec) withoutRef(target ID) Spec {
 	if target.Kind == KindVPC {
 		return nil
 	}
-	return s.replaceRemote(target, nil)
-}
-
-func (s *SecurityGroupSpec) inlineRef(target *Resource) Spec {
-	if tier, ok := target.Spec.(*TierSpec); ok {
-		return s.replaceRemote(target.ID(), tier.CIDRs)
-	}
-	return s
-}
-
-// replaceRemote is like the method of ACLSpec. Omitting the last egress rule does not open egress.
-func (s *SecurityGroupSpec) replaceRemote(target ID, prefixes []netip.Prefix) *SecurityGroupSpec {
 	spec := &SecurityGroupSpec{Defaults: s.Defaults}
 	for _, rule := range s.Rules {
 		common := rule.ToACLRule()
 		matchesAnyAddress := !common.HasRemote() && len(rule.SecurityGroups) == 0
-		common.replaceRemote(target, prefixes)
-		rule.CIDRs, rule.Tiers, rule.AddressGroups = common.CIDRs, common.Tiers, common.AddressGroups
+		common.removeRemote(target)
+		rule.Tiers = common.Tiers
+		rule.AddressGroups = common.AddressGroups
 		if target.Kind == KindSecurityGroup {
 			rule.SecurityGroups = removeName(rule.SecurityGroups, target.Name)
 		}

@@ -264,7 +264,7 @@ func newPeeredDNSFixture(t *testing.T) *fixture {
 	return f
 }
 
-func TestSplitChangeOfNamesMembersAndPeersLeavesNoDrift(t *testing.T) {
+func TestChangeOfNamesMembersAndPeersLeavesNoDrift(t *testing.T) {
 	f, commits := newPeeredDNSFixture(t), 0
 	f.NoError(f.cascade("Attachment v/w"))
 	f.NoError(f.apply(document("VirtualIP v/ip", "tier: web, addresses: [10.0.1.2]")))
@@ -281,7 +281,7 @@ func TestSplitChangeOfNamesMembersAndPeersLeavesNoDrift(t *testing.T) {
 		return nil
 	}).Apply(f.ctx, f.load(next), true, api.WaitNone)
 	f.NoError(err)
-	f.Equal(2, commits)
+	f.Equal(1, commits)
 	f.Contains(f.readDNSConfig().Hosts, "ip.lan")
 	f.Empty(f.findings())
 }

@@ -58,15 +58,16 @@ func TestDryRunChecksAllTransactionsOfSavedPlan(t *testing.T) {
 	f.apply(vpc("zoo", "10.0.0.0/10"))
 	requireError[*api.ConflictError](t, f.dryRun().applyPlan(p), "stale")
 
-	f.apply(shopWithTier("old"))
-	p, err := f.Plan(f.ctx, load(shopWithTier("new")), true)
-	require.NoError(t, err)
-	require.Len(t, p.VPCs[0].Transactions, 2)
+	// The second transaction guards a row that the first inserts.
+	p = f.plan(publicNetwork(10, 29) + gateway("g"))
+	require.Len(t, p.VPCs, 2)
 	require.NoError(t, f.dryRun().applyPlan(p))
 }
 
 func TestApprovedPruneDeletesNothingElse(t *testing.T) {
-	f := newFixture(t, shopWithTier("old"))
+	// Each VPC has a transaction of its own, and "lab" is first.
+	withTier := func(name string) string { return labVPC + tier("lab/"+name, "10.0.9.0/24") + shopWithTier(name) }
+	f := newFixture(t, withTier("old"))
 	renamed := shopWithTier("new")
 	addLate := func(peer *fixture) error { return peer.with(f.Options).tryApply(acl("late")) } // as the same manager
 	approved := f.approve(f.dryRun().Apply(f.ctx, load(renamed), true, api.WaitNone))
@@ -74,12 +75,13 @@ func TestApprovedPruneDeletesNothingElse(t *testing.T) {
 	requireError[*api.ConflictError](t, approved.tryPrune(renamed), "changed since the plan was shown")
 	f.delete("ACL late")
 
+	approved = f.approve(f.dryRun().Apply(f.ctx, load(withTier("new")), true, api.WaitNone))
 	f.intercept(pass, failWith(errConflict)) // the retry plans only the second transaction
-	require.NoError(t, approved.tryPrune(renamed))
+	require.NoError(t, approved.tryPrune(withTier("new")))
 
-	approved = f.approve(f.dryRun().Apply(f.ctx, load(shopWithTier("old")), true, api.WaitNone))
+	approved = f.approve(f.dryRun().Apply(f.ctx, load(withTier("old")), true, api.WaitNone))
 	f.intercept(pass, f.preempt(addLate))
-	requireError[*api.ConflictError](t, approved.tryPrune(shopWithTier("old")), "only partly committed")
+	requireError[*api.ConflictError](t, approved.tryPrune(withTier("old")), "only partly committed")
 	f.get(id("ACL late"))
 }
 

@@ -195,11 +195,10 @@ func TestPruneRenamesGatewaysAndTheirTiers(t *testing.T) {
 	peer, address := f.newPeer(), specOf[*model.FloatingIPSpec](f, "FloatingIP f").Address
 	f.afterEachCommit(func() { peer.requireConsistent() })
 	f.nbctl("lr-route-add", "shop/gateway.c", "172.16.0.0/16", "192.168.0.2")
-	requireCode(t, f.tryPrune(named("new")), diag.CodeInUse, "would destroy the unmanaged")
-	f.nbctl("lr-route-del", "shop/gateway.c", "172.16.0.0/16")
 	f.intercept()
 	require.NoError(t, f.tryPrune(named("new")))
-	require.EqualValues(t, 2, f.db.committed.Load())
+	require.EqualValues(t, 1, f.db.committed.Load())
+	f.nbctl("lr-route-del", "shop/gateway.c", "172.16.0.0/16") // the private gateway's router has stayed
 	require.Equal(t, address, specOf[*model.FloatingIPSpec](f, "FloatingIP f").Address)
 	require.True(t, f.plan(named("new")).Empty())
 

@@ -104,7 +104,7 @@ func TestLinkedVPCsCommitTogether(t *testing.T) {
 	f.requireEmpty()
 }
 
-func TestTransitSwitchesAreNotReplacedInOneTransaction(t *testing.T) {
+func TestTransitSwitchesAreReplacedInOneTransaction(t *testing.T) {
 	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop")+publicNetwork(10, 13)+gateway("ops/g"))
 	observer := f.newPeer()
 	f.afterEachCommit(func() { observer.requireConsistent() })
@@ -112,8 +112,8 @@ func TestTransitSwitchesAreNotReplacedInOneTransaction(t *testing.T) {
 		p, err := f.Plan(f.ctx, load(shop+next), true)
 		require.NoError(t, err)
 		steps := p.VPCs[0].Transactions
-		require.Len(t, steps, 2, next)
-		require.Zero(t, plan.CountDatapaths(steps[0], txn.Insert)+plan.CountDatapaths(steps[1], txn.Delete), next)
+		require.Len(t, steps, 1, next)
+		require.Positive(t, min(plan.CountDatapaths(steps[0], txn.Insert), plan.CountDatapaths(steps[0], txn.Delete)), next)
 		require.NoError(t, f.applyPlan(p))
 		require.True(t, f.plan(shop+next).Empty())
 	}

@@ -100,8 +100,6 @@ func countFragmentDatapaths(f nbdb.Fragment) (count int) {
 	return count
 }
 
-func hasDatapath(f nbdb.Fragment) bool { return countFragmentDatapaths(f) > 0 }
-
 // checkPorts checks the switches that gain ports. The referrers of a switch's
 // resource approximate its ports, so the set is read and guarded only near the limit.
 func (k *rowChecker) checkPorts(ctx context.Context) error {

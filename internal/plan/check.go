@@ -117,17 +117,8 @@ func (k *rowChecker) checkEdges() error {
 
 // checkChildren rejects deletions that would make OVSDB garbage-collect rows of others.
 func (k *rowChecker) checkChildren(ctx context.Context) error {
-	changes := k.diff.Rows
-	if k.sp.group.split { // the first transaction may delete rows that the second inserts again
-		first, _, err := k.sp.splitAtDeletions()
-		if err != nil {
-			return err
-		}
-		reinserted := slices.DeleteFunc(diffAll(first).Rows, func(row txn.RowChange) bool { return k.want[row.UUID] == nil })
-		changes = append(reinserted, changes...)
-	}
 	var edges []nbdb.Edge
-	for _, change := range changes {
+	for _, change := range k.diff.Rows {
 		if change.Op != txn.Delete {
 			continue
 		}

@@ -24,10 +24,6 @@ func (g *commitGroup) compareRows(ctx context.Context) error {
 			return err
 		}
 	}
-	if !g.split && g.replacesDatapaths() {
-		g.split = true // this needs the unchanged rows too
-		return g.compareRows(ctx)
-	}
 	for _, sp := range g.scopes {
 		if err := sp.describeChanges(); err != nil {
 			return err
@@ -76,9 +72,7 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 		if err := sp.translateAffected(ctx); err != nil {
 			return err
 		}
-		if !sp.group.split {
-			sp.dropUnchanged()
-		}
+		sp.dropUnchanged()
 		if err := sp.readRows(ctx); err != nil {
 			return err
 		}

@@ -15,7 +15,6 @@ import (
 type commitGroup struct {
 	planner *planner
 	scopes  []*scopePlanner // sorted by name
-	split   bool            // see replacesDatapaths
 }
 
 // joinGroups makes two scopes commit together.

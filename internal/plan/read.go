@@ -114,12 +114,8 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 		}
 		queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
 	}
-	split := sp.group.split
 	for _, c := range sp.affected {
 		for _, row := range c.want.Rows {
-			if split { // the first transaction may delete the row
-				add(row.Table(), row.ID(), allColumns)
-			}
 			add(row.Table(), row.ID(), listPlannedColumns(row.Table()))
 		}
 	}

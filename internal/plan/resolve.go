@@ -136,7 +136,7 @@ func (p *planner) applyDeletions() {
 	}
 	for _, m := range deleted {
 		if m.Cascade {
-			deleteWithUsers(m.ID, func(id model.ID) model.View { return p.scopeFor(id.Scope()).after }, p.setDesired)
+			p.deleteWithUsers(m.ID)
 		} else {
 			p.setDesired(m.ID, nil)
 		}
@@ -174,18 +174,18 @@ func (p *planner) releaseUsers(deletion Mutation, users []*model.Resource) {
 }
 
 // deleteWithUsers deletes a resource, and detaches or recursively deletes its users.
-func deleteWithUsers(id model.ID, viewFor func(model.ID) model.View, set func(model.ID, *model.Resource)) {
-	users := model.Users(viewFor(id), id)
-	set(id, nil)
+func (p *planner) deleteWithUsers(id model.ID) {
+	users := model.Users(p.scopeFor(id.Scope()).after, id)
+	p.setDesired(id, nil)
 	for _, listed := range users {
-		user := viewFor(listed.ID()).Get(listed.ID()) // the recursion may have changed it
+		user := p.scopeFor(listed.Scope()).after.Get(listed.ID()) // the recursion may have changed it
 		if user == nil {
 			continue
 		}
 		if detached := user.Detach(id); detached != nil {
-			set(user.ID(), detached.AsInput())
+			p.setDesired(user.ID(), detached.AsInput())
 		} else {
-			deleteWithUsers(user.ID(), viewFor, set)
+			p.deleteWithUsers(user.ID())
 		}
 	}
 }

@@ -32,10 +32,7 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 	if g.planner.plan.Diagnostics.HasErrors() {
 		return nil // the caller collects the errors of all scopes
 	}
-	steps, err := g.splitTransactions()
-	if err != nil {
-		return err
-	}
+	steps := g.planner.splitBySize(g.listAffected())
 	for i, changes := range steps {
 		t := rows // normally the difference that was checked is the whole transaction
 		if len(steps) > 1 || len(g.scopes) > 1 {

@@ -93,7 +93,6 @@ func (d *database) runWorkload() {
 	_, err = d.Update(d.ctx, model.ID{Kind: model.KindTier, VPC: "shop", Name: "web"}, api.OperationReplaceACL,
 		func(r *model.Resource) *model.Resource { return model.WithACL(r, "default-allow") }, api.WaitNone)
 	require.NoError(d.t, err)
-	// Replacing a tier takes two transactions, and the state between them must be valid.
 	d.apply(load(d.t, renumbered), true)
 	_, err = d.Delete(d.ctx, []model.ID{{Kind: model.KindTier, VPC: "shop", Name: "db"}}, true, api.WaitNone)
 	require.NoError(d.t, err)

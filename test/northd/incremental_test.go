@@ -155,3 +155,28 @@ func TestNewPortReceivesBroadcastsDespiteOtherChanges(t *testing.T) {
 		})
 	}
 }
+
+// One transaction deletes a switch, creates another, and passes a port and a load balancer from the first to the second.
+func TestRenamedTierReachesTheSouthboundDatabase(t *testing.T) {
+	s := labtest.NewTestSandbox(t, sandbox.Options{})
+	w := newWriter(t, s)
+	readFlows := func() string {
+		w.requireProcessed(t, s)
+		w.requireProcessed(t, s) // the first increment may overtake the recomputes that follow a change
+		flows, err := s.SBCtl(w.ctx, "lflow-list")
+		require.NoError(t, err)
+		return flows
+	}
+	for _, name := range []string{"first", "second", "first", "third"} {
+		w.replace(t, document("Tier", name, "cidrs: [10.0.3.0/24], acl: default-allow")+
+			document("SecurityGroup", "x", "rules: [{protocol: icmp, tiers: ["+name+"]}]")+
+			document("Attachment", name, "tier: "+name+", addresses: [10.0.3.9], interfaceID: port, securityGroups: [x]")+
+			document("PortForward", "x", "ports: [80], address: 203.0.113.50, attachment: "+name), api.WaitNone)
+		flows := readFlows()
+		require.Contains(t, flows, `Datapath: "v/`+name+`"`)
+
+		require.NoError(t, s.Stop(w.ctx, "northd"))
+		require.NoError(t, s.Start(w.ctx))
+		require.Equal(t, flows, readFlows(), "a new ovn-northd computes other flows")
+	}
+}

@@ -93,7 +93,6 @@ func TestNorthdSurvivesCreationAndDeletionInOneRun(t *testing.T) {
 	}
 }
 
-// The planner does not split these changes, because the VPC stays while its resolver's switch comes and goes.
 func TestNorthdSurvivesResolverAndTierInOneTransaction(t *testing.T) {
 	const withResolver = "{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.0.0.0/16], dns: {enabled: true}}}"
 	withTier := fmt.Sprintf(vpcDocument, "v") +

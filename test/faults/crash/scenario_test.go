@@ -89,12 +89,10 @@ func allScenarios() []scenario {
 		{name: "prune", initial: shopSpec(), args: append(apply, "--prune"), transactions: 1,
 			spec: resourceYAML("VPC", "", "shop", "cidrs: [10.1.0.0/16, 'fd01::/48']") +
 				resourceYAML("Tier", "shop", "web", "cidrs: [10.1.1.0/24, 'fd01:0:0:1::/64']")},
-		// The old switch is deleted in its own transaction, because ovn-northd must not see both
-		// changes at once.
 		{name: "prune, replace a tier", initial: shopSpec(), args: append(apply, "--prune"),
-			spec: modifiedShopSpec(), transactions: 2, northd: true},
+			spec: modifiedShopSpec(), transactions: 1, northd: true},
 		{name: "prune, replace a peer", initial: shopSpec() + peerSpec("ops", "10.2.0.0/16"), args: append(apply, "--prune"),
-			spec: shopSpec() + peerSpec("lab", "10.2.0.0/16") + peerSpec("zoo", "10.3.0.0/16"), transactions: 2, northd: true},
+			spec: shopSpec() + peerSpec("lab", "10.2.0.0/16") + peerSpec("zoo", "10.3.0.0/16"), transactions: 1, northd: true},
 		{name: "delete an attachment", initial: shopSpec(), args: []string{"delete", "attachment", "shop/w3"}, transactions: 1, rerunExitCode: 1},
 		{name: "delete all", initial: shopSpec(), args: []string{"delete", "vpc", "shop", "--cascade"}, transactions: 1, rerunExitCode: 1},
 		{name: "acl replace", initial: shopSpec(), args: []string{"acl", "replace", "shop", "db", "default-allow"}, transactions: 1},

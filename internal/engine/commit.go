@@ -96,7 +96,6 @@ func (op *operation) recordCommit(s step) {
 	for _, u := range s.plan.Unconfirmed {
 		inVPC := func(c api.ResourceChange) bool { return c.ID().Scope() == u.VPC }
 		if s.index == 0 && slices.ContainsFunc(s.plan.VPCs[s.part].Changes, inVPC) {
-			op.result.Unconfirmed = slices.DeleteFunc(op.result.Unconfirmed, func(earlier api.Unconfirmed) bool { return earlier.VPC == u.VPC })
 			op.result.Unconfirmed = append(op.result.Unconfirmed, u)
 		}
 	}

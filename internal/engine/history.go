@@ -184,6 +184,6 @@ func (b *rollback) chooseTarget(log *history.Log) (int, error) {
 	case newest.Number == 0:
 		return 0, log.Errorf("its history is empty")
 	default:
-		return newest.Number - newest.Part - 1, nil
+		return newest.Number - 1, nil
 	}
 }

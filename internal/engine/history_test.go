@@ -138,7 +138,7 @@ func TestCorruptRevisionBlocksOnlyEarlierStates(t *testing.T) {
 	const revision = "revision/shop/*/2"
 	before, data := f.structure(), f.entry(revision).IDs()["data"]
 	for _, member := range []string{
-		`junk`, `"part":-7`, `"part":2`, `"number":4`, `"changes":null`, `"previous":"AAAA"`,
+		`junk`, `"number":4`, `"changes":null`, `"previous":"AAAA"`,
 		`"changes":[{"action":"create","kind":"Attachment"}]`, `"changes":[{"action":"create","vpc":"lab"}]`, `"changes":[{"name":"app"}]`,
 	} {
 		f.setEntry(revision, "data", strings.TrimSuffix(data, "}")+","+member+"}")

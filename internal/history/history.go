@@ -34,7 +34,6 @@ type head struct {
 	// Epoch is part of the revisions' keys, so that a history can restart if its head is lost.
 	Epoch       string `json:"epoch"`
 	OperationID string `json:"operationID"`
-	Part        int    `json:"part,omitempty"`
 }
 
 func headKey(vpc string) string { return "head/" + vpc }
@@ -66,7 +65,7 @@ type storedVersion struct {
 
 // Append adds a revision and swaps the VPC's head, which serializes the changes
 // to its structure (concurrency rule 4). previous holds the old versions of the updated and
-// deleted resources. Append returns the entry with Number, Part, Summary and NoRollbackReason set.
+// deleted resources. Append returns the entry with Number, Summary and NoRollbackReason set.
 func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, previous []*model.Resource) (api.HistoryEntry, error) {
 	var h head
 	if !b.Get(headKey(vpc), &h) || h.Number < 1 || h.Number >= math.MaxInt32 {
@@ -74,9 +73,6 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 		if first := entry.Changes[0]; first.ID() != model.VPCID(vpc) || first.Action != api.ActionCreate {
 			h.Number = 1 // the existing state needs a number too
 		}
-	}
-	if h.OperationID == operationID {
-		entry.Part = h.Part + 1
 	}
 	entry.Number = h.Number + 1
 	entry.Summary = summarize(entry.Changes)
@@ -92,7 +88,7 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 		entry.Changes = nil
 		versions = nil
 	}
-	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID, entry.Part})
+	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID})
 	b.Put(h.revisionKey(vpc, entry.Number), store.ClassArchive, vpc, revision{HistoryEntry: entry, Previous: versions})
 	if entry.Number > maxRevisions {
 		b.Delete(h.revisionKey(vpc, entry.Number-maxRevisions), store.ClassArchive)

@@ -56,9 +56,8 @@ func (r revision) isValid(vpc string, number int) bool {
 			return false
 		}
 	}
-	hasValidNumbers := r.Number == number && r.Part >= 0 && r.Part < number
 	hasContent := len(r.Changes) > 0 || r.NoRollbackReason != ""
-	return hasValidNumbers && hasContent
+	return r.Number == number && hasContent
 }
 
 // Newest returns the newest entry, or the zero entry if there is none.
@@ -97,7 +96,7 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 // BeforePending returns the state to which the unconfirmed change would be rolled
 // back. The deletions of Runtime resources since then are cascaded into it.
 func (l *Log) BeforePending() (*model.Graph, error) {
-	if newest := l.Newest(); newest.Number-newest.Part != l.Unconfirmed.Number && newest.To == nil {
+	if newest := l.Newest(); newest.Number != l.Unconfirmed.Number && newest.To == nil {
 		return nil, l.Errorf("the unconfirmed revision %d is not the newest; confirm it to keep the current state", l.Unconfirmed.Number)
 	}
 	state, err := l.StateAt(l.Unconfirmed.Number - 1)

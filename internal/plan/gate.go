@@ -109,8 +109,11 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 		}
 		sp.warnAboutWithdrawals()
 	}
-	if pending == nil || pending.ID == sp.request.OperationID || sp.request.EndPending {
+	if pending == nil || sp.request.EndPending {
 		return nil
+	}
+	if pending.ID == sp.request.OperationID && !sp.changesStructure() {
+		return nil // a retry creates the remaining attachments of an oversized change
 	}
 	vpc := model.Placeholder(model.VPCID(sp.scope))
 	switch expired := pending.Expired(sp.request.Now); {

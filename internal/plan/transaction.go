@@ -238,9 +238,6 @@ func (sp *scopePlanner) requireConfirmation(batch *store.Batch, entry api.Histor
 		sp.report(vpc.FieldError("", "the change cannot be rolled back: "+entry.NoRollbackReason,
 			"apply it in parts, or without a confirmation deadline"))
 	}
-	if history.Pending(batch, sp.scope) != nil {
-		return // an earlier transaction of the operation has set the deadline
-	}
 	u := api.Unconfirmed{
 		VPC:     sp.scope,
 		Number:  entry.Number,

@@ -34,7 +34,6 @@ type HistoryEntry struct {
 	Message          string           `json:"message,omitempty" doc:"Reason that the user gave for the change."`
 	Operation        Operation        `json:"operation" doc:"Type of request that made the change."`
 	To               *int             `json:"to,omitempty" doc:"Revision that a rollback restored."`
-	Part             int              `json:"part,omitempty" doc:"Index of the transaction, if the change needed several."`
 	Overridden       bool             `json:"overridden,omitempty" doc:"True if the change overrode expectations."`
 	Summary          string           `json:"summary" doc:"The change in one line."`
 	Changes          []ResourceChange `json:"changes,omitempty" doc:"The changed resources."`

@@ -35,9 +35,6 @@ func formatOperation(e api.HistoryEntry) string {
 
 func summarizeRevision(e api.HistoryEntry) string {
 	text := e.Summary
-	if e.Part > 0 {
-		text += " (continues the previous revision)"
-	}
 	if e.NoRollbackReason != "" {
 		text += " (cannot be rolled back: " + joinLines(e.NoRollbackReason) + ")"
 	}

@@ -90,10 +90,11 @@ func (w Write) listChanges() []api.ResourceChange {
 	outcome := w.Outcome()
 	var structure, runtime []api.ResourceChange
 	for _, v := range w.Result.VPCs {
-		if v.Committed == 0 && outcome != DryRun && outcome != Unknown {
-			continue
+		changes := v.Changes
+		if outcome != DryRun && outcome != Unknown {
+			changes = v.CommittedChanges()
 		}
-		for _, c := range v.Changes {
+		for _, c := range changes {
 			if c.Kind.Lifecycle() == model.Runtime {
 				runtime = append(runtime, c)
 			} else {

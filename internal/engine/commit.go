@@ -65,29 +65,37 @@ func (op *operation) clearFailures() {
 	op.result.VPCs = slices.DeleteFunc(op.result.VPCs, func(v api.VPCResult) bool { return v.Committed == 0 })
 	for i := range op.result.VPCs {
 		v := &op.result.VPCs[i]
+		v.Changes = v.CommittedChanges()
 		v.Planned = v.Committed
 		v.Done = true
 		v.Error = ""
 	}
 }
 
-// addToResult counts a transaction as planned, and returns the result of its VPC.
+// addToResult adds a planned transaction and its changes, and returns the result of its VPC.
 func (op *operation) addToResult(s step) *api.VPCResult {
 	part := s.plan.VPCs[s.part]
 	i := slices.IndexFunc(op.result.VPCs, func(v api.VPCResult) bool { return v.VPC == part.VPC })
-	if i < 0 { // a later attempt plans only the remainder of these changes
+	if i < 0 { // the first plan has the whole effect on traffic; a later attempt plans only the remainder
 		i = len(op.result.VPCs)
 		op.result.VPCs = append(op.result.VPCs, api.VPCResult{
 			VPC:          part.VPC,
-			Changes:      part.Changes,
+			Changes:      []api.ResourceChange{},
 			Done:         true,
 			Reach:        part.Reach,
 			ReachSkipped: part.ReachSkipped,
 			Affected:     part.Affected,
 		})
 	}
-	op.result.VPCs[i].Planned++
-	return &op.result.VPCs[i]
+	result := &op.result.VPCs[i]
+	for _, c := range part.Changes {
+		if c.Transaction == s.index {
+			c.Transaction = result.Planned // the result also counts the transactions of earlier attempts
+			result.Changes = append(result.Changes, c)
+		}
+	}
+	result.Planned++
+	return result
 }
 
 func (op *operation) recordCommit(s step) {

@@ -2,10 +2,12 @@ package engine_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -36,6 +38,29 @@ func TestTierRenameIsOneTransaction(t *testing.T) {
 	}
 }
 
+// Each of these attachments has one row, so together they exceed the limit of one transaction.
+const oversizedCount = 10_001
+
+func TestOversizedChangeKeepsPublicAddressAndReportsItsParts(t *testing.T) {
+	withAddress := func(name string) string {
+		return shop + tier("big", "10.0.128.0/17") + gateway("g") + floatingIP(name, "address: 203.0.113.20")
+	}
+	f := newFixture(t, "")
+	f.nbctl("set", "NB_Global", ".", "options:max_tunid=16711680")
+	f.apply(publicNetwork(10, 29) + withAddress("old"))
+
+	f.intercept(pass, failWith(errInjected))
+	result, err := f.Apply(f.ctx, load(withAddress("new")+attachments("a", "big", oversizedCount)), true, api.WaitNone)
+	require.ErrorIs(t, err, errInjected)
+	require.Len(t, result.VPCs[0].Changes, oversizedCount+2)
+	var committed []string
+	for _, c := range result.VPCs[0].CommittedChanges() {
+		committed = append(committed, c.String())
+	}
+	require.ElementsMatch(t, []string{"delete FloatingIP shop/old", "create FloatingIP shop/new"}, committed)
+	f.requireRejected(labVPC+gateway("lab/g")+floatingIP("lab/f", "address: 203.0.113.20"), "203.0.113.20")
+}
+
 func TestOversizedChangeIsChunkedAndResumed(t *testing.T) {
 	testflag.LongOnly(t)
 	const count = 11_500
@@ -51,6 +76,7 @@ func TestOversizedChangeIsChunkedAndResumed(t *testing.T) {
 	edited, err := f.Edit(f.ctx, deletion)
 	require.ErrorIs(t, err, errInjected)
 	require.Equal(t, 1, edited.Result.VPCs[0].Committed)
+	require.Len(t, edited.Result.VPCs[0].CommittedChanges(), 1000)
 	require.Len(t, f.attachmentNames(), count-1000)
 	f.requireConsistent()
 
@@ -59,6 +85,10 @@ func TestOversizedChangeIsChunkedAndResumed(t *testing.T) {
 	require.True(t, edited.Existed)
 	require.Positive(t, edited.NBCfg)
 	require.Equal(t, edited.Result.VPCs[0].Planned, edited.Result.VPCs[0].Committed)
+	deleted := slices.DeleteFunc(edited.Result.VPCs[0].CommittedChanges(), func(c api.ResourceChange) bool {
+		return c.Kind != model.KindAttachment
+	})
+	require.Len(t, deleted, count-1000, "each change is listed once, whatever the number of attempts")
 	f.requireEmpty()
 }
 

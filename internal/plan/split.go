@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 const (
@@ -14,30 +15,55 @@ const (
 	chunkSize = 1000
 )
 
-// splitBySize moves Runtime resources out of an oversized transaction:
-// deletions before it, creations after it. Resources with referrers stay.
+// splitBySize returns the changes of each transaction. There is normally one. An oversized change
+// deletes Runtime resources before that transaction, and creates them after it.
 func (p *planner) splitBySize(changes []*change) [][]*change {
 	changes = slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c.action == actionNone })
 	rows := 0
-	var deleted, main, created []*change
 	for _, c := range changes {
 		rows += max(len(c.have.Rows), len(c.want.Rows))
-		runtime := c.id.Kind.Lifecycle() == model.Runtime
+	}
+	if rows <= maxRows {
+		return [][]*change{changes}
+	}
+	var deleted, main, created []*change
+	for _, c := range changes {
 		switch {
-		case runtime && c.after == nil && p.snap.Graph.Count(c.id, model.IndexAll) == 0:
+		case c.id.Kind.Lifecycle() != model.Runtime || p.handsOverSharedValue(c):
+			main = append(main, c)
+		case c.after == nil && p.snap.Graph.Count(c.id, model.IndexAll) == 0:
 			deleted = append(deleted, c)
-		case runtime && c.after != nil && len(c.have.Rows) == 0 && p.plan.Desired.Count(c.id, model.IndexAll) == 0:
+		case c.after != nil && len(c.have.Rows) == 0 && p.plan.Desired.Count(c.id, model.IndexAll) == 0:
 			created = append(created, c)
 		default:
 			main = append(main, c)
 		}
-	}
-	if rows <= maxRows {
-		return [][]*change{changes}
 	}
 	groups := slices.Collect(slices.Chunk(deleted, chunkSize))
 	if len(main) > 0 {
 		groups = append(groups, main)
 	}
 	return slices.AppendSeq(groups, slices.Chunk(created, chunkSize))
+}
+
+// handsOverSharedValue reports whether the plan passes a value such as a public address to or from
+// the resource. Another VPC could take the value between two transactions.
+func (p *planner) handsOverSharedValue(c *change) bool {
+	claims := slices.Concat(p.snap.Graph.StoredClaims(c.before), p.plan.Desired.StoredClaims(c.after))
+	return slices.ContainsFunc(claims, func(claim model.Claim) bool {
+		return claim.IsWithinShared() && len(p.snap.Graph.Holders(claim)) > 0 && len(p.plan.Desired.Holders(claim)) > 0
+	})
+}
+
+// numberTransactions sets the Transaction of each described change to the index of its step.
+func numberTransactions(described []api.ResourceChange, steps [][]*change) {
+	indexes := map[model.ID]int{}
+	for i, changes := range steps {
+		for _, c := range changes {
+			indexes[c.id] = i
+		}
+	}
+	for i := range described {
+		described[i].Transaction = indexes[described[i].ID()]
+	}
 }

@@ -33,6 +33,7 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		return nil // the caller collects the errors of all scopes
 	}
 	steps := g.planner.splitBySize(g.listAffected())
+	numberTransactions(result.Changes, steps)
 	for i, changes := range steps {
 		t := rows // normally the difference that was checked is the whole transaction
 		if len(steps) > 1 || len(g.scopes) > 1 {

@@ -65,6 +65,8 @@ type ResourceChange struct {
 	VPC    string        `json:"vpc,omitempty" doc:"Name of the VPC."`
 	Name   string        `json:"name" doc:"Name of the resource."`
 	Fields []FieldChange `json:"fields,omitempty" doc:"The changed fields."`
+
+	Transaction int `json:"transaction,omitempty" doc:"Index of the VPC's transaction that has the change. It is 0 unless the changes exceed 10,000 rows."`
 }
 
 // ID returns the ID of the changed resource.
@@ -100,7 +102,7 @@ func (r *Result) Changed() bool {
 // VPCResult is the outcome of one VPCPlan.
 type VPCResult struct {
 	VPC       string           `json:"vpc" doc:"Name of the VPC. Empty for resources that belong to no VPC."`
-	Changes   []ResourceChange `json:"changes" doc:"The changed resources."`
+	Changes   []ResourceChange `json:"changes" doc:"The planned changes. A change was committed if its transaction is less than committed."`
 	Committed int              `json:"committed" doc:"Number of committed transactions."`
 	Planned   int              `json:"planned" doc:"Number of planned transactions."`
 	Done      bool             `json:"done" doc:"Whether all transactions were committed."`
@@ -110,6 +112,11 @@ type VPCResult struct {
 	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or was not computed."`
 	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach could not be computed."`
 	Affected     []Impact    `json:"affected,omitempty" doc:"Effect on other VPCs."`
+}
+
+// CommittedChanges returns the changes that are known to be in the database.
+func (r VPCResult) CommittedChanges() []ResourceChange {
+	return slices.DeleteFunc(slices.Clone(r.Changes), func(c ResourceChange) bool { return c.Transaction >= r.Committed })
 }
 
 // Impacts returns the effect on the result's own VPC, followed by Affected.

@@ -44,11 +44,14 @@ func (p *Printer) PrintResult(result *api.Result, err error) {
 	p.PrintDiagnostics(result.Diagnostics)
 	var completed []api.ResourceChange
 	var impacts []api.Impact
+	planned := 0
 	failed := false
 	for _, vpc := range result.VPCs {
 		p.printVPCResult(vpc)
+		completed = append(completed, vpc.CommittedChanges()...)
+		planned += len(vpc.Changes)
 		if vpc.Done {
-			completed, impacts = append(completed, vpc.Changes...), append(impacts, vpc.Impacts()...)
+			impacts = append(impacts, vpc.Impacts()...)
 		} else {
 			failed = true
 		}
@@ -61,11 +64,15 @@ func (p *Printer) PrintResult(result *api.Result, err error) {
 	}
 	switch {
 	case failed && isUnknownOutcome(err):
+		if result.Changed() {
+			p.Printf("Incomplete: %s.\n", summarizeChanges(completed, completedVerb))
+		}
 		p.Printf("The outcome of the last transaction is unknown. Run the command again to finish.\n")
 	case failed && !result.Changed():
 		p.Printf("Nothing was changed.\n")
 	case failed:
-		p.Printf("Incomplete: %s. Run the command again to finish.\n", summarizeChanges(completed, completedVerb))
+		p.Printf("Incomplete: %s; %s not committed. Resolve the error, and run the command again to finish.\n",
+			summarizeChanges(completed, completedVerb), FormatCount(planned-len(completed), "change"))
 	case len(result.VPCs) == 0:
 		p.Printf("No changes.\n")
 	default:
@@ -74,22 +81,20 @@ func (p *Printer) PrintResult(result *api.Result, err error) {
 	}
 }
 
+// printVPCResult prints the outcome for one VPC, and the changes that were committed.
 func (p *Printer) printVPCResult(r api.VPCResult) {
 	p.Printf("%s: ", formatScope(r.VPC))
-	verb := completedVerb
 	switch {
 	case r.Done:
 		p.Printf("%s\n", p.colorize(green, "done"))
 	case r.Committed > 0:
 		p.Printf("%s after %d of %s: %s\n",
 			p.colorize(red, "failed"), r.Committed, FormatCount(r.Planned, "transaction"), joinLines(r.Error))
-		verb = plannedVerb // the result does not say which of the changes were committed
 	default:
 		p.Printf("%s: %s\n", p.colorize(red, "failed"), joinLines(r.Error))
-		return
 	}
-	for _, c := range r.Changes {
-		p.printChange(verb(c.Action), c)
+	for _, c := range r.CommittedChanges() {
+		p.printChange(completedVerb(c.Action), c)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -44,7 +45,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 				op.lostReply = err
 			}
 			if hasErrorType[*nbdb.ConflictError](err) && s.changesShared() {
-				op.needsPause = true
+				op.needsPause[model.SharedScope] = true
 			}
 			op.recordFailure(steps[s.number:], err)
 			return err
@@ -52,7 +53,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 		op.nbCfg = nbCfg
 		op.recordCommit(s)
 		if s.changesShared() { // the other VPCs of a large apply must not prolong the pause
-			op.resumeOthers(ctx)
+			op.resumeOthers(ctx, model.SharedScope)
 		}
 		progress.Report(ctx, "committed %d of %d transactions", s.number+1, len(steps))
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -63,10 +64,8 @@ type operation struct {
 	uncertain    []step           // transactions whose reply was lost
 	lostReply    error
 
-	// withdrawing holds the VPCs that the last plan ends a link of, and announced those whose peers were asked to wait.
-	withdrawing, announced map[string]bool
-	// needsPause is set if the change of a Shared resource has conflicted, and hasPaused while other writers wait for it.
-	needsPause, hasPaused bool
+	// needsPause and hasPaused hold the scopes whose change should make, and makes, other writers wait.
+	needsPause, hasPaused map[string]bool
 
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
 
@@ -84,8 +83,8 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		selection:     selectScopes(ids),
 		build:         build,
 		committer:     orderedCommitter{engine: e, waitBudget: e.northdTimeout},
-		withdrawing:   map[string]bool{},
-		announced:     map[string]bool{},
+		needsPause:    map[string]bool{},
+		hasPaused:     map[string]bool{},
 		ids:           ids,
 		awaitsChassis: e.AwaitsChassis,
 		result:        api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun},
@@ -103,7 +102,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		Repair:               e.Repair,
 		ApprovePrune:         e.ApprovePrune,
 		Gate:                 op.checkTraffic,
-		OnWithdrawal:         func(vpc string) { op.withdrawing[vpc] = true },
+		OnWithdrawal:         op.noteWithdrawal,
 		Checks:               plan.Checks{Tables: true},
 	}
 	if kind == api.OperationApply || kind == api.OperationRollback {
@@ -235,11 +234,9 @@ func (op *operation) execute(ctx context.Context) error {
 	}
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(20*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
-	defer op.clearAnnouncements(ctx)
-	defer op.resumeOthers(ctx)
+	defer func() { op.resumeOthers(ctx, slices.Collect(maps.Keys(op.hasPaused))...) }()
 	isWaiting := false
 	err := backoff.Retry(func() error {
-		op.announceWithdrawals(ctx)
 		op.pauseOthers(ctx)
 		var err error
 		if isWaiting { // an empty selection leaves the database's time to the change that is awaited

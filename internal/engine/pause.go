@@ -12,9 +12,20 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// pauseLifetime limits a pause, also if the process that began it dies. It is shorter than the
-// default time limit of a request, so that waiting requests still succeed.
-const pauseLifetime = 20 * time.Second
+// Two kinds of changes read so much of other tenants that those could invalidate every attempt.
+// Such a change therefore pauses them (see docs/design/concurrency.md):
+//
+//	change                 scope of the pause   who waits
+//	of a Shared resource   model.SharedScope    all writers; see checkPause
+//	the end of a link      the VPC              its peers, if they change their routing; see package plan
+
+const (
+	// withdrawalAttempts is the number of failed attempts after which the end of a link pauses the peers.
+	// The change of a Shared resource pauses the others after its first conflict.
+	withdrawalAttempts = 3
+	// resumeTimeout limits the end of a pause, which outlives a canceled operation.
+	resumeTimeout = 5 * time.Second
+)
 
 // errPaused is the reason for planning again while another operation has paused all writes.
 var errPaused = errors.New("writes are paused while an external network or an offering is changed")
@@ -27,41 +38,57 @@ func (s step) changesShared() bool {
 	})
 }
 
-// pauseOthers makes the other writers wait, if the change of a Shared resource has met a conflict.
-// An operation does that only once, so that a change that is too slow for the pause cannot keep them waiting.
+// noteWithdrawal is the plan.Request.OnWithdrawal. It asks for a pause, in case this attempt fails too.
+func (op *operation) noteWithdrawal(vpc string) {
+	if op.attempt+1 >= withdrawalAttempts && !op.request.DryRun {
+		op.needsPause[vpc] = true
+		// The peers can still commit the plans that they have already made, and their own withdrawals.
+		op.attemptLimit = maxSerializedAttempts
+	}
+}
+
+// pauseOthers begins the pauses that the last attempt has asked for. It does not renew them, so that
+// a change that is too slow for its pause cannot keep the others waiting.
 func (op *operation) pauseOthers(ctx context.Context) {
-	if !op.needsPause || op.hasPaused {
-		return
+	var t txn.Transaction
+	for scope := range op.needsPause {
+		if !op.hasPaused[scope] {
+			op.hasPaused[scope] = true
+			t.Entries = append(t.Entries, op.store().PauseWrites(scope, op.Now().Add(store.PauseLifetime)))
+		}
 	}
-	op.hasPaused = true
-	pause := op.store().PauseWrites(op.Now().Add(pauseLifetime))
-	if _, err := op.commit(ctx, txn.Transaction{Entries: []txn.EntryChange{pause}}, false); err != nil {
-		op.Log.Warn("cannot pause other writers", "error", err)
-	}
+	clear(op.needsPause)
+	op.commitPauses(ctx, t)
 }
 
-// resumeOthers ends the operation's pause, if there is one.
-func (op *operation) resumeOthers(ctx context.Context) {
-	op.needsPause = false
-	if !op.hasPaused {
-		return
+// resumeOthers ends the operation's pauses of some scopes.
+func (op *operation) resumeOthers(ctx context.Context, scopes ...string) {
+	var t txn.Transaction
+	for _, scope := range scopes {
+		if op.hasPaused[scope] {
+			delete(op.hasPaused, scope)
+			t.Entries = append(t.Entries, op.store().ResumeWrites(scope))
+		}
 	}
-	op.hasPaused = false
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), clearTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resumeTimeout)
 	defer cancel()
-	if _, err := op.commit(ctx, txn.Transaction{Entries: []txn.EntryChange{op.store().ResumeWrites()}}, false); err != nil {
-		op.Log.Warn("cannot end the pause of other writers; it will expire", "error", err)
+	op.commitPauses(ctx, t)
+}
+
+// commitPauses only logs a failure, because the guards keep the database consistent, and a pause expires.
+func (op *operation) commitPauses(ctx context.Context, t txn.Transaction) {
+	if t.Empty() {
+		return
+	}
+	if _, err := op.commit(ctx, t, false); err != nil {
+		op.Log.Warn("cannot pause or resume other writers", "error", err)
 	}
 }
 
-// checkPause returns errPaused if the operation must wait for another.
+// checkPause returns errPaused if the operation must wait for the change of a Shared resource.
 func (op *operation) checkPause(snap *store.Snapshot) error {
-	if op.hasPaused || op.isUrgent || op.request.DryRun {
-		return nil
-	}
-	remaining := snap.PausedUntil().Sub(op.Now())
-	isPlausible := remaining <= 2*pauseLifetime // a wrong clock must not stop all writes for long
-	if remaining > 0 && isPlausible {
+	isExempt := op.hasPaused[model.SharedScope] || op.isUrgent || op.request.DryRun
+	if !isExempt && snap.IsPaused(model.SharedScope, op.Now()) {
 		return errPaused
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
@@ -17,9 +18,9 @@ func withThirdChassis(network string) string {
 	return strings.Replace(network, "[a, b]", "[a, b, c]", 1)
 }
 
-// pause makes the database look as if a process had died while changing a Shared resource.
-func (f *fixture) pause(until time.Time) {
-	change := store.Store{DB: f.NB, Owner: f.Owner}.PauseWrites(until)
+// pause makes the database look as if a process had died while changing a Shared resource, or ending a link of a VPC.
+func (f *fixture) pause(scope string, until time.Time) {
+	change := store.Store{DB: f.NB, Owner: f.Owner}.PauseWrites(scope, until)
 	require.NoError(f.t, errorOf(f.NB.Commit(f.ctx, txn.Transaction{Entries: []txn.EntryChange{change}}, false)))
 }
 
@@ -111,7 +112,7 @@ func TestPauseInvalidatesEarlierPlans(t *testing.T) {
 	f := newFixture(t, shop)
 	f.storeEachKind()
 	f.intercept(f.preempt(func(admin *fixture) error {
-		admin.pause(time.Now().Add(20 * time.Second))
+		admin.pause(model.SharedScope, time.Now().Add(20*time.Second))
 		return nil
 	}))
 	require.False(t, f.tryWithoutWaiting(attaching("a", "app")))
@@ -121,7 +122,7 @@ func TestPauseInvalidatesEarlierPlans(t *testing.T) {
 func TestSavedPlanOutlivesAPause(t *testing.T) {
 	f := newFixture(t, shop)
 	saved := f.plan(webTier)
-	f.pause(time.Now().Add(20 * time.Second))
+	f.pause(model.SharedScope, time.Now().Add(20*time.Second))
 	require.NoError(t, f.applyPlan(saved))
 }
 
@@ -131,21 +132,21 @@ func TestPauseDelaysOnlyWritesThatCanWait(t *testing.T) {
 	now := time.Now()
 	f.Now = func() time.Time { return now }
 
-	f.pause(now.Add(10 * time.Second))
+	f.pause(model.SharedScope, now.Add(10*time.Second))
 	require.False(t, f.tryWithoutWaiting(attaching("a", "app")))
 	f.plan(attachment("a", "app"))
 	require.NoError(t, errorOf(f.Confirm(f.ctx, "shop")))
 
-	f.pause(now.Add(-time.Second))
+	f.pause(model.SharedScope, now.Add(-time.Second))
 	require.True(t, f.tryWithoutWaiting(attaching("a", "app")), "the pause has expired")
-	f.pause(now.Add(time.Hour))
+	f.pause(model.SharedScope, now.Add(time.Hour))
 	require.True(t, f.tryWithoutWaiting(attaching("b", "app")), "the pause is from a wrong clock")
 }
 
 func TestWaitingForAPauseUsesNoAttempts(t *testing.T) {
 	f := newFixture(t, shop)
 	now := time.Now()
-	f.pause(now.Add(14 * time.Second))
+	f.pause(model.SharedScope, now.Add(14*time.Second))
 	f.Now = func() time.Time { // more readings until the pause expires than an operation has attempts
 		now = now.Add(time.Second)
 		return now

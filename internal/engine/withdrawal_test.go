@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
 // cancelOnRetry is a log destination that ends an operation instead of letting it plan again.
@@ -37,12 +36,6 @@ func (f *fixture) tryWithoutWaiting(act action) bool {
 		require.ErrorIs(f.t, err, context.Canceled)
 	}
 	return err == nil
-}
-
-// announce makes a VPC look like one whose process has died while ending a link.
-func (f *fixture) announce(vpc string, until time.Time) {
-	change := store.Store{DB: f.NB, Owner: f.Owner}.AnnounceWithdrawal(vpc, until)
-	require.NoError(f.t, errorOf(f.NB.Commit(f.ctx, txn.Transaction{Entries: []txn.EntryChange{change}}, false)))
 }
 
 func TestPeerCannotPreventWithdrawal(t *testing.T) {
@@ -79,6 +72,8 @@ func TestPeerCannotPreventWithdrawal(t *testing.T) {
 			peer := f.newPeer()
 			writes := 0
 			interfere := func(commit func() error) error {
+				require.True(t, peer.tryWithoutWaiting(applying(vpc("stranger", "10.9.0.0/16", fmt.Sprint("mtu: ", 1400+writes)))),
+					"a tenant can pause only its peers")
 				if peer.tryWithoutWaiting(c.churn(writes)) {
 					writes++
 				}
@@ -96,9 +91,9 @@ func TestPeerCannotPreventWithdrawal(t *testing.T) {
 	}
 }
 
-func TestAnnouncedWithdrawalDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
+func TestPauseOfVPCDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
 	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop"))
-	f.announce("shop", time.Now().Add(time.Hour))
+	f.pause("shop", time.Now().Add(2*store.PauseLifetime))
 	route := applying(blackhole("ops/r", "172.16.0.0/16"))
 	require.False(t, f.tryWithoutWaiting(route))
 	for name, act := range map[string]action{
@@ -110,14 +105,16 @@ func TestAnnouncedWithdrawalDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
 		require.True(t, f.tryWithoutWaiting(act), name)
 	}
 
-	f.announce("shop", time.Now().Add(-time.Hour))
-	require.True(t, f.tryWithoutWaiting(route), "the announcement has expired")
+	f.pause("shop", time.Now().Add(-time.Hour))
+	require.True(t, f.tryWithoutWaiting(route), "the pause has expired")
+	f.pause("shop", time.Now().Add(time.Hour))
+	require.True(t, f.tryWithoutWaiting(applying(blackhole("ops/s", "172.17.0.0/16"))), "the pause is from a wrong clock")
 
-	f.announce("shop", time.Now().Add(time.Hour))
+	f.pause("shop", time.Now().Add(2*store.PauseLifetime))
 	require.True(t, f.tryWithoutWaiting(deleting("Peering ops/shop")), "a withdrawal never waits")
 }
 
-// The peer may make these changes during an announcement, so they must not conflict.
+// The peer may make these changes during the pause, so they must not conflict.
 func TestWithdrawalDoesNotDependOnPeersServices(t *testing.T) {
 	stored := opsVPC + publicNetwork(10, 29) + gateway("g") + gateway("ops/g") + link("shop", "ops") + attachment("ops/a", "t")
 	services := []action{applying(

@@ -44,10 +44,10 @@ func (p *planner) reportWithdrawals() {
 	}
 }
 
-// yieldToWithdrawals returns an *nbdb.ConflictError if the group could invalidate a withdrawal that a peer
-// has announced. It must follow the comparison, which loads the peers that the rows depend on.
+// yieldToWithdrawals returns an *nbdb.ConflictError if the group could invalidate a withdrawal for which a peer
+// has paused it. It must follow the comparison, which loads the peers that the rows depend on.
 //
-// A withdrawal never yields, so that no announcement can prevent one. That lets a VPC cause only
+// A withdrawal never yields, so that no pause can prevent one. That lets a VPC cause only
 // a limited number of conflicts, because it cannot create again what it has deleted.
 func (g *commitGroup) yieldToWithdrawals() error {
 	p := g.planner
@@ -56,7 +56,7 @@ func (g *commitGroup) yieldToWithdrawals() error {
 	}
 	for _, sp := range g.scopes {
 		for _, peer := range model.ListPeers(sp.scope, p.snap.Graph, p.plan.Desired) {
-			if p.snap.IsWithdrawing(peer, p.request.Now) && model.FindPeering(p.snap.Graph, peer, sp.scope) != nil {
+			if p.snap.IsPaused(peer, p.request.Now) && model.FindPeering(p.snap.Graph, peer, sp.scope) != nil {
 				return &nbdb.ConflictError{What: "another VPC is ending a peering"}
 			}
 		}

@@ -121,7 +121,7 @@ func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) er
 
 // findExpired returns another operation's expired change in one of this operation's VPCs, or nil.
 func (op *operation) findExpired(snap *store.Snapshot) *api.Unconfirmed {
-	if op.request.DryRun {
+	if op.request.Mode != plan.ModeCommit {
 		return nil // the planner warns instead
 	}
 	for _, u := range history.Expired(snap, op.request.Now) {

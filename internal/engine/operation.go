@@ -97,13 +97,15 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		Authorizers:          []plan.Authorizer{e.Authorizer},
 		User:                 e.User,
 		Message:              e.Message,
-		DryRun:               e.DryRun,
 		OverrideExpectations: e.OverrideExpectations,
 		Repair:               e.Repair,
 		ApprovePrune:         e.ApprovePrune,
 		Gate:                 op.checkTraffic,
 		OnWithdrawal:         op.noteWithdrawal,
 		Checks:               plan.Checks{Tables: true},
+	}
+	if e.DryRun {
+		op.request.Mode = plan.ModeDryRun
 	}
 	if kind == api.OperationApply || kind == api.OperationRollback {
 		op.request.Report = op.reportTraffic
@@ -168,7 +170,9 @@ func (op *operation) describeChange(part *api.VPCPlan, before, after model.View,
 }
 
 // guardsReach reports whether the opened traffic must still be accurate when the plan commits.
-func (op *operation) guardsReach() bool { return op.request.Lenient || op.Openings != nil }
+func (op *operation) guardsReach() bool {
+	return op.request.Mode == plan.ModeSaved || op.Openings != nil
+}
 
 // onlyPeerChanges reports whether all changes are in a peer, whose own plan shows the openings.
 func onlyPeerChanges(part *api.VPCPlan, changed []model.ID) bool {
@@ -204,8 +208,7 @@ func (e *Engine) chassisChecker(ctx context.Context) func(string) bool {
 // preview returns the operation's plan, to be shown or saved. Unlike a dry run, it
 // tolerates the errors that a user can override or wait out.
 func (op *operation) preview(ctx context.Context) (*api.Plan, error) {
-	op.request.Lenient = true
-	op.request.DryRun = true
+	op.request.Mode = plan.ModeSaved
 	op.request.Checks.Claims = true
 	// ApplyPlan sets the author.
 	op.request.User = ""
@@ -229,7 +232,7 @@ func (op *operation) executeAndWait(ctx context.Context, wait api.Wait) (*api.Re
 func (op *operation) execute(ctx context.Context) error {
 	op.request.UnknownChassis = op.chassisChecker(ctx)
 	op.request.FindUnmapped = op.mappingChecker(ctx)
-	if op.DryRun { // look for everything that would make the commit fail
+	if op.request.Mode == plan.ModeDryRun { // look for everything that would make the commit fail
 		op.request.Checks = plan.Checks{Claims: true, Tables: true, Referrers: true}
 	}
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(20*time.Millisecond), backoff.WithMultiplier(2),
@@ -332,7 +335,7 @@ func (op *operation) tryOnce(ctx context.Context) error {
 	if err := op.checkDigest(p); err != nil {
 		return err
 	}
-	if op.request.DryRun {
+	if op.request.Mode != plan.ModeCommit {
 		op.recordDryRun(p)
 		return nil
 	}

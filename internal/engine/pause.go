@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -40,7 +41,7 @@ func (s step) changesShared() bool {
 
 // noteWithdrawal is the plan.Request.OnWithdrawal. It asks for a pause, in case this attempt fails too.
 func (op *operation) noteWithdrawal(vpc string) {
-	if op.attempt+1 >= withdrawalAttempts && !op.request.DryRun {
+	if op.attempt+1 >= withdrawalAttempts && op.request.Mode == plan.ModeCommit {
 		op.needsPause[vpc] = true
 		// The peers can still commit the plans that they have already made, and their own withdrawals.
 		op.attemptLimit = maxSerializedAttempts
@@ -87,7 +88,7 @@ func (op *operation) commitPauses(ctx context.Context, t txn.Transaction) {
 
 // checkPause returns errPaused if the operation must wait for the change of a Shared resource.
 func (op *operation) checkPause(snap *store.Snapshot) error {
-	isExempt := op.hasPaused[model.SharedScope] || op.isUrgent || op.request.DryRun
+	isExempt := op.hasPaused[model.SharedScope] || op.isUrgent || op.request.Mode != plan.ModeCommit
 	if !isExempt && snap.IsPaused(model.SharedScope, op.Now()) {
 		return errPaused
 	}

@@ -86,7 +86,7 @@ func (sp *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed
 
 // toleratesViolations reports whether a violated expectation of the scope is only a warning.
 func (sp *scopePlanner) toleratesViolations() bool {
-	if sp.request.Lenient {
+	if sp.request.Mode == ModeSaved {
 		return true
 	}
 	return sp.request.OverrideExpectations && sp.mayOverride()
@@ -117,11 +117,11 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 	}
 	vpc := model.Placeholder(model.VPCID(sp.scope))
 	switch expired := pending.Expired(sp.request.Now); {
-	case sp.request.DryRun && expired:
+	case sp.request.Mode != ModeCommit && expired: // only an operation that commits rolls it back
 		problem := pending.String() + " and has expired: it will be rolled back first, so the result may differ from this plan"
 		sp.report(vpc.FieldWarning("", problem, "roll it back, and plan again"))
 		return nil
-	case sp.changesStructure() && !sp.request.Lenient:
+	case sp.changesStructure() && sp.request.Mode != ModeSaved:
 		return PendingError(pending)
 	case sp.changesStructure():
 		sp.report(vpc.FieldWarning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))

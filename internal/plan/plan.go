@@ -62,8 +62,25 @@ type Authorizer interface {
 // plan. Reads through the views become preconditions. If the context ends, a gate may stop early, and planning fails.
 type Gate func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics
 
+// Mode says what the caller does with a plan.
+type Mode int
+
+const (
+	// ModeCommit is for a plan that is committed at once.
+	ModeCommit Mode = iota
+	// ModeDryRun is for a plan that is discarded. It is rejected for the same reasons as in ModeCommit.
+	ModeDryRun
+	// ModeSaved is for a plan that a user receives, and may commit later:
+	//
+	//   - The errors that the user can override or wait out are only warnings.
+	//   - The transactions stay valid if writes are paused in the meantime.
+	//   - The transactions that depend on a VPC which the user may not view are left out.
+	ModeSaved
+)
+
 // Request describes one planning attempt.
 type Request struct {
+	Mode      Mode
 	Mutations []Mutation
 	// Scopes adds VPCs that have no mutation.
 	Scopes []string
@@ -94,10 +111,6 @@ type Request struct {
 
 	// Batched is set if the mutations come from several callers. Each resource then has its own warnings.
 	Batched bool
-	// Lenient reports as warnings the errors that a user can override or wait out. It is for plans that the caller receives.
-	Lenient bool
-	// DryRun means that the plan is not committed, so an expired change was not rolled back first.
-	DryRun bool
 	// OverrideExpectations turns the gate's diag.CodeExpectation errors into warnings.
 	OverrideExpectations bool
 	// Repair allows overwriting and deleting corrupt records.
@@ -305,7 +318,7 @@ func (p *planner) planScopes(ctx context.Context) error {
 		return err
 	}
 	writer := p.snap.NewWriter(p.request.Now)
-	writer.OutlivesPauses = p.request.Lenient
+	writer.OutlivesPauses = p.request.Mode == ModeSaved
 	groups := p.sortedGroups()
 	for _, sp := range p.scopes {
 		if sp.group != groups[0] {

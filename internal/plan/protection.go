@@ -55,7 +55,7 @@ func (sp *scopePlanner) checkPruneProtection() {
 	if sp.request.ApprovePrune {
 		d.Fix = ""
 	}
-	if sp.request.ApprovePrune || sp.request.Lenient {
+	if sp.request.ApprovePrune || sp.request.Mode == ModeSaved {
 		d.Severity = diag.LevelWarning
 	}
 	sp.report(d)

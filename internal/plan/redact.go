@@ -50,7 +50,7 @@ func (p *planner) redactError(err error) error {
 	return err
 }
 
-// redactPlan removes the resources of hidden VPCs. A dry run omits the transactions that depend on
+// redactPlan removes the resources of hidden VPCs. A saved plan omits the transactions that depend on
 // such a VPC, because even a guard shows whether it exists, and a part of a transaction is unsafe to commit.
 func (p *planner) redactPlan() {
 	for i := range p.plan.VPCs {
@@ -65,7 +65,7 @@ func (p *planner) redactPlan() {
 				}
 			}
 		}
-		if readsHidden && p.request.Lenient {
+		if readsHidden && p.request.Mode == ModeSaved {
 			part.Transactions = part.Transactions[:0]
 		}
 	}

@@ -487,7 +487,7 @@ func (p *planner) checkCorruptRecords() error {
 			p.report(d)
 		}
 	}
-	if p.request.Lenient {
+	if p.request.Mode == ModeSaved {
 		return nil
 	}
 	return CorruptError(p.plan.Diagnostics)

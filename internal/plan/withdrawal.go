@@ -51,7 +51,7 @@ func (p *planner) reportWithdrawals() {
 // a limited number of conflicts, because it cannot create again what it has deleted.
 func (g *commitGroup) yieldToWithdrawals() error {
 	p := g.planner
-	if p.request.DryRun || !slices.ContainsFunc(g.listAffected(), p.invalidatesWithdrawals) || g.isWithdrawal() {
+	if p.request.Mode != ModeCommit || !slices.ContainsFunc(g.listAffected(), p.invalidatesWithdrawals) || g.isWithdrawal() {
 		return nil
 	}
 	for _, sp := range g.scopes {

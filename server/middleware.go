@@ -194,11 +194,12 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 
 	control := http.NewResponseController(w)
 	untimed := r.Context()
-	ctx, cancel := progress.WithTimeout(untimed, cmp.Or(g.timeout, defaultRequestTimeout))
+	timeout := cmp.Or(g.timeout, defaultRequestTimeout)
+	ctx, cancel := progress.WithTimeout(untimed, timeout)
 	defer cancel()
 	info.restartTimeout = func() {
 		ctx.Restart()
-		deadline, _ := ctx.Deadline()
+		deadline := time.Now().Add(timeout)
 		setDeadlines(control, deadline, deadline.Add(writeTimeout))
 	}
 	info.restartTimeout()
@@ -206,8 +207,8 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 	cancelExtended := func() {}
 	defer func() { cancelExtended() }()
 	info.extendDeadline = sync.OnceValue(func() (extendedCtx context.Context) {
-		deadline, _ := ctx.Deadline()
-		extended := deadline.Add(waitTimeout(r.URL.Query()))
+		remaining, _ := progress.Remaining(ctx)
+		extended := time.Now().Add(remaining + waitTimeout(r.URL.Query()))
 		setDeadlines(control, extended, extended.Add(writeTimeout)) // an expired read deadline would cancel the request
 		extendedCtx, cancelExtended = context.WithDeadline(untimed, extended)
 		return extendedCtx

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
@@ -104,8 +105,8 @@ func TestOnlyWaitingExtendsTheDeadline(t *testing.T) {
 		require.NoError(t, err)
 		w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
 		requireTimeLeft := func(ctx context.Context, want time.Duration) {
-			deadline, _ := ctx.Deadline()
-			require.Equal(t, want, time.Until(deadline))
+			remaining, _ := progress.Remaining(ctx)
+			require.Equal(t, want, remaining)
 			require.Equal(t, want, time.Until(w.read))
 		}
 		handle := func(_ http.ResponseWriter, r *http.Request) {

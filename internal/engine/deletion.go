@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
@@ -232,8 +233,8 @@ func (c *orderedCommitter) waitForDeletion(ctx context.Context, row *deletionRow
 	if global.SbCfg >= target {
 		return nil
 	}
-	if deadline, ok := ctx.Deadline(); ok {
-		c.waitBudget = min(c.waitBudget, time.Until(deadline)/2) // the other half is for committing
+	if remaining, ok := progress.Remaining(ctx); ok {
+		c.waitBudget = min(c.waitBudget, remaining/2) // the other half is for committing
 	}
 	if c.waitBudget <= 0 {
 		c.gaveUp = true

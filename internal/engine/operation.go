@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -147,8 +148,8 @@ func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, befor
 		return
 	}
 	limit := reportTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/4)
+	if remaining, ok := progress.Remaining(ctx); ok {
+		limit = min(limit, remaining/4)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

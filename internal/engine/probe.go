@@ -22,8 +22,8 @@ const (
 // a third of the request's time for the steps that follow.
 func (e *Engine) chooseNorthdDeadline(ctx context.Context) time.Time {
 	limit := e.probeLimits.Busy + e.probeLimits.Response
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/3*2)
+	if remaining, ok := progress.Remaining(ctx); ok {
+		limit = min(limit, remaining/3*2)
 	}
 	return time.Now().Add(limit)
 }
@@ -91,8 +91,7 @@ func (e *Engine) hasActiveNorthd(ctx context.Context) (bool, error) {
 
 // exceedsTimeout reports whether wait is still waiting after the timeout.
 func exceedsTimeout(ctx context.Context, timeout time.Duration, wait func(context.Context) error) (bool, error) {
-	// context.WithTimeout would rely on an earlier deadline of ctx, which can still move.
-	limited, cancel := progress.WithTimeout(ctx, timeout)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := wait(limited)
 	if err != nil && ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded) {

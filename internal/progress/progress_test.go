@@ -42,9 +42,51 @@ func TestRestartPostponesTheTimeout(t *testing.T) {
 		require.ErrorIs(t, child.Err(), context.DeadlineExceeded)
 
 		ctx.Restart()
-		deadline, _ := child.Deadline()
-		require.Equal(t, expected, deadline)
+		remaining, _ := Remaining(child)
+		require.Zero(t, remaining)
 		require.ErrorIs(t, ctx.Err(), context.DeadlineExceeded)
+	})
+}
+
+func TestDerivedTimeoutSurvivesRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		time.Sleep(50 * time.Second) // on the fake clock
+		child, cancelChild := context.WithTimeout(ctx, 20*time.Second)
+		defer cancelChild()
+		expected := time.Now().Add(20 * time.Second)
+		ctx.Restart()
+		<-child.Done()
+		require.Equal(t, expected, time.Now())
+	})
+}
+
+func TestRemainingIsTheEarlierOfTimeoutAndDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requireRemaining := func(ctx context.Context, want time.Duration) {
+			t.Helper()
+			remaining, isLimited := Remaining(ctx)
+			require.True(t, isLimited)
+			require.Equal(t, want, remaining)
+		}
+		_, isLimited := Remaining(t.Context())
+		require.False(t, isLimited)
+
+		ctx, cancel := WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		child, cancelChild := context.WithTimeout(ctx, 90*time.Second)
+		defer cancelChild()
+		time.Sleep(50 * time.Second) // on the fake clock
+		requireRemaining(child, 10*time.Second)
+		ctx.Restart()
+		requireRemaining(child, 40*time.Second)
+		requireRemaining(ctx, time.Minute)
+
+		<-ctx.Done()
+		detached, cancelDetached := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancelDetached()
+		requireRemaining(detached, time.Second)
 	})
 }
 

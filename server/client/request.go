@@ -16,6 +16,7 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -141,7 +142,7 @@ func (c *Client) newBackOff() backoff.BackOff {
 // sleepContext waits and reports whether the context is still active. It returns false immediately
 // if the context's deadline would pass first.
 func sleepContext(ctx context.Context, wait time.Duration) bool {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < wait {
+	if remaining, ok := progress.Remaining(ctx); ok && remaining < wait {
 		return false
 	}
 	timer := time.NewTimer(wait)
@@ -215,11 +216,11 @@ func (c *Client) newHTTPRequest(ctx context.Context, req request) (*http.Request
 // waitTimeout returns how long the server may wait for propagation. It leaves a margin so that the
 // response arrives before the context's deadline.
 func waitTimeout(ctx context.Context) time.Duration {
-	deadline, ok := ctx.Deadline()
+	remaining, ok := progress.Remaining(ctx)
 	if !ok {
 		return maxWait
 	}
-	return max(0, min(maxWait, time.Until(deadline)*3/4))
+	return max(0, min(maxWait, remaining*3/4))
 }
 
 // decodeJSON decodes a response body. It ignores unknown fields, which newer servers may add.

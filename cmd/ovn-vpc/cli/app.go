@@ -87,14 +87,12 @@ func (a *app) runOffline(fn func(ctx context.Context, args []string) error) func
 // withTimeout returns a context that expires after --timeout, and whose progress appears in the status
 // line. Unless the user has set the flag, the limit starts again with each step of progress.
 func (a *app) withTimeout(parent context.Context) (context.Context, context.CancelFunc) {
+	parent = progress.WithObserver(parent, a.status.set)
+	if a.flags.isSet("timeout") {
+		return context.WithTimeout(parent, a.flags.timeout)
+	}
 	ctx, cancel := progress.WithTimeout(parent, a.flags.timeout)
-	isFixed := a.flags.isSet("timeout")
-	return progress.WithObserver(ctx, func(status string) {
-		a.status.set(status)
-		if !isFixed {
-			ctx.Restart()
-		}
-	}), cancel
+	return progress.WithObserver(ctx, func(string) { ctx.Restart() }), cancel
 }
 
 // newLogger returns the logger for commands. It logs warnings; each -v adds one level.

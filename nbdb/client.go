@@ -43,7 +43,6 @@ type Database interface {
 	Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCfg int, err error)
 	WaitCfg(ctx context.Context, column string, target int) error
 	Monitor(ctx context.Context, h Handler, queries ...Query) error
-	MarkChanges(ctx context.Context) (ChangeMark, error)
 	SchemaVersion() string
 }
 

@@ -39,7 +39,6 @@ type session struct {
 	schema   *schema
 	conn     *timeoutConn
 	rpc      *rpc2.Client
-	changes  changeCounter
 	isRelay  atomic.Bool
 	monitors sync.Map        // database name to *updateReceiver
 	ctx      context.Context // its cause is the reason why the session ended

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/negroni/v3"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -144,14 +145,14 @@ func (s *Server) Run(ctx context.Context) error {
 		checking.Go(func() { s.failoverLoop.Run(ctx) })
 	}
 	if s.probeInterval > 0 && s.engine.SB != nil {
-		checking.Go(func() { s.engine.MonitorLiveness(ctx, s.probeInterval, s.recordProbe) })
+		checking.Go(func() { s.engine.Prober().MonitorLiveness(ctx, s.probeInterval, s.recordProbe) })
 	}
 	defer checking.Wait()
 	defer s.hub.Close()
 	return s.engine.Watch(ctx, newMonitorLogger(s.hub, s.log))
 }
 
-func (s *Server) recordProbe(report engine.LivenessReport) {
+func (s *Server) recordProbe(report probe.LivenessReport) {
 	s.recorder.Probed(report)
 	s.failoverLoop.Probed(report)
 }

@@ -21,7 +21,7 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 		c.skip(noSouthbound)
 		return
 	}
-	snapshot, err := d.engine.ReadHealth(ctx, d.specs.resolverQuery)
+	snapshot, err := d.engine.Prober().ReadHealth(ctx, d.specs.resolverQuery)
 	if err != nil {
 		c.addFinding("check the logs of the databases, or increase --timeout", "cannot read where the guests run: %s", err)
 		return

@@ -95,7 +95,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	driftCheck := run("drift", isReadable, d.checkDrift)
 	if isReadable {
 		progress.Report(ctx, "asking the agents")
-		d.agents = d.engine.AskAgents(ctx, d.registered)
+		d.agents = d.engine.Prober().AskAgents(ctx, d.registered)
 		progress.Report(ctx, "waiting for ovn-northd and the chassis")
 		d.awaitProbe(databases)
 		d.readSurvey(ctx, databases)
@@ -145,7 +145,7 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	}
 	d.probed = make(chan probeResult, 1)
 	go func() {
-		liveness, err := e.Probe(ctx)
+		liveness, err := e.Prober().Probe(ctx)
 		d.probed <- probeResult{liveness, err}
 	}()
 	progress.Report(ctx, "reading the resources")

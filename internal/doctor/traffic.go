@@ -18,7 +18,7 @@ func (d *doctor) readSurvey(ctx context.Context, c *check) {
 		return
 	}
 	progress.Report(ctx, "reading the state of gateways and backends")
-	snapshot, err := d.engine.ReadHealth(ctx, d.specs.inventory.Query)
+	snapshot, err := d.engine.Prober().ReadHealth(ctx, d.specs.inventory.Query)
 	if err != nil {
 		c.addFinding("check the logs of the databases, or increase --timeout", "cannot read the state of gateways and backends: %s", err)
 		return

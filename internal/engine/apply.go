@@ -156,7 +156,7 @@ func (e *Engine) deleteOperation(ids []model.ID, cascade bool) *operation {
 
 // ApplyPlan commits a saved plan. It returns an *api.ConflictError if the plan is stale.
 func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) (*api.Result, error) {
-	global, err := e.readGlobal(ctx)
+	global, err := store.ReadGlobal(ctx, e.NB)
 	switch {
 	case err != nil:
 		return nil, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
@@ -222,7 +223,7 @@ func (c *orderedCommitter) waitForDeletion(ctx context.Context, row *deletionRow
 	if c.gaveUp {
 		return nil
 	}
-	global, err := c.engine.readGlobal(ctx)
+	global, err := store.ReadGlobal(ctx, c.engine.NB)
 	if err != nil {
 		return err
 	}

@@ -111,7 +111,7 @@ func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
 
 // waitBeforeRecoveryStep lets ovn-northd process the earlier steps, also those of other processes.
 func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) error {
-	global, err := e.readGlobal(ctx)
+	global, err := store.ReadGlobal(ctx, e.NB)
 	if err != nil || !hasNorthdRun(global) {
 		return err
 	}

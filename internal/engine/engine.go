@@ -8,7 +8,6 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
@@ -16,8 +15,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -40,14 +39,13 @@ type Engine struct {
 	Now      func() time.Time
 	// Rand varies the allocated addresses after a conflict.
 	Rand func() uint64
+	// ProbeLimits are the times after which ovn-northd or a chassis is late.
+	ProbeLimits health.Limits
 	Options
 
-	queues    *queues
-	probing   *sync.Mutex // held while a probe decides whether to increment nb_cfg
-	lastProbe *coveringProbe
+	queues *queues
 	// northdTimeout limits a wait for OVN that the caller has not asked for.
 	northdTimeout time.Duration
-	probeLimits   health.Limits
 }
 
 // Options are the settings that can differ between callers.
@@ -79,16 +77,11 @@ type Options struct {
 
 // Southbound provides the status that only the southbound database has.
 type Southbound interface {
-	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]ovs.Binding, error)
-	ReadProbes(ctx context.Context, ports []string) (map[model.Probe]bool, error)
+	probe.Southbound
 	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]ovs.HintedFlow, error)
 	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
-	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]ovs.ChassisConfig, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
 	ReadHostnames(ctx context.Context) (map[string]string, error)
-	ReadProgress(ctx context.Context, chassis ...string) (map[string]ovs.Progress, error)
-	ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error)
-	HasActiveNorthd(ctx context.Context) (bool, error)
 	RunMirror(ctx context.Context, m *ovs.Mirror) error
 	UpdateServiceMonitors(ctx context.Context, updates []ovs.MonitorUpdate) error
 }
@@ -103,10 +96,8 @@ func New(nb nbdb.Database, owner, manager string) *Engine {
 		Rand:          rand.Uint64,
 		Log:           slog.New(slog.DiscardHandler),
 		queues:        &queues{waiting: map[queueKey][]*queuedEdit{}},
-		probing:       &sync.Mutex{},
-		lastProbe:     &coveringProbe{},
 		northdTimeout: 15 * time.Second,
-		probeLimits:   health.Limits{Response: 5 * time.Second, Busy: 2 * time.Minute},
+		ProbeLimits:   health.Limits{Response: 5 * time.Second, Busy: 2 * time.Minute},
 	}
 }
 
@@ -117,11 +108,16 @@ func (e *Engine) With(o Options) *Engine {
 	return &other
 }
 
+// Prober returns a prober for the engine's databases.
+func (e *Engine) Prober() *probe.Prober {
+	return &probe.Prober{NB: e.NB, SB: e.SB, Agents: &e.Agents, Owner: e.Owner, Limits: e.ProbeLimits, Log: e.Log, Now: e.Now}
+}
+
 // Analyzer returns an analyzer for the engine's resources.
 func (e *Engine) Analyzer() *analysis.Analyzer {
 	a := &analysis.Analyzer{Source: e, NB: e.NB, Owner: e.Owner, CanView: e.canView}
 	if e.SB != nil {
-		a.CheckSouthbound = e.checkSouthbound
+		a.CheckSouthbound = e.Prober().CheckSouthbound
 	}
 	return a
 }
@@ -173,11 +169,6 @@ func (EmptyDatabase) WaitCfg(context.Context, string, int) error { return errNoD
 // Monitor fails.
 func (EmptyDatabase) Monitor(context.Context, nbdb.Handler, ...nbdb.Query) error {
 	return errNoDatabase
-}
-
-// MarkChanges fails.
-func (EmptyDatabase) MarkChanges(context.Context) (nbdb.ChangeMark, error) {
-	return nbdb.ChangeMark{}, errNoDatabase
 }
 
 // SchemaVersion returns "".

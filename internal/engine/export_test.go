@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -26,15 +25,3 @@ func (e *Engine) QueuedEdits() (count int) {
 
 // SetNorthdTimeout replaces the time after which a creation proceeds without ovn-northd.
 func (e *Engine) SetNorthdTimeout(timeout time.Duration) { e.northdTimeout = timeout }
-
-// SetProbeLimits replaces the times after which ovn-northd is busy, and after which a busy one has failed.
-func (e *Engine) SetProbeLimits(response, busy time.Duration) {
-	e.probeLimits = health.Limits{Response: response, Busy: busy}
-}
-
-// RunLivenessRound runs one round of MonitorLiveness.
-func (e *Engine) RunLivenessRound(ctx context.Context, interval time.Duration) LivenessReport {
-	m := &livenessMonitor{engine: e, interval: interval, failedChassis: map[string]bool{}}
-	report, _ := m.runRound(ctx)
-	return report
-}

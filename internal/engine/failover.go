@@ -3,15 +3,9 @@ package engine
 import (
 	"context"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
-
-// ReadLiveness returns the state of ovn-northd and all chassis. It relies on earlier probes, and neither writes nor waits.
-func (e *Engine) ReadLiveness(ctx context.Context) (*health.Liveness, error) {
-	return e.readLiveness(ctx)
-}
 
 // ListCheckedServices returns the load balancers of all VPCs that have a health check. It bypasses the Authorizer,
 // and reads all records unless the Cache is ready.

@@ -35,7 +35,7 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 			return err
 		}
 		if f.Name != "" && len(resources) == 1 && !e.SkipAgents { // lists ask no agents
-			states[0].PlugError = e.readPlugError(ctx, resources[0], states[0])
+			states[0].PlugError = e.Prober().ReadPlugError(ctx, resources[0], states[0])
 		}
 		objects = nil
 		for i, r := range resources {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/live"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -14,7 +15,7 @@ import (
 // database, and bypasses the Authorizer.
 func (e *Engine) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error) {
 	if e.SB == nil {
-		return nil, errNoSouthbound
+		return nil, probe.ErrNoSouthbound
 	}
 	return e.newLiveReader().Drops(ctx, q)
 }
@@ -22,7 +23,7 @@ func (e *Engine) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 // Hits is like Drops for the counters of a VPC's rules.
 func (e *Engine) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	if e.SB == nil {
-		return nil, errNoSouthbound
+		return nil, probe.ErrNoSouthbound
 	}
 	return e.newLiveReader().Hits(ctx, vpc)
 }
@@ -30,7 +31,7 @@ func (e *Engine) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 // PlanWithHits is like Plan, but also sets VPCPlan.Hits. It needs the southbound database.
 func (e *Engine) PlanWithHits(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
 	if e.SB == nil {
-		return nil, errNoSouthbound
+		return nil, probe.ErrNoSouthbound
 	}
 	changes := map[string]map[api.Decision]api.RuleChange{}
 	failures := map[string]error{}

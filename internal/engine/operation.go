@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
@@ -178,32 +177,6 @@ func (op *operation) guardsReach() bool {
 // onlyPeerChanges reports whether all changes are in a peer, whose own plan shows the openings.
 func onlyPeerChanges(part *api.VPCPlan, changed []model.ID) bool {
 	return !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == model.SharedScope })
-}
-
-// chassisChecker returns a plan.Request.UnknownChassis that reads the chassis on first use.
-func (e *Engine) chassisChecker(ctx context.Context) func(string) bool {
-	if e.SB == nil {
-		return nil
-	}
-	read := sync.OnceValues(func() (map[string]string, error) {
-		ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
-		defer cancel()
-		hostnames, err := e.SB.ReadHostnames(ctx)
-		e.logSouthboundError(err)
-		return hostnames, err
-	})
-	return func(name string) bool {
-		hostnames, err := read()
-		if err != nil {
-			return false
-		}
-		for chassis, hostname := range hostnames {
-			if name == chassis || name == hostname {
-				return false
-			}
-		}
-		return true
-	}
 }
 
 // preview returns the operation's plan, to be shown or saved. Unlike a dry run, it

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -24,6 +25,11 @@ func (e *Engine) ReadRows(ctx context.Context, vpc string, networks []model.ID) 
 		return nil
 	})
 	return rows, err
+}
+
+// ReadOptionalHealth implements analysis.Source.
+func (e *Engine) ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot {
+	return e.Prober().ReadOptionalHealth(ctx, q)
 }
 
 // ReadOptionalFlows implements analysis.Source.

@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -89,7 +88,7 @@ func (e *Engine) waitForChassis(ctx context.Context, nbCfg int, scope api.WaitSc
 	if e.SB != nil {
 		isConcerned, err := e.resolveScope(ctx, scope)
 		if err == nil {
-			err = e.pollChassis(ctx, nbCfg, isConcerned)
+			err = e.Prober().WaitForChassis(ctx, nbCfg, isConcerned)
 		}
 		if err == nil || ctx.Err() != nil {
 			return err
@@ -99,40 +98,11 @@ func (e *Engine) waitForChassis(ctx context.Context, nbCfg int, scope api.WaitSc
 	return e.NB.WaitCfg(ctx, "hv_cfg", nbCfg)
 }
 
-// pollChassis waits until the selected chassis have applied nbCfg.
-func (e *Engine) pollChassis(ctx context.Context, nbCfg int, isSelected func(string) bool) error {
-	for delay := 5 * time.Millisecond; ; delay = min(delay*3/2, 250*time.Millisecond) {
-		limited, cancel := context.WithTimeout(ctx, southboundTimeout)
-		progress, err := e.SB.ReadProgress(limited)
-		cancel()
-		if err != nil || len(listLagging(progress, nbCfg, isSelected)) == 0 {
-			return err
-		}
-		if err := sleep(ctx, delay); err != nil {
-			return err
-		}
-	}
-}
-
-func listLagging(progress map[string]ovs.Progress, nbCfg int, isSelected func(string) bool) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(progress)),
-		func(name string) bool { return progress[name].NBCfg >= nbCfg || !isSelected(name) })
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // readPending explains an expired wait. It returns nil if the change has propagated in the meantime.
 func (e *Engine) readPending(ctx context.Context, wait api.Wait, nbCfg int, scope api.WaitScope) (*api.Pending, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), progressTimeout)
 	defer cancel()
-	global, err := e.readGlobal(ctx)
+	global, err := store.ReadGlobal(ctx, e.NB)
 	if err != nil {
 		return nil, fmt.Errorf("reading the progress: %w", err)
 	}
@@ -150,7 +120,7 @@ func (e *Engine) readPending(ctx context.Context, wait api.Wait, nbCfg int, scop
 
 func (e *Engine) addLaggingChassis(ctx context.Context, pending *api.Pending, scope api.WaitScope) error {
 	if e.SB == nil {
-		return errNoSouthbound
+		return probe.ErrNoSouthbound
 	}
 	isConcerned, err := e.resolveScope(ctx, scope)
 	if err != nil {
@@ -161,22 +131,11 @@ func (e *Engine) addLaggingChassis(ctx context.Context, pending *api.Pending, sc
 		return err
 	}
 	pending.Selective = true
-	for _, name := range listLagging(progress, pending.Target, isConcerned) {
+	for _, name := range probe.ListLagging(progress, pending.Target, isConcerned) {
 		pending.Chassis = append(pending.Chassis, name)
 		if !pending.Northd {
 			pending.Reached = min(pending.Reached, progress[name].NBCfg)
 		}
 	}
 	return nil
-}
-
-func (e *Engine) readGlobal(ctx context.Context) (*nbdb.NBGlobal, error) {
-	results, err := e.NB.Select(ctx, nbdb.Query{Table: nbdb.NBGlobalTable})
-	if err != nil {
-		return nil, err
-	}
-	if len(results[0]) != 1 {
-		return nil, &api.UninitializedError{Globals: len(results[0])}
-	}
-	return results[0][0].(*nbdb.NBGlobal), nil
 }

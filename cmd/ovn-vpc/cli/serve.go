@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server"
@@ -161,9 +161,9 @@ func (f *serveFlags) validate() error {
 	case f.driftInterval < minDriftInterval:
 		return usageErrorf("invalid --drift-interval %s: must be at least %s (use --drift=off to disable the check)",
 			f.driftInterval, minDriftInterval)
-	case f.probeInterval != 0 && (f.probeInterval < engine.MinProbeInterval || f.probeInterval > health.MaxProbeInterval):
+	case f.probeInterval != 0 && (f.probeInterval < probe.MinInterval || f.probeInterval > health.MaxProbeInterval):
 		return usageErrorf("invalid --probe-interval %s: must be at least %s and at most %s (use 0 to disable the probe)",
-			f.probeInterval, engine.MinProbeInterval, health.MaxProbeInterval)
+			f.probeInterval, probe.MinInterval, health.MaxProbeInterval)
 	case (f.cert == "") != (f.key == ""):
 		return usageErrorf("--tls-cert and --tls-key must be used together")
 	case f.clientCA != "" && (f.cert == "" || f.tokens == ""):

@@ -59,7 +59,7 @@ func (l *Loop) decideBackends(ctx context.Context, monitors []ovs.ServiceMonitor
 		return nil, err
 	}
 	// The results of the last probe would not do: servers with older and newer ones would undo each other's writes.
-	if f.Liveness, err = l.opts.Engine.ReadLiveness(ctx); err != nil {
+	if f.Liveness, err = l.opts.Engine.Prober().ReadLiveness(ctx); err != nil {
 		return nil, err
 	}
 	return f.Decide(), nil

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 )
 
 const (
@@ -75,7 +76,7 @@ func New(o Options) (*Loop, error) {
 
 // Probed takes the result of a round of liveness probes. Without these calls, the loop
 // takes no backend out because of its chassis.
-func (l *Loop) Probed(report engine.LivenessReport) {
+func (l *Loop) Probed(report probe.LivenessReport) {
 	if report.Liveness == nil {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -172,7 +173,7 @@ func TestTwoServersMoveAGatewayOnceWithoutNorthd(t *testing.T) {
 	defer func() { require.NoError(t, f.sandbox.Signal(t.Context(), "northd", syscall.SIGCONT)) }()
 	first := f.startLoop()
 	second := f.startLoop()
-	f.runUntilCleanup(func(ctx context.Context) { first.opts.Engine.MonitorLiveness(ctx, time.Second, first.Probed) })
+	f.runUntilCleanup(func(ctx context.Context) { first.opts.Engine.Prober().MonitorLiveness(ctx, time.Second, first.Probed) })
 
 	f.reportUplink("hv1", ovs.UplinkNoCarrier)
 	f.eventually(func(c *assert.CollectT) { assert.Equal(c, "hv2 hv3 hv1", f.readGatewayOrder()) })
@@ -314,9 +315,9 @@ func TestAnotherServerRestoresASuspectedBackend(t *testing.T) {
 	l := f.newManualLoop("default", f.sandbox.SB())
 	probe := func() {
 		f.nbctl(`--wait=sb set NB_Global . external_ids:ovn-vpc\:missed-nb-cfg=1 external_ids:test=%d`, time.Now().UnixNano())
-		liveness, err := f.engine.ReadLiveness(ctx)
+		liveness, err := f.engine.Prober().ReadLiveness(ctx)
 		require.NoError(t, err)
-		l.Probed(engine.LivenessReport{Liveness: liveness})
+		l.Probed(probe.LivenessReport{Liveness: liveness})
 		l.runRound(ctx)
 	}
 

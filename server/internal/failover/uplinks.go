@@ -57,7 +57,7 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error
 	if err != nil {
 		return err
 	}
-	readLiveness := sync.OnceValues(func() (*health.Liveness, error) { return l.opts.Engine.ReadLiveness(ctx) })
+	readLiveness := sync.OnceValues(func() (*health.Liveness, error) { return l.opts.Engine.Prober().ReadLiveness(ctx) })
 	pending := pendingUplinks{}
 	var errs []error
 	for _, network := range networks {

@@ -62,5 +62,5 @@ func (c *agentCollector) askAgents() health.Agents {
 		c.Log.Warn("failed to collect agent metrics", "error", err)
 		return health.Agents{}
 	}
-	return c.Engine.AskAgents(ctx, chassis)
+	return c.Engine.Prober().AskAgents(ctx, chassis)
 }

@@ -3,8 +3,8 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -30,7 +30,7 @@ func newLivenessGauges() livenessGauges {
 }
 
 // Probed records the result of the periodic probe.
-func (r *Recorder) Probed(report engine.LivenessReport) {
+func (r *Recorder) Probed(report probe.LivenessReport) {
 	gauges := r.liveness
 	for _, state := range []health.NorthdState{health.NorthdResponsive, health.NorthdBusy, health.NorthdFailed, health.NorthdUnknown} {
 		gauges.northdState.WithLabelValues(string(state)).Set(float64(oneIf(state == report.Northd.State)))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
 )
@@ -53,7 +54,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	for _, result := range []engine.CommitResult{engine.CommitSucceeded, engine.CommitConflict, engine.CommitUnknown, engine.CommitFailed} {
 		r.transactions.WithLabelValues(string(result)) // export zero before the first transaction
 	}
-	r.Probed(engine.LivenessReport{Northd: health.Northd{State: health.NorthdUnknown}})
+	r.Probed(probe.LivenessReport{Northd: health.Northd{State: health.NorthdUnknown}})
 	connected := prometheus.NewGaugeFunc(gaugeOpts("nb_connected", "Whether the northbound database is monitored (1) or not (0)."),
 		func() float64 { return float64(oneIf(o.Hub.Connected())) })
 	subscribers := prometheus.NewGaugeFunc(gaugeOpts("watch_subscribers", "Number of open watches."),

@@ -1,4 +1,4 @@
-package engine_test
+package probe_test
 
 import (
 	"context"
@@ -14,6 +14,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/probe"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -43,16 +45,9 @@ func (f *fixture) signalNorthd(signal syscall.Signal) {
 
 // freezeNorthdUntilDiagnosed makes ovn-northd miss its response time once.
 func (f *fixture) freezeNorthdUntilDiagnosed() {
-	f.SetProbeLimits(shortLimit, time.Hour)
+	f.setLimits(shortLimit, time.Hour)
 	f.signalNorthd(syscall.SIGSTOP)
 	f.SB = hookedSouthbound{f.SB, func() { f.signalNorthd(syscall.SIGCONT) }}
-}
-
-// newProbingPeer is like newPeer, with the southbound database.
-func (f *fixture) newProbingPeer() *fixture {
-	peer := f.newPeer()
-	peer.SB = f.SB
-	return peer
 }
 
 // advanceClock sets the engine's clock ahead of the real time.
@@ -60,9 +55,22 @@ func (f *fixture) advanceClock(d time.Duration) {
 	f.Now = func() time.Time { return time.Now().Add(d) }
 }
 
-func (f *fixture) runRound() engine.LivenessReport { return f.RunLivenessRound(f.ctx, probeInterval) }
+func (f *fixture) runRound() probe.LivenessReport {
+	return f.Prober().RunLivenessRound(f.ctx, probeInterval)
+}
 
-func (f *fixture) readGlobal() *nbdb.NBGlobal { return f.rows(nbdb.NBGlobalTable)[0].(*nbdb.NBGlobal) }
+func (f *fixture) readGlobal() *nbdb.NBGlobal {
+	global, err := store.ReadGlobal(f.ctx, f.NB)
+	require.NoError(f.t, err)
+	return global
+}
+
+// countProbes returns the number of increments of nb_cfg during a call.
+func (f *fixture) countProbes(during func()) int {
+	before := f.readGlobal().NbCfg
+	during()
+	return f.readGlobal().NbCfg - before
+}
 
 // runDoctor returns the checks by name.
 func (f *fixture) runDoctor(timeout time.Duration) map[string]api.DoctorCheck {
@@ -77,7 +85,7 @@ func (f *fixture) runDoctor(timeout time.Duration) map[string]api.DoctorCheck {
 
 func TestProbeWaitsForBusyNorthd(t *testing.T) {
 	t.Parallel()
-	f := newNorthdFixture(t, "alive", "dead")
+	f := newFixture(t, "alive", "dead")
 	f.setProgress("dead", 0)
 	f.freezeNorthdUntilDiagnosed()
 	chassis, err := f.Chassis(f.ctx)
@@ -95,13 +103,13 @@ func TestSilentNorthdIsBusyAndThenFailed(t *testing.T) {
 	for name, increment := range increments {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newNorthdFixture(t, "hv1")
+			f := newFixture(t, "hv1")
 			f.nbctl("--wait=sb", "sync")
 			f.setProgress("hv1", f.readGlobal().NbCfg)
 			f.signalNorthd(syscall.SIGSTOP)
-			runRoundAfter := func(d time.Duration) engine.LivenessReport {
-				peer := f.newProbingPeer()
-				peer.SetProbeLimits(shortLimit, 2*time.Minute)
+			runRoundAfter := func(d time.Duration) probe.LivenessReport {
+				peer := f.newPeer()
+				peer.setLimits(shortLimit, 2*time.Minute)
 				peer.advanceClock(d)
 				return peer.runRound()
 			}
@@ -122,7 +130,7 @@ func TestSilentNorthdIsBusyAndThenFailed(t *testing.T) {
 			f.setProgress("hv1", f.readGlobal().NbCfg)
 			f.signalNorthd(syscall.SIGCONT)
 			require.NoError(t, f.NB.WaitCfg(f.ctx, "sb_cfg", f.readGlobal().NbCfg))
-			report := f.RunLivenessRound(f.ctx, time.Hour)
+			report := f.Prober().RunLivenessRound(f.ctx, time.Hour)
 			require.Equal(t, health.NorthdResponsive, report.Northd.State)
 			require.Equal(t, map[api.Liveness]int{api.LivenessAlive: 1}, report.Chassis)
 		})
@@ -131,7 +139,7 @@ func TestSilentNorthdIsBusyAndThenFailed(t *testing.T) {
 
 func TestDoctorWarnsAboutBusyNorthd(t *testing.T) {
 	t.Parallel()
-	f := newNorthdFixture(t, "hv1")
+	f := newFixture(t, "hv1")
 	f.sbctl("set", "Chassis", "hv1", "other_config:ovn-monitor-all=true")
 	f.signalNorthd(syscall.SIGSTOP)
 	defer f.signalNorthd(syscall.SIGCONT)
@@ -158,8 +166,8 @@ func TestInactiveNorthdHasFailed(t *testing.T) {
 	for name, cause := range causes {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newNorthdFixture(t, "hv1")
-			f.SetProbeLimits(shortLimit, time.Hour)
+			f := newFixture(t, "hv1")
+			f.setLimits(shortLimit, time.Hour)
 			cause(f)
 			northd := f.runDoctor(time.Minute)["northd"]
 			require.Equal(t, api.CheckFailed, northd.Status)
@@ -175,15 +183,15 @@ func TestInactiveNorthdHasFailed(t *testing.T) {
 
 func TestServersShareProbes(t *testing.T) {
 	t.Parallel()
-	f := newNorthdFixture(t, "hv1")
+	f := newFixture(t, "hv1")
 	f.nbctl("--wait=sb", "sync")
-	servers := []*fixture{f, f.newProbingPeer(), f.newProbingPeer()}
+	servers := []*fixture{f, f.newPeer(), f.newPeer()}
 	runRoundsAfter := func(d time.Duration) int {
 		return f.countProbes(func() {
 			var group sync.WaitGroup
 			for _, server := range servers {
 				server.advanceClock(d)
-				group.Go(func() { server.RunLivenessRound(f.ctx, time.Hour) })
+				group.Go(func() { server.Prober().RunLivenessRound(f.ctx, time.Hour) })
 			}
 			group.Wait()
 		})
@@ -196,36 +204,35 @@ func TestServersShareProbes(t *testing.T) {
 
 func TestProbeYieldsToConcurrentProbe(t *testing.T) {
 	t.Parallel()
-	f := newNorthdFixture(t, "hv1")
-	peer := f.newProbingPeer()
-	f.intercept(func(commit func() error) error {
-		_, err := peer.Probe(f.ctx)
+	f := newFixture(t, "hv1")
+	peer := f.newPeer()
+	f.db.beforeCommit = func() {
+		_, err := peer.Prober().Probe(f.ctx)
 		require.NoError(t, err)
-		return commit()
-	})
+	}
 	require.Equal(t, 1, f.countProbes(func() {
-		_, err := f.Probe(f.ctx)
+		_, err := f.Prober().Probe(f.ctx)
 		require.NoError(t, err)
 	}))
 }
 
 func TestProbeBacksOffWhileNorthdIsSlow(t *testing.T) {
 	t.Parallel()
-	f := newNorthdFixture(t, "hv1")
-	f.SetProbeLimits(time.Hour, time.Hour)
+	f := newFixture(t, "hv1")
+	f.setLimits(time.Hour, time.Hour)
 	const interval = 2 * time.Minute // above any real response time, times the factor of the backoff
 	// A probe that was sent earlier has had a slower response.
 	probeWithResponse := func(response time.Duration) time.Duration {
 		f.advanceClock(-response)
-		_, err := f.Probe(f.ctx)
+		_, err := f.Prober().Probe(f.ctx)
 		require.NoError(t, err)
-		return f.newProbingPeer().RunLivenessRound(f.ctx, interval).Interval
+		return f.newPeer().Prober().RunLivenessRound(f.ctx, interval).Interval
 	}
 	require.Equal(t, interval, probeWithResponse(8*time.Second), "one slow response may have another cause")
 	require.GreaterOrEqual(t, probeWithResponse(8*time.Second), 4*time.Minute)
 
 	f.advanceClock(interval + time.Minute)
-	require.Zero(t, f.countProbes(func() { f.RunLivenessRound(f.ctx, interval) }))
+	require.Zero(t, f.countProbes(func() { f.Prober().RunLivenessRound(f.ctx, interval) }))
 
 	probeWithResponse(time.Hour)
 	require.Equal(t, 10*time.Minute, probeWithResponse(time.Hour), "the backoff has a limit")
@@ -234,10 +241,15 @@ func TestProbeBacksOffWhileNorthdIsSlow(t *testing.T) {
 
 func TestLivenessIsUnknownWithoutRecentProbe(t *testing.T) {
 	t.Parallel()
-	f := newNorthdFixture(t, "hv1")
-	f.applyAndWait(attachment("a", "app"))
-	f.bind("a", "hv1")
-	readStatus := func() *model.AttachmentStatus { return f.get(id("Attachment a")).Status.(*model.AttachmentStatus) }
+	f := newFixture(t, "hv1")
+	f.apply(attachment("a"), api.WaitSB)
+	f.sbctl("set", "Port_Binding", "shop/a", "chassis="+f.sbctl("get", "Chassis", "hv1", "_uuid"), "up=true")
+	f.nbctl("wait-until", "Logical_Switch_Port", "shop/a", "up=true")
+	readStatus := func() *model.AttachmentStatus {
+		objects, err := f.Get(f.ctx, api.Filter{Kind: model.KindAttachment})
+		require.NoError(t, err)
+		return objects[0].Status.(*model.AttachmentStatus)
+	}
 	require.False(t, readStatus().ChassisUnverified)
 
 	f.advanceClock(time.Hour)

@@ -1,4 +1,4 @@
-package engine
+package probe
 
 import (
 	"context"
@@ -24,11 +24,11 @@ type LivenessReport struct {
 
 // MonitorLiveness probes ovn-northd and the chassis until the context ends, so that the status of
 // resources reflects a failed chassis. It passes the result of each round to report, and logs failures
-// and recoveries. e.SB must not be nil.
+// and recoveries. p.SB must not be nil.
 //
 // All processes together send one probe per interval, and fewer while ovn-northd is slow.
-func (e *Engine) MonitorLiveness(ctx context.Context, interval time.Duration, report func(LivenessReport)) {
-	m := &livenessMonitor{engine: e, interval: interval, failedChassis: map[string]bool{}}
+func (p *Prober) MonitorLiveness(ctx context.Context, interval time.Duration, report func(LivenessReport)) {
+	m := &livenessMonitor{prober: p, interval: interval, failedChassis: map[string]bool{}}
 	for pause := interval; sleep(ctx, pause) == nil; {
 		var result LivenessReport
 		result, pause = m.runRound(ctx)
@@ -38,7 +38,7 @@ func (e *Engine) MonitorLiveness(ctx context.Context, interval time.Duration, re
 
 // livenessMonitor remembers the failures that it has logged. All other state is in the databases.
 type livenessMonitor struct {
-	engine        *Engine
+	prober        *Prober
 	interval      time.Duration
 	northdFailed  bool
 	failedChassis map[string]bool
@@ -49,7 +49,7 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 	h, err := m.probeIfDue(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
-			m.engine.Log.Warn("cannot probe the chassis", "error", err)
+			m.prober.Log.Warn("cannot probe the chassis", "error", err)
 		}
 		return LivenessReport{Northd: health.Northd{State: health.NorthdUnknown, Reason: err.Error()}, Interval: m.interval}, m.interval
 	}
@@ -62,7 +62,7 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 		report.Chassis[h.Of(name)]++
 	}
 	report.Interval = health.BackOff(h.Global, m.interval)
-	if untilDue := report.Interval - health.MeasureAnswerAge(h.Global, m.engine.Now()); untilDue > 0 {
+	if untilDue := report.Interval - health.MeasureAnswerAge(h.Global, m.prober.Now()); untilDue > 0 {
 		// Rounds without a probe go on meanwhile. They see the increments of other clients.
 		return report, min(untilDue, m.interval)
 	}
@@ -72,19 +72,17 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 func (m *livenessMonitor) probeIfDue(ctx context.Context) (*health.Liveness, error) {
 	ctx, cancel := context.WithTimeout(ctx, livenessRoundTimeout)
 	defer cancel()
-	e := m.engine
-	h, err := e.readLiveness(ctx)
+	p := m.prober
+	h, err := p.ReadLiveness(ctx)
 	if err != nil || len(h.Progress) == 0 {
 		return h, err
 	}
-	return e.probe(ctx, h, probeOptions{
-		maxAge:         health.BackOff(h.Global, m.interval),
-		northdDeadline: time.Now().Add(e.probeLimits.Response), // a later round sees a later answer
-	})
+	northdDeadline := time.Now().Add(p.Limits.Response) // a later round sees a later answer
+	return p.probeChassis(ctx, h, health.BackOff(h.Global, m.interval), northdDeadline)
 }
 
 func (m *livenessMonitor) logChanges(h *health.Liveness) {
-	log := m.engine.Log
+	log := m.prober.Log
 	if h.Northd.State == health.NorthdFailed && !m.northdFailed {
 		m.northdFailed = true
 		log.Warn("ovn-northd has failed", "reason", h.Northd.Reason)

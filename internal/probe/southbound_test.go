@@ -1,4 +1,4 @@
-package engine_test
+package probe_test
 
 import (
 	"bytes"
@@ -6,8 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -28,17 +26,16 @@ const (
 	restoredProblem = "cannot verify: the southbound database does not have the state"
 )
 
-// newVerifyFixture returns a fixture with ovn-northd and one expectation, which holds.
+// newVerifyFixture returns a fixture in which ovn-northd has processed everything.
 func newVerifyFixture(t *testing.T) *fixture {
-	f := newNorthdFixture(t)
-	f.applyAndWait(expectClosed)
+	f := newFixture(t)
+	f.nbctl("--wait=sb", "sync")
 	return f
 }
 
-// verify uses an engine with other options, as a server does for each request.
 func (f *fixture) verify() *api.VerifyReport {
 	f.t.Helper()
-	report, err := f.With(engine.Options{}).Analyzer().Verify(f.ctx, nil, "")
+	report, err := f.Analyzer().Verify(f.ctx, nil, "")
 	require.NoError(f.t, err)
 	require.Len(f.t, report.Expectations, 1)
 	return report
@@ -59,19 +56,6 @@ func (f *fixture) requireUnverified(problem string) {
 	require.False(f.t, verdict.Holds)
 }
 
-// countProbes returns the number of increments of nb_cfg during a call.
-func (f *fixture) countProbes(during func()) int {
-	f.t.Helper()
-	read := func() int {
-		nbCfg, err := strconv.Atoi(strings.TrimSpace(f.nbctl("get", "NB_Global", ".", "nb_cfg")))
-		require.NoError(f.t, err)
-		return nbCfg
-	}
-	before := read()
-	during()
-	return read() - before
-}
-
 func (f *fixture) readDatabaseFile(name string) []byte {
 	data, err := os.ReadFile(filepath.Join(f.sandbox.Dir(), name))
 	require.NoError(f.t, err)
@@ -80,7 +64,7 @@ func (f *fixture) readDatabaseFile(name string) []byte {
 
 // serveDatabaseFile starts another ovsdb-server, and returns a client for it.
 func (f *fixture) serveDatabaseFile(database string, data []byte, flags ...string) *nbdb.Client {
-	dir := labtest.TempDir(f.test)
+	dir := labtest.TempDir(f.t)
 	file := filepath.Join(dir, "copy.db")
 	socket := filepath.Join(dir, "copy.sock")
 	require.NoError(f.t, os.WriteFile(file, data, 0o600))
@@ -89,59 +73,51 @@ func (f *fixture) serveDatabaseFile(database string, data []byte, flags ...strin
 	server := sandbox.Daemon{Name: "copy", Program: "ovsdb-server", Dir: dir, Binaries: binaries,
 		Args: append(flags, "--remote=punix:"+socket, file)}
 	require.NoError(f.t, server.Start(f.ctx))
-	f.test.Cleanup(func() { require.NoError(f.t, server.Stop(context.Background())) })
+	f.t.Cleanup(func() { require.NoError(f.t, server.Stop(context.Background())) })
 	client, err := nbdb.Dial(f.ctx, nbdb.Options{Remotes: "unix:" + socket, Database: database})
 	require.NoError(f.t, err)
-	f.test.Cleanup(client.Close)
+	f.t.Cleanup(client.Close)
 	return client
 }
 
-func TestVerifyProbesOnlyAfterChanges(t *testing.T) {
+func TestConcurrentVerificationsShareOneProbe(t *testing.T) {
 	t.Parallel()
 	f := newVerifyFixture(t)
-	verifyConcurrently := func() {
-		var group sync.WaitGroup
-		reports := make([]*api.VerifyReport, 8)
-		errs := make([]error, len(reports))
-		for i := range reports {
-			group.Go(func() { reports[i], errs[i] = f.With(engine.Options{}).Analyzer().Verify(f.ctx, nil, "") })
-		}
-		group.Wait()
-		require.NoError(t, errors.Join(errs...))
-		for _, report := range reports {
-			require.True(t, report.Holds(), report.Expectations[0].Problem)
-		}
+	reports := make([]*api.VerifyReport, 8)
+	errs := make([]error, len(reports))
+	var incrementing sync.WaitGroup
+	incrementing.Add(len(reports))
+	f.db.beforeCommit = func() { // each has read the state before any increment commits
+		incrementing.Done()
+		incrementing.Wait()
 	}
-	require.Equal(t, 1, f.countProbes(verifyConcurrently))
-	require.Zero(t, f.countProbes(verifyConcurrently))
+	require.Equal(t, 1, f.countProbes(func() {
+		var verifying sync.WaitGroup
+		for i := range reports {
+			verifying.Go(func() { reports[i], errs[i] = f.Analyzer().Verify(f.ctx, nil, "") })
+		}
+		verifying.Wait()
+	}))
+	require.NoError(t, errors.Join(errs...))
+	for _, report := range reports {
+		require.True(t, report.Holds(), report.Expectations[0].Problem)
+	}
+}
 
-	f.applyAndWait(attachment("a", "app"))
-	require.Equal(t, 1, f.countProbes(verifyConcurrently))
-
-	f.sbctl("chassis-add", "hv1", "geneve", "hv1")
-	f.bind("a", "hv1")
-	f.nbctl("--wait=sb", "sync")
-	require.Zero(t, f.countProbes(f.requireVerified), "a port's status and other probes are no changes")
-
-	f.nbctl("ls-add", "unmanaged")
+func TestVerifyProbesOnceUnlessItHasFiles(t *testing.T) {
+	t.Parallel()
+	f := newVerifyFixture(t)
 	require.Equal(t, 1, f.countProbes(f.requireVerified))
-	f.nbctl("set", "Logical_Switch", "unmanaged", "other_config:mcast_snoop=true")
-	require.Equal(t, 1, f.countProbes(f.requireVerified))
-
-	f.db.Database.(*nbdb.Client).Close()
-	f.nbctl("ls-del", "unmanaged")
-	require.Equal(t, 1, f.countProbes(f.requireVerified), "a change while the engine is disconnected")
 
 	f.nbctl("--wait=sb", "set", "NB_Global", ".", "nb_cfg=0", "sb_cfg=0")
-	require.Equal(t, 1, f.countProbes(f.requireVerified), "the last probe is void after a reset of nb_cfg")
+	require.Equal(t, 1, f.countProbes(f.requireVerified), "after a reset of nb_cfg")
 
-	f.apply(attachment("b", "app"))
 	require.Zero(t, f.countProbes(func() {
-		report, err := f.Analyzer().Verify(f.ctx, load(shop), "")
+		report, err := f.Analyzer().Verify(f.ctx, f.load(shop), "")
 		require.NoError(t, err)
 		require.True(t, report.Holds())
 		require.Empty(t, report.Diagnostics)
-	}), "a preview needs no probe")
+	}))
 }
 
 func TestVerifyIsUnknownWhileNorthdIsFrozen(t *testing.T) {
@@ -149,17 +125,14 @@ func TestVerifyIsUnknownWhileNorthdIsFrozen(t *testing.T) {
 	f := newVerifyFixture(t)
 	f.requireVerified()
 	require.NoError(t, f.sandbox.Signal(f.ctx, "northd", syscall.SIGSTOP))
-	require.Zero(t, f.countProbes(f.requireVerified), "the current state was processed earlier")
-
-	f.apply(attachment("a", "app"))
-	f.SetProbeLimits(shortLimit, shortLimit)
+	f.setLimits(shortLimit, shortLimit)
 	require.Equal(t, 1, f.countProbes(func() {
 		f.requireUnverified(northdProblem)
-		f.apply(attachment("b", "app"))
+		f.apply(attachment("b"), api.WaitNone)
 		f.requireUnverified(northdProblem)
 	}), "probes must not pile up")
 
-	f.SetProbeLimits(time.Minute, time.Hour)
+	f.setLimits(time.Minute, time.Hour)
 	require.NoError(t, f.sandbox.Signal(f.ctx, "northd", syscall.SIGCONT))
 	f.requireVerified()
 }
@@ -178,6 +151,7 @@ func TestVerifyIsUnknownAfterUnprocessedUndo(t *testing.T) {
 	f.requireVerified()
 	f.nbctl("--wait=sb", "acl-add", "shop/db", "to-lport", "32767", "ip", "allow")
 	require.NoError(t, f.sandbox.Stop(f.ctx, "northd"))
+	f.setLimits(shortLimit, time.Hour)
 	f.nbctl("acl-del", "shop/db", "to-lport", "32767", "ip")
 	f.requireUnverified(northdProblem)
 }
@@ -185,14 +159,24 @@ func TestVerifyIsUnknownAfterUnprocessedUndo(t *testing.T) {
 func TestVerifyProbesAfterItsReads(t *testing.T) {
 	t.Parallel()
 	f := newVerifyFixture(t)
-	f.requireVerified()
-	require.NoError(t, f.sandbox.Stop(f.ctx, "northd"))
+	f.setLimits(shortLimit, time.Hour)
 	writer := f.newPeer()
 	f.db.beforeSelect = func() {
 		f.db.beforeSelect = nil
-		writer.apply(attachment("a", "app"))
+		require.NoError(t, f.sandbox.Stop(f.ctx, "northd"))
+		writer.apply(attachment("a"), api.WaitNone)
 	}
 	f.requireUnverified(northdProblem)
+}
+
+// frozenSouthbound has an old nb_cfg, but otherwise is the live database.
+type frozenSouthbound struct {
+	engine.Southbound
+	frozen engine.Southbound
+}
+
+func (s frozenSouthbound) ReadCfg(ctx context.Context) (nbCfg int, initialized bool, err error) {
+	return s.frozen.ReadCfg(ctx)
 }
 
 func TestVerifyIsUnknownWithRestoredSouthbound(t *testing.T) {
@@ -201,23 +185,26 @@ func TestVerifyIsUnknownWithRestoredSouthbound(t *testing.T) {
 	backup := f.readDatabaseFile("sb.db")
 	f.requireVerified()
 
+	live := f.SB
+	f.setLimits(shortLimit, time.Hour)
+	schemaRecord := bytes.Join(bytes.SplitAfter(backup, []byte("\n"))[:2], nil) // see ovsdb(5)
+	for _, data := range [][]byte{backup, schemaRecord} {
+		f.SB = frozenSouthbound{live, ovs.Southbound{Client: f.serveDatabaseFile(nbdb.Southbound, data)}}
+		f.requireUnverified(restoredProblem)
+	}
+
+	f.SB = live
 	require.NoError(t, f.sandbox.Stop(f.ctx, "northd", "sb"))
 	f.requireUnverified("cannot verify: the southbound database cannot be read")
-
-	f.SB = ovs.Southbound{Client: f.serveDatabaseFile(nbdb.Southbound, backup)}
-	f.requireUnverified(restoredProblem)
-
-	schemaRecord := bytes.Join(bytes.SplitAfter(backup, []byte("\n"))[:2], nil) // see ovsdb(5)
-	f.SB = ovs.Southbound{Client: f.serveDatabaseFile(nbdb.Southbound, schemaRecord)}
-	f.requireUnverified(restoredProblem)
 }
 
 func TestVerifyIsUnknownWithAnotherSouthbound(t *testing.T) {
 	t.Parallel()
 	f := newVerifyFixture(t)
-	other := newNorthdFixture(t)
+	other := newFixture(t)
 	other.nbctl("--wait=sb", "set", "NB_Global", ".", "nb_cfg=100")
 	f.SB = other.SB
+	f.setLimits(shortLimit, time.Hour)
 	f.requireUnverified(restoredProblem)
 }
 
@@ -239,6 +226,7 @@ func TestVerifyWarnsAboutSkippedCheck(t *testing.T) {
 
 	require.NoError(t, f.sandbox.Stop(f.ctx, "northd"))
 	f.nbctl("set", "NB_Global", ".", "nb_cfg=100")
+	f.setLimits(shortLimit, time.Hour)
 	useBackupServer()
 	f.requireUnverified(northdProblem) // an unanswered increment is visible without a probe
 

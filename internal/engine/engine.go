@@ -1,6 +1,8 @@
 // Package engine is the entry point that the CLI and the server share. It reads
 // resources, and plans, commits, retries and batches changes. Of the resource kinds,
-// it knows only the VPC and the links between VPCs.
+// it names only the VPC, and it leaves every question about the others to package model.
+//
+// To follow a write, start with the comment of the type operation.
 package engine
 
 import (

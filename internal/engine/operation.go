@@ -41,7 +41,26 @@ const reportTimeout = 5 * time.Second
 // buildFunc plans one attempt of an operation. It completes the request and calls the planner.
 type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error)
 
-// operation is one call that changes resources, across all its attempts.
+// operation is one call that changes resources, across all its attempts. An attempt reads a snapshot,
+// plans, and commits. These nested loops can repeat a part of that:
+//
+//	loop                        repeats if                                   limit
+//	executeEdits                a batch is rejected; each edit runs alone    once
+//	  execute                   a transaction conflicts, or its reply is     maxAttempts or maxSerializedAttempts
+//	                            lost
+//	                            the database rejects a row                   maxViolations
+//	                            all writes are paused                        the context; see store.PauseLifetime
+//	    planOnce                an expired change was rolled back first      once for each VPC
+//	                            the planner needs a full snapshot            once
+//	      store.Read            the planner has read beyond the snapshot     the snapshot has everything
+//	        loadFull            a VPC changed while its rows were read       store.maxReadsByUUID, then a scan
+//	        plan.Build
+//	          resolveMutations  another VPC holds an allocated value         plan.maxProbes, then all records
+//	          classifyAll       a resource needs a repair, or is kept        twice for each resource
+//	    commitSteps
+//	      commitAfterDeletion   another deletion has overtaken a creation    maxDeletionWaits, then no guard
+//
+// Only execute has a delay between its rounds.
 type operation struct {
 	*Engine
 	selection store.Selection

@@ -34,6 +34,7 @@ linters:
           list-mode: lax
           allow:
             - github.com/ovn-vpc/ovn-vpc/nbdb
+            - github.com/ovn-vpc/ovn-vpc/internal/panics
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: &upward
             - {pkg: github.com/ovn-vpc/ovn-vpc, desc: a package may import only the layers below it}
@@ -45,6 +46,9 @@ linters:
             - github.com/ovn-vpc/ovn-vpc/nbdb/txn
             - github.com/ovn-vpc/ovn-vpc/internal/progress
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
+          deny: *upward
+        panics:
+          files: ["${base-path}/internal/panics/*.go", "!$test"]
           deny: *upward
         translate:
           files: ["${base-path}/translate/**", "!$test"]

@@ -52,7 +52,8 @@ type DynamicHandler interface {
 //
 // Monitor uses a connection of its own. It returns an error, after the last call
 // of h, when ctx ends, the connection breaks, or the server is unresponsive, loses
-// its cluster or, with LeaderOnly, its leadership.
+// its cluster or, with LeaderOnly, its leadership. A panic in Update ends the
+// monitor with a *panics.Error.
 //
 // If it ends because no usable server responds, all other calls of the client fail
 // immediately until another Monitor finds a server or ends for another reason.

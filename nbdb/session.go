@@ -17,6 +17,8 @@ import (
 	"github.com/cenkalti/rpc2"
 	"github.com/cenkalti/rpc2/jsonrpc"
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
 // serverDatabase describes the other databases of a server (ovsdb-server(5)).
@@ -202,7 +204,7 @@ func (r *updateReceiver) UnmarshalJSON(data []byte) error {
 	// Updates that follow a failed one would give an inconsistent state.
 	err := cmp.Or(context.Cause(r.session.ctx), json.Unmarshal(data, &tables))
 	if err == nil {
-		err = r.apply(tables)
+		err = panics.Catch(func() error { return r.apply(tables) })
 	}
 	if err != nil {
 		r.session.end(err)

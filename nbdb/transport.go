@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/cenkalti/rpc2"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
 // ContainsNUL reports whether a string in encoded JSON contains U+0000, which makes
@@ -86,6 +88,15 @@ func (c *sessionCodec) ReadHeader(request *rpc2.Request, response *rpc2.Response
 		}
 	}()
 	return c.Codec.ReadHeader(request, response)
+}
+
+// ReadResponseBody keeps a panic of a decoder inside the session. It runs in rpc2's own goroutine.
+func (c *sessionCodec) ReadResponseBody(reply any) error {
+	err := panics.Catch(func() error { return c.Codec.ReadResponseBody(reply) })
+	if errors.As(err, new(*panics.Error)) {
+		c.end(err) // rpc2 passes on only the text.
+	}
+	return err
 }
 
 // WriteRequest reports a failed write as rpc2.ErrShutdown, which rpc2 also uses

@@ -18,7 +18,10 @@ import (
 	"time"
 	"unicode"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -82,26 +85,29 @@ type request[T any] struct {
 func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req request[T]) Answers[T] {
 	answers := Answers[T]{Values: map[string]T{}, Failures: map[string]string{}}
 	var mu sync.Mutex
-	var requests sync.WaitGroup
-	slots := make(chan struct{}, maxConcurrent)
+	var requests errgroup.Group
+	requests.SetLimit(maxConcurrent)
 	for chassis, url := range urls {
 		if !c.CanAsk(url) {
 			continue
 		}
-		slots <- struct{}{}
-		requests.Go(func() {
-			defer func() { <-slots }()
-			value, err := req.send(ctx, c, chassis, url)
-			mu.Lock()
-			defer mu.Unlock()
-			if err == nil {
-				answers.Values[chassis] = value
-			} else if ctx.Err() == nil { // otherwise the agent is not to blame
-				answers.Failures[chassis] = sanitize(err.Error())
-			}
+		requests.Go(func() error {
+			return panics.Catch(func() error {
+				value, err := req.send(ctx, c, chassis, url)
+				mu.Lock()
+				defer mu.Unlock()
+				if err == nil {
+					answers.Values[chassis] = value
+				} else if ctx.Err() == nil { // otherwise the agent is not to blame
+					answers.Failures[chassis] = sanitize(err.Error())
+				}
+				return nil
+			})
 		})
 	}
-	requests.Wait()
+	if caught := requests.Wait(); caught != nil {
+		panic(caught) // in the caller's goroutine, whose guard reports it
+	}
 	return answers
 }
 

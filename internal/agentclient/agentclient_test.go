@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -60,4 +62,13 @@ func TestClientDistrustsHypervisors(t *testing.T) {
 	}, "shop", func(string) uint64 { return 0 })
 	require.Len(t, drops.Values, 1)
 	assert.Equal(t, "a b ", drops.Values["valid"].Items[0].Row+drops.Values["valid"].Items[0].Attachment)
+}
+
+func TestPanicInARequestReachesTheCaller(t *testing.T) {
+	r := panictest.NewRecorder()
+	broken := request[struct{}]{path: func(string) string { panic("a defect") }}
+	require.Error(t, r.Guard.Do(r.Log, panics.Request, func() {
+		getAll(t.Context(), new(Client), map[string]string{"hv1": "http://127.0.0.1:1"}, broken)
+	}))
+	r.Require(t, panics.Request, 1, ".send(")
 }

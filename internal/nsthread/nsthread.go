@@ -6,10 +6,13 @@ import (
 	"runtime"
 
 	"github.com/vishvananda/netns"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
 // Run runs f on a dedicated OS thread, so that f may switch network namespaces. If
 // the original namespace cannot be restored, the thread stays locked and the runtime discards it.
+// A panic in f is returned as a *panics.Error.
 func Run(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
@@ -21,7 +24,7 @@ func Run(f func() error) error {
 			return
 		}
 		defer original.Close()
-		err = f()
+		err = panics.Catch(f)
 		if netns.Set(original) == nil {
 			runtime.UnlockOSThread()
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -63,9 +64,11 @@ func (s Southbound) WatchRequests(ctx context.Context, chassis string, changed f
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	go func() {
 		defer close(r.stopped)
-		err := s.Monitor(r.ctx, r, byName,
-			nbdb.Query{Model: &requestRow{}, Columns: columns, Where: map[string]any{"requested_chassis": uuid}},
-			nbdb.Query{Model: &requestRow{}, Columns: columns, Contains: map[string][]string{"requested_additional_chassis": {uuid}}})
+		err := panics.Catch(func() error {
+			return s.Monitor(r.ctx, r, byName,
+				nbdb.Query{Model: &requestRow{}, Columns: columns, Where: map[string]any{"requested_chassis": uuid}},
+				nbdb.Query{Model: &requestRow{}, Columns: columns, Contains: map[string][]string{"requested_additional_chassis": {uuid}}})
+		})
 		if !errors.Is(err, context.Canceled) {
 			s.Close() // Otherwise the client may fail the select that starts the next watch.
 		}
@@ -103,6 +106,9 @@ func (r *Requests) Ready(func(context.Context) error) { close(r.ready) }
 // Done returns a channel that is closed when the watch has ended.
 func (r *Requests) Done() <-chan struct{} { return r.ctx.Done() }
 
+// Err returns the reason why the watch has ended, or nil while it runs.
+func (r *Requests) Err() error { return context.Cause(r.ctx) }
+
 // Close ends the watch and waits for its connection to close.
 func (r *Requests) Close() {
 	r.cancel(nil)
@@ -113,7 +119,7 @@ func (r *Requests) Close() {
 func (r *Requests) List() ([]Request, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := context.Cause(r.ctx); err != nil {
+	if err := r.Err(); err != nil {
 		return nil, fmt.Errorf("listing requested ports: %w", err)
 	}
 	var requests []Request

@@ -3,13 +3,11 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +15,7 @@ import (
 	"github.com/urfave/negroni/v3"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -102,7 +101,7 @@ func serveConsole(files map[string]http.Handler) negroni.HandlerFunc {
 	}
 }
 
-// requestLogger is the outermost middleware. It assigns a request ID, recovers from panics and
+// requestLogger is the outermost middleware. It assigns a request ID and
 // writes the access log, which is also the audit trail.
 type requestLogger struct {
 	log     *slog.Logger
@@ -122,7 +121,7 @@ func (l *requestLogger) ServeHTTP(w http.ResponseWriter, r *http.Request, next h
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	r, info := withRequestInfo(r)
 	rw := negroni.NewResponseWriter(w)
-	defer func() { // also runs if handlePanic aborts the connection
+	defer func() { // also runs if recoverRequest aborts the connection
 		attrs := []any{"method", sanitize(r.Method), "path", sanitize(r.URL.EscapedPath()), "route", info.route,
 			"status", rw.Status(), "bytes", rw.Size(), "duration", l.now().Sub(started),
 			"caller", info.caller.Name, "client", r.RemoteAddr, "request", id}
@@ -131,25 +130,22 @@ func (l *requestLogger) ServeHTTP(w http.ResponseWriter, r *http.Request, next h
 		}
 		l.log.InfoContext(r.Context(), "request", attrs...)
 	}()
-	defer func() {
-		if cause := recover(); cause != nil {
-			l.handlePanic(rw, r, cause)
-		}
-	}()
 	next(rw, r)
 }
 
-// handlePanic responds with 500. If the response has already started, it aborts the connection so
-// that the client notices the truncation.
-func (l *requestLogger) handlePanic(w negroni.ResponseWriter, r *http.Request, cause any) {
-	if err, ok := cause.(error); ok && errors.Is(err, http.ErrAbortHandler) {
+// recoverRequest is middleware that responds to a panic with 500. If the response has already
+// started, it aborts the connection so that the client notices the truncation.
+func (s *Server) recoverRequest(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+	rw := negroni.NewResponseWriter(w)
+	err := s.engine.Panics.Do(s.log, panics.Request, func() { next(rw, r) })
+	if err == nil {
+		return
+	}
+	s.log.ErrorContext(r.Context(), "request failed", "error", err, "request", requestID(w))
+	if rw.Written() {
 		panic(http.ErrAbortHandler)
 	}
-	l.log.ErrorContext(r.Context(), "handler panicked", "cause", fmt.Sprint(cause), "request", requestID(w), "stack", string(debug.Stack()))
-	if w.Written() {
-		panic(http.ErrAbortHandler)
-	}
-	problem.Write(w, problem.New(problem.Internal, "search the server log for the request ID"))
+	problem.Write(rw, problem.New(problem.Internal, "search the server log for the request ID"))
 }
 
 // requestID returns the ID that requestLogger assigned.

@@ -17,6 +17,8 @@ import (
 	"github.com/urfave/negroni/v3"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -27,6 +29,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/throttle"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
 )
+
+// restartDelay is the pause before a loop that has panicked starts again.
+const restartDelay = time.Second
 
 // Options configures a Server. Engine, Metrics, Log, Now and Rand are required, as is either
 // TokenFile or Insecure.
@@ -88,9 +93,10 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := *o.Engine // a copy, so that the caller's engine does not get the cache and the observer
+	e := *o.Engine // a copy, so that the caller's engine does not get the cache, the observer and the guard
+	e.Panics = &panics.Guard{}
 	hub := watch.NewHub(o.Rand(), o.Now)
-	recorder, err := metrics.Register(o.Metrics, metrics.Options{Hub: hub, Engine: &e, Log: o.Log, Now: o.Now})
+	recorder, err := metrics.Register(o.Metrics, metrics.Options{Hub: hub, Engine: &e, Panics: e.Panics, Log: o.Log, Now: o.Now})
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +114,7 @@ func New(o Options) (*Server, error) {
 		rand:          o.Rand,
 	}
 	s.driftLoop = reconcile.New(reconcile.Options{Mode: cmp.Or(o.Drift, api.DriftModeOff), Interval: o.DriftInterval,
-		Engine: &e, Ready: hub.Ready, Log: o.Log, Now: o.Now})
+		Engine: &e, Ready: hub.Ready, Panics: e.Panics, Log: o.Log, Now: o.Now})
 	if err := o.Metrics.Register(s.driftLoop); err != nil {
 		return nil, err
 	}
@@ -123,6 +129,7 @@ func New(o Options) (*Server, error) {
 	routes := s.newRouter()
 	s.Handler = negroni.New(
 		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand, isWrite: routes.isWrite},
+		negroni.HandlerFunc(s.recoverRequest),
 		recordMetrics(recorder),
 		&requestGuard{timeout: o.RequestTimeout, loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
 		serveConsole(consoleFiles),
@@ -136,19 +143,37 @@ func New(o Options) (*Server, error) {
 // Run monitors the database, reloads the token file, checks for drift, probes the chassis, reacts to failures and rolls back
 // changes that are not confirmed in time. It blocks until ctx is done and closes all watches before it returns.
 func (s *Server) Run(ctx context.Context) error {
-	go s.authenticator.Run(ctx)
-	go s.engine.RollBackExpired(ctx)
-	var checking sync.WaitGroup
-	checking.Go(func() { s.driftLoop.Run(ctx) })
+	var loops sync.WaitGroup
+	loops.Go(func() { s.keepRunning(ctx, panics.Tokens, s.authenticator.Run) })
+	loops.Go(func() { s.keepRunning(ctx, panics.Expiry, s.engine.RollBackExpired) })
+	loops.Go(func() { s.keepRunning(ctx, panics.Drift, s.driftLoop.Run) })
 	if s.engine.SB != nil {
-		checking.Go(func() { s.failoverLoop.Run(ctx) })
+		loops.Go(func() { s.keepRunning(ctx, panics.Failover, s.failoverLoop.Run) })
 	}
 	if s.probeInterval > 0 && s.engine.SB != nil {
-		checking.Go(func() { s.engine.MonitorLiveness(ctx, s.probeInterval, s.recordProbe) })
+		loops.Go(func() { s.keepRunning(ctx, panics.Probe, s.monitorLiveness) })
 	}
-	defer checking.Wait()
+	defer loops.Wait()
 	defer s.hub.Close()
 	return s.engine.Watch(ctx, newMonitorLogger(s.hub, s.log))
+}
+
+// keepRunning calls loop, and calls it again after each panic. A loop that works on several VPCs or
+// steps also guards each of those, so that the others get their turn.
+func (s *Server) keepRunning(ctx context.Context, task panics.Task, loop func(context.Context)) {
+	for s.engine.Panics.Do(s.log, task, func() { loop(ctx) }) != nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(restartDelay):
+		}
+	}
+}
+
+func (s *Server) monitorLiveness(ctx context.Context) {
+	// After a panic, the metrics must not keep the result of the last probe.
+	defer s.recorder.Probed(engine.LivenessReport{Northd: health.Northd{State: health.NorthdUnknown}, Interval: s.probeInterval})
+	s.engine.MonitorLiveness(ctx, s.probeInterval, s.recordProbe)
 }
 
 func (s *Server) recordProbe(report engine.LivenessReport) {
@@ -164,5 +189,5 @@ func (s *Server) ProbeHandler() http.Handler {
 	mux.HandleFunc("GET /readyz", s.serveReadyz)
 	mux.HandleFunc("GET /version", s.serveVersion)
 	mux.Handle("GET /metrics", s.metricsHandler())
-	return negroni.New(&requestGuard{origin: http.NewCrossOriginProtection()}, negroni.Wrap(mux))
+	return negroni.New(negroni.HandlerFunc(s.recoverRequest), &requestGuard{origin: http.NewCrossOriginProtection()}, negroni.Wrap(mux))
 }

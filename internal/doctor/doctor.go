@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -145,8 +146,12 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	}
 	d.probed = make(chan probeResult, 1)
 	go func() {
-		liveness, err := e.Probe(ctx)
-		d.probed <- probeResult{liveness, err}
+		var result probeResult
+		result.err = e.Panics.Run(e.Log, panics.Probe, func() (err error) {
+			result.liveness, err = e.Probe(ctx)
+			return err
+		})
+		d.probed <- result
 	}()
 	progress.Report(ctx, "reading the resources")
 	d.specsErr = e.ReadAll(ctx, func(graph *model.Graph) { d.specs = extractSpecs(graph) })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/history"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -169,13 +170,15 @@ func (e *Engine) expireAll(ctx context.Context, logged map[string]bool) {
 	}
 	err := e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
 		for _, u := range history.Expired(snap, e.Now()) {
-			err := e.rollBackUnconfirmed(ctx, u)
+			// The expired change is stored, so its panic would recur in each round, before the turn of other VPCs.
+			log := e.Log.With("vpc", u.VPC)
+			err := e.Panics.Run(log, panics.Expiry, func() error { return e.rollBackUnconfirmed(ctx, u) })
 			if err == nil || hasErrorType[*api.ConflictError](err) {
 				continue // after a conflict, another process has ended the wait or the next round tries again
 			}
 			if !logged[u.ID+u.VPC] {
 				logged[u.ID+u.VPC] = true
-				e.Log.Warn("an expired change remains", "error", err)
+				log.Warn("an expired change remains", "error", err)
 			}
 		}
 		return nil

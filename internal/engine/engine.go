@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -36,6 +37,7 @@ type Engine struct {
 	// Cache is optional. It serves reads while Watch is running.
 	Cache    *store.Cache
 	Observer Observer // optional
+	Panics   *panics.Guard
 	Log      *slog.Logger
 	Now      func() time.Time
 	// Rand varies the allocated addresses after a conflict.
@@ -101,6 +103,7 @@ func New(nb nbdb.Database, owner, manager string) *Engine {
 		Options:       Options{Manager: manager},
 		Now:           time.Now,
 		Rand:          rand.Uint64,
+		Panics:        &panics.Guard{},
 		Log:           slog.New(slog.DiscardHandler),
 		queues:        &queues{waiting: map[queueKey][]*queuedEdit{}},
 		probing:       &sync.Mutex{},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -37,4 +38,17 @@ func (e *Engine) RunLivenessRound(ctx context.Context, interval time.Duration) L
 	m := &livenessMonitor{engine: e, interval: interval, failedChassis: map[string]bool{}}
 	report, _ := m.runRound(ctx)
 	return report
+}
+
+// RunExpiryRound runs one round of RollBackExpired.
+func (e *Engine) RunExpiryRound(ctx context.Context) { e.expireAll(ctx, map[string]bool{}) }
+
+// ReadWatchedObject returns a resource as Watch delivers it. It calls beforeStatus once it has the record.
+func (e *Engine) ReadWatchedObject(ctx context.Context, id model.ID, beforeStatus func()) (object *api.Object, err error) {
+	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
+		beforeStatus()
+		object = e.watchedObject(ctx, snap, id)
+		return nil
+	})
+	return object, err
 }

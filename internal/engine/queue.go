@@ -3,11 +3,11 @@ package engine
 import (
 	"context"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -69,7 +69,7 @@ func (q *queues) runWorker(key queueKey) {
 	for batch := q.takeBatch(key); len(batch) > 0; batch = q.takeBatch(key) {
 		e := batch[0].engine
 		start := e.Now()
-		outcomes := executeBatch(batch)
+		outcomes := executeGuarded(batch)
 		if e.Observer != nil && key.lifecycle == model.Runtime {
 			e.Observer.Batched(len(batch), e.Now().Sub(start))
 		}
@@ -111,15 +111,17 @@ func (q *queuedEdit) isBatchable() bool {
 		o.Openings == nil && !o.DryRun && o.PlanDigest == ""
 }
 
-// executeBatch runs until all callers have given up. It recovers from panics,
-// because the worker is outside the HTTP server's own recovery.
-func executeBatch(batch []*queuedEdit) (outcomes []editOutcome) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			batch[0].engine.Log.Error("panic during an edit", "cause", cause, "stack", string(debug.Stack()))
-			outcomes = slices.Repeat([]editOutcome{{err: fmt.Errorf("internal error: %v", cause)}}, len(batch))
-		}
-	}()
+// executeGuarded fails all edits of a batch after a panic.
+func executeGuarded(batch []*queuedEdit) (outcomes []editOutcome) {
+	e := batch[0].engine
+	if err := e.Panics.Do(e.Log, panics.Edit, func() { outcomes = executeBatch(batch) }); err != nil {
+		return slices.Repeat([]editOutcome{{err: err}}, len(batch))
+	}
+	return outcomes
+}
+
+// executeBatch runs until all callers have given up.
+func executeBatch(batch []*queuedEdit) []editOutcome {
 	if len(batch) == 1 {
 		return executeEdits(batch[0].ctx, batch)
 	}

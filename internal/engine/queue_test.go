@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -210,10 +211,12 @@ func TestCancelledEditFailsAlone(t *testing.T) {
 
 func TestQueueSurvivesPanic(t *testing.T) {
 	f := newFixture(t, shop)
+	r := f.recordPanics()
 	f.intercept(func(func() error) error { panic("injected") })
 	for _, o := range f.editTogether(createAttachments("app", 2)...) {
 		require.ErrorContains(t, o.err, "internal error: injected")
 	}
+	r.Require(t, panics.Edit, 1, "TestQueueSurvivesPanic")
 	f.edit(create(attachment("a", "app")))
 }
 

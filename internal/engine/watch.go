@@ -8,6 +8,7 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -63,7 +64,7 @@ func (e *Engine) WatchVPC(ctx context.Context, vpc string, handler EventHandler)
 	})
 }
 
-// deliverEvents passes the updates of a monitor to a handler, and starts the monitor again when it fails.
+// deliverEvents passes the updates of a monitor to a handler, and starts the monitor again when it fails or panics.
 func (e *Engine) deliverEvents(ctx context.Context, handler EventHandler, monitor func(context.Context, store.WatchFunc) error) error {
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(150*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(3*time.Second), backoff.WithMaxElapsedTime(0))
@@ -82,14 +83,16 @@ func (e *Engine) deliverEvents(ctx context.Context, handler EventHandler, monito
 			}
 		}
 		if before == nil {
-			delays.Reset()
 			handler.Reset(all)
+			delays.Reset()
 		} else if len(events) > 0 {
 			handler.Change(events)
 		}
 	}
-	return backoff.RetryNotify(func() error { return monitor(ctx, notify) },
-		backoff.WithContext(delays, ctx), func(err error, _ time.Duration) { handler.Lost(err) })
+	runMonitor := func() error {
+		return e.Panics.Run(e.Log, panics.Watch, func() error { return monitor(ctx, notify) })
+	}
+	return backoff.RetryNotify(runMonitor, backoff.WithContext(delays, ctx), func(err error, _ time.Duration) { handler.Lost(err) })
 }
 
 // addLinkEnds adds the resources whose status may follow the changed ones, also in other VPCs.
@@ -144,6 +147,11 @@ func (e *Engine) watchedObject(ctx context.Context, snap *store.Snapshot, id mod
 	}
 	withoutSouthbound := *e
 	withoutSouthbound.SB = nil
-	states, _ := withoutSouthbound.readStates(ctx, snap, snap.Graph, []*model.Resource{r}) // a watched snapshot needs no I/O
-	return &api.Object{Resource: r, Status: r.Status(snap.Graph, states[0])}
+	object := &api.Object{Resource: r}
+	// After a panic, the resource has no status. Ending the monitor would take the cache from all VPCs.
+	_ = e.Panics.Do(e.Log, panics.Watch, func() {
+		states, _ := withoutSouthbound.readStates(ctx, snap, snap.Graph, []*model.Resource{r}) // a watched snapshot needs no I/O
+		object.Status = r.Status(snap.Graph, states[0])
+	})
+	return object
 }

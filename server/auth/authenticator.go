@@ -107,7 +107,7 @@ func (a *Authenticator) Principals() []Principal {
 }
 
 // Run reloads the token file and revokes expired grants every second until ctx is done. While the
-// file is unreadable or invalid, the previous grants stay active. Call Run at most once.
+// file is unreadable or invalid, the previous grants stay active. Calls of Run must not overlap.
 func (a *Authenticator) Run(ctx context.Context) {
 	if a.path == "" {
 		<-ctx.Done()

@@ -9,9 +9,7 @@ package failover
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"sync"
 	"time"
 
@@ -20,6 +18,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
 const (
@@ -96,9 +95,11 @@ func (l *Loop) requestRound() {
 func (l *Loop) Run(ctx context.Context) {
 	var monitoring sync.WaitGroup
 	defer monitoring.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // also ends the monitor after a panic
 	monitoring.Go(func() {
 		for ctx.Err() == nil {
-			l.recordResult(ctx, stepMonitor, l.opts.Engine.SB.RunMirror(ctx, l.mirror))
+			l.recordResult(ctx, stepMonitor, l.runGuarded(func() error { return l.opts.Engine.SB.RunMirror(ctx, l.mirror) }))
 			sleep(ctx, reconnectDelay)
 		}
 	})
@@ -129,24 +130,22 @@ func (l *Loop) runRound(ctx context.Context) {
 	l.runStep(ctx, stepBackends, l.reactToBackends)
 }
 
-// runStep calls react with a deadline. As in a request handler, a panic does not end the server.
+// runStep calls react with a deadline. A panic fails only this step.
 func (l *Loop) runStep(ctx context.Context, s step, react func(context.Context, *ovs.MirrorState) error) {
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	defer func() {
-		if cause := recover(); cause != nil {
-			l.opts.Log.Error("failover panicked", "step", s, "cause", fmt.Sprint(cause), "stack", string(debug.Stack()))
-			l.recordResult(ctx, s, fmt.Errorf("panic: %v", cause))
-		}
-	}()
 	state, err := l.mirror.Read(limited)
 	if errors.Is(err, ovs.ErrMirrorNotReady) {
 		return // RunMirror has returned the cause
 	}
 	l.recordResult(ctx, stepMonitor, err)
 	if err == nil {
-		l.recordResult(ctx, s, react(limited, state))
+		l.recordResult(ctx, s, l.runGuarded(func() error { return react(limited, state) }))
 	}
+}
+
+func (l *Loop) runGuarded(work func() error) error {
+	return l.opts.Engine.Panics.Run(l.opts.Log, panics.Failover, work)
 }
 
 // recordResult counts err, which may be nil, and logs it if it differs from the step's previous one.

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -366,4 +367,16 @@ func TestReadOnlySouthboundIsLoggedOnce(t *testing.T) {
 	require.Equal(t, 1, strings.Count(l.log.String(), "rejects writes to Service_Monitor"), l.log.String())
 	require.Subset(t, servertest.Scrape(t, l.registry),
 		[]string{`ovn_vpc_failover_errors_total{step="backends"} 2`, `ovn_vpc_failover_failing{step="backends"} 1`})
+}
+
+func TestPanicFailsOnlyItsStep(t *testing.T) {
+	f := newFixture(t)
+	l := f.newManualLoop("default", f.sandbox.SB())
+	l.runStep(t.Context(), stepUplinks, func(context.Context, *ovs.MirrorState) error { panic("a defect") })
+	require.Equal(t, 1, l.opts.Engine.Panics.Count(panics.Failover))
+	require.Regexp(t, "task=failover .*stack=.*TestPanicFailsOnlyItsStep", l.log.String())
+	require.Contains(t, servertest.Scrape(t, l.registry), `ovn_vpc_failover_failing{step="uplinks"} 1`)
+
+	l.runRound(t.Context())
+	require.Contains(t, servertest.Scrape(t, l.registry), `ovn_vpc_failover_failing{step="uplinks"} 0`)
 }

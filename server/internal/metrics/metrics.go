@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
 )
@@ -24,6 +25,7 @@ const namespace = "ovn_vpc"
 type Options struct {
 	Hub    *watch.Hub
 	Engine *engine.Engine
+	Panics *panics.Guard
 	Log    *slog.Logger
 	Now    func() time.Time
 }
@@ -61,14 +63,30 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	var errs []error
 	for _, c := range []prometheus.Collector{
 		r.requests, r.requestDuration, r.inFlight, r.batchSize, r.batchDuration, r.plans, r.replans, r.conflicts,
-		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers, newCapacityCollector(o),
-		newHealthCollector(o), newAgentCollector(o),
+		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers,
+		guardedCollector{newCapacityCollector(o), o}, guardedCollector{newHealthCollector(o), o}, guardedCollector{newAgentCollector(o), o},
 		r.liveness.northdState, r.liveness.northdBehind, r.liveness.chassis, r.liveness.probeInterval,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {
 		errs = append(errs, registry.Register(c))
 	}
+	for _, task := range panics.ListServerTasks() {
+		opts := counterOpts("panics_total", "Number of panics that the server has recovered from, by task.")
+		opts.ConstLabels = prometheus.Labels{"task": string(task)}
+		errs = append(errs, registry.Register(prometheus.NewCounterFunc(opts, func() float64 { return float64(o.Panics.Count(task)) })))
+	}
 	return r, errors.Join(errs...)
+}
+
+// guardedCollector omits the metrics of a collector that panics. The registry would fail the whole scrape.
+type guardedCollector struct {
+	prometheus.Collector
+	opts Options
+}
+
+// Collect implements prometheus.Collector.
+func (c guardedCollector) Collect(ch chan<- prometheus.Metric) {
+	_ = c.opts.Panics.Do(c.opts.Log, panics.Metrics, func() { c.Collector.Collect(ch) })
 }
 
 func newRecorder() *Recorder {

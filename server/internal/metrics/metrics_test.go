@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -22,7 +23,7 @@ import (
 
 func TestEngineMeasurementsAreExported(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	m, err := Register(registry, Options{Hub: watch.NewHub(7, time.Now)})
+	m, err := Register(registry, Options{Panics: &panics.Guard{}, Hub: watch.NewHub(7, time.Now)})
 	require.NoError(t, err)
 	var _ engine.Observer = m
 	m.Planned(0)
@@ -40,7 +41,7 @@ func TestEngineMeasurementsAreExported(t *testing.T) {
 	} {
 		require.Contains(t, lines, want)
 	}
-	_, err = Register(registry, Options{Hub: watch.NewHub(7, time.Now)})
+	_, err = Register(registry, Options{Panics: &panics.Guard{}, Hub: watch.NewHub(7, time.Now)})
 	require.Error(t, err, "registering twice must fail")
 }
 
@@ -51,7 +52,7 @@ func TestCapacityIsCachedAndOmittedWhileDisconnected(t *testing.T) {
 	t.Cleanup(client.Close)
 	registry, now := prometheus.NewRegistry(), time.Now()
 	h := watch.NewHub(7, time.Now)
-	_, err = Register(registry, Options{Hub: h, Engine: engine.New(client, "default", "server"), Now: func() time.Time { return now }})
+	_, err = Register(registry, Options{Panics: &panics.Guard{}, Hub: h, Engine: engine.New(client, "default", "server"), Now: func() time.Time { return now }})
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(servertest.Scrape(t, registry), "\n"), "addresses_free", "the database has not been read yet")
 

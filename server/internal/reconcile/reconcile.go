@@ -12,13 +12,13 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -53,9 +53,10 @@ type Options struct {
 	Interval time.Duration
 	Engine   Engine
 	// Ready returns an error while the database is not connected.
-	Ready func() error
-	Log   *slog.Logger
-	Now   func() time.Time
+	Ready  func() error
+	Panics *panics.Guard
+	Log    *slog.Logger
+	Now    func() time.Time
 }
 
 // Loop runs the checks and holds their latest results. It is a prometheus.Collector, and is safe
@@ -154,19 +155,14 @@ func (l *Loop) checkAll(ctx context.Context) error {
 	return nil
 }
 
-// runStep calls fn with a deadline, and then pauses. As in a request handler, a panic does not end the server.
-func (l *Loop) runStep(ctx context.Context, fn func(context.Context) error) (err error) {
+// runStep calls fn with a deadline, and then pauses. A panic fails only this step.
+func (l *Loop) runStep(ctx context.Context, fn func(context.Context) error) error {
 	start := l.opts.Now()
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer func() {
-		cancel()
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic: %v", cause)
-			l.opts.Log.Error("drift check panicked", "cause", fmt.Sprint(cause), "stack", string(debug.Stack()))
-		}
-		sleep(ctx, min(pauseFactor*l.opts.Now().Sub(start), maxPause))
-	}()
-	return fn(limited)
+	defer cancel()
+	err := l.opts.Panics.Run(l.opts.Log, panics.Drift, func() error { return fn(limited) })
+	sleep(ctx, min(pauseFactor*l.opts.Now().Sub(start), maxPause))
+	return err
 }
 
 // forgetOthers drops the results of deleted VPCs. The scopes must be sorted.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -36,7 +37,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, checks map[string]check) *fixture {
 	f := &fixture{t: t, checks: checks, logs: &servertest.LogBuffer{}, registry: prometheus.NewPedanticRegistry()}
-	f.Loop = New(Options{Mode: api.DriftModeRepair, Interval: time.Minute, Engine: f, Log: slog.New(slog.NewTextHandler(f.logs, nil)),
+	f.Loop = New(Options{Mode: api.DriftModeRepair, Interval: time.Minute, Engine: f, Panics: &panics.Guard{}, Log: slog.New(slog.NewTextHandler(f.logs, nil)),
 		Now: func() time.Time { return time.Unix(1000, 0) }})
 	f.registry.MustRegister(f.Loop)
 	return f
@@ -108,7 +109,9 @@ func TestOnlyChangesAreLogged(t *testing.T) {
 func TestFailingVPCDoesNotStopOthers(t *testing.T) {
 	f := newFixture(t, map[string]check{"a": failing(context.DeadlineExceeded), "b": func() (*engine.ScopeDrift, error) { panic("x") },
 		"c": finding("x")})
-	f.requirePassLogs("check failed", "check panicked", "check failed", "detected", "finding")
+	f.requirePassLogs("check failed", "check failed", "detected", "finding")
+	require.Equal(t, 1, f.opts.Panics.Count(panics.Drift))
+	require.Regexp(t, "task=drift cause=x stack=.*TestFailingVPCDoesNotStopOthers", f.logs.String())
 	lines := servertest.Scrape(t, f.registry)
 	require.Subset(t, lines, []string{`ovn_vpc_drift_check_failing{vpc="b"} 1`, `ovn_vpc_drift_findings{vpc="c"} 1`})
 	require.NotContains(t, lines, `ovn_vpc_drift_findings{vpc="a"} 0`, "a failed check proves nothing")

@@ -28,6 +28,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/observe"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -108,6 +109,7 @@ const (
 type Agent struct {
 	opts     Options
 	metrics  *metrics
+	panics   *panics.Guard
 	hooks    hookRunner
 	queue    *workQueue
 	uplinks  *uplink.Checker
@@ -134,6 +136,7 @@ func New(opts Options) (*Agent, error) {
 	a := &Agent{
 		opts:    opts,
 		metrics: newMetrics(),
+		panics:  &panics.Guard{},
 		hooks:   hookRunner{allowed: opts.AllowedPrograms, timeout: opts.HookTimeout, now: opts.Now},
 		queue:   newWorkQueue(opts.Now),
 	}
@@ -141,6 +144,9 @@ func New(opts Options) (*Agent, error) {
 	a.opts.Southbound.Database = nbdb.Southbound
 	a.opts.Southbound.Logger = opts.Log
 	a.opts.Southbound.InactivityTimeout = southboundInactivityTimeout
+	if err := registerPanicCounters(opts.Registerer, a.panics); err != nil {
+		return nil, fmt.Errorf("registering metrics: %w", err)
+	}
 	if slices.Contains(opts.Services, ServicePlugs) {
 		if err := a.metrics.register(opts.Registerer); err != nil {
 			return nil, fmt.Errorf("registering metrics: %w", err)
@@ -156,6 +162,7 @@ func New(opts Options) (*Agent, error) {
 		RecoveryTime: opts.UplinkRecoveryTime,
 		Timeout:      opts.Timeout,
 		Registerer:   opts.Registerer,
+		Panics:       a.panics,
 		Log:          opts.Log.With("service", ServiceUplinks),
 		Now:          opts.Now,
 	})
@@ -170,6 +177,7 @@ func New(opts Options) (*Agent, error) {
 		Owner:      opts.Owner,
 		Timeout:    opts.Timeout,
 		Registerer: opts.Registerer,
+		Panics:     a.panics,
 		Log:        opts.Log.With("service", ServiceDNS),
 		Now:        opts.Now,
 	})
@@ -184,6 +192,7 @@ func New(opts Options) (*Agent, error) {
 			Owner:      opts.Owner,
 			Timeout:    opts.Timeout,
 			Registerer: opts.Registerer,
+			Panics:     a.panics,
 			Log:        opts.Log.With("service", ServiceObserve),
 			Now:        opts.Now,
 		})
@@ -196,15 +205,15 @@ func New(opts Options) (*Agent, error) {
 }
 
 // Run runs the services until ctx is canceled, and then returns nil. Each service retries on its
-// own while a database is unreachable.
+// own while a database is unreachable, and after a panic.
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.close()
 	defer a.queue.wait()
 	var services sync.WaitGroup
 	defer services.Wait()
-	services.Go(func() { a.reportReady(ctx) })
+	services.Go(func() { _ = a.panics.Do(a.opts.Log, panics.Announce, func() { a.reportReady(ctx) }) })
 	var host ovs.Host
-	a.retry(ctx, "cannot start, retrying", func(ctx context.Context) (err error) {
+	a.retry(ctx, panics.Announce, "cannot start, retrying", func(ctx context.Context) (err error) {
 		host, _, err = a.lockChassis(ctx)
 		return err
 	})
@@ -212,7 +221,9 @@ func (a *Agent) Run(ctx context.Context) error {
 		return nil
 	}
 	services.Go(func() {
-		a.retry(ctx, "cannot announce the agent, retrying", func(ctx context.Context) error { return a.keepAnnounced(ctx, host.Chassis) })
+		a.retry(ctx, panics.Announce, "cannot announce the agent, retrying", func(ctx context.Context) error {
+			return a.keepAnnounced(ctx, host.Chassis)
+		})
 	})
 	services.Go(func() { a.uplinks.Run(ctx) })
 	services.Go(func() { a.dns.Run(ctx) })
@@ -223,19 +234,19 @@ func (a *Agent) Run(ctx context.Context) error {
 		services.Go(func() { a.runAPI(ctx, host.Chassis) })
 	}
 	if slices.Contains(a.opts.Services, ServicePlugs) {
-		services.Go(func() { a.retry(ctx, "cannot watch ports, retrying", a.runSession) })
+		services.Go(func() { a.retry(ctx, panics.Plugs, "cannot watch ports, retrying", a.runSession) })
 	} else {
 		a.firstTasksStarted.Store(true)
 	}
 	return nil
 }
 
-// retry calls attempt with backoff until it succeeds or ctx is canceled.
-func (a *Agent) retry(ctx context.Context, message string, attempt func(context.Context) error) {
+// retry calls attempt with backoff until it succeeds or ctx is canceled. A panic counts as a failure.
+func (a *Agent) retry(ctx context.Context, task panics.Task, message string, attempt func(context.Context) error) {
 	delay := initialBackoff
 	for ctx.Err() == nil {
 		startedAt := a.opts.Now()
-		err := attempt(ctx)
+		err := a.panics.Run(a.opts.Log, task, func() error { return attempt(ctx) })
 		if err == nil || ctx.Err() != nil {
 			break
 		}
@@ -249,8 +260,6 @@ func (a *Agent) retry(ctx context.Context, message string, attempt func(context.
 		delay = min(2*delay, maxReconnectBackoff)
 	}
 }
-
-var errMonitorClosed = errors.New("southbound connection lost or chassis deleted")
 
 // runSession opens a session and syncs ports on every change, until the monitor closes, a sync
 // fails or ctx is canceled.
@@ -277,7 +286,7 @@ func (a *Agent) runSession(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 		case <-s.requests.Done():
-			err = errMonitorClosed
+			err = fmt.Errorf("southbound connection lost or chassis deleted: %w", s.requests.Err())
 		case <-s.syncRequested:
 			err = sleepContext(ctx, debounceDelay)
 		case <-a.queue.finished:

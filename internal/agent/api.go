@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -30,6 +31,7 @@ func (a *Agent) newAPIServer() *httpapi.Server {
 		TLS:        a.opts.API.TLS,
 		Clients:    a.opts.API.Clients,
 		ReadStatus: a.readAPIStatus,
+		Panics:     a.panics,
 		Log:        a.opts.Log.With("service", "api"),
 	}
 	if a.observer != nil {
@@ -41,7 +43,7 @@ func (a *Agent) newAPIServer() *httpapi.Server {
 // runAPI chooses the address of the API, and serves there until ctx is canceled. It does not
 // follow later changes of the tunnel address.
 func (a *Agent) runAPI(ctx context.Context, chassis string) {
-	a.retry(ctx, "cannot serve the API, retrying", func(ctx context.Context) error {
+	a.retry(ctx, panics.API, "cannot serve the API, retrying", func(ctx context.Context) error {
 		address, err := a.findAPIAddress(ctx, chassis)
 		if err != nil {
 			return err

@@ -4,7 +4,11 @@ import (
 	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
+
+const namespace = "ovn_vpc_agent"
 
 // metrics holds the agent's Prometheus collectors.
 type metrics struct {
@@ -19,7 +23,6 @@ type metrics struct {
 }
 
 func newMetrics() *metrics {
-	const namespace = "ovn_vpc_agent"
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help})
 	}
@@ -48,6 +51,17 @@ func (m *metrics) register(r prometheus.Registerer) error {
 		m.plugged, m.failing, m.connected, m.plugs, m.unplugs, m.failures, m.plugDuration, m.hookDuration,
 	} {
 		errs = append(errs, r.Register(c))
+	}
+	return errors.Join(errs...)
+}
+
+// registerPanicCounters exports the counts of a guard. Unlike the metrics above, they also exist without the service plugs.
+func registerPanicCounters(r prometheus.Registerer, guard *panics.Guard) error {
+	var errs []error
+	for _, task := range panics.ListAgentTasks() {
+		opts := prometheus.CounterOpts{Namespace: namespace, Name: "panics_total", ConstLabels: prometheus.Labels{"task": string(task)},
+			Help: "Total number of panics that the agent has recovered from, by task."}
+		errs = append(errs, r.Register(prometheus.NewCounterFunc(opts, func() float64 { return float64(guard.Count(task)) })))
 	}
 	return errors.Join(errs...)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -53,16 +54,19 @@ func isHookUnfinished(text string) bool {
 	return state == hookPending || state == hookRunning
 }
 
-// run reconciles the port, and logs and records any error. It is the job passed to the queue.
+// run reconciles the port, and logs and records any error or panic. It is the job passed to the queue.
 func (t *task) run(ctx context.Context, releaseSlot func()) (changed bool, err error) {
 	log := t.opts.Log.With("port", t.port)
-	changed, err = t.reconcile(ctx, releaseSlot)
+	err = t.panics.Run(log, panics.Plugs, func() (err error) {
+		changed, err = t.reconcile(ctx, releaseSlot)
+		return err
+	})
 	if err == nil || ctx.Err() != nil {
 		return changed, err
 	}
 	t.metrics.failures.Inc()
 	log.WarnContext(ctx, "failed to reconcile port, retrying", "error", err)
-	if recordErr := t.recordError(ctx, err); recordErr != nil {
+	if recordErr := t.panics.Run(log, panics.Plugs, func() error { return t.recordError(ctx, err) }); recordErr != nil {
 		log.WarnContext(ctx, "failed to record the error in Open vSwitch", "error", recordErr)
 	}
 	return changed, err

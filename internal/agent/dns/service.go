@@ -23,6 +23,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -40,7 +41,7 @@ const keyOwner = nbdb.KeyPrefix + "dns-owner"
 // IsResolverPort reports whether an interface leads to a resolver of any installation.
 func IsResolverPort(i ovs.Interface) bool { return i.ExternalIDs[keyOwner] != "" }
 
-// Options configures a Service. Registerer, Log and Now are required.
+// Options configures a Service. Registerer, Panics, Log and Now are required.
 type Options struct {
 	// Disabled turns the resolvers off. The Service then only removes the ports of an earlier run.
 	Disabled bool
@@ -56,6 +57,7 @@ type Options struct {
 	// Timeout limits the database requests of each check of the interfaces.
 	Timeout    time.Duration
 	Registerer prometheus.Registerer
+	Panics     *panics.Guard
 	Log        *slog.Logger
 	Now        func() time.Time
 }
@@ -96,12 +98,16 @@ func New(opts Options) (*Service, error) {
 	}
 	selector := &zoneSelector{owner: opts.Owner, now: opts.Now, leftAt: map[string]time.Time{}}
 	monitor := func(ctx context.Context, sb ovs.Southbound) error {
-		return selector.watch(ctx, sb, s.chassis.Load().(string), s.offerZones)
+		return s.runGuarded(func() error { return selector.watch(ctx, sb, s.chassis.Load().(string), s.offerZones) })
 	}
 	s.watcher = ovs.NewWatcher(opts.Southbound, monitor, func(ctx context.Context, err error) {
 		opts.Log.WarnContext(ctx, "cannot watch the names of VPCs, retrying", "error", err)
 	})
 	return s, nil
+}
+
+func (s *Service) runGuarded(work func() error) error {
+	return s.opts.Panics.Run(s.opts.Log, panics.DNS, work)
 }
 
 // offerZones passes zones to Run without blocking. It has only one caller at a time.
@@ -116,7 +122,7 @@ func (s *Service) offerZones(zones map[string]zoneData) {
 // Run answers queries until ctx is canceled, and then removes the ports. It logs errors and continues.
 func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
-	defer s.stop(context.WithoutCancel(ctx))
+	defer func() { _ = s.opts.Panics.Do(s.opts.Log, panics.DNS, func() { s.stop(context.WithoutCancel(ctx)) }) }()
 	check := time.NewTimer(0)
 	defer check.Stop()
 	var lastError string
@@ -129,7 +135,7 @@ func (s *Service) Run(ctx context.Context) {
 				check.Reset(0)
 			}
 		case <-check.C:
-			err := s.checkInterfaces(ctx)
+			err := s.runGuarded(func() error { return s.checkInterfaces(ctx) })
 			if err == nil {
 				lastError = ""
 			} else if ctx.Err() == nil && err.Error() != lastError {
@@ -171,24 +177,27 @@ func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (ch
 	for name, z := range zones {
 		v := s.vpcs[name]
 		if v == nil {
-			v = &servedVPC{server: resolver.New(resolver.Options{VPC: name, Metrics: s.metrics.queries, Log: s.opts.Log})}
-			v.setZone(z)
+			v = &servedVPC{server: resolver.New(resolver.Options{VPC: name, Metrics: s.metrics.queries, Panics: s.opts.Panics, Log: s.opts.Log})}
+			s.setZone(v, z)
 			s.vpcs[name] = v
 			changed = true
 		} else if !z.equal(v.zone) {
-			v.setZone(z)
+			s.setZone(v, z)
 		}
 	}
 	return changed
 }
 
-func (v *servedVPC) setZone(z zoneData) {
+func (s *Service) setZone(v *servedVPC, z zoneData) {
 	v.zone = z
-	var config translate.DNSConfig
-	v.zoneErr = json.Unmarshal([]byte(z.config), &config)
-	if v.zoneErr == nil {
+	v.zoneErr = s.runGuarded(func() error {
+		var config translate.DNSConfig
+		if err := json.Unmarshal([]byte(z.config), &config); err != nil {
+			return err
+		}
 		v.server.Update(config, z.attachments)
-	}
+		return nil
+	})
 }
 
 func (v *servedVPC) closeEndpoint() {
@@ -210,17 +219,17 @@ func (s *Service) readHost(ctx context.Context) (ovs.Host, error) {
 func (s *Service) checkInterfaces(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
+	failing := len(s.vpcs) // until the resolvers are known to have their ports
+	defer func() { s.metrics.setVPCs(len(s.vpcs), failing) }()
 	host, err := s.readHost(ctx)
 	if err != nil {
-		s.metrics.setVPCs(len(s.vpcs), len(s.vpcs)) // no resolver is known to have its port
 		return err
 	}
 	if !s.opts.Disabled {
 		s.chassis.Store(host.Chassis)
 		s.watcher.Start(host.Southbound)
 	}
-	failing, err := s.syncPorts(ctx, host.Bridge)
-	s.metrics.setVPCs(len(s.vpcs), failing)
+	failing, err = s.syncPorts(ctx, host.Bridge)
 	return err
 }
 
@@ -257,7 +266,7 @@ func (s *Service) syncPorts(ctx context.Context, bridge string) (failing int, er
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(s.vpcs)) {
-		if err := s.connectVPC(ctx, name, bridge, ports); err != nil {
+		if err := s.runGuarded(func() error { return s.connectVPC(ctx, name, bridge, ports) }); err != nil {
 			errs = append(errs, fmt.Errorf("VPC %s: %w", name, err))
 			failing++
 		}

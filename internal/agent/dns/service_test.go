@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
 func TestResolversFailWhileOpenVSwitchIsUnreadable(t *testing.T) {
@@ -16,6 +18,7 @@ func TestResolversFailWhileOpenVSwitchIsUnreadable(t *testing.T) {
 		OVS:        "unix:" + filepath.Join(t.TempDir(), "missing.sock"),
 		Timeout:    time.Second,
 		Registerer: prometheus.NewRegistry(),
+		Panics:     &panics.Guard{},
 		Log:        slog.New(slog.DiscardHandler),
 		Now:        time.Now,
 	})

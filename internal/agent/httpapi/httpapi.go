@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -38,6 +39,7 @@ type Server struct {
 	ReadStatus func(context.Context) (api.AgentStatus, error)
 	// Observer is nil if the agent does not observe traffic.
 	Observer Observer
+	Panics   *panics.Guard
 	Log      *slog.Logger
 }
 
@@ -58,7 +60,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		mux.HandleFunc("GET "+api.AgentHitsPath, s.serveHits)
 	}
 	server := &http.Server{
-		Handler:        mux,
+		Handler:        s.recoverRequests(mux),
 		ReadTimeout:    requestTimeout,
 		WriteTimeout:   requestTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
@@ -76,6 +78,15 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		return err
 	}
 	return nil
+}
+
+// recoverRequests responds to a panic with 500. The handlers write only after they have their result.
+func (s *Server) recoverRequests(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := s.Panics.Do(s.Log, panics.API, func() { next.ServeHTTP(w, r) }); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	})
 }
 
 // newTLSConfig reads the files at each handshake, so that they can be rotated.

@@ -8,6 +8,7 @@ import (
 	"unique"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -42,7 +43,8 @@ func (s *Service) ReadDrops(vpc string, after uint64) (api.AgentDrops, error) {
 func (s *Service) listen(ctx context.Context) error {
 	socket, err := s.findSocket()
 	if err == nil {
-		err = openflow.Listen(ctx, socket, openflow.Listener{Ready: s.startListening, Packet: s.recordPacket, Overflow: s.recordOverflow})
+		listener := openflow.Listener{Ready: s.startListening, Packet: s.receivePacket, Overflow: s.recordLoss}
+		err = s.runGuarded(func() error { return openflow.Listen(ctx, socket, listener) })
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +67,7 @@ func (s *Service) startListening() {
 	s.metrics.listening.Set(1)
 }
 
-func (s *Service) recordOverflow() {
+func (s *Service) recordLoss() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.markInterruption()
@@ -74,6 +76,13 @@ func (s *Service) recordOverflow() {
 func (s *Service) markInterruption() {
 	for _, log := range s.logs {
 		log.addInterruption(s.opts.Now())
+	}
+}
+
+// receivePacket loses only the packet that causes a panic, so that one guest cannot stop the recording for all.
+func (s *Service) receivePacket(packet openflow.PacketIn) {
+	if s.opts.Panics.Do(s.opts.Log, panics.Observe, func() { s.recordPacket(packet) }) != nil {
+		s.recordLoss()
 	}
 }
 

@@ -26,7 +26,9 @@ const (
 // ReadHits returns the current counters of a VPC.
 func (s *Service) ReadHits(ctx context.Context, vpc string) (api.AgentHits, error) {
 	// The update outlives a client that gives up, so that its next request finds the result.
-	update := s.requests.DoChan(vpc, func() (any, error) { return nil, s.updateVPC(context.WithoutCancel(ctx), vpc) })
+	update := s.requests.DoChan(vpc, func() (any, error) {
+		return nil, s.runGuarded(func() error { return s.updateVPC(context.WithoutCancel(ctx), vpc) })
+	})
 	select {
 	case <-ctx.Done():
 		return api.AgentHits{}, ctx.Err()

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -38,7 +39,7 @@ var (
 	errNoSouthbound = errors.New("the agent is not connected to the southbound database")
 )
 
-// Options configures a Service. Registerer, Log and Now are required.
+// Options configures a Service. Registerer, Panics, Log and Now are required.
 type Options struct {
 	// Southbound configures the connection to the southbound database. Remotes defaults to external_ids:ovn-remote.
 	Southbound nbdb.Options
@@ -51,6 +52,7 @@ type Options struct {
 	// Timeout limits each read of the settings or the counters.
 	Timeout    time.Duration
 	Registerer prometheus.Registerer
+	Panics     *panics.Guard
 	Log        *slog.Logger
 	Now        func() time.Time
 }
@@ -107,7 +109,10 @@ func New(opts Options) (*Service, error) {
 // Run observes until ctx is canceled. It logs errors and continues.
 func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
-	watcher := ovs.NewWatcher(s.opts.Southbound, s.watchPorts, func(ctx context.Context, err error) {
+	monitor := func(ctx context.Context, sb ovs.Southbound) error {
+		return s.runGuarded(func() error { return s.watchPorts(ctx, sb) })
+	}
+	watcher := ovs.NewWatcher(s.opts.Southbound, monitor, func(ctx context.Context, err error) {
 		s.opts.Log.WarnContext(ctx, "cannot watch ports, retrying", "error", err)
 	})
 	defer watcher.Stop()
@@ -132,7 +137,7 @@ func (s *Service) Run(ctx context.Context) {
 func (s *Service) repeat(ctx context.Context, interval time.Duration, problem string, step func(context.Context) error) {
 	var lastError string
 	for ctx.Err() == nil {
-		if err := step(ctx); err == nil {
+		if err := s.runGuarded(func() error { return step(ctx) }); err == nil {
 			lastError = ""
 		} else if ctx.Err() == nil && err.Error() != lastError {
 			s.opts.Log.WarnContext(ctx, problem+", retrying", "error", err)
@@ -143,6 +148,10 @@ func (s *Service) repeat(ctx context.Context, interval time.Duration, problem st
 		case <-time.After(interval):
 		}
 	}
+}
+
+func (s *Service) runGuarded(work func() error) error {
+	return s.opts.Panics.Run(s.opts.Log, panics.Observe, work)
 }
 
 func (s *Service) followHost(ctx context.Context) (ovs.Host, error) {

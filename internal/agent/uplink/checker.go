@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -34,7 +35,7 @@ const (
 	stopTimeout = 5 * time.Second
 )
 
-// Options configures a Checker. Registerer, Log and Now are required.
+// Options configures a Checker. Registerer, Panics, Log and Now are required.
 type Options struct {
 	// Disabled turns the checks off. The Checker then only removes the results and the probe ports
 	// of an earlier run.
@@ -53,6 +54,7 @@ type Options struct {
 	// Timeout limits the database requests of each round of checks.
 	Timeout    time.Duration
 	Registerer prometheus.Registerer
+	Panics     *panics.Guard
 	Log        *slog.Logger
 	Now        func() time.Time
 }
@@ -93,7 +95,7 @@ func New(opts Options) (*Checker, error) {
 		opts:    opts,
 		metrics: m,
 		ovs:     ovs.OpenVSwitch{Client: client},
-		watch:   newNetworkWatch(opts.Southbound, opts.Log),
+		watch:   newNetworkWatch(opts.Southbound, opts.Panics, opts.Log),
 		uplinks: map[string]*uplink{},
 	}, nil
 }
@@ -107,7 +109,7 @@ func (c *Checker) Run(ctx context.Context) {
 	defer ticker.Stop()
 	var lastError string
 	for ctx.Err() == nil {
-		err := c.runRound(ctx)
+		err := c.runGuardedRound(ctx)
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
@@ -124,9 +126,28 @@ func (c *Checker) Run(ctx context.Context) {
 		case <-ticker.C:
 		}
 	}
-	if err := c.withdraw(context.WithoutCancel(ctx)); err != nil {
+	if err := c.runGuarded(func() error { return c.withdraw(context.WithoutCancel(ctx)) }); err != nil {
 		c.opts.Log.WarnContext(ctx, "failed to end the uplink checks", "error", err)
 	}
+}
+
+func (c *Checker) runGuarded(work func() error) error {
+	return c.opts.Panics.Run(c.opts.Log, panics.Uplinks, work)
+}
+
+// runGuardedRound is runRound. After a panic, all uplinks count as unchecked, so that no result stays "up" without evidence.
+func (c *Checker) runGuardedRound(ctx context.Context) (err error) {
+	panicErr := c.opts.Panics.Do(c.opts.Log, panics.Uplinks, func() { err = c.runRound(ctx) })
+	if panicErr == nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
+	defer cancel()
+	reportErr := c.runGuarded(func() error {
+		c.recordUnchecked(ctx)
+		return c.updateReport(ctx, c.addResults)
+	})
+	return errors.Join(panicErr, reportErr)
 }
 
 // runRound checks each uplink once and reports the results.
@@ -135,9 +156,7 @@ func (c *Checker) runRound(ctx context.Context) error {
 	defer cancel()
 	host, err := c.readHost(ctx)
 	if err != nil {
-		for _, u := range c.uplinks {
-			c.recordResult(ctx, u, ovs.UplinkUnchecked)
-		}
+		c.recordUnchecked(ctx)
 		return err
 	}
 
@@ -157,37 +176,50 @@ func (c *Checker) runRound(ctx context.Context) error {
 		if isCurrent {
 			c.removeOwnResults(report, networks)
 		}
-		for name, u := range c.uplinks {
-			report[name] = u.damper.result
-		}
+		c.addResults(report)
 	})
 	return errors.Join(checkErr, reportErr, c.removeUnusedPorts(ctx))
 }
 
+func (c *Checker) recordUnchecked(ctx context.Context) {
+	for _, u := range c.uplinks {
+		c.recordResult(ctx, u, ovs.UplinkUnchecked)
+	}
+}
+
+func (c *Checker) addResults(report ovs.UplinkReport) {
+	for name, u := range c.uplinks {
+		report[name] = u.damper.result
+	}
+}
+
 // updateUplinks adds, changes and removes uplinks to match the networks.
 func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) {
-	previous := c.uplinks
-	c.uplinks = map[string]*uplink{}
+	current := map[string]*uplink{}
 	for name, n := range networks {
 		bridge := host.bridges[n.physicalNetwork]
 		if c.opts.Disabled || n.owner != c.opts.Owner || !n.isCheckedOn(host.Chassis, bridge) {
 			continue
 		}
-		u := previous[name]
+		u := c.uplinks[name]
 		if u == nil {
 			// A restart of the agent must not shorten the recovery time.
-			u = &uplink{damper: damper{recoveryTime: c.opts.RecoveryTime, result: host.report()[name]}}
+			u = &uplink{
+				prober: prober{runGuarded: c.runGuarded},
+				damper: damper{recoveryTime: c.opts.RecoveryTime, result: host.report()[name]},
+			}
 		}
 		u.network = n
 		u.bridge = bridge
 		u.port = nameProbePort(host.Chassis, bridge, n)
-		c.uplinks[name] = u
+		current[name] = u
 	}
-	for name := range previous {
-		if c.uplinks[name] == nil {
+	for name := range c.uplinks {
+		if current[name] == nil {
 			c.metrics.removeNetwork(name)
 		}
 	}
+	c.uplinks = current
 }
 
 // checkUplinks checks all uplinks concurrently, because each may wait for an answer.
@@ -200,25 +232,31 @@ func (c *Checker) checkUplinks(ctx context.Context) error {
 			readBridge[u.bridge] = sync.OnceValues(func() (*ovs.Bridge, error) { return c.ovs.ReadBridge(ctx, u.bridge) })
 		}
 	}
-	errs := make([]error, len(c.uplinks))
+	names := slices.Sorted(maps.Keys(c.uplinks))
+	results := slices.Repeat([]ovs.UplinkResult{ovs.UplinkUnchecked}, len(names))
+	errs := make([]error, len(names))
 	var checks sync.WaitGroup
-	for i, name := range slices.Sorted(maps.Keys(c.uplinks)) {
+	for i, name := range names {
 		u := c.uplinks[name]
 		checks.Go(func() {
-			result := ovs.UplinkUnchecked
-			bridge, err := readBridge[u.bridge]()
-			if err == nil {
-				result, err = c.checkUplink(ctx, u, bridge)
-			}
+			err := c.runGuarded(func() error {
+				bridge, err := readBridge[u.bridge]()
+				if err == nil {
+					results[i], err = c.checkUplink(ctx, u, bridge)
+				}
+				return err
+			})
 			if err != nil {
 				errs[i] = fmt.Errorf("network %s: %w", name, err)
-			}
-			if !errors.Is(ctx.Err(), context.Canceled) { // A probe that was interrupted proves nothing.
-				c.recordResult(ctx, u, result)
 			}
 		})
 	}
 	checks.Wait()
+	if !errors.Is(ctx.Err(), context.Canceled) { // A probe that was interrupted proves nothing.
+		for i, name := range names {
+			c.recordResult(ctx, c.uplinks[name], results[i])
+		}
+	}
 	return errors.Join(errs...)
 }
 

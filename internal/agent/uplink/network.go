@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -68,9 +69,12 @@ type networkWatch struct {
 	isCurrent bool
 }
 
-func newNetworkWatch(options nbdb.Options, log *slog.Logger) *networkWatch {
+func newNetworkWatch(options nbdb.Options, guard *panics.Guard, log *slog.Logger) *networkWatch {
 	w := &networkWatch{}
-	w.Watcher = ovs.NewWatcher(options, w.monitor, func(ctx context.Context, err error) {
+	monitor := func(ctx context.Context, sb ovs.Southbound) error {
+		return guard.Run(log, panics.Uplinks, func() error { return w.monitor(ctx, sb) })
+	}
+	w.Watcher = ovs.NewWatcher(options, monitor, func(ctx context.Context, err error) {
 		log.WarnContext(ctx, "cannot watch external networks, retrying", "error", err)
 	})
 	return w

@@ -28,7 +28,8 @@ type neighbor struct {
 
 // prober probes the upstream routers of one network.
 type prober struct {
-	last *neighbor // the router that answered the last probe, or nil
+	runGuarded func(func() error) error
+	last       *neighbor // the router that answered the last probe, or nil
 }
 
 // probe reports whether any of the routers answers. One is enough, because all subnets share the
@@ -45,12 +46,12 @@ func (p *prober) probe(ctx context.Context, link *net.Interface, routers []netip
 			return p.last != nil, err
 		}
 	}
-	p.last, err = askAllRouters(ctx, link, routers)
+	p.last, err = p.askAllRouters(ctx, link, routers)
 	return p.last != nil, err
 }
 
 // askAllRouters returns the first router that answers a broadcast, or nil.
-func askAllRouters(ctx context.Context, link *net.Interface, routers []netip.Addr) (*neighbor, error) {
+func (p *prober) askAllRouters(ctx context.Context, link *net.Interface, routers []netip.Addr) (*neighbor, error) {
 	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout)
 	defer cancel()
 	type answer struct {
@@ -60,8 +61,12 @@ func askAllRouters(ctx context.Context, link *net.Interface, routers []netip.Add
 	answers := make(chan answer, len(routers))
 	for _, address := range routers {
 		go func() {
-			router, err := askRouter(ctx, link, address, protocolOf(address).groupMAC(address))
-			answers <- answer{router, err}
+			var a answer
+			a.err = p.runGuarded(func() (err error) {
+				a.router, err = askRouter(ctx, link, address, protocolOf(address).groupMAC(address))
+				return err
+			})
+			answers <- a
 		}()
 	}
 	var err error

@@ -13,7 +13,7 @@ const (
 	resultLocal     result = "local"     // answered from the VPC's names, also with NXDOMAIN
 	resultForwarded result = "forwarded" // answered by an upstream server
 	resultRefused   result = "refused"
-	resultFailed    result = "failed" // no upstream server answered, or too many queries were waiting
+	resultFailed    result = "failed" // no upstream server answered, too many queries were waiting, or it caused a panic
 	resultInvalid   result = "invalid"
 )
 

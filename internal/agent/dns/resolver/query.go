@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/miekg/dns"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
 const (
@@ -24,9 +26,45 @@ type request struct {
 
 // handle returns the reply to a request, or nil if the packet is not a query. If the query must be
 // forwarded, handle instead returns a function that waits for the reply. The caller must call it
-// once, and may reuse the packet before that.
+// once, and may reuse the packet before that. After a panic, the reply is a SERVFAIL.
 func (s *Server) handle(r request) (reply []byte, forward func(context.Context) []byte) {
 	query := new(dns.Msg)
+	var askUpstream func(context.Context) []byte
+	if !s.runGuarded(func() { reply, askUpstream = s.resolve(r, query) }) {
+		return s.failQuery(query), nil
+	}
+	if askUpstream == nil {
+		return reply, nil
+	}
+	return nil, func(ctx context.Context) (reply []byte) {
+		if !s.runGuarded(func() { reply = askUpstream(ctx) }) {
+			return s.failQuery(query)
+		}
+		return reply
+	}
+}
+
+// runGuarded reports whether work has returned without a panic.
+func (s *Server) runGuarded(work func()) bool {
+	return s.opts.Panics.Do(s.opts.Log, panics.DNSQuery, work) == nil
+}
+
+// failQuery returns the reply to a query that has caused a panic, or nil if even that fails. It uses only
+// the header and the question, because the rest may not have been decoded.
+func (s *Server) failQuery(query *dns.Msg) (reply []byte) {
+	if query.Response {
+		return nil
+	}
+	s.runGuarded(func() {
+		s.countQuery(resultFailed)
+		query := &dns.Msg{MsgHdr: query.MsgHdr, Question: query.Question}
+		reply = packReply(query, newReply(query, dns.RcodeServerFailure), dns.MinMsgSize)
+	})
+	return reply
+}
+
+// resolve decodes a request into query. Its results are those of handle.
+func (s *Server) resolve(r request, query *dns.Msg) (reply []byte, forward func(context.Context) []byte) {
 	err := query.Unpack(r.packet)
 	if len(r.packet) < headerSize || query.Response { // answering a response could start a loop
 		s.countQuery(resultInvalid)

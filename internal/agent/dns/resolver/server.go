@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -30,6 +31,7 @@ type Options struct {
 	// VPC labels the metrics.
 	VPC     string
 	Metrics *Metrics
+	Panics  *panics.Guard
 	Log     *slog.Logger
 }
 
@@ -59,17 +61,21 @@ func (s *Server) Update(config translate.DNSConfig, attachments map[string][]net
 	s.limits.retainGuests(z.hasName)
 }
 
-// Serve answers queries until ctx ends, and then returns nil. It returns an error if a socket fails.
-// In both cases it closes all sockets. Queries are forwarded from the network namespace of the process.
+// Serve answers queries until ctx ends, and then returns nil. It returns an error if a socket fails, or if its
+// reader panics outside a query. In all cases it closes all sockets. Queries are forwarded from the network
+// namespace of the process.
 func (s *Server) Serve(ctx context.Context, packets []net.PacketConn, streams []net.Listener) error {
 	defer s.opts.Metrics.forgetVPC(s.opts.VPC)
 	defer s.handlers.Wait()
 	group, groupCtx := errgroup.WithContext(ctx)
+	start := func(serve func() error) {
+		group.Go(func() error { return s.opts.Panics.Run(s.opts.Log, panics.DNS, serve) })
+	}
 	for _, conn := range packets {
-		group.Go(func() error { return s.serveUDP(groupCtx, conn) })
+		start(func() error { return s.serveUDP(groupCtx, conn) })
 	}
 	for _, listener := range streams {
-		group.Go(func() error { return s.serveTCP(groupCtx, listener) })
+		start(func() error { return s.serveTCP(groupCtx, listener) })
 	}
 	if err := group.Wait(); ctx.Err() == nil {
 		return err
@@ -142,7 +148,7 @@ func (s *Server) serveTCP(ctx context.Context, listener net.Listener) error {
 		s.handlers.Go(func() {
 			defer closeWhenDone(ctx, conn)()
 			defer release()
-			s.serveConnection(ctx, conn)
+			s.runGuarded(func() { s.serveConnection(ctx, conn) })
 		})
 	}
 }

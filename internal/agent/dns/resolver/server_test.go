@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -39,7 +40,7 @@ func guestAddress(n int) string { return fmt.Sprintf("127.0.1.%d", n+1) }
 func newServer(t testing.TB, forwarders ...string) *Server {
 	metrics, err := NewMetrics(prometheus.NewRegistry())
 	require.NoError(t, err)
-	s := New(Options{VPC: "v", Metrics: metrics, Log: slog.New(slog.DiscardHandler)})
+	s := New(Options{VPC: "v", Metrics: metrics, Panics: &panics.Guard{}, Log: slog.New(slog.DiscardHandler)})
 	start := time.Now()
 	s.limits.now = func() time.Time { return start }
 	attachments := map[string][]netip.Addr{"web": addrs("10.0.1.5", "fd00::5"), "old": addrs("10.0.1.6")}

@@ -1,0 +1,85 @@
+package uplink
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
+)
+
+func newRecordedChecker(t *testing.T, remote string) (*Checker, *panictest.Recorder) {
+	r := panictest.NewRecorder()
+	c, err := New(Options{OVS: remote, Timeout: time.Minute, Registerer: prometheus.NewRegistry(), Panics: r.Guard, Log: r.Log, Now: time.Now})
+	require.NoError(t, err)
+	t.Cleanup(c.ovs.Close)
+	return c, r
+}
+
+func newWorkingUplink(name, bridge string) *uplink {
+	return &uplink{network: network{name: name}, bridge: bridge, damper: damper{result: ovs.UplinkUp}}
+}
+
+// startOpenVSwitchDatabase returns the remote of an initialized database.
+func startOpenVSwitchDatabase(t *testing.T) string {
+	dir := labtest.TempDir(t)
+	bin := &sandbox.Binaries{Root: labtest.Root(), Dir: dir}
+	_, err := bin.Run(t.Context(), "ovsdb-tool", "create", dir+"/db", labtest.Root()+"/usr/share/openvswitch/vswitch.ovsschema")
+	require.NoError(t, err)
+	remote := "unix:" + dir + "/sock"
+	server := bin.Command(t.Context(), "ovsdb-server", "--unixctl="+dir+"/ctl", "--remote=p"+remote, dir+"/db")
+	require.NoError(t, server.Start())
+	t.Cleanup(func() { _ = server.Wait() })
+	require.Eventually(t, func() bool {
+		_, err := bin.Run(t.Context(), "ovs-vsctl", "--db="+remote, "--no-wait", "init")
+		return err == nil
+	}, time.Minute, 10*time.Millisecond)
+	return remote
+}
+
+func TestRoundsThatPanicWithdrawTheResultUp(t *testing.T) {
+	c, r := newRecordedChecker(t, startOpenVSwitchDatabase(t))
+	readReport := func() ovs.UplinkReport {
+		host, err := c.readHost(t.Context())
+		require.NoError(t, err)
+		return host.report()
+	}
+	c.uplinks["public"] = newWorkingUplink("public", "br-ex")
+	require.NoError(t, c.updateReport(t.Context(), c.addResults))
+	require.Equal(t, ovs.UplinkReport{"public": ovs.UplinkUp}, readReport())
+
+	c.watch.Watcher = nil
+	for range checksWithoutAnswer {
+		require.ErrorContains(t, c.runGuardedRound(t.Context()), "internal error")
+	}
+	require.Empty(t, readReport())
+	r.Require(t, panics.Uplinks, checksWithoutAnswer, "Watcher).Start")
+}
+
+func TestPanicInACheckAffectsOnlyItsUplink(t *testing.T) {
+	c, r := newRecordedChecker(t, "unix:unused")
+	c.ovs.Client = nil // The check of an uplink without a bridge does not use it.
+	c.uplinks["broken"] = newWorkingUplink("broken", "br-ex")
+	c.uplinks["unmapped"] = newWorkingUplink("unmapped", noBridge)
+	for range checksWithoutAnswer {
+		require.ErrorContains(t, c.checkUplinks(t.Context()), "network broken: internal error")
+	}
+	require.Equal(t, ovs.UplinkUnchecked, c.uplinks["broken"].damper.result)
+	require.Equal(t, ovs.UplinkNoCarrier, c.uplinks["unmapped"].damper.result)
+	r.Require(t, panics.Uplinks, checksWithoutAnswer, "checkUplinks")
+}
+
+func TestPanicFailsOnlyItsProbe(t *testing.T) {
+	c, r := newRecordedChecker(t, "unix:unused")
+	p := prober{runGuarded: c.runGuarded}
+	_, err := p.probe(t.Context(), nil, []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")})
+	require.ErrorContains(t, err, "internal error")
+	r.Require(t, panics.Uplinks, 2, "askRouter")
+}

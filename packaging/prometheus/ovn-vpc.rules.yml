@@ -39,6 +39,13 @@ groups:
           summary: Server {{ $labels.instance }} fails {{ $value | humanizePercentage }} of API requests.
           description: Search its log for "request failed".
 
+      - alert: OVNVPCServerPanicked
+        expr: increase(ovn_vpc_panics_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.instance }} had an internal error in the task {{ $labels.task }}.
+          description: Search its log for "recovered from a panic", and report the defect.
+
   # These rules need the periodic probe, and so a server with the southbound database.
   - name: ovn-vpc-liveness
     rules:
@@ -219,6 +226,13 @@ groups:
         annotations:
           summary: Agent {{ $labels.instance }} cannot plug {{ $value }} of its attachments.
           description: Run ovn-vpc agent status on its hypervisor.
+
+      - alert: OVNVPCAgentPanicked
+        expr: increase(ovn_vpc_agent_panics_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Agent {{ $labels.instance }} had an internal error in the task {{ $labels.task }}.
+          description: Search its log for "recovered from a panic", and report the defect.
 
       - alert: OVNVPCResolverFailing
         expr: ovn_vpc_agent_dns_failing_vpcs > 0

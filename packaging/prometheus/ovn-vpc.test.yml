@@ -382,3 +382,33 @@ tests:
             exp_annotations:
               summary: Agent a cannot run the resolvers of 2 of its VPCs.
               description: Their guests on this hypervisor may be unable to resolve names. See journalctl -u ovn-vpc-agent.
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_panics_total{job="ovn-vpc-server", instance="a", task="expiry"}', values: 0x4 1x70}
+      - {series: 'ovn_vpc_panics_total{job="ovn-vpc-server", instance="b", task="expiry"}', values: 0x75}
+    alert_rule_test:
+      - {alertname: OVNVPCServerPanicked, eval_time: 4m}
+      - alertname: OVNVPCServerPanicked
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, task: expiry, severity: warning}
+            exp_annotations:
+              summary: Server a had an internal error in the task expiry.
+              description: Search its log for "recovered from a panic", and report the defect.
+      - {alertname: OVNVPCServerPanicked, eval_time: 70m}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_agent_panics_total{job="ovn-vpc-agent", instance="a", task="dns-query"}', values: 0x4 1x70}
+      - {series: 'ovn_vpc_agent_panics_total{job="ovn-vpc-agent", instance="b", task="dns-query"}', values: 0x75}
+    alert_rule_test:
+      - {alertname: OVNVPCAgentPanicked, eval_time: 4m}
+      - alertname: OVNVPCAgentPanicked
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-agent, instance: a, task: dns-query, severity: warning}
+            exp_annotations:
+              summary: Agent a had an internal error in the task dns-query.
+              description: Search its log for "recovered from a panic", and report the defect.
+      - {alertname: OVNVPCAgentPanicked, eval_time: 70m}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 )
@@ -51,8 +52,8 @@ func TestServiceStartsAgainAfterAPanic(t *testing.T) {
 
 func TestPanicFailsOnlyItsPort(t *testing.T) {
 	a, r := newRecordedAgent(t, prometheus.NewRegistry())
-	// The session has no database, so the task panics.
-	broken := &task{session: &session{Agent: a}, port: "broken", have: []managedInterface{{}}}
+	// The session has no database, so both the task and the recording of its error panic.
+	broken := &task{session: &session{Agent: a}, port: "broken", have: []managedInterface{{Interface: ovs.Interface{UUID: "uuid"}}}}
 	a.queue.trackPort(broken.port)
 	a.queue.startJob(t.Context(), broken.port, "", broken.run)
 	a.queue.wait()
@@ -61,5 +62,5 @@ func TestPanicFailsOnlyItsPort(t *testing.T) {
 	require.Empty(t, a.queue.busyPorts())
 	require.Empty(t, a.queue.slots)
 	require.EqualValues(t, 1, testutil.ToFloat64(a.metrics.failures))
-	r.Require(t, panics.Plugs, 1, "task).reconcile")
+	r.Require(t, panics.Plugs, 2, "task).reconcile")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -25,3 +26,16 @@ func (e *Engine) QueuedEdits() (count int) {
 
 // SetNorthdTimeout replaces the time after which a creation proceeds without ovn-northd.
 func (e *Engine) SetNorthdTimeout(timeout time.Duration) { e.northdTimeout = timeout }
+
+// RunExpiryRound runs one round of RollBackExpired.
+func (e *Engine) RunExpiryRound(ctx context.Context) { e.expireAll(ctx, map[string]bool{}) }
+
+// ReadWatchedObject returns a resource as Watch delivers it. It calls beforeStatus once it has the record.
+func (e *Engine) ReadWatchedObject(ctx context.Context, id model.ID, beforeStatus func()) (object *api.Object, err error) {
+	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
+		beforeStatus()
+		object = e.watchedObject(ctx, snap, id)
+		return nil
+	})
+	return object, err
+}

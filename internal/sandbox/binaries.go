@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"sort"
 	"strings"
-	"syscall"
 )
 
 // Binaries locates and runs OVN and Open vSwitch programs. The zero value uses the programs
@@ -22,8 +21,6 @@ type Binaries struct {
 	// Dir is an absolute directory that is mounted at the same path inside Root, for sockets,
 	// databases and PID files. It is ignored if Root is empty.
 	Dir string
-
-	dieWithParent bool // kill each program when the OS thread that started it exits
 }
 
 // systemDirs are searched after PATH, because an unprivileged Debian user has no sbin directories
@@ -104,11 +101,7 @@ func (b *Binaries) Command(ctx context.Context, program string, args ...string) 
 	if err != nil {
 		return &exec.Cmd{Path: program, Args: append([]string{program}, args...), Err: err}
 	}
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	if b.dieWithParent {
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	}
-	return cmd
+	return exec.CommandContext(ctx, argv[0], argv[1:]...)
 }
 
 // Run runs a program and returns its standard output. Errors include the command line and the

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -38,7 +36,7 @@ type Daemon struct {
 const (
 	// exitTimeout is how long a process may take to exit after a signal.
 	exitTimeout = 10 * time.Second
-	// pollInterval is how often a starting or exiting process is checked.
+	// pollInterval is how often an exiting process is checked.
 	pollInterval = 50 * time.Millisecond
 )
 
@@ -68,12 +66,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 			return fmt.Errorf("prepare %s: %w", d.Name, err)
 		}
 	}
-	args := append([]string{d.pidFileArg(), "--log-file=" + d.filePath(".log"), "-vconsole:off"}, d.Args...)
-	if d.Binaries.dieWithParent {
-		ctx = context.WithoutCancel(ctx) // the child must outlive this call
-	} else {
-		args = append([]string{"--detach"}, args...)
-	}
+	args := append([]string{"--detach", d.pidFileArg(), "--log-file=" + d.filePath(".log"), "-vconsole:off"}, d.Args...)
 	if !d.NoUnixctl {
 		args = append([]string{"--unixctl=" + d.filePath(".ctl")}, args...)
 	}
@@ -83,51 +76,10 @@ func (d *Daemon) Start(ctx context.Context) error {
 	for _, name := range []string{"OVN_RUNDIR", "OVS_RUNDIR", "OVN_LOGDIR", "OVS_LOGDIR", "OVN_DBDIR", "OVS_DBDIR"} {
 		cmd.Env = append(cmd.Env, name+"="+d.Dir)
 	}
-	var err error
-	if d.Binaries.dieWithParent {
-		err = d.startAsChild(cmd)
-	} else {
-		_, err = RunCommand(cmd, d.Program, args)
-	}
-	if err != nil {
+	if _, err := RunCommand(cmd, d.Program, args); err != nil {
 		return fmt.Errorf("%w (see %s)", err, d.filePath(".log"))
 	}
 	return nil
-}
-
-// startAsChild starts cmd without detaching it and waits until it is ready.
-func (d *Daemon) startAsChild(cmd *exec.Cmd) error {
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("%s: %w", d.Program, err)
-	}
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-	timeout := time.After(startTimeout)
-	for !d.isReady() {
-		select {
-		case err := <-exited:
-			return fmt.Errorf("%s exited during startup: %w", d.Program, err)
-		case <-timeout:
-			err := cmd.Process.Kill()
-			<-exited //nolint:errcheck // the process was killed
-			return errors.Join(fmt.Errorf("%s is not ready after %v", d.Program, startTimeout), err)
-		case <-time.After(pollInterval):
-		}
-	}
-	return nil
-}
-
-// isReady reports whether the daemon has written its PID file and, if it is a database server,
-// accepts connections.
-func (d *Daemon) isReady() bool {
-	if running, err := d.Running(); err != nil || !running {
-		return false
-	}
-	if d.Program != "ovsdb-server" {
-		return true
-	}
-	conn, err := net.Dial("unix", d.filePath(".sock"))
-	return err == nil && conn.Close() == nil
 }
 
 // findProcess returns the daemon's process, or nil if it is not running. The caller must release

@@ -81,17 +81,13 @@ func UpInNetwork(ctx context.Context, o Options, network Network) (*Sandbox, err
 		return nil, fmt.Errorf("start sandbox: %w", err)
 	}
 	s.network = network
-	if err := s.createAndStart(ctx); err != nil {
+	if err := s.initDir(); err != nil {
+		return nil, fmt.Errorf("start sandbox in %s: %w", s.dir, err)
+	}
+	if err := s.Start(ctx); err != nil {
 		return nil, err
 	}
 	return s, nil
-}
-
-func (s *Sandbox) createAndStart(ctx context.Context) error {
-	if err := s.initDir(); err != nil {
-		return fmt.Errorf("start sandbox in %s: %w", s.dir, err)
-	}
-	return s.Start(ctx)
 }
 
 // Open returns the existing sandbox in dir without starting it.
@@ -201,7 +197,14 @@ func describeMismatch(stored, requested Options) string {
 
 // lock prevents other processes from starting or stopping the sandbox until unlock is called.
 func (s *Sandbox) lock() (unlock func(), err error) {
-	return lockDir(s.dir, syscall.LOCK_EX)
+	dir, err := os.Open(s.dir)
+	if err != nil {
+		return nil, fmt.Errorf("lock directory %s: %w", s.dir, err)
+	}
+	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, fmt.Errorf("lock directory %s: %w", s.dir, errors.Join(err, dir.Close()))
+	}
+	return func() { _ = dir.Close() }, nil // read-only, so Close cannot lose data
 }
 
 // listDaemons returns the sandbox's daemons in start order.

@@ -37,8 +37,6 @@ type TraceReport struct {
 
 // CrossChecker compares a report with OVN's own evaluation of the same packets.
 type CrossChecker interface {
-	// Resources returns the resources that OVN needs to evaluate the packets.
-	Resources() []*model.Resource
 	// AskOVN records OVN's results in the report. run must return the output of
 	// ovn-trace(8) --summary for a microflow.
 	AskOVN(run func(microflow string) (string, error)) error

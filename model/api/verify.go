@@ -20,34 +20,22 @@ func (r *VerifyReport) Holds() bool {
 	return !slices.ContainsFunc(r.Expectations, func(v Verdict) bool { return !v.Holds })
 }
 
-// Mismatches returns the number of packets on which OVN disagrees with the
-// analysis, and the number of cross-checked packets.
-func (r *VerifyReport) Mismatches() (n, total int) {
-	for _, v := range r.Expectations {
-		if v.OVN != nil {
-			n, total = n+len(v.OVN.Mismatches), total+v.OVN.Packets
-		}
-	}
-	return n, total
-}
-
 // Verdict is the result for one expectation.
 type Verdict struct {
-	VPC        string            `json:"vpc" doc:"Name of the VPC."`
-	Name       string            `json:"name" doc:"Name of the expectation."`
-	Expect     model.Action      `json:"expect" doc:"Whether the traffic must be allowed or denied."`
-	From       string            `json:"from" doc:"Source of the traffic."`
-	To         string            `json:"to" doc:"Destination of the traffic."`
-	Traffic    string            `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
-	Protocols  Protocols         `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
-	File       string            `json:"file,omitempty" doc:"Name of the input file with the definition."`
-	Line       int               `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
-	Holds      bool              `json:"holds" doc:"Whether the expectation holds."`
-	Violations []Violation       `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`
-	Unverified bool              `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them, or ovn-northd has not processed them. holds is then false."`
-	Problem    string            `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
-	Note       string            `json:"note,omitempty" doc:"Set if a denial holds, but the VPC's resolver forwards DNS queries to the destination."`
-	OVN        *CrossCheckResult `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
+	VPC        string       `json:"vpc" doc:"Name of the VPC."`
+	Name       string       `json:"name" doc:"Name of the expectation."`
+	Expect     model.Action `json:"expect" doc:"Whether the traffic must be allowed or denied."`
+	From       string       `json:"from" doc:"Source of the traffic."`
+	To         string       `json:"to" doc:"Destination of the traffic."`
+	Traffic    string       `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols  Protocols    `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
+	File       string       `json:"file,omitempty" doc:"Name of the input file with the definition."`
+	Line       int          `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
+	Holds      bool         `json:"holds" doc:"Whether the expectation holds."`
+	Violations []Violation  `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`
+	Unverified bool         `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them, or ovn-northd has not processed them. holds is then false."`
+	Problem    string       `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
+	Note       string       `json:"note,omitempty" doc:"Set if a denial holds, but the VPC's resolver forwards DNS queries to the destination."`
 	// RemoteScopes lists the peers that contain an endpoint, and model.SharedScope for an endpoint outside.
 	// A server does not send it.
 	RemoteScopes []string `json:"-"`
@@ -65,13 +53,6 @@ type Violation struct {
 	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.
 	FromGroups string `json:"fromGroups,omitempty" doc:"Selects the sources by their security groups, such as admin+web."`
 	ToGroups   string `json:"toGroups,omitempty" doc:"Selects the destinations by their security groups."`
-}
-
-// CrossCheckResult compares a verdict with ovn-trace(8) on sample packets.
-type CrossCheckResult struct {
-	Packets    int      `json:"packets" doc:"Number of traced samples."`
-	Total      int      `json:"total" doc:"Number of samples needed for full coverage."`
-	Mismatches []string `json:"mismatches,omitempty" doc:"Samples on which OVN disagrees."`
 }
 
 // Summary returns a text such as "deny outside -> db tcp 5432".
@@ -116,14 +97,6 @@ func (v Violation) describeCause() string {
 		cause += ", if " + v.Forger + " forges an address"
 	}
 	return cause
-}
-
-// Mismatches describes the packets on which OVN disagrees with the analysis.
-func (v *Verdict) Mismatches() []string {
-	if v.OVN == nil {
-		return nil
-	}
-	return v.OVN.Mismatches
 }
 
 // Locate sets the file positions of the expectation and of all decisions. find

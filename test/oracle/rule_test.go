@@ -11,7 +11,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 )
 
@@ -44,77 +43,6 @@ func (f *fixture) checkRemoteClasses(tier *oracle.Tier, direction, reverse model
 			}
 		}
 	}
-}
-
-// Each sample must have the correct result, addresses and header, and each result that occurs between two tiers must have a sample.
-func TestSamplesAgreeWithOracle(t *testing.T) {
-	seen := coverage{}
-	forEachVPC(t, 10, 100, func(f *fixture) {
-		for _, from := range f.assumed.Tiers {
-			for _, to := range f.assumed.Tiers {
-				if from != to {
-					f.checkSamples(from, to, seen)
-				}
-			}
-		}
-	})
-	seen.require(t, "passes", "blocked")
-}
-
-func (f *fixture) checkSamples(from, to *oracle.Tier, seen coverage) {
-	wanted := traffic.All().Minus(traffic.Ports(traffic.TCP, 53, 80))
-	includeFree := oracle.Chance(f.rand, 50)
-	expectation := model.Placeholder(model.ID{Kind: model.KindExpectation, VPC: f.actual.Name, Name: "e"}).
-		WithSpec(&model.ExpectationSpec{From: from.Name, To: to.Name, Traffic: wanted, Expect: model.Allow})
-	samples, total, err := f.policy.Samples(f.t.Context(), expectation, includeFree, 1<<20)
-	require.NoError(f.t, err)
-	require.Len(f.t, samples, total)
-
-	type result struct {
-		family traffic.Family
-		passes bool
-	}
-	sampled := map[result]bool{}
-	hosts := f.actual.ListHosts()
-	for _, s := range samples {
-		p := oracle.NewPacket(s.Src, s.Dst, s.Header)
-		hasRightAddresses := f.assumed.FindTier(s.Src) == from && f.assumed.FindTier(s.Dst) == to
-		usesFreeAddress := !slices.Contains(hosts, s.Src) || !slices.Contains(hosts, s.Dst)
-		if !hasRightAddresses || usesFreeAddress && !includeFree || !wanted.Contains(s.Header) {
-			f.failf(f.assumed, p, "unwanted sample from %s to %s", from.Name, to.Name)
-		}
-		if !f.assumed.Ask(p).SatisfiesAllow().Admits(s.Passes) {
-			f.failf(f.assumed, p, "the sample passes: %t", s.Passes)
-		}
-		sampled[result{s.Header.Family, s.Passes}] = true
-		seen[map[bool]string{true: "passes", false: "blocked"}[s.Passes]]++
-	}
-	for _, src := range listEnabledAddresses(from) {
-		for _, dst := range listEnabledAddresses(to) {
-			p := oracle.NewPacket(src, dst, oracle.DrawHeader(f.rand, src))
-			if src.Is4() != dst.Is4() || !wanted.Contains(p.Header) || p.Header.Fragment && src.Is6() {
-				continue
-			}
-			if !sampled[result{p.Header.Family, f.assumed.Ask(p).SatisfiesAllow().Possibly}] {
-				f.failf(f.assumed, p, "no sample has this result")
-			}
-		}
-	}
-
-	limited, limitedTotal, err := f.policy.Samples(f.t.Context(), expectation, includeFree, 3)
-	require.NoError(f.t, err)
-	require.Equal(f.t, total, limitedTotal)
-	require.Len(f.t, limited, min(3, total))
-	require.Subset(f.t, samples, limited)
-}
-
-func listEnabledAddresses(tier *oracle.Tier) (addresses []netip.Addr) {
-	for _, g := range tier.VPC.Guests {
-		if g.Tier == tier && g.Enabled {
-			addresses = append(addresses, g.Addresses...)
-		}
-	}
-	return addresses
 }
 
 func TestEquivalentRulesProduceSameOutput(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -21,11 +22,13 @@ type checker struct {
 	ports    map[string]*portIndex
 	tracer   *tracer
 	analyzer *analysis.Analyzer
+	policies map[string]*reach.Policy // by VPC; see loadPolicy
 	seen     coverage
 }
 
 func newChecker(env *testEnv, set *model.Set, ports map[string]*portIndex, tr *tracer, seen coverage) *checker {
-	return &checker{env: env, set: set, ports: ports, tracer: tr, analyzer: env.newCachingAnalyzer(), seen: seen}
+	return &checker{env: env, set: set, ports: ports, tracer: tr, seen: seen,
+		analyzer: env.newCachingAnalyzer(), policies: map[string]*reach.Policy{}}
 }
 
 // findMismatch returns the first check that fails, or nil.
@@ -44,10 +47,6 @@ func (c *checker) findMismatch(ctx context.Context, all *checks) (*failure, erro
 		if mismatch != "" || err != nil {
 			return &failure{message: mismatch, only: &checks{queries: []api.TraceQuery{q}}}, err
 		}
-	}
-	mismatch, err := c.checkExpectations(ctx, all.expectations)
-	if mismatch != "" || err != nil {
-		return &failure{message: mismatch, only: &checks{expectations: all.expectations}}, err
 	}
 	return nil, nil
 }

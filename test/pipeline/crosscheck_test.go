@@ -1,6 +1,7 @@
 package pipeline_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,12 +11,14 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 )
@@ -56,7 +59,7 @@ func (c *checker) traceWithOVN(ctx context.Context, analyzer *analysis.Analyzer,
 	return report, output, err
 }
 
-// checkQuery cross-checks a trace with ovn-trace.
+// checkQuery cross-checks a trace, and the expectations for the same packet, with ovn-trace.
 func (c *checker) checkQuery(ctx context.Context, q api.TraceQuery) (string, error) {
 	tracesPlan := q.Set != nil
 	q.Set = nil
@@ -90,57 +93,76 @@ func (c *checker) checkQuery(ctx context.Context, q api.TraceQuery) (string, err
 			c.seen["trace "+string(p.Outcome)]++
 		}
 	}
+	mismatch, err := c.checkExpectations(ctx, q, report.Paths)
+	if mismatch != "" {
+		mismatch = fmt.Sprintf("%s\n%s", mismatch, text)
+	}
+	return mismatch, err
+}
+
+// checkExpectations verifies an allow and a deny expectation for the packet of a cross-checked trace.
+// An expectation that holds must not contradict a path that ovn-trace has confirmed.
+func (c *checker) checkExpectations(ctx context.Context, q api.TraceQuery, paths []api.TracePath) (string, error) {
+	policy, err := c.loadPolicy(ctx, q.VPC)
+	if err != nil {
+		return "", err
+	}
+	wanted, err := traffic.Parse(q.Traffic)
+	if err != nil {
+		return "", err
+	}
+	var expectations []*model.Resource
+	for _, expect := range []model.Action{model.Allow, model.Deny} {
+		r := model.Placeholder(model.ID{Kind: model.KindExpectation, VPC: q.VPC, Name: string(expect)})
+		expectations = append(expectations, r.WithSpec(&model.ExpectationSpec{From: q.From, To: q.To, Traffic: wanted, Expect: expect}))
+	}
+	verdicts, err := policy.Verify(ctx, expectations)
+	if err != nil {
+		return "", err
+	}
+	for _, v := range verdicts {
+		for _, p := range paths {
+			if !v.Holds || p.OVN == nil {
+				continue
+			}
+			if p.Outcome == api.OutcomeAnswered {
+				continue // expectations do not cover the router's own replies
+			}
+			if v.Expect == model.Allow && !c.isCoveredByAllow(q.VPC, p) {
+				continue
+			}
+			if p.Passes != (v.Expect == model.Allow) {
+				return fmt.Sprintf("VPC %s: %s holds, but ovn-trace reports %s", v.VPC, v.Summary(), p.OVN.Outcome), nil
+			}
+			c.seen["verify "+string(v.Expect)]++
+		}
+	}
 	return "", nil
 }
 
-// drawExpectation returns an expectation between a tier, and another tier, outside or an address.
-func drawExpectation(r *rand.Rand, v *oracle.VPC, name string, boundaries []netip.Addr) oracle.Document {
-	spec := oracle.Document{"expect": "allow"}
-	other := oracle.Pick(r, "outside", oracle.Pick(r, v.Tiers...).Name)
-	if a := oracle.Pick(r, boundaries...); oracle.Chance(r, 50) && !v.IsFrontend(a) {
-		other = a.String()
-		spec["traffic"] = "tcp 22, 80, 443"
+// isCoveredByAllow reports whether an allow expectation promises that a path passes. It promises nothing
+// to a forger, and it assumes that an enabled attachment has each private address (docs/reference/trace.md).
+func (c *checker) isCoveredByAllow(vpc string, p api.TracePath) bool {
+	lacksGuest := func(end api.TraceEndpoint) bool {
+		if end.Attachment == "" {
+			return end.Tier != "" && end.Resource == ""
+		}
+		return !c.ports[cmp.Or(end.VPC, vpc)].vpc.Guest(end.Attachment).Enabled
 	}
-	endpoints := []string{oracle.Pick(r, v.Tiers...).Name, other}
-	first := r.IntN(2)
-	spec["from"] = endpoints[first]
-	spec["to"] = endpoints[1-first]
-	return oracle.NewDocument("Expectation", v.Name, name, spec)
+	return !p.From.Forged && !lacksGuest(p.From) && !lacksGuest(p.To)
 }
 
-// checkExpectations stores expectations, and cross-checks the results of verify with ovn-trace.
-func (c *checker) checkExpectations(ctx context.Context, expectations oracle.Manifest) (string, error) {
-	if len(expectations) == 0 {
-		return "", nil
+// loadPolicy returns the policy of a stored VPC.
+func (c *checker) loadPolicy(ctx context.Context, vpc string) (*reach.Policy, error) {
+	if policy := c.policies[vpc]; policy != nil {
+		return policy, nil
 	}
-	set, err := expectations.Load()
+	graph, _, err := c.env.engine.Preview(ctx, nil, model.AllVPCs)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	if _, err := c.env.engine.Apply(ctx, set, false, api.WaitNone); err != nil {
-		return "", err
-	}
-	analyzer := c.env.newCachingAnalyzer()
-	report, err := analyzer.Verify(ctx, nil, "")
-	if err != nil {
-		return "", err
-	}
-	check, err := analyzer.CrossCheck(ctx, nil, report)
-	if err != nil {
-		return "", err
-	}
-	if err := check.AskOVN(c.tracer.traceSummary); err != nil {
-		return "", err
-	}
-	_, total := report.Mismatches()
-	c.seen["verify"] += total
-	var mismatches []string
-	for _, v := range report.Expectations {
-		for _, mismatch := range v.Mismatches() {
-			mismatches = append(mismatches, fmt.Sprintf("VPC %s: %s: %s", v.VPC, v.Summary(), mismatch))
-		}
-	}
-	return strings.Join(mismatches, "\n"), nil
+	c.policies[vpc], err = reach.New(vpc, graph.All())
+	return c.policies[vpc], err
 }
 
 // newCachingAnalyzer returns an analyzer that reads everything only once, because decoding rows dominates the cost of a trace.

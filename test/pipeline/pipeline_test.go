@@ -2,7 +2,7 @@
 //
 // For random VPCs and packets it compares three independent evaluators: package oracle, which reads
 // only the specs, Network.Walk on the northbound rows, and ovn-trace on the flows from a real
-// ovn-northd. The cross-checks of trace and verify must agree with ovn-trace too. The tests of
+// ovn-northd. The results of trace and verify must agree with ovn-trace too. The tests of
 // package oracle compare the analysis with the oracle, on many more VPCs.
 package pipeline_test
 
@@ -30,8 +30,7 @@ const (
 	// These numbers apply to each of the two VPCs of a case.
 	walkedProbesPerVPC = 1000 // packets for the oracle and Network.Walk
 	tracedProbesPerVPC = 50   // those of them that ovn-trace evaluates too
-	queriesPerVPC      = 25   // queries for trace --ovn
-	expectationsPerVPC = 3    // for verify --ovn
+	queriesPerVPC      = 25   // queries for trace --ovn and verify
 )
 
 // coverage counts the kinds of paths that were checked.
@@ -59,7 +58,7 @@ func TestPipelineAgreesWithOVN(t *testing.T) {
 	for _, kind := range []string{
 		"delivered", "forwarded", "answered", "dropped", "rejected", "no route", "no host",
 		"delivered from a gateway", "delivered to a next hop", "delivered to a peer", "delivered after NAT", "forwarded after NAT",
-		"delivered to the resolver", "trace delivered", "trace forwarded", "trace dropped", "trace rejected", "verify",
+		"delivered to the resolver", "trace delivered", "trace forwarded", "trace dropped", "trace rejected", "verify allow", "verify deny",
 	} {
 		require.NotZerof(t, seen[kind], "insufficient coverage: ovn-trace saw no packet of the kind %q", kind)
 	}
@@ -78,7 +77,6 @@ type testCase struct {
 type checks struct {
 	traced, walked []probe // with and without ovn-trace
 	queries        []api.TraceQuery
-	expectations   oracle.Manifest
 }
 
 func newCase(seed uint64) *testCase {
@@ -168,9 +166,6 @@ func (c *testCase) drawChecks(ports map[string]*portIndex) *checks {
 		}
 		for range queriesPerVPC {
 			drawn.queries = append(drawn.queries, drawQuery(r, v, boundaries))
-		}
-		for i := range expectationsPerVPC {
-			drawn.expectations = append(drawn.expectations, drawExpectation(r, v, fmt.Sprint("e", i), boundaries))
 		}
 	}
 	return drawn

@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
-	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -38,13 +36,4 @@ func (a *app) runAnalysis(ctx context.Context, paths []string, dbs databases, an
 	}
 	defer b.Close()
 	return analyze(b, in)
-}
-
-// newMismatchError reports that ovn-trace contradicts the analysis for some packets.
-func newMismatchError(mismatches, total int, planned bool) error {
-	cause := "possible causes are a lagging ovn-northd, unmanaged rows, or a bug in ovn-vpc"
-	if planned {
-		cause = "this is a bug in ovn-vpc"
-	}
-	return fmt.Errorf("ovn-trace disagrees on %d of %s: %s", mismatches, view.FormatCount(total, "packet"), cause)
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -40,15 +39,11 @@ const sandboxEnvLong = `Print shell commands that point ovn-vpc and the OVN tool
 const sandboxEnvExample = `  # Use the sandbox in this shell
   eval "$(ovn-vpc sandbox env)"`
 
-const (
-	sandboxDirName = "ovn-vpc-sandbox"
-	// supervisorCommand is the hidden subcommand that runs the temporary OVN instance for --ovn.
-	supervisorCommand = "keep"
-)
+const sandboxDirName = "ovn-vpc-sandbox"
 
 func (a *app) newSandboxCommand() *cobra.Command {
 	cmd := a.newParentCommand("sandbox", "Run a private OVN for experiments",
-		a.newSandboxUpCommand(), a.newSandboxDownCommand(), a.newSandboxEnvCommand(), a.newSupervisorCommand())
+		a.newSandboxUpCommand(), a.newSandboxDownCommand(), a.newSandboxEnvCommand())
 	cmd.Long = sandboxLong
 	cmd.PersistentFlags().String("dir", "",
 		"Sandbox directory (default $XDG_RUNTIME_DIR/"+sandboxDirName+" or $TMPDIR/"+sandboxDirName+"-UID)")
@@ -126,22 +121,6 @@ func (a *app) newSandboxEnvCommand() *cobra.Command {
 		return nil
 	})
 	return cmd
-}
-
-// newSupervisorCommand returns the command that crossCheckInScratch starts as a child process.
-func (a *app) newSupervisorCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:    supervisorCommand,
-		Short:  "Run a temporary OVN instance until standard input is closed",
-		Hidden: true,
-		Args:   a.requireNoArgs(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			a.started = true
-			// The cleanup must run even if the parent process has died.
-			signal.Ignore(syscall.SIGPIPE)
-			return sandbox.KeepScratch(cmd.Context(), a.stdin, os.Stdout)
-		},
-	}
 }
 
 func (a *app) openSandbox(cmd *cobra.Command) (*sandbox.Sandbox, error) {

@@ -3,11 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -35,8 +37,8 @@ each guest that can forge it and whose packet passes.
 
 ` + analysisFilesHelp + `
 
---ovn cross-checks each packet with ovn-trace(8). It uses the southbound database
-(--sb), or with -f a temporary OVN instance that is removed afterward.
+--ovn cross-checks each packet with ovn-trace(8). It needs the southbound database
+(--sb), and cannot be combined with -f: apply the files to a sandbox instead.
 
 The exit code is 0 if all packets reach the destination, 2 if any does not, and 1
 if ovn-trace disagrees.`
@@ -48,7 +50,7 @@ const traceExample = `  # Check whether web-1 can connect to PostgreSQL on db-1
   ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/
 
   # Cross-check the result with ovn-trace
-  ovn-vpc trace web-1 db-1 tcp/5432 -f examples/three-tier/ --ovn
+  ovn-vpc trace web-1 db-1 tcp/5432 --ovn
 
   # Follow a request from the internet through a load balancer
   ovn-vpc trace 192.0.2.7 203.0.113.50 tcp/80 -f examples/public-web/
@@ -70,8 +72,10 @@ func (a *app) newTraceCommand() *cobra.Command {
 	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check with ovn-trace, and fail if it disagrees")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
-		if err := a.validateOVNFlag(*useOVN); err != nil {
-			return err
+		if *useOVN {
+			if err := a.validateOVNFlag(*paths); err != nil {
+				return err
+			}
 		}
 		from, fromErr := cutEndpointVPC(args[0], vpc)
 		to, toErr := cutEndpointVPC(args[1], vpc)
@@ -89,7 +93,7 @@ func (a *app) newTraceCommand() *cobra.Command {
 			}
 			report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
 			if *useOVN {
-				if err := a.crossCheck(ctx, report.CrossCheck, report.Planned); err != nil {
+				if err := a.crossCheck(ctx, report.CrossCheck); err != nil {
 					return err
 				}
 			}
@@ -126,7 +130,8 @@ func (a *app) reportTrace(report *api.TraceReport) error {
 	}
 	if mismatches > 0 {
 		a.suppressJSONError()
-		return newMismatchError(mismatches, len(report.Paths), report.Planned)
+		return fmt.Errorf("ovn-trace disagrees on %d of %s: possible causes are a lagging ovn-northd, unmanaged rows, or a bug in ovn-vpc",
+			mismatches, view.FormatCount(len(report.Paths), "packet"))
 	}
 	if !report.Reachable {
 		return errCheckFailed

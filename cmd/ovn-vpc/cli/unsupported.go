@@ -27,14 +27,9 @@ func (a *app) addHostCheck(cmd *cobra.Command) {
 	}
 }
 
-func (a *app) validateOVNFlag(enabled bool) error {
-	if enabled {
-		return newLinuxOnlyError("--ovn")
-	}
-	return nil
-}
+func (a *app) validateOVNFlag([]string) error { return newLinuxOnlyError("--ovn") }
 
-func (a *app) crossCheck(context.Context, api.CrossChecker, bool) error {
+func (a *app) crossCheck(context.Context, api.CrossChecker) error {
 	return newLinuxOnlyError("--ovn")
 }
 

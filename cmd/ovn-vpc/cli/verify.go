@@ -23,23 +23,14 @@ northbound is read-only.
 
 ` + analysisFilesHelp + `
 
---ovn cross-checks up to 100 sample packets per expectation with ovn-trace(8): the
-first and last packet of each range that matches the same rules. It uses the
-southbound database (--sb), and skips endpoints that have no attachment. With -f,
-it uses a temporary OVN instance and adds placeholder attachments as needed.
-Traffic through a gateway or NAT is reported as skipped; use trace --ovn for it.
-
-The exit code is 0 if all expectations hold, 2 if any does not or cannot be
-verified, and 1 if ovn-trace disagrees.`
+The exit code is 0 if all expectations hold, and 2 if any does not or cannot be
+verified.`
 
 const verifyExample = `  # Verify the stored expectations of a VPC
   ovn-vpc verify shop
 
   # Verify specs before applying them
   ovn-vpc verify -f examples/expectations/
-
-  # Cross-check the result with ovn-trace
-  ovn-vpc verify -f shop/ --ovn
 
   # Write a JUnit report for CI
   ovn-vpc verify -f shop/ -o junit > verify.xml`
@@ -53,45 +44,27 @@ func (a *app) newVerifyCommand() *cobra.Command {
 	}
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCArg(cmd, "Verify only this VPC (default: all VPCs, or with -f the VPCs in the files)")
-	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check sample packets with ovn-trace, and fail if it disagrees")
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputJUnit)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
-		if err := a.validateOVNFlag(*useOVN); err != nil {
-			return err
-		}
 		dbs := northboundOnly
 		if len(*paths) == 0 {
 			dbs = withLazySouthbound // an unreachable database must make the result unknown
 		}
 		return a.runAnalysis(ctx, *paths, dbs, func(b backend, in analysisInput) error {
-			return a.runVerify(ctx, b, in, *vpc, *useOVN)
+			return a.runVerify(ctx, b, in, *vpc)
 		})
 	})
 	return cmd
 }
 
-func (a *app) runVerify(ctx context.Context, b backend, in analysisInput, vpc string, useOVN bool) error {
+func (a *app) runVerify(ctx context.Context, b backend, in analysisInput, vpc string) error {
 	report, err := b.Verify(ctx, in.set, vpc)
 	if err != nil {
 		return prependWarnings(in.warnings, err)
 	}
 	report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
-	planned := in.set != nil
-	if local, ok := b.(localBackend); ok && useOVN && len(report.Expectations) > 0 {
-		checker, err := local.CrossCheck(ctx, in.set, report)
-		if err != nil {
-			return err
-		}
-		if err := a.crossCheck(ctx, checker, planned); err != nil {
-			return err
-		}
-	}
 	if err := a.printVerifyReport(report); err != nil {
 		return err
-	}
-	if mismatches, total := report.Mismatches(); mismatches > 0 {
-		a.suppressJSONError()
-		return newMismatchError(mismatches, total, planned)
 	}
 	if !report.Holds() {
 		return errCheckFailed

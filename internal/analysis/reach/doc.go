@@ -2,8 +2,8 @@
 // rules. It works on specs alone, and its results are exact sets, not samples.
 //
 // [New] builds a [Policy] from resources. [Policy.Reach] lists the allowed traffic, [Policy.Verify]
-// checks expectations, [Diff] compares two policies, and [Policy.Samples] selects packets for a
-// cross-check with ovn-trace. [Policy.Exposure] and [DiffExposure] cover traffic from external networks.
+// checks expectations, and [Diff] compares two policies. [Policy.Exposure] and [DiffExposure] cover
+// traffic from external networks.
 //
 // # Model
 //

@@ -47,8 +47,8 @@ func (p *Printer) PrintJUnit(verdicts []api.Verdict) error {
 		}
 		suite := &report.Suites[i]
 		testCase := junitCase{Class: v.VPC, Name: v.Name, File: v.File, Line: v.Line}
-		if mismatches := v.Mismatches(); !v.Holds || len(mismatches) > 0 {
-			testCase.Failure = &junitFailure{Message: v.Summary(), Text: strings.Join(append(v.Reasons(), mismatches...), "\n")}
+		if !v.Holds {
+			testCase.Failure = &junitFailure{Message: v.Summary(), Text: strings.Join(v.Reasons(), "\n")}
 			suite.Failures++
 			report.Failures++
 		}

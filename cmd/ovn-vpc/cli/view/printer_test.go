@@ -64,8 +64,6 @@ func renderInput(t *testing.T, p *Printer, input txtar.File, variant string) {
 		p.PrintDrift(decodeJSON[*api.DriftReport](t, input.Data))
 	case "status.json":
 		p.PrintAgentStatus(decodeJSON[[]agent.Status](t, input.Data))
-	case "verdicts.json":
-		p.PrintVerdicts(decodeJSON[[]api.Verdict](t, input.Data))
 	default:
 		t.Fatalf("unknown input %s", input.Name)
 	}

@@ -61,7 +61,7 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 	var filtered, unfiltered []netip.Addr
 	usable := tier.dstAddrs
 	for _, class := range tier.classes[1:] {
-		sources, _, assigned := b.collectAddresses(class)
+		sources, assigned := b.collectAddresses(class)
 		class.srcAddrs = newExactSpace(sources)
 		class.srcAddrs.prefixes = iputil.Union(sources, iputil.SetOf(usable.prefixes)).Prefixes()
 		class.dstAddrs = addrSpace{
@@ -70,7 +70,6 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 			unusable: iputil.Intersect(sources, usable.unusable),
 		}
 		class.assigned = assigned
-		class.assignable = assigned
 		var enabled []string
 		for _, g := range b.guests[class] {
 			filtered = append(filtered, g.listAddresses()...)
@@ -90,25 +89,24 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 	}
 	tier.unfiltered = newHostSpace(unfiltered...).addrs
 	tier.filtered = iputil.Subtract(newHostSpace(filtered...).addrs, tier.unfiltered)
-	sources, disabled, assigned := b.collectAddresses(tier)
+	sources, assigned := b.collectAddresses(tier)
 	tier.sources = sources
 	tier.dstAddrs = usable.without(tier.filtered)
 	tier.srcAddrs = tier.dstAddrs.union(newExactSpace(sources))
 	tier.assigned = assigned
-	tier.assignable = iputil.Subtract(tier.assignable, iputil.Union(tier.filtered, disabled))
 }
 
-// collectAddresses returns the addresses that a class can send from, and the own addresses of its disabled and enabled attachments.
-func (b *policyBuilder) collectAddresses(class *endpoint) (sources, disabled, enabled *netipx.IPSet) {
+// collectAddresses returns the addresses that a class can send from, and the own addresses of its enabled attachments.
+func (b *policyBuilder) collectAddresses(class *endpoint) (sources, assigned *netipx.IPSet) {
 	var prefixes []netip.Prefix
-	byEnabled := map[bool][]netip.Addr{}
+	var own []netip.Addr
 	for _, g := range b.guests[class] {
-		byEnabled[g.IsEnabled()] = append(byEnabled[g.IsEnabled()], g.Addresses...)
 		if g.IsEnabled() {
 			prefixes = append(prefixes, g.listSources()...)
+			own = append(own, g.Addresses...)
 		}
 	}
-	return iputil.SetOf(prefixes), newHostSpace(byEnabled[false]...).addrs, newHostSpace(byEnabled[true]...).addrs
+	return iputil.SetOf(prefixes), newHostSpace(own...).addrs
 }
 
 // listClasses returns the classes of a tier or peer, or else the endpoint itself. e may be nil.

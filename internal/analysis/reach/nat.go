@@ -108,9 +108,6 @@ func (p *Policy) addGateway(u *model.Uplink) {
 
 // addService adds one target for each backend and each distance between public and target ports.
 func (p *Policy) addService(s *model.Service) {
-	for _, tier := range p.tiers {
-		tier.assignable = iputil.Subtract(tier.assignable, newHostSpace(s.Address, s.HealthCheck.Source(tier.Name)).addrs)
-	}
 	byOffset := map[int]traffic.Set{}
 	for _, l := range s.Listeners {
 		offset := l.TargetPort - l.Port

@@ -141,8 +141,6 @@ func (r *peer) importEndpoint(label api.Endpoint, e *endpoint) *endpoint {
 		validSources: e.validSources,
 		address:      e.address,
 		nextHop:      e.nextHop,
-		virtual:      e.virtual,
-		assigned:     e.assignable, // the peer's policy lacks most attachments without groups
 	}
 	imported.dstAddrs.routed = false
 	if e.forger != "" {
@@ -165,10 +163,9 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 	label := api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()}
 	if r.policy == nil {
 		e := &endpoint{
-			address:    addr,
-			srcAddrs:   newHostSpace(addr),
-			dstAddrs:   newHostSpace(addr),
-			assignable: &netipx.IPSet{},
+			address:  addr,
+			srcAddrs: newHostSpace(addr),
+			dstAddrs: newHostSpace(addr),
 		}
 		return resolution{endpoints: []*endpoint{r.importEndpoint(label, e)}, loss: r.describeFailure()}
 	}

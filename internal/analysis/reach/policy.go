@@ -64,7 +64,6 @@ type Policy struct {
 
 	gateways  []*gateway
 	public    *gateway // nil if there is none
-	connected bool     // the VPC has a Gateway or a Peering
 	frontends map[netip.Addr]*frontend
 	targets   map[api.Endpoint][]*target // of enabled attachments, by class and by attachment
 
@@ -89,13 +88,10 @@ type endpoint struct {
 	peer       *peer // set for all endpoints in a peer
 	*tierUsage       // set for the first class of a tier
 
-	// Samples use the subset of dstAddrs that attachments have (assigned) or could have
-	// (assignable). For outside, both are all unicast addresses.
-	assigned, assignable *netipx.IPSet
+	assigned *netipx.IPSet // the own addresses of the enabled attachments; set for the classes of a tier
 
 	routed  *endpoint // the addresses that static routes forward to this endpoint, or nil
 	nextHop string    // name of the attachment, if the endpoint is a single routed or virtual address
-	virtual bool      // a virtual IP leads to nextHop
 
 	// These fields describe irregular traffic; see forgery.go.
 	regular   *endpoint // the same endpoint if all guests had port security, or nil if they have
@@ -146,7 +142,6 @@ func NewWithPeers(vpc string, resources []*model.Resource, peers Peers) (*Policy
 	}
 	b.indexGroups()
 	p.table = model.RoutingTableOf(b.view, vpc)
-	p.connected = model.DiscardsUnusedAddresses(b.view, vpc)
 	p.hasResolver = model.DNSDomain(b.view.Get(model.VPCID(vpc))) != ""
 	p.forwarders = model.DNSForwarders(b.view, vpc)
 	b.addPeerings(peers)
@@ -217,19 +212,15 @@ func (b *policyBuilder) addTiers() error {
 		}
 		tier.dstAddrs = usable
 		tier.classes = []*endpoint{tier}
-		tier.assignable = usable.addrs
 		tier.tierUsage = &tierUsage{}
 		b.policy.tiers = append(b.policy.tiers, tier)
 		b.tierPrefixes = append(b.tierPrefixes, spec.CIDRs...)
 	}
 	external := newExactSpace(iputil.SetOf(defaultPrefixes())).without(iputil.SetOf(b.tierPrefixes))
-	unicast := iputil.Subtract(external.addrs, iputil.SetOf(slices.Concat(NonUnicastPrefixes(), b.policy.listResolverPrefixes())))
 	b.policy.outside = &endpoint{
-		Endpoint:   api.Endpoint{Kind: api.EndpointOutside},
-		srcAddrs:   external,
-		dstAddrs:   external,
-		assigned:   unicast,
-		assignable: unicast,
+		Endpoint: api.Endpoint{Kind: api.EndpointOutside},
+		srcAddrs: external,
+		dstAddrs: external,
 	}
 	return nil
 }
@@ -257,8 +248,6 @@ func (b *policyBuilder) addVirtualIPs() error {
 		for _, addr := range spec.Addresses {
 			b.policy.holders[addr] = spec.Attachments
 		}
-		tier := findEndpoint(b.policy.tiers, spec.Tier)
-		tier.assignable = iputil.Subtract(tier.assignable, newHostSpace(spec.Addresses...).addrs)
 	}
 	return nil
 }
@@ -311,7 +300,6 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 	if err != nil {
 		return err
 	}
-	own := newHostSpace(g.Addresses...).addrs
 	e := &endpoint{
 		Endpoint:   api.Endpoint{Kind: api.EndpointAttachment, Name: g.name},
 		tier:       g.Tier,
@@ -319,8 +307,6 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 		attachment: g.name,
 		srcAddrs:   tier.dstAddrs,
 		dstAddrs:   tier.dstAddrs,
-		assigned:   own,
-		assignable: own,
 	}
 	if len(g.Addresses) > 0 {
 		e.srcAddrs = newExactSpace(sources)

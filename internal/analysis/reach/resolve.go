@@ -5,8 +5,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"go4.org/netipx"
-
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -165,7 +163,6 @@ func (p *Policy) resolveNextHops(e *endpoint, route *model.Resource) resolution 
 			}
 			via := *e
 			via.nextHop = name
-			via.virtual = hop.VirtualIP != ""
 			via.dstAddrs.routed = true
 			r.addCandidate(&via, g)
 		}
@@ -188,10 +185,7 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 		held := *e
 		if slices.Contains(g.virtual, e.address) {
 			held.nextHop = name
-			held.virtual = true
 		}
-		held.assigned = e.dstAddrs.addrs
-		held.assignable = e.dstAddrs.addrs
 		r.addCandidate(&held, g)
 	}
 	for _, held := range r.endpoints {
@@ -236,27 +230,22 @@ func findSameClass(endpoints []*endpoint, e *endpoint) *endpoint {
 // outside.
 func (p *Policy) newAddressEndpoint(addr netip.Addr) *endpoint {
 	e := newUnassignedEndpoint(addr)
-	parent := p.outside
 	if entry, _ := p.table.Lookup(addr); entry.Type == model.RouteTier {
-		parent = findEndpoint(p.tiers, entry.Owner.Metadata.Name)
+		parent := findEndpoint(p.tiers, entry.Owner.Metadata.Name)
 		e.tier = parent.tier
 		e.acl = parent.acl
 		e.floating = p.newFloatingEndpoint(e)
 	}
-	e.assigned = iputil.Intersect(e.dstAddrs.addrs, parent.assigned)
-	e.assignable = iputil.Intersect(e.dstAddrs.addrs, parent.assignable)
 	return e
 }
 
-// newUnassignedEndpoint returns an endpoint with a single address, which has no rules and yields no samples.
+// newUnassignedEndpoint returns an endpoint with a single address, which has no rules.
 func newUnassignedEndpoint(addr netip.Addr) *endpoint {
 	single := newHostSpace(addr)
 	return &endpoint{
-		Endpoint:   api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()},
-		address:    addr,
-		srcAddrs:   single,
-		dstAddrs:   single,
-		assigned:   &netipx.IPSet{},
-		assignable: &netipx.IPSet{},
+		Endpoint: api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()},
+		address:  addr,
+		srcAddrs: single,
+		dstAddrs: single,
 	}
 }

@@ -126,18 +126,16 @@ func TestRepairReportsANameTakenByAnUnmanagedRow(t *testing.T) {
 	f.requireNoDrift()
 }
 
-func TestOldStorageFormatIsNotServedAsEmpty(t *testing.T) {
+func TestNewerStorageFormatIsAConflict(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
-	f.waitReady()
-	f.nbctl("create", "Logical_Router", "name=old", `external_ids:"ovn-vpc:owner"=default`, `external_ids:"ovn-vpc:spec"=spec`)
-	require.Contains(t, f.request("GET", "/readyz", "").requireProblem(503, "unavailable").Detail, "storage format")
-	for _, path := range []string{"vpcs", "vpcs/old", "vpcs/old/tiers", "vpcs/old/history", "resources", "export", "drift", "reach", "verify", "watch"} {
+	f.createShop()
+	entry := f.nbctl("--bare", "--columns=_uuid", "find", store.Table, "name=ovn-vpc/default/format")
+	f.nbctl("set", store.Table, entry, `external_ids:data="{\"version\":99}"`)
+	for _, path := range []string{"export", "reach", "verify"} {
 		f.request("GET", "/v1/"+path, "").requireProblem(409, "storage-format")
 	}
 	f.request("PUT", redPath, vpcDocument("red", "")).requireProblem(409, "storage-format")
-	f.nbctl("lr-del", "old")
-	f.waitReady()
-	f.createShop()
+	f.request("GET", "/v1/vpcs/shop", "").requireStatus(200)
 }
 
 // The warning is on the first page, and only for callers who may view the VPC.

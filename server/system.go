@@ -49,7 +49,7 @@ func serveHealthz(w http.ResponseWriter, _ *http.Request) {
 const readyTimeout = 5 * time.Second
 
 // checkReady returns an error while the server is starting or stopping, or the northbound
-// database is unavailable, not initialized or in an unreadable storage format.
+// database is unavailable or not initialized.
 //
 // A reload of the cache is no error. All servers reload together after the database has restarted
 // or elected a leader, and requests read the database meanwhile.

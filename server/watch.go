@@ -7,7 +7,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/watch"
@@ -59,10 +58,6 @@ func (s *Server) serveWatch(w http.ResponseWriter, r *http.Request, params []*hu
 
 // openSubscription validates and authorizes a watch request and subscribes to the hub.
 func (s *Server) openSubscription(r *http.Request, params []*huma.Param) (*watch.Subscription, error) {
-	// The hub would present a database with an unsupported storage format as empty.
-	if err := s.checkReady(r.Context()); errors.As(err, new(*api.FormatError)) {
-		return nil, err
-	}
 	query, err := parseQuery(r.URL.RawQuery, params)
 	if err != nil {
 		return nil, err

@@ -78,28 +78,14 @@ func (s *Snapshot) CheckWritable() error {
 	return &api.FormatError{Err: err}
 }
 
-// checkUnformatted rejects a database without a format entry if it is not
-// initialized, or stores specs in OVN rows as early development builds did. Such a
-// database would look empty, and an apply would give its guests new addresses.
-func (s Store) checkUnformatted(ctx context.Context) error {
-	results, err := s.DB.Select(ctx,
-		nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{}},
-		nbdb.Query{
-			Table:    nbdb.LogicalRouterTable,
-			Includes: map[string]string{labelOwner: s.Owner},
-			Columns:  []string{"external_ids"},
-		})
+// checkInitialized returns an *api.UninitializedError unless the database has exactly one NB_Global row.
+func (s Store) checkInitialized(ctx context.Context) error {
+	results, err := s.DB.Select(ctx, nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{}})
 	if err != nil {
 		return err
 	}
-	globals := results[0]
-	if len(globals) != 1 {
+	if globals := results[0]; len(globals) != 1 {
 		return &api.UninitializedError{Globals: len(globals)}
-	}
-	routers := results[1]
-	if slices.ContainsFunc(routers, func(r nbdb.Row) bool { return r.IDs()[nbdb.KeyPrefix+"spec"] != "" }) {
-		return &api.FormatError{Err: errors.New("the database has the storage format of an early development build: " +
-			"export and delete the resources with that build, then apply the export with this version")}
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 				sel.All = true
 				continue
 			}
-			if err := s.checkUnformatted(ctx); err != nil {
+			if err := s.checkInitialized(ctx); err != nil {
 				return err
 			}
 		}

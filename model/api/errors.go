@@ -100,7 +100,7 @@ func (e *CorruptError) Error() string {
 func (e *CorruptError) Unwrap() error { return e.Err }
 
 // FormatError reports that the storage format prevents an operation: the format
-// is too old or too new, or the database was restored with new row UUIDs.
+// is too new, or the database was restored with new row UUIDs.
 type FormatError struct {
 	Err error
 }

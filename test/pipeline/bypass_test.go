@@ -61,6 +61,7 @@ func TestOVNParsesExampleMatches(t *testing.T) {
 		require.False(t, diags.HasErrors(), diags.String())
 		_, err = env.engine.Apply(t.Context(), set, false, api.WaitSB)
 		if needsNewerOVN(err) {
+			t.Logf("not checking %s: %v", dir, err)
 			continue
 		}
 		require.NoErrorf(t, err, dir)
@@ -191,7 +192,7 @@ func withoutFragments(key string) func(*testing.T, *nbdb.State) []string {
 func TestACLBypassesAreBlocked(t *testing.T) {
 	env := newTestEnv(t)
 	ports := env.applyFixture(t)
-	newer := env.isNewerThan23(t)
+	newer := env.release >= "24"
 	for _, tc := range knownBypasses(ports) {
 		t.Run(tc.name, func(t *testing.T) {
 			v, output := env.evaluateProbe(t, ports, tc.packet)
@@ -210,18 +211,6 @@ func TestACLBypassesAreBlocked(t *testing.T) {
 			require.False(t, tc.passes(v, output), output)
 		})
 	}
-}
-
-// isNewerThan23 reports whether the major version of OVN is greater than 23.
-func (env *testEnv) isNewerThan23(t *testing.T) bool {
-	t.Helper()
-	out, err := env.bin.Run(t.Context(), "ovn-trace", "--version")
-	require.NoError(t, err)
-	words := strings.Fields(out)
-	require.GreaterOrEqual(t, len(words), 2)
-	year, err := strconv.Atoi(strings.Split(words[1], ".")[0])
-	require.NoError(t, err)
-	return year > 23
 }
 
 // Neighbor discovery, router discovery and DHCPv6 are not covered, because ovn-trace 23.03 aborts

@@ -51,7 +51,8 @@ func (c *checker) findMismatch(ctx context.Context, all *checks) (*failure, erro
 	return nil, nil
 }
 
-// checkProbe compares the oracle with simulate.Walk, and optionally with ovn-trace, on each path of a packet.
+// checkProbe compares the oracle with simulate.Walk on each path of a packet. It also asks
+// ovn-trace if askOVN is set, or if ovn-trace has confirmed too few paths of the same kind.
 func (c *checker) checkProbe(p probe, askOVN bool) (string, error) {
 	idx := c.ports[p.VPC]
 	if idx == nil || !hasEndpoints(idx.vpc, p) {
@@ -61,9 +62,11 @@ func (c *checker) checkProbe(p probe, askOVN bool) (string, error) {
 	var paths []oracle.Path
 	switch p.Frame {
 	case toBroadcast:
-		return c.compare(leg{idx: idx, frame: frame, want: newFloodVerdict(sender.Broadcast(p.getPacket()))}, askOVN)
+		result, err := c.compare(leg{idx: idx, frame: frame, want: newFloodVerdict(sender.Broadcast(p.getPacket()))}, askOVN)
+		return result.mismatch, err
 	case toMulticast:
-		return c.compare(leg{idx: idx, frame: frame, want: newFloodVerdict(sender.Multicast(p.getPacket()))}, askOVN)
+		result, err := c.compare(leg{idx: idx, frame: frame, want: newFloodVerdict(sender.Multicast(p.getPacket()))}, askOVN)
+		return result.mismatch, err
 	case toNeighbor:
 		paths = []oracle.Path{sender.SendToNeighbor(idx.vpc.Guest(p.Neighbor), p.getPacket())}
 	case toGateway:
@@ -72,14 +75,21 @@ func (c *checker) checkProbe(p probe, askOVN bool) (string, error) {
 		paths = sender.SendToRouter(p.getPacket())
 	}
 	for _, path := range paths {
+		kinds := listKinds(p, path)
+		isRare := slices.ContainsFunc(kinds, func(kind string) bool { return c.seen[kind] < wantedPathsPerKind })
+		isConfirmed := true
 		for _, l := range c.listLegs(idx, frame, path) {
 			l.mayLoop = idx.vpc.IsFrontend(p.Dst) && slices.ContainsFunc(paths, func(p oracle.Path) bool { return p.Packet.Src == p.Packet.Dst })
-			if mismatch, err := c.compare(l, askOVN); mismatch != "" || err != nil {
-				return fmt.Sprintf("path %s\n%s", path, mismatch), err
+			result, err := c.compare(l, askOVN || isRare)
+			if result.mismatch != "" || err != nil {
+				return fmt.Sprintf("path %s\n%s", path, result.mismatch), err
 			}
+			isConfirmed = isConfirmed && result.isConfirmed
 		}
-		if askOVN {
-			c.countPath(p, path)
+		if isConfirmed {
+			for _, kind := range kinds {
+				c.seen[kind]++
+			}
 		}
 	}
 	return "", nil
@@ -102,9 +112,10 @@ func newFloodVerdict(receivers []*oracle.Guest) verdict {
 	return v
 }
 
-func (c *checker) countPath(p probe, path oracle.Path) {
+// listKinds returns the kinds under which the coverage counts a path.
+func listKinds(p probe, path oracle.Path) []string {
 	outcome := string(path.Outcome)
-	c.seen[outcome]++
+	kinds := []string{outcome}
 	for detail, applies := range map[string]bool{
 		"from a gateway":  path.Entry != nil,
 		"to a next hop":   path.NextHop.IsValid(),
@@ -113,9 +124,10 @@ func (c *checker) countPath(p probe, path oracle.Path) {
 		"after NAT":       path.Packet.Src != p.Src || path.Packet.Dst != p.Dst,
 	} {
 		if applies && path.Arrives() {
-			c.seen[outcome+" "+detail]++
+			kinds = append(kinds, outcome+" "+detail)
 		}
 	}
+	return kinds
 }
 
 // leg is the part of a path that is inside one VPC.
@@ -162,47 +174,54 @@ func (l leg) agrees(got verdict) bool {
 	return l.want.equals(got)
 }
 
-func (c *checker) compare(l leg, askOVN bool) (string, error) {
+// legResult is the result of comparing the evaluators on a leg.
+type legResult struct {
+	mismatch string // empty if the evaluators that ran agree
+	// isConfirmed is set if ovn-trace followed the whole leg, including its translations, and agrees.
+	isConfirmed bool
+}
+
+func (c *checker) compare(l leg, askOVN bool) (legResult, error) {
 	l.options.Port = l.frame.Inport
 	walked, err := l.idx.network.Walk(l.options, l.frame)
 	if err != nil {
-		return "", err
+		return legResult{}, err
 	}
 	report := fmt.Sprintf("%s\noracle:    %v\nrows:      %+v", match.Microflow(l.frame), l.want, walked)
 	if !l.agrees(verdict{walked.Outcome, walked.Ports}) {
-		return report, nil
+		return legResult{mismatch: report}, nil
 	}
 	if got := walked.Packet; l.arrival != nil {
 		if got.Src != l.arrival.Src || got.Dst != l.arrival.Dst || got.DstPort != l.arrival.Header.Port {
-			return report, nil
+			return legResult{mismatch: report}, nil
 		}
 	}
 	// The router's reply to a forged source can reach another guest, which ovn-trace shows like a delivery.
 	isReplyToForger := l.want.outcome == oracle.Lost && walked.Replied
 	if !askOVN || l.confusesOVNTrace() || isReplyToForger {
-		return "", nil
+		return legResult{}, nil
 	}
 
 	var output string
 	ovn := &simulate.OVN{Network: l.idx.network, Router: l.idx.vpc.Name, Run: c.tracer.newRunner(l.mayLoop, &output)}
 	comparison, err := ovn.Compare(l.frame, walked)
 	if err != nil || comparison.Skipped != "" {
-		return "", err
+		return legResult{}, err
 	}
 	l.want = normalizeDrop(l.want)
 	traced := normalizeDrop(verdict{comparison.Verdict.Outcome, comparison.Verdict.Ports})
-	if l.isMisaddressedMLD() && isProperSubset(traced.receivers, l.want.receivers) {
-		return "", nil
+	if c.env.filtersMisaddressedMLD() && l.isMisaddressedMLD() && isProperSubset(traced.receivers, l.want.receivers) {
+		return legResult{}, nil
 	}
 	if !l.agrees(traced) || l.arrival != nil && !comparison.Agrees {
-		return fmt.Sprintf("%s\novn-trace: %v\n%s", report, traced, output), nil
+		return legResult{mismatch: fmt.Sprintf("%s\novn-trace: %v\n%s", report, traced, output)}, nil
 	}
-	return "", nil
+	return legResult{isConfirmed: !comparison.AssumedSNAT}, nil
 }
 
 // isMisaddressedMLD reports whether the packet is MLD in a frame without an IPv6 multicast MAC (RFC 2464, 7).
-// The oracle and Network.Walk exempt such a packet from all rules, as OVN 23.03 does. Later versions
-// filter the packet, so it can reach fewer guests there, but no others.
+// The oracle and Network.Walk exempt such a packet from all rules, as OVN 23.03 does. If OVN
+// filters the packet (see filtersMisaddressedMLD), the packet can reach fewer guests, but no others.
 func (l leg) isMisaddressedMLD() bool {
 	f := l.frame
 	p := probe{Src: f.Src, Proto: f.Proto, Type: f.ICMPType, Frag: f.Frag}

@@ -7,7 +7,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +38,10 @@ type testEnv struct {
 	client    *nbdb.Client
 	engine    *engine.Engine
 	logOffset int64 // number of bytes already read from northd.log
+
+	// OVN 23.03.1 has the release "23.03" and the patch level 1.
+	release    string
+	patchLevel int
 }
 
 func newTestEnv(t *testing.T) *testEnv {
@@ -51,7 +57,19 @@ func newTestEnv(t *testing.T) *testEnv {
 	env.engine = engine.New(env.client, "default", "cli")
 	env.engine.Rand = testflag.Rand(t.Name()).Uint64
 	env.engine.OverrideExpectations = true
+	env.readVersion(t)
 	return env
+}
+
+// readVersion sets the release and the patch level to those of ovn-northd.
+func (env *testEnv) readVersion(t *testing.T) {
+	out, err := env.bin.Run(t.Context(), "ovn-northd", "--version")
+	require.NoError(t, err)
+	version := regexp.MustCompile(`^ovn-northd (\d\d\.\d\d)\.(\d+)`).FindStringSubmatch(out)
+	require.NotNil(t, version, out)
+	env.release = version[1]
+	env.patchLevel, err = strconv.Atoi(version[2])
+	require.NoError(t, err)
 }
 
 // readRows reads all tables that the translation writes.

@@ -11,6 +11,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// filtersMisaddressedMLD reports whether OVN exempts MLD from ACLs only in frames with an IPv6
+// multicast MAC. It does so since 23.06.5, 23.09.5 and 24.03.3.
+func (env *testEnv) filtersMisaddressedMLD() bool {
+	switch env.release {
+	case "23.06", "23.09":
+		return env.patchLevel >= 5
+	case "24.03":
+		return env.patchLevel >= 3
+	}
+	return env.release > "24.03"
+}
+
 // TestMLDPassesSecurityGroups sends an MLD query from a member that may send nothing. Whether the
 // query arrives depends on its frame and on the OVN version: see isMisaddressedMLD.
 func TestMLDPassesSecurityGroups(t *testing.T) {
@@ -29,7 +41,7 @@ func TestMLDPassesSecurityGroups(t *testing.T) {
 			packet := ports.buildPacket(p)
 			traced, output, err := tr.traceVerdict(match.Microflow(packet), "v", packet.Inport)
 			require.NoError(t, err)
-			isExempt := frame == toMulticast || !env.isNewerThan23(t)
+			isExempt := frame == toMulticast || !env.filtersMisaddressedMLD()
 			require.Equal(t, isExempt, slices.Contains(traced.receivers, "v/a2"), output)
 
 			mismatch, err := c.checkProbe(p, true)

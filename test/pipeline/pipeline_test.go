@@ -26,6 +26,7 @@ import (
 
 const (
 	minCasesForCoverage = 10 // with at least this many cases, every kind of path must occur
+	wantedPathsPerKind  = 10 // ovn-trace evaluates all paths of a kind until it has confirmed this many
 
 	// These numbers apply to each of the two VPCs of a case.
 	walkedProbesPerVPC = 1000 // packets for the oracle and Network.Walk
@@ -33,7 +34,7 @@ const (
 	queriesPerVPC      = 25   // queries for trace --ovn and verify
 )
 
-// coverage counts the kinds of paths that were checked.
+// coverage counts the kinds of paths that ovn-trace has confirmed.
 type coverage map[string]int
 
 func TestPipelineAgreesWithOVN(t *testing.T) {
@@ -60,7 +61,7 @@ func TestPipelineAgreesWithOVN(t *testing.T) {
 		"delivered from a gateway", "delivered to a next hop", "delivered to a peer", "delivered after NAT", "forwarded after NAT",
 		"delivered to the resolver", "trace delivered", "trace forwarded", "trace dropped", "trace rejected", "verify allow", "verify deny",
 	} {
-		require.NotZerof(t, seen[kind], "insufficient coverage: ovn-trace saw no packet of the kind %q", kind)
+		require.NotZerof(t, seen[kind], "insufficient coverage: ovn-trace confirmed no packet of the kind %q", kind)
 	}
 }
 

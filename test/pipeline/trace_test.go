@@ -48,6 +48,7 @@ func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) 
 	defer cancel()
 	_, err := env.engine.Apply(ctx, set, false, api.WaitSB)
 	if needsNewerOVN(err) {
+		t.Logf("not checking %s: %v", dir, err)
 		return
 	}
 	require.NoError(t, err)

@@ -34,6 +34,7 @@ const listenersYAML = ", listeners: [{protocol: tcp, port: 81, targetPort: 80}, 
 
 // TestExternal runs all subtests on one lab. Each starts with ACLs that allow everything.
 func TestExternal(t *testing.T) {
+	adoptDaemons(t)
 	w := newExternalLab(t)
 	t.Run("FirstLoadBalancer", w.testFirstLoadBalancer)
 	w.addServices(t)
@@ -231,28 +232,13 @@ func (w *externalLab) reconnectGateway(t *testing.T, preferred *lab.Hypervisor) 
 			require.Empty(c, down, "tunnels of %s", h.Name)
 		}
 	}, waitTimeout, 100*time.Millisecond)
-	w.waitForReconnectedController(t, preferred)
+	w.waitForReconnectedControllers(t)
 	// The chassis may not announce the gateway again by itself. The guide's setting must suffice where OVN has it.
 	if w.ovnVersion >= "23.09" {
 		waitForEcho(t, w.internet, "tcp", floatingHost)
 	}
 	// Otherwise the outgoing connection of this check updates the physical switch.
 	w.waitForGatewayOn(t, preferred.Name)
-}
-
-// waitForReconnectedController waits until a chassis has caught up with the southbound database.
-// On OVN 23.03, a health check can crash ovn-controller while it reads the database again (fixed
-// by OVN's commit a0a5dd8ce). The test then restarts it, as its systemd unit would.
-func (w *externalLab) waitForReconnectedController(t *testing.T, h *lab.Hypervisor) {
-	t.Helper()
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		if w.ovnVersion == "23.03" {
-			require.NoError(c, h.Start(t.Context(), "controller"))
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-		defer cancel()
-		require.NoError(c, w.lab.WaitHV(ctx))
-	}, 2*changeTimeout, 100*time.Millisecond)
 }
 
 func requireNoResponse(t *testing.T, from *lab.Guest, network, to string) {

@@ -170,7 +170,8 @@ func (s *ACLSpec) checkFields(c *checker) {
 	}
 	count := map[Direction]int{}
 	for i := range s.Rules {
-		rule, field := &s.Rules[i], fieldpath.Index("spec.rules", i)
+		rule := &s.Rules[i]
+		field := fieldpath.Index("spec.rules", i)
 		count[rule.Direction]++
 		if i > 0 && s.Rules[i-1].Number == rule.Number && rule.Number != unnumbered {
 			first := c.originalPath(fieldpath.Index("spec.rules", i-1))
@@ -248,9 +249,11 @@ func (r *Rule) checkFamily(c *checker, field string) {
 	if !allValid(r.CIDRs) || r.hasUsableRemote() {
 		return
 	}
-	other, family := ProtoICMPv6, IPv6
+	other := ProtoICMPv6
+	family := IPv6
 	if r.Protocol == ProtoICMPv6 {
-		other, family = ProtoICMP, IPv4
+		other = ProtoICMP
+		family = IPv4
 	}
 	c.reject(fieldpath.Key(field, "protocol"), fmt.Sprintf("%s never matches: all prefixes of the rule are %s", r.Protocol, family),
 		fmt.Sprintf("set protocol to %s, or change the cidrs", other))

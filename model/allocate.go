@@ -27,7 +27,8 @@ type allocatable interface {
 // Inherit returns a copy of r with the manager, request and allocated values of its stored version.
 func (r *Resource) Inherit(old *Resource) *Resource {
 	merged := *r
-	merged.Manager, merged.Request = old.Manager, old.Request
+	merged.Manager = old.Manager
+	merged.Request = old.Request
 	if spec, ok := r.Spec.(allocatable); ok {
 		merged.Spec = spec.inherit(old)
 	}
@@ -153,7 +154,8 @@ func exhaustionError(within ID, pools []*ipam.Pool) error {
 	var size uint64
 	var prefixes []netip.Prefix
 	for _, pool := range pools {
-		size, prefixes = size+pool.Size(), append(prefixes, pool.Prefix)
+		size = size + pool.Size()
+		prefixes = append(prefixes, pool.Prefix)
 	}
 	return fmt.Errorf("%s has no free address left: all %d allocatable addresses of %s are in use",
 		within, size, joinValues(prefixes))

@@ -57,8 +57,11 @@ func defaultMAC(vpc string, addr netip.Addr) MAC { return MAC(ipam.MAC(vpc, addr
 
 func (s *AttachmentSpec) claims(r *Resource) []Claim {
 	tier := r.siblingID(KindTier, s.Tier)
-	port, mac := PortClaim(s.InterfaceID), macClaim(tier, s.MAC)
-	port.Field, port.problem, port.fix = "spec.interfaceID", "%q is already used by", "choose another interface ID"
+	port := PortClaim(s.InterfaceID)
+	mac := macClaim(tier, s.MAC)
+	port.Field = "spec.interfaceID"
+	port.problem = "%q is already used by"
+	port.fix = "choose another interface ID"
 	claims := []Claim{port}
 	for i, addr := range s.Addresses {
 		c := addressClaim(tier, addr)
@@ -87,7 +90,8 @@ func (s *AttachmentSpec) wantsAllocation(family IPFamily) bool {
 func (s *AttachmentSpec) isAllocated() bool { return len(s.Addresses) > 0 && s.MAC != "" }
 
 func (s *AttachmentSpec) inherit(old *Resource) Spec {
-	merged, previous := *s, old.Spec.(*AttachmentSpec)
+	merged := *s
+	previous := old.Spec.(*AttachmentSpec)
 	if previous.Tier != s.Tier {
 		return s
 	}
@@ -116,7 +120,8 @@ func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec
 	if tier == nil {
 		return s, nil
 	}
-	spec, wanted := *s, written.(*AttachmentSpec)
+	spec := *s
+	wanted := written.(*AttachmentSpec)
 	spec.Addresses = slices.Clone(s.Addresses)
 	for _, family := range []IPFamily{IPv4, IPv6} {
 		if !wanted.wantsAllocation(family) || slices.ContainsFunc(spec.Addresses, family.contains) {

@@ -186,9 +186,11 @@ func (c *checker) checkCIDRs(prefixes []netip.Prefix, minBitsV4, minBitsV6 int) 
 			c.reject(field, fmt.Sprintf("%s overlaps %s", p, special), "use private address space such as 10.0.0.0/8 or fd00::/8")
 			continue
 		}
-		minBits, maxBits := minBitsV4, maxBitsV4
+		minBits := minBitsV4
+		maxBits := maxBitsV4
 		if p.Addr().Is6() {
-			minBits, maxBits = minBitsV6, maxBitsV6
+			minBits = minBitsV6
+			maxBits = maxBitsV6
 		}
 		if p.Bits() < minBits || p.Bits() > maxBits {
 			c.reject(field, fmt.Sprintf("prefix length of %s is out of range", p),

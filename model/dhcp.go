@@ -86,7 +86,8 @@ func (s *TierSpec) checkDHCP(c *checker) {
 // to parse at the old offset. Unless an option header is still there, it parses
 // values as options: next_server is lost, and crafted values crash it.
 func (d *DHCPSpec) checkBootFiles(c *checker) {
-	name, alt := len(d.Options["bootfile_name"]), len(d.Options["bootfile_name_alt"])
+	name := len(d.Options["bootfile_name"])
+	alt := len(d.Options["bootfile_name_alt"])
 	if name > 0 && alt > 0 && alt != name && alt < name+dhcpopt.HeaderSize {
 		c.reject("spec.dhcp.options.bootfile_name_alt",
 			fmt.Sprintf("has %d characters and bootfile_name has %d; with these lengths OVN corrupts its replies to iPXE", alt, name),

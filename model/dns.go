@@ -162,7 +162,8 @@ func (v *Validator) checkDNSName(r *Resource) {
 	if domain == "" {
 		return
 	}
-	at, name := fieldRef{r, "metadata.name"}, r.Metadata.Name+"."+domain
+	at := fieldRef{r, "metadata.name"}
+	name := r.Metadata.Name + "." + domain
 	// The later resource reports a collision. Stored ones have equal positions, and collide when DNS is enabled.
 	other := v.findDNSHolder(r.Scope(), r.Metadata.Name, r.Kind)
 	if other != nil && cmp.Or(v.position[r.ID()]-v.position[other.ID()], CompareIDs(r.ID(), other.ID())) > 0 {

@@ -111,7 +111,8 @@ func SplitEndpoint(text string) (kind, name string, ok bool) {
 	case text == endpointOutside:
 		return endpointOutside, "", true
 	case !hasKind:
-		kind, name = "", text
+		kind = ""
+		name = text
 	case kind != endpointTier && kind != endpointAttachment:
 		return "", "", false
 	}
@@ -133,7 +134,8 @@ func (s *ExpectationSpec) refs(r *Resource) (refs []Ref) {
 		case endpointAttachment:
 			refs = append(refs, attachment)
 		case "":
-			tier.Optional, attachment.ShadowedBy = true, tier.To
+			tier.Optional = true
+			attachment.ShadowedBy = tier.To
 			refs = append(refs, tier, attachment)
 		}
 	}

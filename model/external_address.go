@@ -20,7 +20,8 @@ func externalAddressClaim(r *Resource, network string, addr netip.Addr, field st
 		within = VPCID(r.Scope())
 	}
 	c := addressClaim(within, addr)
-	c.Type, c.Field = "external-address", field
+	c.Type = "external-address"
+	c.Field = field
 	return c
 }
 
@@ -176,7 +177,8 @@ func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, ne
 		}
 		return nil, nil
 	}
-	at, family := fieldRef{r, "spec.address"}, familyOf(p.address)
+	at := fieldRef{r, "spec.address"}
+	family := familyOf(p.address)
 	validateExternalAddress(v, at, p.address, network)
 	if p.address.IsValid() && len(spec.Addresses) > 0 && !spec.Address(family).IsValid() {
 		v.rejectEither(

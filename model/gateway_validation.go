@@ -186,7 +186,8 @@ func (g gatewayValidator) checkRoutedTiers() {
 	changed := g.mayRouteMore()
 	takenByOthers := sync.OnceValue(g.collectPrefixesOfOtherVPCs)
 	for _, tier := range g.routedTiers() {
-		prefixes, cidrs := g.routedPrefixesOf(tier), fieldRef{tier, "spec.cidrs"}
+		prefixes := g.routedPrefixesOf(tier)
+		cidrs := fieldRef{tier, "spec.cidrs"}
 		// Reading other VPCs and floating IPs conflicts with their writers, so only new prefixes do it.
 		previous := g.v.Previous(tier.ID())
 		renumbered := previous == nil || !slices.Equal(previous.Spec.(*TierSpec).CIDRs, tier.Spec.(*TierSpec).CIDRs)
@@ -253,7 +254,8 @@ func (g gatewayValidator) collectPrefixesOfOtherVPCs() *netipx.IPSet {
 // checkNATIsKept prevents a change of the network from moving a tier between SNAT and routing.
 // That changes the VPC's exposure, so it must be a change of the VPC.
 func (g gatewayValidator) checkNATIsKept(tier *Resource) {
-	network, gateway := g.v.Previous(g.network.ID()), g.v.Previous(g.Gateway.ID())
+	network := g.v.Previous(g.network.ID())
+	gateway := g.v.Previous(g.Gateway.ID())
 	if network == nil || gateway == nil || !slices.Contains(gateway.Spec.(*GatewaySpec).RoutedTiers, tier.Metadata.Name) {
 		return
 	}

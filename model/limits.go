@@ -106,19 +106,22 @@ func (v *Validator) checkVPCSize(vpc string) {
 // checkMatchLimits checks all tiers and ACLs of one VPC against MaxRuleMatches and
 // MaxVPCMatches. Errors about stored resources are reported on changed.
 func checkMatchLimits(v View, changed *Resource) diag.Diagnostics {
-	tiers, users := List(v, changed.Scope(), KindTier), map[string]int{}
+	tiers := List(v, changed.Scope(), KindTier)
+	users := map[string]int{}
 	for _, tier := range tiers {
 		users[tier.Spec.(*TierSpec).ACL]++
 	}
 	var diags diag.Diagnostics
-	total, gateways := 0, totalPrefixes(tiers)
+	total := 0
+	gateways := totalPrefixes(tiers)
 	for _, acl := range List(v, changed.Scope(), KindACL) {
 		spec := acl.Spec.(*ACLSpec)
 		if spec.Stateless {
 			total += gatewayMatches * gateways * users[acl.Metadata.Name]
 		}
 		for i, rule := range spec.Rules {
-			prefixes, ports := rule.countPrefixes(v, acl), countPortMatches(rule.Ports)
+			prefixes := rule.countPrefixes(v, acl)
+			ports := countPortMatches(rule.Ports)
 			if prefixes*ports <= MaxRuleMatches {
 				total += prefixes * ports * max(users[acl.Metadata.Name], 1)
 				continue

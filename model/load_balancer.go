@@ -184,7 +184,8 @@ func (s *LoadBalancerSpec) claims(r *Resource) []Claim {
 	}
 	for i, source := range s.HealthCheck.listSources() {
 		c := addressClaim(r.siblingID(KindTier, source.Tier), source.Address)
-		c.Field, c.Shareable = probeSourceField(i)+".address", true
+		c.Field = probeSourceField(i) + ".address"
+		c.Shareable = true
 		claims = append(claims, c)
 	}
 	return claims
@@ -203,7 +204,8 @@ func (s *LoadBalancerSpec) isAllocated() bool {
 }
 
 func (s *LoadBalancerSpec) inherit(old *Resource) Spec {
-	spec, previous := *s, old.Spec.(*LoadBalancerSpec)
+	spec := *s
+	previous := old.Spec.(*LoadBalancerSpec)
 	ownsAddress := s.FloatingIP == "" && previous.FloatingIP == ""
 	if s.Tier == previous.Tier && ownsAddress {
 		spec.Address = cmp.Or(s.Address, previous.Address)

@@ -28,9 +28,11 @@ func (l PeerLink) MTULimit() int {
 
 // checkMTU checks spec.mtu. noun names the kind, with its article.
 func (c *checker) checkMTU(mtu int, noun string, cidrs []netip.Prefix) {
-	lowest, condition := minMTU, ""
+	lowest := minMTU
+	condition := ""
 	if slices.ContainsFunc(cidrs, func(p netip.Prefix) bool { return p.Addr().Is6() }) {
-		lowest, condition = MinMTUv6, " in "+noun+" with IPv6"
+		lowest = MinMTUv6
+		condition = " in " + noun + " with IPv6"
 	}
 	if mtu < lowest || mtu > maxMTU {
 		c.reject("spec.mtu", fmt.Sprintf("%d is out of range", mtu), fmt.Sprintf("must be between %d and %d bytes%s", lowest, maxMTU, condition))

@@ -157,7 +157,8 @@ func (v *Validator) checkQuota(offering *Resource, q quota) {
 	code := diag.CodeLimit
 	if old := v.Previous(offering.ID()); old != nil && isInput(offering) {
 		if previous, ok := old.Spec.(*VPCOfferingSpec).limits()[q.field]; !ok || previous > limit {
-			q.cause, code = fieldRef{offering, q.field}, diag.CodeInUse
+			q.cause = fieldRef{offering, q.field}
+			code = diag.CodeInUse
 		}
 	}
 	if q.cause.r == nil {

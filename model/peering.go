@@ -231,7 +231,8 @@ type PeeringStatus struct {
 func (s *PeeringSpec) status(r *Resource, v View, _ OVNState) any {
 	status := &PeeringStatus{State: PeeringPending, CIDRs: newPeeringSide(v, r).Prefixes}
 	if link, active := LinkOf(v, r); active {
-		status.State, status.PeerCIDRs = PeeringActive, link.Remote.Prefixes
+		status.State = PeeringActive
+		status.PeerCIDRs = link.Remote.Prefixes
 		status.MTU = link.MTU()
 	}
 	return status

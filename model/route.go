@@ -150,7 +150,8 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 	}
 	hopsInTier := map[string]int{}
 	for _, ref := range s.refs(r) {
-		at, hop := fieldRef{r, ref.Field}, v.view.Get(ref.To)
+		at := fieldRef{r, ref.Field}
+		hop := v.view.Get(ref.To)
 		if !isValid(r, ref.Field) || !isValid(hop, "spec") {
 			continue
 		}

@@ -97,10 +97,13 @@ func (s *SecurityGroupSpec) normalize(*Resource) {
 		s.Rules = nilIfEmpty(s.Rules)
 	}
 	for i := range s.Rules {
-		rule, normal := &s.Rules[i], s.Rules[i].ToACLRule()
+		rule := &s.Rules[i]
+		normal := s.Rules[i].ToACLRule()
 		normal.normalize()
-		rule.Ports, rule.ICMP = normal.Ports, normal.ICMP
-		rule.Direction, rule.Protocol = cmp.Or(rule.Direction, Ingress), cmp.Or(rule.Protocol, ProtoAll)
+		rule.Ports = normal.Ports
+		rule.ICMP = normal.ICMP
+		rule.Direction = cmp.Or(rule.Direction, Ingress)
+		rule.Protocol = cmp.Or(rule.Protocol, ProtoAll)
 	}
 }
 
@@ -111,7 +114,8 @@ func (s *SecurityGroupSpec) checkFields(c *checker) {
 			"add a rule, or set spec.defaults.egress to deny or allow")
 	}
 	for i, rule := range s.Rules {
-		field, common := fieldpath.Index("spec.rules", i), rule.ToACLRule()
+		field := fieldpath.Index("spec.rules", i)
+		common := rule.ToACLRule()
 		common.checkSelectors(c, field)
 		c.checkRemoteNames(field+".securityGroups", rule.SecurityGroups)
 		if len(rule.SecurityGroups) == 0 {

@@ -55,7 +55,7 @@ func (v *Validator) checkGroupLimits(vpc string) {
 		v.checkGroupRuleMatches(changed, group, rules)
 		groupRules = append(groupRules, rules...)
 	}
-	pairs, intersections, matches := 0, 0, 0
+	var pairs, intersections, matches int
 	byACL := StatefulTiers(v.view, vpc)
 	for _, name := range sortedKeys(byACL) {
 		aclRules := ACLOf(v.view, byACL[name][0]).ResolveRules(v.view, vpc)

@@ -142,7 +142,9 @@ func (s Selector) Intersect(other Selector) (Selector, bool) {
 	if !portsOverlap || !typesOverlap {
 		return Selector{}, false
 	}
-	s.Ports, s.ICMP, s.Remotes = ports, icmp, slices.Concat(s.Remotes, other.Remotes)
+	s.Ports = ports
+	s.ICMP = icmp
+	s.Remotes = slices.Concat(s.Remotes, other.Remotes)
 	if len(s.Remotes) == 2 && !s.HasGroups() {
 		var common netipx.IPSetBuilder
 		common.AddSet(iputil.SetOf(s.Remotes[0].Prefixes))
@@ -157,7 +159,9 @@ func intersectPorts(a, b []PortRange) (common []PortRange, overlap bool) {
 		return slices.Concat(a, b), true
 	}
 	for len(a) > 0 && len(b) > 0 {
-		if first, last := max(a[0].First, b[0].First), min(a[0].Last, b[0].Last); first <= last {
+		first := max(a[0].First, b[0].First)
+		last := min(a[0].Last, b[0].Last)
+		if first <= last {
 			common = append(common, PortRange{first, last})
 		}
 		if a[0].Last < b[0].Last {

@@ -120,7 +120,8 @@ func validateService(v *Validator, r *Resource) {
 	}
 	for _, backend := range s.Backends {
 		id := r.siblingID(KindAttachment, backend.Name)
-		at, attachment := fieldRef{r, r.findRefField(id)}, v.view.Get(id)
+		at := fieldRef{r, r.findRefField(id)}
+		attachment := v.view.Get(id)
 		if s.Address.IsValid() {
 			requireAddress(v, at, attachment, familyOf(s.Address))
 		} else if spec.floatingIP() != "" {
@@ -155,7 +156,7 @@ func (v *Validator) checkServiceLimits(vpc string) {
 	if changed == nil {
 		return
 	}
-	matches, probes := 0, 0
+	var matches, probes int
 	for _, s := range Services(v.view, vpc) {
 		matches += len(s.Listeners) * (len(s.Backends) + v.view.Count(VPCID(vpc), IndexOf(KindTier)))
 		if s.HealthCheck != nil {

@@ -40,7 +40,9 @@ func (s *Set) VPCs() []string {
 // Relocate points a diagnostic at the files that the set was loaded from. Clients use it on the
 // diagnostics of a server, which sees only normalized copies of the resources.
 func (s *Set) Relocate(d diag.Diagnostic) diag.Diagnostic {
-	d.File, d.Line, d.Column = "", 0, 0
+	d.File = ""
+	d.Line = 0
+	d.Column = 0
 	d.Problem = s.relocateProblem(d.Problem)
 	if id, ok := ParseID(d.Resource); ok && s.Get(id) != nil {
 		return s.Get(id).addPosition(d)

@@ -21,7 +21,8 @@ const (
 // EUI64 returns the first 64 bits of network followed by the MAC's modified
 // EUI-64 interface identifier (RFC 4291, appendix A).
 func (m MAC) EUI64(network netip.Addr) netip.Addr {
-	addr, hw := network.As16(), m.hardwareAddr()
+	addr := network.As16()
+	hw := m.hardwareAddr()
 	copy(addr[8:], []byte{hw[0] ^ 2, hw[1], hw[2], 0xff, 0xfe, hw[3], hw[4], hw[5]})
 	return netip.AddrFrom16(addr)
 }
@@ -39,7 +40,9 @@ func (s *TierSpec) SLAACAddress(mac MAC) (netip.Addr, bool) {
 
 func (s *TierSpec) checkIPv6Mode(c *checker) {
 	const field = "spec.dhcp.ipv6Mode"
-	switch mode, prefixes := s.DHCP.IPv6Mode, s.ipv6Prefixes(); {
+	mode := s.DHCP.IPv6Mode
+	prefixes := s.ipv6Prefixes()
+	switch {
 	case mode == "" || mode == IPv6DHCP:
 	case mode != IPv6SLAAC:
 		c.reject(field, "unknown IPv6 mode "+diag.Quote(string(mode)), "use dhcpv6 or slaac")

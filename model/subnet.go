@@ -21,10 +21,12 @@ func normalizeGateways(r *Resource, cidrs []netip.Prefix, written []netip.Addr) 
 	for i, gateway := range written {
 		prefix := iputil.FindPrefix(cidrs, gateway)
 		if prefix >= 0 && !gateways[prefix].IsValid() {
-			gateways[prefix], order[prefix] = gateway, i
+			gateways[prefix] = gateway
+			order[prefix] = i
 			continue
 		}
-		gateways, order = append(gateways, gateway), append(order, i)
+		gateways = append(gateways, gateway)
+		order = append(order, i)
 	}
 	for i, p := range cidrs {
 		if p.IsValid() && !gateways[i].IsValid() {

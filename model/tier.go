@@ -112,7 +112,9 @@ func (s *TierSpec) refs(r *Resource) []Ref {
 // affectedReferrers ignores the fields that attachments do not depend on.
 func (s *TierSpec) affectedReferrers(old Spec) Index {
 	previous := *old.(*TierSpec)
-	previous.ACL, previous.Reserved, previous.DHCP.LeaseTime = s.ACL, s.Reserved, s.DHCP.LeaseTime
+	previous.ACL = s.ACL
+	previous.Reserved = s.Reserved
+	previous.DHCP.LeaseTime = s.DHCP.LeaseTime
 	previous.DHCP.Guard = s.DHCP.Guard
 	if reflect.DeepEqual(&previous, s) {
 		return indexNone
@@ -229,7 +231,8 @@ func (v *Validator) checkTierOverlaps(vpc string) {
 			enclosing = enclosing[:len(enclosing)-1]
 		}
 		if len(enclosing) > 0 && enclosing[len(enclosing)-1].r != inner.r {
-			first, later := enclosing[len(enclosing)-1], inner
+			first := enclosing[len(enclosing)-1]
+			later := inner
 			if v.position[first.r.ID()] > v.position[later.r.ID()] {
 				first, later = later, first
 			}

@@ -334,7 +334,8 @@ func (v *Validator) checkClaims(r *Resource) {
 		}
 		d := r.FieldError(c.Field, fmt.Sprintf(c.problem, c.Value), c.fix).WithCode(diag.CodeTaken)
 		if v.position[holder] == 0 && holder.Scope() != r.Scope() {
-			d.Problem, d.RevealedVPC = d.Problem+" a resource of VPC "+holder.Scope(), holder.Scope()
+			d.Problem = d.Problem + " a resource of VPC " + holder.Scope()
+			d.RevealedVPC = holder.Scope()
 		} else if other := v.view.Get(holder); other != nil {
 			d.Problem += fmt.Sprintf(" %s (%s)", holder, other.describeOrigin())
 		} else {

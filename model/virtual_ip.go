@@ -57,7 +57,8 @@ func (s *VirtualIPSpec) checkFields(c *checker) {
 func (s *VirtualIPSpec) refs(r *Resource) []Ref {
 	refs := r.refsTo(KindAttachment, "spec.attachments", s.Attachments)
 	for i := range refs {
-		refs[i].Weak, refs[i].AffectsTarget = true, true
+		refs[i].Weak = true
+		refs[i].AffectsTarget = true
 	}
 	return append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier"})
 }

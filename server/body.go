@@ -19,7 +19,8 @@ import (
 // readBody returns the request body, which must be non-empty and have one of the media types. It
 // checks the syntax of JSON bodies.
 func (c *requestContext) readBody(types ...string) (data []byte, err error) {
-	mediaType, hint := formType, ""
+	mediaType := formType
+	hint := ""
 	if header := c.request.Header.Get("Content-Type"); header != "" {
 		if mediaType, _, err = mime.ParseMediaType(header); err != nil {
 			return nil, problem.New(problem.UnsupportedMedia, "invalid Content-Type %q: %s", header, err)

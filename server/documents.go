@@ -30,14 +30,20 @@ func parseResource(data []byte, id model.ID, matchName bool) (*model.Resource, e
 	if r == nil {
 		return nil, loadError(diags)
 	}
-	field, inBody, inPath := "", "", ""
+	var field, inBody, inPath string
 	switch {
 	case r.Kind != id.Kind:
-		field, inBody, inPath = "kind", string(r.Kind), string(id.Kind)
+		field = "kind"
+		inBody = string(r.Kind)
+		inPath = string(id.Kind)
 	case r.Metadata.VPC != id.VPC:
-		field, inBody, inPath = "metadata.vpc", r.Metadata.VPC, id.VPC
+		field = "metadata.vpc"
+		inBody = r.Metadata.VPC
+		inPath = id.VPC
 	case matchName && r.Metadata.Name != id.Name:
-		field, inBody, inPath = "metadata.name", r.Metadata.Name, id.Name
+		field = "metadata.name"
+		inBody = r.Metadata.Name
+		inPath = id.Name
 	}
 	if field != "" {
 		diags = diag.Diagnostics{r.FieldError(field, fmt.Sprintf("%q does not match %q in the URL", inBody, inPath), "omit the field")}

@@ -35,8 +35,10 @@ func (s *Server) planEngine(c *requestContext) *engine.Engine {
 // options of the query.
 func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 	o := s.engineOptions(c, c.principal)
-	o.User, o.DryRun = c.principal.Name, c.boolParam("dryRun")
-	o.Message, o.PlanDigest = c.stringParam("message"), c.stringParam("planDigest")
+	o.User = c.principal.Name
+	o.DryRun = c.boolParam("dryRun")
+	o.Message = c.stringParam("message")
+	o.PlanDigest = c.stringParam("planDigest")
 	o.ApprovePrune = c.boolParam("yes")
 	if err := api.CheckMessage(o.Message); err != nil {
 		return nil, problem.New(problem.Malformed, "invalid query parameter message: %s", err)

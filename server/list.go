@@ -21,7 +21,8 @@ const maxPageSize = 1000
 func (s *Server) addListRoutes(routes *router) {
 	for _, kind := range model.Kinds() {
 		col := collectionOf(kind)
-		params, description := pageParams(), "The items are sorted by VPC and name. Use limit and continue to read them in pages."
+		params := pageParams()
+		description := "The items are sorted by VPC and name. Use limit and continue to read them in pages."
 		if col.Kind == model.KindACL {
 			description += " Built-in ACLs are omitted."
 		}
@@ -76,7 +77,8 @@ func (s *Server) addResourceListRoute(routes *router) {
 }
 
 func pageParams() []*huma.Param {
-	minimum, maximum := 1.0, float64(maxPageSize)
+	minimum := 1.0
+	maximum := float64(maxPageSize)
 	return []*huma.Param{
 		labelsParam(), addressParam(),
 		queryParam("limit", "maximum number of items per page", &huma.Schema{Type: huma.TypeInteger, Minimum: &minimum, Maximum: &maximum}),
@@ -139,7 +141,8 @@ func (s *Server) listCollection(c *requestContext, col collection) (*response, e
 	if err != nil {
 		return nil, err
 	}
-	f.Kind, f.VPC = col.Kind, c.pathParam("vpc")
+	f.Kind = col.Kind
+	f.VPC = c.pathParam("vpc")
 	var warnings diag.Diagnostics
 	objects, err := s.listEngine(c, &warnings).Get(c, f)
 	if err != nil {

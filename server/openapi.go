@@ -94,7 +94,8 @@ func (d *openAPIDocument) addKinds() {
 			Discriminator: &huma.Discriminator{PropertyName: "kind", Mapping: map[string]string{}}}
 		for _, kind := range model.Kinds() {
 			ref := d.schemas.Kind(kind, variant)
-			union.OneOf, union.Discriminator.Mapping[string(kind)] = append(union.OneOf, ref), ref.Ref
+			union.OneOf = append(union.OneOf, ref)
+			union.Discriminator.Mapping[string(kind)] = ref.Ref
 		}
 		components["Resource"+string(variant)] = union
 	}
@@ -136,7 +137,8 @@ func (d *openAPIDocument) watchEventSchema() *huma.Schema {
 	union := &huma.Schema{Description: "One server-sent event. Its data field contains JSON."}
 	add := func(name, doc string, data *huma.Schema, events ...string) {
 		event := enumSchema(events...)
-		event.Description, data.Description = "Type of the event.", doc
+		event.Description = "Type of the event."
+		data.Description = doc
 		d.registry.Map()[name] = objectSchema(map[string]*huma.Schema{"event": event, "data": data,
 			"id": {Type: huma.TypeString, Description: "Value for Last-Event-ID. Absent before the synced event."}}, "event", "data")
 		union.OneOf = append(union.OneOf, schemaRef(name))

@@ -151,9 +151,11 @@ func (c *requestContext) writeResponse(w http.ResponseWriter, resp *response) er
 	mediaType := jsonType
 	switch {
 	case c.wantsYAML && resp.yamlDocuments != nil:
-		mediaType, err = yamlType, encodeYAML(&body, resp.yamlDocuments...)
+		mediaType = yamlType
+		err = encodeYAML(&body, resp.yamlDocuments...)
 	case c.wantsYAML:
-		mediaType, err = yamlType, encodeYAML(&body, resp.body)
+		mediaType = yamlType
+		err = encodeYAML(&body, resp.body)
 	default:
 		err = encodeJSON(&body, resp.body)
 		if err == nil && !c.compact && body.Len() <= maxFormattedBytes {

@@ -58,10 +58,12 @@ func (c collection) resourceID(req *requestContext) model.ID {
 
 // addResourceRoutes registers the routes that read and write single resources of a kind.
 func (s *Server) addResourceRoutes(routes *router, col collection) {
-	stored, patch := kindSchema(col.Kind), routes.doc.schemas.Kind(col.Kind, schema.Patch)
+	stored := kindSchema(col.Kind)
+	patch := routes.doc.schemas.Kind(col.Kind, schema.Patch)
 	ifNoneMatch := headerParam("If-None-Match", "* to create only; fails with 412 if the resource already exists")
 	result := schemaOf[api.ResultBody](routes.doc)
-	name, kind := col.Path, string(col.Kind)
+	name := col.Path
+	kind := string(col.Kind)
 	writeProblems := []int{http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed}
 	routes.add(route{
 		method: http.MethodGet, path: col.itemPattern(), id: "get" + kind, tag: name, role: auth.Viewer,

@@ -225,12 +225,16 @@ func pathParams(pattern string) []*huma.Param {
 
 // addReport adds an analysis at /v1/ID. GET analyzes the stored state, and POST previews documents.
 func (routes *router) addReport(get route, postSummary string) {
-	get.method, get.path, get.tag = http.MethodGet, "/v1/"+get.id, "analysis"
+	get.method = http.MethodGet
+	get.path = "/v1/" + get.id
+	get.tag = "analysis"
 	get.problems = problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
 	routes.add(get)
 
 	post := get
-	post.method, post.id, post.summary = http.MethodPost, get.id+"Documents", postSummary
+	post.method = http.MethodPost
+	post.id = get.id + "Documents"
+	post.summary = postSummary
 	post.description = "Like GET, but as if the documents in the body were applied. Nothing is stored."
 	post.body = documentsBody()
 	post.problems = problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...)

@@ -155,7 +155,8 @@ func (s *Server) createRule(c *requestContext) (*response, error) {
 		return nil, problem.New(problem.Malformed,
 			"%s is not supported for rules (set a rule number to make retries safe)", api.HeaderIdempotencyKey)
 	}
-	rule, index := model.Rule{}, 0
+	var rule model.Rule
+	index := 0
 	_, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
 		if changed, index, err = aclrules.Add(acl, *requested); err == nil {
 			rule = aclrules.Of(changed)[index]
@@ -177,7 +178,8 @@ func (s *Server) putRule(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	status, index := http.StatusOK, 0
+	status := http.StatusOK
+	index := 0
 	_, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
 		status = http.StatusCreated
 		if _, exists := model.FindRule(aclrules.Of(acl), number); exists {

@@ -94,7 +94,8 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.Observer, e.Cache = recorder, &store.Cache{}
+	e.Observer = recorder
+	e.Cache = &store.Cache{}
 	s := &Server{
 		engine:        &e,
 		hub:           hub,

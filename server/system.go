@@ -18,8 +18,10 @@ import (
 // addSystemRoutes registers the routes that describe the server itself.
 func (s *Server) addSystemRoutes(routes *router) {
 	add := func(rt route, mediaType string, body *huma.Schema, handler http.HandlerFunc) {
-		rt.method, rt.tag = http.MethodGet, "server"
-		rt.responses, rt.mediaTypes = responsesWith(body, http.StatusOK), []string{mediaType}
+		rt.method = http.MethodGet
+		rt.tag = "server"
+		rt.responses = responsesWith(body, http.StatusOK)
+		rt.mediaTypes = []string{mediaType}
 		rt.problems = append(rt.problems, http.StatusForbidden) // for a foreign Host or Origin
 		routes.addRaw(rt, handler)
 	}

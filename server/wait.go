@@ -95,7 +95,8 @@ func waitTimeout(query url.Values) time.Duration {
 // waitParams returns the parameters with which a write waits for propagation.
 func waitParams() []*huma.Param {
 	timeout := stringSchema()
-	timeout.Pattern, timeout.Examples = `^[0-9]{1,5}(ms|s|m)$`, []any{"10s"}
+	timeout.Pattern = `^[0-9]{1,5}(ms|s|m)$`
+	timeout.Examples = []any{"10s"}
 	return []*huma.Param{
 		queryParam("wait", "wait until the change reaches the southbound database (sb) or the hypervisors that it concerns (hv); 202 on timeout",
 			withDefault(enumSchema(api.WaitNone, api.WaitSB, api.WaitHV), api.WaitNone)),

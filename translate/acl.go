@@ -129,7 +129,8 @@ func (b *builder) buildRuleRows(key string, priority int, scope match.Expr, rule
 	case 1:
 		return []*nbdb.ACL{newRow(key, matchRemote(rule.Selector, families[0]))}
 	}
-	v4, v6 := matchRemote(rule.Selector, model.IPv4), matchRemote(rule.Selector, model.IPv6)
+	v4 := matchRemote(rule.Selector, model.IPv4)
+	v6 := matchRemote(rule.Selector, model.IPv6)
 	if len(rule.Remotes) > 0 && len(rule.Ports) > 0 || rule.HasGroups() {
 		return []*nbdb.ACL{newRow(key+"/ipv4", v4), newRow(key+"/ipv6", v6)}
 	}
@@ -151,9 +152,11 @@ func (b *builder) newACLRow(key, direction string, priority int, m match.Expr, a
 
 // matchRemote matches a selector's remote addresses in one family. It is always true for a selector without any.
 func matchRemote(s model.Selector, family model.IPFamily) match.Expr {
-	source, destination := match.IP4Src, match.IP4Dst
+	source := match.IP4Src
+	destination := match.IP4Dst
 	if family == model.IPv6 {
-		source, destination = match.IP6Src, match.IP6Dst
+		source = match.IP6Src
+		destination = match.IP6Dst
 	}
 	field := source
 	if s.Direction == model.Egress {
@@ -178,15 +181,20 @@ func matchProtocol(r model.ResolvedRule) match.Expr {
 	case model.ProtoAll:
 		return match.Is(match.IP)
 	case model.ProtoTCP:
-		proto, detail = match.Is(match.TCP), matchPorts(match.TCPDst, r.Ports)
+		proto = match.Is(match.TCP)
+		detail = matchPorts(match.TCPDst, r.Ports)
 	case model.ProtoUDP:
-		proto, detail = match.Is(match.UDP), matchPorts(match.UDPDst, r.Ports)
+		proto = match.Is(match.UDP)
+		detail = matchPorts(match.UDPDst, r.Ports)
 	case model.ProtoSCTP:
-		proto, detail = match.Is(match.SCTP), matchPorts(match.SCTPDst, r.Ports)
+		proto = match.Is(match.SCTP)
+		detail = matchPorts(match.SCTPDst, r.Ports)
 	case model.ProtoICMP:
-		proto, detail = match.Is(match.ICMP4), matchICMP(match.ICMP4Type, match.ICMP4Code, r.ICMP)
+		proto = match.Is(match.ICMP4)
+		detail = matchICMP(match.ICMP4Type, match.ICMP4Code, r.ICMP)
 	case model.ProtoICMPv6:
-		proto, detail = match.Is(match.ICMP6), matchICMP(match.ICMP6Type, match.ICMP6Code, r.ICMP)
+		proto = match.Is(match.ICMP6)
+		detail = matchICMP(match.ICMP6Type, match.ICMP6Code, r.ICMP)
 	default:
 		n, _ := strconv.ParseUint(string(r.Protocol), 10, 8)
 		return match.Num(match.IPProto, match.Range{Lo: uint32(n), Hi: uint32(n)})

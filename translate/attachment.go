@@ -16,7 +16,8 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 		b.fail("address or MAC is not allocated")
 		return
 	}
-	m, tier := b.resource.Metadata, b.tierSpec(spec.Tier)
+	m := b.resource.Metadata
+	tier := b.tierSpec(spec.Tier)
 	port := &nbdb.LogicalSwitchPort{
 		UUID:        PortUUID(b.owner, m.VPC, spec.Addresses[0]),
 		Name:        spec.InterfaceID,

@@ -31,7 +31,8 @@ func (b *builder) buildMemberDHCPRows(spec *model.TierSpec) (rows []*nbdb.ACL) {
 		{netip.MustParsePrefix("255.255.255.255/32"), 68, 67}, // RFC 2131, 4.1
 		{netip.MustParsePrefix("ff02::1:2/128"), 546, 547},    // RFC 8415, 7
 	} {
-		servers, port := matchDestination(protocol.servers), matchNumber(match.UDPDst, protocol.serverPort)
+		servers := matchDestination(protocol.servers)
+		port := matchNumber(match.UDPDst, protocol.serverPort)
 		// In a unicast frame to the router, the request would follow a default route.
 		request := match.And(match.Is(match.EthMcast), servers, matchNumber(match.UDPSrc, protocol.clientPort), port)
 		rows = append(rows, b.newSystemACL(fromLport, prioDHCPRequest-i, request, actionTracked))

@@ -19,7 +19,8 @@ import (
 // In a stateful tier, OVN commits a connection before the egress rules see it. A denied UDP datagram
 // would thus let the backend reply past the ACL. That is prevented if all backends are denied.
 func (b *builder) addEarlyDrop(s *model.Service, tier string, acl *model.ACLSpec) {
-	listeners, clients := s.Listeners, match.And()
+	listeners := s.Listeners
+	clients := match.And()
 	if !acl.Stateless {
 		if listeners = listUDPListeners(s); len(listeners) > 0 {
 			rules := acl.ResolveRules(b.view, b.resource.Scope())
@@ -37,7 +38,8 @@ func (b *builder) addEarlyDrop(s *model.Service, tier string, acl *model.ACLSpec
 
 // addMemberEarlyDrop does the same for the UDP datagrams of members whose security groups deny all backends.
 func (b *builder) addMemberEarlyDrop(s *model.Service) {
-	vpc, listeners := b.resource.Scope(), listUDPListeners(s)
+	vpc := b.resource.Scope()
+	listeners := listUDPListeners(s)
 	if len(listeners) == 0 {
 		return
 	}
@@ -48,7 +50,8 @@ func (b *builder) addMemberEarlyDrop(s *model.Service) {
 	add("early-drop/_members", memberPorts(vpc), prioMemberEarlyDrop,
 		match.And(matchClientsExcept(s.Backends), matchListeners(s, listeners, model.Deny)), actionDrop)
 	for _, group := range model.List(b.view, vpc, model.KindSecurityGroup) {
-		name, rules := group.Metadata.Name, group.Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, vpc)
+		name := group.Metadata.Name
+		rules := group.Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, vpc)
 		allowed := slices.DeleteFunc(slices.Clone(listeners), func(l model.Listener) bool { return !mayAllowBackend(rules, s, l) })
 		if len(allowed) > 0 {
 			add("early-pass/"+name, securityGroupPorts(vpc, name), prioMemberEarlyPass, matchListeners(s, allowed, model.Allow), actionTracked)

@@ -35,7 +35,8 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 	}
 	if spec.VLAN != 0 {
 		// ovn-northd copies tag_request to tag, which would otherwise look like drift.
-		port.TagRequest, port.Tag = new(spec.VLAN), new(spec.VLAN)
+		port.TagRequest = new(spec.VLAN)
+		port.Tag = new(spec.VLAN)
 	}
 	b.addRow(sw)
 	b.addPortToSwitch(sw.UUID, key+"/localnet", port)

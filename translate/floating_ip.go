@@ -21,7 +21,8 @@ func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 	}
 	nat := &nbdb.NAT{Type: nbdb.NATTypeDNATAndSNAT, ExternalIP: spec.Address.String(), LogicalIP: target.Address.String()}
 	if target.Distributed {
-		nat.LogicalPort, nat.ExternalMAC = new(FloatingPortName(target)), new(string(model.ExternalMACOf(b.resource)))
+		nat.LogicalPort = new(FloatingPortName(target))
+		nat.ExternalMAC = new(string(model.ExternalMACOf(b.resource)))
 	}
 	b.addNAT(RouterUUID(b.owner, b.resource.Scope()), b.rowKey("nat"), nat)
 }

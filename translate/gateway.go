@@ -44,7 +44,8 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 			return
 		}
 	}
-	uplink, router := model.UplinkOf(b.view, b.resource), GatewayRouterUUID(b.owner, b.resource)
+	uplink := model.UplinkOf(b.view, b.resource)
+	router := GatewayRouterUUID(b.owner, b.resource)
 	if spec.Type == model.GatewayPrivate {
 		b.addPrivateRouter(uplink, router)
 	}
@@ -98,7 +99,8 @@ func ChassisGroup(owner string, gateway *model.Resource, chassis []string) nbdb.
 
 // addChassisGroup adds the gateway's HA_Chassis_Group and returns its UUID.
 func (b *builder) addChassisGroup(chassis []string) string {
-	m, key := b.resource.Metadata, b.rowKey("chassis")
+	m := b.resource.Metadata
+	key := b.rowKey("chassis")
 	group := &nbdb.HAChassisGroup{
 		UUID: b.rowUUID(nbdb.HAChassisGroupTable, key), Name: GatewayName(m.VPC, m.Name), ExternalIDs: b.ownerLabels(key),
 	}
@@ -168,14 +170,16 @@ func gatewayRouterOptions() map[string]string {
 
 // addPortToRouter labels a port and adds it to a router.
 func (b *builder) addPortToRouter(router, key string, port *nbdb.LogicalRouterPort) {
-	port.UUID, port.ExternalIDs = b.rowUUID(nbdb.LogicalRouterPortTable, key), b.ownerLabels(key)
+	port.UUID = b.rowUUID(nbdb.LogicalRouterPortTable, key)
+	port.ExternalIDs = b.ownerLabels(key)
 	b.addRow(port)
 	b.addEdge(nbdb.LogicalRouterTable, router, "ports", port.UUID)
 }
 
 // addNAT labels a NAT row and adds it to a router.
 func (b *builder) addNAT(router, key string, nat *nbdb.NAT) {
-	nat.UUID, nat.ExternalIDs = b.rowUUID(nbdb.NATTable, key), b.ownerLabels(key)
+	nat.UUID = b.rowUUID(nbdb.NATTable, key)
+	nat.ExternalIDs = b.ownerLabels(key)
 	b.addRow(nat)
 	b.addEdge(nbdb.LogicalRouterTable, router, "nat", nat.UUID)
 }

@@ -13,7 +13,8 @@ import (
 // neighbor could route to private addresses or spoof them, and untranslated packets could leave.
 // Router policies cannot do this, because they see packets only after destination NAT.
 func (b *builder) addGuard(uplink *model.Uplink) {
-	linkLocal, linkMulticast := netip.MustParsePrefix("fe80::/10"), netip.MustParsePrefix("ff02::/16")
+	linkLocal := netip.MustParsePrefix("fe80::/10")
+	linkMulticast := netip.MustParsePrefix("ff02::/16")
 	spoofed := complementOf(append(uplink.RemoteAddresses().Prefixes(), linkLocal))
 	b.addGuardRow(uplink.Gateway, toLport, prioGuardSpoofed, matchSource(spoofed...), actionDrop)
 

@@ -201,7 +201,9 @@ func ParseRuleKey(key string) (row RuleKey, ok bool) {
 	case parts[0] == "acl-rule" && n > 0, parts[0] == "member-rule":
 		row.Number = n
 	case parts[0] == "group-rule":
-		row.ACL, row.SecurityGroup, row.GroupRule = "", strings.TrimPrefix(parts[2], "sg."), n
+		row.ACL = ""
+		row.SecurityGroup = strings.TrimPrefix(parts[2], "sg.")
+		row.GroupRule = n
 		if len(parts) >= 8 && err == nil { // see buildIntersections
 			row.ACL = parts[6]
 			row.Number, err = strconv.Atoi(parts[7])

@@ -34,7 +34,8 @@ func (b *builder) addPeering() {
 	if !active {
 		return
 	}
-	vpc, router := link.Local.VPC, RouterUUID(b.owner, link.Local.VPC)
+	vpc := link.Local.VPC
+	router := RouterUUID(b.owner, link.Local.VPC)
 	address, mac := transitAddresses(link)
 	port := &nbdb.LogicalRouterPort{Name: PeeringPortName(vpc, link.Remote.VPC), MAC: string(mac), Networks: []string{address.String()}}
 	port.Options = mtuOptions(link.MTULimit())

@@ -72,13 +72,15 @@ func (b *builder) hasSecurityGroups() bool {
 
 // addSecurityGroup adds a group's port groups, its rules, and their intersections with each ACL in use.
 func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
-	vpc, name := b.resource.Scope(), b.resource.Metadata.Name
+	vpc := b.resource.Scope()
+	name := b.resource.Metadata.Name
 	for _, tier := range model.List(b.view, vpc, model.KindTier) {
 		if b.tierACL(tier) == nil {
 			return
 		}
 	}
-	ports, rules := securityGroupPorts(vpc, name), spec.ResolveRules(b.view, vpc)
+	ports := securityGroupPorts(vpc, name)
+	rules := spec.ResolveRules(b.view, vpc)
 	var rows []*nbdb.ACL
 	for _, rule := range rules {
 		members := ports.matchPorts(ovnDirection(rule.Direction))
@@ -103,7 +105,8 @@ func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
 
 // buildIntersections returns the rows that narrow an ACL's allow rule to the rules of the builder's security group.
 func (b *builder) buildIntersections(acl string, aclRule model.ResolvedRule, groupRules []model.ResolvedRule) (rows []*nbdb.ACL) {
-	vpc, name := b.resource.Scope(), b.resource.Metadata.Name
+	vpc := b.resource.Scope()
+	name := b.resource.Metadata.Name
 	for _, groupRule := range groupRules {
 		if both, overlap := aclRule.Intersect(groupRule.Selector); overlap {
 			narrowed := aclRule
@@ -131,7 +134,8 @@ func (b *builder) addMemberDefaults() {
 	ports := memberPorts(b.resource.Scope())
 	var rows []*nbdb.ACL
 	for _, direction := range []string{fromLport, toLport} {
-		members, key := ports.matchPorts(direction), ports.key+"-default/"+direction
+		members := ports.matchPorts(direction)
+		key := ports.key + "-default/" + direction
 		rows = append(rows,
 			b.newACLRow(key+"/routed", direction, prioMemberRoutedDefault,
 				match.And(members, matchRouted(direction), match.Is(match.IP)), actionDrop),
@@ -143,7 +147,8 @@ func (b *builder) addMemberDefaults() {
 
 // addTierMembers adds a stateful tier's port group of all members, with the rules of its ACL that do not allow.
 func (b *builder) addTierMembers(name string, acl *model.ACLSpec) {
-	vpc, tier := b.resource.Scope(), b.resource.Metadata.Name
+	vpc := b.resource.Scope()
+	tier := b.resource.Metadata.Name
 	holder := b.addPortGroup(memberPorts(vpc).inTier(tier))
 	for _, rule := range acl.ResolveRules(b.view, vpc) {
 		isDefaultDeny := rule.Number == 0 && rule.Action == model.Deny // addMemberDefaults covers it

@@ -24,7 +24,8 @@ const optionCTFlush = "ct_flush"
 // addService adds a LoadBalancer or PortForward. Its Load_Balancer rows are on the switches, for
 // clients in the VPC, and on the routers through which other clients arrive.
 func (b *builder) addService() {
-	s, vpc := model.ServiceOf(b.view, b.resource), b.resource.Scope()
+	s := model.ServiceOf(b.view, b.resource)
+	vpc := b.resource.Scope()
 	hairpinSource := s.Address
 	var routers, switches []string
 	for _, gateway := range model.List(b.view, vpc, model.KindGateway) {
@@ -75,7 +76,8 @@ func (b *builder) addLoadBalancers(s *model.Service, hairpinSource netip.Addr) (
 		if row == nil {
 			row = b.newLoadBalancer(s, listener.Protocol, hairpinSource)
 			b.addRow(row)
-			rows[listener.Protocol], uuids = row, append(uuids, row.UUID)
+			rows[listener.Protocol] = row
+			uuids = append(uuids, row.UUID)
 		}
 		var targets []string
 		for _, backend := range s.EnabledBackends() {

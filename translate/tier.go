@@ -11,7 +11,8 @@ import (
 
 // addTier adds a tier's switch, connects it to the VPC's router, and applies the tier's ACL.
 func (b *builder) addTier(spec *model.TierSpec) {
-	m, vpc := b.resource.Metadata, b.vpcSpec()
+	m := b.resource.Metadata
+	vpc := b.vpcSpec()
 	acl := b.tierACL(b.resource)
 	if acl == nil {
 		return
@@ -89,7 +90,8 @@ func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 
 // addPortToSwitch labels a port and adds it to a switch.
 func (b *builder) addPortToSwitch(switchUUID, key string, port *nbdb.LogicalSwitchPort) {
-	port.UUID, port.ExternalIDs = b.rowUUID(nbdb.LogicalSwitchPortTable, key), b.ownerLabels(key)
+	port.UUID = b.rowUUID(nbdb.LogicalSwitchPortTable, key)
+	port.ExternalIDs = b.ownerLabels(key)
 	b.addRow(port)
 	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "ports", port.UUID)
 }

@@ -68,7 +68,8 @@ func (b *builder) listInternalVIPs() (vips []netip.Addr) {
 // addSourcePolicies drops routed packets with a source in the tier unless they come from that tier.
 // Such a packet could pass the ACL as part of a tracked connection inside the tier.
 func (b *builder) addSourcePolicies(spec *model.TierSpec) {
-	m, source := b.resource.Metadata, matchSource(spec.CIDRs...)
+	m := b.resource.Metadata
+	source := matchSource(spec.CIDRs...)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "own-source"), prioOwnSourcePolicy, "allow",
 		match.And(match.Port(match.Inport, RouterPortName(m.VPC, m.Name)), source))
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "spoofed-source"), prioSpoofedSourcePolicy, "drop",

@@ -70,7 +70,8 @@ func (d *Decision) Field(owner *model.Resource) string {
 // Locate sets File and Line to the position of the rule. It clears them if owner
 // is nil or was not read from a document.
 func (d *Decision) Locate(owner *model.Resource) {
-	d.File, d.Line = "", 0
+	d.File = ""
+	d.Line = 0
 	if owner != nil && owner.Source != nil {
 		d.File = owner.Source.File
 		d.Line, _ = owner.Source.Pos(d.Field(owner))

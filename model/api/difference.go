@@ -64,7 +64,9 @@ func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 		exposed = append(exposed, e.AsChange())
 	}
 	for _, c := range append(exposed, d.Opens...) {
-		set, possible, err := c.Packets.Traffic, c.Possible, error(nil)
+		set := c.Packets.Traffic
+		possible := c.Possible
+		var err error
 		if set.Empty() { // decoded from JSON
 			set, err = traffic.Parse(c.Traffic)
 			possible = traffic.All()
@@ -79,7 +81,8 @@ func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 			continue
 		}
 		if !rest.Equal(set) {
-			c.Packets.Traffic, c.Traffic = rest, rest.Describe(possible)
+			c.Packets.Traffic = rest
+			c.Traffic = rest.Describe(possible)
 			c.Protocols.Set = c.Protocols.Intersect(rest)
 		}
 		out = append(out, c)

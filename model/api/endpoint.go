@@ -55,7 +55,8 @@ func ParseEndpoint(text string) (Endpoint, error) {
 	if hasGroups {
 		groups, closed := strings.CutSuffix(groups, "]")
 		ok = ok && closed && groups != "" && (e.Kind == "" || e.Kind == EndpointTier)
-		e.Kind, e.Groups = EndpointTier, strings.Join(slices.Sorted(strings.SplitSeq(groups, GroupSeparator)), GroupSeparator)
+		e.Kind = EndpointTier
+		e.Groups = strings.Join(slices.Sorted(strings.SplitSeq(groups, GroupSeparator)), GroupSeparator)
 	}
 	if !ok {
 		return Endpoint{}, fmt.Errorf("invalid endpoint %q: must be %s", text, forms)

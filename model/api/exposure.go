@@ -79,7 +79,8 @@ func (e *Exposure) AsChange() ReachChange {
 		family = traffic.IPv6
 	}
 	if set, err := traffic.Parse(e.TargetTraffic); err == nil { // otherwise no Opening covers the change
-		c.Packets.Traffic, c.Possible = set.Only(family), traffic.All().Only(family)
+		c.Packets.Traffic = set.Only(family)
+		c.Possible = traffic.All().Only(family)
 	}
 	if e.Attachment != "" {
 		c.Via = fmt.Sprintf("%s %s (%s %s to %s)", e.Kind, e.Name, e.Address, e.Traffic, e.Attachment)

@@ -42,7 +42,10 @@ func ParseSelector(text string) (Selector, error) {
 				"key or !key, separated by commas", text)
 		}
 		rest = rest[len(match[0]):]
-		absentKey, key, operator, values := match[1], match[2], match[3]+match[5], match[4]+match[6]
+		absentKey := match[1]
+		key := match[2]
+		operator := match[3] + match[5]
+		values := match[4] + match[6]
 		r := Requirement{Key: absentKey + key, Negate: absentKey != "" || operator == "!=" || operator == "notin"}
 		if operator != "" {
 			for value := range strings.SplitSeq(values, ",") {
@@ -69,9 +72,11 @@ func (s Selector) Matches(labels map[string]string) bool {
 func (s Selector) String() string {
 	parts := make([]string, len(s))
 	for i, r := range s {
-		not, in := "", "in"
+		not := ""
+		in := "in"
 		if r.Negate {
-			not, in = "!", "notin"
+			not = "!"
+			in = "notin"
 		}
 		switch len(r.Values) {
 		case 0:

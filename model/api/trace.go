@@ -168,7 +168,8 @@ func (x *Explanation) Locate(set *model.Set) {
 	if d := x.Decision; d != nil {
 		d.Locate(findInFiles(set, d.ID(x.VPC)))
 		if d.File != "" {
-			x.File, x.Line = d.File, d.Line
+			x.File = d.File
+			x.Line = d.Line
 		}
 	}
 }

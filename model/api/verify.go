@@ -102,7 +102,8 @@ func (v Violation) describeCause() string {
 // Locate sets the file positions of the expectation and of all decisions. find
 // may return nil.
 func (v *Verdict) Locate(find func(model.ID) *model.Resource) {
-	v.File, v.Line = "", 0
+	v.File = ""
+	v.Line = 0
 	if r := find(model.ID{Kind: model.KindExpectation, VPC: v.VPC, Name: v.Name}); r != nil && r.Source != nil {
 		v.File = r.Source.File
 		v.Line, _ = r.Source.Pos("")

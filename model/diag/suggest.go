@@ -21,10 +21,12 @@ func Closest(text string, candidates []string) string {
 		return ""
 	}
 	text = strings.ToLower(text)
-	best, bestDistance := "", 2+len(text)/4
+	best := ""
+	bestDistance := 2 + len(text)/4
 	for _, candidate := range candidates {
 		if distance := editDistance(text, strings.ToLower(candidate)); distance < bestDistance {
-			best, bestDistance = candidate, distance
+			best = candidate
+			bestDistance = distance
 		}
 	}
 	return best
@@ -44,7 +46,8 @@ func editDistance(a, b string) int {
 			if a[i] != b[j] {
 				cost = 1 + min(diagonal, row[j], row[j+1])
 			}
-			diagonal, row[j+1] = row[j+1], cost
+			diagonal = row[j+1]
+			row[j+1] = cost
 		}
 	}
 	return row[len(b)]

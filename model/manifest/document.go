@@ -49,7 +49,8 @@ func lookupKey(node *yaml.Node, name string) *yaml.Node {
 	}
 	var merged *yaml.Node
 	for i := 0; i+1 < len(node.Content); i += 2 {
-		key, value := node.Content[i], node.Content[i+1]
+		key := node.Content[i]
+		value := node.Content[i+1]
 		if resolveAlias(key).Value == name && !isMergeKey(key) {
 			return value
 		}

@@ -93,15 +93,19 @@ func (p *jsonParser) parseValue() (*yaml.Node, error) {
 	case json.Delim:
 		return node, p.parseCollection(node, value)
 	case string:
-		if node.Tag, node.Value = "!!str", value; value == "<<" {
+		node.Tag = "!!str"
+		node.Value = value
+		if value == "<<" {
 			node.Style = yaml.DoubleQuotedStyle // unquoted, this is YAML's merge key
 		}
 	case json.Number:
 		node.Value = value.String()
 	case bool:
-		node.Tag, node.Value = "!!bool", fmt.Sprint(value)
+		node.Tag = "!!bool"
+		node.Value = fmt.Sprint(value)
 	default:
-		node.Tag, node.Value = "!!null", "null"
+		node.Tag = "!!null"
+		node.Value = "null"
 	}
 	return node, nil
 }
@@ -144,7 +148,8 @@ func (p *jsonParser) advanceTo(offset int) {
 	skipped := p.data[p.offset:offset]
 	if last := bytes.LastIndexByte(skipped, '\n'); last >= 0 {
 		p.line += bytes.Count(skipped, []byte("\n"))
-		p.column, skipped = 1, skipped[last+1:]
+		p.column = 1
+		skipped = skipped[last+1:]
 	}
 	p.column += utf8.RuneCount(skipped)
 	p.offset = offset

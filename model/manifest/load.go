@@ -231,7 +231,8 @@ func (d *decoder) decodeResource() *model.Resource {
 	if !ok {
 		return nil
 	}
-	r.Spec, d.strict = info.NewSpec(), info.Strict
+	r.Spec = info.NewSpec()
+	d.strict = info.Strict
 	d.decodeInto(fields["spec"], "spec", r.Spec)
 	return r
 }

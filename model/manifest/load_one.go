@@ -40,7 +40,8 @@ func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
 	}
 	l := newLoader()
 	d := l.newDecoder(doc)
-	d.resource, d.strict = acl.String(), true
+	d.resource = acl.String()
+	d.strict = true
 	rule := &model.Rule{}
 	rule.SetDefaults()
 	if d.checkComplexity() {
@@ -114,7 +115,8 @@ func addDefault(mapping *yaml.Node, key string, value *yaml.Node) {
 	if current := lookupKey(mapping, key); current != nil && !isNull(resolveAlias(current)) {
 		return
 	}
-	value.Line, value.Column = mapping.Line, mapping.Column
+	value.Line = mapping.Line
+	value.Column = mapping.Column
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
 		if k := mapping.Content[i]; resolveAlias(k).Value == key && !isMergeKey(k) {
 			mapping.Content[i+1] = value

@@ -18,7 +18,8 @@ import (
 // checkEncoding returns an error if the input is not UTF-8 text, and nil otherwise.
 func checkEncoding(input Input) diag.Diagnostics {
 	allowsDEL := mayBeJSON(input.Data) // JSON encoders do not escape it (RFC 8259, 7)
-	line, column := 1, 1
+	line := 1
+	column := 1
 	for offset := 0; offset < len(input.Data); {
 		r, size := utf8.DecodeRune(input.Data[offset:])
 		problem := ""
@@ -34,9 +35,11 @@ func checkEncoding(input Input) diag.Diagnostics {
 				Problem: "input is not text: " + problem, Fix: "provide YAML or JSON encoded as UTF-8",
 			}}
 		}
-		offset, column = offset+size, column+1
+		offset = offset + size
+		column = column + 1
 		if r == '\n' {
-			line, column = line+1, 1
+			line = line + 1
+			column = 1
 		}
 	}
 	return nil
@@ -66,14 +69,17 @@ func splitChunks(input Input) []chunk {
 			if hasContent {
 				chunks = append(chunks, chunk{input.Name, startLine, data[start:offset]})
 			}
-			start, startLine, hasContent = offset, line, false
+			start = offset
+			startLine = line
+			hasContent = false
 		}
 		// Blank lines, comments and directives neither start a document nor count as content.
 		if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && trimmed[0] != '#' && text[0] != '%' {
 			inDocument = true
 			hasContent = hasContent || !isMarker || len(trimmed) > 3
 		}
-		offset, line = offset+len(text), line+1
+		offset = offset + len(text)
+		line = line + 1
 	}
 	if hasContent {
 		chunks = append(chunks, chunk{input.Name, startLine, data[start:]})
@@ -200,10 +206,12 @@ func parseYAML(data []byte) (roots []*yaml.Node, err error) {
 // diagnoseSyntaxError converts a yaml.v3 error, which has a line number at best. It finds the exact
 // position for two common cases: malformed JSON, and tabs used for indentation.
 func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostic {
-	line, problem := 1, strings.TrimPrefix(err.Error(), "yaml: ")
+	line := 1
+	problem := strings.TrimPrefix(err.Error(), "yaml: ")
 	if match := regexp.MustCompile(`(?s)^line (\d+): (.*)$`).FindStringSubmatch(problem); match != nil {
 		if n, err := strconv.Atoi(match[1]); err == nil {
-			line, problem = n, match[2]
+			line = n
+			problem = match[2]
 		}
 	}
 	d := diag.Diagnostic{
@@ -211,11 +219,15 @@ func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostic {
 		Problem: "invalid YAML: " + diag.TruncateValue(problem), Fix: "check indentation, brackets and quotes near this line",
 	}
 	if line, column, jsonProblem := findJSONError(c.data); jsonProblem != "" {
-		d.Line, d.Column, d.Problem = c.lineOffset+line, column, "invalid JSON: "+jsonProblem
+		d.Line = c.lineOffset + line
+		d.Column = column
+		d.Problem = "invalid JSON: " + jsonProblem
 	} else if strings.Contains(problem, "cannot start any token") {
 		if line, column := findIndentationTab(c.data); line > 0 {
-			d.Line, d.Column = c.lineOffset+line, column
-			d.Problem, d.Fix = "invalid YAML: tab used for indentation", "indent with spaces"
+			d.Line = c.lineOffset + line
+			d.Column = column
+			d.Problem = "invalid YAML: tab used for indentation"
+			d.Fix = "indent with spaces"
 		}
 	}
 	return d

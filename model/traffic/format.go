@@ -124,7 +124,8 @@ func (w *clauseWriter) addPerFamily(families []Family, format func(Family) (stri
 // extractValues returns a protocol's ports or ICMP values in spans, and whether its fragments are
 // included.
 func extractValues(spans []Span, protocol uint8) (found []Span, fragments bool) {
-	first, last := makePoint(protocol, 0), makePoint(protocol, numValues-1)
+	first := makePoint(protocol, 0)
+	last := makePoint(protocol, numValues-1)
 	overlapping := findProtocolSpans(spans, protocol)
 	found = make([]Span, 0, len(overlapping))
 	for _, s := range overlapping {

@@ -58,7 +58,8 @@ func FirstMatch[V comparable](layers []Layer[V], fallback V) Map[V] {
 		for _, s := range l.Spans {
 			from, _ := slices.BinarySearch(starts, s.First)
 			for i := findUnassigned(from); i < len(starts) && starts[i] <= s.Last; i = findUnassigned(i) {
-				assigned[i], next[i] = l.Value, i+1
+				assigned[i] = l.Value
+				next[i] = i + 1
 			}
 		}
 	}

@@ -93,9 +93,11 @@ func parseClause(text string) (Set, error) {
 			return s.Only(f), err
 		}
 	}
-	name, rest := text, ""
+	name := text
+	rest := ""
 	if i := strings.IndexAny(text, " /"); i >= 0 {
-		name, rest = text[:i], strings.TrimSpace(text[i+1:])
+		name = text[:i]
+		rest = strings.TrimSpace(text[i+1:])
 		if rest == "" {
 			return Set{}, fmt.Errorf("a value is required after %q", text)
 		}
@@ -160,7 +162,8 @@ func newICMPParser(f Family) func(string) (Set, error) {
 			if err != nil {
 				return Set{}, err
 			}
-			first, last = uint8(a), uint8(b)
+			first = uint8(a)
+			last = uint8(b)
 		}
 		if !hasCode {
 			return ICMPTypes(f, first, last), nil

@@ -253,7 +253,8 @@ func combineSpans(a, b []Span, keep func(a, b bool) bool) []Span {
 			}
 		}
 		pos = next
-		a, b = advanceSpans(a, pos), advanceSpans(b, pos)
+		a = advanceSpans(a, pos)
+		b = advanceSpans(b, pos)
 	}
 	return out
 }
@@ -300,14 +301,16 @@ func (s Set) Headers(limit int) (headers []Packet, complete bool) {
 
 // Packet decodes the point as a header of family f.
 func (pt Point) Packet(f Family) Packet {
-	p, value := Packet{Family: f, Protocol: uint8(pt / pointsPerProtocol)}, pt%pointsPerProtocol
+	p := Packet{Family: f, Protocol: uint8(pt / pointsPerProtocol)}
+	value := pt % pointsPerProtocol
 	switch {
 	case value == numValues:
 		p.Fragment = true
 	case HasPorts(p.Protocol):
 		p.Port = uint16(value)
 	case p.Protocol == icmpProtocol(f):
-		p.Type, p.Code = uint8(value>>8), uint8(value)
+		p.Type = uint8(value >> 8)
+		p.Code = uint8(value)
 	}
 	return p
 }

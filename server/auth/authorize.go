@@ -52,7 +52,8 @@ func (p Principal) Default(before, after *model.Resource) *model.Resource {
 	if after.Kind != model.KindVPC {
 		return after
 	}
-	r, spec := *after, specOf[model.VPCSpec](after)
+	r := *after
+	spec := specOf[model.VPCSpec](after)
 	if before == nil || specOf[model.VPCSpec](before).Offering == p.Offering {
 		spec.Offering = cmp.Or(spec.Offering, p.Offering)
 	}
@@ -100,7 +101,8 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 				fix: "omit the field, or use a MAC that starts with 0e:5a or 0e:5b"})
 		}
 	case model.KindAttachment:
-		old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)
+		old := specOf[model.AttachmentSpec](before)
+		next := specOf[model.AttachmentSpec](after)
 		defaultID := after.Metadata.VPC + "/" + after.Metadata.Name
 		restrict("spec.chassis", old.Chassis != next.Chassis)
 		restrict("spec.migratingTo", old.MigratingTo != next.MigratingTo)
@@ -113,21 +115,25 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 // offeringRequirements covers a VPC's offering. granted is the offering that the caller's
 // credential names, if any.
 func offeringRequirements(granted string, before, after *model.Resource) []requirement {
-	old, next := specOf[model.VPCSpec](before).Offering, specOf[model.VPCSpec](after).Offering
+	old := specOf[model.VPCSpec](before).Offering
+	next := specOf[model.VPCSpec](after).Offering
 	n := requirement{field: "spec.offering", role: Admin}
 	switch {
 	case before != nil && after != nil && old != next:
-		n.action, n.fix = "changing or removing the offering", fmt.Sprintf("keep it set to %q", old)
+		n.action = "changing or removing the offering"
+		n.fix = fmt.Sprintf("keep it set to %q", old)
 		return []requirement{n}
 	case before == nil && granted != "" && next != granted:
-		n.action, n.fix = "choosing another offering", "omit the field"
+		n.action = "choosing another offering"
+		n.fix = "omit the field"
 	case after == nil && old != "" && old != granted: // the VPC could be recreated with other limits
 		n.action = fmt.Sprintf("deleting a VPC with offering %q", old)
 	default:
 		return nil
 	}
 	if granted == "" { // orchestrators delete VPCs of any offering
-		n.role, n.vpc = Operator, cmp.Or(after, before).Scope()
+		n.role = Operator
+		n.vpc = cmp.Or(after, before).Scope()
 	}
 	return []requirement{n}
 }
@@ -144,7 +150,8 @@ func nameRequirements(role Role, before, after *model.Resource) []requirement {
 				action: fmt.Sprintf("using the reserved name %q", next)})
 		}
 	}
-	old, next := specOf[model.AttachmentSpec](before), specOf[model.AttachmentSpec](after)
+	old := specOf[model.AttachmentSpec](before)
+	next := specOf[model.AttachmentSpec](after)
 	restrict("spec.interfaceID", "/", old.InterfaceID, next.InterfaceID)
 	restrict("spec.plug.name", ".", namespaceName(old.Plug), namespaceName(next.Plug))
 	return needs

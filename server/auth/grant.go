@@ -199,7 +199,8 @@ type activeGrant struct {
 func newActiveGrant(g Grant) *activeGrant {
 	active := &activeGrant{Grant: g, revoked: make(chan struct{})}
 	if sum, err := hex.DecodeString(g.Credential); err == nil {
-		active.tokenHash, active.isToken = [sha256.Size]byte(sum), true
+		active.tokenHash = [sha256.Size]byte(sum)
+		active.isToken = true
 	}
 	return active
 }

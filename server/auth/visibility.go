@@ -81,7 +81,8 @@ var patternTerm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompi
 // patternsOverlap reports whether some name matches both patterns.
 func patternsOverlap(first, second string) bool {
 	const nameCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-"
-	a, b := append(patternTerm().FindAllString(first, -1), ""), append(patternTerm().FindAllString(second, -1), "")
+	a := append(patternTerm().FindAllString(first, -1), "")
+	b := append(patternTerm().FindAllString(second, -1), "")
 	visited := map[[2]int]bool{}
 	var overlapFrom func(i, j int) bool
 	overlapFrom = func(i, j int) bool {

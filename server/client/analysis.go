@@ -137,7 +137,8 @@ func (c *Client) fetchReport(ctx context.Context, path string, query url.Values,
 		if err != nil {
 			return nil, err
 		}
-		req.method, req.body = http.MethodPost, body
+		req.method = http.MethodPost
+		req.body = body
 	}
 	return set, locateError(set, c.sendAndDecode(ctx, req, into))
 }

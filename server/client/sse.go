@@ -35,7 +35,8 @@ func (s *sseReader) readEvent() (sseEvent, error) {
 			s.size = 0
 			return ev, nil
 		case line == "":
-			ev, s.size = sseEvent{}, 0
+			ev = sseEvent{}
+			s.size = 0
 			continue
 		}
 		name, value, _ := strings.Cut(line, ":")

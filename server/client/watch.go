@@ -124,7 +124,9 @@ type watcher struct {
 // streamEvents connects and delivers events until the connection breaks. It never returns nil.
 func (w *watcher) streamEvents(ctx context.Context) error {
 	if w.lastID == "" && w.delivered {
-		w.synced, w.delivered = false, false // the server will resend the initial state
+		// The server will resend the initial state.
+		w.synced = false
+		w.delivered = false
 		if !w.yield(Event{Type: Reset, Reason: "connection lost with no event ID to resume from"}) {
 			return errStopped
 		}
@@ -198,7 +200,8 @@ func (w *watcher) deliverEvent(raw sseEvent) error {
 	case Synced:
 		w.synced = true
 	case Reset:
-		w.synced, w.lastID = false, ""
+		w.synced = false
+		w.lastID = ""
 		var body api.ResetBody
 		if err := json.Unmarshal([]byte(raw.data), &body); err != nil {
 			return fmt.Errorf("%w: %w", errInvalidEvent, err)

@@ -34,7 +34,8 @@ func newHandlers(files fs.FS) (map[string]http.Handler, error) {
 	}
 	names := map[string]string{"/": "static/index.html", "/docs": "static/docs.html"}
 	if len(assets) == 0 {
-		names["/"], names["/docs"] = "static/missing.html", "static/missing.html"
+		names["/"] = "static/missing.html"
+		names["/docs"] = "static/missing.html"
 	}
 	for _, name := range assets {
 		names["/assets/"+path.Base(name)] = name

@@ -90,7 +90,8 @@ func (e compareExpr) matchesPort(p *Packet, sets *Sets) bool {
 func (s symbol) isPresent(p *Packet) bool { return s.prereq == "" || s.prereq.matchesPacket(p) }
 
 func (p Predicate) matchesPacket(pkt *Packet) bool {
-	ip4, ip6 := pkt.EthType == 0x800, pkt.EthType == 0x86dd
+	ip4 := pkt.EthType == 0x800
+	ip6 := pkt.EthType == 0x86dd
 	ip := ip4 || ip6
 	switch p {
 	case IP:

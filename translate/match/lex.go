@@ -169,7 +169,8 @@ func scanInteger(s string, i int) (token, int, error) {
 	case m.notation == decimal && bits > 0 && m.value.hi == 0 && m.value.lo <= uint64(bits):
 		t.mask = prefixMask(int(m.value.lo), bits)
 	case t.notation == decimal && m.notation == hexadecimal && t.value == uint128{}:
-		t.notation, t.mask = hexadecimal, m.value
+		t.notation = hexadecimal
+		t.mask = m.value
 	default:
 		return token{}, i, errorAt(m.pos, "invalid mask %s for value %s", m.text, t.text)
 	}
@@ -192,13 +193,15 @@ func scanNumber(s string, i int) (token, int, error) {
 	switch {
 	case len(t.text) == 17 && isMAC(t.text):
 		mac, _ := net.ParseMAC(t.text)
-		t.notation, t.value = macAddress, fromBytes(mac)
+		t.notation = macAddress
+		t.value = fromBytes(mac)
 	case t.text != "" && countLeading(t.text, digits) == len(t.text):
 		n, err := strconv.ParseUint(t.text, 10, 64)
 		if err != nil || t.text[0] == '0' && len(t.text) > 1 {
 			return t, i, errorAt(i, "invalid decimal number %s: must be less than 2**64 and have no leading zeros", t.text)
 		}
-		t.notation, t.value = decimal, uint128{lo: n}
+		t.notation = decimal
+		t.value = uint128{lo: n}
 	case strings.HasPrefix(t.text, "0x") || strings.HasPrefix(t.text, "0X"):
 		hex := strings.TrimLeft(t.text[2:], "0")
 		if len(t.text) == 2 || countLeading(hex, hexDigits) != len(hex) || len(hex) > 32 {
@@ -215,7 +218,8 @@ func scanNumber(s string, i int) (token, int, error) {
 		if err != nil {
 			return t, i, errorAt(i, "invalid number or address %q", t.text)
 		}
-		t.notation, t.value = ipv6Address, fromAddr(a)
+		t.notation = ipv6Address
+		t.value = fromAddr(a)
 		if a.Is4() {
 			t.notation = ipv4Address
 		}

@@ -73,7 +73,8 @@ func (p *parser) parseLogical(negated bool) (Expr, error) {
 	if err != nil || !p.atPunct("&&") && !p.atPunct("||") {
 		return e, err
 	}
-	op, operands := p.tok.text, []Expr{e}
+	op := p.tok.text
+	operands := []Expr{e}
 	for p.atPunct(op) {
 		if err := p.nextToken(); err != nil {
 			return nil, err
@@ -139,7 +140,8 @@ func (p *parser) parseParenthesized(negated bool) (Expr, error) {
 }
 
 func (p *parser) parsePredicate(negated bool) (Expr, error) {
-	pred, pos := Predicate(p.tok.text), p.tok.pos
+	pred := Predicate(p.tok.text)
+	pos := p.tok.pos
 	if err := p.nextToken(); err != nil {
 		return nil, err
 	}
@@ -153,7 +155,8 @@ func (p *parser) parsePredicate(negated bool) (Expr, error) {
 }
 
 func (p *parser) parseField() (Field, error) {
-	f, pos := Field(p.tok.text), p.tok.pos
+	f := Field(p.tok.text)
+	pos := p.tok.pos
 	if p.tok.kind != tokName {
 		return "", p.errorExpected("field")
 	}

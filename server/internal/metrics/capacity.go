@@ -59,7 +59,8 @@ func (c *capacityCollector) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	if now := c.Now(); now.Sub(c.cachedAt) >= capacityTTL {
-		c.cachedAt, c.cached = now, append(c.countFreeAddresses(), c.countDatapaths()...)
+		c.cachedAt = now
+		c.cached = append(c.countFreeAddresses(), c.countDatapaths()...)
 	}
 	for _, m := range c.cached {
 		ch <- m
@@ -67,7 +68,8 @@ func (c *capacityCollector) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (c *capacityCollector) countFreeAddresses() []prometheus.Metric {
-	objects, referrers := c.Hub.Objects(), map[model.ID][]*model.Resource{}
+	objects := c.Hub.Objects()
+	referrers := map[model.ID][]*model.Resource{}
 	for _, o := range objects {
 		for _, ref := range o.Resource.Refs() {
 			referrers[ref.To] = append(referrers[ref.To], o.Resource)
@@ -77,9 +79,11 @@ func (c *capacityCollector) countFreeAddresses() []prometheus.Metric {
 	for _, o := range objects {
 		id := o.Resource.ID()
 		for _, pool := range model.PrefixUsage(o.Resource, referrers[id]) {
-			desc, labels := c.freeAddresses, []string{id.VPC, id.Name, pool.CIDR.String()}
+			desc := c.freeAddresses
+			labels := []string{id.VPC, id.Name, pool.CIDR.String()}
 			if id.Kind == model.KindExternalNetwork {
-				desc, labels = c.freeExternalAddresses, labels[1:]
+				desc = c.freeExternalAddresses
+				labels = labels[1:]
 			}
 			metrics = append(metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(pool.Free), labels...))
 		}

@@ -179,7 +179,8 @@ func fromDiagnostics(diags diag.Diagnostics) *api.Problem {
 		return func(d diag.Diagnostic) bool { return slices.Contains(codes, d.Code) }
 	}
 	isConflict := hasCode(diag.CodeInUse, diag.CodeTaken)
-	kind, errs := Invalid, diags.Errors()
+	kind := Invalid
+	errs := diags.Errors()
 	switch {
 	case slices.ContainsFunc(errs, func(d diag.Diagnostic) bool { return !isConflict(d) }):
 	case slices.ContainsFunc(errs, hasCode(diag.CodeInUse)):

@@ -186,7 +186,8 @@ func (l *Loop) forgetOthers(scopes []string) {
 func (l *Loop) recordResult(scope string, result *engine.ScopeDrift) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	log, state := l.opts.Log.With("vpc", scope), l.scopes[scope]
+	log := l.opts.Log.With("vpc", scope)
+	state := l.scopes[scope]
 	if len(result.Found) > 0 && digestOf(result.Found) != state.digest {
 		log.Warn("drift detected", "findings", len(result.Found))
 		for _, f := range result.Found[:min(len(result.Found), maxLogged)] {
@@ -200,7 +201,9 @@ func (l *Loop) recordResult(scope string, result *engine.ScopeDrift) {
 	} else if len(result.Remaining) == 0 && state.findings+len(result.Found) > 0 {
 		log.Info("drift cleared")
 	}
-	state.findings, state.digest, state.checkedAt = len(result.Remaining), digestOf(result.Remaining), l.opts.Now()
+	state.findings = len(result.Remaining)
+	state.digest = digestOf(result.Remaining)
+	state.checkedAt = l.opts.Now()
 	state.affectsTraffic = result.AffectsTraffic
 	l.scopes[scope] = state
 }

@@ -90,12 +90,14 @@ func (q *queue) drain() ([]event, bool) {
 	}
 	batch := make([]event, 0, len(pending))
 	for _, p := range pending {
-		name, object := api.EventModified, p.current
+		name := api.EventModified
+		object := p.current
 		switch {
 		case !p.knownToClient:
 			name = api.EventAdded
 		case p.current == nil:
-			name, object = api.EventDeleted, p.previous
+			name = api.EventDeleted
+			object = p.previous
 		}
 		batch = append(batch, event{name, object, cursor{p.sequence, from, to}})
 	}
@@ -113,6 +115,7 @@ func (q *queue) takePending() (pending map[model.ID]*pendingChange, from, to uin
 	if pending = q.pending; pending != nil {
 		q.pending = map[model.ID]*pendingChange{}
 	}
-	from, q.lastDrained = q.lastDrained, q.lastAdded
+	from = q.lastDrained
+	q.lastDrained = q.lastAdded
 	return pending, from, q.lastAdded
 }

@@ -51,7 +51,8 @@ func (h *Hub) Subscribe(filter Filter, o Options) (*Subscription, error) {
 	if o.LastEventID != "" {
 		epoch, last := parseEventID(o.LastEventID)
 		if s.resetReason = h.resetReasonLocked(epoch, last); s.resetReason == "" {
-			s.resumed, s.remainder = true, h.replayLocked(s.queue, last)
+			s.resumed = true
+			s.remainder = h.replayLocked(s.queue, last)
 		}
 	}
 	if !s.resumed && !o.SkipInitial {
@@ -82,7 +83,8 @@ func (h *Hub) resetReasonLocked(epoch string, c cursor) string {
 // after the cursor. It adds all later changes to q.
 func (h *Hub) replayLocked(q *queue, last cursor) []event {
 	interrupted := newQueue(q.filter, q.capacity, last.from)
-	q.lastAdded, q.lastDrained = last.to, last.to
+	q.lastAdded = last.to
+	q.lastDrained = last.to
 	for n := last.from + 1; n <= h.sequence; n++ {
 		c := h.history[n%uint64(len(h.history))]
 		if n <= last.to {

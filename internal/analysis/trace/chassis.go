@@ -54,9 +54,9 @@ func (f *hopFormatter) locateGateway(g *gateway, translations []*simulate.Transl
 			continue
 		}
 		if s.Source {
-			return f.chassis.attachments[f.src.attachment]
+			return f.chassis.attachments[f.src.guest.attachment]
 		}
-		return f.chassis.attachments[f.receiver.attachment]
+		return f.chassis.attachments[f.receiver.guest.attachment]
 	}
 	return f.chassis.gateways[g.name]
 }

@@ -28,31 +28,31 @@ func (t *tracer) addFrontends() {
 	t.frontends = map[netip.Addr]host{}
 	for a, f := range t.table.Frontends() {
 		t.frontends[a] = host{
+			kind:     hostFrontend,
 			addr:     a,
 			tier:     f.Tier,
-			frontend: formatResource(f.Owner.ID()),
 			gateway:  t.findGateway(f.Gateway),
-			backends: backends[a],
+			frontend: frontendHost{resource: formatResource(f.Owner.ID()), backends: backends[a]},
 		}
 	}
 }
 
 // splitByHolder returns one copy of the floating IP of a virtual IP for each attachment that may hold
 // the virtual IP. It returns any other frontend as it is.
-func (t *tracer) splitByHolder(frontend host) (hosts []host) {
+func (t *tracer) splitByHolder(h host) (hosts []host) {
 	for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
-		if spec := r.Spec.(*model.FloatingIPSpec); spec.Address != frontend.addr || spec.VirtualIP == "" {
+		if spec := r.Spec.(*model.FloatingIPSpec); spec.Address != h.addr || spec.VirtualIP == "" {
 			continue
 		}
 		if target := model.FloatingTargetOf(t.graph, r); target != nil {
 			for _, holder := range t.listHolders(target.Resource, target.Address) {
-				frontend.target = &holder
-				hosts = append(hosts, frontend)
+				h.frontend.target = &holder
+				hosts = append(hosts, h)
 			}
 			return hosts
 		}
 	}
-	return []host{frontend}
+	return []host{h}
 }
 
 // formatResource names a resource of the traced VPC.
@@ -81,7 +81,7 @@ func (t *tracer) findGatewayTo(a netip.Addr) *gateway {
 // findEntry returns the gateway at which a packet arrives, or nil if it does not come from an
 // external network. If no gateway would accept the source, any of them can show the drop.
 func (t *tracer) findEntry(src, dst host) *gateway {
-	if src.tier != "" || src.outside || src.peer != "" || len(t.gateways) == 0 {
+	if src.kind != hostExternal || len(t.gateways) == 0 {
 		return nil
 	}
 	return cmp.Or(dst.gateway, src.gateway, t.gateways[0])
@@ -97,7 +97,7 @@ func (t *tracer) listGatewayPrefixes() (prefixes []netip.Prefix) {
 
 // listTranslatedSources returns the guest addresses that have their own translation on the way to dst.
 func (t *tracer) listTranslatedSources(dst host) (addrs []netip.Addr) {
-	if dst.gateway == nil && dst.frontend == "" {
+	if dst.gateway == nil && dst.kind != hostFrontend {
 		return nil
 	}
 	for _, s := range model.Services(t.graph, t.vpc) {

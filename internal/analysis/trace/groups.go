@@ -31,7 +31,7 @@ func (t *tracer) formatFilterHops(h host, direction string, step *simulate.ACLSt
 		slices.Reverse(hops) // an arriving packet meets the tier before the attachment
 	}
 	for i := range hops {
-		hops[i].Chassis = t.chassis.attachments[h.attachment]
+		hops[i].Chassis = t.chassis.attachments[h.guest.attachment]
 	}
 	return hops
 }
@@ -40,9 +40,9 @@ func (t *tracer) formatFilterHops(h host, direction string, step *simulate.ACLSt
 // packet is routed. Both hops name the one row that OVN applies.
 func splitMemberStep(h host, step *simulate.ACLStep) []api.TraceHop {
 	groups := api.TraceHop{
-		Location: attachmentPrefix + h.attachment,
+		Location: attachmentPrefix + h.guest.attachment,
 		Verdict:  string(model.Deny),
-		Text:     "no rule of its security groups matches: " + strings.Join(h.groups, ", "),
+		Text:     "no rule of its security groups matches: " + strings.Join(h.guest.groups, ", "),
 		Row:      step.UUID,
 		Match:    step.Match,
 	}
@@ -81,7 +81,7 @@ func (t *tracer) formatSwitchedHops(src, dst host, v simulate.Verdict) []api.Tra
 	}
 	tier := api.TraceHop{
 		Location: tierLabel(src.tier),
-		Chassis:  t.chassis.attachments[src.attachment],
+		Chassis:  t.chassis.attachments[src.guest.attachment],
 		Verdict:  string(v.Outcome),
 		Text:     "same tier: no ACL applies",
 	}

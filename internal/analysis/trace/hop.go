@@ -177,7 +177,7 @@ func (f *hopFormatter) formatTranslation(s *simulate.TranslationStep) api.TraceH
 	}
 	hop := api.TraceHop{
 		Location:    f.formatOrigin(),
-		Chassis:     f.chassis.attachments[f.src.attachment],
+		Chassis:     f.chassis.attachments[f.src.guest.attachment],
 		Verdict:     verdictTranslated,
 		Text:        fmt.Sprintf("%s: %s %s to %s", change.Resource, change.Field, change.From, change.To),
 		Row:         s.Row.ID(),
@@ -202,7 +202,7 @@ func (f *hopFormatter) formatNoBackends(s *simulate.NoBackendsStep) api.TraceHop
 	owner, _ := translate.ResourceOf(s.Row) // the simulator ignores unmanaged rows
 	hop := api.TraceHop{
 		Location: f.formatOrigin(),
-		Chassis:  f.chassis.attachments[f.src.attachment],
+		Chassis:  f.chassis.attachments[f.src.guest.attachment],
 		Verdict:  string(model.Reject),
 		Text:     formatResource(owner) + " has no enabled backends",
 		Row:      s.Row.UUID,
@@ -215,13 +215,13 @@ func (f *hopFormatter) formatNoBackends(s *simulate.NoBackendsStep) api.TraceHop
 }
 
 func (f *hopFormatter) formatSwitchStop(s *simulate.StopStep) api.TraceHop {
-	guest := f.src
+	h := f.src
 	if f.pastRouter {
-		guest = f.receiver
+		h = f.receiver
 	}
 	return api.TraceHop{
-		Location: tierLabel(guest.tier),
-		Chassis:  f.chassis.attachments[guest.attachment],
+		Location: tierLabel(h.tier),
+		Chassis:  f.chassis.attachments[h.guest.attachment],
 		Verdict:  string(s.Outcome),
 		Text:     s.Reason,
 	}
@@ -260,7 +260,7 @@ func (f *hopFormatter) formatRouterHop() api.TraceHop {
 		hop.Text = "by the router itself"
 	case isUnserved(f.dst, v):
 		hop.Verdict = string(api.OutcomeNoHost)
-		hop.Text = f.dst.frontend + " does not forward this traffic to an attachment"
+		hop.Text = f.dst.frontend.resource + " does not forward this traffic to an attachment"
 	case route != "":
 		hop.Text = route
 		hop.Row = v.Route.UUID
@@ -315,9 +315,9 @@ func (f *hopFormatter) describeStop(s *simulate.StopStep) string {
 		return "to " + f.dst.addr.String()
 	case api.OutcomeNoHost:
 		// The user named another resource, and may not know which attachment is behind it.
-		isIndirect := f.dst.frontend != "" || f.dst.virtualIP != ""
-		if isIndirect && f.receiver.attachment != "" {
-			return "attachment " + f.receiver.attachment + " is disabled"
+		isIndirect := f.dst.kind == hostFrontend || f.dst.virtualIP != ""
+		if isIndirect && f.receiver.guest.attachment != "" {
+			return "attachment " + f.receiver.guest.attachment + " is disabled"
 		}
 		return "no attachment has address " + f.receiver.addr.String()
 	}
@@ -329,16 +329,16 @@ func (f *hopFormatter) formatOrigin() string {
 	if entry := f.findEntry(f.src, f.dst); entry != nil {
 		return gatewayPrefix + entry.name
 	}
-	if f.src.peer != "" {
-		return vpcPrefix + f.src.peer
+	if f.src.kind == hostPeer {
+		return vpcPrefix + f.src.peer.vpc
 	}
 	return tierLabel(f.src.tier)
 }
 
 // formatNextLocation returns the location to which the router sends the packet.
 func (f *hopFormatter) formatNextLocation() string {
-	if f.dst.peer != "" {
-		return vpcPrefix + f.dst.peer
+	if f.dst.kind == hostPeer {
+		return vpcPrefix + f.dst.peer.vpc
 	}
 	if f.dst.isResolver() {
 		return api.ViaResolver

@@ -66,8 +66,8 @@ func (t *tracer) buildPacket(src, dst host, h traffic.Packet) match.Packet {
 		p.EthDst = t.network.ResolveMAC(translate.GatewayPortName(t.vpc, g.name), dst.addr)
 		return p
 	}
-	if src.peer != "" {
-		p.Inport = translate.PeeringPortName(t.vpc, src.peer)
+	if src.kind == hostPeer {
+		p.Inport = translate.PeeringPortName(t.vpc, src.peer.vpc)
 		p.EthSrc = simulate.UpstreamMAC()
 		p.EthDst = t.network.ResolveMAC(p.Inport, dst.addr)
 		return p
@@ -78,15 +78,15 @@ func (t *tracer) buildPacket(src, dst host, h traffic.Packet) match.Packet {
 	}
 	p = t.sendFromHost(p, src)
 	if t.staysInTier(src, dst) {
-		p.EthDst = dst.mac
+		p.EthDst = dst.guest.mac
 	}
 	return p
 }
 
 // sendFromHost returns p as a frame from a host to its gateway.
 func (t *tracer) sendFromHost(p match.Packet, h host) match.Packet {
-	p.Inport = h.port
-	p.EthSrc = h.mac
+	p.Inport = h.guest.port
+	p.EthSrc = h.guest.mac
 	p.EthDst = t.gatewayMAC(h.tier)
 	return p
 }

@@ -72,7 +72,7 @@ func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) ([]*walk, e
 	if err != nil {
 		return nil, err
 	}
-	inbound := src.peer != ""
+	inbound := src.kind == hostPeer
 	var remote []*walk
 	if inbound {
 		remote, err = t.peer.traceToPeer(t.vpc, src.addr, dst.addr, h)
@@ -82,7 +82,7 @@ func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) ([]*walk, e
 	if err != nil {
 		return nil, t.redactError(t.peer.vpc, err)
 	}
-	if src.optional {
+	if src.peer.optional {
 		remote = slices.DeleteFunc(remote, func(w *walk) bool { return w.noSender })
 	}
 	if t.hidesPeer {
@@ -100,7 +100,7 @@ func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) ([]*walk, e
 func (t *tracer) traceFromPeer(peer string, src, dst netip.Addr, h traffic.Packet) (walks []*walk, err error) {
 	receivers, err := t.resolveDestination(dst)
 	for _, receiver := range receivers {
-		paths, err := t.traceInVPC(host{addr: src, peer: peer}, receiver, h)
+		paths, err := t.traceInVPC(newPeerHost(peer, src), receiver, h)
 		if err != nil {
 			return nil, err
 		}
@@ -115,9 +115,9 @@ func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet)
 	if err != nil {
 		return nil, err
 	}
-	senders = slices.DeleteFunc(senders, func(h host) bool { return h.port == "" })
-	isRegular := func(h host) bool { return !h.forged }
-	isActive := func(h host) bool { return isRegular(h) && t.isEnabled(h.attachment) }
+	senders = slices.DeleteFunc(senders, func(h host) bool { return h.kind != hostGuest })
+	isRegular := func(h host) bool { return !h.isForged() }
+	isActive := func(h host) bool { return isRegular(h) && t.isEnabled(h.guest.attachment) }
 	if t.findPeer(dst) != peer {
 		unsent := t.newUnsentWalk(host{addr: src}, host{}, h, fmt.Sprintf("%s is not routed across the peering", dst))
 		unsent.noSender = !slices.ContainsFunc(senders, isActive)
@@ -130,12 +130,12 @@ func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet)
 		walks = append(walks, unsent)
 	}
 	for _, sender := range senders {
-		paths, err := t.traceInVPC(sender, host{addr: dst, peer: peer}, h)
+		paths, err := t.traceInVPC(sender, newPeerHost(peer, dst), h)
 		if err != nil {
 			return nil, err
 		}
 		for _, w := range omitBlockedForgeries(paths) {
-			w.noSender = !t.isEnabled(sender.attachment)
+			w.noSender = !t.isEnabled(sender.guest.attachment)
 			walks = append(walks, w)
 		}
 	}

@@ -14,7 +14,16 @@ import (
 
 // isResolver reports whether the host is the VPC's resolver, and not a guest that forges its address.
 func (h host) isResolver() bool {
-	return h.onResolverLink && !h.forged && slices.Contains(model.ResolverAddresses(), h.addr)
+	return h.kind == hostResolverLink && slices.Contains(model.ResolverAddresses(), h.addr)
+}
+
+// sendsFromResolverLink reports whether a source is on the resolver's link, or forges an address of that link.
+func (t *tracer) sendsFromResolverLink(src host) bool {
+	if src.isForged() {
+		entry, _ := t.table.Lookup(src.addr)
+		return entry.Type == model.RouteResolver
+	}
+	return src.kind == hostResolverLink
 }
 
 // checkResolverRows is like checkRows for the resolver. It ignores other hosts.
@@ -40,7 +49,7 @@ func (t *tracer) sendFromResolver(p match.Packet) match.Packet {
 // explainResolverGuard returns why the policy that guards the resolver's link drops the packet.
 func (f *hopFormatter) explainResolverGuard() string {
 	switch {
-	case f.src.onResolverLink:
+	case f.sendsFromResolverLink(f.src):
 		return reach.ResolverSourceLoss
 	case !f.dst.isResolver():
 		return reach.ResolverAddressLoss

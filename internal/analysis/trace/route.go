@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -18,7 +20,7 @@ func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
 		return t.resolveDestination(a)
 	}
 	if h, ok := t.frontends[a]; ok {
-		return nil, reject.Query(fmt.Sprintf("%s is the address of %s", a, h.frontend), "use an attachment or a tier as the source")
+		return nil, reject.Query(fmt.Sprintf("%s is the address of %s", a, h.frontend.resource), "use an attachment or a tier as the source")
 	}
 	return t.resolveSource(a)
 }
@@ -29,13 +31,13 @@ func (t *tracer) resolveDestination(a netip.Addr) ([]host, error) {
 	}
 	entry, routed := t.table.Lookup(a)
 	if !routed {
-		return []host{{addr: a}}, nil
+		return []host{newExternalHost(a)}, nil
 	}
 	hosts, err := t.resolveEntry(entry, a)
 	if err != nil {
 		return nil, err
 	}
-	if holders := t.table.Holders(a); len(holders) > 0 && hosts[0].isFree() {
+	if holders := t.table.Holders(a); len(holders) > 0 && hosts[0].kind == hostFree {
 		return listAllowedHosts(holders, a), nil
 	}
 	return hosts, nil
@@ -50,18 +52,18 @@ func (t *tracer) resolveSource(a netip.Addr) ([]host, error) {
 		if err != nil {
 			return nil, err
 		}
-		found[0].optional = i > 0 // only a peer follows another entry
+		found[0].peer.optional = i > 0 // only a peer follows another entry
 		hosts = append(hosts, found...)
 	}
 	forgers := senders.Forgers
-	hasUser := len(hosts) > 0 && !hosts[0].isFree()
+	hasUser := len(hosts) > 0 && hosts[0].kind != hostFree
 	switch {
 	case hasUser:
 		forgers = slices.Concat(senders.Guests, forgers)
 	case len(senders.Guests) > 0:
 		hosts = listAllowedHosts(senders.Guests, a)
 	case len(hosts) == 0:
-		hosts = []host{{addr: a}}
+		hosts = []host{newExternalHost(a)}
 	}
 	return append(hosts, listForgers(forgers, hosts, a)...), nil
 }
@@ -77,16 +79,16 @@ func (t *tracer) resolveEntry(entry model.RouteEntry, a netip.Addr) ([]host, err
 		}
 		return []host{t.findOwner(a)}, nil
 	case model.RouteResolver:
-		return []host{{addr: a, onResolverLink: true}}, nil
+		return []host{{kind: hostResolverLink, addr: a}}, nil
 	case model.RouteExternalNetwork, model.RouteGateway:
-		return []host{{addr: a, gateway: t.findGateway(entry.Owner.Metadata.Name)}}, nil
+		return []host{{kind: hostExternal, addr: a, gateway: t.findGateway(entry.Owner.Metadata.Name)}}, nil
 	case model.RoutePeer:
-		return []host{{addr: a, peer: model.PeerOf(entry.Owner)}}, nil
+		return []host{newPeerHost(model.PeerOf(entry.Owner), a)}, nil
 	case model.RouteNextHop:
 		return t.resolveNextHops(entry.Owner, a)
 	case model.RouteBlackhole, model.RouteUnused, model.RouteLinkLocal:
 	}
-	return []host{{addr: a}}, nil
+	return []host{newExternalHost(a)}, nil
 }
 
 func (t *tracer) resolveNextHops(route *model.Resource, a netip.Addr) ([]host, error) {
@@ -105,8 +107,8 @@ func (t *tracer) resolveNextHops(route *model.Resource, a netip.Addr) ([]host, e
 func listAllowedHosts(attachments []*model.Resource, a netip.Addr) []host {
 	var hosts []host
 	for _, r := range attachments {
-		h := newHost(r, a)
-		h.allowed = true
+		h := newGuestHost(r, a)
+		h.guest.use = useAllowed
 		hosts = append(hosts, h)
 	}
 	return hosts
@@ -115,16 +117,19 @@ func listAllowedHosts(attachments []*model.Resource, a netip.Addr) []host {
 // listForgers returns hosts for the attachments that are not among the regular senders. One host
 // represents all that have the same tier, security groups and port security.
 func listForgers(attachments []*model.Resource, regular []host, a netip.Addr) []host {
+	type forgerClass struct {
+		tier, groups string
+		portSecurity bool
+	}
 	var forgers []host
-	classes := map[string]int{} // index in forgers
+	classes := map[forgerClass]int{} // index in forgers
 	for _, r := range attachments {
-		h := newHost(r, a)
-		h.forged = true
-		h.onResolverLink = regular[0].onResolverLink
-		if slices.ContainsFunc(regular, func(other host) bool { return other.port == h.port }) {
+		h := newGuestHost(r, a)
+		h.guest.use = useForged
+		if slices.ContainsFunc(regular, func(other host) bool { return other.guest.port == h.guest.port }) {
 			continue
 		}
-		class := fmt.Sprintln(h.tier, h.groups, attachmentSpec(r).HasPortSecurity())
+		class := forgerClass{h.tier, strings.Join(h.guest.groups, api.GroupSeparator), attachmentSpec(r).HasPortSecurity()}
 		if i, ok := classes[class]; ok {
 			forgers[i].others = append(forgers[i].others, h)
 			continue
@@ -140,7 +145,7 @@ func (t *tracer) listRoutedHosts(route *model.RouteSpec, hop *model.Resource, a 
 	if hop.Kind == model.KindVirtualIP {
 		hosts = t.listHolders(hop, a)
 	} else {
-		hosts = []host{newHost(hop, a)}
+		hosts = []host{newGuestHost(hop, a)}
 	}
 	for i := range hosts {
 		hosts[i].nextHop = route.NextHopAddress(hop.Spec)

@@ -145,7 +145,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 	if err := cmp.Or(fromErr, toErr); err != nil {
 		return nil, err
 	}
-	if n := len(from) * len(to) * len(headers) * max(1, firstDst.backends); n > maxWalks {
+	if n := len(from) * len(to) * len(headers) * max(1, firstDst.frontend.backends); n > maxWalks {
 		return nil, reject.Query(
 			fmt.Sprintf("query too large: tracing %s to %s needs %d packets, the limit is %d", r.From, r.To, n, maxWalks),
 			"specify an attachment or an IP address, or use ovn-vpc reach")
@@ -193,7 +193,7 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 			return nil, err
 		}
 		// A query with the resolver's address as its source can only be about forged packets.
-		if !src.onResolverLink {
+		if !t.sendsFromResolverLink(src) {
 			paths = omitBlockedForgeries(paths)
 		}
 		for _, w := range paths {
@@ -207,7 +207,8 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 
 // areBothOutside reports whether a packet between two hosts would not involve the VPC.
 func areBothOutside(src, dst host) bool {
-	return src.tier == "" && dst.tier == "" && dst.frontend == "" && !dst.isOnPublicNetwork() && !dst.onResolverLink
+	endsInVPC := dst.tier != "" || dst.kind == hostFrontend || dst.kind == hostResolverLink || dst.isOnPublicNetwork()
+	return src.tier == "" && !endsInVPC
 }
 
 // checkWalks returns an error if the query names no packet that anyone can send.
@@ -217,7 +218,7 @@ func checkWalks(r *api.TraceReport, from []host, dst host, walks []*walk) error 
 		src = from[0]
 	}
 	isForged := func(w *walk) bool { return w.From.Forged }
-	hasSender := !src.isFree() || slices.ContainsFunc(walks, isForged)
+	hasSender := src.kind != hostFree || slices.ContainsFunc(walks, isForged)
 	switch {
 	case len(walks) > 0 && hasSender:
 		return nil

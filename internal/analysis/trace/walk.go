@@ -73,15 +73,14 @@ func (w *walk) isAtAttachment(h api.TraceHop) bool {
 
 // tracePacket returns the paths of one packet: one for each backend if it is balanced.
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
-	isExternal := src.tier == "" && !src.outside
 	switch {
-	case src.tier != "" && src.port == "":
+	case src.kind == hostFree || src.kind == hostUnheld:
 		return []*walk{t.newUnsentWalk(src, dst, h, fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr))}, nil
-	case src.onResolverLink && !src.forged:
+	case src.kind == hostResolverLink:
 		return []*walk{t.newUnsentWalk(src, dst, h, reach.ResolverSourceLoss)}, nil
-	case src.peer != "" || dst.peer != "":
+	case src.kind == hostPeer || dst.kind == hostPeer:
 		return t.traceAcrossPeering(src, dst, h)
-	case isExternal && len(t.gateways) == 0:
+	case src.kind == hostExternal && len(t.gateways) == 0:
 		return []*walk{t.newUnsentWalk(src, dst, h, reach.DescribeNoPath(src.addr))}, nil
 	}
 	return t.traceInVPC(src, dst, h)
@@ -141,7 +140,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	}
 	// The report shows v. The cross-check needs actual, because ovn-trace always follows routes.
 	v := actual
-	if dst.outside {
+	if dst.kind == hostOutside {
 		v, err = t.walkRows(packet, simulate.WalkOptions{IgnoreRoutes: true})
 		if err != nil {
 			return nil, err
@@ -151,7 +150,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 		v.Outcome = api.OutcomeNoHost
 		v.Reason = ""
 	}
-	isAllowedOut := dst.outside && v.Outcome == api.OutcomeNoRoute
+	isAllowedOut := dst.kind == hostOutside && v.Outcome == api.OutcomeNoRoute
 	leavesVPC := v.Outcome == api.OutcomeForwarded || isAllowedOut
 	w := &walk{
 		TracePath: api.TracePath{
@@ -198,8 +197,8 @@ func (t *tracer) findTarget(dst host, v simulate.Verdict) host {
 	switch target := v.Target(); {
 	case !target.IsValid():
 		return dst
-	case dst.target != nil && dst.target.addr == target.Addr():
-		return *dst.target
+	case dst.frontend.target != nil && dst.frontend.target.addr == target.Addr():
+		return *dst.frontend.target
 	default:
 		return t.findOwner(target.Addr())
 	}
@@ -208,13 +207,13 @@ func (t *tracer) findTarget(dst host, v simulate.Verdict) host {
 // isUnserved reports whether a packet to a frontend reached the router, but matched no listener or
 // NAT. The router may go on to look for the address on the external network, where no host has it.
 func isUnserved(dst host, v simulate.Verdict) bool {
-	return dst.frontend != "" && v.Routed && v.Balancer == nil && !v.Target().IsValid() && !v.Replied
+	return dst.kind == hostFrontend && v.Routed && v.Balancer == nil && !v.Target().IsValid() && !v.Replied
 }
 
 // isUnheld reports whether a packet to a virtual IP without attachments was delivered. The switch
 // offers a frame for an unknown MAC to the guests without port security, but the address is not theirs.
 func isUnheld(dst host, v simulate.Verdict) bool {
-	return dst.virtualIP != "" && dst.port == "" && v.Outcome == api.OutcomeDelivered
+	return dst.kind == hostUnheld && v.Outcome == api.OutcomeDelivered
 }
 
 // explainEarlyDrop finds the cause of a drop before load balancing, by tracing without such rows.
@@ -255,7 +254,7 @@ func (t *tracer) checkRows(h host) error {
 		t.checkRow(tier, nbdb.LogicalSwitchTable, translate.SwitchName(t.vpc, h.tier)),
 		t.checkRow(tier, nbdb.LogicalRouterPortTable, translate.RouterPortName(t.vpc, h.tier)),
 		t.checkRow(tier, nbdb.LogicalSwitchPortTable, translate.SwitchRouterPortName(t.vpc, h.tier)),
-		t.checkRow(t.makeID(model.KindAttachment, h.attachment), nbdb.LogicalSwitchPortTable, h.port))
+		t.checkRow(t.makeID(model.KindAttachment, h.guest.attachment), nbdb.LogicalSwitchPortTable, h.guest.port))
 }
 
 // checkGatewayRows is like checkRows for a gateway, which may be nil.
@@ -301,7 +300,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		return nil, nil
 	}
 	sent := received
-	opts := simulate.WalkOptions{NextHop: src.nextHop, Holder: src.holder(), IgnoreRoutes: src.outside}
+	opts := simulate.WalkOptions{NextHop: src.nextHop, Holder: src.holder(), IgnoreRoutes: src.kind == hostOutside}
 	r := &api.TraceReply{Passes: true}
 
 	if dst.tier != "" {
@@ -313,7 +312,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		t.addReplyHop(r, dst, fromPort, request.verdict, v)
 	}
 
-	if r.Passes && src.forged {
+	if r.Passes && src.isForged() {
 		return t.stopReply(r, api.TraceHop{
 			Verdict: verdictRouted,
 			Text:    "the reply does not return to a guest that forged its address",
@@ -345,7 +344,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		t.addReplyHop(r, src, toPort, request.verdict, v)
 	}
 
-	if r.Passes && src.peer != "" && t.findPeer(src.addr) != src.peer {
+	if r.Passes && src.kind == hostPeer && t.findPeer(src.addr) != src.peer.vpc {
 		return t.stopReply(r, api.TraceHop{
 			Verdict: string(api.OutcomeDropped),
 			Text:    "a longer route keeps the reply from crossing the peering",
@@ -374,7 +373,7 @@ func (t *tracer) addReplyHop(r *api.TraceReply, h host, direction string, reques
 		hop.Verdict = string(reply.Outcome)
 		hop.Text = reply.Reason
 	}
-	hop.Chassis = t.chassis.attachments[h.attachment]
+	hop.Chassis = t.chassis.attachments[h.guest.attachment]
 	r.Hops = append(r.Hops, hop)
 	r.Passes = hop.Verdict == string(model.Allow)
 }

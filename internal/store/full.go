@@ -97,7 +97,7 @@ func (r *fullReader) readEntries(ctx context.Context) error {
 		for _, e := range known[scope] {
 			r.snap.setEntry(e.key, e)
 		}
-		r.request(inventory.rows[scope]...)
+		r.request(inventory.listRows(scope)...)
 		if cached != nil {
 			r.request(cached.listRoots(scope)...)
 		} else if known[scope] == nil {
@@ -111,7 +111,7 @@ func (r *fullReader) readEntries(ctx context.Context) error {
 		return err
 	}
 	for scope := range r.scanned {
-		r.requestUnscanned(inventory.rows[scope])
+		r.requestUnscanned(inventory.listRows(scope))
 		if cached != nil {
 			r.requestUnscanned(cached.listRoots(scope))
 		}

@@ -1,12 +1,9 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
-
-	"github.com/tidwall/btree"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -17,27 +14,53 @@ import (
 // rowRef is the address of a row.
 type rowRef struct{ table, uuid string }
 
-// Inventory lists the claims and labeled OVN rows that scopes had at one time, wherever they were.
-// It lets a full snapshot include those to which nothing of their scope leads. An Inventory is
-// immutable, and may be used for any time: a snapshot lacks only the stray rows that are newer.
+// Inventory lists the claims and labeled OVN rows that scopes had at one time.
+//
+// A full snapshot follows references: from a VPC's records to its switch, and from the switch to its
+// ports. That misses a stray row, such as a port with the VPC's labels on the switch of another VPC.
+// An inventory finds such rows by their labels, so that the snapshot can read them by UUID too.
+//
+// An Inventory is immutable, and may be used for any time: a snapshot lacks only the stray rows that are newer.
 type Inventory struct {
-	rows map[string][]rowRef // by scope
-	// entries has the ClassState entries by scope. It is empty if the cache was running, and
-	// rows then lacks the root tables, because the cache has both.
-	entries map[string][]*entry
+	scopes map[string]bool // those that exist, even if the inventory lists nothing for them
+
+	rows map[string][]rowRef // the claims, and the rows of all tables but the root tables, by scope
+
+	// A running cache has current versions of the following, so the inventory then omits both.
+	roots   map[string][]rowRef // the rows of the root tables, by scope
+	entries map[string][]*entry // the ClassState entries, by scope
 }
 
 func newInventory() *Inventory {
-	return &Inventory{rows: map[string][]rowRef{}, entries: map[string][]*entry{}}
+	return &Inventory{
+		scopes:  map[string]bool{model.SharedScope: true},
+		rows:    map[string][]rowRef{},
+		roots:   map[string][]rowRef{},
+		entries: map[string][]*entry{},
+	}
 }
 
 // Scopes returns the sorted scopes that have entries or rows, and model.SharedScope.
-func (inv *Inventory) Scopes() []string {
-	scopes := []string{model.SharedScope}
-	scopes = slices.AppendSeq(scopes, maps.Keys(inv.rows))
-	scopes = slices.AppendSeq(scopes, maps.Keys(inv.entries))
-	slices.Sort(scopes)
-	return slices.Compact(scopes)
+func (inv *Inventory) Scopes() []string { return slices.Sorted(maps.Keys(inv.scopes)) }
+
+// listRows returns all claims and rows that the inventory has for a scope.
+func (inv *Inventory) listRows(scope string) []rowRef {
+	return slices.Concat(inv.rows[scope], inv.roots[scope])
+}
+
+func (inv *Inventory) addRow(scope string, ref rowRef) {
+	inv.scopes[scope] = true
+	inv.rows[scope] = append(inv.rows[scope], ref)
+}
+
+func (inv *Inventory) addRoot(scope string, ref rowRef) {
+	inv.scopes[scope] = true
+	inv.roots[scope] = append(inv.roots[scope], ref)
+}
+
+func (inv *Inventory) addEntry(e *entry) {
+	inv.scopes[e.scope()] = true
+	inv.entries[e.scope()] = append(inv.entries[e.scope()], e)
 }
 
 // TakeInventory returns the inventory of all scopes. It scans each table once, and reads only labels.
@@ -47,22 +70,10 @@ func (s Store) TakeInventory(ctx context.Context) (*Inventory, error) {
 	if err := s.addToInventory(ctx, inv, cached != nil, map[string]string{labelOwner: s.Owner}); err != nil {
 		return nil, err
 	}
-	if cached == nil {
-		return inv, nil
-	}
-	// Some scopes have only records, or only rows of root tables.
-	scopes := cached.Graph.Scopes()
-	for id := range cached.Corrupt {
-		scopes = append(scopes, id.Scope())
-	}
-	for _, root := range cached.roots.Items() {
-		if root.scope != unmanagedScope {
-			scopes = append(scopes, root.scope)
-		}
-	}
-	for _, scope := range scopes {
-		if inv.rows[scope] == nil {
-			inv.rows[scope] = []rowRef{}
+	if cached != nil {
+		// The scan has left out records and root tables, and some scopes have nothing else.
+		for _, scope := range cached.listScopes() {
+			inv.scopes[scope] = true
 		}
 	}
 	return inv, nil
@@ -80,8 +91,10 @@ func (s Store) SearchScopes(ctx context.Context, scopes []string) (*Inventory, e
 	return inv, nil
 }
 
-// addToInventory adds the rows with some labels. Each table has a transaction of its own, so that
-// other clients do not wait for all. The entries are first: while they are current, so are the other rows.
+// addToInventory adds the rows with some labels. If hasCache is set, it omits what the cache has.
+//
+// Each table has a transaction of its own, so that other clients do not wait for the whole scan. The
+// entries are read first: if a snapshot later finds them unchanged, no spec has changed during the scan.
 func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool, labels map[string]string) error {
 	results, err := s.DB.Select(ctx, entriesAndClaimsQuery(labels))
 	if err != nil {
@@ -92,11 +105,10 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 		if e == nil {
 			continue
 		}
-		scope := e.scope()
-		if e.field(labelClass) != string(ClassState) {
-			inv.rows[scope] = append(inv.rows[scope], rowRef{Table, e.uuid})
+		if isClaim := e.field(labelClass) != string(ClassState); isClaim {
+			inv.addRow(e.scope(), rowRef{Table, e.uuid})
 		} else if !hasCache {
-			inv.entries[scope] = append(inv.entries[scope], e)
+			inv.addEntry(e)
 		}
 	}
 
@@ -110,8 +122,11 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 			return err
 		}
 		for _, row := range results[0] {
-			scope := translate.ScopeOf(row)
-			inv.rows[scope] = append(inv.rows[scope], rowRef{table, row.ID()})
+			if nbdb.IsRoot(table) {
+				inv.addRoot(translate.ScopeOf(row), rowRef{table, row.ID()})
+			} else {
+				inv.addRow(translate.ScopeOf(row), rowRef{table, row.ID()})
+			}
 		}
 	}
 	return nil
@@ -120,43 +135,4 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 // labelsQuery reads only the labels of the rows that have the given ones.
 func labelsQuery(table string, labels map[string]string) nbdb.Query {
 	return nbdb.Query{Table: table, Includes: labels, Columns: []string{"external_ids"}}
-}
-
-// rootTables returns the root tables in which resources own rows.
-func rootTables() []string {
-	return slices.DeleteFunc(translate.Tables(), func(table string) bool { return !nbdb.IsRoot(table) })
-}
-
-// unmanagedScope is the scope under which the cache lists the rows that lack the owner's label. No VPC can have this name.
-const unmanagedScope = "(unmanaged)"
-
-// rootRow is what the cache keeps of a row of a root table.
-type rootRow struct {
-	scope string
-	rowRef
-}
-
-func (s Store) newRootRow(row nbdb.Row) rootRow {
-	scope := unmanagedScope
-	if hasLabel(row, labelOwner, s.Owner) {
-		scope = translate.ScopeOf(row)
-	}
-	return rootRow{scope: scope, rowRef: rowRef{row.Table(), row.ID()}}
-}
-
-func newRootTree() *btree.BTreeG[rootRow] {
-	return btree.NewBTreeG(func(a, b rootRow) bool {
-		return cmp.Or(cmp.Compare(a.scope, b.scope), cmp.Compare(a.table, b.table), cmp.Compare(a.uuid, b.uuid)) < 0
-	})
-}
-
-// listRoots returns a scope's rows in the root tables. The snapshot must be from the cache.
-func (s *Snapshot) listRoots(scope string) (refs []rowRef) {
-	s.roots.Ascend(rootRow{scope: scope}, func(root rootRow) bool {
-		if root.scope == scope {
-			refs = append(refs, root.rowRef)
-		}
-		return root.scope == scope
-	})
-	return refs
 }

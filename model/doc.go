@@ -9,33 +9,49 @@
 //
 // # Files
 //
-// The files form three groups. The generic files provide what all kinds share:
+// The files form four groups. The generic files provide what all kinds share:
 //
-//	resources and kinds   resource, registry, document, stored, state, source, set
-//	relations             reference, graph, claim, allocate
-//	validation            check, validate, limits
-//	field types           values, address
+//	resources and kinds  resource.go, registry.go, document.go, stored.go, state.go, source.go, set.go
+//	relations            reference.go, graph.go, claim.go, allocate.go
+//	validation           check.go, validate.go, limits.go, counts.go
+//	field types          values.go, address.go, restriction.go
+//	effects of a change  disruption.go, disruption_external.go, disruption_member.go
 //
-// Each kind has a file with its name, such as floating_ip.go. Some have further files:
+// Each kind is defined in the first file of its line:
 //
-//	Attachment      attachment_address, allowed_address, bandwidth, plug
-//	ExternalNetwork drain
-//	Gateway         gateway_chassis, gateway_validation
-//	LoadBalancer    health_check, load_balancer_status
-//	Peering         peering_change
-//	SecurityGroup   security_group_limits
-//	Tier            dhcp, dhcp_routes, dhcp_size, slaac
-//	several kinds   dns, external_address, subnet, up
+//	ACL              acl.go
+//	AddressGroup     address_group.go
+//	Attachment       attachment.go, attachment_address.go, allowed_address.go, bandwidth.go, plug.go
+//	Expectation      expectation.go
+//	ExternalNetwork  external_network.go, bridge_mapping.go, drain.go
+//	FloatingIP       floating_ip.go
+//	Gateway          gateway.go, gateway_chassis.go, gateway_validation.go, snat.go
+//	LoadBalancer     load_balancer.go, health_check.go, load_balancer_status.go, session_affinity.go
+//	Peering          peering.go, peering_change.go
+//	PortForward      port_forward.go
+//	Route            route.go
+//	SecurityGroup    security_group.go, security_group_limits.go, member_limits.go
+//	Tier             tier.go, dhcp.go, dhcp_routes.go, dhcp_size.go, slaac.go
+//	VirtualIP        virtual_ip.go
+//	VPC              vpc.go
+//	VPCOffering      offering.go
+//
+// Some features involve several kinds:
+//
+//	addresses  subnet.go, mac.go, external_address.go
+//	services   service_address.go, early_drop_limits.go
+//	DNS        dns.go, dns_resolver.go
+//	MTU        mtu.go
+//	status     up.go, health.go
 //
 // The derived views combine several resources into the form that translation and analysis need:
 //
-//	selector   [ResolvedRule]: a rule with the addresses and groups that it selects
-//	service    [Service]: a load balancer or port forward with its backends
-//	uplink     [Uplink]: a gateway with its external network
-//	peering    [PeerLink]: both sides of a peering
+//	selector.go       [ResolvedRule]: a rule with the addresses and groups that it selects
+//	service.go        [Service]: a load balancer or port forward with its backends
+//	uplink.go         [Uplink]: a gateway with its external network
+//	peering.go        [PeerLink]: both sides of a peering
+//	routing_table.go  [RoutingTable]: where an address leads, and who can send from it
 //
-// routing_table.go has the [RoutingTable], which decides where an address leads and who can send from it.
-//
-// To add a kind, implement [Spec] in a new file and add an entry to registry.go. route.go is a
-// small, complete example.
+// To add a kind, implement [Spec] in a new file, add an entry to registry.go, and list the file
+// above. route.go is a small, complete example.
 package model

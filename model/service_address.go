@@ -1,13 +1,15 @@
 package model
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
+
+// This file decides which address a public service has, and who can share it. For the terms input,
+// changed and valid, see Validator.
 
 // serviceSpec is the spec of a PortForward or a LoadBalancer. The public ones of a VPC can share an
 // address with each other, with the public gateway, or with a held floating IP.
@@ -118,7 +120,9 @@ func validateSharedFloatingIP(v *Validator, r *Resource, spec serviceSpec) {
 	floating := fip.Spec.(*FloatingIPSpec)
 	switch {
 	case floating.IsHeld():
+		// The floating IP has no target, so services can use its ports.
 	case v.isChanged(fip) && !v.isChanged(r):
+		// The service was there first, so the new target is the mistake.
 		problem := fmt.Sprintf("cannot be set while %s uses the address", r.ID())
 		v.reject(fieldRef{fip, floating.targetRef(fip).Field}, diag.CodeInUse, problem,
 			"move or delete that service first, or use another floating IP")
@@ -126,6 +130,8 @@ func validateSharedFloatingIP(v *Validator, r *Resource, spec serviceSpec) {
 		v.reject(fieldRef{r, "spec.floatingIP"}, "", fmt.Sprintf("%s has a target, which gets all its ports", fip.ID()),
 			"remove the target of the floating IP, or use another floating IP")
 	}
+
+	// Both must have the same address, unless one of them is not allocated yet.
 	address := spec.publicAddress().address
 	if !address.IsValid() || !floating.Address.IsValid() || address == floating.Address {
 		return
@@ -135,6 +141,7 @@ func validateSharedFloatingIP(v *Validator, r *Resource, spec serviceSpec) {
 			"remove spec.address or spec.floatingIP")
 		return
 	}
+	// The service is stored, and can get no error. The floating IP must be what has changed.
 	v.reject(fieldRef{fip, "spec.address"}, diag.CodeInUse, fmt.Sprintf("cannot change while %s uses %s", r.ID(), address),
 		"apply the floating IP together with its services, and omit their spec.address")
 }
@@ -142,7 +149,7 @@ func validateSharedFloatingIP(v *Validator, r *Resource, spec serviceSpec) {
 // checkPublicPorts checks that each port of a VPC's public addresses has one user.
 func (v *Validator) checkPublicPorts(vpc string) {
 	if v.lastInput(vpc, KindPortForward, KindLoadBalancer, KindGateway) == nil {
-		return
+		return // the input has nothing that uses a port
 	}
 	gateway := PublicGateway(v.view, vpc)
 	if !isValid(gateway, "spec") {
@@ -163,12 +170,15 @@ func (v *Validator) checkPortClashes(vpc string, gateway *Resource) {
 	}
 	users := map[endpoint]*Resource{}
 	for _, r := range v.sortByNovelty(slices.Concat(List(v.view, vpc, KindPortForward), List(v.view, vpc, KindLoadBalancer))) {
-		if balancer, ok := r.Spec.(*LoadBalancerSpec); !isValid(r, "spec") || ok && balancer.Scheme == SchemeInternal {
+		if !isValid(r, "spec") {
+			continue
+		}
+		if balancer, ok := r.Spec.(*LoadBalancerSpec); ok && balancer.Scheme == SchemeInternal {
 			continue // the claim of an internal load balancer is not shareable
 		}
 		spec := r.Spec.(serviceSpec)
 		address := spec.addressKey(r, gateway)
-		reported := map[ID]bool{}
+		reported := map[ID]bool{} // one error for each other service is enough
 		for _, ports := range spec.listPorts() {
 			for _, port := range expandPorts([]PortRange{ports.PortRange}) {
 				key := endpoint{address, ports.protocol, port}
@@ -184,23 +194,4 @@ func (v *Validator) checkPortClashes(vpc string, gateway *Resource) {
 			}
 		}
 	}
-}
-
-// isChanged reports whether a resource is new or gets another spec.
-func (v *Validator) isChanged(r *Resource) bool {
-	return isInput(r) && !EqualSpecs(v.Previous(r.ID()), r)
-}
-
-// sortByNovelty sorts resources in place so that the likely cause of a conflict is last: first those
-// that keep their spec, then the others, each in the order of the input.
-func (v *Validator) sortByNovelty(resources []*Resource) []*Resource {
-	ranks := map[ID]int{}
-	for _, r := range resources {
-		ranks[r.ID()] = v.position[r.ID()]
-		if v.isChanged(r) {
-			ranks[r.ID()] += len(v.position)
-		}
-	}
-	slices.SortStableFunc(resources, func(a, b *Resource) int { return cmp.Compare(ranks[a.ID()], ranks[b.ID()]) })
-	return resources
 }

@@ -10,9 +10,23 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
-// Validator checks resources against each other. It reports errors only on
-// input resources, which are those with a Source. If two of them conflict, the
-// later one gets the error. Deletions are checked with Users.
+// Validator checks resources against each other. It sees the desired state, which consists of the
+// user's input and the stored resources that the input does not replace. Deletions are checked with Users.
+//
+// It reports errors only on the input, because that is what the user can correct. If two input
+// resources conflict, the later one gets the error. Checks choose the resource to blame with these functions:
+//
+//	isInput(r)              r is in the input, so it has a Source and can get an error
+//	v.isChanged(r)          r is in the input, and is new or differs from its stored spec
+//	v.lastInput(vpc, kind)  the resource to blame for a problem of a whole VPC, such as an exceeded limit;
+//	                        if there is none, the input cannot have caused the problem
+//	isValid(r, field)       r exists, and Resource.Check found no error in the field; a check skips
+//	                        other fields, so that one mistake causes one error
+//
+// For example, a load balancer uses the address of a floating IP, and the user gives that floating IP a
+// target. If the user applies a file with both resources, both are input, but only the floating IP is
+// changed, so it gets the error. If the target is also malformed, the floating IP is not valid, and
+// the conflict is not checked.
 type Validator struct {
 	// Previous returns the stored version of a resource, or nil.
 	Previous func(ID) *Resource
@@ -196,7 +210,27 @@ func (v *Validator) routingTable(vpc string) *RoutingTable {
 	return v.tables[vpc]
 }
 
+// isInput reports whether a resource is in the input, and not only stored.
 func isInput(r *Resource) bool { return r.Source != nil }
+
+// isChanged reports whether a resource is new or gets another spec.
+func (v *Validator) isChanged(r *Resource) bool {
+	return isInput(r) && !EqualSpecs(v.Previous(r.ID()), r)
+}
+
+// sortByNovelty sorts resources in place so that the likely cause of a conflict is last: first those
+// that keep their spec, then the others, each in the order of the input.
+func (v *Validator) sortByNovelty(resources []*Resource) []*Resource {
+	ranks := map[ID]int{}
+	for _, r := range resources {
+		ranks[r.ID()] = v.position[r.ID()]
+		if v.isChanged(r) {
+			ranks[r.ID()] += len(v.position)
+		}
+	}
+	slices.SortStableFunc(resources, func(a, b *Resource) int { return cmp.Compare(ranks[a.ID()], ranks[b.ID()]) })
+	return resources
+}
 
 // lastInput returns the VPC's last input resource of the first kind that has any, or nil.
 func (v *Validator) lastInput(vpc string, kinds ...Kind) *Resource {

@@ -14,6 +14,25 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file finds the first matching rule for every header and remote address, without trying each of
+// them. It implements steps 1 and 2 of "Algorithm" in doc.go, and continues the example there:
+//
+//	rule 0: deny  tcp 22 from 10.0.1.128/25
+//	rule 1: allow tcp 22, 80
+//
+// First, findBoundaries and splitRanges cut the remote addresses into atoms: ranges that each rule
+// matches either completely or not at all. The tier 10.0.1.0/24 becomes atom 0, 10.0.1.0/25, and atom 1,
+// 10.0.1.128/25. findScopes then notes that rule 0 matches atom 1, and that rule 1 matches both.
+//
+// Second, ruleSweep visits the headers in ascending order. It stops only where a rule starts or ends,
+// and computes one row of the table from the rules that are active there. Without fragments, the stops are:
+//
+//	from header   event               active rules   row: atom 0, atom 1
+//	tcp 22        0 and 1 start       0, 1           rule 1,  rule 0
+//	tcp 23        0 and 1 end         none           default, default
+//	tcp 80        1 starts            1              rule 1,  rule 1
+//	tcp 81        1 ends              none           default, default (the row of tcp 23)
+
 // buildTables returns, for each family, a table of the first rule that matches each header and
 // remote address, or DefaultRule. For a stateless ACL, both directions have the same atoms.
 //
@@ -160,31 +179,40 @@ type ruleSweep struct {
 	layers []traffic.Layer[int]
 }
 
-// buildRows runs the sweep and returns the index in sw.rows of each header's row.
-func (sw *ruleSweep) buildRows(acl *compiledACL, f traffic.Family) traffic.Map[int] {
-	type event struct {
-		at     traffic.Point
-		rule   int // index in sw.rules
-		enters bool
-	}
-	var events []event
+// sweepEvent is a header at which a rule starts or ends.
+type sweepEvent struct {
+	at     traffic.Point // the first header that the rule matches, or the first that it no longer matches
+	rule   int           // index in ruleSweep.rules
+	starts bool
+}
+
+// listEvents returns the events of all rules, sorted by header.
+func (sw *ruleSweep) listEvents(acl *compiledACL, f traffic.Family) []sweepEvent {
+	var events []sweepEvent
 	for i, scope := range sw.rules {
 		for _, s := range acl.rules[scope.index].traffic.Spans(f) {
-			events = append(events, event{s.First, i, true}, event{s.Last + 1, i, false})
+			events = append(events, sweepEvent{at: s.First, rule: i, starts: true}, sweepEvent{at: s.Last + 1, rule: i})
 		}
 	}
-	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	slices.SortFunc(events, func(a, b sweepEvent) int { return cmp.Compare(a.at, b.at) })
+	return events
+}
+
+// buildRows runs the sweep and returns the index in sw.rows of each header's row.
+func (sw *ruleSweep) buildRows(acl *compiledACL, f traffic.Family) traffic.Map[int] {
+	events := sw.listEvents(acl, f)
 	var rowIndex traffic.Map[int]
 	for at := traffic.Point(0); at <= traffic.MaxPoint; {
 		for len(events) > 0 && events[0].at == at {
 			i, isActive := slices.BinarySearch(sw.active, events[0].rule)
-			if events[0].enters && !isActive {
+			if events[0].starts && !isActive {
 				sw.active = slices.Insert(sw.active, i, events[0].rule)
-			} else if !events[0].enters {
+			} else if !events[0].starts {
 				sw.active = slices.Delete(sw.active, i, i+1)
 			}
 			events = events[1:]
 		}
+		// The same rules are active up to the next event.
 		last := traffic.MaxPoint
 		if len(events) > 0 {
 			last = min(last, events[0].at-1)
@@ -198,6 +226,7 @@ func (sw *ruleSweep) buildRows(acl *compiledACL, f traffic.Family) traffic.Map[i
 // internCurrentRow returns the index of the row that assigns each atom to the first active rule
 // that matches it.
 func (sw *ruleSweep) internCurrentRow() int {
+	// The row depends only on the active rules, so a hash of their indexes finds an earlier result.
 	sw.key = sw.key[:0]
 	reachable := sw.active
 	for i, r := range sw.active {

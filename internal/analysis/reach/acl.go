@@ -262,7 +262,7 @@ func (e *endpoint) describeDecision(dec decision, d model.Direction) (out []api.
 	rule := e.acl.ruleAt(dec.ruleIndex(), d)
 	for _, o := range rule.origins {
 		described := o.describe(d, rule.action)
-		if e.peer != nil {
+		if e.kind == kindPeer {
 			described.VPC = e.peer.name
 		}
 		described.Locate(o.resource)

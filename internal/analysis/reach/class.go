@@ -46,8 +46,8 @@ func (b *policyBuilder) ensureClass(r *model.Resource, tier *endpoint) (*endpoin
 	if b.classes > maxClasses {
 		return nil, &TooComplexError{ID: groups.id, classes: true}
 	}
-	class := &endpoint{Endpoint: tier.Endpoint, tier: tier.Name, class: key}
-	class.Groups = key
+	class := &endpoint{kind: kindGuest, label: tier.label, class: key, guest: guestEndpoint{tier: tier.guest.tier}}
+	class.label.Groups = key
 	tier.classes = slices.Insert(tier.classes, i, class)
 	class.acl, err = b.combineRules(tier.acl, groups)
 	if err != nil {
@@ -69,7 +69,7 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 			prefixes: usable.prefixes,
 			unusable: iputil.Intersect(sources, usable.unusable),
 		}
-		class.assigned = assigned
+		class.guest.assigned = assigned
 		var enabled []string
 		for _, g := range b.guests[class] {
 			filtered = append(filtered, g.listAddresses()...)
@@ -78,7 +78,7 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 			}
 		}
 		if len(enabled) == 1 {
-			class.attachment = enabled[0]
+			class.guest.attachment = enabled[0]
 		}
 	}
 	for _, g := range b.guests[tier] {
@@ -87,13 +87,14 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 			unfiltered = append(unfiltered, g.virtual...)
 		}
 	}
-	tier.unfiltered = newHostSpace(unfiltered...).addrs
-	tier.filtered = iputil.Subtract(newHostSpace(filtered...).addrs, tier.unfiltered)
+	usage := &tier.guest.usage
+	usage.unfiltered = newHostSpace(unfiltered...).addrs
+	usage.filtered = iputil.Subtract(newHostSpace(filtered...).addrs, usage.unfiltered)
 	sources, assigned := b.collectAddresses(tier)
-	tier.sources = sources
-	tier.dstAddrs = usable.without(tier.filtered)
+	usage.sources = sources
+	tier.dstAddrs = usable.without(usage.filtered)
 	tier.srcAddrs = tier.dstAddrs.union(newExactSpace(sources))
-	tier.assigned = assigned
+	tier.guest.assigned = assigned
 }
 
 // collectAddresses returns the addresses that a class can send from, and the own addresses of its enabled attachments.
@@ -123,7 +124,7 @@ func (e *endpoint) listClasses() []*endpoint {
 // expandTiers replaces each tier by its classes.
 func expandTiers(endpoints []*endpoint) (expanded []*endpoint) {
 	for _, e := range endpoints {
-		if e.Kind == api.EndpointTier {
+		if e.label.Kind == api.EndpointTier {
 			expanded = append(expanded, e.listClasses()...)
 		} else {
 			expanded = append(expanded, e)
@@ -134,7 +135,7 @@ func expandTiers(endpoints []*endpoint) (expanded []*endpoint) {
 
 // isSameGuest reports whether traffic between two endpoints would never leave an attachment.
 func isSameGuest(from, to *endpoint) bool {
-	return from.attachment != "" && from.attachment == to.attachment && staysInTier(from, to)
+	return from.guest.attachment != "" && from.guest.attachment == to.guest.attachment && staysInTier(from, to)
 }
 
 // matchClasses pairs the classes of two versions of an endpoint. Addresses that move to another class
@@ -223,9 +224,9 @@ func pairMovedAddresses(lost, gained *endpoint) *endpointVersions {
 	before.dstAddrs = after.dstAddrs
 
 	// If a guest moves, both versions are that guest. An allowed or virtual address can move to another guest.
-	if isOwnAddress := lost.assigned != nil && lost.assigned.Overlaps(after.dstAddrs.addrs); isOwnAddress {
-		after.attachment = cmp.Or(gained.attachment, lost.attachment)
-		before.attachment = after.attachment
+	if isOwnAddress := lost.guest.assigned != nil && lost.guest.assigned.Overlaps(after.dstAddrs.addrs); isOwnAddress {
+		after.guest.attachment = cmp.Or(gained.guest.attachment, lost.guest.attachment)
+		before.guest.attachment = after.guest.attachment
 	}
 	return &endpointVersions{before: &before, after: &after}
 }
@@ -267,11 +268,11 @@ func (e *endpoint) remove(other *endpoint) *endpoint {
 // that a member releases has no guest afterwards, so it does not count as unfiltered.
 func (v *endpointVersions) matchOwnClasses() []*endpointVersions {
 	after := slices.Clone(v.after.listClasses())
-	isKeptTier := v.before != nil && v.after != nil && v.after.Kind == api.EndpointTier
-	if isKeptTier && !iputil.IsEmpty(v.before.filtered) {
+	isKeptTier := v.before != nil && v.after != nil && v.after.label.Kind == api.EndpointTier
+	if isKeptTier && !iputil.IsEmpty(v.before.guest.usage.filtered) {
 		tier := *v.after
-		released := iputil.Subtract(v.before.filtered, v.after.unfiltered)
-		tier.srcAddrs = tier.srcAddrs.without(iputil.Subtract(released, tier.sources))
+		released := iputil.Subtract(v.before.guest.usage.filtered, v.after.guest.usage.unfiltered)
+		tier.srcAddrs = tier.srcAddrs.without(iputil.Subtract(released, tier.guest.usage.sources))
 		tier.dstAddrs = tier.dstAddrs.without(released)
 		after[0] = &tier
 	}

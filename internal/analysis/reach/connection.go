@@ -27,14 +27,14 @@ type connection struct {
 
 // isOutsideAddress reports whether an endpoint is a single address that only a gateway could lead to.
 func (e *endpoint) isOutsideAddress() bool {
-	return e.tier == "" && e.address.IsValid() && !e.onResolverLink
+	return e.kind == kindOutside && e.address.IsValid()
 }
 
 // needsConnections reports whether gateways, NAT or the resolver, and not only rules, decide between two endpoints.
 func (p *Policy) needsConnections(from, to *endpoint) bool {
-	isInbound := from.isOutsideAddress() && to.tier != ""
-	isOutbound := to.isOutsideAddress() && from.tier != ""
-	return isInbound || isOutbound || p.frontends[to.address] != nil || to.onResolverLink
+	isInbound := from.isOutsideAddress() && to.kind == kindGuest
+	isOutbound := to.isOutsideAddress() && from.kind == kindGuest
+	return isInbound || isOutbound || p.frontends[to.address] != nil || to.kind == kindResolver
 }
 
 // DescribeNoPath explains why a VPC without a gateway exchanges no traffic with an address.
@@ -46,16 +46,16 @@ func DescribeNoPath(addr netip.Addr) string {
 // the wanted packets have no way, loss gives the reason.
 func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	switch {
-	case from.onResolverLink:
+	case from.forger.forgesResolver:
 		return nil, ResolverSourceLoss
-	case to.onResolverLink:
+	case to.kind == kindResolver:
 		return p.findResolverConnections(from, to, wanted)
 	case p.frontends[to.address] != nil:
 		return p.findFrontendConnections(from, to, wanted)
 	}
 	c := connection{from: from, to: to, headers: wanted}
 	remote := to.address
-	if from.tier == "" {
+	if from.kind == kindOutside {
 		remote = from.address
 	}
 	g := p.findGateway(remote)
@@ -65,7 +65,7 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 		return nil, DescribeNoPath(remote)
 	case g == nil:
 		return nil, fmt.Sprintf("no gateway has a route to %s", remote)
-	case from.tier != "":
+	case from.kind == kindGuest:
 		return []connection{c.restrictSources(g.listAccepted(), f)}, g.explainOutboundLoss(from, f)
 	}
 	if lost := iputil.Subtract(to.dstAddrs.ofFamily(f), g.routed); !iputil.IsEmpty(lost) {
@@ -121,7 +121,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
 	case from.isOutsideAddress() && !p.serves(p.findGateway(from.address), t.address):
 		return nil, fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address)
-	case from.tier == "": // the remaining cases apply only to guests
+	case from.kind == kindOutside: // the remaining cases apply only to guests
 	case t.isFloating():
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
 		// The packets of an untranslated source may arrive, but the replies bypass the NAT.
@@ -129,14 +129,14 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 			loss = fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(lost))
 		}
 	case from.acl.stateless:
-		return nil, fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.tier, t.resource.Kind, t.resource.Name)
-	case from.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):
+		return nil, fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.guest.tier, t.resource.Kind, t.resource.Name)
+	case from.guest.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):
 		// No rule applies to a backend that is balanced to itself.
 		self := c.restrictSources(t.to.dstAddrs.addrs, f)
 		self.from = self.from.withoutRules()
 		self.to = self.to.withoutRules()
 		return []connection{self, c.restrictSources(iputil.Subtract(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""
-	case from.tier != t.tier && from.validSources != nil:
+	case from.guest.tier != t.tier && from.validSources != nil:
 		c = c.restrictSources(from.validSources, f)
 	}
 	return []connection{c}, loss
@@ -177,7 +177,7 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 
 // buildConnectionPath is buildPath for endpoints that satisfy needsConnections.
 func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	path := api.ReachPath{From: from.Endpoint, To: to.Endpoint}
+	path := api.ReachPath{From: from.label, To: to.label}
 	possible := commonFamilies(from, to)
 	connections, _ := p.findConnections(from, to, wanted.Intersect(possible))
 	var terms []string

@@ -106,7 +106,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		}
 	}
 	for _, v := range endpoints {
-		if v.latest().peer != nil {
+		if v.latest().kind == kindPeer {
 			for _, changes := range []*[]api.ReachChange{&d.result.Opens, &d.result.Closes, &d.result.Replies} {
 				*changes = v.mergePeerChanges(*changes)
 			}
@@ -120,7 +120,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 
 // mergePeerChanges applies mergeClasses to the changes of one peer, and moves them to the end.
 func (v *endpointVersions) mergePeerChanges(changes []api.ReachChange) []api.ReachChange {
-	label := v.latest().Endpoint
+	label := v.latest().label
 	var inbound, outbound []api.ReachChange
 	others := changes[:0]
 	for _, c := range changes {
@@ -180,8 +180,8 @@ func matchEndpoints(before, after []*endpoint) []*endpointVersions {
 // compareEndpoints orders endpoints by name and class, with the peers and outside last.
 func compareEndpoints(a, b *endpoint) int {
 	last := []api.EndpointKind{api.EndpointPeer, api.EndpointOutside}
-	return cmp.Or(cmp.Compare(slices.Index(last, a.Kind), slices.Index(last, b.Kind)),
-		cmp.Compare(a.Name, b.Name), cmp.Compare(a.class, b.class))
+	return cmp.Or(cmp.Compare(slices.Index(last, a.label.Kind), slices.Index(last, b.label.Kind)),
+		cmp.Compare(a.label.Name, b.label.Name), cmp.Compare(a.class, b.class))
 }
 
 func (v *endpointVersions) hasGroups() bool { return v.before.hasGroups() || v.after.hasGroups() }
@@ -233,8 +233,10 @@ func mayDiffer(from, to *endpointVersions) bool {
 	switch {
 	case from.unchanged && to.unchanged:
 		return false
-	case src.peer != nil || dst.peer != nil:
+	case src.kind == kindPeer || dst.kind == kindPeer:
 		return crossesPeering(src, dst)
+	case src.kind == kindOutside && dst.kind == kindOutside:
+		return false
 	case isSameGuest(src, dst) && isSameGuest(cmp.Or(from.before, src), cmp.Or(to.before, dst)):
 		return false
 	}
@@ -247,7 +249,11 @@ func mayDiffer(from, to *endpointVersions) bool {
 
 // gainsMemberAddress reports whether an unfiltered guest can now hold a virtual IP that only members could hold.
 func (v *endpointVersions) gainsMemberAddress() bool {
-	return v.before != nil && v.after != nil && v.before.filtered != nil && v.after.dstAddrs.addrs.Overlaps(v.before.filtered)
+	if v.before == nil || v.after == nil {
+		return false
+	}
+	filtered := v.before.guest.usage.filtered // nil unless the endpoint is a tier
+	return filtered != nil && v.after.dstAddrs.addrs.Overlaps(filtered)
 }
 
 // diffPair adds the changes between two endpoints to the result.
@@ -267,8 +273,8 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	possible := prod.possibleTraffic()
 	for _, f := range d.listChanges(prod, from, to) {
 		c := api.ReachChange{
-			FromEndpoint: from.latest().Endpoint,
-			ToEndpoint:   to.latest().Endpoint,
+			FromEndpoint: from.latest().label,
+			ToEndpoint:   to.latest().label,
 			Traffic:      f.traffic.Describe(possible),
 			Replies:      f.value.replies,
 			Packets:      f.packetSet(),
@@ -301,7 +307,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 // allowed between the private addresses.
 func (d *differ) listChanges(prod *product[[2]cell, change], from, to *endpointVersions) []flow[change] {
 	flows := prod.listFlows(func(c change) bool { return c.opens || c.closes || c.repliesChanged })
-	if to.latest().owner == nil {
+	if to.latest().kind != kindFloating {
 		return flows
 	}
 	before := sync.OnceValue(func() traffic.Set { return d.before.findBypassable(from.before, to.before.owner) })
@@ -411,10 +417,10 @@ func (v *endpointVersions) isUnchanged() bool {
 	if !cmp.Or(a.validSources, a.srcAddrs.addrs).Equal(cmp.Or(b.validSources, b.srcAddrs.addrs)) {
 		return false
 	}
-	if a.forgesMAC != b.forgesMAC {
+	if a.forger.forgesMAC != b.forger.forgesMAC {
 		return false
 	}
-	if a.peer != nil {
+	if a.kind == kindPeer {
 		carriesSameAddresses := a.peer.offered.Equal(b.peer.offered) && a.peer.inbound.Equal(b.peer.inbound)
 		if !carriesSameAddresses {
 			return false

@@ -103,7 +103,7 @@ func (ev *evaluator) connect(from, to *endpoint) (_, _ *endpoint) {
 
 // connectBySwitch is connect for traffic that does not pass the router.
 func connectBySwitch(from, to *endpoint) (_, _ *endpoint) {
-	if from.forgesMAC {
+	if from.forger.forgesMAC {
 		return from.withOnlyGroups(), to.withoutRules()
 	}
 	return from.withOnlyGroups(), to.withOnlyGroups()
@@ -114,17 +114,18 @@ func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
 	src := *from
 	dst := *to
 	// The router validates sources only on the way to another tier or a peer. A floating IP is behind the gateway.
-	entersOtherTier := to.tier != "" && to.tier != from.tier && to.owner == nil
-	if from.validSources != nil && entersOtherTier {
+	entersOtherTier := to.kind == kindGuest && !sharesTier(from, to)
+	isValidated := entersOtherTier || to.kind == kindPeer
+	if from.validSources != nil && isValidated {
 		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
 	}
-	if from.onResolverLink {
+	if from.forger.forgesResolver {
 		src.srcAddrs = newHostSpace()
 	}
-	if to.peer != nil {
+	if to.kind == kindPeer {
 		src.srcAddrs = ev.narrow(src.srcAddrs, to.peer.offered)
 	}
-	if from.peer != nil {
+	if from.kind == kindPeer {
 		dst.dstAddrs = ev.narrow(dst.dstAddrs, from.peer.inbound)
 	}
 	return &src, &dst

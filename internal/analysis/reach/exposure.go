@@ -74,7 +74,7 @@ func listRoutedParts(before, after *Policy) (parts []routedPart) {
 			absent := &endpoint{dstAddrs: newHostSpace()}
 			old := cmp.Or(v.before, absent)
 			current := cmp.Or(v.after, absent)
-			label := v.latest().Endpoint
+			label := v.latest().label
 			a := old.dstAddrs
 			b := current.dstAddrs
 			// The addresses that stay, those that are removed, and those that are added.

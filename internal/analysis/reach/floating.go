@@ -54,7 +54,7 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 				return &TooComplexError{ID: e.acl.id}
 			}
 		}
-		e.floating = p.newFloatingEndpoint(e)
+		e.guest.floating = p.newFloatingEndpoint(e)
 	}
 	return nil
 }
@@ -97,8 +97,8 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 	s := newHostSpace(addrs...)
 	s.routed = true
 	return &endpoint{
-		Endpoint: e.Endpoint,
-		tier:     e.tier,
+		kind:     kindFloating,
+		label:    e.label,
 		class:    e.class,
 		acl:      e.acl.hairpin,
 		srcAddrs: s,
@@ -111,8 +111,8 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 // listFloating returns the floating counterparts of an endpoint's classes. e may be nil.
 func (e *endpoint) listFloating() (floating []*endpoint) {
 	for _, class := range e.listClasses() {
-		if class.floating != nil {
-			floating = append(floating, class.floating)
+		if class.guest.floating != nil {
+			floating = append(floating, class.guest.floating)
 		}
 	}
 	return floating
@@ -148,10 +148,10 @@ func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersi
 // findBypassable returns the headers for which a floating IP could give a guest additional access:
 // those that are blocked between some of the private addresses.
 func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {
-	if from.tier == "" || isSameGuest(from, to) {
+	if from.kind == kindOutside || isSameGuest(from, to) {
 		return blocked
 	}
-	if from.validSources != nil && from.tier != to.tier {
+	if from.validSources != nil && !sharesTier(from, to) {
 		return traffic.All() // the router drops some of the sources, but not on their way to a floating IP
 	}
 	for _, f := range reduceToAllowed(ev.buildProduct(ev.connect(from, to))).listFlows(func(allowed bool) bool { return !allowed }) {
@@ -162,10 +162,10 @@ func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {
 
 // addFloatingParts extends a path by the additional access through its destination's floating IPs.
 func (ev *evaluator) addFloatingParts(path api.ReachPath, from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	if to.floating == nil {
+	if to.guest.floating == nil {
 		return path
 	}
-	return mergePaths(path, ev.buildPath(from, to.floating, wanted.Intersect(ev.findBypassable(from, to))), to)
+	return mergePaths(path, ev.buildPath(from, to.guest.floating, wanted.Intersect(ev.findBypassable(from, to))), to)
 }
 
 // DependsOnHairpin reports whether calls from guests to floating IPs could decide an expectation,
@@ -181,17 +181,17 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 	for _, from := range p.resolveEndpoint(spec.From, Source).listAll() {
 		for _, to := range p.resolveEndpoint(spec.To, Destination).listAll() {
 			switch {
-			case from.tier == "", from.peer != nil, to.peer != nil, from.linkLocal, to.linkLocal:
+			case from.kind != kindGuest, to.kind == kindPeer, from.guest.linkLocal, to.guest.linkLocal:
 				// Such a pair cannot be a call between the VPC's guests through a floating IP.
 			case network.Contains(to.address):
 				f := p.frontends[to.address]
 				return f == nil || len(f.targets) == 0 || f.targets[0].isFloating()
-			case to.tier != "" && spec.Expect == model.Deny:
+			case to.kind == kindGuest && spec.Expect == model.Deny:
 				untranslated := iputil.Subtract(from.srcAddrs.addrs, snat)
 				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(iputil.Union(network, untranslated))}
 				callee := &endpoint{acl: to.acl, dstAddrs: newExactSpace(network)}
 				if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 { // the groups may name members that the policy lacks
-					callee.acl = findEndpoint(p.tiers, to.tier).acl
+					callee.acl = findEndpoint(p.tiers, to.guest.tier).acl
 				}
 				if len(newEvaluator(false).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)) > 0 {
 					return true

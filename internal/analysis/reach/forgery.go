@@ -26,22 +26,21 @@ func (b *policyBuilder) addGuestsWithoutPortSecurity() {
 	all := newExactSpace(iputil.SetOf(defaultPrefixes()))
 	widen := func(e *endpoint, g *guest) {
 		regular := *e
-		e.regular = &regular
+		e.guest.regular = &regular
 		e.srcAddrs = all
-		e.forger = g.describe()
-		e.forgesMAC = true
+		e.forger = forger{name: g.describe(), forgesMAC: true}
 	}
 	for _, e := range p.attachments {
-		g := p.guests[e.Name]
+		g := p.guests[e.label.Name]
 		if g.HasPortSecurity() {
 			continue
 		}
 		tier := g.class // a member always has port security
 		widen(e, g)
 		e.dstAddrs = e.dstAddrs.union(tier.dstAddrs) // it can answer ARP for any free address
-		if tier.regular == nil {
+		if tier.guest.regular == nil {
 			widen(tier, g)
-			tier.sources = all.addrs
+			tier.guest.usage.sources = all.addrs
 		}
 	}
 }
@@ -63,19 +62,19 @@ func (b *policyBuilder) addSourceValidation() {
 	protected := iputil.SetOf(prefixes)
 	p.spoofed = map[string]*netipx.IPSet{}
 	for _, tier := range p.tiers {
-		p.spoofed[tier.Name] = iputil.Subtract(protected, iputil.SetOf(tier.dstAddrs.prefixes))
+		p.spoofed[tier.label.Name] = iputil.Subtract(protected, iputil.SetOf(tier.dstAddrs.prefixes))
 	}
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		p.validateSources(e)
-		if e.regular != nil {
-			p.validateSources(e.regular)
+		if e.guest.regular != nil {
+			p.validateSources(e.guest.regular)
 		}
 	}
 }
 
 // validateSources sets validSources, if the router drops some of the endpoint's source addresses.
 func (p *Policy) validateSources(e *endpoint) {
-	if spoofed := p.spoofed[e.tier]; e.srcAddrs.addrs.Overlaps(spoofed) {
+	if spoofed := p.spoofed[e.guest.tier]; e.srcAddrs.addrs.Overlaps(spoofed) {
 		e.validSources = iputil.Complement(spoofed)
 	}
 }
@@ -84,8 +83,8 @@ func (p *Policy) validateSources(e *endpoint) {
 func splitIrregular(endpoints ...*endpoint) resolution {
 	var r resolution
 	for _, e := range endpoints {
-		if e.regular != nil {
-			r.endpoints = append(r.endpoints, e.regular)
+		if e.guest.regular != nil {
+			r.endpoints = append(r.endpoints, e.guest.regular)
 			r.irregular = append(r.irregular, e)
 		} else {
 			r.endpoints = append(r.endpoints, e)
@@ -102,14 +101,13 @@ func (e *endpoint) withLinkLocalAddresses() *endpoint {
 	s := newExactSpace(iputil.SetOf([]netip.Prefix{netip.MustParsePrefix("fe80::/64")}))
 	s.whole = s.addrs // reports must list the addresses
 	return &endpoint{
-		Endpoint:   e.Endpoint,
-		tier:       e.tier,
-		class:      e.class,
-		acl:        e.acl,
-		attachment: e.attachment,
-		srcAddrs:   s,
-		dstAddrs:   s,
-		linkLocal:  true,
+		kind:     kindGuest,
+		label:    e.label,
+		class:    e.class,
+		acl:      e.acl,
+		srcAddrs: s,
+		dstAddrs: s,
+		guest:    guestEndpoint{tier: e.guest.tier, attachment: e.guest.attachment, linkLocal: true},
 	}
 }
 
@@ -117,13 +115,15 @@ func (e *endpoint) withLinkLocalAddresses() *endpoint {
 func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
 	e := newUnassignedEndpoint(addr)
 	e.assignTo(g)
-	e.forger = g.describe()
-	e.forgesMAC = !g.HasPortSecurity()
-	e.onResolverLink = iputil.ContainsAddr(p.listResolverPrefixes(), addr)
+	e.forger = forger{
+		name:           g.describe(),
+		forgesMAC:      !g.HasPortSecurity(),
+		forgesResolver: iputil.ContainsAddr(p.listResolverPrefixes(), addr),
+	}
 	p.validateSources(e)
 
 	regular := findSameClass(r.endpoints, e)
-	if regular != nil && regular.standsFor(g) && !e.forgesMAC {
+	if regular != nil && regular.standsFor(g) && !e.forger.forgesMAC {
 		return
 	}
 	other := findSameClass(r.irregular, e)
@@ -131,26 +131,25 @@ func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
 		r.irregular = append(r.irregular, e)
 		return
 	}
-	other.attachment = ""
-	if e.forgesMAC && !other.forgesMAC {
+	other.guest.attachment = ""
+	if e.forger.forgesMAC && !other.forger.forgesMAC {
 		other.forger = e.forger
-		other.forgesMAC = true
 	}
 }
 
 // standsFor reports whether an address endpoint of the guest's class already has the guest's traffic.
 func (e *endpoint) standsFor(g *guest) bool {
-	hasSeveralHolders := e.nextHop != "" && e.attachment == ""
-	return e.attachment == g.name || hasSeveralHolders
+	hasSeveralHolders := e.guest.nextHop != "" && e.guest.attachment == ""
+	return e.guest.attachment == g.name || hasSeveralHolders
 }
 
 // canExchange reports whether one endpoint can send to the other. That is always true of regular endpoints.
 func (p *Policy) canExchange(from, to *endpoint) bool {
-	if from.linkLocal || to.linkLocal {
+	if from.guest.linkLocal || to.guest.linkLocal {
 		return staysInTier(from, to)
 	}
 	// A forger does not send to itself. isSameGuest cannot tell, because an unfiltered address has no attachment.
-	if sender := p.guests[from.attachment]; sender != nil && from.forger != "" {
+	if sender := p.guests[from.guest.attachment]; sender != nil && from.forger.name != "" {
 		return !slices.Contains(sender.Addresses, to.address)
 	}
 	return true

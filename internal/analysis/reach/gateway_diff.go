@@ -72,7 +72,7 @@ func (d *differ) diffPath(from *endpointVersions, path changedPath) {
 	if path.opens {
 		src = *from.after
 	}
-	if src.tier == "" || src.peer != nil {
+	if src.kind != kindGuest {
 		return // only the VPC's own guests can use its gateways
 	}
 	src.srcAddrs = src.srcAddrs.narrow(path.sources)

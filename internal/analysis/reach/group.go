@@ -128,7 +128,7 @@ func (p *Policy) FindInvolvement(expectation *model.Resource, addresses []netip.
 			if e.srcAddrs.addrs.Overlaps(changed) {
 				contains[role] = true
 			}
-			if e.tier != "" && e.attachment == "" {
+			if e.leadsToTier() && e.guest.attachment == "" {
 				mayHaveMembers[role] = true
 			}
 		}

@@ -145,13 +145,13 @@ func (p *Policy) newTargetEndpoint(attachment string, addr netip.Addr) *endpoint
 	if !g.IsEnabled() {
 		return nil
 	}
-	return &endpoint{tier: g.Tier, acl: g.class.acl, dstAddrs: newHostSpace(addr)}
+	return &endpoint{acl: g.class.acl, dstAddrs: newHostSpace(addr)}
 }
 
 func (p *Policy) addTarget(t *target) {
 	p.frontends[t.address].targets = append(p.frontends[t.address].targets, t)
 	if t.to != nil {
-		for _, e := range []api.Endpoint{p.guests[t.attachment].class.Endpoint, {Kind: api.EndpointAttachment, Name: t.attachment}} {
+		for _, e := range []api.Endpoint{p.guests[t.attachment].class.label, {Kind: api.EndpointAttachment, Name: t.attachment}} {
 			p.targets[e] = append(p.targets[e], t)
 		}
 	}
@@ -160,9 +160,9 @@ func (p *Policy) addTarget(t *target) {
 // findTargets returns the targets that deliver to an endpoint.
 func (p *Policy) findTargets(e *endpoint) []*target {
 	if !e.address.IsValid() {
-		return p.targets[e.Endpoint]
+		return p.targets[e.label]
 	}
-	inTier := p.targets[api.Endpoint{Kind: api.EndpointTier, Name: e.tier, Groups: e.class}]
+	inTier := p.targets[api.Endpoint{Kind: api.EndpointTier, Name: e.guest.tier, Groups: e.class}]
 	return slices.DeleteFunc(slices.Clone(inTier), func(t *target) bool { return t.private != e.address })
 }
 

@@ -98,8 +98,8 @@ func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
 	reachable := iputil.Subtract(link.outbound, policy.listFrontends())
 	for _, class := range expandTiers(policy.tiers) {
 		destinations := class.dstAddrs.addrs
-		if class.routed != nil {
-			destinations = iputil.Union(destinations, class.routed.dstAddrs.addrs)
+		if class.guest.routed != nil {
+			destinations = iputil.Union(destinations, class.guest.routed.dstAddrs.addrs)
 		}
 		imported := remote.importEndpoint(label, class)
 		imported.srcAddrs = remote.sources.narrow(class.srcAddrs.addrs)
@@ -119,7 +119,7 @@ func (r *peer) hideUnusedAddresses() {
 		sources = append(sources, class.srcAddrs.addrs)
 	}
 	for _, tier := range r.policy.tiers {
-		reserved = append(reserved, iputil.Subtract(tier.dstAddrs.unusable, tier.filtered))
+		reserved = append(reserved, iputil.Subtract(tier.dstAddrs.unusable, tier.guest.usage.filtered))
 	}
 	unusable := iputil.Intersect(iputil.Union(reserved...), r.received)
 	space := newExactSpace(r.received)
@@ -131,20 +131,19 @@ func (r *peer) hideUnusedAddresses() {
 // importEndpoint returns an endpoint of the peer's policy as this VPC sees it.
 func (r *peer) importEndpoint(label api.Endpoint, e *endpoint) *endpoint {
 	imported := &endpoint{
-		Endpoint:     label,
-		tier:         "peer/" + r.name,
-		class:        e.tier + "/" + e.class,
+		kind:         kindPeer,
+		label:        label,
+		class:        e.guest.tier + "/" + e.class,
 		peer:         r,
 		acl:          e.acl,
 		srcAddrs:     e.srcAddrs,
 		dstAddrs:     e.dstAddrs,
 		validSources: e.validSources,
 		address:      e.address,
-		nextHop:      e.nextHop,
 	}
 	imported.dstAddrs.routed = false
-	if e.forger != "" {
-		imported.forger = "a guest of VPC " + r.name
+	if e.forger.name != "" {
+		imported.forger.name = "a guest of VPC " + r.name
 	}
 	if r.redacted && e.acl != nil {
 		acl := *e.acl
@@ -177,7 +176,7 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 		isGuestAddress = isGuestAddress || len(r.policy.table.Senders(addr).Guests) > 0
 	}
 	for _, e := range found.endpoints {
-		if e.tier != "" && isGuestAddress {
+		if e.leadsToTier() && isGuestAddress {
 			out.endpoints = append(out.endpoints, r.importEndpoint(label, e))
 		}
 	}
@@ -195,13 +194,13 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 
 // crossesPeering reports whether one endpoint is in a peer and the other in a tier of this VPC.
 func crossesPeering(from, to *endpoint) bool {
-	return (from.peer == nil) != (to.peer == nil) && from.tier != "" && to.tier != ""
+	return (from.kind == kindPeer) != (to.kind == kindPeer) && from.leadsToTier() && to.leadsToTier()
 }
 
 // verifyPeerPair is verifyPair for a pair with an address of a peer.
 func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
 	inPeer := from
-	if from.peer == nil {
+	if from.kind != kindPeer {
 		inPeer = to
 	}
 	loss := "a peering carries only traffic between the guests of its two VPCs"
@@ -230,12 +229,12 @@ func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoin
 func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	sources := []*endpoint{from}
 	destinations := to.listClasses()
-	if from.peer != nil {
+	if from.kind == kindPeer {
 		sources = from.listClasses()
 		destinations = []*endpoint{to}
 	}
-	if to.routed != nil {
-		destinations = append(destinations, to.routed)
+	if to.guest.routed != nil {
+		destinations = append(destinations, to.guest.routed)
 	}
 	var parts, summary []api.ReachPart
 	for _, source := range sources {
@@ -250,18 +249,18 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 		}
 	}
 	peerSide := func(part *api.ReachPart) (**api.Addresses, **netipx.IPSet) {
-		if from.peer != nil {
+		if from.kind == kindPeer {
 			return &part.From, &part.Packets.From
 		}
 		return &part.To, &part.Packets.To
 	}
 	space := to.dstAddrs
-	if from.peer != nil {
+	if from.kind == kindPeer {
 		space = from.srcAddrs
 	}
 	return api.ReachPath{
-		From:    from.Endpoint,
-		To:      to.Endpoint,
+		From:    from.label,
+		To:      to.label,
 		Parts:   mergeClasses(parts, space, peerSide),
 		Traffic: joinTerms(mergeClasses(summary, space, peerSide)),
 	}

@@ -71,49 +71,6 @@ type Policy struct {
 	forwarders  []netip.Addr // of the resolver
 }
 
-// endpoint is a source or destination of traffic whose addresses all have the same rules.
-type endpoint struct {
-	api.Endpoint
-	tier     string       // empty for outside; peer/NAME in a peer
-	class    string       // identifies the class within the tier or peer
-	acl      *compiledACL // nil for outside
-	srcAddrs addrSpace    // addresses that the endpoint can send from
-	dstAddrs addrSpace    // addresses that are delivered to the endpoint
-	// validSources is set if the router drops some of srcAddrs as spoofed.
-	validSources *netipx.IPSet
-	attachment   string // set if all traffic passes one attachment
-
-	// classes is set for tiers and peers. The first class of a tier is this endpoint, which lacks the members.
-	classes    []*endpoint
-	peer       *peer // set for all endpoints in a peer
-	*tierUsage       // set for the first class of a tier
-
-	assigned *netipx.IPSet // the own addresses of the enabled attachments; set for the classes of a tier
-
-	routed  *endpoint // the addresses that static routes forward to this endpoint, or nil
-	nextHop string    // name of the attachment, if the endpoint is a single routed or virtual address
-
-	// These fields describe irregular traffic; see forgery.go.
-	regular   *endpoint // the same endpoint if all guests had port security, or nil if they have
-	forger    string    // names a guest that can forge srcAddrs
-	forgesMAC bool      // that guest has no port security
-	linkLocal bool      // the addresses are valid only inside the tier
-
-	via      string     // the value of the Via fields for traffic to the endpoint
-	address  netip.Addr // valid if a query names the endpoint by its address
-	floating *endpoint  // the floating IPs that lead to this endpoint, or nil
-	owner    *endpoint  // the inverse of floating
-
-	onResolverLink bool // address is on the link to the VPC's resolver
-}
-
-// tierUsage holds the addresses of a tier's attachments, including their virtual IPs.
-type tierUsage struct {
-	unfiltered *netipx.IPSet // of the attachments without security groups
-	sources    *netipx.IPSet // that those attachments can send from
-	filtered   *netipx.IPSet // that only members have
-}
-
 // New builds the policy of a VPC. It ignores resources of other VPCs, except those of its peers. It
 // returns a *MissingError if a referenced resource is not among the resources, and a *TooComplexError
 // if the rules are too expensive to analyze. Gateways count only if the VPC and their networks are among the resources.
@@ -199,9 +156,10 @@ func (b *policyBuilder) addTiers() error {
 		name := r.Metadata.Name
 		spec := r.Spec.(*model.TierSpec)
 		tier := &endpoint{
-			Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: name},
-			tier:     name,
-			acl:      b.policy.acls[spec.ACL],
+			kind:  kindGuest,
+			label: api.Endpoint{Kind: api.EndpointTier, Name: name},
+			acl:   b.policy.acls[spec.ACL],
+			guest: guestEndpoint{tier: name},
 		}
 		if tier.acl == nil {
 			return &MissingError{r.ID(), b.newID(model.KindACL, spec.ACL)}
@@ -212,13 +170,13 @@ func (b *policyBuilder) addTiers() error {
 		}
 		tier.dstAddrs = usable
 		tier.classes = []*endpoint{tier}
-		tier.tierUsage = &tierUsage{}
 		b.policy.tiers = append(b.policy.tiers, tier)
 		b.tierPrefixes = append(b.tierPrefixes, spec.CIDRs...)
 	}
 	external := newExactSpace(iputil.SetOf(defaultPrefixes())).without(iputil.SetOf(b.tierPrefixes))
 	b.policy.outside = &endpoint{
-		Endpoint: api.Endpoint{Kind: api.EndpointOutside},
+		kind:     kindOutside,
+		label:    api.Endpoint{Kind: api.EndpointOutside},
 		srcAddrs: external,
 		dstAddrs: external,
 	}
@@ -301,12 +259,12 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 		return err
 	}
 	e := &endpoint{
-		Endpoint:   api.Endpoint{Kind: api.EndpointAttachment, Name: g.name},
-		tier:       g.Tier,
-		acl:        g.class.acl,
-		attachment: g.name,
-		srcAddrs:   tier.dstAddrs,
-		dstAddrs:   tier.dstAddrs,
+		kind:     kindGuest,
+		label:    api.Endpoint{Kind: api.EndpointAttachment, Name: g.name},
+		acl:      g.class.acl,
+		srcAddrs: tier.dstAddrs,
+		dstAddrs: tier.dstAddrs,
+		guest:    guestEndpoint{tier: g.Tier, attachment: g.name},
 	}
 	if len(g.Addresses) > 0 {
 		e.srcAddrs = newExactSpace(sources)
@@ -324,7 +282,7 @@ func (p *Policy) addNote(format string, args ...any) {
 
 // findEndpoint returns the endpoint with the given name in a sorted list, or nil.
 func findEndpoint(endpoints []*endpoint, name string) *endpoint {
-	i, found := slices.BinarySearchFunc(endpoints, name, func(e *endpoint, name string) int { return strings.Compare(e.Name, name) })
+	i, found := slices.BinarySearchFunc(endpoints, name, func(e *endpoint, name string) int { return strings.Compare(e.label.Name, name) })
 	if !found {
 		return nil
 	}

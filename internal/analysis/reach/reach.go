@@ -76,7 +76,7 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 				continue
 			}
 			if src.address.IsValid() {
-				path.Forger = src.forger
+				path.Forger = src.forger.name
 			}
 			if o.Protocols {
 				path.SetProtocols()
@@ -99,14 +99,14 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 		r.Notes = append(r.Notes, "the VPC has no gateway: to see only what the rules allow, use outside instead of an address")
 	}
 	for _, e := range slices.Concat(from, to) {
-		if e.peer == nil || e.peer.policy != nil {
+		if e.kind != kindPeer || e.peer.policy != nil {
 			continue
 		}
 		if note := e.peer.describeFailure() + ", so it is assumed to allow everything"; !slices.Contains(r.Notes, note) {
 			r.Notes = append(r.Notes, note)
 		}
 	}
-	if o.By == api.EndpointTier && slices.ContainsFunc(slices.Concat(from, to), func(e *endpoint) bool { return e.Groups != "" }) {
+	if o.By == api.EndpointTier && slices.ContainsFunc(slices.Concat(from, to), func(e *endpoint) bool { return e.label.Groups != "" }) {
 		r.Notes = append(r.Notes, "TIER[GROUPS] means the attachments with exactly these security groups, and TIER all other addresses")
 	}
 	return r, nil
@@ -116,7 +116,7 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 func countClasses(endpoints []*endpoint) int {
 	count := len(endpoints)
 	for _, e := range endpoints {
-		if e.peer != nil {
+		if e.kind == kindPeer {
 			count += len(e.classes)
 		}
 	}
@@ -158,7 +158,7 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 		if found == nil {
 			return nil, fmt.Errorf("%s %q not found in VPC %s", e.Kind, e.Name, p.vpc)
 		}
-		classes := slices.DeleteFunc(expandTiers([]*endpoint{found}), func(class *endpoint) bool { return !e.Contains(class.Endpoint) })
+		classes := slices.DeleteFunc(expandTiers([]*endpoint{found}), func(class *endpoint) bool { return !e.Contains(class.label) })
 		if len(classes) == 0 {
 			return nil, fmt.Errorf("no attachment in tier %s has exactly the security groups %s", e.Name, e.Groups)
 		}
@@ -172,11 +172,11 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 	switch {
 	case crossesPeering(from, to):
 		return ev.buildPeerPath(from, to, wanted)
-	case from.peer != nil, to.peer != nil, !p.canExchange(from, to):
+	case from.kind == kindPeer, to.kind == kindPeer, !p.canExchange(from, to):
 		return api.ReachPath{}
 	case p.needsConnections(from, to):
 		return p.buildConnectionPath(ev, from, to, wanted)
-	case from.tier == "" && to.tier == "", from.Kind == api.EndpointAttachment && from == to:
+	case from.kind == kindOutside && to.kind == kindOutside, from.label.Kind == api.EndpointAttachment && from == to:
 		return api.ReachPath{}
 	}
 	path := ev.buildPath(from, to, wanted)
@@ -186,7 +186,7 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 
 // buildPath returns the part of the wanted traffic that is allowed between two endpoints.
 func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	path := api.ReachPath{From: from.Endpoint, To: to.Endpoint, Parts: []api.ReachPart{}}
+	path := api.ReachPath{From: from.label, To: to.label, Parts: []api.ReachPart{}}
 	if isSameGuest(from, to) {
 		return path
 	}
@@ -240,7 +240,7 @@ func newPart[V comparable](f flow[V], possible traffic.Set, to *endpoint) api.Re
 		Traffic: f.traffic.Describe(possible),
 		From:    f.from.apiAddresses(),
 		To:      f.to.apiAddresses(),
-		Routed:  to.dstAddrs.routed && to.owner == nil,
+		Routed:  to.dstAddrs.routed && to.kind != kindFloating,
 		Via:     to.via,
 		Packets: f.packetSet(),
 	}

@@ -111,8 +111,8 @@ func (p *Policy) resolveSource(addr netip.Addr) resolution {
 	if len(senders.Entries) == 0 && len(senders.Guests) == 0 {
 		r.endpoints = []*endpoint{p.newAddressEndpoint(addr)} // findConnections reports that it has no path
 	}
-	for _, forger := range forgers {
-		p.addForger(&r, addr, p.guests[forger.Metadata.Name])
+	for _, attachment := range forgers {
+		p.addForger(&r, addr, p.guests[attachment.Metadata.Name])
 	}
 	return r
 }
@@ -132,7 +132,7 @@ func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role
 		if role == Source {
 			return resolution{loss: ResolverSourceLoss}
 		}
-		e.onResolverLink = true
+		e.kind = kindResolver
 	case model.RoutePeer:
 		return p.findPeeringWith(model.PeerOf(entry.Owner)).load().peer.resolveAddress(addr, role)
 	case model.RouteNextHop:
@@ -162,7 +162,7 @@ func (p *Policy) resolveNextHops(e *endpoint, route *model.Resource) resolution 
 				continue
 			}
 			via := *e
-			via.nextHop = name
+			via.guest.nextHop = name
 			via.dstAddrs.routed = true
 			r.addCandidate(&via, g)
 		}
@@ -184,12 +184,12 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 		}
 		held := *e
 		if slices.Contains(g.virtual, e.address) {
-			held.nextHop = name
+			held.guest.nextHop = name
 		}
 		r.addCandidate(&held, g)
 	}
 	for _, held := range r.endpoints {
-		held.floating = p.newFloatingEndpoint(held)
+		held.guest.floating = p.newFloatingEndpoint(held)
 	}
 	return r
 }
@@ -198,7 +198,7 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 func (r *resolution) addCandidate(e *endpoint, g *guest) {
 	e.assignTo(g)
 	if other := findSameClass(r.endpoints, e); other != nil {
-		other.attachment = ""
+		other.guest.attachment = ""
 		return
 	}
 	r.endpoints = append(r.endpoints, e)
@@ -206,20 +206,21 @@ func (r *resolution) addCandidate(e *endpoint, g *guest) {
 
 // assignTo gives an address endpoint the rules of an attachment.
 func (e *endpoint) assignTo(g *guest) {
-	e.tier = g.Tier
+	e.kind = kindGuest
+	e.guest.tier = g.Tier
 	e.class = g.class.class
 	e.acl = g.class.acl
-	e.attachment = g.name
+	e.guest.attachment = g.name
 	// Reports must tell the candidates apart, if an address can have several.
 	if !slices.Contains(g.Addresses, e.address) {
-		e.Groups = e.class
+		e.label.Groups = e.class
 	}
 }
 
 // findSameClass returns the endpoint that has the same tier and security groups as e, or nil.
 func findSameClass(endpoints []*endpoint, e *endpoint) *endpoint {
 	for _, other := range endpoints {
-		if other.tier == e.tier && other.class == e.class {
+		if sharesTier(other, e) && other.class == e.class {
 			return other
 		}
 	}
@@ -232,9 +233,10 @@ func (p *Policy) newAddressEndpoint(addr netip.Addr) *endpoint {
 	e := newUnassignedEndpoint(addr)
 	if entry, _ := p.table.Lookup(addr); entry.Type == model.RouteTier {
 		parent := findEndpoint(p.tiers, entry.Owner.Metadata.Name)
-		e.tier = parent.tier
+		e.kind = kindGuest
+		e.guest.tier = parent.guest.tier
 		e.acl = parent.acl
-		e.floating = p.newFloatingEndpoint(e)
+		e.guest.floating = p.newFloatingEndpoint(e)
 	}
 	return e
 }
@@ -243,7 +245,8 @@ func (p *Policy) newAddressEndpoint(addr netip.Addr) *endpoint {
 func newUnassignedEndpoint(addr netip.Addr) *endpoint {
 	single := newHostSpace(addr)
 	return &endpoint{
-		Endpoint: api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()},
+		kind:     kindOutside,
+		label:    api.Endpoint{Kind: api.EndpointAddress, Name: addr.String()},
 		address:  addr,
 		srcAddrs: single,
 		dstAddrs: single,

@@ -38,11 +38,11 @@ func (p *Policy) findResolverConnections(from, to *endpoint, wanted traffic.Set)
 	switch {
 	case !slices.Contains(model.ResolverAddresses(), to.address):
 		return nil, ResolverAddressLoss
-	case from.tier == "":
+	case from.kind != kindGuest:
 		return nil, ResolverClientLoss
 	}
 	f := iputil.FamilyOf(to.address)
-	own := iputil.SetOf(findEndpoint(p.tiers, from.tier).dstAddrs.prefixes)
+	own := iputil.SetOf(findEndpoint(p.tiers, from.guest.tier).dstAddrs.prefixes)
 	if !wanted.Minus(DNSTraffic()).Empty() {
 		loss = ResolverTrafficLoss
 	} else if !iputil.IsEmpty(iputil.Subtract(from.srcAddrs.ofFamily(f), own)) {
@@ -63,7 +63,7 @@ func (p *Policy) DNSForwarding() (api.DNSForwarding, bool) {
 // describeForwarding returns a note if forwarded queries are a way from a source to a destination, and otherwise "".
 func (p *Policy) describeForwarding(from, to []*endpoint, wanted traffic.Set) string {
 	forwarding, forwards := p.DNSForwarding()
-	isGuest := func(e *endpoint) bool { return e.tier != "" && e.peer == nil }
+	isGuest := func(e *endpoint) bool { return e.kind == kindGuest }
 	getsQueries := func(e *endpoint) bool {
 		return e == p.outside || slices.Contains(p.forwarders, e.address) || slices.Contains(model.ResolverAddresses(), e.address)
 	}
@@ -81,7 +81,7 @@ func (p *Policy) listNewForwarding(other *Policy) (changes []api.ReachChange) {
 	}
 	for _, tier := range p.tiers {
 		servers := newHostSpace(p.forwarders...).addrs
-		if other != nil && findEndpoint(other.tiers, tier.Name) != nil {
+		if other != nil && findEndpoint(other.tiers, tier.label.Name) != nil {
 			servers = iputil.Subtract(servers, newHostSpace(other.forwarders...).addrs)
 		}
 		if iputil.IsEmpty(servers) {
@@ -94,8 +94,8 @@ func (p *Policy) listNewForwarding(other *Policy) (changes []api.ReachChange) {
 			}
 		}
 		changes = append(changes, api.ReachChange{
-			FromEndpoint: tier.Endpoint,
-			ToEndpoint:   p.outside.Endpoint,
+			FromEndpoint: tier.label,
+			ToEndpoint:   p.outside.label,
 			Traffic:      DNSTraffic().String(),
 			Protocols:    api.Protocols{Set: DNSTraffic()},
 			To:           to,

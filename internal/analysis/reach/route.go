@@ -42,13 +42,14 @@ func (b *policyBuilder) addRoutes() error {
 
 		behind.addrs = iputil.Subtract(iputil.Union(received[e]...), iputil.SetOf(model.UnroutablePrefixes()))
 		behind.routed = true
-		e.routed = &endpoint{
-			Endpoint: e.Endpoint,
-			tier:     e.tier,
+		e.guest.routed = &endpoint{
+			kind:     kindGuest,
+			label:    e.label,
 			class:    e.class,
 			acl:      e.acl,
 			srcAddrs: behind,
 			dstAddrs: behind,
+			guest:    guestEndpoint{tier: e.guest.tier},
 		}
 	}
 	return nil
@@ -73,13 +74,13 @@ func (p *Policy) listForwarders(hop model.NextHop) (endpoints []*endpoint) {
 }
 
 // staysInTier reports whether traffic between two endpoints bypasses the router.
-func staysInTier(from, to *endpoint) bool { return from.tier == to.tier && !to.dstAddrs.routed }
+func staysInTier(from, to *endpoint) bool { return sharesTier(from, to) && !to.dstAddrs.routed }
 
 // listRouted returns the routed counterparts of an endpoint's classes. e may be nil.
 func (e *endpoint) listRouted() (routed []*endpoint) {
 	for _, class := range e.listClasses() {
-		if class.routed != nil {
-			routed = append(routed, class.routed)
+		if class.guest.routed != nil {
+			routed = append(routed, class.guest.routed)
 		}
 	}
 	return routed
@@ -87,10 +88,10 @@ func (e *endpoint) listRouted() (routed []*endpoint) {
 
 // addRoutedParts extends a path by the traffic to the addresses behind its destination.
 func (ev *evaluator) addRoutedParts(path api.ReachPath, from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	if to.routed == nil {
+	if to.guest.routed == nil {
 		return path
 	}
-	return mergePaths(path, ev.buildPath(from, to.routed, wanted), to)
+	return mergePaths(path, ev.buildPath(from, to.guest.routed, wanted), to)
 }
 
 // mergePaths extends a path to an endpoint by one to other addresses that lead there.

@@ -102,9 +102,9 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 			first := len(v.Violations)
 			p.verifyPair(v, ev, src, dst, possible)
 			for i := first; i < len(v.Violations); i++ {
-				v.Violations[i].FromGroups = src.Groups
-				v.Violations[i].ToGroups = dst.Groups
-				v.Violations[i].Forger = cmp.Or(src.forger, dst.forger)
+				v.Violations[i].FromGroups = src.label.Groups
+				v.Violations[i].ToGroups = dst.label.Groups
+				v.Violations[i].Forger = cmp.Or(src.forger.name, dst.forger.name)
 			}
 			if err := resultsize.Add(ctx, v.Violations[first:]...); err != nil && len(v.Violations) > 0 {
 				v.Violations = []api.Violation{v.Violations[0]}
@@ -118,10 +118,10 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 // addRemoteScope records the scope of an endpoint that is not in a tier of the VPC.
 func addRemoteScope(v *api.Verdict, e *endpoint) {
 	var scope string
-	switch {
-	case e.peer != nil:
+	switch e.kind {
+	case kindPeer:
 		scope = e.peer.name
-	case e.tier == "" && !e.onResolverLink:
+	case kindOutside:
 		scope = model.SharedScope
 	default:
 		return
@@ -133,21 +133,20 @@ func addRemoteScope(v *api.Verdict, e *endpoint) {
 
 func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
 	expectAllow := v.Expect == model.Allow
-	sameTier := from.tier == to.tier
-	isUnfiltered := sameTier && !from.hasGroups() && !to.hasGroups()
+	isUnfiltered := sharesTier(from, to) && !from.hasGroups() && !to.hasGroups()
 	switch {
-	case from.peer != nil || to.peer != nil:
+	case from.kind == kindPeer || to.kind == kindPeer:
 		p.verifyPeerPair(v, ev, from, to, wanted)
 	case p.needsConnections(from, to):
 		p.verifyConnections(v, ev, from, to, wanted)
-	case from.tier == "" && p.isOnPublicNetwork(to.address):
+	case from.kind == kindOutside && p.isOnPublicNetwork(to.address):
 		if expectAllow { // a denial holds, so that it does not prevent the release of a public address
 			v.Problem = fmt.Sprintf("%s is not a public address of the VPC", to.address)
 		}
-	case sameTier && from.tier == "":
+	case from.kind == kindOutside && to.kind == kindOutside:
 		v.Problem = "both endpoints are outside the VPC, so no ACL applies"
-	case isUnfiltered && !expectAllow && from.forger == "":
-		v.Problem = fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.tier)
+	case isUnfiltered && !expectAllow && from.forger.name == "":
+		v.Problem = fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.guest.tier)
 	case isSameGuest(from, to):
 	case expectAllow:
 		src, dst := ev.connect(from, to)
@@ -161,14 +160,14 @@ func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, w
 func (ev *evaluator) findAllowed(from, to *endpoint, wanted traffic.Set) []api.Violation {
 	src, dst := ev.connect(from, to)
 	// A guest can bypass the router, and thus the ACL, to reach a next hop in its own tier.
-	if from.tier == to.tier {
+	if sharesTier(from, to) {
 		src, dst = connectBySwitch(from, to)
 	}
 	violations := ev.findViolations(src, dst, wanted, false)
-	if to.floating == nil {
+	if to.guest.floating == nil {
 		return violations
 	}
-	src, dst = ev.connect(from, to.floating)
+	src, dst = ev.connect(from, to.guest.floating)
 	return append(violations, ev.findViolations(src, dst, wanted.Intersect(ev.findBypassable(from, to)), false)...)
 }
 

@@ -1,0 +1,97 @@
+package reach
+
+import (
+	"net/netip"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// endpointKind says where the traffic of an endpoint starts or ends, and thus which way it takes.
+type endpointKind int
+
+const (
+	kindOutside  endpointKind = iota // addresses that lead to no tier, peer or resolver
+	kindGuest                        // guests in one tier of the VPC, or the addresses that are routed to them
+	kindFloating                     // the floating IPs of such guests, as other guests call them; only a destination
+	kindPeer                         // guests of a peer
+	kindResolver                     // an address on the link to the VPC's resolver; only a destination
+)
+
+// endpoint is a source or destination of traffic whose addresses all have the same rules.
+//
+// The kind is independent of the label. A query can name any kind of endpoint by an address:
+//
+//	label             kind           other fields
+//	app               kindGuest      guest.tier app, classes app and app[web]
+//	app[web]          kindGuest      guest.tier app, class web
+//	app[web]          kindFloating   owner is the endpoint of the previous line
+//	app-1             kindGuest      guest.tier app, guest.attachment app-1
+//	10.0.2.10         kindGuest      guest.tier app, address 10.0.2.10
+//	outside           kindOutside
+//	198.51.100.7      kindOutside    address 198.51.100.7
+//	peer/shop         kindPeer       peer.name shop
+//	169.254.169.254   kindResolver   address 169.254.169.254
+//
+// The kind matters until evaluator.connect or findConnections has chosen the way between two endpoints.
+// An endpoint that is built only to evaluate rules needs nothing but acl and its addresses.
+type endpoint struct {
+	kind    endpointKind
+	label   api.Endpoint // the name in reports
+	address netip.Addr   // valid if a query names the endpoint by its address
+	via     string       // the value of the Via fields for traffic to the endpoint
+
+	acl      *compiledACL // nil if no rules apply
+	srcAddrs addrSpace    // addresses that the endpoint can send from
+	dstAddrs addrSpace    // addresses that are delivered to the endpoint
+	// validSources is set if the router drops some of srcAddrs as spoofed.
+	validSources *netipx.IPSet
+	forger       forger // zero unless a guest can forge srcAddrs
+
+	class string // identifies the class within the tier or peer
+	// classes is set for tiers and peers. The first class of a tier is this endpoint, which lacks the members.
+	classes []*endpoint
+
+	// Each of these fields is zero for all other kinds.
+	guest guestEndpoint // kindGuest
+	peer  *peer         // kindPeer
+	owner *endpoint     // kindFloating: the guests that the floating IPs lead to
+}
+
+// guestEndpoint holds the fields of kindGuest.
+type guestEndpoint struct {
+	tier       string
+	attachment string        // set if all traffic passes one attachment
+	nextHop    string        // name of the attachment, if the endpoint is a single routed or virtual address
+	linkLocal  bool          // the addresses are valid only inside the tier; see forgery.go
+	assigned   *netipx.IPSet // the own addresses of the enabled attachments; set for the classes of a tier
+	usage      tierUsage     // set for the first class of a tier
+
+	// These endpoints describe the same guests in another way.
+	routed   *endpoint // the addresses that static routes forward to them, or nil
+	floating *endpoint // their floating IPs, or nil
+	regular  *endpoint // the same endpoint if all of them had port security, or nil if they have
+}
+
+// tierUsage holds the addresses of a tier's attachments, including their virtual IPs.
+type tierUsage struct {
+	unfiltered *netipx.IPSet // of the attachments without security groups
+	sources    *netipx.IPSet // that those attachments can send from
+	filtered   *netipx.IPSet // that only members have
+}
+
+// forger is a guest that can forge the source addresses of an endpoint; see forgery.go.
+type forger struct {
+	name           string // for reports, such as "attachment app-1"
+	forgesMAC      bool   // the guest has no port security
+	forgesResolver bool   // the forged address is on the link to the VPC's resolver
+}
+
+// leadsToTier reports whether the addresses lead to a tier, either of this VPC or of a peer.
+func (e *endpoint) leadsToTier() bool { return e.kind != kindOutside && e.kind != kindResolver }
+
+// sharesTier reports whether two endpoints are guests of the same tier.
+func sharesTier(a, b *endpoint) bool {
+	return a.kind == kindGuest && b.kind == kindGuest && a.guest.tier == b.guest.tier
+}

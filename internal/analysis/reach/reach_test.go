@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -65,4 +66,25 @@ func TestMissingResourcesAreReported(t *testing.T) {
 	r, err = p.Reach(context.Background(), reach.Options{})
 	require.NoError(t, err)
 	require.Empty(t, r.Paths)
+}
+
+func TestDiffByAttachmentIgnoresACLsWithinATier(t *testing.T) {
+	load := func(acl string) *reach.Policy {
+		return loadPolicy(t, manifest.Input{Name: "vpc.yaml", Data: []byte(`
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.0.0.0/16]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: v}, spec: {cidrs: [10.0.1.0/24], acl: ` + acl + `}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: a, vpc: v}, spec: {tier: web, addresses: [10.0.1.10]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: b, vpc: v}, spec: {tier: web, addresses: [10.0.1.11]}}
+`)})
+	}
+	d, err := reach.Diff(t.Context(), load("default-deny"), load("default-allow"), api.EndpointAttachment)
+	require.NoError(t, err)
+	var pairs []string
+	for _, c := range d.Opens {
+		pairs = append(pairs, c.FromEndpoint.String()+" -> "+c.ToEndpoint.String())
+	}
+	require.ElementsMatch(t, []string{"a -> outside", "b -> outside", "outside -> a", "outside -> b"}, pairs)
 }

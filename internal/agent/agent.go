@@ -211,9 +211,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer a.queue.wait()
 	var services sync.WaitGroup
 	defer services.Wait()
-	services.Go(func() { _ = a.panics.Do(a.opts.Log, panics.Announce, func() { a.reportReady(ctx) }) })
+	services.Go(func() { _ = a.panics.Do(a.opts.Log, panics.Startup, func() { a.reportReady(ctx) }) })
 	var host ovs.Host
-	a.retry(ctx, panics.Announce, "cannot start, retrying", func(ctx context.Context) (err error) {
+	a.retry(ctx, panics.Startup, "cannot start, retrying", func(ctx context.Context) (err error) {
 		host, _, err = a.lockChassis(ctx)
 		return err
 	})
@@ -221,7 +221,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		return nil
 	}
 	services.Go(func() {
-		a.retry(ctx, panics.Announce, "cannot announce the agent, retrying", func(ctx context.Context) error {
+		a.retry(ctx, panics.Startup, "cannot announce the agent, retrying", func(ctx context.Context) error {
 			return a.keepAnnounced(ctx, host.Chassis)
 		})
 	})

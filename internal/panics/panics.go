@@ -3,6 +3,7 @@
 // The server and the agent run each unit of work, such as a request, a round of a loop or a DNS
 // query, with [Guard.Run]. A panic can be recovered only in its own goroutine. A helper goroutine
 // that has no Guard therefore uses [Catch], and passes the error on to the work that waits for it.
+// If that work has no error result, it panics with the error.
 //
 // Work that may panic must release its locks and sockets with defer.
 package panics

@@ -18,7 +18,7 @@ const (
 
 // The tasks of the agent. See docs/reference/agent.md.
 const (
-	Announce Task = "announce"
+	Startup  Task = "startup"
 	Plugs    Task = "plugs"
 	Uplinks  Task = "uplinks"
 	DNS      Task = "dns"
@@ -34,5 +34,5 @@ func ListServerTasks() []Task {
 
 // ListAgentTasks returns the tasks whose counts the agent exports.
 func ListAgentTasks() []Task {
-	return []Task{Announce, Plugs, Uplinks, DNS, DNSQuery, Observe, API}
+	return []Task{Startup, Plugs, Uplinks, DNS, DNSQuery, Observe, API}
 }

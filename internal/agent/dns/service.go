@@ -131,7 +131,9 @@ func (s *Service) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case zones := <-s.loaded:
-			if s.updateVPCs(ctx, zones) {
+			changed := true // also after a panic, which may leave some VPCs updated
+			_ = s.opts.Panics.Do(s.opts.Log, panics.DNS, func() { changed = s.updateVPCs(ctx, zones) })
+			if changed {
 				check.Reset(0)
 			}
 		case <-check.C:

@@ -46,9 +46,9 @@ func (s *Server) addStatusRoutes(routes *router) {
 }
 
 func (s *Server) listChassis(c *requestContext) (any, error) {
-	list := s.engine.Chassis
+	list := s.engine.Prober().ProbeChassis
 	if probe, isSet := c.query["probe"].(bool); isSet && !probe {
-		list = s.engine.ReadChassis
+		list = s.engine.Prober().ReadChassis
 	}
 	chassis, err := list(c)
 	return api.ChassisList{Items: chassis}, err

@@ -252,7 +252,7 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 				competing = append(competing, resolved)
 			}
 		}
-		isTaken, err := snap.Probe(ctx, competing)
+		isTaken, err := snap.LookUpClaims(ctx, competing)
 		if err != nil || !isTaken {
 			return err
 		}

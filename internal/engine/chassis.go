@@ -5,42 +5,7 @@ import (
 	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/probe"
-	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
-
-// Chassis probes the chassis and returns them, sorted by name.
-func (e *Engine) Chassis(ctx context.Context) ([]api.Chassis, error) {
-	return e.listChassis(ctx, e.Prober().Probe)
-}
-
-// ReadChassis is like Chassis, but relies on earlier probes. It neither writes nor waits.
-func (e *Engine) ReadChassis(ctx context.Context) ([]api.Chassis, error) {
-	return e.listChassis(ctx, func(ctx context.Context) (*health.Liveness, error) { return e.Prober().ReadLiveness(ctx) })
-}
-
-func (e *Engine) listChassis(ctx context.Context,
-	getLiveness func(context.Context) (*health.Liveness, error)) ([]api.Chassis, error) {
-	if e.SB == nil {
-		return nil, probe.ErrNoSouthbound
-	}
-	described := []api.Chassis{}
-	all, err := e.SB.ReadChassis(ctx)
-	if err != nil || len(all) == 0 {
-		return described, err
-	}
-	liveness, err := getLiveness(ctx)
-	if err != nil {
-		return nil, err
-	}
-	err = e.store().Read(ctx, store.Selection{Scopes: []string{model.SharedScope}}, func(snap *store.Snapshot) error {
-		described = health.DescribeChassis(snap.Graph, all, liveness)
-		return nil
-	})
-	return described, err
-}
 
 // chassisChecker returns a plan.Request.UnknownChassis that reads the chassis on first use.
 func (e *Engine) chassisChecker(ctx context.Context) func(string) bool {

@@ -83,7 +83,6 @@ type Options struct {
 type Southbound interface {
 	probe.Southbound
 	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]ovs.HintedFlow, error)
-	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
 	ReadHostnames(ctx context.Context) (map[string]string, error)
 	RunMirror(ctx context.Context, m *ovs.Mirror) error
@@ -115,7 +114,16 @@ func (e *Engine) With(o Options) *Engine {
 
 // Prober returns a prober for the engine's databases.
 func (e *Engine) Prober() *probe.Prober {
-	return &probe.Prober{NB: e.NB, SB: e.SB, Agents: &e.Agents, Owner: e.Owner, Limits: e.ProbeLimits, Log: e.Log, Now: e.Now}
+	return &probe.Prober{
+		NB:     e.NB,
+		SB:     e.SB,
+		Store:  e.store(),
+		Agents: &e.Agents,
+		Owner:  e.Owner,
+		Limits: e.ProbeLimits,
+		Log:    e.Log,
+		Now:    e.Now,
+	}
 }
 
 // Analyzer returns an analyzer for the engine's resources.

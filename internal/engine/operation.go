@@ -27,6 +27,7 @@ const maxAttempts = 12
 
 // maxSerializedAttempts applies to edits of Versioned resources. All of those in
 // a VPC conflict, so an edit may have to outlast another server's whole queue.
+// It also applies to a withdrawal that has paused its peers.
 const maxSerializedAttempts = 72
 
 // maxViolations limits the attempts that the database rejects for a constraint.
@@ -45,22 +46,23 @@ type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (
 // plans, and commits. These nested loops can repeat a part of that:
 //
 //	loop                        repeats if                                   limit
-//	executeEdits                a batch is rejected; each edit runs alone    once
-//	  execute                   a transaction conflicts, or its reply is     maxAttempts or maxSerializedAttempts
-//	                            lost
+//	executeEdits (only edits)   a batch is rejected; each edit runs alone    once
+//	  execute                   a transaction conflicts, its reply is lost,  maxAttempts or maxSerializedAttempts
+//	                            or a peer has paused the change
 //	                            the database rejects a row                   maxViolations
 //	                            all writes are paused                        the context; see store.PauseLifetime
-//	    planOnce                an expired change was rolled back first      once for each VPC
+//	    planOnce                another operation had to roll back first     once for each VPC
 //	                            the planner needs a full snapshot            once
-//	      store.Read            the planner has read beyond the snapshot     the snapshot has everything
+//	      store.Read            the planner has read beyond the snapshot,    the snapshot has everything,
+//	                            or the format entry is missing               as that of the cache always has
 //	        loadFull            a VPC changed while its rows were read       store.maxReadsByUUID, then a scan
 //	        plan.Build
-//	          resolveMutations  another VPC holds an allocated value         plan.maxProbes, then all records
+//	          resolveMutations  another VPC holds an allocated value         plan.maxClaimLookups, then all records
 //	          classifyAll       a resource needs a repair, or is kept        twice for each resource
 //	    commitSteps
-//	      commitAfterDeletion   another deletion has overtaken a creation    maxDeletionWaits, then no guard
+//	      commitAfterDeletion   another deletion has overtaken a creation    maxDeletionWaits or northdTimeout
 //
-// Only execute has a delay between its rounds.
+// Two of them take time between their rounds: execute backs off, and commitAfterDeletion waits for ovn-northd.
 type operation struct {
 	*Engine
 	selection store.Selection
@@ -83,8 +85,8 @@ type operation struct {
 	uncertain    []step           // transactions whose reply was lost
 	lostReply    error
 
-	// needsPause and hasPaused hold the scopes whose change should make, and makes, other writers wait.
-	needsPause, hasPaused map[string]bool
+	needsPause map[string]bool // the scopes to pause before the next attempt
+	hasPaused  map[string]bool // the scopes that this operation has paused
 
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
 

@@ -16,12 +16,12 @@ import (
 // Two kinds of changes read so much of other tenants that those could invalidate every attempt.
 // Such a change therefore pauses them (see docs/design/concurrency.md):
 //
-//	change                 scope of the pause   who waits
-//	of a Shared resource   model.SharedScope    all writers; see checkPause
-//	the end of a link      the VPC              its peers, if they change their routing; see package plan
+//	change                             scope of the pause   effect
+//	of a Shared resource               model.SharedScope    all writers wait; see checkPause
+//	a withdrawal, which ends a link    the VPC              its peers' routing changes conflict; see package plan
 
 const (
-	// withdrawalAttempts is the number of failed attempts after which the end of a link pauses the peers.
+	// withdrawalAttempts is the number of failed attempts after which a withdrawal pauses the peers.
 	// The change of a Shared resource pauses the others after its first conflict.
 	withdrawalAttempts = 3
 	// resumeTimeout limits the end of a pause, which outlives a canceled operation.

@@ -18,12 +18,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// maxProbes is the number of collisions with other VPCs after which reading all records is cheaper.
-const maxProbes = 8
+// maxClaimLookups is the number of collisions with other VPCs after which reading all records is cheaper.
+const maxClaimLookups = 8
 
 // resolveMutations computes and validates the desired state. The planner is never nil.
 func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request) (*planner, error) {
-	for probes := 1; ; probes++ {
+	for lookups := 1; ; lookups++ {
 		p := newPlanner(db, snap, r)
 		p.applyPuts()
 		p.applyDeletions()
@@ -34,12 +34,12 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 			return p, err
 		}
 		p.addAffected()
-		if resources := p.listResourcesToProbe(); len(resources) > 0 {
-			found, err := snap.Probe(ctx, resources)
+		if resources := p.listResourcesToLookUp(); len(resources) > 0 {
+			found, err := snap.LookUpClaims(ctx, resources)
 			if err != nil {
 				return p, err
 			}
-			if found && probes == maxProbes {
+			if found && lookups == maxClaimLookups {
 				snap.RequireAll()
 			}
 			if found && !snap.Incomplete() {
@@ -50,9 +50,9 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 	}
 }
 
-// listResourcesToProbe returns the arguments for store.Snapshot.Probe. An apply always probes the values
-// that VPCs compete for, so that it is not rejected after its first transaction has committed.
-func (p *planner) listResourcesToProbe() (resources []*model.Resource) {
+// listResourcesToLookUp returns the arguments for store.Snapshot.LookUpClaims. An apply always looks up
+// the values that VPCs compete for, so that it is not rejected after its first transaction has committed.
+func (p *planner) listResourcesToLookUp() (resources []*model.Resource) {
 	if !p.request.Checks.Claims && !p.snap.Full() {
 		return slices.DeleteFunc(slices.Clone(p.inputs), func(r *model.Resource) bool {
 			return p.request.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), model.Claim.IsWithinShared)

@@ -39,11 +39,11 @@ func (p *planner) splitBySize(changes []*change) [][]*change {
 			main = append(main, c)
 		}
 	}
-	groups := slices.Collect(slices.Chunk(deleted, chunkSize))
+	transactions := slices.Collect(slices.Chunk(deleted, chunkSize))
 	if len(main) > 0 {
-		groups = append(groups, main)
+		transactions = append(transactions, main)
 	}
-	return slices.AppendSeq(groups, slices.Chunk(created, chunkSize))
+	return slices.AppendSeq(transactions, slices.Chunk(created, chunkSize))
 }
 
 // handsOverSharedValue reports whether the plan passes a value such as a public address to or from
@@ -55,10 +55,10 @@ func (p *planner) handsOverSharedValue(c *change) bool {
 	})
 }
 
-// numberTransactions sets the Transaction of each described change to the index of its step.
-func numberTransactions(described []api.ResourceChange, steps [][]*change) {
+// numberTransactions sets the Transaction of each described change to the index of its transaction.
+func numberTransactions(described []api.ResourceChange, transactions [][]*change) {
 	indexes := map[model.ID]int{}
-	for i, changes := range steps {
+	for i, changes := range transactions {
 		for _, c := range changes {
 			indexes[c.id] = i
 		}

@@ -32,17 +32,17 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 	if g.planner.plan.Diagnostics.HasErrors() {
 		return nil // the caller collects the errors of all scopes
 	}
-	steps := g.planner.splitBySize(g.listAffected())
-	numberTransactions(result.Changes, steps)
-	for i, changes := range steps {
+	transactions := g.planner.splitBySize(g.listAffected())
+	numberTransactions(result.Changes, transactions)
+	for i, changes := range transactions {
 		t := rows // normally the difference that was checked is the whole transaction
-		if len(steps) > 1 || len(g.scopes) > 1 {
+		if len(transactions) > 1 || len(g.scopes) > 1 {
 			t = diffAll(changes)
 		}
 		batch := writer.NewBatch()
 		g.writeRecords(batch, changes)
 		for _, sp := range g.scopes {
-			if err := sp.writeHistory(batch, changes, i == len(steps)-1); err != nil {
+			if err := sp.writeHistory(batch, changes, i == len(transactions)-1); err != nil {
 				return err
 			}
 		}

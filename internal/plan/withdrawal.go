@@ -44,8 +44,8 @@ func (p *planner) reportWithdrawals() {
 	}
 }
 
-// yieldToWithdrawals returns an *nbdb.ConflictError if the group could invalidate a withdrawal for which a peer
-// has paused it. It must follow the comparison, which loads the peers that the rows depend on.
+// yieldToWithdrawals returns an *nbdb.ConflictError if a peer has paused the group's change in order to
+// end a link. It must follow the comparison, which loads the peers that the rows depend on.
 //
 // A withdrawal never yields, so that no pause can prevent one. That lets a VPC cause only
 // a limited number of conflicts, because it cannot create again what it has deleted.

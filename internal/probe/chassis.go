@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -29,6 +30,37 @@ func (p *Prober) ReadLiveness(ctx context.Context, chassis ...string) (*health.L
 	return h, err
 }
 
+// ProbeChassis probes the chassis and returns them, sorted by name.
+func (p *Prober) ProbeChassis(ctx context.Context) ([]api.Chassis, error) {
+	return p.listChassis(ctx, p.Probe)
+}
+
+// ReadChassis is like ProbeChassis, but relies on earlier probes. It neither writes nor waits.
+func (p *Prober) ReadChassis(ctx context.Context) ([]api.Chassis, error) {
+	return p.listChassis(ctx, func(ctx context.Context) (*health.Liveness, error) { return p.ReadLiveness(ctx) })
+}
+
+func (p *Prober) listChassis(ctx context.Context,
+	getLiveness func(context.Context) (*health.Liveness, error)) ([]api.Chassis, error) {
+	if p.SB == nil {
+		return nil, ErrNoSouthbound
+	}
+	described := []api.Chassis{}
+	all, err := p.SB.ReadChassis(ctx)
+	if err != nil || len(all) == 0 {
+		return described, err
+	}
+	liveness, err := getLiveness(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = p.Store.Read(ctx, store.Selection{Scopes: []string{model.SharedScope}}, func(snap *store.Snapshot) error {
+		described = health.DescribeChassis(snap.Graph, all, liveness)
+		return nil
+	})
+	return described, err
+}
+
 // Probe increments nb_cfg, and waits for ovn-northd and then briefly for the chassis. A busy ovn-northd
 // gets up to two thirds of the context's time. If the database is read-only, Probe returns the result
 // of earlier increments.
@@ -38,7 +70,7 @@ func (p *Prober) Probe(ctx context.Context) (*health.Liveness, error) {
 		return nil, err
 	}
 	progress.Report(ctx, "waiting for ovn-northd and the chassis")
-	h, err := p.probeChassis(ctx, before, 0, p.chooseNorthdDeadline(ctx))
+	h, err := p.probeAll(ctx, before, reuseNoAnswer, p.chooseNorthdDeadline(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -48,9 +80,12 @@ func (p *Prober) Probe(ctx context.Context) (*health.Liveness, error) {
 	return h, nil
 }
 
-// probeChassis probes ovn-northd until northdDeadline, and then waits for the chassis that were responsive
+// reuseNoAnswer is the maxAge for a caller that asks about the present.
+const reuseNoAnswer time.Duration = 0
+
+// probeAll probes ovn-northd until northdDeadline, and then waits for the chassis that were responsive
 // before. The latest increment serves as the probe if it is unanswered, or its answer is younger than maxAge.
-func (p *Prober) probeChassis(ctx context.Context, before *health.Liveness, maxAge time.Duration,
+func (p *Prober) probeAll(ctx context.Context, before *health.Liveness, maxAge time.Duration,
 	northdDeadline time.Time) (*health.Liveness, error) {
 	isAnswered := before.Global.SbCfg >= before.Global.NbCfg
 	answer, err := p.probeNorthd(ctx, request{
@@ -106,9 +141,9 @@ func (p *Prober) recordMissedCfg(ctx context.Context, h *health.Liveness) {
 func (p *Prober) WaitForChassis(ctx context.Context, nbCfg int, isSelected func(string) bool) error {
 	for delay := 5 * time.Millisecond; ; delay = min(delay*3/2, 250*time.Millisecond) {
 		limited, cancel := context.WithTimeout(ctx, southboundTimeout)
-		progress, err := p.SB.ReadProgress(limited)
+		applied, err := p.SB.ReadProgress(limited)
 		cancel()
-		if err != nil || len(ListLagging(progress, nbCfg, isSelected)) == 0 {
+		if err != nil || len(ListLagging(applied, nbCfg, isSelected)) == 0 {
 			return err
 		}
 		if err := sleep(ctx, delay); err != nil {
@@ -118,7 +153,7 @@ func (p *Prober) WaitForChassis(ctx context.Context, nbCfg int, isSelected func(
 }
 
 // ListLagging returns the sorted names of the selected chassis that have not applied nbCfg.
-func ListLagging(progress map[string]ovs.Progress, nbCfg int, isSelected func(string) bool) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(progress)),
-		func(name string) bool { return progress[name].NBCfg >= nbCfg || !isSelected(name) })
+func ListLagging(applied map[string]ovs.Progress, nbCfg int, isSelected func(string) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(applied)),
+		func(name string) bool { return applied[name].NBCfg >= nbCfg || !isSelected(name) })
 }

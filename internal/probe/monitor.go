@@ -78,7 +78,7 @@ func (m *livenessMonitor) probeIfDue(ctx context.Context) (*health.Liveness, err
 		return h, err
 	}
 	northdDeadline := time.Now().Add(p.Limits.Response) // a later round sees a later answer
-	return p.probeChassis(ctx, h, health.BackOff(h.Global, m.interval), northdDeadline)
+	return p.probeAll(ctx, h, health.BackOff(h.Global, m.interval), northdDeadline)
 }
 
 func (m *livenessMonitor) logChanges(h *health.Liveness) {

@@ -31,8 +31,8 @@ type request struct {
 	deadline time.Time
 }
 
-// answer is the outcome of a request.
-type answer struct {
+// outcome is the result of a request.
+type outcome struct {
 	nbCfg    int // the value that served as the probe
 	northd   health.Northd
 	readOnly error // why the database rejected the increment
@@ -40,21 +40,21 @@ type answer struct {
 
 // probeNorthd is the only way to send a probe. It waits until ovn-northd has answered or has failed,
 // or the deadline has passed.
-func (p *Prober) probeNorthd(ctx context.Context, r request) (answer, error) {
+func (p *Prober) probeNorthd(ctx context.Context, r request) (outcome, error) {
 	// Wait for the previous increment first, so that increments do not pile up while ovn-northd is behind.
 	northd, err := p.waitForNorthd(ctx, r.seen, r.deadline)
 	if err != nil || northd.IsBehind() || !r.increment {
-		return answer{nbCfg: r.seen, northd: northd}, err
+		return outcome{nbCfg: r.seen, northd: northd}, err
 	}
 	nbCfg, err := p.increment(ctx, r.seen)
 	if errors.As(err, new(*nbdb.RejectedError)) {
-		return answer{nbCfg: r.seen, northd: northd, readOnly: err}, nil
+		return outcome{nbCfg: r.seen, northd: northd, readOnly: err}, nil
 	}
 	if err != nil {
-		return answer{}, err
+		return outcome{}, err
 	}
 	northd, err = p.waitForNorthd(ctx, nbCfg, r.deadline)
-	return answer{nbCfg: nbCfg, northd: northd}, err
+	return outcome{nbCfg: nbCfg, northd: northd}, err
 }
 
 // chooseNorthdDeadline returns the time until which a request waits for a busy ovn-northd. It leaves

@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -39,6 +40,7 @@ var ErrNoSouthbound = &api.InvalidError{Diagnostics: diag.Diagnostics{{
 
 // Southbound is the part of ovs.Southbound that a Prober uses.
 type Southbound interface {
+	ReadChassis(ctx context.Context) ([]ovs.Chassis, error)
 	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]ovs.Binding, error)
 	ReadProbes(ctx context.Context, ports []string) (map[model.Probe]bool, error)
 	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]ovs.ChassisConfig, error)
@@ -51,7 +53,8 @@ type Southbound interface {
 // use, also with probers in other processes.
 type Prober struct {
 	NB     nbdb.Database
-	SB     Southbound // optional
+	SB     Southbound  // optional
+	Store  store.Store // has the external networks, for the uplinks of chassis
 	Agents *agentclient.Client
 	Owner  string
 	Limits health.Limits

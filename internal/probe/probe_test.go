@@ -88,7 +88,7 @@ func TestProbeWaitsForBusyNorthd(t *testing.T) {
 	f := newFixture(t, "alive", "dead")
 	f.setProgress("dead", 0)
 	f.freezeNorthdUntilDiagnosed()
-	chassis, err := f.Chassis(f.ctx)
+	chassis, err := f.Prober().ProbeChassis(f.ctx)
 	require.NoError(t, err)
 	require.Equal(t, api.LivenessAlive, chassis[0].Liveness, chassis[0].Reason)
 	require.Equal(t, api.LivenessUnresponsive, chassis[1].Liveness)
@@ -173,7 +173,7 @@ func TestInactiveNorthdHasFailed(t *testing.T) {
 			require.Equal(t, api.CheckFailed, northd.Status)
 			require.Contains(t, northd.Findings[0].Problem, "ovn-northd is not running, is paused")
 
-			chassis, err := f.Chassis(f.ctx)
+			chassis, err := f.Prober().ProbeChassis(f.ctx)
 			require.NoError(t, err)
 			require.Equal(t, api.LivenessUnknown, chassis[0].Liveness)
 			require.Equal(t, northd.Findings[0].Problem, chassis[0].Reason)
@@ -258,12 +258,12 @@ func TestLivenessIsUnknownWithoutRecentProbe(t *testing.T) {
 		require.True(t, status.ChassisUnverified)
 		require.Contains(t, status.Reason, `the liveness of chassis "hv1" is unknown: there was no probe in the last 15 minutes`)
 
-		chassis, err := f.ReadChassis(f.ctx)
+		chassis, err := f.Prober().ReadChassis(f.ctx)
 		require.NoError(t, err)
 		require.Equal(t, api.LivenessUnknown, chassis[0].Liveness)
 	}))
 
-	chassis, err := f.Chassis(f.ctx)
+	chassis, err := f.Prober().ProbeChassis(f.ctx)
 	require.NoError(t, err)
 	require.Equal(t, api.LivenessAlive, chassis[0].Liveness)
 	require.False(t, readStatus().ChassisUnverified)

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -76,18 +75,6 @@ func (s *Snapshot) CheckWritable() error {
 		return nil
 	}
 	return &api.FormatError{Err: err}
-}
-
-// checkInitialized returns an *api.UninitializedError unless the database has exactly one NB_Global row.
-func (s Store) checkInitialized(ctx context.Context) error {
-	results, err := s.DB.Select(ctx, nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{}})
-	if err != nil {
-		return err
-	}
-	if globals := results[0]; len(globals) != 1 {
-		return &api.UninitializedError{Globals: len(globals)}
-	}
-	return nil
 }
 
 // updateFormat makes the format entry name this binary's version and a kind. It creates the entry if necessary.

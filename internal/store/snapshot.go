@@ -218,10 +218,10 @@ func releasedValues(e *entry) map[string]int64 {
 	return released
 }
 
-// Probe looks for rows that would block writing the resources although the
+// LookUpClaims looks for rows that would block writing the resources although the
 // snapshot does not show them: claims of other VPCs or of lost records, and records
 // without labels. It adds them to the snapshot and reports whether there were any.
-func (s *Snapshot) Probe(ctx context.Context, resources []*model.Resource) (bool, error) {
+func (s *Snapshot) LookUpClaims(ctx context.Context, resources []*model.Resource) (bool, error) {
 	var keys []string
 	for _, r := range resources {
 		keys = append(keys, recordKey(r.ID()))

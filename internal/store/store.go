@@ -82,7 +82,7 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 				sel.All = true
 				continue
 			}
-			if err := s.checkInitialized(ctx); err != nil {
+			if _, err := ReadGlobal(ctx, s.DB); err != nil { // the database may be uninitialized
 				return err
 			}
 		}

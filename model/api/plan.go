@@ -102,7 +102,7 @@ func (r *Result) Changed() bool {
 // VPCResult is the outcome of one VPCPlan.
 type VPCResult struct {
 	VPC       string           `json:"vpc" doc:"Name of the VPC. Empty for resources that belong to no VPC."`
-	Changes   []ResourceChange `json:"changes" doc:"The planned changes. A change was committed if its transaction is less than committed."`
+	Changes   []ResourceChange `json:"changes" doc:"The planned changes. A change is in the database if its field transaction is less than the field committed."`
 	Committed int              `json:"committed" doc:"Number of committed transactions."`
 	Planned   int              `json:"planned" doc:"Number of planned transactions."`
 	Done      bool             `json:"done" doc:"Whether all transactions were committed."`

@@ -66,7 +66,7 @@ func readStatus(t *testing.T, e *engine.Engine, chassis string) *model.Attachmen
 }
 
 func readLiveness(t *testing.T, e *engine.Engine) (all []api.Liveness) {
-	chassis, err := e.Chassis(t.Context())
+	chassis, err := e.Prober().ProbeChassis(t.Context())
 	require.NoError(t, err)
 	for _, c := range chassis {
 		all = append(all, c.Liveness)

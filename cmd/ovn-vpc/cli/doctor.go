@@ -132,6 +132,10 @@ type localInspector struct {
 
 func (in localInspector) Close() { in.closeEngine() }
 
+func (in localInspector) Chassis(ctx context.Context) ([]api.Chassis, error) {
+	return in.Prober().ProbeChassis(ctx)
+}
+
 func (in localInspector) Doctor(ctx context.Context) (*api.DoctorReport, error) {
 	report := doctor.Run(ctx, in.Engine, doctor.Options{})
 	if errors.Is(ctx.Err(), context.Canceled) {

@@ -239,7 +239,7 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 		case dst.gateway != nil:
 			hosts = append(hosts, newExternalHost(a))
 		default:
-			hosts = append(hosts, host{kind: hostOutside, addr: a})
+			hosts = append(hosts, host{kind: hostOutsideSample, addr: a})
 		}
 	}
 	return hosts

@@ -13,25 +13,25 @@ import (
 type hostKind int
 
 const (
-	hostExternal     hostKind = iota // an address that is not in the VPC, with or without a gateway to it
-	hostOutside                      // an address that stands for the endpoint "outside", so routes do not apply
-	hostGuest                        // an attachment
-	hostFree                         // an address of a tier that no attachment or virtual IP has
-	hostUnheld                       // a virtual IP without attachments, or an address that is routed to it
-	hostFrontend                     // a VIP or a public address, which NAT translates
-	hostPeer                         // an address behind a peering
-	hostResolverLink                 // an address on the link to the VPC's resolver; see isResolver
+	hostExternal      hostKind = iota // an address that is not in the VPC, with or without a gateway to it
+	hostOutsideSample                 // an address that stands for the endpoint "outside", so routes do not apply
+	hostGuest                         // an attachment
+	hostUnassigned                    // an address of a tier that no attachment or virtual IP has
+	hostUnheld                        // a virtual IP without attachments, or an address that is routed to it
+	hostFrontend                      // a VIP or a public address, which NAT translates
+	hostPeer                          // an address behind a peering
+	hostResolverLink                  // an address on the link to the VPC's resolver; see isResolver
 )
 
 // host is the source or destination of a packet: one address, and who has it. For example:
 //
-//	endpoint of the query   kind           addr           other fields
-//	web-1                   hostGuest      10.0.1.10      tier web, guest.attachment web-1
-//	10.0.1.99               hostFree       10.0.1.99      tier web
-//	203.0.113.5             hostFrontend   203.0.113.5    gateway internet, frontend.resource "FloatingIP www"
-//	198.51.100.7            hostExternal   198.51.100.7   gateway internet
-//	outside                 hostOutside    192.0.2.1
-//	10.1.0.10               hostPeer       10.1.0.10      peer.vpc shop
+//	endpoint of the query   kind                addr           other fields
+//	web-1                   hostGuest           10.0.1.10      tier web, guest.attachment web-1
+//	10.0.1.99               hostUnassigned      10.0.1.99      tier web
+//	203.0.113.5             hostFrontend        203.0.113.5    gateway internet, frontend.resource "FloatingIP www"
+//	198.51.100.7            hostExternal        198.51.100.7   gateway internet
+//	outside                 hostOutsideSample   192.0.2.1
+//	10.1.0.10               hostPeer            10.1.0.10      peer.vpc shop
 //
 // If several attachments can use an address, as with a virtual IP, there is one host for each.
 type host struct {
@@ -181,7 +181,7 @@ func (t *tracer) findOwner(a netip.Addr) host {
 		}
 	}
 	if entry, _ := t.table.Lookup(a); entry.Type == model.RouteTier {
-		return host{kind: hostFree, addr: a, tier: entry.Owner.Metadata.Name}
+		return host{kind: hostUnassigned, addr: a, tier: entry.Owner.Metadata.Name}
 	}
 	return newExternalHost(a)
 }

@@ -37,7 +37,7 @@ func (t *tracer) resolveDestination(a netip.Addr) ([]host, error) {
 	if err != nil {
 		return nil, err
 	}
-	if holders := t.table.Holders(a); len(holders) > 0 && hosts[0].kind == hostFree {
+	if holders := t.table.Holders(a); len(holders) > 0 && hosts[0].kind == hostUnassigned {
 		return listAllowedHosts(holders, a), nil
 	}
 	return hosts, nil
@@ -56,7 +56,7 @@ func (t *tracer) resolveSource(a netip.Addr) ([]host, error) {
 		hosts = append(hosts, found...)
 	}
 	forgers := senders.Forgers
-	hasUser := len(hosts) > 0 && hosts[0].kind != hostFree
+	hasUser := len(hosts) > 0 && hosts[0].kind != hostUnassigned
 	switch {
 	case hasUser:
 		forgers = slices.Concat(senders.Guests, forgers)

@@ -218,7 +218,7 @@ func checkWalks(r *api.TraceReport, from []host, dst host, walks []*walk) error 
 		src = from[0]
 	}
 	isForged := func(w *walk) bool { return w.From.Forged }
-	hasSender := src.kind != hostFree || slices.ContainsFunc(walks, isForged)
+	hasSender := src.kind != hostUnassigned || slices.ContainsFunc(walks, isForged)
 	switch {
 	case len(walks) > 0 && hasSender:
 		return nil

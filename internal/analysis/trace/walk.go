@@ -74,7 +74,7 @@ func (w *walk) isAtAttachment(h api.TraceHop) bool {
 // tracePacket returns the paths of one packet: one for each backend if it is balanced.
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 	switch {
-	case src.kind == hostFree || src.kind == hostUnheld:
+	case src.kind == hostUnassigned || src.kind == hostUnheld:
 		return []*walk{t.newUnsentWalk(src, dst, h, fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr))}, nil
 	case src.kind == hostResolverLink:
 		return []*walk{t.newUnsentWalk(src, dst, h, reach.ResolverSourceLoss)}, nil
@@ -140,7 +140,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	}
 	// The report shows v. The cross-check needs actual, because ovn-trace always follows routes.
 	v := actual
-	if dst.kind == hostOutside {
+	if dst.kind == hostOutsideSample {
 		v, err = t.walkRows(packet, simulate.WalkOptions{IgnoreRoutes: true})
 		if err != nil {
 			return nil, err
@@ -150,7 +150,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 		v.Outcome = api.OutcomeNoHost
 		v.Reason = ""
 	}
-	isAllowedOut := dst.kind == hostOutside && v.Outcome == api.OutcomeNoRoute
+	isAllowedOut := dst.kind == hostOutsideSample && v.Outcome == api.OutcomeNoRoute
 	leavesVPC := v.Outcome == api.OutcomeForwarded || isAllowedOut
 	w := &walk{
 		TracePath: api.TracePath{
@@ -300,7 +300,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 		return nil, nil
 	}
 	sent := received
-	opts := simulate.WalkOptions{NextHop: src.nextHop, Holder: src.holder(), IgnoreRoutes: src.kind == hostOutside}
+	opts := simulate.WalkOptions{NextHop: src.nextHop, Holder: src.holder(), IgnoreRoutes: src.kind == hostOutsideSample}
 	r := &api.TraceReply{Passes: true}
 
 	if dst.tier != "" {

@@ -40,6 +40,10 @@ SEED := $(OVN_VPC_TEST_SEED)
 LONG := $(OVN_VPC_TEST_LONG)
 export OVN_VPC_TEST_SEED := $(SEED)
 export OVN_VPC_TEST_LONG := $(LONG)
+# FULL=1 applies to `make test` and its three parts. All other targets always use the full level.
+FULL := $(OVN_VPC_TEST_FULL)
+export OVN_VPC_TEST_FULL := 1
+test test-namespaces test-internal test-rest: export OVN_VPC_TEST_FULL := $(FULL)
 
 # gotest runs `go test $(1)`. The tests share one build of the program, and
 # `make lint` runs vet. The summary shows failed tests, and only counts skipped ones.
@@ -53,95 +57,35 @@ WITH_TOOLS = PATH="$$PATH:$(CURDIR)/bin"
 # VERSION is that of bin/ovn-vpc, without the v. Only a recipe that depends on build can use it.
 VERSION = $(shell bin/ovn-vpc --version | sed -n '1s/^ovn-vpc v//p')
 
+# help lists the targets that have a ## comment, under the headings that start with ##@.
 .PHONY: help
-help: ## show the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.*## ' '/^##@ / {printf "%s%s:\n", gap, substr($$0, 5); gap = "\n"} /^[a-z-]+:.*## / {printf "  make %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-.PHONY: setup
-setup: ## install missing Debian packages (uses sudo unless run as root)
-	@hack/setup.sh
-
-.PHONY: setup-sandbox
-setup-sandbox: ## install only the packages that ovn-vpc sandbox needs
-	@hack/setup.sh sandbox
-
-.PHONY: setup-compat
-setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
-	@hack/setup.sh compat $(SUITES)
-
-.PHONY: setup-node
-setup-node: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## install the npm packages and the browser that the tests need
-	@command -v chromium >/dev/null || hack/setup.sh browser
-
-.PHONY: setup-tofu
-setup-tofu: ## install OpenTofu as bin/tofu, unless tofu is on the PATH
-	@hack/install-tool.sh tofu
-
-%/$(NODE_MODULES): %/package-lock.json
-	@command -v npm >/dev/null || hack/setup.sh node
-	cd $* && npm ci --include=dev --ignore-scripts --no-audit --no-fund --no-update-notifier
-
-# The server embeds the compiled web console. The list includes directories, so that deleting a file causes a rebuild.
-$(CONSOLE_ASSETS): $(addprefix server/console/,$(NODE_MODULES) build.js tsconfig.json) $(shell find server/console/src ! -name '*.d.ts')
-	cd server/console && node build.js
-
-.PHONY: build-console
-build-console: $(CONSOLE_ASSETS) ## only compile the web console
+##@ Everyday
 
 .PHONY: build
 build: build-console ## build bin/ovn-vpc with the web console; installs Node.js if it is missing
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
 
-.PHONY: provider
-provider: build ## build the OpenTofu provider into bin/provider/
-	go build -C $(PROVIDER) -ldflags '-X main.version=v$(VERSION)' -o '$(CURDIR)/bin/provider/' .
+.PHONY: test
+test: prepare-tests ## run the tests; FULL=1 adds the browser and the slower tests, as in CI (uses sudo unless run as root)
+ifeq ($(shell id -u),0)
+	@$(call gotest,$(SLOW) ./...)
+else
+	@$(MAKE) --no-print-directory --keep-going -j1 test-namespaces test-internal test-rest
+endif
 
-.PHONY: install-provider
-install-provider: provider ## install the provider in ~/.terraform.d/plugins, where tofu init finds it
-	@hack/install-provider.sh '$(VERSION)'
+.PHONY: lint
+lint: bin/golangci-lint bin/actionlint lint-console ## run golangci-lint on both Go modules, actionlint and lint-console
+	bin/golangci-lint run
+	cd $(PROVIDER) && go mod tidy -diff && '$(CURDIR)/bin/golangci-lint' run
+	bin/actionlint .github/workflows/*.yml
 
-.PHONY: generate
-generate: ## regenerate the database models from nbdb/ovn-nb.ovsschema
-	rm -f nbdb/*.gen.go
-	go generate ./nbdb
-
-bin/gotestsum: Makefile
-	GOBIN='$(CURDIR)/bin' go install $(GOTESTSUM)
-
-bin/golangci-lint: Makefile
-	GOBIN='$(CURDIR)/bin' go install $(GOLANGCI_LINT)
-
-bin/actionlint: Makefile
-	GOBIN='$(CURDIR)/bin' go install $(ACTIONLINT)
-
-bin/nfpm: Makefile
-	GOBIN='$(CURDIR)/bin' go install $(NFPM)
-
-bin/cyclonedx-gomod: Makefile
-	GOBIN='$(CURDIR)/bin' go install $(CYCLONEDX_GOMOD)
-
-bin/govulncheck: Makefile
-	GOBIN='$(CURDIR)/bin' go install $(GOVULNCHECK)
-
-bin/tfplugindocs: Makefile
-	GOBIN='$(CURDIR)/bin' go install $(TFPLUGINDOCS)
-
-ARCHS := amd64 arm64
-# The other platforms of the CLI. They have no agent and no sandbox.
-CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
-IMAGE := ovn-vpc
-
-.PHONY: dist
-dist: build bin/nfpm bin/cyclonedx-gomod ## build packages, archives, SBOMs and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows
-	@hack/setup.sh dist
-	@VERSION='$(VERSION)' hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
-
-.PHONY: image
-image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it
-	CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o bin/image/ovn-vpc ./cmd/ovn-vpc
-	CGO_ENABLED=0 GOOS=linux hack/licenses.sh cmd/ovn-vpc bin/image
-	chmod -R a+rX bin/image
-	docker build -f packaging/Dockerfile -t '$(IMAGE)' bin/image
+.PHONY: docs
+docs: ## regenerate the reference pages and the command output in the documentation
+	go test ./cmd/ovn-vpc/cli -run '^TestDocs' -update
+	go test ./test/docs -update
 
 .PHONY: demo
 demo: ## run two VPCs on hypervisors in network namespaces (uses sudo unless run as root)
@@ -153,38 +97,26 @@ demo: ## run two VPCs on hypervisors in network namespaces (uses sudo unless run
 console: setup-sandbox build ## serve the web console for a sandbox with an example; PORT=N sets the port
 	@hack/console/run.sh '$(CURDIR)/bin'
 
-.PHONY: screenshot
-screenshot: setup-node lab-up ## start the lab, and update the README's screenshot of its console
-	CHROMIUM=$$(command -v chromium) node test/console/screenshot.js docs/images/topology.png
+.PHONY: clean
+clean: ## remove the build results
+	rm -rf bin dist site $(dir $(CONSOLE_ASSETS))
 
-.PHONY: lab-up
-lab-up: build-console ## start the Docker Compose lab
-	@hack/setup.sh engine
-	@hack/lab.sh up
+##@ More tests
 
-.PHONY: lab-demo
-lab-demo: ## run the demo in the lab
-	@hack/lab.sh demo
+# Below the full level, no test needs the web console, so Node.js is not installed.
+.PHONY: prepare-tests
+prepare-tests: setup bin/gotestsum $(if $(filter 1,$(FULL) $(LONG)),setup-full build-console)
+	go build -o bin/ovn-vpc ./cmd/ovn-vpc
 
-.PHONY: lab-test
-lab-test: build bin/gotestsum ## test the tutorial, a hypervisor restart and the demo in the lab
-	@hack/lab.sh test
-
-.PHONY: lab-down
-lab-down: ## stop the lab and keep its databases
-	@hack/lab.sh down
-
-.PHONY: lab-purge
-lab-purge: ## stop the lab and delete its volumes, image and private Docker engine
-	@hack/lab.sh purge
-
-.PHONY: test
-test: setup setup-node build bin/gotestsum ## run the tests; LONG=1 adds the slow ones, SEED=N changes the seed (uses sudo unless run as root)
-ifeq ($(shell id -u),0)
-	@$(call gotest,$(SLOW) ./...)
-else
-	@$(MAKE) --no-print-directory --keep-going -j1 test-namespaces test-unit
-endif
+# These three stages together run the same packages as `make test`.
+.PHONY: test-namespaces test-internal test-rest
+test-namespaces: prepare-tests
+	@hack/as-root.sh true # asks for the password once, before the tests start in parallel
+	@$(call gotest,-exec "'$(CURDIR)/hack/as-root.sh'" $(SLOW) $$(go list ./... | grep -E '$(WIRE)'))
+test-internal: prepare-tests
+	@$(call gotest,./internal/...)
+test-rest: prepare-tests
+	@$(call gotest,$$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
 
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
@@ -195,15 +127,37 @@ STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
 	@SEED='$(SEED)' hack/test-all.sh $(STAGES)
 
-# These three stages together run the same packages as `make test`.
-.PHONY: test-namespaces test-internal test-rest
-test-namespaces: setup setup-node build bin/gotestsum
-	@hack/as-root.sh true # asks for the password once, before the tests start in parallel
-	@$(call gotest,-exec "'$(CURDIR)/hack/as-root.sh'" $(SLOW) $$(go list ./... | grep -E '$(WIRE)'))
-test-internal: setup build bin/gotestsum
-	@$(call gotest,./internal/...)
-test-rest: setup setup-node build bin/gotestsum
-	@$(call gotest,$$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
+.PHONY: test-race
+test-race: PROGRAM :=
+test-race: setup bin/gotestsum ## run the race detector on the concurrent packages; RACE=./... for all (root)
+	@CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
+
+.PHONY: test-compat
+test-compat: test-trixie test-sid ## run the version-dependent tests on OVN 25.03 and 26.03 (root)
+
+.PHONY: test-compat-short
+test-compat-short: setup build bin/gotestsum ## run the most version-dependent tests on OVN 26.03 (root)
+	@hack/setup.sh compat sid
+	@$(call gotest-on,sid,./test/pipeline $(COMPAT) -skip '$(SLOW_WIRE)')
+
+.PHONY: test-trixie
+test-trixie: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 25.03 (root)
+	@$(call gotest-on,trixie,$(COMPAT))
+	@OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest-on,trixie,./test/pipeline ./test/agent ./translate/match)
+	@$(call gotest-on,trixie,./test/cost -run TestCost/CommonChangesAreIncremental)
+
+.PHONY: test-sid
+test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 26.03 (root)
+	@$(call gotest-on,sid,./test/pipeline ./test/agent $(COMPAT) ./translate/match ./nbdb ./test/cost)
+	@$(call gotest-on,sid,./internal/engine ./internal/drift ./internal/analysis -run 'Datapaths|PortLimit|TestExplain')
+
+.PHONY: test-kernel
+test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
+	@hack/kernel/run.sh 90 '$(value RUN)' '^$(NOT_IN_VM)$$'
+
+.PHONY: test-kernel-short
+test-kernel-short: ## run a subset of test-kernel
+	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|RouterReplies|Fragments$$)'
 
 # These four stages together run the same tests as `make test-kernel`.
 .PHONY: test-kernel-wire test-kernel-groups test-kernel-external test-kernel-rest
@@ -215,6 +169,12 @@ test-kernel-external:
 	@hack/kernel/run.sh 60 '^TestExternal$$'
 test-kernel-rest:
 	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|TestExternal|$(NOT_IN_VM))$$'
+
+.PHONY: test-faults
+test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)
+	@$(call gotest,./test/audit/... ./test/faults/... -timeout 2h $(if $(COUNT),-cases $(COUNT)))
+	@grep -oE 'faults: [0-9]+ tried, [0-9]+ states checked, [0-9]+' bin/$@.json | \
+		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 
 .PHONY: test-provider test-provider-short
 test-provider: ## test the OpenTofu provider in long mode, and check its reference pages; installs OpenTofu if it is missing
@@ -240,43 +200,6 @@ test-hosts: dist ## follow the guides on Debian hosts with systemd, the deb pack
 	@hack/setup.sh hosts
 	go test -v -count=1 -vet=off -timeout 60m -tags hosts ./test/hosts
 
-.PHONY: test-compat-short
-test-compat-short: setup build bin/gotestsum ## run the most version-dependent tests on OVN 26.03 (root)
-	@hack/setup.sh compat sid
-	@$(call gotest-on,sid,./test/pipeline $(COMPAT) -skip '$(SLOW_WIRE)')
-
-.PHONY: test-unit
-test-unit: setup-node build bin/gotestsum ## run the tests that do not need root
-	@$(call gotest,$$(go list ./... | grep -Ev '$(WIRE)'))
-
-.PHONY: test-compat
-test-compat: test-trixie test-sid ## run the version-dependent tests on OVN 25.03 and 26.03 (root)
-
-.PHONY: test-trixie
-test-trixie: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 25.03 (root)
-	@$(call gotest-on,trixie,$(COMPAT))
-	@OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest-on,trixie,./test/pipeline ./test/agent ./translate/match)
-	@$(call gotest-on,trixie,./test/cost -run TestCost/CommonChangesAreIncremental)
-
-.PHONY: test-sid
-test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 26.03 (root)
-	@$(call gotest-on,sid,./test/pipeline ./test/agent $(COMPAT) ./translate/match ./nbdb ./test/cost)
-	@$(call gotest-on,sid,./internal/engine ./internal/drift ./internal/analysis -run 'Datapaths|PortLimit|TestExplain')
-
-.PHONY: test-kernel
-test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
-	@hack/kernel/run.sh 90 '$(value RUN)' '^$(NOT_IN_VM)$$'
-
-.PHONY: test-kernel-short
-test-kernel-short: ## run a subset of test-kernel
-	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|RouterReplies|Fragments$$)'
-
-.PHONY: test-faults
-test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)
-	@$(call gotest,./test/audit/... ./test/faults/... -timeout 2h $(if $(COUNT),-cases $(COUNT)))
-	@grep -oE 'faults: [0-9]+ tried, [0-9]+ states checked, [0-9]+' bin/$@.json | \
-		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
-
 # go test -fuzz takes one target at a time.
 FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall \
 	server:FuzzAllocatedBytes internal/agent/dns/resolver:FuzzHandle internal/agent/openflow:FuzzReceive internal/agent/observe:FuzzParseHeader
@@ -289,52 +212,7 @@ fuzz: ## fuzz the parsers, for FUZZTIME=10s each
 		go test -vet=off -run '^$$' -fuzz "^$${target#*:}$$" -fuzztime $(FUZZTIME) "./$${target%:*}" || failed="$$failed $$target"; \
 	done; [ -z "$$failed" ] || { echo "make fuzz: failed:$$failed" >&2; exit 1; }
 
-.PHONY: test-race
-test-race: PROGRAM :=
-test-race: setup bin/gotestsum ## run the race detector on the concurrent packages; RACE=./... for all (root)
-	@CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
-
-.PHONY: lint
-lint: bin/golangci-lint bin/actionlint lint-console ## run golangci-lint on both Go modules, actionlint and lint-console
-	bin/golangci-lint run
-	cd $(PROVIDER) && go mod tidy -diff && '$(CURDIR)/bin/golangci-lint' run
-	bin/actionlint .github/workflows/*.yml
-
-.PHONY: lint-console
-lint-console: build-console ## generate the console's API types, and check its types and formatting
-	go run ./hack/openapi | (cd server/console && npx openapi-typescript -o src/openapi.d.ts)
-	cd server/console && npm run --silent lint
-
-.PHONY: audit
-audit: bin/govulncheck ## look up known vulnerabilities of both Go modules and of all npm packages
-	@command -v npm >/dev/null || hack/setup.sh node
-	@failed=; \
-	for dir in . $(PROVIDER); do \
-		echo "== govulncheck in $$dir"; \
-		bin/govulncheck -C $$dir ./... || failed="$$failed $$dir"; \
-	done; \
-	for dir in $$(git ls-files '*package-lock.json' | xargs dirname); do \
-		echo "== npm audit in $$dir"; \
-		npm audit --include=dev --prefix $$dir || failed="$$failed $$dir"; \
-	done; [ -z "$$failed" ] || { echo "make audit: failed:$$failed" >&2; exit 1; }
-
-.PHONY: docs
-docs: ## regenerate the reference pages and the command output in the documentation
-	go test ./cmd/ovn-vpc/cli -run '^TestDocs' -update
-	go test ./test/docs -update
-
-.PHONY: docs-site
-docs-site: ## build the documentation as a searchable site in site/, and check its links
-	@hack/install-tool.sh mdbook
-	@hack/install-tool.sh lychee
-	rm -rf bin/book
-	go run ./hack/docsite bin/book
-	$(WITH_TOOLS) mdbook build hack/docsite
-	$(WITH_TOOLS) lychee --offline --include-fragments --no-progress 'site/**/*.html'
-
-.PHONY: provider-docs
-provider-docs: setup-tofu provider bin/tfplugindocs ## regenerate the reference pages of the OpenTofu provider
-	@$(WITH_TOOLS) hack/provider-docs.sh update
+##@ Benchmarks
 
 SCALE ?= 1
 
@@ -352,6 +230,148 @@ test-bench: ## check at a small scale that the benchmark works (root)
 microbench: ## run the Go benchmarks of single packages
 	go test -run '^$$' -bench . -benchmem $$(go list ./... | grep -v /hack/bench)
 
-.PHONY: clean
-clean: ## remove the build results
-	rm -rf bin dist site $(dir $(CONSOLE_ASSETS))
+##@ Docker Compose lab
+
+.PHONY: lab-up
+lab-up: build-console ## start the Docker Compose lab
+	@hack/setup.sh engine
+	@hack/lab.sh up
+
+.PHONY: lab-demo
+lab-demo: ## run the demo in the lab
+	@hack/lab.sh demo
+
+.PHONY: lab-test
+lab-test: build bin/gotestsum ## test the tutorial, a hypervisor restart and the demo in the lab
+	@hack/lab.sh test
+
+.PHONY: lab-down
+lab-down: ## stop the lab and keep its databases
+	@hack/lab.sh down
+
+.PHONY: lab-purge
+lab-purge: ## stop the lab and delete its volumes, image and private Docker engine
+	@hack/lab.sh purge
+
+.PHONY: screenshot
+screenshot: setup-full lab-up ## start the lab, and update the README's screenshot of its console
+	CHROMIUM=$$(command -v chromium) node test/console/screenshot.js docs/images/topology.png
+
+##@ Web console, provider and generated files
+
+# The server embeds the compiled web console. The list includes directories, so that deleting a file causes a rebuild.
+$(CONSOLE_ASSETS): $(addprefix server/console/,$(NODE_MODULES) build.js tsconfig.json) $(shell find server/console/src ! -name '*.d.ts')
+	cd server/console && node build.js
+
+.PHONY: build-console
+build-console: $(CONSOLE_ASSETS) ## only compile the web console
+
+.PHONY: lint-console
+lint-console: build-console ## generate the console's API types, and check its types and formatting
+	go run ./hack/openapi | (cd server/console && npx openapi-typescript -o src/openapi.d.ts)
+	cd server/console && npm run --silent lint
+
+.PHONY: provider
+provider: build ## build the OpenTofu provider into bin/provider/
+	go build -C $(PROVIDER) -ldflags '-X main.version=v$(VERSION)' -o '$(CURDIR)/bin/provider/' .
+
+.PHONY: install-provider
+install-provider: provider ## install the provider in ~/.terraform.d/plugins, where tofu init finds it
+	@hack/install-provider.sh '$(VERSION)'
+
+.PHONY: provider-docs
+provider-docs: setup-tofu provider bin/tfplugindocs ## regenerate the reference pages of the OpenTofu provider
+	@$(WITH_TOOLS) hack/provider-docs.sh update
+
+.PHONY: docs-site
+docs-site: ## build the documentation as a searchable site in site/, and check its links
+	@hack/install-tool.sh mdbook
+	@hack/install-tool.sh lychee
+	rm -rf bin/book
+	go run ./hack/docsite bin/book
+	$(WITH_TOOLS) mdbook build hack/docsite
+	$(WITH_TOOLS) lychee --offline --include-fragments --no-progress 'site/**/*.html'
+
+.PHONY: generate
+generate: ## regenerate the database models from nbdb/ovn-nb.ovsschema
+	rm -f nbdb/*.gen.go
+	go generate ./nbdb
+
+##@ Releases
+
+ARCHS := amd64 arm64
+# The other platforms of the CLI. They have no agent and no sandbox.
+CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
+IMAGE := ovn-vpc
+
+.PHONY: dist
+dist: build bin/nfpm bin/cyclonedx-gomod ## build packages, archives, SBOMs and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows
+	@hack/setup.sh dist
+	@VERSION='$(VERSION)' hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
+
+.PHONY: image
+image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it
+	CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o bin/image/ovn-vpc ./cmd/ovn-vpc
+	CGO_ENABLED=0 GOOS=linux hack/licenses.sh cmd/ovn-vpc bin/image
+	chmod -R a+rX bin/image
+	docker build -f packaging/Dockerfile -t '$(IMAGE)' bin/image
+
+.PHONY: audit
+audit: bin/govulncheck ## look up known vulnerabilities of both Go modules and of all npm packages
+	@command -v npm >/dev/null || hack/setup.sh node
+	@failed=; \
+	for dir in . $(PROVIDER); do \
+		echo "== govulncheck in $$dir"; \
+		bin/govulncheck -C $$dir ./... || failed="$$failed $$dir"; \
+	done; \
+	for dir in $$(git ls-files '*package-lock.json' | xargs dirname); do \
+		echo "== npm audit in $$dir"; \
+		npm audit --include=dev --prefix $$dir || failed="$$failed $$dir"; \
+	done; [ -z "$$failed" ] || { echo "make audit: failed:$$failed" >&2; exit 1; }
+
+##@ Setup (the other targets install what they need)
+
+.PHONY: setup
+setup: ## install OVN and the other Debian packages that make test needs (uses sudo unless run as root)
+	@hack/setup.sh
+
+.PHONY: setup-full
+setup-full: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## also install Node.js, Chromium, promtool and the npm packages of the tests
+	@hack/setup.sh full
+
+.PHONY: setup-sandbox
+setup-sandbox: ## install only the packages that ovn-vpc sandbox needs
+	@hack/setup.sh sandbox
+
+.PHONY: setup-compat
+setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
+	@hack/setup.sh compat $(SUITES)
+
+.PHONY: setup-tofu
+setup-tofu: ## install OpenTofu as bin/tofu, unless tofu is on the PATH
+	@hack/install-tool.sh tofu
+
+%/$(NODE_MODULES): %/package-lock.json
+	@command -v npm >/dev/null || hack/setup.sh node
+	cd $* && npm ci --include=dev --ignore-scripts --no-audit --no-fund --no-update-notifier
+
+bin/gotestsum: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(GOTESTSUM)
+
+bin/golangci-lint: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(GOLANGCI_LINT)
+
+bin/actionlint: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(ACTIONLINT)
+
+bin/nfpm: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(NFPM)
+
+bin/cyclonedx-gomod: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(CYCLONEDX_GOMOD)
+
+bin/govulncheck: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(GOVULNCHECK)
+
+bin/tfplugindocs: Makefile
+	GOBIN='$(CURDIR)/bin' go install $(TFPLUGINDOCS)

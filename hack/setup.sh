@@ -1,11 +1,11 @@
 #!/bin/bash
 # Installs missing Debian packages that the project needs.
 #
-#   hack/setup.sh          OVN, Open vSwitch and the tools of the tests
+#   hack/setup.sh          OVN, Open vSwitch and the tools of "make test"
+#   hack/setup.sh full     also Node.js, Chromium and promtool, for "make test FULL=1"
 #   hack/setup.sh sandbox  only OVN's databases and ovn-northd
 #   hack/setup.sh demo     only OVN, Open vSwitch and the tools of the demo
 #   hack/setup.sh node     only Node.js and npm, which build the web console
-#   hack/setup.sh browser  only Chromium, which tests it
 #   hack/setup.sh download only the tools with which install-tool.sh downloads and unpacks a program
 #   hack/setup.sh dist     only the tools of dist.sh
 #   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
@@ -28,15 +28,10 @@ demo_packages=("${sandbox_packages[@]}" ovn-host openvswitch-switch iputils-ping
 packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils musl-tools)
 # busybox-static works too, and conflicts with busybox.
 command -v busybox >/dev/null || packages+=(busybox)
-# promtool tests the alert rules. It is part of the package prometheus until Debian 12.
-if ! command -v promtool >/dev/null; then
-	if grep -qs '^12\.' /etc/debian_version; then packages+=(prometheus); else packages+=(promtool); fi
-fi
 # Debian's Node.js would conflict with one from another source.
 node_packages=()
 command -v node >/dev/null || node_packages+=(nodejs)
 command -v npm >/dev/null || node_packages+=(npm)
-packages+=("${node_packages[@]}")
 suites=(trixie sid)
 # `compat SUITE...` unpacks only the given suites.
 if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
@@ -44,9 +39,9 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | browser | compat | demo | dist | download | engine | hosts | kernel | node | sandbox) ;;
+'' | compat | demo | dist | download | engine | full | hosts | kernel | node | sandbox) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
-*) echo "usage: $0 [browser|compat|demo|dist|download|engine|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
+*) echo "usage: $0 [compat|demo|dist|download|engine|full|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 host_images_script=${0%setup.sh}hosts-images.sh
@@ -159,8 +154,13 @@ dist)
 download)
 	packages=(ca-certificates curl unzip zstd)
 	;;
-browser)
-	packages=(chromium fonts-dejavu-core)
+full)
+	packages+=("${node_packages[@]}")
+	command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
+	# promtool tests the alert rules. It is part of the package prometheus until Debian 12.
+	if ! command -v promtool >/dev/null; then
+		if grep -qs '^12\.' /etc/debian_version; then packages+=(prometheus); else packages+=(promtool); fi
+	fi
 	;;
 compat)
 	for suite in "${suites[@]}"; do is_unpacked "$suite" || to_unpack+=("$suite"); done

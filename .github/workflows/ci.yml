@@ -17,7 +17,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [lint, docs-site, test, test-compat-short, test-kernel-short, test-provider-short]
+        target:
+          - lint
+          - docs-site
+          # Together, these three are `make test FULL=1`.
+          - test-namespaces FULL=1
+          - test-internal FULL=1
+          - test-rest FULL=1
+          - test-race
+          - test-compat-short
+          - test-kernel-short
+          - test-provider-short
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     # The make targets install Debian packages and create network namespaces.

@@ -46,7 +46,7 @@ source=${PWD@Q}
 ovn_root=${ovn_root@Q}
 pattern=${pattern@Q}
 skip=${skip@Q}
-export OVN_VPC_TEST_SEED=${OVN_VPC_TEST_SEED:-} OVN_VPC_TEST_LONG=${OVN_VPC_TEST_LONG:-}
+export OVN_VPC_TEST_FULL=1 OVN_VPC_TEST_SEED=${OVN_VPC_TEST_SEED:-} OVN_VPC_TEST_LONG=${OVN_VPC_TEST_LONG:-}
 END
 (cd "$initramfs" && find . | cpio --quiet -o -H newc) >"$work/initrd"
 

@@ -20,15 +20,18 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // processTimeout limits the startup and the shutdown of a server.
 const processTimeout = time.Minute
 
 // Build returns the path of the ovn-vpc binary. It uses $OVN_VPC_TEST_PROGRAM, which the Makefile
-// sets, or else builds the module in the directory root.
+// sets, or else builds the module in the directory root. Under -short, it skips the test.
 func Build(t testing.TB, root string) string {
 	t.Helper()
+	testflag.SkipIfShort(t, "needs the ovn-vpc program")
 	if path := os.Getenv("OVN_VPC_TEST_PROGRAM"); path != "" {
 		return path
 	}

@@ -10,11 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // runSetup runs the script as a normal user whose PATH has only the given programs, which do nothing.
 func runSetup(t *testing.T, mode, programs string) (string, error) {
+	testflag.SkipIfShort(t, "needs bash")
 	dir := t.TempDir()
 	for program := range strings.FieldsSeq(programs + " grep") {
 		require.NoError(t, os.Symlink("/bin/true", filepath.Join(dir, program)))
@@ -33,6 +34,16 @@ func TestSetupContinuesIfProgramsArePresent(t *testing.T) {
 	out, err := runSetup(t, "demo", ovnPrograms+" ping ethtool curl")
 	require.NoError(t, err, out)
 	require.Empty(t, out)
+}
+
+func TestOnlyFullLevelNeedsBrowserAndPrometheus(t *testing.T) {
+	const programs = ovnPrograms + " ping ethtool curl ip tcpdump jq dhclient keepalived dig musl-gcc busybox"
+	out, err := runSetup(t, "", programs)
+	require.NoError(t, err, out)
+
+	out, err = runSetup(t, "full", programs)
+	require.Error(t, err)
+	require.Contains(t, out, "setup: these programs are missing: node npm chromium promtool\n")
 }
 
 func TestSetupNamesMissingPrograms(t *testing.T) {

@@ -1,10 +1,15 @@
 // Package testflag holds the settings that all tests share.
 //
-// By default tests use a fixed seed and few random cases. Two environment
-// variables change that:
+// There are three levels of tests, and each includes the previous one:
+//
+//	go test -short        short level: only the tests that need nothing but Go
+//	go test               default level: also OVN and real packets
+//	OVN_VPC_TEST_FULL=1   full level, as in CI: also the browser, promtool and the slower tests
+//
+// Tests use a fixed seed and few random cases. Two more variables change that:
 //
 //	OVN_VPC_TEST_SEED=N   seed for all random input, a positive integer (default 1)
-//	OVN_VPC_TEST_LONG=1   long mode: full case counts and the slow tests
+//	OVN_VPC_TEST_LONG=1   long mode: the full level with many more cases, and the slowest tests
 //
 // Every package with tests imports this package. The import seeds rapid and
 // defines the flags -cases and -update, so that `go test ./... -update` works.
@@ -28,6 +33,7 @@ import (
 
 const (
 	seedEnv = "OVN_VPC_TEST_SEED"
+	fullEnv = "OVN_VPC_TEST_FULL"
 	longEnv = "OVN_VPC_TEST_LONG"
 )
 
@@ -60,16 +66,41 @@ func Seed() uint64 {
 	return seed
 }
 
+// isEnabled reports whether an environment variable is 1. It panics if the value is invalid.
+func isEnabled(variable string) bool {
+	text := cmp.Or(os.Getenv(variable), "0")
+	enabled, err := strconv.ParseBool(text)
+	if err != nil {
+		panic(fmt.Sprintf("%s=%s: must be 0 or 1", variable, text))
+	}
+	return enabled
+}
+
+// SkipIfShort skips the test under -short. The reason completes the sentence "The test ...", as in
+// "needs OVN". The test is skipped even if the host has what it needs, so that -short runs the same
+// tests everywhere.
+func SkipIfShort(t testing.TB, reason string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(reason + "; runs without -short")
+	}
+}
+
+// Full reports whether the tests run at the full level, which long mode implies. It panics if
+// OVN_VPC_TEST_FULL is invalid.
+func Full() bool { return isEnabled(fullEnv) || Long() }
+
+// FullOnly skips the test below the full level.
+func FullOnly(t testing.TB) {
+	t.Helper()
+	if !Full() {
+		t.Skip("runs in make test FULL=1, or with " + fullEnv + "=1")
+	}
+}
+
 // Long reports whether long mode is on. It panics if OVN_VPC_TEST_LONG is
 // invalid.
-func Long() bool {
-	text := cmp.Or(os.Getenv(longEnv), "0")
-	long, err := strconv.ParseBool(text)
-	if err != nil {
-		panic(fmt.Sprintf("%s=%s: must be 0 or 1", longEnv, text))
-	}
-	return long
-}
+func Long() bool { return isEnabled(longEnv) }
 
 // LongOnly skips the test unless long mode is on. The summary of `make test`
 // lists the test as skipped.
@@ -80,28 +111,28 @@ func LongOnly(t testing.TB) {
 	}
 }
 
-// Size returns long in long mode and short otherwise.
-func Size[T any](short, long T) T {
+// Size returns long in long mode and normal otherwise.
+func Size[T any](normal, long T) T {
 	if Long() {
 		return long
 	}
-	return short
+	return normal
 }
 
 // Cases returns the number of random cases to try: the value of -cases if it
-// is set, and Size(short, long) otherwise. Call it from within a test.
-func Cases(short, long int) int {
+// is set, and Size(normal, long) otherwise. Call it from within a test.
+func Cases(normal, long int) int {
 	if *cases > 0 {
 		return *cases
 	}
-	return Size(short, long)
+	return Size(normal, long)
 }
 
-// Check is rapid.Check with Cases(short, long) cases, for slow properties. It
+// Check is rapid.Check with Cases(normal, long) cases, for slow properties. It
 // changes a global setting of rapid, so it panics in a parallel test.
-func Check(t *testing.T, short, long int, property func(*rapid.T)) {
+func Check(t *testing.T, normal, long int, property func(*rapid.T)) {
 	t.Helper()
-	count := strconv.Itoa(Cases(short, long))
+	count := strconv.Itoa(Cases(normal, long))
 	t.Setenv("RAPID_CHECKS", count) // Setenv is the call that rejects parallel tests.
 	checks := flag.Lookup("rapid.checks").Value
 	defer checks.Set(checks.String())

@@ -17,12 +17,28 @@ import (
 )
 
 func TestLongModeSelectsSize(t *testing.T) {
-	for value, want := range map[string]string{"": "short", "0": "short", "1": "long"} {
+	for value, want := range map[string]string{"": "normal", "0": "normal", "1": "long"} {
 		t.Setenv("OVN_VPC_TEST_LONG", value)
-		require.Equal(t, want, testflag.Size("short", "long"))
+		require.Equal(t, want, testflag.Size("normal", "long"))
 	}
 	t.Setenv("OVN_VPC_TEST_LONG", "yes")
 	require.Panics(t, func() { testflag.Long() })
+}
+
+func TestFullLevelComesFromEnvironment(t *testing.T) {
+	for _, c := range []struct {
+		full, long string
+		want       bool
+	}{
+		{full: "", long: "", want: false},
+		{full: "0", long: "0", want: false},
+		{full: "1", long: "0", want: true},
+		{full: "0", long: "1", want: true},
+	} {
+		t.Setenv("OVN_VPC_TEST_FULL", c.full)
+		t.Setenv("OVN_VPC_TEST_LONG", c.long)
+		require.Equal(t, c.want, testflag.Full(), "%+v", c)
+	}
 }
 
 func TestSeedComesFromEnvironment(t *testing.T) {

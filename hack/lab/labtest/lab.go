@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // KernelDatapath reports whether test labs use the kernel datapath.
@@ -21,6 +22,7 @@ func KernelDatapath() bool { return os.Getenv("OVN_VPC_TEST_DATAPATH") == "kerne
 // directory.
 func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 	t.Helper()
+	testflag.SkipIfShort(t, "needs OVN and root")
 	require.NoError(t, lab.Sweep(t.Context()))
 	if o.Root == "" {
 		o.Root = Root()

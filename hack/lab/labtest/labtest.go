@@ -1,4 +1,5 @@
 // Package labtest starts sandboxes, clusters and labs for tests, and cleans them up afterward.
+// Under -short, it skips the test instead.
 package labtest
 
 import (
@@ -11,6 +12,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // RootEnv is the environment variable that selects the Debian root file system from which tests run
@@ -21,9 +23,11 @@ const RootEnv = "OVN_VPC_TEST_ROOT"
 func Root() string { return os.Getenv(RootEnv) }
 
 // NewTestCluster starts a three-server cluster that is purged when the test finishes. It requires
-// root.
+// root. Elections are slow, so it skips the test below the full level.
 func NewTestCluster(t testing.TB, o sandbox.Options) *lab.Cluster {
 	t.Helper()
+	testflag.SkipIfShort(t, "needs OVN and root")
+	testflag.FullOnly(t)
 	require.NoError(t, lab.Sweep(t.Context()))
 	o.Root, o.Dir, o.NBServers = Root(), TempDir(t), 3
 	c, err := lab.ClusterUp(t.Context(), o)
@@ -36,6 +40,7 @@ func NewTestCluster(t testing.TB, o sandbox.Options) *lab.Cluster {
 // TempDir(t) and o.Root to Root().
 func NewTestSandbox(t testing.TB, o sandbox.Options) *sandbox.Sandbox {
 	t.Helper()
+	testflag.SkipIfShort(t, "needs OVN")
 	if o.Root == "" {
 		o.Root = Root()
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // tempRoot contains all test directories, so that the programs of another OVN
@@ -159,6 +160,7 @@ func dial(t testing.TB, o Options) *Client {
 
 // copySchema copies a schema to a test directory and replaces pairs of strings in it.
 func copySchema(t testing.TB, path string, replacements ...string) string {
+	testflag.SkipIfShort(t, "needs OVN")
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
 	path = filepath.Join(newDir(t), "schema")

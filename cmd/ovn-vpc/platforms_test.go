@@ -8,12 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/go/packages"
 
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // TestProgramCompilesForOtherSystems checks the types of the program and all its dependencies.
 // That takes seconds, while "go build" and "go vet" take minutes for each system.
 func TestProgramCompilesForOtherSystems(t *testing.T) {
+	testflag.FullOnly(t)
 	for _, system := range []string{"darwin", "windows"} {
 		t.Run(system, func(t *testing.T) {
 			loaded, err := packages.Load(&packages.Config{

@@ -19,7 +19,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // findLabFiles returns the namespaces and the directory of a lab, if they still exist.
@@ -227,6 +227,7 @@ func requireKernelReplies(t *testing.T, client, server *lab.Guest) {
 }
 
 func TestLabsAreIndependent(t *testing.T) {
+	testflag.FullOnly(t)
 	ctx := t.Context()
 	a, b := labtest.NewTestLab(t, lab.Options{Hypervisors: 1}), labtest.NewTestLab(t, lab.Options{Hypervisors: 1})
 	require.NotEqual(t, a.NB(), b.NB())
@@ -259,6 +260,7 @@ func TestTraceReturnsOutputAndParseErrors(t *testing.T) {
 }
 
 func TestHypervisorRecoversFromCrash(t *testing.T) {
+	testflag.FullOnly(t)
 	ctx := t.Context()
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 2})
 	client, _ := plugPair(t, l)
@@ -278,6 +280,7 @@ func TestHypervisorRecoversFromCrash(t *testing.T) {
 
 // A restarted southbound database must listen on the underlay again.
 func TestHypervisorsReconnectAfterSouthboundRestart(t *testing.T) {
+	testflag.FullOnly(t)
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1})
 	require.NoError(t, l.Sandbox().Stop(t.Context(), "sb"))
 	require.NoError(t, l.Sandbox().Start(t.Context()))
@@ -286,6 +289,7 @@ func TestHypervisorsReconnectAfterSouthboundRestart(t *testing.T) {
 }
 
 func TestEchoDetectsACLChangeOnOpenConnection(t *testing.T) {
+	testflag.FullOnly(t)
 	ctx := t.Context()
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 2})
 	client, server := plugPair(t, l)
@@ -339,6 +343,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestSweepRemovesOnlyOrphanedLabs(t *testing.T) {
+	testflag.FullOnly(t)
 	kept := labtest.NewTestLab(t, lab.Options{Hypervisors: 1})
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env, cmd.Stderr = append(os.Environ(), orphanLabEnv+"=1"), os.Stderr
@@ -373,6 +378,7 @@ func TestSweepRemovesOnlyOrphanedLabs(t *testing.T) {
 }
 
 func TestUpRejectsInvalidOptions(t *testing.T) {
+	testflag.SkipIfShort(t, "needs OVN and root")
 	nonEmptyDir := labtest.TempDir(t)
 	require.NoError(t, os.WriteFile(filepath.Join(nonEmptyDir, "unrelated"), nil, 0o600))
 	for want, o := range map[string]lab.Options{
@@ -390,6 +396,8 @@ func TestUpRejectsInvalidOptions(t *testing.T) {
 }
 
 func TestLabCleansUpWhenInterrupted(t *testing.T) {
+	testflag.SkipIfShort(t, "needs OVN and root")
+	testflag.FullOnly(t)
 	before := listNamespaces(t)
 	interrupted := 0
 	for wait := 10 * time.Millisecond; wait < time.Second; wait = wait * 3 / 2 {
@@ -432,6 +440,7 @@ func TestPlugRejectsInvalidGuests(t *testing.T) {
 }
 
 func TestUnplugDisconnectsGuest(t *testing.T) {
+	testflag.FullOnly(t)
 	ctx := t.Context()
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 2})
 	client, server := plugPair(t, l)

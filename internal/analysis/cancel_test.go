@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // expiringContext is canceled after a number of calls of Err. Done never closes, so database
@@ -65,6 +66,7 @@ func cancelableVPC() string {
 func errorOf[T any](_ T, err error) error { return err }
 
 func TestQueriesStopWhenCanceled(t *testing.T) {
+	testflag.SkipIfShort(t, "is slow")
 	e := engine.New(engine.EmptyDatabase{}, "default", "cli")
 	a, set := e.Analyzer(), loadSpec(t, cancelableVPC())
 	for name, query := range map[string]func(context.Context) error{

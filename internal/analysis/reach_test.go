@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func acl(vpc, name, rules string) string {
@@ -124,6 +125,7 @@ func TestPlanReportsOpenedTraffic(t *testing.T) {
 }
 
 func TestPlanDiffsReachAtTheTierLimit(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t)
 	text := vpc("big", "10.0.0.0/8")
 	for i := range model.MaxTiers {

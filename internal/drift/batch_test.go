@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -77,6 +78,7 @@ func (f *fixture) requireSameAsOneSnapshot() []api.DriftFinding {
 }
 
 func TestBatchesRepairLikeOneSnapshot(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newCloudFixture(t)
 	good := f.dumpOVN()
 	f.nbctl("lr-del a-00 -- lr-del z-00 -- lr-del z-08 -- ls-del a-07/web")

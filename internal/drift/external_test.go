@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -102,6 +103,7 @@ func TestLostExternalRecordsKeepAllRows(t *testing.T) {
 }
 
 func TestRecoveryKeepsGatewaysGuarded(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newExternalFixture(t, sandbox.Options{})
 	southbound, guards := f.readSouthbound(), f.countGuards()
 	f.Len(guards, 3)

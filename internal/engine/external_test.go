@@ -30,6 +30,7 @@ func specOf[T model.Spec](f *fixture, resource string) T {
 }
 
 func TestRacesKeepExternalResourcesValid(t *testing.T) {
+	testflag.FullOnly(t)
 	oneLeft, allocate := connected+floatingIP("held", address12), editing(create(floatingIP("lab/f")))
 	assign, labTier := applying(floatingIP("f", "attachment: a")), tier("lab/t", "10.0.3.0/25")
 	races := map[string]race{

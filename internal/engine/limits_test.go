@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestOfferingLimitsAreEnforced(t *testing.T) {
@@ -24,6 +25,7 @@ func TestOfferingLimitsAreEnforced(t *testing.T) {
 }
 
 func TestPortLimitDependsOnEncapsulation(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, shop+tier("big", "10.0.128.0/17"))
 	f.requireRejected(attachments("a", "big", 2047), "2048", "2047", "VXLAN")
 	require.Contains(t, f.apply(attachments("a", "big", 2045)).Diagnostics.String(), "at most 2047")

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const tooManyMatches = "matches on a hypervisor"
@@ -91,6 +92,7 @@ func TestVPCAboveTheMatchLimitCanStillChange(t *testing.T) {
 }
 
 func TestRacesKeepTheMatchLimit(t *testing.T) {
+	testflag.FullOnly(t)
 	nearlyFull := withGroups(namingGroup("g", 50) + wideMembers(1, 6))
 	idle := withGroups(securityGroup("g") + securityGroup("h") + member("a", "big", "h") + wideMembers(1, 1))
 	runRaces(t, map[string]race{

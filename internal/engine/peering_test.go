@@ -175,6 +175,7 @@ func TestRacesKeepPeersFromOverlapping(t *testing.T) {
 }
 
 func TestRacesKeepBothSidesOfLinks(t *testing.T) {
+	testflag.FullOnly(t)
 	waiting, activate := opsVPC+peering("shop", "ops"), editing(create(peering("ops", "shop")))
 	hub := opsVPC + zooVPC + shopGateway + link("shop", "ops") + link("shop", "zoo")
 	races := map[string]race{

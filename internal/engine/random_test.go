@@ -135,6 +135,7 @@ func (g generator) drawEdit() engine.Edit {
 }
 
 func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
+	testflag.FullOnly(t)
 	const outstanding, attempts = 8, 30
 	f := newFixture(t, "")
 	for run := range testflag.Cases(3, 12) {
@@ -161,6 +162,7 @@ func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
 }
 
 func TestCacheAndSelectsGiveSameOutcomes(t *testing.T) {
+	testflag.FullOnly(t)
 	direct, cached := newFixture(t, randomBase), newFixture(t, randomBase)
 	now := time.Now()
 	for _, f := range []*fixture{direct, cached} {

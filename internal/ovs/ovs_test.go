@@ -18,7 +18,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -28,6 +28,7 @@ type pairs = map[string]string
 // startServer runs an ovsdb-server with a schema in which pairs of strings are
 // replaced. It returns a client, the process, and a function that runs ovsdb-client transact.
 func startServer(t *testing.T, database, schema string, replacements ...string) (*nbdb.Client, *os.Process, func(ops ...string)) {
+	testflag.SkipIfShort(t, "needs OVN")
 	dir := labtest.TempDir(t)
 	bin := &sandbox.Binaries{Root: labtest.Root(), Dir: dir}
 	data, err := os.ReadFile(labtest.Root() + "/usr/share/" + schema)

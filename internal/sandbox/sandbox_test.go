@@ -11,7 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestRestartKeepsDatabases(t *testing.T) {
@@ -60,6 +60,7 @@ func TestVXLANLimitsTunnelKeys(t *testing.T) {
 }
 
 func TestClusterSurvivesLossOfOneServer(t *testing.T) {
+	testflag.FullOnly(t)
 	ctx := t.Context()
 	s := labtest.NewTestSandbox(t, sandbox.Options{NBServers: 3})
 	require.Len(t, readPIDs(t, s), 5)
@@ -85,6 +86,7 @@ func TestNoNorthdStartsOnlyNorthbound(t *testing.T) {
 }
 
 func TestUpRejectsInvalidOptions(t *testing.T) {
+	testflag.SkipIfShort(t, "needs OVN")
 	ctx := t.Context()
 	nonEmptyDir := labtest.TempDir(t)
 	require.NoError(t, os.WriteFile(filepath.Join(nonEmptyDir, "unrelated"), nil, 0o600))
@@ -148,6 +150,7 @@ func TestFailedStartLeavesNoDaemons(t *testing.T) {
 }
 
 func TestMissingProgramsNameTheirPackages(t *testing.T) {
+	testflag.SkipIfShort(t, "needs OVN")
 	t.Setenv("PATH", t.TempDir())
 	_, err := sandbox.FindBinaries("", "", "ovsdb-server")
 	require.NoError(t, err, "system directories must be searched even if they are not in PATH")

@@ -3,6 +3,7 @@ package agent_test
 import (
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
+
+// defaultLevel lists the subtests of TestAgent that also run below the full level.
+var defaultLevel = []string{
+	"NetnsPlug", "DHCPConfiguresGuests", "InternalPlug", "TapPlug", "UpdatesInPlace", "HookResultsAreRecorded",
+	"PreservesUnmanagedInterfaces", "RepairsPlugsAndRemovesOrphans",
+}
 
 // TestAgent runs all subtests on one lab. Each subtest creates its own attachments, so it can also
 // run alone (-run TestAgent/TapPlug).
@@ -61,6 +68,9 @@ func TestAgent(t *testing.T) {
 		{"ExportsMetrics", f.testExportsMetrics},
 	} {
 		t.Run(subtest.name, func(t *testing.T) {
+			if !slices.Contains(defaultLevel, subtest.name) {
+				testflag.FullOnly(t)
+			}
 			t.Cleanup(func() { f.cleanUp(t) })
 			subtest.test(t)
 		})

@@ -11,10 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // TestAPI runs an agent on hv1, and its clients on hv2. The certificates are those of the production guide.
 func TestAPI(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, lab.Options{Hypervisors: 2})
 	dir := t.TempDir()
 	for _, args := range []string{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // runHostDoctor runs "doctor --host" on hv1, and returns one line for each finding.
@@ -58,6 +59,7 @@ func (f *fixture) waitForFinding(t *testing.T, pattern string) {
 
 // TestHostDoctorFindsFaults plants one fault at a time on a healthy hypervisor, and repairs it.
 func TestHostDoctorFindsFaults(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, lab.Options{Hypervisors: 1, PhysicalNetwork: "physnet1"})
 	hv, ctx := f.hypervisor(1), t.Context()
 	run := func(command string) func() {
@@ -163,6 +165,7 @@ func TestHostDoctorFindsFaults(t *testing.T) {
 }
 
 func TestHostDoctorKnowsThatDNSNeedsTheAgent(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, lab.Options{Hypervisors: 2})
 	setVPCFields := func(fields string) {
 		f.apply(t, strings.Replace(networkYAML, "mtu: 1400", "mtu: 1400, "+fields, 1))

@@ -19,7 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const (
@@ -37,10 +37,12 @@ func runPromtool(t *testing.T, stdin string, args ...string) {
 	cmd := exec.CommandContext(t.Context(), "promtool", args...)
 	cmd.Stdin = strings.NewReader(stdin)
 	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "make setup installs promtool\n%s", out)
+	require.NoError(t, err, "make setup-full installs promtool\n%s", out)
 }
 
 func TestRulesPassPromtool(t *testing.T) {
+	testflag.SkipIfShort(t, "needs promtool")
+	testflag.FullOnly(t)
 	runPromtool(t, "", "check", "rules", rulesFile)
 	runPromtool(t, "", "test", "rules", testsFile)
 }
@@ -55,6 +57,7 @@ func TestEveryAlertIsTestedAndDocumented(t *testing.T) {
 }
 
 func TestRulesUseExportedMetrics(t *testing.T) {
+	testflag.FullOnly(t) // It needs promtool.
 	binary := program.Build(t, "../..")
 	databases := labtest.NewTestSandbox(t, sandbox.Options{})
 	nb := databases.NB()

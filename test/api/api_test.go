@@ -30,7 +30,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-var requests = flag.Int("requests", testflag.Size(1000, 3000), "number of random requests")
+var requests = flag.Int("requests", countDefaultRequests(), "number of random requests")
+
+func countDefaultRequests() int {
+	if !testflag.Full() {
+		return 200
+	}
+	return testflag.Size(1000, 3000)
+}
 
 const (
 	// numWorkers is the number of concurrent clients.

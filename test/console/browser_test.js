@@ -1,4 +1,4 @@
-// Drives the console in headless Chromium. Run it with "go test ./test/console".
+// Drives the console in headless Chromium. Run it with "OVN_VPC_TEST_FULL=1 go test ./test/console".
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { apply, cli, createToken, launchBrowser, resource, run, Server, signIn, withPage } from "./fixture.js";

@@ -36,10 +36,12 @@ func newCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 
 // TestConsoleInBrowser runs browser_test.js.
 func TestConsoleInBrowser(t *testing.T) {
-	require.DirExists(t, "node_modules", "run make setup-node")
+	testflag.SkipIfShort(t, "needs Chromium")
+	testflag.FullOnly(t)
+	require.DirExists(t, "node_modules", "run make setup-full")
 	require.DirExists(t, root+"/server/console/static/assets", "run make build")
 	chromium, err := exec.LookPath("chromium")
-	require.NoError(t, err, "run make setup-node")
+	require.NoError(t, err, "run make setup-full")
 
 	ovn := labtest.NewTestSandbox(t, sandbox.Options{})
 	cmd := newCommand(t, "node", "browser_test.js")

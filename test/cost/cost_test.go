@@ -17,6 +17,7 @@ import (
 
 // The subtests share one build of the program.
 func TestCost(t *testing.T) {
+	testflag.FullOnly(t)
 	path := program.Build(t, "../..")
 	for name, test := range map[string]func(*testing.T, string){
 		"RecomputesDoNotExceedMinimum":  testRecomputes,

@@ -39,6 +39,7 @@ var (
 // TestCommandsPrintDocumentedOutput runs the console blocks of each page in one shell.
 // With -update it writes their output into the page.
 func TestCommandsPrintDocumentedOutput(t *testing.T) {
+	testflag.FullOnly(t)
 	for path, page := range readPages(t, "*.md", "docs/*.md", "docs/*/*.md") {
 		if !consoleBlock.MatchString(page) {
 			continue

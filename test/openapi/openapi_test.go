@@ -14,13 +14,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestThirdPartyToolsAcceptDocument(t *testing.T) {
+	testflag.SkipIfShort(t, "needs Node.js")
+	testflag.FullOnly(t)
 	modules, err := filepath.Abs("node_modules")
 	require.NoError(t, err)
-	require.DirExists(t, modules, "run make setup-node")
+	require.DirExists(t, modules, "run make setup-full")
 
 	ovn := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
 	server := program.Serve(t, program.Build(t, "../.."), "--nb", ovn.NB())

@@ -32,9 +32,21 @@ type fixture struct {
 	boundaries []netip.Addr
 }
 
+// countScenarios returns the number of random scenarios, given those of the full level and of long mode.
+func countScenarios(full, long int) int {
+	switch {
+	case testing.Short():
+		return testflag.Cases(1, long)
+	case !testflag.Full():
+		return testflag.Cases(full/4, long)
+	default:
+		return testflag.Cases(full, long)
+	}
+}
+
 // forEachVPC runs a check on both VPCs of each random scenario. A subtest is named for its VPC, which is named for its seed.
-func forEachVPC(t *testing.T, short, long int, check func(*fixture)) {
-	for i := range testflag.Cases(short, long) {
+func forEachVPC(t *testing.T, full, long int, check func(*fixture)) {
+	for i := range countScenarios(full, long) {
 		s := oracle.Generate(testflag.Seed() + uint64(i))
 		graph := loadGraph(t, s)
 		for _, vpc := range s.VPCs {
@@ -167,7 +179,8 @@ type coverage map[string]int
 // require fails if a kind did not occur, unless the test ran only some of its cases.
 func (c coverage) require(t *testing.T, kinds ...string) {
 	t.Log(c)
-	isPartial := testflag.Cases(0, 0) > 0 || strings.Contains(flag.Lookup("test.run").Value.String(), "/")
+	hasAllScenarios := testflag.Full() && !testing.Short() && testflag.Cases(0, 0) == 0
+	isPartial := !hasAllScenarios || strings.Contains(flag.Lookup("test.run").Value.String(), "/")
 	if isPartial || t.Failed() {
 		return
 	}

@@ -28,8 +28,8 @@ type edit struct {
 }
 
 // forEachEdit runs a check on one edit per topic of each random scenario.
-func forEachEdit(t *testing.T, short, long int, check func(*edit)) {
-	for i := range testflag.Cases(short, long) {
+func forEachEdit(t *testing.T, full, long int, check func(*edit)) {
+	for i := range countScenarios(full, long) {
 		s := oracle.Generate(testflag.Seed() + uint64(i))
 		graph := loadGraph(t, s)
 		for _, topic := range s.ListTopics() {

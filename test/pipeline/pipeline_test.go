@@ -40,6 +40,9 @@ type coverage map[string]int
 func TestPipelineAgreesWithOVN(t *testing.T) {
 	env := newTestEnv(t)
 	cases := testflag.Cases(minCasesForCoverage, 100)
+	if !testflag.Full() {
+		cases = testflag.Cases(3, 3)
+	}
 	seen := coverage{}
 	for i := range cases {
 		seed := testflag.Seed() + uint64(i)

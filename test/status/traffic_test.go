@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const publicSpecs = `
@@ -24,6 +25,7 @@ const publicSpecs = `
 `
 
 func TestGatewayAndBackendFollowTheirHost(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	l, e := startLab(t)
 	host := l.Hypervisors[1]

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // makefile has three stages. The stage "second" also runs the shell command in $ACTION.
@@ -29,6 +29,7 @@ type repository struct {
 }
 
 func newRepository(t *testing.T) *repository {
+	testflag.SkipIfShort(t, "needs bash, git and make")
 	r := &repository{t: t, dir: t.TempDir()}
 	script, err := os.ReadFile("../../hack/test-all.sh")
 	require.NoError(t, err)

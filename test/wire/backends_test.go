@@ -125,6 +125,7 @@ func (w *backendLab) waitForMonitors(t *testing.T, backend string, status ovs.Mo
 }
 
 func TestBackendThatIsNotRunningGetsNoConnections(t *testing.T) {
+	testflag.FullOnly(t)
 	w := newBackendLab(t)
 	require.Equal(t, lab.TimedOut, w.findLoss(t, checkedVIP), "OVN alone selects a backend that it has never probed")
 	w.runServer(t, 0)

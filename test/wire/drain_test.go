@@ -24,6 +24,7 @@ const (
 // TestGatewayChassis changes the chassis of a gateway while connections pass through it. The gateway starts on hv1.
 // A new gateway of the same name would prefer hv2.
 func TestGatewayChassis(t *testing.T) {
+	testflag.FullOnly(t)
 	w := &externalLab{wireLab: newWireLab(t, "physnet1")}
 	w.internet = w.addHost(t, 0, "203.0.113.1/24", "192.0.2.7/32")
 	w.apply(t, publicNetworkOn("hv1")+tierACLsYAML("shop", allowAll(), allowAll(), allowAll())+publicGatewayWith("")+

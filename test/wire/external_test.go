@@ -44,7 +44,7 @@ func TestExternal(t *testing.T) {
 		{"NATPaths", w.testNATPaths},
 		{"ServicePaths", w.testServicePaths},
 		{"DistributedFloatingIP", w.testDistributedFloatingIP},
-		{"MovingFloatingIP", w.testMovingFloatingIP},
+		{"MovingFloatingIP", runAtFullLevel(w.testMovingFloatingIP)},
 		{"SecondSubnet", runInLongMode(w.testSecondSubnet)},
 		{"PrivateGateways", w.testPrivateGateways},
 		{"NoAccessToPrivateAddresses", w.testNoAccessToPrivateAddresses},
@@ -53,32 +53,34 @@ func TestExternal(t *testing.T) {
 		{"NoLeaks", w.testNoLeaks},
 		{"NoLinkLocalServices", w.testNoLinkLocalServices},
 		{"VPNGuest", w.testVPNGuest},
-		{"HealthChecks", w.testHealthChecks},
+		{"HealthChecks", runAtFullLevel(w.testHealthChecks)},
 		{"VIPObeysACLs", w.testVIPObeysACLs},
 		{"NoBypassFromStatelessTier", w.testNoBypassFromStatelessTier},
 		{"NoReturnPathThroughVIP", w.testNoReturnPathThroughVIP},
-		{"SourcePolicies", w.testSourcePolicies},
-		{"NoBypassByMulticastMAC", w.testNoBypassByMulticastMAC},
-		{"NoBypassByConntrack", func(t *testing.T) { w.checkConntrackBypass(t, map[family]string{ipv4: "62", ipv6: "60"}) }},
-		{"NoBypassByMLD", w.testNoBypassByMLD},
-		{"NoBypassByFragmentation", w.testNoBypassByFragmentation},
+		{"SourcePolicies", runAtFullLevel(w.testSourcePolicies)},
+		{"NoBypassByMulticastMAC", runAtFullLevel(w.testNoBypassByMulticastMAC)},
+		{"NoBypassByConntrack", runAtFullLevel(func(t *testing.T) {
+			w.checkConntrackBypass(t, map[family]string{ipv4: "62", ipv6: "60"})
+		})},
+		{"NoBypassByMLD", runAtFullLevel(w.testNoBypassByMLD)},
+		{"NoBypassByFragmentation", runAtFullLevel(w.testNoBypassByFragmentation)},
 		{"NoBypassByTranslatedFragments", w.testNoBypassByTranslatedFragments},
-		{"InfrastructureBypassesACLs", w.testInfrastructureBypassesACLs},
+		{"InfrastructureBypassesACLs", runAtFullLevel(w.testInfrastructureBypassesACLs)},
 		{"DistributedRoutingPath", w.testDistributedRoutingPath},
-		{"PortForwardConnections", w.testPortForwardConnections},
+		{"PortForwardConnections", runAtFullLevel(w.testPortForwardConnections)},
 		{"LoadBalancerConnections", runInLongMode(w.testLoadBalancerConnections)},
 		{"ConnectionsWithoutFlush", runInLongMode(w.testConnectionsWithoutFlush)},
-		{"FloatingIPConnections", w.testFloatingIPConnections},
+		{"FloatingIPConnections", runAtFullLevel(w.testFloatingIPConnections)},
 		{"DistributedConnections", runInLongMode(w.testDistributedConnections)},
 		{"GatewayConnections", runInLongMode(w.testGatewayConnections)},
 		{"IPv6AddressChangesVPC", runInLongMode(w.testIPv6AddressChangesVPC)},
 		{"PublicTrafficDuringMigration", runInLongMode(w.testPublicTrafficDuringMigration)},
 		{"SNATForRoutedPrefix", runInLongMode(w.testSNATForRoutedPrefix)},
-		{"FloatingIPFollowsHolder", w.testFloatingIPFollowsHolder},
-		{"SharedGatewayAddress", w.testSharedGatewayAddress},
+		{"FloatingIPFollowsHolder", runAtFullLevel(w.testFloatingIPFollowsHolder)},
+		{"SharedGatewayAddress", runAtFullLevel(w.testSharedGatewayAddress)},
 		{"SharedAddresses", runInLongMode(w.testSharedAddresses)},
-		{"SessionAffinity", w.testSessionAffinity},
-		{"Failover", w.testFailover},
+		{"SessionAffinity", runAtFullLevel(w.testSessionAffinity)},
+		{"Failover", runAtFullLevel(w.testFailover)},
 	} {
 		t.Run(subtest.name, func(t *testing.T) {
 			w.flushConntrack(t)
@@ -86,6 +88,13 @@ func TestExternal(t *testing.T) {
 			subtest.test(t)
 		})
 		w.requireNoAbort(t)
+	}
+}
+
+func runAtFullLevel(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) {
+		testflag.FullOnly(t)
+		test(t)
 	}
 }
 

@@ -18,10 +18,12 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // TestLiveTraffic checks "drops" and "hits". Its subtests build on each other.
 func TestLiveTraffic(t *testing.T) {
+	testflag.FullOnly(t)
 	l := newLiveLab(t)
 	for _, subtest := range []struct {
 		name string

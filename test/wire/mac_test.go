@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestAddressChanges(t *testing.T) {
+	testflag.FullOnly(t)
 	w := newEdgeLab(t, 0)
 	t.Run("Gateway", w.testGatewayAddressChange)
 	t.Run("Attachment", w.testAttachmentAddressChange)

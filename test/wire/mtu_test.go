@@ -128,6 +128,7 @@ func (w *edgeLab) listOutboundPaths() []sizedPath {
 }
 
 func TestPathMTU(t *testing.T) {
+	testflag.FullOnly(t)
 	for _, vlan := range testflag.Size([]int{0}, []int{0, 100}) {
 		t.Run(fmt.Sprint("VLAN", vlan), func(t *testing.T) {
 			w := newEdgeLab(t, vlan)

@@ -41,6 +41,7 @@ const quickRecovery = "--uplink-recovery-time=1s"
 // TestUplinkFailover runs all subtests on one lab. Each starts and ends with working uplinks and
 // the gateway on the primary chassis.
 func TestUplinkFailover(t *testing.T) {
+	testflag.FullOnly(t)
 	w := newUplinkLab(t)
 	for _, subtest := range []struct {
 		name string

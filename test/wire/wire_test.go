@@ -10,7 +10,7 @@ import (
 )
 
 // TestWire runs all subtests on one lab. Each subtest applies its own ACLs first, so it can also
-// run alone (-run TestWire/PortSecurity).
+// run alone (-run TestWire/PortSecurity). Many subtests need OVN_VPC_TEST_FULL=1.
 func TestWire(t *testing.T) {
 	w := newWireLab(t, "")
 	for _, subtest := range []struct {
@@ -22,7 +22,7 @@ func TestWire(t *testing.T) {
 		{"SharedVirtualMAC", w.testSharedVirtualMAC},
 		{"OpaqueLinkLocal", w.testOpaqueLinkLocal},
 		{"SingleFamilyPorts", w.testSingleFamilyPorts},
-		{"MACBindingAging", w.testMACBindingAging},
+		{"MACBindingAging", runAtFullLevel(w.testMACBindingAging)},
 		{"IntraTierBypassesACL", w.testIntraTierBypassesACL},
 		{"TierWithSeveralPrefixes", w.testTierWithSeveralPrefixes},
 		{"AcrossTiersNeedsBothACLs", w.testAcrossTiersNeedsBothACLs},
@@ -30,17 +30,17 @@ func TestWire(t *testing.T) {
 		{"StatefulAllowsReplies", w.testStatefulAllowsReplies},
 		{"StatelessNeedsReplyRules", w.testStatelessNeedsReplyRules},
 		{"DenyStopsEstablished", w.testDenyStopsEstablished},
-		{"RejectDropsEstablished", w.testRejectDropsEstablished},
-		{"ACLReplacementIsAtomic", w.testACLReplacementIsAtomic},
-		{"LoggingIsRateLimited", w.testLoggingIsRateLimited},
-		{"DenialsAreLoggedBesideBusyRule", w.testDenialsAreLoggedBesideBusyRule},
-		{"Fragments", w.testFragments},
+		{"RejectDropsEstablished", runAtFullLevel(w.testRejectDropsEstablished)},
+		{"ACLReplacementIsAtomic", runAtFullLevel(w.testACLReplacementIsAtomic)},
+		{"LoggingIsRateLimited", runAtFullLevel(w.testLoggingIsRateLimited)},
+		{"DenialsAreLoggedBesideBusyRule", runAtFullLevel(w.testDenialsAreLoggedBesideBusyRule)},
+		{"Fragments", runAtFullLevel(w.testFragments)},
 		{"FragmentsToDeniedPort", w.testFragmentsToDeniedPort},
 		{"InfrastructureBypassesACLs", w.testInfrastructureBypassesACLs},
 		{"RouterErrorsReachSender", w.testRouterErrorsReachSender},
 		{"RouterReplies", w.testRouterReplies},
 		{"RouterReflection", w.testRouterReflection},
-		{"BandwidthLimits", w.testBandwidthLimits},
+		{"BandwidthLimits", runAtFullLevel(w.testBandwidthLimits)},
 		{"StaticRoutes", w.testStaticRoutes},
 		{"VPCsAreIsolated", w.testVPCsAreIsolated},
 		{"BroadcastStaysInTier", w.testBroadcastStaysInTier},
@@ -50,10 +50,10 @@ func TestWire(t *testing.T) {
 		{"NoBypassByFragmentation", w.testNoBypassByFragmentation},
 		{"DistributedRoutingPath", w.testDistributedRoutingPath},
 		{"CentralizedRoutingPath", w.testCentralizedRoutingPath},
-		{"Migration", w.testMigration},
+		{"Migration", runAtFullLevel(w.testMigration)},
 		{"StatusMatchesConnectivity", w.testStatusMatchesConnectivity},
-		{"FlowCountIsBounded", w.testFlowCountIsBounded},
-		{"RecoveryAfterRestore", w.testRecoveryAfterRestore},
+		{"FlowCountIsBounded", runAtFullLevel(w.testFlowCountIsBounded)},
+		{"RecoveryAfterRestore", runAtFullLevel(w.testRecoveryAfterRestore)},
 		{"PreservesUnmanagedRows", w.testPreservesUnmanagedRows}, // last, because it deletes the VPC "mirror"
 	} {
 		t.Run(subtest.name, subtest.test)

@@ -25,6 +25,7 @@ import (
 // TestScriptThroughServer checks that the scripts of TestScript produce the same results through a
 // server. Commands with --nb, --sb or --owner still access the database directly.
 func TestScriptThroughServer(t *testing.T) {
+	testflag.FullOnly(t)
 	for _, file := range listScripts(t) {
 		environment := scriptEnvironment(file)
 		if environment == envNoDatabase {

@@ -11,10 +11,11 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestTLSCheckFindsFaults(t *testing.T) {
+	testflag.SkipIfShort(t, "needs ovs-pki")
 	dir := t.TempDir()
 	for _, args := range []string{"init", "-u req+sign hv1 switch", "req+sign hv2 switch"} {
 		cmd := exec.CommandContext(t.Context(), "ovs-pki", strings.Fields("--batch --dir=pki --log=log "+args)...)

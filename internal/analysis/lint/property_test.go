@@ -67,6 +67,7 @@ func genRule(t *rapid.T, number int) model.Rule {
 }
 
 func TestRemovingReportedRulesPreservesReachability(t *testing.T) {
+	testflag.SkipIfShort(t, "needs all its random cases")
 	seen := map[string]int{}
 	// With the usual 100 cases, one of the three warnings may not occur.
 	testflag.Check(t, 500, 2000, func(t *rapid.T) { checkRandomACL(t, seen) })

@@ -1,4 +1,5 @@
-// Drives the console's drops and hits with real packets. Run it with "go test ./test/console/wire".
+// Drives the console's drops and hits with real packets.
+// Run it with "OVN_VPC_TEST_FULL=1 go test ./test/console/wire".
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";

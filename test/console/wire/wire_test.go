@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const root = "../../.."
@@ -35,10 +35,12 @@ func newGuestSpec(name, mac, address string) lab.GuestSpec {
 
 // TestConsoleWithPackets runs browser_test.js on hv1, from where its server can reach the agent. hv2 has no agent.
 func TestConsoleWithPackets(t *testing.T) {
-	require.DirExists(t, "../node_modules", "run make setup-node")
+	testflag.SkipIfShort(t, "needs Chromium")
+	testflag.FullOnly(t)
+	require.DirExists(t, "../node_modules", "run make setup-full")
 	require.DirExists(t, root+"/server/console/static/assets", "run make build")
 	chromium, err := exec.LookPath("chromium")
-	require.NoError(t, err, "run make setup-node")
+	require.NoError(t, err, "run make setup-full")
 	binary := program.Build(t, root)
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()

@@ -45,6 +45,7 @@ const (
 // The database must then be in a state that an undisturbed run passes through,
 // and repeating the command must complete the change.
 func TestKilledCommandCanBeRepeated(t *testing.T) {
+	testflag.FullOnly(t)
 	binary := program.Build(t, "../../..")
 	for _, s := range allScenarios() {
 		t.Run(s.name, func(t *testing.T) {

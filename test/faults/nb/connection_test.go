@@ -75,6 +75,7 @@ func TestLostReplyCommitsOnce(t *testing.T) {
 }
 
 func TestWritesSurviveBrokenConnections(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel() // the test is mostly idle
 	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
 	p := newProxy(t, strings.TrimPrefix(sandbox.NB(), "unix:"))

@@ -23,6 +23,7 @@ import (
 
 // Two servers and two CLI processes, each in its own VPC, empty a small pool while the database crashes.
 func TestWritersNeverShareAPublicAddress(t *testing.T) {
+	testflag.FullOnly(t)
 	const writers, poolSize = 4, 20
 	box := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
 	f, ctx, rounds := newFixture(t, box.NB()), t.Context(), testflag.Cases(1, 4)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestRuleEditsSurviveRestarts(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel() // the test is mostly idle
 	sandbox := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
 	f, ctx := newFixture(t, sandbox.NB()), t.Context()

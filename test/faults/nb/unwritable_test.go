@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // requireWritesRejected asserts that the servers and the CLI fail a write with the given reason and
@@ -68,6 +69,7 @@ func (f *fixture) requireWritesAccepted(name string) {
 // test ends. All files and sockets that the server uses must be below the directory visible.
 func startOVSDBServer(t *testing.T, visible, dir, script string, args ...string) *os.Process {
 	t.Helper()
+	testflag.SkipIfShort(t, "needs OVN and root")
 	bin, err := sandbox.FindBinaries(labtest.Root(), visible, "ovsdb-server", "ovsdb-tool")
 	require.NoError(t, err)
 	_, err = bin.Run(t.Context(), "ovsdb-tool", "create", filepath.Join(dir, "nb.db"), "/usr/share/ovn/ovn-nb.ovsschema")

@@ -74,6 +74,7 @@ type workload struct {
 // Workers create and delete attachments through three servers. Meanwhile tiers and ACLs change
 // through the servers and the CLI, and servers are killed. No acknowledged write may be lost.
 func TestAcknowledgedWritesSurviveServerCrashes(t *testing.T) {
+	testflag.FullOnly(t)
 	w := &workload{fleet: newFleet(t, 3, sandbox.Options{}), ledger: ledger{live: map[string]*allocation{}}, dir: t.TempDir()}
 	ctx, cancel := context.WithTimeout(t.Context(), workloadTimeout)
 	defer cancel()

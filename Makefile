@@ -31,7 +31,7 @@ SLOW_WIRE := ^TestWire$$/^(Recovery|Reject|DenyStops|ACLReplacement|Fragments|Mi
 # The VM sends too few packets to see the short leak that this test expects.
 NOT_IN_VM := TestMonitorAll
 # The packages with concurrent code.
-RACE := ./internal/engine ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
+RACE := ./internal/engine ./internal/probe ./internal/panics ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
 SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status
 

@@ -42,6 +42,7 @@ func TestTierRenameIsOneTransaction(t *testing.T) {
 const oversizedCount = 10_001
 
 func TestOversizedChangeKeepsPublicAddressAndReportsItsParts(t *testing.T) {
+	testflag.FullOnly(t)
 	withAddress := func(name string) string {
 		return shop + tier("big", "10.0.128.0/17") + gateway("g") + floatingIP(name, "address: 203.0.113.20")
 	}

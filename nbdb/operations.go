@@ -215,5 +215,7 @@ func (b *builder) addDelete(c txn.RowChange) {
 	if len(conditions) > 0 {
 		b.addWait(t, " was deleted or has new child rows", ovsdb.WaitConditionEqual, conditions...)
 	}
-	b.addOperation(t, "", ovsdb.Operation{Op: ovsdb.OperationDelete})
+	if !c.KeepEmpty {
+		b.addOperation(t, "", ovsdb.Operation{Op: ovsdb.OperationDelete})
+	}
 }

@@ -3,11 +3,13 @@ package translate
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -38,6 +40,27 @@ func memberPorts(vpc string) portGroup {
 func (g portGroup) inTier(tier string) portGroup {
 	return portGroup{g.name + "." + strings.ReplaceAll(tier, "-", "_"), g.key + "/" + tier}
 }
+
+// FindDeletedMemberTiers returns the tiers that a transaction removes from the security groups of a VPC, while
+// those groups remain. The result maps the key of each tier's switch to the ID of the VPC.
+func FindDeletedMemberTiers(t txn.Transaction) map[string]model.ID {
+	deleted := map[string]bool{}
+	for _, row := range t.Rows {
+		if row.Op == txn.Delete && row.Table == nbdb.PortGroupTable {
+			deleted[row.Key] = true
+		}
+	}
+	tiers := map[string]model.ID{}
+	for key := range deleted {
+		if found := tierMembersKey.FindStringSubmatch(key); found != nil && !deleted[memberPorts(found[1]).key] {
+			tiers[TierKey(found[1], found[2])] = model.VPCID(found[1])
+		}
+	}
+	return tiers
+}
+
+// tierMembersKey matches the key of memberPorts(vpc).inTier(tier), and captures both names.
+var tierMembersKey = regexp.MustCompile(`^vpc/([^/]+)/members/([^/]+)$`)
 
 // matchPorts matches packets from (from-lport) or to (to-lport) the group's ports.
 func (g portGroup) matchPorts(direction string) match.Expr {

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // maxDeletionWaits limits the deletions that one creation waits for, so that other writers cannot starve it.
@@ -126,10 +127,60 @@ func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t 
 	if recomputes {
 		t.Entries = append(slices.Clip(t.Entries), row.forceRecompute())
 	}
-	if inserts {
-		return c.commitAfterDeletion(ctx, row, t, bump)
+	var emptied []txn.RowChange
+	if losesPortGroups(global) {
+		t, emptied = keepMemberSwitches(t)
 	}
-	return c.commitNow(ctx, row, t, bump)
+	if inserts {
+		nbCfg, err = c.commitAfterDeletion(ctx, row, t, bump)
+	} else {
+		nbCfg, err = c.commitNow(ctx, row, t, bump)
+	}
+	if err == nil && len(emptied) > 0 {
+		c.deleteEmptySwitches(ctx, row, emptied, nbCfg)
+	}
+	return nbCfg, err
+}
+
+// losesPortGroups reports whether ovn-northd must see a switch leave its port groups before the switch is deleted.
+// A new switch in the same run can get the tunnel key of the deleted one, and southbound port groups
+// are named after that key. Since version 25.09, ovn-northd then deletes the groups of the new switch,
+// so that its guests are not filtered.
+func losesPortGroups(global *nbdb.NBGlobal) bool { return northdVersion(global) >= "25.09" }
+
+// keepMemberSwitches changes a transaction so that it only empties the switches that leave port groups.
+// It also returns the deletions of those switches.
+func keepMemberSwitches(t txn.Transaction) (_ txn.Transaction, deletions []txn.RowChange) {
+	vpcs := translate.FindDeletedMemberTiers(t)
+	t.Rows = slices.Clone(t.Rows)
+	for i, row := range t.Rows {
+		vpc, hasMembers := vpcs[row.Key]
+		if !hasMembers || row.Op != txn.Delete || row.Table != nbdb.LogicalSwitchTable {
+			continue
+		}
+		t.Rows[i].KeepEmpty = true
+		// If the switch remains, a repair deletes it as a surplus row of the VPC. It would keep the row of a missing tier.
+		relabel := txn.EntryChange{Table: row.Table, Row: row.UUID, Set: map[string]string{translate.KeyResource: vpc.String()}}
+		t.Entries = append(slices.Clip(t.Entries), relabel)
+		row.Children = plan.ChildrenOf(row.Table, nil) // the deletion fails if the switch is in use again
+		deletions = append(deletions, row)
+	}
+	return t, deletions
+}
+
+// deleteEmptySwitches deletes switches once ovn-northd has processed the transaction that emptied them.
+// It only logs a failure, because the change is complete: an empty switch carries no traffic.
+func (c *orderedCommitter) deleteEmptySwitches(ctx context.Context, row *deletionRow, switches []txn.RowChange, nbCfg int) {
+	err := c.waitForNorthd(ctx, nbCfg)
+	if err == nil && c.gaveUp {
+		err = errors.New("ovn-northd is not responding")
+	}
+	if err == nil {
+		_, err = c.commitNow(ctx, row, txn.Transaction{Rows: switches, Entries: []txn.EntryChange{row.forceRecompute()}}, false)
+	}
+	if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, a switch is gone or in use again
+		c.engine.Log.Warn("the empty switch of a deleted tier remains; once ovn-northd works, run ovn-vpc drift --repair", "error", err)
+	}
 }
 
 // ensureDeletionRow reads the deletion row, and inserts it if it is missing.
@@ -234,17 +285,22 @@ func (c *orderedCommitter) waitForDeletion(ctx context.Context, row *deletionRow
 	if global.SbCfg >= target {
 		return nil
 	}
+	return c.waitForNorthd(ctx, target)
+}
+
+// waitForNorthd waits until sb_cfg has reached a target, or sets gaveUp.
+func (c *orderedCommitter) waitForNorthd(ctx context.Context, target int) error {
 	if remaining, ok := progress.Remaining(ctx); ok {
 		c.waitBudget = min(c.waitBudget, remaining/2) // the other half is for committing
 	}
-	if c.waitBudget <= 0 {
+	if c.gaveUp || c.waitBudget <= 0 {
 		c.gaveUp = true
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, c.waitBudget)
 	defer cancel()
 	start := c.engine.Now()
-	err = c.engine.NB.WaitCfg(limited, "sb_cfg", target)
+	err := c.engine.NB.WaitCfg(limited, "sb_cfg", target)
 	c.waitBudget -= c.engine.Now().Sub(start)
 	switch {
 	case err == nil:

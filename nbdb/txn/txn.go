@@ -60,6 +60,8 @@ type RowChange struct {
 	// reference columns holds a UUID that is not listed, so that OVSDB cannot
 	// garbage-collect a row that was added after planning.
 	Children map[string][]string `json:"children,omitempty" doc:"For a deletion, the only UUIDs that these reference columns may hold."`
+	// KeepEmpty makes a deletion remove only the Children, and keep the row.
+	KeepEmpty bool `json:"-"`
 }
 
 // ColumnChange holds the old and the new value of a column.

@@ -2,6 +2,7 @@ package northd_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -156,27 +158,82 @@ func TestNewPortReceivesBroadcastsDespiteOtherChanges(t *testing.T) {
 	}
 }
 
-// One transaction deletes a switch, creates another, and passes a port and a load balancer from the first to the second.
-func TestRenamedTierReachesTheSouthboundDatabase(t *testing.T) {
-	s := labtest.NewTestSandbox(t, sandbox.Options{})
-	w := newWriter(t, s)
-	readFlows := func() string {
+// memberTier returns a tier with a public guest that is a member of a security group.
+func memberTier(name, attachmentFields string) string {
+	return document("Tier", name, "cidrs: [10.0.3.0/24], acl: default-allow") +
+		document("SecurityGroup", "x", "rules: [{protocol: icmp, tiers: ["+name+"]}]") +
+		document("Attachment", name, "tier: "+name+", addresses: [10.0.3.9], securityGroups: [x]"+attachmentFields) +
+		document("PortForward", "x", "ports: [80], address: 203.0.113.50, attachment: "+name)
+}
+
+// requireSameAsNewNorthd checks the southbound flows and port groups against those that a new ovn-northd computes.
+func (w writer) requireSameAsNewNorthd(t *testing.T, s *sandbox.Sandbox, tier string) {
+	t.Helper()
+	read := func() []string {
+		// An increment during a run can make ovn-northd recompute everything, which would hide a defect.
+		global, err := store.ReadGlobal(w.ctx, w.NB)
+		require.NoError(t, err)
+		require.NoError(t, w.NB.WaitCfg(w.ctx, "sb_cfg", global.NbCfg))
 		w.requireProcessed(t, s)
 		w.requireProcessed(t, s) // the first increment may overtake the recomputes that follow a change
 		flows, err := s.SBCtl(w.ctx, "lflow-list")
 		require.NoError(t, err)
-		return flows
+		require.Contains(t, flows, `Datapath: "v/`+tier+`"`)
+		groups, err := s.SBCtl(w.ctx, "--format=csv", "--columns=name,ports", "list", "Port_Group")
+		require.NoError(t, err)
+		return append(slices.Sorted(strings.Lines(groups)), flows)
 	}
-	for _, name := range []string{"first", "second", "first", "third"} {
-		w.replace(t, document("Tier", name, "cidrs: [10.0.3.0/24], acl: default-allow")+
-			document("SecurityGroup", "x", "rules: [{protocol: icmp, tiers: ["+name+"]}]")+
-			document("Attachment", name, "tier: "+name+", addresses: [10.0.3.9], interfaceID: port, securityGroups: [x]")+
-			document("PortForward", "x", "ports: [80], address: 203.0.113.50, attachment: "+name), api.WaitNone)
-		flows := readFlows()
-		require.Contains(t, flows, `Datapath: "v/`+name+`"`)
+	incremental := read()
+	require.NoError(t, s.Stop(w.ctx, "northd"))
+	require.NoError(t, s.Start(w.ctx))
+	require.Equal(t, read(), incremental)
+}
 
-		require.NoError(t, s.Stop(w.ctx, "northd"))
-		require.NoError(t, s.Start(w.ctx))
-		require.Equal(t, flows, readFlows(), "a new ovn-northd computes other flows")
+func (w writer) requireNoDrift(t *testing.T) {
+	t.Helper()
+	report, err := w.Drift(w.ctx, "v", false, api.WaitNone)
+	require.NoError(t, err)
+	require.Empty(t, report.Findings)
+}
+
+// One transaction replaces a switch, and passes a port and a load balancer from the old one to the new one.
+func TestRenamedTierReachesTheSouthboundDatabase(t *testing.T) {
+	for name, fields := range map[string]string{"SamePort": ", interfaceID: port", "NewPort": ""} {
+		t.Run(name, func(t *testing.T) {
+			s := labtest.NewTestSandbox(t, sandbox.Options{})
+			w := newWriter(t, s)
+			for _, tier := range []string{"first", "second", "first"} {
+				w.replace(t, memberTier(tier, fields), api.WaitSB)
+				w.requireSameAsNewNorthd(t, s, tier)
+			}
+			w.requireNoDrift(t)
+		})
 	}
+}
+
+// silentDatabase fails each wait for ovn-northd at once, as if its time had passed.
+type silentDatabase struct{ nbdb.Database }
+
+func (silentDatabase) WaitCfg(context.Context, string, int) error { return context.DeadlineExceeded }
+
+// The old switch can remain, but the new one must have its security groups when ovn-northd continues.
+func TestTierCanBeRenamedWhileNorthdIsStopped(t *testing.T) {
+	s := labtest.NewTestSandbox(t, sandbox.Options{})
+	w := newWriter(t, s)
+	w.replace(t, memberTier("first", ""), api.WaitSB)
+	w.requireProcessed(t, s)
+
+	require.NoError(t, s.Signal(w.ctx, "northd", syscall.SIGSTOP))
+	db := w.NB
+	w.NB = silentDatabase{db}
+	w.replace(t, memberTier("second", ""), api.WaitNone)
+	w.NB = db
+	require.NoError(t, s.Signal(w.ctx, "northd", syscall.SIGCONT))
+	w.requireSameAsNewNorthd(t, s, "second")
+
+	_, err := w.Drift(w.ctx, "v", true, api.WaitSB)
+	require.NoError(t, err)
+	w.requireNoDrift(t)
+	w.replace(t, memberTier("first", ""), api.WaitSB)
+	w.requireSameAsNewNorthd(t, s, "first")
 }

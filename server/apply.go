@@ -186,12 +186,13 @@ func (s *Server) resultResponse(c *requestContext, result *api.Result, err error
 	return &response{status: acceptedIfPending(pending, http.StatusOK), body: api.ResultBody{Result: *result, Pending: pending}}, nil
 }
 
-// withPartialResult attaches the per-VPC results of a failed change to err.
+// withPartialResult attaches the committed parts of a failed change to err.
 func withPartialResult(err error, result *api.Result) error {
 	if result == nil || len(result.VPCs) == 0 {
 		return err
 	}
 	p := problem.FromError(err)
 	p.VPCs = result.VPCs
+	p.Unconfirmed = result.Unconfirmed
 	return errors.Join(p, err)
 }

@@ -12,6 +12,7 @@ type Problem struct {
 	Resource    *Reference       `json:"resource,omitempty" doc:"for not-found, the missing resource; absent for a rule or a revision"`
 	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"all errors and warnings about the input"`
 	VPCs        []VPCResult      `json:"vpcs,omitempty" doc:"result for each VPC, if the change failed partway"`
+	Unconfirmed []Unconfirmed    `json:"unconfirmed,omitempty" doc:"the committed changes that are rolled back unless they are confirmed"`
 }
 
 // Error returns the title and the detail. It lets the server's handlers return a problem as an error.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -102,6 +103,26 @@ func TestConcurrentCreateOnlyAppliesHaveOneWinner(t *testing.T) {
 
 	assert.True(t, client.IsAlreadyExists(err), "%v", err)
 	assert.Equal(t, []string{"winner"}, f.listACLs("shop"))
+}
+
+func TestPartlyCommittedApplyReportsUnconfirmedChanges(t *testing.T) {
+	f := newFixture(t)
+	f.applyAs("robot", f.loadVPC("shop", "old"))
+	set := f.loadVPC("lab", "new")
+	set.Resources = append(set.Resources, f.loadVPC("shop", "new").Resources...)
+	other, otherSet := f.newClientWithOptions(client.Options{ConfirmWithin: time.Minute}), f.loadVPC("shop", "other")
+
+	// A provisional change of "shop" blocks the second transaction.
+	database := &racingDatabase{Client: f.engine.NB.(*nbdb.Client), runOtherWriter: sync.OnceFunc(func() {
+		_, err := other.Apply(f.ctx, otherSet, false, api.WaitNone)
+		assert.NoError(t, err)
+	})}
+	racing := &fixture{t, f.ctx, engine.New(database, "default", "robot")}
+	result, err := racing.newClientWithOptions(client.Options{ConfirmWithin: time.Minute}).Apply(f.ctx, set, false, api.WaitNone)
+
+	require.ErrorContains(t, err, "only partly committed")
+	require.Len(t, result.Unconfirmed, 1)
+	assert.Equal(t, "lab", result.Unconfirmed[0].VPC)
 }
 
 func TestApplyDeletesListedResourcesInOneTransaction(t *testing.T) {

@@ -48,12 +48,12 @@ func (op *operation) noteWithdrawal(vpc string) {
 	}
 }
 
-// pauseOthers begins the pauses that the last attempt has asked for. It does not renew them, so that
-// a change that is too slow for its pause cannot keep the others waiting.
+// pauseOthers begins the pauses that the last attempt has asked for. It renews that of a VPC, which a hostile
+// peer could otherwise outlast. It does not renew that of all writers, so that a slow change cannot keep them waiting.
 func (op *operation) pauseOthers(ctx context.Context) {
 	var t txn.Transaction
 	for scope := range op.needsPause {
-		if !op.hasPaused[scope] {
+		if scope != model.SharedScope || !op.hasPaused[scope] {
 			op.hasPaused[scope] = true
 			t.Entries = append(t.Entries, op.store().PauseWrites(scope, op.Now().Add(store.PauseLifetime)))
 		}

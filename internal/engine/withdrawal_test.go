@@ -91,6 +91,23 @@ func TestPeerCannotPreventWithdrawal(t *testing.T) {
 	}
 }
 
+// A hostile peer can spend the time of one pause with withdrawals of its own, which never yield.
+func TestWithdrawalRenewsItsPause(t *testing.T) {
+	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
+	peer := f.newPeer()
+	expire := func(func() error) error {
+		peer.pause("shop", time.Now().Add(-time.Second))
+		return errConflict
+	}
+	requirePaused := func(commit func() error) error {
+		require.False(t, peer.tryWithoutWaiting(applying(blackhole("ops/r", "172.16.0.0/16"))))
+		return commit()
+	}
+	conflict := failWith(errConflict)
+	f.intercept(conflict, conflict, conflict, pass, expire, pass, requirePaused) // each pass is a write of the pause
+	f.delete("Peering shop/ops")
+}
+
 func TestPauseOfVPCDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
 	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop"))
 	f.pause("shop", time.Now().Add(2*store.PauseLifetime))

@@ -133,6 +133,17 @@ func (op *operation) findExpired(snap *store.Snapshot) *api.Unconfirmed {
 	return nil
 }
 
+// checkStillProvisional keeps the retry of a partly committed change from making a provisional revision
+// again, after someone has rolled it back.
+func (op *operation) checkStillProvisional(p *plan.Plan) error {
+	for _, committed := range op.result.Unconfirmed {
+		if slices.ContainsFunc(p.Unconfirmed, func(u api.Unconfirmed) bool { return u.VPC == committed.VPC }) {
+			return &api.ConflictError{Err: fmt.Errorf("VPC %s has changed again since revision %d", committed.VPC, committed.Number)}
+		}
+	}
+	return nil
+}
+
 // rollBackFirst tries once to roll back an expired change. If that fails, the
 // planner still allows Runtime changes.
 func (op *operation) rollBackFirst(ctx context.Context, u *api.Unconfirmed) {

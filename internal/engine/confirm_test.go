@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -277,6 +278,19 @@ func TestRollBackExpiredActsOnceAmongServers(t *testing.T) {
 	servers.Wait()
 	require.Equal(t, "3 cli expiry: ~1 acl (to 1)", f.historyLines()[0])
 	require.NoError(t, errorOf(f.Confirm(f.ctx, "lab")))
+}
+
+func TestRetryDoesNotUndoRollback(t *testing.T) {
+	f := newFixture(t, shop+labVPC)
+	peer := f.newPeer()
+	rollBackLab := func(func() error) error {
+		require.NoError(t, errorOf(peer.Rollback(f.ctx, "lab", api.RollbackOptions{}, api.WaitNone)))
+		return errConflict
+	}
+	f.intercept(pass, rollBackLab) // "lab" commits before "shop"
+	_, err := f.provisional().Apply(f.ctx, load(acl("lab/new")+acl("new")), false, api.WaitNone)
+	requireError[*api.ConflictError](t, err, "only partly committed", "VPC lab has changed again")
+	require.NotContains(t, f.names(api.Filter{Kind: model.KindACL, VPC: "lab"}), "new")
 }
 
 func TestConfirmAndRollbackSurviveLostReplies(t *testing.T) {

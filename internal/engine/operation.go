@@ -330,6 +330,9 @@ func (op *operation) tryOnce(ctx context.Context) error {
 	if err := op.checkDigest(p); err != nil {
 		return err
 	}
+	if err := op.checkStillProvisional(p); err != nil {
+		return err
+	}
 	if op.request.Mode != plan.ModeCommit {
 		op.recordDryRun(p)
 		return nil

@@ -120,7 +120,7 @@ func TestPartlyCommittedApplyReportsUnconfirmedChanges(t *testing.T) {
 	racing := &fixture{t, f.ctx, engine.New(database, "default", "robot")}
 	result, err := racing.newClientWithOptions(client.Options{ConfirmWithin: time.Minute}).Apply(f.ctx, set, false, api.WaitNone)
 
-	require.ErrorContains(t, err, "only partly committed")
+	require.ErrorContains(t, err, "VPC shop: revision 2 by robot awaits confirmation")
 	require.Len(t, result.Unconfirmed, 1)
 	assert.Equal(t, "lab", result.Unconfirmed[0].VPC)
 }

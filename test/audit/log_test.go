@@ -1,6 +1,7 @@
 package audit_test
 
 import (
+	"crypto/rand"
 	"crypto/sha1"
 	"fmt"
 	"os"
@@ -76,7 +77,14 @@ func TestCheckAuditsCompactedLog(t *testing.T) {
 			name = "nb1"
 		}
 		compact := func() {
-			_, err := d.box.Binaries().Run(d.ctx, "ovs-appctl", "-t", filepath.Join(d.box.Dir(), name+".ctl"), "ovsdb-server/compact")
+			// A follower applies a transaction after the leader has replied, and compacts only what it has applied.
+			marker := "external_ids:marker=" + rand.Text()
+			_, err := d.box.NBCtl(d.ctx, "set", "NB_Global", ".", marker)
+			require.NoError(t, err)
+			member := "--db=unix:" + filepath.Join(d.box.Dir(), name+".sock")
+			_, err = d.box.Binaries().Run(d.ctx, "ovn-nbctl", member, "--no-leader-only", "wait-until", "NB_Global", ".", marker)
+			require.NoError(t, err)
+			_, err = d.box.Binaries().Run(d.ctx, "ovs-appctl", "-t", filepath.Join(d.box.Dir(), name+".ctl"), "ovsdb-server/compact")
 			require.NoError(t, err)
 		}
 		d.apply(load(t, network), false)

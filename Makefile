@@ -47,8 +47,9 @@ test test-namespaces test-internal test-rest: export OVN_VPC_TEST_FULL := $(FULL
 
 # gotest runs `go test $(1)`. The tests share one build of the program, and
 # `make lint` runs vet. The summary shows failed tests, and only counts skipped ones.
+# GOGC=400 saves the tests about a sixth of their CPU time.
 PROGRAM := $(CURDIR)/bin/ovn-vpc
-gotest = OVN_VPC_TEST_PROGRAM='$(PROGRAM)' '$(CURDIR)/bin/gotestsum' --format-hide-empty-pkg --hide-summary skipped \
+gotest = GOGC=400 OVN_VPC_TEST_PROGRAM='$(PROGRAM)' '$(CURDIR)/bin/gotestsum' --format-hide-empty-pkg --hide-summary skipped \
 	--jsonfile '$(CURDIR)/bin/$@.json' -- -count=1 -vet=off -timeout 60m -p $$(($$(nproc) + 1)) $(1)
 # gotest-on runs `go test $(2)` with the OVN of the Debian suite $(1).
 gotest-on = OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(1)" $(call gotest,$(2))

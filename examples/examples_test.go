@@ -17,10 +17,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestExamplesApplyAndConverge(t *testing.T) {
+	testflag.FullOnly(t)
 	binary := program.Build(t, "..")
 	entries, err := os.ReadDir(".")
 	require.NoError(t, err)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestDialReportsUnreachableRemotes(t *testing.T) {
@@ -113,6 +115,7 @@ func TestClientReconnectsAfterRestart(t *testing.T) {
 }
 
 func TestCommitToFrozenServerHasUnknownOutcome(t *testing.T) {
+	testflag.FullOnly(t)
 	s := startServer(t, installedSchema())
 	for _, size := range []int{1, 2 << 20} { // The second one blocks the write.
 		c := dial(t, Options{Remotes: s.remote(), InactivityTimeout: time.Millisecond})

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func startCluster(t *testing.T) []*server {
@@ -79,6 +81,7 @@ func commitWithRetry(t *testing.T, c *Client, f Fragment) {
 }
 
 func TestClusterFailover(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	servers := startCluster(t)
 	all := joinRemotes(servers)
@@ -109,6 +112,7 @@ func TestClusterFailover(t *testing.T) {
 }
 
 func TestLeaderOnlyRejectsFollowers(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	servers := startCluster(t)
 	leader := waitForLeader(t, servers)
@@ -125,6 +129,7 @@ func TestLeaderOnlyRejectsFollowers(t *testing.T) {
 }
 
 func TestIsolatedMemberIsRejected(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	servers := startCluster(t)
 	leader := waitForLeader(t, servers)
@@ -171,6 +176,7 @@ func signalOthers(servers []*server, except *server, signal syscall.Signal) {
 }
 
 func TestCallsEndWhenLeaderIsDeposed(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	for _, leaderOnly := range []bool{true, false} {
 		servers := startCluster(t)

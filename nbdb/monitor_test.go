@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // recorder is a Handler that keeps all updates. Holding mu blocks the monitor.
@@ -131,6 +133,7 @@ func TestMonitorRejectsSeveralConditions(t *testing.T) {
 }
 
 func TestMonitorDropsNoEvents(t *testing.T) {
+	testflag.FullOnly(t)
 	c := startServer(t, installedSchema()).dial()
 	c.options.InactivityTimeout = time.Minute
 	r := startRecorder(t, c, Query{Table: CoppTable})
@@ -224,6 +227,7 @@ func TestCallsFailFastIfServerHangsDuringInitialLoad(t *testing.T) {
 }
 
 func TestMonitorEndsIfLeaderHangsDuringInitialLoad(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	servers := startCluster(t)
 	leader := waitForLeader(t, servers)

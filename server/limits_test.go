@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // attack is a hostile request body: a head, count copies of a unit, and a tail. In each copy, "#"
@@ -163,6 +164,7 @@ func TestTooManyCommentsAreRejected(t *testing.T) {
 }
 
 func TestLargeResultsAreLimited(t *testing.T) {
+	testflag.FullOnly(t)
 	send := serveTenant(t)
 	rules := attack{unit: "{protocol: tcp, ports: [1#], cidrs: [10.0.0.0/8]},", count: 200}.buildBody()
 	vpc := attack{

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // requireServiceDuringReload calls disconnect, and keeps the cache from loading again while it uses the server.
@@ -49,6 +50,7 @@ func TestServerIsReadyDuringReloadAfterRestart(t *testing.T) {
 }
 
 func TestServerIsReadyDuringReloadAfterElection(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	f := newFixture(t, sandbox.Options{NoNorthd: true, NBServers: 3})
 	f.requireServiceDuringReload(func() {

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // aclPath is the ACL that createShop creates.
@@ -379,6 +380,7 @@ func TestUnnumberedRuleIsAppendedEachTime(t *testing.T) {
 
 // Concurrent edits through two servers all succeed. Each server serializes its own edits.
 func TestConcurrentRuleEditsAreNotLost(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	f.createShop()
 	other := serveInsecure(t, f.sandbox)

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestDoctorWarnsAboutOfferingsThatCredentialsName(t *testing.T) {
@@ -59,6 +60,7 @@ func startAfterDriftPass(t *testing.T, s *sandbox.Sandbox) *fixture {
 }
 
 func TestDoctorUsesTheLastDriftPass(t *testing.T) {
+	testflag.FullOnly(t)
 	s := labtest.NewTestSandbox(t, sandbox.Options{})
 	withoutPass := serveInsecure(t, s)
 	withoutPass.createShop()

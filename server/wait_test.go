@@ -13,9 +13,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestWaitReturnsAcceptedUntilChangePropagates(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, sandbox.Options{})
 	f.createShop()
 	d := f.request("PUT", attachmentsPath+"/web-1?wait=sb&timeout=60s", `{"spec": {"tier": "web"}}`).requireStatus(201).document()

@@ -69,6 +69,7 @@ func isEcho(frame []byte) bool {
 }
 
 func TestLabForwardsPackets(t *testing.T) {
+	testflag.FullOnly(t)
 	for _, encap := range []string{"vxlan", "geneve"} {
 		t.Run(encap, func(t *testing.T) {
 			ctx := t.Context()

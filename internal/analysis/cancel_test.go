@@ -66,6 +66,7 @@ func cancelableVPC() string {
 func errorOf[T any](_ T, err error) error { return err }
 
 func TestQueriesStopWhenCanceled(t *testing.T) {
+	testflag.FullOnly(t)
 	testflag.SkipIfShort(t, "is slow")
 	e := engine.New(engine.EmptyDatabase{}, "default", "cli")
 	a, set := e.Analyzer(), loadSpec(t, cancelableVPC())

@@ -252,6 +252,7 @@ func TestLintWarnsOnlyAboutInput(t *testing.T) {
 }
 
 func TestTooComplexACLIsStoredButNotAnalyzed(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t)
 	var rules strings.Builder
 	for i := range 3000 {

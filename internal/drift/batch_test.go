@@ -110,6 +110,7 @@ func TestBatchesRepairLikeOneSnapshot(t *testing.T) {
 }
 
 func TestBatchesFindTheRemainsOfDeletedVPCs(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newCloudFixture(t)
 	// One VPC leaves only its OVN rows, one only its claims, and one only a port on the switch of another batch.
 	f.NoError(f.apply(document("VPC gone", "cidrs: [10.0.0.0/16]") + document("Peering gone/link", "peer: nobody")))
@@ -130,6 +131,7 @@ func TestBatchesFindTheRemainsOfDeletedVPCs(t *testing.T) {
 }
 
 func TestRepairOfBatchesReportsFailures(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newCloudFixture(t)
 	f.nbctl("ls-del a-00/web -- ls-del z-08/web")
 	commits := 0
@@ -170,6 +172,7 @@ func (r portRecorder) Select(ctx context.Context, queries ...nbdb.Query) ([][]nb
 }
 
 func TestBatchesAreBoundedAndReportProgress(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newCloudFixture(t)
 	f.nbctl("ls-del a-00/web")
 	var maxVPCs int

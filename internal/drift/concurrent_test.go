@@ -48,6 +48,7 @@ func (f *fixture) toggler(id, spec string) func() {
 }
 
 func TestWritesBetweenAllReadsCauseNoDrift(t *testing.T) {
+	testflag.FullOnly(t)
 	runDirectAndCached(t, func(f, writer *fixture) {
 		f.NoError(writer.apply(document("VPC peer", "cidrs: [10.1.0.0/16]") + document("Peering v/peer", "peer: peer")))
 		for _, c := range []struct{ id, spec string }{
@@ -69,6 +70,7 @@ func TestWritesBetweenAllReadsCauseNoDrift(t *testing.T) {
 
 // A VPC that is read by UUID does not change its own entries when its peer ends their link.
 func TestPeerEndsTheLinkAfterItWasScanned(t *testing.T) {
+	testflag.FullOnly(t)
 	runDirectAndCached(t, func(f, writer *fixture) {
 		f.NoError(writer.apply(document("VPC peer", "cidrs: [10.1.0.0/16]") + document("Peering v/peer", "peer: peer")))
 		changePeer := writer.toggler("Tier peer/t", "cidrs: [10.1.0.0/24]")

@@ -84,6 +84,7 @@ func TestRepairOfOneVPCIgnoresItsNeighbors(t *testing.T) {
 }
 
 func TestLostExternalRecordsKeepAllRows(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
 	good := f.dumpOVN()
 	for id, spec := range externalResources {

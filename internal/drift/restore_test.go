@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // restore gives every row a new UUID.
@@ -43,6 +44,7 @@ func (f *fixture) readSouthbound() []string {
 var anyUUID = regexp.MustCompile(`\w{8}(-\w{4}){3}-\w{12}`)
 
 func TestRecoveryResumesAfterEveryTransaction(t *testing.T) {
+	testflag.FullOnly(t)
 	f := startFixture(t, sandbox.Options{})
 	f.nbctl(addUnmanagedKeys + " -- lsp-add v/web guest -- lsp-set-dhcpv4-options guest " + dhcpRow + " -- qos-add v/web from-lport 1 ip dscp=1" +
 		" -- lr-nat-add v snat 192.0.2.1 10.0.1.0/24 -- lr-route-add v 0.0.0.0/0 10.0.1.9 -- lb-add lb 10.0.9.1:80 10.0.1.2:80")
@@ -89,6 +91,7 @@ func TestRecoveryResumesAfterEveryTransaction(t *testing.T) {
 }
 
 func TestConcurrentRecoveriesSucceed(t *testing.T) {
+	testflag.FullOnly(t)
 	f := startFixture(t, sandbox.Options{})
 	southbound, rows := f.readSouthbound(), f.dumpAll()
 	f.restoreWithNorthd()
@@ -102,6 +105,7 @@ func TestConcurrentRecoveriesSucceed(t *testing.T) {
 }
 
 func TestRecoveryWaitsForNorthd(t *testing.T) {
+	testflag.FullOnly(t)
 	f := startFixture(t, sandbox.Options{})
 	f.nbctl("--wait=sb sync")
 	f.NoError(f.sandbox.Stop(f.ctx, "northd"))
@@ -127,6 +131,7 @@ func (c cancelAtWait) WaitCfg(ctx context.Context, column string, target int) er
 }
 
 func TestRecoveryLimitsTransactionsAndDatapaths(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t)
 	text := document("Tier other/big", "cidrs: [10.0.16.0/20]")
 	padding := "annotations: {padding: " + strings.Repeat("x", 8000) + "}"

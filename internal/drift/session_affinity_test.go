@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestRepairRestoresSessionAffinityAndSNATPorts(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
 	f.NoError(f.apply(document("LoadBalancer v/sticky", `scheme: public, listeners: [{port: 80}], sessionAffinity: ClientIP`) +
 		document("PortForward v/high", `ports: [51820], attachment: w`)))

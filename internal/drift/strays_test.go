@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // withCache returns a fixture that reads through a cache, as a server does.
@@ -153,6 +154,7 @@ func TestCheckOfOneVPCFindsItsSurplusClaims(t *testing.T) {
 }
 
 func TestCheckOfOneVPCEqualsThatOfAll(t *testing.T) {
+	testflag.FullOnly(t)
 	runDirectAndCached(t, func(f, _ *fixture) {
 		for _, damage := range []string{
 			"clear ACL " + ruleRow + " external_ids",

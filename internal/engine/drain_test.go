@@ -221,6 +221,7 @@ func TestDrainFollowsTheChassisOfNetworks(t *testing.T) {
 }
 
 func TestDrainRacesWithOtherWriters(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, "")
 	for name, other := range map[string]action{
 		"new gateway":     applying(vpc("new", "10.0.0.0/16") + gateway("new/g", "chassis: [a]")),
@@ -328,6 +329,7 @@ func TestDamageDoesNotBlockADrain(t *testing.T) {
 }
 
 func TestGatewaysKeepTheirChassis(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, publicOn("a, b")+manyGateways(0, 12))
 	first := f.firstChassis()
 	requireKept := func() {

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 var errPrecondition = errors.New("precondition failed")
@@ -84,6 +85,7 @@ var versionsOfEachKind = [][3]string{
 }
 
 func TestEditReportsOutcomeForEachKind(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, "")
 	for name, hooks := range map[string][]hook{"reply": nil, "lost request": {loseRequest}, "lost reply": {loseReply}} {
 		f.runFromEachSource(name, shop, func(t *testing.T, f *fixture) {

@@ -17,6 +17,7 @@ import (
 func statelessACL(name string) string { return document("ACL "+name, "stateless: true") }
 
 func TestRacesKeepMembersAndVirtualIPsValid(t *testing.T) {
+	testflag.FullOnly(t)
 	g, a, join := securityGroup("g"), attachment("a", "app"), applying(member("a", "app", "g"))
 	route := document("Route r", "destination: 192.0.2.0/24, nextHops: [{virtualIP: v}]")
 	narrow := applying(attachment("vpn", "app"))
@@ -46,6 +47,7 @@ func TestVirtualIPAndItsAttachmentArePlannedAgain(t *testing.T) {
 }
 
 func TestJoinsDoNotConflict(t *testing.T) {
+	testflag.FullOnly(t)
 	stored := securityGroup("g", "securityGroups: [g], addressGroups: [p]") + document("AddressGroup p") + member("old", "app", "g")
 	join := applying(member("a", "app", "g"))
 	runRaces(t, map[string]race{

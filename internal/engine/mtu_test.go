@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -78,6 +79,7 @@ func TestPeeringFollowsTheMTUOfBothVPCs(t *testing.T) {
 }
 
 func TestRacesKeepTheMTUOfAPeering(t *testing.T) {
+	testflag.FullOnly(t)
 	linked := opsVPC + link("shop", "ops")
 	runRaces(t, map[string]race{
 		"both sides":   {linked, applying(opsWithMTU("1300")), applying(shopWith("mtu: 1400"))},

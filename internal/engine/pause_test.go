@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func withThirdChassis(network string) string {
@@ -144,6 +145,7 @@ func TestPauseDelaysOnlyWritesThatCanWait(t *testing.T) {
 }
 
 func TestWaitingForAPauseUsesNoAttempts(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, shop)
 	now := time.Now()
 	f.pause(model.SharedScope, now.Add(14*time.Second))

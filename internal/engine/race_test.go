@@ -88,6 +88,7 @@ func TestRacesKeepReferencesValid(t *testing.T) {
 }
 
 func TestRacesKeepQuotas(t *testing.T) {
+	testflag.FullOnly(t)
 	const limits = "vpcs: 1, tiers: 3, attachments: 1, aclRules: 1"
 	offerings := offering("open", "") + offering("big", "attachments: 10") + offering("small", limits)
 	under := func(name string) string { return offerings + shopWith("offering: "+name) }
@@ -107,6 +108,7 @@ func TestRacesKeepQuotas(t *testing.T) {
 }
 
 func TestRacesKeepExpectations(t *testing.T) {
+	testflag.FullOnly(t)
 	a, disabled := attachment("a", "app", "addresses: [10.0.1.50]"), attachment("a", "app", "enabled: false")
 	widened := attachment("a", "app", "allowedAddresses: [192.0.2.0/24]")
 	named := expectation("named", "a", "db", "tcp/5432", "allow")
@@ -215,6 +217,7 @@ func TestDeleteRemovesRowsOfConcurrentRepair(t *testing.T) {
 
 // Rows are read after the snapshot. Those of a faster writer must not look like orphans or corruption.
 func TestChangeBetweenReadsIsAConflict(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, "")
 	for name, c := range map[string]struct {
 		other   action

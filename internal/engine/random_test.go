@@ -186,6 +186,7 @@ func TestCacheAndSelectsGiveSameOutcomes(t *testing.T) {
 }
 
 func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, randomBase)
 	writers := []*fixture{f.newPeer(), f.newPeer()}
 	w, g := writers[0].startCache(), generator{testflag.Rand(t.Name())}
@@ -225,6 +226,7 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 
 // Drift compares all rows with a new translation, so it finds those that an incremental plan has missed.
 func TestAppliesAcrossVPCsKeepInvariants(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t, "")
 	for run := range testflag.Cases(1, 5) {
 		f.run(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -87,6 +88,7 @@ func TestServicesMustLeavePortsForSNAT(t *testing.T) {
 }
 
 func TestRacesKeepSharedAddressesValid(t *testing.T) {
+	testflag.FullOnly(t)
 	held, use := connected+floatingIP("f"), applying(portForward("p", "80", "a", "floatingIP: f"))
 	runRaces(t, map[string]race{
 		"same port":       {held, use, applying(publicBalancer("b", "floatingIP: f"))},

@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // withMetadata adds a label and an annotation to each document.
@@ -39,6 +40,7 @@ func runInterleavings(t *testing.T, cases map[string]interleaving, transactions 
 }
 
 func TestPeerCannotInvalidatePlansThatDoNotUseItsChanges(t *testing.T) {
+	testflag.FullOnly(t)
 	consenting := opsVPC + zooVPC + publicNetwork(10, 13) + peering("ops", "shop") + peering("zoo", "ops")
 	linked := consenting + peering("shop", "ops")
 	// Each list includes the previous one.

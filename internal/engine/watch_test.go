@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // watcher is an engine.EventHandler that rebuilds the state from the events.
@@ -233,6 +234,7 @@ func TestWatchResetsAfterDatabaseIsReplaced(t *testing.T) {
 }
 
 func TestWatchSurvivesClusterFailover(t *testing.T) {
+	testflag.FullOnly(t)
 	f := connect(t, labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true, NBServers: 3}))
 	f.apply(shop)
 	w := f.startCache()

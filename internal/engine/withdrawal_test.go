@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // cancelOnRetry is a log destination that ends an operation instead of letting it plan again.
@@ -39,6 +40,7 @@ func (f *fixture) tryWithoutWaiting(act action) bool {
 }
 
 func TestPeerCannotPreventWithdrawal(t *testing.T) {
+	testflag.FullOnly(t)
 	stored := shop + publicNetwork(10, 29) + gateway("g") + opsVPC + gateway("ops/g") + link("shop", "ops") + zooVPC
 	offering := func(from, to, format string) func(int) action {
 		return func(i int) action { return applying(peering(from, to, fmt.Sprintf(format, i))) }

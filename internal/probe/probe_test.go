@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const (
@@ -138,6 +139,7 @@ func TestSilentNorthdIsBusyAndThenFailed(t *testing.T) {
 }
 
 func TestDoctorWarnsAboutBusyNorthd(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	f := newFixture(t, "hv1")
 	f.sbctl("set", "Chassis", "hv1", "other_config:ovn-monitor-all=true")

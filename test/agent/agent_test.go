@@ -14,10 +14,7 @@ import (
 )
 
 // defaultLevel lists the subtests of TestAgent that also run below the full level.
-var defaultLevel = []string{
-	"NetnsPlug", "DHCPConfiguresGuests", "InternalPlug", "TapPlug", "UpdatesInPlace", "HookResultsAreRecorded",
-	"PreservesUnmanagedInterfaces", "RepairsPlugsAndRemovesOrphans",
-}
+var defaultLevel = []string{"NetnsPlug", "DHCPConfiguresGuests", "InternalPlug", "TapPlug", "PreservesUnmanagedInterfaces"}
 
 // TestAgent runs all subtests on one lab. Each subtest creates its own attachments, so it can also
 // run alone (-run TestAgent/TapPlug).

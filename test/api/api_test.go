@@ -30,14 +30,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-var requests = flag.Int("requests", countDefaultRequests(), "number of random requests")
-
-func countDefaultRequests() int {
-	if !testflag.Full() {
-		return 200
-	}
-	return testflag.Size(1000, 3000)
-}
+var requests = flag.Int("requests", testflag.Size(1000, 3000), "number of random requests")
 
 const (
 	// numWorkers is the number of concurrent clients.
@@ -86,6 +79,7 @@ func newFuzzer(t *testing.T) *fuzzer {
 
 // No request may cause an undocumented response, a server error or drift.
 func TestResponsesConformToOpenAPI(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFuzzer(t)
 	f.sendConcurrently(*requests, func(g *generator) *request {
 		request := g.validRequest(oneOf(g, f.doc.operations...))

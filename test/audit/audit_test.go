@@ -167,6 +167,7 @@ func TestCheckAcceptsValidChanges(t *testing.T) {
 }
 
 func TestCheckAcceptsValidChangesInCluster(t *testing.T) {
+	testflag.FullOnly(t)
 	d := newDatabase(t, sandbox.Options{NBServers: 3, NoNorthd: true})
 	d.runWorkload()
 	states := 0

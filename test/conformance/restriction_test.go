@@ -19,10 +19,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // TestEmptyValuesNeverWiden gives every model.Restriction every empty value, by every way in.
 func TestEmptyValuesNeverWiden(t *testing.T) {
+	testflag.FullOnly(t)
 	binary := program.Build(t, "../..")
 	for _, kind := range model.Kinds() {
 		spec, err := schema.Describe(kind).Lookup("spec")

@@ -22,6 +22,7 @@ import (
 // TestRepairKeepsRowsOfUnreadableRecords makes the records of testdata/in-use.yaml unreadable, one
 // at a time. The long mode tries every damage on every resource.
 func TestRepairKeepsRowsOfUnreadableRecords(t *testing.T) {
+	testflag.FullOnly(t)
 	for _, kind := range model.Kinds() {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()

@@ -84,6 +84,7 @@ func listProblems(t *testing.T, e *engine.Engine) (problems []string) {
 }
 
 func TestStoppedControllerIsReported(t *testing.T) {
+	testflag.FullOnly(t)
 	t.Parallel()
 	l, e := startLab(t)
 	require.Empty(t, listProblems(t, e))

@@ -42,7 +42,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/hosts"
 	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -65,6 +65,7 @@ var stableColumns = map[string][]string{
 }
 
 func TestUpgradeKeepsNetworksAndHistory(t *testing.T) {
+	testflag.FullOnly(t)
 	binary := program.Build(t, "../..")
 	databases, err := filepath.Glob("testdata/*/nb.db.gz")
 	require.NoError(t, err)

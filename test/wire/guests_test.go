@@ -31,10 +31,10 @@ func TestRealGuests(t *testing.T) {
 
 	t.Run("EveryOption", w.testEveryOption)
 	t.Run("Leases", w.testLeases)
-	t.Run("PXE", w.testPXE)
-	t.Run("LargestReply", w.testLargestReply)
-	t.Run("LargestIPv6", w.testLargestIPv6)
-	t.Run("MostPrefixes", w.testMostPrefixes)
+	t.Run("PXE", runAtFullLevel(w.testPXE))
+	t.Run("LargestReply", runAtFullLevel(w.testLargestReply))
+	t.Run("LargestIPv6", runAtFullLevel(w.testLargestIPv6))
+	t.Run("MostPrefixes", runAtFullLevel(w.testMostPrefixes))
 	t.Run("SLAAC", w.testSLAAC)
 }
 

@@ -5,8 +5,6 @@ package wire_test
 
 import (
 	"testing"
-
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // TestWire runs all subtests on one lab. Each subtest applies its own ACLs first, so it can also
@@ -19,17 +17,17 @@ func TestWire(t *testing.T) {
 	}{
 		{"PortSecurity", w.testPortSecurity},
 		{"NestedGuest", w.testNestedGuest},
-		{"SharedVirtualMAC", w.testSharedVirtualMAC},
+		{"SharedVirtualMAC", runAtFullLevel(w.testSharedVirtualMAC)},
 		{"OpaqueLinkLocal", w.testOpaqueLinkLocal},
-		{"SingleFamilyPorts", w.testSingleFamilyPorts},
+		{"SingleFamilyPorts", runAtFullLevel(w.testSingleFamilyPorts)},
 		{"MACBindingAging", runAtFullLevel(w.testMACBindingAging)},
 		{"IntraTierBypassesACL", w.testIntraTierBypassesACL},
 		{"TierWithSeveralPrefixes", w.testTierWithSeveralPrefixes},
 		{"AcrossTiersNeedsBothACLs", w.testAcrossTiersNeedsBothACLs},
-		{"RejectRespondsAndDenyDrops", w.testRejectRespondsAndDenyDrops},
+		{"RejectRespondsAndDenyDrops", runAtFullLevel(w.testRejectRespondsAndDenyDrops)},
 		{"StatefulAllowsReplies", w.testStatefulAllowsReplies},
 		{"StatelessNeedsReplyRules", w.testStatelessNeedsReplyRules},
-		{"DenyStopsEstablished", w.testDenyStopsEstablished},
+		{"DenyStopsEstablished", runAtFullLevel(w.testDenyStopsEstablished)},
 		{"RejectDropsEstablished", runAtFullLevel(w.testRejectDropsEstablished)},
 		{"ACLReplacementIsAtomic", runAtFullLevel(w.testACLReplacementIsAtomic)},
 		{"LoggingIsRateLimited", runAtFullLevel(w.testLoggingIsRateLimited)},
@@ -39,7 +37,7 @@ func TestWire(t *testing.T) {
 		{"InfrastructureBypassesACLs", w.testInfrastructureBypassesACLs},
 		{"RouterErrorsReachSender", w.testRouterErrorsReachSender},
 		{"RouterReplies", w.testRouterReplies},
-		{"RouterReflection", w.testRouterReflection},
+		{"RouterReflection", runAtFullLevel(w.testRouterReflection)},
 		{"BandwidthLimits", runAtFullLevel(w.testBandwidthLimits)},
 		{"StaticRoutes", w.testStaticRoutes},
 		{"VPCsAreIsolated", w.testVPCsAreIsolated},
@@ -51,7 +49,7 @@ func TestWire(t *testing.T) {
 		{"DistributedRoutingPath", w.testDistributedRoutingPath},
 		{"CentralizedRoutingPath", w.testCentralizedRoutingPath},
 		{"Migration", runAtFullLevel(w.testMigration)},
-		{"StatusMatchesConnectivity", w.testStatusMatchesConnectivity},
+		{"StatusMatchesConnectivity", runAtFullLevel(w.testStatusMatchesConnectivity)},
 		{"FlowCountIsBounded", runAtFullLevel(w.testFlowCountIsBounded)},
 		{"RecoveryAfterRestore", runAtFullLevel(w.testRecoveryAfterRestore)},
 		{"PreservesUnmanagedRows", w.testPreservesUnmanagedRows}, // last, because it deletes the VPC "mirror"

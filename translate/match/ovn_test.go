@@ -129,6 +129,7 @@ const (
 )
 
 func TestEvalAgreesWithOVN(t *testing.T) {
+	testflag.FullOnly(t)
 	tr := newTracer(t)
 	var texts []string
 	for i := range testflag.Cases(longCases/2, longCases) {
@@ -151,6 +152,7 @@ func TestPredicatesAgreeWithOVN(t *testing.T) {
 }
 
 func TestParseAgreesWithOVN(t *testing.T) {
+	testflag.FullOnly(t)
 	tr := newTracer(t)
 	accepted, rejected := validExpressions(), invalidExpressions()
 	all := slices.Concat(accepted, rejected)

@@ -79,6 +79,7 @@ func startEnvironment(t *testing.T, environment string) *sandbox.Sandbox {
 		return labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: environment == envNoNorthd})
 	case envHostOVN:
 		testflag.SkipIfShort(t, "needs OVN")
+		testflag.FullOnly(t) // ovn-trace is slow
 		s, err := sandbox.Up(t.Context(), sandbox.Options{Dir: labtest.TempDir(t)})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, s.Purge(context.Background())) })

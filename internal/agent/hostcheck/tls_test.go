@@ -15,6 +15,7 @@ import (
 )
 
 func TestTLSCheckFindsFaults(t *testing.T) {
+	testflag.FullOnly(t)
 	testflag.SkipIfShort(t, "needs ovs-pki")
 	dir := t.TempDir()
 	for _, args := range []string{"init", "-u req+sign hv1 switch", "req+sign hv2 switch"} {

@@ -26,7 +26,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const specs = `
@@ -169,6 +169,7 @@ func (f *fixture) readGatewayOrder() string {
 }
 
 func TestTwoServersMoveAGatewayOnceWithoutNorthd(t *testing.T) {
+	testflag.FullOnly(t)
 	f := newFixture(t)
 	require.NoError(t, f.sandbox.Signal(t.Context(), "northd", syscall.SIGSTOP))
 	defer func() { require.NoError(t, f.sandbox.Signal(t.Context(), "northd", syscall.SIGCONT)) }()

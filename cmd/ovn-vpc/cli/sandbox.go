@@ -161,10 +161,13 @@ func checkPrivateDir(dir string) error {
 	return nil
 }
 
-// printExports prints NAME=VALUE pairs as quoted export commands for a POSIX shell.
+// printExports prints the commands that make a POSIX shell use a sandbox, whose NAME=VALUE pairs are given.
 func (a *app) printExports(env []string) {
 	for _, variable := range env {
 		name, value, _ := strings.Cut(variable, "=")
 		a.printer.Printf("export %s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`))
+	}
+	if os.Getenv("OVN_VPC_SERVER") != "" { // commands would otherwise keep using that server
+		a.printer.Printf("unset OVN_VPC_SERVER\n")
 	}
 }

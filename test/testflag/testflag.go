@@ -69,11 +69,10 @@ func Seed() uint64 {
 // isEnabled reports whether an environment variable is 1. It panics if the value is invalid.
 func isEnabled(variable string) bool {
 	text := cmp.Or(os.Getenv(variable), "0")
-	enabled, err := strconv.ParseBool(text)
-	if err != nil {
+	if text != "0" && text != "1" {
 		panic(fmt.Sprintf("%s=%s: must be 0 or 1", variable, text))
 	}
-	return enabled
+	return text == "1"
 }
 
 // SkipIfShort skips the test under -short. The reason completes the sentence "The test ...", as in
@@ -102,8 +101,7 @@ func FullOnly(t testing.TB) {
 // invalid.
 func Long() bool { return isEnabled(longEnv) }
 
-// LongOnly skips the test unless long mode is on. The summary of `make test`
-// lists the test as skipped.
+// LongOnly skips the test unless long mode is on.
 func LongOnly(t testing.TB) {
 	t.Helper()
 	if !Long() {

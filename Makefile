@@ -26,8 +26,6 @@ WIRE := ^$(MODULE)/(hack/lab|test/(wire|demo|agent|status|limits|faults/nb|conso
 SUITES := trixie sid
 # The packages that depend most on the OVN version, besides test/pipeline.
 COMPAT := ./test/wire ./test/conformance ./test/upgrade ./test/limits ./test/northd ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
-# The slow packet tests that test-compat-short leaves out.
-SLOW_WIRE := ^TestWire$$/^(Recovery|Reject|DenyStops|ACLReplacement|Fragments|Migration|Logging|Preserves)
 # The VM sends too few packets to see the short leak that this test expects.
 NOT_IN_VM := TestMonitorAll
 # The packages with concurrent code.
@@ -40,10 +38,10 @@ SEED := $(OVN_VPC_TEST_SEED)
 LONG := $(OVN_VPC_TEST_LONG)
 export OVN_VPC_TEST_SEED := $(SEED)
 export OVN_VPC_TEST_LONG := $(LONG)
-# FULL=1 applies to `make test` and its three parts. All other targets always use the full level.
+# FULL=1 applies to `make test`, its three parts and test-compat-short. All other targets always use the full level.
 FULL := $(OVN_VPC_TEST_FULL)
 export OVN_VPC_TEST_FULL := 1
-test test-namespaces test-internal test-rest: export OVN_VPC_TEST_FULL := $(FULL)
+test test-namespaces test-internal test-rest test-compat-short: export OVN_VPC_TEST_FULL := $(FULL)
 
 # gotest runs `go test $(1)`. The tests share one build of the program, and
 # `make lint` runs vet. The summary shows failed tests, and only counts skipped ones.
@@ -139,7 +137,7 @@ test-compat: test-trixie test-sid ## run the version-dependent tests on OVN 25.0
 .PHONY: test-compat-short
 test-compat-short: setup build bin/gotestsum ## run the most version-dependent tests on OVN 26.03 (root)
 	@hack/setup.sh compat sid
-	@$(call gotest-on,sid,./test/pipeline $(COMPAT) -skip '$(SLOW_WIRE)')
+	@$(call gotest-on,sid,./test/pipeline $(COMPAT))
 
 .PHONY: test-trixie
 test-trixie: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 25.03 (root)

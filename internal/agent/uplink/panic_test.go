@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/test/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func newRecordedChecker(t *testing.T, remote string) (*Checker, *panictest.Recorder) {
@@ -45,6 +46,7 @@ func startOpenVSwitchDatabase(t *testing.T) string {
 }
 
 func TestRoundsThatPanicWithdrawTheResultUp(t *testing.T) {
+	testflag.SkipIfShort(t, "needs Open vSwitch")
 	c, r := newRecordedChecker(t, startOpenVSwitchDatabase(t))
 	readReport := func() ovs.UplinkReport {
 		host, err := c.readHost(t.Context())

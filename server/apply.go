@@ -60,7 +60,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "apply",
 		summary:     "Create or update resources from documents or a saved plan",
 		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
-		params:      slices.Concat(planParams, []*huma.Param{yesParam, confirmParam, planDigestParam()}, gateParams(), writeParams()),
+		params:      slices.Concat(planParams, []*huma.Param{yesParam, confirmParam, planDigestParam()}, writeParams()),
 		body:        documentsOrPlan,
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problems,

@@ -39,7 +39,7 @@ func (s *Server) addCreateRoute(routes *router, col collection) {
 		summary: "Create a new " + string(col.Kind),
 		description: "If metadata.name is omitted, a name is generated. Repeating a request with the same Idempotency-Key " +
 			"returns the resource that it created, on any server, for as long as that resource exists.",
-		params:    slices.Concat([]*huma.Param{keyParam}, gateParams(), writeParams()),
+		params:    slices.Concat([]*huma.Param{keyParam}, writeParams()),
 		body:      documents,
 		responses: created,
 		headers:   []string{"ETag", "Location", api.HeaderIdempotencyReplayed},

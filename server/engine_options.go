@@ -37,6 +37,7 @@ func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 	o := s.engineOptions(c, c.principal)
 	o.User = c.principal.Name
 	o.DryRun = c.boolParam("dryRun")
+	o.Report = c.boolParam("report")
 	o.Message = c.stringParam("message")
 	o.PlanDigest = c.stringParam("planDigest")
 	o.ApprovePrune = c.boolParam("yes")
@@ -81,7 +82,15 @@ func managerParam() *huma.Param {
 // writeParams returns the parameters of every route that changes resources.
 func writeParams() []*huma.Param {
 	message := &huma.Schema{Type: huma.TypeString, MaxLength: new(api.MaxMessageLength)}
-	return append(waitParams(), dryRunParam(), queryParam("message", "reason for the change, recorded in the history; one line", message))
+	return append(waitParams(),
+		dryRunParam(),
+		queryParam("report", "respond with the traffic that the change opens and closes; dryRun and confirmOpens imply it", boolSchema()),
+		queryParam("message", "reason for the change, recorded in the history; one line", message),
+		queryParam("overrideExpectations", "proceed even if expectations are violated, and record that in the history", boolSchema()),
+		repairParam(),
+		queryParam("confirmOpens", "reject the change if it allows new traffic between tiers that allowOpen does not list", boolSchema()),
+		queryParam("allowOpen", "traffic that the change may allow, one entry per line, "+
+			"such as `app -> db tcp 3306` or `outside -> web tcp 80, 443`", stringSchema()))
 }
 
 func dryRunParam() *huma.Param {
@@ -91,22 +100,6 @@ func dryRunParam() *huma.Param {
 func planDigestParam() *huma.Param {
 	return queryParam("planDigest", "planDigest of a dry run; fail with 409 if the request would now delete or overwrite something else",
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9a-f]{32}$`, Examples: []any{"5d41402abc4b2a76b9719d911017c592"}})
-}
-
-// gateParams returns the parameters that control the safety checks of a write.
-func gateParams() []*huma.Param {
-	return append(overrideParams(),
-		queryParam("confirmOpens", "reject the change if it allows new traffic between tiers that allowOpen does not list", boolSchema()),
-		queryParam("allowOpen", "traffic that the change may allow, one entry per line, "+
-			"such as `app -> db tcp 3306` or `outside -> web tcp 80, 443`", stringSchema()))
-}
-
-// overrideParams returns the subset of gateParams for deletions, which cannot allow new traffic.
-func overrideParams() []*huma.Param {
-	return []*huma.Param{
-		queryParam("overrideExpectations", "proceed even if expectations are violated, and record that in the history", boolSchema()),
-		repairParam(),
-	}
 }
 
 func repairParam() *huma.Param {

@@ -15,7 +15,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 const openAPIType = "application/openapi+json"
@@ -99,14 +98,14 @@ func (d *openAPIDocument) addKinds() {
 		}
 		components["Resource"+string(variant)] = union
 	}
-	warnings := &huma.Schema{Type: huma.TypeArray, Items: schemaOf[diag.Diagnostic](d), ReadOnly: true,
-		Description: "Warnings about the change. Only in the response to a write."}
-	pending := schemaOf[api.Pending](d)
-	pending.Description = "Set if the change is committed, but the wait for its propagation timed out. The status is then 202."
-	pending.ReadOnly = true
+	// Each kind gets the fields of this component, which nothing refers to.
+	writeReport := d.registry.SchemaFromRef(schemaOf[api.WriteReport](d).Ref).Properties
+	delete(components, "WriteReport")
+	for _, property := range writeReport {
+		property.ReadOnly = true
+	}
 	for _, kind := range model.Kinds() {
-		components[string(kind)].Properties["pending"] = pending
-		components[string(kind)].Properties["diagnostics"] = warnings
+		maps.Copy(components[string(kind)].Properties, writeReport)
 		components[string(kind)+"List"] = listSchema(kindSchema(kind))
 	}
 	components["ResourceList"] = listSchema(schemaRef("Resource"))

@@ -17,7 +17,7 @@ func (s *Server) addReplaceACLRoute(routes *router) {
 		method: http.MethodPost, path: "/v1/vpcs/{vpc}/tiers/{tier}/acl", id: "replaceACL", tag: "tiers", role: auth.Editor,
 		summary:     "Replace the ACL of a tier",
 		description: "The tier's rules change in one transaction.",
-		params:      slices.Concat(writeParams(), gateParams(), []*huma.Param{managerParam()}),
+		params:      slices.Concat(writeParams(), []*huma.Param{managerParam()}),
 		body:        map[string]*huma.Schema{jsonType: schemaOf[api.ReplaceACLRequest](routes.doc)},
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problemStatuses(bodyProblems(http.StatusNotFound)...),

@@ -78,7 +78,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		method: http.MethodPut, path: col.itemPattern(), id: "put" + kind, tag: name, role: auth.Editor,
 		summary:     "Create or replace the specified " + kind,
 		description: "The body may omit the kind, name and VPC. The operation is idempotent.",
-		params:      slices.Concat(matchParams(), []*huma.Param{ifNoneMatch}, gateParams(), writeParams()),
+		params:      slices.Concat(matchParams(), []*huma.Param{ifNoneMatch}, writeParams()),
 		body:        jsonOrYAML(routes.doc.schemas.Kind(col.Kind, schema.Input)),
 		responses:   responsesWith(stored, http.StatusOK, http.StatusCreated, http.StatusAccepted),
 		headers:     []string{"ETag", "Location"},
@@ -90,7 +90,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		summary: "Partially update the specified " + kind,
 		description: "The body is a JSON merge patch (RFC 7396): null resets a field to its default, and a list is replaced as a whole. " +
 			"For a restriction, which is a field whose absence means all or unlimited, null is an error: omit the field in a PUT instead.",
-		params:    slices.Concat(matchParams(), gateParams(), writeParams()),
+		params:    slices.Concat(matchParams(), writeParams()),
 		body:      map[string]*huma.Schema{api.MediaTypeMergePatch: patch, jsonType: patch},
 		responses: responsesWith(stored, http.StatusOK, http.StatusAccepted),
 		headers:   []string{"ETag"},
@@ -101,7 +101,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		method: http.MethodDelete, path: col.itemPattern(), id: "delete" + kind, tag: name, role: auth.Editor,
 		summary:     "Delete the specified " + kind,
 		description: "Fails with 409 if other resources depend on it, unless cascade is set.",
-		params:      slices.Concat(matchParams(), []*huma.Param{cascadeParam()}, overrideParams(), writeParams()),
+		params:      slices.Concat(matchParams(), []*huma.Param{cascadeParam()}, writeParams()),
 		responses:   responsesWith(result, http.StatusOK, http.StatusAccepted),
 		problems:    problemStatuses(append(writeProblems, http.StatusUnprocessableEntity)...),
 		handle:      func(c *requestContext) (*response, error) { return s.deleteResource(c, col) },
@@ -134,7 +134,11 @@ func (c *requestContext) resourceResponse(edited engine.Edited, status int, pend
 	document := c.principal.Redact(&o)
 	version := model.Version(o.Resource.WithSpec(document.Spec)) // a hash of redacted names would confirm guesses
 	return &response{status: acceptedIfPending(pending, status), header: map[string]string{"ETag": `"` + version + `"`},
-		body: api.ResourceBody{Document: document, Pending: pending, Diagnostics: edited.Result.Diagnostics}}
+		body: api.ResourceBody{Document: document, WriteReport: newWriteReport(edited, pending)}}
+}
+
+func newWriteReport(edited engine.Edited, pending *api.Pending) api.WriteReport {
+	return api.WriteReport{Pending: pending, Diagnostics: edited.Result.Diagnostics, Impacts: edited.Result.Impacts()}
 }
 
 func (s *Server) putResource(c *requestContext, col collection) (*response, error) {

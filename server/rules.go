@@ -46,7 +46,7 @@ func (s *Server) addRuleRoutes(routes *router) {
 			method: http.MethodPost, path: rulesPattern, id: "createRule", role: auth.Editor,
 			summary:     "Add a rule to an ACL",
 			description: "The number defaults to the last rule's number plus 1. Fails with 409 if the number is in use.",
-			params:      append(gateParams(), writeParams()...),
+			params:      writeParams(),
 			body:        body,
 			responses:   responsesWith(rule, http.StatusCreated, http.StatusAccepted),
 			headers:     []string{"Location"},
@@ -56,7 +56,7 @@ func (s *Server) addRuleRoutes(routes *router) {
 			method: http.MethodPut, path: rulesPattern + "/{number}", id: "putRule", role: auth.Editor,
 			summary:     "Create or replace a rule",
 			description: "The body may omit the number. The operation is idempotent.",
-			params:      append(gateParams(), writeParams()...),
+			params:      writeParams(),
 			body:        body,
 			responses:   responsesWith(rule, http.StatusOK, http.StatusCreated, http.StatusAccepted),
 			headers:     []string{"Location"},
@@ -66,7 +66,7 @@ func (s *Server) addRuleRoutes(routes *router) {
 			method: http.MethodDelete, path: rulesPattern + "/{number}", id: "deleteRule", role: auth.Editor,
 			summary:     "Delete a rule",
 			description: "The other rules keep their numbers.",
-			params:      append(gateParams(), writeParams()...),
+			params:      writeParams(),
 			responses:   responsesWith(result, http.StatusOK, http.StatusAccepted),
 			problems:    problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity),
 			handle:      s.deleteRule,
@@ -157,7 +157,7 @@ func (s *Server) createRule(c *requestContext) (*response, error) {
 	}
 	var rule model.Rule
 	index := 0
-	_, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
+	edited, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
 		if changed, index, err = aclrules.Add(acl, *requested); err == nil {
 			rule = aclrules.Of(changed)[index]
 		}
@@ -166,7 +166,7 @@ func (s *Server) createRule(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, relativeToRule(err, index)
 	}
-	return c.ruleResponse(&rule, http.StatusCreated, pending), nil
+	return c.ruleResponse(&rule, http.StatusCreated, newWriteReport(edited, pending)), nil
 }
 
 func (s *Server) putRule(c *requestContext) (*response, error) {
@@ -180,7 +180,7 @@ func (s *Server) putRule(c *requestContext) (*response, error) {
 	}
 	status := http.StatusOK
 	index := 0
-	_, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
+	edited, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
 		status = http.StatusCreated
 		if _, exists := model.FindRule(aclrules.Of(acl), number); exists {
 			status = http.StatusOK
@@ -191,7 +191,7 @@ func (s *Server) putRule(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, relativeToRule(err, index)
 	}
-	return c.ruleResponse(rule, status, pending), nil
+	return c.ruleResponse(rule, status, newWriteReport(edited, pending)), nil
 }
 
 // relativeToRule strips "spec.rules[index]." from the fields in validation errors, because the
@@ -208,8 +208,8 @@ func relativeToRule(err error, index int) error {
 	return &api.InvalidError{Diagnostics: diags}
 }
 
-func (c *requestContext) ruleResponse(r *model.Rule, status int, pending *api.Pending) *response {
-	resp := &response{status: acceptedIfPending(pending, status), body: api.StoredRule{Rule: *r, Pending: pending}}
+func (c *requestContext) ruleResponse(r *model.Rule, status int, report api.WriteReport) *response {
+	resp := &response{status: acceptedIfPending(report.Pending, status), body: api.StoredRule{Rule: *r, WriteReport: report}}
 	if status == http.StatusCreated {
 		resp.header = map[string]string{"Location": resourcePath(aclID(c)) + "/rules/" + strconv.Itoa(r.Number)}
 	}

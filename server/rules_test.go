@@ -74,8 +74,10 @@ func TestRuleEditsMatchAFullApply(t *testing.T) {
 	// Append and insert.
 	added := f.request("POST", aclPath+"/rules", `{"protocol": "tcp", "ports": [22]}`).requireStatus(201)
 	require.Equal(t, aclPath+"/rules/2", added.header.Get("Location"))
-	require.JSONEq(t, `{"number": 2, "action": "allow", "direction": "ingress", "protocol": "tcp", "ports": [22]}`, added.text)
-	require.JSONEq(t, added.text, f.request("GET", aclPath+"/rules/2", "").requireStatus(200).text)
+	const stored = `"number": 2, "action": "allow", "direction": "ingress", "protocol": "tcp", "ports": [22]`
+	require.JSONEq(t, `{`+stored+`, "impacts": [{"vpc": "shop", "reachSkipped": "no report was requested (set report=true)"}]}`, added.text)
+	require.JSONEq(t, `{`+stored+`}`, f.request("GET", aclPath+"/rules/2", "").requireStatus(200).text)
+	require.JSONEq(t, `{`+stored+`}`, f.request("PUT", aclPath+"/rules/2", added.text).requireStatus(200).text, "a response can be sent back")
 	f.request("POST", aclPath+"/rules", `{"number": 30, "protocol": "tcp", "ports": [443], "log": true, "description": "why, häufig"}`).requireStatus(201)
 	f.request("POST", aclPath+"/rules", `{"number": 10, "direction": "egress", "action": "reject"}`).requireStatus(201)
 	require.Equal(t, []string{"1 80 8000-9000", "2 22", "10", "30 443"}, f.listRules(aclPath))

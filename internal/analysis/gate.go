@@ -157,28 +157,21 @@ func (c Change) receivesNewPrefixes() bool {
 	return false
 }
 
+// AffectsReach reports whether the change can open or close traffic. It analyzes no rules, so it is cheap.
+func (c Change) AffectsReach() bool { return slices.ContainsFunc(c.Changed, c.affectsReach) }
+
 // DiffReach returns the traffic that a change opens and closes between tiers and from external networks, or
 // the reason why it cannot be computed. It returns neither if the change cannot
 // affect such traffic.
 func DiffReach(ctx context.Context, c Change) (diff *api.Difference, skipped string) {
-	if !slices.ContainsFunc(c.Changed, c.affectsReach) {
+	if !c.AffectsReach() {
 		return nil, ""
 	}
 	diff, err := c.comparePolicies(ctx)
-	if err != nil && !c.onlyReleases() { // a release opens nothing, and must not be blocked
+	if err != nil {
 		skipped, _ = describeError(err)
 	}
 	return diff, skipped
-}
-
-// ReportReach is DiffReach for a change that needs no check. It skips attachments that only come, go
-// or change their groups, because those changes are frequent and must stay cheap.
-func ReportReach(ctx context.Context, c Change) (diff *api.Difference, skipped string) {
-	needsReport := func(id model.ID) bool { return id.Kind != model.KindAttachment || c.changesForwarding(id) }
-	if !slices.ContainsFunc(c.Changed, needsReport) {
-		return nil, ""
-	}
-	return DiffReach(ctx, c)
 }
 
 func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {

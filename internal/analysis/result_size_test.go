@@ -51,7 +51,9 @@ func TestResultLimitSkipsTheReportButNotTheGates(t *testing.T) {
 	_, err = allow(f.With(confirming), "443")
 	require.ErrorContains(t, err, "cannot verify what the plan opens: the result is too large")
 
-	result, err := allow(f.Engine, "443")
+	var reporting engine.Options
+	reporting.Report = true
+	result, err := allow(f.With(reporting), "443")
 	require.NoError(t, err)
 	require.Nil(t, result.VPCs[0].Reach)
 	require.Contains(t, result.VPCs[0].ReachSkipped, "the result is too large")

@@ -145,11 +145,6 @@ func (e *Engine) deleteOperation(ids []model.ID, cascade bool) *operation {
 	})
 	if slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC }) {
 		op.selection.Tables = translate.Tables() // the planner would ask for a full snapshot
-		return op
-	}
-	// Deleting a part of the structure, such as a route, can open traffic.
-	if cascade || slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind.Lifecycle() == model.Versioned }) {
-		op.request.Report = op.reportTraffic
 	}
 	return op
 }

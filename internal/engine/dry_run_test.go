@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -99,10 +100,25 @@ func TestApprovedRollbackUndoesNothingElse(t *testing.T) {
 func TestReportedTrafficAddsNoPreconditions(t *testing.T) {
 	f := newFixture(t, shop+document("SecurityGroup g")+attachment("first", "app"))
 	f.intercept(f.preempt(applying(attachment("a", "app", "securityGroups: [g]"))))
+	f.Report = true
 	result := f.apply(acl("db", "protocol: udp"))
 	require.EqualValues(t, 1, f.db.sent.Load())
 	require.NotEmpty(t, result.VPCs[0].Reach.Opens)
-	require.Nil(t, f.apply(attachment("b", "app", "securityGroups: [g]")).VPCs[0].Reach)
+}
+
+func TestTrafficIsReportedOnRequest(t *testing.T) {
+	f := newFixture(t, shop+document("SecurityGroup g"))
+	require.Empty(t, f.apply(attachment("plain", "app")).Impacts())
+
+	member := attachment("member", "app", "securityGroups: [g]")
+	require.NotEmpty(t, f.dryRun().apply(member).Impacts()[0].Reach.Closes)
+	require.Equal(t, []api.Impact{{VPC: "shop", ReachSkipped: "no report was requested (set report=true)"}}, f.apply(member).Impacts())
+
+	f.Report = true
+	deleted, err := f.Delete(f.ctx, []model.ID{id("Attachment member")}, false, api.WaitNone)
+	require.NoError(t, err)
+	require.NotEmpty(t, deleted.Impacts()[0].Reach.Closes)
+	require.NotEmpty(t, f.apply(member).Impacts()[0].Reach.Closes)
 }
 
 func TestProtectedVPCCannotBeDeleted(t *testing.T) {

@@ -29,8 +29,6 @@ type Edit struct {
 	Cascade, SkipRepair bool
 	// Bump requests Edited.NBCfg.
 	Bump bool
-	// ReportReach adds the opened and closed traffic to the result of a change to a VPC's structure.
-	ReportReach bool
 }
 
 // Edited is the outcome of an Edit.
@@ -113,7 +111,6 @@ func (e *Engine) editAndWait(ctx context.Context, wait api.Wait, edit Edit) (*ap
 	e = e.With(e.Options)
 	e.AwaitsChassis = e.AwaitsChassis || wait == api.WaitHV
 	edit.Bump = wait.Enabled()
-	edit.ReportReach = true
 	o := e.queues.submit(ctx, e, edit)
 	if o.err != nil {
 		return &o.Result, o.err
@@ -136,9 +133,6 @@ func newEditBatch(edits []*queuedEdit) *editBatch {
 	b.selection.All = first.ID.Scope() == model.SharedScope // for the status
 	if first.ID.Kind.Lifecycle() == model.Versioned {
 		b.attemptLimit = maxSerializedAttempts
-	}
-	if first.ReportReach && first.ID.Kind.Lifecycle() != model.Runtime {
-		b.request.Report = b.reportTraffic
 	}
 	b.request.Checks.Tables = false
 	b.request.Batched = len(edits) > 1

@@ -93,10 +93,7 @@ func (e *Engine) rollbackOperation(vpc string, o api.RollbackOptions) *operation
 	b := &rollback{RollbackOptions: o, vpc: vpc}
 	b.operation = e.newOperation(api.OperationRollback, []model.ID{model.VPCID(vpc)}, b.buildPlan)
 	b.checkExpiry = nil
-	if o.Unconfirmed != 0 { // an automatic rollback must not wait for a report that nobody reads
-		b.request.Report = nil
-		b.isUrgent = true
-	}
+	b.isUrgent = o.Unconfirmed != 0
 	return b.operation
 }
 

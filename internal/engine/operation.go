@@ -39,6 +39,9 @@ const noRevision api.Operation = ""
 // reportTimeout limits the analysis that only informs, so that it cannot make a change time out.
 const reportTimeout = 5 * time.Second
 
+// reportNotRequested is the reason for a missing report of traffic if the caller has not set api.ChangeOptions.Report.
+const reportNotRequested = "no report was requested (set report=true)"
+
 // buildFunc plans one attempt of an operation. It completes the request and calls the planner.
 type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error)
 
@@ -122,14 +125,12 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		Repair:               e.Repair,
 		ApprovePrune:         e.ApprovePrune,
 		Gate:                 op.checkTraffic,
+		Report:               op.reportTraffic,
 		OnWithdrawal:         op.noteWithdrawal,
 		Checks:               plan.Checks{Tables: true},
 	}
 	if e.DryRun {
 		op.request.Mode = plan.ModeDryRun
-	}
-	if kind == api.OperationApply || kind == api.OperationRollback {
-		op.request.Report = op.reportTraffic
 	}
 	return op
 }
@@ -167,14 +168,20 @@ func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, befor
 	if op.guardsReach() || onlyPeerChanges(part, changed) {
 		return
 	}
+	change := op.describeChange(part, before, after, changed)
+	if !op.Report && !op.DryRun {
+		if change.AffectsReach() {
+			part.ReachSkipped = reportNotRequested
+		}
+		return
+	}
 	limit := reportTimeout
 	if remaining, ok := progress.Remaining(ctx); ok {
 		limit = min(limit, remaining/4)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	change := op.describeChange(part, before, after, changed)
-	part.Reach, part.ReachSkipped = analysis.ReportReach(ctx, change)
+	part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
 	if part.ReachSkipped != "" && ctx.Err() != nil {
 		part.ReachSkipped = "the analysis takes too long"
 	}

@@ -108,7 +108,7 @@ func (q *queuedEdit) canJoin(batch []*queuedEdit) bool {
 func (q *queuedEdit) isBatchable() bool {
 	o := q.engine.Options
 	return q.ID.Kind.Lifecycle() == model.Runtime && !q.Cascade && !o.OverrideExpectations && !o.Repair &&
-		o.Openings == nil && !o.DryRun && o.PlanDigest == ""
+		o.Openings == nil && !o.DryRun && !o.Report && o.PlanDigest == ""
 }
 
 // executeGuarded fails all edits of a batch after a panic.

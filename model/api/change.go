@@ -13,6 +13,9 @@ import (
 type ChangeOptions struct {
 	// DryRun authorizes, validates and plans the change, but writes nothing and does not wait.
 	DryRun bool
+	// Report adds the traffic that the change opens and closes to the result. Without it, the result only
+	// says that traffic may have changed. DryRun and Openings imply Report.
+	Report bool
 	// Message is recorded in the history. See CheckMessage.
 	Message string
 	// Openings, if not nil, lists all the traffic that the change may open.

@@ -28,8 +28,8 @@ type VPCPlan struct {
 	VPC          string            `json:"vpc" doc:"Name of the VPC. Empty for resources that belong to no VPC."`
 	Changes      []ResourceChange  `json:"changes" doc:"The changed resources."`
 	Transactions []txn.Transaction `json:"transactions" doc:"The OVSDB transactions. Empty if they depend on a VPC that the caller may not view."`
-	Reach        *Difference       `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or was not computed."`
-	ReachSkipped string            `json:"reachSkipped,omitempty" doc:"Why reach could not be computed."`
+	Reach        *Difference       `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or if reachSkipped is set."`
+	ReachSkipped string            `json:"reachSkipped,omitempty" doc:"Why reach was not computed, although traffic may change."`
 	Affected     []Impact          `json:"affected,omitempty" doc:"Effect on other VPCs."`
 	Hits         *PlanHits         `json:"hits,omitempty" doc:"Use of the allow rules that the changes remove or narrow. Only if requested."`
 }
@@ -37,8 +37,8 @@ type VPCPlan struct {
 // Impact is the effect of a plan on the traffic of one VPC. The fields are those of VPCPlan.
 type Impact struct {
 	VPC          string      `json:"vpc" doc:"Name of the VPC."`
-	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or was not computed."`
-	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach could not be computed."`
+	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or if reachSkipped is set."`
+	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach was not computed, although traffic may change."`
 }
 
 // Impacts returns the effect on the plan's own VPC, followed by Affected.
@@ -99,6 +99,14 @@ func (r *Result) Changed() bool {
 	return slices.ContainsFunc(r.VPCs, func(v VPCResult) bool { return v.Committed > 0 })
 }
 
+// Impacts returns the effect on each VPC whose traffic the changes can affect.
+func (r *Result) Impacts() (impacts []Impact) {
+	for _, vpc := range r.VPCs {
+		impacts = append(impacts, vpc.Impacts()...)
+	}
+	return slices.DeleteFunc(impacts, func(i Impact) bool { return i.Reach == nil && i.ReachSkipped == "" })
+}
+
 // VPCResult is the outcome of one VPCPlan.
 type VPCResult struct {
 	VPC       string           `json:"vpc" doc:"Name of the VPC. Empty for resources that belong to no VPC."`
@@ -107,10 +115,9 @@ type VPCResult struct {
 	Planned   int              `json:"planned" doc:"Number of planned transactions."`
 	Done      bool             `json:"done" doc:"Whether all transactions were committed."`
 	Error     string           `json:"error,omitempty" doc:"Why a transaction failed."`
-	// Reach, ReachSkipped and Affected are as in VPCPlan. They are computed for an apply, an ACL
-	// replacement and a rollback, unless it only adds or removes attachments.
-	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or was not computed."`
-	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach could not be computed."`
+	// Reach, ReachSkipped and Affected are as in VPCPlan. See ChangeOptions.Report.
+	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or if reachSkipped is set."`
+	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach was not computed, although traffic may change."`
 	Affected     []Impact    `json:"affected,omitempty" doc:"Effect on other VPCs."`
 }
 

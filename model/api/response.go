@@ -19,25 +19,24 @@ type ResourceList struct {
 	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"`
 }
 
+// WriteReport is the part of a response that describes the write of a single resource or rule.
+type WriteReport struct {
+	Pending     *Pending         `json:"pending,omitempty" doc:"Set if the change is committed, but the wait for its propagation timed out. The status is then 202."`
+	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the change. Only in the response to a write."`
+	Impacts     []Impact         `json:"impacts,omitempty" doc:"Effect of the change on traffic, for each VPC. Only in the response to a write that can affect traffic."`
+}
+
 // ResourceBody is the response body for a single resource.
 type ResourceBody struct {
 	model.Document
-	Pending *Pending `json:"pending,omitempty"`
-	// Diagnostics holds the warnings about a write.
-	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty"`
+	WriteReport
 }
 
 // UnmarshalJSON implements json.Unmarshaler. The method of the embedded document would ignore the other fields.
 func (b *ResourceBody) UnmarshalJSON(data []byte) error {
-	var rest struct {
-		Pending     *Pending
-		Diagnostics diag.Diagnostics
-	}
-	if err := json.Unmarshal(data, &rest); err != nil {
+	if err := json.Unmarshal(data, &b.WriteReport); err != nil {
 		return err
 	}
-	b.Pending = rest.Pending
-	b.Diagnostics = rest.Diagnostics
 	return b.Document.UnmarshalJSON(data)
 }
 
@@ -56,7 +55,7 @@ type DriftBody struct {
 // StoredRule is the response body for a single rule of an ACL.
 type StoredRule struct {
 	model.Rule
-	Pending *Pending `json:"pending,omitempty" doc:"Set if the change is committed, but the wait for its propagation timed out. The status is then 202."`
+	WriteReport
 }
 
 // RuleList is the response body for the rules of an ACL.

@@ -199,13 +199,28 @@ func (l *loader) loadResource(doc document, itemPath string) {
 	l.set.Add(r)
 }
 
+// withoutWriteReport returns a document's root without the fields of api.WriteReport, so that the
+// server's response to a write can be sent back as it is.
+func withoutWriteReport(root *yaml.Node) *yaml.Node {
+	if root.Kind != yaml.MappingNode {
+		return root
+	}
+	rest := *root
+	rest.Content = nil
+	for entry := range slices.Chunk(root.Content, 2) {
+		if !slices.Contains([]string{"diagnostics", "impacts", "pending"}, entry[0].Value) {
+			rest.Content = append(rest.Content, entry...)
+		}
+	}
+	return &rest
+}
+
 // decodeResource decodes the root mapping. It returns nil if the kind is missing or unknown.
 func (d *decoder) decodeResource() *model.Resource {
 	known := []string{"apiVersion", "kind", "metadata", "spec", "status"}
 	fields := make(map[string]*yaml.Node)
-	for _, e := range d.mappingEntries(d.doc.root, "") {
+	for _, e := range d.mappingEntries(withoutWriteReport(d.doc.root), "") {
 		switch value := resolveAlias(e.value); {
-		case e.name == "diagnostics": // the server's response to a write can be sent back as it is
 		case !slices.Contains(known, e.name):
 			d.rejectUnknownField(e, "", known)
 		case e.name == "spec" || !isNull(value): // strict kinds must see a null spec to reject it

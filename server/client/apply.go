@@ -64,9 +64,7 @@ func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, wait: wait, overridable: true}
 	r, err := c.sendWrite(ctx, req)
 	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
-	for _, vpc := range r.VPCs {
-		locateImpacts(set, vpc.Impacts())
-	}
+	locateImpacts(set, r.Impacts())
 	return r, locateError(set, err)
 }
 
@@ -107,14 +105,14 @@ func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 	query := url.Values{"cascade": {strconv.FormatBool(cascade)}}
 	c.setManager(query)
 	c.setRepair(query)
-	req := request{method: http.MethodPost, path: "/v1/delete", query: query, body: body, wait: wait, overridable: true, opensNothing: true}
+	req := request{method: http.MethodPost, path: "/v1/delete", query: query, body: body, wait: wait, overridable: true}
 	return c.sendWrite(ctx, req)
 }
 
 // Replace overwrites a resource that still has the given version, which is [StoredResource].Version
 // or the [model.Version] of a listed resource. Otherwise the error matches [api.ErrModified].
 // With [model.NoVersion], the resource must not exist, and is created.
-// Unlike [Client.Put], it returns the changes and the traffic that they open or close.
+// Unlike [Client.Put], it returns the changes.
 func (c *Client) Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error) {
 	body, err := encodeResource(r)
 	if err != nil {
@@ -132,6 +130,7 @@ func (c *Client) Replace(ctx context.Context, r *model.Resource, version string,
 	set := &model.Set{}
 	set.Add(r)
 	result.Diagnostics = locateDiagnostics(set, result.Diagnostics)
+	locateImpacts(set, result.Impacts())
 	return result, locateError(set, err)
 }
 

@@ -26,7 +26,7 @@ type Item[Spec model.Spec, Status any] struct {
 	Version  string
 	Created  bool
 	Replayed bool
-	Pending  *api.Pending
+	api.WriteReport
 }
 
 // NoStatus is the status type of the kinds that have no status.
@@ -106,7 +106,7 @@ func (c Collection[Spec, Status]) fromResponse(stored *StoredResource, err error
 	item.Version = stored.Version
 	item.Created = stored.Created
 	item.Replayed = stored.Replayed
-	item.Pending = stored.Pending
+	item.WriteReport = stored.WriteReport
 	return item, nil
 }
 

@@ -31,10 +31,9 @@ type request struct {
 	contentType string // of the body; the default is JSON
 	wait        api.Wait
 
-	readOnly     bool // the request changes nothing
-	idempotent   bool // the request writes, but is safe to repeat
-	overridable  bool // the endpoint accepts the overrideExpectations and message parameters
-	opensNothing bool // the endpoint deletes resources, and has no confirmOpens parameter
+	readOnly    bool // the request changes nothing
+	idempotent  bool // the request writes, but is safe to repeat
+	overridable bool // the endpoint changes specs, and has parameters such as overrideExpectations, message and report
 }
 
 // response is an HTTP response whose body has been read completely.

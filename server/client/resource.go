@@ -11,7 +11,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // StoredResource is a resource as stored by the server, including allocated values and status.
@@ -24,10 +23,9 @@ type StoredResource struct {
 	Created bool
 	// Replayed reports whether an earlier request with the same idempotency key created it.
 	Replayed bool
-	// Pending is not nil if the wait for propagation timed out. The change is committed anyway.
-	Pending *api.Pending
-	// Diagnostics holds the warnings about a write, for example that it interrupts connections.
-	Diagnostics diag.Diagnostics
+	// WriteReport has the warnings about a write, and its effect on traffic. Its field Pending is not
+	// nil if the wait for propagation timed out. The change is committed anyway.
+	api.WriteReport
 }
 
 // CreateOptions configures [Client.Create].
@@ -151,7 +149,6 @@ func (c *Client) DeleteOne(ctx context.Context, id model.ID, opts WriteOptions) 
 		return nil, err
 	}
 	req := opts.newRequest(http.MethodDelete, path, nil)
-	req.opensNothing = true
 	if opts.Cascade {
 		req.query = url.Values{"cascade": {"true"}}
 	}
@@ -169,8 +166,7 @@ func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResou
 		return nil, err
 	}
 	replayed := resp.header.Get(api.HeaderIdempotencyReplayed) == "true"
-	stored := &StoredResource{Pending: body.Pending, Created: resp.header.Get("Location") != "" && !replayed, Replayed: replayed}
-	stored.Diagnostics = body.Diagnostics
+	stored := &StoredResource{WriteReport: body.WriteReport, Created: resp.header.Get("Location") != "" && !replayed, Replayed: replayed}
 	if stored.Version, err = strconv.Unquote(resp.header.Get("ETag")); err != nil {
 		return nil, fmt.Errorf("decoding the response: invalid ETag %q: %w", resp.header.Get("ETag"), err)
 	}

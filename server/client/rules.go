@@ -15,8 +15,8 @@ type StoredRule struct {
 	model.Rule
 	// Created reports whether the request created the rule instead of replacing it.
 	Created bool
-	// Pending is not nil if the wait for propagation timed out. The change is committed anyway.
-	Pending *api.Pending
+	// WriteReport is as in [StoredResource].
+	api.WriteReport
 }
 
 // AddRule adds a rule to an ACL. If rule.Number is zero, the server appends the rule and assigns a
@@ -62,7 +62,7 @@ func (c *Client) writeRule(ctx context.Context, acl model.ID, req request, rule 
 	if err := decodeJSON(resp, &body); err != nil {
 		return nil, err
 	}
-	return &StoredRule{Rule: body.Rule, Created: resp.header.Get("Location") != "", Pending: body.Pending}, nil
+	return &StoredRule{Rule: body.Rule, Created: resp.header.Get("Location") != "", WriteReport: body.WriteReport}, nil
 }
 
 func rulesPath(acl model.ID) (string, error) {

@@ -42,9 +42,11 @@ func TestRuleLifecycleAcrossServers(t *testing.T) {
 	before := f.storedRules(dbACL)
 	last := before[len(before)-1].Number
 
-	created, err := clientA.AddRule(ctx, dbACL, sshRule(0), api.WaitNone)
+	created, err := clientA.With(api.ChangeOptions{Report: true}).AddRule(ctx, dbACL, sshRule(0), api.WaitNone)
 	require.NoError(t, err)
-	require.Equal(t, &client.StoredRule{Rule: sshRule(last + 1), Created: true}, created)
+	require.Equal(t, sshRule(last+1), created.Rule)
+	require.True(t, created.Created)
+	require.NotNil(t, created.Impacts[0].Reach)
 	put, err := clientB.PutRule(ctx, dbACL, sshRule(last+7), api.WaitNone)
 	require.NoError(t, err)
 	require.True(t, put.Created)

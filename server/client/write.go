@@ -28,10 +28,13 @@ func (c *Client) setChangeOptions(query url.Values, req request) {
 	if c.options.OverrideExpectations {
 		query.Set("overrideExpectations", "true")
 	}
+	if c.change.Report {
+		query.Set("report", "true")
+	}
 	if c.change.Message != "" {
 		query.Set("message", c.change.Message)
 	}
-	if c.change.Openings != nil && !req.opensNothing {
+	if c.change.Openings != nil {
 		setAllowedOpenings(query, *c.change.Openings)
 	}
 }

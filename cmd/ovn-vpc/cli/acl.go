@@ -41,7 +41,6 @@ func (a *app) newACLReplaceCommand() *cobra.Command {
 	}
 	vpcFlag := a.addVPCFlag(cmd, "VPC of the tier")
 	w := a.newWriteCommand(cmd)
-	w.addOpeningFlags()
 	w.setRun(func(ctx context.Context, args []string) error {
 		vpc, tier, acl, err := parseACLReplaceArgs(args, *vpcFlag)
 		if err != nil {

@@ -59,7 +59,6 @@ func (a *app) newACLRuleAddCommand() *cobra.Command {
 	vpc := a.addVPCFlag(cmd, "VPC of the ACL")
 	document := addRuleFlags(cmd)
 	w := a.newWriteCommand(cmd)
-	w.addOpeningFlags()
 	w.setRun(func(ctx context.Context, args []string) error {
 		filter, err := parseNamedFilter([]string{string(model.KindACL), args[0]}, *vpc)
 		if err != nil {
@@ -95,7 +94,6 @@ func (a *app) newACLRuleRemoveCommand() *cobra.Command {
 	}
 	vpc := a.addVPCFlag(cmd, "VPC of the ACL")
 	w := a.newWriteCommand(cmd)
-	w.addOpeningFlags()
 	w.setRun(func(ctx context.Context, args []string) error {
 		filter, err := parseNamedFilter([]string{string(model.KindACL), args[0]}, *vpc)
 		if err != nil {

@@ -73,7 +73,6 @@ func (a *app) newApplyCommand() *cobra.Command {
 	}
 	var prune bool
 	w := a.newWriteCommand(cmd)
-	w.addOpeningFlags()
 	w.addYesFlag()
 	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve a prune in a protected VPC"
 	paths := addFilenameFlag(cmd)

@@ -41,7 +41,6 @@ type assignCommand struct {
 // newAssignCommand adds the arguments KIND NAME, --set and the flags of a change to a command.
 func (a *app) newAssignCommand(cmd *cobra.Command) *assignCommand {
 	c := &assignCommand{writeCommand: a.newWriteCommand(cmd, outputLibvirt, outputVirtInstall)}
-	c.addOpeningFlags()
 	c.vpc = a.addVPCFlag(cmd, "VPC of the resource")
 	cmd.Args = a.requireArgs(1, 2, "expected KIND NAME; specify fields with --set FIELD=VALUE")
 	cmd.Flags().StringArrayVar(&c.set, "set", nil, "Set a field, as `FIELD=VALUE`; can be repeated")

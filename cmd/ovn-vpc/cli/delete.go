@@ -27,6 +27,8 @@ first, and so does deleting a VPC together with other resources.
 
 A VPC with spec.deletionProtection cannot be deleted. A deletion that violates a
 remaining expectation is rejected (exit code 3) unless --override-expectations is set.
+A deletion can also open traffic, for example that of a blackhole route. The output
+lists the traffic that opens and closes, and --confirm-opens works as for apply.
 
 Deleting an attachment unassigns its floating IPs and removes it from load
 balancers and virtual IPs. Deleting a virtual IP unassigns its floating IPs.

@@ -53,7 +53,6 @@ func (a *app) newEditCommand() *cobra.Command {
 	}
 	vpc := a.addVPCFlag(cmd, "VPC of the resource")
 	w := a.newWriteCommand(cmd)
-	w.addOpeningFlags()
 	w.setRun(func(ctx context.Context, args []string) error {
 		filter, err := parseNamedFilter(args, *vpc)
 		if err != nil {

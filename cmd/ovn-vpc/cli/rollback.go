@@ -38,7 +38,6 @@ func (a *app) newRollbackCommand() *cobra.Command {
 	vpc := a.addRequiredVPCArg(cmd)
 	var opts api.RollbackOptions
 	w := a.newWriteCommand(cmd)
-	w.addOpeningFlags()
 	w.addYesFlag()
 	cmd.Flags().IntVar(&opts.To, "to", 0, "Revision to restore (default: the revision before the latest change)")
 	registerCompletion(cmd, "to", cobra.NoFileCompletions)

@@ -36,15 +36,16 @@ type change struct {
 	isSavedPlan bool
 }
 
-// newWriteCommand adds --dry-run, --message, --wait, --override-expectations and -o to a command.
+// newWriteCommand adds --dry-run, --message, --wait, the flags of the checks and -o to a command.
 // -o accepts text, json and the extra formats.
 func (a *app) newWriteCommand(cmd *cobra.Command, extraFormats ...string) *writeCommand {
-	w := &writeCommand{app: a, cmd: cmd}
+	w := &writeCommand{app: a, cmd: cmd, options: api.ChangeOptions{Report: true}}
 	addDryRunFlag(cmd, &w.options.DryRun)
 	cmd.Flags().StringVarP(&w.options.Message, "message", "m", "", "Reason for the change, recorded in the history")
 	registerCompletion(cmd, "message", cobra.NoFileCompletions)
 	addWaitFlag(cmd, &w.wait)
 	a.addOverrideFlag(cmd)
+	w.addOpeningFlags()
 	a.addOutputFlag(cmd, append([]string{outputText, outputJSON}, extraFormats...)...)
 	return w
 }

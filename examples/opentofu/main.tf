@@ -19,29 +19,47 @@ resource "ovnvpc_vpc" "store" {
   name  = "store"
   cidrs = ["10.60.0.0/16"]
 
-  tiers = {
-    web = { cidrs = ["10.60.1.0/24"], acl = "web" }
-    db  = { cidrs = ["10.60.2.0/24"], acl = "db" }
+  tier "web" {
+    cidrs = ["10.60.1.0/24"]
+    acl   = "web"
+  }
+  tier "db" {
+    cidrs = ["10.60.2.0/24"]
+    acl   = "db"
   }
 
-  acls = {
-    web = {
-      rules = [{ number = 10, protocol = "tcp", ports = [443] }]
+  acl "web" {
+    rule {
+      number   = 10
+      protocol = "tcp"
+      ports    = [443]
     }
-    db = {
-      rules    = [{ number = 10, protocol = "tcp", ports = [5432], tiers = ["web"] }]
-      defaults = { egress = "deny" }
+  }
+  acl "db" {
+    defaults { egress = "deny" }
+    rule {
+      number   = 10
+      protocol = "tcp"
+      ports    = [5432]
+      tiers    = ["web"]
     }
   }
 
-  gateways = {
-    internet = { network = ovnvpc_external_network.internet.name }
+  gateway "internet" {
+    network = ovnvpc_external_network.internet.name
   }
 
   # A plan that violates one of these fails.
-  expectations = {
-    web-reaches-db = { from = "web", to = "db", traffic = "tcp/5432", expect = "allow" }
-    db-is-private  = { from = "outside", to = "db", expect = "deny" }
+  expectation "web-reaches-db" {
+    from    = "web"
+    to      = "db"
+    traffic = "tcp/5432"
+    expect  = "allow"
+  }
+  expectation "db-is-private" {
+    from   = "outside"
+    to     = "db"
+    expect = "deny"
   }
 }
 
@@ -61,10 +79,11 @@ resource "ovnvpc_attachment" "db" {
 }
 
 resource "ovnvpc_load_balancer" "www" {
-  vpc       = ovnvpc_vpc.store.name
-  name      = "www"
-  scheme    = "public"
-  listeners = [{ port = 443 }]
+  vpc    = ovnvpc_vpc.store.name
+  name   = "www"
+  scheme = "public"
+
+  listener { port = 443 }
 
   # With id instead of name, a replaced attachment becomes a backend again in the same apply.
   backends = ovnvpc_attachment.web[*].id

@@ -13,18 +13,11 @@ import (
 func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
 	t.Parallel()
 	w := newInstallation(t).newWorkspace()
-	withRule := func(rule string) string {
-		return edit(t, publicVPC, "gateways =", `acls = {
-    other = {}
-    web = {
-      rules = [
-        { number = 30, protocol = "tcp" },
-        { number = 20, protocol = "udp" },
-        { number = 10, `+rule+` },
-      ]
-    }
-  }
-  gateways =`)
+	withRule := func(lines ...string) string {
+		return withBlocks(t, publicVPC, `acl "other" {}`, block(`acl "web"`,
+			block("rule", "number = 30", `protocol = "tcp"`),
+			block("rule", "number = 20", `protocol = "udp"`),
+			block("rule", append(lines, "number = 10")...)))
 	}
 	for _, c := range []struct{ name, command, hcl, summary, line string }{
 		{
@@ -34,18 +27,23 @@ func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
 		},
 		{
 			name: "loader, in a member", command: "plan",
-			hcl:     withRule(`protocol = "tcp", ports = [70000]`),
-			summary: "ACL shop/web rules[2].ports[0]:", line: `web = {`,
+			hcl:     withRule(`protocol = "tcp"`, "ports = [70000]"),
+			summary: "ACL shop/web rule[2].ports[0]:", line: "ports = [70000]",
 		},
 		{
 			name: "reference in an unsorted list", command: "plan",
 			hcl:     withRule(`tiers = ["web", "cache"]`),
-			summary: "ACL shop/web rules[2].tiers[1]:", line: `web = {`,
+			summary: "ACL shop/web rule[2].tiers[1]:", line: `tiers = ["web", "cache"]`,
+		},
+		{
+			name: "in a single block", command: "plan",
+			hcl:     withRule(`protocol = "icmp"`, block("icmp", "type = 300")),
+			summary: "ACL shop/web rule[2].icmp.type:", line: "type = 300",
 		},
 		{
 			name: "server, in a member", command: "apply -auto-approve",
-			hcl:     edit(t, publicVPC, "{ internet = { network = ovnvpc_external_network.internet.name } }", "{\n    internet = { network = \"missing\" }\n  }"),
-			summary: "Gateway shop/internet network:", line: `internet = { network = "missing" }`,
+			hcl:     edit(t, publicVPC, "ovnvpc_external_network.internet.name", `"missing"`),
+			summary: "Gateway shop/internet network:", line: `network = "missing"`,
 		},
 		{
 			name: "server", command: "apply -auto-approve",
@@ -59,8 +57,8 @@ func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
 		},
 		{
 			name: "server, nested attribute", command: "apply -auto-approve",
-			hcl:     publicVPC + inShop(model.KindRoute, "office", `destination = "172.16.0.0/16"`, `next_hops = [{ attachment = "missing" }]`),
-			summary: "Route shop/office next_hops[0].attachment:", line: `next_hops = [{ attachment = "missing" }]`,
+			hcl:     publicVPC + inShop(model.KindRoute, "office", `destination = "172.16.0.0/16"`, `next_hop { attachment = "missing" }`),
+			summary: "Route shop/office next_hop[0].attachment:", line: `next_hop { attachment = "missing" }`,
 		},
 	} {
 		out := w.fail(c.hcl, strings.Fields(c.command)...)

@@ -99,6 +99,8 @@ func (e *example) convertValue(r *model.Resource, field string, value any) any {
 			name := toSnakeCase(key)
 			if field == "metadata.labels" || field == "metadata.annotations" {
 				name = key
+			} else if isListOfObjects(child) {
+				name = strings.TrimSuffix(name, "s")
 			}
 			converted[name] = e.convertValue(r, field+"."+key, child)
 		}
@@ -126,6 +128,15 @@ func (e *example) convertValue(r *model.Resource, field string, value any) any {
 	return value
 }
 
+// isListOfObjects reports whether a value becomes blocks, which have a singular name.
+func isListOfObjects(value any) bool {
+	items, _ := value.([]any)
+	return slices.ContainsFunc(items, func(item any) bool {
+		_, isObject := item.(object)
+		return isObject
+	})
+}
+
 var listIndex = regexp.MustCompile(`\[\d+\]`)
 
 // convert returns the configuration in the JSON syntax.
@@ -135,6 +146,9 @@ func (e *example) convert(t *testing.T) string {
 		d := e.documents[r.ID()]
 		bodies[r.ID()] = e.convertValue(r, "metadata", d.Metadata).(object)
 		maps.Copy(bodies[r.ID()], e.convertValue(r, "spec", d.Spec).(object))
+		if group, ok := r.Spec.(*model.SecurityGroupSpec); ok && len(group.Rules) == 0 {
+			bodies[r.ID()]["defaults"] = object{"egress": group.DefaultEgress()}
+		}
 	}
 	resources := object{}
 	put := func(parent object, group, name string, body object) {
@@ -147,7 +161,7 @@ func (e *example) convert(t *testing.T) string {
 		if e.isMember(id) {
 			delete(body, "name")
 			delete(body, "vpc")
-			put(bodies[model.VPCID(id.VPC)], toSnakeCase(string(id.Kind))+"s", id.Name, body)
+			put(bodies[model.VPCID(id.VPC)], toSnakeCase(string(id.Kind)), id.Name, body)
 			continue
 		}
 		if id.Kind == model.KindExpectation {

@@ -30,8 +30,16 @@ func smallVPC(port int) string {
 resource "ovnvpc_vpc" "shop" {
   name  = "shop"
   cidrs = ["10.0.0.0/16"]
-  tiers = { web = { cidrs = ["10.0.1.0/24"], acl = "web-%[1]d" } }
-  acls  = { web-%[1]d = { rules = [{ protocol = "tcp", ports = [%[1]d] }] } }
+  tier "web" {
+    cidrs = ["10.0.1.0/24"]
+    acl   = "web-%[1]d"
+  }
+  acl "web-%[1]d" {
+    rule {
+      protocol = "tcp"
+      ports    = [%[1]d]
+    }
+  }
 }
 resource "ovnvpc_attachment" "vm" {
   vpc      = ovnvpc_vpc.shop.name

@@ -14,20 +14,47 @@ const twoTiers = `
 resource "ovnvpc_vpc" "shop" {
   name  = "shop"
   cidrs = ["10.0.0.0/16"]
-  tiers = {
-    web = { cidrs = ["10.0.1.0/24"], acl = "front" }
-    db  = { cidrs = ["10.0.2.0/24"], acl = "back" }
+  tier "web" {
+    cidrs = ["10.0.1.0/24"]
+    acl   = "front"
   }
-  acls = {
-    front = { rules = [{ direction = "egress", protocol = "tcp", ports = [5432], tiers = ["db"] }], defaults = { egress = "deny" } }
-    back  = { rules = [{ protocol = "tcp", ports = [5432], tiers = ["web"] }] }
+  tier "db" {
+    cidrs = ["10.0.2.0/24"]
+    acl   = "back"
   }
-  security_groups = {
-    ping = { rules = [{ protocol = "icmp", security_groups = ["pong"] }] }
-    pong = { rules = [{ protocol = "icmp", security_groups = ["ping"] }] }
+  acl "front" {
+    defaults { egress = "deny" }
+    rule {
+      direction = "egress"
+      protocol  = "tcp"
+      tiers     = ["db"]
+      ports     = [5432] # to db
+    }
   }
-  expectations = {
-    sql = { from = "web", to = "db", traffic = "tcp/5432", expect = "allow" }
+  acl "back" {
+    rule {
+      protocol = "tcp"
+      tiers    = ["web"]
+      ports    = [5432] # from web
+    }
+  }
+  security_group "ping" {
+    rule {
+      protocol        = "icmp"
+      security_groups = ["pong"]
+    }
+  }
+  security_group "pong" {
+    rule {
+      protocol        = "icmp"
+      security_groups = ["ping"]
+    }
+  }
+  expectation "sql" {
+    from    = "web"
+    to      = "db"
+    traffic = "tcp/5432"
+    expect  = "allow"
   }
 }
 `
@@ -58,9 +85,9 @@ func TestPlanInventsNoOpening(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
 	w := newInstallation(t).newWorkspace()
-	w.apply(edit(t, twoTiers, `[5432], tiers = ["web"]`, `[5432, 22], tiers = ["web"]`))
+	w.apply(edit(t, twoTiers, "[5432] # from web", "[5432, 22]"))
 	// The first ACL starts to allow SSH, and the second one stops.
-	require.NotRegexp(t, "web -> db|No preview", w.preview(edit(t, twoTiers, `[5432], tiers = ["db"]`, `[5432, 22], tiers = ["db"]`)))
+	require.NotRegexp(t, "web -> db|No preview", w.preview(edit(t, twoTiers, "[5432] # to db", "[5432, 22]")))
 }
 
 func TestPlanFailsOnViolatedExpectation(t *testing.T) {
@@ -77,7 +104,7 @@ resource "ovnvpc_expectation" "ssh" {
   expect      = "deny"
 }
 `
-	closed := edit(t, twoTiers, `[5432], tiers = ["web"]`, `[3306], tiers = ["web"]`)
+	closed := edit(t, twoTiers, "[5432] # from web", "[3306]")
 	require.Contains(t, w.fail(closed, "plan"), "Error: Expectation shop/sql", "in a new VPC")
 	w.apply(twoTiers + separate)
 	require.Contains(t, w.fail(closed+separate, "plan"), "Error: Expectation shop/sql")
@@ -136,14 +163,23 @@ import {
 resource "ovnvpc_vpc" "shop" {
   name  = "shop"
   cidrs = ["10.0.0.0/16"]
-  tiers = { web = { cidrs = ["10.0.1.0/24"], acl = "web" } }
-  acls  = { web = { rules = [{ protocol = "tcp", ports = [443] }] }, old = {} }
-  expectations = { old = { from = "outside", to = "web", traffic = "udp", expect = "deny" } }
+  tier "web" {
+    cidrs = ["10.0.1.0/24"]
+    acl   = "web"
+  }
+  acl "web" {
+    rule {
+      protocol = "tcp"
+      ports    = [443]
+    }
+  }
 }
 `
+	expectation := block(`expectation "old"`, `from = "outside"`, `to = "web"`, `traffic = "udp"`, `expect = "deny"`)
 	w := i.newWorkspace()
-	require.Contains(t, w.apply(hcl), "1 imported, 0 added, 0 changed", "a hand-written configuration respells no defaults")
-	w.apply(edit(t, hcl, ", old = {}", "", "expectations =", "# expectations ="))
+	out := w.apply(withBlocks(t, hcl, `acl "old" {}`, expectation))
+	require.Contains(t, out, "1 imported, 0 added, 0 changed", "a hand-written configuration respells no defaults")
+	w.apply(hcl)
 	require.NotContains(t, i.export(), shopID(model.KindACL, "old"))
 	require.NotContains(t, i.export(), shopID(model.KindExpectation, "old"))
 	w.expect(0, "destroy", "-auto-approve")
@@ -154,9 +190,8 @@ func TestPreviewSurvivesRemovalOfTierWithAttachments(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
 	w := i.newWorkspace()
-	const tier = `tiers = {
-    lab = { cidrs = ["10.0.3.0/24"], acl = "default-allow" }`
-	w.apply(edit(t, twoTiers, "tiers = {", tier) + attachment("vm", `tier = "lab"`))
+	tier := block(`tier "lab"`, `cidrs = ["10.0.3.0/24"]`, `acl = "default-allow"`)
+	w.apply(withBlocks(t, twoTiers, tier) + attachment("vm", `tier = "lab"`))
 	out := w.apply(edit(t, twoTiers, "5432", "3306"))
 	require.Contains(t, out, "+ web -> db tcp 3306")
 	require.Contains(t, out, "also deletes or replaces: Attachment shop/vm")
@@ -168,7 +203,7 @@ func TestImmutableFieldReplacesOnlyItsMember(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
 	w := i.newWorkspace()
-	hcl := edit(t, publicVPC, "gateways =", "peerings = { partner = { peer = \"first\" } }\n  gateways =") + attachment("vm", `tier = "web"`) + `
+	hcl := withBlocks(t, publicVPC, `peering "partner" { peer = "first" }`) + attachment("vm", `tier = "web"`) + `
 resource "ovnvpc_external_network" "other" {
   name             = "other"
   physical_network = "physnet2"
@@ -199,10 +234,10 @@ resource "ovnvpc_route" "lab" {
   vpc         = ovnvpc_vpc.shop.name
   name        = "lab"
   destination = "172.16.0.0/16"
-  next_hops   = [{ attachment = ovnvpc_attachment.vm.id }]
+  next_hop { attachment = ovnvpc_attachment.vm.id }
 }
 `
-	base = edit(t, base, `defaults = { egress = "deny" }`, `defaults = { ingress = "allow" }`, `[5432], tiers = ["web"]`, "[5432]")
+	base = edit(t, base, `defaults { egress = "deny" }`, `defaults { ingress = "allow" }`, `tiers    = ["web"]`, "")
 	require.Contains(t, w.preview(base+route), "Warning: No preview of some routes")
 	w.apply(base + route)
 	require.Contains(t, w.preview(base), "Warning: Deleting Route shop/lab changes the traffic of VPC shop")
@@ -224,7 +259,7 @@ resource "ovnvpc_expectation" "db" {
   traffic = "tcp/22"
   expect  = "deny"
 }`)
-	require.Contains(t, w.fail(edit(t, twoTiers, "sql = {", "db = {"), "apply", "-auto-approve"), "Expectation shop/db already exists")
+	require.Contains(t, w.fail(edit(t, twoTiers, `expectation "sql"`, `expectation "db"`), "apply", "-auto-approve"), "Expectation shop/db already exists")
 	other.requireEmptyPlan()
 }
 
@@ -251,15 +286,21 @@ resource "terraform_data" "tier" {
 resource "ovnvpc_vpc" "shop" {
   name  = "shop"
   cidrs = ["10.0.0.0/16"]
-  tiers = { web = terraform_data.tier.output }
-  acls  = { web = { rules = [{ protocol = "tcp", ports = [80, 443], cidrs = [terraform_data.tier.output.cidrs[0]] }] } }
+  tier "web" { cidrs = terraform_data.tier.output.cidrs }
+  acl "web" {
+    rule {
+      protocol = "tcp"
+      ports    = [80, 443]
+      cidrs    = [terraform_data.tier.output.cidrs[0]]
+    }
+  }
 }`
 	w.apply(hcl)
 	w.configure(edit(t, hcl, "[80, 443]", "[443, 80]"))
 	w.requireEmptyPlan()
 	w.expect(0, "apply", "-auto-approve", "-replace=terraform_data.tier")
 	w.requireEmptyPlan()
-	require.Contains(t, w.fail(edit(t, hcl, "web = terraform_data.tier.output", "web = {}"), "plan"), "Error: Tier shop/web cidrs")
+	require.Contains(t, w.fail(edit(t, hcl, "{ cidrs = terraform_data.tier.output.cidrs }", "{}"), "plan"), `"cidrs" is required`)
 }
 
 func TestUpdateAllocatesNothingThatThePlanHasNotShown(t *testing.T) {

@@ -21,13 +21,31 @@ resource "ovnvpc_external_network" "internet" {
 resource "ovnvpc_vpc" "shop" {
   name  = "shop"
   cidrs = ["10.0.0.0/16"]
-  tiers = {
-    web = { cidrs = ["10.0.1.0/24"], acl = "default-allow" }
-    db  = { cidrs = ["10.0.2.0/24"], acl = "default-allow" }
+  tier "web" {
+    cidrs = ["10.0.1.0/24"]
+    acl   = "default-allow"
   }
-  gateways = { internet = { network = ovnvpc_external_network.internet.name } }
+  tier "db" {
+    cidrs = ["10.0.2.0/24"]
+    acl   = "default-allow"
+  }
+  gateway "internet" {
+    network = ovnvpc_external_network.internet.name
+  }
 }
 `
+
+// withBlocks adds blocks to the VPC shop in a configuration.
+func withBlocks(t *testing.T, hcl string, blocks ...string) string {
+	t.Helper()
+	const header = `resource "ovnvpc_vpc" "shop" {`
+	return edit(t, hcl, header, header+"\n"+strings.Join(blocks, "\n"))
+}
+
+// block returns a block with one line for each argument or nested block.
+func block(header string, lines ...string) string {
+	return header + " {\n" + strings.Join(lines, "\n") + "\n}"
+}
 
 // inShop returns a resource in the VPC shop.
 func inShop(kind model.Kind, name string, attributes ...string) string {
@@ -40,7 +58,7 @@ func attachment(name string, attributes ...string) string {
 }
 
 func loadBalancer(attributes ...string) string {
-	return inShop(model.KindLoadBalancer, "www", append(attributes, `scheme = "public"`, `listeners = [{ port = 443 }]`)...)
+	return inShop(model.KindLoadBalancer, "www", append(attributes, `scheme = "public"`, `listener { port = 443 }`)...)
 }
 
 func TestSpellingsCauseNoDifference(t *testing.T) {
@@ -49,25 +67,41 @@ func TestSpellingsCauseNoDifference(t *testing.T) {
 	w := i.newWorkspace()
 	hcl := `
 resource "ovnvpc_vpc" "shop" {
-  name     = "shop"
-  cidrs    = ["FD00:0::/48", "10.0.0.0/16"]
-  labels   = {}
-  peerings = {}
-  dns      = {}
-  tiers    = { web = { cidrs = ["FD00:0:0:1::/64", "10.0.1.0/24"], acl = "web", dhcp = {}, annotations = {} } }
-  acls = {
-    empty = { rules = [] }
-    web = { rules = [
-      { number = 30, protocol = 6, ports = [443, "80-80", 22], log = true },
-      { number = 20, protocol = "47", cidrs = ["FD00::/8", "10.0.0.0/8"], log = false },
-      { number = 10, protocol = "udp", action = "allow" },
-    ] }
+  name   = "shop"
+  cidrs  = ["FD00:0::/48", "10.0.0.0/16"]
+  labels = {}
+  dns {}
+  tier "web" {
+    cidrs       = ["FD00:0:0:1::/64", "10.0.1.0/24"]
+    acl         = "web"
+    annotations = {}
+    dhcp {}
+  }
+  acl "empty" {}
+  acl "web" {
+    rule {
+      number   = 30
+      protocol = 6
+      ports    = [443, "80-80", 22]
+      log      = true
+    }
+    rule {
+      number   = 20
+      protocol = "47"
+      cidrs    = ["FD00::/8", "10.0.0.0/8"]
+      log      = false
+    }
+    rule {
+      number   = 10
+      protocol = "udp"
+      action   = "allow"
+    }
   }
 }
 ` + attachment("vm", `tier = "web"`, `mac = "02:AB:CD:00:00:01"`, `addresses = ["FD00:0:0:1::A", "10.0.1.10"]`,
-		`bandwidth = { egress = "1000Mbps" }`, `allowed_addresses = []`) +
-		inShop(model.KindLoadBalancer, "www", `scheme = "internal"`, `tier = "web"`, `health_check = {}`,
-			`listeners = [{ port = 443 }, { port = 80 }]`, `backends = [ovnvpc_attachment.vm.id]`)
+		`bandwidth { egress = "1000Mbps" }`, `allowed_addresses = []`) +
+		inShop(model.KindLoadBalancer, "www", `scheme = "internal"`, `tier = "web"`, `health_check {}`,
+			`listener { port = 443 }`, `listener { port = 80 }`, `backends = [ovnvpc_attachment.vm.id]`)
 	w.apply(hcl)
 	require.Contains(t, i.cli("", "export"), "log: info")
 
@@ -77,7 +111,7 @@ resource "ovnvpc_vpc" "shop" {
 	w.requireEmptyPlan()
 
 	t.Log("a rule is inserted, together with the new spellings")
-	out := w.apply(edit(t, hcl, "{ number = 30,", `{ number = 40, protocol = "icmp" }, { number = 30,`))
+	out := w.apply(edit(t, hcl, `acl "web" {`, `acl "web" {`+"\n"+block("rule", "number = 40", `protocol = "icmp"`)))
 	require.Contains(t, out, "0 added, 1 changed, 0 destroyed")
 	require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "web").Rules, 4)
 }
@@ -85,7 +119,7 @@ resource "ovnvpc_vpc" "shop" {
 func TestAllocatedValuesStayKnown(t *testing.T) {
 	t.Parallel()
 	w := newInstallation(t).newWorkspace()
-	hcl := edit(t, publicVPC, "{ network =", "{ description = local.text, network =") +
+	hcl := edit(t, publicVPC, " network =", " description = local.text\n network =") +
 		attachment("vm", `tier = "web"`, "description = local.text") +
 		inShop(model.KindFloatingIP, "vm", "attachment = ovnvpc_attachment.vm.id", "description = local.text") +
 		loadBalancer("backends = [ovnvpc_attachment.vm.id]", "description = local.text")
@@ -105,7 +139,7 @@ func TestAllocatedValuesStayKnown(t *testing.T) {
 			require.Equal(t, []string{"update"}, changes[address].Actions, address)
 			requireKept(t, changes[address].Before, changes[address].After, names...)
 		}
-		gateway := func(vpc object) object { return vpc["gateways"].(object)["internet"].(object) }
+		gateway := func(vpc object) object { return vpc["gateway"].(object)["internet"].(object) }
 		requireKept(t, gateway(changes["ovnvpc_vpc.shop"].Before), gateway(changes["ovnvpc_vpc.shop"].After), "addresses", "mac")
 	}
 }
@@ -167,7 +201,7 @@ func TestReplacingNextHopNeedsReplaceTriggeredBy(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
 	w := newInstallation(t).newWorkspace()
-	route := []string{`destination = "172.16.0.0/16"`, "next_hops = [{ attachment = ovnvpc_attachment.vm.id }]"}
+	route := []string{`destination = "172.16.0.0/16"`, "next_hop { attachment = ovnvpc_attachment.vm.id }"}
 	vm := attachment("vm", `tier = "web"`, `allowed_addresses = ["172.16.0.0/16"]`)
 	w.apply(publicVPC + vm + inShop(model.KindRoute, "office", route...))
 
@@ -183,16 +217,17 @@ func TestLeavingAndRemovingGroupTakesTwoApplies(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
 	w := i.newWorkspace()
-	withGroups := func(groups, used string) string {
-		return edit(t, publicVPC, "gateways =", "security_groups = { "+groups+" }\n  gateways =") +
-			attachment("vm", `tier = "web"`, fmt.Sprintf("security_groups = [%q]", used))
+	oldGroup := block(`security_group "old"`, `defaults { egress = "allow" }`)
+	newGroup := block(`security_group "new"`, `defaults { egress = "allow" }`)
+	withGroups := func(used string, groups ...string) string {
+		return withBlocks(t, publicVPC, groups...) + attachment("vm", `tier = "web"`, fmt.Sprintf("security_groups = [%q]", used))
 	}
-	w.apply(withGroups("old = {}", "old"))
-	out := w.fail(withGroups("new = {}", "new"), "apply", "-auto-approve")
+	w.apply(withGroups("old", oldGroup))
+	out := w.fail(withGroups("new", newGroup), "apply", "-auto-approve")
 	require.Contains(t, out, "Warning: Removed members of VPC shop are in use")
 	require.Regexp(t, `Error: SecurityGroup shop/old.* in use.* change the users in one apply`, out)
-	w.apply(withGroups("old = {}, new = {}", "new"))
-	w.apply(withGroups("new = {}", "new"))
+	w.apply(withGroups("new", oldGroup, newGroup))
+	w.apply(withGroups("new", newGroup))
 	require.NotContains(t, i.export(), shopID(model.KindSecurityGroup, "old"))
 }
 
@@ -201,7 +236,7 @@ func TestPortForwardReturnsToGatewayAddress(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
 	w := i.newWorkspace()
-	hcl := edit(t, publicVPC, "{ network =", `{ addresses = ["192.0.2.10"], network =`) + attachment("vm", `tier = "web"`) +
+	hcl := edit(t, publicVPC, " network =", ` addresses = ["192.0.2.10"]`+"\n network =") + attachment("vm", `tier = "web"`) +
 		inShop(model.KindPortForward, "ssh", "ports = [22]", "attachment = ovnvpc_attachment.vm.name", `address = "192.0.2.99"`)
 	readAddress := func() string {
 		return readSpec[*model.PortForwardSpec](i, model.KindPortForward, "ssh").Address.String()
@@ -212,7 +247,7 @@ func TestPortForwardReturnsToGatewayAddress(t *testing.T) {
 	require.Equal(t, "192.0.2.10", readAddress())
 
 	t.Log("only a reference makes it follow the gateway in the same apply")
-	w.apply(edit(t, hcl, `"192.0.2.99"`, "ovnvpc_vpc.shop.gateways.internet.addresses[0]", "192.0.2.10", "192.0.2.11"))
+	w.apply(edit(t, hcl, `"192.0.2.99"`, `ovnvpc_vpc.shop.gateway["internet"].addresses[0]`, "192.0.2.10", "192.0.2.11"))
 	require.Equal(t, "192.0.2.11", readAddress())
 }
 
@@ -221,7 +256,7 @@ func TestExpectationHasOneDescription(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
 	w := i.newWorkspace()
-	w.apply(edit(t, twoTiers, "sql = {", `sql = { description = "queries",`))
+	w.apply(edit(t, twoTiers, `"sql" {`, `"sql" {`+"\n"+`description = "queries"`))
 	require.Equal(t, "queries", readSpec[*model.ExpectationSpec](i, model.KindExpectation, "sql").Description)
 }
 

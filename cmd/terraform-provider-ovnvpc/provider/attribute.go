@@ -87,8 +87,13 @@ func (a attribute) findChild(field string) (attribute, bool) {
 	return a.children[i], true
 }
 
-// hclName returns the name in a configuration.
-func (a attribute) hclName() string { return toSnakeCase(a.Name) }
+// hclName returns the name in a configuration. A block holds one item of a list or a map, so its name is singular.
+func (a attribute) hclName() string {
+	if a.isBlock() && !a.isSingleBlock() {
+		return strings.TrimSuffix(toSnakeCase(a.Name), "s")
+	}
+	return toSnakeCase(a.Name)
+}
 
 // The boundaries between the words of names such as "VPCOffering", "floatingIPs" and "ipv6Mode".
 var (

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,8 +40,10 @@ func findProblems(err error) diag.Diagnostics {
 func describeError(err error) string {
 	var lines []string
 	for _, d := range findProblems(err) {
-		line := d.Problem
-		if subject := strings.TrimSpace(d.Resource + " " + toSnakeCase(strings.TrimPrefix(d.Field, "spec."))); subject != "" {
+		id, _ := model.ParseID(d.Resource)
+		_, field := translateField(id.Kind, path.Empty(), d.Field)
+		line := translateText(id.Kind, d.Problem)
+		if subject := strings.TrimSpace(d.Resource + " " + field); subject != "" {
 			line = subject + ": " + line
 		}
 		lines = append(lines, line)
@@ -63,57 +66,90 @@ var inputPosition = regexp.MustCompile(` \((line \d+, column \d+|in the input)\)
 // report adds diagnostics of ovn-vpc, each at the attribute that has caused it.
 func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.Diagnostics) {
 	for _, d := range problems {
-		fix := d.Fix
+		subject := identify(r.root.kind, v)
+		if d.Resource != "" {
+			subject, _ = model.ParseID(d.Resource)
+		}
+		fix := translateText(subject.Kind, d.Fix)
 		switch {
 		case d.Code == diag.CodeInUse && strings.Contains(fix, "--cascade"):
 			fix = inUseFix
 		case d.Code == diag.CodeExpectation:
 			fix = expectationFix
 		}
-		subject := cmp.Or(d.Resource, identify(r.root.kind, v).String())
-		at, field := r.locate(v, d)
+		block, isInResource := r.locate(v, subject)
+		at, field := translateField(subject.Kind, block, d.Field)
+		problem := translateText(subject.Kind, inputPosition.ReplaceAllString(d.Problem, ""))
 		// OpenTofu merges warnings with the same summary, so that must be specific.
-		summary := strings.TrimSpace(subject+" "+field) + ": " + inputPosition.ReplaceAllString(d.Problem, "")
+		summary := strings.TrimSpace(cmp.Or(d.Resource, subject.String())+" "+field) + ": " + problem
 		var converted tfdiag.Diagnostic = tfdiag.NewWarningDiagnostic(summary, fix)
 		if d.Severity == diag.LevelError {
 			converted = tfdiag.NewErrorDiagnostic(summary, fix)
 		}
-		if len(at.Steps()) > 0 {
+		if isInResource && len(at.Steps()) > 0 {
 			converted = tfdiag.WithPath(at, converted)
 		}
 		out.Append(converted)
 	}
 }
 
-// fieldStart matches the start of a field's path, such as spec.rules[2] in spec.rules[2].ports[0].
-var fieldStart = regexp.MustCompile(`^(?:spec|metadata)\.(\w+)(?:\[(\d+)\])?`)
+// locate returns the path of the block that configures an object. The path is empty for the resource
+// itself. It returns false if the object is neither the resource nor one of its members.
+func (r *kindResource) locate(v values, id model.ID) (path.Path, bool) {
+	root := identify(r.root.kind, v)
+	if id == root {
+		return path.Empty(), true
+	}
+	if id.Scope() != root.Name || findMember(v, id) == nil {
+		return path.Empty(), false
+	}
+	members, _ := r.schema.findChild(mapKeyOf(id.Kind))
+	return path.Root(members.hclName()).AtMapKey(id.Name), true
+}
 
-// locate returns the path of the attribute that a diagnostic is about. It also returns the field as it
-// is written in a configuration.
-//
-// The path ends at a top-level attribute or one of its elements. OpenTofu takes the last name of a longer
-// path for a top-level attribute, and so shows a wrong line.
-func (r *kindResource) locate(v values, d diag.Diagnostic) (at path.Path, field string) {
-	field = strings.TrimPrefix(strings.TrimPrefix(d.Field, "spec"), "metadata")
-	field = toSnakeCase(strings.TrimPrefix(field, "."))
-	id, _ := model.ParseID(d.Resource)
-	if root := identify(r.root.kind, v); d.Resource != "" && id != root {
-		if id.Scope() != root.Name || findMember(v, id) == nil {
-			return path.Empty(), field
+var (
+	// fieldPath matches the path of a field in a message, such as spec.rules[2].ports.
+	fieldPath = regexp.MustCompile(`\b(?:spec|metadata)(?:\.\w+(?:\[\d+\])?)+`)
+	// fieldStep matches the first step of a path, such as .rules[2] in .rules[2].ports[0].
+	fieldStep = regexp.MustCompile(`^\.(\w+)(?:\[(\d+)\])?`)
+)
+
+// translateField converts the path of a field of a kind, such as spec.rules[2].addressGroups. It returns the
+// path for OpenTofu, which starts at block, and the field as it is written there: rule[2].address_groups.
+func translateField(kind model.Kind, block path.Path, field string) (at path.Path, written string) {
+	var object attribute
+	if _, isKnown := kind.Info(); isKnown {
+		object = newObjectAttribute(slices.Concat(listIdentityAttributes(kind), newObjectType(kind).listAttributes()))
+	}
+	at = block
+	rest := strings.TrimPrefix(strings.TrimPrefix(field, "spec"), "metadata")
+	for object.shape == shapeObject {
+		step := fieldStep.FindStringSubmatch(rest)
+		if step == nil {
+			break
 		}
-		return path.Root(mapKeyOf(id.Kind)).AtMapKey(id.Name), field
+		a, ok := object.findChild(step[1])
+		if !ok {
+			break
+		}
+		rest = strings.TrimPrefix(rest, step[0])
+		written += "." + a.hclName()
+		at = at.AtName(a.hclName())
+		if index, err := strconv.Atoi(step[2]); err == nil {
+			written += "[" + step[2] + "]"
+			at = at.AtListIndex(index)
+		} else if a.isSingleBlock() {
+			at = at.AtListIndex(0)
+		}
+		object = a.body()
 	}
-	match := fieldStart.FindStringSubmatch(d.Field)
-	if match == nil {
-		return path.Empty(), field
-	}
-	a, ok := r.schema.findChild(match[1])
-	if !ok {
-		return path.Empty(), field
-	}
-	at = path.Root(a.hclName())
-	if index, err := strconv.Atoi(match[2]); err == nil && a.shape == shapeList {
-		at = at.AtListIndex(index)
-	}
-	return at, field
+	return at, strings.TrimPrefix(written+rest, ".") // the rest may be the key of a label, which stays as it is
+}
+
+// translateText returns a message about a resource of a kind, with the fields as they are written in a configuration.
+func translateText(kind model.Kind, text string) string {
+	return fieldPath.ReplaceAllStringFunc(text, func(field string) string {
+		_, written := translateField(kind, path.Empty(), field)
+		return written
+	})
 }

@@ -53,7 +53,11 @@ func (t objectType) load(id model.ID, object values) (*model.Resource, diag.Diag
 		return picked
 	}
 	data, _ := json.Marshal(values{"metadata": pick(t.metadata), "spec": pick(t.spec)}) // values come from JSON types
-	return manifest.LoadOne(manifest.Input{Data: data}, id)
+	r, problems := manifest.LoadOne(manifest.Input{Data: data}, id)
+	if r != nil && !problems.HasErrors() && isOpenByOmission(r) {
+		problems = append(problems, rejectOpenGroup(r))
+	}
+	return r, problems
 }
 
 // flatten returns the object for a resource, in the server's spelling.
@@ -65,6 +69,7 @@ func (t objectType) flatten(r *model.Resource) values {
 			setValue(object, a.Name, a.convert(a.Default))
 		}
 	}
+	confirmOpenGroup(r, object)
 	return object
 }
 
@@ -130,16 +135,33 @@ func removeRedundant(object values, attributes []attribute, isEquivalent func() 
 		if a.shape == shapeObject {
 			removeRedundant(value.(values), a.children, isEquivalent)
 		}
-		if a.shape == shapeList && a.hasObjectItems() { // trying each field of each item would take quadratic time
-			var items []any
-			for _, item := range value.([]any) {
-				items = append(items, a.item.withoutDefaults(item.(values)))
-			}
-			object[a.Name] = items
-			if len(items) == 0 || !isEquivalent() {
-				object[a.Name] = value
-			}
+		if a.shape == shapeList && a.hasObjectItems() {
+			removeRedundantInItems(object, a, isEquivalent)
 		}
+	}
+}
+
+// removeRedundantInItems shortens a list of objects in an object. It changes all items at once, because
+// trying each attribute of each item would take quadratic time.
+func removeRedundantInItems(object values, list attribute, isEquivalent func() bool) {
+	try := func(shorten func(item values) values) {
+		before := object[list.Name].([]any)
+		items := []any{}
+		for _, item := range before {
+			items = append(items, shorten(item.(values)))
+		}
+		object[list.Name] = items
+		if !isEqual(items, before) && !isEquivalent() {
+			object[list.Name] = before
+		}
+	}
+	try(list.item.withoutDefaults)
+	for _, child := range list.item.children { // such as the numbers of rules, if they count from 1
+		try(func(item values) values {
+			item = maps.Clone(item)
+			delete(item, child.Name)
+			return item
+		})
 	}
 }
 
@@ -214,7 +236,7 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 	return planned
 }
 
-// respell gives the attributes of a plan their prior spelling if they mean the same, and neither is null.
+// respell gives the attributes of a plan their prior spelling if they mean the same, and OpenTofu allows it.
 func (t objectType) respell(id model.ID, planned, prior values) {
 	wanted := t.normalize(id, planned, nil)
 	had := t.normalize(id, prior, nil)
@@ -222,8 +244,8 @@ func (t objectType) respell(id model.ID, planned, prior values) {
 		return
 	}
 	for _, a := range t.listAttributes() {
-		if planned[a.Name] != nil && prior[a.Name] != nil && isEqual(wanted[a.Name], had[a.Name]) {
-			planned[a.Name] = prior[a.Name]
+		if isEqual(wanted[a.Name], had[a.Name]) && a.canKeepSpelling(planned[a.Name], prior[a.Name]) {
+			setValue(planned, a.Name, prior[a.Name])
 		}
 	}
 }

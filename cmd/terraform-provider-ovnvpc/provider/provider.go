@@ -1,7 +1,7 @@
 // Package provider implements the OpenTofu provider for ovn-vpc, as a client of its REST API.
 //
-// It has no code for single kinds. The schemas come from the kind registry and the field tags, and values
-// are converted between three forms:
+// Apart from security_group.go, it has no code for single kinds. The schemas come from the kind registry
+// and the field tags, and values are converted between three forms:
 //
 //	tftypes.Value  <-- value.go -->  values  <-- object.go -->  model.Resource
 //	(OpenTofu)                      (JSON-like)                 (the server)
@@ -20,10 +20,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework/datasource"
+	"github.com/hashicorp/terraform-plugin-framework/function"
 	"github.com/hashicorp/terraform-plugin-framework/provider"
 	"github.com/hashicorp/terraform-plugin-framework/provider/schema"
+	"github.com/hashicorp/terraform-plugin-framework/providerserver"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"golang.org/x/mod/semver"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -38,12 +41,21 @@ const (
 type ovnVPCProvider struct {
 	version string
 	// session is shared with all resources and data sources. Configure fills it in.
-	session *session
+	session   *session
+	resources []*kindResource
 }
 
-// New returns a constructor of the provider. version is that of ovn-vpc, such as "v0.1.0".
-func New(version string) func() provider.Provider {
-	return func() provider.Provider { return &ovnVPCProvider{version: version, session: newSession()} }
+var _ provider.ProviderWithFunctions = (*ovnVPCProvider)(nil)
+
+// NewServer returns the provider. version is that of ovn-vpc, such as "v0.1.0".
+func NewServer(version string) tfprotov6.ProviderServer {
+	p := &ovnVPCProvider{version: version, session: newSession()}
+	for _, kind := range model.Kinds() {
+		if nestingOf(kind) != model.Nested {
+			p.resources = append(p.resources, newKindResource(p.session, kind))
+		}
+	}
+	return blockServer{ProviderServer: providerserver.NewProtocol6(p)(), resources: p.resources}
 }
 
 // settings holds the attributes of the provider block.
@@ -171,11 +183,8 @@ func findToken(s settings) (func() (string, error), error) {
 
 // Resources implements provider.Provider.
 func (p *ovnVPCProvider) Resources(context.Context) (constructors []func() resource.Resource) {
-	for _, kind := range model.Kinds() {
-		if nestingOf(kind) != model.Nested {
-			r := newKindResource(p.session, kind)
-			constructors = append(constructors, func() resource.Resource { return r })
-		}
+	for _, r := range p.resources {
+		constructors = append(constructors, func() resource.Resource { return r })
 	}
 	return constructors
 }
@@ -186,6 +195,11 @@ func (p *ovnVPCProvider) DataSources(context.Context) (constructors []func() dat
 		constructors = append(constructors, func() datasource.DataSource { return source })
 	}
 	return constructors
+}
+
+// Functions implements provider.ProviderWithFunctions.
+func (*ovnVPCProvider) Functions(context.Context) []func() function.Function {
+	return []func() function.Function{func() function.Function { return labelFunction{} }}
 }
 
 func nestingOf(kind model.Kind) model.Nesting {

@@ -80,10 +80,7 @@ func (r *kindResource) refresh(id model.ID, prior values, stored *model.Graph) v
 				byName[current.Metadata.Name] = member.refresh(findMember(prior, current.ID()), current)
 			}
 		}
-		key := mapKeyOf(member.kind)
-		if len(byName) > 0 || prior[key] != nil {
-			state[key] = byName
-		}
+		state[mapKeyOf(member.kind)] = byName
 	}
 	state[versionKey] = r.computeVersion(state, stored)
 	return state

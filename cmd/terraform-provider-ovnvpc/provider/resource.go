@@ -58,7 +58,7 @@ func newKindResource(s *session, kind model.Kind) *kindResource {
 		member := newObjectType(nested)
 		r.members = append(r.members, member)
 		attributes = append(attributes, attribute{
-			Field: schema.Field{Name: mapKeyOf(nested), Description: fmt.Sprintf("The VPC's %ss, by name. %s", nested.Noun(), docOf(nested))},
+			Field: schema.Field{Name: mapKeyOf(nested), Description: docOf(nested) + " The label of the block is its name."},
 			shape: shapeMap,
 			item:  new(newObjectAttribute(member.listAttributes())),
 		})
@@ -80,7 +80,7 @@ func newVPCInput() attribute {
 	return attribute{Field: schema.Field{Name: vpcKey, Description: "Name of the VPC.", Required: true}}
 }
 
-// mapKeyOf returns the name of the VPC's attribute for a nested kind, such as "security_groups".
+// mapKeyOf returns the key in a VPC's values for a nested kind, such as "security_groups".
 func mapKeyOf(kind model.Kind) string { return toSnakeCase(string(kind)) + "s" }
 
 func typeNameOf(kind model.Kind) string { return typeName + "_" + toSnakeCase(string(kind)) }
@@ -111,7 +111,7 @@ func identify(kind model.Kind, v values) model.ID {
 type object struct {
 	objectType
 	id model.ID
-	// values is shared with the enclosing values. It is nil for a member that is null or unknown.
+	// values is shared with the enclosing values.
 	values values
 }
 
@@ -151,10 +151,6 @@ func (r *kindResource) loadSet(config values) (*model.Set, diag.Diagnostics) {
 	set := &model.Set{}
 	var problems diag.Diagnostics
 	for _, o := range r.listObjects(config) {
-		if o.values == nil {
-			problems = append(problems, model.Placeholder(o.id).FieldError("", "must not be null", "remove the entry, or write {}"))
-			continue
-		}
 		loaded, found := o.load(o.id, o.values)
 		problems = append(problems, found...)
 		if loaded != nil {
@@ -168,6 +164,12 @@ func (r *kindResource) loadSet(config values) (*model.Set, diag.Diagnostics) {
 // again when more values are known.
 func (r *kindResource) ValidateConfig(_ context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
 	config := r.schema.decodeObject(req.Config.Raw)
+	for _, o := range r.listObjects(config)[1:] {
+		if o.id.Name == unknownLabel {
+			resp.Diagnostics.AddError("The label of a "+toSnakeCase(string(o.kind))+" block is not known", unknownLabelFix)
+			return
+		}
+	}
 	if config == nil || hasUnknown(config) {
 		return
 	}

@@ -1,8 +1,6 @@
 package provider
 
 import (
-	"slices"
-
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	datasource "github.com/hashicorp/terraform-plugin-framework/datasource/schema"
 	resource "github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -38,31 +36,19 @@ func toResourceSchema(attributes []attribute) map[string]resource.Attribute {
 	return converted
 }
 
-// toNestedSchema leaves the check for required attributes to ValidateConfig. The framework would
-// also report them as missing from an object that is not known yet.
-func toNestedSchema(attributes []attribute) map[string]resource.Attribute {
-	optional := slices.Clone(attributes)
-	for i := range optional {
-		optional[i].Required = false
-	}
-	return toResourceSchema(optional)
-}
-
+// toResourceAttribute returns a nested attribute for a block. See blocks.go.
 func toResourceAttribute(a attribute) resource.Attribute {
 	doc := a.describe()
 	required := a.Required
 	optional := a.isOptional()
 	computed := a.isComputed
 	switch {
-	case a.shape == shapeObject:
-		return resource.SingleNestedAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,
-			Attributes: toNestedSchema(a.children)}
-	case a.shape == shapeList && a.hasObjectItems():
-		return resource.ListNestedAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,
-			NestedObject: resource.NestedAttributeObject{Attributes: toNestedSchema(a.item.children)}}
-	case a.shape == shapeMap && a.hasObjectItems():
-		return resource.MapNestedAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,
-			NestedObject: resource.NestedAttributeObject{Attributes: toNestedSchema(a.item.children)}}
+	case a.isBlock() && a.shape == shapeMap:
+		return resource.MapNestedAttribute{Optional: true,
+			NestedObject: resource.NestedAttributeObject{Attributes: toResourceSchema(a.body().children)}}
+	case a.isBlock():
+		return resource.ListNestedAttribute{Optional: true,
+			NestedObject: resource.NestedAttributeObject{Attributes: toResourceSchema(a.body().children)}}
 	case a.shape == shapeList:
 		return resource.ListAttribute{Description: doc, Required: required, Optional: optional, Computed: computed,
 			ElementType: a.item.frameworkType()}

@@ -9,7 +9,8 @@ resource "ovnvpc_route" "office" {
   vpc         = ovnvpc_vpc.shop.name
   name        = "office"
   destination = "172.16.0.0/16"
-  next_hops   = [{ attachment = ovnvpc_attachment.vpn.name }]
+
+  next_hop { attachment = ovnvpc_attachment.vpn.name }
 
   # An attachment cannot be replaced while a route names it.
   lifecycle {

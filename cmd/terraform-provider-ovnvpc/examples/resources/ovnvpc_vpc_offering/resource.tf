@@ -1,4 +1,8 @@
 resource "ovnvpc_vpc_offering" "small" {
-  name   = "small"
-  limits = { tiers = 2, attachments = 10 }
+  name = "small"
+
+  limits {
+    tiers       = 2
+    attachments = 10
+  }
 }

@@ -179,9 +179,11 @@ test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N
 test-provider: ## test the OpenTofu provider in long mode, and check its reference pages; installs OpenTofu if it is missing
 test-provider-short: ## run a subset of test-provider
 test-provider: export OVN_VPC_TEST_LONG := 1
+test-provider test-provider-short: export OVN_VPC_TEST_PROVIDER_DIR := $(CURDIR)/bin/provider
 test-provider test-provider-short: setup-sandbox setup-tofu provider bin/tfplugindocs bin/gotestsum
 	@$(WITH_TOOLS) hack/provider-docs.sh check
-	@cd $(PROVIDER) && $(WITH_TOOLS) OVN_VPC_TEST_PROVIDER_DIR='$(CURDIR)/bin/provider' $(call gotest,./...)
+	@cd $(PROVIDER) && $(WITH_TOOLS) $(call gotest,./...)
+	@$(WITH_TOOLS) $(call gotest,./test/conformance -run TestAllWaysToWriteAgree/Provider)
 
 .PHONY: test-lab
 test-lab: ## start, test and stop the lab

@@ -54,9 +54,9 @@ type Rule struct {
 	Protocol      Protocol       `json:"protocol,omitzero" output:"always" absent:"all protocols" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
 	Ports         []PortRange    `json:"ports,omitzero" absent:"all ports" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
 	ICMP          *ICMP          `json:"icmp,omitempty" absent:"all ICMP types" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
-	CIDRs         []netip.Prefix `json:"cidrs,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or address groups."`
-	Tiers         []string       `json:"tiers,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
-	AddressGroups []string       `json:"addressGroups,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
+	CIDRs         []netip.Prefix `json:"cidrs,omitzero" absent:"any address, unless the rule names other remotes" remote:"true" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or address groups."`
+	Tiers         []string       `json:"tiers,omitzero" absent:"any address, unless the rule names other remotes" remote:"true" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
+	AddressGroups []string       `json:"addressGroups,omitzero" absent:"any address, unless the rule names other remotes" remote:"true" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
 	Log           Severity       `json:"log,omitempty" doc:"Severity at which to log matching packets: alert, warning, notice, info or debug; true means info. Default: false."`
 	Description   string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
@@ -198,7 +198,7 @@ func (r *Rule) checkFields(c *checker, field string) {
 
 // checkSelectors checks the fields that the rules of security groups have too.
 func (r *Rule) checkSelectors(c *checker, field string) {
-	if len(r.Ports) > 0 && !r.Protocol.HasPorts() {
+	if len(r.Ports) > 0 && !r.Protocol.HasPorts() && c.isDecoded(fieldpath.Key(field, "protocol")) {
 		c.reject(fieldpath.Key(field, "ports"), fmt.Sprintf("must not be set with protocol %s", r.Protocol),
 			"set protocol to tcp, udp or sctp, or remove the ports")
 	}
@@ -223,7 +223,7 @@ func (r *Rule) hasUsableRemote() bool {
 }
 
 func (r *Rule) checkICMP(c *checker, field string) {
-	if r.ICMP == nil {
+	if r.ICMP == nil || !c.isDecoded(fieldpath.Key(field, "protocol")) {
 		return
 	}
 	field = fieldpath.Key(field, "icmp")
@@ -237,7 +237,7 @@ func (r *Rule) checkICMP(c *checker, field string) {
 	if r.ICMP.CodeOrAny() < -1 || r.ICMP.CodeOrAny() > 255 {
 		c.reject(field+".code", fmt.Sprintf("%d is out of range", r.ICMP.CodeOrAny()), "must be between 0 and 255, or -1 for any")
 	}
-	if r.ICMP.CodeOrAny() >= 0 && r.ICMP.TypeOrAny() == AnyICMP {
+	if r.ICMP.CodeOrAny() >= 0 && r.ICMP.TypeOrAny() == AnyICMP && c.isDecoded(field+".type") {
 		c.reject(field+".code", "requires an ICMP type", "set icmp.type, or remove the code")
 	}
 }
@@ -246,6 +246,9 @@ func (r *Rule) checkICMP(c *checker, field string) {
 // other IP family.
 func (r *Rule) checkFamily(c *checker, field string) {
 	if !allValid(r.CIDRs) || r.hasUsableRemote() {
+		return
+	}
+	if !c.isDecoded(fieldpath.Key(field, "tiers"), fieldpath.Key(field, "addressGroups"), fieldpath.Key(field, "securityGroups")) {
 		return
 	}
 	other := ProtoICMPv6

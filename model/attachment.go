@@ -82,7 +82,7 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 	c.checkOptional("spec.migratingTo", s.MigratingTo, syntax.ChassisName)
 	c.checkOptional("spec.hostname", s.Hostname, syntax.DNSName)
 	switch {
-	case s.MigratingTo != "" && s.Chassis == "":
+	case s.MigratingTo != "" && s.Chassis == "" && c.isDecoded("spec.chassis"):
 		c.reject("spec.migratingTo", "requires spec.chassis", "set spec.chassis to the source of the migration")
 	case s.MigratingTo != "" && s.MigratingTo == s.Chassis:
 		c.reject("spec.migratingTo", "must differ from spec.chassis", "name the destination chassis, or remove the field")

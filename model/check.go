@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -67,6 +66,12 @@ func (c *checker) reject(field, problem, fix string) {
 
 func (c *checker) warn(field, problem, fix string) {
 	c.report(c.resource.FieldWarning(field, problem, fix))
+}
+
+// isDecoded reports whether the decoder has accepted all of some fields. A field that it has rejected has
+// its default, so a check must not reject another field for being in conflict with that value.
+func (c *checker) isDecoded(fields ...string) bool {
+	return !slices.ContainsFunc(fields, func(field string) bool { return fieldpath.OverlapsAny(c.originalPath(field), c.undecoded) })
 }
 
 // rejectOnError rejects the field if err is not nil.
@@ -164,7 +169,13 @@ func (c *checker) checkMetadata() {
 
 	c.checkSize("metadata.labels", len(meta.Labels), MaxLabels, "labels")
 	for _, key := range sortedKeys(meta.Labels) {
-		c.rejectOnError(fieldpath.Key("metadata.labels", key), cmp.Or(syntax.LabelKey(key), syntax.LabelValue(meta.Labels[key])))
+		field := fieldpath.Key("metadata.labels", key)
+		if err := syntax.LabelKey(key); err != nil {
+			c.rejectOnError(field, err)
+		} else if err := syntax.LabelValue(meta.Labels[key]); err != nil {
+			problem, fix := diag.SplitError(err)
+			c.reject(field, problem, fix+"; put other text in metadata.annotations")
+		}
 	}
 }
 

@@ -127,7 +127,7 @@ func (s *FloatingIPSpec) checkFields(c *checker) {
 	}
 	if s.TargetAddress.Is6() {
 		c.reject("spec.targetAddress", "must be an IPv4 address", fix)
-	} else if s.TargetAddress.IsValid() && s.IsHeld() {
+	} else if s.TargetAddress.IsValid() && s.IsHeld() && c.isDecoded("spec.attachment", "spec.virtualIP") {
 		c.reject("spec.targetAddress", "requires spec.attachment or spec.virtualIP", "name the target, or remove the field")
 	}
 }

@@ -87,7 +87,7 @@ func (s *GatewaySpec) checkFields(c *checker) {
 		c.reject("spec.chassis", "must not be empty", "add an entry, or remove the field to use its default")
 	}
 	c.checkNames("spec.chassis", s.Chassis, MaxGatewayChassis, syntax.ChassisName)
-	if s.Type == GatewayPublic && len(s.Routes) > 0 {
+	if s.Type == GatewayPublic && len(s.Routes) > 0 && c.isDecoded("spec.type") {
 		c.reject("spec.routes", "is not allowed on a public gateway, which has the default route",
 			"remove the field, or set spec.type to private")
 	}

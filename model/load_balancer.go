@@ -135,7 +135,7 @@ func (s *LoadBalancerSpec) checkListeners(c *checker) {
 		c.reject("spec.listeners", "is required", "add a listener, such as {port: 80}")
 	}
 	c.checkSize("spec.listeners", len(s.Listeners), MaxListeners, "listeners")
-	var ports []string
+	ports := make([]string, len(s.Listeners))
 	for i, l := range s.Listeners {
 		field := fieldpath.Index("spec.listeners", i)
 		c.checkServiceProtocol(field+".protocol", l.Protocol)
@@ -143,7 +143,9 @@ func (s *LoadBalancerSpec) checkListeners(c *checker) {
 		if l.TargetPort != l.Port {
 			c.checkRange(field+".targetPort", l.TargetPort, 1, 65535)
 		}
-		ports = append(ports, fmt.Sprintf("%s/%d", l.Protocol, l.Port))
+		if c.isDecoded(field+".protocol", field+".port") {
+			ports[i] = fmt.Sprintf("%s/%d", l.Protocol, l.Port)
+		}
 	}
 	checkUnique(c, "spec.listeners", ports)
 }

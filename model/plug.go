@@ -88,7 +88,7 @@ func (p *PlugSpec) checkFields(c *checker, chassis string) {
 	}
 	checkHook(c, field+".postCreateExec", p.PostCreateExec)
 	checkHook(c, field+".postDeleteExec", p.PostDeleteExec)
-	if chassis == "" {
+	if chassis == "" && c.isDecoded("spec.chassis") {
 		c.warn(field, "has no effect without spec.chassis", "set spec.chassis to the hypervisor that should create the interface")
 	}
 }
@@ -96,7 +96,7 @@ func (p *PlugSpec) checkFields(c *checker, chassis string) {
 // checkUnused rejects the fields that have no effect without a plug type.
 func (p *PlugSpec) checkUnused(c *checker) {
 	rejectIfSet := func(name string, isSet bool) {
-		if isSet {
+		if isSet && c.isDecoded("spec.plug.type") {
 			c.reject("spec.plug."+name, "requires a plug type", "set spec.plug.type to netns, tap or internal, or remove the field")
 		}
 	}

@@ -80,7 +80,7 @@ func (s *PortForwardSpec) checkFields(c *checker) {
 	if countPorts(mergePorts(s.Ports)) != count {
 		c.reject("spec.ports", "lists a port more than once", "remove the overlap")
 	}
-	if targets := countPorts(s.TargetPorts); s.TargetPorts != nil && targets != count {
+	if targets := countPorts(s.TargetPorts); s.TargetPorts != nil && targets != count && c.isDecoded("spec.ports") {
 		c.reject("spec.targetPorts", fmt.Sprintf("has %d ports, but spec.ports has %d", targets, count), "list one target port for each port")
 	}
 }

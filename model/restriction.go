@@ -21,6 +21,9 @@ type Restriction struct {
 	Absent string
 	// AllowsEmptyList is set by the tag minItems:"0", for a list in which [] has a meaning of its own.
 	AllowsEmptyList bool
+	// IsRemote is set by the tag remote:"true", for the lists whose union is the remote side of a rule. Input may
+	// have [] for such a list if another one has items. That widens nothing, and the decoder omits the empty list.
+	IsRemote bool
 }
 
 // RestrictionOf returns the restriction that the tag of a field declares, or false if there is none.
@@ -29,7 +32,7 @@ func RestrictionOf(tag reflect.StructTag) (Restriction, bool) {
 	if !ok {
 		return Restriction{}, false
 	}
-	return Restriction{Absent: absent, AllowsEmptyList: tag.Get("minItems") == "0"}, true
+	return Restriction{Absent: absent, AllowsEmptyList: tag.Get("minItems") == "0", IsRemote: tag.Get("remote") == "true"}, true
 }
 
 // Fix returns the fix to suggest for an empty value in a whole document.

@@ -23,7 +23,7 @@ const (
 type RouteSpec struct {
 	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Must not be inside a tier. The longest matching prefix wins. SNAT covers only the VPC's cidrs: if hosts in this prefix need it, add the prefix there. Required."`
 	NextHops    []NextHop    `json:"nextHops,omitzero" doc:"Up to 16 next hops, which share the traffic (ECMP). Required unless blackhole is true."`
-	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with nextHops. Default: false."`
+	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with next hops. Default: false."`
 }
 
 var (
@@ -79,12 +79,15 @@ func (s *RouteSpec) checkFields(c *checker) {
 	switch {
 	case s.Blackhole && s.NextHops != nil:
 		c.reject("spec.nextHops", "cannot be combined with spec.blackhole", "remove one of them")
-	case !s.Blackhole && len(s.NextHops) == 0 && !slices.Contains(c.undecoded, "spec.blackhole"):
+	case !s.Blackhole && len(s.NextHops) == 0 && c.isDecoded("spec.blackhole"):
 		c.reject("spec.nextHops", "at least one next hop is required", "add a next hop, or set spec.blackhole to true")
 	}
 	c.checkSize("spec.nextHops", len(s.NextHops), MaxNextHops, "next hops")
 	checkUnique(c, "spec.nextHops", s.NextHops)
 	for i, hop := range s.NextHops {
+		if !c.isDecoded(fieldpath.Index("spec.nextHops", i) + ".virtualIP") {
+			continue
+		}
 		c.checkRequired(s.nextHopField(i), hop.String(), syntax.DNSLabel)
 		if hop.Attachment != "" && hop.VirtualIP != "" {
 			c.reject(s.nextHopField(i), "cannot be combined with attachment", "remove one of them, or list two next hops")

@@ -51,10 +51,10 @@ type GroupRule struct {
 	Protocol       Protocol       `json:"protocol,omitempty" absent:"all protocols" doc:"One of all, tcp, udp, sctp, icmp, icmpv6, or an IP protocol number from 0 to 255. Default: all."`
 	Ports          []PortRange    `json:"ports,omitzero" absent:"all ports" doc:"Destination ports or ranges, such as 80 or 8000-9000. Only for tcp, udp and sctp. Default: all ports."`
 	ICMP           *ICMP          `json:"icmp,omitempty" absent:"all ICMP types" doc:"ICMP type and code to match. Only for icmp and icmpv6. Default: all types."`
-	CIDRs          []netip.Prefix `json:"cidrs,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or groups."`
-	Tiers          []string       `json:"tiers,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
-	SecurityGroups []string       `json:"securityGroups,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote security groups in the same VPC, which may include this one. Matches the members' own addresses, but not their allowedAddresses or virtual IPs."`
-	AddressGroups  []string       `json:"addressGroups,omitzero" absent:"any address, unless the rule names other remotes" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
+	CIDRs          []netip.Prefix `json:"cidrs,omitzero" absent:"any address, unless the rule names other remotes" remote:"true" doc:"Remote prefixes: the source for ingress, the destination for egress. Default: any address, unless the rule names tiers or groups."`
+	Tiers          []string       `json:"tiers,omitzero" absent:"any address, unless the rule names other remotes" remote:"true" doc:"Remote tiers in the same VPC. Their prefixes are matched in addition to cidrs."`
+	SecurityGroups []string       `json:"securityGroups,omitzero" absent:"any address, unless the rule names other remotes" remote:"true" doc:"Remote security groups in the same VPC, which may include this one. Matches the members' own addresses, but not their allowedAddresses or virtual IPs."`
+	AddressGroups  []string       `json:"addressGroups,omitzero" absent:"any address, unless the rule names other remotes" remote:"true" doc:"Remote address groups in the same VPC. Their prefixes are matched in addition to cidrs."`
 	Description    string         `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
 
@@ -108,7 +108,7 @@ func (s *SecurityGroupSpec) normalize(*Resource) {
 
 func (s *SecurityGroupSpec) checkFields(c *checker) {
 	c.checkSize("spec.rules", len(s.Rules), MaxGroupRules, "rules")
-	if s.Rules != nil && len(s.Rules) == 0 && s.Defaults.Egress == "" {
+	if s.Rules != nil && len(s.Rules) == 0 && s.Defaults.Egress == "" && c.isDecoded("spec.defaults") {
 		c.reject("spec.rules", "must not be empty without spec.defaults.egress, because the group would allow all egress",
 			"add a rule, or set spec.defaults.egress to deny or allow")
 	}

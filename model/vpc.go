@@ -62,10 +62,10 @@ func (s *VPCSpec) checkFields(c *checker) {
 		c.reject("metadata.name", `must not start with "cr-": port names start with the VPC's name, and OVN reserves this prefix`,
 			"choose another name")
 	}
-	if s.IsDistributed() && s.Chassis != "" {
+	if s.IsDistributed() && s.Chassis != "" && c.isDecoded("spec.distributedRouting") {
 		c.reject("spec.chassis", "must not be set when distributedRouting is true", "remove the field, or set distributedRouting to false")
 	}
-	if !s.IsDistributed() && s.Chassis == "" {
+	if !s.IsDistributed() && s.Chassis == "" && c.isDecoded("spec.distributedRouting") {
 		c.reject("spec.chassis", "is required when distributedRouting is false", "name the chassis that should route the VPC's traffic")
 	}
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)

@@ -10,6 +10,7 @@
 //	minimum, maximum  the range of an integer
 //	absent            what the absence of a model.Restriction means; input must not be null or empty
 //	minItems:"0"      such a list may be empty nevertheless
+//	remote:"true"     such a list may be empty if another one with this tag is not
 //	immutable:"true"  an update cannot change the field
 //	computed          how an omitted field gets its value; see Computation
 //	dependsOn         comma-separated fields of the same object whose change can change that value
@@ -56,7 +57,9 @@ type Field struct {
 
 	// AllowsEmptyList is true for a model.Restriction that rejects only null.
 	AllowsEmptyList bool `json:"allowsEmptyList,omitempty"`
-	Immutable       bool `json:"immutable,omitempty"`
+	// IsRemote is true for a model.Restriction that may be an empty list beside another remote of its rule.
+	IsRemote  bool `json:"remote,omitempty"`
+	Immutable bool `json:"immutable,omitempty"`
 	// Computed is empty unless the field has a value that is not constant when it is omitted.
 	Computed  Computation `json:"computed,omitempty"`
 	DependsOn []string    `json:"dependsOn,omitempty"`
@@ -158,6 +161,7 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 	if restriction, ok := model.RestrictionOf(tag); ok {
 		f.Absent = restriction.Absent
 		f.AllowsEmptyList = restriction.AllowsEmptyList
+		f.IsRemote = restriction.IsRemote
 	}
 	item := itemType(t)
 	if f.Enum = enumValues()[item]; tag.Get("enum") != "" {

@@ -175,7 +175,7 @@ func (g *Generator) valueSchema(f Field, t reflect.Type, v Variant) *huma.Schema
 		}
 		s := &huma.Schema{Type: huma.TypeArray, Items: g.valueSchema(f, t.Elem(), v)}
 		restriction, isRestriction := model.RestrictionOf(f.tag)
-		rejectsEmptyList := isRestriction && !restriction.AllowsEmptyList
+		rejectsEmptyList := isRestriction && !restriction.AllowsEmptyList && !restriction.IsRemote
 		if f.Required || rejectsEmptyList {
 			s.MinItems = new(1)
 		}

@@ -211,16 +211,20 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 		return
 	}
 	names := d.loader.fieldNames(v.Type())
-	for _, e := range d.mappingEntries(n, path) {
+	entries := d.mappingEntries(n, path)
+	for _, e := range entries {
 		i := slices.Index(names, e.name)
 		if i < 0 {
 			d.rejectUnknownField(e, path, names)
 			continue
 		}
-		if restriction, ok := model.RestrictionOf(v.Type().Field(i).Tag); ok {
-			d.decodeRestriction(e.value, fieldpath.Key(path, e.name), v.Field(i), restriction)
-		} else {
+		switch restriction, isRestriction := model.RestrictionOf(v.Type().Field(i).Tag); {
+		case !isRestriction:
 			d.decodeValue(e.value, fieldpath.Key(path, e.name), v.Field(i))
+		case restriction.IsRemote && isEmptyList(e.value) && d.hasRemote(entries, v.Type()):
+			// The list adds nothing to the other remotes, so it is the same as an absent one.
+		default:
+			d.decodeRestriction(e.value, fieldpath.Key(path, e.name), v.Field(i), restriction)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"reflect"
+	"slices"
 
 	"gopkg.in/yaml.v3"
 
@@ -42,6 +43,24 @@ func isEmptyMapping(n *yaml.Node) bool {
 		}
 	}
 	return true
+}
+
+func isEmptyList(n *yaml.Node) bool {
+	n = resolveAlias(n)
+	return n.Kind == yaml.SequenceNode && len(n.Content) == 0
+}
+
+// hasRemote reports whether the entries of a rule of type t include a list of remotes that is not empty.
+func (d *decoder) hasRemote(entries []entry, t reflect.Type) bool {
+	return slices.ContainsFunc(entries, func(e entry) bool {
+		i := slices.Index(d.loader.fieldNames(t), e.name)
+		if i < 0 {
+			return false
+		}
+		restriction, _ := model.RestrictionOf(t.Field(i).Tag)
+		_, isEmpty := describeEmptyValue(e.value, restriction)
+		return restriction.IsRemote && !isEmpty
+	})
 }
 
 // decodeRestriction decodes the value of a field that is a model.Restriction.

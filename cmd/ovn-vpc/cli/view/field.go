@@ -26,6 +26,8 @@ func (p *Printer) PrintField(kind model.Kind, path []string, field schema.Field,
 	switch {
 	case field.AllowsEmptyList:
 		p.Printf("EMPTY:    only null is rejected; omitting the field means %s\n", field.Absent)
+	case field.IsRemote:
+		p.Printf("EMPTY:    [] is accepted only beside another remote; omitting the field means %s\n", field.Absent)
 	case field.Absent != "":
 		p.Printf("EMPTY:    rejected; omitting the field means %s\n", field.Absent)
 	}

@@ -29,6 +29,7 @@ func buildSummary(pages site) (string, error) {
 	s.addPage(0, providerDocs+"/index.md")
 	s.addDirectory(1, providerDocs+"/resources/")
 	s.addDirectory(1, providerDocs+"/data-sources/")
+	s.addDirectory(1, providerDocs+"/functions/")
 	for _, page := range s.listUnlisted() {
 		if path.Dir(page) != "." {
 			return "", fmt.Errorf("%s is not in the navigation: link to it from %s", page, contentsPage)

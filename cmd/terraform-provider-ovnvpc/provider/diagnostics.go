@@ -108,8 +108,9 @@ func (r *kindResource) locate(v values, id model.ID) (path.Path, bool) {
 }
 
 var (
-	// fieldPath matches the path of a field in a message, such as spec.rules[2].ports.
-	fieldPath = regexp.MustCompile(`\b(?:spec|metadata)(?:\.\w+(?:\[\d+\])?)+`)
+	// fieldInText matches a field in a message, such as spec.rules[2].ports or portSecurity. It also matches a
+	// quoted value as a whole, so that nothing inside the value counts as a field.
+	fieldInText = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\b(?:spec|metadata)(?:\.\w+(?:\[\d+\])?)+|` + fieldName.String())
 	// fieldStep matches the first step of a path, such as .rules[2] in .rules[2].ports[0].
 	fieldStep = regexp.MustCompile(`^\.(\w+)(?:\[(\d+)\])?`)
 )
@@ -148,7 +149,13 @@ func translateField(kind model.Kind, block path.Path, field string) (at path.Pat
 
 // translateText returns a message about a resource of a kind, with the fields as they are written in a configuration.
 func translateText(kind model.Kind, text string) string {
-	return fieldPath.ReplaceAllStringFunc(text, func(field string) string {
+	return fieldInText.ReplaceAllStringFunc(text, func(field string) string {
+		if strings.HasPrefix(field, `"`) {
+			return field
+		}
+		if !strings.Contains(field, ".") {
+			field = "spec." + field
+		}
 		_, written := translateField(kind, path.Empty(), field)
 		return written
 	})

@@ -166,7 +166,7 @@ func (r *kindResource) ValidateConfig(_ context.Context, req resource.ValidateCo
 	config := r.schema.decodeObject(req.Config.Raw)
 	for _, o := range r.listObjects(config)[1:] {
 		if o.id.Name == unknownLabel {
-			resp.Diagnostics.AddError("The label of a "+toSnakeCase(string(o.kind))+" block is not known", unknownLabelFix)
+			resp.Diagnostics.AddError("The label of a dynamic "+toSnakeCase(string(o.kind))+" block is not known", unknownLabelFix)
 			return
 		}
 	}

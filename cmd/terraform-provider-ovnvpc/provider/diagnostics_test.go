@@ -1,0 +1,24 @@
+package provider
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+func TestMessagesUseNamesOfConfiguration(t *testing.T) {
+	for _, c := range []struct {
+		kind       model.Kind
+		text, want string
+	}{
+		{model.KindACL, "first listed at spec.rules[2].addressGroups[0].", "first listed at rule[2].address_groups[0]."},
+		{model.KindRoute, "remove spec.nextHops", "remove next_hop"},
+		{model.KindTier, "see spec.dhcp.routes[0].nextHop and spec.gateways", "see dhcp.route[0].next_hop and gateways"},
+		{model.KindVPC, "set distributedRouting to false on chassis hvEast", "set distributed_routing to false on chassis hvEast"},
+		{model.KindVPC, `metadata.labels.costCenter: invalid "spec.logDenied"`, `labels.costCenter: invalid "spec.logDenied"`},
+	} {
+		assert.Equal(t, c.want, translateText(c.kind, c.text))
+	}
+}

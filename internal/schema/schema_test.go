@@ -91,7 +91,7 @@ func TestEditorSchemaRejectsMistakes(t *testing.T) {
 		{"kind: ACL, spec: {rules: [{action: drop}]}, " + scoped, "/action"},
 		{"kind: ACL, spec: {rules: [{protocol: tpc}]}, " + scoped, "/protocol"},
 		{"kind: ACL, spec: {rules: [{protocol: tcp, ports: [70000]}]}, " + scoped, "/ports/0"},
-		{"kind: ACL, spec: {rules: [{ports: []}]}, " + scoped, "/cidrs"},
+		{"kind: ACL, spec: {rules: [{ports: []}]}, " + scoped, "/ports"},
 		{"kind: ACL, spec: {rules: [{cidrs: null}]}, " + scoped, "/cidrs"},
 		{"kind: ACL, spec: {rules: [{}]}, " + scoped, "/rules/0"},
 		{"kind: VPCOffering, spec: {limits: {}}, metadata: {name: a}", "/spec/limits"},

@@ -43,12 +43,15 @@ func (t objectType) listAttributes() []attribute {
 	return slices.Concat(t.metadata.children, t.spec.children)
 }
 
-// load returns the resource that an object describes, as the server would decode it. The object must have no unknown values.
+// load returns the resource that an object describes, as the server would decode it.
+// It omits the attributes that are unknown, so the server chooses their values. All others must be fully known.
 func (t objectType) load(id model.ID, object values) (*model.Resource, diag.Diagnostics) {
 	pick := func(part attribute) values {
 		picked := values{}
 		for _, a := range part.children {
-			setValue(picked, a.Name, withoutNullEntries(object[a.Name]))
+			if _, isUnknown := object[a.Name].(unknown); !isUnknown {
+				setValue(picked, a.Name, withoutNullEntries(object[a.Name]))
+			}
 		}
 		return picked
 	}
@@ -224,16 +227,6 @@ func (t objectType) respell(id model.ID, planned, prior values) {
 	for _, a := range t.listAttributes() {
 		if planned[a.Name] != nil && prior[a.Name] != nil && isEqual(wanted[a.Name], had[a.Name]) {
 			planned[a.Name] = prior[a.Name]
-		}
-	}
-}
-
-// pinAllocated adds the allocated values that a plan keeps to a configuration. Otherwise the server
-// could add to them, for example an address of a tier's new IP family.
-func (t objectType) pinAllocated(config, planned values) {
-	for _, a := range t.spec.children {
-		if a.Computed == schema.Allocated && config[a.Name] == nil && !hasUnknown(planned[a.Name]) {
-			setValue(config, a.Name, planned[a.Name])
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	config := r.schema.decodeObject(req.Config.Raw)
 	prior := r.schema.decodeObject(req.State.Raw)
-	p := &preview{resource: r, config: config, prior: prior, diagnostics: &resp.Diagnostics}
+	p := &preview{resource: r, prior: prior, diagnostics: &resp.Diagnostics}
 	if req.Plan.Raw.IsNull() {
 		p.reportDeletion(ctx)
 		return
@@ -26,26 +26,27 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	if len(resp.RequiresReplace) > 0 { // OpenTofu plans the new resource in a second call, but discards the warnings of that
 		p.prior = nil
 		p.predecessor = identify(r.root.kind, prior)
-		p.report(ctx)
-		resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), r.plan(config, nil))
+		p.planned = r.plan(config, nil)
+		p.report(ctx, config)
+		resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), p.planned)
 		return
 	}
 
-	planned := r.plan(config, prior)
-	isChanged := !isEqual(planned, prior) && !r.isOnlyRespelled(config, prior)
-	if !isChanged && r.canChangeByItself(config, planned) {
+	p.planned = r.plan(config, prior)
+	isChanged := !isEqual(p.planned, prior) && !r.isOnlyRespelled(config, prior)
+	p.planned[versionKey] = unknown{}
+	for _, name := range r.root.listResolved(config, p.planned) {
+		p.planned[name] = unknown{}
+	}
+	if !isChanged && r.canChangeByItself(config, prior) {
 		isChanged = p.findsUpdate(ctx)
 	}
 	if !isChanged {
 		resp.Plan.Raw = req.State.Raw
 		return
 	}
-	planned[versionKey] = unknown{}
-	for _, name := range r.root.listResolved(config, planned) {
-		planned[name] = unknown{}
-	}
-	p.report(ctx)
-	resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), planned)
+	p.report(ctx, config)
+	resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), p.planned)
 }
 
 // isOnlyRespelled reports whether a configuration differs from the state in nothing but its spelling, as after an import.
@@ -135,8 +136,8 @@ func (r *kindResource) listReplacedMembers(config, prior values) (ids []model.ID
 // canChangeByItself reports whether writing a configuration may have an effect although it equals the state.
 // The server may resolve an attribute differently. It may also have removed a reference, after the state
 // was read, because this run has replaced the target.
-func (r *kindResource) canChangeByItself(config, planned values) bool {
-	if len(r.root.listResolved(config, planned)) > 0 {
+func (r *kindResource) canChangeByItself(config, prior values) bool {
+	if len(r.root.listResolved(config, prior)) > 0 {
 		return true
 	}
 	root, problems := r.root.load(identify(r.root.kind, config), config)

@@ -23,23 +23,24 @@ const notChecked = "So this plan does not show which traffic opens and closes. T
 
 // preview asks the server about the planned change of one resource.
 type preview struct {
-	resource      *kindResource
-	config, prior values // prior is nil for a creation, and config for a deletion
+	resource *kindResource
+	// planned has the values that Create or Update will write. It is nil for a deletion, and prior is nil for a creation.
+	planned, prior values
 	// predecessor is the resource that a creation replaces, or the zero ID.
 	predecessor model.ID
 	diagnostics *tfdiag.Diagnostics
 }
 
-func (p *preview) id() model.ID { return identify(p.resource.root.kind, p.config) }
+func (p *preview) id() model.ID { return identify(p.resource.root.kind, p.planned) }
 
-// findsUpdate reports whether writing the configuration would change the stored resource. The
-// configuration must be known. If the server rejects it, the resource is left alone.
+// findsUpdate reports whether writing the planned values would change the stored resource. The
+// configuration must be known. If the server rejects the values, the resource is left alone.
 func (p *preview) findsUpdate(ctx context.Context) bool {
-	set, _ := p.resource.loadSet(p.config) // ValidateConfig has reported the problems
+	set, _ := p.resource.loadSet(p.planned) // ValidateConfig has reported the problems
 	plan, err := p.send(ctx, set, api.ChangeOptions{})
 	if err != nil {
 		if isTransient(err) {
-			p.resource.reportError(p.diagnostics, p.config, "Cannot plan "+p.id().String(), err)
+			p.resource.reportError(p.diagnostics, p.planned, "Cannot plan "+p.id().String(), err)
 		}
 		return false
 	}
@@ -59,24 +60,24 @@ func (p *preview) send(ctx context.Context, set *model.Set, options api.ChangeOp
 // report adds the traffic that the change opens and closes as a warning, and each violated expectation as an error.
 //
 // A change that the server rejects is only a warning, because the same run may first remove the cause.
-func (p *preview) report(ctx context.Context) {
+func (p *preview) report(ctx context.Context, config values) {
 	session := p.resource.session
 	isVPC := len(p.resource.members) > 0
-	if hasUnknown(p.config) {
+	if hasUnknown(config) {
 		session.recordChange(p.id(), nil)
 		p.warnOfUnknownValues()
 		return
 	}
-	set, problems := p.resource.loadSet(p.config)
+	set, problems := p.resource.loadSet(p.planned)
 	if problems.HasErrors() {
-		p.resource.report(p.diagnostics, p.config, problems.Errors())
+		p.resource.report(p.diagnostics, p.planned, problems.Errors())
 		return
 	}
 	// The preview of a VPC includes the changes that it depends on. That of another resource cannot.
 	isIncomplete := !isVPC && session.followsChange(set.Resources[0])
 	session.recordChange(p.id(), set.Resources[0])
 
-	replaced := p.resource.listReplacedMembers(p.config, p.prior)
+	replaced := p.resource.listReplacedMembers(p.planned, p.prior)
 	var options api.ChangeOptions
 	if isVPC && !p.prepareVPC(ctx, replaced, &options) {
 		return
@@ -91,7 +92,7 @@ func (p *preview) report(ctx context.Context) {
 	case err == nil:
 		p.reportPlan(plan, isIncomplete)
 	case !isRejected:
-		p.resource.reportError(p.diagnostics, p.config, "Cannot plan "+p.id().String(), err)
+		p.resource.reportError(p.diagnostics, p.planned, "Cannot plan "+p.id().String(), err)
 	case !isIncomplete:
 		p.diagnostics.AddWarning("No preview of "+p.id().String(), fmt.Sprintf(
 			"The server rejects the change as things are now:\n\n%s\n\n%s", describeError(err), notChecked))
@@ -142,7 +143,7 @@ func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *
 			"An immutable attribute changes in: %s. The apply first replaces each with a new one under a temporary name, "+
 				"and then renames that in a second transaction.", joinIDs(replaced)))
 	}
-	removed := append(r.listMissing(p.prior, p.config), replaced...)
+	removed := append(r.listMissing(p.prior, p.planned), replaced...)
 	if p.prior != nil && len(removed) == 0 {
 		return true
 	}
@@ -156,7 +157,7 @@ func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *
 	case client.IsNotFound(err):
 		return true
 	case err != nil:
-		r.reportError(p.diagnostics, p.config, "Cannot plan "+p.id().String(), err)
+		r.reportError(p.diagnostics, p.planned, "Cannot plan "+p.id().String(), err)
 		return false
 	case p.prior == nil:
 		p.diagnostics.AddWarning(p.id().String()+" already exists", fmt.Sprintf(
@@ -179,7 +180,7 @@ func (p *preview) listSeparateUsers(stored *model.Graph, removed []model.ID) (us
 	for queue := slices.Clone(removed); len(queue) > 0; queue = queue[1:] {
 		for _, user := range model.Users(stored, queue[0]) {
 			id := user.ID()
-			isMember := findMember(p.prior, id) != nil || findMember(p.config, id) != nil
+			isMember := findMember(p.prior, id) != nil || findMember(p.planned, id) != nil
 			if !isMember && !isListed[id] && !user.RefersWeakly(queue[0]) {
 				isListed[id] = true
 				users = append(users, id)
@@ -196,7 +197,7 @@ func (p *preview) reportPlan(plan *api.Plan, isIncomplete bool) {
 		if d.Code == diag.CodeExpectation && !isIncomplete {
 			d.Severity = diag.LevelError
 		}
-		p.resource.report(p.diagnostics, p.config, diag.Diagnostics{d})
+		p.resource.report(p.diagnostics, p.planned, diag.Diagnostics{d})
 	}
 	for _, part := range plan.VPCs {
 		p.reportImpacts(p.describeChange(), part.Impacts())

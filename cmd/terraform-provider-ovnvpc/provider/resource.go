@@ -146,11 +146,11 @@ func (r *kindResource) listMissing(a, b values) (ids []model.ID) {
 	return ids
 }
 
-// loadSet returns the resources of a configuration that has no unknown values.
-func (r *kindResource) loadSet(config values) (*model.Set, diag.Diagnostics) {
+// loadSet returns the resources of a configuration that has no unknown values, or of the plan for such a configuration.
+func (r *kindResource) loadSet(v values) (*model.Set, diag.Diagnostics) {
 	set := &model.Set{}
 	var problems diag.Diagnostics
-	for _, o := range r.listObjects(config) {
+	for _, o := range r.listObjects(v) {
 		if o.values == nil {
 			problems = append(problems, model.Placeholder(o.id).FieldError("", "must not be null", "remove the entry, or write {}"))
 			continue

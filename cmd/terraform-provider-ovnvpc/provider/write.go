@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
+// Create and Update write the planned values. They must not read the configuration: OpenTofu applies
+// ignore_changes to the one that it passes to ModifyPlan, but not to the one that it passes to them.
+//
 // Each attempt of a write reads first, so it can be repeated after a lost response.
 
 // errStalePlan keeps an update from undoing changes that its plan has not shown. It is only for a VPC:
@@ -69,11 +72,11 @@ func (r *kindResource) complete(planned values, stored *model.Graph) values {
 
 // Create implements resource.Resource. It never overwrites a resource that someone else has created.
 func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
-	config := r.schema.decodeObject(req.Config.Raw)
-	id := identify(r.root.kind, config)
-	set, problems := r.loadSet(config)
+	planned := r.schema.decodeObject(req.Plan.Raw)
+	id := identify(r.root.kind, planned)
+	set, problems := r.loadSet(planned)
 	if problems.HasErrors() {
-		r.report(&resp.Diagnostics, config, problems.Errors())
+		r.report(&resp.Diagnostics, planned, problems.Errors())
 		return
 	}
 
@@ -101,31 +104,26 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 		return err
 	})
 	if err != nil {
-		r.reportError(&resp.Diagnostics, config, "Cannot create "+id.String(), err)
+		r.reportError(&resp.Diagnostics, planned, "Cannot create "+id.String(), err)
 		if !mayExist {
 			return
 		}
 		// OpenTofu marks this state as tainted. The next run finds out whether the resource exists, and replaces it.
 		stored = model.NewGraph()
 	}
-	state := r.complete(r.schema.decodeObject(req.Plan.Raw), stored)
+	state := r.complete(planned, stored)
 	state[managerKey] = manager
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), state)
 }
 
 // Update implements resource.Resource. After an error, the state stays as it was.
 func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	config := r.schema.decodeObject(req.Config.Raw)
 	prior := r.schema.decodeObject(req.State.Raw)
 	planned := r.schema.decodeObject(req.Plan.Raw)
-	id := identify(r.root.kind, config)
-	plannedObjects := r.listObjects(planned)
-	for i, o := range r.listObjects(config) {
-		o.pinAllocated(o.values, plannedObjects[i].values)
-	}
-	set, problems := r.loadSet(config)
+	id := identify(r.root.kind, planned)
+	set, problems := r.loadSet(planned)
 	if problems.HasErrors() {
-		r.report(&resp.Diagnostics, config, problems.Errors())
+		r.report(&resp.Diagnostics, planned, problems.Errors())
 		return
 	}
 
@@ -140,12 +138,12 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 			return errStalePlan
 		}
 		hasWritten = true
-		if err := r.checkNewMembers(config, prior, stored); err != nil {
+		if err := r.checkNewMembers(planned, prior, stored); err != nil {
 			return err
 		}
-		removed := r.listMissing(prior, config)
-		replaced := r.listReplacedMembers(config, prior)
-		if r.mustReplace(config, replaced, stored) { // otherwise an earlier attempt has replaced them
+		removed := r.listMissing(prior, planned)
+		replaced := r.listReplacedMembers(planned, prior)
+		if r.mustReplace(planned, replaced, stored) { // otherwise an earlier attempt has replaced them
 			if err := r.write(ctx, c, withTemporaryNames(set, replaced), stored.Get(id), slices.Concat(removed, replaced)); err != nil {
 				return err
 			}
@@ -160,15 +158,15 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 		return err
 	})
 	if err != nil {
-		r.reportError(&resp.Diagnostics, config, "Cannot update "+id.String(), err)
+		r.reportError(&resp.Diagnostics, planned, "Cannot update "+id.String(), err)
 		return
 	}
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(planned, stored))
 }
 
-// checkNewMembers returns an *ownershipError if a configuration adds a member that exists as a separate resource.
-func (r *kindResource) checkNewMembers(config, prior values, stored *model.Graph) error {
-	for _, id := range r.listMissing(config, prior) {
+// checkNewMembers returns an *ownershipError if a plan adds a member that exists as a separate resource.
+func (r *kindResource) checkNewMembers(planned, prior values, stored *model.Graph) error {
+	for _, id := range r.listMissing(planned, prior) {
 		if current := stored.Get(id); current != nil && strings.HasSuffix(current.Manager, separateSuffix) {
 			return &ownershipError{current}
 		}
@@ -176,9 +174,9 @@ func (r *kindResource) checkNewMembers(config, prior values, stored *model.Graph
 	return nil
 }
 
-// mustReplace reports whether any of some stored members differs from the configuration in an immutable attribute.
-func (r *kindResource) mustReplace(config values, ids []model.ID, stored *model.Graph) bool {
-	return slices.ContainsFunc(r.listObjects(config), func(o object) bool {
+// mustReplace reports whether any of some stored members differs from the plan in an immutable attribute.
+func (r *kindResource) mustReplace(planned values, ids []model.ID, stored *model.Graph) bool {
+	return slices.ContainsFunc(r.listObjects(planned), func(o object) bool {
 		current := stored.Get(o.id)
 		return slices.Contains(ids, o.id) && current != nil && len(o.listReplacing(o.values, o.flatten(current))) > 0
 	})

@@ -18,8 +18,9 @@ import (
 
 // The fixes that replace those of the server, which name flags of the CLI.
 const (
-	inUseFix = "OpenTofu changes a VPC before the resources in it. So change the users in one apply, and remove the member in the next. " +
-		"If a resource is being replaced, set replace_triggered_by on its users."
+	removeMemberFix = "OpenTofu changes a VPC before the resources in it. So change the users in one apply, and remove the member in the next."
+	deleteInUseFix  = "Delete the users first. If the resource is being replaced, set replace_triggered_by on its users, " +
+		"so that OpenTofu replaces them too."
 	expectationFix = "Change the rules, or change or remove the expectation. " +
 		"An expectation outside of this resource must be removed in an earlier apply."
 )
@@ -66,7 +67,7 @@ func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.D
 		fix := d.Fix
 		switch {
 		case d.Code == diag.CodeInUse && strings.Contains(fix, "--cascade"):
-			fix = inUseFix
+			fix = removeMemberFix
 		case d.Code == diag.CodeExpectation:
 			fix = expectationFix
 		}

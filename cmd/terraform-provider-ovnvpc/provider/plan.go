@@ -4,36 +4,59 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
+// plannedChange is the plan for one resource that is not deleted.
+type plannedChange struct {
+	// config has the values of prior where ignore_changes applies. prior is nil for a creation.
+	config, prior, planned values
+	// replacing has the attributes that require a replacement.
+	replacing   path.Paths
+	diagnostics tfdiag.Diagnostics
+}
+
 // ModifyPlan implements resource.ResourceWithModifyPlan. It computes the whole plan, and previews it on the server.
+//
+// OpenTofu calls it again right before Create or Update, when all values are known, and shows those warnings too.
 func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	config := r.schema.decodeObject(req.Config.Raw)
 	prior := r.schema.decodeObject(req.State.Raw)
-	p := &preview{resource: r, prior: prior, diagnostics: &resp.Diagnostics}
 	if req.Plan.Raw.IsNull() {
+		p := &preview{resource: r, prior: prior, diagnostics: &resp.Diagnostics}
 		p.reportDeletion(ctx)
 		return
 	}
-	if prior != nil {
-		resp.RequiresReplace = r.listReplacingPaths(config, prior)
+	change := r.planChange(ctx, config, prior)
+	resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), change.planned)
+	resp.RequiresReplace = change.replacing
+	resp.Diagnostics.Append(change.diagnostics...)
+
+	earlier := r.session.recordPlan(identify(r.root.kind, config), change)
+	if prior == nil && earlier.prior != nil {
+		r.checkReplacement(ctx, earlier, config, &resp.Diagnostics)
 	}
-	if len(resp.RequiresReplace) > 0 { // OpenTofu plans the new resource in a second call, but discards the warnings of that
+}
+
+func (r *kindResource) planChange(ctx context.Context, config, prior values) plannedChange {
+	change := plannedChange{config: config, prior: prior}
+	p := &preview{resource: r, prior: prior, diagnostics: &change.diagnostics}
+	if prior != nil {
+		change.replacing = r.listReplacingPaths(config, prior)
+	}
+	if len(change.replacing) > 0 { // OpenTofu plans the new resource in a second call, but discards the warnings of that
 		p.prior = nil
 		p.predecessor = identify(r.root.kind, prior)
-		p.planned = r.plan(config, nil)
-		p.report(ctx, config)
-		resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), p.planned)
-		return
 	}
 
-	p.planned = r.plan(config, prior)
-	isChanged := !isEqual(p.planned, prior) && !r.isOnlyRespelled(config, prior)
+	p.planned = r.plan(config, p.prior)
+	isChanged := !isEqual(p.planned, p.prior) && !r.isOnlyRespelled(config, p.prior)
 	p.planned[versionKey] = unknown{}
 	for _, name := range r.root.listResolved(config, p.planned) {
 		p.planned[name] = unknown{}
@@ -42,11 +65,29 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		isChanged = p.findsUpdate(ctx)
 	}
 	if !isChanged {
-		resp.Plan.Raw = req.State.Raw
-		return
+		change.planned = prior
+		return change
 	}
 	p.report(ctx, config)
-	resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), p.planned)
+	change.planned = p.planned
+	return change
+}
+
+// checkReplacement adds an error if a replacement changes traffic that its preview has not shown.
+//
+// OpenTofu plans a replacement twice. It shows the warnings of the first plan, to which ignore_changes applies.
+// But it creates the resource from the second plan, which has the configuration as it is written and can report only errors.
+func (r *kindResource) checkReplacement(ctx context.Context, first plannedChange, config values, out *tfdiag.Diagnostics) {
+	if isEqual(config, first.config) {
+		return
+	}
+	for _, d := range r.planChange(ctx, config, first.prior).diagnostics {
+		if strings.Contains(d.Summary(), changesTraffic) && !first.diagnostics.Contains(d) {
+			out.AddError("Replacing "+identify(r.root.kind, config).String()+" resets attributes in ignore_changes",
+				"A new resource gets the configured values, and the plan cannot preview them. Copy the present values into "+
+					"the configuration, or remove ignore_changes for this apply. The configured values have this effect:\n\n"+d.Detail())
+		}
+	}
 }
 
 // isOnlyRespelled reports whether a configuration differs from the state in nothing but its spelling, as after an import.

@@ -21,6 +21,9 @@ const maxTrafficLines = 100
 // notChecked ends the warnings about a preview that is missing.
 const notChecked = "So this plan does not show which traffic opens and closes. The apply still checks the expectations."
 
+// changesTraffic is in the summary of each warning that lists traffic.
+const changesTraffic = " changes the traffic of VPC "
+
 // preview asks the server about the planned change of one resource.
 type preview struct {
 	resource *kindResource
@@ -112,7 +115,7 @@ func (p *preview) warnOfUnknownValues() {
 	}
 }
 
-// reportDeletion warns if deleting a resource without members changes traffic or violates an expectation.
+// reportDeletion reports the warnings, the traffic and the violated expectations for the deletion of a resource without members.
 // It ignores other failures, such as users that the same run deletes first.
 func (p *preview) reportDeletion(ctx context.Context) {
 	id := identify(p.resource.root.kind, p.prior)
@@ -129,6 +132,7 @@ func (p *preview) reportDeletion(ctx context.Context) {
 			describeError(api.Invalid(violations))+"\n\nUnless this run deletes the expectation first, the apply fails.")
 	}
 	if err == nil {
+		p.resource.report(p.diagnostics, p.prior, result.Diagnostics)
 		for _, part := range result.VPCs {
 			p.reportImpacts("Deleting "+id.String(), part.Impacts())
 		}
@@ -168,7 +172,7 @@ func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *
 	users := p.listSeparateUsers(stored, removed)
 	if len(users) > 0 {
 		p.diagnostics.AddWarning("Removed members of "+p.id().String()+" are in use", fmt.Sprintf(
-			"The preview assumes that this run also deletes or replaces: %s. Otherwise the apply fails. %s", joinIDs(users), inUseFix))
+			"The preview assumes that this run also deletes or replaces: %s. Otherwise the apply fails. %s", joinIDs(users), removeMemberFix))
 	}
 	options.Delete = append(removed, users...)
 	return true
@@ -208,7 +212,7 @@ func (p *preview) reportImpacts(change string, impacts []api.Impact) {
 	for _, impact := range impacts {
 		if text := describeImpact(impact); text != "" {
 			// OpenTofu shows only the first of several warnings with the same summary.
-			p.diagnostics.AddWarning(fmt.Sprintf("%s changes the traffic of VPC %s", change, impact.VPC), text)
+			p.diagnostics.AddWarning(change+changesTraffic+impact.VPC, text)
 		}
 	}
 }

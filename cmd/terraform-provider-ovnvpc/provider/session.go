@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -38,9 +39,13 @@ type session struct {
 	plannedShared map[model.ID]*model.Resource
 	changed       map[model.ID]bool
 	changedScopes map[string]bool
+	// plans has the latest result of ModifyPlan for each resource.
+	plans map[model.ID]plannedChange
 
 	// read has the IDs of the resources that Read was called for.
 	read sync.Map
+	// deleted has the IDs of the resources and members that this run has started to delete.
+	deleted sync.Map
 	// takenOver has the IDs of the resources that Create has found under the user's manager.
 	takenOver sync.Map
 	// unpreviewed has the kinds for which a warning has said that unknown values prevent a preview.
@@ -48,7 +53,12 @@ type session struct {
 }
 
 func newSession() *session {
-	return &session{plannedShared: map[model.ID]*model.Resource{}, changed: map[model.ID]bool{}, changedScopes: map[string]bool{}}
+	return &session{
+		plannedShared: map[model.ID]*model.Resource{},
+		changed:       map[model.ID]bool{},
+		changedScopes: map[string]bool{},
+		plans:         map[model.ID]plannedChange{},
+	}
 }
 
 // newManager returns the manager for a new resource. The server stores it, so the provider can later tell
@@ -144,6 +154,23 @@ func (s *session) recordChange(id model.ID, r *model.Resource) {
 	if r != nil && id.Scope() == model.SharedScope {
 		s.plannedShared[id] = r
 	}
+}
+
+// recordPlan stores the plan for a resource. It returns the previous plan of this run, or the zero value.
+func (s *session) recordPlan(id model.ID, change plannedChange) plannedChange {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	previous := s.plans[id]
+	s.plans[id] = change
+	return previous
+}
+
+// hasReported reports whether the latest plan for a resource has a diagnostic.
+func (s *session) hasReported(id model.ID, d tfdiag.Diagnostic) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	reported := s.plans[id].diagnostics
+	return reported.Contains(d)
 }
 
 // followsChange reports whether this run changes something that a resource depends on. Other changes

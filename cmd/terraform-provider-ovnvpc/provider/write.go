@@ -1,16 +1,19 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
@@ -19,9 +22,8 @@ import (
 //
 // Each attempt of a write reads first, so it can be repeated after a lost response.
 
-// errStalePlan keeps an update from undoing changes that its plan has not shown. It is only for a VPC:
-// other resources also change when the same run deletes one that they refer to.
-var errStalePlan = errors.New("the VPC has changed since the state was refreshed: plan again")
+// errStalePlan keeps an update or a deletion from undoing changes that its plan has not shown.
+var errStalePlan = errors.New("it has changed since the state was refreshed: plan again, without -refresh=false")
 
 // ownershipError means that a stored resource is not the one that the state has or is creating.
 type ownershipError struct {
@@ -46,18 +48,76 @@ func (r *kindResource) readOwned(ctx context.Context, c *client.Client, id model
 	return stored, err
 }
 
+// checkUnchanged returns errStalePlan if someone else has changed a resource or its members since the state was refreshed.
+func (r *kindResource) checkUnchanged(prior values, stored *model.Graph) error {
+	id := identify(r.root.kind, prior)
+	if r.refresh(id, prior, stored)[versionKey] == prior[versionKey] {
+		return nil
+	}
+	if len(r.members) == 0 && r.isOnlyDetached(prior, stored.Get(id)) {
+		return nil
+	}
+	return errStalePlan
+}
+
+// isOnlyDetached reports whether a resource differs from its state only because this run has deleted
+// resources that it referred to, such as the backends of a load balancer.
+func (r *kindResource) isOnlyDetached(prior values, current *model.Resource) bool {
+	expected, problems := r.root.load(current.ID(), prior)
+	if problems.HasErrors() {
+		return false
+	}
+	for _, ref := range expected.Refs() {
+		_, isDeleted := r.session.deleted.Load(ref.To)
+		remains := slices.ContainsFunc(current.Refs(), func(other model.Ref) bool { return other.To == ref.To })
+		if isDeleted && !remains {
+			expected = cmp.Or(expected.Detach(ref.To), expected)
+		}
+	}
+	return isEqual(r.root.flatten(expected.Inherit(current)), r.root.flatten(current))
+}
+
+// writer makes the writes of one Create or Update, and remembers their outcome across its attempts.
+type writer struct {
+	resource         *kindResource
+	mayHaveCommitted bool
+	warnings         diag.Diagnostics
+}
+
 // write stores a set, and deletes the removed members with it. current is the resource that it replaces, or nil.
-func (r *kindResource) write(ctx context.Context, c *client.Client, set *model.Set, current *model.Resource, removed []model.ID) error {
-	if len(r.members) > 0 {
-		_, err := c.With(api.ChangeOptions{CreateOnly: current == nil, Delete: removed}).Apply(ctx, set, false, api.WaitNone)
-		return err
+func (w *writer) write(ctx context.Context, c *client.Client, set *model.Set, current *model.Resource, removed []model.ID) (err error) {
+	for _, id := range removed {
+		w.resource.session.deleted.Store(id, true)
 	}
-	version := model.NoVersion
-	if current != nil {
-		version = model.Version(current)
+	var result *api.Result
+	switch {
+	case len(w.resource.members) > 0:
+		result, err = c.With(api.ChangeOptions{CreateOnly: current == nil, Delete: removed}).Apply(ctx, set, false, api.WaitNone)
+	case current == nil:
+		result, err = c.Replace(ctx, set.Resources[0], model.NoVersion, api.WaitNone)
+	default:
+		result, err = c.Replace(ctx, set.Resources[0], model.Version(current), api.WaitNone)
 	}
-	_, err := c.Replace(ctx, set.Resources[0], version, api.WaitNone)
+	hasChanged := result != nil && result.Changed()
+	if err == nil || hasChanged || errors.As(err, new(*client.UnknownOutcomeError)) {
+		w.mayHaveCommitted = true
+	}
+	if err == nil {
+		w.warnings = append(w.warnings, result.Diagnostics...)
+	}
 	return err
+}
+
+// reportWarnings adds the warnings of the writes, except for those that ModifyPlan has just shown.
+func (w *writer) reportWarnings(out *tfdiag.Diagnostics, planned values) {
+	r := w.resource
+	var warnings tfdiag.Diagnostics
+	r.report(&warnings, planned, w.warnings)
+	for _, warning := range warnings {
+		if !r.session.hasReported(identify(r.root.kind, planned), warning) {
+			out.Append(warning)
+		}
+	}
 }
 
 // complete replaces the unknown values of a plan with the stored ones. stored is empty if those could not be read.
@@ -82,7 +142,7 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 
 	manager := r.session.newManager(id.Kind)
 	var stored *model.Graph
-	mayExist := false
+	w := &writer{resource: r}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
 		var current *model.Resource
 		if stored, err = r.readOwned(ctx, c, id, manager); err == nil {
@@ -90,22 +150,21 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 		} else if !client.IsNotFound(err) {
 			return err
 		}
-		if current != nil && !mayExist {
+		if current != nil && !w.mayHaveCommitted {
 			r.session.takenOver.Store(id, true)
 			resp.Diagnostics.AddWarning("Taking over "+id.String(),
 				fmt.Sprintf("It was not in the state, but was created under the provider's manager %q.", r.session.manager))
 		}
-		err = r.write(ctx, c, set, current, nil)
-		mayExist = mayExist || err == nil || errors.As(err, new(*client.UnknownOutcomeError))
-		if err != nil {
+		if err := w.write(ctx, c, set, current, nil); err != nil {
 			return err
 		}
 		stored, err = r.readOwned(ctx, c, id, manager)
 		return err
 	})
+	w.reportWarnings(&resp.Diagnostics, planned)
 	if err != nil {
 		r.reportError(&resp.Diagnostics, planned, "Cannot create "+id.String(), err)
-		if !mayExist {
+		if !w.mayHaveCommitted {
 			return
 		}
 		// OpenTofu marks this state as tainted. The next run finds out whether the resource exists, and replaces it.
@@ -129,34 +188,36 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 
 	manager, _ := prior[managerKey].(string)
 	var stored *model.Graph
-	hasWritten := false
+	w := &writer{resource: r}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
 		if stored, err = r.readOwned(ctx, c, id, manager); err != nil {
 			return err
 		}
-		if !hasWritten && len(r.members) > 0 && r.computeVersion(prior, stored) != prior[versionKey] {
-			return errStalePlan
+		if !w.mayHaveCommitted {
+			if err := r.checkUnchanged(prior, stored); err != nil {
+				return err
+			}
 		}
-		hasWritten = true
 		if err := r.checkNewMembers(planned, prior, stored); err != nil {
 			return err
 		}
 		removed := r.listMissing(prior, planned)
 		replaced := r.listReplacedMembers(planned, prior)
 		if r.mustReplace(planned, replaced, stored) { // otherwise an earlier attempt has replaced them
-			if err := r.write(ctx, c, withTemporaryNames(set, replaced), stored.Get(id), slices.Concat(removed, replaced)); err != nil {
+			if err := w.write(ctx, c, withTemporaryNames(set, replaced), stored.Get(id), slices.Concat(removed, replaced)); err != nil {
 				return err
 			}
 		}
 		for _, member := range replaced {
 			removed = append(removed, toTemporaryID(member))
 		}
-		if err := r.write(ctx, c, set, stored.Get(id), removed); err != nil {
+		if err := w.write(ctx, c, set, stored.Get(id), removed); err != nil {
 			return err
 		}
 		stored, err = r.readOwned(ctx, c, id, manager)
 		return err
 	})
+	w.reportWarnings(&resp.Diagnostics, planned)
 	if err != nil {
 		r.reportError(&resp.Diagnostics, planned, "Cannot update "+id.String(), err)
 		return
@@ -210,7 +271,7 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 	if _, isTakenOver := r.session.takenOver.Load(id); isTakenOver { // as with create_before_destroy: the stored resource is the new one
 		return
 	}
-	var result *api.Result
+	result := &api.Result{}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) error {
 		stored, err := r.readOwned(ctx, c, id, manager)
 		if client.IsNotFound(err) || errors.As(err, new(*ownershipError)) {
@@ -219,6 +280,10 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 		if err != nil {
 			return err
 		}
+		if err := r.checkUnchanged(prior, stored); err != nil {
+			return err
+		}
+		r.session.deleted.Store(id, true)
 		var ids []model.ID
 		for _, o := range r.listObjects(prior) {
 			if stored.Get(o.id) != nil {
@@ -230,10 +295,15 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 		}
 		return err
 	})
+	if len(findProblems(err).FilterByCode(diag.CodeInUse)) > 0 {
+		resp.Diagnostics.AddError("Cannot delete "+id.String(), describeError(err)+"\n\n"+deleteInUseFix)
+		return
+	}
 	if err != nil {
 		r.reportError(&resp.Diagnostics, prior, "Cannot delete "+id.String(), err)
 		return
 	}
+	r.report(&resp.Diagnostics, prior, result.Diagnostics)
 	if detached := listUpdated(result); len(detached) > 0 {
 		resp.Diagnostics.AddWarning("Deleting "+id.String()+" has changed other resources", fmt.Sprintf(
 			"It was removed from: %s. If it is being replaced, this run adds it again only where the configuration refers to its id. "+
@@ -242,9 +312,6 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 }
 
 func listUpdated(result *api.Result) (ids []model.ID) {
-	if result == nil {
-		return nil
-	}
 	for _, part := range result.VPCs {
 		for _, change := range part.Changes {
 			if change.Action == api.ActionUpdate {

@@ -201,6 +201,7 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 		if err := r.checkNewMembers(planned, prior, stored); err != nil {
 			return err
 		}
+		set := r.keepUnchangedMembers(set, planned, prior, stored)
 		removed := r.listMissing(prior, planned)
 		replaced := r.listReplacedMembers(planned, prior)
 		if r.mustReplace(planned, replaced, stored) { // otherwise an earlier attempt has replaced them
@@ -223,6 +224,22 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 		return
 	}
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(planned, stored))
+}
+
+// keepUnchangedMembers returns a set that has the stored form of the members that a plan does not change. The state
+// may spell out more than that form, such as the defaults of a security group to which someone else will add rules.
+func (r *kindResource) keepUnchangedMembers(set *model.Set, planned, prior values, stored *model.Graph) *model.Set {
+	kept := &model.Set{}
+	for _, written := range set.Resources {
+		id := written.ID()
+		member := findMember(planned, id)
+		isUnchanged := member != nil && isEqual(member, findMember(prior, id))
+		if isUnchanged && stored.Get(id) != nil {
+			written = stored.Get(id)
+		}
+		kept.Add(written)
+	}
+	return kept
 }
 
 // checkNewMembers returns an *ownershipError if a plan adds a member that exists as a separate resource.

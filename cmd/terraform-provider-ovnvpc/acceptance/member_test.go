@@ -271,7 +271,7 @@ func TestStalePlanDoesNotUndoOtherChanges(t *testing.T) {
 	w.configure(edit(t, twoTiers, `name  = "shop"`, "name = \"shop\"\n description = \"new\""))
 	w.expect(0, "plan", "-out=saved")
 	i.cli("", "acl", "rule", "add", "shop/back", "--protocol", "udp", "--action", "deny")
-	require.Contains(t, w.expect(1, "apply", "saved"), "the VPC has changed since the state was refreshed")
+	require.Contains(t, w.expect(1, "apply", "saved"), stalePlanMessage)
 	require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "back").Rules, 2)
 }
 

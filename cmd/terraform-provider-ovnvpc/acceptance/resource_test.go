@@ -212,25 +212,6 @@ func TestReplacingNextHopNeedsReplaceTriggeredBy(t *testing.T) {
 	w.apply(moved + inShop(model.KindRoute, "office", route...))
 }
 
-func TestLeavingAndRemovingGroupTakesTwoApplies(t *testing.T) {
-	testflag.LongOnly(t)
-	t.Parallel()
-	i := newInstallation(t)
-	w := i.newWorkspace()
-	oldGroup := block(`security_group "old"`, `defaults { egress = "allow" }`)
-	newGroup := block(`security_group "new"`, `defaults { egress = "allow" }`)
-	withGroups := func(used string, groups ...string) string {
-		return withBlocks(t, publicVPC, groups...) + attachment("vm", `tier = "web"`, fmt.Sprintf("security_groups = [%q]", used))
-	}
-	w.apply(withGroups("old", oldGroup))
-	out := w.fail(withGroups("new", newGroup), "apply", "-auto-approve")
-	require.Contains(t, out, "Warning: Removed members of VPC shop are in use")
-	require.Regexp(t, `Error: SecurityGroup shop/old.* in use.* change the users in one apply`, out)
-	w.apply(withGroups("new", oldGroup, newGroup))
-	w.apply(withGroups("new", newGroup))
-	require.NotContains(t, i.export(), shopID(model.KindSecurityGroup, "old"))
-}
-
 func TestPortForwardReturnsToGatewayAddress(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()

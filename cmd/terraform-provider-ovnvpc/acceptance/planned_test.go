@@ -111,24 +111,6 @@ spec: {rules: [{number: 10, protocol: tcp, ports: [22, 443], cidrs: [198.51.100.
 	require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "web").Rules, 1)
 }
 
-func TestIgnoredGroupKeepsItsDefault(t *testing.T) {
-	testflag.LongOnly(t)
-	t.Parallel()
-	i := newInstallation(t)
-	w := i.newWorkspace()
-	hcl := ignoring(t, `[security_group["https"].rule, security_group["https"].defaults]`, "[]")
-	hcl = edit(t, hcl, `security_group "https" {`, `security_group "https" {
-    description = "first"
-    rule { direction = "egress" }`)
-	w.apply(hcl)
-
-	// The group denies egress before and after. But it now needs defaults for that.
-	i.cli(`{apiVersion: ovn-vpc/v1, kind: SecurityGroup, metadata: {name: https, vpc: shop, description: first},
-spec: {defaults: {egress: deny}, rules: [{protocol: tcp}]}}`, "apply", "-f", "-")
-	w.apply(edit(t, hcl, "first", "second"))
-	require.Equal(t, model.Deny, readSpec[*model.SecurityGroupSpec](i, model.KindSecurityGroup, "https").DefaultEgress())
-}
-
 func TestReplacementOpensNothingThatThePlanHasNotShown(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()

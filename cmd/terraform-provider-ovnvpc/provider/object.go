@@ -112,11 +112,6 @@ func (t objectType) refresh(prior values, stored *model.Resource) values {
 			setValue(state, a.Name, shortest[a.Name])
 		}
 	}
-	// An omitted attribute can change its meaning with another one, as the defaults of a security group do
-	// with its rules. The state must still describe the stored resource, because ignore_changes writes it back.
-	if shortest != nil && !isEqual(t.normalize(stored.ID(), state, stored), current) {
-		return shortest
-	}
 	return state
 }
 

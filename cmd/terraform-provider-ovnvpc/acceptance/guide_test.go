@@ -161,16 +161,20 @@ func TestGuideReplacesVPC(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
 	w := i.newWorkspace()
-	w.apply(publicVPC + attachment("vm", `tier = "web"`))
+	withLifecycle := func(lifecycle string) string {
+		return publicVPC + attachment("vm", `tier = "web"`, lifecycle) +
+			inShop(model.KindFloatingIP, "vm", "attachment = ovnvpc_attachment.vm.id", lifecycle)
+	}
+	w.apply(withLifecycle(""))
 	before := i.cli("", "export")
 	out := w.expect(1, "apply", "-auto-approve", "-replace=ovnvpc_vpc.shop")
 	require.Regexp(t, "Error: Cannot delete VPC shop .*still in use by Attachment shop/vm.* set replace_triggered_by on its users", out)
 	require.NotContains(t, out, "member")
 	require.Equal(t, before, i.cli("", "export"))
 
-	hcl := publicVPC + attachment("vm", `tier = "web"`, "lifecycle { replace_triggered_by = [ovnvpc_vpc.shop.id] }")
+	hcl := withLifecycle("lifecycle { replace_triggered_by = [ovnvpc_vpc.shop.id] }")
 	w.configure(hcl)
-	require.Contains(t, w.expect(0, "apply", "-auto-approve", "-replace=ovnvpc_vpc.shop"), "2 added, 0 changed, 2 destroyed")
+	require.Contains(t, w.expect(0, "apply", "-auto-approve", "-replace=ovnvpc_vpc.shop"), "3 added, 0 changed, 3 destroyed")
 	w.requireEmptyPlan()
 
 	t.Log("an update of the VPC triggers no replacement")

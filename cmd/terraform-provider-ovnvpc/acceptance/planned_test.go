@@ -86,8 +86,13 @@ func TestIgnoredChangesSurviveUpdate(t *testing.T) {
 	require.Equal(t, edit(t, before, "first", "second"), i.cli("", "export"))
 
 	if testflag.Long() {
+		t.Log("an empty block stands for an ACL of someone else")
+		i.cli("", "acl", "rule", "add", "shop/other", "--protocol", "udp")
+		w.apply(withBlocks(t, edit(t, hcl, `acl   = "web"`, `acl = "other"`), `acl "other" {}`))
+		require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "other").Rules, 1)
+
 		require.Contains(t, w.apply(ignoring(t, "all", "all")), "0 added, 0 changed, 0 destroyed")
-		require.Contains(t, w.apply(sharedVPC), "Updating Attachment shop/vm changes the traffic")
+		require.Contains(t, w.apply(sharedVPC), "0 added, 2 changed, 0 destroyed")
 		require.NotContains(t, i.export(), shopID(model.KindACL, "other"))
 	}
 }
@@ -211,6 +216,8 @@ func TestApplyShowsWhatThePlanCouldNot(t *testing.T) {
 	w.configure(hcl)
 	require.Contains(t, w.expect(0, "plan", "-out=saved"), "No preview of some floating IPs")
 	require.Contains(t, w.expect(0, "apply", "saved"), "Warning: Creating FloatingIP shop/vm changes the traffic of VPC shop")
+
+	require.Contains(t, w.preview(publicVPC+attachment("vm", `tier = "web"`)), "Warning: Deleting FloatingIP shop/vm changes the traffic")
 
 	t.Log("a creation, an update and a deletion show the warnings of their writes")
 	const warning = `{"severity": "warning", "problem": "only the write knows this"}`

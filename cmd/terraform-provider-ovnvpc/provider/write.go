@@ -1,24 +1,29 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
+// Create and Update write the planned values. They must not read the configuration: OpenTofu applies
+// ignore_changes to the one that it passes to ModifyPlan, but not to the one that it passes to them.
+//
 // Each attempt of a write reads first, so it can be repeated after a lost response.
 
-// errStalePlan keeps an update from undoing changes that its plan has not shown. It is only for a VPC:
-// other resources also change when the same run deletes one that they refer to.
-var errStalePlan = errors.New("the VPC has changed since the state was refreshed: plan again")
+// errStalePlan keeps an update or a deletion from undoing changes that its plan has not shown.
+var errStalePlan = errors.New("it has changed since the state was refreshed: plan again, without -refresh=false")
 
 // ownershipError means that a stored resource is not the one that the state has or is creating.
 type ownershipError struct {
@@ -43,18 +48,76 @@ func (r *kindResource) readOwned(ctx context.Context, c *client.Client, id model
 	return stored, err
 }
 
+// checkUnchanged returns errStalePlan if someone else has changed a resource or its members since the state was refreshed.
+func (r *kindResource) checkUnchanged(prior values, stored *model.Graph) error {
+	id := identify(r.root.kind, prior)
+	if r.refresh(id, prior, stored)[versionKey] == prior[versionKey] {
+		return nil
+	}
+	if len(r.members) == 0 && r.isOnlyDetached(prior, stored.Get(id)) {
+		return nil
+	}
+	return errStalePlan
+}
+
+// isOnlyDetached reports whether a resource differs from its state only because this run has deleted
+// resources that it referred to, such as the backends of a load balancer.
+func (r *kindResource) isOnlyDetached(prior values, current *model.Resource) bool {
+	expected, problems := r.root.load(current.ID(), prior)
+	if problems.HasErrors() {
+		return false
+	}
+	for _, ref := range expected.Refs() {
+		_, isDeleted := r.session.deleted.Load(ref.To)
+		remains := slices.ContainsFunc(current.Refs(), func(other model.Ref) bool { return other.To == ref.To })
+		if isDeleted && !remains {
+			expected = cmp.Or(expected.Detach(ref.To), expected)
+		}
+	}
+	return isEqual(r.root.flatten(expected.Inherit(current)), r.root.flatten(current))
+}
+
+// writer makes the writes of one Create or Update, and remembers their outcome across its attempts.
+type writer struct {
+	resource         *kindResource
+	mayHaveCommitted bool
+	warnings         diag.Diagnostics
+}
+
 // write stores a set, and deletes the removed members with it. current is the resource that it replaces, or nil.
-func (r *kindResource) write(ctx context.Context, c *client.Client, set *model.Set, current *model.Resource, removed []model.ID) error {
-	if len(r.members) > 0 {
-		_, err := c.With(api.ChangeOptions{CreateOnly: current == nil, Delete: removed}).Apply(ctx, set, false, api.WaitNone)
-		return err
+func (w *writer) write(ctx context.Context, c *client.Client, set *model.Set, current *model.Resource, removed []model.ID) (err error) {
+	for _, id := range removed {
+		w.resource.session.deleted.Store(id, true)
 	}
-	version := model.NoVersion
-	if current != nil {
-		version = model.Version(current)
+	var result *api.Result
+	switch {
+	case len(w.resource.members) > 0:
+		result, err = c.With(api.ChangeOptions{CreateOnly: current == nil, Delete: removed}).Apply(ctx, set, false, api.WaitNone)
+	case current == nil:
+		result, err = c.Replace(ctx, set.Resources[0], model.NoVersion, api.WaitNone)
+	default:
+		result, err = c.Replace(ctx, set.Resources[0], model.Version(current), api.WaitNone)
 	}
-	_, err := c.Replace(ctx, set.Resources[0], version, api.WaitNone)
+	hasChanged := result != nil && result.Changed()
+	if err == nil || hasChanged || errors.As(err, new(*client.UnknownOutcomeError)) {
+		w.mayHaveCommitted = true
+	}
+	if err == nil {
+		w.warnings = append(w.warnings, result.Diagnostics...)
+	}
 	return err
+}
+
+// reportWarnings adds the warnings of the writes, except for those that ModifyPlan has just shown.
+func (w *writer) reportWarnings(out *tfdiag.Diagnostics, planned values) {
+	r := w.resource
+	var warnings tfdiag.Diagnostics
+	r.report(&warnings, planned, w.warnings)
+	for _, warning := range warnings {
+		if !r.session.hasReported(identify(r.root.kind, planned), warning) {
+			out.Append(warning)
+		}
+	}
 }
 
 // complete replaces the unknown values of a plan with the stored ones. stored is empty if those could not be read.
@@ -69,17 +132,17 @@ func (r *kindResource) complete(planned values, stored *model.Graph) values {
 
 // Create implements resource.Resource. It never overwrites a resource that someone else has created.
 func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
-	config := r.schema.decodeObject(req.Config.Raw)
-	id := identify(r.root.kind, config)
-	set, problems := r.loadSet(config)
+	planned := r.schema.decodeObject(req.Plan.Raw)
+	id := identify(r.root.kind, planned)
+	set, problems := r.loadSet(planned)
 	if problems.HasErrors() {
-		r.report(&resp.Diagnostics, config, problems.Errors())
+		r.report(&resp.Diagnostics, planned, problems.Errors())
 		return
 	}
 
 	manager := r.session.newManager(id.Kind)
 	var stored *model.Graph
-	mayExist := false
+	w := &writer{resource: r}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
 		var current *model.Resource
 		if stored, err = r.readOwned(ctx, c, id, manager); err == nil {
@@ -87,88 +150,101 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 		} else if !client.IsNotFound(err) {
 			return err
 		}
-		if current != nil && !mayExist {
+		if current != nil && !w.mayHaveCommitted {
 			r.session.takenOver.Store(id, true)
 			resp.Diagnostics.AddWarning("Taking over "+id.String(),
 				fmt.Sprintf("It was not in the state, but was created under the provider's manager %q.", r.session.manager))
 		}
-		err = r.write(ctx, c, set, current, nil)
-		mayExist = mayExist || err == nil || errors.As(err, new(*client.UnknownOutcomeError))
-		if err != nil {
+		if err := w.write(ctx, c, set, current, nil); err != nil {
 			return err
 		}
 		stored, err = r.readOwned(ctx, c, id, manager)
 		return err
 	})
+	w.reportWarnings(&resp.Diagnostics, planned)
 	if err != nil {
-		r.reportError(&resp.Diagnostics, config, "Cannot create "+id.String(), err)
-		if !mayExist {
+		r.reportError(&resp.Diagnostics, planned, "Cannot create "+id.String(), err)
+		if !w.mayHaveCommitted {
 			return
 		}
 		// OpenTofu marks this state as tainted. The next run finds out whether the resource exists, and replaces it.
 		stored = model.NewGraph()
 	}
-	state := r.complete(r.schema.decodeObject(req.Plan.Raw), stored)
+	state := r.complete(planned, stored)
 	state[managerKey] = manager
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), state)
 }
 
 // Update implements resource.Resource. After an error, the state stays as it was.
 func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	config := r.schema.decodeObject(req.Config.Raw)
 	prior := r.schema.decodeObject(req.State.Raw)
 	planned := r.schema.decodeObject(req.Plan.Raw)
-	id := identify(r.root.kind, config)
-	plannedObjects := r.listObjects(planned)
-	for i, o := range r.listObjects(config) {
-		o.pinAllocated(o.values, plannedObjects[i].values)
-	}
-	set, problems := r.loadSet(config)
+	id := identify(r.root.kind, planned)
+	set, problems := r.loadSet(planned)
 	if problems.HasErrors() {
-		r.report(&resp.Diagnostics, config, problems.Errors())
+		r.report(&resp.Diagnostics, planned, problems.Errors())
 		return
 	}
 
 	manager, _ := prior[managerKey].(string)
 	var stored *model.Graph
-	hasWritten := false
+	w := &writer{resource: r}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
 		if stored, err = r.readOwned(ctx, c, id, manager); err != nil {
 			return err
 		}
-		if !hasWritten && len(r.members) > 0 && r.computeVersion(prior, stored) != prior[versionKey] {
-			return errStalePlan
+		if !w.mayHaveCommitted {
+			if err := r.checkUnchanged(prior, stored); err != nil {
+				return err
+			}
 		}
-		hasWritten = true
-		if err := r.checkNewMembers(config, prior, stored); err != nil {
+		if err := r.checkNewMembers(planned, prior, stored); err != nil {
 			return err
 		}
-		removed := r.listMissing(prior, config)
-		replaced := r.listReplacedMembers(config, prior)
-		if r.mustReplace(config, replaced, stored) { // otherwise an earlier attempt has replaced them
-			if err := r.write(ctx, c, withTemporaryNames(set, replaced), stored.Get(id), slices.Concat(removed, replaced)); err != nil {
+		set := r.keepUnchangedMembers(set, planned, prior, stored)
+		removed := r.listMissing(prior, planned)
+		replaced := r.listReplacedMembers(planned, prior)
+		if r.mustReplace(planned, replaced, stored) { // otherwise an earlier attempt has replaced them
+			if err := w.write(ctx, c, withTemporaryNames(set, replaced), stored.Get(id), slices.Concat(removed, replaced)); err != nil {
 				return err
 			}
 		}
 		for _, member := range replaced {
 			removed = append(removed, toTemporaryID(member))
 		}
-		if err := r.write(ctx, c, set, stored.Get(id), removed); err != nil {
+		if err := w.write(ctx, c, set, stored.Get(id), removed); err != nil {
 			return err
 		}
 		stored, err = r.readOwned(ctx, c, id, manager)
 		return err
 	})
+	w.reportWarnings(&resp.Diagnostics, planned)
 	if err != nil {
-		r.reportError(&resp.Diagnostics, config, "Cannot update "+id.String(), err)
+		r.reportError(&resp.Diagnostics, planned, "Cannot update "+id.String(), err)
 		return
 	}
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), r.complete(planned, stored))
 }
 
-// checkNewMembers returns an *ownershipError if a configuration adds a member that exists as a separate resource.
-func (r *kindResource) checkNewMembers(config, prior values, stored *model.Graph) error {
-	for _, id := range r.listMissing(config, prior) {
+// keepUnchangedMembers returns a set that has the stored form of the members that a plan does not change. The state
+// may spell out more than that form, such as the defaults of a security group to which someone else will add rules.
+func (r *kindResource) keepUnchangedMembers(set *model.Set, planned, prior values, stored *model.Graph) *model.Set {
+	kept := &model.Set{}
+	for _, written := range set.Resources {
+		id := written.ID()
+		member := findMember(planned, id)
+		isUnchanged := member != nil && isEqual(member, findMember(prior, id))
+		if isUnchanged && stored.Get(id) != nil {
+			written = stored.Get(id)
+		}
+		kept.Add(written)
+	}
+	return kept
+}
+
+// checkNewMembers returns an *ownershipError if a plan adds a member that exists as a separate resource.
+func (r *kindResource) checkNewMembers(planned, prior values, stored *model.Graph) error {
+	for _, id := range r.listMissing(planned, prior) {
 		if current := stored.Get(id); current != nil && strings.HasSuffix(current.Manager, separateSuffix) {
 			return &ownershipError{current}
 		}
@@ -176,9 +252,9 @@ func (r *kindResource) checkNewMembers(config, prior values, stored *model.Graph
 	return nil
 }
 
-// mustReplace reports whether any of some stored members differs from the configuration in an immutable attribute.
-func (r *kindResource) mustReplace(config values, ids []model.ID, stored *model.Graph) bool {
-	return slices.ContainsFunc(r.listObjects(config), func(o object) bool {
+// mustReplace reports whether any of some stored members differs from the plan in an immutable attribute.
+func (r *kindResource) mustReplace(planned values, ids []model.ID, stored *model.Graph) bool {
+	return slices.ContainsFunc(r.listObjects(planned), func(o object) bool {
 		current := stored.Get(o.id)
 		return slices.Contains(ids, o.id) && current != nil && len(o.listReplacing(o.values, o.flatten(current))) > 0
 	})
@@ -212,7 +288,7 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 	if _, isTakenOver := r.session.takenOver.Load(id); isTakenOver { // as with create_before_destroy: the stored resource is the new one
 		return
 	}
-	var result *api.Result
+	result := &api.Result{}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) error {
 		stored, err := r.readOwned(ctx, c, id, manager)
 		if client.IsNotFound(err) || errors.As(err, new(*ownershipError)) {
@@ -221,6 +297,10 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 		if err != nil {
 			return err
 		}
+		if err := r.checkUnchanged(prior, stored); err != nil {
+			return err
+		}
+		r.session.deleted.Store(id, true)
 		var ids []model.ID
 		for _, o := range r.listObjects(prior) {
 			if stored.Get(o.id) != nil {
@@ -232,10 +312,15 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 		}
 		return err
 	})
+	if len(findProblems(err).FilterByCode(diag.CodeInUse)) > 0 {
+		resp.Diagnostics.AddError("Cannot delete "+id.String(), describeError(err)+"\n\n"+deleteInUseFix)
+		return
+	}
 	if err != nil {
 		r.reportError(&resp.Diagnostics, prior, "Cannot delete "+id.String(), err)
 		return
 	}
+	r.report(&resp.Diagnostics, prior, result.Diagnostics)
 	if detached := listUpdated(result); len(detached) > 0 {
 		resp.Diagnostics.AddWarning("Deleting "+id.String()+" has changed other resources", fmt.Sprintf(
 			"It was removed from: %s. If it is being replaced, this run adds it again only where the configuration refers to its id. "+
@@ -244,9 +329,6 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 }
 
 func listUpdated(result *api.Result) (ids []model.ID) {
-	if result == nil {
-		return nil
-	}
 	for _, part := range result.VPCs {
 		for _, change := range part.Changes {
 			if change.Action == api.ActionUpdate {

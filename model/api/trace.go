@@ -38,7 +38,7 @@ type TraceReport struct {
 // CrossChecker compares a report with OVN's own evaluation of the same packets.
 type CrossChecker interface {
 	// AskOVN records OVN's results in the report. run must return the output of
-	// ovn-trace(8) --summary for a microflow.
+	// ovn-trace(8) --summary --no-friendly-names for a microflow.
 	AskOVN(run func(microflow string) (string, error)) error
 }
 

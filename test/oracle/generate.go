@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // The generator plans all addresses in IPv4, and derives those for IPv6 with toIPv6. VPC number V,
@@ -266,10 +267,21 @@ func (g *generator) addGuests() {
 			if Chance(g.choose("enabled", guest.name), 8) {
 				guest.spec["enabled"] = false
 			}
+			g.chooseInterfaceID(guest)
 			g.choosePortSecurity(guest)
 			g.guests = append(g.guests, guest)
 			g.add("Attachment", guest.name, guest.spec)
 		}
+	}
+}
+
+// chooseInterfaceID gives half of the guests an ID with a UUID, as libvirt needs. All UUIDs start alike,
+// so that they collide if a tool shortens them.
+func (g *generator) chooseInterfaceID(guest *guestPlan) {
+	r := g.newRand(g.vpc + "/interface ID/" + guest.name)
+	if Chance(r, 50) {
+		id := fmt.Sprintf("6f1c2a90-3b7d-4c55-9e21-%012x", r.Int64N(1<<48))
+		guest.spec["interfaceID"] = Pick(r, id, id, strings.ToUpper(id), "tap-"+id, id+"-eth0")
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
-	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // evaluateProbe traces a packet through the current rows with both Network.Walk and a new ovn-trace,
@@ -30,7 +29,7 @@ func (env *testEnv) evaluateProbe(t *testing.T, ports *portIndex, p probe) (verd
 	tr, err := env.startTracer(t.Context())
 	require.NoError(t, err)
 	packet := ports.buildPacket(p)
-	traced, output, err := tr.traceVerdict(match.Microflow(packet), ports.vpc.Name, packet.Inport)
+	traced, output, err := tr.traceVerdict(ports, packet)
 	require.NoError(t, err)
 	warnings, err := tr.stop(t.Context())
 	require.NoError(t, err)

@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // caseTimeout limits the time that one test case waits for OVN.
@@ -161,7 +162,7 @@ type tracer struct {
 const numConntrackStates = 10000
 
 func (env *testEnv) startTracer(ctx context.Context) (*tracer, error) {
-	args := []string{"--db=" + env.sandbox.SB(), "--detach", "--no-chdir", "--pidfile=" + env.sandboxPath("trace.pid"),
+	args := []string{"--db=" + env.sandbox.SB(), "--no-friendly-names", "--detach", "--no-chdir", "--pidfile=" + env.sandboxPath("trace.pid"),
 		"--unixctl=" + env.sandboxPath("trace.ctl"), "--log-file=" + env.sandboxPath("trace.log")}
 	args = append(args, slices.Repeat([]string{"--ct=new"}, numConntrackStates)...)
 	if _, err := env.bin.Run(ctx, "ovn-trace", args...); err != nil {
@@ -243,7 +244,7 @@ func (t *tracer) traceSummary(flow string) (string, error) {
 func (t *tracer) traceSeparately(flow string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), caseTimeout)
 	defer cancel()
-	args := append(slices.Repeat([]string{"--ct=new"}, 32), "--db="+t.env.sandbox.SB(), "--summary", flow)
+	args := append(slices.Repeat([]string{"--ct=new"}, 32), "--db="+t.env.sandbox.SB(), "--summary", "--no-friendly-names", flow)
 	return t.env.bin.Run(ctx, "ovn-trace", args...)
 }
 
@@ -266,11 +267,12 @@ func normalizeDrop(v verdict) verdict {
 }
 
 // traceVerdict returns the verdict of ovn-trace, with port names as receivers, and its output.
-func (t *tracer) traceVerdict(flow, router, sender string) (verdict, string, error) {
-	output, err := t.traceSummary(flow)
+func (t *tracer) traceVerdict(ports *portIndex, packet match.Packet) (verdict, string, error) {
+	output, err := t.traceSummary(match.Microflow(packet))
 	if err != nil {
 		return verdict{}, "", err
 	}
-	v := simulate.ParseSummary(output, router, sender)
+	ovn := &simulate.OVN{Network: ports.network, Router: ports.vpc.Name}
+	v := ovn.ParseSummary(output, packet.Inport)
 	return verdict{v.Outcome, v.Ports}, output, nil
 }

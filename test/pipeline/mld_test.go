@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
-	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // filtersMisaddressedMLD reports whether OVN exempts MLD from ACLs only in frames with an IPv6
@@ -39,7 +38,7 @@ func TestMLDPassesSecurityGroups(t *testing.T) {
 			p := probe{VPC: "v", From: "member", Frame: frame, Neighbor: "a2",
 				Src: oracle.LinkLocal(ports.macs["member"]), Dst: netip.MustParseAddr("ff02::1"), TTL: 64, Proto: 58, Type: 130}
 			packet := ports.buildPacket(p)
-			traced, output, err := tr.traceVerdict(match.Microflow(packet), "v", packet.Inport)
+			traced, output, err := tr.traceVerdict(ports, packet)
 			require.NoError(t, err)
 			isExempt := frame == toMulticast || !env.filtersMisaddressedMLD()
 			require.Equal(t, isExempt, slices.Contains(traced.receivers, "v/a2"), output)

@@ -45,7 +45,7 @@ func TestRouterDoesNotReplyIntoAnotherTier(t *testing.T) {
 				want = api.OutcomeAnswered // to the sender's MAC
 			}
 			assert.Equal(t, want, got.outcome, output)
-			assert.NotContains(t, output, `dp="v/c"`)
+			assert.NotContains(t, output, `inport="v/c/rtr"`)
 		})
 	}
 }

@@ -47,8 +47,10 @@ func (a *app) crossCheck(ctx context.Context, checker api.CrossChecker) error {
 		}
 	}
 	conntrackArgs := slices.Repeat([]string{"--ct=new"}, maxConntrackLookups)
+	// Friendly names are ambiguous: ovn-trace cuts a UUID in a name to six characters.
+	formatArgs := []string{"--summary", "--no-friendly-names"}
 	return checker.AskOVN(func(microflow string) (string, error) {
-		cmd := binaries.Command(ctx, "ovn-trace", slices.Concat(dbArgs, conntrackArgs, []string{"--summary", microflow})...)
+		cmd := binaries.Command(ctx, "ovn-trace", slices.Concat(dbArgs, conntrackArgs, formatArgs, []string{microflow})...)
 		var stderr bytes.Buffer
 		cmd.Stderr = &stderr
 		out, err := cmd.Output()

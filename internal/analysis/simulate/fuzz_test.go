@@ -7,24 +7,25 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// routedSummary is the output of ovn-trace --summary for a packet between two tiers.
-const routedSummary = `ingress(dp="v/a", inport="a1") {
+// routedSummary is the output of ovn-trace for a packet between two tiers, with short UUIDs for the datapaths.
+const routedSummary = `ingress(dp="0a", inport="a1") {
     next;
     ct_next(ct_state=new|trk) {
         next;
         outport = "v/a/rtr";
         output;
-        egress(dp="v/a", inport="a1", outport="v/a/rtr") {
+        egress(dp="0a", inport="a1", outport="v/a/rtr") {
             output;
             /* output to "v/a/rtr", type "patch" */;
-            ingress(dp="v", inport="v/a/gw") {
+            ingress(dp="01", inport="v/a/gw") {
                 icmp4 {
                     icmp4.type = 0;
                     next;
                 };
-                egress(dp="v/b", inport="v/b/rtr", outport="b1") {
+                egress(dp="0b", inport="v/b/rtr", outport="b1") {
                     output;
                     /* output to "b1", type "" */;
                 };
@@ -39,9 +40,12 @@ const routedSummary = `ingress(dp="v/a", inport="a1") {
 func FuzzParseSummary(f *testing.F) {
 	f.Add(routedSummary, "v", "a1")
 	f.Add("ingress(dp=v, inport=a1) {\n  reject {\n  };\n};\n", "v", "a1")
-	f.Add("ingress(dp=\"v\") {\narp {\n", "v", "")
+	f.Add("ingress(dp=\"01\") {\narp {\n", "v", "")
+	network, err := simulate.NewNetwork(nbdb.NewState(&nbdb.LogicalRouter{UUID: "01", Name: "v"}))
+	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, summary, router, sender string) {
-		v := simulate.ParseSummary(summary, router, sender)
+		ovn := &simulate.OVN{Network: network, Router: router}
+		v := ovn.ParseSummary(summary, sender)
 		require.Contains(t, []api.Outcome{api.OutcomeDelivered, api.OutcomeDropped, api.OutcomeRejected,
 			api.OutcomeForwarded, api.OutcomeAnswered, api.OutcomeNoHost}, v.Outcome)
 		require.Equal(t, v.Outcome == api.OutcomeDelivered, len(v.Ports) > 0)

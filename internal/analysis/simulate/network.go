@@ -32,6 +32,7 @@ import (
 type Network struct {
 	switchPorts map[string]*switchPort // guest and localnet ports, by name
 	routerPorts map[string]*routerPort
+	routerNames map[string]string // by UUID
 	balancers   []*nbdb.LoadBalancer
 	sets        match.Sets
 	matches     sync.Map // parsed expressions, by text
@@ -93,7 +94,7 @@ type routerPort struct {
 // NewNetwork builds a Network from the rows in state. It returns an error if a row contains an
 // invalid address or a managed static route uses unsupported columns.
 func NewNetwork(state *nbdb.State) (*Network, error) {
-	n := &Network{switchPorts: map[string]*switchPort{}, routerPorts: map[string]*routerPort{}}
+	n := &Network{switchPorts: map[string]*switchPort{}, routerPorts: map[string]*routerPort{}, routerNames: map[string]string{}}
 	for _, row := range nbdb.All[*nbdb.LoadBalancer](state) {
 		if isManaged(row) {
 			n.balancers = append(n.balancers, row)
@@ -121,6 +122,7 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 	if err != nil {
 		return err
 	}
+	n.routerNames[row.UUID] = row.Name
 	r := &logicalRouter{
 		name:       row.Name,
 		disabled:   isFalse(row.Enabled),

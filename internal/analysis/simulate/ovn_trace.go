@@ -21,7 +21,7 @@ const maxECMPAttempts = 320
 type OVN struct {
 	Network *Network
 	Router  string
-	// Run returns the output of ovn-trace --summary.
+	// Run returns the output of ovn-trace --summary --no-friendly-names.
 	Run func(microflow string) (string, error)
 
 	repeated match.Packet // see getAttempt
@@ -76,7 +76,7 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		if err != nil {
 			return Verdict{}, fmt.Errorf("running ovn-trace for %s: %w", flow, err)
 		}
-		v = ParseSummary(summary, o.Router, p.Inport)
+		v = o.ParseSummary(summary, p.Inport)
 		out := o.Network.routerPorts[v.lastPort]
 		if v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
 			v.Outcome = api.OutcomeForwarded // a router with a gateway learns the peer's MAC only with the first packet
@@ -104,7 +104,7 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 // findCheckedPort returns the last output port in a summary, if the packet passed
 // its ACLs and reached its port security check.
 func findCheckedPort(summary string) string {
-	last := summary[max(0, strings.LastIndex(summary, "outport=")):]
+	last := summary[max(0, strings.LastIndex(summary, ` outport="`)):]
 	if !strings.Contains(last, "check_out_port_sec()") {
 		return ""
 	}

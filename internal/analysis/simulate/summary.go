@@ -37,13 +37,15 @@ func normalizeDrop(o api.Outcome) api.Outcome {
 	return o
 }
 
-// ParseSummary converts the output of ovn-trace --summary to a Verdict. router is the name of the
-// VPC's router, and sender is the name of the input port. Parsing ends when the packet leaves a
-// gateway or reaches a peer, because ovn-trace may follow it into another VPC.
+// ParseSummary converts the output of ovn-trace --summary --no-friendly-names to a Verdict. That
+// output has the full names of ports, and the northbound UUIDs of switches and routers.
+//
+// sender is the name of the input port. Parsing ends when the packet leaves a gateway or reaches a
+// peer, because ovn-trace may follow it into another VPC.
 //
 // If the packet was tracked, a router reply that reaches the sender's egress pipeline counts as
 // received. ovn-trace may show a drop there, because it treats the reply as a new connection.
-func ParseSummary(summary, router, sender string) Verdict {
+func (o *OVN) ParseSummary(summary, sender string) Verdict {
 	var (
 		v       Verdict
 		stack   []string // the first line of each open block
@@ -52,8 +54,7 @@ func ParseSummary(summary, router, sender string) Verdict {
 	)
 	for line := range strings.Lines(summary) {
 		line = strings.TrimSpace(line)
-		datapath := currentDatapath(stack)
-		inRouter := datapath == router || strings.HasPrefix(datapath, translate.GatewayName(router, ""))
+		inRouter := o.isOwnRouter(o.Network.routerNames[currentDatapath(stack)])
 		if inRouter {
 			v.Routed = true
 		}
@@ -71,13 +72,13 @@ func ParseSummary(summary, router, sender string) Verdict {
 			return v
 		case inRouter && generatesReply(line):
 			v.Replied = true
-		case v.Replied && leavesGateway(line, router):
+		case v.Replied && o.leavesGateway(line):
 			v.Outcome = api.OutcomeAnswered
 			return v
 		case v.Replied && tracked && startsEgress(line, sender):
 			v.Outcome = api.OutcomeAnswered
 			return v
-		case leavesGateway(line, router) || reachesPeer(line, router):
+		case o.leavesGateway(line) || o.reachesPeer(line):
 			v.Outcome = api.OutcomeForwarded
 			return v
 		case strings.HasPrefix(line, "ingress("):
@@ -147,16 +148,31 @@ func startsEgress(line, port string) bool {
 	return strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", port))
 }
 
+// isOwnRouter reports whether a name is that of the VPC's router, or of a private gateway's router.
+func (o *OVN) isOwnRouter(name string) bool {
+	return name == o.Router || strings.HasPrefix(name, translate.GatewayName(o.Router, ""))
+}
+
 // leavesGateway reports whether a line starts the egress pipeline of an external switch for a
 // packet from one of the VPC's gateways.
-func leavesGateway(line, vpc string) bool {
-	return strings.HasPrefix(line, `egress(dp="`+translate.ExternalSwitchName("")) &&
-		strings.Contains(line, `inport="`+translate.GatewayName(vpc, ""))
+func (o *OVN) leavesGateway(line string) bool {
+	if !strings.HasPrefix(line, "egress(") {
+		return false
+	}
+	inport := parseInport(line)
+	for _, port := range o.Network.routerPorts {
+		if port.isExternal() && port.peer.row.Name == inport {
+			return o.isOwnRouter(port.router.name)
+		}
+	}
+	return false
 }
 
 // reachesPeer reports whether a line starts the pipeline of a peer's router for a packet from the VPC.
-func reachesPeer(line, vpc string) bool {
-	return strings.HasPrefix(line, "ingress(") && parseInport(line) == translate.PeeringPortName(firstQuoted(line), vpc)
+func (o *OVN) reachesPeer(line string) bool {
+	inport := parseInport(line)
+	peer, _, _ := strings.Cut(inport, "/")
+	return strings.HasPrefix(line, "ingress(") && inport == translate.PeeringPortName(peer, o.Router)
 }
 
 func parseInport(line string) string {
@@ -175,7 +191,7 @@ func generatesReply(line string) bool {
 	return false
 }
 
-// currentDatapath returns the switch or router of the innermost open pipeline block.
+// currentDatapath returns the UUID of the switch or router of the innermost open pipeline block.
 func currentDatapath(stack []string) string {
 	for _, section := range slices.Backward(stack) {
 		if strings.HasPrefix(section, "ingress(dp=") || strings.HasPrefix(section, "egress(dp=") {

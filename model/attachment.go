@@ -243,18 +243,19 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 
 // AttachmentStatus is the status of an Attachment.
 type AttachmentStatus struct {
-	Addresses           []netip.Addr `json:"addresses" doc:"Assigned IP addresses."`
-	PrefixLengths       []int        `json:"prefixLengths,omitempty" doc:"Prefix length of the subnet of each address, in the order of addresses."`
-	Gateways            []netip.Addr `json:"gateways,omitempty" doc:"Router address in the subnet of each address, in the order of addresses."`
-	MTU                 int          `json:"mtu,omitempty" doc:"MTU for the guest's interface, in bytes: that of the VPC."`
-	MAC                 MAC          `json:"mac" doc:"Assigned MAC address."`
-	InterfaceID         string       `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
-	Up                  *bool        `json:"up,omitempty" doc:"Whether a chassis has bound the port and is not unresponsive. It does not show that the guest runs: a tap stays bound while its VM is off. Absent until ovn-northd has processed the port."`
-	Chassis             string       `json:"chassis,omitempty" doc:"Chassis that has bound the port, if the southbound database is available."`
-	ChassisUnresponsive bool         `json:"chassisUnresponsive,omitempty" doc:"True if the port's chassis has stopped applying changes. The guest may or may not pass traffic."`
-	ChassisUnverified   bool         `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the port's chassis is alive. up is then the last state that the chassis reported."`
-	Reason              string       `json:"reason,omitempty" doc:"Why the attachment passes no traffic, or why that is unknown."`
-	PlugError           string       `json:"plugError,omitempty" doc:"Why the agent cannot plug the attachment, or that the agent does not answer. Absent in lists, watch events and the responses to writes."`
+	Addresses           []netip.Addr    `json:"addresses" doc:"Assigned IP addresses."`
+	PrefixLengths       []int           `json:"prefixLengths,omitempty" doc:"Prefix length of the subnet of each address, in the order of addresses."`
+	Gateways            []netip.Addr    `json:"gateways,omitempty" doc:"Router address in the subnet of each address, in the order of addresses."`
+	MTU                 int             `json:"mtu,omitempty" doc:"MTU for the guest's interface, in bytes: that of the VPC."`
+	MAC                 MAC             `json:"mac" doc:"Assigned MAC address."`
+	InterfaceID         string          `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
+	State               AttachmentState `json:"state" doc:"up, plugged (the agent's tap) or migrating if the port is up. Otherwise down, unresponsive (its chassis), disabled or unknown."`
+	Up                  *bool           `json:"up,omitempty" doc:"Whether a chassis has bound the port and is not unresponsive. It does not show that the guest runs: a tap stays bound while its VM is off. Absent until ovn-northd has processed the port."`
+	Chassis             string          `json:"chassis,omitempty" doc:"Chassis that has bound the port, if the southbound database is available."`
+	ChassisUnresponsive bool            `json:"chassisUnresponsive,omitempty" doc:"True if the port's chassis has stopped applying changes. The guest may or may not pass traffic."`
+	ChassisUnverified   bool            `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the port's chassis is alive. up is then the last state that the chassis reported."`
+	Reason              string          `json:"reason,omitempty" doc:"Why the attachment passes no traffic, or why that is unknown."`
+	PlugError           string          `json:"plugError,omitempty" doc:"Why the agent cannot plug the attachment, or that the agent does not answer. Absent in lists, watch events and the responses to writes."`
 }
 
 func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {
@@ -269,6 +270,7 @@ func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {
 		Addresses:           s.Addresses,
 		MAC:                 s.MAC,
 		InterfaceID:         s.InterfaceID,
+		State:               s.stateOf(port),
 		Up:                  port.Up,
 		Chassis:             port.Chassis,
 		ChassisUnresponsive: port.Unresponsive,
@@ -284,6 +286,26 @@ func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {
 		status.PrefixLengths, status.Gateways = tier.Spec.(*TierSpec).describeSubnets(s.Addresses)
 	}
 	return status
+}
+
+func (s *AttachmentSpec) stateOf(port OVNState) AttachmentState {
+	switch {
+	case !s.IsEnabled():
+		return AttachmentDisabled
+	case port.Missing:
+		return AttachmentDown
+	case port.Unresponsive:
+		return AttachmentUnresponsive
+	case port.Up == nil:
+		return AttachmentUnknown
+	case !*port.Up:
+		return AttachmentDown
+	case s.MigratingTo != "":
+		return AttachmentMigrating
+	case s.Plug != nil && s.Plug.Type == PlugTap:
+		return AttachmentPlugged
+	}
+	return AttachmentUp
 }
 
 func (s *AttachmentSpec) downReason(port OVNState) string {

@@ -1,5 +1,19 @@
 package model
 
+// AttachmentState is whether the port of an attachment is in service.
+type AttachmentState string
+
+// The values of AttachmentState. The first three are the states of a port that is up.
+const (
+	AttachmentUp           AttachmentState = "up"
+	AttachmentPlugged      AttachmentState = "plugged"      // OVN binds the agent's tap whether or not a VM has opened it
+	AttachmentMigrating    AttachmentState = "migrating"    // the source or the destination has bound the port
+	AttachmentDown         AttachmentState = "down"         // no chassis has bound the port, or the port is missing
+	AttachmentUnresponsive AttachmentState = "unresponsive" // the chassis does not apply changes
+	AttachmentDisabled     AttachmentState = "disabled"     // spec.enabled is false
+	AttachmentUnknown      AttachmentState = "unknown"      // ovn-northd has not processed the port yet
+)
+
 // PathState is whether an uplink or a gateway can carry traffic.
 type PathState string
 
@@ -32,7 +46,7 @@ const (
 type UplinkStatus struct {
 	Network string        `json:"network" doc:"Name of the external network."`
 	Chassis string        `json:"chassis" doc:"Name of the chassis."`
-	State   PathState     `json:"state" enum:"up,down,unknown" doc:"up if the agent's checks succeed, down if they fail or the bridge mapping is missing, otherwise unknown."`
+	State   PathState     `json:"state" doc:"up if the agent's checks succeed, down if they fail or the bridge mapping is missing, otherwise unknown."`
 	Cause   UplinkCause   `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,unregistered,unresponsive,unverified,unchecked" doc:"Why the uplink is not up, as a keyword."`
 	Reason  string        `json:"reason,omitempty" doc:"Why the uplink is not up."`
 	Drained []DrainReason `json:"drained,omitempty" doc:"Why the network's gateways avoid the chassis: maintenance, uplink-down or both."`

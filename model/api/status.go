@@ -13,7 +13,7 @@ type Chassis struct {
 	Hostname       string               `json:"hostname" doc:"Hostname that the chassis reports."`
 	Encaps         []Encap              `json:"encaps" doc:"Tunnel endpoints."`
 	BridgeMappings map[string]string    `json:"bridgeMappings" doc:"Open vSwitch bridge of each physical network."`
-	Liveness       Liveness             `json:"liveness" enum:"alive,lagging,unresponsive,unknown" doc:"Whether ovn-controller applies changes."`
+	Liveness       Liveness             `json:"liveness" doc:"Whether ovn-controller applies changes."`
 	Reason         string               `json:"reason,omitempty" doc:"Why the chassis is not known to be alive."`
 	NBCfg          int                  `json:"nbCfg" doc:"Last value of nb_cfg that the chassis has applied."`
 	LastSeen       time.Time            `json:"lastSeen,omitzero" doc:"When the chassis applied that value, by its own clock."`

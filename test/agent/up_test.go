@@ -36,12 +36,12 @@ func (f *fixture) testMigratedGuestIsUp(t *testing.T) {
 	}
 	plug := []string{"add-port", "br-int", "vnet0", "--", "set", "Interface", "vnet0", "type=internal", "external_ids:iface-id=shop/vm"}
 	f.apply(t, attachmentYAML("vm", "web", "hv1", "migratingTo: hv2"))
-	f.waitListed(t, `vm .* no `)
+	f.waitListed(t, `vm .* down `)
 	vsctl(1, plug...)
 	f.waitListed(t, `vm .* migrating +hv1`)
 	vsctl(2, plug...)
 	vsctl(1, "del-port", "vnet0")
-	f.waitListed(t, `vm .* no `) // OVN blocks the port until the guest has arrived
+	f.waitListed(t, `vm .* down `) // OVN blocks the port until the guest has arrived
 	const rarp = "ffffffffffff0a580a0a01018035" + "00010800060400030a580a0a0101000000000a580a0a010100000000"
 	ofport, err := f.hypervisor(2).Vsctl(t.Context(), "get", "Interface", "vnet0", "ofport")
 	require.NoError(t, err)
@@ -50,7 +50,7 @@ func (f *fixture) testMigratedGuestIsUp(t *testing.T) {
 	require.NoError(t, err)
 	f.waitListed(t, `vm .* migrating +hv2`)
 	f.apply(t, attachmentYAML("vm", "web", "hv2", ""))
-	f.waitListed(t, `vm .* yes +hv2`)
+	f.waitListed(t, `vm .* up +hv2`)
 	vsctl(2, "del-port", "vnet0")
 	f.deleteAttachments(t, "vm")
 }
@@ -67,7 +67,7 @@ func (f *fixture) testFailedPlugIsNotUp(t *testing.T) {
 	for range 2 { // ovn-controller reports a port as up one round after it has claimed it
 		require.NoError(t, f.lab.WaitHV(t.Context()))
 	}
-	require.Regexp(t, `broken .* no `, f.listAttachments(t))
+	require.Regexp(t, `broken .* down `, f.listAttachments(t))
 	f.startAgent(t, 1)
 	f.waitUp(t, "broken")
 	f.deleteAttachments(t, "broken")

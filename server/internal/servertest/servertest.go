@@ -67,7 +67,7 @@ func Attachment(vpc, name, tier, chassis, label string) *api.Object {
 			Metadata: model.Metadata{VPC: vpc, Name: name, Labels: map[string]string{"l": label}},
 			Spec:     &model.AttachmentSpec{Tier: tier, Chassis: chassis},
 		},
-		Status: &model.AttachmentStatus{InterfaceID: vpc + "/" + name},
+		Status: &model.AttachmentStatus{InterfaceID: vpc + "/" + name, State: model.AttachmentUnknown},
 	}
 }
 

@@ -139,7 +139,7 @@ func attachmentColumns() []column {
 	return []column{
 		{"TIER", false, typedCell(func(s *spec, _ *status) string { return s.Tier })},
 		{"ADDRESSES", false, typedCell(func(_ *spec, s *status) string { return formatList(s.Addresses) })},
-		{"UP", false, typedCell(formatUp)},
+		{"STATE", false, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
 		{"CHASSIS", false, typedCell(func(_ *spec, s *status) string {
 			return formatChassis(s.Chassis, s.ChassisUnresponsive, s.ChassisUnverified)
 		})},
@@ -160,21 +160,6 @@ func formatRouting(s *model.VPCSpec) string {
 // formatRuleCount summarizes one direction of an ACL or security group, as in "2 rules, default deny".
 func formatRuleCount(n int, defaultAction model.Action) string {
 	return fmt.Sprintf("%s, default %s", FormatCount(n, "rule"), defaultAction)
-}
-
-// formatUp formats the state of an attachment's port.
-func formatUp(spec *model.AttachmentSpec, status *model.AttachmentStatus) string {
-	switch {
-	case status.Up == nil:
-		return "unknown"
-	case !*status.Up:
-		return "no"
-	case spec.MigratingTo != "":
-		return "migrating"
-	case spec.Plug != nil && spec.Plug.Type == model.PlugTap:
-		return "plugged" // OVN binds the agent's tap whether or not a VM has opened it
-	}
-	return "yes"
 }
 
 func formatUsed(p model.PrefixStatus) string { return formatAddressCount(p.Used) }

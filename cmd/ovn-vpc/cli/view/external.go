@@ -41,6 +41,7 @@ func gatewayColumns() []column {
 		{"NETWORK", false, typedCell(func(s *spec, _ *status) string { return s.Network })},
 		{"ADDRESSES", false, typedCell(func(s *spec, _ *status) string { return formatList(s.Addresses) })},
 		{"SNAT", false, typedCell(func(s *spec, _ *status) string { return formatBool(*s.SNAT) })},
+		{"STATE", false, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
 		{"ACTIVE-CHASSIS", false, typedCell(func(_ *spec, s *status) string {
 			if s.UplinkFailure != "" {
 				return fmt.Sprintf("%s(%s)", s.ActiveChassis, s.UplinkFailure)
@@ -50,7 +51,6 @@ func gatewayColumns() []column {
 		{"MAC", true, typedCell(func(_ *spec, s *status) string { return string(s.MAC) })},
 		{"MTU", true, typedCell(func(_ *spec, s *status) string { return formatMTU(s.MTU) })},
 		{"CHASSIS", true, typedCell(func(_ *spec, s *status) string { return formatDrained(s.Chassis, s.Drains) })},
-		{"STATE", true, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
 		{"STANDBY", true, typedCell(func(_ *spec, s *status) string {
 			if s.HasStandby == nil {
 				return ""

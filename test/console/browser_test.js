@@ -26,6 +26,52 @@ async function seeLitCards(page, names) {
   await seeCount(titles, names.length);
 }
 
+/** readTable returns the rows of "ovn-vpc get" as objects with the titles of the columns as keys. */
+function readTable(...args) {
+  const lines = cli("get", ...args)
+    .trimEnd()
+    .split("\n");
+  const [titles, ...rows] = lines.map((line) => line.split(/ {3,}/));
+  return rows.map((cells) => Object.fromEntries(titles.map((title, i) => [title, cells[i]])));
+}
+
+/** The console's tables with a state, and the kind and the column that "ovn-vpc get" has for each. */
+const stateColumns = [
+  ["Attachments", "attachments", "STATE"],
+  ["Gateways", "gateways", "STATE"],
+  ["Floating IPs", "floatingips", "STATE"],
+  ["Load balancers", "loadbalancers", "BACKENDS"],
+  ["Peerings", "peerings", "STATE"],
+];
+
+/** seeStatesOfGet waits until the console shows the words of "ovn-vpc get" for each resource. It returns the states. */
+async function seeStatesOfGet(page, vpc, ...flags) {
+  await page.goto(`${server.url}/#/vpcs/${vpc}/resources`);
+  const states = [];
+  for (const [title, kind, column] of stateColumns) {
+    for (const cells of readTable(kind, "--vpc", vpc, ...flags)) {
+      const shown = section(page, title)
+        .getByRole("row")
+        .filter({ has: link(page, cells.NAME) });
+      await shown.locator(".badge").getByText(cells[column], { exact: true }).waitFor();
+      const chassis = cells.CHASSIS ?? cells["ACTIVE-CHASSIS"];
+      if (chassis?.includes("(")) await see(shown, chassis.replace("(", " ("));
+      states.push(cells[column]);
+    }
+  }
+  assert.equal(await page.locator("tbody .badge").count(), states.length, "only the console has a state");
+  return states;
+}
+
+/** seeProblem waits until the topology lists a resource as a problem, with its state in red and a reason. */
+async function seeProblem(page, name, state, reason) {
+  const problem = section(page, "Problems")
+    .getByRole("row")
+    .filter({ has: link(page, name) });
+  await problem.locator(".badge.bad").getByText(state, { exact: true }).waitFor();
+  await see(problem, reason);
+}
+
 /** The scenarios run in order, and share the database. */
 const scenarios = [];
 const scenario = (name, path, use, token = tokens.all) => scenarios.push({ name, path, use, token });
@@ -45,7 +91,7 @@ scenario("topology shows every element and its details", "#/vpcs/shop/topology",
   const names = [
     "External network public",
     "Gateway internet",
-    "Floating IP bastion",
+    "Floating IP bastion, assigned",
     "Router shop",
     "Peer VPC monitoring",
   ];
@@ -61,13 +107,23 @@ scenario("topology shows every element and its details", "#/vpcs/shop/topology",
   await link(diagram(page), "Tier db").click();
   await see(row(details(page), "reject"), "tcp 5432 from tier web");
   await see(details(page), "routerMAC: 0e:58:0a:0a:03:01");
-  await see(diagram(page), "inactive");
   await seeCount(page.locator(".react-flow__edge"), 10);
 
   await page.reload(); // the URL holds the selection
   await see(details(page), "acl: db");
   await link(diagram(page), "External network public").click();
   await see(details(page), "physicalNetwork: physnet1");
+});
+
+scenario("a gateway that is down is a problem", "", async (page) => {
+  await see(row(page, "The online shop").locator(".badge.bad"), "1 gateway down");
+  await see(row(page, "The online shop").locator(".badge.bad"), "5 backends losing connections");
+  await link(page, "shop").click();
+  await seeProblem(page, "internet", "down", "no chassis has claimed the gateway");
+  await seeProblem(page, "www", "3 unchecked", "web-1: the guest is not started");
+  await see(page.locator(".card.Gateway.failing"), /^down$/);
+  await see(link(diagram(page), "Load balancer www"), "3 of 3 lose connections");
+  await seeStatesOfGet(page, "shop");
 });
 
 scenario("topology does not move after it appears", "#/vpcs/shop/topology", async (page) => {
@@ -113,6 +169,7 @@ scenario("resource tables can be filtered", "#/vpcs/shop/topology", async (page)
   await link(details(page), "8 attachments down").click();
   await seeCount(page.locator("tbody tr"), 8);
   await page.getByLabel("State").selectOption("");
+  await page.getByLabel("Kind").selectOption("");
   await see(row(section(page, "Load balancers"), "www"), "tcp 443");
   await page.getByLabel("Filter by name").fill("bastion");
   await seeCount(page.locator("tbody tr"), 3);
@@ -323,13 +380,14 @@ scenario("the matrix follows changes in a peer", "#/vpcs/monitoring/reach", asyn
   await link(page, /peer.shop: tcp 9100, 9200 to/).waitFor();
 });
 
-scenario("a gateway has no state without the southbound database", "#/vpcs/shop/topology", async (page) => {
-  await see(diagram(page), "inactive");
+scenario("a gateway is unknown without the southbound database", "#/vpcs/shop/topology", async (page) => {
+  await see(link(diagram(page), "Gateway internet"), /^down$/);
   await server.kill();
   await server.start("--sb=");
   await link(diagram(page), "Gateway internet").click();
   await see(details(page), "reason: the southbound database is not available");
-  assert.doesNotMatch(await diagram(page).innerText(), /inactive/);
+  await see(link(diagram(page), "Gateway internet").locator(".badge.idle"), "unknown");
+  await seeStatesOfGet(page, "shop", "--sb=");
 });
 
 scenario("rules work without hits and drops", "#/vpcs/shop/topology?select=ACL/db", async (page) => {
@@ -440,7 +498,8 @@ scenario("drift and an unresponsive chassis are reported", "#/vpcs/shop/drift", 
   await see(link(diagram(page), "Tier db"), "drift");
   assert.doesNotMatch(await link(diagram(page), "Tier web").innerText(), /drift/);
   await see(page.locator(".card.failing"), "web-1");
-  await see(row(section(page, "Problems"), "web-1"), "unresponsive");
+  await seeProblem(page, "web-1", "unresponsive", 'chassis "hv9" is unresponsive');
+  await seeStatesOfGet(page, "shop");
 });
 
 scenario("a chassis lists its guests", "#/vpcs/shop/topology?select=Attachment/web-1", async (page) => {
@@ -477,14 +536,101 @@ scenario("a failed uplink is reported", "", async (page) => {
   run("ovn-sbctl", ["lsp-bind", "cr-shop/gateway.internet/gw", chassis]);
   await page.reload();
   await see(row(page, "geneve 192.0.2.8"), "public: no-mapping");
-  await see(row(page, "The online shop"), "1 gateway without uplink");
+  await see(row(page, "The online shop"), "1 gateway down");
   await link(page, "shop").click();
-  await see(diagram(page), "uplink down");
+  await seeProblem(page, "internet", "down", "has no bridge mapping");
   await see(link(diagram(page), "Gateway internet"), `on chassis ${chassis}`);
+  await link(diagram(page), "External network public").click();
+  await see(details(page).locator(".badge.bad"), readTable("external-network", "public")[0].UPLINKS);
+  await seeStatesOfGet(page, "shop");
   await link(page, "Overview").click();
   await link(page, chassis).click();
-  await see(row(section(page, "Gateways"), "internet"), "uplink down");
+  await see(row(section(page, "Gateways"), "internet"), `${chassis} (no-mapping)`);
   run("ovn-sbctl", ["chassis-del", chassis]);
+});
+
+scenario("every state has the words of get", "", async (page) => {
+  const add = (kind, name, spec) => resource(kind, { name, vpc: "states" }, spec);
+  const listeners = [{ port: 80 }];
+  apply(
+    [
+      resource("VPC", { name: "states" }, { cidrs: ["10.60.0.0/16"], dns: { enabled: true } }),
+      add("Tier", "t", { cidrs: ["10.60.1.0/24"] }),
+      add("Gateway", "gw", { network: "public" }),
+      add("Peering", "link", { peer: "shop" }),
+      add("Attachment", "running", { tier: "t" }),
+      add("Attachment", "stopped", { tier: "t" }),
+      add("Attachment", "off", { tier: "t", enabled: false }),
+      add("Attachment", "tap", { tier: "t", chassis: "hv1", plug: { type: "tap" } }),
+      add("Attachment", "moving", { tier: "t", chassis: "hv1", migratingTo: "hv2" }),
+      add("FloatingIP", "spare", {}),
+      add("FloatingIP", "used", { attachment: "running" }),
+      add("LoadBalancer", "lb", {
+        scheme: "public",
+        listeners,
+        backends: ["running", "tap", "stopped"],
+        healthCheck: {},
+      }),
+    ],
+    "--wait=sb",
+  );
+  const sbctl = (command) => run("ovn-sbctl", command.split(" "));
+  // With this nb_cfg, the chassis has answered every probe.
+  sbctl("chassis-add hv1 geneve 192.0.2.1 -- create Chassis_Private name=hv1 nb_cfg=1000000");
+  sbctl("set Chassis hv1 other_config:ovn-bridge-mappings=physnet1:br-ex");
+  for (const port of ["states/running", "states/tap", "states/moving", "cr-states/gateway.gw/gw"])
+    sbctl(`lsp-bind ${port} hv1 -- set Port_Binding ${port} up=true`);
+  run("ovn-nbctl", ["--wait=sb", "sync"]); // ovn-northd keeps a backend offline until it sees the binding
+  const monitorOf = (port) => sbctl(`--bare --columns=_uuid find Service_Monitor logical_port=${port}`).trim();
+  sbctl(`set Service_Monitor ${monitorOf("states/running")} status=online`);
+  sbctl(`clear Service_Monitor ${monitorOf("states/tap")} status`);
+
+  const chassis = readTable("chassis");
+  await page.reload();
+  for (const { NAME, LIVENESS } of chassis) await see(row(page, NAME).locator(".badge"), LIVENESS);
+  await see(row(page, "10.60.0.0/16"), "3 of 5 attachments up");
+  await see(row(page, "10.60.0.0/16").locator(".badge.bad"), "1 backend unhealthy");
+  await see(row(page, "10.60.0.0/16").locator(".badge.idle"), "1 peering pending");
+  await link(page, "states").click();
+  await seeProblem(page, "states", "DNS agents missing", "missing on hv1");
+  await see(link(diagram(page), "Gateway gw").locator(".badge.good"), "up");
+  assert.deepEqual(await seeStatesOfGet(page, "states"), [
+    ...["migrating", "disabled", "up", "down", "plugged"],
+    "up",
+    ...["held", "assigned"],
+    "1 healthy, 1 unhealthy, 1 unknown",
+    "pending",
+  ]);
+  sbctl("chassis-del hv1");
+  cli("delete", "vpc", "states", "--cascade", "--yes");
+});
+
+scenario("the matrix uses the width of the window", "#/vpcs/wide/reach", async (page) => {
+  const names = ["frontend", "backend", "database", "cache", "queue", "search", "monitoring", "management", "backup"];
+  const rules = [
+    { protocol: "tcp", ports: [22, 80, 443, 5432, 8080, 9100] },
+    { protocol: "udp", ports: [53, 123] },
+  ];
+  apply([
+    resource("VPC", { name: "wide" }, { cidrs: ["10.70.0.0/16"] }),
+    resource("ACL", { name: "services", vpc: "wide" }, { rules }),
+    ...names.map((name, i) => resource("Tier", { name, vpc: "wide" }, { cidrs: [`10.70.${i}.0/24`], acl: "services" })),
+  ]);
+  await page.setViewportSize({ width: 1440, height: 900 });
+  await link(page, /^backup to frontend: tcp 22, .*123$/).waitFor();
+  const matrix = page.locator(".matrix");
+  assert.ok((await matrix.boundingBox()).width >= 1400);
+  assert.ok(await matrix.evaluate((e) => e.scrollWidth <= e.clientWidth), "a column is cut off");
+  const countCutOff = (texts) =>
+    texts.filter((e) => e.scrollHeight > e.clientHeight || e.scrollWidth > e.clientWidth).length;
+  assert.equal(await matrix.locator("a span").evaluateAll(countCutOff), 0);
+
+  const cell = link(page, /^frontend to outside:/);
+  await cell.click();
+  const [panel, selected] = [await details(page).boundingBox(), await cell.boundingBox()];
+  assert.ok(selected.x + selected.width <= panel.x, "the panel hides the selected cell");
+  await link(details(page), "Close").click();
+  await details(page).waitFor({ state: "detached" });
 });
 
 scenario("the theme follows the system and the menu", "", async (page) => {

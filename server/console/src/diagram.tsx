@@ -16,8 +16,9 @@ import {
 import { useEffect, useMemo, useRef, useState } from "react";
 import { client, useApi } from "./api";
 import { useDriftedKeys } from "./drift";
+import { healthOf, isFailing, isUp } from "./health";
 import { buildTopology, gap, type Card, type Link, type Topology } from "./layout";
-import { addressesOf, healthOf, isFailing, keyOf, nounOf, type Inventory, type Resource } from "./resources";
+import { addressesOf, keyOf, nounOf, type Inventory, type Resource } from "./resources";
 import { Badge, formatNumber, plural } from "./ui";
 
 export interface DiagramProps {
@@ -46,6 +47,7 @@ function Member({ resource, props }: { resource: Resource; props: DiagramProps }
   const key = keyOf(resource);
   const health = healthOf(resource);
   const label = `${nounOf(resource.kind)} ${resource.metadata.name}${health ? `, ${health.label}` : ""}`;
+  const hasDot = resource.kind === "Attachment" || isFailing(resource);
   const className = `member ${props.highlighted?.has(key) ? "marked" : ""}`;
   return (
     <a
@@ -55,7 +57,11 @@ function Member({ resource, props }: { resource: Resource; props: DiagramProps }
       aria-label={label}
       title={label}
     >
-      {health ? <span className={`dot ${health.tone}`} /> : <small>{resource.kind.replace(/[a-z]/g, "")}</small>}
+      {health && hasDot ? (
+        <span className={`dot ${health.tone}`} />
+      ) : (
+        <small>{resource.kind.replace(/[a-z]/g, "")}</small>
+      )}
       <span className="name">{resource.metadata.name}</span>
       <span className="muted">{addressesOf(resource)[0]}</span>
     </a>
@@ -66,11 +72,13 @@ function Member({ resource, props }: { resource: Resource; props: DiagramProps }
 function MemberSummary({ card, link }: { card: Card; link: string }) {
   const attachments = card.members.filter((r) => r.kind === "Attachment");
   const tones = attachments.map((r) => healthOf(r)?.tone);
-  const up = tones.filter((tone) => tone === "good").length;
+  const up = attachments.filter(isUp).length;
   return (
     <a className="member" href={link} tabIndex={-1}>
       {attachments.length > 0 && (
-        <span className={`dot ${tones.includes("bad") ? "bad" : up === tones.length ? "good" : "idle"}`} />
+        <span
+          className={`dot ${tones.includes("bad") ? "bad" : tones.every((tone) => tone === "good") ? "good" : "idle"}`}
+        />
       )}
       {attachments.length > 0
         ? `${plural(attachments.length, "attachment")}, ${formatNumber(up)} up`
@@ -126,9 +134,10 @@ function CardView({ data: { card, props, hasDrift } }: NodeProps<CardNode>) {
         </span>
         <span className="name">
           <strong title={card.name}>{card.name}</strong>
-          {health && <Badge {...health} />}
+          {health && !card.hasStateRow && <Badge {...health} />}
           {hasDrift && <Badge tone="bad" label="drift" />}
         </span>
+        {health && card.hasStateRow && <Badge {...health} />}
         {kind === "ExternalNetwork" ? (
           <NetworkPrefixes vpc={props.inventory.vpc} name={card.name} />
         ) : (

@@ -1,6 +1,7 @@
 // The most important fields of each kind. Tables show them as columns, and the details of a resource start with them.
 import { Fragment, type ReactNode } from "react";
-import { addressesOf, healthOf, keyOf, nounOf, vpcOf, type Resource } from "./resources";
+import { healthOf } from "./health";
+import { addressesOf, keyOf, nounOf, vpcOf, type Resource } from "./resources";
 import { href, vpcHref } from "./route";
 import { Badge, Table } from "./ui";
 
@@ -20,15 +21,17 @@ export function HealthBadge({ resource }: { resource: Resource }) {
   return health && <Badge {...health} />;
 }
 
-function describeChassis(bound: string | undefined, requested?: string) {
-  if (bound) return <ChassisLink name={bound} />;
-  return (
-    requested && (
-      <>
-        <ChassisLink name={requested} /> <span className="muted">requested</span>
-      </>
-    )
+const describeChassis = (name: string | undefined, note: string | undefined) =>
+  name && (
+    <>
+      <ChassisLink name={name} /> {note && <span className="muted">({note})</span>}
+    </>
   );
+
+/** describeLiveness returns the word that "ovn-vpc get" puts after a chassis that is not known to be alive. */
+function describeLiveness(status?: { chassisUnresponsive?: boolean; chassisUnverified?: boolean }) {
+  if (status?.chassisUnresponsive) return "unresponsive";
+  return status?.chassisUnverified ? "unverified" : undefined;
 }
 
 function listFacts(r: Resource): Facts {
@@ -38,7 +41,9 @@ function listFacts(r: Resource): Facts {
       return {
         MAC: r.spec.mac,
         Addresses: addresses,
-        Chassis: describeChassis(r.status?.chassis, r.spec.chassis),
+        Chassis: r.status?.chassis
+          ? describeChassis(r.status.chassis, describeLiveness(r.status))
+          : describeChassis(r.spec.chassis, "requested"),
         Tier: r.spec.tier,
         "Security groups": r.spec.securityGroups?.join(", "),
       };
@@ -47,7 +52,7 @@ function listFacts(r: Resource): Facts {
     case "Gateway":
       return {
         Addresses: addresses,
-        Chassis: describeChassis(r.status?.activeChassis),
+        Chassis: describeChassis(r.status?.activeChassis, r.status?.uplinkFailure ?? describeLiveness(r.status)),
         Network: r.spec.network,
         Type: r.spec.type,
       };
@@ -59,7 +64,12 @@ function listFacts(r: Resource): Facts {
         Holder: r.status?.holder,
       };
     case "FloatingIP":
-      return { Address: addresses, Target: r.spec.attachment ?? r.spec.virtualIP, Gateway: r.spec.gateway };
+      return {
+        Address: addresses,
+        Target: r.spec.attachment ?? r.spec.virtualIP,
+        Holder: r.status?.holder,
+        Gateway: r.spec.gateway,
+      };
     case "PortForward":
       return { Address: addresses, Ports: `${r.spec.protocol} ${r.spec.ports.join(", ")}`, Target: r.spec.attachment };
     case "LoadBalancer":

@@ -1,18 +1,12 @@
 // Turns the resources of a VPC into positioned cards and links.
-import {
-  addressesOf,
-  isDown,
-  keyOf,
-  listBackendTiers,
-  listTiers,
-  nounOf,
-  type Inventory,
-  type Resource,
-} from "./resources";
+import { healthOf, isDown } from "./health";
+import { addressesOf, keyOf, listBackendTiers, listTiers, nounOf, type Inventory, type Resource } from "./resources";
 import { formatNumber, plural } from "./ui";
 
 /** Sizes in pixels. style.css uses the same heights. */
 const cardWidth = 208;
+/** The longest state that leaves room for a name in the same row. */
+const maxInlineState = 12;
 const headerHeight = 66;
 const noteHeight = 18;
 const rowHeight = 22;
@@ -35,6 +29,8 @@ export interface Card {
   detail: string;
   /** A second line of details. */
   note?: { text: string; tone: "muted" | "warning" };
+  /** Whether the state is below the name instead of beside it. */
+  hasStateRow?: boolean;
   resource?: Resource;
   members: Resource[];
   visibleMembers: Resource[];
@@ -81,7 +77,10 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
       : card.members;
     const rows = card.visibleMembers.length + Number(card.visibleMembers.length < card.members.length);
     card.note = describeState(card);
-    card.height = headerHeight + (card.note ? noteHeight : 0) + (rows > 0 ? rows * rowHeight + membersPadding : 0);
+    const state = card.resource && healthOf(card.resource);
+    card.hasStateRow = !!state && state.label.length > maxInlineState;
+    const notes = Number(!!card.note) + Number(card.hasStateRow);
+    card.height = headerHeight + notes * noteHeight + (rows > 0 ? rows * rowHeight + membersPadding : 0);
   }
   // The events of one change may not all have arrived, so a link can lack a card.
   const complete = links.filter((link) => cards.has(link.source) && cards.has(link.target));
@@ -92,10 +91,15 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
   };
 }
 
-/** describeState names the chassis of a gateway, or counts the attachments of a tier that are down. */
+/** describeState names the chassis of a gateway, or counts the backends or attachments that do not work. */
 function describeState({ resource: r, members }: Card): Card["note"] {
   if (r?.kind === "Gateway" && r.status?.activeChassis)
     return { text: `on chassis ${r.status.activeChassis}`, tone: "muted" };
+  if (r?.kind === "LoadBalancer" && r.status) {
+    const { backends } = r.status;
+    const losing = backends.filter((b) => b.losesConnections).length;
+    return losing > 0 ? { text: `${losing} of ${backends.length} lose connections`, tone: "warning" } : undefined;
+  }
   const attachments = members.filter((member) => member.kind === "Attachment");
   const down = attachments.filter(isDown).length;
   if (down === 0) return undefined;

@@ -72,57 +72,6 @@ export function endpointOf(r: Resource | undefined) {
   return r && "address" in r.spec ? r.spec.address : undefined;
 }
 
-/** Health is the state of a resource. The tone "idle" is for states that are often intended. */
-export interface Health {
-  tone: "good" | "warning" | "bad" | "idle";
-  label: string;
-  reason?: string;
-}
-
-export function healthOf(r: Resource): Health | undefined {
-  if (!("status" in r) || !r.status) return undefined;
-  switch (r.kind) {
-    case "Attachment": {
-      const { up, chassisUnresponsive, chassisUnverified, reason } = r.status;
-      if (!r.spec.enabled) return { tone: "idle", label: "disabled" };
-      if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
-      if (chassisUnverified) return { tone: "idle", label: "unverified", reason };
-      return up ? { tone: "good", label: "up" } : { tone: "warning", label: "down", reason };
-    }
-    case "Gateway": {
-      const { state, activeChassis, uplinkFailure, chassisUnresponsive, chassisUnverified, hasStandby, reason } =
-        r.status;
-      if (chassisUnresponsive) return { tone: "bad", label: "unresponsive", reason };
-      if (uplinkFailure) return { tone: "bad", label: "uplink down", reason };
-      if (chassisUnverified) return { tone: "idle", label: "unverified", reason };
-      if (hasStandby === undefined) return undefined; // the southbound database is not available
-      if (state !== "up") return { tone: "idle", label: "inactive", reason };
-      return {
-        tone: "good",
-        label: "active",
-        reason: hasStandby ? undefined : `on ${activeChassis}, without a working standby`,
-      };
-    }
-    case "FloatingIP":
-      if (r.status.reason) return { tone: "bad", label: "uplink down", reason: r.status.reason };
-      return r.status.holder ? { tone: "good", label: `on ${r.status.holder}` } : undefined;
-    case "LoadBalancer": {
-      const { backends } = r.status;
-      const failed = backends.filter((b) => b.health === "unhealthy" || b.losesConnections);
-      const reason = failed.map((b) => `${b.attachment}: ${b.reason}`).join("; ");
-      if (failed.length) return { tone: "bad", label: `${failed.length} unhealthy`, reason };
-      const healthy = backends.filter((b) => b.health === "healthy").length;
-      return healthy ? { tone: "good", label: `${healthy} healthy` } : undefined;
-    }
-    case "Peering":
-      return { tone: r.status.state === "active" ? "good" : "idle", label: r.status.state };
-  }
-}
-
-export const isFailing = (r: Resource) => healthOf(r)?.tone === "bad";
-
-export const isDown = (r: Resource) => healthOf(r)?.label === "down";
-
 /** canonicalIPv6 returns the RFC 5952 form of an IPv6 address, in which the server sends addresses. */
 export function canonicalIPv6(text: string) {
   const url = `http://[${text}]`;

@@ -2,7 +2,7 @@
 import { useEffect, useState, type ReactNode } from "react";
 import { stringify } from "yaml";
 import { ApiError, hasStatus, type Schemas } from "./api";
-import type { Health } from "./resources";
+import type { Health } from "./health";
 import { replaceParams, useRoute } from "./route";
 
 export const formatNumber = (n: number) => n.toLocaleString("en", { notation: n >= 1e9 ? "scientific" : "standard" });

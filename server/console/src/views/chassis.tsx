@@ -1,7 +1,7 @@
 // The list of chassis, and one chassis with its guests and gateways.
 import { client, hasStatus, useApi, type Schemas } from "../api";
 import { ChassisLink, FactList, ResourceTables } from "../facts";
-import type { Health } from "../resources";
+import { livenessTones, pathTones, type Health } from "../health";
 import { useRoute, useTitle } from "../route";
 import { Await, Badge, Diagnostics, Empty, formatNumber, formatTime, Table } from "../ui";
 
@@ -16,13 +16,12 @@ function useChassis() {
 
 /** describeUplink returns a badge for the state of an uplink, and another if the chassis is drained. */
 function describeUplink({ network, state, cause, reason, drained }: Schemas["UplinkStatus"]): Health[] {
-  const tones = { up: "good", down: "bad", unknown: "idle" } as const;
-  const badges: Health[] = [{ tone: tones[state], label: `${network}: ${state === "down" ? cause : state}`, reason }];
+  const badges: Health[] = [
+    { tone: pathTones[state], label: `${network}: ${state === "down" ? cause : state}`, reason },
+  ];
   if (drained?.length) badges.push({ tone: "idle", label: `${network}: drained (${drained.join(", ")})` });
   return badges;
 }
-
-const livenessTones = { alive: "good", unresponsive: "bad", lagging: "idle", unknown: "idle" } as const;
 
 const columns = ["Liveness", "Uplinks", "Encapsulation", "Bridge mappings", "Last seen"] as const;
 

@@ -1,7 +1,8 @@
 // The start page: VPCs, chassis and usage.
 import { client, useApi, type Schemas } from "../api";
 import { useDrift, useDriftSummary } from "../drift";
-import { healthOf, type Health } from "../resources";
+import { backendTones, healthOf, isFailing, isUp, type Health, type Tone } from "../health";
+import { nounOf } from "../resources";
 import { href, useRoute, useTitle, vpcHref } from "../route";
 import { Await, Badge, Diagnostics, Filter, formatNumber, plural, Table, Usage } from "../ui";
 import { ChassisTable } from "./chassis";
@@ -113,33 +114,60 @@ function VPCRow({
   );
 }
 
-/** summarizeHealth counts the attachments that are up, and the resources that have a problem. */
+/** summarizeHealth counts the attachments that are up, and everything that fails, is pending or is unknown. */
 function summarizeHealth(resources: Schemas["Resource"][]): Health[] {
-  const count = (kind: string, tone?: Health["tone"]) =>
-    resources.filter((r) => r.kind === kind && (!tone || healthOf(r)?.tone === tone)).length;
-  const countLabeled = (kind: string, label: string) =>
-    resources.filter((r) => r.kind === kind && healthOf(r)?.label === label).length;
-  const [total, up] = [count("Attachment"), count("Attachment", "good")];
-  const problems: [number, string, string, Health["tone"]][] = [
-    [count("Attachment", "bad"), "attachment", "unresponsive", "bad"],
-    [countLabeled("Gateway", "unresponsive"), "gateway", "unresponsive", "bad"],
-    [countLabeled("Gateway", "uplink down"), "gateway", "without uplink", "bad"],
-    [count("FloatingIP", "bad"), "floating IP", "without uplink", "bad"],
-    [count("LoadBalancer", "bad"), "load balancer", "degraded", "bad"],
-    [countLabeled("Attachment", "unverified"), "attachment", "unverified", "idle"],
-    [countLabeled("Gateway", "unverified"), "gateway", "unverified", "idle"],
-    [countLabeled("Gateway", "inactive"), "gateway", "inactive", "idle"],
-    [count("Peering", "idle"), "peering", "pending", "idle"],
-  ];
+  const attachments = resources.filter((r) => r.kind === "Attachment");
+  const up = attachments.filter(isUp).length;
+  const isAllGood = attachments.length > 0 && attachments.every((r) => healthOf(r)?.tone === "good");
+  const total = plural(attachments.length, "attachment");
+  const summary: Health = {
+    tone: isAllGood ? "good" : "idle",
+    label: attachments.length > 0 ? `${formatNumber(up)} of ${total} up` : "no attachments",
+  };
+  const counts = new Map<string, Concern & { count: number }>();
+  for (const concern of resources.flatMap(listConcerns)) {
+    const key = `${concern.noun} ${concern.state}`;
+    counts.set(key, { ...concern, count: (counts.get(key)?.count ?? 0) + 1 });
+  }
+  const concerns = [...counts.values()].sort((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
   return [
-    {
-      tone: total > 0 && up === total ? "good" : "idle",
-      label: total ? `${formatNumber(up)} of ${plural(total, "attachment")} up` : "no attachments",
-    },
-    ...problems
-      .filter(([n]) => n > 0)
-      .map(([n, noun, state, tone]) => ({ tone, label: `${plural(n, noun)} ${state}` })),
+    summary,
+    ...concerns.map(({ count, noun, state, tone }) => ({ tone, label: `${plural(count, noun)} ${state}` })),
   ];
+}
+
+/** Concern is something that the overview counts, as in "2 gateways down". */
+interface Concern {
+  noun: string;
+  state: string;
+  tone: Tone;
+}
+
+function listConcerns(r: Schemas["Resource"]): Concern[] {
+  const health = healthOf(r);
+  if (!health || health.tone === "good") return [];
+  const { label: state, tone } = health;
+  switch (r.kind) {
+    case "Attachment":
+      if (r.status.chassisUnverified) return [{ noun: "attachment", state: "unverified", tone }];
+      return isFailing(r) ? [{ noun: "attachment", state, tone }] : [];
+    case "FloatingIP":
+      return isFailing(r) ? [{ noun: "floating IP", state: "with an uplink down", tone }] : [];
+    case "LoadBalancer":
+      return r.status.backends.flatMap(listBackendConcerns);
+    case "VPC":
+      return r.status.dns!.chassisWithoutAgent!.map(() => ({ noun: "DNS agent", state: "missing", tone }));
+    default:
+      return [{ noun: nounOf(r.kind).toLowerCase(), state, tone }];
+  }
+}
+
+function listBackendConcerns({ health, losesConnections }: Schemas["BackendStatus"]): Concern[] {
+  const concerns: Concern[] = [];
+  if (health !== "healthy" && health !== "unchecked")
+    concerns.push({ noun: "backend", state: health, tone: backendTones[health] });
+  if (losesConnections) concerns.push({ noun: "backend", state: "losing connections", tone: "bad" });
+  return concerns;
 }
 
 /** Drift shows the newer of the server's periodic check and this page's own. */

@@ -71,23 +71,6 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
   );
   return (
     <div className="split">
-      <aside aria-label="Details">
-        {from && to ? (
-          <CellDetails inventory={inventory} from={from} to={to} path={paths.get(cellKey(from, to))} />
-        ) : (
-          <>
-            <h2>Who can reach whom</h2>
-            <p className="muted">
-              Each cell lists the connections that its row may open to its column. Select a cell to see the rules that
-              decide it.
-            </p>
-            <p className="muted">
-              A connection from outside also needs a public address or a routed tier.{" "}
-              <a href={vpcHref(inventory.vpc, "exposure")}>Exposure</a> lists those.
-            </p>
-          </>
-        )}
-      </aside>
       <div className="content">
         <Diagnostics diagnostics={report.diagnostics} />
         <div className="toolbar">
@@ -105,8 +88,18 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
           selected={from && to && cellKey(from, to)}
         />
         <Legend />
+        <p className="muted">
+          Each cell lists the connections that its row may open to its column. Select a cell to see the rules that
+          decide it. A connection from outside also needs a public address or a routed tier.{" "}
+          <a href={vpcHref(inventory.vpc, "exposure")}>Exposure</a> lists those.
+        </p>
         <Notes notes={result?.notes} />
       </div>
+      {from && to && (
+        <aside aria-label="Details">
+          <CellDetails inventory={inventory} from={from} to={to} path={paths.get(cellKey(from, to))} />
+        </aside>
+      )}
     </div>
   );
 }
@@ -151,6 +144,11 @@ function moveFocus(event: React.KeyboardEvent<HTMLTableElement>) {
   row?.cells[cell.cellIndex + step[1]!]?.querySelector("a")?.focus();
 }
 
+/** reveal keeps a cell in view when the panel with its details takes a part of the window. */
+function reveal(cell: HTMLElement | null) {
+  cell?.scrollIntoView({ block: "nearest", inline: "nearest" });
+}
+
 function Matrix({
   rows,
   columns,
@@ -176,6 +174,7 @@ function Matrix({
           href={withParams({ from: formatEndpoint(from), to: formatEndpoint(to) })}
           aria-label={`${formatEndpoint(from)} to ${formatEndpoint(to)}: ${text}`}
           aria-current={key === selected}
+          ref={key === selected ? reveal : undefined}
           tabIndex={isFirst || key === selected ? 0 : -1}
           title={text}
         >
@@ -253,6 +252,7 @@ function CellDetails({
       <div className="heading">
         <h2>{`${formatEndpoint(from)} to ${formatEndpoint(to)}`}</h2>
         <a href={vpcHref(inventory.vpc, "trace", { from: source, to: destination, traffic })}>Trace</a>
+        <a href={withParams({ from: undefined, to: undefined })}>Close</a>
       </div>
       <Table
         columns={["Allowed", "By"]}

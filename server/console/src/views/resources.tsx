@@ -1,6 +1,7 @@
 // The resources of a VPC as tables.
 import { listKinds, ResourceTables } from "../facts";
-import { healthOf, nounOf, search, type Inventory } from "../resources";
+import { healthOf } from "../health";
+import { nounOf, search, type Inventory } from "../resources";
 import { useRoute } from "../route";
 import { Choice, Empty, Filter } from "../ui";
 

@@ -4,14 +4,12 @@ import { client, useApi } from "../api";
 import { Diagram, useExternalNetwork } from "../diagram";
 import { useDriftedKeys } from "../drift";
 import { ResourceFacts } from "../facts";
+import { healthOf, isDown, isFailing, isUp } from "../health";
 import { HitNotice } from "../hits";
 import { parentOf } from "../layout";
 import {
   addressesOf,
   endpointOf,
-  healthOf,
-  isDown,
-  isFailing,
   keyOf,
   nounOf,
   search,
@@ -92,7 +90,7 @@ function ResourceRow({ resource: r }: { resource: Resource }) {
 /** Summary describes the VPC, and lists the resources that the diagram does not show. */
 function Summary({ inventory }: { inventory: Inventory }) {
   const attachments = inventory.list("Attachment");
-  const up = attachments.filter((r) => healthOf(r)?.tone === "good").length;
+  const up = attachments.filter(isUp).length;
   const tiers = inventory.list("Tier").length;
   return (
     <>
@@ -146,13 +144,20 @@ function Problems({ inventory }: { inventory: Inventory }) {
             <td className="badges">
               {isFailing(r) && <Badge {...healthOf(r)!} />}
               {drifted.has(keyOf(r)) && <DriftLink vpc={inventory.vpc} />}
+              {isFailing(r) && (
+                <div className="muted description" title={healthOf(r)!.reason}>
+                  {healthOf(r)!.reason}
+                </div>
+              )}
             </td>
           </tr>
         ))}
       </Table>
       {down > 0 && (
         <p>
-          <a href={vpcHref(inventory.vpc, "resources", { state: "down" })}>{plural(down, "attachment")} down</a>
+          <a href={vpcHref(inventory.vpc, "resources", { kind: "Attachment", state: "down" })}>
+            {plural(down, "attachment")} down
+          </a>
         </p>
       )}
     </section>

@@ -148,7 +148,7 @@ func TestWatchSendsStateThenChangesAndResumes(t *testing.T) {
 	require.Equal(t, "added a 1", first.String())
 	require.Empty(t, first.id)
 	require.JSONEq(t, `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"vpc": "shop", "name": "a", "labels": {"l": "1"}},
-		"status": {"interfaceID": "shop/a", "addresses": null, "mac": ""}}`, withoutSpec(t, first.data))
+		"status": {"interfaceID": "shop/a", "addresses": null, "mac": "", "state": "unknown"}}`, withoutSpec(t, first.data))
 	synced := w.requireEvents("added b 1", "synced")
 	require.Equal(t, "0000000000000007-3", synced.id)
 

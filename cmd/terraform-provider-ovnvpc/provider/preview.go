@@ -115,16 +115,17 @@ func (p *preview) warnOfUnknownValues() {
 	}
 }
 
-// reportDeletion reports the warnings, the traffic and the violated expectations for the deletion of a resource without members.
+// reportDeletion reports the warnings, the traffic and the violated expectations for the deletion of a resource and its members.
 // It ignores other failures, such as users that the same run deletes first.
 func (p *preview) reportDeletion(ctx context.Context) {
 	id := identify(p.resource.root.kind, p.prior)
-	if info, _ := id.Kind.Info(); !info.AffectsTraffic {
-		return
+	var ids []model.ID
+	for _, o := range p.resource.listObjects(p.prior) {
+		ids = append(ids, o.id)
 	}
 	var result *api.Result
 	err := p.resource.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
-		result, err = c.With(api.ChangeOptions{DryRun: true}).Delete(ctx, []model.ID{id}, false, api.WaitNone)
+		result, err = c.With(api.ChangeOptions{DryRun: true}).Delete(ctx, ids, false, api.WaitNone)
 		return err
 	})
 	if violations := findProblems(err).FilterByCode(diag.CodeExpectation); len(violations) > 0 {

@@ -37,6 +37,14 @@
 - put: ACL shop/db
   spec: {rules: [{protocol: tcp, ports: [5432], tiers: [app]}]}
   error: Tier shop/app not found
+- put: ACL shop/db
+  spec: {rules: [{protocol: TCP, ports: [5432]}]}
+  error: unknown protocol
+- put: ACL shop/db
+  spec: {rules: [{protocol: tcp, cidrs: [], tiers: []}]}
+  error: must not be empty
+- put: ACL shop/db
+  spec: {rules: [{protocol: tcp, cidrs: [192.0.2.0/24], tiers: []}]}
 - put: Tier shop/web
   spec: {cidrs: [10.0.1.0/24], acl: web}
   traffic: + outside -> web tcp 80
@@ -50,6 +58,14 @@
   command: [acl, replace, shop/db, default-allow]
   request: {method: POST, path: /v1/vpcs/shop/tiers/db/acl, body: {acl: default-allow}}
   traffic: + web -> db all
+- put: VPCOffering small
+  spec: {capabilities: {distributedRouting: true}, limits: {tiers: 2, vpcs: 2}}
+- put: Tier shop/wide
+  spec: {cidrs: [10.0.3.0/24]}
+  error: limit
+- put: SecurityGroup shop/db
+  spec: {rules: []}
+  error: would allow all egress
 - put: SecurityGroup shop/db
   spec: {rules: [{protocol: tcp, ports: [5432], tiers: [web]}]}
 - put: SecurityGroup shop/db

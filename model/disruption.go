@@ -22,8 +22,52 @@ type Transition struct {
 	// LacksFlush is set if the stored rows lack the option that Service.EndsConnections relies on,
 	// for example because an earlier version wrote them.
 	LacksFlush bool
-	// IsPortUp is set if OVN reports a stored switch port of the resource as up.
-	IsPortUp bool
+	// IsPortUp is used only through isRunning.
+	IsPortUp PortStates
+}
+
+// PortStates reports whether the port of an attachment is up before a plan. It is called only for the
+// attachments that a warning depends on. A port that is up must not hide the question about another.
+type PortStates func(attachment *Resource) bool
+
+// isRunning reports whether the guest of an attachment can have traffic before the plan.
+func (t Transition) isRunning(attachment *Resource) bool {
+	spec := attachment.Spec.(*AttachmentSpec)
+	// A port is down from the move of its guest until the last step of the migration.
+	return spec.IsEnabled() && (spec.MigratingTo != "" || t.IsPortUp(attachment))
+}
+
+// hasRunningGuest reports whether isRunning is true for one of the attachments.
+func (t Transition) hasRunningGuest(attachments ...*Resource) (found bool) {
+	for _, r := range attachments {
+		if t.isRunning(r) {
+			found = true // no early return: see PortStates
+		}
+	}
+	return found
+}
+
+// keepIfRunning returns the disruptions if one of the attachments has a running guest, and otherwise nothing.
+func (t Transition) keepIfRunning(found []Disruption, attachments ...*Resource) []Disruption {
+	if len(found) == 0 || !t.hasRunningGuest(attachments...) {
+		return nil
+	}
+	return found
+}
+
+// findAttachments returns the attachments of the resource's VPC that have these names before the plan.
+func (t Transition) findAttachments(names ...string) (attachments []*Resource) {
+	for _, name := range names {
+		if r := t.Before.Get(t.subject().siblingID(KindAttachment, name)); r != nil {
+			attachments = append(attachments, r)
+		}
+	}
+	return attachments
+}
+
+// listAttachments returns the attachments of the resource's VPC before the plan.
+func (t Transition) listAttachments() []*Resource {
+	return List(t.Before, t.subject().Scope(), KindAttachment)
 }
 
 // Disruption is a warning that a change interrupts traffic, or that connections or cached flows outlive it.
@@ -31,6 +75,7 @@ type Disruption struct {
 	warning diag.Diagnostic
 	id      ID
 	cause   string // equal for the disruptions that one warning can summarize
+	guests  int    // the number of running guests, if the warning states it
 }
 
 // disrupter is a Spec whose changes can affect running traffic in a way that OVN does not handle.
@@ -41,6 +86,7 @@ type disrupter interface {
 
 var (
 	_ disrupter = (*VPCSpec)(nil)
+	_ disrupter = (*TierSpec)(nil)
 	_ disrupter = (*AttachmentSpec)(nil)
 	_ disrupter = (*ExternalNetworkSpec)(nil)
 	_ disrupter = (*GatewaySpec)(nil)
@@ -87,8 +133,10 @@ const maxSimilarDisruptions = 3
 // same cause, the first one's warning names the others.
 func SummarizeDisruptions(disruptions []Disruption) (warnings diag.Diagnostics) {
 	names := map[string][]string{} // by cause
+	guests := map[string]int{}
 	for _, d := range disruptions {
 		names[d.cause] = append(names[d.cause], d.id.String())
+		guests[d.cause] += d.guests
 	}
 	summarized := map[string]bool{}
 	for _, d := range disruptions {
@@ -98,6 +146,9 @@ func SummarizeDisruptions(disruptions []Disruption) (warnings diag.Diagnostics) 
 		if similar := names[d.cause]; len(similar) > maxSimilarDisruptions {
 			summarized[d.cause] = true
 			d.warning.Problem += "; likewise for " + diag.Abbreviate(similar[1:])
+			if d.guests > 0 {
+				d.warning.Problem += "; " + formatGuestCount(guests[d.cause]) + " in all"
+			}
 		}
 		warnings = append(warnings, d.warning)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"go4.org/netipx"
@@ -66,18 +67,28 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 		return nil
 	}
 	if t.New == nil {
-		return []Disruption{t.warn("", noFix, "the deletion breaks all connections between the VPC and network %s", s.Network)}
+		deletion := t.warn("", noFix, "the deletion breaks all connections between the VPC and network %s", s.Network)
+		return t.keepIfRunning([]Disruption{deletion}, t.listAttachments()...)
 	}
 	before := UplinkOf(t.Before, t.Old)
 	after := UplinkOf(t.After, t.New)
 	if before == nil || after == nil {
 		return nil
 	}
-	found = append(t.listMoves(before.Chassis(), after.Chassis()), t.listNewExternalMAC()...)
+	if moves := t.listMoves(before.Chassis(), after.Chassis()); len(moves) > 0 {
+		found = t.keepIfRunning(moves, t.listAttachments()...)
+	}
+	found = append(found, t.listNewExternalMAC()...)
 	flushSNAT := fmt.Sprintf("so that UDP flows recover, run on the gateway chassis: %s '' %s",
 		flushCommand, formatTupleField("dst", before.Spec.Address(IPv4)))
 	for _, addr := range before.Spec.Addresses {
 		if slices.Contains(s.Addresses, addr) {
+			continue
+		}
+		if !t.hasRunningGuest(t.listAttachments()...) {
+			if slices.ContainsFunc(iputil.NetworkAddrs(before.RoutedPrefixes()), familyOf(addr).contains) {
+				found = append(found, t.warn("spec.addresses", noFix, "giving up %s breaks the upstream routes that use it", addr))
+			}
 			continue
 		}
 		fix := noFix
@@ -107,7 +118,7 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 	return found
 }
 
-// listTiersIn lists the VPC's tiers that have some of the addresses, both before and after the plan.
+// listTiersIn lists the VPC's tiers that have a running guest and some of the addresses, both before and after the plan.
 func (t Transition) listTiersIn(addresses *netipx.IPSet) string {
 	var names []string
 	for _, old := range List(t.Before, t.subject().Scope(), KindTier) {
@@ -116,7 +127,7 @@ func (t Transition) listTiersIn(addresses *netipx.IPSet) string {
 			continue
 		}
 		kept := iputil.Intersect(iputil.SetOf(old.Spec.(*TierSpec).CIDRs), iputil.SetOf(tier.Spec.(*TierSpec).CIDRs))
-		if kept.Overlaps(addresses) {
+		if kept.Overlaps(addresses) && t.hasRunningGuest(t.Before.Referrers(old.ID(), IndexOf(KindAttachment))...) {
 			names = append(names, old.Metadata.Name)
 		}
 	}
@@ -124,17 +135,21 @@ func (t Transition) listTiersIn(addresses *netipx.IPSet) string {
 }
 
 func (s *FloatingIPSpec) disruptions(t Transition) []Disruption {
-	return slices.Concat(t.listLostTranslations(), t.listKeptSNAT(), t.listNewExternalMAC())
+	var before *FloatingTarget
+	if t.Old != nil {
+		before = FloatingTargetOf(t.Before, t.Old)
+	}
+	if before == nil {
+		return t.listKeptSNAT()
+	}
+	found := append(t.listLostTranslations(before), t.listNewExternalMAC()...)
+	return append(t.keepIfRunning(found, t.findAttachments(before.Attachments...)...), t.listKeptSNAT()...)
 }
 
-// listLostTranslations returns the effect on the connections of a floating IP's old address.
-func (t Transition) listLostTranslations() []Disruption {
-	if t.Old == nil {
-		return nil
-	}
+// listLostTranslations returns the effect on the connections of a floating IP's old address and target.
+func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 	old := t.Old.Spec.(*FloatingIPSpec)
-	before := FloatingTargetOf(t.Before, t.Old)
-	if before == nil || t.losesGateway(old.Gateway) {
+	if t.losesGateway(old.Gateway) {
 		return nil
 	}
 	host := "the gateway chassis"
@@ -158,7 +173,7 @@ func (t Transition) listLostTranslations() []Disruption {
 	case after.Address != before.Address:
 		found := []Disruption{t.warn(field, "to end them, "+flush,
 			"established connections of %s stay with %s, and do not move to %s", old.Address, before.Address, after.Address)}
-		if before.Distributed && after.Distributed {
+		if before.Distributed && after.Distributed && t.hasRunningGuest(t.findAttachments(after.Attachments...)...) {
 			// A gateway chassis that applies the change last sends the old guest's packets with the floating IP's
 			// MAC. That misleads the physical switch, and OVN announces the MAC again only on another hypervisor.
 			found = append(found, t.warn(field, "ping an external address from the new guest",
@@ -168,15 +183,41 @@ func (t Transition) listLostTranslations() []Disruption {
 		return found
 	case after.Distributed == before.Distributed:
 		return nil
-	case successor.Spec.(*FloatingIPSpec).Distributed != old.Distributed:
-		return []Disruption{t.warn("spec.distributed", noFix,
-			"%s gets another MAC: its traffic pauses until the next gratuitous ARP, and connections can break", old.Address)}
-	case before.Distributed: // the end of the migration needs no second warning
-		return []Disruption{t.warn("spec.distributed", noFix,
-			"%s uses the gateway chassis while %s migrates: now and at the last step, traffic pauses and connections can break",
+	case after.Distributed && !old.Distributed:
+		fix := "to end that, run: ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=" + old.Address.String() +
+			" | xargs -r ovn-sbctl destroy MAC_Binding"
+		return []Disruption{t.warn("spec.distributed", fix,
+			"%s gets another MAC: its traffic can pause for about a second, and connections can break; "+
+				"on OVN 26.03, other VPCs can keep the old MAC and not reach the address for up to 5 minutes", old.Address)}
+	case after.Distributed: // the end of a migration needs no second warning
+		return nil
+	case successor.Spec.(*FloatingIPSpec).Distributed:
+		return []Disruption{t.warn("spec.distributed", formatReassignment(successor),
+			"%s uses the gateway's MAC while %s migrates: now and at the last step, connections can break; "+unannouncedMAC,
 			old.Address, after.Resource.ID())}
 	}
-	return nil
+	return []Disruption{t.warn("spec.distributed", formatReassignment(successor),
+		"%s gets another MAC, and connections can break; "+unannouncedMAC, old.Address)}
+}
+
+// unannouncedMAC is the effect of passing a floating IP from its own MAC to that of the gateway. Older versions of
+// ovn-controller announce an address only when it is new on their chassis, and the old MAC stops working.
+const unannouncedMAC = "on OVN 25.03 and older, if the guest runs on the gateway chassis, the MAC is not announced, " +
+	"and the address is unreachable until its neighbors' ARP entries expire"
+
+// formatReassignment returns the commands that make OVN announce an assigned floating IP again.
+func formatReassignment(r *Resource) string {
+	spec := r.Spec.(*FloatingIPSpec)
+	target := spec.targetRef(r)
+	field := strings.TrimPrefix(target.Field, "spec.")
+	unassign := "--unset " + field
+	assign := "--set " + field + "=" + target.To.Name
+	if spec.TargetAddress.IsValid() {
+		unassign += " --unset targetAddress"
+		assign += " --set targetAddress=" + spec.TargetAddress.String()
+	}
+	patch := fmt.Sprintf("ovn-vpc patch floatingip %s/%s", r.Scope(), r.Metadata.Name)
+	return fmt.Sprintf("to announce it, run: %s %s --wait hv; %[1]s %[3]s", patch, unassign, assign)
 }
 
 // findFloatingIP returns the floating IP of the same VPC that has the address of r in a view, or nil.
@@ -208,6 +249,9 @@ func (t Transition) listKeptSNAT() []Disruption {
 		if other.Spec.(*FloatingIPSpec).selectTargetAddress(previous.addresses) == target.Address {
 			return nil
 		}
+	}
+	if !t.hasRunningGuest(t.findAttachments(previous.Attachments...)...) {
+		return nil
 	}
 	field := spec.targetRef(t.New).Field
 	if target.Distributed { // their packets no longer reach the chassis that knows them
@@ -260,9 +304,13 @@ func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol
 			ports = append(ports, strconv.Itoa(l.Port))
 		}
 	}
+	var attachments []*Resource
 	var backends []string
 	for _, old := range before.EnabledBackends() {
-		if keepsListener && !slices.ContainsFunc(after.Backends, func(b Backend) bool { return b.Address == old.Address }) {
+		attachment := t.Before.Get(t.Old.siblingID(KindAttachment, old.Name))
+		attachments = append(attachments, attachment)
+		isRemoved := !slices.ContainsFunc(after.Backends, func(b Backend) bool { return b.Address == old.Address })
+		if keepsListener && isRemoved && t.isRunning(attachment) {
 			backends = append(backends, old.Address.String())
 		}
 	}
@@ -276,7 +324,7 @@ func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol
 	if before.EndsConnections(protocol) {
 		fix = "run ovn-vpc drift --repair --wait hv first, which adds ct_flush; or, " + fix
 	}
-	if len(ports) > 0 {
+	if len(ports) > 0 && t.hasRunningGuest(attachments...) {
 		found = append(found, t.warn("", fix+",ct_tp_dst="+formatOneOrPlaceholder(ports, "PORT"),
 			"established %s connections to %s on port %s may continue or stall", protocol, before.Address, diag.Abbreviate(ports)))
 	}
@@ -302,10 +350,10 @@ func (s *AttachmentSpec) disruptions(t Transition) []Disruption {
 	}
 	old := t.Old.Spec.(*AttachmentSpec)
 	found := t.listEgressLeak(old)
+	found = append(found, t.listAttachmentCutoffs()...)
 	if t.New == nil {
 		return found
 	}
-	found = append(found, t.listNewMAC(old.MAC, s.MAC, "a running guest is disconnected until its interface has the new MAC")...)
 	return append(found, t.listMigrationOutage(old, s)...)
 }
 
@@ -330,7 +378,7 @@ func (t Transition) listMigrationOutage(old, s *AttachmentSpec) []Disruption {
 			}
 		}
 	}
-	if len(cutOff) == 0 {
+	if len(cutOff) == 0 || !t.isRunning(t.Old) {
 		return nil
 	}
 	fix := "the last step ends this outage and must follow at once: remove spec.migratingTo, and set spec.chassis to " + s.MigratingTo

@@ -6,11 +6,11 @@ import "slices"
 // Cached datapath flows then admit the guest's packets for a moment, while the rules no longer
 // see a member. See docs/design/released-ports.md.
 func (t Transition) listEgressLeak(old *AttachmentSpec) []Disruption {
-	if !t.IsPortUp || !old.IsEnabled() || !t.restrictsEgress(old.SecurityGroups) {
+	if !t.restrictsEgress(old.SecurityGroups) {
 		return nil
 	}
 	field, isReleased := t.findPortRelease(old)
-	if !isReleased {
+	if !isReleased || !t.isRunning(t.Old) {
 		return nil
 	}
 	return []Disruption{t.warn(field, "first stop the guest, or set spec.enabled to false and wait for the hypervisors",

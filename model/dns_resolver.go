@@ -245,13 +245,3 @@ func (v *Validator) checkRoutesToResolver(tier *Resource) {
 		}
 	}
 }
-
-// disruptions warns when guests lose the server that their leases name.
-func (s *VPCSpec) disruptions(t Transition) []Disruption {
-	losesResolver := t.New != nil && DNSDomain(t.Old) != "" && !s.DNS.Enabled
-	if !losesResolver || t.After.Count(t.New.ID(), IndexOf(KindAttachment)) == 0 {
-		return nil
-	}
-	return []Disruption{t.warn("spec.dns.enabled", "renew their DHCP leases, or shorten dhcp.leaseTime of the tiers first",
-		"running guests keep asking the VPC's resolver, and resolve no names until they learn of another server")}
-}

@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"fmt"
 	"slices"
-
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // OrderFor returns the chassis that can host a gateway of the network, in order of preference. The result
@@ -101,9 +98,9 @@ func moveFormat(gateway *Resource) string {
 	return "moves from chassis %q to %q, which briefly interrupts its traffic and can break the connections of its services"
 }
 
-// MoveWarning returns the warning that a drain makes a gateway prefer another chassis.
-func MoveWarning(gateway *Resource, from, to string) diag.Diagnostic {
-	return gateway.FieldWarning("", fmt.Sprintf(moveFormat(gateway), from, to), noFix).WithCode(diag.CodeDisruption)
+// ListDrainMove returns the effect of a drain that makes the gateway t.Old prefer another chassis.
+func (t Transition) ListDrainMove(from, to string) []Disruption {
+	return t.keepIfRunning([]Disruption{t.warn("", noFix, moveFormat(t.Old), from, to)}, t.listAttachments()...)
 }
 
 // listMoves returns the effect of a change of its chassis on an existing gateway.

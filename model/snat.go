@@ -2,9 +2,11 @@ package model
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // SNAT and services can share a gateway's address, but not a port: the replies to an outgoing
@@ -128,13 +130,25 @@ func (t Transition) listLostSNATPorts() []Disruption {
 	}
 	before := SNATPorts(t.Before, t.Before.Get(id))
 	for _, ports := range spec.listPorts() {
-		if ports.overlaps(before) {
+		if ports.overlaps(before) && t.hasRunningGuest(t.listSNATUsers(t.Before.Get(id))...) {
 			return []Disruption{t.warn(ports.field, "reconnect those clients, or move the service to a floating IP",
 				"the SNAT ports of %s change from %s to %s: outgoing connections that use a port of this service break",
 				id, before, SNATPorts(t.After, t.After.Get(id)))}
 		}
 	}
 	return nil
+}
+
+// listSNATUsers returns the attachments that a gateway's SNAT covers before the plan.
+func (t Transition) listSNATUsers(gateway *Resource) []*Resource {
+	uplink := UplinkOf(t.Before, gateway)
+	if uplink == nil {
+		return nil
+	}
+	prefixes := uplink.SNATPrefixes()
+	return slices.DeleteFunc(t.listAttachments(), func(r *Resource) bool {
+		return !slices.ContainsFunc(r.Spec.(*AttachmentSpec).Addresses, func(a netip.Addr) bool { return iputil.ContainsAddr(prefixes, a) })
+	})
 }
 
 func (r PortRange) overlaps(other PortRange) bool {

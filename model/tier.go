@@ -161,26 +161,6 @@ func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 				"keep or enlarge the prefix, or delete the attachments first")
 		}
 	}
-	s.warnAboutMovedGateways(v, r)
-}
-
-// warnAboutMovedGateways warns if enlarging a prefix changes its network address, and with that its
-// default gateway.
-func (s *TierSpec) warnAboutMovedGateways(v *Validator, r *Resource) {
-	old := v.Previous(r.ID())
-	if old == nil || !isValid(r, "spec") {
-		return
-	}
-	previous := old.Spec.(*TierSpec)
-	for i, p := range previous.CIDRs {
-		gateway := previous.Gateways[i]
-		enlarged := !slices.Contains(s.CIDRs, p) && iputil.CoveredBy(p, s.CIDRs)
-		if enlarged && !slices.Contains(s.Gateways, gateway) && len(v.attachmentsIn(r, p)) > 0 {
-			v.warn(fieldRef{r, "spec.cidrs"},
-				fmt.Sprintf("the gateway is no longer %s: running guests lose their route until they renew their lease", gateway),
-				fmt.Sprintf("list %s in spec.gateways to keep it", gateway))
-		}
-	}
 }
 
 // removedPrefixes returns the stored prefixes that an input tier no longer covers.

@@ -211,6 +211,13 @@ func TestWritesWarnAboutDisruptions(t *testing.T) {
 	const path, warning = redPath + "/floatingips/f", `"code": "disruption"`
 	f := newConnectedTenancy(t)
 	c, _ := f.watchAsTenant(model.KindFloatingIP)
+	stopped := f.requestAs("tenant", "PUT", path+"?dryRun=true", `{"spec": {"attachment": "vm"}}`)
+	require.Contains(t, stopped.text, `"attachment": "vm"`)
+	require.NotContains(t, stopped.text, warning)
+
+	f.nbctl("set", "Logical_Switch_Port", "red/vm", "up=true")
+	renumbered := f.requestAs("tenant", "PATCH", vmPath+"?dryRun=true", `{"spec": {"addresses": ["10.0.1.77"]}}`)
+	require.Contains(t, renumbered.text, "cuts off 1 running guest: IPv4 for up to 1h")
 	created := f.requestAs("tenant", "PUT", path, `{"spec": {"attachment": "vm"}}`).requireStatus(201)
 	require.Contains(t, created.text, warning)
 	require.NotContains(t, f.requestAs("tenant", "PUT", path, created.text).requireStatus(200).text, "diagnostics")

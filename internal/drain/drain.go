@@ -296,6 +296,7 @@ func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Trans
 		return txn.Transaction{}, err
 	}
 	var have, want nbdb.Fragment
+	var moved []chassisGroup
 	for _, g := range p.groups {
 		existing, hasGroup := g.findExisting(rows)
 		if !hasGroup { // a new group would be useless, because the gateway's port does not refer to it
@@ -307,14 +308,35 @@ func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Trans
 		want.Add(g.want)
 		p.addChange(api.ActionDependent, g.gateway.ID(), "status.chassis", g.before, g.after)
 		if g.before[0] != g.after[0] {
-			p.warnings = append(p.warnings, model.MoveWarning(g.gateway, g.before[0], g.after[0]))
+			moved = append(moved, g)
 		}
+	}
+	if err := p.warnAboutMoves(ctx, moved); err != nil {
+		return txn.Transaction{}, err
 	}
 	t := nbdb.Diff(have, want, translate.Managed())
 	for _, row := range have.Rows { // updating a row that has just been deleted would silently do nothing
 		t.Guards = append(t.Guards, txn.Guard{Table: row.Table(), Row: row.ID(), Name: row.IDs()[translate.KeyKey]})
 	}
 	return t, nil
+}
+
+// warnAboutMoves warns about the connections of the gateways that prefer another chassis.
+func (p *planner) warnAboutMoves(ctx context.Context, moved []chassisGroup) error {
+	disruptions, err := plan.FindDisruptions(ctx, p.snap, func(isPortUp model.PortStates) (found []model.Disruption) {
+		for _, g := range moved {
+			transition := model.Transition{Old: g.gateway, New: g.gateway, Before: p.snap.Graph, After: p.snap.Graph, IsPortUp: isPortUp}
+			found = append(found, transition.ListDrainMove(g.before[0], g.after[0])...)
+		}
+		return found
+	})
+	if err != nil {
+		return err
+	}
+	for _, d := range disruptions {
+		p.warnings = append(p.warnings, d.Warning())
+	}
+	return nil
 }
 
 // listRows returns the group and its members before and after the change, each once.

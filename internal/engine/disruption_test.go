@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,9 +13,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// running adds to shop and lab a gateway for each, and to shop two guests.
+// running adds to shop and lab a gateway for each, and to shop three guests. See also fixture.setPortsUp.
 var running = dualStackNetwork("") + labVPC + gateway("g", `addresses: [203.0.113.10, "2001:db8::10"]`) +
-	gateway("lab/g", `addresses: [203.0.113.11, "2001:db8::11"]`) + firstGuest("") + attachment("b", "app", "addresses: [10.0.1.12]")
+	gateway("lab/g", `addresses: [203.0.113.11, "2001:db8::11"]`) + firstGuest("") + attachment("b", "app", "addresses: [10.0.1.12]") +
+	attachment("d", "db")
 
 const address6 = `address: "2001:db8::50"`
 
@@ -45,6 +47,8 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 	virtual := virtualIP("v", "app", "a, b", "addresses: [10.0.1.50]")
 	balanced := publicBalancer("b", address13, "backends: [a, b]")
 	renumbered := attachment("a", "app", "addresses: [10.0.1.21], chassis: a")
+	// These changes also affect the guests that start later.
+	independentOfGuests := []string{"VLAN", "IPv6 address changes VPC", "IPv6 address is released"}
 	gatewayWith := func(field string) string { return gateway("g", field) }
 	f := newFixture(t, "")
 	for name, c := range map[string]struct {
@@ -54,8 +58,8 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 		"SNAT port for a service": {"", document("PortForward shop/p", "ports: [40000], attachment: a"),
 			[]string{"spec.ports: the SNAT ports of Gateway shop/g change from 32768-65535 to 1024-39999"}},
 		"DNS turned off": {vpc("shop", "10.0.0.0/16", "dns: {enabled: true}"), vpc("shop", "10.0.0.0/16"),
-			[]string{"spec.dns.enabled: running guests keep asking the VPC's resolver"}},
-		"new MAC of a guest":   {"", firstGuest(`mac: "02:00:00:00:00:01"`), []string{"spec.mac: .*a running guest is disconnected"}},
+			[]string{"spec.dns.enabled: removing the resolver cuts off 3 running guests"}},
+		"new MAC of a guest":   {"", firstGuest(`mac: "02:00:00:00:00:01"`), []string{"spec.mac: .*the running guest is disconnected"}},
 		"new held address":     {"", floatingIP("f"), nil},
 		"new guest's address":  {"", attachment("c", "app") + floatingIP("f", "attachment: c"), nil},
 		"guest without SNAT":   {gatewayWith("snat: false"), assigned, nil},
@@ -69,12 +73,15 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 			"if both guests run on one hypervisor, 203.0.113.12 can be unreachable until Attachment shop/b sends.*ping an external address",
 			"SNAT connections that Attachment shop/b has established break",
 		}},
-		"unassign":          {distributed, floatingIP("f"), []string{"203.0.113.12 no longer leads to Attachment shop/a.*hypervisor of a"}},
-		"readdress":         {assigned, floatingIP("f", address13, "attachment: a"), []string{"spec.address: 203.0.113.12 no longer leads"}},
-		"readdress held":    {floatingIP("f", address12), floatingIP("f", address13), nil},
-		"distribute":        {assigned, distributed, []string{"spec.distributed: 203.0.113.12 gets another MAC"}},
-		"centralize":        {distributed, assigned, []string{"spec.distributed: 203.0.113.12 gets another MAC"}},
-		"renumbered target": {assigned, renumbered, []string{"FloatingIP shop/f: .*do not move to 10.0.1.21"}},
+		"unassign":       {distributed, floatingIP("f"), []string{"203.0.113.12 no longer leads to Attachment shop/a.*hypervisor of a"}},
+		"readdress":      {assigned, floatingIP("f", address13, "attachment: a"), []string{"spec.address: 203.0.113.12 no longer leads"}},
+		"readdress held": {floatingIP("f", address12), floatingIP("f", address13), nil},
+		"distribute":     {assigned, distributed, []string{"spec.distributed: 203.0.113.12 gets another MAC: .*find MAC_Binding ip=203.0.113.12"}},
+		"centralize": {distributed, assigned, []string{
+			"spec.distributed: .*not announced.*floatingip shop/f --unset attachment --wait hv; .* shop/f --set attachment=a"}},
+		"centralize one address": {floatingIP("f", "attachment: a, targetAddress: 10.0.1.11, distributed: true"),
+			floatingIP("f", "attachment: a, targetAddress: 10.0.1.11"), []string{"--unset targetAddress .* --set targetAddress=10.0.1.11"}},
+		"renumbered target": {assigned, renumbered, []string{"FloatingIP shop/f: .*do not move to 10.0.1.21", "cuts off"}},
 		"renumbered virtual IP": {virtual + floatingIP("f", "virtualIP: v"), virtualIP("v", "app", "a, b", "addresses: [10.0.1.51]"),
 			[]string{"FloatingIP shop/f: .*stay with 10.0.1.50"}},
 		"other holders": {virtual + floatingIP("f", "virtualIP: v"), virtualIP("v", "app", "b"), nil},
@@ -93,7 +100,7 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 		"added backend":      {publicBalancer("b", "backends: [a]"), publicBalancer("b", "backends: [a, b]"), nil},
 		"TCP backend": {balanced, publicBalancer("b", "backends: [b]"),
 			[]string{"removed backend 10.0.1.11.*ct_nw_dst=203.0.113.13,ct_nw_proto=6 ct_nw_src=10.0.1.11"}},
-		"renumbered backend": {balanced, renumbered, []string{"LoadBalancer shop/b: .*removed backend 10.0.1.11"}},
+		"renumbered backend": {balanced, renumbered, []string{"LoadBalancer shop/b: .*removed backend 10.0.1.11", "cuts off"}},
 		"TCP listener": {balanced, strings.Replace(balanced, "port: 80", "port: 80, targetPort: 81", 1),
 			[]string{"to 203.0.113.13 on port 80 .*ct_tp_dst=80"}},
 		"IPv6 address changes VPC": {publicBalancer("b", address6), publicBalancer("b", address13) + publicBalancer("lab/b", address6),
@@ -105,7 +112,7 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 		"migration with health check": {publicBalancer("b", "backends: [a], healthCheck: {}"), firstGuest("migratingTo: b"),
 			[]string{"spec.migratingTo: .*from LoadBalancer shop/b .*must follow at once"}},
 		"migration with distributed address": {distributed, firstGuest("migratingTo: b"),
-			[]string{"203.0.113.12 uses the gateway chassis while Attachment shop/a migrates"}},
+			[]string{"203.0.113.12 uses the gateway's MAC while Attachment shop/a migrates"}},
 		"migration of a holder": {virtual + floatingIP("f", "virtualIP: v, distributed: true"), firstGuest("migratingTo: b"),
 			[]string{"from FloatingIP shop/f .*must follow at once"}},
 		"last step of a migration": {firstGuest("migratingTo: b") + distributed, attachment("a", "app", "chassis: b"), nil},
@@ -113,6 +120,10 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 		f.run(name, "", func(t *testing.T, f *fixture) {
 			requireDisruptions(t, f.apply(shop+running).Diagnostics)
 			f.apply(c.stored)
+			if !slices.Contains(independentOfGuests, name) {
+				requireDisruptions(t, f.plan(c.change).Diagnostics)
+			}
+			f.setPortsUp(true)
 			requireDisruptions(t, f.plan(c.change).Diagnostics, c.want...)
 			requireDisruptions(t, f.apply(c.change).Diagnostics, c.want...)
 			requireDisruptions(t, f.apply(c.change).Diagnostics)
@@ -122,7 +133,7 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 
 func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 	published := shop + running + floatingIP("f", address12, "attachment: a") + floatingIP("held") + portForward("p", "22", "b") +
-		publicBalancer("b", address13, "backends: [b]") + virtualIP("v", "db", "") + floatingIP("virtual", "virtualIP: v")
+		publicBalancer("b", address13, "backends: [b]") + virtualIP("v", "db", "d") + floatingIP("virtual", "virtualIP: v")
 	f := newFixture(t, "")
 	for resource, want := range map[string][]string{
 		"FloatingIP f":    {"FloatingIP shop/f: 203.0.113.12 no longer leads to Attachment shop/a"},
@@ -137,11 +148,30 @@ func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 	} {
 		f.run(resource, "", func(t *testing.T, f *fixture) {
 			requireDisruptions(t, f.apply(published).Diagnostics)
+			dryRun, err := f.dryRun().Delete(f.ctx, []model.ID{id(resource)}, true, api.WaitNone)
+			require.NoError(t, err)
+			require.NotRegexp(t, "connections", dryRun.Diagnostics.String(), "all guests are down")
+			f.setPortsUp(true)
 			result, err := f.Delete(f.ctx, []model.ID{id(resource)}, true, api.WaitNone)
 			require.NoError(t, err)
 			requireDisruptions(t, result.Diagnostics, want...)
 		})
 	}
+}
+
+func TestWarningsLeaveOutGuestsThatAreDown(t *testing.T) {
+	f := newFixture(t, shop+running+publicBalancer("b", address13, "backends: [a, b, d]"))
+	f.nbctl("set", "Logical_Switch_Port", "shop/a", "up=true")
+	requireDisruptions(t, f.plan(gateway("g", "snat: false")).Diagnostics, "these tiers break: app$")
+	requireDisruptions(t, f.plan(publicBalancer("b", "backends: [d]")).Diagnostics, "removed backend 10.0.1.11 ")
+	requireDisruptions(t, f.plan(floatingIP("f", "attachment: b")).Diagnostics)
+}
+
+func TestUpstreamRoutesCauseAWarningWithoutGuests(t *testing.T) {
+	f := newFixture(t, shop+running)
+	f.apply(gateway("g", "routedTiers: [db]"))
+	requireDisruptions(t, f.plan(gateway("g", `routedTiers: [db], addresses: [203.0.113.20, "2001:db8::10"]`)).Diagnostics,
+		"giving up 203.0.113.10 breaks the upstream routes")
 }
 
 func TestReleasingARunningMemberCausesAWarning(t *testing.T) {
@@ -165,9 +195,9 @@ func TestReleasingARunningMemberCausesAWarning(t *testing.T) {
 		"no member":         {stored: guest(), deleted: "Attachment a"},
 		"open egress":       {stored: guest("securityGroups: [closed, open]"), deleted: "Attachment a"},
 
-		"interface ID": {stored: guest(closed), change: guest(closed, "interfaceID: other"), want: []string{"spec.interfaceID: .*" + warning}},
-		"address":      {stored: guest(closed), change: guest(closed, "addresses: [10.0.1.99]"), want: []string{"spec.addresses: .*" + warning}},
-		"chassis":      {stored: guest(closed, "chassis: a"), change: guest(closed, "chassis: b"), want: []string{"spec.chassis: .*" + warning}},
+		"interface ID": {stored: guest(closed), change: guest(closed, "interfaceID: other"), want: []string{"spec.interfaceID: .*" + warning, "disconnected"}},
+		"address":      {stored: guest(closed), change: guest(closed, "addresses: [10.0.1.99]"), want: []string{"spec.addresses: .*" + warning, "cuts off"}},
+		"chassis":      {stored: guest(closed, "chassis: a"), change: guest(closed, "chassis: b"), want: []string{"spec.chassis: .*" + warning, "disconnected"}},
 		"pinning":      {stored: guest(closed), change: guest(closed, "chassis: a")},
 		"unpinning":    {stored: guest(closed, "chassis: a"), change: guest(closed)},
 		"migration":    {stored: guest(closed, "chassis: a, migratingTo: b"), change: guest(closed, "chassis: b")},
@@ -190,6 +220,7 @@ func TestReleasingARunningMemberCausesAWarning(t *testing.T) {
 func TestRollbackWarnsAboutDisruptions(t *testing.T) {
 	f := newFixture(t, shop+running+publicBalancer("b", address6))
 	f.apply(publicBalancer("b", address13, "backends: [a]"))
+	f.setPortsUp(true)
 	result, err := f.Rollback(f.ctx, "shop", api.RollbackOptions{}, api.WaitNone)
 	require.NoError(t, err)
 	requireDisruptions(t, result.Diagnostics, "connections to 203.0.113.13 on port 80", "2001:db8::50 may have had another MAC")
@@ -197,6 +228,7 @@ func TestRollbackWarnsAboutDisruptions(t *testing.T) {
 
 func TestRenamedFloatingIPKeepsItsConnections(t *testing.T) {
 	f := newFixture(t, shop+running+floatingIP("old", address12, "attachment: a"))
+	f.setPortsUp(true)
 	result, err := f.Apply(f.ctx, load(shop+running+floatingIP("new", address12, "attachment: a")), true, api.WaitNone)
 	require.NoError(t, err)
 	require.Equal(t, []string{"new"}, f.names(api.Filter{Kind: model.KindFloatingIP}))
@@ -205,6 +237,7 @@ func TestRenamedFloatingIPKeepsItsConnections(t *testing.T) {
 
 func TestSimilarDisruptionsShareAWarning(t *testing.T) {
 	f := newFixture(t, shop+running+attachments("vm", "db", 9))
+	f.setPortsUp(true)
 	var text strings.Builder
 	for i := range 9 {
 		text.WriteString(floatingIP(fmt.Sprint("f", i), fmt.Sprint("attachment: vm", i)))
@@ -214,6 +247,7 @@ func TestSimilarDisruptionsShareAWarning(t *testing.T) {
 
 func TestRowsWithoutFlushCauseAWarning(t *testing.T) {
 	f := newFixture(t, shop+running+portForward("p", "22", "a"))
+	f.setPortsUp(true)
 	removeOption := func() { f.nbctl("remove", "Load_Balancer", "portforward/shop/p/tcp", "options", "ct_flush") }
 	removeOption()
 	requireDisruptions(t, f.apply(portForward("p", "22", "a")).Diagnostics)
@@ -222,7 +256,8 @@ func TestRowsWithoutFlushCauseAWarning(t *testing.T) {
 	removeOption()
 	requireDisruptions(t, f.apply(portForward("p", "22", "b")).Diagnostics, "removed backend 10.0.1.11.*drift --repair")
 	removeOption()
-	requireDisruptions(t, f.apply(attachment("b", "app", "addresses: [10.0.1.22]")).Diagnostics, "removed backend 10.0.1.12")
+	requireDisruptions(t, f.apply(attachment("b", "app", "addresses: [10.0.1.22]")).Diagnostics, "removed backend 10.0.1.12", "cuts off")
+	f.setPortsUp(true)
 	removeOption()
 	result, err := f.Delete(f.ctx, []model.ID{id("PortForward p")}, false, api.WaitNone)
 	require.NoError(t, err)

@@ -105,6 +105,8 @@ func (f *fixture) drainsOf(network string) string {
 func TestDrainMovesAllGatewaysInOneTransaction(t *testing.T) {
 	count := testflag.Size(12, 200)
 	f := newFixture(t, shop+pinned+corpNetwork+privateGateway("c", "chassis: [a]")+manyGateways(0, count))
+	f.apply(attachment("vm", "app") + tier("lab/app", "10.0.1.0/24") + attachment("lab/vm", "app"))
+	f.setPortsUp(true)
 	rows := f.rows(translate.Tables()...)
 	records := f.entries("record/Gateway/*/*")
 	exported := encode(t, f.export())
@@ -117,6 +119,7 @@ func TestDrainMovesAllGatewaysInOneTransaction(t *testing.T) {
 	require.Contains(t, result.Diagnostics.String(), `Gateway lab/g: moves from chassis "a" to "c", which breaks its SNAT connections`)
 	require.Contains(t, result.Diagnostics.String(), `Gateway shop/c: moves from chassis "a" to "b", which briefly interrupts its traffic`,
 		"a private gateway has no SNAT")
+	require.NotContains(t, result.Diagnostics.String(), "Gateway v", "these VPCs have no running guests")
 	for gateway, order := range f.chassisOrders() {
 		require.Equal(t, "a", order[len(order)-1], gateway)
 	}
@@ -360,6 +363,13 @@ func TestGatewaysKeepTheirChassis(t *testing.T) {
 
 func TestPlanNamesTheGatewaysThatMove(t *testing.T) {
 	f := newFixture(t, shop+publicOn("a, b, c")+gateway("g", "chassis: [b, a]")+manyGateways(0, 9))
+	guests := attachment("vm", "app")
+	for i := range 9 {
+		guests += tier(fmt.Sprintf("v%d/app", i), "10.0.1.0/24") + attachment(fmt.Sprintf("v%d/vm", i), "app")
+	}
+	f.apply(guests)
+	requireDisruptions(t, f.plan(publicOn("a, b")).Diagnostics)
+	f.setPortsUp(true)
 	warnings := f.plan(publicOn("a, b")).Diagnostics.FilterByCode(diag.CodeDisruption).String()
 	require.Contains(t, warnings, `moves from chassis "c"`)
 	for gateway, order := range f.chassisOrders() {

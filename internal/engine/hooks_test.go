@@ -22,6 +22,7 @@ import (
 type hookedDB struct {
 	nbdb.Database
 	sent, committed atomic.Int64 // transactions
+	portStatesRead  atomic.Int64 // queries for the column "up"
 	beforeSelect    func()
 	beforeWait      func(ctx context.Context, target int)
 	schemaVersion   string
@@ -83,6 +84,11 @@ func isPause(t txn.Transaction) bool {
 func (db *hookedDB) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb.Row, error) {
 	if db.beforeSelect != nil && len(queries) > 0 {
 		db.beforeSelect()
+	}
+	for _, q := range queries {
+		if slices.Contains(q.Columns, "up") {
+			db.portStatesRead.Add(1)
+		}
 	}
 	return db.Database.Select(ctx, queries...)
 }

@@ -221,9 +221,10 @@ func TestIPv6OnlyGatewayKeepsItsEarlierMAC(t *testing.T) {
 func TestNewMACWarnsAndCanBeRolledBack(t *testing.T) {
 	runOnEachRecordVersion(t, sharedNetwork, func(t *testing.T, f *fixture) {
 		text := gatewayAt("g", 10, macField("0e:5b:00:00:00:01")) + attachment("a", "app", macField("02:00:00:00:00:01"))
+		f.setPortsUp(true)
 		warnings := f.plan(text).Diagnostics.String()
 		require.Contains(t, warnings, "changes from "+mac10+" to 0e:5b:00:00:00:01")
-		require.Contains(t, warnings, "to 02:00:00:00:00:01: a running guest is disconnected")
+		require.Contains(t, warnings, "to 02:00:00:00:00:01: the running guest is disconnected")
 		f.apply(text)
 		require.Equal(t, "0e:5b:00:00:00:01", f.gatewayMAC("shop"))
 		require.Empty(t, f.plan(text).Diagnostics)

@@ -50,6 +50,7 @@ func TestOneAddressServesSNATAndServices(t *testing.T) {
 
 func TestSNATPortsFollowTheServices(t *testing.T) {
 	f := newFixture(t, shop+connected)
+	f.setPortsUp(true)
 	for _, step := range []struct {
 		text, want string
 		warns      bool

@@ -351,7 +351,9 @@ func (p *planner) planScopes(ctx context.Context) error {
 	if err := p.checkDatapaths(ctx); err != nil {
 		return err
 	}
-	p.warnAboutDisruptions()
+	if err := p.warnAboutDisruptions(ctx); err != nil {
+		return err
+	}
 	return api.Invalid(p.plan.Diagnostics)
 }
 

@@ -140,11 +140,7 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 
 // listPlannedColumns returns the columns that a plan needs from a row that remains.
 func listPlannedColumns(table string) []string {
-	columns := slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[table]))
-	if table == nbdb.LogicalSwitchPortTable {
-		columns = append(columns, "up") // for warnAboutDisruptions
-	}
-	return columns
+	return slices.AppendSeq([]string{"external_ids"}, maps.Keys(translate.Managed()[table]))
 }
 
 // edgeQueries returns one query per set, which tests for all the elements that the set should have.

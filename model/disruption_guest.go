@@ -1,0 +1,249 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// This file finds the changes that cut off a running guest. OVN cannot tell a guest that a setting has
+// changed, so the guest uses what it has learned by DHCP or from router advertisements until that expires.
+// docs/reference/running-guests.md lists the settings, including those that are safe to change.
+
+// The times after which a guest replaces a setting by itself. For DHCPv4, see guest.leaseTime.
+const (
+	unaffected time.Duration = 0
+	// forever is the lifetime of DHCPv6 leases, and of advertised prefixes, routes and DNS settings.
+	forever time.Duration = math.MaxInt64
+	// guestNeighborLifetime is the time in which a guest notices that a neighbor's MAC is dead (RFC 4861, 7.3).
+	guestNeighborLifetime = time.Minute
+	// advertisementInterval is the default of ipv6_ra_configs:max_interval (ovn-nb(5)).
+	advertisementInterval = 600 * time.Second
+	// routerLifetime is the lifetime of the default route that OVN advertises.
+	routerLifetime = 65535 * time.Second
+)
+
+// restartInterface makes a guest forget all that it has learned. A mere renewal does not: OVN ignores
+// a renewal from an old IPv4 address, and dhclient restores a saved IPv6 address even after its release.
+const restartInterface = "on each guest's console, run networkctl reconfigure eth0, or with dhclient: " +
+	"dhclient -r eth0; dhclient -6 -x eth0; rm -f /var/lib/dhcp/dhclient6*; ip link set eth0 down; ip link set eth0 up; " +
+	"dhclient eth0; for DHCPv6 also dhclient -6 eth0"
+
+// guest is an interface that exists before and after a plan.
+type guest struct {
+	attachment *Resource // before the plan
+	old, new   *AttachmentSpec
+	// before and after are the guest's tier, with the DNS settings that it inherits.
+	before, after *TierSpec
+}
+
+// cutoff describes one way in which a change cuts off guests.
+type cutoff struct {
+	field string
+	// problem has a %s for the number of guests. details fill the verbs before it.
+	problem string
+	details []any
+	fix     string
+	// isDelayed is set if the guests work until a setting expires. Usually they fail until then.
+	isDelayed bool
+	// measure returns the time until the setting expires for a family that the guest has, or unaffected.
+	measure func(guest, IPFamily) time.Duration
+}
+
+// listCutoffs returns one disruption for each cutoff that affects a running guest.
+func (t Transition) listCutoffs(guests []guest, cutoffs ...cutoff) (found []Disruption) {
+	for _, c := range cutoffs {
+		count, times := t.measureCutoff(guests, c)
+		if count == 0 {
+			continue
+		}
+		// The times are part of the format, so that a summary does not hide a longer one.
+		d := t.warn(c.field, c.fix, c.problem+": "+c.formatTimes(times), append(c.details, formatGuestCount(count))...)
+		d.guests = count
+		found = append(found, d)
+	}
+	return found
+}
+
+// measureCutoff returns the number of running guests that a cutoff affects, and the longest time of each family.
+func (t Transition) measureCutoff(guests []guest, c cutoff) (count int, longest map[IPFamily]time.Duration) {
+	longest = map[IPFamily]time.Duration{}
+	for _, g := range guests {
+		times := map[IPFamily]time.Duration{}
+		for _, family := range []IPFamily{IPv4, IPv6} {
+			if !slices.ContainsFunc(g.old.Addresses, family.contains) {
+				continue
+			}
+			if d := c.measure(g, family); d != unaffected {
+				times[family] = d
+			}
+		}
+		if len(times) == 0 || !t.isRunning(g.attachment) {
+			continue
+		}
+		count++
+		for family, d := range times {
+			longest[family] = max(longest[family], d)
+		}
+	}
+	return count, longest
+}
+
+// formatTimes returns a text such as "IPv4 for up to 1h, IPv6 indefinitely".
+func (c cutoff) formatTimes(times map[IPFamily]time.Duration) string {
+	var parts []string
+	for _, family := range slices.Sorted(maps.Keys(times)) {
+		switch d := times[family]; {
+		case d == forever:
+			parts = append(parts, fmt.Sprintf("%s indefinitely", family))
+		case c.isDelayed:
+			parts = append(parts, fmt.Sprintf("%s within %s", family, formatDuration(d)))
+		default:
+			parts = append(parts, fmt.Sprintf("%s for up to %s", family, formatDuration(d)))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// formatDuration omits the trailing units that are zero.
+func formatDuration(d time.Duration) string {
+	return strings.Replace(strings.Replace(d.String(), "m0s", "m", 1), "h0m", "h", 1)
+}
+
+func formatGuestCount(count int) string {
+	if count == 1 {
+		return "1 running guest"
+	}
+	return fmt.Sprintf("%d running guests", count)
+}
+
+// listGuests returns the guests of attachments from before the plan. It omits those that lose their
+// attachment, and those that the agent configures, because the agent applies every change at once.
+func (t Transition) listGuests(attachments ...*Resource) (guests []guest) {
+	for _, r := range attachments {
+		old := r.Spec.(*AttachmentSpec)
+		successor := t.findSuccessor(r)
+		isConfiguredByAgent := old.Plug != nil && old.Plug.Type != PlugTap
+		if successor == nil || isConfiguredByAgent {
+			continue
+		}
+		g := guest{attachment: r, old: old, new: successor.Spec.(*AttachmentSpec)}
+		g.before = announcedTier(t.Before, r.siblingID(KindTier, g.old.Tier))
+		g.after = announcedTier(t.After, r.siblingID(KindTier, g.new.Tier))
+		if g.before != nil && g.after != nil {
+			guests = append(guests, g)
+		}
+	}
+	return guests
+}
+
+// findSuccessor returns an attachment after the plan. For a deleted attachment, it returns the one of the
+// same VPC that takes over the interface, or nil.
+func (t Transition) findSuccessor(attachment *Resource) *Resource {
+	if r := t.After.Get(attachment.ID()); r != nil {
+		return r
+	}
+	for _, id := range t.After.Holders(PortClaim(attachment.Spec.(*AttachmentSpec).InterfaceID)) {
+		if id.Kind == KindAttachment && id.Scope() == attachment.Scope() {
+			return t.After.Get(id)
+		}
+	}
+	return nil
+}
+
+// announcedTier returns a tier with the settings that its guests receive, or nil if the view lacks it.
+func announcedTier(v View, id ID) *TierSpec {
+	tier := v.Get(id)
+	if tier == nil {
+		return nil
+	}
+	return tier.Spec.(*TierSpec).WithDNSDefaults(v, id.VPC)
+}
+
+// leaseTime returns how long the guest keeps the address and the DNS settings that it had before the plan.
+func (g guest) leaseTime(family IPFamily) time.Duration {
+	dhcp := g.before.DHCP
+	if family == IPv6 || !dhcp.IsEnabled() || dhcp.LeaseTime == maxLeaseTime {
+		return forever
+	}
+	return time.Duration(dhcp.LeaseTime) * time.Second
+}
+
+// listAttachmentCutoffs returns the effects of an attachment's own fields on its guest.
+func (t Transition) listAttachmentCutoffs() []Disruption {
+	guests := t.listGuests(t.Old)
+	if len(guests) == 0 {
+		return nil
+	}
+	g := guests[0]
+	t.New = t.findSuccessor(t.Old) // the subject of the warnings
+	return append(t.listDisconnections(g), t.listCutoffs(guests, t.describeAddressChange(g))...)
+}
+
+// listDisconnections returns the changes after which OVN no longer recognizes the guest's interface.
+func (t Transition) listDisconnections(g guest) []Disruption {
+	found := t.listNewMAC(g.old.MAC, g.new.MAC, "the running guest is disconnected until its interface has the new MAC")
+	// The agent gives a tap its new ID.
+	if g.old.InterfaceID != g.new.InterfaceID && g.old.Plug == nil {
+		found = append(found, t.warn("spec.interfaceID",
+			"on its hypervisor, run ovs-vsctl set Interface NAME external_ids:iface-id="+g.new.InterfaceID,
+			"the running guest is disconnected until its interface has the new ID"))
+	}
+	staysPinned := g.old.Chassis != "" && g.new.Chassis != ""
+	if staysPinned && g.new.Chassis != g.old.Chassis && g.new.Chassis != g.old.MigratingTo {
+		found = append(found, t.warn("spec.chassis", "for a live migration, set spec.migratingTo instead",
+			"the running guest is disconnected until it runs on %s", g.new.Chassis))
+	}
+	return t.keepIfRunning(found, g.attachment)
+}
+
+func (t Transition) describeAddressChange(g guest) cutoff {
+	lost := t.listLostAddresses(g)
+	if g.changesIPv6Mode() { // the tier has one warning for all of its guests
+		lost = slices.DeleteFunc(lost, netip.Addr.Is6)
+	}
+	isLeased := func(addr netip.Addr) bool {
+		return g.before.DHCP.IsEnabled() && addr == familyOf(addr).findFirst(g.old.Addresses)
+	}
+	fix := "change the addresses in the guest"
+	if slices.ContainsFunc(lost, isLeased) {
+		fix = restartInterface
+	}
+	return cutoff{
+		field:   "spec.addresses",
+		problem: "giving up %s cuts off %s",
+		details: []any{joinValues(lost)},
+		fix:     fix,
+		measure: func(g guest, family IPFamily) time.Duration {
+			addr := family.findFirst(lost)
+			if !addr.IsValid() {
+				return unaffected
+			}
+			getsNewLease := g.after.DHCP.IsEnabled() && slices.ContainsFunc(g.new.Addresses, family.contains)
+			if !isLeased(addr) || !getsNewLease {
+				return forever
+			}
+			return g.leaseTime(family)
+		},
+	}
+}
+
+// listLostAddresses returns the addresses that the guest can no longer use. An address that the attachment
+// gives up still works if port security admits it and no other resource takes it.
+func (t Transition) listLostAddresses(g guest) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(g.old.Addresses), func(addr netip.Addr) bool {
+		if slices.Contains(g.new.Addresses, addr) {
+			return true
+		}
+		isAllowed := slices.ContainsFunc(g.new.AllowedAddresses, func(a AllowedAddress) bool { return a.Prefix.Contains(addr) })
+		isAdmitted := isAllowed || !g.new.HasPortSecurity()
+		isFree := len(t.After.Holders(addressClaim(g.attachment.siblingID(KindTier, g.new.Tier), addr))) == 0
+		return isAdmitted && isFree && iputil.ContainsAddr(g.after.CIDRs, addr)
+	})
+}

@@ -47,7 +47,7 @@ func (w *externalLab) startServers(t *testing.T) *conversationLog {
 //
 // It first removes the datapath flows that handled the first packets of the connections, as Open vSwitch
 // does after ten seconds. Such a flow outlives ct_flush for a moment, and could restore a connection.
-func (w *externalLab) applyUnderTraffic(t *testing.T, yaml string) diag.Diagnostics {
+func (w *wireLab) applyUnderTraffic(t *testing.T, yaml string) diag.Diagnostics {
 	t.Helper()
 	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(yaml)})
 	require.False(t, diagnostics.HasErrors(), diagnostics.String())
@@ -226,6 +226,72 @@ func (w *externalLab) testDistributedConnections(t *testing.T) {
 	waitForReceiver(t, first.Guest, udp)
 	w.runRemedies(t, warnings[:1], first.Hypervisor()) // a third warning is about the SNAT connections
 	waitForConversations(t, answeredBy(second.Guest, upstreamAddress), udp)
+}
+
+// testSwitchingDistributed turns distributed on and off, for a guest on the gateway chassis and for one elsewhere.
+func (w *externalLab) testSwitchingDistributed(t *testing.T) {
+	gateway := slices.Index(w.lab.Hypervisors, w.findActiveGateway(t))
+	// Like a hardware router, the upstream router learns from announcements, but does not check its entries.
+	const probeDelay = "/proc/sys/net/ipv4/neigh/eth0/delay_first_probe_time"
+	out, err := w.internet.Exec(t.Context(), "sh", "-c", "echo 3600 >"+probeDelay)
+	require.NoError(t, err, out)
+	defer func() {
+		out, err := w.internet.Exec(t.Context(), "sh", "-c", "echo 5 >"+probeDelay)
+		require.NoError(t, err, out)
+	}()
+
+	for i, hypervisor := range []int{0, gateway} {
+		name := fmt.Sprint("switched-", i)
+		public := fmt.Sprint("203.0.113.7", i)
+		g := w.addGuest(t, hypervisor, "shop", "db", name, fmt.Sprint("10.10.3.7", i), fmt.Sprint("fd00:10:3::7", i), "")
+		require.NoError(t, g.WaitInstalled(t.Context()))
+		apply := func(fields string) diag.Diagnostics {
+			return w.applyUnderTraffic(t, resourceYAML("FloatingIP", name+", vpc: shop", "address: "+public+", "+fields))
+		}
+		assigned := "attachment: " + name
+		apply(assigned)
+		waitForEcho(t, w.internet, "tcp", public+":80")
+		waitForEcho(t, w.mirrorApp.Guest, "tcp", public+":80")
+
+		warnings := apply(assigned + ", distributed: true")
+		require.Contains(t, warnings.String(), "on OVN 26.03, other VPCs can keep the old MAC")
+		waitForEcho(t, w.internet, "tcp", public+":80")
+		if w.ovnVersion > "25.03" {
+			require.Contains(t, warnings[0].Fix, "find MAC_Binding ip="+public+" | xargs -r ovn-sbctl destroy MAC_Binding")
+			w.destroyMACBindings(t, public)
+		}
+		waitForEcho(t, w.mirrorApp.Guest, "tcp", public+":80")
+
+		// Start afresh, because OVN may still be repeating its first announcement, of the gateway's MAC.
+		apply("")
+		apply(assigned + ", distributed: true")
+		out, err := w.internet.Exec(t.Context(), "ip", "neighbor", "flush", "to", public)
+		require.NoError(t, err, out)
+		waitForEcho(t, w.internet, "tcp", public+":80")
+
+		warnings = apply(assigned)
+		require.Contains(t, warnings.String(), "on OVN 25.03 and older, if the guest runs on the gateway chassis")
+		if hypervisor == gateway && w.ovnVersion <= "25.03" {
+			for range 10 { // an announcement would come after a second
+				requireNoResponse(t, w.internet, "tcp", public+":80")
+			}
+			require.Contains(t, warnings[0].Fix, "--unset attachment --wait hv; ovn-vpc patch floatingip shop/"+name+" --set attachment="+name)
+			apply("")
+			apply(assigned)
+		}
+		waitForEcho(t, w.internet, "tcp", public+":80")
+		waitForEcho(t, w.mirrorApp.Guest, "tcp", public+":80")
+	}
+}
+
+func (w *externalLab) destroyMACBindings(t *testing.T, address string) {
+	t.Helper()
+	uuids, err := w.lab.Sandbox().SBCtl(t.Context(), "--bare", "--columns=_uuid", "find", "MAC_Binding", "ip="+address)
+	require.NoError(t, err)
+	for uuid := range strings.FieldsSeq(uuids) {
+		_, err := w.lab.Sandbox().SBCtl(t.Context(), "destroy", "MAC_Binding", uuid)
+		require.NoError(t, err)
+	}
 }
 
 func (w *externalLab) testGatewayConnections(t *testing.T) {

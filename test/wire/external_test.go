@@ -73,6 +73,7 @@ func TestExternal(t *testing.T) {
 		{"ConnectionsWithoutFlush", runInLongMode(w.testConnectionsWithoutFlush)},
 		{"FloatingIPConnections", runAtFullLevel(w.testFloatingIPConnections)},
 		{"DistributedConnections", runInLongMode(w.testDistributedConnections)},
+		{"SwitchingDistributed", runInLongMode(w.testSwitchingDistributed)},
 		{"GatewayConnections", runInLongMode(w.testGatewayConnections)},
 		{"IPv6AddressChangesVPC", runInLongMode(w.testIPv6AddressChangesVPC)},
 		{"PublicTrafficDuringMigration", runInLongMode(w.testPublicTrafficDuringMigration)},

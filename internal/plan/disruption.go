@@ -55,7 +55,8 @@ func (p *planner) listDisruptions(isPortUp model.PortStates) (found []model.Disr
 //
 // It first calls list as if all ports were up, which shows the ports that matter. Most changes have none.
 // Otherwise it reads those ports in one transaction, and calls list again.
-func FindDisruptions(ctx context.Context, snap *store.Snapshot, list func(model.PortStates) []model.Disruption) ([]model.Disruption, error) {
+func FindDisruptions(ctx context.Context, snap *store.Snapshot,
+	list func(model.PortStates) []model.Disruption) ([]model.Disruption, error) {
 	var uuids, names []string
 	isUp := map[string]bool{} // by the name of the port
 	found := list(func(attachment *model.Resource) bool {

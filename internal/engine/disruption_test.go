@@ -16,7 +16,7 @@ import (
 // running adds to shop and lab a gateway for each, and to shop three guests. See also fixture.setPortsUp.
 var running = dualStackNetwork("") + labVPC + gateway("g", `addresses: [203.0.113.10, "2001:db8::10"]`) +
 	gateway("lab/g", `addresses: [203.0.113.11, "2001:db8::11"]`) + firstGuest("") + attachment("b", "app", "addresses: [10.0.1.12]") +
-	attachment("d", "db")
+	attachment("sql", "db")
 
 const address6 = `address: "2001:db8::50"`
 
@@ -133,7 +133,7 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 
 func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 	published := shop + running + floatingIP("f", address12, "attachment: a") + floatingIP("held") + portForward("p", "22", "b") +
-		publicBalancer("b", address13, "backends: [b]") + virtualIP("v", "db", "d") + floatingIP("virtual", "virtualIP: v")
+		publicBalancer("b", address13, "backends: [b]") + virtualIP("v", "db", "sql") + floatingIP("virtual", "virtualIP: v")
 	f := newFixture(t, "")
 	for resource, want := range map[string][]string{
 		"FloatingIP f":    {"FloatingIP shop/f: 203.0.113.12 no longer leads to Attachment shop/a"},
@@ -160,10 +160,10 @@ func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 }
 
 func TestWarningsLeaveOutGuestsThatAreDown(t *testing.T) {
-	f := newFixture(t, shop+running+publicBalancer("b", address13, "backends: [a, b, d]"))
+	f := newFixture(t, shop+running+publicBalancer("b", address13, "backends: [a, b, sql]"))
 	f.nbctl("set", "Logical_Switch_Port", "shop/a", "up=true")
 	requireDisruptions(t, f.plan(gateway("g", "snat: false")).Diagnostics, "these tiers break: app$")
-	requireDisruptions(t, f.plan(publicBalancer("b", "backends: [d]")).Diagnostics, "removed backend 10.0.1.11 ")
+	requireDisruptions(t, f.plan(publicBalancer("b", "backends: [sql]")).Diagnostics, "removed backend 10.0.1.11 ")
 	requireDisruptions(t, f.plan(floatingIP("f", "attachment: b")).Diagnostics)
 }
 

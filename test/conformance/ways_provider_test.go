@@ -19,22 +19,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// layout selects the form of the kinds that can be both a resource and a block of ovnvpc_vpc.
-type layout bool
-
-const (
-	preferResources layout = false
-	preferBlocks    layout = true
-)
-
-func runTofu(l layout) writeFunc {
-	var resources map[string]struct{ Block blockSchema }
+// newTofuWriter returns a writeFunc for one site. It applies a configuration with all desired resources.
+func newTofuWriter() writeFunc {
+	var schemas map[string]struct{ Block blockSchema }
 	return func(s *site, c change, _ mode) *outcome {
-		if resources == nil {
+		if schemas == nil {
 			s.prepareTofu()
-			resources = s.readResourceSchemas()
+			schemas = s.readResourceSchemas()
 		}
-		s.writeFile("main.tf.json", toJSON(buildConfiguration(s.desiredAfter(c), resources, l)))
+		s.writeFile("main.tf.json", toJSON(buildConfiguration(s.desiredAfter(c), schemas)))
 		out, err := s.callTofu("apply", "-auto-approve", "-json")
 		o := s.parseTofuOutput(out)
 		require.Equal(s.t, len(o.Errors) > 0, err != nil, "%s: %v: %s", c, err, out)
@@ -105,14 +98,14 @@ func (s *site) readResourceSchemas() map[string]struct{ Block blockSchema } {
 }
 
 // buildConfiguration returns resources in OpenTofu's JSON syntax. They need no dependencies, because only one changes at a time.
-func buildConfiguration(desired map[model.ID]change, schemas map[string]struct{ Block blockSchema }, l layout) map[string]any {
+func buildConfiguration(desired map[model.ID]change, schemas map[string]struct{ Block blockSchema }) map[string]any {
 	resources := map[string]any{}
 	for id, c := range desired {
 		kind := toSnakeCase(string(id.Kind))
 		resource, isResource := schemas["ovnvpc_"+kind]
-		member, isMember := schemas["ovnvpc_vpc"].Block.BlockTypes[kind]
 		var arguments map[string]any
-		if isMember && (!isResource || l == preferBlocks) {
+		if !isResource {
+			member := schemas["ovnvpc_vpc"].Block.BlockTypes[kind]
 			arguments = descend(resources, "ovnvpc_vpc", id.VPC, kind, id.Name)
 			maps.Copy(arguments, member.Block.convert(c.Spec).(map[string]any))
 		} else {

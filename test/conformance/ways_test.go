@@ -110,15 +110,14 @@ const (
 
 func listWays() map[string]way {
 	return map[string]way{
-		"ApplyViaServer":          {write: applyViaServer, hasDryRun: true},
-		"SavedPlan":               {write: applySavedPlan},
-		"CreatePatchDelete":       {write: runCommands(direct), hasDryRun: true},
-		"CreatePatchViaServer":    {write: runCommands(viaServer)},
-		"EditAndACLCommands":      {write: runEdit, hasDryRun: true},
-		"PutDelete":               {write: sendPut, hasDryRun: true},
-		"PostPatchAndRules":       {write: sendPostOrPatch, hasDryRun: true},
-		"ProviderWithResources":   {write: runTofu(preferResources)},
-		"ProviderWithBlocksInVPC": {write: runTofu(preferBlocks)},
+		"ApplyViaServer":       {write: applyViaServer, hasDryRun: true},
+		"SavedPlan":            {write: applySavedPlan},
+		"CreatePatchDelete":    {write: runCommands(direct), hasDryRun: true},
+		"CreatePatchViaServer": {write: runCommands(viaServer)},
+		"EditAndACLCommands":   {write: runEdit, hasDryRun: true},
+		"PutDelete":            {write: sendPut, hasDryRun: true},
+		"PostPatchAndRules":    {write: sendPostOrPatch, hasDryRun: true},
+		"Provider":             {write: newTofuWriter()},
 	}
 }
 
@@ -215,7 +214,12 @@ func (o *outcome) addDiagnostics(diagnostics diag.Diagnostics) {
 
 var position = regexp.MustCompile(` \((\S*:\d+(:\d+)?|line \d+, column \d+|in the input|in the database)\)`)
 
-func (o *outcome) normalize() {
+func (o *outcome) normalize(c change) {
+	for i, problem := range o.Errors {
+		if c.Error != "" && strings.Contains(problem, c.Error) {
+			o.Errors[i] = c.Error // the provider explains some errors in terms of HCL
+		}
+	}
 	if len(o.Errors) > 0 { // only some ways also show what a rejected change would have done
 		o.Traffic = nil
 		o.Warnings = nil
@@ -261,7 +265,7 @@ func (s *site) write(write writeFunc, c change, m mode) outcome {
 	} else if o == inexpressible {
 		o = s.runWrite(direct, m, "", "delete", string(c.id().Kind), qualifiedName(c.id()))
 	}
-	o.normalize()
+	o.normalize(c)
 	return *o
 }
 

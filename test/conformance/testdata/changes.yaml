@@ -62,7 +62,7 @@
   spec: {capabilities: {distributedRouting: true}, limits: {tiers: 2, vpcs: 2}}
 - put: Tier shop/wide
   spec: {cidrs: [10.0.3.0/24]}
-  error: limit
+  error: quota exceeded
 - put: SecurityGroup shop/db
   spec: {rules: []}
   error: would allow all egress
@@ -95,6 +95,8 @@
   traffic: + web -> db all except
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.21]}
+  warning: giving up 10.0.2.11 cuts off 1 running guest
+  running: true # on a new port
 - put: Attachment shop/vpn
   spec: {tier: db, allowedAddresses: [172.16.0.0/16]}
   traffic: + db -> web tcp 80 from 172.16.0.0/16
@@ -114,6 +116,7 @@
   spec: {tier: web, attachments: [web-1, web-2]}
 - put: VPC shop
   spec: {cidrs: [10.0.0.0/16], offering: small, mtu: 1300}
+  warning: can cut off 3 running guests
 
 # Access from and to the internet.
 - put: FloatingIP shop/web-1

@@ -90,7 +90,8 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 	if s.Plug != nil {
 		s.Plug.checkFields(c, s.Chassis)
 	}
-	if !s.HasPortSecurity() && len(s.AllowedAddresses) > 0 {
+	// Another MAC has an effect even without port security: see IsReservedForMembers.
+	if !s.HasPortSecurity() && len(s.AllowedAddresses) > 0 && len(s.listOtherMACs()) == 0 {
 		c.warn("spec.allowedAddresses", "has no effect when portSecurity is false", "remove the field")
 	}
 }

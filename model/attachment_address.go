@@ -76,6 +76,9 @@ func (s *AttachmentSpec) claims(r *Resource) []Claim {
 			claims = append(claims, sharedAddressClaim(tier, allowed.Prefix.Addr()))
 		}
 	}
+	for _, other := range s.listOtherMACs() {
+		claims = append(claims, SharedMACClaim(tier, other))
+	}
 	return append(claims, mac)
 }
 

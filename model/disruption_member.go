@@ -2,9 +2,9 @@ package model
 
 import "slices"
 
-// listEgressLeak reports that a hypervisor releases the port of a running member of security groups.
-// Cached datapath flows then admit the guest's packets for a moment, while the rules no longer
-// see a member. See docs/design/released-ports.md.
+// listEgressLeak reports that a hypervisor releases the port of a running member of security groups,
+// and that an attachment without groups uses one of its MACs. The tier then cannot drop the packets that
+// cached datapath flows still admit. See docs/design/released-ports.md.
 func (t Transition) listEgressLeak(old *AttachmentSpec) []Disruption {
 	if !t.IsPortUp || !old.IsEnabled() || !t.restrictsEgress(old.SecurityGroups) {
 		return nil
@@ -13,8 +13,15 @@ func (t Transition) listEgressLeak(old *AttachmentSpec) []Disruption {
 	if !isReleased {
 		return nil
 	}
-	return []Disruption{t.warn(field, "first stop the guest, or set spec.enabled to false and wait for the hypervisors",
-		"while its port is released, a few packets of the running guest can bypass the egress rules of its security groups")}
+	for _, use := range ListMACUses(t.Old) {
+		// A guest that leaves its last group has no rules left to bypass.
+		if _, other := findMACUsers(t.After, use.Tier, use.MAC); other != nil && other.ID() != t.Old.ID() {
+			return []Disruption{t.warn(field, "first stop the guest",
+				"while its port is released, the running guest can bypass the egress rules of its security groups "+
+					"with the MAC %s, because %s uses that MAC and is in no group", use.MAC, other.ID())}
+		}
+	}
+	return nil
 }
 
 // restrictsEgress reports whether these security groups deny egress by default, before the transition.

@@ -17,6 +17,8 @@ type State struct {
 	Joined map[string]int `json:"joined,omitempty"`
 	// Generation is the latest generation of a gateway's network at the time when the gateway was created.
 	Generation int `json:"generation,omitempty"`
+	// HasFormerMembers is set for good once a member of security groups has given up a MAC in a tier.
+	HasFormerMembers bool `json:"hasFormerMembers,omitempty"`
 }
 
 // Marshal returns the stored form of the state, which is "" for the zero State.

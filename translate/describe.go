@@ -43,6 +43,8 @@ func describeTierRow(purpose string) string {
 		return "DHCP guard: only OVN receives DHCP requests"
 	case at(fromLport, prioDHCPRequest), at(fromLport, prioDHCPRequest-1):
 		return "security groups do not filter DHCP requests"
+	case at(fromLport, prioReleasedPort):
+		return "the source MAC belongs to a present or former member of security groups, but the port does not"
 	case at(fromLport, prioResolver):
 		return "guests can always send DNS queries to the VPC's resolver"
 	case at(toLport, prioResolver):

@@ -39,6 +39,8 @@ const (
 	prioMemberRoutedDefault = 30030
 	prioGroupRules          = 30020
 	prioMemberDefault       = 30010
+	// See addReleasedPortDrop.
+	prioReleasedPort = 30005
 	// See addMemberEarlyDrop.
 	prioMemberEarlyPass = 30002
 	prioMemberEarlyDrop = 30001

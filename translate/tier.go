@@ -36,6 +36,9 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	if !acl.Stateless && b.hasSecurityGroups() {
 		b.addTierMembers(spec.ACL, acl)
 	}
+	if model.ReservesMemberMACs(b.view, b.resource) {
+		b.addReleasedPortDrop(sw.UUID)
+	}
 	b.addSwitchRouterPort(sw.UUID, spec)
 	for _, r := range b.buildSystemACLs(spec, acl) {
 		b.addSwitchACL(r, sw.UUID)

@@ -272,6 +272,7 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 		d.addNote(rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("column %s refers to the unmanaged %s", t.Column, t.Description)),
 			d.unmanagedAffectsTraffic(t))
 		id, _ := translate.ResourceOf(parent)
+		d.reportReservedMACs(parent, t, nbdb.Lookup[*nbdb.AddressSet](c.Rows, translate.MemberMACsUUID(d.snap.Owner(), id)))
 		for _, addr := range portAddresses(t.Row) {
 			conflict, inUse := model.ExplainAddressConflict(d.snap.Graph, id, addr)
 			key := switchAddress{t.From, addr}
@@ -289,17 +290,39 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 	return nil
 }
 
+// reportReservedMACs reports an unmanaged port whose packets are dropped because its MAC is in the tier's
+// set of member MACs. reserved is that set, or nil.
+func (d *detector) reportReservedMACs(parent nbdb.Row, t plan.Target, reserved *nbdb.AddressSet) {
+	port, ok := t.Row.(*nbdb.LogicalSwitchPort)
+	if !ok || reserved == nil {
+		return
+	}
+	words := strings.Fields(strings.ToLower(joinPortAddresses(port) + " " + strings.Join(port.PortSecurity, " ")))
+	for _, mac := range reserved.Addresses {
+		if slices.Contains(words, mac) {
+			problem := fmt.Sprintf("the unmanaged %s cannot send from %s, the MAC of a present or former member of security groups: "+
+				"give the port another MAC", t.Description, diag.Truncate(mac))
+			d.addFinding(rowFinding(api.DriftUnmanaged, parent, problem), false) // no attachment is affected
+		}
+	}
+}
+
+// joinPortAddresses returns the static and dynamic addresses of a switch port, separated by spaces.
+func joinPortAddresses(port *nbdb.LogicalSwitchPort) string {
+	text := strings.Join(port.Addresses, " ")
+	if port.DynamicAddresses != nil {
+		text += " " + *port.DynamicAddresses
+	}
+	return text
+}
+
 // portAddresses returns the IP addresses of a switch port, and none for other rows.
 func portAddresses(row nbdb.Row) (addrs []netip.Addr) {
 	port, ok := row.(*nbdb.LogicalSwitchPort)
 	if !ok {
 		return nil
 	}
-	text := strings.Join(port.Addresses, " ")
-	if port.DynamicAddresses != nil {
-		text += " " + *port.DynamicAddresses
-	}
-	for word := range strings.FieldsSeq(text) {
+	for word := range strings.FieldsSeq(joinPortAddresses(port)) {
 		host, _, _ := strings.Cut(word, "/")
 		if addr, err := netip.ParseAddr(host); err == nil && !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)

@@ -76,6 +76,7 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 		if err := sp.readRows(ctx); err != nil {
 			return err
 		}
+		sp.fillMemberMACs()
 		again = false
 		unreadable := sp.confirmUnreadable()
 		for _, c := range sp.affected {

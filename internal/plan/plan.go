@@ -314,6 +314,7 @@ func (p *planner) scopeFor(scope string) *scopePlanner {
 }
 
 func (p *planner) planScopes(ctx context.Context) error {
+	p.markFormerMembers()
 	if err := p.chooseCommitOrder(ctx); err != nil {
 		return err
 	}

@@ -153,6 +153,10 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 		switch {
 		case c.action == api.ActionDependent:
 			batch.AddDependent(c.after)
+			if g.planner.startsReservingMACs(c) {
+				// An attach that was planned without the set would not take its MAC out of the set.
+				batch.PutMetadata(c.before, c.after)
+			}
 		case c.changesOnlyMetadata():
 			batch.PutMetadata(c.before, c.after)
 		default:

@@ -206,11 +206,14 @@ func (s *Snapshot) Released(within model.ID) map[string]int64 {
 	return releasedValues(s.entry(recordKey(within)))
 }
 
-func releasedValues(e *entry) map[string]int64 {
+func releasedValues(e *entry) map[string]int64 { return listTimes(e, releasedPrefix) }
+
+// listTimes returns the Unix times in the fields with a prefix, by the rest of the field's name. e may be nil.
+func listTimes(e *entry, prefix string) map[string]int64 {
 	released := map[string]int64{}
 	if e != nil {
 		for name, text := range e.fields {
-			if value, ok := strings.CutPrefix(name, releasedPrefix); ok {
+			if value, ok := strings.CutPrefix(name, prefix); ok {
 				released[value], _ = strconv.ParseInt(text, 10, 64) // a corrupt time counts as oldest
 			}
 		}

@@ -280,6 +280,7 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 	}
 	b.writeClaims(before)
 	b.writeOffers(before)
+	t.Edges = append(t.Edges, b.writeMemberMACs(before)...)
 	t.ID = b.id
 	for _, key := range slices.Sorted(maps.Keys(b.guarded.reads)) {
 		if isInsert := b.committedEntry(key) == nil && b.pending[key] != nil; !isInsert { // an insert guards itself

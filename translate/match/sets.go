@@ -3,14 +3,16 @@ package match
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// Sets holds the content of address sets and port groups, by name without "$" or "@". A set of
-// Ethernet addresses can only be empty.
+// Sets holds the content of address sets and port groups, by name without "$" or "@".
 type Sets struct {
+	// Addresses has a key for every address set. MACs has the Ethernet addresses of those sets.
 	Addresses map[string][]netip.Prefix
+	MACs      map[string][][6]byte
 	Ports     map[string]map[string]bool
 }
 
@@ -62,6 +64,9 @@ func (c constant) matchesPort(name string, sets *Sets) bool {
 func (c constant) matchesValue(v uint128, bits int, sets *Sets) bool {
 	if c.reference == "" {
 		return v.and(c.mask) == c.value
+	}
+	if bits == macBits {
+		return slices.ContainsFunc(sets.MACs[c.reference[1:]], func(mac [6]byte) bool { return fromBytes(mac[:]) == v })
 	}
 	addr := v.toAddr(bits)
 	return iputil.ContainsAddr(sets.Addresses[c.reference[1:]], addr)

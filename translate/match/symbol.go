@@ -111,6 +111,9 @@ const (
 	kindPort
 )
 
+// macBits is the width of an Ethernet address.
+const macBits = 48
+
 // symbol is a field's entry in OVN's symbol table. Nominal fields support only equality.
 type symbol struct {
 	kind    fieldKind
@@ -123,7 +126,7 @@ type symbol struct {
 func (f Field) lookupSymbol() symbol {
 	switch f {
 	case EthSrc, EthDst:
-		return symbol{kindMAC, 48, false, ""}
+		return symbol{kindMAC, macBits, false, ""}
 	case EthType:
 		return symbol{kindHex, 16, true, ""}
 	case IP4Src, IP4Dst:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -15,15 +16,21 @@ func (n *Network) addGroups(state *nbdb.State) error {
 	n.sets = match.Sets{
 		// ovn-northd defines svc_monitor_mac for health checks, which are not traced.
 		Addresses: map[string][]netip.Prefix{"svc_monitor_mac": nil},
+		MACs:      map[string][][6]byte{},
 		Ports:     map[string]map[string]bool{},
 	}
 	for _, row := range nbdb.All[*nbdb.AddressSet](state) {
-		prefixes := make([]netip.Prefix, len(row.Addresses))
-		for i, text := range row.Addresses {
-			var err error
-			if prefixes[i], err = parseAddrOrPrefix(text); err != nil {
+		var prefixes []netip.Prefix
+		for _, text := range row.Addresses {
+			if mac, err := iputil.ParseMAC(text); err == nil {
+				n.sets.MACs[row.Name] = append(n.sets.MACs[row.Name], mac)
+				continue
+			}
+			prefix, err := parseAddrOrPrefix(text)
+			if err != nil {
 				return fmt.Errorf("address set %q: %w", row.Name, err)
 			}
+			prefixes = append(prefixes, prefix)
 		}
 		n.sets.Addresses[row.Name] = prefixes
 	}

@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// A translation does not have the addresses of a tier's set of member MACs, because the store writes
+// them one by one. This file fits that set into the comparison. See docs/design/released-ports.md.
+
+// markFormerMembers gives the tiers in which a member gives up a MAC the state that the store will write.
+func (p *planner) markFormerMembers() {
+	for _, c := range p.changes {
+		for _, use := range model.ListReleasedMACs(c.before, c.after) {
+			tier := p.plan.Desired.Get(use.Tier)
+			if tier == nil || tier.State.HasFormerMembers {
+				continue
+			}
+			tier = tier.WithFormerMembers()
+			p.plan.Desired.Put(tier)
+			if tierChange := p.changes[use.Tier]; tierChange != nil {
+				tierChange.after = tier
+			}
+		}
+	}
+}
+
+// fillMemberMACs sets the addresses that the translated sets must have before the plan's changes to attachments.
+func (sp *scopePlanner) fillMemberMACs() {
+	for _, c := range sp.affected {
+		for _, fragment := range []nbdb.Fragment{c.old, c.want} {
+			if set := sp.planner.findMemberMACs(c, fragment); set != nil {
+				set.Addresses = sp.listExpectedMACs(c.id, sp.planner.findMemberMACs(c, c.have))
+			}
+		}
+	}
+}
+
+// listExpectedMACs returns the addresses for the set of a tier. stored is the set in the database, or nil.
+func (sp *scopePlanner) listExpectedMACs(tier model.ID, stored *nbdb.AddressSet) []string {
+	if stored != nil && !sp.repairsAll {
+		return stored.Addresses // the row is newer than the snapshot, so a difference would not prove drift
+	}
+	macs := sp.snap.ListMemberMACs(tier)
+	if stored != nil && sp.keepsUnreadableAttachment() {
+		macs = append(macs, stored.Addresses...) // any of them may belong to that attachment
+		slices.Sort(macs)
+		macs = slices.Compact(macs)
+	}
+	if stored == nil || !slices.Equal(macs, slices.Sorted(slices.Values(stored.Addresses))) {
+		sp.before.Count(tier, model.IndexMembers) // the plan writes the whole set, so it depends on all members
+	}
+	return macs
+}
+
+// keepsUnreadableAttachment reports whether the scope has an attachment without a readable record that the plan does not delete.
+func (sp *scopePlanner) keepsUnreadableAttachment() bool {
+	for id := range sp.findUnreadable() {
+		isDeleted := sp.planner.changes[id] != nil && sp.planner.changes[id].after == nil
+		if id.Kind == model.KindAttachment && !isDeleted {
+			return true
+		}
+	}
+	return false
+}
+
+// findMemberMACs returns the set of member MACs in a fragment of a tier. It returns nil for other kinds.
+func (p *planner) findMemberMACs(c *change, fragment nbdb.Fragment) *nbdb.AddressSet {
+	if c.id.Kind != model.KindTier {
+		return nil
+	}
+	uuid := translate.MemberMACsUUID(p.snap.Owner(), c.id)
+	for _, row := range fragment.Rows {
+		if set, ok := row.(*nbdb.AddressSet); ok && set.UUID == uuid {
+			return set
+		}
+	}
+	return nil
+}
+
+// startsReservingMACs reports whether a tier gets its set of member MACs.
+func (p *planner) startsReservingMACs(c *change) bool {
+	return p.findMemberMACs(c, c.want) != nil && p.findMemberMACs(c, c.old) == nil
+}

@@ -1,68 +1,180 @@
 package wire_test
 
 import (
+	"fmt"
+	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
-// testDeletedMember deletes the attachment of a member that keeps sending. It checks the extent of the
-// leak that docs/design/released-ports.md describes, the warning about the leak, and the warning's remedy.
-func (w *wireLab) testDeletedMember(t *testing.T) {
-	const fields = `, mac: "02:00:00:00:00:41", addresses: [10.10.2.41], securityGroups: [closed]`
-	acl := allowAll()
-	acl.rules = []string{"{number: 10, direction: egress, action: deny, tiers: [db]}"}
-	w.apply(t, tierACLsYAML("shop", allowAll(), acl, allowAll())+w.membersYAML(memberships{w.app2: "closed"}))
-	w.applyAttachment(t, "leaver", fields)
-	g := w.startGuest(t, 2, "shop", "leaver", "leaver")
-	h := g.Hypervisor()
+const (
+	leaverMAC = "02:00:00:00:00:41"
+	vrrpMAC   = "00:00:5e:00:01:07"
+	// The attachment of the member that is released, with and without its security group.
+	leaverFields = `mac: "` + leaverMAC + `", addresses: [10.77.1.41]`
+	memberFields = leaverFields + ", securityGroups: [closed]"
+	vrrpFields   = `allowedAddresses: ["` + vrrpMAC + ` 10.77.1.77"]`
+)
 
-	connect := func(t *testing.T) {
-		w.applyAttachment(t, "leaver", fields)
-		w.waitStatus(t, "leaver", true, h.Name, "")
-		require.NoError(t, w.lab.WaitHV(t.Context()))
+// releaseLab is a VPC of its own, with one member and two other guests on one hypervisor.
+type releaseLab struct {
+	*wireLab
+	leaver, receiver, witness *guest
+}
+
+func releaseYAML(kind, name, spec string) string {
+	return resourceYAML(kind, name+", vpc: release", spec)
+}
+
+func leaverYAML(fields string) string {
+	return releaseYAML("Attachment", "leaver", "tier: app, "+fields)
+}
+
+// releaseVPCYAML returns the VPC without the member and its group.
+func releaseVPCYAML(stateless bool) string {
+	return resourceYAML("VPC", "release", "cidrs: [10.77.0.0/16]") +
+		releaseYAML("ACL", "app", fmt.Sprintf("stateless: %t, defaults: {ingress: allow, egress: allow}", stateless)) +
+		releaseYAML("Tier", "app", "cidrs: [10.77.1.0/24], acl: app") +
+		releaseYAML("Attachment", "receiver", "tier: app, addresses: [10.77.1.11]") +
+		releaseYAML("Attachment", "witness", "tier: app, addresses: [10.77.1.12]")
+}
+
+// testReleasedMember releases the port of a member that keeps sending: see docs/design/released-ports.md.
+func (w *wireLab) testReleasedMember(t *testing.T) {
+	vpc := releaseVPCYAML(false) + groupYAML("release", "closed")
+	w.apply(t, vpc+leaverYAML(memberFields))
+	r := &releaseLab{
+		wireLab:  w,
+		leaver:   w.startGuest(t, 2, "release", "leaver", "leaver"),
+		receiver: w.startGuest(t, 2, "release", "receiver", "receiver"),
+		witness:  w.startGuest(t, 2, "release", "witness", "witness"),
 	}
-	deleteMember := func(t *testing.T) diag.Diagnostics {
-		result, err := w.engine.Delete(w.limitWait(t), []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: "leaver"}}, false, api.WaitHV)
-		require.NoError(t, err)
-		return result.Diagnostics.FilterByCode(diag.CodeDisruption)
-	}
-	// keepDatapathFlows prolongs the moment between a change of OpenFlow flows and their revalidation.
-	keepDatapathFlows := func(t *testing.T) (resume func()) {
-		w.appctl(t, h, "revalidator/pause")
-		return func() { w.appctl(t, h, "revalidator/resume") }
+	pinned := memberFields + ", chassis: "
+	sharer := releaseYAML("Attachment", "sharer", "tier: app, addresses: [10.77.1.13], "+vrrpFields)
+	for _, c := range []struct {
+		name          string
+		before, after string // all resources of the VPC
+		sourceMAC     string
+		leaks         bool
+	}{
+		{name: "Deletion", before: vpc + leaverYAML(memberFields), after: vpc},
+		{name: "InterfaceID", before: vpc + leaverYAML(memberFields), after: vpc + leaverYAML(memberFields+", interfaceID: other")},
+		{name: "Chassis", before: vpc + leaverYAML(pinned+"hv3"), after: vpc + leaverYAML(pinned+"hv1")},
+		{name: "AddressAndMAC", before: vpc + leaverYAML(memberFields),
+			after: vpc + leaverYAML(`mac: "02:00:00:00:00:42", addresses: [10.77.1.42], securityGroups: [closed]`)},
+		{name: "AllowedMAC", before: vpc + leaverYAML(memberFields+", "+vrrpFields), after: vpc, sourceMAC: vrrpMAC},
+		{name: "LastGroup", before: vpc + leaverYAML(memberFields), after: releaseVPCYAML(false)},
+		{name: "StatelessTier", before: vpc + leaverYAML(memberFields), after: releaseVPCYAML(true)},
+		// This leak is the documented limitation. It also shows that the other cases would notice one.
+		{name: "SharedMAC", before: vpc + sharer + leaverYAML(memberFields+", "+vrrpFields), after: vpc + sharer, sourceMAC: vrrpMAC, leaks: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r.bindLeaver(t, c.before)
+			var warnings diag.Diagnostics
+			leaked := r.countLeakedPackets(t, c.sourceMAC, func() { warnings = r.replaceVPC(t, c.after) })
+			require.Equal(t, c.leaks, leaked > 0, "%d packets have leaked", leaked)
+			if c.leaks {
+				require.Contains(t, warnings.String(), "can bypass the egress rules")
+			} else {
+				require.NotContains(t, warnings.String(), "can bypass the egress rules")
+			}
+		})
 	}
 
-	t.Run("BypassesOnlyItsOwnGroups", func(t *testing.T) {
-		connect(t)
-		defer keepDatapathFlows(t)()
-		for _, to := range []*guest{w.app1, w.app2, w.db1} {
-			w.sendMarker(t, g, to)
+	t.Run("UnboundOnTheHost", func(t *testing.T) {
+		r.bindLeaver(t, vpc+leaverYAML(memberFields))
+		require.Zero(t, r.countLeakedPackets(t, "", func() {
+			require.NoError(t, r.leaver.SetInterfaceID(t.Context(), "other"))
+			r.waitForBinding(t, "chassis=[]")
+		}))
+		require.NoError(t, r.leaver.SetInterfaceID(t.Context(), r.leaver.port))
+	})
+
+	t.Run("MACIsReusedWithoutGroups", func(t *testing.T) {
+		r.bindLeaver(t, vpc+leaverYAML(memberFields))
+		r.replaceVPC(t, vpc)
+		r.bindLeaver(t, vpc+leaverYAML(leaverFields))
+		w.requireDelivery(t, true, r.leaver, r.receiver, w.newUDP(r.leaver, r.receiver, ipv4, 7003), "no group applies")
+	})
+
+	t.Run("JoiningAndLeavingLoseNothing", func(t *testing.T) {
+		r.bindLeaver(t, vpc+leaverYAML(leaverFields))
+		allowed := w.newStream(t, r.leaver, r.receiver, markerPort)
+		stop := w.startStreams(t, []*stream{allowed})
+		for _, fields := range []string{memberFields, leaverFields} {
+			waitForTraffic(t, allowed)
+			r.replaceVPC(t, vpc+leaverYAML(fields))
 		}
-		require.Contains(t, deleteMember(t).String(), "can bypass the egress rules")
-		w.requireDelivery(t, true, g, w.app1, w.newUDP(g, w.app1, ipv4, 7003), "this OVN may not need the warning")
-		w.requireDelivery(t, false, g, w.app2, w.newUDP(g, w.app2, ipv4, 7003), "denied by the receiver's group")
-		w.requireDelivery(t, false, g, w.db1, w.newUDP(g, w.db1, ipv4, 7003), "denied by the tier's ACL")
-	})
-
-	t.Run("DisabledFirst", func(t *testing.T) {
-		connect(t)
-		w.sendMarker(t, g, w.app1)
-		denied := w.newStream(t, g, w.app1, 7003)
-		stop := w.startStreams(t, []*stream{denied})
-		w.applyAttachment(t, "leaver", fields+", enabled: false")
+		waitForTraffic(t, allowed)
 		stop()
-
-		defer keepDatapathFlows(t)()
-		require.NoError(t, g.Send(w.newUDP(g, w.app1, ipv4, markerPort).Frame()))
-		require.Empty(t, deleteMember(t))
-		require.NoError(t, g.Send(denied.nextPacket(w).Frame()))
-		w.sendMarker(t, w.db1, w.app1) // through the same tunnel
-		require.Zero(t, denied.stopCapture(t))
+		w.waitForStream(t, allowed)
+		require.Equal(t, allowed.sent, allowed.stopCapture(t))
 	})
-	require.NoError(t, g.Unplug(t.Context()))
+
+	for _, g := range []*guest{r.leaver, r.receiver, r.witness} {
+		require.NoError(t, g.Unplug(t.Context()))
+	}
+}
+
+// replaceVPC applies the documents with pruning, and returns the warnings. Unlike apply, it keeps the datapath flows.
+func (r *releaseLab) replaceVPC(t *testing.T, yaml string) diag.Diagnostics {
+	t.Helper()
+	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(yaml)})
+	require.False(t, diagnostics.HasErrors(), diagnostics.String())
+	result, err := r.engine.Apply(r.limitWait(t), set, true, api.WaitHV)
+	require.NoError(t, err)
+	// A hypervisor may report the change before it has released the port.
+	r.waitForOpenFlow(t)
+	return result.Diagnostics
+}
+
+// bindLeaver replaces the VPC, and waits until the attachment "leaver" passes traffic.
+func (r *releaseLab) bindLeaver(t *testing.T, yaml string) {
+	t.Helper()
+	r.replaceVPC(t, yaml)
+	r.waitForBinding(t, "up=true")
+	r.purgeDatapathFlows(t)
+}
+
+// waitForBinding waits until the port of the attachment "leaver" meets a condition, and the hypervisors have reacted.
+func (r *releaseLab) waitForBinding(t *testing.T, condition string) {
+	t.Helper()
+	_, err := r.lab.Sandbox().SBCtl(r.limitWait(t), "wait-until", "Port_Binding", r.leaver.port, condition)
+	require.NoError(t, err)
+	r.waitForOpenFlow(t)
+}
+
+// waitForOpenFlow is like lab.Lab.WaitHV, but does not wait for the revalidation, which may be paused.
+func (r *releaseLab) waitForOpenFlow(t *testing.T) {
+	t.Helper()
+	_, err := r.lab.Sandbox().NBCtl(r.limitWait(t), "--wait=hv", "sync")
+	require.NoError(t, err)
+}
+
+// countLeakedPackets calls release while the datapath flows are not revalidated. It returns how many
+// denied packets of the member then arrive. If sourceMAC is empty, the member uses its own.
+func (r *releaseLab) countLeakedPackets(t *testing.T, sourceMAC string, release func()) int {
+	t.Helper()
+	sender := *r.leaver
+	if sourceMAC != "" {
+		var err error
+		sender.mac, err = net.ParseMAC(sourceMAC)
+		require.NoError(t, err)
+	}
+	r.appctl(t, sender.Hypervisor(), "revalidator/pause")
+	defer r.appctl(t, sender.Hypervisor(), "revalidator/resume")
+	r.sendMarker(t, &sender, r.receiver) // creates the flow that admits the guest's packets
+	release()
+
+	denied := r.newStream(t, &sender, r.receiver, 7003)
+	for range 3 {
+		require.NoError(t, sender.Send(r.newUDP(&sender, r.receiver, ipv4, denied.port).Frame()))
+		r.sendMarker(t, r.witness, r.receiver)
+	}
+	return denied.stopCapture(t)
 }

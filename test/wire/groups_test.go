@@ -35,7 +35,7 @@ func TestGroups(t *testing.T) {
 		{"AddressGroupChanges", runAtFullLevel(w.testAddressGroupChanges)},
 		{"Revocation", runAtFullLevel(w.testRevocation)},
 		{"NewMemberIsFiltered", runAtFullLevel(w.testNewMemberIsFiltered)},
-		{"DeletedMember", runAtFullLevel(w.testDeletedMember)},
+		{"ReleasedMember", runAtFullLevel(w.testReleasedMember)},
 		{"Migration", runAtFullLevel(w.testMemberMigration)},
 		{"Infrastructure", w.testMemberInfrastructure},
 		{"Broadcasts", w.testMemberBroadcasts},
@@ -208,23 +208,17 @@ func (w *wireLab) testNewMemberIsFiltered(t *testing.T) {
 		groupYAML("mirror", "server", "{protocol: udp, ports: [7001]}"))
 	g := w.startGuest(t, 2, "mirror", "new", "new")
 	allowed := w.newStream(t, w.mirrorWeb, g, 7001)
-	denied := []*stream{w.newStream(t, w.mirrorWeb, g, 7002), w.newStream(t, w.mirrorApp, g, 7002)}
-	deniedEgress := w.newStream(t, g, w.mirrorApp, 7003)
+	denied := []*stream{w.newStream(t, w.mirrorWeb, g, 7002), w.newStream(t, w.mirrorApp, g, 7002), w.newStream(t, g, w.mirrorApp, 7003)}
 	stop := w.startStreams(t, append(denied, allowed))
 	for range testflag.Cases(1, 5) {
 		_, err := w.engine.Delete(w.limitWait(t), []model.ID{{Kind: model.KindAttachment, VPC: "mirror", Name: "new"}}, false, api.WaitHV)
 		require.NoError(t, err)
-		// Until the revalidation, the guest could bypass its egress rules: see testDeletedMember.
-		require.NoError(t, w.lab.WaitHV(t.Context()))
-		stopEgress := w.startStreams(t, []*stream{deniedEgress})
 		w.apply(t, attachment)
 		waitForTraffic(t, allowed)
-		stopEgress()
-		w.sendMarker(t, g, w.mirrorApp)
 	}
 	stop()
 	allowed.stopCapture(t)
-	w.requireNoLeak(t, append(denied, deniedEgress)...)
+	w.requireNoLeak(t, denied...)
 }
 
 // testMemberMigration checks that groups apply on both hypervisors in every phase of a live migration.

@@ -144,12 +144,13 @@ func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 	}
 }
 
-func TestReleasingARunningMemberCausesAWarning(t *testing.T) {
+func TestReleasingAMemberWithASharedMACCausesAWarning(t *testing.T) {
 	const (
-		closed  = "securityGroups: [closed]"
-		warning = "can bypass the egress rules of its security groups.*set spec.enabled to false"
+		closed  = inGroup + ", " + allowsShared
+		warning = "can bypass the egress rules of its security groups with the MAC " + sharedMAC + ", because Attachment shop/peer .*stop the guest"
 	)
 	groups := securityGroup("closed", "direction: egress, protocol: tcp") + securityGroup("open", "protocol: tcp")
+	peer := attachment("peer", "app", allowsShared)
 	guest := func(fields ...string) string { return attachment("a", "app", fields...) }
 	f := newFixture(t, "")
 	for name, c := range map[string]struct {
@@ -162,8 +163,9 @@ func TestReleasingARunningMemberCausesAWarning(t *testing.T) {
 		"deletion of tier":  {stored: guest(closed), deleted: "Tier app"},
 		"stopped guest":     {stored: guest(closed), deleted: "Attachment a", isDown: true},
 		"disabled guest":    {stored: guest(closed, "enabled: false"), deleted: "Attachment a"},
-		"no member":         {stored: guest(), deleted: "Attachment a"},
-		"open egress":       {stored: guest("securityGroups: [closed, open]"), deleted: "Attachment a"},
+		"no member":         {stored: guest(allowsShared), deleted: "Attachment a"},
+		"no shared MAC":     {stored: guest(inGroup), deleted: "Attachment a"},
+		"open egress":       {stored: guest("securityGroups: [closed, open]", allowsShared), deleted: "Attachment a"},
 
 		"interface ID": {stored: guest(closed), change: guest(closed, "interfaceID: other"), want: []string{"spec.interfaceID: .*" + warning}},
 		"address":      {stored: guest(closed), change: guest(closed, "addresses: [10.0.1.99]"), want: []string{"spec.addresses: .*" + warning}},
@@ -174,7 +176,7 @@ func TestReleasingARunningMemberCausesAWarning(t *testing.T) {
 		"disabling":    {stored: guest(closed, "chassis: a"), change: guest(closed, "chassis: a, enabled: false")},
 	} {
 		f.run(name, "", func(t *testing.T, f *fixture) {
-			f.apply(shop + groups + c.stored)
+			f.apply(shop + groups + c.stored + peer)
 			f.nbctl("set", "Logical_Switch_Port", "shop/a", fmt.Sprint("up=", !c.isDown))
 			if c.change != "" {
 				requireDisruptions(t, f.plan(c.change).Diagnostics, c.want...)

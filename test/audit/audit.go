@@ -64,7 +64,7 @@ func Check(path string) (*Report, error) {
 	c := &checker{
 		state:  state{rows: map[string]*row{}},
 		graphs: map[string]*model.Graph{}, fragments: map[resourceKey]*fragment{}, readers: index[readKey, model.ID]{},
-		wantRows: index[string, *row]{}, wantEdges: index[string, *nbdb.Edge]{},
+		wantRows: index[string, *row]{}, wantEdges: index[string, *nbdb.Edge]{}, forbiddenEdges: index[string, *nbdb.Edge]{},
 		holders: index[addressKey, string]{}, routerPorts: index[scope, string]{}, externalSwitches: map[externalSwitch]bool{},
 		macs: newMACIndex(), standing: map[any]map[finding]Violation{},
 	}
@@ -89,6 +89,8 @@ type checker struct {
 	wantRows  index[string, *row]       // by UUID
 	wantEdges index[string, *nbdb.Edge] // by the UUID of the row with the set
 	dirty     map[string]bool           // UUIDs of the rows to compare in this state
+
+	forbiddenEdges index[string, *nbdb.Edge] // like wantEdges
 
 	holders          index[addressKey, string] // UUIDs of ports
 	routerPorts      index[scope, string]

@@ -84,7 +84,8 @@ func (c *checker) compareRow(uuid string) (found findings) {
 	case kind == Rows && translate.Managed()[want.table] == nil:
 		found.add(kind, "the table of %s is not in translate.Tables", want)
 	default:
-		for _, column := range c.differingColumns(have, want, func(column, key string) bool { return c.isManaged(want, column, key) }) {
+		isCompared := func(column, key string) bool { return c.isManaged(want, column, key) && !holdsMemberMACs(want, column) }
+		for _, column := range c.differingColumns(have, want, isCompared) {
 			found.add(kind, "%s: %s is %v, want %v", want, column, have.get(column), want.get(column))
 		}
 	}
@@ -102,6 +103,11 @@ func (c *checker) compareSets(r *row) (found findings) {
 		want.set(e.Column, e.Target, true)
 		if _, ok := r.get(e.Column)[e.Target]; !ok {
 			found.add(Membership, "%s: %s lacks %s", r, e.Column, c.describe(e.Target))
+		}
+	}
+	for e := range c.forbiddenEdges[r.uuid] {
+		if _, ok := r.get(e.Column)[e.Target]; ok {
+			found.add(Membership, "%s: %s must not contain %s", r, e.Column, e.Target)
 		}
 	}
 	for column, elements := range r.columns {

@@ -150,6 +150,7 @@ func (c *checker) checkResource(key resourceKey) {
 	c.setFindings(key, found)
 
 	f := &fragment{edges: translated.Edges}
+	f.addMemberMACs(view, r)
 	for _, translatedRow := range translated.Rows {
 		f.rows = append(f.rows, convertRow(translatedRow))
 	}
@@ -174,9 +175,10 @@ func sharesRow(v model.View, r *model.Resource, claim model.Claim) bool {
 
 // fragment holds the expected rows of one resource, and the reads that its checks depend on.
 type fragment struct {
-	rows  []*row
-	edges []nbdb.Edge
-	reads []readKey
+	rows           []*row
+	edges          []nbdb.Edge
+	forbiddenEdges []nbdb.Edge
+	reads          []readKey
 }
 
 // indexFragment adds a resource's fragment to the indexes, or removes it.
@@ -188,6 +190,10 @@ func (c *checker) indexFragment(key resourceKey, present bool) {
 	}
 	for i, e := range f.edges {
 		c.wantEdges.set(e.From, &f.edges[i], present)
+		c.dirty[e.From] = true
+	}
+	for i, e := range f.forbiddenEdges {
+		c.forbiddenEdges.set(e.From, &f.forbiddenEdges[i], present)
 		c.dirty[e.From] = true
 	}
 	for _, read := range f.reads {

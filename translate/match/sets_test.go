@@ -9,16 +9,20 @@ import (
 
 func TestSetsResolveReferences(t *testing.T) {
 	sets := &Sets{
-		Addresses: map[string][]netip.Prefix{"a.b_ip4": {netip.MustParsePrefix("10.0.0.0/24")}, "empty": nil},
+		Addresses: map[string][]netip.Prefix{"a.b_ip4": {netip.MustParsePrefix("10.0.0.0/24")}, "empty": nil, "macs": nil},
+		MACs:      map[string][][6]byte{"macs": {{2, 0, 0, 0, 0, 1}}},
 		Ports:     map[string]map[string]bool{"g": {"p": true}},
 	}
 	p := Packet{EthType: 0x800, Inport: "p", Src: netip.MustParseAddr("10.0.0.1"), Dst: netip.MustParseAddr("10.0.1.1")}
+	p.EthSrc = [6]byte{2, 0, 0, 0, 0, 1}
 	for text, want := range map[string]bool{
 		`ip4.src == $a.b_ip4`:           true,
 		`ip4.dst == $a.b_ip4`:           false,
 		`ip4.dst != $a.b_ip4`:           true,
 		`ip4.dst == {10.0.1.1, $empty}`: true,
 		`eth.dst == $empty`:             false,
+		`eth.src == $macs`:              true,
+		`eth.dst == $macs`:              false,
 		`inport == {"q", @g}`:           true,
 		`outport == @g`:                 false,
 	} {

@@ -30,7 +30,7 @@
 //	Peering          peering.go, peering_change.go
 //	PortForward      port_forward.go
 //	Route            route.go
-//	SecurityGroup    security_group.go, security_group_limits.go, member_limits.go
+//	SecurityGroup    security_group.go, security_group_limits.go, member_limits.go, member_mac.go
 //	Tier             tier.go, dhcp.go, dhcp_routes.go, dhcp_size.go, slaac.go
 //	VirtualIP        virtual_ip.go
 //	VPC              vpc.go

@@ -1,5 +1,5 @@
 // Package plan turns requested changes into guarded transactions. It is the only
-// planner, and it never writes. Of the resource kinds, it knows only the VPC and the links between VPCs.
+// planner, and it never writes. Of the resource kinds, it knows only the VPC, the links between VPCs, and the MACs of members.
 //
 // Build applies mutations to a copy of a snapshot, allocates, validates and
 // authorizes (resolve.go); translates the affected resources (compare.go); reads

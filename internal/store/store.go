@@ -1,5 +1,5 @@
 // Package store keeps resources in the northbound database, and turns reads into
-// the preconditions of optimistic transactions. It knows no resource kind.
+// the preconditions of optimistic transactions. Only member_mac.go depends on specific resource kinds.
 //
 // Everything is stored as entries, which are rows of Table. A record is the entry
 // with a resource's spec. A claim is an entry that reserves a unique value, such as

@@ -88,11 +88,11 @@ func (w *wireLab) testReleasedMember(t *testing.T) {
 
 	t.Run("UnboundOnTheHost", func(t *testing.T) {
 		r.bindLeaver(t, vpc+leaverYAML(memberFields))
+		defer func() { require.NoError(t, r.leaver.SetInterfaceID(t.Context(), r.leaver.port)) }()
 		require.Zero(t, r.countLeakedPackets(t, "", func() {
 			require.NoError(t, r.leaver.SetInterfaceID(t.Context(), "other"))
 			r.waitForBinding(t, "chassis=[]")
 		}))
-		require.NoError(t, r.leaver.SetInterfaceID(t.Context(), r.leaver.port))
 	})
 
 	t.Run("MACIsReusedWithoutGroups", func(t *testing.T) {

@@ -45,8 +45,8 @@ func (sp *scopePlanner) listExpectedMACs(tier model.ID, stored *nbdb.AddressSet)
 		return stored.Addresses // the row is newer than the snapshot, so a difference would not prove drift
 	}
 	macs := sp.snap.ListMemberMACs(tier)
-	if stored != nil && sp.keepsUnreadableAttachment() {
-		macs = append(macs, stored.Addresses...) // any of them may belong to that attachment
+	if stored != nil && sp.keepsUnreadableRuntime() {
+		macs = append(macs, stored.Addresses...) // any of them may belong to that resource
 		slices.Sort(macs)
 		macs = slices.Compact(macs)
 	}
@@ -56,11 +56,12 @@ func (sp *scopePlanner) listExpectedMACs(tier model.ID, stored *nbdb.AddressSet)
 	return macs
 }
 
-// keepsUnreadableAttachment reports whether the scope has an attachment without a readable record that the plan does not delete.
-func (sp *scopePlanner) keepsUnreadableAttachment() bool {
+// keepsUnreadableRuntime reports whether the scope has a Runtime resource, such as an attachment,
+// whose record is unreadable and which the plan does not delete.
+func (sp *scopePlanner) keepsUnreadableRuntime() bool {
 	for id := range sp.findUnreadable() {
 		isDeleted := sp.planner.changes[id] != nil && sp.planner.changes[id].after == nil
-		if id.Kind == model.KindAttachment && !isDeleted {
+		if id.Kind.Lifecycle() == model.Runtime && !isDeleted {
 			return true
 		}
 	}
@@ -69,12 +70,8 @@ func (sp *scopePlanner) keepsUnreadableAttachment() bool {
 
 // findMemberMACs returns the set of member MACs in a fragment of a tier. It returns nil for other kinds.
 func (p *planner) findMemberMACs(c *change, fragment nbdb.Fragment) *nbdb.AddressSet {
-	if c.id.Kind != model.KindTier {
-		return nil
-	}
-	uuid := translate.MemberMACsUUID(p.snap.Owner(), c.id)
 	for _, row := range fragment.Rows {
-		if set, ok := row.(*nbdb.AddressSet); ok && set.UUID == uuid {
+		if set, ok := row.(*nbdb.AddressSet); ok && set.UUID == translate.MemberMACsUUID(p.snap.Owner(), c.id) {
 			return set
 		}
 	}

@@ -350,6 +350,7 @@ func (s *AttachmentSpec) disruptions(t Transition) []Disruption {
 	}
 	old := t.Old.Spec.(*AttachmentSpec)
 	found := t.listEgressLeak(old)
+	found = append(found, t.listRemoval()...)
 	found = append(found, t.listAttachmentCutoffs()...)
 	if t.New == nil {
 		return found

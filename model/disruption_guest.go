@@ -175,6 +175,17 @@ func (g guest) leaseTime(family IPFamily) time.Duration {
 	return time.Duration(dhcp.LeaseTime) * time.Second
 }
 
+// listRemoval reports that a running guest loses its attachment, or that the attachment is disabled.
+func (t Transition) listRemoval() (found []Disruption) {
+	switch successor := t.findSuccessor(t.Old); {
+	case successor == nil:
+		found = append(found, t.warn("", noFix, "the deletion disconnects the running guest"))
+	case !successor.Spec.(*AttachmentSpec).IsEnabled():
+		found = append(found, t.warn("spec.enabled", noFix, "the running guest is disconnected until the attachment is enabled again"))
+	}
+	return t.keepIfRunning(found, t.Old)
+}
+
 // listAttachmentCutoffs returns the effects of an attachment's own fields on its guest.
 func (t Transition) listAttachmentCutoffs() []Disruption {
 	guests := t.listGuests(t.Old)
@@ -183,7 +194,7 @@ func (t Transition) listAttachmentCutoffs() []Disruption {
 	}
 	g := guests[0]
 	t.New = t.findSuccessor(t.Old) // the subject of the warnings
-	return append(t.listDisconnections(g), t.listCutoffs(guests, t.describeAddressChange(g))...)
+	return append(t.listDisconnections(g), t.listCutoffs(guests, t.describeAddressChange(g), t.describeTargetChange())...)
 }
 
 // listDisconnections returns the changes after which OVN no longer recognizes the guest's interface.
@@ -195,12 +206,17 @@ func (t Transition) listDisconnections(g guest) []Disruption {
 			"on its hypervisor, run ovs-vsctl set Interface NAME external_ids:iface-id="+g.new.InterfaceID,
 			"the running guest is disconnected until its interface has the new ID"))
 	}
-	staysPinned := g.old.Chassis != "" && g.new.Chassis != ""
-	if staysPinned && g.new.Chassis != g.old.Chassis && g.new.Chassis != g.old.MigratingTo {
+	if g.old.isMovedWithoutMigration(g.new) {
 		found = append(found, t.warn("spec.chassis", "for a live migration, set spec.migratingTo instead",
-			"the running guest is disconnected until it runs on %s", g.new.Chassis))
+			"the running guest is disconnected unless it runs on %s", g.new.Chassis))
 	}
 	return t.keepIfRunning(found, g.attachment)
+}
+
+// isMovedWithoutMigration reports whether the next version of an attachment requires a chassis that this version
+// does not name. A plan does not know where the guest runs, so the guest may be on that chassis already.
+func (s *AttachmentSpec) isMovedWithoutMigration(next *AttachmentSpec) bool {
+	return next.Chassis != "" && next.Chassis != s.Chassis && next.Chassis != s.MigratingTo
 }
 
 func (t Transition) describeAddressChange(g guest) cutoff {
@@ -221,17 +237,50 @@ func (t Transition) describeAddressChange(g guest) cutoff {
 		details: []any{joinValues(lost)},
 		fix:     fix,
 		measure: func(g guest, family IPFamily) time.Duration {
-			addr := family.findFirst(lost)
-			if !addr.IsValid() {
+			if !slices.ContainsFunc(lost, family.contains) {
 				return unaffected
 			}
+			losesStatic := slices.ContainsFunc(lost, func(addr netip.Addr) bool { return family.contains(addr) && !isLeased(addr) })
 			getsNewLease := g.after.DHCP.IsEnabled() && slices.ContainsFunc(g.new.Addresses, family.contains)
-			if !isLeased(addr) || !getsNewLease {
+			if losesStatic || !getsNewLease {
 				return forever
 			}
 			return g.leaseTime(family)
 		},
 	}
+}
+
+// describeTargetChange covers a guest whose old address keeps working, but is no longer the first of its family.
+// Floating IPs and services then send to an address that the guest does not have yet.
+func (t Transition) describeTargetChange() cutoff {
+	return cutoff{
+		field:   "spec.addresses",
+		problem: "the new first address cuts off %s from its floating IP, port forwards or load balancers",
+		fix:     restartInterface,
+		measure: func(g guest, family IPFamily) time.Duration {
+			target := family.findFirst(g.new.Addresses)
+			isNew := target.IsValid() && !slices.Contains(g.old.Addresses, target)
+			if !isNew || slices.ContainsFunc(t.listLostAddresses(g), family.contains) || !t.receivesTraffic(target) {
+				return unaffected
+			}
+			return g.leaseTime(family)
+		},
+	}
+}
+
+// receivesTraffic reports whether a floating IP or a service leads to an address of the attachment after the plan.
+func (t Transition) receivesTraffic(addr netip.Addr) bool {
+	isTarget := func(b Backend) bool { return b.Address == addr }
+	for _, user := range t.After.Referrers(t.New.ID(), IndexAll) {
+		if user.Kind == KindFloatingIP {
+			if target := FloatingTargetOf(t.After, user); target != nil && target.Address == addr {
+				return true
+			}
+		} else if service := ServiceOf(t.After, user); service != nil && slices.ContainsFunc(service.Backends, isTarget) {
+			return true
+		}
+	}
+	return false
 }
 
 // listLostAddresses returns the addresses that the guest can no longer use. An address that the attachment

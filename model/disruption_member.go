@@ -10,15 +10,16 @@ func (t Transition) listEgressLeak(old *AttachmentSpec) []Disruption {
 		return nil
 	}
 	field, isReleased := t.findPortRelease(old)
-	if !isReleased || !t.isRunning(t.Old) {
+	if !isReleased {
 		return nil
 	}
 	for _, use := range ListMACUses(t.Old) {
 		// A guest that leaves its last group has no rules left to bypass.
 		if _, other := findMACUsers(t.After, use.Tier, use.MAC); other != nil && other.ID() != t.Old.ID() {
-			return []Disruption{t.warn(field, "first stop the guest",
+			leak := t.warn(field, "first stop the guest",
 				"while its port is released, the running guest can bypass the egress rules of its security groups "+
-					"with the MAC %s, because %s uses that MAC and is in no group", use.MAC, other.ID())}
+					"with the MAC %s, because %s uses that MAC and is in no group", use.MAC, other.ID())
+			return t.keepIfRunning([]Disruption{leak}, t.Old)
 		}
 	}
 	return nil
@@ -40,13 +41,12 @@ func (t Transition) findPortRelease(old *AttachmentSpec) (field string, isReleas
 		return "", t.After.Get(t.Old.siblingID(KindTier, old.Tier)) != nil
 	}
 	s := t.New.Spec.(*AttachmentSpec)
-	staysPinned := old.Chassis != "" && s.Chassis != ""
 	switch {
 	case s.InterfaceID != old.InterfaceID:
 		return "spec.interfaceID", true
 	case s.Addresses[0] != old.Addresses[0]: // the first address identifies the port's row
 		return "spec.addresses", true
-	case staysPinned && s.Chassis != old.Chassis && s.Chassis != old.MigratingTo:
+	case old.isMovedWithoutMigration(s):
 		return "spec.chassis", true
 	}
 	return "", false

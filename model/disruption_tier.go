@@ -52,7 +52,7 @@ func (s *TierSpec) disruptions(t Transition) []Disruption {
 		},
 		cutoff{
 			field:     "spec.dhcp.dnsServers",
-			problem:   "no DNS server is announced any more, so %s will be cut off from DNS",
+			problem:   "no usable DNS server is announced any more, so %s will be cut off from DNS",
 			fix:       "set spec.dhcp.dnsServers, or configure a server in each guest",
 			isDelayed: true,
 			measure:   t.measureLostDNSServers,
@@ -173,21 +173,28 @@ func (s *TierSpec) routedIPv4() *netipx.IPSet {
 
 func (t Transition) measureLostDNSServers(g guest, family IPFamily) time.Duration {
 	hadServer := slices.ContainsFunc(g.before.DHCP.DNSServers, family.contains)
-	if !g.renewsLease(family) || !hadServer || len(g.after.DHCP.DNSServers) > 0 {
+	if !g.renewsLease(family) || !hadServer || slices.ContainsFunc(g.after.DHCP.DNSServers, g.hasFamilyOf) {
 		return unaffected
 	}
 	// The VPC warns about the loss of its resolver, and a gateway about its deletion.
 	gateway := PublicGateway(t.Before, g.attachment.Scope())
 	losesGateway := gateway != nil && t.losesGateway(gateway.Metadata.Name)
-	if losesGateway || !g.before.hasExternalDNSServer() {
+	if losesGateway || !g.canUseExternalDNSServer(g.before) {
 		return unaffected
 	}
 	return g.leaseTime(family)
 }
 
-// hasExternalDNSServer reports whether the tier announces a server other than the VPC's resolver.
-func (s *TierSpec) hasExternalDNSServer() bool {
-	return slices.ContainsFunc(s.DHCP.DNSServers, func(addr netip.Addr) bool { return !slices.Contains(ResolverAddresses(), addr) })
+// hasFamilyOf reports whether the guest has an address of the same IP family as addr before the plan.
+func (g guest) hasFamilyOf(addr netip.Addr) bool {
+	return slices.ContainsFunc(g.old.Addresses, familyOf(addr).contains)
+}
+
+// canUseExternalDNSServer reports whether a tier announces a server other than the VPC's resolver, in a family of the guest.
+func (g guest) canUseExternalDNSServer(tier *TierSpec) bool {
+	return slices.ContainsFunc(tier.DHCP.DNSServers, func(addr netip.Addr) bool {
+		return g.hasFamilyOf(addr) && !slices.Contains(ResolverAddresses(), addr)
+	})
 }
 
 func (s *VPCSpec) disruptions(t Transition) []Disruption {
@@ -244,9 +251,9 @@ func (g guest) usesResolver(family IPFamily) bool {
 
 func (g guest) measureLostResolver(family IPFamily) time.Duration {
 	switch {
-	case !g.usesResolver(family) || g.before.hasExternalDNSServer():
+	case !g.usesResolver(family) || g.canUseExternalDNSServer(g.before):
 		return unaffected
-	case !g.after.hasExternalDNSServer():
+	case !g.canUseExternalDNSServer(g.after):
 		return forever
 	}
 	return g.leaseTime(family)

@@ -134,23 +134,24 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 	published := shop + running + floatingIP("f", address12, "attachment: a") + floatingIP("held") + portForward("p", "22", "b") +
 		publicBalancer("b", address13, "backends: [b]") + virtualIP("v", "db", "sql") + floatingIP("virtual", "virtualIP: v")
+	const disconnects = "the deletion disconnects the running guest"
 	f := newFixture(t, "")
 	for resource, want := range map[string][]string{
 		"FloatingIP f":    {"FloatingIP shop/f: 203.0.113.12 no longer leads to Attachment shop/a"},
 		"FloatingIP held": nil,
 		"PortForward p":   nil,
 		"LoadBalancer b":  {"established tcp connections to 203.0.113.13 on port 80"},
-		"Attachment a":    {"FloatingIP shop/f: spec.attachment: 203.0.113.12 no longer leads"},
-		"Attachment b":    {"LoadBalancer shop/b: .*removed backend 10.0.1.12"},
-		"Tier db":         {"FloatingIP shop/virtual: spec.virtualIP: .* no longer leads to VirtualIP shop/v"},
+		"Attachment a":    {disconnects, "FloatingIP shop/f: spec.attachment: 203.0.113.12 no longer leads"},
+		"Attachment b":    {disconnects, "LoadBalancer shop/b: .*removed backend 10.0.1.12"},
+		"Tier db":         {disconnects, "FloatingIP shop/virtual: spec.virtualIP: .* no longer leads to VirtualIP shop/v"},
 		"Gateway g":       {"Gateway shop/g: the deletion breaks all connections", "2001:db8::10 is released"},
-		"VPC shop":        {"Gateway shop/g: the deletion breaks all connections", "2001:db8::10 is released"},
+		"VPC shop":        {disconnects, disconnects, disconnects, "Gateway shop/g: the deletion breaks all connections", "2001:db8::10 is released"},
 	} {
 		f.run(resource, "", func(t *testing.T, f *fixture) {
 			requireDisruptions(t, f.apply(published).Diagnostics)
 			dryRun, err := f.dryRun().Delete(f.ctx, []model.ID{id(resource)}, true, api.WaitNone)
 			require.NoError(t, err)
-			require.NotRegexp(t, "connections", dryRun.Diagnostics.String(), "all guests are down")
+			require.NotRegexp(t, "connections|disconnects", dryRun.Diagnostics.String(), "all guests are down")
 			f.setPortsUp(true)
 			result, err := f.Delete(f.ctx, []model.ID{id(resource)}, true, api.WaitNone)
 			require.NoError(t, err)
@@ -188,22 +189,22 @@ func TestReleasingAMemberWithASharedMACCausesAWarning(t *testing.T) {
 		isDown                  bool
 		want                    []string
 	}{
-		"deletion":          {stored: guest(closed), deleted: "Attachment a", want: []string{warning}},
-		"deletion of group": {stored: guest(closed), deleted: "SecurityGroup closed", want: []string{"Attachment shop/a: .*" + warning}},
-		"deletion of tier":  {stored: guest(closed), deleted: "Tier app"},
+		"deletion":          {stored: guest(closed), deleted: "Attachment a", want: []string{warning, "disconnects"}},
+		"deletion of group": {stored: guest(closed), deleted: "SecurityGroup closed", want: []string{"Attachment shop/a: .*" + warning, "disconnects"}},
+		"deletion of tier":  {stored: guest(closed), deleted: "Tier app", want: []string{"disconnects"}},
 		"stopped guest":     {stored: guest(closed), deleted: "Attachment a", isDown: true},
 		"disabled guest":    {stored: guest(closed, "enabled: false"), deleted: "Attachment a"},
-		"no member":         {stored: guest(allowsShared), deleted: "Attachment a"},
-		"no shared MAC":     {stored: guest(inGroup), deleted: "Attachment a"},
-		"open egress":       {stored: guest("securityGroups: [closed, open]", allowsShared), deleted: "Attachment a"},
+		"no member":         {stored: guest(allowsShared), deleted: "Attachment a", want: []string{"disconnects"}},
+		"no shared MAC":     {stored: guest(inGroup), deleted: "Attachment a", want: []string{"disconnects"}},
+		"open egress":       {stored: guest("securityGroups: [closed, open]", allowsShared), deleted: "Attachment a", want: []string{"disconnects"}},
 
 		"interface ID": {stored: guest(closed), change: guest(closed, "interfaceID: other"), want: []string{"spec.interfaceID: .*" + warning, "disconnected"}},
 		"address":      {stored: guest(closed), change: guest(closed, "addresses: [10.0.1.99]"), want: []string{"spec.addresses: .*" + warning, "cuts off"}},
 		"chassis":      {stored: guest(closed, "chassis: a"), change: guest(closed, "chassis: b"), want: []string{"spec.chassis: .*" + warning, "disconnected"}},
-		"pinning":      {stored: guest(closed), change: guest(closed, "chassis: a")},
+		"pinning":      {stored: guest(closed), change: guest(closed, "chassis: a"), want: []string{warning, "disconnected"}},
 		"unpinning":    {stored: guest(closed, "chassis: a"), change: guest(closed)},
 		"migration":    {stored: guest(closed, "chassis: a, migratingTo: b"), change: guest(closed, "chassis: b")},
-		"disabling":    {stored: guest(closed, "chassis: a"), change: guest(closed, "chassis: a, enabled: false")},
+		"disabling":    {stored: guest(closed, "chassis: a"), change: guest(closed, "chassis: a, enabled: false"), want: []string{"disconnected"}},
 	} {
 		f.run(name, "", func(t *testing.T, f *fixture) {
 			f.apply(shop + groups + c.stored + peer)

@@ -103,6 +103,7 @@ func TestEditReportsOutcomeForEachKind(t *testing.T) {
 					require.Equal(t, i > 0, edited.Existed)
 					require.Equal(t, []string{action + id.String()}, changesOf(edited.Result))
 					result := edited.Result.VPCs[0]
+					result.ReachSkipped = "" // only some kinds can affect traffic
 					require.Equal(t, api.VPCResult{VPC: id.Scope(), Changes: result.Changes, Planned: 1, Committed: 1, Done: true}, result)
 					require.EqualValues(t, 1, f.db.committed.Load())
 				}

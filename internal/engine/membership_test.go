@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -93,7 +94,11 @@ func TestDeletingGroupsLeavesNoMemberUnfiltered(t *testing.T) {
 	f.requireConsistent()
 	require.NoError(t, f.tryPrune(shop), "groups that refer to each other can be deleted together")
 	// Both tiers had members, so each keeps an address set and an ACL row for their MACs.
-	require.Len(t, f.rows(translate.Tables()...), len(without)+2*2)
+	rows := f.rows(translate.Tables()...)
+	require.Len(t, rows, len(without)+2*2)
+	for _, row := range without {
+		require.True(t, slices.ContainsFunc(rows, func(other nbdb.Row) bool { return other.ID() == row.ID() }), "%v", row.IDs())
+	}
 	f.requireConsistent()
 }
 

@@ -87,7 +87,10 @@ func listGuestChanges() map[string]guestChange {
 		"hostname":       {change: guest("hostname: other"), want: harmless},
 		"interface ID":   {change: guest("interfaceID: other"), want: "spec.interfaceID: .*iface-id=other"},
 		"ID of a tap":    {stored: guest(tap), change: guest(tap, "interfaceID: other"), want: harmless},
-		"chassis":        {stored: guest("chassis: a"), change: guest("chassis: b"), want: "disconnected until it runs on b"},
+		"chassis":        {stored: guest("chassis: a"), change: guest("chassis: b"), want: "disconnected unless it runs on b"},
+		"first chassis":  {change: guest("chassis: b"), want: "disconnected unless it runs on b"},
+		"disabling":      {change: guest("enabled: false"), want: "spec.enabled: .*disconnected until the attachment is enabled"},
+		"second address": {stored: guest(`addresses: [10.0.1.11, 10.0.1.31, "fd00:0:0:1::11"]`), change: guest(newAddresses), want: "IPv4 indefinitely,"},
 
 		"gateway": {change: leasingTier("", moved), options: "router server_id",
 			want: "Tier shop/app: spec.gateways: giving up the gateway 10.0.1.1 cuts off 2 running guests from other networks: " +
@@ -123,6 +126,8 @@ func listGuestChanges() map[string]guestChange {
 			options: "rdnss", want: harmless},
 		"no DNS servers": {stored: leasingTier(ownServer), change: leasingTier(""), options: "dns_server",
 			want: "2 running guests will be cut off from DNS: IPv4 within 1h "},
+		"only IPv6 servers": {stored: leasingTier(ownServer), change: leasingTier(`dnsServers: ["2620:fe::9"]`),
+			want: "1 running guest will be cut off from DNS: IPv4 within 1h "},
 		"no upstream servers": {stored: upstream(ownServer), change: upstream(""), want: "Tier shop/app: .* cut off from DNS: IPv4 within 1h "},
 		"domain of the tier":  {stored: leasingTier("domain: old"), change: leasingTier("domain: new"), options: "domain_search", want: harmless},
 		"first resolver":      {stored: upstream(ownServer), change: leasingVPC(withResolver), want: harmless},
@@ -221,6 +226,15 @@ func TestGuestThatPassesToAnotherTierCausesAWarning(t *testing.T) {
 			requireDisruptions(t, result.Diagnostics, c.want...)
 		})
 	}
+}
+
+func TestNewFirstAddressOfABackendCausesAWarning(t *testing.T) {
+	f := newFixture(t, leasing+document("LoadBalancer l", "scheme: internal, tier: app, listeners: [{port: 80}], backends: [a]"))
+	change := attachment("a", "app", `addresses: [10.0.1.21, 10.0.1.11, "fd00:0:0:1::11"]`)
+	requireDisruptions(t, f.plan(change).Diagnostics)
+	f.setPortsUp(true)
+	requireDisruptions(t, f.plan(change).Diagnostics,
+		"removed backend 10.0.1.11", "the new first address cuts off 1 running guest .*: IPv4 for up to 1h ")
 }
 
 func TestRenumberingManyGuestsCausesOneWarning(t *testing.T) {

@@ -2,18 +2,15 @@ package cli
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 var errDeclined = errors.New("canceled: nothing was changed")
@@ -35,7 +32,7 @@ func (w *writeCommand) isInteractive() bool {
 }
 
 // askApproval shows a planned change and returns nil if the user answers yes, or if the question is empty.
-func (w *writeCommand) askApproval(ctx context.Context, b backend, planned *api.Result, question string) error {
+func (w *writeCommand) askApproval(planned *api.Result, question string) error {
 	if question == "" {
 		return nil
 	}
@@ -43,9 +40,6 @@ func (w *writeCommand) askApproval(ctx context.Context, b backend, planned *api.
 	defer resume()
 	printer := &view.Printer{Out: bufio.NewWriter(w.app.terminal), Err: w.app.terminal, Color: w.app.printer.Color}
 	printer.PrintPlannedResult(planned)
-	if warning := describeActiveDeletions(ctx, b, planned); warning != "" {
-		printer.Printf("%s\n", warning)
-	}
 	printer.Printf("%s [y/N] ", question)
 	if err := printer.Out.Flush(); err != nil {
 		return fmt.Errorf("showing the plan: %w", err)
@@ -75,30 +69,4 @@ func listDeletions(result *api.Result) (ids []model.ID) {
 		}
 	}
 	return ids
-}
-
-// describeActiveDeletions returns a warning if a change deletes attachments that are up, and "" otherwise.
-func describeActiveDeletions(ctx context.Context, b backend, planned *api.Result) string {
-	deleted, vpcs := map[model.ID]bool{}, map[string]bool{}
-	for _, id := range listDeletions(planned) {
-		if id.Kind == model.KindAttachment {
-			deleted[id], vpcs[id.VPC] = true, true
-		}
-	}
-	var up []string
-	for _, vpc := range slices.Sorted(maps.Keys(vpcs)) {
-		objects, err := b.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: vpc})
-		if err != nil {
-			return fmt.Sprintf("warning: cannot check whether the attachments to delete are up: %v", err)
-		}
-		for _, o := range objects {
-			if status, ok := o.Status.(*model.AttachmentStatus); ok && deleted[o.Resource.ID()] && status.Up != nil && *status.Up {
-				up = append(up, qualifiedName(o.Resource.ID()))
-			}
-		}
-	}
-	if len(up) == 0 {
-		return ""
-	}
-	return "warning: these attachments are up, and their guests will be disconnected: " + diag.Abbreviate(up)
 }

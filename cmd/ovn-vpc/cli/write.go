@@ -123,7 +123,7 @@ func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Resul
 		options.DryRun = true
 		planned, err := c.executeWith(ctx, b, options)
 		if err == nil {
-			err = w.askApproval(ctx, b, planned, c.ask(planned))
+			err = w.askApproval(planned, c.ask(planned))
 		}
 		if err != nil {
 			return nil, err
@@ -137,11 +137,6 @@ func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Resul
 		defer cancel()
 	}
 	result, err := c.executeWith(ctx, b, options)
-	if err == nil && options.DryRun {
-		if warning := describeActiveDeletions(ctx, b, result); warning != "" {
-			w.app.printer.Noticef("%s", warning)
-		}
-	}
 	return result, w.app.reportResult(result, err)
 }
 

@@ -143,6 +143,47 @@ func TestReplacementOpensNothingThatThePlanHasNotShown(t *testing.T) {
 	i.requireInGroup()
 }
 
+func TestRenamedMemberDoesNotLoseIgnoredGroups(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	hcl := edit(t, ignoring(t, "[]", "[security_groups]"), `acl   = "web"`, `acl = "default-allow"`)
+	w.apply(hcl)
+	i.joinGroup()
+	require.Contains(t, w.fail(edit(t, hcl, `name        = "vm"`, `name = "renamed"`), "plan"), "resets attributes in ignore_changes")
+}
+
+func TestMovingResourceToAnotherVPCShowsBothVPCs(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	i.cli("", "create", "externalnetwork", "public", "--set=physicalNetwork=p", "--set=cidrs=203.0.113.0/24", "--set=chassis=a,b")
+	for _, vpc := range []string{"first", "second"} {
+		i.cli("", "create", "vpc", vpc, "--set=cidrs=10.0.0.0/16")
+		i.cli("", "create", "tier", vpc+"/web", "--set=cidrs=10.0.1.0/24", "--set=acl=default-allow")
+		i.cli("", "create", "gateway", vpc+"/internet", "--set=network=public")
+	}
+	const route = `
+resource "ovnvpc_route" "blocked" {
+  vpc         = "first"
+  name        = "blocked"
+  destination = "198.51.100.0/24"
+  blackhole   = true
+}`
+	w := i.newWorkspace()
+	w.apply(route)
+	const opened = "Deleting Route first/blocked changes the traffic of VPC first"
+	moved := edit(t, route, "first", "second")
+	out := w.preview(moved)
+	require.Contains(t, out, opened)
+	require.Contains(t, out, "+ web -> outside all to 198.51.100.0/24")
+	require.Contains(t, out, "- web -> outside all to 198.51.100.0/24")
+
+	w.expect(0, "plan", "-out=saved")
+	require.Contains(t, w.expect(0, "apply", "saved"), opened)
+}
+
 const stalePlanMessage = "it has changed since the state was refreshed"
 
 func TestStalePlanDoesNotUndoChangeOfSeparateResource(t *testing.T) {

@@ -51,8 +51,11 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 		change.replacing = r.listReplacingPaths(config, prior)
 	}
 	if len(change.replacing) > 0 { // OpenTofu plans the new resource in a second call, but discards the warnings of that
-		p.prior = nil
 		p.predecessor = identify(r.root.kind, prior)
+		if !isInSameVPC(p.predecessor, identify(r.root.kind, config)) { // one preview cannot have both the deletion and the creation
+			p.reportDeletion(ctx)
+		}
+		p.prior = nil
 	}
 
 	p.planned = r.plan(config, p.prior)
@@ -73,7 +76,7 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 	return change
 }
 
-// checkReplacement adds an error if a replacement changes traffic that its preview has not shown.
+// checkReplacement adds an error if the traffic of a replacement differs from its preview.
 //
 // OpenTofu plans a replacement twice. It shows the warnings of the first plan, to which ignore_changes applies.
 // But it creates the resource from the second plan, which has the configuration as it is written and can report only errors.
@@ -81,13 +84,22 @@ func (r *kindResource) checkReplacement(ctx context.Context, first plannedChange
 	if isEqual(config, first.config) {
 		return
 	}
-	for _, d := range r.planChange(ctx, config, first.prior).diagnostics {
-		if strings.Contains(d.Summary(), changesTraffic) && !first.diagnostics.Contains(d) {
-			out.AddError("Replacing "+identify(r.root.kind, config).String()+" resets attributes in ignore_changes",
-				"A new resource gets the configured values, and the plan cannot preview them. Copy the present values into "+
-					"the configuration, or remove ignore_changes for this apply. The configured values have this effect:\n\n"+d.Detail())
+	traffic := listTraffic(r.planChange(ctx, config, first.prior).diagnostics)
+	if !slices.Equal(traffic, listTraffic(first.diagnostics)) {
+		out.AddError("Replacing "+identify(r.root.kind, config).String()+" resets attributes in ignore_changes",
+			"A new resource gets the configured values, which allow other traffic than the present ones. Copy the present values into "+
+				"the configuration, or remove ignore_changes for this apply.\n\n"+strings.Join(traffic, "\n"))
+	}
+}
+
+// listTraffic returns the text of the warnings about traffic.
+func listTraffic(diagnostics tfdiag.Diagnostics) (texts []string) {
+	for _, d := range diagnostics {
+		if strings.Contains(d.Summary(), changesTraffic) {
+			texts = append(texts, d.Detail())
 		}
 	}
+	return texts
 }
 
 // isOnlyRespelled reports whether a configuration differs from the state in nothing but its spelling, as after an import.
@@ -147,9 +159,7 @@ func (r *kindResource) plan(config, prior values) values {
 		if slices.Contains(replaced, o.id) {
 			before = nil
 		}
-		if o.values != nil {
-			planned[mapKeyOf(o.kind)].(values)[o.id.Name] = o.plan(o.id, o.values, before)
-		}
+		planned[mapKeyOf(o.kind)].(values)[o.id.Name] = o.plan(o.id, o.values, before)
 	}
 	return planned
 }
@@ -167,7 +177,7 @@ func (r *kindResource) withoutMembers(v values) values {
 func (r *kindResource) listReplacedMembers(config, prior values) (ids []model.ID) {
 	for _, o := range r.listObjects(config)[1:] {
 		before := findMember(prior, o.id)
-		if before != nil && o.values != nil && len(o.listReplacing(o.values, before)) > 0 {
+		if before != nil && len(o.listReplacing(o.values, before)) > 0 {
 			ids = append(ids, o.id)
 		}
 	}

@@ -85,7 +85,7 @@ func (p *preview) report(ctx context.Context, config values) {
 	if isVPC && !p.prepareVPC(ctx, replaced, &options) {
 		return
 	}
-	if p.predecessor.VPC != "" && p.predecessor.VPC == p.id().VPC {
+	if isInSameVPC(p.predecessor, p.id()) {
 		options.Delete = []model.ID{p.predecessor}
 		replaced = options.Delete
 	}
@@ -101,6 +101,8 @@ func (p *preview) report(ctx context.Context, config values) {
 			"The server rejects the change as things are now:\n\n%s\n\n%s", describeError(err), notChecked))
 	}
 }
+
+func isInSameVPC(a, b model.ID) bool { return a.VPC != "" && a.VPC == b.VPC }
 
 // warnOfUnknownValues warns about each VPC, and once about each other kind.
 func (p *preview) warnOfUnknownValues() {
@@ -134,9 +136,7 @@ func (p *preview) reportDeletion(ctx context.Context) {
 	}
 	if err == nil {
 		p.resource.report(p.diagnostics, p.prior, result.Diagnostics)
-		for _, part := range result.VPCs {
-			p.reportImpacts("Deleting "+id.String(), part.Impacts())
-		}
+		reportImpacts(p.diagnostics, "Deleting "+id.String(), result.Impacts())
 	}
 }
 
@@ -205,15 +205,15 @@ func (p *preview) reportPlan(plan *api.Plan, isIncomplete bool) {
 		p.resource.report(p.diagnostics, p.planned, diag.Diagnostics{d})
 	}
 	for _, part := range plan.VPCs {
-		p.reportImpacts(p.describeChange(), part.Impacts())
+		reportImpacts(p.diagnostics, p.describeChange(), part.Impacts())
 	}
 }
 
-func (p *preview) reportImpacts(change string, impacts []api.Impact) {
+func reportImpacts(out *tfdiag.Diagnostics, change string, impacts []api.Impact) {
 	for _, impact := range impacts {
 		if text := describeImpact(impact); text != "" {
 			// OpenTofu shows only the first of several warnings with the same summary.
-			p.diagnostics.AddWarning(change+changesTraffic+impact.VPC, text)
+			out.AddWarning(change+changesTraffic+impact.VPC, text)
 		}
 	}
 }

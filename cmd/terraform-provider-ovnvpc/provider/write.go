@@ -307,7 +307,7 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 				ids = append(ids, o.id)
 			}
 		}
-		if result, err = c.Delete(ctx, ids, false, api.WaitNone); client.IsNotFound(err) {
+		if result, err = c.With(api.ChangeOptions{Report: true}).Delete(ctx, ids, false, api.WaitNone); client.IsNotFound(err) {
 			return api.Modified(id)
 		}
 		return err
@@ -320,7 +320,9 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 		r.reportError(&resp.Diagnostics, prior, "Cannot delete "+id.String(), err)
 		return
 	}
+	// OpenTofu does not plan a deletion again during the apply, and the first plan may have had no preview.
 	r.report(&resp.Diagnostics, prior, result.Diagnostics)
+	reportImpacts(&resp.Diagnostics, "Deleting "+id.String(), result.Impacts())
 	if detached := listUpdated(result); len(detached) > 0 {
 		resp.Diagnostics.AddWarning("Deleting "+id.String()+" has changed other resources", fmt.Sprintf(
 			"It was removed from: %s. If it is being replaced, this run adds it again only where the configuration refers to its id. "+

@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  build-tags: [dist, hosts]
+  build-tags: [dist, hosts, provider]
 
 formatters:
   enable: [gofmt]

@@ -1,3 +1,5 @@
+//go:build provider
+
 package conformance_test
 
 import (
@@ -19,11 +21,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// newTofuWriter returns a writeFunc for one site. It applies a configuration with all desired resources.
+// This way needs OpenTofu and the provider, so only "make test-provider" builds it.
+func init() {
+	ways["Provider"] = way{write: newTofuWriter()}
+}
+
+// newTofuWriter returns a writeFunc that applies a configuration with all desired resources.
 func newTofuWriter() writeFunc {
 	var schemas map[string]struct{ Block blockSchema }
 	return func(s *site, c change, _ mode) *outcome {
-		if schemas == nil {
+		if len(s.desired) == 0 { // the first change
 			s.prepareTofu()
 			schemas = s.readResourceSchemas()
 		}
@@ -38,9 +45,7 @@ func newTofuWriter() writeFunc {
 // prepareTofu makes the sandbox's directory a workspace that needs no "tofu init".
 func (s *site) prepareTofu() {
 	providerDir := os.Getenv("OVN_VPC_TEST_PROVIDER_DIR")
-	if providerDir == "" {
-		s.t.Skip("needs OpenTofu and the provider: make test-provider runs this test")
-	}
+	require.NotEmpty(s.t, providerDir, "run make test-provider")
 	s.writeFile("tofurc", fmt.Sprintf("provider_installation {\n  dev_overrides {\n    \"ovn-vpc/ovnvpc\" = %q\n  }\n}\n", providerDir))
 	s.writeFile("providers.tf.json", `{"terraform": {"required_providers": {"ovnvpc": {"source": "ovn-vpc/ovnvpc"}}}}`)
 }

@@ -49,7 +49,7 @@ func TestAllWaysToWriteAgree(t *testing.T) {
 		states = append(states, reference.readState())
 	}
 
-	for name, w := range listWays() {
+	for name, w := range ways {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newSite(t, binary)
@@ -63,6 +63,7 @@ func TestAllWaysToWriteAgree(t *testing.T) {
 				s.recordChange(c)
 				require.Equal(t, states[i], s.readState(), "%s", c)
 			}
+			require.Len(t, s.written, len(model.Kinds()), "the way itself must write every kind")
 		})
 	}
 }
@@ -108,17 +109,14 @@ const (
 	dryRun mode = true
 )
 
-func listWays() map[string]way {
-	return map[string]way{
-		"ApplyViaServer":       {write: applyViaServer, hasDryRun: true},
-		"SavedPlan":            {write: applySavedPlan},
-		"CreatePatchDelete":    {write: runCommands(direct), hasDryRun: true},
-		"CreatePatchViaServer": {write: runCommands(viaServer)},
-		"EditAndACLCommands":   {write: runEdit, hasDryRun: true},
-		"PutDelete":            {write: sendPut, hasDryRun: true},
-		"PostPatchAndRules":    {write: sendPostOrPatch, hasDryRun: true},
-		"Provider":             {write: newTofuWriter()},
-	}
+var ways = map[string]way{
+	"ApplyViaServer":       {write: applyViaServer, hasDryRun: true},
+	"SavedPlan":            {write: applySavedPlan},
+	"CreatePatchDelete":    {write: runCommands(direct), hasDryRun: true},
+	"CreatePatchViaServer": {write: runCommands(viaServer)},
+	"EditAndACLCommands":   {write: runEdit, hasDryRun: true},
+	"PutDelete":            {write: sendPut, hasDryRun: true},
+	"PostPatchAndRules":    {write: sendPostOrPatch, hasDryRun: true},
 }
 
 // change is one entry of testdata/changes.yaml, which describes the fields.
@@ -243,6 +241,8 @@ type site struct {
 	db      *nbdb.Client
 	// desired has the latest accepted change of each resource that exists.
 	desired map[model.ID]change
+	// written has the kinds of the changes that the way could express.
+	written map[model.Kind]bool
 }
 
 // newSite starts no ovn-northd, so that the test decides which guests are running.
@@ -254,15 +254,19 @@ func newSite(t *testing.T, binary string) *site {
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
 	server := program.Serve(t, binary, "--nb", box.NB())
-	return &site{t: t, ctx: ctx, binary: binary, sandbox: box, server: server, db: db, desired: map[model.ID]change{}}
+	return &site{t: t, ctx: ctx, binary: binary, sandbox: box, server: server, db: db,
+		desired: map[model.ID]change{}, written: map[model.Kind]bool{}}
 }
 
 // write makes a change in one way. If that way cannot express the change, it uses a command that can.
 func (s *site) write(write writeFunc, c change, m mode) outcome {
 	o := write(s, c, m)
-	if o == inexpressible && c.Delete == "" {
+	switch {
+	case o != inexpressible:
+		s.written[c.id().Kind] = true
+	case c.Delete == "":
 		o = applyFiles(s, c, m)
-	} else if o == inexpressible {
+	default:
 		o = s.runWrite(direct, m, "", "delete", string(c.id().Kind), qualifiedName(c.id()))
 	}
 	o.normalize(c)

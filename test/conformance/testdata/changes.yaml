@@ -245,6 +245,7 @@
   traffic: "- db -> db[db] all"
 - delete: Attachment shop/db-1
   traffic: "- db[db] -> outside all"
+  warning: the deletion disconnects the running guest
 - delete: SecurityGroup shop/db
 - delete: AddressGroup shop/office
 - delete: Tier shop/db

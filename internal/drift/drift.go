@@ -1,5 +1,5 @@
 // Package drift classifies the differences between records and rows that the
-// planner finds. It knows no resource kind.
+// planner finds. It knows no resource kind, apart from a tier's set of member MACs.
 package drift
 
 import (

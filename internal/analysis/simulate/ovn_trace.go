@@ -50,6 +50,7 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	if !first.Routed && o.Network.switchPorts[first.lastPort] != nil {
 		// A neighbor's security groups must see the real source. The router's port has no port security.
 		p.Inport = toRouter.row.Name
+		p.EthSrc = [6]byte{} // a tier drops a member's MAC on any other port
 		return o.traceVia(p, netip.Addr{})
 	}
 	if !first.Routed || !toRouter.hasRouterMAC(p.EthDst) {

@@ -216,6 +216,9 @@ func (t Transition) listDisconnections(g guest) []Disruption {
 // isMovedWithoutMigration reports whether the next version of an attachment requires a chassis that this version
 // does not name. A plan does not know where the guest runs, so the guest may be on that chassis already.
 func (s *AttachmentSpec) isMovedWithoutMigration(next *AttachmentSpec) bool {
+	if s.Chassis == "" && next.MigratingTo != "" {
+		return false // the first step of a migration names the guest's present chassis
+	}
 	return next.Chassis != "" && next.Chassis != s.Chassis && next.Chassis != s.MigratingTo
 }
 

@@ -89,6 +89,7 @@ func listGuestChanges() map[string]guestChange {
 		"ID of a tap":    {stored: guest(tap), change: guest(tap, "interfaceID: other"), want: harmless},
 		"chassis":        {stored: guest("chassis: a"), change: guest("chassis: b"), want: "disconnected unless it runs on b"},
 		"first chassis":  {change: guest("chassis: b"), want: "disconnected unless it runs on b"},
+		"migration":      {change: guest("chassis: a, migratingTo: b"), want: harmless},
 		"disabling":      {change: guest("enabled: false"), want: "spec.enabled: .*disconnected until the attachment is enabled"},
 		"second address": {stored: guest(`addresses: [10.0.1.11, 10.0.1.31, "fd00:0:0:1::11"]`), change: guest(newAddresses), want: "IPv4 indefinitely,"},
 

@@ -183,7 +183,7 @@ test-provider test-provider-short: export OVN_VPC_TEST_PROVIDER_DIR := $(CURDIR)
 test-provider test-provider-short: setup-sandbox setup-tofu provider bin/tfplugindocs bin/gotestsum
 	@$(WITH_TOOLS) hack/provider-docs.sh check
 	@cd $(PROVIDER) && $(WITH_TOOLS) $(call gotest,./...)
-	@$(WITH_TOOLS) $(call gotest,-tags provider ./test/conformance -run TestAllWaysToWriteAgree/Provider)
+	@$(WITH_TOOLS) $(call gotest,-tags provider ./test/conformance -run TestProviderAgreesWithApply)
 
 .PHONY: test-lab
 test-lab: ## start, test and stop the lab

@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,9 +22,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// This way needs OpenTofu and the provider, so only "make test-provider" builds it.
-func init() {
-	ways["Provider"] = way{write: newTofuWriter()}
+// TestProviderAgreesWithApply is the part of TestAllWaysToWriteAgree that needs OpenTofu. "make test-provider" runs it.
+func TestProviderAgreesWithApply(t *testing.T) {
+	compareWithApply(t, map[string]way{"Provider": {write: newTofuWriter()}})
 }
 
 // newTofuWriter returns a writeFunc that applies a configuration with all desired resources.

@@ -33,8 +33,21 @@ import (
 // TestAllWaysToWriteAgree makes the changes of testdata/changes.yaml in order, once for each way to write, and each
 // time in a new database. After each change, the stored specs, the rows, the reported traffic, the warnings and the
 // errors must be those of "ovn-vpc apply". A dry run must report the same, and write nothing.
+// For the provider, see TestProviderAgreesWithApply.
 func TestAllWaysToWriteAgree(t *testing.T) {
 	testflag.FullOnly(t)
+	compareWithApply(t, map[string]way{
+		"ApplyViaServer":       {write: applyViaServer, hasDryRun: true},
+		"SavedPlan":            {write: applySavedPlan},
+		"CreatePatchDelete":    {write: runCommands(direct), hasDryRun: true},
+		"CreatePatchViaServer": {write: runCommands(viaServer)},
+		"EditAndACLCommands":   {write: runEdit, hasDryRun: true},
+		"PutDelete":            {write: sendPut, hasDryRun: true},
+		"PostPatchAndRules":    {write: sendPostOrPatch, hasDryRun: true},
+	})
+}
+
+func compareWithApply(t *testing.T, ways map[string]way) {
 	changes := loadChanges(t)
 	binary := program.Build(t, "../..")
 
@@ -108,16 +121,6 @@ const (
 	commit mode = false
 	dryRun mode = true
 )
-
-var ways = map[string]way{
-	"ApplyViaServer":       {write: applyViaServer, hasDryRun: true},
-	"SavedPlan":            {write: applySavedPlan},
-	"CreatePatchDelete":    {write: runCommands(direct), hasDryRun: true},
-	"CreatePatchViaServer": {write: runCommands(viaServer)},
-	"EditAndACLCommands":   {write: runEdit, hasDryRun: true},
-	"PutDelete":            {write: sendPut, hasDryRun: true},
-	"PostPatchAndRules":    {write: sendPostOrPatch, hasDryRun: true},
-}
 
 // change is one entry of testdata/changes.yaml, which describes the fields.
 type change struct {

@@ -217,6 +217,9 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 					continue // its status shows the tier's gateways and the VPC's MTU
 				}
 			}
+			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindTier && !reported[id.String()] && f.get(id).Resource.State.HasFormerMembers {
+				continue // the first member that gives up a MAC changes the tier's state
+			}
 			require.Contains(t, reported, event[1:])
 		}
 		f.requireConsistent()

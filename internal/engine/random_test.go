@@ -191,6 +191,10 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 	writers := []*fixture{f.newPeer(), f.newPeer()}
 	w, g := writers[0].startCache(), generator{testflag.Rand(t.Name())}
 	for range testflag.Cases(20, 80) {
+		hadFormerMembers := map[model.ID]bool{}
+		for _, tier := range f.list(api.Filter{Kind: model.KindTier}) {
+			hadFormerMembers[tier.Resource.ID()] = tier.Resource.State.HasFormerMembers
+		}
 		var waits []func() outcome
 		for i := range 10 {
 			waits = append(waits, writers[i%2].submit(f.ctx, g.drawEdit()))
@@ -217,8 +221,10 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 					continue // its status shows the tier's gateways and the VPC's MTU
 				}
 			}
-			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindTier && !reported[id.String()] && f.get(id).Resource.State.HasFormerMembers {
-				continue // the first member that gives up a MAC changes the tier's state
+			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindTier && !reported[id.String()] && !hadFormerMembers[id] {
+				if f.get(id).Resource.State.HasFormerMembers {
+					continue // the first member that gives up a MAC changes the tier's state
+				}
 			}
 			require.Contains(t, reported, event[1:])
 		}

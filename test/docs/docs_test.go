@@ -112,6 +112,10 @@ func runCommands(t *testing.T, page string) []string {
 	for _, block := range consoleBlock.FindAllString(page, -1) {
 		for _, match := range commandLine.FindAllStringSubmatch(block, -1) {
 			script = append(script, fmt.Sprintf("{ %s\n} 2>&1 || echo \"(exit code $?)\"; echo '%s'", match[1], separator))
+			// A reader needs time to type the next command, and so sees the status that follows ovn-northd's work.
+			if strings.HasPrefix(match[1], "ovn-vpc apply") {
+				script[len(script)-1] += "; ovn-nbctl --timeout=60 --wait=sb sync"
+			}
 		}
 	}
 	binary := program.Build(t, root)

@@ -250,19 +250,19 @@ type AttachmentStatus struct {
 	MTU                 int             `json:"mtu,omitempty" doc:"MTU for the guest's interface, in bytes: that of the VPC."`
 	MAC                 MAC             `json:"mac" doc:"Assigned MAC address."`
 	InterfaceID         string          `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
-	State               AttachmentState `json:"state" doc:"up, plugged (the agent's tap) or migrating if the port is up. Otherwise down, unresponsive (its chassis), disabled or unknown."`
-	Up                  *bool           `json:"up,omitempty" doc:"Whether a chassis has bound the port and is not unresponsive. It does not show that the guest runs: a tap stays bound while its VM is off. Absent until ovn-northd has processed the port."`
+	State               AttachmentState `json:"state" doc:"up, plugged (the agent's tap), migrating or degraded (its chassis loses some traffic) if the port is up. Otherwise down, unresponsive (its chassis), disabled or unknown."`
+	Up                  *bool           `json:"up,omitempty" doc:"Whether a chassis has bound the port, is not unresponsive and is not known to forward nothing. It does not show that the guest runs: a tap stays bound while its VM is off. Absent until ovn-northd has processed the port."`
 	Chassis             string          `json:"chassis,omitempty" doc:"Chassis that has bound the port, if the southbound database is available."`
 	ChassisUnresponsive bool            `json:"chassisUnresponsive,omitempty" doc:"True if the port's chassis has stopped applying changes. The guest may or may not pass traffic."`
 	ChassisUnverified   bool            `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the port's chassis is alive. up is then the last state that the chassis reported."`
-	Reason              string          `json:"reason,omitempty" doc:"Why the attachment passes no traffic, or why that is unknown."`
+	Reason              string          `json:"reason,omitempty" doc:"Why the attachment loses traffic, or why that is unknown."`
 	PlugError           string          `json:"plugError,omitempty" doc:"Why the agent cannot plug the attachment, or that the agent does not answer. Absent in lists, watch events and the responses to writes."`
 }
 
 func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {
 	// OVN does not reset the state of a port whose chassis has failed or was deleted.
 	isUnbound := port.Up != nil && port.HasBinding && port.Chassis == ""
-	if port.Unresponsive || isUnbound {
+	if port.Unresponsive || isUnbound || port.Fault == FaultTotal {
 		port.Up = new(false)
 	} else if port.HasMigrated && s.IsEnabled() {
 		port.Up = new(true)
@@ -301,6 +301,10 @@ func (s *AttachmentSpec) stateOf(port OVNState) AttachmentState {
 		return AttachmentUnknown
 	case !*port.Up:
 		return AttachmentDown
+	case port.Fault == FaultPartial:
+		return AttachmentDegraded
+	case port.Unverified:
+		return AttachmentUnknown
 	case s.MigratingTo != "":
 		return AttachmentMigrating
 	case s.Plug != nil && s.Plug.Type == PlugTap:

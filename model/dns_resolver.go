@@ -38,9 +38,10 @@ func ResolverPrefixes() []netip.Prefix {
 
 // DNSStatus is the state of a VPC's resolver.
 type DNSStatus struct {
-	Addresses           []netip.Addr `json:"addresses" doc:"Addresses at which guests reach the resolver."`
-	Forwarders          []netip.Addr `json:"forwarders,omitempty" doc:"Servers that get the queries for other names. Without any, those queries are refused."`
-	ChassisWithoutAgent []string     `json:"chassisWithoutAgent,omitzero" doc:"Chassis that must answer guests, but on which no agent has announced its DNS service. Absent if the southbound database is not available."`
+	Addresses              []netip.Addr `json:"addresses" doc:"Addresses at which guests reach the resolver."`
+	Forwarders             []netip.Addr `json:"forwarders,omitempty" doc:"Servers that get the queries for other names. Without any, those queries are refused."`
+	ChassisWithoutAgent    []string     `json:"chassisWithoutAgent,omitzero" doc:"Chassis that must answer guests, but on which no agent has announced its DNS service. Absent if the southbound database is not available."`
+	ChassisWithoutUpstream []string     `json:"chassisWithoutUpstream,omitempty" doc:"Chassis that must answer guests, and whose agent reports that none of the forwarders answers."`
 }
 
 // UpstreamDNSServers returns the dnsServers of the network of a VPC's public gateway, or nil if it has no such gateway.

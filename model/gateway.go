@@ -223,10 +223,10 @@ type GatewayStatus struct {
 	ActiveChassis       string         `json:"activeChassis,omitempty" doc:"Chassis that hosts the gateway, if the southbound database is available."`
 	ChassisUnresponsive bool           `json:"chassisUnresponsive,omitempty" doc:"True if the active chassis has stopped applying changes."`
 	ChassisUnverified   bool           `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the active chassis is alive."`
-	State               PathState      `json:"state" doc:"up if the active chassis is alive and its uplink is not known to be down."`
+	State               PathState      `json:"state" doc:"up if the active chassis is alive, and neither its uplink nor its Open vSwitch is known to be down."`
 	UplinkFailure       UplinkCause    `json:"uplinkFailure,omitempty" enum:"no-mapping,no-carrier,no-answer" doc:"Set if the uplink of the active chassis is down."`
 	HasStandby          *bool          `json:"hasStandby,omitempty" doc:"Whether another of the chassis could take over. Absent if the southbound database is not available."`
-	Reason              string         `json:"reason,omitempty" doc:"Why the state is down or unknown."`
+	Reason              string         `json:"reason,omitempty" doc:"Why the state is down or unknown, or why a gateway that is up may lose some traffic."`
 	SNATPorts           PortRange      `json:"snatPorts,omitzero" doc:"Source ports of outgoing connections, if the gateway uses SNAT. They exclude the ports of the services on its address."`
 	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
 }

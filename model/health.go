@@ -3,18 +3,29 @@ package model
 // AttachmentState is whether the port of an attachment is in service.
 type AttachmentState string
 
-// The values of AttachmentState. The first three are the states of a port that is up.
+// The values of AttachmentState. The first four are the states of a port that is up.
 const (
 	AttachmentUp           AttachmentState = "up"
 	AttachmentPlugged      AttachmentState = "plugged"      // OVN binds the agent's tap whether or not a VM has opened it
 	AttachmentMigrating    AttachmentState = "migrating"    // the source or the destination has bound the port
-	AttachmentDown         AttachmentState = "down"         // no chassis has bound the port, or the port is missing
+	AttachmentDegraded     AttachmentState = "degraded"     // a fault of the chassis loses some of the guest's traffic
+	AttachmentDown         AttachmentState = "down"         // no chassis has bound the port, the port is missing, or the chassis forwards nothing
 	AttachmentUnresponsive AttachmentState = "unresponsive" // the chassis does not apply changes
 	AttachmentDisabled     AttachmentState = "disabled"     // spec.enabled is false
-	AttachmentUnknown      AttachmentState = "unknown"      // ovn-northd has not processed the port yet
+	AttachmentUnknown      AttachmentState = "unknown"      // ovn-northd has not processed the port yet, or the liveness of its chassis is unknown
 )
 
-// PathState is whether an uplink or a gateway can carry traffic.
+// FaultExtent is how much traffic a chassis loses, according to the agents.
+type FaultExtent int
+
+// The values of FaultExtent.
+const (
+	FaultNone FaultExtent = iota // or none that is known
+	FaultPartial
+	FaultTotal
+)
+
+// PathState is whether an uplink, a gateway or another part of a packet's path works.
 type PathState string
 
 // The values of PathState.

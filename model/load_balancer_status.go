@@ -1,6 +1,9 @@
 package model
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 // LoadBalancerStatus is the status of a LoadBalancer.
 type LoadBalancerStatus struct {
@@ -15,6 +18,7 @@ type BackendStatus struct {
 	Health           Health     `json:"health" doc:"healthy, unhealthy if it cannot serve on some target port, unknown, or unchecked if there is no health check."`
 	Reason           string     `json:"reason,omitempty" doc:"Why the backend cannot serve, or why that is unknown."`
 	LosesConnections bool       `json:"losesConnections,omitempty" doc:"True if the backend cannot serve, but OVN still sends connections to it."`
+	Drained          bool       `json:"drained,omitempty" doc:"True if a server has taken the backend out, because the gateway cannot reach its chassis."`
 }
 
 // Health summarizes the probes of a backend.
@@ -38,4 +42,15 @@ type Probe struct {
 
 func (s *LoadBalancerSpec) status(_ *Resource, _ View, state OVNState) any {
 	return &LoadBalancerStatus{Address: s.Address, Backends: append([]BackendStatus{}, state.Backends...)}
+}
+
+// nextState ends the drains that no server would look at again.
+func (s *LoadBalancerSpec) nextState(r *Resource, _, _ View, _ bool) State {
+	var state State
+	for _, name := range r.State.DrainedBackends {
+		if s.HealthCheck != nil && slices.Contains(s.Backends, name) {
+			state.DrainedBackends = append(state.DrainedBackends, name)
+		}
+	}
+	return state
 }

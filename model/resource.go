@@ -191,16 +191,18 @@ type OVNState struct {
 	Unresponsive bool
 	// Unverified is set if the liveness of Chassis is unknown.
 	Unverified bool
+	// Fault is the worst fault that the agents report for Chassis.
+	Fault FaultExtent
 
-	// Reason explains Unresponsive or Unverified. For a gateway or floating IP, it explains any failure.
+	// Reason explains Unresponsive, Fault or Unverified. For a gateway or floating IP, it explains any failure.
 	Reason   string
 	Gateway  GatewayHealth
 	Uplinks  []UplinkStatus  // of an external network
 	Backends []BackendStatus // of a load balancer
 	// PlugError is as in AttachmentStatus.
 	PlugError string
-	// ChassisWithoutAgent is as in DNSStatus.
-	ChassisWithoutAgent []string
+	// ChassisWithoutAgent and ChassisWithoutUpstream are as in DNSStatus.
+	ChassisWithoutAgent, ChassisWithoutUpstream []string
 }
 
 // statusReporter is a Spec whose kind has a status.

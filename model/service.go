@@ -40,12 +40,23 @@ type Backend struct {
 	Attachment *AttachmentSpec
 	// Address is the attachment's first address in the family of the VIP.
 	Address netip.Addr
+	// IsDrained is set if the backend is in State.DrainedBackends.
+	IsDrained bool
 }
 
 // EnabledBackends returns the backends that get connections. A service without any refuses all connections.
 // Validation and limits cover the disabled backends too, so that enabling an attachment cannot fail.
 func (s *Service) EnabledBackends() []Backend {
 	return slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool { return !b.Attachment.IsEnabled() })
+}
+
+// ActiveBackends returns the enabled backends that are not drained. If all are drained, it returns those, because
+// a change of the spec has then removed their replacements. Drains are brief, so only the rows follow them, and no analysis of specs does.
+func (s *Service) ActiveBackends() []Backend {
+	if active := slices.DeleteFunc(s.EnabledBackends(), func(b Backend) bool { return b.IsDrained }); len(active) > 0 {
+		return active
+	}
+	return s.EnabledBackends()
 }
 
 // ServiceOf returns the service of a valid LoadBalancer or PortForward, and nil for any other
@@ -68,7 +79,12 @@ func ServiceOf(v View, r *Resource) *Service {
 	for _, name := range backends {
 		if attachment := v.Get(r.siblingID(KindAttachment, name)); isValid(attachment, "spec") {
 			spec := attachment.Spec.(*AttachmentSpec)
-			s.Backends = append(s.Backends, Backend{name, spec, familyOf(s.Address).findFirst(spec.Addresses)})
+			s.Backends = append(s.Backends, Backend{
+				Name:       name,
+				Attachment: spec,
+				Address:    familyOf(s.Address).findFirst(spec.Addresses),
+				IsDrained:  slices.Contains(r.State.DrainedBackends, name),
+			})
 		}
 	}
 	return s

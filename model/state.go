@@ -17,6 +17,8 @@ type State struct {
 	Joined map[string]int `json:"joined,omitempty"`
 	// Generation is the latest generation of a gateway's network at the time when the gateway was created.
 	Generation int `json:"generation,omitempty"`
+	// DrainedBackends lists the sorted backends that a server has taken out of a load balancer, because its gateway cannot reach them.
+	DrainedBackends []string `json:"drainedBackends,omitempty"`
 	// HasFormerMembers is set for good once a member of security groups has given up a MAC in a tier.
 	HasFormerMembers bool `json:"hasFormerMembers,omitempty"`
 }

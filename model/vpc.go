@@ -163,9 +163,10 @@ func (s *VPCSpec) status(r *Resource, v View, state OVNState) any {
 		Expectations: count(KindExpectation)}
 	if s.DNS.Enabled {
 		status.DNS = &DNSStatus{
-			Addresses:           ResolverAddresses(),
-			Forwarders:          DNSForwarders(v, r.Scope()),
-			ChassisWithoutAgent: state.ChassisWithoutAgent,
+			Addresses:              ResolverAddresses(),
+			Forwarders:             DNSForwarders(v, r.Scope()),
+			ChassisWithoutAgent:    state.ChassisWithoutAgent,
+			ChassisWithoutUpstream: state.ChassisWithoutUpstream,
 		}
 	}
 	return status

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,12 +11,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
-func TestWritesAskNoAgents(t *testing.T) {
-	var requests atomic.Int64
-	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		requests.Add(1)
-		w.WriteHeader(http.StatusServiceUnavailable)
-	}))
+func TestOnlyReadsReportPlugErrors(t *testing.T) {
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
 	defer agent.Close()
 	f := newFixture(t, sandbox.Options{})
 	announcement := fmt.Sprintf(`other_config:ovn-cms-options="ovn-vpc-agent=default:plugs@%s"`, agent.URL)
@@ -27,9 +22,7 @@ func TestWritesAskNoAgents(t *testing.T) {
 	f.createShop()
 
 	const path = "/v1/vpcs/shop/attachments/vm"
-	f.request("PUT", path+"?wait=sb", `{"spec": {"tier": "web", "chassis": "hv1", "plug": {"type": "tap"}}}`).requireStatus(http.StatusCreated)
-	require.Zero(t, requests.Load())
-
+	written := f.request("PUT", path+"?wait=sb", `{"spec": {"tier": "web", "chassis": "hv1", "plug": {"type": "tap"}}}`)
+	require.NotContains(t, written.requireStatus(http.StatusCreated).text, "plugError")
 	require.Contains(t, f.request("GET", path, "").requireStatus(http.StatusOK).text, "does not answer")
-	require.EqualValues(t, 1, requests.Load())
 }

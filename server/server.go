@@ -96,6 +96,7 @@ func New(o Options) (*Server, error) {
 	}
 	e := *o.Engine // a copy, so that the caller's engine does not get the cache, the observer and the guard
 	e.Panics = &panics.Guard{}
+	e.LatestAgents = &probe.LatestAgents{}
 	hub := watch.NewHub(o.Rand(), o.Now)
 	recorder, err := metrics.Register(o.Metrics, metrics.Options{Hub: hub, Engine: &e, Panics: e.Panics, Log: o.Log, Now: o.Now})
 	if err != nil {

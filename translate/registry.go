@@ -58,13 +58,16 @@ func BindingName(r *model.Resource) string {
 	switch spec := r.Spec.(type) {
 	case *model.AttachmentSpec:
 		return spec.InterfaceID
-	case *model.GatewaySpec: // the active chassis binds the chassisredirect port that ovn-northd derives
-		return "cr-" + GatewayPortName(r.Metadata.VPC, r.Metadata.Name)
+	case *model.GatewaySpec:
+		return GatewayBindingName(r.Metadata.VPC, r.Metadata.Name)
 	case *model.VirtualIPSpec:
 		return VirtualPortName(r.ID(), spec.Addresses[0])
 	}
 	return ""
 }
+
+// GatewayBindingName returns the chassisredirect port that ovn-northd derives for a gateway. The active chassis binds that port.
+func GatewayBindingName(vpc, gateway string) string { return "cr-" + GatewayPortName(vpc, gateway) }
 
 // RequestedChassis returns the names or hostnames of the chassis on which a resource asks to run.
 func RequestedChassis(v model.View, r *model.Resource) (chassis []string) {

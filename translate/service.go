@@ -80,7 +80,7 @@ func (b *builder) addLoadBalancers(s *model.Service, hairpinSource netip.Addr) (
 			uuids = append(uuids, row.UUID)
 		}
 		var targets []string
-		for _, backend := range s.EnabledBackends() {
+		for _, backend := range s.ActiveBackends() {
 			targets = append(targets, formatEndpoint(backend.Address, listener.TargetPort))
 		}
 		row.Vips[formatEndpoint(s.Address, listener.Port)] = strings.Join(targets, ",")
@@ -116,7 +116,7 @@ func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hai
 	if s.EndsConnections(protocol) {
 		row.Options[optionCTFlush] = "true"
 	}
-	for _, backend := range s.EnabledBackends() {
+	for _, backend := range s.ActiveBackends() {
 		if source := s.HealthCheck.Source(backend.Attachment.Tier); source.IsValid() {
 			row.IPPortMappings[formatHost(backend.Address)] = backend.Attachment.InterfaceID + ":" + formatHost(source)
 		}

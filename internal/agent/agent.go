@@ -29,6 +29,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -121,6 +122,9 @@ type Agent struct {
 	apiAddress   netip.AddrPort // invalid until the tunnel address is known
 
 	hostRoutingMu sync.Mutex // held while an internal plug is checked and configured
+
+	// datapathConditions is nil while they cannot be read.
+	datapathConditions atomic.Pointer[[]api.Condition]
 
 	// firstTasksStarted is set after the first sync, or after the first attempt has failed.
 	firstTasksStarted atomic.Bool
@@ -232,6 +236,11 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	if a.opts.API.Enabled {
 		services.Go(func() { a.runAPI(ctx, host.Chassis) })
+		services.Go(func() {
+			a.retry(ctx, panics.API, "cannot read the conditions, retrying", func(ctx context.Context) error {
+				return a.watchConditions(ctx, host.Bridge)
+			})
+		})
 	}
 	if slices.Contains(a.opts.Services, ServicePlugs) {
 		services.Go(func() { a.retry(ctx, panics.Plugs, "cannot watch ports, retrying", a.runSession) })

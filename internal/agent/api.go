@@ -102,7 +102,7 @@ func (a *Agent) readAPIStatus(ctx context.Context) (api.AgentStatus, error) {
 	if err != nil {
 		return api.AgentStatus{}, err
 	}
-	status := api.AgentStatus{Version: a.opts.API.Version, Services: a.opts.Services, Plugs: []api.AgentPlug{}}
+	status := api.AgentStatus{Version: a.opts.API.Version, Services: a.opts.Services, Plugs: []api.AgentPlug{}, Conditions: a.listConditions()}
 	for _, s := range ListStatus(vswitch, a.opts.Owner) {
 		if s.State != stateUnplugged {
 			status.Plugs = append(status.Plugs, api.AgentPlug{Attachment: s.Attachment, State: s.State, Error: s.Error})

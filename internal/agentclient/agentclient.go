@@ -13,6 +13,7 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -64,6 +66,15 @@ func checkStatus(status *api.AgentStatus) error {
 	for i, plug := range status.Plugs {
 		status.Plugs[i].Attachment = sanitize(plug.Attachment)
 		status.Plugs[i].Error = sanitize(plug.Error)
+	}
+	// A later version of the agent may know more types and states.
+	status.Conditions = slices.DeleteFunc(status.Conditions, func(c api.Condition) bool {
+		states := []model.PathState{model.PathUp, model.PathDown, model.PathUnknown}
+		return !slices.Contains(api.ConditionTypes(), c.Type) || !slices.Contains(states, c.State)
+	})
+	for i, condition := range status.Conditions {
+		status.Conditions[i].Subject = sanitize(condition.Subject)
+		status.Conditions[i].Message = sanitize(condition.Message)
 	}
 	return nil
 }

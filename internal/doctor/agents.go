@@ -28,7 +28,7 @@ func (d *doctor) checkAgents(_ context.Context, c *check) {
 		return
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
-		c.addFinding(fixSilentAgent, "the agent on chassis %q does not answer: %s", chassis, d.agents.Silent[chassis])
+		c.addFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer: %s", chassis, d.agents.Silent[chassis])
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Statuses)) {
 		var failures []string
@@ -46,4 +46,12 @@ func (d *doctor) checkAgents(_ context.Context, c *check) {
 	if unknown > 0 {
 		c.Summary += fmt.Sprintf(", %d unknown (no API, or no --agent-ca-cert)", unknown)
 	}
+}
+
+// suggestAgentFix returns the fix for a silent agent. Its API usually listens on the tunnel address.
+func (d *doctor) suggestAgentFix(chassis string) string {
+	if d.agents.IsCutOff(chassis) {
+		return "its tunnels are down too, so repair the host or its network first: run ovn-vpc doctor --host there"
+	}
+	return fixSilentAgent
 }

@@ -5,10 +5,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// checkDNS reports the chassis whose guests get no answers, because no agent runs their resolver.
+// checkDNS reports the chassis whose guests get no answers, because no agent runs their resolver or no upstream server answers.
 func (d *doctor) checkDNS(ctx context.Context, c *check) {
 	switch {
 	case d.specs == nil:
@@ -26,13 +27,18 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 		c.addFinding("check the logs of the databases, or increase --timeout", "cannot read where the guests run: %s", err)
 		return
 	}
+	snapshot.Agents = d.agents
 	vpcs := map[string][]string{} // by chassis
 	unanswered := map[string][]string{}
+	withoutUpstream := map[string][]string{}
 	for _, resolver := range d.specs.resolvers {
+		for _, chassis := range snapshot.ListChassisWithoutUpstream(resolver) {
+			withoutUpstream[chassis] = append(withoutUpstream[chassis], resolver.VPC.Name)
+		}
 		for _, chassis := range snapshot.ListChassisWithoutAgent(resolver) {
 			vpcs[chassis] = append(vpcs[chassis], resolver.VPC.String())
 		}
-		for _, chassis := range snapshot.ListChassisWithSilentAgent(resolver, d.agents) {
+		for _, chassis := range snapshot.ListChassisWithSilentAgent(resolver) {
 			unanswered[chassis] = append(unanswered[chassis], resolver.VPC.String())
 		}
 	}
@@ -41,8 +47,13 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 			"chassis %q has no agent that answers the DNS queries of %s", chassis, diag.Abbreviate(vpcs[chassis]))
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(unanswered)) {
-		c.addFinding(fixSilentAgent, "the agent on chassis %q is silent, so the DNS queries of %s may get no answer",
+		c.addFinding(d.suggestAgentFix(chassis), "the agent on chassis %q is silent, so the DNS queries of %s may get no answer",
 			chassis, diag.Abbreviate(unanswered[chassis]))
+	}
+	for _, chassis := range slices.Sorted(maps.Keys(withoutUpstream)) {
+		names := withoutUpstream[chassis]
+		c.addFinding(api.ConditionDNSUpstream.Fix(), "%s, so its guests in VPC %s cannot resolve public names (%s)",
+			snapshot.ExplainUpstreamFailure(chassis, names[0]), diag.Abbreviate(names), d.agents.Find(chassis, api.ConditionDNSUpstream, names[0]).Message)
 	}
 	if len(c.Findings) == 0 {
 		c.Summary = "each chassis that needs an agent has announced one; this does not show that its resolvers run"

@@ -96,7 +96,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	driftCheck := run("drift", isReadable, d.checkDrift)
 	if isReadable {
 		progress.Report(ctx, "asking the agents")
-		d.agents = d.engine.Prober().AskAgents(ctx, d.registered)
+		d.agents = d.engine.Prober().AskAgents(ctx, ovs.ConfigsOf(d.registered))
 		progress.Report(ctx, "waiting for ovn-northd and the chassis")
 		d.awaitProbe(databases)
 		d.readSurvey(ctx, databases)
@@ -107,6 +107,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		run("northd", isProbed, d.checkNorthd),
 		run("versions", isProbed, d.checkVersions),
 		run("chassis", isProbed, d.checkChassis),
+		run("datapaths", isProbed, d.checkDatapaths),
 		run("bridge-mappings", isProbed, d.checkBridgeMappings),
 		run("uplinks", isProbed, d.withSurvey(checkUplinks)),
 		run("drains", isProbed, d.checkDrains),

@@ -24,6 +24,7 @@ func (d *doctor) readSurvey(ctx context.Context, c *check) {
 		return
 	}
 	snapshot.Liveness = d.liveness
+	snapshot.Agents = d.agents
 	d.survey = snapshot.Survey(d.specs.inventory)
 }
 
@@ -151,11 +152,13 @@ func checkBackends(survey *health.Survey, c *check) {
 	total := 0
 	losing := 0
 	for _, balancer := range survey.LoadBalancers {
-		var problems []string
+		var problems, drained []string
 		fix := "start or disable the backends, or run a server with --sb, which takes them out"
 		for _, backend := range balancer.Backends {
 			if backend.LosesConnections {
 				problems = append(problems, fmt.Sprintf("%s (%s)", backend.Attachment, backend.Reason))
+			} else if backend.Drained {
+				drained = append(drained, fmt.Sprintf("%s (%s)", backend.Attachment, backend.Reason))
 			}
 			if backend.Health == model.HealthUnchecked {
 				fix = "start or disable the backends, or add spec.healthCheck and run a server with --sb"
@@ -165,6 +168,10 @@ func checkBackends(survey *health.Survey, c *check) {
 		losing += len(problems)
 		if len(problems) > 0 {
 			c.addWarning(fix, "%s sends connections to backends that cannot serve: %s", balancer.ID, diag.Abbreviate(problems))
+		}
+		if len(drained) > 0 {
+			c.addWarning("repair the tunnel; a server that can ask the agent of the gateway chassis then ends the drain",
+				"%s has drained backends: %s", balancer.ID, diag.Abbreviate(drained))
 		}
 	}
 	c.Summary = fmt.Sprintf("%d of %d lose connections", losing, total)

@@ -1,4 +1,4 @@
-// Package drain plans the changes of drained chassis. It never writes.
+// Package drain plans the changes of drained chassis, and of drained backends (backends.go). It never writes.
 //
 // A drain is often the reaction to a failure, so it depends on as little as possible. Unlike package
 // plan, it neither validates nor translates whole resources. It reads the records of external networks and their

@@ -71,7 +71,9 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 	state := new(health.Snapshot).StateOf(graph, &r)
 	if o.after != nil && e.portUUID(o.before) == e.portUUID(o.after) { // a new switch port has no state yet
 		// The change has committed, so a failed read only leaves the status incomplete.
-		if states, err := e.readStates(ctx, o.snap, graph, []*model.Resource{&r}); err == nil && !states[0].Missing {
+		resources := []*model.Resource{&r}
+		observed := e.Prober().ReadOptionalHealth(ctx, health.NewQuery(graph, resources)) // a write waits for no agent
+		if states, err := e.readStates(ctx, o.snap, graph, resources, observed); err == nil && !states[0].Missing {
 			state = states[0]
 		}
 	}

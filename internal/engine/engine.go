@@ -35,6 +35,8 @@ type Engine struct {
 	Owner string
 	// Agents asks the agents. The zero value asks only those that use plain HTTP.
 	Agents agentclient.Client
+	// LatestAgents is optional. It replaces asking the agents for the status of resources.
+	LatestAgents *probe.LatestAgents
 	// Cache is optional. It serves reads while Watch is running.
 	Cache    *store.Cache
 	Observer Observer // optional
@@ -64,7 +66,7 @@ type Options struct {
 	Authorizer plan.Authorizer
 	// HideHosts omits the warnings about the configuration of hosts, for a caller who may not list the chassis.
 	HideHosts bool
-	// SkipAgents makes Get omit the plug error of an attachment, so that it does not wait for an agent.
+	// SkipAgents makes Get omit what only the agents know, so that it does not wait for an agent.
 	SkipAgents bool
 	// OverrideExpectations allows changes that break expectations.
 	OverrideExpectations bool
@@ -119,6 +121,7 @@ func (e *Engine) Prober() *probe.Prober {
 		SB:     e.SB,
 		Store:  e.store(),
 		Agents: &e.Agents,
+		Latest: e.LatestAgents,
 		Owner:  e.Owner,
 		Limits: e.ProbeLimits,
 		Log:    e.Log,

@@ -3,9 +3,25 @@ package engine
 import (
 	"context"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/drain"
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
+
+// SetDrainedBackends stores a decision about the backends of a load balancer, and adds its write to the audit trail.
+// It writes nothing if the load balancer has changed since the decision. The result is never nil.
+func (e *Engine) SetDrainedBackends(ctx context.Context, decision drain.BackendDecision) (*api.Result, error) {
+	id := decision.LoadBalancer.ID()
+	op := e.newOperation(noRevision, []model.ID{id}, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+		return drain.BuildBackends(ctx, e.NB, snap, decision, r.Now)
+	})
+	op.isUrgent = true // traffic is being lost
+	result, err := op.executeAndWait(ctx, api.WaitNone)
+	e.logAutomaticWrite("backend", id.Scope(), result, err)
+	return result, err
+}
 
 // ListCheckedServices returns the load balancers of all VPCs that have a health check. It bypasses the Authorizer,
 // and reads all records unless the Cache is ready.

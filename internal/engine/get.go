@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -30,12 +31,17 @@ func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, e
 			}
 		}
 		view := snap.View()
-		states, err := e.readStates(ctx, snap, view, resources)
+		query := health.NewQuery(view, resources)
+		if snap.Incomplete() {
+			return nil // store.Read calls again, and the agents should be asked only once
+		}
+		observed := e.ReadOptionalHealth(ctx, query)
+		states, err := e.readStates(ctx, snap, view, resources, observed)
 		if err != nil {
 			return err
 		}
-		if f.Name != "" && len(resources) == 1 && !e.SkipAgents { // lists ask no agents
-			states[0].PlugError = e.Prober().ReadPlugError(ctx, resources[0], states[0])
+		if f.Name != "" && len(resources) == 1 && !e.SkipAgents {
+			states[0].PlugError = e.Prober().ReadPlugError(ctx, resources[0], states[0], observed.Agents)
 		}
 		objects = nil
 		for i, r := range resources {

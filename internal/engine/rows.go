@@ -29,7 +29,11 @@ func (e *Engine) ReadRows(ctx context.Context, vpc string, networks []model.ID) 
 
 // ReadOptionalHealth implements analysis.Source.
 func (e *Engine) ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot {
-	return e.Prober().ReadOptionalHealth(ctx, q)
+	observed := e.Prober().ReadOptionalHealth(ctx, q)
+	if !e.SkipAgents {
+		e.Prober().AddConditions(ctx, observed, q)
+	}
+	return observed
 }
 
 // ReadOptionalFlows implements analysis.Source.

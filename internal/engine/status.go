@@ -13,9 +13,9 @@ import (
 // southboundTimeout limits reads of the southbound database, which are all optional.
 const southboundTimeout = 5 * time.Second
 
-// readStates returns one state for each resource. The view has the resources that they refer to.
-func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, view model.View,
-	resources []*model.Resource) ([]model.OVNState, error) {
+// readStates returns one state for each resource. The view has the resources that they refer to, and observed is the result of their query.
+func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, view model.View, resources []*model.Resource,
+	observed *health.Snapshot) ([]model.OVNState, error) {
 	var positions []int
 	var uuids, names []string
 	for i, r := range resources {
@@ -29,7 +29,6 @@ func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, view mode
 	if err != nil {
 		return nil, err
 	}
-	observed := e.ReadOptionalHealth(ctx, health.NewQuery(view, resources))
 	states := make([]model.OVNState, len(resources))
 	for i, r := range resources {
 		states[i] = observed.StateOf(view, r)

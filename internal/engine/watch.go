@@ -8,6 +8,7 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -145,12 +146,10 @@ func (e *Engine) watchedObject(ctx context.Context, snap *store.Snapshot, id mod
 	if e.portUUID(r) == "" && model.PeerOf(r) == "" {
 		return &api.Object{Resource: r}
 	}
-	withoutSouthbound := *e
-	withoutSouthbound.SB = nil
 	object := &api.Object{Resource: r}
 	// After a panic, the resource has no status. Ending the monitor would take the cache from all VPCs.
 	_ = e.Panics.Do(e.Log, panics.Watch, func() {
-		states, _ := withoutSouthbound.readStates(ctx, snap, snap.Graph, []*model.Resource{r}) // a watched snapshot needs no I/O
+		states, _ := e.readStates(ctx, snap, snap.Graph, []*model.Resource{r}, &health.Snapshot{}) // a watched snapshot needs no I/O
 		object.Status = r.Status(snap.Graph, states[0])
 	})
 	return object

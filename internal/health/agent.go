@@ -3,6 +3,8 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -14,6 +16,29 @@ type Agents struct {
 	Statuses map[string]api.AgentStatus
 	// Silent has the reason for each agent that announces an API but gave no valid answer.
 	Silent map[string]string
+
+	// tunnels has the state of each tunnel under both of its ends.
+	tunnels map[string]map[string]api.Condition
+}
+
+// NewAgents returns the answers of the agents, which must not be modified afterwards.
+func NewAgents(statuses map[string]api.AgentStatus, silent map[string]string) Agents {
+	a := Agents{Statuses: statuses, Silent: silent, tunnels: map[string]map[string]api.Condition{}}
+	for _, chassis := range slices.Sorted(maps.Keys(statuses)) {
+		for _, report := range statuses[chassis].Conditions {
+			if report.Type != api.ConditionTunnel {
+				continue
+			}
+			if report.Message != "" {
+				report.Message = fmt.Sprintf("on %s, %s", chassis, report.Message)
+			}
+			a.addTunnel(chassis, report)
+			peer := report.Subject
+			report.Subject = chassis
+			a.addTunnel(peer, report)
+		}
+	}
+	return a
 }
 
 // FindAgentURLs returns the URL of each chassis on which the owner's agent announces an API.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // BackendCause is why a backend is not known to work.
@@ -17,6 +18,7 @@ const (
 	BackendDisabled     BackendCause = "disabled"     // the attachment is disabled
 	BackendUnbound      BackendCause = "unbound"      // the guest is not started, or its chassis was deleted
 	BackendUnresponsive BackendCause = "unresponsive" // its chassis does not apply changes, and so reports no probe results
+	BackendUnreachable  BackendCause = "unreachable"  // its chassis forwards nothing, or its clients have no tunnel to it
 	BackendProbesFail   BackendCause = "probes-fail"  // on at least one target port
 )
 
@@ -39,7 +41,7 @@ type Backend struct {
 
 // HasFailed reports whether the backend cannot serve on some or all target ports.
 func (b Backend) HasFailed() bool {
-	return slices.Contains([]BackendCause{BackendDisabled, BackendUnbound, BackendUnresponsive, BackendProbesFail}, b.Cause)
+	return slices.Contains([]BackendCause{BackendDisabled, BackendUnbound, BackendUnresponsive, BackendUnreachable, BackendProbesFail}, b.Cause)
 }
 
 // Backend returns the state of one of the backends of a service.
@@ -49,8 +51,10 @@ func (b Backend) HasFailed() bool {
 func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backend {
 	results := s.summarizeProbes(service, backend)
 	var b Backend
-	b.Cause, b.Reason = s.diagnoseBackend(backend.Attachment, results)
-	b.LosesConnections = results.isSelected && (b.Cause == BackendUnbound || b.Cause == BackendUnresponsive)
+	b.Cause, b.Reason = s.diagnoseBackend(service, backend, results)
+	isActive := !backend.IsDrained || slices.Contains(service.ActiveBackends(), backend)
+	isUnnoticed := slices.Contains([]BackendCause{BackendUnbound, BackendUnresponsive, BackendUnreachable}, b.Cause)
+	b.LosesConnections = isActive && results.isSelected && isUnnoticed
 	switch {
 	case service.HealthCheck == nil:
 		b.Health = model.HealthUnchecked
@@ -64,7 +68,8 @@ func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backen
 	return b
 }
 
-func (s *Snapshot) diagnoseBackend(attachment *model.AttachmentSpec, results probeResults) (BackendCause, string) {
+func (s *Snapshot) diagnoseBackend(service *model.Service, backend model.Backend, results probeResults) (BackendCause, string) {
+	attachment := backend.Attachment
 	if !attachment.IsEnabled() {
 		return BackendDisabled, "the attachment is disabled"
 	}
@@ -74,6 +79,7 @@ func (s *Snapshot) diagnoseBackend(attachment *model.AttachmentSpec, results pro
 	// The up column would not do: it stays true when the chassis is deleted.
 	binding, hasBinding := s.Bindings[attachment.InterfaceID]
 	host := findHost(binding)
+	unreachable := s.explainUnreachable(service, backend)
 	switch liveness := s.Liveness.Of(host); {
 	case hasBinding && host == "" && attachment.Chassis != "":
 		return BackendUnbound, fmt.Sprintf("chassis %q is not registered with OVN", attachment.Chassis)
@@ -83,6 +89,11 @@ func (s *Snapshot) diagnoseBackend(attachment *model.AttachmentSpec, results pro
 		return BackendUnbound, "the guest is not started: no chassis has bound its port"
 	case liveness == api.LivenessUnresponsive:
 		return BackendUnresponsive, explainUnresponsive(host)
+	case unreachable != "":
+		return BackendUnreachable, unreachable
+	case backend.IsDrained:
+		return BackendUnreachable, fmt.Sprintf("it was drained when the tunnel from the gateway to chassis %q was down; "+
+			"a server ends the drain when an agent reports that the tunnel works", host)
 	case len(results.failed) > 0:
 		return BackendProbesFail, "probes fail on " + strings.Join(results.failed, ", ")
 	case liveness == api.LivenessUnknown:
@@ -91,6 +102,25 @@ func (s *Snapshot) diagnoseBackend(attachment *model.AttachmentSpec, results pro
 		return BackendUnprobed, "no probe has finished yet"
 	}
 	return "", ""
+}
+
+// explainUnreachable returns why connections do not arrive at the chassis of a backend, whatever its probes say, or "".
+func (s *Snapshot) explainUnreachable(service *model.Service, backend model.Backend) string {
+	host := s.Bindings[backend.Attachment.InterfaceID].Chassis
+	switch fault := s.findWorstFault(host); {
+	case fault.Extent == model.FaultTotal:
+		return fault.Reason
+	case s.findGatewayTunnel(service, backend) == model.PathDown:
+		return fmt.Sprintf("the tunnel between chassis %q and the gateway's chassis %q is down", host, s.locateGateway(service))
+	case service.Gateway == "" && fault.Type == api.ConditionTunnel && s.Agents.IsCutOff(host):
+		return fault.Reason
+	}
+	return ""
+}
+
+// locateGateway returns the active chassis of a public service's gateway, or "".
+func (s *Snapshot) locateGateway(service *model.Service) string {
+	return s.Bindings[translate.GatewayBindingName(service.Resource.Scope(), service.Gateway)].Chassis
 }
 
 // probeResults summarizes the Service_Monitor rows of one backend.

@@ -45,6 +45,7 @@ type BackendFailover struct {
 	// Liveness must cover all chassis.
 	Liveness *Liveness
 	Missed   MissedProbes
+	Agents   Agents
 	Now      time.Time
 }
 
@@ -134,7 +135,7 @@ const (
 func (f BackendFailover) findReplaceable() map[model.Probe]replacement {
 	online := map[model.Probe]replacement{}
 	for _, m := range f.Monitors {
-		if m.Status != ovs.MonitorOnline {
+		if m.Status != ovs.MonitorOnline || f.Agents.IsCutOff(m.Chassis) {
 			continue
 		}
 		switch f.Liveness.Of(m.Chassis) {
@@ -165,7 +166,7 @@ func listProbesByListener(services []*model.Service) (listeners [][]model.Probe)
 		if service.HealthCheck == nil {
 			continue
 		}
-		backends := service.EnabledBackends()
+		backends := service.ActiveBackends()
 		for _, listener := range service.Listeners {
 			var probes []model.Probe
 			for _, backend := range backends {

@@ -43,7 +43,7 @@ func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
 	case state.Chassis == "":
 		state.Gateway.State = model.PathDown
 		state.Reason = "no chassis has claimed the gateway: check the chassis names, and that ovn-controller is running"
-	case state.Unresponsive:
+	case state.Unresponsive || state.Fault == model.FaultTotal:
 		state.Gateway.State = model.PathDown
 	case uplink.State == model.PathDown:
 		state.Gateway.State = model.PathDown

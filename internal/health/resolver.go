@@ -1,10 +1,12 @@
 package health
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -65,11 +67,29 @@ func (s *Snapshot) ListChassisWithoutAgent(r *Resolver) []string {
 
 // ListChassisWithSilentAgent returns the sorted chassis that must run a resolver, and whose agent has
 // announced its DNS service but does not answer on its API.
-func (s *Snapshot) ListChassisWithSilentAgent(r *Resolver, agents Agents) []string {
+func (s *Snapshot) ListChassisWithSilentAgent(r *Resolver) []string {
 	return slices.DeleteFunc(r.listChassis(s.Bindings), func(name string) bool {
-		_, isSilent := agents.Silent[name]
+		_, isSilent := s.Agents.Silent[name]
 		return !isSilent || s.LacksDNSAgent(name)
 	})
+}
+
+// ListChassisWithoutUpstream returns the sorted chassis that must run a resolver, but get no answer from its upstream servers.
+func (s *Snapshot) ListChassisWithoutUpstream(r *Resolver) (names []string) {
+	for _, name := range r.listChassis(s.Bindings) {
+		if s.ExplainUpstreamFailure(name, r.VPC.Name) != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// ExplainUpstreamFailure returns "" unless the agent of a chassis reports that no upstream DNS server of a VPC answers.
+func (s *Snapshot) ExplainUpstreamFailure(chassis, vpc string) string {
+	if s.Agents.Find(chassis, api.ConditionDNSUpstream, vpc).State == model.PathDown {
+		return fmt.Sprintf("no upstream DNS server answers chassis %q", chassis)
+	}
+	return ""
 }
 
 // LacksDNSAgent reports whether a chassis is in Configs, but no agent has announced its DNS service there.

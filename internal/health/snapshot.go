@@ -1,4 +1,4 @@
-// Package health decides whether ovn-northd, chassis, uplinks, gateways and backends work, and gives
+// Package health decides whether ovn-northd, chassis, tunnels, uplinks, gateways and backends work, and gives
 // the reason if they do not. It does no I/O:
 //
 //	resources --NewQuery--> Query --the engine reads--> Snapshot --> Uplink, Backend, StateOf, Survey
@@ -29,6 +29,8 @@ type Snapshot struct {
 	Bindings map[string]ovs.Binding
 	// Probes reports whether each health check succeeds. It omits those that have no result yet.
 	Probes map[model.Probe]bool
+	// Agents is the zero value if the agents were not asked.
+	Agents Agents
 }
 
 // IsAvailable reports whether the southbound database was read.
@@ -74,15 +76,31 @@ func NewQuery(v model.View, resources []*model.Resource) *Query {
 				q.uplinkPorts = append(q.uplinkPorts, ip.port)
 			}
 		case *model.LoadBalancerSpec:
-			for _, backend := range model.ServiceOf(v, r).Backends {
-				q.addPort(r, backend.Attachment.InterfaceID)
-				if spec.HealthCheck != nil {
-					q.ProbedPorts = append(q.ProbedPorts, backend.Attachment.InterfaceID)
-				}
-			}
+			q.addService(model.ServiceOf(v, r))
 		}
 	}
 	return q
+}
+
+// NewServiceQuery returns the query for the backends of load balancers.
+func NewServiceQuery(services []*model.Service) *Query {
+	q := &Query{PortsByVPC: map[string][]string{}}
+	for _, service := range services {
+		q.addService(service)
+	}
+	return q
+}
+
+func (q *Query) addService(service *model.Service) {
+	for _, backend := range service.Backends {
+		q.addPort(service.Resource, backend.Attachment.InterfaceID)
+		if service.HealthCheck != nil {
+			q.ProbedPorts = append(q.ProbedPorts, backend.Attachment.InterfaceID)
+		}
+	}
+	if service.Gateway != "" {
+		q.addPort(service.Resource, translate.GatewayBindingName(service.Resource.Scope(), service.Gateway))
+	}
 }
 
 // NewUplinkQuery returns the query for the uplinks of external networks.

@@ -14,7 +14,10 @@ func (s *Snapshot) StateOf(v model.View, r *model.Resource) model.OVNState {
 	switch r.Spec.(type) {
 	case *model.VPCSpec:
 		if resolver := ResolverOf(v, r); resolver != nil {
-			return model.OVNState{ChassisWithoutAgent: s.ListChassisWithoutAgent(resolver)}
+			return model.OVNState{
+				ChassisWithoutAgent:    s.ListChassisWithoutAgent(resolver),
+				ChassisWithoutUpstream: s.ListChassisWithoutUpstream(resolver),
+			}
 		}
 	case *model.ExternalNetworkSpec:
 		if s.IsAvailable() {
@@ -42,12 +45,12 @@ func (s *Snapshot) Locate(r *model.Resource) string {
 	return s.Bindings[translate.BindingName(r)].Chassis
 }
 
-// ExplainFailure returns why a chassis has failed, or "" unless it is unresponsive.
+// ExplainFailure returns why a chassis may lose traffic, or "" unless it is unresponsive or has a fault.
 func (s *Snapshot) ExplainFailure(chassis string) string {
 	if s.IsAvailable() && s.Liveness.Of(chassis) == api.LivenessUnresponsive {
 		return explainUnresponsive(chassis)
 	}
-	return ""
+	return s.findWorstFault(chassis).Reason
 }
 
 // evaluatePort returns the binding of a port, and the liveness of its chassis.
@@ -78,6 +81,10 @@ func (s *Snapshot) evaluatePort(port string) model.OVNState {
 		state.Unverified = true
 		state.Reason = s.Liveness.explainUnverified(host)
 	}
+	if fault := s.findWorstFault(binding.Chassis); fault.Extent != model.FaultNone && !state.Unresponsive {
+		state.Fault = fault.Extent
+		state.Reason = fault.Reason
+	}
 	return state
 }
 
@@ -89,6 +96,7 @@ func (s *Snapshot) describeBackends(service *model.Service) (backends []model.Ba
 			Address:          backend.Address,
 			Health:           state.Health,
 			LosesConnections: state.LosesConnections,
+			Drained:          backend.IsDrained,
 		}
 		// Without a health check, it needs no explanation that little is known.
 		if state.HasFailed() || service.HealthCheck != nil {
@@ -99,14 +107,15 @@ func (s *Snapshot) describeBackends(service *model.Service) (backends []model.Ba
 	return backends
 }
 
-// DescribeChassis returns the chassis with their liveness and uplinks. The view must have the external networks.
-func DescribeChassis(v model.View, chassis []ovs.Chassis, liveness *Liveness) []api.Chassis {
-	s := &Snapshot{Liveness: liveness, Configs: map[string]ovs.ChassisConfig{}}
+// DescribeChassis returns the chassis with their liveness, uplinks and conditions. The view must have the external networks.
+func DescribeChassis(v model.View, chassis []ovs.Chassis, liveness *Liveness, agents Agents) []api.Chassis {
+	s := &Snapshot{Liveness: liveness, Agents: agents, Configs: map[string]ovs.ChassisConfig{}}
 	networks := model.List(v, model.SharedScope, model.KindExternalNetwork)
 	described := []api.Chassis{}
 	for _, c := range chassis {
 		s.Configs[c.Name] = c.Config
 		out := liveness.Describe(c)
+		out.Conditions = agents.ListConditions(c.Name)
 		for _, network := range networks {
 			spec := network.Spec.(*model.ExternalNetworkSpec)
 			if spec.DistributedFloatingIPs || slices.Contains(spec.Chassis, c.Name) {

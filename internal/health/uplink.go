@@ -44,6 +44,8 @@ func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkS
 		return describe(model.PathDown, model.UplinkNoMapping, fmt.Sprintf("chassis %q has no bridge mapping for %q", chassis, physicalNetwork))
 	case result == ovs.UplinkNoCarrier:
 		return describe(model.PathDown, model.UplinkNoCarrier, fmt.Sprintf("the uplink of chassis %q is down: no carrier", chassis))
+	case result == ovs.UplinkNoAnswer && s.findWorstFault(chassis).Extent == model.FaultTotal:
+		return describe(model.PathDown, model.UplinkNoAnswer, s.findWorstFault(chassis).Reason)
 	case result == ovs.UplinkNoAnswer:
 		return describe(model.PathDown, model.UplinkNoAnswer,
 			fmt.Sprintf("the uplink of chassis %q is down: the upstream router does not answer", chassis))

@@ -2,6 +2,8 @@ package ovs
 
 import (
 	"cmp"
+	"context"
+	"net"
 	"path/filepath"
 	"strings"
 )
@@ -34,4 +36,18 @@ func FindManagementSocket(remote, bridge string) (string, bool) {
 		return "", false
 	}
 	return filepath.Join(filepath.Dir(socket), bridge+".mgmt"), true
+}
+
+// ProbeBridge returns an error if ovs-vswitchd does not listen on a bridge's OpenFlow socket. The database cannot show
+// that, because it keeps the last state when ovs-vswitchd stops. It returns nil if FindManagementSocket finds no socket.
+func ProbeBridge(ctx context.Context, remote, bridge string) error {
+	socket, isKnown := FindManagementSocket(remote, bridge)
+	if !isKnown {
+		return nil
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
 }

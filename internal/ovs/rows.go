@@ -234,6 +234,23 @@ type interfaceRow struct {
 
 func (*interfaceRow) Table() string { return interfaceTable }
 
+type tunnelRow struct {
+	baseRow
+	Name      string            `ovsdb:"name"`
+	Options   map[string]string `ovsdb:"options"`
+	BFDStatus map[string]string `ovsdb:"bfd_status"`
+}
+
+func (*tunnelRow) Table() string { return interfaceTable }
+
+type labeledPortRow struct {
+	baseRow
+	Name        string            `ovsdb:"name"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*labeledPortRow) Table() string { return portTable }
+
 func valueOrZero[T any](optional *T) (value T) {
 	if optional != nil {
 		value = *optional

@@ -40,6 +40,15 @@ type Chassis struct {
 // ChassisConfig holds the settings and features that ovn-controller reports (other_config in ovn-sb(5)).
 type ChassisConfig map[string]string
 
+// ConfigsOf returns the configuration of each chassis by name.
+func ConfigsOf(chassis []Chassis) map[string]ChassisConfig {
+	configs := map[string]ChassisConfig{}
+	for _, c := range chassis {
+		configs[c.Name] = c.Config
+	}
+	return configs
+}
+
 // BridgeMappings returns the bridge of each physical network. The result is never nil.
 func (c ChassisConfig) BridgeMappings() map[string]string {
 	return ParseBridgeMappings(c["ovn-bridge-mappings"])

@@ -54,8 +54,14 @@ func (p *Prober) listChassis(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
+	var agents health.Agents
+	if p.Latest != nil {
+		agents = p.Latest.Load()
+	} else {
+		agents = p.AskAgents(ctx, ovs.ConfigsOf(all))
+	}
 	err = p.Store.Read(ctx, store.Selection{Scopes: []string{model.SharedScope}}, func(snap *store.Snapshot) error {
-		described = health.DescribeChassis(snap.Graph, all, liveness)
+		described = health.DescribeChassis(snap.Graph, all, liveness, agents)
 		return nil
 	})
 	return described, err

@@ -56,6 +56,8 @@ type Prober struct {
 	SB     Southbound  // optional
 	Store  store.Store // has the external networks, for the uplinks of chassis
 	Agents *agentclient.Client
+	// Latest is set in a server, which asks all agents at an interval, and not for each request.
+	Latest *LatestAgents
 	Owner  string
 	Limits health.Limits
 	Log    *slog.Logger

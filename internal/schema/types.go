@@ -28,9 +28,10 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, model.SchemePublic, model.SchemeInternal)
 	addEnum(m, model.AffinityNone, model.AffinityClientIP)
 	addEnum(m, model.Healthy, model.Unhealthy, model.HealthUnknown, model.HealthUnchecked)
-	addEnum(m, model.AttachmentUp, model.AttachmentPlugged, model.AttachmentMigrating, model.AttachmentDown,
-		model.AttachmentUnresponsive, model.AttachmentDisabled, model.AttachmentUnknown)
+	addEnum(m, model.AttachmentUp, model.AttachmentPlugged, model.AttachmentMigrating, model.AttachmentDegraded,
+		model.AttachmentDown, model.AttachmentUnresponsive, model.AttachmentDisabled, model.AttachmentUnknown)
 	addEnum(m, model.PathUp, model.PathDown, model.PathUnknown)
+	addEnum(m, api.ConditionTypes()...)
 	addEnum(m, api.LivenessAlive, api.LivenessLagging, api.LivenessUnresponsive, api.LivenessUnknown)
 	addEnum(m, model.DrainMaintenance, model.DrainUplinkDown)
 	addEnum(m, model.PeeringPending, model.PeeringActive)

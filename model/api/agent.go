@@ -18,33 +18,10 @@ const (
 
 // AgentStatus is the state of the agent on one hypervisor.
 type AgentStatus struct {
-	Version  string      `json:"version"`
-	Services []string    `json:"services"`
-	Plugs    []AgentPlug `json:"plugs"`
-}
-
-// ConditionType names a part of a hypervisor that its agent checks.
-type ConditionType string
-
-// The values of ConditionType.
-const (
-	// ConditionTunnel is the BFD state of the tunnel to the chassis in Subject. OVN runs BFD only to and from gateway chassis.
-	ConditionTunnel ConditionType = "tunnel"
-	// ConditionDNSUpstream is whether any upstream DNS server of the VPC in Subject answers.
-	ConditionDNSUpstream ConditionType = "dns-upstream"
-	// ConditionForwarding is down while other_config:flow-restore-wait keeps Open vSwitch from forwarding packets.
-	ConditionForwarding ConditionType = "forwarding"
-	// ConditionConntrack is down while the connection tracking table is nearly full.
-	ConditionConntrack ConditionType = "conntrack"
-)
-
-// Condition is the state of one part of a hypervisor.
-type Condition struct {
-	Type    ConditionType   `json:"type"`
-	Subject string          `json:"subject,omitempty"` // depends on the type
-	State   model.PathState `json:"state"`
-	// Message says what the agent has seen. It is empty if the state is up.
-	Message string `json:"message,omitempty"`
+	Version    string      `json:"version"`
+	Services   []string    `json:"services"`
+	Plugs      []AgentPlug `json:"plugs"`
+	Conditions []Condition `json:"conditions,omitempty"`
 }
 
 // AgentPlug is an attachment whose interface an agent has created, or has failed to create.

@@ -18,6 +18,7 @@ type Chassis struct {
 	NBCfg          int                  `json:"nbCfg" doc:"Last value of nb_cfg that the chassis has applied."`
 	LastSeen       time.Time            `json:"lastSeen,omitzero" doc:"When the chassis applied that value, by its own clock."`
 	Uplinks        []model.UplinkStatus `json:"uplinks,omitempty" doc:"State of each external network that names the chassis or has distributed floating IPs."`
+	Conditions     []Condition          `json:"conditions,omitempty" doc:"What the agents report about the chassis. Absent if none can be asked."`
 	// Config is the other_config column of the chassis. A server does not send it.
 	Config map[string]string `json:"-"`
 }

@@ -119,6 +119,41 @@ groups:
           summary: "{{ $value }} backends cannot serve, but still get connections."
           description: Run ovn-vpc doctor, and check that the server can write to the southbound database.
 
+  # These rules need a server that can ask the agents.
+  - name: ovn-vpc-conditions
+    rules:
+      - alert: OVNVPCChassisNotForwarding
+        expr: max by (job, chassis) (ovn_vpc_chassis_condition_down{type="forwarding"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Open vSwitch on chassis {{ $labels.chassis }} forwards no packets.
+          description: Run ovn-vpc doctor.
+
+      - alert: OVNVPCChassisTunnelDown
+        expr: max by (job, chassis) (ovn_vpc_chassis_condition_down{type="tunnel"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A tunnel of chassis {{ $labels.chassis }} is down.
+          description: Run ovn-vpc doctor.
+
+      - alert: OVNVPCChassisConntrackNearlyFull
+        expr: max by (job, chassis) (ovn_vpc_chassis_condition_down{type="conntrack"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The connection tracking table of chassis {{ $labels.chassis }} is nearly full.
+          description: Run ovn-vpc doctor.
+
+      - alert: OVNVPCChassisDNSUpstreamDown
+        expr: max by (job, chassis) (ovn_vpc_chassis_condition_down{type="dns-upstream"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: No upstream DNS server answers chassis {{ $labels.chassis }}.
+          description: Run ovn-vpc doctor.
+
   - name: ovn-vpc-drift
     rules:
       - alert: OVNVPCDrift

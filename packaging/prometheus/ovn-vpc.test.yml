@@ -412,3 +412,41 @@ tests:
               summary: Agent a had an internal error in the task dns-query.
               description: Search its log for "recovered from a panic", and report the defect.
       - {alertname: OVNVPCAgentPanicked, eval_time: 70m}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="forwarding"}', values: 1x60}
+      - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="tunnel"}', values: 1x60}
+      - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="conntrack"}', values: 1x60}
+      - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="dns-upstream"}', values: 1x60}
+      - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv2", type="tunnel"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: OVNVPCChassisTunnelDown, eval_time: 1m}
+      - alertname: OVNVPCChassisNotForwarding
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, chassis: hv1, severity: critical}
+            exp_annotations:
+              summary: Open vSwitch on chassis hv1 forwards no packets.
+              description: Run ovn-vpc doctor.
+      - alertname: OVNVPCChassisTunnelDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, chassis: hv1, severity: critical}
+            exp_annotations:
+              summary: A tunnel of chassis hv1 is down.
+              description: Run ovn-vpc doctor.
+      - alertname: OVNVPCChassisConntrackNearlyFull
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, chassis: hv1, severity: warning}
+            exp_annotations:
+              summary: The connection tracking table of chassis hv1 is nearly full.
+              description: Run ovn-vpc doctor.
+      - alertname: OVNVPCChassisDNSUpstreamDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, chassis: hv1, severity: warning}
+            exp_annotations:
+              summary: No upstream DNS server answers chassis hv1.
+              description: Run ovn-vpc doctor.

@@ -2,7 +2,9 @@
 package alerts_test
 
 import (
+	"io"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -63,14 +65,18 @@ func TestRulesUseExportedMetrics(t *testing.T) {
 	nb := databases.NB()
 	out, err := exec.CommandContext(t.Context(), binary, "apply", "--nb", nb, "-f", "../../examples/public-web").CombinedOutput()
 	require.NoError(t, err, "%s", out)
+	agentAPI := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"conditions": [{"type": "forwarding", "state": "up"}]}`)
+	}))
+	defer agentAPI.Close()
 	_, err = databases.SBCtl(t.Context(), "chassis-add", "hv1", "geneve", "192.0.2.1", "--",
-		"set", "Chassis", "hv1", `other_config:ovn-cms-options="ovn-vpc-agent=default:dns@http://127.0.0.1:1"`)
+		"set", "Chassis", "hv1", `other_config:ovn-cms-options="ovn-vpc-agent=default:dns@`+agentAPI.URL+`"`)
 	require.NoError(t, err)
 	server := program.Serve(t, binary, "--nb", nb, "--sb", databases.SB())
 	var exported []byte
 	require.Eventually(t, func() bool {
 		exported, err = server.Get(t.Context(), "/metrics")
-		hasAgents := strings.Contains(string(exported), "\novn_vpc_chassis_agent_answering{")
+		hasAgents := strings.Contains(string(exported), "\novn_vpc_chassis_condition_down{")
 		return err == nil && hasAgents && strings.Contains(string(exported), "\novn_vpc_drift_findings{")
 	}, time.Minute, 20*time.Millisecond)
 	runPromtool(t, string(exported), "check", "metrics")

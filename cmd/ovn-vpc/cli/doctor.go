@@ -19,6 +19,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
                      lacks a feature of ovn-northd's release
     chassis          all chassis respond, share an encapsulation and have
                      ovn-monitor-all=true, and all requested chassis exist
+    datapaths        no agent reports that Open vSwitch forwards nothing, that a tunnel
+                     is down, or that the connection tracking table is nearly full
     bridge-mappings  the chassis of each external network map its physical network
     uplinks          no agent reports a lost carrier or a silent upstream router
     drains           no chassis is drained (only a warning)
@@ -26,7 +28,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     backends         no load balancer sends connections to a backend that cannot
                      serve (only a warning)
     agents           each agent with an API answers, and no plug has failed
-    dns              each chassis with guests of a VPC that has DNS has an agent
+    dns              each chassis with guests of a VPC that has DNS has an agent,
+                     and an upstream server answers it
     capacity         fewer than 80% of the tunnel keys for datapaths are in use, and
                      no chassis is preferred by over 150 gateways of one network
     quotas           each tenant has an offering that sets every limit (only a warning)
@@ -49,6 +52,8 @@ root, but not the northbound database. It uses the southbound address and the TL
 files of ovn-controller.
 
     bridge           ovs-vswitchd runs the integration bridge
+    datapath         ovs-vswitchd forwards packets, the connection tracking table has
+                     room, and BFD is up on the tunnels (only a warning)
     tls              the key and certificate match, are valid, and name the chassis
     chassis          ovn-controller is connected, and has registered this host
     monitor-all      ovn-monitor-all is true

@@ -10,6 +10,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 const readVSwitchdLog = "start ovs-vswitchd, or read /var/log/openvswitch/ovs-vswitchd.log"
@@ -32,24 +34,47 @@ func (h *host) checkIntegrationBridge(ctx context.Context, c *check) {
 	}
 }
 
-// probeBridge returns an error unless ovs-vswitchd runs a bridge. The database alone cannot show
-// that, because it keeps the last state when ovs-vswitchd stops or fails to create the datapath.
+// probeBridge returns an error unless ovs-vswitchd runs a bridge.
 func (h *host) probeBridge(ctx context.Context, name string) error {
 	for _, i := range h.vswitch.Bridges[name].Interfaces {
 		if i.Name == name && i.Error != "" {
 			return fmt.Errorf("ovs-vswitchd reports: %s", i.Error)
 		}
 	}
-	socket, isKnown := ovs.FindManagementSocket(h.opts.OVS, name)
-	if !isKnown {
-		return nil
-	}
-	dialer := net.Dialer{Timeout: requestTimeout}
-	conn, err := dialer.DialContext(ctx, "unix", socket)
-	if err != nil {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := ovs.ProbeBridge(ctx, h.opts.OVS, name); err != nil {
 		return fmt.Errorf("ovs-vswitchd does not run it: %w", err)
 	}
-	return conn.Close()
+	return nil
+}
+
+// checkDatapath reports the conditions that the agent would report. A tunnel is only a warning, because its other end may be the cause.
+func (h *host) checkDatapath(c *check) {
+	var up, total int
+	for _, condition := range h.conditions {
+		switch {
+		case condition.Type == api.ConditionTunnel:
+			total++
+			if condition.State == model.PathUp {
+				up++
+			} else if condition.State == model.PathDown {
+				c.addWarning(condition.Type.Fix(), "the tunnel to chassis %q is down: %s", condition.Subject, condition.Message)
+			}
+		case condition.State == model.PathDown:
+			c.addFinding(condition.Type.Fix(), "%s is down: %s", condition.Type, condition.Message)
+		case condition.State == model.PathUnknown:
+			c.skip(condition.Message)
+		}
+	}
+	if c.Status == api.CheckOK {
+		c.Summary = fmt.Sprintf("forwards packets and can track more connections; %d of %d tunnels with BFD are up", up, total)
+	}
+}
+
+// isForwardingDown reports whether the datapath explains any failure of an uplink.
+func (h *host) isForwardingDown() bool {
+	return slices.ContainsFunc(h.conditions, func(c api.Condition) bool { return c.Type == api.ConditionForwarding && c.State == model.PathDown })
 }
 
 func (h *host) checkUplinks(ctx context.Context, c *check) {
@@ -59,7 +84,7 @@ func (h *host) checkUplinks(ctx context.Context, c *check) {
 		h.checkMappedBridge(ctx, c, network, mappings[network])
 	}
 	for _, status := range uplink.ListStatus(h.vswitch.ExternalIDs) {
-		if status.Reason != "" {
+		if status.Reason != "" && !h.isForwardingDown() {
 			c.addFinding("check the bridge mapping, the NIC, the network's VLAN and the upstream router; "+
 				"after a repair, the agent waits for --uplink-recovery-time",
 				"the agent reports that the uplink to external network %q is down: %s", status.Network, status.Reason)

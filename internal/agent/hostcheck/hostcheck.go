@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/condition"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -37,12 +38,13 @@ type Options struct {
 
 // host holds the facts that the checks examine.
 type host struct {
-	opts    Options
-	vswitch *ovs.VSwitch
-	chassis string
-	bridge  string // the integration bridge
-	remotes string // of the southbound database
-	tls     ovs.TLSFiles
+	opts       Options
+	vswitch    *ovs.VSwitch
+	chassis    string
+	bridge     string // the integration bridge
+	remotes    string // of the southbound database
+	tls        ovs.TLSFiles
+	conditions []api.Condition
 
 	controller    *controller // nil if controllerErr is set
 	controllerErr error
@@ -101,6 +103,7 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 	}
 	return &api.DoctorReport{Checks: []api.DoctorCheck{
 		run("bridge", func(c *check) { h.checkIntegrationBridge(ctx, c) }),
+		run("datapath", h.checkDatapath),
 		run("tls", h.checkTLS),
 		run("chassis", h.checkChassis),
 		run("monitor-all", h.checkMonitorAll),
@@ -127,7 +130,10 @@ func (h *host) readVSwitch(ctx context.Context) error {
 	h.chassis = settings.Chassis
 	h.bridge = settings.Bridge
 	h.remotes = settings.Southbound
-	h.tls, err = db.ReadTLSFiles(ctx)
+	if h.tls, err = db.ReadTLSFiles(ctx); err != nil {
+		return err
+	}
+	h.conditions, err = condition.Datapath{DB: db, Remote: h.opts.OVS, Bridge: h.bridge}.Read(ctx)
 	return err
 }
 

@@ -50,12 +50,13 @@ func (t *tracer) listFailures(w *walk) (failures []string) {
 	} else {
 		for _, g := range t.gateways {
 			if w.usesGateway(g) {
-				add("gateway %s is down", g.name, t.explainGatewayFailure(g))
+				failures = append(failures, t.describeGatewayFailure(g)...)
 			}
 		}
 	}
 	if w.Passes && w.To.Resource == api.ResolverResource {
 		add("the resolver of VPC %s will not answer", t.vpc, t.explainMissingAgent(w))
+		add("the resolver of VPC %s cannot forward", t.vpc, t.health.ExplainUpstreamFailure(cmp.Or(t.chassis.router, w.From.Chassis), t.vpc))
 	}
 	receiver := cmp.Or(w.Target, &w.To)
 	if reason := t.explainBackendFailure(w, receiver.Attachment); reason != "" {
@@ -83,16 +84,19 @@ func (w *walk) usesGateway(g *gateway) bool {
 	return w.Outcome == api.OutcomeForwarded && g.remote.Contains(destination)
 }
 
-// explainGatewayFailure returns "" for a gateway without an active chassis, which buildChassisNotes covers.
-func (t *tracer) explainGatewayFailure(g *gateway) string {
+// describeGatewayFailure returns at most one note, and none for a gateway without an active chassis, which buildChassisNotes covers.
+func (t *tracer) describeGatewayFailure(g *gateway) []string {
 	stored := t.stored.Get(g.Gateway.ID())
 	if stored == nil {
-		return ""
+		return nil
 	}
-	if state := t.health.StateOf(t.stored, stored); state.Chassis != "" && state.Gateway.State == model.PathDown {
-		return state.Reason
+	switch state := t.health.StateOf(t.stored, stored); {
+	case state.Chassis != "" && state.Gateway.State == model.PathDown:
+		return []string{fmt.Sprintf("gateway %s is down: %s", g.name, state.Reason)}
+	case state.Fault == model.FaultPartial:
+		return []string{fmt.Sprintf("gateway %s may be down: %s", g.name, state.Reason)}
 	}
-	return ""
+	return nil
 }
 
 // findDistributedIP returns the stored floating IP that translates a packet on its guest's hypervisor, or nil.

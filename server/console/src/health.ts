@@ -19,6 +19,7 @@ const attachmentTones: Record<Schemas["AttachmentStatus"]["state"], Tone> = {
   up: "good",
   plugged: "good",
   migrating: "good",
+  degraded: "bad",
   down: "warning", // usually a guest that is stopped
   unresponsive: "bad",
   disabled: "idle",
@@ -51,8 +52,8 @@ export function healthOf(r: Resource): Health | undefined {
   if (!("status" in r) || !r.status) return undefined;
   switch (r.kind) {
     case "Attachment": {
-      const { state, chassisUnverified, reason } = r.status;
-      return { tone: chassisUnverified ? "idle" : attachmentTones[state], label: state, reason };
+      const { state, reason } = r.status;
+      return { tone: attachmentTones[state], label: state, reason };
     }
     case "Gateway": {
       const { state, hasStandby, reason } = r.status;
@@ -70,7 +71,7 @@ export function healthOf(r: Resource): Health | undefined {
     case "ExternalNetwork":
       return summarizeUplinks(r.status.uplinks ?? []);
     case "VPC":
-      return describeMissingAgents(r.status.dns?.chassisWithoutAgent ?? []);
+      return describeResolver(r.status.dns);
     case "ACL":
     case "AddressGroup":
     case "PortForward":
@@ -109,10 +110,16 @@ function summarizeUplinks(uplinks: Schemas["UplinkStatus"][]): Health | undefine
   return { ...summarizeStates(states, pathTones), reason: reasons.join("; ") };
 }
 
-function describeMissingAgents(chassis: string[]): Health | undefined {
-  if (chassis.length === 0) return undefined;
-  const reason = `missing on ${chassis.join(", ")}, so guests get no answers there`;
-  return { tone: "bad", label: "DNS agents missing", reason };
+function describeResolver(dns: Schemas["DNSStatus"] | undefined): Health | undefined {
+  if (dns?.chassisWithoutAgent?.length) {
+    const reason = `missing on ${dns.chassisWithoutAgent.join(", ")}, so guests get no answers there`;
+    return { tone: "bad", label: "DNS agents missing", reason };
+  }
+  if (dns?.chassisWithoutUpstream?.length) {
+    const reason = `no upstream server answers ${dns.chassisWithoutUpstream.join(", ")}`;
+    return { tone: "bad", label: "DNS forwarding fails", reason };
+  }
+  return undefined;
 }
 
 export const isFailing = (r: Resource) => healthOf(r)?.tone === "bad";

@@ -49,7 +49,7 @@ func (l *Loop) reactToBackends(ctx context.Context, state *ovs.MirrorState) erro
 
 func (l *Loop) decideBackends(ctx context.Context, monitors []ovs.ServiceMonitor) ([]health.BackendUpdate, error) {
 	l.mu.Lock()
-	f := health.BackendFailover{Monitors: monitors, Missed: l.missed, Now: time.Now()}
+	f := health.BackendFailover{Monitors: monitors, Missed: l.missed, Agents: l.opts.Engine.LatestAgents.Load(), Now: time.Now()}
 	l.mu.Unlock()
 	if !health.MayNeedUpdate(f.Monitors, f.Missed) {
 		return nil, nil

@@ -1,5 +1,5 @@
 // Package failover is the loop in which the server reacts to failures that OVN does not handle. It moves
-// gateways away from failed uplinks, and keeps connections away from backends that no chassis probes.
+// gateways away from failed uplinks, and keeps connections away from backends that no chassis probes or no gateway reaches.
 // Package health makes the decisions; see docs/design/failover.md.
 //
 // Servers need no coordination. Each decision is based on a fresh read and each write is guarded, so
@@ -11,6 +11,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -40,10 +41,12 @@ const (
 	stepMonitor  step = "monitor" // reading the southbound database
 	stepUplinks  step = "uplinks"
 	stepBackends step = "backends"
+	stepTunnels  step = "tunnels"
 )
 
 // Options configures a Loop. All fields are required.
 type Options struct {
+	// Engine must have LatestAgents, which the loop keeps current.
 	Engine *engine.Engine
 	// Ready returns an error while the engine's cache is not loaded.
 	Ready   func() error
@@ -58,6 +61,8 @@ type Loop struct {
 	wake    chan struct{}
 	metrics metrics
 	pending pendingUplinks
+	// unusedAgents is nil unless the agents have been asked since the last round.
+	unusedAgents atomic.Pointer[health.Agents]
 
 	mu     sync.Mutex
 	missed health.MissedProbes
@@ -104,6 +109,12 @@ func (l *Loop) Run(ctx context.Context) {
 			sleep(ctx, reconnectDelay)
 		}
 	})
+	monitoring.Go(func() {
+		for pause := minPause; ctx.Err() == nil; {
+			sleep(ctx, pause)
+			_ = l.opts.Engine.Panics.Do(l.opts.Log, panics.Failover, func() { pause = l.askAgents(ctx) }) // Do logs a panic
+		}
+	})
 	for sleep(ctx, minPause); ctx.Err() == nil; sleep(ctx, minPause) {
 		if l.opts.Ready() != nil || !l.mirror.IsReady() {
 			l.pending = nil // the reports may change unseen
@@ -129,6 +140,9 @@ func sleep(ctx context.Context, d time.Duration) {
 func (l *Loop) runRound(ctx context.Context) {
 	l.runStep(ctx, stepUplinks, l.reactToUplinks)
 	l.runStep(ctx, stepBackends, l.reactToBackends)
+	if agents := l.unusedAgents.Swap(nil); agents != nil {
+		l.runStep(ctx, stepTunnels, func(ctx context.Context, state *ovs.MirrorState) error { return l.reactToTunnels(ctx, state, *agents) })
+	}
 }
 
 // runStep calls react with a deadline. A panic fails only this step.

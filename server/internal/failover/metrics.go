@@ -9,7 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 )
 
-// The actions of the metric for uplinks.
+// The actions of the metric for uplinks. The metric for backends has them too.
 const (
 	actionDrain   = "drain"
 	actionUndrain = "undrain"
@@ -32,7 +32,7 @@ func registerMetrics(registry prometheus.Registerer, mirror *ovs.Mirror) (metric
 	}
 	m := metrics{
 		uplinkActions:  newCounter("uplink_actions_total", "Number of uplinks that this server has drained or undrained.", "action"),
-		backendActions: newCounter("backend_actions_total", "Number of health checks whose status this server has updated.", "action"),
+		backendActions: newCounter("backend_actions_total", "Number of backends that this server has drained or undrained, and of health checks whose status it has updated.", "action"),
 		errors:         newCounter("errors_total", "Number of failed attempts to monitor the southbound database or to react.", "step"),
 		failing:        prometheus.NewGaugeVec(newGaugeOpts("failing", "Whether the last attempt failed (1) or not (0)."), []string{"step"}),
 	}
@@ -47,10 +47,12 @@ func registerMetrics(registry prometheus.Registerer, mirror *ovs.Mirror) (metric
 	// Export zeros, so that the first increase is visible.
 	m.uplinkActions.WithLabelValues(actionDrain)
 	m.uplinkActions.WithLabelValues(actionUndrain)
+	m.backendActions.WithLabelValues(actionDrain)
+	m.backendActions.WithLabelValues(actionUndrain)
 	for _, action := range health.BackendActions() {
 		m.backendActions.WithLabelValues(string(action))
 	}
-	for _, s := range []step{stepMonitor, stepUplinks, stepBackends} {
+	for _, s := range []step{stepMonitor, stepUplinks, stepBackends, stepTunnels} {
 		m.errors.WithLabelValues(string(s))
 		m.failing.WithLabelValues(string(s))
 	}

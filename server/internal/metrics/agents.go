@@ -1,27 +1,16 @@
 package metrics
 
 import (
-	"context"
-	"sync"
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 )
 
-// agentsTTL is the time for which the answers of the agents are cached.
-const agentsTTL = 15 * time.Second
-
-// agentCollector reports which agents answer. It omits those whose state is unknown.
-// Like healthCollector, it reports nothing while the northbound database is not monitored.
+// agentCollector reports which agents answer, and the faults that they have found. It omits the chassis
+// about which nothing is known. Like healthCollector, it reports nothing while the northbound database is not monitored.
 type agentCollector struct {
 	Options
-	answering *prometheus.Desc
-
-	mu      sync.Mutex
-	cached  health.Agents
-	expires time.Time
+	answering, failing *prometheus.Desc
 }
 
 func newAgentCollector(o Options) *agentCollector {
@@ -29,38 +18,32 @@ func newAgentCollector(o Options) *agentCollector {
 		Options: o,
 		answering: prometheus.NewDesc(namespace+"_chassis_agent_answering",
 			"Whether the agent of a chassis answers on the API that it announces (1) or not (0).", []string{"chassis"}, nil),
+		failing: prometheus.NewDesc(namespace+"_chassis_condition_down",
+			"Whether the agents report that a part of a chassis is down (1) or not (0).", []string{"chassis", "type"}, nil),
 	}
 }
 
 // Describe implements prometheus.Collector.
-func (c *agentCollector) Describe(ch chan<- *prometheus.Desc) { ch <- c.answering }
+func (c *agentCollector) Describe(ch chan<- *prometheus.Desc) {
+	ch <- c.answering
+	ch <- c.failing
+}
 
 // Collect implements prometheus.Collector.
 func (c *agentCollector) Collect(ch chan<- prometheus.Metric) {
-	if c.Hub.Ready() != nil || c.Engine.SB == nil {
+	if c.Hub.Ready() != nil || c.Engine.LatestAgents == nil {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if now := c.Now(); !now.Before(c.expires) {
-		c.cached = c.askAgents()
-		c.expires = now.Add(agentsTTL)
-	}
-	for chassis := range c.cached.Statuses {
+	snapshot := &health.Snapshot{Agents: c.Engine.LatestAgents.Load()}
+	for chassis := range snapshot.Agents.Statuses {
 		ch <- prometheus.MustNewConstMetric(c.answering, prometheus.GaugeValue, 1, chassis)
 	}
-	for chassis := range c.cached.Silent {
+	for chassis := range snapshot.Agents.Silent {
 		ch <- prometheus.MustNewConstMetric(c.answering, prometheus.GaugeValue, 0, chassis)
 	}
-}
-
-func (c *agentCollector) askAgents() health.Agents {
-	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout) // Collect has no context
-	defer cancel()
-	chassis, err := c.Engine.SB.ReadChassis(ctx)
-	if err != nil {
-		c.Log.Warn("failed to collect agent metrics", "error", err)
-		return health.Agents{}
+	for _, chassis := range snapshot.Agents.ListChassis() {
+		for conditionType, isDown := range snapshot.SummarizeConditions(chassis) {
+			ch <- prometheus.MustNewConstMetric(c.failing, prometheus.GaugeValue, float64(oneIf(isDown)), chassis, string(conditionType))
+		}
 	}
-	return c.Engine.Prober().AskAgents(ctx, chassis)
 }

@@ -94,7 +94,7 @@ func (c *healthCollector) refresh() {
 		c.Log.Warn("failed to collect health metrics", "error", err)
 		return
 	}
-	survey := c.Engine.Prober().ReadOptionalHealth(ctx, inventory.Query).Survey(inventory)
+	survey := c.Engine.ReadOptionalHealth(ctx, inventory.Query).Survey(inventory)
 	for _, network := range survey.Networks {
 		c.addNetwork(network)
 	}

@@ -142,6 +142,9 @@ func describeResolver(props *properties, spec *model.VPCSpec, status *model.DNSS
 	case len(missing) > 0:
 		props.add("DNS agents", "missing on "+strings.Join(missing, ",")+", so guests get no answers there")
 	}
+	if failing := status.ChassisWithoutUpstream; len(failing) > 0 {
+		props.add("DNS problem", "no upstream server answers "+strings.Join(failing, ",")+", so guests there cannot resolve other names")
+	}
 }
 
 // describeVPC always lists tiers and ACLs, and other kinds if the VPC has any. Attachments are

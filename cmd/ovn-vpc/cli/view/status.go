@@ -18,14 +18,14 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 	}
 	var rows [][]string
 	add := func(cells ...string) {
-		const narrowColumns = 8
+		const narrowColumns = 9
 		if !wide {
 			cells = cells[:narrowColumns]
 		}
 		rows = append(rows, cells)
 	}
 	if headers {
-		add("NAME", "HOSTNAME", "ENCAP", "IP", "BRIDGE-MAPPINGS", "LIVENESS", "UPLINKS", "DRAINED", "NB-CFG", "LAST-SEEN", "REASON")
+		add("NAME", "HOSTNAME", "ENCAP", "IP", "BRIDGE-MAPPINGS", "LIVENESS", "UPLINKS", "DRAINED", "CONDITIONS", "NB-CFG", "LAST-SEEN", "REASON")
 	}
 	for _, c := range all {
 		var types, addresses, mappings []string
@@ -36,7 +36,7 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 			mappings = append(mappings, network+":"+bridge)
 		}
 		add(quoteIfNeeded(c.Name), quoteIfNeeded(c.Hostname), formatSet(types), formatSet(addresses), formatSet(mappings),
-			string(c.Liveness), joinFunc(c.Uplinks, formatUplink), formatDrainReasons(c.Uplinks),
+			string(c.Liveness), joinFunc(c.Uplinks, formatUplink), formatDrainReasons(c.Uplinks), formatConditions(c.Conditions),
 			strconv.Itoa(c.NBCfg), formatTime(c.LastSeen), c.Reason)
 	}
 	p.printTable("", rows)
@@ -49,7 +49,29 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 				p.Noticef("warning: external network %s: %s", uplink.Network, uplink.Reason)
 			}
 		}
+		// The first is enough for each type. A host that is cut off has one tunnel for each gateway chassis.
+		for _, condition := range slices.CompactFunc(listDown(c.Conditions), func(a, b api.Condition) bool { return a.Type == b.Type }) {
+			p.Noticef("warning: chassis %s: %s is down: %s", quoteIfNeeded(c.Name), condition.Type, condition.Message)
+		}
 	}
+}
+
+func listDown(conditions []api.Condition) []api.Condition {
+	return slices.DeleteFunc(slices.Clone(conditions), func(c api.Condition) bool { return c.State != model.PathDown })
+}
+
+// formatConditions returns "ok", or the types that are not up, as in "tunnel:down".
+func formatConditions(conditions []api.Condition) string {
+	var problems []string
+	for _, c := range conditions {
+		if c.State != model.PathUp {
+			problems = append(problems, string(c.Type)+":"+string(c.State))
+		}
+	}
+	if len(conditions) > 0 && len(problems) == 0 {
+		return "ok"
+	}
+	return formatSet(problems)
 }
 
 // formatDrainReasons returns the reasons for which a chassis is drained on any network.

@@ -23,7 +23,29 @@ function describeUplink({ network, state, cause, reason, drained }: Schemas["Upl
   return badges;
 }
 
-const columns = ["Liveness", "Uplinks", "Encapsulation", "Bridge mappings", "Last seen"] as const;
+/** describeConditions returns a badge for each type of condition, with its worst state. */
+function describeConditions(conditions: Schemas["Condition"][]): Health[] {
+  const badges = new Map<string, Health>();
+  for (const worst of ["down", "unknown", "up"]) {
+    for (const { type, state, message } of conditions) {
+      if (state === worst && !badges.has(type))
+        badges.set(type, { tone: pathTones[state], label: `${type}: ${state}`, reason: message });
+    }
+  }
+  return [...badges.values()];
+}
+
+function Badges({ states }: { states: Health[] }) {
+  return (
+    <span className="badges">
+      {states.map((health) => (
+        <Badge key={health.label} {...health} />
+      ))}
+    </span>
+  );
+}
+
+const columns = ["Liveness", "Conditions", "Uplinks", "Encapsulation", "Bridge mappings", "Last seen"] as const;
 
 function listFacts(chassis: Schemas["Chassis"]) {
   return {
@@ -33,13 +55,8 @@ function listFacts(chassis: Schemas["Chassis"]) {
         <span className="muted">{chassis.reason}</span>
       </>
     ),
-    Uplinks: chassis.uplinks && (
-      <span className="badges">
-        {chassis.uplinks.flatMap(describeUplink).map((health) => (
-          <Badge key={health.label} {...health} />
-        ))}
-      </span>
-    ),
+    Conditions: chassis.conditions && <Badges states={describeConditions(chassis.conditions)} />,
+    Uplinks: chassis.uplinks && <Badges states={chassis.uplinks.flatMap(describeUplink)} />,
     Encapsulation: chassis.encaps.map(({ type, ip }) => `${type} ${ip}`).join(", "),
     "Bridge mappings": Object.entries(chassis.bridgeMappings)
       .map((mapping) => mapping.join(":"))
@@ -48,8 +65,10 @@ function listFacts(chassis: Schemas["Chassis"]) {
   };
 }
 
-const needsAttention = ({ liveness, uplinks = [] }: Schemas["Chassis"]) =>
-  liveness !== "alive" || uplinks.some((uplink) => uplink.state === "down" || uplink.drained?.length);
+const needsAttention = ({ liveness, conditions = [], uplinks = [] }: Schemas["Chassis"]) =>
+  liveness !== "alive" ||
+  conditions.some((condition) => condition.state === "down") ||
+  uplinks.some((uplink) => uplink.state === "down" || uplink.drained?.length);
 
 export function ChassisTable() {
   return (

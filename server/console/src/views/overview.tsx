@@ -156,7 +156,10 @@ function listConcerns(r: Schemas["Resource"]): Concern[] {
     case "LoadBalancer":
       return r.status.backends.flatMap(listBackendConcerns);
     case "VPC":
-      return r.status.dns!.chassisWithoutAgent!.map(() => ({ noun: "DNS agent", state: "missing", tone }));
+      return [
+        ...(r.status.dns?.chassisWithoutAgent ?? []).map(() => ({ noun: "DNS agent", state: "missing", tone })),
+        ...(r.status.dns?.chassisWithoutUpstream ?? []).map(() => ({ noun: "resolver", state: "cut off", tone })),
+      ];
     default:
       return [{ noun: nounOf(r.kind).toLowerCase(), state, tone }];
   }

@@ -1,0 +1,42 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/condition"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// conditionInterval is the time between two reads of the datapath's conditions, and the limit for each.
+const conditionInterval = 2 * time.Second
+
+// watchConditions keeps the conditions of the datapath current. It returns when ctx is canceled or the database fails.
+func (a *Agent) watchConditions(ctx context.Context, bridge string) error {
+	defer a.datapathConditions.Store(nil) // old results are no evidence
+	datapath := condition.Datapath{DB: ovs.OpenVSwitch{Client: a.ovs}, Remote: a.opts.OVS, Bridge: bridge}
+	var damper condition.Damper
+	for {
+		limited, cancel := context.WithTimeout(ctx, conditionInterval)
+		read, err := datapath.Read(limited)
+		cancel()
+		if err != nil {
+			return err
+		}
+		a.datapathConditions.Store(new(damper.Observe(read)))
+		if err := sleepContext(ctx, conditionInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// listConditions returns the conditions of all services. It does not wait.
+func (a *Agent) listConditions() []api.Condition {
+	var conditions []api.Condition
+	if latest := a.datapathConditions.Load(); latest != nil {
+		conditions = slices.Clone(*latest)
+	}
+	return conditions
+}

@@ -1,0 +1,39 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// checkDatapaths reports the chassis that forward nothing, have a failed tunnel, or cannot track many more connections.
+func (d *doctor) checkDatapaths(_ context.Context, c *check) {
+	if d.engine.SB == nil {
+		c.skip(noSouthbound)
+		return
+	}
+	if len(d.agents.Statuses) == 0 {
+		c.skip("only agents know the state of Open vSwitch and its tunnels, and none has answered")
+		return
+	}
+	snapshot := &health.Snapshot{Liveness: d.liveness, Agents: d.agents}
+	counts := map[api.ConditionType]map[model.PathState]int{}
+	for _, conditionType := range api.ConditionTypes() {
+		counts[conditionType] = map[model.PathState]int{}
+	}
+	for _, chassis := range d.chassis {
+		for _, fault := range snapshot.ListFaults(chassis.Name) {
+			c.addFinding(fault.Type.Fix(), "%s (%s)", fault.Reason, fault.Detail)
+		}
+		for _, condition := range d.agents.ListConditions(chassis.Name) {
+			counts[condition.Type][condition.State]++
+		}
+	}
+	const endsOfTunnel = 2
+	c.Summary = fmt.Sprintf("of %d chassis, %d are known to forward and %d to have room for connections; %d tunnels with BFD are up",
+		len(d.chassis), counts[api.ConditionForwarding][model.PathUp], counts[api.ConditionConntrack][model.PathUp],
+		counts[api.ConditionTunnel][model.PathUp]/endsOfTunnel)
+}

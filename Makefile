@@ -203,7 +203,8 @@ test-hosts: dist ## follow the guides on Debian hosts with systemd, the deb pack
 
 # go test -fuzz takes one target at a time.
 FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall \
-	server:FuzzAllocatedBytes internal/agent/dns/resolver:FuzzHandle internal/agent/openflow:FuzzReceive internal/agent/observe:FuzzParseHeader
+	server:FuzzAllocatedBytes internal/agent/dns/resolver:FuzzHandle internal/agent/dns/resolver:FuzzRelay \
+	internal/agent/openflow:FuzzReceive internal/agent/observe:FuzzParseHeader
 FUZZTIME ?= 10s
 
 .PHONY: fuzz

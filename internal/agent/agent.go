@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/observe"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
@@ -72,6 +73,8 @@ type Options struct {
 	HookTimeout time.Duration
 	// UplinkRecoveryTime is how long a failed uplink must work before it is reported as up.
 	UplinkRecoveryTime time.Duration
+	// DNSLimits says what guests may use of the resolvers.
+	DNSLimits resolver.Limits
 	// API configures the HTTP API.
 	API APIOptions
 	// Timeout limits each database request.
@@ -175,6 +178,7 @@ func New(opts Options) (*Agent, error) {
 		OVS:        opts.OVS,
 		Host:       opts.Host,
 		Owner:      opts.Owner,
+		Limits:     opts.DNSLimits,
 		Timeout:    opts.Timeout,
 		Registerer: opts.Registerer,
 		Panics:     a.panics,

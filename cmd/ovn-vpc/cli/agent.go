@@ -28,6 +28,7 @@ SIGTERM and leaves the interfaces in place when it exits.
 
 For each VPC that sets spec.dns.enabled and has guests on this chassis, the agent
 runs a resolver. The guests cannot resolve names while the agent is stopped.
+The flags that start with --dns- limit what guests may use of the resolvers.
 
 On a gateway chassis, the agent checks the uplink to each external network every
 second. It reports a failed uplink to OVN, and "ovn-vpc serve" then moves the
@@ -94,11 +95,12 @@ func (a *app) newAgentCommand() *cobra.Command {
 		"Allow plugs of type internal, which expose this hypervisor's services to a VPC")
 	flags.DurationVar(&opts.HookTimeout, "hook-timeout", defaultHookTimeout, "Time after which a hook is killed")
 	metricsAddress := flags.String("metrics-listen", "", "Serve Prometheus metrics at /metrics on this address, such as 127.0.0.1:9476")
+	dnsFlags := addDNSLimitFlags(cmd, &opts.DNSLimits)
 	var apiFlags agentAPIFlags
 	apiFlags.register(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
-		if err := errors.Join(a.flags.validate(), validateAgentOptions(opts)); err != nil {
+		if err := errors.Join(a.flags.validate(), validateAgentOptions(opts), dnsFlags.validate()); err != nil {
 			return err
 		}
 		if err := a.resolveConnection(roleAgent); err != nil {

@@ -148,7 +148,7 @@ func (e *endpoint) listen(ctx context.Context, address netip.AddrPort) error {
 }
 
 // setDeliveryTimeout applies deliveryTimeout to the connections of a listener (tcp(7)). A closed connection
-// no longer counts against the guest's limit, but its unread answers still take the hypervisor's TCP memory.
+// no longer counts against the guest's limit, but the kernel keeps it until the guest acknowledges the end.
 func setDeliveryTimeout(_, _ string, socket syscall.RawConn) error {
 	var optionErr error
 	err := socket.Control(func(fd uintptr) {

@@ -15,7 +15,9 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,12 +26,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 const (
-	// checkInterval is the time between two checks of the interfaces.
+	// checkInterval is the time between two checks of the interfaces and of the upstream servers.
 	checkInterval = 2 * time.Second
 	// stopTimeout limits the cleanup, so that it ends before a service manager kills the agent.
 	stopTimeout = 5 * time.Second
@@ -41,7 +44,7 @@ const keyOwner = nbdb.KeyPrefix + "dns-owner"
 // IsResolverPort reports whether an interface leads to a resolver of any installation.
 func IsResolverPort(i ovs.Interface) bool { return i.ExternalIDs[keyOwner] != "" }
 
-// Options configures a Service. Registerer, Panics, Log and Now are required.
+// Options configures a Service. Limits, Registerer, Panics, Log and Now are required.
 type Options struct {
 	// Disabled turns the resolvers off. The Service then only removes the ports of an earlier run.
 	Disabled bool
@@ -54,6 +57,8 @@ type Options struct {
 	Host ovs.Host
 	// Owner is the installation whose VPCs are served.
 	Owner string
+	// Limits says what guests may use of the resolvers.
+	Limits resolver.Limits
 	// Timeout limits the database requests of each check of the interfaces.
 	Timeout    time.Duration
 	Registerer prometheus.Registerer
@@ -68,6 +73,12 @@ type Service struct {
 	metrics *metrics
 	ovs     ovs.OpenVSwitch
 
+	limiter   *resolver.Limiter
+	upstreams *resolver.Upstreams
+	probes    sync.WaitGroup
+	// forwarders has the upstream servers of each VPC that forwards. The map is replaced, never modified.
+	forwarders atomic.Pointer[map[string][]netip.Addr]
+
 	watcher *ovs.Watcher
 	chassis atomic.Value             // the name, for the watcher's next connection
 	loaded  chan map[string]zoneData // holds the latest zones until Run takes them
@@ -79,10 +90,11 @@ type Service struct {
 
 // servedVPC is the resolver of one VPC.
 type servedVPC struct {
-	zone     zoneData
-	zoneErr  error // why the server does not have zone
-	server   *resolver.Server
-	endpoint *endpoint // nil while there is none
+	zone       zoneData
+	zoneErr    error        // why the server does not have zone
+	forwarders []netip.Addr // those that the server uses
+	server     *resolver.Server
+	endpoint   *endpoint // nil while there is none
 }
 
 // New returns a Service and registers its metrics. It does not connect to any database.
@@ -92,6 +104,9 @@ func New(opts Options) (*Service, error) {
 		return nil, err
 	}
 	s := &Service{opts: opts, ovs: ovs.OpenVSwitch{Client: client}, loaded: make(chan map[string]zoneData, 1), vpcs: map[string]*servedVPC{}}
+	s.limiter = resolver.NewLimiter(opts.Limits)
+	s.upstreams = resolver.NewUpstreams(model.DNSPort, opts.Now)
+	s.publishForwarders()
 	s.metrics, err = newMetrics(opts.Registerer)
 	if err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
@@ -122,6 +137,7 @@ func (s *Service) offerZones(zones map[string]zoneData) {
 // Run answers queries until ctx is canceled, and then removes the ports. It logs errors and continues.
 func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
+	defer s.probes.Wait()
 	defer func() { _ = s.opts.Panics.Do(s.opts.Log, panics.DNS, func() { s.stop(context.WithoutCancel(ctx)) }) }()
 	check := time.NewTimer(0)
 	defer check.Stop()
@@ -137,6 +153,7 @@ func (s *Service) Run(ctx context.Context) {
 				check.Reset(0)
 			}
 		case <-check.C:
+			s.probes.Go(func() { s.probeUpstreams(ctx) })
 			err := s.runGuarded(func() error { return s.checkInterfaces(ctx) })
 			if err == nil {
 				lastError = ""
@@ -168,6 +185,7 @@ func (s *Service) stop(ctx context.Context) {
 
 // updateVPCs passes the zones to the servers. It reports whether it has added or removed a VPC.
 func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (changed bool) {
+	defer s.publishForwarders()
 	for name, v := range s.vpcs {
 		if _, isNeeded := zones[name]; !isNeeded {
 			v.closeEndpoint()
@@ -179,7 +197,14 @@ func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (ch
 	for name, z := range zones {
 		v := s.vpcs[name]
 		if v == nil {
-			v = &servedVPC{server: resolver.New(resolver.Options{VPC: name, Metrics: s.metrics.queries, Panics: s.opts.Panics, Log: s.opts.Log})}
+			v = &servedVPC{server: resolver.New(resolver.Options{
+				VPC:       name,
+				Limiter:   s.limiter,
+				Upstreams: s.upstreams,
+				Metrics:   s.metrics.queries,
+				Panics:    s.opts.Panics,
+				Log:       s.opts.Log,
+			})}
 			s.setZone(v, z)
 			s.vpcs[name] = v
 			changed = true
@@ -198,6 +223,7 @@ func (s *Service) setZone(v *servedVPC, z zoneData) {
 			return err
 		}
 		v.server.Update(config, z.attachments)
+		v.forwarders = config.Forwarders
 		return nil
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,11 +13,15 @@ import (
 
 	"github.com/miekg/dns"
 	"golang.org/x/time/rate"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
 const (
 	// forwardTimeout limits all attempts for one query. Guests give up after 5 seconds (resolv.conf(5)).
 	forwardTimeout = 4 * time.Second
+	// nextServerDelay is how long a server may be silent before the next one is asked too.
+	nextServerDelay = 400 * time.Millisecond
 	// logInterval is the time between two log messages about failed forwards.
 	logInterval = time.Minute
 )
@@ -26,85 +29,132 @@ const (
 // forwarder sends queries to upstream servers. It starts with the server that answered last, so
 // that a dead server delays few queries. It is safe for concurrent use.
 type forwarder struct {
-	port    uint16
-	metrics *Metrics
-	log     *slog.Logger
+	upstreams *Upstreams
+	metrics   *Metrics
+	log       *slog.Logger
+	// delay and timeout are nextServerDelay and forwardTimeout, except in tests.
+	delay, timeout time.Duration
 
 	current  atomic.Pointer[netip.Addr] // the server that answered last, or nil
 	logLimit rate.Sometimes
 }
 
-func newForwarder(port uint16, metrics *Metrics, log *slog.Logger) *forwarder {
-	return &forwarder{port: port, metrics: metrics, log: log, logLimit: rate.Sometimes{Interval: logInterval}}
+func newForwarder(upstreams *Upstreams, metrics *Metrics, log *slog.Logger) *forwarder {
+	return &forwarder{
+		upstreams: upstreams,
+		metrics:   metrics,
+		log:       log,
+		delay:     nextServerDelay,
+		timeout:   forwardTimeout,
+		logLimit:  rate.Sometimes{Interval: logInterval},
+	}
 }
 
-// forward returns the reply to a guest's query. It may be truncated unless the guest uses TCP. servers must not be empty.
-func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dns.Msg, overTCP bool) (*dns.Msg, error) {
-	deadline := time.Now().Add(forwardTimeout)
+// attempt is the result of asking one server.
+type attempt struct {
+	server   netip.Addr
+	response *message
+	err      error
+}
+
+// forward returns the first good response to a guest's query. It may be truncated unless the guest uses TCP.
+// servers must not be empty.
+//
+// The next server is asked when one fails, or after a delay. Servers that were asked earlier can still answer.
+func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dns.Msg, overTCP bool) (*message, error) {
+	attemptCtx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	unasked := f.orderServers(servers)
+	var waiting []netip.Addr // in the order in which they were asked
+	var failures []error
+	finished := make(chan attempt, len(servers))
+	for len(failures) < len(servers) {
+		var delayEnded <-chan time.Time
+		if len(unasked) > 0 {
+			server := unasked[0]
+			unasked = unasked[1:]
+			waiting = append(waiting, server)
+			go func() { finished <- f.tryServer(attemptCtx, server, query, overTCP) }()
+			delayEnded = time.After(f.delay)
+		}
+		var a attempt
+		select {
+		case <-delayEnded:
+			continue
+		case a = <-finished:
+		}
+
+		if caught, ok := errors.AsType[*panics.Error](a.err); ok {
+			panic(caught)
+		}
+		if ctx.Err() != nil { // The servers are not to blame.
+			return nil, ctx.Err()
+		}
+		position := slices.Index(waiting, a.server)
+		if a.err == nil {
+			f.current.Store(&a.server)
+			for _, overtaken := range waiting[:position] {
+				f.countFailure(overtaken)
+			}
+			return a.response, nil
+		}
+		waiting = slices.Delete(waiting, position, position+1)
+		failures = append(failures, fmt.Errorf("%s: %w", a.server, a.err))
+		f.countFailure(a.server)
+	}
+	err := errors.Join(failures...)
+	f.logLimit.Do(func() { f.log.WarnContext(ctx, "no upstream DNS server has answered a query", "error", err) })
+	return nil, err
+}
+
+// orderServers rotates the servers, so that the one that answered last comes first.
+func (f *forwarder) orderServers(servers []netip.Addr) []netip.Addr {
 	first := 0
 	if current := f.current.Load(); current != nil {
 		first = max(0, slices.Index(servers, *current))
 	}
-	var failures []error
-	for attempt := 0; attempt < len(servers) && ctx.Err() == nil; attempt++ {
-		server := servers[(first+attempt)%len(servers)]
-		// The remaining servers share the remaining time, so that each of them gets its turn.
-		timeout := time.Until(deadline) / time.Duration(len(servers)-attempt)
-		response, err := f.ask(ctx, server, newUpstreamQuery(query), overTCP, timeout)
-		if err == nil {
-			f.current.Store(&server)
-			return newForwardedReply(query, response), nil
-		}
-		failures = append(failures, fmt.Errorf("%s: %w", server, err))
-		f.metrics.upstreamFailures.WithLabelValues(server.String()).Inc()
-	}
-	if err := errors.Join(failures...); err != nil {
-		f.logLimit.Do(func() { f.log.WarnContext(ctx, "no upstream DNS server has answered a query", "error", err) })
-		return nil, err
-	}
-	return nil, ctx.Err()
+	return slices.Concat(servers[first:], servers[:first])
 }
 
-// ask sends a query to one server, first over UDP and then, if needed, over TCP.
-func (f *forwarder) ask(ctx context.Context, server netip.Addr, query *dns.Msg, overTCP bool, timeout time.Duration) (*dns.Msg, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	address := netip.AddrPortFrom(server, f.port)
-	response, err := exchange(ctx, "udp", address, query)
-	if err == nil && response.Truncated && overTCP {
-		response, err = exchange(ctx, "tcp", address, query)
+func (f *forwarder) countFailure(server netip.Addr) {
+	f.metrics.upstreamFailures.WithLabelValues(server.String()).Inc()
+}
+
+// tryServer sends a guest's query to one server, first over UDP and then, if needed, over TCP.
+func (f *forwarder) tryServer(ctx context.Context, server netip.Addr, query *dns.Msg, overTCP bool) attempt {
+	a := attempt{server: server}
+	a.err = panics.Catch(func() (err error) {
+		a.response, err = f.ask(ctx, "udp", server, newUpstreamQuery(query))
+		if err == nil && a.response.Truncated && overTCP {
+			a.response, err = f.ask(ctx, "tcp", server, newUpstreamQuery(query))
+		}
+		return err
+	})
+	return a
+}
+
+func (f *forwarder) ask(ctx context.Context, network string, server netip.Addr, query *dns.Msg) (*message, error) {
+	packet, err := f.upstreams.exchange(ctx, network, server, query)
+	if err != nil {
+		return nil, err
 	}
+	return parseResponse(query, packet)
+}
+
+// parseResponse returns an error unless a packet is a response that can be relayed to a guest.
+func parseResponse(query *dns.Msg, packet []byte) (*message, error) {
+	response := new(message)
+	err := response.parse(packet)
 	switch {
-	case err != nil:
+	case err != nil && !response.Truncated: // Some servers truncate in the middle of a record.
 		return nil, err
 	case !slices.Contains([]int{dns.RcodeSuccess, dns.RcodeNameError, dns.RcodeYXDomain}, response.Rcode):
 		// Another server may do better (RFC 1034, 5.3.3).
 		return nil, fmt.Errorf("the response code is %s", dns.RcodeToString[response.Rcode])
-	case !isResponseTo(query, response):
+	case !isResponseTo(query, &response.Msg):
 		return nil, errors.New("the response does not match the query")
 	}
 	return response, nil
-}
-
-// exchange uses a new socket for each query, whose random port makes forged responses hard (RFC 5452, 9.2).
-func exchange(ctx context.Context, network string, address netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
-	client := &dns.Client{Net: network, Timeout: forwardTimeout}
-	conn, err := client.DialContext(ctx, address.String())
-	if err != nil {
-		return nil, err
-	}
-	defer closeWhenDone(ctx, conn)()
-	if tcp, ok := conn.Conn.(*net.TCPConn); ok {
-		// In TIME_WAIT, the connections of one guest could use up the hypervisor's ports.
-		if err := tcp.SetLinger(0); err != nil {
-			return nil, err
-		}
-	}
-	response, _, err := client.ExchangeWithConnContext(ctx, query, conn)
-	if err != nil && ctx.Err() != nil {
-		return nil, ctx.Err() // instead of the error of the closed socket
-	}
-	return response, err
 }
 
 // newUpstreamQuery copies only the question and the flags. A server trusts the hypervisor, so the
@@ -118,22 +168,9 @@ func newUpstreamQuery(query *dns.Msg) *dns.Msg {
 }
 
 func isResponseTo(query, response *dns.Msg) bool {
-	if !response.Response || len(response.Question) != 1 {
+	if !response.Response || response.Id != query.Id || len(response.Question) != 1 {
 		return false
 	}
 	asked, answered := query.Question[0], response.Question[0]
 	return strings.EqualFold(asked.Name, answered.Name) && asked.Qtype == answered.Qtype && asked.Qclass == answered.Qclass
-}
-
-// newForwardedReply omits the records that concern only the exchange with the server.
-func newForwardedReply(query, response *dns.Msg) *dns.Msg {
-	reply := newReply(query, response.Rcode)
-	reply.Truncated = response.Truncated
-	reply.AuthenticatedData = response.AuthenticatedData
-	reply.Answer = response.Answer
-	reply.Ns = response.Ns
-	reply.Extra = slices.DeleteFunc(response.Extra, func(record dns.RR) bool {
-		return record.Header().Rrtype == dns.TypeOPT || record.Header().Rrtype == dns.TypeTSIG
-	})
-	return reply
 }

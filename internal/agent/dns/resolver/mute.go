@@ -18,7 +18,7 @@ const (
 	// muteTime is how long the kernel drops the datagrams of a guest that has exceeded its rate.
 	muteTime = 100 * time.Millisecond
 	// maxMuted keeps the filter within the memory that the kernel grants a socket. So many
-	// guests at their own limit exceed that of the VPC anyway.
+	// guests at their default limit exceed that of the VPC anyway.
 	maxMuted = 16
 
 	// networkHeader is SKF_NET_OFF, the offset at which a filter finds the IP header (Linux, networking/filter).

@@ -20,53 +20,44 @@ func recordPanics(s *Server) *panictest.Recorder {
 	return r
 }
 
-// poisonType is a private record type (RFC 6895, 3.1) whose parser panics.
-const poisonType = 0xff00
-
-type poison struct{ dns.PrivateRdata }
-
-func (poison) Unpack([]byte) (int, error) { panic("a defect") }
-
-func TestPanicInTheParserFailsOnlyItsQuery(t *testing.T) {
-	dns.PrivateHandle("POISON", poisonType, func() dns.PrivateRdata { return poison{} })
-	t.Cleanup(func() { dns.PrivateHandleRemove(poisonType) })
+func TestPanicInTheZoneFailsOnlyItsQuery(t *testing.T) {
 	s := newServer(t)
 	r := recordPanics(s)
-	f := serve(t, s)
-	poisoned := newQuery("web.v.internal", dns.TypeA)
-	poisoned.Extra = []dns.RR{&dns.RFC3597{Hdr: dns.RR_Header{Name: ".", Rrtype: poisonType, Class: dns.ClassINET}, Rdata: "00"}}
-
-	for _, network := range []string{"udp", "tcp"} {
-		conn := f.dial(network, guestAddress(0))
-		for range 10 {
-			reply := f.ask(conn, poisoned)
-			require.Equal(t, "SERVFAIL", summarize(reply))
-			require.Equal(t, poisoned.Question, reply.Question, "clients ignore a reply to another question")
-			require.Equal(t, "NOERROR 10.0.1.5", summarize(f.ask(conn, newQuery("web.v.internal", dns.TypeA))))
-		}
+	query := newQuery("web.v.internal", dns.TypeA)
+	ask := func() *dns.Msg {
+		packet, _ := s.handle(request{guest: s.budgets.budgetOf(unknownGuest), packet: pack(t, query), overTCP: true})
+		return unpack(t, packet)
 	}
-	r.Require(t, panics.DNSQuery, 20, "poison.Unpack")
-	require.EqualValues(t, 20, testutil.ToFloat64(s.opts.Metrics.queries.WithLabelValues("v", string(resultFailed))))
+
+	working := s.zone.Swap(nil)
+	reply := ask()
+	require.Equal(t, "SERVFAIL", summarize(reply))
+	require.Equal(t, query.Question, reply.Question, "clients ignore a reply to another question")
+	s.zone.Store(working)
+	require.Equal(t, "NOERROR 10.0.1.5", summarize(ask()))
+	r.Require(t, panics.DNSQuery, 1, "zone).answer")
+	require.EqualValues(t, 1, testutil.ToFloat64(s.opts.Metrics.queries.WithLabelValues("v", string(resultFailed))))
 }
 
 func TestPanicWhileForwardingReleasesTheBudget(t *testing.T) {
 	s := newServer(t, "127.0.0.1")
-	s.forwarder = nil
+	s.forwarder.upstreams = nil
 	r := recordPanics(s)
 	f := serve(t, s)
 	for _, network := range []string{"udp", "tcp"} {
 		conn := f.dial(network, guestAddress(0))
-		for range guestForwards {
+		for range 10 {
 			require.Equal(t, "SERVFAIL", summarize(f.ask(conn, newQuery("example.com", dns.TypeA))))
 		}
 		require.Equal(t, "NOERROR 10.0.1.5", summarize(f.ask(conn, newQuery("web.v.internal", dns.TypeA))))
 	}
-	r.Require(t, panics.DNSQuery, 2*guestForwards, "forwarder).forward")
+	require.Zero(t, s.countSlots(limitForwards))
+	r.Require(t, panics.DNSQuery, 20, "Upstreams).exchange")
 }
 
 func TestPanicOutsideAQueryClosesAllSockets(t *testing.T) {
 	s := newServer(t)
-	s.limits.now = func() time.Time { panic("a defect") }
+	s.budgets.now = func() time.Time { panic("a defect") }
 	r := recordPanics(s)
 	packets, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:0")
 	require.NoError(t, err)

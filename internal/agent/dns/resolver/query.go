@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// headerSize is the size of a DNS header in bytes (RFC 1035, 4.1.1).
-	headerSize = 12
 	// maxUDPSize is the largest DNS message that fits the smallest IPv6 MTU.
 	maxUDPSize = 1280 - udpOverhead
 	// udpOverhead is the size of the IPv6 and UDP headers.
@@ -25,20 +23,20 @@ type request struct {
 }
 
 // handle returns the reply to a request, or nil if the packet is not a query. If the query must be
-// forwarded, handle instead returns a function that waits for the reply. The caller must call it
-// once, and may reuse the packet before that. After a panic, the reply is a SERVFAIL.
+// forwarded, handle instead returns a function that waits for the reply. The caller may reuse the
+// packet before it calls that function. After a panic, the reply is a SERVFAIL.
 func (s *Server) handle(r request) (reply []byte, forward func(context.Context) []byte) {
-	query := new(dns.Msg)
+	query := new(message)
 	var askUpstream func(context.Context) []byte
 	if !s.runGuarded(func() { reply, askUpstream = s.resolve(r, query) }) {
-		return s.failQuery(query), nil
+		return s.failQuery(&query.Msg), nil
 	}
 	if askUpstream == nil {
 		return reply, nil
 	}
 	return nil, func(ctx context.Context) (reply []byte) {
 		if !s.runGuarded(func() { reply = askUpstream(ctx) }) {
-			return s.failQuery(query)
+			return s.failQuery(&query.Msg)
 		}
 		return reply
 	}
@@ -63,20 +61,22 @@ func (s *Server) failQuery(query *dns.Msg) (reply []byte) {
 	return reply
 }
 
-// resolve decodes a request into query. Its results are those of handle.
-func (s *Server) resolve(r request, query *dns.Msg) (reply []byte, forward func(context.Context) []byte) {
-	err := query.Unpack(r.packet)
+// resolve decodes a request into parsed. Its results are those of handle.
+func (s *Server) resolve(r request, parsed *message) (reply []byte, forward func(context.Context) []byte) {
+	err := parsed.parse(r.packet)
+	query := &parsed.Msg
 	if len(r.packet) < headerSize || query.Response { // answering a response could start a loop
 		s.countQuery(resultInvalid)
 		return nil, nil
 	}
 	z := s.zone.Load()
+	maxSize := dns.MaxMsgSize
+	if !r.overTCP {
+		maxSize = z.limitUDPSize(query)
+	}
 	finish := func(outcome result, reply *dns.Msg) []byte {
 		s.countQuery(outcome)
-		if r.overTCP {
-			return packReply(query, reply, dns.MaxMsgSize)
-		}
-		return packReply(query, reply, z.limitUDPSize(query))
+		return packReply(query, reply, maxSize)
 	}
 
 	if err != nil {
@@ -95,18 +95,15 @@ func (s *Server) resolve(r request, query *dns.Msg) (reply []byte, forward func(
 	if len(z.config.Forwarders) == 0 {
 		return finish(resultRefused, newReply(query, dns.RcodeRefused)), nil
 	}
-	release, admitted := s.limits.acquire(r.guest, limitForwards)
-	if !admitted {
-		s.countDrop(limitForwards)
-		return finish(resultFailed, newReply(query, dns.RcodeServerFailure)), nil
-	}
 	return nil, func(ctx context.Context) []byte {
+		ctx, release := s.acquire(ctx, r.guest, limitForwards)
 		defer release()
-		answer, err := s.forwarder.forward(ctx, z.config.Forwarders, query, r.overTCP)
+		response, err := s.forwarder.forward(ctx, z.config.Forwarders, query, r.overTCP)
 		if err != nil {
 			return finish(resultFailed, newReply(query, dns.RcodeServerFailure))
 		}
-		return finish(resultForwarded, answer)
+		s.countQuery(resultForwarded)
+		return response.relay(query, maxSize)
 	}
 }
 
@@ -152,7 +149,7 @@ func (z *zone) limitUDPSize(query *dns.Msg) int {
 	return max(dns.MinMsgSize, min(int(edns.UDPSize()), maxUDPSize, z.config.MTU-udpOverhead))
 }
 
-// packReply encodes a reply in at most limit bytes. If an upstream server's records cannot be encoded, the result is a SERVFAIL.
+// packReply encodes a reply in at most limit bytes. If its records cannot be encoded, the result is a SERVFAIL.
 func packReply(query, reply *dns.Msg, limit int) []byte {
 	for _, candidate := range []*dns.Msg{reply, newReply(query, dns.RcodeServerFailure)} {
 		if edns := query.IsEdns0(); edns != nil {

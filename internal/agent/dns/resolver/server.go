@@ -2,7 +2,7 @@
 // names and addresses, and forwards or refuses all other queries. It has no cache.
 //
 // The package runs as root and parses the input of tenants. Everything that a guest can make it do
-// is bounded, for each guest and for the VPC; see limits.go.
+// is bounded, for each guest, for the VPC and for all VPCs together; see limits.go.
 package resolver
 
 import (
@@ -20,26 +20,30 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Options configures a Server. All fields are required.
 type Options struct {
 	// VPC labels the metrics.
-	VPC     string
-	Metrics *Metrics
-	Panics  *panics.Guard
-	Log     *slog.Logger
+	VPC string
+	// Limiter, Upstreams and Metrics are the same for all Servers of a hypervisor.
+	Limiter   *Limiter
+	Upstreams *Upstreams
+	Metrics   *Metrics
+
+	Panics *panics.Guard
+	Log    *slog.Logger
 }
 
 // Server is the resolver of one VPC on one hypervisor. Its methods are safe for concurrent use.
 type Server struct {
 	opts      Options
 	zone      atomic.Pointer[zone]
-	limits    *limits
+	budgets   *budgets
 	forwarder *forwarder
 	handlers  sync.WaitGroup // of TCP connections and forwarded UDP queries
 }
@@ -48,8 +52,8 @@ type Server struct {
 func New(opts Options) *Server {
 	return &Server{
 		opts:      opts,
-		limits:    newLimits(time.Now),
-		forwarder: newForwarder(model.DNSPort, opts.Metrics, opts.Log),
+		budgets:   newBudgets(opts.Limiter, time.Now),
+		forwarder: newForwarder(opts.Upstreams, opts.Metrics, opts.Log),
 	}
 }
 
@@ -58,7 +62,7 @@ func New(opts Options) *Server {
 func (s *Server) Update(config translate.DNSConfig, attachments map[string][]netip.Addr) {
 	z := newZone(config, attachments)
 	s.zone.Store(z)
-	s.limits.retainGuests(z.hasName)
+	s.budgets.retainGuests(z.hasName)
 }
 
 // Serve answers queries until ctx ends, and then returns nil. It returns an error if a socket fails, or if its
@@ -95,6 +99,11 @@ func closeWhenDone(ctx context.Context, socket io.Closer) (closeNow func()) {
 
 func (s *Server) serveUDP(ctx context.Context, conn net.PacketConn) error {
 	defer closeWhenDone(ctx, conn)()
+	if udp, ok := conn.(*net.UDPConn); ok {
+		if err := udp.SetReadBuffer(udpBufferSize); err != nil {
+			return fmt.Errorf("setting the receive buffer: %w", err)
+		}
+	}
 	floods := newMuter(conn)
 	buffer := make([]byte, maxQuerySize+1) // the extra byte reveals a longer datagram
 	for {
@@ -140,25 +149,61 @@ func (s *Server) serveTCP(ctx context.Context, listener net.Listener) error {
 		if err != nil {
 			return fmt.Errorf("accepting a connection: %w", err)
 		}
-		release, admitted := s.admitConnection(conn)
-		if !admitted {
+		guest := s.findGuest(conn.RemoteAddr())
+		if !s.admitRate(guest) { // A new connection counts as a query.
 			_ = conn.Close() // nothing was written
 			continue
 		}
+		ctx, release := s.acquire(ctx, guest, limitConnections)
 		s.handlers.Go(func() {
-			defer closeWhenDone(ctx, conn)()
 			defer release()
-			s.runGuarded(func() { s.serveConnection(ctx, conn) })
+			defer closeWhenDone(ctx, conn)()
+			s.runGuarded(func() { s.serveConnection(ctx, conn.(*net.TCPConn)) })
 		})
 	}
 }
 
-// serveConnection answers the queries of a TCP connection in order (RFC 7766), until it is idle or exceeds a limit.
-func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
-	// Without a limit, the kernel would hold megabytes of replies for a guest that does not read them.
-	if tcp, ok := conn.(*net.TCPConn); ok && tcp.SetWriteBuffer(writeBufferSize) != nil {
+// serveConnection answers the queries of a TCP connection, and bounds the memory that it takes in the kernel.
+func (s *Server) serveConnection(ctx context.Context, conn *net.TCPConn) {
+	// The kernel would hold megabytes for a guest that does not read, and would keep them after the connection is
+	// closed and no longer counts against any limit. So closing resets the connection, unless all data is delivered.
+	if errors.Join(conn.SetReadBuffer(tcpBufferSize), conn.SetWriteBuffer(tcpBufferSize), conn.SetLinger(0)) != nil {
 		return
 	}
+	s.answerQueries(ctx, conn)
+	if waitForDelivery(ctx, conn) {
+		_ = conn.SetLinger(-1) // fails only if the connection is closed
+	}
+}
+
+// waitForDelivery reports whether the guest acknowledges all data within writeTimeout.
+func waitForDelivery(ctx context.Context, conn *net.TCPConn) bool {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	socket, err := conn.SyscallConn()
+	if err != nil {
+		return false
+	}
+	for {
+		var unacknowledged int
+		var ioctlErr error
+		err := socket.Control(func(fd uintptr) { unacknowledged, ioctlErr = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+		if err != nil || ioctlErr != nil {
+			return false
+		}
+		if unacknowledged == 0 {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(deliveryCheckInterval):
+		}
+	}
+}
+
+// answerQueries answers the queries of a TCP connection in order (RFC 7766), until it is idle or exceeds a limit.
+func (s *Server) answerQueries(ctx context.Context, conn net.Conn) {
 	for {
 		var size uint16
 		if conn.SetReadDeadline(time.Now().Add(idleTimeout)) != nil || binary.Read(conn, binary.BigEndian, &size) != nil {
@@ -179,7 +224,7 @@ func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
 		if reply == nil || conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil {
 			return
 		}
-		if _, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...)); err != nil {
+		if writeTCPMessage(conn, reply) != nil {
 			return
 		}
 	}
@@ -195,23 +240,25 @@ func addressOf(endpoint net.Addr) netip.Addr {
 
 // findGuest returns the budget of the resource that has a source address.
 func (s *Server) findGuest(source net.Addr) *budget {
-	return s.limits.budgetOf(s.zone.Load().findHolder(addressOf(source)))
+	return s.budgets.budgetOf(s.zone.Load().findHolder(addressOf(source)))
 }
 
-// admitConnection is limits.acquire for a new connection, which also counts as a query.
-func (s *Server) admitConnection(conn net.Conn) (release func(), ok bool) {
-	guest := s.findGuest(conn.RemoteAddr())
-	if !s.admitRate(guest) {
-		return nil, false
+// acquire counts a connection or a forwarded query against the limits, until release is called.
+// The returned context ends early if the connection or the query must make room for another.
+func (s *Server) acquire(ctx context.Context, guest *budget, resource limit) (_ context.Context, release func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	releaseSlot := s.budgets.acquire(guest, resource, func() {
+		s.countDrop(resource)
+		cancel()
+	})
+	return ctx, func() {
+		releaseSlot()
+		cancel()
 	}
-	if release, ok = s.limits.acquire(guest, limitConnections); !ok {
-		s.countDrop(limitConnections)
-	}
-	return release, ok
 }
 
 func (s *Server) admitRate(guest *budget) bool {
-	allowed := s.limits.allowQuery(guest)
+	allowed := s.budgets.allowQuery(guest)
 	if !allowed {
 		s.countDrop(limitRate)
 	}

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -36,13 +37,31 @@ func addrs(texts ...string) (addresses []netip.Addr) {
 // guestAddress returns the loopback address of the attachment guest-N.
 func guestAddress(n int) string { return fmt.Sprintf("127.0.1.%d", n+1) }
 
+// testLimits differs from the default in its few connections.
+func testLimits() Limits {
+	limits := DefaultLimits()
+	limits.Connections = PoolSize{Guest: 4, VPC: 8, Total: 12}
+	return limits
+}
+
 // newServer returns a server whose clock stands still, so that its rate limits never refill.
 func newServer(t testing.TB, forwarders ...string) *Server {
+	return newLimitedServer(t, NewLimiter(testLimits()), forwarders...)
+}
+
+func newLimitedServer(t testing.TB, limiter *Limiter, forwarders ...string) *Server {
 	metrics, err := NewMetrics(prometheus.NewRegistry())
 	require.NoError(t, err)
-	s := New(Options{VPC: "v", Metrics: metrics, Panics: &panics.Guard{}, Log: slog.New(slog.DiscardHandler)})
+	s := New(Options{
+		VPC:       "v",
+		Limiter:   limiter,
+		Upstreams: NewUpstreams(model.DNSPort, time.Now),
+		Metrics:   metrics,
+		Panics:    &panics.Guard{},
+		Log:       slog.New(slog.DiscardHandler),
+	})
 	start := time.Now()
-	s.limits.now = func() time.Time { return start }
+	s.budgets.now = func() time.Time { return start }
 	attachments := map[string][]netip.Addr{"web": addrs("10.0.1.5", "fd00::5"), "old": addrs("10.0.1.6")}
 	for n := range 20 {
 		attachments[fmt.Sprint("guest-", n)] = addrs(guestAddress(n))
@@ -179,9 +198,9 @@ func TestUpdateReplacesNamesAndForgetsBudgets(t *testing.T) {
 	f.Update(f.zone.Load().config, map[string][]netip.Addr{"new": addrs("10.0.1.6")})
 	assert.Equal(t, "NXDOMAIN +SOA", summarize(f.ask(conn, newQuery("old.v.internal", dns.TypeA))))
 	assert.Equal(t, "NOERROR new.v.internal.", summarize(f.ask(conn, newQuery("6.1.0.10.in-addr.arpa", dns.TypePTR))))
-	f.limits.mu.Lock()
-	defer f.limits.mu.Unlock()
-	assert.NotContains(t, f.limits.guests, "guest-0.v.internal.")
+	f.budgets.mu.Lock()
+	defer f.budgets.mu.Unlock()
+	assert.NotContains(t, f.budgets.guests, "guest-0.v.internal.")
 }
 
 func TestUDPRepliesFitTheClientAndTheMTU(t *testing.T) {
@@ -240,7 +259,7 @@ func TestOversizedQueriesAreDropped(t *testing.T) {
 
 func TestQueryRateIsLimitedPerGuestAndVPC(t *testing.T) {
 	f := serve(t, newServer(t))
-	const burst = burstSeconds * guestQueriesPerSecond
+	burst := burstSeconds * testLimits().GuestRate
 	query := newQuery("web.v.internal", dns.TypeA)
 	exhaust := func(source string) {
 		conn := f.dial("udp", source)
@@ -257,7 +276,7 @@ func TestQueryRateIsLimitedPerGuestAndVPC(t *testing.T) {
 
 	exhaust("127.0.2.1")
 	requireDropped("127.0.2.2") // all unknown addresses share a budget
-	guests := vpcQueriesPerSecond/guestQueriesPerSecond - 1
+	guests := testLimits().VPCRate/testLimits().GuestRate - 1
 	for n := range guests { // the dropped queries cost the neighbors nothing
 		exhaust(guestAddress(n))
 		requireDropped(guestAddress(n))
@@ -270,7 +289,7 @@ func TestKernelDropsMostOfAFlood(t *testing.T) {
 	flooder := f.dial("udp", guestAddress(0))
 	neighbor := f.dial("udp", guestAddress(1))
 	query := newQuery("web.v.internal", dns.TypeA)
-	for range burstSeconds * guestQueriesPerSecond {
+	for range burstSeconds * testLimits().GuestRate {
 		f.ask(flooder, query)
 	}
 	const rounds, perRound = 200, 100
@@ -313,23 +332,60 @@ func TestFilterDropsOnlyMutedSources(t *testing.T) {
 	}
 }
 
-func TestConnectionsAreLimitedPerGuestAndVPC(t *testing.T) {
-	f := serve(t, newServer(t))
+// countSlots returns the number of connections or forwarded queries of all VPCs.
+func (s *Server) countSlots(resource limit) int {
+	p := s.opts.Limiter.pools[resource]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.total.slots)
+}
+
+func (f *fixture) waitForSlots(resource limit, count int) {
+	f.t.Helper()
+	require.Eventually(f.t, func() bool { return f.countSlots(resource) == count }, testTimeout, time.Millisecond)
+}
+
+func TestConnectionsOfAllVPCsShareALimit(t *testing.T) {
+	limiter := NewLimiter(Limits{GuestRate: 100, VPCRate: 100, Connections: PoolSize{Guest: 3, VPC: 3, Total: 3}})
+	greedy := serve(t, newLimitedServer(t, limiter))
+	modest := serve(t, newLimitedServer(t, limiter))
 	query := newQuery("web.v.internal", dns.TypeA)
-	requireClosed := func(guest int) {
-		_, err := f.dial("tcp", guestAddress(guest)).ReadMsg()
-		require.ErrorIs(t, err, io.EOF)
+	var conns []*dns.Conn
+	for n := range 3 {
+		conns = append(conns, greedy.dial("tcp", guestAddress(0)))
+		greedy.ask(conns[n], query)
 	}
-	const guests = vpcConnections / guestConnections
-	for n := range guests {
-		for range guestConnections {
-			f.ask(f.dial("tcp", guestAddress(n)), query)
-		}
-		requireClosed(n)
+
+	modest.ask(modest.dial("tcp", guestAddress(0)), query)
+	_, err := conns[1].ReadMsg()
+	require.ErrorIs(t, err, syscall.ECONNRESET)
+	greedy.requireLimited(limitConnections, 1)
+	modest.requireLimited(limitConnections, 0)
+}
+
+func TestConnectionWithUnreadRepliesIsReset(t *testing.T) {
+	t.Parallel()
+	f := serve(t, newServer(t))
+	// The buffer must be small before the handshake, which announces the window.
+	dialer := net.Dialer{Control: func(_, _ string, socket syscall.RawConn) error {
+		return socket.Control(func(fd uintptr) {
+			assert.NoError(t, syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 1))
+		})
+	}}
+	conn, err := dialer.DialContext(t.Context(), "tcp", f.addresses["tcp"])
+	require.NoError(t, err)
+	defer conn.Close()
+	for range 4 { // The replies fit into the resolver's buffer, but not into the guest's.
+		require.NoError(t, (&dns.Conn{Conn: conn}).WriteMsg(newQuery("many.v.internal", dns.TypeA)))
 	}
-	requireClosed(guests)
-	f.requireLimited(limitConnections, guests+1)
-	f.ask(f.dial("udp", guestAddress(0)), query)
+	require.NoError(t, conn.(*net.TCPConn).CloseWrite())
+	require.Eventually(t, func() bool {
+		return testutil.ToFloat64(f.opts.Metrics.queries.WithLabelValues("v", string(resultLocal))) > 0
+	}, testTimeout, time.Millisecond)
+
+	f.waitForSlots(limitConnections, 0)
+	_, err = io.ReadAll(conn)
+	require.ErrorIs(t, err, syscall.ECONNRESET)
 }
 
 func TestIdleConnectionIsClosedAndReleased(t *testing.T) {
@@ -340,9 +396,7 @@ func TestIdleConnectionIsClosedAndReleased(t *testing.T) {
 	require.NoError(t, err)
 	_, err = conn.ReadMsg()
 	require.ErrorIs(t, err, io.EOF)
-	f.limits.mu.Lock()
-	defer f.limits.mu.Unlock()
-	assert.Equal(t, vpcConnections, f.limits.vpc.free[limitConnections])
+	f.waitForSlots(limitConnections, 0)
 }
 
 // serveUpstream runs a server on 127.0.0.1, and makes s forward to its port.
@@ -359,7 +413,7 @@ func serveUpstream(t *testing.T, s *Server, handler dns.HandlerFunc) {
 		}
 		return err == nil
 	}, testTimeout, time.Millisecond)
-	s.forwarder.port = streams.Addr().(*net.TCPAddr).AddrPort().Port()
+	s.opts.Upstreams.port = streams.Addr().(*net.TCPAddr).AddrPort().Port()
 	for _, server := range []*dns.Server{{Listener: streams}, {PacketConn: packets}} {
 		started := make(chan struct{})
 		server.Handler = handler
@@ -423,7 +477,7 @@ func TestFailedUpstreamServerIsTriedOnlyOnce(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "127.0.0.2", "127.0.0.1")
 	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) { writeAddresses(w, query, 1) })
-	silent, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", fmt.Sprint("127.0.0.2:", s.forwarder.port))
+	silent, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", fmt.Sprint("127.0.0.2:", s.opts.Upstreams.port))
 	require.NoError(t, err)
 	defer closeWhenDone(t.Context(), silent)()
 	f := serve(t, s)
@@ -436,6 +490,7 @@ func TestFailedUpstreamServerIsTriedOnlyOnce(t *testing.T) {
 
 func TestServerFailureLeadsToNextServerButUnanswerableNameDoesNotSwitch(t *testing.T) {
 	s := newServer(t, "127.0.0.2", "127.0.0.1")
+	s.forwarder.delay = time.Hour
 	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
 		if query.Question[0].Name == "broken.example.com." {
 			_ = w.WriteMsg(new(dns.Msg).SetRcode(query, dns.RcodeServerFailure))
@@ -443,7 +498,7 @@ func TestServerFailureLeadsToNextServerButUnanswerableNameDoesNotSwitch(t *testi
 			writeAddresses(w, query, 1)
 		}
 	})
-	failing, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", fmt.Sprint("127.0.0.2:", s.forwarder.port))
+	failing, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", fmt.Sprint("127.0.0.2:", s.opts.Upstreams.port))
 	require.NoError(t, err)
 	defer closeWhenDone(t.Context(), failing)()
 	go func() {
@@ -479,47 +534,7 @@ func TestUselessUpstreamResponsesAreServerFailures(t *testing.T) {
 	}
 }
 
-func TestPendingForwardsAreLimitedPerGuestAndVPC(t *testing.T) {
-	s := newServer(t, "127.0.0.1")
-	var pending []func(context.Context) []byte // the forwards that have not started yet
-	var rcodes []int
-	send := func(guest int, name string) {
-		packet, err := newQuery(name, dns.TypeA).Pack()
-		require.NoError(t, err)
-		packet, forward := s.handle(request{guest: s.limits.budgetOf(fmt.Sprint(guest)), packet: packet})
-		if forward != nil {
-			pending = append(pending, forward)
-			return
-		}
-		var reply dns.Msg
-		require.NoError(t, reply.Unpack(packet))
-		rcodes = append(rcodes, reply.Rcode)
-	}
-	var forwarded atomic.Int64
-	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
-		forwarded.Add(1)
-		writeAddresses(w, query, 1)
-	})
-
-	const guests = vpcForwards / guestForwards
-	for n := range guests {
-		for range guestForwards + 1 {
-			send(n, "www.example.com")
-		}
-		require.Len(t, pending, (n+1)*guestForwards)
-	}
-	rcodes = nil
-	send(guests, "www.example.com")
-	send(0, "web.v.internal")
-	require.Equal(t, []int{dns.RcodeServerFailure, dns.RcodeSuccess}, rcodes)
-
-	pending[0](t.Context())
-	assert.EqualValues(t, 1, forwarded.Load())
-	send(0, "www.example.com")
-	assert.Len(t, pending, vpcForwards+1, "a finished forward makes room")
-}
-
-// FuzzHandle checks that any packet that is a query gets a well-formed reply of bounded size, and leaks no budget.
+// FuzzHandle checks that any packet that is a query gets a well-formed reply of bounded size, and takes little memory and no slot.
 func FuzzHandle(f *testing.F) {
 	for _, query := range []*dns.Msg{
 		newQuery("web.v.internal", dns.TypeA),
@@ -528,6 +543,9 @@ func FuzzHandle(f *testing.F) {
 		newQuery(strings.Repeat("0.", 28)+"0.0.d.f.ip6.arpa", dns.TypePTR),
 		newQuery("example.com", dns.TypeA).SetTsig("key.", dns.HmacSHA256, 300, 0),
 		new(dns.Msg).SetUpdate("v.internal."),
+		newInflatedQuery("web.v.internal"),
+		newInflatedQuery("example.com"),
+		newQueryWithOptions(slices.Repeat([]dns.EDNS0{&dns.EDNS0_PADDING{}}, 290)...),
 	} {
 		packet, err := query.Pack()
 		require.NoError(f, err)
@@ -536,14 +554,21 @@ func FuzzHandle(f *testing.F) {
 	}
 	s := newServer(f, "127.0.0.1")
 	ctx, cancel := context.WithCancel(f.Context())
-	cancel() // forwards fail without sending anything
+	cancel()                          // forwards fail without sending anything
+	const maxBytesForQuery = 48 << 10 // enough for the 100 addresses of many.v.internal
 	f.Fuzz(func(t *testing.T, packet []byte, overTCP bool) {
-		encoded, forward := s.handle(request{guest: s.limits.budgetOf(unknownGuest), packet: packet, overTCP: overTCP})
-		if forward != nil {
-			encoded = forward(ctx)
-		}
+		packet = packet[:min(len(packet), maxQuerySize)]
+		var encoded []byte
+		allocated := measureAllocatedBytes(func() {
+			var forward func(context.Context) []byte
+			encoded, forward = s.handle(request{guest: s.budgets.budgetOf(unknownGuest), packet: packet, overTCP: overTCP})
+			if forward != nil {
+				encoded = forward(ctx)
+			}
+		})
 
-		require.Equal(t, vpcForwards, s.limits.vpc.free[limitForwards])
+		require.Less(t, allocated, uint64(maxBytesForQuery))
+		require.Zero(t, s.countSlots(limitForwards))
 		isQuery := len(packet) >= headerSize && packet[2]&0x80 == 0
 		if !isQuery {
 			require.Empty(t, encoded)

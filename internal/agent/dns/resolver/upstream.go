@@ -155,17 +155,11 @@ func (u *Upstreams) exchange(ctx context.Context, network string, server netip.A
 	if err != nil {
 		return nil, err
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, network, netip.AddrPortFrom(server, u.port).String())
-	if err != nil {
-		return nil, findCause(ctx, err)
+	send := exchangeUDP
+	if network == "tcp" {
+		send = exchangeTCP
 	}
-	defer closeWhenDone(ctx, conn)()
-	var response []byte
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		response, err = exchangeTCP(tcp, packet)
-	} else {
-		response, err = exchangeUDP(conn, packet)
-	}
+	response, err := send(ctx, netip.AddrPortFrom(server, u.port), packet)
 	if err != nil {
 		return nil, findCause(ctx, err)
 	}
@@ -184,7 +178,12 @@ func findCause(ctx context.Context, err error) error {
 	return err
 }
 
-func exchangeUDP(conn net.Conn, query []byte) ([]byte, error) {
+func exchangeUDP(ctx context.Context, server netip.AddrPort, query []byte) ([]byte, error) {
+	conn, err := new(net.Dialer).DialUDP(ctx, "udp", netip.AddrPort{}, server)
+	if err != nil {
+		return nil, err
+	}
+	defer closeWhenDone(ctx, conn)()
 	if _, err := conn.Write(query); err != nil {
 		return nil, err
 	}
@@ -201,7 +200,12 @@ func exchangeUDP(conn net.Conn, query []byte) ([]byte, error) {
 	}
 }
 
-func exchangeTCP(conn *net.TCPConn, query []byte) ([]byte, error) {
+func exchangeTCP(ctx context.Context, server netip.AddrPort, query []byte) ([]byte, error) {
+	conn, err := new(net.Dialer).DialTCP(ctx, "tcp", netip.AddrPort{}, server)
+	if err != nil {
+		return nil, err
+	}
+	defer closeWhenDone(ctx, conn)()
 	// In TIME_WAIT, the connections of one guest could use up the hypervisor's ports.
 	if err := conn.SetLinger(0); err != nil {
 		return nil, err
@@ -214,7 +218,7 @@ func exchangeTCP(conn *net.TCPConn, query []byte) ([]byte, error) {
 		return nil, err
 	}
 	response := make([]byte, size)
-	_, err := io.ReadFull(conn, response)
+	_, err = io.ReadFull(conn, response)
 	return response, err
 }
 

@@ -157,8 +157,9 @@ func FuzzRelay(f *testing.F) {
 		newResponse(query, newHIPRecord(unprintableName, "c00c", 32000)),
 		manyOptions,
 	} {
-		f.Add(pack(f, response)[2:], uint16(dns.MinMsgSize))
-		f.Add(pack(f, response)[2:], uint16(dns.MaxMsgSize))
+		afterID := pack(f, response)[2:]
+		f.Add(afterID, uint16(dns.MinMsgSize))
+		f.Add(afterID, uint16(dns.MaxMsgSize))
 	}
 	id := pack(f, query)[:2]
 	const maxBytesForResponse = 256 << 10 // including two copies of the largest packet

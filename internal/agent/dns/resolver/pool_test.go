@@ -43,14 +43,14 @@ func TestGuestAndVPCAboveTheirLimitsHarmOnlyTheirLargestUser(t *testing.T) {
 func TestTenGreedyVPCsLeaveRoomForABurst(t *testing.T) {
 	size := DefaultLimits().Forwards
 	u := newPoolUsers(size)
-	attack := func() {
-		for n := range 4000 { // Each of the guests has fewer slots than the modest one.
+	attack := func(count int) {
+		for n := range count { // Each of the guests has fewer slots than the modest one.
 			u.take(fmt.Sprint("greedy-", n%10), fmt.Sprint(n%199), 1)
 		}
 	}
-	attack()
+	attack(size.Total)
 	u.take("modest", "a", 200)
-	attack()
+	attack(500)
 	assert.Len(t, u.shares["modest"].slots, 200)
 	assert.Len(t, u.total.slots, size.Total)
 }

@@ -36,7 +36,7 @@ func (a *Agent) watchConditions(ctx context.Context, bridge string) error {
 func (a *Agent) listConditions() []api.Condition {
 	var conditions []api.Condition
 	if latest := a.datapathConditions.Load(); latest != nil {
-		conditions = slices.Clone(*latest)
+		conditions = *latest
 	}
-	return conditions
+	return slices.Concat(conditions, a.dns.Conditions())
 }

@@ -113,6 +113,7 @@ func (f *fixture) newLoop(owner, southbound string) testLoop {
 	l := testLoop{log: &servertest.LogBuffer{}, registry: prometheus.NewRegistry()}
 	e := f.newEngine(owner, southbound)
 	e.Log = slog.New(slog.NewTextHandler(l.log, nil))
+	e.LatestAgents = &probe.LatestAgents{}
 	var err error
 	l.Loop, err = New(Options{Engine: e, Ready: func() error { return nil }, Metrics: l.registry, Log: e.Log})
 	require.NoError(f.t, err)

@@ -115,6 +115,8 @@ type Limits struct {
 	AddressGroups  *int `json:"addressGroups,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of address groups per VPC. Default: no quota."`
 	VirtualIPs     *int `json:"virtualIPs,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of virtual IPs per VPC. Default: no quota."`
 	Peerings       *int `json:"peerings,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of peerings per VPC. Default: no quota."`
+	Expectations   *int `json:"expectations,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of expectations per VPC. Default: no quota."`
+	ACLs           *int `json:"acls,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of ACLs per VPC, excluding the built-in ones. Default: no quota."`
 	ACLRules       *int `json:"aclRules,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs, tiers and addressGroups, and more if it has many ports. Default: no quota."`
 
 	SecurityGroupRules   *int `json:"securityGroupRules,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of security group rules per VPC. A rule counts as for aclRules, and once per remote security group. Default: no quota."`
@@ -125,7 +127,8 @@ type Limits struct {
 func (l Limits) byKind() map[Kind]*int {
 	return map[Kind]*int{KindVPC: l.VPCs, KindTier: l.Tiers, KindAttachment: l.Attachments, KindRoute: l.Routes,
 		KindGateway: l.Gateways, KindFloatingIP: l.FloatingIPs, KindPortForward: l.PortForwards, KindLoadBalancer: l.LoadBalancers,
-		KindSecurityGroup: l.SecurityGroups, KindAddressGroup: l.AddressGroups, KindVirtualIP: l.VirtualIPs, KindPeering: l.Peerings}
+		KindSecurityGroup: l.SecurityGroups, KindAddressGroup: l.AddressGroups, KindVirtualIP: l.VirtualIPs, KindPeering: l.Peerings,
+		KindACL: l.ACLs, KindExpectation: l.Expectations}
 }
 
 // Lifecycle determines how changes to a kind are ordered and recorded.

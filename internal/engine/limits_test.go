@@ -24,6 +24,16 @@ func TestOfferingLimitsAreEnforced(t *testing.T) {
 	f.requireEmpty()
 }
 
+func TestOfferingLimitsACLsAndExpectations(t *testing.T) {
+	f := newFixture(t, shop+expectClosed)
+	requireCode(t, f.tryApply(offering("o", "acls: 1")+shopWith("offering: o")), diag.CodeLimit, "would have 2 ACLs")
+	f.apply(offering("o", "acls: 2, expectations: 1") + shopWith("offering: o"))
+	requireCode(t, f.requireRejected(acl("empty")), diag.CodeLimit, "would have 3 ACLs, but VPCOffering o permits 2")
+	requireCode(t, f.requireRejected(expectServed), diag.CodeLimit, "would have 2 expectations, but VPCOffering o permits 1")
+	requireCode(t, f.tryApply(offering("o", "acls: 1")), diag.CodeInUse, "spec.limits.acls")
+	requireCode(t, f.tryApply(offering("o", "expectations: 0")), diag.CodeInUse, "spec.limits.expectations")
+}
+
 func TestPortLimitDependsOnEncapsulation(t *testing.T) {
 	testflag.FullOnly(t)
 	f := newFixture(t, shop+tier("big", "10.0.128.0/17"))

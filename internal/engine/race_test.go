@@ -92,6 +92,7 @@ func TestRacesKeepQuotas(t *testing.T) {
 	const limits = "vpcs: 1, tiers: 3, attachments: 1, aclRules: 1"
 	offerings := offering("open", "") + offering("big", "attachments: 10") + offering("small", limits)
 	under := func(name string) string { return offerings + shopWith("offering: "+name) }
+	limitedTo := func(limit string) string { return offering("o", limit) + shopWith("offering: o") }
 	one, attach, join := attachment("a", "db"), attaching("b", "app"), applying(shopWith("offering: small"))
 	runRaces(t, map[string]race{
 		"first offering":              {offerings + one, attach, join},
@@ -103,6 +104,8 @@ func TestRacesKeepQuotas(t *testing.T) {
 		"rule":                        {offerings, editing(appendRule("app", "protocol: tcp")), join},
 		"last attachment":             {under("small"), attach, applying(one)},
 		"last tier":                   {under("small"), applying(webTier), applying(tier("far", "10.0.9.0/24"))},
+		"last ACL":                    {limitedTo("acls: 3"), applying(acl("x")), applying(acl("y"))},
+		"last expectation":            {limitedTo("expectations: 1"), applying(expectClosed), applying(expectServed)},
 		"last VPC":                    {offerings, join, applying(vpc("lab", "10.0.0.0/8", "offering: small"))},
 	}, rejectedWith("permits"))
 }

@@ -6,9 +6,11 @@ spec:
   capabilities: {distributedRouting: true}
   limits:
     aclRules: 101
+    acls: 120
     addressGroupPrefixes: 102
     addressGroups: 103
     attachments: 104
+    expectations: 121
     floatingIPs: 105
     gateways: 106
     loadBalancers: 107

@@ -24,6 +24,10 @@ const (
 	MaxTrafficBytes     = 1024     // an expectation's traffic, in canonical form
 	MaxRulePorts        = 256      // ports or ranges per rule
 
+	// MaxStructureBytes limits the stored form of a VPC and its Versioned resources together.
+	// An ACL with MaxRules rules of one prefix each takes about 3 MB.
+	MaxStructureBytes = 4 << 20
+
 	// MaxRuleMatches limits a rule's prefixes multiplied by its ports.
 	// ovn-controller can expand each combination into OpenFlow flows of its own.
 	MaxRuleMatches = 10_000
@@ -101,6 +105,53 @@ func (v *Validator) checkVPCSize(vpc string) {
 	if changed := v.lastInput(vpc, KindACL, KindAddressGroup, KindTier); changed != nil {
 		v.addDiagnostics(checkMatchLimits(v.view, changed)...)
 	}
+	v.checkStructureSize(vpc)
+}
+
+// checkStructureSize applies MaxStructureBytes. A VPC that is stored above the limit may change, as long as
+// it does not grow. Changes of the structure are serialized (concurrency rule 4), even those of metadata.
+func (v *Validator) checkStructureSize(vpc string) {
+	if v.Stored == nil {
+		return
+	}
+	var cause *Resource // the input that grows most
+	var largestGrowth, recovered int
+	for _, r := range v.input[vpc] {
+		if r.Kind.Lifecycle() != Versioned {
+			continue
+		}
+		growth := storedSize(r) - storedSize(v.Previous(r.ID()))
+		if v.Unreadable[r.ID()] != nil {
+			recovered += growth
+		} else if growth > largestGrowth {
+			cause = r
+			largestGrowth = growth
+		}
+	}
+	if cause == nil {
+		return
+	}
+	size := storedSize(Structure(v.view, vpc)...)
+	if size <= MaxStructureBytes || size <= storedSize(Structure(v.Stored, vpc)...)+recovered {
+		return
+	}
+	const limitKiB = MaxStructureBytes >> 10
+	sizeKiB := (size + 1023) >> 10
+	v.noteUsage(cause, sizeKiB, limitKiB)
+	problem := fmt.Sprintf("the resources of %s would take %d KiB, but the limit is %d KiB", VPCID(vpc), sizeKiB, limitKiB)
+	v.reject(fieldRef{cause, "metadata.name"}, diag.CodeLimit, problem,
+		"use fewer or shorter annotations, labels, rules or prefixes, or split the VPC; attachments and floating IPs do not count")
+}
+
+// storedSize returns the bytes of the resources' stored forms. It skips nil.
+func storedSize(resources ...*Resource) (size int) {
+	for _, r := range resources {
+		if r != nil {
+			data, _ := MarshalStored(r) // specs hold only values that JSON can encode
+			size += len(data)
+		}
+	}
+	return size
 }
 
 // checkMatchLimits checks all tiers and ACLs of one VPC against MaxRuleMatches and

@@ -42,6 +42,9 @@ type Validator struct {
 	// Stored is the state before the operation. It lets a VPC keep what it uses beyond a limit. If it
 	// is nil, as for intermediate states, such limits are not checked.
 	Stored View
+	// Unreadable has the resources that Stored lacks because their records are lost or corrupt. Writing
+	// them again does not count as growth of their VPC. It may be nil.
+	Unreadable map[ID]error
 
 	// Invalidated is a result of Validate: the indexes whose tokens the change must replace, although
 	// it writes none of their referrers.

@@ -201,8 +201,15 @@ func (p *planner) checkCounts() error {
 	if len(puts) <= model.ToleratedExcess {
 		return nil // validateDesired is early enough
 	}
-	validator := model.NewValidator(puts, p.snap.Graph.Get)
-	return api.Invalid(validator.CheckCounts(p.snap.NewReadSet().View(p.plan.Desired)))
+	return api.Invalid(p.newValidator(puts).CheckCounts(p.snap.NewReadSet().View(p.plan.Desired)))
+}
+
+// newValidator returns a validator for input that changes the snapshot.
+func (p *planner) newValidator(input []*model.Resource) *model.Validator {
+	validator := model.NewValidator(input, p.snap.Graph.Get)
+	validator.Stored = p.snap.Graph
+	validator.Unreadable = p.snap.Corrupt
+	return validator
 }
 
 // allocateValues runs after all mutations, so that it avoids their fixed values and can reuse released ones.
@@ -386,11 +393,10 @@ func (sp *scopePlanner) findUnreadable() map[model.ID]bool {
 }
 
 func (p *planner) validateDesired(ctx context.Context) error {
-	validator := model.NewValidator(p.inputs, p.snap.Graph.Get)
+	validator := p.newValidator(p.inputs)
 	validator.SchemaVersion = p.db.SchemaVersion()
 	validator.UnknownChassis = p.request.UnknownChassis
 	validator.FindUnmapped = p.request.FindUnmapped
-	validator.Stored = p.snap.Graph
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	scopes := p.sortedScopes()
 	for i, sp := range scopes {

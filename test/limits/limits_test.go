@@ -162,6 +162,13 @@ func TestOneAboveEachLimitIsRejected(t *testing.T) {
 	}
 }
 
+// Of all VPCs at one of the limits, this one has the largest stored size.
+func TestLargestACLFitsStoredSize(t *testing.T) {
+	testflag.FullOnly(t)
+	_, diags := sizes{"rules": model.MaxRules}.loadVPC()
+	require.Empty(t, diags)
+}
+
 func TestOVNHandlesFieldsAtTheirLimits(t *testing.T) {
 	all := sizes{}
 	for _, l := range fieldLimits() {

@@ -41,6 +41,7 @@
 //	addresses  subnet.go, mac.go, external_address.go
 //	services   service_address.go, early_drop_limits.go
 //	DNS        dns.go, dns_resolver.go
+//	logging    logging.go
 //	MTU        mtu.go
 //	status     up.go, health.go
 //

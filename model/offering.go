@@ -28,6 +28,7 @@ type OfferingStatus struct {
 
 // The paths of the limits that do not count the resources of a kind.
 const (
+	logRateField              = "spec.limits.logRate"
 	aclRulesField             = "spec.limits.aclRules"
 	securityGroupRulesField   = "spec.limits.securityGroupRules"
 	addressGroupPrefixesField = "spec.limits.addressGroupPrefixes"
@@ -46,6 +47,7 @@ func (s *VPCOfferingSpec) refs(*Resource) []Ref { return nil }
 // byField returns all limits by field path.
 func (l Limits) byField() map[string]*int {
 	limits := map[string]*int{
+		logRateField:              l.LogRate,
 		aclRulesField:             l.ACLRules,
 		securityGroupRulesField:   l.SecurityGroupRules,
 		addressGroupPrefixesField: l.AddressGroupPrefixes,
@@ -134,6 +136,9 @@ func (v *Validator) checkQuotas(name string) {
 		v.checkQuota(offering, quota{limitField(kind), cause,
 			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.Noun() + "s"})
 	}
+	v.checkQuota(offering, quota{logRateField, cmp.Or(v.logRateCause(name), joining),
+		func() int { return LoggingOf(v.view, vpc).rate() },
+		vpc.ID().String() + " would log up to %d packets per second" + fmt.Sprintf(" (%d for denied packets, %[1]d for allowed ones)", LogRate)})
 	v.checkQuota(offering, quota{aclRulesField, cmp.Or(v.ruleUsageCause(name, KindACL), joining),
 		func() int { return aclRuleUsage(v.view, name) },
 		vpc.ID().String() + " would have %d ACL rules (counting prefixes and long port lists)"})

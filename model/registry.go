@@ -115,6 +115,7 @@ type Limits struct {
 	AddressGroups  *int `json:"addressGroups,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of address groups per VPC. Default: no quota."`
 	VirtualIPs     *int `json:"virtualIPs,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of virtual IPs per VPC. Default: no quota."`
 	Peerings       *int `json:"peerings,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of peerings per VPC. Default: no quota."`
+	LogRate        *int `json:"logRate,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of packets per second that a VPC may log on each hypervisor. Logging denied packets counts as 100, and logging allowed packets as another 100, so 0 forbids logging. Default: no quota."`
 	Expectations   *int `json:"expectations,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of expectations per VPC. Default: no quota."`
 	ACLs           *int `json:"acls,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of ACLs per VPC, excluding the built-in ones. Default: no quota."`
 	ACLRules       *int `json:"aclRules,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of ACL rules per VPC. A rule counts once per prefix in its cidrs, tiers and addressGroups, and more if it has many ports. Default: no quota."`

@@ -20,7 +20,7 @@ type VPCSpec struct {
 	Offering           string         `json:"offering,omitempty" absent:"no quotas" computed:"resolved" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
 	MTU                int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"MTU announced to guests, in bytes: 576 (1280 with IPv6) to 9000. Default: 1442, which fits Geneve or VXLAN on a 1500-byte IPv4 underlay."`
 	DNS                DNSSpec        `json:"dns,omitzero" doc:"Name resolution for the guests of the VPC. Default: disabled."`
-	LogDenied          bool           `json:"logDenied,omitempty" doc:"If true, ovn-controller logs the packets that the VPC's ACLs and security groups deny, also by default. Each hypervisor logs at most 100 per second, besides those of rules with log. Default: false."`
+	LogDenied          bool           `json:"logDenied,omitempty" doc:"If true, ovn-controller logs the packets that the VPC's ACLs and security groups deny, also by default. Each hypervisor logs at most 100 denied packets of the VPC per second, including those of rules with log. Default: false."`
 	DeletionProtection bool           `json:"deletionProtection,omitempty" absent:"no protection" doc:"If true, the VPC cannot be deleted, even by a cascading deletion. A prune that deletes its attachments or floating IPs, or releases its public addresses, must be approved. Default: false."`
 }
 

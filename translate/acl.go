@@ -75,7 +75,6 @@ func (b *builder) addACL(name string, spec *model.ACLSpec) {
 		uuids = append(uuids, r.UUID)
 	}
 	b.aclUUIDs[model.ID{VPC: vpc, Name: name}] = uuids
-	b.addACLMeters(name, spec)
 }
 
 // aclRowUUIDs returns the UUIDs of the rows of an ACL that another resource owns.

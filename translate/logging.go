@@ -1,52 +1,33 @@
 package translate
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// LogRate limits the log messages of one meter on one hypervisor, per second. A meter does not affect forwarding.
-//
-// An ACL has one meter for its allow rules and one for its other rules. OVN logs every packet of an allowed
-// connection, so a single busy rule would otherwise hide the denials. A VPC has a third for spec.logDenied.
-const LogRate = 100
+// All ACL rows of a VPC share two meters, so that more ACLs or rules cannot raise the rate of its log
+// messages; see model.LogRate. A meter does not affect forwarding.
 
-// meterSuffix distinguishes the two meters of an ACL in names and keys.
-func meterSuffix(action model.Action) string {
-	if action == model.Allow {
-		return ""
-	}
-	return ".denied"
-}
-
-func aclMeterName(vpc, acl string, action model.Action) string {
-	return PortGroupName(vpc, acl) + ".log" + meterSuffix(action)
-}
+func allowedMeterName(vpc string) string { return PortGroupName(vpc, "_allowed") + ".log" }
 
 func denialMeterName(vpc string) string { return PortGroupName(vpc, "_denied") + ".log" }
 
-// addACLMeters adds those meters of an ACL that its rules use.
-func (b *builder) addACLMeters(name string, spec *model.ACLSpec) {
+// addLogMeters adds those meters of a VPC that its ACL rows use.
+func (b *builder) addLogMeters() {
 	vpc := b.resource.Scope()
-	for _, action := range []model.Action{model.Allow, model.Deny} {
-		suffix := meterSuffix(action)
-		if slices.ContainsFunc(spec.Rules, func(r model.Rule) bool { return r.Log != "" && meterSuffix(r.Action) == suffix }) {
-			path := vpc + "/" + name + suffix
-			b.addMeter(aclMeterName(vpc, name, action), "acl-meter/"+path, "acl-meter-band/"+path)
-		}
+	logging := model.LoggingOf(b.view, b.resource)
+	if logging.Allowed {
+		b.addMeter(allowedMeterName(vpc), VPCKey(vpc)+"/allowed-meter")
+	}
+	if logging.Denied {
+		b.addMeter(denialMeterName(vpc), VPCKey(vpc)+"/denial-meter")
 	}
 }
 
-// addDenialMeter adds the meter for applyLogDenied.
-func (b *builder) addDenialMeter() {
-	vpc := b.resource.Scope()
-	b.addMeter(denialMeterName(vpc), VPCKey(vpc)+"/denial-meter", VPCKey(vpc)+"/denial-meter/band")
-}
-
-func (b *builder) addMeter(name, key, bandKey string) {
+func (b *builder) addMeter(name, key string) {
+	bandKey := key + "/band"
 	meter := &nbdb.Meter{
 		UUID:        b.rowUUID(nbdb.MeterTable, key),
 		Name:        name,
@@ -56,7 +37,7 @@ func (b *builder) addMeter(name, key, bandKey string) {
 	band := &nbdb.MeterBand{
 		UUID:        b.rowUUID(nbdb.MeterBandTable, bandKey),
 		Action:      "drop",
-		Rate:        LogRate,
+		Rate:        model.LogRate,
 		ExternalIDs: b.ownerLabels(bandKey),
 	}
 	b.addRow(meter)
@@ -70,11 +51,15 @@ func (b *builder) applyLogging(rows []*nbdb.ACL, acl string, rule model.Resolved
 		return
 	}
 	vpc := b.resource.Scope()
+	meter := denialMeterName(vpc)
+	if rule.Action == model.Allow {
+		meter = allowedMeterName(vpc)
+	}
 	for _, row := range rows {
 		row.Name = new(ACLName(aclRuleKey(vpc, acl, rule)))
 		row.Log = true
 		row.Severity = new(string(rule.Log))
-		row.Meter = new(aclMeterName(vpc, acl, rule.Action))
+		row.Meter = new(meter)
 		if row.Action == actionTracked {
 			row.Label = ACLLabel(row.UUID)
 		}

@@ -39,9 +39,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	for _, acl := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
 		b.addACL(acl, model.BuiltinACL(acl))
 	}
-	if spec.LogDenied {
-		b.addDenialMeter()
-	}
+	b.addLogMeters()
 	if b.hasSecurityGroups() {
 		b.addMemberDefaults()
 	}

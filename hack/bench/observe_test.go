@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
@@ -206,7 +207,7 @@ func (h *observedHost) requestHits(count int) (times samples) {
 // flood sends denied packets in the first VPCs at ten times the rate of their meters, while a client follows each VPC.
 func (h *observedHost) flood(vpcs int, duration time.Duration) {
 	const interval = 20 * time.Millisecond
-	const burstSize = int(10 * translate.LogRate * interval / time.Second)
+	const burstSize = int(10 * model.LogRate * interval / time.Second)
 	var bursts [][][]byte
 	var followers []func() int
 	for vpc := range vpcs {
@@ -224,7 +225,7 @@ func (h *observedHost) flood(vpcs int, duration time.Duration) {
 	for _, stop := range followers {
 		printed += stop()
 	}
-	h.b.Logf("the clients printed %.0f packets per second; the meters allow %d", float64(printed)/duration.Seconds(), vpcs*translate.LogRate)
+	h.b.Logf("the clients printed %.0f packets per second; the meters allow %d", float64(printed)/duration.Seconds(), vpcs*model.LogRate)
 }
 
 // buildDeniedFrame returns a frame from a VPC's sender to its router, because no ACL applies within a tier.

@@ -17,7 +17,7 @@ func TestRepairRestoresRows(t *testing.T) {
 		{"pg-del ovnvpc.v.l -- acl-del v/db", "missing ACL v/l"},
 		{"remove Port_Group ovnvpc.v.l acls " + ruleRow + " -- remove Logical_Switch v/db acls " + ruleRow, "missing ACL v/l"},
 		{"pg-del ovnvpc.v.default_deny", "missing VPC v"},
-		{"meter-del", "missing ACL v/l"},
+		{"meter-del", "missing VPC v"},
 		{"lsp-del v/w", "missing Attachment v/w"},
 		{"lsp-del v/web/rtr", "missing Tier v/web"},
 		{"lrp-del v/web/gw", "missing Tier v/web"},

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -32,6 +33,45 @@ func TestOfferingLimitsACLsAndExpectations(t *testing.T) {
 	requireCode(t, f.requireRejected(expectServed), diag.CodeLimit, "would have 2 expectations, but VPCOffering o permits 1")
 	requireCode(t, f.tryApply(offering("o", "acls: 1")), diag.CodeInUse, "spec.limits.acls")
 	requireCode(t, f.tryApply(offering("o", "expectations: 0")), diag.CodeInUse, "spec.limits.expectations")
+}
+
+func TestOfferingLimitsLogRate(t *testing.T) {
+	const logsAllowed, logsDenied = "protocol: tcp, log: true", "action: reject, protocol: udp, log: true"
+	f := newFixture(t, shop+offering("o", "logRate: 0")+shopWith("offering: o"))
+	requireCode(t, f.requireRejected(shopWith("offering: o, logDenied: true")), diag.CodeLimit, "spec.logDenied", "permits 0")
+	requireCode(t, f.requireRejected(acl("app", "protocol: udp", logsAllowed)), diag.CodeLimit, "spec.rules[1].log", "up to 100 packets")
+
+	f.apply(offering("o", "logRate: 100") + shopWith("offering: o, logDenied: true") + acl("app", logsDenied) + acl("x", logsDenied))
+	requireCode(t, f.requireRejected(acl("y", logsAllowed)), diag.CodeLimit, "up to 200 packets", "permits 100")
+	requireCode(t, f.tryApply(offering("o", "logRate: 99")), diag.CodeInUse, "spec.limits.logRate")
+}
+
+func TestVPCSharesTwoLogMeters(t *testing.T) {
+	logging := func(name string) string { return acl(name, "protocol: tcp, log: true", "action: deny, log: true") }
+	f := newFixture(t, shop)
+	f.edit(appendRule("app", "log: true"))
+	require.Len(t, f.rows(nbdb.MeterTable), 1)
+
+	f.apply(shopWith("logDenied: true") + logging("app") + logging("db") + securityGroup("g", "protocol: tcp"))
+	var existing []string
+	for _, meter := range f.rows(nbdb.MeterTable) {
+		existing = append(existing, meter.(*nbdb.Meter).Name)
+	}
+	require.Len(t, existing, 2)
+	for _, row := range f.rows(nbdb.ACLTable) {
+		if rule := row.(*nbdb.ACL); rule.Log {
+			require.Contains(t, existing, *rule.Meter)
+		}
+	}
+
+	t.Log("without the record of the last ACL that logs, a repair keeps its meters")
+	f.apply(shopWith("") + acl("app"))
+	f.destroyEntry("record/ACL/shop/db")
+	f.repair()
+	require.Len(t, f.rows(nbdb.MeterTable), 2)
+	f.apply(acl("db"))
+	require.Empty(t, f.rows(nbdb.MeterTable))
+	f.requireConsistent()
 }
 
 func TestPortLimitDependsOnEncapsulation(t *testing.T) {

@@ -106,6 +106,8 @@ func TestRacesKeepQuotas(t *testing.T) {
 		"last tier":                   {under("small"), applying(webTier), applying(tier("far", "10.0.9.0/24"))},
 		"last ACL":                    {limitedTo("acls: 3"), applying(acl("x")), applying(acl("y"))},
 		"last expectation":            {limitedTo("expectations: 1"), applying(expectClosed), applying(expectServed)},
+		"log rate":                    {limitedTo("logRate: 100"), editing(appendRule("app", "log: true")), applying(shopWith("offering: o, logDenied: true"))},
+		"logging is forbidden":        {limitedTo(""), editing(appendRule("app", "log: true")), applying(offering("o", "logRate: 0"))},
 		"last VPC":                    {offerings, join, applying(vpc("lab", "10.0.0.0/8", "offering: small"))},
 	}, rejectedWith("permits"))
 }

@@ -38,6 +38,8 @@ func checkQuotas(v model.View, vpc *model.Resource) (found findings) {
 func countUsage(v model.View, offering model.ID, vpc, limit string) (used int, known bool) {
 	kinds := model.Kinds()
 	switch i := slices.IndexFunc(kinds, func(k model.Kind) bool { return k.Plural() == strings.ToLower(limit) }); {
+	case limit == "logRate":
+		return countLogRate(v, vpc), true
 	case limit == "aclRules":
 		return countRules(v, vpc), true
 	case limit == "securityGroupRules":
@@ -54,6 +56,22 @@ func countUsage(v model.View, offering model.ID, vpc, limit string) (used int, k
 	default:
 		return len(model.List(v, vpc, kinds[i])), true
 	}
+}
+
+// countLogRate counts the rate of one meter for allowed packets, and one for denied packets.
+func countLogRate(v model.View, vpc string) int {
+	meters := map[bool]bool{} // by whether the packets are allowed
+	if v.Get(model.VPCID(vpc)).Spec.(*model.VPCSpec).LogDenied {
+		meters[false] = true
+	}
+	for _, acl := range model.List(v, vpc, model.KindACL) {
+		for _, rule := range acl.Spec.(*model.ACLSpec).Rules {
+			if rule.Log != "" {
+				meters[rule.Action == model.Allow] = true
+			}
+		}
+	}
+	return len(meters) * model.LogRate
 }
 
 // countRules counts each rule once per prefix. It omits the extra weight of long port lists.

@@ -6,16 +6,15 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // logCapacity is the number of events that are kept for each VPC. They take about 100 kB.
 const logCapacity = 1000
 
-// A meter discards packets only after it has passed translate.LogRate of them in a second. The tolerance
+// A meter discards packets only after it has passed model.LogRate of them in a second. The tolerance
 // covers the delays on the way to the agent.
 const (
-	rateLimitEvents = translate.LogRate * 9 / 10
+	rateLimitEvents = model.LogRate * 9 / 10
 	rateLimitWindow = time.Second
 )
 

@@ -14,6 +14,7 @@ spec:
     floatingIPs: 105
     gateways: 106
     loadBalancers: 107
+    logRate: 200
     peerings: 108
     portForwards: 109
     routes: 110

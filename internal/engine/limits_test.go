@@ -37,7 +37,8 @@ func TestOfferingLimitsACLsAndExpectations(t *testing.T) {
 
 func TestOfferingLimitsLogRate(t *testing.T) {
 	const logsAllowed, logsDenied = "protocol: tcp, log: true", "action: reject, protocol: udp, log: true"
-	f := newFixture(t, shop+offering("o", "logRate: 0")+shopWith("offering: o"))
+	f := newFixture(t, shop)
+	f.apply(offering("o", "logRate: 0") + shopWith("offering: o"))
 	requireCode(t, f.requireRejected(shopWith("offering: o, logDenied: true")), diag.CodeLimit, "spec.logDenied", "permits 0")
 	requireCode(t, f.requireRejected(acl("app", "protocol: udp", logsAllowed)), diag.CodeLimit, "spec.rules[1].log", "up to 100 packets")
 

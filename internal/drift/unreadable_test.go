@@ -15,8 +15,14 @@ func (f *fixture) corruptRecord(id string) {
 func TestRepairCorrectsDriftBesideUnreadableRecord(t *testing.T) {
 	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
 	good := f.dumpOVN()
+	f.corruptRecord("Expectation v/e")
+	f.nbctl("set Logical_Router v options:chassis=h9")
+	f.False(f.repair())
+	f.Equal(good, f.dumpOVN())
+
+	// The VPC's own rows now stay as they are, because its log meters depend on the ACLs.
 	f.corruptRecord("ACL v/l")
-	f.nbctl("lsp-del v/w -- lr-nat-del v -- set Logical_Router v options:chassis=h9")
+	f.nbctl("lsp-del v/w -- lr-nat-del v")
 	f.False(f.repair())
 	f.Equal(good, f.dumpOVN())
 }

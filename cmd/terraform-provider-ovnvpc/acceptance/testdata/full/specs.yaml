@@ -6,12 +6,15 @@ spec:
   capabilities: {distributedRouting: true}
   limits:
     aclRules: 101
+    acls: 120
     addressGroupPrefixes: 102
     addressGroups: 103
     attachments: 104
+    expectations: 121
     floatingIPs: 105
     gateways: 106
     loadBalancers: 107
+    logRate: 200
     peerings: 108
     portForwards: 109
     routes: 110

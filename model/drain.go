@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -12,16 +13,24 @@ import (
 // DrainReason tells why a chassis is drained.
 type DrainReason string
 
-// The reasons for a drain. A chassis can have both, and each is set and cleared by itself.
+// The reasons for a drain. A chassis can have several, and each is set and cleared by itself.
 const (
-	DrainMaintenance DrainReason = "maintenance" // set by ovn-vpc drain
-	DrainUplinkDown  DrainReason = "uplink-down" // set by the server
+	DrainMaintenance  DrainReason = "maintenance"  // set by ovn-vpc drain; the server sets all others
+	DrainUplinkDown   DrainReason = "uplink-down"  // another chassis has a better uplink
+	DrainUnresponsive DrainReason = "unresponsive" // the chassis is unresponsive, and has left gateways unclaimed
+	DrainHoldDown     DrainReason = "hold-down"    // the chassis works again, but has failed repeatedly
 )
+
+// DrainReasons returns all values of DrainReason.
+func DrainReasons() []DrainReason {
+	return []DrainReason{DrainMaintenance, DrainUplinkDown, DrainUnresponsive, DrainHoldDown}
+}
 
 // Drain states that the gateways of an external network avoid a chassis.
 type Drain struct {
 	Chassis string      `json:"chassis" doc:"Name of the chassis."`
-	Reason  DrainReason `json:"reason" doc:"maintenance after ovn-vpc drain, or uplink-down while the chassis reports a failed uplink."`
+	Reason  DrainReason `json:"reason" doc:"maintenance after ovn-vpc drain. A server sets uplink-down for a failed uplink, unresponsive for a chassis that does not claim its gateways, and hold-down after repeated failures."`
+	Until   time.Time   `json:"until,omitzero" doc:"End of a hold-down."`
 }
 
 // String returns a text such as "hv1 (maintenance)".
@@ -56,7 +65,7 @@ func (n NetworkChassis) Has(chassis string) bool { return slices.Contains(n.Chas
 
 // IsDrained reports whether a chassis is drained for a reason.
 func (n NetworkChassis) IsDrained(chassis string, reason DrainReason) bool {
-	return slices.Contains(n.Drains, Drain{chassis, reason})
+	return slices.ContainsFunc(n.Drains, func(d Drain) bool { return d.Chassis == chassis && d.Reason == reason })
 }
 
 // Drained returns the sorted chassis that are drained for a reason.
@@ -69,14 +78,16 @@ func (n NetworkChassis) Drained(reason DrainReason) (chassis []string) {
 	return chassis
 }
 
-// HasUsableChassis reports whether any chassis is not drained.
-func (n NetworkChassis) HasUsableChassis() bool {
-	return slices.ContainsFunc(n.Chassis, func(chassis string) bool { return n.rank(chassis) == rankUsable })
-}
+// IsAvailable reports whether a chassis is not drained, or is only held down. A hold-down ends when the chassis is needed.
+func (n NetworkChassis) IsAvailable(chassis string) bool { return n.rank(chassis) <= rankHoldDown }
 
-// WithDrained returns a copy in which exactly these chassis are drained for a reason. It ignores
-// the chassis that the network does not name.
+// HasUsableChassis reports whether any chassis IsAvailable.
+func (n NetworkChassis) HasUsableChassis() bool { return slices.ContainsFunc(n.Chassis, n.IsAvailable) }
+
+// WithDrained returns a copy in which exactly these chassis are drained for a reason. It ignores and
+// forgets the chassis that the network does not name.
 func (n NetworkChassis) WithDrained(reason DrainReason, chassis []string) NetworkChassis {
+	state := n.Network.State
 	var drains []Drain
 	for _, d := range n.Drains {
 		if d.Reason != reason && n.Has(d.Chassis) {
@@ -84,16 +95,29 @@ func (n NetworkChassis) WithDrained(reason DrainReason, chassis []string) Networ
 		}
 	}
 	for _, name := range chassis {
+		drain := Drain{Chassis: name, Reason: reason}
+		if reason == DrainHoldDown {
+			failures := state.Failures[name]
+			drain.Until = failures.Recovered.Add(failures.HoldDown())
+		}
 		if n.Has(name) {
-			drains = append(drains, Drain{name, reason})
+			drains = append(drains, drain)
 		}
 	}
 	slices.SortFunc(drains, func(a, b Drain) int {
 		return cmp.Or(cmp.Compare(a.Chassis, b.Chassis), cmp.Compare(a.Reason, b.Reason))
 	})
-	state := n.Network.State
 	state.Drains = slices.Compact(drains)
+	state.Failures = keepEntries(state.Failures, func(name string, _ Failures) bool { return n.Has(name) })
+	state.Kept = keepEntries(state.Kept, func(_, name string) bool {
+		return slices.Contains(state.Drains, Drain{Chassis: name, Reason: DrainUnresponsive})
+	})
 	return NetworkChassisOf(n.Network.WithState(state))
+}
+
+// WithoutDrain returns a copy in which a chassis is not drained for a reason.
+func (n NetworkChassis) WithoutDrain(chassis string, reason DrainReason) NetworkChassis {
+	return n.WithDrained(reason, slices.DeleteFunc(n.Drained(reason), func(name string) bool { return name == chassis }))
 }
 
 // DescribeDrains returns a text such as "hv1 (maintenance), hv2 (uplink-down)".
@@ -105,20 +129,26 @@ func DescribeDrains(drains []Drain) string {
 	return strings.Join(parts, ", ")
 }
 
-// The ranks of chassis, best first. A chassis in maintenance may still carry traffic, so it
-// precedes a chassis that certainly cannot.
+// The ranks of chassis, best first. A chassis that is held down or in maintenance can carry traffic. An uplink
+// that is down may only have a router that ignores probes, but an unresponsive chassis cannot claim a gateway.
 const (
 	rankUsable = iota
+	rankHoldDown
 	rankMaintenance
 	rankUplinkDown
+	rankUnresponsive
 )
 
 func (n NetworkChassis) rank(chassis string) int {
 	switch {
+	case n.IsDrained(chassis, DrainUnresponsive):
+		return rankUnresponsive
 	case n.IsDrained(chassis, DrainUplinkDown):
 		return rankUplinkDown
 	case n.IsDrained(chassis, DrainMaintenance):
 		return rankMaintenance
+	case n.IsDrained(chassis, DrainHoldDown):
+		return rankHoldDown
 	}
 	return rankUsable
 }

@@ -13,6 +13,7 @@ import (
 // The gateway's own chassis are its spec.chassis, or else the first five of the default order. Drained chassis
 // come last, and the network's better chassis stand in for them, because the remaining own ones may be dead.
 func (n NetworkChassis) OrderFor(gateway *Resource) []string {
+	n = n.forGateway(gateway)
 	all := n.orderByDefault(gateway)
 	own := gateway.Spec.(*GatewaySpec).Chassis
 	if len(own) == 0 {

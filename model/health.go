@@ -49,7 +49,7 @@ type UplinkStatus struct {
 	State   PathState     `json:"state" doc:"up if the agent's checks succeed, down if they fail or the bridge mapping is missing, otherwise unknown."`
 	Cause   UplinkCause   `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,unregistered,unresponsive,unverified,unchecked" doc:"Why the uplink is not up, as a keyword."`
 	Reason  string        `json:"reason,omitempty" doc:"Why the uplink is not up."`
-	Drained []DrainReason `json:"drained,omitempty" doc:"Why the network's gateways avoid the chassis: maintenance, uplink-down or both."`
+	Drained []DrainReason `json:"drained,omitempty" doc:"Why the network's gateways avoid the chassis: any of maintenance, uplink-down, unresponsive and hold-down."`
 }
 
 // GatewayHealth is whether a gateway works, and whether it could fail over.
@@ -57,6 +57,8 @@ type GatewayHealth struct {
 	State PathState
 	// UplinkFailure is empty unless the uplink of the active chassis is down.
 	UplinkFailure UplinkCause
+	// BlockedBy is empty unless no chassis has claimed the gateway, and the preferred one is unresponsive.
+	BlockedBy string
 	// HasStandby reports whether another chassis could take over. It is nil without the southbound database.
 	HasStandby *bool
 }

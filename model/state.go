@@ -12,6 +12,11 @@ import (
 type State struct {
 	// Drains lists the drained chassis of an external network, sorted by chassis and reason.
 	Drains []Drain `json:"drains,omitempty"`
+	// Kept has the gateways that are exempt from a drain with the reason DrainUnresponsive, because the chassis
+	// has claimed them and may still forward their packets. It maps the ID of each gateway to that chassis.
+	Kept map[string]string `json:"kept,omitempty"`
+	// Failures has the chassis of an external network that the server has drained, now or earlier.
+	Failures map[string]Failures `json:"failures,omitempty"`
 	// Joined has the generation in which each chassis joined an external network. Every change that adds
 	// chassis starts a generation. The network's original chassis have generation 0, and are omitted.
 	Joined map[string]int `json:"joined,omitempty"`

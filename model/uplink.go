@@ -192,7 +192,7 @@ func (u *Uplink) Chassis() []string {
 
 // Drains returns the network's drains of the gateway's Chassis.
 func (u *Uplink) Drains() (drains []Drain) {
-	for _, d := range u.view.Get(NetworkID(u.Spec.Network)).State.Drains {
+	for _, d := range NetworkChassisOf(u.view.Get(NetworkID(u.Spec.Network))).forGateway(u.Gateway).Drains {
 		if slices.Contains(u.Chassis(), d.Chassis) {
 			drains = append(drains, d)
 		}

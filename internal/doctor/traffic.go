@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
@@ -99,11 +100,21 @@ func (d *doctor) checkDrains(_ context.Context, c *check) {
 		}
 	}
 	for _, drain := range drains {
-		fix := "when the maintenance is over, run ovn-vpc undrain " + drain.Chassis
-		if drain.Reason == model.DrainUplinkDown {
+		problem := fmt.Sprintf("chassis %q is drained (%s) on %s", drain.Chassis, drain.Reason, abbreviateIDs(networks[drain]))
+		var fix string
+		switch drain.Reason {
+		case model.DrainMaintenance:
+			fix = "when the maintenance is over, run ovn-vpc undrain " + drain.Chassis
+		case model.DrainUplinkDown:
 			fix = "repair the uplink; a server with --sb ends the drain once the uplink is stable"
+		case model.DrainUnresponsive:
+			problem += ", because it did not claim its gateways"
+			fix = "check the host and its ovn-controller; a server with --sb ends the drain once the chassis is alive"
+		case model.DrainHoldDown:
+			problem += fmt.Sprintf(" until %s, because it has failed repeatedly", drain.Until.Format(time.RFC3339))
+			fix = "a server with --sb ends the drain then; if the cause is repaired, you can end it now with ovn-vpc undrain " + drain.Chassis
 		}
-		c.addWarning(fix, "chassis %q is drained (%s) on %s", drain.Chassis, drain.Reason, abbreviateIDs(networks[drain]))
+		c.addWarning(fix, "%s", problem)
 	}
 	if len(drains) == 0 {
 		c.Summary = "no chassis is drained"
@@ -138,6 +149,9 @@ func reportFailedGateways(c *check, gateways []health.GatewaySurvey) {
 	}
 	fix := "repair one of the chassis, or add a working one: no standby can take over"
 	switch chassis := gateways[0].ActiveChassis; {
+	case gateways[0].BlockedBy != "" && hasStandby:
+		fix = fmt.Sprintf("repair that chassis, or move the gateways to a standby with ovn-vpc drain %s; "+
+			"a server with --sb does that by itself", gateways[0].BlockedBy)
 	case chassis == "":
 		fix = "run ovn-vpc doctor --host on the chassis that ovn-vpc get gateways -o wide lists"
 	case hasStandby:

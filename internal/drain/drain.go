@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -53,8 +54,8 @@ func StartMaintenance(chassis string, readHealth ReadHealth) Request {
 	}
 }
 
-// EndMaintenance returns the request that undoes StartMaintenance. It also ends a drain for a failed
-// uplink that is no longer needed, which no server may be there to do.
+// EndMaintenance returns the request that undoes StartMaintenance. It also ends a hold-down, and the
+// automatic drains that are no longer needed, which no server may be there to do.
 func EndMaintenance(chassis string, readHealth ReadHealth) Request {
 	return func(snap *store.Snapshot) (desired []model.NetworkChassis, diags diag.Diagnostics, err error) {
 		networks, err := findNetworks(snap, chassis)
@@ -62,9 +63,12 @@ func EndMaintenance(chassis string, readHealth ReadHealth) Request {
 			return nil, nil, err
 		}
 		for _, network := range networks {
-			after := endDrain(network, chassis, model.DrainMaintenance)
+			after := network.WithoutDrain(chassis, model.DrainMaintenance).WithoutFailures(chassis)
 			if network.IsDrained(chassis, model.DrainUplinkDown) && readHealth(networks).IsAmongBestUplinks(network.Network, chassis) {
-				after = endDrain(after, chassis, model.DrainUplinkDown)
+				after = after.WithoutDrain(chassis, model.DrainUplinkDown)
+			}
+			if network.IsDrained(chassis, model.DrainUnresponsive) && readHealth(networks).IsResponsive(chassis) {
+				after = after.WithoutDrain(chassis, model.DrainUnresponsive)
 			}
 			if network.IsDrained(chassis, model.DrainMaintenance) && !after.IsDrained(chassis, model.DrainUplinkDown) {
 				diags = append(diags, warnAboutFailedUplink(readHealth(networks), network.Network, chassis)...)
@@ -86,10 +90,6 @@ func warnAboutFailedUplink(observed *health.Snapshot, network *model.Resource, c
 	return diag.Diagnostics{warning.WithCode(diag.CodeDisruption)}
 }
 
-func endDrain(network model.NetworkChassis, chassis string, reason model.DrainReason) model.NetworkChassis {
-	return network.WithDrained(reason, slices.DeleteFunc(network.Drained(reason), func(name string) bool { return name == chassis }))
-}
-
 // findNetworks returns the networks that name a chassis, or an error if there is none.
 func findNetworks(snap *store.Snapshot, chassis string) ([]model.NetworkChassis, error) {
 	networks := slices.DeleteFunc(model.ListNetworkChassis(snap.Graph), func(n model.NetworkChassis) bool { return !n.Has(chassis) })
@@ -107,7 +107,9 @@ func checkSuccessors(network model.NetworkChassis, chassis string, uplinks []mod
 	reject := func(problem, fix string) diag.Diagnostics {
 		return diag.Diagnostics{network.Network.FieldError("spec.chassis", problem, fix).WithCode(diag.CodeInUse)}
 	}
-	successors := slices.DeleteFunc(uplinks, func(u model.UplinkStatus) bool { return u.Chassis == chassis || len(u.Drained) > 0 })
+	successors := slices.DeleteFunc(uplinks, func(u model.UplinkStatus) bool {
+		return u.Chassis == chassis || !network.IsAvailable(u.Chassis)
+	})
 	if !slices.ContainsFunc(successors, health.IsUsable) {
 		var reasons []string
 		for _, uplink := range successors {
@@ -146,27 +148,27 @@ func rejectUnknownChassis(snap *store.Snapshot, chassis string) error {
 	}})
 }
 
-// UplinkDecision replaces the chassis of an external network that are drained because of their uplinks.
-type UplinkDecision struct {
+// Decision replaces the automatic drains of an external network.
+type Decision struct {
 	Network string
-	// Present are the sorted chassis that were drained when the decision was made.
-	Present []string
-	// Failed are the chassis to drain instead. Those that the network does not name are ignored.
-	Failed []string
+	// Present are the drains that were stored when the decision was made.
+	Present model.AutomaticDrains
+	// Next are the drains to store instead. The chassis that the network does not name are ignored.
+	Next model.AutomaticDrains
 }
 
-// FailedUplinks returns the request to store a decision. It changes nothing if another one has been stored since.
-func FailedUplinks(d UplinkDecision) Request {
+// StoreDecision returns the request to store a decision. It changes nothing if another one has been stored since.
+func StoreDecision(d Decision, now time.Time) Request {
 	return func(snap *store.Snapshot) ([]model.NetworkChassis, diag.Diagnostics, error) {
 		stored := snap.Graph.Get(model.NetworkID(d.Network))
 		if stored == nil {
 			return nil, nil, &api.NotFoundError{ID: model.NetworkID(d.Network)}
 		}
 		network := model.NetworkChassisOf(stored)
-		if !slices.Equal(network.Drained(model.DrainUplinkDown), d.Present) {
+		if !network.AutomaticDrains().Equal(d.Present) {
 			return nil, nil, nil
 		}
-		return []model.NetworkChassis{network.WithDrained(model.DrainUplinkDown, d.Failed)}, nil, nil
+		return []model.NetworkChassis{network.WithAutomaticDrains(d.Next, now)}, nil, nil
 	}
 }
 
@@ -243,7 +245,7 @@ func (p *planner) updateNetwork(after model.NetworkChassis) {
 	view := p.reads.View(p.snap.Graph)
 	id := after.Network.ID()
 	before := model.NetworkChassisOf(view.Get(id))
-	if slices.Equal(before.Drains, after.Drains) {
+	if slices.Equal(before.Drains, after.Drains) && maps.Equal(before.Network.State.Kept, after.Network.State.Kept) {
 		return
 	}
 	p.batch.PutRecord(id, before.Network, after.Network)

@@ -21,6 +21,15 @@ func (e *Engine) ListNetworkChassis(ctx context.Context) (networks []model.Netwo
 	return networks, err
 }
 
+// ListGateways returns the readable gateways of an external network, in all VPCs.
+func (e *Engine) ListGateways(ctx context.Context, network model.NetworkChassis) (gateways []*model.Resource, err error) {
+	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
+		gateways = network.Gateways(snap.Graph)
+		return nil
+	})
+	return gateways, err
+}
+
 // Drain moves the gateways of all external networks away from a chassis, for maintenance. It returns an *api.InvalidError
 // if no network names the chassis, or if it is the last usable or working chassis of one. It bypasses the Authorizer.
 func (e *Engine) Drain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
@@ -38,16 +47,16 @@ func (e *Engine) readUplinksOnce(ctx context.Context) drain.ReadHealth {
 	}
 }
 
-// Undrain undoes Drain. The chassis stays drained on the networks on which its uplink is down.
+// Undrain undoes Drain, and ends a hold-down. An automatic drain stays while its cause lasts.
 func (e *Engine) Undrain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
 	return e.drainOperation(drain.EndMaintenance(chassis, e.readUplinksOnce(ctx))).executeAndWait(ctx, wait)
 }
 
-// SetFailedUplinks stores a decision about failed uplinks, and adds its write to the audit trail. If nothing changes,
+// SetAutomaticDrains stores a server's decision, and adds its write to the audit trail. If nothing changes,
 // it writes nothing and reads no VPC. The result is never nil, and has a warning for each gateway that moves or is skipped.
 // The error is an *api.NotFoundError if the network has no readable record.
-func (e *Engine) SetFailedUplinks(ctx context.Context, decision drain.UplinkDecision) (*api.Result, error) {
-	op := e.drainOperation(drain.FailedUplinks(decision))
+func (e *Engine) SetAutomaticDrains(ctx context.Context, decision drain.Decision) (*api.Result, error) {
+	op := e.drainOperation(drain.StoreDecision(decision, e.Now()))
 	op.isUrgent = true // traffic is being lost
 	result, err := op.executeAndWait(ctx, api.WaitNone)
 	e.logAutomaticWrite("uplink", model.SharedScope, result, err)

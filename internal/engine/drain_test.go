@@ -55,8 +55,8 @@ func failingUplinks(chassis ...string) action {
 			return err
 		}
 		public := networks[slices.IndexFunc(networks, func(n model.NetworkChassis) bool { return n.Name() == "public" })]
-		decision := drain.UplinkDecision{Network: "public", Present: public.Drained(model.DrainUplinkDown), Failed: chassis}
-		return errorOf(f.SetFailedUplinks(f.ctx, decision))
+		decision := drain.Decision{Network: "public", Present: public.AutomaticDrains(), Next: model.AutomaticDrains{UplinkDown: chassis}}
+		return errorOf(f.SetAutomaticDrains(f.ctx, decision))
 	}
 }
 
@@ -177,7 +177,11 @@ func TestReasonsOfADrainAreIndependent(t *testing.T) {
 
 	f.intercept()
 	f.do(failingUplinks("a", "c"))
-	_, err := f.SetFailedUplinks(f.ctx, drain.UplinkDecision{Network: "public", Present: []string{"a"}, Failed: []string{"b"}})
+	_, err := f.SetAutomaticDrains(f.ctx, drain.Decision{
+		Network: "public",
+		Present: model.AutomaticDrains{UplinkDown: []string{"a"}},
+		Next:    model.AutomaticDrains{UplinkDown: []string{"b"}},
+	})
 	require.NoError(t, err)
 	require.Zero(t, f.db.sent.Load(), "neither an equal nor an outdated decision is written")
 	f.do(failingUplinks())
@@ -188,7 +192,7 @@ func TestReasonsOfADrainAreIndependent(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, networks, 1)
 	require.Equal(t, []string{"b"}, networks[0].Drained(model.DrainMaintenance))
-	requireError[*api.NotFoundError](t, errorOf(f.SetFailedUplinks(f.ctx, drain.UplinkDecision{Network: "none"})))
+	requireError[*api.NotFoundError](t, errorOf(f.SetAutomaticDrains(f.ctx, drain.Decision{Network: "none"})))
 }
 
 func TestDrainKeepsAUsableChassis(t *testing.T) {

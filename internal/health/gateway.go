@@ -43,6 +43,10 @@ func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
 	case state.Chassis == "":
 		state.Gateway.State = model.PathDown
 		state.Reason = "no chassis has claimed the gateway: check the chassis names, and that ovn-controller is running"
+		if blockers := s.listBlockers(g.chassis); len(blockers) > 0 {
+			state.Gateway.BlockedBy = blockers[0]
+			state.Reason = "no chassis has claimed the gateway, because its preferred " + explainUnresponsive(blockers[0])
+		}
 	case state.Unresponsive:
 		state.Gateway.State = model.PathDown
 	case uplink.State == model.PathDown:

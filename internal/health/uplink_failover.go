@@ -27,8 +27,7 @@ func rankUplink(uplink model.UplinkStatus) uplinkRank {
 	return rankWorking
 }
 
-// HasFailedUplink reports whether any uplink of an ExternalNetwork is down. That does not depend on
-// s.Liveness, and if none is down, neither does ChooseFailedUplinks.
+// HasFailedUplink reports whether any uplink of an ExternalNetwork is down. That does not depend on s.Liveness.
 func (s *Snapshot) HasFailedUplink(network *model.Resource) bool {
 	return slices.ContainsFunc(s.Uplinks(network), func(uplink model.UplinkStatus) bool { return uplink.State == model.PathDown })
 }

@@ -32,7 +32,7 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 		model.AttachmentUnresponsive, model.AttachmentDisabled, model.AttachmentUnknown)
 	addEnum(m, model.PathUp, model.PathDown, model.PathUnknown)
 	addEnum(m, api.LivenessAlive, api.LivenessLagging, api.LivenessUnresponsive, api.LivenessUnknown)
-	addEnum(m, model.DrainMaintenance, model.DrainUplinkDown)
+	addEnum(m, model.DrainReasons()...)
 	addEnum(m, model.PeeringPending, model.PeeringActive)
 	addEnum(m, diag.LevelError, diag.LevelWarning)
 	addEnum(m, diag.CodeInUse, diag.CodeTaken, diag.CodeImmutable, diag.CodeExpectation, diag.CodeProtected, diag.CodeCorrupt,

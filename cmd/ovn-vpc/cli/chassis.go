@@ -34,8 +34,9 @@ UPLINKS has the state of each external network on the chassis:
     no-answer     the agent reports that the upstream router does not answer
     unknown       no agent checks the uplink, or the chassis is not alive
 
-DRAINED tells why gateways avoid the chassis: maintenance after "ovn-vpc drain",
-or uplink-down if a server has moved them.`
+DRAINED tells why gateways avoid the chassis: maintenance after "ovn-vpc drain".
+A server sets uplink-down for a failed uplink, unresponsive for a chassis that does
+not claim its gateways, and hold-down after repeated failures.`
 
 const chassisExample = `  # List all chassis
   ovn-vpc get chassis

@@ -41,8 +41,9 @@ rows, but keeps unmanaged rows and those whose record is missing or corrupt.
 With --sb, the server probes ovn-northd and the chassis in the background, so
 that statuses and metrics show failures. All servers together send one probe per
 --probe-interval, and fewer while ovn-northd is slow. The server also moves
-gateways away from failed uplinks, and keeps connections away from backends that
-are not started or whose chassis is dead. That needs write access to --sb.
+gateways away from failed uplinks and from chassis that do not claim them, and
+keeps connections away from backends that are not started or whose chassis is
+dead. That needs write access to --sb.
 
 A request times out after 30 seconds, plus any wait that it asks for; --timeout
 has no effect. For a caller with a role in all VPCs, the 30 seconds start again

@@ -1,6 +1,6 @@
 // Package failover is the loop in which the server reacts to failures that OVN does not handle. It moves
-// gateways away from failed uplinks, and keeps connections away from backends that no chassis probes.
-// Package health makes the decisions; see docs/design/failover.md.
+// gateways away from failed uplinks and from chassis that do not claim them, and keeps connections away
+// from backends that no chassis probes. Package health makes the decisions; see docs/design/failover.md.
 //
 // Servers need no coordination. Each decision is based on a fresh read and each write is guarded, so
 // only one of several concurrent reactions commits, and the others then find nothing to do.
@@ -74,7 +74,7 @@ func New(o Options) (*Loop, error) {
 }
 
 // Probed takes the result of a round of liveness probes. Without these calls, the loop
-// takes no backend out because of its chassis.
+// moves no gateway and takes no backend out because its chassis is unresponsive.
 func (l *Loop) Probed(report probe.LivenessReport) {
 	if report.Liveness == nil {
 		return

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -233,12 +234,12 @@ func TestPauseEndsWhenADecisionIsDue(t *testing.T) {
 	pending := pendingUplinks{}
 	require.Equal(t, maxPause, pending.limitPause(maxPause, start))
 
-	pending["public"] = pending.schedule("public", []string{"hv1"}, start)
+	pending["public"] = pending.schedule("public", model.AutomaticDrains{UplinkDown: []string{"hv1"}}, start)
 	later := start.Add(settleTime / 4)
-	pending["public"] = pending.schedule("public", []string{"hv1"}, later)
+	pending["public"] = pending.schedule("public", model.AutomaticDrains{UplinkDown: []string{"hv1"}}, later)
 	require.Equal(t, settleTime*3/4, pending.limitPause(maxPause, later))
 
-	pending["public"] = pending.schedule("public", []string{"hv1", "hv2"}, later)
+	pending["public"] = pending.schedule("public", model.AutomaticDrains{UplinkDown: []string{"hv1", "hv2"}}, later)
 	require.Equal(t, settleTime, pending.limitPause(maxPause, later))
 }
 

@@ -11,8 +11,10 @@ import (
 
 // The actions of the metric for uplinks.
 const (
-	actionDrain   = "drain"
-	actionUndrain = "undrain"
+	actionDrain             = "drain"
+	actionDrainUnresponsive = "drain-unresponsive"
+	actionHoldDown          = "hold-down"
+	actionUndrain           = "undrain"
 )
 
 type metrics struct {
@@ -45,8 +47,9 @@ func registerMetrics(registry prometheus.Registerer, mirror *ovs.Mirror) (metric
 		})
 
 	// Export zeros, so that the first increase is visible.
-	m.uplinkActions.WithLabelValues(actionDrain)
-	m.uplinkActions.WithLabelValues(actionUndrain)
+	for _, action := range []string{actionDrain, actionDrainUnresponsive, actionHoldDown, actionUndrain} {
+		m.uplinkActions.WithLabelValues(action)
+	}
 	for _, action := range health.BackendActions() {
 		m.backendActions.WithLabelValues(string(action))
 	}

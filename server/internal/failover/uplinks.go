@@ -26,16 +26,16 @@ const retryDelay = time.Second
 type pendingUplinks map[string]uplinkDecision
 
 type uplinkDecision struct {
-	failed []string // sorted chassis
+	drains model.AutomaticDrains
 	due    time.Time
 }
 
 // schedule returns a decision with its due time, which only a different decision postpones.
-func (p pendingUplinks) schedule(network string, failed []string, now time.Time) uplinkDecision {
-	if earlier, ok := p[network]; ok && slices.Equal(earlier.failed, failed) {
+func (p pendingUplinks) schedule(network string, drains model.AutomaticDrains, now time.Time) uplinkDecision {
+	if earlier, ok := p[network]; ok && earlier.drains.Equal(drains) {
 		return earlier
 	}
-	return uplinkDecision{failed: failed, due: now.Add(settleTime)}
+	return uplinkDecision{drains: drains, due: now.Add(settleTime)}
 }
 
 // limitPause shortens a pause so that it ends when the next decision is due.
@@ -46,7 +46,7 @@ func (p pendingUplinks) limitPause(pause time.Duration, now time.Time) time.Dura
 	return pause
 }
 
-// reactToUplinks drains the chassis whose uplinks have failed, and undrains those that work again.
+// reactToUplinks drains the chassis that cannot carry gateways, and undrains those that work again.
 func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error {
 	if len(state.Configs) == 0 {
 		l.pending = nil
@@ -61,22 +61,19 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error
 	pending := pendingUplinks{}
 	var errs []error
 	for _, network := range networks {
-		snapshot := &health.Snapshot{Configs: state.Configs, Liveness: &health.Liveness{}}
-		if snapshot.HasFailedUplink(network.Network) {
-			if snapshot.Liveness, err = readLiveness(); err != nil {
-				return err
-			}
+		decider, err := l.readNetwork(ctx, state, network, readLiveness)
+		if err != nil {
+			return err
 		}
-		stored := network.Drained(model.DrainUplinkDown)
-		failed := snapshot.ChooseFailedUplinks(network.Network, stored)
-		if slices.Equal(failed, stored) {
+		drains := decider.Decide()
+		if drains.Equal(network.AutomaticDrains()) {
 			continue
 		}
-		decision := l.pending.schedule(network.Name(), failed, now)
+		decision := l.pending.schedule(network.Name(), drains, now)
 		if now.Before(decision.due) {
 			pending[network.Name()] = decision
-		} else if err := l.storeFailedUplinks(ctx, snapshot, network, failed); err != nil {
-			pending[network.Name()] = uplinkDecision{failed: failed, due: time.Now().Add(retryDelay)}
+		} else if err := l.storeDrains(ctx, decider.Snapshot, network, drains); err != nil {
+			pending[network.Name()] = uplinkDecision{drains: drains, due: time.Now().Add(retryDelay)}
 			errs = append(errs, fmt.Errorf("external network %q: %w", network.Name(), err))
 		}
 	}
@@ -84,9 +81,41 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error
 	return errors.Join(errs...)
 }
 
-func (l *Loop) storeFailedUplinks(ctx context.Context, snapshot *health.Snapshot, network model.NetworkChassis, failed []string) error {
-	decision := drain.UplinkDecision{Network: network.Name(), Present: network.Drained(model.DrainUplinkDown), Failed: failed}
-	result, err := l.opts.Engine.SetFailedUplinks(ctx, decision)
+// readNetwork returns the inputs of the decision about a network. While nothing has failed, it reads nothing.
+func (l *Loop) readNetwork(ctx context.Context, state *ovs.MirrorState, network model.NetworkChassis,
+	readLiveness func() (*health.Liveness, error)) (f health.GatewayFailover, err error) {
+	f = health.GatewayFailover{
+		Snapshot: &health.Snapshot{Configs: state.Configs, Liveness: &health.Liveness{}},
+		Network:  network,
+		Now:      l.opts.Engine.Now(),
+	}
+	present := network.AutomaticDrains()
+	needsClaims := len(present.Unresponsive) > 0 || slices.ContainsFunc(network.Chassis, l.hasMissedProbe)
+	if needsClaims || slices.ContainsFunc(network.Chassis, present.Has) || f.HasFailedUplink(network.Network) {
+		if f.Liveness, err = readLiveness(); err != nil {
+			return f, err
+		}
+	}
+	if !needsClaims {
+		return f, nil
+	}
+	if f.Gateways, err = l.opts.Engine.ListGateways(ctx, network); err != nil {
+		return f, err
+	}
+	f.Bindings, err = l.opts.Engine.SB.ReadBindings(ctx, f.ListPorts())
+	return f, err
+}
+
+func (l *Loop) hasMissedProbe(chassis string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, hasMissed := l.missed[chassis]
+	return hasMissed
+}
+
+func (l *Loop) storeDrains(ctx context.Context, snapshot *health.Snapshot, network model.NetworkChassis, next model.AutomaticDrains) error {
+	present := network.AutomaticDrains()
+	result, err := l.opts.Engine.SetAutomaticDrains(ctx, drain.Decision{Network: network.Name(), Present: present, Next: next})
 	if err != nil {
 		return err
 	}
@@ -100,14 +129,25 @@ func (l *Loop) storeFailedUplinks(ctx context.Context, snapshot *health.Snapshot
 		}
 	}
 	for _, chassis := range network.Chassis {
-		wasFailed := network.IsDrained(chassis, model.DrainUplinkDown)
-		isFailed := slices.Contains(failed, chassis)
-		if isFailed && !wasFailed {
+		isAdded := func(before, after []string) bool {
+			return slices.Contains(after, chassis) && !slices.Contains(before, chassis)
+		}
+		if isAdded(present.UplinkDown, next.UplinkDown) {
 			l.metrics.uplinkActions.WithLabelValues(actionDrain).Inc()
 			log.Warn("gateways leave a chassis", "chassis", chassis, "reason", snapshot.Uplink(network.Network, chassis).Reason)
-		} else if wasFailed && !isFailed {
+		}
+		if isAdded(present.Unresponsive, next.Unresponsive) {
+			l.metrics.uplinkActions.WithLabelValues(actionDrainUnresponsive).Inc()
+			log.Warn("gateways leave a chassis that has not claimed them", "chassis", chassis, "reason", snapshot.ExplainFailure(chassis))
+		}
+		if isAdded(present.HoldDown, next.HoldDown) {
+			l.metrics.uplinkActions.WithLabelValues(actionHoldDown).Inc()
+			log.Warn("a chassis that has failed repeatedly is held down", "chassis", chassis,
+				"duration", network.Network.State.Failures[chassis].HoldDown())
+		}
+		if present.Has(chassis) && !next.Has(chassis) {
 			l.metrics.uplinkActions.WithLabelValues(actionUndrain).Inc()
-			log.Info("gateways no longer avoid the uplink of a chassis", "chassis", chassis)
+			log.Info("gateways no longer avoid a chassis", "chassis", chassis)
 		}
 	}
 	return nil

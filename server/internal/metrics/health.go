@@ -122,7 +122,7 @@ func (c *healthCollector) addNetwork(network *health.NetworkSurvey) {
 			c.add(c.uplinks, oneIf(uplink.State == state), name, uplink.Chassis, string(state))
 		}
 	}
-	for _, reason := range []model.DrainReason{model.DrainMaintenance, model.DrainUplinkDown} {
+	for _, reason := range model.DrainReasons() {
 		for _, uplink := range network.Uplinks {
 			c.add(c.drained, oneIf(slices.Contains(uplink.Drained, reason)), name, uplink.Chassis, string(reason))
 		}

@@ -1,0 +1,127 @@
+package health
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// GatewayFailover decides which chassis the gateways of an external network avoid. See docs/design/failover.md.
+type GatewayFailover struct {
+	// Snapshot needs Liveness if an uplink is down or the network has an automatic drain, and the Bindings of ListPorts.
+	*Snapshot
+	Network model.NetworkChassis
+	// Gateways are those of the network. They are required while a chassis is drained as unresponsive.
+	// Without them, no such drain starts.
+	Gateways []*model.Resource
+	Now      time.Time
+}
+
+// ListPorts returns the ports with which chassis claim the Gateways, by VPC.
+func (f GatewayFailover) ListPorts() map[string][]string {
+	ports := map[string][]string{}
+	for _, gateway := range f.Gateways {
+		ports[gateway.Scope()] = append(ports[gateway.Scope()], translate.BindingName(gateway))
+	}
+	return ports
+}
+
+// Decide returns the automatic drains that the network should have.
+func (f GatewayFailover) Decide() model.AutomaticDrains {
+	present := f.Network.AutomaticDrains()
+	next := present
+	next.UplinkDown = f.ChooseFailedUplinks(f.Network.Network, present.UplinkDown)
+	// Without ovn-northd, the chassis cannot be probed, and no gateway would move.
+	if f.Liveness.Northd.State == NorthdResponsive {
+		next.Unresponsive = f.chooseUnresponsive(present.Unresponsive)
+		next.Kept = f.chooseKept(present, next.Unresponsive)
+	}
+	next.HoldDown = f.chooseHeldDown(present, next)
+	return next
+}
+
+// chooseUnresponsive returns the sorted chassis that keep a gateway unclaimed, or did so and are not alive yet.
+func (f GatewayFailover) chooseUnresponsive(present []string) []string {
+	// Lagging is not enough, because an increment of nb_cfg can make a dead chassis look so.
+	drained := slices.DeleteFunc(slices.Clone(present), func(chassis string) bool { return f.Liveness.Of(chassis) == api.LivenessAlive })
+	if !slices.ContainsFunc(f.Network.Chassis, f.IsResponsive) {
+		return drained
+	}
+	for _, gateway := range f.Gateways {
+		if binding, hasBinding := f.Bindings[translate.BindingName(gateway)]; hasBinding && binding.Chassis == "" {
+			drained = append(drained, f.listBlockers(f.Network.OrderFor(gateway))...)
+		}
+	}
+	return sortNames(drained)
+}
+
+// listBlockers returns the unresponsive chassis at the start of a gateway's order. While Open vSwitch runs
+// on such a chassis, it answers BFD, and the later chassis leave the gateway to it.
+func (s *Snapshot) listBlockers(order []string) (blockers []string) {
+	for _, chassis := range order {
+		if _, isRegistered := s.Configs[chassis]; !isRegistered {
+			continue // OVN passes over it
+		}
+		if s.Liveness.Of(chassis) != api.LivenessUnresponsive {
+			break
+		}
+		blockers = append(blockers, chassis)
+	}
+	return blockers
+}
+
+// IsResponsive reports whether a chassis is registered, and is alive or lagging.
+func (s *Snapshot) IsResponsive(chassis string) bool {
+	if _, isRegistered := s.Configs[chassis]; !isRegistered {
+		return false
+	}
+	liveness := s.Liveness.Of(chassis)
+	return liveness == api.LivenessAlive || liveness == api.LivenessLagging
+}
+
+// chooseKept returns the gateways that stay on the unresponsive chassis. Such a chassis may only have lost the southbound
+// database. It then still forwards for the gateways that it has claimed, and would not learn that it should stop.
+func (f GatewayFailover) chooseKept(present model.AutomaticDrains, unresponsive []string) map[string]string {
+	kept := map[string]string{}
+	for _, gateway := range f.Gateways {
+		id := gateway.ID().String()
+		chassis := f.Bindings[translate.BindingName(gateway)].Chassis
+		hasLeft := slices.Contains(present.Unresponsive, chassis) && present.Kept[id] != chassis
+		if slices.Contains(unresponsive, chassis) && !hasLeft {
+			kept[id] = chassis
+		}
+	}
+	return kept
+}
+
+// chooseHeldDown returns the sorted chassis whose gateways wait, although their failure has ended.
+func (f GatewayFailover) chooseHeldDown(present, next model.AutomaticDrains) (held []string) {
+	isUsable := func(chassis string) bool { return IsUsable(f.Uplink(f.Network.Network, chassis)) }
+	hasAlternative := slices.ContainsFunc(f.Network.Chassis, func(chassis string) bool {
+		isDrained := present.Has(chassis) || next.Has(chassis) || f.Network.IsDrained(chassis, model.DrainMaintenance)
+		return !isDrained && isUsable(chassis)
+	})
+	for _, chassis := range f.Network.Chassis {
+		failures := f.Network.Network.State.Failures[chassis]
+		isHeld := false
+		switch {
+		case next.HasFailed(chassis):
+		case present.HasFailed(chassis):
+			// A hold-down would move the gateways that have stayed on the chassis.
+			hasGateways := slices.Contains(slices.Collect(maps.Values(present.Kept)), chassis)
+			isHeld = failures.HoldDown() > 0 && hasAlternative && !hasGateways
+		case slices.Contains(present.HoldDown, chassis):
+			mayEnd := failures.HasWorkedFor(failures.HoldDown(), f.Now) || !hasAlternative
+			isHeld = !mayEnd || !isUsable(chassis)
+		}
+		if isHeld {
+			held = append(held, chassis)
+		}
+	}
+	slices.Sort(held)
+	return held
+}

@@ -1,0 +1,125 @@
+package model
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// minHoldDown is the hold-down after the second failure of a chassis. Each further failure doubles it.
+	minHoldDown = 30 * time.Second
+	// maxFailureCount limits the hold-down to 16 minutes.
+	maxFailureCount = 7
+	// failureMemory is the time for which a chassis must work until its earlier failures are forgotten.
+	failureMemory = time.Hour
+)
+
+// AutomaticDrains are the drains of an external network that the server decides. Each list has sorted chassis.
+type AutomaticDrains struct {
+	UplinkDown   []string
+	Unresponsive []string
+	HoldDown     []string
+	// Kept is the network's State.Kept. It must not be modified.
+	Kept map[string]string
+}
+
+// Equal reports whether two decisions are the same.
+func (a AutomaticDrains) Equal(b AutomaticDrains) bool {
+	return slices.Equal(a.UplinkDown, b.UplinkDown) && slices.Equal(a.Unresponsive, b.Unresponsive) &&
+		slices.Equal(a.HoldDown, b.HoldDown) && maps.Equal(a.Kept, b.Kept)
+}
+
+// HasFailed reports whether a chassis is drained because of a failure that has not ended.
+func (a AutomaticDrains) HasFailed(chassis string) bool {
+	return slices.Contains(a.UplinkDown, chassis) || slices.Contains(a.Unresponsive, chassis)
+}
+
+// Has reports whether a chassis is drained because of a failure, or is held down after one.
+func (a AutomaticDrains) Has(chassis string) bool {
+	return a.HasFailed(chassis) || slices.Contains(a.HoldDown, chassis)
+}
+
+// Failures records how often the server has drained a chassis on an external network.
+type Failures struct {
+	// Count is the number of recent failures, up to maxFailureCount.
+	Count int `json:"count"`
+	// Recovered is the end of the latest failure. It is zero while that failure lasts.
+	Recovered time.Time `json:"recovered,omitzero"`
+}
+
+// HoldDown returns the time for which the chassis must work before its gateways return. It is 0 after a single failure.
+func (f Failures) HoldDown() time.Duration {
+	if f.Count < 2 {
+		return 0
+	}
+	return minHoldDown << (min(f.Count, maxFailureCount) - 2)
+}
+
+// HasWorkedFor reports whether the latest failure ended at least d ago. A time in the future counts
+// like one in the past, so that a wrong clock at most doubles a wait.
+func (f Failures) HasWorkedFor(d time.Duration, now time.Time) bool {
+	return now.Sub(f.Recovered).Abs() >= d
+}
+
+// AutomaticDrains returns the stored decision of the server.
+func (n NetworkChassis) AutomaticDrains() AutomaticDrains {
+	return AutomaticDrains{
+		UplinkDown:   n.Drained(DrainUplinkDown),
+		Unresponsive: n.Drained(DrainUnresponsive),
+		HoldDown:     n.Drained(DrainHoldDown),
+		Kept:         n.Network.State.Kept,
+	}
+}
+
+// WithAutomaticDrains returns a copy that has another decision, and has recorded the failures that begin or end with it.
+func (n NetworkChassis) WithAutomaticDrains(next AutomaticDrains, now time.Time) NetworkChassis {
+	present := n.AutomaticDrains()
+	state := n.Network.State
+	state.Kept = next.Kept
+	state.Failures = map[string]Failures{}
+	for _, chassis := range n.Chassis {
+		failures := n.Network.State.Failures[chassis]
+		switch {
+		case next.HasFailed(chassis) && !present.HasFailed(chassis):
+			if failures.HasWorkedFor(failureMemory, now) {
+				failures.Count = 0
+			}
+			failures = Failures{Count: min(failures.Count+1, maxFailureCount)}
+		case present.HasFailed(chassis) && !next.HasFailed(chassis):
+			failures.Recovered = now.UTC().Truncate(time.Second)
+		}
+		if failures.Count > 0 {
+			state.Failures[chassis] = failures
+		}
+	}
+	return NetworkChassisOf(n.Network.WithState(state)).
+		WithDrained(DrainUnresponsive, next.Unresponsive). // first, because WithDrained drops the Kept of other chassis
+		WithDrained(DrainUplinkDown, next.UplinkDown).
+		WithDrained(DrainHoldDown, next.HoldDown)
+}
+
+// WithoutFailures returns a copy that has forgotten the earlier failures of a chassis, and so does not hold it down.
+func (n NetworkChassis) WithoutFailures(chassis string) NetworkChassis {
+	state := n.Network.State
+	state.Failures = keepEntries(state.Failures, func(name string, _ Failures) bool { return name != chassis })
+	return NetworkChassisOf(n.Network.WithState(state)).WithoutDrain(chassis, DrainHoldDown)
+}
+
+// forGateway returns the network without the drain that does not apply to a gateway. See State.Kept.
+func (n NetworkChassis) forGateway(gateway *Resource) NetworkChassis {
+	if chassis, isKept := n.Network.State.Kept[gateway.ID().String()]; isKept {
+		return n.WithoutDrain(chassis, DrainUnresponsive)
+	}
+	return n
+}
+
+// keepEntries returns a copy of a map with the selected entries. The copy is nil if it has none, as in the zero State.
+func keepEntries[V any](m map[string]V, isSelected func(string, V) bool) map[string]V {
+	kept := maps.Clone(m)
+	maps.DeleteFunc(kept, func(key string, value V) bool { return !isSelected(key, value) })
+	if len(kept) == 0 {
+		return nil
+	}
+	return kept
+}

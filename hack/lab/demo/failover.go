@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/node"
+	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 const (
@@ -121,6 +122,9 @@ func (r *runner) showResponses(ctx context.Context, minBackends int, chassis str
 	var curlErr error
 	err = waitUntil(ctx, "the backends of "+siteURL+" respond", func(ctx context.Context) (bool, error) {
 		if chassis != anyChassis {
+			if err := r.endHoldDown(ctx, chassis); err != nil {
+				return false, err
+			}
 			if active, err := r.findGatewayChassis(ctx); active != chassis || err != nil {
 				return false, err
 			}
@@ -147,6 +151,23 @@ func (r *runner) showResponses(ctx context.Context, minBackends int, chassis str
 	}
 	r.printLine("Result: after %v, %d requests in a row succeeded. The gateway is on %s.", elapsed, requestCount, responses.Gateway)
 	return responses, nil
+}
+
+// endHoldDown lets the gateway return at once to a chassis that the scenarios have made fail repeatedly.
+func (r *runner) endHoldDown(ctx context.Context, chassis string) error {
+	gateways, err := listResources[gateway](ctx, r, "gateway")
+	if err != nil {
+		return err
+	}
+	for _, g := range gateways {
+		for _, drain := range g.Status.Drains {
+			if drain.Chassis == chassis && drain.Reason == model.DrainHoldDown {
+				r.printLine("%s has failed more than once, so the server makes the gateway wait. End that wait.", chassis)
+				return r.runCommand(ctx, "undrain", chassis)
+			}
+		}
+	}
+	return nil
 }
 
 // buildCurlArgs returns the arguments for requestCount requests. Each has a source port of its own,

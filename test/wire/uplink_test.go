@@ -32,6 +32,7 @@ type uplinkLab struct {
 	*externalLab
 	program          string
 	primary, standby *lab.Hypervisor
+	server           *lab.Service
 	agents           map[*lab.Hypervisor]*lab.Service
 	guests           map[*lab.Hypervisor]*guest // web1 reaches them through the VPC's router
 }
@@ -56,6 +57,8 @@ func TestUplinkFailover(t *testing.T) {
 		{"ControllerRestart", runInLongMode(w.testControllerRestart)},
 		{"AgentDeath", runInLongMode(w.testAgentDeath)},
 		{"PlannedDrain", runInLongMode(w.testPlannedDrain)},
+		{"GatewayCreatedWithoutController", runInLongMode(w.testGatewayCreatedWithoutController)},
+		{"HostReturnsWithoutController", w.testHostReturnsWithoutController},
 	} {
 		if !t.Run(subtest.name, subtest.test) {
 			return // the later subtests would start from a wrong state
@@ -95,7 +98,7 @@ func newUplinkLab(t *testing.T) *uplinkLab {
 		resourceYAML("Attachment", "app-3, vpc: shop", "tier: app")+
 		resourceYAML("Gateway", "internet, vpc: shop", "network: public, addresses: [203.0.113.10], chassis: [hv3, hv2]")+
 		resourceYAML("FloatingIP", "web, vpc: shop", "address: 203.0.113.21, attachment: web-1"))
-	w.startServer(t)
+	w.server = w.startServer(t)
 	for _, h := range w.lab.Hypervisors {
 		w.startAgent(t, h, quickRecovery)
 	}
@@ -126,10 +129,11 @@ func (w *uplinkLab) printLogs(t *testing.T) {
 }
 
 // startServer starts a server that runs until the end of the test.
-func (w *uplinkLab) startServer(t *testing.T) {
-	server, err := w.lab.StartServer(w.program)
+func (w *uplinkLab) startServer(t *testing.T, flags ...string) *lab.Service {
+	server, err := w.lab.StartServer(w.program, flags...)
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, server.Stop()) })
+	return server
 }
 
 // startAgent starts an agent, and kills the previous one.
@@ -176,7 +180,7 @@ func (w *uplinkLab) waitForGateway(t *testing.T, h *lab.Hypervisor) {
 func (w *uplinkLab) restorePrimary(t *testing.T) {
 	t.Helper()
 	require.NoError(t, w.primary.RestoreUplink(t.Context()))
-	w.waitForGateway(t, w.primary)
+	w.waitForReturn(t)
 }
 
 // countTransactions returns the number of transactions in a database file that contain a text.
@@ -382,7 +386,7 @@ func (w *uplinkLab) testAgentDeath(t *testing.T) {
 	w.waitForReport(t, w.primary, ovs.UplinkUp)
 	w.waitForReport(t, w.standby, ovs.UplinkUp)
 	w.outlastServer(t)
-	w.waitForGateway(t, w.primary)
+	w.waitForReturn(t)
 }
 
 // testPlannedDrain checks that a recovered uplink does not end a drain for maintenance.

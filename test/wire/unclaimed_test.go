@@ -36,8 +36,9 @@ func (w *uplinkLab) waitForFindings(t *testing.T, name, pattern string) {
 }
 
 const (
-	noFindings  = "^$"
-	quickProbes = "--probe-interval=5s"
+	unclaimedFinding = `no chassis has claimed the gateway, because its preferred chassis "hv3" is unresponsive.*ovn-vpc drain hv3`
+	noFindings       = "^$"
+	quickProbes      = "--probe-interval=5s"
 )
 
 // waitForReturn waits until the gateway works on the primary chassis. The subtests let that chassis fail
@@ -77,27 +78,31 @@ func (w *uplinkLab) restartPrimary(t *testing.T) {
 
 // testHostReturnsWithoutController crashes the primary chassis, and starts only its Open vSwitch again.
 // That answers BFD, so the standby gives the gateway back, and no chassis claims it.
-// It ends the server of the lab, so it must be the last subtest.
 func (w *uplinkLab) testHostReturnsWithoutController(t *testing.T) {
+	version, err := w.lab.Sandbox().NBCtl(t.Context(), "--version")
+	require.NoError(t, err)
+	if strings.Contains(version, "26.03") {
+		t.Skip("on OVN 26.03.1, the standby keeps the gateway")
+	}
 	require.NoError(t, w.server.Stop())
 	require.NoError(t, w.primary.Kill(t.Context(), "controller", "vswitchd"))
 	w.waitForGateway(t, w.standby)
 	require.NoError(t, w.primary.Start(t.Context(), "vswitchd"))
 
-	w.waitForFindings(t, "gateways", `no chassis has claimed the gateway, because its preferred chassis "hv3" is unresponsive.*ovn-vpc drain hv3`)
+	w.waitForFindings(t, "gateways", unclaimedFinding)
 	waitForOutcome(t, lab.TimedOut, w.web1.Guest, "udp", "203.0.113.1:80")
 
 	w.startServer(t, quickProbes)
 	w.waitForGateway(t, w.standby)
 	w.waitForFindings(t, "gateways", noFindings)
-	w.waitForFindings(t, "drains", `chassis "hv3" is drained \(unresponsive\)`)
 	w.requireNoDrift(t)
-	t.Run("ControllerStarts", runInLongMode(w.restartPrimary))
+	w.restartPrimary(t)
 }
 
 // testGatewayCreatedWithoutController checks that a chassis whose ovn-controller has died keeps the gateway
 // for which it still forwards, while a new gateway goes to the standby.
 func (w *uplinkLab) testGatewayCreatedWithoutController(t *testing.T) {
+	require.NoError(t, w.server.Stop())
 	requireSurvived := keepConnection(t, w.web1.Guest, "203.0.113.1:80")
 	require.NoError(t, w.primary.Kill(t.Context(), "controller"))
 	specs := resourceYAML("VPC", "new", "cidrs: [10.20.0.0/16]") +
@@ -107,12 +112,22 @@ func (w *uplinkLab) testGatewayCreatedWithoutController(t *testing.T) {
 	_, err := w.engine.Apply(w.limitWait(t), set, false, api.WaitSB)
 	require.NoError(t, err)
 
+	address := netip.MustParseAddr("203.0.113.11")
+	w.waitForFindings(t, "gateways", "Gateway new/internet: "+unclaimedFinding)
+	received, err := w.internet.Ping(t.Context(), address, 1)
+	require.NoError(t, err)
+	require.Zero(t, received)
+
+	w.startServer(t, quickProbes)
 	w.waitForOrder(t, "new", "hv2", "hv3")
-	require.NoError(t, w.internet.WaitPing(t.Context(), netip.MustParseAddr("203.0.113.11")))
+	require.NoError(t, w.internet.WaitPing(t.Context(), address))
+	w.waitForFindings(t, "drains", `chassis "hv3" is drained \(unresponsive\)`)
 	w.waitForOrder(t, "shop", "hv3", "hv2")
-	w.waitForGateway(t, w.primary)
 	w.requireNoDrift(t)
-	w.restartPrimary(t)
-	w.waitForOrder(t, "new", "hv3", "hv2")
+
+	t.Run("ControllerStarts", runInLongMode(func(t *testing.T) {
+		w.restartPrimary(t)
+		w.waitForOrder(t, "new", "hv3", "hv2")
+	}))
 	requireSurvived()
 }

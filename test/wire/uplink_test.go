@@ -57,8 +57,9 @@ func TestUplinkFailover(t *testing.T) {
 		{"ControllerRestart", runInLongMode(w.testControllerRestart)},
 		{"AgentDeath", runInLongMode(w.testAgentDeath)},
 		{"PlannedDrain", runInLongMode(w.testPlannedDrain)},
-		{"GatewayCreatedWithoutController", runInLongMode(w.testGatewayCreatedWithoutController)},
-		{"HostReturnsWithoutController", w.testHostReturnsWithoutController},
+		// These stop the lab's server, so they must come last.
+		{"HostReturnsWithoutController", runInLongMode(w.testHostReturnsWithoutController)},
+		{"GatewayCreatedWithoutController", w.testGatewayCreatedWithoutController},
 	} {
 		if !t.Run(subtest.name, subtest.test) {
 			return // the later subtests would start from a wrong state

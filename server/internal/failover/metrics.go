@@ -9,10 +9,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 )
 
-// The actions of the metric for uplinks. The metric for backends has them too.
+// The actions of the metric for uplinks. The metric for backends has the first and the last too.
 const (
-	actionDrain   = "drain"
-	actionUndrain = "undrain"
+	actionDrain             = "drain"
+	actionDrainUnresponsive = "drain-unresponsive"
+	actionHoldDown          = "hold-down"
+	actionUndrain           = "undrain"
 )
 
 type metrics struct {
@@ -45,8 +47,9 @@ func registerMetrics(registry prometheus.Registerer, mirror *ovs.Mirror) (metric
 		})
 
 	// Export zeros, so that the first increase is visible.
-	m.uplinkActions.WithLabelValues(actionDrain)
-	m.uplinkActions.WithLabelValues(actionUndrain)
+	for _, action := range []string{actionDrain, actionDrainUnresponsive, actionHoldDown, actionUndrain} {
+		m.uplinkActions.WithLabelValues(action)
+	}
 	m.backendActions.WithLabelValues(actionDrain)
 	m.backendActions.WithLabelValues(actionUndrain)
 	for _, action := range health.BackendActions() {

@@ -36,6 +36,7 @@ func TestOneHost(t *testing.T) {
 	site.Step(t, "DoctorWithoutServices", o.checkDoctor)
 	site.Step(t, "RunServer", o.runServer)
 	site.Step(t, "RunContainer", o.runContainer)
+	site.Step(t, "RunHook", o.runHook)
 	site.Step(t, "RestartAgent", o.restartAgent)
 	site.Step(t, "ChangeAttachment", o.changeAttachment)
 	site.Step(t, "RecreateAttachment", o.recreateAttachment)
@@ -132,6 +133,26 @@ func (o *oneHost) runContainer(t *testing.T) {
 	o.Follow(t, "containers.md", "Start a container at boot")
 	o.Follow(t, "containers.md", "Give the container a public address")
 	o.checkContainer(t)
+}
+
+// hook does what the agent's unit must allow, and then what it must forbid.
+const hook = `#!/bin/sh -e
+ip link set "$1" alias hooked
+ip netns exec shop.web-1 ip link show eth0
+if unshare --uts true; then exit 1; fi
+touch /run/hook-done
+`
+
+func (o *oneHost) runHook(t *testing.T) {
+	o.host.WriteFile(t, "/usr/local/bin/guest-up", hook)
+	o.host.Run(t, `
+		chmod +x /usr/local/bin/guest-up
+		echo 'OPTIONS="--allowed-programs /usr/local/bin/guest-up"' >>/etc/default/ovn-vpc-agent
+		systemctl restart ovn-vpc-agent
+		ovn-vpc create attachment shop/hooked --set tier=web --set chassis=hv1 \
+			--set plug.type=tap --set plug.postCreateExec='/usr/local/bin/guest-up,${ifname}'`)
+	o.host.Wait(t, "ovn-vpc agent status -o json >&2; test -e /run/hook-done")
+	o.host.Run(t, "ovn-vpc delete attachment shop/hooked")
 }
 
 const printContainerID = "podman inspect --format '{{.Id}}' web-1"

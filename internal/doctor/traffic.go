@@ -43,7 +43,8 @@ func (d *doctor) withSurvey(run func(*health.Survey, *check)) func(context.Conte
 	}
 }
 
-// checkUplinks reports the failures that agents have found. A missing bridge mapping has a check of its own.
+// checkUplinks reports the failures that agents have found. A missing bridge mapping has a check of its own,
+// which does not know the floating IPs that depend on the mapping.
 func checkUplinks(survey *health.Survey, c *check) {
 	counts := map[model.PathState]int{}
 	unmapped := 0
@@ -52,6 +53,7 @@ func checkUplinks(survey *health.Survey, c *check) {
 			counts[uplink.State]++
 			if uplink.Cause == model.UplinkNoMapping {
 				unmapped++
+				reportUnmappedIPs(c, network, uplink)
 			} else if uplink.State == model.PathDown {
 				reportFailedUplink(c, network, uplink)
 			}
@@ -60,6 +62,13 @@ func checkUplinks(survey *health.Survey, c *check) {
 	c.Summary = summarizeStates(counts)
 	if unmapped > 0 {
 		c.Summary += fmt.Sprintf("; %d without a mapping, see bridge-mappings", unmapped)
+	}
+}
+
+func reportUnmappedIPs(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
+	if len(uplink.DistributedIPs) > 0 {
+		c.addFinding(model.BridgeMappingFix(network.Network.Spec.(*model.ExternalNetworkSpec).PhysicalNetwork),
+			"%s: %s; distributed there: %s", network.Network.ID(), uplink.Reason, abbreviateIDs(uplink.DistributedIPs))
 	}
 }
 

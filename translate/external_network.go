@@ -47,4 +47,7 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 	}
 	port.ExternalIDs[KeyRouters] = strings.Join(routers, ",")
 	port.ExternalIDs[KeyChassis] = strings.Join(slices.Sorted(slices.Values(spec.Chassis)), ",")
+	if spec.DistributedFloatingIPs {
+		port.ExternalIDs[KeyDistributed] = "true"
+	}
 }

@@ -32,11 +32,11 @@ const (
 	KeyNet    = nbdb.KeyPrefix + "net"    // a GuestNet
 )
 
-// The external_ids of a localnet port, from which an agent learns how to check the uplink. Both
-// values are comma-separated lists.
+// The external_ids of a localnet port, from which an agent learns how to check the uplink.
 const (
-	KeyRouters = nbdb.KeyPrefix + "routers" // the addresses of the upstream routers
-	KeyChassis = nbdb.KeyPrefix + "chassis" // the chassis that can host gateways
+	KeyRouters     = nbdb.KeyPrefix + "routers"     // the comma-separated addresses of the upstream routers
+	KeyChassis     = nbdb.KeyPrefix + "chassis"     // the comma-separated chassis that can host gateways
+	KeyDistributed = nbdb.KeyPrefix + "distributed" // "true" if the network allows distributed floating IPs
 )
 
 // The external_ids from which an agent learns about the resolver of a VPC.

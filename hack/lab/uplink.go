@@ -3,6 +3,7 @@ package lab
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/vishvananda/netlink"
 )
@@ -55,4 +56,28 @@ func (h *Hypervisor) setUplinkPeer(set func(*netlink.Handle, netlink.Link) error
 		return fmt.Errorf("set state of the uplink of %s: %w", h.Name, err)
 	}
 	return nil
+}
+
+// ThrottleUplink limits both directions of the link to the provider network to 500 kbit/s, each with a
+// tail-drop queue of 10 packets. The returned function lifts the limit.
+func (h *Hypervisor) ThrottleUplink(ctx context.Context) (restore func(context.Context) error, err error) {
+	if h.lab.provider == nil {
+		return nil, fmt.Errorf("%s has no interface of its own on the provider network", h.Name)
+	}
+	changeBothEnds := func(ctx context.Context, operation, qdisc string) error {
+		for host, link := range map[*Hypervisor]string{h: providerPort, h.lab.provider: h.Name} {
+			args := append([]string{"qdisc", operation, "dev", link}, strings.Fields(qdisc)...)
+			if _, err := host.Run(ctx, "tc", args...); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if err := changeBothEnds(ctx, "add", "root handle 1: tbf rate 500kbit burst 4k latency 50ms"); err != nil {
+		return nil, err
+	}
+	if err := changeBothEnds(ctx, "add", "parent 1: pfifo limit 10"); err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context) error { return changeBothEnds(ctx, "replace", "root noqueue") }, nil
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -50,7 +49,6 @@ func TestUplinks(t *testing.T) {
 		{"ReportsFailures", f.testReportsFailures},
 		{"StopKeepsOnlyFailures", f.testStopKeepsOnlyFailures},
 		{"FollowsNetworks", f.testFollowsNetworks},
-		{"ProbePortHidesHost", f.testProbePortHidesHost},
 		{"ChecksWithoutSouthbound", f.testChecksWithoutSouthbound},
 		{"UnusualBridges", f.testUnusualBridges},
 		{"PatchedBridge", f.testPatchedBridge},
@@ -234,43 +232,10 @@ func (f *uplinkFixture) testFollowsNetworks(t *testing.T) {
 	f.apply(t, externalNetworkYAML("public", "cidrs: [203.0.113.0/24], chassis: [hv2]"))
 	f.waitForReport(t, ovs.UplinkReport{})
 	f.waitForProbePorts(t, 0)
-}
 
-func (f *uplinkFixture) testProbePortHidesHost(t *testing.T) {
-	p := f.startAgent(t, 1)
+	// It does if it can carry floating IPs.
+	f.apply(t, externalNetworkYAML("public", "cidrs: [203.0.113.0/24], chassis: [hv2], distributedFloatingIPs: true"))
 	f.waitForPublic(t, ovs.UplinkUp)
-	port := f.listProbePorts(t)[0]
-	require.Empty(t, f.runOnHost(t, "ip", "-o", "address", "show", "dev", port))
-
-	// The router sends a datagram for the host's underlay address straight to the port's MAC.
-	hostAddress := netip.MustParseAddrPort("198.18.0.2:7777")
-	var service *net.UDPConn
-	var link *net.Interface
-	require.NoError(t, f.hv.Do(func() (err error) {
-		if link, err = net.InterfaceByName(port); err != nil {
-			return err
-		}
-		service, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(hostAddress))
-		return err
-	}))
-	defer service.Close()
-	routerMAC, err := net.ParseMAC(f.router.Spec.MAC)
-	require.NoError(t, err)
-	attack := lab.UDP(netip.MustParseAddrPort("203.0.113.1:7777"), hostAddress, []byte("x")).WithMACs(routerMAC, link.HardwareAddr)
-	isReachable := func() bool {
-		require.NoError(t, f.router.Send(attack.Frame()))
-		require.NoError(t, service.SetReadDeadline(time.Now().Add(time.Second)))
-		_, err := service.Read(make([]byte, 1))
-		return err == nil
-	}
-	f.runOnHost(t, "ip", "route", "add", "default", "via", "198.18.0.1")
-	require.False(t, isReachable())
-
-	// The same datagram arrives without the filter.
-	p.kill(t)
-	filter := "/proc/sys/net/ipv4/conf/" + port + "/rp_filter"
-	f.runOnHost(t, "sh", "-c", "echo 0 | tee /proc/sys/net/ipv4/conf/all/rp_filter "+filter)
-	require.True(t, pollUntil(isReachable))
 }
 
 func (f *uplinkFixture) testChecksWithoutSouthbound(t *testing.T) {

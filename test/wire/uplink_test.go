@@ -38,8 +38,8 @@ type uplinkLab struct {
 
 const quickRecovery = "--uplink-recovery-time=1s"
 
-// TestUplinkFailover runs all subtests on one lab. Each starts and ends with working uplinks and
-// the gateway on the primary chassis.
+// TestUplinkFailover runs all subtests on one lab. Each starts with working uplinks and
+// the gateway on the primary chassis. All but the last also end that way.
 func TestUplinkFailover(t *testing.T) {
 	testflag.FullOnly(t)
 	w := newUplinkLab(t)
@@ -56,12 +56,14 @@ func TestUplinkFailover(t *testing.T) {
 		{"ControllerRestart", runInLongMode(w.testControllerRestart)},
 		{"AgentDeath", runInLongMode(w.testAgentDeath)},
 		{"PlannedDrain", runInLongMode(w.testPlannedDrain)},
+		{"FullUplink", runInLongMode(w.testFullUplink)},
+		{"ProbePortAdmitsNothing", runInLongMode(w.testProbePortAdmitsNothing)},
+		{"DistributedFloatingIP", w.testDistributedFloatingIP},
 	} {
 		if !t.Run(subtest.name, subtest.test) {
 			return // the later subtests would start from a wrong state
 		}
 	}
-	require.Empty(t, w.readReport(t, w.lab.Hypervisors[0]), "the report of the compute host")
 	w.requireNoDrift(t)
 }
 

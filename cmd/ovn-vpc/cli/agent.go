@@ -31,7 +31,8 @@ runs a resolver. The guests cannot resolve names while the agent is stopped.
 
 On a gateway chassis, the agent checks the uplink to each external network every
 second. It reports a failed uplink to OVN, and "ovn-vpc serve" then moves the
-gateways to another chassis.
+gateways to another chassis. If a network allows distributed floating IPs, the
+agents of all hypervisors check their uplinks to it.
 
 With its API, the agent also records denied packets and counts the hits of rules,
 for "ovn-vpc drops" and "ovn-vpc hits".

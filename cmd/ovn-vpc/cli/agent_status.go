@@ -15,7 +15,7 @@ import (
 )
 
 const agentStatusLong = `List the attachments that the agent manages on this hypervisor, including failed
-and recently unplugged ones. On a gateway chassis, also list the uplinks.
+and recently unplugged ones. Also list the uplinks that the agent checks.
 
 The status is read from the local Open vSwitch database, so the agent does not
 have to be running. JSON and YAML output also include DHCP leases and the last

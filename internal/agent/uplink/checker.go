@@ -1,4 +1,5 @@
-// Package uplink checks whether a gateway chassis is connected to its external networks.
+// Package uplink checks whether a chassis is connected to the external networks whose traffic it can
+// carry, through gateways or distributed floating IPs.
 //
 // OVN moves a gateway only if its whole chassis fails. To detect the failure of an uplink, a
 // Checker looks at the carrier of the mapped bridge and probes the upstream routers:
@@ -17,6 +18,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -34,6 +36,24 @@ const (
 	// stopTimeout limits the cleanup, so that it ends before a service manager kills the agent.
 	stopTimeout = 5 * time.Second
 )
+
+// pace limits the requests that a chassis sends to the upstream routers.
+type pace struct {
+	// minPause and maxPause bound the number of checks without a probe that follow a probe with a clear
+	// result. The number is random, so that the chassis do not probe and report at the same moment.
+	minPause, maxPause int
+	// broadcastInterval is the average time between the broadcasts of a probe that gets no answer.
+	broadcastInterval time.Duration
+}
+
+var (
+	// gatewayPace is for the network's few gateway chassis, whose reports move gateways.
+	gatewayPace = pace{broadcastInterval: 10 * time.Millisecond}
+	// hypervisorPace is for all other chassis, of which there may be hundreds.
+	hypervisorPace = pace{minPause: 2, maxPause: 4, broadcastInterval: 100 * time.Millisecond}
+)
+
+func (p pace) choosePause() int { return p.minPause + rand.N(p.maxPause-p.minPause+1) }
 
 // Options configures a Checker. Registerer, Panics, Log and Now are required.
 type Options struct {
@@ -77,6 +97,8 @@ type uplink struct {
 	network network
 	bridge  string // the mapped bridge, or noBridge
 	port    string // the name of the probe port, if the network has routers
+	pace    pace
+	pause   int // the number of checks that still reuse the result of the last probe
 	prober  prober
 	damper  damper
 }
@@ -204,13 +226,11 @@ func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) 
 		u := c.uplinks[name]
 		if u == nil {
 			// A restart of the agent must not shorten the recovery time.
-			u = &uplink{
-				prober: prober{runGuarded: c.runGuarded},
-				damper: damper{recoveryTime: c.opts.RecoveryTime, result: host.report()[name]},
-			}
+			u = &uplink{damper: damper{recoveryTime: c.opts.RecoveryTime, result: host.report()[name]}}
 		}
 		u.network = n
 		u.bridge = bridge
+		u.pace = n.paceOn(host.Chassis)
 		u.port = nameProbePort(host.Chassis, bridge, n)
 		current[name] = u
 	}
@@ -289,16 +309,21 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridg
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, unicastTimeout)
 		defer cancel()
+		u.pause = 0
 	}
-	answered, err := u.prober.probe(ctx, link, u.network.routers)
-	switch {
-	case err != nil:
+	if u.pause > 0 {
+		u.pause--
+		return u.prober.result(), nil
+	}
+	if err := u.prober.probe(ctx, link, u.network.routers, u.pace.broadcastInterval); err != nil {
 		return ovs.UplinkUnchecked, fmt.Errorf("probing from %s: %w", u.port, err)
-	case answered:
-		return ovs.UplinkUp, nil
-	default:
-		return ovs.UplinkNoAnswer, nil
 	}
+	result := u.prober.result()
+	isClear := result == ovs.UplinkUp || u.prober.hasGivenUp()
+	if isClear && carrier != ovs.UplinkNoCarrier {
+		u.pause = u.pace.choosePause()
+	}
+	return result, nil
 }
 
 // checkCarrier returns UplinkUp if any NIC of a bridge has carrier, including any member of a bond.

@@ -23,15 +23,24 @@ type network struct {
 	physicalNetwork string
 	vlan            int // 0 if the network is untagged
 	routers         []netip.Addr
-	chassis         []string
+	chassis         []string // the gateway chassis
+	isDistributed   bool     // whether every hypervisor can carry floating IPs
 }
 
 // isCheckedOn reports whether a chassis that maps the network to a bridge, or to noBridge, checks it.
+// With distributed floating IPs, all hypervisors do, because a guest with such an address can move to any of them.
 func (n network) isCheckedOn(chassis, bridge string) bool {
-	if len(n.chassis) == 0 {
-		return bridge != noBridge
+	if slices.Contains(n.chassis, chassis) {
+		return true
 	}
-	return slices.Contains(n.chassis, chassis)
+	return bridge != noBridge && (n.isDistributed || len(n.chassis) == 0)
+}
+
+func (n network) paceOn(chassis string) pace {
+	if slices.Contains(n.chassis, chassis) {
+		return gatewayPace
+	}
+	return hypervisorPace
 }
 
 // parseNetworks returns the external networks of all installations by name.
@@ -46,6 +55,7 @@ func parseNetworks(ports []ovs.Localnet) map[string]network {
 			name:            id.Name,
 			owner:           port.ExternalIDs[translate.KeyOwner],
 			physicalNetwork: port.PhysicalNetwork,
+			isDistributed:   port.ExternalIDs[translate.KeyDistributed] == "true",
 			vlan:            port.VLAN,
 			chassis:         strings.FieldsFunc(port.ExternalIDs[translate.KeyChassis], func(r rune) bool { return r == ',' }),
 		}

@@ -1,7 +1,6 @@
 package uplink
 
 import (
-	"net/netip"
 	"testing"
 	"time"
 
@@ -76,12 +75,4 @@ func TestPanicInACheckAffectsOnlyItsUplink(t *testing.T) {
 	require.Equal(t, ovs.UplinkUnchecked, c.uplinks["broken"].damper.result)
 	require.Equal(t, ovs.UplinkNoCarrier, c.uplinks["unmapped"].damper.result)
 	r.Require(t, panics.Uplinks, checksWithoutAnswer, "checkUplinks")
-}
-
-func TestPanicFailsOnlyItsProbe(t *testing.T) {
-	c, r := newRecordedChecker(t, "unix:unused")
-	p := prober{runGuarded: c.runGuarded}
-	_, err := p.probe(t.Context(), nil, []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")})
-	require.ErrorContains(t, err, "internal error")
-	r.Require(t, panics.Uplinks, 2, "askRouter")
 }

@@ -56,6 +56,10 @@ func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *ovs.Br
 	case port.OFPort < 0:
 		return nil, fmt.Errorf("probe port %s: Open vSwitch: %s", u.port, port.Error)
 	}
+	// Any external host can send to the port, and reverse path filtering admits broadcasts from 0.0.0.0.
+	if err := netdev.DropIngress(u.port); err != nil {
+		return nil, fmt.Errorf("probe port %s: %w", u.port, err)
+	}
 	link, err := netdev.SetUpIsolated(u.port)
 	if err != nil {
 		return nil, fmt.Errorf("probe port %s: %w", u.port, err)

@@ -2,13 +2,12 @@ package uplink
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"time"
 
-	"github.com/mdlayher/packet"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 )
 
 // The times to wait for an answer. Together they are shorter than checkInterval.
@@ -17,98 +16,128 @@ const (
 	broadcastTimeout = 550 * time.Millisecond
 )
 
-// maxAnswerSize is the number of bytes that are read of a packet.
-const maxAnswerSize = 256
-
-// neighbor is a router whose MAC address is known.
-type neighbor struct {
-	address netip.Addr
-	mac     net.HardwareAddr
-}
+// unicastIntervals holds the time between two unicast requests, by the number of probes that have failed
+// in a row. The last probe before a failure is reported tries hardest.
+var unicastIntervals = [checksWithoutAnswer]time.Duration{20 * time.Millisecond, 4 * time.Millisecond, time.Millisecond}
 
 // prober probes the upstream routers of one network.
-type prober struct {
-	runGuarded func(func() error) error
-	last       *neighbor // the router that answered the last probe, or nil
-}
-
-// probe reports whether any of the routers answers. One is enough, because all subnets share the
-// uplink, and moving the gateways does not help against a failed router.
 //
-// Every gateway on the network has to process a broadcast. Therefore probe first asks only the
-// router that answered last, by unicast.
-func (p *prober) probe(ctx context.Context, link *net.Interface, routers []netip.Addr) (answered bool, err error) {
-	if p.last != nil && slices.Contains(routers, p.last.address) {
-		unicastCtx, cancel := context.WithTimeout(ctx, unicastTimeout)
-		defer cancel()
-		p.last, err = askRouter(unicastCtx, link, p.last.address, p.last.mac)
-		if p.last != nil || err != nil {
-			return p.last != nil, err
-		}
-	}
-	p.last, err = p.askAllRouters(ctx, link, routers)
-	return p.last != nil, err
+// A full queue drops most requests or answers, and a failed uplink drops all. To tell them apart, a
+// probe repeats its requests until the first answer:
+//
+//	0 ms          200 ms                                    750 ms
+//	| one unicast | repeated unicasts, and a few broadcasts |
+//
+// A router that answers in time thus gets one request for each probe. The repetitions end with the
+// probe that makes the uplink count as down, so that they do not burden a network whose router has failed.
+type prober struct {
+	last   *neighbor // the router that answered last, or nil
+	misses int       // the number of probes since the last answer
 }
 
-// askAllRouters returns the first router that answers a broadcast, or nil.
-func (p *prober) askAllRouters(ctx context.Context, link *net.Interface, routers []netip.Addr) (*neighbor, error) {
-	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout)
-	defer cancel()
-	type answer struct {
-		router *neighbor
-		err    error
+// hasGivenUp reports whether so many probes have failed that a full queue is no explanation.
+func (p *prober) hasGivenUp() bool { return p.misses >= checksWithoutAnswer }
+
+// result returns the result of the last probe.
+func (p *prober) result() ovs.UplinkResult {
+	if p.misses > 0 {
+		return ovs.UplinkNoAnswer
 	}
-	answers := make(chan answer, len(routers))
+	return ovs.UplinkUp
+}
+
+// probe finds out whether any of the routers answers before ctx ends. One is enough, because all subnets share
+// the uplink, and moving the gateways does not help against a failed router. broadcastInterval is the
+// average time between two repeated broadcasts.
+//
+// Each probe has a socket of its own, so that no earlier answer can hide a failure.
+func (p *prober) probe(ctx context.Context, link *net.Interface, routers []netip.Addr, broadcastInterval time.Duration) error {
+	s, err := openSocket(link)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
+
+	router, err := p.askRouters(s, routers, broadcastInterval)
+	if err != nil && ctx.Err() == nil {
+		return err
+	}
+	p.record(router)
+	return nil
+}
+
+// record takes the router that has answered a probe, or nil.
+func (p *prober) record(router *neighbor) {
+	if router != nil {
+		p.last = router
+		p.misses = 0
+		return
+	}
+	p.misses++
+	if p.hasGivenUp() {
+		p.last = nil
+	}
+}
+
+// askRouters returns the first router that answers, or nil.
+//
+// Every gateway on the network has to process a broadcast. Therefore askRouters first asks only the router
+// that answered last, by unicast. The broadcasts find a router whose MAC address is unknown or has changed.
+func (p *prober) askRouters(s socket, routers []netip.Addr, broadcastInterval time.Duration) (*neighbor, error) {
+	broadcast := &schedule{interval: broadcastInterval * time.Duration(len(routers))}
+	if p.hasGivenUp() {
+		broadcast.interval = checkInterval // which leaves one request for each router
+	}
 	for _, address := range routers {
-		go func() {
-			var a answer
-			a.err = p.runGuarded(func() (err error) {
-				a.router, err = askRouter(ctx, link, address, protocolOf(address).groupMAC(address))
-				return err
-			})
-			answers <- a
-		}()
+		broadcast.targets = append(broadcast.targets, neighbor{address: address, mac: protocolOf(address).groupMAC(address)})
 	}
-	var err error
-	for range routers {
-		a := <-answers
-		if a.router != nil {
-			return a.router, nil
+	schedules := []*schedule{broadcast}
+
+	if p.last != nil && slices.Contains(routers, p.last.address) {
+		if err := s.ask(*p.last); err != nil {
+			return nil, err
 		}
-		if a.err != nil {
-			err = a.err
+		if router, err := s.waitForAnswer(routers, time.Now().Add(unicastTimeout)); router != nil || err != nil {
+			return router, err
+		}
+		schedules = append(schedules, &schedule{targets: []neighbor{*p.last}, interval: unicastIntervals[p.misses]})
+	}
+
+	end := time.Now().Add(broadcastTimeout)
+	for {
+		deadline := end
+		for _, requests := range schedules {
+			if err := requests.sendIfDue(s); err != nil {
+				return nil, err
+			}
+			if requests.next.Before(deadline) {
+				deadline = requests.next
+			}
+		}
+		router, err := s.waitForAnswer(routers, deadline)
+		if router != nil || err != nil || !time.Now().Before(end) {
+			return router, err
 		}
 	}
-	return nil, err
 }
 
-// askRouter sends one request to a MAC address. It returns nil if the router has not answered when
-// ctx ends. Each call has a socket of its own, so that no earlier answer can hide a failure.
-func askRouter(ctx context.Context, link *net.Interface, router netip.Addr, to net.HardwareAddr) (*neighbor, error) {
-	protocol := protocolOf(router)
-	request, err := protocol.buildRequest(link.HardwareAddr, router)
-	if err != nil {
-		return nil, fmt.Errorf("building a probe for %s: %w", router, err)
-	}
-	conn, err := packet.Listen(link, packet.Datagram, protocol.etherType(), nil)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+// schedule repeats a request to each of its targets.
+type schedule struct {
+	targets  []neighbor
+	interval time.Duration
+	next     time.Time // zero before the first request
+}
 
-	_, err = conn.WriteTo(request, &packet.Addr{HardwareAddr: to})
-	buffer := make([]byte, maxAnswerSize)
-	for err == nil {
-		var size int
-		var from net.Addr
-		size, from, err = conn.ReadFrom(buffer)
-		if err == nil && protocol.isAnswer(buffer[:size], router) {
-			return &neighbor{address: router, mac: from.(*packet.Addr).HardwareAddr}, nil
+func (r *schedule) sendIfDue(s socket) error {
+	if time.Now().Before(r.next) {
+		return nil
+	}
+	for _, target := range r.targets {
+		if err := s.ask(target); err != nil {
+			return err
 		}
 	}
-	if ctx.Err() != nil {
-		return nil, nil
-	}
-	return nil, err
+	r.next = time.Now().Add(r.interval)
+	return nil
 }

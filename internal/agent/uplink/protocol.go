@@ -16,7 +16,7 @@ import (
 // protocol asks a router for its MAC address, without using an address of the external network.
 // Its packets have no Ethernet header.
 type protocol interface {
-	etherType() int
+	etherType() uint16
 	// groupMAC returns the destination that reaches a router whose MAC address is unknown.
 	groupMAC(router netip.Addr) net.HardwareAddr
 	buildRequest(sender net.HardwareAddr, router netip.Addr) ([]byte, error)
@@ -33,7 +33,7 @@ func protocolOf(router netip.Addr) protocol {
 // arpProtocol sends ARP probes, whose sender address is 0.0.0.0 (RFC 5227, section 2.1.1).
 type arpProtocol struct{}
 
-func (arpProtocol) etherType() int { return unix.ETH_P_ARP }
+func (arpProtocol) etherType() uint16 { return unix.ETH_P_ARP }
 
 func (arpProtocol) groupMAC(netip.Addr) net.HardwareAddr {
 	return net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
@@ -69,7 +69,7 @@ const (
 	advertisementSize    = 24
 )
 
-func (ndProtocol) etherType() int { return unix.ETH_P_IPV6 }
+func (ndProtocol) etherType() uint16 { return unix.ETH_P_IPV6 }
 
 // groupMAC returns the MAC address of the solicited-node group (RFC 2464, section 7).
 func (ndProtocol) groupMAC(router netip.Addr) net.HardwareAddr {

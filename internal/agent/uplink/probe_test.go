@@ -1,0 +1,131 @@
+package uplink
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	router4   = neighbor{netip.MustParseAddr("192.0.2.1"), net.HardwareAddr{2, 0, 0, 0, 0, 1}}
+	router6   = neighbor{netip.MustParseAddr("2001:db8::1"), net.HardwareAddr{2, 0, 0, 0, 0, 1}}
+	otherMAC  = net.HardwareAddr{2, 0, 0, 0, 0, 2}
+	addresses = []netip.Addr{router4.address, router6.address}
+)
+
+// fakeUplink is a socket whose link passes one request out of lossFactor. It needs a synctest bubble.
+type fakeUplink struct {
+	routers    []neighbor // those that work
+	lossFactor int
+
+	unicasts, broadcasts int
+	reachable            int // the requests that would have been answered without loss
+	answer               *neighbor
+}
+
+func (f *fakeUplink) ask(to neighbor) error {
+	isBroadcast := to.mac[0]&1 != 0
+	if isBroadcast {
+		f.broadcasts++
+	} else {
+		f.unicasts++
+	}
+	for _, router := range f.routers {
+		if router.address == to.address && (isBroadcast || slices.Equal(router.mac, to.mac)) {
+			f.reachable++
+			if f.reachable%f.lossFactor == 0 {
+				f.answer = &router
+			}
+		}
+	}
+	return nil
+}
+
+func (f *fakeUplink) waitForAnswer(_ []netip.Addr, deadline time.Time) (*neighbor, error) {
+	answer := f.answer
+	f.answer = nil
+	if answer == nil {
+		time.Sleep(time.Until(deadline))
+	}
+	return answer, nil
+}
+
+// runProbes reports whether the prober has given up at any time.
+func (f *fakeUplink) runProbes(t *testing.T, p *prober, pace pace, count int) (hasGivenUp bool) {
+	for range count {
+		start := time.Now()
+		router, err := p.askRouters(f, addresses, pace.broadcastInterval)
+		require.NoError(t, err)
+		require.Less(t, time.Since(start), checkInterval)
+		p.record(router)
+		hasGivenUp = hasGivenUp || p.hasGivenUp()
+	}
+	return hasGivenUp
+}
+
+func TestProbesGetThroughAFullUplink(t *testing.T) {
+	for name, test := range map[string]struct {
+		known  *neighbor
+		uplink fakeUplink
+	}{
+		"IPv4":           {&router4, fakeUplink{routers: []neighbor{router4}, lossFactor: 500}},
+		"IPv6":           {&router6, fakeUplink{routers: []neighbor{router6}, lossFactor: 500}},
+		"unknown MAC":    {nil, fakeUplink{routers: []neighbor{router4}, lossFactor: 50}},
+		"changed MAC":    {&neighbor{router4.address, otherMAC}, fakeUplink{routers: []neighbor{router4}, lossFactor: 50}},
+		"another router": {&router4, fakeUplink{routers: []neighbor{router6}, lossFactor: 50}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := &prober{last: test.known}
+				require.False(t, test.uplink.runProbes(t, p, gatewayPace, 20))
+				require.Equal(t, &test.uplink.routers[0], p.last)
+			})
+		})
+	}
+}
+
+func TestWorkingRouterGetsOneUnicastForEachProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeUplink{routers: []neighbor{router4}, lossFactor: 1}
+		f.runProbes(t, &prober{last: &router4}, gatewayPace, 10)
+		assert.Equal(t, 10, f.unicasts)
+		assert.Zero(t, f.broadcasts)
+	})
+}
+
+func TestRepetitionsEndWhenTheUplinkIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &prober{last: &router4}
+		f := &fakeUplink{}
+		require.True(t, f.runProbes(t, p, hypervisorPace, checksWithoutAnswer))
+		assert.Less(t, f.unicasts, 750)
+		assert.Less(t, f.broadcasts, 20)
+
+		f = &fakeUplink{}
+		f.runProbes(t, p, gatewayPace, 10)
+		assert.Zero(t, f.unicasts)
+		assert.Equal(t, 10*len(addresses), f.broadcasts)
+
+		// One answer starts them again, so that a full uplink can recover.
+		f = &fakeUplink{routers: []neighbor{router4}, lossFactor: 10}
+		f.runProbes(t, p, gatewayPace, 10)
+		require.False(t, f.runProbes(t, p, gatewayPace, 10))
+	})
+}
+
+func TestHypervisorsCheckOnlyNetworksWithDistributedFloatingIPs(t *testing.T) {
+	central := network{chassis: []string{"gw"}}
+	distributed := network{chassis: []string{"gw"}, isDistributed: true}
+	assert.True(t, central.isCheckedOn("gw", noBridge))
+	assert.False(t, central.isCheckedOn("hv", "br-ex"))
+	assert.True(t, distributed.isCheckedOn("hv", "br-ex"))
+	assert.False(t, distributed.isCheckedOn("hv", noBridge))
+	assert.Equal(t, gatewayPace, distributed.paceOn("gw"))
+	assert.Equal(t, hypervisorPace, distributed.paceOn("hv"))
+}

@@ -15,7 +15,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
+
+func TestUnclaimedGatewaysMove(t *testing.T) {
+	testflag.FullOnly(t)
+	w := newUplinkLab(t)
+	if t.Run("HostReturnsWithoutController", runInLongMode(w.testHostReturnsWithoutController)) {
+		t.Run("GatewayCreatedWithoutController", w.testGatewayCreatedWithoutController)
+	}
+}
 
 // waitForFindings waits until one of doctor's checks has findings that match a pattern, as "PROBLEM; fix: FIX".
 func (w *uplinkLab) waitForFindings(t *testing.T, name, pattern string) {

@@ -43,7 +43,7 @@ func (s *VPCOfferingSpec) setDefaults()         {}
 func (s *VPCOfferingSpec) normalize(*Resource)  {}
 func (s *VPCOfferingSpec) refs(*Resource) []Ref { return nil }
 
-// byField returns all limits by field path.
+// byField returns the limits on counts by field path. Those are all except Connections.
 func (l Limits) byField() map[string]*int {
 	limits := map[string]*int{
 		aclRulesField:             l.ACLRules,
@@ -57,9 +57,13 @@ func (l Limits) byField() map[string]*int {
 }
 
 // Missing returns the sorted names of the limits that are not set, such as "floatingIPs".
-func (l Limits) Missing() []string {
+// It omits those that the OVN of a northbound schema cannot enforce.
+func (l Limits) Missing(schemaVersion string) []string {
 	var names []string
 	limits := l.byField()
+	if CanLimitConnections(schemaVersion) {
+		limits[connectionsField] = l.Connections
+	}
 	for _, field := range sortedKeys(limits) {
 		if limits[field] == nil {
 			names = append(names, strings.TrimPrefix(field, "spec.limits."))
@@ -80,6 +84,7 @@ func (s *VPCOfferingSpec) limits() map[string]int {
 }
 
 func (s *VPCOfferingSpec) checkFields(c *checker) {
+	c.checkConnectionLimit(connectionsField, s.Limits.Connections)
 	limits := s.limits()
 	for _, field := range sortedKeys(limits) {
 		if limits[field] < 0 {
@@ -88,7 +93,11 @@ func (s *VPCOfferingSpec) checkFields(c *checker) {
 	}
 }
 
-func (s *VPCOfferingSpec) validateRelations(*Validator, *Resource) {}
+func (s *VPCOfferingSpec) validateRelations(v *Validator, r *Resource) {
+	if s.Limits.Connections != nil && isValid(r, connectionsField) {
+		v.requireConnectionLimits(fieldRef{r, connectionsField})
+	}
+}
 
 func (s *VPCOfferingSpec) status(r *Resource, v View, _ OVNState) any {
 	return &OfferingStatus{UsedBy: namesOf(v.Referrers(r.ID(), IndexOf(KindVPC)))}

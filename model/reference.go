@@ -128,12 +128,12 @@ func (r *Resource) findRefField(target ID) string {
 	return ""
 }
 
-// refResolver is a Spec with references whose defaults depend on other resources.
+// refResolver is a Spec with references or other fields whose defaults depend on other resources.
 type refResolver interface {
 	resolveRefs(v View, r *Resource) Spec
 }
 
-// ResolveRefs returns r with the references that the user may omit, such as the gateway of a floating IP.
+// ResolveRefs returns r with the values of other resources that the user may omit, such as the gateway of a floating IP.
 func (r *Resource) ResolveRefs(v View) *Resource {
 	if spec, ok := r.Spec.(refResolver); ok {
 		return r.WithSpec(spec.resolveRefs(v, r))

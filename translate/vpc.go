@@ -29,6 +29,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	if !spec.IsDistributed() {
 		router.Options["chassis"] = spec.Chassis
 	}
+	router.Options = withConnectionLimit(router.Options, spec)
 	b.addRow(router)
 	if spec.DNS.Enabled {
 		b.addResolver(spec)

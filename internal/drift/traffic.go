@@ -35,8 +35,9 @@ func columnAffectsTraffic(table string, c txn.ColumnChange) bool {
 		before, _ := c.Old.(map[string]string)
 		after, _ := c.New.(map[string]string)
 		return slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after)), func(key string) bool {
-			// The analysis does not consider the size of packets.
-			harmless := []string{"hostname", "mac_binding_age_threshold", "fdb_age_threshold", translate.OptionGatewayMTU}
+			// The analysis does not consider the size of packets or the number of connections.
+			harmless := []string{"hostname", "mac_binding_age_threshold", "fdb_age_threshold", translate.OptionGatewayMTU,
+				translate.OptionConnectionLimit}
 			return before[key] != after[key] && !slices.Contains(harmless, key)
 		})
 	}

@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -20,9 +21,11 @@ func TestProductionGuideSetsEveryLimit(t *testing.T) {
 	require.NoError(t, err)
 	document := regexp.MustCompile(`(?s)(apiVersion: \S+\nkind: VPCOffering\n.*?)END\n`).FindSubmatch(page)
 	require.NotNil(t, document, "%s has no offering", path)
-	set, diags := manifest.Load(manifest.Input{Name: path, Data: document[1]})
+	onNewerOVN := bytes.Replace(document[1], []byte("# connections:"), []byte("connections:"), 1)
+	set, diags := manifest.Load(manifest.Input{Name: path, Data: onNewerOVN})
 	require.Empty(t, diags)
 
-	require.Empty(t, set.Resources[0].Spec.(*model.VPCOfferingSpec).Limits.Missing())
-	require.Len(t, model.Limits{}.Missing(), reflect.TypeFor[model.Limits]().NumField(), "Limits.Missing must know every field")
+	const newestSchema = ""
+	require.Empty(t, set.Resources[0].Spec.(*model.VPCOfferingSpec).Limits.Missing(newestSchema))
+	require.Len(t, model.Limits{}.Missing(newestSchema), reflect.TypeFor[model.Limits]().NumField(), "Limits.Missing must know every field")
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // The directories with two versions of the same resources. Each attribute must differ in some resource.
@@ -173,7 +175,7 @@ func (d differences) listPaths(schema blockSchema, prefix string, configured, st
 
 func TestEveryAttributeIsWrittenAsPlanned(t *testing.T) {
 	t.Parallel()
-	i := newInstallation(t)
+	i := newInstallationOn2409(t)
 	w := i.newWorkspace()
 	schemas := w.readResourceSchemas()
 	d := differences{fields: map[string]bool{}}
@@ -240,4 +242,29 @@ func TestEveryAttributeIsWrittenAsPlanned(t *testing.T) {
 			assert.True(t, d.fields[field], "give %s a value in %s that differs from %s", field, fullSamples, sparseSamples)
 		}
 	}
+}
+
+func TestConnectionLimitFollowsOffering(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallationOn2409(t)
+	w := i.newWorkspace()
+	applyOffering := func(limit int) {
+		i.cli(fmt.Sprintf(`{apiVersion: ovn-vpc/v1, kind: VPCOffering, metadata: {name: small},
+			spec: {capabilities: {distributedRouting: true}, limits: {connections: %d}}}`, limit), "apply", "-f", "-")
+	}
+	applyVPC := func(attribute string, want int) {
+		w.apply(fmt.Sprintf(`resource "ovnvpc_vpc" "shop" {
+			name  = "shop"
+			cidrs = ["10.0.0.0/16"]
+			%s
+		}`, attribute))
+		require.Contains(t, w.expect(0, "show"), fmt.Sprintf("connection_limit = %d ", want))
+		w.requireEmptyPlan()
+	}
+	applyOffering(100)
+	applyVPC("connection_limit = 50", 50)
+	applyVPC(`offering = "small"`, 100)
+	applyOffering(200)
+	applyVPC(`offering = "small"`, 200)
 }

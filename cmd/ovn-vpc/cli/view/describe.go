@@ -155,6 +155,9 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 		props.add("Expectations", text)
 	}
 	props.addColumns(o)
+	if limit := o.Resource.Spec.(*model.VPCSpec).ConnectionLimit; limit != nil {
+		props.add("Connection limit", strconv.Itoa(*limit))
+	}
 	if o.Resource.Spec.(*model.VPCSpec).DeletionProtection {
 		props.add("Protected", "yes (spec.deletionProtection)")
 	}

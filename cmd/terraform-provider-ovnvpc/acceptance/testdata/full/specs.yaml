@@ -9,6 +9,7 @@ spec:
     addressGroupPrefixes: 102
     addressGroups: 103
     attachments: 104
+    connections: 2000
     floatingIPs: 105
     gateways: 106
     loadBalancers: 107
@@ -68,6 +69,7 @@ spec:
   cidrs: [10.1.0.0/16, 10.2.0.0/16]
   distributedRouting: false
   chassis: hv1
+  connectionLimit: 1000
   deletionProtection: true
   logDenied: true
   mtu: 1400

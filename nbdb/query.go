@@ -26,7 +26,7 @@ type Query struct {
 	Contains map[string][]string
 	// Lacks lists elements of which set columns must contain none.
 	Lacks map[string][]string
-	// NotEmpty lists set columns that must have an element. The server must have these columns.
+	// NotEmpty lists set or map columns that must have an element. The server must have these columns.
 	NotEmpty []string
 	// Columns lists the columns to read besides _uuid. Nil means all.
 	Columns []string

@@ -123,6 +123,9 @@ func (s *schema) encodeValue(table, column string, value any) (any, error) {
 	case map[string]string, map[string]int:
 		encoded, err = ovsdb.NativeToOvs(c, v)
 	case []string: // NativeToOvs rejects a set of map keys, or a set for an optional column.
+		if len(v) == 0 && c.Type == ovsdb.TypeMap {
+			return ovsdb.OvsMap{GoMap: map[any]any{}}, nil
+		}
 		set := make([]any, len(v))
 		for i := 0; i < len(v) && err == nil; i++ {
 			set[i], err = ovsdb.NativeToOvsAtomic(atom, v[i])

@@ -122,8 +122,13 @@ func (b *builder) addChassisGroup(chassis []string) string {
 func (b *builder) addPrivateRouter(uplink *model.Uplink, router string) {
 	m := b.resource.Metadata
 	name := GatewayName(m.VPC, m.Name)
-	options := withConnectionLimit(gatewayRouterOptions(), b.vpcSpec())
-	b.addRow(&nbdb.LogicalRouter{UUID: router, Name: name, Options: options, ExternalIDs: b.ownerLabels(b.rowKey("router"))})
+	b.addRow(&nbdb.LogicalRouter{
+		UUID:        router,
+		Name:        name,
+		Copp:        b.controlPlaneProtection(b.vpcSpec()),
+		Options:     withConnectionLimit(gatewayRouterOptions(), b.vpcSpec()),
+		ExternalIDs: b.ownerLabels(b.rowKey("router")),
+	})
 
 	vpc := routerLink{RouterUUID(b.owner, m.VPC), "vpc-link", netip.MustParsePrefix(vpcLinkAddress)}
 	gateway := routerLink{router, "gateway-link", netip.MustParsePrefix(gatewayLinkAddress)}

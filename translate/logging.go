@@ -35,7 +35,7 @@ func (b *builder) addACLMeters(name string, spec *model.ACLSpec) {
 		suffix := meterSuffix(action)
 		if slices.ContainsFunc(spec.Rules, func(r model.Rule) bool { return r.Log != "" && meterSuffix(r.Action) == suffix }) {
 			path := vpc + "/" + name + suffix
-			b.addMeter(aclMeterName(vpc, name, action), "acl-meter/"+path, "acl-meter-band/"+path)
+			b.addMeter(aclMeterName(vpc, name, action), "acl-meter/"+path, "acl-meter-band/"+path, LogRate)
 		}
 	}
 }
@@ -43,10 +43,10 @@ func (b *builder) addACLMeters(name string, spec *model.ACLSpec) {
 // addDenialMeter adds the meter for applyLogDenied.
 func (b *builder) addDenialMeter() {
 	vpc := b.resource.Scope()
-	b.addMeter(denialMeterName(vpc), VPCKey(vpc)+"/denial-meter", VPCKey(vpc)+"/denial-meter/band")
+	b.addMeter(denialMeterName(vpc), VPCKey(vpc)+"/denial-meter", VPCKey(vpc)+"/denial-meter/band", LogRate)
 }
 
-func (b *builder) addMeter(name, key, bandKey string) {
+func (b *builder) addMeter(name, key, bandKey string, rate int) {
 	meter := &nbdb.Meter{
 		UUID:        b.rowUUID(nbdb.MeterTable, key),
 		Name:        name,
@@ -56,7 +56,7 @@ func (b *builder) addMeter(name, key, bandKey string) {
 	band := &nbdb.MeterBand{
 		UUID:        b.rowUUID(nbdb.MeterBandTable, bandKey),
 		Action:      "drop",
-		Rate:        LogRate,
+		Rate:        rate,
 		ExternalIDs: b.ownerLabels(bandKey),
 	}
 	b.addRow(meter)

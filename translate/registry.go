@@ -87,19 +87,22 @@ func RequestedChassis(v model.View, r *model.Resource) (chassis []string) {
 // modified.
 func Managed() nbdb.Managed { return managed() }
 
-// Tables returns the sorted names of the tables in which resources own rows.
-func Tables() []string { return slices.Sorted(maps.Keys(managed())) }
+// Tables returns the sorted names of the tables in which resources own rows. It omits Copp, which
+// consists mostly of the store's entries. The store finds the rows of resources when it reads those.
+func Tables() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(managed())), func(table string) bool { return table == nbdb.CoppTable })
+}
 
 var managed = sync.OnceValue(func() nbdb.Managed {
 	return nbdb.Managed{
-		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil,
+		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil, "copp": nil,
 			"options": {"chassis", "mac_binding_age_threshold", "dynamic_neigh_routers", "always_learn_from_arp_request", OptionConnectionLimit}},
 		nbdb.LogicalRouterPortTable: {"name": nil, "mac": nil, "networks": nil, "enabled": nil, "peer": nil,
 			"ipv6_ra_configs": nil, "ha_chassis_group": nil, "options": {"route_table"}},
 		nbdb.LogicalRouterStaticRouteTable: {"ip_prefix": nil, "nexthop": nil, "policy": nil,
 			"output_port": nil, "route_table": nil},
 		nbdb.LogicalRouterPolicyTable: {"priority": nil, "match": nil, "action": nil},
-		nbdb.LogicalSwitchTable:       {"name": nil, "other_config": {"fdb_age_threshold", "vlan-passthru", OptionConnectionLimit}},
+		nbdb.LogicalSwitchTable:       {"name": nil, "copp": nil, "other_config": {"fdb_age_threshold", "vlan-passthru", OptionConnectionLimit}},
 		nbdb.LogicalSwitchPortTable: {"name": nil, "type": nil, "addresses": nil, "port_security": nil, "enabled": nil,
 			"parent_name": nil, "tag": nil, "tag_request": nil, "dhcpv4_options": nil, "dhcpv6_options": nil,
 			"options": {"requested-chassis", "activation-strategy", "hostname", "router-port", "enable_router_port_acl",
@@ -110,6 +113,7 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 			"severity": nil, "meter": nil, "label": nil, "tier": nil, "options": {"apply-after-lb", "persist-established"}},
 		nbdb.DHCPOptionsTable: {"cidr": nil, "options": dhcpOptionNames()},
 		nbdb.QoSTable:         {"priority": nil, "direction": nil, "match": nil, "bandwidth": nil, "action": nil},
+		nbdb.CoppTable:        {"name": nil, "meters": nil},
 		nbdb.MeterTable:       {"name": nil, "unit": nil, "fair": nil},
 		nbdb.MeterBandTable:   {"action": nil, "rate": nil, "burst_size": nil},
 		nbdb.NATTable: {"type": nil, "external_ip": nil, "logical_ip": nil, "external_port_range": nil, "logical_port": nil,

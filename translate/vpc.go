@@ -30,7 +30,11 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 		router.Options["chassis"] = spec.Chassis
 	}
 	router.Options = withConnectionLimit(router.Options, spec)
+	router.Copp = b.controlPlaneProtection(spec)
 	b.addRow(router)
+	if router.Copp != nil {
+		b.addControlPlaneProtection()
+	}
 	if spec.DNS.Enabled {
 		b.addResolver(spec)
 	}

@@ -49,9 +49,11 @@ type recovery struct {
 func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error) {
 	queries := []nbdb.Query{{Table: store.Table, Columns: []string{"name"}}} // only the last step needs the content
 	for _, table := range nbdb.Tables() {
-		if table != store.Table {
-			queries = append(queries, nbdb.Query{Table: table})
+		query := nbdb.Query{Table: table}
+		if table == store.Table {
+			query.NotEmpty = []string{"meters"} // the rows that are not entries
 		}
+		queries = append(queries, query)
 	}
 	rows, err := nbdb.Read(ctx, s.DB, queries...)
 	if err != nil {
@@ -67,7 +69,7 @@ func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error)
 		return nil, &api.FormatError{Err: fmt.Errorf("cannot recover the restored database: %w", err)}
 	}
 	// Rows of one table do not refer to each other, so their moves are independent.
-	for _, table := range translate.Tables() {
+	for _, table := range translatedTables() {
 		if table == nbdb.LogicalSwitchTable && len(r.members) > 0 { // as late as possible; ports and port groups follow
 			return r.suspendMembers(), nil
 		}
@@ -93,10 +95,13 @@ func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error)
 	return r.moveRows(r.misplaced[store.Table]), nil
 }
 
+// translatedTables returns translate.Tables, and the table that the rows of resources share with the store.
+func translatedTables() []string { return append(translate.Tables(), store.Table) }
+
 // findMisplaced finds the owner's OVN rows that must move. The error names those that cannot.
 func (r *recovery) findMisplaced(owner string) (err error) {
 	sources := map[string]nbdb.Row{}
-	for _, table := range translate.Tables() {
+	for _, table := range translatedTables() {
 		for _, row := range r.rows.Rows(table) {
 			key := row.IDs()[translate.KeyKey]
 			if row.IDs()[translate.KeyOwner] != owner || key == "" {

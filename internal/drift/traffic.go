@@ -27,7 +27,7 @@ func affectsTraffic(table string, columns []txn.ColumnChange) bool {
 
 func columnAffectsTraffic(table string, c txn.ColumnChange) bool {
 	switch c.Column {
-	case "external_ids", "log", "severity", "meter", "label", "dhcpv4_options", "dhcpv6_options", "ipv6_ra_configs":
+	case "external_ids", "log", "severity", "meter", "label", "dhcpv4_options", "dhcpv6_options", "ipv6_ra_configs", "copp":
 		return false
 	case "name": // matches and options refer to the other rows by name
 		return table != nbdb.ACLTable && !plan.IsDatapath(table)

@@ -9,13 +9,23 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Table holds the store's entries. The store reuses Copp (control plane protection) as a
 // key-value table, because it is a root table with a unique name and
 // external_ids. Its rows never reach the southbound database, and have no effect
-// unless a switch or router refers to them (ovn-nb(5)).
+// unless a switch or router refers to them (ovn-nb(5)). See also isTranslatedRow.
 const Table = nbdb.CoppTable
+
+// isTranslatedRow reports whether a row is an OVN row of a resource, and not an entry. That is true for all
+// rows of other tables. In Table, it is true for the control plane protection of a VPC.
+func isTranslatedRow(row nbdb.Row) bool {
+	if row.Table() != Table {
+		return true
+	}
+	return row.IDs()[translate.KeyKey] != "" && row.IDs()[labelClass] == ""
+}
 
 // The labels by which entries are selected.
 const (

@@ -171,7 +171,7 @@ func (r *fullReader) readRows(ctx context.Context) error {
 		}
 		r.queries = nil
 		for _, row := range slices.Concat(results...) {
-			if row.Table() == Table {
+			if !isTranslatedRow(row) {
 				r.addClaim(row)
 				continue
 			}

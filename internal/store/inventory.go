@@ -103,6 +103,9 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 	for _, row := range results[0] {
 		e := s.parseRow(row)
 		if e == nil {
+			if isTranslatedRow(row) {
+				inv.addRow(translate.ScopeOf(row), rowRef{Table, row.ID()})
+			}
 			continue
 		}
 		if isClaim := e.field(labelClass) != string(ClassState); isClaim {

@@ -139,7 +139,7 @@ func (s *Snapshot) load(ctx context.Context, queries []nbdb.Query) error {
 	for _, row := range slices.Concat(results...) {
 		if e := s.store.parseRow(row); e != nil {
 			s.setEntry(e.key, e)
-		} else if row.Table() != Table {
+		} else if isTranslatedRow(row) {
 			s.Rows = append(s.Rows, row)
 		}
 	}
@@ -170,7 +170,9 @@ func scopeQueries(labels map[string]string, tables []string) []nbdb.Query {
 		entries.Includes[labelClass] = string(ClassState)
 		return []nbdb.Query{entries}
 	}
-	queries := []nbdb.Query{entriesAndClaimsQuery(labels)}
+	entries := entriesAndClaimsQuery(labels)
+	entries.Columns = append(entries.Columns, "meters") // this query also finds the translated rows of Table
+	queries := []nbdb.Query{entries}
 	for _, table := range tables {
 		queries = append(queries, nbdb.Query{Table: table, Includes: labels})
 	}

@@ -44,8 +44,9 @@ func (p *Printer) printTransactions(transactions []txn.Transaction) {
 			names[r.UUID] = formatRowName(r.Key, r.Name, r.UUID)
 		}
 	}
+	isEntry := func(r txn.RowChange) bool { return r.Table == store.Table && r.Name == "" } // an entry has only a key
 	for i, tx := range transactions {
-		tx.Rows = slices.DeleteFunc(slices.Clone(tx.Rows), func(r txn.RowChange) bool { return r.Table == store.Table })
+		tx.Rows = slices.DeleteFunc(slices.Clone(tx.Rows), isEntry)
 		tx.Entries = slices.DeleteFunc(slices.Clone(tx.Entries), func(e txn.EntryChange) bool { return e.Table == store.Table })
 		p.Printf("  Transaction %d of %d: %s\n", i+1, len(transactions), FormatCount(tx.Size(), "row change"))
 		p.printRowChanges(tx, names)

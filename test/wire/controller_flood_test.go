@@ -1,0 +1,144 @@
+package wire_test
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+)
+
+// probesPerFlood is the number of DHCP requests, and of next hops, that the neighbor tries during a flood.
+const probesPerFlood = 10
+
+// floodLab has one hypervisor, on which a guest of the VPC "red" floods and the VPC "blue" is its neighbor.
+type floodLab struct {
+	*wireLab
+	red, blue *guest
+	// appliance is in blue's other tier, and has addresses that its router must resolve with ARP.
+	appliance *guest
+	nextHop   netip.Addr // the next of those addresses that has not been used
+}
+
+// TestControllerFlood sends as many packets to ovn-controller as one guest can.
+func TestControllerFlood(t *testing.T) {
+	testflag.LongOnly(t)
+	if !labtest.KernelDatapath() {
+		t.Skip("the userspace datapath is too slow to flood ovn-controller")
+	}
+	w := newFloodLab(t)
+	unknown := netip.MustParseAddr("10.1.17.0")
+	expiring := w.red.newDatagram(unknown, echoPort)
+	expiring.TTL = 1
+	var scan [][]byte
+	for address := unknown; len(scan) < 2000; address = address.Next() {
+		scan = append(scan, w.red.newDatagram(address, echoPort).Frame())
+	}
+	discover := w.red.newDiscover(1)
+
+	for _, flood := range []struct {
+		name   string
+		frames [][]byte
+	}{
+		{"DHCP", [][]byte{discover}},
+		{"Reject", [][]byte{w.red.newDatagram(unknown, 9).Frame()}},
+		{"UnknownAddresses", scan},
+		{"TimeExceeded", [][]byte{expiring.Frame()}},
+	} {
+		t.Run(flood.name, func(t *testing.T) {
+			offers, nextHops := w.probeDuringFlood(t, flood.frames)
+			assert.Equal(t, probesPerFlood, offers)
+			assert.Equal(t, probesPerFlood, nextHops)
+		})
+	}
+	t.Run("WithoutOffering", func(t *testing.T) {
+		w.apply(t, resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16]"))
+		offers, _ := w.probeDuringFlood(t, [][]byte{discover})
+		require.Less(t, offers, probesPerFlood, "the flood is too weak to test the meters")
+	})
+}
+
+func newFloodLab(t *testing.T) *floodLab {
+	w := &floodLab{wireLab: newEmptyWireLab(t, 1, ""), nextHop: netip.MustParseAddr("10.1.24.1")}
+	specs := resourceYAML("VPCOffering", "tenant", "capabilities: {distributedRouting: true}")
+	for _, vpc := range []string{"red", "blue"} {
+		specs += resourceYAML("VPC", vpc, "cidrs: [10.1.0.0/16], offering: tenant") +
+			resourceYAML("ACL", "open, vpc: "+vpc, `defaults: {ingress: allow, egress: allow},
+				rules: [{number: 10, direction: egress, action: reject, protocol: udp, ports: [9]}]`) +
+			resourceYAML("Tier", "near, vpc: "+vpc, "cidrs: [10.1.1.0/24], acl: open") +
+			resourceYAML("Tier", "far, vpc: "+vpc, "cidrs: [10.1.16.0/20], acl: open") +
+			resourceYAML("Attachment", "vm, vpc: "+vpc, "tier: near")
+	}
+	w.apply(t, specs+resourceYAML("Attachment", "appliance, vpc: blue", "tier: far, addresses: [10.1.16.2], portSecurity: false"))
+	w.red = w.startGuest(t, 0, "red", "vm", "red")
+	w.blue = w.startGuest(t, 0, "blue", "vm", "blue")
+	w.appliance = w.startGuest(t, 0, "blue", "appliance", "appliance")
+	out, err := w.appliance.Exec(t.Context(), "ip", "route", "add", "local", "10.1.24.0/24", "dev", "lo")
+	require.NoError(t, err, out)
+	for _, g := range w.lab.Guests() {
+		require.NoError(t, g.WaitInstalled(t.Context()))
+	}
+	require.NoError(t, w.lab.WaitHV(t.Context()))
+	w.requireDatapath(t)
+	return w
+}
+
+func (g *guest) newDatagram(to netip.Addr, port uint16) lab.Packet {
+	return g.viaRouter(lab.UDP(netip.AddrPortFrom(g.v4, firstPort), netip.AddrPortFrom(to, port), make([]byte, 244)))
+}
+
+func (g *guest) newDiscover(xid uint32) []byte {
+	message := encodeDHCP(g.mac, xid, dhcpDiscover, netip.IPv4Unspecified())
+	p := lab.UDP(netip.MustParseAddrPort("0.0.0.0:68"), netip.MustParseAddrPort("255.255.255.255:67"), message)
+	return p.WithMACs(g.mac, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}).Frame()
+}
+
+// probeDuringFlood returns how many DHCP offers the neighbor gets while a flood lasts, and to how many new
+// next hops its router delivers a packet. No request is repeated.
+func (w *floodLab) probeDuringFlood(t *testing.T, frames [][]byte) (offers, nextHops int) {
+	const batchSize = 200
+	sent := 0
+	sendBatch := func() {
+		batch := make([][]byte, batchSize)
+		for i := range batch {
+			batch[i] = frames[(sent+i)%len(frames)]
+		}
+		sent += batchSize
+		require.NoError(t, w.red.Send(batch...))
+	}
+	replies, err := w.blue.Capture(matchIncoming(func(p lab.Packet) bool {
+		_, _, isOffer := parseDHCPReply(p, 1)
+		return isOffer
+	}))
+	require.NoError(t, err)
+	routed, err := w.appliance.Capture(matchIncoming(func(p lab.Packet) bool { return p.Proto == lab.ProtoUDP }))
+	require.NoError(t, err)
+
+	start := time.Now()
+	for range 10 { // fills the queues
+		sendBatch()
+	}
+	for range probesPerFlood {
+		require.NoError(t, w.blue.Send(w.blue.newDiscover(1), w.blue.newDatagram(w.nextHop, markerPort).Frame()))
+		w.nextHop = w.nextHop.Next()
+		sendBatch()
+	}
+	// The VM's clock counts instructions, so this deadline does not depend on the host.
+	deadline := time.Now().Add(3 * time.Second)
+	for len(slices.Concat(replies.Frames(), routed.Frames())) < 2*probesPerFlood && time.Now().Before(deadline) {
+		sendBatch()
+	}
+	offered, err := replies.Stop()
+	require.NoError(t, err)
+	delivered, err := routed.Stop()
+	require.NoError(t, err)
+	t.Logf("%.0f packets per second: %d offers, %d next hops", float64(sent)/time.Since(start).Seconds(), len(offered), len(delivered))
+	return len(offered), len(delivered)
+}

@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,6 +54,9 @@ func TestControllerFlood(t *testing.T) {
 		{"TimeExceeded", [][]byte{expiring.Frame()}},
 	} {
 		t.Run(flood.name, func(t *testing.T) {
+			if flood.name == "DHCP" && strings.Contains(w.appctl(t, w.lab.Hypervisors[0], "version"), " 3.1.0") {
+				t.Skip("Open vSwitch 3.1.0 ignores the meter of a packet that ovn-controller resumes")
+			}
 			offers, nextHops := w.probeDuringFlood(t, flood.frames)
 			assert.Equal(t, probesPerFlood, offers)
 			assert.Equal(t, probesPerFlood, nextHops)

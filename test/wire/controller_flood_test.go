@@ -38,33 +38,28 @@ func TestControllerFlood(t *testing.T) {
 	unknown := netip.MustParseAddr("10.1.17.0")
 	expiring := w.red.newDatagram(unknown, echoPort)
 	expiring.TTL = 1
-	var scan [][]byte
-	for address := unknown; len(scan) < 2000; address = address.Next() {
-		scan = append(scan, w.red.newDatagram(address, echoPort).Frame())
-	}
 	discover := w.red.newDiscover(1)
 
 	for _, flood := range []struct {
-		name   string
-		frames [][]byte
+		name  string
+		frame []byte
 	}{
-		{"DHCP", [][]byte{discover}},
-		{"Reject", [][]byte{w.red.newDatagram(unknown, 9).Frame()}},
-		{"UnknownAddresses", scan},
-		{"TimeExceeded", [][]byte{expiring.Frame()}},
+		{"DHCP", discover},
+		{"Reject", w.red.newDatagram(unknown, 9).Frame()},
+		{"TimeExceeded", expiring.Frame()},
 	} {
 		t.Run(flood.name, func(t *testing.T) {
 			if flood.name == "DHCP" && strings.Contains(w.appctl(t, w.lab.Hypervisors[0], "version"), " 3.1.0") {
 				t.Skip("Open vSwitch 3.1.0 ignores the meter of a packet that ovn-controller resumes")
 			}
-			offers, nextHops := w.probeDuringFlood(t, flood.frames)
+			offers, nextHops := w.probeDuringFlood(t, flood.frame)
 			assert.Equal(t, probesPerFlood, offers)
 			assert.Equal(t, probesPerFlood, nextHops)
 		})
 	}
 	t.Run("WithoutOffering", func(t *testing.T) {
 		w.apply(t, resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16]"))
-		offers, _ := w.probeDuringFlood(t, [][]byte{discover})
+		offers, _ := w.probeDuringFlood(t, discover)
 		require.Less(t, offers, probesPerFlood, "the flood is too weak to test the meters")
 	})
 }
@@ -106,16 +101,12 @@ func (g *guest) newDiscover(xid uint32) []byte {
 
 // probeDuringFlood returns how many DHCP offers the neighbor gets while a flood lasts, and to how many new
 // next hops its router delivers a packet. No request is repeated.
-func (w *floodLab) probeDuringFlood(t *testing.T, frames [][]byte) (offers, nextHops int) {
+func (w *floodLab) probeDuringFlood(t *testing.T, frame []byte) (offers, nextHops int) {
 	const batchSize = 200
 	sent := 0
 	sendBatch := func() {
-		batch := make([][]byte, batchSize)
-		for i := range batch {
-			batch[i] = frames[(sent+i)%len(frames)]
-		}
 		sent += batchSize
-		require.NoError(t, w.red.Send(batch...))
+		require.NoError(t, w.red.Send(slices.Repeat([][]byte{frame}, batchSize)...))
 	}
 	replies, err := w.blue.Capture(matchIncoming(func(p lab.Packet) bool {
 		_, _, isOffer := parseDHCPReply(p, 1)

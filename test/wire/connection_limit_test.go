@@ -12,6 +12,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -33,7 +35,10 @@ func TestConnectionLimit(t *testing.T) {
 	testflag.FullOnly(t)
 	w := &connectionLab{externalLab: &externalLab{wireLab: newEmptyWireLab(t, 2, "physnet1")}}
 	if w.ovnVersion < "24.09" {
-		t.Skip("OVN limits connections from version 24.09")
+		set, _ := manifest.Load(manifest.Input{Data: []byte(resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16], connectionLimit: 20"))})
+		_, err := w.engine.Apply(t.Context(), set, false, api.WaitNone)
+		require.ErrorContains(t, err, "requires OVN 24.09")
+		return
 	}
 	w.start(t)
 	// The table of the kernel datapath belongs to the whole machine, so there the test only counts entries.

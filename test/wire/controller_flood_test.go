@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -31,37 +32,29 @@ type floodLab struct {
 // TestControllerFlood sends as many packets to ovn-controller as one guest can.
 func TestControllerFlood(t *testing.T) {
 	testflag.LongOnly(t)
-	if !labtest.KernelDatapath() {
-		t.Skip("the userspace datapath is too slow to flood ovn-controller")
-	}
 	w := newFloodLab(t)
 	unknown := netip.MustParseAddr("10.1.17.0")
 	expiring := w.red.newDatagram(unknown, echoPort)
 	expiring.TTL = 1
 	discover := w.red.newDiscover(1)
 
-	for _, flood := range []struct {
-		name  string
-		frame []byte
-	}{
-		{"DHCP", discover},
-		{"Reject", w.red.newDatagram(unknown, 9).Frame()},
-		{"TimeExceeded", expiring.Frame()},
-	} {
-		t.Run(flood.name, func(t *testing.T) {
-			if flood.name == "DHCP" && strings.Contains(w.appctl(t, w.lab.Hypervisors[0], "version"), " 3.1.0") {
-				t.Skip("Open vSwitch 3.1.0 ignores the meter of a packet that ovn-controller resumes")
-			}
-			offers, nextHops := w.probeDuringFlood(t, flood.frame)
+	floods := map[string][]byte{"Reject": w.red.newDatagram(unknown, 9).Frame(), "TimeExceeded": expiring.Frame()}
+	// Open vSwitch 3.1.0 ignores the meter of a packet that ovn-controller resumes, such as a DHCP request.
+	if !strings.Contains(w.appctl(t, w.lab.Hypervisors[0], "version"), " 3.1.0") {
+		floods["DHCP"] = discover
+	}
+	for _, name := range slices.Sorted(maps.Keys(floods)) {
+		t.Run(name, func(t *testing.T) {
+			offers, nextHops := w.probeDuringFlood(t, floods[name])
 			assert.Equal(t, probesPerFlood, offers)
 			assert.Equal(t, probesPerFlood, nextHops)
 		})
 	}
-	t.Run("WithoutOffering", func(t *testing.T) {
+	if labtest.KernelDatapath() { // the userspace datapath is too slow to overload ovn-controller
 		w.apply(t, resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16]"))
 		offers, _ := w.probeDuringFlood(t, discover)
-		require.Less(t, offers, probesPerFlood, "the flood is too weak to test the meters")
-	})
+		require.Less(t, offers, probesPerFlood, "without an offering, the flood must harm the neighbor")
+	}
 }
 
 func newFloodLab(t *testing.T) *floodLab {
@@ -125,8 +118,11 @@ func (w *floodLab) probeDuringFlood(t *testing.T, frame []byte) (offers, nextHop
 		w.nextHop = w.nextHop.Next()
 		sendBatch()
 	}
-	// The VM's clock counts instructions, so this deadline does not depend on the host.
-	deadline := time.Now().Add(3 * time.Second)
+	patience := waitTimeout
+	if labtest.KernelDatapath() {
+		patience = 3 * time.Second // of the VM's clock, which counts instructions
+	}
+	deadline := time.Now().Add(patience)
 	for len(slices.Concat(replies.Frames(), routed.Frames())) < 2*probesPerFlood && time.Now().Before(deadline) {
 		sendBatch()
 	}

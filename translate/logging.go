@@ -19,14 +19,14 @@ func (b *builder) addLogMeters() {
 	vpc := b.resource.Scope()
 	logging := model.LoggingOf(b.view, b.resource)
 	if logging.Allowed {
-		b.addMeter(allowedMeterName(vpc), VPCKey(vpc)+"/allowed-meter")
+		b.addMeter(allowedMeterName(vpc), VPCKey(vpc)+"/allowed-meter", model.LogRate)
 	}
 	if logging.Denied {
-		b.addMeter(denialMeterName(vpc), VPCKey(vpc)+"/denial-meter")
+		b.addMeter(denialMeterName(vpc), VPCKey(vpc)+"/denial-meter", model.LogRate)
 	}
 }
 
-func (b *builder) addMeter(name, key string) {
+func (b *builder) addMeter(name, key string, rate int) {
 	bandKey := key + "/band"
 	meter := &nbdb.Meter{
 		UUID:        b.rowUUID(nbdb.MeterTable, key),
@@ -37,7 +37,7 @@ func (b *builder) addMeter(name, key string) {
 	band := &nbdb.MeterBand{
 		UUID:        b.rowUUID(nbdb.MeterBandTable, bandKey),
 		Action:      "drop",
-		Rate:        model.LogRate,
+		Rate:        rate,
 		ExternalIDs: b.ownerLabels(bandKey),
 	}
 	b.addRow(meter)

@@ -29,7 +29,12 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	if !spec.IsDistributed() {
 		router.Options["chassis"] = spec.Chassis
 	}
+	router.Options = withConnectionLimit(router.Options, spec)
+	router.Copp = b.controlPlaneProtection(spec)
 	b.addRow(router)
+	if router.Copp != nil {
+		b.addControlPlaneProtection()
+	}
 	if spec.DNS.Enabled {
 		b.addResolver(spec)
 	}

@@ -27,7 +27,7 @@ func affectsTraffic(table string, columns []txn.ColumnChange) bool {
 
 func columnAffectsTraffic(table string, c txn.ColumnChange) bool {
 	switch c.Column {
-	case "external_ids", "log", "severity", "meter", "label", "dhcpv4_options", "dhcpv6_options", "ipv6_ra_configs":
+	case "external_ids", "log", "severity", "meter", "label", "dhcpv4_options", "dhcpv6_options", "ipv6_ra_configs", "copp":
 		return false
 	case "name": // matches and options refer to the other rows by name
 		return table != nbdb.ACLTable && !plan.IsDatapath(table)
@@ -35,8 +35,9 @@ func columnAffectsTraffic(table string, c txn.ColumnChange) bool {
 		before, _ := c.Old.(map[string]string)
 		after, _ := c.New.(map[string]string)
 		return slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after)), func(key string) bool {
-			// The analysis does not consider the size of packets.
-			harmless := []string{"hostname", "mac_binding_age_threshold", "fdb_age_threshold", translate.OptionGatewayMTU}
+			// The analysis does not consider the size of packets or the number of connections.
+			harmless := []string{"hostname", "mac_binding_age_threshold", "fdb_age_threshold", translate.OptionGatewayMTU,
+				translate.OptionConnectionLimit}
 			return before[key] != after[key] && !slices.Contains(harmless, key)
 		})
 	}

@@ -10,6 +10,7 @@ spec:
     addressGroupPrefixes: 102
     addressGroups: 103
     attachments: 104
+    connections: 2000
     expectations: 121
     floatingIPs: 105
     gateways: 106
@@ -71,6 +72,7 @@ spec:
   cidrs: [10.1.0.0/16, 10.2.0.0/16]
   distributedRouting: false
   chassis: hv1
+  connectionLimit: 1000
   deletionProtection: true
   logDenied: true
   mtu: 1400

@@ -77,6 +77,9 @@ func reportUnmappedIPs(c *check, network *health.NetworkSurvey, uplink *health.U
 func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
 	problem := fmt.Sprintf("%s: %s", network.Network.ID(), uplink.Reason)
 	fix := "check the host's NIC and cable, the switch port and its VLAN, and the upstream router"
+	if uplink.IsHostAtFault {
+		fix = "repair Open vSwitch as the check datapaths suggests"
+	}
 	if len(uplink.Gateways) == 0 {
 		problem += "; no gateway is active there"
 	} else {

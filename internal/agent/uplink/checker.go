@@ -44,13 +44,24 @@ type pace struct {
 	minPause, maxPause int
 	// broadcastInterval is the average time between the broadcasts of a probe that gets no answer.
 	broadcastInterval time.Duration
+	// unicastIntervals holds the time between two unicast requests, by the number of probes that have failed
+	// in a row. The last probe before a failure is reported tries hardest.
+	unicastIntervals [checksWithoutAnswer]time.Duration
 }
 
 var (
 	// gatewayPace is for the network's few gateway chassis, whose reports move gateways.
-	gatewayPace = pace{broadcastInterval: 10 * time.Millisecond}
+	gatewayPace = pace{
+		broadcastInterval: 10 * time.Millisecond,
+		unicastIntervals:  [...]time.Duration{20 * time.Millisecond, 4 * time.Millisecond, time.Millisecond},
+	}
 	// hypervisorPace is for all other chassis, of which there may be hundreds.
-	hypervisorPace = pace{minPause: 2, maxPause: 4, broadcastInterval: 100 * time.Millisecond}
+	hypervisorPace = pace{
+		minPause:          2,
+		maxPause:          4,
+		broadcastInterval: 100 * time.Millisecond,
+		unicastIntervals:  [...]time.Duration{100 * time.Millisecond, 50 * time.Millisecond, 20 * time.Millisecond},
+	}
 )
 
 func (p pace) choosePause() int { return p.minPause + rand.N(p.maxPause-p.minPause+1) }
@@ -315,7 +326,7 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridg
 		u.pause--
 		return u.prober.result(), nil
 	}
-	if err := u.prober.probe(ctx, link, u.network.routers, u.pace.broadcastInterval); err != nil {
+	if err := u.prober.probe(ctx, link, u.network.routers, u.pace); err != nil {
 		return ovs.UplinkUnchecked, fmt.Errorf("probing from %s: %w", u.port, err)
 	}
 	result := u.prober.result()

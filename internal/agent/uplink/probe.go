@@ -16,10 +16,6 @@ const (
 	broadcastTimeout = 550 * time.Millisecond
 )
 
-// unicastIntervals holds the time between two unicast requests, by the number of probes that have failed
-// in a row. The last probe before a failure is reported tries hardest.
-var unicastIntervals = [checksWithoutAnswer]time.Duration{20 * time.Millisecond, 4 * time.Millisecond, time.Millisecond}
-
 // prober probes the upstream routers of one network.
 //
 // A full queue drops most requests or answers, and a failed uplink drops all. To tell them apart, a
@@ -47,11 +43,10 @@ func (p *prober) result() ovs.UplinkResult {
 }
 
 // probe finds out whether any of the routers answers before ctx ends. One is enough, because all subnets share
-// the uplink, and moving the gateways does not help against a failed router. broadcastInterval is the
-// average time between two repeated broadcasts.
+// the uplink, and moving the gateways does not help against a failed router.
 //
 // Each probe has a socket of its own, so that no earlier answer can hide a failure.
-func (p *prober) probe(ctx context.Context, link *net.Interface, routers []netip.Addr, broadcastInterval time.Duration) error {
+func (p *prober) probe(ctx context.Context, link *net.Interface, routers []netip.Addr, pace pace) error {
 	s, err := openSocket(link)
 	if err != nil {
 		return err
@@ -59,7 +54,7 @@ func (p *prober) probe(ctx context.Context, link *net.Interface, routers []netip
 	defer s.Close()
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 
-	router, err := p.askRouters(s, routers, broadcastInterval)
+	router, err := p.askRouters(s, routers, pace)
 	if err != nil && ctx.Err() == nil {
 		return err
 	}
@@ -84,8 +79,8 @@ func (p *prober) record(router *neighbor) {
 //
 // Every gateway on the network has to process a broadcast. Therefore askRouters first asks only the router
 // that answered last, by unicast. The broadcasts find a router whose MAC address is unknown or has changed.
-func (p *prober) askRouters(s socket, routers []netip.Addr, broadcastInterval time.Duration) (*neighbor, error) {
-	broadcast := &schedule{interval: broadcastInterval * time.Duration(len(routers))}
+func (p *prober) askRouters(s socket, routers []netip.Addr, pace pace) (*neighbor, error) {
+	broadcast := &schedule{interval: pace.broadcastInterval * time.Duration(len(routers))}
 	if p.hasGivenUp() {
 		broadcast.interval = checkInterval // which leaves one request for each router
 	}
@@ -101,7 +96,7 @@ func (p *prober) askRouters(s socket, routers []netip.Addr, broadcastInterval ti
 		if router, err := s.waitForAnswer(routers, time.Now().Add(unicastTimeout)); router != nil || err != nil {
 			return router, err
 		}
-		schedules = append(schedules, &schedule{targets: []neighbor{*p.last}, interval: unicastIntervals[p.misses]})
+		schedules = append(schedules, &schedule{targets: []neighbor{*p.last}, interval: pace.unicastIntervals[p.misses]})
 	}
 
 	end := time.Now().Add(broadcastTimeout)

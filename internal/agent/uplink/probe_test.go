@@ -60,7 +60,7 @@ func (f *fakeUplink) waitForAnswer(_ []netip.Addr, deadline time.Time) (*neighbo
 func (f *fakeUplink) runProbes(t *testing.T, p *prober, pace pace, count int) (hasGivenUp bool) {
 	for range count {
 		start := time.Now()
-		router, err := p.askRouters(f, addresses, pace.broadcastInterval)
+		router, err := p.askRouters(f, addresses, pace)
 		require.NoError(t, err)
 		require.Less(t, time.Since(start), checkInterval)
 		p.record(router)
@@ -104,7 +104,7 @@ func TestRepetitionsEndWhenTheUplinkIsDown(t *testing.T) {
 		p := &prober{last: &router4}
 		f := &fakeUplink{}
 		require.True(t, f.runProbes(t, p, hypervisorPace, checksWithoutAnswer))
-		assert.Less(t, f.unicasts, 750)
+		assert.Less(t, f.unicasts, 60)
 		assert.Less(t, f.broadcasts, 20)
 
 		f = &fakeUplink{}

@@ -106,10 +106,11 @@ func (n NetworkChassis) WithoutFailures(chassis string) NetworkChassis {
 	return NetworkChassisOf(n.Network.WithState(state)).WithoutDrain(chassis, DrainHoldDown)
 }
 
-// forGateway returns the network without the drain that does not apply to a gateway. See State.Kept.
+// forGateway returns a copy whose Drains lack the drain that does not apply to a gateway. See State.Kept.
 func (n NetworkChassis) forGateway(gateway *Resource) NetworkChassis {
 	if chassis, isKept := n.Network.State.Kept[gateway.ID().String()]; isKept {
-		return n.WithoutDrain(chassis, DrainUnresponsive)
+		// WithoutDrain would copy the whole state for each gateway.
+		n.Drains = slices.DeleteFunc(slices.Clone(n.Drains), func(d Drain) bool { return d.Chassis == chassis && d.Reason == DrainUnresponsive })
 	}
 	return n
 }

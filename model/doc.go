@@ -23,7 +23,7 @@
 //	AddressGroup     address_group.go
 //	Attachment       attachment.go, attachment_address.go, allowed_address.go, bandwidth.go, plug.go
 //	Expectation      expectation.go
-//	ExternalNetwork  external_network.go, bridge_mapping.go, drain.go
+//	ExternalNetwork  external_network.go, bridge_mapping.go, drain.go, automatic_drain.go
 //	FloatingIP       floating_ip.go
 //	Gateway          gateway.go, gateway_chassis.go, gateway_validation.go, snat.go
 //	LoadBalancer     load_balancer.go, health_check.go, load_balancer_status.go, session_affinity.go

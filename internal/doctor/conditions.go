@@ -15,6 +15,10 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check) {
 		c.skip(noSouthbound)
 		return
 	}
+	if len(d.registered) == 0 {
+		c.Summary = nothingToCheck
+		return
+	}
 	if len(d.agents.Statuses) == 0 {
 		c.skip("only agents know the state of Open vSwitch and its tunnels, and none has answered")
 		return

@@ -9,7 +9,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -245,7 +244,7 @@ func (p *planner) updateNetwork(after model.NetworkChassis) {
 	view := p.reads.View(p.snap.Graph)
 	id := after.Network.ID()
 	before := model.NetworkChassisOf(view.Get(id))
-	if slices.Equal(before.Drains, after.Drains) && maps.Equal(before.Network.State.Kept, after.Network.State.Kept) {
+	if before.Network.State.Marshal() == after.Network.State.Marshal() {
 		return
 	}
 	p.batch.PutRecord(id, before.Network, after.Network)

@@ -32,7 +32,16 @@ func TestRepairRestoresControlPlaneProtection(t *testing.T) {
 	f.NoError(f.tryRepair())
 	f.Equal(goodRow, read())
 
-	f.nbctl(fmt.Sprintf(recordDamage["lost"], recordRow("VPC v")))
-	f.NoError(f.cascade("VPC v"))
-	f.NotContains(fmt.Sprint(f.dump(store.Table)), name)
+}
+
+func TestDeletionOfDamagedVPCRemovesControlPlaneProtection(t *testing.T) {
+	for name, damage := range recordDamage {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.nbctl(fmt.Sprintf(damage, recordRow("VPC v")))
+			f.Repair = true
+			f.NoError(f.cascade("VPC v"))
+			f.NotContains(fmt.Sprint(f.dump(store.Table)), "ovnvpc.v._control")
+		})
+	}
 }

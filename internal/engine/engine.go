@@ -86,6 +86,7 @@ type Southbound interface {
 	probe.Southbound
 	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]ovs.HintedFlow, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
+	ReadGatewayBindings(ctx context.Context) (map[string]ovs.Binding, error)
 	ReadHostnames(ctx context.Context) (map[string]string, error)
 	RunMirror(ctx context.Context, m *ovs.Mirror) error
 	UpdateServiceMonitors(ctx context.Context, updates []ovs.MonitorUpdate) error

@@ -112,7 +112,7 @@ func (s *Snapshot) explainUnreachable(service *model.Service, backend model.Back
 		return fault.Reason
 	case s.findGatewayTunnel(service, backend) == model.PathDown:
 		return fmt.Sprintf("the tunnel between chassis %q and the gateway's chassis %q is down", host, s.locateGateway(service))
-	case service.Gateway == "" && fault.Type == api.ConditionTunnel && s.Agents.IsCutOff(host):
+	case service.Gateway == "" && s.isCauseOfCutOff(host):
 		return fault.Reason
 	}
 	return ""

@@ -8,11 +8,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// SelectDrainCandidates returns the services for which ChooseDrainedBackends could change something. While all tunnels work, there are none.
+// SelectDrainCandidates returns the services for which ChooseDrainedBackends could change something.
+// While all tunnels work there are none, and a dead gateway chassis does not make the backends of all its peers candidates.
 func SelectDrainCandidates(services []*model.Service, monitors []ovs.ServiceMonitor, agents Agents) (candidates []*model.Service) {
+	observed := &Snapshot{Agents: agents}
 	mayBeUnreachable := map[string]bool{} // by logical port
 	for _, m := range monitors {
-		mayBeUnreachable[m.Probe.InterfaceID] = agents.HasFailedTunnel(m.Chassis)
+		mayBeUnreachable[m.Probe.InterfaceID] = len(observed.listBlamedTunnels(m.Chassis)) > 0
 	}
 	isSuspect := func(b model.Backend) bool { return mayBeUnreachable[b.Attachment.InterfaceID] }
 	for _, service := range services {

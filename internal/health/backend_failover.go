@@ -134,8 +134,9 @@ const (
 // findReplaceable has an entry for each probe of the services. Listeners can share a probe, and then the worst of them counts.
 func (f BackendFailover) findReplaceable() map[model.Probe]replacement {
 	online := map[model.Probe]replacement{}
+	observed := &Snapshot{Liveness: f.Liveness, Agents: f.Agents}
 	for _, m := range f.Monitors {
-		if m.Status != ovs.MonitorOnline || f.Agents.IsCutOff(m.Chassis) {
+		if m.Status != ovs.MonitorOnline || observed.isCauseOfCutOff(m.Chassis) {
 			continue
 		}
 		switch f.Liveness.Of(m.Chassis) {

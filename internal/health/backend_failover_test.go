@@ -75,6 +75,9 @@ func TestBackendFailover(t *testing.T) {
 	stopNorthd := func(f *health.BackendFailover) { f.Liveness.Northd.State = health.NorthdBusy }
 	failMostChassis := func(f *health.BackendFailover) { f.Liveness.Progress["dead3"] = ovs.Progress{} }
 	restartServer := func(f *health.BackendFailover) { f.Missed = nil }
+	report := func(reports string) func(*health.BackendFailover) {
+		return func(f *health.BackendFailover) { f.Agents = parseAgents(reports) }
+	}
 	const (
 		unbound      = "a exclude-unbound [offline] suspected=false"
 		unresponsive = "a exclude-unresponsive [offline] suspected=true"
@@ -95,6 +98,8 @@ func TestBackendFailover(t *testing.T) {
 
 		"dead":                          {a: "dead online", b: "alive online", want: unresponsive},
 		"dead before the first probe":   {a: "dead -", b: "alive online", want: unresponsive},
+		"dead, and the only peer":       {a: "dead online", b: "alive online", change: report("alive>dead:down"), want: unresponsive},
+		"the other is cut off":          {a: "dead online", b: "alive online", change: report("alive2>alive:down alive2>alive3:up")},
 		"dead and already offline":      {a: "dead offline", b: "alive online"},
 		"one missed probe":              {a: "missed-once online", b: "alive online"},
 		"progress between the probes":   {a: "slow online", b: "alive online"},

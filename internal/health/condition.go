@@ -64,6 +64,11 @@ func (s *Snapshot) listBlamedTunnels(chassis string) (peers []string) {
 	return peers
 }
 
+// isCauseOfCutOff reports whether a chassis has no working tunnel, and that is not explained by failures of the other ends.
+func (s *Snapshot) isCauseOfCutOff(chassis string) bool {
+	return s.Agents.IsCutOff(chassis) && len(s.listBlamedTunnels(chassis)) > 0
+}
+
 // isolation is how much speaks for a chassis as the cause of its failed tunnels.
 type isolation int
 
@@ -144,12 +149,9 @@ func (a *Agents) addTunnel(chassis string, report api.Condition) {
 	}
 }
 
-// HasFailedTunnel reports whether any tunnel of a chassis is down, whichever end is the cause.
-func (a Agents) HasFailedTunnel(chassis string) bool { return a.hasTunnel(chassis, model.PathDown) }
-
 // IsCutOff reports whether a chassis has a tunnel that is down, and none that is known to be up.
 func (a Agents) IsCutOff(chassis string) bool {
-	return a.HasFailedTunnel(chassis) && !a.hasTunnel(chassis, model.PathUp)
+	return a.hasTunnel(chassis, model.PathDown) && !a.hasTunnel(chassis, model.PathUp)
 }
 
 func (a Agents) hasTunnel(chassis string, state model.PathState) bool {

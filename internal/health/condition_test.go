@@ -129,3 +129,11 @@ func TestBackendIsDrainedOnlyWhileAnotherCanServe(t *testing.T) {
 		require.Equal(t, c.want, strings.Join(s.ChooseDrainedBackends(service), " "), c.name)
 	}
 }
+
+func TestDeadGatewayChassisMakesNoDrainCandidates(t *testing.T) {
+	backend := model.Backend{Attachment: &model.AttachmentSpec{InterfaceID: "v/a"}}
+	services := []*model.Service{{Resource: &model.Resource{}, Gateway: "g", Backends: []model.Backend{backend}}}
+	monitors := []ovs.ServiceMonitor{{Probe: model.Probe{InterfaceID: "v/a"}, Chassis: "host"}}
+	require.Empty(t, health.SelectDrainCandidates(services, monitors, parseAgents("host>gw1:down host>gw2:up gw2>gw1:down")))
+	require.Len(t, health.SelectDrainCandidates(services, monitors, parseAgents("gw1>host:down gw1>gw2:up")), 1)
+}

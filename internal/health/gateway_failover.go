@@ -12,22 +12,13 @@ import (
 
 // GatewayFailover decides which chassis the gateways of an external network avoid. See docs/design/failover.md.
 type GatewayFailover struct {
-	// Snapshot needs Liveness if an uplink is down or the network has an automatic drain, and the Bindings of ListPorts.
+	// Snapshot needs Liveness if an uplink is down or the network has an automatic drain, and the Bindings of the Gateways.
 	*Snapshot
 	Network model.NetworkChassis
 	// Gateways are those of the network. They are required while a chassis is drained as unresponsive.
 	// Without them, no such drain starts.
 	Gateways []*model.Resource
 	Now      time.Time
-}
-
-// ListPorts returns the ports with which chassis claim the Gateways, by VPC.
-func (f GatewayFailover) ListPorts() map[string][]string {
-	ports := map[string][]string{}
-	for _, gateway := range f.Gateways {
-		ports[gateway.Scope()] = append(ports[gateway.Scope()], translate.BindingName(gateway))
-	}
-	return ports
 }
 
 // Decide returns the automatic drains that the network should have.

@@ -104,6 +104,20 @@ func (s Southbound) ReadBindings(ctx context.Context, portsByVPC map[string][]st
 	if err != nil {
 		return nil, err
 	}
+	return s.resolveBindings(ctx, rows)
+}
+
+// ReadGatewayBindings returns the bindings with which chassis claim gateways, by logical port. It transfers no other bindings.
+func (s Southbound) ReadGatewayBindings(ctx context.Context) (map[string]Binding, error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &bindingRow{}, Where: map[string]any{"type": "chassisredirect"}})
+	if err != nil {
+		return nil, err
+	}
+	return s.resolveBindings(ctx, nbdb.All[*bindingRow](state))
+}
+
+// resolveBindings reads the names of the chassis to which rows refer.
+func (s Southbound) resolveBindings(ctx context.Context, rows []*bindingRow) (map[string]Binding, error) {
 	chassis, err := s.readChassisOf(ctx, rows)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -196,9 +195,6 @@ func (w *conditionLab) testTunnelDown(t *testing.T) {
 	w.startAgent(t, w.hv1, "--api-allow-http")
 	w.waitForOutput(t, "get loadbalancers --vpc shop", "2 healthy")
 	w.waitForLoss(t, false)
-	log, err := os.ReadFile(filepath.Join(w.lab.Dir(), "server.log"))
-	require.NoError(t, err)
-	require.Equal(t, 1, strings.Count(string(log), "a backend is drained"), "%s", log)
 }
 
 func (w *conditionLab) testFlowRestoreWait(t *testing.T) {

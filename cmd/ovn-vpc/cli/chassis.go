@@ -36,7 +36,10 @@ UPLINKS has the state of each external network on the chassis:
 
 DRAINED tells why gateways avoid the chassis: maintenance after "ovn-vpc drain".
 A server sets uplink-down for a failed uplink, unresponsive for a chassis that does
-not claim its gateways, and hold-down after repeated failures.`
+not claim its gateways, and hold-down after repeated failures.
+
+CONDITIONS is ok, or lists the checks of the agents that are not up, such as
+tunnel:down. It is - if no agent can be asked; see --agent-ca-cert.`
 
 const chassisExample = `  # List all chassis
   ovn-vpc get chassis

@@ -62,8 +62,8 @@ type Loop struct {
 	wake    chan struct{}
 	metrics metrics
 	pending pendingUplinks
-	// unusedAgents is nil unless the agents have been asked since the last round.
-	unusedAgents atomic.Pointer[health.Agents]
+	// evidence is nil unless the agents have been asked since the last round.
+	evidence atomic.Pointer[tunnelEvidence]
 
 	mu     sync.Mutex
 	missed health.MissedProbes
@@ -141,8 +141,8 @@ func sleep(ctx context.Context, d time.Duration) {
 func (l *Loop) runRound(ctx context.Context) {
 	l.runStep(ctx, stepUplinks, l.reactToUplinks)
 	l.runStep(ctx, stepBackends, l.reactToBackends)
-	if agents := l.unusedAgents.Swap(nil); agents != nil {
-		l.runStep(ctx, stepTunnels, func(ctx context.Context, state *ovs.MirrorState) error { return l.reactToTunnels(ctx, state, *agents) })
+	if evidence := l.evidence.Swap(nil); evidence != nil {
+		l.runStep(ctx, stepTunnels, func(ctx context.Context, state *ovs.MirrorState) error { return l.reactToTunnels(ctx, state, evidence) })
 	}
 }
 

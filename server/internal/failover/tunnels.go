@@ -19,33 +19,45 @@ const (
 	agentIntervalPerChassis = 10 * time.Millisecond
 )
 
-// askAgents replaces the engine's LatestAgents, and returns the time until that is due again. It runs
-// beside the rounds, so that a silent agent delays no reaction.
+// maxDrainWrites limits the load balancers that one round changes, so that it does not delay the next. The others follow with the next answers.
+const maxDrainWrites = 100
+
+// tunnelEvidence is the input of one call of reactToTunnels.
+type tunnelEvidence struct {
+	// services were read before the agents were asked. A write that rests on older answers than
+	// those of another server thus finds that the load balancer has changed, and is dropped.
+	services []*model.Service
+	agents   health.Agents
+}
+
+// askAgents replaces the engine's LatestAgents and the loop's evidence. It runs in a loop of
+// its own, so that a silent agent delays no reaction. It returns the time until its next call.
 func (l *Loop) askAgents(ctx context.Context) (pause time.Duration) {
-	var agents health.Agents // old answers are no evidence, even after a panic
-	defer func() { l.opts.Engine.LatestAgents.Store(agents) }()
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	var evidence tunnelEvidence
+	defer func() { l.opts.Engine.LatestAgents.Store(evidence.agents) }() // old answers are no evidence, even after a panic
+	l.evidence.Store(nil)
+	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	state, err := l.mirror.Read(ctx)
+	state, err := l.mirror.Read(limited)
 	if err != nil {
 		return minPause // the rounds report the error
 	}
-	agents = l.opts.Engine.Prober().AskAgents(ctx, state.Configs)
-	l.unusedAgents.Store(&agents)
-	if len(agents.Statuses) > 0 {
+	if l.opts.Ready() == nil {
+		evidence.services, err = l.opts.Engine.ListCheckedServices(limited)
+	}
+	evidence.agents = l.opts.Engine.Prober().AskAgents(limited, state.Configs)
+	if err != nil || len(evidence.services) == 0 {
+		l.recordResult(ctx, stepTunnels, err)
+	} else {
+		l.evidence.Store(&evidence)
 		l.requestRound()
 	}
 	return agentInterval + time.Duration(len(state.Configs))*agentIntervalPerChassis
 }
 
-// reactToTunnels drains the backends that their gateway cannot reach, and ends such drains. It uses the answers
-// of the agents only once. With older answers, it could undo the write of a better informed server.
-func (l *Loop) reactToTunnels(ctx context.Context, state *ovs.MirrorState, agents health.Agents) error {
-	services, err := l.opts.Engine.ListCheckedServices(ctx)
-	if err != nil {
-		return err
-	}
-	services = health.SelectDrainCandidates(services, state.Monitors, agents)
+// reactToTunnels drains the backends that their gateway cannot reach, and ends such drains.
+func (l *Loop) reactToTunnels(ctx context.Context, state *ovs.MirrorState, evidence *tunnelEvidence) error {
+	services := health.SelectDrainCandidates(evidence.services, state.Monitors, evidence.agents)
 	if len(services) == 0 {
 		return nil
 	}
@@ -53,10 +65,16 @@ func (l *Loop) reactToTunnels(ctx context.Context, state *ovs.MirrorState, agent
 	if err != nil {
 		return err
 	}
-	snapshot.Agents = agents
+	snapshot.Agents = evidence.agents
 	var errs []error
+	writes := 0
 	for _, service := range services {
-		if err := l.storeDrainedBackends(ctx, service, snapshot.ChooseDrainedBackends(service)); err != nil {
+		drained := snapshot.ChooseDrainedBackends(service)
+		if slices.Equal(drained, service.Resource.State.DrainedBackends) || writes == maxDrainWrites {
+			continue
+		}
+		writes++
+		if err := l.storeDrainedBackends(ctx, service, drained); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", service.Resource.ID(), err))
 		}
 	}
@@ -64,10 +82,6 @@ func (l *Loop) reactToTunnels(ctx context.Context, state *ovs.MirrorState, agent
 }
 
 func (l *Loop) storeDrainedBackends(ctx context.Context, service *model.Service, drained []string) error {
-	present := service.Resource.State.DrainedBackends
-	if slices.Equal(drained, present) {
-		return nil
-	}
 	result, err := l.opts.Engine.SetDrainedBackends(ctx, drain.BackendDecision{LoadBalancer: service.Resource, Drained: drained})
 	if err != nil || !result.Changed() { // another server may have been faster
 		return err

@@ -63,7 +63,8 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error
 	for _, network := range networks {
 		decider, err := l.readNetwork(ctx, state, network, readLiveness)
 		if err != nil {
-			return err
+			errs = append(errs, fmt.Errorf("external network %q: %w", network.Name(), err))
+			continue
 		}
 		drains := decider.Decide()
 		if drains.Equal(network.AutomaticDrains()) {
@@ -102,7 +103,7 @@ func (l *Loop) readNetwork(ctx context.Context, state *ovs.MirrorState, network 
 	if f.Gateways, err = l.opts.Engine.ListGateways(ctx, network); err != nil {
 		return f, err
 	}
-	f.Bindings, err = l.opts.Engine.SB.ReadBindings(ctx, f.ListPorts())
+	f.Bindings, err = l.opts.Engine.SB.ReadGatewayBindings(ctx)
 	return f, err
 }
 

@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"sync/atomic"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
@@ -11,6 +13,8 @@ import (
 type agentCollector struct {
 	Options
 	answering, failing *prometheus.Desc
+	// liveness is the result of the last probe, or nil. The tunnels of an unresponsive chassis are no fault of their own.
+	liveness atomic.Pointer[health.Liveness]
 }
 
 func newAgentCollector(o Options) *agentCollector {
@@ -34,7 +38,7 @@ func (c *agentCollector) Collect(ch chan<- prometheus.Metric) {
 	if c.Hub.Ready() != nil || c.Engine.LatestAgents == nil {
 		return
 	}
-	snapshot := &health.Snapshot{Agents: c.Engine.LatestAgents.Load()}
+	snapshot := &health.Snapshot{Liveness: c.liveness.Load(), Agents: c.Engine.LatestAgents.Load()}
 	for chassis := range snapshot.Agents.Statuses {
 		ch <- prometheus.MustNewConstMetric(c.answering, prometheus.GaugeValue, 1, chassis)
 	}

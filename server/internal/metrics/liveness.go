@@ -31,6 +31,7 @@ func newLivenessGauges() livenessGauges {
 
 // Probed records the result of the periodic probe.
 func (r *Recorder) Probed(report probe.LivenessReport) {
+	r.agents.liveness.Store(report.Liveness)
 	gauges := r.liveness
 	for _, state := range []health.NorthdState{health.NorthdResponsive, health.NorthdBusy, health.NorthdFailed, health.NorthdUnknown} {
 		gauges.northdState.WithLabelValues(string(state)).Set(float64(oneIf(state == report.Northd.State)))

@@ -47,12 +47,14 @@ type Recorder struct {
 	commitDuration  prometheus.Histogram
 	propagation     *prometheus.HistogramVec
 	liveness        livenessGauges
+	agents          *agentCollector
 }
 
 // Register adds the server, Go runtime and process metrics to a registry. It fails if they are
 // already registered.
 func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	r := newRecorder()
+	r.agents = newAgentCollector(o)
 	for _, result := range []engine.CommitResult{engine.CommitSucceeded, engine.CommitConflict, engine.CommitUnknown, engine.CommitFailed} {
 		r.transactions.WithLabelValues(string(result)) // export zero before the first transaction
 	}
@@ -65,7 +67,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	for _, c := range []prometheus.Collector{
 		r.requests, r.requestDuration, r.inFlight, r.batchSize, r.batchDuration, r.plans, r.replans, r.conflicts,
 		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers,
-		guardedCollector{newCapacityCollector(o), o}, guardedCollector{newHealthCollector(o), o}, guardedCollector{newAgentCollector(o), o},
+		guardedCollector{newCapacityCollector(o), o}, guardedCollector{newHealthCollector(o), o}, guardedCollector{r.agents, o},
 		r.liveness.northdState, r.liveness.northdBehind, r.liveness.chassis, r.liveness.probeInterval,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {

@@ -9,10 +9,10 @@ const (
 	AttachmentPlugged      AttachmentState = "plugged"      // OVN binds the agent's tap whether or not a VM has opened it
 	AttachmentMigrating    AttachmentState = "migrating"    // the source or the destination has bound the port
 	AttachmentDegraded     AttachmentState = "degraded"     // a fault of the chassis loses some of the guest's traffic
-	AttachmentDown         AttachmentState = "down"         // no chassis has bound the port, the port is missing, or the chassis forwards nothing
+	AttachmentDown         AttachmentState = "down"         // the port is unbound or missing, or its chassis forwards nothing
 	AttachmentUnresponsive AttachmentState = "unresponsive" // the chassis does not apply changes
 	AttachmentDisabled     AttachmentState = "disabled"     // spec.enabled is false
-	AttachmentUnknown      AttachmentState = "unknown"      // ovn-northd has not processed the port yet, or the liveness of its chassis is unknown
+	AttachmentUnknown      AttachmentState = "unknown"      // ovn-northd has not processed the port yet, or its chassis is unverified
 )
 
 // FaultExtent is how much traffic a chassis loses, according to the agents.

@@ -147,7 +147,8 @@ func (v *Validator) checkQuotas(name string) {
 	}
 	v.checkQuota(offering, quota{logRateField, cmp.Or(v.logRateCause(name), joining),
 		func() int { return LoggingOf(v.view, vpc).rate() },
-		vpc.ID().String() + " would log up to %d packets per second" + fmt.Sprintf(" (denied packets count as %d, and allowed ones as another %[1]d)", LogRate)})
+		vpc.ID().String() + " would log up to %d packets per second" +
+			fmt.Sprintf(" (denied packets count as %d, and allowed ones as another %[1]d)", LogRate)})
 	v.checkQuota(offering, quota{aclRulesField, cmp.Or(v.ruleUsageCause(name, KindACL), joining),
 		func() int { return aclRuleUsage(v.view, name) },
 		vpc.ID().String() + " would have %d ACL rules (counting prefixes and long port lists)"})

@@ -52,8 +52,9 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(withoutUpstream)) {
 		names := withoutUpstream[chassis]
+		detail := d.agents.Find(chassis, api.ConditionDNSUpstream, names[0]).Message
 		c.addFinding(api.ConditionDNSUpstream.Fix(), "%s, so its guests in VPC %s cannot resolve public names (%s)",
-			snapshot.ExplainUpstreamFailure(chassis, names[0]), diag.Abbreviate(names), d.agents.Find(chassis, api.ConditionDNSUpstream, names[0]).Message)
+			snapshot.ExplainUpstreamFailure(chassis, names[0]), diag.Abbreviate(names), detail)
 	}
 	if len(c.Findings) == 0 {
 		c.Summary = "each chassis that needs an agent has announced one; this does not show that its resolvers run"

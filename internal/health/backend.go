@@ -41,7 +41,8 @@ type Backend struct {
 
 // HasFailed reports whether the backend cannot serve on some or all target ports.
 func (b Backend) HasFailed() bool {
-	return slices.Contains([]BackendCause{BackendDisabled, BackendUnbound, BackendUnresponsive, BackendUnreachable, BackendProbesFail}, b.Cause)
+	failures := []BackendCause{BackendDisabled, BackendUnbound, BackendUnresponsive, BackendUnreachable, BackendProbesFail}
+	return slices.Contains(failures, b.Cause)
 }
 
 // Backend returns the state of one of the backends of a service.

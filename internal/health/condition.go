@@ -33,7 +33,8 @@ func (s *Snapshot) ListFaults(chassis string) (faults []Fault) {
 	case len(peers) == 1:
 		add(s.Agents.tunnels[chassis][peers[0]], model.FaultPartial, "the tunnel between chassis %q and %q is down", chassis, peers[0])
 	case len(peers) > 1:
-		add(s.Agents.tunnels[chassis][peers[0]], model.FaultPartial, "the tunnels between chassis %q and %s are down", chassis, diag.Abbreviate(peers))
+		add(s.Agents.tunnels[chassis][peers[0]], model.FaultPartial,
+			"the tunnels between chassis %q and %s are down", chassis, diag.Abbreviate(peers))
 	}
 	if c := s.Agents.Find(chassis, api.ConditionConntrack, ""); c.State == model.PathDown {
 		add(c, model.FaultPartial, "the connection tracking table of chassis %q is nearly full, so new connections may fail", chassis)

@@ -88,14 +88,12 @@ func (w *uplinkLab) restartPrimary(t *testing.T) {
 // testHostReturnsWithoutController crashes the primary chassis, and starts only its Open vSwitch again.
 // That answers BFD, so the standby gives the gateway back, and no chassis claims it.
 func (w *uplinkLab) testHostReturnsWithoutController(t *testing.T) {
-	version, err := w.lab.Sandbox().NBCtl(t.Context(), "--version")
-	require.NoError(t, err)
-	if strings.Contains(version, "26.03") {
-		t.Skip("on OVN 26.03.1, the standby keeps the gateway")
-	}
 	require.NoError(t, w.server.Stop())
 	require.NoError(t, w.primary.Kill(t.Context(), "controller", "vswitchd"))
 	w.waitForGateway(t, w.standby)
+	// OVN 26.03.1 sets this key, which delays BFD and so hides the failure.
+	_, err := w.primary.Vsctl(t.Context(), "--no-wait", "remove", "Open_vSwitch", ".", "other_config", "flow-restore-wait")
+	require.NoError(t, err)
 	require.NoError(t, w.primary.Start(t.Context(), "vswitchd"))
 
 	w.waitForFindings(t, "gateways", unclaimedFinding)

@@ -98,7 +98,8 @@ func (d Datapath) checkConntrack(ctx context.Context, datapathType string) api.C
 	case err != nil:
 		return api.Condition{Type: api.ConditionConntrack, State: model.PathUnknown, Message: "cannot count the connections: " + err.Error()}
 	case limit > 0 && 100*used >= fullPercent*limit: // 0 is no limit
-		return api.Condition{Type: api.ConditionConntrack, State: model.PathDown, Message: fmt.Sprintf("%d of %d entries are in use", used, limit)}
+		usage := fmt.Sprintf("%d of %d entries are in use", used, limit)
+		return api.Condition{Type: api.ConditionConntrack, State: model.PathDown, Message: usage}
 	}
 	return api.Condition{Type: api.ConditionConntrack, State: model.PathUp}
 }

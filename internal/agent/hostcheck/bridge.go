@@ -58,7 +58,8 @@ func (h *host) checkDatapath(c *check) {
 			total++
 			if condition.State == model.PathUp {
 				up++
-			} else if condition.State == model.PathDown {
+			}
+			if condition.State == model.PathDown {
 				c.addWarning(condition.Type.Fix(), "the tunnel to chassis %q is down: %s", condition.Subject, condition.Message)
 			}
 		case condition.State == model.PathDown:
@@ -74,7 +75,9 @@ func (h *host) checkDatapath(c *check) {
 
 // isForwardingDown reports whether the datapath explains any failure of an uplink.
 func (h *host) isForwardingDown() bool {
-	return slices.ContainsFunc(h.conditions, func(c api.Condition) bool { return c.Type == api.ConditionForwarding && c.State == model.PathDown })
+	return slices.ContainsFunc(h.conditions, func(c api.Condition) bool {
+		return c.Type == api.ConditionForwarding && c.State == model.PathDown
+	})
 }
 
 func (h *host) checkUplinks(ctx context.Context, c *check) {

@@ -33,8 +33,8 @@ func registerMetrics(registry prometheus.Registerer, mirror *ovs.Mirror) (metric
 		return prometheus.GaugeOpts{Name: prefix + name, Help: help}
 	}
 	m := metrics{
-		uplinkActions:  newCounter("uplink_actions_total", "Number of chassis that this server has drained or undrained on an external network.", "action"),
-		backendActions: newCounter("backend_actions_total", "Number of backends that this server has drained or undrained, and of health checks whose status it has updated.", "action"),
+		uplinkActions:  newCounter("uplink_actions_total", "Number of chassis that this server has drained or undrained.", "action"),
+		backendActions: newCounter("backend_actions_total", "Number of backends and health checks that this server has updated.", "action"),
 		errors:         newCounter("errors_total", "Number of failed attempts to monitor the southbound database or to react.", "step"),
 		failing:        prometheus.NewGaugeVec(newGaugeOpts("failing", "Whether the last attempt failed (1) or not (0)."), []string{"step"}),
 	}

@@ -19,7 +19,8 @@ const (
 	agentIntervalPerChassis = 10 * time.Millisecond
 )
 
-// maxDrainWrites limits the load balancers that one round changes, so that it does not delay the next. The others follow with the next answers.
+// maxDrainWrites limits the load balancers that one round changes, so that it does not delay the next.
+// The others follow with the next answers.
 const maxDrainWrites = 100
 
 // tunnelEvidence is the input of one call of reactToTunnels.

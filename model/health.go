@@ -49,6 +49,7 @@ const (
 const (
 	UplinkUnregistered UplinkCause = "unregistered" // OVN has no such chassis
 	UplinkUnresponsive UplinkCause = "unresponsive" // the chassis does not apply changes
+	UplinkHostFault    UplinkCause = "host-fault"   // the chassis forwards nothing, or has no working tunnel
 	UplinkUnverified   UplinkCause = "unverified"   // the liveness of the chassis is unknown
 	UplinkUnchecked    UplinkCause = "unchecked"    // no agent checks the uplink, which is normal
 )
@@ -58,7 +59,7 @@ type UplinkStatus struct {
 	Network string        `json:"network" doc:"Name of the external network."`
 	Chassis string        `json:"chassis" doc:"Name of the chassis."`
 	State   PathState     `json:"state" doc:"up if the agent's checks succeed, down if they fail or the bridge mapping is missing, otherwise unknown."`
-	Cause   UplinkCause   `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,unregistered,unresponsive,unverified,unchecked" doc:"Why the uplink is not up, as a keyword."`
+	Cause   UplinkCause   `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,unregistered,unresponsive,host-fault,unverified,unchecked" doc:"Why the uplink is not up, as a keyword."`
 	Reason  string        `json:"reason,omitempty" doc:"Why the uplink is not up."`
 	Drained []DrainReason `json:"drained,omitempty" doc:"Why the network's gateways avoid the chassis: any of maintenance, uplink-down, unresponsive and hold-down."`
 }

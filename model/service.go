@@ -59,6 +59,15 @@ func (s *Service) ActiveBackends() []Backend {
 	return s.EnabledBackends()
 }
 
+// DrainedBackends returns the enabled backends that are not active.
+func (s *Service) DrainedBackends() []Backend {
+	drained := slices.DeleteFunc(s.EnabledBackends(), func(b Backend) bool { return !b.IsDrained })
+	if len(drained) == len(s.EnabledBackends()) {
+		return nil
+	}
+	return drained
+}
+
 // ServiceOf returns the service of a valid LoadBalancer or PortForward, and nil for any other
 // resource. It omits backends that the view lacks.
 func ServiceOf(v View, r *Resource) *Service {

@@ -50,7 +50,12 @@ func (b *builder) addService() {
 			switches = append(switches, SwitchUUID(b.owner, vpc, tier.Metadata.Name))
 		}
 	}
-	for _, uuid := range b.addLoadBalancers(s, hairpinSource) {
+	if drained := s.DrainedBackends(); len(drained) > 0 {
+		// No switch or router has these rows. They keep the health checks running, so that
+		// a backend does not lose its status, and return as healthy without a probe.
+		b.addLoadBalancers(s, backendPool{keyPrefix: "drained/", backends: drained}, hairpinSource)
+	}
+	for _, uuid := range b.addLoadBalancers(s, backendPool{backends: s.ActiveBackends()}, hairpinSource) {
 		for _, router := range routers {
 			b.addEdge(nbdb.LogicalRouterTable, router, "load_balancer", uuid)
 		}
@@ -68,31 +73,37 @@ func (b *builder) addService() {
 	}
 }
 
+// backendPool is the part of a service's backends that share Load_Balancer rows.
+type backendPool struct {
+	keyPrefix string // distinguishes the rows from those of another pool
+	backends  []model.Backend
+}
+
 // addLoadBalancers adds one row for each protocol, and returns their UUIDs.
-func (b *builder) addLoadBalancers(s *model.Service, hairpinSource netip.Addr) (uuids []string) {
+func (b *builder) addLoadBalancers(s *model.Service, pool backendPool, hairpinSource netip.Addr) (uuids []string) {
 	rows := map[model.Protocol]*nbdb.LoadBalancer{}
 	for _, listener := range s.Listeners {
 		row := rows[listener.Protocol]
 		if row == nil {
-			row = b.newLoadBalancer(s, listener.Protocol, hairpinSource)
+			row = b.newLoadBalancer(s, pool, listener.Protocol, hairpinSource)
 			b.addRow(row)
 			rows[listener.Protocol] = row
 			uuids = append(uuids, row.UUID)
 		}
 		var targets []string
-		for _, backend := range s.ActiveBackends() {
+		for _, backend := range pool.backends {
 			targets = append(targets, formatEndpoint(backend.Address, listener.TargetPort))
 		}
 		row.Vips[formatEndpoint(s.Address, listener.Port)] = strings.Join(targets, ",")
 		if s.HealthCheck != nil {
-			b.addHealthCheck(s, listener, row.UUID)
+			b.addHealthCheck(s, pool, listener, row.UUID)
 		}
 	}
 	return uuids
 }
 
-func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hairpinSource netip.Addr) *nbdb.LoadBalancer {
-	key := b.rowKey(string(protocol))
+func (b *builder) newLoadBalancer(s *model.Service, pool backendPool, protocol model.Protocol, hairpinSource netip.Addr) *nbdb.LoadBalancer {
+	key := b.rowKey(pool.keyPrefix + string(protocol))
 	if s.Address.Is6() {
 		// A change of the family must replace the row. ovn-northd 26.03 takes an IPv6
 		// hairpin_snat_ip for a missing one; see below.
@@ -116,7 +127,7 @@ func (b *builder) newLoadBalancer(s *model.Service, protocol model.Protocol, hai
 	if s.EndsConnections(protocol) {
 		row.Options[optionCTFlush] = "true"
 	}
-	for _, backend := range s.ActiveBackends() {
+	for _, backend := range pool.backends {
 		if source := s.HealthCheck.Source(backend.Attachment.Tier); source.IsValid() {
 			row.IPPortMappings[formatHost(backend.Address)] = backend.Attachment.InterfaceID + ":" + formatHost(source)
 		}
@@ -139,8 +150,8 @@ func LacksFlush(stored, translated nbdb.Fragment) bool {
 	})
 }
 
-func (b *builder) addHealthCheck(s *model.Service, listener model.Listener, loadBalancer string) {
-	key := b.rowKey(fmt.Sprintf("%s/health-check/%d", listener.Protocol, listener.Port))
+func (b *builder) addHealthCheck(s *model.Service, pool backendPool, listener model.Listener, loadBalancer string) {
+	key := b.rowKey(fmt.Sprintf("%s%s/health-check/%d", pool.keyPrefix, listener.Protocol, listener.Port))
 	row := &nbdb.LoadBalancerHealthCheck{
 		UUID: b.rowUUID(nbdb.LoadBalancerHealthCheckTable, key),
 		Vip:  formatEndpoint(s.Address, listener.Port),

@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// conditionInterval is the time between two reads of the datapath's conditions, and the limit for each.
+// conditionInterval is the time between two reads of the datapath's conditions.
 const conditionInterval = 2 * time.Second
 
 // watchConditions keeps the conditions of the datapath current. It returns when ctx is canceled or the database fails.
@@ -19,9 +19,7 @@ func (a *Agent) watchConditions(ctx context.Context, bridge string) error {
 	datapath := condition.Datapath{DB: ovs.OpenVSwitch{Client: a.ovs}, Remote: a.opts.OVS, Bridge: bridge}
 	var damper condition.Damper
 	for {
-		limited, cancel := context.WithTimeout(ctx, conditionInterval)
-		read, err := datapath.Read(limited)
-		cancel()
+		read, err := datapath.Read(ctx)
 		if err != nil {
 			return err
 		}

@@ -28,9 +28,13 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check) {
 	for _, conditionType := range api.ConditionTypes() {
 		counts[conditionType] = map[model.PathState]int{}
 	}
+	isReported := map[string]bool{} // by reason, because both ends of a tunnel can have its fault
 	for _, chassis := range d.chassis {
 		for _, fault := range snapshot.ListFaults(chassis.Name) {
-			c.addFinding(fault.Type.Fix(), "%s (%s)", fault.Reason, fault.Detail)
+			if !isReported[fault.Reason] {
+				c.addFinding(fault.Type.Fix(), "%s (%s)", fault.Reason, fault.Detail)
+			}
+			isReported[fault.Reason] = true
 		}
 		for _, condition := range d.agents.ListConditions(chassis.Name) {
 			counts[condition.Type][condition.State]++

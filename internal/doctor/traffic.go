@@ -77,9 +77,6 @@ func reportUnmappedIPs(c *check, network *health.NetworkSurvey, uplink *health.U
 func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
 	problem := fmt.Sprintf("%s: %s", network.Network.ID(), uplink.Reason)
 	fix := "check the host's NIC and cable, the switch port and its VLAN, and the upstream router"
-	if uplink.IsHostAtFault {
-		fix = "repair Open vSwitch as the check datapaths suggests"
-	}
 	if len(uplink.Gateways) == 0 {
 		problem += "; no gateway is active there"
 	} else {
@@ -196,7 +193,7 @@ func checkBackends(survey *health.Survey, c *check) {
 			c.addWarning(fix, "%s sends connections to backends that cannot serve: %s", balancer.ID, diag.Abbreviate(problems))
 		}
 		if len(drained) > 0 {
-			c.addWarning("repair the tunnel; a server that can ask the agent of the gateway chassis then ends the drain",
+			c.addWarning("repair their hosts or tunnels; a server that can ask the agents then ends the drain",
 				"%s has drained backends: %s", balancer.ID, diag.Abbreviate(drained))
 		}
 	}

@@ -1,6 +1,7 @@
 package drain
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -37,15 +38,20 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 		return result, nil
 	}
 	after := before.WithState(model.State{DrainedBackends: d.Drained})
-	translated, err := translate.New(snap.Owner(), view).Fragment(after)
+	translator := translate.New(snap.Owner(), view)
+	old, oldErr := translator.Fragment(before)
+	want, wantErr := translator.Fragment(after)
 	if snap.Incomplete() { // store.Read calls again
 		return result, nil
 	}
+	if err := cmp.Or(oldErr, wantErr); err != nil {
+		return nil, err
+	}
+	t, err := updateLoadBalancers(ctx, db, selectLoadBalancers(old), selectLoadBalancers(want))
 	if err != nil {
 		return nil, err
 	}
-	t, err := updateLoadBalancers(ctx, db, translated)
-	if err != nil {
+	if result.Global, err = store.ReadGlobal(ctx, db); err != nil { // the engine needs it to insert or delete a load balancer
 		return nil, err
 	}
 	p.batch.PutRecord(id, before, after)
@@ -58,24 +64,34 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	return result, nil
 }
 
-// updateLoadBalancers returns the transaction that updates the Load_Balancer rows of a translation. It leaves missing rows to a repair.
-func updateLoadBalancers(ctx context.Context, db nbdb.Database, translated nbdb.Fragment) (txn.Transaction, error) {
-	var queries []nbdb.Query
-	for _, row := range translated.Rows {
-		if row.Table() == nbdb.LoadBalancerTable {
-			queries = append(queries, nbdb.Query{Table: row.Table(), UUID: row.ID()})
+// selectLoadBalancers returns the Load_Balancer rows of a translation, with their health checks. No other rows depend on a drain.
+func selectLoadBalancers(f nbdb.Fragment) (selected nbdb.Fragment) {
+	for _, row := range f.Rows {
+		if row.Table() == nbdb.LoadBalancerTable || row.Table() == nbdb.LoadBalancerHealthCheckTable {
+			selected.Rows = append(selected.Rows, row)
 		}
+	}
+	for _, edge := range f.Edges {
+		if edge.Table == nbdb.LoadBalancerTable {
+			selected.Edges = append(selected.Edges, edge)
+		}
+	}
+	return selected
+}
+
+// updateLoadBalancers returns the transaction that turns the stored rows of one translation into another.
+func updateLoadBalancers(ctx context.Context, db nbdb.Database, old, want nbdb.Fragment) (txn.Transaction, error) {
+	var queries []nbdb.Query
+	for _, row := range slices.Concat(old.Rows, want.Rows) {
+		queries = append(queries, nbdb.Query{Table: row.Table(), UUID: row.ID()})
 	}
 	existing, err := nbdb.Read(ctx, db, queries...)
 	if err != nil {
 		return txn.Transaction{}, err
 	}
-	var have, want nbdb.Fragment
-	for _, row := range translated.Rows {
-		if stored := existing.Get(row.Table(), row.ID()); stored != nil {
-			have.Rows = append(have.Rows, stored)
-			want.Rows = append(want.Rows, row)
-		}
+	have := nbdb.Fragment{
+		Rows:  slices.Concat(existing.Rows(nbdb.LoadBalancerTable), existing.Rows(nbdb.LoadBalancerHealthCheckTable)),
+		Edges: old.Edges,
 	}
 	return nbdb.Diff(have, want, translate.Managed()), nil
 }

@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,7 +25,9 @@ func TestDrainedBackendLeavesOnlyTheRows(t *testing.T) {
 	}
 	requireTargets := func(t *testing.T, f *fixture, want string) {
 		t.Helper()
-		require.Equal(t, want, f.rows(nbdb.LoadBalancerTable)[0].(*nbdb.LoadBalancer).Vips["203.0.113.13:80"])
+		targets := strings.Trim(f.nbctl("get", "Load_Balancer", strings.TrimSpace(f.nbctl("--bare", "--columns=load_balancer", "find",
+			"Logical_Router", "name=shop")), `vips:"203.0.113.13:80"`), "\"\n")
+		require.Equal(t, want, targets)
 		f.requireConsistent()
 	}
 	const (
@@ -39,6 +42,7 @@ func TestDrainedBackendLeavesOnlyTheRows(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, store(t, f, decide(f, "a")))
 		requireTargets(t, f, onlyB)
+		require.Len(t, f.rows(nbdb.LoadBalancerHealthCheckTable), 2, "the drained backend keeps its health check")
 		require.False(t, f.apply(specs).Changed())
 		after, err := f.History(f.ctx, "shop")
 		require.NoError(t, err)

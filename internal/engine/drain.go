@@ -41,7 +41,7 @@ func (e *Engine) readUplinksOnce(ctx context.Context) drain.ReadHealth {
 	var observed *health.Snapshot
 	return func(networks []model.NetworkChassis) *health.Snapshot {
 		if observed == nil {
-			observed = e.Prober().ReadOptionalHealth(ctx, health.NewUplinkQuery(networks))
+			observed = e.ReadOptionalHealth(ctx, health.NewUplinkQuery(networks))
 		}
 		return observed
 	}

@@ -27,7 +27,7 @@ func (e *Engine) ReadRows(ctx context.Context, vpc string, networks []model.ID) 
 	return rows, err
 }
 
-// ReadOptionalHealth implements analysis.Source.
+// ReadOptionalHealth implements analysis.Source. Unlike the method of the Prober, it adds the conditions that the agents report.
 func (e *Engine) ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot {
 	observed := e.Prober().ReadOptionalHealth(ctx, q)
 	if !e.SkipAgents {

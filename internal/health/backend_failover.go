@@ -149,10 +149,10 @@ func (f BackendFailover) findReplaceable() map[model.Probe]replacement {
 	replaceable := map[model.Probe]replacement{}
 	for _, probes := range listProbesByListener(f.Services) {
 		best := noReplacement
-		for _, probe := range probes {
+		for _, probe := range probes.active {
 			best = max(best, online[probe])
 		}
-		for _, probe := range probes {
+		for _, probe := range slices.Concat(probes.active, probes.drained) {
 			if previous, isShared := replaceable[probe]; !isShared || best < previous {
 				replaceable[probe] = best
 			}
@@ -161,22 +161,29 @@ func (f BackendFailover) findReplaceable() map[model.Probe]replacement {
 	return replaceable
 }
 
+// listenerProbes has the probes of one listener. A drained backend replaces no other, but needs a correct status for its return.
+type listenerProbes struct{ active, drained []model.Probe }
+
 // listProbesByListener returns the probes of each listener that has a health check.
-func listProbesByListener(services []*model.Service) (listeners [][]model.Probe) {
+func listProbesByListener(services []*model.Service) (listeners []listenerProbes) {
 	for _, service := range services {
 		if service.HealthCheck == nil {
 			continue
 		}
-		backends := service.ActiveBackends()
+		active := service.ActiveBackends()
+		drained := service.DrainedBackends()
 		for _, listener := range service.Listeners {
-			var probes []model.Probe
-			for _, backend := range backends {
-				probes = append(probes, ProbeOf(backend, listener))
-			}
-			listeners = append(listeners, probes)
+			listeners = append(listeners, listenerProbes{active: listProbes(active, listener), drained: listProbes(drained, listener)})
 		}
 	}
 	return listeners
+}
+
+func listProbes(backends []model.Backend, listener model.Listener) (probes []model.Probe) {
+	for _, backend := range backends {
+		probes = append(probes, ProbeOf(backend, listener))
+	}
+	return probes
 }
 
 // MissedProbes has an entry for each chassis that the latest round of probes found unresponsive.

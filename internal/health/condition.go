@@ -31,7 +31,8 @@ func (s *Snapshot) ListFaults(chassis string) (faults []Fault) {
 	}
 	switch peers := s.listBlamedTunnels(chassis); {
 	case len(peers) == 1:
-		add(s.Agents.tunnels[chassis][peers[0]], model.FaultPartial, "the tunnel between chassis %q and %q is down", chassis, peers[0])
+		add(s.Agents.tunnels[chassis][peers[0]], model.FaultPartial,
+			"the tunnel between chassis %q and %q is down", min(chassis, peers[0]), max(chassis, peers[0])) // the same text at both ends
 	case len(peers) > 1:
 		add(s.Agents.tunnels[chassis][peers[0]], model.FaultPartial,
 			"the tunnels between chassis %q and %s are down", chassis, diag.Abbreviate(peers))

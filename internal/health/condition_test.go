@@ -70,7 +70,7 @@ func TestAttachmentStateFollowsItsChassis(t *testing.T) {
 	attachment := model.List(g, "v", model.KindAttachment)[0]
 	for _, c := range []struct{ host, reports, want string }{
 		{"up", "up>b:up", "up true "},
-		{"up", "up>b:down", `degraded true the tunnel between chassis "up" and "b" is down`},
+		{"up", "up>b:down", `degraded true the tunnel between chassis "b" and "up" is down`},
 		{"up", "up>conntrack:down", "degraded true the connection tracking table"},
 		{"up", "up>forwarding:down", "down false Open vSwitch"},
 		{"dead", "dead>forwarding:down", "unresponsive false"},

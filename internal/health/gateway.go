@@ -111,9 +111,13 @@ func (s *Snapshot) evaluateFloatingIP(v model.View, r *model.Resource) model.OVN
 	return state
 }
 
-// explainDistributedIP returns why the uplink of the guest's hypervisor is down, or "".
+// explainDistributedIP returns why the guest's hypervisor cannot reach the external network, or "".
 func (s *Snapshot) explainDistributedIP(ip *distributedIP) string {
-	if uplink := s.Uplink(ip.network, s.Bindings[ip.port].Chassis); uplink.State == model.PathDown {
+	host := s.Bindings[ip.port].Chassis
+	if fault := s.findWorstFault(host); fault.Extent == model.FaultTotal {
+		return fault.Reason
+	}
+	if uplink := s.Uplink(ip.network, host); uplink.State == model.PathDown {
 		return uplink.Reason
 	}
 	return ""

@@ -61,8 +61,6 @@ type NetworkSurvey struct {
 // UplinkSurvey is an uplink with the resources whose traffic it carries now.
 type UplinkSurvey struct {
 	model.UplinkStatus
-	// IsHostAtFault is set if the chassis forwards no packets at all.
-	IsHostAtFault  bool
 	Gateways       []model.ID
 	DistributedIPs []model.ID
 }
@@ -89,7 +87,7 @@ func (s *Snapshot) Survey(in *Inventory) *Survey {
 	for _, r := range in.networks {
 		network := &NetworkSurvey{Network: r}
 		for _, uplink := range s.Uplinks(r) {
-			network.Uplinks = append(network.Uplinks, s.surveyUplink(uplink))
+			network.Uplinks = append(network.Uplinks, &UplinkSurvey{UplinkStatus: uplink})
 		}
 		networks[r.Metadata.Name] = network
 		survey.Networks = append(survey.Networks, network)
@@ -119,10 +117,6 @@ func (s *Snapshot) Survey(in *Inventory) *Survey {
 	return survey
 }
 
-func (s *Snapshot) surveyUplink(uplink model.UplinkStatus) *UplinkSurvey {
-	return &UplinkSurvey{UplinkStatus: uplink, IsHostAtFault: s.findWorstFault(uplink.Chassis).Extent == model.FaultTotal}
-}
-
 // ensureUplink returns the uplink of a chassis, and adds it to the network if it is missing.
 func (s *Snapshot) ensureUplink(network *NetworkSurvey, chassis string) *UplinkSurvey {
 	for _, uplink := range network.Uplinks {
@@ -130,7 +124,7 @@ func (s *Snapshot) ensureUplink(network *NetworkSurvey, chassis string) *UplinkS
 			return uplink
 		}
 	}
-	uplink := s.surveyUplink(s.Uplink(network.Network, chassis))
+	uplink := &UplinkSurvey{UplinkStatus: s.Uplink(network.Network, chassis)}
 	network.Uplinks = append(network.Uplinks, uplink)
 	return uplink
 }

@@ -37,6 +37,7 @@ func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkS
 	config, isRegistered := s.Configs[chassis]
 	physicalNetwork := network.Spec.(*model.ExternalNetworkSpec).PhysicalNetwork
 	result := ovs.ParseUplinkReport(config[ovs.CMSOptions])[network.Metadata.Name]
+	fault := s.findWorstFault(chassis)
 	switch liveness := s.Liveness.Of(chassis); {
 	case !isRegistered:
 		return describe(model.PathUnknown, model.UplinkUnregistered, fmt.Sprintf("chassis %q is not registered with OVN", chassis))
@@ -44,13 +45,15 @@ func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkS
 		return describe(model.PathDown, model.UplinkNoMapping, fmt.Sprintf("chassis %q has no bridge mapping for %q", chassis, physicalNetwork))
 	case result == ovs.UplinkNoCarrier:
 		return describe(model.PathDown, model.UplinkNoCarrier, fmt.Sprintf("the uplink of chassis %q is down: no carrier", chassis))
-	case result == ovs.UplinkNoAnswer && s.findWorstFault(chassis).Extent == model.FaultTotal:
-		return describe(model.PathDown, model.UplinkNoAnswer, s.findWorstFault(chassis).Reason)
+	case fault.Extent == model.FaultTotal: // the probes cannot pass, whatever the state of the uplink
+		return describe(model.PathUnknown, model.UplinkHostFault, fault.Reason)
 	case result == ovs.UplinkNoAnswer:
 		return describe(model.PathDown, model.UplinkNoAnswer,
 			fmt.Sprintf("the uplink of chassis %q is down: the upstream router does not answer", chassis))
 	case liveness == api.LivenessUnresponsive:
 		return describe(model.PathUnknown, model.UplinkUnresponsive, explainUnresponsive(chassis))
+	case s.isCauseOfCutOff(chassis):
+		return describe(model.PathUnknown, model.UplinkHostFault, fault.Reason)
 	case liveness == api.LivenessUnknown:
 		return describe(model.PathUnknown, model.UplinkUnverified, s.Liveness.explainUnverified(chassis))
 	case result == ovs.UplinkUnchecked:

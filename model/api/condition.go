@@ -15,7 +15,7 @@ type ConditionType string
 
 // The values of ConditionType.
 const (
-	ConditionForwarding  ConditionType = "forwarding"   // ovs-vswitchd runs, and is not in flow-restore-wait
+	ConditionForwarding  ConditionType = "forwarding"   // ovs-vswitchd answers, and is not in flow-restore-wait
 	ConditionTunnel      ConditionType = "tunnel"       // the BFD session, which OVN runs only on the tunnels of gateway chassis
 	ConditionConntrack   ConditionType = "conntrack"    // the connection tracking table is not nearly full
 	ConditionDNSUpstream ConditionType = "dns-upstream" // at least one upstream DNS server of a VPC answers
@@ -30,7 +30,7 @@ func ConditionTypes() []ConditionType {
 func (t ConditionType) Fix() string {
 	switch t {
 	case ConditionForwarding:
-		return "on that host, start ovs-vswitchd if it has stopped; to end flow-restore-wait, " +
+		return "on that host, restart ovs-vswitchd if it has stopped or hangs; to end flow-restore-wait, " +
 			"run ovs-vsctl set Open_vSwitch . other_config:flow-restore-wait=false, and upgrade OVN to 24.03.9, 25.09.4, 26.03.2 or later"
 	case ConditionTunnel:
 		return "check the interface with the tunnel address (ovn-encap-ip), its route, " +

@@ -3,6 +3,7 @@ package wire_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net"
 	"net/netip"
 	"os"
@@ -45,6 +46,7 @@ func TestHalfBrokenHosts(t *testing.T) {
 		test func(*testing.T)
 	}{
 		{"TunnelDown", w.testTunnelDown},
+		{"StandbyCutOff", runInLongMode(w.testStandbyCutOff)},
 		{"FlowRestoreWait", runInLongMode(w.testFlowRestoreWait)},
 		{"ConntrackFull", runInLongMode(w.testConntrackFull)},
 		{"UpstreamDNSUnreachable", runInLongMode(w.testUpstreamDNSUnreachable)},
@@ -97,8 +99,8 @@ func newConditionLab(t *testing.T) *conditionLab {
 	return w
 }
 
-// run runs the program beside the databases, and returns what it prints. Several commands exit with 1 after a finding.
-func (w *conditionLab) run(t require.TestingT, command string) (stdout string) {
+// run runs the program beside the databases, and returns its output, or else its error message. It ignores the exit code.
+func (w *conditionLab) run(t require.TestingT, command string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, w.program, strings.Fields(command)...)
@@ -112,6 +114,9 @@ func (w *conditionLab) run(t require.TestingT, command string) (stdout string) {
 		out, err = cmd.Output()
 		return err
 	})
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(out) == 0 {
+		out = exit.Stderr
+	}
 	require.NotEmpty(t, out, "%s: %v", command, err)
 	return string(out)
 }
@@ -190,11 +195,26 @@ func (w *conditionLab) testTunnelDown(t *testing.T) {
 		require.Contains(c, string(metrics), `ovn_vpc_chassis_condition_down{chassis="hv3",type="tunnel"} 0`)
 	}, changeTimeout, 200*time.Millisecond)
 
-	t.Log("the backend returns with the tunnel")
+	t.Log("the backend returns with the tunnel, and with the result of its health check")
+	findMonitor := func() string {
+		uuid, err := w.lab.Sandbox().SBCtl(ctx, "--bare", "--columns=_uuid", "find", "Service_Monitor", "logical_port=shop/a")
+		require.NoError(t, err)
+		return uuid
+	}
+	monitor := findMonitor()
+	require.NotEmpty(t, monitor)
 	require.NoError(t, w.hv1.RestoreTunnels(ctx))
 	w.startAgent(t, w.hv1, "--api-allow-http")
 	w.waitForOutput(t, "get loadbalancers --vpc shop", "2 healthy")
 	w.waitForLoss(t, false)
+	require.Equal(t, monitor, findMonitor())
+}
+
+func (w *conditionLab) testStandbyCutOff(t *testing.T) {
+	require.NoError(t, w.hv2.CutTunnels(t.Context()))
+	w.waitForOutput(t, "get gateway shop/internet -o json", `"hasStandby": false`)
+	require.Contains(t, w.run(t, "drain hv3"), `cannot drain "hv3", the last working chassis of the network: the tunnel`)
+	require.NoError(t, w.hv2.RestoreTunnels(t.Context()))
 }
 
 func (w *conditionLab) testFlowRestoreWait(t *testing.T) {

@@ -5,18 +5,24 @@ package condition
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
+
+// requestTimeout limits the reads of the database, and each request to ovs-vswitchd.
+const requestTimeout = 3 * time.Second
 
 // fullPercent is the usage from which a connection tracking table is nearly full.
 const fullPercent = 90
@@ -35,22 +41,27 @@ type Datapath struct {
 }
 
 // Read returns the present conditions: forwarding, conntrack, and then the tunnels, sorted by chassis.
-// The error is that of the database. ctx must have a deadline.
+// The error is that of the database.
 func (d Datapath) Read(ctx context.Context) ([]api.Condition, error) {
-	datapathType, exists, err := d.DB.ReadDatapathType(ctx, d.Bridge)
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	datapathType, exists, err := d.DB.ReadDatapathType(limited, d.Bridge)
 	if err != nil {
 		return nil, err
 	}
 	if !exists {
 		return []api.Condition{{Type: api.ConditionForwarding, State: model.PathDown, Message: "bridge " + d.Bridge + " does not exist"}}, nil
 	}
-	tunnels, err := d.DB.ReadTunnels(ctx)
+	tunnels, err := d.DB.ReadTunnels(limited)
 	if err != nil {
 		return nil, err
 	}
 	datapathType = cmp.Or(datapathType, "system")
 	forwarding := d.checkForwarding(ctx, datapathType)
-	conditions := []api.Condition{forwarding, d.checkConntrack(ctx, datapathType)}
+	conditions := []api.Condition{forwarding}
+	if forwarding.State != model.PathDown {
+		conditions = append(conditions, d.checkConntrack(ctx, datapathType))
+	}
 	return append(conditions, describeTunnels(tunnels, forwarding)...), nil
 }
 
@@ -60,10 +71,15 @@ func (d Datapath) checkForwarding(ctx context.Context, datapathType string) api.
 	describe := func(state model.PathState, message string) api.Condition {
 		return api.Condition{Type: api.ConditionForwarding, State: state, Message: message}
 	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	if err := ovs.ProbeBridge(ctx, d.Remote, d.Bridge); err != nil {
 		return describe(model.PathDown, fmt.Sprintf("ovs-vswitchd does not run bridge %s: %s", d.Bridge, err))
 	}
 	upcalls, err := d.callVSwitchd(ctx, "upcall/show")
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+		return describe(model.PathDown, fmt.Sprintf("ovs-vswitchd hangs: it has not answered within %s", requestTimeout))
+	}
 	if err != nil {
 		return describe(model.PathUnknown, "cannot ask ovs-vswitchd: "+err.Error())
 	}
@@ -93,6 +109,8 @@ func hasRevalidators(upcalls, datapathType string) bool {
 }
 
 func (d Datapath) checkConntrack(ctx context.Context, datapathType string) api.Condition {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	used, limit, err := d.readConntrackUsage(ctx, datapathType)
 	switch {
 	case err != nil:

@@ -1,8 +1,13 @@
 package condition
 
 import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,8 +19,8 @@ import (
 
 func TestDamperHidesBriefChanges(t *testing.T) {
 	for reads, want := range map[string]string{
-		"up down down down up up up":           "up unknown unknown down down down up",
-		"down down up down down":               "unknown unknown up unknown unknown",
+		"up down up down down up up up up up":  "up unknown up unknown down down down down down up",
+		"down down up up up up up down down":   "unknown unknown up up up up up unknown unknown",
 		"down down down up up down up unknown": "unknown unknown down down down down down down",
 	} {
 		var d Damper
@@ -50,4 +55,19 @@ func TestTunnelStateNeedsAWorkingVSwitchd(t *testing.T) {
 		}
 		require.Equal(t, want, strings.Join(states, " "))
 	}
+}
+
+func TestVSwitchdThatDoesNotAnswerIsDown(t *testing.T) {
+	dir, err := os.MkdirTemp("", "") // shorter than t.TempDir, because the paths of sockets are limited
+	require.NoError(t, err)
+	defer os.RemoveAll(dir)
+	for _, name := range []string{"br-int.mgmt", "ovs-vswitchd.1.ctl"} {
+		listener, err := net.Listen("unix", filepath.Join(dir, name))
+		require.NoError(t, err)
+		defer listener.Close()
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	forwarding := Datapath{Remote: "unix:" + filepath.Join(dir, "db.sock"), Bridge: "br-int"}.checkForwarding(ctx, "system")
+	require.Equal(t, model.PathDown, forwarding.State, forwarding.Message)
 }

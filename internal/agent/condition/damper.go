@@ -5,14 +5,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// readsToConfirm is the number of consecutive reads after which a condition becomes down, or stops being down.
-const readsToConfirm = 3
+const (
+	// readsToFail is the number of reads that must find a condition down before it is reported so.
+	readsToFail = 3
+	// readsToRecover is the number of consecutive other reads after which those are forgotten.
+	readsToRecover = 5
+)
 
-// Damper hides brief failures, such as a restart of ovs-vswitchd or the start of a BFD session, and brief recoveries.
-// The zero value is ready for use.
+// Damper hides brief failures, such as a restart of ovs-vswitchd or the start of a BFD session. A condition
+// that keeps failing stays down during its brief recoveries. The zero value is ready for use.
 //
-//	read:      up  down     down     down  up    up    up
-//	reported:  up  unknown  unknown  down  down  down  up
+//	read:      up  down     up  down     down  up    up    up    up    up
+//	reported:  up  unknown  up  unknown  down  down  down  down  down  up
 type Damper struct {
 	entries map[key]entry
 }
@@ -23,9 +27,9 @@ type key struct {
 }
 
 type entry struct {
-	reported api.Condition
-	// contrary counts the consecutive reads that disagree with reported about being down.
-	contrary int
+	reported   api.Condition
+	failures   int // the reads that found the condition down
+	recoveries int // the reads since the last of those
 }
 
 // Observe takes the result of a read, and returns the conditions to report, in the same order.
@@ -41,15 +45,19 @@ func (d *Damper) Observe(read []api.Condition) (reported []api.Condition) {
 }
 
 func (e entry) next(read api.Condition) entry {
-	wasDown := e.reported.State == model.PathDown
-	isDown := read.State == model.PathDown
-	if wasDown == isDown || e.contrary+1 == readsToConfirm {
-		return entry{reported: read}
+	if read.State == model.PathDown {
+		e = entry{reported: read, failures: e.failures + 1}
+		if e.failures < readsToFail {
+			e.reported.State = model.PathUnknown
+		}
+		return e
 	}
-	e.contrary++
-	if isDown {
+	e.recoveries++
+	if e.recoveries >= readsToRecover {
+		e.failures = 0
+	}
+	if e.failures < readsToFail {
 		e.reported = read
-		e.reported.State = model.PathUnknown
 	}
 	return e
 }

@@ -102,7 +102,8 @@ func (b *builder) addLoadBalancers(s *model.Service, pool backendPool, hairpinSo
 	return uuids
 }
 
-func (b *builder) newLoadBalancer(s *model.Service, pool backendPool, protocol model.Protocol, hairpinSource netip.Addr) *nbdb.LoadBalancer {
+func (b *builder) newLoadBalancer(s *model.Service, pool backendPool, protocol model.Protocol,
+	hairpinSource netip.Addr) *nbdb.LoadBalancer {
 	key := b.rowKey(pool.keyPrefix + string(protocol))
 	if s.Address.Is6() {
 		// A change of the family must replace the row. ovn-northd 26.03 takes an IPv6

@@ -214,6 +214,9 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 	had := t.normalize(id, prior, nil)
 	isUnknown := func(name string) bool { return hasUnknown(config[name]) }
 	mayChange := func(name string) bool {
+		if slices.Contains(t.listResolved(config, prior), name) { // such as the offering that a token supplies
+			return false
+		}
 		return isUnknown(name) || wanted == nil || had == nil || !isEqual(wanted[name], had[name])
 	}
 

@@ -97,7 +97,7 @@ func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 	vars = append(vars, "OVN_VPC_CONFIG="+os.DevNull)
 	sockets := unresponsiveSockets{}
 	commands := map[string]func(*testscript.TestScript, bool, []string){
-		"exits": cmdExits, "eventually": cmdEventually,
+		"exits": cmdExits, "terminal": cmdTerminal, "eventually": cmdEventually,
 		"unresponsive": sockets.cmdListen, "connected": sockets.cmdAwaitClient, "freeport": cmdFreePort,
 	}
 	if s != nil {
@@ -120,6 +120,16 @@ func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 			return slices.ContainsFunc(vars, func(v string) bool { return strings.HasPrefix(v, "OVN_VPC_SERVER=") }), nil
 		},
 	})
+}
+
+// cmdTerminal runs a shell command whose standard input is a terminal, and requires an exit code. The text on that
+// terminal becomes stderr. It replaces testscript's ttyout, which loses the end of the text on a busy host.
+func cmdTerminal(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: terminal CODE COMMAND")
+	}
+	const onTerminal = `script --quiet --return --echo never --command "{ $0; } >&3 2>/dev/null" /dev/null 3>&1 >&2`
+	cmdExits(ts, neg, []string{args[0], "sh", "-c", onTerminal, args[1]})
 }
 
 func cmdExits(ts *testscript.TestScript, neg bool, args []string) {

@@ -68,7 +68,12 @@ func formatConditions(conditions []api.Condition) string {
 			problems = append(problems, string(c.Type)+":"+string(c.State))
 		}
 	}
-	if len(conditions) > 0 && len(problems) == 0 {
+	// Without an answer of the chassis' own agent, only the other ends of its tunnels have reported.
+	hasOwnReport := slices.ContainsFunc(conditions, func(c api.Condition) bool { return c.Type == api.ConditionForwarding })
+	if len(conditions) > 0 && !hasOwnReport {
+		problems = append(problems, string(api.ConditionForwarding)+":"+string(model.PathUnknown))
+	}
+	if hasOwnReport && len(problems) == 0 {
 		return "ok"
 	}
 	return formatSet(problems)

@@ -77,7 +77,7 @@ func TestDrainedBackendLeavesOnlyTheRows(t *testing.T) {
 		store(t, f, decision)
 		requireTargets(t, f, onlyA)
 	})
-	f.run("it overtakes the change of a backend", specs, func(t *testing.T, f *fixture) {
+	f.run("it commits during the change of a backend", specs, func(t *testing.T, f *fixture) {
 		decision := decide(f, "a")
 		f.intercept(f.preempt(func(f *fixture) error { return errorOf(f.SetDrainedBackends(f.ctx, decision)) }))
 		f.apply(attachment("a", "app", "addresses: [10.0.1.21], chassis: a"))

@@ -118,11 +118,11 @@ func (w *floodLab) probeDuringFlood(t *testing.T, frame []byte) (offers, nextHop
 		w.nextHop = w.nextHop.Next()
 		sendBatch()
 	}
-	patience := waitTimeout
+	maxWait := waitTimeout
 	if labtest.KernelDatapath() {
-		patience = 3 * time.Second // of the VM's clock, which counts instructions
+		maxWait = 3 * time.Second // of the VM's clock, which counts instructions
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(maxWait)
 	for len(slices.Concat(replies.Frames(), routed.Frames())) < 2*probesPerFlood && time.Now().Before(deadline) {
 		sendBatch()
 	}

@@ -93,8 +93,8 @@ func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dn
 		position := slices.Index(waiting, a.server)
 		if a.err == nil {
 			f.current.Store(&a.server)
-			for _, overtaken := range waiting[:position] {
-				f.countFailure(overtaken)
+			for _, slower := range waiting[:position] {
+				f.countFailure(slower)
 			}
 			return a.response, nil
 		}

@@ -8,12 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v4"
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -26,14 +25,7 @@ const (
 	OpenVSwitch = "Open_vSwitch"
 )
 
-const (
-	// remoteTimeout limits the connection attempt to one of several remotes.
-	remoteTimeout = 5 * time.Second
-	// electionRetryDelay separates searches for a leader. An election takes 1 to 2 seconds.
-	electionRetryDelay = 100 * time.Millisecond
-
-	defaultInactivityTimeout = 10 * time.Second
-)
+const defaultInactivityTimeout = 10 * time.Second
 
 var errUnavailable = errors.New("no server responds, or the server has lost its cluster; reconnecting")
 
@@ -44,6 +36,7 @@ type Database interface {
 	WaitCfg(ctx context.Context, column string, target int) error
 	Monitor(ctx context.Context, h Handler, queries ...Query) error
 	SchemaVersion() string
+	AwaitsElection() bool
 }
 
 // Client accesses one database. It reconnects on demand, and is safe for
@@ -58,6 +51,8 @@ type Client struct {
 	session   *session        // the most recent session, which may have ended
 	available context.Context // canceled while a monitor knows that no server responds
 	failCalls context.CancelFunc
+	// electingUntil is in the future while the search for a leader finds members that are still in their cluster.
+	electingUntil time.Time
 }
 
 // Dial connects to the first usable remote. It fails immediately if all remotes
@@ -84,7 +79,10 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 	o.Database = cmp.Or(o.Database, Northbound)
-	o.LeaderOnly = o.LeaderOnly || len(remotes) > 1
+	o.leaderOnly = len(remotes) > 1 && !o.AnyMember
+	if o.AnyMember {
+		rand.Shuffle(len(remotes), func(i, k int) { remotes[i], remotes[k] = remotes[k], remotes[i] })
+	}
 	o.InactivityTimeout = cmp.Or(o.InactivityTimeout, defaultInactivityTimeout)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	c := &Client{options: o, remotes: remotes, tls: config, connecting: make(chan struct{}, 1)}
@@ -114,6 +112,33 @@ func (c *Client) lastSession() *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.session
+}
+
+// AwaitsElection reports whether calls are waiting for a cluster to elect its leader.
+func (c *Client) AwaitsElection() bool {
+	c.mu.Lock()
+	isAvailable := c.available.Err() == nil
+	c.mu.Unlock()
+	return isAvailable && c.isElecting()
+}
+
+func (c *Client) isElecting() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Now().Before(c.electingUntil)
+}
+
+func (c *Client) setElectingUntil(t time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.electingUntil = t
+}
+
+// leaveServer makes the next call search for a server, unless the client has already moved to another remote.
+func (c *Client) leaveServer(remote string, cause error) {
+	if s := c.lastSession(); s != nil && s.remote == remote {
+		s.end(cause)
+	}
 }
 
 // markUnavailable fails pending and future calls, unless the client has
@@ -172,7 +197,7 @@ func (c *Client) connect(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, c.wrapConnectError(err)
 	}
-	if c.options.LeaderOnly { // A single server may just be busy, and there is no alternative to it.
+	if len(c.remotes) > 1 { // A single server may just be busy, and there is no alternative to it.
 		go s.sendKeepalives()
 		s.conn.setTimeout(c.options.InactivityTimeout)
 	}
@@ -184,61 +209,6 @@ func (c *Client) connect(ctx context.Context) (*session, error) {
 
 func (c *Client) wrapConnectError(err error) error {
 	return &UnreachableError{fmt.Errorf("connecting to %s at %s: %w", c.options.Database, c.options.Remotes, err)}
-}
-
-// findServer tries the remotes repeatedly while an election may be in progress.
-func (c *Client) findServer(ctx context.Context) (*session, error) {
-	var lastErr error
-	s, err := backoff.RetryWithData(func() (*session, error) {
-		s, err := c.tryRemotes(ctx)
-		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= 0 {
-			<-ctx.Done() // Package net can notice the deadline before ctx does.
-		}
-		if lastErr == nil || ctx.Err() == nil { // An interrupted round explains less than a complete one.
-			lastErr = err
-		}
-		return s, err
-	}, backoff.WithContext(backoff.NewConstantBackOff(electionRetryDelay), ctx))
-	if err != nil && ctx.Err() != nil {
-		return nil, fmt.Errorf("%w (%w)", lastErr, context.Cause(ctx))
-	}
-	return s, err
-}
-
-func (c *Client) tryRemotes(ctx context.Context) (*session, error) {
-	var causes []string
-	retryable := false
-	for i, remote := range c.remotes {
-		s, err := c.tryRemote(ctx, remote, len(c.remotes)-i)
-		if err == nil {
-			return s, nil
-		}
-		retryable = retryable || errors.Is(err, errNotLeader) || errors.Is(err, errNoCluster) || errors.Is(err, errNoResponse)
-		if len(c.remotes) > 1 {
-			err = fmt.Errorf("%s: %w", remote, err)
-		}
-		causes = append(causes, err.Error())
-	}
-	err := errors.New(strings.Join(causes, "; "))
-	if !retryable {
-		err = backoff.Permanent(err)
-	}
-	return nil, err
-}
-
-// tryRemote gives a remote only its share of the time, so that an unresponsive
-// server does not keep the remaining ones from being tried.
-func (c *Client) tryRemote(ctx context.Context, remote string, remaining int) (*session, error) {
-	if len(c.remotes) > 1 {
-		timeout := remoteTimeout
-		if deadline, ok := ctx.Deadline(); ok {
-			timeout = min(timeout, time.Until(deadline)/time.Duration(remaining))
-		}
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
-	}
-	return openSession(ctx, remote, c.options, c.tls)
 }
 
 // result is like ovsdb.OperationResult, but leaves the rows to be decoded one at a time.
@@ -284,7 +254,7 @@ func (c *Client) transactOn(ctx context.Context, s *session, build buildFunc) ([
 	}
 	var results []result
 	sent, err := s.call(ctx, "transact", json.RawMessage(params), &results)
-	if err == nil && c.options.LeaderOnly && findFailure(results) >= 0 {
+	if err == nil && c.options.leaderOnly && findFailure(results) >= 0 {
 		// A deposed leader runs its pending transactions again, and can then reject
 		// one that has committed (ovsdb/trigger.c). Only a current leader is reliable.
 		err = s.sync(ctx)

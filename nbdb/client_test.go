@@ -176,10 +176,10 @@ func TestSessionSurvivesCloseDuringConnect(t *testing.T) {
 
 func TestSessionRepliesToEchoAndRejectsInvalidMessages(t *testing.T) {
 	for message, want := range map[string]string{
-		`{"method":"update2","params":["other",{}],"id":null}`: "unknown monitor",
-		`{"result":[],"id":null}`:                              "without an ID",
-		`{"error":{"error":"broken"},"id":1}`:                  "broken",
-		`HTTP/1.1 400`:                                         "invalid character",
+		`{"method":"update3","params":["other","",{}],"id":null}`: "unknown monitor",
+		`{"result":[],"id":null}`:                                 "without an ID",
+		`{"error":{"error":"broken"},"id":1}`:                     "broken",
+		`HTTP/1.1 400`:                                            "invalid character",
 	} {
 		replies := make(chan string, 1)
 		remote := startStub(t, func(conn net.Conn) {

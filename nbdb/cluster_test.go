@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -64,7 +63,7 @@ func commitWithRetry(t *testing.T, c *Client, f Fragment) {
 		attempt, stop := context.WithTimeout(ctx, 3*time.Second)
 		_, err := c.Commit(attempt, insertAll(f), false)
 		stop()
-		if err == nil {
+		if err == nil || errors.As(err, new(*ConflictError)) { // an earlier attempt has committed late
 			return
 		}
 		if errors.As(err, new(*UnreachableError)) && ctx.Err() == nil { // the election can take longer than one attempt
@@ -111,7 +110,7 @@ func TestClusterFailover(t *testing.T) {
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
 
-func TestLeaderOnlyRejectsFollowers(t *testing.T) {
+func TestSeveralRemotesRequireTheLeader(t *testing.T) {
 	testflag.FullOnly(t)
 	t.Parallel()
 	servers := startCluster(t)
@@ -122,7 +121,7 @@ func TestLeaderOnlyRejectsFollowers(t *testing.T) {
 		}
 		dial(t, Options{Remotes: s.remote()})
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-		_, err := Dial(ctx, Options{Remotes: s.remote(), LeaderOnly: true})
+		_, err := Dial(ctx, Options{Remotes: twice(s.remote())})
 		cancel()
 		require.ErrorContains(t, err, "not the leader of its cluster")
 	}
@@ -159,6 +158,9 @@ func TestIsolatedMemberIsRejected(t *testing.T) {
 	}
 }
 
+// twice returns remotes that require one server to be the leader.
+func twice(remote string) string { return remote + "," + remote }
+
 func joinRemotes(servers []*server) string {
 	var remotes []string
 	for _, s := range servers {
@@ -178,37 +180,23 @@ func signalOthers(servers []*server, except *server, signal syscall.Signal) {
 func TestCallsEndWhenLeaderIsDeposed(t *testing.T) {
 	testflag.FullOnly(t)
 	t.Parallel()
-	for _, leaderOnly := range []bool{true, false} {
-		servers := startCluster(t)
-		leader := waitForLeader(t, servers)
-		c := dial(t, Options{Remotes: leader.remote(), LeaderOnly: leaderOnly, InactivityTimeout: time.Hour})
-		r := startRecorder(t, c, allTables()...)
-		signalOthers(servers, leader, syscall.SIGSTOP)
-		err := tryCommit(t, c, insertAll(numberedSwitch(1)))
-		require.ErrorAs(t, err, new(*UnknownOutcomeError))
-		require.ErrorContains(t, err, "its cluster")
-		require.ErrorContains(t, r.waitForEnd(), "its cluster")
-		if !leaderOnly {
+	for name, remotes := range map[string]func(string) string{"several remotes": twice, "one remote": strings.Clone} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			servers := startCluster(t)
+			leader := waitForLeader(t, servers)
+			c := dial(t, Options{Remotes: remotes(leader.remote()), InactivityTimeout: time.Hour})
+			r := startRecorder(t, c, allTables()...)
+			signalOthers(servers, leader, syscall.SIGSTOP)
+			err := tryCommit(t, c, insertAll(numberedSwitch(1)))
+			require.ErrorAs(t, err, new(*UnknownOutcomeError))
+			require.ErrorContains(t, err, "its cluster")
+			require.ErrorContains(t, r.waitForEnd(), "its cluster")
 			_, err = c.Select(testContext(t), allTables()...)
 			require.ErrorIs(t, err, errUnavailable)
-		}
+			require.False(t, c.AwaitsElection())
+		})
 	}
-}
-
-func TestMonitorMovesToNewLeader(t *testing.T) {
-	t.Parallel()
-	servers := startCluster(t)
-	c := dial(t, Options{Remotes: joinRemotes(servers), InactivityTimeout: time.Hour})
-	r := startRecorder(t, c, allTables()...)
-	old, session := waitForLeader(t, servers), c.lastSession()
-	old.signal(syscall.SIGSTOP)
-	waitForLeader(t, slices.DeleteFunc(servers, func(s *server) bool { return s == old }))
-	old.signal(syscall.SIGCONT)
-	require.ErrorIs(t, r.waitForEnd(), errNotLeader)
-	<-session.ctx.Done()
-	r = startRecorder(t, c, allTables()...)
-	commitWithRetry(t, c, numberedSwitch(1))
-	r.requireCurrent()
 }
 
 // The proxy commits a transaction, reports a conflict and disconnects, as a deposed leader can.
@@ -233,7 +221,7 @@ func TestRejectionByDeposedLeaderHasUnknownOutcome(t *testing.T) {
 			}
 		}
 	})
-	err := tryCommit(t, dial(t, Options{Remotes: remote, LeaderOnly: true}), insertAll(numberedSwitch(1)))
+	err := tryCommit(t, dial(t, Options{Remotes: twice(remote)}), insertAll(numberedSwitch(1)))
 	require.ErrorAs(t, err, new(*UnknownOutcomeError))
 	require.Equal(t, 1, read(t, s.dial()).Len(LogicalSwitchTable))
 }

@@ -78,7 +78,7 @@ func TestStockClientHangsOnDeposedLeader(t *testing.T) {
 		servers := startCluster(t)
 		leader := waitForLeader(t, servers)
 		stock := connectStockClient(t, client.WithEndpoint(leader.remote()), client.WithLeaderOnly(true))
-		session := dial(t, Options{Remotes: leader.remote(), LeaderOnly: true}).lastSession()
+		session := dial(t, Options{Remotes: twice(leader.remote())}).lastSession()
 		ctx, cancel := context.WithCancel(testContext(t))
 		defer cancel()
 		context.AfterFunc(session.ctx, func() { time.AfterFunc(2*time.Second, cancel) })

@@ -16,7 +16,7 @@ func (c *Client) IsLocked(ctx context.Context, name string) (bool, error) {
 		return false, err
 	}
 	options := c.options
-	options.LeaderOnly = true
+	options.leaderOnly = true
 	// The end of a separate session releases the lock after any error.
 	s, err := openSession(ctx, shared.remote, options, c.tls)
 	if err != nil {

@@ -15,10 +15,13 @@ import (
 )
 
 const (
-	// monitorConnectTimeout limits the search for a server to monitor.
+	// monitorConnectTimeout limits the search for a server to monitor, unless a cluster is electing its leader.
 	monitorConnectTimeout = 10 * time.Second
-	// monitorLoadTimeout limits the wait for the initial rows.
-	monitorLoadTimeout = 2 * time.Minute
+	// electionTimeout limits the wait for an election. With the recommended election timer of the
+	// southbound database, 16 seconds, it covers a second round after a split vote.
+	electionTimeout = 40 * time.Second
+	// loadTimeoutFactor multiplies Options.InactivityTimeout while the server prepares rows.
+	loadTimeoutFactor = 12
 )
 
 // Change is a change of one row. Old is nil for an insert, and New for a
@@ -33,7 +36,8 @@ type Handler interface {
 	Update(changes []Change)
 	// Ready is called once, after the first Update and possibly concurrently with
 	// later ones. sync returns when everything that the server had committed before
-	// the call has been passed to Update. It fails once the monitor has ended.
+	// the call has been passed to Update. It waits while the monitor resumes, and fails
+	// once the monitor has ended.
 	Ready(sync func(context.Context) error)
 }
 
@@ -50,27 +54,32 @@ type DynamicHandler interface {
 // Monitor passes the rows that match any query, and their changes, to h. Each
 // query may have one condition, and queries of one table must have the same columns.
 //
-// Monitor uses a connection of its own. It returns an error, after the last call
-// of h, when ctx ends, the connection breaks, or the server is unresponsive, loses
-// its cluster or, with LeaderOnly, its leadership. A panic in Update ends the
-// monitor with a *panics.Error.
+// Monitor uses a connection of its own. That ends when it breaks, or the server is unresponsive,
+// loses its cluster or a required leadership. The monitor of a cluster or a relay then resumes
+// on a new connection, and h receives only the changes that it has missed.
+//
+// Monitor returns an error, after the last call of h, when ctx ends or it cannot resume: the database is
+// standalone, h is a DynamicHandler, there is no usable server, or that server lacks the missed changes.
+// A panic in Update ends the monitor with a *panics.Error.
 //
 // If it ends because no usable server responds, all other calls of the client fail
 // immediately until another Monitor finds a server or ends for another reason.
 // They also fail while no server responds during the wait for the initial rows.
 func (c *Client) Monitor(ctx context.Context, h Handler, queries ...Query) error {
-	remote, err := c.runMonitor(ctx, h, queries)
-	// With LeaderOnly, an isolated server only means that the leader is elsewhere.
-	isolated := errors.Is(err, errNoCluster) && !c.options.LeaderOnly
+	m := &monitor{client: c, handler: h, position: noTransaction, replaced: make(chan struct{}), ended: make(chan struct{})}
+	defer close(m.ended)
+	err := m.run(ctx, queries)
+	// With several remotes, an isolated server only means that the cluster is elsewhere.
+	isolated := errors.Is(err, errNoCluster) && len(c.remotes) == 1
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	if ctx.Err() == nil && (isolated || isTimeout(err)) {
-		c.markUnavailable(remote)
+		c.markUnavailable(m.remote)
 	} else {
 		c.markAvailable()
 	}
-	if remote == "" {
+	if m.remote == "" {
 		return err
 	}
 	return fmt.Errorf("monitoring %s at %s: %w", c.options.Database, c.options.Remotes, err)
@@ -93,53 +102,149 @@ func (c *Client) openExtraSession(ctx context.Context, timeout time.Duration) (s
 	return s, shared.remote, err
 }
 
-// runMonitor monitors the server that transactions use, so that sync covers them.
-func (c *Client) runMonitor(ctx context.Context, h Handler, queries []Query) (remote string, err error) {
-	s, remote, err := c.openExtraSession(ctx, monitorConnectTimeout)
-	if err != nil {
-		return remote, err
-	}
-	defer func() {
-		s.end(errClosedByClient)
-		<-s.rpc.DisconnectNotify() // An Update may still be running.
-	}()
-	defer context.AfterFunc(ctx, func() { s.end(ctx.Err()) })()
-	c.markAvailable()
+// monitor is the state of one call of Monitor. It outlives its sessions:
+//
+//	connect -> load -> follow the changes -> the session ends
+//	                       ^                        |
+//	                       +--- resume <- connect <-+
+type monitor struct {
+	client   *Client
+	handler  Handler
+	remote   string // of the server that was found last, or "" if the last search has failed
+	requests map[string]ovsdb.MonitorRequest
+	cache    *rowCache
+	ended    chan struct{}
 
-	go s.sendKeepalives() // The server's own probes get no reply while the rows are decoded.
-	if err := c.loadInitialRows(ctx, s, h, queries); err != nil {
-		return s.remote, err
-	}
-	c.markAvailable() // A probe may have failed during the load.
-	s.conn.setTimeout(c.options.InactivityTimeout)
-	h.Ready(s.sync)
-	if dynamic, ok := h.(DynamicHandler); ok {
-		s.end(dynamic.Run(s.ctx, s.replaceQueries))
-	}
-	<-s.ctx.Done()
-	return s.remote, context.Cause(s.ctx)
+	mu       sync.Mutex
+	position string        // the last transaction that the cache reflects, or noTransaction
+	session  *session      // the latest one that has brought the cache up to date
+	replaced chan struct{} // closed when session changes
 }
 
-// loadInitialRows starts the monitor of a session, and returns after the first Update.
-func (c *Client) loadInitialRows(ctx context.Context, s *session, h Handler, queries []Query) error {
+func (m *monitor) run(ctx context.Context, queries []Query) error {
+	s, err := m.connect(ctx, time.Now().Add(electionTimeout))
+	if err != nil {
+		return err
+	}
+	if err := m.load(s, queries); err != nil {
+		return s.close(err)
+	}
+	m.setSession(s)
+	defer func() { _ = m.session.close(errClosedByClient) }() // The handler can panic.
+	m.handler.Ready(m.sync)
+	if dynamic, ok := m.handler.(DynamicHandler); ok {
+		return s.close(dynamic.Run(s.ctx, s.replaceQueries))
+	}
+	return m.follow(ctx)
+}
+
+// connect opens a session that ends with ctx. It uses the same server as transactions, so that sync covers them.
+// During an election, it waits until the deadline.
+func (m *monitor) connect(ctx context.Context, deadline time.Time) (s *session, err error) {
+	c := m.client
+	for {
+		s, m.remote, err = c.openExtraSession(ctx, monitorConnectTimeout)
+		if err == nil {
+			break
+		}
+		if !c.isElecting() || time.Now().After(deadline) || !sleep(ctx, electionRetryDelay) {
+			return nil, err
+		}
+	}
+	c.markAvailable()
+	stop := context.AfterFunc(ctx, func() { s.end(ctx.Err()) })
+	context.AfterFunc(s.ctx, func() { stop() })
+	go s.sendKeepalives() // The server's own probes get no reply while the rows are decoded.
+	return s, nil
+}
+
+// load starts the monitor, and returns after the first Update.
+func (m *monitor) load(s *session, queries []Query) error {
 	requests, dbModel, err := prepareMonitor(s.schema, queries)
 	if err != nil {
 		return err
 	}
+	m.requests = requests
+	m.cache = &rowCache{model: dbModel, rows: NewState(), handler: m.handler}
+
+	ctx, stopProbes := context.WithCancel(s.ctx)
 	var prober sync.WaitGroup
-	defer prober.Wait()
-	ctx, cancel := context.WithTimeout(ctx, monitorLoadTimeout)
-	defer cancel()
-	prober.Go(func() { c.probeDuringLoad(ctx, s) })
-	cache := &rowCache{model: dbModel, rows: NewState(), handler: h}
-	return s.startMonitor(ctx, c.options.Database, requests, cache.applyUpdates)
+	prober.Go(func() { m.client.probeDuringLoad(ctx, s) })
+	s.conn.setTimeout(loadTimeoutFactor * s.options.InactivityTimeout)
+	err = m.start(s, noTransaction)
+	stopProbes()
+	prober.Wait()
+	if err != nil {
+		return err
+	}
+	m.client.markAvailable() // A probe may have failed during the load.
+	s.conn.setTimeout(s.options.InactivityTimeout)
+	return nil
+}
+
+// start requests the changes after a transaction, or all rows, and returns when the handler has them.
+// The session's inactivity timeout limits it.
+func (m *monitor) start(s *session, since string) error {
+	params := monitorParams{id: s.options.Database, database: s.options.Database, requests: m.requests, since: since}
+	return s.startMonitor(context.Background(), params, func(u monitorUpdate) error {
+		m.setPosition(noTransaction) // An update that fails leaves a part of its changes in the cache.
+		if since != noTransaction && !u.isDifference {
+			return errHistoryLost
+		}
+		if err := m.cache.applyUpdates(u.tables); err != nil {
+			return err
+		}
+		m.setPosition(u.transaction)
+		return nil
+	})
+}
+
+func (m *monitor) setPosition(transaction string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.position = transaction
+}
+
+func (m *monitor) getPosition() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.position
+}
+
+func (m *monitor) setSession(s *session) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.session = s
+	close(m.replaced)
+	m.replaced = make(chan struct{})
+}
+
+// sync is the function that Handler.Ready receives.
+func (m *monitor) sync(ctx context.Context) error {
+	for {
+		m.mu.Lock()
+		s := m.session
+		replaced := m.replaced
+		m.mu.Unlock()
+		err := s.sync(ctx)
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-replaced:
+		case <-m.ended:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 // probeDuringLoad tracks whether a server responds, until ctx ends.
 //
-// The loading session cannot have an inactivity timeout: a server that prepares many rows
-// is as silent as one that hangs, and a load that always started again would never finish.
-// The load is therefore abandoned only if transactions have moved to another server.
+// A server that prepares many rows is as silent as one that hangs, and a load that always
+// started again would never finish. The load therefore has no time limit. It is abandoned if
+// transactions have moved to another server, or if it long receives nothing while the probes succeed.
 func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
 	ticker := time.NewTicker(c.options.InactivityTimeout / 2)
 	defer ticker.Stop()
@@ -153,6 +258,7 @@ func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
 		if err != nil {
 			if ctx.Err() == nil && isTimeout(err) {
 				c.markUnavailable(remote)
+				loading.conn.extendDeadline()
 			}
 			continue
 		}
@@ -176,7 +282,7 @@ func (s *session) replaceQueries(queries ...Query) error {
 		where := append([]ovsdb.Condition{}, request.Where...) // An empty list matches all rows; null is invalid.
 		changes[table] = []map[string][]ovsdb.Condition{{"where": where}}
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, monitorLoadTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, loadTimeoutFactor*s.options.InactivityTimeout)
 	defer cancel()
 	id := s.options.Database
 	_, err = s.call(ctx, "monitor_cond_change", []any{id, id, changes}, new(json.RawMessage))

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -26,12 +27,14 @@ type recorder struct {
 	sync        func(context.Context) error
 	ready, done chan struct{}
 	err         error
+	calls       atomic.Int64 // of Update, including one that is blocked
 
 	mu      sync.Mutex
 	updates [][]Change
 }
 
 func (r *recorder) Update(changes []Change) {
+	r.calls.Add(1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.updates = append(r.updates, changes)
@@ -189,25 +192,64 @@ func stopBeforeLoad(t *testing.T, s *server) (string, <-chan error) {
 		}
 		stopped <- err
 	})
-	remote := startStub(t, func(client net.Conn) {
+	remote := startProxy(t, s, func(message []byte) []byte {
+		if bytes.Contains(message, []byte("monitor_cond")) && !bytes.Contains(message, []byte(serverDatabase)) {
+			stop()
+		}
+		return message
+	})
+	return remote, stopped
+}
+
+// startProxy returns the remote of a proxy that passes each message of a client through rewrite.
+func startProxy(t *testing.T, s *server, rewrite func(message []byte) []byte) string {
+	return startStub(t, func(client net.Conn) {
 		upstream, err := dialRemote(t.Context(), s.remote(), nil)
 		if err != nil {
 			return
 		}
 		defer upstream.Close()
-		go func() { _, _ = io.Copy(client, upstream) }()
+		go func() {
+			defer client.Close()
+			_, _ = io.Copy(client, upstream)
+		}()
 		decoder := json.NewDecoder(client)
 		var message json.RawMessage
 		for decoder.Decode(&message) == nil {
-			if bytes.Contains(message, []byte("monitor_cond")) && !bytes.Contains(message, []byte(serverDatabase)) {
-				stop()
-			}
-			if _, err := upstream.Write(message); err != nil {
+			if _, err := upstream.Write(rewrite(message)); err != nil {
 				return
 			}
 		}
 	})
-	return remote, stopped
+}
+
+func TestInitialLoadWaitsForABusyServer(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	s := startServer(t, installedSchema())
+	remote, stopped := stopBeforeLoad(t, s)
+	c := dial(t, Options{Remotes: remote, InactivityTimeout: time.Second})
+	r := startLoadingRecorder(t, c, allTables()...)
+	require.NoError(t, <-stopped)
+	select {
+	case <-r.done:
+	case <-time.After(2 * loadTimeoutFactor * c.options.InactivityTimeout):
+	}
+	s.signal(syscall.SIGCONT)
+	r.waitForReady()
+}
+
+func TestInitialLoadEndsIfOnlyItsConnectionIsSilent(t *testing.T) {
+	t.Parallel()
+	remote := startProxy(t, startServer(t, installedSchema()), func(message []byte) []byte {
+		isLoad := bytes.Contains(message, []byte("monitor_cond")) && !bytes.Contains(message, []byte(serverDatabase))
+		if isLoad || bytes.Contains(message, []byte("echo")) {
+			return nil
+		}
+		return message
+	})
+	c := dial(t, Options{Remotes: remote, InactivityTimeout: 300 * time.Millisecond})
+	require.ErrorIs(t, startLoadingRecorder(t, c, allTables()...).waitForEnd(), errNoResponse)
 }
 
 func TestCallsFailFastIfServerHangsDuringInitialLoad(t *testing.T) {

@@ -29,13 +29,17 @@ type Options struct {
 	// ovn-nbctl's -p, -c and -C. They are read for each connection. As in OVS, the
 	// server's name is not verified. The CACert "none" disables all verification.
 	PrivateKey, Certificate, CACert string
-	// LeaderOnly rejects cluster members other than the leader. Several remotes imply it.
-	LeaderOnly bool
+	// AnyMember makes the client choose among several remotes at random, like ovn-controller. Its reads
+	// can then lag behind the cluster. By default, it uses the remote that is the cluster's leader.
+	// A single remote is used whatever its role.
+	AnyMember bool
 	// InactivityTimeout is the time after which a server that sends nothing counts
 	// as unresponsive. The default is 10 seconds.
 	InactivityTimeout time.Duration
-	// Logger receives debug messages. It may be nil.
+	// Logger receives debug messages, and a line for each monitor that resumes. It may be nil.
 	Logger *slog.Logger
+
+	leaderOnly bool // rejects cluster members other than the leader
 }
 
 const formHint = "a remote reads unix:FILE, tcp:HOST:PORT or ssl:HOST:PORT, IPv6 addresses in brackets; separate several by commas"

@@ -42,7 +42,7 @@ type session struct {
 	conn     *timeoutConn
 	rpc      *rpc2.Client
 	isRelay  atomic.Bool
-	monitors sync.Map        // database name to *updateReceiver
+	monitors sync.Map        // monitor ID to *updateReceiver
 	ctx      context.Context // its cause is the reason why the session ended
 	end      context.CancelCauseFunc
 }
@@ -63,7 +63,7 @@ func openSession(ctx context.Context, remote string, o Options, config *tls.Conf
 	context.AfterFunc(s.ctx, func() { _ = conn.Close() }) // This interrupts reads and writes.
 	s.rpc = rpc2.NewClientWithCodec(&sessionCodec{Codec: jsonrpc.NewJSONCodec(s.conn), end: s.end})
 	s.rpc.SetBlocking(true) // One goroutine handles notifications and responses in order.
-	s.rpc.Handle("update2", s.handleUpdate)
+	s.rpc.Handle("update3", s.handleUpdate)
 	s.rpc.Handle("locked", func(*rpc2.Client, []any, *[]any) error { return nil }) // It can arrive during IsLocked.
 	s.rpc.Handle("echo", func(_ *rpc2.Client, params []any, reply *[]any) error {
 		*reply = params
@@ -92,7 +92,7 @@ func (s *session) handshake(ctx context.Context) error {
 		return fmt.Errorf("target database %s not found", s.options.Database)
 	}
 	// This comes first, because a server that is joining its cluster has no schema.
-	if s.options.LeaderOnly || slices.Contains(names, serverDatabase) {
+	if s.options.leaderOnly || slices.Contains(names, serverDatabase) {
 		if err := s.monitorClusterStatus(ctx); err != nil {
 			return err
 		}
@@ -113,8 +113,9 @@ func (s *session) monitorClusterStatus(ctx context.Context) error {
 		Columns: []string{"model", "connected", "leader"},
 		Where:   []ovsdb.Condition{ovsdb.NewCondition("name", ovsdb.ConditionEqual, s.options.Database)},
 	}}
-	return s.startMonitor(ctx, serverDatabase, requests, func(tables tableUpdates) error {
-		for _, data := range tables["Database"] {
+	params := monitorParams{id: serverDatabase, database: serverDatabase, requests: requests, since: noTransaction}
+	return s.startMonitor(ctx, params, func(u monitorUpdate) error {
+		for _, data := range u.tables["Database"] {
 			update := struct {
 				Initial, Insert, Modify *status
 				Delete                  json.RawMessage
@@ -130,7 +131,7 @@ func (s *session) monitorClusterStatus(ctx context.Context) error {
 		switch {
 		case !current.Connected:
 			return errNoCluster
-		case s.options.LeaderOnly && current.Model == "clustered" && !current.Leader:
+		case s.options.leaderOnly && current.Model == "clustered" && !current.Leader:
 			return errNotLeader
 		}
 		return nil
@@ -168,6 +169,13 @@ func (s *session) expectResponse(done <-chan *rpc2.Call) {
 	}
 }
 
+// close ends the session, and waits until no update is being applied. It returns the first cause of the end.
+func (s *session) close(cause error) error {
+	s.end(cause)
+	<-s.rpc.DisconnectNotify()
+	return context.Cause(s.ctx)
+}
+
 // sync waits for all pending monitor updates. The server sends them before the
 // response to any request except echo.
 func (s *session) sync(ctx context.Context) error {
@@ -191,19 +199,44 @@ func (s *session) sendKeepalives() {
 // are decoded one at a time, because libovsdb's generic rows are large.
 type tableUpdates map[string]map[string]json.RawMessage
 
+// noTransaction is the ID of an unknown transaction. A standalone server sends no other ID.
+const noTransaction = "00000000-0000-0000-0000-000000000000"
+
+// monitorParams holds the parameters of monitor_cond_since (ovsdb-server(7), 4.1.15).
+type monitorParams struct {
+	id       string // unique in the session
+	database string
+	requests map[string]ovsdb.MonitorRequest
+	since    string // the last transaction that the client has seen, or noTransaction
+}
+
+// monitorUpdate is the response to monitor_cond_since, or a later update3 notification.
+type monitorUpdate struct {
+	// isDifference is false if tables has all rows, because the server does not know the transaction "since".
+	isDifference bool
+	transaction  string // the last one that the update covers
+	tables       tableUpdates
+}
+
 // updateReceiver applies monitor updates while the reading goroutine decodes
 // them, so that no notification can arrive before the initial rows.
 type updateReceiver struct {
 	session *session
-	apply   func(tableUpdates) error
+	apply   func(monitorUpdate) error
 }
 
+// UnmarshalJSON receives the response to monitor_cond_since.
 func (r *updateReceiver) UnmarshalJSON(data []byte) error {
-	var tables tableUpdates
+	var u monitorUpdate
+	err := json.Unmarshal(data, &[]any{&u.isDifference, &u.transaction, &u.tables})
+	return r.receive(u, err)
+}
+
+func (r *updateReceiver) receive(u monitorUpdate, decodingErr error) error {
 	// Updates that follow a failed one would give an inconsistent state.
-	err := cmp.Or(context.Cause(r.session.ctx), json.Unmarshal(data, &tables))
+	err := cmp.Or(context.Cause(r.session.ctx), decodingErr)
 	if err == nil {
-		err = panics.Catch(func() error { return r.apply(tables) })
+		err = panics.Catch(func() error { return r.apply(u) })
 	}
 	if err != nil {
 		r.session.end(err)
@@ -211,21 +244,22 @@ func (r *updateReceiver) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// startMonitor returns after apply has received the initial rows. An error from
+// startMonitor returns after apply has received the first update. An error from
 // apply ends the session.
-func (s *session) startMonitor(ctx context.Context, database string, requests map[string]ovsdb.MonitorRequest,
-	apply func(tableUpdates) error) error {
+func (s *session) startMonitor(ctx context.Context, p monitorParams, apply func(monitorUpdate) error) error {
 	receiver := &updateReceiver{session: s, apply: apply}
-	s.monitors.Store(database, receiver)
-	_, err := s.call(ctx, "monitor_cond", ovsdb.NewMonitorArgs(database, database, requests), receiver)
+	s.monitors.Store(p.id, receiver)
+	_, err := s.call(ctx, "monitor_cond_since", []any{p.database, p.id, p.requests, p.since}, receiver)
 	return err
 }
 
 func (s *session) handleUpdate(_ *rpc2.Client, params []json.RawMessage, _ *[]any) error {
-	var database string
-	if len(params) == 2 && json.Unmarshal(params[0], &database) == nil {
-		if receiver, ok := s.monitors.Load(database); ok {
-			return receiver.(*updateReceiver).UnmarshalJSON(params[1])
+	var id string
+	if len(params) == 3 && json.Unmarshal(params[0], &id) == nil {
+		if receiver, ok := s.monitors.Load(id); ok {
+			u := monitorUpdate{isDifference: true}
+			err := cmp.Or(json.Unmarshal(params[1], &u.transaction), json.Unmarshal(params[2], &u.tables))
+			return receiver.(*updateReceiver).receive(u, err)
 		}
 	}
 	s.end(errors.New("the server sent an update for an unknown monitor"))

@@ -53,15 +53,21 @@ const readyTimeout = 5 * time.Second
 // checkReady returns an error while the server is starting or stopping, or the northbound
 // database is unavailable or not initialized.
 //
-// A reload of the cache is no error. All servers reload together after the database has restarted
-// or elected a leader, and requests read the database meanwhile.
+// An election and a reload of the cache are no errors, because they affect all servers together, and a
+// load balancer would have none left. Requests wait for an election, and read the database during a reload.
 func (s *Server) checkReady(ctx context.Context) error {
 	if err := s.hub.ReadyOrReloading(); err != nil {
 		return err
 	}
+	if s.engine.NB.AwaitsElection() {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	return s.engine.CheckReadable(ctx)
+	if err := s.engine.CheckReadable(ctx); err != nil && !s.engine.NB.AwaitsElection() {
+		return err
+	}
+	return nil
 }
 
 func (s *Server) serveReadyz(w http.ResponseWriter, r *http.Request) {

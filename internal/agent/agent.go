@@ -149,6 +149,7 @@ func New(opts Options) (*Agent, error) {
 	}
 	a.apiAddress = opts.API.Address
 	a.opts.Southbound.Database = nbdb.Southbound
+	a.opts.Southbound.AnyMember = true // The agent only reads, and all agents together would overload the leader.
 	a.opts.Southbound.Logger = opts.Log
 	a.opts.Southbound.InactivityTimeout = southboundInactivityTimeout
 	if err := registerPanicCounters(opts.Registerer, a.panics); err != nil {

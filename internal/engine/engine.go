@@ -190,3 +190,6 @@ func (EmptyDatabase) Monitor(context.Context, nbdb.Handler, ...nbdb.Query) error
 
 // SchemaVersion returns "".
 func (EmptyDatabase) SchemaVersion() string { return "" }
+
+// AwaitsElection returns false.
+func (EmptyDatabase) AwaitsElection() bool { return false }

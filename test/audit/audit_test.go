@@ -35,7 +35,7 @@ func newDatabase(t *testing.T, o sandbox.Options) *database {
 	box := labtest.NewTestSandbox(t, o)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: box.NB(), LeaderOnly: true})
+	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: box.NB()})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	e := engine.New(c, "default", "cli")

@@ -25,7 +25,7 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client, err := nbdb.Dial(ctx, nbdb.Options{
-		Remotes: h.remotes, Database: nbdb.Southbound,
+		Remotes: h.remotes, Database: nbdb.Southbound, AnyMember: true,
 		PrivateKey: h.tls.PrivateKey, Certificate: h.tls.Certificate, CACert: h.tls.CACert,
 	})
 	if err != nil {

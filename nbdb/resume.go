@@ -83,8 +83,8 @@ func (m *monitor) resume(s *session) error {
 
 // waitForTransaction returns errHistoryLost unless a transaction is in the server's history, or arrives there soon.
 //
-// Even a new leader can lack the last transaction of its predecessor: it applies that only after it has
-// committed an entry of its own (section 5.4.2 of the Raft paper). Until then, it would answer a monitor with all rows.
+// A server answers a monitor with all rows if it lacks the transaction. A follower can lag behind. Even a new leader applies the
+// last transactions of its predecessor only after it has committed an entry of its own (section 5.4.2 of the Raft paper).
 func (s *session) waitForTransaction(transaction string) error {
 	for range maxHistoryQueries {
 		isKnown := false

@@ -2,11 +2,14 @@ package nbdb
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -38,7 +41,11 @@ func (s *server) appctl(args ...string) {
 // startRecorderWithRows fills the database first, because a history may not be larger than its database.
 // The recorder monitors the switches and not these rows.
 func startRecorderWithRows(t *testing.T, c *Client) *recorder {
-	commitWithRetry(t, c, manyRecords(1000))
+	var unmonitored Fragment
+	for n := range 1000 {
+		unmonitored.Rows = append(unmonitored.Rows, &Copp{UUID: uid(100_000 + n), Name: strconv.Itoa(n), ExternalIDs: ids("")})
+	}
+	commitWithRetry(t, c, unmonitored)
 	commitWithRetry(t, c, namedSwitch(1, "first"))
 	return startRecorder(t, c, Query{Table: LogicalSwitchTable})
 }
@@ -125,7 +132,7 @@ func TestUnmonitoredTransactionsDoNotPreventResuming(t *testing.T) {
 	r.requireCurrent()
 }
 
-// The proxy makes the server deny the monitor's last transaction a few times, as a leader does just after its election.
+// The proxy makes the server deny the monitor's last transaction a few times, as a member does that lags behind.
 func TestMonitorWaitsUntilTheServerHasItsLastTransaction(t *testing.T) {
 	t.Parallel()
 	s := startSingleMember(t)
@@ -162,12 +169,13 @@ func TestMonitorFollowsARestore(t *testing.T) {
 
 	// A restore into the running cluster is one large transaction, which may not fit in the history.
 	r.whileDisconnected(s, func() {
-		restore := newCommand(testContext(t), "ovsdb-client", "restore", s.remote(), Northbound)
 		input, err := os.Open(backup)
 		require.NoError(t, err)
 		defer input.Close()
+		restore := newCommand(testContext(t), "ovsdb-client", "restore", s.remote(), Northbound)
 		restore.Stdin = input
-		require.NoError(t, restore.Run())
+		out, err := restore.CombinedOutput()
+		require.NoError(t, err, "%s", out)
 	})
 	if r.sync(testContext(t)) == nil {
 		r.requireCurrent()
@@ -206,19 +214,29 @@ func TestMonitorMovesToNewLeader(t *testing.T) {
 	require.Equal(t, 1, r.countChanges(uid(1)))
 }
 
-// A handover under load often leaves the new leader one transaction behind the monitor.
 func TestMonitorResumesAfterEachOfManyHandovers(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
 	servers := startCluster(t)
 	r := startRecorderWithRows(t, dial(t, Options{Remotes: joinRemotes(servers)}))
-	for n := range 100 {
+	ctx, stop := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop()
+	writer.Go(func() {
+		for n := 2; r.sync(ctx) == nil; n++ {
+			_, _ = r.client.Commit(ctx, insertAll(namedSwitch(n, "later")), false) // A handover interrupts some of them.
+		}
+	})
+	for n := range 30 {
 		leader := waitForLeader(t, servers)
-		commitWithRetry(t, r.client, namedSwitch(n+2, "later"))
 		leader.appctl("cluster/failure-test", "transfer-leadership")
 		require.Eventually(t, func() bool { return !strings.Contains(leader.status(), "Role: leader") }, time.Minute, time.Millisecond)
 		require.NoError(t, r.sync(testContext(t)), "handover %d", n)
 	}
+	stop()
+	writer.Wait()
+	commitWithRetry(t, r.client, namedSwitch(0, "last"))
 	r.requireCurrent()
 }
 

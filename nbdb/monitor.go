@@ -243,8 +243,8 @@ func (m *monitor) sync(ctx context.Context) error {
 // probeDuringLoad tracks whether a server responds, until ctx ends.
 //
 // A server that prepares many rows is as silent as one that hangs, and a load that always
-// started again would never finish. The load therefore has no time limit. It is abandoned if
-// transactions have moved to another server, or if it long receives nothing while the probes succeed.
+// started again would never finish. The load therefore has no time limit. Silence ends it only
+// while the probes succeed, and sooner if transactions have moved to another server.
 func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
 	ticker := time.NewTicker(c.options.InactivityTimeout / 2)
 	defer ticker.Stop()
@@ -265,7 +265,9 @@ func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
 		probe.end(errClosedByClient)
 		c.markAvailable()
 		if remote != loading.remote {
-			loading.end(errNotLeader)
+			// The load itself may have caused the election. The rows of the old leader are still good for resuming.
+			loading.conn.setTimeout(c.options.InactivityTimeout)
+			return
 		}
 	}
 }

@@ -277,9 +277,30 @@ func TestMonitorEndsIfLeaderHangsDuringInitialLoad(t *testing.T) {
 	remotes := strings.Replace(joinRemotes(servers), leader.remote(), proxy, 1)
 	c := dial(t, Options{Remotes: remotes, InactivityTimeout: 2 * time.Second})
 	r := startLoadingRecorder(t, c, allTables()...)
-	require.ErrorIs(t, r.waitForEnd(), errNotLeader)
+	require.ErrorIs(t, r.waitForEnd(), errNoResponse)
 	require.NoError(t, <-stopped)
 	startRecorder(t, c, allTables()...).requireCurrent()
+}
+
+// A large load keeps the leader from sending heartbeats. Starting it again would depose the next leader too.
+func TestInitialLoadSurvivesTheElectionThatItCauses(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	servers := startCluster(t)
+	leader := waitForLeader(t, servers)
+	proxy, stopped := stopBeforeLoad(t, leader)
+	c := dial(t, Options{Remotes: strings.Replace(joinRemotes(servers), leader.remote(), proxy, 1)})
+	commitWithRetry(t, c, namedSwitch(1, "first"))
+	r := startLoadingRecorder(t, c, allTables()...)
+	require.NoError(t, <-stopped)
+	commitWithRetry(t, c, namedSwitch(2, "later"))
+	select {
+	case <-r.done:
+	case <-time.After(c.options.InactivityTimeout * 3 / 4): // includes a probe
+	}
+	leader.signal(syscall.SIGCONT)
+	r.waitForReady()
+	require.Eventually(t, func() bool { return r.sync(testContext(t)) == nil && r.countChanges(uid(2)) == 1 }, time.Minute, time.Millisecond)
 }
 
 func TestIdleAndBlockedMonitorsStayConnected(t *testing.T) {

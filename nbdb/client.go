@@ -44,6 +44,7 @@ type Database interface {
 	WaitCfg(ctx context.Context, column string, target int) error
 	Monitor(ctx context.Context, h Handler, queries ...Query) error
 	SchemaVersion() string
+	Cluster
 }
 
 // Client accesses one database. It reconnects on demand, and is safe for
@@ -58,6 +59,8 @@ type Client struct {
 	session   *session        // the most recent session, which may have ended
 	available context.Context // canceled while a monitor knows that no server responds
 	failCalls context.CancelFunc
+
+	leaderChanges int // also guarded by mu
 }
 
 // Dial connects to the first usable remote. It fails immediately if all remotes
@@ -178,6 +181,7 @@ func (c *Client) connect(ctx context.Context) (*session, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.countLeaderChange(s)
 	c.session = s
 	return s, nil
 }

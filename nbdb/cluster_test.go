@@ -95,6 +95,7 @@ func TestClusterFailover(t *testing.T) {
 	old.signal(syscall.SIGSTOP)
 	commitWithRetry(t, c, row(2))
 	require.NotEqual(t, old.remote(), c.lastSession().remote)
+	require.Positive(t, c.LeaderChanges())
 	require.NoError(t, old.cmd.Process.Signal(syscall.SIGCONT))
 
 	waitForLeader(t, servers).stop()

@@ -84,6 +84,7 @@ type Options struct {
 // Southbound provides the status that only the southbound database has.
 type Southbound interface {
 	probe.Southbound
+	nbdb.Cluster
 	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]ovs.HintedFlow, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
 	ReadGatewayBindings(ctx context.Context) (map[string]ovs.Binding, error)
@@ -190,3 +191,9 @@ func (EmptyDatabase) Monitor(context.Context, nbdb.Handler, ...nbdb.Query) error
 
 // SchemaVersion returns "".
 func (EmptyDatabase) SchemaVersion() string { return "" }
+
+// ReadMembers returns no members.
+func (EmptyDatabase) ReadMembers(context.Context) []nbdb.Member { return nil }
+
+// LeaderChanges returns 0.
+func (EmptyDatabase) LeaderChanges() int { return 0 }

@@ -30,6 +30,8 @@ const (
 // doctor holds what the checks have read. A field is nil if it is not available.
 type doctor struct {
 	engine     *engine.Engine // without the southbound database if that is unreachable
+	databases  []*database
+	datapaths  int // the number of logical switches and routers
 	registered []ovs.Chassis
 	probed     chan probeResult // receives one value
 	liveness   *health.Liveness
@@ -42,11 +44,14 @@ type doctor struct {
 	options Options
 }
 
-// Options has the facts that only a server knows.
+// Options has the facts that only the caller knows.
 type Options struct {
+	// Credentials are those of a server.
 	Credentials []Credential
 	// DriftPass, if not nil, can replace the comparison of all VPCs.
 	DriftPass *DriftPass
+	// RunDir is the directory in which to look for the control sockets of the databases. It is optional.
+	RunDir string
 }
 
 type probeResult struct {
@@ -77,6 +82,7 @@ func (c *check) skip(reason string) { c.Status, c.Summary = api.CheckSkipped, re
 // Run runs all checks. Errors become findings.
 func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorReport {
 	d := &doctor{engine: e.With(engine.Options{Manager: e.Manager}), options: options}
+	awaitMembers := d.askMembers(ctx)
 	databases := newCheck("databases")
 	d.checkDatabases(ctx, databases)
 	run := func(name string, isPossible bool, step func(context.Context, *check)) api.DoctorCheck {
@@ -101,9 +107,12 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		d.awaitProbe(databases)
 		d.readSurvey(ctx, databases)
 	}
+	awaitMembers()
 	isProbed := d.liveness != nil
 	return &api.DoctorReport{Checks: []api.DoctorCheck{
 		databases.DoctorCheck,
+		run("clusters", true, d.checkClusters), // It can explain why the databases are not readable.
+		run("election-timers", isReadable, d.checkElectionTimers),
 		run("northd", isProbed, d.checkNorthd),
 		run("versions", isProbed, d.checkVersions),
 		run("chassis", isProbed, d.checkChassis),
@@ -125,8 +134,9 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	e := d.engine
 	limited, cancel := context.WithTimeout(ctx, connectTimeout)
-	_, _, nbErr := e.Capacity(limited)
+	datapaths, _, nbErr := e.Capacity(limited)
 	cancel()
+	d.datapaths = datapaths
 	if errors.As(nbErr, new(*api.UninitializedError)) {
 		c.addFinding("run ovn-nbctl init, or start ovn-northd", "%s", nbErr)
 	} else if nbErr != nil {
@@ -166,6 +176,9 @@ func (d *doctor) awaitProbe(c *check) {
 		return
 	}
 	d.liveness = result.liveness
+	if size, isKnown := d.estimateSize(); isKnown && d.liveness.Northd.IsBehind() {
+		d.liveness.SetNorthd(d.engine.ProbeLimits.ReviseNorthd(d.liveness.Northd, size), d.engine.Now())
+	}
 	if d.liveness.ReadOnly != nil {
 		c.addFinding("connect to the active server, and check its disk space and the client's role",
 			"the northbound database is not writable: %s", d.liveness.ReadOnly)
@@ -182,10 +195,21 @@ func (d *doctor) awaitProbe(c *check) {
 	}
 }
 
+func (d *doctor) estimateSize() (size health.Size, isKnown bool) {
+	if d.specs == nil {
+		return 0, false
+	}
+	return health.EstimateSize(d.specs.resources, d.datapaths), true
+}
+
 func (d *doctor) checkNorthd(_ context.Context, c *check) {
 	switch northd := d.liveness.Northd; {
 	case northd.State == health.NorthdFailed:
-		c.addFinding("start or resume ovn-northd, and check in its log that it stays connected to both databases", "%s", northd.Reason)
+		fix := "start or resume ovn-northd, and check in its log that it stays connected to both databases"
+		if len(d.listClusters()) > 0 {
+			fix += "; it needs both leaders, so list all members in --ovn-northd-nb-db and --ovn-northd-sb-db of ovn-ctl"
+		}
+		c.addFinding(fix, "%s", northd.Reason)
 	case northd.State == health.NorthdBusy:
 		c.addWarning("run the command again later; changes take effect when ovn-northd has caught up", "%s", northd.Reason)
 	case d.liveness.ReadOnly != nil:

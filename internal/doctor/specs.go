@@ -8,6 +8,7 @@ import (
 
 // specs is the small part of the stored resources that the checks need.
 type specs struct {
+	resources int // the number of all resources
 	offerings []*model.Resource
 	networks  []*model.Resource
 	// chassisUsers lists, by the name of a chassis, the resources that request it.
@@ -21,14 +22,16 @@ type specs struct {
 }
 
 func extractSpecs(graph *model.Graph) *specs {
+	all := model.Sort(graph.All())
 	s := &specs{
+		resources:    len(all),
 		offerings:    model.List(graph, model.SharedScope, model.KindVPCOffering),
 		networks:     model.List(graph, model.SharedScope, model.KindExternalNetwork),
 		chassisUsers: map[string][]model.ID{},
 		inventory:    health.NewInventory(graph),
 	}
 	var vpcsWithDNS []*model.Resource
-	for _, r := range model.Sort(graph.All()) {
+	for _, r := range all {
 		if resolver := health.ResolverOf(graph, r); resolver != nil {
 			s.resolvers = append(s.resolvers, resolver)
 			vpcsWithDNS = append(vpcsWithDNS, r)

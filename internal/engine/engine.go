@@ -105,7 +105,7 @@ func New(nb nbdb.Database, owner, manager string) *Engine {
 		Log:           slog.New(slog.DiscardHandler),
 		queues:        &queues{waiting: map[queueKey][]*queuedEdit{}},
 		northdTimeout: 15 * time.Second,
-		ProbeLimits:   health.Limits{Response: 5 * time.Second, Busy: 2 * time.Minute},
+		ProbeLimits:   health.Limits{Response: 5 * time.Second, Busy: 2 * time.Minute, MinBusy: 10 * time.Second},
 	}
 }
 

@@ -19,6 +19,8 @@ const (
 	MaxProbeInterval = 10 * time.Minute
 	// maxEvidenceAge is the time for which an answered increment shows that a component works.
 	maxEvidenceAge = MaxProbeInterval + 5*time.Minute
+	// busyTimePerVPC is more than twice the time that each VPC adds to three recomputes.
+	busyTimePerVPC = 200 * time.Millisecond
 )
 
 // The keys of a ProbeRecord in the external_ids of NB_Global. Times are in milliseconds, like OVN's.
@@ -35,6 +37,8 @@ type Limits struct {
 	// Busy is the time after which a busy ovn-northd has failed. An increment can wait for three
 	// recomputes, each of which takes half a minute with 1,000 VPCs.
 	Busy time.Duration
+	// MinBusy replaces Busy if the databases are known to be almost empty. See ReviseNorthd.
+	MinBusy time.Duration
 }
 
 // NorthdState is whether ovn-northd processes changes.
@@ -159,4 +163,18 @@ func (l Limits) DescribeLateNorthd(behind time.Duration) Northd {
 			Reason: fmt.Sprintf("ovn-northd is not running or not responding: a probe is unanswered after %s", rounded)}
 	}
 	return Northd{State: NorthdBusy, Behind: behind, Reason: fmt.Sprintf("ovn-northd is busy: a probe is unanswered after %s", rounded)}
+}
+
+// ReviseNorthd decides that a busy ovn-northd has failed if the size of the deployment cannot explain its delay.
+//
+// Nothing else tells it from an instance that cannot reach the northbound leader. That instance also holds the
+// southbound lock, and neither writes anything meanwhile: even nb_cfg_timestamp is committed after the recompute.
+func (l Limits) ReviseNorthd(northd Northd, size Size) Northd {
+	limit := l.MinBusy + time.Duration(size)*busyTimePerVPC
+	if northd.State != NorthdBusy || northd.Behind <= limit {
+		return northd
+	}
+	return Northd{State: NorthdFailed, Behind: northd.Behind, Reason: fmt.Sprintf(
+		"ovn-northd cannot reach both databases or is not responding: a probe is unanswered after %s, which is too long for databases of this size",
+		northd.Behind.Round(time.Second))}
 }

@@ -96,7 +96,7 @@ func (f *fixture) newPeer() *fixture { return connect(f.t, f.sandbox) }
 
 // setLimits replaces the times after which ovn-northd is busy, and after which a busy one has failed.
 func (f *fixture) setLimits(response, busy time.Duration) {
-	f.ProbeLimits = health.Limits{Response: response, Busy: busy}
+	f.ProbeLimits = health.Limits{Response: response, Busy: busy, MinBusy: busy}
 }
 
 func (f *fixture) load(text string) *model.Set {

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/probe"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -145,6 +146,7 @@ func TestDoctorWarnsAboutBusyNorthd(t *testing.T) {
 	f.sbctl("set", "Chassis", "hv1", "other_config:ovn-monitor-all=true")
 	f.signalNorthd(syscall.SIGSTOP)
 	defer f.signalNorthd(syscall.SIGCONT)
+	f.setLimits(f.ProbeLimits.Response, time.Hour)
 	const timeout = 6 * time.Second
 
 	checks := f.runDoctor(timeout)
@@ -154,6 +156,25 @@ func TestDoctorWarnsAboutBusyNorthd(t *testing.T) {
 
 	f.SB = nil
 	require.Contains(t, f.runDoctor(timeout)["northd"].Findings[0].Problem, "ovn-northd is busy or stopped: ")
+}
+
+// Such an instance holds the southbound lock, like a busy one.
+func TestDoctorFailsIfNorthdCannotReachTheNorthbound(t *testing.T) {
+	testflag.LongOnly(t) // doctor waits for ovn-northd
+	t.Parallel()
+	f := newFixture(t)
+	require.NoError(t, f.sandbox.Stop(f.ctx, "northd"))
+	misled := &sandbox.Daemon{Name: "northd", Program: "ovn-northd", Dir: f.sandbox.Dir(), Binaries: f.sandbox.Binaries(),
+		Args: []string{"--ovnnb-db=unix:missing", "--ovnsb-db=" + f.sandbox.SB()}}
+	require.NoError(t, misled.Start(f.ctx))
+	require.Eventually(t, func() bool {
+		isActive, err := f.SB.HasActiveNorthd(f.ctx)
+		return err == nil && isActive
+	}, time.Minute, 50*time.Millisecond)
+
+	northd := f.runDoctor(30 * time.Second)["northd"]
+	require.Equal(t, api.CheckFailed, northd.Status)
+	require.Contains(t, northd.Findings[0].Problem, "ovn-northd cannot reach both databases")
 }
 
 func TestInactiveNorthdHasFailed(t *testing.T) {

@@ -14,6 +14,10 @@ import (
 const doctorLong = `Check the installation, and suggest a fix for each problem.
 
     databases        both databases are reachable, and the northbound is writable
+    clusters         --nb and --sb each name a standalone database, or connected
+                     members of one cluster; --sb can also name relays
+    election-timers  the election timer of each cluster is long enough for the size
+                     of the databases (only a warning)
     northd           ovn-northd processes changes (only a warning while it is busy)
     versions         OVN and the storage format are supported, and no ovn-controller
                      lacks a feature of ovn-northd's release
@@ -38,6 +42,10 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
 The command increments nb_cfg to probe ovn-northd and the chassis, and repairs
 nothing. Some checks need the southbound database (--sb). With --server, the
 server runs the checks, which requires the role viewer in all VPCs.
+
+List all members of a cluster in --nb and --sb, because a member does not reveal
+the others. Only root on a central node can read the election timers, from the
+control sockets in $OVN_RUNDIR or /var/run/ovn.
 
 A server answers the drift check from its last periodic pass, and gives the age
 of that pass. It checks again only the VPCs that had drift. Use "ovn-vpc drift"
@@ -126,13 +134,14 @@ func (a *app) openInspector() (inspector, error) {
 		return c, nil
 	}
 	e, closeEngine, err := a.newLazyEngine(a.newLogger())
-	return localInspector{e, closeEngine}, err
+	return localInspector{Engine: e, closeEngine: closeEngine, runDir: a.findOVNRunDir()}, err
 }
 
 // localInspector implements inspector with an in-process engine.
 type localInspector struct {
 	*engine.Engine
 	closeEngine func()
+	runDir      string
 }
 
 func (in localInspector) Close() { in.closeEngine() }
@@ -142,7 +151,7 @@ func (in localInspector) Chassis(ctx context.Context) ([]api.Chassis, error) {
 }
 
 func (in localInspector) Doctor(ctx context.Context) (*api.DoctorReport, error) {
-	report := doctor.Run(ctx, in.Engine, doctor.Options{})
+	report := doctor.Run(ctx, in.Engine, doctor.Options{RunDir: in.runDir})
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, ctx.Err()
 	}

@@ -28,7 +28,7 @@ func (a *app) addHostCheck(cmd *cobra.Command) {
 		if err := a.resolveConnection(roleAgent); err != nil {
 			return err
 		}
-		opts.ControllerDir = cmp.Or(a.getenv("OVN_RUNDIR"), defaultOVNRunDir)
+		opts.ControllerDir = a.findOVNRunDir()
 		opts.Southbound = a.flags.sb // the default is the database that ovn-controller uses
 		opts.TLS = ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
 		opts.Owner = a.flags.owner
@@ -51,3 +51,6 @@ func (a *app) addHostCheck(cmd *cobra.Command) {
 		return checkInstallation(cmd, args)
 	}
 }
+
+// findOVNRunDir returns the directory with the control sockets of OVN's daemons.
+func (a *app) findOVNRunDir() string { return cmp.Or(a.getenv("OVN_RUNDIR"), defaultOVNRunDir) }

@@ -1,0 +1,92 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// checkElectionTimers compares the election timer of each cluster with the size of the deployment.
+//
+// Only the control socket of a member reveals the timer. Elsewhere the check is skipped, because
+// a warning would remain after the operator had changed the timer.
+func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
+	clusters := d.listClusters()
+	if len(clusters) == 0 {
+		c.Summary = "no address belongs to a cluster"
+		return
+	}
+	size, isKnown := d.estimateSize()
+	if !isKnown {
+		c.skip(noResources)
+		return
+	}
+	if !size.NeedsLongerElectionTimer() {
+		c.Summary = "the default of 1s is enough for databases of this size"
+		return
+	}
+	isComplete := true
+	for _, db := range clusters {
+		timer, isRead := db.readElectionTimer(ctx, d.options.RunDir)
+		if !isRead {
+			isComplete = false
+			c.extendSummary(fmt.Sprintf("%s: unknown, should be %s", db.name, db.recommendedTimer))
+			continue
+		}
+		c.extendSummary(fmt.Sprintf("%s: %s", db.name, timer))
+		if timer < size.ScaleElectionTimer(db.recommendedTimer) {
+			fix := fmt.Sprintf("on the leader, run ovn-appctl -t /var/run/ovn/%s cluster/change-election-timer %s MS; "+
+				"at most double MS each time, until it is %d", db.controlSocket, db.schema, db.recommendedTimer.Milliseconds())
+			c.addWarning(fix, "the %s election timer of %s is too short for the size of %d typical VPCs: "+
+				"the start of a client can cause an election", db.name, timer, size)
+		}
+	}
+	if !isComplete {
+		c.extendSummary("to read a timer, run ovn-vpc doctor as root on a central node, without --server")
+		if c.Status == api.CheckOK {
+			c.Status = api.CheckSkipped
+		}
+	}
+}
+
+// readElectionTimer asks a member of the cluster that runs on this host, if there is one.
+func (db *database) readElectionTimer(ctx context.Context, runDir string) (timer time.Duration, isRead bool) {
+	joined := db.listJoined()
+	var sockets []string
+	if runDir != "" {
+		sockets = append(sockets, filepath.Join(runDir, db.controlSocket))
+	}
+	for _, m := range joined {
+		if path, isLocal := strings.CutPrefix(m.Remote, "unix:"); isLocal {
+			sockets = append(sockets, strings.TrimSuffix(path, ".sock")+".ctl") // as ovn-ctl names them
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	for _, socket := range sockets {
+		reply, err := ovs.CallDaemon(ctx, socket, "cluster/status", db.schema)
+		if err != nil {
+			continue // the usual case on other hosts, and for other users than root
+		}
+		if timer, isRead := parseElectionTimer(reply.Text, joined[0].ClusterID); isRead {
+			return timer, true
+		}
+	}
+	return 0, false
+}
+
+// parseElectionTimer reads the output of cluster/status (ovsdb-server(1)). It ignores that of another cluster.
+func parseElectionTimer(status, clusterID string) (timer time.Duration, isRead bool) {
+	match := regexp.MustCompile(`(?m)^Election timer: (\d+)`).FindStringSubmatch(status)
+	if match == nil || !strings.Contains(status, "("+clusterID+")") {
+		return 0, false
+	}
+	timer, err := time.ParseDuration(match[1] + "ms")
+	return timer, err == nil
+}

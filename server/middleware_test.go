@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/urfave/negroni/v3"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/metrics"
@@ -105,7 +106,8 @@ func TestOnlyStartedWatchesHaveNoReadDeadline(t *testing.T) {
 
 func TestRequestsAreCounted(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	m, err := metrics.Register(registry, metrics.Options{Panics: &panics.Guard{}, Hub: watch.NewHub(7, time.Now)})
+	e := engine.New(engine.EmptyDatabase{}, "default", "server")
+	m, err := metrics.Register(registry, metrics.Options{Panics: &panics.Guard{}, Hub: watch.NewHub(7, time.Now), Engine: e})
 	require.NoError(t, err)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/vpcs/{vpc}", func(w http.ResponseWriter, r *http.Request) {

@@ -29,6 +29,14 @@ groups:
           summary: Server {{ $labels.instance }} is not connected to the northbound database.
           description: Its API requests fail. Run ovn-vpc doctor.
 
+      # A leader also hands over when it compacts its file, which each member does at most once in 10 minutes.
+      - alert: OVNVPCDatabaseLeaderUnstable
+        expr: max by (job, database) (increase(ovn_vpc_leader_changes_total[10m])) >= 5
+        labels: {severity: warning}
+        annotations:
+          summary: The leader of the {{ $labels.database }} database changes again and again.
+          description: Each election delays changes. Run ovn-vpc doctor as root on a central node, to check the members and the election timers.
+
       - alert: OVNVPCHighErrorRate
         expr: |
           sum by (job, instance) (rate(ovn_vpc_http_requests_total{route=~"/v1.*", code=~"5.."}[5m]))

@@ -43,6 +43,23 @@ tests:
               summary: Server a is not connected to the northbound database.
               description: Its API requests fail. Run ovn-vpc doctor.
 
+  # Both servers see the three southbound members compact their files, one after the other.
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_leader_changes_total{job="ovn-vpc-server", instance="a", database="northbound"}', values: 0x15 2 4 6x30}
+      - {series: 'ovn_vpc_leader_changes_total{job="ovn-vpc-server", instance="a", database="southbound"}', values: 0x15 1 2 3x30}
+      - {series: 'ovn_vpc_leader_changes_total{job="ovn-vpc-server", instance="b", database="southbound"}', values: 0x15 1 2 3x30}
+    alert_rule_test:
+      - {alertname: OVNVPCDatabaseLeaderUnstable, eval_time: 17m}
+      - alertname: OVNVPCDatabaseLeaderUnstable
+        eval_time: 19m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, database: northbound, severity: warning}
+            exp_annotations:
+              summary: The leader of the northbound database changes again and again.
+              description: Each election delays changes. Run ovn-vpc doctor as root on a central node, to check the members and the election timers.
+      - {alertname: OVNVPCDatabaseLeaderUnstable, eval_time: 30m}
+
   - interval: 1m
     input_series:
       - {series: 'ovn_vpc_http_requests_total{job="ovn-vpc-server", instance="a", route="/v1/vpcs", code="200"}', values: 0+9x60}

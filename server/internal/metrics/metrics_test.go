@@ -23,7 +23,8 @@ import (
 
 func TestEngineMeasurementsAreExported(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	m, err := Register(registry, Options{Panics: &panics.Guard{}, Hub: watch.NewHub(7, time.Now)})
+	e := engine.New(engine.EmptyDatabase{}, "default", "server")
+	m, err := Register(registry, Options{Panics: &panics.Guard{}, Hub: watch.NewHub(7, time.Now), Engine: e})
 	require.NoError(t, err)
 	var _ engine.Observer = m
 	m.Planned(0)
@@ -38,6 +39,7 @@ func TestEngineMeasurementsAreExported(t *testing.T) {
 		`ovn_vpc_transactions_total{result="conflict"} 1`, `ovn_vpc_transactions_total{result="committed"} 1`, `ovn_vpc_transactions_total{result="failed"} 0`,
 		"ovn_vpc_transaction_operations_sum 7", "ovn_vpc_transaction_duration_seconds_count 2",
 		`ovn_vpc_propagation_duration_seconds_sum{stage="hv"} 1`, "ovn_vpc_group_commit_calls_sum 7", "ovn_vpc_nb_connected 0", "ovn_vpc_watch_subscribers 0",
+		`ovn_vpc_leader_changes_total{database="northbound"} 0`,
 	} {
 		require.Contains(t, lines, want)
 	}

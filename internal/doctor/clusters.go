@@ -139,7 +139,8 @@ func (db *database) checkMember(c *check, m nbdb.Member) {
 func (db *database) checkIdentities(c *check) {
 	joined := db.listJoined()
 	if clusters := groupRemotes(joined, func(m nbdb.Member) string { return m.ClusterID }); len(clusters) > 1 {
-		c.addFinding("correct the addresses, or keep the cluster that has your data, and make the other nodes join it without their database files",
+		c.addFinding("correct the addresses, or keep the cluster that has your data, "+
+			"and make the other nodes join it without their database files",
 			"the addresses of %s belong to %d different clusters: %s", db.flag, len(clusters), strings.Join(joinEach(clusters), "; "))
 	}
 	for _, remotes := range groupRemotes(joined, func(m nbdb.Member) string { return m.ServerID }) {

@@ -175,6 +175,7 @@ func (l Limits) ReviseNorthd(northd Northd, size Size) Northd {
 		return northd
 	}
 	return Northd{State: NorthdFailed, Behind: northd.Behind, Reason: fmt.Sprintf(
-		"ovn-northd cannot reach both databases or is not responding: a probe is unanswered after %s, which is too long for databases of this size",
+		"ovn-northd cannot reach both databases or is not responding: "+
+			"a probe is unanswered after %s, which is too long for databases of this size",
 		northd.Behind.Round(time.Second))}
 }

@@ -36,7 +36,7 @@ type Database interface {
 	WaitCfg(ctx context.Context, column string, target int) error
 	Monitor(ctx context.Context, h Handler, queries ...Query) error
 	SchemaVersion() string
-	AwaitsElection() bool
+	Cluster
 }
 
 // Client accesses one database. It reconnects on demand, and is safe for
@@ -53,6 +53,7 @@ type Client struct {
 	failCalls context.CancelFunc
 	// electingUntil is in the future while the search for a leader finds members that are still in their cluster.
 	electingUntil time.Time
+	leaderChanges int
 }
 
 // Dial connects to the first usable remote. It fails immediately if all remotes
@@ -203,6 +204,7 @@ func (c *Client) connect(ctx context.Context) (*session, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.countLeaderChange(s)
 	c.session = s
 	return s, nil
 }

@@ -84,6 +84,7 @@ type Options struct {
 // Southbound provides the status that only the southbound database has.
 type Southbound interface {
 	probe.Southbound
+	nbdb.Cluster
 	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]ovs.HintedFlow, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
 	ReadGatewayBindings(ctx context.Context) (map[string]ovs.Binding, error)
@@ -104,7 +105,7 @@ func New(nb nbdb.Database, owner, manager string) *Engine {
 		Log:           slog.New(slog.DiscardHandler),
 		queues:        &queues{waiting: map[queueKey][]*queuedEdit{}},
 		northdTimeout: 15 * time.Second,
-		ProbeLimits:   health.Limits{Response: 5 * time.Second, Busy: 2 * time.Minute},
+		ProbeLimits:   health.Limits{Response: 5 * time.Second, Busy: 2 * time.Minute, MinBusy: 10 * time.Second},
 	}
 }
 
@@ -193,3 +194,9 @@ func (EmptyDatabase) SchemaVersion() string { return "" }
 
 // AwaitsElection returns false.
 func (EmptyDatabase) AwaitsElection() bool { return false }
+
+// ReadMembers returns no members.
+func (EmptyDatabase) ReadMembers(context.Context) []nbdb.Member { return nil }
+
+// LeaderChanges returns 0.
+func (EmptyDatabase) LeaderChanges() int { return 0 }

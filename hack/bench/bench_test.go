@@ -41,11 +41,14 @@ func BenchmarkTargets(b *testing.B) {
 	b.Run("reach", s.measureReach)
 	b.Run("start", s.measureStart)
 	b.Run("cloud", s.measureCloud)
-	require.NotEmpty(b, s.rows, "no results; docs/design/performance.md lists the cases")
+	b.Run("cluster", s.measureCluster)
+	if len(s.rows) > 0 {
+		s.tables = append(s.tables, append(table{{"case", "measured", "baseline", "ratio", "target", "result"}}, s.rows...))
+	}
+	require.NotEmpty(b, s.tables, "no results; docs/design/performance.md lists the cases")
 
 	fmt.Printf("\n%s\n", machine)
-	targets := append(table{{"case", "measured", "baseline", "ratio", "target", "result"}}, s.rows...)
-	for _, t := range append(s.tables, targets) {
+	for _, t := range s.tables {
 		t.print(b)
 	}
 }

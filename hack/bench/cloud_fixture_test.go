@@ -19,11 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
 )
 
-const (
-	cloudChassis = 50
-	// vpcsPerApply bounds the memory of the CLI while the cloud grows.
-	vpcsPerApply = 100
-)
+const cloudChassis = 50
 
 // cloud is an OVN with the VPCs of cost.CloudSpecs, and a server. Its chassis exist only as rows of
 // the southbound database.
@@ -80,13 +76,8 @@ func (c *cloud) addChassis() {
 // grow adds VPCs up to the given number, binds their ports, and restarts the server.
 func (c *cloud) grow(vpcs int) {
 	require.NoError(c.b, c.server.Process.Kill())
-	c.pauseNorthdDuring(func() {
-		for c.vpcs < vpcs {
-			end := min(c.vpcs+vpcsPerApply, vpcs)
-			c.Run(cost.CloudSpecs(c.vpcs, end), "apply", "-f", "-")
-			c.vpcs = end
-		}
-	})
+	c.pauseNorthdDuring(func() { c.AddCloudVPCs(c.vpcs, vpcs) })
+	c.vpcs = vpcs
 	c.bindPorts()
 	c.waitForNorthd()
 

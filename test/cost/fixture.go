@@ -1,5 +1,5 @@
-// Package cost tests how much work ovn-vpc causes in OVN. Its fixtures and raw
-// JSON-RPC baselines also serve the benchmark in hack/bench.
+// Package cost tests how much work ovn-vpc causes in OVN. Its fixtures, its raw JSON-RPC
+// baselines and MeasureCluster also serve the benchmark in hack/bench.
 package cost
 
 import (
@@ -121,6 +121,15 @@ func (f *Fixture) Apply(specs string) {
 	f.Run(specs, args...)
 }
 
+// AddCloudVPCs applies CloudSpecs(first, end). It does not wait for ovn-northd.
+func (f *Fixture) AddCloudVPCs(first, end int) {
+	f.t.Helper()
+	const vpcsPerApply = 100 // bounds the memory of the CLI
+	for ; first < end; first += vpcsPerApply {
+		f.Run(CloudSpecs(first, min(first+vpcsPerApply, end)), "apply", "-f", "-")
+	}
+}
+
 // Server is a running server with a client that does not retry.
 type Server struct {
 	*client.Client
@@ -128,10 +137,15 @@ type Server struct {
 	t       testing.TB
 }
 
-// Serve starts a server with further flags, and waits until it is ready.
+// Serve starts a server with further flags, and waits until it is ready. The drift check is off,
+// because it would add to the counts.
 func (f *Fixture) Serve(flags ...string) Server {
-	common := append(f.databaseFlags(), "--drift=off") // the check would add to the counts
-	process := program.Serve(f.t, f.path, append(common, flags...)...)
+	return f.serveWithDefaults(append([]string{"--drift=off"}, flags...)...)
+}
+
+// serveWithDefaults is like Serve, but leaves the drift check on.
+func (f *Fixture) serveWithDefaults(flags ...string) Server {
+	process := program.Serve(f.t, f.path, append(f.databaseFlags(), flags...)...)
 	c, err := client.New(client.Options{URL: process.URL(), MaxAttempts: 1})
 	require.NoError(f.t, err)
 	f.t.Cleanup(c.Close)

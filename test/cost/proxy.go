@@ -25,6 +25,10 @@ type traffic struct {
 	Bytes                 int      // in both directions
 }
 
+// loads summarizes the replies to monitor requests. A reply has all monitored rows, or only the
+// missed changes if the monitor resumes.
+type loads struct{ count, bytes int }
+
 // tableSizes has the number of rows in each table of a database.
 type tableSizes map[string]int
 
@@ -60,6 +64,7 @@ type proxy struct {
 
 	mu      sync.Mutex
 	counted traffic
+	loaded  loads // since the proxy started
 	// forbidden is a text that no message should contain, or nil. sawForbidden is set if one did.
 	forbidden    []byte
 	sawForbidden bool
@@ -94,7 +99,7 @@ func startSouthboundProxy(t *testing.T, f *Fixture) *proxy {
 }
 
 // newProxy starts a proxy for the named database at the unix socket target.
-func newProxy(t *testing.T, database, target string) *proxy {
+func newProxy(t testing.TB, database, target string) *proxy {
 	listener, err := net.Listen("unix", filepath.Join(labtest.TempDir(t), "proxy"))
 	require.NoError(t, err)
 	t.Cleanup(func() { listener.Close() })
@@ -124,6 +129,13 @@ func (p *proxy) take() (counted traffic) {
 	defer p.mu.Unlock()
 	counted, p.counted = p.counted, traffic{}
 	return counted
+}
+
+// readLoads returns the loads since the proxy started.
+func (p *proxy) readLoads() loads {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.loaded
 }
 
 type message struct {
@@ -163,6 +175,9 @@ func (p *proxy) count(m message, data []byte, pending map[any]string) (err error
 	case m.Method == "" && pending[m.ID] != "":
 		if pending[m.ID] == "transact" {
 			err = c.addResults(m.Result)
+		} else {
+			p.loaded.count++
+			p.loaded.bytes += len(data)
 		}
 		delete(pending, m.ID)
 	case strings.HasPrefix(m.Method, "monitor") && m.Params[0] == p.database:
@@ -203,8 +218,9 @@ func (c *traffic) addOperation(op Object) {
 
 func (c *traffic) addResults(data []byte) error {
 	var results []struct {
-		Rows, UUID []any
-		Count      int
+		Rows  []struct{}
+		UUID  []any
+		Count int
 	}
 	err := json.Unmarshal(data, &results)
 	for _, r := range results {

@@ -18,7 +18,7 @@ func TestChangeOfLeaderIsCheap(t *testing.T) {
 
 	// The attaches are rare, so that even a monitor that resumes late has missed only a few. A member remembers
 	// at most 100 transactions, and together they cannot be larger than its database (ovsdb/transaction.c).
-	options := cost.ClusterOptions{VPCs: 10, AttachInterval: 2 * time.Second}
+	options := cost.ClusterOptions{VPCs: 10, AttachInterval: time.Second}
 	result := cost.MeasureCluster(t, program.Build(t, "../../.."), options)
 
 	assert.Zero(t, result.ServerStart.Elections, "elections after the start of a server")

@@ -24,8 +24,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// processTimeout limits the startup and the shutdown of a server.
-const processTimeout = time.Minute
+const (
+	// startTimeout limits the startup of a server, which loads up to 1,000 VPCs on a machine that may be busy.
+	startTimeout = 5 * time.Minute
+	// stopTimeout limits the shutdown of a server.
+	stopTimeout = time.Minute
+)
 
 // Build returns the path of the ovn-vpc binary. It uses $OVN_VPC_TEST_PROGRAM, which the Makefile
 // sets, or else builds the module in the directory root. Under -short, it skips the test.
@@ -83,7 +87,7 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("starting the server: %w", err)
 	}
 	go func() { s.exited <- s.cmd.Wait() }()
-	ctx, cancel := context.WithTimeout(ctx, processTimeout)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for ticker := time.NewTicker(20 * time.Millisecond); ; {
 		if err = s.checkReady(ctx); err == nil {
@@ -95,7 +99,8 @@ func (s *Server) Start(ctx context.Context) error {
 			s.exited <- exitErr
 			return fmt.Errorf("server exited during startup: %w: %s", exitErr, s.logTail())
 		case <-ctx.Done():
-			return fmt.Errorf("timed out waiting for the server to become ready: %w: %s", err, s.logTail())
+			err = fmt.Errorf("timed out waiting for the server to become ready: %w: %s", err, s.logTail())
+			return errors.Join(err, s.Kill())
 		}
 	}
 }
@@ -173,7 +178,7 @@ func (s *Server) stopGracefully() error {
 	select {
 	case err := <-s.exited:
 		return err
-	case <-time.After(processTimeout):
+	case <-time.After(stopTimeout):
 		return errors.Join(errors.New("server did not exit on SIGTERM"), s.Kill())
 	}
 }

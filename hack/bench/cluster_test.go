@@ -23,9 +23,9 @@ func (s *suite) measureCluster(b *testing.B) {
 			fmt.Sprint(event.Elections),
 			fmt.Sprintf("%.1f s", event.LongestStall.Seconds()),
 			fmt.Sprintf("%d of %d", len(event.Failures), event.Requests),
-			fmt.Sprintf("%.0f kB", float64(event.LoadedBytes)/1e3),
-			fmt.Sprintf("elections <= %d, no failure", targetElections),
-			formatResult(event.Elections <= targetElections && len(event.Failures) == 0),
+			fmt.Sprintf("%.1f kB", float64(event.LoadedBytes)/1e3),
+			fmt.Sprintf("elections: %d, failed: 0", targetElections),
+			formatResult(event.Elections == targetElections && len(event.Failures) == 0),
 		})
 	}
 	addEvent(result.ServerStart, 0)

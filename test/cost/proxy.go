@@ -25,7 +25,11 @@ type traffic struct {
 	Bytes                 int      // in both directions
 }
 
-// loads summarizes the replies to monitor requests. A reply has all monitored rows, or only the
+// loadRequest replaces the method of a pending monitor request that has tables. A monitor without
+// tables only asks about the server's history of transactions.
+const loadRequest = "load"
+
+// loads summarizes the replies to load requests. A reply has all monitored rows, or only the
 // missed changes if the monitor resumes.
 type loads struct{ count, bytes int }
 
@@ -173,9 +177,10 @@ func (p *proxy) count(m message, data []byte, pending map[any]string) (err error
 			c.addOperation(op.(Object))
 		}
 	case m.Method == "" && pending[m.ID] != "":
-		if pending[m.ID] == "transact" {
+		switch pending[m.ID] {
+		case "transact":
 			err = c.addResults(m.Result)
-		} else {
+		case loadRequest:
 			p.loaded.count++
 			p.loaded.bytes += len(data)
 		}
@@ -183,6 +188,7 @@ func (p *proxy) count(m message, data []byte, pending map[any]string) (err error
 	case strings.HasPrefix(m.Method, "monitor") && m.Params[0] == p.database:
 		pending[m.ID] = m.Method
 		for table, request := range m.Params[2].(Object) {
+			pending[m.ID] = loadRequest
 			if loadsInitialRows(request) {
 				c.Scans = append(c.Scans, table)
 			}

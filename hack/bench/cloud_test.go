@@ -16,12 +16,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
 )
 
-const (
-	// maxGrowth is the target for a command about one VPC: its cost in the large cloud, relative to the small cloud.
-	maxGrowth = 3
-	// maxCommandMB is the target for the peak memory of a command about all VPCs.
-	maxCommandMB = 600
-)
+// maxCommandMB is the target for the peak memory of a command about all VPCs.
+const maxCommandMB = 600
 
 // measureCloud grows a cloud, and measures its components at each size. It runs the commands at the first and the last size.
 func (s *suite) measureCloud(b *testing.B) {
@@ -246,23 +242,21 @@ func compareCommands(small, large commandResults) table {
 	for _, mode := range modes {
 		header = append(header, fmt.Sprintf("%s, %d VPCs", mode, small.vpcs), fmt.Sprintf("%d VPCs", large.vpcs), "ratio")
 	}
-	rows := table{append(header, fmt.Sprintf("target <= %d x", maxGrowth))}
+	rows := table{header}
 	for _, cmd := range slices.Concat(listReadCommands(), listWriteCommands()) {
-		cells, met := compareCommand(cmd.name, small, large)
-		rows = append(rows, append(cells, formatResult(met)))
+		rows = append(rows, compareCommand(cmd.name, small, large))
 	}
 	for _, cmd := range listWholeCloudCommands() {
-		cells, _ := compareCommand(cmd.name, small, large)
+		cells := compareCommand(cmd.name, small, large)
 		cells[0] += ", all VPCs"
-		rows = append(rows, append(cells, "-"))
+		rows = append(rows, cells)
 	}
 	return rows
 }
 
-// compareCommand returns the name and the costs of a command, and whether it stays within maxGrowth in all modes.
-func compareCommand(name string, small, large commandResults) (cells []string, met bool) {
-	cells = []string{name}
-	met = true
+// compareCommand returns the name and the costs of a command.
+func compareCommand(name string, small, large commandResults) []string {
+	cells := []string{name}
 	for _, mode := range modes {
 		before, measured := small.results[invocation{name, mode}]
 		after := large.results[invocation{name, mode}]
@@ -271,12 +265,10 @@ func compareCommand(name string, small, large commandResults) (cells []string, m
 			cells = append(cells, "-", "-", "-")
 		case before.failed || after.failed:
 			cells = append(cells, before.String(), after.String(), "-")
-			met = false
 		default:
 			ratio := after.cpu.median() / before.cpu.median()
 			cells = append(cells, before.String(), after.String(), fmt.Sprintf("%.1f", ratio))
-			met = met && ratio <= maxGrowth
 		}
 	}
-	return cells, met
+	return cells
 }

@@ -92,6 +92,9 @@ const (
 	// startupGracePeriod is how long a new session waits before it removes interfaces whose ports
 	// are missing. OVN itself may still be starting during that time.
 	startupGracePeriod = 3 * time.Second
+	// maxServerLag is how long a follower or a relay that has been cut off may serve old rows before it reports that.
+	// A follower needs two election timers, and a relay two inactivity probes and 30 seconds.
+	maxServerLag = 3 * time.Minute
 	// debounceDelay batches southbound updates that arrive in quick succession.
 	debounceDelay = 20 * time.Millisecond
 	// resyncInterval is the time between full syncs.

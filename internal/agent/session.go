@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
@@ -25,7 +26,8 @@ type session struct {
 	chassisNames   []string // chassis name and hostname; requested-chassis may use either
 	syncRequested  chan struct{}
 	startedAt      time.Time
-	orphansRemoved bool // whether removeOrphans has run
+	orphansRemoved bool            // whether removeOrphans has run
+	seenPorts      map[string]bool // the ports that have requested a plug during this session, until they are unplugged
 }
 
 // openSession connects to both databases, acquires the agent lock, restores missing plugs and starts
@@ -35,7 +37,10 @@ func (a *Agent) openSession(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &session{Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, syncRequested: make(chan struct{}, 1), startedAt: a.opts.Now()}
+	s := &session{
+		Agent: a, ovs: ovs.OpenVSwitch{Client: a.ovs}, syncRequested: make(chan struct{}, 1),
+		startedAt: a.opts.Now(), seenPorts: map[string]bool{},
+	}
 	if err := s.resolveIdentity(host, settings); err != nil {
 		return nil, err
 	}
@@ -112,6 +117,7 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 	for _, request := range requests {
 		if plug := parseDesiredPlug(request, s.opts.Owner, s.chassis); plug != nil {
 			want[request.LogicalPort] = plug
+			s.seenPorts[request.LogicalPort] = true
 		}
 	}
 	// Find the busy ports before reading Open vSwitch. Otherwise a task could finish in between,
@@ -133,10 +139,11 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 	}
 	ports := slices.Sorted(maps.Keys(want))
 	for port := range have {
-		if want[port] == nil && graceExpired {
+		if want[port] == nil && graceExpired && !s.mayBeTooNew(port) {
 			ports = append(ports, port)
 		}
 	}
+	maps.DeleteFunc(s.seenPorts, func(port string, _ bool) bool { return want[port] == nil && have[port] == nil && !busy[port] })
 	plugged, next := 0, resyncInterval
 	for _, port := range ports {
 		t := &task{session: s, kernel: s.kernel, port: port, want: want[port], have: have[port], vs: vs}
@@ -153,6 +160,13 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 		next = min(next, startupGracePeriod)
 	}
 	return next, nil
+}
+
+// mayBeTooNew reports whether a port may be missing only because the server has not received it yet.
+// With several remotes, this session's server can be behind the server that has requested the plug.
+func (s *session) mayBeTooNew(port string) bool {
+	hasSeveralRemotes := strings.Contains(s.sbRemotes, ",")
+	return hasSeveralRemotes && !s.seenPorts[port] && s.opts.Now().Sub(s.startedAt) < maxServerLag
 }
 
 // collectGarbage removes stale bridge annotations and, once per session, orphans in the kernel.

@@ -35,6 +35,8 @@ type conditionLab struct {
 	*dnsLab
 	hv3     *lab.Hypervisor
 	a, b, c *guest
+	// tlsFlags let the CLI ask agents that have a certificate.
+	tlsFlags []string
 }
 
 // TestHalfBrokenHosts runs all subtests on one lab. Each starts and ends without a fault.
@@ -108,6 +110,7 @@ func (w *conditionLab) run(t require.TestingT, command string) string {
 	if !strings.Contains(command, "--server") {
 		cmd.Env = append(cmd.Env, "OVN_NB_DB="+w.lab.NB(), "OVN_SB_DB="+w.lab.SB())
 		cmd.Args = append(cmd.Args, "--owner", "wire")
+		cmd.Args = append(cmd.Args, w.tlsFlags...)
 	}
 	var out []byte
 	err := w.lab.Do(func() (err error) {

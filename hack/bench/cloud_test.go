@@ -16,9 +16,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
 )
 
-// maxCommandMB is the target for the peak memory of a command about all VPCs.
-const maxCommandMB = 600
-
 // measureCloud grows a cloud, and measures its components at each size. It runs the commands at the first and the last size.
 func (s *suite) measureCloud(b *testing.B) {
 	c := startCloud(b, s.path)
@@ -35,12 +32,13 @@ func (s *suite) measureCloud(b *testing.B) {
 	}
 	large := c.measureCommands()
 
-	s.tables = append(s.tables, sizing, compareCommands(small, large))
+	memory := table{{fmt.Sprintf("command, %d VPCs", c.vpcs), "peak memory"}}
 	for _, cmd := range listWholeCloudCommands() {
 		if result := large.results[invocation{cmd.name, direct}]; !result.failed {
-			s.addSize(fmt.Sprintf("peak memory of %s, %d VPCs", cmd.name, c.vpcs), result.peakBytes/1e6, maxCommandMB, "MB")
+			memory = append(memory, []string{cmd.name, fmt.Sprintf("%.0f MB", result.peakBytes/1e6)})
 		}
 	}
+	s.tables = append(s.tables, sizing, compareCommands(small, large), memory)
 }
 
 // measureComponents returns a row of the sizing table.

@@ -364,6 +364,9 @@ func (c *rowCache) decodeChange(table, uuid string, data []byte) (Change, error)
 	if old == nil && update.Initial == nil && update.Insert == nil {
 		return Change{}, errors.New("unknown row")
 	}
+	if group, ok := togglePorts(old, decoded.Modify); ok {
+		return Change{Old: old, New: group}, nil
+	}
 	var applied updates.ModelUpdates
 	if err := applied.AddRowUpdate2(c.model, table, uuid, old, update); err != nil {
 		return Change{}, err

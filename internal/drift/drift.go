@@ -48,16 +48,16 @@ func DetectWithAllGroups(ctx context.Context, db nbdb.Database, snap *store.Snap
 
 // detect ignores the port groups of other scopes if otherGroups is nil.
 func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request, otherGroups *groupFinder) (*Result, error) {
-	unmanagedGroups, err := snap.ReadUnmanagedGroups(ctx)
+	unmanagedGroups, err := snap.Store().ReadUnmanaged(ctx, nbdb.PortGroupTable)
 	if err != nil {
 		return nil, err
 	}
 	groups := indexFilteringGroups(unmanagedGroups)
-	sets, err := readUnmanagedSets(ctx, db, snap.Owner())
+	sets, err := readUnmanagedSets(ctx, snap.Store())
 	if err != nil {
 		return nil, err
 	}
-	d := &detector{snap: snap, db: db}
+	d := &detector{snap: snap}
 	d.Report.Findings = []api.DriftFinding{}
 	d.Traffic = map[string][]api.DriftFinding{}
 	repair, err := plan.Reconcile(ctx, db, snap, r, func(c plan.Comparison) error {
@@ -88,7 +88,6 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 type detector struct {
 	Result
 	snap  *store.Snapshot
-	db    nbdb.Database
 	scope string // of the current comparison
 }
 
@@ -258,7 +257,7 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 				func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil })...)
 		}
 	}
-	targets, err := plan.ReadUnmanagedTargets(ctx, d.db, d.snap.Owner(), edges) // a reference into another VPC is a difference
+	targets, err := plan.ReadUnmanagedTargets(ctx, d.snap.Store(), edges) // a reference into another VPC is a difference
 	if err != nil {
 		return err
 	}

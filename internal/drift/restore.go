@@ -78,7 +78,7 @@ func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error)
 			return r.moveRows(ready), nil
 		}
 		if count := min(len(misplaced), maxPrepared); count > 0 {
-			used, limit, err := plan.Capacity(ctx, s.DB)
+			used, limit, err := plan.Capacity(ctx, s)
 			if err != nil {
 				return nil, err
 			}

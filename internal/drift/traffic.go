@@ -114,7 +114,7 @@ func (f *groupFinder) find(ctx context.Context, c plan.Comparison) (map[string][
 
 // readGroupsOf adds the installation's groups that contain any of the ports.
 func (f *groupFinder) readGroupsOf(ctx context.Context, ports []string) error {
-	uuids, err := f.snap.FindReferrers(ctx, nbdb.PortGroupTable, map[string][]string{"ports": ports})
+	uuids, err := f.snap.Store().FindReferrers(ctx, nbdb.PortGroupTable, map[string][]string{"ports": ports})
 	if err != nil {
 		return err
 	}
@@ -176,17 +176,13 @@ func (d *detector) reportForeignGroups(c plan.Comparison, groups map[string][]*n
 }
 
 // readUnmanagedSets returns the address sets that lack the owner's label, by name.
-func readUnmanagedSets(ctx context.Context, db nbdb.Database, owner string) (map[string]nbdb.Row, error) {
-	results, err := db.Select(ctx, nbdb.Query{
-		Table:    nbdb.AddressSetTable,
-		Excludes: map[string]string{translate.KeyOwner: owner},
-		Columns:  []string{"name"},
-	})
+func readUnmanagedSets(ctx context.Context, s store.Store) (map[string]nbdb.Row, error) {
+	sets, err := s.ReadUnmanaged(ctx, nbdb.AddressSetTable, "name")
 	if err != nil {
 		return nil, err
 	}
 	byName := map[string]nbdb.Row{}
-	for _, set := range results[0] {
+	for _, set := range sets.Rows(nbdb.AddressSetTable) {
 		byName[nbdb.NameOf(set)] = set
 	}
 	return byName, nil

@@ -143,7 +143,7 @@ func (e *Engine) canView(vpc string) bool { return e.Authorizer == nil || e.Auth
 
 // Capacity returns the number of switches and routers of all owners, and OVN's limit for it.
 func (e *Engine) Capacity(ctx context.Context) (used, limit int, err error) {
-	return plan.Capacity(ctx, e.NB)
+	return plan.Capacity(ctx, e.store())
 }
 
 // CheckReadable returns the error with which every read would fail, if any.

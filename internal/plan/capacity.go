@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -50,16 +51,16 @@ func datapathLimit(global *nbdb.NBGlobal) int {
 }
 
 // Capacity returns the number of switches and routers of all owners, and OVN's limit for it.
-func Capacity(ctx context.Context, db nbdb.Database) (used, limit int, err error) {
-	p := &planner{db: db, plan: &Plan{}}
-	results, err := p.selectRows(ctx, []nbdb.Query{
-		{Table: nbdb.LogicalSwitchTable, Columns: []string{}},
-		{Table: nbdb.LogicalRouterTable, Columns: []string{}},
-	})
+func Capacity(ctx context.Context, s store.Store) (used, limit int, err error) {
+	global, err := store.ReadGlobal(ctx, s.DB)
 	if err != nil {
 		return 0, 0, err
 	}
-	return len(results[0]) + len(results[1]), datapathLimit(p.plan.Global), nil
+	used, err = s.CountRows(ctx, nbdb.LogicalSwitchTable, nbdb.LogicalRouterTable)
+	if err != nil {
+		return 0, 0, err
+	}
+	return used, datapathLimit(global), nil
 }
 
 // checkDatapaths checks the whole plan against the datapath limit. It adds no guard.
@@ -83,7 +84,7 @@ func (p *planner) checkDatapaths(ctx context.Context) error {
 	if sp := p.scopes[cause.Scope()]; sp != nil && !sp.isRequested() {
 		cause = sp.cause.ID()
 	}
-	used, limit, err := Capacity(ctx, p.db)
+	used, limit, err := Capacity(ctx, p.snap.Store())
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -199,37 +200,20 @@ func ReadTargets(ctx context.Context, db nbdb.Database, edges []nbdb.Edge) ([]Ta
 	return targets, nil
 }
 
-// maxTargetLookups is the number of rows in one table above which a scan is cheaper than a query for each.
-const maxTargetLookups = 64
-
 // ReadUnmanagedTargets is ReadTargets for the rows that lack the owner's label. It does not transfer the others.
-func ReadUnmanagedTargets(ctx context.Context, db nbdb.Database, owner string, edges []nbdb.Edge) ([]Target, error) {
+func ReadUnmanagedTargets(ctx context.Context, s store.Store, edges []nbdb.Edge) ([]Target, error) {
 	byTable := map[string][]string{}
 	for _, e := range edges {
 		if table := e.TargetTable(); nbdb.HasModel(table) {
 			byTable[table] = append(byTable[table], e.Target)
 		}
 	}
-	var queries []nbdb.Query
-	for table, uuids := range byTable {
-		query := nbdb.Query{Table: table, Excludes: map[string]string{translate.KeyOwner: owner}, Columns: []string{}}
-		if len(uuids) > maxTargetLookups {
-			queries = append(queries, query)
-			continue
-		}
-		for _, uuid := range uuids {
-			query.UUID = uuid
-			queries = append(queries, query)
-		}
-	}
-	unmanaged, err := nbdb.Read(ctx, db, queries...)
+	unmanaged, err := s.FindUnmanaged(ctx, byTable)
 	if err != nil {
 		return nil, err
 	}
-	isManaged := func(e nbdb.Edge) bool {
-		return nbdb.HasModel(e.TargetTable()) && unmanaged.Get(e.TargetTable(), e.Target) == nil
-	}
-	return ReadTargets(ctx, db, slices.DeleteFunc(slices.Clone(edges), isManaged))
+	isManaged := func(e nbdb.Edge) bool { return nbdb.HasModel(e.TargetTable()) && !unmanaged[e.Target] }
+	return ReadTargets(ctx, s.DB, slices.DeleteFunc(slices.Clone(edges), isManaged))
 }
 
 // checkReferrers names the rows that prevent a deletion by referring to the deleted row.
@@ -283,7 +267,7 @@ func (p *planner) readParents(ctx context.Context, childrenByTable map[string][]
 		if len(children) == 0 {
 			continue
 		}
-		parents, err := p.snap.FindReferrers(ctx, table, children)
+		parents, err := p.snap.Store().FindReferrers(ctx, table, children)
 		if err != nil {
 			return nil, err
 		}

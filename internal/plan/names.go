@@ -49,13 +49,13 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 	}
 	var duplicates []nbdb.Query
 	for _, table := range slices.Sorted(maps.Keys(wanted)) {
-		rows, err := k.sp.planner.findByName(ctx, table, slices.Sorted(maps.Keys(wanted[table])))
+		uuids, err := k.sp.planner.findByName(ctx, table, slices.Sorted(maps.Keys(wanted[table])))
 		if err != nil {
 			return err
 		}
-		for _, row := range rows {
-			if k.have[row.ID()] == nil && k.want[row.ID()] == nil {
-				duplicates = append(duplicates, nbdb.Query{Table: table, UUID: row.ID(), Columns: []string{"name", "external_ids"}})
+		for _, uuid := range uuids {
+			if k.have[uuid] == nil && k.want[uuid] == nil {
+				duplicates = append(duplicates, nbdb.Query{Table: table, UUID: uuid, Columns: []string{"name", "external_ids"}})
 			}
 		}
 	}
@@ -78,8 +78,24 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 	return nil
 }
 
-// findByName returns the rows of a table that have one of the names. Only their UUIDs are certain to be set.
-func (p *planner) findByName(ctx context.Context, table string, names []string) (rows []nbdb.Row, err error) {
+// findByName returns the UUIDs of the rows of a table that have one of the names.
+func (p *planner) findByName(ctx context.Context, table string, names []string) ([]string, error) {
+	if uuids, ok := p.snap.Store().FindCachedNames(ctx, table, names); ok {
+		return uuids, nil
+	}
+	rows, err := p.scanForNames(ctx, table, names)
+	if err != nil {
+		return nil, err
+	}
+	var uuids []string
+	for _, row := range rows {
+		uuids = append(uuids, row.ID())
+	}
+	return uuids, nil
+}
+
+// scanForNames is findByName without the cache. Only the UUIDs of the rows are certain to be set.
+func (p *planner) scanForNames(ctx context.Context, table string, names []string) (rows []nbdb.Row, err error) {
 	p.nameLookups[table] += len(names)
 	if p.nameLookups[table] > maxNameLookups {
 		if names, err = p.removeUnusedNames(ctx, table, names); err != nil {

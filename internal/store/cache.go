@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// Cache holds the ClassState entries and the port states of an installation, and the UUIDs of all rows in the root tables.
+// Cache holds the ClassState entries of an installation, the states of ports, and an index of OVN rows.
 // Store.Watch fills it. The zero value is an empty cache, and is safe for concurrent use.
 type Cache struct {
 	mu     sync.Mutex
@@ -51,7 +51,7 @@ func (s *Snapshot) clone() *Snapshot {
 		entries:  s.entries.Copy(),
 		unknown:  s.unknown.Copy(),
 		ports:    s.ports.Copy(),
-		roots:    s.roots.Copy(),
+		index:    s.index.clone(),
 	}
 }
 
@@ -67,11 +67,8 @@ func (s Store) Watch(ctx context.Context, fn WatchFunc) error {
 		c.latest = nil
 		c.sync = nil
 	})
-	queries := []nbdb.Query{scanQuery(map[string]string{labelOwner: s.Owner, labelClass: string(ClassState)}), s.portsQuery()}
-	for _, table := range rootTables() { // with the unmanaged rows, which can refer to those of a VPC
-		queries = append(queries, labelsQuery(table, nil))
-	}
-	return s.DB.Monitor(ctx, m, queries...)
+	entries := scanQuery(map[string]string{labelOwner: s.Owner, labelClass: string(ClassState)})
+	return s.DB.Monitor(ctx, m, append(s.indexQueries(), entries)...)
 }
 
 // WatchScopes is like Watch, but its snapshots contain only some scopes. It does not maintain the cache.
@@ -110,11 +107,11 @@ func (m *monitor) Update(changes []nbdb.Change) {
 	if before == nil {
 		m.latest = newSnapshot(m.store, Selection{All: true})
 		m.latest.ports = newPortTree()
-		m.latest.roots = newRootTree()
+		m.latest.index = newRowIndex()
 	} else {
 		m.latest = before.clone()
 	}
-	m.applyRoots(changes)
+	m.latest.index.apply(m.store.Owner, changes)
 	changed := append(m.applyEntries(changes), m.applyPorts(changes)...)
 	slices.SortFunc(changed, model.CompareIDs)
 	m.publish(func(c *Cache) { c.latest = m.latest })
@@ -138,18 +135,6 @@ func (m *monitor) applyEntries(changes []nbdb.Change) (changed []model.ID) {
 		}
 	}
 	return changed
-}
-
-func (m *monitor) applyRoots(changes []nbdb.Change) {
-	isRoot := func(row nbdb.Row) bool { return row != nil && row.Table() != Table && nbdb.IsRoot(row.Table()) }
-	for _, c := range changes {
-		if isRoot(c.Old) {
-			m.latest.roots.Delete(m.store.newRootRow(c.Old))
-		}
-		if isRoot(c.New) {
-			m.latest.roots.Set(m.store.newRootRow(c.New))
-		}
-	}
 }
 
 func (m *monitor) applyPorts(changes []nbdb.Change) (changed []model.ID) {

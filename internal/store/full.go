@@ -99,7 +99,7 @@ func (r *fullReader) readEntries(ctx context.Context) error {
 		}
 		r.request(inventory.listRows(scope)...)
 		if cached != nil {
-			r.request(cached.listRoots(scope)...)
+			r.request(cached.index.listRoots(scope)...)
 		} else if known[scope] == nil {
 			queries = append(queries, scopeQueries(s.scopeLabels(scope), nil)...)
 			for _, table := range rootTables() {
@@ -113,7 +113,7 @@ func (r *fullReader) readEntries(ctx context.Context) error {
 	for scope := range r.scanned {
 		r.requestUnscanned(inventory.listRows(scope))
 		if cached != nil {
-			r.requestUnscanned(cached.listRoots(scope))
+			r.requestUnscanned(cached.index.listRoots(scope))
 		}
 	}
 	roots, err := s.DB.Select(ctx, rootQueries...)

@@ -84,23 +84,24 @@ func (s Store) SearchScopes(ctx context.Context, scopes []string) (*Inventory, e
 	inv := newInventory()
 	hasCache := s.cachedSnapshot(ctx) != nil
 	for _, scope := range scopes {
-		if err := s.addToInventory(ctx, inv, hasCache, s.scopeLabels(scope)); err != nil {
+		// ovsdb-server looks up each label in each row, so the owner's label would make the scans a third slower.
+		if err := s.addToInventory(ctx, inv, hasCache, map[string]string{labelVPC: scope}); err != nil {
 			return nil, err
 		}
 	}
 	return inv, nil
 }
 
-// addToInventory adds the rows with some labels. If hasCache is set, it omits what the cache has.
+// addToInventory adds the owner's rows with some labels. If hasCache is set, it omits what the cache has.
 //
 // Each table has a transaction of its own, so that other clients do not wait for the whole scan. The
 // entries are read first: if a snapshot later finds them unchanged, no spec has changed during the scan.
 func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool, labels map[string]string) error {
-	results, err := s.DB.Select(ctx, entriesAndClaimsQuery(labels))
+	entries, err := s.selectOwnRows(ctx, entriesAndClaimsQuery(labels))
 	if err != nil {
 		return err
 	}
-	for _, row := range results[0] {
+	for _, row := range entries {
 		e := s.parseRow(row)
 		if e == nil {
 			if isTranslatedRow(row) {
@@ -120,11 +121,11 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 			continue
 		}
 		progress.Report(ctx, "listing the rows of %s", table)
-		results, err := s.DB.Select(ctx, labelsQuery(table, labels))
+		rows, err := s.selectOwnRows(ctx, labelsQuery(table, labels))
 		if err != nil {
 			return err
 		}
-		for _, row := range results[0] {
+		for _, row := range rows {
 			if nbdb.IsRoot(table) {
 				inv.addRoot(translate.ScopeOf(row), rowRef{table, row.ID()})
 			} else {
@@ -133,6 +134,15 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 		}
 	}
 	return nil
+}
+
+// selectOwnRows returns the results of a query that have the owner's label.
+func (s Store) selectOwnRows(ctx context.Context, query nbdb.Query) ([]nbdb.Row, error) {
+	results, err := s.DB.Select(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(results[0], func(row nbdb.Row) bool { return !hasLabel(row, labelOwner, s.Owner) }), nil
 }
 
 // labelsQuery reads only the labels of the rows that have the given ones.

@@ -31,7 +31,7 @@ type Snapshot struct {
 	entries          *btree.BTreeG[*entry]
 	unknown          *btree.BTreeG[*entry]                  // records of unknown kinds
 	ports            *btree.BTreeG[*nbdb.LogicalSwitchPort] // only from the cache
-	roots            *btree.BTreeG[rootRow]                 // only from the cache
+	index            *rowIndex                              // only from the cache
 	selected, missed Selection
 }
 
@@ -49,6 +49,9 @@ func newSnapshot(s Store, sel Selection) *Snapshot {
 
 // Owner returns the installation.
 func (s *Snapshot) Owner() string { return s.store.Owner }
+
+// Store returns the store from which the snapshot was read.
+func (s *Snapshot) Store() Store { return s.store }
 
 // Full reports whether the snapshot includes claims and Rows.
 func (s *Snapshot) Full() bool { return s.selected.Tables != nil }
@@ -263,13 +266,14 @@ func (s *Snapshot) LookUpClaims(ctx context.Context, resources []*model.Resource
 // Ports returns the switch ports with these names, with only name and up set. A
 // missing port is nil. Their UUIDs avoid a scan, except in a restored database.
 func (s *Snapshot) Ports(ctx context.Context, uuids, names []string) ([]*nbdb.LogicalSwitchPort, error) {
+	isRestored := !s.hasFormat()
 	known := s.ports
 	if known == nil {
 		var queries []nbdb.Query
 		for _, uuid := range uuids {
 			queries = append(queries, nbdb.Query{Table: nbdb.LogicalSwitchPortTable, UUID: uuid, Columns: []string{"name", "up"}})
 		}
-		if len(uuids) > 0 && !s.hasFormat() {
+		if len(uuids) > 0 && isRestored {
 			queries = []nbdb.Query{s.store.portsQuery()}
 		}
 		results, err := s.store.DB.Select(ctx, queries...)
@@ -283,7 +287,14 @@ func (s *Snapshot) Ports(ctx context.Context, uuids, names []string) ([]*nbdb.Lo
 	}
 	ports := make([]*nbdb.LogicalSwitchPort, len(names))
 	for i, name := range names {
-		ports[i], _ = known.Get(&nbdb.LogicalSwitchPort{Name: name})
+		port, exists := known.Get(&nbdb.LogicalSwitchPort{Name: name})
+		if !exists {
+			continue
+		}
+		// The cache also has the ports of other tools. In a restored database, only the name identifies a port.
+		if port.UUID == uuids[i] || isRestored {
+			ports[i] = port
+		}
 	}
 	return ports, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // The limits for a command or request about one VPC.
@@ -115,7 +116,38 @@ func testCommands(t *testing.T, path string) {
 		if result.isServed && result.scans > maxScans {
 			t.Errorf("%s: %.2f scans", result.name, result.scans)
 		}
+		if result.isServed && !searchingCommands.MatchString(result.name) {
+			assert.Subset(t, listScannableTables(result.name), result.tables, "the tables that %s scans", result.name)
+		}
 	}
+}
+
+// searchingCommands matches the commands and requests that must search the rows of all VPCs, even through a server.
+var searchingCommands = regexp.MustCompile(strings.Join([]string{
+	// These look for stray rows, to which nothing leads.
+	`^drift `,
+	`^delete vpc `,
+	`^delete -f new-vpc`,
+	`^DELETE /v1/vpcs/sample `,
+	// A resource without a record may have left such rows.
+	`^delete tier vpc-0/wep`,
+	`^delete .* --ignore-not-found`,
+	// Without --vpc, the row may be in any VPC.
+	`^explain \S+ (-f \S+ )?\(server\)`,
+}, "|"))
+
+// listScannableTables returns the tables that a server may scan for any other command or request.
+func listScannableTables(name string) []string {
+	tables := []string{"Chassis_Template_Var"} // has the state of deletions, and does not grow with the VPCs
+	switch {
+	case strings.HasPrefix(name, "trace "): // for the switch and the localnet port of an external network
+		return append(tables, nbdb.LogicalSwitchTable, nbdb.LogicalSwitchPortTable)
+	case strings.Contains(name, "--dry-run"): // for the rows that would block a deletion
+		return append(tables, nbdb.LogicalSwitchTable)
+	case strings.Contains(name, "new-vpc"): // for the name of the control plane protection, because the VPC has an offering
+		return append(tables, nbdb.CoppTable)
+	}
+	return tables
 }
 
 // runCommands leaves the specs as it found them.

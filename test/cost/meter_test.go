@@ -35,6 +35,7 @@ type measurement struct {
 	isServed bool // by a server
 	bytes    int  // to and from both databases
 	scans    float64
+	tables   []string // of the northbound database, once for each scan
 }
 
 // cloudMeter runs commands and requests in a cloud, and records their cost. Commands use the databases
@@ -102,7 +103,13 @@ func (m *cloudMeter) measure(name string, step func(context.Context)) {
 		require.NoError(m.t, err)
 	}
 	nb := m.nb.take()
-	result := measurement{name: name, isServed: m.serverURL != "", bytes: nb.Bytes + m.sb.take().Bytes, scans: m.sizes.countScans(nb)}
+	result := measurement{
+		name:     name,
+		isServed: m.serverURL != "",
+		bytes:    nb.Bytes + m.sb.take().Bytes,
+		scans:    m.sizes.countScans(nb),
+		tables:   nb.Scans,
+	}
 	if result.isServed {
 		result.name += " (server)"
 	}

@@ -72,7 +72,8 @@ func (s *ExternalNetworkSpec) refs(*Resource) []Ref { return nil }
 // conflicts with every tenant that allocates an address, and pools are extended when many do.
 func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 	previous := *old.(*ExternalNetworkSpec)
-	if s.keepsAddressesOf(&previous) {
+	keepsAddresses := s.keepsAddressesOf(&previous)
+	if keepsAddresses {
 		previous.Pools = s.Pools
 	}
 	if s.keepsPatternsOf(&previous) {
@@ -84,6 +85,11 @@ func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 	if reflect.DeepEqual(&previous, s) {
 		return indexNone
 	}
+	if keepsAddresses && s.keepsSubnetsOf(&previous) {
+		previous.CIDRs = s.CIDRs
+		previous.Gateways = s.Gateways
+	}
+	previous.RoutablePrefixes = s.RoutablePrefixes
 	previous.Chassis = s.Chassis
 	previous.MTU = s.MTU
 	previous.DNSServers = s.DNSServers
@@ -101,6 +107,12 @@ func (s *ExternalNetworkSpec) keepsAddressesOf(previous *ExternalNetworkSpec) bo
 		lost.RemoveSet(s.usableAddresses(subnet))
 	}
 	return iputil.IsEmpty(iputil.BuildSet(&lost))
+}
+
+// keepsSubnetsOf reports whether the network still has every subnet that it had before.
+func (s *ExternalNetworkSpec) keepsSubnetsOf(previous *ExternalNetworkSpec) bool {
+	isRemoved := func(subnet netip.Prefix) bool { return !slices.Contains(s.CIDRs, subnet) }
+	return !slices.ContainsFunc(previous.CIDRs, isRemoved)
 }
 
 // keepsPatternsOf reports whether the network certainly admits every VPC that it admitted before.

@@ -68,7 +68,7 @@ func TestTenantsCannotStarveChangesOfSharedResources(t *testing.T) {
 		churn  func(i int) action
 	}{
 		"chassis":       {applying(withThirdChassis(publicNetwork(10, 99))), newGateway},
-		"second subnet": {applying(secondSubnet), newAddress},
+		"second subnet": {applying(secondSubnet), newGateway},
 		"fewer VPCs":    {editing(put(publicNetwork(10, 99, "vpcs: [shop]"))), newAddress},
 		"offering":      {applying(offering("o", "attachments: 40")), newAttachment},
 	} {

@@ -25,7 +25,7 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 	report := &api.ExposureReport{Items: []api.Exposure{}, Diagnostics: warnings}
 	for i, vpc := range vpcs {
 		progress.ReportVPCs(ctx, "analyzing", i, len(vpcs))
-		policy, err := buildPolicy(g, vpc, a.CanView)
+		policy, err := buildPolicy(ctx, g, vpc, a.CanView)
 		if err != nil {
 			return nil, err
 		}

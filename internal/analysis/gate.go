@@ -3,12 +3,14 @@ package analysis
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -56,8 +58,10 @@ func (c Change) affectsReach(id model.ID) bool {
 		return true
 	case isUnmodeled(id.Kind):
 		return c.changesSpec(id)
-	case id.Kind == model.KindVPC || id.Kind == model.KindExternalNetwork:
-		return c.changesGatewayPrefixes(id) || c.changesResolver(id)
+	case id.Kind == model.KindVPC:
+		return c.changesUnusedAddresses(id) || c.changesResolver(id)
+	case id.Kind == model.KindExternalNetwork:
+		return c.changesUplink(id) || c.changesResolver(id)
 	case id.Kind == model.KindAttachment:
 		return c.changesMember(id) || c.changesForwarding(id)
 	}
@@ -98,7 +102,7 @@ func listExtraSources(attachment *model.Resource) []netip.Prefix {
 
 // affectsExpectations reports whether the change can make an expectation fail.
 func (c Change) affectsExpectations(ctx context.Context) bool {
-	if c.receivesNewPrefixes() {
+	if c.receivesNewPrefixes() || slices.ContainsFunc(c.Changed, c.changesExpectedSubnet) {
 		return true
 	}
 	changed := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
@@ -167,7 +171,12 @@ func DiffReach(ctx context.Context, c Change) (diff *api.Difference, skipped str
 	if !c.AffectsReach() {
 		return nil, ""
 	}
+	ctx, cancel := c.limitWork(ctx)
+	defer cancel()
 	diff, err := c.comparePolicies(ctx)
+	if worklimit.IsExceeded(ctx) {
+		return nil, tooMuchWork
+	}
 	if err != nil {
 		skipped, _ = describeError(err)
 	}
@@ -179,8 +188,8 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
 		return id.Kind != model.KindAttachment || c.isInPeer(id)
 	})
-	before, beforeErr := buildPolicy(c.Before, c.VPC, c.CanView)
-	after, afterErr := buildPolicy(c.After, c.VPC, c.CanView, getExisting(c.After, attachments)...)
+	before, beforeErr := buildPolicy(ctx, c.Before, c.VPC, c.CanView)
+	after, afterErr := buildPolicy(ctx, c.After, c.VPC, c.CanView, getExisting(c.After, attachments)...)
 	if err := cmp.Or(afterErr, beforeErr); err != nil {
 		return nil, err
 	}
@@ -254,12 +263,23 @@ func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, 
 // change, unless it is unchanged and failed before. It returns one error on the VPC
 // if the expectations cannot be verified. All errors have diag.CodeExpectation.
 //
+// A VPC must not be able to stop a change of only Shared resources by being hard to analyze. If its expectations
+// cannot be verified within its share of the work, the result is one warning without a code.
+//
 // It must always be possible to release a NIC or to end a peering, so those deletions cause only warnings.
 func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 	if !c.affectsExpectations(ctx) {
 		return nil
 	}
-	found := c.findNewFailures(ctx)
+	found, err := c.findNewFailures(ctx)
+	if err != nil && c.IsShared() {
+		return diag.Diagnostics{c.warnAboutUnchecked(err)}
+	}
+	if err != nil {
+		problem, fix := describeError(err)
+		vpc := model.Placeholder(model.VPCID(c.VPC))
+		found = diag.Diagnostics{vpc.FieldError("", "cannot verify expectations: "+problem, fix).WithCode(diag.CodeExpectation)}
+	}
 	if len(found) > 0 && c.onlyReleases() {
 		for i := range found {
 			found[i].Severity = diag.LevelWarning
@@ -270,19 +290,21 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 	return found
 }
 
-func (c Change) findNewFailures(ctx context.Context) diag.Diagnostics {
-	verdicts, err := verifyVPC(ctx, c.After, c.VPC, c.CanView)
+// findNewFailures returns an error if the expectations cannot be verified.
+func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
+	verdicts, err := c.verifyWithinLimit(ctx, c.After)
 	if err != nil {
-		problem, fix := describeError(err)
-		vpc := model.Placeholder(model.VPCID(c.VPC))
-		return diag.Diagnostics{vpc.FieldError("", "cannot verify expectations: "+problem, fix).WithCode(diag.CodeExpectation)}
+		return nil, err
 	}
 	failing := slices.DeleteFunc(verdicts, func(v api.Verdict) bool { return v.Holds })
 	if len(failing) == 0 {
-		return nil
+		return nil, nil
 	}
-	// If the previous state cannot be verified, no expectation counts as held.
-	previous, _ := verifyVPC(ctx, c.Before, c.VPC, c.CanView)
+	previous, err := c.verifyWithinLimit(ctx, c.Before)
+	if errors.Is(err, worklimit.ErrExceeded) {
+		return nil, err
+	}
+	// If the previous state cannot be verified at all, no expectation counts as held.
 	held := map[string]bool{}
 	for _, v := range previous {
 		held[v.Name] = v.Holds
@@ -296,5 +318,5 @@ func (c Change) findNewFailures(ctx context.Context) diag.Diagnostics {
 			found = append(found, c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation))
 		}
 	}
-	return found
+	return found, nil
 }

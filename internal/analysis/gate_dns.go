@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
@@ -19,21 +20,34 @@ func (c Change) changesResolver(id model.ID) bool {
 	return hadResolver != hasResolver || !slices.Equal(model.DNSForwarders(c.Before, c.VPC), model.DNSForwarders(c.After, c.VPC))
 }
 
+func (c Change) changesUpstreamDNSServers() bool {
+	before := model.UpstreamDNSServers(model.Unguarded(c.Before), c.VPC)
+	return !slices.Equal(before, model.UpstreamDNSServers(model.Unguarded(c.After), c.VPC))
+}
+
 // WarnAboutDNSServers returns the warnings of lint.CheckDNSServers that are new after
 // the change. Its reads are no preconditions.
-func WarnAboutDNSServers(c Change) diag.Diagnostics {
+func WarnAboutDNSServers(ctx context.Context, c Change) diag.Diagnostics {
 	changesStructure := func(id model.ID) bool {
-		return (id.Kind.Lifecycle() == model.Versioned || id.Kind == model.KindExternalNetwork) && !c.isInPeer(id) && c.changesSpec(id)
+		if id.Kind == model.KindExternalNetwork {
+			return c.changesUplink(id) || c.changesUpstreamDNSServers()
+		}
+		return id.Kind.Lifecycle() == model.Versioned && !c.isInPeer(id) && c.changesSpec(id)
 	}
 	if !slices.ContainsFunc(c.Changed, changesStructure) {
 		return nil
 	}
+	ctx, cancel := c.limitWork(ctx)
+	defer cancel()
 	// The comparison of the traffic reports why a policy cannot be analyzed.
-	warnings, err := lint.CheckDNSServers(model.Unguarded(c.After), c.VPC)
+	warnings, err := lint.CheckDNSServers(ctx, model.Unguarded(c.After), c.VPC)
 	if err != nil || len(warnings) == 0 {
 		return nil
 	}
-	known, _ := lint.CheckDNSServers(model.Unguarded(c.Before), c.VPC)
+	known, _ := lint.CheckDNSServers(ctx, model.Unguarded(c.Before), c.VPC)
+	if ctx.Err() != nil {
+		return nil
+	}
 	return slices.DeleteFunc(warnings, func(d diag.Diagnostic) bool {
 		return slices.ContainsFunc(known, func(old diag.Diagnostic) bool { return old.Resource == d.Resource && old.Field == d.Field })
 	})

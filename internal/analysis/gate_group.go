@@ -49,7 +49,7 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 		addresses = append(addresses, attachmentSpec(r).Addresses...)
 	}
 	resources := readPolicyInputs(c.After, c.VPC, append(created, model.List(c.After, c.VPC, model.KindFloatingIP)...))
-	policy, err := compilePolicy(c.After, c.VPC, c.CanView, resources)
+	policy, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, resources)
 	if err != nil || policy == nil {
 		return true
 	}
@@ -72,7 +72,7 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 	if len(withoutGroups) == 0 {
 		return false
 	}
-	policy, err = compilePolicy(c.After, c.VPC, c.CanView, removeMemberships(resources))
+	policy, err = compilePolicy(ctx, c.After, c.VPC, c.CanView, removeMemberships(resources))
 	return err != nil || !allHold(ctx, policy, withoutGroups)
 }
 

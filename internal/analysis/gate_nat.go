@@ -10,17 +10,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// changesGatewayPrefixes reports whether the update of a VPC or an external network can change the
-// addresses that pass the VPC's gateways and peerings.
-func (c Change) changesGatewayPrefixes(id model.ID) bool {
+// changesUnusedAddresses reports whether the update of a VPC can change the addresses that pass its gateways and peerings.
+func (c Change) changesUnusedAddresses(id model.ID) bool {
 	before := c.Before.Get(id)
 	after := c.After.Get(id)
 	if before == nil || after == nil {
 		return false // the gateways change too
-	}
-	if old, ok := before.Spec.(*model.ExternalNetworkSpec); ok {
-		spec := after.Spec.(*model.ExternalNetworkSpec)
-		return !slices.Equal(old.CIDRs, spec.CIDRs) || !slices.Equal(old.RoutablePrefixes, spec.RoutablePrefixes)
 	}
 	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs) &&
 		model.DiscardsUnusedAddresses(c.After, c.VPC)
@@ -48,7 +43,7 @@ func (c Change) changesNATTarget(id model.ID) bool {
 func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
 	var verdicts [2][]api.Verdict
 	for i, v := range []model.View{c.Before, c.After} {
-		policy, err := compilePolicy(v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
+		policy, err := compilePolicy(ctx, v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
 		if err != nil || policy == nil || slices.ContainsFunc(expectations, policy.DependsOnHairpin) {
 			return true
 		}

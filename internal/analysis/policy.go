@@ -1,12 +1,14 @@
 package analysis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -66,14 +68,16 @@ func listMembers(v model.View, vpc string) (members []*model.Resource) {
 
 // buildPolicy builds a VPC's policy from readPolicyInputs, its floating IPs and members, and the extra resources.
 // It returns nil if the VPC does not exist. canView is Analyzer.CanView.
-func buildPolicy(v model.View, vpc string, canView func(string) bool, extra ...*model.Resource) (*reach.Policy, error) {
+func buildPolicy(ctx context.Context, v model.View, vpc string, canView func(string) bool,
+	extra ...*model.Resource) (*reach.Policy, error) {
 	extra = slices.Concat(model.List(v, vpc, model.KindFloatingIP), listMembers(v, vpc), extra)
-	return compilePolicy(v, vpc, canView, readPolicyInputs(v, vpc, extra))
+	return compilePolicy(ctx, v, vpc, canView, readPolicyInputs(v, vpc, extra))
 }
 
 // compilePolicy is like buildPolicy, but knows only the given resources of the VPC. The policy reads
 // a peer from the view when a query first needs it.
-func compilePolicy(v model.View, vpc string, canView func(string) bool, resources []*model.Resource) (*reach.Policy, error) {
+func compilePolicy(ctx context.Context, v model.View, vpc string, canView func(string) bool,
+	resources []*model.Resource) (*reach.Policy, error) {
 	for _, r := range resources {
 		if isUnmodeled(r.Kind) {
 			return nil, reject.Resource(r.ID(), "", fmt.Sprintf("cannot verify the effect of kind %s on traffic", r.Kind), "")
@@ -90,13 +94,16 @@ func compilePolicy(v model.View, vpc string, canView func(string) bool, resource
 	}
 	// A peer may change its policy right after a commit, without any check of this VPC's expectations.
 	// A precondition on that policy would thus guarantee nothing, but let the peer starve this VPC's writers.
-	load := func(peer string) (*reach.Policy, error) { return buildPolicy(model.Unguarded(v), peer, canView) }
-	policy, err := reach.NewWithPeers(vpc, resources, reach.Peers{Load: load, CanView: canView})
+	load := func(peer string) (*reach.Policy, error) { return buildPolicy(ctx, model.Unguarded(v), peer, canView) }
+	policy, err := reach.NewWithPeers(ctx, vpc, resources, reach.Peers{Load: load, CanView: canView})
 	if e, ok := errors.AsType[*reach.TooComplexError](err); ok {
 		return nil, reject.Resource(e.ID, "spec.rules", e.Problem(), e.Fix())
 	}
 	if e, ok := errors.AsType[*reach.MissingError](err); ok {
 		return nil, reject.Missing(e.Referrer, e.ID)
+	}
+	if errors.Is(err, worklimit.ErrExceeded) {
+		return nil, err
 	}
 	if err != nil {
 		return nil, &api.CorruptError{VPC: vpc, Err: err}

@@ -59,7 +59,7 @@ func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string,
 	if err != nil {
 		return nil, err
 	}
-	policy, err := buildPolicy(g, vpc, a.CanView, g.InScope(vpc)...)
+	policy, err := buildPolicy(ctx, g, vpc, a.CanView, g.InScope(vpc)...)
 	if err != nil {
 		return nil, err
 	}

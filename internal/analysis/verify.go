@@ -53,7 +53,7 @@ func verifyVPC(ctx context.Context, v model.View, vpc string, canView func(strin
 	if len(expectations) == 0 {
 		return nil, nil
 	}
-	policy, err := buildPolicy(v, vpc, canView)
+	policy, err := buildPolicy(ctx, v, vpc, canView)
 	if err != nil {
 		return nil, err
 	}

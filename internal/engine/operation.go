@@ -39,6 +39,10 @@ const noRevision api.Operation = ""
 // reportTimeout limits the analysis that only informs, so that it cannot make a change time out.
 const reportTimeout = 5 * time.Second
 
+// maxSharedReports limits the VPCs that get such an analysis for the change of a Shared resource, which may
+// have paused all other writers.
+const maxSharedReports = 100
+
 // reportNotRequested is the reason for a missing report of traffic if the caller has not set api.ChangeOptions.Report.
 const reportNotRequested = "no report was requested (set report=true)"
 
@@ -87,6 +91,8 @@ type operation struct {
 	warnings     diag.Diagnostics // about rollbacks of expired changes
 	uncertain    []step           // transactions whose reply was lost
 	lostReply    error
+	// sharedReports counts the VPCs of the current plan for maxSharedReports.
+	sharedReports int
 
 	needsPause map[string]bool // the scopes to pause before the next attempt
 	hasPaused  map[string]bool // the scopes that this operation has paused
@@ -160,7 +166,7 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 	if op.Openings != nil {
 		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
 	}
-	return append(found, analysis.WarnAboutDNSServers(change)...)
+	return append(found, analysis.WarnAboutDNSServers(ctx, change)...)
 }
 
 // reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.
@@ -169,11 +175,19 @@ func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, befor
 		return
 	}
 	change := op.describeChange(part, before, after, changed)
-	if !op.Report && !op.DryRun {
-		if change.AffectsReach() {
-			part.ReachSkipped = reportNotRequested
-		}
+	if !change.AffectsReach() {
 		return
+	}
+	if !op.Report && !op.DryRun {
+		part.ReachSkipped = reportNotRequested
+		return
+	}
+	if change.IsShared() {
+		op.sharedReports++
+		if op.sharedReports > maxSharedReports {
+			part.ReachSkipped = fmt.Sprintf("the change affects more than %d VPCs, which only a plan reports in full", maxSharedReports)
+			return
+		}
 	}
 	limit := reportTimeout
 	if remaining, ok := progress.Remaining(ctx); ok {
@@ -360,6 +374,7 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 				return err
 			}
 			op.request.Now = op.Now()
+			op.sharedReports = 0
 			expired = op.findExpired(snap)
 			if expired == nil {
 				p, err = op.build(ctx, snap, op.request)

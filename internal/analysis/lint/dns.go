@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -14,12 +15,13 @@ import (
 
 // CheckDNSServers warns about each tier that announces the DNS servers of the external network by
 // default, but can use none of them. It reads only Versioned resources and external networks.
-func CheckDNSServers(v model.View, vpc string) (diag.Diagnostics, error) {
+func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagnostics, error) {
 	if model.DNSDomain(v.Get(model.VPCID(vpc))) != "" || len(model.UpstreamDNSServers(v, vpc)) == 0 {
 		return nil, nil
 	}
 	tiers := model.List(v, vpc, model.KindTier)
-	policy, err := reach.New(vpc, slices.Concat(tiers, model.List(v, vpc, model.KindACL), model.List(v, vpc, model.KindAddressGroup)))
+	resources := slices.Concat(tiers, model.List(v, vpc, model.KindACL), model.List(v, vpc, model.KindAddressGroup))
+	policy, err := reach.NewWithPeers(ctx, vpc, resources, reach.Peers{})
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +36,7 @@ func CheckDNSServers(v model.View, vpc string) (diag.Diagnostics, error) {
 		}
 		routed := slices.DeleteFunc(slices.Clone(servers), func(server netip.Addr) bool { return !hasPath(table, uplinks, spec, server) })
 		isAllowed := func(server netip.Addr) bool {
-			return iputil.ContainsAddr(spec.CIDRs, server) || policy.AllowsQueries(tier.Metadata.Name, server)
+			return iputil.ContainsAddr(spec.CIDRs, server) || policy.AllowsQueries(ctx, tier.Metadata.Name, server)
 		}
 		const alternative = ", or set spec.dns.enabled of the VPC"
 		switch {
@@ -52,7 +54,7 @@ func CheckDNSServers(v model.View, vpc string) (diag.Diagnostics, error) {
 			warnings = append(warnings, tier.FieldWarning("spec.acl", problem, fix+alternative))
 		}
 	}
-	return warnings, nil
+	return warnings, ctx.Err()
 }
 
 // hasPath reports whether the guests of a tier may reach a server without a floating IP, if the rules allow it.

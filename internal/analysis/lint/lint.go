@@ -100,7 +100,7 @@ func Check(ctx context.Context, vpc string, resources []*model.Resource, usage U
 			return nil, fmt.Errorf("checking %s: %w", r.ID(), err)
 		}
 	}
-	dnsWarnings, err := CheckDNSServers(model.NewGraph(slices.Concat(resources, networks)...), vpc)
+	dnsWarnings, err := CheckDNSServers(ctx, model.NewGraph(slices.Concat(resources, networks)...), vpc)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -84,6 +85,9 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 			origins:   []origin{{id, resource, r.Number}},
 			traffic:   RuleTraffic(model.Rule{Action: r.Action, Protocol: r.Protocol, Ports: r.Ports, ICMP: r.ICMP}),
 		}
+		if !b.meter.Spend(countRanges(compiled[i]) * ruleSteps) {
+			return nil, worklimit.ErrExceeded
+		}
 		if compiled[i].anyRemote {
 			continue
 		}
@@ -97,6 +101,9 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 		b.work += len(prefixes)
 		if b.work > maxGroupWork {
 			return nil, &TooComplexError{ID: id}
+		}
+		if !b.meter.Spend(len(prefixes) * ruleSteps) {
+			return nil, worklimit.ErrExceeded
 		}
 		remotes, err := newPrefixSet(prefixes)
 		if err != nil {

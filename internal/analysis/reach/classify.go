@@ -70,7 +70,7 @@ func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction
 // FindAdmitted returns the headers that an existing tier admits from at least one source that is not excluded.
 func (p *Policy) FindAdmitted(tier string, excluded []netip.Prefix) (admitted traffic.Set) {
 	from := &endpoint{srcAddrs: newExactSpace(iputil.Subtract(iputil.SetOf(defaultPrefixes()), iputil.SetOf(excluded)))}
-	for _, f := range newEvaluator(false).buildProduct(from, findEndpoint(p.tiers, tier)).listFlows(outcome.isAllowed) {
+	for _, f := range newEvaluator(false, nil).buildProduct(from, findEndpoint(p.tiers, tier)).listFlows(outcome.isAllowed) {
 		admitted = admitted.Union(f.traffic)
 	}
 	return admitted

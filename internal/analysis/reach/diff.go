@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -61,7 +62,7 @@ func compareOutcomes(before, after outcome) change {
 // Diff returns the traffic that a change opens and closes between tiers or attachments. before is
 // nil for a new VPC, and after is nil for a deleted VPC. It may return resultsize.ErrTooLarge.
 func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api.Difference, error) {
-	d := newDiffer()
+	d := newDiffer(worklimit.MeterOf(ctx))
 	endpoints := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
 	if before != nil && after != nil {
 		// Compare only addresses that are outside in both policies. An address that moves into or out
@@ -104,6 +105,9 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 				return nil, err
 			}
 		}
+	}
+	if worklimit.IsExceeded(ctx) {
+		return nil, ctx.Err()
 	}
 	for _, v := range endpoints {
 		if v.latest().kind == kindPeer {
@@ -212,10 +216,10 @@ func (d *differ) countNewChanges(ctx context.Context) error {
 	return resultsize.Add(ctx, changes...)
 }
 
-func newDiffer() *differ {
+func newDiffer(meter *worklimit.Meter) *differ {
 	return &differ{
-		before:  newEvaluator(true),
-		after:   newEvaluator(true),
+		before:  newEvaluator(true, meter),
+		after:   newEvaluator(true, meter),
 		srcAxes: map[[2]*filter]*axis[[2]cell]{},
 		dstAxes: map[[2]*filter]*axis[[2]cell]{},
 		result: &api.Difference{
@@ -334,8 +338,9 @@ func (d *differ) buildProduct(from, to *endpointVersions) *product[[2]cell, chan
 		ingress[1], egress[1], replies[1] = d.after.buildFilters(from.after, to.after)
 	}
 	prod := &product[[2]cell, change]{
-		src: zipFilters(d.srcAxes, ingress, from.srcAddrs),
-		dst: zipFilters(d.dstAxes, egress, to.dstAddrs),
+		src:   zipFilters(d.srcAxes, ingress, from.srcAddrs),
+		dst:   zipFilters(d.dstAxes, egress, to.dstAddrs),
+		meter: d.after.meter,
 	}
 	var casePairs [2][][2]int
 	for f := range prod.replyCases {

@@ -134,4 +134,5 @@
 //
 // Any new input must also become part of the evaluator's cache keys and of
 // endpointVersions.isUnchanged, and its kind must be added to modeledKinds in package analysis.
+// A new loop whose length a VPC's editor can multiply must count its steps; see work.go.
 package reach

@@ -6,6 +6,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -63,17 +64,20 @@ type evaluator struct {
 	// trackRules keeps rule indexes in decisions. Otherwise all indexes are DefaultRule, so that
 	// traffic that different rules allow is merged.
 	trackRules bool
-	filters    map[model.Direction]map[filterKey]*filter
-	allowAll   *filter                 // template for endpoints without an ACL
-	wildcards  map[wildcardKey]*filter // templates for addresses that no rule names
+	// meter may be nil. After its limit, filters and products are placeholders, and the query must fail.
+	meter     *worklimit.Meter
+	filters   map[model.Direction]map[filterKey]*filter
+	allowAll  *filter                 // template for endpoints without an ACL
+	wildcards map[wildcardKey]*filter // templates for addresses that no rule names
 	// replyCache holds the results of combineReverse by the identity of its arguments.
 	replyCache map[[2]*traffic.Step[bool]]traffic.Map[string]
 	// narrowed holds the results of narrow in the same way, so that their filters can be cached.
 	narrowed map[[2]*netipx.IPSet]addrSpace
 }
 
-func newEvaluator(trackRules bool) *evaluator {
+func newEvaluator(trackRules bool, meter *worklimit.Meter) *evaluator {
 	return &evaluator{
+		meter:      meter,
 		trackRules: trackRules,
 		filters:    map[model.Direction]map[filterKey]*filter{model.Ingress: {}, model.Egress: {}},
 		allowAll:   newAllowAllFilter(),
@@ -147,6 +151,7 @@ func (ev *evaluator) buildProduct(from, to *endpoint) *product[cell, outcome] {
 		dst:        &egress.axis,
 		replyCases: replies.cases,
 		combine:    replies.combineCells,
+		meter:      ev.meter,
 	}
 }
 
@@ -171,7 +176,7 @@ func (ev *evaluator) ensureFilter(acl *compiledACL, remotes addrSpace, d model.D
 }
 
 func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d model.Direction) *filter {
-	if acl == nil {
+	if acl == nil || !ev.spendOnTables(acl) {
 		return ev.allowAll.withAddresses(remotes)
 	}
 	rules, wildcard := acl.buildTables(remotes, d)
@@ -183,6 +188,14 @@ func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d mo
 		ev.wildcards[key] = ev.convertTables(acl, remotes, d, rules)
 	}
 	return ev.wildcards[key].withAddresses(remotes)
+}
+
+// spendOnTables reports whether the limit on work permits building the tables of an ACL.
+func (ev *evaluator) spendOnTables(acl *compiledACL) bool {
+	if ev.meter == nil {
+		return true // the estimate is not free
+	}
+	return ev.meter.Spend(countRanges(acl.rules...)*ruleSteps) && ev.meter.Spend(estimateCost(acl.rules))
 }
 
 // convertTables turns tables of rule indexes into a filter by adding actions and reply classes.

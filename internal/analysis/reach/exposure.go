@@ -11,6 +11,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -166,7 +167,11 @@ func (p *Policy) Exposure(ctx context.Context) ([]api.Exposure, error) {
 // Traffic that moves to another attachment or target port is in both lists.
 // It may return ErrExposureTooLarge or resultsize.ErrTooLarge.
 func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDifference, error) {
-	d := &exposureDiffer{flows: map[[2]admission][]flow[change]{}, parts: listRoutedParts(before, after)}
+	d := &exposureDiffer{
+		flows: map[[2]admission][]flow[change]{},
+		parts: listRoutedParts(before, after),
+		meter: worklimit.MeterOf(ctx),
+	}
 	old := before.listEntrances(d.parts, 0)
 	current := after.listEntrances(d.parts, 1)
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(current))
@@ -190,6 +195,9 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 			return api.ExposureDifference{}, err
 		}
 	}
+	if worklimit.IsExceeded(ctx) {
+		return api.ExposureDifference{}, ctx.Err()
+	}
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(e api.Exposure) bool { return isTakenByResolver(e.Packets, before, after) })
 	return d.result, nil
 }
@@ -198,6 +206,7 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 type exposureDiffer struct {
 	flows    map[[2]admission][]flow[change]
 	parts    []routedPart
+	meter    *worklimit.Meter
 	examined int
 	result   api.ExposureDifference
 }
@@ -211,7 +220,7 @@ func (d *exposureDiffer) ensureFlows(before, after admission) []flow[change] {
 	var from, to endpointVersions
 	from.before, to.before = before.buildEndpoints()
 	from.after, to.after = after.buildEndpoints()
-	flows := newDiffer().buildProduct(&from, &to).listFlows(func(c change) bool { return c.opens || c.closes })
+	flows := newDiffer(d.meter).buildProduct(&from, &to).listFlows(func(c change) bool { return c.opens || c.closes })
 	all := &addrSubset{set: from.srcAddrs().addrs}
 	if cmp.Or(after.gateway, before.gateway).Spec.Type == model.GatewayPrivate {
 		all.description.In = all.set.Prefixes()
@@ -228,6 +237,9 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after admission, he
 		return
 	}
 	for _, f := range d.ensureFlows(before, after) {
+		if !d.meter.Spend(flowSteps) {
+			return
+		}
 		d.examined++
 		f.traffic = f.traffic.Intersect(headers)
 		if f.traffic.Empty() {

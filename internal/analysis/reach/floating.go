@@ -193,7 +193,7 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 				if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 { // the groups may name members that the policy lacks
 					callee.acl = findEndpoint(p.tiers, to.guest.tier).acl
 				}
-				if len(newEvaluator(false).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)) > 0 {
+				if len(newEvaluator(false, nil).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)) > 0 {
 					return true
 				}
 			}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
@@ -40,6 +41,10 @@ func (b *policyBuilder) compileGroups(member model.ID, names []string) (*compile
 // combineRules returns one list of rules that allows the packets that both an ACL and the groups allow.
 // Each allow rule of the ACL becomes its intersections with the groups' rules, and a denial of the remainder.
 func (b *policyBuilder) combineRules(acl, groups *compiledACL) (*compiledACL, error) {
+	intersections := len(groups.rules)*countRanges(acl.rules...) + (1+len(acl.rules))*countRanges(groups.rules...)
+	if !b.meter.Spend(intersections * ruleSteps) {
+		return nil, worklimit.ErrExceeded
+	}
 	if estimateCost(slices.Concat(acl.rules, groups.rules)) > maxCost {
 		return nil, &TooComplexError{ID: groups.id}
 	}

@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -75,11 +77,17 @@ type Policy struct {
 // returns a *MissingError if a referenced resource is not among the resources, and a *TooComplexError
 // if the rules are too expensive to analyze. Gateways count only if the VPC and their networks are among the resources.
 func New(vpc string, resources []*model.Resource) (*Policy, error) {
-	return NewWithPeers(vpc, resources, Peers{Load: func(peer string) (*Policy, error) { return New(peer, resources) }})
+	load := func(peer string) (*Policy, error) { return New(peer, resources) }
+	return NewWithPeers(context.Background(), vpc, resources, Peers{Load: load})
 }
 
 // NewWithPeers is like New, but needs only the VPC and the Peering of each peer among the resources.
-func NewWithPeers(vpc string, resources []*model.Resource, peers Peers) (*Policy, error) {
+// It returns worklimit.ErrExceeded if it exceeds the limit of the context.
+func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, peers Peers) (*Policy, error) {
+	meter := worklimit.MeterOf(ctx)
+	if !meter.Spend(len(resources) * resourceSteps) {
+		return nil, worklimit.ErrExceeded
+	}
 	p := &Policy{
 		vpc:        vpc,
 		acls:       map[string]*compiledACL{},
@@ -92,6 +100,7 @@ func NewWithPeers(vpc string, resources []*model.Resource, peers Peers) (*Policy
 	})
 	b := &policyBuilder{
 		policy:        p,
+		meter:         meter,
 		view:          model.NewGraph(relevant...),
 		groupPrefixes: map[model.ID][]netip.Prefix{},
 		groupRules:    map[string][]compiledRule{},
@@ -116,6 +125,7 @@ func NewWithPeers(vpc string, resources []*model.Resource, peers Peers) (*Policy
 // policyBuilder holds the indexes that are needed while a Policy is built.
 type policyBuilder struct {
 	policy        *Policy
+	meter         *worklimit.Meter
 	view          model.View
 	tierPrefixes  []netip.Prefix
 	groupPrefixes map[model.ID][]netip.Prefix // content of address groups and security groups

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -17,6 +18,8 @@ type product[A, V comparable] struct {
 	replyCases [2]traffic.Map[int]
 	// combine computes the result for a packet from its values on both axes.
 	combine func(f traffic.Family, src, dst A, replyCase int) V
+	// meter may be nil. After its limit, listFlows omits flows.
+	meter *worklimit.Meter
 }
 
 // flow is a set of packets with the same result: some headers between some sources and some
@@ -83,6 +86,10 @@ func (p *product[A, V]) groupHeaders(f traffic.Family, keep func(V) bool) []*hea
 	if !p.hasFamily(f) {
 		return nil
 	}
+	intervals := len(p.src.tables[f].RowIndex) + len(p.dst.tables[f].RowIndex) + len(p.replyCases[f])
+	if !p.meter.Spend(intervals * intervalSteps) {
+		return nil
+	}
 	b := &groupBuilder[A, V]{
 		product:      p,
 		family:       f,
@@ -145,6 +152,9 @@ func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], rep
 		destinations []int // indexes of the destination groups that have the result
 		sources      [][]table.AtomSpan
 	}
+	if !b.product.meter.Spend(len(sources) * len(destinations) * rectangleSteps) {
+		return nil
+	}
 	var order []V
 	blocks := map[V][]*block{}
 	for _, src := range sources {
@@ -170,6 +180,9 @@ func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], rep
 	}
 	var out []*headerGroup[V]
 	for _, v := range order {
+		if !b.product.meter.Spend(len(blocks[v]) * flowSteps) {
+			return nil
+		}
 		var rects []rect
 		for _, p := range blocks[v] {
 			to := make([][]table.AtomSpan, len(p.destinations))
@@ -217,6 +230,9 @@ type restrictedTraffic struct {
 // single flow. Headers that have one rectangle in each family become a dual-stack flow. The rest
 // becomes one flow for each family and rectangle.
 func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V] {
+	if !p.meter.Spend(flowSteps + len(groups[traffic.IPv4])*len(groups[traffic.IPv6])*intervalSteps) {
+		return nil
+	}
 	all := flow[V]{value: v}
 	families := subsetKey{noAtomsID, noAtomsID}
 	var restricted [2][]restrictedTraffic

@@ -64,7 +64,7 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 	if o.Traffic != nil {
 		wanted = *o.Traffic
 	}
-	ev := newEvaluator(o.Rules)
+	ev := newEvaluator(o.Rules, nil)
 	for _, src := range from {
 		ev.dropSourceCaches()
 		for _, dst := range to {
@@ -294,6 +294,7 @@ func commonFamilies(from, to *endpoint) traffic.Set {
 // as possible.
 func reduceToAllowed(prod *product[cell, outcome]) *product[cell, bool] {
 	return &product[cell, bool]{
+		meter:      prod.meter,
 		src:        prod.src,
 		dst:        prod.dst,
 		replyCases: emptyReplyTable().cases,

@@ -38,6 +38,9 @@ func (ev *evaluator) buildReplyTable(ingress, egress *filter) *replyTable {
 			r.statuses[f] = [][]string{{""}}
 			continue
 		}
+		if !ev.meter.Spend(len(ingress.reverse[f]) * len(egress.reverse[f]) * replySteps) {
+			return emptyReplyTable()
+		}
 		var all []traffic.Map[string]
 		for _, leaving := range ingress.reverse[f] {
 			for _, entering := range egress.reverse[f] {

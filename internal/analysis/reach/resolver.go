@@ -1,11 +1,13 @@
 package reach
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -121,9 +123,10 @@ func isTakenByResolver(packets api.PacketSet, before, after *Policy) bool {
 }
 
 // AllowsQueries reports whether the ACL of an existing tier allows DNS queries over UDP to a server, and their answers.
-func (p *Policy) AllowsQueries(tier string, server netip.Addr) bool {
+// The result is invalid if the context has ended.
+func (p *Policy) AllowsQueries(ctx context.Context, tier string, server netip.Addr) bool {
 	queries := traffic.Ports(traffic.UDP, model.DNSPort, model.DNSPort)
-	prod := newEvaluator(false).buildProduct(findEndpoint(p.tiers, tier), newUnassignedEndpoint(server))
+	prod := newEvaluator(false, worklimit.MeterOf(ctx)).buildProduct(findEndpoint(p.tiers, tier), newUnassignedEndpoint(server))
 	answered := prod.listFlows(func(o outcome) bool { return o.isAllowed() && o.replies != repliesDropped })
 	return slices.ContainsFunc(answered, func(f flow[outcome]) bool { return !f.traffic.Intersect(queries).Empty() })
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -18,7 +19,7 @@ import (
 // Once the limit of package resultsize is exceeded, each verdict has at most one violation. Holds
 // stays exact, so that the limit neither blocks a valid change nor admits an invalid one.
 func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]api.Verdict, error) {
-	ev := newEvaluator(true)
+	ev := newEvaluator(true, worklimit.MeterOf(ctx))
 	out := []api.Verdict{}
 	for _, r := range expectations {
 		spec, ok := r.Spec.(*model.ExpectationSpec)
@@ -40,6 +41,9 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 		}
 		if err := p.verifyExpectation(ctx, &v, ev, spec.Traffic); err != nil {
 			return nil, err
+		}
+		if worklimit.IsExceeded(ctx) {
+			return nil, ctx.Err()
 		}
 		v.Holds = v.Problem == "" && len(v.Violations) == 0
 		if v.Holds && v.Expect == model.Deny && len(p.forwarders) > 0 {
@@ -89,6 +93,7 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 			ev.dropSourceCaches()
 		}
 		for _, dst := range to {
+			ev.meter.Spend(pairSteps)
 			if err := ctx.Err(); err != nil {
 				return false, err
 			}

@@ -1,0 +1,24 @@
+package reach
+
+import "github.com/ovn-vpc/ovn-vpc/model/traffic"
+
+// The cost of each operation whose count a VPC's editor can multiply, in the steps of package worklimit.
+// The values come from profiles, and are good to a small factor.
+const (
+	resourceSteps  = 5000 // adding a resource to a policy
+	ruleSteps      = 10   // compiling or intersecting one range of a rule's addresses or headers
+	pairSteps      = 100  // visiting a pair of endpoints
+	replySteps     = 5000 // combining two reply classes
+	intervalSteps  = 10   // visiting an interval of headers in a product
+	rectangleSteps = 10   // crossing a group of sources with a group of destinations
+	flowSteps      = 200  // building and describing a flow
+)
+
+// countRanges returns the size of some rules: their number, and that of their ranges of addresses and headers.
+func countRanges(rules ...compiledRule) int {
+	count := len(rules)
+	for _, r := range rules {
+		count += len(r.remotes) + len(r.traffic.Spans(traffic.IPv4)) + len(r.traffic.Spans(traffic.IPv6))
+	}
+	return count
+}

@@ -17,7 +17,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-func startCluster(t *testing.T) []*server {
+func startCluster(t *testing.T) []*server { return startClusterWithTimer(t, time.Second) }
+
+func startClusterWithTimer(t *testing.T, electionTimer time.Duration) []*server {
+	timer := fmt.Sprint("--election-timer=", electionTimer.Milliseconds())
 	dir := newDir(t)
 	raft := func(i int) string { return fmt.Sprintf("unix:%s/%d.raft", dir, i) }
 	var servers []*server
@@ -25,7 +28,7 @@ func startCluster(t *testing.T) []*server {
 		s := &server{t: t, dir: newDir(t)}
 		db := filepath.Join(s.dir, "nb.db")
 		if i == 0 {
-			run(t, "ovsdb-tool", "create-cluster", db, copySchema(t, installedSchema()), raft(0))
+			run(t, "ovsdb-tool", timer, "create-cluster", db, copySchema(t, installedSchema()), raft(0))
 		} else {
 			run(t, "ovsdb-tool", "join-cluster", db, Northbound, raft(i), raft(0))
 		}
@@ -59,11 +62,12 @@ func commitWithRetry(t *testing.T, c *Client, f Fragment) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
 	defer cancel()
-	for {
+	for isRetry := false; ; isRetry = true {
 		attempt, stop := context.WithTimeout(ctx, 3*time.Second)
 		_, err := c.Commit(attempt, insertAll(f), false)
 		stop()
-		if err == nil || errors.As(err, new(*ConflictError)) { // an earlier attempt has committed late
+		hasCommittedLate := isRetry && errors.As(err, new(*ConflictError))
+		if err == nil || hasCommittedLate {
 			return
 		}
 		if errors.As(err, new(*UnreachableError)) && ctx.Err() == nil { // the election can take longer than one attempt

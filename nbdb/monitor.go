@@ -55,8 +55,8 @@ type DynamicHandler interface {
 // query may have one condition, and queries of one table must have the same columns.
 //
 // Monitor uses a connection of its own. That ends when it breaks, or the server is unresponsive,
-// loses its cluster or a required leadership. The monitor of a cluster or a relay then resumes
-// on a new connection, and h receives only the changes that it has missed.
+// replaces its database, or loses its cluster or a required leadership.
+// The monitor of a cluster or a relay then resumes on a new connection, and h receives only the missed changes.
 //
 // Monitor returns an error, after the last call of h, when ctx ends or it cannot resume: the database is
 // standalone, h is a DynamicHandler, there is no usable server, or that server lacks the missed changes.
@@ -185,6 +185,11 @@ func (m *monitor) load(s *session, queries []Query) error {
 // start requests the changes after a transaction, or all rows, and returns when the handler has them.
 // The session's inactivity timeout limits it.
 func (m *monitor) start(s *session, since string) error {
+	// A server drops its monitors when it replaces the database, as a follower does with a snapshot from its leader.
+	// Unless the schema's version changes, it tells only the clients that have asked (ovsdb-server(7), 4.1.16).
+	if _, err := s.call(context.Background(), "set_db_change_aware", []any{true}, nil); err != nil {
+		return err
+	}
 	params := monitorParams{id: s.options.Database, database: s.options.Database, requests: m.requests, since: since}
 	return s.startMonitor(context.Background(), params, func(u monitorUpdate) error {
 		m.setPosition(noTransaction) // An update that fails leaves a part of its changes in the cache.
@@ -257,8 +262,10 @@ func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
 		probe, remote, err := c.openExtraSession(ctx, c.options.InactivityTimeout)
 		if err != nil {
 			if ctx.Err() == nil && isTimeout(err) {
-				c.markUnavailable(remote)
 				loading.conn.extendDeadline()
+				if !c.isElecting() {
+					c.markUnavailable(remote)
+				}
 			}
 			continue
 		}

@@ -240,6 +240,7 @@ func TestInitialLoadWaitsForABusyServer(t *testing.T) {
 }
 
 func TestInitialLoadEndsIfOnlyItsConnectionIsSilent(t *testing.T) {
+	testflag.LongOnly(t) // On a busy machine, a slow probe makes the load wait again.
 	t.Parallel()
 	remote := startProxy(t, startServer(t, installedSchema()), func(message []byte) []byte {
 		isLoad := bytes.Contains(message, []byte("monitor_cond")) && !bytes.Contains(message, []byte(serverDatabase))

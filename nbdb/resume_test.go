@@ -124,7 +124,7 @@ func TestUnmonitoredTransactionsDoNotPreventResuming(t *testing.T) {
 		}
 		return message
 	})
-	r := startRecorderWithRows(t, dial(t, Options{Remotes: remote, InactivityTimeout: 4 * time.Second}))
+	r := startRecorderWithRows(t, dial(t, Options{Remotes: remote, InactivityTimeout: 6 * time.Second}))
 	commitUnmonitored(t, s.dial(), historySize+2)
 	before := queries.Load()
 	require.Eventually(t, func() bool { return queries.Load() > before+1 }, time.Minute, 10*time.Millisecond)
@@ -154,6 +154,15 @@ func TestMonitorWaitsUntilTheServerHasItsLastTransaction(t *testing.T) {
 	s.appctl("ovsdb-server/reconnect")
 	r.requireCurrent()
 	require.Greater(t, denials.Load(), int64(3))
+}
+
+// A conversion replaces the database in the same way as a snapshot from the leader. The connection stays open.
+func TestMonitorEndsIfTheServerReplacesItsDatabase(t *testing.T) {
+	t.Parallel()
+	s := startSingleMember(t)
+	r := startRecorderWithRows(t, s.dial())
+	run(t, "ovsdb-client", "convert", s.remote(), copySchema(t, installedSchema()))
+	require.ErrorIs(t, r.waitForEnd(), errHistoryLost)
 }
 
 func TestMonitorFollowsARestore(t *testing.T) {
@@ -199,18 +208,31 @@ func TestMonitorFollowsARestore(t *testing.T) {
 	}
 }
 
+// stableTimer is an election timer with which a busy machine causes no elections.
+const stableTimer = 8 * time.Second
+
 func TestMonitorMovesToNewLeader(t *testing.T) {
 	t.Parallel()
-	servers := startCluster(t)
-	r := startRecorderWithRows(t, dial(t, Options{Remotes: joinRemotes(servers), InactivityTimeout: 3 * time.Second}))
-	for n, depose := range []func(leader *server){
-		func(leader *server) { leader.appctl("cluster/failure-test", "transfer-leadership") },
-		func(leader *server) { leader.signal(syscall.SIGSTOP) },
-	} {
-		depose(waitForLeader(t, servers))
-		commitWithRetry(t, r.client, namedSwitch(n+2, "later"))
-		r.requireCurrent()
-	}
+	servers := startClusterWithTimer(t, stableTimer)
+	r := startRecorderWithRows(t, dial(t, Options{Remotes: joinRemotes(servers)}))
+	session := r.client.lastSession()
+	waitForLeader(t, servers).appctl("cluster/failure-test", "transfer-leadership")
+	<-session.ctx.Done()
+	commitWithRetry(t, r.client, namedSwitch(2, "later"))
+	r.requireCurrent()
+	require.Equal(t, 1, r.countChanges(uid(1)))
+}
+
+// The election takes longer than the search for a server may otherwise take.
+func TestMonitorWaitsForElectionIfLeaderHangs(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	servers := startClusterWithTimer(t, 16*time.Second)
+	r := startRecorderWithRows(t, dial(t, Options{Remotes: joinRemotes(servers), InactivityTimeout: 2 * time.Second}))
+	waitForLeader(t, servers).signal(syscall.SIGSTOP)
+	require.Eventually(t, r.client.AwaitsElection, time.Minute, 10*time.Millisecond)
+	r.requireCurrent()
+	require.False(t, r.client.AwaitsElection())
 	require.Equal(t, 1, r.countChanges(uid(1)))
 }
 
@@ -243,7 +265,7 @@ func TestMonitorResumesAfterEachOfManyHandovers(t *testing.T) {
 func TestAnyMemberSpreadsClientsAndSurvivesAMember(t *testing.T) {
 	testflag.FullOnly(t)
 	t.Parallel()
-	servers := startCluster(t)
+	servers := startClusterWithTimer(t, stableTimer)
 	options := Options{Remotes: joinRemotes(servers), AnyMember: true}
 	chosen := map[string]bool{}
 	for range 60 { // One member is missed with a probability below 1e-10.

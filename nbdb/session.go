@@ -25,11 +25,12 @@ import (
 const serverDatabase = "_Server"
 
 var (
-	errClosedByServer = errors.New("the server has closed the connection")
-	errClosedByClient = errors.New("the client has closed the connection")
-	errNoResponse     = errors.New("no response")
-	errNotLeader      = errors.New("the server is not the leader of its cluster")
-	errNoCluster      = errors.New("the server has lost its cluster")
+	errClosedByServer  = errors.New("the server has closed the connection")
+	errClosedByClient  = errors.New("the client has closed the connection")
+	errNoResponse      = errors.New("no response")
+	errNotLeader       = errors.New("the server is not the leader of its cluster")
+	errMonitorCanceled = errors.New("the server has replaced its database, and canceled the monitor")
+	errNoCluster       = errors.New("the server has lost its cluster")
 )
 
 // session is one JSON-RPC connection. It ends, together with its pending calls,
@@ -64,6 +65,10 @@ func openSession(ctx context.Context, remote string, o Options, config *tls.Conf
 	s.rpc = rpc2.NewClientWithCodec(&sessionCodec{Codec: jsonrpc.NewJSONCodec(s.conn), end: s.end})
 	s.rpc.SetBlocking(true) // One goroutine handles notifications and responses in order.
 	s.rpc.Handle("update3", s.handleUpdate)
+	s.rpc.Handle("monitor_canceled", func(*rpc2.Client, []any, *[]any) error {
+		s.end(errMonitorCanceled)
+		return nil
+	})
 	s.rpc.Handle("locked", func(*rpc2.Client, []any, *[]any) error { return nil }) // It can arrive during IsLocked.
 	s.rpc.Handle("echo", func(_ *rpc2.Client, params []any, reply *[]any) error {
 		*reply = params

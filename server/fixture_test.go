@@ -37,6 +37,12 @@ type countingDatabase struct {
 	beforeCommit atomic.Pointer[func()]
 	// monitorGate keeps new monitors from starting while it is locked.
 	monitorGate sync.Mutex
+	// isElecting simulates an election.
+	isElecting atomic.Bool
+}
+
+func (c *countingDatabase) AwaitsElection() bool {
+	return c.isElecting.Load() || c.Client.AwaitsElection()
 }
 
 func (c *countingDatabase) Monitor(ctx context.Context, h nbdb.Handler, queries ...nbdb.Query) error {

@@ -49,16 +49,36 @@ func TestServerIsReadyDuringReloadAfterRestart(t *testing.T) {
 	})
 }
 
-func TestServerIsReadyDuringReloadAfterElection(t *testing.T) {
+func TestServerKeepsItsCacheAfterElection(t *testing.T) {
 	testflag.FullOnly(t)
 	t.Parallel()
 	f := newFixture(t, sandbox.Options{NoNorthd: true, NBServers: 3})
-	f.requireServiceDuringReload(func() {
-		require.NoError(t, f.sandbox.Signal(t.Context(), f.findLeader(), syscall.SIGKILL))
-	})
+	f.waitReady()
+	f.createShop()
+	events := f.startWatch("kind=attachments")
+	f.nb.monitorGate.Lock() // a reload would never end
+	defer f.nb.monitorGate.Unlock()
 
 	require.NoError(t, f.sandbox.Signal(t.Context(), f.findLeader(), syscall.SIGKILL))
-	f.request("GET", "/readyz", "").requireProblem(http.StatusServiceUnavailable, "unavailable") // there is no quorum
+	f.request("PUT", attachmentsPath+"/new", `{"spec": {"tier": "web"}}`).requireStatus(http.StatusCreated)
+	require.Contains(t, f.request("GET", "/metrics", "").text, "\novn_vpc_nb_connected 1\n")
+	require.Equal(t, "added new", <-events)
+
+	require.NoError(t, f.sandbox.Signal(t.Context(), f.findLeader(), syscall.SIGKILL))
+	require.Eventually(t, func() bool {
+		r, err := f.tryRequest("GET", "/readyz", "")
+		return err == nil && r.status == http.StatusServiceUnavailable
+	}, time.Minute, 20*time.Millisecond, "there is no quorum")
+}
+
+func TestServerIsReadyDuringElection(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.waitReady()
+	require.NoError(t, f.sandbox.Stop(t.Context(), "nb"))
+	f.request("GET", "/readyz", "").requireProblem(http.StatusServiceUnavailable, "unavailable")
+	f.nb.isElecting.Store(true)
+	f.request("GET", "/readyz", "").requireStatus(http.StatusOK)
 }
 
 // findLeader returns the name of the northbound server that leads the cluster.

@@ -15,7 +15,7 @@ type Localnet struct {
 }
 
 // WatchLocalnets calls changed with all localnet ports, at the start and after each change. The
-// server sends it no other ports. It returns an error when ctx ends or the connection breaks.
+// server sends it no other ports. It returns an error when ctx ends or the monitor cannot resume.
 func (s Southbound) WatchLocalnets(ctx context.Context, changed func([]Localnet)) error {
 	handler := &localnetHandler{rows: nbdb.NewState(), changed: changed}
 	return s.Monitor(ctx, handler, nbdb.Query{Model: &localnetRow{}, Where: map[string]any{"type": "localnet"}})

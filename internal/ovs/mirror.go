@@ -48,7 +48,7 @@ func (m *Mirror) reset() {
 	m.monitorsByPort = map[string]int{}
 }
 
-// RunMirror maintains a mirror until the context ends or the connection fails. It always returns an error.
+// RunMirror maintains a mirror until the context ends or the monitor cannot resume. It always returns an error.
 func (s Southbound) RunMirror(ctx context.Context, m *Mirror) error {
 	defer m.reset()
 	return s.Monitor(ctx, m,

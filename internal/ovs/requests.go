@@ -48,8 +48,8 @@ type Requests struct {
 }
 
 // WatchRequests starts a watch; ctx limits only the start. It calls changed,
-// which must not block, after each update. The watch ends when the connection
-// breaks or the chassis is deleted. An unknown chassis gives ErrNoChassis.
+// which must not block, after each update. The watch ends when the monitor
+// cannot resume or the chassis is deleted. An unknown chassis gives ErrNoChassis.
 func (s Southbound) WatchRequests(ctx context.Context, chassis string, changed func()) (*Requests, error) {
 	byName := nbdb.Query{Model: &chassisRow{}, Where: map[string]any{"name": chassis}, Columns: []string{"name"}}
 	rows, err := s.Select(ctx, byName)

@@ -24,7 +24,7 @@ type Watcher struct {
 }
 
 // NewWatcher returns a Watcher that calls monitor repeatedly, but never concurrently, and passes its
-// errors to failed. monitor must block until its context ends or the connection breaks.
+// errors to failed. monitor must block until its context ends or it fails.
 func NewWatcher(options nbdb.Options, monitor func(context.Context, Southbound) error, failed func(context.Context, error)) *Watcher {
 	return &Watcher{options: options, monitor: monitor, failed: failed}
 }

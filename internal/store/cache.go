@@ -60,7 +60,7 @@ func (s *Snapshot) clone() *Snapshot {
 type WatchFunc func(before, after *Snapshot, changed []model.ID)
 
 // Watch maintains the cache and calls fn for each update, until the context ends or
-// the connection fails. It always returns an error. A cache allows one Watch at a time.
+// nbdb cannot resume the monitor. It always returns an error. A cache allows one Watch at a time.
 func (s Store) Watch(ctx context.Context, fn WatchFunc) error {
 	m := &monitor{store: s, notify: fn}
 	defer m.publish(func(c *Cache) {

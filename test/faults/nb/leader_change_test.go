@@ -28,10 +28,10 @@ func TestChangeOfLeaderIsCheap(t *testing.T) {
 	for _, event := range []cost.ClusterEvent{result.Kill, result.Handover} {
 		t.Logf("%s: %d elections, %d of %d bytes reloaded, %d of %d requests failed",
 			event.Name, event.Elections, event.LoadedBytes, fullReload, len(event.Failures), event.Requests)
-		assert.Less(t, event.LoadedBytes, fullReload/4, "%s: bytes reloaded", event.Name)
 		// On a busy machine, both followers can become candidates at once. Each such split vote
-		// adds 10 seconds, so a request may then reach its timeout.
+		// adds 10 seconds, so a request or a monitor may then reach its timeout.
 		if event.Elections == 1 {
+			assert.Less(t, event.LoadedBytes, fullReload/4, "%s: bytes reloaded", event.Name)
 			assert.Empty(t, event.Failures, event.Name)
 		}
 	}

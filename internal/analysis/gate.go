@@ -175,12 +175,12 @@ func DiffReach(ctx context.Context, c Change) (diff *api.Difference, skipped str
 	defer cancel()
 	diff, err := c.comparePolicies(ctx)
 	if worklimit.IsExceeded(ctx) {
-		return nil, tooMuchWork
+		err = worklimit.ErrExceeded
 	}
 	if err != nil {
-		skipped, _ = describeError(err)
+		return nil, describeSkip(err)
 	}
-	return diff, skipped
+	return diff, ""
 }
 
 func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
@@ -264,7 +264,7 @@ func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, 
 // if the expectations cannot be verified. All errors have diag.CodeExpectation.
 //
 // A VPC must not be able to stop a change of only Shared resources by being hard to analyze. If its expectations
-// cannot be verified within its share of the work, the result is one warning without a code.
+// cannot be verified within the limits on work and time, the result is one warning without a code.
 //
 // It must always be possible to release a NIC or to end a peering, so those deletions cause only warnings.
 func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
@@ -301,7 +301,7 @@ func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
 		return nil, nil
 	}
 	previous, err := c.verifyWithinLimit(ctx, c.Before)
-	if errors.Is(err, worklimit.ErrExceeded) {
+	if errors.Is(err, worklimit.ErrExceeded) || errors.Is(err, context.DeadlineExceeded) {
 		return nil, err
 	}
 	// If the previous state cannot be verified at all, no expectation counts as held.

@@ -34,7 +34,7 @@ func WarnAboutDNSServers(ctx context.Context, c Change) diag.Diagnostics {
 		}
 		return id.Kind.Lifecycle() == model.Versioned && !c.isInPeer(id) && c.changesSpec(id)
 	}
-	if !slices.ContainsFunc(c.Changed, changesStructure) {
+	if ctx.Err() != nil || !slices.ContainsFunc(c.Changed, changesStructure) {
 		return nil
 	}
 	ctx, cancel := c.limitWork(ctx)

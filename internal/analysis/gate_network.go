@@ -16,18 +16,10 @@ import (
 )
 
 // The change of an external network passes the gates of every VPC on that network. Two rules keep the tenants
-// from making it slow: a VPC is analyzed only if the change can affect it, and then only with its share of the work.
+// from making it slow: a VPC is analyzed only if the change can affect it, and then only with a limited amount of work.
 
-// The limits for each analysis of such a change, in the steps of package worklimit.
-const (
-	// networkSteps is divided equally among the VPCs of the network. It takes about a second.
-	networkSteps = 50_000_000
-	// minVPCSteps is the smallest share. It is enough for an ordinary VPC.
-	minVPCSteps = 2_000_000
-)
-
-// tooMuchWork is the reason for skipping an analysis that exceeds its share.
-const tooMuchWork = "the VPC is too large to analyze during a change of an external network"
+// maxVPCSteps limits each analysis of one VPC for such a change, in the steps of package worklimit. It is about 0.2 seconds.
+const maxVPCSteps = 10_000_000
 
 // IsShared reports whether only Shared resources change, so that the VPC's owner has not asked for the change.
 func (c Change) IsShared() bool {
@@ -35,16 +27,23 @@ func (c Change) IsShared() bool {
 }
 
 // limitWork returns the context for one analysis of the VPC. It has a limit only if the change IsShared.
-// The limit does not depend on the work for other VPCs, so that no tenant can use up the share of another.
 func (c Change) limitWork(ctx context.Context) (context.Context, context.CancelFunc) {
 	if !c.IsShared() {
 		return context.WithCancel(ctx)
 	}
-	gateways := 0
-	for _, id := range c.Changed {
-		gateways += model.Unguarded(c.After).Count(id, model.IndexOf(model.KindGateway))
+	return worklimit.WithLimit(ctx, maxVPCSteps)
+}
+
+// describeSkip returns the reason why an analysis has no result.
+func describeSkip(err error) string {
+	switch {
+	case errors.Is(err, worklimit.ErrExceeded):
+		return "the VPC is too large to analyze during a change of an external network"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "the analysis takes too long"
 	}
-	return worklimit.WithLimit(ctx, max(networkSteps/max(gateways, 1), minVPCSteps))
+	problem, _ := describeError(err)
+	return problem
 }
 
 // verifyWithinLimit is verifyVPC with limitWork. It may return worklimit.ErrExceeded.
@@ -64,11 +63,7 @@ func (c Change) warnAboutUnchecked(cause error) diag.Diagnostic {
 	for _, r := range model.List(c.After, c.VPC, model.KindExpectation) {
 		names = append(names, r.Metadata.Name)
 	}
-	reason, _ := describeError(cause)
-	if errors.Is(cause, worklimit.ErrExceeded) {
-		reason = tooMuchWork
-	}
-	problem := fmt.Sprintf("its expectations were not checked (%s): %s", diag.Abbreviate(names), reason)
+	problem := fmt.Sprintf("its expectations were not checked (%s): %s", diag.Abbreviate(names), describeSkip(cause))
 	return model.Placeholder(model.VPCID(c.VPC)).FieldWarning("", problem, "check them with ovn-vpc verify --vpc "+c.VPC)
 }
 

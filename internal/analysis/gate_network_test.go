@@ -73,6 +73,18 @@ func TestNetworkChangeOnlyWarnsAboutAVPCThatCannotBeVerified(t *testing.T) {
 	require.Regexp(t, `not checked \(no-ssh\): .*cannot verify the effect of kind ACL`, found[0].Problem)
 }
 
+func TestNetworkChangeNamesAVPCForWhichNoTimeIsLeft(t *testing.T) {
+	c, _ := newChange(t, shopOnNetwork(), editNetwork("203.0.113.0/24", "203.0.112.0/23"))
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	found := analysis.CheckExpectations(ctx, c)
+	require.Len(t, found, 1)
+	require.Equal(t, diag.LevelWarning, found[0].Severity)
+	require.Equal(t, "its expectations were not checked (no-ssh): the analysis takes too long", found[0].Problem)
+	_, skipped := analysis.DiffReach(ctx, c)
+	require.Equal(t, "the analysis takes too long", skipped)
+}
+
 // An analysis that exceeds its limit continues with placeholders for a moment. They must never reach a result.
 func TestLimitOnWorkNeverChangesAResult(t *testing.T) {
 	stored := shopOnNetwork() + document("SecurityGroup", "shop", "web", "rules: [{protocol: tcp, ports: [22, 80]}]") +

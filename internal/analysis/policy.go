@@ -78,6 +78,9 @@ func buildPolicy(ctx context.Context, v model.View, vpc string, canView func(str
 // a peer from the view when a query first needs it.
 func compilePolicy(ctx context.Context, v model.View, vpc string, canView func(string) bool,
 	resources []*model.Resource) (*reach.Policy, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	for _, r := range resources {
 		if isUnmodeled(r.Kind) {
 			return nil, reject.Resource(r.ID(), "", fmt.Sprintf("cannot verify the effect of kind %s on traffic", r.Kind), "")

@@ -10,7 +10,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // widerCorpNetwork leads more addresses to every gateway on corpNetwork.
@@ -20,11 +19,11 @@ func corpTenant(name string) string {
 	return vpc(name, "10.1.0.0/16") + tier(name+"/app", "10.1.1.0/24", "acl: default-allow") + privateGateway(name+"/g", "snat: true")
 }
 
-// expensiveTenant has an expectation whose analysis needs more than a VPC's share of the work, if the network
-// has at least ten gateways. The cause is an ACL with many overlapping ranges of ports.
+// expensiveTenant has an expectation whose analysis needs more work than a change of the network allows.
+// The cause is an ACL with many overlapping ranges of ports.
 func expensiveTenant(name string) string {
 	var rules []string
-	for i := range 400 {
+	for i := range 900 {
 		rules = append(rules, fmt.Sprintf("number: %d, protocol: tcp, ports: [%d-%d]", i+1, 1000+i, 2000+i))
 	}
 	return corpTenant(name) + acl(name+"/db", rules...) + tier(name+"/db", "10.1.2.0/24", "acl: db") +
@@ -98,18 +97,4 @@ func TestNewSubnetOrRoutablePrefixConflictsWithNoPolicyOrAddress(t *testing.T) {
 		require.Empty(t, f.apply(network).Impacts())
 		require.EqualValues(t, 1, f.db.sent.Load()-sent, "the first attempt must succeed")
 	}
-}
-
-func TestNetworkChangeLimitsItsReportsOfTraffic(t *testing.T) {
-	testflag.LongOnly(t)
-	f := newFixture(t, corpNetwork+corpTenants(102))
-	skipped, compared := listSkipped(f.plan(widerCorpNetwork).VPCs[0].Impacts())
-	require.Empty(t, skipped, "a plan pauses nobody")
-	require.Equal(t, 102, compared)
-
-	f.intercept(failWith(errConflict)) // each attempt counts anew
-	result := f.with(engine.Options{ChangeOptions: api.ChangeOptions{Report: true}}).apply(widerCorpNetwork)
-	skipped, compared = listSkipped(result.Impacts())
-	require.Len(t, skipped, 2)
-	require.Equal(t, 100, compared)
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
-	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -35,13 +34,6 @@ const maxViolations = 3
 
 // noRevision is the kind of the operations that change no spec, and so do not enter the history.
 const noRevision api.Operation = ""
-
-// reportTimeout limits the analysis that only informs, so that it cannot make a change time out.
-const reportTimeout = 5 * time.Second
-
-// maxSharedReports limits the VPCs that get such an analysis for the change of a Shared resource, which may
-// have paused all other writers.
-const maxSharedReports = 100
 
 // reportNotRequested is the reason for a missing report of traffic if the caller has not set api.ChangeOptions.Report.
 const reportNotRequested = "no report was requested (set report=true)"
@@ -91,8 +83,7 @@ type operation struct {
 	warnings     diag.Diagnostics // about rollbacks of expired changes
 	uncertain    []step           // transactions whose reply was lost
 	lostReply    error
-	// sharedReports counts the VPCs of the current plan for maxSharedReports.
-	sharedReports int
+	budgets      analysisBudgets // of the current plan
 
 	needsPause map[string]bool // the scopes to pause before the next attempt
 	hasPaused  map[string]bool // the scopes that this operation has paused
@@ -159,6 +150,11 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 	if onlyPeerChanges(part, changed) {
 		return analysis.CheckExpectations(ctx, change)
 	}
+	if change.IsShared() {
+		var done func()
+		ctx, done = op.budgets.sharedChecks.spend(ctx)
+		defer done()
+	}
 	if op.guardsReach() {
 		part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
 	}
@@ -182,23 +178,13 @@ func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, befor
 		part.ReachSkipped = reportNotRequested
 		return
 	}
-	if change.IsShared() {
-		op.sharedReports++
-		if op.sharedReports > maxSharedReports {
-			part.ReachSkipped = fmt.Sprintf("the change affects more than %d VPCs, which only a plan reports in full", maxSharedReports)
-			return
-		}
+	budget := &op.budgets.sharedReports
+	if !change.IsShared() {
+		budget = new(newReportBudget(ctx))
 	}
-	limit := reportTimeout
-	if remaining, ok := progress.Remaining(ctx); ok {
-		limit = min(limit, remaining/4)
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+	ctx, done := budget.spend(ctx)
+	defer done()
 	part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
-	if part.ReachSkipped != "" && ctx.Err() != nil {
-		part.ReachSkipped = "the analysis takes too long"
-	}
 }
 
 func (op *operation) describeChange(part *api.VPCPlan, before, after model.View, changed []model.ID) analysis.Change {
@@ -374,7 +360,7 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 				return err
 			}
 			op.request.Now = op.Now()
-			op.sharedReports = 0
+			op.budgets = newAnalysisBudgets(ctx)
 			expired = op.findExpired(snap)
 			if expired == nil {
 				p, err = op.build(ctx, snap, op.request)

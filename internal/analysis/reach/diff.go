@@ -106,8 +106,8 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 			}
 		}
 	}
-	if worklimit.IsExceeded(ctx) {
-		return nil, ctx.Err()
+	if err := ctx.Err(); err != nil { // the work limit may have cut the last step short
+		return nil, err
 	}
 	for _, v := range endpoints {
 		if v.latest().kind == kindPeer {

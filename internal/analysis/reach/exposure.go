@@ -195,8 +195,8 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 			return api.ExposureDifference{}, err
 		}
 	}
-	if worklimit.IsExceeded(ctx) {
-		return api.ExposureDifference{}, ctx.Err()
+	if err := ctx.Err(); err != nil { // the work limit may have cut the last step short
+		return api.ExposureDifference{}, err
 	}
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(e api.Exposure) bool { return isTakenByResolver(e.Packets, before, after) })
 	return d.result, nil

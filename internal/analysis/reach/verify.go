@@ -42,8 +42,8 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 		if err := p.verifyExpectation(ctx, &v, ev, spec.Traffic); err != nil {
 			return nil, err
 		}
-		if worklimit.IsExceeded(ctx) {
-			return nil, ctx.Err()
+		if err := ctx.Err(); err != nil { // the work limit may have cut the last step short
+			return nil, err
 		}
 		v.Holds = v.Problem == "" && len(v.Violations) == 0
 		if v.Holds && v.Expect == model.Deny && len(p.forwarders) > 0 {

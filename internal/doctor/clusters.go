@@ -116,8 +116,8 @@ func (db *database) checkMember(c *check, m nbdb.Member) {
 	subject := fmt.Sprintf("%s (%s)", m.Remote, db.flag)
 	switch {
 	case m.Err != nil:
-		c.addFinding("start or restart the database on that node, and read its log: a new member may listen only after it has joined; "+
-			"otherwise correct the address or the firewall", "%s does not answer: %s", subject, m.Err)
+		c.addFinding("check the address, the certificate and the firewall; otherwise start the database on that node, and read its log: "+
+			"a new member opens this port only after it has joined", "%s does not answer: %s", subject, m.Err)
 	case m.Model == nbdb.Standalone && len(db.members) > 1:
 		c.addFinding("make that server join the cluster, or list only one address; clients write to the first server that answers",
 			"%s is a standalone database, not a member of a cluster", subject)
@@ -130,7 +130,7 @@ func (db *database) checkMember(c *check, m nbdb.Member) {
 		c.addFinding("read the log of that member, and check that it reaches the Raft port of the others; "+
 			"with TLS, give ovn-ctl the key files as in docs/how-to/production.md", "%s has not joined its cluster", subject)
 	case !m.Connected:
-		c.addFinding("start the other members, and check the network between their Raft ports",
+		c.addFinding("start the other members, and check TCP ports 6643 and 6644 between the nodes",
 			"%s is cut off from the majority of its cluster", subject)
 	}
 }
@@ -140,8 +140,8 @@ func (db *database) checkIdentities(c *check) {
 	joined := db.listJoined()
 	if clusters := groupRemotes(joined, func(m nbdb.Member) string { return m.ClusterID }); len(clusters) > 1 {
 		c.addFinding("correct the addresses, or keep the cluster that has your data, "+
-			"and make the other nodes join it without their database files",
-			"the addresses of %s belong to %d different clusters: %s", db.flag, len(clusters), strings.Join(joinEach(clusters), "; "))
+			"and replace the other nodes as in docs/how-to/production.md",
+			"the addresses of %s belong to %d different clusters: %v", db.flag, len(clusters), clusters)
 	}
 	for _, remotes := range groupRemotes(joined, func(m nbdb.Member) string { return m.ServerID }) {
 		if len(remotes) > 1 {
@@ -164,13 +164,6 @@ func groupRemotes(members []nbdb.Member, key func(nbdb.Member) string) (groups [
 		groups[i] = append(groups[i], m.Remote)
 	}
 	return groups
-}
-
-func joinEach(groups [][]string) (texts []string) {
-	for _, group := range groups {
-		texts = append(texts, strings.Join(group, ", "))
-	}
-	return texts
 }
 
 // checkLeader reports a list without a server that the client would use. With one address, any member will do.

@@ -72,7 +72,7 @@ func TestClusterFindings(t *testing.T) {
 		"cut off":          {newNorthbound, members{leader, second, cutOff}, api.CheckFailed, []string{"c (--nb) is cut off"}},
 		"only one joining": {newNorthbound, members{joining}, api.CheckFailed, []string{"a (--nb) has not joined"}},
 		"same member":      {newNorthbound, members{leader, second, leader}, api.CheckFailed, []string{"a and c (--nb) are the same member"}},
-		"two clusters":     {newNorthbound, members{leader, otherLeader, third}, api.CheckFailed, []string{"2 different clusters: a, c; b"}},
+		"two clusters":     {newNorthbound, members{leader, otherLeader, third}, api.CheckFailed, []string{"2 different clusters: [[a c] [b]]"}},
 		"leader not named": {newNorthbound, members{second, third, member("x", "4")}, api.CheckFailed, []string{"no address of --nb is the leader"}},
 		"all down":         {newNorthbound, members{down, down}, api.CheckFailed, []string{"a (--nb) does not answer", "b (--nb) does not answer"}},
 		"never joined": {newNorthbound, members{leader, down, joining}, api.CheckFailed,
@@ -142,7 +142,7 @@ func TestChecksOfRealCluster(t *testing.T) {
 	first := strings.Split(s.NB(), ",")[0]
 	awaitClusters(&doctor{engine: newEngine(t, s.NB()+","+first)}, api.CheckFailed, `\[\S+ and \S+ \(--nb\) are the same member\]$`)
 
-	awaitTimers(100, api.CheckOK, "the default of 1s is enough")
+	awaitTimers(100, api.CheckOK, "any timer is enough")
 	awaitTimers(150, api.CheckWarning, "northbound: 1s")
 	require.Eventually(t, func() bool {
 		for _, name := range s.NBServers() {
@@ -162,11 +162,11 @@ func TestChecksOfRealCluster(t *testing.T) {
 		members[i].Remote = "tcp:192.0.2.1:6641"
 	}
 	d.options.RunDir = labtest.TempDir(t)
-	awaitTimers(150, api.CheckSkipped, "northbound: unknown, should be 10s")
+	awaitTimers(150, api.CheckWarning, "northbound: unknown")
 	require.NoError(t, os.Symlink(filepath.Join(s.Dir(), "nb1.ctl"), filepath.Join(d.options.RunDir, "ovnnb_db.ctl")))
 	awaitTimers(150, api.CheckOK, "northbound: 1.5s")
 	members[0].ClusterID = "another"
-	awaitTimers(150, api.CheckSkipped, "northbound: unknown")
+	awaitTimers(150, api.CheckWarning, "northbound: unknown")
 
 	require.NoError(t, s.Signal(ctx, "nb2", syscall.SIGKILL))
 	require.NoError(t, s.Signal(ctx, "nb3", syscall.SIGKILL))

@@ -140,7 +140,8 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	if errors.As(nbErr, new(*api.UninitializedError)) {
 		c.addFinding("run ovn-nbctl init, or start ovn-northd", "%s", nbErr)
 	} else if nbErr != nil {
-		c.addFinding("start the database, or correct --nb or $OVN_NB_DB; to check a hypervisor, run ovn-vpc doctor --host there",
+		c.addFinding("start the database, or correct --nb or $OVN_NB_DB; for a cluster, see the check clusters; "+
+			"to check a hypervisor, run ovn-vpc doctor --host there",
 			"cannot read the northbound database: %s", nbErr)
 	}
 	if e.SB != nil {

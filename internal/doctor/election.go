@@ -9,13 +9,11 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // checkElectionTimers compares the election timer of each cluster with the size of the deployment.
 //
-// Only the control socket of a member reveals the timer. Elsewhere the check is skipped, because
-// a warning would remain after the operator had changed the timer.
+// Only the control socket of a member reveals the timer. Without it, the timer may still be the default.
 func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
 	clusters := d.listClusters()
 	if len(clusters) == 0 {
@@ -28,29 +26,24 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
 		return
 	}
 	if !size.NeedsLongerElectionTimer() {
-		c.Summary = "the default of 1s is enough for databases of this size"
+		c.Summary = "not read: any timer is enough for databases of this size"
 		return
 	}
-	isComplete := true
 	for _, db := range clusters {
 		timer, isRead := db.readElectionTimer(ctx, d.options.RunDir)
 		if !isRead {
-			isComplete = false
-			c.extendSummary(fmt.Sprintf("%s: unknown, should be %s", db.name, db.recommendedTimer))
+			c.extendSummary(db.name + ": unknown")
+			c.addWarning("run ovn-vpc doctor as root on a central node and without --server, where it can read the timer",
+				"with %d typical VPCs, the %s cluster needs a longer election timer than the default (%s is recommended), "+
+					"and its timer cannot be read from here", size, db.name, db.recommendedTimer)
 			continue
 		}
 		c.extendSummary(fmt.Sprintf("%s: %s", db.name, timer))
 		if timer < size.ScaleElectionTimer(db.recommendedTimer) {
 			fix := fmt.Sprintf("on the leader, run ovn-appctl -t /var/run/ovn/%s cluster/change-election-timer %s MS; "+
-				"at most double MS each time, until it is %d", db.controlSocket, db.schema, db.recommendedTimer.Milliseconds())
-			c.addWarning(fix, "the %s election timer of %s is too short for the size of %d typical VPCs: "+
+				"start with twice the timer in milliseconds, and double MS until it is %d", db.controlSocket, db.schema, db.recommendedTimer.Milliseconds())
+			c.addWarning(fix, "the %s election timer of %s is too short for databases as large as %d typical VPCs: "+
 				"the start of a client can cause an election", db.name, timer, size)
-		}
-	}
-	if !isComplete {
-		c.extendSummary("to read a timer, run ovn-vpc doctor as root on a central node, without --server")
-		if c.Status == api.CheckOK {
-			c.Status = api.CheckSkipped
 		}
 	}
 }

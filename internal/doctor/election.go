@@ -41,7 +41,8 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
 		c.extendSummary(fmt.Sprintf("%s: %s", db.name, timer))
 		if timer < size.ScaleElectionTimer(db.recommendedTimer) {
 			fix := fmt.Sprintf("on the leader, run ovn-appctl -t /var/run/ovn/%s cluster/change-election-timer %s MS; "+
-				"start with twice the timer in milliseconds, and double MS until it is %d", db.controlSocket, db.schema, db.recommendedTimer.Milliseconds())
+				"start with twice the timer in milliseconds, and double MS until it is %d",
+				db.controlSocket, db.schema, db.recommendedTimer.Milliseconds())
 			c.addWarning(fix, "the %s election timer of %s is too short for databases as large as %d typical VPCs: "+
 				"the start of a client can cause an election", db.name, timer, size)
 		}

@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -13,8 +12,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/hostcheck"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 )
-
-const defaultOVNRunDir = "/var/run/ovn"
 
 // addHostCheck adds --host to the doctor command, whose RunE must already be set.
 func (a *app) addHostCheck(cmd *cobra.Command) {
@@ -51,6 +48,3 @@ func (a *app) addHostCheck(cmd *cobra.Command) {
 		return checkInstallation(cmd, args)
 	}
 }
-
-// findOVNRunDir returns the directory with the control sockets of OVN's daemons.
-func (a *app) findOVNRunDir() string { return cmp.Or(a.getenv("OVN_RUNDIR"), defaultOVNRunDir) }

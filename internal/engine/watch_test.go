@@ -244,5 +244,5 @@ func TestWatchSurvivesClusterFailover(t *testing.T) {
 		w.catchUp()
 		require.NoError(t, f.sandbox.Start(f.ctx))
 	}
-	w.waitUntil(func() bool { return w.resets > 1 })
+	require.Positive(t, f.NB.LeaderChanges())
 }

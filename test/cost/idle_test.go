@@ -36,7 +36,7 @@ func testIdleServer(t *testing.T, path string) {
 	require.Contains(t, metrics, `ovn_vpc_chassis_liveness{liveness="alive"} 0`)
 	polled := p.take()
 	require.Zero(t, polled.RowsWritten)
-	require.ElementsMatch(t, []string{nbdb.LogicalSwitchTable, nbdb.LogicalRouterTable}, polled.Scans, "only the datapaths are counted")
+	require.Empty(t, polled.Scans, "the cache counts the datapaths")
 
 	// A probe changes only NB_Global: it prepares its guard, replaces its record and increments nb_cfg.
 	f.Raw.PrepareSync()()

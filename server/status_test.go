@@ -44,7 +44,7 @@ func TestDoctorWarnsAboutOfferingsThatCredentialsName(t *testing.T) {
 
 func TestDoctorAsksForConnectionLimitOnlyIfOVNHasIt(t *testing.T) {
 	for schemaVersion, isAsked := range map[string]bool{"7.3.0": false, "7.6.0": true} { // OVN 24.03 and 24.09
-		s := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+		s := labtest.NewTestSandbox(t, sandbox.Options{}) // doctor would wait long for a missing ovn-northd
 		labtest.SetSchemaVersion(t, s, schemaVersion)
 		f := startServer(t, s, server.Options{Insecure: true})
 		f.request("PUT", "/v1/offerings/red", `{"spec": {"limits": {"vpcs": 4}}}`).requireStatus(http.StatusCreated)

@@ -22,7 +22,7 @@ func SetSchemaVersion(t testing.TB, s *sandbox.Sandbox, version string) {
 	schema["version"] = json.RawMessage(`"` + version + `"`)
 	data, err := json.Marshal(schema)
 	require.NoError(t, err)
-	path := filepath.Join(t.TempDir(), "ovn-nb.ovsschema")
+	path := filepath.Join(s.Dir(), "other-version.ovsschema") // the programs of another OVN see only this directory
 	require.NoError(t, os.WriteFile(path, data, 0o600))
 	_, err = s.Binaries().Run(t.Context(), "ovsdb-client", "convert", s.NB(), path)
 	require.NoError(t, err)

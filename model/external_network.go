@@ -23,9 +23,26 @@ const (
 	maxVLAN            = 4094
 )
 
+// NetworkMode says how the packets of an external network leave a chassis.
+type NetworkMode string
+
+// The network modes.
+const (
+	NetworkBridged NetworkMode = "bridged" // the chassis share a layer 2 network with the upstream routers
+	NetworkRouted  NetworkMode = "routed"  // each chassis is the upstream router for the addresses that it serves
+)
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (m *NetworkMode) UnmarshalText(text []byte) (err error) {
+	*m, err = parseEnum(string(text), "mode", NetworkBridged, NetworkRouted)
+	return err
+}
+
 // ExternalNetworkSpec is the spec of an ExternalNetwork: a physical network to which gateways
-// connect VPCs. After normalization, Gateways[i] is the upstream router of CIDRs[i].
+// connect VPCs. After normalization, Gateways[i] is the upstream router of CIDRs[i]. A routed
+// network has no Gateways.
 type ExternalNetworkSpec struct {
+	Mode                   NetworkMode    `json:"mode,omitempty" doc:"bridged if the chassis share a layer 2 network that has the addresses, or routed if the addresses are routed to the chassis. A routed network needs the agent. Immutable while the network has gateways. Default: bridged."`
 	PhysicalNetwork        string         `json:"physicalNetwork" doc:"Name of the network in ovn-bridge-mappings on the gateway chassis. Required."`
 	VLAN                   int            `json:"vlan,omitempty" minimum:"0" maximum:"4094" doc:"VLAN ID, 1 to 4094. Default: untagged."`
 	MTU                    int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"Largest IP packet that the network carries, in bytes: 576 (1280 with IPv6) to 9000. A gateway uses the smaller of this and its VPC's MTU. Default: 1500."`
@@ -35,6 +52,7 @@ type ExternalNetworkSpec struct {
 	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
 	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. Failover needs at least two. Required."`
 	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`
+	BlockedPrefixes        []netip.Prefix `json:"blockedPrefixes,omitzero" absent:"no blocked destinations" doc:"Destinations that no guest can reach through the network, whatever its ACLs allow, such as the tunnel and management networks. Required on a routed network. Default: none."`
 	DistributedFloatingIPs bool           `json:"distributedFloatingIPs,omitempty" doc:"Whether floating IPs may be distributed. Set it only if every hypervisor is connected to the network. Default: false."`
 	VPCs                   []string       `json:"vpcs,omitzero" absent:"all VPCs" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs."`
 }
@@ -57,10 +75,18 @@ func (s *ExternalNetworkSpec) Admits(vpc string) bool {
 	})
 }
 
-func (s *ExternalNetworkSpec) setDefaults() { s.MTU = DefaultExternalMTU }
+// IsRouted reports whether each chassis is the network's upstream router.
+func (s *ExternalNetworkSpec) IsRouted() bool { return s.Mode == NetworkRouted }
+
+func (s *ExternalNetworkSpec) setDefaults() {
+	s.Mode = NetworkBridged
+	s.MTU = DefaultExternalMTU
+}
 
 func (s *ExternalNetworkSpec) normalize(r *Resource) {
-	s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
+	if !s.IsRouted() {
+		s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
+	}
 	if len(s.DNSServers) == 0 {
 		s.DNSServers = nil
 	}
@@ -204,6 +230,9 @@ func (s *ExternalNetworkSpec) usableAddresses(subnet netip.Prefix) *netipx.IPSet
 		if subnet.Contains(pool.First) {
 			b.AddRange(netipx.IPRangeFrom(pool.First, pool.Last))
 		}
+	}
+	if s.IsRouted() { // no link, and so no address for a router or for broadcasts
+		return iputil.BuildSet(&b)
 	}
 	b.Remove(subnet.Addr())
 	if subnet.Addr().Is4() {

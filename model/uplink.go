@@ -49,13 +49,26 @@ func ListNetworks(v View, vpc string) (networks []*Resource) {
 	return SortUnique(networks)
 }
 
+// The addresses that every chassis has on a routed network. They are the next hops of all gateways.
+// 169.254.0.1 is not free, because peerings and FRR's unnumbered sessions use it.
+var (
+	RoutedNextHopV4 = netip.MustParseAddr("169.254.2.1")
+	RoutedNextHopV6 = netip.MustParseAddr("fe80::1")
+)
+
 // Subnet returns the subnet that contains the gateway's address of a family, and the subnet's
 // upstream router. Both are invalid if the gateway has no such address.
 func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Addr) {
-	if i := iputil.FindPrefix(u.Network.CIDRs, u.Spec.Address(family)); i >= 0 {
+	i := iputil.FindPrefix(u.Network.CIDRs, u.Spec.Address(family))
+	switch {
+	case i < 0:
+		return netip.Prefix{}, netip.Addr{}
+	case !u.Network.IsRouted():
 		return u.Network.CIDRs[i], u.Network.Gateways[i]
+	case family == IPv4:
+		return u.Network.CIDRs[i], RoutedNextHopV4
 	}
-	return netip.Prefix{}, netip.Addr{}
+	return u.Network.CIDRs[i], RoutedNextHopV6
 }
 
 // InterfaceAddresses returns the gateway's addresses with the lengths of their subnets.

@@ -1,7 +1,9 @@
 package translate
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -41,13 +43,24 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 	b.addRow(sw)
 	b.addPortToSwitch(sw.UUID, key+"/localnet", port)
 
-	var routers []string
-	for _, router := range spec.Gateways {
-		routers = append(routers, router.String())
-	}
-	port.ExternalIDs[KeyRouters] = strings.Join(routers, ",")
-	port.ExternalIDs[KeyChassis] = strings.Join(slices.Sorted(slices.Values(spec.Chassis)), ",")
+	port.ExternalIDs[KeyChassis] = joinWithCommas(slices.Sorted(slices.Values(spec.Chassis)))
 	if spec.DistributedFloatingIPs {
 		port.ExternalIDs[KeyDistributed] = "true"
 	}
+	if spec.IsRouted() {
+		port.ExternalIDs[KeyMode] = string(spec.Mode)
+		port.ExternalIDs[KeyMTU] = strconv.Itoa(spec.MTU)
+		port.ExternalIDs[KeyPrefixes] = joinWithCommas(spec.CIDRs)
+		port.ExternalIDs[KeyBlocked] = joinWithCommas(spec.BlockedPrefixes)
+	} else {
+		port.ExternalIDs[KeyRouters] = joinWithCommas(spec.Gateways)
+	}
+}
+
+func joinWithCommas[T any](values []T) string {
+	var texts []string
+	for _, value := range values {
+		texts = append(texts, fmt.Sprint(value))
+	}
+	return strings.Join(texts, ",")
 }

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
@@ -50,9 +51,7 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 		b.addPrivateRouter(uplink, router)
 	}
 	b.addGatewayPort(uplink, router)
-	for _, route := range uplink.Routes() {
-		b.addStaticRoute(router, b.rowKey("route/"+route.Destination.String()), route.Destination, route.NextHop.String())
-	}
+	b.addUplinkRoutes(uplink, router)
 	for _, p := range uplink.SNATPrefixes() {
 		ports := model.SNATPorts(b.view, b.resource)
 		b.addNAT(router, b.rowKey("snat/"+p.String()), &nbdb.NAT{
@@ -67,6 +66,25 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 	b.addPacketTooBigRows(uplink)
 }
 
+// addUplinkRoutes adds the static routes that lead to the external network.
+func (b *builder) addUplinkRoutes(uplink *model.Uplink, router string) {
+	if !uplink.Network.IsRouted() {
+		for _, route := range uplink.Routes() {
+			b.addStaticRoute(router, b.rowKey("route/"+route.Destination.String()), route.Destination, route.NextHop.String())
+		}
+		return
+	}
+	// The port has no subnet, so the network's subnets need routes too, and OVN cannot derive the port from the next hop.
+	for _, destination := range uplink.Destinations() {
+		nextHop := model.RoutedNextHopV4
+		if destination.Addr().Is6() {
+			nextHop = model.RoutedNextHopV6
+		}
+		route := b.addStaticRoute(router, b.rowKey("route/"+destination.String()), destination, nextHop.String())
+		route.OutputPort = new(GatewayPortName(b.resource.Scope(), b.resource.Metadata.Name))
+	}
+}
+
 func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 	m := b.resource.Metadata
 	port := &nbdb.LogicalRouterPort{
@@ -76,17 +94,25 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 		Options:        mtuOptions(externalPortLimit(uplink)),
 	}
 	for _, addr := range uplink.InterfaceAddresses() {
+		if uplink.Network.IsRouted() { // Other VPCs are not on the link, so the chassis needs no proxy ARP.
+			addr = netip.PrefixFrom(addr.Addr(), addr.Addr().BitLen())
+		}
 		port.Networks = append(port.Networks, addr.String())
 	}
 	b.addPortToRouter(router, b.rowKey("port"), port)
 
-	b.addPortToSwitch(ExternalSwitchUUID(b.owner, uplink.Spec.Network), b.rowKey("switch-port"), &nbdb.LogicalSwitchPort{
+	switchPort := &nbdb.LogicalSwitchPort{
 		Name:      GatewaySwitchPortName(m.VPC, m.Name),
 		Type:      RouterPortType,
 		Addresses: []string{"router"},
 		// nat-addresses makes the active chassis announce all public addresses with gratuitous ARP.
 		Options: map[string]string{"router-port": port.Name, "nat-addresses": "router"},
-	})
+	}
+	b.addPortToSwitch(ExternalSwitchUUID(b.owner, uplink.Spec.Network), b.rowKey("switch-port"), switchPort)
+	if uplink.Network.IsRouted() {
+		v4, v6 := hostPrefixesByFamily(uplink.Spec.Addresses)
+		switchPort.ExternalIDs[KeyPrefixes] = joinWithCommas(slices.Concat(v4, v6, uplink.RoutedPrefixes()))
+	}
 }
 
 // ChassisGroup returns the part of a gateway's fragment that follows from its chassis: the HA_Chassis_Group,

@@ -17,6 +17,9 @@ func (b *builder) addGuard(uplink *model.Uplink) {
 	linkMulticast := netip.MustParsePrefix("ff02::/16")
 	spoofed := complementOf(append(uplink.RemoteAddresses().Prefixes(), linkLocal))
 	b.addGuardRow(uplink.Gateway, toLport, prioGuardSpoofed, matchSource(spoofed...), actionDrop)
+	if blocked := uplink.Network.BlockedPrefixes; len(blocked) > 0 {
+		b.addGuardRow(uplink.Gateway, fromLport, prioGuardBlocked, matchDestination(blocked...), actionDrop)
+	}
 
 	v4, v6 := hostPrefixesByFamily(uplink.Spec.Addresses)
 	own := slices.Concat(v4, v6, uplink.RoutedPrefixes())

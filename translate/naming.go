@@ -32,11 +32,21 @@ const (
 	KeyNet    = nbdb.KeyPrefix + "net"    // a GuestNet
 )
 
-// The external_ids of a localnet port, from which an agent learns how to check the uplink.
+// The external_ids of a localnet port, from which an agent learns how to check the uplink, and what to route.
 const (
 	KeyRouters     = nbdb.KeyPrefix + "routers"     // the comma-separated addresses of the upstream routers
 	KeyChassis     = nbdb.KeyPrefix + "chassis"     // the comma-separated chassis that can host gateways
 	KeyDistributed = nbdb.KeyPrefix + "distributed" // "true" if the network allows distributed floating IPs
+)
+
+// The external_ids that only the ports of a routed network have.
+const (
+	KeyMode    = nbdb.KeyPrefix + "mode"    // "routed", on the localnet port
+	KeyMTU     = nbdb.KeyPrefix + "mtu"     // the network's MTU in bytes, on the localnet port
+	KeyBlocked = nbdb.KeyPrefix + "blocked" // the comma-separated blockedPrefixes, on the localnet port
+	// KeyPrefixes is a comma-separated list. On the localnet port it has the network's cidrs. On a
+	// gateway's switch port it has the gateway's addresses and the prefixes of its routed tiers.
+	KeyPrefixes = nbdb.KeyPrefix + "prefixes"
 )
 
 // The external_ids from which an agent learns about the resolver of a VPC.

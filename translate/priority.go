@@ -63,6 +63,8 @@ const (
 
 // Priorities of ACL rows on external switches, highest first. See addGuard.
 const (
+	// A packet to one of the network's blockedPrefixes is dropped.
+	prioGuardBlocked = 1003
 	// A packet is dropped if replies to its source would not leave through the same gateway.
 	prioGuardSpoofed = 1002
 	// Traffic to and from the VPC's public and routed addresses is allowed.

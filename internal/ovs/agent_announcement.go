@@ -13,6 +13,7 @@ const optionAgent = "ovn-vpc-agent"
 // The names of the agent's services on which other hosts depend.
 const (
 	ServiceDNS     = "dns"     // runs the resolvers of VPCs
+	ServiceRoutes  = "routes"  // keeps the kernel routes of routed networks
 	ServiceObserve = "observe" // records denied packets and counts hits
 )
 

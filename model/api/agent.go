@@ -3,6 +3,7 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 // The routes of an agent's API.
 const (
 	AgentStatusPath = "/v1/status" // returns an AgentStatus
+	AgentRoutesPath = "/v1/routes" // returns AgentRoutes
 	AgentDropsPath  = "/v1/drops"  // returns AgentDrops; takes the parameters vpc and after
 	AgentHitsPath   = "/v1/hits"   // returns AgentHits; takes the parameter vpc
 )
@@ -29,6 +31,23 @@ type AgentPlug struct {
 	Attachment string `json:"attachment"` // VPC/NAME
 	State      string `json:"state"`      // plugging, plugged, unplugging or failed
 	Error      string `json:"error,omitempty"`
+}
+
+// AgentRoutes has the routes of the routed networks on one hypervisor.
+type AgentRoutes struct {
+	Items []AgentRoute `json:"items"` // sorted by prefix
+}
+
+// AgentRoute is a public address or a routed tier that is served on a hypervisor.
+type AgentRoute struct {
+	Prefix  netip.Prefix `json:"prefix"`
+	Network string       `json:"network"`
+	Gateway string       `json:"gateway"` // VPC/NAME
+	// Port is the logical port whose presence on the hypervisor causes the route: the gateway's, or for
+	// a distributed floating IP that of a guest or a virtual IP.
+	Port string `json:"port"`
+	// Error says why the kernel does not have the route. It is empty if the kernel has it.
+	Error string `json:"error,omitempty"`
 }
 
 // AgentDrops has the latest denied packets of one VPC on one hypervisor.

@@ -60,6 +60,9 @@ func ListNetworkChassis(v View) (networks []NetworkChassis) {
 // Name returns the name of the network.
 func (n NetworkChassis) Name() string { return n.Network.Metadata.Name }
 
+// IsRouted reports whether each chassis is the network's upstream router.
+func (n NetworkChassis) IsRouted() bool { return n.Network.Spec.(*ExternalNetworkSpec).IsRouted() }
+
 // Has reports whether the network names a chassis.
 func (n NetworkChassis) Has(chassis string) bool { return slices.Contains(n.Chassis, chassis) }
 

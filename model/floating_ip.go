@@ -282,7 +282,7 @@ type FloatingIPStatus struct {
 	Address       netip.Addr `json:"address" doc:"The public address."`
 	State         string     `json:"state" enum:"assigned,held" doc:"assigned, or held if there is no target."`
 	TargetAddress netip.Addr `json:"targetAddress,omitzero" doc:"The private address, if the floating IP is assigned."`
-	Reason        string     `json:"reason,omitempty" doc:"Why a distributed floating IP does not work on its guest's hypervisor."`
+	Reason        string     `json:"reason,omitempty" doc:"Why a distributed floating IP does not work, or may not work, on its guest's hypervisor."`
 	Holder        string     `json:"holder,omitempty" doc:"Attachment that holds the private address of a virtual IP. Absent if none does, or if the southbound database is not available."`
 	UsedBy        []string   `json:"usedBy,omitempty" doc:"The port forwards and load balancers that share the address, such as PortForward/ssh."`
 }

@@ -223,12 +223,12 @@ type GatewayStatus struct {
 	ActiveChassis       string         `json:"activeChassis,omitempty" doc:"Chassis that hosts the gateway, if the southbound database is available."`
 	ChassisUnresponsive bool           `json:"chassisUnresponsive,omitempty" doc:"True if the active chassis has stopped applying changes."`
 	ChassisUnverified   bool           `json:"chassisUnverified,omitempty" doc:"True if no recent probe shows that the active chassis is alive."`
-	State               PathState      `json:"state" doc:"up if the active chassis is alive, and neither its uplink nor its Open vSwitch is known to be down."`
-	UplinkFailure       UplinkCause    `json:"uplinkFailure,omitempty" enum:"no-mapping,no-carrier,no-answer" doc:"Set if the uplink of the active chassis is down."`
+	State               PathState      `json:"state" doc:"up if the active chassis is alive, and neither its uplink nor its Open vSwitch is known to be down. On a routed network, its agent must also report."`
+	UplinkFailure       UplinkCause    `json:"uplinkFailure,omitempty" enum:"no-mapping,no-carrier,no-answer,no-route,no-forwarding,no-filter" doc:"Set if the uplink of the active chassis is down."`
 	HasStandby          *bool          `json:"hasStandby,omitempty" doc:"Whether another of the chassis could take over. Absent if the southbound database is not available."`
 	Reason              string         `json:"reason,omitempty" doc:"Why the state is down or unknown, or why a gateway that is up may lose some traffic."`
 	SNATPorts           PortRange      `json:"snatPorts,omitzero" doc:"Source ports of outgoing connections, if the gateway uses SNAT. They exclude the ports of the services on its address."`
-	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
+	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers. Absent on a routed network, where the agent keeps them."`
 }
 
 func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
@@ -250,8 +250,10 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		if len(uplink.SNATPrefixes()) > 0 {
 			status.SNATPorts = SNATPorts(v, r)
 		}
-		for _, p := range uplink.RoutedPrefixes() {
-			status.UpstreamRoutes = append(status.UpstreamRoutes, GatewayRoute{p, s.Address(familyOf(p.Addr()))})
+		if !uplink.Network.IsRouted() {
+			for _, p := range uplink.RoutedPrefixes() {
+				status.UpstreamRoutes = append(status.UpstreamRoutes, GatewayRoute{p, s.Address(familyOf(p.Addr()))})
+			}
 		}
 	}
 	return status

@@ -43,6 +43,11 @@ const (
 	UplinkNoMapping UplinkCause = "no-mapping" // the chassis has no bridge mapping for the physical network
 	UplinkNoCarrier UplinkCause = "no-carrier" // the agent reports that the link has no carrier
 	UplinkNoAnswer  UplinkCause = "no-answer"  // the agent reports that the upstream router does not answer
+
+	// Only a routed network has these causes.
+	UplinkNoRoute      UplinkCause = "no-route"      // the host has no default route in one of the network's IP families
+	UplinkNoForwarding UplinkCause = "no-forwarding" // the host does not forward one of those families
+	UplinkNoFilter     UplinkCause = "no-filter"     // the agent cannot load the filter that protects the host
 )
 
 // The causes of an uplink whose state is unknown.
@@ -51,15 +56,23 @@ const (
 	UplinkUnresponsive UplinkCause = "unresponsive" // the chassis does not apply changes
 	UplinkHostFault    UplinkCause = "host-fault"   // the chassis forwards nothing, or has no working tunnel
 	UplinkUnverified   UplinkCause = "unverified"   // the liveness of the chassis is unknown
-	UplinkUnchecked    UplinkCause = "unchecked"    // no agent checks the uplink, which is normal
+	UplinkUnchecked    UplinkCause = "unchecked"    // no agent checks the uplink, which is normal on a bridged network
+
+	// Only a routed network has these causes.
+	UplinkNoService UplinkCause = "no-service" // no agent has announced the service "routes"
+	UplinkNoReport  UplinkCause = "no-report"  // the agent has announced it, but is stopped, is silent, or checks no uplinks
 )
+
+// LacksAgent reports whether the cause is that no agent is known to keep the routes of a routed network.
+// Such a chassis may neither add the routes of a gateway that arrives, nor delete those of one that leaves.
+func (c UplinkCause) LacksAgent() bool { return c == UplinkNoService || c == UplinkNoReport }
 
 // UplinkStatus is the state of the connection between a chassis and an external network.
 type UplinkStatus struct {
 	Network string        `json:"network" doc:"Name of the external network."`
 	Chassis string        `json:"chassis" doc:"Name of the chassis."`
 	State   PathState     `json:"state" doc:"up if the agent's checks succeed, down if they fail or the bridge mapping is missing, otherwise unknown."`
-	Cause   UplinkCause   `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,unregistered,unresponsive,host-fault,unverified,unchecked" doc:"Why the uplink is not up, as a keyword."`
+	Cause   UplinkCause   `json:"cause,omitempty" enum:"no-mapping,no-carrier,no-answer,no-route,no-forwarding,no-filter,unregistered,unresponsive,host-fault,unverified,unchecked,no-service,no-report" doc:"Why the uplink is not up, as a keyword."`
 	Reason  string        `json:"reason,omitempty" doc:"Why the uplink is not up."`
 	Drained []DrainReason `json:"drained,omitempty" doc:"Why the network's gateways avoid the chassis: any of maintenance, uplink-down, unresponsive and hold-down."`
 }

@@ -52,6 +52,12 @@ func FindAgentURLs(configs map[string]ovs.ChassisConfig, owner string) map[strin
 	return urls
 }
 
+// HasService reports whether the agent of a chassis has announced a service. The agent may have stopped since.
+func (s *Snapshot) HasService(chassis, service string) bool {
+	agent, _ := ovs.FindAgent(s.Configs[chassis][ovs.CMSOptions], s.Owner)
+	return slices.Contains(agent.Services, service)
+}
+
 // FindPlugChassis returns the chassis whose agent must plug a resource, or false if there is none.
 func FindPlugChassis(r *model.Resource, state model.OVNState) (string, bool) {
 	spec, isAttachment := r.Spec.(*model.AttachmentSpec)

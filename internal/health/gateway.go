@@ -24,7 +24,7 @@ func newGateway(v model.View, r *model.Resource) gateway {
 	}
 }
 
-// evaluateGateway returns the state of a gateway. An uplink that no agent checks counts as working.
+// evaluateGateway returns the state of a gateway. On a bridged network, an uplink that no agent checks counts as working.
 func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
 	state := s.evaluatePort(g.port)
 	var uplink model.UplinkStatus
@@ -52,6 +52,9 @@ func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
 	case uplink.State == model.PathDown:
 		state.Gateway.State = model.PathDown
 		state.Gateway.UplinkFailure = uplink.Cause
+		state.Reason = uplink.Reason
+	case uplink.Cause.LacksAgent():
+		state.Gateway.State = model.PathUnknown
 		state.Reason = uplink.Reason
 	case state.Unverified:
 		state.Gateway.State = model.PathUnknown
@@ -111,13 +114,13 @@ func (s *Snapshot) evaluateFloatingIP(v model.View, r *model.Resource) model.OVN
 	return state
 }
 
-// explainDistributedIP returns why the guest's hypervisor cannot reach the external network, or "".
+// explainDistributedIP returns why the guest's hypervisor cannot reach the external network or may lack the route, or "".
 func (s *Snapshot) explainDistributedIP(ip *distributedIP) string {
 	host := s.Bindings[ip.port].Chassis
 	if fault := s.findWorstFault(host); fault.Extent == model.FaultTotal {
 		return fault.Reason
 	}
-	if uplink := s.Uplink(ip.network, host); uplink.State == model.PathDown {
+	if uplink := s.Uplink(ip.network, host); uplink.State == model.PathDown || uplink.Cause.LacksAgent() {
 		return uplink.Reason
 	}
 	return ""

@@ -15,8 +15,8 @@ type GatewayFailover struct {
 	// Snapshot needs Liveness if an uplink is down or the network has an automatic drain, and the Bindings of the Gateways.
 	*Snapshot
 	Network model.NetworkChassis
-	// Gateways are those of the network. They are required while a chassis is drained as unresponsive.
-	// Without them, no such drain starts.
+	// Gateways are those of the network. They are required while a chassis is drained as unresponsive, and
+	// if HasChassisWithoutAgent while a chassis has failed or is drained. Without them, no drain as unresponsive starts.
 	Gateways []*model.Resource
 	Now      time.Time
 }
@@ -31,8 +31,60 @@ func (f GatewayFailover) Decide() model.AutomaticDrains {
 		next.Unresponsive = f.chooseUnresponsive(present.Unresponsive)
 		next.Kept = f.chooseKept(present, next.Unresponsive)
 	}
+	next.UplinkDown = sortNames(slices.Concat(next.UplinkDown, f.chooseBypassed(present, next)))
 	next.HoldDown = f.chooseHeldDown(present, next)
+	if !f.hasNewFailure(present, next) && f.leavesStaleRoutes(next) {
+		return present // the return of the gateways can wait for the agent
+	}
 	return next
+}
+
+// HasChassisWithoutAgent reports whether no agent is known to keep the routes on a chassis of the network.
+func (f GatewayFailover) HasChassisWithoutAgent() bool {
+	return slices.ContainsFunc(f.Uplinks(f.Network.Network), func(uplink model.UplinkStatus) bool { return uplink.Cause.LacksAgent() })
+}
+
+func (f GatewayFailover) hasNewFailure(present, next model.AutomaticDrains) bool {
+	return slices.ContainsFunc(f.Network.Chassis, func(chassis string) bool { return next.HasFailed(chassis) && !present.HasFailed(chassis) })
+}
+
+// chooseBypassed returns the chassis that the gateways of a newly failed chassis should pass over, because no agent would add their
+// routes there. It omits a chassis with active gateways, whose routes would stay behind.
+func (f GatewayFailover) chooseBypassed(present, next model.AutomaticDrains) (bypassed []string) {
+	uplinks := f.Uplinks(f.Network.Network)
+	isAlternative := func(uplink model.UplinkStatus) bool { return IsUsable(uplink) && !next.HasFailed(uplink.Chassis) }
+	if !f.hasNewFailure(present, next) || !slices.ContainsFunc(uplinks, isAlternative) {
+		return nil
+	}
+	for _, uplink := range uplinks {
+		isActiveThere := func(gateway *model.Resource) bool { return f.Locate(gateway) == uplink.Chassis }
+		if uplink.Cause.LacksAgent() && !slices.ContainsFunc(f.Gateways, isActiveThere) {
+			bypassed = append(bypassed, uplink.Chassis)
+		}
+	}
+	return bypassed
+}
+
+// leavesStaleRoutes reports whether a decision moves a gateway away from a chassis whose agent has stopped, and so keeps the routes.
+func (f GatewayFailover) leavesStaleRoutes(next model.AutomaticDrains) bool {
+	after := f.Network.WithAutomaticDrains(next, f.Now)
+	return slices.ContainsFunc(f.Gateways, func(gateway *model.Resource) bool {
+		active := f.Locate(gateway)
+		hasStopped := f.Uplink(f.Network.Network, active).Cause == model.UplinkNoReport
+		return hasStopped && f.ElectChassis(f.Network.Network, after.OrderFor(gateway)) != active
+	})
+}
+
+// ElectChassis returns the chassis of a gateway's order on which OVN is expected to make it active: the first that
+// is not known to be out of service. It returns "" if there is none.
+func (s *Snapshot) ElectChassis(network *model.Resource, order []string) string {
+	for _, chassis := range order {
+		cause := s.Uplink(network, chassis).Cause
+		if cause != model.UplinkUnregistered && cause != model.UplinkHostFault && s.Liveness.Of(chassis) != api.LivenessUnresponsive {
+			return chassis
+		}
+	}
+	return ""
 }
 
 // chooseUnresponsive returns the sorted chassis that keep a gateway unclaimed, or did so and are not alive yet.

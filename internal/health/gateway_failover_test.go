@@ -62,6 +62,7 @@ func (s *failoverScene) decide(states string) string {
 	for i, state := range strings.Fields(states) {
 		result := ovs.UplinkUp
 		applied := 2
+		agent := ovs.AgentAnnouncement{Services: []string{ovs.ServiceRoutes}}
 		switch state {
 		case "missing":
 			continue
@@ -69,13 +70,24 @@ func (s *failoverScene) decide(states string) string {
 			result = ovs.UplinkNoCarrier
 		case "no-answer":
 			result = ovs.UplinkNoAnswer
+		case "no-route":
+			result = ovs.UplinkNoRoute
+		case "no-forwarding":
+			result = ovs.UplinkNoForwarding
+		case "no-filter":
+			result = ovs.UplinkNoFilter
+		case "stopped":
+			result = ovs.UplinkUnchecked
+		case "no-service":
+			agent.Services = nil
 		case "lagging":
 			applied = 1
 		case "unresponsive":
 			applied = 0
 		}
 		chassis := s.Network.Chassis[i]
-		s.Configs[chassis] = ovs.ChassisConfig{"ovn-bridge-mappings": "physnet:br-ex", ovs.CMSOptions: ovs.UplinkReport{"public": result}.MergeInto("")}
+		options := ovs.UplinkReport{"public": result}.MergeInto(agent.MergeInto(""))
+		s.Configs[chassis] = ovs.ChassisConfig{"ovn-bridge-mappings": "physnet:br-ex", ovs.CMSOptions: options}
 		s.Liveness.Progress[chassis] = ovs.Progress{NBCfg: applied}
 	}
 	s.Network = s.Network.WithAutomaticDrains(s.Decide(), s.Now)

@@ -94,7 +94,6 @@ func (s *Snapshot) ExplainUpstreamFailure(chassis, vpc string) string {
 
 // LacksDNSAgent reports whether a chassis is in Configs, but no agent has announced its DNS service there.
 func (s *Snapshot) LacksDNSAgent(chassis string) bool {
-	config, isRegistered := s.Configs[chassis]
-	agent, _ := ovs.FindAgent(config[ovs.CMSOptions], s.Owner)
-	return isRegistered && !slices.Contains(agent.Services, ovs.ServiceDNS)
+	_, isRegistered := s.Configs[chassis]
+	return isRegistered && !s.HasService(chassis, ovs.ServiceDNS)
 }

@@ -15,6 +15,7 @@ type Inventory struct {
 	gateways       []gateway
 	distributedIPs []*distributedIP
 	balancers      []*model.Service
+	routes         []route
 }
 
 // NewInventory extracts the inventory from a graph that has all VPCs.
@@ -24,6 +25,7 @@ func NewInventory(g *model.Graph) *Inventory {
 	for _, vpc := range g.Scopes() {
 		for _, r := range model.List(g, vpc, model.KindGateway) {
 			in.gateways = append(in.gateways, newGateway(g, r))
+			in.routes = append(in.routes, listRoutes(g, r)...)
 			resources = append(resources, r)
 		}
 		for _, r := range model.List(g, vpc, model.KindFloatingIP) {

@@ -21,6 +21,7 @@ func (s *Snapshot) Uplinks(network *model.Resource) []model.UplinkStatus {
 //
 // A reported failure counts whatever the liveness of the chassis, because nothing shows a repair.
 // A reported success counts only while the chassis is alive or lagging. Every probe makes it lag briefly.
+// A routed network depends on the agent, so there an uplink without a report is not usable.
 func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkStatus {
 	var drained []model.DrainReason
 	for _, drain := range network.State.Drains {
@@ -31,29 +32,48 @@ func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkS
 	describe := func(state model.PathState, cause model.UplinkCause, reason string) model.UplinkStatus {
 		return model.UplinkStatus{Network: network.Metadata.Name, Chassis: chassis, State: state, Cause: cause, Reason: reason, Drained: drained}
 	}
+	describeFailure := func(cause model.UplinkCause, detail string) model.UplinkStatus {
+		return describe(model.PathDown, cause, fmt.Sprintf("the uplink of chassis %q is down: %s", chassis, detail))
+	}
 	if !s.IsAvailable() {
 		return describe(model.PathUnknown, model.UplinkUnverified, noSouthbound)
 	}
 	config, isRegistered := s.Configs[chassis]
-	physicalNetwork := network.Spec.(*model.ExternalNetworkSpec).PhysicalNetwork
+	spec := network.Spec.(*model.ExternalNetworkSpec)
+	_, isSilent := s.Agents.Silent[chassis]
 	result := ovs.ParseUplinkReport(config[ovs.CMSOptions])[network.Metadata.Name]
 	fault := s.findWorstFault(chassis)
 	switch liveness := s.Liveness.Of(chassis); {
 	case !isRegistered:
 		return describe(model.PathUnknown, model.UplinkUnregistered, fmt.Sprintf("chassis %q is not registered with OVN", chassis))
-	case !HasBridgeMapping(config, physicalNetwork):
-		return describe(model.PathDown, model.UplinkNoMapping, fmt.Sprintf("chassis %q has no bridge mapping for %q", chassis, physicalNetwork))
+	case !HasBridgeMapping(config, spec.PhysicalNetwork):
+		return describe(model.PathDown, model.UplinkNoMapping,
+			fmt.Sprintf("chassis %q has no bridge mapping for %q", chassis, spec.PhysicalNetwork))
+	case result == ovs.UplinkNoCarrier && spec.IsRouted():
+		return describeFailure(model.UplinkNoCarrier, "the mapped bridge, or the host's port on it, is missing")
 	case result == ovs.UplinkNoCarrier:
-		return describe(model.PathDown, model.UplinkNoCarrier, fmt.Sprintf("the uplink of chassis %q is down: no carrier", chassis))
+		return describeFailure(model.UplinkNoCarrier, "no carrier")
+	case result == ovs.UplinkNoRoute:
+		return describeFailure(model.UplinkNoRoute, "the host has no default route in an IP family of the network")
+	case result == ovs.UplinkNoForwarding:
+		return describeFailure(model.UplinkNoForwarding, "the host does not forward an IP family of the network")
+	case result == ovs.UplinkNoFilter:
+		return describeFailure(model.UplinkNoFilter, "the agent cannot load the filter that protects the host")
 	case fault.Extent == model.FaultTotal: // the probes cannot pass, whatever the state of the uplink
 		return describe(model.PathUnknown, model.UplinkHostFault, fault.Reason)
 	case result == ovs.UplinkNoAnswer:
-		return describe(model.PathDown, model.UplinkNoAnswer,
-			fmt.Sprintf("the uplink of chassis %q is down: the upstream router does not answer", chassis))
+		return describeFailure(model.UplinkNoAnswer, "the upstream router does not answer")
 	case liveness == api.LivenessUnresponsive:
 		return describe(model.PathUnknown, model.UplinkUnresponsive, explainUnresponsive(chassis))
 	case s.isCauseOfCutOff(chassis):
 		return describe(model.PathUnknown, model.UplinkHostFault, fault.Reason)
+	case spec.IsRouted() && !s.HasService(chassis, ovs.ServiceRoutes):
+		return describe(model.PathUnknown, model.UplinkNoService, fmt.Sprintf("chassis %q has no agent with the service routes", chassis))
+	case spec.IsRouted() && result == ovs.UplinkUnchecked:
+		return describe(model.PathUnknown, model.UplinkNoReport,
+			fmt.Sprintf("the agent on chassis %q does not report: it is stopped, or lacks the service uplinks", chassis))
+	case spec.IsRouted() && isSilent: // an agent that was killed has not withdrawn its report
+		return describe(model.PathUnknown, model.UplinkNoReport, fmt.Sprintf("the agent on chassis %q does not answer", chassis))
 	case liveness == api.LivenessUnknown:
 		return describe(model.PathUnknown, model.UplinkUnverified, s.Liveness.explainUnverified(chassis))
 	case result == ovs.UplinkUnchecked:

@@ -12,19 +12,26 @@ type uplinkRank int
 
 const (
 	rankWorking uplinkRank = iota // or not checked
-	// rankNoAnswer is better than rankDisconnected, because the router may only ignore the agent's probes.
-	rankNoAnswer
+	// rankImpaired may still carry traffic: the router may only ignore the agent's probes, or only one IP family has failed.
+	rankImpaired
 	rankDisconnected
 )
 
 func rankUplink(uplink model.UplinkStatus) uplinkRank {
 	switch uplink.Cause {
-	case model.UplinkNoMapping, model.UplinkNoCarrier:
+	case model.UplinkNoMapping, model.UplinkNoCarrier, model.UplinkNoFilter:
 		return rankDisconnected
-	case model.UplinkNoAnswer:
-		return rankNoAnswer
+	case model.UplinkNoAnswer, model.UplinkNoRoute, model.UplinkNoForwarding:
+		return rankImpaired
 	}
 	return rankWorking
+}
+
+// lacksReport reports whether an uplink is neither an alternative to a failed one, nor a reason to move gateways.
+// A restart of ovn-controller deletes the Chassis row, and the report returns with the new row. A stopped agent
+// keeps its routes, so its gateways still work where they are.
+func lacksReport(uplink model.UplinkStatus) bool {
+	return uplink.Cause == model.UplinkUnregistered || uplink.Cause.LacksAgent()
 }
 
 // HasFailedUplink reports whether any uplink of an ExternalNetwork is down. That does not depend on s.Liveness.
@@ -45,7 +52,7 @@ func (s *Snapshot) ChooseFailedUplinks(network *model.Resource, present []string
 	uplinks := s.Uplinks(network)
 	var usable []uplinkRank
 	for _, uplink := range uplinks {
-		if uplink.Cause != model.UplinkUnregistered && s.Liveness.Of(uplink.Chassis) != api.LivenessUnresponsive {
+		if !lacksReport(uplink) && s.Liveness.Of(uplink.Chassis) != api.LivenessUnresponsive {
 			usable = append(usable, rankUplink(uplink))
 		}
 	}
@@ -59,8 +66,7 @@ func (s *Snapshot) ChooseFailedUplinks(network *model.Resource, present []string
 
 	var failed []string
 	for _, uplink := range uplinks {
-		// A restart of ovn-controller deletes the Chassis row, and its report returns with the new row.
-		staysFailed := uplink.Cause == model.UplinkUnregistered && slices.Contains(present, uplink.Chassis)
+		staysFailed := lacksReport(uplink) && slices.Contains(present, uplink.Chassis)
 		if staysFailed || rankUplink(uplink) > best {
 			failed = append(failed, uplink.Chassis)
 		}

@@ -61,7 +61,7 @@ func (p *Prober) listChassis(ctx context.Context,
 		agents = p.AskAgents(ctx, ovs.ConfigsOf(all))
 	}
 	err = p.Store.Read(ctx, store.Selection{Scopes: []string{model.SharedScope}}, func(snap *store.Snapshot) error {
-		described = health.DescribeChassis(snap.Graph, all, liveness, agents)
+		described = health.DescribeChassis(snap.Graph, all, p.Owner, liveness, agents)
 		return nil
 	})
 	return described, err

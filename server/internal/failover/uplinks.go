@@ -86,7 +86,7 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error
 func (l *Loop) readNetwork(ctx context.Context, state *ovs.MirrorState, network model.NetworkChassis,
 	readLiveness func() (*health.Liveness, error)) (f health.GatewayFailover, err error) {
 	f = health.GatewayFailover{
-		Snapshot: &health.Snapshot{Configs: state.Configs, Liveness: &health.Liveness{}},
+		Snapshot: &health.Snapshot{Owner: l.opts.Engine.Owner, Configs: state.Configs, Liveness: &health.Liveness{}},
 		Network:  network,
 		Now:      l.opts.Engine.Now(),
 	}
@@ -96,6 +96,7 @@ func (l *Loop) readNetwork(ctx context.Context, state *ovs.MirrorState, network 
 		if f.Liveness, err = readLiveness(); err != nil {
 			return f, err
 		}
+		needsClaims = needsClaims || f.HasChassisWithoutAgent()
 	}
 	if !needsClaims {
 		return f, nil

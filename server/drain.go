@@ -17,6 +17,7 @@ type drainFunc func(e *engine.Engine, ctx context.Context, chassis string, wait 
 // addDrainRoutes registers the routes for the maintenance of a gateway chassis. The chassis is a
 // query parameter, because its name need not be a valid segment of a path.
 func (s *Server) addDrainRoutes(routes *router) {
+	const needsAgents = "On a routed network, fails with 409 unless the agents of the chassis between which gateways move report."
 	add := func(rt route, change drainFunc) {
 		chassis := queryParam("chassis", "name of the chassis, as in spec.chassis of an external network", stringSchema())
 		chassis.Required = true
@@ -34,12 +35,13 @@ func (s *Server) addDrainRoutes(routes *router) {
 		path: "/v1/drain", id: "drainChassis",
 		summary: "Move all gateways away from a chassis",
 		description: "Breaks the SNAT connections of the gateways that move. Fails with 422 if no external network " +
-			"names the chassis, and with 409 if it is the last usable or working chassis of a network.",
+			"names the chassis, and with 409 if it is the last usable or working chassis of a network. " + needsAgents,
 	}, (*engine.Engine).Drain)
 	add(route{
 		path: "/v1/undrain", id: "undrainChassis",
-		summary:     "Let gateways return to a drained chassis",
-		description: "Breaks the SNAT connections of the gateways that return. They still avoid a chassis whose uplink is down.",
+		summary: "Let gateways return to a drained chassis",
+		description: "Breaks the SNAT connections of the gateways that return. They still avoid a chassis whose uplink is down. " +
+			needsAgents,
 	}, (*engine.Engine).Undrain)
 }
 

@@ -42,12 +42,17 @@ func StartMaintenance(chassis string, readHealth ReadHealth) Request {
 				continue
 			}
 			after := network.WithDrained(model.DrainMaintenance, append(network.Drained(model.DrainMaintenance), chassis))
-			if after.HasUsableChassis() {
-				diags = append(diags, checkSuccessors(network, chassis, readHealth(networks).Uplinks(network.Network))...)
-			} else {
-				diags = append(diags, rejectLastChassis(network, chassis))
-			}
 			desired = append(desired, after)
+			if !after.HasUsableChassis() {
+				diags = append(diags, rejectLastChassis(network, chassis))
+				continue
+			}
+			observed := readHealth(networks)
+			problems := checkAgents(snap, network, after, observed)
+			if len(problems) == 0 {
+				problems = checkSuccessors(network, chassis, observed.Uplinks(network.Network))
+			}
+			diags = slices.Concat(diags, problems, warnAboutStaleRoutes(observed, network.Network, chassis))
 		}
 		return desired, diags, nil
 	}
@@ -71,6 +76,9 @@ func EndMaintenance(chassis string, readHealth ReadHealth) Request {
 			}
 			if network.IsDrained(chassis, model.DrainMaintenance) && !after.IsDrained(chassis, model.DrainUplinkDown) {
 				diags = append(diags, warnAboutFailedUplink(readHealth(networks), network.Network, chassis)...)
+			}
+			if len(after.Drains) < len(network.Drains) {
+				diags = append(diags, checkAgents(snap, network, after, readHealth(networks))...)
 			}
 			desired = append(desired, after)
 		}

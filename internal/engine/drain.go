@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/drain"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
@@ -31,7 +32,8 @@ func (e *Engine) ListGateways(ctx context.Context, network model.NetworkChassis)
 }
 
 // Drain moves the gateways of all external networks away from a chassis, for maintenance. It returns an *api.InvalidError
-// if no network names the chassis, or if it is the last usable or working chassis of one. It bypasses the Authorizer.
+// if no network names the chassis, if it is the last usable or working chassis of one, or if the routes of a routed network
+// could not follow. It bypasses the Authorizer.
 func (e *Engine) Drain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
 	return e.drainOperation(drain.StartMaintenance(chassis, e.readUplinksOnce(ctx))).executeAndWait(ctx, wait)
 }
@@ -41,7 +43,13 @@ func (e *Engine) readUplinksOnce(ctx context.Context) drain.ReadHealth {
 	var observed *health.Snapshot
 	return func(networks []model.NetworkChassis) *health.Snapshot {
 		if observed == nil {
-			observed = e.ReadOptionalHealth(ctx, health.NewUplinkQuery(networks))
+			prober := e.Prober()
+			if slices.ContainsFunc(networks, model.NetworkChassis.IsRouted) {
+				prober.Latest = nil // an agent may have been killed since the server last asked
+			}
+			query := health.NewUplinkQuery(networks)
+			observed = prober.ReadOptionalHealth(ctx, query)
+			prober.AddConditions(ctx, observed, query)
 		}
 		return observed
 	}

@@ -21,6 +21,11 @@ The SNAT connections of a gateway break when it moves. The command names these
 gateways. It fails with exit code 3 if no external network names the chassis, or if
 the gateways could end up without a working chassis.
 
+On a routed network, the agents must move the routes. The command needs the
+southbound database, and fails unless the agents report on the chassis that gateways
+leave and on those that they move to. An unresponsive chassis can still be drained.
+--wait hv waits neither for the agents' routes nor for BGP.
+
 With --server, the command needs the role admin in all VPCs.`
 
 const drainExample = `  # List the gateways that would move
@@ -36,6 +41,8 @@ connections. They do not return while a server has drained the chassis because
 it is unresponsive, or because another chassis has a better uplink.
 
 The command also ends the hold-down of a chassis that has failed repeatedly.
+
+On a routed network, it needs the same reports of the agents as "ovn-vpc drain".
 
 With --server, the command needs the role admin in all VPCs.`
 

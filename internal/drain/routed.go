@@ -1,0 +1,58 @@
+package drain
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// checkAgents rejects a change of a routed network's drains if the routes could not follow the gateways. The agent of
+// the old chassis must delete them, or else two chassis attract the traffic, and that of the new chassis must add them.
+func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, observed *health.Snapshot) (diags diag.Diagnostics) {
+	if !before.IsRouted() {
+		return nil
+	}
+	network := before.Network
+	reject := func(problem, fix string) diag.Diagnostic {
+		return network.FieldError("spec.chassis", "cannot move gateways, because "+problem, fix).WithCode(diag.CodeInUse)
+	}
+	var involved []string
+	for _, gateway := range before.Gateways(snap.View()) {
+		oldOrder := before.OrderFor(gateway)
+		newOrder := after.OrderFor(gateway)
+		if slices.Equal(oldOrder, newOrder) {
+			continue
+		}
+		if !observed.IsAvailable() {
+			return diag.Diagnostics{reject("only the southbound database shows whether the agents of a routed network report",
+				"set --sb or $OVN_SB_DB, and check that the database is reachable")}
+		}
+		// OVN passes over a dead host in both orders, so its drain needs no agent.
+		from := observed.ElectChassis(network, oldOrder)
+		to := observed.ElectChassis(network, newOrder)
+		losesPreference := from == oldOrder[0] && from != newOrder[0] // it moves as soon as a better chassis returns
+		if from != to || losesPreference {
+			involved = append(involved, from, to)
+		}
+	}
+	for _, uplink := range observed.Uplinks(network) {
+		if uplink.Cause.LacksAgent() && slices.Contains(involved, uplink.Chassis) {
+			diags = append(diags, reject("their routes would not follow: "+uplink.Reason,
+				fmt.Sprintf("start ovn-vpc-agent on %s with the services routes and uplinks; if it runs, see ovn-vpc doctor", uplink.Chassis)))
+		}
+	}
+	return diags
+}
+
+// warnAboutStaleRoutes warns if a chassis that is drained on a routed network may not learn that its gateways have left.
+func warnAboutStaleRoutes(observed *health.Snapshot, network *model.Resource, chassis string) diag.Diagnostics {
+	problem := observed.ExplainStaleRoutes(network, chassis)
+	if problem == "" {
+		return nil
+	}
+	return diag.Diagnostics{network.FieldWarning("", problem, health.StaleRoutesFix).WithCode(diag.CodeDisruption)}
+}

@@ -40,6 +40,8 @@ type doctor struct {
 	specsErr   error // why specs is nil although the northbound database is available
 	survey     *health.Survey
 	agents     health.Agents
+	// unrouted has the gateways whose routes the check "routes" has not all found on their chassis.
+	unrouted []model.ID
 
 	options Options
 }
@@ -119,8 +121,9 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		run("datapaths", isProbed, d.checkDatapaths),
 		run("bridge-mappings", isProbed, d.checkBridgeMappings),
 		run("uplinks", isProbed, d.withSurvey(checkUplinks)),
+		run("routes", isProbed, d.checkRoutes),
 		run("drains", isProbed, d.checkDrains),
-		run("gateways", isProbed, d.withSurvey(checkGateways)),
+		run("gateways", isProbed, d.withSurvey(d.checkGateways)),
 		run("backends", isProbed, d.withSurvey(checkBackends)),
 		run("agents", isProbed, d.checkAgents),
 		run("dns", isProbed, d.checkDNS),

@@ -76,7 +76,7 @@ func reportUnmappedIPs(c *check, network *health.NetworkSurvey, uplink *health.U
 
 func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
 	problem := fmt.Sprintf("%s: %s", network.Network.ID(), uplink.Reason)
-	fix := "check the host's NIC and cable, the switch port and its VLAN, and the upstream router"
+	fix := suggestUplinkFix(network.Network.Spec.(*model.ExternalNetworkSpec), uplink.Cause)
 	if len(uplink.Gateways) == 0 {
 		problem += "; no gateway is active there"
 	} else {
@@ -91,6 +91,18 @@ func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.
 			uplink.Chassis, fix)
 	}
 	c.addFinding(fix, "%s", problem)
+}
+
+func suggestUplinkFix(network *model.ExternalNetworkSpec, cause model.UplinkCause) string {
+	switch {
+	case !network.IsRouted():
+		return "check the host's NIC and cable, the switch port and its VLAN, and the upstream router"
+	case cause == model.UplinkNoRoute:
+		return "check the host's default routes with ip route and ip -6 route, and its BGP sessions if it has any"
+	case cause == model.UplinkNoForwarding:
+		return "on that host, set the sysctl net.ipv4.ip_forward=1, and for IPv6 net.ipv6.conf.all.forwarding=1"
+	}
+	return "run ovn-vpc doctor --host on that host, and read journalctl -u ovn-vpc-agent"
 }
 
 // checkDrains warns about drained chassis, because a forgotten drain leaves fewer chassis to carry the gateways.
@@ -132,19 +144,26 @@ func (d *doctor) checkDrains(_ context.Context, c *check) {
 }
 
 // checkGateways reports the gateways that pass no traffic. Those with the same problem share a finding.
-func checkGateways(survey *health.Survey, c *check) {
+func (d *doctor) checkGateways(survey *health.Survey, c *check) {
 	counts := map[model.PathState]int{}
+	var unrouted []model.ID
 	for _, network := range survey.Networks {
 		byReason := map[string][]health.GatewaySurvey{}
 		for _, g := range network.Gateways {
-			counts[g.State]++
 			if g.State == model.PathDown {
 				byReason[g.Reason] = append(byReason[g.Reason], g)
+			} else if slices.Contains(d.unrouted, g.ID) {
+				unrouted = append(unrouted, g.ID)
+				g.State = model.PathDown
 			}
+			counts[g.State]++
 		}
 		for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 			reportFailedGateways(c, byReason[reason])
 		}
+	}
+	if len(unrouted) > 0 {
+		c.addFinding("see the check routes", "no route leads to some or all addresses of %s", abbreviateIDs(unrouted))
 	}
 	c.Summary = summarizeStates(counts)
 }

@@ -34,6 +34,14 @@ UPLINKS has the state of each external network on the chassis:
     no-answer     the agent reports that the upstream router does not answer
     unknown       no agent checks the uplink, or the chassis is not alive
 
+A routed network also has these states:
+
+    no-route       the host has no default route in an IP family of the network
+    no-forwarding  the host does not forward an IP family of the network
+    no-filter      the agent cannot load the filter that protects the host
+    no-service     the chassis has no agent with the service routes
+    no-report      that agent is stopped, is silent, or does not check uplinks
+
 DRAINED tells why gateways avoid the chassis: maintenance after "ovn-vpc drain".
 A server sets uplink-down for a failed uplink, unresponsive for a chassis that does
 not claim its gateways, and hold-down after repeated failures.

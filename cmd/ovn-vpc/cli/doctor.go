@@ -27,7 +27,10 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     datapaths        no agent reports that Open vSwitch forwards nothing, that a tunnel
                      is down, or that the connection tracking table is nearly full
     bridge-mappings  the chassis of each external network map its physical network
-    uplinks          no agent reports a lost carrier or a silent upstream router
+    uplinks          no agent reports a failed uplink, such as a lost carrier, a silent
+                     upstream router or a missing default route
+    routes           each routed network blocks all tunnel addresses, its chassis have
+                     agents, and their routes match the specs and the bindings
     drains           no chassis is drained (only a warning)
     gateways         each gateway is active on a chassis that can carry its traffic
     backends         no load balancer sends connections to a backend that cannot

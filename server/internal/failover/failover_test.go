@@ -55,7 +55,9 @@ type fixture struct {
 	engine  *engine.Engine
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T) *fixture { return newFixtureWith(t, specs) }
+
+func newFixtureWith(t *testing.T, specs string) *fixture {
 	f := &fixture{t: t, sandbox: labtest.NewTestSandbox(t, sandbox.Options{})}
 	for i := 1; i <= 3; i++ {
 		f.addChassis(i)

@@ -45,7 +45,7 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 			p.Noticef("warning: chassis %s: %s", quoteIfNeeded(c.Name), c.Reason)
 		}
 		for _, uplink := range c.Uplinks {
-			if uplink.State == model.PathDown {
+			if uplink.State == model.PathDown || uplink.Cause.LacksAgent() {
 				p.Noticef("warning: external network %s: %s", uplink.Network, uplink.Reason)
 			}
 		}
@@ -92,7 +92,7 @@ func formatDrainReasons(uplinks []model.UplinkStatus) string {
 
 // formatUplink returns a text such as "public:up" or "public:no-carrier".
 func formatUplink(uplink model.UplinkStatus) string {
-	if uplink.State == model.PathDown {
+	if uplink.State == model.PathDown || uplink.Cause.LacksAgent() {
 		return uplink.Network + ":" + string(uplink.Cause)
 	}
 	return uplink.Network + ":" + string(uplink.State)

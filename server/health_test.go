@@ -85,3 +85,17 @@ func TestFailuresAndDrainsAreReported(t *testing.T) {
 	require.Equal(t, api.CheckWarning, drains.Status)
 	require.Equal(t, `chassis "hv1" is drained (maintenance) on ExternalNetwork public`, drains.Findings[0].Problem)
 }
+
+func TestMissingRoutesServiceIsAMetric(t *testing.T) {
+	f, asOwner, _ := startWithUnmappedChassis(t)
+	_, err := f.sandbox.SBCtl(t.Context(), "set", "Chassis", "hv1", "other_config:ovn-bridge-mappings=q:br-ex")
+	require.NoError(t, err)
+	const routedNetwork = `{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {name: routed},
+  spec: {mode: routed, physicalNetwork: q, cidrs: [198.51.100.0/24], blockedPrefixes: [172.16.0.0/12], chassis: [hv1, hv2]}}`
+	f.request("POST", "/v1/apply", routedNetwork, asOwner...).requireStatus(http.StatusOK)
+
+	metrics := f.request("GET", "/metrics", "", asOwner...).requireStatus(http.StatusOK).text
+	require.Contains(t, metrics, `uplink_without_agent{chassis="hv1",network="routed"} 1`)
+	require.Contains(t, metrics, `uplink_without_agent{chassis="hv2",network="routed"} 0`)
+	require.NotContains(t, metrics, `uplink_without_agent{chassis="hv1",network="public"}`)
+}

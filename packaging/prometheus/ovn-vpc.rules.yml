@@ -110,6 +110,14 @@ groups:
           summary: Chassis {{ $labels.chassis }} cannot reach external network {{ $labels.network }}.
           description: Run ovn-vpc get chassis.
 
+      - alert: OVNVPCUplinkWithoutAgent
+        expr: max by (job, network, chassis) (ovn_vpc_uplink_without_agent) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No agent keeps the routes of external network {{ $labels.network }} on chassis {{ $labels.chassis }}.
+          description: Routes cannot follow a failover. Run ovn-vpc doctor.
+
       - alert: OVNVPCChassisLeftDrained
         expr: max by (job, chassis) (ovn_vpc_chassis_drained{reason="maintenance"}) == 1
         for: 24h

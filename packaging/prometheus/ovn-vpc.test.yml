@@ -325,6 +325,20 @@ tests:
               summary: The state of 5 gateways on external network public is unknown.
               description: Run ovn-vpc doctor, and check the server's connection to the southbound database.
 
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_uplink_without_agent{job="ovn-vpc-server", instance="a", network="public", chassis="hv1"}', values: 0x70}
+      - {series: 'ovn_vpc_uplink_without_agent{job="ovn-vpc-server", instance="a", network="public", chassis="hv2"}', values: 0x4 1x60}
+    alert_rule_test:
+      - {alertname: OVNVPCUplinkWithoutAgent, eval_time: 9m}
+      - alertname: OVNVPCUplinkWithoutAgent
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, network: public, chassis: hv2, severity: warning}
+            exp_annotations:
+              summary: No agent keeps the routes of external network public on chassis hv2.
+              description: Routes cannot follow a failover. Run ovn-vpc doctor.
+
   # No agent runs on hv1.
   - interval: 1m
     input_series:

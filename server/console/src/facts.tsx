@@ -56,6 +56,12 @@ function listFacts(r: Resource): Facts {
         Network: r.spec.network,
         Type: r.spec.type,
       };
+    case "ExternalNetwork":
+      return {
+        CIDRs: r.spec.cidrs.join(", "),
+        Mode: r.spec.mode,
+        "Blocked prefixes": r.spec.blockedPrefixes?.join(", "),
+      };
     case "VirtualIP":
       return {
         Addresses: addresses,

@@ -28,6 +28,9 @@ const attachmentTones: Record<Schemas["AttachmentStatus"]["state"], Tone> = {
 
 export const pathTones: Record<Schemas["GatewayStatus"]["state"], Tone> = { up: "good", down: "bad", unknown: "idle" };
 
+/** lacksAgent is true if no agent is known to keep the routes of a routed network on the uplink's chassis. */
+export const lacksAgent = ({ cause }: Schemas["UplinkStatus"]) => cause === "no-service" || cause === "no-report";
+
 export const backendTones: Record<Backend["health"], Tone> = {
   healthy: "good",
   unhealthy: "bad",
@@ -107,7 +110,8 @@ function summarizeUplinks(uplinks: Schemas["UplinkStatus"][]): Health | undefine
   if (uplinks.length === 0) return undefined;
   const states = uplinks.map((uplink) => uplink.state);
   const reasons = uplinks.flatMap((uplink) => uplink.reason ?? []);
-  return { ...summarizeStates(states, pathTones), reason: reasons.join("; ") };
+  const { tone, label } = summarizeStates(states, pathTones);
+  return { tone: uplinks.some(lacksAgent) ? "bad" : tone, label, reason: reasons.join("; ") };
 }
 
 function describeResolver(dns: Schemas["DNSStatus"] | undefined): Health | undefined {

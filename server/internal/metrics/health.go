@@ -29,7 +29,7 @@ const (
 // nothing while the northbound database is not monitored, and unknown states without the southbound database.
 type healthCollector struct {
 	Options
-	uplinks, drained, gateways, withoutStandby, backends, losingBackends *prometheus.Desc
+	uplinks, withoutAgent, drained, gateways, withoutStandby, backends, losingBackends *prometheus.Desc
 
 	mu      sync.Mutex
 	cached  []prometheus.Metric
@@ -44,6 +44,8 @@ func newHealthCollector(o Options) *healthCollector {
 		Options: o,
 		uplinks: describe("uplink_state",
 			"1 for the state of an external network on a chassis, and 0 for the other states.", "network", "chassis", "state"),
+		withoutAgent: describe("uplink_without_agent",
+			"Whether no agent is known to keep the routes of a routed network on a chassis (1) or not (0).", "network", "chassis"),
 		drained: describe("chassis_drained",
 			"Whether the gateways of an external network avoid a chassis for a reason (1) or not (0).", "network", "chassis", "reason"),
 		gateways: describe("gateways",
@@ -60,6 +62,7 @@ func newHealthCollector(o Options) *healthCollector {
 // Describe implements prometheus.Collector.
 func (c *healthCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.uplinks
+	ch <- c.withoutAgent
 	ch <- c.drained
 	ch <- c.gateways
 	ch <- c.withoutStandby
@@ -120,6 +123,11 @@ func (c *healthCollector) addNetwork(network *health.NetworkSurvey) {
 		c.add(c.gateways, gateways[state], name, string(state))
 		for _, uplink := range network.Uplinks {
 			c.add(c.uplinks, oneIf(uplink.State == state), name, uplink.Chassis, string(state))
+		}
+	}
+	if model.NetworkChassisOf(network.Network).IsRouted() {
+		for _, uplink := range network.Uplinks {
+			c.add(c.withoutAgent, oneIf(uplink.Cause.LacksAgent()), name, uplink.Chassis)
 		}
 	}
 	for _, reason := range model.DrainReasons() {

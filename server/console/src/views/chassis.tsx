@@ -1,7 +1,7 @@
 // The list of chassis, and one chassis with its guests and gateways.
 import { client, hasStatus, useApi, type Schemas } from "../api";
 import { ChassisLink, FactList, ResourceTables } from "../facts";
-import { livenessTones, pathTones, type Health } from "../health";
+import { lacksAgent, livenessTones, pathTones, type Health } from "../health";
 import { useRoute, useTitle } from "../route";
 import { Await, Badge, Diagnostics, Empty, formatNumber, formatTime, Table } from "../ui";
 
@@ -15,9 +15,11 @@ function useChassis() {
 }
 
 /** describeUplink returns a badge for the state of an uplink, and another if the chassis is drained. */
-function describeUplink({ network, state, cause, reason, drained }: Schemas["UplinkStatus"]): Health[] {
+function describeUplink(uplink: Schemas["UplinkStatus"]): Health[] {
+  const { network, state, cause, reason, drained } = uplink;
+  const isProblem = state === "down" || lacksAgent(uplink);
   const badges: Health[] = [
-    { tone: pathTones[state], label: `${network}: ${state === "down" ? cause : state}`, reason },
+    { tone: isProblem ? "bad" : pathTones[state], label: `${network}: ${isProblem ? cause : state}`, reason },
   ];
   if (drained?.length) badges.push({ tone: "idle", label: `${network}: drained (${drained.join(", ")})` });
   return badges;
@@ -68,7 +70,7 @@ function listFacts(chassis: Schemas["Chassis"]) {
 const needsAttention = ({ liveness, conditions = [], uplinks = [] }: Schemas["Chassis"]) =>
   liveness !== "alive" ||
   conditions.some((condition) => condition.state === "down") ||
-  uplinks.some((uplink) => uplink.state === "down" || uplink.drained?.length);
+  uplinks.some((uplink) => uplink.state === "down" || lacksAgent(uplink) || uplink.drained?.length);
 
 export function ChassisTable() {
   return (

@@ -1,7 +1,7 @@
 // Package agent runs the services of a hypervisor. It monitors the southbound database for ports
 // that request its chassis, and plugs those that have spec.plug into Open vSwitch. Independently of
-// that, it runs the checks of package uplink, the resolvers of package dns, the observer of package
-// observe and the API of package httpapi.
+// that, it runs the checks of package uplink, the routes of package routes, the resolvers of package dns,
+// the observer of package observe and the API of package httpapi.
 //
 // The agent has no state files. It labels everything it creates, using external_ids in Open vSwitch
 // and link aliases in the kernel, and finds its interfaces by those labels after a restart. After a
@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/observe"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/routes"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
@@ -38,13 +39,14 @@ import (
 const (
 	ServicePlugs   = "plugs"            // creates the interfaces of attachments
 	ServiceUplinks = "uplinks"          // checks the uplinks to external networks
+	ServiceRoutes  = ovs.ServiceRoutes  // keeps the kernel routes of a routed network
 	ServiceDNS     = ovs.ServiceDNS     // answers the DNS queries of guests
 	ServiceObserve = ovs.ServiceObserve // records denied packets and counts hits, if the API is enabled
 )
 
 // ListServices returns the names of all services.
 func ListServices() []string {
-	return []string{ServicePlugs, ServiceUplinks, ServiceDNS, ServiceObserve}
+	return []string{ServicePlugs, ServiceUplinks, ServiceRoutes, ServiceDNS, ServiceObserve}
 }
 
 // Options configures an Agent. Ready, Registerer, Log and Now are required.
@@ -120,6 +122,7 @@ type Agent struct {
 	hooks    hookRunner
 	queue    *workQueue
 	uplinks  *uplink.Checker
+	routes   *routes.Service
 	dns      *dns.Service
 	observer *observe.Service // nil if it does not run
 	api      *httpapi.Server
@@ -164,12 +167,26 @@ func New(opts Options) (*Agent, error) {
 		}
 	}
 	var err error
+	a.routes, err = routes.New(routes.Options{
+		Disabled:   !slices.Contains(opts.Services, ServiceRoutes),
+		Southbound: a.opts.Southbound,
+		OVS:        opts.OVS,
+		Host:       opts.Host,
+		Owner:      opts.Owner,
+		Registerer: opts.Registerer,
+		Panics:     a.panics,
+		Log:        opts.Log.With("service", ServiceRoutes),
+	})
+	if err != nil {
+		return nil, err
+	}
 	a.uplinks, err = uplink.New(uplink.Options{
 		Disabled:     !slices.Contains(opts.Services, ServiceUplinks),
 		Southbound:   a.opts.Southbound,
 		OVS:          opts.OVS,
 		Host:         opts.Host,
 		Owner:        opts.Owner,
+		CheckRouted:  a.routes.CheckUplink,
 		RecoveryTime: opts.UplinkRecoveryTime,
 		Timeout:      opts.Timeout,
 		Registerer:   opts.Registerer,
@@ -238,6 +255,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		})
 	})
 	services.Go(func() { a.uplinks.Run(ctx) })
+	services.Go(func() { a.routes.Run(ctx) })
 	services.Go(func() { a.dns.Run(ctx) })
 	if a.observer != nil {
 		services.Go(func() { a.observer.Run(ctx) })

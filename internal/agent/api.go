@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
@@ -33,6 +34,9 @@ func (a *Agent) newAPIServer() *httpapi.Server {
 		ReadStatus: a.readAPIStatus,
 		Panics:     a.panics,
 		Log:        a.opts.Log.With("service", "api"),
+	}
+	if slices.Contains(a.opts.Services, ServiceRoutes) {
+		server.ReadRoutes = a.routes.ReadRoutes
 	}
 	if a.observer != nil {
 		server.Observer = a.observer

@@ -165,6 +165,10 @@ func (t *task) reservedEndpoints(ctx context.Context) ([]reservation, error) {
 			reserved = append(reserved, reserveAddress("tunnel address", a))
 		}
 	}
+	// The route of a plug would attract the packets for the public addresses of other VPCs.
+	for _, p := range t.routes.ListPublicPrefixes() {
+		reserved = append(reserved, reservation{p, "prefix " + p.String() + " of a routed network"})
+	}
 	controllerRemotes := ovs.Setting(t.vs.ExternalIDs, t.chassis, "ovn-remote")
 	for _, host := range nbdb.RemoteHosts(t.opts.Southbound.Remotes, controllerRemotes, t.opts.Northbound, t.opts.OVS) {
 		addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)

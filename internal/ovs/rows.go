@@ -129,6 +129,42 @@ func (*localnetRow) Table() string            { return bindingTable }
 func (r *localnetRow) ID() string             { return r.UUID }
 func (r *localnetRow) IDs() map[string]string { return r.ExternalIDs }
 
+type routedBindingRow struct {
+	UUID         string            `ovsdb:"_uuid"`
+	LogicalPort  string            `ovsdb:"logical_port"`
+	Type         string            `ovsdb:"type"`
+	Datapath     string            `ovsdb:"datapath"`
+	Chassis      *string           `ovsdb:"chassis"`
+	ChassisGroup *string           `ovsdb:"ha_chassis_group"`
+	MAC          []string          `ovsdb:"mac"`
+	NATAddresses []string          `ovsdb:"nat_addresses"`
+	Tag          *int              `ovsdb:"tag"`
+	Options      map[string]string `ovsdb:"options"`
+	ExternalIDs  map[string]string `ovsdb:"external_ids"`
+}
+
+func (*routedBindingRow) Table() string            { return bindingTable }
+func (r *routedBindingRow) ID() string             { return r.UUID }
+func (r *routedBindingRow) IDs() map[string]string { return r.ExternalIDs }
+
+type chassisGroupRow struct {
+	UUID    string   `ovsdb:"_uuid"`
+	Members []string `ovsdb:"ha_chassis"`
+}
+
+func (*chassisGroupRow) Table() string          { return "HA_Chassis_Group" }
+func (r *chassisGroupRow) ID() string           { return r.UUID }
+func (*chassisGroupRow) IDs() map[string]string { return nil }
+
+type groupMemberRow struct {
+	UUID    string  `ovsdb:"_uuid"`
+	Chassis *string `ovsdb:"chassis"`
+}
+
+func (*groupMemberRow) Table() string          { return "HA_Chassis" }
+func (r *groupMemberRow) ID() string           { return r.UUID }
+func (*groupMemberRow) IDs() map[string]string { return nil }
+
 type chassisRow struct {
 	UUID        string            `ovsdb:"_uuid"`
 	Name        string            `ovsdb:"name"`
@@ -228,6 +264,7 @@ type interfaceRow struct {
 	Type        string            `ovsdb:"type"`
 	OFPort      *int              `ovsdb:"ofport"`
 	Error       *string           `ovsdb:"error"`
+	MTURequest  *int              `ovsdb:"mtu_request"`
 	LinkState   *string           `ovsdb:"link_state"`
 	ExternalIDs map[string]string `ovsdb:"external_ids"`
 }

@@ -35,14 +35,15 @@ const (
 
 // Interface is an interface of a bridge.
 type Interface struct {
-	UUID        string
-	Port        string // the UUID of its port
-	Name        string
-	Type        string // "" for a kernel device, or "internal"
-	ExternalIDs map[string]string
-	OFPort      int    // 0 until ovs-vswitchd opens the interface; negative if that failed
-	Error       string // the reason for the failure
-	LinkUp      bool   // whether the interface is open and has carrier
+	UUID         string
+	Port         string // the UUID of its port
+	Name         string
+	Type         string // "" for a kernel device, or "internal"
+	ExternalIDs  map[string]string
+	OFPort       int    // 0 until ovs-vswitchd opens the interface; negative if that failed
+	Error        string // the reason for the failure
+	RequestedMTU int    // in bytes, or 0
+	LinkUp       bool   // whether the interface is open and has carrier
 }
 
 // IsNIC reports whether an interface of a mapped bridge is a NIC. Patch and internal ports are up regardless of the uplink.
@@ -79,17 +80,30 @@ func buildBridge(b *bridgeRow, state *nbdb.State) Bridge {
 	bridge := Bridge{Datapath: b.Datapath, ExternalIDs: b.ExternalIDs}
 	for _, port := range b.Ports {
 		for _, id := range valueOrZero(nbdb.Lookup[*portRow](state, port)).Interfaces {
-			row := nbdb.Lookup[*interfaceRow](state, id)
-			if row == nil {
-				continue
+			if row := nbdb.Lookup[*interfaceRow](state, id); row != nil {
+				bridge.Interfaces = append(bridge.Interfaces, buildInterface(row, port))
 			}
-			bridge.Interfaces = append(bridge.Interfaces, Interface{
-				UUID: id, Port: port, Name: row.Name, Type: row.Type, ExternalIDs: row.ExternalIDs,
-				OFPort: valueOrZero(row.OFPort), Error: valueOrZero(row.Error), LinkUp: valueOrZero(row.LinkState) == "up",
-			})
 		}
 	}
 	return bridge
+}
+
+func buildInterface(row *interfaceRow, port string) Interface {
+	return Interface{
+		UUID: row.UUID, Port: port, Name: row.Name, Type: row.Type, ExternalIDs: row.ExternalIDs,
+		OFPort: valueOrZero(row.OFPort), Error: valueOrZero(row.Error),
+		RequestedMTU: valueOrZero(row.MTURequest), LinkUp: valueOrZero(row.LinkState) == "up",
+	}
+}
+
+// ReadInterface returns the interface that has the same name as its port, or nil if it does not exist.
+func (o OpenVSwitch) ReadInterface(ctx context.Context, name string) (*Interface, error) {
+	byName := map[string]any{"name": name}
+	rows, err := o.Select(ctx, nbdb.Query{Model: &interfaceRow{}, Where: byName}, nbdb.Query{Model: &portRow{}, Where: byName})
+	if err != nil || len(rows[0]) == 0 || len(rows[1]) == 0 {
+		return nil, err
+	}
+	return new(buildInterface(rows[0][0].(*interfaceRow), rows[1][0].ID())), nil
 }
 
 // ReadBridge returns a bridge, or nil if it does not exist. Unlike ReadVSwitch, it reads nothing of
@@ -254,6 +268,12 @@ func (o OpenVSwitch) SetInterface(ctx context.Context, id string, expected, set 
 		Guards:  []txn.Guard{{Table: interfaceTable, Row: id, Includes: expected}},
 		Entries: buildEntries(interfaceTable, id, set),
 	})
+}
+
+// SetInterfaceMTU requests an MTU, in bytes. It does nothing if the interface no longer exists.
+func (o OpenVSwitch) SetInterfaceMTU(ctx context.Context, i Interface, mtu int) error {
+	columns := []txn.ColumnChange{{Column: "mtu_request", New: mtu}}
+	return o.commit(ctx, txn.Transaction{Rows: []txn.RowChange{{Op: txn.Update, Table: interfaceTable, UUID: i.UUID, Columns: columns}}})
 }
 
 // SetBridge sets keys in a bridge's external_ids; an empty value removes the key.

@@ -21,6 +21,7 @@ const (
 	Startup  Task = "startup"
 	Plugs    Task = "plugs"
 	Uplinks  Task = "uplinks"
+	Routes   Task = "routes"
 	DNS      Task = "dns"
 	DNSQuery Task = "dns-query"
 	Observe  Task = "observe"
@@ -34,5 +35,5 @@ func ListServerTasks() []Task {
 
 // ListAgentTasks returns the tasks whose counts the agent exports.
 func ListAgentTasks() []Task {
-	return []Task{Startup, Plugs, Uplinks, DNS, DNSQuery, Observe, API}
+	return []Task{Startup, Plugs, Uplinks, Routes, DNS, DNSQuery, Observe, API}
 }

@@ -35,6 +35,10 @@ second. It reports a failed uplink to OVN, and "ovn-vpc serve" then moves the
 gateways to another chassis. If a network allows distributed floating IPs, the
 agents of all hypervisors check their uplinks to it.
 
+For a routed external network, the agent keeps a kernel route for each public
+address and routed tier that is served on this chassis, and an nftables table that
+keeps guests away from the host. Both stay in place when the agent exits.
+
 With its API, the agent also records denied packets and counts the hits of rules,
 for "ovn-vpc drops" and "ovn-vpc hits".
 
@@ -56,8 +60,8 @@ overlap a host route, a tunnel address or a database address.`
 const agentExample = `  # Run with the settings of the local ovn-controller
   ovn-vpc agent
 
-  # Only check the uplinks, on a gateway chassis without guests
-  ovn-vpc agent --services uplinks
+  # Only serve external networks, on a gateway chassis without guests
+  ovn-vpc agent --services uplinks,routes
 
   # Allow two programs as hooks
   ovn-vpc agent --allowed-programs /usr/local/bin/guest-up,/usr/local/bin/guest-down

@@ -4,21 +4,26 @@ package cli
 
 import (
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/routes"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 const agentStatusLong = `List the attachments that the agent manages on this hypervisor, including failed
-and recently unplugged ones. Also list the uplinks that the agent checks.
+and recently unplugged ones. Also list the uplinks that the agent checks, and the
+routes of a routed network.
 
 The status is read from the local Open vSwitch database, so the agent does not
-have to be running. JSON and YAML output also include DHCP leases and the last
+have to be running. Routes are read from the kernel and compared with the
+southbound database. JSON and YAML output also include DHCP leases and the last
 output of hooks.`
 
 const agentStatusExample = `  # List the attachments on this hypervisor
@@ -27,10 +32,13 @@ const agentStatusExample = `  # List the attachments on this hypervisor
   # Include leases and hook output
   ovn-vpc agent status -o json`
 
+// hostRoutesTimeout limits the wait for the southbound database.
+const hostRoutesTimeout = 5 * time.Second
+
 func (a *app) newAgentStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "status",
-		Short:   "Show the state of the attachments and uplinks on this hypervisor",
+		Short:   "Show the state of the attachments, uplinks and routes on this hypervisor",
 		Long:    agentStatusLong,
 		Example: agentStatusExample,
 		Args:    a.requireNoArgs(),
@@ -53,6 +61,7 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 		}
 		statuses := agent.ListStatus(vswitch, a.flags.owner)
 		uplinks := uplink.ListStatus(vswitch.ExternalIDs)
+		hostRoutes := a.readHostRoutes(ctx, ovs.OpenVSwitch{Client: c})
 		switch a.output {
 		case outputYAML:
 			var documents []any
@@ -62,14 +71,29 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 			for _, status := range uplinks {
 				documents = append(documents, status)
 			}
+			for _, route := range hostRoutes {
+				documents = append(documents, route)
+			}
 			return manifest.EncodeYAML(a.printer.Out, documents...)
 		case outputJSON:
-			a.printer.PrintJSON(map[string]any{"items": statuses, "uplinks": uplinks})
+			a.printer.PrintJSON(map[string]any{"items": statuses, "uplinks": uplinks, "routes": hostRoutes})
 		default:
 			a.printer.PrintAgentStatus(statuses)
 			a.printer.PrintUplinkStatus(uplinks)
+			a.printer.PrintAgentRoutes(hostRoutes)
 		}
 		return nil
 	})
 	return cmd
+}
+
+// readHostRoutes only warns about an error, because the rest of the status must not depend on the southbound database.
+func (a *app) readHostRoutes(ctx context.Context, vswitch ovs.OpenVSwitch) []api.AgentRoute {
+	ctx, cancel := context.WithTimeout(ctx, hostRoutesTimeout)
+	defer cancel()
+	found, err := routes.ReadStatus(ctx, vswitch, a.southboundOptions(nil), a.flags.owner)
+	if err != nil {
+		a.printer.Noticef("warning: cannot check the routes: %s", err)
+	}
+	return append([]api.AgentRoute{}, found...) // JSON has a list, not null
 }

@@ -37,6 +37,8 @@ type Server struct {
 	// Clients lists the permitted common names of client certificates.
 	Clients    []string
 	ReadStatus func(context.Context) (api.AgentStatus, error)
+	// ReadRoutes is nil if the agent does not serve routed networks.
+	ReadRoutes func() (api.AgentRoutes, error)
 	// Observer is nil if the agent does not observe traffic.
 	Observer Observer
 	Panics   *panics.Guard
@@ -55,6 +57,9 @@ func (s *Server) Scheme() string {
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+api.AgentStatusPath, s.serveStatus)
+	if s.ReadRoutes != nil {
+		mux.HandleFunc("GET "+api.AgentRoutesPath, s.serveRoutes)
+	}
 	if s.Observer != nil {
 		mux.HandleFunc("GET "+api.AgentDropsPath, s.serveDrops)
 		mux.HandleFunc("GET "+api.AgentHitsPath, s.serveHits)
@@ -124,6 +129,11 @@ func (s *Server) serveStatus(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	status, err := s.ReadStatus(ctx)
 	s.respond(w, r, status, err)
+}
+
+func (s *Server) serveRoutes(w http.ResponseWriter, r *http.Request) {
+	routes, err := s.ReadRoutes()
+	s.respond(w, r, routes, err)
 }
 
 // respond sends a result, or the reason why there is none. The clients are trusted with that.

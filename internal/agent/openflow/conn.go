@@ -1,5 +1,5 @@
-// Package openflow reads packets and flow counters from a bridge of Open vSwitch. It implements only
-// the messages for that, and changes nothing in the bridge.
+// Package openflow reads packets and flow counters from a bridge of Open vSwitch. It can also add and
+// delete one kind of flow. It implements only the messages for that.
 //
 // It speaks OpenFlow 1.5.1, as ovn-controller does, with the extensions in Open vSwitch's nicira-ext.h.
 package openflow
@@ -34,6 +34,7 @@ const (
 	typeGetConfigRequest = 7
 	typeGetConfigReply   = 8
 	typeSetConfig        = 9
+	typeFlowMod          = 14
 	typeMultipartRequest = 18
 	typeMultipartReply   = 19
 	typeBarrierRequest   = 20

@@ -1,18 +1,24 @@
 package openflow
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // fieldID is the class and the number of a match or statistics field, as the first three bytes of
 // its header encode them (OpenFlow 1.5.1, 7.2.3.2 and 7.2.4.2).
 type fieldID uint32
 
 const (
-	fieldMetadata fieldID = 0x8000<<7 | 2
-	fieldXReg7    fieldID = 0x8001<<7 | 7 // reg14 and reg15
-	fieldDuration fieldID = 0x8002 << 7
-	fieldIdleTime fieldID = 0x8002<<7 | 1
-	fieldPackets  fieldID = 0x8002<<7 | 4
-	fieldBytes    fieldID = 0x8002<<7 | 5
+	fieldMetadata            fieldID = 0x8000<<7 | 2
+	fieldEthernetDestination fieldID = 0x8000<<7 | 3
+	fieldEthernetSource      fieldID = 0x8000<<7 | 4
+	fieldVLAN                fieldID = 0x8000<<7 | 6
+	fieldXReg7               fieldID = 0x8001<<7 | 7 // reg14 and reg15
+	fieldDuration            fieldID = 0x8002 << 7
+	fieldIdleTime            fieldID = 0x8002<<7 | 1
+	fieldPackets             fieldID = 0x8002<<7 | 4
+	fieldBytes               fieldID = 0x8002<<7 | 5
 )
 
 const (
@@ -38,10 +44,17 @@ func readField(fields []byte, wanted fieldID) uint64 {
 	return 0
 }
 
-// appendField appends a 64-bit field without a mask.
-func appendField(fields []byte, id fieldID, value uint64) []byte {
-	fields = binary.BigEndian.AppendUint32(fields, uint32(id)<<9|8)
-	return binary.BigEndian.AppendUint64(fields, value)
+// appendField appends a field without a mask.
+func appendField(fields []byte, id fieldID, value []byte) []byte {
+	fields = binary.BigEndian.AppendUint32(fields, uint32(id)<<9|uint32(len(value)))
+	return append(fields, value...)
+}
+
+// appendMaskedField appends a field with a mask of the same length as the value.
+func appendMaskedField(fields []byte, id fieldID, value, mask []byte) []byte {
+	const hasMask = 1 << 8
+	fields = binary.BigEndian.AppendUint32(fields, uint32(id)<<9|hasMask|uint32(2*len(value)))
+	return slices.Concat(fields, value, mask)
 }
 
 // cutBlock splits off a match, a list of statistics or a property. Each has a 16-bit type, a 16-bit

@@ -55,7 +55,7 @@ func encodeFlowRequest(metadata uint64) []byte {
 	body = append(body, make([]byte, 20)...) // padding, cookie and cookie mask
 	var fields []byte
 	if metadata != AnyMetadata {
-		fields = appendField(fields, fieldMetadata, metadata)
+		fields = appendField(fields, fieldMetadata, binary.BigEndian.AppendUint64(nil, metadata))
 	}
 	return appendBlock(body, matchTypeOXM, fields)
 }

@@ -30,13 +30,13 @@ func encodePacketIn() []byte {
 	maskedRegisters = binary.BigEndian.AppendUint64(maskedRegisters, 3<<32|4)
 	maskedRegisters = binary.BigEndian.AppendUint64(maskedRegisters, ^uint64(0))
 	body := appendBlock(newNiciraHeader(subtypePacketIn2), propertyPacket, []byte("frame"))
-	body = appendBlock(body, propertyMetadata, appendField(maskedRegisters, fieldMetadata, 7))
+	body = appendBlock(body, propertyMetadata, appendUint64Field(maskedRegisters, fieldMetadata, 7))
 	return encodeMessage(typeExperimenter, appendBlock(body, propertyUserdata, []byte("userdata")))
 }
 
 func encodeFlowReply(flags uint8, packets uint64) []byte {
-	entry := appendBlock(make([]byte, flowHeaderLength), matchTypeOXM, appendField(nil, fieldMetadata, 7))
-	entry = appendBlock(entry, 0, appendField(appendField(nil, fieldDuration, 2<<32|5), fieldPackets, packets))
+	entry := appendBlock(make([]byte, flowHeaderLength), matchTypeOXM, appendUint64Field(nil, fieldMetadata, 7))
+	entry = appendBlock(entry, 0, appendUint64Field(appendUint64Field(nil, fieldDuration, 2<<32|5), fieldPackets, packets))
 	binary.BigEndian.PutUint16(entry, uint16(len(entry)))
 	return encodeMessage(typeMultipartReply, append([]byte{0, multipartFlowDesc, 0, flags, 0, 0, 0, 0}, entry...))
 }
@@ -122,4 +122,8 @@ func FuzzReceive(f *testing.F) {
 		}}))
 		_ = open().receiveFlows(func(flow Flow) { require.True(t, bytes.Contains(stream, flow.Match)) })
 	})
+}
+
+func appendUint64Field(fields []byte, id fieldID, value uint64) []byte {
+	return appendField(fields, id, binary.BigEndian.AppendUint64(nil, value))
 }

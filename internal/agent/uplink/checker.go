@@ -9,6 +9,8 @@
 //	ovn-bridge-mappings and link_state ---------+      |
 //	                                                   +--> probe port --> bridge --> router
 //
+// A routed network has no upstream router to probe, and package routes checks the host instead.
+//
 // The Checker only reports. The server reads the Chassis rows and moves the gateways.
 package uplink
 
@@ -66,7 +68,7 @@ var (
 
 func (p pace) choosePause() int { return p.minPause + rand.N(p.maxPause-p.minPause+1) }
 
-// Options configures a Checker. Registerer, Panics, Log and Now are required.
+// Options configures a Checker. CheckRouted, Registerer, Panics, Log and Now are required.
 type Options struct {
 	// Disabled turns the checks off. The Checker then only removes the results and the probe ports
 	// of an earlier run.
@@ -80,6 +82,8 @@ type Options struct {
 	Host ovs.Host
 	// Owner is the installation whose external networks are checked.
 	Owner string
+	// CheckRouted returns the result of a single check of a routed network.
+	CheckRouted func(ovs.ExternalNetwork) (ovs.UplinkResult, error)
 	// RecoveryTime is how long a failed uplink must work before it is reported as up.
 	RecoveryTime time.Duration
 	// Timeout limits the database requests of each round of checks.
@@ -230,8 +234,8 @@ func (c *Checker) addResults(report ovs.UplinkReport) {
 func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) {
 	current := map[string]*uplink{}
 	for name, n := range networks {
-		bridge := host.bridges[n.physicalNetwork]
-		if c.opts.Disabled || n.owner != c.opts.Owner || !n.isCheckedOn(host.Chassis, bridge) {
+		bridge := host.bridges[n.PhysicalNetwork]
+		if c.opts.Disabled || n.Owner != c.opts.Owner || !n.isCheckedOn(host.Chassis, bridge) {
 			continue
 		}
 		u := c.uplinks[name]
@@ -270,7 +274,11 @@ func (c *Checker) checkUplinks(ctx context.Context) error {
 	for i, name := range names {
 		u := c.uplinks[name]
 		checks.Go(func() {
-			err := c.runGuarded(func() error {
+			err := c.runGuarded(func() (err error) {
+				if u.network.IsRouted {
+					results[i], err = c.opts.CheckRouted(u.network.ExternalNetwork)
+					return err
+				}
 				bridge, err := readBridge[u.bridge]()
 				if err == nil {
 					results[i], err = c.checkUplink(ctx, u, bridge)
@@ -295,7 +303,7 @@ func (c *Checker) checkUplinks(ctx context.Context) error {
 // is also valid with an error, because a loss of carrier needs no probe.
 func (c *Checker) checkUplink(ctx context.Context, u *uplink, bridge *ovs.Bridge) (ovs.UplinkResult, error) {
 	carrier := checkCarrier(bridge)
-	if bridge == nil || len(u.network.routers) == 0 {
+	if bridge == nil || len(u.network.Routers) == 0 {
 		return carrier, nil
 	}
 	result, err := c.probeRouters(ctx, u, bridge, carrier)
@@ -326,7 +334,7 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridg
 		u.pause--
 		return u.prober.result(), nil
 	}
-	if err := u.prober.probe(ctx, link, u.network.routers, u.pace); err != nil {
+	if err := u.prober.probe(ctx, link, u.network.Routers, u.pace); err != nil {
 		return ovs.UplinkUnchecked, fmt.Errorf("probing from %s: %w", u.port, err)
 	}
 	result := u.prober.result()
@@ -360,11 +368,11 @@ func checkCarrier(bridge *ovs.Bridge) ovs.UplinkResult {
 func (c *Checker) recordResult(ctx context.Context, u *uplink, result ovs.UplinkResult) {
 	previous := u.damper.result
 	u.damper.observe(result, c.opts.Now())
-	c.metrics.recordCheck(u.network.name, result, u.damper.result)
+	c.metrics.recordCheck(u.network.Name, result, u.damper.result)
 	if u.damper.result == previous {
 		return
 	}
-	log := c.opts.Log.With("network", u.network.name, "physicalNetwork", u.network.physicalNetwork, "bridge", u.bridge)
+	log := c.opts.Log.With("network", u.network.Name, "physicalNetwork", u.network.PhysicalNetwork, "bridge", u.bridge)
 	switch u.damper.result {
 	case ovs.UplinkUp:
 		log.InfoContext(ctx, "uplink is up")

@@ -8,8 +8,8 @@ import (
 
 // The numbers of consecutive checks after which the reported result changes.
 const (
-	checksWithoutCarrier = 2
-	checksWithoutAnswer  = 3
+	checksWithLocalFailure = 2
+	checksWithoutAnswer    = 3
 )
 
 // damper turns the results of single checks into the result to report. A result gets worse after a
@@ -19,41 +19,42 @@ type damper struct {
 	recoveryTime time.Duration
 	result       ovs.UplinkResult
 
-	noCarrier, noAnswer, notUp int       // the numbers of consecutive checks
-	upSince, carrierSince      time.Time // zero if the last check did not show that
+	localFailures, failures, notUp int       // the numbers of consecutive checks
+	upSince, locallyUpSince        time.Time // zero if the last check did not show that
 }
 
 // observe adds the result of a check. UplinkUnchecked stands for a check that could not be made.
 func (d *damper) observe(check ovs.UplinkResult, now time.Time) {
-	d.noCarrier = countIf(check == ovs.UplinkNoCarrier, d.noCarrier)
-	d.noAnswer = countIf(isFailure(check), d.noAnswer)
+	d.localFailures = countIf(isLocalFailure(check), d.localFailures)
+	d.failures = countIf(check.IsFailure(), d.failures)
 	d.notUp = countIf(check != ovs.UplinkUp, d.notUp)
 	d.upSince = startIf(check == ovs.UplinkUp, d.upSince, now)
-	d.carrierSince = startIf(check != ovs.UplinkNoCarrier, d.carrierSince, now)
+	d.locallyUpSince = startIf(!isLocalFailure(check), d.locallyUpSince, now)
 	isStable := func(since time.Time) bool { return !since.IsZero() && now.Sub(since) >= d.recoveryTime }
 
 	switch {
 	case check == ovs.UplinkUp:
-		if !isFailure(d.result) || isStable(d.upSince) {
+		if !d.result.IsFailure() || isStable(d.upSince) {
 			d.result = ovs.UplinkUp
 		}
-	case d.noCarrier >= checksWithoutCarrier:
-		d.result = ovs.UplinkNoCarrier
-	case d.noAnswer >= checksWithoutAnswer:
-		if d.result != ovs.UplinkNoCarrier || isStable(d.carrierSince) {
+	case d.localFailures >= checksWithLocalFailure:
+		d.result = check
+	case d.failures >= checksWithoutAnswer:
+		if !isLocalFailure(d.result) || isStable(d.locallyUpSince) {
 			d.result = ovs.UplinkNoAnswer
 		}
 	case check == ovs.UplinkUnchecked && d.notUp >= checksWithoutAnswer:
-		// "Up" needs evidence, and so does the end of a failure. For a loss of carrier, that needs no probe.
-		hasRegainedCarrier := d.result == ovs.UplinkNoCarrier && isStable(d.carrierSince)
-		if d.result == ovs.UplinkUp || hasRegainedCarrier {
+		// "Up" needs evidence, and so does the end of a failure. For a local failure, that needs no probe.
+		hasLocalFailureEnded := isLocalFailure(d.result) && isStable(d.locallyUpSince)
+		if d.result == ovs.UplinkUp || hasLocalFailureEnded {
 			d.result = ovs.UplinkUnchecked
 		}
 	}
 }
 
-func isFailure(result ovs.UplinkResult) bool {
-	return result == ovs.UplinkNoAnswer || result == ovs.UplinkNoCarrier
+// isLocalFailure reports whether the host sees a failure without a probe, such as a loss of carrier or of its default route.
+func isLocalFailure(result ovs.UplinkResult) bool {
+	return result.IsFailure() && result != ovs.UplinkNoAnswer
 }
 
 // countIf continues a count while a condition holds, and resets it otherwise.

@@ -21,7 +21,7 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 		up: prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: namespace, Name: "uplink_up",
 			Help: "Whether the uplink to an external network is reported as up (1) or down (0)."}, []string{"network"}),
 		failedChecks: prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Name: "uplink_failed_checks_total",
-			Help: "Total number of checks that found no carrier or got no answer."}, []string{"network", "reason"}),
+			Help: "Total number of checks that found the uplink down."}, []string{"network", "reason"}),
 		errors: prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: "uplink_errors_total",
 			Help: "Total number of times that the agent could not check or report its uplinks."}),
 	}
@@ -30,7 +30,7 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 
 // recordCheck takes the result of a single check and the result that is reported after it.
 func (m *metrics) recordCheck(network string, check, reported ovs.UplinkResult) {
-	if isFailure(check) {
+	if check.IsFailure() {
 		m.failedChecks.WithLabelValues(network, describeFailure(check)).Inc()
 	}
 	switch reported {

@@ -3,41 +3,28 @@ package uplink
 import (
 	"context"
 	"log/slog"
-	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// network is an external network, as described by its localnet port. A port that an earlier version
-// of ovn-vpc wrote has neither routers nor chassis.
-type network struct {
-	name            string
-	owner           string
-	physicalNetwork string
-	vlan            int // 0 if the network is untagged
-	routers         []netip.Addr
-	chassis         []string // the gateway chassis
-	isDistributed   bool     // whether every hypervisor can carry floating IPs
-}
+// network is an external network whose uplink a chassis may check.
+type network struct{ ovs.ExternalNetwork }
 
 // isCheckedOn reports whether a chassis that maps the network to a bridge, or to noBridge, checks it.
 // With distributed floating IPs, all hypervisors do, because a guest with such an address can move to any of them.
 func (n network) isCheckedOn(chassis, bridge string) bool {
-	if slices.Contains(n.chassis, chassis) {
+	if slices.Contains(n.Chassis, chassis) {
 		return true
 	}
-	return bridge != noBridge && (n.isDistributed || len(n.chassis) == 0)
+	return bridge != noBridge && (n.IsDistributed || len(n.Chassis) == 0)
 }
 
 func (n network) paceOn(chassis string) pace {
-	if slices.Contains(n.chassis, chassis) {
+	if slices.Contains(n.Chassis, chassis) {
 		return gatewayPace
 	}
 	return hypervisorPace
@@ -47,24 +34,9 @@ func (n network) paceOn(chassis string) pace {
 func parseNetworks(ports []ovs.Localnet) map[string]network {
 	networks := map[string]network{}
 	for _, port := range ports {
-		id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource])
-		if !ok || id.Kind != model.KindExternalNetwork {
-			continue
+		if n, ok := port.ParseNetwork(); ok {
+			networks[n.Name] = network{n}
 		}
-		n := network{
-			name:            id.Name,
-			owner:           port.ExternalIDs[translate.KeyOwner],
-			physicalNetwork: port.PhysicalNetwork,
-			isDistributed:   port.ExternalIDs[translate.KeyDistributed] == "true",
-			vlan:            port.VLAN,
-			chassis:         strings.FieldsFunc(port.ExternalIDs[translate.KeyChassis], func(r rune) bool { return r == ',' }),
-		}
-		for text := range strings.SplitSeq(port.ExternalIDs[translate.KeyRouters], ",") {
-			if router, err := netip.ParseAddr(text); err == nil {
-				n.routers = append(n.routers, router)
-			}
-		}
-		networks[n.name] = n
 	}
 	return networks
 }

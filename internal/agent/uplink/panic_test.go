@@ -24,7 +24,7 @@ func newRecordedChecker(t *testing.T, remote string) (*Checker, *panictest.Recor
 }
 
 func newWorkingUplink(name, bridge string) *uplink {
-	return &uplink{network: network{name: name}, bridge: bridge, damper: damper{result: ovs.UplinkUp}}
+	return &uplink{network: network{ovs.ExternalNetwork{Name: name}}, bridge: bridge, damper: damper{result: ovs.UplinkUp}}
 }
 
 // startOpenVSwitchDatabase returns the remote of an initialized database.

@@ -27,7 +27,7 @@ var errPortPending = errors.New("the probe port is being created")
 // a new port if its bridge or VLAN changes. The name also depends on the chassis, because udev may
 // derive the MAC address from it.
 func nameProbePort(chassis, bridge string, n network) string {
-	hash := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %d", chassis, bridge, n.owner, n.name, n.vlan))
+	hash := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %d", chassis, bridge, n.Owner, n.Name, n.VLAN))
 	return fmt.Sprintf("probe-%x", hash[:4])
 }
 
@@ -42,8 +42,8 @@ func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *ovs.Br
 		err := c.ovs.AddInterface(ctx, u.bridge, ovs.NewInterface{
 			Name:        u.port,
 			Type:        "internal",
-			VLAN:        new(u.network.vlan),
-			ExternalIDs: map[string]string{keyProbeOwner: c.opts.Owner, keyProbeNetwork: u.network.name},
+			VLAN:        new(u.network.VLAN),
+			ExternalIDs: map[string]string{keyProbeOwner: c.opts.Owner, keyProbeNetwork: u.network.Name},
 		})
 		if err != nil {
 			return nil, fmt.Errorf("adding probe port %s to bridge %s: %w", u.port, u.bridge, err)
@@ -76,7 +76,7 @@ func (c *Checker) isProbePort(i ovs.Interface) bool {
 func (c *Checker) removeUnusedPorts(ctx context.Context) error {
 	needed := map[string]bool{}
 	for _, u := range c.uplinks {
-		if len(u.network.routers) > 0 {
+		if len(u.network.Routers) > 0 {
 			needed[u.port] = true
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 )
 
 var (
@@ -120,8 +122,8 @@ func TestRepetitionsEndWhenTheUplinkIsDown(t *testing.T) {
 }
 
 func TestHypervisorsCheckOnlyNetworksWithDistributedFloatingIPs(t *testing.T) {
-	central := network{chassis: []string{"gw"}}
-	distributed := network{chassis: []string{"gw"}, isDistributed: true}
+	central := network{ovs.ExternalNetwork{Chassis: []string{"gw"}}}
+	distributed := network{ovs.ExternalNetwork{Chassis: []string{"gw"}, IsDistributed: true}}
 	assert.True(t, central.isCheckedOn("gw", noBridge))
 	assert.False(t, central.isCheckedOn("hv", "br-ex"))
 	assert.True(t, distributed.isCheckedOn("hv", "br-ex"))

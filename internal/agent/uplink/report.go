@@ -71,7 +71,7 @@ func (c *Checker) updateReport(ctx context.Context, edit func(ovs.UplinkReport))
 // written. The names of networks are unique across installations, as are the names of their ports.
 func (c *Checker) removeOwnResults(report ovs.UplinkReport, networks map[string]network) {
 	for name := range report {
-		if n, exists := networks[name]; !exists || n.owner == c.opts.Owner {
+		if n, exists := networks[name]; !exists || n.Owner == c.opts.Owner {
 			delete(report, name)
 		}
 	}

@@ -20,7 +20,7 @@ func ListStatus(externalIDs map[string]string) []Status {
 	report := parseHostSettings(externalIDs, ovs.Host{}).report()
 	all := []Status{}
 	for _, name := range slices.Sorted(maps.Keys(report)) {
-		if isFailure(report[name]) {
+		if report[name].IsFailure() {
 			all = append(all, Status{Network: name, State: "down", Reason: describeFailure(report[name])})
 		} else {
 			all = append(all, Status{Network: name, State: "up"})
@@ -30,8 +30,15 @@ func ListStatus(externalIDs map[string]string) []Status {
 }
 
 func describeFailure(result ovs.UplinkResult) string {
-	if result == ovs.UplinkNoCarrier {
+	switch result {
+	case ovs.UplinkNoCarrier:
 		return "no carrier"
+	case ovs.UplinkNoRoute:
+		return "no default route"
+	case ovs.UplinkNoForwarding:
+		return "no forwarding"
+	case ovs.UplinkNoFilter:
+		return "no filter"
 	}
 	return "no answer"
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // PrintAgentStatus prints a table of the attachments that a hypervisor's agent manages.
@@ -36,6 +37,27 @@ func (p *Printer) PrintUplinkStatus(statuses []uplink.Status) {
 	rows := [][]string{{"NETWORK", "UPLINK", "REASON"}}
 	for _, s := range statuses {
 		rows = append(rows, []string{stripControl(s.Network), s.State, s.Reason})
+	}
+	p.Printf("\n")
+	p.printTable("", rows)
+}
+
+// PrintAgentRoutes prints a table of a hypervisor's routes below that of PrintUplinkStatus. It prints nothing if there are none.
+func (p *Printer) PrintAgentRoutes(routes []api.AgentRoute) {
+	if len(routes) == 0 {
+		return
+	}
+	rows := [][]string{{"ROUTE", "NETWORK", "GATEWAY", "PORT", "STATE", "ERROR"}}
+	for _, r := range routes {
+		state := "installed"
+		if r.Error != "" {
+			state = "missing"
+		} else if r.Gateway == "" {
+			state = "unexplained"
+		}
+		rows = append(rows, []string{
+			r.Prefix.String(), stripControl(r.Network), stripControl(r.Gateway), stripControl(r.Port), state, stripControl(r.Error),
+		})
 	}
 	p.Printf("\n")
 	p.printTable("", rows)

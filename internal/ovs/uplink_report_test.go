@@ -19,3 +19,11 @@ func TestParseUplinkReportPrefersTheWorseResult(t *testing.T) {
 	assert.Equal(t, UplinkReport{"a": UplinkNoAnswer}, ParseUplinkReport("ovn-vpc-uplink-down=a:,ovn-vpc-uplink-up=a"))
 	assert.Empty(t, ParseUplinkReport("ovn-vpc-uplink-down,,="))
 }
+
+func TestFailuresOfRoutedNetworksAreAlsoListedAsDown(t *testing.T) {
+	report := UplinkReport{"a": UplinkNoRoute, "b": UplinkNoForwarding, "c": UplinkNoFilter}
+	options := report.MergeInto("")
+	assert.Equal(t, "ovn-vpc-uplink-down=a:b:c,ovn-vpc-uplink-no-route=a,ovn-vpc-uplink-no-forwarding=b,ovn-vpc-uplink-no-filter=c", options)
+	assert.Equal(t, report, ParseUplinkReport(options))
+	assert.Empty(t, UplinkReport{}.MergeInto(options))
+}

@@ -32,6 +32,8 @@ const (
 	checkInterval = time.Second
 	// checkTimeout is short, because the routes follow the southbound database only between two checks.
 	checkTimeout = 2 * time.Second
+	// firstReadTimeout is how long a new agent on a chassis that is cut off waits for the southbound database.
+	firstReadTimeout = 3 * time.Second
 )
 
 // Options configures a Service. Registerer, Panics and Log are required.
@@ -65,6 +67,7 @@ type Service struct {
 	changed  chan struct{} // has an element after a change of networks
 
 	// Only Run uses these fields.
+	startedAt      time.Time
 	host           hostState
 	isFilterLoaded bool // by this process, and so in the present version
 
@@ -123,6 +126,7 @@ func (s *Service) setNetworks(networks []ovs.RoutedNetwork) {
 func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
 	defer s.watcher.Stop()
+	s.startedAt = time.Now()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	var checkErr error
@@ -214,7 +218,7 @@ func isCutOff(tunnels []ovs.Tunnel) bool {
 // updateRoutes brings the kernel's routes in line with the last known state of the southbound database.
 func (s *Service) updateRoutes(ctx context.Context) error {
 	networks := s.networks.Load()
-	if networks == nil && s.host.isCutOff {
+	if networks == nil && s.host.isCutOff && time.Since(s.startedAt) > firstReadTimeout {
 		// Nothing says which routes of an earlier run belong to gateways, and those must not attract traffic.
 		_, err := s.syncKernel(ctx, nil)
 		return err

@@ -17,8 +17,10 @@ import (
 )
 
 func TestDamperFailsQuicklyAndRecoversSlowly(t *testing.T) {
-	results := map[byte]ovs.UplinkResult{'u': ovs.UplinkUp, 'a': ovs.UplinkNoAnswer, 'c': ovs.UplinkNoCarrier, '-': ovs.UplinkUnchecked}
-	// Each letter is a second: up, no answer, no carrier, or unchecked.
+	results := map[byte]ovs.UplinkResult{
+		'u': ovs.UplinkUp, 'a': ovs.UplinkNoAnswer, 'c': ovs.UplinkNoCarrier, 'r': ovs.UplinkNoRoute, '-': ovs.UplinkUnchecked,
+	}
+	// Each letter is a second: up, no answer, no carrier, no route, or unchecked.
 	for _, test := range []struct {
 		name         string
 		adopted      byte
@@ -27,6 +29,8 @@ func TestDamperFailsQuicklyAndRecoversSlowly(t *testing.T) {
 		{"first answer", '-', "-u", "-u"},
 		{"no carrier at start", '-', "ccc", "-cc"},
 		{"carrier lost", 'u', "uccuuuuu", "uucccccu"},
+		{"default route lost", 'u', "rurruuuuu", "uuurrrrru"},
+		{"another local failure", 'c', "rr", "cr"},
 		{"silent cut", 'u', "aaauuuuu", "uuaaaaau"},
 		{"short losses", 'u', "cuaaucaucu", "uuuuuuuuuu"},
 		{"mixed losses", 'u', "cac", "uua"},

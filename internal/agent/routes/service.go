@@ -147,7 +147,7 @@ func (s *Service) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-s.changed:
-			isCheckDue = false
+			isCheckDue = s.host.isCutOff // The change may be a gateway that has come with the first working tunnel.
 		case <-ticker.C:
 			isCheckDue = true
 		}
@@ -190,6 +190,7 @@ func (s *Service) checkHost(ctx context.Context) error {
 	s.host.port = wanted
 	s.host.problems = problems
 	if wanted == noPort {
+		s.host.isCutOff = false // no route depends on it
 		return s.removePort(ctx, present)
 	}
 	tunnelErr := s.checkTunnels(ctx)
@@ -207,7 +208,11 @@ func (s *Service) checkTunnels(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	wasCutOff := s.host.isCutOff
 	s.host.isCutOff = isCutOff(tunnels)
+	if s.host.isCutOff && !wasCutOff {
+		s.opts.Log.WarnContext(ctx, "all tunnels are down, withdrawing the routes of gateways that can fail over")
+	}
 	return nil
 }
 
@@ -249,7 +254,8 @@ func (s *Service) logFailures(ctx context.Context, routes []api.AgentRoute) {
 		}
 	}
 	for _, r := range routes {
-		if r.Error != "" && r.Error != errPortPending.Error() && !logged[r] {
+		isLoggedByCheck := r.Error == errPortPending.Error() || r.Error == errCutOff.Error()
+		if r.Error != "" && !isLoggedByCheck && !logged[r] {
 			s.opts.Log.WarnContext(ctx, "cannot route a prefix", "prefix", r.Prefix, "gateway", r.Gateway, "reason", r.Error)
 		}
 	}

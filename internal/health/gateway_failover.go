@@ -49,7 +49,7 @@ func (f GatewayFailover) hasNewFailure(present, next model.AutomaticDrains) bool
 }
 
 // chooseBypassed returns the chassis that the gateways of a newly failed chassis should pass over, because no agent would add their
-// routes there. It omits a chassis with active gateways, whose routes would stay behind.
+// routes there. It omits a chassis with a stopped agent and active gateways, whose routes would stay behind.
 func (f GatewayFailover) chooseBypassed(present, next model.AutomaticDrains) (bypassed []string) {
 	uplinks := f.Uplinks(f.Network.Network)
 	isAlternative := func(uplink model.UplinkStatus) bool { return IsUsable(uplink) && !next.HasFailed(uplink.Chassis) }
@@ -58,7 +58,8 @@ func (f GatewayFailover) chooseBypassed(present, next model.AutomaticDrains) (by
 	}
 	for _, uplink := range uplinks {
 		isActiveThere := func(gateway *model.Resource) bool { return f.Locate(gateway) == uplink.Chassis }
-		if uplink.Cause.LacksAgent() && !slices.ContainsFunc(f.Gateways, isActiveThere) {
+		hasRoutes := uplink.Cause == model.UplinkNoReport && slices.ContainsFunc(f.Gateways, isActiveThere)
+		if uplink.Cause.LacksAgent() && !hasRoutes {
 			bypassed = append(bypassed, uplink.Chassis)
 		}
 	}

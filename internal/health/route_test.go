@@ -63,6 +63,7 @@ func TestFailoverOnARoutedNetwork(t *testing.T) {
 		"a stopped agent is passed over":          {states: "no-route stopped up", wantOrder: "c a b"},
 		"a missing service is passed over":        {states: "no-route no-service up", wantOrder: "c a b"},
 		"a stopped agent keeps its other gateway": {states: "no-route stopped up", otherGateway: "b", wantOrder: "b c a"},
+		"without the service, no routes stay":     {states: "no-route no-service up", otherGateway: "b", wantOrder: "c a b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newRoutedScene(t)

@@ -97,5 +97,5 @@ func TestMissingRoutesServiceIsAMetric(t *testing.T) {
 	metrics := f.request("GET", "/metrics", "", asOwner...).requireStatus(http.StatusOK).text
 	require.Contains(t, metrics, `uplink_without_agent{chassis="hv1",network="routed"} 1`)
 	require.Contains(t, metrics, `uplink_without_agent{chassis="hv2",network="routed"} 0`)
-	require.NotContains(t, metrics, `uplink_without_agent{chassis="hv1",network="public"}`)
+	require.Contains(t, metrics, `uplink_without_agent{chassis="hv1",network="public"} 0`)
 }

@@ -125,10 +125,8 @@ func (c *healthCollector) addNetwork(network *health.NetworkSurvey) {
 			c.add(c.uplinks, oneIf(uplink.State == state), name, uplink.Chassis, string(state))
 		}
 	}
-	if model.NetworkChassisOf(network.Network).IsRouted() {
-		for _, uplink := range network.Uplinks {
-			c.add(c.withoutAgent, oneIf(uplink.Cause.LacksAgent()), name, uplink.Chassis)
-		}
+	for _, uplink := range network.Uplinks {
+		c.add(c.withoutAgent, oneIf(uplink.Cause.LacksAgent()), name, uplink.Chassis)
 	}
 	for _, reason := range model.DrainReasons() {
 		for _, uplink := range network.Uplinks {

@@ -102,13 +102,22 @@ func (v trackedView) Get(id model.ID) *model.Resource {
 func (v trackedView) readIndex(to model.ID, index model.Index) {
 	snap := v.set.snap
 	snap.requireScope(to.Scope())
-	if to == (model.ID{}) {
-		return
-	}
-	if to.Scope() == model.SharedScope { // any VPC may refer to a Shared resource
+	switch {
+	case to == (model.ID{}) && index != model.IndexOf(model.KindExternalNetwork):
+		return // no writer replaces the tokens of the other global kinds
+	case to != (model.ID{}) && to.Scope() == model.SharedScope: // any VPC may refer to a Shared resource
 		snap.RequireAll()
 	}
-	v.set.add(recordKey(to), tokenPrefix+string(index))
+	v.set.add(tokenKey(to), tokenPrefix+string(index))
+}
+
+// tokenKey returns the key of the entry that has the tokens of a resource's indexes. The zero ID stands for
+// the whole installation, which has no record.
+func tokenKey(to model.ID) string {
+	if to == (model.ID{}) {
+		return formatKey
+	}
+	return recordKey(to)
 }
 
 func (v trackedView) Referrers(to model.ID, index model.Index) []*model.Resource {

@@ -234,7 +234,7 @@ func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 // replaceToken invalidates every read of an index (concurrency rule 2). It normally adds
 // no guard, so writers of referrers do not conflict with each other.
 func (b *Batch) replaceToken(to model.ID, index model.Index) {
-	key := recordKey(to)
+	key := tokenKey(to)
 	field := tokenPrefix + string(index)
 	if b.currentEntry(key) == nil {
 		return

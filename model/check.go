@@ -185,8 +185,16 @@ const (
 	maxBitsV6 = 126
 )
 
-// checkCIDRs checks spec.cidrs of a VPC or tier, given the minimum prefix lengths.
-func (c *checker) checkCIDRs(prefixes []netip.Prefix, minBitsV4, minBitsV6 int) {
+// prefixLengths has the shortest and the longest valid prefix of each IP family.
+type prefixLengths struct{ minV4, maxV4, minV6, maxV6 int }
+
+// subnetLengths returns the limits for a prefix that needs room for a gateway and a host.
+func subnetLengths(minV4, minV6 int) prefixLengths {
+	return prefixLengths{minV4: minV4, maxV4: maxBitsV4, minV6: minV6, maxV6: maxBitsV6}
+}
+
+// checkCIDRs checks spec.cidrs of a VPC, a tier or an external network.
+func (c *checker) checkCIDRs(prefixes []netip.Prefix, lengths prefixLengths) {
 	valid := make([]bool, len(prefixes))
 	for i, p := range prefixes {
 		if !p.IsValid() {
@@ -197,11 +205,11 @@ func (c *checker) checkCIDRs(prefixes []netip.Prefix, minBitsV4, minBitsV6 int) 
 			c.reject(field, fmt.Sprintf("%s overlaps %s", p, special), "use private address space such as 10.0.0.0/8 or fd00::/8")
 			continue
 		}
-		minBits := minBitsV4
-		maxBits := maxBitsV4
+		minBits := lengths.minV4
+		maxBits := lengths.maxV4
 		if p.Addr().Is6() {
-			minBits = minBitsV6
-			maxBits = maxBitsV6
+			minBits = lengths.minV6
+			maxBits = lengths.maxV6
 		}
 		if p.Bits() < minBits || p.Bits() > maxBits {
 			c.reject(field, fmt.Sprintf("prefix length of %s is out of range", p),

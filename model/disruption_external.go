@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -47,13 +48,35 @@ func (t Transition) losesGateway(name string) bool {
 	return name != "" && t.After.Get(t.subject().siblingID(KindGateway, name)) == nil
 }
 
+// isRouted reports whether the named external network is routed after the plan, or was before its deletion.
+// No neighbor of such a network caches the MAC of a public address.
+func (t Transition) isRouted(name string) bool {
+	network := cmp.Or(getNetwork(t.After, name), getNetwork(t.Before, name))
+	return network != nil && network.Spec.(*ExternalNetworkSpec).IsRouted()
+}
+
 func (s *ExternalNetworkSpec) disruptions(t Transition) []Disruption {
 	if t.Old == nil || t.New == nil || t.Before.Count(t.Old.ID(), IndexOf(KindGateway)) == 0 {
 		return nil
 	}
-	const fix = "connect the chassis and the upstream router to it first"
-	const problem = "all addresses of the network move to another %s, and are unreachable from the old one"
-	switch old := t.Old.Spec.(*ExternalNetworkSpec); {
+	old := t.Old.Spec.(*ExternalNetworkSpec)
+	found := s.listSegmentChange(t, old)
+	if added := iputil.Subtract(iputil.SetOf(s.BlockedPrefixes), iputil.SetOf(old.BlockedPrefixes)); !iputil.IsEmpty(added) {
+		found = append(found, t.warn("spec.blockedPrefixes", noFix,
+			"established connections between guests and %s break", joinValues(added.Prefixes())))
+	}
+	return found
+}
+
+// listSegmentChange returns the effect of another physical network or VLAN.
+func (s *ExternalNetworkSpec) listSegmentChange(t Transition, old *ExternalNetworkSpec) []Disruption {
+	fix := "connect the chassis and the upstream router to it first"
+	problem := "all addresses of the network move to another %s, and are unreachable from the old one"
+	if s.IsRouted() {
+		fix = "first make sure that each chassis runs the agent, and maps the physical network to a bridge"
+		problem = "all addresses of the network are unreachable until the agents have moved their ports to the other %s"
+	}
+	switch {
 	case old.PhysicalNetwork != s.PhysicalNetwork:
 		return []Disruption{t.warn("spec.physicalNetwork", fix, problem, "physical network")}
 	case old.VLAN != s.VLAN:
@@ -86,7 +109,7 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 			continue
 		}
 		if !t.hasRunningGuest(t.listAttachments()...) {
-			if slices.ContainsFunc(iputil.NetworkAddrs(before.RoutedPrefixes()), familyOf(addr).contains) {
+			if slices.ContainsFunc(before.upstreamRoutes(), func(route GatewayRoute) bool { return route.NextHop == addr }) {
 				found = append(found, t.warn("spec.addresses", noFix, "giving up %s breaks the upstream routes that use it", addr))
 			}
 			continue
@@ -95,7 +118,11 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 		if addr.Is4() && before.Spec.usesSNAT() {
 			fix = flushSNAT
 		}
-		found = append(found, t.warn("spec.addresses", fix, "giving up %s breaks the connections and upstream routes that use it", addr))
+		problem := "giving up %s breaks the connections and upstream routes that use it"
+		if before.Network.IsRouted() {
+			problem = "giving up %s breaks the connections that use it"
+		}
+		found = append(found, t.warn("spec.addresses", fix, problem, addr))
 	}
 	// The family of an address that is given up needs no second warning.
 	keptFamilies := func(prefixes []netip.Prefix) *netipx.IPSet {
@@ -173,7 +200,8 @@ func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 	case after.Address != before.Address:
 		found := []Disruption{t.warn(field, "to end them, "+flush,
 			"established connections of %s stay with %s, and do not move to %s", old.Address, before.Address, after.Address)}
-		if before.Distributed && after.Distributed && t.hasRunningGuest(t.findAttachments(after.Attachments...)...) {
+		misleadsSwitch := before.Distributed && after.Distributed && !t.isRouted(old.Network)
+		if misleadsSwitch && t.hasRunningGuest(t.findAttachments(after.Attachments...)...) {
 			// A gateway chassis that applies the change last sends the old guest's packets with the floating IP's
 			// MAC. That misleads the physical switch, and OVN announces the MAC again only on another hypervisor.
 			found = append(found, t.warn(field, "ping an external address from the new guest",
@@ -183,14 +211,17 @@ func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 		return found
 	case after.Distributed == before.Distributed:
 		return nil
-	case after.Distributed && !old.Distributed:
+	case after.Distributed && old.Distributed: // the end of a migration needs no second warning
+		return nil
+	case t.isRouted(old.Network):
+		return []Disruption{t.warn("spec.distributed", noFix,
+			"the route of %s can move to another chassis: its traffic can pause, and connections can break", old.Address)}
+	case after.Distributed:
 		fix := "to end that, run: ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=" + old.Address.String() +
 			" | xargs -r ovn-sbctl destroy MAC_Binding"
 		return []Disruption{t.warn("spec.distributed", fix,
 			"%s gets another MAC: its traffic can pause for about a second, and connections can break; "+
 				"on OVN 26.03, other VPCs can keep the old MAC and not reach the address for up to 5 minutes", old.Address)}
-	case after.Distributed: // the end of a migration needs no second warning
-		return nil
 	case successor.Spec.(*FloatingIPSpec).Distributed:
 		return []Disruption{t.warn("spec.distributed", formatReassignment(successor),
 			"%s uses the gateway's MAC while %s migrates: now and at the last step, connections can break; "+unannouncedMAC,
@@ -391,13 +422,13 @@ func (t Transition) listMigrationOutage(old, s *AttachmentSpec) []Disruption {
 // OVN announces a new IPv4 address with gratuitous ARP, but sends nothing for IPv6.
 func (t Transition) listNeighborDisruptions() (found []Disruption) {
 	const fix = "delete the neighbor entry on the upstream router; on Linux: ip -6 neighbor flush to "
-	for _, c := range listExternalIPv6Claims(t.Before, t.Old) {
+	for _, c := range t.listNeighborClaims(t.Before, t.Old) {
 		if len(t.After.Holders(c)) == 0 {
 			found = append(found, t.warn("", "before another VPC uses it, "+fix+c.Value,
 				"%s is released, but the upstream router keeps its MAC for a while", c.Value))
 		}
 	}
-	for _, c := range listExternalIPv6Claims(t.After, t.New) {
+	for _, c := range t.listNeighborClaims(t.After, t.New) {
 		holders := t.Before.Holders(c)
 		wasInOtherVPC := len(holders) > 0 && holders[0].Scope() != t.New.Scope()
 		releasedAt, isReleased := t.Released(c.Within)[c.Value]
@@ -410,14 +441,14 @@ func (t Transition) listNeighborDisruptions() (found []Disruption) {
 	return found
 }
 
-// listExternalIPv6Claims returns the claims on external IPv6 addresses of which r is the first holder. r may be nil.
-func listExternalIPv6Claims(v View, r *Resource) []Claim {
+// listNeighborClaims returns the claims on IPv6 addresses of bridged networks of which r is the first holder. r may be nil.
+func (t Transition) listNeighborClaims(v View, r *Resource) []Claim {
 	if r == nil {
 		return nil
 	}
 	return slices.DeleteFunc(r.Claims(), func(c Claim) bool {
 		addr, err := netip.ParseAddr(c.Value)
 		isExternalIPv6 := c.Within.Kind == KindExternalNetwork && err == nil && addr.Is6()
-		return !isExternalIPv6 || v.Holders(c)[0] != r.ID()
+		return !isExternalIPv6 || t.isRouted(c.Within.Name) || v.Holders(c)[0] != r.ID()
 	})
 }

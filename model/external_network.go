@@ -19,7 +19,7 @@ import (
 // Size limits of an external network.
 const (
 	maxNetworkPrefixes = 16  // per address family
-	maxNetworkEntries  = 256 // in pools, chassis, routablePrefixes and vpcs
+	maxNetworkEntries  = 256 // in pools, chassis, routablePrefixes, blockedPrefixes and vpcs
 	maxVLAN            = 4094
 )
 
@@ -42,17 +42,17 @@ func (m *NetworkMode) UnmarshalText(text []byte) (err error) {
 // connect VPCs. After normalization, Gateways[i] is the upstream router of CIDRs[i]. A routed
 // network has no Gateways.
 type ExternalNetworkSpec struct {
-	Mode                   NetworkMode    `json:"mode,omitempty" doc:"bridged if the chassis share a layer 2 network that has the addresses, or routed if the addresses are routed to the chassis. A routed network needs the agent. Immutable while the network has gateways. Default: bridged."`
+	Mode                   NetworkMode    `json:"mode,omitempty" output:"always" doc:"bridged if the chassis share a layer 2 network that has the addresses, or routed if the addresses are routed to the chassis. A routed network needs the agent. Immutable while the network has gateways. Default: bridged."`
 	PhysicalNetwork        string         `json:"physicalNetwork" doc:"Name of the network in ovn-bridge-mappings on the gateway chassis. Required."`
 	VLAN                   int            `json:"vlan,omitempty" minimum:"0" maximum:"4094" doc:"VLAN ID, 1 to 4094. Default: untagged."`
 	MTU                    int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"Largest IP packet that the network carries, in bytes: 576 (1280 with IPv6) to 9000. A gateway uses the smaller of this and its VPC's MTU. Default: 1500."`
-	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. Required."`
-	Gateways               []netip.Addr   `json:"gateways,omitempty" computed:"derived" dependsOn:"cidrs" doc:"Addresses of the upstream routers, at most one per subnet. Default: the first host address of each subnet."`
+	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. On a routed network, a subnet can be a single address. Required."`
+	Gateways               []netip.Addr   `json:"gateways,omitempty" computed:"derived" dependsOn:"cidrs,mode" doc:"Addresses of the upstream routers, at most one per subnet. Not allowed on a routed network. Default: the first host address of each subnet."`
 	DNSServers             []netip.Addr   `json:"dnsServers,omitempty" doc:"Up to three resolvers per IP family, for the VPCs with a public gateway on the network. The agent forwards to them if the VPC has DNS enabled, so every hypervisor must reach them. Otherwise DHCP announces them to guests. Default: none."`
-	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers."`
+	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers, or all addresses of a routed network."`
 	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. Failover needs at least two. Required."`
 	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`
-	BlockedPrefixes        []netip.Prefix `json:"blockedPrefixes,omitzero" absent:"no blocked destinations" doc:"Destinations that no guest can reach through the network, whatever its ACLs allow, such as the tunnel and management networks. Required on a routed network. Default: none."`
+	BlockedPrefixes        []netip.Prefix `json:"blockedPrefixes,omitzero" absent:"that no destination is blocked, and is an error on a routed network" minItems:"0" doc:"Destinations that no guest can reach through the network, whatever its ACLs allow, such as the tunnel and management networks. A routed network must have this field, and only a routed network may set it to []. Default: none."`
 	DistributedFloatingIPs bool           `json:"distributedFloatingIPs,omitempty" doc:"Whether floating IPs may be distributed. Set it only if every hypervisor is connected to the network. Default: false."`
 	VPCs                   []string       `json:"vpcs,omitzero" absent:"all VPCs" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs."`
 }
@@ -84,7 +84,9 @@ func (s *ExternalNetworkSpec) setDefaults() {
 }
 
 func (s *ExternalNetworkSpec) normalize(r *Resource) {
-	if !s.IsRouted() {
+	if s.IsRouted() {
+		s.Gateways = nilIfEmpty(s.Gateways)
+	} else {
 		s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
 	}
 	if len(s.DNSServers) == 0 {
@@ -116,6 +118,7 @@ func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 		previous.Gateways = s.Gateways
 	}
 	previous.RoutablePrefixes = s.RoutablePrefixes
+	previous.BlockedPrefixes = s.BlockedPrefixes
 	previous.Chassis = s.Chassis
 	previous.MTU = s.MTU
 	previous.DNSServers = s.DNSServers
@@ -160,9 +163,11 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		c.reject("spec.cidrs", "is required", "add at least one prefix, such as 203.0.113.0/24")
 	}
 	if c.checkSizePerFamily("spec.cidrs", "prefixes", iputil.NetworkAddrs(s.CIDRs), maxNetworkPrefixes, maxNetworkPrefixes) {
-		c.checkCIDRs(s.CIDRs, minTierBitsV4, minTierBitsV6)
+		c.checkCIDRs(s.CIDRs, s.prefixLengths(c))
 	}
-	c.checkGateways("network", s.CIDRs, s.Gateways)
+	if c.isDecoded("spec.mode") {
+		s.checkFieldsOfMode(c)
+	}
 	c.checkUpstreamDNSServers(s.DNSServers)
 	c.checkSize("spec.pools", len(s.Pools), maxNetworkEntries, "entries")
 	for i, pool := range s.Pools {
@@ -176,7 +181,36 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		c.warn("spec.chassis", "gateways cannot fail over with only one chassis", "add a second chassis")
 	}
 	c.checkSize("spec.routablePrefixes", len(s.RoutablePrefixes), maxNetworkEntries, "prefixes")
+	c.checkSize("spec.blockedPrefixes", len(s.BlockedPrefixes), maxNetworkEntries, "prefixes")
+	checkUnique(c, "spec.blockedPrefixes", s.BlockedPrefixes)
 	c.checkNames("spec.vpcs", s.VPCs, maxNetworkEntries, checkNamePattern)
+}
+
+// prefixLengths returns the limits for spec.cidrs. A routed network needs no room for an upstream router.
+func (s *ExternalNetworkSpec) prefixLengths(c *checker) prefixLengths {
+	if s.IsRouted() || !c.isDecoded("spec.mode") {
+		return prefixLengths{maxV4: 32, maxV6: 128}
+	}
+	return subnetLengths(minTierBitsV4, minTierBitsV6)
+}
+
+// checkFieldsOfMode checks the fields that only one of the modes needs.
+func (s *ExternalNetworkSpec) checkFieldsOfMode(c *checker) {
+	if !s.IsRouted() {
+		c.checkGateways("network", s.CIDRs, s.Gateways)
+		if s.BlockedPrefixes != nil && len(s.BlockedPrefixes) == 0 { // see Restriction
+			c.reject("spec.blockedPrefixes", "must not be empty", "set a value; to block nothing on a bridged network, remove the field")
+		}
+		return
+	}
+	if len(s.Gateways) > 0 {
+		c.reject("spec.gateways", "is not allowed on a routed network, where each chassis is the upstream router",
+			"remove the field; in a patch, use --unset gateways, or set it to null")
+	}
+	if s.BlockedPrefixes == nil {
+		c.reject("spec.blockedPrefixes", "is required on a routed network",
+			"list the tunnel and management networks, so that guests cannot reach them; [] blocks nothing")
+	}
 }
 
 // checkPhysicalNetwork excludes the separators of ovn-bridge-mappings.
@@ -210,6 +244,8 @@ func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
 	}
 	if isInput(r) && isValid(r, "spec") {
 		s.checkDrains(v, r)
+		s.checkTransition(v, r)
+		s.checkOtherRoutedNetworks(v, r)
 	}
 	v.checkBridgeMappings(r, s.PhysicalNetwork, s.Chassis, s.Chassis)
 	previous := v.Previous(r.ID())
@@ -217,6 +253,65 @@ func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
 		warnAboutGatewayLoad(v, fieldRef{r, "spec.chassis"}, r.ID(), func(view View) []*Resource {
 			return view.Referrers(r.ID(), IndexOf(KindGateway))
 		})
+	}
+}
+
+// checkTransition checks the network against its stored version.
+func (s *ExternalNetworkSpec) checkTransition(v *Validator, r *Resource) {
+	stored := v.Previous(r.ID())
+	if stored == nil {
+		return
+	}
+	previous := stored.Spec.(*ExternalNetworkSpec)
+	if s.IsRouted() && len(s.BlockedPrefixes) == 0 && len(previous.BlockedPrefixes) > 0 {
+		v.warn(fieldRef{r, "spec.blockedPrefixes"}, "becomes empty, so guests can reach all networks of the chassis",
+			"list the tunnel and management networks")
+	}
+	if s.IsRouted() == previous.IsRouted() {
+		return
+	}
+	var gateways []string
+	for _, gateway := range v.view.Referrers(r.ID(), IndexOf(KindGateway)) {
+		if v.Previous(gateway.ID()) != nil {
+			gateways = append(gateways, gateway.ID().String())
+		}
+	}
+	if len(gateways) > 0 {
+		v.reject(fieldRef{r, "spec.mode"}, diag.CodeImmutable,
+			fmt.Sprintf("is immutable while the network has gateways: it is %s, and used by %s", previous.Mode, diag.Abbreviate(gateways)),
+			"keep the mode, or delete the gateways first")
+	}
+}
+
+// checkOtherRoutedNetworks rejects two routed networks on one chassis. They would share its routing table,
+// so the guests of a public network could reach a private one.
+func (s *ExternalNetworkSpec) checkOtherRoutedNetworks(v *Validator, r *Resource) {
+	if !s.IsRouted() || !v.isChanged(r) {
+		return
+	}
+	v.Invalidated = append(v.Invalidated, Ref{Index: IndexOf(KindExternalNetwork)})
+	for _, network := range List(v.view, SharedScope, KindExternalNetwork) {
+		other := network.Spec.(*ExternalNetworkSpec)
+		isCheckedLater := v.position[network.ID()] >= v.position[r.ID()] && v.isChanged(network)
+		if !other.IsRouted() || isCheckedLater || !isValid(network, "spec") {
+			continue
+		}
+		const rule = "a chassis can have only one routed network"
+		shared := slices.IndexFunc(s.Chassis, func(chassis string) bool { return slices.Contains(other.Chassis, chassis) })
+		switch {
+		case shared >= 0:
+			v.reject(fieldRef{r, fieldpath.Index("spec.chassis", shared)}, diag.CodeTaken,
+				fmt.Sprintf("chassis %q already has the routed %s, and %s", s.Chassis[shared], network.ID(), rule),
+				"use other chassis, or add the subnets to that network")
+		case s.DistributedFloatingIPs:
+			v.reject(fieldRef{r, "spec.distributedFloatingIPs"}, diag.CodeTaken,
+				fmt.Sprintf("puts the network on every chassis, but %s is routed too, and %s", network.ID(), rule),
+				"remove the field, or add the subnets to that network")
+		case other.DistributedFloatingIPs:
+			v.reject(fieldRef{r, "spec.mode"}, diag.CodeTaken,
+				fmt.Sprintf("the routed %s is on every chassis because of its distributedFloatingIPs, and %s", network.ID(), rule),
+				"add the subnets to that network, or remove its distributedFloatingIPs")
+		}
 	}
 }
 

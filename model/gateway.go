@@ -57,7 +57,7 @@ var (
 // GatewayRoute is a static route between a VPC and an external network.
 type GatewayRoute struct {
 	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Required."`
-	NextHop     netip.Addr   `json:"nextHop,omitzero" doc:"Router in the gateway's subnet. Default: the subnet's upstream router."`
+	NextHop     netip.Addr   `json:"nextHop,omitzero" doc:"Router in the gateway's subnet. Not allowed on a routed network. Default: the subnet's upstream router."`
 }
 
 // indexRoutedGateways selects the gateways of a network that route tiers without NAT.
@@ -228,7 +228,7 @@ type GatewayStatus struct {
 	HasStandby          *bool          `json:"hasStandby,omitempty" doc:"Whether another of the chassis could take over. Absent if the southbound database is not available."`
 	Reason              string         `json:"reason,omitempty" doc:"Why the state is down or unknown, or why a gateway that is up may lose some traffic."`
 	SNATPorts           PortRange      `json:"snatPorts,omitzero" doc:"Source ports of outgoing connections, if the gateway uses SNAT. They exclude the ports of the services on its address."`
-	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers."`
+	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers. Absent on a routed network."`
 }
 
 func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
@@ -250,9 +250,7 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		if len(uplink.SNATPrefixes()) > 0 {
 			status.SNATPorts = SNATPorts(v, r)
 		}
-		for _, p := range uplink.RoutedPrefixes() {
-			status.UpstreamRoutes = append(status.UpstreamRoutes, GatewayRoute{p, s.Address(familyOf(p.Addr()))})
-		}
+		status.UpstreamRoutes = uplink.upstreamRoutes()
 	}
 	return status
 }

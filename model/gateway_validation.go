@@ -105,14 +105,15 @@ func warnAboutGatewayLoad(v *Validator, at fieldRef, network ID, list func(View)
 const GatewayOverloadFix = "add chassis to the network, or use a second network"
 
 // DescribeGatewayOverload returns a problem for each chassis that too many gateways of a network prefer.
-// It counts only the gateways among the given resources.
+// It counts only the gateways among the given resources. A routed network has no such limit, because
+// its chassis know the MACs of the gateways, and send no ARP requests.
 func DescribeGatewayOverload(v View, network ID, resources []*Resource) (problems []string) {
 	active := map[string]int{}
 	for _, r := range resources {
 		if spec, isGateway := r.Spec.(*GatewaySpec); !isGateway || spec.Network != network.Name || !isValid(r, "spec") {
 			continue
 		}
-		if uplink := UplinkOf(v, r); uplink != nil {
+		if uplink := UplinkOf(v, r); uplink != nil && !uplink.Network.IsRouted() {
 			active[uplink.Chassis()[0]]++
 		}
 	}
@@ -172,6 +173,12 @@ func (g gatewayValidator) checkRoutes() {
 			g.v.reject(fieldRef{g.Gateway, field + ".destination"}, "", fmt.Sprintf("the gateway has no %s address", family),
 				"add an address of that family, or remove the route")
 		}
+		if route.NextHop.IsValid() && g.Network.IsRouted() {
+			g.v.rejectFirstInput(fmt.Sprintf("%s has the next hop %s, but %s is routed", g.Gateway.ID(), route.NextHop, g.network.ID()),
+				"remove nextHop; the routing table of the chassis selects the next hop",
+				fieldRef{g.Gateway, field + ".nextHop"}, fieldRef{g.network, "spec.mode"})
+			continue
+		}
 		subnet, _ := g.Subnet(family)
 		if hop := route.NextHop; hop.IsValid() && subnet.IsValid() &&
 			(!subnet.Contains(hop) || iputil.CheckHostAddr(subnet, hop) != nil || hop == g.Spec.Address(family)) {
@@ -196,6 +203,7 @@ func (g gatewayValidator) checkRoutedTiers() {
 				"add an address to the gateway, or remove the tier from spec.routedTiers", at, cidrs)
 		}
 		for _, p := range prefixes {
+			g.checkNotBlocked(tier, p)
 			if !g.isRoutable(p) {
 				g.v.rejectFirstInput(fmt.Sprintf("%s routes %s of %s, which is outside the routablePrefixes of %s",
 					g.Gateway.ID(), p, tier.ID(), g.network.ID()), "add the prefix to the network, or list only routable tiers in spec.routedTiers",
@@ -212,6 +220,19 @@ func (g gatewayValidator) checkRoutedTiers() {
 			}
 		}
 	}
+}
+
+// checkNotBlocked rejects a routed prefix in the network's blockedPrefixes. Those addresses belong to
+// other hosts, and the tier would attract their traffic.
+func (g gatewayValidator) checkNotBlocked(tier *Resource, routed netip.Prefix) {
+	i := slices.IndexFunc(g.Network.BlockedPrefixes, routed.Overlaps)
+	if i < 0 {
+		return
+	}
+	g.v.rejectFirstInput(fmt.Sprintf("%s routes %s of %s, which overlaps %s in the blockedPrefixes of %s",
+		g.Gateway.ID(), routed, tier.ID(), g.Network.BlockedPrefixes[i], g.network.ID()),
+		"give the tier another prefix, do not route it, or block a narrower prefix",
+		fieldRef{g.Gateway, "spec.routedTiers"}, fieldRef{tier, "spec.cidrs"}, fieldRef{g.network, fieldpath.Index("spec.blockedPrefixes", i)})
 }
 
 // mayRouteMore reports whether the gateway is new, or changes a field that selects its routed prefixes.

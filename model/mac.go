@@ -46,6 +46,9 @@ func (t Transition) listNewMAC(previous, mac MAC, consequence string) []Disrupti
 }
 
 func (t Transition) listNewExternalMAC() []Disruption {
+	if t.isRouted(externalPortOf(t.New).network) { // the agent follows the MAC
+		return nil
+	}
 	return t.listNewMAC(ExternalMACOf(t.Old), ExternalMACOf(t.New),
 		"hosts on the external network may use the old MAC until their neighbor entries expire")
 }
@@ -129,6 +132,9 @@ func (m MAC) IsLegacyGatewayMAC() bool { return strings.HasPrefix(string(m), "12
 func checkExternalMAC(c *checker, mac MAC) {
 	if mac != "" && !strings.HasPrefix(string(mac), "0e:5a:") && !strings.HasPrefix(string(mac), "0e:5b:") {
 		c.reject("spec.mac", describeForeignMAC(mac), foreignMACFix)
+	}
+	if mac == RoutedNextHopMAC {
+		c.reject("spec.mac", string(mac)+" is reserved for the chassis of routed networks", "omit the field, or choose another MAC")
 	}
 }
 

@@ -60,7 +60,7 @@ func (s *TierSpec) checkFields(c *checker) {
 		c.reject("spec.cidrs", "is required", "add at least one prefix, such as 10.0.1.0/24")
 	}
 	if c.checkSizePerFamily("spec.cidrs", "prefixes", iputil.NetworkAddrs(s.CIDRs), maxTierPrefixesV4, maxTierPrefixesV6) {
-		c.checkCIDRs(s.CIDRs, minTierBitsV4, minTierBitsV6)
+		c.checkCIDRs(s.CIDRs, subnetLengths(minTierBitsV4, minTierBitsV6))
 	}
 	c.checkGateways("tier", s.CIDRs, s.Gateways)
 	c.checkSize("spec.reserved", len(s.Reserved), MaxReserved, "entries")

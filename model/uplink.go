@@ -56,6 +56,9 @@ var (
 	RoutedNextHopV6 = netip.MustParseAddr("fe80::1")
 )
 
+// RoutedNextHopMAC is the MAC of those next hops.
+const RoutedNextHopMAC MAC = "0e:5a:a9:fe:02:01"
+
 // Subnet returns the subnet that contains the gateway's address of a family, and the subnet's
 // upstream router. Both are invalid if the gateway has no such address.
 func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Addr) {
@@ -151,6 +154,18 @@ func (u *Uplink) RoutedPrefixes() (prefixes []netip.Prefix) {
 		prefixes = append(prefixes, u.routedPrefixesOf(tier)...)
 	}
 	return prefixes
+}
+
+// upstreamRoutes returns the routes that the upstream router needs for the routed tiers. On a routed network
+// the agent adds those routes, and the gateway's address is nobody's next hop.
+func (u *Uplink) upstreamRoutes() (routes []GatewayRoute) {
+	if u.Network.IsRouted() {
+		return nil
+	}
+	for _, p := range u.RoutedPrefixes() {
+		routes = append(routes, GatewayRoute{Destination: p, NextHop: u.Spec.Address(familyOf(p.Addr()))})
+	}
+	return routes
 }
 
 func (u *Uplink) routedTiers() (tiers []*Resource) {

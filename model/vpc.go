@@ -58,7 +58,7 @@ func (s *VPCSpec) checkFields(c *checker) {
 	}
 	c.checkSize("spec.cidrs", len(s.CIDRs), MaxVPCPrefixes, "prefixes")
 	if !c.oversized {
-		c.checkCIDRs(s.CIDRs, 1, 1)
+		c.checkCIDRs(s.CIDRs, subnetLengths(1, 1))
 	}
 	if strings.HasPrefix(c.resource.Metadata.Name, "cr-") {
 		c.reject("metadata.name", `must not start with "cr-": port names start with the VPC's name, and OVN reserves this prefix`,

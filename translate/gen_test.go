@@ -22,7 +22,7 @@ func genDocuments(t *rapid.T) []string {
 	var docs []string
 	add := func(kind, name string, spec object) {
 		meta := object{"name": name}
-		if kind != string(model.KindVPC) {
+		if !model.Kind(kind).Global() {
 			meta["vpc"] = vpcPlaceholder
 		}
 		text, err := json.Marshal(object{"apiVersion": model.APIVersion, "kind": kind, "metadata": meta, "spec": spec})
@@ -54,7 +54,40 @@ func genDocuments(t *rapid.T) []string {
 			add("Attachment", fmt.Sprintf("%s-%d", tierName(i), k), genAttachment(t, i, k, prefixes))
 		}
 	}
+	if rapid.Bool().Draw(t, "connected") {
+		add("ExternalNetwork", vpcPlaceholder, genNetwork(t))
+		add("Gateway", "g", genGateway(t))
+	}
 	return docs
+}
+
+// genNetwork generates an external network that only the generated VPC uses.
+func genNetwork(t *rapid.T) object {
+	mode := rapid.SampledFrom([]model.NetworkMode{model.NetworkBridged, model.NetworkRouted}).Draw(t, "mode")
+	network := object{
+		"mode": mode, "physicalNetwork": vpcPlaceholder, "chassis": []string{vpcPlaceholder + "-a", vpcPlaceholder + "-b"},
+		"cidrs": []string{"203.0.113.0/24", "2001:db8:e::/64"}, "routablePrefixes": []string{"10.0.0.0/8", "fd00:10::/32"},
+	}
+	candidates := []string{"192.0.2.0/24", "192.0.2.1/32", "2001:db8:ffff::/48"}
+	blocked := rapid.SliceOfNDistinct(rapid.SampledFrom(candidates), 0, len(candidates), rapid.ID).Draw(t, "blocked")
+	if len(blocked) > 0 || mode == model.NetworkRouted {
+		network["blockedPrefixes"] = append([]string{}, blocked...)
+	}
+	return network
+}
+
+func genGateway(t *rapid.T) object {
+	gateway := object{
+		"network": vpcPlaceholder, "addresses": []string{"203.0.113.10", "2001:db8:e::10"}, "snat": rapid.Bool().Draw(t, "SNAT"),
+	}
+	if rapid.Bool().Draw(t, "routes a tier") {
+		gateway["routedTiers"] = []string{tierName(0)}
+	}
+	if rapid.Bool().Draw(t, "private") {
+		gateway["type"] = model.GatewayPrivate
+		gateway["routes"] = []object{{"destination": "172.16.0.0/16"}}
+	}
+	return gateway
 }
 
 func tierName(i int) string { return fmt.Sprintf("tier-%d", i) }

@@ -15,6 +15,7 @@ func externalNetworkColumns() []column {
 	type spec = model.ExternalNetworkSpec
 	type status = model.ExternalNetworkStatus
 	return []column{
+		{"MODE", false, typedCell(func(s *spec, _ *status) string { return string(s.Mode) })},
 		{"PHYSICAL-NETWORK", false, typedCell(func(s *spec, _ *status) string { return s.PhysicalNetwork })},
 		{"VLAN", false, typedCell(func(s *spec, _ *status) string { return formatVLAN(s.VLAN) })},
 		{"CIDRS", false, typedCell(func(s *spec, _ *status) string { return formatList(s.CIDRs) })},
@@ -28,6 +29,7 @@ func externalNetworkColumns() []column {
 		{"DNS-SERVERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.DNSServers) })},
 		{"CHASSIS", true, typedCell(func(s *spec, st *status) string { return formatDrained(s.Chassis, st.Drains) })},
 		{"ROUTABLE-PREFIXES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.RoutablePrefixes) })},
+		{"BLOCKED-PREFIXES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.BlockedPrefixes) })},
 		{"DISTRIBUTED-IPS", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.DistributedFloatingIPs) })},
 		{"VPCS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(strings.Join(s.VPCs, ","), "*") })},
 	}

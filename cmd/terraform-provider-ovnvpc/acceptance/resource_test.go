@@ -116,6 +116,33 @@ resource "ovnvpc_vpc" "shop" {
 	require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "web").Rules, 4)
 }
 
+func TestRoutedNetworkKeepsItsEmptyList(t *testing.T) {
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	network := func(attributes ...string) string {
+		common := []string{`name = "fabric"`, `physical_network = "p"`, `cidrs = ["203.0.113.0/29"]`, `chassis = ["a", "b"]`}
+		return block(`resource "ovnvpc_external_network" "fabric"`, append(common, attributes...)...)
+	}
+	routed := network(`mode = "routed"`, `blocked_prefixes = []`)
+	w.apply(routed)
+	require.Contains(t, i.cli("", "export"), "blockedPrefixes: []")
+
+	imported := i.newWorkspace()
+	const importBlock = "import {\n  to = ovnvpc_external_network.fabric\n  id = \"fabric\"\n}\n"
+	imported.configure(importBlock)
+	imported.expect(0, "plan", "-generate-config-out=generated.tf")
+	require.Contains(t, imported.apply(importBlock), "1 imported, 0 added, 0 changed")
+
+	if testflag.Long() {
+		require.Contains(t, w.fail(network(`mode = "routed"`), "plan"), "is required on a routed network")
+		t.Log("the computed upstream routers follow the mode")
+		w.apply(network())
+		require.Contains(t, i.cli("", "export"), "203.0.113.1")
+		require.Contains(t, w.apply(routed), "0 added, 1 changed, 0 destroyed")
+	}
+}
+
 func TestAllocatedValuesStayKnown(t *testing.T) {
 	t.Parallel()
 	w := newInstallation(t).newWorkspace()

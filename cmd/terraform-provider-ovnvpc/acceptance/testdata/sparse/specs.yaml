@@ -21,6 +21,14 @@ spec:
 ---
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
+metadata: {name: fabric}
+spec:
+  physicalNetwork: physnet5
+  cidrs: [100.65.0.0/24]
+  chassis: [hv1, hv2]
+---
+apiVersion: ovn-vpc/v1
+kind: ExternalNetwork
 metadata: {name: office}
 spec:
   physicalNetwork: physnet2

@@ -4,3 +4,13 @@ resource "ovnvpc_external_network" "internet" {
   cidrs            = ["203.0.113.0/24"]
   chassis          = ["hv1", "hv2"]
 }
+
+# A block of addresses that is routed to the chassis. Guests cannot reach the management network.
+resource "ovnvpc_external_network" "fabric" {
+  name             = "fabric"
+  mode             = "routed"
+  physical_network = "physnet2"
+  cidrs            = ["198.51.100.0/29"]
+  blocked_prefixes = ["192.0.2.0/24"]
+  chassis          = ["hv1", "hv2"]
+}

@@ -108,6 +108,8 @@ func routingSamples() map[string][]any {
 		"ExternalNetworkSpec.vpcs":     anyStrings("v*", "v1"),
 		"pools":                        anyStrings("203.0.113.10-203.0.113.12", "203.0.113.2-203.0.113.254"),
 		"routablePrefixes":             anyStrings("10.0.0.0/8", "fd00::/8"),
+		"blockedPrefixes":              anyStrings("192.0.2.0/24", "2001:db8:ffff::/48"),
+		"ExternalNetworkSpec.mode":     anyStrings("bridged", "bridged", "routed"),
 		"network":                      anyStrings(sampleNames("ExternalNetwork")...),
 		"gateway":                      anyStrings(sampleNames("Gateway")...),
 		"GatewaySpec.type":             anyStrings("public", "private"),

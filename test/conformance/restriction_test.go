@@ -70,7 +70,7 @@ func listEmptyValues(path string, parent schema.Field) (values []emptyValue) {
 	for _, field := range parent.Fields {
 		fieldPath := path + "." + field.Name
 		for _, text := range []string{`null`, `""`, `[]`, `{}`} {
-			hasOwnMeaning := fieldPath == "spec.rules" && text == "[]" // see model/testdata/empty-values.txtar
+			hasOwnMeaning := field.AllowsEmptyList && text == "[]" // see empty-values.txtar and routed-bad.txtar in model/testdata
 			if field.Absent != "" && !hasOwnMeaning {
 				values = append(values, emptyValue{path: fieldPath, json: text, isList: strings.HasPrefix(field.Type, "list of ")})
 			}

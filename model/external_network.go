@@ -78,6 +78,23 @@ func (s *ExternalNetworkSpec) Admits(vpc string) bool {
 // IsRouted reports whether each chassis is the network's upstream router.
 func (s *ExternalNetworkSpec) IsRouted() bool { return s.Mode == NetworkRouted }
 
+// PrepareForMode returns the resource to which a patch applies if it sets spec.mode. A stored network has
+// values that the other mode rejects, such as its default upstream routers. Other kinds stay as they are.
+func (r *Resource) PrepareForMode(mode NetworkMode) *Resource {
+	stored, isNetwork := r.Spec.(*ExternalNetworkSpec)
+	if !isNetwork {
+		return r
+	}
+	spec := *stored
+	switch mode {
+	case NetworkRouted:
+		spec.Gateways = nil
+	case NetworkBridged:
+		spec.BlockedPrefixes = nilIfEmpty(spec.BlockedPrefixes)
+	}
+	return r.WithSpec(&spec)
+}
+
 func (s *ExternalNetworkSpec) setDefaults() {
 	s.Mode = NetworkBridged
 	s.MTU = DefaultExternalMTU
@@ -205,7 +222,7 @@ func (s *ExternalNetworkSpec) checkFieldsOfMode(c *checker) {
 	}
 	if len(s.Gateways) > 0 {
 		c.reject("spec.gateways", "is not allowed on a routed network, where each chassis is the upstream router",
-			"remove the field; in a patch, use --unset gateways, or set it to null")
+			"remove the field")
 	}
 	if s.BlockedPrefixes == nil {
 		c.reject("spec.blockedPrefixes", "is required on a routed network",

@@ -62,6 +62,10 @@ func decodeObject(data []byte) (map[string]any, error) {
 
 // applyTo returns the patched resource, checked like the body of a PUT.
 func (p mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
+	spec, _ := p["spec"].(map[string]any)
+	if mode, ok := spec["mode"].(string); ok {
+		r = r.PrepareForMode(model.NetworkMode(mode))
+	}
 	original, err := model.MarshalDocument(r)
 	if err != nil {
 		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)

@@ -50,6 +50,11 @@ type Assignments []Assignment
 // model.Placeholder. An object is merged into the existing one, and any other value replaces it.
 // The result must not be used if there are errors.
 func (as Assignments) Load(base *model.Resource) (*model.Resource, diag.Diagnostics) {
+	for _, a := range as {
+		if a.field() == "spec.mode" {
+			base = base.PrepareForMode(model.NetworkMode(a.Text))
+		}
+	}
 	data, err := model.MarshalDocument(base)
 	if err != nil {
 		return nil, diag.Diagnostics{base.FieldError("", "cannot be encoded: "+err.Error(), "")}

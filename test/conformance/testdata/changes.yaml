@@ -33,7 +33,7 @@
   spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2], mode: routed, blockedPrefixes: []}
   error: only one routed network
 - put: ExternalNetwork fabric
-  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2], blockedPrefixes: [192.0.2.0/24]}
+  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2], mode: bridged, blockedPrefixes: [192.0.2.0/24]}
 - delete: ExternalNetwork fabric
 
 # A VPC with two tiers.

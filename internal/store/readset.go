@@ -103,8 +103,8 @@ func (v trackedView) readIndex(to model.ID, index model.Index) {
 	snap := v.set.snap
 	snap.requireScope(to.Scope())
 	switch {
-	case to == (model.ID{}) && index != model.IndexOf(model.KindExternalNetwork):
-		return // no writer replaces the tokens of the other global kinds
+	case to == (model.ID{}) && model.Kind(index).Lifecycle() != model.Shared:
+		return // only the lists of Shared kinds have tokens; see model.Validator.Invalidated
 	case to != (model.ID{}) && to.Scope() == model.SharedScope: // any VPC may refer to a Shared resource
 		snap.RequireAll()
 	}

@@ -133,9 +133,6 @@ func checkExternalMAC(c *checker, mac MAC) {
 	if mac != "" && !strings.HasPrefix(string(mac), "0e:5a:") && !strings.HasPrefix(string(mac), "0e:5b:") {
 		c.reject("spec.mac", describeForeignMAC(mac), foreignMACFix)
 	}
-	if mac == RoutedNextHopMAC {
-		c.reject("spec.mac", string(mac)+" is reserved for the chassis of routed networks", "omit the field, or choose another MAC")
-	}
 }
 
 func describeForeignMAC(mac MAC) string {

@@ -56,9 +56,6 @@ var (
 	RoutedNextHopV6 = netip.MustParseAddr("fe80::1")
 )
 
-// RoutedNextHopMAC is the MAC of those next hops.
-const RoutedNextHopMAC MAC = "0e:5a:a9:fe:02:01"
-
 // Subnet returns the subnet that contains the gateway's address of a family, and the subnet's
 // upstream router. Both are invalid if the gateway has no such address.
 func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Addr) {

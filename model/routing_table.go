@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -23,6 +24,9 @@ import (
 //	10.1.0.0/16      RouteUnused            VPC shop            (keeps the default route out of the VPC)
 //	169.254.0.0/16   RouteLinkLocal         VPC shop
 //	0.0.0.0/0        RouteGateway           Gateway internet
+//
+// The blockedPrefixes of an external network are not entries, so they hide no other route. They apply
+// after the lookup, to the addresses that lead to the network's gateway: see RouteBlocked.
 //
 // Package translate derives OVN's static routes without this table, so that tests can check each against the other.
 //
@@ -47,6 +51,7 @@ const (
 	RouteBlackhole                            // dropped by a Route
 	RouteUnused                               // dropped, because the address is in the VPC but has no other route
 	RouteLinkLocal                            // dropped, so that guests cannot reach link-local services through a gateway
+	RouteBlocked                              // dropped at a gateway, because Prefix is in the blockedPrefixes of its network
 )
 
 // RouteEntry is one line of a RoutingTable.
@@ -59,6 +64,13 @@ type RouteEntry struct {
 	field string
 	// reserved is set if the router has no such route now. The entry only causes conflicts.
 	reserved bool
+	// blocked holds the blockedPrefixes of the owner's network, if the owner is a gateway.
+	blocked []netip.Prefix
+}
+
+// DescribeBlocked explains why a gateway exchanges no traffic with a prefix of its network's blockedPrefixes.
+func DescribeBlocked(gateway *Resource, prefix netip.Prefix) string {
+	return fmt.Sprintf("blocked by %s: %s is in its blockedPrefixes", NetworkID(gateway.Spec.(*GatewaySpec).Network), prefix)
 }
 
 // routeProvider is a Spec of a Versioned kind that adds entries to its VPC's routing table.
@@ -127,15 +139,30 @@ func listImplementing[I any](v View, vpc string) []*Resource {
 // Destination NAT comes first: see Frontends.
 func (t *RoutingTable) Lookup(destination netip.Addr) (RouteEntry, bool) {
 	for _, e := range t.entries {
-		if !e.reserved && e.Prefix.Contains(destination) {
-			return e, true
+		if e.reserved || !e.Prefix.Contains(destination) {
+			continue
 		}
+		if i := iputil.FindPrefix(e.blocked, destination); i >= 0 {
+			return RouteEntry{Prefix: e.blocked[i], Type: RouteBlocked, Owner: e.Owner}, true
+		}
+		return e, true
 	}
 	return RouteEntry{}, false
 }
 
-// Destinations returns all addresses for which Lookup returns an entry of the owner.
+// Destinations returns all addresses for which Lookup returns an entry of the owner, other than RouteBlocked.
 func (t *RoutingTable) Destinations(owner ID) *netipx.IPSet {
+	routed := t.findRoutedTo(owner)
+	// All entries of a gateway have the same list.
+	i := slices.IndexFunc(t.entries, func(e RouteEntry) bool { return len(e.blocked) > 0 && e.Owner.ID() == owner })
+	if i < 0 {
+		return routed
+	}
+	return iputil.Subtract(routed, iputil.SetOf(t.entries[i].blocked))
+}
+
+// findRoutedTo returns all addresses for which Lookup returns an entry of the owner.
+func (t *RoutingTable) findRoutedTo(owner ID) *netipx.IPSet {
 	var won []*netipx.IPSet
 	for i, e := range t.entries {
 		if e.reserved || e.Owner.ID() != owner {
@@ -156,6 +183,7 @@ func (t *RoutingTable) Destinations(owner ID) *netipx.IPSet {
 // Senders lists everyone whose packets can have a certain source address.
 type Senders struct {
 	// Entries lead to the regular users of the address: a tier, a gateway, next hops or a peer.
+	// RouteBlocked stands for hosts that have the address, but whose packets the gateway drops.
 	Entries []RouteEntry
 	// Guests are the attachments that use the address regularly, because their allowedAddresses
 	// list it and it is in their tier or has no route.
@@ -274,7 +302,7 @@ func (e RouteEntry) hides(other RouteEntry) bool {
 	return false
 }
 
-// drops reports whether the router discards the packets for the prefix.
+// drops reports whether the router discards the packets for the prefix, so that no host behind it has such an address.
 func (e RouteEntry) drops() bool {
 	return e.Type == RouteBlackhole || e.Type == RouteUnused || e.Type == RouteLinkLocal
 }

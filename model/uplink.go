@@ -108,9 +108,10 @@ func (u *Uplink) Destinations() (prefixes []netip.Prefix) {
 }
 
 // RemoteAddresses returns the addresses that the VPC's router forwards to this gateway, by longest
-// prefix match. They are also the only sources that the gateway accepts (RFC 3704, 2.2).
+// prefix match. The gateway accepts no other sources (RFC 3704, 2.2). Unlike [RoutingTable.Destinations],
+// the result includes the addresses that the network blocks.
 func (u *Uplink) RemoteAddresses() *netipx.IPSet {
-	return RoutingTableOf(u.view, u.Gateway.Scope()).Destinations(u.Gateway.ID())
+	return RoutingTableOf(u.view, u.Gateway.Scope()).findRoutedTo(u.Gateway.ID())
 }
 
 // listNetworkEntries returns the routing table's entries for the network's subnets. A subnet in
@@ -125,6 +126,7 @@ func (u *Uplink) listNetworkEntries() []RouteEntry {
 			Owner:    u.Gateway,
 			field:    "spec.network",
 			reserved: !connected,
+			blocked:  u.Network.BlockedPrefixes,
 		})
 	}
 	return entries
@@ -138,7 +140,13 @@ func (u *Uplink) listStaticEntries() []RouteEntry {
 		if i < len(u.Spec.Routes) {
 			field = fieldpath.Index("spec.routes", i) + ".destination"
 		}
-		entries = append(entries, RouteEntry{Prefix: route.Destination, Type: RouteGateway, Owner: u.Gateway, field: field})
+		entries = append(entries, RouteEntry{
+			Prefix:  route.Destination,
+			Type:    RouteGateway,
+			Owner:   u.Gateway,
+			field:   field,
+			blocked: u.Network.BlockedPrefixes,
+		})
 	}
 	return entries
 }

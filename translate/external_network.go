@@ -42,6 +42,7 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 	}
 	b.addRow(sw)
 	b.addPortToSwitch(sw.UUID, key+"/localnet", port)
+	b.addBlockedPrefixes(spec.BlockedPrefixes)
 
 	port.ExternalIDs[KeyChassis] = joinWithCommas(slices.Sorted(slices.Values(spec.Chassis)))
 	if spec.DistributedFloatingIPs {

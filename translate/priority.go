@@ -63,8 +63,9 @@ const (
 
 // Priorities of ACL rows on external switches, highest first. See addGuard.
 const (
-	// A packet to one of the network's blockedPrefixes is dropped.
-	prioGuardBlocked = 1003
+	// See addBlockedPrefixes. These rows belong to the network, and all others to one gateway.
+	prioGuardNotBlocked = 1004
+	prioGuardBlocked    = 1003
 	// A packet is dropped if replies to its source would not leave through the same gateway.
 	prioGuardSpoofed = 1002
 	// Traffic to and from the VPC's public and routed addresses is allowed.

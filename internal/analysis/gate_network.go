@@ -97,10 +97,12 @@ func reduceNetwork(network model.ExternalNetworkSpec, uplink model.Uplink) model
 	reduced := network
 
 	// The VPC has routes only to the subnets of its gateway, and uses only the routable prefixes of its own tiers.
+	// A blocked prefix matters only as far as the gateway has a route to it.
 	reduced.CIDRs = slices.DeleteFunc(slices.Clone(network.CIDRs), func(subnet netip.Prefix) bool {
 		return !slices.ContainsFunc(uplink.Spec.Addresses, subnet.Contains)
 	})
 	reduced.RoutablePrefixes = uplink.RoutedPrefixes()
+	reduced.BlockedPrefixes = iputil.Intersect(iputil.SetOf(network.BlockedPrefixes), iputil.SetOf(uplink.Destinations())).Prefixes()
 
 	// These fields decide how and where packets travel, but not which ones.
 	reduced.PhysicalNetwork = ""

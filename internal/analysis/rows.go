@@ -11,8 +11,7 @@ import (
 )
 
 // readDatapaths reads a VPC's rows and the unmanaged rows in its switches, routers and port groups. Of an
-// external network it reads only the switch and the localnet port, so that no trace can show a row
-// of another VPC.
+// external network it reads only the network's own rows, so that no trace can show a row of another VPC.
 func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string) (*nbdb.State, error) {
 	var networks []model.ID
 	for _, network := range model.ListNetworks(g, vpc) {
@@ -45,12 +44,13 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 	return state, nil
 }
 
-// networkQueries selects the switch and the localnet port of an external network.
+// networkQueries selects the switch, the localnet port and the ACL rows of an external network.
 func (a *Analyzer) networkQueries(network model.ID) []nbdb.Query {
 	labels := map[string]string{translate.KeyOwner: a.Owner, translate.KeyResource: network.String()}
 	return []nbdb.Query{
 		{Table: nbdb.LogicalSwitchTable, Includes: labels},
 		{Table: nbdb.LogicalSwitchPortTable, Includes: labels},
+		{Table: nbdb.ACLTable, Includes: labels},
 	}
 }
 

@@ -27,6 +27,10 @@ func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagno
 	}
 	table := model.RoutingTableOf(v, vpc)
 	uplinks := model.Uplinks(v, vpc)
+	isBlocked := func(server netip.Addr) bool {
+		entry, _ := table.Lookup(server)
+		return entry.Type == model.RouteBlocked
+	}
 	var warnings diag.Diagnostics
 	for _, tier := range tiers {
 		spec := tier.Spec.(*model.TierSpec)
@@ -40,6 +44,9 @@ func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagno
 		}
 		const alternative = ", or set spec.dns.enabled of the VPC"
 		switch {
+		case len(routed) == 0 && slices.ContainsFunc(servers, isBlocked):
+			problem := "blockedPrefixes keeps the guests from the DNS servers that they get from the external network: " + formatAddresses(servers)
+			warnings = append(warnings, tier.FieldWarning("", problem, "set spec.dhcp.dnsServers to other servers"+alternative))
 		case len(routed) == 0:
 			problem := "the tier has no path to the DNS servers that its guests get from the external network: " + formatAddresses(servers)
 			fix := "give it SNAT or list it in routedTiers of a gateway that leads there" + alternative
@@ -64,7 +71,7 @@ func hasPath(table *model.RoutingTable, uplinks []*model.Uplink, tier *model.Tie
 		return true
 	}
 	entry, routed := table.Lookup(server)
-	if !routed {
+	if !routed || entry.Type == model.RouteBlocked {
 		return false
 	}
 	for _, u := range uplinks {

@@ -64,7 +64,7 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 	case len(p.gateways) == 0:
 		return nil, DescribeNoPath(remote)
 	case g == nil:
-		return nil, fmt.Sprintf("no gateway has a route to %s", remote)
+		return nil, cmp.Or(p.explainBlocked(remote), fmt.Sprintf("no gateway has a route to %s", remote))
 	case from.kind == kindGuest:
 		return []connection{c.restrictSources(g.listAccepted(), f)}, g.explainOutboundLoss(from, f)
 	}
@@ -75,6 +75,15 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 		c.to.dstAddrs, c.destinations = to.dstAddrs.restrict(g.routed, f)
 	}
 	return []connection{c}, loss
+}
+
+// explainBlocked returns "" unless an address leads to a gateway whose network blocks it.
+func (p *Policy) explainBlocked(addr netip.Addr) string {
+	entry, _ := p.table.Lookup(addr)
+	if entry.Type != model.RouteBlocked {
+		return ""
+	}
+	return model.DescribeBlocked(entry.Owner, entry.Prefix)
 }
 
 // explainOutboundLoss returns "" if all addresses of a family can send through the gateway.
@@ -120,7 +129,9 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	case t.to == nil:
 		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
 	case from.isOutsideAddress() && !p.serves(p.findGateway(from.address), t.address):
-		return nil, fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address)
+		return nil, cmp.Or(p.explainBlocked(from.address), fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address))
+	case from == p.outside && p.serves(p.public, t.address) && !p.public.remote.Overlaps(from.srcAddrs.ofFamily(f)):
+		return nil, fmt.Sprintf("the blockedPrefixes of %s cover all clients of %s", model.NetworkID(p.public.Spec.Network), t.address)
 	case from.kind == kindOutside: // the remaining cases apply only to guests
 	case t.isFloating():
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}

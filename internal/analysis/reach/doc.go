@@ -19,7 +19,8 @@
 // A virtual IP is an address of each of its attachments.
 //
 // Infrastructure traffic is not modeled: neighbor discovery, DHCP, the packets that the DHCP guard
-// drops, health checks, pings to the local gateway, and packets that the router generates.
+// drops, health checks, pings to the local gateway, packets that the router generates, and the ICMP
+// errors that a gateway accepts from its network's blockedPrefixes.
 //
 // # Routing
 //

@@ -17,7 +17,7 @@ import (
 // gateway holds the addresses that can pass a Gateway.
 type gateway struct {
 	*model.Uplink
-	remote   *netipx.IPSet // external addresses that are behind the gateway
+	remote   *netipx.IPSet // external addresses that are behind the gateway, and not blocked
 	routed   *netipx.IPSet // private addresses that are reached without NAT
 	outbound *netipx.IPSet // private addresses that can send through the gateway
 	public   *netipx.IPSet // the VPC's addresses on the external network, which a guest could forge
@@ -178,7 +178,11 @@ func (p *Policy) findGateway(addr netip.Addr) *gateway {
 
 // isOnPublicNetwork reports whether an address is in the network of the public gateway, and no Route diverts it.
 func (p *Policy) isOnPublicNetwork(addr netip.Addr) bool {
-	return p.public != nil && p.public.remote.Contains(addr) && iputil.SetOf(p.public.Network.CIDRs).Contains(addr)
+	if p.public == nil || !iputil.ContainsAddr(p.public.Network.CIDRs, addr) {
+		return false
+	}
+	entry, routed := p.table.Lookup(addr)
+	return routed && entry.Owner.ID() == p.public.Gateway.ID()
 }
 
 // serves reports whether clients behind a gateway, which may be nil, can use a frontend.

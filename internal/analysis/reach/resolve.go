@@ -141,7 +141,7 @@ func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role
 		return resolution{loss: fmt.Sprintf("blackhole route %s drops all traffic to %s", entry.Owner.Metadata.Name, addr)}
 	case model.RouteLinkLocal:
 		return resolution{loss: LinkLocalLoss}
-	case model.RouteExternalNetwork, model.RouteGateway, model.RouteUnused:
+	case model.RouteExternalNetwork, model.RouteGateway, model.RouteBlocked, model.RouteUnused:
 		// findConnections decides whether a gateway carries the traffic.
 	}
 	return resolution{endpoints: []*endpoint{e}}

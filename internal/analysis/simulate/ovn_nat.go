@@ -44,7 +44,7 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 		return Comparison{}, err
 	}
 	if o.isUnresolvedHairpin(got, p.Dst) {
-		return Comparison{Skipped: "a floating IP outside the gateway's subnet: OVN has not learned the upstream router's MAC"}, nil
+		return Comparison{Skipped: "a floating IP that is not on the gateway's link: OVN has not learned the next hop's MAC"}, nil
 	}
 	if !o.isUnresolved(got, want) {
 		return Comparison{Verdict: got, Agrees: want.Agrees(got)}, nil
@@ -132,8 +132,9 @@ func (o *OVN) isUnresolved(got, want Verdict) bool {
 	return out != nil && out.peer.row.Name == want.Packet.Inport
 }
 
-// isUnresolvedHairpin reports whether ovn-trace stopped on the default route to one of the router's own
-// floating IPs. OVN resolves that route's next hop before it loops the packet back.
+// isUnresolvedHairpin reports whether ovn-trace stopped on a static route to one of the router's own
+// floating IPs. OVN resolves that route's next hop before it loops the packet back. On a routed network, the
+// route to each floating IP has a next hop.
 func (o *OVN) isUnresolvedHairpin(got Verdict, dst netip.Addr) bool {
 	out := o.findUnresolvedPort(got)
 	if out == nil {

@@ -49,8 +49,7 @@ func (p placement) locateRouter(previous []api.TraceHop) string {
 // translations. For a distributed floating IP, the guest's hypervisor takes the gateway's place.
 func (f *hopFormatter) locateGateway(g *gateway, translations []*simulate.TranslationStep) string {
 	for _, s := range translations {
-		nat, ok := s.Row.(*nbdb.NAT)
-		if !ok || nat.LogicalPort == nil {
+		if !isDistributed(s) {
 			continue
 		}
 		if s.Source {
@@ -59,4 +58,10 @@ func (f *hopFormatter) locateGateway(g *gateway, translations []*simulate.Transl
 		return f.chassis.attachments[f.receiver.guest.attachment]
 	}
 	return f.chassis.gateways[g.name]
+}
+
+// isDistributed reports whether a translation is that of a distributed floating IP.
+func isDistributed(s *simulate.TranslationStep) bool {
+	nat, ok := s.Row.(*nbdb.NAT)
+	return ok && nat.LogicalPort != nil
 }

@@ -212,6 +212,10 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 	for a := range t.frontends {
 		excluded = append(excluded, iputil.HostPrefix(a))
 	}
+	var clients *netipx.IPSet
+	if dst.gateway != nil {
+		clients = dst.gateway.listClients(dst.addr)
+	}
 	prefixes := t.rulePrefixes(netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0"))
 	var hosts []host
 	for _, p := range prefixes {
@@ -226,7 +230,7 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 			b.RemovePrefix(other)
 		}
 		if dst.gateway != nil {
-			b.Intersect(dst.gateway.remote)
+			b.Intersect(clients)
 		}
 		set, err := b.IPSet()
 		if err != nil || len(set.Ranges()) == 0 {

@@ -13,7 +13,7 @@ import (
 type gateway struct {
 	*model.Uplink
 	name   string
-	remote *netipx.IPSet
+	remote *netipx.IPSet // without the blocked addresses
 }
 
 // addFrontends indexes the gateways, and the addresses of the VPC that no guest has.
@@ -76,6 +76,15 @@ func (t *tracer) findGatewayTo(a netip.Addr) *gateway {
 		}
 	}
 	return nil
+}
+
+// listClients returns the addresses that stand for "outside" as the source of packets to a public address.
+// They are blocked addresses only if the network blocks the whole family, so that the trace shows that drop.
+func (g *gateway) listClients(dst netip.Addr) *netipx.IPSet {
+	if g.remote.OverlapsPrefix(netip.PrefixFrom(dst, 0).Masked()) {
+		return g.remote
+	}
+	return g.RemoteAddresses()
 }
 
 // findEntry returns the gateway at which a packet arrives, or nil if it does not come from an

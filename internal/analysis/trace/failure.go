@@ -9,7 +9,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -102,8 +101,8 @@ func (t *tracer) describeGatewayFailure(g *gateway) []string {
 // findDistributedIP returns the stored floating IP that translates a packet on its guest's hypervisor, or nil.
 func (t *tracer) findDistributedIP(w *walk) *model.Resource {
 	for _, step := range simulate.StepsOf[*simulate.TranslationStep](w.verdict) {
-		if nat, ok := step.Row.(*nbdb.NAT); ok && nat.LogicalPort != nil {
-			id, _ := translate.ResourceOf(nat) // the simulator ignores unmanaged rows
+		if isDistributed(step) {
+			id, _ := translate.ResourceOf(step.Row) // the simulator ignores unmanaged rows
 			return t.stored.Get(id)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -126,6 +127,9 @@ func (f *hopFormatter) addACLStep(s *simulate.ACLStep) {
 	switch g := f.findGatewayAt(s.Place); {
 	case g != nil:
 		hop := formatACLRow(gatewayPrefix+g.name, s.MatchedRow)
+		if translate.IsBlockedPrefixDrop(s.Key) {
+			hop.Text = cmp.Or(f.describeBlocked(g, s), hop.Text)
+		}
 		// The filter runs wherever the packet's NAT does.
 		hop.Chassis = f.locateGateway(g, simulate.StepsOf[*simulate.TranslationStep](f.verdict))
 		f.hops = append(f.hops, hop)
@@ -134,6 +138,19 @@ func (f *hopFormatter) addACLStep(s *simulate.ACLStep) {
 	case s == f.ingress:
 		f.hops = append(f.hops, f.formatFilterHops(f.receiver, toPort, s)...)
 	}
+}
+
+// describeBlocked names the prefix for which a step drops the packet. It returns "" if only the row has that prefix.
+func (f *hopFormatter) describeBlocked(g *gateway, s *simulate.ACLStep) string {
+	remote := f.src.addr
+	if s.Direction == fromPort {
+		remote = f.verdict.Packet.Dst
+	}
+	i := iputil.FindPrefix(g.Network.BlockedPrefixes, remote)
+	if i < 0 {
+		return ""
+	}
+	return model.DescribeBlocked(g.Gateway, g.Network.BlockedPrefixes[i])
 }
 
 // findGatewayAt returns the gateway that has a place as its port on the external network, or nil.
@@ -346,17 +363,30 @@ func (f *hopFormatter) formatNextLocation() string {
 	// A guest's packet for a public load balancer is translated on its switch, and never reaches the gateway.
 	goesToGateway := f.dst.gateway != nil && f.src.tier != "" && f.verdict.Balancer == nil
 	if goesToGateway {
-		return fmt.Sprintf("%s%s, next hop %s", gatewayPrefix, f.dst.gateway.name, findUpstream(f.dst, f.verdict))
+		return gatewayPrefix + f.dst.gateway.name + ", " + f.describeUpstream()
 	}
 	return tierLabel(f.receiver.tier)
 }
 
-// findUpstream returns a packet's next hop on the external network.
-func findUpstream(dst host, v simulate.Verdict) netip.Addr {
-	if v.NextHop.IsLinkLocalUnicast() { // the link to a private gateway's router
-		return dst.addr
+// describeUpstream says who takes a packet from the gateway to its destination.
+func (f *hopFormatter) describeUpstream() string {
+	v := f.verdict
+	if g := f.dst.gateway; g.Network.IsRouted() {
+		// A call to a floating IP is also translated where it arrives, which may be another chassis.
+		translations := simulate.StepsOf[*simulate.TranslationStep](v)
+		outbound := slices.DeleteFunc(translations, func(s *simulate.TranslationStep) bool { return !s.Source })
+		if chassis := f.locateGateway(g, outbound); chassis != "" {
+			return "routed by chassis " + chassis
+		}
+		if slices.ContainsFunc(outbound, isDistributed) {
+			return "routed by the guest's chassis"
+		}
+		return "routed by the gateway's chassis"
 	}
-	return cmp.Or(v.NextHop, dst.addr)
+	if v.NextHop.IsLinkLocalUnicast() { // the link to a private gateway's router
+		return "next hop " + f.dst.addr.String()
+	}
+	return "next hop " + cmp.Or(v.NextHop, f.dst.addr).String()
 }
 
 // tierLabel returns TraceHop.Location for a tier, or for outside if tier is empty.

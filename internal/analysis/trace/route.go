@@ -80,7 +80,7 @@ func (t *tracer) resolveEntry(entry model.RouteEntry, a netip.Addr) ([]host, err
 		return []host{t.findOwner(a)}, nil
 	case model.RouteResolver:
 		return []host{{kind: hostResolverLink, addr: a}}, nil
-	case model.RouteExternalNetwork, model.RouteGateway:
+	case model.RouteExternalNetwork, model.RouteGateway, model.RouteBlocked:
 		return []host{{kind: hostExternal, addr: a, gateway: t.findGateway(entry.Owner.Metadata.Name)}}, nil
 	case model.RoutePeer:
 		return []host{newPeerHost(model.PeerOf(entry.Owner), a)}, nil

@@ -74,16 +74,17 @@ type generator struct {
 	vpc        string
 	ipv4, ipv6 bool
 
-	prefixes      []netip.Prefix
-	tiers         []*tierPlan
-	guests        []*guestPlan
-	vocabulary    Vocabulary
-	virtualIP     *virtualPlan // nil if there is none
-	offer         []netip.Prefix
-	hasPublic     bool
-	hasPrivate    bool
-	routedTiers   []string // of the public gateway
-	privateRoutes []netip.Prefix
+	prefixes       []netip.Prefix
+	tiers          []*tierPlan
+	guests         []*guestPlan
+	vocabulary     Vocabulary
+	virtualIP      *virtualPlan // nil if there is none
+	offer          []netip.Prefix
+	hasPublic      bool
+	hasPrivate     bool
+	routedTiers    []string // of the public gateway
+	privateRoutes  []netip.Prefix
+	routedPrefixes map[string][]netip.Prefix // the subnets of the routed tiers, by network
 }
 
 type tierPlan struct {
@@ -111,8 +112,8 @@ type virtualPlan struct {
 
 func generate(seed uint64, edits []string) *Scenario {
 	s := &Scenario{Seed: seed, Edits: edits, VPCs: []string{fmt.Sprint("a", seed), fmt.Sprint("b", seed)}, choices: map[string][]string{}}
-	s.addNetwork("public", publicSubnet)
-	s.addNetwork("private", privateSubnet)
+	public := s.addNetwork("public", publicSubnet)
+	private := s.addNetwork("private", privateSubnet)
 	families := Pick(s.newRand("families"), "IPv4", "IPv4", "IPv6", "both", "both")
 	var generators []*generator
 	for i, vpc := range s.VPCs {
@@ -138,21 +139,52 @@ func generate(seed uint64, edits []string) *Scenario {
 			}
 		}
 	}
+	addBlockedPrefixes(public, "public", publicSubnet, generators)
+	addBlockedPrefixes(private, "private", privateSubnet, generators)
 	return s
 }
 
-// addNetwork adds an external network. It is the same in all scenarios, so that they can share a database.
-func (s *Scenario) addNetwork(name, subnet string) {
+// addNetwork adds an external network, and returns its spec. Scenarios can share a database, one after the other.
+func (s *Scenario) addNetwork(name, subnet string) Document {
 	v4 := netip.MustParsePrefix(subnet)
 	routable := netip.MustParsePrefix("10.0.0.0/8")
-	s.Manifest = append(s.Manifest, NewDocument("ExternalNetwork", noVPC, name, Document{
+	spec := Document{
+		"mode":                   Pick(s.newRand("mode/"+name), "bridged", "routed"),
 		"physicalNetwork":        name,
 		"chassis":                []string{"hv1", "hv2"},
 		"cidrs":                  []netip.Prefix{v4, toIPv6(v4)},
 		"routablePrefixes":       []netip.Prefix{routable, toIPv6(routable)},
 		"distributedFloatingIPs": true,
 		"dnsServers":             []netip.Addr{hostIn(v4, 253)},
-	}))
+	}
+	s.Manifest = append(s.Manifest, NewDocument("ExternalNetwork", noVPC, name, spec))
+	return spec
+}
+
+// addBlockedPrefixes blocks some destinations of routes, and some parts of the network's own subnet:
+// the upstream router, and public addresses of both VPCs. No prefix may overlap a tier that is routed to the network.
+func addBlockedPrefixes(spec Document, network, subnet string, generators []*generator) {
+	first := generators[0]
+	candidates := append(listDestinations(first.index), subnet, "128.0.0.0/1")
+	for _, part := range []string{".1/32", ".10/32", ".20/31", ".96/27"} {
+		candidates = append(candidates, strings.Replace(subnet, ".0/24", part, 1))
+	}
+	var routed []netip.Prefix
+	for _, g := range generators {
+		routed = append(routed, g.routedPrefixes[network]...)
+	}
+	r := first.choose("blocked prefixes", network)
+	density := Pick(r, 0, 10, 20, 30)
+	var blocked []netip.Prefix
+	if spec["mode"] == "routed" { // it must have the field
+		blocked = first.expand("192.0.2.0/24")
+	}
+	for _, p := range append(first.expand(candidates...), netip.MustParsePrefix("fe80::/10")) {
+		if Chance(r, density) && !slices.ContainsFunc(routed, p.Overlaps) {
+			blocked = append(blocked, p)
+		}
+	}
+	setList(spec, "blockedPrefixes", blocked)
 }
 
 // choose returns the random generator for a choice about the VPC, and records the choice for Edit.
@@ -479,18 +511,26 @@ func (g *generator) listExternalAddresses(subnet string, number int) (addresses 
 }
 
 func (g *generator) addGateways() {
+	g.routedPrefixes = map[string][]netip.Prefix{}
 	if g.hasPublic {
 		r := g.choose("gateway", "public settings")
 		spec := Document{"network": "public", "addresses": g.listExternalAddresses(publicSubnet, 10), "snat": g.ipv4 && Chance(r, 75)}
 		g.routedTiers = filter(g.vocabulary.Tiers, func(string) bool { return Chance(r, 40) })
 		setList(spec, "routedTiers", g.routedTiers)
+		g.routedPrefixes["public"] = g.listSubnets(g.routedTiers)
 		g.add("Gateway", "public", spec)
 	}
 	if g.hasPrivate {
 		r := g.choose("gateway", "private settings")
 		spec := Document{"network": "private", "type": "private", "addresses": g.listExternalAddresses(privateSubnet, 10)}
-		spec["snat"] = g.ipv4 && Chance(r, 40)
-		setList(spec, "routedTiers", filter(g.vocabulary.Tiers, func(string) bool { return Chance(r, 40) }))
+		snat := g.ipv4 && Chance(r, 40)
+		spec["snat"] = snat
+		routedTiers := filter(g.vocabulary.Tiers, func(string) bool { return Chance(r, 40) })
+		setList(spec, "routedTiers", routedTiers)
+		if len(routedTiers) == 0 && !snat { // the default
+			routedTiers = g.vocabulary.Tiers
+		}
+		g.routedPrefixes["private"] = g.listSubnets(routedTiers)
 		var routes []Document
 		for _, destination := range g.privateRoutes {
 			routes = append(routes, Document{"destination": destination})
@@ -498,6 +538,15 @@ func (g *generator) addGateways() {
 		setList(spec, "routes", routes)
 		g.add("Gateway", "private", spec)
 	}
+}
+
+func (g *generator) listSubnets(tiers []string) (subnets []netip.Prefix) {
+	for _, tier := range g.tiers {
+		if slices.Contains(tiers, tier.name) {
+			subnets = append(subnets, tier.subnets...)
+		}
+	}
+	return subnets
 }
 
 func (g *generator) addFloatingIPs() {

@@ -78,9 +78,11 @@ type Gateway struct {
 	Name      string
 	Network   string
 	Public    bool
+	IsBridged bool // the gateway shares a link with the hosts of its subnets
 	Addresses []netip.Addr
 
 	snat         bool
+	blocked      []netip.Prefix // of its network
 	subnets      []netip.Prefix
 	destinations []netip.Prefix // of its routes
 	routed       []netip.Prefix // of the tiers that are reached without NAT
@@ -233,6 +235,8 @@ func (v *VPC) addGateways(resources []*model.Resource) {
 		network := networks[spec.Network]
 		g := &Gateway{VPC: v, Name: name, Network: spec.Network, Public: spec.Type == model.GatewayPublic, Addresses: spec.Addresses}
 		g.snat = *spec.SNAT && findInFamily(g.Addresses, netip.IPv4Unspecified()).IsValid()
+		g.IsBridged = network.Mode == model.NetworkBridged
+		g.blocked = network.BlockedPrefixes
 		for _, subnet := range network.CIDRs {
 			if slices.ContainsFunc(g.Addresses, subnet.Contains) {
 				g.subnets = append(g.subnets, subnet)

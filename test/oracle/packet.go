@@ -50,6 +50,12 @@ func (p Packet) isPing() bool {
 	return isIPv4Ping || p.hasICMPv6Type(128, 128)
 }
 
+// isICMPError reports whether the packet is an error message of RFC 792 or RFC 4443, other than a redirect or a source quench.
+func (p Packet) isICMPError() bool {
+	isIPv4Error := matchesProtocol("icmp", p.Header) && !p.Header.Fragment && slices.Contains([]uint8{3, 11, 12}, p.Header.Type)
+	return isIPv4Error || p.hasICMPv6Type(1, 4)
+}
+
 // isDiscovery reports whether the packet is neighbor or router discovery (RFC 4861).
 func (p Packet) isDiscovery() bool {
 	return p.hasICMPv6Type(133, 136) && p.Header.Code == 0 && p.TTL == 255
@@ -104,6 +110,9 @@ type Path struct {
 
 	// BypassesNAT is set if a guest calls a floating IP from an address that is not translated, so that no reply gets back.
 	BypassesNAT bool
+	// isBlockedError is set for an ICMP error that a gateway accepts from a blocked address. It starts no connection,
+	// so reach and verify omit it, and the gateway drops it with Options.AssumeGuests.
+	isBlockedError bool
 	// ignoresDrop is set only with Options.AssumeGuests, if the path goes on although the router stops the packet.
 	ignoresDrop bool
 	// posesAsReply is set if the packet passes only because it looks like a reply of the router. The analysis omits such traffic.
@@ -261,7 +270,11 @@ func (g *Gateway) Receive(p Packet) []Path {
 	if v.FindGateway(p.Src) != g || !g.exposes(p.Dst) {
 		return path.end(api.OutcomeDropped)
 	}
-	if isBroadcast(g.subnets, p.Src) || p.Src.Is4() && slices.Contains(g.Addresses, p.Src) {
+	path.isBlockedError = g.Blocks(p.Src) && p.isICMPError() && !v.options.AssumeGuests
+	if g.Blocks(p.Src) && !path.isBlockedError {
+		return path.end(api.OutcomeDropped)
+	}
+	if g.isBroadcast(p.Src) || p.Src.Is4() && slices.Contains(g.Addresses, p.Src) {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}
@@ -468,7 +481,7 @@ func (g *Gateway) send(path Path) []Path {
 		}
 		path.ignoresDrop = true
 	}
-	if !g.exposes(path.Packet.Src) {
+	if !g.exposes(path.Packet.Src) || g.Blocks(path.Packet.Dst) {
 		return path.end(api.OutcomeDropped)
 	}
 	return path.end(api.OutcomeForwarded)

@@ -246,7 +246,8 @@ func (b Bound) Or(other Bound) Bound {
 func AnyArrives(paths ...[]Path) (b Bound) {
 	for _, path := range slices.Concat(paths...) {
 		if path.Arrives() {
-			b = b.Or(Bound{Certainly: !path.isOverstated() && !path.endsAtSender() && !path.posesAsReply, Possibly: true})
+			mayBeOmitted := path.endsAtSender() || path.posesAsReply || path.isBlockedError
+			b = b.Or(Bound{Certainly: !path.isOverstated() && !mayBeOmitted, Possibly: true})
 		}
 	}
 	return b

@@ -45,6 +45,9 @@ func (v *VPC) listPrefixes() []netip.Prefix {
 	for _, e := range v.table {
 		prefixes = append(prefixes, e.prefix)
 	}
+	for _, g := range v.Gateways {
+		prefixes = append(prefixes, g.blocked...)
+	}
 	for _, tier := range v.Tiers {
 		singles = append(singles, tier.Routers...)
 		for _, rule := range tier.ACL.Rules {

@@ -127,6 +127,16 @@ func listKinds(p probe, path oracle.Path) []string {
 			kinds = append(kinds, outcome+" "+detail)
 		}
 	}
+	for detail, applies := range map[string]bool{
+		"to a blocked address":   path.Exit != nil && path.Exit.Blocks(p.Dst),
+		"from a blocked address": path.Entry != nil && path.Entry.Blocks(p.Src),
+		"to a routed network":    path.Exit != nil && !path.Exit.IsBridged,
+		"from a routed network":  path.Entry != nil && !path.Entry.IsBridged,
+	} {
+		if applies {
+			kinds = append(kinds, outcome+" "+detail)
+		}
+	}
 	return kinds
 }
 

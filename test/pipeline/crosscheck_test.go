@@ -128,6 +128,9 @@ func (c *checker) checkExpectations(ctx context.Context, q api.TraceQuery, paths
 			if p.Outcome == api.OutcomeAnswered {
 				continue // expectations do not cover the router's own replies
 			}
+			if c.isErrorFromBlockedAddress(q.VPC, p) {
+				continue // nor do they cover these errors
+			}
 			if v.Expect == model.Allow && !c.isCoveredByAllow(q.VPC, p) {
 				continue
 			}
@@ -138,6 +141,14 @@ func (c *checker) checkExpectations(ctx context.Context, q api.TraceQuery, paths
 		}
 	}
 	return "", nil
+}
+
+// isErrorFromBlockedAddress reports whether a path passes, although its source is in the blockedPrefixes of its gateway.
+// The oracle checks that only ICMP errors do.
+func (c *checker) isErrorFromBlockedAddress(vpc string, p api.TracePath) bool {
+	src := netip.MustParseAddr(p.From.Address)
+	gateway := c.ports[vpc].vpc.FindGateway(src)
+	return p.Passes && strings.HasPrefix(p.Packet, "icmp") && gateway != nil && gateway.Blocks(src)
 }
 
 // isCoveredByAllow reports whether an allow expectation promises that a path passes. It promises nothing

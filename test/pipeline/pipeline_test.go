@@ -62,6 +62,8 @@ func TestPipelineAgreesWithOVN(t *testing.T) {
 	for _, kind := range []string{
 		"delivered", "forwarded", "answered", "dropped", "rejected", "no route", "no host",
 		"delivered from a gateway", "delivered to a next hop", "delivered to a peer", "delivered after NAT", "forwarded after NAT",
+		"dropped to a blocked address", "dropped from a blocked address",
+		"forwarded to a routed network", "delivered from a routed network",
 		"delivered to the resolver", "trace delivered", "trace forwarded", "trace dropped", "trace rejected", "verify allow", "verify deny",
 	} {
 		require.NotZerof(t, seen[kind], "insufficient coverage: ovn-trace confirmed no packet of the kind %q", kind)
@@ -186,7 +188,11 @@ func (env *testEnv) bindUpstreamMACs(ctx context.Context, set *model.Set) error 
 				return err
 			}
 			args := []string{"--db=" + env.sandbox.SB()}
-			for _, upstream := range u.Network.Gateways {
+			for _, family := range []model.IPFamily{model.IPv4, model.IPv6} {
+				_, upstream := u.Subnet(family)
+				if !upstream.IsValid() {
+					continue
+				}
 				// Without a timestamp, ovn-northd would expire the binding at once.
 				args = append(args, "--", "create", "MAC_Binding", "logical_port="+port, "datapath="+strings.TrimSpace(datapath),
 					fmt.Sprintf("ip=%q", upstream), `mac="02:00:00:00:00:01"`, fmt.Sprint("timestamp=", time.Now().UnixMilli()))

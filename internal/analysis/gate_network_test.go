@@ -42,6 +42,7 @@ func TestNetworkChangeDoesNotAnalyzeAnUnaffectedVPC(t *testing.T) {
 		"removed subnet":   editNetwork(", 198.51.100.0/24", ""),
 		"routablePrefixes": editNetwork("10.0.0.0/16", "10.0.0.0/8"),
 		"chassis":          editNetwork("[a, b]", "[a, b, c]"),
+		"blockedPrefixes":  editNetwork("spec: {", `spec: {blockedPrefixes: ["2001:db8::/32"], `),
 		"label":            editNetwork("name: public", "name: public, labels: {a: b}"),
 		"link":             editNetwork("physicalNetwork: p", "physicalNetwork: q, vlan: 5, mtu: 1400, gateways: [203.0.113.254]"),
 		"permissions":      editNetwork("spec: {", "spec: {pools: [203.0.113.10], vpcs: [shop], distributedFloatingIPs: true, "),

@@ -189,7 +189,7 @@ func (t *tracer) findOwner(a netip.Addr) host {
 // staysInTier reports whether a packet is switched without reaching the router.
 func (t *tracer) staysInTier(src, dst host) bool {
 	isBehindRouter := dst.kind == hostFrontend || dst.kind == hostResolverLink || dst.nextHop.IsValid()
-	if isBehindRouter || src.kind == hostPeer || src.tier != dst.tier {
+	if isBehindRouter || src.kind == hostPeer || src.tier == "" || src.tier != dst.tier {
 		return false
 	}
 	return !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {

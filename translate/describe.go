@@ -109,8 +109,12 @@ func guardPurpose(direction string, priority int) string {
 	return fmt.Sprintf("guard/%s/%d", direction, priority)
 }
 
-// purposeOf returns the last argument of resourceKey.
+// purposeOf returns the last argument of resourceKey, or the part of a key that follows externalNetworkKey.
 func purposeOf(key string) string {
+	if rest, ok := strings.CutPrefix(key, externalNetworkKey("")); ok {
+		_, purpose, _ := strings.Cut(rest, "/")
+		return purpose
+	}
 	if parts := strings.SplitN(key, "/", 4); len(parts) == 4 {
 		return parts[3]
 	}

@@ -59,8 +59,8 @@ func (b *builder) addBlockedPrefixes(blocked []netip.Prefix) {
 	}
 	network := b.resource.Metadata.Name
 	addRow := func(direction string, priority int, m match.Expr, action string) {
-		row := b.newACLRow(b.rowKey(guardPurpose(direction, priority)), direction, priority, m, action)
-		b.addSwitchACL(row, ExternalSwitchUUID(b.owner, network))
+		key := externalNetworkKey(network) + "/" + guardPurpose(direction, priority)
+		b.addSwitchACL(b.newACLRow(key, direction, priority, m, action), ExternalSwitchUUID(b.owner, network))
 	}
 	// The list may cover the VPCs' own public addresses, so the drops must apply only at the gateways' ports.
 	// It may also cover the upstream router, and OVN 23.03.0 does not exempt neighbor discovery by itself.

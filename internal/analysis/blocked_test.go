@@ -116,7 +116,7 @@ func TestChangeOfBlockedPrefixesPassesTheGatesOfEachVPC(t *testing.T) {
 func TestRemovedBlockedPrefixOpensTraffic(t *testing.T) {
 	f := newFixture(t)
 	f.apply(routedNetwork("192.0.2.0/24, 198.18.0.0/15") + vpcOnRoutedNetwork("shop", 1) + vpcOnRoutedNetwork("blog", 2))
-	p, err := f.Plan(f.ctx, loadSpec(t, routedNetwork("192.0.2.0/24")), false)
+	p, err := f.Plan(f.ctx, loadSpec(t, routedNetwork("192.0.2.0/24, 198.18.0.0/16")), false)
 	require.NoError(t, err)
 	opened := map[string]string{}
 	for _, part := range p.VPCs {
@@ -127,8 +127,8 @@ func TestRemovedBlockedPrefixOpensTraffic(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"shop", "blog"} {
-		require.Contains(t, opened[name], "+ web -> outside all to 198.18.0.0/15 via gateway out")
-		require.Regexp(t, `\+ outside -> web .*from 198.18.0.0/15.*`, opened[name])
+		require.Contains(t, opened[name], "+ web -> outside all to 198.19.0.0/16 via gateway out")
+		require.Contains(t, opened[name], "+ outside -> web all from 198.19.0.0/16 via FloatingIP a")
 	}
 }
 

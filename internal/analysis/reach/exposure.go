@@ -149,7 +149,8 @@ func (a admission) buildEndpoints() (from, to *endpoint) {
 	sources := newExactSpace(iputil.Intersect(a.gateway.remote, all.ofFamily(a.family)))
 	if a.gateway.Spec.Type == model.GatewayPublic { // descriptions need not exclude the VPC's own addresses
 		sources.prefixes = all.prefixes
-		sources.unusable = iputil.Subtract(all.addrs, sources.addrs)
+		// A prefix in a description must not grow over blocked addresses, or a plan would seem to open them.
+		sources.unusable = iputil.Subtract(all.addrs, iputil.Union(sources.addrs, iputil.SetOf(a.gateway.Network.BlockedPrefixes)))
 	}
 	return &endpoint{srcAddrs: sources}, &endpoint{acl: a.acl, dstAddrs: all}
 }

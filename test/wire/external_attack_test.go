@@ -106,6 +106,12 @@ func (w *externalLab) tryAttacks(t *testing.T, attacks []attack) map[string]bool
 // order ensures that no attack fails only because a neighbor is not resolved yet.
 func (w *externalLab) checkAttacks(t *testing.T, attacks []attack, ineffective map[string]bool) {
 	t.Helper()
+	w.checkDefense(t, attacks, ineffective, func() { w.repairDrift(t) })
+}
+
+// checkDefense is like checkAttacks, but calls defend instead of the repair.
+func (w *externalLab) checkDefense(t *testing.T, attacks []attack, ineffective map[string]bool, defend func()) {
+	t.Helper()
 	pending := slices.DeleteFunc(slices.Clone(attacks), func(a attack) bool { return ineffective[a.name] })
 	for deadline := time.Now().Add(waitTimeout); len(pending) > 0 && time.Now().Before(deadline); {
 		succeeded := w.tryAttacks(t, pending)
@@ -114,7 +120,7 @@ func (w *externalLab) checkAttacks(t *testing.T, attacks []attack, ineffective m
 	for _, a := range pending {
 		t.Errorf("%s: the attack fails even without the defense", a.name)
 	}
-	w.repairDrift(t)
+	defend()
 	for name, succeeded := range w.tryAttacks(t, attacks) {
 		assert.False(t, succeeded, "%s: the attack is not blocked", name)
 	}

@@ -53,6 +53,7 @@ func TestExternal(t *testing.T) {
 		{"NoSpoofingFromOutside", w.testNoSpoofingFromOutside},
 		{"NoLeaks", w.testNoLeaks},
 		{"NoLinkLocalServices", w.testNoLinkLocalServices},
+		{"BlockedPrefixes", w.testBlockedPrefixes},
 		{"VPNGuest", w.testVPNGuest},
 		{"HealthChecks", runAtFullLevel(w.testHealthChecks)},
 		{"VIPObeysACLs", w.testVIPObeysACLs},

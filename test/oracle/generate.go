@@ -148,8 +148,12 @@ func generate(seed uint64, edits []string) *Scenario {
 func (s *Scenario) addNetwork(name, subnet string) Document {
 	v4 := netip.MustParsePrefix(subnet)
 	routable := netip.MustParsePrefix("10.0.0.0/8")
+	mode := "bridged"
+	if Pick(s.newRand("routed network"), "public", "public", "private", "none") == name { // a chassis can have only one
+		mode = "routed"
+	}
 	spec := Document{
-		"mode":                   Pick(s.newRand("mode/"+name), "bridged", "routed"),
+		"mode":                   mode,
 		"physicalNetwork":        name,
 		"chassis":                []string{"hv1", "hv2"},
 		"cidrs":                  []netip.Prefix{v4, toIPv6(v4)},

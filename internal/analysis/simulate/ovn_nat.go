@@ -36,15 +36,15 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 	if want.Backends > 0 {
 		return o.compareBackend(p, want)
 	}
-	if want.reachesHolder() {
-		return o.compareHolder(p, want)
-	}
 	got, err := o.Trace(p, want.NextHop)
 	if err != nil {
 		return Comparison{}, err
 	}
 	if o.isUnresolvedHairpin(got, p.Dst) {
 		return Comparison{Skipped: "a floating IP that is not on the gateway's link: OVN has not learned the next hop's MAC"}, nil
+	}
+	if want.reachesHolder() {
+		return o.compareHolder(got, want)
 	}
 	if !o.isUnresolved(got, want) {
 		return Comparison{Verdict: got, Agrees: want.Agrees(got)}, nil
@@ -95,13 +95,9 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 // reachesHolder reports whether the router sent a frame to WalkOptions.Holder.
 func (v Verdict) reachesHolder() bool { return v.toHolder.Inport != "" }
 
-// compareHolder traces a packet that is routed to a virtual IP. OVN knows at most the current holder,
-// so the first trace counts up to the last switch, and a second one leads from there to the wanted holder.
-func (o *OVN) compareHolder(p match.Packet, want Verdict) (Comparison, error) {
-	got, err := o.Trace(p, want.NextHop)
-	if err != nil {
-		return Comparison{}, err
-	}
+// compareHolder continues the trace of a packet that is routed to a virtual IP. OVN knows at most the current holder,
+// so got counts up to the last switch, and a second trace leads from there to the wanted holder.
+func (o *OVN) compareHolder(got, want Verdict) (Comparison, error) {
 	stoppedBeforeSwitch := got.Outcome == api.OutcomeNoHost && got.lastPort == want.toHolder.Outport
 	enteredSwitch := slices.Contains(got.inports, want.toHolder.Inport)
 	if !stoppedBeforeSwitch && !enteredSwitch {

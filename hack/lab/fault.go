@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 )
 
 // CutTunnels makes the hypervisor's packets to the other hypervisors disappear. It still reaches the
@@ -28,6 +29,18 @@ func (h *Hypervisor) changeDeadRoutes(ctx context.Context, verb string) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// CutDatabase makes the packets of the databases to the hypervisor disappear. Its tunnels keep working.
+func (h *Hypervisor) CutDatabase() error { return h.lab.central.netlink.RouteAdd(h.buildBlackhole()) }
+
+// RestoreDatabase reverses CutDatabase.
+func (h *Hypervisor) RestoreDatabase() error {
+	return h.lab.central.netlink.RouteDel(h.buildBlackhole())
+}
+
+func (h *Hypervisor) buildBlackhole() *netlink.Route {
+	return &netlink.Route{Dst: netlink.NewIPNet(h.underlay.Addr().AsSlice()), Type: unix.RTN_BLACKHOLE}
 }
 
 // SeparateManagement gives the hypervisor a link of its own to the databases. Without one, it loses them with its

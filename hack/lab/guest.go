@@ -107,7 +107,17 @@ func (l *Lab) Guests() []*Guest {
 	return guests
 }
 
-func (g *Guest) createAndPlug(ctx context.Context) (err error) {
+func (g *Guest) createAndPlug(ctx context.Context) error {
+	if err := g.create(ctx); err != nil {
+		return err
+	}
+	_, err := g.hypervisor.Vsctl(ctx, "add-port", "br-int", g.port, "--", "set", "Interface", g.port,
+		"external_ids:iface-id="+strconv.Quote(g.Spec.InterfaceID))
+	return err
+}
+
+// create creates the guest's namespace and its link to the hypervisor.
+func (g *Guest) create(ctx context.Context) error {
 	mac, err := net.ParseMAC(g.Spec.MAC)
 	if err != nil {
 		return fmt.Errorf("parse MAC: %w", err)
@@ -124,12 +134,7 @@ func (g *Guest) createAndPlug(ctx context.Context) (err error) {
 	if err := g.hypervisor.ns.addVeth(ctx, g.port, g.ns, guestPort, mac, g.Spec.MTU); err != nil {
 		return err
 	}
-	if err := g.configureIP(); err != nil {
-		return err
-	}
-	_, err = g.hypervisor.Vsctl(ctx, "add-port", "br-int", g.port, "--", "set", "Interface", g.port,
-		"external_ids:iface-id="+strconv.Quote(g.Spec.InterfaceID))
-	return err
+	return g.configureIP()
 }
 
 // SetInterfaceID changes the logical switch port of a running guest.

@@ -21,6 +21,7 @@ type Hypervisor struct {
 	Name string
 
 	lab      *Lab
+	number   int    // as in the name
 	dir      string // run directory
 	db       string // remote of the Open vSwitch database
 	vswitchd string // ovs-appctl target for ovs-vswitchd
@@ -40,7 +41,7 @@ func (l *Lab) newHypervisor(number int) *Hypervisor {
 	dir := filepath.Join(l.dir, name)
 	return &Hypervisor{
 		Name: name, lab: l, dir: dir, db: "unix:" + filepath.Join(dir, "ovsdb.sock"), vswitchd: filepath.Join(dir, "vswitchd.ctl"),
-		port: underlayPort, underlay: underlayAddr(number),
+		number: number, port: underlayPort, underlay: underlayAddr(number),
 	}
 }
 
@@ -181,6 +182,9 @@ func (h *Hypervisor) tearDown(ctx context.Context) error {
 
 // DB returns the remote of the hypervisor's Open vSwitch database.
 func (h *Hypervisor) DB() string { return h.db }
+
+// TunnelAddress returns the hypervisor's address on the underlay.
+func (h *Hypervisor) TunnelAddress() netip.Addr { return h.underlay.Addr() }
 
 // Do calls f in the hypervisor's network namespace. Processes that f starts are killed by Lab.Down.
 func (h *Hypervisor) Do(f func() error) error { return h.ns.runInside(f) }

@@ -39,6 +39,9 @@ type Options struct {
 	KernelDatapath bool
 	// PhysicalNetwork, if set, names a provider network that all hypervisors map. See Lab.PlugExternal.
 	PhysicalNetwork string
+	// RoutedNetwork, if set, names a physical network that all hypervisors map to a bridge without a
+	// NIC. They forward packets, and each has a link to an upstream router. See Lab.PlugUpstream.
+	RoutedNetwork string
 }
 
 // Lab is an OVN deployment in network namespaces. A central namespace holds the databases,
@@ -57,6 +60,7 @@ type Lab struct {
 	bridge  netlink.Link
 
 	provider *Hypervisor // the provider network's switch, which is not a chassis
+	upstream *upstream   // nil without Options.RoutedNetwork
 
 	mu             sync.Mutex
 	guests         map[string]*Guest
@@ -135,10 +139,18 @@ func (l *Lab) start(ctx context.Context) error {
 	for i := range l.options.Hypervisors {
 		l.Hypervisors = append(l.Hypervisors, l.newHypervisor(i+1))
 	}
-	if err := l.forEachHypervisor(func(h *Hypervisor) error { return h.setUp(ctx) }); err != nil || l.options.PhysicalNetwork == "" {
+	if err := l.forEachHypervisor(func(h *Hypervisor) error { return h.setUp(ctx) }); err != nil {
 		return err
 	}
-	return l.startProvider(ctx)
+	if l.options.PhysicalNetwork != "" {
+		if err := l.startProvider(ctx); err != nil {
+			return err
+		}
+	}
+	if l.options.RoutedNetwork != "" {
+		return l.startUpstream(ctx)
+	}
+	return nil
 }
 
 // forEachHypervisor calls f for all hypervisors concurrently and joins the errors.
@@ -227,6 +239,10 @@ func (l *Lab) Down(ctx context.Context) error {
 	var errs []error
 	for _, g := range l.Guests() {
 		errs = append(errs, g.deleteNamespace(ctx))
+	}
+	if l.upstream != nil {
+		errs = append(errs, l.upstream.stop(), l.upstream.router.tearDown(ctx))
+		l.upstream = nil
 	}
 	errs = append(errs, l.forEachHypervisor(func(h *Hypervisor) error { return h.tearDown(ctx) }))
 	l.Hypervisors = nil

@@ -67,12 +67,17 @@ func (l *Lab) PlugExternal(ctx context.Context, vlan int, spec GuestSpec) (*Gues
 	return g, nil
 }
 
-// Disconnect simulates a chassis failure by cutting its underlay and provider links. Lab.WaitHV
-// cannot succeed until Reconnect is called.
-func (h *Hypervisor) Disconnect() error { return h.setLinks((*netlink.Handle).LinkSetDown) }
+// Disconnect simulates a chassis failure by cutting its underlay and provider links, and its session
+// with the upstream router. Lab.WaitHV cannot succeed until Reconnect is called.
+func (h *Hypervisor) Disconnect() error { return errors.Join(h.CutLinks(), h.DropSession()) }
 
-// Reconnect restores the links that Disconnect cut.
-func (h *Hypervisor) Reconnect() error { return h.setLinks((*netlink.Handle).LinkSetUp) }
+// CutLinks is like Disconnect, but the session with the upstream router stays up.
+func (h *Hypervisor) CutLinks() error { return h.setLinks((*netlink.Handle).LinkSetDown) }
+
+// Reconnect reverses Disconnect and CutLinks.
+func (h *Hypervisor) Reconnect() error {
+	return errors.Join(h.setLinks((*netlink.Handle).LinkSetUp), h.RestoreSession())
+}
 
 func (h *Hypervisor) setLinks(set func(*netlink.Handle, netlink.Link) error) error {
 	peers, name := []*namespace{h.lab.central}, h.Name

@@ -21,11 +21,11 @@ NODE_MODULES := node_modules/.package-lock.json
 CONSOLE_ASSETS := server/console/static/assets/licenses.txt
 
 # These tests create network namespaces, so they need root.
-WIRE := ^$(MODULE)/(hack/lab|test/(wire|demo|agent|status|limits|faults/nb|console/wire).*)$$
+WIRE := ^$(MODULE)/(hack/lab|test/(wire|fabric|demo|agent|status|limits|faults/nb|console/wire).*)$$
 # The Debian suites that provide OVN 25.03 and 26.03.
 SUITES := trixie sid
 # The packages that depend most on the OVN version, besides test/pipeline.
-COMPAT := ./test/wire ./test/conformance ./test/upgrade ./test/limits ./test/northd ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
+COMPAT := ./test/wire ./test/fabric ./test/conformance ./test/upgrade ./test/limits ./test/northd ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
 # The VM sends too few packets to see the short leak that this test expects.
 NOT_IN_VM := TestMonitorAll
 # The packages with concurrent code.
@@ -338,7 +338,7 @@ setup: ## install OVN and the other Debian packages that make test needs (uses s
 	@hack/setup.sh
 
 .PHONY: setup-full
-setup-full: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## also install Node.js, Chromium, promtool and the npm packages of the tests
+setup-full: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## also install Node.js, Chromium, promtool, FRR and the npm packages of the tests
 	@hack/setup.sh full
 
 .PHONY: setup-sandbox

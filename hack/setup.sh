@@ -2,13 +2,13 @@
 # Installs missing Debian packages that the project needs.
 #
 #   hack/setup.sh          OVN, Open vSwitch and the tools of "make test"
-#   hack/setup.sh full     also Node.js, Chromium and promtool, for "make test FULL=1"
+#   hack/setup.sh full     also Node.js, Chromium, promtool and FRR, for "make test FULL=1"
 #   hack/setup.sh sandbox  only OVN's databases and ovn-northd
 #   hack/setup.sh demo     only OVN, Open vSwitch and the tools of the demo
 #   hack/setup.sh node     only Node.js and npm, which build the web console
 #   hack/setup.sh download only the tools with which install-tool.sh downloads and unpacks a program
 #   hack/setup.sh dist     only the tools of dist.sh
-#   hack/setup.sh compat   also unpacks Debian trixie and sid, with their OVN,
+#   hack/setup.sh compat   also FRR, and unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
 #   hack/setup.sh kernel   also qemu, and unpacks Debian's kernel into the same cache
@@ -18,14 +18,14 @@
 #
 # The script does not disturb an existing OVN or Open vSwitch installation. It never starts or
 # stops a service and never upgrades those packages. It disables the systemd units of newly
-# installed packages, and their OVN and Open vSwitch init scripts, unless a service of the same
+# installed packages, and their OVN, Open vSwitch and FRR init scripts, unless a service of the same
 # name was already configured.
 set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
 sandbox_packages=(ovn-central)
 demo_packages=("${sandbox_packages[@]}" ovn-host openvswitch-switch iputils-ping ethtool curl)
-packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils musl-tools)
+packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils musl-tools nftables)
 # busybox-static works too, and conflicts with busybox.
 command -v busybox >/dev/null || packages+=(busybox)
 # Debian's Node.js would conflict with one from another source.
@@ -59,6 +59,8 @@ list_programs() {
 	isc-dhcp-client) echo dhclient ;;
 	bind9-dnsutils) echo dig ;;
 	musl-tools) echo musl-gcc ;;
+	nftables) echo nft ;;
+	frr) echo vtysh ;;
 	prometheus) echo promtool ;;
 	nodejs) echo node ;;
 	docker.io) echo docker dockerd ;;
@@ -155,7 +157,7 @@ download)
 	packages=(ca-certificates curl unzip zstd)
 	;;
 full)
-	packages+=("${node_packages[@]}")
+	packages+=("${node_packages[@]}" frr)
 	command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
 	# promtool tests the alert rules. It is part of the package prometheus until Debian 12.
 	if ! command -v promtool >/dev/null; then
@@ -163,6 +165,7 @@ full)
 	fi
 	;;
 compat)
+	packages+=(frr)
 	for suite in "${suites[@]}"; do is_unpacked "$suite" || to_unpack+=("$suite"); done
 	[ ${#to_unpack[@]} = 0 ] || packages+=(debootstrap debian-archive-keyring)
 	;;
@@ -256,7 +259,7 @@ disable_new_services() {
 	[ ${#new[@]} != 0 ] || return 0
 	mapfile -t units < <(dpkg-query -L "${new[@]}" | sed -nE 's#^(/usr)?/lib/systemd/system/([^@/]+\.(service|socket|timer))$#\2#p' |
 		sort -u | comm -23 - <(echo "$2"))
-	mapfile -t scripts < <(dpkg-query -L "${new[@]}" | sed -nE 's#^/etc/init\.d/((ovn|openvswitch)[^/]*)$#\1.service#p' |
+	mapfile -t scripts < <(dpkg-query -L "${new[@]}" | sed -nE 's#^/etc/init\.d/((ovn|openvswitch|frr)[^/]*)$#\1.service#p' |
 		sort -u | comm -23 - <(echo "$2"))
 	if command -v systemctl >/dev/null && [ ${#units[@]} != 0 ]; then
 		systemctl --root=/ --quiet disable "${units[@]}"

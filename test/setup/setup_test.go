@@ -37,13 +37,13 @@ func TestSetupContinuesIfProgramsArePresent(t *testing.T) {
 }
 
 func TestOnlyFullLevelNeedsBrowserAndPrometheus(t *testing.T) {
-	const programs = ovnPrograms + " ping ethtool curl ip tcpdump jq dhclient keepalived dig musl-gcc busybox"
+	const programs = ovnPrograms + " ping ethtool curl ip tcpdump jq dhclient keepalived dig musl-gcc nft busybox"
 	out, err := runSetup(t, "", programs)
 	require.NoError(t, err, out)
 
 	out, err = runSetup(t, "full", programs)
 	require.Error(t, err)
-	require.Contains(t, out, "setup: these programs are missing: node npm chromium promtool\n")
+	require.Contains(t, out, "setup: these programs are missing: node npm vtysh chromium promtool\n")
 }
 
 func TestSetupNamesMissingPrograms(t *testing.T) {

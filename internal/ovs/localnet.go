@@ -3,6 +3,7 @@ package ovs
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -70,6 +71,21 @@ func parseList[T any](list string, parse func(string) (T, error)) (values []T) {
 		}
 	}
 	return values
+}
+
+// ReadExternalNetworks returns the external networks of all installations, sorted by name.
+func (s Southbound) ReadExternalNetworks(ctx context.Context) (networks []ExternalNetwork, err error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &localnetRow{}, Where: map[string]any{"type": "localnet"}})
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range nbdb.All[*localnetRow](state) {
+		if network, ok := newLocalnet(row.Options, row.Tag, row.ExternalIDs).ParseNetwork(); ok {
+			networks = append(networks, network)
+		}
+	}
+	slices.SortFunc(networks, func(a, b ExternalNetwork) int { return strings.Compare(a.Name, b.Name) })
+	return networks, nil
 }
 
 // WatchLocalnets calls changed with all localnet ports, at the start and after each change. The

@@ -68,6 +68,8 @@ files of ovn-controller.
     monitor-all      ovn-monitor-all is true
     tunnel-mtu       the interface with the tunnel address carries the guests' MTU
     uplinks          each mapped bridge works and has carrier
+    routes           for a routed network, the host forwards, has default routes and
+                     the agent's filter, and its own networks are blocked
     agent            the agent runs if it is needed, and no plug has failed
     interfaces       each guest's interface has the MAC of its attachment
 

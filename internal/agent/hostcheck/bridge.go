@@ -88,8 +88,11 @@ func (h *host) checkUplinks(ctx context.Context, c *check) {
 	}
 	for _, status := range uplink.ListStatus(h.vswitch.ExternalIDs) {
 		if status.Reason != "" && !h.isForwardingDown() {
-			c.addFinding("check the bridge mapping, the NIC, the network's VLAN and the upstream router; "+
-				"after a repair, the agent waits for --uplink-recovery-time",
+			fix := "check the bridge mapping, the NIC, the network's VLAN and the upstream router"
+			if h.isRouted(status.Network) {
+				fix = "see the check routes, and " + readAgentLog
+			}
+			c.addFinding(fix+"; after a repair, the agent waits for --uplink-recovery-time",
 				"the agent reports that the uplink to external network %q is down: %s", status.Network, status.Reason)
 		}
 	}
@@ -99,9 +102,13 @@ func (h *host) checkMappedBridge(ctx context.Context, c *check, network, name st
 	integration, hasIntegration := h.vswitch.Bridges[h.bridge]
 	setDatapath := fmt.Sprintf("set Bridge %s datapath_type=%s", name, datapathType(integration))
 	bridge, exists := h.vswitch.Bridges[name]
+	isRouted := h.isRoutedBridge(network, bridge)
 	if !exists {
-		c.addFinding(fmt.Sprintf("run ovs-vsctl add-br %[1]s -- %[2]s -- add-port %[1]s NIC", name, setDatapath),
-			"bridge %s of physical network %q does not exist", name, network)
+		fix := fmt.Sprintf("run ovs-vsctl add-br %s -- %s", name, setDatapath)
+		if !isRouted {
+			fix += fmt.Sprintf(" -- add-port %s NIC", name)
+		}
+		c.addFinding(fix, "bridge %s of physical network %q does not exist", name, network)
 		return
 	}
 	if hasIntegration && datapathType(bridge) != datapathType(integration) {
@@ -113,7 +120,13 @@ func (h *host) checkMappedBridge(ctx context.Context, c *check, network, name st
 		c.addFinding(readVSwitchdLog, "bridge %s does not work: %s", name, err)
 		return
 	}
+	if !isRouted { // checkRoutes requires the opposite
+		checkNICs(c, name, bridge)
+	}
+}
 
+// checkNICs checks that the bridge of a bridged network leads somewhere.
+func checkNICs(c *check, name string, bridge ovs.Bridge) {
 	var nics []ovs.Interface
 	for _, i := range bridge.Interfaces {
 		if i.IsNIC() {
@@ -122,7 +135,8 @@ func (h *host) checkMappedBridge(ctx context.Context, c *check, network, name st
 	}
 	if len(nics) == 0 && !hasHostAddress(bridge) {
 		// A patch port to another bridge can also lead to the network.
-		c.addWarning(fmt.Sprintf("run ovs-vsctl add-port %s NIC; if this host is the upstream router, set the bridge up with that address", name),
+		c.addWarning(fmt.Sprintf("unless the bridge is for a routed network, run ovs-vsctl add-port %s NIC; "+
+			"if this host is the upstream router, set the bridge up with that address", name),
 			"bridge %s has no NIC, and this host has no address on it", name)
 	}
 	report := c.addFinding

@@ -19,6 +19,7 @@ type southbound struct {
 	requests []ovs.Request
 	macs     map[string][]net.HardwareAddr // of the guests' logical ports that exist
 	dnsVPCs  []string                      // the VPCs whose resolver must run on this host
+	networks []ovs.ExternalNetwork
 }
 
 func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
@@ -43,6 +44,9 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 		return nil, err
 	}
 	if state.dnsVPCs, err = db.ReadResolverVPCs(ctx, h.chassis, h.opts.Owner); err != nil {
+		return nil, err
+	}
+	if state.networks, err = db.ReadExternalNetworks(ctx); err != nil {
 		return nil, err
 	}
 	all, err := db.ReadChassis(ctx)

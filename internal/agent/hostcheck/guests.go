@@ -41,6 +41,8 @@ func (h *host) checkAgent(c *check) {
 		}
 	case hasPlugs || len(missing) > 0:
 		c.addFinding(startAgent, "the agent is not running, but attachments on this chassis have spec.plug")
+	case len(h.listServedNetworks()) > 0: // checkRoutes reports that
+		c.Summary = "not running"
 	case !h.needsResolver():
 		c.Summary = "not running, and no attachment is known to need it"
 	}

@@ -109,6 +109,7 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 		run("monitor-all", h.checkMonitorAll),
 		run("tunnel-mtu", h.checkTunnelMTU),
 		run("uplinks", func(c *check) { h.checkUplinks(ctx, c) }),
+		run("routes", h.checkRoutes),
 		run("agent", h.checkAgent),
 		run("interfaces", h.checkInterfaces),
 	}}

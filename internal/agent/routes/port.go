@@ -74,6 +74,9 @@ func parsePortConfig(i *ovs.Interface, owner string) portConfig {
 	return portConfig{network: i.ExternalIDs[keyNetwork], bridge: i.ExternalIDs[keyBridge], vlan: vlan, mtu: i.RequestedMTU}
 }
 
+// IsPortOf reports whether an interface is the port of a routed network.
+func IsPortOf(i ovs.Interface, network string) bool { return i.ExternalIDs[keyNetwork] == network }
+
 // ensurePort takes the next step toward a working port. present is nil if Open vSwitch has no port with the name.
 // It returns errPortPending while more steps follow.
 func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *ovs.Interface) error {

@@ -36,7 +36,7 @@ spec: {tier: web, addresses: [10.180.1.12, "2001:db8:1:1::12"], chassis: hv2, pl
 apiVersion: ovn-vpc/v1
 kind: LoadBalancer
 metadata: {name: www, vpc: media}
-spec: {scheme: public, address: 203.0.113.40, listeners: [{port: 443}], backends: [web-1, web-2]}
+spec: {scheme: public, address: 203.0.113.40, listeners: [{port: 443}], backends: [web-2]}
 ---
 # The hypervisor of the guest announces a distributed floating IP.
 apiVersion: ovn-vpc/v1

@@ -4,6 +4,7 @@ package fabric_test
 import (
 	"encoding/json"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -66,6 +67,7 @@ func TestFabric(t *testing.T) {
 		test func(*testing.T)
 	}{
 		{"AnnouncesNoOtherRoutes", f.testAnnouncesNoOtherRoutes},
+		{"HostDoctor", f.testHostDoctor},
 		{"Drain", f.testDrain},
 		{"AgentsRestart", f.testAgentsRestart},
 		{"OneOfTwoLinksFails", f.testOneOfTwoLinksFails},
@@ -149,6 +151,16 @@ func (f *fabric) testAnnouncesNoOtherRoutes(t *testing.T) {
 		runOn(t, f.hv2.router, "ip", "route", "delete", prefix, "dev", "eth1")
 	}
 	f.waitForGateways(t, f.hv3, f.hv2)
+}
+
+// testHostDoctor checks that the default routes of FRR satisfy "doctor --host".
+func (f *fabric) testHostDoctor(t *testing.T) {
+	dir := filepath.Join(f.lab.Dir(), f.hv2.Name)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		out := runOn(c, f.hv2.router, "env", "OVN_RUNDIR="+dir,
+			f.program, "doctor", "--host", "--ovs", f.hv2.DB(), "--netns-dir", filepath.Join(dir, "netns"))
+		assert.Regexp(c, `ok +routes +fabric through eth1, eth2;`, out)
+	}, waitTimeout, pollInterval)
 }
 
 func (f *fabric) testDrain(t *testing.T) {

@@ -32,6 +32,8 @@ const (
 	checkInterval = time.Second
 	// checkTimeout is short, because the routes follow the southbound database only between two checks.
 	checkTimeout = 2 * time.Second
+	// firstReadTimeout is how long a new agent on a chassis that is cut off waits for the southbound database.
+	firstReadTimeout = 3 * time.Second
 )
 
 // Options configures a Service. Registerer, Panics and Log are required.
@@ -65,6 +67,7 @@ type Service struct {
 	changed  chan struct{} // has an element after a change of networks
 
 	// Only Run uses these fields.
+	startedAt      time.Time
 	host           hostState
 	isFilterLoaded bool // by this process, and so in the present version
 
@@ -123,6 +126,7 @@ func (s *Service) setNetworks(networks []ovs.RoutedNetwork) {
 func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
 	defer s.watcher.Stop()
+	s.startedAt = time.Now()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	var checkErr error
@@ -143,7 +147,7 @@ func (s *Service) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-s.changed:
-			isCheckDue = false
+			isCheckDue = s.host.isCutOff // The change may be a gateway that has come with the first working tunnel.
 		case <-ticker.C:
 			isCheckDue = true
 		}
@@ -186,6 +190,7 @@ func (s *Service) checkHost(ctx context.Context) error {
 	s.host.port = wanted
 	s.host.problems = problems
 	if wanted == noPort {
+		s.host.isCutOff = false // no route depends on it
 		return s.removePort(ctx, present)
 	}
 	tunnelErr := s.checkTunnels(ctx)
@@ -203,7 +208,11 @@ func (s *Service) checkTunnels(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	wasCutOff := s.host.isCutOff
 	s.host.isCutOff = isCutOff(tunnels)
+	if s.host.isCutOff && !wasCutOff {
+		s.opts.Log.WarnContext(ctx, "all tunnels are down, withdrawing the routes of gateways that can fail over")
+	}
 	return nil
 }
 
@@ -214,7 +223,7 @@ func isCutOff(tunnels []ovs.Tunnel) bool {
 // updateRoutes brings the kernel's routes in line with the last known state of the southbound database.
 func (s *Service) updateRoutes(ctx context.Context) error {
 	networks := s.networks.Load()
-	if networks == nil && s.host.isCutOff {
+	if networks == nil && s.host.isCutOff && time.Since(s.startedAt) > firstReadTimeout {
 		// Nothing says which routes of an earlier run belong to gateways, and those must not attract traffic.
 		_, err := s.syncKernel(ctx, nil)
 		return err
@@ -245,7 +254,8 @@ func (s *Service) logFailures(ctx context.Context, routes []api.AgentRoute) {
 		}
 	}
 	for _, r := range routes {
-		if r.Error != "" && r.Error != errPortPending.Error() && !logged[r] {
+		isLoggedByCheck := r.Error == errPortPending.Error() || r.Error == errCutOff.Error()
+		if r.Error != "" && !isLoggedByCheck && !logged[r] {
 			s.opts.Log.WarnContext(ctx, "cannot route a prefix", "prefix", r.Prefix, "gateway", r.Gateway, "reason", r.Error)
 		}
 	}

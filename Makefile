@@ -31,7 +31,7 @@ NOT_IN_VM := TestMonitorAll
 # The packages with concurrent code.
 RACE := ./internal/engine ./internal/probe ./internal/panics ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
-SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status
+SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status ./test/fabric
 
 # SEED=N and LONG=1 apply to all test targets: see test/testflag.
 SEED := $(OVN_VPC_TEST_SEED)

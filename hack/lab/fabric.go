@@ -18,7 +18,7 @@ const frrDaemonDir = "/usr/lib/frr"
 
 // frrWrapper runs its arguments with private versions of FRR's directories, which are below $0.
 // Each router thus uses the default paths, and none touches an FRR of the host.
-const frrWrapper = `mount --bind "$0/tmp" /var/tmp && mount --bind "$0/etc" /etc/frr && mount --bind "$0/run" /run && exec "$@"`
+const frrWrapper = `mount --bind "$0/etc" /etc/frr && mount --bind "$0/run" /run && mount --bind "$0/tmp" /var/tmp && exec "$@"`
 
 // Router is a part of a layer 3 fabric that forwards both IP families and can run FRR.
 // It is a switch, or the network stack of a hypervisor. Its methods must not be called concurrently.

@@ -4,6 +4,8 @@ package fabric_test
 import (
 	"encoding/json"
 	"maps"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -55,7 +57,7 @@ var allPaths = slices.Concat(mainPaths, []path{
 
 // TestFabric runs all subtests on one lab. Each starts and ends with the gateway of shop on hv3, and that of blog on hv2.
 func TestFabric(t *testing.T) {
-	testflag.LongOnly(t)
+	testflag.FullOnly(t)
 	f := newFabric(t)
 	f.addVPCs(t)
 	for _, h := range f.listHosts() {
@@ -69,12 +71,12 @@ func TestFabric(t *testing.T) {
 		{"AnnouncesNoOtherRoutes", f.testAnnouncesNoOtherRoutes},
 		{"HostDoctor", f.testHostDoctor},
 		{"Drain", f.testDrain},
-		{"AgentsRestart", f.testAgentsRestart},
-		{"OneOfTwoLinksFails", f.testOneOfTwoLinksFails},
-		{"ChassisIsCutOff", f.testChassisIsCutOff},
-		{"BGPDaemonDies", f.testBGPDaemonDies},
-		{"LastLinkFails", f.testLastLinkFails},
-		{"ChassisDies", f.testChassisDies},
+		{"AgentsRestart", runInLongMode(f.testAgentsRestart)},
+		{"OneOfTwoLinksFails", runInLongMode(f.testOneOfTwoLinksFails)},
+		{"ChassisIsCutOff", runInLongMode(f.testChassisIsCutOff)},
+		{"BGPDaemonDies", runInLongMode(f.testBGPDaemonDies)},
+		{"LastLinkFails", runInLongMode(f.testLastLinkFails)},
+		{"ChassisDies", runInLongMode(f.testChassisDies)},
 	} {
 		f.waitForPaths(t, allPaths)
 		if !t.Run(subtest.name, subtest.test) {
@@ -82,6 +84,13 @@ func TestFabric(t *testing.T) {
 		}
 	}
 	f.waitForPaths(t, allPaths)
+}
+
+func runInLongMode(test func(*testing.T)) func(*testing.T) {
+	return func(t *testing.T) {
+		testflag.LongOnly(t)
+		test(t)
+	}
 }
 
 // addVPCs keeps all guests off hv3, so that every path can survive its failure.
@@ -157,9 +166,12 @@ func (f *fabric) testAnnouncesNoOtherRoutes(t *testing.T) {
 func (f *fabric) testHostDoctor(t *testing.T) {
 	dir := filepath.Join(f.lab.Dir(), f.hv2.Name)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		out := runOn(c, f.hv2.router, "env", "OVN_RUNDIR="+dir,
-			f.program, "doctor", "--host", "--ovs", f.hv2.DB(), "--netns-dir", filepath.Join(dir, "netns"))
-		assert.Regexp(c, `ok +routes +fabric through eth1, eth2;`, out)
+		var out strings.Builder
+		cmd := exec.CommandContext(t.Context(), f.program, "doctor", "--host", "--ovs", f.hv2.DB(), "--netns-dir", filepath.Join(dir, "netns"))
+		cmd.Env = append(os.Environ(), "OVN_RUNDIR="+dir)
+		cmd.Stdout = &out
+		assert.NoError(c, f.hv2.Do(cmd.Run))
+		assert.Regexp(c, `ok +routes +fabric through eth1, eth2;`, out.String())
 	}, waitTimeout, pollInterval)
 }
 

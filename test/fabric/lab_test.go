@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const (
@@ -119,6 +120,9 @@ func newFabric(t *testing.T) *fabric {
 	}
 	var group sync.WaitGroup
 	for router, config := range configs {
+		if !testflag.Long() { // No link fails, so BFD could only mistake a busy machine for a failure.
+			config = strings.ReplaceAll(config, "-interval 500", "-interval 10000")
+		}
 		group.Go(func() { assert.NoError(t, router.StartFRR(t.Context(), config)) })
 	}
 	group.Wait()

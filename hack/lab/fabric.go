@@ -18,7 +18,8 @@ const frrDaemonDir = "/usr/lib/frr"
 
 // frrWrapper runs its arguments with private versions of FRR's directories, which are below $0.
 // Each router thus uses the default paths, and none touches an FRR of the host.
-const frrWrapper = `mount --bind "$0/etc" /etc/frr && mount --bind "$0/run" /run && mount --bind "$0/tmp" /var/tmp && exec "$@"`
+const frrWrapper = `mount --bind "$0/etc" /etc/frr && mount --bind "$0/run" /run &&
+	mount --bind "$0/lib" /var/lib && mount --bind "$0/tmp" /var/tmp && exec "$@"`
 
 // Router is a part of a layer 3 fabric that forwards both IP families and can run FRR.
 // It is a switch, or the network stack of a hypervisor. Its methods must not be called concurrently.
@@ -74,7 +75,7 @@ func (l *Lab) addFabricNamespace(ctx context.Context, spec GuestSpec) (*Guest, e
 
 func (l *Lab) newRouter(name string, ns *namespace) (*Router, error) {
 	r := &Router{Name: name, lab: l, ns: ns, dir: filepath.Join(l.dir, "frr-"+name), daemons: map[string]*Service{}}
-	for _, dir := range []string{"etc", "tmp", "run/frr"} {
+	for _, dir := range []string{"etc", "run/frr", "lib/frr", "tmp"} {
 		if err := os.MkdirAll(filepath.Join(r.dir, dir), 0o700); err != nil {
 			return nil, fmt.Errorf("create the directories of FRR: %w", err)
 		}

@@ -46,6 +46,9 @@ func (t Transition) listNewMAC(previous, mac MAC, consequence string) []Disrupti
 }
 
 func (t Transition) listNewExternalMAC() []Disruption {
+	if t.isRouted(externalPortOf(t.New).network) { // the agent follows the MAC
+		return nil
+	}
 	return t.listNewMAC(ExternalMACOf(t.Old), ExternalMACOf(t.New),
 		"hosts on the external network may use the old MAC until their neighbor entries expire")
 }

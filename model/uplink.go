@@ -153,6 +153,18 @@ func (u *Uplink) RoutedPrefixes() (prefixes []netip.Prefix) {
 	return prefixes
 }
 
+// upstreamRoutes returns the routes that the upstream router needs for the routed tiers. On a routed network
+// the agent adds those routes, and the gateway's address is nobody's next hop.
+func (u *Uplink) upstreamRoutes() (routes []GatewayRoute) {
+	if u.Network.IsRouted() {
+		return nil
+	}
+	for _, p := range u.RoutedPrefixes() {
+		routes = append(routes, GatewayRoute{Destination: p, NextHop: u.Spec.Address(familyOf(p.Addr()))})
+	}
+	return routes
+}
+
 func (u *Uplink) routedTiers() (tiers []*Resource) {
 	if u.Spec.routesAllTiers() {
 		tiers = List(u.view, u.Gateway.Scope(), KindTier)

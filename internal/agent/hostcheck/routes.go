@@ -84,7 +84,7 @@ func (h *host) checkRoutes(c *check) {
 func (h *host) checkRoutedNetwork(c *check, network ovs.ExternalNetwork, bridge string) {
 	for _, i := range h.vswitch.Bridges[bridge].Interfaces {
 		if i.IsNIC() {
-			c.addFinding(fmt.Sprintf("run ovs-vsctl del-port %s %s; a bridged network needs a physical network and a bridge of its own", bridge, i.Name),
+			c.addFinding(fmt.Sprintf("run ovs-vsctl del-port %s %s; a bridged network needs a bridge of its own", bridge, i.Name),
 				"bridge %s of routed network %q has the NIC %s, where other machines can pose as the upstream router", bridge, network.Name, i.Name)
 		}
 	}
@@ -167,7 +167,8 @@ func checkStaticDefaultRoutes(c *check, family model.IPFamily) {
 		addressFamily = netlink.FAMILY_V6
 	}
 	// A filter without a destination selects the default routes.
-	defaults, err := netlink.RouteListFiltered(addressFamily, &netlink.Route{Type: unix.RTN_UNICAST}, netlink.RT_FILTER_DST|netlink.RT_FILTER_TYPE)
+	filter := &netlink.Route{Type: unix.RTN_UNICAST}
+	defaults, err := netlink.RouteListFiltered(addressFamily, filter, netlink.RT_FILTER_DST|netlink.RT_FILTER_TYPE)
 	if err != nil {
 		c.addWarning("run the command again", "cannot list the %s default routes: %s", family, err)
 	}

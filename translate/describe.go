@@ -23,15 +23,15 @@ func DescribeACL(key string) string {
 		return describeTierRow(purpose)
 	}
 	return map[string]string{
-		guardPurpose(toLport, prioGuardNotBlocked):   "blockedPrefixes apply only at the gateways' ports, and not to neighbor discovery",
-		guardPurpose(fromLport, prioGuardNotBlocked): "blockedPrefixes apply only at the gateways' ports, and not to neighbor discovery",
-		guardPurpose(toLport, prioGuardBlocked):      "the source is in the network's blockedPrefixes, and the packet is not an ICMP error",
-		guardPurpose(fromLport, prioGuardBlocked):    "the destination is in the network's blockedPrefixes",
-		guardPurpose(toLport, prioGuardSpoofed):      "the source is not behind this gateway (reverse path check)",
-		guardPurpose(toLport, prioGuardException):    "the destination is a public or routed address",
-		guardPurpose(toLport, prioGuardDefault):      "the destination is neither a public address nor in a routed tier",
-		guardPurpose(fromLport, prioGuardException):  "the source is a public or routed address",
-		guardPurpose(fromLport, prioGuardDefault):    "the source has no SNAT or floating IP, and is not in a routed tier",
+		guardPurpose(fromLport, prioBlockedException):   "blockedPrefixes do not apply to inbound ICMP errors and to neighbor discovery",
+		guardPurpose(fromLport, prioBlockedSource):      "the source is in the network's blockedPrefixes",
+		guardPurpose(fromLport, prioBlockedInbound):     "the source is not in the network's blockedPrefixes",
+		guardPurpose(fromLport, prioBlockedDestination): "the destination is in the network's blockedPrefixes",
+		guardPurpose(toLport, prioGuardSpoofed):         "the source is not behind this gateway (reverse path check)",
+		guardPurpose(toLport, prioGuardException):       "the destination is a public or routed address",
+		guardPurpose(toLport, prioGuardDefault):         "the destination is neither a public address nor in a routed tier",
+		guardPurpose(fromLport, prioGuardException):     "the source is a public or routed address",
+		guardPurpose(fromLport, prioGuardDefault):       "the source has no SNAT or floating IP, and is not in a routed tier",
 		"hairpin": "a backend can always reach itself",
 	}[purposeOf(key)]
 }
@@ -99,10 +99,14 @@ func IsMemberDefault(key string) bool {
 // IsEarlyDrop reports whether a key is that of an ACL row that drops packets before load balancing.
 func IsEarlyDrop(key string) bool { return strings.HasPrefix(purposeOf(key), "early-drop/") }
 
-// IsBlockedPrefixDrop reports whether a key is that of an ACL row that drops packets to or from a network's blockedPrefixes.
-func IsBlockedPrefixDrop(key string) bool {
-	purpose := purposeOf(key)
-	return purpose == guardPurpose(fromLport, prioGuardBlocked) || purpose == guardPurpose(toLport, prioGuardBlocked)
+// IsBlockedSourceDrop reports whether a key is that of the ACL row that drops packets from a network's blockedPrefixes.
+func IsBlockedSourceDrop(key string) bool {
+	return purposeOf(key) == guardPurpose(fromLport, prioBlockedSource)
+}
+
+// IsBlockedDestinationDrop reports whether a key is that of the ACL row that drops packets to a network's blockedPrefixes.
+func IsBlockedDestinationDrop(key string) bool {
+	return purposeOf(key) == guardPurpose(fromLport, prioBlockedDestination)
 }
 
 func guardPurpose(direction string, priority int) string {

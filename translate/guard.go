@@ -1,12 +1,10 @@
 package translate
 
 import (
-	"math"
 	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -52,51 +50,29 @@ func (b *builder) addGuardRow(gateway *model.Resource, direction string, priorit
 // its blockedPrefixes. The rows name no gateway. So their OpenFlow flows do not grow with the number of
 // gateways, and one transaction changes the list for all of them.
 //
+// All rows are from-lport, so a packet that they let in must still pass the to-lport rows of its gateway.
 // The external switch tracks no connections, so the rows also end established ones.
 func (b *builder) addBlockedPrefixes(blocked []netip.Prefix) {
 	if len(blocked) == 0 {
 		return
 	}
 	network := b.resource.Metadata.Name
-	addRow := func(direction string, priority int, m match.Expr, action string) {
-		key := externalNetworkKey(network) + "/" + guardPurpose(direction, priority)
-		b.addSwitchACL(b.newACLRow(key, direction, priority, m, action), ExternalSwitchUUID(b.owner, network))
+	addRow := func(priority int, m match.Expr, action string) {
+		key := externalNetworkKey(network) + "/" + guardPurpose(fromLport, priority)
+		b.addSwitchACL(b.newACLRow(key, fromLport, priority, m, action), ExternalSwitchUUID(b.owner, network))
 	}
-	// The list may cover the VPCs' own public addresses, so the drops must apply only at the gateways' ports.
-	// It may also cover the upstream router, and OVN 23.03.0 does not exempt neighbor discovery by itself.
-	localnet := LocalnetPortName(network)
-	addRow(fromLport, prioGuardNotBlocked, match.Or(match.Port(match.Inport, localnet), match.Is(match.ND)), actionUntracked)
-	addRow(toLport, prioGuardNotBlocked, match.Or(match.Port(match.Outport, localnet), match.Is(match.ND)), actionUntracked)
-
-	addRow(fromLport, prioGuardBlocked, matchDestination(blocked...), actionDrop)
-	addRow(toLport, prioGuardBlocked, matchSourceExceptICMPErrors(blocked), actionDrop)
-}
-
-// matchSourceExceptICMPErrors matches the packets from any of the prefixes, unless they are ICMP errors.
-// Hypervisors and routers send those from their management addresses, and path MTU discovery needs them.
-//
-// A row that allowed the errors would take them past the gateways' own guard rows. OVN cannot negate a
-// protocol or an ICMP type, so the match lists all other values.
-func matchSourceExceptICMPErrors(prefixes []netip.Prefix) match.Expr {
-	v4 := match.Addrs(match.IP4Src, prefixes...)
-	v6 := match.Addrs(match.IP6Src, prefixes...)
-	return match.Or(
-		match.And(v4, matchOtherBytes(match.IPProto, traffic.ICMP)),
-		match.And(v4, matchOtherBytes(match.ICMP4Type, 3, 11, 12)), // RFC 792
-		match.And(v6, matchOtherBytes(match.IPProto, traffic.ICMPv6)),
-		match.And(v6, matchOtherBytes(match.ICMP6Type, 1, 2, 3, 4)), // RFC 4443, 3
+	isInbound := match.Port(match.Inport, LocalnetPortName(network))
+	isICMPError := match.Or(
+		match.Num(match.ICMP4Type, match.Range{Lo: 3, Hi: 3}, match.Range{Lo: 11, Hi: 12}), // RFC 792
+		match.Num(match.ICMP6Type, match.Range{Lo: 1, Hi: 4}),                              // RFC 4443, 3
 	)
-}
-
-// matchOtherBytes matches all values of an 8-bit field, except for the given ones.
-func matchOtherBytes(field match.Field, except ...uint32) match.Expr {
-	var others []match.Range
-	for value := range uint32(math.MaxUint8 + 1) {
-		if !slices.Contains(except, value) {
-			others = append(others, match.Range{Lo: value, Hi: value})
-		}
-	}
-	return match.Num(field, others...)
+	// Hypervisors and routers send ICMP errors from their management addresses, and path MTU discovery needs them.
+	// The list may also cover the upstream router, and OVN 23.03.0 does not exempt neighbor discovery by itself.
+	addRow(prioBlockedException, match.Or(match.And(isInbound, isICMPError), match.Is(match.ND)), actionUntracked)
+	addRow(prioBlockedSource, match.And(isInbound, matchSource(blocked...)), actionDrop)
+	// The list may cover the VPCs' own public addresses, so the last row must not apply to inbound packets.
+	addRow(prioBlockedInbound, isInbound, actionUntracked)
+	addRow(prioBlockedDestination, matchDestination(blocked...), actionDrop)
 }
 
 // addSwitchACL adds an ACL row to switches. Without any it does nothing, because OVSDB would

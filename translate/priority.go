@@ -64,8 +64,10 @@ const (
 // Priorities of ACL rows on external switches, highest first. See addGuard.
 const (
 	// See addBlockedPrefixes. These rows belong to the network, and all others to one gateway.
-	prioGuardNotBlocked = 1004
-	prioGuardBlocked    = 1003
+	prioBlockedException   = 1006
+	prioBlockedSource      = 1005
+	prioBlockedInbound     = 1004
+	prioBlockedDestination = 1003
 	// A packet is dropped if replies to its source would not leave through the same gateway.
 	prioGuardSpoofed = 1002
 	// Traffic to and from the VPC's public and routed addresses is allowed.

@@ -124,12 +124,14 @@ func (f *hopFormatter) addStep(step simulate.Step) {
 
 // addACLStep adds the hops for an ACL row. It omits the rows that only let a packet on to the deciding row.
 func (f *hopFormatter) addACLStep(s *simulate.ACLStep) {
-	switch g := f.findGatewayAt(s.Place); {
+	g := f.findGatewayAt(s.Place)
+	if translate.IsBlockedSourceDrop(s.Key) { // the row drops the packet at the localnet port, before it reaches the gateway
+		g = f.findEntry(f.src, f.dst)
+	}
+	switch {
 	case g != nil:
 		hop := formatACLRow(gatewayPrefix+g.name, s.MatchedRow)
-		if translate.IsBlockedPrefixDrop(s.Key) {
-			hop.Text = cmp.Or(f.describeBlocked(g, s), hop.Text)
-		}
+		hop.Text = cmp.Or(f.describeBlocked(g, s), hop.Text)
 		// The filter runs wherever the packet's NAT does.
 		hop.Chassis = f.locateGateway(g, simulate.StepsOf[*simulate.TranslationStep](f.verdict))
 		f.hops = append(f.hops, hop)
@@ -140,11 +142,17 @@ func (f *hopFormatter) addACLStep(s *simulate.ACLStep) {
 	}
 }
 
-// describeBlocked names the prefix for which a step drops the packet. It returns "" if only the row has that prefix.
+// describeBlocked names the blocked prefix for which a step drops the packet. It returns "" for other steps, and
+// if only the row has that prefix.
 func (f *hopFormatter) describeBlocked(g *gateway, s *simulate.ACLStep) string {
-	remote := f.src.addr
-	if s.Direction == fromPort {
+	var remote netip.Addr
+	switch {
+	case translate.IsBlockedSourceDrop(s.Key):
+		remote = f.src.addr
+	case translate.IsBlockedDestinationDrop(s.Key):
 		remote = f.verdict.Packet.Dst
+	default:
+		return ""
 	}
 	i := iputil.FindPrefix(g.Network.BlockedPrefixes, remote)
 	if i < 0 {

@@ -172,7 +172,10 @@ func configureLink(link netlink.Link, bridge string) error {
 	}
 
 	err = netdev.WriteSysctls(
-		netdev.Sysctl{Path: "net/ipv4/conf/" + PortName + "/arp_ignore", Value: "1"},
+		// The host must answer the ARP requests of gateways that are not on its link, and may be active elsewhere.
+		// The higher of the interface's and the host's value applies, so these also override a stricter host.
+		netdev.Sysctl{Path: "net/ipv4/conf/" + PortName + "/arp_ignore", Value: "3"},
+		netdev.Sysctl{Path: "net/ipv4/conf/" + PortName + "/rp_filter", Value: "2"},
 		// The filter does not cover the bridge's own interface, so that interface must not answer for the next hop.
 		netdev.Sysctl{Path: "net/ipv4/conf/" + bridge + "/arp_ignore", Value: "1"},
 		netdev.Sysctl{Path: "net/ipv6/conf/" + PortName + "/accept_ra", Value: netdev.IgnoreRA},

@@ -44,6 +44,14 @@ func sendVia(host *lab.Guest, nextHop string) sender {
 	return sender{host, string(translate.ExternalMAC(netip.MustParseAddr(nextHop)))}
 }
 
+// sendFromInternet returns the sender of packets to the public network. nextHop applies only if the network is bridged.
+func (w *externalLab) sendFromInternet(nextHop string) sender {
+	if w.routed {
+		return sender{w.internet, lab.UpstreamMAC}
+	}
+	return sendVia(w.internet, nextHop)
+}
+
 type packetBuilder func(src, dst netip.AddrPort, payload []byte) []lab.Packet
 
 func buildUDP(src, dst netip.AddrPort, payload []byte) []lab.Packet {
@@ -57,7 +65,11 @@ func buildFragments(src, dst netip.AddrPort, payload []byte) []lab.Packet {
 }
 
 func buildPing(src, dst netip.AddrPort, payload []byte) []lab.Packet {
-	return []lab.Packet{lab.ICMP(src.Addr(), dst.Addr(), 8, 0, append([]byte{0, 1, 0, 1}, payload...))}
+	kind := uint8(8)
+	if dst.Addr().Is6() {
+		kind = 128
+	}
+	return []lab.Packet{lab.ICMP(src.Addr(), dst.Addr(), kind, 0, append([]byte{0, 1, 0, 1}, payload...))}
 }
 
 // buildInvalidTCP returns a segment that connection tracking does not accept, and NAT therefore skips.
@@ -168,11 +180,11 @@ func (w *externalLab) testNoTransit(t *testing.T) {
 func (w *externalLab) testNoSpoofingFromOutside(t *testing.T) {
 	trusting := aclSpec{rules: []string{"{number: 10, tiers: [db]}", "{number: 20, cidrs: [172.30.0.0/16]}"}}
 	w.applyACLs(t, trusting, trusting, aclSpec{stateless: true})
-	outside := sendVia(w.internet, "203.0.113.10")
+	outside := w.sendFromInternet("203.0.113.10")
 	w.disableRows(t, "ACL", "gateway/shop/internet/guard/to-lport/1002", "gateway/shop/office/guard/to-lport/1002")
 	w.checkAttacks(t, []attack{
 		{"floating IP", outside, buildUDP, "10.10.3.11", "203.0.113.21:99", w.web1.Guest},
-		{"distributed floating IP", sendVia(w.internet, "203.0.113.25"), buildUDP, "10.10.3.11", "203.0.113.25:99", w.edge.Guest},
+		{"distributed floating IP", w.sendFromInternet("203.0.113.25"), buildUDP, "10.10.3.11", "203.0.113.25:99", w.edge.Guest},
 		{"load balancer", outside, buildUDP, "10.10.3.11", "203.0.113.50:81", w.app1.Guest},
 		{"routed IPv6", outside, buildUDP, "fd00:10:3::11", "[fd00:10:1::11]:99", w.web1.Guest},
 		{"posing as the office", outside, buildUDP, "172.30.0.1", "203.0.113.21:99", w.web1.Guest},
@@ -238,7 +250,7 @@ func (w *externalLab) testNoBypassByTranslatedFragments(t *testing.T) {
 	for _, tier := range []string{"web", "app"} {
 		w.injectDrift(t, "set", "ACL", w.findRow(t, "ACL", "acl-rule/shop/"+tier+"/ingress/10"), `match="udp.dst == 80"`)
 	}
-	outside := sendVia(w.internet, "203.0.113.10")
+	outside := w.sendFromInternet("203.0.113.10")
 	w.checkAttacks(t, []attack{
 		{"floating IP", outside, buildFragments, "192.0.2.7", "203.0.113.21:80", w.web1.Guest},
 		{"public VIP", outside, buildFragments, "192.0.2.7", "203.0.113.50:81", w.app1.Guest},

@@ -176,6 +176,10 @@ func (w *externalLab) testMovingFloatingIP(t *testing.T) {
 func (w *externalLab) testSecondSubnet(t *testing.T) {
 	out, err := w.internet.Exec(t.Context(), "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward")
 	require.NoError(t, err, out)
+	if w.routed { // The host has no subnets from which to choose its source.
+		out, err := w.internet.Exec(t.Context(), "sh", "-c", "ip route add 198.51.100.0/24 $(ip route show default | cut -d ' ' -f 2-) src 198.51.100.1")
+		require.NoError(t, err, out)
+	}
 	central := w.addGuest(t, 0, "shop", "db", "central", "10.10.3.21", "fd00:10:3::21", "").Guest
 	distributed := w.addGuest(t, 0, "shop", "db", "distributed", "10.10.3.22", "fd00:10:3::22", "").Guest
 	w.apply(t, resourceYAML("FloatingIP", "central, vpc: shop", "address: 198.51.100.21, attachment: central")+

@@ -27,6 +27,8 @@ type externalLab struct {
 	*wireLab
 	internet, office, partner *lab.Guest // the upstream routers
 	edge                      *guest     // in tier web on hv1, with a distributed floating IP
+	// routed is set if the public network is routed. The host internet is then behind the lab's upstream router.
+	routed bool
 }
 
 const listenersYAML = ", listeners: [{protocol: tcp, port: 81, targetPort: 80}, {protocol: udp, port: 81, targetPort: 80}]" +
@@ -38,10 +40,7 @@ func TestExternal(t *testing.T) {
 	w := newExternalLab(t)
 	t.Run("FirstLoadBalancer", w.testFirstLoadBalancer)
 	w.addServices(t)
-	for _, subtest := range []struct {
-		name string
-		test func(*testing.T)
-	}{
+	w.runSubtests(t, []subtest{
 		{"NATPaths", w.testNATPaths},
 		{"ServicePaths", w.testServicePaths},
 		{"DistributedFloatingIP", w.testDistributedFloatingIP},
@@ -83,7 +82,17 @@ func TestExternal(t *testing.T) {
 		{"SharedAddresses", runInLongMode(w.testSharedAddresses)},
 		{"SessionAffinity", runAtFullLevel(w.testSessionAffinity)},
 		{"Failover", runAtFullLevel(w.testFailover)},
-	} {
+	})
+}
+
+type subtest struct {
+	name string
+	test func(*testing.T)
+}
+
+// runSubtests starts each subtest without connections, and with ACLs that allow everything.
+func (w *externalLab) runSubtests(t *testing.T, subtests []subtest) {
+	for _, subtest := range subtests {
 		t.Run(subtest.name, func(t *testing.T) {
 			w.flushConntrack(t)
 			w.applyACLs(t, allowAll(), allowAll(), allowAll())
@@ -109,12 +118,16 @@ func runInLongMode(test func(*testing.T)) func(*testing.T) {
 
 func newExternalLab(t *testing.T) *externalLab {
 	w := &externalLab{wireLab: newWireLab(t, "physnet1")}
+	w.addGateways(t)
+	return w
+}
+
+// addGateways connects the VPCs of addVPCs to the public and the private networks.
+func (w *externalLab) addGateways(t *testing.T) {
 	w.edge = w.addGuest(t, 0, "shop", "web", "edge", "10.10.1.15", "fd00:10:1::15", "")
-	w.internet = w.addHost(t, 0, "203.0.113.1/24", "198.51.100.1/24", "192.0.2.7/32", "2001:db8::1/64")
-	addHostRoute(t, w.internet, "fd00:10::/32", "2001:db8::10")
+	w.addInternet(t, 0, "203.0.113.1/24", "198.51.100.1/24", "192.0.2.7/32", "2001:db8::1/64")
 	w.apply(t, tierACLsYAML("shop", allowAll(), allowAll(), allowAll())+tierACLsYAML("mirror", allowAll(), allowAll(), allowAll())+
-		resourceYAML("ExternalNetwork", "public", `physicalNetwork: physnet1, cidrs: [203.0.113.0/24, 198.51.100.0/24, "2001:db8::/64"],
-			chassis: [hv2, hv3], routablePrefixes: ["fd00:10::/32"], distributedFloatingIPs: true`)+
+		w.sharedNetworkYAML(nothingBlocked)+
 		resourceYAML("Gateway", "internet, vpc: shop", `network: public, addresses: [203.0.113.10, "2001:db8::10"], routedTiers: [web]`)+
 		resourceYAML("Gateway", "internet, vpc: mirror", "network: public, addresses: [203.0.113.11]")+
 		resourceYAML("FloatingIP", "web, vpc: shop", "address: 203.0.113.21, attachment: web-1")+
@@ -122,7 +135,45 @@ func newExternalLab(t *testing.T) *externalLab {
 		resourceYAML("FloatingIP", "edge, vpc: shop", "address: 203.0.113.25, attachment: edge, distributed: true"))
 	w.addPrivateGateways(t)
 	waitForEcho(t, w.internet, "tcp", "203.0.113.21:80", "203.0.113.25:80")
-	return w
+}
+
+const nothingBlocked = ""
+
+// sharedNetworkYAML returns the public network of addGateways. See modeFields for blocked.
+func (w *externalLab) sharedNetworkYAML(blocked string) string {
+	return resourceYAML("ExternalNetwork", "public", w.modeFields(blocked)+`, cidrs: [203.0.113.0/24, 198.51.100.0/24, "2001:db8::/64"],
+		chassis: [hv2, hv3], routablePrefixes: ["fd00:10::/32", 172.22.0.0/16, "fd00:22::/32"], distributedFloatingIPs: true`)
+}
+
+// modeFields returns the fields of the public network that depend on its mode. blocked is the list
+// of blocked prefixes without its brackets. Only a routed network can state that it is empty.
+func (w *externalLab) modeFields(blocked string) string {
+	switch {
+	case w.routed:
+		return fmt.Sprintf("mode: routed, physicalNetwork: %s, blockedPrefixes: [%s]", routedPhysicalNetwork, blocked)
+	case blocked != nothingBlocked:
+		return fmt.Sprintf("physicalNetwork: physnet1, blockedPrefixes: [%s]", blocked)
+	}
+	return "physicalNetwork: physnet1"
+}
+
+// addInternet starts the host internet, which reaches the routed tiers in fd00:10::/32. It needs an address in
+// 2001:db8::/64. A routed network uses its VLAN only inside the hypervisors.
+func (w *externalLab) addInternet(t *testing.T, vlan int, addresses ...string) {
+	if !w.routed {
+		w.internet = w.addHost(t, vlan, addresses...)
+		addHostRoute(t, w.internet, "fd00:10::/32", "2001:db8::10")
+		return
+	}
+	spec := lab.GuestSpec{Name: "internet", MAC: "02:00:00:00:fe:02"}
+	for _, text := range addresses {
+		address := netip.MustParsePrefix(text).Addr()
+		spec.Addresses = append(spec.Addresses, netip.PrefixFrom(address, address.BitLen()))
+	}
+	var err error
+	w.internet, err = w.lab.PlugUpstream(t.Context(), spec)
+	require.NoError(t, err)
+	startEchoServices(t, w.internet)
 }
 
 // addPrivateGateways adds a routed gateway to the office, and one with SNAT to the partner.
@@ -153,11 +204,15 @@ func (w *externalLab) addHost(t *testing.T, vlan int, addresses ...string) *lab.
 	}
 	host, err := w.lab.PlugExternal(t.Context(), vlan, spec)
 	require.NoError(t, err)
+	startEchoServices(t, host)
+	return host
+}
+
+func startEchoServices(t *testing.T, host *lab.Guest) {
 	for _, network := range []string{"tcp", "udp"} {
-		_, err = host.Listen(network, echoPort)
+		_, err := host.Listen(network, echoPort)
 		require.NoError(t, err)
 	}
-	return host
 }
 
 func addHostRoute(t *testing.T, host *lab.Guest, destination, via string) {

@@ -77,7 +77,13 @@ const vpcYAML = `
 // newEmptyWireLab returns a lab without resources and guests.
 func newEmptyWireLab(t *testing.T, hypervisors int, physicalNetwork string) *wireLab {
 	t.Helper()
-	w := &wireLab{lab: labtest.NewTestLab(t, lab.Options{Hypervisors: hypervisors, Encap: "vxlan", PhysicalNetwork: physicalNetwork})}
+	return startWireLab(t, lab.Options{Hypervisors: hypervisors, PhysicalNetwork: physicalNetwork})
+}
+
+// startWireLab is like newEmptyWireLab, for any options.
+func startWireLab(t *testing.T, options lab.Options) *wireLab {
+	t.Helper()
+	w := &wireLab{lab: labtest.NewTestLab(t, options)}
 	ctx := t.Context()
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: w.lab.NB()})
 	require.NoError(t, err)
@@ -98,6 +104,13 @@ func newEmptyWireLab(t *testing.T, hypervisors int, physicalNetwork string) *wir
 func newWireLab(t *testing.T, physicalNetwork string) *wireLab {
 	t.Helper()
 	w := newEmptyWireLab(t, 3, physicalNetwork)
+	w.addVPCs(t)
+	return w
+}
+
+// addVPCs adds the VPCs "shop" and "mirror" and their guests to a lab with three hypervisors.
+func (w *wireLab) addVPCs(t *testing.T) {
+	t.Helper()
 	ctx := t.Context()
 	for _, vpc := range []string{"shop", "mirror"} {
 		w.apply(t, fmt.Sprintf(vpcYAML, vpc)+tierACLsYAML(vpc, aclSpec{}, aclSpec{}, aclSpec{}))
@@ -119,7 +132,6 @@ func newWireLab(t *testing.T, physicalNetwork string) *wireLab {
 	if labtest.KernelDatapath() {
 		w.prioritizeUpcalls(t)
 	}
-	return w
 }
 
 // prioritizeUpcalls gives the packet-handling daemons real-time priority. On the

@@ -35,9 +35,13 @@ type edgeLab struct {
 type edgeMTUs struct{ shop, networks, ops int }
 
 func newEdgeLab(t *testing.T, vlan int) *edgeLab {
-	w := &edgeLab{externalLab: &externalLab{wireLab: newEmptyWireLab(t, 2, "physnet1")}, vlan: vlan}
-	w.internet = w.addHost(t, vlan, "203.0.113.1/24", "2001:db8::1/64")
-	addHostRoute(t, w.internet, "fd00:10::/32", "2001:db8::10")
+	return populateEdgeLab(t, &externalLab{wireLab: newEmptyWireLab(t, 2, "physnet1")}, vlan)
+}
+
+// populateEdgeLab adds the resources and guests to an empty lab with two hypervisors.
+func populateEdgeLab(t *testing.T, empty *externalLab, vlan int) *edgeLab {
+	w := &edgeLab{externalLab: empty, vlan: vlan}
+	w.addInternet(t, vlan, "203.0.113.1/24", "2001:db8::1/64")
 	w.office = w.addHost(t, w.officeVLAN(), "172.20.0.1/24", "2001:db8:20::1/64")
 	addHostRoute(t, w.office, "10.10.0.0/16", "172.20.0.10")
 	addHostRoute(t, w.office, "fd00:10::/32", "2001:db8:20::10")
@@ -76,13 +80,13 @@ func (w *edgeLab) officeVLAN() int { return 100 - w.vlan }
 
 func (w *edgeLab) mtuYAML(mtus edgeMTUs) string {
 	network := func(vlan int) string {
-		return fmt.Sprintf("physicalNetwork: physnet1, chassis: [hv2], vlan: %d, mtu: %d, ", vlan, mtus.networks)
+		return fmt.Sprintf(", chassis: [hv2], vlan: %d, mtu: %d, ", vlan, mtus.networks)
 	}
 	return resourceYAML("VPC", "shop", fmt.Sprintf(`cidrs: [10.10.0.0/16, "fd00:10::/32"], mtu: %d`, mtus.shop)) +
 		resourceYAML("VPC", "ops", fmt.Sprintf(`cidrs: [10.20.0.0/16, "fd00:20::/32"], mtu: %d`, mtus.ops)) +
-		resourceYAML("ExternalNetwork", "public", network(w.vlan)+
+		resourceYAML("ExternalNetwork", "public", w.modeFields(nothingBlocked)+network(w.vlan)+
 			`cidrs: [203.0.113.0/24, "2001:db8::/64"], routablePrefixes: ["fd00:10::/32"], distributedFloatingIPs: true`) +
-		resourceYAML("ExternalNetwork", "office", network(w.officeVLAN())+
+		resourceYAML("ExternalNetwork", "office", "physicalNetwork: physnet1"+network(w.officeVLAN())+
 			`cidrs: [172.20.0.0/24, "2001:db8:20::/64"], routablePrefixes: [10.10.0.0/16, "fd00:10::/32"]`)
 }
 
@@ -101,8 +105,12 @@ type sizedPath struct {
 	reported int
 }
 
-func (w *edgeLab) listInboundPaths() []sizedPath {
+// listInboundPaths takes the MTU of the external networks.
+func (w *edgeLab) listInboundPaths(networks int) []sizedPath {
 	public := reportedMTU(smallMTU, w.vlan)
+	if w.routed && networks == smallMTU { // The hypervisor reports the MTU of its port before OVN sees the packet.
+		public = smallMTU
+	}
 	private := reportedMTU(smallMTU, w.officeVLAN())
 	return []sizedPath{
 		{w.internet, "203.0.113.22", public},
@@ -131,19 +139,33 @@ func TestPathMTU(t *testing.T) {
 	testflag.FullOnly(t)
 	for _, vlan := range testflag.Size([]int{0}, []int{0, 100}) {
 		t.Run(fmt.Sprint("VLAN", vlan), func(t *testing.T) {
-			w := newEdgeLab(t, vlan)
-			t.Run("SmallVPC", w.testSmallVPC)
-			t.Run("LargeVPC", w.testLargeVPC)
-			t.Run("WithoutDontFragment", w.testWithoutDontFragment)
-			t.Run("ErrorsPassAnyACL", runInLongMode(w.testErrorsPassAnyACL))
-			t.Run("EqualMTUs", w.testEqualMTUs)
+			newEdgeLab(t, vlan).checkMTUs(t)
 		})
 	}
 }
 
+// TestRoutedPathMTU starts with a VLAN tag, because the other tests of routed networks have none.
+func TestRoutedPathMTU(t *testing.T) {
+	testflag.FullOnly(t)
+	for _, vlan := range testflag.Size([]int{100}, []int{100, 0}) {
+		t.Run(fmt.Sprint("VLAN", vlan), func(t *testing.T) {
+			empty := newRoutedLab(t, lab.Options{Hypervisors: 2, PhysicalNetwork: "physnet1"})
+			populateEdgeLab(t, empty.externalLab, vlan).checkMTUs(t)
+		})
+	}
+}
+
+func (w *edgeLab) checkMTUs(t *testing.T) {
+	t.Run("SmallVPC", w.testSmallVPC)
+	t.Run("LargeVPC", w.testLargeVPC)
+	t.Run("WithoutDontFragment", w.testWithoutDontFragment)
+	t.Run("ErrorsPassAnyACL", runInLongMode(w.testErrorsPassAnyACL))
+	t.Run("EqualMTUs", w.testEqualMTUs)
+}
+
 func (w *edgeLab) testSmallVPC(t *testing.T) {
 	w.apply(t, w.mtuYAML(edgeMTUs{shop: smallMTU, networks: 1500, ops: largeMTU}))
-	w.checkPaths(t, w.listInboundPaths()...)
+	w.checkPaths(t, w.listInboundPaths(1500)...)
 	w.checkPaths(t, sizedPath{w.peer.Guest, "10.10.1.11", smallMTU}, sizedPath{w.peer.Guest, "fd00:10:1::11", smallMTU})
 	w.checkPaths(t, w.listOutboundPaths()...) // as if the guests ignored the MTU that DHCP announces
 	w.setGuestMTU(t, smallMTU)
@@ -162,7 +184,7 @@ func (w *edgeLab) setGuestMTU(t *testing.T, mtu int) {
 func (w *edgeLab) testLargeVPC(t *testing.T) {
 	w.apply(t, w.mtuYAML(edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU}))
 	w.checkPaths(t, w.listOutboundPaths()...)
-	w.checkPaths(t, w.listInboundPaths()...)
+	w.checkPaths(t, w.listInboundPaths(smallMTU)...)
 	w.checkTransfers(t)
 }
 
@@ -182,7 +204,7 @@ func (w *edgeLab) testErrorsPassAnyACL(t *testing.T) {
 	for _, stateless := range []bool{false, true} {
 		w.apply(t, w.mtuYAML(edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})+
 			aclYAML("shop", "web", aclSpec{egress: "allow", stateless: stateless}))
-		for _, path := range append(w.listOutboundPaths(), w.listInboundPaths()...) {
+		for _, path := range append(w.listOutboundPaths(), w.listInboundPaths(smallMTU)...) {
 			w.requireSizeIsReported(t, path)
 		}
 	}

@@ -28,13 +28,16 @@ func (w *wireLab) deleteResources(t *testing.T, kind model.Kind, names ...string
 	w.purgeDatapathFlows(t)
 }
 
+// machine is a guest or a hypervisor.
+type machine interface{ Do(func() error) error }
+
 // dialFrom opens a connection from a local address and port. Port 0 selects any port.
-func dialFrom(ctx context.Context, g *lab.Guest, network string, from netip.AddrPort, to string) (conn net.Conn, err error) {
+func dialFrom(ctx context.Context, m machine, network string, from netip.AddrPort, to string) (conn net.Conn, err error) {
 	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(from)}
 	if network == "udp" {
 		dialer.LocalAddr = net.UDPAddrFromAddrPort(from)
 	}
-	err = g.Do(func() (err error) {
+	err = m.Do(func() (err error) {
 		conn, err = dialer.DialContext(ctx, network, to)
 		return err
 	})

@@ -147,7 +147,7 @@ func (w *uplinkLab) startAgent(t *testing.T, h *lab.Hypervisor, flags ...string)
 }
 
 // readReport returns the report in a hypervisor's Chassis row.
-func (w *uplinkLab) readReport(t require.TestingT, h *lab.Hypervisor) ovs.UplinkReport {
+func (w *wireLab) readReport(t require.TestingT, h *lab.Hypervisor) ovs.UplinkReport {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	out, err := w.lab.Sandbox().SBCtl(ctx, "--if-exists", "get", "Chassis", h.Name, "other_config:"+ovs.CMSOptions)

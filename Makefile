@@ -120,7 +120,7 @@ test-rest: prepare-tests
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
 STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist test-hosts \
-	test-bench test-kernel-wire test-kernel-groups test-kernel-external test-kernel-rest fuzz
+	test-bench test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-rest fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
@@ -152,22 +152,24 @@ test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OV
 
 .PHONY: test-kernel
 test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
-	@hack/kernel/run.sh 90 '$(value RUN)' '^$(NOT_IN_VM)$$'
+	@hack/kernel/run.sh 120 '$(value RUN)' '^$(NOT_IN_VM)$$'
 
 .PHONY: test-kernel-short
 test-kernel-short: ## run a subset of test-kernel
 	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|RouterReplies|Fragments$$)'
 
-# These four stages together run the same tests as `make test-kernel`.
-.PHONY: test-kernel-wire test-kernel-groups test-kernel-external test-kernel-rest
+# These five stages together run the same tests as `make test-kernel`.
+.PHONY: test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-rest
 test-kernel-wire:
 	@hack/kernel/run.sh 60 '^TestWire$$'
 test-kernel-groups:
 	@hack/kernel/run.sh 60 '^TestGroups$$'
 test-kernel-external:
 	@hack/kernel/run.sh 60 '^TestExternal$$'
+test-kernel-routed:
+	@hack/kernel/run.sh 60 '^TestRouted'
 test-kernel-rest:
-	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|TestExternal|$(NOT_IN_VM))$$'
+	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|TestExternal|TestRouted.*|$(NOT_IN_VM))$$'
 
 .PHONY: test-faults
 test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)

@@ -90,6 +90,20 @@ func (w *edgeLab) mtuYAML(mtus edgeMTUs) string {
 			`cidrs: [172.20.0.0/24, "2001:db8:20::/64"], routablePrefixes: [10.10.0.0/16, "fd00:10::/32"]`)
 }
 
+// applyMTUs also waits for the agents of a routed network.
+func (w *edgeLab) applyMTUs(t *testing.T, mtus edgeMTUs) {
+	t.Helper()
+	w.apply(t, w.mtuYAML(mtus))
+	if !w.routed {
+		return
+	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		for _, h := range w.lab.Hypervisors {
+			require.Equal(c, mtus.networks, requireRoutedPort(c, h).MTU, h.Name)
+		}
+	}, waitTimeout, 20*time.Millisecond)
+}
+
 // reportedMTU returns the value in the ICMP errors of a gateway's external port.
 func reportedMTU(mtu, vlan int) int {
 	if vlan != 0 {
@@ -164,7 +178,7 @@ func (w *edgeLab) checkMTUs(t *testing.T) {
 }
 
 func (w *edgeLab) testSmallVPC(t *testing.T) {
-	w.apply(t, w.mtuYAML(edgeMTUs{shop: smallMTU, networks: 1500, ops: largeMTU}))
+	w.applyMTUs(t, edgeMTUs{shop: smallMTU, networks: 1500, ops: largeMTU})
 	w.checkPaths(t, w.listInboundPaths(1500)...)
 	w.checkPaths(t, sizedPath{w.peer.Guest, "10.10.1.11", smallMTU}, sizedPath{w.peer.Guest, "fd00:10:1::11", smallMTU})
 	w.checkPaths(t, w.listOutboundPaths()...) // as if the guests ignored the MTU that DHCP announces
@@ -182,7 +196,7 @@ func (w *edgeLab) setGuestMTU(t *testing.T, mtu int) {
 }
 
 func (w *edgeLab) testLargeVPC(t *testing.T) {
-	w.apply(t, w.mtuYAML(edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU}))
+	w.applyMTUs(t, edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})
 	w.checkPaths(t, w.listOutboundPaths()...)
 	w.checkPaths(t, w.listInboundPaths(smallMTU)...)
 	w.checkTransfers(t)
@@ -190,7 +204,7 @@ func (w *edgeLab) testLargeVPC(t *testing.T) {
 
 // testWithoutDontFragment shows that OVN does not fragment. The sender does, after the first error.
 func (w *edgeLab) testWithoutDontFragment(t *testing.T) {
-	w.apply(t, w.mtuYAML(edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU}))
+	w.applyMTUs(t, edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})
 	for _, to := range []string{"203.0.113.1", "172.20.0.1", "10.20.1.11"} {
 		w.forgetPathMTUs(t)
 		out, err := w.plain.Exec(t.Context(), "ping", "-n", "-c1", "-w5", "-Mdont", "-s"+strconv.Itoa(smallMTU), to)
@@ -202,8 +216,8 @@ func (w *edgeLab) testWithoutDontFragment(t *testing.T) {
 func (w *edgeLab) testErrorsPassAnyACL(t *testing.T) {
 	defer w.apply(t, aclYAML("shop", "web", allowAll()))
 	for _, stateless := range []bool{false, true} {
-		w.apply(t, w.mtuYAML(edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})+
-			aclYAML("shop", "web", aclSpec{egress: "allow", stateless: stateless}))
+		w.applyMTUs(t, edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})
+		w.apply(t, aclYAML("shop", "web", aclSpec{egress: "allow", stateless: stateless}))
 		for _, path := range append(w.listOutboundPaths(), w.listInboundPaths(smallMTU)...) {
 			w.requireSizeIsReported(t, path)
 		}
@@ -211,7 +225,7 @@ func (w *edgeLab) testErrorsPassAnyACL(t *testing.T) {
 }
 
 func (w *edgeLab) testEqualMTUs(t *testing.T) {
-	w.apply(t, w.mtuYAML(edgeMTUs{largeMTU, largeMTU, largeMTU}))
+	w.applyMTUs(t, edgeMTUs{largeMTU, largeMTU, largeMTU})
 	for _, path := range w.listOutboundPaths() {
 		w.requireSizePasses(t, path.from, path.to, largeMTU)
 	}

@@ -107,7 +107,7 @@ func (w *fabricLab) waitForGateway(t *testing.T, h *lab.Hypervisor) {
 	w.waitForAnnouncements(t, w.routesWithGatewayOn(h))
 	w.checkPaths(t, []echoPath{
 		{w.app1.Guest, "192.0.2.7:80", w.internet, "203.0.113.10"},
-		{w.app1.Guest, "203.0.113.25:80", w.edge.Guest, "203.0.113.10"}, // needs the agent's flows
+		{w.app1.Guest, "203.0.113.25:80", w.edge.Guest, "203.0.113.10"}, // needs the agent's flow
 		{w.internet, "203.0.113.21:80", w.web1.Guest, "203.0.113.1"},
 		{w.internet, "203.0.113.25:80", w.edge.Guest, "203.0.113.1"},
 		{w.internet, "[2001:db8::50]:81", w.app1.Guest, "2001:db8::1"},
@@ -373,12 +373,16 @@ func (w *fabricLab) testLostDatabase(t *testing.T) {
 	pulses := w.startPulses(t)
 	listDeleted := watchDeletions(t, w.primary)
 	hosts := []*lab.Hypervisor{w.primary, w.compute}
+	before := map[*lab.Hypervisor]int{}
 	for _, h := range hosts {
+		before[h] = w.countLostConnections(t, h)
 		require.NoError(t, h.CutDatabase())
 	}
-	for _, h := range hosts {
-		w.waitForLostDatabase(t, h)
-	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		for _, h := range hosts {
+			require.Greater(c, w.countLostConnections(c, h), before[h], h.Name)
+		}
+	}, changeTimeout, 100*time.Millisecond)
 	// The repair shows that the agent has decided again, without the database.
 	runOnHost(t, w.primary, "ip", "route", "delete", "2001:db8::10/128")
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -396,7 +400,11 @@ func (w *fabricLab) testLostDatabase(t *testing.T) {
 	waitForPulses(t, pulses...)
 }
 
-func (w *fabricLab) waitForLostDatabase(t *testing.T, h *lab.Hypervisor) {
+// countLostConnections returns how often a hypervisor's agent has failed to reach the southbound database for its routes.
+func (w *fabricLab) countLostConnections(t require.TestingT, h *lab.Hypervisor) int {
+	log, err := os.ReadFile(w.agents[h].LogPath)
+	require.NoError(t, err)
+	return strings.Count(string(log), "cannot watch routed networks")
 }
 
 // waitForDistributedRoute waits until only one hypervisor announces a further floating IP.
@@ -492,7 +500,7 @@ func (w *fabricLab) testRepairs(t *testing.T) {
 	}
 }
 
-// testSwitchRestart restarts ovs-vswitchd on the hypervisor with the distributed floating IP, which needs the agent's flows.
+// testSwitchRestart restarts ovs-vswitchd on the hypervisor with the distributed floating IP, which needs the agent's flow.
 func (w *fabricLab) testSwitchRestart(t *testing.T) {
 	for _, h := range []*lab.Hypervisor{w.compute, w.primary} {
 		w.measure(t, h.Name, func(t *testing.T) {

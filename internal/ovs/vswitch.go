@@ -270,9 +270,13 @@ func (o OpenVSwitch) SetInterface(ctx context.Context, id string, expected, set 
 	})
 }
 
-// SetInterfaceMTU requests an MTU, in bytes. It does nothing if the interface no longer exists.
+// SetInterfaceMTU requests an MTU, in bytes. It returns an nbdb.ConflictError if the interface no longer
+// exists, or if its RequestedMTU has changed.
 func (o OpenVSwitch) SetInterfaceMTU(ctx context.Context, i Interface, mtu int) error {
 	columns := []txn.ColumnChange{{Column: "mtu_request", New: mtu}}
+	if i.RequestedMTU > 0 {
+		columns[0].Old = i.RequestedMTU
+	}
 	return o.commit(ctx, txn.Transaction{Rows: []txn.RowChange{{Op: txn.Update, Table: interfaceTable, UUID: i.UUID, Columns: columns}}})
 }
 

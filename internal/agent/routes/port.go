@@ -109,10 +109,15 @@ func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *ov
 	if err := configureLink(link, wanted.bridge); err != nil {
 		return fmt.Errorf("port %s: %w", PortName, err)
 	}
-	if config.mtu != wanted.mtu {
-		return s.ovs.SetInterfaceMTU(ctx, *present, wanted.mtu)
-	}
 	return nil
+}
+
+// ensureMTU is separate from ensurePort, because a port with the old MTU still passes packets and keeps its routes.
+func (s *Service) ensureMTU(ctx context.Context, wanted portConfig, present ovs.Interface) error {
+	if present.RequestedMTU == wanted.mtu {
+		return nil
+	}
+	return s.ovs.SetInterfaceMTU(ctx, present, wanted.mtu)
 }
 
 // addPort returns errPortPending if it succeeds.

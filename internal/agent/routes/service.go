@@ -198,7 +198,7 @@ func (s *Service) checkHost(ctx context.Context) error {
 		problems[wanted.network] = err
 		return errors.Join(tunnelErr, ignorePending(err))
 	}
-	return errors.Join(tunnelErr, s.ensureFlow(ctx, wanted))
+	return errors.Join(tunnelErr, s.ensureMTU(ctx, wanted, *present), s.ensureFlow(ctx, wanted))
 }
 
 // checkTunnels finds out whether the chassis is cut off. ovn-controller then gives up the gateways that another

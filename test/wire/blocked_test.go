@@ -17,7 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// testBlockedPrefixes needs a bridged network, because the host internet is both the upstream router and the blocked host.
+// testBlockedPrefixes blocks the host internet, which is also the upstream router of a bridged network.
 func (w *externalLab) testBlockedPrefixes(t *testing.T) {
 	// The list covers the upstream router, all addresses of neighbor discovery, and the VPC's own IPv4 tiers.
 	blocked := []string{"203.0.113.1/32", "2001:db8::1/128", "fe00::/7", "10.0.0.0/8"}
@@ -49,6 +49,9 @@ func (w *externalLab) blockPrefixes(t *testing.T, prefixes ...string) {
 	require.NoError(t, err)
 	spec := *objects[0].Resource.Spec.(*model.ExternalNetworkSpec)
 	spec.BlockedPrefixes = nil
+	if w.routed { // which requires the field
+		spec.BlockedPrefixes = []netip.Prefix{}
+	}
 	for _, text := range prefixes {
 		spec.BlockedPrefixes = append(spec.BlockedPrefixes, netip.MustParsePrefix(text))
 	}
@@ -59,14 +62,14 @@ func (w *externalLab) blockPrefixes(t *testing.T, prefixes ...string) {
 
 // listUpstreamAttacks returns packets to and from the upstream router's own addresses.
 func (w *externalLab) listUpstreamAttacks() []attack {
-	outside := sendVia(w.internet, snatAddress)
+	outside := w.sendFromInternet(snatAddress)
 	return []attack{
 		{"out with SNAT", sendFromGuest(w.app1), buildUDP, "10.10.2.11", "203.0.113.1:99", w.internet},
 		{"out with a distributed floating IP", sendFromGuest(w.edge), buildUDP, "10.10.1.15", "203.0.113.1:99", w.internet},
 		{"out from a routed tier", sendFromGuest(w.web1), buildUDP, "fd00:10:1::11", "[2001:db8::1]:99", w.internet},
 		{"out in fragments", sendFromGuest(w.web1), buildFragments, "fd00:10:1::11", "[2001:db8::1]:99", w.internet},
 		{"in to a floating IP", outside, buildUDP, upstreamAddress, "203.0.113.21:99", w.web1.Guest},
-		{"in to a distributed floating IP", sendVia(w.internet, "203.0.113.25"), buildUDP, upstreamAddress, "203.0.113.25:99", w.edge.Guest},
+		{"in to a distributed floating IP", w.sendFromInternet("203.0.113.25"), buildUDP, upstreamAddress, "203.0.113.25:99", w.edge.Guest},
 		{"in to a load balancer", outside, buildUDP, upstreamAddress, "203.0.113.50:81", w.app1.Guest},
 		{"in to a routed tier", outside, buildUDP, "2001:db8::1", "[fd00:10:1::11]:99", w.web1.Guest},
 		{"in as a ping", outside, buildPing, upstreamAddress, "203.0.113.21:0", w.web1.Guest},

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -93,6 +94,17 @@ func newFabricLab(t *testing.T) *fabricLab {
 	return w
 }
 
+// run runs the program beside the databases, where it can ask the agents.
+func (w *fabricLab) run(ctx context.Context, t require.TestingT, args ...string) {
+	cmd := exec.CommandContext(ctx, w.program, append(args, "--nb", w.lab.NB(), "--sb", w.lab.SB(), "--owner=wire")...)
+	var out []byte
+	err := w.lab.Do(func() (err error) {
+		out, err = cmd.CombinedOutput()
+		return err
+	})
+	require.NoError(t, err, "%s", out)
+}
+
 // routesWithGatewayOn returns all routes of the lab.
 func (w *fabricLab) routesWithGatewayOn(h *lab.Hypervisor) announcements {
 	return announcements{
@@ -130,8 +142,7 @@ func (w *fabricLab) waitForReturn(t *testing.T) {
 		require.NoError(c, err)
 		for _, h := range w.lab.Hypervisors {
 			if networks[0].IsDrained(h.Name, model.DrainHoldDown) {
-				_, err := w.engine.Undrain(t.Context(), h.Name, api.WaitNone)
-				require.NoError(c, err)
+				w.run(t.Context(), c, "undrain", h.Name)
 			}
 			require.False(c, networks[0].AutomaticDrains().Has(h.Name))
 		}
@@ -316,15 +327,17 @@ func (w *fabricLab) testAgentRestart(t *testing.T) {
 }
 
 func (w *fabricLab) testDrain(t *testing.T) {
+	// The commands refuse while an agent is too busy to answer.
+	runUntilAccepted := func(t *testing.T, command string) {
+		require.EventuallyWithT(t, func(c *assert.CollectT) { w.run(t.Context(), c, command, w.primary.Name) }, changeTimeout, 100*time.Millisecond)
+	}
 	requireSurvived := keepConnection(t, w.internet, floatingHost)
 	w.measure(t, "Start", func(t *testing.T) {
-		_, err := w.engine.Drain(w.limitWait(t), w.primary.Name, api.WaitHV)
-		require.NoError(t, err)
+		runUntilAccepted(t, "drain")
 		w.waitForGateway(t, w.standby)
 	})
 	w.measure(t, "End", func(t *testing.T) {
-		_, err := w.engine.Undrain(w.limitWait(t), w.primary.Name, api.WaitHV)
-		require.NoError(t, err)
+		runUntilAccepted(t, "undrain")
 		w.waitForGateway(t, w.primary)
 	})
 	requireSurvived()

@@ -44,6 +44,7 @@ func newRoutedLab(t *testing.T, options lab.Options) *routedLab {
 		agents:  map[*lab.Hypervisor]*lab.Service{},
 	}
 	w.externalLab = &externalLab{wireLab: startWireLab(t, options), routed: true}
+	w.engine.SkipAgents = true // They are reachable only inside the lab.
 	for _, h := range w.lab.Hypervisors {
 		w.startAgent(t, h)
 	}
@@ -83,6 +84,7 @@ func TestRouted(t *testing.T) {
 			{"NoSpoofingFromOutside", w.testNoSpoofingFromOutside},
 			{"NoLeaks", w.testNoLeaks},
 			{"NoLinkLocalServices", w.testNoLinkLocalServices},
+			{"BlockedPrefixes", w.testBlockedPrefixes},
 			{"NoBypassByTranslatedFragments", w.testNoBypassByTranslatedFragments},
 		}...)
 	}

@@ -246,7 +246,8 @@ func waitForPulses(t *testing.T, pulses ...*pulse) {
 	t.Logf("the longest gap was about %v", time.Duration(longest)*pulseInterval)
 }
 
-// requireAllAnswered waits until all datagrams that have been sent so far are answered.
+// requireAllAnswered waits until all datagrams that have been sent so far are answered. Call it before
+// any route changes, because the userspace datapath can drop a tunnel packet while it reloads the routes.
 func requireAllAnswered(t *testing.T, pulses ...*pulse) {
 	t.Helper()
 	for _, p := range pulses {
@@ -292,37 +293,33 @@ func watchDeletions(t *testing.T, h *lab.Hypervisor) (listDeleted func() []strin
 	}
 }
 
-// testAgentRestart stops all agents, and then kills them. A floating IP that comes and goes shows
-// that the new agent of the gateway chassis has done all that it wants to do.
+// testAgentRestart stops all agents, and then kills them.
 func (w *fabricLab) testAgentRestart(t *testing.T) {
-	const late = "203.0.113.22/32"
 	pulses := w.startPulses(t)
 	listDeleted := watchDeletions(t, w.primary)
 	listDeletedOnCompute := watchDeletions(t, w.compute)
-	w.apply(t, resourceYAML("Attachment", "late, vpc: shop", "tier: db"))
-	for i, stop := range []func(*lab.Service) error{(*lab.Service).Stop, (*lab.Service).Kill} {
+	for _, stop := range []func(*lab.Service) error{(*lab.Service).Stop, (*lab.Service).Kill} {
 		for _, h := range w.lab.Hypervisors {
 			require.NoError(t, stop(w.agents[h]))
 			require.Contains(t, runOnHost(t, h, "nft", "list", "tables"), hostFilter)
-		}
-		w.apply(t, resourceYAML("FloatingIP", "late, vpc: shop", "address: 203.0.113.22, attachment: late"))
-		for _, h := range w.lab.Hypervisors {
 			w.startAgent(t, h)
 		}
-		want := w.routesWithGatewayOn(w.primary)
-		want.add(w.primary.Name, late)
-		w.waitForAnnouncements(t, want)
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			require.Empty(c, readAgentRoute(c, w.primary, "203.0.113.10/32").Error)
 			require.Empty(c, readAgentRoute(c, w.compute, "203.0.113.25/32").Error)
-		}, waitTimeout, 100*time.Millisecond)
-
-		w.deleteResources(t, model.KindFloatingIP, "late")
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			require.Equal(c, slices.Repeat([]string{late}, i+1), listDeleted())
-		}, waitTimeout, 20*time.Millisecond)
+		}, changeTimeout, 100*time.Millisecond)
 	}
-	require.Empty(t, listDeletedOnCompute())
 	requireAllAnswered(t, pulses...)
+
+	// An agent catches up with a change that it has missed. That must be the first deletion of a route.
+	require.NoError(t, w.agents[w.primary].Kill())
+	w.deleteResources(t, model.KindFloatingIP, "web")
+	w.startAgent(t, w.primary)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		require.Equal(c, []string{"203.0.113.21/32"}, listDeleted())
+	}, changeTimeout, 20*time.Millisecond)
+	require.Empty(t, listDeletedOnCompute())
+	w.apply(t, resourceYAML("FloatingIP", "web, vpc: shop", "address: 203.0.113.21, attachment: web-1"))
 	w.waitForReturn(t)
 }
 
@@ -396,13 +393,14 @@ func (w *fabricLab) testLostDatabase(t *testing.T) {
 			require.Greater(c, w.countLostConnections(c, h), before[h], h.Name)
 		}
 	}, changeTimeout, 100*time.Millisecond)
+	requireAllAnswered(t, pulses...)
+
 	// The repair shows that the agent has decided again, without the database.
 	runOnHost(t, w.primary, "ip", "route", "delete", "2001:db8::10/128")
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		require.NotEmpty(c, runOnHost(c, w.primary, "ip", "-6", "route", "show", "2001:db8::10/128"))
 	}, waitTimeout, 100*time.Millisecond)
 	w.waitForGateway(t, w.primary)
-	requireAllAnswered(t, pulses...)
 	require.Equal(t, []string{"2001:db8::10/128"}, listDeleted())
 
 	for _, h := range hosts {

@@ -222,7 +222,10 @@ func (w *routedLab) checkHostFilter(t *testing.T, sockets *hostSockets) {
 	for _, h := range hosts {
 		require.NoError(t, w.agents[h].Signal(syscall.SIGSTOP))
 		waitForStop(t, w.agents[h])
-		runOnHost(t, h, "nft", "flush", "ruleset")
+		// Another firewall is reloaded. It tracks connections, and all pings to an address belong to one. So
+		// the filter must also end a connection that began without it.
+		runOnHost(t, h, "nft", "flush ruleset; add table inet other; add chain inet other input { type filter hook input priority 0; };",
+			"add rule inet other input ct state established accept")
 	}
 	w.requireHostAttacksArrive(t, sockets, attacks)
 	for _, h := range hosts {

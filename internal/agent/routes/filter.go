@@ -17,6 +17,7 @@ const FilterTable = "ovn-vpc"
 const (
 	neighborSolicitation = 135 // the ICMPv6 type (RFC 4861, 4.3)
 	hopLimitOffset       = 7   // in the IPv6 header
+	replyDirection       = 1   // IP_CT_DIR_REPLY
 )
 
 var errNoFilter = errors.New("cannot load the nftables table that protects the host")
@@ -42,7 +43,7 @@ func newFilterTable() *nftables.Table {
 //	chain host {
 //		type filter hook prerouting priority mangle
 //		iifname "vpcr-0" icmpv6 type nd-neighbor-solicit ip6 hoplimit 255 accept
-//		iifname "vpcr-0" ct state established,related accept
+//		iifname "vpcr-0" ct state established,related ct direction reply accept
 //		iifname "vpcr-0" fib daddr type != unicast drop
 //	}
 //
@@ -73,6 +74,8 @@ func listFilterChains() []filterChain {
 	isReply := slices.Concat(
 		[]expr.Any{&expr.Ct{Key: expr.CtKeySTATE, Register: 1}},
 		compare(&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: states, Xor: none}, expr.CmpOpNeq, none...),
+		// A guest may have opened a connection while the table was missing.
+		compare(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: 1}, expr.CmpOpEq, replyDirection),
 	)
 
 	notrack := []expr.Any{&expr.Notrack{}}

@@ -35,9 +35,13 @@ type edgeLab struct {
 type edgeMTUs struct{ shop, networks, ops int }
 
 func newEdgeLab(t *testing.T, vlan int) *edgeLab {
-	w := &edgeLab{externalLab: &externalLab{wireLab: newEmptyWireLab(t, 2, "physnet1")}, vlan: vlan}
-	w.internet = w.addHost(t, vlan, "203.0.113.1/24", "2001:db8::1/64")
-	addHostRoute(t, w.internet, "fd00:10::/32", "2001:db8::10")
+	return populateEdgeLab(t, &externalLab{wireLab: newEmptyWireLab(t, 2, "physnet1")}, vlan)
+}
+
+// populateEdgeLab adds the resources and guests to an empty lab with two hypervisors.
+func populateEdgeLab(t *testing.T, empty *externalLab, vlan int) *edgeLab {
+	w := &edgeLab{externalLab: empty, vlan: vlan}
+	w.addInternet(t, vlan, "203.0.113.1/24", "2001:db8::1/64")
 	w.office = w.addHost(t, w.officeVLAN(), "172.20.0.1/24", "2001:db8:20::1/64")
 	addHostRoute(t, w.office, "10.10.0.0/16", "172.20.0.10")
 	addHostRoute(t, w.office, "fd00:10::/32", "2001:db8:20::10")
@@ -76,14 +80,28 @@ func (w *edgeLab) officeVLAN() int { return 100 - w.vlan }
 
 func (w *edgeLab) mtuYAML(mtus edgeMTUs) string {
 	network := func(vlan int) string {
-		return fmt.Sprintf("physicalNetwork: physnet1, chassis: [hv2], vlan: %d, mtu: %d, ", vlan, mtus.networks)
+		return fmt.Sprintf(", chassis: [hv2], vlan: %d, mtu: %d, ", vlan, mtus.networks)
 	}
 	return resourceYAML("VPC", "shop", fmt.Sprintf(`cidrs: [10.10.0.0/16, "fd00:10::/32"], mtu: %d`, mtus.shop)) +
 		resourceYAML("VPC", "ops", fmt.Sprintf(`cidrs: [10.20.0.0/16, "fd00:20::/32"], mtu: %d`, mtus.ops)) +
-		resourceYAML("ExternalNetwork", "public", network(w.vlan)+
+		resourceYAML("ExternalNetwork", "public", w.modeFields(nothingBlocked)+network(w.vlan)+
 			`cidrs: [203.0.113.0/24, "2001:db8::/64"], routablePrefixes: ["fd00:10::/32"], distributedFloatingIPs: true`) +
-		resourceYAML("ExternalNetwork", "office", network(w.officeVLAN())+
+		resourceYAML("ExternalNetwork", "office", "physicalNetwork: physnet1"+network(w.officeVLAN())+
 			`cidrs: [172.20.0.0/24, "2001:db8:20::/64"], routablePrefixes: [10.10.0.0/16, "fd00:10::/32"]`)
+}
+
+// applyMTUs also waits for the agents of a routed network.
+func (w *edgeLab) applyMTUs(t *testing.T, mtus edgeMTUs) {
+	t.Helper()
+	w.apply(t, w.mtuYAML(mtus))
+	if !w.routed {
+		return
+	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		for _, h := range w.lab.Hypervisors {
+			require.Equal(c, mtus.networks, requireRoutedPort(c, h).MTU, h.Name)
+		}
+	}, waitTimeout, 20*time.Millisecond)
 }
 
 // reportedMTU returns the value in the ICMP errors of a gateway's external port.
@@ -101,8 +119,12 @@ type sizedPath struct {
 	reported int
 }
 
-func (w *edgeLab) listInboundPaths() []sizedPath {
+// listInboundPaths takes the MTU of the external networks.
+func (w *edgeLab) listInboundPaths(networks int) []sizedPath {
 	public := reportedMTU(smallMTU, w.vlan)
+	if w.routed && networks == smallMTU { // The hypervisor reports the MTU of its port before OVN sees the packet.
+		public = smallMTU
+	}
 	private := reportedMTU(smallMTU, w.officeVLAN())
 	return []sizedPath{
 		{w.internet, "203.0.113.22", public},
@@ -131,19 +153,33 @@ func TestPathMTU(t *testing.T) {
 	testflag.FullOnly(t)
 	for _, vlan := range testflag.Size([]int{0}, []int{0, 100}) {
 		t.Run(fmt.Sprint("VLAN", vlan), func(t *testing.T) {
-			w := newEdgeLab(t, vlan)
-			t.Run("SmallVPC", w.testSmallVPC)
-			t.Run("LargeVPC", w.testLargeVPC)
-			t.Run("WithoutDontFragment", w.testWithoutDontFragment)
-			t.Run("ErrorsPassAnyACL", runInLongMode(w.testErrorsPassAnyACL))
-			t.Run("EqualMTUs", w.testEqualMTUs)
+			newEdgeLab(t, vlan).checkMTUs(t)
 		})
 	}
 }
 
+// TestRoutedPathMTU starts with a VLAN tag, because the other tests of routed networks have none.
+func TestRoutedPathMTU(t *testing.T) {
+	testflag.FullOnly(t)
+	for _, vlan := range testflag.Size([]int{100}, []int{100, 0}) {
+		t.Run(fmt.Sprint("VLAN", vlan), func(t *testing.T) {
+			empty := newRoutedLab(t, lab.Options{Hypervisors: 2, PhysicalNetwork: "physnet1"})
+			populateEdgeLab(t, empty.externalLab, vlan).checkMTUs(t)
+		})
+	}
+}
+
+func (w *edgeLab) checkMTUs(t *testing.T) {
+	t.Run("SmallVPC", w.testSmallVPC)
+	t.Run("LargeVPC", w.testLargeVPC)
+	t.Run("WithoutDontFragment", w.testWithoutDontFragment)
+	t.Run("ErrorsPassAnyACL", runInLongMode(w.testErrorsPassAnyACL))
+	t.Run("EqualMTUs", w.testEqualMTUs)
+}
+
 func (w *edgeLab) testSmallVPC(t *testing.T) {
-	w.apply(t, w.mtuYAML(edgeMTUs{shop: smallMTU, networks: 1500, ops: largeMTU}))
-	w.checkPaths(t, w.listInboundPaths()...)
+	w.applyMTUs(t, edgeMTUs{shop: smallMTU, networks: 1500, ops: largeMTU})
+	w.checkPaths(t, w.listInboundPaths(1500)...)
 	w.checkPaths(t, sizedPath{w.peer.Guest, "10.10.1.11", smallMTU}, sizedPath{w.peer.Guest, "fd00:10:1::11", smallMTU})
 	w.checkPaths(t, w.listOutboundPaths()...) // as if the guests ignored the MTU that DHCP announces
 	w.setGuestMTU(t, smallMTU)
@@ -160,15 +196,15 @@ func (w *edgeLab) setGuestMTU(t *testing.T, mtu int) {
 }
 
 func (w *edgeLab) testLargeVPC(t *testing.T) {
-	w.apply(t, w.mtuYAML(edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU}))
+	w.applyMTUs(t, edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})
 	w.checkPaths(t, w.listOutboundPaths()...)
-	w.checkPaths(t, w.listInboundPaths()...)
+	w.checkPaths(t, w.listInboundPaths(smallMTU)...)
 	w.checkTransfers(t)
 }
 
 // testWithoutDontFragment shows that OVN does not fragment. The sender does, after the first error.
 func (w *edgeLab) testWithoutDontFragment(t *testing.T) {
-	w.apply(t, w.mtuYAML(edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU}))
+	w.applyMTUs(t, edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})
 	for _, to := range []string{"203.0.113.1", "172.20.0.1", "10.20.1.11"} {
 		w.forgetPathMTUs(t)
 		out, err := w.plain.Exec(t.Context(), "ping", "-n", "-c1", "-w5", "-Mdont", "-s"+strconv.Itoa(smallMTU), to)
@@ -180,16 +216,16 @@ func (w *edgeLab) testWithoutDontFragment(t *testing.T) {
 func (w *edgeLab) testErrorsPassAnyACL(t *testing.T) {
 	defer w.apply(t, aclYAML("shop", "web", allowAll()))
 	for _, stateless := range []bool{false, true} {
-		w.apply(t, w.mtuYAML(edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})+
-			aclYAML("shop", "web", aclSpec{egress: "allow", stateless: stateless}))
-		for _, path := range append(w.listOutboundPaths(), w.listInboundPaths()...) {
+		w.applyMTUs(t, edgeMTUs{shop: largeMTU, networks: smallMTU, ops: smallMTU})
+		w.apply(t, aclYAML("shop", "web", aclSpec{egress: "allow", stateless: stateless}))
+		for _, path := range append(w.listOutboundPaths(), w.listInboundPaths(smallMTU)...) {
 			w.requireSizeIsReported(t, path)
 		}
 	}
 }
 
 func (w *edgeLab) testEqualMTUs(t *testing.T) {
-	w.apply(t, w.mtuYAML(edgeMTUs{largeMTU, largeMTU, largeMTU}))
+	w.applyMTUs(t, edgeMTUs{largeMTU, largeMTU, largeMTU})
 	for _, path := range w.listOutboundPaths() {
 		w.requireSizePasses(t, path.from, path.to, largeMTU)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -71,6 +72,12 @@ func TestOVNParsesExampleMatches(t *testing.T) {
 		require.Emptyf(t, warnings, dir)
 		for _, vpc := range set.VPCs() {
 			require.NoError(t, env.deleteVPC(t.Context(), vpc))
+		}
+		for _, r := range set.Resources {
+			if r.Kind == model.KindExternalNetwork { // the next example may use the same physical network
+				_, err := env.engine.Delete(t.Context(), []model.ID{r.ID()}, false, api.WaitNone)
+				require.NoError(t, err)
+			}
 		}
 	}
 	// Check that an invalid match would have been reported.

@@ -49,12 +49,14 @@ func ListNetworks(v View, vpc string) (networks []*Resource) {
 	return SortUnique(networks)
 }
 
-// The addresses that every chassis has on a routed network. They are the next hops of all gateways.
-// 169.254.0.1 is not free, because peerings and FRR's unnumbered sessions use it.
-var (
-	RoutedNextHopV4 = netip.MustParseAddr("169.254.2.1")
-	RoutedNextHopV6 = netip.MustParseAddr("fe80::1")
-)
+// RoutedNextHop returns the address that every chassis has on a routed network, in the IP family of a destination.
+// It is the next hop of all gateways. 169.254.0.1 is not free, because peerings and FRR's unnumbered sessions use it.
+func RoutedNextHop(destination netip.Addr) netip.Addr {
+	if destination.Is4() {
+		return netip.MustParseAddr("169.254.2.1")
+	}
+	return netip.MustParseAddr("fe80::1")
+}
 
 // Subnet returns the subnet that contains the gateway's address of a family, and the subnet's
 // upstream router. Both are invalid if the gateway has no such address.
@@ -63,12 +65,10 @@ func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Ad
 	switch {
 	case i < 0:
 		return netip.Prefix{}, netip.Addr{}
-	case !u.Network.IsRouted():
-		return u.Network.CIDRs[i], u.Network.Gateways[i]
-	case family == IPv4:
-		return u.Network.CIDRs[i], RoutedNextHopV4
+	case u.Network.IsRouted():
+		return u.Network.CIDRs[i], RoutedNextHop(u.Spec.Address(family))
 	}
-	return u.Network.CIDRs[i], RoutedNextHopV6
+	return u.Network.CIDRs[i], u.Network.Gateways[i]
 }
 
 // InterfaceAddresses returns the gateway's addresses with the lengths of their subnets.

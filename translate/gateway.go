@@ -76,10 +76,7 @@ func (b *builder) addUplinkRoutes(uplink *model.Uplink, router string) {
 	}
 	// The port has no subnet, so the network's subnets need routes too, and OVN cannot derive the port from the next hop.
 	for _, destination := range uplink.Destinations() {
-		nextHop := model.RoutedNextHopV4
-		if destination.Addr().Is6() {
-			nextHop = model.RoutedNextHopV6
-		}
+		nextHop := model.RoutedNextHop(destination.Addr())
 		route := b.addStaticRoute(router, b.rowKey("route/"+destination.String()), destination, nextHop.String())
 		route.OutputPort = new(GatewayPortName(b.resource.Scope(), b.resource.Metadata.Name))
 	}

@@ -46,11 +46,16 @@ func (d *doctor) checkRoutes(ctx context.Context, c *check) {
 
 // checkTunnelsAreBlocked reports the tunnel addresses to which a host would forward the packets of guests.
 func (d *doctor) checkTunnelsAreBlocked(c *check, network *model.Resource) {
-	blocked := iputil.SetOf(network.Spec.(*model.ExternalNetworkSpec).BlockedPrefixes)
+	spec := network.Spec.(*model.ExternalNetworkSpec)
 	var exposed []string
 	for _, chassis := range d.registered {
 		for _, encap := range chassis.Encaps {
-			if address, err := netip.ParseAddr(encap.IP); err == nil && !blocked.Contains(address) {
+			address, err := netip.ParseAddr(encap.IP)
+			if err != nil || !address.IsGlobalUnicast() { // a single host may use a loopback address
+				continue
+			}
+			hasFamily := slices.ContainsFunc(spec.CIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() == address.Is4() })
+			if hasFamily && !iputil.ContainsAddr(spec.BlockedPrefixes, address) {
 				exposed = append(exposed, fmt.Sprintf("%s (%s)", address, chassis.Name))
 			}
 		}

@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -41,7 +42,7 @@ const publishedYAML = `
 // TestDoctorAgreesWithTheRoutesOfAgents compares the routes that doctor derives from the specs with those of real agents.
 func TestDoctorAgreesWithTheRoutesOfAgents(t *testing.T) {
 	testflag.LongOnly(t)
-	f := newFixture(t, lab.Options{Hypervisors: 2, PhysicalNetwork: "physnet1"})
+	f := newFixture(t, lab.Options{Hypervisors: 3, PhysicalNetwork: "physnet1"})
 	run := func(hypervisor string, args ...string) (string, error) {
 		netns := "--net=/run/netns/" + filepath.Base(f.lab.Dir()) + "-" + hypervisor
 		out, err := exec.CommandContext(t.Context(), "nsenter", append([]string{netns}, args...)...).CombinedOutput()
@@ -68,8 +69,12 @@ func TestDoctorAgreesWithTheRoutesOfAgents(t *testing.T) {
 	f.apply(t, publishedYAML+attachmentYAML("a", "web", "hv2", "plug: {type: netns}")+attachmentYAML("b", "web", "hv2", "plug: {type: netns}"))
 	first := f.startAgent(t, 1, "--api-allow-http", quickRecovery)
 	f.startAgent(t, 2, "--api-allow-http", quickRecovery)
+	// The third host has no external network.
+	_, err := f.lab.Hypervisors[2].Vsctl(t.Context(), "remove", "Open_vSwitch", ".", "external_ids", "ovn-bridge-mappings")
+	require.NoError(t, err)
+	f.startAgent(t, 3, "--api-allow-http")
 	f.waitUp(t, "a", "b")
-	const agrees = "ok       routes           compared on 2 of 2 chassis"
+	const agrees = "ok       routes           compared on 3 of 3 chassis"
 	waitForOutput("doctor", agrees, "ok       gateways         1 up")
 
 	waitForOutput("drain hv1 --wait hv", "Done: ")
@@ -78,6 +83,17 @@ func TestDoctorAgreesWithTheRoutesOfAgents(t *testing.T) {
 
 	configure("hv2", "ip address add 203.0.113.21/31 dev fabric")
 	waitForOutput("doctor", `the agent on chassis "hv2" cannot route 203.0.113.20/32 of Gateway shop/out (refused`, "failed   gateways")
+
+	// The agent of another installation must leave the port and its routes alone.
+	const other = `{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {name: other},
+  spec: {mode: routed, physicalNetwork: physnet1, vlan: 7, cidrs: [192.0.2.0/24], chassis: [hv2], blockedPrefixes: []}}`
+	configure("hv2", fmt.Sprintf("echo '%s' | %s --nb %s --owner other apply -f -", other, f.binary, f.lab.NB()))
+	second := f.agents["hv2"]
+	t.Cleanup(func() { second.kill(t) })
+	delete(f.agents, "hv2") // or else it would be replaced
+	foreign := f.startAgent(t, 2, "--owner", "other", "--services", "routes,uplinks")
+	waitForOutput("get chassis --owner other", "other:no-carrier")
+	require.NotContains(t, foreign.log.String(), "deleted route")
 
 	first.kill(t)
 	waitForOutput("undrain hv1", `their routes would not follow: the agent on chassis "hv1" does not answer`)

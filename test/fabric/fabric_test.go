@@ -234,6 +234,7 @@ func (f *fabric) testOneOfTwoLinksFails(t *testing.T) {
 // checkFailure checks that hv2 takes over while hv3 has a failure, and that hv3 gets its gateway back.
 func (f *fabric) checkFailure(t *testing.T, title string, fail, repair func()) {
 	t.Helper()
+	f.run(t, "undrain", "hv3") // resets the count of failures, so that this one causes no hold-down
 	f.measure(t, title, func() {
 		f.waitForGateways(t, f.hv3, f.hv2)
 		fail()
@@ -245,7 +246,6 @@ func (f *fabric) checkFailure(t *testing.T, title string, fail, repair func()) {
 		f.waitForUplink(t, f.hv3)
 		f.waitForGateways(t, f.hv3, f.hv2)
 	})
-	f.run(t, "undrain", "hv3") // resets the count of failures, so that the next one causes no hold-down
 }
 
 // waitForUplink waits until a host and its Chassis row report a working uplink. Until then, the server can still drain the host.

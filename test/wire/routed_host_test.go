@@ -19,7 +19,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
-	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 const (
@@ -209,9 +208,9 @@ func (w *routedLab) checkHostFilter(t *testing.T, sockets *hostSockets) {
 	}
 	attacks = append(attacks, attackFromGuest(w.app1, gateway.TunnelAddress()), attackFromGuest(w.edge, compute.TunnelAddress()))
 	for source, destinations := range map[string][]string{
-		"203.0.113.10": {model.RoutedNextHopV4.String(), "255.255.255.255", "224.0.0.1"},
-		"2001:db8::10": {model.RoutedNextHopV6.String(), "ff02::1"},
-		"fe80::2":      {model.RoutedNextHopV6.String(), "ff02::2"},
+		"203.0.113.10": {"169.254.2.1", "255.255.255.255", "224.0.0.1"},
+		"2001:db8::10": {"fe80::1", "ff02::1"},
+		"fe80::2":      {"fe80::1", "ff02::2"},
 	} {
 		for _, destination := range destinations {
 			attacks = append(attacks, hostAttack{via: gateway, src: netip.MustParseAddr(source), dst: netip.MustParseAddr(destination)})

@@ -136,9 +136,16 @@ func loadFilter() error {
 	return conn.Flush()
 }
 
-// deleteFilter does nothing if the table does not exist.
-func deleteFilter() error {
+// deleteFilter sets the port down, and then deletes the table if it exists.
+func (s *Service) deleteFilter() error {
+	if err := setPortDown(); err != nil {
+		return fmt.Errorf("setting port %s down: %w", PortName, err)
+	}
 	conn := &nftables.Conn{}
 	conn.DelTable(conn.AddTable(newFilterTable()))
-	return conn.Flush()
+	if err := conn.Flush(); err != nil {
+		return fmt.Errorf("deleting the nftables table: %w", err)
+	}
+	s.isFilterLoaded = false
+	return nil
 }

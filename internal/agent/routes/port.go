@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,16 +81,11 @@ func IsPortOf(i ovs.Interface, network string) bool { return i.ExternalIDs[keyNe
 // ensurePort takes the next step toward a working port. present is nil if Open vSwitch has no port with the name.
 // It returns errPortPending while more steps follow.
 func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *ovs.Interface) error {
-	config := parsePortConfig(present, s.opts.Owner)
-	if present != nil && config == noPort {
-		return fmt.Errorf("port %s belongs to the installation %q, and a host can serve only one routed network",
-			PortName, present.ExternalIDs[keyOwner])
-	}
 	if err := s.ensureFilter(); err != nil {
 		return err
 	}
 	if present == nil {
-		return s.addPort(ctx, wanted)
+		return cmp.Or(s.addPort(ctx, wanted), errPortPending)
 	}
 	if present.OFPort == 0 {
 		return errPortPending
@@ -99,6 +95,7 @@ func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *ov
 	if err != nil {
 		return err
 	}
+	config := parsePortConfig(present, s.opts.Owner)
 	isReusable := config.network == wanted.network && config.bridge == wanted.bridge && config.vlan == wanted.vlan
 	if link == nil || !isReusable {
 		if err := s.removePort(ctx, present); err != nil {
@@ -123,7 +120,6 @@ func (s *Service) ensureMTU(ctx context.Context, wanted portConfig, present ovs.
 	return s.ovs.SetInterfaceMTU(ctx, present, wanted.mtu)
 }
 
-// addPort returns errPortPending if it succeeds.
 func (s *Service) addPort(ctx context.Context, config portConfig) error {
 	err := s.ovs.AddInterface(ctx, config.bridge, ovs.NewInterface{
 		Name: PortName,
@@ -139,7 +135,7 @@ func (s *Service) addPort(ctx context.Context, config portConfig) error {
 		return fmt.Errorf("adding port %s to bridge %s: %w", PortName, config.bridge, err)
 	}
 	s.opts.Log.InfoContext(ctx, "added port", "port", PortName, "network", config.network, "bridge", config.bridge)
-	return errPortPending
+	return nil
 }
 
 // findPort returns nil if the kernel has no such interface.
@@ -163,8 +159,8 @@ func setPortDown() error {
 // configureLink sets the port up with the addresses of the next hop. It changes nothing while the port has them.
 func configureLink(link netlink.Link, bridge string) error {
 	wanted := []netlink.Addr{
-		{IPNet: netdev.ToIPNet(netip.PrefixFrom(model.RoutedNextHopV4, 32)), Scope: unix.RT_SCOPE_LINK},
-		{IPNet: netdev.ToIPNet(netip.PrefixFrom(model.RoutedNextHopV6, 64)), Flags: unix.IFA_F_NODAD},
+		{IPNet: netdev.ToIPNet(netip.PrefixFrom(model.RoutedNextHop(netip.IPv4Unspecified()), 32)), Scope: unix.RT_SCOPE_LINK},
+		{IPNet: netdev.ToIPNet(netip.PrefixFrom(model.RoutedNextHop(netip.IPv6Unspecified()), 64)), Flags: unix.IFA_F_NODAD},
 	}
 	present, err := netlink.AddrList(link, netlink.FAMILY_ALL)
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // The steps below can be repeated.
@@ -231,15 +227,15 @@ func (s *Service) ensureFlow(ctx context.Context, config portConfig) error {
 // removePort removes this installation's port with its routes, its filter and its flow. The port goes last, so
 // that the next check repeats an interrupted removal.
 func (s *Service) removePort(ctx context.Context, present *ovs.Interface) error {
+	if present == nil && s.isFilterLoaded { // the port could not be added, or someone has deleted it
+		return s.deleteFilter()
+	}
 	config := parsePortConfig(present, s.opts.Owner)
 	if config == noPort {
 		return nil
 	}
-	if err := setPortDown(); err != nil {
-		return fmt.Errorf("setting port %s down: %w", PortName, err)
-	}
-	if err := deleteFilter(); err != nil {
-		return fmt.Errorf("deleting the nftables table: %w", err)
+	if err := s.deleteFilter(); err != nil {
+		return err
 	}
 	if socket, isLocal := ovs.FindManagementSocket(s.opts.OVS, config.bridge); isLocal {
 		// Without the socket, ovs-vswitchd does not run the bridge, and so has no flow.

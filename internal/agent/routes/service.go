@@ -32,8 +32,6 @@ const (
 	checkInterval = time.Second
 	// checkTimeout is short, because the routes follow the southbound database only between two checks.
 	checkTimeout = 2 * time.Second
-	// firstReadTimeout is how long a new agent on a chassis that is cut off waits for the southbound database.
-	firstReadTimeout = 3 * time.Second
 )
 
 // Options configures a Service. Registerer, Panics and Log are required.
@@ -67,11 +65,10 @@ type Service struct {
 	changed  chan struct{} // has an element after a change of networks
 
 	// Only Run uses these fields.
-	startedAt      time.Time
 	host           hostState
 	isFilterLoaded bool // by this process, and so in the present version
 
-	latest atomic.Pointer[report] // nil until the southbound database has been read
+	latest atomic.Pointer[report] // nil until the southbound database has been read, or is known not to be needed
 }
 
 // hostState is the result of the last check of the host.
@@ -126,7 +123,6 @@ func (s *Service) setNetworks(networks []ovs.RoutedNetwork) {
 func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
 	defer s.watcher.Stop()
-	s.startedAt = time.Now()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	var checkErr error
@@ -176,9 +172,11 @@ func (s *Service) checkHost(ctx context.Context) error {
 	bridges := ovs.ParseBridgeMappings(ovs.Setting(settings, host.Chassis, "ovn-bridge-mappings"))
 	wanted := parsePortConfig(present, s.opts.Owner)
 	// Most hosts have no external network, and need not load the southbound database with another monitor.
-	if !s.opts.Disabled && (len(bridges) > 0 || wanted != noPort) {
+	if needsNetworks := len(bridges) > 0 || wanted != noPort; needsNetworks && !s.opts.Disabled {
 		s.chassis.Store(host.Chassis)
 		s.watcher.Start(host.Southbound)
+	} else {
+		s.latest.CompareAndSwap(nil, &report{routes: describeRoutes(nil)})
 	}
 
 	problems := map[string]error{}
@@ -186,6 +184,11 @@ func (s *Service) checkHost(ctx context.Context) error {
 		wanted = noPort
 	} else if networks := s.networks.Load(); networks != nil { // Until then, the port of an earlier run stays.
 		wanted, problems = choosePort(*networks, bridges, wanted.network)
+	}
+	if isForeign := present != nil && parsePortConfig(present, s.opts.Owner) == noPort; isForeign && wanted != noPort {
+		problems[wanted.network] = fmt.Errorf("port %s belongs to the installation %q, and a host can serve only one routed network",
+			PortName, present.ExternalIDs[keyOwner])
+		wanted = noPort
 	}
 	s.host.port = wanted
 	s.host.problems = problems
@@ -223,13 +226,8 @@ func isCutOff(tunnels []ovs.Tunnel) bool {
 // updateRoutes brings the kernel's routes in line with the last known state of the southbound database.
 func (s *Service) updateRoutes(ctx context.Context) error {
 	networks := s.networks.Load()
-	if networks == nil && s.host.isCutOff && time.Since(s.startedAt) > firstReadTimeout {
-		// Nothing says which routes of an earlier run belong to gateways, and those must not attract traffic.
-		_, err := s.syncKernel(ctx, nil)
-		return err
-	}
 	if networks == nil {
-		return nil
+		return nil // The routes of an earlier run may still be needed.
 	}
 	routes, err := planRoutes(*networks, s.host)
 	if err != nil {
@@ -266,7 +264,7 @@ func (s *Service) ReadRoutes() (api.AgentRoutes, error) {
 	if latest := s.latest.Load(); latest != nil {
 		return api.AgentRoutes{Items: latest.routes}, nil
 	}
-	return api.AgentRoutes{}, errors.New("the agent has no bridge mapping, or has not read the southbound database yet")
+	return api.AgentRoutes{}, errors.New("the agent has not read the southbound database yet")
 }
 
 // ListPublicPrefixes returns the cidrs of the routed networks that concern the host, as far as they are known.

@@ -36,11 +36,7 @@ func TestExamplesApplyAndConverge(t *testing.T) {
 			r := runner{t: t, binary: binary, env: append(sandbox.Env(), "PATH="+wrapOVNTrace(t, sandbox)+":"+os.Getenv("PATH"))}
 			dir := "examples/" + e.Name() + "/"
 			_, stderr := r.run(0, "", "validate", "-f", dir)
-			if e.Name() == "routed-block" { // which is about a single server
-				require.Regexp(t, `\A.*cannot fail over with only one chassis.*\n0 errors, 1 warning\n\z`, stderr)
-			} else {
-				require.Empty(t, stderr)
-			}
+			require.Empty(t, stderr)
 			r.run(2, "", "plan", "-f", dir, "--exit-code")
 			r.run(0, "", "apply", "-f", dir, "--wait", "sb")
 			r.requireConverged(dir)

@@ -78,6 +78,8 @@ func (s *ExternalNetworkSpec) listSegmentChange(t Transition, old *ExternalNetwo
 	}
 	switch {
 	case old.PhysicalNetwork != s.PhysicalNetwork:
+		// ovn-controller cannot move its patch port, because the new one has the same name.
+		fix += "; afterwards, where the bridge changes, run: ovs-vsctl del-port patch-external." + t.Old.Metadata.Name + "/localnet-to-br-int"
 		return []Disruption{t.warn("spec.physicalNetwork", fix, problem, "physical network")}
 	case old.VLAN != s.VLAN:
 		return []Disruption{t.warn("spec.vlan", fix, problem, "VLAN")}

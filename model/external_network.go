@@ -191,10 +191,10 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		c.checkAddrRange(fieldpath.Index("spec.pools", i), "network", s.CIDRs, pool)
 	}
 	c.checkNames("spec.chassis", s.Chassis, maxNetworkEntries, syntax.ChassisName)
-	switch len(s.Chassis) {
-	case 0:
+	switch {
+	case len(s.Chassis) == 0:
 		c.reject("spec.chassis", "is required", "list the chassis that are connected to the network")
-	case 1:
+	case len(s.Chassis) == 1 && !s.IsRouted() && c.isDecoded("spec.mode"): // a block is often routed to a single server
 		c.warn("spec.chassis", "gateways cannot fail over with only one chassis", "add a second chassis")
 	}
 	c.checkSize("spec.routablePrefixes", len(s.RoutablePrefixes), maxNetworkEntries, "prefixes")

@@ -108,6 +108,9 @@ func (t Transition) ListDrainMove(from, to string) []Disruption {
 func (t Transition) listMoves(before, after []string) []Disruption {
 	const fix = "make the change when an interruption is acceptable"
 	switch {
+	case before[0] != after[0] && t.isRouted(t.Old.Spec.(*GatewaySpec).Network):
+		const needsAgents = "its routes follow only if the agents on both chassis report: check that with ovn-vpc get chassis, and "
+		return []Disruption{t.warn("spec.chassis", needsAgents+fix, moveFormat(t.Old), before[0], after[0])}
 	case before[0] != after[0]:
 		return []Disruption{t.warn("spec.chassis", fix, moveFormat(t.Old), before[0], after[0])}
 	case len(before) == 1 && len(after) > 1:

@@ -58,8 +58,7 @@ func (b *builder) addBlockedPrefixes(blocked []netip.Prefix) {
 	}
 	network := b.resource.Metadata.Name
 	addRow := func(priority int, m match.Expr, action string) {
-		key := externalNetworkKey(network) + "/" + guardPurpose(fromLport, priority)
-		b.addSwitchACL(b.newACLRow(key, fromLport, priority, m, action), ExternalSwitchUUID(b.owner, network))
+		b.addSwitchACL(b.newACLRow(blockedRowKey(network, priority), fromLport, priority, m, action), ExternalSwitchUUID(b.owner, network))
 	}
 	isInbound := match.Port(match.Inport, LocalnetPortName(network))
 	isICMPError := match.Or(
@@ -73,6 +72,18 @@ func (b *builder) addBlockedPrefixes(blocked []netip.Prefix) {
 	// The list may cover the VPCs' own public addresses, so the last row must not apply to inbound packets.
 	addRow(prioBlockedInbound, isInbound, actionUntracked)
 	addRow(prioBlockedDestination, matchDestination(blocked...), actionDrop)
+}
+
+func blockedRowKey(network string, priority int) string {
+	return externalNetworkKey(network) + "/" + guardPurpose(fromLport, priority)
+}
+
+// BlockedRowUUIDs returns the UUIDs of the ACL rows that an external network has if it has blockedPrefixes.
+func BlockedRowUUIDs(owner, network string) (uuids []string) {
+	for _, priority := range []int{prioBlockedException, prioBlockedSource, prioBlockedInbound, prioBlockedDestination} {
+		uuids = append(uuids, RowUUID(owner, nbdb.ACLTable, blockedRowKey(network, priority)))
+	}
+	return uuids
 }
 
 // addSwitchACL adds an ACL row to switches. Without any it does nothing, because OVSDB would

@@ -20,7 +20,7 @@ spec: {cidrs: [10.170.1.0/24, "2001:db8:1:1::/64"], acl: web}
 apiVersion: ovn-vpc/v1
 kind: Gateway
 metadata: {name: internet, vpc: blog}
-spec: {network: public, addresses: [203.0.113.7, "2001:db8:e::100"], routedTiers: [web]}
+spec: {network: rented, addresses: [203.0.113.7, "2001:db8:e::100"], routedTiers: [web]}
 ---
 # The agent creates the network namespace blog.web-1. For a VM, omit chassis and plug.
 apiVersion: ovn-vpc/v1

@@ -47,11 +47,14 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 // networkQueries selects the switch, the localnet port and the ACL rows of an external network.
 func (a *Analyzer) networkQueries(network model.ID) []nbdb.Query {
 	labels := map[string]string{translate.KeyOwner: a.Owner, translate.KeyResource: network.String()}
-	return []nbdb.Query{
+	queries := []nbdb.Query{
 		{Table: nbdb.LogicalSwitchTable, Includes: labels},
 		{Table: nbdb.LogicalSwitchPortTable, Includes: labels},
-		{Table: nbdb.ACLTable, Includes: labels},
 	}
+	for _, uuid := range translate.BlockedRowUUIDs(a.Owner, network.Name) {
+		queries = append(queries, nbdb.Query{Table: nbdb.ACLTable, UUID: uuid})
+	}
+	return queries
 }
 
 // translateVPCs returns the rows of the given VPCs of a graph, and of their external networks.

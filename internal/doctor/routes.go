@@ -39,6 +39,7 @@ func (d *doctor) checkRoutes(ctx context.Context, c *check) {
 		if isRouted(network.Network) {
 			d.checkTunnelsAreBlocked(c, network.Network)
 			d.checkRouteKeepers(c, hosts, network)
+			d.checkFormerChassis(c, hosts, network)
 		}
 	}
 	d.checkAgentRoutes(ctx, c, hosts)
@@ -84,6 +85,18 @@ func (d *doctor) checkRouteKeepers(c *check, hosts *health.Snapshot, network *he
 			fix = d.suggestAgentFix(uplink.Chassis)
 		}
 		c.addFinding(fix, "%s", problem)
+	}
+}
+
+// checkFormerChassis warns about the silent agents of hosts that map a network, but no longer serve it. Their routes cannot be compared.
+func (d *doctor) checkFormerChassis(c *check, hosts *health.Snapshot, network *health.NetworkSurvey) {
+	physicalNetwork := network.Network.Spec.(*model.ExternalNetworkSpec).PhysicalNetwork
+	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
+		isServing := slices.ContainsFunc(network.Uplinks, func(uplink *health.UplinkSurvey) bool { return uplink.Chassis == chassis })
+		if !isServing && hosts.HasService(chassis, ovs.ServiceRoutes) && health.HasBridgeMapping(hosts.Configs[chassis], physicalNetwork) {
+			c.addWarning(health.StaleRoutesFix, "%s: the agent on chassis %q does not answer, so it may keep routes from an earlier time",
+				network.Network.ID(), chassis)
+		}
 	}
 }
 

@@ -94,15 +94,16 @@ func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.
 }
 
 func suggestUplinkFix(network *model.ExternalNetworkSpec, cause model.UplinkCause) string {
+	const recovery = "; after a repair, the agent waits for --uplink-recovery-time, by default 60 seconds"
 	switch {
 	case !network.IsRouted():
 		return "check the host's NIC and cable, the switch port and its VLAN, and the upstream router"
 	case cause == model.UplinkNoRoute:
-		return "check the host's default routes with ip route and ip -6 route, and its BGP sessions if it has any"
+		return "check the host's default routes with ip route and ip -6 route, and its BGP sessions if it has any" + recovery
 	case cause == model.UplinkNoForwarding:
-		return "on that host, set the sysctl net.ipv4.ip_forward=1, and for IPv6 net.ipv6.conf.all.forwarding=1"
+		return "on that host, set the sysctl net.ipv4.ip_forward=1, and for IPv6 net.ipv6.conf.all.forwarding=1" + recovery
 	}
-	return "run ovn-vpc doctor --host on that host, and read journalctl -u ovn-vpc-agent"
+	return "run ovn-vpc doctor --host on that host, and read journalctl -u ovn-vpc-agent" + recovery
 }
 
 // checkDrains warns about drained chassis, because a forgotten drain leaves fewer chassis to carry the gateways.

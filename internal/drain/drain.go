@@ -27,7 +27,7 @@ import (
 // Request returns the networks that it concerns, with the drains that they should have, and its errors and warnings.
 type Request func(snap *store.Snapshot) ([]model.NetworkChassis, diag.Diagnostics, error)
 
-// ReadHealth returns the state of the uplinks of external networks.
+// ReadHealth returns the state of the uplinks of external networks. If one is routed, it also returns the bindings of all gateways.
 type ReadHealth func(networks []model.NetworkChassis) *health.Snapshot
 
 // StartMaintenance returns the request to drain a chassis on all networks that name it.

@@ -7,6 +7,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
@@ -30,6 +31,12 @@ func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, obser
 		if !observed.IsAvailable() {
 			return diag.Diagnostics{reject("only the southbound database shows whether the agents of a routed network report",
 				"set --sb or $OVN_SB_DB, and check that the database is reachable")}
+		}
+		// The other chassis take over from a dead host, so this one still has its tunnels, and may have lost only the database.
+		active := observed.Locate(gateway)
+		if active != "" && observed.Liveness.Of(active) == api.LivenessUnresponsive && newOrder[0] != active {
+			return diag.Diagnostics{reject(fmt.Sprintf("chassis %q is unresponsive but still active, and may not delete their routes", active),
+				"repair its ovn-controller or its connection to the southbound database; or shut the host down, so that OVN moves the gateways")}
 		}
 		// OVN passes over a dead host in both orders, so its drain needs no agent.
 		from := observed.ElectChassis(network, oldOrder)

@@ -43,16 +43,32 @@ func (e *Engine) readUplinksOnce(ctx context.Context) drain.ReadHealth {
 	var observed *health.Snapshot
 	return func(networks []model.NetworkChassis) *health.Snapshot {
 		if observed == nil {
-			prober := e.Prober()
-			if slices.ContainsFunc(networks, model.NetworkChassis.IsRouted) {
-				prober.Latest = nil // an agent may have been killed since the server last asked
-			}
-			query := health.NewUplinkQuery(networks)
-			observed = prober.ReadOptionalHealth(ctx, query)
-			prober.AddConditions(ctx, observed, query)
+			observed = e.readUplinks(ctx, networks)
 		}
 		return observed
 	}
+}
+
+// readUplinks returns the zero Snapshot if the southbound database is not available.
+func (e *Engine) readUplinks(ctx context.Context, networks []model.NetworkChassis) *health.Snapshot {
+	query := health.NewUplinkQuery(networks)
+	if !slices.ContainsFunc(networks, model.NetworkChassis.IsRouted) {
+		return e.ReadOptionalHealth(ctx, query)
+	}
+	prober := e.Prober()
+	prober.Latest = nil // an agent may have been killed since the server last asked
+	observed := prober.ReadOptionalHealth(ctx, query)
+	if !observed.IsAvailable() {
+		return observed
+	}
+	prober.AddConditions(ctx, observed, query)
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	defer cancel()
+	var err error
+	if observed.Bindings, err = e.SB.ReadGatewayBindings(ctx); err != nil {
+		return &health.Snapshot{} // The request says that it needs the southbound database.
+	}
+	return observed
 }
 
 // Undrain undoes Drain, and ends a hold-down. An automatic drain stays while its cause lasts.

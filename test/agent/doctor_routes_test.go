@@ -52,7 +52,7 @@ func TestHostDoctorChecksRoutedNetwork(t *testing.T) {
 		findings      string
 		plant, repair func()
 	}{
-		{`warning uplinks: bridge br-routed has no NIC.*fix: unless the bridge is for a routed network.*`, func() {}, applyNetwork("hv2", allBlocked)},
+		{`warning uplinks: bridge br-routed has no NIC.*fix: for a routed network this is correct.*`, func() {}, applyNetwork("hv2", allBlocked)},
 		{`failed routes: the agent is not running, but must keep the routes of network "public".*\nfailed routes: the nftables table ovn-vpc.*`,
 			restoreNetwork, startAgent},
 		{`failed routes: the agent is not running.*\nfailed routes: the nftables table ovn-vpc.*`, func() {

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -73,12 +72,7 @@ func TestOVNParsesExampleMatches(t *testing.T) {
 		for _, vpc := range set.VPCs() {
 			require.NoError(t, env.deleteVPC(t.Context(), vpc))
 		}
-		for _, r := range set.Resources {
-			if r.Kind == model.KindExternalNetwork { // the next example may use the same physical network
-				_, err := env.engine.Delete(t.Context(), []model.ID{r.ID()}, false, api.WaitNone)
-				require.NoError(t, err)
-			}
-		}
+		require.NoError(t, env.deleteNetworks(t.Context(), set))
 	}
 	// Check that an invalid match would have been reported.
 	_, err = env.sandbox.NBCtl(t.Context(), "--wait=sb", "ls-add", "s", "--", "acl-add", "s", "to-lport", "1", "tcp.dst == 65536", "drop")

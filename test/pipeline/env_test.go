@@ -116,6 +116,19 @@ func (env *testEnv) deleteVPC(ctx context.Context, vpc string) error {
 	return err
 }
 
+// deleteNetworks deletes the external networks of an example, because the next may use the same physical network.
+func (env *testEnv) deleteNetworks(ctx context.Context, set *model.Set) error {
+	for _, r := range set.Resources {
+		if r.Kind != model.KindExternalNetwork {
+			continue
+		}
+		if _, err := env.engine.Delete(ctx, []model.ID{r.ID()}, false, api.WaitNone); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // readNorthdWarnings returns the warnings and errors that ovn-northd has logged since the last
 // call.
 func (env *testEnv) readNorthdWarnings() (string, error) {

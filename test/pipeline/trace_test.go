@@ -56,6 +56,7 @@ func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) 
 	tr, err := env.startTracer(ctx)
 	require.NoError(t, err)
 	numTraces := 0
+	t.Cleanup(func() { require.NoError(t, env.deleteNetworks(context.Background(), set)) })
 	for _, vpc := range set.VPCs() {
 		t.Cleanup(func() { require.NoError(t, env.deleteVPC(context.Background(), vpc)) })
 		for _, q := range buildTraceQueries(set, vpc) {

@@ -23,7 +23,8 @@ the gateways could end up without a working chassis.
 
 On a routed network, the agents must move the routes. The command needs the
 southbound database, and fails unless the agents report on the chassis that gateways
-leave and on those that they move to. An unresponsive chassis can still be drained.
+leave and on those that they move to. An unresponsive chassis can be drained once its
+gateways have failed over.
 --wait hv waits neither for the agents' routes nor for BGP.
 
 With --server, the command needs the role admin in all VPCs.`

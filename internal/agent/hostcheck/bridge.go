@@ -135,7 +135,8 @@ func checkNICs(c *check, name string, bridge ovs.Bridge) {
 	}
 	if len(nics) == 0 && !hasHostAddress(bridge) {
 		// A patch port to another bridge can also lead to the network.
-		c.addWarning(fmt.Sprintf("unless the bridge is for a routed network, run ovs-vsctl add-port %s NIC; "+
+		c.addWarning(fmt.Sprintf("for a routed network this is correct, so create the ExternalNetwork; "+
+			"for a bridged network, add a spare NIC with ovs-vsctl add-port %s NIC; "+
 			"if this host is the upstream router, set the bridge up with that address", name),
 			"bridge %s has no NIC, and this host has no address on it", name)
 	}

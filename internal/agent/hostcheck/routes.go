@@ -206,7 +206,7 @@ func checkHostNetworks(c *check, network ovs.ExternalNetwork) {
 		isFiltered := prefix.IsSingleIP() && len(network.Chassis) == 1 && !network.IsDistributed
 		switch {
 		case covered >= 0:
-			c.addFinding(fmt.Sprintf("give the host a /%d outside the network's pools instead", prefix.Addr().BitLen()),
+			c.addFinding(fmt.Sprintf("change that address to a /%d, and keep it out of the network's pools", prefix.Addr().BitLen()),
 				"%s has an address in %s, so the agent refuses to route %s", own.Interface, prefix, network.CIDRs[covered])
 		case !isFiltered && !blocked.ContainsPrefix(prefix):
 			c.addWarning(fmt.Sprintf("add %s to spec.blockedPrefixes of ExternalNetwork %s", prefix, network.Name),

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -161,4 +162,9 @@ chassis "hv2" has stale routes for 203.0.113.10/32
 failed gateways: 0 up, 1 down, 0 unknown
 no route leads to some or all addresses of Gateway v/out
 `, runDoctor())
+
+	set, _ := manifest.Load(manifest.Input{Name: "test", Data: []byte(strings.ReplaceAll(routedSpecs, ", hv3]", "]"))})
+	_, err := f.engine.Apply(t.Context(), set, false, api.WaitSB)
+	require.NoError(t, err)
+	require.Contains(t, runDoctor(), `the agent on chassis "hv3" does not answer, so it may keep routes from an earlier time`)
 }

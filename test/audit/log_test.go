@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -86,6 +87,11 @@ func TestCheckAuditsCompactedLog(t *testing.T) {
 			require.NoError(t, err)
 			_, err = d.box.Binaries().Run(d.ctx, "ovs-appctl", "-t", filepath.Join(d.box.Dir(), name+".ctl"), "ovsdb-server/compact")
 			require.NoError(t, err)
+			// If its compaction thread is very fast, a cluster member replies before it replaces the file.
+			require.Eventually(t, func() bool {
+				log, err := os.ReadFile(filepath.Join(d.box.Dir(), name+".db"))
+				return err == nil && !strings.Contains(string(log), marker) // only the transaction's comment has this text
+			}, time.Minute, 10*time.Millisecond)
 		}
 		d.apply(load(t, network), false)
 		d.apply(load(t, renumbered), true)

@@ -22,6 +22,7 @@ const (
 // RouteSpec is the spec of a Route, a static route on the VPC's router.
 type RouteSpec struct {
 	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Must not be inside a tier. The longest matching prefix wins. SNAT covers only the VPC's cidrs: if hosts in this prefix need it, add the prefix there. Required."`
+	Tiers       []string     `json:"tiers,omitzero" absent:"that the route applies to all tiers" doc:"Restricts the route to the traffic between these tiers and the public gateway, in both directions. Needs the destination 0.0.0.0/0 or ::/0, and one next hop or blackhole. Default: an ordinary route for the whole VPC."`
 	NextHops    []NextHop    `json:"nextHops,omitzero" doc:"Up to 16 next hops, which share the traffic (ECMP). Required unless blackhole is true."`
 	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with next hops. Default: false."`
 }
@@ -62,7 +63,7 @@ func (s *RouteSpec) NextHopAddress(hop Spec) netip.Addr {
 	return s.family().findFirst(hop.(*AttachmentSpec).Addresses)
 }
 
-func (s *RouteSpec) family() IPFamily { return familyOf(s.Destination.Addr()) }
+func (s *RouteSpec) family() IPFamily { return FamilyOf(s.Destination.Addr()) }
 
 func (s *RouteSpec) nextHopField(i int) string {
 	if s.NextHops[i].VirtualIP != "" {
@@ -105,7 +106,11 @@ func (c *checker) checkDestination(field string, destination netip.Prefix) {
 	}
 }
 
-func (s *RouteSpec) refs(r *Resource) (refs []Ref) {
+func (s *RouteSpec) refs(r *Resource) []Ref {
+	return append(s.nextHopRefs(r), r.refsTo(KindTier, "spec.tiers", s.Tiers)...)
+}
+
+func (s *RouteSpec) nextHopRefs(r *Resource) (refs []Ref) {
 	for i, hop := range s.NextHops {
 		refs = append(refs, Ref{To: hop.ID(r.Scope()), Field: s.nextHopField(i)})
 	}
@@ -123,7 +128,21 @@ func (s *RouteSpec) withoutRef(target ID) Spec {
 }
 
 func (s *RouteSpec) claims(r *Resource) []Claim {
-	return []Claim{destinationClaim(r, s.Destination, "spec.destination")}
+	if !s.IsTierRoute() {
+		return []Claim{destinationClaim(r, s.Destination, "spec.destination")}
+	}
+	var claims []Claim
+	for i, tier := range s.Tiers {
+		claims = append(claims, Claim{
+			Within:  VPCID(r.Metadata.VPC),
+			Type:    "tier-route",
+			Value:   fmt.Sprintf("%s of tier %s", s.family(), tier),
+			Field:   fieldpath.Index("spec.tiers", i),
+			problem: "%s is already routed by",
+			fix:     "list the tier in only one route for each IP family",
+		})
+	}
+	return claims
 }
 
 // destinationClaim returns the claim on an entry of the VPC's routing table.
@@ -133,6 +152,9 @@ func destinationClaim(r *Resource, destination netip.Prefix, field string) Claim
 }
 
 func (s *RouteSpec) routeEntries(_ View, r *Resource) []RouteEntry {
+	if s.IsTierRoute() {
+		return nil // see RoutingTable.LookupFrom
+	}
 	return []RouteEntry{s.newRouteEntry(r)}
 }
 
@@ -152,7 +174,7 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 		s.validateDestination(v, r)
 	}
 	hopsInTier := map[string]int{}
-	for _, ref := range s.refs(r) {
+	for _, ref := range s.nextHopRefs(r) {
 		at := fieldRef{r, ref.Field}
 		hop := v.view.Get(ref.To)
 		if !isValid(r, ref.Field) || !isValid(hop, "spec") {

@@ -27,6 +27,7 @@ import (
 //
 // The blockedPrefixes of an external network are not entries, so they hide no other route. They apply
 // after the lookup, to the addresses that lead to the network's gateway: see RouteBlocked.
+// Tier routes apply after the lookup too: see LookupFrom.
 //
 // Package translate derives OVN's static routes without this table, so that tests can check each against the other.
 //
@@ -35,6 +36,7 @@ type RoutingTable struct {
 	view    View
 	vpc     string
 	entries []RouteEntry // in order of precedence
+	routes  []*Resource  // all Routes, including the tier routes
 }
 
 // RouteType says what the router does with the packets for a prefix.
@@ -108,7 +110,7 @@ var (
 
 // RoutingTableOf returns the routing table of a VPC. It reads only Versioned resources and external networks.
 func RoutingTableOf(v View, vpc string) *RoutingTable {
-	t := &RoutingTable{view: v, vpc: vpc}
+	t := &RoutingTable{view: v, vpc: vpc, routes: List(v, vpc, KindRoute)}
 	for _, r := range listImplementing[routeProvider](v, vpc) {
 		t.entries = append(t.entries, r.Spec.(routeProvider).routeEntries(v, r)...)
 	}

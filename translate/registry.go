@@ -104,7 +104,7 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 			"ipv6_ra_configs": nil, "ha_chassis_group": nil, "options": {"route_table"}},
 		nbdb.LogicalRouterStaticRouteTable: {"ip_prefix": nil, "nexthop": nil, "policy": nil,
 			"output_port": nil, "route_table": nil},
-		nbdb.LogicalRouterPolicyTable: {"priority": nil, "match": nil, "action": nil},
+		nbdb.LogicalRouterPolicyTable: {"priority": nil, "match": nil, "action": nil, "nexthops": nil},
 		nbdb.LogicalSwitchTable:       {"name": nil, "copp": nil, "other_config": {"fdb_age_threshold", "vlan-passthru", OptionConnectionLimit}},
 		nbdb.LogicalSwitchPortTable: {"name": nil, "type": nil, "addresses": nil, "port_security": nil, "enabled": nil,
 			"parent_name": nil, "tag": nil, "tag_request": nil, "dhcpv4_options": nil, "dhcpv6_options": nil,

@@ -10,6 +10,10 @@ import (
 
 // addRoute adds one row per next hop. OVN combines rows with the same prefix into an ECMP group.
 func (b *builder) addRoute(spec *model.RouteSpec) {
+	if spec.IsTierRoute() {
+		b.addTierRoute(spec)
+		return
+	}
 	router := RouterUUID(b.owner, b.resource.Scope())
 	key := "route/" + b.resource.Metadata.VPC + "/" + b.resource.Metadata.Name
 	if spec.Blackhole {
@@ -17,13 +21,18 @@ func (b *builder) addRoute(spec *model.RouteSpec) {
 	}
 	for _, hop := range spec.NextHops {
 		id := hop.ID(b.resource.Scope())
-		addr := spec.NextHopAddress(b.view.Get(id).Spec)
-		if !addr.IsValid() {
-			b.fail("next hop %s has no address in the family of %s", hop, spec.Destination)
-			return
-		}
+		addr := b.findNextHopAddress(spec, hop)
 		b.addStaticRoute(router, key+"/"+strings.ToLower(string(id.Kind))+"/"+id.Name, spec.Destination, addr.String())
 	}
+}
+
+// findNextHopAddress fails the builder if the next hop has no address in the route's family.
+func (b *builder) findNextHopAddress(spec *model.RouteSpec, hop model.NextHop) netip.Addr {
+	addr := spec.NextHopAddress(b.view.Get(hop.ID(b.resource.Scope())).Spec)
+	if !addr.IsValid() {
+		b.fail("next hop %s has no address in the family of %s", hop, spec.Destination)
+	}
+	return addr
 }
 
 func (b *builder) addStaticRoute(router, key string, destination netip.Prefix, nextHop string) *nbdb.LogicalRouterStaticRoute {

@@ -76,7 +76,7 @@ func (b *builder) addLinkLocalPolicy(vpc string) {
 }
 
 // addPolicy adds a policy to the VPC's router.
-func (b *builder) addPolicy(vpc, key string, priority int, action string, m match.Expr) {
+func (b *builder) addPolicy(vpc, key string, priority int, action string, m match.Expr) *nbdb.LogicalRouterPolicy {
 	policy := &nbdb.LogicalRouterPolicy{
 		UUID:        b.rowUUID(nbdb.LogicalRouterPolicyTable, key),
 		Priority:    priority,
@@ -86,6 +86,7 @@ func (b *builder) addPolicy(vpc, key string, priority int, action string, m matc
 	}
 	b.addRow(policy)
 	b.addEdge(nbdb.LogicalRouterTable, RouterUUID(b.owner, vpc), "policies", policy.UUID)
+	return policy
 }
 
 func hasIPv6(prefixes []netip.Prefix) bool {

@@ -46,6 +46,9 @@ type Exposure struct {
 	TargetAddress   netip.Addr `json:"targetAddress,omitzero" doc:"Address of the attachment. Absent for a routed tier."`
 	TargetTraffic   string     `json:"targetTraffic" doc:"Protocols and ports as the guest receives them."`
 	TargetProtocols Protocols  `json:"targetProtocols" doc:"targetTraffic as lists of protocols and port ranges."`
+	// A Route with spec.tiers gives two kinds of entries: for its next hop, and for the guests behind the next hop.
+	NextHopOf string `json:"nextHopOf,omitempty" doc:"Name of a Route, if the receiver is its next hop and gets the traffic for another guest."`
+	Through   string `json:"through,omitempty" doc:"Name of a Route, if the traffic arrives only if the next hop of that Route forwards it."`
 	// Groups selects the members of a routed tier; see Endpoint.Groups.
 	Groups       string     `json:"groups,omitempty" doc:"Selects the members of a routed tier by their security groups, such as admin+web."`
 	Destinations *Addresses `json:"destinations,omitempty" doc:"Set if a plan affects only some addresses of a routed tier."`

@@ -1,0 +1,77 @@
+package model
+
+import (
+	"net/netip"
+	"slices"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// A tier route is a Route with spec.tiers. It takes all packets of its IP family between those tiers
+// and the public gateway, in both directions, and forwards them to its next hop or drops them:
+//
+//	app-1 ---> router ---> next hop ---> router ---> public gateway
+//	      <---        <---          <---        <---
+//
+// It has no entries in the RoutingTable, because it applies after the lookup and after destination NAT.
+
+// IsTierRoute reports whether the route applies only between some tiers and the public gateway.
+func (s *RouteSpec) IsTierRoute() bool { return len(s.Tiers) > 0 }
+
+// TierRoute returns the Route that takes the packets of a family between a tier and the public gateway, or nil.
+func (t *RoutingTable) TierRoute(tier string, family IPFamily) *Resource {
+	for _, r := range t.routes {
+		if spec := r.Spec.(*RouteSpec); spec.family() == family && slices.Contains(spec.Tiers, tier) {
+			return r
+		}
+	}
+	return nil
+}
+
+// LookupFrom is like Lookup for a packet that enters the router from a tier. If a tier route takes the
+// packet instead of the public gateway, the result is that route's RouteNextHop or RouteBlackhole.
+// The next hop also gets the packets for blocked addresses, because only the gateway drops those.
+func (t *RoutingTable) LookupFrom(tier string, destination netip.Addr) (RouteEntry, bool) {
+	entry, routed := t.Lookup(destination)
+	if !routed {
+		return RouteEntry{}, false
+	}
+	gateway, isGateway := entry.Owner.Spec.(*GatewaySpec)
+	if !isGateway || gateway.Type != GatewayPublic {
+		return entry, true
+	}
+	if route := t.TierRoute(tier, FamilyOf(destination)); route != nil {
+		return route.Spec.(*RouteSpec).newRouteEntry(route), true
+	}
+	return entry, true
+}
+
+// AddressesBehind returns the addresses that the router forwards into a tier: the tier's prefixes, and the
+// destinations of the Routes with a next hop in the tier. A tier route forwards only the packets from these
+// addresses (RFC 3704, 2.2), and none from the tier's gateways.
+//
+// AddressesBehind reads the attachments that are next hops.
+func (t *RoutingTable) AddressesBehind(tier string) *netipx.IPSet {
+	sets := []*netipx.IPSet{t.findRoutedTo(ID{KindTier, t.vpc, tier})}
+	for _, r := range t.routes {
+		isInTier := func(hop NextHop) bool { return hop.FindTier(t.view, t.vpc) == tier }
+		if spec := r.Spec.(*RouteSpec); !spec.IsTierRoute() && slices.ContainsFunc(spec.NextHops, isInTier) {
+			sets = append(sets, t.findRoutedTo(r.ID()))
+		}
+	}
+	return iputil.Union(sets...)
+}
+
+// FindTier returns the name of the next hop's tier, or "" if the view lacks the next hop.
+func (h NextHop) FindTier(v View, vpc string) string {
+	hop := v.Get(h.ID(vpc))
+	if hop == nil {
+		return ""
+	}
+	if vip, ok := hop.Spec.(*VirtualIPSpec); ok {
+		return vip.Tier
+	}
+	return hop.Spec.(*AttachmentSpec).Tier
+}

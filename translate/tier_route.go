@@ -1,0 +1,57 @@
+package translate
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// addTierRoute adds the router policies that take the packets between some tiers and the public gateway.
+// Policies run after routing and destination NAT, so they see both ports. Static routes cannot do
+// this: the connected route of the external subnet would win over them.
+//
+// The drop is all that a blackhole route needs. With a next hop it makes the route fail closed,
+// because ovn-northd omits a reroute whose next hop it cannot resolve.
+func (b *builder) addTierRoute(spec *model.RouteSpec) {
+	vpc := b.resource.Scope()
+	gateway := model.PublicGateway(b.view, vpc)
+	if gateway == nil {
+		return
+	}
+	gatewayPort := GatewayPortName(vpc, gateway.Metadata.Name)
+	inFamily := match.Is(match.IP4)
+	if spec.Destination.Addr().Is6() {
+		inFamily = match.Is(match.IP6)
+	}
+	table := model.RoutingTableOf(b.view, vpc)
+	for _, tier := range spec.Tiers {
+		tierPort := RouterPortName(vpc, tier)
+		outbound := match.And(match.Port(match.Inport, tierPort), match.Port(match.Outport, gatewayPort))
+		inbound := match.And(match.Port(match.Inport, gatewayPort), match.Port(match.Outport, tierPort))
+		b.addPolicy(vpc, b.rowKey(tier+"/drop"), prioTierRouteDropPolicy, "drop", match.And(inFamily, match.Or(outbound, inbound)))
+
+		gateways := slices.DeleteFunc(iputil.HostPrefixes(b.tierSpec(tier).Gateways), func(p netip.Prefix) bool {
+			return !spec.Destination.Overlaps(p)
+		})
+		if spec.Blackhole || len(gateways) == 0 {
+			continue
+		}
+		// A reroute hides the policies that validate sources, so it takes only the addresses behind the tier.
+		// The next hop's tier may admit ICMP from any gateway, which a guest could forge or provoke.
+		sources := iputil.Intersect(table.AddressesBehind(tier), iputil.SetOf([]netip.Prefix{spec.Destination}))
+		b.addPolicy(vpc, b.rowKey(tier+"/gateway-source"), prioTierRouteGatewayPolicy, "drop", match.And(outbound, matchSource(gateways...)))
+		b.addReroute(spec, tier+"/outbound", match.And(outbound, matchSource(sources.Prefixes()...)))
+		b.addReroute(spec, tier+"/inbound", match.And(inFamily, inbound))
+	}
+}
+
+// addReroute adds a policy that forwards packets to the only next hop of a tier route.
+func (b *builder) addReroute(spec *model.RouteSpec, purpose string, m match.Expr) {
+	nextHop := b.findNextHopAddress(spec, spec.NextHops[0])
+	policy := b.addPolicy(b.resource.Scope(), b.rowKey(purpose), prioReroutePolicy, nbdb.LogicalRouterPolicyActionReroute, m)
+	policy.Nexthops = []string{nextHop.String()}
+}

@@ -122,12 +122,9 @@ func (s *TierSpec) filterByFamily(addresses []netip.Addr) (usable []netip.Addr) 
 // HasResolvConf reports whether the agent writes a resolv.conf for the attachment.
 func (s *AttachmentSpec) HasResolvConf() bool { return s.Plug != nil && s.Plug.Type == PlugNetns }
 
-// listIndirectDependents returns the users of the network's DNS servers, if those change.
-func (s *ExternalNetworkSpec) listIndirectDependents(v View, before, after *Resource) (users []*Resource) {
-	if before == nil || after == nil || slices.Equal(before.Spec.(*ExternalNetworkSpec).DNSServers, s.DNSServers) {
-		return nil
-	}
-	for _, gateway := range v.Referrers(after.ID(), IndexOf(KindGateway)) {
+// listDNSServerUsers returns the resources whose rows have the DNS servers of an external network.
+func listDNSServerUsers(v View, network ID) (users []*Resource) {
+	for _, gateway := range v.Referrers(network, IndexOf(KindGateway)) {
 		vpc := v.Get(VPCID(gateway.Scope()))
 		if vpc == nil || gateway.Spec.(*GatewaySpec).Type != GatewayPublic {
 			continue

@@ -29,7 +29,7 @@
 //	LoadBalancer     load_balancer.go, health_check.go, load_balancer_status.go, session_affinity.go
 //	Peering          peering.go, peering_change.go
 //	PortForward      port_forward.go
-//	Route            route.go, tier_route.go
+//	Route            route.go, tier_route.go, tier_route_validation.go
 //	SecurityGroup    security_group.go, security_group_limits.go, member_limits.go, member_mac.go
 //	Tier             tier.go, dhcp.go, dhcp_routes.go, dhcp_size.go, slaac.go
 //	VirtualIP        virtual_ip.go

@@ -145,6 +145,23 @@ func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 	return IndexAll
 }
 
+func (s *ExternalNetworkSpec) listIndirectDependents(v View, before, after *Resource) (dependents []*Resource) {
+	if before == nil || after == nil {
+		return nil
+	}
+	previous := before.Spec.(*ExternalNetworkSpec)
+	if !slices.Equal(previous.DNSServers, s.DNSServers) {
+		dependents = listDNSServerUsers(v, after.ID())
+	}
+	// A resized subnet can hide another part of a route's destination: see RoutingTable.AddressesBehind.
+	if slices.ContainsFunc(previous.CIDRs, func(p netip.Prefix) bool { return !slices.Contains(s.CIDRs, p) }) {
+		for _, gateway := range v.Referrers(after.ID(), IndexOf(KindGateway)) {
+			dependents = append(dependents, ListTierRoutes(v, gateway.Scope())...)
+		}
+	}
+	return dependents
+}
+
 // keepsAddressesOf reports whether VPCs may still hold every address that they could hold before.
 func (s *ExternalNetworkSpec) keepsAddressesOf(previous *ExternalNetworkSpec) bool {
 	var lost netipx.IPSetBuilder

@@ -201,6 +201,7 @@ func (s *FloatingIPSpec) validateRelations(v *Validator, r *Resource) {
 	}
 	if target := FloatingTargetOf(v.view, r); target != nil {
 		s.validateTarget(v, r, target, gateway)
+		s.validateTargetTier(v, r, target)
 		if s.Distributed && s.Attachment != "" { // the address of a virtual IP is never a backend
 			rejectDistributedBackend(v, target.Resource.ID())
 		}

@@ -42,9 +42,12 @@ func ListOffers(v View, vpc string) map[string]Offer {
 }
 
 // ListLinkDependents returns the resources of a VPC whose rows depend on its link to a peer. Gateways
-// do, because they accept only the sources that are not routed to a peer.
+// and tier routes do, because they accept only the sources that are not routed to a peer.
 func ListLinkDependents(v View, vpc, peer string) []*Resource {
 	dependents := List(v, vpc, KindGateway)
+	if len(dependents) > 0 { // a tier route has no rows without a gateway
+		dependents = append(dependents, ListTierRoutes(v, vpc)...)
+	}
 	if peering := FindPeering(v, vpc, peer); peering != nil {
 		dependents = append(dependents, peering)
 	}

@@ -22,7 +22,7 @@ const (
 // RouteSpec is the spec of a Route, a static route on the VPC's router.
 type RouteSpec struct {
 	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Must not be inside a tier. The longest matching prefix wins. SNAT covers only the VPC's cidrs: if hosts in this prefix need it, add the prefix there. Required."`
-	Tiers       []string     `json:"tiers,omitzero" absent:"that the route applies to all tiers" doc:"Restricts the route to the traffic between these tiers and the public gateway, in both directions. Needs the destination 0.0.0.0/0 or ::/0, and one next hop or blackhole. Default: an ordinary route for the whole VPC."`
+	Tiers       []string     `json:"tiers,omitzero" absent:"an ordinary route for the whole VPC" doc:"Restricts the route to the traffic between these tiers and the public gateway, in both directions. Needs the destination 0.0.0.0/0 or ::/0, and one next hop or blackhole. Default: an ordinary route for the whole VPC."`
 	NextHops    []NextHop    `json:"nextHops,omitzero" doc:"Up to 16 next hops, which share the traffic (ECMP). Required unless blackhole is true."`
 	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with next hops. Default: false."`
 }
@@ -83,7 +83,11 @@ func (s *RouteSpec) checkFields(c *checker) {
 	case !s.Blackhole && len(s.NextHops) == 0 && c.isDecoded("spec.blackhole"):
 		c.reject("spec.nextHops", "at least one next hop is required", "add a next hop, or set spec.blackhole to true")
 	}
-	c.checkSize("spec.nextHops", len(s.NextHops), MaxNextHops, "next hops")
+	if s.IsTierRoute() {
+		s.checkTierRouteFields(c)
+	} else {
+		c.checkSize("spec.nextHops", len(s.NextHops), MaxNextHops, "next hops")
+	}
 	checkUnique(c, "spec.nextHops", s.NextHops)
 	for i, hop := range s.NextHops {
 		if !c.isDecoded(fieldpath.Index("spec.nextHops", i) + ".virtualIP") {
@@ -119,6 +123,9 @@ func (s *RouteSpec) nextHopRefs(r *Resource) (refs []Ref) {
 
 // withoutRef lets an ECMP route outlive all but its last next hop.
 func (s *RouteSpec) withoutRef(target ID) Spec {
+	if s.IsTierRoute() {
+		return s.detachTierRoute(target)
+	}
 	if target.Kind == KindVPC || len(s.NextHops) < 2 {
 		return nil
 	}
@@ -127,22 +134,14 @@ func (s *RouteSpec) withoutRef(target ID) Spec {
 	return &spec
 }
 
+// isOrdinary reports whether the route is for the whole VPC. That is not so if spec.tiers is only empty or malformed.
+func (s *RouteSpec) isOrdinary(r *Resource) bool { return !s.IsTierRoute() && isValid(r, "spec.tiers") }
+
 func (s *RouteSpec) claims(r *Resource) []Claim {
-	if !s.IsTierRoute() {
-		return []Claim{destinationClaim(r, s.Destination, "spec.destination")}
+	if !s.isOrdinary(r) {
+		return s.listTierClaims(r)
 	}
-	var claims []Claim
-	for i, tier := range s.Tiers {
-		claims = append(claims, Claim{
-			Within:  VPCID(r.Metadata.VPC),
-			Type:    "tier-route",
-			Value:   fmt.Sprintf("%s of tier %s", s.family(), tier),
-			Field:   fieldpath.Index("spec.tiers", i),
-			problem: "%s is already routed by",
-			fix:     "list the tier in only one route for each IP family",
-		})
-	}
-	return claims
+	return []Claim{destinationClaim(r, s.Destination, "spec.destination")}
 }
 
 // destinationClaim returns the claim on an entry of the VPC's routing table.
@@ -152,7 +151,7 @@ func destinationClaim(r *Resource, destination netip.Prefix, field string) Claim
 }
 
 func (s *RouteSpec) routeEntries(_ View, r *Resource) []RouteEntry {
-	if s.IsTierRoute() {
+	if !s.isOrdinary(r) {
 		return nil // see RoutingTable.LookupFrom
 	}
 	return []RouteEntry{s.newRouteEntry(r)}
@@ -170,7 +169,9 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec.destination") {
 		return
 	}
-	if isInput(r) || v.lastInput(r.Metadata.VPC, KindTier) != nil {
+	if !s.isOrdinary(r) {
+		s.validateTierRoute(v, r)
+	} else if isInput(r) || v.lastInput(r.Metadata.VPC, KindTier) != nil {
 		s.validateDestination(v, r)
 	}
 	hopsInTier := map[string]int{}
@@ -191,7 +192,8 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 		}
 	}
 	// Counting a tier's attachments conflicts with concurrent writers, so stored routes skip it.
-	if isInput(r) && isValid(r, "spec.nextHops") {
+	// The neighbors of a tier route's next hop do not use the route.
+	if isInput(r) && s.isOrdinary(r) && isValid(r, "spec.nextHops") {
 		for _, tier := range sortedKeys(hopsInTier) {
 			warnAboutSharedTier(v, r, tier, hopsInTier[tier])
 		}

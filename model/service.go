@@ -160,6 +160,9 @@ func validateService(v *Validator, r *Resource) {
 		if s.Tier == "" && isInput(r) {
 			rejectDistributedBackend(v, id)
 		}
+		if s.Tier == "" {
+			rejectPrivateBackend(v, s, at, attachment)
+		}
 	}
 	if !isInput(r) {
 		return

@@ -20,6 +20,11 @@ import (
 // IsTierRoute reports whether the route applies only between some tiers and the public gateway.
 func (s *RouteSpec) IsTierRoute() bool { return len(s.Tiers) > 0 }
 
+// ListTierRoutes returns the tier routes of a VPC, sorted by name.
+func ListTierRoutes(v View, vpc string) []*Resource {
+	return slices.DeleteFunc(List(v, vpc, KindRoute), func(r *Resource) bool { return !r.Spec.(*RouteSpec).IsTierRoute() })
+}
+
 // TierRoute returns the Route that takes the packets of a family between a tier and the public gateway, or nil.
 func (t *RoutingTable) TierRoute(tier string, family IPFamily) *Resource {
 	for _, r := range t.routes {

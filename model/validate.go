@@ -183,7 +183,12 @@ func (v *Validator) start(desired View) {
 func (v *Validator) finish() diag.Diagnostics {
 	stopped := v.hasTooManyErrors()
 	v.diags.Sort()
-	found := slices.Compact(v.diags) // both sides of a conflict may report it
+	seen := map[diag.Diagnostic]bool{} // both sides of a conflict may report it
+	found := slices.DeleteFunc(v.diags, func(d diag.Diagnostic) bool {
+		isRepeated := seen[d]
+		seen[d] = true
+		return isRepeated
+	})
 	if stopped {
 		found = append(found, diag.Diagnostic{
 			Severity: diag.LevelError,
@@ -309,6 +314,18 @@ func (v *Validator) rejectFirstInput(problem, fix string, causes ...fieldRef) {
 	case i == 0:
 		v.reject(causes[i], "", problem, fix)
 	case i > 0:
+		v.reject(causes[i], diag.CodeInUse, problem, fix)
+	}
+}
+
+// rejectFirstChanged is like rejectFirstInput, but prefers the causes whose resources are new or get another spec.
+func (v *Validator) rejectFirstChanged(problem, fix string, causes ...fieldRef) {
+	switch i := slices.IndexFunc(causes, func(at fieldRef) bool { return v.isChanged(at.r) }); {
+	case i < 0:
+		v.rejectFirstInput(problem, fix, causes...)
+	case i == 0:
+		v.reject(causes[i], "", problem, fix)
+	default:
 		v.reject(causes[i], diag.CodeInUse, problem, fix)
 	}
 }

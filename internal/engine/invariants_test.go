@@ -102,7 +102,13 @@ func (c *invariants) check(r *model.Resource) {
 			}
 		}
 	case *model.RouteSpec:
-		c.claim(r, fmt.Sprintf("destination %s in %s", spec.Destination, r.Scope()))
+		if len(spec.Tiers) == 0 {
+			c.claim(r, fmt.Sprintf("destination %s in %s", spec.Destination, r.Scope()))
+		}
+		for _, tier := range spec.Tiers {
+			c.resolve(r, model.KindTier, tier)
+			c.claim(r, fmt.Sprintf("destination %s of tier %s in %s", spec.Destination, tier, r.Scope()))
+		}
 		for _, hop := range spec.NextHops {
 			c.checkNextHop(r, spec.Destination, hop)
 		}

@@ -88,6 +88,7 @@ var (
 	_ disrupter = (*VPCSpec)(nil)
 	_ disrupter = (*TierSpec)(nil)
 	_ disrupter = (*AttachmentSpec)(nil)
+	_ disrupter = (*RouteSpec)(nil)
 	_ disrupter = (*ExternalNetworkSpec)(nil)
 	_ disrupter = (*GatewaySpec)(nil)
 	_ disrupter = (*FloatingIPSpec)(nil)

@@ -121,7 +121,7 @@ func (s *FloatingIPSpec) validateTargetTier(v *Validator, r *Resource, target *F
 	switch {
 	case !found:
 		// The tier uses the gateway directly.
-	case listed.r.Spec.(*RouteSpec).Blackhole:
+	case isBlackhole(listed.r):
 		rejectPrivateTarget(v, fieldRef{r, s.targetRef(r).Field}, target.Resource, target.Tier, listed)
 	case s.Distributed:
 		// OVN translates only on the target's hypervisor, but the packets enter and leave at the next hop's.
@@ -136,7 +136,7 @@ func (s *FloatingIPSpec) validateTargetTier(v *Validator, r *Resource, target *F
 func rejectPrivateBackend(v *Validator, s *Service, at fieldRef, backend *Resource) {
 	tier := backend.Spec.(*AttachmentSpec).Tier
 	listed, found := findTierRoute(v.view, backend.siblingID(KindTier, tier), s.predictFamily(v.view))
-	if found && listed.r.Spec.(*RouteSpec).Blackhole {
+	if found && isBlackhole(listed.r) {
 		rejectPrivateTarget(v, at, backend, tier, listed)
 	}
 }

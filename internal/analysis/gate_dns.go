@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
@@ -51,4 +52,24 @@ func WarnAboutDNSServers(ctx context.Context, c Change) diag.Diagnostics {
 	return slices.DeleteFunc(warnings, func(d diag.Diagnostic) bool {
 		return slices.ContainsFunc(known, func(old diag.Diagnostic) bool { return old.Resource == d.Resource && old.Field == d.Field })
 	})
+}
+
+// WarnAboutDNSForwarding warns that the resolver lets the tiers of a tier route send queries out of the VPC. It does
+// so if the change writes such a route, or starts the forwarding. Its reads are no preconditions.
+func WarnAboutDNSForwarding(c Change) (warnings diag.Diagnostics) {
+	isVersionedOrShared := func(id model.ID) bool { return id.Kind.Lifecycle() != model.Runtime }
+	before := model.Unguarded(c.Before)
+	after := model.Unguarded(c.After)
+	if !slices.ContainsFunc(c.Changed, isVersionedOrShared) || len(model.DNSForwarders(after, c.VPC)) == 0 {
+		return nil
+	}
+	startsForwarding := len(model.DNSForwarders(before, c.VPC)) == 0
+	for _, route := range model.ListTierRoutes(after, c.VPC) {
+		if startsForwarding || !model.EqualSpecs(before.Get(route.ID()), route) {
+			warnings = append(warnings, route.FieldWarning("spec.tiers",
+				"DNS forwarding bypasses the route: the VPC's resolver sends the queries of these tiers for other names out of the VPC",
+				fmt.Sprintf("to prevent that, set spec.dns.forward of VPC %s to false", c.VPC)))
+		}
+	}
+	return warnings
 }

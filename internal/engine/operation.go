@@ -162,7 +162,7 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 	if op.Openings != nil {
 		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
 	}
-	return append(found, analysis.WarnAboutDNSServers(ctx, change)...)
+	return slices.Concat(found, analysis.WarnAboutDNSServers(ctx, change), analysis.WarnAboutDNSForwarding(change))
 }
 
 // reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.

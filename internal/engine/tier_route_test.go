@@ -125,3 +125,48 @@ func TestCascadeNeverLetsATierBypassItsRoute(t *testing.T) {
 		f.requireEmpty()
 	})
 }
+
+func TestTierRoutesWarnAboutEstablishedConnections(t *testing.T) {
+	const moved = "take another path, and can break: "
+	f := newFixture(t, shop+firewalled+attachment("fw2", "dmz", "allowedAddresses: [0.0.0.0/0]"))
+	requireDisruptions(t, f.plan(tierRoute("r", "app", viaFirewall)).Diagnostics)
+	f.setPortsUp(true)
+	for _, step := range []struct {
+		change string
+		want   []string
+	}{
+		{tierRoute("r", "app", viaFirewall), []string{moved + "app$"}},
+		{tierRoute("r", "app", viaFirewall), nil},
+		{tierRoute("r", "db, app", viaFirewall), []string{moved + "db$"}},
+		{tierRoute("r", "app", viaFirewall) + tierRoute("r2", "db", viaFirewall), nil},
+		{tierRoute("r", "app", "nextHops: [{attachment: fw2}]"), []string{moved + "app$"}},
+		{tierRoute("r", "app", dropped), []string{"spec.blackhole: .* these tiers break: app$"}},
+		{tierRoute("r", "app", viaFirewall), nil},
+		{document("Route r", `destination: "::/0", tiers: [app], blackhole: true`), []string{moved + "app$"}},
+	} {
+		requireDisruptions(t, f.apply(step.change).Diagnostics, step.want...)
+	}
+	result, err := f.Delete(f.ctx, []model.ID{id("Route r"), id("Route r2")}, false, api.WaitNone)
+	require.NoError(t, err)
+	requireDisruptions(t, result.Diagnostics, "Route shop/r2: .*"+moved+"db$")
+}
+
+func TestPlanSaysThatDNSForwardingBypassesTierRoute(t *testing.T) {
+	network := publicNetwork(10, 99, "dnsServers: [192.0.2.53]")
+	forwarding := shopWith("dns: {enabled: true}")
+	f := newFixture(t, shop+firewalled+tierRoute("r", "app", viaFirewall))
+	for i, step := range []struct {
+		change string
+		warns  bool
+	}{
+		{forwarding, false}, // the network has no servers
+		{network, true},
+		{network + forwarding + tierRoute("r", "app", viaFirewall) + webTier, false},
+		{tierRoute("r", "app, db", viaFirewall), true},
+		{shopWith("dns: {enabled: true, forward: false}") + tierRoute("r", "app", dropped), false},
+		{forwarding, true},
+	} {
+		found := f.apply(step.change).Diagnostics.String()
+		require.Equal(t, step.warns, strings.Contains(found, "DNS forwarding bypasses the route"), "step %d: %s", i, found)
+	}
+}

@@ -38,7 +38,11 @@ func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagno
 		if !spec.DHCP.IsEnabled() || len(spec.DHCP.DNSServers) > 0 || len(servers) == 0 {
 			continue
 		}
-		routed := slices.DeleteFunc(slices.Clone(servers), func(server netip.Addr) bool { return !hasPath(table, uplinks, spec, server) })
+		routed := slices.DeleteFunc(slices.Clone(servers), func(server netip.Addr) bool { return !hasPath(table, uplinks, tier, server) })
+		isDroppedByRoute := func(server netip.Addr) bool {
+			entry, _ := table.LookupFrom(tier.Metadata.Name, server)
+			return entry.Type == model.RouteBlackhole
+		}
 		isAllowed := func(server netip.Addr) bool {
 			return iputil.ContainsAddr(spec.CIDRs, server) || policy.AllowsQueries(ctx, tier.Metadata.Name, server)
 		}
@@ -46,6 +50,9 @@ func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagno
 		switch {
 		case len(routed) == 0 && slices.ContainsFunc(servers, isBlocked):
 			problem := "blockedPrefixes keeps the guests from the DNS servers that they get from the external network: " + formatAddresses(servers)
+			warnings = append(warnings, tier.FieldWarning("", problem, "set spec.dhcp.dnsServers to other servers"+alternative))
+		case len(routed) == 0 && slices.ContainsFunc(servers, isDroppedByRoute):
+			problem := "a blackhole route keeps the guests from the DNS servers that they get from the external network: " + formatAddresses(servers)
 			warnings = append(warnings, tier.FieldWarning("", problem, "set spec.dhcp.dnsServers to other servers"+alternative))
 		case len(routed) == 0:
 			problem := "the tier has no path to the DNS servers that its guests get from the external network: " + formatAddresses(servers)
@@ -65,7 +72,7 @@ func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagno
 }
 
 // hasPath reports whether the guests of a tier may reach a server without a floating IP, if the rules allow it.
-func hasPath(table *model.RoutingTable, uplinks []*model.Uplink, tier *model.TierSpec, server netip.Addr) bool {
+func hasPath(table *model.RoutingTable, uplinks []*model.Uplink, tier *model.Resource, server netip.Addr) bool {
 	// The routes and the NAT of a gateway depend on its addresses, which files need not specify.
 	if slices.ContainsFunc(uplinks, func(u *model.Uplink) bool { return len(u.Spec.Addresses) == 0 }) {
 		return true
@@ -74,10 +81,12 @@ func hasPath(table *model.RoutingTable, uplinks []*model.Uplink, tier *model.Tie
 	if !routed || entry.Type == model.RouteBlocked {
 		return false
 	}
+	entry, _ = table.LookupFrom(tier.Metadata.Name, server) // a blocked server stays blocked for a next hop
+	cidrs := tier.Spec.(*model.TierSpec).CIDRs
 	for _, u := range uplinks {
 		if u.Gateway.ID() == entry.Owner.ID() {
 			outbound := iputil.SetOf(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes()))
-			return slices.ContainsFunc(tier.CIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() == server.Is4() && outbound.OverlapsPrefix(p) })
+			return slices.ContainsFunc(cidrs, func(p netip.Prefix) bool { return p.Addr().Is4() == server.Is4() && outbound.OverlapsPrefix(p) })
 		}
 	}
 	return entry.Type == model.RouteTier || entry.Type == model.RoutePeer || entry.Type == model.RouteNextHop

@@ -156,7 +156,7 @@ func newLinter(vpc string, resources []*model.Resource, policy *reach.Policy) *l
 			l.attachments[name] = spec
 			l.extraPrefixes = append(l.extraPrefixes, spec.AllowedPrefixes()...)
 		case *model.RouteSpec:
-			if !spec.Blackhole {
+			if !spec.Blackhole && !spec.IsTierRoute() {
 				l.extraPrefixes = append(l.extraPrefixes, spec.Destination)
 			}
 		}

@@ -11,6 +11,7 @@ func routeColumns() []column {
 	specOf := func(o api.Object) *model.RouteSpec { return o.Resource.Spec.(*model.RouteSpec) }
 	return []column{
 		{"DESTINATION", false, func(o api.Object) string { return specOf(o).Destination.String() }},
+		{"TIERS", false, func(o api.Object) string { return strings.Join(specOf(o).Tiers, ",") }},
 		{"NEXT-HOPS", false, func(o api.Object) string { return joinFunc(specOf(o).NextHops, formatNextHop) }},
 		{"BLACKHOLE", false, func(o api.Object) string { return formatBool(specOf(o).Blackhole) }},
 	}

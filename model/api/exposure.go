@@ -42,8 +42,8 @@ type Exposure struct {
 	Name      string     `json:"name" doc:"Name of that resource."`
 
 	Tier            string     `json:"tier" doc:"Tier that receives the traffic."`
-	Attachment      string     `json:"attachment,omitempty" doc:"Attachment that receives the traffic. Absent for a routed tier."`
-	TargetAddress   netip.Addr `json:"targetAddress,omitzero" doc:"Address of the attachment. Absent for a routed tier."`
+	Attachment      string     `json:"attachment,omitempty" doc:"Attachment that receives the traffic. Absent for a routed tier, unless it is a next hop."`
+	TargetAddress   netip.Addr `json:"targetAddress,omitzero" doc:"Destination address after NAT. Absent for a routed tier."`
 	TargetTraffic   string     `json:"targetTraffic" doc:"Protocols and ports as the guest receives them."`
 	TargetProtocols Protocols  `json:"targetProtocols" doc:"targetTraffic as lists of protocols and port ranges."`
 	// A Route with spec.tiers gives two kinds of entries: for its next hop, and for the guests behind the next hop.
@@ -88,7 +88,23 @@ func (e *Exposure) AsChange() ReachChange {
 	if e.Attachment != "" {
 		c.Via = fmt.Sprintf("%s %s (%s %s to %s)", e.Kind, e.Name, e.Address, e.Traffic, e.Attachment)
 	}
+	if route := e.DescribeRoute(); route != "" {
+		c.Via += ", " + route
+	}
 	return c
+}
+
+// DescribeRoute returns how a Route with tiers affects the traffic, such as "through Route inspect", or "".
+func (e *Exposure) DescribeRoute() string {
+	switch {
+	case e.Through != "":
+		return "through Route " + e.Through
+	case e.NextHopOf != "" && e.TargetAddress.IsValid():
+		return fmt.Sprintf("for %s as next hop of Route %s", e.TargetAddress, e.NextHopOf)
+	case e.NextHopOf != "":
+		return "as next hop of Route " + e.NextHopOf
+	}
+	return ""
 }
 
 // ExposureDifference lists the exposure that a change adds and removes.

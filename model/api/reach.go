@@ -109,7 +109,7 @@ type ReachPart struct {
 	Protocols    Protocols  `json:"protocols,omitzero" doc:"The same traffic as lists of protocols and port ranges. Absent with omitProtocols."`
 	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any, or the VPC's resolver."`
+	Via          string     `json:"via,omitempty" doc:"The destination NAT or the Route with tiers that the traffic passes, if any, or the VPC's resolver."`
 	Routed       bool       `json:"routed,omitempty" doc:"True if the destination endpoint is the next hop of a static route to the addresses."`
 	Egress       *Decision  `json:"egress,omitempty" doc:"The matching rule of the source's ACL, if rules were requested."`
 	Ingress      *Decision  `json:"ingress,omitempty" doc:"The matching rule of the destination's ACL, if rules were requested."`

@@ -47,7 +47,7 @@ type Violation struct {
 	Protocols Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	From      *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
 	To        *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via       string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, if any, or the VPC's resolver."`
+	Via       string     `json:"via,omitempty" doc:"The destination NAT or the Route with tiers that the traffic passes, if any, or the VPC's resolver."`
 	By        []Decision `json:"by" doc:"The responsible rules."`
 	Forger    string     `json:"forger,omitempty" doc:"A guest that can cause this traffic by forging an address, such as attachment web-1. Absent for regular traffic."`
 	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.

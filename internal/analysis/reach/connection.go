@@ -20,9 +20,12 @@ type connection struct {
 	from, to *endpoint
 	headers  traffic.Set
 	offset   int    // port in headers minus port in the query
-	via      string // empty without destination NAT or the resolver
+	via      string // empty without destination NAT, a tier route or the resolver
 	// sources and destinations are set if only some addresses of the queried endpoints take this way.
 	sources, destinations *addrSubset
+	// isPrerequisite marks one leg of a way through the next hop of a tier route. An expectation of allowed
+	// traffic needs it, but its packets are not between the queried endpoints.
+	isPrerequisite bool
 }
 
 // isOutsideAddress reports whether an endpoint is a single address that only a gateway could lead to.
@@ -45,11 +48,14 @@ func DescribeNoPath(addr netip.Addr) string {
 // findConnections returns the ways that packets to the destination's addresses take. If some of
 // the wanted packets have no way, loss gives the reason.
 func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+	outboundRoute := p.findOutboundRoute(from, to.address)
 	switch {
 	case from.forger.forgesResolver:
 		return nil, ResolverSourceLoss
 	case to.kind == kindResolver:
 		return p.findResolverConnections(from, to, wanted)
+	case outboundRoute != nil:
+		return p.findDivertedConnections(outboundRoute, from, to, wanted)
 	case p.frontends[to.address] != nil:
 		return p.findFrontendConnections(from, to, wanted)
 	}
@@ -73,6 +79,9 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 			g.Gateway.Metadata.Name, to.dstAddrs.describeSubset(lost))
 		c.to = &endpoint{acl: to.acl}
 		c.to.dstAddrs, c.destinations = to.dstAddrs.restrict(g.routed, f)
+	}
+	if route := p.findTierRoute(to.guest.tier, f); route != nil && g == p.public {
+		return route.listInboundLegs(c, to), cmp.Or(loss, route.loss)
 	}
 	return []connection{c}, loss
 }
@@ -123,6 +132,27 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 
 // connectTarget is like findConnections for one target and translated headers.
 func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
+	passesGateway := from.kind == kindOutside || t.isFloating()
+	if t.nextHopOf != nil && !passesGateway {
+		return nil, ""
+	}
+	found, loss = p.connectDirectly(from, t, headers)
+	if t.through == nil || !passesGateway || len(found) == 0 {
+		return found, loss
+	}
+	// The next hop has a target of its own for the first leg.
+	c := found[0]
+	c.to = &endpoint{acl: c.to.acl, dstAddrs: newHostSpace(t.private)}
+	loss = cmp.Or(loss, t.through.loss)
+	if from.kind == kindGuest && from.srcAddrs.addrs.Overlaps(p.public.shared) {
+		loss = cmp.Or(loss, fmt.Sprintf("a guest without a floating IP calls %s from the gateway's address, "+
+			"and the router does not accept that source from the next hop of route %s", t.address, t.through.name))
+	}
+	return t.through.listLegsFromNextHop(c), loss
+}
+
+// connectDirectly is connectTarget without regard to tier routes.
+func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
 	c := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String()}
 	f := iputil.FamilyOf(t.address)
 	switch {
@@ -153,6 +183,13 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	return []connection{c}, loss
 }
 
+// findDeliveries returns all ways on which packets of one endpoint are delivered to the other.
+func (p *Policy) findDeliveries(from, to *endpoint, wanted traffic.Set) []connection {
+	direct, _ := p.findConnections(from, to, wanted.Intersect(commonFamilies(from, to)))
+	all := slices.Concat(direct, p.findIndirectConnections(from, to, wanted), p.findTransitConnections(from, to, wanted))
+	return slices.DeleteFunc(all, func(c connection) bool { return c.isPrerequisite })
+}
+
 // findIndirectConnections returns the ways from an external address to an endpoint through
 // frontends. wanted is the traffic that the endpoint receives.
 func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set) (found []connection) {
@@ -170,11 +207,13 @@ func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set)
 
 // verifyConnections is verifyPair for endpoints that satisfy needsConnections.
 func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
-	connections, loss := p.findConnections(from, to, wanted)
+	var connections []connection
 	if v.Expect == model.Allow {
+		var loss string
+		connections, loss = p.findConnections(from, to, wanted)
 		v.Problem = cmp.Or(v.Problem, loss)
 	} else {
-		connections = append(connections, p.findIndirectConnections(from, to, wanted)...)
+		connections = p.findDeliveries(from, to, wanted)
 	}
 	for _, c := range connections {
 		for _, found := range ev.findViolations(c.from, c.to, c.headers, v.Expect == model.Allow) {
@@ -190,9 +229,8 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	path := api.ReachPath{From: from.label, To: to.label}
 	possible := commonFamilies(from, to)
-	connections, _ := p.findConnections(from, to, wanted.Intersect(possible))
 	var terms []string
-	for _, c := range slices.Concat(connections, p.findIndirectConnections(from, to, wanted)) {
+	for _, c := range p.findDeliveries(from, to, wanted) {
 		prod := ev.buildProduct(c.from, c.to)
 		for _, part := range ev.buildParts(prod, c.from, c.to, c.headers) {
 			path.Parts = append(path.Parts, c.adjustPart(part, possible))

@@ -76,6 +76,9 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	for _, v := range endpoints {
 		sources = append(sources, v.matchOwnClasses()...)
 		routed = append(routed, matchClasses(v.before.listRouted(), v.after.listRouted())...)
+		for _, f := range traffic.Families() {
+			routed = append(routed, matchClasses(v.before.listDiverted(f), v.after.listDiverted(f))...)
+		}
 		floating = append(floating, v.matchFloating(before, after)...)
 	}
 	destinations := slices.Concat(sources, routed, floating)
@@ -99,7 +102,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 				return nil, err
 			}
 		}
-		for _, path := range paths {
+		for _, path := range paths[from.latest().guest.tier] {
 			d.diffPath(from, path)
 			if err := d.countNewChanges(ctx); err != nil {
 				return nil, err
@@ -422,7 +425,7 @@ func (v *endpointVersions) isUnchanged() bool {
 	if !cmp.Or(a.validSources, a.srcAddrs.addrs).Equal(cmp.Or(b.validSources, b.srcAddrs.addrs)) {
 		return false
 	}
-	if a.forger.forgesMAC != b.forger.forgesMAC {
+	if a.forger.forgesMAC != b.forger.forgesMAC || !a.senders.isEqual(b.senders) {
 		return false
 	}
 	if a.kind == kindPeer {

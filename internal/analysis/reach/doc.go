@@ -120,6 +120,20 @@
 // are then rewritten to match the corresponding private addresses (floating.go). The floating IP of a
 // virtual IP leads to each attachment that may hold it.
 //
+// # Tier routes
+//
+// A Route with tiers takes the packets between those tiers and the public gateway (tier_route.go). As
+// with any route, a packet counts as delivered when the next hop has it. The next hop can send from any
+// address, so what it forwards is its own, irregular traffic.
+//
+//   - Outbound, the next hop has a counterpart for the addresses behind the gateway. Only the listed
+//     tiers reach that counterpart, and they reach neither the gateway nor a floating IP.
+//   - Inbound, the next hop has a copy of each target in the tiers, and a transit for each routed prefix.
+//
+// Two results look beyond the next hop, and assume that it forwards everything unchanged. An expectation
+// of allowed inbound traffic also needs the leg from the next hop to the guest. The exposure keeps the
+// guest's own entries, as an upper bound.
+//
 // # The resolver
 //
 // A VPC's resolver is an endpoint only if a query names its address, and no rule applies on the way

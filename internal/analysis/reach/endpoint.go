@@ -48,6 +48,8 @@ type endpoint struct {
 	// validSources is set if the router drops some of srcAddrs as spoofed.
 	validSources *netipx.IPSet
 	forger       forger // zero unless a guest can forge srcAddrs
+	// senders is set if tier routes decide which sources reach dstAddrs.
+	senders sourceFilter
 
 	class string // identifies the class within the tier or peer
 	// classes is set for tiers and peers. The first class of a tier is this endpoint, which lacks the members.
@@ -69,9 +71,10 @@ type guestEndpoint struct {
 	usage      tierUsage     // set for the first class of a tier
 
 	// These endpoints describe the same guests in another way.
-	routed   *endpoint // the addresses that static routes forward to them, or nil
-	floating *endpoint // their floating IPs, or nil
-	regular  *endpoint // the same endpoint if all of them had port security, or nil if they have
+	routed   *endpoint    // the addresses that static routes forward to them, or nil
+	diverted [2]*endpoint // by family: the addresses that tier routes forward to them instead of the public gateway, or nil
+	floating *endpoint    // their floating IPs, or nil
+	regular  *endpoint    // the same endpoint if all of them had port security, or nil if they have
 }
 
 // tierUsage holds the addresses of a tier's attachments, including their virtual IPs.

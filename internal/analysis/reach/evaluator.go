@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"cmp"
 	"maps"
 
 	"go4.org/netipx"
@@ -122,6 +123,9 @@ func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
 	isValidated := entersOtherTier || to.kind == kindPeer
 	if from.validSources != nil && isValidated {
 		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
+	}
+	if accepted := cmp.Or(to.senders.byTier[from.guest.tier], to.senders.others); accepted != nil {
+		src.srcAddrs = ev.narrow(src.srcAddrs, accepted)
 	}
 	if from.forger.forgesResolver {
 		src.srcAddrs = newHostSpace()

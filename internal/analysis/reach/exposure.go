@@ -52,6 +52,8 @@ func compareEntrances(a, b entranceKey) int {
 type entrance struct {
 	admission
 	headers traffic.Set // after NAT
+	// The names of tier routes; see api.Exposure.
+	through, nextHopOf string
 }
 
 // admission determines the allowed sources of each header. Many entrances share one.
@@ -96,38 +98,68 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 	}
 	entrances := map[entranceKey]entrance{}
 	for _, g := range p.gateways {
-		for _, prefix := range g.RoutedPrefixes() {
-			for i, part := range parts {
-				if f := iputil.FamilyOf(prefix.Addr()); part.acls[version] != nil && part.space.addrs.OverlapsPrefix(prefix) {
-					key := entranceKey{
-						network:  g.Spec.Network,
-						address:  prefix,
-						resource: g.Gateway.ID(),
-						tier:     part.Name,
-						part:     i,
-					}
-					entrances[key] = entrance{admission{g, f, part.acls[version]}, traffic.All().Only(f)}
-				}
-			}
+		p.addRoutedEntrances(entrances, g, parts, version)
+		p.addTargetEntrances(entrances, g)
+	}
+	for _, t := range p.transits {
+		f := iputil.FamilyOf(t.prefix.Addr())
+		key := entranceKey{
+			network:    p.public.Spec.Network,
+			address:    t.prefix,
+			resource:   p.public.Gateway.ID(),
+			tier:       t.hop.Tier,
+			attachment: t.hop.name,
 		}
-		for _, class := range expandTiers(p.tiers) {
-			for _, t := range p.findTargets(class) {
-				if p.serves(g, t.address) {
-					key := entranceKey{
-						network:    g.Spec.Network,
-						address:    iputil.HostPrefix(t.address),
-						resource:   t.resource,
-						tier:       t.tier,
-						attachment: t.attachment,
-						private:    t.private,
-						offset:     t.offset,
-					}
-					entrances[key] = entrance{admission{g, iputil.FamilyOf(t.address), class.acl}, t.headers}
-				}
-			}
-		}
+		entrances[key] = entrance{admission: admission{p.public, f, t.hop.class.acl}, headers: traffic.All().Only(f), nextHopOf: t.route.name}
 	}
 	return entrances
+}
+
+func (p *Policy) addRoutedEntrances(entrances map[entranceKey]entrance, g *gateway, parts []routedPart, version int) {
+	for _, prefix := range g.RoutedPrefixes() {
+		f := iputil.FamilyOf(prefix.Addr())
+		for i, part := range parts {
+			if part.acls[version] == nil || !part.space.addrs.OverlapsPrefix(prefix) {
+				continue
+			}
+			e := entrance{admission: admission{g, f, part.acls[version]}, headers: traffic.All().Only(f)}
+			if route := p.findTierRoute(part.Name, f); route != nil && g == p.public {
+				if len(route.hops) == 0 {
+					continue
+				}
+				e.through = route.name
+			}
+			entrances[entranceKey{network: g.Spec.Network, address: prefix, resource: g.Gateway.ID(), tier: part.Name, part: i}] = e
+		}
+	}
+}
+
+func (p *Policy) addTargetEntrances(entrances map[entranceKey]entrance, g *gateway) {
+	for _, class := range expandTiers(p.tiers) {
+		for _, t := range p.findTargets(class) {
+			isDropped := t.through != nil && len(t.through.hops) == 0
+			if !p.serves(g, t.address) || isDropped {
+				continue
+			}
+			key := entranceKey{
+				network:    g.Spec.Network,
+				address:    iputil.HostPrefix(t.address),
+				resource:   t.resource,
+				tier:       t.tier,
+				attachment: t.attachment,
+				private:    t.private,
+				offset:     t.offset,
+			}
+			e := entrance{admission: admission{g, iputil.FamilyOf(t.address), class.acl}, headers: t.headers}
+			if t.through != nil {
+				e.through = t.through.name
+			}
+			if t.nextHopOf != nil {
+				e.nextHopOf = t.nextHopOf.name
+			}
+			entrances[key] = e
+		}
+	}
 }
 
 // restrictExposure limits the exposure of a routed prefix to the addresses of the part.
@@ -165,7 +197,7 @@ func (p *Policy) Exposure(ctx context.Context) ([]api.Exposure, error) {
 }
 
 // DiffExposure returns the exposure that a change adds and removes. Either policy may be nil.
-// Traffic that moves to another attachment or target port is in both lists.
+// Traffic that moves to another attachment or target port, or that no longer passes a next hop, is in both lists.
 // It may return ErrExposureTooLarge or resultsize.ErrTooLarge.
 func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDifference, error) {
 	d := &exposureDiffer{
@@ -185,9 +217,13 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 		b := current[key]
 		opens := len(d.result.Opens)
 		closes := len(d.result.Closes)
-		d.addChanges(key, a.admission, b.admission, a.headers.Intersect(b.headers))
-		d.addChanges(key, a.admission, admission{}, a.headers.Minus(b.headers))
-		d.addChanges(key, admission{}, b.admission, b.headers.Minus(a.headers))
+		kept := a.headers.Intersect(b.headers)
+		if a.through != "" && b.through == "" {
+			kept = traffic.Set{} // the next hop may have blocked any of the traffic
+		}
+		d.addChanges(key, a, b, kept)
+		d.addChanges(key, a, entrance{}, a.headers.Minus(kept))
+		d.addChanges(key, entrance{}, b, b.headers.Minus(kept))
 		if d.examined > maxExposureFlows {
 			return api.ExposureDifference{}, ErrExposureTooLarge
 		}
@@ -233,11 +269,11 @@ func (d *exposureDiffer) ensureFlows(before, after admission) []flow[change] {
 	return flows
 }
 
-func (d *exposureDiffer) addChanges(key entranceKey, before, after admission, headers traffic.Set) {
+func (d *exposureDiffer) addChanges(key entranceKey, before, after entrance, headers traffic.Set) {
 	if headers.Empty() {
 		return
 	}
-	for _, f := range d.ensureFlows(before, after) {
+	for _, f := range d.ensureFlows(before.admission, after.admission) {
 		if !d.meter.Spend(flowSteps) {
 			return
 		}
@@ -253,8 +289,12 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after admission, he
 		to := &endpoint{acl: after.acl}
 		e.Rule, e.GroupRule = splitDecisions(to.describeDecision(f.value.ingress, model.Ingress))
 		if f.value.opens {
+			e.Through = after.through
+			e.NextHopOf = after.nextHopOf
 			d.result.Opens = append(d.result.Opens, e)
 		} else {
+			e.Through = before.through
+			e.NextHopOf = before.nextHopOf
 			d.result.Closes = append(d.result.Closes, e)
 		}
 	}

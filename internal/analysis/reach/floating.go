@@ -30,22 +30,27 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 			continue
 		}
 		nat.floating[assigned.Address] = spec.Address
-		for _, attachment := range assigned.Attachments { // any of them may hold a virtual IP
-			p.addTarget(&target{
-				resource:   r.ID(),
-				address:    spec.Address,
-				private:    assigned.Address,
-				attachment: attachment,
-				tier:       assigned.Tier,
-				to:         p.newTargetEndpoint(attachment, spec.Address),
-				headers:    traffic.All().Only(traffic.IPv4),
-			})
+		common := target{
+			resource: r.ID(),
+			address:  spec.Address,
+			private:  assigned.Address,
+			tier:     assigned.Tier,
+			headers:  traffic.All().Only(traffic.IPv4),
+			through:  p.findTierRoute(assigned.Tier, traffic.IPv4),
 		}
+		for _, attachment := range assigned.Attachments { // any of them may hold a virtual IP
+			t := common
+			t.attachment = attachment
+			t.to = p.newTargetEndpoint(attachment, spec.Address)
+			p.addTarget(&t)
+		}
+		p.addNextHopTargets(common, spec.Address)
 	}
 	holders := newHostSpace(slices.Collect(maps.Keys(nat.floating))...).addrs
 	snat := iputil.SetOf(p.public.SNATPrefixes())
 	nat.shared = iputil.Subtract(snat, holders)
 	nat.translated = iputil.Union(snat, holders)
+	p.public.shared = nat.shared
 	p.public.outbound = iputil.Union(p.public.outbound, holders)
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
@@ -87,7 +92,7 @@ func (n sourceNAT) rewriteACL(acl *compiledACL) *compiledACL {
 func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 	var addrs []netip.Addr
 	for _, t := range p.findTargets(e) {
-		if t.isFloating() {
+		if t.isFloating() && t.through == nil {
 			addrs = append(addrs, t.address)
 		}
 	}
@@ -103,6 +108,7 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 		acl:      e.acl.hairpin,
 		srcAddrs: s,
 		dstAddrs: s,
+		senders:  p.excludeDivertedTiers(),
 		owner:    e,
 		via:      "floating IP",
 	}

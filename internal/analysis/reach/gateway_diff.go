@@ -20,22 +20,48 @@ type changedPath struct {
 
 // listChangedPaths compares the gateways to the networks that both policies are connected to, even
 // if they are renamed. Outbound access is the purpose of a new gateway, so it does not count.
-// Either policy may be nil.
-func listChangedPaths(before, after *Policy) []changedPath {
+// The result has the paths for each tier. Either policy may be nil.
+func listChangedPaths(before, after *Policy) map[string][]changedPath {
 	if before == nil || after == nil {
 		return nil
 	}
-	var paths []changedPath
+	compare := func(old, current *gateway) []changedPath {
+		return slices.Concat(after.listExtraPaths(current, old, true), before.listExtraPaths(old, current, false))
+	}
+	paths := map[string][]changedPath{}
 	for _, current := range after.gateways {
 		i := slices.IndexFunc(before.gateways, func(g *gateway) bool { return g.Spec.Network == current.Spec.Network })
 		if i < 0 {
 			continue
 		}
 		old := before.gateways[i]
-		paths = append(paths, after.listExtraPaths(current, old, true)...)
-		paths = append(paths, before.listExtraPaths(old, current, false)...)
+		common := compare(old, current)
+		for _, tier := range after.tiers {
+			name := tier.label.Name
+			oldView := before.viewGateway(old, name)
+			currentView := after.viewGateway(current, name)
+			if oldView == old && currentView == current {
+				paths[name] = append(paths[name], common...)
+			} else {
+				paths[name] = append(paths[name], compare(oldView, currentView)...)
+			}
+		}
 	}
 	return paths
+}
+
+// viewGateway returns a gateway with only the addresses that a tier reaches through it. That is g
+// itself unless the tier has a tier route.
+func (p *Policy) viewGateway(g *gateway, tier string) *gateway {
+	view := g
+	for _, f := range traffic.Families() {
+		if g == p.public && p.findTierRoute(tier, f) != nil {
+			narrowed := *view
+			narrowed.remote = iputil.Subtract(view.remote, iputil.SetOf(defaultPrefixes()[f:f+1]))
+			view = &narrowed
+		}
+	}
+	return view
 }
 
 // listExtraPaths returns the traffic that a gateway of p carries, and its other version does not.
@@ -71,9 +97,6 @@ func (d *differ) diffPath(from *endpointVersions, path changedPath) {
 	src := *from.before
 	if path.opens {
 		src = *from.after
-	}
-	if src.kind != kindGuest {
-		return // only the VPC's own guests can use its gateways
 	}
 	src.srcAddrs = src.srcAddrs.narrow(path.sources)
 	if path.opens {

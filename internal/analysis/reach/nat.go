@@ -17,9 +17,11 @@ import (
 // gateway holds the addresses that can pass a Gateway.
 type gateway struct {
 	*model.Uplink
-	remote   *netipx.IPSet // external addresses that are behind the gateway, and not blocked
+	behind   *netipx.IPSet // external addresses that the router sends to the gateway
+	remote   *netipx.IPSet // those that are not blocked
 	routed   *netipx.IPSet // private addresses that are reached without NAT
 	outbound *netipx.IPSet // private addresses that can send through the gateway
+	shared   *netipx.IPSet // those that send from the gateway's own address; set for the public gateway
 	public   *netipx.IPSet // the VPC's addresses on the external network, which a guest could forge
 }
 
@@ -32,6 +34,19 @@ type frontend struct {
 	targets []*target
 }
 
+// listBalanced returns the public headers of the frontend's services. f may be nil.
+func (f *frontend) listBalanced() (headers traffic.Set) {
+	if f == nil {
+		return headers
+	}
+	for _, t := range f.targets {
+		if !t.isFloating() {
+			headers = headers.Union(shiftPorts(t.headers, -t.offset))
+		}
+	}
+	return headers
+}
+
 // target is a destination NAT from a frontend to one attachment.
 type target struct {
 	resource         model.ID
@@ -41,11 +56,19 @@ type target struct {
 	to      *endpoint
 	headers traffic.Set // after the translation
 	offset  int         // target port minus public port
+
+	// If a tier route takes the packets from the public gateway, the guest's target has it in through.
+	// Each next hop then has a copy of that target, with its own name and rules and with nextHopOf.
+	through, nextHopOf *tierRoute
 }
 
 func (t *target) isFloating() bool { return t.resource.Kind == model.KindFloatingIP }
 
 func (t *target) String() string {
+	if t.nextHopOf != nil {
+		return fmt.Sprintf("%s %s (%s to %s) and Route %s (to %s)",
+			t.resource.Kind, t.resource.Name, t.address, t.private, t.nextHopOf.name, t.attachment)
+	}
 	return fmt.Sprintf("%s %s (%s to %s)", t.resource.Kind, t.resource.Name, t.address, t.attachment)
 }
 
@@ -61,20 +84,25 @@ func shiftPorts(headers traffic.Set, offset int) (shifted traffic.Set) {
 	return shifted
 }
 
-// addNAT adds gateways, services and floating IPs. It omits those whose network is unknown or whose
+// addGateways adds the gateways and the frontends. It omits those whose network is unknown or whose
 // addresses are not allocated, so that files can be linted offline.
-func (b *policyBuilder) addNAT() error {
+func (b *policyBuilder) addGateways() error {
 	p := b.policy
-	view := b.view
-	p.targets = map[api.Endpoint][]*target{}
 	p.frontends = map[netip.Addr]*frontend{}
 	for addr, f := range p.table.Frontends() {
 		p.frontends[addr] = &frontend{Frontend: f}
 	}
-	for _, u := range model.Uplinks(view, p.vpc) {
+	for _, u := range model.Uplinks(b.view, p.vpc) {
 		p.addGateway(u)
 	}
-	for _, s := range model.Services(view, p.vpc) {
+	return nil
+}
+
+// addNAT adds the targets of the services and floating IPs that have a frontend.
+func (b *policyBuilder) addNAT() error {
+	p := b.policy
+	p.targets = map[api.Endpoint][]*target{}
+	for _, s := range model.Services(b.view, p.vpc) {
 		if s.Address.IsValid() {
 			p.addService(s)
 		}
@@ -82,7 +110,7 @@ func (b *policyBuilder) addNAT() error {
 	if p.public == nil {
 		return nil
 	}
-	return p.addFloatingIPs(view)
+	return p.addFloatingIPs(b.view)
 }
 
 func (p *Policy) addGateway(u *model.Uplink) {
@@ -95,6 +123,7 @@ func (p *Policy) addGateway(u *model.Uplink) {
 	}
 	g := &gateway{
 		Uplink:   u,
+		behind:   iputil.Subtract(u.RemoteAddresses(), iputil.SetOf(model.UnroutablePrefixes())),
 		remote:   iputil.Subtract(p.table.Destinations(u.Gateway.ID()), iputil.SetOf(model.UnroutablePrefixes())),
 		routed:   iputil.SetOf(u.RoutedPrefixes()),
 		outbound: iputil.SetOf(slices.Concat(u.RoutedPrefixes(), u.SNATPrefixes())),
@@ -120,7 +149,7 @@ func (p *Policy) addService(s *model.Service) {
 	for _, backend := range backends {
 		to := p.newTargetEndpoint(backend.Name, backend.Address)
 		for _, offset := range slices.Sorted(maps.Keys(byOffset)) {
-			p.addTarget(&target{
+			t := &target{
 				resource:   s.Resource.ID(),
 				address:    s.Address,
 				private:    backend.Address,
@@ -129,7 +158,12 @@ func (p *Policy) addService(s *model.Service) {
 				to:         to,
 				headers:    byOffset[offset],
 				offset:     offset,
-			})
+			}
+			p.addTarget(t)
+			if s.Gateway != "" && to != nil {
+				t.through = p.findTierRoute(t.tier, iputil.FamilyOf(s.Address))
+				p.addNextHopTargets(*t, backend.Address)
+			}
 		}
 	}
 }

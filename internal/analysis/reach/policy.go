@@ -69,6 +69,9 @@ type Policy struct {
 	frontends map[netip.Addr]*frontend
 	targets   map[api.Endpoint][]*target // of enabled attachments, by class and by attachment
 
+	tierRoutes map[tierFamily]*tierRoute
+	transits   []transit
+
 	hasResolver bool
 	forwarders  []netip.Addr // of the resolver
 }
@@ -111,7 +114,8 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 	p.hasResolver = model.DNSDomain(b.view.Get(model.VPCID(vpc))) != ""
 	p.forwarders = model.DNSForwarders(b.view, vpc)
 	b.addPeerings(peers)
-	for _, step := range []func() error{b.addTiers, b.addVirtualIPs, b.addAttachments, b.addNAT, b.addRoutes} {
+	steps := []func() error{b.addTiers, b.addVirtualIPs, b.addAttachments, b.addGateways, b.addTierRoutes, b.addNAT, b.addRoutes}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, fmt.Errorf("analyzing VPC %s: %w", vpc, err)
 		}

@@ -149,23 +149,13 @@ func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role
 
 // resolveNextHops resolves an address behind a route.
 func (p *Policy) resolveNextHops(e *endpoint, route *model.Resource) resolution {
-	var r resolution
-	for _, hop := range routeSpec(route).NextHops {
-		candidates := p.listCandidates(hop)
-		if len(candidates) == 0 {
-			r.loss = fmt.Sprintf("next hop %s of route %s has no attachments", hop, route.Metadata.Name)
-		}
-		for _, name := range candidates {
-			g := p.guests[name]
-			if !g.IsEnabled() {
-				r.loss = fmt.Sprintf("next hop %s of route %s is disabled", name, route.Metadata.Name)
-				continue
-			}
-			via := *e
-			via.guest.nextHop = name
-			via.dstAddrs.routed = true
-			r.addCandidate(&via, g)
-		}
+	hops, loss := p.listNextHops(route)
+	r := resolution{loss: loss}
+	for _, g := range hops {
+		via := *e
+		via.guest.nextHop = g.name
+		via.dstAddrs.routed = true
+		r.addCandidate(&via, g)
 	}
 	return r
 }

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -22,6 +23,9 @@ func (b *policyBuilder) addRoutes() error {
 	received := map[*endpoint][]*netipx.IPSet{} // those addresses, unless a longer prefix leads elsewhere
 	for _, r := range b.list(model.KindRoute) {
 		spec := routeSpec(r)
+		if spec.IsTierRoute() {
+			continue
+		}
 		addrs := p.table.Destinations(r.ID())
 		for _, hop := range spec.NextHops {
 			if b.view.Get(hop.ID(p.vpc)) == nil {
@@ -41,18 +45,42 @@ func (b *policyBuilder) addRoutes() error {
 		e.srcAddrs = e.srcAddrs.union(behind) // a next hop without port security has no allowedAddresses
 
 		behind.addrs = iputil.Subtract(iputil.Union(received[e]...), iputil.SetOf(model.UnroutablePrefixes()))
-		behind.routed = true
-		e.guest.routed = &endpoint{
-			kind:     kindGuest,
-			label:    e.label,
-			class:    e.class,
-			acl:      e.acl,
-			srcAddrs: behind,
-			dstAddrs: behind,
-			guest:    guestEndpoint{tier: e.guest.tier},
-		}
+		e.guest.routed = e.newRouted(behind)
 	}
 	return nil
+}
+
+// newRouted returns an endpoint with the same name and rules for some addresses behind e.
+func (e *endpoint) newRouted(behind addrSpace) *endpoint {
+	behind.routed = true
+	return &endpoint{
+		kind:     kindGuest,
+		label:    e.label,
+		class:    e.class,
+		acl:      e.acl,
+		srcAddrs: behind,
+		dstAddrs: behind,
+		guest:    guestEndpoint{tier: e.guest.tier},
+	}
+}
+
+// listNextHops returns the enabled attachments that may be a next hop of a route. If the route has
+// other candidates, or none, loss says why it can drop packets.
+func (p *Policy) listNextHops(route *model.Resource) (hops []*guest, loss string) {
+	for _, hop := range routeSpec(route).NextHops {
+		candidates := p.listCandidates(hop)
+		if len(candidates) == 0 {
+			loss = fmt.Sprintf("next hop %s of route %s has no attachments", hop, route.Metadata.Name)
+		}
+		for _, name := range candidates {
+			if g := p.guests[name]; g.IsEnabled() {
+				hops = append(hops, g)
+			} else {
+				loss = fmt.Sprintf("next hop %s of route %s is disabled", name, route.Metadata.Name)
+			}
+		}
+	}
+	return hops, loss
 }
 
 // listCandidates returns the names of the attachments that may be a next hop.
@@ -88,10 +116,12 @@ func (e *endpoint) listRouted() (routed []*endpoint) {
 
 // addRoutedParts extends a path by the traffic to the addresses behind its destination.
 func (ev *evaluator) addRoutedParts(path api.ReachPath, from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	if to.guest.routed == nil {
-		return path
+	for _, behind := range []*endpoint{to.guest.routed, to.guest.diverted[traffic.IPv4], to.guest.diverted[traffic.IPv6]} {
+		if behind != nil {
+			path = mergePaths(path, ev.buildPath(from, behind, wanted), to)
+		}
 	}
-	return mergePaths(path, ev.buildPath(from, to.guest.routed, wanted), to)
+	return path
 }
 
 // mergePaths extends a path to an endpoint by one to other addresses that lead there.

@@ -32,6 +32,9 @@ func (p *Printer) printExposureTable(items []api.Exposure) {
 		}
 		tier := api.Endpoint{Kind: api.EndpointTier, Name: e.Tier, Groups: e.Groups}
 		target := cmp.Or(e.Attachment, tier.Reference()) + " " + e.TargetTraffic
+		if route := e.DescribeRoute(); route != "" {
+			target += " (" + route + ")"
+		}
 		rows = append(rows, []string{e.VPC, e.Network, e.Address, e.Traffic, sources, string(e.Kind) + " " + e.Name, target, rule})
 	}
 	p.printTable("", rows)

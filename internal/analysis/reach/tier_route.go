@@ -1,0 +1,266 @@
+package reach
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// tierRoute is a Route that takes the packets between some tiers and the public gateway.
+type tierRoute struct {
+	name string
+	hops []*guest // the enabled attachments that may be the next hop; none for a blackhole route
+	loss string   // why the route drops packets, or may do so
+	// sources has the addresses that each of the tiers can send from through the route.
+	sources map[string]*netipx.IPSet
+}
+
+// tierFamily identifies the traffic that one tier route takes.
+type tierFamily struct {
+	tier   string
+	family traffic.Family
+}
+
+// sourceFilter limits the sources that reach a destination, depending on the tier that they come from.
+// The zero value has no limits.
+type sourceFilter struct {
+	byTier map[string]*netipx.IPSet
+	others *netipx.IPSet // for all other tiers, peers and outside; nil if they have no limit
+}
+
+func (f sourceFilter) isEqual(other sourceFilter) bool {
+	return maps.EqualFunc(f.byTier, other.byTier, (*netipx.IPSet).Equal) && (f.others == nil) == (other.others == nil)
+}
+
+// transit is a routed prefix whose inbound packets a tier route delivers to an attachment.
+type transit struct {
+	prefix    netip.Prefix
+	addresses *netipx.IPSet // the prefix without the tier's gateway
+	route     *tierRoute
+	hop       *guest
+}
+
+func (p *Policy) findTierRoute(tier string, f traffic.Family) *tierRoute {
+	return p.tierRoutes[tierFamily{tier, f}]
+}
+
+// addTierRoutes adds the tier routes. They have no effect without a public gateway of their family.
+func (b *policyBuilder) addTierRoutes() error {
+	p := b.policy
+	if p.public == nil {
+		return nil
+	}
+	p.tierRoutes = map[tierFamily]*tierRoute{}
+	for _, r := range b.list(model.KindRoute) {
+		spec := routeSpec(r)
+		if !spec.IsTierRoute() || !p.public.behind.OverlapsPrefix(spec.Destination) {
+			continue
+		}
+		if id, missing := r.MissingRef(b.view); missing {
+			return &MissingError{r.ID(), id}
+		}
+		route := b.newTierRoute(r)
+		family := iputil.FamilyOf(spec.Destination.Addr())
+		for _, tier := range spec.Tiers {
+			p.tierRoutes[tierFamily{tier, family}] = route
+		}
+		for _, hop := range route.hops {
+			b.addDiverted(findEndpoint(p.attachments, hop.name), route, family)
+			b.addDiverted(hop.class, route, family)
+		}
+		p.addNote("%s, although the results for outside ignore routes", describeTierRoute(r))
+	}
+	b.addTransits()
+	return nil
+}
+
+func describeTierRoute(r *model.Resource) string {
+	spec := routeSpec(r)
+	taken := fmt.Sprintf("all %s traffic between tier %s and the public gateway",
+		model.FamilyOf(spec.Destination.Addr()), strings.Join(spec.Tiers, ", "))
+	if spec.Blackhole {
+		return fmt.Sprintf("blackhole route %s drops %s", r.Metadata.Name, taken)
+	}
+	return fmt.Sprintf("route %s forwards %s to %s", r.Metadata.Name, taken, spec.NextHops[0])
+}
+
+func (b *policyBuilder) newTierRoute(r *model.Resource) *tierRoute {
+	p := b.policy
+	spec := routeSpec(r)
+	route := &tierRoute{name: r.Metadata.Name, sources: map[string]*netipx.IPSet{}}
+	if spec.Blackhole {
+		route.loss = describeTierRoute(r)
+		return route
+	}
+	route.hops, route.loss = p.listNextHops(r)
+	for _, name := range spec.Tiers {
+		gateways := b.view.Get(b.newID(model.KindTier, name)).Spec.(*model.TierSpec).Gateways
+		route.sources[name] = iputil.Subtract(p.table.AddressesBehind(name), newHostSpace(gateways...).addrs)
+	}
+	return route
+}
+
+// addDiverted lets a next hop, or its class, receive what the route's tiers send to the public gateway.
+func (b *policyBuilder) addDiverted(e *endpoint, route *tierRoute, f traffic.Family) {
+	if e.guest.diverted[f] == nil {
+		space := newExactSpace(iputil.SetOf(defaultPrefixes()[f : f+1]))
+		addrs := iputil.Intersect(b.policy.public.behind, space.addrs)
+		// Reports do not mention that the gateway leads to none of these addresses.
+		own := b.view.Get(model.VPCID(b.policy.vpc)).Spec.(*model.VPCSpec).CIDRs
+		obvious := slices.Concat(own, model.UnroutablePrefixes(), b.policy.listResolverPrefixes(), []netip.Prefix{model.LinkLocalIPv4()})
+		space = space.without(iputil.Intersect(space.addrs, iputil.SetOf(obvious)))
+		space.addrs = addrs
+		e.guest.diverted[f] = e.newRouted(space)
+		e.guest.diverted[f].senders = sourceFilter{byTier: map[string]*netipx.IPSet{}, others: &netipx.IPSet{}}
+	}
+	maps.Copy(e.guest.diverted[f].senders.byTier, route.sources)
+}
+
+// addTransits finds the routed tiers whose inbound packets go to a next hop.
+func (b *policyBuilder) addTransits() {
+	p := b.policy
+	for _, prefix := range p.public.RoutedPrefixes() {
+		entry, _ := p.table.Lookup(prefix.Addr())
+		tier := entry.Owner.Metadata.Name
+		route := p.findTierRoute(tier, iputil.FamilyOf(prefix.Addr()))
+		if route == nil {
+			continue
+		}
+		for _, hop := range route.hops {
+			addresses := iputil.Intersect(route.sources[tier], iputil.SetOf([]netip.Prefix{prefix}))
+			p.transits = append(p.transits, transit{prefix: prefix, addresses: addresses, route: route, hop: hop})
+		}
+	}
+}
+
+// listDiverted returns the counterparts of an endpoint's classes that tier routes of a family lead to. e may be nil.
+func (e *endpoint) listDiverted(f traffic.Family) (diverted []*endpoint) {
+	for _, class := range e.listClasses() {
+		if class.guest.diverted[f] != nil {
+			diverted = append(diverted, class.guest.diverted[f])
+		}
+	}
+	return diverted
+}
+
+// excludeDivertedTiers returns a filter without the tiers whose IPv4 packets do not reach the public gateway.
+func (p *Policy) excludeDivertedTiers() sourceFilter {
+	filter := sourceFilter{byTier: map[string]*netipx.IPSet{}}
+	none := &netipx.IPSet{}
+	for key := range p.tierRoutes {
+		if key.family == traffic.IPv4 {
+			filter.byTier[key.tier] = none
+		}
+	}
+	return filter
+}
+
+// addNextHopTargets adds the targets that get the packets for t instead, if those come through the
+// public gateway. seen is the destination that the client's egress rules see.
+func (p *Policy) addNextHopTargets(t target, seen netip.Addr) {
+	if t.through == nil {
+		return
+	}
+	t.nextHopOf = t.through
+	t.through = nil
+	for _, hop := range t.nextHopOf.hops {
+		next := t
+		next.attachment = hop.name
+		next.tier = hop.Tier
+		next.to = p.newTargetEndpoint(hop.name, seen)
+		p.addTarget(&next)
+	}
+}
+
+// findOutboundRoute returns the tier route that takes a guest's packets to an address, or nil.
+func (p *Policy) findOutboundRoute(from *endpoint, to netip.Addr) *tierRoute {
+	route := p.findTierRoute(from.guest.tier, iputil.FamilyOf(to))
+	if route == nil || !p.public.behind.Contains(to) {
+		return nil
+	}
+	return route
+}
+
+// findDivertedConnections is findConnections for the packets that findOutboundRoute has a route for.
+func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+	// The guest's switch balances the calls to a service, so the router never sees the public address.
+	if balanced := p.frontends[to.address].listBalanced().Intersect(wanted); !balanced.Empty() {
+		found, loss = p.findFrontendConnections(from, to, balanced)
+		wanted = wanted.Minus(balanced)
+	}
+	if wanted.Empty() {
+		return found, loss
+	}
+	loss = cmp.Or(loss, route.loss)
+	if len(route.hops) == 0 {
+		return found, loss
+	}
+	f := iputil.FamilyOf(to.address)
+	accepted := route.sources[from.guest.tier]
+	if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), accepted); !iputil.IsEmpty(lost) {
+		loss = cmp.Or(loss, fmt.Sprintf("route %s drops the packets from %s, which are not addresses of tier %s",
+			route.name, from.srcAddrs.describeSubset(lost), from.guest.tier))
+	}
+	c := connection{from: from, to: to, headers: wanted}.restrictSources(accepted, f)
+	return append(found, route.listLegsToNextHop(c)...), loss
+}
+
+// listLegsToNextHop returns c once for each next hop, with the rules of that next hop as the destination.
+func (r *tierRoute) listLegsToNextHop(c connection) (legs []connection) {
+	for _, hop := range r.hops {
+		legs = append(legs, r.newLegToNextHop(c, hop))
+	}
+	return legs
+}
+
+func (r *tierRoute) newLegToNextHop(c connection, hop *guest) connection {
+	c.to = &endpoint{acl: hop.class.acl, dstAddrs: c.to.dstAddrs}
+	c.via = fmt.Sprintf("Route %s (to %s)", r.name, hop.name)
+	return c
+}
+
+// listLegsFromNextHop returns an inbound connection as each next hop forwards it, without translation.
+func (r *tierRoute) listLegsFromNextHop(c connection) (legs []connection) {
+	for _, hop := range r.hops {
+		leg := c
+		leg.from = &endpoint{acl: hop.class.acl, srcAddrs: c.from.srcAddrs}
+		leg.via = fmt.Sprintf("Route %s (from %s)", r.name, hop.name)
+		leg.isPrerequisite = true
+		legs = append(legs, leg)
+	}
+	return legs
+}
+
+// listInboundLegs returns the two legs of a connection from an external address to a routed tier.
+// Packets to an address count as delivered when the next hop has them, but a named guest has not got them yet.
+func (r *tierRoute) listInboundLegs(c connection, to *endpoint) []connection {
+	legs := r.listLegsToNextHop(c)
+	for i := range legs {
+		legs[i].isPrerequisite = !to.address.IsValid()
+	}
+	return append(legs, r.listLegsFromNextHop(c)...)
+}
+
+// findTransitConnections returns the ways on which a next hop gets an external address's packets for routed tiers.
+func (p *Policy) findTransitConnections(from, to *endpoint, wanted traffic.Set) (found []connection) {
+	for _, t := range p.transits {
+		isReceiver := to.label == t.hop.class.label || to.label == api.Endpoint{Kind: api.EndpointAttachment, Name: t.hop.name}
+		if !isReceiver || !from.isOutsideAddress() || p.findGateway(from.address) != p.public {
+			continue
+		}
+		c := connection{from: from, to: &endpoint{dstAddrs: newExactSpace(t.addresses)}, headers: wanted}
+		c.destinations = &addrSubset{set: t.addresses, description: api.Addresses{In: []netip.Prefix{t.prefix}}}
+		found = append(found, t.route.newLegToNextHop(c, t.hop))
+	}
+	return found
+}

@@ -170,3 +170,33 @@ func TestPlanSaysThatDNSForwardingBypassesTierRoute(t *testing.T) {
 		require.Equal(t, step.warns, strings.Contains(found, "DNS forwarding bypasses the route"), "step %d: %s", i, found)
 	}
 }
+
+// Changes of floating IPs and members are checked against a part of the policy, which must include the next hop.
+func TestExpectationsFollowTierRoutes(t *testing.T) {
+	open := tier("app", "10.0.1.0/24", "acl: default-allow")
+	groups := securityGroup("clients", "protocol: icmp") + securityGroup("filter", "protocol: tcp, securityGroups: [clients]")
+	filtered := groups + firewall("securityGroups: [filter]")
+	reachesOut := expectation("e", "a", "192.0.2.7", "tcp/443", "allow")
+	reachesIn := floatingIP("f", address12, "attachment: a") + expectation("e", "192.0.2.7", "203.0.113.12", "tcp/443", "allow")
+	private := tierRoute("r", "app", dropped) + expectation("e", "a", "192.0.2.7", "all", "deny")
+	f := newFixture(t, "")
+	for name, c := range map[string]struct {
+		stored string
+		change action
+	}{
+		"floating IP reaches the next hop": {expectation("e", "192.0.2.7", "fw", "tcp/22", "deny"),
+			applying(floatingIP("f", "attachment: a"))},
+		"next hop is disabled":   {reachesOut, applying(firewall("enabled: false"))},
+		"next hop joins a group": {groups + reachesIn, applying(firewall("securityGroups: [filter]"))},
+		"next hop is deleted":    {reachesOut, cascading("Attachment fw")},
+		"next hop admits a new member": {filtered + expectation("e", "app", "192.0.2.7", "tcp/22", "deny"),
+			applying(member("b", "app", "clients"))},
+		"route is deleted":        {private, deleting("Route r")},
+		"route gets another tier": {private, applying(tierRoute("r", "db", dropped))},
+	} {
+		f.run(name, shop+firewalled+tierRoute("r", "app", viaFirewall), func(t *testing.T, f *fixture) {
+			f.apply(open + c.stored)
+			requireError[*api.InvalidError](t, c.change(f), "Expectation shop/e", "will not hold")
+		})
+	}
+}

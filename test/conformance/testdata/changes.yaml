@@ -193,6 +193,18 @@
 - put: Route shop/office
   spec: {destination: 172.16.0.0/16, blackhole: true}
   traffic: "- db -> db all to 172.16.0.0/16"
+- put: Route shop/private
+  spec: {destination: 0.0.0.0/0, tiers: [], blackhole: true}
+  error: must not be empty
+- put: Route shop/private
+  spec: {destination: 0.0.0.0/0, tiers: [db], blackhole: true}
+  traffic: "- db -> outside all"
+  warning: between the public gateway and these tiers break
+- put: Route shop/private
+  spec: {destination: 0.0.0.0/0, tiers: [db, web], blackhole: true}
+  error: is a blackhole between tier web and the public gateway
+- delete: Route shop/private
+  traffic: + db -> outside all
 
 # Single rules, and an expectation that guards them.
 - put: Expectation shop/no-telnet

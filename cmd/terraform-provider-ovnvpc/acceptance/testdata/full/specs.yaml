@@ -306,6 +306,14 @@ spec:
   nextHops: [{attachment: router}, {virtualIP: router}]
 ---
 apiVersion: ovn-vpc/v1
+kind: Route
+metadata: {name: private, vpc: shop}
+spec:
+  destination: "::/0"
+  tiers: [unused]
+  blackhole: true
+---
+apiVersion: ovn-vpc/v1
 kind: FloatingIP
 metadata: {name: router, vpc: shop, description: sample, labels: {team: web}, annotations: {note: sample}}
 spec:

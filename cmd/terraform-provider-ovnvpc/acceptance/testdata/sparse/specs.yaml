@@ -201,6 +201,13 @@ spec:
   blackhole: true
 ---
 apiVersion: ovn-vpc/v1
+kind: Route
+metadata: {name: private, vpc: shop}
+spec:
+  destination: 172.19.0.0/16
+  blackhole: true
+---
+apiVersion: ovn-vpc/v1
 kind: FloatingIP
 metadata: {name: router, vpc: shop}
 spec:

@@ -13,6 +13,7 @@ resource "ovnvpc_route" "office" {
   next_hop { attachment = ovnvpc_attachment.vpn.name }
 
   # An attachment cannot be replaced while a route names it.
+  # Do not do this for a route with tiers, which are unprotected while it is replaced. Use a virtual IP as its next hop.
   lifecycle {
     replace_triggered_by = [ovnvpc_attachment.vpn.id]
   }

@@ -144,6 +144,7 @@ func TestRoutedNetworkKeepsItsEmptyList(t *testing.T) {
 }
 
 func TestRouteKeepsItsTiers(t *testing.T) {
+	testflag.LongOnly(t)
 	t.Parallel()
 	i := newInstallation(t)
 	w := i.newWorkspace()
@@ -155,14 +156,12 @@ func TestRouteKeepsItsTiers(t *testing.T) {
 	require.Contains(t, w.fail(route("[]"), "plan"), "must not be empty")
 	require.Contains(t, w.preview(route(`["db"]`)), "+ web -> outside all")
 
-	if testflag.Long() {
-		require.NotContains(t, w.apply(route(`["db", "web"]`)), "changes the traffic")
-		imported := i.newWorkspace()
-		const importBlock = "import {\n  to = ovnvpc_route.private\n  id = \"shop/private\"\n}\n"
-		imported.configure(importBlock)
-		imported.expect(0, "plan", "-generate-config-out=generated.tf")
-		require.Contains(t, imported.apply(importBlock), "1 imported, 0 added, 0 changed")
-	}
+	require.NotContains(t, w.apply(route(`["db", "web"]`)), "changes the traffic")
+	imported := i.newWorkspace()
+	const importBlock = "import {\n  to = ovnvpc_route.private\n  id = \"shop/private\"\n}\n"
+	imported.configure(importBlock)
+	imported.expect(0, "plan", "-generate-config-out=generated.tf")
+	require.Contains(t, imported.apply(importBlock), "1 imported, 0 added, 0 changed")
 }
 
 func TestAllocatedValuesStayKnown(t *testing.T) {

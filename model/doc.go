@@ -15,7 +15,8 @@
 //	relations            reference.go, graph.go, claim.go, allocate.go
 //	validation           check.go, validate.go, limits.go, counts.go
 //	field types          values.go, address.go, restriction.go
-//	effects of a change  disruption.go, disruption_external.go, disruption_guest.go, disruption_tier.go, disruption_member.go
+//	effects of a change  disruption.go, disruption_external.go, disruption_guest.go, disruption_tier.go, disruption_member.go,
+//	                     disruption_route.go
 //
 // Each kind is defined in the first file of its line:
 //

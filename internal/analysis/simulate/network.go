@@ -8,8 +8,8 @@
 // One that crosses a peering is followed to the peer's router, where another walk can start.
 //
 // It does not model the ARP, neighbor discovery and DHCP responders, health checks, learned MACs,
-// dynamic addresses, unmanaged routes, NAT and load balancers, or port types other than VIF, router,
-// localnet, localport and virtual.
+// dynamic addresses, unmanaged routes, reroutes, NAT and load balancers, or port types other than VIF,
+// router, localnet, localport and virtual.
 package simulate
 
 import (

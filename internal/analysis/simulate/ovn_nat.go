@@ -161,6 +161,14 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 			}
 			break // no attempt can select the backend
 		}
+		if want.Rerouted {
+			// All backends behind a next hop have its port, so any attempt that agrees counts.
+			comparison, err := o.compareRerouted(p, got, want)
+			if err != nil || comparison.Agrees {
+				return comparison, err
+			}
+			continue
+		}
 		if o.Network.switchPorts[got.lastPort] == nil {
 			got.lastPort = "" // not a guest
 		}
@@ -173,6 +181,18 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 		}
 	}
 	return Comparison{Verdict: got}, nil
+}
+
+// compareRerouted compares one attempt with the path of a balanced packet that a policy sends to a next hop.
+func (o *OVN) compareRerouted(p match.Packet, got, want Verdict) (Comparison, error) {
+	switch {
+	case got.NextHop != want.NextHop:
+		return Comparison{Verdict: got}, nil // another backend
+	case want.reachesHolder():
+		return o.compareHolder(got, want)
+	}
+	got = o.correctPortSecurity(got, p.EthDst, want.Target().Addr())
+	return Comparison{Verdict: got, Agrees: want.Agrees(got)}, nil
 }
 
 // getAttempt returns the nth verdict on a packet. All backends share these verdicts.

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -82,17 +83,9 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		if v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
 			v.Outcome = api.OutcomeForwarded // a router with a gateway learns the peer's MAC only with the first packet
 		}
-		receiver := findCheckedPort(summary)
-		_, allowedByPrefix := o.Network.switchPorts[receiver].findSubstitute(p.Dst)
-		isForReceiver := allowedByPrefix && (v.Routed || o.Network.switchPorts[receiver].hasMAC(p.EthDst))
-		if isForReceiver && v.Outcome == api.OutcomeDropped {
-			// Only ovn-trace's port security drops this packet. See OVN.
-			if v.Replied {
-				v.Outcome = api.OutcomeAnswered
-			} else {
-				v.Outcome = api.OutcomeDelivered
-				v.Ports = []string{receiver}
-			}
+		v.checkedPort = findCheckedPort(summary)
+		if len(v.candidates) == 0 { // otherwise only compareBackend knows the destination
+			v = o.correctPortSecurity(v, p.EthDst, cmp.Or(v.Target().Addr(), p.Dst))
 		}
 		choseOtherHop := nextHop.IsValid() && v.NextHop != nextHop && strings.Contains(summary, "select(")
 		if !choseOtherHop {
@@ -100,6 +93,23 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		}
 	}
 	return v, nil
+}
+
+// correctPortSecurity undoes a drop that only ovn-trace's port security causes (see OVN). ethDst is the
+// destination of the frame as it was sent, and dst that of the packet after NAT.
+func (o *OVN) correctPortSecurity(v Verdict, ethDst [6]byte, dst netip.Addr) Verdict {
+	receiver := o.Network.switchPorts[v.checkedPort]
+	_, allowedByPrefix := receiver.findSubstitute(dst)
+	isForReceiver := allowedByPrefix && (v.Routed || receiver.hasMAC(ethDst))
+	switch {
+	case !isForReceiver || v.Outcome != api.OutcomeDropped:
+	case v.Replied:
+		v.Outcome = api.OutcomeAnswered
+	default:
+		v.Outcome = api.OutcomeDelivered
+		v.Ports = []string{v.checkedPort}
+	}
+	return v
 }
 
 // findCheckedPort returns the last output port in a summary, if the packet passed

@@ -1,7 +1,6 @@
 package simulate
 
 import (
-	"fmt"
 	"net/netip"
 
 	"go4.org/netipx"
@@ -9,7 +8,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -73,12 +71,16 @@ func (w *walker) forwardPacket(in *routerPort, p match.Packet) api.Outcome {
 
 // sendToNextHop applies the policies, and sends a packet to another router, an external network or a guest.
 func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.Packet) api.Outcome {
-	p.EthSrc = out.mac
 	p.Inport = in.name
 	p.Outport = out.name
-	if !w.applyPolicies(in, p) {
+	p.EthSrc = out.mac
+	out, nextHop = w.applyPolicies(in, out, nextHop, p)
+	if out == nil {
 		return api.OutcomeDropped
 	}
+	// A policy may have rerouted the packet.
+	p.Outport = out.name
+	p.EthSrc = out.mac
 	if link := w.network.routerPorts[out.link]; link != nil {
 		p.EthDst = link.mac
 		return w.routePacket(link, p)
@@ -111,26 +113,6 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 		return w.deliverReply(out, to, p)
 	}
 	return w.receiveFromRouter(out, to, p)
-}
-
-// applyPolicies reports whether the router's policies allow the packet. The first match applies,
-// and the default is to allow.
-func (w *walker) applyPolicies(in *routerPort, p match.Packet) bool {
-	for _, row := range in.router.policies {
-		if !w.evalMatch(row, row.Match, p) {
-			continue
-		}
-		if row.Action != nbdb.LogicalRouterPolicyActionAllow && row.Action != nbdb.LogicalRouterPolicyActionDrop {
-			w.fail(fmt.Errorf("unsupported action %q in %s %s", row.Action, nbdb.LogicalRouterPolicyTable, row.UUID))
-			return false
-		}
-		w.addStep(&PolicyStep{
-			Place:      in.place(),
-			MatchedRow: MatchedRow{UUID: row.UUID, Key: keyOf(row), Match: row.Match, Action: row.Action},
-		})
-		return row.Action == nbdb.LogicalRouterPolicyActionAllow
-	}
-	return true
 }
 
 // sendTimeExceeded handles a packet whose TTL has expired. OVN sends no ICMP error for fragments,

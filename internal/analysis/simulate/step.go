@@ -51,7 +51,7 @@ type ACLStep struct {
 	Matching []MatchedRow
 }
 
-// PolicyStep is the policy that decides in a router. Its action is allow or drop.
+// PolicyStep is the policy that decides in a router. Its action is allow, drop or reroute.
 type PolicyStep struct {
 	Place
 	MatchedRow

@@ -43,6 +43,8 @@ type Verdict struct {
 	// Route and NextHop are set if the packet, or the router's reply, takes a static route.
 	Route   *nbdb.LogicalRouterStaticRoute
 	NextHop netip.Addr
+	// Rerouted is true if a policy overrode the route. NextHop is then the next hop of that policy.
+	Rerouted bool
 	// Replied is true if a router generated a reply, whose outcome the verdict describes.
 	Replied bool
 	// Balancer is set if the packet matches a VIP, and Backends is the number of the VIP's backends.
@@ -51,10 +53,11 @@ type Verdict struct {
 	// Packet is the packet as it arrives at a guest's port or leaves a gateway.
 	Packet match.Packet
 
-	lastPort   string       // the last output port; Walk records only those of guests
-	candidates []string     // the backends that ovn-trace chose from
-	inports    []string     // of the ingress pipelines that ovn-trace entered
-	toHolder   match.Packet // the frame that the router sends to WalkOptions.Holder, if any
+	lastPort    string       // the last output port; Walk records only those of guests
+	checkedPort string       // the last output port, if ovn-trace got as far as its port security
+	candidates  []string     // the backends that ovn-trace chose from
+	inports     []string     // of the ingress pipelines that ovn-trace entered
+	toHolder    match.Packet // the frame that the router sends to WalkOptions.Holder, if any
 
 	filtersReset bool // a guest's rules apply to the router's TCP reset or SCTP abort
 }

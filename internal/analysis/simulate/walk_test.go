@@ -227,6 +227,43 @@ func TestWalkRoutesPackets(t *testing.T) {
 	})
 }
 
+// withReroute adds a policy that sends the packets from switch a to a2 to the next hops, above one that drops them.
+func (topo *topology) withReroute(key string, nextHops ...string) *topology {
+	const text = `inport == "a-gw" && ip4.dst == 10.0.1.12`
+	topo.rows = append(topo.rows,
+		&nbdb.LogicalRouterPolicy{UUID: "reroute", Priority: 2, Match: text, Action: "reroute", Nexthops: nextHops,
+			ExternalIDs: map[string]string{"ovn-vpc:key": key}},
+		&nbdb.LogicalRouterPolicy{UUID: "drop", Priority: 1, Match: text, Action: "drop",
+			ExternalIDs: map[string]string{"ovn-vpc:key": "drop"}})
+	topo.router.Policies = []string{"drop", "reroute"}
+	return topo
+}
+
+func TestWalkFollowsManagedReroutes(t *testing.T) {
+	runWalkTests(t, map[string]walkTest{
+		"the next hop gets the unchanged packet from its own router port": {
+			topology: newTopology().withReroute("reroute", "10.0.2.11").
+				withACL("b", toLport, 1, `outport == "b1" && eth.src == 0e:58:00:00:00:02 && ip4.dst == 10.0.1.12`, "reject"),
+			packet: udpPacket("a1", "a2"),
+			want:   api.OutcomeRejected, steps: []string{"reroute", "b-to-lport-1"},
+		},
+		"no port has the next hop's address": {
+			topology: newTopology().withReroute("reroute", "10.0.2.99"),
+			packet:   udpPacket("a1", "a2"),
+			want:     api.OutcomeNoHost, steps: []string{"reroute"},
+		},
+		"the next hop is in no connected network": {
+			topology: newTopology().withReroute("reroute", "192.0.2.1"),
+			packet:   udpPacket("a1", "a2"),
+			want:     api.OutcomeDropped, steps: []string{"drop"},
+		},
+	})
+	_, err := newTopology().withReroute("", "10.0.2.11").walk(t, "a1", udpPacket("a1", "a2"))
+	require.ErrorContains(t, err, `unsupported action "reroute" in Logical_Router_Policy reroute`)
+	_, err = newTopology().withReroute("reroute", "10.0.2.11", "10.0.2.12").walk(t, "a1", udpPacket("a1", "a2"))
+	require.ErrorContains(t, err, "unsupported next hops")
+}
+
 func TestWalkGeneratesRouterReplies(t *testing.T) {
 	ping := func(p *match.Packet) { p.Proto, p.ICMPType = 1, 8 }
 	runWalkTests(t, map[string]walkTest{

@@ -1,0 +1,58 @@
+package simulate
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// applyPolicies takes the output port and the next hop that routing has selected, and returns those that
+// the packet uses. The port is nil if a policy drops the packet. The first match applies, and the default is to allow.
+func (w *walker) applyPolicies(in, out *routerPort, nextHop netip.Addr, p match.Packet) (*routerPort, netip.Addr) {
+	for _, row := range in.router.policies {
+		if !w.evalMatch(row, row.Match, p) {
+			continue
+		}
+		step := &PolicyStep{
+			Place:      in.place(),
+			MatchedRow: MatchedRow{UUID: row.UUID, Key: keyOf(row), Match: row.Match, Action: row.Action},
+		}
+		switch row.Action {
+		case nbdb.LogicalRouterPolicyActionAllow:
+			w.addStep(step)
+			return out, nextHop
+		case nbdb.LogicalRouterPolicyActionDrop:
+			w.addStep(step)
+			return nil, netip.Addr{}
+		}
+		newHop, err := parseReroute(row)
+		if err != nil {
+			w.fail(err)
+			return nil, netip.Addr{}
+		}
+		newOut, _ := in.router.findConnectedRoute(in, newHop)
+		if newOut == nil {
+			continue // ovn-northd omits a policy whose next hop is in no connected network
+		}
+		w.addStep(step)
+		w.verdict.Rerouted = true
+		w.verdict.NextHop = newHop
+		return newOut, newHop
+	}
+	return out, nextHop
+}
+
+// parseReroute returns the next hop of a policy. It returns an error unless the row is a reroute as ovn-vpc writes it.
+func parseReroute(row *nbdb.LogicalRouterPolicy) (netip.Addr, error) {
+	if row.Action != nbdb.LogicalRouterPolicyActionReroute || !isManaged(row) {
+		return netip.Addr{}, fmt.Errorf("unsupported action %q in %s %s", row.Action, row.Table(), row.UUID)
+	}
+	if len(row.Nexthops) == 1 {
+		if nextHop, err := netip.ParseAddr(row.Nexthops[0]); err == nil {
+			return nextHop, nil
+		}
+	}
+	return netip.Addr{}, fmt.Errorf("unsupported next hops %q in %s %s", row.Nexthops, row.Table(), row.UUID)
+}

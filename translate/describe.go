@@ -57,8 +57,11 @@ func describeTierRow(purpose string) string {
 	return ""
 }
 
-// DescribePolicy is like DescribeACL for the router policies of a peering and of the resolver.
+// DescribePolicy is like DescribeACL for the router policies of a peering, a tier route and the resolver.
 func DescribePolicy(key string) string {
+	if route, ok := TierRouteOf(key); ok {
+		return describeTierRoutePolicy(route, purposeOf(key))
+	}
 	switch {
 	case IsResolverGuard(key):
 		return "only DNS queries from a tier reach the VPC's resolver, and nobody else may send from its addresses"
@@ -71,6 +74,28 @@ func DescribePolicy(key string) string {
 		"offered":     "the source and the destination are in the prefixes that the peering offers",
 		"not-offered": "the source or the destination is outside the prefixes that the peering offers",
 	}[purposeOf(key)]
+}
+
+// TierRouteOf returns the name of the Route that has a router policy with the given key. ok is false for other policies.
+func TierRouteOf(key string) (route string, ok bool) {
+	parts := strings.Split(key, "/")
+	if len(parts) < 4 || parts[0] != "route" {
+		return "", false
+	}
+	return parts[2], true
+}
+
+func describeTierRoutePolicy(route, purpose string) string {
+	tier, name, _ := strings.Cut(purpose, "/")
+	switch name {
+	case "outbound":
+		return fmt.Sprintf("route %s takes the traffic from tier %s to the public gateway", route, tier)
+	case "inbound":
+		return fmt.Sprintf("route %s takes the traffic from the public gateway to tier %s", route, tier)
+	case "gateway-source":
+		return fmt.Sprintf("route %s forwards nothing from the router's address in tier %s", route, tier)
+	}
+	return fmt.Sprintf("route %s allows no direct traffic between tier %s and the public gateway", route, tier)
 }
 
 // IsResolverGuard reports whether a key is that of the router policy that drops packets to and from the resolver's link.

@@ -58,7 +58,7 @@ func (r *TraceReport) Locate(set *model.Set) {
 type TracePath struct {
 	From      TraceEndpoint  `json:"from" doc:"Source of the traffic."`
 	To        TraceEndpoint  `json:"to" doc:"Destination of the traffic."`
-	Target    *TraceEndpoint `json:"target,omitempty" doc:"The attachment behind the destination, if that is translated."`
+	Target    *TraceEndpoint `json:"target,omitempty" doc:"The attachment behind the destination, if that is translated, or the next hop, if a Route with tiers takes the packet."`
 	Packet    string         `json:"packet" doc:"Protocol and port of the traced packet."`
 	Protocols Protocols      `json:"protocols" doc:"Protocol and port of the packets that the path represents, as they are sent."`
 	Passes    bool           `json:"passes" doc:"Whether the packet arrives. Also true if the ACLs allow a packet to outside."`
@@ -68,6 +68,11 @@ type TracePath struct {
 	Reply     *TraceReply    `json:"reply,omitempty" doc:"Path of the reply. Absent if no reply is expected."`
 	Pairs     int            `json:"pairs" doc:"Number of endpoint pairs that the path represents."`
 	OVN       *OVNVerdict    `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
+}
+
+// IsForwardedToNextHop reports whether the packet arrives at the next hop of a tier route, which is the Target.
+func (p *TracePath) IsForwardedToNextHop() bool {
+	return p.Outcome == OutcomeForwarded && p.Target != nil
 }
 
 // AllHops returns the hops of the request, followed by those of the reply.
@@ -84,7 +89,7 @@ type Outcome string
 // The outcomes.
 const (
 	OutcomeDelivered Outcome = "delivered"
-	OutcomeForwarded Outcome = "forwarded" // to an external network
+	OutcomeForwarded Outcome = "forwarded" // to an external network, or to the next hop of a tier route
 	OutcomeAnswered  Outcome = "answered"  // the router itself replies
 	OutcomeDropped   Outcome = "dropped"
 	OutcomeRejected  Outcome = "rejected" // with a TCP reset or ICMP unreachable

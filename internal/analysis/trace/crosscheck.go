@@ -53,6 +53,9 @@ func (c *traceCheck) compareWalk(ovn *simulate.OVN, w *walk) (*api.OVNVerdict, e
 	if got.AssumedSNAT && w.Outcome == api.OutcomeForwarded {
 		c.noteSkipped("the source translation: OVN has not learned the next hop's MAC")
 	}
+	if got.Agrees && w.IsForwardedToNextHop() {
+		got.Verdict.Outcome = w.Outcome // ovn-trace does not tell a next hop from a destination
+	}
 	return &api.OVNVerdict{Outcome: got.Verdict.Outcome, Routed: got.Verdict.Routed, Agrees: got.Agrees}, nil
 }
 

@@ -80,7 +80,7 @@ func (w *walk) usesGateway(g *gateway) bool {
 		return true
 	}
 	destination, _ := netip.ParseAddr(w.To.Address) // no gateway leads to the zero address
-	return w.Outcome == api.OutcomeForwarded && g.remote.Contains(destination)
+	return w.Outcome == api.OutcomeForwarded && !w.IsForwardedToNextHop() && g.remote.Contains(destination)
 }
 
 // describeGatewayFailure returns at most one note, and none for a gateway without an active chassis, which buildChassisNotes covers.

@@ -37,11 +37,12 @@ const (
 //	a stop on a switch                      one
 type hopFormatter struct {
 	*tracer
-	verdict  simulate.Verdict
-	src, dst host
-	receiver host              // dst after destination NAT, or src if the router replies
-	egress   *simulate.ACLStep // the step that decides in the sender's tier, or nil
-	ingress  *simulate.ACLStep // the step that decides in the receiver's tier, or nil
+	verdict   simulate.Verdict
+	src, dst  host
+	receiver  host                 // the result of findTarget, or src if the router replies
+	egress    *simulate.ACLStep    // the step that decides in the sender's tier, or nil
+	ingress   *simulate.ACLStep    // the step that decides in the receiver's tier, or nil
+	tierRoute *simulate.PolicyStep // the step with which a tier route takes the packet, or nil
 
 	hops       []api.TraceHop
 	pastRouter bool // hops includes the router's
@@ -53,13 +54,14 @@ func (t *tracer) newHopFormatter(src, dst host, v simulate.Verdict) *hopFormatte
 		receiver = src
 	}
 	return &hopFormatter{
-		tracer:   t,
-		verdict:  v,
-		src:      src,
-		dst:      dst,
-		receiver: receiver,
-		egress:   t.findTierStep(v, src.tier, fromPort),
-		ingress:  t.findTierStep(v, receiver.tier, toPort),
+		tracer:    t,
+		verdict:   v,
+		src:       src,
+		dst:       dst,
+		receiver:  receiver,
+		egress:    t.findTierStep(v, src.tier, fromPort),
+		ingress:   t.findTierStep(v, receiver.tier, toPort),
+		tierRoute: findTierRoutePolicy(v),
 	}
 }
 
@@ -112,7 +114,10 @@ func (f *hopFormatter) addStep(step simulate.Step) {
 	case *simulate.NoBackendsStep:
 		f.hops = append(f.hops, f.formatNoBackends(s))
 	case *simulate.RouteStep, *simulate.PolicyStep, *simulate.ReplyStep:
-		f.addRouterHop()
+		// A tier route takes a call to a floating IP only after NAT, when the packet is routed again.
+		if f.tierRoute == nil || step == f.tierRoute {
+			f.addRouterHop()
+		}
 	case *simulate.StopStep:
 		if s.InRouter {
 			f.addRouterHop()
@@ -275,6 +280,12 @@ func (f *hopFormatter) formatRouterHop() api.TraceHop {
 	policy := findDroppingPolicy(v)
 	route := describeRoute(v)
 	switch {
+	case f.tierRoute != nil:
+		hop = f.formatTierRouteHop(f.tierRoute, v)
+		if stop != nil {
+			hop.Verdict = string(stop.Outcome)
+			hop.Text += ", but " + describeAbsentNextHop(f.receiver)
+		}
 	case policy != nil:
 		hop.Verdict = string(model.Deny)
 		hop.Text = f.describePolicy(policy)

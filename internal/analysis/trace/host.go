@@ -40,10 +40,11 @@ type host struct {
 	others []host // equivalent hosts, which this host represents
 
 	// These fields say how a packet gets to addr. Each is empty if that way does not apply.
-	tier      string     // the tier that the host is in
-	gateway   *gateway   // the gateway that has addr as a public address, or that leads to addr
-	nextHop   netip.Addr // the next hop of the static route to addr
-	virtualIP string     // the VirtualIP that has addr or nextHop; a guest is assumed to hold it
+	tier       string     // the tier that the host is in
+	gateway    *gateway   // the gateway that has addr as a public address, or that leads to addr
+	nextHop    netip.Addr // the next hop of the static route to addr
+	virtualIP  string     // the VirtualIP that has addr or nextHop; a guest is assumed to hold it
+	reroutedTo *host      // the next hop of the tier route that takes the packet; see splitByNextHop
 
 	// Each of these fields is zero for all other kinds.
 	guest    guestHost
@@ -123,6 +124,9 @@ func (h host) traceEndpoint() api.TraceEndpoint {
 
 // holder returns the host's port if the router must learn that it has the address, or else "".
 func (h host) holder() string {
+	if h.reroutedTo != nil {
+		return h.reroutedTo.holder()
+	}
 	if h.frontend.target != nil {
 		return h.frontend.target.holder()
 	}

@@ -99,6 +99,14 @@ func (t *tracer) sendFromOutside(p match.Packet, tier string) match.Packet {
 	return p
 }
 
+// sendFromGateway returns p as a frame that enters the router from a gateway, after any NAT.
+func (t *tracer) sendFromGateway(p match.Packet, g *gateway) match.Packet {
+	p.Inport = translate.GatewayPortName(t.vpc, g.name)
+	p.EthSrc = simulate.UpstreamMAC()
+	p.EthDst = t.network.ResolveMAC(p.Inport, p.Dst)
+	return p
+}
+
 // gatewayMAC returns the MAC of a tier's router port, or zero if the port is missing.
 func (t *tracer) gatewayMAC(tier string) [6]byte {
 	name := rowName{table: nbdb.LogicalRouterPortTable, name: translate.RouterPortName(t.vpc, tier)}

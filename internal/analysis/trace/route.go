@@ -65,7 +65,7 @@ func (t *tracer) resolveSource(a netip.Addr) ([]host, error) {
 	case len(hosts) == 0:
 		hosts = []host{newExternalHost(a)}
 	}
-	return append(hosts, listForgers(forgers, hosts, a)...), nil
+	return append(hosts, t.listForgers(forgers, hosts, a)...), nil
 }
 
 // resolveEntry returns the hosts that an entry of the routing table leads to. There is at least one.
@@ -115,8 +115,9 @@ func listAllowedHosts(attachments []*model.Resource, a netip.Addr) []host {
 }
 
 // listForgers returns hosts for the attachments that are not among the regular senders. One host
-// represents all that have the same tier, security groups and port security.
-func listForgers(attachments []*model.Resource, regular []host, a netip.Addr) []host {
+// represents all that have the same tier, security groups and port security, except that the next hop of a
+// tier route stands for itself, because replies return to it.
+func (t *tracer) listForgers(attachments []*model.Resource, regular []host, a netip.Addr) []host {
 	type forgerClass struct {
 		tier, groups string
 		portSecurity bool
@@ -127,6 +128,10 @@ func listForgers(attachments []*model.Resource, regular []host, a netip.Addr) []
 		h := newGuestHost(r, a)
 		h.guest.use = useForged
 		if slices.ContainsFunc(regular, func(other host) bool { return other.guest.port == h.guest.port }) {
+			continue
+		}
+		if slices.Contains(t.tierRouteHops, h.guest.attachment) {
+			forgers = append(forgers, h)
 			continue
 		}
 		class := forgerClass{h.tier, strings.Join(h.guest.groups, api.GroupSeparator), attachmentSpec(r).HasPortSecurity()}

@@ -90,6 +90,7 @@ type tracer struct {
 	table              *model.RoutingTable
 	gateways           []*gateway
 	frontends          map[netip.Addr]host // VIPs and public addresses
+	tierRouteHops      []string            // see listTierRouteHops
 	chassis            placement
 	stored             *model.Graph
 	health             *health.Snapshot
@@ -121,6 +122,7 @@ func newTracer(in Input) (*tracer, error) {
 		links:       model.PeerLinks(in.Graph, in.VPC),
 	}
 	t.addFrontends()
+	t.tierRouteHops = t.listTierRouteHops()
 	for _, table := range translate.Tables() {
 		for _, row := range in.Rows.Rows(table) {
 			t.rows[rowName{table, nbdb.NameOf(row)}] = row
@@ -255,8 +257,15 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 		"backends are traced even if their health checks fail")
 	add(func(w *walk) bool { return w.From.VirtualIP != "" || cmp.Or(w.Target, &w.To).VirtualIP != "" },
 		"one path is shown for each attachment that may hold the virtual IP")
+	add(func(w *walk) bool { return w.IsForwardedToNextHop() },
+		"the trace ends at the next hop, which also returns the reply: to follow the packet further, "+
+			"trace it again with the addresses that the next hop sends")
 	add(func(w *walk) bool { return w.From.Forged },
 		"a guest can forge the source address, because it has wide allowedAddresses or no port security")
+	add(func(w *walk) bool {
+		return w.From.Forged && w.From.VPC == "" && slices.Contains(t.tierRouteHops, w.From.Attachment)
+	},
+		"the next hop of a Route with tiers counts as a forger when it forwards a packet without changing the source")
 	if _, err := netip.ParseAddr(q.From); err != nil {
 		add(func(w *walk) bool { return !w.Passes && t.hasExtraSources(w.From.Attachment) },
 			"the sender can also use other source addresses: trace one of them, or use ovn-vpc reach")

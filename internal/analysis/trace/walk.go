@@ -71,7 +71,8 @@ func (w *walk) isAtAttachment(h api.TraceHop) bool {
 	return false
 }
 
-// tracePacket returns the paths of one packet: one for each backend if it is balanced.
+// tracePacket returns the paths of one packet: one for each backend if it is balanced, and for each
+// attachment that may hold the next hop of a tier route.
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 	switch {
 	case src.kind == hostUnassigned || src.kind == hostUnheld:
@@ -114,27 +115,38 @@ func (t *tracer) traceInVPC(src, dst host, h traffic.Packet) ([]*walk, error) {
 	}
 	var walks []*walk
 	// The first walk reveals the number of backends.
-	for len(walks) == 0 || len(walks) < walks[0].backends {
-		w, err := t.tracePath(src, dst, h, len(walks))
+	for backend := 0; backend == 0 || backend < walks[0].backends; backend++ {
+		alternatives, err := t.splitByNextHop(src, dst, h, backend)
 		if err != nil {
 			return nil, err
 		}
-		t.chassis.setChassis(w)
-		walks = append(walks, w)
+		for _, to := range alternatives {
+			w, err := t.tracePath(src, to, h, backend)
+			if err != nil {
+				return nil, err
+			}
+			t.chassis.setChassis(w)
+			walks = append(walks, w)
+		}
 	}
 	return walks, nil
 }
 
-// tracePath traces one packet and its reply. backend selects a load balancer's backend by index.
-func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk, error) {
-	packet := t.buildPacket(src, dst, h)
-	actual, err := t.walkRows(packet, simulate.WalkOptions{
+// walkRequest walks a packet along the next hops, and to the holders, that its hosts select.
+func (t *tracer) walkRequest(src, dst host, p match.Packet, backend int) (simulate.Verdict, error) {
+	return t.walkRows(p, simulate.WalkOptions{
 		// The router's own replies take the route to the source.
 		NextHop:      cmp.Or(dst.nextHop, src.nextHop),
 		Holder:       dst.holder(),
 		SourceHolder: src.holder(),
 		Backend:      backend,
 	})
+}
+
+// tracePath traces one packet and its reply. backend selects a load balancer's backend by index.
+func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk, error) {
+	packet := t.buildPacket(src, dst, h)
+	actual, err := t.walkRequest(src, dst, packet, backend)
 	if err != nil {
 		return nil, err
 	}
@@ -150,14 +162,17 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 		v.Outcome = api.OutcomeNoHost
 		v.Reason = ""
 	}
+	if v.Rerouted && v.Outcome == api.OutcomeDelivered {
+		v.Outcome = api.OutcomeForwarded
+	}
 	isAllowedOut := dst.kind == hostOutsideSample && v.Outcome == api.OutcomeNoRoute
-	leavesVPC := v.Outcome == api.OutcomeForwarded || isAllowedOut
+	passesOn := v.Outcome == api.OutcomeForwarded || isAllowedOut
 	w := &walk{
 		TracePath: api.TracePath{
 			From:    src.traceEndpoint(),
 			To:      dst.traceEndpoint(),
 			Packet:  simulate.FormatHeader(h),
-			Passes:  v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || leavesVPC,
+			Passes:  v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || passesOn,
 			Outcome: v.Outcome,
 			Reason:  v.Reason,
 			Hops:    t.formatHops(src, dst, v),
@@ -177,14 +192,14 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	if err := t.checkRows(target); err != nil {
 		return nil, err
 	}
-	if v.Target().IsValid() {
+	if v.Target().IsValid() || isRerouted(dst, v) {
 		w.Target = new(target.traceEndpoint())
 		w.backends = v.Backends
 	}
 	// Only a reply that is routed can meet a stateless ACL.
 	isRoutedToGuest := v.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) && !v.IsSelfBalanced()
-	if isRoutedToGuest || leavesVPC {
-		w.Reply, err = t.traceReply(src, target, w)
+	if isRoutedToGuest || passesOn {
+		w.Reply, err = t.traceReply(src, target, dst.gateway, w)
 		if err != nil {
 			return nil, err
 		}
@@ -192,9 +207,14 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	return w, nil
 }
 
-// findTarget returns the host that a packet is addressed to after destination NAT.
+// findTarget returns the host that a packet is addressed to after destination NAT, or the next hop that gets
+// the packet in place of that host.
 func (t *tracer) findTarget(dst host, v simulate.Verdict) host {
 	switch target := v.Target(); {
+	case isRerouted(dst, v):
+		hop := *dst.reroutedTo
+		hop.addr = cmp.Or(target.Addr(), dst.addr)
+		return hop
 	case !target.IsValid():
 		return dst
 	case dst.frontend.target != nil && dst.frontend.target.addr == target.Addr():
@@ -204,16 +224,22 @@ func (t *tracer) findTarget(dst host, v simulate.Verdict) host {
 	}
 }
 
+// isRerouted reports whether a packet takes a tier route to dst.reroutedTo.
+func isRerouted(dst host, v simulate.Verdict) bool { return dst.reroutedTo != nil && v.Rerouted }
+
 // isUnserved reports whether a packet to a frontend reached the router, but matched no listener or
 // NAT. The router may go on to look for the address on the external network, where no host has it.
 func isUnserved(dst host, v simulate.Verdict) bool {
+	if findTierRoutePolicy(v) != nil {
+		return false
+	}
 	return dst.kind == hostFrontend && v.Routed && v.Balancer == nil && !v.Target().IsValid() && !v.Replied
 }
 
 // isUnheld reports whether a packet to a virtual IP without attachments was delivered. The switch
 // offers a frame for an unknown MAC to the guests without port security, but the address is not theirs.
 func isUnheld(dst host, v simulate.Verdict) bool {
-	return dst.kind == hostUnheld && v.Outcome == api.OutcomeDelivered
+	return dst.kind == hostUnheld && v.Outcome == api.OutcomeDelivered && !v.Rerouted
 }
 
 // explainEarlyDrop finds the cause of a drop before load balancing, by tracing without such rows.
@@ -293,23 +319,41 @@ func rejectUnsupportedRow(vpc string, err error) error {
 
 // traceReply traces the reply to a request, or returns nil if none is expected. src and dst are
 // those of the request, so the reply leaves the tier of dst, is routed, and enters the tier of src.
-func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, error) {
+// g is the gateway that has or leads to the request's original destination, or nil.
+func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.TraceReply, error) {
 	// received is the reply as src sees it, and sent as dst sends it. NAT makes them differ.
 	received, ok := simulate.BuildReply(request.packet)
 	if !ok {
 		return nil, nil
 	}
 	sent := received
-	opts := simulate.WalkOptions{NextHop: src.nextHop, Holder: src.holder(), IgnoreRoutes: src.kind == hostOutsideSample}
+	opts := simulate.WalkOptions{
+		NextHop:      src.nextHop,
+		Holder:       cmp.Or(src.holder(), src.forger()), // a forger may hold the next hop of a tier route
+		IgnoreRoutes: src.kind == hostOutsideSample,
+	}
 	r := &api.TraceReply{Passes: true}
 
+	var routed simulate.Verdict // shows whether a tier route takes the reply
+	var err error
 	if dst.tier != "" {
 		sent, _ = simulate.BuildReply(request.verdict.Packet) // NAT keeps the protocol, so there is a reply
-		v, err := t.walkRows(t.sendFromHost(sent, dst), opts)
+		routed, err = t.walkRows(t.sendFromHost(sent, dst), opts)
 		if err != nil {
 			return nil, err
 		}
-		t.addReplyHop(r, dst, fromPort, request.verdict, v)
+		t.addReplyHop(r, dst, fromPort, request.verdict, routed)
+	}
+	// The walk cannot undo source NAT, so the reply starts again behind it.
+	returnsThroughGateway := g != nil && (dst.tier == "" || sent.Dst != src.addr)
+	if src.isForged() && returnsThroughGateway {
+		routed, err = t.walkRows(t.sendFromGateway(received, g), opts)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if r.Passes && findTierRoutePolicy(routed) != nil {
+		return t.finishReplyAtTierRoute(r, src, request.verdict, routed)
 	}
 
 	if r.Passes && src.isForged() {
@@ -320,7 +364,7 @@ func (t *tracer) traceReply(src, dst host, request *walk) (*api.TraceReply, erro
 	}
 
 	if r.Passes && src.tier != "" {
-		toFloatingIP := request.Target != nil && request.backends == 0
+		toFloatingIP := request.verdict.Target().IsValid() && request.backends == 0
 		if toFloatingIP && sent.Dst == src.addr {
 			// The caller discards the reply, because it comes from an address that was not called.
 			return t.stopReply(r, api.TraceHop{

@@ -83,6 +83,8 @@ func (p *Printer) printOVNVerdict(path api.TracePath) {
 	switch {
 	case path.OVN.Agrees && isAllowedToOutside(path):
 		outcome = "reaches the router"
+	case path.OVN.Agrees && path.IsForwardedToNextHop():
+		outcome = "forwarded to " + path.Target.Attachment
 	case path.OVN.Agrees && path.Outcome == api.OutcomeNoHost && path.To.Resource != "":
 		outcome = "reaches no attachment"
 	case path.OVN.Outcome == api.OutcomeDropped && path.OVN.Routed:
@@ -104,6 +106,9 @@ func formatOutcome(path api.TracePath) string {
 	text := string(path.Outcome)
 	if isAllowedToOutside(path) {
 		text = "allowed to outside"
+	}
+	if path.IsForwardedToNextHop() {
+		text += " to " + path.Target.Attachment
 	}
 	if path.Reply != nil && !path.Reply.Passes {
 		text += ", but the reply is blocked"

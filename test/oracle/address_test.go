@@ -26,6 +26,7 @@ func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
 	})
 	seen.require(t, "from a gateway", "to a gateway", "across a peering", "to a next hop", "to the resolver",
 		"translated", "only forged", "only translated", "only switched")
+	seen.require(t, tierRouteKinds...)
 }
 
 func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer) {
@@ -44,9 +45,7 @@ func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer) {
 }
 
 func (f *fixture) checkReach(p oracle.Packet, answer oracle.Answer) {
-	endpoint := func(a netip.Addr) []api.Endpoint {
-		return []api.Endpoint{{Kind: api.EndpointAddress, Name: a.String()}}
-	}
+	endpoint := func(a netip.Addr) []api.Endpoint { return []api.Endpoint{newAddressEndpoint(a)} }
 	result, err := f.policy.Reach(f.t.Context(), reach.Options{From: endpoint(p.Src), To: endpoint(p.Dst), Traffic: new(p.Traffic())})
 	require.NoError(f.t, err)
 	// reach follows the routing table, so it omits the frames that a guest sends straight to a next hop.
@@ -67,7 +66,22 @@ func formatPaths(paths []api.ReachPath) string {
 	return fmt.Sprintf("%q", texts)
 }
 
+// tierRouteKinds are the kinds under which countPaths counts the packets that a tier route takes.
+var tierRouteKinds = []string{
+	"tier route: outbound delivered", "tier route: inbound delivered",
+	"tier route: outbound stopped", "tier route: inbound stopped",
+}
+
 func countPaths(seen coverage, a oracle.Answer) {
+	for _, path := range a.Regular {
+		switch {
+		case path.Diversion == oracle.NotDiverted:
+		case path.Arrives():
+			seen[fmt.Sprintf("tier route: %s delivered", path.Diversion)]++
+		case !path.NextHop.IsValid(): // by the route itself, and not by the rules of its next hop
+			seen[fmt.Sprintf("tier route: %s stopped", path.Diversion)]++
+		}
+	}
 	has := func(matches func(oracle.Path) bool) bool {
 		return slices.ContainsFunc(a.Regular, func(p oracle.Path) bool { return p.Arrives() && matches(p) })
 	}

@@ -5,12 +5,13 @@
 // call the code that it checks: the routing table and other derived views of package model, the
 // translation, or the analysis.
 //
-//	network.go   VPCs, tiers, guests and gateways, built from specs
-//	rule.go      ACLs and security groups
-//	routing.go   the longest prefix match
-//	resolver.go  the link to the VPC's resolver
-//	packet.go    the way of one packet from one sender
-//	query.go     who can send from an address, and what trace, reach and verify must answer
+//	network.go     VPCs, tiers, guests and gateways, built from specs
+//	rule.go        ACLs and security groups
+//	routing.go     the longest prefix match
+//	tier_route.go  the Routes with tiers, which apply after that match
+//	resolver.go    the link to the VPC's resolver
+//	packet.go      the way of one packet from one sender
+//	query.go       who can send from an address, and what trace, reach and verify must answer
 //
 // [Generate] returns a random [Scenario] with resources of all kinds that affect traffic. The tests
 // of this package compare the oracle with the analysis, test/pipeline compares it with ovn-trace,

@@ -68,6 +68,9 @@ func (f *fixture) predictPairs(by api.EndpointKind, p oracle.Packet) map[pair]or
 			receivers = slices.Concat(receivers, peer.ListReceivers(p.Dst))
 		}
 	}
+	if v.FindTier(p.Dst) == nil {
+		receivers = slices.Concat(receivers, v.ListTierRouteHops(p.Dst))
+	}
 	if v.IsFrontend(p.Dst) {
 		return nil
 	}

@@ -84,6 +84,7 @@ type generator struct {
 	hasPrivate     bool
 	routedTiers    []string // of the public gateway
 	privateRoutes  []netip.Prefix
+	tierRoutes     []tierRoutePlan
 	routedPrefixes map[string][]netip.Prefix // the subnets of the routed tiers, by network
 }
 
@@ -130,6 +131,7 @@ func generate(seed uint64, edits []string) *Scenario {
 		g.addRules()
 		g.addVirtualIP()
 		g.addRoutes(generators[1-i].offer)
+		g.addTierRoutes()
 		g.addGateways()
 		g.addFloatingIPs()
 		g.addServices()
@@ -558,7 +560,7 @@ func (g *generator) addFloatingIPs() {
 		return
 	}
 	candidates := filter(g.listGuestsInFamily(netip.IPv4Unspecified()), func(guest *guestPlan) bool {
-		return !slices.Contains(g.routedTiers, guest.tier.name)
+		return g.canHaveFloatingIPs(guest.tier.name)
 	})
 	for i := range 3 {
 		r := g.choose("floating IP", i)
@@ -569,7 +571,7 @@ func (g *generator) addFloatingIPs() {
 		if len(candidates) > 0 && Chance(r, 85) {
 			guest := Pick(r, candidates...)
 			candidates = filter(candidates, func(other *guestPlan) bool { return other != guest })
-			guest.distributed = Chance(r, 25)
+			guest.distributed = Chance(r, 25) && g.canDistribute(guest.tier.name)
 			spec["attachment"] = guest.name
 			spec["distributed"] = guest.distributed
 			if Chance(r, 50) {
@@ -585,14 +587,15 @@ func (g *generator) addFloatingIPs() {
 func (g *generator) addVirtualFloatingIP() {
 	r := g.choose("floating IP", "virtual")
 	vip := g.virtualIP
-	if vip == nil || slices.Contains(g.routedTiers, vip.tier) {
+	if vip == nil || !g.canHaveFloatingIPs(vip.tier) {
 		return
 	}
 	addresses := filter(vip.addresses, netip.Addr.Is4)
 	if len(addresses) == 0 || Chance(r, 35) {
 		return
 	}
-	spec := Document{"address": g.listExternalAddresses(publicSubnet, 29)[0], "virtualIP": "shared", "distributed": Chance(r, 25)}
+	spec := Document{"address": g.listExternalAddresses(publicSubnet, 29)[0], "virtualIP": "shared"}
+	spec["distributed"] = Chance(r, 25) && g.canDistribute(vip.tier)
 	if Chance(r, 50) {
 		spec["targetAddress"] = Pick(r, addresses...)
 	}
@@ -662,7 +665,11 @@ func (g *generator) addLoadBalancer(r *rand.Rand, name string, address netip.Add
 }
 
 func (g *generator) drawBackends(r *rand.Rand, address netip.Addr) []string {
-	candidates := filter(g.listGuestsInFamily(address), func(guest *guestPlan) bool { return !guest.distributed })
+	isPublic := contains(g.expand(publicSubnet), address)
+	candidates := filter(g.listGuestsInFamily(address), func(guest *guestPlan) bool {
+		isCutOff := isPublic && g.findTierRoute(guest.tier.name, address).isBlackhole
+		return !guest.distributed && !isCutOff
+	})
 	return listNames(pickSome(r, 3, candidates))
 }
 

@@ -35,7 +35,7 @@ type VPC struct {
 	centralized    bool
 	hasResolver    bool
 	offers         map[string][]netip.Prefix // by the name of the peer, also for pending peerings
-	routes         []route
+	routes         []route                   // without those that list tiers
 	table          []entry
 	virtualIPs     []virtualIP
 	floatingIPs    []floatingIP
@@ -57,6 +57,8 @@ type Tier struct {
 	ACL       *model.ACLSpec
 	// Assumed is the guest that Options.AssumeGuests puts at the tier's free addresses. It has no name.
 	Assumed *Guest
+
+	routes []*route // those that list the tier
 }
 
 // Guest is an attachment.
@@ -225,7 +227,13 @@ func (v *VPC) addRoutes(resources []*model.Resource) {
 			}
 			r.nextHops = append(r.nextHops, findInFamily(addresses, spec.Destination.Addr()))
 		}
-		v.routes = append(v.routes, r)
+		for _, name := range spec.Tiers {
+			tier := v.Tier(name)
+			tier.routes = append(tier.routes, &r)
+		}
+		if len(spec.Tiers) == 0 {
+			v.routes = append(v.routes, r)
+		}
 	}
 }
 

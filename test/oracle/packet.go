@@ -104,6 +104,7 @@ type Path struct {
 
 	Backend    int        // index of the backend, if the packet is balanced
 	NextHop    netip.Addr // valid if the packet follows a Route
+	Diversion  Diversion  // whether a Route with tiers takes the packet
 	Routed     bool       // the packet is sent to the router
 	Translated bool       // destination NAT applies
 	ToResolver bool       // the VPC's resolver receives the packet
@@ -135,7 +136,11 @@ func (path Path) String() string {
 		}
 		return "nobody"
 	}
-	return fmt.Sprintf("%s to %s (%s): %s", describe(path.Sender, path.Entry), describe(path.Receiver, path.Exit), path.Packet, path.Outcome)
+	text := fmt.Sprintf("%s to %s (%s): %s", describe(path.Sender, path.Entry), describe(path.Receiver, path.Exit), path.Packet, path.Outcome)
+	if path.Diversion != NotDiverted {
+		text += fmt.Sprintf(" by a tier route, %s", path.Diversion)
+	}
+	return text
 }
 
 func (path Path) end(outcome api.Outcome) []Path {
@@ -325,6 +330,7 @@ func (v *VPC) route(path Path, in link) []Path {
 		}
 		path.ignoresDrop = true
 	}
+	e, found := v.lookUp(p.Dst)
 	switch {
 	case p.isDiscovery():
 		return path.end(api.OutcomeDropped)
@@ -332,6 +338,8 @@ func (v *VPC) route(path Path, in link) []Path {
 		return path.end(Lost)
 	case v.options.AssumeGuests && v.isRouterAddress(p.Dst) && v.FindTier(p.Dst) != nil:
 		path.ignoresDrop = true
+	case findTierRoute(in, e.link, p.Dst) != nil && p.TTL > 1 && !v.keepsForItself(p):
+		// A tier route also takes the packets for public addresses that lead nowhere.
 	case v.isRouterAddress(p.Dst) || p.TTL <= 1:
 		return v.answer(path)
 	case v.IsFrontend(p.Dst) && !slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.findPrivateAddress(p.Dst).IsValid() }):
@@ -340,7 +348,6 @@ func (v *VPC) route(path Path, in link) []Path {
 		return path.end(api.OutcomeNoHost)
 	}
 	path.Packet.TTL--
-	e, found := v.lookUp(p.Dst)
 	switch {
 	case !found:
 		return path.end(api.OutcomeNoRoute)
@@ -355,6 +362,16 @@ func (v *VPC) route(path Path, in link) []Path {
 		paths = append(paths, v.forward(path, in, link{tier: v.FindTier(hop)}, hop)...)
 	}
 	return paths
+}
+
+// keepsForItself reports whether the router answers or drops a packet to one of its addresses without routing it.
+// It routes packets other than pings to an address that it uses for SNAT or for a service.
+func (v *VPC) keepsForItself(p Packet) bool {
+	usesForSNAT := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.snat && p.Dst.Is4() && slices.Contains(g.Addresses, p.Dst) })
+	usesForService := slices.ContainsFunc(v.services, func(s service) bool { return s.address == p.Dst && len(s.listeners) > 0 })
+	isPlainPing := p.isPing() && p.Header.Code == 0
+	isRouted := (usesForSNAT || usesForService) && !isPlainPing
+	return v.isRouterAddress(p.Dst) && !isRouted
 }
 
 // answer ends the path of a packet that is addressed to the router, or whose TTL expires there.
@@ -393,6 +410,9 @@ func (v *VPC) forward(path Path, in, out link, neighbor netip.Addr) []Path {
 	}
 	if out.resolver || v.IsOnResolverLink(p.Src) {
 		return v.guardResolver(path, in)
+	}
+	if r := findTierRoute(in, out, p.Dst); r != nil {
+		return v.divert(path, in, r)
 	}
 	if in.peer != nil {
 		isOffered := in.peer.Offers(v, p.Src) && v.Offers(in.peer, p.Dst)

@@ -264,6 +264,13 @@ func (a Answer) SatisfiesAllow() Bound {
 		if !staysInGuest && (!path.Arrives() || path.BypassesNAT) {
 			return Bound{}
 		}
+		if path.Diversion == DivertedInbound { // the packet must also get from the next hop to its destination
+			onward := Answer{Regular: path.Forward()}.SatisfiesAllow()
+			if !onward.Possibly {
+				return Bound{}
+			}
+			b.Certainly = b.Certainly && onward.Certainly
+		}
 		// The analysis may apply the rules to a packet that a guest sends to itself.
 		b.Certainly = b.Certainly && path.Arrives() && !path.isOverstated()
 	}

@@ -34,6 +34,7 @@ func TestTraceAgreesWithOracle(t *testing.T) {
 		}
 	})
 	seen.require(t, "from a gateway", "to a gateway", "across a peering", "to a next hop", "to the resolver", "translated", "only forged")
+	seen.require(t, tierRouteKinds...)
 }
 
 // translate returns the rows of a VPC and its external networks.

@@ -127,6 +127,12 @@ func listKinds(p probe, path oracle.Path) []string {
 			kinds = append(kinds, outcome+" "+detail)
 		}
 	}
+	if path.Diversion != oracle.NotDiverted {
+		// The rules of a next hop can drop a packet too, which says little about the route.
+		if path.Arrives() || !path.NextHop.IsValid() {
+			kinds = append(kinds, fmt.Sprintf("%s by a tier route, %s", outcome, path.Diversion))
+		}
+	}
 	for detail, applies := range map[string]bool{
 		"to a blocked address":   path.Exit != nil && path.Exit.Blocks(p.Dst),
 		"from a blocked address": path.Entry != nil && path.Entry.Blocks(p.Src),

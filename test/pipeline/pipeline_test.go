@@ -64,6 +64,8 @@ func TestPipelineAgreesWithOVN(t *testing.T) {
 		"delivered from a gateway", "delivered to a next hop", "delivered to a peer", "delivered after NAT", "forwarded after NAT",
 		"dropped to a blocked address", "dropped from a blocked address",
 		"forwarded to a routed network", "delivered from a routed network",
+		"delivered by a tier route, outbound", "delivered by a tier route, inbound",
+		"dropped by a tier route, outbound", "dropped by a tier route, inbound",
 		"delivered to the resolver", "trace delivered", "trace forwarded", "trace dropped", "trace rejected", "verify allow", "verify deny",
 	} {
 		require.NotZerof(t, seen[kind], "insufficient coverage: ovn-trace confirmed no packet of the kind %q", kind)

@@ -79,6 +79,18 @@ func (r *logicalRouter) findDNAT(dst netip.Addr) *natRule {
 	return nil
 }
 
+// translates reports whether an address is the external address of a NAT rule, or a VIP of a load balancer.
+func (r *logicalRouter) translates(addr netip.Addr) bool {
+	for _, row := range r.balancers {
+		for vip := range row.Vips {
+			if parsed, err := netip.ParseAddrPort(vip); err == nil && parsed.Addr() == addr {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(r.nat, func(rule natRule) bool { return rule.external == addr })
+}
+
 // ResolveMAC returns the MAC to which a neighbor of a router port sends packets for dst. The result
 // is zero if the port does not exist.
 func (n *Network) ResolveMAC(routerPort string, dst netip.Addr) [6]byte {

@@ -44,6 +44,17 @@ func (w *walker) applyPolicies(in, out *routerPort, nextHop netip.Addr, p match.
 	return out, nextHop
 }
 
+// reroutesLocalPacket reports whether a policy takes a packet for an address of the router. If NAT or a load balancer
+// uses the address, OVN drops such a packet only after the policies (ovn-northd(8), ARP/ND Resolution).
+func (w *walker) reroutesLocalPacket(in *routerPort, p match.Packet) bool {
+	if !in.router.translates(p.Dst) || isEchoRequest(p) || p.TTL <= 1 {
+		return false
+	}
+	trial := &walker{network: w.network, opts: w.opts}
+	trial.forwardPacket(in, p)
+	return trial.verdict.Rerouted
+}
+
 // parseReroute returns the next hop of a policy. It returns an error unless the row is a reroute as ovn-vpc writes it.
 func parseReroute(row *nbdb.LogicalRouterPolicy) (netip.Addr, error) {
 	if row.Action != nbdb.LogicalRouterPolicyActionReroute || !isManaged(row) {

@@ -44,7 +44,7 @@ func (w *walker) translateAndForward(in *routerPort, p match.Packet) api.Outcome
 	if rule := in.router.findDNAT(p.Dst); rule != nil && in.isExternal() {
 		w.translateDestination(in.place(), rule.row, &p, rule.logical.Addr())
 	}
-	if in.router.hasAddress(p.Dst) {
+	if in.router.hasAddress(p.Dst) && !w.reroutesLocalPacket(in, p) {
 		return w.handleLocalPacket(in, p)
 	}
 	if matchesPredicate(match.EthBcast, p) || matchesPredicate(match.IP4Mcast, p) || matchesPredicate(match.IP6Mcast, p) {
@@ -155,12 +155,11 @@ func (w *walker) handleLocalPacket(in *routerPort, p match.Packet) api.Outcome {
 	if p.Frag {
 		return w.dropPacket(in.place(), "the router does not accept fragments")
 	}
-	isEchoRequest := isICMP(p) && IsPing(p) && p.ICMPCode == 0
 	reply := reverseEndpoints(p)
 	switch {
-	case isEchoRequest && p.Dst.Is6():
+	case isEchoRequest(p) && p.Dst.Is6():
 		reply.ICMPType = echoReplyV6
-	case isEchoRequest:
+	case isEchoRequest(p):
 		reply.ICMPType = echoReply
 	case in.router.hasGateway:
 		return w.dropPacket(in.place(), "a gateway router replies only to ping")
@@ -183,6 +182,8 @@ func (w *walker) handleLocalPacket(in *routerPort, p match.Packet) api.Outcome {
 	}
 	return w.routeReply(in, reply)
 }
+
+func isEchoRequest(p match.Packet) bool { return !p.Frag && isICMP(p) && IsPing(p) && p.ICMPCode == 0 }
 
 // routeReply routes a packet that the router generated.
 func (w *walker) routeReply(in *routerPort, p match.Packet) api.Outcome {

@@ -84,6 +84,8 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 		return "a multicast frame from an address in allowedAddresses: ovn-trace ignores prefixes in port security"
 	case want.Backends == 0 && want.reachesHolder() && want.Replied:
 		return "the router's reply to a virtual IP: ovn-trace cannot select the holder"
+	case want.Rerouted && want.reachesHolder() && o.Network.routerPorts[want.toHolder.Outport].router.hasAddress(want.toHolder.Dst):
+		return "the gateway's own address through a virtual IP: depending on its version, OVN drops the packet instead"
 	case want.filtersReset && p.Proto == traffic.SCTP:
 		return "the router's SCTP abort: ovn-trace treats it as a TCP reset"
 	case want.filtersReset && p.SrcPort != p.DstPort:

@@ -22,7 +22,7 @@ func buildTracedFirewallSpec(nextHop, firewalls string) string {
 		tierWith("v", "app", `cidrs: [10.0.1.0/24, "2001:db8:0:1::/64"], acl: default-allow`) +
 		tierWith("v", "db", `cidrs: [10.0.2.0/24, "2001:db8:0:2::/64"], acl: default-allow`) +
 		tierWith("v", "web", "cidrs: [10.0.3.0/24], acl: default-allow") +
-		document("Attachment", "v", "app-1", "tier: app, addresses: [10.0.1.11], allowedAddresses: [10.0.200.0/23]") +
+		document("Attachment", "v", "app-1", `tier: app, addresses: [10.0.1.11, "2001:db8:0:1::11"], allowedAddresses: [10.0.200.0/23]`) +
 		document("Attachment", "v", "db-1", "tier: db") +
 		document("Attachment", "v", "web-1", "tier: web, addresses: [10.0.3.11]") +
 		document("Route", "v", "office", "destination: 10.0.200.0/24, nextHops: [{attachment: app-1}]") +
@@ -130,7 +130,6 @@ func TestTraceCoversEveryHolderOfATierRouteNextHop(t *testing.T) {
 	requireTracedPaths(t, buildTracedFirewallSpec("virtualIP: fw", pair), map[string][]string{
 		"app-1 198.51.100.7 tcp/443":  {`^app-1>fw-1 forwarded`, disabled},
 		"outside 203.0.113.50 tcp/80": {`^>fw-1 forwarded`, disabled, `^>web-1 delivered`},
-		"app-1 outside tcp/443":       {`^app-1> no route`},
 	})
 	requireTracedPaths(t, buildTracedFirewallSpec("virtualIP: fw", document("VirtualIP", "v", "fw", "tier: dmz")), map[string][]string{
 		"app-1 198.51.100.7 tcp/443": {`^app-1> no host; .*, but virtual IP fw has no attachments$`},

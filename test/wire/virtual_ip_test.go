@@ -39,8 +39,12 @@ const (
 )
 
 func startKeepalived(t *testing.T, g *guest, priority int) (stop func()) {
+	return runKeepalived(t, g, fmt.Sprintf(vrrpInstance, ipv4, priority, virtual4)+fmt.Sprintf(vrrpInstance, ipv6, priority, virtual6))
+}
+
+// runKeepalived starts keepalived in a guest. Call stop before the test's cleanup functions run.
+func runKeepalived(t *testing.T, g *guest, config string) (stop func()) {
 	file := filepath.Join(t.TempDir(), "keepalived")
-	config := fmt.Sprintf(vrrpInstance, ipv4, priority, virtual4) + fmt.Sprintf(vrrpInstance, ipv6, priority, virtual6)
 	require.NoError(t, os.WriteFile(file, []byte(config), 0o644))
 	cmd := exec.CommandContext(t.Context(), "keepalived", "--dont-fork", "--vrrp", "--no-syslog", "--log-console",
 		"--use-file", file, "--pid", file+".pid", "--vrrp_pid", file+"-vrrp.pid")

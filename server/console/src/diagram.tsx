@@ -4,8 +4,10 @@ import {
   Controls,
   getBezierPath,
   Handle,
+  MarkerType,
   Position,
   ReactFlow,
+  useNodes,
   useReactFlow,
   useStoreApi,
   type Edge,
@@ -143,11 +145,11 @@ function CardView({ data: { card, props, hasDrift } }: NodeProps<CardNode>) {
         ) : (
           <Detail text={card.detail} />
         )}
-        {card.note && (
-          <span className={card.note.tone} title={card.note.text}>
-            {card.note.text}
+        {card.notes.map(({ text, tone }) => (
+          <span key={text} className={tone} title={text}>
+            {text}
           </span>
-        )}
+        ))}
       </a>
       {card.members.length > 0 && (
         <div className="members">
@@ -176,8 +178,22 @@ function BackendEdgeView({ sourceX, sourceY, targetX, targetY }: EdgeProps) {
   return <BaseEdge path={path} />;
 }
 
+/** NextHopEdgeView is an arrow from a tier to the tier of its next hop. It runs below the cards, through their gaps. */
+function NextHopEdgeView({ source, target, markerEnd }: EdgeProps) {
+  const cards = useNodes<CardNode>().map((node) => node.data.card);
+  const [from, to] = [source, target].map((key) => cards.find((card) => card.key === key));
+  if (!from || !to) return null;
+  const bottomOf = (card: Card) => card.y + card.height;
+  const belowRow = (card: Card) => Math.max(...cards.filter(({ y }) => y === card.y).map(bottomOf)) + gap * 0.75;
+  const detour = from.y === to.y ? "" : `H ${to.x + to.width + gap / 4} V ${belowRow(to)}`;
+  const start = `M ${from.x + gap / 2} ${bottomOf(from)} V ${belowRow(from)}`;
+  return (
+    <BaseEdge path={`${start} ${detour} H ${to.x + to.width - gap / 2} V ${bottomOf(to)}`} markerEnd={markerEnd} />
+  );
+}
+
 const nodeTypes = { card: CardView };
-const edgeTypes = { tier: TierEdgeView, backend: BackendEdgeView };
+const edgeTypes = { tier: TierEdgeView, backend: BackendEdgeView, nextHop: NextHopEdgeView };
 
 /** useReveal returns a function that moves the view to a card, unless the card is visible and readable. */
 function useReveal() {
@@ -239,7 +255,8 @@ export function Diagram(props: DiagramProps) {
       data: { card, props, hasDrift: listKeys(card).some((key) => drifted.has(key)) },
     };
   });
-  const isOnPath = (link: Link) => !!showPath && !!highlighted?.has(link.source) && highlighted.has(link.target);
+  const isOnPath = (link: Link) =>
+    !!showPath && link.kind !== "nextHop" && !!highlighted?.has(link.source) && highlighted.has(link.target);
   const edges = topology.links
     .toSorted((a, b) => Number(isOnPath(a)) - Number(isOnPath(b))) // draw the path last, because links overlap
     .map((link): TierEdge => ({
@@ -248,6 +265,7 @@ export function Diagram(props: DiagramProps) {
       target: link.target,
       type: link.kind in edgeTypes ? link.kind : "default",
       className: `${link.kind} ${isOnPath(link) ? "lit" : highlighted ? "faded" : ""}`,
+      markerEnd: link.kind === "nextHop" ? { type: MarkerType.ArrowClosed, color: "var(--accent)" } : undefined,
       data: { tierTop: topology.tierTop },
     }));
   return (

@@ -87,7 +87,11 @@ function listFacts(r: Resource): Facts {
       };
     case "Route": {
       const nextHops = r.spec.nextHops?.map((hop) => hop.attachment ?? hop.virtualIP).join(", ");
-      return { Destination: addresses, "Next hops": r.spec.blackhole ? "blackhole" : nextHops };
+      return {
+        Destination: addresses,
+        "Next hops": r.spec.blackhole ? "blackhole" : nextHops,
+        Tiers: r.spec.tiers?.join(", "),
+      };
     }
     case "Peering":
       return { Peer: r.spec.peer, "Peer CIDRs": r.status?.peerCIDRs?.join(", ") };

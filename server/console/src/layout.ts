@@ -1,6 +1,15 @@
 // Turns the resources of a VPC into positioned cards and links.
 import { healthOf, isDown } from "./health";
-import { addressesOf, keyOf, listBackendTiers, listTiers, nounOf, type Inventory, type Resource } from "./resources";
+import {
+  addressesOf,
+  keyOf,
+  listBackendTiers,
+  listTiers,
+  nounOf,
+  type Inventory,
+  type Resource,
+  type ResourceOf,
+} from "./resources";
 import { formatNumber, plural } from "./ui";
 
 /** Sizes in pixels. style.css uses the same heights. */
@@ -21,14 +30,19 @@ const maxLoadBalancerCards = 6;
 /** More tiers are arranged in a grid. */
 const maxTiersInRow = 6;
 
+interface Note {
+  text: string;
+  tone: "muted" | "warning";
+}
+
 /** Card is a box in the topology. Its members are the resources inside it, such as a tier's attachments. */
 export interface Card {
   key: string;
   caption: string;
   name: string;
   detail: string;
-  /** A second line of details. */
-  note?: { text: string; tone: "muted" | "warning" };
+  /** Further lines of details. */
+  notes: Note[];
   /** Whether the state is below the name instead of beside it. */
   hasStateRow?: boolean;
   resource?: Resource;
@@ -43,7 +57,7 @@ export interface Card {
 export interface Link {
   source: string;
   target: string;
-  kind: "uplink" | "tier" | "public" | "backend" | "internal" | "pending";
+  kind: "uplink" | "tier" | "public" | "backend" | "internal" | "pending" | "nextHop";
 }
 
 export interface Topology {
@@ -76,10 +90,11 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
       ? card.members.filter((r) => pinned.has(keyOf(r))).slice(0, maxMembers)
       : card.members;
     const rows = card.visibleMembers.length + Number(card.visibleMembers.length < card.members.length);
-    card.note = describeState(card);
+    const note = describeState(card);
+    if (note) card.notes.push(note);
     const state = card.resource && healthOf(card.resource);
     card.hasStateRow = !!state && state.label.length > maxInlineState;
-    const notes = Number(!!card.note) + Number(card.hasStateRow);
+    const notes = card.notes.length + Number(card.hasStateRow);
     card.height = headerHeight + notes * noteHeight + (rows > 0 ? rows * rowHeight + membersPadding : 0);
   }
   // The events of one change may not all have arrived, so a link can lack a card.
@@ -92,7 +107,7 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
 }
 
 /** describeState names the chassis of a gateway, or counts the backends or attachments that do not work. */
-function describeState({ resource: r, members }: Card): Card["note"] {
+function describeState({ resource: r, members }: Card): Note | undefined {
   if (r?.kind === "Gateway" && r.status?.activeChassis)
     return { text: `on chassis ${r.status.activeChassis}`, tone: "muted" };
   if (r?.kind === "LoadBalancer" && r.status) {
@@ -104,6 +119,23 @@ function describeState({ resource: r, members }: Card): Card["note"] {
   const down = attachments.filter(isDown).length;
   if (down === 0) return undefined;
   return { text: `${formatNumber(down)} of ${plural(attachments.length, "attachment")} down`, tone: "warning" };
+}
+
+/** describeTierRoute says what happens to a tier's traffic with the public gateway. */
+function describeTierRoute(tier: ResourceOf<"Tier">, { spec }: ResourceOf<"Route">): Note {
+  const isIPv6 = (prefix: string) => prefix.includes(":");
+  const coversTier = tier.spec.cidrs.every((cidr) => isIPv6(cidr) === isIPv6(spec.destination));
+  const family = coversTier ? "" : `${isIPv6(spec.destination) ? "IPv6" : "IPv4"} `;
+  const hop = spec.nextHops?.[0];
+  const text = hop ? `${family}internet via ${hop.attachment ?? hop.virtualIP}` : `private: no ${family}internet`;
+  return { text, tone: "muted" };
+}
+
+function listNextHopTiers(inventory: Inventory, route: ResourceOf<"Route">) {
+  return (route.spec.nextHops ?? []).flatMap(({ attachment, virtualIP = "" }) => {
+    const hop = attachment ? inventory.find("Attachment", attachment) : inventory.find("VirtualIP", virtualIP);
+    return hop ? [hop.spec.tier] : [];
+  });
 }
 
 /** collectCards returns the cards of each row in their order from left to right. */
@@ -118,6 +150,7 @@ function collectCards(inventory: Inventory) {
       name,
       detail,
       resource,
+      notes: [],
       members: [],
       visibleMembers: [],
       x: 0,
@@ -165,6 +198,10 @@ function collectCards(inventory: Inventory) {
   for (const r of listTiers(inventory)) {
     addResource(r);
     links.push({ source: router, target: keyOf(r), kind: "tier" });
+    const routes = inventory.list("Route").filter((route) => route.spec.tiers?.includes(r.metadata.name));
+    cards.get(keyOf(r))!.notes = routes.map((route) => describeTierRoute(r, route));
+    for (const tier of new Set(routes.flatMap((route) => listNextHopTiers(inventory, route))))
+      links.push({ source: keyOf(r), target: `Tier/${tier}`, kind: "nextHop" });
   }
   for (const r of inventory.all) cards.get(parentOf(r, inventory.vpc) ?? "")?.members.push(r);
   return { cards, links };

@@ -40,7 +40,7 @@ type CardNode = Node<{ card: Card; props: DiagramProps; hasDrift: boolean }>;
 type TierEdge = Edge<{ tierTop: number }>;
 
 const minReadableZoom = 0.6;
-const fitOptions = { maxZoom: 1.1, padding: 0.08 };
+const fitOptions = { maxZoom: 1.1, padding: 0.1 }; // the padding has room for an arrow below the tiers
 
 const contains = (card: Card, key: string | undefined) =>
   card.key === key || card.visibleMembers.some((r) => keyOf(r) === key);

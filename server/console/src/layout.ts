@@ -125,9 +125,9 @@ function describeState({ resource: r, members }: Card): Note | undefined {
 function describeTierRoute(tier: ResourceOf<"Tier">, { spec }: ResourceOf<"Route">): Note {
   const isIPv6 = (prefix: string) => prefix.includes(":");
   const coversTier = tier.spec.cidrs.every((cidr) => isIPv6(cidr) === isIPv6(spec.destination));
-  const family = coversTier ? "" : `${isIPv6(spec.destination) ? "IPv6" : "IPv4"} `;
+  const family = coversTier ? "" : ` (${isIPv6(spec.destination) ? "IPv6" : "IPv4"})`;
   const hop = spec.nextHops?.[0];
-  const text = hop ? `${family}internet via ${hop.attachment ?? hop.virtualIP}` : `private: no ${family}internet`;
+  const text = hop ? `internet${family} via ${hop.attachment ?? hop.virtualIP}` : `private${family}: no internet`;
   return { text, tone: "muted" };
 }
 

@@ -48,7 +48,11 @@ export function ExposureCells({ exposure: e, inventory }: { exposure: Schemas["E
       <td>
         {e.attachment ?? formatEndpoint({ kind: "tier", name: e.tier, groups: e.groups })}{" "}
         <span className="muted">{e.targetTraffic}</span>
-        {e.nextHopOf && <div className="muted">as the next hop of route {e.nextHopOf}</div>}
+        {e.nextHopOf && (
+          <div className="muted">
+            {e.targetAddress && `for ${e.targetAddress}, `}as the next hop of route {e.nextHopOf}
+          </div>
+        )}
         {e.through && <div className="muted">only if the next hop of route {e.through} forwards it</div>}
       </td>
       <td>

@@ -258,11 +258,38 @@ scenario("traffic from outside stands out in the matrix", "#/vpcs/shop/reach", a
   ]);
 });
 
-scenario("exposure lists public services", "#/vpcs/shop/exposure", async (page) => {
+/** seeTierRoutes checks each view that shows the routes of the firewall example. */
+async function seeTierRoutes(page) {
+  await page.goto(`${server.url}/#/vpcs/payments/exposure`);
+  await see(row(page, "fw-1"), "for 10.190.1.11, as the next hop of route inspect");
+  await see(row(page, "web-1"), "only if the next hop of route inspect forwards it");
+
+  await link(page, "Topology").click();
+  await see(link(diagram(page), "Tier web"), "internet via firewall");
+  await see(link(diagram(page), "Tier db"), "private: no internet");
+  await page.locator('.nextHop[data-id="Tier/web Tier/firewall"] path[marker-end]').waitFor();
+  await link(diagram(page), "Route inspect").click();
+  await see(details(page).locator("dl"), /Next hops\s*firewall\s*Tiers\s*web/);
+
+  await page.goto(`${server.url}/#/vpcs/payments/trace?from=web-1&to=198.51.100.7&traffic=443`);
+  await see(details(page), "web-1 (10.190.1.11) to 198.51.100.7 via fw-1");
+  await seeLitCards(page, ["firewall", "payments", "web"]);
+  await page.goto(`${server.url}/#/vpcs/payments/trace?from=198.51.100.7&to=192.0.2.210&traffic=443`);
+  await seeLitCards(page, ["carrier", "firewall", "internet", "payments"]);
+  await page.goto(`${server.url}/#/vpcs/payments/trace?from=db-1&to=198.51.100.7&traffic=443`);
+  await see(page.locator(".card.VPC .callout.bad"), "deny");
+}
+
+scenario("exposure lists public services, also behind a firewall", "#/vpcs/shop/exposure", async (page) => {
   await see(row(page, "Floating IP bastion"), "tcp 22 from 198.51.100.0/24");
   await seeCount(row(page, "Load balancer www"), 3);
   await page.goto(`${server.url}/#/vpcs/monitoring/exposure`);
   await see(page, "External networks can reach nothing");
+
+  cli("apply", "-f", "../../examples/firewall", "--wait=sb");
+  await seeTierRoutes(page);
+  cli("delete", "vpc", "payments", "--cascade", "--yes");
+  cli("delete", "externalnetwork", "carrier");
 });
 
 scenario("trace draws the path and the deciding rule", "#/vpcs/shop/trace", async (page) => {

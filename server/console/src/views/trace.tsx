@@ -155,6 +155,9 @@ function Report({
   selected?: Path;
 }) {
   const nameOf = (e: Schemas["TraceEndpoint"]) => (e.attachment ? `${e.attachment} (${e.address})` : e.address);
+  // A forwarded packet has a target if a route takes it to a next hop, which does not own the address.
+  const destinationOf = ({ outcome, target, to }: Path) =>
+    outcome === "forwarded" && target ? `${target.address} via ${target.attachment}` : nameOf(target ?? to);
   const verdict = report.reachable
     ? "Reachable"
     : report.paths.some((path) => path.passes)
@@ -176,7 +179,7 @@ function Report({
         <section key={i} className="path">
           <a href={withParams({ path: String(i) })} aria-current={path === selected}>
             <Badge tone={path.passes ? "good" : "bad"} label={path.outcome} /> {nameOf(path.from)} to{" "}
-            {nameOf(path.target ?? path.to)}{" "}
+            {destinationOf(path)}{" "}
             {path.passes && path.reply?.passes === false && <Badge tone="bad" label="reply blocked" />}
           </a>
           {path === selected && (

@@ -79,7 +79,8 @@ func TestPlanAgreesWithOracle(t *testing.T) {
 		}
 		e.checkExpectationGate(seen)
 	})
-	seen.require(t, "opens", "closes", "replies change", "opens through a gateway", "opens through a floating IP", "exposes", "violates an expectation")
+	seen.require(t, "opens", "closes", "replies change", "opens through a gateway", "opens through a floating IP", "violates an expectation",
+		"exposes: direct", "exposes: next hop", "hides: next hop", "hides: behind a next hop", "opens without a tier route", "opens to the next hop of a tier route")
 }
 
 func (e *edit) mayOverstate(a netip.Addr) bool {
@@ -146,6 +147,9 @@ func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen cove
 			e.failf(p, "%v does not open, but the plan has %s", endpoints, listed)
 		case len(listed) > 0:
 			seen["opens"]++
+			if e.after.isNextHopFor(endpoints, p) {
+				seen["opens to the next hop of a tier route"]++
+			}
 			isOutside := func(e api.Endpoint) bool { return e.Kind != api.EndpointTier }
 			require.Equal(e.t, isOutside(endpoints.from) || isOutside(endpoints.to), listed[0].Outside, listed[0])
 		}
@@ -170,6 +174,13 @@ func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen cove
 		}
 		seen["closes"] += len(listed)
 	}
+}
+
+// isNextHopFor reports whether a tier route delivers an outbound packet from one tier of a pair to the other.
+func (f *fixture) isNextHopFor(endpoints pair, p oracle.Packet) bool {
+	return slices.ContainsFunc(f.listArrivals(p), func(path oracle.Path) bool {
+		return path.Diversion == oracle.DivertedOutbound && path.Sender.Tier.Name == endpoints.from.Name && path.Receiver.Tier.Name == endpoints.to.Name
+	})
 }
 
 // isCompared reports whether a plan must list a change of a packet, given the pairs of the other state.
@@ -292,6 +303,9 @@ func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen c
 		if listed[0].Via != "" {
 			seen["opens through a gateway"]++
 		}
+		if slices.ContainsFunc(e.before.assumed.Ask(p).Regular, isDiverted) {
+			seen["opens without a tier route"]++
+		}
 	}
 }
 
@@ -324,27 +338,63 @@ func (e *edit) checkFloatingIPChanges(diff *api.Difference, p oracle.Packet, see
 	}
 }
 
-// delivery is a way from an external network to an address in a tier. The attachment is set only if the packet is translated.
+// receiverRole says how the receiver of a delivery relates to the tier routes.
+type receiverRole string
+
+const (
+	directReceiver receiverRole = "direct"
+	nextHop        receiverRole = "next hop"
+	behindNextHop  receiverRole = "behind a next hop" // it gets the packet only if the next hop forwards it
+)
+
+// delivery is a way from an external network to an address in a tier. The attachment is set only if the
+// packet is translated, or for a next hop.
 type delivery struct {
 	network, tier, attachment string
 	address                   netip.Addr
 	header                    traffic.Point
+	role                      receiverRole
 }
 
 // predictDeliveries returns where a packet from an external network arrives.
 func (f *fixture) predictDeliveries(p oracle.Packet) map[delivery]oracle.Bound {
 	deliveries := map[delivery]oracle.Bound{}
-	for _, path := range f.listArrivals(p) {
-		if path.Entry == nil {
-			continue
+	add := func(path oracle.Path, role receiverRole) {
+		if !path.Arrives() {
+			return
 		}
-		d := delivery{network: path.Entry.Network, tier: path.Receiver.Tier.Name, address: path.Packet.Dst, header: path.Packet.Header.Point()}
-		if path.Translated {
+		d := delivery{network: path.Entry.Network, tier: path.Receiver.Tier.Name, address: path.Packet.Dst, header: path.Packet.Header.Point(), role: role}
+		if path.Translated || role == nextHop {
 			d.attachment = path.Receiver.Name
 		}
 		deliveries[d] = deliveries[d].Or(oracle.AnyArrives([]oracle.Path{path}))
 	}
+	for _, path := range f.assumed.Ask(p).Regular {
+		switch {
+		case path.Entry == nil:
+		case path.Diversion == oracle.NotDiverted:
+			add(path, directReceiver)
+		case path.Receiver != nil && path.Receiver.Enabled:
+			add(path, nextHop)
+			// The guest's own entries are an upper bound, which ignores the rules of the next hop.
+			for _, bypass := range path.Bypass() {
+				add(bypass, behindNextHop)
+			}
+		}
+	}
 	return deliveries
+}
+
+// copyRole returns the deliveries, of which those with one role also have another.
+func copyRole(deliveries map[delivery]oracle.Bound, from, to receiverRole) map[delivery]oracle.Bound {
+	extended := maps.Clone(deliveries)
+	for d, b := range deliveries {
+		if d.role == from {
+			d.role = to
+			extended[d] = extended[d].Or(b)
+		}
+	}
+	return extended
 }
 
 // listDeliveries returns where a list of exposures says that a packet arrives.
@@ -358,6 +408,14 @@ func (f *fixture) listDeliveries(exposures []api.Exposure, p oracle.Packet) map[
 		target, err := traffic.Parse(e.TargetTraffic)
 		require.NoError(f.t, err)
 		d := delivery{network: e.Network, tier: e.Tier, attachment: e.Attachment, address: cmp.Or(e.TargetAddress, p.Dst), header: p.Header.Point()}
+		switch {
+		case e.NextHopOf != "":
+			d.role = nextHop
+		case e.Through != "":
+			d.role = behindNextHop
+		default:
+			d.role = directReceiver
+		}
 		if e.Kind == model.KindLoadBalancer || e.Kind == model.KindPortForward {
 			d.header += target.Spans(p.Header.Family)[0].First - e.Packets.Traffic.Spans(p.Header.Family)[0].First
 		}
@@ -369,7 +427,7 @@ func (f *fixture) listDeliveries(exposures []api.Exposure, p oracle.Packet) map[
 // sampleExposures returns one packet of each exposure through NAT. Random packets rarely hit a listener.
 func sampleExposures(exposures []api.Exposure) (packets []oracle.Packet) {
 	for _, e := range exposures {
-		if e.Attachment == "" {
+		if !e.TargetAddress.IsValid() {
 			continue
 		}
 		headers, _ := e.Packets.Traffic.Headers(1)
@@ -393,11 +451,16 @@ func TestExposureAgreesWithOracle(t *testing.T) {
 				if !want[d].Admits(got[d]) && !isOverstated {
 					f.failf(f.assumed, p, "%+v is exposed: %t", d, got[d])
 				}
-				seen[fmt.Sprintf("%s, translated: %t", d.network, d.attachment != "")]++
+				kind := d.network
+				if d.role != directReceiver {
+					kind = string(d.role)
+				}
+				seen[fmt.Sprintf("%s, translated: %t", kind, d.address != p.Dst)]++
 			}
 		}
 	})
-	seen.require(t, "public, translated: true", "public, translated: false", "private, translated: true", "private, translated: false")
+	seen.require(t, "public, translated: true", "public, translated: false", "private, translated: true", "private, translated: false",
+		"next hop, translated: true", "next hop, translated: false", "behind a next hop, translated: true", "behind a next hop, translated: false")
 }
 
 func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet, seen coverage) {
@@ -422,10 +485,13 @@ func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet
 				e.failf(p, "the plan %s %+v: %t\n%s", verb, d, listed[d], diff)
 			}
 		}
-		seen[verb] += len(listed)
+		for d := range listed {
+			seen[fmt.Sprintf("%s: %s", verb, d.role)]++
+		}
 	}
-	compare("exposes", e.after.listDeliveries(diff.Opens, p), before, after)
-	compare("hides", e.before.listDeliveries(diff.Closes, p), after, before)
+	// A guest that gets behind a next hop keeps its upper bound. In the other direction, its traffic counts as new.
+	compare("exposes", e.after.listDeliveries(diff.Opens, p), copyRole(before, directReceiver, behindNextHop), after)
+	compare("hides", e.before.listDeliveries(diff.Closes, p), copyRole(after, behindNextHop, directReceiver), before)
 }
 
 // checkExpectationGate requires the gate to notice each expectation that an edit violates, although it reads as little as it can.

@@ -74,5 +74,13 @@ func (v *VPC) ListTierRouteHops(a netip.Addr) (guests []*Guest) {
 	return guests
 }
 
+// Bypass returns the paths that an inbound packet would take if the tier route did not divert it.
+func (path Path) Bypass() []Path {
+	path.Diversion = NotDiverted
+	path.NextHop = netip.Addr{}
+	path.Receiver = nil
+	return path.Entry.VPC.deliver(path, path.Packet.Dst)
+}
+
 // Forward returns the paths on which the next hop of a tier route passes on an inbound packet that it has received.
 func (path Path) Forward() []Path { return path.Receiver.SendToRouter(path.Packet) }

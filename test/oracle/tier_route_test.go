@@ -21,13 +21,13 @@ func TestVerifyAndReachAgreeWithOracleOnTierRoutes(t *testing.T) {
 		for _, p := range f.drawDivertedPackets(30) {
 			answer := f.actual.Ask(p)
 			for _, path := range slices.Concat(answer.Regular, answer.Forged) {
-				if path.Diversion != oracle.NotDiverted && isCertain(path) {
+				if isDiverted(path) && isCertain(path) {
 					f.checkNextHopReceives(p, path)
 					seen[fmt.Sprintf("%s, translated: %t", path.Diversion, path.Translated)]++
 				}
 			}
 			for _, path := range answer.Regular {
-				if path.Diversion != oracle.NotDiverted && !(oracle.Answer{Regular: []oracle.Path{path}}).SatisfiesAllow().Possibly {
+				if isDiverted(path) && !(oracle.Answer{Regular: []oracle.Path{path}}).SatisfiesAllow().Possibly {
 					f.checkAllowFails(p, path)
 					seen[fmt.Sprintf("%s, allow fails, next hop receives: %t", path.Diversion, path.Arrives())]++
 				}
@@ -38,9 +38,10 @@ func TestVerifyAndReachAgreeWithOracleOnTierRoutes(t *testing.T) {
 		"outbound, allow fails, next hop receives: false", "inbound, allow fails, next hop receives: false", "inbound, allow fails, next hop receives: true")
 }
 
+func isDiverted(path oracle.Path) bool { return path.Diversion != oracle.NotDiverted }
+
 // drawDivertedPackets returns up to limit packets that a tier route takes from one of their senders.
 func (f *fixture) drawDivertedPackets(limit int) (packets []oracle.Packet) {
-	isDiverted := func(path oracle.Path) bool { return path.Diversion != oracle.NotDiverted }
 	for range 10 * limit {
 		p := f.drawPacket(f.actual.DrawAddresses(f.rand, f.boundaries))
 		if answer := f.actual.Ask(p); slices.ContainsFunc(slices.Concat(answer.Regular, answer.Forged), isDiverted) {

@@ -94,6 +94,20 @@ func TestExpectationsFollowTierRoutes(t *testing.T) {
 	}
 }
 
+func TestTierRouteTakesPacketsForAnInternalLoadBalancer(t *testing.T) {
+	spec := shopWithFirewall("") + inspectRoutes() + document("LoadBalancer", "shop", "api",
+		`scheme: internal, tier: app, address: "2001:db8:0:1::9", listeners: [{protocol: tcp, port: 80}], backends: [app-1]`)
+	require.Contains(t, explainVerdict(t, spec, "deny 2001:db8:e::1 2001:db8:0:1::9 tcp/22"), "via Route inspect6 (to fw) is allowed")
+	require.Equal(t, "holds", explainVerdict(t, spec, "deny 2001:db8:e::1 2001:db8:0:1::9 tcp/25"))
+}
+
+func TestTierRouteDoesNotTakeCallsToAServiceWithoutBackends(t *testing.T) {
+	spec := shopWithFirewall("") + inspectRoutes() +
+		document("LoadBalancer", "shop", "empty", "scheme: public, address: 203.0.113.23, listeners: [{protocol: tcp, port: 80}]")
+	require.Contains(t, explainVerdict(t, spec, "allow app-1 203.0.113.23 tcp/80"), "does not forward tcp 80 to any attachment")
+	require.Equal(t, "holds", explainVerdict(t, spec, "deny app-1 203.0.113.23 tcp/80"))
+}
+
 func TestTierRouteWithDisabledNextHopPassesNothing(t *testing.T) {
 	spec := shopWithFirewall(", enabled: false") + inspectRoutes()
 	for _, pair := range []string{"app-1 198.51.100.7", "outside 203.0.113.21", "2001:db8:e::1 app-1"} {

@@ -132,7 +132,10 @@
 //
 // Two results look beyond the next hop, and assume that it forwards everything unchanged. An expectation
 // of allowed inbound traffic also needs the leg from the next hop to the guest. The exposure keeps the
-// guest's own entries, as an upper bound.
+// guest's own entries, as an upper bound. No such expectation holds for an internal load balancer.
+//
+// The results include all packets for the gateway's own address, although the router answers pings, and
+// drops the other packets unless SNAT or a service uses that address.
 //
 // # The resolver
 //

@@ -31,20 +31,8 @@ func (g *gateway) listAccepted() *netipx.IPSet { return iputil.Union(g.outbound,
 // frontend is a model.Frontend with the attachments that it leads to.
 type frontend struct {
 	model.Frontend
-	targets []*target
-}
-
-// listBalanced returns the public headers of the frontend's services. f may be nil.
-func (f *frontend) listBalanced() (headers traffic.Set) {
-	if f == nil {
-		return headers
-	}
-	for _, t := range f.targets {
-		if !t.isFloating() {
-			headers = headers.Union(shiftPorts(t.headers, -t.offset))
-		}
-	}
-	return headers
+	targets  []*target
+	balanced traffic.Set // the public headers of its services' listeners, even if they have no backends
 }
 
 // target is a destination NAT from a frontend to one attachment.
@@ -141,6 +129,10 @@ func (p *Policy) addService(s *model.Service) {
 	for _, l := range s.Listeners {
 		offset := l.TargetPort - l.Port
 		byOffset[offset] = byOffset[offset].Union(TargetTraffic(l).Only(iputil.FamilyOf(s.Address)))
+	}
+	front := p.frontends[s.Address]
+	for offset, headers := range byOffset {
+		front.balanced = front.balanced.Union(shiftPorts(headers, -offset))
 	}
 	backends := s.EnabledBackends()
 	if len(backends) == 0 {

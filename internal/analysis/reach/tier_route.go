@@ -194,9 +194,9 @@ func (p *Policy) findOutboundRoute(from *endpoint, to netip.Addr) *tierRoute {
 // findDivertedConnections is findConnections for the packets that findOutboundRoute has a route for.
 func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	// The guest's switch balances the calls to a service, so the router never sees the public address.
-	if balanced := p.frontends[to.address].listBalanced().Intersect(wanted); !balanced.Empty() {
-		found, loss = p.findFrontendConnections(from, to, balanced)
-		wanted = wanted.Minus(balanced)
+	if front := p.frontends[to.address]; front != nil {
+		found, loss = p.findFrontendConnections(from, to, wanted.Intersect(front.balanced))
+		wanted = wanted.Minus(front.balanced)
 	}
 	if wanted.Empty() {
 		return found, loss
@@ -253,14 +253,21 @@ func (r *tierRoute) listInboundLegs(c connection, to *endpoint) []connection {
 
 // findTransitConnections returns the ways on which a next hop gets an external address's packets for routed tiers.
 func (p *Policy) findTransitConnections(from, to *endpoint, wanted traffic.Set) (found []connection) {
+	if !from.isOutsideAddress() || p.findGateway(from.address) != p.public {
+		return nil
+	}
 	for _, t := range p.transits {
 		isReceiver := to.label == t.hop.class.label || to.label == api.Endpoint{Kind: api.EndpointAttachment, Name: t.hop.name}
-		if !isReceiver || !from.isOutsideAddress() || p.findGateway(from.address) != p.public {
-			continue
+		// The public gateway does not serve an internal load balancer, so its address is routed like any other.
+		isInternalService := p.frontends[to.address] != nil && t.addresses.Contains(to.address)
+		switch {
+		case isInternalService:
+			found = append(found, t.route.newLegToNextHop(connection{from: from, to: to, headers: wanted}, t.hop))
+		case isReceiver:
+			c := connection{from: from, to: &endpoint{dstAddrs: newExactSpace(t.addresses)}, headers: wanted}
+			c.destinations = &addrSubset{set: t.addresses, description: api.Addresses{In: []netip.Prefix{t.prefix}}}
+			found = append(found, t.route.newLegToNextHop(c, t.hop))
 		}
-		c := connection{from: from, to: &endpoint{dstAddrs: newExactSpace(t.addresses)}, headers: wanted}
-		c.destinations = &addrSubset{set: t.addresses, description: api.Addresses{In: []netip.Prefix{t.prefix}}}
-		found = append(found, t.route.newLegToNextHop(c, t.hop))
 	}
 	return found
 }

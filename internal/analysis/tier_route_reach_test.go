@@ -108,6 +108,21 @@ func TestTierRouteDoesNotTakeCallsToAServiceWithoutBackends(t *testing.T) {
 	require.Equal(t, "holds", explainVerdict(t, spec, "deny app-1 203.0.113.23 tcp/80"))
 }
 
+func TestTierRouteTakesPacketsForAnAddressWithoutAGuest(t *testing.T) {
+	spec := shopWithFirewall("") + inspectRoutes() +
+		document("VirtualIP", "shop", "spare", `tier: app, addresses: [10.0.1.8, "2001:db8:0:1::8"]`) +
+		document("FloatingIP", "shop", "spare", "address: 203.0.113.23, virtualIP: spare")
+	for query, want := range map[string]string{
+		"deny 2001:db8:e::1 2001:db8:0:1::8 tcp/443":  "via Route inspect6 (to fw) is allowed",
+		"deny db-1 2001:db8:0:1::8 tcp/443":           "holds",
+		"allow 2001:db8:e::1 2001:db8:0:1::8 tcp/443": "has no attachments",
+		"deny outside 203.0.113.23 tcp/443":           "and Route inspect (to fw) is allowed",
+		"allow outside 203.0.113.23 tcp/443":          "does not forward tcp 443 to any attachment",
+	} {
+		require.Contains(t, explainVerdict(t, spec, query), want, query)
+	}
+}
+
 func TestTierRouteWithDisabledNextHopPassesNothing(t *testing.T) {
 	spec := shopWithFirewall(", enabled: false") + inspectRoutes()
 	for _, pair := range []string{"app-1 198.51.100.7", "outside 203.0.113.21", "2001:db8:e::1 app-1"} {

@@ -122,7 +122,9 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 		connections, reason := p.connectTarget(from, t, shiftPorts(public, t.offset))
 		found = append(found, connections...)
 		loss = cmp.Or(loss, reason)
-		unserved = unserved.Minus(public)
+		if t.nextHopOf == nil { // a next hop is only on the way to a guest
+			unserved = unserved.Minus(public)
+		}
 	}
 	if !unserved.Empty() {
 		loss = fmt.Sprintf("%s does not forward %s to any attachment", to.address, unserved.Describe(commonFamilies(from, to)))

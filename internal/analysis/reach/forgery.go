@@ -148,6 +148,9 @@ func (p *Policy) canExchange(from, to *endpoint) bool {
 	if from.guest.linkLocal || to.guest.linkLocal {
 		return staysInTier(from, to)
 	}
+	if to.guest.isVacant {
+		return p.isPublicClient(from)
+	}
 	// A forger does not send to itself. isSameGuest cannot tell, because an unfiltered address has no attachment.
 	if sender := p.guests[from.guest.attachment]; sender != nil && from.forger.name != "" {
 		return !slices.Contains(sender.Addresses, to.address)

@@ -84,6 +84,12 @@ func (p *Policy) resolveDestination(addr netip.Addr) resolution {
 			r.addCandidate(newUnassignedEndpoint(addr), p.guests[holder.Metadata.Name])
 		}
 	}
+	// The next hop of a tier route gets the packets for an address even if no enabled attachment has it.
+	if len(r.endpoints) == 0 && p.isInTransit(addr) {
+		vacant := p.newAddressEndpoint(addr)
+		vacant.guest.isVacant = true
+		r.irregular = append(r.irregular, vacant)
+	}
 	return r
 }
 

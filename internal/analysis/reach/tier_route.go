@@ -251,9 +251,19 @@ func (r *tierRoute) listInboundLegs(c connection, to *endpoint) []connection {
 	return append(legs, r.listLegsFromNextHop(c)...)
 }
 
+// isInTransit reports whether a next hop gets the packets from the public gateway for an address of a routed tier.
+func (p *Policy) isInTransit(addr netip.Addr) bool {
+	return slices.ContainsFunc(p.transits, func(t transit) bool { return t.addresses.Contains(addr) })
+}
+
+// isPublicClient reports whether an endpoint is an address from which the public gateway accepts packets.
+func (p *Policy) isPublicClient(e *endpoint) bool {
+	return e.isOutsideAddress() && p.public != nil && p.public.remote.Contains(e.address)
+}
+
 // findTransitConnections returns the ways on which a next hop gets an external address's packets for routed tiers.
 func (p *Policy) findTransitConnections(from, to *endpoint, wanted traffic.Set) (found []connection) {
-	if !from.isOutsideAddress() || p.findGateway(from.address) != p.public {
+	if !p.isPublicClient(from) {
 		return nil
 	}
 	for _, t := range p.transits {

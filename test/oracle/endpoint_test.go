@@ -1,6 +1,7 @@
 package oracle_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/netip"
 	"slices"
@@ -62,14 +63,11 @@ func (f *fixture) findEndpoint(by api.EndpointKind, g *oracle.Guest, a netip.Add
 func (f *fixture) predictPairs(by api.EndpointKind, p oracle.Packet) map[pair]oracle.Bound {
 	v := f.assumed
 	senders := f.listSendingGuests(p.Src)
-	receivers := v.ListReceivers(p.Dst)
+	receivers := slices.Concat(v.ListReceivers(p.Dst), v.ListTierRouteHops(p.Dst))
 	for _, peer := range v.Peers {
 		if peer.Offers(v, p.Dst) {
 			receivers = slices.Concat(receivers, peer.ListReceivers(p.Dst))
 		}
-	}
-	if v.FindTier(p.Dst) == nil {
-		receivers = slices.Concat(receivers, v.ListTierRouteHops(p.Dst))
 	}
 	if v.IsFrontend(p.Dst) {
 		return nil
@@ -206,6 +204,7 @@ func allowsReply(replies string, port uint16) bool {
 }
 
 // checkTranslatedPaths requires reach to list each packet that arrives through NAT, by its public or its private address.
+// The private address of a next hop stands for those of the guests behind it, because ingress rules do not match destinations.
 func (f *fixture) checkTranslatedPaths(result *api.ReachResult, p oracle.Packet) {
 	answer := f.assumed.Ask(p)
 	for _, path := range slices.Concat(answer.Regular, answer.Forged) {
@@ -222,7 +221,7 @@ func (f *fixture) checkTranslatedPaths(result *api.ReachResult, p oracle.Packet)
 		}
 		found := result.Find(from, to)
 		_, byPublic := found.Part(p.Src, p.Dst, p.Header)
-		_, byPrivate := found.Part(p.Src, path.Packet.Dst, path.Packet.Header)
+		_, byPrivate := found.Part(p.Src, cmp.Or(path.NextHop, path.Packet.Dst), path.Packet.Header)
 		if !byPublic && !byPrivate {
 			f.failf(f.assumed, p, "not listed in %s", formatPaths([]api.ReachPath{found}))
 		}

@@ -191,7 +191,11 @@ func (g *Guest) reachesNeighbor(neighbor *Guest, p Packet) bool {
 
 // SendToRouter follows a packet in a frame to the router's MAC.
 func (g *Guest) SendToRouter(p Packet) []Path {
-	path := Path{Sender: g, Packet: p, source: p.Src, Routed: true}
+	return g.sendToRouter(Path{Sender: g, Packet: p, source: p.Src, Routed: true})
+}
+
+func (g *Guest) sendToRouter(path Path) []Path {
+	p := path.Packet
 	if !g.Enabled || !g.MayUse(p.Src) {
 		return path.end(api.OutcomeDropped)
 	}
@@ -331,6 +335,7 @@ func (v *VPC) route(path Path, in link) []Path {
 		path.ignoresDrop = true
 	}
 	e, found := v.lookUp(p.Dst)
+	isDiverted := findTierRoute(in, e.link, p.Dst) != nil && p.TTL > 1
 	switch {
 	case p.isDiscovery():
 		return path.end(api.OutcomeDropped)
@@ -338,8 +343,10 @@ func (v *VPC) route(path Path, in link) []Path {
 		return path.end(Lost)
 	case v.options.AssumeGuests && v.isRouterAddress(p.Dst) && v.FindTier(p.Dst) != nil:
 		path.ignoresDrop = true
-	case findTierRoute(in, e.link, p.Dst) != nil && p.TTL > 1 && !v.keepsForItself(p):
+	case isDiverted && !v.keepsForItself(p):
 		// A tier route also takes the packets for public addresses that lead nowhere.
+	case isDiverted && v.options.AssumeGuests:
+		path.ignoresDrop = true
 	case v.isRouterAddress(p.Dst) || p.TTL <= 1:
 		return v.answer(path)
 	case v.IsFrontend(p.Dst) && !slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.findPrivateAddress(p.Dst).IsValid() }):

@@ -159,9 +159,11 @@ func (v *VPC) Ask(p Packet) (answer Answer) {
 	for _, s := range forging {
 		answer.Forged = append(answer.Forged, v.send(s, p)...)
 	}
+	// A packet that a tier route takes after NAT ends at the next hop, which does not have the private address.
+	isForDestination := func(path Path) bool { return path.Packet.Dst == p.Dst && path.Diversion == NotDiverted }
 	for _, s := range slices.Concat(regular, forging) {
 		for _, public := range v.listPublicForms(p) {
-			answer.Translated = append(answer.Translated, filter(v.send(s, public), func(path Path) bool { return path.Packet.Dst == p.Dst })...)
+			answer.Translated = append(answer.Translated, filter(v.send(s, public), isForDestination)...)
 		}
 		if s.Guest != nil && s.Guest.Tier.VPC == v {
 			answer.Switched = append(answer.Switched, s.Guest.sendBySwitch(p)...)
@@ -266,7 +268,9 @@ func (a Answer) SatisfiesAllow() Bound {
 		}
 		if path.Diversion == DivertedInbound { // the packet must also get from the next hop to its destination
 			onward := Answer{Regular: path.Forward()}.SatisfiesAllow()
-			if !onward.Possibly {
+			// An internal load balancer is not meant for the clients of the public gateway.
+			isInternalService := path.Receiver.Tier.VPC.IsFrontend(path.Packet.Dst)
+			if !onward.Possibly || isInternalService {
 				return Bound{}
 			}
 			b.Certainly = b.Certainly && onward.Certainly

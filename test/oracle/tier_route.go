@@ -64,8 +64,18 @@ func (t *Tier) isBehind(a netip.Addr) bool {
 	return e.tier == t || slices.ContainsFunc(e.nextHops, func(hop netip.Addr) bool { return contains(t.Prefixes, hop) })
 }
 
-// ListTierRouteHops returns the guests that are next hops of the tier routes in the family of an address.
+// HasTierRoutes reports whether the VPC has a public gateway and a Route with tiers.
+func (v *VPC) HasTierRoutes() bool {
+	isPublic := func(g *Gateway) bool { return g.Public }
+	isListed := func(t *Tier) bool { return len(t.routes) > 0 }
+	return slices.ContainsFunc(v.Gateways, isPublic) && slices.ContainsFunc(v.Tiers, isListed)
+}
+
+// ListTierRouteHops returns the guests that are next hops of the tier routes that take packets for an address.
 func (v *VPC) ListTierRouteHops(a netip.Addr) (guests []*Guest) {
+	if e, _ := v.lookUp(a); !e.isPublicGateway() {
+		return nil
+	}
 	for _, tier := range v.Tiers {
 		if r := tier.findRoute(a); r != nil && len(r.nextHops) > 0 {
 			guests = append(guests, v.findOwners(r.nextHops[0])...)
@@ -83,4 +93,7 @@ func (path Path) Bypass() []Path {
 }
 
 // Forward returns the paths on which the next hop of a tier route passes on an inbound packet that it has received.
-func (path Path) Forward() []Path { return path.Receiver.SendToRouter(path.Packet) }
+func (path Path) Forward() []Path {
+	p := path.Packet
+	return path.Receiver.sendToRouter(Path{Sender: path.Receiver, Packet: p, source: p.Src, Routed: true, Translated: path.Translated})
+}

@@ -18,7 +18,10 @@ import (
 func TestVerifyAndReachAgreeWithOracleOnTierRoutes(t *testing.T) {
 	seen := coverage{}
 	forEachVPC(t, 30, 300, func(f *fixture) {
-		for _, p := range f.drawDivertedPackets(30) {
+		for _, p := range f.drawDivertedPackets(40) {
+			assumed := f.assumed.Ask(p)
+			f.checkVerdicts(p, assumed)
+			f.checkReach(p, assumed)
 			answer := f.actual.Ask(p)
 			for _, path := range slices.Concat(answer.Regular, answer.Forged) {
 				if isDiverted(path) && isCertain(path) {
@@ -42,13 +45,22 @@ func isDiverted(path oracle.Path) bool { return path.Diversion != oracle.NotDive
 
 // drawDivertedPackets returns up to limit packets that a tier route takes from one of their senders.
 func (f *fixture) drawDivertedPackets(limit int) (packets []oracle.Packet) {
-	for range 10 * limit {
-		p := f.drawPacket(f.actual.DrawAddresses(f.rand, f.boundaries))
-		if answer := f.actual.Ask(p); slices.ContainsFunc(slices.Concat(answer.Regular, answer.Forged), isDiverted) {
-			packets = append(packets, p)
+	v := f.actual
+	if !v.HasTierRoutes() {
+		return nil
+	}
+	for i := 0; i < 10*limit && len(packets) < limit; i++ {
+		src, dst := v.DrawAddresses(f.rand, f.boundaries)
+		if oracle.Chance(f.rand, 50) { // few random addresses lead in through a gateway
+			dst = oracle.Pick(f.rand, v.ListFrontends()...)
+			src = oracle.PickInFamily(f.rand, f.boundaries, dst)
 		}
-		if len(packets) == limit {
-			break
+		if v.IsFrontend(src) {
+			continue
+		}
+		p := f.drawPacket(src, dst)
+		if answer := v.Ask(p); slices.ContainsFunc(slices.Concat(answer.Regular, answer.Forged), isDiverted) {
+			packets = append(packets, p)
 		}
 	}
 	return packets
@@ -77,7 +89,9 @@ func formatEndpoint(e api.Endpoint) string {
 // checkNextHopReceives requires deny and reach to notice a packet that arrives at a next hop, however a query names its ends.
 func (f *fixture) checkNextHopReceives(sent oracle.Packet, path oracle.Path) {
 	check := func(from, to api.Endpoint, p oracle.Packet) {
-		if f.verify(formatEndpoint(from), formatEndpoint(to), p, model.Deny).Holds {
+		// As with any Route, an expectation about a name does not cover the packets that guests send through it.
+		isCovered := to.Kind == api.EndpointAddress || path.Diversion == oracle.DivertedInbound
+		if isCovered && f.verify(formatEndpoint(from), formatEndpoint(to), p, model.Deny).Holds {
 			f.failf(f.actual, sent, "deny from %s to %s holds", from, to)
 		}
 		result, err := f.policy.Reach(f.t.Context(), reach.Options{From: []api.Endpoint{from}, To: []api.Endpoint{to}, Traffic: new(p.Traffic())})

@@ -318,7 +318,8 @@ func (e *edit) checkFloatingIPChanges(diff *api.Difference, p oracle.Packet, see
 		if !path.Translated || path.Sender == nil || path.Sender == path.Receiver || !isCertain(path) {
 			continue
 		}
-		private := oracle.NewPacket(p.Src, path.Packet.Dst, path.Packet.Header)
+		// If a tier route takes the call, the access in question is that to its next hop.
+		private := oracle.NewPacket(p.Src, cmp.Or(path.NextHop, path.Packet.Dst), path.Packet.Header)
 		fromSameTier := func(other oracle.Path) bool {
 			return other.Sender != nil && other.Sender.Tier.Name == path.Sender.Tier.Name && other.Arrives()
 		}

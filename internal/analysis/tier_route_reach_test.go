@@ -70,6 +70,7 @@ func TestExpectationsFollowTierRoutes(t *testing.T) {
 		"allow db-1 203.0.113.1 tcp/80":    "blackhole route private drops all IPv4 traffic between tier db and the public gateway",
 		"allow db-1 203.0.113.22 tcp/8443": "holds", // the switch balances the call
 		"allow db-1 app-1 tcp/80":          "holds",
+		"allow app-1 203.0.113.22 tcp/80":  "does not forward tcp 80 to any attachment",
 
 		"allow 198.51.100.7 203.0.113.21 tcp/443": "holds",
 		"allow outside 203.0.113.22 tcp/8443":     "holds",

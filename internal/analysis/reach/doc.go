@@ -132,10 +132,11 @@
 //
 // Two results look beyond the next hop, and assume that it forwards everything unchanged. An expectation
 // of allowed inbound traffic also needs the leg from the next hop to the guest. The exposure keeps the
-// guest's own entries, as an upper bound. No such expectation holds for an internal load balancer.
+// guest's own entries, as an upper bound.
 //
-// The results include all packets for the gateway's own address, although the router answers pings, and
-// drops the other packets unless SNAT or a service uses that address.
+// The next hop counts as the receiver of all packets for the VPC's own addresses that no service or floating
+// IP translates. The router answers or drops some of those for the gateway's address, and the early drops
+// of a service stop some of those for its address. No expectation of allowed traffic holds for them.
 //
 // # The resolver
 //

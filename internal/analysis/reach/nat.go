@@ -35,6 +35,10 @@ type frontend struct {
 	balanced traffic.Set // the public headers of its services' listeners, even if they have no backends
 }
 
+func (f *frontend) isAssignedFloatingIP() bool {
+	return slices.ContainsFunc(f.targets, func(t *target) bool { return t.isFloating() && t.nextHopOf == nil })
+}
+
 // target is a destination NAT from a frontend to one attachment.
 type target struct {
 	resource         model.ID

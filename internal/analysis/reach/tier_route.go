@@ -194,8 +194,9 @@ func (p *Policy) findOutboundRoute(from *endpoint, to netip.Addr) *tierRoute {
 // findDivertedConnections is findConnections for the packets that findOutboundRoute has a route for.
 func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	// The guest's switch balances the calls to a service, so the router never sees the public address.
-	if front := p.frontends[to.address]; front != nil {
-		found, loss = p.findFrontendConnections(from, to, wanted.Intersect(front.balanced))
+	// Other packets to an address without a floating target are lost, even if the next hop gets them.
+	if front := p.frontends[to.address]; front != nil && !front.isAssignedFloatingIP() {
+		found, loss = p.findFrontendConnections(from, to, wanted)
 		wanted = wanted.Minus(front.balanced)
 	}
 	if wanted.Empty() {

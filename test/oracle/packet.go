@@ -111,6 +111,9 @@ type Path struct {
 
 	// BypassesNAT is set if a guest calls a floating IP from an address that is not translated, so that no reply gets back.
 	BypassesNAT bool
+	// MayDropEarly is set if a tier route takes a packet for a listener of a service, or a fragment for its address.
+	// A switch may drop such a packet on behalf of the service, by conditions that the oracle does not model.
+	MayDropEarly bool
 	// isBlockedError is set for an ICMP error that a gateway accepts from a blocked address. It starts no connection,
 	// so reach and verify omit it, and the gateway drops it with Options.AssumeGuests.
 	isBlockedError bool

@@ -266,11 +266,12 @@ func (a Answer) SatisfiesAllow() Bound {
 		if !staysInGuest && (!path.Arrives() || path.BypassesNAT) {
 			return Bound{}
 		}
+		if path.Diversion != NotDiverted && path.leadsNowhere() {
+			return Bound{}
+		}
 		if path.Diversion == DivertedInbound { // the packet must also get from the next hop to its destination
 			onward := Answer{Regular: path.Forward()}.SatisfiesAllow()
-			// An internal load balancer is not meant for the clients of the public gateway.
-			isInternalService := path.Receiver.Tier.VPC.IsFrontend(path.Packet.Dst)
-			if !onward.Possibly || isInternalService {
+			if !onward.Possibly {
 				return Bound{}
 			}
 			b.Certainly = b.Certainly && onward.Certainly

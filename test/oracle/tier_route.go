@@ -42,6 +42,7 @@ func (v *VPC) divert(path Path, in link, r *route) []Path {
 	if in.tier != nil {
 		path.Diversion = DivertedOutbound
 	}
+	path.MayDropEarly = v.mayBeForListener(path.Packet)
 	if len(r.nextHops) == 0 {
 		return path.end(api.OutcomeDropped)
 	}
@@ -56,6 +57,21 @@ func (v *VPC) divert(path Path, in link, r *route) []Path {
 	}
 	path.NextHop = r.nextHops[0]
 	return v.deliver(path, path.NextHop)
+}
+
+// mayBeForListener reports whether a packet is addressed to a listener of a service, or is a fragment that could be.
+func (v *VPC) mayBeForListener(p Packet) bool {
+	_, isBalanced := v.balance(Path{Packet: p})
+	isService := slices.ContainsFunc(v.services, func(s service) bool { return s.address == p.Dst })
+	return isBalanced || isService && p.Header.Fragment
+}
+
+// leadsNowhere reports whether the packet of a diverted path is for a frontend of the VPC that passes it to no guest.
+func (path Path) leadsNowhere() bool {
+	v := path.Receiver.Tier.VPC
+	floating := find(v.floatingIPs, func(f floatingIP) bool { return f.public == path.Packet.Dst })
+	isAssigned := slices.ContainsFunc(v.findOwners(floating.private), func(g *Guest) bool { return g.Name != "" })
+	return v.IsFrontend(path.Packet.Dst) && !isAssigned
 }
 
 // isBehind reports whether the router forwards the packets for an address into the tier.

@@ -67,6 +67,9 @@ func (f *fixture) checkTrace(in trace.Input, p oracle.Packet) {
 		}
 		return
 	}
+	if slices.ContainsFunc(slices.Concat(answer.Regular, answer.Forged), func(path oracle.Path) bool { return path.MayDropEarly }) {
+		return // the oracle cannot tell whether the packet arrives, but test/pipeline asks OVN
+	}
 	fail := func(problem string) {
 		text, _ := json.Marshal(report)
 		f.failf(f.actual, p, "%s: %s", problem, text)

@@ -148,17 +148,18 @@ func listKinds(p probe, path oracle.Path) []string {
 
 // leg is the part of a path that is inside one VPC.
 type leg struct {
-	idx     *portIndex
-	frame   match.Packet
-	options simulate.WalkOptions
-	want    verdict
-	arrival *oracle.Packet // the packet after NAT, if it arrives
-	mayLoop bool           // a load balancer may return the packet to its sender
+	idx          *portIndex
+	frame        match.Packet
+	options      simulate.WalkOptions
+	want         verdict
+	arrival      *oracle.Packet // the packet after NAT, if it arrives
+	mayLoop      bool           // a load balancer may return the packet to its sender
+	mayDropEarly bool           // see oracle.Path.MayDropEarly
 }
 
 // listLegs returns two legs for a path that crosses a peering, and otherwise one.
 func (c *checker) listLegs(idx *portIndex, frame match.Packet, path oracle.Path) []leg {
-	last := leg{idx: idx, frame: frame, want: verdict{outcome: path.Outcome}}
+	last := leg{idx: idx, frame: frame, want: verdict{outcome: path.Outcome}, mayDropEarly: path.MayDropEarly}
 	last.options = simulate.WalkOptions{NextHop: path.NextHop, Backend: path.Backend}
 	if path.Receiver != nil {
 		last.options.Holder = path.Receiver.Port
@@ -202,6 +203,11 @@ func (c *checker) compare(l leg, askOVN bool) (legResult, error) {
 	walked, err := l.idx.network.Walk(l.options, l.frame)
 	if err != nil {
 		return legResult{}, err
+	}
+	isEarlyDrop := func(step *simulate.ACLStep) bool { return translate.IsEarlyDrop(step.Key) }
+	if l.mayDropEarly && slices.ContainsFunc(simulate.StepsOf[*simulate.ACLStep](walked), isEarlyDrop) {
+		l.want = verdict{outcome: api.OutcomeDropped}
+		l.arrival = nil
 	}
 	report := fmt.Sprintf("%s\noracle:    %v\nrows:      %+v", match.Microflow(l.frame), l.want, walked)
 	if !l.agrees(verdict{walked.Outcome, walked.Ports}) {

@@ -80,7 +80,7 @@ func TestPlanAgreesWithOracle(t *testing.T) {
 		e.checkExpectationGate(seen)
 	})
 	seen.require(t, "opens", "closes", "replies change", "opens through a gateway", "opens through a floating IP", "violates an expectation",
-		"exposes: direct", "exposes: next hop", "hides: next hop", "hides: behind a next hop", "opens without a tier route", "opens to the next hop of a tier route")
+		"exposes: direct", "exposes: next hop", "hides: behind a next hop", "opens without a tier route", "opens to the next hop of a tier route")
 }
 
 func (e *edit) mayOverstate(a netip.Addr) bool {

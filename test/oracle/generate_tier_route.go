@@ -65,7 +65,9 @@ func (g *generator) drawTierRouteHops(r *rand.Rand, destination netip.Prefix, li
 		}
 		return []Document{{"virtualIP": "shared"}}
 	}
-	candidates := filter(g.listGuestsInFamily(destination.Addr()), func(guest *guestPlan) bool { return !slices.Contains(listed, guest.tier.name) })
+	candidates := filter(g.listGuestsInFamily(destination.Addr()), func(guest *guestPlan) bool {
+		return !slices.Contains(listed, guest.tier.name)
+	})
 	if len(candidates) == 0 {
 		return nil
 	}

@@ -377,7 +377,9 @@ func (v *VPC) route(path Path, in link) []Path {
 // keepsForItself reports whether the router answers or drops a packet to one of its addresses without routing it.
 // It routes packets other than pings to an address that it uses for SNAT or for a service.
 func (v *VPC) keepsForItself(p Packet) bool {
-	usesForSNAT := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.snat && p.Dst.Is4() && slices.Contains(g.Addresses, p.Dst) })
+	usesForSNAT := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool {
+		return g.snat && p.Dst.Is4() && slices.Contains(g.Addresses, p.Dst)
+	})
 	usesForService := slices.ContainsFunc(v.services, func(s service) bool { return s.address == p.Dst && len(s.listeners) > 0 })
 	isPlainPing := p.isPing() && p.Header.Code == 0
 	isRouted := (usesForSNAT || usesForService) && !isPlainPing

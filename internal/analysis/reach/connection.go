@@ -127,9 +127,13 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 		}
 	}
 	if !unserved.Empty() {
-		loss = fmt.Sprintf("%s does not forward %s to any attachment", to.address, unserved.Describe(commonFamilies(from, to)))
+		loss = describeUnserved(from, to, unserved)
 	}
 	return found, loss
+}
+
+func describeUnserved(from, to *endpoint, headers traffic.Set) string {
+	return fmt.Sprintf("%s does not forward %s to any attachment", to.address, headers.Describe(commonFamilies(from, to)))
 }
 
 // connectTarget is like findConnections for one target and translated headers.

@@ -194,10 +194,12 @@ func (p *Policy) findOutboundRoute(from *endpoint, to netip.Addr) *tierRoute {
 // findDivertedConnections is findConnections for the packets that findOutboundRoute has a route for.
 func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	// The guest's switch balances the calls to a service, so the router never sees the public address.
-	// Other packets to an address without a floating target are lost, even if the next hop gets them.
-	if front := p.frontends[to.address]; front != nil && !front.isAssignedFloatingIP() {
-		found, loss = p.findFrontendConnections(from, to, wanted)
+	if front := p.frontends[to.address]; front != nil {
+		found, loss = p.findFrontendConnections(from, to, wanted.Intersect(front.balanced))
 		wanted = wanted.Minus(front.balanced)
+		if !wanted.Empty() && !front.isAssignedFloatingIP() { // the packets are lost, even if the next hop gets them
+			loss = describeUnserved(from, to, wanted)
+		}
 	}
 	if wanted.Empty() {
 		return found, loss

@@ -70,6 +70,7 @@ func TestExpectationsFollowTierRoutes(t *testing.T) {
 		"allow db-1 203.0.113.1 tcp/80":    "blackhole route private drops all IPv4 traffic between tier db and the public gateway",
 		"allow db-1 203.0.113.22 tcp/8443": "holds", // the switch balances the call
 		"allow db-1 app-1 tcp/80":          "holds",
+		"allow app-1 203.0.113.22 tcp/80":  "does not forward tcp 80 to any attachment",
 
 		"allow 198.51.100.7 203.0.113.21 tcp/443": "holds",
 		"allow outside 203.0.113.22 tcp/8443":     "holds",
@@ -89,6 +90,35 @@ func TestExpectationsFollowTierRoutes(t *testing.T) {
 		"deny 2001:db8:e::1 fw tcp/22":            "to 2001:db8:0:1::/64 via Route inspect6 (to fw) is allowed",
 		"deny 2001:db8:e::1 db-1 tcp/25":          "holds",
 		"allow 2001:db8:e::1 db-1 tcp/25":         "blackhole route private6 drops",
+	} {
+		require.Contains(t, explainVerdict(t, spec, query), want, query)
+	}
+}
+
+func TestTierRouteTakesPacketsForAnInternalLoadBalancer(t *testing.T) {
+	spec := shopWithFirewall("") + inspectRoutes() + document("LoadBalancer", "shop", "api",
+		`scheme: internal, tier: app, address: "2001:db8:0:1::9", listeners: [{protocol: tcp, port: 80}], backends: [app-1]`)
+	require.Contains(t, explainVerdict(t, spec, "deny 2001:db8:e::1 2001:db8:0:1::9 tcp/22"), "via Route inspect6 (to fw) is allowed")
+	require.Equal(t, "holds", explainVerdict(t, spec, "deny 2001:db8:e::1 2001:db8:0:1::9 tcp/25"))
+}
+
+func TestTierRouteDoesNotTakeCallsToAServiceWithoutBackends(t *testing.T) {
+	spec := shopWithFirewall("") + inspectRoutes() +
+		document("LoadBalancer", "shop", "empty", "scheme: public, address: 203.0.113.23, listeners: [{protocol: tcp, port: 80}]")
+	require.Contains(t, explainVerdict(t, spec, "allow app-1 203.0.113.23 tcp/80"), "does not forward tcp 80 to any attachment")
+	require.Equal(t, "holds", explainVerdict(t, spec, "deny app-1 203.0.113.23 tcp/80"))
+}
+
+func TestTierRouteTakesPacketsForAnAddressWithoutAGuest(t *testing.T) {
+	spec := shopWithFirewall("") + inspectRoutes() +
+		document("VirtualIP", "shop", "spare", `tier: app, addresses: [10.0.1.8, "2001:db8:0:1::8"]`) +
+		document("FloatingIP", "shop", "spare", "address: 203.0.113.23, virtualIP: spare")
+	for query, want := range map[string]string{
+		"deny 2001:db8:e::1 2001:db8:0:1::8 tcp/443":  "via Route inspect6 (to fw) is allowed",
+		"deny db-1 2001:db8:0:1::8 tcp/443":           "holds",
+		"allow 2001:db8:e::1 2001:db8:0:1::8 tcp/443": "has no attachments",
+		"deny outside 203.0.113.23 tcp/443":           "and Route inspect (to fw) is allowed",
+		"allow outside 203.0.113.23 tcp/443":          "does not forward tcp 443 to any attachment",
 	} {
 		require.Contains(t, explainVerdict(t, spec, query), want, query)
 	}

@@ -111,6 +111,9 @@ type Path struct {
 
 	// BypassesNAT is set if a guest calls a floating IP from an address that is not translated, so that no reply gets back.
 	BypassesNAT bool
+	// MayDropEarly is set if a tier route takes a packet for a listener of a service, or a fragment for its address.
+	// A switch may drop such a packet on behalf of the service, by conditions that the oracle does not model.
+	MayDropEarly bool
 	// isBlockedError is set for an ICMP error that a gateway accepts from a blocked address. It starts no connection,
 	// so reach and verify omit it, and the gateway drops it with Options.AssumeGuests.
 	isBlockedError bool
@@ -191,7 +194,11 @@ func (g *Guest) reachesNeighbor(neighbor *Guest, p Packet) bool {
 
 // SendToRouter follows a packet in a frame to the router's MAC.
 func (g *Guest) SendToRouter(p Packet) []Path {
-	path := Path{Sender: g, Packet: p, source: p.Src, Routed: true}
+	return g.sendToRouter(Path{Sender: g, Packet: p, source: p.Src, Routed: true})
+}
+
+func (g *Guest) sendToRouter(path Path) []Path {
+	p := path.Packet
 	if !g.Enabled || !g.MayUse(p.Src) {
 		return path.end(api.OutcomeDropped)
 	}
@@ -331,6 +338,7 @@ func (v *VPC) route(path Path, in link) []Path {
 		path.ignoresDrop = true
 	}
 	e, found := v.lookUp(p.Dst)
+	isDiverted := findTierRoute(in, e.link, p.Dst) != nil && p.TTL > 1
 	switch {
 	case p.isDiscovery():
 		return path.end(api.OutcomeDropped)
@@ -338,8 +346,10 @@ func (v *VPC) route(path Path, in link) []Path {
 		return path.end(Lost)
 	case v.options.AssumeGuests && v.isRouterAddress(p.Dst) && v.FindTier(p.Dst) != nil:
 		path.ignoresDrop = true
-	case findTierRoute(in, e.link, p.Dst) != nil && p.TTL > 1 && !v.keepsForItself(p):
+	case isDiverted && !v.keepsForItself(p):
 		// A tier route also takes the packets for public addresses that lead nowhere.
+	case isDiverted && v.options.AssumeGuests:
+		path.ignoresDrop = true
 	case v.isRouterAddress(p.Dst) || p.TTL <= 1:
 		return v.answer(path)
 	case v.IsFrontend(p.Dst) && !slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.findPrivateAddress(p.Dst).IsValid() }):
@@ -367,7 +377,9 @@ func (v *VPC) route(path Path, in link) []Path {
 // keepsForItself reports whether the router answers or drops a packet to one of its addresses without routing it.
 // It routes packets other than pings to an address that it uses for SNAT or for a service.
 func (v *VPC) keepsForItself(p Packet) bool {
-	usesForSNAT := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.snat && p.Dst.Is4() && slices.Contains(g.Addresses, p.Dst) })
+	usesForSNAT := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool {
+		return g.snat && p.Dst.Is4() && slices.Contains(g.Addresses, p.Dst)
+	})
 	usesForService := slices.ContainsFunc(v.services, func(s service) bool { return s.address == p.Dst && len(s.listeners) > 0 })
 	isPlainPing := p.isPing() && p.Header.Code == 0
 	isRouted := (usesForSNAT || usesForService) && !isPlainPing

@@ -159,9 +159,11 @@ func (v *VPC) Ask(p Packet) (answer Answer) {
 	for _, s := range forging {
 		answer.Forged = append(answer.Forged, v.send(s, p)...)
 	}
+	// A packet that a tier route takes after NAT ends at the next hop, which does not have the private address.
+	isForDestination := func(path Path) bool { return path.Packet.Dst == p.Dst && path.Diversion == NotDiverted }
 	for _, s := range slices.Concat(regular, forging) {
 		for _, public := range v.listPublicForms(p) {
-			answer.Translated = append(answer.Translated, filter(v.send(s, public), func(path Path) bool { return path.Packet.Dst == p.Dst })...)
+			answer.Translated = append(answer.Translated, filter(v.send(s, public), isForDestination)...)
 		}
 		if s.Guest != nil && s.Guest.Tier.VPC == v {
 			answer.Switched = append(answer.Switched, s.Guest.sendBySwitch(p)...)
@@ -262,6 +264,9 @@ func (a Answer) SatisfiesAllow() Bound {
 	for _, path := range a.Regular {
 		staysInGuest := !path.LeavesSender() && path.Sender.Enabled
 		if !staysInGuest && (!path.Arrives() || path.BypassesNAT) {
+			return Bound{}
+		}
+		if path.Diversion != NotDiverted && path.leadsNowhere() {
 			return Bound{}
 		}
 		if path.Diversion == DivertedInbound { // the packet must also get from the next hop to its destination

@@ -42,6 +42,7 @@ func (v *VPC) divert(path Path, in link, r *route) []Path {
 	if in.tier != nil {
 		path.Diversion = DivertedOutbound
 	}
+	path.MayDropEarly = v.mayBeForListener(path.Packet)
 	if len(r.nextHops) == 0 {
 		return path.end(api.OutcomeDropped)
 	}
@@ -58,14 +59,39 @@ func (v *VPC) divert(path Path, in link, r *route) []Path {
 	return v.deliver(path, path.NextHop)
 }
 
+// mayBeForListener reports whether a packet is addressed to a listener of a service, or is a fragment that could be.
+func (v *VPC) mayBeForListener(p Packet) bool {
+	_, isBalanced := v.balance(Path{Packet: p})
+	isService := slices.ContainsFunc(v.services, func(s service) bool { return s.address == p.Dst })
+	return isBalanced || isService && p.Header.Fragment
+}
+
+// leadsNowhere reports whether the packet of a diverted path is for a frontend of the VPC that passes it to no guest.
+func (path Path) leadsNowhere() bool {
+	v := path.Receiver.Tier.VPC
+	floating := find(v.floatingIPs, func(f floatingIP) bool { return f.public == path.Packet.Dst })
+	isAssigned := slices.ContainsFunc(v.findOwners(floating.private), func(g *Guest) bool { return g.Name != "" })
+	return v.IsFrontend(path.Packet.Dst) && !isAssigned
+}
+
 // isBehind reports whether the router forwards the packets for an address into the tier.
 func (t *Tier) isBehind(a netip.Addr) bool {
 	e, _ := t.VPC.lookUp(a)
 	return e.tier == t || slices.ContainsFunc(e.nextHops, func(hop netip.Addr) bool { return contains(t.Prefixes, hop) })
 }
 
-// ListTierRouteHops returns the guests that are next hops of the tier routes in the family of an address.
+// HasTierRoutes reports whether the VPC has a public gateway and a Route with tiers.
+func (v *VPC) HasTierRoutes() bool {
+	isPublic := func(g *Gateway) bool { return g.Public }
+	isListed := func(t *Tier) bool { return len(t.routes) > 0 }
+	return slices.ContainsFunc(v.Gateways, isPublic) && slices.ContainsFunc(v.Tiers, isListed)
+}
+
+// ListTierRouteHops returns the guests that are next hops of the tier routes that take packets for an address.
 func (v *VPC) ListTierRouteHops(a netip.Addr) (guests []*Guest) {
+	if e, _ := v.lookUp(a); !e.isPublicGateway() {
+		return nil
+	}
 	for _, tier := range v.Tiers {
 		if r := tier.findRoute(a); r != nil && len(r.nextHops) > 0 {
 			guests = append(guests, v.findOwners(r.nextHops[0])...)
@@ -74,5 +100,16 @@ func (v *VPC) ListTierRouteHops(a netip.Addr) (guests []*Guest) {
 	return guests
 }
 
+// Bypass returns the paths that an inbound packet would take if the tier route did not divert it.
+func (path Path) Bypass() []Path {
+	path.Diversion = NotDiverted
+	path.NextHop = netip.Addr{}
+	path.Receiver = nil
+	return path.Entry.VPC.deliver(path, path.Packet.Dst)
+}
+
 // Forward returns the paths on which the next hop of a tier route passes on an inbound packet that it has received.
-func (path Path) Forward() []Path { return path.Receiver.SendToRouter(path.Packet) }
+func (path Path) Forward() []Path {
+	p := path.Packet
+	return path.Receiver.sendToRouter(Path{Sender: path.Receiver, Packet: p, source: p.Src, Routed: true, Translated: path.Translated})
+}

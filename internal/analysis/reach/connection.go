@@ -122,12 +122,18 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 		connections, reason := p.connectTarget(from, t, shiftPorts(public, t.offset))
 		found = append(found, connections...)
 		loss = cmp.Or(loss, reason)
-		unserved = unserved.Minus(public)
+		if t.nextHopOf == nil { // a next hop is only on the way to a guest
+			unserved = unserved.Minus(public)
+		}
 	}
 	if !unserved.Empty() {
-		loss = fmt.Sprintf("%s does not forward %s to any attachment", to.address, unserved.Describe(commonFamilies(from, to)))
+		loss = describeUnserved(from, to, unserved)
 	}
 	return found, loss
+}
+
+func describeUnserved(from, to *endpoint, headers traffic.Set) string {
+	return fmt.Sprintf("%s does not forward %s to any attachment", to.address, headers.Describe(commonFamilies(from, to)))
 }
 
 // connectTarget is like findConnections for one target and translated headers.

@@ -134,6 +134,10 @@
 // of allowed inbound traffic also needs the leg from the next hop to the guest. The exposure keeps the
 // guest's own entries, as an upper bound.
 //
+// The next hop counts as the receiver of all packets for the VPC's own addresses that no service or floating
+// IP translates. The router answers or drops some of those for the gateway's address, and the early drops
+// of a service stop some of those for its address. No expectation of allowed traffic holds for them.
+//
 // # The resolver
 //
 // A VPC's resolver is an endpoint only if a query names its address, and no rule applies on the way

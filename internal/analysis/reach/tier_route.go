@@ -194,9 +194,12 @@ func (p *Policy) findOutboundRoute(from *endpoint, to netip.Addr) *tierRoute {
 // findDivertedConnections is findConnections for the packets that findOutboundRoute has a route for.
 func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	// The guest's switch balances the calls to a service, so the router never sees the public address.
-	if balanced := p.frontends[to.address].listBalanced().Intersect(wanted); !balanced.Empty() {
-		found, loss = p.findFrontendConnections(from, to, balanced)
-		wanted = wanted.Minus(balanced)
+	if front := p.frontends[to.address]; front != nil {
+		found, loss = p.findFrontendConnections(from, to, wanted.Intersect(front.balanced))
+		wanted = wanted.Minus(front.balanced)
+		if !wanted.Empty() && !front.isAssignedFloatingIP() { // the packets are lost, even if the next hop gets them
+			loss = describeUnserved(from, to, wanted)
+		}
 	}
 	if wanted.Empty() {
 		return found, loss
@@ -251,16 +254,33 @@ func (r *tierRoute) listInboundLegs(c connection, to *endpoint) []connection {
 	return append(legs, r.listLegsFromNextHop(c)...)
 }
 
+// isInTransit reports whether a next hop gets the packets from the public gateway for an address of a routed tier.
+func (p *Policy) isInTransit(addr netip.Addr) bool {
+	return slices.ContainsFunc(p.transits, func(t transit) bool { return t.addresses.Contains(addr) })
+}
+
+// isPublicClient reports whether an endpoint is an address from which the public gateway accepts packets.
+func (p *Policy) isPublicClient(e *endpoint) bool {
+	return e.isOutsideAddress() && p.public != nil && p.public.remote.Contains(e.address)
+}
+
 // findTransitConnections returns the ways on which a next hop gets an external address's packets for routed tiers.
 func (p *Policy) findTransitConnections(from, to *endpoint, wanted traffic.Set) (found []connection) {
+	if !p.isPublicClient(from) {
+		return nil
+	}
 	for _, t := range p.transits {
 		isReceiver := to.label == t.hop.class.label || to.label == api.Endpoint{Kind: api.EndpointAttachment, Name: t.hop.name}
-		if !isReceiver || !from.isOutsideAddress() || p.findGateway(from.address) != p.public {
-			continue
+		// The public gateway does not serve an internal load balancer, so its address is routed like any other.
+		isInternalService := p.frontends[to.address] != nil && t.addresses.Contains(to.address)
+		switch {
+		case isInternalService:
+			found = append(found, t.route.newLegToNextHop(connection{from: from, to: to, headers: wanted}, t.hop))
+		case isReceiver:
+			c := connection{from: from, to: &endpoint{dstAddrs: newExactSpace(t.addresses)}, headers: wanted}
+			c.destinations = &addrSubset{set: t.addresses, description: api.Addresses{In: []netip.Prefix{t.prefix}}}
+			found = append(found, t.route.newLegToNextHop(c, t.hop))
 		}
-		c := connection{from: from, to: &endpoint{dstAddrs: newExactSpace(t.addresses)}, headers: wanted}
-		c.destinations = &addrSubset{set: t.addresses, description: api.Addresses{In: []netip.Prefix{t.prefix}}}
-		found = append(found, t.route.newLegToNextHop(c, t.hop))
 	}
 	return found
 }

@@ -154,9 +154,10 @@ func (s *ExternalNetworkSpec) listIndirectDependents(v View, before, after *Reso
 		dependents = listDNSServerUsers(v, after.ID())
 	}
 	// A resized subnet can hide another part of a route's destination: see RoutingTable.AddressesBehind.
-	if slices.ContainsFunc(previous.CIDRs, func(p netip.Prefix) bool { return !slices.Contains(s.CIDRs, p) }) {
+	losesSubnet := slices.ContainsFunc(previous.CIDRs, func(p netip.Prefix) bool { return !slices.Contains(s.CIDRs, p) })
+	if losesSubnet || previous.MTU != s.MTU {
 		for _, gateway := range v.Referrers(after.ID(), IndexOf(KindGateway)) {
-			dependents = append(dependents, ListTierRoutes(v, gateway.Scope())...)
+			dependents = append(dependents, listTierRouteDependents(v, gateway.Scope())...)
 		}
 	}
 	return dependents

@@ -46,7 +46,7 @@ func ListOffers(v View, vpc string) map[string]Offer {
 func ListLinkDependents(v View, vpc, peer string) []*Resource {
 	dependents := List(v, vpc, KindGateway)
 	if len(dependents) > 0 { // a tier route has no rows without a gateway
-		dependents = append(dependents, ListTierRoutes(v, vpc)...)
+		dependents = append(dependents, listTierRouteDependents(v, vpc)...)
 	}
 	if peering := FindPeering(v, vpc, peer); peering != nil {
 		dependents = append(dependents, peering)

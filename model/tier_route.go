@@ -25,6 +25,20 @@ func ListTierRoutes(v View, vpc string) []*Resource {
 	return slices.DeleteFunc(List(v, vpc, KindRoute), func(r *Resource) bool { return !r.Spec.(*RouteSpec).IsTierRoute() })
 }
 
+// listTierRouteDependents returns the tier routes of a VPC and the tiers that they list. The rows of both
+// depend on the routing table, and a listed tier's router port also enforces the public gateway's MTU.
+func listTierRouteDependents(v View, vpc string) (dependents []*Resource) {
+	for _, route := range ListTierRoutes(v, vpc) {
+		dependents = append(dependents, route)
+		for _, name := range route.Spec.(*RouteSpec).Tiers {
+			if tier := v.Get(route.siblingID(KindTier, name)); tier != nil {
+				dependents = append(dependents, tier)
+			}
+		}
+	}
+	return dependents
+}
+
 // TierRoute returns the Route that takes the packets of a family between a tier and the public gateway, or nil.
 func (t *RoutingTable) TierRoute(tier string, family IPFamily) *Resource {
 	for _, r := range t.routes {

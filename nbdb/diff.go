@@ -19,6 +19,10 @@ type Managed map[string]map[string][]string
 // that row, and requires that the map does not have it.
 const AbsentKey = "<absent>"
 
+// KeyBorrowed is the external_ids key of a row that sets keys which otherwise belong to the administrator.
+// It lists those keys with spaces. They stay managed until the label is removed, so Diff removes them with it.
+const KeyBorrowed = KeyPrefix + "borrowed"
+
 // managedValue returns the managed part of a column, or nil if there is none.
 // If partial is true, the value is a new map with only the managed keys.
 func (m Managed) managedValue(r, want Row, column string) (value any, partial bool) {
@@ -31,13 +35,14 @@ func (m Managed) managedValue(r, want Row, column string) (value any, partial bo
 	}
 	all, _ := columnValue(r, column).(map[string]string)
 	wanted, _ := columnValue(want, column).(map[string]string)
+	borrowed := strings.Fields(r.IDs()[KeyBorrowed])
 	pairs := maps.Clone(all)
 	maps.DeleteFunc(pairs, func(key, value string) bool {
 		if column == columnExternalIDs {
 			return !slices.Contains(keys, key) && !strings.HasPrefix(key, KeyPrefix)
 		}
 		_, isWanted := wanted[key]
-		isManaged := isWanted || slices.Contains(keys, key)
+		isManaged := isWanted || slices.Contains(keys, key) || slices.Contains(borrowed, key)
 		return !isManaged || value == AbsentKey
 	})
 	return pairs, true

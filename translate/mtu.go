@@ -1,9 +1,12 @@
 package translate
 
 import (
+	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -11,6 +14,9 @@ import (
 // OptionGatewayMTU makes a router answer the larger packets to and from a port with an ICMP error,
 // which reports the option's value (ovn-nb(5), Logical_Router_Port).
 const OptionGatewayMTU = "gateway_mtu"
+
+// OptionGatewayMTUBypass is a match for the packets to which OptionGatewayMTU does not apply.
+const OptionGatewayMTUBypass = "gateway_mtu_bypass"
 
 // vlanTagSize is the number of bytes that OVN forwards beyond OptionGatewayMTU on a network with a VLAN.
 // It allows for a tag, although the frames have none while they are in the router.
@@ -34,6 +40,34 @@ func externalPortLimit(uplink *model.Uplink) int {
 		return max(limit, model.MinMTUv6)
 	}
 	return limit
+}
+
+// limitReroutedPackets makes a tier's router port enforce the public gateway's MTU on the packets that a
+// tier route forwards to its next hop. The gateway's port would answer them from the address of the next
+// hop's tier, and addGatewayPolicies keeps such an error from reaching the guest.
+func (b *builder) limitReroutedPackets(port *nbdb.LogicalRouterPort) {
+	m := b.resource.Metadata
+	var families []netip.Prefix
+	for _, route := range model.ListTierRoutes(b.view, m.VPC) {
+		if spec := route.Spec.(*model.RouteSpec); slices.Contains(spec.Tiers, m.Name) && !spec.Blackhole {
+			families = append(families, spec.Destination)
+		}
+	}
+	if len(families) == 0 {
+		return
+	}
+	gateway := model.PublicGateway(b.view, m.VPC)
+	if gateway == nil || !b.requireRefs(gateway) {
+		return
+	}
+	uplink := model.UplinkOf(b.view, gateway)
+	rerouted := iputil.Intersect(uplink.RemoteAddresses(), iputil.SetOf(families)).Prefixes()
+	if uplink.MTU() == b.vpcSpec().MTU || len(rerouted) == 0 {
+		return
+	}
+	port.Options = mtuOptions(uplink.MTU())
+	port.Options[OptionGatewayMTUBypass] = match.Render(matchDestination(complementOf(rerouted)...))
+	port.ExternalIDs[nbdb.KeyBorrowed] = OptionGatewayMTU + " " + OptionGatewayMTUBypass
 }
 
 // addPacketTooBigRows lets the router's ICMPv6 errors reach guests without connection tracking, if guests

@@ -134,6 +134,7 @@ func requireLabeledAndManaged(t require.TestingT, r *model.Resource, f nbdb.Frag
 				keys = append(slices.Clone(keys), "gateway_mtu")
 			}
 			if keys != nil {
+				keys = slices.Concat(keys, strings.Fields(row.IDs()[nbdb.KeyBorrowed]))
 				require.Subset(t, keys, slices.Collect(maps.Keys(value.(map[string]string))))
 			}
 		}

@@ -71,6 +71,7 @@ func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 		port.Ipv6RaConfigs = buildRAConfigs(spec.DHCP, vpc.MTU)
 	}
 	b.addPortToRouter(RouterUUID(b.owner, m.VPC), tierGatewayKey(m.VPC, m.Name), port)
+	b.limitReroutedPackets(port)
 }
 
 func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {

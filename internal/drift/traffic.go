@@ -37,7 +37,7 @@ func columnAffectsTraffic(table string, c txn.ColumnChange) bool {
 		return slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after)), func(key string) bool {
 			// The analysis does not consider the size of packets or the number of connections.
 			harmless := []string{"hostname", "mac_binding_age_threshold", "fdb_age_threshold", translate.OptionGatewayMTU,
-				translate.OptionConnectionLimit}
+				translate.OptionGatewayMTUBypass, translate.OptionConnectionLimit}
 			return before[key] != after[key] && !slices.Contains(harmless, key)
 		})
 	}

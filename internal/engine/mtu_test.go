@@ -90,6 +90,58 @@ func TestRacesKeepTheMTUOfAPeering(t *testing.T) {
 	}, func(f *fixture, err error) { require.NoError(f.t, err) })
 }
 
+// inspectApp sends the public traffic of the tier app through a guest of the tier db.
+var inspectApp = attachment("fw", "db", "allowedAddresses: [0.0.0.0/0]") +
+	document("Route inspect", "destination: 0.0.0.0/0, tiers: [app], nextHops: [{attachment: fw}]")
+
+func TestTierRouteLimitsItsTiersToTheGatewaysMTU(t *testing.T) {
+	const port = "shop/app/gw"
+	f := newFixture(t, shop+opsVPC+peering("shop", "ops")+publicNetwork(10, 13, "mtu: 1300")+inspectApp)
+	readBypass := func() string {
+		return f.nbctl("--if-exists", "get", "Logical_Router_Port", port, "options:"+translate.OptionGatewayMTUBypass)
+	}
+	requireLimit := func(want string) {
+		t.Helper()
+		require.Equal(t, want, f.mtuLimits()[port])
+		require.Equal(t, want == "", strings.TrimSpace(readBypass()) == "")
+		require.NotContains(t, f.mtuLimits(), "shop/db/gw")
+		f.requireConsistent()
+	}
+	requireLimit("")
+	for _, step := range []struct{ text, want string }{
+		{gateway("g"), "1300"},
+		{publicNetwork(10, 13, "mtu: 1500"), ""},
+		{shopWith("mtu: 8900"), "1500"},
+		{publicNetwork(10, 13, "mtu: 1400"), "1400"},
+		{document("Route inspect", "destination: 0.0.0.0/0, tiers: [app], blackhole: true"), ""},
+		{inspectApp, "1400"},
+	} {
+		f.apply(step.text)
+		requireLimit(step.want)
+	}
+	require.Contains(t, readBypass(), "10.0.0.0/16")
+	require.Contains(t, readBypass(), "::/0")
+
+	f.apply(peering("ops", "shop"))
+	requireLimit("1400")
+	require.Contains(t, readBypass(), "10.0.0.0/15", "the peer is exempt")
+
+	// Without the route, the option belongs to the administrator again.
+	f.delete("Route inspect")
+	requireLimit("")
+	f.nbctl("set", "Logical_Router_Port", port, "options:gateway_mtu=1234")
+	f.requireConsistent()
+}
+
+func TestRacesKeepTheMTUOfATierRoute(t *testing.T) {
+	testflag.FullOnly(t)
+	small := publicNetwork(10, 13, "mtu: 1300")
+	runRaces(t, map[string]race{
+		"network": {shopGateway, applying(small), applying(inspectApp)},
+		"peer":    {small + gateway("g") + opsVPC + peering("shop", "ops"), applying(peering("ops", "shop")), applying(inspectApp)},
+	}, func(f *fixture, err error) { require.NoError(f.t, err) })
+}
+
 func TestUntrackedErrorsFollowTiersAndMTU(t *testing.T) {
 	network := func(mtu string) string {
 		return document("ExternalNetwork public", `physicalNetwork: p, cidrs: ["2001:db8::/64"], chassis: [a, b], mtu: `+mtu)

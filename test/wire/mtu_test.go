@@ -240,7 +240,7 @@ func (w *edgeLab) checkPaths(t *testing.T, paths ...sizedPath) {
 }
 
 // forgetPathMTUs makes all guests and external hosts send packets of their interface's MTU again.
-func (w *edgeLab) forgetPathMTUs(t *testing.T) {
+func (w *wireLab) forgetPathMTUs(t *testing.T) {
 	t.Helper()
 	for _, g := range w.lab.Guests() {
 		_, err := g.Exec(t.Context(), "sh", "-c", "echo 1 >/proc/sys/net/ipv4/route/flush && ip -6 route flush cache")
@@ -257,7 +257,7 @@ func pingWithSize(t *testing.T, from *lab.Guest, to string, size int) (string, e
 	return from.Exec(t.Context(), "ping", "-n", "-c1", "-w1", "-Mdo", "-s"+strconv.Itoa(size-headers), to)
 }
 
-func (w *edgeLab) requireSizePasses(t *testing.T, from *lab.Guest, to string, size int) {
+func (w *wireLab) requireSizePasses(t *testing.T, from *lab.Guest, to string, size int) {
 	t.Helper()
 	w.forgetPathMTUs(t)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -266,7 +266,7 @@ func (w *edgeLab) requireSizePasses(t *testing.T, from *lab.Guest, to string, si
 	}, waitTimeout, 10*time.Millisecond, "%d bytes from %s to %s", size, from.Spec.Name, to)
 }
 
-func (w *edgeLab) requireSizeIsReported(t *testing.T, path sizedPath) {
+func (w *wireLab) requireSizeIsReported(t *testing.T, path sizedPath) {
 	t.Helper()
 	w.forgetPathMTUs(t)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {

@@ -1,8 +1,10 @@
 package wire_test
 
 import (
+	"bytes"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -189,6 +191,9 @@ func (w *firewallLab) testBlockedPort(t *testing.T) {
 	}
 }
 
+// internetAddresses are the addresses of the host internet that are behind the upstream router.
+var internetAddresses = []netip.Addr{netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("2001:db8:7::7")}
+
 // forgery is a packet with a source that its sender does not own. The packet, or the router's reply, is for the internet.
 type forgery struct {
 	sender *guest
@@ -207,9 +212,13 @@ func (w *firewallLab) checkForgeries(t *testing.T, want string, forgeries ...for
 	t.Helper()
 	for _, f := range forgeries {
 		description := fmt.Sprintf("%s: %s -> %s", f.sender.Spec.Name, f.packet.Src, f.packet.Dst)
+		data := f.packet.Payload[8:] // after the UDP or ICMP header
+		isOutbound := func(p lab.Packet) bool {
+			return slices.Contains(internetAddresses, p.Dst) && bytes.Contains(p.Payload, data)
+		}
 		captures := map[string]*lab.Capture{}
 		for place, watcher := range map[string]*lab.Guest{atFirewall: w.fw1.Guest, atInternet: w.internet} {
-			capture, err := watcher.Capture(matchPayload(f.packet.Payload[8:])) // the data after the UDP or ICMP header
+			capture, err := watcher.Capture(matchIncoming(isOutbound))
 			require.NoError(t, err)
 			captures[place] = capture
 		}
@@ -234,7 +243,7 @@ func (w *firewallLab) testForgedSources(t *testing.T) {
 	w.apply(t, aclYAML("shop", "dmz", aclSpec{ingress: "allow", egress: "allow", stateless: true}))
 	defer w.apply(t, aclYAML("shop", "dmz", allowAll()))
 	var asOtherTier, asGateway []forgery
-	for _, outside := range []netip.Addr{netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("2001:db8:7::7")} {
+	for _, outside := range internetAddresses {
 		w.checkForgeries(t, atFirewall, forgery{w.rogue, w.udpProbe(w.rogue.sourceFor(outside), outside)})
 		asOtherTier = append(asOtherTier,
 			forgery{w.rogue, w.udpProbe(w.web1.sourceFor(outside), outside)},
@@ -432,10 +441,17 @@ func (w *firewallLab) testSecurityGroups(t *testing.T) {
 	w.checkBothFirewalls(t)
 }
 
-// testOtherDestinations checks that a peer, private gateways and an ordinary route keep their traffic.
+// testOtherDestinations checks that a peer, a private gateway and an ordinary route keep their traffic.
 func (w *firewallLab) testOtherDestinations(t *testing.T) {
-	w.addPrivateGateways(t)
-	w.apply(t, resourceYAML("VPC", "ops", fmt.Sprintf(`cidrs: [10.20.0.0/16, "fd00:20::/32"], mtu: %d`, largeMTU))+
+	w.office = w.addHost(t, 100, "172.20.0.1/24", "172.30.0.1/32", "2001:db8:20::1/64")
+	addHostRoute(t, w.office, "10.10.0.0/16", "172.20.0.10")
+	addHostRoute(t, w.office, "172.22.0.0/16", "172.20.0.10")
+	addHostRoute(t, w.office, "fd00:10::/32", "2001:db8:20::10")
+	w.apply(t, resourceYAML("ExternalNetwork", "office", `physicalNetwork: physnet1, chassis: [hv2], vlan: 100,
+		cidrs: [172.20.0.0/24, "2001:db8:20::/64"], routablePrefixes: [10.10.0.0/16, 172.22.0.0/16, "fd00:10::/32"]`)+
+		resourceYAML("Gateway", "office, vpc: shop",
+			`type: private, network: office, addresses: [172.20.0.10, "2001:db8:20::10"], routes: [{destination: 172.30.0.0/16}]`)+
+		resourceYAML("VPC", "ops", fmt.Sprintf(`cidrs: [10.20.0.0/16, "fd00:20::/32"], mtu: %d`, largeMTU))+
 		resourceYAML("Tier", "web, vpc: ops", `cidrs: [10.20.1.0/24, "fd00:20:1::/64"], acl: default-allow`)+
 		resourceYAML("Peering", "ops, vpc: shop", "peer: ops")+resourceYAML("Peering", "shop, vpc: ops", "peer: shop")+
 		routeYAML("remote", "192.168.0.0/16", "fd98::/64", viaFirewall2))
@@ -446,7 +462,8 @@ func (w *firewallLab) testOtherDestinations(t *testing.T) {
 	paths := []echoPath{
 		{w.app1.Guest, "172.30.0.1:80", w.office, "10.10.2.11"},
 		{w.office, "10.10.2.11:80", w.app1.Guest, "172.20.0.1"},
-		{w.db1.Guest, "172.21.0.1:80", w.partner, "172.21.0.10"},
+		{w.db1.Guest, "[2001:db8:20::1]:80", w.office, "fd00:10:3::11"},
+		{w.office, "172.22.3.11:80", w.db1.Guest, "172.20.0.1"},
 	}
 	for _, g := range []*guest{w.app1, w.db1} {
 		for _, f := range []family{ipv4, ipv6} {
@@ -457,7 +474,7 @@ func (w *firewallLab) testOtherDestinations(t *testing.T) {
 	}
 	w.checkUninspected(t, paths...)
 
-	// The limit for the public gateway does not apply to them either.
+	// The public gateway's MTU does not limit them either.
 	w.apply(t, w.networkYAML(smallMTU))
 	w.fw1.setMode(t, forwardNone)
 	for _, to := range []string{"172.30.0.1", "10.20.1.11", "fd00:20:1::11", "192.168.0.1", "fd98::1"} {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/vishvananda/netlink"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 )
@@ -81,10 +82,11 @@ func (f firewall) run(t *testing.T, program string, args ...string) string {
 	return out
 }
 
-// setMode replaces the rules. Established connections continue.
+// setMode replaces the rules. It forgets all connections, so that a new one with the same ports does not inherit their NAT.
 func (f firewall) setMode(t *testing.T, mode firewallMode) {
 	t.Helper()
 	f.run(t, "nft", fmt.Sprintf(firewallRules, mode.forward, mode.postrouting))
+	require.NoError(t, f.Do(func() error { return netlink.ConntrackTableFlush(netlink.ConntrackTable) }))
 }
 
 var counterPattern = regexp.MustCompile(`counter (\w+) \{\s+packets (\d+)`)

@@ -159,7 +159,7 @@ func (w *firewallLab) checkInspected(t *testing.T, f firewall, paths ...echoPath
 	}
 }
 
-// checkUninspected checks that the paths work while the first firewall forwards no new connection.
+// checkUninspected checks that the paths work while the first firewall forwards nothing.
 func (w *firewallLab) checkUninspected(t *testing.T, paths ...echoPath) {
 	t.Helper()
 	w.fw1.setMode(t, forwardNone)

@@ -290,7 +290,8 @@ func (w *firewallLab) testFirewallFailover(t *testing.T) {
 	for _, path := range paths {
 		pulses = append(pulses, startPulse(t, path.client, path.endpoint))
 	}
-	w.fw1.run(t, "nft", "flush chain inet firewall forward") // leaves only the policy, which drops
+	w.fw1.setMode(t, forwardNone)
+	w.fw1.run(t, "sh", "-ec", fmt.Sprintf("ip address delete %s/32 dev eth0; ip address delete %s/128 dev eth0", firewall4, firewall6))
 	w.takeVirtualIP(t, w.fw2)
 	waitForPulses(t, pulses...)
 	w.checkInspected(t, w.fw2, paths...)
@@ -299,6 +300,9 @@ func (w *firewallLab) testFirewallFailover(t *testing.T) {
 // takeVirtualIP makes a firewall announce the virtual IP until it holds both addresses.
 func (w *firewallLab) takeVirtualIP(t *testing.T, f firewall) {
 	t.Helper()
+	// Newer versions of OVN resolve a virtual IP like an unknown neighbor, so the holder must answer for it.
+	require.NoError(t, f.AddAddress(netip.MustParsePrefix(firewall4+"/32")))
+	require.NoError(t, f.AddAddress(netip.MustParsePrefix(firewall6+"/128")))
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		f.announce(c, netip.MustParseAddr(firewall4), netip.MustParseAddr(firewall6))
 		parents, err := w.lab.Sandbox().SBCtl(t.Context(), "--bare", "--columns=virtual_parent", "find", "Port_Binding", "type=virtual")

@@ -125,3 +125,78 @@ func TestCascadeNeverLetsATierBypassItsRoute(t *testing.T) {
 		f.requireEmpty()
 	})
 }
+
+func TestTierRoutesWarnAboutEstablishedConnections(t *testing.T) {
+	const moved = "take another path, and can break: "
+	f := newFixture(t, shop+firewalled+attachment("fw2", "dmz", "allowedAddresses: [0.0.0.0/0]"))
+	requireDisruptions(t, f.plan(tierRoute("r", "app", viaFirewall)).Diagnostics)
+	f.setPortsUp(true)
+	for _, step := range []struct {
+		change string
+		want   []string
+	}{
+		{tierRoute("r", "app", viaFirewall), []string{moved + "app$"}},
+		{tierRoute("r", "app", viaFirewall), nil},
+		{tierRoute("r", "db, app", viaFirewall), []string{moved + "db$"}},
+		{tierRoute("r", "app", viaFirewall) + tierRoute("r2", "db", viaFirewall), nil},
+		{tierRoute("r", "app", "nextHops: [{attachment: fw2}]"), []string{moved + "app$"}},
+		{tierRoute("r", "app", dropped), []string{"spec.blackhole: .* these tiers break: app$"}},
+		{tierRoute("r", "app", viaFirewall), nil},
+		{document("Route r", `destination: "::/0", tiers: [app], blackhole: true`), []string{moved + "app$"}},
+	} {
+		requireDisruptions(t, f.apply(step.change).Diagnostics, step.want...)
+	}
+	result, err := f.Delete(f.ctx, []model.ID{id("Route r"), id("Route r2")}, false, api.WaitNone)
+	require.NoError(t, err)
+	requireDisruptions(t, result.Diagnostics, "Route shop/r2: .*"+moved+"db$")
+}
+
+func TestPlanSaysThatDNSForwardingBypassesTierRoute(t *testing.T) {
+	network := publicNetwork(10, 99, "dnsServers: [192.0.2.53]")
+	forwarding := shopWith("dns: {enabled: true}")
+	f := newFixture(t, shop+firewalled+tierRoute("r", "app", viaFirewall))
+	for i, step := range []struct {
+		change string
+		warns  bool
+	}{
+		{forwarding, false}, // the network has no servers
+		{network, true},
+		{network + forwarding + tierRoute("r", "app", viaFirewall) + webTier, false},
+		{tierRoute("r", "app, db", viaFirewall), true},
+		{shopWith("dns: {enabled: true, forward: false}") + tierRoute("r", "app", dropped), false},
+		{forwarding, true},
+	} {
+		found := f.apply(step.change).Diagnostics.String()
+		require.Equal(t, step.warns, strings.Contains(found, "DNS forwarding bypasses the route"), "step %d: %s", i, found)
+	}
+}
+
+// Changes of floating IPs and members are checked against a part of the policy, which must include the next hop.
+func TestExpectationsFollowTierRoutes(t *testing.T) {
+	open := tier("app", "10.0.1.0/24", "acl: default-allow")
+	groups := securityGroup("clients", "protocol: icmp") + securityGroup("filter", "protocol: tcp, securityGroups: [clients]")
+	filtered := groups + firewall("securityGroups: [filter]")
+	reachesOut := expectation("e", "a", "192.0.2.7", "tcp/443", "allow")
+	reachesIn := floatingIP("f", address12, "attachment: a") + expectation("e", "192.0.2.7", "203.0.113.12", "tcp/443", "allow")
+	private := tierRoute("r", "app", dropped) + expectation("e", "a", "192.0.2.7", "all", "deny")
+	f := newFixture(t, "")
+	for name, c := range map[string]struct {
+		stored string
+		change action
+	}{
+		"floating IP reaches the next hop": {expectation("e", "192.0.2.7", "fw", "tcp/22", "deny"),
+			applying(floatingIP("f", "attachment: a"))},
+		"next hop is disabled":   {reachesOut, applying(firewall("enabled: false"))},
+		"next hop joins a group": {groups + reachesIn, applying(firewall("securityGroups: [filter]"))},
+		"next hop is deleted":    {reachesOut, cascading("Attachment fw")},
+		"next hop admits a new member": {filtered + expectation("e", "app", "192.0.2.7", "tcp/22", "deny"),
+			applying(member("b", "app", "clients"))},
+		"route is deleted":        {private, deleting("Route r")},
+		"route gets another tier": {private, applying(tierRoute("r", "db", dropped))},
+	} {
+		f.run(name, shop+firewalled+tierRoute("r", "app", viaFirewall), func(t *testing.T, f *fixture) {
+			f.apply(open + c.stored)
+			requireError[*api.InvalidError](t, c.change(f), "Expectation shop/e", "will not hold")
+		})
+	}
+}

@@ -1,11 +1,13 @@
 package model
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
@@ -46,8 +48,33 @@ func (s *RouteSpec) disruptions(t Transition) []Disruption {
 	if tiers := t.listTiersIn(iputil.BuildSet(&moved)); tiers != "" {
 		found = append(found, t.warn("spec.nextHops", noFix,
 			"established connections between the public gateway and these tiers take another path, and can break: %s", tiers))
+		found = append(found, s.warnAboutHairpin(t, iputil.BuildSet(&moved))...)
 	}
 	return found
+}
+
+// warnAboutHairpin warns if guests behind SNAT can call a floating IP whose private address gets a next hop.
+// Their packets have the gateway's address as the source, and OVN accepts that source from no guest.
+func (s *RouteSpec) warnAboutHairpin(t Transition, moved *netipx.IPSet) []Disruption {
+	vpc := t.subject().Scope()
+	uplink := UplinkOf(t.After, PublicGateway(t.After, vpc))
+	if t.New == nil || s.family() != IPv4 || uplink == nil || len(uplink.SNATPrefixes()) == 0 {
+		return nil
+	}
+	var names []string
+	for _, r := range List(t.After, vpc, KindFloatingIP) {
+		target := FloatingTargetOf(t.After, r)
+		if target != nil && moved.Contains(target.Address) && slices.Contains(s.Tiers, target.Tier) {
+			names = append(names, r.Metadata.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	fix := fmt.Sprintf("let the next hop masquerade the source %s, or call the private addresses", uplink.Spec.Address(IPv4))
+	return []Disruption{t.warn("spec.nextHops", fix,
+		"guests of the VPC without a floating IP can call these floating IPs only if the next hop translates the source: %s",
+		diag.Abbreviate(names))}
 }
 
 // keepsPublicGateway reports whether the VPC has a public gateway with an address of the family before and after the plan.

@@ -151,6 +151,15 @@ func TestTierRoutesWarnAboutEstablishedConnections(t *testing.T) {
 	requireDisruptions(t, result.Diagnostics, "Route shop/r2: .*"+moved+"db$")
 }
 
+func TestTierRouteWarnsAboutCallsToFloatingIPs(t *testing.T) {
+	f := newFixture(t, shop+firewalled+floatingIP("www", "attachment: a"))
+	f.setPortsUp(true)
+	requireDisruptions(t, f.plan(tierRoute("r", "db", viaFirewall)).Diagnostics, "another path")
+	requireDisruptions(t, f.apply(tierRoute("r", "app", viaFirewall)).Diagnostics,
+		"another path", "only if the next hop translates the source: www")
+	requireDisruptions(t, f.plan(tierRoute("r", "db", viaFirewall)).Diagnostics, "another path")
+}
+
 func TestPlanSaysThatDNSForwardingBypassesTierRoute(t *testing.T) {
 	network := publicNetwork(10, 99, "dnsServers: [192.0.2.53]")
 	forwarding := shopWith("dns: {enabled: true}")

@@ -21,15 +21,14 @@ const (
 	IPv6 IPFamily = "IPv6"
 )
 
-// FamilyOf returns the IP family of an address.
-func FamilyOf(addr netip.Addr) IPFamily {
+func familyOf(addr netip.Addr) IPFamily {
 	if addr.Is4() {
 		return IPv4
 	}
 	return IPv6
 }
 
-func (f IPFamily) contains(addr netip.Addr) bool { return FamilyOf(addr) == f }
+func (f IPFamily) contains(addr netip.Addr) bool { return familyOf(addr) == f }
 
 // findFirst returns the first address of the family. The result is invalid if there is none.
 func (f IPFamily) findFirst(addrs []netip.Addr) netip.Addr {
@@ -104,7 +103,7 @@ func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	// rejects the change, instead of renumbering a running guest.
 	merged.Addresses = slices.Clone(s.Addresses)
 	for _, addr := range previous.Addresses {
-		if s.wantsAllocation(FamilyOf(addr)) {
+		if s.wantsAllocation(familyOf(addr)) {
 			merged.Addresses = append(merged.Addresses, addr)
 		}
 	}
@@ -183,8 +182,8 @@ func (s *AttachmentSpec) checkIPFamilies(c *checker) {
 		}
 	}
 	for i, addr := range s.Addresses {
-		if len(s.IPFamilies) > 0 && addr.IsValid() && !slices.Contains(s.IPFamilies, FamilyOf(addr)) {
-			c.reject(fieldpath.Index("spec.addresses", i), fmt.Sprintf("%s is not in spec.ipFamilies", FamilyOf(addr)),
+		if len(s.IPFamilies) > 0 && addr.IsValid() && !slices.Contains(s.IPFamilies, familyOf(addr)) {
+			c.reject(fieldpath.Index("spec.addresses", i), fmt.Sprintf("%s is not in spec.ipFamilies", familyOf(addr)),
 				"add the family, or remove the address")
 		}
 	}

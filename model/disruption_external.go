@@ -39,7 +39,7 @@ func tupleKey(side string, family IPFamily) string {
 }
 
 func formatTupleField(side string, addr netip.Addr) string {
-	return tupleKey(side, FamilyOf(addr)) + "=" + addr.String()
+	return tupleKey(side, familyOf(addr)) + "=" + addr.String()
 }
 
 // losesGateway reports whether the plan deletes a gateway of the resource's VPC, whose warning then
@@ -128,7 +128,7 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 	}
 	// The family of an address that is given up needs no second warning.
 	keptFamilies := func(prefixes []netip.Prefix) *netipx.IPSet {
-		return iputil.SetOf(slices.DeleteFunc(prefixes, func(p netip.Prefix) bool { return !after.hasFamily(FamilyOf(p.Addr())) }))
+		return iputil.SetOf(slices.DeleteFunc(prefixes, func(p netip.Prefix) bool { return !after.hasFamily(familyOf(p.Addr())) }))
 	}
 	if tiers := t.listTiersIn(iputil.Subtract(keptFamilies(before.SNATPrefixes()), iputil.SetOf(after.SNATPrefixes()))); tiers != "" {
 		field := "spec.snat"
@@ -362,7 +362,7 @@ func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol
 			"established %s connections to %s on port %s may continue or stall", protocol, before.Address, diag.Abbreviate(ports)))
 	}
 	if len(backends) > 0 {
-		replies := tupleKey("src", FamilyOf(before.Address)) + "=" + formatOneOrPlaceholder(backends, "BACKEND")
+		replies := tupleKey("src", familyOf(before.Address)) + "=" + formatOneOrPlaceholder(backends, "BACKEND")
 		found = append(found, t.warn("", fix+" "+replies,
 			"established %s connections to %s do not leave the removed backend %s", protocol, before.Address, diag.Abbreviate(backends)))
 	}

@@ -228,7 +228,7 @@ func (t Transition) describeAddressChange(g guest) cutoff {
 		lost = slices.DeleteFunc(lost, netip.Addr.Is6)
 	}
 	isLeased := func(addr netip.Addr) bool {
-		return g.before.DHCP.IsEnabled() && addr == FamilyOf(addr).findFirst(g.old.Addresses)
+		return g.before.DHCP.IsEnabled() && addr == familyOf(addr).findFirst(g.old.Addresses)
 	}
 	fix := "change the addresses in the guest"
 	if slices.ContainsFunc(lost, isLeased) {

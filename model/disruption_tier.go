@@ -187,7 +187,7 @@ func (t Transition) measureLostDNSServers(g guest, family IPFamily) time.Duratio
 
 // hasFamilyOf reports whether the guest has an address of the same IP family as addr before the plan.
 func (g guest) hasFamilyOf(addr netip.Addr) bool {
-	return slices.ContainsFunc(g.old.Addresses, FamilyOf(addr).contains)
+	return slices.ContainsFunc(g.old.Addresses, familyOf(addr).contains)
 }
 
 // canUseExternalDNSServer reports whether a tier announces a server other than the VPC's resolver, in a family of the guest.

@@ -178,7 +178,7 @@ func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, ne
 		return nil, nil
 	}
 	at := fieldRef{r, "spec.address"}
-	family := FamilyOf(p.address)
+	family := familyOf(p.address)
 	validateExternalAddress(v, at, p.address, network)
 	if p.address.IsValid() && len(spec.Addresses) > 0 && !spec.Address(family).IsValid() {
 		v.rejectEither(

@@ -168,7 +168,7 @@ func (g gatewayValidator) checkRoutesLeaveVPC() {
 func (g gatewayValidator) checkRoutes() {
 	for i, route := range g.Spec.Routes {
 		field := fieldpath.Index("spec.routes", i)
-		family := FamilyOf(route.Destination.Addr())
+		family := familyOf(route.Destination.Addr())
 		if !g.hasFamily(family) {
 			g.v.reject(fieldRef{g.Gateway, field + ".destination"}, "", fmt.Sprintf("the gateway has no %s address", family),
 				"add an address of that family, or remove the route")

@@ -103,7 +103,7 @@ func (h *HealthCheck) checkFields(c *checker, listeners []Listener) {
 // It replaces inherited sources that no longer fit, because no guest depends on their address.
 func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*HealthCheck, diag.Diagnostics) {
 	service := ServiceOf(a.View, r)
-	family := FamilyOf(service.Address)
+	family := familyOf(service.Address)
 	fits := func(source ProbeSource) bool {
 		tier := a.View.Get(r.siblingID(KindTier, source.Tier))
 		return tier != nil && family.contains(source.Address) && source.Address != service.Address &&
@@ -136,7 +136,7 @@ func validateProbeSources(v *Validator, r *Resource, s *LoadBalancerSpec) {
 	for i, source := range s.HealthCheck.listSources() {
 		at := fieldRef{r, probeSourceField(i) + ".address"}
 		validateVirtualAddress(v, at, source.Address, source.Tier)
-		if s.Address.IsValid() && (source.Address == s.Address || FamilyOf(source.Address) != FamilyOf(s.Address)) {
+		if s.Address.IsValid() && (source.Address == s.Address || familyOf(source.Address) != familyOf(s.Address)) {
 			v.reject(at, "", "must be in the family of spec.address, and differ from it", "remove the entry to allocate an address")
 		}
 		if !isInput(r) {

@@ -22,8 +22,8 @@ const (
 // RouteSpec is the spec of a Route, a static route on the VPC's router.
 type RouteSpec struct {
 	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix to route. Must not be inside a tier. The longest matching prefix wins. SNAT covers only the VPC's cidrs: if hosts in this prefix need it, add the prefix there. Required."`
-	Tiers       []string     `json:"tiers,omitzero" absent:"an ordinary route for the whole VPC" doc:"Restricts the route to the traffic between these tiers and the public gateway, in both directions. Needs the destination 0.0.0.0/0 or ::/0, and one next hop or blackhole. Default: an ordinary route for the whole VPC."`
-	NextHops    []NextHop    `json:"nextHops,omitzero" doc:"Up to 16 next hops, which share the traffic (ECMP). Required unless blackhole is true."`
+	Tiers       []string     `json:"tiers,omitzero" absent:"an ordinary route for the whole VPC" doc:"Restricts the route to the traffic between these tiers and the public gateway, in both directions. That traffic passes the next hop, such as a firewall VM. With blackhole, the tiers are private. Needs the destination 0.0.0.0/0 or ::/0. Default: an ordinary route for the whole VPC."`
+	NextHops    []NextHop    `json:"nextHops,omitzero" doc:"Up to 16 next hops, which share the traffic (ECMP). Only one with tiers. Required unless blackhole is true."`
 	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with next hops. Default: false."`
 }
 
@@ -63,7 +63,7 @@ func (s *RouteSpec) NextHopAddress(hop Spec) netip.Addr {
 	return s.family().findFirst(hop.(*AttachmentSpec).Addresses)
 }
 
-func (s *RouteSpec) family() IPFamily { return FamilyOf(s.Destination.Addr()) }
+func (s *RouteSpec) family() IPFamily { return familyOf(s.Destination.Addr()) }
 
 func (s *RouteSpec) nextHopField(i int) string {
 	if s.NextHops[i].VirtualIP != "" {
@@ -134,14 +134,18 @@ func (s *RouteSpec) withoutRef(target ID) Spec {
 	return &spec
 }
 
-// isOrdinary reports whether the route is for the whole VPC. That is not so if spec.tiers is only empty or malformed.
+// isOrdinary reports whether the route is for the whole VPC. It returns false if spec.tiers is empty or malformed.
 func (s *RouteSpec) isOrdinary(r *Resource) bool { return !s.IsTierRoute() && isValid(r, "spec.tiers") }
 
 func (s *RouteSpec) claims(r *Resource) []Claim {
 	if !s.isOrdinary(r) {
 		return s.listTierClaims(r)
 	}
-	return []Claim{destinationClaim(r, s.Destination, "spec.destination")}
+	claim := destinationClaim(r, s.Destination, "spec.destination")
+	if s.Destination.Bits() == 0 {
+		claim.fix = "beside a public gateway, list the tiers that use this route in spec.tiers; otherwise list all next hops in one route"
+	}
+	return []Claim{claim}
 }
 
 // destinationClaim returns the claim on an entry of the VPC's routing table.

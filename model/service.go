@@ -91,7 +91,7 @@ func ServiceOf(v View, r *Resource) *Service {
 			s.Backends = append(s.Backends, Backend{
 				Name:       name,
 				Attachment: spec,
-				Address:    FamilyOf(s.Address).findFirst(spec.Addresses),
+				Address:    familyOf(s.Address).findFirst(spec.Addresses),
 				IsDrained:  slices.Contains(r.State.DrainedBackends, name),
 			})
 		}
@@ -148,7 +148,7 @@ func validateService(v *Validator, r *Resource) {
 		at := fieldRef{r, r.findRefField(id)}
 		attachment := v.view.Get(id)
 		if s.Address.IsValid() {
-			requireAddress(v, at, attachment, FamilyOf(s.Address))
+			requireAddress(v, at, attachment, familyOf(s.Address))
 		} else if spec.floatingIP() != "" {
 			requireAddress(v, at, attachment, IPv4)
 		}

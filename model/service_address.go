@@ -103,7 +103,7 @@ func findServiceAddress(v View, gateway *Resource, families []IPFamily) netip.Ad
 	for _, r := range listPublicServices(v, gateway.ID()) {
 		spec := r.Spec.(serviceSpec)
 		address := spec.publicAddress().address
-		if address.IsValid() && spec.floatingIP() == "" && slices.Contains(families, FamilyOf(address)) {
+		if address.IsValid() && spec.floatingIP() == "" && slices.Contains(families, familyOf(address)) {
 			return address
 		}
 	}

@@ -39,16 +39,6 @@ func listTierRouteDependents(v View, vpc string) (dependents []*Resource) {
 	return dependents
 }
 
-// TierRoute returns the Route that takes the packets of a family between a tier and the public gateway, or nil.
-func (t *RoutingTable) TierRoute(tier string, family IPFamily) *Resource {
-	for _, r := range t.routes {
-		if spec := r.Spec.(*RouteSpec); spec.family() == family && slices.Contains(spec.Tiers, tier) {
-			return r
-		}
-	}
-	return nil
-}
-
 // LookupFrom is like Lookup for a packet that enters the router from a tier. If a tier route takes the
 // packet instead of the public gateway, the result is that route's RouteNextHop or RouteBlackhole.
 // The next hop also gets the packets for blocked addresses, because only the gateway drops those.
@@ -61,8 +51,10 @@ func (t *RoutingTable) LookupFrom(tier string, destination netip.Addr) (RouteEnt
 	if !isGateway || gateway.Type != GatewayPublic {
 		return entry, true
 	}
-	if route := t.TierRoute(tier, FamilyOf(destination)); route != nil {
-		return route.Spec.(*RouteSpec).newRouteEntry(route), true
+	for _, r := range t.routes {
+		if spec := r.Spec.(*RouteSpec); spec.Destination.Contains(destination) && slices.Contains(spec.Tiers, tier) {
+			return spec.newRouteEntry(r), true
+		}
 	}
 	return entry, true
 }
@@ -75,7 +67,7 @@ func (t *RoutingTable) LookupFrom(tier string, destination netip.Addr) (RouteEnt
 func (t *RoutingTable) AddressesBehind(tier string) *netipx.IPSet {
 	sets := []*netipx.IPSet{t.findRoutedTo(ID{KindTier, t.vpc, tier})}
 	for _, r := range t.routes {
-		isInTier := func(hop NextHop) bool { return hop.FindTier(t.view, t.vpc) == tier }
+		isInTier := func(hop NextHop) bool { return hop.findTier(t.view, t.vpc) == tier }
 		if spec := r.Spec.(*RouteSpec); !spec.IsTierRoute() && slices.ContainsFunc(spec.NextHops, isInTier) {
 			sets = append(sets, t.findRoutedTo(r.ID()))
 		}
@@ -83,8 +75,8 @@ func (t *RoutingTable) AddressesBehind(tier string) *netipx.IPSet {
 	return iputil.Union(sets...)
 }
 
-// FindTier returns the name of the next hop's tier, or "" if the view lacks the next hop.
-func (h NextHop) FindTier(v View, vpc string) string {
+// findTier returns the name of the next hop's tier, or "" if the view lacks the next hop.
+func (h NextHop) findTier(v View, vpc string) string {
 	hop := v.Get(h.ID(vpc))
 	if hop == nil {
 		return ""

@@ -59,7 +59,7 @@ func (s *RouteSpec) listTierClaims(r *Resource) (claims []Claim) {
 }
 
 // findTierRoute returns the valid tier route of a family that lists a tier, and the field that does so.
-// Unlike RoutingTable.TierRoute, it reads only the routes of that tier.
+// Unlike a RoutingTable, it reads only the routes of that tier.
 func findTierRoute(v View, tier ID, family IPFamily) (listed fieldRef, found bool) {
 	for _, r := range v.Referrers(tier, IndexOf(KindRoute)) {
 		if isValid(r, "spec") && r.Spec.(*RouteSpec).family() == family {
@@ -103,7 +103,7 @@ func (s *RouteSpec) validateFloatingIPs(v *Validator, r *Resource) {
 // validateNextHopTier rejects a next hop in the tier of any tier route. Its own route would return its packets to it.
 // Another route would get them only on the way out, because the router reroutes a packet from the gateway once.
 func (s *RouteSpec) validateNextHopTier(v *Validator, at fieldRef, hop *Resource) {
-	tier := s.NextHops[0].FindTier(v.view, hop.Scope())
+	tier := s.NextHops[0].findTier(v.view, hop.Scope())
 	listed, found := findTierRoute(v.view, hop.siblingID(KindTier, tier), s.family())
 	if !found {
 		return
@@ -144,7 +144,7 @@ func rejectPrivateBackend(v *Validator, s *Service, at fieldRef, backend *Resour
 // predictFamily returns the family of a public service, also during offline validation, which allocates no address.
 func (s *Service) predictFamily(v View) IPFamily {
 	if s.Address.IsValid() {
-		return FamilyOf(s.Address)
+		return familyOf(s.Address)
 	}
 	usesFloatingIP := s.Resource.Spec.(serviceSpec).floatingIP() != ""
 	if gateway := PublicGateway(v, s.Resource.Scope()); !usesFloatingIP && gateway != nil && lacksFamily(v, gateway, IPv4) {
@@ -156,9 +156,9 @@ func (s *Service) predictFamily(v View) IPFamily {
 // rejectPrivateTarget reports that a field forwards a public address into a tier that a blackhole route lists.
 func rejectPrivateTarget(v *Validator, at fieldRef, target *Resource, tier string, listed fieldRef) {
 	v.rejectFirstChanged(
-		fmt.Sprintf("%s cannot forward to %s, because %s is a blackhole between tier %s and the public gateway",
+		fmt.Sprintf("%s cannot forward to %s, because %s would be a blackhole between tier %s and the public gateway",
 			at.r.ID(), target.ID(), listed.r.ID(), tier),
-		"use a target in another tier, give the route a next hop, or remove the tier from the route",
+		"use a target in another tier, remove the tier from the route, or give the route a next hop that the change keeps",
 		at, listed, fieldRef{target, "spec.tier"})
 }
 
@@ -169,7 +169,7 @@ func listGatewayFamilies(v View, gateway *Resource) (families []IPFamily, known 
 	}
 	spec := gateway.Spec.(*GatewaySpec)
 	for _, addr := range spec.Addresses {
-		families = append(families, FamilyOf(addr))
+		families = append(families, familyOf(addr))
 	}
 	if len(families) > 0 {
 		return families, true
@@ -220,7 +220,7 @@ func (s *RouteSpec) warnAboutFamilies(v *Validator, r *Resource) {
 
 // warnAboutDirectFamily warns if a tier that a route lists has no route to the destination of its other family. gateway may be nil.
 func warnAboutDirectFamily(v *Validator, listed fieldRef, tier, gateway *Resource, destination netip.Prefix) {
-	family := FamilyOf(destination.Addr())
+	family := familyOf(destination.Addr())
 	gatewayFamilies, _ := listGatewayFamilies(v.view, gateway)
 	if _, isRouted := findTierRoute(v.view, tier.ID(), family); isRouted || !slices.Contains(gatewayFamilies, family) {
 		return
@@ -228,7 +228,7 @@ func warnAboutDirectFamily(v *Validator, listed fieldRef, tier, gateway *Resourc
 	// If the route is only stored, the tier or the gateway may have gained the family.
 	for _, cause := range []fieldRef{listed, {tier, "spec.cidrs"}, {gateway, "spec.addresses"}} {
 		if isInput(listed.r) || v.isChanged(cause.r) {
-			v.warn(cause, fmt.Sprintf("the %s traffic of %s passes %s directly, because %s is for the other IP family",
+			v.warn(cause, fmt.Sprintf("the %s traffic between %s and %s is not restricted, because %s is for the other IP family",
 				family, tier.ID(), gateway.ID(), listed.r.ID()),
 				fmt.Sprintf("add a route with that tier and the destination %s", destination))
 			return

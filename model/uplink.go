@@ -74,7 +74,7 @@ func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Ad
 // InterfaceAddresses returns the gateway's addresses with the lengths of their subnets.
 func (u *Uplink) InterfaceAddresses() (addresses []netip.Prefix) {
 	for _, addr := range u.Spec.Addresses {
-		if subnet, _ := u.Subnet(FamilyOf(addr)); subnet.IsValid() {
+		if subnet, _ := u.Subnet(familyOf(addr)); subnet.IsValid() {
 			addresses = append(addresses, netip.PrefixFrom(addr, subnet.Bits()))
 		}
 	}
@@ -90,7 +90,7 @@ func (u *Uplink) Routes() []GatewayRoute {
 		}
 	}
 	for i, route := range routes {
-		_, upstream := u.Subnet(FamilyOf(route.Destination.Addr()))
+		_, upstream := u.Subnet(familyOf(route.Destination.Addr()))
 		routes[i].NextHop = cmp.Or(route.NextHop, upstream)
 	}
 	return routes
@@ -168,7 +168,7 @@ func (u *Uplink) upstreamRoutes() (routes []GatewayRoute) {
 		return nil
 	}
 	for _, p := range u.RoutedPrefixes() {
-		routes = append(routes, GatewayRoute{Destination: p, NextHop: u.Spec.Address(FamilyOf(p.Addr()))})
+		routes = append(routes, GatewayRoute{Destination: p, NextHop: u.Spec.Address(familyOf(p.Addr()))})
 	}
 	return routes
 }
@@ -189,7 +189,7 @@ func (u *Uplink) routedPrefixesOf(tier *Resource) []netip.Prefix {
 	spec := tier.Spec.(*TierSpec)
 	canUseSNAT := u.Spec.usesSNAT() && len(spec.ipv6Prefixes()) > 0 && u.hasFamily(IPv6)
 	return slices.DeleteFunc(slices.Clone(spec.CIDRs), func(p netip.Prefix) bool {
-		return !u.hasFamily(FamilyOf(p.Addr())) || canUseSNAT && p.Addr().Is4() && !u.isRoutable(p)
+		return !u.hasFamily(familyOf(p.Addr())) || canUseSNAT && p.Addr().Is4() && !u.isRoutable(p)
 	})
 }
 

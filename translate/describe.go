@@ -92,8 +92,8 @@ func describeTierRoutePolicy(route, purpose string) string {
 		return fmt.Sprintf("route %s takes the traffic from tier %s to the public gateway", route, tier)
 	case "inbound":
 		return fmt.Sprintf("route %s takes the traffic from the public gateway to tier %s", route, tier)
-	case "gateway-source":
-		return fmt.Sprintf("route %s forwards nothing from the router's address in tier %s", route, tier)
+	case "forged-source":
+		return fmt.Sprintf("route %s forwards nothing from the router's address in tier %s, and no untranslated call to a floating IP", route, tier)
 	}
 	return fmt.Sprintf("route %s allows no direct traffic between tier %s and the public gateway", route, tier)
 }

@@ -61,7 +61,9 @@ func (b *builder) limitReroutedPackets(port *nbdb.LogicalRouterPort) {
 		return
 	}
 	uplink := model.UplinkOf(b.view, gateway)
-	rerouted := iputil.Intersect(uplink.RemoteAddresses(), iputil.SetOf(families)).Prefixes()
+	// OVN checks the size before it routes, so the limit must exclude the multicast inside the tier.
+	routable := iputil.Subtract(iputil.SetOf(families), iputil.SetOf(model.UnroutablePrefixes()))
+	rerouted := iputil.Intersect(uplink.RemoteAddresses(), routable).Prefixes()
 	if uplink.MTU() == b.vpcSpec().MTU || len(rerouted) == 0 {
 		return
 	}

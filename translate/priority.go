@@ -84,9 +84,9 @@ const (
 	// See addLinkLocalPolicy.
 	prioLinkLocalPolicy = 32000
 	// See addTierRoute.
-	prioTierRouteGatewayPolicy = 31602
-	prioReroutePolicy          = 31601
-	prioTierRouteDropPolicy    = 31600
+	prioTierRouteForgedPolicy = 31602
+	prioReroutePolicy         = 31601
+	prioTierRouteDropPolicy   = 31600
 	// See addGatewayPolicies. Tiers can share these priorities, because their matches are disjoint.
 	prioSameTierPolicy      = 31502
 	prioGatewaySourcePolicy = 31501

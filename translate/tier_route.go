@@ -27,6 +27,9 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 	if spec.Destination.Addr().Is6() {
 		inFamily = match.Is(match.IP6)
 	}
+	keepInFamily := func(prefixes []netip.Prefix) []netip.Prefix {
+		return slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return !spec.Destination.Overlaps(p) })
+	}
 	table := model.RoutingTableOf(b.view, vpc)
 	for _, tier := range spec.Tiers {
 		tierPort := RouterPortName(vpc, tier)
@@ -34,17 +37,20 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 		inbound := match.And(match.Port(match.Inport, gatewayPort), match.Port(match.Outport, tierPort))
 		b.addPolicy(vpc, b.rowKey(tier+"/drop"), prioTierRouteDropPolicy, "drop", match.And(inFamily, match.Or(outbound, inbound)))
 
-		gateways := slices.DeleteFunc(iputil.HostPrefixes(b.tierSpec(tier).Gateways), func(p netip.Prefix) bool {
-			return !spec.Destination.Overlaps(p)
-		})
+		gateways := keepInFamily(iputil.HostPrefixes(b.tierSpec(tier).Gateways))
 		if spec.Blackhole || len(gateways) == 0 {
 			continue
 		}
-		// A reroute hides the policies that validate sources, so it takes only the addresses behind the tier.
-		// The next hop's tier may admit ICMP from any gateway, which a guest could forge or provoke.
-		sources := iputil.Intersect(table.AddressesBehind(tier), iputil.SetOf([]netip.Prefix{spec.Destination}))
-		b.addPolicy(vpc, b.rowKey(tier+"/gateway-source"), prioTierRouteGatewayPolicy, "drop", match.And(outbound, matchSource(gateways...)))
-		b.addReroute(spec, tier+"/outbound", match.And(outbound, matchSource(sources.Prefixes()...)))
+		// A reroute hides the policies that validate sources, so the route must do that itself:
+		//   - The next hop's tier may admit ICMP from any gateway, which a guest could forge or provoke.
+		//   - A guest's call to a floating IP returns from the gateway. Without SNAT it keeps a forged source.
+		//   - All other outbound sources must be behind the tier.
+		forged := match.Or(
+			match.And(outbound, matchSource(gateways...)),
+			match.And(inbound, matchSource(keepInFamily(b.vpcSpec().CIDRs)...)))
+		b.addPolicy(vpc, b.rowKey(tier+"/forged-source"), prioTierRouteForgedPolicy, "drop", forged)
+		sources := keepInFamily(table.AddressesBehind(tier).Prefixes())
+		b.addReroute(spec, tier+"/outbound", match.And(outbound, matchSource(sources...)))
 		b.addReroute(spec, tier+"/inbound", match.And(inFamily, inbound))
 	}
 }

@@ -29,8 +29,3 @@ apiVersion: ovn-vpc/v1
 kind: VirtualIP
 metadata: {name: firewall, vpc: payments}
 spec: {tier: firewall, addresses: [10.190.9.10], attachments: [fw-1, fw-2]}
----
-apiVersion: ovn-vpc/v1
-kind: Route
-metadata: {name: inspect, vpc: payments}
-spec: {destination: 0.0.0.0/0, tiers: [web], nextHops: [{virtualIP: firewall}]}

@@ -134,6 +134,19 @@ func TestTierRouteWithDisabledNextHopPassesNothing(t *testing.T) {
 	require.Empty(t, must(p.Exposure(t.Context())))
 }
 
+func TestDeletedTierRouteOpensTrafficThroughANewGateway(t *testing.T) {
+	stored := shopSpec() + externalNetwork("old", "203.0.113.0/24") + externalNetwork("new", "198.51.100.0/24") +
+		tierWith("shop", "vault", "cidrs: [10.0.8.0/24], acl: default-allow")
+	private := document("Route", "shop", "private", "destination: 0.0.0.0/0, tiers: [vault], blackhole: true")
+	_, before := previewPolicy(t, stored+private+document("Gateway", "shop", "old", "network: old"))
+	moved := stored + document("Gateway", "shop", "new", "network: new")
+	_, after := previewPolicy(t, moved)
+	require.Regexp(t, `^\+ vault -> outside all to 0.0.0.0/0 .* via gateway new .*\n$`,
+		must(reach.Diff(t.Context(), before, after, api.EndpointTier)).String())
+	_, after = previewPolicy(t, moved+private)
+	require.Empty(t, must(reach.Diff(t.Context(), before, after, api.EndpointTier)).String())
+}
+
 func TestPlanShowsWhatATierRouteOpensAndCloses(t *testing.T) {
 	describe := func(before, after string) string {
 		_, old := previewPolicy(t, shopWithFirewall("")+before)
@@ -152,6 +165,11 @@ func TestPlanShowsWhatATierRouteOpensAndCloses(t *testing.T) {
 	require.Contains(t, text, "+ outside -> app tcp 80, 443 via FloatingIP web (203.0.113.21 tcp 80, 443 to app-1)   by")
 	require.Contains(t, text, "- outside -> app tcp 80, 443 via FloatingIP web (203.0.113.21 tcp 80, 443 to app-1), through Route inspect\n")
 	require.Contains(t, text, "- app -> dmz tcp 22, 80, 443 to 0.0.0.0/0\n")
+
+	text = describe("", tierWith("shop", "new", "cidrs: [10.0.4.0/24], acl: default-allow")+
+		document("Route", "shop", "closed", "destination: 0.0.0.0/0, tiers: [new], blackhole: true"))
+	require.Contains(t, text, "+ new -> outside all")
+	require.Contains(t, text, "note: blackhole route closed drops all IPv4 traffic between tier new and the public gateway; the lines")
 
 	text = describe("", inspectRoutes())
 	require.Contains(t, text,

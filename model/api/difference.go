@@ -16,6 +16,7 @@ type Difference struct {
 	Closes   []ReachChange      `json:"closes" doc:"Traffic that is allowed only before the change."`
 	Replies  []ReachChange      `json:"replies" doc:"Traffic that stays allowed, but whose replies are treated differently."`
 	Exposure ExposureDifference `json:"exposure,omitzero" doc:"Change in the traffic that external networks can send to guests."`
+	Notes    []string           `json:"notes,omitempty" doc:"Routes with tiers that restrict some of the opened traffic."`
 }
 
 // Empty reports whether reachability and exposure are unchanged.
@@ -23,7 +24,7 @@ func (d *Difference) Empty() bool {
 	return len(d.Opens)+len(d.Closes)+len(d.Replies) == 0 && d.Exposure.Empty()
 }
 
-// String returns one line per change: "+" for Opens, "-" for Closes and "~" for Replies. It omits Exposure.
+// String returns one line per change: "+" for Opens, "-" for Closes and "~" for Replies. The Notes follow. It omits Exposure.
 func (d *Difference) String() string {
 	var b strings.Builder
 	for _, c := range d.Opens {
@@ -41,6 +42,9 @@ func (d *Difference) String() string {
 			c.Replies = "allowed"
 		}
 		fmt.Fprintln(&b, "~", c)
+	}
+	for _, note := range d.Notes {
+		fmt.Fprintln(&b, "note:", note)
 	}
 	return b.String()
 }

@@ -287,9 +287,12 @@ scenario("exposure lists public services, also behind a firewall", "#/vpcs/shop/
   await see(page, "External networks can reach nothing");
 
   cli("apply", "-f", "../../examples/firewall", "--wait=sb");
-  await seeTierRoutes(page);
-  cli("delete", "vpc", "payments", "--cascade", "--yes");
-  cli("delete", "externalnetwork", "carrier");
+  try {
+    await seeTierRoutes(page);
+  } finally {
+    cli("delete", "vpc", "payments", "--cascade", "--yes");
+    cli("delete", "externalnetwork", "carrier");
+  }
 });
 
 scenario("trace draws the path and the deciding rule", "#/vpcs/shop/trace", async (page) => {

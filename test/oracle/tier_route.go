@@ -49,7 +49,9 @@ func (v *VPC) divert(path Path, in link, r *route) []Path {
 	if in.tier != nil && !in.tier.isBehind(src) {
 		return path.end(api.OutcomeDropped)
 	}
-	if in.tier != nil && in.tier.isRouterAddress(src) {
+	posesAsRouter := in.tier != nil && in.tier.isRouterAddress(src)
+	isUntranslatedCall := in.tier == nil && contains(v.prefixes, src)
+	if posesAsRouter || isUntranslatedCall {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}

@@ -39,11 +39,12 @@ func TestFirewallExample(t *testing.T) {
 	w := newPaymentsLab(t)
 	defer w.startFirewall(t, w.fw1)()
 	w.waitForActiveFirewall(t, w.fw1)
-	defer w.startFirewall(t, w.fw2)()
 
 	t.Run("FirewallDecides", w.testFirewallDecides)
 	t.Run("PrivateTier", w.testPrivateTier)
 	t.Run("NAT", w.testFirewallNAT)
+	// The earlier tests change only the first firewall, which could lose the election on a busy host.
+	defer w.startFirewall(t, w.fw2)()
 	t.Run("Failover", w.testFirewallFailover)
 	t.Run("FailsClosed", w.testWithoutFirewalls)
 }

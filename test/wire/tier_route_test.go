@@ -28,6 +28,7 @@ func TestTierRoutes(t *testing.T) {
 		{"OwnFloatingIPs", runInLongMode(w.testOwnFloatingIPs)},
 		{"BlockedPort", runAtFullLevel(w.testBlockedPort)},
 		{"ForgedSources", runAtFullLevel(w.testForgedSources)},
+		{"UntranslatedCall", runInLongMode(w.testUntranslatedCall)},
 		{"NextHopUnusable", runInLongMode(w.testNextHopUnusable)},
 		{"VirtualIP", runAtFullLevel(w.testFirewallFailover)},
 		{"PathMTU", runAtFullLevel(w.testPathMTU)},
@@ -180,10 +181,11 @@ func (w *firewallLab) testBlockedPort(t *testing.T) {
 		} {
 			for _, endpoint := range endpoints {
 				w.fw1.setMode(t, filtering)
-				require.EventuallyWithT(t, func(c *assert.CollectT) {
+				deadline := w.limitWait(t)
+				for denied := 0; denied == 0; denied = w.fw1.takeCounters(t)["denied"] {
+					require.NoError(t, deadline.Err(), "the firewall saw nothing for %s %s", network, endpoint)
 					requireNoResponse(t, client, network, endpoint)
-					require.Positive(c, w.fw1.takeCounters(t)["denied"])
-				}, waitTimeout, time.Millisecond, "%s %s", network, endpoint)
+				}
 				w.fw1.setMode(t, forwardAll)
 				waitForEcho(t, client, network, endpoint)
 			}
@@ -270,6 +272,19 @@ func (w *firewallLab) testForgedSourcesWithValidation(t *testing.T) {
 	w.addServices(t)
 	w.findPolicies(t, "priority=31499")
 	w.testForgedSources(t)
+}
+
+// testUntranslatedCall calls a floating IP from a routed tier. The packet returns from the gateway with a
+// source of the VPC, which any guest without port security could have forged.
+func (w *firewallLab) testUntranslatedCall(t *testing.T) {
+	w.fw1.setMode(t, forwardNone)
+	w.apply(t, tierRouteYAML("inspect", "app", viaFirewall1))
+	defer w.apply(t, inspectYAML(viaFirewall1))
+	call := datagram{w.direct.Guest, "203.0.113.22:80", w.fw1.Guest}
+	w.requireArrival(t, datagram{w.web1.Guest, call.endpoint, w.fw1.Guest})
+	w.requireDrop(t, call)
+	w.injectDrift(t, "lr-policy-del", "shop", "31602")
+	w.requireArrival(t, call)
 }
 
 // testFirewallFailover uses a virtual IP that first has no holder, and then moves between the firewalls.
@@ -398,6 +413,7 @@ func (w *firewallLab) checkMixedBackends(t *testing.T, vip string) {
 			require.NoError(c, err)
 			exchangeData(t.Context(), c, conn)
 			saw := func(g *guest) bool { return len(stopCapture(c, captures[g])) > 0 }
+			require.True(c, saw(w.app1) || saw(w.web1), "the payload was lost")
 			assert.Equal(t, saw(w.app1), saw(w.fw1.guest), "%s %s", network, vip)
 			reachedListed = reachedListed || saw(w.app1)
 			reachedOther = reachedOther || saw(w.web1)

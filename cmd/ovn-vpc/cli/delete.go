@@ -35,7 +35,8 @@ balancers and virtual IPs. Deleting a virtual IP unassigns its floating IPs.
 
 With --cascade, a group is removed from the rules and attachments that name it. An
 attachment that has no other security group is deleted, not left unfiltered.
-A route with spec.tiers that loses its next hop becomes a blackhole.
+A route with spec.tiers that loses its next hop becomes a blackhole. If a public
+address leads into one of its tiers, the deletion is rejected instead.
 
 If a NAME does not exist, nothing is deleted. With -f, resources that do not exist
 are skipped with a warning. --ignore-not-found skips them silently in both cases.

@@ -53,7 +53,8 @@ func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagno
 			warnings = append(warnings, tier.FieldWarning("", problem, "set spec.dhcp.dnsServers to other servers"+alternative))
 		case len(routed) == 0 && slices.ContainsFunc(servers, isDroppedByRoute):
 			problem := "a blackhole route keeps the guests from the DNS servers that they get from the external network: " + formatAddresses(servers)
-			warnings = append(warnings, tier.FieldWarning("", problem, "set spec.dhcp.dnsServers to other servers"+alternative))
+			fix := "set spec.dhcp.dnsServers to other servers" + alternative + ", with spec.dns.forward false to keep the tier private"
+			warnings = append(warnings, tier.FieldWarning("", problem, fix))
 		case len(routed) == 0:
 			problem := "the tier has no path to the DNS servers that its guests get from the external network: " + formatAddresses(servers)
 			fix := "give it SNAT or list it in routedTiers of a gateway that leads there" + alternative

@@ -122,6 +122,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return isTakenByResolver(c.Packets, before, after) })
 	d.result.Opens = append(d.result.Opens, after.listNewForwarding(before)...)
 	d.result.Closes = append(d.result.Closes, before.listNewForwarding(after)...)
+	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
 	return d.result, nil
 }
 

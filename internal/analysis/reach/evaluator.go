@@ -1,7 +1,6 @@
 package reach
 
 import (
-	"cmp"
 	"maps"
 
 	"go4.org/netipx"
@@ -124,7 +123,7 @@ func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
 	if from.validSources != nil && isValidated {
 		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
 	}
-	if accepted := cmp.Or(to.senders.byTier[from.guest.tier], to.senders.others); accepted != nil {
+	if accepted := to.senders.findAccepted(from.guest.tier); accepted != nil {
 		src.srcAddrs = ev.narrow(src.srcAddrs, accepted)
 	}
 	if from.forger.forgesResolver {

@@ -19,8 +19,8 @@ type changedPath struct {
 }
 
 // listChangedPaths compares the gateways to the networks that both policies are connected to, even
-// if they are renamed. Outbound access is the purpose of a new gateway, so it does not count.
-// The result has the paths for each tier. Either policy may be nil.
+// if they are renamed. Outbound access is the purpose of a new gateway, so it counts only for the
+// tiers that lose a tier route. The result has the paths for each tier. Either policy may be nil.
 func listChangedPaths(before, after *Policy) map[string][]changedPath {
 	if before == nil || after == nil {
 		return nil
@@ -31,18 +31,21 @@ func listChangedPaths(before, after *Policy) map[string][]changedPath {
 	paths := map[string][]changedPath{}
 	for _, current := range after.gateways {
 		i := slices.IndexFunc(before.gateways, func(g *gateway) bool { return g.Spec.Network == current.Spec.Network })
-		if i < 0 {
-			continue
+		old := current
+		if i >= 0 {
+			old = before.gateways[i]
 		}
-		old := before.gateways[i]
 		common := compare(old, current)
 		for _, tier := range after.tiers {
 			name := tier.label.Name
 			oldView := before.viewGateway(old, name)
 			currentView := after.viewGateway(current, name)
-			if oldView == old && currentView == current {
+			switch {
+			case oldView == old && currentView == current:
 				paths[name] = append(paths[name], common...)
-			} else {
+			case i < 0:
+				paths[name] = append(paths[name], after.listExtraPaths(currentView, oldView, true)...)
+			default:
 				paths[name] = append(paths[name], compare(oldView, currentView)...)
 			}
 		}
@@ -55,7 +58,7 @@ func listChangedPaths(before, after *Policy) map[string][]changedPath {
 func (p *Policy) viewGateway(g *gateway, tier string) *gateway {
 	view := g
 	for _, f := range traffic.Families() {
-		if g == p.public && p.findTierRoute(tier, f) != nil {
+		if g.Spec.Type == model.GatewayPublic && p.findTierRoute(tier, f) != nil {
 			narrowed := *view
 			narrowed.remote = iputil.Subtract(view.remote, iputil.SetOf(defaultPrefixes()[f:f+1]))
 			view = &narrowed

@@ -19,9 +19,11 @@ import (
 // tierRoute is a Route that takes the packets between some tiers and the public gateway.
 type tierRoute struct {
 	name string
+	note string   // explains the results for outside
 	hops []*guest // the enabled attachments that may be the next hop; none for a blackhole route
 	loss string   // why the route drops packets, or may do so
-	// sources has the addresses that each of the tiers can send from through the route.
+	// sources has the addresses that each of the tiers can send from through the route. As elsewhere
+	// in this package, that includes the router's own address, although the router drops such packets.
 	sources map[string]*netipx.IPSet
 }
 
@@ -34,12 +36,24 @@ type tierFamily struct {
 // sourceFilter limits the sources that reach a destination, depending on the tier that they come from.
 // The zero value has no limits.
 type sourceFilter struct {
-	byTier map[string]*netipx.IPSet
-	others *netipx.IPSet // for all other tiers, peers and outside; nil if they have no limit
+	byTier     map[string]*netipx.IPSet
+	onlyListed bool // nothing from other tiers, peers and outside passes
+}
+
+// noAddresses is shared, because the evaluator caches its results by the identity of sets.
+var noAddresses = &netipx.IPSet{}
+
+// findAccepted returns the sources that pass from a tier, or nil if all do.
+func (f sourceFilter) findAccepted(tier string) *netipx.IPSet {
+	accepted, isListed := f.byTier[tier]
+	if !isListed && f.onlyListed {
+		return noAddresses
+	}
+	return accepted
 }
 
 func (f sourceFilter) isEqual(other sourceFilter) bool {
-	return maps.EqualFunc(f.byTier, other.byTier, (*netipx.IPSet).Equal) && (f.others == nil) == (other.others == nil)
+	return maps.EqualFunc(f.byTier, other.byTier, (*netipx.IPSet).Equal) && f.onlyListed == other.onlyListed
 }
 
 // transit is a routed prefix whose inbound packets a tier route delivers to an attachment.
@@ -61,9 +75,9 @@ func (b *policyBuilder) addTierRoutes() error {
 		return nil
 	}
 	p.tierRoutes = map[tierFamily]*tierRoute{}
-	for _, r := range b.list(model.KindRoute) {
+	for _, r := range model.ListTierRoutes(b.view, p.vpc) {
 		spec := routeSpec(r)
-		if !spec.IsTierRoute() || !p.public.behind.OverlapsPrefix(spec.Destination) {
+		if !p.public.behind.OverlapsPrefix(spec.Destination) {
 			continue
 		}
 		if id, missing := r.MissingRef(b.view); missing {
@@ -78,7 +92,7 @@ func (b *policyBuilder) addTierRoutes() error {
 			b.addDiverted(findEndpoint(p.attachments, hop.name), route, family)
 			b.addDiverted(hop.class, route, family)
 		}
-		p.addNote("%s, although the results for outside ignore routes", describeTierRoute(r))
+		p.notes = append(p.notes, route.note)
 	}
 	b.addTransits()
 	return nil
@@ -86,8 +100,11 @@ func (b *policyBuilder) addTierRoutes() error {
 
 func describeTierRoute(r *model.Resource) string {
 	spec := routeSpec(r)
-	taken := fmt.Sprintf("all %s traffic between tier %s and the public gateway",
-		model.FamilyOf(spec.Destination.Addr()), strings.Join(spec.Tiers, ", "))
+	family := model.IPv6
+	if spec.Destination.Addr().Is4() {
+		family = model.IPv4
+	}
+	taken := fmt.Sprintf("all %s traffic between tier %s and the public gateway", family, strings.Join(spec.Tiers, ", "))
 	if spec.Blackhole {
 		return fmt.Sprintf("blackhole route %s drops %s", r.Metadata.Name, taken)
 	}
@@ -97,15 +114,18 @@ func describeTierRoute(r *model.Resource) string {
 func (b *policyBuilder) newTierRoute(r *model.Resource) *tierRoute {
 	p := b.policy
 	spec := routeSpec(r)
-	route := &tierRoute{name: r.Metadata.Name, sources: map[string]*netipx.IPSet{}}
+	route := &tierRoute{
+		name:    r.Metadata.Name,
+		note:    describeTierRoute(r) + "; the lines for outside show only what the rules allow",
+		sources: map[string]*netipx.IPSet{},
+	}
 	if spec.Blackhole {
 		route.loss = describeTierRoute(r)
 		return route
 	}
 	route.hops, route.loss = p.listNextHops(r)
 	for _, name := range spec.Tiers {
-		gateways := b.view.Get(b.newID(model.KindTier, name)).Spec.(*model.TierSpec).Gateways
-		route.sources[name] = iputil.Subtract(p.table.AddressesBehind(name), newHostSpace(gateways...).addrs)
+		route.sources[name] = p.table.AddressesBehind(name)
 	}
 	return route
 }
@@ -121,7 +141,7 @@ func (b *policyBuilder) addDiverted(e *endpoint, route *tierRoute, f traffic.Fam
 		space = space.without(iputil.Intersect(space.addrs, iputil.SetOf(obvious)))
 		space.addrs = addrs
 		e.guest.diverted[f] = e.newRouted(space)
-		e.guest.diverted[f].senders = sourceFilter{byTier: map[string]*netipx.IPSet{}, others: &netipx.IPSet{}}
+		e.guest.diverted[f].senders = sourceFilter{byTier: map[string]*netipx.IPSet{}, onlyListed: true}
 	}
 	maps.Copy(e.guest.diverted[f].senders.byTier, route.sources)
 }
@@ -143,6 +163,29 @@ func (b *policyBuilder) addTransits() {
 	}
 }
 
+// explainOpenedOutside returns the notes of the tier routes that some opened traffic with outside does not show. p may be nil.
+func (p *Policy) explainOpenedOutside(opens []api.ReachChange) (notes []string) {
+	if p == nil {
+		return nil
+	}
+	for _, c := range opens {
+		tier := c.FromEndpoint
+		if tier == p.outside.label {
+			tier = c.ToEndpoint
+		} else if c.ToEndpoint != p.outside.label {
+			continue
+		}
+		for _, f := range traffic.Families() {
+			route := p.findTierRoute(tier.Name, f)
+			showsOnlyRules := tier.Kind == api.EndpointTier && c.Via == ""
+			if route != nil && showsOnlyRules && !slices.Contains(notes, route.note) {
+				notes = append(notes, route.note)
+			}
+		}
+	}
+	return notes
+}
+
 // listDiverted returns the counterparts of an endpoint's classes that tier routes of a family lead to. e may be nil.
 func (e *endpoint) listDiverted(f traffic.Family) (diverted []*endpoint) {
 	for _, class := range e.listClasses() {
@@ -156,10 +199,9 @@ func (e *endpoint) listDiverted(f traffic.Family) (diverted []*endpoint) {
 // excludeDivertedTiers returns a filter without the tiers whose IPv4 packets do not reach the public gateway.
 func (p *Policy) excludeDivertedTiers() sourceFilter {
 	filter := sourceFilter{byTier: map[string]*netipx.IPSet{}}
-	none := &netipx.IPSet{}
 	for key := range p.tierRoutes {
 		if key.family == traffic.IPv4 {
-			filter.byTier[key.tier] = none
+			filter.byTier[key.tier] = noAddresses
 		}
 	}
 	return filter

@@ -30,11 +30,8 @@ func findTierRoutePolicy(v simulate.Verdict) *simulate.PolicyStep {
 
 // listTierRouteHops returns the attachments that are, or may hold, the next hop of a tier route.
 func (t *tracer) listTierRouteHops() (attachments []string) {
-	for _, r := range model.List(t.graph, t.vpc, model.KindRoute) {
+	for _, r := range model.ListTierRoutes(t.graph, t.vpc) {
 		spec := r.Spec.(*model.RouteSpec)
-		if !spec.IsTierRoute() {
-			continue
-		}
 		hosts, _ := t.resolveNextHops(r, spec.Destination.Addr()) // a missing next hop is no attachment
 		for _, h := range hosts {
 			if h.kind == hostGuest {
@@ -43,6 +40,12 @@ func (t *tracer) listTierRouteHops() (attachments []string) {
 		}
 	}
 	return attachments
+}
+
+// isReroutedFromGateway reports whether a next hop gets a packet that has the public gateway's address as its source.
+func (t *tracer) isReroutedFromGateway(w *walk) bool {
+	gateway := model.PublicGateway(t.graph, t.vpc)
+	return gateway != nil && w.IsForwardedToNextHop() && w.verdict.Packet.Src == gateway.Spec.(*model.GatewaySpec).Address(model.IPv4)
 }
 
 // splitByNextHop returns one copy of dst for each attachment that may hold the next hop of the tier route that

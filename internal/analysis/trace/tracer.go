@@ -259,7 +259,9 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 		"one path is shown for each attachment that may hold the virtual IP")
 	add(func(w *walk) bool { return w.IsForwardedToNextHop() },
 		"the trace ends at the next hop, which also returns the reply: to follow the packet further, "+
-			"trace it again with the addresses that the next hop sends")
+			"trace it from the IP address of its source, and read the path that starts at the next hop")
+	add(t.isReroutedFromGateway,
+		"the next hop gets the packet from the gateway's address, and can forward it only if it translates that source")
 	add(func(w *walk) bool { return w.From.Forged },
 		"a guest can forge the source address, because it has wide allowedAddresses or no port security")
 	add(func(w *walk) bool {

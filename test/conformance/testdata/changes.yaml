@@ -202,7 +202,7 @@
   warning: between the public gateway and these tiers break
 - put: Route shop/private
   spec: {destination: 0.0.0.0/0, tiers: [db, web], blackhole: true}
-  error: is a blackhole between tier web and the public gateway
+  error: would be a blackhole between tier web and the public gateway
 - delete: Route shop/private
   traffic: + db -> outside all
 

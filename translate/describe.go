@@ -93,7 +93,8 @@ func describeTierRoutePolicy(route, purpose string) string {
 	case "inbound":
 		return fmt.Sprintf("route %s takes the traffic from the public gateway to tier %s", route, tier)
 	case "forged-source":
-		return fmt.Sprintf("route %s forwards nothing from the router's address in tier %s, and no untranslated call to a floating IP", route, tier)
+		return fmt.Sprintf("route %s forwards nothing from the router's address in tier %s, and no untranslated call to a floating IP",
+			route, tier)
 	}
 	return fmt.Sprintf("route %s allows no direct traffic between tier %s and the public gateway", route, tier)
 }

@@ -112,8 +112,17 @@ func TestTraceFollowsTierRoutes(t *testing.T) {
 		"3fff::1 app-1 tcp/22":           {enters, `^fw-1> delivered; .* \|; tier app allow established connection; ` + outbound + returned + `$`},
 		"10.0.1.11 198.51.100.7 tcp/443": {leaves, `^fw-1> forwarded; .* to 203.0.113.21.* \|; ` + inbound + returned + `$`},
 		"10.0.200.5 198.51.100.7 tcp/80": {leaves, `^fw-1> forwarded; .* to 203.0.113.10.* \|; ` + inbound + returned + `$`},
-		"10.0.201.5 198.51.100.7 tcp/80": {`^app-1> dropped; .*route inspect .* hosts in or behind that tier$`, `^fw-1> forwarded; .*forged its address blocked$`},
+		"10.0.201.5 198.51.100.7 tcp/80": {`^app-1> dropped; .*route inspect .* with this source address$`, `^fw-1> forwarded; .*forged its address blocked$`},
 	})
+}
+
+func TestTraceNotesThatTheNextHopMustTranslateTheGatewayAddress(t *testing.T) {
+	set := loadSpec(t, buildTracedFirewallSpec("attachment: fw-1", firewallAttachment("fw-1", "")))
+	for from, needsNote := range map[string]bool{"web-1": true, "outside": false} {
+		r, err := offlineAnalyzer().Trace(t.Context(), api.TraceQuery{From: from, To: "203.0.113.21", Traffic: "tcp/22", Set: set})
+		require.NoError(t, err)
+		require.Equal(t, needsNote, strings.Contains(strings.Join(r.Notes, "\n"), "only if it translates that source"), from)
+	}
 }
 
 func TestTraceReturnsRepliesOnlyToTheNextHop(t *testing.T) {

@@ -59,7 +59,7 @@ func (f sourceFilter) isEqual(other sourceFilter) bool {
 // transit is a routed prefix whose inbound packets a tier route delivers to an attachment.
 type transit struct {
 	prefix    netip.Prefix
-	addresses *netipx.IPSet // the prefix without the tier's gateway
+	addresses *netipx.IPSet // the prefix as a set
 	route     *tierRoute
 	hop       *guest
 }

@@ -92,7 +92,7 @@ func (t *tracer) formatTierRouteHop(policy *simulate.PolicyStep, v simulate.Verd
 	case route.Spec.(*model.RouteSpec).Blackhole:
 		hop.Text += ": it is a blackhole"
 	default:
-		hop.Text += ": its next hop gets only the packets of hosts in or behind that tier"
+		hop.Text += ": its next hop gets no packets with this source address"
 	}
 	return hop
 }

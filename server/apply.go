@@ -30,7 +30,6 @@ func (s *Server) addApplyRoutes(routes *router) {
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9]{1,5}[smh]$`, Examples: []any{"60s"}})
 	yesParam := queryParam("yes", "approve a prune that deletes attachments or floating IPs, or releases public addresses, "+
 		"in a VPC with deletionProtection; without it, such a prune or saved plan fails with 422", boolSchema())
-	hitsParam := queryParam("hits", "add how much the allow rules that are removed or narrowed have been used", boolSchema())
 	documentsOrPlan := documentsBody()
 	documentsOrPlan[api.MediaTypePlan] = schemaOf[api.Plan](routes.doc)
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
@@ -50,7 +49,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply",
 		summary:     "Preview the changes that applying documents would make",
 		description: "Nothing is stored. The plan can be sent to /v1/apply later.",
-		params:      slices.Concat(planParams, []*huma.Param{repairParam(), hitsParam}),
+		params:      slices.Concat(planParams, []*huma.Param{repairParam()}),
 		body:        documentsBody(),
 		responses:   responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
 		problems:    problems,
@@ -102,11 +101,7 @@ func (s *Server) handlePlan(c *requestContext) (*response, error) {
 	if err := c.parseApplyOptions(&e.ChangeOptions); err != nil {
 		return nil, err
 	}
-	buildPlan := e.Plan
-	if c.boolParam("hits") {
-		buildPlan = e.PlanWithHits
-	}
-	p, err := buildPlan(c, set, c.boolParam("prune"))
+	p, err := e.Plan(c, set, c.boolParam("prune"))
 	if err != nil {
 		return nil, err
 	}

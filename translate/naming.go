@@ -58,6 +58,10 @@ const (
 	KeyNeedsResolver = nbdb.KeyPrefix + "needs-resolver"
 )
 
+// KeyLogConnections tells the agents to record the connections of a tier's guests. It is on the switch port
+// that leads to the router, so that no attachment changes with it. Its value is the VPC's comma-separated CIDRs.
+const KeyLogConnections = nbdb.KeyPrefix + "log-connections"
+
 // RowUUID returns the name-based UUID (RFC 9562, version 5) of an owner's row.
 func RowUUID(owner, table, key string) string {
 	namespace := uuid.MustParse("3f0f3c0c-6b0d-5d55-9c3c-3b8d5f0a7e51")

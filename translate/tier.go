@@ -91,6 +91,9 @@ func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.Gateways), []netip.Addr{model.ResolverIPv4()}))
 	}
 	b.addPortToSwitch(switchUUID, tierRouterPortKey(m.VPC, m.Name), port)
+	if b.vpcSpec().LogConnections {
+		port.ExternalIDs[KeyLogConnections] = joinWithCommas(b.vpcSpec().CIDRs)
+	}
 }
 
 // addPortToSwitch labels a port and adds it to a switch.

@@ -60,26 +60,6 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	return report, nil
 }
 
-// PlanHits adds the counters to the rules that a plan changes in a VPC.
-func (r *Reader) PlanHits(ctx context.Context, vpc string, changes map[api.Decision]api.RuleChange) (*api.PlanHits, error) {
-	hits := &api.PlanHits{Rules: []api.ChangedRule{}}
-	if len(changes) == 0 {
-		return hits, nil
-	}
-	report, err := r.Hits(ctx, vpc)
-	if err != nil {
-		return nil, err
-	}
-	hits.Unanswered = report.Unanswered
-	hits.Stopped = report.Stopped
-	for _, rule := range report.Rules {
-		if change, isChanged := changes[rule.Decision()]; isChanged {
-			hits.Rules = append(hits.Rules, api.ChangedRule{Change: change, RuleHits: rule})
-		}
-	}
-	return hits, nil
-}
-
 // ruleID identifies an api.RuleHits.
 type ruleID struct {
 	acl, securityGroup string

@@ -42,7 +42,8 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, txn.Insert, txn.Update, txn.Delete)
 	addEnum(m, api.ActionCreate, api.ActionUpdate, api.ActionDelete, api.ActionRepair, api.ActionDependent)
 	addEnum(m, api.LossRateLimit, api.LossOverflow, api.LossInterrupted)
-	addEnum(m, api.RuleRemoved, api.RuleNarrowed, api.RuleReplaced)
+	addEnum(m, api.ConnectionFailed, api.ConnectionUnconfirmed, api.ConnectionEstablished)
+	addEnum(m, api.GapStateless, api.GapInTier, api.GapStopped, api.GapMoved, api.GapInterrupted, api.GapUnansweredDropped, api.GapFull)
 	addEnum(m, api.WaitNone, api.WaitSB, api.WaitHV)
 	addEnum(m, api.DriftMissing, api.DriftChanged, api.DriftOrphan, api.DriftUnreadable, api.DriftUnmanaged)
 	addEnum(m, api.EndpointTier, api.EndpointAttachment, api.EndpointOutside, api.EndpointAddress, api.EndpointPeer)
@@ -71,6 +72,7 @@ var textFormats = sync.OnceValue(func() map[reflect.Type]textFormat {
 	return map[reflect.Type]textFormat{
 		reflect.TypeFor[netip.Prefix]():         {"CIDR", `^` + ipPattern + `/[0-9]{1,3}$`, "10.0.1.0/24"},
 		reflect.TypeFor[netip.Addr]():           {"IP address", `^` + ipPattern + `$`, "10.0.1.10"},
+		reflect.TypeFor[netip.AddrPort]():       {"IP address and port", "", "10.0.1.10:80"},
 		reflect.TypeFor[model.AllowedAddress](): {"CIDR with optional MAC", "", "10.0.1.128/25"},
 		reflect.TypeFor[model.AddrRange]():      {"IP address or range", `^` + ipPattern + `( *- *` + ipPattern + `)?$`, "10.0.1.2-10.0.1.9"},
 		reflect.TypeFor[model.PortRange]():      {"port or range", `^[1-9][0-9]{0,4}(-[1-9][0-9]{0,4})?$`, "8000-9000"},

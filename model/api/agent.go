@@ -12,10 +12,11 @@ import (
 
 // The routes of an agent's API.
 const (
-	AgentStatusPath = "/v1/status" // returns an AgentStatus
-	AgentRoutesPath = "/v1/routes" // returns AgentRoutes
-	AgentDropsPath  = "/v1/drops"  // returns AgentDrops; takes the parameters vpc and after
-	AgentHitsPath   = "/v1/hits"   // returns AgentHits; takes the parameter vpc
+	AgentStatusPath      = "/v1/status"      // returns an AgentStatus
+	AgentRoutesPath      = "/v1/routes"      // returns AgentRoutes
+	AgentDropsPath       = "/v1/drops"       // returns AgentDrops; takes the parameters vpc and after
+	AgentConnectionsPath = "/v1/connections" // returns AgentConnections; takes the parameter vpc
+	AgentHitsPath        = "/v1/hits"        // returns AgentHits; takes the parameter vpc
 )
 
 // AgentStatus is the state of the agent on one hypervisor.
@@ -77,6 +78,38 @@ type AgentLoss struct {
 	Count  uint64     `json:"count,omitempty"`
 	// Until is the time after which no packet is missing for this reason.
 	Until time.Time `json:"until"`
+}
+
+// AgentConnections has the recorded connections of one VPC on one hypervisor.
+type AgentConnections struct {
+	Ports []AgentPortConnections `json:"ports"`
+	// Gaps has the time after which no connection is missing for a reason. Its keys can be GapInterrupted,
+	// GapUnansweredDropped and GapFull.
+	Gaps map[GapReason]time.Time `json:"gaps,omitempty"`
+}
+
+// AgentPortConnections has the connections that were tracked in the zone of one attachment's port,
+// whether the guest was the client, the server or a router between them.
+type AgentPortConnections struct {
+	Datapath   string `json:"datapath"` // UUID of the Datapath_Binding
+	Attachment string `json:"attachment"`
+	// Since is when the agent began to record the port, or when the port last came to this chassis.
+	// It is zero if the port is no longer on the chassis.
+	Since time.Time         `json:"since,omitzero"`
+	Items []AgentConnection `json:"items"`
+}
+
+// AgentConnection summarizes entries of a connection tracking table. The fields are those of Connection.
+type AgentConnection struct {
+	Client       netip.Addr `json:"client"`
+	Server       netip.Addr `json:"server"`
+	MergedClient bool       `json:"mergedClient,omitempty"`
+	MergedServer bool       `json:"mergedServer,omitempty"`
+	Service
+	Via       netip.AddrPort  `json:"via,omitzero"`
+	State     ConnectionState `json:"state"`
+	FirstSeen time.Time       `json:"firstSeen"`
+	LastSeen  time.Time       `json:"lastSeen"`
 }
 
 // AgentHits has the counters of one VPC on one hypervisor.

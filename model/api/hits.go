@@ -58,26 +58,3 @@ func (h RuleHits) Decision() Decision {
 
 // IsCounted reports whether the rule has hits, or is known to have none. Otherwise its counters mean nothing.
 func (h RuleHits) IsCounted() bool { return !h.Since.IsZero() }
-
-// RuleChange is the effect of a plan on a rule that allows traffic.
-type RuleChange string
-
-// The effects.
-const (
-	RuleRemoved  RuleChange = "removed"  // none of the rule's traffic is allowed afterwards
-	RuleNarrowed RuleChange = "narrowed" // only some of the rule's traffic is allowed afterwards
-	RuleReplaced RuleChange = "replaced" // the rule goes or shrinks, but other rules allow its traffic
-)
-
-// PlanHits says how much the allow rules that a plan removes or narrows have been used.
-type PlanHits struct {
-	Rules      []ChangedRule `json:"rules" doc:"The rules, with their present numbers."`
-	Unanswered []Unanswered  `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose traffic is not counted."`
-	Stopped    int           `json:"stopped,omitempty" doc:"Number of attachments that are on no hypervisor. Their earlier traffic may be missing."`
-}
-
-// ChangedRule is a rule that allows less traffic after a plan.
-type ChangedRule struct {
-	Change RuleChange `json:"change" doc:"removed: none of its traffic is allowed afterwards. narrowed: some is. replaced: other rules allow all of it."`
-	RuleHits
-}

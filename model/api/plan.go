@@ -31,7 +31,7 @@ type VPCPlan struct {
 	Reach        *Difference       `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or if reachSkipped is set."`
 	ReachSkipped string            `json:"reachSkipped,omitempty" doc:"Why reach was not computed, although traffic may change."`
 	Affected     []Impact          `json:"affected,omitempty" doc:"Effect on other VPCs."`
-	Hits         *PlanHits         `json:"hits,omitempty" doc:"Use of the allow rules that the changes remove or narrow. Only if requested."`
+	Connections  *PlanConnections  `json:"connections,omitempty" doc:"The recorded connections that the changes would deny. Only if requested."`
 }
 
 // Impact is the effect of a plan on the traffic of one VPC. The fields are those of VPCPlan.

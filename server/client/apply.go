@@ -15,24 +15,12 @@ import (
 // Plan returns the changes that [Client.Apply] would make, without making them. The plan can be
 // committed later with [Client.ApplyPlan].
 func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
-	return c.sendPlan(ctx, set, c.applyQuery(prune))
-}
-
-// PlanWithHits is like [Client.Plan], but also says how much the allow rules that the plan removes or
-// narrows have been used.
-func (c *Client) PlanWithHits(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
-	query := c.applyQuery(prune)
-	query.Set("hits", "true")
-	return c.sendPlan(ctx, set, query)
-}
-
-func (c *Client) sendPlan(ctx context.Context, set *model.Set, query url.Values) (*api.Plan, error) {
 	body, err := encodeSet(set)
 	if err != nil {
 		return nil, err
 	}
 	p := &api.Plan{}
-	req := request{method: http.MethodPost, path: "/v1/plan", query: query, body: body, readOnly: true}
+	req := request{method: http.MethodPost, path: "/v1/plan", query: c.applyQuery(prune), body: body, readOnly: true}
 	if err := c.sendAndDecode(ctx, req, p); err != nil {
 		return nil, locateError(set, err)
 	}

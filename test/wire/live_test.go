@@ -31,7 +31,6 @@ func TestLiveTraffic(t *testing.T) {
 	}{
 		{"Attribution", l.testAttribution},
 		{"Commands", l.testCommands},
-		{"PlanHits", l.testPlanHits},
 		{"CountsSurviveChanges", l.testCountsSurviveChanges},
 		{"OtherPackets", l.testOtherPackets},
 		{"Follow", l.testFollow},
@@ -144,16 +143,6 @@ func (l *liveLab) testCommands(t *testing.T) {
 		require.Error(t, err)
 		require.Empty(t, stdout)
 		require.Contains(t, stderr, "viewer")
-	}
-}
-
-func (l *liveLab) testPlanHits(t *testing.T) {
-	rules := strings.NewReplacer("number: 10,", "number: 11,", "1000, 1003, 1006", "1000", "ports: [3000]", "ports: [3001]").Replace(dbRules)
-	file := filepath.Join(t.TempDir(), "db.yaml")
-	require.NoError(t, os.WriteFile(file, []byte(dbACLYAML("shop", rules)), 0o644))
-	for _, flags := range [][]string{nil, l.shop.asViewer} {
-		require.Regexp(t, `in VPC shop:\n +RULE .*\n +db/rule 20 +narrowed +udp .* +4 +4 .*\n +db/rule 50 +removed +udp .* +0 +0 .*\n$`,
-			l.requireOutput(t, "plan --hits -f "+file, flags...))
 	}
 }
 

@@ -28,7 +28,6 @@ type backend interface {
 	Export(ctx context.Context, vpc string) ([]*model.Resource, error)
 	Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error)
 	Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
-	PlanWithHits(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
 	Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error)
 	ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error)
 	Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -28,9 +27,6 @@ Each resource is marked with its action:
     !  repair
     >  dependent update: only its OVN rows change, because of another resource
 
---hits asks the agents how much each allow rule has been used that the changes
-remove or narrow. A rule is "replaced" if other rules still allow all its traffic.
-
 --out saves the plan for "ovn-vpc apply --plan", which fails if the plan has
 become stale. A plan that overwrites a corrupt record can be applied only if one
 of the two commands is run with --repair.`
@@ -41,9 +37,6 @@ const planExample = `  # Preview the specs in a directory
   # Include the changes to OVN rows and columns
   ovn-vpc plan -f shop.yaml --rows
 
-  # See whether the rules that go away are in use
-  ovn-vpc plan -f shop.yaml --hits
-
   # Exit with 2 if there are changes
   ovn-vpc plan -f shop.yaml --exit-code
 
@@ -53,7 +46,7 @@ const planExample = `  # Preview the specs in a directory
 
 // planOptions holds the flags that determine the content of a plan.
 type planOptions struct {
-	prune, hits bool
+	prune bool
 }
 
 func (a *app) newPlanCommand() *cobra.Command {
@@ -68,7 +61,6 @@ func (a *app) newPlanCommand() *cobra.Command {
 	paths := addFilenameFlag(cmd)
 	var opts planOptions
 	addPruneFlag(cmd, &opts.prune)
-	cmd.Flags().BoolVar(&opts.hits, "hits", false, "Show the hits of the allow rules that are removed or narrowed")
 	outFile := cmd.Flags().String("out", "", `Save the plan to this file, for "ovn-vpc apply --plan"`)
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there are changes")
 	a.addRepairFlag(cmd, "Allow the plan to overwrite corrupt records")
@@ -86,7 +78,6 @@ func (a *app) newPlanCommand() *cobra.Command {
 		}
 		a.printOutput(plan, func() {
 			a.printer.PrintPlan(plan, *showRows)
-			a.printer.PrintPlanHits(plan, time.Now())
 		})
 		if *useExitCode && !plan.Empty() {
 			return errCheckFailed
@@ -106,11 +97,7 @@ func (a *app) buildPlan(ctx context.Context, paths []string, opts planOptions) (
 		return nil, err
 	}
 	defer b.Close()
-	build := b.Plan
-	if opts.hits {
-		build = b.PlanWithHits
-	}
-	plan, err := build(ctx, set, opts.prune)
+	plan, err := b.Plan(ctx, set, opts.prune)
 	if err != nil {
 		return nil, prependWarnings(warnings, err)
 	}

@@ -198,11 +198,10 @@ func (b *policyBuilder) addTiers() error {
 }
 
 func (b *policyBuilder) addACL(r *model.Resource) error {
-	acl, err := b.compileList(r.ID())
+	acl, err := b.compileACL(r.ID())
 	if err != nil {
 		return err
 	}
-	acl.id = r.ID()
 	acl.stateless = r.Spec.(*model.ACLSpec).Stateless
 	b.policy.acls[r.Metadata.Name] = acl
 	return nil

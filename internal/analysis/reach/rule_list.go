@@ -17,7 +17,7 @@ type ACLMatcher func(d model.Direction, remote netip.Addr, packet traffic.Packet
 
 // NewACLMatcher compiles one ACL, which may be built in. That is much cheaper than a Policy.
 func NewACLMatcher(view model.View, id model.ID) (ACLMatcher, error) {
-	acl, err := newRuleCompiler(id.VPC, view).compileList(id)
+	acl, err := newRuleCompiler(id.VPC, view).compileACL(id)
 	if err != nil {
 		return nil, err
 	}
@@ -41,39 +41,28 @@ func newRuleCompiler(vpc string, view model.View) *policyBuilder {
 	return b
 }
 
-// compileList compiles an ACL, or some security groups without an ACL. One that does not exist allows nothing.
-func (b *policyBuilder) compileList(ids ...model.ID) (*compiledACL, error) {
-	list := newCompiledACL(model.ID{})
-	for _, id := range ids {
-		resolved := b.resolveRules(id)
-		rules, err := b.compileRules(id, resolved)
-		if err != nil {
-			return nil, err
-		}
-		for i, rule := range rules {
-			if resolved[i].Number == 0 {
-				list.defaults[rule.direction] = rule
-			} else {
-				list.rules = append(list.rules, rule)
-			}
-		}
-		if estimateCost(list.rules) > maxCost {
-			return nil, &TooComplexError{ID: id}
+// compileACL compiles the rules and defaults of an ACL. One that does not exist allows nothing.
+func (b *policyBuilder) compileACL(id model.ID) (*compiledACL, error) {
+	var resolved []model.ResolvedRule
+	if model.IsBuiltinACL(id.Name) {
+		resolved = model.BuiltinACL(id.Name).ResolveRules(b.view, id.VPC)
+	} else if r := b.view.Get(id); r != nil {
+		resolved = r.Spec.(*model.ACLSpec).ResolveRules(b.view, id.VPC)
+	}
+	rules, err := b.compileRules(id, resolved)
+	if err != nil {
+		return nil, err
+	}
+	acl := newCompiledACL(id)
+	for i, rule := range rules {
+		if resolved[i].Number == 0 {
+			acl.defaults[rule.direction] = rule
+		} else {
+			acl.rules = append(acl.rules, rule)
 		}
 	}
-	return list, nil
-}
-
-func (b *policyBuilder) resolveRules(id model.ID) []model.ResolvedRule {
-	if id.Kind == model.KindACL && model.IsBuiltinACL(id.Name) {
-		return model.BuiltinACL(id.Name).ResolveRules(b.view, id.VPC)
+	if estimateCost(acl.rules) > maxCost {
+		return nil, &TooComplexError{ID: id}
 	}
-	r := b.view.Get(id)
-	switch {
-	case r == nil:
-		return nil
-	case id.Kind == model.KindACL:
-		return r.Spec.(*model.ACLSpec).ResolveRules(b.view, id.VPC)
-	}
-	return r.Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, id.VPC)
+	return acl, nil
 }

@@ -27,31 +27,6 @@ func (p *Printer) PrintHits(report *api.HitReport, onlyUnused bool, now time.Tim
 	p.printTable("", rows)
 }
 
-// PrintPlanHits prints the counters of the allow rules that a plan removes or narrows.
-func (p *Printer) PrintPlanHits(plan *api.Plan, now time.Time) {
-	for _, part := range plan.VPCs {
-		if part.Hits == nil {
-			continue
-		}
-		if len(part.Hits.Rules) == 0 {
-			p.Printf("No allow rule is removed or narrowed in VPC %s.\n", part.VPC)
-			continue
-		}
-		p.Printf("Hits of the allow rules that are removed or narrowed in VPC %s:\n", part.VPC)
-		rows := [][]string{append([]string{"RULE", "CHANGE", "TRAFFIC"}, listCounterHeaders()...)}
-		for _, rule := range part.Hits.Rules {
-			rows = append(rows, append([]string{rule.Name(), string(rule.Change), rule.Traffic}, formatCounters(rule.RuleHits, now)...))
-		}
-		p.printTable("  ", rows)
-		if part.Hits.Stopped > 0 {
-			p.Printf("  Note: %s\n", describeStopped(part.Hits.Stopped))
-		}
-		for _, u := range part.Hits.Unanswered {
-			p.Printf("  The counts are incomplete: %s\n", stripControl(u.String()))
-		}
-	}
-}
-
 func describeStopped(attachments int) string {
 	return "the counts may lack the earlier traffic of " + FormatCount(attachments, "attachment") + " without a running guest"
 }

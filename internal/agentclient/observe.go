@@ -7,11 +7,15 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // maxHitsBytes leaves room for about 50,000 ACL rows in the tiers of one VPC on one chassis.
 const maxHitsBytes = 8 << 20
+
+// maxConnectionsBytes leaves room for all connections that an agent keeps of one VPC.
+const maxConnectionsBytes = 8 << 20
 
 // ReadDrops asks agents for the denied packets of a VPC. after returns the position that the caller has read
 // on a chassis, or 0. It omits the same agents as ReadStatus.
@@ -52,4 +56,28 @@ func (c *Client) ReadHits(ctx context.Context, urls map[string]string, vpc strin
 		maxBytes: maxHitsBytes,
 		check:    func(*api.AgentHits) error { return nil }, // no text of the answer is shown
 	})
+}
+
+// ReadConnections asks agents for the recorded connections of a VPC. It omits the same agents as ReadStatus.
+func (c *Client) ReadConnections(ctx context.Context, urls map[string]string, vpc string) Answers[api.AgentConnections] {
+	return getAll(ctx, c, urls, request[api.AgentConnections]{
+		path:     func(string) string { return api.AgentConnectionsPath + "?" + url.Values{"vpc": {vpc}}.Encode() },
+		maxBytes: maxConnectionsBytes,
+		check:    checkConnections,
+	})
+}
+
+func checkConnections(connections *api.AgentConnections) error {
+	for i, port := range connections.Ports {
+		connections.Ports[i].Attachment = sanitize(port.Attachment)
+		for _, c := range port.Items {
+			hasAddresses := c.Client.IsValid() && c.Server.BitLen() == c.Client.BitLen()
+			hasZone := c.Client.Zone()+c.Server.Zone()+c.Via.Addr().Zone() != ""
+			hasProtocol := c.Protocol != "" && c.Protocol != model.ProtoAll
+			if !hasAddresses || hasZone || !hasProtocol || c.State.Strength() == 0 {
+				return errors.New("a connection is incomplete")
+			}
+		}
+	}
+	return nil
 }

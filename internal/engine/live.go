@@ -25,6 +25,14 @@ func (e *Engine) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	return e.newLiveReader().Hits(ctx, vpc)
 }
 
+// Connections is like Drops for the connections that the agents have recorded.
+func (e *Engine) Connections(ctx context.Context, q api.ConnectionQuery) (*api.ConnectionList, error) {
+	if e.SB == nil {
+		return nil, probe.ErrNoSouthbound
+	}
+	return e.newLiveReader().Connections(ctx, q)
+}
+
 func (e *Engine) newLiveReader() *live.Reader {
 	return &live.Reader{Source: e, SB: e.SB, Agents: &e.Agents, Owner: e.Owner, HideHosts: e.HideHosts, Now: e.Now}
 }

@@ -21,7 +21,8 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 	if err != nil {
 		return nil, err
 	}
-	if err := checkFilters(q, p.graph); err != nil {
+	// A client that is following keeps its filter when the resource is deleted.
+	if err := p.checkNames(q.Tier, q.Attachment); err != nil && q.After == "" {
 		return nil, err
 	}
 	answers := r.Agents.ReadDrops(ctx, p.agents, q.VPC, func(chassis string) uint64 { return positions[hashChassis(chassis)] })
@@ -52,19 +53,6 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 		causes.explain(&list.Items[i])
 	}
 	return list, nil
-}
-
-// checkFilters rejects a misspelled name, whose empty result would suggest that nothing is denied. A client
-// that is following keeps its filter when the resource is deleted.
-func checkFilters(q api.DropQuery, graph *model.Graph) error {
-	tier := model.ID{Kind: model.KindTier, VPC: q.VPC, Name: q.Tier}
-	attachment := model.ID{Kind: model.KindAttachment, VPC: q.VPC, Name: q.Attachment}
-	for _, id := range []model.ID{tier, attachment} {
-		if q.After == "" && id.Name != "" && graph.Get(id) == nil {
-			return &api.NotFoundError{ID: id}
-		}
-	}
-	return nil
 }
 
 // selectDrops merges the answers of the agents. It returns the packets that a query selects, and the losses during their time.

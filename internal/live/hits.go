@@ -45,7 +45,7 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 		Rules:      listRules(p.graph, vpc),
 		Answered:   len(answers.Values),
 		Unanswered: r.listUnanswered(p, answers.Failures),
-		Stopped:    p.stopped,
+		Stopped:    len(p.stopped),
 	}
 	for tier := range p.findTiersOn(report.Unanswered) {
 		for _, row := range switches[translate.SwitchName(vpc, tier)] {

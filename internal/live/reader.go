@@ -1,4 +1,4 @@
-// Package live reports the real traffic of a VPC: the packets that were denied, and the hits of each rule.
+// Package live reports the real traffic of a VPC: the packets that were denied, the hits of each rule, and the connections.
 //
 // The agents have the data, and know only OVN's view of it. A Reader asks the agents of the chassis with
 // guests of the VPC, and maps their answers to resources. It accepts data only for the VPC's current
@@ -6,6 +6,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -51,8 +52,9 @@ type placement struct {
 	holders map[netip.Addr]string
 	// guestTiers has the tiers with guests on each chassis.
 	guestTiers map[string]map[string]bool
-	// stopped is the number of attachments that are on no chassis.
-	stopped int
+	// chassisOf has the chassis on which each attachment runs, or else is requested. stopped has the other attachments.
+	chassisOf map[string]string
+	stopped   []string
 	// agents has the URL of the agent of each chassis with a guest. withoutAgent has the other such chassis.
 	agents       map[string]string
 	withoutAgent []api.Unanswered
@@ -78,6 +80,16 @@ func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, err
 		return nil, fmt.Errorf("reading the chassis of VPC %s: %w", vpc, err)
 	}
 	return p, nil
+}
+
+// checkNames rejects a misspelled filter, whose empty result would suggest that there is no such traffic. Either name may be "".
+func (p *placement) checkNames(tier, attachment string) error {
+	for _, id := range []model.ID{{Kind: model.KindTier, VPC: p.vpc, Name: tier}, {Kind: model.KindAttachment, VPC: p.vpc, Name: attachment}} {
+		if id.Name != "" && p.graph.Get(id) == nil {
+			return &api.NotFoundError{ID: id}
+		}
+	}
+	return nil
 }
 
 func indexAddresses(graph *model.Graph, vpc string) map[netip.Addr]string {
@@ -109,27 +121,31 @@ func (r *Reader) findDatapaths(ctx context.Context, p *placement) error {
 
 // findAgents finds the chassis of the attachments. OVN applies the rules there, in both directions.
 func (r *Reader) findAgents(ctx context.Context, p *placement) error {
-	tierOfPort := map[string]string{}
+	attachments := map[string]*model.Resource{} // by the name of the port
 	for _, resource := range p.graph.InScope(p.vpc) {
 		if spec, isAttachment := resource.Spec.(*model.AttachmentSpec); isAttachment {
-			tierOfPort[spec.InterfaceID] = spec.Tier
+			attachments[spec.InterfaceID] = resource
 		}
 	}
-	bindings, err := r.SB.ReadBindings(ctx, map[string][]string{p.vpc: slices.Collect(maps.Keys(tierOfPort))})
+	bindings, err := r.SB.ReadBindings(ctx, map[string][]string{p.vpc: slices.Collect(maps.Keys(attachments))})
 	if err != nil {
 		return err
 	}
 	p.guestTiers = map[string]map[string]bool{}
+	p.chassisOf = map[string]string{}
 	for port, binding := range bindings {
-		if binding.Chassis == "" && binding.RequestedChassis == "" {
-			p.stopped++
+		attachment := attachments[port]
+		if chassis := cmp.Or(binding.Chassis, binding.RequestedChassis); chassis != "" {
+			p.chassisOf[attachment.Metadata.Name] = chassis
+		} else {
+			p.stopped = append(p.stopped, attachment.Metadata.Name)
 		}
 		// The requested chassis still has the counters of a guest that is stopped.
 		for _, chassis := range append(binding.AdditionalChassis, binding.Chassis, binding.RequestedChassis) {
 			if p.guestTiers[chassis] == nil {
 				p.guestTiers[chassis] = map[string]bool{}
 			}
-			p.guestTiers[chassis][tierOfPort[port]] = true
+			p.guestTiers[chassis][attachment.Spec.(*model.AttachmentSpec).Tier] = true
 		}
 	}
 	delete(p.guestTiers, "") // of the ports that are not bound

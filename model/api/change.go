@@ -31,8 +31,8 @@ type ChangeOptions struct {
 	// Delete lists resources that an apply or its plan deletes in the same transaction, whatever their
 	// manager. They must belong to the VPCs of the applied resources. Those that do not exist are ignored.
 	Delete []model.ID
-	// Connections applies to an apply of resources and to its plan. It needs the southbound database.
-	Connections ConnectionCheck
+	// ConnectionCheck applies to an apply of resources and to its plan. It needs the southbound database.
+	ConnectionCheck ConnectionCheck
 }
 
 // MaxMessageLength limits the message of a change, in characters.

@@ -1,0 +1,226 @@
+package live
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// sighting is a connection as one guest's port has tracked it. A connection between two guests has two:
+//
+//	port of web-1 (client)    10.0.1.5 -> 10.0.2.7 tcp 8080, via 10.0.2.100:80
+//	port of app-1 (server)    10.0.1.5 -> 10.0.2.7 tcp 8080
+//
+// Only the client's port knows the load balancer, and only the server's port proves that a packet has arrived.
+type sighting struct {
+	api.AgentConnection
+	attachment, tier string
+	role             role
+}
+
+// role is the part that a guest has in a connection.
+type role int
+
+const (
+	roleUnknown role = iota // the attachment is deleted, and the addresses do not tell
+	roleClient
+	roleServer
+	roleNextHop
+)
+
+// connectionKey is the same for all sightings of a connection. A merged address is invalid.
+type connectionKey struct {
+	client, server netip.Addr
+	service        api.Service
+}
+
+func (s sighting) key() connectionKey {
+	key := connectionKey{service: s.Service}
+	if !s.MergedClient {
+		key.client = s.Client
+	}
+	if !s.MergedServer {
+		key.server = s.Server
+	}
+	if s.MergedClient && s.MergedServer { // keeps the families apart
+		key.client = netip.PrefixFrom(s.Client, 0).Masked().Addr()
+	}
+	return key
+}
+
+// connectionMerger turns the sightings of a VPC into connections between named endpoints.
+type connectionMerger struct {
+	*placement
+	table *model.RoutingTable
+	// recordedSince is the result of findRecordingStarts.
+	recordedSince map[string]time.Time
+}
+
+// mergeConnections returns the connections in the agents' answers, in no particular order.
+func mergeConnections(p *placement, answers map[string]api.AgentConnections, recordedSince map[string]time.Time) []api.Connection {
+	m := connectionMerger{placement: p, table: model.RoutingTableOf(p.graph, p.vpc), recordedSince: recordedSince}
+	groups := map[connectionKey][]sighting{}
+	for _, answer := range answers {
+		for _, port := range answer.Ports {
+			tier, isCurrent := p.tiers[port.Datapath]
+			if !isCurrent {
+				continue
+			}
+			for _, item := range port.Items {
+				if m.isInfrastructure(item.Client) || m.isInfrastructure(item.Server) {
+					continue
+				}
+				s := sighting{AgentConnection: item, attachment: port.Attachment, tier: tier}
+				s.role = m.findRole(s)
+				groups[s.key()] = append(groups[s.key()], s)
+			}
+		}
+	}
+	var connections []api.Connection
+	for _, sightings := range groups {
+		connections = append(connections, m.mergeSightings(sightings)...)
+	}
+	return connections
+}
+
+// isInfrastructure reports whether an address belongs to the router or the resolver, or has no meaning beyond a link.
+func (m connectionMerger) isInfrastructure(address netip.Addr) bool {
+	entry, _ := m.table.Lookup(address)
+	switch {
+	case entry.Type == model.RouteTier:
+		return slices.Contains(entry.Owner.Spec.(*model.TierSpec).Gateways, address)
+	case entry.Type == model.RouteResolver:
+		return true
+	case address.Is4() && address.IsLinkLocalUnicast(): // a Route may lead there
+		return false
+	}
+	return !address.IsGlobalUnicast()
+}
+
+// findRole tries the strongest evidence first: the addresses of a guest can change, and others can take them.
+func (m connectionMerger) findRole(s sighting) role {
+	id := model.ID{Kind: model.KindAttachment, VPC: m.vpc, Name: s.attachment}
+	exists := m.graph.Get(id) != nil
+	tests := []func(netip.Addr) bool{
+		func(a netip.Addr) bool { return m.holders[a] == s.attachment },
+		func(a netip.Addr) bool { return slices.Contains(model.VirtualAddressesOf(m.graph, id), a) },
+		func(a netip.Addr) bool { return slices.Contains(m.listNextHops(a), s.attachment) },
+		func(a netip.Addr) bool { return m.findTier(a) == s.tier && m.holders[a] == "" },
+		func(a netip.Addr) bool { return m.findTier(a) == s.tier && !exists },
+	}
+	for _, isOwn := range tests {
+		isClient := isOwn(s.Client)
+		isServer := isOwn(s.Server)
+		switch {
+		case isServer && !isClient:
+			return roleServer
+		case isClient && !isServer:
+			return roleClient
+		case isClient && exists: // for example, a backend that is balanced to itself
+			return roleServer
+		}
+	}
+	if exists {
+		return roleNextHop
+	}
+	return roleUnknown
+}
+
+// findTier returns the tier that contains an address, or "".
+func (m connectionMerger) findTier(address netip.Addr) string {
+	if entry, _ := m.table.Lookup(address); entry.Type == model.RouteTier {
+		return entry.Owner.Metadata.Name
+	}
+	return ""
+}
+
+// listNextHops returns the attachments to which a Route may lead an address.
+func (m connectionMerger) listNextHops(address netip.Addr) (attachments []string) {
+	entry, _ := m.table.Lookup(address)
+	if entry.Type != model.RouteNextHop {
+		return nil
+	}
+	for _, hop := range entry.Owner.Spec.(*model.RouteSpec).NextHops {
+		if hop.VirtualIP == "" {
+			attachments = append(attachments, hop.Attachment)
+		} else if r := m.graph.Get(hop.ID(m.vpc)); r != nil {
+			attachments = append(attachments, r.Spec.(*model.VirtualIPSpec).Attachments...)
+		}
+	}
+	return attachments
+}
+
+// mergeSightings returns one connection for each way on which a client has called a service.
+func (m connectionMerger) mergeSightings(sightings []sighting) (connections []api.Connection) {
+	// If several guests have had an address, the latest one names it.
+	slices.SortFunc(sightings, func(a, b sighting) int {
+		return cmp.Or(a.LastSeen.Compare(b.LastSeen), cmp.Compare(a.attachment, b.attachment))
+	})
+	latest := sightings[len(sightings)-1]
+	common := api.Connection{
+		Client:  m.describeAddress(latest.Client, latest.MergedClient),
+		Server:  m.describeAddress(latest.Server, latest.MergedServer),
+		Service: latest.Service,
+	}
+	endpoints := map[role]*api.ConnectionEndpoint{roleClient: &common.Client, roleServer: &common.Server, roleNextHop: &common.NextHop}
+	for _, s := range sightings {
+		if e := endpoints[s.role]; e != nil {
+			e.Attachment = s.attachment
+			e.Tier = s.tier
+		}
+	}
+	hasArrived := slices.ContainsFunc(sightings, func(s sighting) bool { return s.role == roleServer || s.role == roleUnknown })
+	isBalanced := slices.ContainsFunc(sightings, func(s sighting) bool { return s.Via.IsValid() })
+
+	for _, s := range sightings {
+		if isBalanced && s.role != roleClient && !s.Via.IsValid() { // the client's port tells the ways apart
+			continue
+		}
+		i := slices.IndexFunc(connections, func(c api.Connection) bool { return c.Via == s.Via })
+		if i < 0 {
+			i = len(connections)
+			connections = append(connections, common)
+			connections[i].Via = s.Via
+		}
+		addSighting(&connections[i], s)
+	}
+	for i, c := range connections {
+		if c.State == api.ConnectionUnconfirmed && !hasArrived && m.wouldHaveSeenArrival(c) {
+			connections[i].State = api.ConnectionFailed
+		}
+	}
+	return connections
+}
+
+func (m connectionMerger) describeAddress(address netip.Addr, isMerged bool) api.ConnectionEndpoint {
+	return api.ConnectionEndpoint{Address: address, Merged: isMerged, Attachment: m.holders[address], Tier: m.findTier(address)}
+}
+
+// addSighting needs the sightings of a connection in the order of LastSeen.
+func addSighting(c *api.Connection, s sighting) {
+	if c.FirstSeen.IsZero() || s.FirstSeen.Before(c.FirstSeen) {
+		c.FirstSeen = s.FirstSeen
+	}
+	if s.State.Strength() >= c.State.Strength() {
+		c.State = s.State
+		c.LastSeen = s.LastSeen
+	}
+}
+
+// wouldHaveSeenArrival reports whether the server's port would have tracked a connection that reached it.
+// If it has not, the server's rules have denied the packets, or no guest has the address.
+func (m connectionMerger) wouldHaveSeenArrival(c api.Connection) bool {
+	tier := m.graph.Get(model.ID{Kind: model.KindTier, VPC: m.vpc, Name: c.Server.Tier})
+	if tier == nil || model.ACLOf(m.graph, tier).Stateless {
+		return false
+	}
+	if c.Server.Attachment == "" {
+		return true
+	}
+	since := m.recordedSince[c.Server.Attachment]
+	return !since.IsZero() && !since.After(c.FirstSeen)
+}

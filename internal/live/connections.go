@@ -1,0 +1,111 @@
+package live
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// Connections returns the recorded connections that match a query. For a VPC without
+// spec.logConnections, it asks no agent and returns an empty list.
+func (r *Reader) Connections(ctx context.Context, q api.ConnectionQuery) (*api.ConnectionList, error) {
+	p, err := r.readPlacement(ctx, q.VPC)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkNames(q.Tier, q.Attachment); err != nil {
+		return nil, err
+	}
+	if !p.graph.Get(model.VPCID(q.VPC)).Spec.(*model.VPCSpec).LogConnections {
+		return &api.ConnectionList{Items: []api.Connection{}}, nil
+	}
+	answers := r.Agents.ReadConnections(ctx, p.agents, q.VPC)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	recordedSince := p.findRecordingStarts(answers.Values)
+	for attachment, chassis := range p.chassisOf {
+		if _, hasAnswered := answers.Values[chassis]; hasAnswered && recordedSince[attachment].IsZero() {
+			answers.Failures[chassis] = "its agent has not begun to record all guests"
+		}
+	}
+	connections := mergeConnections(p, answers.Values, recordedSince)
+	return &api.ConnectionList{
+		Items:    selectConnections(q, r.Now(), connections),
+		Coverage: describeCoverage(p, answers.Values, recordedSince, r.listUnanswered(p, answers.Failures), r.Now()),
+	}, nil
+}
+
+// selectConnections returns the connections that a query selects, in the order of api.ConnectionList.
+func selectConnections(q api.ConnectionQuery, now time.Time, connections []api.Connection) []api.Connection {
+	selected := []api.Connection{}
+	for _, c := range connections {
+		isRecent := q.Since == 0 || now.Sub(c.LastSeen) <= q.Since
+		if isRecent && matchesEndpoints(q, c) && matchesHeader(q, c) {
+			selected = append(selected, c)
+		}
+	}
+	if 0 < q.Limit && q.Limit < len(selected) {
+		slices.SortFunc(selected, func(a, b api.Connection) int { return cmp.Or(b.LastSeen.Compare(a.LastSeen), compareConnections(a, b)) })
+		selected = selected[:q.Limit]
+	}
+	slices.SortFunc(selected, compareConnections)
+	return selected
+}
+
+func matchesEndpoints(q api.ConnectionQuery, c api.Connection) bool {
+	endpoints := []api.ConnectionEndpoint{c.NextHop}
+	if q.Direction != model.Ingress {
+		endpoints = append(endpoints, c.Client)
+	}
+	if q.Direction != model.Egress {
+		endpoints = append(endpoints, c.Server)
+	}
+	hasAttachment := func(e api.ConnectionEndpoint) bool { return q.Attachment == "" || e.Attachment == q.Attachment }
+	hasTier := func(e api.ConnectionEndpoint) bool {
+		if q.Tier == "" {
+			return q.Direction == "" || e.Tier != ""
+		}
+		return e.Tier == q.Tier
+	}
+	return slices.ContainsFunc(endpoints, hasAttachment) && slices.ContainsFunc(endpoints, hasTier)
+}
+
+func matchesHeader(q api.ConnectionQuery, c api.Connection) bool {
+	switch {
+	case q.Address.IsValid() && !slices.ContainsFunc([]netip.Addr{c.Client.Address, c.Server.Address, c.Via.Addr()}, q.Address.Contains):
+	case q.Protocol != "" && q.Protocol != model.ProtoAll && c.Protocol != q.Protocol:
+	case q.Port != 0 && c.Port != q.Port && c.Via.Port() != q.Port:
+	default:
+		return true
+	}
+	return false
+}
+
+func compareConnections(a, b api.Connection) int {
+	return cmp.Or(
+		compareEndpoints(a.Client, b.Client),
+		compareEndpoints(a.Server, b.Server),
+		cmp.Compare(a.Protocol, b.Protocol),
+		cmp.Compare(a.Port, b.Port),
+		cmp.Compare(a.ICMPType, b.ICMPType),
+		cmp.Compare(a.ICMPCode, b.ICMPCode),
+		a.Client.Address.Compare(b.Client.Address),
+		a.Server.Address.Compare(b.Server.Address),
+		a.Via.Compare(b.Via),
+	)
+}
+
+// compareEndpoints puts the endpoints without an attachment first, in the order of their addresses.
+func compareEndpoints(a, b api.ConnectionEndpoint) int {
+	if a.Attachment == "" && b.Attachment == "" {
+		return a.Address.Compare(b.Address)
+	}
+	return cmp.Compare(a.Attachment, b.Attachment)
+}

@@ -119,6 +119,7 @@ func expectedAccess() map[string][]accessCase {
 		"DELETE /v1/vpcs/{vpc}":                {{"", "", editors}},
 		"POST /v1/vpcs/{vpc}/tiers/{tier}/acl": {{"", `{"acl": "x"}`, editors}},
 		"GET /v1/vpcs/{vpc}/drops":             {{"", "", viewers}},
+		"GET /v1/vpcs/{vpc}/connections":       {{"", "", viewers}},
 		"GET /v1/vpcs/{vpc}/hits":              {{"", "", viewers}},
 		"GET /v1/vpcs/{vpc}/history":           {{"", "", viewers}},
 		"GET /v1/vpcs/{vpc}/history/{number}":  {{"", "", viewers}},

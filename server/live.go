@@ -1,8 +1,8 @@
 package server
 
 import (
+	"math"
 	"net/http"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -28,6 +28,16 @@ func (s *Server) addLiveRoutes(routes *router) {
 		handle:    s.handleDrops,
 	})
 	routes.add(route{
+		method: http.MethodGet, path: "/v1/vpcs/{vpc}/connections", id: "listConnections", tag: "analysis", role: auth.Viewer,
+		summary: "List the recorded connections",
+		description: "The VPC must set spec.logConnections. The field coverage says whether it does, and what the list cannot contain. " +
+			source,
+		params:    connectionParams(),
+		responses: responsesWith(schemaOf[api.ConnectionList](routes.doc), http.StatusOK),
+		problems:  problems,
+		handle:    s.handleConnections,
+	})
+	routes.add(route{
 		method: http.MethodGet, path: "/v1/vpcs/{vpc}/hits", id: "listHits", tag: "analysis", role: auth.Viewer,
 		summary:     "Get the connections, packets and bytes of each rule",
 		description: source,
@@ -39,36 +49,59 @@ func (s *Server) addLiveRoutes(routes *router) {
 }
 
 func dropParams() []*huma.Param {
-	rangeSchema := func(last float64) *huma.Schema {
-		return &huma.Schema{Type: huma.TypeInteger, Minimum: new(1.0), Maximum: &last}
-	}
-	return []*huma.Param{
+	return append([]*huma.Param{
 		queryParam("after", "cursor of an earlier response; list only the packets since then", stringSchema()),
-		queryParam("limit", "list only this many of the latest packets (default 100; with after, 10000)", rangeSchema(api.MaxDropLimit)),
-		queryParam("since", "list only the packets that are at most this old",
-			&huma.Schema{Type: huma.TypeString, Pattern: `^[1-9][0-9]{0,5}[smh]$`, Examples: []any{"5m"}}),
+		queryParam("limit", "list only this many of the latest packets (default 100; with after, 10000)", countSchema(api.MaxDropLimit)),
+	}, trafficFilterParams("the source or destination port")...)
+}
+
+func connectionParams() []*huma.Param {
+	limit := queryParam("limit", "list only this many of the connections that were seen last (default: all)", countSchema(math.MaxInt32))
+	return append([]*huma.Param{limit}, trafficFilterParams("the server's port, or the port that the client has called")...)
+}
+
+// trafficFilterParams returns the filters that denied packets and connections have in common.
+func trafficFilterParams(ports string) []*huma.Param {
+	return []*huma.Param{
+		queryParam("since", "list only what was seen at most this long ago",
+			&huma.Schema{Type: huma.TypeString, Pattern: `^[1-9][0-9]{0,6}[smhd]$`, Examples: []any{"5m"}}),
 		queryParam("attachment", "filter by attachment, as the sender or the receiver", nameSchema()),
 		queryParam("tier", "filter by tier", nameSchema()),
 		queryParam("direction", "filter by direction", enumSchema(model.Ingress, model.Egress)),
 		queryParam("address", "filter by an IP address or CIDR, as the source or the destination", filterSchema()),
 		queryParam("protocol", "filter by the name or number of the IP protocol", filterSchema()),
-		queryParam("port", "filter by the source or destination port", rangeSchema(65535)),
+		queryParam("port", "filter by "+ports, countSchema(math.MaxUint16)),
 	}
 }
 
+// countSchema accepts the integers from 1 to last.
+func countSchema(last float64) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeInteger, Minimum: new(1.0), Maximum: &last}
+}
+
 func (s *Server) handleDrops(c *requestContext) (*response, error) {
-	query, err := c.parseDropQuery()
+	query, err := c.parseTrafficFilters()
 	if err != nil {
 		return nil, err
 	}
+	query.After = c.stringParam("after")
 	list, err := s.liveEngine(c).Drops(c, query)
 	return &response{body: list}, err
 }
 
-func (c *requestContext) parseDropQuery() (api.DropQuery, error) {
+func (s *Server) handleConnections(c *requestContext) (*response, error) {
+	query, err := c.parseTrafficFilters()
+	if err != nil {
+		return nil, err
+	}
+	list, err := s.liveEngine(c).Connections(c, query.ForConnections())
+	return &response{body: list}, err
+}
+
+// parseTrafficFilters reads the parameter limit, and those of trafficFilterParams.
+func (c *requestContext) parseTrafficFilters() (api.DropQuery, error) {
 	q := api.DropQuery{
 		VPC:        c.pathParam("vpc"),
-		After:      c.stringParam("after"),
 		Limit:      c.intParam("limit"),
 		Attachment: c.stringParam("attachment"),
 		Tier:       c.stringParam("tier"),
@@ -77,7 +110,7 @@ func (c *requestContext) parseDropQuery() (api.DropQuery, error) {
 	}
 	var err error
 	if text := c.stringParam("since"); text != "" {
-		if q.Since, err = time.ParseDuration(text); err != nil {
+		if q.Since, err = api.ParseAge(text); err != nil {
 			return q, problem.New(problem.Malformed, "invalid query parameter since: %s", err)
 		}
 	}

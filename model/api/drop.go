@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -33,6 +35,28 @@ type DropQuery struct {
 	Protocol model.Protocol
 	// Port must equal the source or the destination port.
 	Port uint16
+}
+
+// ForConnections returns the query that applies the same filters to recorded connections.
+func (q DropQuery) ForConnections() ConnectionQuery {
+	return ConnectionQuery{
+		VPC: q.VPC, Limit: q.Limit, Since: q.Since, Attachment: q.Attachment, Tier: q.Tier,
+		Direction: q.Direction, Address: q.Address, Protocol: q.Protocol, Port: q.Port,
+	}
+}
+
+// ParseAge parses a duration for DropQuery.Since, such as "1h30m", or a whole number of days, such as "7d".
+func ParseAge(text string) (time.Duration, error) {
+	if number, isDays := strings.CutSuffix(text, "d"); isDays {
+		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
+			return time.Duration(days) * 24 * time.Hour, nil
+		}
+	}
+	age, err := time.ParseDuration(text)
+	if err != nil || age < 0 {
+		return 0, errors.New("must be a positive duration, such as 5m, 12h or 7d")
+	}
+	return age, nil
 }
 
 // ParseAddressFilter parses an IP address or a CIDR for DropQuery.Address.

@@ -80,7 +80,9 @@ func (c *remoteChecker) computePossible() (*netipx.IPSet, error) {
 		for _, p := range c.extraPrefixes {
 			remotes.AddPrefix(p)
 		}
-		if c.backendTiers[tier] && !c.stateless { // traffic through a VIP is filtered inside a tier too
+		// Traffic through a VIP or to a next hop is routed, so it is filtered inside a tier too.
+		hasBackend := c.backendTiers[tier] && !c.stateless
+		if hasBackend || c.hasNextHop(tier) {
 			for _, p := range c.tierPrefixes(tier) {
 				remotes.AddPrefix(p)
 			}
@@ -93,6 +95,21 @@ func (c *remoteChecker) computePossible() (*netipx.IPSet, error) {
 		all.AddSet(set)
 	}
 	return all.IPSet()
+}
+
+// hasNextHop reports whether a route leads to a guest in the tier.
+func (l *linter) hasNextHop(tier string) bool {
+	for _, route := range model.List(l.view, l.vpc, model.KindRoute) {
+		for _, hop := range route.Spec.(*model.RouteSpec).NextHops {
+			if attachment := l.attachments[hop.Attachment]; attachment != nil && attachment.Tier == tier {
+				return true
+			}
+			if vip := l.view.Get(hop.ID(l.vpc)); hop.VirtualIP != "" && vip != nil && vip.Spec.(*model.VirtualIPSpec).Tier == tier {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // explainUnmatched returns the reason why a CIDR, or the CIDRs of a tier, can never match in a

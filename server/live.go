@@ -56,7 +56,7 @@ func dropParams() []*huma.Param {
 }
 
 func connectionParams() []*huma.Param {
-	limit := queryParam("limit", "list only this many of the connections that were seen last (default: all)", countSchema(math.MaxInt32))
+	limit := queryParam("limit", "list only this many connections, those seen last (default: all)", countSchema(api.MaxConnectionLimit))
 	return append([]*huma.Param{limit}, trafficFilterParams("the server's port, or the port that the client has called")...)
 }
 

@@ -15,6 +15,9 @@ import (
 // ConnectionRetention is how long the agents keep a connection after they last saw it. It covers a monthly job.
 const ConnectionRetention = 35 * 24 * time.Hour
 
+// MaxConnectionLimit is the largest ConnectionQuery.Limit.
+const MaxConnectionLimit = 1_000_000
+
 // ConnectionQuery selects connections of a VPC. Zero fields select everything.
 type ConnectionQuery struct {
 	VPC string

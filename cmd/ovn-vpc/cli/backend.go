@@ -46,6 +46,7 @@ type backend interface {
 	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
 	Explain(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error)
 	Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error)
+	Connections(ctx context.Context, q api.ConnectionQuery) (*api.ConnectionList, error)
 	Hits(ctx context.Context, vpc string) (*api.HitReport, error)
 	Close()
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
@@ -38,50 +37,9 @@ const dropsExample = `  # Show the latest denied packets
 const (
 	// followInterval is the time between two requests of --follow.
 	followInterval = time.Second
-	// maxDropAge limits --since. The server accepts no more.
+	// maxDropAge limits --since.
 	maxDropAge = 240 * time.Hour
 )
-
-// dropFlags holds the flags that select denied packets.
-type dropFlags struct {
-	query             api.DropQuery
-	address, protocol string
-}
-
-func (f *dropFlags) register(cmd *cobra.Command) {
-	flags := cmd.Flags()
-	flags.IntVar(&f.query.Limit, "last", api.DefaultDropLimit, "Number of recent packets to show")
-	flags.DurationVar(&f.query.Since, "since", 0, "Show only packets that are at most this old, such as 5m")
-	flags.StringVar(&f.query.Attachment, "attachment", "", "Show only packets from or to this attachment")
-	flags.StringVar(&f.query.Tier, "tier", "", "Show only packets that were denied in this tier")
-	addEnumFlag(cmd, &f.query.Direction, "direction", "", "Show only packets to (ingress) or from (egress) an attachment",
-		model.Ingress, model.Egress)
-	flags.StringVar(&f.address, "address", "", "Show only packets from or to this IP address or CIDR")
-	flags.StringVar(&f.protocol, "protocol", "", "Show only this IP protocol, by name or number")
-	flags.Uint16Var(&f.query.Port, "port", 0, "Show only packets from or to this port")
-}
-
-func (f *dropFlags) buildQuery(vpc string) (q api.DropQuery, err error) {
-	q = f.query
-	q.VPC = vpc
-	if q.Limit < 1 || q.Limit > api.MaxDropLimit {
-		return q, usageErrorf("invalid --last %d: must be from 1 to %d", q.Limit, api.MaxDropLimit)
-	}
-	if q.Since < 0 || q.Since > maxDropAge {
-		return q, usageErrorf("invalid --since %s: must be positive and at most %s", q.Since, maxDropAge)
-	}
-	if f.address != "" {
-		if q.Address, err = api.ParseAddressFilter(f.address); err != nil {
-			return q, usageErrorf("invalid --address %q: %w", f.address, err)
-		}
-	}
-	if f.protocol != "" {
-		if q.Protocol, err = model.ParseProtocol(f.protocol); err != nil {
-			return q, usageErrorf("invalid --protocol: %w", err)
-		}
-	}
-	return q, nil
-}
 
 func (a *app) newDropsCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -91,12 +49,15 @@ func (a *app) newDropsCommand() *cobra.Command {
 		Example: dropsExample,
 	}
 	vpc := a.addRequiredVPCArg(cmd)
-	var flags dropFlags
-	flags.register(cmd)
+	filters := a.addTrafficFilters(cmd, vpc, trafficFilterOptions{
+		noun: "packets", defaultLimit: api.DefaultDropLimit, maxLimit: api.MaxDropLimit, maxAge: maxDropAge,
+		tierUsage: "Show only packets that were denied in this tier",
+		portUsage: "Show only packets from or to this port",
+	})
 	follow := cmd.Flags().BoolP("follow", "f", false, "Also print new packets, until interrupted")
 	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
-		query, err := flags.buildQuery(*vpc)
+		query, err := filters.buildQuery()
 		if err != nil {
 			return err
 		}

@@ -20,6 +20,7 @@ const (
 	outputMermaid = "mermaid"
 	outputDOT     = "dot"
 	outputJUnit   = "junit"
+	outputACL     = "acl"
 
 	outputTemplate     = "go-template"
 	outputTemplateFile = "go-template-file"

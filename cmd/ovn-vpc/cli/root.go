@@ -71,7 +71,7 @@ func (a *app) newRootCommand() *cobra.Command {
 		a.newDrainCommand(), a.newUndrainCommand())
 	addHelpGroup(root, "Traffic Analysis Commands:",
 		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand(),
-		a.newDropsCommand(), a.newHitsCommand())
+		a.newConnectionsCommand(), a.newDropsCommand(), a.newHitsCommand())
 	addHelpGroup(root, "Service Commands:", a.newServeCommand(), a.newTokenCommand(), a.newAgentCommand(), a.newSandboxCommand())
 	acceptFileArgs(root)
 	addForeignCommandNames(root)

@@ -2,7 +2,6 @@ package view
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -45,10 +44,7 @@ func (p *Printer) NewDropPrinter(options DropOptions) *DropPrinter {
 // Print prints the packets of a list to standard output, and then its warnings to standard error.
 func (p *DropPrinter) Print(list *api.DropList, now time.Time) {
 	if p.options.JSON {
-		encoder := json.NewEncoder(p.printer.Out)
-		for _, drop := range list.Items {
-			_ = encoder.Encode(drop) // Out retains the error
-		}
+		PrintJSONLines(p.printer, list.Items)
 	} else if len(list.Items) > 0 {
 		p.printRows(list.Items)
 	}

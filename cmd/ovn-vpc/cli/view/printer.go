@@ -43,6 +43,14 @@ func (p *Printer) PrintJSON(v any) {
 	}
 }
 
+// PrintJSONLines prints each item as JSON on one line.
+func PrintJSONLines[T any](p *Printer, items []T) {
+	encoder := json.NewEncoder(p.Out)
+	for _, item := range items {
+		_ = encoder.Encode(item) // Out retains the error
+	}
+}
+
 // PrintJSONList prints a slice as {"items": [...]}.
 func (p *Printer) PrintJSONList(items any) { p.PrintJSON(map[string]any{"items": items}) }
 

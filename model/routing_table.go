@@ -163,6 +163,11 @@ func (t *RoutingTable) Destinations(owner ID) *netipx.IPSet {
 	return iputil.Subtract(routed, iputil.SetOf(t.entries[i].blocked))
 }
 
+// OwnAddresses returns the CIDRs of the VPC, which must exist.
+func (t *RoutingTable) OwnAddresses() *netipx.IPSet {
+	return iputil.SetOf(t.view.Get(VPCID(t.vpc)).Spec.(*VPCSpec).CIDRs)
+}
+
 // findRoutedTo returns all addresses for which Lookup returns an entry of the owner.
 func (t *RoutingTable) findRoutedTo(owner ID) *netipx.IPSet {
 	var won []*netipx.IPSet

@@ -30,6 +30,9 @@ func (s *Server) addApplyRoutes(routes *router) {
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9]{1,5}[smh]$`, Examples: []any{"60s"}})
 	yesParam := queryParam("yes", "approve a prune that deletes attachments or floating IPs, or releases public addresses, "+
 		"in a VPC with deletionProtection; without it, such a prune or saved plan fails with 422", boolSchema())
+	connectionsParam := queryParam("connections", "add the recorded connections that the changes would deny", boolSchema())
+	keepParam := queryParam("keepConnections", "fail with 422 if the changes would deny a recorded connection, or if that cannot be "+
+		"verified; not supported for saved plans", boolSchema())
 	documentsOrPlan := documentsBody()
 	documentsOrPlan[api.MediaTypePlan] = schemaOf[api.Plan](routes.doc)
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
@@ -49,7 +52,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply",
 		summary:     "Preview the changes that applying documents would make",
 		description: "Nothing is stored. The plan can be sent to /v1/apply later.",
-		params:      slices.Concat(planParams, []*huma.Param{repairParam()}),
+		params:      slices.Concat(planParams, []*huma.Param{repairParam(), connectionsParam}),
 		body:        documentsBody(),
 		responses:   responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
 		problems:    problems,
@@ -59,7 +62,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "apply",
 		summary:     "Create or update resources from documents or a saved plan",
 		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
-		params:      slices.Concat(planParams, []*huma.Param{yesParam, confirmParam, planDigestParam()}, writeParams()),
+		params:      slices.Concat(planParams, []*huma.Param{yesParam, confirmParam, keepParam, planDigestParam()}, writeParams()),
 		body:        documentsOrPlan,
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problems,
@@ -101,6 +104,9 @@ func (s *Server) handlePlan(c *requestContext) (*response, error) {
 	if err := c.parseApplyOptions(&e.ChangeOptions); err != nil {
 		return nil, err
 	}
+	if c.boolParam("connections") {
+		e.ConnectionCheck = api.ReportConnections
+	}
 	p, err := e.Plan(c, set, c.boolParam("prune"))
 	if err != nil {
 		return nil, err
@@ -122,6 +128,9 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 	}
 	if err := c.parseApplyOptions(&e.ChangeOptions); err != nil {
 		return nil, err
+	}
+	if c.boolParam("keepConnections") {
+		e.ConnectionCheck = api.KeepConnections
 	}
 	set, diags, err := s.readValidDocuments(c, auth.Editor)
 	if err != nil {
@@ -160,6 +169,9 @@ func (s *Server) applyPlan(c *requestContext) (*response, error) {
 	}
 	if e.ConfirmWithin != 0 {
 		return nil, problem.New(problem.Malformed, "confirmWithin is not supported for saved plans (send the documents instead)")
+	}
+	if c.boolParam("keepConnections") {
+		return nil, problem.New(problem.Malformed, "keepConnections is not supported for saved plans (send the documents instead)")
 	}
 	result, err := e.ApplyPlan(c, &p, api.WaitNone)
 	if err != nil && problem.FromError(err).Status == http.StatusInternalServerError {

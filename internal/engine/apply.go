@@ -23,6 +23,9 @@ import (
 func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
 	op := e.applyOperation(set, prune)
 	op.request.ConfirmWithin = e.ConfirmWithin
+	if err := op.loadConnections(ctx, set); err != nil {
+		return &op.result, err
+	}
 	result, err := op.executeAndWait(ctx, wait)
 	corrupt, ok := errors.AsType[*api.CorruptError](err)
 	if !ok || corrupt.VPC == model.SharedScope || result.Changed() {
@@ -41,7 +44,11 @@ func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 
 // Plan returns the changes that Apply would make.
 func (e *Engine) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
-	return e.applyOperation(set, prune).preview(ctx)
+	op := e.applyOperation(set, prune)
+	if err := op.loadConnections(ctx, set); err != nil {
+		return nil, err
+	}
+	return op.preview(ctx)
 }
 
 func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {

@@ -20,7 +20,7 @@ func (op *operation) recordDryRun(p *plan.Plan) {
 		op.addToResult(s)
 	}
 	op.final = p
-	op.result.Diagnostics = p.Diagnostics
+	op.result.Diagnostics = slices.Concat(op.warnings, p.Diagnostics)
 	op.result.PlanDigest = op.digestPlan(p)
 }
 

@@ -80,7 +80,7 @@ type operation struct {
 	attempt      int
 	attemptLimit int
 	violations   int              // constraint violations so far
-	warnings     diag.Diagnostics // about rollbacks of expired changes
+	warnings     diag.Diagnostics // about rollbacks of expired changes, and gaps in the recorded connections
 	uncertain    []step           // transactions whose reply was lost
 	lostReply    error
 	budgets      analysisBudgets // of the current plan
@@ -89,6 +89,8 @@ type operation struct {
 	hasPaused  map[string]bool // the scopes that this operation has paused
 
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
+
+	connections map[string]*api.ConnectionList // by VPC; nil unless loadConnections has asked the agents
 
 	final     *plan.Plan // the plan that completed the operation
 	result    api.Result
@@ -144,7 +146,7 @@ func selectScopes(ids []model.ID) store.Selection {
 	return store.Selection{Scopes: scopes, Search: requested}
 }
 
-// checkTraffic is the plan.Gate for expectations and openings.
+// checkTraffic is the plan.Gate for expectations, openings and recorded connections.
 func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
 	change := op.describeChange(part, before, after, changed)
 	if onlyPeerChanges(part, changed) {
@@ -162,6 +164,7 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 	if op.Openings != nil {
 		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
 	}
+	found = append(found, op.checkConnections(ctx, part, change)...)
 	return slices.Concat(found, analysis.WarnAboutDNSServers(ctx, change), analysis.WarnAboutDNSForwarding(change))
 }
 

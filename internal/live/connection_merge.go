@@ -32,24 +32,26 @@ const (
 	roleNextHop
 )
 
-// connectionKey is the same for all sightings of a connection. A merged address is invalid.
+// connectionKey is the same for all sightings of a connection.
 type connectionKey struct {
-	client, server netip.Addr
+	client, server addressKey
 	service        api.Service
 }
 
+// addressKey identifies one address, or all that an agent merges with it.
+type addressKey struct {
+	address        netip.Addr // invalid if merged
+	is4, isPrivate bool
+}
+
 func (s sighting) key() connectionKey {
-	key := connectionKey{service: s.Service}
-	if !s.MergedClient {
-		key.client = s.Client
+	newKey := func(address netip.Addr, isMerged bool) addressKey {
+		if isMerged {
+			return addressKey{is4: address.Is4(), isPrivate: address.IsPrivate()}
+		}
+		return addressKey{address: address}
 	}
-	if !s.MergedServer {
-		key.server = s.Server
-	}
-	if s.MergedClient && s.MergedServer { // keeps the families apart
-		key.client = netip.PrefixFrom(s.Client, 0).Masked().Addr()
-	}
-	return key
+	return connectionKey{client: newKey(s.Client, s.MergedClient), server: newKey(s.Server, s.MergedServer), service: s.Service}
 }
 
 // connectionMerger turns the sightings of a VPC into connections between named endpoints.

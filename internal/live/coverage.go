@@ -90,7 +90,7 @@ func markUnending(names []string) map[string]time.Time {
 
 // listUntrackedTiers returns the tiers that track nothing, and those that track only routed traffic.
 func (p *placement) listUntrackedTiers() (stateless, onlyRouted []string) {
-	tracksInTier := model.HasServices(p.graph, p.vpc) || len(model.List(p.graph, p.vpc, model.KindSecurityGroup)) > 0
+	tracksInTier := model.HasServices(p.graph, p.vpc) || model.HasSecurityGroups(p.graph, p.vpc)
 	for _, tier := range model.List(p.graph, p.vpc, model.KindTier) {
 		if model.ACLOf(p.graph, tier).Stateless {
 			stateless = append(stateless, tier.Metadata.Name)

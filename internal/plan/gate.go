@@ -46,7 +46,7 @@ func (sp *scopePlanner) runGate(ctx context.Context) {
 // addImpact adds another VPC's effect on traffic to a plan, if there is any.
 func addImpact(to *api.VPCPlan, other api.VPCPlan) {
 	changesTraffic := other.Reach != nil && !other.Reach.Empty()
-	if changesTraffic || other.ReachSkipped != "" {
+	if changesTraffic || other.ReachSkipped != "" || other.Connections != nil {
 		to.Affected = append(to.Affected, other.Impacts()...)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"go4.org/netipx"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -60,7 +62,7 @@ func (c Connection) String() string {
 // ConnectionEndpoint is the client, the server or the next hop of a Connection.
 type ConnectionEndpoint struct {
 	Address    netip.Addr `json:"address,omitzero" doc:"The IP address."`
-	Merged     bool       `json:"merged,omitempty" doc:"True if the endpoint stands for many addresses outside the VPC, which an agent has merged at its limit. address is then one of them."`
+	Merged     bool       `json:"merged,omitempty" doc:"True if the endpoint stands for many addresses outside the VPC, which an agent has merged at its limit. address is then one of them. Private and public addresses are merged separately."`
 	Attachment string     `json:"attachment,omitempty" doc:"The attachment of the VPC that has or had the address, or to which a route leads it."`
 	Tier       string     `json:"tier,omitempty" doc:"The tier of that attachment, or else the tier that contains the address."`
 }
@@ -71,6 +73,20 @@ func (e ConnectionEndpoint) Name() string {
 		return string(EndpointOutside)
 	}
 	return cmp.Or(e.Attachment, e.Address.String())
+}
+
+// ListMergeable returns the addresses that an agent can merge with that of an endpoint, unless they are in the VPC:
+// all private addresses of its family (RFC 1918, RFC 4193), or all other unicast ones.
+func (e ConnectionEndpoint) ListMergeable() *netipx.IPSet {
+	private := iputil.SetOf([]netip.Prefix{
+		netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"),
+		netip.MustParsePrefix("fc00::/7"),
+	})
+	family := iputil.SetOf([]netip.Prefix{netip.PrefixFrom(e.Address, 0).Masked()})
+	if e.Address.IsPrivate() {
+		return iputil.Intersect(family, private)
+	}
+	return iputil.Subtract(family, iputil.Union(private, iputil.SetOf(model.UnroutablePrefixes())))
 }
 
 // Service is what a client asks of a server.
@@ -209,6 +225,15 @@ type PlanConnections struct {
 	Checked  int                `json:"checked" doc:"Number of connections that were checked. Failed attempts are not checked."`
 	Skipped  string             `json:"skipped,omitempty" doc:"Why the connections could not be checked. The list is then empty."`
 	Coverage Coverage           `json:"coverage" doc:"What the recorded connections can and cannot contain."`
+}
+
+// Locate sets the file positions of all decisions. find may return nil.
+func (c *PlanConnections) Locate(vpc string, find func(model.ID) *model.Resource) {
+	for _, denied := range c.Denied {
+		for i, by := range denied.By {
+			denied.By[i].Locate(find(by.ID(vpc)))
+		}
+	}
 }
 
 // DeniedConnection is a connection that a plan would deny.

@@ -36,14 +36,15 @@ type VPCPlan struct {
 
 // Impact is the effect of a plan on the traffic of one VPC. The fields are those of VPCPlan.
 type Impact struct {
-	VPC          string      `json:"vpc" doc:"Name of the VPC."`
-	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or if reachSkipped is set."`
-	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach was not computed, although traffic may change."`
+	VPC          string           `json:"vpc" doc:"Name of the VPC."`
+	Reach        *Difference      `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or if reachSkipped is set."`
+	ReachSkipped string           `json:"reachSkipped,omitempty" doc:"Why reach was not computed, although traffic may change."`
+	Connections  *PlanConnections `json:"connections,omitempty" doc:"The recorded connections that the changes would deny. Only if requested."`
 }
 
 // Impacts returns the effect on the plan's own VPC, followed by Affected.
 func (p VPCPlan) Impacts() []Impact {
-	return append([]Impact{{p.VPC, p.Reach, p.ReachSkipped}}, p.Affected...)
+	return append([]Impact{{VPC: p.VPC, Reach: p.Reach, ReachSkipped: p.ReachSkipped, Connections: p.Connections}}, p.Affected...)
 }
 
 // Action is the effect of a plan on a resource.
@@ -128,7 +129,7 @@ func (r VPCResult) CommittedChanges() []ResourceChange {
 
 // Impacts returns the effect on the result's own VPC, followed by Affected.
 func (r VPCResult) Impacts() []Impact {
-	return append([]Impact{{r.VPC, r.Reach, r.ReachSkipped}}, r.Affected...)
+	return append([]Impact{{VPC: r.VPC, Reach: r.Reach, ReachSkipped: r.ReachSkipped}}, r.Affected...)
 }
 
 // Wait specifies how far a change must propagate before an operation returns.

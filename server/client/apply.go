@@ -19,8 +19,12 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 	if err != nil {
 		return nil, err
 	}
+	query := c.applyQuery(prune)
+	if c.change.ConnectionCheck != api.IgnoreConnections {
+		query.Set("connections", "true")
+	}
 	p := &api.Plan{}
-	req := request{method: http.MethodPost, path: "/v1/plan", query: c.applyQuery(prune), body: body, readOnly: true}
+	req := request{method: http.MethodPost, path: "/v1/plan", query: query, body: body, readOnly: true}
 	if err := c.sendAndDecode(ctx, req, p); err != nil {
 		return nil, locateError(set, err)
 	}
@@ -46,6 +50,7 @@ func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	if prune {
 		c.setApproval(query)
 	}
+	c.setKeepConnections(query)
 	if within := c.options.ConfirmWithin; within != 0 {
 		query.Set("confirmWithin", strconv.Itoa(int(within.Seconds()))+"s")
 	}
@@ -61,6 +66,9 @@ func locateImpacts(set *model.Set, impacts []api.Impact) {
 		if impact.Reach != nil {
 			impact.Reach.Locate(impact.VPC, set.Get)
 		}
+		if impact.Connections != nil {
+			impact.Connections.Locate(impact.VPC, set.Get)
+		}
 	}
 }
 
@@ -74,6 +82,7 @@ func (c *Client) ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*ap
 	query := url.Values{}
 	c.setRepair(query)
 	c.setApproval(query)
+	c.setKeepConnections(query) // the server rejects it, which is better than ignoring it
 	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, contentType: api.MediaTypePlan,
 		wait: wait, overridable: true}
 	return c.sendWrite(ctx, req)
@@ -155,6 +164,12 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 }
 
 // applyQuery returns the query parameters that Plan and Apply share.
+func (c *Client) setKeepConnections(query url.Values) {
+	if c.change.ConnectionCheck == api.KeepConnections {
+		query.Set("keepConnections", "true")
+	}
+}
+
 func (c *Client) applyQuery(prune bool) url.Values {
 	query := url.Values{}
 	if prune {

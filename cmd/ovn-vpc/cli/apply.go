@@ -30,6 +30,11 @@ VPC, or with peers or outside, unless --allow-open lists that traffic. Use the
 format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC. New exposure, such as a
 floating IP, counts as traffic from outside to the target's tier and port.
 
+--keep-connections rejects a change (exit code 3) that would break a connection
+that the VPC has recorded; see "ovn-vpc connections". It also rejects the change
+if the VPC does not set spec.logConnections, if an agent does not answer, or if
+an agent's recording is full.
+
 A change that violates an existing or new expectation is rejected (exit code 3).
 --override-expectations applies it anyway and records the override.
 
@@ -60,6 +65,9 @@ const applyExample = `  # Apply all specs in a directory
   # Fail if the change opens anything but MySQL from app to db
   ovn-vpc apply -f shop/ --confirm-opens --allow-open 'app -> db tcp 3306'
 
+  # Fail if the change would break a recorded connection
+  ovn-vpc apply -f shop/ --keep-connections
+
   # Roll back unless "ovn-vpc confirm shop" is run within a minute
   ovn-vpc apply -f shop/ --confirm-within 60s`
 
@@ -82,12 +90,18 @@ func (a *app) newApplyCommand() *cobra.Command {
 	cmd.Flags().Var((*confirmTimeout)(&a.flags.confirmWithin), "confirm-within",
 		"Roll back the change unless it is confirmed within this time, such as 60s")
 	registerCompletion(cmd, "confirm-within", cobra.NoFileCompletions)
+	keepConnections := cmd.Flags().Bool("keep-connections", false, "Reject the change if it would break a recorded connection")
 	w.setRun(func(ctx context.Context, _ []string) error {
+		if *keepConnections {
+			w.options.ConnectionCheck = api.KeepConnections
+		}
 		switch {
 		case *planFile == "":
 			return a.applyFiles(ctx, w, *paths, prune)
 		case a.flags.confirmWithin != 0:
 			return usageErrorf("--plan and --confirm-within cannot be used together: apply the files with -f")
+		case *keepConnections:
+			return usageErrorf("--plan and --keep-connections cannot be used together: apply the files with -f")
 		case len(*paths) > 0:
 			return usageErrorf("--plan and -f cannot be used together")
 		case prune:

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,6 +28,9 @@ Each resource is marked with its action:
     !  repair
     >  dependent update: only its OVN rows change, because of another resource
 
+--connections lists the real connections that the changes would break, each with
+the rule that denies it. The VPC must have recorded them: see "ovn-vpc connections".
+
 --out saves the plan for "ovn-vpc apply --plan", which fails if the plan has
 become stale. A plan that overwrites a corrupt record can be applied only if one
 of the two commands is run with --repair.`
@@ -37,6 +41,9 @@ const planExample = `  # Preview the specs in a directory
   # Include the changes to OVN rows and columns
   ovn-vpc plan -f shop.yaml --rows
 
+  # See which recorded connections would break
+  ovn-vpc plan -f shop.yaml --connections
+
   # Exit with 2 if there are changes
   ovn-vpc plan -f shop.yaml --exit-code
 
@@ -46,7 +53,7 @@ const planExample = `  # Preview the specs in a directory
 
 // planOptions holds the flags that determine the content of a plan.
 type planOptions struct {
-	prune bool
+	prune, connections bool
 }
 
 func (a *app) newPlanCommand() *cobra.Command {
@@ -61,6 +68,7 @@ func (a *app) newPlanCommand() *cobra.Command {
 	paths := addFilenameFlag(cmd)
 	var opts planOptions
 	addPruneFlag(cmd, &opts.prune)
+	cmd.Flags().BoolVar(&opts.connections, "connections", false, "Show the recorded connections that the changes would break")
 	outFile := cmd.Flags().String("out", "", `Save the plan to this file, for "ovn-vpc apply --plan"`)
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there are changes")
 	a.addRepairFlag(cmd, "Allow the plan to overwrite corrupt records")
@@ -78,6 +86,7 @@ func (a *app) newPlanCommand() *cobra.Command {
 		}
 		a.printOutput(plan, func() {
 			a.printer.PrintPlan(plan, *showRows)
+			a.printer.PrintPlanConnections(plan, time.Now())
 		})
 		if *useExitCode && !plan.Empty() {
 			return errCheckFailed
@@ -97,6 +106,9 @@ func (a *app) buildPlan(ctx context.Context, paths []string, opts planOptions) (
 		return nil, err
 	}
 	defer b.Close()
+	if opts.connections {
+		b = withOptions(b, api.ChangeOptions{ConnectionCheck: api.ReportConnections})
+	}
 	plan, err := b.Plan(ctx, set, opts.prune)
 	if err != nil {
 		return nil, prependWarnings(warnings, err)

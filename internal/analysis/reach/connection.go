@@ -114,7 +114,7 @@ func (c connection) restrictSources(sources *netipx.IPSet, f traffic.Family) con
 
 func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	unserved := wanted
-	for _, t := range p.frontends[to.address].targets {
+	for _, t := range p.frontends[to.address].selectTargets(to.backend, wanted) {
 		public := shiftPorts(t.headers, -t.offset).Intersect(wanted)
 		if public.Empty() {
 			continue

@@ -144,6 +144,11 @@
 // there (resolver.go). A query that it forwards is not a packet of the guest, so it is in no path and
 // violates no expectation. Reach and Verify add a note, and Diff lists it as traffic to outside.
 //
+// # Recorded connections
+//
+// [FindDenied] follows each recorded connection through two policies, as one packet (recorded.go). It finds
+// the way as a query for two addresses does, and then matches the rules one by one.
+//
 // # Extending the model
 //
 // Tables and products are generic and know nothing about ACLs. Another filter on the header and the

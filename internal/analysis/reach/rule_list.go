@@ -2,7 +2,6 @@ package reach
 
 import (
 	"net/netip"
-	"slices"
 
 	"go4.org/netipx"
 
@@ -22,16 +21,26 @@ func NewACLMatcher(view model.View, id model.ID) (ACLMatcher, error) {
 		return nil, err
 	}
 	return func(d model.Direction, remote netip.Addr, packet traffic.Packet) api.Decision {
-		for _, rule := range acl.rules {
-			if rule.direction != d || !rule.traffic.Contains(packet) {
-				continue
-			}
-			if rule.anyRemote || slices.ContainsFunc(rule.remotes, func(r netipx.IPRange) bool { return r.Contains(remote) }) {
-				return rule.origins[0].describe(d, rule.action)
-			}
+		rule := acl.ruleAt(acl.matchPacket(d, remote, packet), d)
+		if len(rule.origins) == 0 {
+			return origin{id: id}.describe(d, rule.action)
 		}
-		return origin{id: id}.describe(d, acl.defaults[d].action)
+		return rule.origins[0].describe(d, rule.action)
 	}, nil
+}
+
+// matchPacket returns the index of the first rule that matches a packet, or DefaultRule.
+func (acl *compiledACL) matchPacket(d model.Direction, remote netip.Addr, packet traffic.Packet) int {
+	for i := range acl.rules {
+		rule := &acl.rules[i]
+		if rule.direction != d || !rule.traffic.Contains(packet) {
+			continue
+		}
+		if rule.anyRemote || overlapsAny(rule.remotes, netipx.IPRangeFrom(remote, remote)) {
+			return i
+		}
+	}
+	return DefaultRule
 }
 
 // newRuleCompiler returns a builder that can only compile rules.

@@ -1,0 +1,107 @@
+package analysis
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// maxConnectionErrors limits the errors of CheckConnections. The plan lists all connections.
+const maxConnectionErrors = 20
+
+// PredictDenials returns the recorded connections of the VPC that a change would deny.
+func PredictDenials(ctx context.Context, c Change, recorded *api.ConnectionList) *api.PlanConnections {
+	result := &api.PlanConnections{Denied: []api.DeniedConnection{}, Coverage: recorded.Coverage}
+	connections := slices.DeleteFunc(slices.Clone(recorded.Items), func(c api.Connection) bool { return c.State == api.ConnectionFailed })
+	if len(connections) == 0 {
+		return result
+	}
+	ctx, cancel := c.limitWork(ctx)
+	defer cancel()
+	denied, err := c.findDenied(ctx, connections)
+	if worklimit.IsExceeded(ctx) {
+		err = worklimit.ErrExceeded
+	}
+	if err != nil {
+		result.Skipped = describeSkip(err)
+		return result
+	}
+	result.Denied = denied
+	result.Checked = len(connections)
+	return result
+}
+
+func (c Change) findDenied(ctx context.Context, connections []api.Connection) ([]api.DeniedConnection, error) {
+	build := func(v model.View) (*reach.Policy, error) {
+		// An attachment that another writer adds meanwhile has no recorded connections, so it need not conflict.
+		return buildPolicy(ctx, v, c.VPC, c.CanView, model.List(model.Unguarded(v), c.VPC, model.KindAttachment)...)
+	}
+	before, beforeErr := build(c.Before)
+	after, afterErr := build(c.After)
+	if err := cmp.Or(afterErr, beforeErr); err != nil {
+		return nil, err
+	}
+	if before == nil || after == nil {
+		return nil, fmt.Errorf("VPC %s has been deleted", c.VPC)
+	}
+	return reach.FindDenied(ctx, before, after, connections)
+}
+
+// CheckCoverage returns an error for each reason why the recorded connections of a VPC cannot show that
+// a change keeps them. It returns warnings about what the agents cannot see.
+func CheckCoverage(vpc string, coverage api.Coverage) (found diag.Diagnostics) {
+	subject := model.Placeholder(model.VPCID(vpc))
+	reject := func(problem, fix string) {
+		found = append(found, subject.FieldError("", "cannot verify that the change keeps the connections: "+problem, fix))
+	}
+	const applyAnyway = "apply without --keep-connections"
+	switch {
+	case !coverage.LogConnections:
+		reject("they are not recorded", "set spec.logConnections first, and let the applications run for a while")
+	case coverage.Since.IsZero() && len(coverage.Unanswered) == 0:
+		reject("no guest is running", "start the guests, or "+applyAnyway)
+	}
+	for _, u := range coverage.Unanswered {
+		reject(u.String(), `check the agent with "ovn-vpc doctor", or `+applyAnyway)
+	}
+	for _, gap := range coverage.Gaps {
+		if gap.Reason == api.GapFull {
+			reject(gap.Message, `review "ovn-vpc plan --connections", and `+applyAnyway)
+		} else {
+			found = append(found, subject.FieldWarning("", gap.Message, ""))
+		}
+	}
+	if !found.HasErrors() {
+		problem := "the change is checked only against recorded connections, which are complete since " +
+			coverage.CompleteSince.UTC().Format(time.RFC3339)
+		found = append(found, subject.FieldWarning("", problem, ""))
+	}
+	return found
+}
+
+// CheckConnections returns an error for each connection that a change denies. after supplies file positions.
+func CheckConnections(vpc string, predicted *api.PlanConnections, after model.View) (found diag.Diagnostics) {
+	subject := model.Placeholder(model.VPCID(vpc))
+	if predicted.Skipped != "" {
+		return diag.Diagnostics{subject.FieldError("", "cannot verify that the change keeps the connections: "+predicted.Skipped, "")}
+	}
+	for i, c := range predicted.Denied {
+		if i == maxConnectionErrors {
+			problem := fmt.Sprintf("the change would break %d more recorded connections", len(predicted.Denied)-i)
+			return append(found, subject.FieldError("", problem, `list them with "ovn-vpc plan --connections"`))
+		}
+		problem := fmt.Sprintf("the change would break the connection %s (%s to %s), last seen %s: %s",
+			c.Connection, c.Client.Address, c.Server.Address, c.LastSeen.UTC().Format(time.RFC3339), c.Reason)
+		cause, field := findCause(after, vpc, api.ReachChange{By: c.By})
+		found = append(found, cause.FieldError(field, problem, "allow it, or apply without --keep-connections"))
+	}
+	return found
+}

@@ -1,0 +1,70 @@
+package engine
+
+import (
+	"context"
+	"errors"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// loadConnections prepares an apply for api.ChangeOptions.ConnectionCheck. It asks the agents before
+// planning begins, so that no snapshot waits for them and a retry does not ask again.
+func (op *operation) loadConnections(ctx context.Context, set *model.Set) error {
+	if op.ConnectionCheck == api.IgnoreConnections {
+		return nil
+	}
+	op.connections = map[string]*api.ConnectionList{}
+	var found diag.Diagnostics
+	for _, vpc := range set.VPCs() {
+		if !op.canView(vpc) { // the planner rejects the request
+			continue
+		}
+		list, err := op.Connections(ctx, api.ConnectionQuery{VPC: vpc})
+		if errors.As(err, new(*api.NotFoundError)) { // a new VPC has no connections to lose
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		op.connections[vpc] = list
+		if op.ConnectionCheck == api.KeepConnections {
+			found = append(found, analysis.CheckCoverage(vpc, list.Coverage)...)
+		}
+	}
+	if err := api.Invalid(found); err != nil {
+		return err
+	}
+	op.warnings = append(op.warnings, found...)
+	return nil
+}
+
+// checkConnections is the part of the gate that compares a change with the result of loadConnections.
+func (op *operation) checkConnections(ctx context.Context, part *api.VPCPlan, change analysis.Change) diag.Diagnostics {
+	if op.connections == nil || change.Before.Get(model.VPCID(part.VPC)) == nil {
+		return nil
+	}
+	list := op.connections[part.VPC]
+	switch {
+	case list == nil && !change.AffectsReach():
+		return nil
+	case list == nil: // an external network affects a VPC that is not in the input
+		return diag.Diagnostics{op.reportUnchecked(part.VPC)}
+	}
+	part.Connections = analysis.PredictDenials(ctx, change, list)
+	if op.ConnectionCheck != api.KeepConnections {
+		return nil
+	}
+	return analysis.CheckConnections(part.VPC, part.Connections, change.After)
+}
+
+func (op *operation) reportUnchecked(vpc string) diag.Diagnostic {
+	d := model.Placeholder(model.VPCID(vpc)).FieldWarning("", "the change affects this VPC, but its connections are not checked",
+		"add the VPC's document to the input")
+	if op.ConnectionCheck == api.KeepConnections {
+		d.Severity = diag.LevelError
+	}
+	return d
+}

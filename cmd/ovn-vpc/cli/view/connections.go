@@ -30,10 +30,7 @@ func (p *Printer) PrintConnections(connections []api.Connection, wide bool, now 
 	rows := [][]string{{"CLIENT", "SERVER", "TRAFFIC", "STATE", "FIRST SEEN", "LAST SEEN"}}
 	for _, c := range connections {
 		ends := formatEndNames(c)
-		traffic := c.Service.String()
-		if c.Via.IsValid() {
-			traffic += " via " + c.Via.String()
-		}
+		traffic := formatConnectionTraffic(c)
 		if attempts := failed[ends]; c.State == api.ConnectionFailed && len(attempts) > maxFailedRows {
 			if c != attempts[0] {
 				continue
@@ -61,6 +58,13 @@ func formatEndNames(c api.Connection) [2]string {
 		server += " (" + c.Server.Address.String() + ")"
 	}
 	return [2]string{c.Client.Name(), server}
+}
+
+func formatConnectionTraffic(c api.Connection) string {
+	if c.Via.IsValid() {
+		return fmt.Sprintf("%s via %s", c.Service, c.Via)
+	}
+	return c.Service.String()
 }
 
 func listWideConnectionRows(connections []api.Connection, now time.Time) [][]string {
@@ -95,9 +99,7 @@ func formatConnectionState(c api.Connection, now time.Time) []string {
 // It flushes standard output first, so that the notes follow the list.
 func (p *Printer) NoteCoverage(coverage api.Coverage, now time.Time) {
 	_ = p.Out.Flush() // Out retains the error
-	if !coverage.CompleteSince.IsZero() {
-		p.Noticef("The recording is complete since %s (%s).", formatTime(coverage.CompleteSince), formatAge(now.Sub(coverage.CompleteSince)))
-	}
+	p.Noticef("%s", describeCoverage(coverage, now))
 	for _, warning := range coverage.ListWarnings() {
 		p.Noticef("warning: %s", stripControl(warning))
 	}

@@ -43,18 +43,12 @@ func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, no
 func (p *Printer) printDenied(denied []api.DeniedConnection, now time.Time) {
 	rows := [][]string{{"CLIENT", "SERVER", "TRAFFIC", "LAST SEEN", "DENIED BY"}}
 	for _, c := range denied[:min(len(denied), maxReachLines)] {
-		server := c.Server.Name()
-		if c.Server.Address.Is6() && c.Server.Attachment != "" {
-			server += fmt.Sprintf(" (%s)", c.Server.Address)
-		}
-		service := c.Service.String()
-		if c.Via.IsValid() {
-			service += " via " + c.Via.String()
-		}
+		ends := formatEndNames(c.Connection)
+		service := formatConnectionTraffic(c.Connection)
 		if c.State == api.ConnectionUnconfirmed {
 			service += " (unconfirmed)"
 		}
-		rows = append(rows, []string{c.Client.Name(), server, service, formatAge(now.Sub(c.LastSeen)), stripControl(c.Reason)})
+		rows = append(rows, []string{ends[0], ends[1], service, formatAge(now.Sub(c.LastSeen)), stripControl(c.Reason)})
 	}
 	p.printTable("  ", rows)
 	if len(denied) > maxReachLines {

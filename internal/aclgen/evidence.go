@@ -7,7 +7,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // scanSize is the number of ports or addresses without an answer from which a client counts as a scanner.
@@ -83,7 +82,7 @@ func listScanPatterns(confirmsUDP bool) []scanPattern {
 }
 
 func nameOrInternet(e api.ConnectionEndpoint) string {
-	if e.Tier == "" && !iputil.ContainsAddr(privateRanges, e.Address) {
+	if e.Tier == "" && !e.Address.IsPrivate() {
 		return "public addresses"
 	}
 	return e.Name()

@@ -57,7 +57,7 @@ func (g *generator) describeInput(rated ratedList, exceeded diag.Diagnostics) []
 		text = append(text, fmt.Sprintf("Connections that were last seen before %s are left out.", formatTime(g.Start)))
 	}
 	for _, warning := range coverage.ListWarnings() {
-		text = append(text, "Gap: "+warning+".")
+		text = append(text, "Not seen: "+warning+".")
 	}
 	if rated.failed > 0 {
 		text = append(text, fmt.Sprintf("Failed attempts, which get no rule: %d.", rated.failed))
@@ -134,9 +134,6 @@ func (r rule) describe() (text []string) {
 		review("allows only the public %s that were seen. Widen it if there can be others.", remotes)
 	case anywhere:
 		review("many public %s were seen, so this allows every public address. Narrow it if you know them.", remotes)
-	}
-	if slices.ContainsFunc(r.needs, func(n need) bool { return n.remote.Merged }) {
-		review("an agent has merged addresses outside the VPC. Some of them may not be allowed by this rule.")
 	}
 	return text
 }

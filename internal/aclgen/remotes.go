@@ -13,15 +13,6 @@ import (
 // maxListed is the number of addresses or networks that a rule lists, before it uses wider prefixes.
 const maxListed = 8
 
-// privateRanges has the addresses of RFC 1918, RFC 6598 and RFC 4193.
-var privateRanges = []netip.Prefix{
-	netip.MustParsePrefix("10.0.0.0/8"),
-	netip.MustParsePrefix("100.64.0.0/10"),
-	netip.MustParsePrefix("172.16.0.0/12"),
-	netip.MustParsePrefix("192.168.0.0/16"),
-	netip.MustParsePrefix("fc00::/7"),
-}
-
 // scope says how a rule names the remote side.
 type scope int
 
@@ -47,17 +38,16 @@ func (g *generator) classifyRemote(n need) scope {
 	switch {
 	case n.remoteTier != "":
 		return someTiers
-	case iputil.ContainsAddr(privateRanges, n.remote.Address) || iputil.ContainsAddr(g.vpc.CIDRs, n.remote.Address):
+	case n.remote.Address.IsPrivate() || iputil.ContainsAddr(g.vpc.CIDRs, n.remote.Address):
 		return privateAddresses
 	}
 	return publicAddresses
 }
 
-// covers reports whether the set allows a need of the class from which it was built.
-func (s remoteSet) covers(n need) bool {
-	isWide := s.scope == privateNetworks || s.scope == anywhere
-	if n.remote.Merged && !isWide {
-		return false
+// covers reports whether a set allows a need of the class from which the set was built.
+func (g *generator) covers(s remoteSet, n need) bool {
+	if n.remote.Merged {
+		return iputil.IsEmpty(iputil.Subtract(n.remote.ListMergeable(), iputil.SetOf(slices.Concat(s.cidrs, g.vpc.CIDRs))))
 	}
 	return slices.Contains(s.tiers, n.remoteTier) || iputil.ContainsAddr(s.cidrs, n.remote.Address)
 }
@@ -85,9 +75,14 @@ func (g *generator) summarizeRemotes(class scope, needs []need) remoteSet {
 	if len(networks) > maxListed {
 		networks = listNetworks(needs, 16, 48)
 	}
-	if len(networks) > maxListed || isMerged {
+	if len(networks) > maxListed {
 		seen := iputil.SetOf(addresses)
-		networks = slices.DeleteFunc(slices.Concat(privateRanges, g.vpc.CIDRs), func(p netip.Prefix) bool { return !seen.OverlapsPrefix(p) })
+		networks = slices.DeleteFunc(g.listPrivateAndOwn(), func(p netip.Prefix) bool { return !seen.OverlapsPrefix(p) })
+	}
+	for _, n := range needs {
+		if n.remote.Merged {
+			networks = append(networks, n.remote.ListMergeable().Prefixes()...)
+		}
 	}
 	return remoteSet{scope: privateNetworks, cidrs: g.excludeTiers(networks, addresses)}
 }
@@ -118,7 +113,12 @@ func (g *generator) excludeTiers(networks, seen []netip.Prefix) []netip.Prefix {
 	return append(iputil.Subtract(all, vpc).Prefixes(), routed...)
 }
 
-// listNonPublic returns the private ranges and the VPC's CIDRs, as far as the ACL of a tier can see their traffic.
+// listPrivateAndOwn returns the union of the private ranges and the VPC's CIDRs.
+func (g *generator) listPrivateAndOwn() []netip.Prefix {
+	return iputil.SetOf(slices.Concat(iputil.PrivatePrefixes(), g.vpc.CIDRs)).Prefixes()
+}
+
+// listNonPublic returns the prefixes of listPrivateAndOwn, as far as the ACL of a tier can see their traffic.
 func (g *generator) listNonPublic(tier *model.Resource) []netip.Prefix {
 	var inUse []netip.Prefix
 	for _, other := range g.tiers {
@@ -131,8 +131,7 @@ func (g *generator) listNonPublic(tier *model.Resource) []netip.Prefix {
 			inUse = append(inUse, spec.Destination)
 		}
 	}
-	prefixes := iputil.SetOf(slices.Concat(privateRanges, g.vpc.CIDRs)).Prefixes()
-	return slices.DeleteFunc(prefixes, func(p netip.Prefix) bool {
+	return slices.DeleteFunc(g.listPrivateAndOwn(), func(p netip.Prefix) bool {
 		isUnused := iputil.CoveredBy(p, g.vpc.CIDRs) && !slices.ContainsFunc(inUse, p.Overlaps)
 		return isUnused || !hasFamilyOf(tier.Spec.(*model.TierSpec).CIDRs, p.Addr())
 	})

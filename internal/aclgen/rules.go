@@ -84,7 +84,7 @@ func (g *generator) buildServiceRules(needs []need) (rules []rule) {
 			}
 			remotes := g.summarizeRemotes(class, selected)
 			rules = append(rules, newRule(selected, remotes))
-			open = slices.DeleteFunc(open, remotes.covers)
+			open = slices.DeleteFunc(open, func(n need) bool { return g.covers(remotes, n) })
 		}
 	}
 	return rules

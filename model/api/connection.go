@@ -81,10 +81,7 @@ func (e ConnectionEndpoint) Name() string {
 // ListMergeable returns the addresses that an agent can merge with that of an endpoint, unless they are in the VPC:
 // all private addresses of its family (RFC 1918, RFC 4193), or all other unicast ones.
 func (e ConnectionEndpoint) ListMergeable() *netipx.IPSet {
-	private := iputil.SetOf([]netip.Prefix{
-		netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"),
-		netip.MustParsePrefix("fc00::/7"),
-	})
+	private := iputil.SetOf(iputil.PrivatePrefixes())
 	family := iputil.SetOf([]netip.Prefix{netip.PrefixFrom(e.Address, 0).Masked()})
 	if e.Address.IsPrivate() {
 		return iputil.Intersect(family, private)

@@ -21,6 +21,16 @@ func FamilyOf(addr netip.Addr) traffic.Family {
 	return traffic.IPv6
 }
 
+// PrivatePrefixes returns the ranges of RFC 1918 and RFC 4193, for which netip.Addr.IsPrivate is true.
+func PrivatePrefixes() []netip.Prefix {
+	return []netip.Prefix{
+		netip.MustParsePrefix("10.0.0.0/8"),
+		netip.MustParsePrefix("172.16.0.0/12"),
+		netip.MustParsePrefix("192.168.0.0/16"),
+		netip.MustParsePrefix("fc00::/7"),
+	}
+}
+
 // HostPrefix returns the /32 or /128 prefix that contains only addr.
 func HostPrefix(addr netip.Addr) netip.Prefix { return netip.PrefixFrom(addr, addr.BitLen()) }
 

@@ -40,7 +40,7 @@ func (s *Server) addLiveRoutes(routes *router) {
 	routes.add(route{
 		method: http.MethodGet, path: "/v1/vpcs/{vpc}/hits", id: "listHits", tag: "analysis", role: auth.Viewer,
 		summary:     "Get the connections, packets and bytes of each rule",
-		description: source,
+		description: "A rule with the field recent may still be needed, although it has no hits. " + source,
 		params:      []*huma.Param{queryParam("unused", "list only the rules that are known to have no hits, and no defaults", boolSchema())},
 		responses:   responsesWith(schemaOf[api.HitReport](routes.doc), http.StatusOK),
 		problems:    problems,

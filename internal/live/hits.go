@@ -11,6 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// minWatchTime is the time for which a rule must be without hits, so that even a nightly job would have used it.
+const minWatchTime = 24 * time.Hour
+
 // Hits returns the counters of all rules and defaults of a VPC.
 func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	p, err := r.readPlacement(ctx, vpc)
@@ -55,7 +58,7 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 		}
 	}
 	for i, rule := range report.Rules {
-		totals[ruleID{rule.ACL, rule.SecurityGroup, rule.Direction, rule.Rule}].fill(&report.Rules[i])
+		totals[ruleID{rule.ACL, rule.SecurityGroup, rule.Direction, rule.Rule}].fill(&report.Rules[i], r.Now())
 	}
 	return report, nil
 }
@@ -171,7 +174,7 @@ func (t total) add(row api.AgentRowHits, completeSince time.Time) total {
 	return t
 }
 
-func (t total) fill(hits *api.RuleHits) {
+func (t total) fill(hits *api.RuleHits, now time.Time) {
 	if hits.Connections != nil {
 		*hits.Connections = t.connections
 	}
@@ -183,4 +186,5 @@ func (t total) fill(hits *api.RuleHits) {
 	} else if !t.isPartial {
 		hits.Since = t.completeSince.Truncate(time.Second)
 	}
+	hits.Recent = t.packets == 0 && hits.IsCounted() && now.Sub(hits.Since) < minWatchTime
 }

@@ -66,9 +66,23 @@ func TestCursorRoundTrips(t *testing.T) {
 func TestSinceOverstatesNeitherUseNorDisuse(t *testing.T) {
 	var hits api.RuleHits
 	sum := total{}.add(api.AgentRowHits{Since: minute(1)}, minute(1)).add(api.AgentRowHits{Since: minute(2)}, minute(5))
-	sum.fill(&hits)
+	sum.fill(&hits, minute(10))
 	require.Equal(t, minute(5), hits.Since, "the guest that arrived last may have used the rule elsewhere")
 
-	sum.add(api.AgentRowHits{Packets: 1, Since: minute(3)}, minute(9)).add(api.AgentRowHits{Packets: 2, Since: minute(4)}, minute(9)).fill(&hits)
+	sum.add(api.AgentRowHits{Packets: 1, Since: minute(3)}, minute(9)).add(api.AgentRowHits{Packets: 2, Since: minute(4)}, minute(9)).fill(&hits, minute(10))
 	require.Equal(t, api.RuleHits{Packets: 3, Since: minute(3)}, hits)
+}
+
+func TestRuleWithoutHitsIsRecentForADayAfterAGuestArrives(t *testing.T) {
+	arrival := minute(5)
+	unused := total{}.add(api.AgentRowHits{Since: arrival.Add(-100 * time.Hour)}, arrival)
+	isRecent := func(sum total, age time.Duration) bool {
+		var hits api.RuleHits
+		sum.fill(&hits, arrival.Add(age))
+		return hits.Recent
+	}
+	require.True(t, isRecent(unused, 23*time.Hour))
+	require.False(t, isRecent(unused, 24*time.Hour))
+	require.False(t, isRecent(unused.markPartial(), time.Hour), "its use is unknown")
+	require.False(t, isRecent(unused.add(api.AgentRowHits{Packets: 1, Since: arrival}, arrival), time.Hour))
 }

@@ -40,6 +40,7 @@ type RuleHits struct {
 	Packets       uint64          `json:"packets" doc:"Packets that matched. The replies of tracked connections match no rule."`
 	Bytes         uint64          `json:"bytes" doc:"Size of these packets, including the Ethernet header."`
 	Since         time.Time       `json:"since,omitzero" doc:"When counting began. For a rule without hits, the time since which it is known to be unused. Absent if that is unknown: no hypervisor has the rule, or one that has it did not answer."`
+	Recent        bool            `json:"recent,omitempty" doc:"True if the rule has no hits, but has been watched for less than a day. That is too short to tell that it is not needed."`
 	LastHit       time.Time       `json:"lastHit,omitzero" doc:"When the last packet matched."`
 }
 

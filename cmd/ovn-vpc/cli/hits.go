@@ -17,7 +17,8 @@ all packets that matched the rule. The replies of a tracked connection match no
 rule. SINCE says for how long the rule has been counted. For a rule without hits,
 it says for how long the rule is known to be unused. A "-" means that the use is
 unknown, because no guest of the rule's tier is running or an agent did not answer.
---unused leaves out such rules.
+--unused leaves out such rules. It warns if a listed rule has been watched for
+less than a day, for example because a guest has moved.
 
 ` + liveHelp
 
@@ -62,6 +63,7 @@ func (a *app) newHitsCommand() *cobra.Command {
 			if unknown := report.KeepUnused(); unknown > 0 {
 				a.printer.Noticef("warning: left out %s whose use is unknown (no running guest, or no answer)", view.FormatCount(unknown, "rule"))
 			}
+			a.printer.WarnRecent(report.Rules)
 		}
 		a.printOutput(report, func() { a.printer.PrintHits(report, *onlyUnused, time.Now()) })
 		return nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // PrintHits prints a table of rules and their counters. onlyUnused says that the report has only rules without hits.
@@ -25,6 +26,20 @@ func (p *Printer) PrintHits(report *api.HitReport, onlyUnused bool, now time.Tim
 		rows = append(rows, append([]string{rule.Name(), string(rule.Action), rule.Traffic}, formatCounters(rule, now)...))
 	}
 	p.printTable("", rows)
+}
+
+// WarnRecent names the rules that have not been watched for long enough to call them unused.
+func (p *Printer) WarnRecent(rules []api.RuleHits) {
+	var names []string
+	for _, rule := range rules {
+		if rule.Recent {
+			names = append(names, rule.Name())
+		}
+	}
+	if len(names) > 0 {
+		p.Noticef("warning: %s watched for less than a day may still be needed: %s "+
+			"(counting starts again when a guest moves or an agent restarts)", FormatCount(len(names), "rule"), diag.Abbreviate(names))
+	}
 }
 
 func describeStopped(attachments int) string {

@@ -1,12 +1,15 @@
 package translate_test
 
 import (
+	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -72,4 +75,21 @@ func TestParseRuleKey(t *testing.T) {
 		_, ok := translate.ParseRuleKey(key)
 		require.False(t, ok, key)
 	}
+}
+
+// A VPC can have thousands of attachments, so the setting must reach the agents through its tiers alone.
+func TestLogConnectionsChangesOnlyTiers(t *testing.T) {
+	const documents = `
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.1.0.0/16], logConnections: %t}}
+---
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: t, vpc: v}, spec: {cidrs: [10.1.1.0/24]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: a, vpc: v}, spec: {tier: t, addresses: [10.1.1.5], mac: "0a:58:0a:01:01:05"}}`
+	translateKind := func(kind model.Kind, logConnections bool) nbdb.Fragment {
+		resources := loadInputs(t, manifest.Input{Name: "v.yaml", Data: fmt.Appendf(nil, documents, logConnections)})
+		i := slices.IndexFunc(resources, func(r *model.Resource) bool { return r.Kind == kind })
+		return translateOne(t, resources[i], newTranslator(resources))
+	}
+	require.Equal(t, translateKind(model.KindAttachment, false), translateKind(model.KindAttachment, true))
+	require.NotEqual(t, translateKind(model.KindTier, false), translateKind(model.KindTier, true))
 }

@@ -84,6 +84,7 @@ spec:
   chassis: hv1
   connectionLimit: 1000
   deletionProtection: true
+  logConnections: true
   logDenied: true
   mtu: 1400
   offering: standard

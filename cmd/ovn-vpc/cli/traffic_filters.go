@@ -65,7 +65,8 @@ func (a *app) addTrafficFilters(cmd *cobra.Command, vpc *string, options traffic
 			return a.listNames(cmd, kind, scope), cobra.ShellCompDirectiveNoFileComp
 		})
 	}
-	registerCompletion(cmd, "protocol", cobra.FixedCompletions([]string{"tcp", "udp", "sctp", "icmp", "icmpv6"}, cobra.ShellCompDirectiveNoFileComp))
+	protocols := []string{"tcp", "udp", "sctp", "icmp", "icmpv6"}
+	registerCompletion(cmd, "protocol", cobra.FixedCompletions(protocols, cobra.ShellCompDirectiveNoFileComp))
 	for _, name := range []string{"last", "since", "address", "port"} {
 		registerCompletion(cmd, name, cobra.NoFileCompletions)
 	}

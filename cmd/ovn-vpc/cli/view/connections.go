@@ -8,11 +8,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// maxFailedRows is the number of rows for the failed attempts from one client to one server, above which they are joined.
+// maxFailedRows is the number of rows for similar failed attempts, above which they are joined.
 const maxFailedRows = 3
 
+// connectionRow is a row of the table. Its times are those of all connections that it stands for.
+type connectionRow struct {
+	api.Connection
+	client, server, traffic string
+}
+
 // PrintConnections prints a table of connections, or nothing if there are none. Unless the table is
-// wide, it joins the failed attempts of a port scan, so that they do not bury the other rows.
+// wide, it joins the failed attempts of a scan, so that they do not bury the other rows.
 func (p *Printer) PrintConnections(connections []api.Connection, wide bool, now time.Time) {
 	if len(connections) == 0 {
 		return
@@ -21,29 +27,53 @@ func (p *Printer) PrintConnections(connections []api.Connection, wide bool, now 
 		p.printTable("", listWideConnectionRows(connections, now))
 		return
 	}
-	failed := map[[2]string][]api.Connection{}
-	for _, c := range connections {
-		if c.State == api.ConnectionFailed {
-			failed[formatEndNames(c)] = append(failed[formatEndNames(c)], c)
-		}
-	}
-	rows := [][]string{{"CLIENT", "SERVER", "TRAFFIC", "STATE", "FIRST SEEN", "LAST SEEN"}}
+	var rows []connectionRow
 	for _, c := range connections {
 		ends := formatEndNames(c)
-		traffic := formatConnectionTraffic(c)
-		if attempts := failed[ends]; c.State == api.ConnectionFailed && len(attempts) > maxFailedRows {
-			if c != attempts[0] {
-				continue
+		rows = append(rows, connectionRow{Connection: c, client: ends[0], server: ends[1], traffic: formatConnectionTraffic(c)})
+	}
+	serverCell := func(r *connectionRow) *string { return &r.server }
+	trafficCell := func(r *connectionRow) *string { return &r.traffic }
+	rows = joinFailed(rows, serverCell, trafficCell) // many ports of one server
+	rows = joinFailed(rows, trafficCell, serverCell) // the same ports of many servers
+
+	table := [][]string{{"CLIENT", "SERVER", "TRAFFIC", "STATE", "FIRST SEEN", "LAST SEEN"}}
+	for _, r := range rows {
+		table = append(table, append([]string{r.client, r.server, r.traffic}, formatConnectionState(r.Connection, now)...))
+	}
+	p.printTable("", table)
+}
+
+// joinFailed joins the failed attempts of a client that have a common cell, and counts them in the varying cell.
+func joinFailed(rows []connectionRow, common, varying func(*connectionRow) *string) (joined []connectionRow) {
+	keyOf := func(r connectionRow) [2]string { return [2]string{r.client, *common(&r)} }
+	counts := map[[2]string]int{}
+	for _, r := range rows {
+		if r.State == api.ConnectionFailed {
+			counts[keyOf(r)]++
+		}
+	}
+	positions := map[[2]string]int{}
+	for _, r := range rows {
+		key := keyOf(r)
+		i, hasRow := positions[key]
+		switch {
+		case r.State != api.ConnectionFailed || counts[key] <= maxFailedRows:
+			joined = append(joined, r)
+		case !hasRow:
+			*varying(&r) += fmt.Sprintf(" and %d more", counts[key]-1)
+			positions[key] = len(joined)
+			joined = append(joined, r)
+		default:
+			if r.FirstSeen.Before(joined[i].FirstSeen) {
+				joined[i].FirstSeen = r.FirstSeen
 			}
-			traffic = fmt.Sprintf("%s and %d more", c.Service, len(attempts)-1)
-			for _, attempt := range attempts {
-				c.FirstSeen = slices.MinFunc([]time.Time{c.FirstSeen, attempt.FirstSeen}, time.Time.Compare)
-				c.LastSeen = slices.MaxFunc([]time.Time{c.LastSeen, attempt.LastSeen}, time.Time.Compare)
+			if r.LastSeen.After(joined[i].LastSeen) {
+				joined[i].LastSeen = r.LastSeen
 			}
 		}
-		rows = append(rows, slices.Concat(ends[:], []string{traffic}, formatConnectionState(c, now)))
 	}
-	p.printTable("", rows)
+	return joined
 }
 
 // formatEndNames returns the client and the server. It adds the server's address to a connection

@@ -246,8 +246,10 @@ func runAnalyses(m *cloudMeter) {
 		m.runWithFile(command, "unchanged", specs)
 	}
 	m.run("drops vpc-0")
+	m.run("patch vpc vpc-0 --set logConnections=true")
+	m.run("connections vpc-0")
 	m.run("hits vpc-0")
-	m.runWithFile("plan --hits", "closed", formatDocument(model.KindACL, "name: web, vpc: "+VPC, sampleSpecs[model.KindACL]))
+	m.runWithFile("plan --connections", "closed", formatDocument(model.KindACL, "name: web, vpc: "+VPC, sampleSpecs[model.KindACL]))
 	m.run("drift vpc-0")
 	m.run("drift vpc-0 --repair")
 	_, err := m.fixture.Sandbox.NBCtl(m.t.Context(), "lsp-del", "vpc-0/vm-2")

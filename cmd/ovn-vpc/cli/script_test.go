@@ -43,6 +43,7 @@ func TestMain(m *testing.M) {
 //	eventually PROGRAM...  retry a program until it succeeds
 //	nbctl ...              run ovn-nbctl on the script's database
 //	sbctl ...              run ovn-sbctl on the script's database
+//	agent VARIABLE FILE    serve a file as an agent (see newAgentCmd), and set VARIABLE to its URL
 //	stop-northd            stop the script's ovn-northd
 //	entry VARIABLE REGEXP  set VARIABLE to the UUID of the store entry with a matching key
 //	unresponsive SOCKET    listen on a Unix socket and never respond
@@ -105,6 +106,7 @@ func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 		vars = append(vars, "NB="+s.NB(), "SB="+s.SB())
 		commands["nbctl"], commands["entry"] = newNbctlCmd(s), newEntryCmd(s)
 		commands["sbctl"] = newCtlCmd(s, "ovn-sbctl", s.SB())
+		commands["agent"] = newAgentCmd(t, s)
 		commands["stop-northd"] = func(ts *testscript.TestScript, _ bool, _ []string) { ts.Check(s.Stop(t.Context(), "northd")) }
 	}
 	testscript.Run(t, testscript.Params{

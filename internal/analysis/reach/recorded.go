@@ -89,7 +89,7 @@ func (c recordedChecker) findDenial(recorded api.Connection) (api.DeniedConnecti
 		return api.DeniedConnection{}, false
 	}
 	for _, call := range c.before.listCalls(recorded) {
-		after := callResult{loss: c.findLostDestination(call.address)}
+		after := callResult{loss: cmp.Or(c.findLostDestination(call.address), c.findRerouting(call.Client.Address))}
 		if after.loss == "" {
 			after = c.after.evaluate(call)
 		}
@@ -121,15 +121,30 @@ func (c recordedChecker) findLostDestination(address netip.Addr) string {
 		}
 		return ""
 	}
-	if c.before.assigned[address] && !c.after.assigned[address] && c.after.frontends[address] == nil {
+	if c.before.isAssigned(address) && !c.after.isAssigned(address) && c.after.frontends[address] == nil {
 		return fmt.Sprintf("no enabled attachment has the address %s", address)
 	}
-	entry, _ := c.before.table.Lookup(address)
-	isPrivateRoute := entry.Type == model.RouteTier || entry.Type == model.RoutePeer || entry.Type == model.RouteNextHop
-	if isPrivateRoute && c.after.lookUpType(address) != entry.Type {
-		return fmt.Sprintf("%s %s no longer leads to %s", entry.Owner.Kind, entry.Owner.Metadata.Name, address)
+	return c.findRerouting(address)
+}
+
+// findRerouting returns "" unless the router sends the packets for an address to other hosts after the change.
+func (c recordedChecker) findRerouting(address netip.Addr) string {
+	before, _ := c.before.table.Lookup(address)
+	after, _ := c.after.table.Lookup(address)
+	leadsInside := func(e model.RouteEntry) bool {
+		return e.Type == model.RouteTier || e.Type == model.RoutePeer || e.Type == model.RouteNextHop
 	}
-	return ""
+	staysPeer := before.Type == model.RoutePeer && after.Type == model.RoutePeer
+	changesPeer := staysPeer && model.PeerOf(before.Owner) != model.PeerOf(after.Owner)
+	switch {
+	case before.Type == after.Type && !changesPeer:
+		return ""
+	case leadsInside(before):
+		return fmt.Sprintf("%s %s no longer leads to %s", before.Owner.Kind, before.Owner.Metadata.Name, address)
+	case leadsInside(after):
+		return fmt.Sprintf("%s %s takes over the address %s", after.Owner.Kind, after.Owner.Metadata.Name, address)
+	}
+	return "" // the path through a gateway decides
 }
 
 // findMergedDenial checks whether the guest's rules close any address that a merged endpoint can stand for.
@@ -176,6 +191,11 @@ func newCallEvaluator(ctx context.Context, p *Policy) *callEvaluator {
 
 func (e *callEvaluator) isEnabled(attachment string) bool {
 	return e.guests[attachment] != nil && e.guests[attachment].IsEnabled()
+}
+
+// isAssigned reports whether an enabled attachment has an address, or may hold it.
+func (e *callEvaluator) isAssigned(address netip.Addr) bool {
+	return e.assigned[address] || len(e.table.Holders(address)) > 0
 }
 
 func (e *callEvaluator) lookUpType(address netip.Addr) model.RouteType {

@@ -1,0 +1,184 @@
+package reach_test
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+// Each line is "KIND [VPC/]NAME: SPEC". TestConnections in test/wire compares such predictions with packets.
+const recordedSpecs = `
+ExternalNetwork net: physicalNetwork: physnet1, cidrs: [203.0.113.0/24], chassis: [hv1]
+VPC v: cidrs: [10.0.0.0/16, "fd00::/48"]
+Gateway v/internet: network: net, addresses: [203.0.113.2]
+ACL v/web: defaults: {ingress: allow, egress: allow}
+ACL v/app: defaults: {ingress: allow, egress: allow}
+ACL v/edge: defaults: {ingress: allow, egress: allow}
+Tier v/web: cidrs: [10.0.1.0/24, "fd00:0:0:1::/64"], acl: web
+Tier v/app: cidrs: [10.0.2.0/24, "fd00:0:0:2::/64"], acl: app
+Tier v/edge: cidrs: [10.0.3.0/24], acl: edge
+Tier v/guarded: cidrs: [10.0.4.0/24], acl: default-allow
+SecurityGroup v/closed: rules: [{direction: egress}]
+Attachment v/web-1: tier: web, addresses: [10.0.1.11, "fd00:0:0:1::11"]
+Attachment v/app-1: tier: app, addresses: [10.0.2.11, "fd00:0:0:2::11"]
+Attachment v/app-2: tier: app, addresses: [10.0.2.12]
+Attachment v/app-3: tier: app, addresses: [10.0.2.13]
+Attachment v/fw: tier: edge, addresses: [10.0.3.11], allowedAddresses: [0.0.0.0/0]
+Attachment v/job: tier: guarded, addresses: [10.0.4.11]
+FloatingIP v/www: address: 203.0.113.10, attachment: web-1
+PortForward v/ssh: address: 203.0.113.2, ports: [2222], attachment: app-3, targetPorts: [22]
+LoadBalancer v/api: scheme: internal, tier: app, address: 10.0.2.100, listeners: [{port: 80, targetPort: 8080}], backends: [app-1, app-2]
+Route v/office: destination: 172.24.0.0/16, nextHops: [{attachment: fw}]
+Route v/inspect: destination: 0.0.0.0/0, tiers: [guarded], nextHops: [{attachment: fw}]
+Peering v/ops: peer: ops
+VPC ops: cidrs: [10.9.0.0/16]
+Tier ops/main: cidrs: [10.9.1.0/24], acl: default-allow
+Peering ops/v: peer: v`
+
+// buildRecordedPolicy omits the lines that start with "#".
+func buildRecordedPolicy(t *testing.T, specs string) *reach.Policy {
+	var documents strings.Builder
+	for line := range strings.Lines(strings.TrimSpace(specs)) {
+		id, spec, _ := strings.Cut(line, ": ")
+		kind, name, _ := strings.Cut(id, " ")
+		if vpc, inVPC, hasVPC := strings.Cut(name, "/"); hasVPC {
+			name = inVPC + ", vpc: " + vpc
+		}
+		if kind[0] != '#' {
+			documents.WriteString("---\n{apiVersion: ovn-vpc/v1, kind: " + kind + ", metadata: {name: " + name + "}, spec: {" + spec + "}}\n")
+		}
+	}
+	set, found := manifest.Load(manifest.Input{Name: "test", Data: []byte(documents.String())})
+	require.Empty(t, found.Errors(), found.String())
+	policy, err := reach.New("v", set.Resources)
+	require.NoError(t, err)
+	return policy
+}
+
+func listRecorded() map[string]api.Connection {
+	at := func(address, attachment, tier string) api.ConnectionEndpoint {
+		return api.ConnectionEndpoint{Address: netip.MustParseAddr(address), Attachment: attachment, Tier: tier}
+	}
+	tcp := func(port uint16) api.Service { return api.Service{Protocol: model.ProtoTCP, Port: port} }
+	web := at("10.0.1.11", "web-1", "web")
+	app1 := at("10.0.2.11", "app-1", "app")
+	app2 := at("10.0.2.12", "app-2", "app")
+	app3 := at("10.0.2.13", "app-3", "app")
+	remote := at("198.51.100.7", "", "")
+	many := api.ConnectionEndpoint{Address: remote.Address, Merged: true}
+	vip := netip.MustParseAddrPort("10.0.2.100:80")
+	return map[string]api.Connection{
+		"direct":       {Client: web, Server: app1, Service: tcp(5432)},
+		"ipv6":         {Client: at("fd00:0:0:1::11", "web-1", "web"), Server: at("fd00:0:0:2::11", "app-1", "app"), Service: tcp(5432)},
+		"ping":         {Client: web, Server: app3, Service: api.Service{Protocol: model.ProtoICMP, ICMPType: 8}},
+		"in tier":      {Client: app3, Server: app1, Service: tcp(5432)},
+		"balanced 1":   {Client: web, Server: app1, Service: tcp(8080), Via: vip},
+		"balanced 2":   {Client: app3, Server: app2, Service: tcp(8080), Via: vip},
+		"snat":         {Client: app1, Server: remote, Service: tcp(443)},
+		"floating":     {Client: remote, Server: web, Service: tcp(443)},
+		"merged":       {Client: many, Server: web, Service: tcp(80)},
+		"forwarded":    {Client: remote, Server: app3, Service: tcp(22)},
+		"hairpin out":  {Client: app1, Server: at("203.0.113.10", "", ""), Service: tcp(443)},
+		"hairpin in":   {Client: at("203.0.113.2", "", ""), Server: web, Service: tcp(443)},
+		"to route":     {Client: web, Server: at("172.24.0.5", "fw", "edge"), Service: tcp(389)},
+		"firewalled":   {Client: at("10.0.4.11", "job", "guarded"), Server: remote, Service: tcp(25), NextHop: api.ConnectionEndpoint{Attachment: "fw"}},
+		"to peer":      {Client: web, Server: at("10.9.1.5", "", ""), Service: tcp(9090)},
+		"from peer":    {Client: at("10.9.1.5", "", ""), Server: app3, Service: tcp(9100)},
+		"deleted user": {Client: at("10.0.1.99", "batch", "web"), Server: app3, Service: tcp(873)},
+	}
+}
+
+func TestFindDenied(t *testing.T) {
+	type reasons = map[string]string
+	const (
+		openApp     = "ACL v/app: defaults: {ingress: allow, egress: allow}"
+		appIngress  = "app/ingress default"
+		noReplies   = "app/egress default (the replies)"
+		groupClosed = "group closed/ingress default"
+	)
+	addRule := func(acl, rule string) []string {
+		return []string{"ACL v/" + acl + ": ", "ACL v/" + acl + ": rules: [{number: 1, action: deny, " + rule + "}], "}
+	}
+	for name, c := range map[string]struct {
+		// prepare changes both policies, and change only the second one. Both are pairs of old and new text.
+		prepare, change []string
+		want            reasons
+	}{
+		"nothing": {want: reasons{}},
+		"ingress default": {change: []string{openApp, "ACL v/app: rules: []"}, want: reasons{
+			"direct": appIngress, "ipv6": appIngress, "ping": appIngress, "balanced 1": appIngress, "balanced 2": appIngress,
+			"forwarded": appIngress, "from peer": appIngress, "deleted user": appIngress,
+		}},
+		"one family":      {change: addRule("app", `cidrs: ["::/0"]`), want: reasons{"ipv6": "app/rule 1"}},
+		"icmp type":       {change: addRule("app", "protocol: icmp, icmp: {type: 8}"), want: reasons{"ping": "app/rule 1"}},
+		"public port":     {change: addRule("app", "protocol: tcp, ports: [80, 2222]"), want: reasons{}},
+		"one backend":     {change: addRule("app", "direction: egress, cidrs: [10.0.2.12/32]"), want: reasons{"balanced 2": "app/rule 1"}},
+		"other backend":   {change: addRule("web", "direction: egress, cidrs: [10.0.2.12/32]"), want: reasons{}},
+		"already denied":  {prepare: addRule("app", "protocol: icmp"), change: []string{"protocol: icmp", "protocol: icmp, log: info"}, want: reasons{}},
+		"egress outside":  {change: addRule("app", "direction: egress, cidrs: [198.51.100.0/24]"), want: reasons{"snat": "app/rule 1"}},
+		"hairpin source":  {change: addRule("web", "protocol: tcp, ports: [443], cidrs: [203.0.113.2/32]"), want: reasons{"hairpin out": "web/rule 1", "hairpin in": "web/rule 1"}},
+		"some of merged":  {change: addRule("web", "cidrs: [8.0.0.0/8]"), want: reasons{"merged": "web/rule 1 (for some addresses)"}},
+		"none of merged":  {change: addRule("web", "cidrs: [192.168.0.0/16]"), want: reasons{}},
+		"into next hop":   {change: addRule("edge", "protocol: tcp"), want: reasons{"to route": "edge/rule 1", "firewalled": "edge/rule 1"}},
+		"out of next hop": {change: addRule("edge", "direction: egress"), want: reasons{"firewalled": "edge/rule 1"}},
+		"first group": {change: []string{`::11"]` + "\nAttachment v/app-2", `::11"], securityGroups: [closed]` + "\nAttachment v/app-2"}, want: reasons{
+			"direct": groupClosed, "ipv6": groupClosed, "in tier": groupClosed, "balanced 1": groupClosed,
+		}},
+		"stateless": {
+			prepare: []string{"LoadBalancer", "#LoadBalancer", "PortForward", "#PortForward"},
+			change:  []string{openApp, "ACL v/app: stateless: true, rules: [{number: 1, direction: egress, protocol: tcp, ports: [443]}], defaults: {ingress: allow, egress: deny}"},
+			want:    reasons{"direct": noReplies, "ipv6": noReplies, "ping": noReplies, "from peer": noReplies, "deleted user": noReplies, "balanced 1": noReplies},
+		},
+		"backend leaves": {change: []string{"backends: [app-1, app-2]", "backends: [app-1]"}, want: reasons{}},
+		"listener moves": {change: []string{"port: 80,", "port: 81,"}, want: reasons{
+			"balanced 1": "10.0.2.100 does not forward tcp 80 to any attachment", "balanced 2": "10.0.2.100 does not forward tcp 80 to any attachment",
+		}},
+		"forward moves": {change: []string{"[2222]", "[2223]"}, want: reasons{"forwarded": "203.0.113.2 does not forward tcp 2222 to any attachment"}},
+		"floating IP goes": {change: []string{"FloatingIP", "#FloatingIP"}, want: reasons{
+			"floating":    "FloatingIP www no longer has the address 203.0.113.10",
+			"merged":      "FloatingIP www no longer has the address 203.0.113.10",
+			"hairpin out": "FloatingIP www no longer has the address 203.0.113.10",
+		}},
+		"route goes": {change: []string{"Route v/office", "#Route v/office"}, want: reasons{"to route": "Route office no longer leads to 172.24.0.5"}},
+		"peering goes": {change: []string{"Peering v/ops", "#Peering v/ops"}, want: reasons{
+			"to peer":   "Peering ops no longer leads to 10.9.1.5",
+			"from peer": "Peering ops no longer leads to 10.9.1.5",
+		}},
+		"address blocked": {change: []string{"chassis: [hv1]", "chassis: [hv1], blockedPrefixes: [198.51.100.0/24]"}, want: reasons{
+			"snat":      "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+			"floating":  "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+			"merged":    "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+			"forwarded": "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+		}},
+		// Its connections as a client do not count, and the load balancer has another backend.
+		"guest is disabled": {change: []string{"v/app-1: ", "v/app-1: enabled: false, "}, want: reasons{
+			"direct":  "no enabled attachment has the address 10.0.2.11",
+			"in tier": "no enabled attachment has the address 10.0.2.11",
+			"ipv6":    "no enabled attachment has the address fd00:0:0:2::11",
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			specs := strings.NewReplacer(c.prepare...).Replace(recordedSpecs)
+			changed := strings.NewReplacer(c.change...).Replace(specs)
+			require.Equal(t, c.change == nil, specs == changed)
+			before := buildRecordedPolicy(t, specs)
+			after := buildRecordedPolicy(t, changed)
+			got := reasons{}
+			for name, connection := range listRecorded() {
+				denied, err := reach.FindDenied(t.Context(), before, after, []api.Connection{connection})
+				require.NoError(t, err)
+				for _, d := range denied {
+					got[name] = d.Reason
+				}
+			}
+			require.Equal(t, c.want, got)
+		})
+	}
+}

@@ -1,0 +1,122 @@
+package oracle_test
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+)
+
+// A connection that works before an edit must be predicted to break if its first packet no longer arrives,
+// and no rule may be blamed if that packet takes the same way as before.
+func TestPredictionAgreesWithOracle(t *testing.T) {
+	seen := coverage{}
+	forEachEdit(t, 4, 40, func(e *edit) {
+		recorded := &api.ConnectionList{}
+		packets := map[api.Connection]oracle.Packet{}
+		for _, p := range e.packets {
+			if c, isTracked := e.before.recordConnection(p); isTracked {
+				recorded.Items = append(recorded.Items, c)
+				packets[c] = p
+			}
+		}
+		predicted := analysis.PredictDenials(e.t.Context(), e.change, recorded)
+		require.Empty(e.t, predicted.Skipped)
+		denials := map[api.Connection]api.DeniedConnection{}
+		for _, denied := range predicted.Denied {
+			denials[denied.Connection] = denied
+		}
+		for c, p := range packets {
+			e.checkPrediction(c, p, denials, seen)
+		}
+	})
+	seen.require(t, "kept", "denied by a rule", "loses its path")
+}
+
+// recordConnection returns the connection that the agents report for a packet with exactly one way, if that is open.
+func (f *fixture) recordConnection(p oracle.Packet) (api.Connection, bool) {
+	answer := f.actual.Ask(p)
+	_, hasReply := p.Reply()
+	if len(answer.Regular) != 1 || !answer.SatisfiesAllow().Certainly || p.Header.Fragment || !hasReply {
+		return api.Connection{}, false
+	}
+	path := answer.Regular[0]
+	if path.ToResolver || !path.LeavesSender() || !p.Src.IsGlobalUnicast() || !p.Dst.IsGlobalUnicast() {
+		return api.Connection{}, false
+	}
+	describe := func(a netip.Addr, g *oracle.Guest) api.ConnectionEndpoint {
+		if g == nil || g.Tier.VPC != f.actual {
+			return api.ConnectionEndpoint{Address: a}
+		}
+		return api.ConnectionEndpoint{Address: a, Attachment: g.Name, Tier: g.Tier.Name}
+	}
+	c := api.Connection{
+		Client: describe(p.Src, path.Sender),
+		Server: describe(path.Packet.Dst, path.Receiver),
+		Service: api.Service{
+			Protocol: model.ProtocolOf(p.Header.Protocol), Port: path.Packet.Header.Port, ICMPType: p.Header.Type, ICMPCode: p.Header.Code,
+		},
+		State: api.ConnectionEstablished,
+	}
+	switch {
+	case path.Diversion == oracle.DivertedInbound:
+		if len(path.Forward()) != 1 {
+			return c, false
+		}
+		c.NextHop = describe(netip.Addr{}, path.Receiver)
+		c.Server = describe(path.Packet.Dst, path.Forward()[0].Receiver)
+	case path.Diversion != oracle.NotDiverted:
+		c.Server = api.ConnectionEndpoint{Address: p.Dst}
+	}
+	if path.Translated && c.Client.Attachment != "" {
+		if path.Exit == nil && traffic.HasPorts(p.Header.Protocol) {
+			c.Via = netip.AddrPortFrom(p.Dst, p.Header.Port)
+		} else { // the client's port sees only the floating IP
+			c.Server = api.ConnectionEndpoint{Address: p.Dst}
+			c.NextHop = api.ConnectionEndpoint{}
+		}
+	}
+	return c, true
+}
+
+func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[api.Connection]api.DeniedConnection, seen coverage) {
+	denial, isPredicted := denials[c]
+	before := e.before.actual.Ask(p)
+	was := before.Regular[0]
+	after := e.after.actual.Ask(p)
+	if c.Client.Attachment != "" {
+		client := e.after.actual.Guest(c.Client.Attachment)
+		if client == nil || !client.Enabled || !client.MayUse(p.Src) {
+			return
+		}
+	}
+	// The specs do not say that a guest answers for an address that it may merely send from.
+	usesForeignAddress := was.Receiver != nil && !was.NextHop.IsValid() && !slices.Contains(was.Receiver.Addresses, was.Packet.Dst)
+	if usesForeignAddress && len(after.Regular) == 1 && after.Regular[0].Receiver == nil {
+		return
+	}
+	// An outside client with several ways to its server counts as using all of them.
+	hasOneWay := c.Client.Attachment != "" || len(before.Translated) == 0 && !was.Translated
+	takesSameWay := hasOneWay && len(after.Regular) == 1 && after.Regular[0].String() == was.String()
+	blamesRule := len(denial.By) > 0 && !strings.HasSuffix(denial.Reason, "(the replies)")
+	switch {
+	case len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives) && !isPredicted:
+		e.failf(p, "%s breaks, but that is not predicted: %s, then %s", c, was, after.Regular)
+	case takesSameWay && after.SatisfiesAllow().Certainly && blamesRule:
+		e.failf(p, "%s still works, but is predicted to be denied by %s", c, denial.Reason)
+	case !isPredicted:
+		seen["kept"]++
+	case blamesRule:
+		seen["denied by a rule"]++
+	default:
+		seen["loses its path"]++
+	}
+}

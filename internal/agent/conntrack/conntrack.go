@@ -1,0 +1,83 @@
+// Package conntrack reads the connection tracking table of an Open vSwitch datapath: the kernel's table
+// through netlink, and that of a userspace datapath through the control socket of ovs-vswitchd.
+package conntrack
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// ErrOverrun means that some entries have ended without being read.
+var ErrOverrun = errors.New("connections ended faster than they could be read")
+
+// blockedMark is OVN's ct_mark.blocked. OVN sets it when a changed rule denies an open connection.
+// The entry can then stay for days, although no packet passes.
+const blockedMark = 1
+
+// Entry describes a tracked connection.
+type Entry struct {
+	Zone     uint16
+	Protocol uint8
+	// Client is the source of the requests, without its port. Server is the source of the replies. Destination
+	// is where the client sent the requests, before NAT. Only TCP, UDP and SCTP have ports other than 0.
+	Client, Server, Destination netip.AddrPort
+	// ICMPType and ICMPCode are those of an ICMP or ICMPv6 request.
+	ICMPType, ICMPCode uint8
+	// State can rise in a later Read: a handshake counts as failed until it completes.
+	State api.ConnectionState
+}
+
+// Table is a connection tracking table. It is not safe for concurrent use.
+type Table interface {
+	// Read visits the present entries, and those that have ended since the previous Read. It may visit
+	// equal entries several times. It returns ErrOverrun if it has visited all but some ended entries.
+	//
+	// An ended entry may be from the previous user of its zone, so ignore a zone in the first Read after
+	// it has changed hands. Call Read about every 10 seconds: a userspace datapath forgets an entry
+	// 30 seconds after its end.
+	//
+	// Read omits zone 0, which is the host's, entries that OVN has blocked, and related connections
+	// such as FTP data, which need no rule.
+	Read(ctx context.Context, visit func(Entry)) error
+	Close()
+}
+
+// Open returns the table of a datapath. datapathType is that of a bridge: "system" or "" for the kernel.
+// callVSwitchd runs a command as ovs-appctl(8) does.
+func Open(datapathType string, callVSwitchd func(ctx context.Context, command string, args ...string) (string, error)) (Table, error) {
+	if datapathType == "" || datapathType == "system" {
+		return openKernelTable()
+	}
+	return newUserspaceTable(datapathType, callVSwitchd), nil
+}
+
+// tuple is one direction of a connection.
+type tuple struct {
+	source, destination         netip.Addr
+	sourcePort, destinationPort uint16
+	icmpID                      uint16
+	icmpType, icmpCode          uint8
+}
+
+func newEntry(zone uint16, protocol uint8, original, reply tuple, state api.ConnectionState) Entry {
+	// The kernel also has ports for some protocols whose ports no rule can match, such as GRE.
+	var serverPort, destinationPort uint16
+	if traffic.HasPorts(protocol) {
+		serverPort = reply.sourcePort
+		destinationPort = original.destinationPort
+	}
+	return Entry{
+		Zone:        zone,
+		Protocol:    protocol,
+		Client:      netip.AddrPortFrom(original.source, 0),
+		Server:      netip.AddrPortFrom(reply.source, serverPort),
+		Destination: netip.AddrPortFrom(original.destination, destinationPort),
+		ICMPType:    original.icmpType,
+		ICMPCode:    original.icmpCode,
+		State:       state,
+	}
+}

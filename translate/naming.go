@@ -58,9 +58,14 @@ const (
 	KeyNeedsResolver = nbdb.KeyPrefix + "needs-resolver"
 )
 
-// KeyLogConnections tells the agents to record the connections of a tier's guests. It is on the switch port
-// that leads to the router, so that no attachment changes with it. Its value is the VPC's comma-separated CIDRs.
-const KeyLogConnections = nbdb.KeyPrefix + "log-connections"
+// The external_ids that tell the agents to record the connections of a tier's guests. They are on the
+// switch port that leads to the router, so that no attachment changes with them.
+const (
+	// KeyLogConnections is "true". A monitor can select ports only by a key together with its value.
+	KeyLogConnections = nbdb.KeyPrefix + "log-connections"
+	// KeyVPCCIDRs has the comma-separated CIDRs of the VPC.
+	KeyVPCCIDRs = nbdb.KeyPrefix + "vpc-cidrs"
+)
 
 // RowUUID returns the name-based UUID (RFC 9562, version 5) of an owner's row.
 func RowUUID(owner, table, key string) string {

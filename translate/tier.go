@@ -92,7 +92,8 @@ func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 	}
 	b.addPortToSwitch(switchUUID, tierRouterPortKey(m.VPC, m.Name), port)
 	if b.vpcSpec().LogConnections {
-		port.ExternalIDs[KeyLogConnections] = joinWithCommas(b.vpcSpec().CIDRs)
+		port.ExternalIDs[KeyLogConnections] = "true"
+		port.ExternalIDs[KeyVPCCIDRs] = joinWithCommas(b.vpcSpec().CIDRs)
 	}
 }
 

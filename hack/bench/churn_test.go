@@ -105,7 +105,7 @@ func (s *suite) measureChurn(b *testing.B) {
 // startAgent runs an agent on a hypervisor until the end of the benchmark. It prints the agent's log after a failure.
 func (s *suite) startAgent(b *testing.B, h *lab.Hypervisor, owner string) {
 	var log bytes.Buffer
-	agent := exec.CommandContext(b.Context(), s.path, "agent", "--ovs", h.DB(), "--owner", owner)
+	agent := exec.CommandContext(b.Context(), s.path, "agent", "--ovs", h.DB(), "--owner", owner, "--state-dir", h.StateDir())
 	agent.Stderr = &log
 	require.NoError(b, h.Do(agent.Start))
 	b.Cleanup(func() {

@@ -22,9 +22,12 @@ type Service struct {
 
 // StartAgent runs "ovn-vpc agent" on the hypervisor. program is the path of ovn-vpc.
 func (h *Hypervisor) StartAgent(program string, flags ...string) (*Service, error) {
-	args := append([]string{"agent", "--ovs", h.db, "--netns-dir", filepath.Join(h.dir, "netns")}, flags...)
+	args := append([]string{"agent", "--ovs", h.db, "--netns-dir", filepath.Join(h.dir, "netns"), "--state-dir", h.StateDir()}, flags...)
 	return h.ns.startService(exec.Command(program, args...), filepath.Join(h.dir, "agent.log"))
 }
+
+// StateDir returns the directory in which the agent of StartAgent keeps its recorded connections.
+func (h *Hypervisor) StateDir() string { return filepath.Join(h.dir, "state") }
 
 // StartServer runs "ovn-vpc serve" next to the databases, where the host cannot reach its API.
 // program is the path of ovn-vpc.

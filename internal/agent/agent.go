@@ -3,9 +3,9 @@
 // that, it runs the checks of package uplink, the routes of package routes, the resolvers of package dns,
 // the observer of package observe and the API of package httpapi.
 //
-// The agent has no state files. It labels everything it creates, using external_ids in Open vSwitch
-// and link aliases in the kernel, and finds its interfaces by those labels after a restart. After a
-// reboot, it restores them from the Open vSwitch database.
+// The agent's only state file has the recorded connections. It labels everything it creates, using
+// external_ids in Open vSwitch and link aliases in the kernel, and finds its interfaces by those labels
+// after a restart. After a reboot, it restores them from the Open vSwitch database.
 // Stopping the agent leaves the interfaces of attachments in place.
 package agent
 
@@ -41,7 +41,7 @@ const (
 	ServiceUplinks = "uplinks"          // checks the uplinks to external networks
 	ServiceRoutes  = ovs.ServiceRoutes  // keeps the kernel routes of a routed network
 	ServiceDNS     = ovs.ServiceDNS     // answers the DNS queries of guests
-	ServiceObserve = ovs.ServiceObserve // records denied packets and counts hits, if the API is enabled
+	ServiceObserve = ovs.ServiceObserve // records denied packets, hits and connections, if the API is enabled
 )
 
 // ListServices returns the names of all services.
@@ -70,6 +70,8 @@ type Options struct {
 	Owner string
 	// NetnsDir is the directory of named network namespaces (ip-netns(8)).
 	NetnsDir string
+	// StateDir is the directory for the file of recorded connections.
+	StateDir string
 	// AllowedPrograms lists the absolute paths of the programs that hooks may run.
 	AllowedPrograms []string
 	// HookTimeout is how long a hook may run before it is killed.
@@ -219,6 +221,7 @@ func New(opts Options) (*Agent, error) {
 			OVS:        opts.OVS,
 			Host:       opts.Host,
 			Owner:      opts.Owner,
+			StateDir:   opts.StateDir,
 			Timeout:    opts.Timeout,
 			Registerer: opts.Registerer,
 			Panics:     a.panics,

@@ -11,6 +11,7 @@ import (
 
 // Port is a logical port. Its slices and maps must not be modified.
 type Port struct {
+	UUID string // of the Port_Binding
 	Name string
 	// Addresses has entries of the form "MAC IP...", and keywords such as "unknown".
 	Addresses []string
@@ -119,7 +120,7 @@ func (h *portHandler) listRows() (chassis string, ports []Port, datapaths map[st
 		isRequested := valueOrZero(row.Requested) == chassis || slices.Contains(row.RequestedAdditional, chassis)
 		ports = append(ports, Port{
 			Name: row.LogicalPort, Addresses: row.MAC, ExternalIDs: row.ExternalIDs, IsLocal: isBound || isRequested,
-			Datapath: row.Datapath, Key: row.TunnelKey,
+			UUID: row.UUID, Datapath: row.Datapath, Key: row.TunnelKey,
 		})
 	}
 	datapaths = map[string]int{}

@@ -215,7 +215,7 @@ func (f *fixture) startWrappedAgent(t *testing.T, hv int, wrapper []string, args
 	}
 	args = slices.Concat([]string{"--net=/run/netns/" + filepath.Base(f.lab.Dir()) + "-" + name}, wrapper, []string{
 		"setpriv", "--no-new-privs", "--bounding-set", f.unitCapabilities(t), f.binary, "agent", "-v",
-		"--ovs", f.ovsRemote(hv), "--netns-dir", f.netnsDir(hv)}, args)
+		"--ovs", f.ovsRemote(hv), "--netns-dir", f.netnsDir(hv), "--state-dir", filepath.Join(f.lab.Dir(), name, "state")}, args)
 	p := &process{cmd: exec.Command("nsenter", args...), log: &syncBuffer{}, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	require.NoError(t, p.cmd.Start())

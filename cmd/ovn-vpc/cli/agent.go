@@ -40,13 +40,16 @@ address and routed tier that is served on this chassis, and an nftables table th
 keeps guests away from the host. Both stay in place when the agent exits.
 
 With its API, the agent also records denied packets and counts the hits of rules,
-for "ovn-vpc drops" and "ovn-vpc hits".
+for "ovn-vpc drops" and "ovn-vpc hits". For each VPC that sets spec.logConnections,
+it summarizes the connections of the local guests, for "ovn-vpc connections". That
+summary is kept in a file in --state-dir.
 
 In the southbound database, the agent monitors only its own chassis's ports, the
-ports of the VPCs whose resolvers it runs, and the external networks. The address
-is taken from --sb, $OVN_SB_DB, or external_ids:ovn-remote in Open vSwitch, in
-that order. --timeout applies to each database request. The agent reads a
-configuration file only if --config or $OVN_VPC_CONFIG names it.
+ports of the VPCs whose resolvers it runs, one port of each recorded tier, and the
+external networks. The address is taken from --sb, $OVN_SB_DB, or
+external_ids:ovn-remote in Open vSwitch, in that order. --timeout applies to each
+database request. The agent reads a configuration file only if --config or
+$OVN_VPC_CONFIG names it.
 
 With -p, -c and -C, the agent serves a read-only API with mutual TLS on its tunnel
 address. The server and the CLI read plug errors from it.
@@ -72,6 +75,7 @@ const agentExample = `  # Run with the settings of the local ovn-controller
 const (
 	defaultOVS                = "unix:/var/run/openvswitch/db.sock"
 	defaultNetnsDir           = "/run/netns"
+	defaultStateDir           = "/var/lib/ovn-vpc"
 	defaultHookTimeout        = 30 * time.Second
 	defaultUplinkRecoveryTime = time.Minute
 )
@@ -94,6 +98,7 @@ func (a *app) newAgentCommand() *cobra.Command {
 	flags.StringVar(&opts.Host.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
 	flags.StringVar(&opts.Host.Chassis, "chassis", "", "Chassis name of this hypervisor (default: external_ids:system-id in Open vSwitch)")
 	flags.StringVar(&opts.NetnsDir, "netns-dir", defaultNetnsDir, "Directory of named network namespaces")
+	flags.StringVar(&opts.StateDir, "state-dir", defaultStateDir, "Directory for the file of recorded connections")
 	flags.StringSliceVar(&opts.AllowedPrograms, "allowed-programs", nil,
 		"Comma-separated absolute paths of the programs that hooks may run; can be repeated")
 	flags.BoolVar(&opts.AllowInternalPlugs, "allow-internal-plugs", false,
@@ -148,6 +153,9 @@ func validateAgentOptions(opts agent.Options) error {
 	}
 	if !filepath.IsAbs(opts.NetnsDir) {
 		return usageErrorf("invalid --netns-dir %q: must be an absolute path", opts.NetnsDir)
+	}
+	if !filepath.IsAbs(opts.StateDir) {
+		return usageErrorf("invalid --state-dir %q: must be an absolute path", opts.StateDir)
 	}
 	return nil
 }

@@ -63,6 +63,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	if s.Observer != nil {
 		mux.HandleFunc("GET "+api.AgentDropsPath, s.serveDrops)
 		mux.HandleFunc("GET "+api.AgentHitsPath, s.serveHits)
+		mux.HandleFunc("GET "+api.AgentConnectionsPath, s.serveConnections)
 	}
 	server := &http.Server{
 		Handler:        s.recoverRequests(mux),

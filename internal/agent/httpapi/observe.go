@@ -9,10 +9,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// Observer provides the denied packets and the counters of a VPC. Package observe implements it.
+// Observer provides the denied packets, the counters and the connections of a VPC. Package observe implements it.
 type Observer interface {
 	ReadDrops(vpc string, after uint64) (api.AgentDrops, error)
 	ReadHits(ctx context.Context, vpc string) (api.AgentHits, error)
+	ReadConnections(ctx context.Context, vpc string) (api.AgentConnections, error)
 }
 
 func (s *Server) serveDrops(w http.ResponseWriter, r *http.Request) {
@@ -31,4 +32,11 @@ func (s *Server) serveHits(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	hits, err := s.Observer.ReadHits(ctx, r.URL.Query().Get("vpc"))
 	s.respond(w, r, hits, err)
+}
+
+func (s *Server) serveConnections(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	connections, err := s.Observer.ReadConnections(ctx, r.URL.Query().Get("vpc"))
+	s.respond(w, r, connections, err)
 }

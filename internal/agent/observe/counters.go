@@ -202,7 +202,7 @@ func (c *switchCounters) replaceRows(flows []ovs.LogicalFlow, dump *flowDump) {
 	c.cookies = c.assumeCookiesMissing(dump)
 	byRow := map[api.ACLRowID][]aclFlow{}
 	for _, flow := range flows {
-		c.cookies[cookieOf(flow)] = cookieOwner{}
+		c.cookies[cookieOf(flow.UUID)] = cookieOwner{}
 		if parsed, ok := parseACLFlow(flow); ok {
 			byRow[parsed.row] = append(byRow[parsed.row], parsed)
 		}
@@ -299,7 +299,7 @@ func parseACLFlow(flow ovs.LogicalFlow) (aclFlow, bool) {
 	}
 	conditions := conditionsPattern().FindString(flow.Match)
 	return aclFlow{
-		cookie:       cookieOf(flow),
+		cookie:       cookieOf(flow.UUID),
 		row:          api.NewACLRowID(direction, flow.Priority-translate.ACLPriorityOffset, flow.Match[len(conditions):]),
 		hasPortGroup: strings.Contains(flow.Match, "@"),
 		conditions:   conditions,
@@ -307,9 +307,9 @@ func parseACLFlow(flow ovs.LogicalFlow) (aclFlow, bool) {
 	}, true
 }
 
-// cookieOf returns the cookie of the OpenFlow flows of a logical flow.
-func cookieOf(flow ovs.LogicalFlow) uint64 {
-	first, _, _ := strings.Cut(flow.UUID, "-")
+// cookieOf returns the cookie of the OpenFlow flows of a southbound row, such as a logical flow.
+func cookieOf(uuid string) uint64 {
+	first, _, _ := strings.Cut(uuid, "-")
 	cookie, _ := strconv.ParseUint(first, 16, 32)
 	return cookie
 }

@@ -1,4 +1,5 @@
 // Package observe records the packets that ACL rows deny on this chassis, and counts the hits of each row.
+// It also runs the recorder of package connections.
 //
 //	            logged packets                       flow counters, every 15 s
 //	dropLog  <-----------------  integration bridge  ------------------------->  switchCounters
@@ -6,7 +7,7 @@
 //
 // The bridge names datapaths and ports by their tunnel keys, which OVN gives to others after a
 // deletion. The service therefore resolves them at once, with the southbound database. It only reads
-// from the bridge, so it cannot affect forwarding. All results are kept in memory.
+// from the bridge, so it cannot affect forwarding. Denied packets and counters are kept only in memory.
 package observe
 
 import (
@@ -14,12 +15,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/observe/connections"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -49,6 +52,8 @@ type Options struct {
 	Host ovs.Host
 	// Owner is the installation whose VPCs are observed.
 	Owner string
+	// StateDir is the directory for the file of recorded connections.
+	StateDir string
 	// Timeout limits each read of the settings or the counters.
 	Timeout    time.Duration
 	Registerer prometheus.Registerer
@@ -59,11 +64,14 @@ type Options struct {
 
 // Service observes the VPCs of one installation on one hypervisor. Use New to create it. It is safe for concurrent use.
 type Service struct {
-	opts    Options
-	metrics *metrics
-	ovs     ovs.OpenVSwitch
+	opts     Options
+	metrics  *metrics
+	ovs      ovs.OpenVSwitch
+	recorder *connections.Recorder
 	// requests lets concurrent requests about a VPC share one update of its counters.
 	requests singleflight.Group
+	// refreshes does the same for its connections.
+	refreshes singleflight.Group
 
 	mu        sync.Mutex
 	host      ovs.Host
@@ -96,19 +104,24 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
-	return &Service{
+	s := &Service{
 		opts:      opts,
 		metrics:   m,
 		ovs:       ovs.OpenVSwitch{Client: client},
 		listenErr: errStarting,
 		switches:  map[string]*localSwitch{},
 		logs:      map[string]*dropLog{},
-	}, nil
+	}
+	s.recorder, err = s.newRecorder()
+	return s, err
 }
 
 // Run observes until ctx is canceled. It logs errors and continues.
 func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
+	if err := s.runGuarded(s.recorder.Load); err != nil {
+		s.opts.Log.WarnContext(ctx, "cannot load the recorded connections, starting without them", "error", err)
+	}
 	monitor := func(ctx context.Context, sb ovs.Southbound) error {
 		return s.runGuarded(func() error { return s.watchPorts(ctx, sb) })
 	}
@@ -121,6 +134,7 @@ func (s *Service) Run(ctx context.Context) {
 	start := sync.OnceFunc(func() {
 		loops.Go(func() { s.repeat(ctx, checkInterval, "cannot receive denied packets", s.listen) })
 		loops.Go(func() { s.repeat(ctx, pollInterval, "cannot read the counters", s.pollCounters) })
+		loops.Go(func() { s.recordConnections(ctx) })
 	})
 	s.repeat(ctx, checkInterval, "cannot read the settings of the host", func(ctx context.Context) error {
 		host, err := s.followHost(ctx)
@@ -183,6 +197,7 @@ func (s *Service) findSocket() (string, error) {
 
 // watchPorts follows the ports of the chassis until ctx ends or the connection breaks.
 func (s *Service) watchPorts(ctx context.Context, sb ovs.Southbound) error {
+	defer s.recorder.Suspend()
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -190,10 +205,12 @@ func (s *Service) watchPorts(ctx context.Context, sb ovs.Southbound) error {
 	}()
 	return sb.WatchPorts(ctx, ovs.PortWatch{
 		Chassis:   s.currentHost().Chassis,
-		Select:    func([]ovs.Port, bool) ovs.PortSelection { return nil },
+		Select:    func([]ovs.Port, bool) ovs.PortSelection { return s.recorder.SelectPorts() },
 		Interval:  time.Minute,
 		Datapaths: true,
 		Loaded: func(state ovs.PortState) {
+			s.recorder.SetPorts(state)
+			state.Ports = slices.DeleteFunc(state.Ports, func(port ovs.Port) bool { return !port.IsLocal })
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.forgetOldSwitches(state.DatapathKeys)

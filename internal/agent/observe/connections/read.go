@@ -1,0 +1,255 @@
+package connections
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/conntrack"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+const (
+	// pollInterval is the time between two reads without a request.
+	pollInterval = 10 * time.Second
+	// maxAge is how long a read serves requests.
+	maxAge = time.Second
+	// restPerEntry and restPerInterface space the reads by their size, whoever asks for them. They keep the
+	// agent and ovs-vswitchd each below 10% of a core. A table with 100,000 entries is read every 10 seconds.
+	restPerEntry     = 100 * time.Microsecond
+	restPerInterface = 2 * time.Millisecond
+	// restFactor spaces failed reads by their duration.
+	restFactor = 10
+	// shortestLifetime is how long the kernel keeps the entry of a connection that was reset. An open table
+	// also reports the entries that have ended, so then userspaceLifetime is the shortest.
+	shortestLifetime  = 10 * time.Second
+	userspaceLifetime = 30 * time.Second
+	// batchSize limits the entries that wait for the check of their zones.
+	batchSize = 25_000
+)
+
+// Poll reads the table if that is due. Call it about once a second. It returns the error of the last read.
+func (r *Recorder) Poll(ctx context.Context) error {
+	r.readIfOlder(ctx, pollInterval)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.readErr
+}
+
+// Refresh reads the table for a request about a VPC, unless the last read is recent for the size of the table.
+func (r *Recorder) Refresh(ctx context.Context, vpc string) {
+	if r.isRecording(vpc) {
+		r.readIfOlder(ctx, maxAge)
+	}
+}
+
+func (r *Recorder) isRecording(vpc string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.summaries[vpc] != nil && r.summaries[vpc].hasLocalPorts()
+}
+
+func (r *Recorder) readIfOlder(ctx context.Context, age time.Duration) {
+	r.readMu.Lock()
+	defer r.readMu.Unlock()
+	r.mu.Lock()
+	isDue := r.needsRead || r.opts.Now().Sub(r.startedAt) >= age
+	r.mu.Unlock()
+	if isDue && !r.isClosed && !r.opts.Now().Before(r.restUntil) {
+		r.read(ctx)
+	}
+}
+
+// read adds the entries of the table to the summaries, and keeps track of the gaps. The caller holds readMu.
+func (r *Recorder) read(ctx context.Context) {
+	r.mu.Lock()
+	isSuspended := r.isSuspended
+	r.needsRead = false
+	var waiting []*summary
+	for _, s := range r.summaries {
+		if s.hasLocalPorts() {
+			waiting = append(waiting, s)
+		}
+	}
+	hasPast := false
+	for _, b := range r.bindings {
+		hasPast = hasPast || !b.isLocal || b.leftovers != nil
+	}
+	r.mu.Unlock()
+	if isSuspended {
+		return
+	}
+	r.startedAt = r.opts.Now()
+	r.restUntil = r.startedAt
+
+	err := errors.New("internal error") // stays after a panic
+	defer func() { r.finishRead(waiting, err) }()
+	if len(waiting) > 0 {
+		err = r.readTable(ctx)
+		return
+	}
+	r.closeTable()
+	err = nil
+	if hasPast {
+		_, _, err = r.readHolders(ctx)
+	}
+}
+
+func (r *Recorder) finishRead(summaries []*summary, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.now()
+	if err != nil {
+		r.metrics.failures.Inc()
+	}
+	if err != nil && !errors.Is(err, conntrack.ErrOverrun) {
+		r.readErr = fmt.Errorf("the agent cannot record connections: %w", err)
+		r.needsRead = true
+		r.restUntil = r.opts.Now().Add(max(maxAge, restFactor*r.opts.Now().Sub(r.startedAt)))
+		r.closeTable()
+		for _, s := range summaries {
+			s.readAt = time.Time{}
+			s.gaps[api.GapInterrupted] = now
+		}
+		return
+	}
+	r.readErr = nil
+	if r.isSuspended { // the entries were discarded
+		return
+	}
+	for _, s := range summaries {
+		if err != nil || r.startedAt.Sub(s.readAt) >= r.maxPause {
+			s.gaps[api.GapInterrupted] = now
+		}
+		s.readAt = r.startedAt.UTC()
+		s.awaitsRead = false
+	}
+	r.maxPause = userspaceLifetime
+}
+
+func (r *Recorder) closeTable() {
+	if r.table != nil {
+		r.table.Close()
+		r.table = nil
+	}
+}
+
+// readTable reads the table once, or twice if a recorded port has got a zone: the first read then
+// disposes of the entries that have ended before.
+func (r *Recorder) readTable(ctx context.Context) error {
+	var overrun error
+	for range 2 {
+		holders, bridge, err := r.readHolders(ctx)
+		if err != nil {
+			return err
+		}
+		if r.table == nil || r.datapathType != bridge.Datapath {
+			r.closeTable()
+			if r.table, err = r.opts.OpenTable(bridge.Datapath); err != nil {
+				return err
+			}
+			r.datapathType = bridge.Datapath
+			r.holders = holders
+		}
+		stable, hasNewZones := r.selectStable(holders)
+		r.holders = holders
+		installed, err := r.findInstalled(ctx, stable)
+		if err != nil {
+			return err
+		}
+		if err := r.readZones(ctx, stable); errors.Is(err, conntrack.ErrOverrun) {
+			overrun = err
+		} else if err != nil {
+			return err
+		}
+		r.updateLeftovers(installed, r.startedAt)
+		if !hasNewZones {
+			break
+		}
+	}
+	return overrun
+}
+
+// selectStable returns the zones of recorded ports that had the same holder at the previous read.
+func (r *Recorder) selectStable(holders zoneHolders) (stable zoneHolders, hasOthers bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	stable = zoneHolders{}
+	for zone, holder := range holders {
+		switch {
+		case holder.binding.port == nil:
+		case holder == r.holders[zone]:
+			stable[zone] = holder
+		default:
+			hasOthers = true
+		}
+	}
+	return stable, hasOthers
+}
+
+// readZones records the entries of some zones.
+func (r *Recorder) readZones(ctx context.Context, zones zoneHolders) error {
+	var batch []conntrack.Entry
+	var batchErr error
+	err := r.table.Read(ctx, func(entry conntrack.Entry) {
+		r.restUntil = r.restUntil.Add(restPerEntry)
+		if _, isWanted := zones[entry.Zone]; !isWanted || batchErr != nil {
+			return
+		}
+		batch = append(batch, entry)
+		if len(batch) == batchSize {
+			batchErr = r.addBatch(ctx, zones, batch)
+			batch = batch[:0]
+		}
+	})
+	if batchErr == nil {
+		batchErr = r.addBatch(ctx, zones, batch)
+	}
+	if batchErr != nil {
+		return batchErr
+	}
+	return err
+}
+
+// addBatch records the entries whose zones still have the expected holders.
+func (r *Recorder) addBatch(ctx context.Context, expected zoneHolders, batch []conntrack.Entry) error {
+	holders, bridge, err := r.readHolders(ctx)
+	if err != nil {
+		return err
+	}
+	r.restUntil = r.restUntil.Add(time.Duration(len(bridge.Interfaces)) * restPerInterface)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for zone, holder := range r.holders {
+		if holders[zone] != holder {
+			delete(r.holders, zone)
+			delete(expected, zone)
+		}
+	}
+	now := r.now()
+	for _, entry := range batch {
+		b := expected[entry.Zone].binding
+		if b == nil || !b.isLocal || b.port == nil {
+			continue
+		}
+		if b.leftovers != nil && b.leftovers.claim(entry, now) {
+			b.port.summary.gaps[api.GapInterrupted] = now // it may be the port's own connection
+			continue
+		}
+		key := recordKey{
+			port:       b.port,
+			peers:      peers{client: entry.Client.Addr(), server: entry.Server.Addr()},
+			serverPort: entry.Server.Port(),
+			protocol:   entry.Protocol,
+			icmpType:   entry.ICMPType,
+			icmpCode:   entry.ICMPCode,
+		}
+		if entry.Destination != entry.Server {
+			key.via = entry.Destination
+		}
+		b.port.summary.add(key, record{rank: slices.Index(states[:], entry.State), firstSeen: now.UnixNano(), lastSeen: now.UnixNano()}, now)
+	}
+	return nil
+}

@@ -1,0 +1,213 @@
+// Package connections summarizes the connection tracking table for the VPCs that set spec.logConnections.
+//
+//	        zone           bridge              southbound database
+//	entry  ------>  zone  -------->  port name  ------------------>  recordedPort  -->  summary  -->  file
+//	                                                                                    per VPC
+//
+// Zones and port names both pass from one VPC to another. zones.go has the rules that keep their
+// connections apart. Without a recorded port on the chassis, the table is not opened.
+package connections
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/conntrack"
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+var (
+	errSuspended = errors.New("the agent is not connected to the southbound database")
+	errNotRead   = errors.New("the agent has not read the connection tracking table yet")
+)
+
+// Options configures a Recorder. All fields are required.
+type Options struct {
+	// Owner is the installation whose VPCs are recorded.
+	Owner string
+	// StateDir is the directory of the file. It is created when it is needed.
+	StateDir  string
+	OpenTable func(datapathType string) (conntrack.Table, error)
+	// ReadBridge returns the integration bridge.
+	ReadBridge func(context.Context) (*ovs.Bridge, error)
+	// HasFlows reports whether ovn-controller has installed a Port_Binding in the datapath with a tunnel key.
+	HasFlows   func(ctx context.Context, bindingUUID string, datapathKey int) (bool, error)
+	Registerer prometheus.Registerer
+	Now        func() time.Time
+}
+
+// Recorder records the connections of one installation on one hypervisor. Use NewRecorder to create it,
+// and call Load before anything else. It is safe for concurrent use, except for the methods that save.
+type Recorder struct {
+	opts    Options
+	metrics *metrics
+
+	// readMu is held during a read, and guards these fields. It is locked before mu.
+	readMu       sync.Mutex
+	table        conntrack.Table // nil while it is not needed
+	datapathType string
+	holders      zoneHolders // at the start of the last read of the table
+	startedAt    time.Time   // of the last read
+	restUntil    time.Time
+	isClosed     bool
+
+	mu          sync.Mutex
+	summaries   map[string]*summary // by VPC
+	bindings    map[string]*binding // by port name
+	isSuspended bool
+	// needsRead and needsSave mean that the ports have changed since the last read and the last save.
+	needsRead, needsSave bool
+	// maxPause is how long after summary.readAt the next read must come to miss nothing.
+	maxPause time.Duration
+	readErr  error
+	savedAt  time.Time
+}
+
+// NewRecorder returns a Recorder and registers its metrics. It is suspended until SetPorts is called.
+func NewRecorder(opts Options) (*Recorder, error) {
+	r := &Recorder{
+		opts:        opts,
+		summaries:   map[string]*summary{},
+		bindings:    map[string]*binding{},
+		isSuspended: true,
+		maxPause:    shortestLifetime,
+	}
+	var err error
+	r.metrics, err = newMetrics(opts.Registerer, r.countRecords)
+	return r, err
+}
+
+func (r *Recorder) now() time.Time { return r.opts.Now().UTC() }
+
+// SelectPorts selects the ports that SetPorts needs besides the local ones: one for each recorded tier.
+func (r *Recorder) SelectPorts() ovs.PortSelection {
+	return ovs.PortSelection{{translate.KeyOwner: r.opts.Owner, translate.KeyLogConnections: "true"}}
+}
+
+// Suspend stops the recording until the next call of SetPorts. Without the southbound database, the
+// Recorder would not notice that a port has gone to another VPC.
+func (r *Recorder) Suspend() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isSuspended = true
+	r.maxPause = shortestLifetime
+	for _, b := range r.bindings {
+		b.isLocal = false
+	}
+	for _, s := range r.summaries {
+		s.awaitsRead = true
+	}
+}
+
+// SetPorts passes the local ports and those of SelectPorts. It deletes the records of the tiers that are not recorded.
+func (r *Recorder) SetPorts(state ovs.PortState) {
+	tiers := map[string]ovs.Port{} // by datapath
+	for _, port := range state.Ports {
+		if port.ExternalIDs[translate.KeyOwner] == r.opts.Owner && port.ExternalIDs[translate.KeyLogConnections] != "" {
+			tiers[port.Datapath] = port
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isSuspended = false
+	local := r.updateBindings(state)
+	isLocal := map[*recordedPort]bool{}
+	for b, port := range local {
+		id, isResource := model.ParseID(port.ExternalIDs[translate.KeyResource])
+		if tier, isRecorded := tiers[port.Datapath]; isRecorded && isResource && id.Kind == model.KindAttachment {
+			b.port = r.addLocalPort(id, tier)
+			isLocal[b.port] = true
+		}
+	}
+
+	now := r.now()
+	for _, s := range r.summaries {
+		hasChanged := false
+		for id, port := range s.ports {
+			if _, isRecorded := tiers[id.datapath]; !isRecorded {
+				delete(s.ports, id)
+				hasChanged = true
+			} else if !isLocal[port] && !port.since.IsZero() {
+				port.since = time.Time{}
+				hasChanged = true
+			}
+		}
+		if hasChanged {
+			s.prune(now)
+			r.needsSave = true
+		}
+	}
+	r.shareLimit()
+}
+
+func (r *Recorder) addLocalPort(attachment model.ID, tier ovs.Port) *recordedPort {
+	if r.summaries[attachment.VPC] == nil {
+		r.summaries[attachment.VPC] = newSummary()
+	}
+	s := r.summaries[attachment.VPC]
+	s.cidrs = nil
+	for text := range strings.SplitSeq(tier.ExternalIDs[translate.KeyVPCCIDRs], ",") {
+		if cidr, err := netip.ParsePrefix(text); err == nil {
+			s.cidrs = append(s.cidrs, cidr)
+		}
+	}
+	port := s.ensurePort(portID{datapath: tier.Datapath, attachment: attachment.Name})
+	if port.since.IsZero() {
+		if !s.hasLocalPorts() {
+			s.readAt = r.now()
+			s.awaitsRead = true
+		}
+		port.since = r.now()
+		r.needsRead = true
+		r.needsSave = true
+	}
+	return port
+}
+
+// shareLimit deletes the empty summaries, and gives each of the others the same share of the total
+// limit. So the traffic of one VPC never affects the records of another.
+func (r *Recorder) shareLimit() {
+	maps.DeleteFunc(r.summaries, func(_ string, s *summary) bool { return len(s.ports) == 0 })
+	for _, s := range r.summaries {
+		s.setLimit(min(maxVPCRecords, maxRecords/len(r.summaries)), r.now())
+	}
+}
+
+// Describe returns the records of a VPC. It fails while the VPC's local ports cannot be recorded.
+func (r *Recorder) Describe(vpc string) (api.AgentConnections, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.summaries[vpc]
+	switch {
+	case r.isSuspended:
+		return api.AgentConnections{}, errSuspended
+	case s == nil:
+		return newSummary().describe(), nil
+	case !s.hasLocalPorts():
+		return s.describe(), nil
+	case r.readErr != nil:
+		return api.AgentConnections{}, r.readErr
+	case s.awaitsRead:
+		return api.AgentConnections{}, errNotRead
+	}
+	return s.describe(), nil
+}
+
+func (r *Recorder) countRecords() (n float64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.summaries {
+		n += float64(s.size())
+	}
+	return n
+}

@@ -63,6 +63,8 @@ type tuple struct {
 	icmpType, icmpCode          uint8
 }
 
+func (t tuple) isValid() bool { return t.source.IsValid() && t.destination.IsValid() }
+
 func newEntry(zone uint16, protocol uint8, original, reply tuple, state api.ConnectionState) Entry {
 	// The kernel also has ports for some protocols whose ports no rule can match, such as GRE.
 	var serverPort, destinationPort uint16

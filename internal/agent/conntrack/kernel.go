@@ -1,38 +1,57 @@
 package conntrack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 
 	"github.com/mdlayher/netlink"
-	"github.com/ti-mo/conntrack"
 	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 const (
-	// maxEnded limits the different entries that can end between two reads. They need about 15 MB.
+	// maxEnded limits the different entries that can end between two reads. They need about 10 MB.
 	maxEnded = 50_000
-	// eventBufferSize is the size of the socket's buffer for events. It holds about 25,000.
-	eventBufferSize = 16 << 20
+	// maxEndedFailures is the part of maxEnded that failed attempts can use, so that a port scan displaces nothing.
+	maxEndedFailures = maxEnded / 2
+	// eventBufferSize is the size of the socket's buffer, which holds about 15,000 events.
+	eventBufferSize = 8 << 20
 )
 
-// Types of netlink messages.
-const (
-	messageNew = unix.NFNL_SUBSYS_CTNETLINK << 8
-	messageGet = unix.NFNL_SUBSYS_CTNETLINK<<8 | nl.IPCTNL_MSG_CT_GET
-)
+// attributesOffset is the position of the first attribute in a message.
+const attributesOffset = unix.NLMSG_HDRLEN + nl.SizeofNfgenmsg
 
-// States of enum tcp_conntrack and enum sctp_conntrack in the kernel.
-const (
-	tcpEstablished  = 3
-	tcpTimeWait     = 7
-	sctpEstablished = 4
-)
+// eventFilter passes the events of TCP and SCTP entries that have a zone. Other entries stay for at least
+// 30 seconds, so a dump shows them. The extensions look for the attribute of type X at the offset A.
+// They set A to the attribute's offset, or to 0 if it is missing.
+var eventFilter = []bpf.Instruction{
+	bpf.LoadConstant{Dst: bpf.RegA, Val: attributesOffset},
+	bpf.LoadConstant{Dst: bpf.RegX, Val: nl.CTA_ZONE},
+	bpf.LoadExtension{Num: bpf.ExtNetlinkAttr},
+	bpf.JumpIf{Val: 0, SkipFalse: 1},
+	bpf.RetConstant{Val: 0},
+
+	bpf.LoadConstant{Dst: bpf.RegA, Val: attributesOffset},
+	bpf.LoadConstant{Dst: bpf.RegX, Val: nl.CTA_TUPLE_ORIG},
+	bpf.LoadExtension{Num: bpf.ExtNetlinkAttr},
+	bpf.LoadConstant{Dst: bpf.RegX, Val: nl.CTA_TUPLE_PROTO},
+	bpf.LoadExtension{Num: bpf.ExtNetlinkAttrNested},
+	bpf.LoadConstant{Dst: bpf.RegX, Val: nl.CTA_PROTO_NUM},
+	bpf.LoadExtension{Num: bpf.ExtNetlinkAttrNested},
+	bpf.TAX{},
+	bpf.LoadIndirect{Off: unix.NLA_HDRLEN, Size: 1},
+	bpf.JumpIf{Val: unix.IPPROTO_TCP, SkipTrue: 2},
+	bpf.JumpIf{Val: unix.IPPROTO_SCTP, SkipTrue: 1},
+	bpf.RetConstant{Val: 0},
+	bpf.RetConstant{Val: math.MaxUint32},
+}
 
 // kernelTable is the table of the network namespace. A refused TCP connection leaves that table at once,
 // and one that ends with a reset after 10 seconds. So kernelTable also listens for the end of entries.
@@ -42,22 +61,37 @@ type kernelTable struct {
 
 	mu    sync.Mutex
 	ended map[Entry]struct{}
-	// endedErr says why ended is incomplete.
+	// endedErr is ErrOverrun if ended is incomplete.
 	endedErr error
+	// listenErr says why the listener has stopped.
+	listenErr error
 }
 
 func openKernelTable() (Table, error) {
-	events, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{Groups: 1 << (unix.NFNLGRP_CONNTRACK_DESTROY - 1)})
+	events, err := subscribeToEvents()
 	if err != nil {
-		return nil, fmt.Errorf("listen for connection tracking events: %w", err)
-	}
-	if err := events.SetReadBuffer(eventBufferSize); err != nil {
-		events.Close()
 		return nil, fmt.Errorf("listen for connection tracking events: %w", err)
 	}
 	t := &kernelTable{events: events, ended: map[Entry]struct{}{}}
 	t.listener.Go(t.listen)
 	return t, nil
+}
+
+func subscribeToEvents() (*netlink.Conn, error) {
+	filter, err := bpf.Assemble(eventFilter)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(conn.SetBPF(filter), conn.SetReadBuffer(eventBufferSize), conn.JoinGroup(unix.NFNLGRP_CONNTRACK_DESTROY))
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 func (t *kernelTable) Close() {
@@ -69,117 +103,72 @@ func (t *kernelTable) Close() {
 func (t *kernelTable) listen() {
 	for {
 		messages, err := t.events.Receive()
-		if err != nil && !errors.Is(err, unix.ENOBUFS) {
+		if !t.handleEvents(messages, err) {
 			return
 		}
-		t.mu.Lock()
-		if err != nil {
-			t.endedErr = ErrOverrun
-		}
-		for _, message := range messages {
-			t.addEnded(message)
-		}
-		t.mu.Unlock()
 	}
 }
 
-func (t *kernelTable) addEnded(message netlink.Message) {
-	// A process has deleted this entry. ovn-controller has a zone flushed when it gives the zone to another port.
-	if message.Header.PID != 0 {
-		return
+// handleEvents takes the results of Receive, and reports whether the socket still works.
+func (t *kernelTable) handleEvents(messages []netlink.Message, err error) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if errors.Is(err, unix.ENOBUFS) {
+		t.endedErr = ErrOverrun
+	} else if err != nil {
+		t.listenErr = fmt.Errorf("listen for connection tracking events: %w", err)
+		return false
 	}
-	err := decodeMessage(message, func(entry Entry) {
-		if len(t.ended) < maxEnded {
-			t.ended[entry] = struct{}{}
-		} else if _, exists := t.ended[entry]; !exists {
-			t.endedErr = ErrOverrun
+	for _, message := range messages {
+		// A process has deleted this entry. ovn-controller has a zone flushed when it gives the zone to another port.
+		if message.Header.PID != 0 {
+			continue
 		}
-	})
-	if err != nil {
-		t.endedErr = err
+		if entry, isWanted := decodeMessage(message.Data); isWanted {
+			t.addEnded(entry)
+		}
+	}
+	return true
+}
+
+func (t *kernelTable) addEnded(entry Entry) {
+	_, exists := t.ended[entry]
+	switch {
+	case exists:
+	case entry.State == api.ConnectionFailed && len(t.ended) >= maxEndedFailures:
+	case len(t.ended) >= maxEnded:
+		t.endedErr = ErrOverrun
+	default:
+		t.ended[entry] = struct{}{}
 	}
 }
 
 func (t *kernelTable) Read(ctx context.Context, visit func(Entry)) error {
-	dumpErr := dumpKernelTable(ctx, visit)
-
+	// The dump also ends the entries that have expired.
+	if err := dumpKernelTable(ctx, visit); err != nil {
+		return fmt.Errorf("read the kernel's connection tracking table: %w", err)
+	}
 	t.mu.Lock()
 	ended := t.ended
-	endedErr := t.endedErr
+	err := cmp.Or(t.listenErr, t.endedErr)
 	t.ended = map[Entry]struct{}{}
 	t.endedErr = nil
 	t.mu.Unlock()
 	for entry := range ended {
 		visit(entry)
 	}
-	if dumpErr != nil {
-		return fmt.Errorf("read the kernel's connection tracking table: %w", dumpErr)
-	}
-	return endedErr
+	return err
 }
 
-// dumpKernelTable visits the present entries. Unlike the libraries' functions, it does not hold them all in memory.
+// dumpKernelTable visits the present entries, without holding them all in memory.
 func dumpKernelTable(ctx context.Context, visit func(Entry)) error {
-	request := nl.NewNetlinkRequest(messageGet, unix.NLM_F_DUMP)
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
-	var decodeErr error
-	err := request.ExecuteIter(unix.NETLINK_NETFILTER, messageNew, func(data []byte) bool {
-		if err := decodeMessage(netlink.Message{Header: netlink.Header{Type: messageNew}, Data: data}, visit); err != nil {
-			decodeErr = err
+	err := request.ExecuteIter(unix.NETLINK_NETFILTER, unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_NEW, func(message []byte) bool {
+		if entry, isWanted := decodeMessage(message); isWanted {
+			visit(entry)
 		}
 		return ctx.Err() == nil
 	})
-	return errors.Join(err, decodeErr, ctx.Err())
-}
-
-// decodeMessage visits the entry in a netlink message, unless Table.Read omits it.
-func decodeMessage(message netlink.Message, visit func(Entry)) error {
-	var event conntrack.Event
-	if err := event.Unmarshal(message); err != nil {
-		return err
-	}
-	flow := event.Flow
-	if flow.Zone == 0 || flow.Mark&blockedMark != 0 || flow.Status.Expected() {
-		return nil
-	}
-	visit(newEntry(flow.Zone, flow.TupleOrig.Proto.Protocol, convertTuple(flow.TupleOrig), convertTuple(flow.TupleReply), judgeFlow(flow)))
-	return nil
-}
-
-func convertTuple(t conntrack.Tuple) tuple {
-	return tuple{
-		source:          t.IP.SourceAddress,
-		destination:     t.IP.DestinationAddress,
-		sourcePort:      t.Proto.SourcePort,
-		destinationPort: t.Proto.DestinationPort,
-		icmpType:        t.Proto.ICMPType,
-		icmpCode:        t.Proto.ICMPCode,
-	}
-}
-
-// judgeFlow returns the state of an entry. A refusal is a reply too, so TCP and SCTP need the flag
-// ASSURED, which the kernel sets at the end of the handshake.
-func judgeFlow(flow *conntrack.Flow) api.ConnectionState {
-	// isPastHandshake without ASSURED means that the tracking began in the middle of the connection.
-	var isPastHandshake bool
-	switch flow.TupleOrig.Proto.Protocol {
-	case unix.IPPROTO_TCP:
-		tcp := flow.ProtoInfo.TCP
-		isPastHandshake = tcp != nil && tcp.State >= tcpEstablished && tcp.State <= tcpTimeWait
-	case unix.IPPROTO_SCTP:
-		sctp := flow.ProtoInfo.SCTP
-		isPastHandshake = sctp != nil && sctp.State >= sctpEstablished
-	default:
-		if flow.Status.SeenReply() {
-			return api.ConnectionEstablished
-		}
-		return api.ConnectionUnconfirmed
-	}
-	switch {
-	case flow.Status.Assured():
-		return api.ConnectionEstablished
-	case isPastHandshake:
-		return api.ConnectionUnconfirmed
-	}
-	return api.ConnectionFailed
+	return cmp.Or(err, ctx.Err())
 }

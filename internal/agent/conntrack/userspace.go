@@ -198,7 +198,7 @@ func parseDumpLine(text string) (dumpLine, error) {
 			return dumpLine{}, err
 		}
 	}
-	if !line.original.source.IsValid() || !line.original.destination.IsValid() || !line.reply.source.IsValid() {
+	if !line.original.isValid() || !line.reply.isValid() {
 		return dumpLine{}, errors.New("an address is missing")
 	}
 	return line, nil

@@ -22,8 +22,9 @@ const blockedMark = 1
 type Entry struct {
 	Zone     uint16
 	Protocol uint8
-	// Client is the source of the requests, without its port. Server is the source of the replies. Destination
-	// is where the client sent the requests, before NAT. Only TCP, UDP and SCTP have ports other than 0.
+	// Client is the source of the requests, and Server that of the replies. Destination is where the client
+	// sent the requests, before NAT. Only TCP, UDP and SCTP have ports other than 0. The client's port is
+	// also 0 if the entry has ended.
 	Client, Server, Destination netip.AddrPort
 	// ICMPType and ICMPCode are those of an ICMP or ICMPv6 request.
 	ICMPType, ICMPCode uint8
@@ -40,19 +41,21 @@ type Table interface {
 	// it has changed hands. Call Read about every 10 seconds: a userspace datapath forgets an entry
 	// 30 seconds after its end.
 	//
-	// Read omits zone 0, which is the host's, entries that OVN has blocked, and related connections
-	// such as FTP data, which need no rule.
+	// Read omits entries that OVN has blocked, and related connections such as FTP data, which need no rule.
+	// It visits the present entries of zone 0, which is the host's, so that the caller knows the table's size.
 	Read(ctx context.Context, visit func(Entry)) error
 	Close()
 }
 
+// ScanFunc runs a command of ovs-vswitchd as ovs-appctl(8) does, and visits each line of the answer.
+type ScanFunc func(ctx context.Context, visit func(line string), command string, args ...string) error
+
 // Open returns the table of a datapath. datapathType is that of a bridge: "system" or "" for the kernel.
-// callVSwitchd runs a command as ovs-appctl(8) does.
-func Open(datapathType string, callVSwitchd func(ctx context.Context, command string, args ...string) (string, error)) (Table, error) {
+func Open(datapathType string, scanVSwitchd ScanFunc) (Table, error) {
 	if datapathType == "" || datapathType == "system" {
 		return openKernelTable()
 	}
-	return newUserspaceTable(datapathType, callVSwitchd), nil
+	return newUserspaceTable(datapathType, scanVSwitchd), nil
 }
 
 // tuple is one direction of a connection.
@@ -67,15 +70,16 @@ func (t tuple) isValid() bool { return t.source.IsValid() && t.destination.IsVal
 
 func newEntry(zone uint16, protocol uint8, original, reply tuple, state api.ConnectionState) Entry {
 	// The kernel also has ports for some protocols whose ports no rule can match, such as GRE.
-	var serverPort, destinationPort uint16
+	var clientPort, serverPort, destinationPort uint16
 	if traffic.HasPorts(protocol) {
+		clientPort = original.sourcePort
 		serverPort = reply.sourcePort
 		destinationPort = original.destinationPort
 	}
 	return Entry{
 		Zone:        zone,
 		Protocol:    protocol,
-		Client:      netip.AddrPortFrom(original.source, 0),
+		Client:      netip.AddrPortFrom(original.source, clientPort),
 		Server:      netip.AddrPortFrom(reply.source, serverPort),
 		Destination: netip.AddrPortFrom(original.destination, destinationPort),
 		ICMPType:    original.icmpType,

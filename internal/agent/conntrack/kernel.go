@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
 	"sync"
 
 	"github.com/mdlayher/netlink"
@@ -132,6 +133,7 @@ func (t *kernelTable) handleEvents(messages []netlink.Message, err error) bool {
 }
 
 func (t *kernelTable) addEnded(entry Entry) {
+	entry.Client = netip.AddrPortFrom(entry.Client.Addr(), 0)
 	_, exists := t.ended[entry]
 	switch {
 	case exists:

@@ -33,7 +33,7 @@ func decodeMessage(message []byte) (Entry, bool) {
 	all := attribute(message[nl.SizeofNfgenmsg:])
 	zone := uint16(all.find(nl.CTA_ZONE).number())
 	status := all.find(nl.CTA_STATUS).number()
-	if zone == 0 || all.find(nl.CTA_MARK).number()&blockedMark != 0 || status&statusExpected != 0 {
+	if all.find(nl.CTA_MARK).number()&blockedMark != 0 || status&statusExpected != 0 {
 		return Entry{}, false
 	}
 	protocol, original := decodeTuple(all.find(nl.CTA_TUPLE_ORIG))

@@ -131,6 +131,7 @@ func TestKernelTableShowsWhetherServersAnswer(t *testing.T) {
 		"zone 7: 253 127.0.0.1 -> 127.0.0.3:0 unconfirmed",
 		"zone 7: 17 127.0.0.1 -> 127.0.0.1:53 established",
 		"zone 7: 17 127.0.0.1 -> 127.0.0.1:54 unconfirmed",
+		"zone 0: 17 127.0.0.1 -> 127.0.0.1:70 unconfirmed",
 		"zone 7: 1 127.0.0.1 -> 127.0.0.1:0 type 8 established",
 		"zone 7: 58 ::1 -> [::1]:0 type 128 established")
 }
@@ -172,7 +173,11 @@ func TestPortScanDoesNotDisplaceEndedConnections(t *testing.T) {
 	}
 	add(maxEnded+1, api.ConnectionFailed)
 	add(maxEnded-maxEndedFailures, api.ConnectionEstablished)
-	add(1, api.ConnectionEstablished)
+	table.addEnded(Entry{ // differs from an earlier entry only in the client's port
+		Client: netip.AddrPortFrom(netip.Addr{}, 1000),
+		Server: netip.AddrPortFrom(netip.IPv6Loopback(), 0),
+		State:  api.ConnectionEstablished,
+	})
 	require.NoError(t, table.endedErr)
 
 	add(1, api.ConnectionUnconfirmed)
@@ -225,6 +230,7 @@ func TestKernelEntriesNeedACompleteHandshake(t *testing.T) {
 		entry, isWanted := decodeMessage(c.message)
 		assert.True(t, isWanted, name)
 		assert.Equal(t, "zone 7: "+c.want, describe(entry), name)
+		assert.Equal(t, entry.Server.Port() != 0, entry.Client.Port() == 1000, name)
 	}
 }
 

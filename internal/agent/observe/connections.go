@@ -28,7 +28,7 @@ func (s *Service) newRecorder() (*connections.Recorder, error) {
 		Owner:    s.opts.Owner,
 		StateDir: s.opts.StateDir,
 		OpenTable: func(datapathType string) (conntrack.Table, error) {
-			return conntrack.Open(datapathType, s.callVSwitchd)
+			return conntrack.Open(datapathType, s.scanVSwitchd)
 		},
 		ReadBridge: s.readBridge,
 		HasFlows:   s.hasFlows,
@@ -86,13 +86,12 @@ func (s *Service) readBridge(ctx context.Context) (*ovs.Bridge, error) {
 	return bridge, err
 }
 
-func (s *Service) callVSwitchd(ctx context.Context, command string, args ...string) (string, error) {
+func (s *Service) scanVSwitchd(ctx context.Context, visit func(line string), command string, args ...string) error {
 	socket, err := s.findSocket()
 	if err != nil {
-		return "", err
+		return err
 	}
-	reply, err := ovs.CallDaemon(ctx, filepath.Join(filepath.Dir(socket), "*vswitchd*.ctl"), command, args...)
-	return reply.Text, err
+	return ovs.ScanDaemon(ctx, filepath.Join(filepath.Dir(socket), "*vswitchd*.ctl"), visit, command, args...)
 }
 
 // hasFlows reports whether the bridge has a flow of a Port_Binding in the datapath with a tunnel key.

@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -209,8 +208,9 @@ func (s *Service) watchPorts(ctx context.Context, sb ovs.Southbound) error {
 		Interval:  time.Minute,
 		Datapaths: true,
 		Loaded: func(state ovs.PortState) {
-			s.recorder.SetPorts(state)
-			state.Ports = slices.DeleteFunc(state.Ports, func(port ovs.Port) bool { return !port.IsLocal })
+			if s.opts.Panics.Do(s.opts.Log, panics.Observe, func() { s.recorder.SetPorts(state) }) != nil {
+				s.recorder.Suspend()
+			}
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.forgetOldSwitches(state.DatapathKeys)

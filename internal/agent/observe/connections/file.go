@@ -20,7 +20,9 @@ import (
 
 const (
 	saveInterval = time.Minute
-	fileVersion  = 1
+	// restPerSavedRecord limits how often a change of the ports causes an earlier save.
+	restPerSavedRecord = 500 * time.Microsecond
+	fileVersion        = 1
 	// maxFileSize is more than maxRecords can need.
 	maxFileSize = 64 << 20
 )
@@ -128,15 +130,18 @@ func restoreSummary(saved api.AgentConnections) (*summary, error) {
 	return s, nil
 }
 
-// SaveIfDue saves the records if they are a minute old or the ports have changed.
+// SaveIfDue saves the records if the file is a minute old or the ports have changed.
+// It returns the error of the last attempt.
 func (r *Recorder) SaveIfDue() error {
+	rest := time.Duration(r.countRecords()) * restPerSavedRecord
 	r.mu.Lock()
-	isDue := r.needsSave || r.opts.Now().Sub(r.savedAt) >= saveInterval
+	age := r.opts.Now().Sub(r.savedAt)
+	isDueEarly := r.needsSave && age >= rest
 	r.mu.Unlock()
-	if !isDue {
-		return nil
+	if isDueEarly || age >= saveInterval {
+		r.saveErr = r.save(fileHeader{Version: fileVersion})
 	}
-	return r.save(fileHeader{Version: fileVersion})
+	return r.saveErr
 }
 
 // Close reads the table a last time, closes it, and saves the records.
@@ -149,21 +154,27 @@ func (r *Recorder) Close(ctx context.Context) error {
 	return r.save(fileHeader{Version: fileVersion, IsFinal: true})
 }
 
-// save prunes the records and replaces the file. It removes the file if no VPC is recorded.
-func (r *Recorder) save(header fileHeader) error {
-	header.Bindings = map[string]savedBinding{}
+// prepareSave prunes the records, and returns the names of the recorded VPCs and the bindings.
+func (r *Recorder) prepareSave() (vpcs []string, bindings map[string]savedBinding) {
 	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.savedAt = r.opts.Now()
+	r.needsSave = false
 	for _, s := range r.summaries {
 		s.prune(r.now())
 	}
-	vpcs := slices.Sorted(maps.Keys(r.summaries))
+	r.shareLimit()
+	bindings = map[string]savedBinding{}
 	for name, b := range r.bindings {
-		header.Bindings[name] = savedBinding{Datapath: b.datapath, HasLeftovers: b.leftovers != nil}
+		bindings[name] = savedBinding{Datapath: b.datapath, HasLeftovers: b.leftovers != nil}
 	}
-	r.savedAt = r.opts.Now()
-	r.needsSave = false
-	r.mu.Unlock()
+	return slices.Sorted(maps.Keys(r.summaries)), bindings
+}
 
+// save replaces the file, or removes it if no VPC is recorded.
+func (r *Recorder) save(header fileHeader) error {
+	var vpcs []string
+	vpcs, header.Bindings = r.prepareSave()
 	var err error
 	if len(vpcs) == 0 {
 		err = removeFile(r.path())

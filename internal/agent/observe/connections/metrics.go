@@ -11,7 +11,7 @@ type metrics struct {
 	failures, saveFailures prometheus.Counter
 }
 
-func newMetrics(r prometheus.Registerer, countRecords func() float64) (*metrics, error) {
+func newMetrics(r prometheus.Registerer, countRecords func() int) (*metrics, error) {
 	const namespace = "ovn_vpc_agent"
 	m := &metrics{
 		failures: prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: "connection_read_failures_total",
@@ -20,6 +20,6 @@ func newMetrics(r prometheus.Registerer, countRecords func() float64) (*metrics,
 			Help: "Total number of failures to write the file of recorded connections."}),
 	}
 	records := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: namespace, Name: "connection_records",
-		Help: "Number of recorded combinations of port, client, server and service."}, countRecords)
+		Help: "Number of recorded combinations of port, client, server and service."}, func() float64 { return float64(countRecords()) })
 	return m, errors.Join(r.Register(m.failures), r.Register(m.saveFailures), r.Register(records))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/conntrack"
@@ -64,39 +63,44 @@ func (r *Recorder) readIfOlder(ctx context.Context, age time.Duration) {
 
 // read adds the entries of the table to the summaries, and keeps track of the gaps. The caller holds readMu.
 func (r *Recorder) read(ctx context.Context) {
-	r.mu.Lock()
-	isSuspended := r.isSuspended
-	r.needsRead = false
-	var waiting []*summary
-	for _, s := range r.summaries {
-		if s.hasLocalPorts() {
-			waiting = append(waiting, s)
-		}
-	}
-	hasPast := false
-	for _, b := range r.bindings {
-		hasPast = hasPast || !b.isLocal || b.leftovers != nil
-	}
-	r.mu.Unlock()
-	if isSuspended {
-		return
-	}
-	r.startedAt = r.opts.Now()
-	r.restUntil = r.startedAt
-
+	summaries, needsBridge := r.startRead()
 	err := errors.New("internal error") // stays after a panic
-	defer func() { r.finishRead(waiting, err) }()
-	if len(waiting) > 0 {
+	defer func() { r.finishRead(summaries, err) }()
+	switch {
+	case len(summaries) > 0:
 		err = r.readTable(ctx)
-		return
-	}
-	r.closeTable()
-	err = nil
-	if hasPast {
+	case needsBridge:
+		r.closeTable()
 		_, _, err = r.readHolders(ctx)
+	default:
+		r.closeTable()
+		err = nil
 	}
 }
 
+// startRead returns the summaries that need the table. needsBridge is true if the past of a name is
+// remembered, which only a look at the bridge can end.
+func (r *Recorder) startRead() (summaries []*summary, needsBridge bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.needsRead = false
+	r.startedAt = r.opts.Now()
+	r.restUntil = r.startedAt
+	if r.isSuspended {
+		return nil, false
+	}
+	for _, s := range r.summaries {
+		if s.hasLocalPorts() {
+			summaries = append(summaries, s)
+		}
+	}
+	for _, b := range r.bindings {
+		needsBridge = needsBridge || !b.isLocal || b.leftovers != nil
+	}
+	return summaries, needsBridge
+}
+
+// finishRead takes the result of a read for some summaries.
 func (r *Recorder) finishRead(summaries []*summary, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -249,7 +253,7 @@ func (r *Recorder) addBatch(ctx context.Context, expected zoneHolders, batch []c
 		if entry.Destination != entry.Server {
 			key.via = entry.Destination
 		}
-		b.port.summary.add(key, record{rank: slices.Index(states[:], entry.State), firstSeen: now.UnixNano(), lastSeen: now.UnixNano()}, now)
+		b.port.summary.add(key, record{rank: rankOf(entry.State), firstSeen: now.UnixNano(), lastSeen: now.UnixNano()}, now)
 	}
 	return nil
 }

@@ -1,8 +1,7 @@
 // Package connections summarizes the connection tracking table for the VPCs that set spec.logConnections.
 //
-//	        zone           bridge              southbound database
-//	entry  ------>  zone  -------->  port name  ------------------>  recordedPort  -->  summary  -->  file
-//	                                                                                    per VPC
+//	                 bridge                southbound database
+//	entry's zone  ---------->  port name  -------------------->  recordedPort  -->  summary of the VPC  -->  file
 //
 // Zones and port names both pass from one VPC to another. zones.go has the rules that keep their
 // connections apart. Without a recorded port on the chassis, the table is not opened.
@@ -51,6 +50,7 @@ type Options struct {
 type Recorder struct {
 	opts    Options
 	metrics *metrics
+	saveErr error // of the last attempt in SaveIfDue
 
 	// readMu is held during a read, and guards these fields. It is locked before mu.
 	readMu       sync.Mutex
@@ -58,7 +58,7 @@ type Recorder struct {
 	datapathType string
 	holders      zoneHolders // at the start of the last read of the table
 	startedAt    time.Time   // of the last read
-	restUntil    time.Time
+	restUntil    time.Time   // no read starts before this
 	isClosed     bool
 
 	mu          sync.Mutex
@@ -111,10 +111,10 @@ func (r *Recorder) Suspend() {
 
 // SetPorts passes the local ports and those of SelectPorts. It deletes the records of the tiers that are not recorded.
 func (r *Recorder) SetPorts(state ovs.PortState) {
-	tiers := map[string]ovs.Port{} // by datapath
+	tiers := map[string][]netip.Prefix{} // the VPC's CIDRs, by the datapath of each recorded tier
 	for _, port := range state.Ports {
 		if port.ExternalIDs[translate.KeyOwner] == r.opts.Owner && port.ExternalIDs[translate.KeyLogConnections] != "" {
-			tiers[port.Datapath] = port
+			tiers[port.Datapath] = parseCIDRs(port.ExternalIDs[translate.KeyVPCCIDRs])
 		}
 	}
 	r.mu.Lock()
@@ -124,8 +124,8 @@ func (r *Recorder) SetPorts(state ovs.PortState) {
 	isLocal := map[*recordedPort]bool{}
 	for b, port := range local {
 		id, isResource := model.ParseID(port.ExternalIDs[translate.KeyResource])
-		if tier, isRecorded := tiers[port.Datapath]; isRecorded && isResource && id.Kind == model.KindAttachment {
-			b.port = r.addLocalPort(id, tier)
+		if _, isRecorded := tiers[port.Datapath]; isRecorded && isResource && id.Kind == model.KindAttachment {
+			b.port = r.addLocalPort(id, port.Datapath)
 			isLocal[b.port] = true
 		}
 	}
@@ -134,10 +134,14 @@ func (r *Recorder) SetPorts(state ovs.PortState) {
 	for _, s := range r.summaries {
 		hasChanged := false
 		for id, port := range s.ports {
-			if _, isRecorded := tiers[id.datapath]; !isRecorded {
+			cidrs, isRecorded := tiers[id.datapath]
+			if !isRecorded {
 				delete(s.ports, id)
 				hasChanged = true
-			} else if !isLocal[port] && !port.since.IsZero() {
+				continue
+			}
+			s.cidrs = cidrs
+			if !isLocal[port] && !port.since.IsZero() {
 				port.since = time.Time{}
 				hasChanged = true
 			}
@@ -150,18 +154,21 @@ func (r *Recorder) SetPorts(state ovs.PortState) {
 	r.shareLimit()
 }
 
-func (r *Recorder) addLocalPort(attachment model.ID, tier ovs.Port) *recordedPort {
+func parseCIDRs(list string) (cidrs []netip.Prefix) {
+	for text := range strings.SplitSeq(list, ",") {
+		if cidr, err := netip.ParsePrefix(text); err == nil {
+			cidrs = append(cidrs, cidr)
+		}
+	}
+	return cidrs
+}
+
+func (r *Recorder) addLocalPort(attachment model.ID, datapath string) *recordedPort {
 	if r.summaries[attachment.VPC] == nil {
 		r.summaries[attachment.VPC] = newSummary()
 	}
 	s := r.summaries[attachment.VPC]
-	s.cidrs = nil
-	for text := range strings.SplitSeq(tier.ExternalIDs[translate.KeyVPCCIDRs], ",") {
-		if cidr, err := netip.ParsePrefix(text); err == nil {
-			s.cidrs = append(s.cidrs, cidr)
-		}
-	}
-	port := s.ensurePort(portID{datapath: tier.Datapath, attachment: attachment.Name})
+	port := s.ensurePort(portID{datapath: datapath, attachment: attachment.Name})
 	if port.since.IsZero() {
 		if !s.hasLocalPorts() {
 			s.readAt = r.now()
@@ -193,8 +200,7 @@ func (r *Recorder) Describe(vpc string) (api.AgentConnections, error) {
 		return api.AgentConnections{}, errSuspended
 	case s == nil:
 		return newSummary().describe(), nil
-	case !s.hasLocalPorts():
-		return s.describe(), nil
+	case !s.hasLocalPorts(): // the table does not matter
 	case r.readErr != nil:
 		return api.AgentConnections{}, r.readErr
 	case s.awaitsRead:
@@ -203,11 +209,11 @@ func (r *Recorder) Describe(vpc string) (api.AgentConnections, error) {
 	return s.describe(), nil
 }
 
-func (r *Recorder) countRecords() (n float64) {
+func (r *Recorder) countRecords() (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.summaries {
-		n += float64(s.size())
+		n += s.size()
 	}
 	return n
 }

@@ -21,6 +21,8 @@ const (
 // states lists the states, the weakest first.
 var states = [...]api.ConnectionState{api.ConnectionFailed, api.ConnectionUnconfirmed, api.ConnectionEstablished}
 
+func rankOf(state api.ConnectionState) int { return slices.Index(states[:], state) }
+
 // summary has the records of one VPC.
 type summary struct {
 	cidrs []netip.Prefix
@@ -29,7 +31,7 @@ type summary struct {
 	// byState has a map for each element of states, so that a weak record is found without a search.
 	byState [len(states)]map[recordKey]record
 	limit   int
-	// isCrowded means that merging has left little room, so that new outside addresses are merged at once.
+	// isCrowded means that makeRoom has left little room, so that new outside addresses are merged at once.
 	isCrowded bool
 	gaps      map[api.GapReason]time.Time
 	// readAt is the time up to which the table has been read without a loss. It is zero after a loss.
@@ -107,7 +109,7 @@ func (s *summary) find(key recordKey) (record, bool) {
 	return record{}, false
 }
 
-// add records a connection. At the limit, it first merges outside addresses. Then the connection takes
+// add records a connection. At the limit, it first tries to make room. Then the connection takes
 // the place of a record with a weaker state, or is refused.
 func (s *summary) add(key recordKey, r record, now time.Time) {
 	if _, exists := s.find(key); exists {
@@ -115,7 +117,7 @@ func (s *summary) add(key recordKey, r record, now time.Time) {
 		return
 	}
 	if s.size() >= s.limit && !s.isCrowded {
-		s.mergeOutside()
+		s.makeRoom()
 	}
 	merged, hasOutside := s.mergeKey(key)
 	_, hasMerged := s.find(merged)
@@ -171,28 +173,34 @@ func unspecifiedLike(address netip.Addr) netip.Addr {
 	return netip.PrefixFrom(address, 0).Masked().Addr()
 }
 
-// mergeOutside merges the outside addresses of the services that have many, and then of the others if
-// necessary. It frees a tenth of the limit or sets isCrowded, so add calls it rarely.
-func (s *summary) mergeOutside() {
+// makeRoom frees a tenth of the limit or else sets isCrowded, so add calls it rarely. A scan leaves many
+// peers or many failed attempts. These go first, so that a service with a few peers keeps their addresses.
+func (s *summary) makeRoom() {
+	s.mergeOutside(fewPeers)
+	if s.isNearLimit() {
+		clear(s.byState[rankOf(api.ConnectionFailed)])
+	}
+	if s.isNearLimit() {
+		s.mergeOutside(0)
+	}
+	s.isCrowded = s.isNearLimit()
+}
+
+// mergeOutside merges the outside addresses of the services that have more than some records for them.
+func (s *summary) mergeOutside(tolerated int) {
 	groups := map[recordKey][]recordKey{}
 	for _, records := range s.byState {
 		for key := range records {
-			merged, _ := s.mergeKey(key)
-			groups[merged] = append(groups[merged], key)
-		}
-	}
-	for _, tolerated := range []int{fewPeers, 1} {
-		for merged, keys := range groups {
-			if len(keys) > tolerated {
-				s.mergeRecords(merged, keys)
-				delete(groups, merged)
+			if merged, _ := s.mergeKey(key); merged.mergedClient || merged.mergedServer {
+				groups[merged] = append(groups[merged], key)
 			}
 		}
-		if !s.isNearLimit() {
-			return
+	}
+	for merged, keys := range groups {
+		if len(keys) > tolerated {
+			s.mergeRecords(merged, keys)
 		}
 	}
-	s.isCrowded = true
 }
 
 func (s *summary) mergeRecords(merged recordKey, keys []recordKey) {
@@ -237,17 +245,9 @@ func (s *summary) setLimit(limit int, now time.Time) {
 	if s.size() <= limit {
 		return
 	}
-	s.mergeOutside()
+	s.makeRoom()
 	for s.size() > limit {
 		s.dropWeakerThan(len(states), now)
-	}
-	s.compact()
-}
-
-// compact frees the memory of deleted records. A map never shrinks by itself.
-func (s *summary) compact() {
-	for rank, records := range s.byState {
-		s.byState[rank] = maps.Collect(maps.All(records))
 	}
 }
 
@@ -256,14 +256,15 @@ func (s *summary) prune(now time.Time) {
 	oldest := now.Add(-api.ConnectionRetention)
 	maps.DeleteFunc(s.gaps, func(_ api.GapReason, until time.Time) bool { return until.Before(oldest) })
 	hasRecords := map[*recordedPort]bool{}
-	for _, records := range s.byState {
+	for rank, records := range s.byState {
+		kept := map[recordKey]record{} // a map never shrinks
 		for key, r := range records {
-			if r.lastSeen < oldest.UnixNano() || s.ports[key.port.portID] != key.port {
-				delete(records, key)
-			} else {
+			if r.lastSeen >= oldest.UnixNano() && s.ports[key.port.portID] == key.port {
+				kept[key] = r
 				hasRecords[key.port] = true
 			}
 		}
+		s.byState[rank] = kept
 	}
 	maps.DeleteFunc(s.ports, func(_ portID, port *recordedPort) bool { return port.since.IsZero() && !hasRecords[port] })
 	s.isCrowded = s.isCrowded && s.isNearLimit()
@@ -319,7 +320,7 @@ func parseRecord(port *recordedPort, c api.AgentConnection) (recordKey, record) 
 		mergedClient: c.MergedClient,
 		mergedServer: c.MergedServer,
 	}
-	r := record{rank: slices.Index(states[:], c.State), firstSeen: c.FirstSeen.UnixNano(), lastSeen: c.LastSeen.UnixNano()}
+	r := record{rank: rankOf(c.State), firstSeen: c.FirstSeen.UnixNano(), lastSeen: c.LastSeen.UnixNano()}
 	if c.MergedClient || c.MergedServer {
 		r.sample = new(key.peers)
 	}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"hash/maphash"
 	"maps"
-	"net/netip"
 	"strconv"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/conntrack"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // ovn-controller gives each port name a zone. It flushes a zone when it assigns or releases it, then changes
@@ -132,17 +132,17 @@ var leftoverSeed = maphash.MakeSeed()
 
 func newLeftovers() *leftovers { return &leftovers{lastRead: map[uint64]time.Time{}} }
 
-// claim reports whether an entry is a leftover, and remembers it if so.
+// claim reports whether an entry may be a leftover, and remembers it if so.
 func (l *leftovers) claim(entry conntrack.Entry, now time.Time) bool {
+	if traffic.HasPorts(entry.Protocol) && entry.Client.Port() == 0 { // it has ended, and cannot be recognized
+		return true
+	}
 	entry.State = ""
 	hash := maphash.Comparable(leftoverSeed, entry)
 	if _, isKnown := l.lastRead[hash]; l.isComplete && !isKnown {
 		return false
 	}
 	l.lastRead[hash] = now
-	// The entry has no client port when it ends.
-	entry.Client = netip.AddrPortFrom(entry.Client.Addr(), 0)
-	l.lastRead[maphash.Comparable(leftoverSeed, entry)] = now
 	return true
 }
 

@@ -31,6 +31,7 @@ contents:
 scripts:
   postinstall: packaging/scripts/postinstall.sh
   preremove: packaging/scripts/preremove.sh
+  postremove: packaging/scripts/postremove.sh
 
 # The default is the name of the machine, which differs between builds.
 rpm: {buildhost: localhost}

@@ -24,12 +24,15 @@ ovn-vpc verify
 kill $!
 wait $!
 
+install -D /dev/null /var/lib/ovn-vpc/connections.json
 dpkg -i /ovn-vpc.deb
 grep ^OPTIONS /etc/default/ovn-vpc-server
+test -e /var/lib/ovn-vpc/connections.json
 
 dpkg --purge ovn-vpc
 test ! -e /usr/bin/ovn-vpc
 test ! -e /etc/default/ovn-vpc-server
+test ! -e /var/lib/ovn-vpc
 test -e /etc/ovn-vpc/tokens
 
 # The group may exist without the user.

@@ -4,6 +4,7 @@
 set -e
 case $1 in
 purge | 0)
-	rm -rf /var/lib/ovn-vpc
+	rm -f /var/lib/ovn-vpc/connections*.json /var/lib/ovn-vpc/connections*.json.new
+	[ ! -d /var/lib/ovn-vpc ] || rmdir --ignore-fail-on-non-empty /var/lib/ovn-vpc
 	;;
 esac

@@ -48,7 +48,7 @@ type recordedPort struct {
 	since   time.Time // zero if the port is not on the chassis
 }
 
-// recordKey identifies a record. A merged address is the unspecified address of its family.
+// recordKey identifies a record. A merged address is a result of choosePlaceholder.
 type recordKey struct {
 	port *recordedPort
 	peers
@@ -153,11 +153,11 @@ func (s *summary) put(key recordKey, r record) {
 func (s *summary) mergeKey(key recordKey) (recordKey, bool) {
 	merged := key
 	if s.isOutside(key.client) {
-		merged.client = unspecifiedLike(key.client)
+		merged.client = choosePlaceholder(key.client)
 		merged.mergedClient = true
 	}
 	if s.isOutside(key.server) {
-		merged.server = unspecifiedLike(key.server)
+		merged.server = choosePlaceholder(key.server)
 		merged.mergedServer = true
 	}
 	return merged, merged != key
@@ -169,8 +169,13 @@ func (s *summary) isOutside(address netip.Addr) bool {
 	return address.IsGlobalUnicast() && !slices.ContainsFunc(s.cidrs, func(cidr netip.Prefix) bool { return cidr.Contains(address) })
 }
 
-func unspecifiedLike(address netip.Addr) netip.Addr {
-	return netip.PrefixFrom(address, 0).Masked().Addr()
+// choosePlaceholder returns the same address for all that are merged; see api.ConnectionEndpoint.ListMergeable.
+func choosePlaceholder(address netip.Addr) netip.Addr {
+	unspecified := netip.PrefixFrom(address, 0).Masked().Addr()
+	if address.IsPrivate() {
+		return unspecified.Next()
+	}
+	return unspecified
 }
 
 // makeRoom frees a tenth of the limit or else sets isCrowded, so add calls it rarely. A scan leaves many
@@ -325,10 +330,10 @@ func parseRecord(port *recordedPort, c api.AgentConnection) (recordKey, record) 
 		r.sample = new(key.peers)
 	}
 	if c.MergedClient {
-		key.client = unspecifiedLike(c.Client)
+		key.client = choosePlaceholder(c.Client)
 	}
 	if c.MergedServer {
-		key.server = unspecifiedLike(c.Server)
+		key.server = choosePlaceholder(c.Server)
 	}
 	return key, r
 }

@@ -127,3 +127,14 @@ func TestWeakRecordsMakeRoomForStrongerOnes(t *testing.T) {
 	require.ElementsMatch(t, before, s.list())
 	require.Contains(t, s.gaps, api.GapFull)
 }
+
+func TestPrivateAndPublicAddressesAreMergedSeparately(t *testing.T) {
+	s := newTestSummary()
+	s.connect("192.168.0.1", "10.0.0.2", 80, api.ConnectionEstablished)
+	s.connect("192.0.2.1", "10.0.0.2", 80, api.ConnectionEstablished)
+	for i := range 250 {
+		s.connect(fmt.Sprint("172.16.0.", i), "10.0.0.2", 80, api.ConnectionFailed)
+		s.connect(fmt.Sprint("198.51.100.", i), "10.0.0.2", 80, api.ConnectionFailed)
+	}
+	require.ElementsMatch(t, []string{"192.168.0.1+ 10.0.0.2 80 established", "192.0.2.1+ 10.0.0.2 80 established"}, s.list())
+}

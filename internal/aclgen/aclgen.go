@@ -8,7 +8,6 @@
 package aclgen
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,7 +62,7 @@ type tierACL struct {
 }
 
 // Generate returns the ACLs for the connections of a VPC. It returns an *api.NotFoundError if in.Stored lacks the VPC.
-func Generate(ctx context.Context, in Input) (*Result, error) {
+func Generate(in Input) (*Result, error) {
 	g := &generator{Input: in, graph: model.NewGraph(in.Stored...)}
 	vpc := g.graph.Get(model.VPCID(in.VPC))
 	if vpc == nil {
@@ -74,9 +73,6 @@ func Generate(ctx context.Context, in Input) (*Result, error) {
 
 	rated := rateConnections(in.List.Items)
 	needs := g.listNeeds(rated.used)
-	if err := g.addDNSNeeds(ctx, needs); err != nil {
-		return nil, err
-	}
 	var acls []tierACL
 	for _, tier := range g.tiers {
 		if !g.isStateless(tier) {

@@ -42,7 +42,7 @@ func TestGolden(t *testing.T) {
 			list.Items = append(list.Items, parseConnection(t, stored, line))
 		}
 
-		first, err := aclgen.Generate(t.Context(), aclgen.Input{VPC: "v", Stored: stored.All(), List: list})
+		first, err := aclgen.Generate(aclgen.Input{VPC: "v", Stored: stored.All(), List: list})
 		require.NoError(t, err)
 		if len(first.ExceededLimits) > 0 {
 			return first.YAML
@@ -56,7 +56,7 @@ func TestGolden(t *testing.T) {
 			}
 		}
 
-		second, err := aclgen.Generate(t.Context(), aclgen.Input{VPC: "v", Stored: stored.All(), List: list})
+		second, err := aclgen.Generate(aclgen.Input{VPC: "v", Stored: stored.All(), List: list})
 		require.NoError(t, err)
 		require.Equal(t, removeComments(first.YAML), removeComments(second.YAML))
 		require.NotContains(t, string(second.YAML), "rules that deny")
@@ -72,7 +72,7 @@ func TestHeaderNamesWhatIsMissing(t *testing.T) {
 		Gaps:       []api.Gap{api.NewGap(api.GapStopped, []string{"db-1"}, time.Time{})},
 	}}
 	start := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	result, err := aclgen.Generate(t.Context(), aclgen.Input{VPC: "v", Stored: stored.All(), List: list, Start: start})
+	result, err := aclgen.Generate(aclgen.Input{VPC: "v", Stored: stored.All(), List: list, Start: start})
 	require.NoError(t, err)
 	require.Empty(t, removeComments(result.YAML))
 	require.Equal(t, 1, result.Reviews)

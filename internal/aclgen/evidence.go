@@ -5,12 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
-
-// scanSize is the number of ports or addresses without an answer from which a client counts as a scanner.
-const scanSize = 10
 
 // evidence says how certain it is that the application needs some traffic.
 type evidence int
@@ -20,7 +16,6 @@ const (
 	answered        evidence = iota // the server answered
 	answeredScanner                 // the server answered a client that was scanning
 	unanswered                      // no answer was seen
-	announcedByDHCP                 // a query to a DNS server that DHCP announces; none was seen
 )
 
 // ratedConnection is a connection that needs rules.
@@ -43,23 +38,18 @@ type scanPattern struct {
 	classify func(c api.Connection) (series, target string)
 	// targets is the plural noun for the targets.
 	targets string
-	// isEvidence reports whether a connection without an answer counts as an attempt.
-	isEvidence func(c api.Connection) bool
-	// hasOneClient is false if a series can also contain the regular clients of a service.
+	// hasOneClient is false if a series can also contain the regular clients of a service. Their failed
+	// attempts then prove nothing.
 	hasOneClient bool
 }
 
-// listScanPatterns returns the patterns in the order in which they apply. confirmsUDP is false on the userspace
-// datapath, where a resolver that asks many servers looks like a scan.
-func listScanPatterns(confirmsUDP bool) []scanPattern {
+// listScanPatterns returns the patterns in the order in which they apply.
+func listScanPatterns() []scanPattern {
 	onePort := scanPattern{
 		classify: func(c api.Connection) (string, string) {
 			return fmt.Sprintf("%s from %s", c.Service, c.Client.Name()), c.Server.Name()
 		},
-		targets: "addresses",
-		isEvidence: func(c api.Connection) bool {
-			return c.State == api.ConnectionFailed || c.Protocol != model.ProtoUDP || confirmsUDP
-		},
+		targets:      "addresses",
 		hasOneClient: true,
 	}
 	oneServer := scanPattern{
@@ -67,7 +57,6 @@ func listScanPatterns(confirmsUDP bool) []scanPattern {
 			return fmt.Sprintf("%s from %s to %s", c.Protocol, c.Client.Name(), c.Server.Name()), c.Service.String()
 		},
 		targets:      "ports",
-		isEvidence:   func(api.Connection) bool { return true },
 		hasOneClient: true,
 	}
 	// The internet probes each public address, from many clients that try one port each.
@@ -75,14 +64,13 @@ func listScanPatterns(confirmsUDP bool) []scanPattern {
 		classify: func(c api.Connection) (string, string) {
 			return fmt.Sprintf("%s from %s to %s", c.Protocol, nameOrInternet(c.Client), nameOrInternet(c.Server)), c.Service.String()
 		},
-		targets:    "ports",
-		isEvidence: func(c api.Connection) bool { return c.State == api.ConnectionUnconfirmed },
+		targets: "ports",
 	}
 	return []scanPattern{oneServer, onePort, internet}
 }
 
 func nameOrInternet(e api.ConnectionEndpoint) string {
-	if e.Tier == "" && !e.Address.IsPrivate() {
+	if e.IsPublic() {
 		return "public addresses"
 	}
 	return e.Name()
@@ -90,7 +78,6 @@ func nameOrInternet(e api.ConnectionEndpoint) string {
 
 func rateConnections(connections []api.Connection) ratedList {
 	var list ratedList
-	confirmsUDP := false
 	for _, c := range connections {
 		if c.Protocol.HasPorts() && c.Port == 0 { // no service listens there, and no rule can name it
 			c.State = api.ConnectionFailed
@@ -99,13 +86,12 @@ func rateConnections(connections []api.Connection) ratedList {
 		switch c.State {
 		case api.ConnectionEstablished:
 			rated.evidence = answered
-			confirmsUDP = confirmsUDP || c.Protocol == model.ProtoUDP
 		case api.ConnectionFailed:
 			list.failed++
 		}
 		list.used = append(list.used, rated)
 	}
-	for _, pattern := range listScanPatterns(confirmsUDP) {
+	for _, pattern := range listScanPatterns() {
 		list.removeScans(pattern)
 	}
 	list.used = slices.DeleteFunc(list.used, func(c ratedConnection) bool { return c.State == api.ConnectionFailed })
@@ -116,7 +102,8 @@ func rateConnections(connections []api.Connection) ratedList {
 func (l *ratedList) removeScans(pattern scanPattern) {
 	tried := map[string]map[string]bool{} // the targets of each series
 	for _, c := range l.used {
-		if c.evidence != unanswered || !pattern.isEvidence(c.Connection) {
+		isAttempt := c.State == api.ConnectionUnconfirmed || (c.State == api.ConnectionFailed && pattern.hasOneClient)
+		if !isAttempt {
 			continue
 		}
 		series, target := pattern.classify(c.Connection)
@@ -131,7 +118,7 @@ func (l *ratedList) removeScans(pattern scanPattern) {
 	for _, c := range l.used {
 		series, _ := pattern.classify(c.Connection)
 		switch {
-		case len(tried[series]) < scanSize:
+		case len(tried[series]) < api.ScanSize:
 		case c.State == api.ConnectionUnconfirmed:
 			leftOut[series] = true
 			continue

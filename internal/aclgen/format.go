@@ -101,9 +101,6 @@ func (r rule) describe() (text []string) {
 	if r.Action != model.Allow {
 		return nil // the guard has a description
 	}
-	if r.evidence == announcedByDHCP {
-		return []string{reviewPrefix + "not seen, but DHCP tells the guests to use these DNS servers."}
-	}
 	var clients, servers []string
 	for _, n := range r.needs {
 		clients = append(clients, n.client)

@@ -1,11 +1,9 @@
 package aclgen
 
 import (
-	"context"
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -63,56 +61,6 @@ func (g *generator) locate(table *model.RoutingTable, e api.ConnectionEndpoint) 
 	leadsNowhere := !hasRoute || entry.Type == model.RouteUnused
 	isVacant := leadsNowhere && e.Tier == "" && iputil.ContainsAddr(g.vpc.CIDRs, e.Address)
 	return "", !isVacant
-}
-
-// addDNSNeeds keeps the DNS servers of the external network usable for the tiers that can use them now.
-// Guests turn to a second server or to TCP too rarely for a recording to show it.
-func (g *generator) addDNSNeeds(ctx context.Context, needs map[string][]need) error {
-	closed := g.graph.Clone()
-	for _, tier := range g.tiers {
-		closed.Put(model.WithACL(tier, model.ACLDefaultDeny))
-	}
-	blockedIfClosed, err := g.findTiersWithoutDNS(ctx, closed)
-	if err != nil {
-		return err
-	}
-	blockedNow, err := g.findTiersWithoutDNS(ctx, g.graph)
-	if err != nil {
-		return err
-	}
-	for _, tier := range g.tiers {
-		if id := tier.ID().String(); !blockedIfClosed[id] || blockedNow[id] {
-			continue
-		}
-		spec := tier.Spec.(*model.TierSpec)
-		for _, server := range spec.WithDNSDefaults(g.graph, g.VPC).DHCP.DNSServers {
-			if !hasFamilyOf(spec.CIDRs, server) {
-				continue
-			}
-			for _, protocol := range []model.Protocol{model.ProtoTCP, model.ProtoUDP} {
-				needs[tier.Metadata.Name] = append(needs[tier.Metadata.Name], need{
-					direction: model.Egress,
-					service:   api.Service{Protocol: protocol, Port: model.DNSPort},
-					remote:    api.ConnectionEndpoint{Address: server},
-					evidence:  announcedByDHCP,
-				})
-			}
-		}
-	}
-	return nil
-}
-
-// findTiersWithoutDNS returns the IDs of the tiers that cannot use the DNS servers of the external network.
-func (g *generator) findTiersWithoutDNS(ctx context.Context, v model.View) (map[string]bool, error) {
-	warnings, err := lint.CheckDNSServers(ctx, v, g.VPC)
-	if err != nil {
-		return nil, err
-	}
-	tiers := map[string]bool{}
-	for _, warning := range warnings {
-		tiers[warning.Resource] = true
-	}
-	return tiers, nil
 }
 
 func hasFamilyOf(prefixes []netip.Prefix, address netip.Addr) bool {

@@ -77,7 +77,7 @@ func (r rule) rankAsRange() int {
 func (g *generator) buildServiceRules(needs []need) (rules []rule) {
 	for _, class := range []scope{someTiers, privateAddresses, publicAddresses} {
 		open := slices.DeleteFunc(slices.Clone(needs), func(n need) bool { return g.classifyRemote(n) != class })
-		for level := answered; level <= announcedByDHCP; level++ {
+		for level := answered; level <= unanswered; level++ {
 			selected := slices.DeleteFunc(slices.Clone(open), func(n need) bool { return n.evidence != level })
 			if len(selected) == 0 {
 				continue

@@ -117,7 +117,7 @@ func (a *app) printGeneratedACLs(ctx context.Context, b backend, q api.Connectio
 	if q.Since > 0 {
 		input.Start = time.Now().Add(-q.Since)
 	}
-	result, err := aclgen.Generate(ctx, input)
+	result, err := aclgen.Generate(input)
 	if err != nil {
 		return err
 	}

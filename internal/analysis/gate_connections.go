@@ -93,9 +93,14 @@ func CheckConnections(vpc string, predicted *api.PlanConnections, after model.Vi
 	if predicted.Skipped != "" {
 		return diag.Diagnostics{subject.FieldError("", "cannot verify that the change keeps the connections: "+predicted.Skipped, "")}
 	}
-	for i, c := range predicted.Denied {
+	denied := omitProbes(predicted.Denied)
+	if probes := len(predicted.Denied) - len(denied); probes > 0 {
+		problem := fmt.Sprintf("the change denies %d connections from public addresses that look like scans, because none got an answer", probes)
+		found = append(found, subject.FieldWarning("", problem, `check them with "ovn-vpc plan --connections"`))
+	}
+	for i, c := range denied {
 		if i == maxConnectionErrors {
-			problem := fmt.Sprintf("the change would break %d more recorded connections", len(predicted.Denied)-i)
+			problem := fmt.Sprintf("the change would break %d more recorded connections", len(denied)-i)
 			return append(found, subject.FieldError("", problem, `list them with "ovn-vpc plan --connections"`))
 		}
 		problem := fmt.Sprintf("the change would break the connection %s (%s to %s), last seen %s: %s",
@@ -104,4 +109,23 @@ func CheckConnections(vpc string, predicted *api.PlanConnections, after model.Vi
 		found = append(found, cause.FieldError(field, problem, "allow it, or apply without --keep-connections"))
 	}
 	return found
+}
+
+// omitProbes omits the unconfirmed connections from the internet to the guests that have them on many ports.
+// Every public address gets such packets, so they would otherwise keep any public tier open.
+func omitProbes(denied []api.DeniedConnection) []api.DeniedConnection {
+	mayBeProbe := func(c api.DeniedConnection) bool { return c.State == api.ConnectionUnconfirmed && c.Client.IsPublic() }
+	services := map[string]map[api.Service]bool{} // by server
+	for _, c := range denied {
+		if !mayBeProbe(c) {
+			continue
+		}
+		if services[c.Server.Name()] == nil {
+			services[c.Server.Name()] = map[api.Service]bool{}
+		}
+		services[c.Server.Name()][c.Service] = true
+	}
+	return slices.DeleteFunc(slices.Clone(denied), func(c api.DeniedConnection) bool {
+		return mayBeProbe(c) && len(services[c.Server.Name()]) >= api.ScanSize
+	})
 }

@@ -29,8 +29,7 @@ func (p *Printer) PrintConnections(connections []api.Connection, wide bool, now 
 	}
 	var rows []connectionRow
 	for _, c := range connections {
-		ends := formatEndNames(c)
-		rows = append(rows, connectionRow{Connection: c, client: ends[0], server: ends[1], traffic: formatConnectionTraffic(c)})
+		rows = append(rows, connectionRow{Connection: c, client: c.Client.Name(), server: formatServer(c), traffic: formatConnectionTraffic(c)})
 	}
 	serverCell := func(r *connectionRow) *string { return &r.server }
 	trafficCell := func(r *connectionRow) *string { return &r.traffic }
@@ -76,9 +75,8 @@ func joinFailed(rows []connectionRow, common, varying func(*connectionRow) *stri
 	return joined
 }
 
-// formatEndNames returns the client and the server. It adds the server's address to a connection
-// that would otherwise look the same over IPv4 and IPv6.
-func formatEndNames(c api.Connection) [2]string {
+// formatServer adds the address to a connection that would otherwise look the same over IPv4 and IPv6.
+func formatServer(c api.Connection) string {
 	server := c.Server.Name()
 	switch {
 	case !c.Server.Address.Is6():
@@ -87,7 +85,7 @@ func formatEndNames(c api.Connection) [2]string {
 	case c.Server.Attachment != "":
 		server += " (" + c.Server.Address.String() + ")"
 	}
-	return [2]string{c.Client.Name(), server}
+	return server
 }
 
 func formatConnectionTraffic(c api.Connection) string {

@@ -43,12 +43,11 @@ func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, no
 func (p *Printer) printDenied(denied []api.DeniedConnection, now time.Time) {
 	rows := [][]string{{"CLIENT", "SERVER", "TRAFFIC", "LAST SEEN", "DENIED BY"}}
 	for _, c := range denied[:min(len(denied), maxReachLines)] {
-		ends := formatEndNames(c.Connection)
 		service := formatConnectionTraffic(c.Connection)
 		if c.State == api.ConnectionUnconfirmed {
 			service += " (unconfirmed)"
 		}
-		rows = append(rows, []string{ends[0], ends[1], service, formatAge(now.Sub(c.LastSeen)), stripControl(c.Reason)})
+		rows = append(rows, []string{c.Client.Name(), formatServer(c.Connection), service, formatAge(now.Sub(c.LastSeen)), stripControl(c.Reason)})
 	}
 	p.printTable("  ", rows)
 	if len(denied) > maxReachLines {

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +27,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -36,6 +38,8 @@ const (
 	// senderMAC and senderAddress belong to the guest in the first tier, which sends the flood.
 	senderMAC     = "02:00:00:00:00:01"
 	senderAddress = "10.0.0.10"
+	// connectionsPerVPC is the number of connections that the sender of a recorded VPC keeps open.
+	connectionsPerVPC = 10_000
 )
 
 const (
@@ -44,6 +48,9 @@ const (
 	// The targets of the agent.
 	maxAgentCPUPercent = 5
 	maxAgentMB         = 100
+	// Its targets while it also records 100,000 connections.
+	maxRecordingCPUPercent = 10
+	maxRecordingMB         = 150
 	// maxHitsSeconds is how long a client waits for an agent.
 	maxHitsSeconds = 2
 )
@@ -59,7 +66,8 @@ type observedHost struct {
 	client  *http.Client // for the agent's API
 }
 
-// measureObserve measures the agent while it counts the hits of many rules, and then while it also records floods.
+// measureObserve measures the agent while it counts the hits of many rules, and then while it also records floods,
+// or connections.
 func (s *suite) measureObserve(b *testing.B) {
 	const minFlows = 43_000
 	l := labtest.NewTestLab(b, lab.Options{Hypervisors: 1})
@@ -97,6 +105,21 @@ func (s *suite) measureObserve(b *testing.B) {
 
 	addTime("lookup of logical flows, 1 VPC", h.measureLookup(1).median())
 	addTime(fmt.Sprintf("lookup of logical flows, all %d VPCs", vpcs), h.measureLookup(vpcs).median())
+
+	// Each connection has its own record, and the records of 10 VPCs reach the agent's limit.
+	recorded := scale(10)
+	refresh := h.trackConnections(recorded)
+	name := fmt.Sprintf("also %d connections", recorded*connectionsPerVPC)
+	start = time.Now()
+	cpuBefore = h.agent.readCPUSeconds(b)
+	requests := h.requestConnections(scale(12), refresh)
+	cpuPercent = 100 * (h.agent.readCPUSeconds(b) - cpuBefore) / time.Since(start).Seconds()
+	s.addSize("agent CPU, "+name, cpuPercent, maxRecordingCPUPercent, "%")
+	s.addSize("agent peak memory, "+name, h.agent.readPeakResidentBytes(b)/1e6, maxRecordingMB, "MB")
+	addTime("connections request to the agent, p50", requests.median())
+	if !labtest.KernelDatapath() {
+		addTime("CPU of ovs-vswitchd for one dump of the connections", h.measureDump())
+	}
 }
 
 // addVPCs creates vpc-0, vpc-1 and so on, and waits for their flows.
@@ -211,7 +234,8 @@ func (h *observedHost) flood(vpcs int, duration time.Duration) {
 	var bursts [][][]byte
 	var followers []func() int
 	for vpc := range vpcs {
-		bursts = append(bursts, slices.Repeat([][]byte{h.buildDeniedFrame(vpc)}, burstSize))
+		denied := h.newFrameBuilder(vpc)(netip.MustParseAddrPort("192.0.2.1:9"), 1000)
+		bursts = append(bursts, slices.Repeat([][]byte{denied}, burstSize))
 		followers = append(followers, h.followDrops(vpc))
 	}
 	ticker := time.NewTicker(interval)
@@ -228,8 +252,8 @@ func (h *observedHost) flood(vpcs int, duration time.Duration) {
 	h.b.Logf("the clients printed %.0f packets per second; the meters allow %d", float64(printed)/duration.Seconds(), vpcs*model.LogRate)
 }
 
-// buildDeniedFrame returns a frame from a VPC's sender to its router, because no ACL applies within a tier.
-func (h *observedHost) buildDeniedFrame(vpc int) []byte {
+// newFrameBuilder returns a function that builds UDP frames from a VPC's sender to its router, because no ACL applies within a tier.
+func (h *observedHost) newFrameBuilder(vpc int) func(to netip.AddrPort, size int) []byte {
 	out, err := h.Sandbox.NBCtl(h.b.Context(), "get", "Logical_Router_Port", translate.RouterPortName(fmt.Sprint("vpc-", vpc), "tier-0"), "mac")
 	require.NoError(h.b, err)
 	router, err := net.ParseMAC(strings.Trim(out, "\"\n"))
@@ -237,7 +261,9 @@ func (h *observedHost) buildDeniedFrame(vpc int) []byte {
 	sender, err := net.ParseMAC(senderMAC)
 	require.NoError(h.b, err)
 	source := netip.AddrPortFrom(netip.MustParseAddr(senderAddress), 1024)
-	return lab.UDP(source, netip.MustParseAddrPort("192.0.2.1:9"), make([]byte, 1000)).WithMACs(sender, router).Frame()
+	return func(to netip.AddrPort, size int) []byte {
+		return lab.UDP(source, to, make([]byte, size)).WithMACs(sender, router).Frame()
+	}
 }
 
 // followDrops runs "drops --follow". stop ends it, and returns the number of packets that it has printed.
@@ -254,6 +280,76 @@ func (h *observedHost) followDrops(vpc int) (stop func() int) {
 		require.NotEmpty(h.b, stdout.Bytes(), "the client has printed no packet: %s", &stderr)
 		return bytes.Count(stdout.Bytes(), []byte("\n"))
 	}
+}
+
+// trackConnections makes the first VPCs record connections, and fills the table with UDP connections to different
+// ports. They expire after 30 seconds on the kernel datapath, unless refresh sends their packets again.
+func (h *observedHost) trackConnections(vpcs int) (refresh func()) {
+	const burstSize = 100
+	server := netip.MustParseAddr("10.0.200.1")
+	frames := make([][][]byte, vpcs)
+	var specs strings.Builder
+	for vpc := range vpcs {
+		text := strings.Replace(buildObservedVPC(vpc), "logDenied: true", "logDenied: true, logConnections: true", 1)
+		specs.WriteString(strings.Replace(text, "egress: deny", "egress: allow", 1))
+		buildFrame := h.newFrameBuilder(vpc)
+		for port := range uint16(connectionsPerVPC) {
+			frames[vpc] = append(frames[vpc], buildFrame(netip.AddrPortFrom(server, 1024+port), 1))
+		}
+	}
+	h.Apply(specs.String())
+	require.NoError(h.b, h.lab.WaitHV(h.b.Context()))
+	refresh = func() {
+		// The userspace datapath loses packets in a long burst and during a dump. The order varies, so that others are lost each time.
+		for _, burst := range testflag.Rand(h.b.Name()).Perm(connectionsPerVPC / burstSize) {
+			for vpc := range vpcs {
+				require.NoError(h.b, h.senders[vpc].Send(frames[vpc][burst*burstSize:][:burstSize]...))
+			}
+			<-time.After(60 * time.Millisecond)
+		}
+	}
+	require.EventuallyWithT(h.b, func(c *assert.CollectT) {
+		refresh()
+		for vpc := range vpcs {
+			require.Equal(c, connectionsPerVPC, h.countRecords(c, vpc))
+		}
+	}, 5*time.Minute, time.Second)
+	return refresh
+}
+
+func (h *observedHost) countRecords(t require.TestingT, vpc int) (count int) {
+	var connections api.AgentConnections
+	h.askAgent(t, api.AgentConnectionsPath, vpc, &connections)
+	for _, port := range connections.Ports {
+		count += len(port.Items)
+	}
+	return count
+}
+
+// requestConnections asks for the connections of the first VPC every 10 seconds, and keeps the table full.
+func (h *observedHost) requestConnections(count int, refresh func()) (times samples) {
+	ticker := time.NewTicker(10 * time.Second)
+	defer ticker.Stop()
+	for range count {
+		refresh()
+		<-ticker.C
+		times.measure(func() { require.Equal(h.b, connectionsPerVPC, h.countRecords(h.b, 0)) })
+	}
+	return times
+}
+
+// measureDump returns the CPU time that ovs-vswitchd needs for one dump of the userspace table.
+func (h *observedHost) measureDump() float64 {
+	hypervisor := h.lab.Hypervisors[0]
+	vswitchd := readPIDFile(h.b, filepath.Join(h.lab.Dir(), hypervisor.Name, "vswitchd.pid"))
+	var times samples
+	for range 5 {
+		before := vswitchd.readCPUSeconds(h.b)
+		_, err := hypervisor.Appctl(h.b.Context(), "dpctl/dump-conntrack", "-m", "-s")
+		require.NoError(h.b, err)
+		times = append(times, vswitchd.readCPUSeconds(h.b)-before)
+	}
+	return times.median()
 }
 
 // measureLookup reads the logical flows of the rules of the first VPCs, as the agent does for cookies that it does not know.

@@ -19,6 +19,8 @@ const (
 	recorderTick = time.Second
 	// saverTick is how often the recorder may decide to write its file.
 	saverTick = 10 * time.Second
+	// maxRefreshWait is how long a request waits for a read of the table. A client waits 2 seconds for the agent.
+	maxRefreshWait = time.Second
 	// lastReadTimeout limits the read at shutdown. systemd waits 10 seconds for the agent.
 	lastReadTimeout = 3 * time.Second
 )
@@ -49,6 +51,7 @@ func (s *Service) ReadConnections(ctx context.Context, vpc string) (api.AgentCon
 	select {
 	case <-ctx.Done():
 		return api.AgentConnections{}, ctx.Err()
+	case <-time.After(maxRefreshWait): // a large table takes longer, so the previous read has to do
 	case result := <-refresh:
 		if result.Err != nil {
 			return api.AgentConnections{}, result.Err

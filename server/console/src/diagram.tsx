@@ -34,6 +34,8 @@ export interface DiagramProps {
   callouts?: ReadonlyMap<string, { text: string; tone: string }>;
   /** Whether to highlight the links between highlighted cards. */
   showPath?: boolean;
+  /** Arrows from the cards of clients to those of their servers. */
+  connections?: Link[];
 }
 
 type CardNode = Node<{ card: Card; props: DiagramProps; hasDrift: boolean }>;
@@ -192,8 +194,40 @@ function NextHopEdgeView({ source, target, markerEnd }: EdgeProps) {
   );
 }
 
+/**
+ * ConnectionEdgeView is a curved arrow between two cards. The ends of longer arrows are closer to the middle of a card,
+ * so that the arcs above a row of tiers nest. An arrow inside a card is a small loop.
+ */
+function ConnectionEdgeView({ source, target, markerEnd }: EdgeProps) {
+  const cards = useNodes<CardNode>().map((node) => node.data.card);
+  const [from, to] = [source, target].map((key) => cards.find((card) => card.key === key));
+  if (!from || !to) return null;
+  const columns = Math.abs(to.x - from.x) / (from.width + gap);
+  const bend = from.y === to.y ? gap * Math.min(1 + columns / 2, 2.5) : 2 * gap;
+  // The shift keeps the arrows of both directions apart.
+  const findEnd = (card: Card, other: Card, shift: number) => {
+    const side = other.x < card.x ? -1 : 1;
+    const x = card.x + card.width / 2 + side * ((card.width * 0.42) / (1 + columns) + shift);
+    const isAbove = card.y < other.y;
+    const y = isAbove ? card.y + card.height : card.y;
+    return { point: `${x} ${y}`, control: `${x} ${isAbove ? y + bend : y - bend}` };
+  };
+  const start = findEnd(from, to, -7);
+  const end = findEnd(to, from, 7);
+  return <BaseEdge path={`M ${start.point} C ${start.control} ${end.control} ${end.point}`} markerEnd={markerEnd} />;
+}
+
 const nodeTypes = { card: CardView };
-const edgeTypes = { tier: TierEdgeView, backend: BackendEdgeView, nextHop: NextHopEdgeView };
+const edgeTypes = {
+  tier: TierEdgeView,
+  backend: BackendEdgeView,
+  nextHop: NextHopEdgeView,
+  connection: ConnectionEdgeView,
+};
+const arrowheads: Partial<Record<Link["kind"], Edge["markerEnd"]>> = {
+  nextHop: { type: MarkerType.ArrowClosed, color: "var(--accent)" },
+  connection: { type: MarkerType.ArrowClosed, color: "var(--good)" },
+};
 
 /** useReveal returns a function that moves the view to a card, unless the card is visible and readable. */
 function useReveal() {
@@ -235,7 +269,7 @@ function Camera({ topology, props, onFit }: { topology: Topology; props: Diagram
 }
 
 export function Diagram(props: DiagramProps) {
-  const { inventory, selected, highlighted, showPath } = props;
+  const { inventory, selected, highlighted, showPath, connections = [] } = props;
   const topology = useMemo(
     () => buildTopology(inventory, new Set([selected ?? "", ...(highlighted ?? [])])),
     [inventory, selected, highlighted],
@@ -257,15 +291,15 @@ export function Diagram(props: DiagramProps) {
   });
   const isOnPath = (link: Link) =>
     !!showPath && link.kind !== "nextHop" && !!highlighted?.has(link.source) && highlighted.has(link.target);
-  const edges = topology.links
+  const edges = [...topology.links, ...connections]
     .toSorted((a, b) => Number(isOnPath(a)) - Number(isOnPath(b))) // draw the path last, because links overlap
     .map((link): TierEdge => ({
-      id: `${link.source} ${link.target}`,
+      id: `${link.kind} ${link.source} ${link.target}`,
       source: link.source,
       target: link.target,
       type: link.kind in edgeTypes ? link.kind : "default",
       className: `${link.kind} ${isOnPath(link) ? "lit" : highlighted ? "faded" : ""}`,
-      markerEnd: link.kind === "nextHop" ? { type: MarkerType.ArrowClosed, color: "var(--accent)" } : undefined,
+      markerEnd: arrowheads[link.kind],
       data: { tierTop: topology.tierTop },
     }));
   return (

@@ -74,11 +74,9 @@ export function UnansweredNotice({ unanswered = [], effect }: { unanswered?: Una
   );
 }
 
-export const incompleteHits = "The hits are incomplete.";
-
 /** HitNotice explains why the rule tables next to it have incomplete hits, or none. */
 export function HitNotice({ inventory }: { inventory: Inventory }) {
   const { report, error } = useHits(inventory);
   if (error instanceof ApiError) return <p className="note">Hits are not available: {error.message}.</p>;
-  return <UnansweredNotice unanswered={report?.unanswered} effect={incompleteHits} />;
+  return <UnansweredNotice unanswered={report?.unanswered} effect="The hits are incomplete." />;
 }

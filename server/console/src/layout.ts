@@ -57,7 +57,7 @@ export interface Card {
 export interface Link {
   source: string;
   target: string;
-  kind: "uplink" | "tier" | "public" | "backend" | "internal" | "pending" | "nextHop";
+  kind: "uplink" | "tier" | "public" | "backend" | "internal" | "pending" | "nextHop" | "connection";
 }
 
 export interface Topology {

@@ -15,7 +15,7 @@ function toBits(address: string) {
   return head + tail.padStart(128 - head.length, "0");
 }
 
-function contains(cidr: string, address: string) {
+export function contains(cidr: string, address: string) {
   const [network = "", length] = cidr.split("/");
   const isSameFamily = network.includes(":") === address.includes(":");
   return isSameFamily && toBits(address).startsWith(toBits(network).slice(0, Number(length)));

@@ -2,11 +2,11 @@
 import { useRef, useState } from "react";
 import { ApiError, client, useApi, type Schemas } from "../api";
 import { ChangeTable } from "../changes";
-import { HitCount, incompleteHits, UnansweredNotice } from "../hits";
+import { ConnectionCells, connectionColumns, Coverage } from "../connections";
 import { replaceParams, useRoute, useTitle } from "../route";
-import { Decisions, formatDecision } from "../rules";
+import { Decisions } from "../rules";
 import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
-import { Await, Badge, Empty, formatDiagnostic, Table, useMore } from "../ui";
+import { Await, Badge, Empty, formatDiagnostic, plural, Table, useMore } from "../ui";
 
 const placeholder = `apiVersion: ovn-vpc/v1
 kind: VPC
@@ -18,12 +18,12 @@ export function PlanView() {
   const editor = useRef<HTMLTextAreaElement>(null);
   const [text, setText] = useState(() => sessionStorage.getItem("plan") ?? "");
   const [submitted, setSubmitted] = useState("");
-  const hits = useRoute().params.hits === "true";
+  const connections = useRoute().params.connections === "true";
   const query = useApi(
-    ["plan", submitted, hits],
+    ["plan", submitted, connections],
     (signal) =>
       client.POST("/v1/plan", {
-        params: { query: { hits } },
+        params: { query: { connections } },
         body: { items: [] },
         bodySerializer: () => submitted,
         headers: { "Content-Type": "application/yaml" },
@@ -52,10 +52,10 @@ export function PlanView() {
           <label className="option">
             <input
               type="checkbox"
-              checked={hits}
-              onChange={(event) => replaceParams({ hits: event.target.checked ? "true" : undefined })}
+              checked={connections}
+              onChange={(event) => replaceParams({ connections: event.target.checked ? "true" : undefined })}
             />{" "}
-            Show hits of removed rules
+            Check recorded connections
           </label>
           <button className="primary" onClick={submit} disabled={text.trim() === ""}>
             Preview
@@ -122,7 +122,7 @@ function Plan({ plan }: { plan: Schemas["Plan"] }) {
     <section key={i}>
       <h2>{part.vpc ? `Changes in VPC ${part.vpc}` : "Changes to shared resources"}</h2>
       <ChangeTable changes={part.changes} />
-      {part.hits && <ChangedRules hits={part.hits} />}
+      {part.vpc && part.connections && <DeniedConnections vpc={part.vpc} connections={part.connections} />}
       {[...(part.vpc ? [part] : []), ...(part.affected ?? [])].map((impact) => (
         <Impact key={impact.vpc} impact={impact} />
       ))}
@@ -130,27 +130,24 @@ function Plan({ plan }: { plan: Schemas["Plan"] }) {
   ));
 }
 
-/** ChangedRules shows how much the allow rules that a plan removes or narrows have been used. */
-function ChangedRules({ hits: { rules, unanswered } }: { hits: Schemas["PlanHits"] }) {
-  const breaksTraffic = (rule: Schemas["ChangedRule"]) => rule.change !== "replaced" && rule.packets > 0;
+function DeniedConnections({ vpc, connections }: { vpc: string; connections: Schemas["PlanConnections"] }) {
+  const { denied, checked, skipped, coverage } = connections;
   return (
-    <section aria-label="Hits">
-      <h3>Hits of the rules that are removed or narrowed</h3>
-      <Table columns={["Change", "Rule", "Traffic", "Hits"]} empty="No allow rule is removed or narrowed.">
-        {rules.map((rule, i) => (
+    <section aria-label="Connections">
+      <h3>Recorded connections that the change would deny</h3>
+      {skipped && <p className="message warning">Not checked: {skipped}.</p>}
+      <Table
+        columns={[...connectionColumns, "Denied by"]}
+        empty={!skipped && `None of ${plural(checked, "recorded connection")}.`}
+      >
+        {denied.map((c, i) => (
           <tr key={i}>
-            <td>
-              <Badge tone={breaksTraffic(rule) ? "bad" : "idle"} label={rule.change} />
-            </td>
-            <td>{formatDecision(rule)}</td>
-            <td>{rule.traffic}</td>
-            <td>
-              <HitCount hits={rule} unanswered={unanswered} />
-            </td>
+            <ConnectionCells connection={c} />
+            <td>{c.by?.length ? <Decisions decisions={c.by} /> : c.reason}</td>
           </tr>
         ))}
       </Table>
-      <UnansweredNotice unanswered={unanswered} effect={incompleteHits} />
+      <Coverage vpc={vpc} coverage={coverage} />
     </section>
   );
 }

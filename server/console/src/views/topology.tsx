@@ -1,6 +1,7 @@
 // The topology of a VPC, with search and the details of the selected element.
 import { useEffect, useMemo, useRef, useState } from "react";
 import { client, useApi } from "../api";
+import { Connections, useConnections } from "../connections";
 import { Diagram, useExternalNetwork } from "../diagram";
 import { useDriftedKeys } from "../drift";
 import { ResourceFacts } from "../facts";
@@ -27,6 +28,8 @@ export function TopologyView({ inventory }: { inventory: Inventory }) {
   const { select, rule, q = "" } = useRoute().params;
   const matches = useMemo(() => (q.trim() ? search(inventory.all, q) : undefined), [inventory, q]);
   const highlighted = useMemo(() => matches && new Set(matches.map(keyOf)), [matches]);
+  const { drawn } = useConnections(inventory, select);
+  const isSearching = matches && !select; // the panel then does not explain the arrows
   const details = useRef<HTMLElement>(null);
   useEffect(() => void (rule || details.current!.scrollTo(0, 0)), [select]); // a linked rule scrolls itself into view
   useEffect(() => {
@@ -59,7 +62,13 @@ export function TopologyView({ inventory }: { inventory: Inventory }) {
           <Summary inventory={inventory} />
         )}
       </aside>
-      <Diagram inventory={inventory} linkTo={linkTo} selected={select} highlighted={highlighted} />
+      <Diagram
+        inventory={inventory}
+        linkTo={linkTo}
+        selected={select}
+        highlighted={highlighted}
+        connections={isSearching ? [] : drawn}
+      />
     </div>
   );
 }
@@ -105,6 +114,7 @@ function Summary({ inventory }: { inventory: Inventory }) {
         </p>
       )}
       <Problems inventory={inventory} />
+      <Connections inventory={inventory} />
       {(["ACL", "SecurityGroup", "AddressGroup", "Expectation"] as const).map((kind) => {
         const resources = inventory.list(kind);
         return (
@@ -227,6 +237,7 @@ function Details({ inventory, resource: r }: { inventory: Inventory; resource: R
       {(r.kind === "Tier" || r.kind === "ExternalNetwork") &&
         r.status?.prefixes.map((p) => <Usage key={p.cidr} label={p.cidr} used={p.used} total={p.used + p.free} />)}
       {(r.kind === "ACL" || r.kind === "SecurityGroup") && <Rules inventory={inventory} kind={r.kind} name={name} />}
+      <Connections inventory={inventory} select={keyOf(r)} />
       <AppliedRules inventory={inventory} resource={r} />
       <Members inventory={inventory} resource={r} />
       {Object.entries({ Spec: r.spec, Status: "status" in r && r.status, Annotations: annotations }).map(

@@ -122,7 +122,6 @@ function Plan({ plan }: { plan: Schemas["Plan"] }) {
     <section key={i}>
       <h2>{part.vpc ? `Changes in VPC ${part.vpc}` : "Changes to shared resources"}</h2>
       <ChangeTable changes={part.changes} />
-      {part.vpc && part.connections && <DeniedConnections vpc={part.vpc} connections={part.connections} />}
       {[...(part.vpc ? [part] : []), ...(part.affected ?? [])].map((impact) => (
         <Impact key={impact.vpc} impact={impact} />
       ))}
@@ -134,11 +133,12 @@ function DeniedConnections({ vpc, connections }: { vpc: string; connections: Sch
   const { denied, checked, skipped, coverage } = connections;
   return (
     <section aria-label="Connections">
-      <h3>Recorded connections that the change would deny</h3>
+      <h3>Connections in VPC {vpc} that the change would deny</h3>
       {skipped && <p className="message warning">Not checked: {skipped}.</p>}
+      {!skipped && checked === 0 && <Empty>There is no recorded connection to check.</Empty>}
       <Table
         columns={[...connectionColumns, "Denied by"]}
-        empty={!skipped && `None of ${plural(checked, "recorded connection")}.`}
+        empty={!skipped && checked > 0 && `None of ${plural(checked, "recorded connection")}.`}
       >
         {denied.map((c, i) => (
           <tr key={i}>
@@ -152,7 +152,7 @@ function DeniedConnections({ vpc, connections }: { vpc: string; connections: Sch
   );
 }
 
-function Impact({ impact: { vpc, reach, reachSkipped } }: { impact: Schemas["Impact"] }) {
+function Impact({ impact: { vpc, reach, reachSkipped, connections } }: { impact: Schemas["Impact"] }) {
   const opens = <Badge tone="bad" label="opens" />;
   const closes = <Badge tone="idle" label="closes" />;
   const label = <T,>(badge: React.ReactNode, items: T[] = []) => items.map((item) => ({ badge, item }));
@@ -164,6 +164,7 @@ function Impact({ impact: { vpc, reach, reachSkipped } }: { impact: Schemas["Imp
   const exposure = [...label(opens, reach?.exposure?.opens), ...label(closes, reach?.exposure?.closes)];
   return (
     <>
+      {connections && <DeniedConnections vpc={vpc} connections={connections} />}
       <h3>Reachability in VPC {vpc}</h3>
       <Table
         columns={["Change", "From", "To", "Traffic", "Rules"]}

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { apply, cli, createToken, launchBrowser, resource, run, Server, signIn, withPage } from "./fixture.js";
-import { details, diagram, link, row, section, see, seeCount } from "./locators.js";
+import { arrow, arrows, details, diagram, link, row, section, see, seeCount } from "./locators.js";
 
 cli("apply", "-f", "../../hack/console/vpcs.yaml", "--wait=sb");
 const tokens = {
@@ -410,6 +410,79 @@ scenario("the matrix follows changes in a peer", "#/vpcs/monitoring/reach", asyn
   await link(page, /peer.shop: tcp 9100, 9200 to/).waitFor();
 });
 
+/** newConnection returns an established TCP connection. An endpoint is an address, or an attachment such as "web-1". */
+function newConnection(client, server, port, fields) {
+  const newEndpoint = (text) =>
+    text.includes("-") ? { address: "10.10.0.1", attachment: text, tier: text.split("-")[0] } : { address: text };
+  const endpoints = { client: newEndpoint(client), server: newEndpoint(server) };
+  return { ...endpoints, protocol: "tcp", port, state: "established", lastSeen: new Date().toISOString(), ...fields };
+}
+
+// The tests in wire use real packets, but their lab has no peer, private gateway or scan.
+scenario("topology draws connections between its cards", "#/vpcs/shop/topology", async (page) => {
+  const items = [
+    newConnection("198.51.100.1", "web-1", 443),
+    newConnection("198.51.100.2", "web-2", 443, { client: { address: "198.51.100.2", merged: true } }),
+    newConnection("web-1", "app-1", 8080, { via: "10.10.2.20:8080" }),
+    newConnection("web-2", "app-2", 8080),
+    newConnection("app-1", "web-1", undefined, { protocol: "icmp", icmpType: 8 }),
+    newConnection("10.20.1.11", "app-1", 9100),
+    newConnection("app-1", "172.20.0.5", 514, { protocol: "udp", state: "unconfirmed" }),
+    newConnection("192.168.200.7", "app-2", 22),
+    ...[1, 2, 3, 4, 5, 6, 7].map((port) => newConnection("db-1", "db-2", port)),
+    newConnection("web-1", "db-1", 5432, { state: "failed" }),
+  ];
+  const coverage = {
+    logConnections: true,
+    since: "2020-06-15T12:00:00Z",
+    unanswered: [{ chassis: "hv2", reason: "it has no agent" }],
+    gaps: [{ reason: "stopped", message: "no guest is running for bastion" }],
+  };
+  await page.route("**/connections?*", (route) => route.fulfill({ json: { items, coverage } }));
+  const corporate = {
+    physicalNetwork: "physnet2",
+    cidrs: ["192.168.200.0/24"],
+    pools: ["192.168.200.10-192.168.200.20"],
+  };
+  const gateway = { network: "corporate", type: "private", snat: true, routes: [{ destination: "172.20.0.0/16" }] };
+  apply([
+    resource("ExternalNetwork", { name: "corporate" }, { ...corporate, chassis: ["hv1"] }),
+    resource("Gateway", { name: "office", vpc: "shop" }, gateway),
+  ]);
+  cli(...(await page.getByText(/^ovn-vpc patch/).innerText()).split(" ").slice(1));
+
+  const panel = section(page, "Connections");
+  const expected = [
+    ["Gateway/internet", "Tier/web"],
+    ["Tier/web", "Tier/app"],
+    ["Tier/app", "Tier/web"],
+    ["Peering/monitoring", "Tier/app"],
+    ["Tier/app", "Gateway/office"],
+    ["Gateway/office", "Tier/app"],
+    ["Tier/db", "Tier/db"],
+  ];
+  for (const [from, to] of expected) await arrow(page, from, to).waitFor();
+  await seeCount(arrows(page), expected.length);
+  await see(panel, "tcp 1, tcp 2, tcp 3, tcp 4, tcp 5 and 2 more");
+  await see(panel, /^Recorded since .*2020/);
+  await see(panel, "No answer from chassis hv2");
+  await see(panel, "no guest is running for bastion");
+  assert.doesNotMatch(await panel.innerText(), /Complete|5432/);
+
+  await link(diagram(page), /^Attachment web-1/).click();
+  await seeCount(arrows(page), 3);
+  await see(row(panel, "tcp 8080"), "via 10.10.2.20:8080");
+  await see(row(panel, "app-1"), "icmp type 8");
+  await panel.getByText("1 failed attempt").click();
+  await see(row(panel.locator("details"), "db-1"), "tcp 5432");
+  await link(diagram(page), "Private gateway office").click();
+  await see(row(panel, "udp 514"), "unconfirmed");
+  await link(diagram(page), "Gateway internet").click();
+  await see(row(panel, "web-2"), "outside");
+  cli("delete", "gateway", "shop/office");
+  cli("delete", "external-network", "corporate");
+});
+
 scenario("a gateway is unknown without the southbound database", "#/vpcs/shop/topology", async (page) => {
   await see(link(diagram(page), "Gateway internet"), /^down$/);
   await server.kill();
@@ -426,6 +499,17 @@ scenario("rules work without hits and drops", "#/vpcs/shop/topology?select=ACL/d
   assert.equal(await page.getByRole("columnheader", { name: "Hits" }).count(), 0);
   await link(page, "Drops").click();
   await see(page.getByRole("alert"), "southbound");
+});
+
+scenario("topology and plan say that they cannot read connections", "#/vpcs/shop/topology", async (page) => {
+  await see(section(page, "Connections").getByRole("alert"), "southbound");
+  await link(page, "Plan").click();
+  await page.getByLabel("YAML documents").fill(JSON.stringify(resource("ACL", { name: "web", vpc: "shop" }, {})));
+  await page.keyboard.press("Control+Enter");
+  await see(page, "Changes in VPC shop");
+  await page.getByLabel("Check recorded connections").check();
+  await see(section(page, "Result"), "southbound");
+  cli("patch", "vpc", "shop", "--set", "logConnections=false");
 });
 
 // This also restores the southbound database.
@@ -706,6 +790,18 @@ scenario("large tiers collapse", "#/vpcs/large/topology", async (page) => {
   await page.keyboard.press("Enter");
   await see(details(page), "Attachment vm-49-7");
   await link(diagram(page), "Attachment vm-49-7, down").click();
+});
+
+scenario("many arrows appear only for a selection", "#/vpcs/large/topology", async (page) => {
+  const items = Array.from({ length: 49 }, (_, t) => newConnection(`t${t}-1`, `t${t + 1}-1`, 80));
+  await page.route("**/connections?*", (route) =>
+    route.fulfill({ json: { items, coverage: { logConnections: true } } }),
+  );
+  cli("patch", "vpc", "large", "--set", "logConnections=true");
+  await see(details(page), "Select a tier to see its arrows.");
+  assert.equal(await arrows(page).count(), 0);
+  await link(section(page, "Connections"), "t8").first().click();
+  await seeCount(arrows(page), 2);
 });
 
 scenario("search among many resources loads only exact matches", "#/search", async (page) => {

@@ -7,6 +7,8 @@ export const row = (scope, text) => scope.getByRole("row").filter({ hasText: tex
 export const details = (page) => page.getByRole("complementary");
 export const diagram = (page) => page.locator(".diagram");
 export const section = (page, name) => page.getByRole("region", { name });
+export const arrows = (page) => page.locator(".react-flow__edge.connection");
+export const arrow = (page, from, to) => arrows(page).and(page.getByLabel(`from ${from} to ${to}`));
 
 /** seeCount waits until exactly count elements match. */
 export async function seeCount(locator, count) {

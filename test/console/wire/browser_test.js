@@ -1,10 +1,10 @@
-// Drives the console's drops and hits with real packets.
+// Drives the console's drops, hits and connections with real packets.
 // Run it with "OVN_VPC_TEST_FULL=1 go test ./test/console/wire".
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { apply, cli, createToken, launchBrowser, resource, Server, withPage } from "../fixture.js";
-import { details, diagram, link, row, section, see, seeCount } from "../locators.js";
+import { arrow, details, diagram, link, row, section, see, seeCount } from "../locators.js";
 
 const shop = (kind, name, spec) => resource(kind, { name, vpc: "shop" }, spec);
 apply(
@@ -115,7 +115,7 @@ scenario("drops can be filtered and paused", "vpcs/shop/topology?select=Attachme
   await seeCount(drops(page), 2);
 });
 
-scenario("rules and plans show hits", "vpcs/shop/topology?select=ACL/db", async (page) => {
+scenario("rules show hits", "vpcs/shop/topology?select=ACL/db", async (page) => {
   for (let i = 0; i < 3; i++) connect("app-1", "10.10.3.11:5432");
   await repeatUntil(row(page, "from tier app").getByText(/^3 connections/), () => page.reload());
   await see(row(page, "from tier app"), "since");
@@ -124,15 +124,28 @@ scenario("rules and plans show hits", "vpcs/shop/topology?select=ACL/db", async 
   await link(diagram(page), /^Attachment bastion/).click();
   await see(rule(page, "group bastion: ingress", "tcp 22"), "unused");
   await see(rule(page, "group bastion: ingress", "for all groups"), /\d packets?/);
+});
+
+scenario("topology draws a connection, and a plan would deny it", "vpcs/shop/topology", async (page) => {
+  cli("patch", "vpc", "shop", "--set", "logConnections=true", "--wait=hv");
+  const panel = section(page, "Connections");
+  await repeatUntil(arrow(page, "Tier/web", "Tier/app"), async () => {
+    connect("web-1", "10.10.2.11:8080");
+    await page.reload();
+    await see(panel, /^Recorded since|^No guest is recorded/);
+  });
+  await link(row(panel, "tcp 8080"), "web").click();
+  await see(row(panel, "tcp 8080"), "app-1");
+  await see(panel, "Complete for the tracked traffic");
 
   await link(page, "Plan").click();
-  await page.getByLabel("YAML documents").fill(JSON.stringify(shop("ACL", "db", {})));
+  await page.getByLabel("YAML documents").fill(JSON.stringify(shop("ACL", "app", {})));
   await page.keyboard.press("Control+Enter");
   await see(page, "Changes in VPC shop");
-  assert.equal(await section(page, "Hits").count(), 0);
-  await page.getByLabel("Show hits").check();
-  await see(row(section(page, "Hits"), "ACL db, rule 10"), "removed");
-  await see(row(section(page, "Hits"), "ACL db, rule 10"), "3 connections");
+  assert.equal(await panel.count(), 0);
+  await page.getByLabel("Check recorded connections").check();
+  await see(row(panel, "tcp 8080"), "ACL app, ingress default");
+  await see(panel, "Recorded since");
 });
 
 scenario("a flood is reported", "vpcs/shop/drops", async (page) => {
@@ -145,7 +158,8 @@ scenario("a hypervisor without an agent makes zeros unknown", "vpcs/shop/drops",
   await see(page, "No answer from chassis hv2");
   await page.goto(`${server.url}/#/vpcs/shop/topology?select=Tier/db`);
   await see(row(page, "from tier app"), "at least 3 connections");
-  await see(details(page), "No answer from chassis hv2");
+  await see(details(page), /The hits are incomplete.*chassis hv2/);
+  await see(details(page), /The connections are incomplete.*chassis hv2/);
   await link(diagram(page), "Tier web").click();
   await see(row(page, "tcp 22 from tier admin"), "unknown");
   assert.doesNotMatch(await details(page).innerText(), /unused/);

@@ -1,4 +1,5 @@
-// Package wire_test tests the console's drops and hits in headless Chromium, with real packets. It requires root.
+// Package wire_test tests the console's drops, hits and connections in headless Chromium, with real packets.
+// It requires root.
 package wire_test
 
 import (
@@ -63,6 +64,8 @@ func TestConsoleWithPackets(t *testing.T) {
 		guest, err := hv1.Plug(ctx, spec)
 		require.NoError(t, err)
 		require.NoError(t, guest.WaitInstalled(ctx))
+		_, err = guest.Listen("tcp", 8080)
+		require.NoError(t, err)
 	}
 	// A scenario creates the attachment of this guest.
 	_, err = hv2.Plug(ctx, newGuestSpec("late", "0a:58:0a:0a:01:14", "10.10.1.20/27"))

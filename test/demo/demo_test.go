@@ -51,6 +51,7 @@ func TestDemoScenarios(t *testing.T) {
 	}
 	report, err := demo.Run(t.Context(), openEnvironment(t), t.Output())
 	require.NoError(t, err)
+	t.Run("least privilege", func(t *testing.T) { requireLeastPrivilege(t, report.LeastPrivilege) })
 	t.Run("connectivity", func(t *testing.T) { requireConnectivity(t, report.Connectivity) })
 	t.Run("drops and hits", func(t *testing.T) {
 		drop := report.Observation.Drop
@@ -65,6 +66,19 @@ func TestDemoScenarios(t *testing.T) {
 		require.Equal(t, "Hello from internet to 203.0.113.21", report.Names.InternetPage)
 	})
 	t.Run("failover", func(t *testing.T) { requireFailover(t, report.Failover) })
+}
+
+func requireLeastPrivilege(t *testing.T, r demo.LeastPrivilege) {
+	require.Regexp(t, `db-1 .* app-2 .* tcp 443 .* demo-strict/egress default`, r.Plan)
+	require.NotContains(t, r.Plan, "app-1", "the ACL allows the connections of app-1")
+	require.Contains(t, r.Rejection, "db-1 -> app-2 tcp 443")
+	require.Equal(t, map[string]lab.Outcome{
+		"web-1 -> app-2 tcp 8080": lab.Answered,
+		"web-2 -> app-1 tcp 8080": lab.Answered,
+		"app-1 -> db-1 tcp 5432":  lab.Answered,
+		"db-1 -> app-2 tcp 443":   lab.Answered,
+		"web-1 -> db-1 tcp 5432":  lab.TimedOut,
+	}, r.Outcomes)
 }
 
 func requireFailover(t *testing.T, f demo.Failover) {

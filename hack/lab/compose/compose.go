@@ -71,12 +71,13 @@ func (l *Lab) Compose(ctx context.Context, args ...string) (string, error) {
 
 // runCommand returns the standard output of cmd. Errors include the standard error output.
 func runCommand(cmd *exec.Cmd) (string, error) {
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second // children of Compose may hold the pipes
 	out, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("%w: %s", err, bytes.TrimSpace(exit.Stderr))
+	}
 	if err != nil {
-		err = fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+		err = fmt.Errorf("%s: %w", strings.Join(cmd.Args, " "), err)
 	}
 	return string(out), err
 }

@@ -1,6 +1,6 @@
-// Package demo demonstrates ovn-vpc with real packets. Its scenarios cover connectivity between
-// tiers, denied packets, ACL replacement, live migration, routing paths, DNS and failover. The same
-// scenarios run in the namespace lab and in the container lab.
+// Package demo demonstrates ovn-vpc with real packets. Its scenarios cover ACLs from recorded
+// connections, connectivity between tiers, denied packets, ACL replacement, live migration, routing
+// paths, DNS and failover. The same scenarios run in the namespace lab and in the container lab.
 package demo
 
 import (
@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,7 +50,8 @@ func publicWeb() deployment {
 // Environment is a lab in which the demo can run.
 type Environment interface {
 	// RunCLI runs ovn-vpc against the lab and returns its standard output. The working directory
-	// must contain examples/ and hack/demo/vpc.yaml.
+	// must contain examples/ and hack/demo/vpc.yaml. If the command fails, the error wraps an
+	// *exec.ExitError that has its standard error output.
 	RunCLI(ctx context.Context, stdin string, args ...string) (string, error)
 	// RunCurl runs curl on the internet host, which is the provider network's upstream router.
 	RunCurl(ctx context.Context, args ...string) (string, error)
@@ -59,6 +61,7 @@ type Environment interface {
 
 // Report holds the results of all scenarios.
 type Report struct {
+	LeastPrivilege LeastPrivilege
 	Connectivity   []Connectivity
 	Observation    Observation
 	ACLReplacement ACLReplacement
@@ -103,31 +106,36 @@ func Run(ctx context.Context, env Environment, out io.Writer) (*Report, error) {
 		return nil, err
 	}
 	report := &Report{}
-	r.printHeading("Scenario 1 of 7: Test connectivity between guests")
+	// This scenario comes first, because it would record the connections that others leave behind.
+	r.printHeading("Scenario 1 of 8: Go from default-allow to least privilege")
+	if report.LeastPrivilege, err = r.showLeastPrivilege(ctx); err != nil {
+		return nil, fmt.Errorf("least privilege scenario: %w", err)
+	}
+	r.printHeading("Scenario 2 of 8: Test connectivity between guests")
 	if report.Connectivity, err = r.probeAllPairs(ctx); err != nil {
 		return nil, fmt.Errorf("connectivity scenario: %w", err)
 	}
-	r.printHeading("Scenario 2 of 7: See what is denied, and which rules are used")
+	r.printHeading("Scenario 3 of 8: See what is denied, and which rules are used")
 	if report.Observation, err = r.showDropsAndHits(ctx); err != nil {
 		return nil, fmt.Errorf("drops scenario: %w", err)
 	}
-	r.printHeading("Scenario 3 of 7: Replace an ACL while a TCP connection is open")
+	r.printHeading("Scenario 4 of 8: Replace an ACL while a TCP connection is open")
 	if report.ACLReplacement, err = r.showACLReplacement(ctx); err != nil {
 		return nil, fmt.Errorf("ACL replacement scenario: %w", err)
 	}
-	r.printHeading("Scenario 4 of 7: Live-migrate a guest")
+	r.printHeading("Scenario 5 of 8: Live-migrate a guest")
 	if report.Migration, err = r.showMigration(ctx); err != nil {
 		return nil, fmt.Errorf("migration scenario: %w", err)
 	}
-	r.printHeading("Scenario 5 of 7: Compare distributed and centralized routing")
+	r.printHeading("Scenario 6 of 8: Compare distributed and centralized routing")
 	if report.Paths, err = r.showRoutingPaths(ctx); err != nil {
 		return nil, fmt.Errorf("routing scenario: %w", err)
 	}
-	r.printHeading("Scenario 6 of 7: Fetch pages by name")
+	r.printHeading("Scenario 7 of 8: Fetch pages by name")
 	if report.Names, err = site.showNames(ctx); err != nil {
 		return nil, fmt.Errorf("DNS scenario: %w", err)
 	}
-	r.printHeading("Scenario 7 of 7: Survive the failure of a backend, an uplink and a gateway chassis")
+	r.printHeading("Scenario 8 of 8: Survive the failure of a backend, an uplink and a gateway chassis")
 	if report.Failover, err = site.showFailover(ctx); err != nil {
 		return nil, fmt.Errorf("failover scenario: %w", err)
 	}
@@ -214,11 +222,16 @@ func (r *runner) cleanUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	scenarioACLs := []string{allowACL, denyACL, "web-observed", "app-observed", "db-observed"}
+	var names []string
 	for _, a := range acls {
-		if a.Metadata.Name == allowACL || a.Metadata.Name == denyACL {
-			if err := r.runCommand(ctx, "delete", "acl", a.Metadata.Name, "--vpc", r.vpc); err != nil {
-				return err
-			}
+		if slices.Contains(scenarioACLs, a.Metadata.Name) {
+			names = append(names, a.Metadata.Name)
+		}
+	}
+	if len(names) > 0 {
+		if err := r.runCommand(ctx, slices.Concat([]string{"delete", "acl"}, names, []string{"--vpc", r.vpc})...); err != nil {
+			return err
 		}
 	}
 	return r.revalidateFlows(ctx)

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -133,12 +134,13 @@ func (e *NamespaceEnvironment) RunCLI(ctx context.Context, stdin string, args ..
 	cmd.Dir, cmd.Stdin = e.dir, strings.NewReader(stdin)
 	cmd.Env = append(os.Environ(), e.lab.Sandbox().Env()...)
 	cmd.Env = append(cmd.Env, "OVN_VPC_SERVER=", "OVN_VPC_CONFIG="+os.DevNull) // ignore the user's settings
-	var stdout, stderr strings.Builder
-	cmd.Stdout = &stdout
-	cmd.Stderr = &stderr
-	err := e.lab.Do(cmd.Run) // where the agents are reachable
-	if err != nil {
-		err = fmt.Errorf("ovn-vpc %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
+	var stdout []byte
+	err := e.lab.Do(func() (err error) { // where the agents are reachable
+		stdout, err = cmd.Output()
+		return err
+	})
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("ovn-vpc %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(exit.Stderr))
 	}
-	return stdout.String(), err
+	return string(stdout), err
 }

@@ -105,7 +105,9 @@ func (r *runner) startRecording(ctx context.Context) error {
 	if err := r.revalidateFlows(ctx); err != nil {
 		return err
 	}
-	return r.waitForRecording(ctx)
+	// An agent also counts as silent until it has begun to record.
+	_, err := r.askAgents(ctx, strictACLYAML, "plan", "-f", "-", "--connections")
+	return err
 }
 
 // recordApplication makes the application's calls, and shows the recorded connections.
@@ -124,7 +126,10 @@ func (r *runner) recordApplication(ctx context.Context) error {
 	if err := r.waitForCalls(ctx, calls); err != nil {
 		return err
 	}
-	return r.showCommand(ctx, "connections", "--vpc", r.vpc)
+	r.printLine("$ ovn-vpc connections %s", r.vpc)
+	out, err := r.askAgents(ctx, "", "connections", r.vpc)
+	r.printLine("%s", strings.TrimSpace(out))
+	return err
 }
 
 // tryStrictACL returns the plan for the hand-written ACL, and the error with which apply rejects it.
@@ -132,13 +137,13 @@ func (r *runner) tryStrictACL(ctx context.Context) (plan, rejection string, err 
 	r.printLine("\nA hand-written ACL for the db tier forgets the backup:")
 	r.printLine("$ cat > strict.yaml <<EOF\n%s\nEOF", strictACLYAML)
 	r.printLine("$ ovn-vpc plan -f - --connections < strict.yaml")
-	if plan, err = r.env.RunCLI(ctx, strictACLYAML, "plan", "-f", "-", "--connections"); err != nil {
+	if plan, err = r.askAgents(ctx, strictACLYAML, "plan", "-f", "-", "--connections"); err != nil {
 		return "", "", err
 	}
 	r.printLine("%s", strings.TrimSpace(plan))
 
 	r.printLine("$ ovn-vpc apply -f - --keep-connections < strict.yaml")
-	_, err = r.env.RunCLI(ctx, strictACLYAML, "apply", "-f", "-", "--keep-connections")
+	_, err = r.askAgents(ctx, strictACLYAML, "apply", "-f", "-", "--keep-connections")
 	if err == nil {
 		return "", "", errors.New("apply --keep-connections accepted an ACL that denies the backup")
 	}
@@ -154,8 +159,8 @@ func (r *runner) tryStrictACL(ctx context.Context) (plan, rejection string, err 
 // applyGeneratedACLs generates ACLs from the recorded connections, and waits until they take effect.
 func (r *runner) applyGeneratedACLs(ctx context.Context) error {
 	r.printLine("\nGenerate the ACLs from the connections instead:")
-	r.printLine("$ ovn-vpc connections --vpc %s -o acl | tee acls.yaml | grep -e 'For tier' -e number", r.vpc)
-	acls, err := r.env.RunCLI(ctx, "", "connections", "--vpc", r.vpc, "-o", "acl")
+	r.printLine("$ ovn-vpc connections %s -o acl | tee acls.yaml | grep -e 'For tier' -e number", r.vpc)
+	acls, err := r.askAgents(ctx, "", "connections", r.vpc, "-o", "acl")
 	if err != nil {
 		return err
 	}
@@ -166,7 +171,7 @@ func (r *runner) applyGeneratedACLs(ctx context.Context) error {
 	}
 
 	r.printLine("$ ovn-vpc apply -f - --keep-connections --wait hv < acls.yaml | tail -1")
-	out, err := r.env.RunCLI(ctx, acls, "apply", "-f", "-", "--keep-connections", "--wait", "hv")
+	out, err := r.askAgents(ctx, acls, "apply", "-f", "-", "--keep-connections", "--wait", "hv")
 	if err != nil {
 		return err
 	}
@@ -183,27 +188,10 @@ func (r *runner) makeCall(ctx context.Context, c call) (lab.Outcome, error) {
 	return client.hypervisor.Probe(ctx, client.Name, netip.AddrPortFrom(server.primaryAddress(), c.port))
 }
 
-// waitForRecording waits until all agents record the VPC. Only a plan tells that as JSON.
-func (r *runner) waitForRecording(ctx context.Context) error {
-	return waitUntil(ctx, "all agents record connections", func(ctx context.Context) (bool, error) {
-		out, err := r.env.RunCLI(ctx, strictACLYAML, "plan", "-f", "-", "--connections", "-o", "json")
-		if err != nil {
-			return false, err
-		}
-		var plan api.Plan
-		if err := json.Unmarshal([]byte(out), &plan); err != nil {
-			return false, err
-		}
-		return slices.ContainsFunc(plan.VPCs, func(p api.VPCPlan) bool {
-			return p.Connections != nil && !p.Connections.Coverage.CompleteSince.IsZero()
-		}), nil
-	})
-}
-
 // waitForCalls waits until the agents list the calls. An agent's answer can be a second old.
 func (r *runner) waitForCalls(ctx context.Context, calls []call) error {
 	return waitUntil(ctx, "the agents list the application's connections", func(ctx context.Context) (bool, error) {
-		out, err := r.env.RunCLI(ctx, "", "connections", "--vpc", r.vpc, "-o", "json")
+		out, err := r.askAgents(ctx, "", "connections", r.vpc, "-o", "json")
 		if err != nil {
 			return false, err
 		}
@@ -217,4 +205,16 @@ func (r *runner) waitForCalls(ctx context.Context, calls []call) error {
 		}
 		return !slices.ContainsFunc(calls, func(c call) bool { return !isListed[c.String()] }), nil
 	})
+}
+
+// askAgents runs an ovn-vpc command that asks the agents. It repeats the command while the output
+// names a silent agent, because an agent on a busy host can miss the deadline.
+func (r *runner) askAgents(ctx context.Context, stdin string, args ...string) (out string, err error) {
+	const silentAgent = "no data from chassis"
+	waitErr := waitUntil(ctx, "all agents answer", func(ctx context.Context) (bool, error) {
+		out, err = r.env.RunCLI(ctx, stdin, args...)
+		isSilent := strings.Contains(fmt.Sprint(out, err), silentAgent)
+		return !isSilent, nil
+	})
+	return out, errors.Join(err, waitErr)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // The Compose lab's guests depend on their attachments, so no example may replace those.
@@ -53,12 +54,25 @@ func requireDocumentedOutput(t *testing.T, page string) {
 	}
 	blocks := regexp.MustCompile("```sh\n([^`]*)```\n\n```text\n([^`]*)```").FindAllStringSubmatch(page, -1)
 	require.NotEmpty(t, blocks)
-	backend := regexp.MustCompile(`(www|api)-\d`) // a load balancer may select either
 	for _, block := range blocks {
 		out, err := runScript(t.Context(), dir, useLab+block[1])
 		require.NoError(t, err, "%s%s", block[1], out)
-		require.Regexp(t, backend.ReplaceAllString(regexp.QuoteMeta(block[2]), `$1-\d`)+"$", out, block[1])
+		require.Regexp(t, regexp.QuoteMeta(normalizeOutput(block[2]))+"$", normalizeOutput(out), block[1])
 	}
+}
+
+// normalizeOutput replaces the values that differ between runs.
+func normalizeOutput(output string) string {
+	for _, varying := range []struct{ pattern, replacement string }{
+		{`from (www|api)-\d`, "from $1-N"}, // a load balancer may select either backend
+		{`20\d\d-\d\d-\d\dT[\d:]+Z`, "TIME"},
+		{`\d\w* ago`, "AGE"},
+		{`(\.\d+):\d{5}\b`, "$1:PORT"}, // of a client
+		{` +`, " "},                    // the width of a column depends on these values
+	} {
+		output = regexp.MustCompile(varying.pattern).ReplaceAllString(output, varying.replacement)
+	}
+	return output
 }
 
 // useLab points ovn-vpc at the lab's server.
@@ -77,6 +91,21 @@ func testTutorialEndsInCurl(t *testing.T) {
 	})
 	// Another name and address keep the test away from a VPC that the user has created.
 	requireDocumentedOutput(t, strings.NewReplacer("shop", "lab-test", "203.0.113.80", "203.0.113.81").Replace(readPage(t, "tutorial.md")))
+}
+
+func testLeastPrivilegeGuide(t *testing.T) {
+	testflag.LongOnly(t) // The demo's first scenario takes the same steps.
+	t.Cleanup(func() {
+		_, err := runScript(context.WithoutCancel(t.Context()), ".", useLab+"ovn-vpc delete vpc lab-test --cascade --wait hv")
+		assert.NoError(t, err)
+	})
+	// A reader needs time to type the next command, and so sees the agents' latest records.
+	const list = "ovn-vpc connections blog\n"
+	const waitForRows = "until ovn-vpc connections blog | grep -c -e established -e failed | grep -qx 4; do sleep 0.1; done\n"
+	page := strings.Replace(readPage(t, "how-to/least-privilege.md"), list, waitForRows+list, 1)
+	page = strings.ReplaceAll(page, "```sh\n", "```sh\nexec 2>&1\n")
+	// Another name and address keep the test away from a VPC that the user has created.
+	requireDocumentedOutput(t, strings.NewReplacer("blog", "lab-test", "203.0.113.90", "203.0.113.91").Replace(page))
 }
 
 func testInternetHasNoRouteOut(t *testing.T) {

@@ -45,6 +45,7 @@ func TestDemoScenarios(t *testing.T) {
 		t.Run("internet has no route out", testInternetHasNoRouteOut)
 		t.Run("lab guide", func(t *testing.T) { requireDocumentedOutput(t, readPage(t, "how-to/lab.md")) })
 		t.Run("tutorial", testTutorialEndsInCurl)
+		t.Run("least privilege guide", testLeastPrivilegeGuide)
 		t.Run("guests recover after hypervisor restart", testGuestsRecoverAfterRestart)
 	} else {
 		testflag.LongOnly(t) // CI runs the same scenarios in the Compose lab.

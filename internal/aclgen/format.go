@@ -57,7 +57,7 @@ func (g *generator) describeInput(rated ratedList, exceeded diag.Diagnostics) []
 		text = append(text, fmt.Sprintf("Connections that were last seen before %s are left out.", formatTime(g.Start)))
 	}
 	for _, warning := range coverage.ListWarnings() {
-		text = append(text, "Not seen: "+warning+".")
+		text = append(text, "Warning: "+warning+".")
 	}
 	if rated.failed > 0 {
 		text = append(text, fmt.Sprintf("Failed attempts, which get no rule: %d.", rated.failed))
@@ -128,7 +128,7 @@ func (r rule) describe() (text []string) {
 	case privateNetworks:
 		review("many private %s were seen, so this allows the networks around them. Use the real ones.", remotes)
 	case publicAddresses:
-		review("allows only the public %s that were seen. Widen it if there can be others.", remotes)
+		review("allows only the public %s that were seen. If there can be others, widen or remove cidrs.", remotes)
 	case anywhere:
 		review("many public %s were seen, so this allows every public address. Narrow it if you know them.", remotes)
 	}

@@ -5,6 +5,7 @@ package agentclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -29,8 +30,9 @@ import (
 )
 
 const (
-	// timeout limits the whole exchange with one agent.
-	timeout = 2 * time.Second
+	// defaultTimeout limits the whole exchange with one agent. longTimeout is for an answer that takes the agent a while.
+	defaultTimeout = 2 * time.Second
+	longTimeout    = 5 * time.Second
 	// maxConcurrent is the number of agents that one call asks at the same time.
 	maxConcurrent  = 64
 	maxHeaderBytes = 8 << 10
@@ -87,6 +89,7 @@ func (c *Client) CanAsk(url string) bool {
 
 // request describes a question to agents whose answers have the type T.
 type request[T any] struct {
+	timeout  time.Duration               // zero for defaultTimeout
 	path     func(chassis string) string // with the query
 	maxBytes int
 	// check rejects an invalid answer, and makes its texts safe to show.
@@ -123,6 +126,7 @@ func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req r
 }
 
 func (r request[T]) send(ctx context.Context, c *Client, chassis, url string) (value T, err error) {
+	timeout := cmp.Or(r.timeout, defaultTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body, err := c.open(ctx, chassis, url, r.path(chassis))
@@ -162,7 +166,7 @@ func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCl
 		return nil, fmt.Errorf("the announced URL %q is not of the form https://IP:PORT", url)
 	}
 	// Used directly, a Transport follows no redirects. This one uses no proxy either.
-	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: 2 * timeout}
+	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: 2 * longTimeout}
 	if scheme == "https" {
 		if transport.TLSClientConfig, err = c.newTLSConfig(chassis); err != nil {
 			return nil, err

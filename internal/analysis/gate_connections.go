@@ -103,12 +103,22 @@ func CheckConnections(vpc string, predicted *api.PlanConnections, after model.Vi
 			problem := fmt.Sprintf("the change would break %d more recorded connections", len(denied)-i)
 			return append(found, subject.FieldError("", problem, `list them with "ovn-vpc plan --connections"`))
 		}
-		problem := fmt.Sprintf("the change would break the connection %s (%s to %s), last seen %s: %s",
-			c.Connection, c.Client.Address, c.Server.Address, c.LastSeen.UTC().Format(time.RFC3339), c.Reason)
 		cause, field := findCause(after, vpc, api.ReachChange{By: c.By})
-		found = append(found, cause.FieldError(field, problem, "allow it, or apply without --keep-connections"))
+		found = append(found, cause.FieldError(field, describeDenial(c), "allow it, or apply without --keep-connections"))
 	}
 	return found
+}
+
+func describeDenial(c api.DeniedConnection) string {
+	connection := c.Connection.String()
+	if c.Server.Address.Is6() {
+		connection += " over IPv6"
+	}
+	reason := c.Reason
+	if len(c.By) > 0 {
+		reason = "denied by " + reason
+	}
+	return fmt.Sprintf("the change would break the connection %s, last seen %s: %s", connection, c.LastSeen.UTC().Format(time.RFC3339), reason)
 }
 
 // omitProbes omits the unconfirmed connections from the internet to the guests that have them on many ports.

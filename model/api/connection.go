@@ -195,8 +195,8 @@ func NewGap(reason GapReason, names []string, until time.Time) Gap {
 	case GapStateless:
 		gap.Message = fmt.Sprintf("stateless tiers track no connections, so those of %s are missing, except some with stateful tiers", list)
 	case GapInTier:
-		gap.Message = fmt.Sprintf("connections inside a tier (%s) are missing: they are tracked only if the VPC has a security group, "+
-			"a load balancer or a port forward", list)
+		gap.Message = fmt.Sprintf("connections inside a tier (%s) are not tracked, because the VPC has no security group, "+
+			"load balancer or port forward", list)
 	case GapStopped:
 		gap.Message = fmt.Sprintf("no guest is running for %s, so earlier connections may be missing", list)
 	case GapMoved:

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -78,6 +80,8 @@ const (
 	defaultStateDir           = "/var/lib/ovn-vpc"
 	defaultHookTimeout        = 30 * time.Second
 	defaultUplinkRecoveryTime = time.Minute
+	// agentGCPercent is half of Go's default. A hypervisor's memory is for its guests.
+	agentGCPercent = 50
 )
 
 func (a *app) newAgentCommand() *cobra.Command {
@@ -161,6 +165,9 @@ func validateAgentOptions(opts agent.Options) error {
 }
 
 func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress string) error {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(agentGCPercent)
+	}
 	registry := prometheus.NewRegistry()
 	opts.Southbound = a.southboundOptions(nil)
 	opts.Northbound = a.northboundOptions(nil).Remotes

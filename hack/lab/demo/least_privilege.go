@@ -188,7 +188,7 @@ func (r *runner) makeCall(ctx context.Context, c call) (lab.Outcome, error) {
 	return client.hypervisor.Probe(ctx, client.Name, netip.AddrPortFrom(server.primaryAddress(), c.port))
 }
 
-// waitForCalls waits until the agents list the calls. An agent's answer can be a second old.
+// waitForCalls waits until the agents list the calls. A busy agent answers from its previous read.
 func (r *runner) waitForCalls(ctx context.Context, calls []call) error {
 	return waitUntil(ctx, "the agents list the application's connections", func(ctx context.Context) (bool, error) {
 		out, err := r.askAgents(ctx, "", "connections", r.vpc, "-o", "json")

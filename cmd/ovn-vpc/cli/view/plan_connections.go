@@ -36,7 +36,7 @@ func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, no
 	}
 	p.Printf("  %s\n", describeCoverage(predicted.Coverage, now))
 	for _, warning := range predicted.Coverage.ListWarnings() {
-		p.Printf("  Not seen: %s\n", stripControl(warning))
+		p.Printf("  Warning: %s\n", stripControl(warning))
 	}
 }
 

@@ -72,8 +72,9 @@ func mergeConnections(p *placement, answers map[string]api.AgentConnections, rec
 			if !isCurrent {
 				continue
 			}
+			hairpinSources := m.findHairpinSources(port.Items)
 			for _, item := range port.Items {
-				if m.isInfrastructure(item.Client) || m.isInfrastructure(item.Server) {
+				if m.isInfrastructure(item.Client) || m.isInfrastructure(item.Server) || hairpinSources[item.Client] {
 					continue
 				}
 				s := sighting{AgentConnection: item, attachment: port.Attachment, tier: tier}
@@ -87,6 +88,22 @@ func mergeConnections(p *placement, answers map[string]api.AgentConnections, rec
 		connections = append(connections, m.mergeSightings(sightings)...)
 	}
 	return connections
+}
+
+// findHairpinSources returns the addresses from which a backend has received its own calls to a service.
+// Its port tracks each of those connections twice, and only the entry with Via has the real client.
+func (m connectionMerger) findHairpinSources(items []api.AgentConnection) map[netip.Addr]bool {
+	sources := map[netip.Addr]bool{netip.MustParseAddr("192.0.0.8"): true}
+	for _, item := range items {
+		if item.Via.IsValid() && item.Client == item.Server {
+			sources[item.Via.Addr()] = true
+		}
+	}
+	// Other guests call a floating IP from the SNAT address. For a service there, the source is the dummy address.
+	for _, gateway := range model.List(m.graph, m.vpc, model.KindGateway) {
+		delete(sources, gateway.Spec.(*model.GatewaySpec).Address(model.IPv4))
+	}
+	return sources
 }
 
 // isInfrastructure reports whether an address belongs to the router or the resolver, or has no meaning beyond a link.

@@ -13,9 +13,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// dummyAddress is the source that a backend sees when it reaches itself through the SNAT address
+// DummyAddress is the source that a backend sees when it reaches itself through the SNAT address
 // (RFC 7600). Using the VIP there would capture its replies to neighbors behind SNAT.
-const dummyAddress = "192.0.0.8"
+const DummyAddress = "192.0.0.8"
 
 // optionCTFlush makes ovn-controller end the connections of a backend or VIP that a Load_Balancer row
 // loses (ovn-nb(5), Load_Balancer).
@@ -37,7 +37,7 @@ func (b *builder) addService() {
 		}
 		routers = append(routers, GatewayRouterUUID(b.owner, gateway))
 		if s.Address == spec.Address(model.IPv4) {
-			hairpinSource = netip.MustParseAddr(dummyAddress)
+			hairpinSource = netip.MustParseAddr(DummyAddress)
 		}
 	}
 	for _, tier := range model.List(b.view, vpc, model.KindTier) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // sighting is a connection as one guest's port has tracked it. A connection between two guests has two:
@@ -93,7 +94,7 @@ func mergeConnections(p *placement, answers map[string]api.AgentConnections, rec
 // findHairpinSources returns the addresses from which a backend has received its own calls to a service.
 // Its port tracks each of those connections twice, and only the entry with Via has the real client.
 func (m connectionMerger) findHairpinSources(items []api.AgentConnection) map[netip.Addr]bool {
-	sources := map[netip.Addr]bool{netip.MustParseAddr("192.0.0.8"): true}
+	sources := map[netip.Addr]bool{netip.MustParseAddr(translate.DummyAddress): true}
 	for _, item := range items {
 		if item.Via.IsValid() && item.Client == item.Server {
 			sources[item.Via.Addr()] = true

@@ -78,6 +78,14 @@ func TestMergeConnections(t *testing.T) {
 			[]string{"web/web-1" + toApp + "established 10.0.2.100:80", "web/web-1" + toApp + "failed", "app/app-1" + toApp + "established"},
 			[]string{"web-1 app-1 failed", "web-1 app-1 established via 10.0.2.100:80"},
 		},
+		"balanced to itself": {
+			[]string{
+				"app/app-1 10.0.2.11 10.0.2.11 established 10.0.2.100:80",
+				"app/app-1 10.0.2.100 10.0.2.11 established",
+				"app/app-1 192.0.0.8 10.0.2.11 established",
+			},
+			[]string{"app-1 app-1 established via 10.0.2.100:80"},
+		},
 		"behind a route": {[]string{"app/app-1 10.0.1.11 172.24.0.5 established"}, []string{"web-1 app-1 established"}},
 		"forwarded":      {[]string{"app/app-1 10.0.1.11 192.0.2.1 established"}, []string{"web-1 192.0.2.1 established through app-1"}},
 		"address reused": {[]string{"web/old" + toApp + "established"}, []string{"old app-1 established"}},
@@ -88,7 +96,12 @@ func TestMergeConnections(t *testing.T) {
 	} {
 		var answer api.AgentConnections
 		for i, text := range c.sightings {
-			answer.Ports = append(answer.Ports, parseSighting(text, minute(i+1)))
+			port := parseSighting(text, minute(i+1))
+			if n := len(answer.Ports); n > 0 && answer.Ports[n-1].Attachment == port.Attachment {
+				answer.Ports[n-1].Items = append(answer.Ports[n-1].Items, port.Items...)
+			} else {
+				answer.Ports = append(answer.Ports, port)
+			}
 		}
 		starts := map[string]time.Time{"web-1": minute(0), "app-1": minute(0)}
 		merged := mergeConnections(newTestPlacement(t), map[string]api.AgentConnections{"hv1": answer}, starts)

@@ -22,6 +22,9 @@ import (
 const (
 	// maxACLPriority is the highest priority of an ACL row (ovn-nb(5)).
 	maxACLPriority = 32767
+	// learnedPriority is that of the flows that Open vSwitch learns for a load balancer's session affinity, and for a
+	// backend that reaches itself (OFP_DEFAULT_PRIORITY). Their cookies belong to no ACL row.
+	learnedPriority = 32768
 	// missingCookieRetry is the time after which a cookie without a logical flow is looked up once more.
 	missingCookieRetry = time.Minute
 	// clockTolerance covers the rounding of a flow's age.
@@ -45,6 +48,7 @@ type flowReading struct {
 	cookie         uint64
 	packets, bytes uint64
 	age, idleTime  time.Duration
+	mayBeLearned   bool
 }
 
 var flowSeed = maphash.MakeSeed()
@@ -53,6 +57,7 @@ func (d *flowDump) add(flow openflow.Flow) {
 	id := maphash.Comparable(flowSeed, [3]uint64{uint64(flow.Table), uint64(flow.Priority), maphash.Bytes(flowSeed, flow.Match)})
 	d.flows = append(d.flows, flowReading{
 		id: id, cookie: flow.Cookie, packets: flow.Packets, bytes: flow.Bytes, age: flow.Age, idleTime: flow.IdleTime,
+		mayBeLearned: flow.Priority == learnedPriority,
 	})
 }
 
@@ -251,7 +256,7 @@ func (c *switchCounters) describe(datapath string, lastArrival time.Time) api.Ag
 	hits := api.AgentSwitchHits{Datapath: datapath, Rows: c.listRows(), CompleteSince: lastArrival.UTC()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	isMissing := func(flow flowReading) bool { return c.cookies[flow.cookie].isMissing }
+	isMissing := func(flow flowReading) bool { return c.cookies[flow.cookie].isMissing && !flow.mayBeLearned }
 	hits.HasOldFlows = c.latest != nil && slices.ContainsFunc(c.latest.flows, isMissing)
 	if c.lostUntil.After(lastArrival) {
 		hits.CompleteSince = c.lostUntil

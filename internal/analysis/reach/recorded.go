@@ -252,6 +252,10 @@ func (e *callEvaluator) evaluate(c call) (result callResult) {
 			result.loss = cmp.Or(result.loss, loss)
 			for _, leg := range legs {
 				e.addLeg(&result, leg, c.Client.Address)
+				// Nothing shows that the server listens on another port.
+				if !leg.headers.Contains(c.Packet(c.Server.Address)) {
+					result.loss = cmp.Or(result.loss, fmt.Sprintf("%s no longer forwards it to port %d", c.address, c.Port))
+				}
 			}
 		}
 	}

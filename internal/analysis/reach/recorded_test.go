@@ -141,6 +141,11 @@ func TestFindDenied(t *testing.T) {
 			"balanced 1": "10.0.2.100 does not forward tcp 80 to any attachment", "balanced 2": "10.0.2.100 does not forward tcp 80 to any attachment",
 		}},
 		"forward moves": {change: []string{"[2222]", "[2223]"}, want: reasons{"forwarded": "203.0.113.2 does not forward tcp 2222 to any attachment"}},
+		"target port moves": {change: []string{"[22]", "[23]", "targetPort: 8080", "targetPort: 8081"}, want: reasons{
+			"forwarded":  "203.0.113.2 no longer forwards it to port 22",
+			"balanced 1": "10.0.2.100 no longer forwards it to port 8080",
+			"balanced 2": "10.0.2.100 no longer forwards it to port 8080",
+		}},
 		"floating IP goes": {change: []string{"FloatingIP", "#FloatingIP"}, want: reasons{
 			"floating":    "FloatingIP www no longer has the address 203.0.113.10",
 			"merged":      "FloatingIP www no longer has the address 203.0.113.10",

@@ -120,7 +120,7 @@ test-rest: prepare-tests
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
 STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist test-hosts \
-	test-bench test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-rest fuzz
+	test-bench test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-connections test-kernel-rest fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
@@ -158,8 +158,8 @@ test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pa
 test-kernel-short: ## run a subset of test-kernel
 	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|RouterReplies|Fragments$$)'
 
-# These five stages together run the same tests as `make test-kernel`.
-.PHONY: test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-rest
+# These six stages together run the same tests as `make test-kernel`.
+.PHONY: test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-connections test-kernel-rest
 test-kernel-wire:
 	@hack/kernel/run.sh 60 '^TestWire$$'
 test-kernel-groups:
@@ -168,8 +168,10 @@ test-kernel-external:
 	@hack/kernel/run.sh 60 '^TestExternal$$'
 test-kernel-routed:
 	@hack/kernel/run.sh 60 '^TestRouted'
+test-kernel-connections:
+	@hack/kernel/run.sh 60 '^TestConnections$$'
 test-kernel-rest:
-	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|TestExternal|TestRouted.*|$(NOT_IN_VM))$$'
+	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|TestExternal|TestRouted.*|TestConnections|$(NOT_IN_VM))$$'
 
 .PHONY: test-faults
 test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)

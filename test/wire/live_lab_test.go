@@ -99,16 +99,22 @@ func newLiveLab(t *testing.T) *liveLab {
 
 func (l *liveLab) addVPC(t *testing.T, name, tokens string) *liveVPC {
 	l.apply(t, liveVPCYAML(name, true)+liveTiersYAML(name))
-	token, _, err := l.run("token", "new", "--name", name, "--role", "viewer", "--vpc", name, "--append", tokens)
-	require.NoError(t, err)
-	tokenFile := tokens + "." + name
-	require.NoError(t, os.WriteFile(tokenFile, []byte(token), 0o600))
 	return &liveVPC{
 		name:     name,
 		web:      l.addGuest(t, 0, name, "web", "web-1", "10.10.1.11", "fd00:10:1::11", ""),
 		db:       l.addGuest(t, 1, name, "db", "db-1", "10.10.2.11", "fd00:10:2::11", ""),
-		asViewer: []string{"--server", "http://" + liveServer, "--token-file", tokenFile},
+		asViewer: l.addToken(t, tokens, "viewer", name),
 	}
+}
+
+// addToken adds a token for one VPC to the server's file, and returns the flags that use the server with it.
+func (l *liveLab) addToken(t *testing.T, tokens, role, vpc string) []string {
+	name := vpc + "-" + role
+	token, _, err := l.run("token", "new", "--name", name, "--role", role, "--vpc", vpc, "--append", tokens)
+	require.NoError(t, err)
+	tokenFile := tokens + "." + name
+	require.NoError(t, os.WriteFile(tokenFile, []byte(token), 0o600))
+	return []string{"--server", "http://" + liveServer, "--token-file", tokenFile}
 }
 
 // startAgent starts an agent, and kills the previous one.

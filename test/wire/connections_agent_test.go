@@ -19,8 +19,12 @@ import (
 func (l *recordingLab) testRecordingSurvivesRestart(t *testing.T) {
 	before := l.waitForListed(t, l.shop, shopCalls()...)
 	require.NoError(t, l.agents[l.hv2].Stop())
-	require.Contains(t, l.requireRejection(t, newHarmlessSpec()), "hv2")
-	_, stderr, err := l.run("connections", "shop")
+	rules := l.dumpRules(t)
+	_, stderr, err := l.run(append([]string{"apply", "--keep-connections"}, writeSpec(t, newHarmlessSpec().yaml())...)...)
+	require.EqualError(t, err, "exit status 3", stderr)
+	require.Contains(t, stderr, `no data from chassis "hv2"`)
+	require.Equal(t, rules, l.dumpRules(t))
+	_, stderr, err = l.run("connections", "shop")
 	require.NoError(t, err, stderr)
 	require.Contains(t, stderr, `no data from chassis "hv2"`)
 
@@ -39,7 +43,7 @@ func (l *recordingLab) testRecordingSurvivesRestart(t *testing.T) {
 
 func (l *recordingLab) testMovedGuest(t *testing.T) {
 	s := newShopSpec()
-	s.set("ACL", "app", allowsAll+", rules: [{number: 10, protocol: tcp, ports: [22], tiers: [db]}]")
+	s.set("ACL", "app", allowsAll+", rules: [{number: 10, protocol: tcp, ports: [22], tiers: [db]}, {number: 20, protocol: sctp}]")
 	l.applyText(t, s.yaml())
 	defer l.restoreShop(t)
 	earlier := call{"shop/app-2", tcpEcho, "192.0.2.7:80", "app-2 -> 192.0.2.7 tcp 80"} // only the zone of app-2 has it
@@ -61,11 +65,12 @@ func (l *recordingLab) testMovedGuest(t *testing.T) {
 	require.Contains(t, gap.Names, "app-2")
 	require.True(t, list.Coverage.CompleteSince.After(movedAt))
 
-	// The counters of the rule have stayed on hv2.
+	// The hit of rule 10 was on hv2, which may have forgotten it. The rule must not look unused without a warning.
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		stdout, stderr, err := l.run("hits", "shop", "--unused")
 		require.NoError(c, err, stderr)
-		require.Regexp(c, "less than a day.*app/rule 10", stderr, stdout)
+		require.Regexp(c, "less than a day.*app/rule 20", stderr)
+		require.Equal(c, strings.Contains(stdout, "app/rule 10"), strings.Contains(stderr, "app/rule 10"), stdout+stderr)
 	}, changeTimeout, 200*time.Millisecond)
 }
 
@@ -133,7 +138,7 @@ func (l *recordingLab) testScan(t *testing.T) {
 	require.Nil(t, findGap(list, api.GapFull))
 	require.Nil(t, findGap(l.waitForListed(t, l.shop, shopCalls()...), api.GapUnansweredDropped))
 
-	generated := l.requireOutput(t, "connections twin -o acl")
+	generated := l.requireAnswer(t, "connections twin -o acl")
 	require.Contains(t, generated, "look like scans")
 	require.Less(t, strings.Count(generated, "\n"), 200)
 	for line := range strings.Lines(generated) {

@@ -2,7 +2,6 @@ package wire_test
 
 import (
 	"maps"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -56,7 +55,7 @@ func failedTwinCalls() []call {
 	}
 }
 
-// recordCalls makes all calls. The failed attempts come first, so the agents have seen them when they list the others.
+// recordCalls makes all calls and failed attempts, and waits until they are listed.
 func (l *recordingLab) recordCalls(t *testing.T) {
 	waitForOutcome(t, lab.Refused, l.guests["twin/web-1"], "tcp", "10.10.2.11:81")
 	l.requireBroken(t, failedTwinCalls(), func() {
@@ -64,6 +63,7 @@ func (l *recordingLab) recordCalls(t *testing.T) {
 			drops := summarizeDrops(l.readDrops(c, l.twin, "").Items)
 			require.Contains(c, drops, "tcp 22")
 			require.Contains(c, drops, "udp 22")
+			require.Subset(c, selectByClient(l.readConnections(c, l.twin), "10.10.1.11"), listNames(failedTwinCalls()))
 		}, changeTimeout, 200*time.Millisecond)
 	})
 	l.requireWorking(t, append(shopCalls(), twinCalls()...)...)
@@ -126,7 +126,7 @@ func (l *recordingLab) testList(t *testing.T) {
 	require.NotNil(t, findGap(twin, api.GapInTier))
 	// Open vSwitch has learned flows for the calls of app-1 to itself. They must not look like outdated rules to "hits".
 	l.waitForAgents(t)
-	require.Regexp(t, `\napp-1 .*db-1 .*tcp 3306 `, l.requireOutput(t, "connections --vpc shop"))
+	require.Regexp(t, `\napp-1 .*db-1 .*tcp 3306 `, l.requireAnswer(t, "connections --vpc shop"))
 }
 
 // findGap returns nil if the list has no gap for the reason.
@@ -158,10 +158,8 @@ func newHarmlessSpec() vpcSpec {
 func (l *recordingLab) requireRejection(t *testing.T, s vpcSpec, flags ...string) string {
 	t.Helper()
 	before := l.dumpRules(t)
-	_, stderr, err := l.run(slices.Concat([]string{"apply", "--keep-connections"}, writeSpec(t, s.yaml()), flags)...)
-	var exit *exec.ExitError
-	require.ErrorAs(t, err, &exit)
-	require.Equal(t, 3, exit.ExitCode(), stderr)
+	_, stderr, err := l.runWithAgents(slices.Concat([]string{"apply", "--keep-connections"}, writeSpec(t, s.yaml()), flags)...)
+	require.EqualError(t, err, "exit status 3", stderr)
 	require.Equal(t, before, l.dumpRules(t))
 	return stderr
 }
@@ -183,7 +181,7 @@ func (l *recordingLab) testKeepConnections(t *testing.T) {
 
 	defer l.restoreShop(t)
 	before := l.dumpRules(t)
-	l.requireOutput(t, "apply --keep-connections", append(writeSpec(t, newHarmlessSpec().yaml()), l.asEditor...)...)
+	l.requireAnswer(t, "apply --keep-connections", append(writeSpec(t, newHarmlessSpec().yaml()), l.asEditor...)...)
 	require.NotEqual(t, before, l.dumpRules(t))
 }
 
@@ -193,15 +191,15 @@ func (l *recordingLab) testGeneratedACLs(t *testing.T) {
 		{client: "shop/web-1", kind: tcpEcho, to: "10.10.2.11:3306"}, // twin does this
 	}
 	defer l.restoreShop(t)
-	generated := l.requireOutput(t, "connections shop -o acl")
+	generated := l.requireAnswer(t, "connections shop -o acl")
 	defer func() {
 		if t.Failed() {
 			t.Log(generated)
 		}
 	}()
 	file := writeSpec(t, generated)
-	l.requireOutput(t, "plan --connections", file...)
-	l.requireOutput(t, "apply --keep-connections", file...)
+	l.requireAnswer(t, "plan --connections", file...)
+	l.requireAnswer(t, "apply --keep-connections", file...)
 	l.waitForChange(t)
 	cursor := l.readDrops(t, l.shop, "").Cursor
 	l.requireBroken(t, unobserved, func() {
@@ -215,7 +213,7 @@ func (l *recordingLab) testGeneratedACLs(t *testing.T) {
 }
 
 func (l *recordingLab) testViewer(t *testing.T) {
-	require.Contains(t, l.requireOutput(t, "connections shop", l.shop.asViewer...), "web-2")
+	require.Contains(t, l.requireAnswer(t, "connections shop", l.shop.asViewer...), "web-2")
 	for _, args := range [][]string{
 		{"connections", "shop"},
 		{"connections", "shop", "-o", "acl"},

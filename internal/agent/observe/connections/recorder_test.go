@@ -276,12 +276,12 @@ func TestRecordsOfADepartedPortStayUntilTheyExpire(t *testing.T) {
 }
 
 func TestRequestsAreSpacedByTheSizeOfTheTable(t *testing.T) {
-	for entries, wantReads := range map[int]int{10: 20, 100_000: 2} {
+	for entries, wantReads := range map[int]int{10: 100, 100_000: 1} {
 		h := newHost(t)
 		h.present = slices.Repeat([]conntrack.Entry{tcp(0, 80)}, entries)
 		for range 200 {
 			h.Refresh(t.Context(), "shop")
-			h.clock = h.clock.Add(100 * time.Millisecond)
+			h.clock = h.clock.Add(50 * time.Millisecond)
 		}
 		require.Equal(t, wantReads, h.reads, entries)
 	}

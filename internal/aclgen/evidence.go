@@ -8,6 +8,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// scanSize is the number of ports or addresses without an answer from which a client counts as a scanner.
+const scanSize = 10
+
 // evidence says how certain it is that the application needs some traffic.
 type evidence int
 
@@ -70,7 +73,7 @@ func listScanPatterns() []scanPattern {
 }
 
 func nameOrInternet(e api.ConnectionEndpoint) string {
-	if e.IsPublic() {
+	if e.Tier == "" && !e.Address.IsPrivate() {
 		return "public addresses"
 	}
 	return e.Name()
@@ -118,7 +121,7 @@ func (l *ratedList) removeScans(pattern scanPattern) {
 	for _, c := range l.used {
 		series, _ := pattern.classify(c.Connection)
 		switch {
-		case len(tried[series]) < api.ScanSize:
+		case len(tried[series]) < scanSize:
 		case c.State == api.ConnectionUnconfirmed:
 			leftOut[series] = true
 			continue

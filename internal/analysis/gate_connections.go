@@ -65,7 +65,7 @@ func CheckCoverage(vpc string, coverage api.Coverage) (found diag.Diagnostics) {
 	const applyAnyway = "apply without --keep-connections"
 	switch {
 	case !coverage.LogConnections:
-		reject("they are not recorded", "set spec.logConnections first, and let the applications run for a while")
+		reject("they are not recorded", "apply spec.logConnections without --keep-connections, and let the applications run for a while")
 	case coverage.Since.IsZero() && len(coverage.Unanswered) == 0:
 		reject("no guest is running", "start the guests, or "+applyAnyway)
 	}
@@ -93,18 +93,13 @@ func CheckConnections(vpc string, predicted *api.PlanConnections, after model.Vi
 	if predicted.Skipped != "" {
 		return diag.Diagnostics{subject.FieldError("", "cannot verify that the change keeps the connections: "+predicted.Skipped, "")}
 	}
-	denied := omitProbes(predicted.Denied)
-	if probes := len(predicted.Denied) - len(denied); probes > 0 {
-		problem := fmt.Sprintf("the change denies %d connections from public addresses that look like scans, because none got an answer", probes)
-		found = append(found, subject.FieldWarning("", problem, `check them with "ovn-vpc plan --connections"`))
-	}
-	for i, c := range denied {
+	for i, c := range predicted.Denied {
 		if i == maxConnectionErrors {
-			problem := fmt.Sprintf("the change would break %d more recorded connections", len(denied)-i)
+			problem := fmt.Sprintf("the change would break %d more recorded connections", len(predicted.Denied)-i)
 			return append(found, subject.FieldError("", problem, `list them with "ovn-vpc plan --connections"`))
 		}
 		cause, field := findCause(after, vpc, api.ReachChange{By: c.By})
-		found = append(found, cause.FieldError(field, describeDenial(c), "allow it, or apply without --keep-connections"))
+		found = append(found, cause.FieldError(field, describeDenial(c), "revise the change, or apply without --keep-connections"))
 	}
 	return found
 }
@@ -119,23 +114,4 @@ func describeDenial(c api.DeniedConnection) string {
 		reason = "denied by " + reason
 	}
 	return fmt.Sprintf("the change would break the connection %s, last seen %s: %s", connection, c.LastSeen.UTC().Format(time.RFC3339), reason)
-}
-
-// omitProbes omits the unconfirmed connections from the internet to the guests that have them on many ports.
-// Every public address gets such packets, so they would otherwise keep any public tier open.
-func omitProbes(denied []api.DeniedConnection) []api.DeniedConnection {
-	mayBeProbe := func(c api.DeniedConnection) bool { return c.State == api.ConnectionUnconfirmed && c.Client.IsPublic() }
-	services := map[string]map[api.Service]bool{} // by server
-	for _, c := range denied {
-		if !mayBeProbe(c) {
-			continue
-		}
-		if services[c.Server.Name()] == nil {
-			services[c.Server.Name()] = map[api.Service]bool{}
-		}
-		services[c.Server.Name()][c.Service] = true
-	}
-	return slices.DeleteFunc(slices.Clone(denied), func(c api.DeniedConnection) bool {
-		return mayBeProbe(c) && len(services[c.Server.Name()]) >= api.ScanSize
-	})
 }

@@ -1,7 +1,7 @@
 package analysis_test
 
 import (
-	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -32,29 +32,12 @@ func TestCheckCoverageRejectsMissingEvidence(t *testing.T) {
 	require.Contains(t, found.String(), "complete since 2026-01-01T00:00:00Z")
 }
 
-func TestCheckConnectionsToleratesOnlyScansFromTheInternet(t *testing.T) {
-	for _, c := range []struct {
-		client string
-		state  api.ConnectionState
-		ports  int
-		errors int
-	}{
-		{"192.0.2.1", api.ConnectionUnconfirmed, api.ScanSize, 0},
-		{"192.0.2.1", api.ConnectionUnconfirmed, api.ScanSize - 1, api.ScanSize - 1},
-		{"192.0.2.1", api.ConnectionEstablished, api.ScanSize, api.ScanSize},
-		{"192.168.0.1", api.ConnectionUnconfirmed, 1000, 21}, // the last error counts the rest
-	} {
-		predicted := &api.PlanConnections{}
-		for port := range c.ports {
-			predicted.Denied = append(predicted.Denied, api.DeniedConnection{Connection: api.Connection{
-				Client:  api.ConnectionEndpoint{Address: netip.MustParseAddr(c.client)},
-				Server:  api.ConnectionEndpoint{Attachment: "web-1", Tier: "web"},
-				Service: api.Service{Protocol: model.ProtoUDP, Port: uint16(1 + port)},
-				State:   c.state,
-			}})
-		}
-		found := analysis.CheckConnections("v", predicted, model.NewGraph())
-		require.NotEmpty(t, found)
-		require.Len(t, found.Errors(), c.errors, "%+v", c)
-	}
+func TestCheckConnectionsLimitsItsErrors(t *testing.T) {
+	denied := api.DeniedConnection{Connection: api.Connection{Service: api.Service{Protocol: model.ProtoUDP}}}
+	found := analysis.CheckConnections("v", &api.PlanConnections{Denied: slices.Repeat([]api.DeniedConnection{denied}, 1000)}, model.NewGraph())
+	require.Len(t, found.Errors(), 21)
+	require.Contains(t, found[20].Problem, "980 more")
+
+	skipped := analysis.CheckConnections("v", &api.PlanConnections{Skipped: "the analysis takes too long"}, model.NewGraph())
+	require.True(t, skipped.HasErrors())
 }

@@ -20,9 +20,6 @@ const ConnectionRetention = 35 * 24 * time.Hour
 // MaxConnectionLimit is the largest ConnectionQuery.Limit.
 const MaxConnectionLimit = 1_000_000
 
-// ScanSize is the number of ports or addresses from which attempts without an answer count as a scan.
-const ScanSize = 10
-
 // ConnectionQuery selects connections of a VPC. Zero fields select everything.
 type ConnectionQuery struct {
 	VPC string
@@ -80,9 +77,6 @@ func (e ConnectionEndpoint) Name() string {
 	}
 	return cmp.Or(e.Attachment, e.Address.String())
 }
-
-// IsPublic reports whether a client or server is outside the VPC, and has no private address.
-func (e ConnectionEndpoint) IsPublic() bool { return e.Tier == "" && !e.Address.IsPrivate() }
 
 // ListMergeable returns the addresses that an agent can merge with that of an endpoint, unless they are in the VPC:
 // all private addresses of its family (RFC 1918, RFC 4193), or all other unicast ones.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 const (
@@ -42,8 +41,6 @@ type Result struct {
 	YAML []byte
 	// Reviews is the number of comments that ask for a review.
 	Reviews int
-	// ExceededLimits has an error for each quota or limit because of which the YAML cannot be applied as it is.
-	ExceededLimits diag.Diagnostics
 }
 
 // generator holds the state of one call of Generate.
@@ -79,18 +76,7 @@ func Generate(in Input) (*Result, error) {
 			acls = append(acls, tierACL{tier: tier, name: g.chooseName(tier, acls), rules: g.buildRules(tier, needs[tier.Metadata.Name])})
 		}
 	}
-
-	// New names leave the present ACLs to go back to, but those still count in the quotas.
-	exceeded := g.checkLimits(acls)
-	if len(exceeded) > 0 {
-		for i, acl := range acls {
-			if present := aclNameOf(acl.tier); g.isOnlyUser(acl.tier, present) {
-				acls[i].name = present
-			}
-		}
-		exceeded = g.checkLimits(acls)
-	}
-	return g.format(acls, rated, exceeded)
+	return g.format(acls, rated)
 }
 
 func aclNameOf(tier *model.Resource) string { return tier.Spec.(*model.TierSpec).ACL }
@@ -136,16 +122,4 @@ func (g *generator) buildResources(acl tierACL) (aclResource, tier *model.Resour
 		base = model.Placeholder(g.aclID(acl.name))
 	}
 	return base.WithSpec(spec), model.WithACL(acl.tier, acl.name)
-}
-
-// checkLimits returns the errors about quotas and limits that an apply of the ACLs would report.
-func (g *generator) checkLimits(acls []tierACL) diag.Diagnostics {
-	desired := g.graph.Clone()
-	for _, acl := range acls {
-		aclResource, tier := g.buildResources(acl)
-		desired.Put(aclResource.AsInput())
-		desired.Put(tier.AsInput())
-	}
-	found := model.Validate(desired.All(), g.graph.Get, func(vpc string) bool { return vpc == g.VPC })
-	return slices.DeleteFunc(found.Errors(), func(d diag.Diagnostic) bool { return d.Code != diag.CodeLimit })
 }

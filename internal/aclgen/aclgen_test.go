@@ -44,9 +44,6 @@ func TestGolden(t *testing.T) {
 
 		first, err := aclgen.Generate(aclgen.Input{VPC: "v", Stored: stored.All(), List: list})
 		require.NoError(t, err)
-		if len(first.ExceededLimits) > 0 {
-			return first.YAML
-		}
 		warnedBefore := listWarnings(t, stored)
 		applied := apply(t, stored, first.YAML)
 		for place, warning := range listWarnings(t, stored) {

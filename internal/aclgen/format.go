@@ -22,9 +22,9 @@ const (
 	commentWidth = 110
 )
 
-func (g *generator) format(acls []tierACL, rated ratedList, exceeded diag.Diagnostics) (*Result, error) {
+func (g *generator) format(acls []tierACL, rated ratedList) (*Result, error) {
 	var out bytes.Buffer
-	out.WriteString(formatComment(g.describeInput(rated, exceeded)))
+	out.WriteString(formatComment(g.describeInput(rated)))
 	for _, acl := range acls {
 		aclResource, tier := g.buildResources(acl)
 		out.WriteString("---\n" + formatComment(g.describeACL(acl)))
@@ -37,11 +37,11 @@ func (g *generator) format(acls []tierACL, rated ratedList, exceeded diag.Diagno
 		}
 	}
 	reviews := bytes.Count(out.Bytes(), []byte("# "+reviewPrefix))
-	return &Result{YAML: out.Bytes(), Reviews: reviews, ExceededLimits: exceeded}, nil
+	return &Result{YAML: out.Bytes(), Reviews: reviews}, nil
 }
 
 // describeInput returns the paragraphs of the comment at the top.
-func (g *generator) describeInput(rated ratedList, exceeded diag.Diagnostics) []string {
+func (g *generator) describeInput(rated ratedList) []string {
 	text := []string{
 		fmt.Sprintf("ACLs that allow the recorded connections of VPC %s, and deny the rest.", g.VPC),
 		`Check them with "ovn-vpc plan --connections -f FILE". Do not use --prune: the file has only ACLs and tiers.`,
@@ -69,9 +69,6 @@ func (g *generator) describeInput(rated ratedList, exceeded diag.Diagnostics) []
 		if g.isStateless(tier) {
 			text = append(text, fmt.Sprintf("Tier %s keeps its stateless ACL %s.", tier.Metadata.Name, aclNameOf(tier)))
 		}
-	}
-	for _, d := range exceeded {
-		text = append(text, reviewPrefix+d.Problem+".")
 	}
 	return text
 }
@@ -116,7 +113,7 @@ func (r rule) describe() (text []string) {
 		review("no answer was seen. Delete the rule if these were only attempts.")
 	}
 	if r.isEphemeral {
-		review("clients use such high ports. A connection that was older than its tracking can appear reversed.")
+		review("this may be a client's port. Delete the rule unless a server listens there.")
 	}
 	remotes := "clients"
 	if r.Direction == model.Egress {

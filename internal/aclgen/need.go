@@ -23,6 +23,13 @@ type need struct {
 	client, server string
 }
 
+func (n need) withRemote(direction model.Direction, remote api.ConnectionEndpoint, tier string) need {
+	n.direction = direction
+	n.remote = remote
+	n.remoteTier = tier
+	return n
+}
+
 // listNeeds returns the needs of each tier. A routed packet passes the ACL of the tier that it leaves,
 // and that of the tier that it enters. It enters and leaves the tier of a next hop.
 func (g *generator) listNeeds(connections []ratedConnection) map[string][]need {
@@ -37,8 +44,9 @@ func (g *generator) listNeeds(connections []ratedConnection) map[string][]need {
 		}
 		service := c.Service
 		service.ICMPCode = 0 // rules name only the type
-		egress := need{model.Egress, service, c.Server, serverTier, c.evidence, c.Client.Name(), c.Server.Name()}
-		ingress := need{model.Ingress, service, c.Client, clientTier, c.evidence, c.Client.Name(), c.Server.Name()}
+		common := need{service: service, evidence: c.evidence, client: c.Client.Name(), server: c.Server.Name()}
+		egress := common.withRemote(model.Egress, c.Server, serverTier)
+		ingress := common.withRemote(model.Ingress, c.Client, clientTier)
 		add := func(tier string, n ...need) {
 			if tier != "" {
 				needs[tier] = append(needs[tier], n...)

@@ -126,9 +126,6 @@ func (a *app) printGeneratedACLs(ctx context.Context, b backend, q api.Connectio
 	if err := a.printer.Out.Flush(); err != nil {
 		return err
 	}
-	for _, d := range result.ExceededLimits {
-		a.printer.Noticef("warning: the ACLs cannot be applied as they are: %s", d.Problem)
-	}
 	if result.Reviews > 0 {
 		a.printer.Noticef("Read the %s marked REVIEW before you apply the ACLs.", view.FormatCount(result.Reviews, "comment"))
 	}

@@ -19,7 +19,7 @@ const (
 	recorderTick = time.Second
 	// saverTick is how often the recorder may decide to write its file.
 	saverTick = 10 * time.Second
-	// maxRefreshWait is how long a request waits for a read of the table. A client waits 2 seconds for the agent.
+	// maxRefreshWait is how long a request waits for a read of the table.
 	maxRefreshWait = time.Second
 	// lastReadTimeout limits the read at shutdown. systemd waits 10 seconds for the agent.
 	lastReadTimeout = 3 * time.Second

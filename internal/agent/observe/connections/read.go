@@ -15,14 +15,12 @@ const (
 	pollInterval = 10 * time.Second
 	// maxAge is how long a read serves requests. It is short, so that a command sees the connection that the previous one has made.
 	maxAge = 100 * time.Millisecond
-	// minRetryDelay is the shortest time between a failed read and the next one.
-	minRetryDelay = time.Second
+	// retryDelay follows a failed read. A slow one also waits for as long as it has taken.
+	retryDelay = time.Second
 	// restPerEntry and restPerInterface space the reads by their size, whoever asks for them. They keep the
 	// agent and ovs-vswitchd each below 10% of a core. A table with 100,000 entries is read every 10 seconds.
 	restPerEntry     = 100 * time.Microsecond
 	restPerInterface = 2 * time.Millisecond
-	// restFactor spaces failed reads by their duration.
-	restFactor = 10
 	// shortestLifetime is how long the kernel keeps the entry of a connection that was reset. An open table
 	// also reports the entries that have ended, so then userspaceLifetime is the shortest.
 	shortestLifetime  = 10 * time.Second
@@ -113,7 +111,7 @@ func (r *Recorder) finishRead(summaries []*summary, err error) {
 	if err != nil && !errors.Is(err, conntrack.ErrOverrun) {
 		r.readErr = fmt.Errorf("the agent cannot record connections: %w", err)
 		r.needsRead = true
-		r.restUntil = r.opts.Now().Add(max(minRetryDelay, restFactor*r.opts.Now().Sub(r.startedAt)))
+		r.restUntil = r.opts.Now().Add(retryDelay + r.opts.Now().Sub(r.startedAt))
 		r.closeTable()
 		for _, s := range summaries {
 			s.readAt = time.Time{}

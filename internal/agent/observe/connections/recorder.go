@@ -182,7 +182,7 @@ func (r *Recorder) addLocalPort(attachment model.ID, datapath string) *recordedP
 }
 
 // shareLimit deletes the empty summaries, and gives each of the others the same share of the total
-// limit. So the traffic of one VPC never affects the records of another.
+// limit. So the records of one VPC never displace those of another.
 func (r *Recorder) shareLimit() {
 	maps.DeleteFunc(r.summaries, func(_ string, s *summary) bool { return len(s.ports) == 0 })
 	for _, s := range r.summaries {

@@ -234,7 +234,12 @@ func (s *VPCSpec) disruptions(t Transition) []Disruption {
 	if len(cutoffs) == 0 {
 		return nil
 	}
-	return t.listCutoffs(t.listGuests(t.listAttachments()...), cutoffs...)
+	found := t.listCutoffs(t.listGuests(t.listAttachments()...), cutoffs...)
+	if t.Old.Spec.(*VPCSpec).LogConnections && !s.LogConnections {
+		found = append(found, t.warn("spec.logConnections", "to keep them, set the field to true",
+			"the change ends the recording, and deletes the recorded connections"))
+	}
+	return found
 }
 
 func (g guest) measureNewMTU(family IPFamily) time.Duration {

@@ -132,6 +132,11 @@
 - put: VPC shop
   spec: {cidrs: [10.0.0.0/16], offering: small, mtu: 1300}
   warning: can cut off 3 running guests
+- put: VPC shop
+  spec: {cidrs: [10.0.0.0/16], offering: small, mtu: 1300, logConnections: true}
+- put: VPC shop
+  spec: {cidrs: [10.0.0.0/16], offering: small, mtu: 1300}
+  warning: deletes the recorded connections
 
 # Access from and to the internet.
 - put: FloatingIP shop/web-1

@@ -163,13 +163,13 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 	return &r.DriftReport, c.waitForPropagation(ctx, wait, r.Pending)
 }
 
-// applyQuery returns the query parameters that Plan and Apply share.
 func (c *Client) setKeepConnections(query url.Values) {
 	if c.change.ConnectionCheck == api.KeepConnections {
 		query.Set("keepConnections", "true")
 	}
 }
 
+// applyQuery returns the query parameters that Plan and Apply share.
 func (c *Client) applyQuery(prune bool) url.Values {
 	query := url.Values{}
 	if prune {

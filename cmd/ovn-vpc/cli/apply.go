@@ -32,8 +32,8 @@ floating IP, counts as traffic from outside to the target's tier and port.
 
 --keep-connections rejects a change (exit code 3) that would break a connection
 that the VPC has recorded; see "ovn-vpc connections". It also rejects the change
-if the VPC does not set spec.logConnections, if an agent does not answer, or if
-an agent's recording is full.
+if it cannot tell, for example because the VPC does not set spec.logConnections,
+no guest is running, an agent does not answer, or an agent's recording is full.
 
 A change that violates an existing or new expectation is rejected (exit code 3).
 --override-expectations applies it anyway and records the override.

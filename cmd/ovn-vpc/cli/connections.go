@@ -18,8 +18,8 @@ is kept for 35 days after it was last seen.
 
 STATE is "established" if the server answered, "failed" if no attempt succeeded,
 and "unconfirmed" if no answer was seen, as with syslog. The table joins the
-failed attempts of a scan into one row; -o wide lists each of them.
--o json prints one object per line.
+failed attempts of a scan into one row; -o wide lists each of them, and adds
+addresses and tiers. -o json prints one object per line.
 
 A connection that was not seen may still be needed. Standard error says since
 when the list is complete, and which connections it cannot contain.

@@ -29,7 +29,7 @@ Each resource is marked with its action:
     >  dependent update: only its OVN rows change, because of another resource
 
 --connections lists the real connections that the changes would break, each with
-the rule that denies it. The VPC must have recorded them: see "ovn-vpc connections".
+the rule or other reason. The VPC must record them: see "ovn-vpc connections".
 
 --out saves the plan for "ovn-vpc apply --plan", which fails if the plan has
 become stale. A plan that overwrites a corrupt record can be applied only if one

@@ -38,7 +38,7 @@ func (p *Printer) WarnRecent(rules []api.RuleHits) {
 	}
 	if len(names) > 0 {
 		p.Noticef("warning: %s watched for less than a day may still be needed: %s "+
-			"(counting starts again when a guest moves or an agent restarts)", FormatCount(len(names), "rule"), diag.Abbreviate(names))
+			"(counts can be lost when a guest moves or an agent restarts)", FormatCount(len(names), "rule"), diag.Abbreviate(names))
 	}
 }
 

@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -22,12 +23,14 @@ func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, no
 	checked := FormatCount(predicted.Checked, "recorded connection")
 	switch {
 	case !predicted.Coverage.LogConnections:
-		p.Printf("The connections of VPC %s cannot be checked: they are not recorded. Set spec.logConnections first.\n", vpc)
+		p.Printf("The connections of VPC %s cannot be checked: they are not recorded. Apply spec.logConnections first.\n", vpc)
 		return
 	case predicted.Skipped != "":
 		p.Printf("The connections of VPC %s cannot be checked: %s.\n", vpc, predicted.Skipped)
 	case predicted.Checked == 0:
 		p.Printf("VPC %s has no recorded connections to check.\n", vpc)
+	case len(predicted.Denied) == 0 && predicted.Checked == 1:
+		p.Printf("The change would not break the only recorded connection in VPC %s.\n", vpc)
 	case len(predicted.Denied) == 0:
 		p.Printf("The change would break none of the %s in VPC %s.\n", checked, vpc)
 	default:
@@ -57,17 +60,20 @@ func (p *Printer) printDenied(denied []api.DeniedConnection, now time.Time) {
 
 // describeCoverage returns a sentence that says since when the recorded connections are complete.
 func describeCoverage(coverage api.Coverage, now time.Time) string {
-	describeTime := func(t time.Time) string {
-		return fmt.Sprintf("%s (%s)", t.UTC().Format(time.RFC3339), formatAge(now.Sub(t)))
-	}
+	const startSkew = 5 * time.Second // the agents do not begin at the same moment
 	switch {
 	case coverage.Since.IsZero():
 		return "No running guest is being recorded."
 	case coverage.CompleteSince.IsZero():
 		return fmt.Sprintf("The recording began %s, and is incomplete.", formatAge(now.Sub(coverage.Since)))
-	case formatAge(now.Sub(coverage.Since)) == formatAge(now.Sub(coverage.CompleteSince)):
-		return fmt.Sprintf("The recording is complete since %s.", describeTime(coverage.CompleteSince))
 	}
-	return fmt.Sprintf("The recording began %s, and is complete since %s.",
-		formatAge(now.Sub(coverage.Since)), describeTime(coverage.CompleteSince))
+	since := coverage.CompleteSince
+	complete := fmt.Sprintf("complete since %s (%s)", since.UTC().Format(time.RFC3339), formatAge(now.Sub(since)))
+	if slices.ContainsFunc(coverage.Gaps, func(gap api.Gap) bool { return gap.Until.IsZero() }) {
+		complete += ", except as noted below"
+	}
+	if since.Sub(coverage.Since) < startSkew {
+		return fmt.Sprintf("The recording is %s.", complete)
+	}
+	return fmt.Sprintf("The recording began %s, and is %s.", formatAge(now.Sub(coverage.Since)), complete)
 }

@@ -125,14 +125,12 @@ func (m connectionMerger) isInfrastructure(address netip.Addr) bool {
 func (m connectionMerger) findRole(s sighting) role {
 	id := model.ID{Kind: model.KindAttachment, VPC: m.vpc, Name: s.attachment}
 	exists := m.graph.Get(id) != nil
-	tests := []func(netip.Addr) bool{
-		func(a netip.Addr) bool { return m.holders[a] == s.attachment },
-		func(a netip.Addr) bool { return slices.Contains(model.VirtualAddressesOf(m.graph, id), a) },
-		func(a netip.Addr) bool { return slices.Contains(m.listNextHops(a), s.attachment) },
-		func(a netip.Addr) bool { return m.findTier(a) == s.tier && m.holders[a] == "" },
-		func(a netip.Addr) bool { return m.findTier(a) == s.tier && !exists },
-	}
-	for _, isOwn := range tests {
+	isAssigned := func(a netip.Addr) bool { return m.holders[a] == s.attachment }
+	isVirtual := func(a netip.Addr) bool { return slices.Contains(model.VirtualAddressesOf(m.graph, id), a) }
+	isRouted := func(a netip.Addr) bool { return slices.Contains(m.listNextHops(a), s.attachment) }
+	isFreeInTier := func(a netip.Addr) bool { return m.findTier(a) == s.tier && m.holders[a] == "" }
+	mayBeReassigned := func(a netip.Addr) bool { return m.findTier(a) == s.tier && !exists }
+	for _, isOwn := range []func(netip.Addr) bool{isAssigned, isVirtual, isRouted, isFreeInTier, mayBeReassigned} {
 		isClient := isOwn(s.Client)
 		isServer := isOwn(s.Server)
 		switch {

@@ -78,14 +78,11 @@ func matchesEndpoints(q api.ConnectionQuery, c api.Connection) bool {
 }
 
 func matchesHeader(q api.ConnectionQuery, c api.Connection) bool {
-	switch {
-	case q.Address.IsValid() && !slices.ContainsFunc([]netip.Addr{c.Client.Address, c.Server.Address, c.Via.Addr()}, q.Address.Contains):
-	case q.Protocol != "" && q.Protocol != model.ProtoAll && c.Protocol != q.Protocol:
-	case q.Port != 0 && c.Port != q.Port && c.Via.Port() != q.Port:
-	default:
-		return true
-	}
-	return false
+	addresses := []netip.Addr{c.Client.Address, c.Server.Address, c.Via.Addr()}
+	hasAddress := !q.Address.IsValid() || slices.ContainsFunc(addresses, q.Address.Contains)
+	hasProtocol := q.Protocol == "" || q.Protocol == model.ProtoAll || q.Protocol == c.Protocol
+	hasPort := q.Port == 0 || q.Port == c.Port || q.Port == c.Via.Port()
+	return hasAddress && hasProtocol && hasPort
 }
 
 func compareConnections(a, b api.Connection) int {

@@ -49,12 +49,7 @@ func (h RuleHits) Name() string {
 	if h.ACL == "" && h.SecurityGroup == "" {
 		return fmt.Sprintf("all groups/%s default", h.Direction)
 	}
-	return h.Decision().Name()
-}
-
-// Decision returns the rule or default.
-func (h RuleHits) Decision() Decision {
-	return Decision{ACL: h.ACL, SecurityGroup: h.SecurityGroup, Direction: h.Direction, Rule: h.Rule, Action: h.Action}
+	return Decision{ACL: h.ACL, SecurityGroup: h.SecurityGroup, Direction: h.Direction, Rule: h.Rule}.Name()
 }
 
 // IsCounted reports whether the rule has hits, or is known to have none. Otherwise its counters mean nothing.

@@ -28,11 +28,7 @@ func (p *Policy) ClassifyRemotes(aclName string, d model.Direction) []RemoteClas
 	if acl == nil {
 		return nil
 	}
-	return acl.classifyRemotes(iputil.SetOf(defaultPrefixes()), d)
-}
-
-// classifyRemotes partitions remotes into classes, ordered by their first address.
-func (acl *compiledACL) classifyRemotes(remotes *netipx.IPSet, d model.Direction) []RemoteClass {
+	remotes := iputil.SetOf(defaultPrefixes())
 	var out []RemoteClass
 	forward, _ := acl.buildTables(remotes, d)
 	var reverse [2]table.Table[int]

@@ -60,8 +60,10 @@ type callResult struct {
 
 // compareResults returns the denial if a call works only before a change.
 func compareResults(before, after callResult) (api.DeniedConnection, bool) {
+	if !before.hasPath || len(before.by) > 0 {
+		return api.DeniedConnection{}, false
+	}
 	switch {
-	case !before.hasPath || len(before.by) > 0:
 	case len(after.by) > 0:
 		return api.DeniedConnection{By: after.by, Reason: joinNames(after.by)}, true
 	case !after.hasPath, after.loss != "" && before.loss == "":
@@ -225,7 +227,8 @@ func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 	}
 	calls := []call{newCall(recorded.Server.Address, recorded.Port)}
 	server := e.findRules(recorded.Server)
-	if server == nil || e.findGateway(recorded.Client.Address) == nil || e.frontends[recorded.Client.Address] != nil {
+	isOutsideClient := e.findGateway(recorded.Client.Address) != nil && e.frontends[recorded.Client.Address] == nil
+	if server == nil || !isOutsideClient {
 		return calls
 	}
 	for _, t := range e.findTargets(server) {
@@ -284,8 +287,10 @@ func preferAttachment(candidates []*endpoint, attachment string) []*endpoint {
 // listLegs is findConnections for any two addresses. It has the cases of verifyPair.
 func (e *callEvaluator) listLegs(from, to *endpoint, header traffic.Set) (legs []connection, loss string) {
 	hasPeer := from.kind == kindPeer || to.kind == kindPeer
+	bypassesPeering := hasPeer && !crossesPeering(from, to)
+	staysOutside := from.kind == kindOutside && to.kind == kindOutside && e.frontends[to.address] == nil
 	switch {
-	case hasPeer && !crossesPeering(from, to), from.kind == kindOutside && to.kind == kindOutside && e.frontends[to.address] == nil:
+	case bypassesPeering || staysOutside:
 		return nil, fmt.Sprintf("no path leads from %s to %s", from.address, to.address)
 	case hasPeer:
 		loss = "the peering does not carry these addresses"

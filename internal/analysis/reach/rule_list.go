@@ -16,7 +16,9 @@ type ACLMatcher func(d model.Direction, remote netip.Addr, packet traffic.Packet
 
 // NewACLMatcher compiles one ACL, which may be built in. That is much cheaper than a Policy.
 func NewACLMatcher(view model.View, id model.ID) (ACLMatcher, error) {
-	acl, err := newRuleCompiler(id.VPC, view).compileACL(id)
+	b := &policyBuilder{policy: &Policy{vpc: id.VPC}, view: view, groupPrefixes: map[model.ID][]netip.Prefix{}}
+	b.indexGroups()
+	acl, err := b.compileACL(id)
 	if err != nil {
 		return nil, err
 	}
@@ -41,13 +43,6 @@ func (acl *compiledACL) matchPacket(d model.Direction, remote netip.Addr, packet
 		}
 	}
 	return DefaultRule
-}
-
-// newRuleCompiler returns a builder that can only compile rules.
-func newRuleCompiler(vpc string, view model.View) *policyBuilder {
-	b := &policyBuilder{policy: &Policy{vpc: vpc}, view: view, groupPrefixes: map[model.ID][]netip.Prefix{}}
-	b.indexGroups()
-	return b
 }
 
 // compileACL compiles the rules and defaults of an ACL. One that does not exist allows nothing.

@@ -71,7 +71,7 @@ func TestDemoScenarios(t *testing.T) {
 
 func requireLeastPrivilege(t *testing.T, r demo.LeastPrivilege) {
 	require.Regexp(t, `db-1 .* app-2 .* tcp 443 .* demo-strict/egress default`, r.Plan)
-	require.NotContains(t, r.Plan, "app-1", "the ACL allows the connections of app-1")
+	require.Contains(t, r.Plan, "would break 1 of the", "the ACL allows the other connections")
 	require.Contains(t, r.Rejection, "db-1 -> app-2 tcp 443")
 	require.Equal(t, map[string]lab.Outcome{
 		"web-1 -> app-2 tcp 8080": lab.Answered,

@@ -80,14 +80,22 @@ func (r *runner) showLeastPrivilege(ctx context.Context) (result LeastPrivilege,
 
 	r.printLine("\nThe application runs again, and web-1 also tries to reach the database:")
 	result.Outcomes = map[string]lab.Outcome{}
-	for _, c := range append(listApplicationCalls(), call{"web-1", "db-1", 5432}) {
-		outcome, err := r.makeCall(ctx, c)
-		if err != nil {
-			return result, err
-		}
+	report := func(c call, outcome lab.Outcome) {
 		result.Outcomes[c.String()] = outcome
 		r.printLine("  %-25s %s", c, outcome)
 	}
+	for _, c := range listApplicationCalls() {
+		if err := r.waitForAnswer(ctx, c); err != nil {
+			return result, err
+		}
+		report(c, lab.Answered)
+	}
+	unneeded := call{"web-1", "db-1", 5432}
+	outcome, err := r.makeCall(ctx, unneeded)
+	if err != nil {
+		return result, err
+	}
+	report(unneeded, outcome)
 	return result, nil
 }
 
@@ -115,12 +123,8 @@ func (r *runner) recordApplication(ctx context.Context) error {
 	r.printLine("\nThe application runs. Its database also sends a backup to port 443 of app-2.")
 	calls := listApplicationCalls()
 	for _, c := range calls {
-		outcome, err := r.makeCall(ctx, c)
-		if err != nil {
+		if err := r.waitForAnswer(ctx, c); err != nil {
 			return err
-		}
-		if outcome != lab.Answered {
-			return fmt.Errorf("connection %s: %s with default-allow", c, outcome)
 		}
 	}
 	if err := r.waitForCalls(ctx, calls); err != nil {
@@ -186,6 +190,14 @@ func (r *runner) makeCall(ctx context.Context, c call) (lab.Outcome, error) {
 		return "", err
 	}
 	return client.hypervisor.Probe(ctx, client.Name, netip.AddrPortFrom(server.primaryAddress(), c.port))
+}
+
+// waitForAnswer repeats a call, because the first packet through a new tunnel can be lost.
+func (r *runner) waitForAnswer(ctx context.Context, c call) error {
+	return waitUntil(ctx, "the connection "+c.String()+" works", func(ctx context.Context) (bool, error) {
+		outcome, err := r.makeCall(ctx, c)
+		return outcome == lab.Answered, err
+	})
 }
 
 // waitForCalls waits until the agents list the calls. A busy agent answers from its previous read.

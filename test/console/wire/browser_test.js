@@ -136,7 +136,7 @@ scenario("topology draws a connection, and a plan would deny it", "vpcs/shop/top
   });
   await link(row(panel, "tcp 8080"), "web").click();
   await see(row(panel, "tcp 8080"), "app-1");
-  await see(panel, "Complete for the tracked traffic");
+  await see(panel, "Recorded since");
 
   await link(page, "Plan").click();
   await page.getByLabel("YAML documents").fill(JSON.stringify(shop("ACL", "app", {})));
@@ -144,6 +144,7 @@ scenario("topology draws a connection, and a plan would deny it", "vpcs/shop/top
   await see(page, "Changes in VPC shop");
   assert.equal(await panel.count(), 0);
   await page.getByLabel("Check recorded connections").check();
+  await repeatUntil(row(panel, "tcp 8080"), () => page.getByRole("button", { name: "Preview" }).click());
   await see(row(panel, "tcp 8080"), "ACL app, ingress default");
   await see(panel, "Recorded since");
 });

@@ -54,7 +54,7 @@ type Connection struct {
 	NextHop   ConnectionEndpoint `json:"nextHop,omitzero" doc:"A guest that forwarded the connections, such as a firewall. It has no address here."`
 	State     ConnectionState    `json:"state" doc:"established: the server answered. unconfirmed: no answer was seen, as with syslog, or the datapath does not tell. failed: no attempt succeeded."`
 	FirstSeen time.Time          `json:"firstSeen" doc:"When such a connection was first seen, by the clock of a hypervisor."`
-	LastSeen  time.Time          `json:"lastSeen" doc:"When such a connection was last seen. A connection stays visible for up to 2 minutes after it ends."`
+	LastSeen  time.Time          `json:"lastSeen" doc:"When such a connection was last seen. This can be up to 2 minutes after it ended."`
 }
 
 // String returns a text such as "web-1 -> db-1 tcp 3306".

@@ -231,10 +231,10 @@ func (s *VPCSpec) disruptions(t Transition) []Disruption {
 			measure: func(g guest, family IPFamily) time.Duration { return g.measureLostDomain(family, oldDomain) },
 		})
 	}
-	if len(cutoffs) == 0 {
-		return nil
+	var found []Disruption
+	if len(cutoffs) > 0 {
+		found = t.listCutoffs(t.listGuests(t.listAttachments()...), cutoffs...)
 	}
-	found := t.listCutoffs(t.listGuests(t.listAttachments()...), cutoffs...)
 	if t.Old.Spec.(*VPCSpec).LogConnections && !s.LogConnections {
 		found = append(found, t.warn("spec.logConnections", "to keep them, set the field to true",
 			"the change ends the recording, and deletes the recorded connections"))

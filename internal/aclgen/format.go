@@ -2,14 +2,11 @@ package aclgen
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"gopkg.in/yaml.v3"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -28,7 +25,11 @@ func (g *generator) format(acls []tierACL, rated ratedList) (*Result, error) {
 	for _, acl := range acls {
 		aclResource, tier := g.buildResources(acl)
 		out.WriteString("---\n" + formatComment(g.describeACL(acl)))
-		if err := encodeACL(&out, aclResource, acl.rules); err != nil {
+		var comments []string
+		for _, r := range acl.rules {
+			comments = append(comments, strings.TrimSpace(formatComment(r.describe())))
+		}
+		if err := manifest.EncodeCommentedACL(&out, aclResource, comments); err != nil {
 			return nil, err
 		}
 		out.WriteString("---\n")
@@ -135,35 +136,6 @@ func (r rule) describe() (text []string) {
 func formatNames(names []string) string {
 	slices.Sort(names)
 	return diag.Abbreviate(slices.Compact(names))
-}
-
-// encodeACL writes an ACL with each rule on one line, below its comment.
-func encodeACL(out *bytes.Buffer, acl *model.Resource, rules []rule) error {
-	var plain bytes.Buffer
-	if err := manifest.EncodeYAML(&plain, model.NewDocument(acl, nil)); err != nil {
-		return err
-	}
-	var document yaml.Node
-	if err := yaml.Unmarshal(plain.Bytes(), &document); err != nil {
-		return fmt.Errorf("format %s: %w", acl.ID(), err)
-	}
-	spec := findField(document.Content[0], "spec")
-	for i, node := range findField(spec, "rules").Content {
-		node.Style = yaml.FlowStyle
-		node.HeadComment = strings.TrimSpace(formatComment(rules[i].describe()))
-	}
-	encoder := yaml.NewEncoder(out)
-	encoder.SetIndent(2)
-	if err := errors.Join(encoder.Encode(&document), encoder.Close()); err != nil {
-		return fmt.Errorf("format %s: %w", acl.ID(), err)
-	}
-	return nil
-}
-
-// findField returns the value for a key, which the mapping must have.
-func findField(mapping *yaml.Node, key string) *yaml.Node {
-	i := slices.IndexFunc(mapping.Content, func(n *yaml.Node) bool { return n.Value == key })
-	return mapping.Content[i+1]
 }
 
 // formatComment wraps paragraphs into comment lines. It drops control characters, so that the

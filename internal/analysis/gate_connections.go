@@ -105,7 +105,7 @@ func CheckConnections(vpc string, predicted *api.PlanConnections, after model.Vi
 }
 
 func describeDenial(c api.DeniedConnection) string {
-	connection := c.Connection.String()
+	connection := c.String()
 	if c.Server.Address.Is6() {
 		connection += " over IPv6"
 	}

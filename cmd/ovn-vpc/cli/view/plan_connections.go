@@ -50,7 +50,8 @@ func (p *Printer) printDenied(denied []api.DeniedConnection, now time.Time) {
 		if c.State == api.ConnectionUnconfirmed {
 			service += " (unconfirmed)"
 		}
-		rows = append(rows, []string{c.Client.Name(), formatServer(c.Connection), service, formatAge(now.Sub(c.LastSeen)), stripControl(c.Reason)})
+		lastSeen := formatAge(now.Sub(c.LastSeen))
+		rows = append(rows, []string{c.Client.Name(), formatServer(c.Connection), service, lastSeen, stripControl(c.Reason)})
 	}
 	p.printTable("  ", rows)
 	if len(denied) > maxReachLines {

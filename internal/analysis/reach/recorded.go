@@ -91,7 +91,7 @@ func (c recordedChecker) findDenial(recorded api.Connection) (api.DeniedConnecti
 		return api.DeniedConnection{}, false
 	}
 	for _, call := range c.before.listCalls(recorded) {
-		after := callResult{loss: cmp.Or(c.findLostDestination(call.address), c.findRerouting(call.Client.Address))}
+		after := callResult{loss: cmp.Or(c.findLostDestination(call.address), c.findLostAddress(call.Client.Address))}
 		if after.loss == "" {
 			after = c.after.evaluate(call)
 		}
@@ -108,7 +108,8 @@ func (c recordedChecker) findDenial(recorded api.Connection) (api.DeniedConnecti
 }
 
 func (c recordedChecker) removesClient(client api.ConnectionEndpoint) bool {
-	removesGuest := c.before.isEnabled(client.Attachment) && !c.after.isEnabled(client.Attachment)
+	// A renamed attachment, or another holder of a virtual IP, continues the connections.
+	removesGuest := c.before.isEnabled(client.Attachment) && !c.after.isEnabled(client.Attachment) && !c.after.isAssigned(client.Address)
 	removesTier := findEndpoint(c.before.tiers, client.Tier) != nil && findEndpoint(c.after.tiers, client.Tier) == nil
 	// The clients behind a next hop outlive it.
 	return c.before.lookUpType(client.Address) == model.RouteTier && (removesGuest || removesTier)
@@ -123,6 +124,11 @@ func (c recordedChecker) findLostDestination(address netip.Addr) string {
 		}
 		return ""
 	}
+	return c.findLostAddress(address)
+}
+
+// findLostAddress returns "" unless the address of a client or server stops leading to it.
+func (c recordedChecker) findLostAddress(address netip.Addr) string {
 	if c.before.isAssigned(address) && !c.after.isAssigned(address) && c.after.frontends[address] == nil {
 		return fmt.Sprintf("no enabled attachment has the address %s", address)
 	}

@@ -162,6 +162,10 @@ func TestFindDenied(t *testing.T) {
 			"merged":    "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
 			"forwarded": "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
 		}},
+		"client is renumbered": {change: []string{"[10.0.4.11]", "[10.0.4.12]"}, want: reasons{
+			"firewalled": "no enabled attachment has the address 10.0.4.11",
+		}},
+		"client is renamed": {change: append(addRule("edge", "protocol: tcp, ports: [25]"), "v/job", "v/task"), want: reasons{"firewalled": "edge/rule 1"}},
 		// Its connections as a client do not count, and the load balancer has another backend.
 		"guest is disabled": {change: []string{"v/app-1: ", "v/app-1: enabled: false, "}, want: reasons{
 			"direct":  "no enabled attachment has the address 10.0.2.11",

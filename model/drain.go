@@ -158,7 +158,7 @@ func (n NetworkChassis) rank(chassis string) int {
 
 // nextState forgets the chassis that leave the network. A chassis that joins starts a generation, and
 // is in maintenance if it is so on another network.
-func (s *ExternalNetworkSpec) nextState(r *Resource, before, _ View, _ bool) State {
+func (s *ExternalNetworkSpec) nextState(r *Resource, before, _ View, _ bool, _ time.Time) State {
 	added := s.listAddedChassis(before.Get(r.ID()))
 	network := NetworkChassisOf(r)
 	inMaintenance := network.Drained(DrainMaintenance)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"slices"
+	"time"
 )
 
 // OrderFor returns the chassis that can host a gateway of the network, in order of preference. The result
@@ -52,7 +53,7 @@ func (n NetworkChassis) Gateways(v View) []*Resource {
 }
 
 // nextState notes which chassis exist when the gateway is created.
-func (s *GatewaySpec) nextState(r *Resource, _, after View, isNew bool) State {
+func (s *GatewaySpec) nextState(r *Resource, _, after View, isNew bool, _ time.Time) State {
 	network := getNetwork(after, s.Network)
 	if !isNew || network == nil {
 		return r.State

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -53,7 +54,7 @@ func TestGatewayMovesOnlyIfItsChassisIsRemoved(t *testing.T) {
 			if stored != nil {
 				r = r.WithState(stored.State)
 			}
-			graph.Put(r.UpdateState(graph, graph, stored == nil))
+			graph.Put(r.UpdateState(graph, graph, stored == nil, time.Time{}))
 		}
 		orders := map[model.ID][]string{}
 		for step, chassis := range rapid.SliceOfN(drawChassis, 1, 10).Draw(t, "chassis") {

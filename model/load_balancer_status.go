@@ -3,6 +3,7 @@ package model
 import (
 	"net/netip"
 	"slices"
+	"time"
 )
 
 // LoadBalancerStatus is the status of a LoadBalancer.
@@ -45,7 +46,7 @@ func (s *LoadBalancerSpec) status(_ *Resource, _ View, state OVNState) any {
 }
 
 // nextState ends the drains that no server would look at again.
-func (s *LoadBalancerSpec) nextState(r *Resource, _, _ View, _ bool) State {
+func (s *LoadBalancerSpec) nextState(r *Resource, _, _ View, _ bool, _ time.Time) State {
 	var state State
 	for _, name := range r.State.DrainedBackends {
 		if s.HealthCheck != nil && slices.Contains(s.Backends, name) {

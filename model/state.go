@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"time"
 )
 
 // State is what the system has decided about a resource. It is stored beside the spec, and is not
@@ -26,6 +27,9 @@ type State struct {
 	DrainedBackends []string `json:"drainedBackends,omitempty"`
 	// HasFormerMembers is set for good once a member of security groups has given up a MAC in a tier.
 	HasFormerMembers bool `json:"hasFormerMembers,omitempty"`
+	// RecordingSince is when a VPC's spec.logConnections became true. It also tells the recording from
+	// that of an earlier VPC with the same name.
+	RecordingSince time.Time `json:"recordingSince,omitzero"`
 }
 
 // Marshal returns the stored form of the state, which is "" for the zero State.
@@ -59,14 +63,14 @@ func (r *Resource) WithState(state State) *Resource {
 // stateKeeper is a Spec whose kind has a State.
 type stateKeeper interface {
 	// nextState returns the state that r has once it is written. See Resource.UpdateState.
-	nextState(r *Resource, before, after View, isNew bool) State
+	nextState(r *Resource, before, after View, isNew bool, now time.Time) State
 }
 
 // UpdateState returns r with the state that follows from writing it. r must have its stored state, and after
 // must have the updated resources of earlier kinds. isNew is false if r has a record, even an unreadable one.
-func (r *Resource) UpdateState(before, after View, isNew bool) *Resource {
+func (r *Resource) UpdateState(before, after View, isNew bool, now time.Time) *Resource {
 	if spec, ok := r.Spec.(stateKeeper); ok {
-		return r.WithState(spec.nextState(r, before, after, isNew))
+		return r.WithState(spec.nextState(r, before, after, isNew, now))
 	}
 	return r
 }

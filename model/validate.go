@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
@@ -121,7 +122,7 @@ func ValidateSet(ctx context.Context, set *Set, stored *Graph, newView func(desi
 	}
 	desired.ResolveRefs(set.Resources)
 	for _, r := range Sort(slices.Clone(set.Resources)) {
-		desired.Put(desired.Get(r.ID()).UpdateState(stored, view, stored.Get(r.ID()) == nil))
+		desired.Put(desired.Get(r.ID()).UpdateState(stored, view, stored.Get(r.ID()) == nil, time.Time{}))
 	}
 	affected := desired.InScope(SharedScope)
 	for _, vpc := range set.VPCs() {

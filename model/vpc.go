@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
@@ -29,6 +30,7 @@ type VPCSpec struct {
 var (
 	_ dependencyFilter = (*VPCSpec)(nil)
 	_ refResolver      = (*VPCSpec)(nil)
+	_ stateKeeper      = (*VPCSpec)(nil)
 	_ statusReporter   = (*VPCSpec)(nil)
 )
 
@@ -76,6 +78,17 @@ func (s *VPCSpec) checkFields(c *checker) {
 	c.checkConnectionLimit(connectionLimitField, s.ConnectionLimit)
 	c.checkMTU(s.MTU, "a VPC", s.CIDRs)
 	s.DNS.checkFields(c)
+}
+
+// nextState notes when the recording of connections begins.
+func (s *VPCSpec) nextState(r *Resource, _, _ View, _ bool, now time.Time) State {
+	switch {
+	case !s.LogConnections:
+		return State{}
+	case r.State.RecordingSince.IsZero():
+		return State{RecordingSince: now.UTC()}
+	}
+	return r.State
 }
 
 func (s *VPCSpec) offeringID() ID { return ID{Kind: KindVPCOffering, Name: s.Offering} }

@@ -63,6 +63,8 @@ const (
 const (
 	// KeyLogConnections is "true". A monitor can select ports only by a key together with its value.
 	KeyLogConnections = nbdb.KeyPrefix + "log-connections"
+	// KeyRecordingSince is model.State.RecordingSince, in the format of RFC 3339.
+	KeyRecordingSince = nbdb.KeyPrefix + "recording-since"
 	// KeyVPCCIDRs has the comma-separated CIDRs of the VPC.
 	KeyVPCCIDRs = nbdb.KeyPrefix + "vpc-cidrs"
 )

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"net/netip"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -93,6 +94,8 @@ func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 	b.addPortToSwitch(switchUUID, tierRouterPortKey(m.VPC, m.Name), port)
 	if b.vpcSpec().LogConnections {
 		port.ExternalIDs[KeyLogConnections] = "true"
+		since := b.view.Get(model.VPCID(m.VPC)).State.RecordingSince
+		port.ExternalIDs[KeyRecordingSince] = since.Format(time.RFC3339Nano)
 		port.ExternalIDs[KeyVPCCIDRs] = joinWithCommas(b.vpcSpec().CIDRs)
 	}
 }

@@ -21,7 +21,8 @@ func (r *Reader) Connections(ctx context.Context, q api.ConnectionQuery) (*api.C
 	if err := p.checkNames(q.Tier, q.Attachment); err != nil {
 		return nil, err
 	}
-	if !p.graph.Get(model.VPCID(q.VPC)).Spec.(*model.VPCSpec).LogConnections {
+	vpc := p.graph.Get(model.VPCID(q.VPC))
+	if !vpc.Spec.(*model.VPCSpec).LogConnections {
 		return &api.ConnectionList{Items: []api.Connection{}}, nil
 	}
 	answers := r.Agents.ReadConnections(ctx, p.agents, q.VPC)
@@ -29,10 +30,22 @@ func (r *Reader) Connections(ctx context.Context, q api.ConnectionQuery) (*api.C
 		return nil, err
 	}
 
+	for chassis, answer := range answers.Values {
+		if !answer.RecordingSince.Equal(vpc.State.RecordingSince) { // the agent still has an earlier VPC with this name
+			answers.Values[chassis] = api.AgentConnections{}
+		}
+	}
 	recordedSince := p.findRecordingStarts(answers.Values)
 	for attachment, chassis := range p.chassisOf {
 		if _, hasAnswered := answers.Values[chassis]; hasAnswered && recordedSince[attachment].IsZero() {
 			answers.Failures[chassis] = "its agent has not begun to record all guests"
+		}
+	}
+	for _, name := range p.stopped {
+		// ovn-controller removes its chassis when it exits, but the guests keep running.
+		spec := p.graph.Get(model.ID{Kind: model.KindAttachment, VPC: q.VPC, Name: name}).Spec.(*model.AttachmentSpec)
+		if spec.IsEnabled() && spec.Chassis != "" && p.guestTiers[spec.Chassis] == nil {
+			answers.Failures[spec.Chassis] = "it is not registered in the southbound database"
 		}
 	}
 	connections := mergeConnections(p, answers.Values, recordedSince)

@@ -30,6 +30,7 @@ func newTestPlacement(t *testing.T) *placement {
 	set, found := manifest.Load(manifest.Input{Name: "test", Data: []byte(strings.ReplaceAll(recordedSpecs, "\n", "\n---\n"))})
 	require.Empty(t, found.Errors(), found.String())
 	graph := model.NewGraph(set.Resources...)
+	graph.Put(graph.Get(model.VPCID("v")).WithState(model.State{RecordingSince: minute(10).Add(-time.Second)}))
 	return &placement{
 		vpc:       "v",
 		graph:     graph,
@@ -191,4 +192,12 @@ func TestCoverageNamesEveryGap(t *testing.T) {
 	old := describeCoverage(p, answers, p.findRecordingStarts(answers), nil, minute(40).Add(api.ConnectionRetention))
 	require.Equal(t, minute(40), old.CompleteSince)
 	require.Len(t, old.Gaps, 3, "nothing is kept from the time of the other gaps")
+}
+
+func TestCoverageNoticesThatAllGuestsHaveMoved(t *testing.T) {
+	p := newTestPlacement(t)
+	answers := map[string]api.AgentConnections{"hv1": {Ports: []api.AgentPortConnections{{Datapath: "web", Attachment: "web-1", Since: minute(20)}}}}
+	coverage := describeCoverage(p, answers, p.findRecordingStarts(answers), nil, minute(21))
+	require.Contains(t, coverage.Gaps, api.NewGap(api.GapMoved, []string{"web-1"}, minute(20)))
+	require.Equal(t, minute(20), coverage.CompleteSince)
 }

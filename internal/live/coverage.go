@@ -13,6 +13,9 @@ import (
 // recording begins later than that has come from somewhere else, or was not running.
 const startTolerance = 3 * time.Second
 
+// switchOnTolerance is the time that spec.logConnections may take to reach the first agent. It also covers clocks that differ.
+const switchOnTolerance = 10 * time.Second
+
 // findRecordingStarts returns since when each attachment has been recorded on its present chassis.
 // It omits the attachments for which that is not known.
 func (p *placement) findRecordingStarts(answers map[string]api.AgentConnections) map[string]time.Time {
@@ -54,7 +57,12 @@ func describeCoverage(
 		return coverage
 	}
 
-	coverage.Since = later(p.findFirstRecord(answers), now.Add(-api.ConnectionRetention))
+	coverage.Since = p.findFirstRecord(answers)
+	// If all guests have left the chassis with the first records, only the VPC knows that there were earlier ones.
+	if switchedOn := p.graph.Get(model.VPCID(p.vpc)).State.RecordingSince; coverage.Since.Sub(switchedOn) > switchOnTolerance {
+		coverage.Since = switchedOn
+	}
+	coverage.Since = later(coverage.Since, now.Add(-api.ConnectionRetention))
 	coverage.CompleteSince = coverage.Since
 	arrivals := map[string]time.Time{}
 	for attachment, since := range recordedSince {

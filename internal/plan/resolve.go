@@ -251,7 +251,7 @@ func (p *planner) allocateValues(ctx context.Context) error {
 func (p *planner) updateState(r *model.Resource) *model.Resource {
 	sp := p.scopes[r.Scope()]
 	isNew := p.changes[r.ID()].before == nil && p.snap.Corrupt[r.ID()] == nil
-	return r.UpdateState(sp.before, sp.after, isNew)
+	return r.UpdateState(sp.before, sp.after, isNew, p.request.Now)
 }
 
 // indexReleased returns the function for model.Allocator.Released. It adds the values that this plan

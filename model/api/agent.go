@@ -82,7 +82,9 @@ type AgentLoss struct {
 
 // AgentConnections has the recorded connections of one VPC on one hypervisor.
 type AgentConnections struct {
-	Ports []AgentPortConnections `json:"ports"`
+	// RecordingSince is the value of model.State.RecordingSince that the records belong to.
+	RecordingSince time.Time              `json:"recordingSince,omitzero"`
+	Ports          []AgentPortConnections `json:"ports"`
 	// Gaps has the time after which no connection is missing for a reason. Its keys can be GapInterrupted,
 	// GapUnansweredDropped and GapFull.
 	Gaps map[GapReason]time.Time `json:"gaps,omitempty"`

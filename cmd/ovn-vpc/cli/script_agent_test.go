@@ -23,6 +23,10 @@ func newAgentCmd(t *testing.T, s *sandbox.Sandbox) func(*testscript.TestScript, 
 			uuid, err := s.SBCtl(t.Context(), "--bare", "--columns=_uuid", "find", "Datapath_Binding", "external_ids:name="+name)
 			return strings.TrimSpace(uuid), err
 		},
+		"recordingSince": func(port string) (string, error) { // in quotes
+			since, err := s.SBCtl(t.Context(), "get", "Port_Binding", port, `external_ids:"ovn-vpc:recording-since"`)
+			return strings.TrimSpace(since), err
+		},
 		"ago": func(text string) (string, error) {
 			age, err := time.ParseDuration(text)
 			return now.Add(-age).Format(time.RFC3339), err

@@ -115,6 +115,7 @@ func (r *Recorder) decode(decoder *json.Decoder) error {
 
 func restoreSummary(saved api.AgentConnections) (*summary, error) {
 	s := newSummary()
+	s.recordingSince = saved.RecordingSince
 	s.awaitsRead = true
 	maps.Copy(s.gaps, saved.Gaps)
 	for _, savedPort := range saved.Ports {

@@ -111,10 +111,10 @@ func (r *Recorder) Suspend() {
 
 // SetPorts passes the local ports and those of SelectPorts. It deletes the records of the tiers that are not recorded.
 func (r *Recorder) SetPorts(state ovs.PortState) {
-	tiers := map[string][]netip.Prefix{} // the VPC's CIDRs, by the datapath of each recorded tier
+	tiers := map[string]recording{} // by the datapath of each recorded tier
 	for _, port := range state.Ports {
 		if port.ExternalIDs[translate.KeyOwner] == r.opts.Owner && port.ExternalIDs[translate.KeyLogConnections] != "" {
-			tiers[port.Datapath] = parseCIDRs(port.ExternalIDs[translate.KeyVPCCIDRs])
+			tiers[port.Datapath] = parseRecording(port.ExternalIDs)
 		}
 	}
 	r.mu.Lock()
@@ -124,8 +124,8 @@ func (r *Recorder) SetPorts(state ovs.PortState) {
 	isLocal := map[*recordedPort]bool{}
 	for b, port := range local {
 		id, isResource := model.ParseID(port.ExternalIDs[translate.KeyResource])
-		if _, isRecorded := tiers[port.Datapath]; isRecorded && isResource && id.Kind == model.KindAttachment {
-			b.port = r.addLocalPort(id, port.Datapath)
+		if tier, isRecorded := tiers[port.Datapath]; isRecorded && isResource && id.Kind == model.KindAttachment {
+			b.port = r.addLocalPort(id, port.Datapath, tier)
 			isLocal[b.port] = true
 		}
 	}
@@ -134,13 +134,13 @@ func (r *Recorder) SetPorts(state ovs.PortState) {
 	for _, s := range r.summaries {
 		hasChanged := false
 		for id, port := range s.ports {
-			cidrs, isRecorded := tiers[id.datapath]
-			if !isRecorded {
+			tier, isRecorded := tiers[id.datapath]
+			if !isRecorded || !tier.recordingSince.Equal(s.recordingSince) {
 				delete(s.ports, id)
 				hasChanged = true
 				continue
 			}
-			s.cidrs = cidrs
+			s.cidrs = tier.cidrs
 			if !isLocal[port] && !port.since.IsZero() {
 				port.since = time.Time{}
 				hasChanged = true
@@ -154,18 +154,21 @@ func (r *Recorder) SetPorts(state ovs.PortState) {
 	r.shareLimit()
 }
 
-func parseCIDRs(list string) (cidrs []netip.Prefix) {
-	for text := range strings.SplitSeq(list, ",") {
+// parseRecording ignores invalid values. The server accepts no records with a wrong time.
+func parseRecording(labels map[string]string) (parsed recording) {
+	parsed.recordingSince, _ = time.Parse(time.RFC3339Nano, labels[translate.KeyRecordingSince])
+	for text := range strings.SplitSeq(labels[translate.KeyVPCCIDRs], ",") {
 		if cidr, err := netip.ParsePrefix(text); err == nil {
-			cidrs = append(cidrs, cidr)
+			parsed.cidrs = append(parsed.cidrs, cidr)
 		}
 	}
-	return cidrs
+	return parsed
 }
 
-func (r *Recorder) addLocalPort(attachment model.ID, datapath string) *recordedPort {
-	if r.summaries[attachment.VPC] == nil {
+func (r *Recorder) addLocalPort(attachment model.ID, datapath string, tier recording) *recordedPort {
+	if s := r.summaries[attachment.VPC]; s == nil || !s.recordingSince.Equal(tier.recordingSince) {
 		r.summaries[attachment.VPC] = newSummary()
+		r.summaries[attachment.VPC].recording = tier
 	}
 	s := r.summaries[attachment.VPC]
 	port := s.ensurePort(portID{datapath: datapath, attachment: attachment.Name})

@@ -33,6 +33,7 @@ type host struct {
 	clock time.Time
 
 	recorded   map[string]bool   // by VPC
+	since      time.Time         // of all recordings
 	ports      map[string]string // the VPC of each local port, whose attachment has the port's name
 	zones      map[string]int    // by port
 	interfaces map[string]string // the UUID, by port
@@ -123,6 +124,7 @@ func (h *host) sync() {
 	for vpc := range h.recorded {
 		state.Ports = append(state.Ports, ovs.Port{Name: vpc + "-router", Datapath: vpc, ExternalIDs: map[string]string{
 			translate.KeyOwner: h.owner, translate.KeyLogConnections: "true", translate.KeyVPCCIDRs: "10.0.0.0/8,fd00::/48",
+			translate.KeyRecordingSince: h.since.Format(time.RFC3339Nano),
 		}})
 	}
 	for name, vpc := range h.ports {
@@ -512,4 +514,18 @@ func TestVPCsShareTheTotalLimitEqually(t *testing.T) {
 	require.Contains(t, h.listGaps("shop"), api.GapFull)
 	h.requirePorts("vpc-0", 80)
 	require.NotContains(t, h.listGaps("vpc-0"), api.GapFull)
+}
+
+func TestNewRecordingGetsNoRecordsOfTheSameDatapath(t *testing.T) {
+	h := newHost(t)
+	h.poll(tcp(1, 80))
+	h.requirePorts("shop", 80)
+
+	h.restart(time.Second, func() {
+		h.since = h.clock
+		h.present = nil
+	})
+	h.poll(tcp(1, 443))
+	h.requirePorts("shop", 443)
+	require.Equal(t, h.since, h.describe("shop").RecordingSince)
 }

@@ -23,9 +23,16 @@ var states = [...]api.ConnectionState{api.ConnectionFailed, api.ConnectionUnconf
 
 func rankOf(state api.ConnectionState) int { return slices.Index(states[:], state) }
 
+// recording is what the labels of a tier say about its VPC.
+type recording struct {
+	// recordingSince changes if the VPC is created again. Its datapaths need not, if ovn-northd misses the deletion.
+	recordingSince time.Time
+	cidrs          []netip.Prefix
+}
+
 // summary has the records of one VPC.
 type summary struct {
-	cidrs []netip.Prefix
+	recording
 	// ports has the local ports, and the others that have records. So the limit bounds them too.
 	ports map[portID]*recordedPort
 	// byState has a map for each element of states, so that a weak record is found without a search.
@@ -283,7 +290,7 @@ func (s *summary) describe() api.AgentConnections {
 			items[key.port] = append(items[key.port], describeRecord(key, r))
 		}
 	}
-	result := api.AgentConnections{Ports: []api.AgentPortConnections{}, Gaps: maps.Clone(s.gaps)}
+	result := api.AgentConnections{RecordingSince: s.recordingSince, Ports: []api.AgentPortConnections{}, Gaps: maps.Clone(s.gaps)}
 	for _, port := range s.ports {
 		described := api.AgentPortConnections{Datapath: port.datapath, Attachment: port.attachment, Since: port.since, Items: items[port]}
 		if described.Items == nil {

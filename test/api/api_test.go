@@ -111,6 +111,7 @@ func (f *fuzzer) coverAllOperations() {
 						f.sendAndCheck(g, g.vpcRequest("post", vpc, "/confirm")) // a pending change blocks the deletion
 						f.sendAndCheck(g, g.vpcRequest("delete", vpc, "", "cascade=true"))
 					}
+					f.deleteSharedSamples(g, op)
 				}
 				f.sendAndCheck(g, g.baselineRequest())
 			}
@@ -129,6 +130,18 @@ func (f *fuzzer) coverAllOperations() {
 			}
 			f.sendAndCheck(g, request)
 		}
+	}
+}
+
+// deleteSharedSamples makes room for an operation that creates a resource outside any VPC. For example, the
+// chassis that random requests have drained stay drained while a network lists them.
+func (f *fuzzer) deleteSharedSamples(g *generator, op *operation) {
+	deletion := f.doc.Paths[op.path+"/{name}"]["delete"]
+	if op.method != http.MethodPost || deletion == nil || strings.Contains(op.path, "{") {
+		return
+	}
+	for _, name := range sampleNames(f.doc.resourceKind(op)) {
+		f.sendAndCheck(g, &request{op: deletion, method: deletion.method, path: op.path + "/" + name, header: http.Header{}})
 	}
 }
 

@@ -303,7 +303,8 @@ func (s *site) readState() string {
 	for _, r := range resources {
 		specs.WriteString(toJSON(model.NewDocument(r, nil)) + "\n")
 	}
-	return specs.String() + rows.String()
+	// Each site begins to record connections at another time.
+	return specs.String() + regexp.MustCompile(translate.KeyRecordingSince+" = .*").ReplaceAllString(rows.String(), translate.KeyRecordingSince)
 }
 
 func (s *site) writeFile(name, content string) {

@@ -267,7 +267,7 @@ async function seeTierRoutes(page) {
   await link(page, "Topology").click();
   await see(link(diagram(page), "Tier web"), "internet via firewall");
   await see(link(diagram(page), "Tier db"), "private: no internet");
-  await page.locator('.nextHop[data-id="Tier/web Tier/firewall"] path[marker-end]').waitFor();
+  await page.locator('.nextHop[data-id="nextHop Tier/web Tier/firewall"] path[marker-end]').waitFor();
   await link(diagram(page), "Route inspect").click();
   await see(details(page).locator("dl"), /Next hops\s*firewall\s*Tiers\s*web/);
 

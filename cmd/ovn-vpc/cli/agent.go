@@ -80,8 +80,8 @@ const (
 	defaultStateDir           = "/var/lib/ovn-vpc"
 	defaultHookTimeout        = 30 * time.Second
 	defaultUplinkRecoveryTime = time.Minute
-	// agentGCPercent is half of Go's default. A hypervisor's memory is for its guests.
-	agentGCPercent = 50
+	// agentGCPercent is below Go's default, so that an agent with the most recorded connections stays under 150 MB.
+	agentGCPercent = 75
 )
 
 func (a *app) newAgentCommand() *cobra.Command {

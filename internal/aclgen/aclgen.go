@@ -27,7 +27,7 @@ const (
 // Input is what the ACLs are generated from.
 type Input struct {
 	VPC string
-	// Stored has the VPC's resources, with its offering and its external networks.
+	// Stored has the VPC's resources, with its external networks.
 	Stored []*model.Resource
 	// List has the connections. It must not be filtered, except by their age.
 	List *api.ConnectionList

@@ -199,9 +199,7 @@ test-dist: setup dist bin/gotestsum ## check the files in dist/, build them agai
 	@hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
 
 .PHONY: test-hosts
-test-hosts: ARCHS := amd64
-test-hosts: CLIENTS :=
-test-hosts: dist ## follow the guides on Debian hosts with systemd, the deb package and libvirt (root)
+test-hosts: deb ## follow the guides on Debian hosts with systemd, the playbook and libvirt (root)
 	@hack/setup.sh hosts
 	go test -v -count=1 -vet=off -timeout 60m -tags hosts ./test/hosts
 
@@ -310,10 +308,14 @@ ARCHS := amd64 arm64
 CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
 IMAGE := ovn-vpc
 
+.PHONY: deb
+deb: build-console bin/nfpm ## build only the Debian package for this machine into dist/
+	@hack/dist.sh deb
+
 .PHONY: dist
 dist: build bin/nfpm bin/cyclonedx-gomod ## build packages, archives, SBOMs and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows
 	@hack/setup.sh dist
-	@VERSION='$(VERSION)' hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
+	@hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
 
 .PHONY: image
 image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it

@@ -1,15 +1,19 @@
 #!/bin/bash
-# Builds the release files of $VERSION for the platforms $@, such as linux_amd64, into dist/. Run it with "make dist".
+# Builds release files into dist/. Run it with "make dist" or "make deb".
+#
+#   hack/dist.sh linux_amd64 ...  all files for these platforms
+#   hack/dist.sh deb              only the Debian package for this machine
 #
 # The files must not depend on the directory, user, umask, locale or time of the build. test/dist checks that.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
-export CGO_ENABLED=0 LC_ALL=C TZ=UTC
+# With the same settings, hack/mangen reuses the compiled packages of the program.
+export CGO_ENABLED=0 GOFLAGS="${GOFLAGS:-} -trimpath" LC_ALL=C TZ=UTC
 
 # All timestamps are that of the commit.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
-export SOURCE_DATE_EPOCH VERSION
+export SOURCE_DATE_EPOCH
 
 # Debian 12's npm has no sbom command.
 npm=npm@10.9.11
@@ -19,7 +23,7 @@ work=$PWD/bin/dist
 # of this checkout, the tests of the examples, and the state that OpenTofu leaves in an example.
 copy_package_files() {
 	tar -c --mode=u+rw,go=rX --mtime="@$SOURCE_DATE_EPOCH" \
-		--exclude='*_test.go' --exclude='.terraform*' --exclude='*.tfstate*' examples packaging |
+		--exclude='*_test.go' --exclude='.terraform*' --exclude='*.tfstate*' --exclude=packaging/ansible examples packaging |
 		tar -x --no-same-owner -C "$work"
 }
 
@@ -38,14 +42,24 @@ add_console_sbom() {
 		.dependencies += $console.dependencies'
 }
 
+# compile_program writes ovn-vpc for the operating system $1 and the architecture $2, and its licenses, to $work/program.
+compile_program() {
+	rm -rf "$work/program"
+	GOOS=$1 GOARCH=$2 go build -ldflags '-s -w' -o "$work/program/" ./cmd/ovn-vpc
+	GOOS=$1 GOARCH=$2 hack/licenses.sh cmd/ovn-vpc "$work/program"
+}
+
+# build_package packs the compiled program in the format $1 for the architecture $2.
+build_package() {
+	ARCH=$2 bin/nfpm package --config packaging/nfpm.yaml --packager "$1" --target dist/
+}
+
 # build_program builds the archive and SBOM of ovn-vpc for the operating system $1 and the architecture $2.
 # For Linux it also builds the packages.
 build_program() {
-	local dir=$work/program release=dist/ovn-vpc_${VERSION}_$1_$2 program format
+	local dir=$work/program release=dist/ovn-vpc_${VERSION}_$1_$2 program
 	program=ovn-vpc$(GOOS=$1 go env GOEXE)
-	rm -rf "$dir"
-	GOOS=$1 GOARCH=$2 go build -trimpath -ldflags '-s -w' -o "$dir/$program" ./cmd/ovn-vpc
-	GOOS=$1 GOARCH=$2 hack/licenses.sh cmd/ovn-vpc "$dir"
+	compile_program "$1" "$2"
 	print_go_sbom "$dir/$program" | add_console_sbom >"$release.cdx.json"
 	if [ "$1" = windows ]; then
 		go run ./hack/zip "$dir"/* >"$release.zip"
@@ -54,9 +68,8 @@ build_program() {
 			gzip -n >"$release.tar.gz"
 	fi
 	if [ "$1" = linux ]; then
-		for format in deb rpm; do
-			ARCH=$2 bin/nfpm package --config packaging/nfpm.yaml --packager $format --target dist/
-		done
+		build_package deb "$2"
+		build_package rpm "$2"
 	fi
 }
 
@@ -67,7 +80,7 @@ build_provider() {
 	local release=dist/${name}_${VERSION}_$1_$2
 	program=${name}_v$VERSION$(GOOS=$1 go env GOEXE)
 	rm -rf "$dir"
-	GOOS=$1 GOARCH=$2 go build -C "cmd/$name" -trimpath -ldflags "-s -w -X main.version=v$VERSION" -o "$dir/$program" .
+	GOOS=$1 GOARCH=$2 go build -C "cmd/$name" -ldflags "-s -w -X main.version=v$VERSION" -o "$dir/$program" .
 	GOOS=$1 GOARCH=$2 hack/licenses.sh "cmd/$name" "$dir"
 	# The binary records only the relative path of the main module, which go.mod replaces.
 	print_go_sbom "$dir/$program" | sed "s|\.\./\.\.|github.com/ovn-vpc/ovn-vpc|; s|(devel)|v$VERSION|" >"$release.cdx.json"
@@ -77,8 +90,18 @@ build_provider() {
 rm -rf dist "$work"
 mkdir -p dist "$work"
 copy_package_files
+# The program takes its version from Git.
+compile_program "$(go env GOHOSTOS)" "$(go env GOHOSTARCH)"
+VERSION=$("$work/program/ovn-vpc" --version | sed -n '1s/^ovn-vpc v//p')
+export VERSION
 go run ./hack/mangen "$work" "$VERSION"
 gzip -9n "$work"/man/*
+
+if [ "$*" = deb ]; then
+	build_package deb "$(go env GOHOSTARCH)"
+	exit
+fi
+
 (cd server/console && npx --yes --prefer-offline $npm sbom --sbom-format cyclonedx --omit dev --package-lock-only) >"$work/console.cdx.json"
 
 for platform in "$@"; do

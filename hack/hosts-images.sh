@@ -1,16 +1,16 @@
 #!/bin/bash
 # Builds the images of test/hosts from the Debian mirror $2 into the directory $1. Run it with "hack/setup.sh hosts".
 #
-#   root/            a Debian 13 host with systemd and libvirt. Its apt cache holds the other packages of the guides.
+#   root/            a minimal Debian 13 host. Its package mirror is the directory /srv/mirror, with the packages of the guides.
 #   debian.qcow2     a bootable guest with cloud-init, like Debian's "generic" cloud image
 #   vmlinuz, initrd  the guest's kernel, for VMs that boot without GRUB
 set -euo pipefail
 dir=$1
 mirror=${2:-http://deb.debian.org/debian}
 
-host_packages=systemd-sysv,dbus,ifupdown,iproute2,iputils-ping,procps,curl,ethtool,openssl,openssh-client,openssh-server,sudo
-host_packages+=,uuid-runtime,libvirt-daemon-system,libvirt-clients,qemu-system-x86,qemu-utils,virt-install,xorriso
-cached_packages='ovn-central ovn-host openvswitch-switch podman busybox-static'
+host_packages=systemd-sysv,dbus,ifupdown,iproute2,iputils-ping,procps,curl,openssh-client,openssh-server,sudo,dnsmasq-base
+mirrored_packages='ansible-core python3-apt openssl nftables ethtool ovn-central ovn-host openvswitch-switch uuid-runtime'
+mirrored_packages+=' libvirt-daemon-system libvirt-clients qemu-system-x86 qemu-utils virt-install xorriso podman busybox-static'
 guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,e2fsprogs,linux-sysctl-defaults
 guest_packages+=,systemd-resolved,linux-image-amd64,tiny-initramfs,grub-pc-bin
 
@@ -24,9 +24,15 @@ bootstrap() {
 }
 
 build_host() {
-	bootstrap "$dir/root" --include="$host_packages" --skip=cleanup/apt \
+	local root=$dir/root
+	bootstrap "$root" --include="$host_packages" --skip=cleanup/apt \
 		--aptopt='APT::Install-Recommends false' --aptopt='APT::Get::Assume-Yes true' \
-		--customize-hook="chroot \"\$1\" sh -c 'apt-get clean && apt-get install --download-only $cached_packages'"
+		--customize-hook="chroot \"\$1\" sh -c 'apt-get clean && apt-get install --download-only $mirrored_packages'"
+	mkdir "$root/srv/mirror"
+	mv "$root"/var/cache/apt/archives/*.deb "$root/srv/mirror"
+	(cd "$root/srv/mirror" && apt-ftparchive packages . >Packages)
+	echo 'deb [trusted=yes] file:/srv/mirror ./' >"$root/etc/apt/sources.list"
+	rm -r "$root"/var/lib/apt/lists/*
 }
 
 # build_guest needs no loop device: mke2fs fills the partition, and GRUB fits into the space before it.

@@ -184,7 +184,7 @@ hosts)
 	fi
 	packages=(systemd-container iproute2 curl ethtool openssh-client)
 	if ! has_host_images; then
-		packages+=(mmdebstrap debian-archive-keyring e2fsprogs fdisk qemu-utils)
+		packages+=(mmdebstrap apt-utils debian-archive-keyring e2fsprogs fdisk qemu-utils)
 		to_unpack+=(hosts)
 	fi
 	;;

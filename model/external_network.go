@@ -209,11 +209,8 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		c.checkAddrRange(fieldpath.Index("spec.pools", i), "network", s.CIDRs, pool)
 	}
 	c.checkNames("spec.chassis", s.Chassis, maxNetworkEntries, syntax.ChassisName)
-	switch {
-	case len(s.Chassis) == 0:
+	if len(s.Chassis) == 0 {
 		c.reject("spec.chassis", "is required", "list the chassis that are connected to the network")
-	case len(s.Chassis) == 1 && !s.IsRouted() && c.isDecoded("spec.mode"): // a block is often routed to a single server
-		c.warn("spec.chassis", "gateways cannot fail over with only one chassis", "add a second chassis")
 	}
 	c.checkSize("spec.routablePrefixes", len(s.RoutablePrefixes), maxNetworkEntries, "prefixes")
 	c.checkSize("spec.blockedPrefixes", len(s.BlockedPrefixes), maxNetworkEntries, "prefixes")
@@ -278,6 +275,7 @@ func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
 		v.checkChassis(fieldRef{r, fieldpath.Index("spec.chassis", i)}, chassis)
 	}
 	if isInput(r) && isValid(r, "spec") {
+		s.checkStandby(v, r)
 		s.checkDrains(v, r)
 		s.checkTransition(v, r)
 		s.checkOtherRoutedNetworks(v, r)
@@ -288,6 +286,16 @@ func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
 		warnAboutGatewayLoad(v, fieldRef{r, "spec.chassis"}, r.ID(), func(view View) []*Resource {
 			return view.Referrers(r.ID(), IndexOf(KindGateway))
 		})
+	}
+}
+
+// checkStandby warns about a network with one chassis, if OVN has a second chassis to add.
+func (s *ExternalNetworkSpec) checkStandby(v *Validator, r *Resource) {
+	if len(s.Chassis) != 1 || s.IsRouted() || v.ReadChassis == nil { // a block is often routed to a single server
+		return
+	}
+	if registered, _ := v.ReadChassis(); len(registered) > 1 {
+		v.warn(fieldRef{r, "spec.chassis"}, "gateways cannot fail over with only one chassis", "add a second chassis")
 	}
 }
 

@@ -36,8 +36,8 @@ type Validator struct {
 	Complete func(vpc string) bool
 	// SchemaVersion is the version of the northbound schema, or "" if unknown.
 	SchemaVersion string
-	// UnknownChassis reports whether OVN certainly has no such chassis. It may be nil.
-	UnknownChassis func(name string) bool
+	// ReadChassis returns the host names of the registered chassis by their names, or false if they are unknown. It may be nil.
+	ReadChassis func() (map[string]string, bool)
 	// FindUnmapped returns those of the chassis that certainly have no bridge mapping for a physical network. It may be nil.
 	FindUnmapped func(physicalNetwork string, chassis []string) []string
 	// Stored is the state before the operation. It lets a VPC keep what it uses beyond a limit. If it
@@ -449,7 +449,16 @@ func isSchemaOlder(version string, major, minor int) bool {
 
 // checkChassis warns about an unregistered chassis, which OVN accepts silently.
 func (v *Validator) checkChassis(at fieldRef, name string) {
-	if name != "" && isInput(at.r) && v.UnknownChassis != nil && v.UnknownChassis(name) {
+	if name == "" || !isInput(at.r) || v.ReadChassis == nil {
+		return
+	}
+	hostnames, isKnown := v.ReadChassis()
+	for chassis, hostname := range hostnames {
+		if name == chassis || name == hostname {
+			return
+		}
+	}
+	if isKnown {
 		v.warn(at, fmt.Sprintf("chassis %q is not registered with OVN", name),
 			"start ovn-controller on that hypervisor, or correct the name")
 	}

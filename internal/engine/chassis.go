@@ -7,30 +7,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 )
 
-// chassisChecker returns a plan.Request.UnknownChassis that reads the chassis on first use.
-func (e *Engine) chassisChecker(ctx context.Context) func(string) bool {
+// chassisReader returns a plan.Request.ReadChassis that reads the chassis on first use.
+func (e *Engine) chassisReader(ctx context.Context) func() (map[string]string, bool) {
 	if e.SB == nil {
 		return nil
 	}
-	read := sync.OnceValues(func() (map[string]string, error) {
+	return sync.OnceValues(func() (map[string]string, bool) {
 		ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 		defer cancel()
 		hostnames, err := e.SB.ReadHostnames(ctx)
 		e.logSouthboundError(err)
-		return hostnames, err
+		return hostnames, err == nil
 	})
-	return func(name string) bool {
-		hostnames, err := read()
-		if err != nil {
-			return false
-		}
-		for chassis, hostname := range hostnames {
-			if name == chassis || name == hostname {
-				return false
-			}
-		}
-		return true
-	}
 }
 
 // mappingChecker returns a plan.Request.FindUnmapped. After an error it stops reading, so that an

@@ -235,7 +235,7 @@ func (op *operation) executeAndWait(ctx context.Context, wait api.Wait) (*api.Re
 
 // execute plans and commits until a plan succeeds or is rejected.
 func (op *operation) execute(ctx context.Context) error {
-	op.request.UnknownChassis = op.chassisChecker(ctx)
+	op.request.ReadChassis = op.chassisReader(ctx)
 	op.request.FindUnmapped = op.mappingChecker(ctx)
 	if op.request.Mode == plan.ModeDryRun { // look for everything that would make the commit fail
 		op.request.Checks = plan.Checks{Claims: true, Tables: true, Referrers: true}

@@ -91,9 +91,9 @@ type Request struct {
 	Report func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID)
 	// OnWithdrawal, if not nil, is called for each VPC that ends a link, even if planning then meets a conflict.
 	OnWithdrawal func(vpc string)
-	// UnknownChassis and FindUnmapped are passed to model.Validator.
-	UnknownChassis func(name string) bool
-	FindUnmapped   func(physicalNetwork string, chassis []string) []string
+	// ReadChassis and FindUnmapped are passed to model.Validator.
+	ReadChassis  func() (map[string]string, bool)
+	FindUnmapped func(physicalNetwork string, chassis []string) []string
 
 	// OperationID is random, and the same in all attempts of an operation.
 	OperationID string

@@ -395,7 +395,7 @@ func (sp *scopePlanner) findUnreadable() map[model.ID]bool {
 func (p *planner) validateDesired(ctx context.Context) error {
 	validator := p.newValidator(p.inputs)
 	validator.SchemaVersion = p.db.SchemaVersion()
-	validator.UnknownChassis = p.request.UnknownChassis
+	validator.ReadChassis = p.request.ReadChassis
 	validator.FindUnmapped = p.request.FindUnmapped
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	scopes := p.sortedScopes()

@@ -106,6 +106,7 @@ func (s *suite) measureChurn(b *testing.B) {
 func (s *suite) startAgent(b *testing.B, h *lab.Hypervisor, owner string) {
 	var log bytes.Buffer
 	agent := exec.CommandContext(b.Context(), s.path, "agent", "--ovs", h.DB(), "--owner", owner, "--state-dir", h.StateDir())
+	agent.Env = append(agent.Environ(), "OVN_VPC_RUNDIR="+h.StateDir())
 	agent.Stderr = &log
 	require.NoError(b, h.Do(agent.Start))
 	b.Cleanup(func() {

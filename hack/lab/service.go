@@ -23,7 +23,9 @@ type Service struct {
 // StartAgent runs "ovn-vpc agent" on the hypervisor. program is the path of ovn-vpc.
 func (h *Hypervisor) StartAgent(program string, flags ...string) (*Service, error) {
 	args := append([]string{"agent", "--ovs", h.db, "--netns-dir", filepath.Join(h.dir, "netns"), "--state-dir", h.StateDir()}, flags...)
-	return h.ns.startService(exec.Command(program, args...), filepath.Join(h.dir, "agent.log"))
+	cmd := exec.Command(program, args...)
+	cmd.Env = []string{"OVN_VPC_RUNDIR=" + h.dir}
+	return h.ns.startService(cmd, filepath.Join(h.dir, "agent.log"))
 }
 
 // StateDir returns the directory in which the agent of StartAgent keeps its recorded connections.
@@ -44,7 +46,7 @@ func (n *namespace) startService(cmd *exec.Cmd, logPath string) (*Service, error
 	defer log.Close()
 	cmd.Stdout = log
 	cmd.Stderr = log
-	cmd.Env = []string{"OVN_VPC_CONFIG=" + os.DevNull} // The user's settings must not point the service at another OVN.
+	cmd.Env = append(cmd.Env, "OVN_VPC_CONFIG="+os.DevNull) // The user's settings must not point the service at another OVN.
 	if err := n.runInside(cmd.Start); err != nil {
 		return nil, fmt.Errorf("start %s: %w", cmd, err)
 	}

@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -129,8 +128,8 @@ type Agent struct {
 	observer *observe.Service // nil if it does not run
 	api      *httpapi.Server
 
-	apiAddressMu sync.Mutex
-	apiAddress   netip.AddrPort // invalid until the tunnel address is known
+	apiURLMu sync.Mutex
+	apiURL   string // ovs.NoAgentAPI until chooseAPIURL has found a URL
 
 	hostRoutingMu sync.Mutex // held while an internal plug is checked and configured
 
@@ -155,7 +154,6 @@ func New(opts Options) (*Agent, error) {
 		hooks:   hookRunner{allowed: opts.AllowedPrograms, timeout: opts.HookTimeout, now: opts.Now},
 		queue:   newWorkQueue(opts.Now),
 	}
-	a.apiAddress = opts.API.Address
 	a.opts.Southbound.Database = nbdb.Southbound
 	a.opts.Southbound.AnyMember = true // The agent only reads, and all agents together would overload the leader.
 	a.opts.Southbound.Logger = opts.Log
@@ -215,7 +213,7 @@ func New(opts Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	if opts.API.Enabled && slices.Contains(opts.Services, ServiceObserve) {
+	if opts.API.Transport != APIOff && slices.Contains(opts.Services, ServiceObserve) {
 		a.observer, err = observe.New(observe.Options{
 			Southbound: a.opts.Southbound,
 			OVS:        opts.OVS,
@@ -263,7 +261,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.observer != nil {
 		services.Go(func() { a.observer.Run(ctx) })
 	}
-	if a.opts.API.Enabled {
+	if a.opts.API.Transport != APIOff {
 		services.Go(func() { a.runAPI(ctx, host.Chassis) })
 		services.Go(func() {
 			a.retry(ctx, panics.API, "cannot read the conditions, retrying", func(ctx context.Context) error {

@@ -15,10 +15,22 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// APITransport says where the agent serves its API.
+type APITransport int
+
+// The transports of the API.
+const (
+	APIOff    APITransport = iota
+	APISocket              // a Unix socket, for the clients on this host
+	APITCP
+)
+
 // APIOptions configures the agent's HTTP API.
 type APIOptions struct {
-	Enabled bool
-	// Address defaults to the first tunnel address, with httpapi.DefaultPort.
+	Transport APITransport
+	// SocketDir is the directory of the socket, for APISocket.
+	SocketDir string
+	// Address is for APITCP. It defaults to the first tunnel address, with httpapi.DefaultPort.
 	Address netip.AddrPort
 	// TLS and Clients are as in httpapi.Server.
 	TLS     ovs.TLSFiles
@@ -48,28 +60,55 @@ func (a *Agent) newAPIServer() *httpapi.Server {
 // follow later changes of the tunnel address.
 func (a *Agent) runAPI(ctx context.Context, chassis string) {
 	a.retry(ctx, panics.API, "cannot serve the API, retrying", func(ctx context.Context) error {
-		address, err := a.findAPIAddress(ctx, chassis)
+		url, err := a.chooseAPIURL(ctx, chassis)
 		if err != nil {
 			return err
 		}
-		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address.String())
+		var listener net.Listener
+		if a.opts.API.Transport == APISocket {
+			listener, err = a.api.ListenOnSocket(ctx, ovs.AgentSocketPath(a.opts.API.SocketDir, chassis, url))
+		} else {
+			listener, err = new(net.ListenConfig).Listen(ctx, "tcp", strings.TrimPrefix(url, a.api.Scheme()+"://"))
+		}
 		if err != nil {
 			return err
 		}
-		a.opts.Log.InfoContext(ctx, "serving the API", "address", address)
+		a.opts.Log.InfoContext(ctx, "serving the API", "address", listener.Addr().String())
 		return a.api.Serve(ctx, listener)
 	})
 }
 
-// findAPIAddress returns the same address for the lifetime of the agent, so that the announcement matches the listener.
-func (a *Agent) findAPIAddress(ctx context.Context, chassis string) (netip.AddrPort, error) {
-	a.apiAddressMu.Lock()
-	defer a.apiAddressMu.Unlock()
-	if a.apiAddress.IsValid() {
-		return a.apiAddress, nil
+// chooseAPIURL returns the same URL for the lifetime of the agent, so that the announcement matches the listener.
+func (a *Agent) chooseAPIURL(ctx context.Context, chassis string) (string, error) {
+	a.apiURLMu.Lock()
+	defer a.apiURLMu.Unlock()
+	if a.apiURL != ovs.NoAgentAPI {
+		return a.apiURL, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
 	defer cancel()
+	switch a.opts.API.Transport {
+	case APIOff:
+	case APISocket:
+		host, err := ovs.OpenVSwitch{Client: a.ovs}.ReadUUID(ctx)
+		if err != nil {
+			return "", err
+		}
+		a.apiURL = ovs.AgentSocketScheme + hashStrings(a.opts.Owner, host)[:12]
+	case APITCP:
+		address, err := a.findAPIAddress(ctx, chassis)
+		if err != nil {
+			return "", err
+		}
+		a.apiURL = a.api.Scheme() + "://" + address.String()
+	}
+	return a.apiURL, nil
+}
+
+func (a *Agent) findAPIAddress(ctx context.Context, chassis string) (netip.AddrPort, error) {
+	if a.opts.API.Address.IsValid() {
+		return a.opts.API.Address, nil
+	}
 	settings, err := ovs.OpenVSwitch{Client: a.ovs}.ReadSettings(ctx)
 	if err != nil {
 		return netip.AddrPort{}, err
@@ -79,8 +118,7 @@ func (a *Agent) findAPIAddress(ctx context.Context, chassis string) (netip.AddrP
 	if err != nil || ip.Unmap().IsUnspecified() {
 		return netip.AddrPort{}, fmt.Errorf("%w: external_ids:ovn-encap-ip is %q; set it, or use --api-listen", errNoAPIAddress, first)
 	}
-	a.apiAddress = netip.AddrPortFrom(ip, httpapi.DefaultPort)
-	return a.apiAddress, nil
+	return netip.AddrPortFrom(ip, httpapi.DefaultPort), nil
 }
 
 var errNoAPIAddress = errors.New("no tunnel address")
@@ -88,17 +126,11 @@ var errNoAPIAddress = errors.New("no tunnel address")
 // findAPIURL returns the URL to announce, or ovs.NoAgentAPI. The URL does not depend on whether
 // the listener works: clients then report the failure, and the announcement stays the same.
 func (a *Agent) findAPIURL(ctx context.Context, chassis string) (string, error) {
-	if !a.opts.API.Enabled {
-		return ovs.NoAgentAPI, nil
-	}
-	address, err := a.findAPIAddress(ctx, chassis)
+	url, err := a.chooseAPIURL(ctx, chassis)
 	if errors.Is(err, errNoAPIAddress) { // runAPI logs it
 		return ovs.NoAgentAPI, nil
 	}
-	if err != nil {
-		return "", err
-	}
-	return a.api.Scheme() + "://" + address.String(), nil
+	return url, err
 }
 
 func (a *Agent) readAPIStatus(ctx context.Context) (api.AgentStatus, error) {

@@ -12,8 +12,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -43,8 +46,10 @@ const (
 
 // Client asks agents. It keeps no connections, and is safe for concurrent use.
 type Client struct {
-	// TLS has the client's certificate and the CA of the chassis. With a certificate, the client never uses plain HTTP.
+	// TLS has the client's certificate and the CA of the chassis. With a certificate, the client never uses plain HTTP over TCP.
 	TLS ovs.TLSFiles
+	// SocketDir is the directory in which the agents of this host have their Unix sockets.
+	SocketDir string
 }
 
 // Answers holds the results of a request to several agents, by chassis. An agent that was not asked is in neither map.
@@ -55,7 +60,7 @@ type Answers[T any] struct {
 }
 
 // ReadStatus asks agents for their status. urls has the announced URL of each chassis.
-// It omits the agents for which the client lacks TLS files, and those that ctx leaves no time for.
+// It omits the agents that CheckAccess rejects, and those that ctx leaves no time for.
 func (c *Client) ReadStatus(ctx context.Context, urls map[string]string) Answers[api.AgentStatus] {
 	return getAll(ctx, c, urls, request[api.AgentStatus]{
 		path:     func(string) string { return api.AgentStatusPath },
@@ -81,10 +86,31 @@ func checkStatus(status *api.AgentStatus) error {
 	return nil
 }
 
-// CanAsk reports whether the client has the TLS files that the agent at a URL requires.
-func (c *Client) CanAsk(url string) bool {
+// CheckAccess returns the reason why this client has no way to ask the agent that a chassis announces. That reason
+// says nothing about the state of the agent. A result of nil does not mean that the agent will answer.
+func (c *Client) CheckAccess(ctx context.Context, chassis, url string) error {
 	canVerify := c.TLS.Certificate != "" && c.TLS.CACert != ""
-	return canVerify || !strings.HasPrefix(url, "https://")
+	switch {
+	case url == ovs.NoAgentAPI:
+		return errors.New("its agent has no API; check --api-listen in /etc/default/ovn-vpc-agent")
+	case strings.HasPrefix(url, "https://") && !canVerify:
+		return errors.New("its agent requires TLS (set -p, -c and --agent-ca-cert; with --server, on the server)")
+	case !strings.HasPrefix(url, ovs.AgentSocketScheme):
+		return nil
+	}
+	path := ovs.AgentSocketPath(c.SocketDir, chassis, url)
+	if _, err := os.Stat(path); err != nil && !errors.Is(err, fs.ErrPermission) {
+		return errors.New("its agent has no certificate, so it can only be asked on its own host, once it has started; " +
+			"run the command there, or set a certificate in /etc/default/ovn-vpc-agent")
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
+	if errors.Is(err, fs.ErrPermission) {
+		return errors.New("only root and the group ovn-vpc may use the socket of its agent; use sudo, or --server")
+	}
+	if err == nil { // the request reports any other error, as a failure of the agent
+		_ = conn.Close() // nothing was sent
+	}
+	return nil
 }
 
 // request describes a question to agents whose answers have the type T.
@@ -102,7 +128,7 @@ func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req r
 	var requests errgroup.Group
 	requests.SetLimit(maxConcurrent)
 	for chassis, url := range urls {
-		if !c.CanAsk(url) {
+		if c.CheckAccess(ctx, chassis, url) != nil {
 			continue
 		}
 		requests.Go(func() error {
@@ -159,19 +185,25 @@ func (r request[T]) decode(body io.Reader, value *T) error {
 
 // open sends a GET request to the agent of a chassis, and returns the body of a successful response.
 func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCloser, error) {
+	// Used directly, a Transport follows no redirects. This one uses no proxy either.
+	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: 2 * longTimeout}
 	scheme, hostPort, _ := strings.Cut(url, "://")
 	address, err := netip.ParseAddrPort(hostPort)
 	isHTTP := scheme == "http" || scheme == "https"
-	if err != nil || !isHTTP || address.Addr().Zone() != "" {
+	switch {
+	case strings.HasPrefix(url, ovs.AgentSocketScheme):
+		socket := ovs.AgentSocketPath(c.SocketDir, chassis, url)
+		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		}
+		url = "http://localhost"
+	case err != nil || !isHTTP || address.Addr().Zone() != "":
 		return nil, fmt.Errorf("the announced URL %q is not of the form https://IP:PORT", url)
-	}
-	// Used directly, a Transport follows no redirects. This one uses no proxy either.
-	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: 2 * longTimeout}
-	if scheme == "https" {
+	case scheme == "https":
 		if transport.TLSClientConfig, err = c.newTLSConfig(chassis); err != nil {
 			return nil, err
 		}
-	} else if c.TLS.Certificate != "" {
+	case c.TLS.Certificate != "":
 		return nil, errors.New("the agent offers only plain HTTP, which a client with a certificate does not use")
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+path, nil)

@@ -6,17 +6,15 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-const (
-	fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; " +
-		"if it runs, check the firewall, --agent-ca-cert and its --api-clients"
-	noAgentAsked = "no agent can be asked: give the agents -p, -c and -C, and this client or its server -p, -c and --agent-ca-cert"
-)
+const fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; " +
+	"if it runs with a certificate, check the firewall, --agent-ca-cert and its --api-clients"
 
 // checkAgents reports silent agents and plug errors. An agent that cannot be asked is not a problem.
-func (d *doctor) checkAgents(_ context.Context, c *check) {
+func (d *doctor) checkAgents(ctx context.Context, c *check) {
 	if d.engine.SB == nil {
 		c.skip(noSouthbound)
 		return
@@ -24,7 +22,7 @@ func (d *doctor) checkAgents(_ context.Context, c *check) {
 	asked := len(d.agents.Statuses) + len(d.agents.Silent)
 	unknown := len(d.registered) - asked
 	if asked == 0 && unknown > 0 {
-		c.skip(noAgentAsked)
+		c.skip("no agent can be asked; " + d.explainUnknownAgent(ctx))
 		return
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
@@ -44,8 +42,20 @@ func (d *doctor) checkAgents(_ context.Context, c *check) {
 	}
 	c.Summary = fmt.Sprintf("%d answering", len(d.agents.Statuses))
 	if unknown > 0 {
-		c.Summary += fmt.Sprintf(", %d unknown (no API, or no --agent-ca-cert)", unknown)
+		c.Summary += fmt.Sprintf(", %d unknown; %s", unknown, d.explainUnknownAgent(ctx))
 	}
+}
+
+// explainUnknownAgent returns the reason for the first agent that cannot be asked.
+func (d *doctor) explainUnknownAgent(ctx context.Context) string {
+	configs := ovs.ConfigsOf(d.registered)
+	for _, chassis := range slices.Sorted(maps.Keys(configs)) {
+		agent, isAnnounced := ovs.FindAgent(configs[chassis][ovs.CMSOptions], d.engine.Owner)
+		if err := d.engine.Agents.CheckAccess(ctx, chassis, agent.URL); isAnnounced && err != nil {
+			return fmt.Sprintf("chassis %q: %s", chassis, err)
+		}
+	}
+	return "ovn-vpc-agent.service has not run on these chassis"
 }
 
 // suggestAgentFix returns the fix for a silent agent. Its API usually listens on the tunnel address.

@@ -157,16 +157,15 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 	}
 	for _, chassis := range names {
 		agent, isAnnounced := ovs.FindAgent(configs[chassis][ovs.CMSOptions], r.Owner)
+		accessErr := r.Agents.CheckAccess(ctx, chassis, agent.URL)
 		var problem string
 		switch {
 		case !isAnnounced:
 			problem = "it runs no ovn-vpc agent"
-		case agent.URL == ovs.NoAgentAPI:
-			problem = "its agent has no API (give it -p, -c and -C)"
 		case !slices.Contains(agent.Services, ovs.ServiceObserve):
 			problem = "its agent does not run the service " + ovs.ServiceObserve
-		case !r.Agents.CanAsk(agent.URL):
-			problem = "its agent requires TLS (set -p, -c and --agent-ca-cert; with --server, on the server)"
+		case accessErr != nil:
+			problem = accessErr.Error()
 		default:
 			p.agents[chassis] = agent.URL
 			continue

@@ -1,6 +1,9 @@
 package ovs
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -19,6 +22,17 @@ const (
 
 // NoAgentAPI is the URL of an agent without an API.
 const NoAgentAPI = ""
+
+// AgentSocketScheme starts the URL of an API on a Unix socket. The rest of that URL is not a path. It tells
+// the agent from those of other owners and other installations, whose chassis may have the same name.
+const AgentSocketScheme = "unix:"
+
+// AgentSocketPath returns the path of the socket for the URL that a chassis announces. The name of the file is
+// a hash of both, so that no URL leads out of dir, or to the agent of another chassis.
+func AgentSocketPath(dir, chassis, url string) string {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%q %q", chassis, url))
+	return filepath.Join(dir, fmt.Sprintf("agent-%x.sock", hash[:12]))
+}
 
 // AgentAnnouncement says that a chassis has an agent. It remains when the agent stops, because each
 // change of a Chassis row makes ovn-northd recompute everything.

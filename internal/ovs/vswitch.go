@@ -144,6 +144,15 @@ func (o OpenVSwitch) ReadSettings(ctx context.Context) (map[string]string, error
 	return root.ExternalIDs, nil
 }
 
+// ReadUUID returns the UUID of the Open_vSwitch row. It differs between hosts, and survives a reboot.
+func (o OpenVSwitch) ReadUUID(ctx context.Context) (string, error) {
+	root, err := o.readRoot(ctx)
+	if err != nil {
+		return "", err
+	}
+	return root.UUID, nil
+}
+
 // SettingKey returns the key under which ovn-controller finds a global setting. A key with the chassis
 // name as a suffix overrides the plain key (ovn-controller(8)).
 func SettingKey(settings map[string]string, chassis, key string) string {

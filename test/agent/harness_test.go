@@ -190,6 +190,9 @@ func (f *fixture) netnsDir(hv int) string {
 	return filepath.Join(f.dir, "netns-"+f.hypervisor(hv).Name)
 }
 
+// runDir returns the directory that stands for /run/ovn-vpc on a hypervisor.
+func (f *fixture) runDir(hv int) string { return filepath.Join(f.dir, "run-"+f.hypervisor(hv).Name) }
+
 // unitCapabilities returns the capability bounding set of the systemd unit in setpriv(1) syntax.
 func (f *fixture) unitCapabilities(t *testing.T) string {
 	t.Helper()
@@ -217,6 +220,7 @@ func (f *fixture) startWrappedAgent(t *testing.T, hv int, wrapper []string, args
 		"setpriv", "--no-new-privs", "--bounding-set", f.unitCapabilities(t), f.binary, "agent", "-v",
 		"--ovs", f.ovsRemote(hv), "--netns-dir", f.netnsDir(hv), "--state-dir", filepath.Join(f.lab.Dir(), name, "state")}, args)
 	p := &process{cmd: exec.Command("nsenter", args...), log: &syncBuffer{}, done: make(chan struct{})}
+	p.cmd.Env = append(os.Environ(), "OVN_VPC_RUNDIR="+f.runDir(hv))
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	require.NoError(t, p.cmd.Start())
 	go func() {

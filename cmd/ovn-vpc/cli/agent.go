@@ -41,8 +41,8 @@ For a routed external network, the agent keeps a kernel route for each public
 address and routed tier that is served on this chassis, and an nftables table that
 keeps guests away from the host. Both stay in place when the agent exits.
 
-With its API, the agent also records denied packets and counts the hits of rules,
-for "ovn-vpc drops" and "ovn-vpc hits". For each VPC that sets spec.logConnections,
+The agent also records denied packets and counts the hits of rules, for
+"ovn-vpc drops" and "ovn-vpc hits". For each VPC that sets spec.logConnections,
 it summarizes the connections of the local guests, for "ovn-vpc connections". That
 summary is kept in a file in --state-dir.
 
@@ -53,8 +53,11 @@ external_ids:ovn-remote in Open vSwitch, in that order. --timeout applies to eac
 database request. The agent reads a configuration file only if --config or
 $OVN_VPC_CONFIG names it.
 
-With -p, -c and -C, the agent serves a read-only API with mutual TLS on its tunnel
-address. The server and the CLI read plug errors from it.
+The server and the CLI read these records and plug errors from the agent's
+read-only API. With -p, -c and -C, the API uses mutual TLS on the tunnel address.
+Without them, it uses a Unix socket in /run/ovn-vpc (or $OVN_VPC_RUNDIR), which
+only root and the group ovn-vpc on this host can open. "--api-listen off" turns
+off the API and the recording.
 
 Hooks (spec.plug.postCreateExec and postDeleteExec) run as the agent's user, and
 can run only the programs in --allowed-programs.

@@ -26,21 +26,25 @@ type agentAPIFlags struct {
 func (f *agentAPIFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "api-listen", "",
-		fmt.Sprintf(`IP:PORT of the read-only API, or "off" (default: the tunnel address, port %d)`, httpapi.DefaultPort))
+		fmt.Sprintf(`IP:PORT of the read-only API, or "off" (default: the tunnel address, port %d; without TLS, a Unix socket)`,
+			httpapi.DefaultPort))
 	flags.StringSliceVar(&f.clients, "api-clients", []string{"client"},
 		"Comma-separated common names of the certificates that may use the API")
 	flags.BoolVar(&f.allowHTTP, "api-allow-http", false, "Without -p, -c and -C, serve the API to anyone over plain HTTP; only for labs")
 }
 
-// newAgentAPIOptions enables the API if the agent has its TLS files, or may do without them.
+// newAgentAPIOptions chooses TCP if the agent has its TLS files or may do without them, and otherwise the Unix socket.
 func (a *app) newAgentAPIOptions(f agentAPIFlags) (agent.APIOptions, error) {
 	if f.listen == apiOff {
-		return agent.APIOptions{}, nil
+		return agent.APIOptions{Transport: agent.APIOff}, nil
 	}
 	files := ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
 	hasCA := files.CACert != "" && files.CACert != noCACert
 	hasTLS := files.PrivateKey != "" && files.Certificate != "" && hasCA
-	opts := agent.APIOptions{Enabled: hasTLS || f.allowHTTP, Clients: f.clients, Version: readBuildInfo().Version}
+	opts := agent.APIOptions{Transport: agent.APISocket, SocketDir: a.findSocketDir(), Clients: f.clients, Version: readBuildInfo().Version}
+	if hasTLS || f.allowHTTP {
+		opts.Transport = agent.APITCP
+	}
 	if hasTLS {
 		opts.TLS = files
 	}
@@ -52,7 +56,7 @@ func (a *app) newAgentAPIOptions(f agentAPIFlags) (agent.APIOptions, error) {
 		return opts, usageErrorf(`invalid --api-listen %q: must be one address of this host, such as 192.0.2.11:%d, or "off"`,
 			f.listen, httpapi.DefaultPort)
 	}
-	if !opts.Enabled {
+	if opts.Transport != agent.APITCP {
 		return opts, usageErrorf("--api-listen needs -p, -c and -C, or in a lab --api-allow-http")
 	}
 	opts.Address = address

@@ -155,5 +155,11 @@ func (a *app) southboundOptions(log *slog.Logger) nbdb.Options {
 // newAgentClient uses the certificate for the databases, but not their CA: a CA that signs for
 // hypervisors must not be trusted to identify a database.
 func (a *app) newAgentClient() agentclient.Client {
-	return agentclient.Client{TLS: ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.agentCACert}}
+	return agentclient.Client{
+		TLS:       ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.agentCACert},
+		SocketDir: a.findSocketDir(),
+	}
 }
+
+// findSocketDir returns the directory of the agent's socket, for the agent and for its clients.
+func (a *app) findSocketDir() string { return cmp.Or(a.getenv("OVN_VPC_RUNDIR"), "/run/ovn-vpc") }

@@ -35,7 +35,7 @@ func (l *fairListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		source, _, _ := net.SplitHostPort(accepted.RemoteAddr().String()) // a TCP address always has a port
+		source, _, _ := net.SplitHostPort(accepted.RemoteAddr().String()) // all clients of a Unix socket are one source
 		conn := &fairConn{Conn: accepted, listener: l, source: source}
 		excess := l.add(conn)
 		if excess != nil {

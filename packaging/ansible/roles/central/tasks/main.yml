@@ -1,0 +1,47 @@
+---
+- name: Configure the databases and ovn-northd
+  ansible.builtin.template:
+    src: ovn-central.j2
+    dest: /etc/default/ovn-central
+    mode: "644"
+  when: not ovn_vpc_single_host
+
+- name: Create or join the clusters
+  ansible.builtin.shell: "{{ lookup('template', 'create-member.sh.j2') }}"  # noqa: command-instead-of-shell
+  loop: "{{ central_databases | list }}"
+  when: central_is_clustered and preflight_host[item] != 'clustered'
+  changed_when: true
+
+- name: Start the databases and ovn-northd
+  ansible.builtin.systemd:
+    name: "{{ item }}"
+    enabled: "{{ true if item == 'ovn-central' else omit }}"
+    state: started
+  loop: [ovn-central, ovn-ovsdb-server-nb, ovn-ovsdb-server-sb, ovn-northd]
+
+- name: Wait until the local databases work
+  ansible.builtin.command: ovsdb-client --timeout 120 wait unix:/run/ovn/ovn{{ item }}_db.sock {{ central_databases[item].name }} connected
+  loop: "{{ central_databases | list }}"
+  changed_when: false
+  check_mode: false
+
+- name: Remove the members of replaced nodes
+  ansible.builtin.include_tasks: members.yml
+  loop: "{{ central_databases | list }}"
+  when: central_is_clustered
+
+# The databases hold their listeners, so one node sets them for all. ovn-northd and large
+# hypervisors are silent while they compute, for longer than the default probe of 5 seconds.
+- name: Open the ports of the databases
+  ansible.builtin.shell: |
+    set -eu
+    ctl="ovn-{{ item }}ctl --timeout 60 --no-leader-only"
+    if [ -z "$($ctl get-connection)" ]; then
+      $ctl --inactivity-probe=60000 set-connection {{ central_databases[item].listeners }}
+      {{ '$ctl set NB_Global . options:northd_probe_interval=60000' if item == 'nb' else '' }}
+      echo opened
+    fi
+  loop: "{{ central_databases | list }}"
+  when: not ovn_vpc_single_host and inventory_hostname == ovn_vpc_first_central
+  register: central_listeners
+  changed_when: "'opened' in central_listeners.stdout"

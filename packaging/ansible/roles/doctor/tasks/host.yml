@@ -1,0 +1,28 @@
+---
+- name: Wait until the local databases work
+  ansible.builtin.command: ovsdb-client --timeout 120 wait unix:/run/ovn/ovn{{ item.key }}_db.sock {{ item.value }} connected
+  loop: "{{ {'nb': 'OVN_Northbound', 'sb': 'OVN_Southbound'} | dict2items }}"
+  when: ovn_vpc_is_central
+  changed_when: false
+  check_mode: false
+
+# ovn_vpc_server_options may give the server a certificate for another name.
+- name: Wait until the server is ready
+  ansible.builtin.uri:
+    url: "{{ 'http' if ovn_vpc_single_host else 'https' }}://127.0.0.1:8443/readyz"
+    validate_certs: false
+    use_proxy: false
+  when: ovn_vpc_is_central
+  register: doctor_server
+  until: doctor_server is succeeded
+  retries: 24
+  check_mode: false
+
+- name: Run ovn-vpc doctor --host
+  ansible.builtin.command: ovn-vpc doctor --host
+  when: ovn_vpc_is_hypervisor
+  register: doctor_host
+  until: doctor_host is succeeded
+  retries: 18
+  changed_when: false
+  check_mode: false

@@ -1,0 +1,46 @@
+---
+- name: Configure Open vSwitch, ovn-controller and the agent
+  ansible.builtin.template:
+    src: "{{ item | basename }}.j2"
+    dest: "{{ item }}"
+    mode: "644"
+  loop:
+    - /etc/openvswitch/system-id.conf
+    - /etc/default/ovn-host
+    - /etc/default/ovn-vpc-agent
+
+- name: Start Open vSwitch
+  ansible.builtin.systemd:
+    name: openvswitch-switch
+    enabled: true
+    state: started
+
+- name: Set up the bridges
+  ansible.builtin.import_tasks: bridges.yml
+
+- name: Read the settings of ovn-controller
+  ansible.builtin.command: ovs-vsctl --timeout 60 --format json --columns external_ids list Open_vSwitch
+  register: hypervisor_external_ids
+  changed_when: false
+  check_mode: false
+
+- name: Change the settings of ovn-controller
+  vars:
+    arguments: >-
+      {% for key, value in hypervisor_settings.items() if hypervisor_present_settings[key] | default('') != value | string %}
+      {{ ('external_ids:' ~ key ~ '=' ~ value | string | to_json) | quote }}
+      {% endfor %}
+  ansible.builtin.command: ovs-vsctl --timeout 60 set Open_vSwitch . {{ arguments }}
+  when: arguments | trim | length > 0
+  changed_when: true
+
+- name: Start ovn-controller and the agent
+  ansible.builtin.systemd:
+    name: "{{ item }}"
+    enabled: "{{ omit if item == 'ovn-controller' else true }}"
+    state: started
+  loop: [ovn-host, ovn-controller, ovn-vpc-agent]
+
+- name: Set up libvirt
+  ansible.builtin.import_tasks: libvirt.yml
+  when: ovn_vpc_libvirt

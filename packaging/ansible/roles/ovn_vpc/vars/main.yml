@@ -1,0 +1,40 @@
+---
+# Values that several roles derive from the inventory.
+
+ovn_vpc_is_central: "{{ 'central' in group_names }}"
+ovn_vpc_is_hypervisor: "{{ 'hypervisors' in group_names }}"
+ovn_vpc_first_central: "{{ groups.central | first }}"
+ovn_vpc_gateways: "{{ groups.gateways | default(groups.hypervisors, true) }}"
+
+# The mode of this host. Distributed floating IPs need the external network on every hypervisor.
+ovn_vpc_is_external: >-
+  {{ ovn_vpc_is_hypervisor and (inventory_hostname in ovn_vpc_gateways or ovn_vpc_external_network.distributedFloatingIPs | default(false)) }}
+ovn_vpc_host_mode: "{{ ovn_vpc_external_mode if ovn_vpc_is_external else 'none' }}"
+ovn_vpc_needs_tunnel_bridge: "{{ ovn_vpc_is_hypervisor and ovn_vpc_datapath == 'userspace' and not ovn_vpc_single_host }}"
+
+# The databases. Port 6642 gives hypervisors restricted access to the southbound database, and port 16642 gives full access.
+ovn_vpc_central_addresses: "{{ groups.central | map('extract', hostvars, 'ovn_vpc_address') | list }}"
+ovn_vpc_remotes: "ssl:{{ ovn_vpc_central_addresses | join(':PORT,ssl:') }}:PORT"
+ovn_vpc_nb: "{{ 'unix:/run/ovn/ovnnb_db.sock' if ovn_vpc_single_host else ovn_vpc_remotes | replace('PORT', '6641') }}"
+ovn_vpc_sb: "{{ 'unix:/run/ovn/ovnsb_db.sock' if ovn_vpc_single_host else ovn_vpc_remotes | replace('PORT', '16642') }}"
+ovn_vpc_hypervisor_sb: "{{ ovn_vpc_sb | replace(':16642', ':6642') }}"
+
+ovn_vpc_ovn_packages: >-
+  {{ (['ovn-central'] if ovn_vpc_is_central else []) + (['ovn-host', 'openvswitch-switch'] if ovn_vpc_is_hypervisor else []) }}
+ovn_vpc_package_copy: /var/cache/ovn-vpc.deb
+
+ovn_vpc_external_resource:
+  apiVersion: ovn-vpc/v1
+  kind: ExternalNetwork
+  metadata: {name: public}
+  spec: >-
+    {{ ovn_vpc_external_network | combine({
+         'mode': 'routed' if ovn_vpc_external_mode == 'routed' else 'bridged',
+         'physicalNetwork': 'physnet1',
+         'chassis': ovn_vpc_gateways}) }}
+
+# The host keeps these values in /etc/ansible/facts.d/ovn_vpc.fact. A later run may add keys, but not change any.
+ovn_vpc_identity: >-
+  {{ {'name': inventory_hostname, 'ovn_vpc_single_host': ovn_vpc_single_host}
+     | combine({'central': ovn_vpc_address} if ovn_vpc_is_central else {})
+     | combine({'hypervisors': ovn_vpc_datapath} if ovn_vpc_is_hypervisor else {}) }}

@@ -1,0 +1,25 @@
+---
+- name: Create the directory of local facts
+  ansible.builtin.file:
+    path: /etc/ansible/facts.d
+    state: directory
+    mode: "755"
+
+- name: Record that the playbook manages this host
+  ansible.builtin.copy:
+    content: "{{ ovn_vpc_identity | to_nice_json }}\n"
+    dest: /etc/ansible/facts.d/ovn_vpc.fact
+    mode: "644"
+
+- name: Install OVN
+  ansible.builtin.apt:
+    name: "{{ ovn_vpc_ovn_packages + ['nftables', 'ethtool'] }}"
+    install_recommends: false
+    cache_valid_time: 3600
+    # Debian would start the services at once, and create standalone databases.
+    policy_rc_d: 101
+
+- name: Install ovn-vpc
+  ansible.builtin.apt:
+    deb: "{{ ovn_vpc_package_copy }}"
+  when: preflight_package.stdout == 'install'

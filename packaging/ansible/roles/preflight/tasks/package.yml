@@ -1,0 +1,58 @@
+---
+- name: Copy the package
+  vars:
+    architecture: "{{ {'x86_64': 'amd64', 'aarch64': 'arm64'}[ansible_facts.architecture] | default(ansible_facts.architecture) }}"
+    pattern: "{{ ovn_vpc_package_dir | realpath }}/ovn-vpc_*_{{ architecture }}.deb"
+    files: "{{ query('fileglob', pattern) }}"
+  block:
+    - name: Check that there is one package
+      ansible.builtin.fail:
+        msg: "{{ files | length }} files match {{ pattern }}. Run make deb, or make dist for another architecture."
+      when: files | length != 1
+
+    - name: Copy the package
+      ansible.builtin.copy:
+        src: "{{ files[0] }}"
+        dest: "{{ ovn_vpc_package_copy }}"
+        mode: "644"
+
+- name: Compare the package with the installed version
+  ansible.builtin.shell: |
+    set -eu
+    new=$(dpkg-deb --field {{ ovn_vpc_package_copy }} Version)
+    if [ "$(dpkg-query --show --showformat '${db:Status-Status}' ovn-vpc 2>/dev/null)" != installed ]; then
+      echo install
+      exit
+    fi
+    old=$(dpkg-query --show --showformat '${Version}' ovn-vpc)
+    if dpkg --compare-versions "$new" lt "$old"; then
+      echo "The host has ovn-vpc $old, but the package has the older $new. See Downgrade in docs/how-to/upgrade.md." >&2
+      exit 1
+    fi
+    [ "$new" = "$old" ] && echo keep || echo upgrade
+  register: preflight_package
+  changed_when: false
+  check_mode: false
+
+# The package is not installed yet on a new host, and a host that runs must not change before this check.
+- name: Validate ovn_vpc_external_network
+  ansible.builtin.shell:
+    cmd: |
+      set -eu
+      dir=$(mktemp -d -p /var/cache)
+      trap 'rm -r "$dir"' EXIT
+      dpkg-deb --extract {{ ovn_vpc_package_copy }} "$dir"
+      "$dir/usr/bin/ovn-vpc" validate -f -
+    stdin: "{{ ovn_vpc_external_resource | to_nice_yaml }}"
+  when: ovn_vpc_external_mode != 'none' and inventory_hostname == ovn_vpc_first_central
+  changed_when: false
+  check_mode: false
+
+- name: Check the masqueraded subnet
+  vars:
+    subnet: "{{ ovn_vpc_external_network.cidrs[0] }}"
+    blocked: "{{ ovn_vpc_external_network.blockedPrefixes | default([]) | overlapping(subnet) }}"
+    routed: "{{ preflight_host.subnets | overlapping(subnet) }}"
+  ansible.builtin.fail:
+    msg: "{{ subnet }} overlaps {{ (blocked + routed) | join(', ') }}. Choose a subnet outside blockedPrefixes and the host's networks."
+  when: ovn_vpc_external_mode == 'masqueraded' and (blocked + routed) | length > 0

@@ -1,0 +1,52 @@
+---
+# A failure ends the playbook, so the later hosts keep running. This host then stays drained.
+- name: Read the external networks
+  ansible.builtin.command: ovn-vpc get externalnetworks --timeout 2m -o json
+  delegate_to: "{{ ovn_vpc_first_central }}"
+  register: upgrade_all_networks
+  changed_when: false
+  check_mode: false
+
+# The uplink of the previous host may need a moment before it can take gateways.
+- name: Move the gateways away
+  ansible.builtin.command: ovn-vpc drain {{ inventory_hostname }} --wait hv --timeout 2m
+  delegate_to: "{{ ovn_vpc_first_central }}"
+  when: upgrade_needs_drain
+  register: upgrade_drain
+  until: upgrade_drain is succeeded
+  retries: 18
+  changed_when: true
+
+# Debian's packages restart their services.
+- name: Upgrade OVN
+  ansible.builtin.apt:
+    name: "{{ ovn_vpc_ovn_packages }}"
+    state: latest
+    only_upgrade: true
+    install_recommends: false
+  when: upgrade_ovn is changed  # noqa: no-handler
+
+- name: Upgrade ovn-vpc
+  ansible.builtin.apt:
+    deb: "{{ ovn_vpc_package_copy }}"
+  when: upgrade_has_new_package
+
+- name: Restart the services whose configuration has changed
+  ansible.builtin.systemd:
+    name: "{{ item }}"
+    state: restarted
+  loop: "{{ upgrade_outdated.stdout_lines }}"
+
+- name: Wait until the host works
+  ansible.builtin.include_role:
+    name: doctor
+    tasks_from: host.yml
+
+- name: Let the gateways return
+  ansible.builtin.command: ovn-vpc undrain {{ inventory_hostname }} --wait hv --timeout 2m
+  delegate_to: "{{ ovn_vpc_first_central }}"
+  when: upgrade_needs_drain
+  register: upgrade_undrain
+  until: upgrade_undrain is succeeded
+  retries: 18
+  changed_when: true

@@ -1,0 +1,26 @@
+---
+# Unlike a handler, this also finds the restarts that an interrupted run has left out.
+- name: Find services that are older than their configuration
+  ansible.builtin.shell: |
+    set -eu
+    for unit in {{ upgrade_units | join(' ') }}; do
+      started=$(systemctl show --value --timestamp=unix --property InactiveExitTimestamp "$unit")
+      [ "$(stat --format %Y "/etc/default/$unit")" -le "${started#@}" ] || echo "$unit"
+    done
+  register: upgrade_outdated
+  changed_when: false
+  check_mode: false
+
+- name: Look for newer OVN packages
+  ansible.builtin.apt:
+    name: "{{ ovn_vpc_ovn_packages }}"
+    state: latest
+    only_upgrade: true
+    install_recommends: false
+  when: ovn_vpc_upgrade_ovn | bool
+  check_mode: true
+  register: upgrade_ovn
+
+- name: Restart or upgrade this host
+  ansible.builtin.include_tasks: host.yml
+  when: upgrade_outdated.stdout_lines | length > 0 or upgrade_ovn is changed or upgrade_has_new_package

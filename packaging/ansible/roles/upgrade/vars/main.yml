@@ -1,0 +1,16 @@
+---
+upgrade_units: >-
+  {{ (['ovn-central', 'ovn-vpc-server'] if ovn_vpc_is_central else []) + (['ovn-host', 'ovn-vpc-agent'] if ovn_vpc_is_hypervisor else []) }}
+upgrade_has_new_package: "{{ preflight_package.stdout == 'upgrade' }}"
+
+# The networks whose gateways can leave this host.
+upgrade_networks: >-
+  {{ (upgrade_all_networks.stdout | from_json)['items'] | selectattr('spec.chassis', 'contains', inventory_hostname)
+     | selectattr('spec.chassis.1', 'defined') | list }}
+
+# A host that the operator has drained stays drained.
+upgrade_was_drained: >-
+  {{ upgrade_networks | map(attribute='status.drains', default=[]) | flatten
+     | selectattr('chassis', 'eq', inventory_hostname) | selectattr('reason', 'eq', 'maintenance') | list | length > 0 }}
+upgrade_disturbs_gateways: "{{ upgrade_has_new_package or upgrade_ovn is changed or 'ovn-host' in upgrade_outdated.stdout_lines }}"
+upgrade_needs_drain: "{{ upgrade_disturbs_gateways and upgrade_networks | length > 0 and not upgrade_was_drained }}"

@@ -1,0 +1,57 @@
+---
+# Installs OVN and ovn-vpc on Debian 13. Run it again after each change of the inventory, and to upgrade:
+#
+#     make deb
+#     ansible-playbook -i INVENTORY packaging/ansible/site.yml
+#
+# Start from a file in inventories/. roles/ovn_vpc/defaults/main.yml lists all settings.
+#
+# Only the play "Restart and upgrade" interrupts a running service. The other plays write files and
+# start what is stopped, so they run on all hosts at once.
+
+- name: Check the inventory and the hosts
+  hosts: central:hypervisors:gateways
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  roles: [ovn_vpc, preflight]
+
+- name: Prepare the hosts
+  hosts: central:hypervisors
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  roles:
+    - ovn_vpc
+    - packages
+    - firewall
+    - role: certificates
+      when: not ovn_vpc_single_host
+
+- name: Set up the central nodes
+  hosts: central
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  roles: [ovn_vpc, central, server]
+
+- name: Set up the hypervisors
+  hosts: hypervisors
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  roles: [ovn_vpc, hypervisor]
+
+- name: Restart and upgrade, one host at a time
+  hosts: central:hypervisors
+  gather_facts: false
+  serial: 1
+  become: true
+  roles: [ovn_vpc, upgrade]
+
+- name: Apply the external network and check the installation
+  hosts: central:hypervisors
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  roles: [ovn_vpc, external_network, doctor]

@@ -201,7 +201,7 @@ test-dist: setup dist bin/gotestsum ## check the files in dist/, build them agai
 .PHONY: test-hosts
 test-hosts: deb ## follow the guides on Debian hosts with systemd, the playbook and libvirt (root)
 	@hack/setup.sh hosts
-	go test -v -count=1 -vet=off -timeout 60m -tags hosts ./test/hosts
+	go test -v -count=1 -vet=off -timeout 2h -tags hosts ./test/hosts
 
 # go test -fuzz takes one target at a time.
 FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall \

@@ -39,26 +39,19 @@ func FindBlock(t *testing.T, page, section, language string) string {
 type pageSection struct{ page, section string }
 
 // Follow runs the sh blocks of a section of a page in order, each in a new shell.
-// A block for several hosts is written for the first. For the others, their own
-// name and address replace those of the first, as a reader would do.
-func (s *Site) Follow(t *testing.T, page, section string) {
+// It returns their standard output and standard error, as the reader would see them.
+func (s *Site) Follow(t *testing.T, page, section string) string {
 	t.Helper()
-	found := false
+	var outputs []string
 	for _, block := range ReadBlocks(t, page) {
-		if block.Section != section {
-			continue
-		}
-		for _, run := range block.Runs {
-			found = true
-			example := s.findHost(t, block.Runs[0].For)
-			actual := s.findHost(t, run.For)
-			script := strings.NewReplacer(example.Name, actual.Name, example.Address, actual.Address).Replace(block.Text)
-			t.Logf("%s:%d on %s", page, block.Line, run.On)
-			s.findHost(t, run.On).Run(t, script)
+		if block.Section == section && block.Host != "" {
+			t.Logf("%s:%d on %s", page, block.Line, block.Host)
+			outputs = append(outputs, s.findHost(t, block.Host).Run(t, "exec 2>&1\n"+block.Text))
 		}
 	}
-	require.True(t, found, "%s has no section %q with a block to run", page, section)
+	require.NotEmpty(t, outputs, "%s has no section %q with a block to run", page, section)
 	s.followed[pageSection{page, section}] = true
+	return strings.Join(outputs, "\n")
 }
 
 // AssertFollowed checks that [Site.Follow] has run every block of the pages that is marked "run on".
@@ -66,7 +59,7 @@ func (s *Site) AssertFollowed(t *testing.T, pages ...string) {
 	t.Helper()
 	for _, page := range pages {
 		for _, block := range ReadBlocks(t, page) {
-			if len(block.Runs) != 0 {
+			if block.Host != "" {
 				assert.True(t, s.followed[pageSection{page, block.Section}], "%s:%d: no step follows section %q", page, block.Line, block.Section)
 			}
 		}

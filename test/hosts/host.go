@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A Host is a Debian 13 machine with systemd and libvirt, but without OVN and ovn-vpc.
-// Its scripts start in /root. Its interface eth0 is configured by ifupdown, and eth1 is down.
+// A Host is a Debian 13 machine with systemd and SSH, but without Python, OVN and libvirt.
+// Its scripts start in /root. Its interface eth0 is configured by ifupdown, and eth1 and eth2 are down.
 type Host struct {
 	Shell
 	Address string // on the underlay, 192.0.2.0/24
@@ -26,15 +26,18 @@ type Host struct {
 }
 
 const etcHosts = `127.0.0.1 localhost
-192.0.2.1 central vpc.example.org
+192.0.2.1 control
 192.0.2.11 hv1
 192.0.2.12 hv2
+192.0.2.13 hv3
+192.0.2.14 hv4
 `
 
 const etcInterfaces = `source /etc/network/interfaces.d/*
 auto eth0
 iface eth0 inet static
     address %s/24
+    gateway 192.0.2.254
 `
 
 // AddHost creates a host that is powered off. Other hosts can resolve its name only if it is in etcHosts.
@@ -48,28 +51,45 @@ func (s *Site) AddHost(t *testing.T, name, address string) *Host {
 		cgroup:  filepath.Join(cgroupMount, os.Getenv(cgroupEnv), name),
 	}
 	s.hosts = append(s.hosts, h)
+	h.createDisk(t)
+	t.Cleanup(func() { h.destroy(t) })
+	return h
+}
+
+// Reinstall cuts the power of the host, and boots it with a new disk.
+func (h *Host) Reinstall(t *testing.T) {
+	h.destroy(t)
+	h.createDisk(t)
+	Boot(t, h)
+}
+
+func (h *Host) destroy(t *testing.T) {
+	if h.exited != nil {
+		require.NoError(t, os.WriteFile(filepath.Join(h.cgroup, "cgroup.kill"), []byte("1"), 0))
+		h.waitUntilOff(t)
+	}
+	h.site.Outside.Run(t, fmt.Sprintf("umount %[1]s/root; rm -rf --one-file-system %[1]s", h.dir))
+}
+
+func (h *Host) createDisk(t *testing.T) {
+	s := h.site
 	s.Outside.Run(t, fmt.Sprintf(`
 		mkdir -p %[1]s/{changes,work,root}
 		mount -t overlay overlay -o lowerdir=%[2]q/root,upperdir=%[1]s/changes,workdir=%[1]s/work %[1]s/root
-		cp -r %[3]s/{dist,examples} %[1]s/root/root
-		cp -rT %[4]s/ssh %[1]s/root/root/.ssh`, dir, s.images, repository, s.dir))
-	t.Cleanup(func() {
-		if h.exited != nil {
-			require.NoError(t, os.WriteFile(filepath.Join(h.cgroup, "cgroup.kill"), []byte("1"), 0))
-			h.waitUntilOff(t)
-		}
-		s.Outside.Run(t, "umount "+dir+"/root")
-	})
+		mkdir %[1]s/root/etc/libvirt
+		cp -r %[3]s/{dist,examples,packaging} %[1]s/root/root
+		rm -rf %[1]s/root/root/packaging/ansible/inventories/secrets
+		cp -rT %[4]s/ssh %[1]s/root/root/.ssh`, h.dir, s.images, repository, s.dir))
 
 	for path, content := range map[string]string{
-		"etc/hostname":           name + "\n",
+		"etc/hostname":           h.Name + "\n",
 		"etc/hosts":              etcHosts,
-		"etc/network/interfaces": fmt.Sprintf(etcInterfaces, address),
+		"etc/network/interfaces": fmt.Sprintf(etcInterfaces, h.Address),
 		// The containers share the machine's SMBIOS UUID, and libvirt migrates only between different hosts.
 		"etc/libvirt/libvirtd.conf": "host_uuid_source = \"machine-id\"\n",
 		"etc/libvirt/qemu.conf":     fmt.Sprintf("shared_filesystems = [%q]\n", ImageDir),
 	} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "root", path), []byte(content), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(h.dir, "root", path), []byte(content), 0o644))
 	}
 	enter := fmt.Sprintf(`#!/bin/sh
 read -r systemd <%s/payload/init.scope/cgroup.procs || exit
@@ -77,7 +97,6 @@ exec nsenter --all --target "$systemd" env -i -C /root HOME=/root LANG=C.UTF-8 D
 	PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin "${@:-bash}"
 `, h.cgroup)
 	require.NoError(t, os.WriteFile(h.enter[0], []byte(enter), 0o755))
-	return h
 }
 
 // Boot starts the hosts at the same time, and waits until systemd has started their services.
@@ -102,6 +121,7 @@ func (h *Host) start(t *testing.T) {
 		ip netns add %[1]s
 		ip link add %[1]s-eth0 master underlay up type veth peer eth0 address 02:00:00:00:01:%02[2]x netns %[1]s
 		ip link add %[1]s-eth1 master external up type veth peer eth1 address 02:00:00:00:02:%02[2]x netns %[1]s
+		ip link add %[1]s-eth2 master tunnels up type veth peer eth2 address 02:00:00:00:03:%02[2]x netns %[1]s
 		ip netns exec %[1]s ethtool -K eth0 tx off
 		mkdir %[3]s`, h.Name, number, h.cgroup))
 
@@ -151,15 +171,15 @@ func (h *Host) waitUntilOff(t *testing.T) {
 	h.exited = nil
 	h.site.Outside.Wait(t, fmt.Sprintf("grep -x 'populated 0' %s/cgroup.events", h.cgroup))
 	require.NoError(t, removeCgroup(h.cgroup))
-	h.site.Outside.Run(t, fmt.Sprintf("ip link delete %[1]s-eth0; ip link delete %[1]s-eth1; ip netns delete %[1]s", h.Name))
+	h.site.Outside.Run(t, fmt.Sprintf("for n in 0 1 2; do ip link delete %[1]s-eth$n; done; ip netns delete %[1]s", h.Name))
 }
 
 // printLogs prints the end of the host's logs, or its console if it does not run.
 func (h *Host) printLogs(t *testing.T) {
 	logs, err := h.Try(`
 		shopt -s nullglob
-		journalctl --boot --no-pager --lines 100
-		tail --verbose --lines 20 /dev/null /var/log/{ovn,openvswitch,libvirt/qemu}/*.log`)
+		journalctl --boot --no-pager --lines 40
+		tail --verbose --lines 10 /dev/null /var/log/{ovn,openvswitch,libvirt/qemu}/*.log`)
 	if err != nil {
 		logs = h.site.Outside.Run(t, fmt.Sprintf("tail --lines 50 %s/console.log || true", h.dir))
 	}

@@ -5,6 +5,7 @@ package hosts_test
 import (
 	"fmt"
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -17,30 +18,38 @@ import (
 // Its own default router is the test, which has no route to the VPC's external network.
 type oneHost struct {
 	*hosts.Site
-	host *hosts.Host
+	host     *hosts.Host
+	playbook playbook
 }
 
 // resolver is the address at which the agent answers DNS queries.
 const resolver = "169.254.169.254"
 
+// privateAddress is a machine in the host's LAN.
+const privateAddress = "192.168.1.1"
+
 // TestOneHost follows the guides for a VM and for containers on a single host, and then reboots it.
 func TestOneHost(t *testing.T) {
 	site := hosts.NewSite(t)
 	o := &oneHost{Site: site, host: site.AddHost(t, "hv1", "192.0.2.11")}
-	site.Outside.Run(t, "ip address add 192.0.2.254/24 dev underlay; ip address add 9.9.9.9/32 dev lo")
+	o.playbook = playbook{control: o.host, inventory: oneHostInventory}
+	site.Outside.Run(t, "ip address add 9.9.9.9/32 dev lo; ip address add "+privateAddress+"/32 dev lo")
 	site.ServeDNS(t, "9.9.9.9", "outside.example.org", "203.0.113.1")
-	serveClientAddress(t, "203.0.113.1:7")
+	serveClientAddress(t, ":7")
 
+	site.Step(t, "RefuseMistakes", o.refuseMistakes)
 	site.Step(t, "Install", o.install)
 	site.Step(t, "StartVM", o.startVM)
-	site.Step(t, "DoctorWithoutServices", o.checkDoctor)
-	site.Step(t, "RunServer", o.runServer)
+	site.Step(t, "RunAgain", o.runAgain)
+	site.Step(t, "UseServer", o.useServer)
 	site.Step(t, "RunContainer", o.runContainer)
+	site.Step(t, "ProtectHost", o.protectHost)
 	site.Step(t, "RunHook", o.runHook)
 	site.Step(t, "RestartAgent", o.restartAgent)
 	site.Step(t, "ChangeAttachment", o.changeAttachment)
 	site.Step(t, "RecreateAttachment", o.recreateAttachment)
 	site.Step(t, "LogIn", o.logIn)
+	site.Step(t, "Observe", o.observe)
 	site.Step(t, "Reboot", o.reboot)
 	site.Step(t, "Doctor", o.checkDoctor)
 	site.Step(t, "Uninstall", o.uninstall)
@@ -64,34 +73,56 @@ func serveClientAddress(t *testing.T, address string) {
 	}()
 }
 
-func (o *oneHost) install(t *testing.T) {
+func (o *oneHost) refuseMistakes(t *testing.T) {
 	hosts.Boot(t, o.host)
-	o.host.Run(t, "ifdown eth0; echo '    gateway 192.0.2.254' >>/etc/network/interfaces; ifup eth0")
-	// The reader has run "make demo", which leaves these packages installed but disabled.
-	const packages = "openvswitch-switch ovn-central ovn-host"
-	o.host.Run(t, "apt-get install "+packages+"; systemctl disable --now "+packages)
-	o.Follow(t, "one-host.md", "Install")
-	o.host.Wait(t, "ovn-nbctl show; ovn-sbctl show") // Debian's units do not wait for the databases.
+	o.playbook.install(t)
 	o.Follow(t, "one-host.md", "Use the userspace datapath")
-	o.Follow(t, "one-host.md", "Make the host the upstream router")
-	o.Follow(t, "one-host.md", "Create the VPC")
+
+	o.playbook.assertRefused(t, "-e ovn_vpc_datapth=kernel -e ovn_vpc_encapsulation=gre",
+		"ovn_vpc_datapth is not a setting", "ovn_vpc_encapsulation must be one of vxlan, geneve")
+	o.playbook.assertRefused(t, "-e ovn_vpc_external_mode=bridged -e ovn_vpc_external_interface=eth0", "eth0 has an address of the host")
+	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_network: {cidrs: [10.1.0.0/24], gateways: [10.1.0.1], blockedPrefixes: [10.0.0.0/8]}}'`,
+		"10.1.0.0/24 overlaps 10.0.0.0/8")
+	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_network: {cidrs: [10.1.0.0/24], gateways: [10.1.0.1], blockedPrefix: [10.0.0.0/8]}}'`,
+		"unknown field")
+
+	o.host.Run(t, "apt-get install openvswitch-switch ovn-central ovn-host")
+	o.host.Wait(t, "ovn-nbctl show")
+	o.playbook.assertRefused(t, "", "has an OVN that the playbook did not set up")
+	o.host.Run(t, "test ! -e /etc/ansible/facts.d; test ! -e /etc/ovn-vpc")
+}
+
+func (o *oneHost) install(t *testing.T) {
+	// "make demo" leaves these packages installed, but never starts them.
+	o.host.Run(t, "systemctl disable --now openvswitch-switch ovn-central ovn-host; systemctl stop 'ovn-*'; rm /var/lib/ovn/*.db")
+	assertNoWarning(t, o.Follow(t, "one-host.md", "Install"))
+	assertNoWarning(t, o.Follow(t, "one-host.md", "Create the VPC"))
 }
 
 // startVM does not wait for the guest, which boots during the next steps.
 func (o *oneHost) startVM(t *testing.T) {
-	o.Follow(t, "one-host.md", "Start the VM")
+	output := o.Follow(t, "one-host.md", "Start the VM")
+	// The guide asks for KVM, which the test does not have.
+	assertNoWarning(t, strings.Replace(output, "WARNING  KVM acceleration not available", "", 1))
+}
+
+func (o *oneHost) runAgain(t *testing.T) {
+	o.playbook.assertUnchanged(t, "")
+	o.playbook.assertUnchanged(t, "--check")
+	o.checkDoctor(t)
 }
 
 func (o *oneHost) checkDoctor(t *testing.T) {
 	for _, doctor := range []string{"ovn-vpc doctor", "ovn-vpc doctor --host"} {
 		report := o.host.Wait(t, doctor)
 		assert.Contains(t, report, "No problems found")
-		assert.NotContains(t, report, "warning")
+		assertNoWarning(t, report)
+		assert.NotRegexp(t, "skipped +agent", report)
 	}
 }
 
-func (o *oneHost) runServer(t *testing.T) {
-	o.Follow(t, "one-host.md", "Run the server")
+func (o *oneHost) useServer(t *testing.T) {
+	o.Follow(t, "one-host.md", "Use the server")
 	o.checkServer(t)
 
 	const listDatabases = "ovsdb-client list-dbs unix:/run/ovn-vpc/nb.sock"
@@ -100,13 +131,14 @@ func (o *oneHost) runServer(t *testing.T) {
 	assert.ErrorContains(t, err, "Permission denied")
 }
 
+const localServerCLI = "ovn-vpc --server http://127.0.0.1:8443 --token-file /etc/ovn-vpc/admin.token "
+
 // checkServer reads from both databases through the server, and writes to the northbound database.
 func (o *oneHost) checkServer(t *testing.T) {
 	t.Helper()
-	const cli = "ovn-vpc --server http://127.0.0.1:8443 --token-file ops.token "
-	o.host.Wait(t, cli+"get chassis | grep -w hv1")
-	o.host.Run(t, cli+"create addressgroup shop/test; "+cli+"delete addressgroup shop/test")
-	o.host.Wait(t, cli+"doctor | tee /dev/stderr | grep 'No problems found'")
+	o.host.Wait(t, localServerCLI+"get chassis | grep -w hv1")
+	o.host.Run(t, localServerCLI+"create addressgroup shop/test; "+localServerCLI+"delete addressgroup shop/test")
+	o.host.Wait(t, localServerCLI+"doctor | tee /dev/stderr | grep 'No problems found'")
 }
 
 // nestPodman adapts Podman to a host that is itself a container, on overlayfs and perhaps without cgroup controllers.
@@ -135,6 +167,32 @@ func (o *oneHost) runContainer(t *testing.T) {
 	o.checkContainer(t)
 }
 
+func (o *oneHost) protectHost(t *testing.T) {
+	o.checkHostIsProtected(t)
+
+	// Debian's unit deletes all tables.
+	for _, action := range []string{"start", "reload", "stop"} {
+		o.host.Run(t, "systemctl "+action+" nftables; nft list table inet ovn-vpc-host")
+	}
+
+	// The host forwards between its interfaces now, but not for its neighbors.
+	o.Outside.Run(t, "ip route add 198.19.0.0/24 via "+o.host.Address)
+	o.host.Run(t, connect(o.findFloatingIP(t, "web-1"), 80))
+	assertFails(t, o.Outside, connect(o.findFloatingIP(t, "web-1"), 80))
+	o.Outside.Run(t, "ip route delete 198.19.0.0/24")
+}
+
+// checkHostIsProtected pairs each connection that a guest must not get with one that the host gets.
+func (o *oneHost) checkHostIsProtected(t *testing.T) {
+	t.Helper()
+	const inGuest = "ip netns exec shop.web-1 "
+	o.host.Run(t, inGuest+connect("203.0.113.1", 7))
+	for _, script := range []string{connect("198.19.0.1", 22), connect(o.host.Address, 22), connect(privateAddress, 7)} {
+		o.host.Run(t, script)
+		assertFails(t, &o.host.Shell, inGuest+script)
+	}
+}
+
 // hook does what the agent's unit must allow, and then what it must forbid.
 const hook = `#!/bin/sh -e
 ip link set "$1" alias hooked
@@ -145,10 +203,10 @@ touch /run/hook-done
 
 func (o *oneHost) runHook(t *testing.T) {
 	o.host.WriteFile(t, "/usr/local/bin/guest-up", hook)
+	o.playbook.edit(t, `s,^  vars:,&\n    ovn_vpc_agent_options: --allowed-programs /usr/local/bin/guest-up,`)
+	o.playbook.run(t, "")
 	o.host.Run(t, `
 		chmod +x /usr/local/bin/guest-up
-		echo 'OPTIONS="--allowed-programs /usr/local/bin/guest-up"' >>/etc/default/ovn-vpc-agent
-		systemctl restart ovn-vpc-agent
 		ovn-vpc create attachment shop/hooked --set tier=web --set chassis=hv1 \
 			--set plug.type=tap --set plug.postCreateExec='/usr/local/bin/guest-up,${ifname}'`)
 	o.host.Wait(t, "ovn-vpc agent status -o json >&2; test -e /run/hook-done")
@@ -206,6 +264,16 @@ func (o *oneHost) logIn(t *testing.T) {
 	o.checkVM(t)
 }
 
+// observe reads from the agent's socket, as root and through the server.
+func (o *oneHost) observe(t *testing.T) {
+	assert.Regexp(t, `198\.19\.0\.1 .*vm-1`, o.Follow(t, "one-host.md", "See what the ACL denies"))
+	for _, cli := range []string{"ovn-vpc ", localServerCLI} {
+		assertNoWarning(t, o.host.Run(t, cli+"drops shop 2>&1 | grep -e icmp -e warning"))
+		assertNoWarning(t, o.host.Wait(t, cli+"hits shop 2>&1 | grep -e 'web/rule 10' -e warning"))
+		o.host.Wait(t, cli+"connections shop | grep -w 22")
+	}
+}
+
 // checkVM waits until the host can log in to the VM, and the VM reaches the outside by name.
 func (o *oneHost) checkVM(t *testing.T) {
 	t.Helper()
@@ -213,14 +281,18 @@ func (o *oneHost) checkVM(t *testing.T) {
 }
 
 func (o *oneHost) reboot(t *testing.T) {
-	o.host.Run(t, o.ssh(t, "sync")) // The guest may lose power, and has only just written its host key.
+	// A guest that loses power would lose this file, which it has not yet written to its disk.
+	o.host.Run(t, o.ssh(t, "echo kept >unsynced"))
 	hosts.PowerOff(t, o.host)
 	hosts.Boot(t, o.host)
 	assert.Equal(t, "0", o.host.Run(t, "systemctl show --value --property NRestarts web-1"), "the container started before its namespace")
 	o.checkServer(t)
 	o.checkContainer(t)
 	o.host.Wait(t, "ovn-vpc agent status | grep -E '^public +up'")
+	o.checkHostIsProtected(t)
 	o.checkVM(t)
+	assert.Equal(t, "kept", o.host.Run(t, o.ssh(t, "cat unsynced")))
+	assert.Contains(t, o.host.Run(t, "cat /var/log/libvirt/qemu/vm-1.log"), "shutting down, reason=shutdown")
 
 	// The VM's first lease may be older than the VPC's resolver, but this one is not.
 	assert.Equal(t, "nameserver "+resolver, o.host.Run(t, o.ssh(t, "grep nameserver /run/systemd/resolve/resolv.conf")))
@@ -230,9 +302,15 @@ func (o *oneHost) reboot(t *testing.T) {
 }
 
 func (o *oneHost) uninstall(t *testing.T) {
+	o.host.Run(t, "systemctl stop web-1; rm /etc/containers/systemd/web-1.container")
 	o.Follow(t, "one-host.md", "Uninstall")
-	assert.Empty(t, o.host.Run(t, "ovn-nbctl show"))
-	assert.NotContains(t, o.host.Run(t, "iptables -t nat -S"), "172.24.4.0")
+	hosts.PowerOff(t, o.host)
+	hosts.Boot(t, o.host)
+	assert.NotContains(t, o.host.Run(t, "nft list tables; ip link; ps ax"), "ovn")
+
+	// The playbook accepts the host again.
+	o.playbook.run(t, "")
+	assert.NotContains(t, o.host.Run(t, "ovn-vpc get vpcs"), "shop")
 }
 
 func (o *oneHost) findFloatingIP(t *testing.T, name string) string {
@@ -243,6 +321,6 @@ func (o *oneHost) findFloatingIP(t *testing.T, name string) string {
 // ssh returns a script that runs a command in vm-1. The command must not contain single quotes.
 func (o *oneHost) ssh(t *testing.T, command string) string {
 	t.Helper()
-	const options = "-o BatchMode=yes -o ConnectTimeout=30 -o ServerAliveInterval=30"
+	const options = "-i vm-key -o BatchMode=yes -o ConnectTimeout=30 -o ServerAliveInterval=30"
 	return fmt.Sprintf("ssh %s debian@%s '%s'", options, o.findFloatingIP(t, "vm-1"), command)
 }

@@ -1,7 +1,6 @@
 package hosts
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -13,17 +12,11 @@ type Block struct {
 	Section  string // the last heading before the block
 	Language string
 	Text     string
-	Runs     []Run // empty unless it is an sh block marked "run on"
-}
-
-// A Run is one execution of a block.
-type Run struct {
-	On  string // the host that runs the block
-	For string // the host that the block is about; usually the same
+	Host     string // empty unless it is an sh block marked "run on"
 }
 
 var (
-	runMarker    = regexp.MustCompile(`^<!-- run on: (?:(\w+) for )?(\w+(?: \w+)*) -->$`)
+	runMarker    = regexp.MustCompile(`^<!-- run on: (\w+) -->$`)
 	notRunMarker = regexp.MustCompile(`^<!-- not run: \S.* -->$`)
 	heading      = regexp.MustCompile(`^#+ (.*)`)
 	openingFence = regexp.MustCompile("^```(sh|console|text|xml|yaml)$")
@@ -51,11 +44,9 @@ func ParseBlocks(page string) ([]Block, error) {
 		if block.Language == "sh" {
 			marker := lines[max(i-1, 0)]
 			if match := runMarker.FindStringSubmatch(marker); match != nil {
-				for host := range strings.FieldsSeq(match[2]) {
-					block.Runs = append(block.Runs, Run{On: cmp.Or(match[1], host), For: host})
-				}
+				block.Host = match[1]
 			} else if !notRunMarker.MatchString(marker) {
-				return nil, fmt.Errorf("line %d: put <!-- run on: HOST... --> or <!-- not run: REASON --> before the sh block", i+1)
+				return nil, fmt.Errorf("line %d: put <!-- run on: HOST --> or <!-- not run: REASON --> before the sh block", i+1)
 			}
 		}
 		for i++; i < len(lines) && lines[i] != "```"; i++ {

@@ -11,24 +11,24 @@ import (
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// productionPages are the guides that TestProduction follows.
-var productionPages = []string{"install.md", "production.md", "hypervisors.md", "external.md", "libvirt.md"}
+// clusterPages are the guides that TestCluster follows.
+var clusterPages = []string{"install.md", "production.md", "hypervisors.md", "external.md", "libvirt.md"}
 
 // oneHostPages are the guides that TestOneHost follows.
 var oneHostPages = []string{"one-host.md", "containers.md"}
 
 // TestGuidesMarkEveryBlock needs no hosts, so that "make test" finds a missing marker.
 func TestGuidesMarkEveryBlock(t *testing.T) {
-	for _, page := range slices.Concat(productionPages, oneHostPages) {
+	for _, page := range slices.Concat(clusterPages, oneHostPages) {
 		assert.NotEmpty(t, hosts.ReadBlocks(t, page), page)
 	}
 }
 
 func TestParseBlocksFindsSectionsAndHosts(t *testing.T) {
-	blocks, err := hosts.ParseBlocks("# A\n<!-- run on: central for hv1 hv2 -->\n```sh\n# comment\ntrue\n```\n<!-- not run: why -->\n```sh\nfalse\n```\n")
+	blocks, err := hosts.ParseBlocks("# A\n<!-- run on: hv1 -->\n```sh\n# comment\ntrue\n```\n<!-- not run: why -->\n```sh\nfalse\n```\n")
 	require.NoError(t, err)
 	assert.Equal(t, []hosts.Block{
-		{Line: 3, Section: "A", Language: "sh", Text: "# comment\ntrue\n", Runs: []hosts.Run{{On: "central", For: "hv1"}, {On: "central", For: "hv2"}}},
+		{Line: 3, Section: "A", Language: "sh", Text: "# comment\ntrue\n", Host: "hv1"},
 		{Line: 8, Section: "A", Language: "sh", Text: "false\n"},
 	}, blocks)
 }

@@ -13,7 +13,7 @@ import (
 
 const (
 	// timeout limits each script and each wait. An emulated guest on a busy machine needs minutes to boot.
-	timeout      = 10 * time.Minute
+	timeout      = 15 * time.Minute
 	pollInterval = time.Second
 )
 

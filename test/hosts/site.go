@@ -19,10 +19,10 @@ const ImageDir = "/var/lib/libvirt/images"
 
 // A Site is a set of hosts with their networks and shared storage. Only one Site can exist at a time.
 //
-// On each host, /root has a copy of dist/ and examples/. ImageDir has debian.qcow2, a
+// On each host, /root has a copy of dist/, examples/ and packaging/. ImageDir has debian.qcow2, a
 // guest with cloud-init, and its vmlinuz and initrd. Root can log in to all hosts by SSH.
 type Site struct {
-	// Outside runs scripts on the external network, with the address 203.0.113.1.
+	// Outside runs scripts on the routers of the hosts, with the addresses 192.0.2.254 and 203.0.113.1.
 	Outside *Shell
 	// SSHKey is the path of root's private key, for use by Outside.
 	SSHKey string
@@ -46,7 +46,7 @@ func NewSite(t *testing.T) *Site {
 	}
 	require.FileExists(t, filepath.Join(s.images, ".complete"), "run hack/setup.sh hosts")
 	t.Cleanup(func() {
-		s.Outside.Run(t, "ip link delete underlay; ip link delete external; rm -rf --one-file-system "+s.dir)
+		s.Outside.Run(t, "for bridge in underlay external tunnels; do ip link delete $bridge; done; ip address flush lo scope global; rm -rf --one-file-system "+s.dir)
 	})
 	// Fixed MAC addresses keep neighbor caches valid across reboots. The userspace
 	// datapath does not complete checksums, so every sender must compute them.
@@ -54,6 +54,8 @@ func NewSite(t *testing.T) *Site {
 		ip link set lo up
 		ip link add underlay address 02:00:00:00:00:01 up type bridge
 		ip link add external address 02:00:00:00:00:02 up type bridge
+		ip link add tunnels address 02:00:00:00:00:03 up type bridge
+		ip address add 192.0.2.254/24 dev underlay
 		ip address add 203.0.113.1/24 dev external
 		ethtool -K underlay tx off
 		ethtool -K external tx off
@@ -69,7 +71,7 @@ func NewSite(t *testing.T) *Site {
 
 // ServeDNS runs a DNS server that knows one name until the test ends. It listens on an address of [Site.Outside].
 func (s *Site) ServeDNS(t *testing.T, listen, name, address string) {
-	// The host image has dnsmasq because libvirt needs it.
+	// The host image has dnsmasq for this purpose.
 	cmd := exec.CommandContext(t.Context(), "chroot", filepath.Join(s.images, "root"), "dnsmasq", "--no-daemon", "--no-resolv", "--no-hosts",
 		"--listen-address="+listen, "--local=/#/", "--host-record="+name+","+address)
 	cmd.Stderr = t.Output()

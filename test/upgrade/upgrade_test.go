@@ -99,7 +99,7 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 	oldBindings := ovn.listPortBindings(t)
 
 	for _, block := range hosts.ReadBlocks(t, "upgrade.md") {
-		if len(block.Runs) > 0 {
+		if block.Host != "" {
 			ovn.run(t, block.Text)
 		}
 	}

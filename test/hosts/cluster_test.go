@@ -13,83 +13,102 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/hosts"
 )
 
-func TestMain(m *testing.M) { hosts.Main(m) }
-
-// deployment is the installation that the guides build. It ends up with these guests in the tier web:
+// deployment is the installation that the guides build. hv1 to hv3 are central nodes and hypervisors,
+// and hv4 is a hypervisor for a while. The VPC ends up with these guests:
 //
 //	web-1  a network namespace on hv1, and a backend of the load balancer
 //	web-2  a backend that never starts
+//	app-1  a network namespace on hv3
 //	vm-1   a VM with cloud-init and a floating IP, first on hv1 and then on hv2
 //	vm-2   a VM on a tap of the agent on hv1
 type deployment struct {
 	*hosts.Site
-	central, hv1, hv2 *hosts.Host
+	control, hv1, hv2, hv3, hv4 *hosts.Host
+	playbook                    playbook
 
 	floatingIP string // of vm-1
 	vm2Address string
 }
 
-// TestProduction follows the guides from empty hosts to SSH into a VM, and then disturbs the result.
-func TestProduction(t *testing.T) {
+// TestCluster follows the guides from empty hosts to SSH into a VM, and then changes and disturbs the result.
+func TestCluster(t *testing.T) {
 	site := hosts.NewSite(t)
 	d := &deployment{
 		Site:    site,
-		central: site.AddHost(t, "central", "192.0.2.1"),
+		control: site.AddHost(t, "control", "192.0.2.1"),
 		hv1:     site.AddHost(t, "hv1", "192.0.2.11"),
 		hv2:     site.AddHost(t, "hv2", "192.0.2.12"),
+		hv3:     site.AddHost(t, "hv3", "192.0.2.13"),
+		hv4:     site.AddHost(t, "hv4", "192.0.2.14"),
 	}
-	site.Step(t, "InstallPackage", d.installPackage)
-	site.Step(t, "DeployCentralNode", d.deployCentralNode)
-	site.Step(t, "JoinHypervisors", d.joinHypervisors)
+	d.playbook = playbook{control: d.control, inventory: clusterInventory}
+	site.Step(t, "PrepareControlMachine", d.prepareControlMachine)
+	site.Step(t, "Install", d.install)
+	site.Step(t, "RunAgain", d.runAgain)
 	site.Step(t, "PlugGuests", d.plugGuests)
 	site.Step(t, "ConnectExternalNetwork", d.connectExternalNetwork)
+	site.Step(t, "StopEachCentralNode", d.stopEachCentralNode)
 	site.Step(t, "StartVM", d.startVM)
+	site.Step(t, "AddHypervisorAndRenew", d.addHypervisorAndRenew)
 	site.Step(t, "RestrictHypervisors", d.checkHypervisorIsRestricted)
 	site.Step(t, "FailOverBackends", d.failOverBackends)
 	site.Step(t, "StartVMOnTap", d.startVMOnTap)
 	site.Step(t, "LogIn", d.logIn)
 	site.Step(t, "Migrate", d.migrate)
-	site.Step(t, "RebootWithoutCentralNode", d.rebootWithoutCentralNode)
+	site.Step(t, "Upgrade", d.upgrade)
+	site.Step(t, "RemoveHypervisor", d.removeHypervisor)
+	site.Step(t, "ReplaceCentralNode", d.replaceCentralNode)
+	site.Step(t, "RebootWithoutQuorum", d.rebootWithoutQuorum)
 	site.Step(t, "RebootOthers", d.rebootOthers)
-	site.Step(t, "UpgradePackage", d.upgradePackage)
-	site.Step(t, "Doctor", d.checkDoctor)
-	site.Step(t, "InstallBinary", d.installBinary)
-	site.AssertFollowed(t, productionPages...)
+	site.Step(t, "FailWithDoctor", d.failWithDoctor)
+	site.AssertFollowed(t, clusterPages...)
 }
 
-func (d *deployment) hypervisors() []*hosts.Host { return []*hosts.Host{d.hv1, d.hv2} }
+func (d *deployment) centralNodes() []*hosts.Host { return []*hosts.Host{d.hv1, d.hv2, d.hv3} }
 
-func (d *deployment) installPackage(t *testing.T) {
-	hosts.Boot(t, d.central, d.hv1, d.hv2)
+func (d *deployment) prepareControlMachine(t *testing.T) {
+	hosts.Boot(t, d.control, d.hv1, d.hv2, d.hv3)
+	d.playbook.install(t)
 	d.Follow(t, "install.md", "Install a package")
+	d.Follow(t, "production.md", "Prepare the control machine")
+	useUserspaceDatapath(t, d.control, d.hv1, d.hv2, d.hv3, d.hv4)
+	d.playbook.assertRefused(t, "--limit hv1,hv2", "leaves out the central node hv3")
+	d.playbook.assertRefused(t, "-e ovn_vpc_tunnel_interface=eth0", "eth0 has an address of the host")
 }
 
-func (d *deployment) deployCentralNode(t *testing.T) {
-	d.Follow(t, "production.md", "Install the OVN central services")
-	d.central.Wait(t, "ovn-nbctl show; ovn-sbctl show") // Debian's units do not wait for the databases.
-	d.Follow(t, "production.md", "Protect the databases")
-	d.Follow(t, "production.md", "Install ovn-vpc")
-	d.Follow(t, "production.md", "Run the server")
-	d.Follow(t, "production.md", "Add a tenant")
-	d.central.Run(t, "ovn-vpc apply -f examples/three-tier/")
-}
-
-func (d *deployment) joinHypervisors(t *testing.T) {
-	d.Follow(t, "hypervisors.md", "Join OVN")
-	d.Follow(t, "hypervisors.md", "Use the userspace datapath")
-	for _, hv := range d.hypervisors() {
-		d.central.Wait(t, "ovn-vpc get chassis | grep -w "+hv.Name)
-		hv.Wait(t, "ovs-ofctl show br-int")
+func (d *deployment) install(t *testing.T) {
+	assertNoWarning(t, d.Follow(t, "production.md", "Run the playbook"))
+	d.Follow(t, "production.md", "Create a VPC")
+	assert.Contains(t, d.Follow(t, "production.md", "Use the servers"), "shop")
+	for _, node := range d.centralNodes() {
+		assert.Contains(t, node.Run(t, printCluster("nb")), "Election timer: 10000")
+		assert.Contains(t, node.Run(t, printCluster("sb")), "Election timer: 16000")
+		for _, ca := range []string{"central-ca", "hypervisor-ca"} {
+			key := d.control.Run(t, "sed -n 3p cloud/secrets/"+ca+"-key.pem")
+			assertFails(t, &node.Shell, "grep -rF '"+key+"' /etc /root /tmp /var/lib/ovn")
+		}
 	}
+}
+
+// printCluster returns a script that prints the state of the local member of the database nb or sb.
+func printCluster(db string) string {
+	name := map[string]string{"nb": "OVN_Northbound", "sb": "OVN_Southbound"}[db]
+	return fmt.Sprintf("ovn-appctl -t /run/ovn/ovn%s_db.ctl cluster/status %s", db, name)
+}
+
+func (d *deployment) runAgain(t *testing.T) {
+	d.playbook.assertUnchanged(t, "")
+	d.playbook.assertRefused(t, "-e ovn_vpc_secrets_dir=/root/lost", "The CA of this host is not in /root/lost")
 }
 
 func (d *deployment) plugGuests(t *testing.T) {
 	d.hv1.Run(t, "ip tuntap add tap0 mode tap")
 	d.Follow(t, "hypervisors.md", "Plug a guest")
-	d.central.Run(t, "ovn-vpc wait attachment app-1 --vpc shop --timeout 5m")
+	d.hv1.Run(t, "ovn-vpc wait attachment app-1 --vpc shop --timeout 5m")
 	d.hv1.Run(t, "ovs-vsctl del-port tap0; ip link delete tap0")
+	d.hv1.Run(t, "ovn-vpc patch attachment shop/app-1 --set chassis=hv3 --set plug.type=netns")
 
-	d.Follow(t, "hypervisors.md", "Run the agent")
+	d.Follow(t, "hypervisors.md", "Let the agent plug a guest")
 	d.hv1.WriteFile(t, "/etc/systemd/system/web-1.service", webService)
 	d.hv1.Run(t, `
 		openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=web-1 -keyout web-1.pem -out web-1.pem
@@ -106,65 +125,67 @@ WantedBy=multi-user.target
 `
 
 func (d *deployment) connectExternalNetwork(t *testing.T) {
-	d.Follow(t, "external.md", "Prepare the gateway chassis")
-	d.central.WriteFile(t, "external.yaml", hosts.FindBlock(t, "external.md", "Add a gateway and a load balancer", "yaml"))
-	d.central.Run(t, "ovn-vpc apply -f external.yaml")
+	// The playbook has created the network, which is the first document.
+	_, documents, _ := strings.Cut(hosts.FindBlock(t, "external.md", "Add a gateway and a load balancer", "yaml"), "---\n")
+	d.hv1.WriteFile(t, "external.yaml", documents)
+	d.hv1.Run(t, "ovn-vpc apply -f external.yaml")
 	d.checkUplinks(t)
 	d.checkLoadBalancer(t)
 }
 
 // startVM does not wait for the guest, which boots during the next steps.
 func (d *deployment) startVM(t *testing.T) {
-	d.Follow(t, "libvirt.md", "Prepare the hypervisor")
-	d.hv1.Wait(t, "ovn-vpc get vpcs | grep -w shop")
 	d.hv1.Run(t, "cd "+hosts.ImageDir+"; cp debian.qcow2 vm-2.qcow2")
 	d.Follow(t, "libvirt.md", "Start a VM")
-	d.floatingIP = d.central.Run(t, "ovn-vpc get floatingip vm-1 --vpc shop -o jsonpath={.status.address}")
+	d.floatingIP = d.hv1.Run(t, "ovn-vpc get floatingip vm-1 --vpc shop -o jsonpath={.status.address}")
 }
 
-// checkHypervisorIsRestricted uses the key of hv1 as an intruder on that host would.
+// checkHypervisorIsRestricted uses the key of hv4 as an intruder on that host would.
 // Each refusal is paired with a request that differs in one respect and succeeds.
 func (d *deployment) checkHypervisorIsRestricted(t *testing.T) {
 	const (
-		asHV1    = " --timeout 60 -p /etc/ovn/hv1-privkey.pem -c /etc/ovn/hv1-cert.pem -C /etc/ovn/cacert.pem "
-		asServer = " --timeout 60 -p /etc/ovn-vpc/client-privkey.pem -c /etc/ovn-vpc/client-cert.pem -C /etc/ovn-vpc/cacert.pem "
-		sbctl    = "ovn-sbctl --db ssl:192.0.2.1:6642" + asHV1
+		key   = "/etc/ovn-vpc/hypervisor.pem"
+		ca    = "/etc/ovn-vpc/central-ca.pem"
+		sbctl = "ovn-sbctl --no-leader-only --db ssl:192.0.2.11:6642 --timeout 60 -p " + key + " -c " + key + " -C " + ca + " "
 	)
-	assertRefused := func(script, reason string) {
+	assertRefused := func(host *hosts.Host, script, reason string) {
 		t.Helper()
-		_, err := d.hv1.Try(script)
+		_, err := host.Try(script)
 		assert.ErrorContains(t, err, reason, script)
 	}
 
-	assert.Contains(t, d.central.Run(t, "ovsdb-client"+asServer+"list-dbs ssl:192.0.2.1:6641"), "OVN_Northbound")
-	// ovsdb-client may fail to send its request before it reads the alert. openssl only reads.
-	assertRefused("openssl s_client -quiet -key /etc/ovn/hv1-privkey.pem -cert /etc/ovn/hv1-cert.pem 192.0.2.1:6641", "alert unknown ca")
+	d.hv4.Run(t, "test ! -e /etc/ovn-vpc/central.pem; test ! -e /etc/ovn-vpc/admin.token")
+	for _, port := range []int{6641, 6643, 6644, 9477, 16642} {
+		d.hv2.Run(t, connect(d.hv1.Address, port))
+		assertFails(t, &d.hv4.Shell, connect(d.hv1.Address, port))
+	}
+	assertFails(t, &d.control.Shell, connect(d.hv1.Address, 6642))
 
-	assert.Contains(t, d.central.Run(t, "ovsdb-client"+asServer+"list-dbs ssl:127.0.0.1:16642"), "OVN_Southbound")
-	assertRefused("ovsdb-client"+asHV1+"list-dbs ssl:192.0.2.1:16642", "Connection refused")
-	assert.Equal(t, "127.0.0.1:16642", d.central.Run(t, "ss -Hltn sport 16642 | awk '{print $4}'"))
+	// The firewall admits hv2. ovsdb-client may fail to send its request before it reads the alert; openssl only reads.
+	assertRefused(d.hv2, "openssl s_client -quiet -cert "+key+" 192.0.2.11:6641", "alert unknown ca")
 
-	d.hv1.Run(t, sbctl+"set Chassis hv1 external_ids:test=1")
+	d.hv4.Run(t, sbctl+"set Chassis hv4 external_ids:test=1")
 	for _, command := range []string{
 		"set Chassis hv2 external_ids:test=1",
 		"set Chassis_Private hv2 nb_cfg=1000000",
-		"set Encap " + d.central.Run(t, "ovn-sbctl --bare --columns _uuid find Encap chassis_name=hv2 type=vxlan") + " ip=192.0.2.11",
+		"set Encap " + d.hv4.Run(t, sbctl+"--bare --columns _uuid find Encap chassis_name=hv2 type=vxlan") + " ip=192.0.2.14",
 		"chassis-del hv2",
 		"set Port_Binding shop/web-2 external_ids:test=1",
 		"set-connection pssl:6642",
 	} {
-		assertRefused(sbctl+command, "permission error")
+		assertRefused(d.hv4, sbctl+command, "permission error")
 	}
 
-	// Clients trust cacert.pem to identify the databases.
-	d.central.Run(t, "openssl verify -CAfile /etc/ovn/cacert.pem /etc/ovn/central-cert.pem")
-	assertRefused("openssl verify -CAfile /etc/ovn/cacert.pem /etc/ovn/hv1-cert.pem", "verification failed")
+	// Clients trust the central CA to identify the databases.
+	d.hv1.Run(t, "openssl verify -CAfile "+ca+" /etc/ovn-vpc/central.pem")
+	assertRefused(d.hv4, "openssl verify -CAfile "+ca+" "+key, "verification failed")
 }
 
 func (d *deployment) failOverBackends(t *testing.T) {
 	waitForStatus := func(port, status string) {
 		t.Helper()
-		d.central.Wait(t, fmt.Sprintf("ovn-sbctl --bare --columns status find Service_Monitor logical_port=%s | grep -x %s", port, status))
+		const find = "ovn-sbctl --no-leader-only --bare --columns status find Service_Monitor"
+		d.hv1.Wait(t, fmt.Sprintf("%s logical_port=%s | grep -x %s", find, port, status))
 	}
 	// No chassis checks web-2, so only the server can have written this status.
 	waitForStatus("shop/web-2", "offline")
@@ -197,7 +218,7 @@ const tapDomain = `<domain type='qemu'>
 
 func (d *deployment) startVMOnTap(t *testing.T) {
 	d.Follow(t, "libvirt.md", "Let the agent create the interface")
-	d.vm2Address = d.central.Run(t, "ovn-vpc get attachment vm-2 --vpc shop -o jsonpath={.status.addresses[0]}")
+	d.vm2Address = d.hv1.Run(t, "ovn-vpc get attachment vm-2 --vpc shop -o jsonpath={.status.addresses[0]}")
 	driver := hosts.FindBlock(t, "libvirt.md", "Userspace datapath", "xml")
 	nic := strings.Replace(d.hv1.Run(t, "cat vm-2-interface.xml"), "</interface>", driver+"</interface>", 1)
 	domain := fmt.Sprintf(tapDomain, hosts.ImageDir, d.vm2Address, nic)
@@ -224,13 +245,14 @@ func (d *deployment) migrate(t *testing.T) {
 	d.Follow(t, "libvirt.md", "Start a VM at boot")
 }
 
-func (d *deployment) rebootWithoutCentralNode(t *testing.T) {
-	hosts.PowerOff(t, d.central)
+func (d *deployment) rebootWithoutQuorum(t *testing.T) {
+	for _, node := range d.centralNodes() {
+		node.Run(t, "systemctl stop ovn-central ovn-vpc-server")
+	}
 	d.checkTrafficAtOnce(t)
 
-	d.Outside.Run(t, d.ssh("sync"))    // The guest may lose power, and has only just written its host key.
 	d.hv1.Run(t, "virsh destroy vm-2") // It would ignore the request to shut down.
-	hosts.PowerOff(t, d.hv1, d.hv2)
+	hosts.PowerOff(t, d.centralNodes()...)
 	hosts.Boot(t, d.hv1)
 	// Nothing passes yet: ovn-controller needs the southbound database to compute its flows.
 	d.hv1.Wait(t, "virsh list --name | grep -x vm-2")
@@ -238,51 +260,31 @@ func (d *deployment) rebootWithoutCentralNode(t *testing.T) {
 }
 
 func (d *deployment) rebootOthers(t *testing.T) {
-	hosts.Boot(t, d.central, d.hv2)
+	hosts.Boot(t, d.hv2, d.hv3)
 	d.checkUplinks(t)
 	d.checkTraffic(t)
+	d.waitUntilHealthy(t)
+	assertFails(t, &d.control.Shell, connect(d.hv1.Address, 16642))
+	d.playbook.assertUnchanged(t, "")
 }
 
-// raiseVersion repacks the deb package with a higher version, and removes the original.
-const raiseVersion = `
-	dpkg-deb --raw-extract dist/ovn-vpc_*_amd64.deb package
-	rm dist/ovn-vpc_*_amd64.deb
-	sed -i '/^Version:/s/$/+upgrade/' package/DEBIAN/control
-	dpkg-deb -Znone --build package dist`
-
-func (d *deployment) upgradePackage(t *testing.T) {
-	services := map[*hosts.Host]string{d.central: "ovn-vpc-server", d.hv1: "ovn-vpc-agent", d.hv2: "ovn-vpc-agent"}
-	const printInvocation = "systemctl show --value --property InvocationID "
-	before := map[*hosts.Host]string{}
-	for host, service := range services {
-		host.Run(t, raiseVersion)
-		before[host] = host.Run(t, printInvocation+service)
-	}
-	d.Follow(t, "install.md", "Install a package")
-	for host, service := range services {
-		assert.Contains(t, host.Run(t, "dpkg-query --show ovn-vpc"), "+upgrade")
-		host.Run(t, "systemctl is-active "+service)
-		assert.NotEqual(t, before[host], host.Run(t, printInvocation+service), "%s has not restarted on %s", service, host.Name)
-	}
-	d.checkTrafficAtOnce(t)
-	d.checkUplinks(t)
+func (d *deployment) failWithDoctor(t *testing.T) {
+	d.hv1.Run(t, "ovn-nbctl --no-leader-only lsp-del shop/app-2")
+	_, err := d.control.Try(d.playbook.command(""))
+	assert.ErrorContains(t, err, "ovn-vpc drift")
 }
 
-func (d *deployment) checkDoctor(t *testing.T) {
-	for _, doctor := range []string{
-		"ovn-vpc doctor",
-		"ovn-vpc doctor --server https://vpc.example.org:8443 --token-file ops.token --ca-cert ca.pem",
-	} {
-		d.central.Wait(t, doctor+" | tee /dev/stderr | grep 'No problems found'")
-	}
-	for _, hv := range d.hypervisors() {
-		assert.Contains(t, hv.Run(t, "ovn-vpc doctor --host"), "No problems found")
-	}
+// serverCLI returns the start of a command for the control machine.
+func serverCLI(node *hosts.Host) string {
+	return "ovn-vpc --server https://" + node.Name + ":8443 --token-file cloud/secrets/admin.token --ca-cert cloud/secrets/central-ca.pem "
 }
 
-func (d *deployment) installBinary(t *testing.T) {
-	d.Follow(t, "install.md", "Install only the binary")
-	assert.Contains(t, d.central.Run(t, "/usr/local/bin/ovn-vpc get vpcs"), "shop")
+// waitUntilHealthy waits until each server finds no problem.
+func (d *deployment) waitUntilHealthy(t *testing.T) {
+	t.Helper()
+	for _, node := range d.centralNodes() {
+		d.control.Wait(t, serverCLI(node)+"doctor | tee /dev/stderr | grep 'No problems found'")
+	}
 }
 
 // ssh returns a script that runs a command in vm-1. The command must not contain single quotes.
@@ -321,11 +323,11 @@ func (d *deployment) checkLoadBalancer(t *testing.T) {
 	d.Outside.Wait(t, fetchPages)
 }
 
-// checkUplinks waits until the central node knows that both uplinks work. Traffic alone would test only the active one.
+// checkUplinks waits until the database knows that both uplinks work. Traffic alone would test only the active one.
 func (d *deployment) checkUplinks(t *testing.T) {
 	t.Helper()
-	for _, hv := range d.hypervisors() {
+	for _, hv := range []*hosts.Host{d.hv1, d.hv2} {
 		hv.Wait(t, "ovn-vpc agent status | grep -E '^public +up'")
-		d.central.Wait(t, "ovn-sbctl get Chassis "+hv.Name+" other_config:ovn-cms-options | grep ovn-vpc-uplink-up=public")
+		d.hv1.Wait(t, "ovn-sbctl --no-leader-only get Chassis "+hv.Name+" other_config:ovn-cms-options | grep ovn-vpc-uplink-up=public")
 	}
 }

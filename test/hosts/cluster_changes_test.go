@@ -1,0 +1,188 @@
+//go:build hosts
+
+package hosts_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/hosts"
+)
+
+// attachLoop creates attachments through each server in turn, and records those that a server has acknowledged.
+// It ends when the file "stop" exists.
+const attachLoop = `for n in {1..1500}; do
+	[ ! -e stop ] || exit 0
+	if ovn-vpc --server https://hv$((n % 3 + 1)):8443 --token-file cloud/secrets/admin.token --ca-cert cloud/secrets/central-ca.pem \
+		create attachment load/port-$n --set tier=ports; then
+		echo port-$n >>acknowledged
+	fi
+	sleep 0.2
+done
+`
+
+// stopEachCentralNode stops the databases, ovn-northd and the server of each node in turn, and then kills those of the leader.
+func (d *deployment) stopEachCentralNode(t *testing.T) {
+	d.hv1.Run(t, "ovn-vpc create vpc load --set cidrs=10.20.0.0/16; ovn-vpc create tier load/ports --set cidrs=10.20.0.0/20")
+	d.control.WriteFile(t, "attach.sh", attachLoop)
+	d.control.Run(t, "touch acknowledged; systemd-run --unit attach --working-directory /root bash attach.sh")
+	checkPings := []func(){d.startPing(t, d.findAddress(t, "app-1")), d.startPing(t, "203.0.113.1")}
+
+	const units = " ovn-central ovn-ovsdb-server-nb ovn-ovsdb-server-sb ovn-northd ovn-vpc-server"
+	stopFor := func(node *hosts.Host, script string) {
+		node.Run(t, script)
+		d.control.Wait(t, "[ $(wc -l <acknowledged) -gt $(( "+d.control.Run(t, "wc -l <acknowledged")+" + 5 )) ]")
+		// Another node's ovn-northd must take over. The CLI of the stopped node finds the other members.
+		node.Wait(t, "ovn-vpc patch vpc load --set dns.enabled=false --wait sb && ovn-vpc get chassis | grep -c alive | grep -x 3")
+		node.Run(t, "systemctl start"+units)
+		d.waitUntilHealthy(t)
+	}
+	for _, node := range d.centralNodes() {
+		stopFor(node, "systemctl stop"+units)
+	}
+	leader := slices.IndexFunc(d.centralNodes(), func(node *hosts.Host) bool {
+		return strings.Contains(node.Run(t, printCluster("nb")), "Role: leader")
+	})
+	require.NotEqual(t, -1, leader, "no node is the leader")
+	stopFor(d.centralNodes()[leader], "systemctl kill --signal KILL"+strings.TrimPrefix(units, " ovn-central")+"; systemctl stop"+units)
+
+	d.control.Run(t, "systemctl is-active attach; touch stop")
+	d.control.Wait(t, "! systemctl is-active attach")
+	for _, check := range checkPings {
+		check()
+	}
+	acknowledged := strings.Fields(d.control.Run(t, "cat acknowledged"))
+	t.Logf("%d attachments were acknowledged", len(acknowledged))
+	assert.Subset(t, strings.Fields(d.hv1.Run(t, "ovn-vpc get attachments --vpc load -o 'jsonpath={.items[*].metadata.name}'")), acknowledged)
+	d.hv1.Run(t, "ovn-vpc drift --exit-code; ovn-vpc delete vpc load --cascade --yes --timeout 2m")
+}
+
+func (d *deployment) findAddress(t *testing.T, attachment string) string {
+	t.Helper()
+	return d.hv1.Run(t, "ovn-vpc get attachment shop/"+attachment+" -o jsonpath={.status.addresses[0]}")
+}
+
+var sequenceNumber = regexp.MustCompile(`bytes from .* icmp_seq=(\d+)`)
+
+// startPing pings an address from web-1, ten times a second. The returned function ends that, and checks that no packet was lost.
+func (d *deployment) startPing(t *testing.T, address string) func() {
+	t.Helper()
+	const ping = "ip netns exec shop.web-1 ping "
+	unit := "ping-" + address
+	d.hv1.Wait(t, ping+"-c3 -i0.2 -W2 "+address+" | grep ' 0% packet loss'")
+	d.hv1.Run(t, fmt.Sprintf("systemd-run --unit %s --property StandardOutput=truncate:/root/%[1]s %s -i0.1 -c30000 %s", unit, ping, address))
+	return func() {
+		t.Helper()
+		// Further replies show that the last packets were not lost either.
+		count := "grep -c 'bytes from' " + unit
+		d.hv1.Wait(t, fmt.Sprintf("[ $(%s) -gt $((%s + 10)) ]", count, d.hv1.Run(t, count)))
+		answered := map[int]bool{}
+		last := 0
+		for _, match := range sequenceNumber.FindAllStringSubmatch(d.hv1.Run(t, "systemctl stop "+unit+"; cat "+unit), -1) {
+			number, err := strconv.Atoi(match[1])
+			require.NoError(t, err)
+			answered[number] = true
+			last = max(last, number)
+		}
+		t.Logf("%s answered %d of %d packets", address, len(answered), last)
+		assert.Equal(t, last, len(answered), "packets to %s were lost", address)
+	}
+}
+
+// printInvocations prints an ID for each service, which changes when the service restarts.
+const printInvocations = "systemctl show --property InvocationID 'ovn-*.service' 'ovs*.service' | grep = | sort"
+
+// printSerials prints the serial numbers of the certificates that the databases, the agent and the server present.
+const printSerials = `for port in 6641 6642 6643 6644 8443 9477; do
+	{ openssl s_client -cert /etc/ovn-vpc/central.pem 192.0.2.11:$port </dev/null || true; } | openssl x509 -noout -serial
+done`
+
+// addHypervisorAndRenew makes three changes in one run. None of them may restart a service or lose a packet.
+func (d *deployment) addHypervisorAndRenew(t *testing.T) {
+	hosts.Boot(t, d.hv4)
+	d.playbook.edit(t, `s/^    hv3: \{.*/&\n    hv4: {ovn_vpc_address: 192.0.2.14}/; /^hypervisors:/,/^$/ s/^    hv3:/&\n    hv4:/`)
+	d.Follow(t, "production.md", "Renew the certificates")
+	d.addToken(t, d.Follow(t, "production.md", "Add a tenant"))
+	invocations := d.hv1.Run(t, printInvocations+" | grep -vF $(systemctl show --property InvocationID ovn-vpc-bridges)")
+	serials := strings.Fields(d.hv2.Run(t, printSerials))
+
+	assertNoWarning(t, d.Follow(t, "hypervisors.md", "Add a hypervisor"))
+	assert.Subset(t, strings.Fields(d.hv1.Run(t, printInvocations)), strings.Fields(invocations))
+	d.hv2.Wait(t, "new=$("+printSerials+"); ! grep -F -e "+strings.Join(serials, " -e ")+` <<<"$new"`)
+	for _, node := range d.centralNodes() {
+		d.hv1.Run(t, "ovn-vpc --server https://"+node.Name+":8443 --token-file red.token -C /etc/ovn-vpc/central-ca.pem get vpcs")
+	}
+
+	d.hv1.Run(t, "ovn-vpc patch attachment shop/app-2 --set chassis=hv4 --set plug.type=netns")
+	d.hv1.Wait(t, "ip netns exec shop.web-1 ping -c1 -W2 "+d.findAddress(t, "app-2"))
+	// The next run installs this token.
+	d.addToken(t, d.Follow(t, "libvirt.md", "Use the CLI on a hypervisor"))
+}
+
+var tokenEntry = regexp.MustCompile(`(?m)^\S+ \S+ \S+ [0-9a-f]{64}.*`)
+
+// addToken adds the entry in the output of "ovn-vpc token new" to the inventory.
+func (d *deployment) addToken(t *testing.T, output string) {
+	entry := tokenEntry.FindString(output)
+	require.NotEmpty(t, entry, output)
+	d.playbook.edit(t, `s/^(    ovn_vpc_tokens:).*/\1\n      - `+entry+"/")
+}
+
+// raiseVersion repacks the deb package with a higher version, and moves the original to the directory old.
+const raiseVersion = `
+	dpkg-deb --raw-extract dist/ovn-vpc_*.deb package
+	mkdir old
+	mv dist/ovn-vpc_*.deb old
+	sed -i '/^Version:/s/$/+upgrade/' package/DEBIAN/control
+	dpkg-deb -Znone --build package dist`
+
+var upgradeTask = regexp.MustCompile(`TASK \[upgrade : (Move the gateways away|Upgrade ovn-vpc|Let the gateways return)\] \*+\n` +
+	`(?:FAILED - RETRYING.*\n)*changed: \[(\w+)`)
+
+func (d *deployment) upgrade(t *testing.T) {
+	d.control.Run(t, raiseVersion)
+	checkPing := d.startPing(t, d.findAddress(t, "app-1"))
+	var steps []string
+	for _, match := range upgradeTask.FindAllStringSubmatch(d.playbook.run(t, ""), -1) {
+		steps = append(steps, match[2]+": "+match[1])
+	}
+	assert.Equal(t, []string{
+		"hv1: Move the gateways away", "hv1: Upgrade ovn-vpc", "hv1: Let the gateways return",
+		"hv2: Move the gateways away", "hv2: Upgrade ovn-vpc", "hv2: Let the gateways return",
+		"hv3: Upgrade ovn-vpc",
+		"hv4: Upgrade ovn-vpc",
+	}, steps)
+	checkPing()
+	for _, host := range append(d.centralNodes(), d.hv4) {
+		assert.Contains(t, host.Run(t, "dpkg-query --show ovn-vpc"), "+upgrade")
+		assert.Equal(t, "/usr/bin/ovn-vpc", host.Run(t, "readlink /proc/$(systemctl show --value --property MainPID ovn-vpc-agent)/exe"))
+	}
+	d.checkTrafficAtOnce(t)
+	d.hv4.Run(t, "ovn-vpc get vpcs | grep -w shop")
+	d.playbook.assertRefused(t, "-e ovn_vpc_package_dir=/root/old", "but the package has the older")
+}
+
+func (d *deployment) removeHypervisor(t *testing.T) {
+	d.hv1.Run(t, "ovn-vpc patch attachment shop/app-2 --unset chassis --unset plug")
+	d.playbook.edit(t, "/^    hv4:/d")
+	assertNoWarning(t, d.Follow(t, "hypervisors.md", "Remove a hypervisor"))
+	assert.NotContains(t, d.hv1.Run(t, "ovn-vpc get chassis"), "hv4")
+	assertFails(t, &d.hv4.Shell, connect(d.hv1.Address, 6642))
+	hosts.PowerOff(t, d.hv4)
+}
+
+func (d *deployment) replaceCentralNode(t *testing.T) {
+	d.hv3.Reinstall(t)
+	d.playbook.run(t, "")
+	for _, db := range []string{"nb", "sb"} {
+		assert.Equal(t, "3", d.hv3.Run(t, printCluster(db)+" | grep -c ' at ssl:'"))
+	}
+	d.hv1.Wait(t, "ip netns exec shop.web-1 ping -c1 -W2 "+d.findAddress(t, "app-1"))
+}

@@ -1,0 +1,93 @@
+//go:build hosts
+
+package hosts_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/ovn-vpc/ovn-vpc/test/hosts"
+)
+
+// routedInventory has one central node, to which the test routes a block.
+const routedInventory = `all:
+  hosts:
+    hv1: {ovn_vpc_address: 192.0.2.11}
+    hv2: {ovn_vpc_address: 192.0.2.12}
+    hv3: {ovn_vpc_address: 192.0.2.13}
+  vars:
+    ansible_user: root
+    ovn_vpc_libvirt: false
+    ovn_vpc_external_mode: routed
+    ovn_vpc_external_network: {cidrs: [198.18.0.0/29], blockedPrefixes: [192.0.2.0/24, 198.51.100.0/24]}
+central:
+  hosts: {hv1: }
+hypervisors:
+  hosts: {hv1: }
+`
+
+const routedVPC = `
+	ovn-vpc create vpc blog --set cidrs=10.170.0.0/16
+	ovn-vpc create acl blog/web --set rules='[{protocol: icmp}]'
+	ovn-vpc create tier blog/web --set cidrs=10.170.1.0/24 --set acl=web
+	ovn-vpc create gateway blog/internet --set network=public --set addresses=198.18.0.7
+	ovn-vpc create attachment blog/web-1 --set tier=web --set chassis=hv1 --set plug.type=netns
+	ovn-vpc create floatingip blog/web-1 --set attachment=web-1 --set address=198.18.0.1`
+
+// TestRoutedNetwork starts with one central node, grows to three, and restores a backup.
+func TestRoutedNetwork(t *testing.T) {
+	site := hosts.NewSite(t)
+	control := site.AddHost(t, "control", "192.0.2.1")
+	hv1 := site.AddHost(t, "hv1", "192.0.2.11")
+	nodes := []*hosts.Host{hv1, site.AddHost(t, "hv2", "192.0.2.12"), site.AddHost(t, "hv3", "192.0.2.13")}
+	p := playbook{control: control, inventory: clusterInventory}
+	site.Outside.Run(t, "ip route add 198.18.0.0/29 via "+hv1.Address)
+	checkTraffic := func(t *testing.T) {
+		t.Helper()
+		site.Outside.Wait(t, "ping -c1 -W2 -I 203.0.113.1 198.18.0.1")
+		hv1.Wait(t, "ip netns exec blog.web-1 ping -c1 -W2 203.0.113.1")
+	}
+
+	site.Step(t, "Install", func(t *testing.T) {
+		hosts.Boot(t, control, hv1)
+		p.install(t)
+		useUserspaceDatapath(t, control, hv1)
+		control.WriteFile(t, clusterInventory, routedInventory)
+		p.run(t, "")
+		hv1.Run(t, routedVPC)
+		checkTraffic(t)
+		p.assertUnchanged(t, "")
+
+		// Without the firewall, the host would send this packet back to its router.
+		site.Outside.Run(t, "nstat >/dev/null")
+		assertFails(t, site.Outside, "ping -c1 -W2 -I 203.0.113.1 198.18.0.3")
+		assert.NotContains(t, site.Outside.Run(t, "nstat"), "IpInAddrErrors")
+	})
+
+	site.Step(t, "Reboot", func(t *testing.T) {
+		hosts.PowerOff(t, hv1)
+		hosts.Boot(t, hv1)
+		checkTraffic(t)
+	})
+
+	site.Step(t, "GrowToThreeNodes", func(t *testing.T) {
+		hosts.Boot(t, nodes[1:]...)
+		// The node that has the data need not be the first.
+		p.edit(t, `/^central:/,/hosts/ s/hv1: /hv2: , hv3: , hv1: /`)
+		p.run(t, "")
+		assert.Contains(t, nodes[1].Run(t, "ovn-vpc get vpcs"), "blog")
+		checkTraffic(t)
+	})
+
+	site.Step(t, "RestoreBackup", func(t *testing.T) {
+		hv1.Run(t, "ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-vpc delete floatingip blog/web-1")
+		for _, node := range nodes {
+			node.Run(t, "systemctl stop 'ovn-ovsdb-server-*' ovn-central; rm /var/lib/ovn/ovnnb_db.db")
+		}
+		p.assertRefused(t, "", "no central node has a database")
+		hv1.Run(t, "cp nb.backup /var/lib/ovn/ovnnb_db.db")
+		p.run(t, "")
+		checkTraffic(t)
+	})
+}

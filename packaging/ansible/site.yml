@@ -10,7 +10,7 @@
 # start what is stopped, so they run on all hosts at once.
 
 - name: Check the inventory and the hosts
-  hosts: central:hypervisors:gateways
+  hosts: central:hypervisors
   gather_facts: false
   any_errors_fatal: true
   become: true

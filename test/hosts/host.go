@@ -130,7 +130,7 @@ func (h *Host) start(t *testing.T) {
 	defer console.Close()
 	cmd := exec.Command("sh", "-ec", `echo $$ >"$0/cgroup.procs"; exec "$@"`, h.cgroup,
 		"systemd-nspawn", "--boot", "--directory", filepath.Join(h.dir, "root"), "--machine", h.Name,
-		"--register=no", "--keep-unit", "--link-journal=no", "--resolv-conf=off", "--console=read-only",
+		"--register=no", "--keep-unit", "--link-journal=no", "--resolv-conf=off", "--timezone=off", "--console=read-only",
 		"--network-namespace-path=/run/netns/"+h.Name, "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK",
 		"--bind", filepath.Join(h.site.dir, "images")+":"+ImageDir)
 	// The agent writes to /proc/sys/net.

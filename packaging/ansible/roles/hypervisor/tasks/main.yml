@@ -25,13 +25,10 @@
   check_mode: false
 
 - name: Change the settings of ovn-controller
-  vars:
-    arguments: >-
-      {% for key, value in hypervisor_settings.items() if hypervisor_present_settings[key] | default('') != value | string %}
-      {{ ('external_ids:' ~ key ~ '=' ~ value | string | to_json) | quote }}
-      {% endfor %}
-  ansible.builtin.command: ovs-vsctl --timeout 60 set Open_vSwitch . {{ arguments }}
-  when: arguments | trim | length > 0
+  ansible.builtin.command:
+    argv: [ovs-vsctl, --timeout, "60", set, Open_vSwitch, ., "external_ids:{{ item.key }}={{ item.value | string | to_json }}"]
+  loop: "{{ hypervisor_settings | dict2items }}"
+  when: hypervisor_present_settings[item.key] | default('') != item.value | string
   changed_when: true
 
 - name: Start ovn-controller and the agent

@@ -1,8 +1,16 @@
 package hostcheck
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +62,30 @@ func TestTLSCheckFindsFaults(t *testing.T) {
 			require.Len(t, c.Findings, 1)
 			require.Contains(t, c.Findings[0].Problem, tc.problem)
 		}
+	}
+}
+
+func TestTLSCheckAcceptsKeyAndCertificateInOneFile(t *testing.T) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	now := time.Now()
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "hv1"}, NotBefore: now.Add(-time.Hour), NotAfter: now.AddDate(1, 0, 0)}
+	certDER, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	require.NoError(t, err)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	require.NoError(t, err)
+	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})
+	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
+
+	path := filepath.Join(t.TempDir(), "hv1.pem")
+	for _, content := range [][]byte{slices.Concat(certPEM, keyPEM), slices.Concat(keyPEM, certPEM)} {
+		require.NoError(t, os.WriteFile(path, content, 0o600))
+		files := ovs.TLSFiles{PrivateKey: path, Certificate: path, CACert: path}
+		h := &host{opts: Options{Now: now}, chassis: "hv1", remotes: "ssl:192.0.2.1:6642", tls: files}
+		c := &check{api.DoctorCheck{Status: api.CheckOK}}
+		h.checkTLS(c)
+		require.Empty(t, c.Findings)
+		require.Contains(t, c.Summary, "valid until")
 	}
 }
 

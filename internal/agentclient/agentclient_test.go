@@ -3,14 +3,18 @@ package agentclient
 import (
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -62,6 +66,40 @@ func TestClientDistrustsHypervisors(t *testing.T) {
 	}, "shop", func(string) uint64 { return 0 })
 	require.Len(t, drops.Values, 1)
 	assert.Equal(t, "a b ", drops.Values["valid"].Items[0].Row+drops.Values["valid"].Items[0].Attachment)
+}
+
+func TestSocketAnswersOnlyForItsOwnAnnouncement(t *testing.T) {
+	dir, err := os.MkdirTemp("", "socket") // the path of t.TempDir can be too long for a socket
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	const url = "unix:0123456789ab"
+	socket := ovs.AgentSocketPath(dir, "hv1", url)
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "unix", socket)
+	require.NoError(t, err)
+	listener.(*net.UnixListener).SetUnlinkOnClose(false)
+	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") })
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
+	server.Start()
+	defer server.Close()
+
+	client := &Client{SocketDir: dir, TLS: ovs.TLSFiles{Certificate: "only-for-the-databases.pem"}}
+	require.Contains(t, client.ReadStatus(t.Context(), map[string]string{"hv1": url}).Values, "hv1")
+	for _, other := range []struct{ chassis, url string }{
+		{"hv2", url},
+		{"hv1", "unix:ba9876543210"},
+		{"hv1", "unix:" + socket},
+		{"hv1", "unix://" + socket},
+		{"hv1", "unix:" + filepath.Base(socket)},
+		{"../" + filepath.Base(dir) + "/hv1", url},
+	} {
+		assert.ErrorContains(t, client.CheckAccess(t.Context(), other.chassis, other.url), "can only be asked on its own host", other)
+		answers := client.ReadStatus(t.Context(), map[string]string{other.chassis: other.url})
+		assert.Empty(t, answers.Values, other)
+		assert.Empty(t, answers.Failures, other)
+	}
+
+	server.Close()
+	assert.Contains(t, client.ReadStatus(t.Context(), map[string]string{"hv1": url}).Failures["hv1"], "connection refused")
 }
 
 func TestPanicInARequestReachesTheCaller(t *testing.T) {

@@ -36,7 +36,7 @@ func TestAPI(t *testing.T) {
 
 	onHV2 := func(args ...string) *exec.Cmd {
 		netns := "--net=/run/netns/" + filepath.Base(f.lab.Dir()) + "-hv2"
-		return exec.CommandContext(t.Context(), "nsenter", append([]string{netns}, args...)...)
+		return exec.CommandContext(t.Context(), "nsenter", append([]string{netns, "env", "OVN_VPC_RUNDIR=" + f.runDir(2)}, args...)...)
 	}
 	cli := func(command string, flags []string) []string {
 		return slices.Concat([]string{f.binary, "--nb", f.lab.NB(), "--sb", f.lab.SB()}, strings.Fields(command), flags)
@@ -60,10 +60,10 @@ func TestAPI(t *testing.T) {
 	f.apply(t, strings.Replace(networkYAML, "mtu: 1400", "mtu: 1400, dns: {enabled: true}", 1)+
 		attachmentYAML("bad", "web", "hv1", "plug: {type: internal, name: bad}"))
 
-	t.Log("without TLS, there is no API")
+	t.Log("without TLS, other hosts cannot ask the agent")
 	f.startAgent(t, 1)
 	waitForOutput(cli("doctor", nil), "each chassis that needs an agent has announced one")
-	waitForOutput(cli("doctor", nil), "no agent can be asked")
+	waitForOutput(cli("doctor", nil), "can only be asked on its own host")
 	waitForOutput(append(curl, "http://198.18.0.2:9477/v1/status"), "curl: (7)")
 
 	t.Log("plain HTTP is only for clients without a certificate")
@@ -75,7 +75,7 @@ func TestAPI(t *testing.T) {
 	agent := f.startAgent(t, 1, identity("hv1", "-C", controllerCA, "--api-allow-http")...)
 	waitForOutput(cli(describe, client), plugError)
 	waitForOutput(cli("doctor", client), `the agent on chassis "hv1" cannot plug shop/bad (`+plugError)
-	waitForOutput(cli("doctor", nil), "no agent can be asked")
+	waitForOutput(cli("doctor", nil), "its agent requires TLS")
 	require.NotContains(t, waitForOutput(cli("get attachments --vpc shop -o json", client), `"bad"`), plugError)
 	waitForOutput(cli(describe, identity("client", "--agent-ca-cert", controllerCA)), "unknown authority")
 	waitForOutput(cli(describe, identity("hv2", "--agent-ca-cert", switchCA)), silent)

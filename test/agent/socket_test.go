@@ -23,36 +23,42 @@ const (
 	socketGroup = 4242
 )
 
-// openDatabases lets clientUser connect to the databases of the lab.
-func (f *fixture) openDatabases(t *testing.T) {
-	t.Helper()
-	for _, remote := range []string{f.lab.NB(), f.lab.SB()} {
-		socket := strings.TrimPrefix(remote, "unix:")
-		require.NoError(t, os.Chown(socket, clientUser, -1))
-		for dir := filepath.Dir(socket); strings.HasPrefix(dir, f.lab.Dir()); dir = filepath.Dir(dir) {
-			require.NoError(t, os.Chmod(dir, 0o711))
-		}
-	}
-}
+// hostScript runs a command in a private /run, which has the program, the agent's directory and the databases at their default paths.
+const hostScript = `
+mount -t tmpfs tmpfs /run
+mkdir /run/ovn /run/ovn-vpc
+touch /run/program /run/ovn/ovnnb_db.sock /run/ovn/ovnsb_db.sock
+mount --bind "$PROGRAM" /run/program
+mount --bind "$NB" /run/ovn/ovnnb_db.sock
+mount --bind "$SB" /run/ovn/ovnsb_db.sock
+[ ! -d "$AGENT_DIR" ] || mount --bind "$AGENT_DIR" /run/ovn-vpc
+exec "$@"`
 
-// TestAPIOnSocket runs an agent without a certificate, and asks it as several users.
+// TestAPIOnSocket runs an agent without a certificate, and asks it as several users, without any flag.
 func TestAPIOnSocket(t *testing.T) {
 	f := newFixture(t, lab.Options{Hypervisors: 1})
-	f.openDatabases(t)
+	nb := strings.TrimPrefix(f.lab.NB(), "unix:")
+	sb := strings.TrimPrefix(f.lab.SB(), "unix:")
+	require.NoError(t, os.Chown(nb, clientUser, -1))
+	require.NoError(t, os.Chown(sb, clientUser, -1))
 	groups := filepath.Join(f.dir, "group")
 	require.NoError(t, os.WriteFile(groups, []byte("ovn-vpc:x:"+strconv.Itoa(socketGroup)+":\n"), 0o600))
 	withGroup := []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/group && exec "$@"`, groups}
 
 	var (
-		root      = []string{"env", "OVN_VPC_RUNDIR=" + f.runDir(1)}
-		otherHost = []string{"env", "OVN_VPC_RUNDIR=" + f.dir}
-		user      = slices.Concat(root, []string{"setpriv", "--clear-groups", "--reuid", strconv.Itoa(clientUser), "--regid"})
+		root      = []string{"env"}
+		otherHost = []string{"sh", "-ec", `umount /run/ovn-vpc; exec "$@"`, "sh"}
+		user      = []string{"setpriv", "--clear-groups", "--reuid", strconv.Itoa(clientUser), "--regid"}
 		member    = slices.Concat(user, []string{strconv.Itoa(socketGroup)})
 		stranger  = slices.Concat(user, []string{strconv.Itoa(socketGroup + 1)})
 	)
 	run := func(client []string, command string) string {
-		args := slices.Concat(client, []string{f.binary, "--config", os.DevNull, "--nb", f.lab.NB(), "--sb", f.lab.SB()}, strings.Fields(command))
-		out, _ := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput() // the output shows a failure
+		args := slices.Concat([]string{"--mount", "sh", "-ec", hostScript, "sh"}, client, []string{"/run/program"}, strings.Fields(command))
+		cmd := exec.CommandContext(t.Context(), "unshare", args...)
+		cmd.Env = []string{
+			"PATH=" + os.Getenv("PATH"), "OVN_VPC_CONFIG=" + os.DevNull, "PROGRAM=" + f.binary, "NB=" + nb, "SB=" + sb, "AGENT_DIR=" + f.runDir(1),
+		}
+		out, _ := cmd.CombinedOutput() // the output shows a failure
 		return string(out)
 	}
 	waitForOutput := func(client []string, command, pattern string) {

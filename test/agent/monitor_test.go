@@ -13,7 +13,8 @@ import (
 // for a VPC that runs only on other hypervisors.
 func (f *fixture) testIgnoresUnrelatedChanges(t *testing.T) {
 	proxy := newRecordingProxy(t, f.lab.SB())
-	f.startAgent(t, 1, "--sb", proxy.remote)
+	// With the API comes the service observe, which monitors the tunnel keys of all datapaths.
+	f.startAgent(t, 1, "--sb", proxy.remote, "--api-listen", "off")
 	f.startAgent(t, 2)
 	f.apply(t, attachmentYAML("r1", "web", "hv1", "plug: {type: netns}"))
 	f.waitPlugged(t, 1, "r1")

@@ -76,7 +76,7 @@ else
 endif
 
 .PHONY: lint
-lint: bin/golangci-lint bin/actionlint lint-console ## run golangci-lint on both Go modules, actionlint and lint-console
+lint: bin/golangci-lint bin/actionlint lint-console lint-ansible ## run golangci-lint on both Go modules, actionlint, lint-console and lint-ansible
 	bin/golangci-lint run
 	cd $(PROVIDER) && go mod tidy -diff && '$(CURDIR)/bin/golangci-lint' run
 	bin/actionlint .github/workflows/*.yml
@@ -119,8 +119,9 @@ test-rest: prepare-tests
 
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
-STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist test-hosts \
-	test-bench test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-connections test-kernel-rest fuzz
+STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist \
+	test-hosts-cluster test-hosts-rest test-bench \
+	test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-connections test-kernel-rest fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
@@ -198,10 +199,20 @@ test-dist: setup dist bin/gotestsum ## check the files in dist/, build them agai
 	@hack/setup.sh engine
 	@hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
 
-.PHONY: test-hosts
-test-hosts: deb ## follow the guides on Debian hosts with systemd, the playbook and libvirt (root)
+.PHONY: test-hosts test-hosts-cluster test-hosts-rest
+test-hosts: ## follow the guides on Debian hosts with systemd, the playbook and libvirt; RUN=pattern selects tests (root)
+test-hosts: HOST_TESTS = -run '$(value RUN)'
+# These two stages together run the same tests as `make test-hosts`.
+test-hosts-cluster: HOST_TESTS = -run '^TestCluster$$'
+test-hosts-rest: HOST_TESTS = -skip '^TestCluster$$'
+test-hosts test-hosts-cluster test-hosts-rest: deb
 	@hack/setup.sh hosts
-	go test -v -count=1 -vet=off -timeout 2h -tags hosts ./test/hosts
+	go test -v -count=1 -vet=off -timeout 2h -tags hosts ./test/hosts $(HOST_TESTS)
+
+.PHONY: lint-ansible
+lint-ansible: ## check the playbook; installs ansible-lint if it is missing
+	@command -v ansible-lint >/dev/null || hack/setup.sh lint
+	cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint
 
 # go test -fuzz takes one target at a time.
 FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall \

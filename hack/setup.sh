@@ -6,6 +6,7 @@
 #   hack/setup.sh sandbox  only OVN's databases and ovn-northd
 #   hack/setup.sh demo     only OVN, Open vSwitch and the tools of the demo
 #   hack/setup.sh node     only Node.js and npm, which build the web console
+#   hack/setup.sh lint     only ansible-lint
 #   hack/setup.sh download only the tools with which install-tool.sh downloads and unpacks a program
 #   hack/setup.sh dist     only the tools of dist.sh
 #   hack/setup.sh compat   also FRR, and unpacks Debian trixie and sid, with their OVN,
@@ -39,9 +40,9 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | compat | demo | dist | download | engine | full | hosts | kernel | node | sandbox) ;;
+'' | compat | demo | dist | download | engine | full | hosts | kernel | lint | node | sandbox) ;;
 'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
-*) echo "usage: $0 [compat|demo|dist|download|engine|full|hosts|kernel|node|sandbox]" >&2; exit 1 ;;
+*) echo "usage: $0 [compat|demo|dist|download|engine|full|hosts|kernel|lint|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 host_images_script=${0%setup.sh}hosts-images.sh
@@ -152,6 +153,9 @@ node)
 	;;
 dist)
 	packages=(jq)
+	;;
+lint)
+	packages=(ansible-lint)
 	;;
 download)
 	packages=(ca-certificates curl unzip zstd)

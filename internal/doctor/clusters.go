@@ -128,7 +128,7 @@ func (db *database) checkMember(c *check, m nbdb.Member) {
 		c.addWarning("list the members of the cluster instead", "%s is a relay, whose rows can be out of date", subject)
 	case !m.Joined:
 		c.addFinding("read the log of that member, and check that it reaches the Raft port of the others; "+
-			"with TLS, give ovn-ctl the key files as in docs/how-to/production.md", "%s has not joined its cluster", subject)
+			"with TLS, give ovn-ctl the key files as in docs/reference/installation.md", "%s has not joined its cluster", subject)
 	case !m.Connected:
 		c.addFinding("start the other members, and check TCP ports 6643 and 6644 between the nodes",
 			"%s is cut off from the majority of its cluster", subject)

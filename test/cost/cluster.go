@@ -18,7 +18,7 @@ import (
 
 const (
 	clusterMembers = 3
-	// electionTimer is the value that the production guide recommends for the northbound database.
+	// electionTimer is the value that the playbook sets for the northbound database.
 	electionTimer = 10 * time.Second
 	// joinTimer is the election timer while the members join. A member is silent while it loads the database.
 	joinTimer = time.Minute

@@ -36,7 +36,7 @@ func (h *host) checkTLS(c *check) {
 	leaf := pair.Leaf
 	expiry := leaf.NotAfter.UTC().Format(time.DateOnly)
 	c.Summary = fmt.Sprintf("%s, valid until %s", files.Certificate, expiry)
-	reissue := "issue a new certificate with ovs-pki -u req+sign " + h.chassis + " switch"
+	reissue := "run the playbook, or issue a new certificate with the common name " + h.chassis
 
 	if name := leaf.Subject.CommonName; name != h.chassis {
 		// Without RBAC any name works. With it, the chassis check fails too.

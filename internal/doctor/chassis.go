@@ -13,6 +13,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+const fixSilentChassis = "run ovn-vpc doctor --host on that host, or remove a retired host with ovn-sbctl --no-leader-only chassis-del "
+
 func (d *doctor) checkChassis(_ context.Context, c *check) {
 	if d.chassis == nil {
 		c.skip(noSouthbound)
@@ -28,11 +30,11 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 		case api.LivenessAlive, api.LivenessLagging:
 			alive++
 		case api.LivenessUnresponsive:
-			c.addFinding("run ovn-vpc doctor --host on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
+			c.addFinding(fixSilentChassis+chassis.Name,
 				"chassis %q is unresponsive: %s", chassis.Name, chassis.Reason)
 		case api.LivenessUnknown:
 			if d.liveness.Northd.State == health.NorthdResponsive {
-				c.addFinding("run ovn-vpc doctor --host on that host, or remove a retired host with ovn-sbctl chassis-del "+chassis.Name,
+				c.addFinding(fixSilentChassis+chassis.Name,
 					"chassis %q is registered, but no ovn-controller reports for it", chassis.Name)
 			}
 		}

@@ -1,7 +1,6 @@
 package docs_test
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -21,8 +20,7 @@ func TestProductionGuideSetsEveryLimit(t *testing.T) {
 	require.NoError(t, err)
 	document := regexp.MustCompile(`(?s)(apiVersion: \S+\nkind: VPCOffering\n.*?)END\n`).FindSubmatch(page)
 	require.NotNil(t, document, "%s has no offering", path)
-	onNewerOVN := bytes.Replace(document[1], []byte("# connections:"), []byte("connections:"), 1)
-	set, diags := manifest.Load(manifest.Input{Name: path, Data: onNewerOVN})
+	set, diags := manifest.Load(manifest.Input{Name: path, Data: document[1]})
 	require.Empty(t, diags)
 
 	const newestSchema = ""

@@ -170,6 +170,9 @@ func (o *oneHost) runContainer(t *testing.T) {
 func (o *oneHost) protectHost(t *testing.T) {
 	o.checkHostIsProtected(t)
 
+	// Another mode would remove the filter, while the guests still use the network.
+	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_mode: none, ovn_vpc_external_network: {}}'`, "first delete the ExternalNetwork")
+
 	// Debian's unit deletes all tables.
 	for _, action := range []string{"start", "reload", "stop"} {
 		o.host.Run(t, "systemctl "+action+" nftables; nft list table inet ovn-vpc-host")
@@ -266,10 +269,10 @@ func (o *oneHost) logIn(t *testing.T) {
 
 // observe reads from the agent's socket, as root and through the server.
 func (o *oneHost) observe(t *testing.T) {
-	assert.Regexp(t, `198\.19\.0\.1 .*vm-1`, o.Follow(t, "one-host.md", "See what the ACL denies"))
+	assert.Regexp(t, `vm-1 +ingress +icmp 8/0 +198\.19\.0\.1 `, o.Follow(t, "one-host.md", "See what the ACL denies"))
 	for _, cli := range []string{"ovn-vpc ", localServerCLI} {
 		assertNoWarning(t, o.host.Run(t, cli+"drops shop 2>&1 | grep -e icmp -e warning"))
-		assertNoWarning(t, o.host.Wait(t, cli+"hits shop 2>&1 | grep -e 'web/rule 10' -e warning"))
+		assertNoWarning(t, o.host.Wait(t, cli+"hits shop 2>&1 | grep -e 'web/rule 1 ' -e warning"))
 		o.host.Wait(t, cli+"connections shop | grep -w 22")
 	}
 }

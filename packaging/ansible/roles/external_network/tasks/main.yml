@@ -5,7 +5,7 @@
     - name: Apply the external network
       ansible.builtin.command:
         cmd: ovn-vpc apply --manager ansible --timeout 2m -f - {{ '--dry-run' if ansible_check_mode else '' }}
-        stdin: "{{ ovn_vpc_external_resource | to_nice_yaml }}"
+        stdin: "{{ ovn_vpc_external_document }}"
       register: external_network_result
       changed_when: "'No changes' not in external_network_result.stdout"
       check_mode: false

@@ -18,7 +18,7 @@
 - name: Start the firewall
   ansible.builtin.systemd:
     name: ovn-vpc-firewall
-    daemon_reload: "{{ firewall_unit is changed }}"
+    daemon_reload: "{{ firewall_unit.changed }}"
     enabled: true
     state: started
 

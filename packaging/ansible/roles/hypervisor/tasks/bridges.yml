@@ -18,7 +18,7 @@
 - name: Set up the bridges
   ansible.builtin.systemd:
     name: ovn-vpc-bridges
-    daemon_reload: "{{ hypervisor_unit is changed }}"
+    daemon_reload: "{{ hypervisor_unit.changed }}"
     enabled: true
     state: restarted
   changed_when: hypervisor_script is changed or hypervisor_unit is changed

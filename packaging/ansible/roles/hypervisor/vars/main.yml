@@ -4,10 +4,10 @@ hypervisor_datapath_type: "{{ 'netdev' if ovn_vpc_datapath == 'userspace' else '
 # Open vSwitch prints a map as ["map", [[KEY, VALUE], ...]].
 hypervisor_present_settings: "{{ dict((hypervisor_external_ids.stdout | from_json).data[0][0][1]) }}"
 
-# The mappings of other external networks stay.
-hypervisor_other_mappings: >-
-  {{ hypervisor_present_settings['ovn-bridge-mappings'] | default('') | split(',') | select | reject('eq', 'physnet1:br-ex') | list }}
-hypervisor_mappings: "{{ hypervisor_other_mappings + (['physnet1:br-ex'] if ovn_vpc_host_mode != 'none' else []) }}"
+# No mapping is removed: those of other networks are the operator's, and a former gateway chassis
+# still carries traffic until the last play has changed the network.
+hypervisor_present_mappings: "{{ hypervisor_present_settings['ovn-bridge-mappings'] | default('') | split(',') | select | list }}"
+hypervisor_mappings: "{{ (hypervisor_present_mappings + (['physnet1:br-ex'] if ovn_vpc_host_mode != 'none' else [])) | unique }}"
 
 # See ovn-controller(8), and docs/reference/installation.md for the reasons.
 hypervisor_default_settings:

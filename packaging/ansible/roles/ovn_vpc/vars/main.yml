@@ -10,6 +10,7 @@ ovn_vpc_gateways: "{{ groups.gateways | default(groups.hypervisors, true) }}"
 ovn_vpc_is_external: >-
   {{ ovn_vpc_is_hypervisor and (inventory_hostname in ovn_vpc_gateways or ovn_vpc_external_network.distributedFloatingIPs | default(false)) }}
 ovn_vpc_host_mode: "{{ ovn_vpc_external_mode if ovn_vpc_is_external else 'none' }}"
+ovn_vpc_may_forward: "{{ ovn_vpc_is_hypervisor and ovn_vpc_external_mode in ['masqueraded', 'routed'] }}"
 ovn_vpc_needs_tunnel_bridge: "{{ ovn_vpc_is_hypervisor and ovn_vpc_datapath == 'userspace' and not ovn_vpc_single_host }}"
 
 # The databases. Port 6642 gives hypervisors restricted access to the southbound database, and port 16642 gives full access.
@@ -23,17 +24,15 @@ ovn_vpc_ovn_packages: >-
   {{ (['ovn-central'] if ovn_vpc_is_central else []) + (['ovn-host', 'openvswitch-switch'] if ovn_vpc_is_hypervisor else []) }}
 ovn_vpc_package_copy: /var/cache/ovn-vpc.deb
 
-ovn_vpc_external_resource:
-  apiVersion: ovn-vpc/v1
-  kind: ExternalNetwork
-  metadata: {name: public}
-  spec: >-
-    {{ ovn_vpc_external_network | combine({
-         'mode': 'routed' if ovn_vpc_external_mode == 'routed' else 'bridged',
-         'physicalNetwork': 'physnet1',
-         'chassis': ovn_vpc_gateways}) }}
+ovn_vpc_external_spec: >-
+  {{ ovn_vpc_external_network | combine({
+       'mode': 'routed' if ovn_vpc_external_mode == 'routed' else 'bridged',
+       'physicalNetwork': 'physnet1',
+       'chassis': ovn_vpc_gateways}) }}
+ovn_vpc_external_document: >-
+  {{ {'apiVersion': 'ovn-vpc/v1', 'kind': 'ExternalNetwork', 'metadata': {'name': 'public'}, 'spec': ovn_vpc_external_spec} | to_nice_yaml }}
 
-# The host keeps these values in /etc/ansible/facts.d/ovn_vpc.fact. A later run may add keys, but not change any.
+# The host keeps these values in /etc/ansible/facts.d/ovn_vpc.fact. A later run may add keys, but not change their values.
 ovn_vpc_identity: >-
   {{ {'name': inventory_hostname, 'ovn_vpc_single_host': ovn_vpc_single_host}
      | combine({'central': ovn_vpc_address} if ovn_vpc_is_central else {})

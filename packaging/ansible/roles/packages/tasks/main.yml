@@ -7,7 +7,7 @@
 
 - name: Record that the playbook manages this host
   ansible.builtin.copy:
-    content: "{{ ovn_vpc_identity | to_nice_json }}\n"
+    content: "{{ {'identity': ovn_vpc_identity, 'external_mode': ovn_vpc_external_mode} | to_nice_json }}\n"
     dest: /etc/ansible/facts.d/ovn_vpc.fact
     mode: "644"
 

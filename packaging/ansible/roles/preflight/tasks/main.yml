@@ -5,5 +5,8 @@
 - name: Check the hosts
   ansible.builtin.import_tasks: host.yml
 
-- name: Check the package and the external network
+- name: Check the package
   ansible.builtin.import_tasks: package.yml
+
+- name: Check the external network
+  ansible.builtin.import_tasks: network.yml

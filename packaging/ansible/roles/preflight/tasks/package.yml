@@ -33,26 +33,3 @@
   register: preflight_package
   changed_when: false
   check_mode: false
-
-# The package is not installed yet on a new host, and a host that runs must not change before this check.
-- name: Validate ovn_vpc_external_network
-  ansible.builtin.shell:
-    cmd: |
-      set -eu
-      dir=$(mktemp -d -p /var/cache)
-      trap 'rm -r "$dir"' EXIT
-      dpkg-deb --extract {{ ovn_vpc_package_copy }} "$dir"
-      "$dir/usr/bin/ovn-vpc" validate -f -
-    stdin: "{{ ovn_vpc_external_resource | to_nice_yaml }}"
-  when: ovn_vpc_external_mode != 'none' and inventory_hostname == ovn_vpc_first_central
-  changed_when: false
-  check_mode: false
-
-- name: Check the masqueraded subnet
-  vars:
-    subnet: "{{ ovn_vpc_external_network.cidrs[0] }}"
-    blocked: "{{ ovn_vpc_external_network.blockedPrefixes | default([]) | overlapping(subnet) }}"
-    routed: "{{ preflight_host.subnets | overlapping(subnet) }}"
-  ansible.builtin.fail:
-    msg: "{{ subnet }} overlaps {{ (blocked + routed) | join(', ') }}. Choose a subnet outside blockedPrefixes and the host's networks."
-  when: ovn_vpc_external_mode == 'masqueraded' and (blocked + routed) | length > 0

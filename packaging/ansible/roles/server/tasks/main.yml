@@ -38,12 +38,3 @@
     enabled: true
     state: started
   loop: "{{ (['ovn-vpc-db@nb.socket', 'ovn-vpc-db@sb.socket'] if ovn_vpc_single_host else []) + ['ovn-vpc-server'] }}"
-
-# The hypervisors must not change their bridges for a network that the installation rejects.
-- name: Check that the external network can be applied
-  ansible.builtin.command:
-    cmd: ovn-vpc apply --manager ansible --timeout 2m --dry-run -f -
-    stdin: "{{ ovn_vpc_external_resource | to_nice_yaml }}"
-  when: ovn_vpc_external_mode != 'none' and inventory_hostname == ovn_vpc_first_central
-  changed_when: false
-  check_mode: false

@@ -1,11 +1,18 @@
 ---
-# A failure ends the playbook, so the later hosts keep running. This host then stays drained.
+# A failure ends the playbook, so the later hosts keep running. This host stays drained until the next run.
 - name: Read the external networks
   ansible.builtin.command: ovn-vpc get externalnetworks --timeout 2m -o json
   delegate_to: "{{ ovn_vpc_first_central }}"
   register: upgrade_all_networks
   changed_when: false
   check_mode: false
+
+- name: Record that the drain is not the operator's
+  ansible.builtin.copy:
+    content: "true\n"
+    dest: /etc/ansible/facts.d/ovn_vpc_drained.fact
+    mode: "644"
+  when: upgrade_needs_drain
 
 # The uplink of the previous host may need a moment before it can take gateways.
 - name: Move the gateways away
@@ -18,13 +25,13 @@
   changed_when: true
 
 # Debian's packages restart their services.
-- name: Upgrade OVN
+- name: Upgrade OVN  # noqa: package-latest
   ansible.builtin.apt:
     name: "{{ ovn_vpc_ovn_packages }}"
     state: latest
     only_upgrade: true
     install_recommends: false
-  when: upgrade_ovn is changed  # noqa: no-handler
+  when: upgrade_has_new_ovn
 
 - name: Upgrade ovn-vpc
   ansible.builtin.apt:
@@ -50,3 +57,9 @@
   until: upgrade_undrain is succeeded
   retries: 18
   changed_when: true
+
+- name: Record that the drain has ended
+  ansible.builtin.file:
+    path: /etc/ansible/facts.d/ovn_vpc_drained.fact
+    state: absent
+  when: upgrade_needs_drain or upgrade_was_interrupted

@@ -11,7 +11,7 @@
   changed_when: false
   check_mode: false
 
-- name: Look for newer OVN packages
+- name: Look for newer OVN packages  # noqa: package-latest
   ansible.builtin.apt:
     name: "{{ ovn_vpc_ovn_packages }}"
     state: latest
@@ -23,4 +23,4 @@
 
 - name: Restart or upgrade this host
   ansible.builtin.include_tasks: host.yml
-  when: upgrade_outdated.stdout_lines | length > 0 or upgrade_ovn is changed or upgrade_has_new_package
+  when: upgrade_disturbs_gateways or upgrade_outdated.stdout_lines | length > 0

@@ -2,6 +2,10 @@
 upgrade_units: >-
   {{ (['ovn-central', 'ovn-vpc-server'] if ovn_vpc_is_central else []) + (['ovn-host', 'ovn-vpc-agent'] if ovn_vpc_is_hypervisor else []) }}
 upgrade_has_new_package: "{{ preflight_package.stdout == 'upgrade' }}"
+upgrade_has_new_ovn: "{{ upgrade_ovn.changed }}"
+upgrade_was_interrupted: "{{ ansible_local.ovn_vpc_drained is defined }}"
+upgrade_disturbs_gateways: >-
+  {{ upgrade_has_new_package or upgrade_has_new_ovn or upgrade_was_interrupted or 'ovn-host' in upgrade_outdated.stdout_lines }}
 
 # The networks whose gateways can leave this host.
 upgrade_networks: >-
@@ -12,5 +16,4 @@ upgrade_networks: >-
 upgrade_was_drained: >-
   {{ upgrade_networks | map(attribute='status.drains', default=[]) | flatten
      | selectattr('chassis', 'eq', inventory_hostname) | selectattr('reason', 'eq', 'maintenance') | list | length > 0 }}
-upgrade_disturbs_gateways: "{{ upgrade_has_new_package or upgrade_ovn is changed or 'ovn-host' in upgrade_outdated.stdout_lines }}"
-upgrade_needs_drain: "{{ upgrade_disturbs_gateways and upgrade_networks | length > 0 and not upgrade_was_drained }}"
+upgrade_needs_drain: "{{ upgrade_disturbs_gateways and upgrade_networks | length > 0 and (upgrade_was_interrupted or not upgrade_was_drained) }}"

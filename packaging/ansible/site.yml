@@ -6,8 +6,8 @@
 #
 # Start from a file in inventories/. roles/ovn_vpc/defaults/main.yml lists all settings.
 #
-# Only the play "Restart and upgrade" interrupts a running service. The other plays write files and
-# start what is stopped, so they run on all hosts at once.
+# The play "Restart and upgrade" takes one host at a time. The other plays write files, change settings and
+# start what is stopped, on all hosts at once.
 
 - name: Check the inventory and the hosts
   hosts: central:hypervisors

@@ -24,7 +24,7 @@ const attachLoop = `for n in {1..1500}; do
 		create attachment load/port-$n --set tier=ports; then
 		echo port-$n >>acknowledged
 	fi
-	sleep 0.2
+	sleep 0.5
 done
 `
 
@@ -172,7 +172,10 @@ func (d *deployment) upgrade(t *testing.T) {
 func (d *deployment) removeHypervisor(t *testing.T) {
 	d.hv1.Run(t, "ovn-vpc patch attachment shop/app-2 --unset chassis --unset plug")
 	d.playbook.edit(t, "/^    hv4:/d")
+	// The same run finishes an upgrade that was interrupted after the drain.
+	d.hv2.Run(t, "echo true >/etc/ansible/facts.d/ovn_vpc_drained.fact; ovn-vpc drain hv2")
 	assertNoWarning(t, d.Follow(t, "hypervisors.md", "Remove a hypervisor"))
+	assert.NotContains(t, d.hv1.Run(t, "ovn-vpc get chassis"), "maintenance")
 	assert.NotContains(t, d.hv1.Run(t, "ovn-vpc get chassis"), "hv4")
 	assertFails(t, &d.hv4.Shell, connect(d.hv1.Address, 6642))
 	hosts.PowerOff(t, d.hv4)

@@ -85,7 +85,7 @@ func (d *deployment) install(t *testing.T) {
 		assert.Contains(t, node.Run(t, printCluster("sb")), "Election timer: 16000")
 		for _, ca := range []string{"central-ca", "hypervisor-ca"} {
 			key := d.control.Run(t, "sed -n 3p cloud/secrets/"+ca+"-key.pem")
-			assertFails(t, &node.Shell, "grep -rF '"+key+"' /etc /root /tmp /var/lib/ovn")
+			assert.Empty(t, node.Run(t, "grep -rlF '"+key+"' /etc /root /tmp /var/lib/ovn || [ $? = 1 ]"))
 		}
 	}
 }

@@ -17,7 +17,7 @@ const routedInventory = `all:
     hv2: {ovn_vpc_address: 192.0.2.12}
     hv3: {ovn_vpc_address: 192.0.2.13}
   vars:
-    ansible_user: root
+    ansible_user: admin
     ovn_vpc_libvirt: false
     ovn_vpc_external_mode: routed
     ovn_vpc_external_network: {cidrs: [198.18.0.0/29], blockedPrefixes: [192.0.2.0/24, 198.51.100.0/24]}
@@ -26,6 +26,11 @@ central:
 hypervisors:
   hosts: {hv1: }
 `
+
+const addAdmin = `
+	useradd --create-home --shell /bin/bash admin
+	install -D -o admin .ssh/authorized_keys /home/admin/.ssh/authorized_keys
+	echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin`
 
 const routedVPC = `
 	ovn-vpc create vpc blog --set cidrs=10.170.0.0/16
@@ -51,6 +56,7 @@ func TestRoutedNetwork(t *testing.T) {
 
 	site.Step(t, "Install", func(t *testing.T) {
 		hosts.Boot(t, control, hv1)
+		hv1.Run(t, addAdmin)
 		p.install(t)
 		useUserspaceDatapath(t, control, hv1)
 		control.WriteFile(t, clusterInventory, routedInventory)
@@ -73,11 +79,23 @@ func TestRoutedNetwork(t *testing.T) {
 
 	site.Step(t, "GrowToThreeNodes", func(t *testing.T) {
 		hosts.Boot(t, nodes[1:]...)
+		for _, node := range nodes[1:] {
+			node.Run(t, addAdmin)
+		}
 		// The node that has the data need not be the first.
 		p.edit(t, `/^central:/,/hosts/ s/hv1: /hv2: , hv3: , hv1: /`)
 		p.run(t, "")
 		assert.Contains(t, nodes[1].Run(t, "ovn-vpc get vpcs"), "blog")
 		checkTraffic(t)
+
+		// The firewall of the last member would shut out the two others before their successors have joined.
+		for _, node := range nodes[1:] {
+			node.Run(t, "mv /var/lib/ovn/ovnnb_db.db .")
+		}
+		p.assertRefused(t, "", "Only 1 of the 3 members")
+		for _, node := range nodes[1:] {
+			node.Run(t, "mv ovnnb_db.db /var/lib/ovn")
+		}
 	})
 
 	site.Step(t, "RestoreBackup", func(t *testing.T) {
@@ -85,6 +103,9 @@ func TestRoutedNetwork(t *testing.T) {
 		for _, node := range nodes {
 			node.Run(t, "systemctl stop 'ovn-ovsdb-server-*' ovn-central; rm /var/lib/ovn/ovnnb_db.db")
 		}
+		// This node now tries to join a cluster that does not exist, as after an interrupted first run.
+		nodes[1].Run(t, "systemctl start ovn-ovsdb-server-nb")
+		nodes[1].Wait(t, "test -s /var/lib/ovn/ovnnb_db.db")
 		p.assertRefused(t, "", "no central node has a database")
 		hv1.Run(t, "cp nb.backup /var/lib/ovn/ovnnb_db.db")
 		p.run(t, "")

@@ -1,16 +1,16 @@
 ---
+- name: Create or join the clusters
+  ansible.builtin.shell: "{{ lookup('template', 'create-member.sh.j2') }}"  # noqa: command-instead-of-shell
+  loop: "{{ central_databases | list }}"
+  when: central_is_clustered and preflight_host[item].kind != 'clustered'
+  changed_when: true
+
 - name: Configure the databases and ovn-northd
   ansible.builtin.template:
     src: ovn-central.j2
     dest: /etc/default/ovn-central
     mode: "644"
   when: not ovn_vpc_single_host
-
-- name: Create or join the clusters
-  ansible.builtin.shell: "{{ lookup('template', 'create-member.sh.j2') }}"  # noqa: command-instead-of-shell
-  loop: "{{ central_databases | list }}"
-  when: central_is_clustered and preflight_host[item] != 'clustered'
-  changed_when: true
 
 - name: Start the databases and ovn-northd
   ansible.builtin.systemd:

@@ -9,7 +9,6 @@
       - virt-install
       - xorriso
       - uuid-runtime
-      - curl
     install_recommends: false
 
 # By default, the guests shut down one after the other, and each may take five minutes.
@@ -19,8 +18,17 @@
     regexp: ^#?PARALLEL_SHUTDOWN=
     line: PARALLEL_SHUTDOWN=20
 
+- name: Keep libvirt running until the guests are down
+  ansible.builtin.copy:
+    src: libvirt-guests.service.d
+    dest: /etc/systemd/system/
+    mode: "644"
+    directory_mode: "755"
+  register: hypervisor_shutdown
+
 - name: Shut the guests down with the host
   ansible.builtin.systemd:
     name: libvirt-guests
+    daemon_reload: "{{ hypervisor_shutdown.changed }}"
     enabled: true
     state: started

@@ -10,7 +10,7 @@ ovn_vpc_address: 127.0.0.1
 # The IPv4 address of a hypervisor's tunnels, if they use another network.
 ovn_vpc_tunnel_address: "{{ ovn_vpc_address }}"
 
-# vxlan or geneve.
+# vxlan or geneve. A later change interrupts the traffic between all hypervisors at once.
 ovn_vpc_encapsulation: "{{ 'geneve' if ovn_vpc_single_host else 'vxlan' }}"
 
 # kernel or userspace. The userspace datapath needs no kernel module, but is only for trusted guests.
@@ -23,7 +23,7 @@ ovn_vpc_tunnel_interface: ""
 # none, bridged, routed, or on a single host masqueraded.
 ovn_vpc_external_mode: none
 
-# The spare interface of a bridged network. It must have no address.
+# The spare interface of a bridged network. It must have no address. Drain a gateway chassis before you change it.
 ovn_vpc_external_interface: ""
 
 # The spec of the ExternalNetwork "public", without mode, physicalNetwork and chassis.

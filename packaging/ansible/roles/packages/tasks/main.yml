@@ -13,7 +13,7 @@
 
 - name: Install OVN
   ansible.builtin.apt:
-    name: "{{ ovn_vpc_ovn_packages + ['nftables', 'ethtool'] }}"
+    name: "{{ ovn_vpc_ovn_packages + ['nftables', 'ethtool', 'curl'] }}"
     install_recommends: false
     cache_valid_time: 3600
     # Debian would start the services at once, and create standalone databases.

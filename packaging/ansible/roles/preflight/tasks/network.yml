@@ -38,7 +38,7 @@
       vars:
         old_mode: "{{ ansible_local.ovn_vpc.external_mode | default('none') }}"
       ansible.builtin.fail:
-        msg: To change ovn_vpc_external_mode from {{ old_mode }}, first delete the ExternalNetwork public and its gateways.
+        msg: To change ovn_vpc_external_mode from {{ old_mode }}, first delete the ExternalNetwork public and its gateways. Reboot after the change.
       when:
         - old_mode not in ['none', ovn_vpc_external_mode]
         - preflight_networks.rc != 0 or 'externalnetwork/public' in preflight_networks.stdout_lines

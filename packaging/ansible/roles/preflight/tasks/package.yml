@@ -16,7 +16,7 @@
         dest: "{{ ovn_vpc_package_copy }}"
         mode: "644"
 
-- name: Compare the package with the installed version
+- name: Compare the package with the installed version  # noqa: risky-shell-pipe
   ansible.builtin.shell: |
     set -eu
     new=$(dpkg-deb --field {{ ovn_vpc_package_copy }} Version)
@@ -29,7 +29,12 @@
       echo "The host has ovn-vpc $old, but the package has the older $new. See Downgrade in docs/how-to/upgrade.md." >&2
       exit 1
     fi
-    [ "$new" = "$old" ] && echo keep || echo upgrade
+    # A build with uncommitted changes has the version of its commit, but other files.
+    if [ "$new" = "$old" ] && dpkg-deb --info {{ ovn_vpc_package_copy }} md5sums | cmp -s - /var/lib/dpkg/info/ovn-vpc.md5sums; then
+      echo keep
+    else
+      echo upgrade
+    fi
   register: preflight_package
   changed_when: false
   check_mode: false

@@ -34,9 +34,9 @@
   when: upgrade_has_new_ovn
 
 - name: Upgrade ovn-vpc
-  ansible.builtin.apt:
-    deb: "{{ ovn_vpc_package_copy }}"
+  ansible.builtin.command: dpkg --force-confold --install {{ ovn_vpc_package_copy }}
   when: upgrade_has_new_package
+  changed_when: true
 
 - name: Restart the services whose configuration has changed
   ansible.builtin.systemd:

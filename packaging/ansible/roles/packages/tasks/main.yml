@@ -1,9 +1,11 @@
 ---
-- name: Create the directory of local facts
+# With sudo, Ansible warns if it has to create its temporary directory.
+- name: Create the directories of Ansible
   ansible.builtin.file:
-    path: /etc/ansible/facts.d
+    path: "{{ item.key }}"
     state: directory
-    mode: "755"
+    mode: "{{ item.value }}"
+  loop: "{{ {'/etc/ansible/facts.d': '755', '/root/.ansible/tmp': '700'} | dict2items }}"
 
 - name: Record that the playbook manages this host
   ansible.builtin.copy:

@@ -60,7 +60,6 @@ func TestCluster(t *testing.T) {
 	site.Step(t, "ReplaceCentralNode", d.replaceCentralNode)
 	site.Step(t, "RebootWithoutQuorum", d.rebootWithoutQuorum)
 	site.Step(t, "RebootOthers", d.rebootOthers)
-	site.Step(t, "FailWithDoctor", d.failWithDoctor)
 	site.AssertFollowed(t, clusterPages...)
 }
 
@@ -265,13 +264,6 @@ func (d *deployment) rebootOthers(t *testing.T) {
 	d.checkTraffic(t)
 	d.waitUntilHealthy(t)
 	assertFails(t, &d.control.Shell, connect(d.hv1.Address, 16642))
-	d.playbook.assertUnchanged(t, "")
-}
-
-func (d *deployment) failWithDoctor(t *testing.T) {
-	d.hv1.Run(t, "ovn-nbctl --no-leader-only lsp-del shop/app-2")
-	_, err := d.control.Try(d.playbook.command(""))
-	assert.ErrorContains(t, err, "ovn-vpc drift")
 }
 
 // serverCLI returns the start of a command for the control machine.

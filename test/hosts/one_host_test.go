@@ -52,6 +52,7 @@ func TestOneHost(t *testing.T) {
 	site.Step(t, "Observe", o.observe)
 	site.Step(t, "Reboot", o.reboot)
 	site.Step(t, "Doctor", o.checkDoctor)
+	site.Step(t, "FailWithDoctor", o.failWithDoctor)
 	site.Step(t, "Uninstall", o.uninstall)
 	site.AssertFollowed(t, oneHostPages...)
 }
@@ -302,6 +303,12 @@ func (o *oneHost) reboot(t *testing.T) {
 	// The name is complete because systemd-networkd ignores the domain of a lease by default.
 	address := o.host.Run(t, "ovn-vpc get attachment shop/web-1 -o jsonpath={.status.addresses[0]}")
 	o.host.Wait(t, o.ssh(t, "getent hosts web-1.shop.internal")+" | grep -wF "+address)
+}
+
+func (o *oneHost) failWithDoctor(t *testing.T) {
+	o.host.Run(t, "ovn-nbctl lsp-del shop/web-1")
+	_, err := o.host.Try(o.playbook.command(""))
+	assert.ErrorContains(t, err, "ovn-vpc drift")
 }
 
 func (o *oneHost) uninstall(t *testing.T) {

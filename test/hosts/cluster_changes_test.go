@@ -156,7 +156,7 @@ func (d *deployment) upgrade(t *testing.T) {
 	assert.Equal(t, []string{
 		"hv1: Move the gateways away", "hv1: Upgrade ovn-vpc", "hv1: Let the gateways return",
 		"hv2: Move the gateways away", "hv2: Upgrade ovn-vpc", "hv2: Let the gateways return",
-		"hv3: Upgrade ovn-vpc",
+		"hv3: Move the gateways away", "hv3: Upgrade ovn-vpc", "hv3: Let the gateways return",
 		"hv4: Upgrade ovn-vpc",
 	}, steps)
 	checkPing()

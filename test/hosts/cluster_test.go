@@ -315,10 +315,10 @@ func (d *deployment) checkLoadBalancer(t *testing.T) {
 	d.Outside.Wait(t, fetchPages)
 }
 
-// checkUplinks waits until the database knows that both uplinks work. Traffic alone would test only the active one.
+// checkUplinks waits until the database knows that all uplinks work. Traffic alone would test only the active one.
 func (d *deployment) checkUplinks(t *testing.T) {
 	t.Helper()
-	for _, hv := range []*hosts.Host{d.hv1, d.hv2} {
+	for _, hv := range d.centralNodes() {
 		hv.Wait(t, "ovn-vpc agent status | grep -E '^public +up'")
 		d.hv1.Wait(t, "ovn-sbctl --no-leader-only get Chassis "+hv.Name+" other_config:ovn-cms-options | grep ovn-vpc-uplink-up=public")
 	}

@@ -51,8 +51,10 @@ hypervisors:
     hv2:
     hv3:
 
-# The hypervisors that carry external traffic. Failover needs two. Without this group, all hypervisors do.
+# The hypervisors that carry external traffic. Without this group, all hypervisors do.
+# Use three for failover: a chassis gives up its gateways if it reaches no other chassis.
 gateways:
   hosts:
     hv1:
     hv2:
+    hv3:

@@ -40,4 +40,4 @@
 
 - name: Set up libvirt
   ansible.builtin.import_tasks: libvirt.yml
-  when: ovn_vpc_libvirt
+  when: ovn_vpc_libvirt | bool

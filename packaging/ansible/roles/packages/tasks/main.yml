@@ -17,7 +17,8 @@
   ansible.builtin.apt:
     name: "{{ ovn_vpc_ovn_packages + ['nftables', 'ethtool', 'curl'] }}"
     install_recommends: false
-    cache_valid_time: 3600
+    update_cache: true
+    cache_valid_time: "{{ 0 if ovn_vpc_upgrade_ovn | bool else 3600 }}"
     # Debian would start the services at once, and create standalone databases.
     policy_rc_d: 101
 

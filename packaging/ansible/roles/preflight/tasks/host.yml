@@ -1,4 +1,10 @@
 ---
+- name: Check that --check has something to compare
+  ansible.builtin.raw: test -x /usr/bin/ovn-vpc || { echo '--check works only on hosts that the playbook has set up.'; exit 1; }
+  when: ansible_check_mode
+  changed_when: false
+  check_mode: false
+
 - name: Install Python for Ansible
   ansible.builtin.raw: >-
     /usr/bin/python3 -c 'import apt' 2>/dev/null ||

@@ -15,6 +15,8 @@
         src: "{{ files[0] }}"
         dest: "{{ ovn_vpc_package_copy }}"
         mode: "644"
+      # --check would otherwise examine the package of the previous run.
+      check_mode: false
 
 - name: Compare the package with the installed version  # noqa: risky-shell-pipe
   ansible.builtin.shell: |

@@ -212,7 +212,7 @@ test-hosts test-hosts-cluster test-hosts-rest: deb
 .PHONY: lint-ansible
 lint-ansible: ## check the playbook; installs ansible-lint if it is missing
 	@command -v ansible-lint >/dev/null || hack/setup.sh lint
-	cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint
+	cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint </dev/null 2>&1 | cat # Ansible refuses non-blocking descriptors
 
 # go test -fuzz takes one target at a time.
 FUZZ := model/manifest:FuzzLoad translate/match:FuzzParse internal/analysis/simulate:FuzzParseSummary internal/analysis:FuzzExplain server:FuzzCall \

@@ -184,7 +184,9 @@ func (o *oneHost) protectHost(t *testing.T) {
 	o.Outside.Run(t, "ip route add 198.19.0.0/24 via "+o.host.Address)
 	o.host.Run(t, connect(o.findFloatingIP(t, "web-1"), 80))
 	assertFails(t, o.Outside, connect(o.findFloatingIP(t, "web-1"), 80))
+	assertFails(t, o.Outside, connect("198.19.0.1", 22))
 	o.Outside.Run(t, "ip route delete 198.19.0.0/24")
+	assertNotForwarded(t, o.Site, o.host, "198.51.100.7")
 }
 
 // checkHostIsProtected pairs each connection that a guest must not get with one that the host gets.

@@ -96,6 +96,19 @@ func connect(address string, port int) string {
 	return fmt.Sprintf("timeout 3 bash -c 'exec </dev/tcp/%s/%d'", address, port)
 }
 
+// assertNotForwarded sends a ping from the outside through a host, and checks that it does not leave the host again.
+func assertNotForwarded(t *testing.T, site *hosts.Site, host *hosts.Host, destination string) {
+	t.Helper()
+	const printCounter = "nft list table ip test | grep -o 'packets [0-9]*'"
+	ping := "ping -c1 -W1 " + destination + " || true"
+	host.Run(t, "nft 'table ip test { chain out { type filter hook postrouting priority 0; ip daddr "+destination+" counter; }; }'")
+	site.Outside.Run(t, fmt.Sprintf("ip route add %[1]s via %[2]s; %[3]s; ip route delete %[1]s", destination, host.Address, ping))
+	assert.Equal(t, "packets 0", host.Run(t, printCounter))
+	host.Run(t, ping)
+	assert.NotEqual(t, "packets 0", host.Run(t, printCounter), "the counter misses packets")
+	host.Run(t, "nft delete table ip test")
+}
+
 func assertFails(t *testing.T, shell *hosts.Shell, script string) {
 	t.Helper()
 	_, err := shell.Try(script)

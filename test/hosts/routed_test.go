@@ -66,9 +66,7 @@ func TestRoutedNetwork(t *testing.T) {
 		p.assertUnchanged(t, "")
 
 		// Without the firewall, the host would send this packet back to its router.
-		site.Outside.Run(t, "nstat >/dev/null")
-		assertFails(t, site.Outside, "ping -c1 -W2 -I 203.0.113.1 198.18.0.3")
-		assert.NotContains(t, site.Outside.Run(t, "nstat"), "IpInAddrErrors")
+		assertNotForwarded(t, site, hv1, "198.18.0.3")
 	})
 
 	site.Step(t, "Reboot", func(t *testing.T) {

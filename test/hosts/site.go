@@ -46,7 +46,10 @@ func NewSite(t *testing.T) *Site {
 	}
 	require.FileExists(t, filepath.Join(s.images, ".complete"), "run hack/setup.sh hosts")
 	t.Cleanup(func() {
-		s.Outside.Run(t, "for bridge in underlay external tunnels; do ip link delete $bridge; done; ip address flush lo scope global; rm -rf --one-file-system "+s.dir)
+		s.Outside.Run(t, `
+			for bridge in underlay external tunnels; do ip link delete $bridge; done
+			ip address flush lo scope global
+			rm -rf --one-file-system `+s.dir)
 	})
 	// Fixed MAC addresses keep neighbor caches valid across reboots. The userspace
 	// datapath does not complete checksums, so every sender must compute them.

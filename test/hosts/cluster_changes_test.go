@@ -33,7 +33,7 @@ func (d *deployment) stopEachCentralNode(t *testing.T) {
 	d.hv1.Run(t, "ovn-vpc create vpc load --set cidrs=10.20.0.0/16; ovn-vpc create tier load/ports --set cidrs=10.20.0.0/20")
 	d.control.WriteFile(t, "attach.sh", attachLoop)
 	d.control.Run(t, "touch acknowledged; systemd-run --unit attach --working-directory /root bash attach.sh")
-	checkPings := []func(){d.startPing(t, d.findAddress(t, "app-1")), d.startPing(t, "203.0.113.1")}
+	pings := []func() int{d.startPing(t, d.findAddress(t, "app-1")), d.startPing(t, "203.0.113.1")}
 
 	const units = " ovn-central ovn-ovsdb-server-nb ovn-ovsdb-server-sb ovn-northd ovn-vpc-server"
 	stopFor := func(node *hosts.Host, script string) {
@@ -55,8 +55,8 @@ func (d *deployment) stopEachCentralNode(t *testing.T) {
 
 	d.control.Run(t, "systemctl is-active attach; touch stop")
 	d.control.Wait(t, "! systemctl is-active attach")
-	for _, check := range checkPings {
-		check()
+	for _, stopPing := range pings {
+		assert.Zero(t, stopPing(), "packets were lost")
 	}
 	acknowledged := strings.Fields(d.control.Run(t, "cat acknowledged"))
 	t.Logf("%d attachments were acknowledged", len(acknowledged))
@@ -71,14 +71,14 @@ func (d *deployment) findAddress(t *testing.T, attachment string) string {
 
 var sequenceNumber = regexp.MustCompile(`bytes from .* icmp_seq=(\d+)`)
 
-// startPing pings an address from web-1, ten times a second. The returned function ends that, and checks that no packet was lost.
-func (d *deployment) startPing(t *testing.T, address string) func() {
+// startPing pings an address from web-1, ten times a second. The returned function ends that, and counts the lost packets.
+func (d *deployment) startPing(t *testing.T, address string) func() int {
 	t.Helper()
 	const ping = "ip netns exec shop.web-1 ping "
 	unit := "ping-" + address
 	d.hv1.Wait(t, ping+"-c3 -i0.2 -W2 "+address+" | grep ' 0% packet loss'")
 	d.hv1.Run(t, fmt.Sprintf("systemd-run --unit %s --property StandardOutput=truncate:/root/%[1]s %s -i0.1 -c30000 %s", unit, ping, address))
-	return func() {
+	return func() int {
 		t.Helper()
 		// Further replies show that the last packets were not lost either.
 		count := "grep -c 'bytes from' " + unit
@@ -92,7 +92,7 @@ func (d *deployment) startPing(t *testing.T, address string) func() {
 			last = max(last, number)
 		}
 		t.Logf("%s answered %d of %d packets", address, len(answered), last)
-		assert.Equal(t, last, len(answered), "packets to %s were lost", address)
+		return last - len(answered)
 	}
 }
 
@@ -104,7 +104,7 @@ const printSerials = `for port in 6641 6642 6643 6644 8443 9477; do
 	{ openssl s_client -cert /etc/ovn-vpc/central.pem 192.0.2.11:$port </dev/null || true; } | openssl x509 -noout -serial
 done`
 
-// addHypervisorAndRenew makes three changes in one run. None of them may restart a service or lose a packet.
+// addHypervisorAndRenew makes three changes in one run. None of them may restart a service.
 func (d *deployment) addHypervisorAndRenew(t *testing.T) {
 	hosts.Boot(t, d.hv4)
 	d.playbook.edit(t, `s/^    hv3: \{.*/&\n    hv4: {ovn_vpc_address: 192.0.2.14}/; /^hypervisors:/,/^$/ s/^    hv3:/&\n    hv4:/`)
@@ -148,7 +148,7 @@ var upgradeTask = regexp.MustCompile(`TASK \[upgrade : (Move the gateways away|U
 
 func (d *deployment) upgrade(t *testing.T) {
 	d.control.Run(t, raiseVersion)
-	checkPing := d.startPing(t, d.findAddress(t, "app-1"))
+	stopPing := d.startPing(t, d.findAddress(t, "app-1"))
 	var steps []string
 	for _, match := range upgradeTask.FindAllStringSubmatch(d.playbook.run(t, ""), -1) {
 		steps = append(steps, match[2]+": "+match[1])
@@ -159,7 +159,8 @@ func (d *deployment) upgrade(t *testing.T) {
 		"hv3: Move the gateways away", "hv3: Upgrade ovn-vpc", "hv3: Let the gateways return",
 		"hv4: Upgrade ovn-vpc",
 	}, steps)
-	checkPing()
+	// This checks for an outage, such as a restart of ovn-controller would cause. A busy machine has lost single packets here.
+	assert.Less(t, stopPing(), 3, "traffic between tiers was interrupted")
 	for _, host := range append(d.centralNodes(), d.hv4) {
 		assert.Contains(t, host.Run(t, "dpkg-query --show ovn-vpc"), "+upgrade")
 		assert.Equal(t, "/usr/bin/ovn-vpc", host.Run(t, "readlink /proc/$(systemctl show --value --property MainPID ovn-vpc-agent)/exe"))

@@ -33,7 +33,7 @@ func (g *Guest) Filter(direction model.Direction, p Packet) model.Action {
 		return action
 	}
 	// If the groups deny a packet, the ACL's blocking rules decide how, even those below the rule that
-	// allows it. See "Security groups" in docs/reference/limitations.md.
+	// allows it. See "Security groups" in docs/reference/packet-flow.md.
 	blocking := *g.Tier.ACL
 	blocking.Rules = filter(blocking.Rules, func(r model.Rule) bool { return r.Action != model.Allow })
 	tier := *g.Tier

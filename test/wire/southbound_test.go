@@ -106,7 +106,7 @@ func TestHypervisorsWorkThroughFollowers(t *testing.T) {
 }
 
 // newReconnectingLab returns a conditionLab without its load balancer. With health checks, ovn-controller 23.03
-// can crash when it reconnects (docs/reference/limitations.md).
+// can crash when it reconnects (docs/reference/known-issues.md).
 func newReconnectingLab(t *testing.T) *conditionLab {
 	w := newConditionLab(t)
 	_, err := w.engine.Delete(w.limitWait(t), []model.ID{{Kind: model.KindLoadBalancer, VPC: "shop", Name: "www"}}, false, api.WaitHV)

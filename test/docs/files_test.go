@@ -39,3 +39,11 @@ func TestPagesShowCurrentFiles(t *testing.T) {
 	}
 	assert.Contains(t, shown, "examples/bgp-fabric/hypervisor.conf")
 }
+
+// The README's plan against real connections needs hypervisors. The lab's test runs the guide that it quotes.
+func TestReadmeQuotesTheLeastPrivilegeGuide(t *testing.T) {
+	pages := readPages(t, "README.md", "docs/how-to/least-privilege.md")
+	quote := regexp.MustCompile("(?s)```text\n(.+?)```").FindStringSubmatch(pages[filepath.Join(root, "README.md")])
+	require.NotNil(t, quote)
+	assert.Contains(t, pages[filepath.Join(root, "docs/how-to/least-privilege.md")], quote[1])
+}

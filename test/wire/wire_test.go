@@ -17,6 +17,7 @@ func TestWire(t *testing.T) {
 	}{
 		{"PortSecurity", w.testPortSecurity},
 		{"NestedGuest", w.testNestedGuest},
+		{"PhysicalServer", w.testPhysicalServer},
 		{"SharedVirtualMAC", runAtFullLevel(w.testSharedVirtualMAC)},
 		{"OpaqueLinkLocal", w.testOpaqueLinkLocal},
 		{"SingleFamilyPorts", runAtFullLevel(w.testSingleFamilyPorts)},

@@ -98,11 +98,11 @@ func TestInvalidBlocksCauseOneError(t *testing.T) {
 	})
 }
 
-func TestDynamicBlocksInGuide(t *testing.T) {
+func TestDocumentedDynamicBlocks(t *testing.T) {
 	t.Parallel()
-	guide, err := os.ReadFile(root + "/docs/how-to/opentofu.md")
+	page, err := os.ReadFile(root + "/docs/reference/opentofu.md")
 	require.NoError(t, err)
-	hcl := regexp.MustCompile("(?s)```hcl\n(variable \"tiers\".*?)```").FindSubmatch(guide)
+	hcl := regexp.MustCompile("(?s)```hcl\n(variable \"tiers\".*?)```").FindSubmatch(page)
 	require.NotNil(t, hcl)
 	i := newInstallation(t)
 	out := i.newWorkspace().apply(string(hcl[1]))

@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// Each of these tests shows a situation of docs/how-to/opentofu.md, and then follows the guide's steps.
+// Each of these tests shows a situation of docs/reference/opentofu.md, and then follows that page's steps.
 
 func TestGuideHidesSensitiveValues(t *testing.T) {
 	testflag.LongOnly(t)

@@ -113,7 +113,7 @@ func TestPlanReportsOpenedTraffic(t *testing.T) {
 	part := f.planVPC(acl("shop", "db", "{number: 10, protocol: tcp, ports: [22], cidrs: [10.0.1.0/24, 192.0.2.0/24]}"))
 	require.Equal(t, ""+
 		"+ app -> db tcp 22   by db/rule 10 (spec.yaml:2)\n"+
-		"+ outside -> db tcp 22 from 192.0.2.0/24   by db/rule 10 (spec.yaml:2)   OUTSIDE\n"+
+		"+ outside -> db tcp 22 from 192.0.2.0/24   by db/rule 10   OUTSIDE\n"+
 		"- app -> db tcp 5432   by db/ingress default (spec.yaml:2)\n", part.Reach.String())
 
 	// Changes that cannot affect traffic have no diff.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -22,31 +23,6 @@ type Difference struct {
 // Empty reports whether reachability and exposure are unchanged.
 func (d *Difference) Empty() bool {
 	return len(d.Opens)+len(d.Closes)+len(d.Replies) == 0 && d.Exposure.Empty()
-}
-
-// String returns one line per change: "+" for Opens, "-" for Closes and "~" for Replies. The Notes follow. It omits Exposure.
-func (d *Difference) String() string {
-	var b strings.Builder
-	for _, c := range d.Opens {
-		b.WriteString("+ " + c.String())
-		if c.Outside {
-			b.WriteString("   OUTSIDE")
-		}
-		b.WriteByte('\n')
-	}
-	for _, c := range d.Closes {
-		fmt.Fprintln(&b, "-", c)
-	}
-	for _, c := range d.Replies {
-		if c.Replies == "" {
-			c.Replies = "allowed"
-		}
-		fmt.Fprintln(&b, "~", c)
-	}
-	for _, note := range d.Notes {
-		fmt.Fprintln(&b, "note:", note)
-	}
-	return b.String()
 }
 
 // Locate sets the file positions of all decisions. find may return nil.
@@ -106,6 +82,7 @@ type ReachChange struct {
 	Outside      bool       `json:"outside,omitempty" doc:"True if one endpoint is outside the VPC."`
 	By           []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
 	Replies      string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
+	Forgers      []string   `json:"forgers,omitempty" doc:"The attachments of the source that have no port security. Set for opened traffic, if all of it needs a forged IP or MAC address."`
 	Packets      PacketSet  `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`
@@ -113,12 +90,22 @@ type ReachChange struct {
 
 // Summary returns a text such as "app -> db tcp 3306".
 func (c ReachChange) Summary() string {
-	return fmt.Sprintf("%s -> %s %s", c.FromEndpoint, c.ToEndpoint, formatTraffic(c.Traffic, c.From, c.To, c.Via))
+	return fmt.Sprintf("%s -> %s %s", c.FromEndpoint, c.ToEndpoint, formatTraffic(c.Traffic, c.From, c.To, c.Via, joinRanges))
 }
 
 // String returns the summary, followed by the rules and the treatment of replies.
+// For forged traffic, it names the Forgers in place of the source and its addresses.
 func (c ReachChange) String() string {
 	text := c.Summary()
+	if len(c.Forgers) > 0 {
+		guests := diag.Abbreviate(c.Forgers)
+		subject := guests
+		if len(c.Forgers) > 1 {
+			subject = "these guests"
+		}
+		text = fmt.Sprintf("%s -> %s %s (%s can forge any address: port security is off)",
+			guests, c.ToEndpoint, formatTraffic(c.Traffic, nil, c.To, c.Via, joinRanges), subject)
+	}
 	if len(c.By) > 0 {
 		text += "   by " + JoinDecisions(c.By)
 	}

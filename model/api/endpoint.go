@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"go4.org/netipx"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -98,10 +100,12 @@ type Addresses struct {
 }
 
 // String returns a text such as "10.1.0.0/24, 10.2.0.0/24 (except 10.1.0.7)".
-func (a Addresses) String() string {
-	text := joinPrefixes(a.In)
+func (a Addresses) String() string { return a.format(joinPrefixes) }
+
+func (a Addresses) format(join func([]netip.Prefix) string) string {
+	text := join(a.In)
 	if len(a.Except) > 0 {
-		text += " (except " + joinPrefixes(a.Except) + ")"
+		text += " (except " + join(a.Except) + ")"
 	}
 	return text
 }
@@ -117,13 +121,34 @@ func joinPrefixes(prefixes []netip.Prefix) string {
 	return strings.Join(texts, ", ")
 }
 
+// minRangePrefixes is the number of adjacent prefixes from which a range is easier to read.
+const minRangePrefixes = 4
+
+// joinRanges is like joinPrefixes, but writes many adjacent prefixes as a range, such as "10.1.0.2-10.1.0.254".
+func joinRanges(prefixes []netip.Prefix) string {
+	var texts []string
+	for len(prefixes) > 0 {
+		n := 1
+		for n < len(prefixes) && netipx.PrefixLastIP(prefixes[n-1]).Next() == prefixes[n].Addr() {
+			n++
+		}
+		if n < minRangePrefixes {
+			texts = append(texts, joinPrefixes(prefixes[:n]))
+		} else {
+			texts = append(texts, fmt.Sprintf("%s-%s", prefixes[0].Addr(), netipx.PrefixLastIP(prefixes[n-1])))
+		}
+		prefixes = prefixes[n:]
+	}
+	return strings.Join(texts, ", ")
+}
+
 // formatTraffic appends the source and destination addresses and the NAT, if any, to text.
-func formatTraffic(text string, from, to *Addresses, via string) string {
+func formatTraffic(text string, from, to *Addresses, via string, join func([]netip.Prefix) string) string {
 	if from != nil {
-		text += " from " + from.String()
+		text += " from " + from.format(join)
 	}
 	if to != nil {
-		text += " to " + to.String()
+		text += " to " + to.format(join)
 	}
 	if via != "" {
 		text += " via " + via

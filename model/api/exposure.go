@@ -115,15 +115,3 @@ type ExposureDifference struct {
 
 // Empty reports whether the exposure is unchanged.
 func (d ExposureDifference) Empty() bool { return len(d.Opens)+len(d.Closes) == 0 }
-
-// String returns one line per change: "+" for Opens and "-" for Closes.
-func (d ExposureDifference) String() string {
-	var text []byte
-	for _, e := range d.Opens {
-		text = fmt.Appendln(text, "+", e.AsChange())
-	}
-	for _, e := range d.Closes {
-		text = fmt.Appendln(text, "-", e.AsChange())
-	}
-	return string(text)
-}

@@ -121,7 +121,7 @@ type ReachPart struct {
 
 // String returns the traffic with its addresses.
 func (p ReachPart) String() string {
-	text := formatTraffic(p.Traffic, p.From, p.To, p.Via)
+	text := formatTraffic(p.Traffic, p.From, p.To, p.Via, joinPrefixes)
 	if p.Routed {
 		text += " via static route"
 	}

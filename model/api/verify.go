@@ -72,7 +72,7 @@ func (v *Verdict) Reasons() []string {
 	}
 	var out []string
 	for _, violation := range v.Violations {
-		text := formatTraffic(violation.Traffic, violation.From, violation.To, violation.Via)
+		text := formatTraffic(violation.Traffic, violation.From, violation.To, violation.Via, joinPrefixes)
 		if violation.FromGroups != "" || violation.ToGroups != "" {
 			text = fmt.Sprintf("%s -> %s %s", appendGroups(v.From, violation.FromGroups), appendGroups(v.To, violation.ToGroups), text)
 		}

@@ -279,6 +279,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	}
 	prod := d.buildProduct(&src, &dst)
 	possible := prod.possibleTraffic()
+	regular := sync.OnceValue(func() []api.PacketSet { return d.after.listRegularTraffic(from.after, to.after) })
 	for _, f := range d.listChanges(prod, from, to) {
 		c := api.ReachChange{
 			FromEndpoint: from.latest().label,
@@ -299,6 +300,9 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
 		c.By = src.after.describeDecision(f.value.egress, model.Egress)
 		c.By = append(c.By, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
+		if f.value.opens && from.after.hasOwnForgers() && !d.after.overlapsAny(regular(), c.Packets) {
+			c.Forgers = from.after.guest.forgers
+		}
 		d.uncounted = append(d.uncounted, c)
 		switch {
 		case f.value.opens:

@@ -1,12 +1,14 @@
 package reach
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
@@ -42,7 +44,34 @@ func (b *policyBuilder) addGuestsWithoutPortSecurity() {
 			widen(tier, g)
 			tier.guest.usage.sources = all.addrs
 		}
+		e.guest.forgers = []string{g.name}
+		tier.guest.forgers = append(tier.guest.forgers, g.name)
 	}
+}
+
+// listRegularTraffic returns the packets that would be allowed between two endpoints if all guests of the source had port security.
+func (ev *evaluator) listRegularTraffic(from, to *endpoint) (allowed []api.PacketSet) {
+	src, dst := ev.connect(from.guest.regular, to)
+	for _, f := range reduceToAllowed(ev.buildProduct(src, dst)).listFlows(func(isAllowed bool) bool { return isAllowed }) {
+		packets := f.packetSet()
+		packets.From = cmp.Or(packets.From, src.srcAddrs.addrs)
+		packets.To = cmp.Or(packets.To, dst.dstAddrs.addrs)
+		allowed = append(allowed, packets)
+	}
+	return allowed
+}
+
+// hasOwnForgers reports whether an endpoint has guests of this VPC without port security. Reports must not name those of a peer.
+func (e *endpoint) hasOwnForgers() bool { return e.kind == kindGuest && e.guest.regular != nil }
+
+// overlapsAny reports whether some of the packets may be in one of the sets. From and To must not be nil.
+func (ev *evaluator) overlapsAny(sets []api.PacketSet, packets api.PacketSet) bool {
+	if !ev.meter.Spend(len(sets) * rectangleSteps) {
+		return true
+	}
+	return slices.ContainsFunc(sets, func(s api.PacketSet) bool {
+		return s.From.Overlaps(packets.From) && s.To.Overlaps(packets.To) && !s.Traffic.Intersect(packets.Traffic).Empty()
+	})
 }
 
 func (g *guest) describe() string { return "attachment " + g.name }

@@ -117,7 +117,7 @@
   traffic: + db -> web tcp 80 from 172.16.0.0/16
 - put: Attachment shop/vpn
   spec: {tier: db, portSecurity: false}
-  traffic: + db -> outside ipv6
+  traffic: "+ vpn -> outside ipv6 (vpn can forge any address: port security is off)"
 - put: Attachment shop/vpn
   spec: {tier: db, allowedAddresses: [172.16.0.0/16]}
   labels: {role: vpn}

@@ -1,0 +1,131 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// String returns the changes for people to read: "+" for Opens, "-" for Closes and "~" for Replies. The Notes follow.
+//
+// The text continues that of Exposure.String. It omits the exposure, and the file positions which that text has.
+func (d *Difference) String() string {
+	w := newChangeWriter()
+	for _, e := range slices.Concat(d.Exposure.Opens, d.Exposure.Closes) {
+		for _, rule := range ListDecisions(e.Rule, e.GroupRule) {
+			w.located[rule] = true
+		}
+	}
+	for _, c := range omitCoveredForgeries(d.Opens) {
+		line := w.format(c)
+		if c.Outside {
+			line += "   OUTSIDE"
+		}
+		fmt.Fprintln(w, "+", line)
+	}
+	for _, c := range d.Closes {
+		fmt.Fprintln(w, "-", w.format(c))
+	}
+	for _, c := range d.Replies {
+		if c.Replies == "" {
+			c.Replies = "allowed"
+		}
+		fmt.Fprintln(w, "~", w.format(c))
+	}
+	for _, note := range d.Notes {
+		fmt.Fprintln(w, "note:", note)
+	}
+	return w.String()
+}
+
+// String returns the changes for people to read: "+" for Opens and "-" for Closes.
+// Changes that differ only in the attachment share a line.
+func (d ExposureDifference) String() string {
+	w := newChangeWriter()
+	for _, c := range mergeBackends(d.Opens) {
+		fmt.Fprintln(w, "+", w.format(c))
+	}
+	for _, c := range mergeBackends(d.Closes) {
+		fmt.Fprintln(w, "-", w.format(c))
+	}
+	return w.String()
+}
+
+// changeWriter collects lines, and gives the file position of each rule only once.
+type changeWriter struct {
+	strings.Builder
+	located map[Decision]bool
+}
+
+func newChangeWriter() *changeWriter { return &changeWriter{located: map[Decision]bool{}} }
+
+// format returns the text of a change, without the positions that an earlier line has.
+func (w *changeWriter) format(c ReachChange) string {
+	c.By = slices.Clone(c.By)
+	for i, rule := range c.By {
+		if w.located[rule] {
+			c.By[i].File = ""
+		}
+		w.located[rule] = true
+	}
+	return c.String()
+}
+
+// mergeBackends returns one change for each group of exposures whose text differs only in the attachment.
+func mergeBackends(exposures []Exposure) []ReachChange {
+	var groups []Exposure
+	var backends [][]string // parallel to groups
+	indexes := map[string]int{}
+	for _, e := range exposures {
+		anonymous := e
+		if e.Attachment != "" {
+			anonymous.Attachment = "*"
+		}
+		key := e.Network + " " + anonymous.AsChange().String()
+		i, found := indexes[key]
+		if !found {
+			i = len(groups)
+			indexes[key] = i
+			groups = append(groups, e)
+			backends = append(backends, nil)
+		}
+		backends[i] = append(backends[i], e.Attachment)
+	}
+	changes := make([]ReachChange, len(groups))
+	for i, e := range groups {
+		slices.Sort(backends[i])
+		e.Attachment = diag.Abbreviate(slices.Compact(backends[i]))
+		changes[i] = e.AsChange()
+	}
+	return changes
+}
+
+// omitCoveredForgeries omits each forged change whose line would say nothing new. Such lines have
+// no source addresses, so "all except tcp 443" from some addresses adds nothing to "all" from others.
+func omitCoveredForgeries(changes []ReachChange) []ReachChange {
+	keys := make([]string, len(changes)) // the text without the traffic
+	similar := map[string][]int{}
+	for i, c := range changes {
+		if len(c.Forgers) > 0 && !c.Protocols.Empty() {
+			c.Traffic = ""
+			keys[i] = c.String()
+			similar[keys[i]] = append(similar[keys[i]], i)
+		}
+	}
+	var kept []ReachChange
+	for i, c := range changes {
+		isCovered := slices.ContainsFunc(similar[keys[i]], func(k int) bool {
+			other := changes[k].Protocols.Set
+			if c.Protocols.Equal(other) {
+				return k < i
+			}
+			return c.Protocols.Minus(other).Empty()
+		})
+		if !isCovered {
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}

@@ -19,7 +19,7 @@ func (s *Server) addTraceRoute(routes *router) {
 		description: "An endpoint is an attachment, a tier, a virtual IP, an IP address or outside. " +
 			"A path in a peer that the caller may not view shows only whether the peer allows the packet. " +
 			"Use attachment/NAME, tier/NAME or virtualip/NAME if a name is ambiguous. Traffic has the form tcp/443 and defaults to ping. " +
-			"The VPC may be omitted if there is only one and the caller may view all VPCs.",
+			"A caller who may view all VPCs can omit the VPC if there is only one, or if only one has the traced address.",
 		body:      map[string]*huma.Schema{jsonType: body},
 		responses: responsesWith(schemaOf[api.TraceReport](routes.doc), http.StatusOK),
 		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),

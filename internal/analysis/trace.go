@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
@@ -17,7 +19,7 @@ import (
 // Trace walks packets over the northbound rows, or over the planned rows if the
 // query has a set. It reports one path for all packets that match the same rules.
 func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error) {
-	vpc, err := a.selectTraceVPC(ctx, q)
+	vpc, notes, err := a.selectTraceVPC(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -39,26 +41,28 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	if err != nil {
 		return nil, err
 	}
+	r.Notes = append(notes, r.Notes...)
 	r.Diagnostics = slices.Concat(warnings, broken)
 	r.Diagnostics.Sort()
 	r.Locate(q.Set)
 	return r, nil
 }
 
-// selectTraceVPC returns the VPC that the query names, or else the only VPC.
-func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (string, error) {
+// selectTraceVPC returns the VPC that the query names, or else the only VPC, or else the only VPC
+// with an address of the query. The notes explain the last choice.
+func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (vpc string, notes []string, err error) {
 	var names []string
 	switch {
 	case q.VPC != "" && q.Set != nil && !slices.Contains(q.Set.VPCs(), q.VPC):
-		return "", reject.Query("the input has no resources in VPC "+q.VPC, "omit the input to trace the stored state")
+		return "", nil, reject.Query("the input has no resources in VPC "+q.VPC, "omit the input to trace the stored state")
 	case q.VPC != "":
-		return q.VPC, nil
+		return q.VPC, nil, nil
 	case q.Set != nil:
 		names = q.Set.VPCs()
 	default:
 		objects, err := a.Source.Get(ctx, api.Filter{Kind: model.KindVPC})
 		if err != nil {
-			return "", err
+			return "", nil, err
 		}
 		for _, o := range objects {
 			names = append(names, o.Resource.Metadata.Name)
@@ -66,11 +70,46 @@ func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (string
 	}
 	switch len(names) {
 	case 0:
-		return "", reject.Query("no VPCs found", "create one with ovn-vpc apply")
+		return "", nil, reject.Query("no VPCs found", "create one with ovn-vpc apply")
 	case 1:
-		return names[0], nil
+		return names[0], nil, nil
 	}
-	return "", reject.Query(fmt.Sprintf("a VPC name is required: found %d VPCs", len(names)), "select one with --vpc")
+	holders, err := a.findAddressHolders(ctx, q, names)
+	if err != nil {
+		return "", nil, err
+	}
+	if len(holders) != 1 {
+		return "", nil, reject.Query(fmt.Sprintf("a VPC name is required: found %d VPCs", len(names)), "select one with --vpc")
+	}
+	vpc = slices.Collect(maps.Keys(holders))[0]
+	note := fmt.Sprintf("tracing in VPC %s, because no other VPC has a resource with the address %s", vpc, holders[vpc])
+	return vpc, []string{note}, nil
+}
+
+// findAddressHolders returns, for each of the VPCs in which a resource has an address of the query, that address.
+// It returns none if an endpoint is a name, because the name may be meant for another VPC.
+func (a *Analyzer) findAddressHolders(ctx context.Context, q api.TraceQuery, vpcs []string) (map[string]string, error) {
+	var addresses []string
+	for _, endpoint := range []string{q.From, q.To} {
+		if address, err := netip.ParseAddr(endpoint); err == nil {
+			addresses = append(addresses, address.Unmap().String())
+		} else if endpoint != string(api.EndpointOutside) {
+			return nil, nil
+		}
+	}
+	g, _, err := a.Source.Preview(ctx, q.Set, model.AllVPCs)
+	if err != nil {
+		return nil, err
+	}
+	holders := map[string]string{}
+	for _, vpc := range vpcs {
+		for _, r := range g.InScope(vpc) {
+			if i := slices.IndexFunc(addresses, r.HasAddress); i >= 0 {
+				holders[vpc] = addresses[i]
+			}
+		}
+	}
+	return holders, nil
 }
 
 // warnAboutExpectations returns a warning for each expectation of the traced VPC that

@@ -24,7 +24,7 @@ traced for each group. A virtual IP has one path for each of its attachments. To
 cross a peering, specify an IP address in the peer. VPC/NAME selects the VPC too.
 
 TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 or
-"protocol 47". The default is ping.
+"protocol 47". A port alone, such as 443, means TCP. The default is ping.
 
 "outside" counts as reachable if the rules allow the packet, whether or not a path
 exists. An IP address follows the real path: without a gateway, route or peering
@@ -68,7 +68,7 @@ func (a *app) newTraceCommand() *cobra.Command {
 		ValidArgsFunction: completeFirstArgs(2, a.completeEndpoints),
 	}
 	paths := addFilenameFlag(cmd)
-	vpc := a.addVPCFlag(cmd, "VPC to trace in; optional if there is only one")
+	vpc := a.addVPCFlag(cmd, "VPC to trace in; optional if there is only one, or if only one has the traced address")
 	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check with ovn-trace, and fail if it disagrees")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {

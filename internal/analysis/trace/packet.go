@@ -3,6 +3,7 @@ package trace
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
@@ -23,6 +24,9 @@ const (
 
 // parseHeaders returns the headers to trace for a traffic description, and the set that it denotes.
 func parseHeaders(text string) ([]traffic.Packet, traffic.Set, error) {
+	if _, err := strconv.ParseUint(strings.TrimSpace(text), 10, 64); err == nil { // a port without a protocol
+		text = "tcp/" + strings.TrimSpace(text)
+	}
 	// Without a type, ICMP means a ping.
 	switch strings.TrimSpace(text) {
 	case "":
@@ -55,6 +59,16 @@ func parseHeaders(text string) ([]traffic.Packet, traffic.Set, error) {
 		}
 	}
 	return slices.Compact(headers), set, nil
+}
+
+// keepTracedFamilies removes the IP families from a set in which no packet was traced.
+func keepTracedFamilies(set traffic.Set, walks []*walk) (kept traffic.Set) {
+	for _, family := range []traffic.Family{traffic.IPv4, traffic.IPv6} {
+		if slices.ContainsFunc(walks, func(w *walk) bool { return !w.Protocols.Only(family).Empty() }) {
+			kept = kept.Union(set.Only(family))
+		}
+	}
+	return kept
 }
 
 // buildPacket returns a packet as its sender would transmit it.

@@ -68,6 +68,10 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	if err != nil {
 		return nil, err
 	}
+	if q.Traffic == "" { // the default has a ping for each family
+		r.Protocols.Set = keepTracedFamilies(set, walks)
+		r.Traffic = r.Protocols.Set.String()
+	}
 	for _, w := range walks {
 		if err := resultsize.Add(ctx, w.TracePath); err != nil {
 			return nil, reject.Query(err.Error(), "trace between single attachments, or trace fewer ports")

@@ -52,7 +52,7 @@ export function TraceView({ inventory }: { inventory: Inventory }) {
     vpc: inventory.vpc,
     from,
     to,
-    traffic: /^\d+$/.test(traffic) ? `tcp/${traffic}` : traffic || undefined,
+    traffic: traffic || undefined,
   };
   const isComplete = from !== "" && to !== "";
   const query = useApi(["vpc", inventory.vpc, "trace", body], (signal) => client.POST("/v1/trace", { body, signal }), {

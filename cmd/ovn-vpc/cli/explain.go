@@ -13,8 +13,8 @@ const explainLong = `Describe the fields of a kind, or find the resource and rul
 logical flow or log line comes from.
 
 For KIND or KIND.FIELD, such as tier.spec.dhcp, it prints the type and meaning of
-the field and of the fields inside it. No database is needed. A field marked
--restriction- may be omitted, but must not be null or empty.
+the field and of the fields inside it. No database is needed. If an empty value
+is not the same as omitting the field, the line EMPTY explains the difference.
 
 Any other argument is one of:
 

@@ -152,6 +152,10 @@ func rejectUnknownCommand(cmd *cobra.Command, rest []string) error {
 	if len(rest) == 0 {
 		return nil
 	}
+	if cmd.Name() == "rule" && slices.Contains([]string{"list", "ls", "get", "show"}, rest[0]) {
+		return fmt.Errorf("unknown command %q for %q (to list the rules of an ACL, run: ovn-vpc describe acl VPC/NAME)",
+			rest[0], cmd.CommandPath())
+	}
 	if suggestions := cmd.SuggestionsFor(rest[0]); len(suggestions) > 0 {
 		return fmt.Errorf("unknown command %q for %q (did you mean %s?)", rest[0], cmd.CommandPath(), strings.Join(suggestions, " or "))
 	}

@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// maxVPCAttachments limits the attachments in the description of a VPC, which can have thousands.
+const maxVPCAttachments = 20
+
 // properties holds the "Label: value" lines at the top of a description.
 type properties [][]string
 
@@ -147,8 +150,7 @@ func describeResolver(props *properties, spec *model.VPCSpec, status *model.DNSS
 	}
 }
 
-// describeVPC always lists tiers and ACLs, and other kinds if the VPC has any. Attachments are
-// listed with their tier.
+// describeVPC always lists tiers and ACLs, and other kinds if the VPC has any. The attachments come last.
 func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.Object) {
 	if status, ok := o.Status.(*model.VPCStatus); ok && status.Expectations > 0 {
 		text := strconv.Itoa(status.Expectations)
@@ -184,6 +186,16 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 	}
 	for _, kind := range kinds {
 		p.printChildren(kind, candidates, inVPC)
+	}
+
+	attachments := slices.DeleteFunc(slices.Clone(candidates), func(candidate api.Object) bool {
+		return candidate.Resource.Kind != model.KindAttachment || !inVPC(candidate.Resource)
+	})
+	if len(attachments) > 0 {
+		p.printChildren(model.KindAttachment, attachments[:min(len(attachments), maxVPCAttachments)], inVPC)
+	}
+	if omitted := len(attachments) - maxVPCAttachments; omitted > 0 {
+		p.Printf("... and %d more; to list all, run: ovn-vpc get attachments --vpc %s\n", omitted, o.Resource.Metadata.Name)
 	}
 }
 

@@ -64,8 +64,6 @@ func formatFieldType(field schema.Field) string {
 		text += " -required-"
 	case field.ReadOnly:
 		text += " -read-only-"
-	case field.Absent != "":
-		text += " -restriction-"
 	}
 	return text
 }

@@ -219,8 +219,8 @@ func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 		return []Disruption{t.warn("spec.distributed", noFix,
 			"the route of %s can move to another chassis: its traffic can pause, and connections can break", old.Address)}
 	case after.Distributed:
-		fix := "to end that, run: ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=" + old.Address.String() +
-			" | xargs -r ovn-sbctl destroy MAC_Binding"
+		fix := "to end that, run: ovn-sbctl --no-leader-only --bare --columns=_uuid find MAC_Binding ip=" + old.Address.String() +
+			" | xargs -r ovn-sbctl --no-leader-only destroy MAC_Binding"
 		return []Disruption{t.warn("spec.distributed", fix,
 			"%s gets another MAC: its traffic can pause for about a second, and connections can break; "+
 				"on OVN 26.03, other VPCs can keep the old MAC and not reach the address for up to 5 minutes", old.Address)}

@@ -50,7 +50,7 @@ type ExternalNetworkSpec struct {
 	Gateways               []netip.Addr   `json:"gateways,omitempty" computed:"derived" dependsOn:"cidrs,mode" doc:"Addresses of the upstream routers, at most one per subnet. Not allowed on a routed network. Default: the first host address of each subnet."`
 	DNSServers             []netip.Addr   `json:"dnsServers,omitempty" doc:"Up to three resolvers per IP family, for the VPCs with a public gateway on the network. The agent forwards to them if the VPC has DNS enabled, so every hypervisor must reach them. Otherwise DHCP announces them to guests. Default: none."`
 	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers, or all addresses of a routed network."`
-	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. Failover needs at least two. Required."`
+	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. For failover, list three: a chassis that reaches no other chassis gives up its gateways. Required."`
 	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`
 	BlockedPrefixes        []netip.Prefix `json:"blockedPrefixes,omitzero" absent:"that no destination is blocked, and is an error on a routed network" minItems:"0" doc:"Destinations that no guest can reach through the network, whatever its ACLs allow, such as the tunnel and management networks. A routed network must have this field, and only a routed network may set it to []. Default: none."`
 	DistributedFloatingIPs bool           `json:"distributedFloatingIPs,omitempty" doc:"Whether floating IPs may be distributed. Set it only if every hypervisor is connected to the network. Default: false."`
@@ -295,7 +295,8 @@ func (s *ExternalNetworkSpec) checkStandby(v *Validator, r *Resource) {
 		return
 	}
 	if registered, _ := v.ReadChassis(); len(registered) > 1 {
-		v.warn(fieldRef{r, "spec.chassis"}, "gateways cannot fail over with only one chassis", "add a second chassis")
+		v.warn(fieldRef{r, "spec.chassis"}, "gateways cannot fail over with only one chassis",
+			"list three chassis; two are enough only while a third hypervisor runs a guest of a VPC with a gateway")
 	}
 }
 

@@ -257,7 +257,7 @@ func (w *externalLab) testSwitchingDistributed(t *testing.T) {
 		require.Contains(t, warnings.String(), "on OVN 26.03, other VPCs can keep the old MAC")
 		waitForEcho(t, w.internet, "tcp", public+":80")
 		if w.ovnVersion > "25.03" {
-			require.Contains(t, warnings[0].Fix, "find MAC_Binding ip="+public+" | xargs -r ovn-sbctl destroy MAC_Binding")
+			require.Contains(t, warnings[0].Fix, "find MAC_Binding ip="+public+" | xargs -r ovn-sbctl --no-leader-only destroy MAC_Binding")
 			w.destroyMACBindings(t, public)
 		}
 		waitForEcho(t, w.mirrorApp.Guest, "tcp", public+":80")

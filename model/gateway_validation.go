@@ -119,7 +119,8 @@ func DescribeGatewayOverload(v View, network ID, resources []*Resource) (problem
 	}
 	for _, chassis := range sortedKeys(active) {
 		if active[chassis] > maxActiveGateways {
-			problems = append(problems, fmt.Sprintf("%d gateways of %s are active on chassis %q; above %d, some miss ARP broadcasts",
+			problems = append(problems, fmt.Sprintf("%d gateways of %s are active on chassis %q; "+
+				"with more than %d, some gateways miss ARP broadcasts",
 				active[chassis], network, chassis, maxActiveGateways))
 		}
 	}

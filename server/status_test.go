@@ -88,14 +88,14 @@ func TestDoctorUsesTheLastDriftPass(t *testing.T) {
 
 	check := beforeDamage.runDoctor("drift")
 	require.Equal(t, api.CheckOK, check.Status)
-	require.Regexp(t, `^no known drift \(ovn-vpc drift checks now\); the server's last pass ended \w+s ago$`, check.Summary)
+	require.Regexp(t, `^no known drift \(to check again now, run ovn-vpc drift\); the server's last drift check ended \w+s ago$`, check.Summary)
 
 	current := withoutPass.runDoctor("drift")
 	require.Equal(t, "checked now, because the server runs with --drift=off", current.Summary)
 	require.Len(t, current.Findings, 2)
 	check = afterDamage.runDoctor("drift")
 	require.Equal(t, api.CheckFailed, check.Status)
-	require.Contains(t, check.Summary, "last pass")
+	require.Contains(t, check.Summary, "last drift check")
 	require.Equal(t, current.Findings, check.Findings)
 
 	withoutPass.request("POST", "/v1/drift/repair", "").requireStatus(http.StatusOK)

@@ -92,20 +92,21 @@ func (c *Client) CheckAccess(ctx context.Context, chassis, url string) error {
 	canVerify := c.TLS.Certificate != "" && c.TLS.CACert != ""
 	switch {
 	case url == ovs.NoAgentAPI:
-		return errors.New("its agent has no API; check --api-listen in /etc/default/ovn-vpc-agent")
+		return errors.New("the agent's API is turned off or has no address; check --api-listen in /etc/default/ovn-vpc-agent")
 	case strings.HasPrefix(url, "https://") && !canVerify:
-		return errors.New("its agent requires TLS (set -p, -c and --agent-ca-cert; with --server, on the server)")
+		return errors.New("the agent requires TLS; set --private-key, --certificate and --agent-ca-cert " +
+			"(if you use --server, set them on the server)")
 	case !strings.HasPrefix(url, ovs.AgentSocketScheme):
 		return nil
 	}
 	path := ovs.AgentSocketPath(c.SocketDir, chassis, url)
 	if _, err := os.Stat(path); err != nil && !errors.Is(err, fs.ErrPermission) {
-		return errors.New("its agent has no certificate, so it can only be asked on its own host, once it has started; " +
-			"run the command there, or set a certificate in /etc/default/ovn-vpc-agent")
+		return errors.New("the agent has no certificate, so it answers only on its own host; " +
+			"run the command there while the agent runs, or set a certificate in /etc/default/ovn-vpc-agent")
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if errors.Is(err, fs.ErrPermission) {
-		return errors.New("only root and the group ovn-vpc may use the socket of its agent; use sudo, or --server")
+		return errors.New("only root and the group ovn-vpc may use the agent's socket; use sudo, or --server")
 	}
 	if err == nil { // the request reports any other error, as a failure of the agent
 		_ = conn.Close() // nothing was sent

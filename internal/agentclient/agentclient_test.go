@@ -92,7 +92,7 @@ func TestSocketAnswersOnlyForItsOwnAnnouncement(t *testing.T) {
 		{"hv1", "unix:" + filepath.Base(socket)},
 		{"../" + filepath.Base(dir) + "/hv1", url},
 	} {
-		assert.ErrorContains(t, client.CheckAccess(t.Context(), other.chassis, other.url), "can only be asked on its own host", other)
+		assert.ErrorContains(t, client.CheckAccess(t.Context(), other.chassis, other.url), "answers only on its own host", other)
 		answers := client.ReadStatus(t.Context(), map[string]string{other.chassis: other.url})
 		assert.Empty(t, answers.Values, other)
 		assert.Empty(t, answers.Failures, other)

@@ -11,7 +11,7 @@ import (
 )
 
 const fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; " +
-	"if it runs with a certificate, check the firewall, --agent-ca-cert and its --api-clients"
+	"if the agent runs and has a certificate, check the firewall, the agent's --api-clients, and the client's --agent-ca-cert"
 
 // checkAgents reports silent agents and plug errors. An agent that cannot be asked is not a problem.
 func (d *doctor) checkAgents(ctx context.Context, c *check) {
@@ -42,7 +42,7 @@ func (d *doctor) checkAgents(ctx context.Context, c *check) {
 	}
 	c.Summary = fmt.Sprintf("%d answering", len(d.agents.Statuses))
 	if unknown > 0 {
-		c.Summary += fmt.Sprintf(", %d unknown; %s", unknown, d.explainUnknownAgent(ctx))
+		c.Summary += fmt.Sprintf(", %d cannot be asked; %s", unknown, d.explainUnknownAgent(ctx))
 	}
 }
 
@@ -55,13 +55,13 @@ func (d *doctor) explainUnknownAgent(ctx context.Context) string {
 			return fmt.Sprintf("chassis %q: %s", chassis, err)
 		}
 	}
-	return "ovn-vpc-agent.service has not run on these chassis"
+	return "start ovn-vpc-agent.service on the hosts that have no agent"
 }
 
 // suggestAgentFix returns the fix for a silent agent. Its API usually listens on the tunnel address.
 func (d *doctor) suggestAgentFix(chassis string) string {
 	if d.agents.IsCutOff(chassis) {
-		return "its tunnels are down too, so repair the host or its network first: run ovn-vpc doctor --host there"
+		return "the tunnels to that host are down too, so repair the host or its network first: run ovn-vpc doctor --host there"
 	}
 	return fixSilentAgent
 }

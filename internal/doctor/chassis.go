@@ -19,8 +19,9 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 	if d.chassis == nil {
 		c.skip(noSouthbound)
 		if d.liveness.HypervisorsBehind {
-			c.addFinding("run ovn-vpc doctor with access to the southbound database to find it",
-				"a chassis is unresponsive: hv_cfg is %d, but nb_cfg is %d", d.liveness.Global.HvCfg, d.liveness.Global.NbCfg)
+			c.addFinding("to find out which chassis, run ovn-vpc doctor with --sb",
+				"a chassis is unresponsive: it has not applied the latest change (hv_cfg is %d, but nb_cfg is %d)",
+				d.liveness.Global.HvCfg, d.liveness.Global.NbCfg)
 		}
 		return
 	}
@@ -40,7 +41,7 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 		}
 		if !strings.EqualFold(chassis.Config["ovn-monitor-all"], "true") {
 			c.addFinding("on that host, run ovs-vsctl set Open_vSwitch . external_ids:ovn-monitor-all=true",
-				"chassis %q does not have ovn-monitor-all=true, so a new port may not be filtered from its first packet", chassis.Name)
+				"chassis %q does not have ovn-monitor-all=true, so denied packets can reach a new guest for a moment", chassis.Name)
 		}
 	}
 	c.Summary = fmt.Sprintf("%d registered, %d alive", len(d.chassis), alive)
@@ -49,7 +50,7 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 		d.checkRequestedChassis(c)
 	}
 	if d.liveness.Northd.State != health.NorthdResponsive && len(d.chassis) > 0 {
-		c.Summary = fmt.Sprintf("%d registered; liveness needs an answer from ovn-northd", len(d.chassis))
+		c.Summary = fmt.Sprintf("%d registered; they cannot be tested until ovn-northd answers", len(d.chassis))
 		if c.Status == api.CheckOK {
 			c.Status = api.CheckSkipped
 		}
@@ -112,12 +113,12 @@ func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 	for _, r := range d.specs.networks {
 		network := r.Spec.(*model.ExternalNetworkSpec)
 		for _, chassis := range d.chassis {
-			purpose := "can host its gateways"
+			purpose := "can host the network's gateways"
 			if !slices.Contains(network.Chassis, chassis.Name) {
 				if !network.DistributedFloatingIPs {
 					continue
 				}
-				purpose = "can host its distributed floating IPs"
+				purpose = "can host the network's distributed floating IPs"
 			}
 			if !health.HasBridgeMapping(chassis.Config, network.PhysicalNetwork) {
 				c.addFinding(model.BridgeMappingFix(network.PhysicalNetwork),
@@ -127,10 +128,10 @@ func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 	}
 	switch {
 	case len(d.specs.networks) == 0:
-		c.Summary = "no external network needs one"
+		c.Summary = "no external network needs a bridge mapping"
 	case d.chassis == nil:
 		c.skip(noSouthbound)
 	case c.Status == api.CheckOK:
-		c.Summary = "no registered chassis lacks one"
+		c.Summary = "each registered chassis has the bridge mappings that it needs"
 	}
 }

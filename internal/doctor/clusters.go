@@ -116,8 +116,9 @@ func (db *database) checkMember(c *check, m nbdb.Member) {
 	subject := fmt.Sprintf("%s (%s)", m.Remote, db.flag)
 	switch {
 	case m.Err != nil:
-		c.addFinding("check the address, the certificate and the firewall; otherwise start the database on that node, and read its log: "+
-			"a new member opens this port only after it has joined", "%s does not answer: %s", subject, m.Err)
+		c.addFinding("check that the database runs on that node, and check the address, the certificate and the firewall; "+
+			"a new member opens this port only after it has joined the cluster, so read the member's log too",
+			"%s does not answer: %s", subject, m.Err)
 	case m.Model == nbdb.Standalone && len(db.members) > 1:
 		c.addFinding("make that server join the cluster, or list only one address; clients write to the first server that answers",
 			"%s is a standalone database, not a member of a cluster", subject)
@@ -181,6 +182,6 @@ func (db *database) checkRedundancy(c *check) {
 		return
 	}
 	c.addWarning(fmt.Sprintf("list all members in %s, at least %d, separated by commas", db.flag, minMembers),
-		"%s names only %d of the members of a cluster; OVSDB does not tell whether others have joined, or whether they work",
+		"%s names only %d of the members of a cluster, so any other members cannot be checked",
 		db.flag, len(db.members))
 }

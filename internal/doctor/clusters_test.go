@@ -142,7 +142,7 @@ func TestChecksOfRealCluster(t *testing.T) {
 	first := strings.Split(s.NB(), ",")[0]
 	awaitClusters(&doctor{engine: newEngine(t, s.NB()+","+first)}, api.CheckFailed, `\[\S+ and \S+ \(--nb\) are the same member\]$`)
 
-	awaitTimers(100, api.CheckOK, "any timer is enough")
+	awaitTimers(100, api.CheckOK, "small enough for any election timer")
 	awaitTimers(150, api.CheckWarning, "northbound: 1s")
 	require.Eventually(t, func() bool {
 		for _, name := range s.NBServers() {

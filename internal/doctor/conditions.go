@@ -20,7 +20,7 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check) {
 		return
 	}
 	if len(d.agents.Statuses) == 0 {
-		c.skip("only agents know the state of Open vSwitch and its tunnels, and none has answered")
+		c.skip("no agent has answered, so the state of Open vSwitch and its tunnels is unknown")
 		return
 	}
 	snapshot := &health.Snapshot{Liveness: d.liveness, Agents: d.agents}
@@ -41,7 +41,8 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check) {
 		}
 	}
 	const endsOfTunnel = 2
-	c.Summary = fmt.Sprintf("of %d chassis, %d are known to forward and %d to have room for connections; %d tunnels with BFD are up",
+	c.Summary = fmt.Sprintf("of %d chassis, %d report that they forward packets and %d that they can track more connections; "+
+		"%d tunnels with BFD are up",
 		len(d.chassis), counts[api.ConditionForwarding][model.PathUp], counts[api.ConditionConntrack][model.PathUp],
 		counts[api.ConditionTunnel][model.PathUp]/endsOfTunnel)
 }

@@ -47,7 +47,7 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 			"chassis %q has no agent that answers the DNS queries of %s", chassis, diag.Abbreviate(vpcs[chassis]))
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(unanswered)) {
-		c.addFinding(d.suggestAgentFix(chassis), "the agent on chassis %q is silent, so the DNS queries of %s may get no answer",
+		c.addFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer, so the DNS queries of %s may get no answer",
 			chassis, diag.Abbreviate(unanswered[chassis]))
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(withoutUpstream)) {
@@ -57,6 +57,6 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 			snapshot.ExplainUpstreamFailure(chassis, names[0]), diag.Abbreviate(names), detail)
 	}
 	if len(c.Findings) == 0 {
-		c.Summary = "each chassis that needs an agent has announced one; this does not show that its resolvers run"
+		c.Summary = "an agent is registered on each chassis that needs DNS (the resolvers were not tested)"
 	}
 }

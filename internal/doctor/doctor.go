@@ -143,7 +143,7 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 	if errors.As(nbErr, new(*api.UninitializedError)) {
 		c.addFinding("run ovn-nbctl init, or start ovn-northd", "%s", nbErr)
 	} else if nbErr != nil {
-		c.addFinding("start the database, or correct --nb or $OVN_NB_DB; for a cluster, see the check clusters; "+
+		c.addFinding("start the database, or correct --nb or $OVN_NB_DB; for a cluster, see the clusters check; "+
 			"to check a hypervisor, run ovn-vpc doctor --host there",
 			"cannot read the northbound database: %s", nbErr)
 	}
@@ -212,7 +212,7 @@ func (d *doctor) checkNorthd(_ context.Context, c *check) {
 	case northd.State == health.NorthdFailed:
 		fix := "start or resume ovn-northd, and check in its log that it stays connected to both databases"
 		if len(d.listClusters()) > 0 {
-			fix += "; it needs both leaders, so list all members in --ovn-northd-nb-db and --ovn-northd-sb-db of ovn-ctl"
+			fix += "; ovn-northd must reach the leader of each cluster, so list all members in --ovn-northd-nb-db and --ovn-northd-sb-db of ovn-ctl"
 		}
 		c.addFinding(fix, "%s", northd.Reason)
 	case northd.State == health.NorthdBusy:
@@ -230,7 +230,7 @@ func (d *doctor) checkCapacity(ctx context.Context, c *check) {
 		c.addFinding("check the northbound database, or increase --timeout", "cannot count the datapaths: %s", err)
 		return
 	}
-	c.Summary = fmt.Sprintf("%d of %d datapaths", used, limit)
+	c.Summary = fmt.Sprintf("%d of at most %d logical switches and routers", used, limit)
 	if plan.IsNearLimit(used, limit) {
 		c.addFinding("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
 			"%d of the %d tunnel keys for logical switches and routers are in use", used, limit)

@@ -62,7 +62,7 @@ func (d *doctor) checkAllScopes(ctx context.Context, c *check) {
 // checkSuspects relies on the pass for the scopes that it found in order, and checks the others again.
 // The server therefore need not keep findings, and a repair shows before the next pass.
 func (d *doctor) checkSuspects(ctx context.Context, c *check, pass *DriftPass) {
-	defer c.extendSummary(fmt.Sprintf("the server's last pass ended %s ago", pass.Age.Truncate(time.Second)))
+	defer c.extendSummary(fmt.Sprintf("the server's last drift check ended %s ago", pass.Age.Truncate(time.Second)))
 	if err := d.engine.CheckWritable(ctx); err != nil { // the database may have been restored since the pass
 		c.addDriftError(err)
 		return
@@ -84,7 +84,7 @@ func (d *doctor) checkSuspects(ctx context.Context, c *check, pass *DriftPass) {
 	}
 	c.addDriftFindings(findings)
 	if len(findings) == 0 {
-		c.Summary = "no known drift (ovn-vpc drift checks now)"
+		c.Summary = "no known drift (to check again now, run ovn-vpc drift)"
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
 	clusters := d.listClusters()
 	if len(clusters) == 0 {
-		c.Summary = "no address belongs to a cluster"
+		c.Summary = "nothing to check: --nb and --sb name no cluster"
 		return
 	}
 	size, isKnown := d.estimateSize()
@@ -26,25 +26,25 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
 		return
 	}
 	if !size.NeedsLongerElectionTimer() {
-		c.Summary = "not read: any timer is enough for databases of this size"
+		c.Summary = "the databases are small enough for any election timer"
 		return
 	}
 	for _, db := range clusters {
 		timer, isRead := db.readElectionTimer(ctx, d.options.RunDir)
 		if !isRead {
 			c.extendSummary(db.name + ": unknown")
-			c.addWarning("run ovn-vpc doctor as root on a central node and without --server, where it can read the timer",
-				"with %d typical VPCs, the %s cluster needs a longer election timer than the default (%s is recommended), "+
-					"and its timer cannot be read from here", size, db.name, db.recommendedTimer)
+			c.addWarning("to read the timer, run ovn-vpc doctor as root on a central node, without --server",
+				"the databases are as large as %d typical VPCs, so the %s cluster needs a longer election timer than the default (%s is recommended); "+
+					"the timer cannot be read from here", size, db.name, db.recommendedTimer)
 			continue
 		}
 		c.extendSummary(fmt.Sprintf("%s: %s", db.name, timer))
 		if timer < size.ScaleElectionTimer(db.recommendedTimer) {
 			fix := fmt.Sprintf("on the leader, run ovn-appctl -t /var/run/ovn/%s cluster/change-election-timer %s MS; "+
-				"start with twice the timer in milliseconds, and double MS until it is %d",
+				"MS is in milliseconds and can at most double each time, so repeat the command until MS is %d",
 				db.controlSocket, db.schema, db.recommendedTimer.Milliseconds())
 			c.addWarning(fix, "the %s election timer of %s is too short for databases as large as %d typical VPCs: "+
-				"the start of a client can cause an election", db.name, timer, size)
+				"a client that connects can make the cluster lose its leader", db.name, timer, size)
 		}
 	}
 }

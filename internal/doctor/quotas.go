@@ -33,7 +33,7 @@ func (d *doctor) checkQuotas(_ context.Context, c *check) {
 		isNamed := slices.ContainsFunc(d.options.Credentials, func(credential Credential) bool { return credential.Offering == name })
 		isForTenants := limits.VPCs != nil || isNamed
 		if missing := limits.Missing(d.engine.NB.SchemaVersion()); isForTenants && len(missing) > 0 {
-			c.addWarning("set them in spec.limits; a count of 0 forbids a feature",
+			c.addWarning("set these limits in spec.limits; a count of 0 forbids a feature",
 				"%s leaves shared resources unlimited for its tenants: %s", offering.ID(), strings.Join(missing, ", "))
 		}
 	}
@@ -51,6 +51,6 @@ func (d *doctor) checkQuotas(_ context.Context, c *check) {
 		seen[credential] = true
 	}
 	if len(c.Findings) == 0 {
-		c.Summary = "no tenant's offering lacks a limit"
+		c.Summary = "all offerings for tenants set every limit"
 	}
 }

@@ -62,8 +62,9 @@ func (d *doctor) checkTunnelsAreBlocked(c *check, network *model.Resource) {
 		}
 	}
 	if len(exposed) > 0 {
-		c.addFinding("add the tunnel network to spec.blockedPrefixes, or else guests can send packets to it",
-			"%s: tunnel addresses are outside blockedPrefixes: %s", network.ID(), diag.Abbreviate(slices.Compact(exposed)))
+		c.addFinding("add the tunnel network to spec.blockedPrefixes",
+			"%s: guests can send packets to tunnel addresses that are outside blockedPrefixes: %s",
+			network.ID(), diag.Abbreviate(slices.Compact(exposed)))
 	}
 }
 
@@ -94,7 +95,7 @@ func (d *doctor) checkFormerChassis(c *check, hosts *health.Snapshot, network *h
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
 		isServing := slices.ContainsFunc(network.Uplinks, func(uplink *health.UplinkSurvey) bool { return uplink.Chassis == chassis })
 		if !isServing && hosts.HasService(chassis, ovs.ServiceRoutes) && health.HasBridgeMapping(hosts.Configs[chassis], physicalNetwork) {
-			c.addWarning(health.StaleRoutesFix, "%s: the agent on chassis %q does not answer, so it may keep routes from an earlier time",
+			c.addWarning(health.StaleRoutesFix, "%s: the agent on chassis %q does not answer, so the host may still have stale routes",
 				network.Network.ID(), chassis)
 		}
 	}
@@ -121,7 +122,7 @@ func (d *doctor) checkAgentRoutes(ctx context.Context, c *check, hosts *health.S
 		}
 	}
 	if len(urls) == 0 {
-		leaveUncompared("no agent with the service routes can be asked")
+		leaveUncompared("no agent with the routes service can be asked")
 		return
 	}
 	if d.liveness.Northd.IsBehind() {
@@ -137,7 +138,7 @@ func (d *doctor) checkAgentRoutes(ctx context.Context, c *check, hosts *health.S
 		c.addFinding(fixAgentView, "the agent on chassis %q does not list its routes: %s", chassis, answers.Failures[chassis])
 	}
 	d.reportRouteFaults(c, faults)
-	c.Summary = fmt.Sprintf("compared on %d of %d chassis with the service routes", len(answers.Values), announced)
+	c.Summary = fmt.Sprintf("compared on %d of %d chassis with the routes service", len(answers.Values), announced)
 }
 
 // findLastingFaults returns the faults that two comparisons have in common, and the latest answers of the agents.
@@ -200,10 +201,10 @@ func (d *doctor) reportRouteFaults(c *check, faults []health.RouteFault) {
 				"the agent on chassis %q cannot route %s", chassis, diag.Abbreviate(refused))
 		}
 		if missing := texts[chassis][health.RouteMissing]; len(missing) > 0 {
-			c.addFinding(fixAgentView+"; see also the check drift", "chassis %q has no route for %s", chassis, diag.Abbreviate(missing))
+			c.addFinding(fixAgentView+"; see also the drift check", "chassis %q has no route for %s", chassis, diag.Abbreviate(missing))
 		}
 		if stale := texts[chassis][health.RouteStale]; len(stale) > 0 {
-			c.addFinding(fixAgentView+"; see also the check drift", "chassis %q has stale routes for %s", chassis, diag.Abbreviate(stale))
+			c.addFinding(fixAgentView+"; see also the drift check", "chassis %q has stale routes for %s", chassis, diag.Abbreviate(stale))
 		}
 	}
 }

@@ -63,14 +63,14 @@ func checkUplinks(survey *health.Survey, c *check) {
 	}
 	c.Summary = summarizeStates(counts)
 	if unmapped > 0 {
-		c.Summary += fmt.Sprintf("; %d without a mapping, see bridge-mappings", unmapped)
+		c.Summary += fmt.Sprintf("; %d without a bridge mapping (see the bridge-mappings check)", unmapped)
 	}
 }
 
 func reportUnmappedIPs(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
 	if len(uplink.DistributedIPs) > 0 {
 		c.addFinding(model.BridgeMappingFix(network.Network.Spec.(*model.ExternalNetworkSpec).PhysicalNetwork),
-			"%s: %s; distributed there: %s", network.Network.ID(), uplink.Reason, abbreviateIDs(uplink.DistributedIPs))
+			"%s: %s; floating IPs that need this uplink: %s", network.Network.ID(), uplink.Reason, abbreviateIDs(uplink.DistributedIPs))
 	}
 }
 
@@ -83,11 +83,11 @@ func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.
 		problem += "; still active there: " + abbreviateIDs(uplink.Gateways)
 	}
 	if len(uplink.DistributedIPs) > 0 {
-		problem += "; distributed there: " + abbreviateIDs(uplink.DistributedIPs)
+		problem += "; floating IPs that need this uplink: " + abbreviateIDs(uplink.DistributedIPs)
 	}
 	canMove := func(g health.GatewaySurvey) bool { return g.ActiveChassis == uplink.Chassis && *g.HasStandby }
 	if slices.ContainsFunc(network.Gateways, canMove) {
-		fix = fmt.Sprintf("move the gateways with ovn-vpc drain %s, or run a server with --sb, which does that by itself; then %s",
+		fix = fmt.Sprintf("move the gateways with ovn-vpc drain %s, or run ovn-vpc serve with --sb, which moves them automatically; then %s",
 			uplink.Chassis, fix)
 	}
 	c.addFinding(fix, "%s", problem)
@@ -129,13 +129,14 @@ func (d *doctor) checkDrains(_ context.Context, c *check) {
 		case model.DrainMaintenance:
 			fix = "when the maintenance is over, run ovn-vpc undrain " + drain.Chassis
 		case model.DrainUplinkDown:
-			fix = "repair the uplink; a server with --sb ends the drain once the uplink is stable"
+			fix = "repair the uplink; ovn-vpc serve with --sb ends the drain once the uplink is stable"
 		case model.DrainUnresponsive:
 			problem += ", because it did not claim its gateways"
-			fix = "check the host and its ovn-controller; a server with --sb ends the drain once the chassis is alive"
+			fix = "check the host and its ovn-controller; ovn-vpc serve with --sb ends the drain once the chassis is alive"
 		case model.DrainHoldDown:
 			problem += fmt.Sprintf(" until %s, because it has failed repeatedly", drain.Until.Format(time.RFC3339))
-			fix = "a server with --sb ends the drain then; if the cause is repaired, you can end it now with ovn-vpc undrain " + drain.Chassis
+			fix = "ovn-vpc serve with --sb ends the drain at that time; " +
+				"if the cause is repaired, you can end it now with ovn-vpc undrain " + drain.Chassis
 		}
 		c.addWarning(fix, "%s", problem)
 	}
@@ -164,7 +165,7 @@ func (d *doctor) checkGateways(survey *health.Survey, c *check) {
 		}
 	}
 	if len(unrouted) > 0 {
-		c.addFinding("see the check routes", "no route leads to some or all addresses of %s", abbreviateIDs(unrouted))
+		c.addFinding("see the routes check", "no route leads to some or all addresses of %s", abbreviateIDs(unrouted))
 	}
 	c.Summary = summarizeStates(counts)
 }
@@ -177,13 +178,13 @@ func reportFailedGateways(c *check, gateways []health.GatewaySurvey) {
 		ids = append(ids, g.ID)
 		hasStandby = hasStandby || *g.HasStandby
 	}
-	fix := "repair one of the chassis, or add a working one: no standby can take over"
+	fix := "no standby can take over, so repair a chassis of the external network, or add a working chassis"
 	switch chassis := gateways[0].ActiveChassis; {
 	case gateways[0].BlockedBy != "" && hasStandby:
 		fix = fmt.Sprintf("repair that chassis, or move the gateways to a standby with ovn-vpc drain %s; "+
-			"a server with --sb does that by itself", gateways[0].BlockedBy)
+			"ovn-vpc serve with --sb moves them automatically", gateways[0].BlockedBy)
 	case chassis == "":
-		fix = "run ovn-vpc doctor --host on the chassis that ovn-vpc get gateways -o wide lists"
+		fix = "list the gateway's chassis with ovn-vpc get gateways -o wide, and run ovn-vpc doctor --host on each"
 	case hasStandby:
 		fix = "repair that chassis, or move the gateways to a standby with ovn-vpc drain " + chassis
 	}
@@ -196,7 +197,7 @@ func checkBackends(survey *health.Survey, c *check) {
 	losing := 0
 	for _, balancer := range survey.LoadBalancers {
 		var problems, drained []string
-		fix := "start or disable the backends, or run a server with --sb, which takes them out"
+		fix := "start or disable the backends, or run ovn-vpc serve with --sb, which takes failed backends out of service"
 		for _, backend := range balancer.Backends {
 			if backend.LosesConnections {
 				problems = append(problems, fmt.Sprintf("%s (%s)", backend.Attachment, backend.Reason))
@@ -204,7 +205,7 @@ func checkBackends(survey *health.Survey, c *check) {
 				drained = append(drained, fmt.Sprintf("%s (%s)", backend.Attachment, backend.Reason))
 			}
 			if backend.Health == model.HealthUnchecked {
-				fix = "start or disable the backends, or add spec.healthCheck and run a server with --sb"
+				fix = "start or disable the backends, or add spec.healthCheck and run ovn-vpc serve with --sb"
 			}
 		}
 		total += len(balancer.Backends)
@@ -213,11 +214,11 @@ func checkBackends(survey *health.Survey, c *check) {
 			c.addWarning(fix, "%s sends connections to backends that cannot serve: %s", balancer.ID, diag.Abbreviate(problems))
 		}
 		if len(drained) > 0 {
-			c.addWarning("repair their hosts or tunnels; a server that can ask the agents then ends the drain",
+			c.addWarning("repair the hosts or tunnels of these backends; ovn-vpc serve ends the drain when the agents report that the tunnels work",
 				"%s has drained backends: %s", balancer.ID, diag.Abbreviate(drained))
 		}
 	}
-	c.Summary = fmt.Sprintf("%d of %d lose connections", losing, total)
+	c.Summary = fmt.Sprintf("%d of %d get connections that they cannot serve", losing, total)
 	if total == 0 {
 		c.Summary = nothingToCheck
 	}

@@ -93,7 +93,7 @@ func (s *Snapshot) diagnoseBackend(service *model.Service, backend model.Backend
 	case unreachable != "":
 		return BackendUnreachable, unreachable
 	case backend.IsDrained:
-		return BackendUnreachable, fmt.Sprintf("it was drained when the tunnel from the gateway to chassis %q was down; "+
+		return BackendUnreachable, fmt.Sprintf("the backend was drained when the tunnel from the gateway to chassis %q was down; "+
 			"a server ends the drain when an agent reports that the tunnel works", host)
 	case len(results.failed) > 0:
 		return BackendProbesFail, "probes fail on " + strings.Join(results.failed, ", ")

@@ -103,9 +103,10 @@ func (l *Liveness) Explain(chassis string) string {
 	case liveness == api.LivenessUnknown:
 		return l.unknownReason
 	case liveness != api.LivenessAlive:
-		return fmt.Sprintf("ovn-controller has applied nb_cfg %d, but not %d", applied.NBCfg, l.Global.SbCfg)
+		return fmt.Sprintf("ovn-controller has not applied the latest change (it has applied nb_cfg %d, but not %d)",
+			applied.NBCfg, l.Global.SbCfg)
 	case l.ReadOnly != nil:
-		return "as of lastSeen: the northbound database is read-only, so the chassis cannot be probed"
+		return "this is the last known state: the northbound database is read-only, so the chassis cannot be probed"
 	}
 	return ""
 }

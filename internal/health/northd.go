@@ -160,9 +160,10 @@ func (l Limits) DescribeLateNorthd(behind time.Duration) Northd {
 	rounded := behind.Round(time.Second)
 	if behind > l.Busy {
 		return Northd{State: NorthdFailed, Behind: behind,
-			Reason: fmt.Sprintf("ovn-northd is not running or not responding: a probe is unanswered after %s", rounded)}
+			Reason: fmt.Sprintf("ovn-northd is not running or not responding: a test change is still not processed after %s", rounded)}
 	}
-	return Northd{State: NorthdBusy, Behind: behind, Reason: fmt.Sprintf("ovn-northd is busy: a probe is unanswered after %s", rounded)}
+	return Northd{State: NorthdBusy, Behind: behind,
+		Reason: fmt.Sprintf("ovn-northd is busy: a test change is still not processed after %s", rounded)}
 }
 
 // ReviseNorthd decides that a busy ovn-northd has failed if the size of the deployment cannot explain its delay.
@@ -176,6 +177,6 @@ func (l Limits) ReviseNorthd(northd Northd, size Size) Northd {
 	}
 	return Northd{State: NorthdFailed, Behind: northd.Behind, Reason: fmt.Sprintf(
 		"ovn-northd cannot reach both databases or is not responding: "+
-			"a probe is unanswered after %s, which is too long for databases of this size",
+			"a test change is still not processed after %s, which is too long for databases of this size",
 		northd.Behind.Round(time.Second))}
 }

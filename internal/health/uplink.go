@@ -68,10 +68,10 @@ func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkS
 	case s.isCauseOfCutOff(chassis):
 		return describe(model.PathUnknown, model.UplinkHostFault, fault.Reason)
 	case spec.IsRouted() && !s.HasService(chassis, ovs.ServiceRoutes):
-		return describe(model.PathUnknown, model.UplinkNoService, fmt.Sprintf("chassis %q has no agent with the service routes", chassis))
+		return describe(model.PathUnknown, model.UplinkNoService, fmt.Sprintf("chassis %q has no agent with the routes service", chassis))
 	case spec.IsRouted() && result == ovs.UplinkUnchecked:
 		return describe(model.PathUnknown, model.UplinkNoReport,
-			fmt.Sprintf("the agent on chassis %q does not report: it is stopped, or lacks the service uplinks", chassis))
+			fmt.Sprintf("the agent on chassis %q does not report: it is stopped, or lacks the uplinks service", chassis))
 	case spec.IsRouted() && isSilent: // an agent that was killed has not withdrawn its report
 		return describe(model.PathUnknown, model.UplinkNoReport, fmt.Sprintf("the agent on chassis %q does not answer", chassis))
 	case liveness == api.LivenessUnknown:

@@ -38,14 +38,14 @@ func (r *Reader) Connections(ctx context.Context, q api.ConnectionQuery) (*api.C
 	recordedSince := p.findRecordingStarts(answers.Values)
 	for attachment, chassis := range p.chassisOf {
 		if _, hasAnswered := answers.Values[chassis]; hasAnswered && recordedSince[attachment].IsZero() {
-			answers.Failures[chassis] = "its agent has not begun to record all guests"
+			answers.Failures[chassis] = "the agent has not begun to record all guests yet"
 		}
 	}
 	for _, name := range p.stopped {
 		// ovn-controller removes its chassis when it exits, but the guests keep running.
 		spec := p.graph.Get(model.ID{Kind: model.KindAttachment, VPC: q.VPC, Name: name}).Spec.(*model.AttachmentSpec)
 		if spec.IsEnabled() && spec.Chassis != "" && p.guestTiers[spec.Chassis] == nil {
-			answers.Failures[spec.Chassis] = "it is not registered in the southbound database"
+			answers.Failures[spec.Chassis] = "the chassis is not registered in the southbound database"
 		}
 	}
 	connections := mergeConnections(p, answers.Values, recordedSince)

@@ -40,7 +40,7 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 			rules := switches[translate.SwitchName(vpc, tier)]
 			rules.addHits(totals, sw)
 			if sw.HasOldFlows || rules.isAheadOf(sw) {
-				answers.Failures[chassis] = "it has not applied the current rules of tier " + tier
+				answers.Failures[chassis] = "the chassis has not applied the current rules of tier " + tier
 			}
 		}
 	}

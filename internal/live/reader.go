@@ -161,9 +161,9 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 		var problem string
 		switch {
 		case !isAnnounced:
-			problem = "it runs no ovn-vpc agent"
+			problem = "no agent runs there; start ovn-vpc-agent.service on that host"
 		case !slices.Contains(agent.Services, ovs.ServiceObserve):
-			problem = "its agent does not run the service " + ovs.ServiceObserve
+			problem = fmt.Sprintf("the agent does not record traffic; add %s to the agent's --services", ovs.ServiceObserve)
 		case accessErr != nil:
 			problem = accessErr.Error()
 		default:
@@ -192,7 +192,7 @@ func (r *Reader) listUnanswered(p *placement, failures map[string]string) []api.
 	}
 	if r.HideHosts {
 		for i := range all {
-			all[i].Reason = "its agent is not available"
+			all[i].Reason = "the agent is not available"
 		}
 	}
 	slices.SortFunc(all, func(a, b api.Unanswered) int { return strings.Compare(a.Chassis, b.Chassis) })

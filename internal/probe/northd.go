@@ -110,7 +110,8 @@ func (p *Prober) diagnoseNorthd(ctx context.Context, nbCfg int, since time.Time)
 	case err != nil:
 		p.Log.Debug("cannot find out whether an ovn-northd is active", "error", err)
 		if northd.State == health.NorthdBusy {
-			northd.Reason = fmt.Sprintf("ovn-northd is busy or stopped: a probe is unanswered after %s", northd.Behind.Round(time.Second))
+			northd.Reason = fmt.Sprintf("ovn-northd is busy or stopped: a test change is still not processed after %s",
+				northd.Behind.Round(time.Second))
 		}
 	case !isActive:
 		northd.State = health.NorthdFailed

@@ -187,7 +187,8 @@ func NewGap(reason GapReason, names []string, until time.Time) Gap {
 	gap := Gap{Reason: reason, Names: names, Until: until}
 	switch reason {
 	case GapStateless:
-		gap.Message = fmt.Sprintf("stateless tiers track no connections, so those of %s are missing, except some with stateful tiers", list)
+		gap.Message = fmt.Sprintf("stateless tiers (%s) do not track connections, so their connections are missing, "+
+			"except some to or from stateful tiers", list)
 	case GapInTier:
 		gap.Message = fmt.Sprintf("connections inside a tier (%s) are not tracked, because the VPC has no security group, "+
 			"load balancer or port forward", list)
@@ -199,9 +200,10 @@ func NewGap(reason GapReason, names []string, until time.Time) Gap {
 	case GapInterrupted:
 		gap.Message = fmt.Sprintf("the recording on %s was interrupted, so connections before %s may be missing", list, end)
 	case GapUnansweredDropped:
-		gap.Message = fmt.Sprintf("the recording on %s reached its limit, so connections without an answer before %s may be missing", list, end)
+		gap.Message = fmt.Sprintf("the recording on %s reached its limit, so unanswered connections from before %s may be missing", list, end)
 	case GapFull:
-		gap.Message = fmt.Sprintf("the list is incomplete: the recording on %s was full, and dropped established connections until %s", list, end)
+		gap.Message = fmt.Sprintf("the list is incomplete: the recording on %s was full until %s, "+
+			"so even established connections are missing", list, end)
 	}
 	return gap
 }

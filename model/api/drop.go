@@ -138,9 +138,9 @@ type DropLoss struct {
 func (l DropLoss) String() string {
 	switch l.Reason {
 	case LossRateLimit:
-		return fmt.Sprintf("chassis %q has denied more packets than OVN reports, so some may be missing", l.Chassis)
+		return fmt.Sprintf("chassis %q has denied packets faster than OVN reports them, so the list may be incomplete", l.Chassis)
 	case LossOverflow:
-		return fmt.Sprintf("%d packets of chassis %q were replaced by newer ones before they were read", l.Count, l.Chassis)
+		return fmt.Sprintf("the list lacks %d packets of chassis %q, because the agent overwrote them with newer packets", l.Count, l.Chassis)
 	}
 	return fmt.Sprintf("the agent on chassis %q was interrupted or overloaded, so packets may be missing", l.Chassis)
 }

@@ -62,8 +62,8 @@ func TestAPI(t *testing.T) {
 
 	t.Log("without TLS, other hosts cannot ask the agent")
 	f.startAgent(t, 1)
-	waitForOutput(cli("doctor", nil), "each chassis that needs an agent has announced one")
-	waitForOutput(cli("doctor", nil), "can only be asked on its own host")
+	waitForOutput(cli("doctor", nil), "an agent is registered on each chassis that needs DNS")
+	waitForOutput(cli("doctor", nil), "answers only on its own host")
 	waitForOutput(append(curl, "http://198.18.0.2:9477/v1/status"), "curl: (7)")
 
 	t.Log("plain HTTP is only for clients without a certificate")
@@ -75,7 +75,7 @@ func TestAPI(t *testing.T) {
 	agent := f.startAgent(t, 1, identity("hv1", "-C", controllerCA, "--api-allow-http")...)
 	waitForOutput(cli(describe, client), plugError)
 	waitForOutput(cli("doctor", client), `the agent on chassis "hv1" cannot plug shop/bad (`+plugError)
-	waitForOutput(cli("doctor", nil), "its agent requires TLS")
+	waitForOutput(cli("doctor", nil), "the agent requires TLS")
 	require.NotContains(t, waitForOutput(cli("get attachments --vpc shop -o json", client), `"bad"`), plugError)
 	waitForOutput(cli(describe, identity("client", "--agent-ca-cert", controllerCA)), "unknown authority")
 	waitForOutput(cli(describe, identity("hv2", "--agent-ca-cert", switchCA)), silent)
@@ -95,7 +95,7 @@ func TestAPI(t *testing.T) {
 	require.NoError(t, agent.cmd.Process.Signal(syscall.SIGSTOP))
 	waitForOutput(cli(describe, client), silent+": no answer from https://198.18.0.2:9477 within 2s")
 	agent.kill(t)
-	require.Contains(t, waitForOutput(cli("doctor", client), silent), "is silent, so the DNS queries of")
+	require.Contains(t, waitForOutput(cli("doctor", client), silent), "does not answer, so the DNS queries of")
 	waitForOutput(metrics, `ovn_vpc_chassis_agent_answering{chassis="hv1"} 0`)
 
 	t.Log("an agent with the certificate of another chassis")

@@ -52,14 +52,14 @@ func TestHostDoctorChecksRoutedNetwork(t *testing.T) {
 		findings      string
 		plant, repair func()
 	}{
-		{`warning uplinks: bridge br-routed has no NIC.*fix: for a routed network this is correct.*`, func() {}, applyNetwork("hv2", allBlocked)},
+		{`warning uplinks: bridge br-routed has no NIC.*fix: for a routed network, the bridge needs no NIC.*`, func() {}, applyNetwork("hv2", allBlocked)},
 		{`failed routes: the agent is not running, but must keep the routes of network "public".*\nfailed routes: the nftables table ovn-vpc.*`,
 			restoreNetwork, startAgent},
 		{`failed routes: the agent is not running.*\nfailed routes: the nftables table ovn-vpc.*`, func() {
 			f.agents[hv.Name].kill(t)
 			run("nft flush chain inet ovn-vpc host")()
 		}, startAgent},
-		{`failed routes: the agent lacks the service routes.*(\nfailed routes: the nftables table ovn-vpc.*)?`,
+		{`failed routes: the agent lacks the routes service.*(\nfailed routes: the nftables table ovn-vpc.*)?`,
 			func() { f.startAgent(t, 1, "--services", "plugs") }, startAgent},
 		{`failed routes: the host does not forward IPv4; fix: run sysctl -w net.ipv4.ip_forward=1.*`,
 			setForwarding("ipv4/ip_forward", 0), setForwarding("ipv4/ip_forward", 1)},
@@ -73,7 +73,7 @@ func TestHostDoctorChecksRoutedNetwork(t *testing.T) {
 			set("ovn-bridge-mappings=physnet1:br-typo"), restoreMapping},
 		{`failed routes: up0 has an address in 2001:db8:e::/64, so the agent refuses.*/128.*`,
 			run("ip address add 2001:db8:e::2/64 dev up0"), run("ip address del 2001:db8:e::2/64 dev up0", "ip address add 2001:db8:e::2/128 dev up0")},
-		{`warning routes: guests can reach 198.18.0.0/24, which is on br-phy.*\nwarning routes: guests can reach fd64:1::/64, which is on up0.*`,
+		{`warning routes: guests can reach 198.18.0.0/24, the network of this host's interface br-phy.*\nwarning routes: guests can reach fd64:1::/64, the network of this host's interface up0.*`,
 			applyNetwork("hv1", "198.18.0.0/25, 100.64.0.0/10"), restoreNetwork},
 		{`warning routes: the IPv4 default route on up0 does not come from BGP.*\nwarning routes: the IPv6 default route on up0 .*\n` +
 			`warning routes: guests can reach 2001:db8:e::2/128.*`,
@@ -93,7 +93,7 @@ func TestHostDoctorChecksRoutedNetwork(t *testing.T) {
 
 	run("ip route del default")()
 	f.startAgent(t, 1)
-	const uplinkDown = `failed uplinks: .* "public" is down: no default route; fix: see the check routes.*\n`
+	const uplinkDown = `failed uplinks: .* "public" is down: no default route; fix: see the routes check.*\n`
 	f.waitForFinding(t, `\A`+uplinkDown+`failed routes: the host has no working IPv4 default route.*\n\z`)
 
 	t.Log("without the southbound database, the agent's port shows that the network is routed")

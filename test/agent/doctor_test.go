@@ -188,7 +188,7 @@ func TestHostDoctorKnowsThatDNSNeedsTheAgent(t *testing.T) {
 	f.waitForFinding(t, notRunning)
 
 	f.startAgent(t, 1, "--services", "plugs")
-	f.waitForFinding(t, `failed agent: the agent lacks the service dns, but must answer the DNS queries of VPC shop;`)
+	f.waitForFinding(t, `failed agent: the agent lacks the dns service, but must answer the DNS queries of VPC shop;`)
 	f.startAgent(t, 1)
 	f.waitForFinding(t, noFindings)
 }

@@ -90,7 +90,7 @@ func TestAPIOnSocket(t *testing.T) {
 	t.Log("other clients learn why they get none, and do not blame the agent")
 	waitForOutput(stranger, "drops shop", `"hv1": only root and the group ovn-vpc`)
 	waitForOutput(stranger, "doctor", `skipped +agents .*only root and the group ovn-vpc`)
-	waitForOutput(otherHost, "drops shop", `"hv1": its agent has no certificate, so it can only be asked on its own host`)
+	waitForOutput(otherHost, "drops shop", `"hv1": the agent has no certificate, so it answers only on its own host`)
 	waitForOutput(otherHost, "doctor", `skipped +agents .*has no certificate`)
 
 	t.Log("a stopped agent is silent, and the next one replaces its socket")
@@ -115,5 +115,5 @@ func TestAPIOnSocket(t *testing.T) {
 	}), "no denied packet is listed")
 
 	f.startAgent(t, 1, "--api-listen", "off")
-	waitForOutput(root, "drops shop", "its agent has no API")
+	waitForOutput(root, "drops shop", "the agent's API is turned off")
 }

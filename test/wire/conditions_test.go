@@ -185,7 +185,7 @@ func (w *conditionLab) testTunnelDown(t *testing.T) {
 	}
 	w.waitForLoss(t, false)
 	w.waitForDoctor(t, tunnels+`backends: LoadBalancer shop/www has drained backends: `+cause+`.*\n`+
-		`agents: the agent on chassis "hv1" does not answer: .*: its tunnels are down too.*\ndns: .*`)
+		`agents: the agent on chassis "hv1" does not answer: .*: the tunnels to that host are down too.*\ndns: .*`)
 	w.waitForOutput(t, "get loadbalancers --vpc shop --server http://"+conditionServer, "1 healthy, 1 unhealthy")
 	w.waitForOutput(t, "get chassis hv1 --server http://"+conditionServer, "alive .* forwarding:unknown,tunnel:down")
 	require.EventuallyWithT(t, func(c *assert.CollectT) {

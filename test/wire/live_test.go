@@ -258,7 +258,7 @@ func (l *liveLab) testFrozenAgent(t *testing.T) {
 		require.Contains(t, stdout, want, "hv1 answers")
 	}
 	require.Empty(t, l.requireOutput(t, "hits shop --unused"), "hv2 may have hits of the rules of tier db")
-	require.Equal(t, []api.Unanswered{{Chassis: "hv2", Reason: "its agent is not available"}}, l.readDrops(t, l.twin, "").Unanswered)
+	require.Equal(t, []api.Unanswered{{Chassis: "hv2", Reason: "the agent is not available"}}, l.readDrops(t, l.twin, "").Unanswered)
 
 	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGCONT))
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -326,14 +326,14 @@ func (l *liveLab) testUsedRuleNeverLooksUnused(t *testing.T) {
 	l.requireOutput(t, "apply --wait sb -f "+file)
 	stdout, stderr, err := l.run("hits", "twin", "--unused")
 	require.NoError(t, err)
-	require.Contains(t, stderr, `chassis "hv2": it has not applied the current rules of tier db`)
+	require.Contains(t, stderr, `chassis "hv2": the chassis has not applied the current rules of tier db`)
 	require.NotContains(t, stdout, "db/rule")
 
 	t.Log("an agent that starts now knows only the new rules")
 	l.startAgent(t, l.hv2)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		_, stderr, _ := l.run("hits", "twin")
-		require.Contains(c, stderr, `chassis "hv2": it has not applied the current rules of tier db`)
+		require.Contains(c, stderr, `chassis "hv2": the chassis has not applied the current rules of tier db`)
 	}, changeTimeout, 200*time.Millisecond)
 	require.NoError(t, l.hv2.Start(t.Context(), "controller"))
 	require.NoError(t, l.lab.WaitHV(l.limitWait(t)))

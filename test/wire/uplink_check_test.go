@@ -175,7 +175,7 @@ func (w *uplinkLab) requireFloatingIPFails(t *testing.T, reason string) {
 		status, notes, problems := w.diagnose(t.Context(), c)
 		assert.Equal(c, reason, status)
 		assert.Contains(c, notes, "floating IP web is down: "+reason)
-		assert.Regexp(c, reason+".*; distributed there: FloatingIP shop/web", problems)
+		assert.Regexp(c, reason+".*; floating IPs that need this uplink: FloatingIP shop/web", problems)
 	}, changeTimeout, 100*time.Millisecond)
 }
 

@@ -39,7 +39,7 @@ A routed network also has these states:
     no-route       the host has no default route in an IP family of the network
     no-forwarding  the host does not forward an IP family of the network
     no-filter      the agent cannot load the filter that protects the host
-    no-service     the chassis has no agent with the service routes
+    no-service     the chassis has no agent with the routes service
     no-report      that agent is stopped, is silent, or does not check uplinks
 
 DRAINED tells why gateways avoid the chassis: maintenance after "ovn-vpc drain".

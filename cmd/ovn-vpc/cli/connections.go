@@ -17,17 +17,19 @@ service. Set spec.logConnections in the VPC to start the recording. A connection
 is kept for 35 days after it was last seen.
 
 STATE is "established" if the server answered, "failed" if no attempt succeeded,
-and "unconfirmed" if no answer was seen, as with syslog. The table joins the
-failed attempts of a scan into one row; -o wide lists each of them, and adds
-addresses and tiers. -o json prints one object per line.
+and "unconfirmed" if no answer was seen, as with syslog. Many similar failed
+attempts, such as a port scan, share one row. "-o wide" lists each attempt, and
+adds addresses and tiers. "-o json" prints one object per line.
 
-A connection that was not seen may still be needed. Standard error says since
-when the list is complete, and which connections it cannot contain.
+The list shows only what happened during the recording, so a rare connection, such
+as a monthly backup, may be missing. Notes on standard error say since when the
+list is complete, and which connections could not be recorded.
 
--o acl prints an ACL for each stateful tier that allows the recorded connections
-and denies the rest, and the tier with that ACL. It changes nothing. Read the
-comments that start with REVIEW, and check the file with "plan --connections".
-The only filter for -o acl is --since.
+To turn the list into rules, use "-o acl". For each stateful tier, the command then
+prints an ACL that allows the recorded connections and denies the rest, and the
+Tier resource changed to use that ACL. Nothing is applied. Read the comments that
+start with REVIEW, and check the file with "ovn-vpc plan --connections". The only
+filter that works with "-o acl" is --since.
 
 ` + liveHelp
 

@@ -21,47 +21,51 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
                      of the databases (only a warning)
     northd           ovn-northd processes changes (only a warning while it is busy)
     versions         OVN and the storage format are supported, and no ovn-controller
-                     lacks a feature of ovn-northd's release
-    chassis          all chassis respond, share an encapsulation and have
-                     ovn-monitor-all=true, and all requested chassis exist
+                     is known to be older than ovn-northd
+    chassis          all chassis (hypervisors) respond, share a tunnel type and have
+                     ovn-monitor-all=true, and each chassis that a spec names exists
     datapaths        no agent reports that Open vSwitch forwards nothing, that a tunnel
                      is down, or that the connection tracking table is nearly full
     bridge-mappings  the chassis of each external network map its physical network
     uplinks          no agent reports a failed uplink, such as a lost carrier, a silent
                      upstream router or a missing default route
-    routes           each routed network blocks all tunnel addresses, its chassis have
-                     agents, and their routes match the specs and the bindings
+    routes           on each routed network, guests cannot reach the tunnel addresses,
+                     and each chassis has an agent and the right routes
     drains           no chassis is drained (only a warning)
     gateways         each gateway is active on a chassis that can carry its traffic
     backends         no load balancer sends connections to a backend that cannot
                      serve (only a warning)
-    agents           each agent with an API answers, and no plug has failed
-    dns              each chassis with guests of a VPC that has DNS has an agent,
-                     and an upstream server answers it
-    capacity         fewer than 80% of the tunnel keys for datapaths are in use, and
-                     no chassis is preferred by over 150 gateways of one network
+    agents           each agent that can be asked answers, and has created the
+                     interfaces that attachments request with spec.plug
+    dns              if a VPC has DNS enabled, each chassis with its guests has an
+                     agent, and the agent reaches an upstream DNS server
+    capacity         the logical switches and routers use less than 80% of OVN's limit,
+                     and no chassis is preferred by over 150 gateways of one network
     quotas           each tenant has an offering that sets every limit (only a warning)
     drift            OVN's rows match the specs, and no unmanaged row affects traffic
 
-The command increments nb_cfg to probe ovn-northd and the chassis, and repairs
-nothing. Some checks need the southbound database (--sb). With --server, the
-server runs the checks, which requires the role viewer in all VPCs.
+The command repairs nothing. To test ovn-northd and the chassis, it makes a harmless
+change (it increments nb_cfg), and waits for them to process the change. Some checks
+are skipped without the southbound database (--sb).
 
-List all members of a cluster in --nb and --sb, because a member does not reveal
-the others. Only root on a central node can read the election timers, from the
-control sockets in $OVN_RUNDIR or /var/run/ovn.
+If the databases are clustered, list all members in --nb and --sb, because only the
+listed members are checked. To check the election timers too, run the command as
+root on a central node. It reads the timers from the control sockets in $OVN_RUNDIR
+or /var/run/ovn.
 
-A server answers the drift check from its last periodic pass, and gives the age
-of that pass. It checks again only the VPCs that had drift. Use "ovn-vpc drift"
-to find newer drift. Without a complete pass, the server checks all VPCs.
+With --server, the server runs the checks, and you need the role viewer in all VPCs.
+The server looks for drift periodically, so it reports its last result with the age
+of that result, and checks again only the VPCs that had drift. If the server has no
+complete result, it checks all VPCs. To find newer drift, use "ovn-vpc drift".
 
-An offering counts as a tenant's if it limits vpcs or, with --server, if a
-credential names it. A server also warns about a credential whose offering does
-not exist, and about one with the role editor and no offering.
+The quotas check covers the offerings that are meant for tenants: those that set
+limits.vpcs and, with --server, those that a credential names. A server also warns
+if the offering of a credential does not exist, or if a credential has the role
+editor and no offering.
 
-With --host, the command checks the hypervisor on which it runs instead. It needs
-root, but not the northbound database. It uses the southbound address and the TLS
-files of ovn-controller.
+With --host, the command checks the hypervisor on which it runs instead. Run it as
+root. It uses the southbound address and the TLS files of ovn-controller, and does
+not need the northbound database.
 
     bridge           ovs-vswitchd runs the integration bridge
     datapath         ovs-vswitchd forwards packets, the connection tracking table has

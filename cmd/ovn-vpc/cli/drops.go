@@ -11,17 +11,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
-const dropsLong = `List the latest packets that a VPC's ACLs and security groups have denied, each
-with its attachment and the rule, default or groups that denied it. Set
-spec.logDenied in the VPC to turn this on. Otherwise only rules with "log" report
-their packets.
+const dropsLong = `List the latest packets that a VPC's ACLs and security groups have denied. Each
+row names the attachment, and the rule, ACL default or security groups that denied
+the packet.
 
-OVN reports about 100 denied packets per second for each VPC and hypervisor, and
-each agent keeps the last 1,000 of a VPC. A warning says when packets are missing.
-"ovn-vpc hits" has exact counts.
+To record all denied packets, set spec.logDenied in the VPC. Without that field,
+the list has only the packets of rules that set "log".
 
---follow also prints new packets, until it is interrupted. --timeout then applies
-to each request. -o json prints one object per line.
+The list is a sample: OVN reports about 100 denied packets per second for each VPC
+and hypervisor, and each agent keeps the last 1,000 packets of a VPC. A warning
+says when packets are missing. For exact counts, use "ovn-vpc hits".
+
+With --follow, the command keeps printing new packets until you interrupt it, and
+--timeout applies to each request. "-o json" prints one object per line.
 
 ` + liveHelp
 

@@ -12,20 +12,27 @@ import (
 
 const hitsLong = `Show how much each rule of a VPC's ACLs and security groups has been used.
 
-CONNECTIONS counts the packets that opened a connection. PACKETS and BYTES count
-all packets that matched the rule. The replies of a tracked connection match no
-rule. SINCE says for how long the rule has been counted. For a rule without hits,
-it says for how long the rule is known to be unused. A "-" means that the use is
-unknown, because no guest of the rule's tier is running or an agent did not answer.
---unused leaves out such rules. It warns if a listed rule has been watched for
-less than a day, for example because a guest has moved.
+    CONNECTIONS      the packets that opened a connection
+    PACKETS, BYTES   all packets that matched the rule; the replies of a tracked
+                     connection match no rule, so they are not counted
+    LAST HIT         when the rule last matched a packet
+    SINCE            when the counting began; a rule without hits has been unused
+                     at least since then
+
+If all counters of a rule show "-", its use is unknown: no guest of the rule's
+tier is running, or an agent did not answer.
+
+To find rules that you may be able to remove, use --unused. That list omits the
+rules whose use is unknown. A warning names the listed rules that have been
+counted for less than a day, for example because a guest has moved.
 
 ` + liveHelp
 
 // liveHelp is the end of the help of the commands that ask the agents.
-const liveHelp = `The data come from "ovn-vpc agent" on the hypervisors with guests of the VPC. A
-warning names each one that did not answer. The command fails if none did.
-Without --server, it needs --sb and must be able to reach the agents.`
+const liveHelp = `The data come from the agents ("ovn-vpc agent") on the hypervisors that run guests
+of the VPC. If an agent does not answer, a warning names its hypervisor. If no
+agent answers, the command fails. Without --server, the command asks the agents
+itself, and needs the southbound database (--sb) to find them.`
 
 const hitsExample = `  # Show the counters of all rules
   ovn-vpc hits --vpc shop
@@ -43,7 +50,7 @@ func (a *app) newHitsCommand() *cobra.Command {
 		Example: hitsExample,
 	}
 	vpc := a.addRequiredVPCArg(cmd)
-	onlyUnused := cmd.Flags().Bool("unused", false, "List only the rules without hits, and no defaults")
+	onlyUnused := cmd.Flags().Bool("unused", false, "List only the rules without hits, and omit the rows for default actions")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		b, err := a.openBackend(ctx, withLazySouthbound)
@@ -61,7 +68,8 @@ func (a *app) newHitsCommand() *cobra.Command {
 		}
 		if *onlyUnused {
 			if unknown := report.KeepUnused(); unknown > 0 {
-				a.printer.Noticef("warning: left out %s whose use is unknown (no running guest, or no answer)", view.FormatCount(unknown, "rule"))
+				a.printer.Noticef("warning: the list omits %s whose use is unknown, because no guest is running or an agent did not answer",
+					view.FormatCount(unknown, "rule"))
 			}
 			a.printer.WarnRecent(report.Rules)
 		}

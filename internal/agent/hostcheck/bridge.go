@@ -21,7 +21,7 @@ func datapathType(bridge ovs.Bridge) string { return cmp.Or(bridge.Datapath, "sy
 func (h *host) checkIntegrationBridge(ctx context.Context, c *check) {
 	bridge, exists := h.vswitch.Bridges[h.bridge]
 	if !exists {
-		c.addFinding("ovn-controller creates the bridge: start it, or "+readControllerLog, "bridge %s does not exist", h.bridge)
+		c.addFinding("start ovn-controller, which creates the bridge, or "+readControllerLog, "bridge %s does not exist", h.bridge)
 		return
 	}
 	c.Summary = fmt.Sprintf("%s, datapath type %s", h.bridge, datapathType(bridge))
@@ -62,6 +62,8 @@ func (h *host) checkDatapath(c *check) {
 			if condition.State == model.PathDown {
 				c.addWarning(condition.Type.Fix(), "the tunnel to chassis %q is down: %s", condition.Subject, condition.Message)
 			}
+		case condition.State == model.PathDown && condition.Type == api.ConditionConntrack:
+			c.addFinding(condition.Type.Fix(), "the connection tracking table is nearly full, so new connections may fail: %s", condition.Message)
 		case condition.State == model.PathDown:
 			c.addFinding(condition.Type.Fix(), "%s is down: %s", condition.Type, condition.Message)
 		case condition.State == model.PathUnknown:
@@ -90,7 +92,7 @@ func (h *host) checkUplinks(ctx context.Context, c *check) {
 		if status.Reason != "" && !h.isForwardingDown() {
 			fix := "check the bridge mapping, the NIC, the network's VLAN and the upstream router"
 			if h.isRouted(status.Network) {
-				fix = "see the check routes, and " + readAgentLog
+				fix = "see the routes check, and " + readAgentLog
 			}
 			c.addFinding(fix+"; after a repair, the agent waits for --uplink-recovery-time",
 				"the agent reports that the uplink to external network %q is down: %s", status.Network, status.Reason)
@@ -135,9 +137,9 @@ func checkNICs(c *check, name string, bridge ovs.Bridge) {
 	}
 	if len(nics) == 0 && !hasHostAddress(bridge) {
 		// A patch port to another bridge can also lead to the network.
-		c.addWarning(fmt.Sprintf("for a routed network this is correct, so create the ExternalNetwork; "+
+		c.addWarning(fmt.Sprintf("for a routed network, the bridge needs no NIC, so just create the ExternalNetwork; "+
 			"for a bridged network, add a spare NIC with ovs-vsctl add-port %s NIC; "+
-			"if this host is the upstream router, set the bridge up with that address", name),
+			"if this host is the upstream router, give the bridge the router's address and bring the bridge up", name),
 			"bridge %s has no NIC, and this host has no address on it", name)
 	}
 	report := c.addFinding

@@ -92,7 +92,8 @@ func (h *host) checkChassis(c *check) {
 		c.addFinding("start the database, or correct ovn-remote, the TLS files or the firewall",
 			"cannot read the southbound database: %s", h.southboundErr)
 	case h.southbound.chassis == nil:
-		c.addFinding(readControllerLog+"; if another chassis has the same ovn-encap-ip, remove it with ovn-sbctl chassis-del",
+		c.addFinding(readControllerLog+"; if another chassis has the same ovn-encap-ip, "+
+			"remove that chassis with ovn-sbctl --no-leader-only chassis-del",
 			"chassis %q is not registered in the southbound database", h.chassis)
 	default:
 		c.Summary = h.chassis + " is registered"
@@ -122,7 +123,7 @@ func (h *host) compareEncaps(c *check) {
 func (h *host) checkMonitorAll(c *check) {
 	if !strings.EqualFold(h.setting("ovn-monitor-all"), "true") {
 		c.addFinding("run "+setCommand("ovn-monitor-all", "true"),
-			"ovn-monitor-all is not true, so a new port may not be filtered from its first packet")
+			"ovn-monitor-all is not true, so denied packets can reach a new guest for a moment")
 		return
 	}
 	c.Summary = "ovn-monitor-all is true"

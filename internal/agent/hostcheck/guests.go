@@ -64,7 +64,7 @@ func (h *host) checkDNSService(c *check, isRunning bool) {
 		c.addFinding(startAgent, "the agent is not running, but must answer the DNS queries of %s", diag.Abbreviate(vpcs))
 	case !slices.Contains(announcement.Services, ovs.ServiceDNS):
 		c.addFinding("add dns to the agent's --services",
-			"the agent lacks the service dns, but must answer the DNS queries of %s", diag.Abbreviate(vpcs))
+			"the agent lacks the dns service, but must answer the DNS queries of %s", diag.Abbreviate(vpcs))
 	}
 }
 
@@ -109,7 +109,7 @@ func (h *host) checkInterfaces(c *check) {
 		c.Summary += fmt.Sprintf(", %d without carrier", withoutCarrier)
 	}
 	if withoutMAC > 0 {
-		c.Summary += fmt.Sprintf(", %d without attached-mac to compare", withoutMAC)
+		c.Summary += fmt.Sprintf(", %d whose MAC is unknown (no external_ids:attached-mac)", withoutMAC)
 	}
 	if h.southbound == nil && len(guests) > 0 {
 		c.skip("the southbound database is not available")

@@ -104,7 +104,7 @@ func (h *host) checkRoutedNetwork(c *check, network ovs.ExternalNetwork, bridge 
 	if len(interfaces) > 0 {
 		c.Summary += " through " + strings.Join(slices.Compact(slices.Sorted(slices.Values(interfaces))), ", ")
 	}
-	c.Summary += "; cannot see which routes the provider or the fabric accepts"
+	c.Summary += "; not tested: whether the upstream routers accept the routes"
 }
 
 // checkRoutesService checks the agent, and the filter that it loads.
@@ -116,14 +116,14 @@ func (h *host) checkRoutesService(c *check, network ovs.ExternalNetwork) {
 	case !isRunning:
 		c.addFinding(startAgent, "the agent is not running, but must keep the routes of network %q", network.Name)
 	case !slices.Contains(announcement.Services, ovs.ServiceRoutes):
-		c.addFinding("add routes to the agent's --services", "the agent lacks the service routes, which network %q needs", network.Name)
+		c.addFinding("add routes to the agent's --services", "the agent lacks the routes service, which network %q needs", network.Name)
 	}
 
 	switch hasFilter, err := routes.HasFilter(); {
 	case err != nil:
 		c.addFinding("run the command as root, on a kernel with nftables", "cannot read the nftables table %s: %s", routes.FilterTable, err)
 	case !hasFilter:
-		c.addFinding("the agent's service routes loads it: "+readAgentLog+", and remove \"flush ruleset\" from /etc/nftables.conf",
+		c.addFinding("the agent's routes service loads the table: "+readAgentLog+", and remove \"flush ruleset\" from /etc/nftables.conf",
 			"the nftables table %s, which keeps guests away from this host, is missing or incomplete", routes.FilterTable)
 	}
 }
@@ -181,7 +181,8 @@ func checkStaticDefaultRoutes(c *check, family model.IPFamily) {
 			name = link.Attrs().Name
 		}
 		c.addWarning("remove the route, and give the management network specific routes instead",
-			"the %s default route on %s does not come from BGP: it can carry the traffic of guests, and gateways stay here when the sessions fail",
+			"the %s default route on %s does not come from BGP, so guests can use that route, "+
+				"and gateways do not fail over when the BGP sessions fail",
 			family, name)
 	}
 }
@@ -210,7 +211,7 @@ func checkHostNetworks(c *check, network ovs.ExternalNetwork) {
 				"%s has an address in %s, so the agent refuses to route %s", own.Interface, prefix, network.CIDRs[covered])
 		case !isFiltered && !blocked.ContainsPrefix(prefix):
 			c.addWarning(fmt.Sprintf("add %s to spec.blockedPrefixes of ExternalNetwork %s", prefix, network.Name),
-				"guests can reach %s, which is on %s", prefix, own.Interface)
+				"guests can reach %s, the network of this host's interface %s", prefix, own.Interface)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (h *host) checkTLS(c *check) {
 	files := h.tls
 	if files.PrivateKey == "" || files.Certificate == "" || files.CACert == "" {
 		if h.controller == nil {
-			c.skip("ovn-controller does not answer; name its files with -p, -c and -C")
+			c.skip("ovn-controller does not answer, so its TLS files are unknown; name them with --private-key, --certificate and --ca-cert")
 			return
 		}
 		c.addFinding("add --ovn-controller-ssl-key, --ovn-controller-ssl-cert and --ovn-controller-ssl-ca-cert to OVN_CTL_OPTS "+

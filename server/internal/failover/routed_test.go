@@ -148,14 +148,14 @@ func TestDoctorComparesRoutes(t *testing.T) {
 	// The route is just moving from hv2 to hv1.
 	agents["hv1"].setRoutes(nil, routed)
 	agents["hv2"].setRoutes(routed, nil)
-	require.Equal(t, `ok routes: compared on 3 of 3 chassis with the service routes
+	require.Equal(t, `ok routes: compared on 3 of 3 chassis with the routes service
 ok gateways: 1 up, 0 down, 0 unknown
 `, runDoctor())
 
 	agents["hv1"].setRoutes([]api.AgentRoute{{Prefix: prefix, Error: "overlaps\neth0"}})
 	agents["hv2"].setRoutes(routed)
 	agents["hv3"].Close()
-	require.Equal(t, `failed routes: compared on 2 of 3 chassis with the service routes
+	require.Equal(t, `failed routes: compared on 2 of 3 chassis with the routes service
 ExternalNetwork public: the agent on chassis "hv3" does not answer, so its routes may be missing or stale
 the agent on chassis "hv1" cannot route 203.0.113.10/32 of Gateway v/out (overlaps eth0)
 chassis "hv2" has stale routes for 203.0.113.10/32
@@ -166,5 +166,5 @@ no route leads to some or all addresses of Gateway v/out
 	set, _ := manifest.Load(manifest.Input{Name: "test", Data: []byte(strings.ReplaceAll(routedSpecs, ", hv3]", "]"))})
 	_, err := f.engine.Apply(t.Context(), set, false, api.WaitSB)
 	require.NoError(t, err)
-	require.Contains(t, runDoctor(), `the agent on chassis "hv3" does not answer, so it may keep routes from an earlier time`)
+	require.Contains(t, runDoctor(), `the agent on chassis "hv3" does not answer, so the host may still have stale routes`)
 }

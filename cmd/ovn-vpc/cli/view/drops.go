@@ -55,7 +55,7 @@ func (p *DropPrinter) Print(list *api.DropList, now time.Time) {
 // PrintEmpty says on standard error that a list has no packets.
 func (p *DropPrinter) PrintEmpty(list *api.DropList) {
 	if list.Since.IsZero() {
-		p.printer.Noticef("No agent has seen a guest of VPC %s.", p.options.VPC)
+		p.printer.Noticef("No packets are recorded, because no agent has seen a guest of VPC %s.", p.options.VPC)
 		return
 	}
 	p.printer.Noticef("No matching packets. The agents have been recording since %s.", formatTime(list.Since))
@@ -128,7 +128,8 @@ func formatSocket(address netip.Addr, port *uint16) string {
 
 func (p *DropPrinter) printWarnings(list *api.DropList, now time.Time) {
 	if !list.LogDenied && !p.warnedOfLogging {
-		p.printer.Noticef("warning: VPC %s does not set spec.logDenied, so only rules with log report their packets", p.options.VPC)
+		p.printer.Noticef("warning: VPC %s does not set spec.logDenied, so the list has only the packets of rules that set log; "+
+			"to record all denied packets, run: ovn-vpc patch vpc %[1]s --set logDenied=true", p.options.VPC)
 	}
 	p.warnedOfLogging = !list.LogDenied
 

@@ -37,13 +37,13 @@ func (p *Printer) WarnRecent(rules []api.RuleHits) {
 		}
 	}
 	if len(names) > 0 {
-		p.Noticef("warning: %s watched for less than a day may still be needed: %s "+
+		p.Noticef("warning: less than a day of traffic was counted for %s, which may still be needed: %s "+
 			"(counts can be lost when a guest moves or an agent restarts)", FormatCount(len(names), "rule"), diag.Abbreviate(names))
 	}
 }
 
 func describeStopped(attachments int) string {
-	return "the counts may lack the earlier traffic of " + FormatCount(attachments, "attachment") + " without a running guest"
+	return "no guest is running for " + FormatCount(attachments, "attachment") + ", so earlier traffic may be missing from the counts"
 }
 
 func listCounterHeaders() []string {

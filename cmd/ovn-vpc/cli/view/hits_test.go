@@ -17,5 +17,5 @@ func TestWarnRecentNamesOnlyRecentRules(t *testing.T) {
 	require.Empty(t, notices.String())
 
 	printer.WarnRecent([]api.RuleHits{{ACL: "app", Rule: 10, Recent: true}, old})
-	require.Contains(t, notices.String(), "warning: 1 rule watched for less than a day may still be needed: app/rule 10 (")
+	require.Contains(t, notices.String(), "warning: less than a day of traffic was counted for 1 rule, which may still be needed: app/rule 10 (")
 }

@@ -64,7 +64,7 @@ func describeCoverage(coverage api.Coverage, now time.Time) string {
 	const startSkew = 5 * time.Second // the agents do not begin at the same moment
 	switch {
 	case coverage.Since.IsZero():
-		return "No running guest is being recorded."
+		return "Nothing is being recorded: no guest is running, or no agent has begun to record."
 	case coverage.CompleteSince.IsZero():
 		return fmt.Sprintf("The recording began %s, and is incomplete.", formatAge(now.Sub(coverage.Since)))
 	}

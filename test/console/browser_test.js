@@ -130,12 +130,15 @@ scenario("topology does not move after it appears", "#/vpcs/shop/topology", asyn
   await page.addInitScript(() => {
     window.transforms = new Set();
     requestAnimationFrame(function record() {
-      if (document.querySelector(".card")?.checkVisibility({ visibilityProperty: true }))
-        window.transforms.add(document.querySelector(".react-flow__viewport").style.transform);
+      if (document.querySelector(".card")?.checkVisibility({ visibilityProperty: true })) {
+        const elements = document.querySelectorAll(".react-flow__viewport, .react-flow__node");
+        window.transforms.add(Array.from(elements, (element) => element.style.transform).join(" "));
+      }
       requestAnimationFrame(record);
     });
   });
   await page.reload();
+  await see(link(diagram(page), "Load balancer www"), "3 of 3 lose connections"); // a status makes its card taller
   await link(diagram(page), "Tier db").click();
   await see(details(page), "acl: db");
   const transforms = await page.evaluate(() => [...window.transforms]);

@@ -59,6 +59,8 @@ class Watcher {
   /** The current state, while the server is still sending it. */
   private incoming?: Map<string, Resource>;
   private statuses = new Map<string, unknown>();
+  /** The first snapshot waits for the statuses. They make some cards taller, and a click on a moving card would miss. */
+  private isFirstReadDone = false;
   /** The resources that have changed since the latest read of the statuses began. */
   private changed = new Set<string>();
   private renderTimer?: number;
@@ -93,7 +95,7 @@ class Watcher {
         await sleep(Math.min(10 * (Date.now() - start), maxPauseMs));
         due = Date.now() + statusIntervalMs;
       }
-      await sleep(pollTickMs);
+      await sleep(this.isFirstReadDone ? pollTickMs : renderDelayMs);
     }
   }
 
@@ -113,13 +115,17 @@ class Watcher {
   }
 
   private async readStatuses() {
-    const { items } = await unwrap(
-      client.GET("/v1/resources", { params: { query: { vpc: this.vpc } }, signal: withTimeout(this.signal) }),
-    );
-    for (const r of items) {
-      if ("status" in r && !this.changed.has(keyOf(r))) this.statuses.set(keyOf(r), r.status);
+    try {
+      const { items } = await unwrap(
+        client.GET("/v1/resources", { params: { query: { vpc: this.vpc } }, signal: withTimeout(this.signal) }),
+      );
+      for (const r of items) {
+        if ("status" in r && !this.changed.has(keyOf(r))) this.statuses.set(keyOf(r), r.status);
+      }
+    } finally {
+      this.isFirstReadDone = true;
+      this.publish();
     }
-    this.publish();
   }
 
   private handle({ event, data }: Schemas["WatchEvent"]) {
@@ -148,7 +154,8 @@ class Watcher {
       if (this.signal.aborted) return;
       const withStatus = ([key, r]: [string, Resource]) =>
         this.statuses.has(key) ? ({ ...r, status: this.statuses.get(key) } as Resource) : r;
-      const inventory = this.resources && new Inventory(this.vpc, Array.from(this.resources, withStatus));
+      const resources = this.isFirstReadDone ? this.resources : undefined;
+      const inventory = resources && new Inventory(this.vpc, Array.from(resources, withStatus));
       this.onChange({ inventory, error: this.error });
     }, renderDelayMs);
   }

@@ -143,6 +143,38 @@ func TestReplacementOpensNothingThatThePlanHasNotShown(t *testing.T) {
 	i.requireInGroup()
 }
 
+// A warning names only the first backends of a load balancer, so both previews have the same text here.
+func TestReplacementNoticesBackendThatTheWarningOmits(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	i.cli("", "create", "externalnetwork", "public", "--set=physicalNetwork=p", "--set=cidrs=203.0.113.0/24", "--set=chassis=a,b")
+	i.cli("", "create", "vpc", "shop", "--set=cidrs=10.0.0.0/16")
+	i.cli("", "create", "tier", "shop/web", "--set=cidrs=10.0.1.0/24", "--set=acl=default-allow")
+	i.cli("", "create", "gateway", "shop/internet", "--set=network=public")
+	for _, name := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} {
+		i.cli("", "create", "attachment", "shop/"+name, "--set=tier=web")
+	}
+	const balancer = `
+resource "ovnvpc_load_balancer" "www" {
+  vpc      = "shop"
+  name     = "www"
+  scheme   = "public"
+  address  = "203.0.113.50"
+  backends = ["a", "b", "c", "d", "e", "f", "g"]
+  listener {
+    port = 80
+  }
+  lifecycle {
+    ignore_changes = [backends]
+  }
+}`
+	w := i.newWorkspace()
+	w.apply(balancer)
+	i.cli("", "patch", "loadbalancer", "shop/www", "--set=backends=a,b,c,d,e,f,h")
+	require.Contains(t, w.fail(edit(t, balancer, `name     = "www"`, `name = "renamed"`), "plan"), "resets attributes in ignore_changes")
+}
+
 func TestRenamedMemberDoesNotLoseIgnoredGroups(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()

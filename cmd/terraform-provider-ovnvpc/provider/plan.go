@@ -3,6 +3,7 @@ package provider
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // plannedChange is the plan for one resource that is not deleted.
@@ -20,6 +22,7 @@ type plannedChange struct {
 	// replacing has the attributes that require a replacement.
 	replacing   path.Paths
 	diagnostics tfdiag.Diagnostics
+	traffic     []api.Impact
 }
 
 // ModifyPlan implements resource.ResourceWithModifyPlan. It computes the whole plan, and previews it on the server.
@@ -73,6 +76,7 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 	}
 	p.report(ctx, config)
 	change.planned = p.planned
+	change.traffic = p.traffic
 	return change
 }
 
@@ -84,22 +88,17 @@ func (r *kindResource) checkReplacement(ctx context.Context, first plannedChange
 	if isEqual(config, first.config) {
 		return
 	}
-	traffic := listTraffic(r.planChange(ctx, config, first.prior).diagnostics)
-	if !slices.Equal(traffic, listTraffic(first.diagnostics)) {
-		out.AddError("Replacing "+identify(r.root.kind, config).String()+" resets attributes in ignore_changes",
-			"A new resource gets the configured values, which allow other traffic than the present ones. Copy the present values into "+
-				"the configuration, or remove ignore_changes for this apply.\n\n"+strings.Join(traffic, "\n"))
+	traffic := r.planChange(ctx, config, first.prior).traffic
+	if reflect.DeepEqual(traffic, first.traffic) {
+		return
 	}
-}
-
-// listTraffic returns the text of the warnings about traffic.
-func listTraffic(diagnostics tfdiag.Diagnostics) (texts []string) {
-	for _, d := range diagnostics {
-		if strings.Contains(d.Summary(), changesTraffic) {
-			texts = append(texts, d.Detail())
-		}
+	var texts []string
+	for _, impact := range traffic {
+		texts = append(texts, describeImpact(impact))
 	}
-	return texts
+	out.AddError("Replacing "+identify(r.root.kind, config).String()+" resets attributes in ignore_changes",
+		"A new resource gets the configured values, which allow other traffic than the present ones. Copy the present values into "+
+			"the configuration, or remove ignore_changes for this apply.\n\n"+strings.Join(texts, "\n"))
 }
 
 // isOnlyRespelled reports whether a configuration differs from the state in nothing but its spelling, as after an import.

@@ -21,9 +21,6 @@ const maxTrafficLines = 100
 // notChecked ends the warnings about a preview that is missing.
 const notChecked = "So this plan does not show which traffic opens and closes. The apply still checks the expectations."
 
-// changesTraffic is in the summary of each warning that lists traffic.
-const changesTraffic = " changes the traffic of VPC "
-
 // preview asks the server about the planned change of one resource.
 type preview struct {
 	resource *kindResource
@@ -32,6 +29,8 @@ type preview struct {
 	// predecessor is the resource that a creation replaces, or the zero ID.
 	predecessor model.ID
 	diagnostics *tfdiag.Diagnostics
+	// traffic has the changes that the warnings describe. Unlike the warnings, it is not abbreviated.
+	traffic []api.Impact
 }
 
 func (p *preview) id() model.ID { return identify(p.resource.root.kind, p.planned) }
@@ -136,7 +135,7 @@ func (p *preview) reportDeletion(ctx context.Context) {
 	}
 	if err == nil {
 		p.resource.report(p.diagnostics, p.prior, result.Diagnostics)
-		reportImpacts(p.diagnostics, "Deleting "+id.String(), result.Impacts())
+		p.traffic = append(p.traffic, reportImpacts(p.diagnostics, "Deleting "+id.String(), result.Impacts())...)
 	}
 }
 
@@ -205,17 +204,20 @@ func (p *preview) reportPlan(plan *api.Plan, isIncomplete bool) {
 		p.resource.report(p.diagnostics, p.planned, diag.Diagnostics{d})
 	}
 	for _, part := range plan.VPCs {
-		reportImpacts(p.diagnostics, p.describeChange(), part.Impacts())
+		p.traffic = append(p.traffic, reportImpacts(p.diagnostics, p.describeChange(), part.Impacts())...)
 	}
 }
 
-func reportImpacts(out *tfdiag.Diagnostics, change string, impacts []api.Impact) {
+// reportImpacts adds a warning for each impact that changes traffic, and returns those impacts.
+func reportImpacts(out *tfdiag.Diagnostics, change string, impacts []api.Impact) (reported []api.Impact) {
 	for _, impact := range impacts {
 		if text := describeImpact(impact); text != "" {
 			// OpenTofu shows only the first of several warnings with the same summary.
-			out.AddWarning(change+changesTraffic+impact.VPC, text)
+			out.AddWarning(change+" changes the traffic of VPC "+impact.VPC, text)
+			reported = append(reported, impact)
 		}
 	}
+	return reported
 }
 
 func (p *preview) describeChange() string {

@@ -309,7 +309,7 @@ func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
 	for _, v := range previous {
 		held[v.Name] = v.Holds
 	}
-	const fix = "revise the change, update or delete the expectation, or use --override-expectations (?overrideExpectations=true)"
+	const fix = "revise the change, update or delete the expectation, or use --override-expectations; REST: ?overrideExpectations=true"
 	var found diag.Diagnostics
 	for _, v := range failing {
 		id := model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}

@@ -51,7 +51,7 @@ func (sp *scopePlanner) checkPruneProtection() {
 
 	problem := "the VPC is protected, and the prune deletes resources whose addresses a rollback may not restore: " + diag.Abbreviate(losses)
 	d := cmp.Or(desired, model.Placeholder(id)).FieldError(protectionField, problem,
-		"check that the input is complete, and apply with --yes (?yes=true)").WithCode(diag.CodeProtected)
+		"check that the input is complete, and apply with --yes; REST: ?yes=true").WithCode(diag.CodeProtected)
 	if sp.request.ApprovePrune {
 		d.Fix = ""
 	}

@@ -461,7 +461,7 @@ func CorruptRecord(id model.ID, cause error) diag.Diagnostic {
 			"apply the resource again, or delete it; its rows are kept until then").WithCode(diag.CodeCorrupt)
 	}
 	return model.Placeholder(id).FieldWarning("", "its record is corrupt: "+cause.Error(),
-		"overwrite it with apply --repair (?repair=true), or remove it with delete --repair").WithCode(diag.CodeCorrupt)
+		"overwrite it with apply --repair, or remove it with delete --repair; REST: ?repair=true").WithCode(diag.CodeCorrupt)
 }
 
 // CorruptError returns an *api.CorruptError for the diag.CodeCorrupt diagnostics, or nil.

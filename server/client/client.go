@@ -102,7 +102,10 @@ func TokenFile(path string) func() (string, error) {
 			return "", fmt.Errorf("reading the token: %w", err)
 		}
 		token := strings.TrimSpace(string(data))
-		if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		if token == "" {
+			return "", fmt.Errorf("reading the token: %s is empty (the file is read for every request, so it cannot be a pipe)", path)
+		}
+		if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			return "", fmt.Errorf("reading the token: %s must contain exactly one token of printable ASCII characters", path)
 		}
 		return token, nil

@@ -464,10 +464,10 @@ func TestTokenIsReloadedAndNeverLeaked(t *testing.T) {
 	require.Equal(t, "Bearer first", sentAuthorization())
 	write("second")
 	require.Equal(t, "Bearer second", sentAuthorization())
-	for _, bad := range []string{"", "two words", "sec\x01ret"} {
+	for bad, want := range map[string]string{"": "is empty", "two words": "exactly one token", "sec\x01ret": "exactly one token"} {
 		write(bad)
 		_, err := c.GetOne(testContext(t), nic)
-		require.ErrorContains(t, err, "must contain exactly one token")
+		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "sec\x01ret")
 	}
 }

@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -52,12 +53,14 @@ func TestHostDoctorChecksRoutedNetwork(t *testing.T) {
 		findings      string
 		plant, repair func()
 	}{
-		{`warning uplinks: bridge br-routed has no NIC.*fix: for a routed network, the bridge needs no NIC.*`, func() {}, applyNetwork("hv2", allBlocked)},
+		{`warning uplinks: bridge br-routed has no NIC.*fix: for a routed network, the bridge needs no NIC.*`,
+			func() {}, applyNetwork("hv2", allBlocked)},
 		{`failed routes: the agent is not running, but must keep the routes of network "public".*\nfailed routes: the nftables table ovn-vpc.*`,
 			restoreNetwork, startAgent},
 		{`failed routes: the agent is not running.*\nfailed routes: the nftables table ovn-vpc.*`, func() {
 			f.agents[hv.Name].kill(t)
-			run("nft flush chain inet ovn-vpc host")()
+			// hv.Run would look for nft next to the OVN under test, which can be in another root directory.
+			require.NoError(t, hv.Do(exec.CommandContext(t.Context(), "nft", "flush chain inet ovn-vpc host").Run))
 		}, startAgent},
 		{`failed routes: the agent lacks the routes service.*(\nfailed routes: the nftables table ovn-vpc.*)?`,
 			func() { f.startAgent(t, 1, "--services", "plugs") }, startAgent},
@@ -73,7 +76,8 @@ func TestHostDoctorChecksRoutedNetwork(t *testing.T) {
 			set("ovn-bridge-mappings=physnet1:br-typo"), restoreMapping},
 		{`failed routes: up0 has an address in 2001:db8:e::/64, so the agent refuses.*/128.*`,
 			run("ip address add 2001:db8:e::2/64 dev up0"), run("ip address del 2001:db8:e::2/64 dev up0", "ip address add 2001:db8:e::2/128 dev up0")},
-		{`warning routes: guests can reach 198.18.0.0/24, the network of this host's interface br-phy.*\nwarning routes: guests can reach fd64:1::/64, the network of this host's interface up0.*`,
+		{`warning routes: guests can reach 198.18.0.0/24, the network of this host's interface br-phy.*\n` +
+			`warning routes: guests can reach fd64:1::/64, the network of this host's interface up0.*`,
 			applyNetwork("hv1", "198.18.0.0/25, 100.64.0.0/10"), restoreNetwork},
 		{`warning routes: the IPv4 default route on up0 does not come from BGP.*\nwarning routes: the IPv6 default route on up0 .*\n` +
 			`warning routes: guests can reach 2001:db8:e::2/128.*`,

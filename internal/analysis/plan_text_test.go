@@ -118,6 +118,26 @@ func TestPlanNamesTheGuestThatCanForge(t *testing.T) {
 	require.NotContains(t, diff.String(), "forge")
 }
 
+func TestPlanTellsAForgerFromATierWithItsName(t *testing.T) {
+	for _, name := range []string{"servers", "outside"} {
+		diff := diffAsClient(t, forum(), webGuest(name, "10.0.1.11", "portSecurity: false"))
+		require.Contains(t, diff.String(), "+ attachment/"+name+" -> servers[db] all (")
+	}
+}
+
+// To name the cause, a plan compares each change with each allowed set of packets. A tenant controls the number of both.
+func TestPlanListsForgedAddressesIfTheRulesAreTooMany(t *testing.T) {
+	var rules []string
+	for i := range 100 {
+		rules = append(rules, fmt.Sprintf("{direction: egress, protocol: tcp, ports: [%d], cidrs: [198.18.%d.0/24]}", 1000+2*i, i))
+	}
+	stored := vpc("shop", "10.0.0.0/16") + tierWith("shop", "servers", "cidrs: [10.0.1.0/24], acl: out") +
+		document("ACL", "shop", "out", "defaults: {egress: deny}, rules: ["+strings.Join(rules, ", ")+"]")
+	diff := diffAsClient(t, stored, webGuest("web-1", "10.0.1.11", "portSecurity: false"))
+	require.Len(t, diff.Opens, len(rules))
+	require.Contains(t, diff.String(), "+ servers -> outside tcp 1000 from 0.0.0.0/0 (except ")
+}
+
 func TestPlanBlamesPortSecurityOnlyForForgedTraffic(t *testing.T) {
 	insecure := webGuest("web-1", "10.0.1.11", "portSecurity: false")
 

@@ -82,7 +82,7 @@ func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (vpc st
 		return "", nil, reject.Query(fmt.Sprintf("a VPC name is required: found %d VPCs", len(names)), "select one with --vpc")
 	}
 	vpc = slices.Collect(maps.Keys(holders))[0]
-	note := fmt.Sprintf("tracing in VPC %s, because no other VPC has a resource with the address %s", vpc, holders[vpc])
+	note := fmt.Sprintf("tracing in VPC %s, which has the address %s", vpc, holders[vpc])
 	return vpc, []string{note}, nil
 }
 

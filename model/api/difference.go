@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -82,7 +81,7 @@ type ReachChange struct {
 	Outside      bool       `json:"outside,omitempty" doc:"True if one endpoint is outside the VPC."`
 	By           []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
 	Replies      string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
-	Forgers      []string   `json:"forgers,omitempty" doc:"The attachments of the source that have no port security. Set for opened traffic, if all of it needs a forged IP or MAC address."`
+	ForgedBy     string     `json:"forgedBy,omitempty" doc:"Up to five attachments of the source that have no port security, as in 'web-1, web-2'. Set for opened traffic, if all of it needs a forged IP or MAC address."`
 	Packets      PacketSet  `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`
@@ -94,17 +93,16 @@ func (c ReachChange) Summary() string {
 }
 
 // String returns the summary, followed by the rules and the treatment of replies.
-// For forged traffic, it names the Forgers in place of the source and its addresses.
+// For forged traffic, it has ForgedBy in place of the source and its addresses.
 func (c ReachChange) String() string {
 	text := c.Summary()
-	if len(c.Forgers) > 0 {
-		guests := diag.Abbreviate(c.Forgers)
-		subject := guests
-		if len(c.Forgers) > 1 {
+	if c.ForgedBy != "" {
+		subject := c.ForgedBy
+		if strings.Contains(subject, ",") {
 			subject = "these guests"
 		}
 		text = fmt.Sprintf("%s -> %s %s (%s can forge any address: port security is off)",
-			guests, c.ToEndpoint, formatTraffic(c.Traffic, nil, c.To, c.Via, joinRanges), subject)
+			c.ForgedBy, c.ToEndpoint, formatTraffic(c.Traffic, nil, c.To, c.Via, joinRanges), subject)
 	}
 	if len(c.By) > 0 {
 		text += "   by " + JoinDecisions(c.By)

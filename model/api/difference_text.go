@@ -108,7 +108,7 @@ func omitCoveredForgeries(changes []ReachChange) []ReachChange {
 	keys := make([]string, len(changes)) // the text without the traffic
 	similar := map[string][]int{}
 	for i, c := range changes {
-		if len(c.Forgers) > 0 && !c.Protocols.Empty() {
+		if c.ForgedBy != "" && !c.Protocols.Empty() {
 			c.Traffic = ""
 			keys[i] = c.String()
 			similar[keys[i]] = append(similar[keys[i]], i)

@@ -66,3 +66,20 @@ func Complement(set *netipx.IPSet) *netipx.IPSet {
 
 // IsEmpty reports whether the set has no addresses.
 func IsEmpty(set *netipx.IPSet) bool { return set.Equal(&netipx.IPSet{}) }
+
+// Overlap reports whether two sets have an address in common. It takes linear time, whereas IPSet.Overlaps compares all pairs of ranges.
+func Overlap(x, y *netipx.IPSet) bool {
+	a := x.Ranges()
+	b := y.Ranges()
+	for len(a) > 0 && len(b) > 0 {
+		switch {
+		case a[0].To().Less(b[0].From()):
+			a = a[1:]
+		case b[0].To().Less(a[0].From()):
+			b = b[1:]
+		default:
+			return true
+		}
+	}
+	return false
+}

@@ -145,7 +145,7 @@ func (w *paymentsLab) testPrivateTier(t *testing.T) {
 	w.requireSilence(t, w.db.Guest, paymentsAllowed)
 }
 
-// testFirewallNAT checks the addresses that the guide promises, without and with its NAT rule.
+// testFirewallNAT checks the addresses that the documentation promises, without and with its NAT rule.
 func (w *paymentsLab) testFirewallNAT(t *testing.T) {
 	server := fmt.Sprint("198.51.100.7:", conversationPort)
 	log := &conversationLog{}

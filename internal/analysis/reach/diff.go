@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -300,8 +301,8 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
 		c.By = src.after.describeDecision(f.value.egress, model.Egress)
 		c.By = append(c.By, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
-		if f.value.opens && from.after.hasOwnForgers() && !d.after.overlapsAny(regular(), c.Packets) {
-			c.Forgers = from.after.guest.forgers
+		if f.value.opens && from.after.hasOwnForgers() && needsForgery(c.Packets, regular()) {
+			c.ForgedBy = diag.Abbreviate(from.after.guest.forgers)
 		}
 		d.uncounted = append(d.uncounted, c)
 		switch {

@@ -44,9 +44,18 @@ func (b *policyBuilder) addGuestsWithoutPortSecurity() {
 			widen(tier, g)
 			tier.guest.usage.sources = all.addrs
 		}
-		e.guest.forgers = []string{g.name}
-		tier.guest.forgers = append(tier.guest.forgers, g.name)
+		name := p.nameUnambiguously(e.label)
+		e.guest.forgers = []string{name}
+		tier.guest.forgers = append(tier.guest.forgers, name)
 	}
+}
+
+// nameUnambiguously returns the name of an attachment, with its kind if the name alone could mean a tier or outside.
+func (p *Policy) nameUnambiguously(attachment api.Endpoint) string {
+	if slices.ContainsFunc(p.tiers, func(tier *endpoint) bool { return tier.label.Name == attachment.Name }) {
+		return attachment.Reference()
+	}
+	return attachment.String()
 }
 
 // listRegularTraffic returns the packets that would be allowed between two endpoints if all guests of the source had port security.
@@ -64,13 +73,16 @@ func (ev *evaluator) listRegularTraffic(from, to *endpoint) (allowed []api.Packe
 // hasOwnForgers reports whether an endpoint has guests of this VPC without port security. Reports must not name those of a peer.
 func (e *endpoint) hasOwnForgers() bool { return e.kind == kindGuest && e.guest.regular != nil }
 
-// overlapsAny reports whether some of the packets may be in one of the sets. From and To must not be nil.
-func (ev *evaluator) overlapsAny(sets []api.PacketSet, packets api.PacketSet) bool {
-	if !ev.meter.Spend(len(sets) * rectangleSteps) {
-		return true
+// maxRegularSets bounds the work of needsForgery for one change. Above it, a plan lists the forged addresses and not their cause.
+const maxRegularSets = 64
+
+// needsForgery reports whether the packets are known to have no regular traffic among them. From and To must not be nil.
+func needsForgery(packets api.PacketSet, regular []api.PacketSet) bool {
+	if len(regular) > maxRegularSets {
+		return false
 	}
-	return slices.ContainsFunc(sets, func(s api.PacketSet) bool {
-		return s.From.Overlaps(packets.From) && s.To.Overlaps(packets.To) && !s.Traffic.Intersect(packets.Traffic).Empty()
+	return !slices.ContainsFunc(regular, func(s api.PacketSet) bool {
+		return !s.Traffic.Intersect(packets.Traffic).Empty() && iputil.Overlap(s.From, packets.From) && iputil.Overlap(s.To, packets.To)
 	})
 }
 

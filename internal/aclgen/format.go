@@ -51,7 +51,8 @@ func (g *generator) describeInput(rated ratedList) []string {
 	if coverage.CompleteSince.IsZero() {
 		text = append(text, reviewPrefix+"the recording is incomplete.")
 	} else {
-		text = append(text, fmt.Sprintf("The recording is complete since %s. A connection that was not seen may still be needed.",
+		text = append(text, fmt.Sprintf(
+			"The recording has run without a break since %s. A connection that was not seen may still be needed.",
 			formatTime(coverage.CompleteSince)))
 	}
 	if !g.Start.IsZero() {

@@ -135,7 +135,7 @@ func TestPlanListsForgedAddressesIfTheRulesAreTooMany(t *testing.T) {
 		document("ACL", "shop", "out", "defaults: {egress: deny}, rules: ["+strings.Join(rules, ", ")+"]")
 	diff := diffAsClient(t, stored, webGuest("web-1", "10.0.1.11", "portSecurity: false"))
 	require.Len(t, diff.Opens, len(rules))
-	require.Contains(t, diff.String(), "+ servers -> outside tcp 1000 from 0.0.0.0/0 (except ")
+	require.Contains(t, diff.String(), "+ servers -> outside ipv4 tcp 1000 from 0.0.0.0/0 (except ")
 }
 
 func TestPlanBlamesPortSecurityOnlyForForgedTraffic(t *testing.T) {

@@ -173,7 +173,7 @@ func TestPlanShowsWhatATierRouteOpensAndCloses(t *testing.T) {
 
 	text = describe("", inspectRoutes())
 	require.Contains(t, text,
-		"+ outside -> dmz tcp 443 via PortForward tls (203.0.113.22 tcp 8443 to fw), for 10.0.1.11 as next hop of Route inspect")
+		"+ outside -> dmz tcp 443 via PortForward tls (203.0.113.22 tcp 8443 to fw), as next hop of Route inspect on the way to 10.0.1.11")
 	require.Contains(t, text, "+ app -> dmz tcp 22, 80, 443 to 0.0.0.0/0 ")
 	require.Contains(t, text, "- app -> outside all to 0.0.0.0/0")
 	require.NotContains(t, text, "+ outside -> app", "a next hop cannot add to the exposure of the tier")

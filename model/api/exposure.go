@@ -100,7 +100,7 @@ func (e *Exposure) DescribeRoute() string {
 	case e.Through != "":
 		return "through Route " + e.Through
 	case e.NextHopOf != "" && e.TargetAddress.IsValid():
-		return fmt.Sprintf("for %s as next hop of Route %s", e.TargetAddress, e.NextHopOf)
+		return fmt.Sprintf("as next hop of Route %s on the way to %s", e.NextHopOf, e.TargetAddress)
 	case e.NextHopOf != "":
 		return "as next hop of Route " + e.NextHopOf
 	}

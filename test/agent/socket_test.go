@@ -82,7 +82,7 @@ func TestAPIOnSocket(t *testing.T) {
 	waitForOutput(member, "doctor", healthy)
 	waitForOutput(member, "drops shop", "The agents have been recording since")
 	waitForOutput(member, "hits shop -o json", `"answered": 1`)
-	waitForOutput(member, "connections shop", "The recording is complete since")
+	waitForOutput(member, "connections shop", "The recording has run without a break since")
 	ports, err := f.hypervisor(1).Run(t.Context(), "ss", "--no-header", "--listening", "--tcp")
 	require.NoError(t, err)
 	require.Empty(t, ports)

@@ -100,7 +100,7 @@ func (a *app) writeStarter(path, vpc, spec string) error {
 	a.printer.Printf(`Created %[1]s. Edit it, then run:
 
   ovn-vpc validate -f %[1]s
-  ovn-vpc diff -f %[1]s
+  ovn-vpc plan -f %[1]s
   ovn-vpc apply -f %[1]s
   ovn-vpc describe vpc %[2]s
 `, path, vpc)

@@ -262,8 +262,8 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 	add(func(w *walk) bool { return w.From.VirtualIP != "" || cmp.Or(w.Target, &w.To).VirtualIP != "" },
 		"one path is shown for each attachment that may hold the virtual IP")
 	add(func(w *walk) bool { return w.IsForwardedToNextHop() },
-		"the trace ends at the next hop, which also returns the reply: to follow the packet further, "+
-			"trace it from the IP address of its source, and read the path that starts at the next hop")
+		"the trace ends at the next hop, which also returns the reply; for the rest of the path, "+
+			"trace again with the source's IP address in place of its name, and read the paths that start at the next hop")
 	add(t.isReroutedFromGateway,
 		"the next hop gets the packet from the gateway's address, and can forward it only if it translates that source")
 	add(func(w *walk) bool { return w.From.Forged },
@@ -271,7 +271,7 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 	add(func(w *walk) bool {
 		return w.From.Forged && w.From.VPC == "" && slices.Contains(t.tierRouteHops, w.From.Attachment)
 	},
-		"the next hop of a Route with tiers counts as a forger when it forwards a packet without changing the source")
+		"forged is normal for the next hop of a Route with tiers: a forwarded packet keeps the source address of its sender")
 	if _, err := netip.ParseAddr(q.From); err != nil {
 		add(func(w *walk) bool { return !w.Passes && t.hasExtraSources(w.From.Attachment) },
 			"the sender can also use other source addresses: trace one of them, or use ovn-vpc reach")

@@ -69,12 +69,12 @@ func describeCoverage(coverage api.Coverage, now time.Time) string {
 		return fmt.Sprintf("The recording began %s, and is incomplete.", formatAge(now.Sub(coverage.Since)))
 	}
 	since := coverage.CompleteSince
-	complete := fmt.Sprintf("complete since %s (%s)", since.UTC().Format(time.RFC3339), formatAge(now.Sub(since)))
+	complete := fmt.Sprintf("has run without a break since %s (%s)", since.UTC().Format(time.RFC3339), formatAge(now.Sub(since)))
 	if slices.ContainsFunc(coverage.Gaps, func(gap api.Gap) bool { return gap.Until.IsZero() }) {
 		complete += ", except as noted below"
 	}
 	if since.Sub(coverage.Since) < startSkew {
-		return fmt.Sprintf("The recording is %s.", complete)
+		return fmt.Sprintf("The recording %s.", complete)
 	}
-	return fmt.Sprintf("The recording began %s, and is %s.", formatAge(now.Sub(coverage.Since)), complete)
+	return fmt.Sprintf("The recording began %s, and %s.", formatAge(now.Sub(coverage.Since)), complete)
 }

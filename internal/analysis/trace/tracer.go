@@ -70,7 +70,7 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	}
 	if q.Traffic == "" { // the default has a ping for each family
 		r.Protocols.Set = keepTracedFamilies(set, walks)
-		r.Traffic = r.Protocols.Set.String()
+		r.Traffic = r.Protocols.String()
 	}
 	for _, w := range walks {
 		if err := resultsize.Add(ctx, w.TracePath); err != nil {

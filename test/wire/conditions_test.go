@@ -244,11 +244,27 @@ func (w *conditionLab) testFlowRestoreWait(t *testing.T) {
 	require.NoError(t, w.a.WaitPing(ctx, w.c.v4))
 }
 
+// trackOnlyInDatapaths leaves connection tracking to Open vSwitch. With the kernel datapath, Linux tracks
+// connections in each network namespace, and one limit applies to all. A small limit would also stop the guests and the CLI.
+func (w *conditionLab) trackOnlyInDatapaths(t *testing.T) {
+	const rules = `table inet untracked {
+		chain in { type filter hook prerouting priority raw; notrack; }
+		chain out { type filter hook output priority raw; notrack; }
+	}`
+	for _, inside := range []func(func() error) error{w.lab.Do, w.hv1.Do, w.hv2.Do, w.hv3.Do, w.a.Do, w.b.Do, w.c.Do} {
+		require.NoError(t, inside(exec.CommandContext(t.Context(), "nft", rules).Run))
+	}
+}
+
 func (w *conditionLab) testConntrackFull(t *testing.T) {
-	const entries = 200
+	const entries, usualEntries = 200, 100_000
+	w.trackOnlyInDatapaths(t)
 	w.purgeDatapathFlows(t)
 	w.appctl(t, w.hv1, "dpctl/flush-conntrack")
 	require.NoError(t, w.hv1.LimitConnections(t.Context(), entries))
+	t.Cleanup(func() { // the kernel's limit outlasts the lab
+		require.NoError(t, w.hv1.LimitConnections(w.limitWait(t), usualEntries))
+	})
 	var socket *net.UDPConn
 	require.NoError(t, w.a.Do(func() (err error) {
 		socket, err = net.ListenUDP("udp", nil)
@@ -265,7 +281,7 @@ func (w *conditionLab) testConntrackFull(t *testing.T) {
 	requireNoResponse(t, w.a.Guest, "tcp", net.JoinHostPort(w.c.v4.String(), "80"))
 	w.waitForOutput(t, "get attachment shop/a", " degraded ")
 
-	require.NoError(t, w.hv1.LimitConnections(t.Context(), 100_000))
+	require.NoError(t, w.hv1.LimitConnections(t.Context(), usualEntries))
 	waitForEcho(t, w.a.Guest, "tcp", net.JoinHostPort(w.c.v4.String(), "80"))
 }
 

@@ -28,6 +28,16 @@ SUITES := trixie sid
 COMPAT := ./test/wire ./test/fabric ./test/conformance ./test/upgrade ./test/limits ./test/northd ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
 # The VM sends too few packets to see the short leak that this test expects.
 NOT_IN_VM := TestMonitorAll
+# The VM is slow, so test-all runs its tests in parts.
+KERNEL_PARTS := wire groups external routed connections agent failover
+KERNEL_wire := TestWire
+KERNEL_groups := TestGroups
+KERNEL_external := TestExternal
+KERNEL_routed := TestRouted.*
+KERNEL_connections := TestConnections
+KERNEL_agent := TestBackend.*|TestHalfBrokenHosts|TestDNS
+KERNEL_failover := TestGatewayChassis|TestUnclaimedGatewaysMove|TestUplinkFailover
+KERNEL_STAGES := $(addprefix test-kernel-,$(KERNEL_PARTS))
 # The packages with concurrent code.
 RACE := ./internal/engine ./internal/probe ./internal/panics ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
@@ -120,8 +130,7 @@ test-rest: prepare-tests
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
 STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist \
-	test-hosts-cluster test-hosts-rest test-bench \
-	test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-connections test-kernel-rest fuzz
+	test-hosts-cluster test-hosts-rest test-bench $(KERNEL_STAGES) test-kernel-rest fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
@@ -153,26 +162,18 @@ test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OV
 
 .PHONY: test-kernel
 test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
-	@hack/kernel/run.sh 120 '$(value RUN)' '^$(NOT_IN_VM)$$'
+	@hack/kernel/run.sh 360 '$(value RUN)' '^$(NOT_IN_VM)$$'
 
 .PHONY: test-kernel-short
 test-kernel-short: ## run a subset of test-kernel
 	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|RouterReplies|Fragments$$)'
 
-# These six stages together run the same tests as `make test-kernel`.
-.PHONY: test-kernel-wire test-kernel-groups test-kernel-external test-kernel-routed test-kernel-connections test-kernel-rest
-test-kernel-wire:
-	@hack/kernel/run.sh 60 '^TestWire$$'
-test-kernel-groups:
-	@hack/kernel/run.sh 60 '^TestGroups$$'
-test-kernel-external:
-	@hack/kernel/run.sh 60 '^TestExternal$$'
-test-kernel-routed:
-	@hack/kernel/run.sh 60 '^TestRouted'
-test-kernel-connections:
-	@hack/kernel/run.sh 60 '^TestConnections$$'
+# These stages together run the same tests as `make test-kernel`. A new test is in test-kernel-rest until that grows too long.
+.PHONY: $(KERNEL_STAGES) test-kernel-rest
+$(KERNEL_STAGES): test-kernel-%:
+	@hack/kernel/run.sh 60 '^($(KERNEL_$*))$$'
 test-kernel-rest:
-	@hack/kernel/run.sh 60 '' '^(TestWire|TestGroups|TestExternal|TestRouted.*|TestConnections|$(NOT_IN_VM))$$'
+	@hack/kernel/run.sh 60 '' '^($(subst $() ,,$(foreach part,$(KERNEL_PARTS),$(KERNEL_$(part))|))$(NOT_IN_VM))$$'
 
 .PHONY: test-faults
 test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)

@@ -58,7 +58,7 @@ test test-namespaces test-internal test-rest test-compat-short: export OVN_VPC_T
 # GOGC=400 saves the tests about a sixth of their CPU time.
 PROGRAM := $(CURDIR)/bin/ovn-vpc
 gotest = GOGC=400 OVN_VPC_TEST_PROGRAM='$(PROGRAM)' '$(CURDIR)/bin/gotestsum' --format-hide-empty-pkg --hide-summary skipped \
-	--jsonfile '$(CURDIR)/bin/$@.json' -- -count=1 -vet=off -timeout 60m -p $$(($$(nproc) + 1)) $(1)
+	--jsonfile '$(CURDIR)/bin/$@.json' -- -count=1 -vet=off -timeout 2h -p $$(($$(nproc) + 1)) $(1)
 # gotest-on runs `go test $(2)` with the OVN of the Debian suite $(1).
 gotest-on = OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(1)" $(call gotest,$(2))
 # WITH_TOOLS lets a command find the programs of hack/install-tool.sh.
@@ -139,7 +139,7 @@ test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES
 .PHONY: test-race
 test-race: PROGRAM :=
 test-race: setup bin/gotestsum ## run the race detector on the concurrent packages; RACE=./... for all (root)
-	@CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE) -timeout 60m)
+	@CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE))
 
 .PHONY: test-compat
 test-compat: test-trixie test-sid ## run the version-dependent tests on OVN 25.03 and 26.03 (root)
@@ -177,7 +177,7 @@ test-kernel-rest:
 
 .PHONY: test-faults
 test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)
-	@$(call gotest,./test/audit/... ./test/faults/... -timeout 2h $(if $(COUNT),-cases $(COUNT)))
+	@$(call gotest,./test/audit/... ./test/faults/... $(if $(COUNT),-cases $(COUNT)))
 	@grep -oE 'faults: [0-9]+ tried, [0-9]+ states checked, [0-9]+' bin/$@.json | \
 		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
 

@@ -91,7 +91,7 @@ func (c recordedChecker) findDenial(recorded api.Connection) (api.DeniedConnecti
 		return api.DeniedConnection{}, false
 	}
 	for _, call := range c.before.listCalls(recorded) {
-		after := callResult{loss: cmp.Or(c.findLostDestination(call.address), c.findLostAddress(call.Client.Address))}
+		after := callResult{loss: cmp.Or(c.findLostDestination(call.address), c.findLostClient(call.Client.Address))}
 		if after.loss == "" {
 			after = c.after.evaluate(call)
 		}
@@ -127,6 +127,18 @@ func (c recordedChecker) findLostDestination(address netip.Addr) string {
 	return c.findLostAddress(address)
 }
 
+// findLostClient returns "" unless the replies to an address stop getting to the client.
+func (c recordedChecker) findLostClient(address netip.Addr) string {
+	if front := c.after.frontends[address]; front != nil && c.before.frontends[address] == nil {
+		return describeTakeover(front.Owner, address)
+	}
+	return c.findLostAddress(address)
+}
+
+func describeTakeover(owner *model.Resource, address netip.Addr) string {
+	return fmt.Sprintf("%s %s takes over the address %s", owner.Kind, owner.Metadata.Name, address)
+}
+
 // findLostAddress returns "" unless the address of a client or server stops leading to it.
 func (c recordedChecker) findLostAddress(address netip.Addr) string {
 	if c.before.isAssigned(address) && !c.after.isAssigned(address) && c.after.frontends[address] == nil {
@@ -150,7 +162,7 @@ func (c recordedChecker) findRerouting(address netip.Addr) string {
 	case leadsInside(before):
 		return fmt.Sprintf("%s %s no longer leads to %s", before.Owner.Kind, before.Owner.Metadata.Name, address)
 	case leadsInside(after):
-		return fmt.Sprintf("%s %s takes over the address %s", after.Owner.Kind, after.Owner.Metadata.Name, address)
+		return describeTakeover(after.Owner, address)
 	}
 	return "" // the path through a gateway decides
 }
@@ -246,11 +258,8 @@ func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 }
 
 func (e *callEvaluator) evaluate(c call) (result callResult) {
-	from := e.resolveSource(c.Client.Address)
+	from := e.resolveClient(c)
 	to := e.resolveDestination(c.address)
-	if e.frontends[c.Client.Address] != nil { // a guest has called a floating IP; its own half is another connection
-		from = resolution{endpoints: []*endpoint{{kind: kindFloating, srcAddrs: newHostSpace(c.Client.Address)}}}
-	}
 	if len(from.endpoints) == 0 || len(to.endpoints) == 0 {
 		return callResult{loss: cmp.Or(from.loss, to.loss)}
 	}
@@ -269,6 +278,23 @@ func (e *callEvaluator) evaluate(c call) (result callResult) {
 		}
 	}
 	return result
+}
+
+// resolveClient returns those who can have opened a connection. They must also get its replies.
+func (e *callEvaluator) resolveClient(c call) resolution {
+	address := c.Client.Address
+	if e.frontends[address] != nil {
+		if e.frontends[c.address] != nil { // the record is older than one of the frontends
+			return resolution{}
+		}
+		// A guest has called a floating IP; its own half is another connection.
+		return resolution{endpoints: []*endpoint{{kind: kindFloating, srcAddrs: newHostSpace(address)}}}
+	}
+	found := e.resolveSource(address)
+	if e.lookUpType(address) != model.RoutePeer { // a peer can also send from an address that a longer route leads elsewhere
+		found.endpoints = slices.DeleteFunc(found.endpoints, func(from *endpoint) bool { return from.kind == kindPeer })
+	}
+	return found
 }
 
 // evaluateForwarding applies the egress rules of a connection's next hop. For the rest of the analysis,

@@ -156,6 +156,12 @@ func TestFindDenied(t *testing.T) {
 			"to peer":   "Peering ops no longer leads to 10.9.1.5",
 			"from peer": "Peering ops no longer leads to 10.9.1.5",
 		}},
+		// The replies follow the route, so the client is behind the firewall and the peer's rules do not matter.
+		"rules of a peer that a route hides": {
+			prepare: []string{"172.24.0.0/16", "10.9.1.0/24"},
+			change:  []string{"[10.9.1.0/24], acl: default-allow", "[10.9.1.0/24], acl: default-deny"},
+			want:    reasons{},
+		},
 		"address blocked": {change: []string{"chassis: [hv1]", "chassis: [hv1], blockedPrefixes: [198.51.100.0/24]"}, want: reasons{
 			"snat":      "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
 			"floating":  "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
@@ -190,4 +196,25 @@ func TestFindDenied(t *testing.T) {
 			require.Equal(t, c.want, got)
 		})
 	}
+}
+
+func TestFindDeniedWhenTheVPCTakesTheAddressOfAClient(t *testing.T) {
+	before := buildRecordedPolicy(t, recordedSpecs)
+	after := buildRecordedPolicy(t, recordedSpecs+"\nFloatingIP v/new: address: 203.0.113.99, attachment: app-2")
+	c := listRecorded()["forwarded"]
+	c.Client.Address = netip.MustParseAddr("203.0.113.99")
+	denied, err := reach.FindDenied(t.Context(), before, after, []api.Connection{c})
+	require.NoError(t, err)
+	require.Len(t, denied, 1)
+	require.Equal(t, "FloatingIP new takes over the address 203.0.113.99", denied[0].Reason)
+}
+
+func TestFindDeniedIgnoresAFormerClientWhoseAddressIsNowALoadBalancer(t *testing.T) {
+	policy := buildRecordedPolicy(t, recordedSpecs+
+		"\nLoadBalancer v/new: scheme: internal, tier: web, address: 10.0.1.99, listeners: [{port: 80}], backends: [web-1]")
+	c := listRecorded()["balanced 1"]
+	c.Client = listRecorded()["deleted user"].Client
+	denied, err := reach.FindDenied(t.Context(), policy, policy, []api.Connection{c})
+	require.NoError(t, err)
+	require.Empty(t, denied)
 }

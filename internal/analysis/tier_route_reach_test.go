@@ -124,6 +124,22 @@ func TestTierRouteTakesPacketsForAnAddressWithoutAGuest(t *testing.T) {
 	}
 }
 
+func TestTierRouteDoesNotTakePacketsFromAPeer(t *testing.T) {
+	shop := shopWithFirewall("") + inspectRoutes() +
+		document("VirtualIP", "shop", "spare", `tier: app, addresses: [10.0.1.8, "2001:db8:0:1::8"]`) +
+		document("Peering", "shop", "office", "peer: office")
+	office := vpc("office", `"fd00::/48"`) + tierWith("office", "desks", `cidrs: ["fd00::/64"], acl: default-allow`) +
+		document("Peering", "office", "shop", "peer: shop") +
+		expectation("office", "e", `expect: deny, from: desks, to: "2001:db8:0:1::8", traffic: tcp 443`)
+	g, p := previewPolicy(t, shop+office)
+	verdict := must(must(reach.New("office", g.All())).Verify(t.Context(), g.All()))[0]
+	require.True(t, verdict.Holds, "no guest has the address: %s", verdict.Reasons())
+
+	at := func(address string) []api.Endpoint { return []api.Endpoint{{Kind: api.EndpointAddress, Name: address}} }
+	require.NotEmpty(t, must(p.Reach(t.Context(), reach.Options{From: at("fd00::5"), To: at("2001:db8:0:1::11")})).Paths)
+	require.Empty(t, must(p.Reach(t.Context(), reach.Options{From: at("fd00::5"), To: at("2001:db8:0:1::8")})).Paths)
+}
+
 func TestTierRouteWithDisabledNextHopPassesNothing(t *testing.T) {
 	spec := shopWithFirewall(", enabled: false") + inspectRoutes()
 	for _, pair := range []string{"app-1 198.51.100.7", "outside 203.0.113.21", "2001:db8:e::1 app-1"} {
@@ -177,4 +193,18 @@ func TestPlanShowsWhatATierRouteOpensAndCloses(t *testing.T) {
 	require.Contains(t, text, "+ app -> dmz tcp 22, 80, 443 to 0.0.0.0/0 ")
 	require.Contains(t, text, "- app -> outside all to 0.0.0.0/0")
 	require.NotContains(t, text, "+ outside -> app", "a next hop cannot add to the exposure of the tier")
+}
+
+func TestPlanOmitsTrafficThatMovesBetweenARouteAndATierRoute(t *testing.T) {
+	spec := shopWithFirewall("") + inspectRoutes()
+	_, routed := previewPolicy(t, spec+document("Route", "shop", "office", "destination: 172.24.0.0/16, nextHops: [{attachment: fw}]"))
+	_, diverted := previewPolicy(t, spec)
+
+	text := must(reach.Diff(t.Context(), routed, diverted, api.EndpointTier)).String()
+	require.NotContains(t, text, "app -> dmz", "the firewall gets these packets in both states")
+	require.Contains(t, text, "- ops -> dmz tcp 22, 80, 443 to 172.24.0.0/16\n")
+
+	text = must(reach.Diff(t.Context(), diverted, routed, api.EndpointTier)).String()
+	require.NotContains(t, text, "app -> dmz")
+	require.Contains(t, text, "+ ops -> dmz tcp 22, 80, 443 to 172.24.0.0/16 ")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // maxClasses limits the classes of members in a VPC, because queries compare all pairs of them.
@@ -157,7 +158,20 @@ func isSameGuest(from, to *endpoint) bool {
 //
 // The endpoints belong to immutable policies, so a pair with fewer addresses holds copies of them.
 func matchClasses(before, after []*endpoint) []*endpointVersions {
-	pairs := matchEndpoints(before, after)
+	return separateMovedAddresses(matchEndpoints(before, after))
+}
+
+// matchRoutedClasses is matchClasses for the addresses behind next hops, which can also move between a Route and a tier route.
+func (v *endpointVersions) matchRoutedClasses() []*endpointVersions {
+	pairs := matchEndpoints(v.before.listRouted(), v.after.listRouted())
+	for _, f := range traffic.Families() {
+		pairs = append(pairs, matchEndpoints(v.before.listDiverted(f), v.after.listDiverted(f))...)
+	}
+	return separateMovedAddresses(pairs)
+}
+
+// separateMovedAddresses adds a pair for the addresses that move from one of the pairs to another.
+func separateMovedAddresses(pairs []*endpointVersions) []*endpointVersions {
 	if len(pairs) < 2 {
 		return pairs // there is no other class to move to
 	}

@@ -76,10 +76,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	var sources, routed, floating []*endpointVersions
 	for _, v := range endpoints {
 		sources = append(sources, v.matchOwnClasses()...)
-		routed = append(routed, matchClasses(v.before.listRouted(), v.after.listRouted())...)
-		for _, f := range traffic.Families() {
-			routed = append(routed, matchClasses(v.before.listDiverted(f), v.after.listDiverted(f))...)
-		}
+		routed = append(routed, v.matchRoutedClasses()...)
 		floating = append(floating, v.matchFloating(before, after)...)
 	}
 	destinations := slices.Concat(sources, routed, floating)

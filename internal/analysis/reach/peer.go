@@ -180,8 +180,10 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 			out.endpoints = append(out.endpoints, r.importEndpoint(label, e))
 		}
 	}
-	for _, e := range found.irregular {
-		out.irregular = append(out.irregular, r.importEndpoint(label, e))
+	if role == Source { // an irregular destination receives only from the peer's public gateway
+		for _, e := range found.irregular {
+			out.irregular = append(out.irregular, r.importEndpoint(label, e))
+		}
 	}
 	if found.loss != "" || len(out.endpoints) == 0 {
 		out.loss = "denied by VPC " + r.name

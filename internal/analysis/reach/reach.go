@@ -170,9 +170,11 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 // findPath returns the part of the wanted traffic that is allowed between two endpoints, on all ways.
 func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	switch {
+	case !p.canExchange(from, to):
+		return api.ReachPath{}
 	case crossesPeering(from, to):
 		return ev.buildPeerPath(from, to, wanted)
-	case from.kind == kindPeer, to.kind == kindPeer, !p.canExchange(from, to):
+	case from.kind == kindPeer, to.kind == kindPeer:
 		return api.ReachPath{}
 	case p.needsConnections(from, to):
 		return p.buildConnectionPath(ev, from, to, wanted)

@@ -109,7 +109,11 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	blamesRule := len(denial.By) > 0 && !strings.HasSuffix(denial.Reason, "(the replies)")
 	switch {
 	case len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives) && !isPredicted:
-		e.failf(p, "%s breaks, but that is not predicted: %s, then %s", c, was, after.Regular)
+		// Only the VPC of a server knows its attachment, so a plan reports the loss of that attachment there.
+		losesServerInPeer := was.Peer != nil && was.Peer != e.before.actual && after.Regular[0].Outcome == api.OutcomeNoHost
+		if !losesServerInPeer || !e.isPredictedIn(was.Peer.Name, p) {
+			e.failf(p, "%s breaks, but that is not predicted: %s, then %s", c, was, after.Regular)
+		}
 	case takesSameWay && after.SatisfiesAllow().Certainly && blamesRule:
 		e.failf(p, "%s still works, but is predicted to be denied by %s", c, denial.Reason)
 	case !isPredicted:
@@ -119,4 +123,12 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	default:
 		seen["loses its path"]++
 	}
+}
+
+// isPredictedIn reports whether the prediction for a peer has the connection, as that VPC records it.
+func (e *edit) isPredictedIn(peer string, p oracle.Packet) bool {
+	c, isTracked := newFixture(e.t, e.before.scenario, e.before.graph, peer).recordConnection(p)
+	change := e.change
+	change.VPC = peer
+	return isTracked && len(analysis.PredictDenials(e.t.Context(), change, &api.ConnectionList{Items: []api.Connection{c}}).Denied) > 0
 }

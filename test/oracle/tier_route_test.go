@@ -119,8 +119,10 @@ func (f *fixture) checkAllowFails(p oracle.Packet, path oracle.Path) {
 	if path.Entry != nil && path.Translated {
 		sources = append(sources, string(api.EndpointOutside))
 	}
+	// A private address is checked whether or not an enabled attachment has it. A named attachment must be enabled.
+	lacksOnlyGuest := f.assumed.Ask(p).SatisfiesAllow().Possibly
 	for _, from := range sources {
-		if f.verify(from, p.Dst.String(), p, model.Allow).Holds {
+		if !lacksOnlyGuest && f.verify(from, p.Dst.String(), p, model.Allow).Holds {
 			f.failf(f.actual, p, "allow from %s holds", from)
 		}
 	}

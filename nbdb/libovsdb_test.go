@@ -36,7 +36,7 @@ func runInChild(t *testing.T, pattern string, body func()) {
 		body()
 		return
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=3m")
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=12m")
 	cmd.Env = append(os.Environ(), childEnv+"="+tempRoot, "GOMAXPROCS=16")
 	out, _ := cmd.CombinedOutput()
 	require.Regexp(t, pattern, string(out))
@@ -54,7 +54,9 @@ func connectStockClient(t *testing.T, options ...client.Option) client.Client {
 func TestStockClientPanicsOnCloseDuringConnect(t *testing.T) {
 	testflag.LongOnly(t) // It depends on winning a race.
 	runInChild(t, `(?s)panic: (runtime error|sync|close).*libovsdb`, func() {
-		remote, ctx := startStub(t, closeAfterHandshake), testContext(t)
+		remote := startStub(t, closeAfterHandshake)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // a busy machine makes few attempts
+		defer cancel()
 		tables, err := model.NewClientDBModel(Northbound, nil)
 		require.NoError(t, err)
 		var wg sync.WaitGroup

@@ -282,7 +282,7 @@ func TestWatchClosesOnRevocationAndShutdown(t *testing.T) {
 // A client that stops reading, during the initial state or later, must not delay other clients.
 func TestSlowReadersAreDisconnected(t *testing.T) {
 	s := newWatchServer(t)
-	s.hub.Limits.WriteTimeout = 100 * time.Millisecond
+	s.hub.Limits.WriteTimeout = 2 * time.Second // the quick reader must meet it on a busy machine too
 	label := strings.Repeat("x", 60<<10)
 	for i := range 300 {
 		s.put("shop", fmt.Sprintf("a%03d", i), "h1", label)

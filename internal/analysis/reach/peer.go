@@ -180,7 +180,9 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 			out.endpoints = append(out.endpoints, r.importEndpoint(label, e))
 		}
 	}
-	if role == Source { // an irregular destination receives only from the peer's public gateway
+	// As a destination, only a vacant address is irregular. The next hop of a tier route gets its
+	// packets from the peer's public gateway, but not those from the peering.
+	if role == Source {
 		for _, e := range found.irregular {
 			out.irregular = append(out.irregular, r.importEndpoint(label, e))
 		}

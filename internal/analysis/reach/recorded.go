@@ -284,14 +284,16 @@ func (e *callEvaluator) evaluate(c call) (result callResult) {
 func (e *callEvaluator) resolveClient(c call) resolution {
 	address := c.Client.Address
 	if e.frontends[address] != nil {
-		if e.frontends[c.address] != nil { // the record is older than one of the frontends
+		// No connection runs between two frontends, so one of these addresses had another user when it was recorded.
+		if e.frontends[c.address] != nil {
 			return resolution{}
 		}
 		// A guest has called a floating IP; its own half is another connection.
 		return resolution{endpoints: []*endpoint{{kind: kindFloating, srcAddrs: newHostSpace(address)}}}
 	}
 	found := e.resolveSource(address)
-	if e.lookUpType(address) != model.RoutePeer { // a peer can also send from an address that a longer route leads elsewhere
+	// A peer can send from an address that a longer route leads elsewhere, but the replies follow that route.
+	if e.lookUpType(address) != model.RoutePeer {
 		found.endpoints = slices.DeleteFunc(found.endpoints, func(from *endpoint) bool { return from.kind == kindPeer })
 	}
 	return found

@@ -96,7 +96,7 @@ func newFabric(t *testing.T) *fabric {
 		lab:     labtest.NewTestLab(t, lab.Options{Hypervisors: 3, Encap: "geneve"}),
 		guests:  map[string]*lab.Guest{},
 	}
-	t.Cleanup(func() { f.printLogs(t) })
+	t.Cleanup(func() { f.printState(t) })
 	f.spine = f.addSwitch(t, "spine")
 	tor1 := f.addSwitch(t, "tor1")
 	tor2 := f.addSwitch(t, "tor2")
@@ -252,14 +252,25 @@ func (f *fabric) readAnnouncements(t require.TestingT) map[string][]string {
 	return announcements
 }
 
-// printLogs prints the logs of the server and the agents if the test has failed.
-func (f *fabric) printLogs(t *testing.T) {
+// printState prints the logs of the server and the agents, and the state of each datapath, if the test has failed.
+func (f *fabric) printState(t *testing.T) {
 	if !t.Failed() {
 		return
 	}
 	for _, name := range []string{"server.log", "hv1/agent.log", "hv2/agent.log", "hv3/agent.log"} {
 		if log, err := os.ReadFile(filepath.Join(f.lab.Dir(), name)); err == nil {
 			t.Logf("%s:\n%s", name, log)
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	defer cancel()
+	for _, h := range f.lab.Hypervisors {
+		for _, command := range []string{"dpctl/dump-conntrack", "dpctl/dump-flows"} {
+			out, err := h.Appctl(ctx, command)
+			if err != nil {
+				out = err.Error()
+			}
+			t.Logf("%s on %s:\n%s", command, h.Name, out)
 		}
 	}
 }

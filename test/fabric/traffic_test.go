@@ -106,7 +106,7 @@ func waitForAnswers(t *testing.T, streams map[string]*stream) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		for name, s := range streams {
 			answers, _ := s.read()
-			assert.GreaterOrEqual(c, answers, want[name], name)
+			assert.GreaterOrEqual(c, answers, want[name], "%s from %s", name, s.conn.LocalAddr())
 		}
 	}, waitTimeout, sendInterval)
 }

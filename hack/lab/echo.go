@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -31,6 +33,19 @@ const (
 	probeTimeout = 4 * time.Second
 	// probeInterval is the retransmission interval of a UDP probe.
 	probeInterval = 200 * time.Millisecond
+)
+
+// Connections use the source ports of the kernel's default range (ip_local_port_range in ip(7)).
+const (
+	firstSourcePort = 32768
+	sourcePorts     = 61000 - firstSourcePort
+)
+
+var (
+	// dials counts the connections of all guests, because NAT can give two guests the same address.
+	dials atomic.Uint32
+	// sourcePortOffset keeps the processes of the compose lab from using the same ports.
+	sourcePortOffset = rand.Uint32N(sourcePorts)
 )
 
 // Listen runs an echo server on each address in the guest's spec, or on the wildcard address if the
@@ -114,16 +129,33 @@ func serveUDPEcho(conn *net.UDPConn) {
 func (g *Guest) Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var conn net.Conn
-	err := g.ns.runInside(func() (err error) {
-		conn, err = (&net.Dialer{}).DialContext(ctx, network, to.String())
-		return err
-	})
+	conn, err := g.dialFromNextPort(ctx, network, to)
 	if err != nil {
 		return nil, fmt.Errorf("dial from %s: %w", g.Spec.Name, err)
 	}
 	g.ns.closeOnRelease(conn)
 	return conn, nil
+}
+
+// dialFromNextPort connects from the next source port that is free in the guest.
+//
+// The kernel would choose at random, and could repeat the port of a connection that has just ended.
+// The userspace datapath of Open vSwitch before 3.1.3 then aborts in conn_update_state.
+func (g *Guest) dialFromNextPort(ctx context.Context, network string, to netip.AddrPort) (conn net.Conn, err error) {
+	err = g.ns.runInside(func() error {
+		for {
+			port := firstSourcePort + int((sourcePortOffset+dials.Add(1))%sourcePorts)
+			dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: port}}
+			if network == "udp" {
+				dialer.LocalAddr = &net.UDPAddr{Port: port}
+			}
+			conn, err = dialer.DialContext(ctx, network, to.String())
+			if !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
+				return err
+			}
+		}
+	})
+	return conn, err
 }
 
 // Probe tests whether the guest can exchange data with an echo server over "tcp" or "udp". It waits
@@ -140,11 +172,7 @@ func (g *Guest) Probe(ctx context.Context, network string, to netip.AddrPort) (O
 }
 
 func (g *Guest) dialAndEcho(ctx context.Context, network string, to netip.AddrPort) (Outcome, error) {
-	var conn net.Conn
-	err := g.ns.runInside(func() (err error) {
-		conn, err = (&net.Dialer{}).DialContext(ctx, network, to.String())
-		return err
-	})
+	conn, err := g.dialFromNextPort(ctx, network, to)
 	if err != nil {
 		return classifyError(err)
 	}

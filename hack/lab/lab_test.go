@@ -81,6 +81,7 @@ func TestLabForwardsPackets(t *testing.T) {
 
 			require.Equal(t, [][2]int{{3, 3}, {3, 3}, {0, 0}}, countPings(t, l, client, addr, 3))
 			requireProbeOutcomes(t, client, server)
+			requireUnusedSourcePorts(t, client)
 			requireRawFramesArrive(t, client, server)
 			requireKernelReplies(t, client, server)
 			flows, err := l.Hypervisors[0].CountFlows(ctx)
@@ -141,6 +142,28 @@ func requireProbeOutcomes(t *testing.T, client, server *lab.Guest) {
 	outcome, err := client.Probe(short, "tcp", netip.MustParseAddrPort("10.10.1.7:80"))
 	require.NoError(t, err)
 	require.Equal(t, lab.TimedOut, outcome)
+}
+
+// requireUnusedSourcePorts checks that Dial repeats no port, and skips one that is in use.
+// Among 1,000 random ports, about 17 would repeat.
+func requireUnusedSourcePorts(t *testing.T, client *lab.Guest) {
+	t.Helper()
+	dial := func() uint16 {
+		conn, err := client.Dial(t.Context(), "udp", netip.MustParseAddrPort("10.10.1.6:8080"))
+		require.NoError(t, err)
+		defer conn.Close()
+		return netip.MustParseAddrPort(conn.LocalAddr().String()).Port()
+	}
+	busy := dial() + 1
+	stop, err := client.Listen("udp", busy)
+	require.NoError(t, err)
+	used := map[uint16]bool{busy: true}
+	for range 1000 {
+		port := dial()
+		require.False(t, used[port], "port %d", port)
+		used[port] = true
+	}
+	require.NoError(t, stop())
 }
 
 // requireRawFramesArrive sends crafted fragments and a RARP frame, and captures them at the

@@ -34,8 +34,6 @@ const (
 	oneWayPort = 514
 	// callInterval is the time between two attempts of a call.
 	callInterval = 200 * time.Millisecond
-	// dialTimeout limits one attempt to connect. It allows for two retransmissions of the SYN.
-	dialTimeout = 4 * time.Second
 )
 
 // call is a real connection that a test can make again and again.
@@ -111,22 +109,15 @@ func (l *recordingLab) hasArrived(payload []byte) bool {
 func (l *recordingLab) attemptCall(ctx context.Context, c call, payload []byte) bool {
 	client := l.guests[c.client]
 	to := netip.MustParseAddrPort(c.to)
-	// The kernel could choose the port of a recent connection, which can abort Open vSwitch 3.1: see nextTCPPort.
-	port := int(l.nextPort())
-	var from net.Addr = &net.TCPAddr{Port: port}
+	network := "tcp"
 	switch c.kind {
 	case ping:
 		received, err := client.Ping(ctx, to.Addr(), 1)
 		return err == nil && received > 0
 	case udpEcho, oneWay:
-		from = &net.UDPAddr{Port: port}
+		network = "udp"
 	}
-	var conn net.Conn
-	dialer := net.Dialer{LocalAddr: from, Timeout: dialTimeout}
-	err := client.Do(func() (err error) {
-		conn, err = dialer.DialContext(ctx, from.Network(), c.to)
-		return err
-	})
+	conn, err := client.Dial(ctx, network, to)
 	if err != nil {
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,6 +36,9 @@ func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 		// t.Context is canceled before cleanup functions run.
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
+		if t.Failed() {
+			logAborts(t, dir)
+		}
 		require.NoError(t, l.Down(ctx))
 		leaked, err := filepath.Glob(filepath.Join("/run/netns", filepath.Base(dir)+"-*"))
 		require.NoError(t, err)
@@ -44,4 +48,17 @@ func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 		}
 	})
 	return l
+}
+
+// logAborts logs the last words of each daemon that has aborted. The test itself sees only lost packets.
+func logAborts(t testing.TB, dir string) {
+	paths, _ := filepath.Glob(filepath.Join(dir, "*", "*.log")) // the pattern is valid
+	for _, path := range paths {
+		log, _ := os.ReadFile(path) // the test has already failed
+		for line := range strings.Lines(string(log)) {
+			if strings.Contains(line, "|EMER|") {
+				t.Logf("%s: %s", path, line)
+			}
+		}
+	}
 }

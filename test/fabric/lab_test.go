@@ -146,11 +146,32 @@ func (f *fabric) addSwitch(t *testing.T, name string) *lab.Router {
 
 func (f *fabric) addHost(t *testing.T, number int) *host {
 	h := &host{Hypervisor: f.lab.Hypervisors[number-1], asn: fmt.Sprint(65100 + number)}
+	if !labtest.KernelDatapath() && labtest.Root() == "" {
+		avoidUserspaceDatapathBugs(t, h.Hypervisor)
+	}
 	h.frrConfig = readExample(t, "hypervisor.conf", "65102", h.asn, "192.0.2.12", fmt.Sprint("192.0.2.", 10+number))
 	var err error
 	h.router, err = h.JoinFabric(t.Context(), "physnet1")
 	require.NoError(t, err)
 	return h
+}
+
+// avoidUserspaceDatapathBugs turns off two features that fail now and then in Open vSwitch before 3.1.3, as in Debian 12.
+// See docs/reference/known-issues.md. The runs with newer versions keep both.
+func avoidUserspaceDatapathBugs(t *testing.T, h *lab.Hypervisor) {
+	// If two megaflows overlap, one can keep its old actions when a gateway moves, and drop a stream for good.
+	_, err := h.Appctl(t.Context(), "upcall/disable-megaflows")
+	require.NoError(t, err)
+
+	// ovs-vswitchd aborts if a packet matches an expired connection with all-zero SNAT. Guest.Dial repeats no source port,
+	// but the SNAT of a gateway can. ovs-vswitchd reports the capability once, and ovn-controller follows the database.
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		row, err := h.Vsctl(t.Context(), "--bare", "--columns=_uuid", "find", "Datapath", "capabilities:ct_zero_snat=true")
+		require.NoError(c, err)
+		require.NotEmpty(c, row)
+		_, err = h.Vsctl(t.Context(), "set", "Datapath", strings.TrimSpace(row), "capabilities:ct_zero_snat=false")
+		require.NoError(c, err)
+	}, waitTimeout, pollInterval)
 }
 
 func connect(t *testing.T, a *lab.Router, aPort string, b *lab.Router, bPort string) *lab.Cable {

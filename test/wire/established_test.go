@@ -113,7 +113,13 @@ func (w *externalLab) testPortForwardConnections(t *testing.T) {
 
 	tcp = log.start(t, w.internet, "tcp", forward)
 	require.Empty(t, w.deleteUnderTraffic(t, model.KindPortForward, "log-tcp", "log-udp"))
-	waitForConversations(t, lost(), tcp, udp, internal)
+	waitForConversations(t, lost(), tcp, udp)
+	// If the client's hypervisor was first to delete the port forward, the internal flow has moved to the gateway chassis,
+	// and a datapath flow can have restored it there. OVN itself must end it on the client's hypervisor.
+	gateway := w.findActiveGateway(t)
+	require.NotEqual(t, w.web3.Hypervisor().Name, gateway.Name)
+	w.appctl(t, gateway, "dpctl/flush-conntrack", "ct_nw_dst="+snatAddress+",ct_nw_proto=17,ct_tp_dst=514")
+	waitForConversations(t, lost(), internal)
 	waitForConversations(t, answeredBy(w.app1.Guest, upstreamAddress), other)
 }
 

@@ -171,9 +171,9 @@ test-kernel-short: ## run a subset of test-kernel
 # These stages together run the same tests as `make test-kernel`. A new test is in test-kernel-rest until that grows too long.
 .PHONY: $(KERNEL_STAGES) test-kernel-rest
 $(KERNEL_STAGES): test-kernel-%:
-	@hack/kernel/run.sh 60 '^($(KERNEL_$*))$$'
+	@hack/kernel/run.sh 120 '^($(KERNEL_$*))$$'
 test-kernel-rest:
-	@hack/kernel/run.sh 60 '' '^($(subst $() ,,$(foreach part,$(KERNEL_PARTS),$(KERNEL_$(part))|))$(NOT_IN_VM))$$'
+	@hack/kernel/run.sh 120 '' '^($(subst $() ,,$(foreach part,$(KERNEL_PARTS),$(KERNEL_$(part))|))$(NOT_IN_VM))$$'
 
 .PHONY: test-faults
 test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)

@@ -75,7 +75,7 @@ func (r *recorder) waitForReady() {
 func (r *recorder) waitForEnd() error {
 	select {
 	case <-r.done:
-	case <-time.After(time.Minute):
+	case <-time.After(testflag.Scale(time.Minute)):
 		r.t.Fatal("the monitor did not end")
 	}
 	return r.err
@@ -136,16 +136,17 @@ func TestMonitorRejectsSeveralConditions(t *testing.T) {
 }
 
 func TestMonitorDropsNoEvents(t *testing.T) {
+	const count = 65536 + 10 // more than libovsdb's client can queue
 	testflag.FullOnly(t)
 	c := startServer(t, installedSchema()).dial()
 	c.options.InactivityTimeout = time.Minute
 	r := startRecorder(t, c, Query{Table: CoppTable})
 	r.mu.Lock()
-	err := tryCommit(t, c, insertAll(manyRecords(stockEventBuffer+10)))
+	err := tryCommit(t, c, insertAll(manyRecords(count)))
 	r.mu.Unlock()
 	require.NoError(t, err)
 	require.NoError(t, r.sync(testContext(t)))
-	require.Equal(t, stockEventBuffer+10, len(r.updates[1]))
+	require.Equal(t, count, len(r.updates[1]))
 }
 
 func TestMonitorEndsWhenServerExitsOrConverts(t *testing.T) {
@@ -301,7 +302,7 @@ func TestInitialLoadSurvivesTheElectionThatItCauses(t *testing.T) {
 	}
 	leader.signal(syscall.SIGCONT)
 	r.waitForReady()
-	require.Eventually(t, func() bool { return r.sync(testContext(t)) == nil && r.countChanges(uid(2)) == 1 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return r.sync(testContext(t)) == nil && r.countChanges(uid(2)) == 1 }, testflag.Scale(time.Minute), time.Millisecond)
 }
 
 func TestIdleAndBlockedMonitorsStayConnected(t *testing.T) {
@@ -331,7 +332,7 @@ func TestSlowInitialLoadSurvivesServerProbe(t *testing.T) {
 	s, port := startServer(t, installedSchema(), "--remote=db:OVN_Northbound,NB_Global,connections"), freePort(t, "127.0.0.1")
 	run(t, "ovn-nbctl", "--db="+s.remote(), "--inactivity-probe=1000", "set-connection", "ptcp:"+port+":127.0.0.1")
 	c := newClient(t, Options{Remotes: "tcp:127.0.0.1:" + port, InactivityTimeout: time.Second})
-	require.Eventually(t, func() bool { return c.WaitCfg(t.Context(), "sb_cfg", 0) == nil }, time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return c.WaitCfg(t.Context(), "sb_cfg", 0) == nil }, testflag.Scale(time.Minute), 10*time.Millisecond)
 	h := slowHandler{synced: make(chan error, 2)}
 	go func() { h.synced <- c.Monitor(t.Context(), h, allTables()...) }()
 	require.NoError(t, <-h.synced)

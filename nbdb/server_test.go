@@ -27,10 +27,6 @@ var tempRoot string
 
 func TestMain(m *testing.M) {
 	var err error
-	tempRoot = os.Getenv(childEnv)
-	if tempRoot != "" {
-		os.Exit(m.Run())
-	}
 	if tempRoot, err = os.MkdirTemp("/tmp", "nbdb"); err != nil {
 		panic(err)
 	}
@@ -69,7 +65,7 @@ func run(t testing.TB, program string, args ...string) string {
 }
 
 func testContext(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), testflag.Scale(time.Minute))
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -102,7 +98,7 @@ func (s *server) start() {
 		}
 		_, ctl := os.Stat(s.dir + "/ctl")
 		return err == nil && ctl == nil
-	}, 20*time.Second, 10*time.Millisecond, "the server doesn't listen")
+	}, testflag.Scale(20*time.Second), 10*time.Millisecond, "the server doesn't listen")
 }
 
 // waitForDatabase waits until a relay or a new cluster member has received the database.

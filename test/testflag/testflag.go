@@ -11,6 +11,8 @@
 //	OVN_VPC_TEST_SEED=N   seed for all random input, a positive integer (default 1)
 //	OVN_VPC_TEST_LONG=1   long mode: the full level with many more cases, and the slowest tests
 //
+// OVN_VPC_TEST_SLOWDOWN=N multiplies the deadlines of all tests by N, for a slow or busy machine.
+//
 // Every package with tests imports this package. The import seeds rapid and
 // defines the flags -cases and -update, so that `go test ./... -update` works.
 // It also hides the host's configuration files from the programs that tests start.
@@ -27,6 +29,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -35,6 +38,8 @@ const (
 	seedEnv = "OVN_VPC_TEST_SEED"
 	fullEnv = "OVN_VPC_TEST_FULL"
 	longEnv = "OVN_VPC_TEST_LONG"
+
+	slowdownEnv = "OVN_VPC_TEST_SLOWDOWN"
 )
 
 var (
@@ -57,13 +62,20 @@ func init() {
 
 // Seed returns the seed for random test input. It panics if OVN_VPC_TEST_SEED
 // is invalid.
-func Seed() uint64 {
-	text := cmp.Or(os.Getenv(seedEnv), "1")
-	seed, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || seed == 0 {
-		panic(fmt.Sprintf("%s=%s: must be a positive integer", seedEnv, text))
+func Seed() uint64 { return readPositive(seedEnv) }
+
+// Scale returns the deadline for a wait that may take d on two idle cores. Use it only for a deadline
+// that a passing test does not reach. It panics if OVN_VPC_TEST_SLOWDOWN is invalid.
+func Scale(d time.Duration) time.Duration { return d * time.Duration(readPositive(slowdownEnv)) }
+
+// readPositive returns the number in an environment variable, or 1 if it is unset. It panics if the value is invalid.
+func readPositive(variable string) uint64 {
+	text := cmp.Or(os.Getenv(variable), "1")
+	number, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || number == 0 {
+		panic(fmt.Sprintf("%s=%s: must be a positive integer", variable, text))
 	}
-	return seed
+	return number
 }
 
 // isEnabled reports whether an environment variable is 1. It panics if the value is invalid.

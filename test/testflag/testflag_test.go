@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -49,6 +50,13 @@ func TestSeedComesFromEnvironment(t *testing.T) {
 	// rapid would replace 0 with a seed that nobody can replay.
 	t.Setenv("OVN_VPC_TEST_SEED", "0")
 	require.Panics(t, func() { testflag.Seed() })
+}
+
+func TestSlowdownScalesDeadlines(t *testing.T) {
+	for value, want := range map[string]time.Duration{"": time.Minute, "3": 3 * time.Minute} {
+		t.Setenv("OVN_VPC_TEST_SLOWDOWN", value)
+		require.Equal(t, want, testflag.Scale(time.Minute))
+	}
 }
 
 func TestRapidIsRepeatable(t *testing.T) {

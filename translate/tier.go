@@ -68,11 +68,16 @@ func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 	for i, p := range spec.CIDRs {
 		port.Networks = append(port.Networks, netip.PrefixFrom(spec.Gateways[i], p.Bits()).String())
 	}
-	if spec.DHCP.IsEnabled() && hasIPv6(spec.CIDRs) {
+	if sendsAdvertisements(spec) {
 		port.Ipv6RaConfigs = buildRAConfigs(spec.DHCP, vpc.MTU)
 	}
 	b.addPortToRouter(RouterUUID(b.owner, m.VPC), tierGatewayKey(m.VPC, m.Name), port)
 	b.limitReroutedPackets(port)
+}
+
+// sendsAdvertisements reports whether the router sends IPv6 router advertisements to a tier.
+func sendsAdvertisements(spec *model.TierSpec) bool {
+	return spec.DHCP.IsEnabled() && hasIPv6(spec.CIDRs)
 }
 
 func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
@@ -44,9 +43,9 @@ const (
 //   - Version 26.03 loses a port group that returns with the same name, so its ACLs do not apply.
 var orderedTables = []string{nbdb.LogicalSwitchTable, nbdb.LogicalRouterTable, nbdb.LoadBalancerTable, nbdb.PortGroupTable}
 
-// hasRows reports whether a transaction applies op to a row of one of the tables.
-func hasRows(t txn.Transaction, op txn.Op, tables ...string) bool {
-	return slices.ContainsFunc(t.Rows, func(row txn.RowChange) bool {
+// hasRows reports whether one of the changes applies op to a row of one of the tables.
+func hasRows(rows []txn.RowChange, op txn.Op, tables ...string) bool {
+	return slices.ContainsFunc(rows, func(row txn.RowChange) bool {
 		return row.Op == op && slices.Contains(tables, row.Table)
 	})
 }
@@ -80,20 +79,6 @@ func (r *deletionRow) forceRecompute() txn.EntryChange {
 
 func newToken() string { return rand.Text()[:16] }
 
-// needsRecompute reports whether ovn-northd would fail to process a transaction incrementally.
-func needsRecompute(global *nbdb.NBGlobal, t txn.Transaction) bool {
-	if plan.CountDatapaths(t, txn.Delete) > 0 {
-		return true
-	}
-	// After a change of ACLs or NAT, version 25 builds all logical flows again, but does not
-	// add the new ports of that run to the multicast groups. They would receive no broadcasts.
-	addsPorts := hasRows(t, txn.Insert, nbdb.LogicalSwitchPortTable)
-	changesFlows := slices.ContainsFunc(t.Rows, func(row txn.RowChange) bool {
-		return row.Table == nbdb.ACLTable || row.Table == nbdb.NATTable
-	})
-	return addsPorts && changesFlows && strings.HasPrefix(northdVersion(global), "25.")
-}
-
 // orderedCommitter commits the transactions of one operation so that ovn-northd sees deletions and
 // insertions in orderedTables in separate runs. See docs/design/deletions.md.
 type orderedCommitter struct {
@@ -109,22 +94,27 @@ func northdVersion(global *nbdb.NBGlobal) string { return global.Options["northd
 // hasNorthdRun reports whether ovn-northd has ever connected to the database.
 func hasNorthdRun(global *nbdb.NBGlobal) bool { return northdVersion(global) != "" }
 
+// commitOptions says what to add to a transaction.
+type commitOptions struct {
+	bump      bool // increment nb_cfg
+	recompute bool // force a full recompute of ovn-northd
+}
+
 // commit is Engine.commit for a transaction that may insert or delete rows of orderedTables.
-func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, bump bool) (nbCfg int, err error) {
-	inserts := hasRows(t, txn.Insert, orderedTables...)
-	recomputes := needsRecompute(global, t)
-	needsRow := inserts || recomputes || hasRows(t, txn.Delete, orderedTables...)
+func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, o commitOptions) (nbCfg int, err error) {
+	inserts := hasRows(t.Rows, txn.Insert, orderedTables...)
+	needsRow := inserts || o.recompute || hasRows(t.Rows, txn.Delete, orderedTables...)
 	if !needsRow || !hasNorthdRun(global) {
-		return c.engine.commit(ctx, t, bump)
+		return c.engine.commit(ctx, t, o.bump)
 	}
 	row, err := c.ensureDeletionRow(ctx)
 	switch {
 	case hasErrorType[*nbdb.FeatureError](err): // OVN before 22.12 has neither the table nor the defects
-		return c.engine.commit(ctx, t, bump)
+		return c.engine.commit(ctx, t, o.bump)
 	case err != nil:
 		return 0, fmt.Errorf("reading the latest deletion: %w", err)
 	}
-	if recomputes {
+	if o.recompute {
 		t.Entries = append(slices.Clip(t.Entries), row.forceRecompute())
 	}
 	var emptied []txn.RowChange
@@ -132,9 +122,9 @@ func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t 
 		t, emptied = keepMemberSwitches(t)
 	}
 	if inserts {
-		nbCfg, err = c.commitAfterDeletion(ctx, row, t, bump)
+		nbCfg, err = c.commitAfterDeletion(ctx, row, t, o.bump)
 	} else {
-		nbCfg, err = c.commitNow(ctx, row, t, bump)
+		nbCfg, err = c.commitNow(ctx, row, t, o.bump)
 	}
 	if err == nil && len(emptied) > 0 {
 		c.deleteEmptySwitches(ctx, row, emptied, nbCfg)
@@ -218,7 +208,7 @@ func (c *orderedCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow,
 // commitNow commits a transaction without waiting. If it deletes rows of orderedTables, it also
 // increments nb_cfg and becomes the latest deletion.
 func (c *orderedCommitter) commitNow(ctx context.Context, row *deletionRow, t txn.Transaction, bump bool) (nbCfg int, err error) {
-	if !hasRows(t, txn.Delete, orderedTables...) {
+	if !hasRows(t.Rows, txn.Delete, orderedTables...) {
 		return c.engine.commit(ctx, t, bump)
 	}
 	token := newToken()

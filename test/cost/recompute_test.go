@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
@@ -87,6 +88,8 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		{"edit a group's rule", since2603, apply("SecurityGroup", "group-0", "rules: [{protocol: tcp, ports: [81]}]")},
 		{"restore a group's rule", since2603, apply("SecurityGroup", "group-0", "rules: [{protocol: tcp, ports: [80]}]")},
 
+		{"disable an attachment", never, apply("Attachment", "appliance", "tier: db, allowedAddresses: [172.16.0.0/24], enabled: false")},
+		{"enable an attachment", never, apply("Attachment", "appliance", "tier: db, allowedAddresses: [172.16.0.0/24]")},
 		{"attach with a bandwidth limit", never, apply("Attachment", "new", "tier: web, bandwidth: {egress: 50Mbps}")},
 		{"detach with a bandwidth limit", never, detach},
 		{"attach without port security", never, apply("Attachment", "new", "tier: web, portSecurity: false")},
@@ -116,9 +119,7 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 // testIncrementalChanges checks which changes make ovn-northd recompute everything, and which do not.
 func testIncrementalChanges(t *testing.T, path string) {
 	f := NewFixture(t, path, sandbox.Options{})
-	version, err := f.Sandbox.Binaries().Run(t.Context(), "ovn-northd", "--version")
-	require.NoError(t, err)
-	release := strings.Fields(version)[1][:len("26.03")]
+	release := labtest.Version(t)
 	require.Contains(t, knownReleases, release, "the changes are not yet classified for this release of OVN")
 	changes := listClassifiedChanges(t, f)
 	f.Raw.PrepareSync()()

@@ -135,29 +135,6 @@ func TestNorthdSurvivesServicesChangingTheAddressFamily(t *testing.T) {
 	}
 }
 
-func TestNewPortReceivesBroadcastsDespiteOtherChanges(t *testing.T) {
-	firstGroup := document("SecurityGroup", "first", "") // a VPC's first group causes a full recompute
-	for name, other := range map[string]string{
-		"Nothing":       "",
-		"FloatingIP":    document("FloatingIP", "x", "attachment: new"),
-		"SecurityGroup": document("SecurityGroup", "x", ""),
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := labtest.NewTestSandbox(t, sandbox.Options{})
-			w := newWriter(t, s)
-			w.replace(t, firstGroup, api.WaitSB)
-			w.requireProcessed(t, s) // the first increment may overtake the recomputes that follow a change
-			w.replace(t, firstGroup+document("Attachment", "new", "tier: t")+other, api.WaitSB)
-
-			port, err := s.SBCtl(w.ctx, "get", "Port_Binding", "v/new", "_uuid")
-			require.NoError(t, err)
-			flooded, err := s.SBCtl(w.ctx, "--bare", "--columns=ports", "find", "Multicast_Group", "name=_MC_flood")
-			require.NoError(t, err)
-			require.Contains(t, flooded, strings.TrimSpace(port))
-		})
-	}
-}
-
 // memberTier returns a tier with a public guest that is a member of a security group.
 func memberTier(name, attachmentFields string) string {
 	return document("Tier", name, "cidrs: [10.0.3.0/24], acl: default-allow") +

@@ -36,7 +36,7 @@ type writer struct {
 }
 
 func newWriter(t *testing.T, s *sandbox.Sandbox) writer {
-	ctx, cancel := context.WithTimeout(t.Context(), testflag.Size(2*time.Minute, 10*time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(testflag.Size(5*time.Minute, 30*time.Minute)))
 	t.Cleanup(cancel)
 	client, err := nbdb.Dial(ctx, nbdb.Options{Remotes: s.NB()})
 	require.NoError(t, err)

@@ -165,7 +165,7 @@ func TestParseAgreesWithOVN(t *testing.T) {
 	parseErrors := tr.readParseErrors()
 	require.NotEmpty(t, parseErrors)
 	// ovn-trace 26.03 logs only the first parse error.
-	limited := labtest.Root() != "" && strings.Count(parseErrors, "\n") == 1
+	limited := labtest.Version(t) >= "26.03" && strings.Count(parseErrors, "\n") == 1
 	for i, s := range all {
 		_, err := Parse(s)
 		if i < len(accepted) || !limited {

@@ -34,7 +34,7 @@ func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 	dir := l.Dir()
 	t.Cleanup(func() {
 		// t.Context is canceled before cleanup functions run.
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), testflag.Scale(time.Minute))
 		defer cancel()
 		if t.Failed() {
 			logAborts(t, dir)

@@ -5,6 +5,7 @@ package labtest
 import (
 	"context"
 	"os"
+	"regexp"
 	"testing"
 	"time"
 
@@ -16,11 +17,23 @@ import (
 )
 
 // RootEnv is the environment variable that selects the Debian root file system from which tests run
-// OVN. If it is unset, they use the host's OVN. "make test-compat" sets it.
+// OVN. If it is unset, they use the host's OVN. "make test OVN=25.03" sets it.
 const RootEnv = "OVN_VPC_TEST_ROOT"
 
 // Root returns the value of RootEnv, for the Root option of a lab or sandbox.
 func Root() string { return os.Getenv(RootEnv) }
+
+// Version returns the release of the OVN that tests run, such as "25.03".
+func Version(t testing.TB) string {
+	t.Helper()
+	binaries, err := sandbox.FindBinaries(Root(), TempDir(t), "ovn-northd")
+	require.NoError(t, err)
+	out, err := binaries.Run(t.Context(), "ovn-northd", "--version")
+	require.NoError(t, err)
+	version := regexp.MustCompile(`\d\d\.\d\d`).FindString(out)
+	require.NotEmpty(t, version, out)
+	return version
+}
 
 // NewTestCluster starts a three-server cluster that is purged when the test finishes. It requires
 // root. Elections are slow, so it skips the test below the full level.
@@ -55,7 +68,7 @@ func NewTestSandbox(t testing.TB, o sandbox.Options) *sandbox.Sandbox {
 
 func runCleanup(t testing.TB, cleanup func(context.Context) error) {
 	// t.Context is canceled before cleanup functions run.
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), testflag.Scale(time.Minute))
 	defer cancel()
 	require.NoError(t, cleanup(ctx))
 }

@@ -1,0 +1,105 @@
+package northd_test
+
+import (
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// readRecomputeToken returns the value that a writer changes to force a recompute.
+func (w checkedWriter) readRecomputeToken() string {
+	token, err := w.sandbox.NBCtl(w.ctx, "--bare", "--columns=variables", "list", "Chassis_Template_Var")
+	require.NoError(w.t, err)
+	return token
+}
+
+// otherVPC has no IPv6.
+const otherVPC = `---
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: w}, spec: {cidrs: [10.0.0.0/16]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: t, vpc: w}, spec: {cidrs: [10.0.1.0/24]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: a, vpc: w}, spec: {tier: t}}
+---
+{apiVersion: ovn-vpc/v1, kind: Gateway, metadata: {name: g, vpc: w}, spec: {network: public, addresses: [203.0.113.11]}}
+`
+
+// inOtherVPC moves documents from the VPC "v" to otherVPC.
+func inOtherVPC(documents string) string { return strings.ReplaceAll(documents, "vpc: v}", "vpc: w}") }
+
+// TestOnlyHarmfulChangesForceRecompute has the triggers of northdBugs in package engine, and similar changes that are harmless.
+func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
+	var (
+		guest      = document("Attachment", "x", "tier: t")
+		disabled   = document("Attachment", "x", "tier: t, enabled: false")
+		heldIP     = document("FloatingIP", "x", "address: 203.0.113.50")
+		assignedIP = document("FloatingIP", "x", "address: 203.0.113.50, attachment: a")
+		forward    = func(name, spec string) string {
+			return inOtherVPC(document("PortForward", name, "attachment: a, "+spec))
+		}
+		otherForward = forward("other", "ports: [81], address: 203.0.113.60")
+		balancer     = func(spec string) string { return document("LoadBalancer", "x", "listeners: [{port: 80}], "+spec) }
+		rule         = func(spec string) string {
+			return document("Tier", "filtered", "cidrs: [10.0.9.0/24], acl: x") + document("ACL", "x", "rules: [{protocol: "+spec+"}]")
+		}
+	)
+	both := []string{"25.03", "26.03"}
+	cases := []struct {
+		name, before, after string
+		forcedOn            []string // releases of OVN
+	}{
+		{"Attach", "", guest, nil},
+		{"AttachDisabled", "", disabled, both},
+		{"Disable", guest, disabled, both},
+		{"Enable", disabled, guest, both},
+		{"RenameDisabled", disabled, document("Attachment", "x", "tier: t, enabled: false, interfaceID: other"), both},
+		{"DetachDisabled", disabled, "", nil},
+
+		{"Rule", rule("tcp"), rule("udp"), nil},
+		{"AttachWithRule", rule("tcp"), rule("udp") + guest, []string{"25.03"}},
+		{"AttachWithRuleInOtherVPC", rule("tcp"), rule("udp") + inOtherVPC(guest), []string{"25.03"}},
+		{"AttachWithLoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true") + guest, both},
+		{"AttachWithNAT", inOtherVPC(heldIP), inOtherVPC(assignedIP + guest), nil},
+
+		{"LeaveSharedAddress",
+			otherForward + forward("x", "ports: [80], address: 203.0.113.60"),
+			otherForward + forward("x", "ports: [80], address: 203.0.113.61"), both},
+		{"LeaveOwnAddress",
+			otherForward + forward("x", "ports: [80], address: 203.0.113.62"),
+			otherForward + forward("x", "ports: [80], address: 203.0.113.63"), nil},
+		{"ChangePortOfSharedAddress",
+			otherForward + forward("x", "ports: [80], address: 203.0.113.60"),
+			otherForward + forward("x", "ports: [82], address: 203.0.113.60"), nil},
+
+		{"FloatingIPWithIPv6", heldIP, assignedIP, []string{"26.03"}},
+		{"PublicBackendWithIPv6", balancer("scheme: public, backends: [a]"), balancer("scheme: public, backends: [a, b]"), []string{"26.03"}},
+		{"InternalBackendWithIPv6", balancer("scheme: internal, tier: t, backends: [a]"), balancer("scheme: internal, tier: t, backends: [a, b]"), nil},
+
+		{"DeleteTier", document("Tier", "x", "cidrs: [10.0.8.0/24]"), "", []string{"26.03"}},
+	}
+	version := labtest.Version(t)
+	w := newCheckedWriter(t)
+	w.NB = resumingDatabase{w.NB, w.sandbox}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			w.replace(t, otherVPC, api.WaitSB)
+			w.replace(t, otherVPC+c.before, api.WaitSB)
+			w.settle()
+			w.recompute()
+			token := w.readRecomputeToken()
+
+			// All transactions of the change arrive in one run.
+			require.NoError(t, w.sandbox.Signal(w.ctx, "northd", syscall.SIGSTOP))
+			w.replace(t, otherVPC+c.after, api.WaitSB)
+			w.settle()
+			require.Empty(t, w.recompute())
+			require.Equal(t, slices.Contains(c.forcedOn, version), w.readRecomputeToken() != token, "forced on OVN %s", version)
+		})
+	}
+}

@@ -32,10 +32,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// DefaultTimeout is the default of Client.Timeout.
+const DefaultTimeout = 2 * time.Second
+
 const (
-	// defaultTimeout limits the whole exchange with one agent. longTimeout is for an answer that takes the agent a while.
-	defaultTimeout = 2 * time.Second
-	longTimeout    = 5 * time.Second
 	// maxConcurrent is the number of agents that one call asks at the same time.
 	maxConcurrent  = 64
 	maxHeaderBytes = 8 << 10
@@ -50,6 +50,8 @@ type Client struct {
 	TLS ovs.TLSFiles
 	// SocketDir is the directory in which the agents of this host have their Unix sockets.
 	SocketDir string
+	// Timeout limits the whole exchange with one agent. ReadConnections allows 2.5 times as long. Zero means DefaultTimeout.
+	Timeout time.Duration
 }
 
 // Answers holds the results of a request to several agents, by chassis. An agent that was not asked is in neither map.
@@ -116,7 +118,7 @@ func (c *Client) CheckAccess(ctx context.Context, chassis, url string) error {
 
 // request describes a question to agents whose answers have the type T.
 type request[T any] struct {
-	timeout  time.Duration               // zero for defaultTimeout
+	isSlow   bool                        // the answer takes the agent a while
 	path     func(chassis string) string // with the query
 	maxBytes int
 	// check rejects an invalid answer, and makes its texts safe to show.
@@ -153,7 +155,10 @@ func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req r
 }
 
 func (r request[T]) send(ctx context.Context, c *Client, chassis, url string) (value T, err error) {
-	timeout := cmp.Or(r.timeout, defaultTimeout)
+	timeout := cmp.Or(c.Timeout, DefaultTimeout)
+	if r.isSlow {
+		timeout = timeout * 5 / 2
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body, err := c.open(ctx, chassis, url, r.path(chassis))
@@ -187,7 +192,7 @@ func (r request[T]) decode(body io.Reader, value *T) error {
 // open sends a GET request to the agent of a chassis, and returns the body of a successful response.
 func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCloser, error) {
 	// Used directly, a Transport follows no redirects. This one uses no proxy either.
-	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: 2 * longTimeout}
+	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: time.Minute}
 	scheme, hostPort, _ := strings.Cut(url, "://")
 	address, err := netip.ParseAddrPort(hostPort)
 	isHTTP := scheme == "http" || scheme == "https"

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -66,6 +67,15 @@ func TestClientDistrustsHypervisors(t *testing.T) {
 	}, "shop", func(string) uint64 { return 0 })
 	require.Len(t, drops.Values, 1)
 	assert.Equal(t, "a b ", drops.Values["valid"].Items[0].Row+drops.Values["valid"].Items[0].Attachment)
+}
+
+func TestTimeoutLimitsTheWaitForAnAgent(t *testing.T) {
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer silent.Close()
+	urls := map[string]string{"hv1": silent.URL}
+	client := Client{Timeout: 10 * time.Millisecond}
+	assert.Contains(t, client.ReadStatus(t.Context(), urls).Failures["hv1"], "within 10ms")
+	assert.Contains(t, client.ReadConnections(t.Context(), urls, "shop").Failures["hv1"], "within 25ms")
 }
 
 func TestSocketAnswersOnlyForItsOwnAnnouncement(t *testing.T) {

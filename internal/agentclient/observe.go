@@ -62,7 +62,7 @@ func (c *Client) ReadHits(ctx context.Context, urls map[string]string, vpc strin
 func (c *Client) ReadConnections(ctx context.Context, urls map[string]string, vpc string) Answers[api.AgentConnections] {
 	return getAll(ctx, c, urls, request[api.AgentConnections]{
 		path:     func(string) string { return api.AgentConnectionsPath + "?" + url.Values{"vpc": {vpc}}.Encode() },
-		timeout:  longTimeout,
+		isSlow:   true,
 		maxBytes: maxConnectionsBytes,
 		check:    checkConnections,
 	})

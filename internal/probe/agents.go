@@ -45,7 +45,7 @@ func (p *Prober) AddConditions(ctx context.Context, s *health.Snapshot, q *healt
 		s.Agents = p.Latest.Load()
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout+p.Agents.Timeout)
 	defer cancel()
 	configs, err := p.readAgentConfigs(ctx, s, q)
 	if err != nil {
@@ -95,7 +95,7 @@ func (p *Prober) ReadPlugError(ctx context.Context, r *model.Resource, state mod
 	if _, isSilent := known.Silent[chassis]; isSilent {
 		return known.ExplainPlug(chassis, r.ID())
 	}
-	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout+p.Agents.Timeout)
 	defer cancel()
 	configs, err := p.SB.ReadChassisConfigs(ctx, []string{chassis})
 	if err != nil {

@@ -138,7 +138,7 @@ func (l *recordingLab) testScan(t *testing.T) {
 	require.Nil(t, findGap(list, api.GapFull))
 	require.Nil(t, findGap(l.waitForListed(t, l.shop, shopCalls()...), api.GapUnansweredDropped))
 
-	generated := l.requireAnswer(t, "connections twin -o acl")
+	generated := l.requireOutput(t, "connections twin -o acl")
 	require.Contains(t, generated, "look like scans")
 	require.Less(t, strings.Count(generated, "\n"), 200)
 	for line := range strings.Lines(generated) {

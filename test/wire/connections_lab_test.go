@@ -179,7 +179,7 @@ func newRecordingLab(t *testing.T) *recordingLab {
 	l.shop = &liveVPC{name: "shop", asViewer: l.addToken(t, tokens, "viewer", "shop")}
 	l.twin = &liveVPC{name: "twin", asViewer: l.addToken(t, tokens, "viewer", "twin")}
 	l.asEditor = l.addToken(t, tokens, "editor", "shop")
-	_, err := l.lab.StartServer(l.program, "--owner=wire", "--listen", liveServer, "--tokens", tokens)
+	_, err := l.lab.StartServer(l.program, "--owner=wire", "--listen", liveServer, "--tokens", tokens, busyHostTimeout)
 	require.NoError(t, err)
 
 	external := &externalLab{wireLab: l.wireLab}
@@ -233,26 +233,6 @@ func (l *recordingLab) waitForChange(t *testing.T) {
 	l.purgeDatapathFlows(t)
 }
 
-// runWithAgents is like run, but repeats the command if a busy machine has kept an agent from answering in time.
-func (l *recordingLab) runWithAgents(args ...string) (stdout, stderr string, err error) {
-	deadline := time.Now().Add(changeTimeout)
-	for {
-		stdout, stderr, err = l.run(args...)
-		isIncomplete := strings.Contains(stdout+stderr, "no data from chassis") || strings.Contains(stdout, `"unanswered":`)
-		if !isIncomplete || time.Now().After(deadline) {
-			return stdout, stderr, err
-		}
-	}
-}
-
-// requireAnswer is like requireOutput, for a command that asks the agents.
-func (l *recordingLab) requireAnswer(t *testing.T, command string, flags ...string) string {
-	t.Helper()
-	stdout, stderr, err := l.runWithAgents(append(strings.Fields(command), flags...)...)
-	require.NoError(t, err, stderr)
-	return stdout
-}
-
 func (l *recordingLab) readConnections(t require.TestingT, vpc *liveVPC) (list api.ConnectionList) {
 	l.get(t, vpc, "/v1/vpcs/"+vpc.name+"/connections", &list)
 	return list
@@ -301,7 +281,7 @@ func (l *recordingLab) waitForListed(t *testing.T, vpc *liveVPC, calls ...call) 
 func (l *recordingLab) predict(t *testing.T, s vpcSpec, flags ...string) map[string]api.DeniedConnection {
 	t.Helper()
 	var plan api.Plan
-	out := l.requireAnswer(t, "plan --connections --prune -o json", append(writeSpec(t, s.yaml()), flags...)...)
+	out := l.requireOutput(t, "plan --connections --prune -o json", append(writeSpec(t, s.yaml()), flags...)...)
 	require.NoError(t, json.Unmarshal([]byte(out), &plan))
 	denied := map[string]api.DeniedConnection{}
 	for _, part := range plan.VPCs {

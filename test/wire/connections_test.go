@@ -126,7 +126,7 @@ func (l *recordingLab) testList(t *testing.T) {
 	require.NotNil(t, findGap(twin, api.GapInTier))
 	// Open vSwitch has learned flows for the calls of app-1 to itself. They must not look like outdated rules to "hits".
 	l.waitForAgents(t)
-	require.Regexp(t, `\napp-1 .*db-1 .*tcp 3306 `, l.requireAnswer(t, "connections --vpc shop"))
+	require.Regexp(t, `\napp-1 .*db-1 .*tcp 3306 `, l.requireOutput(t, "connections --vpc shop"))
 }
 
 // findGap returns nil if the list has no gap for the reason.
@@ -158,7 +158,7 @@ func newHarmlessSpec() vpcSpec {
 func (l *recordingLab) requireRejection(t *testing.T, s vpcSpec, flags ...string) string {
 	t.Helper()
 	before := l.dumpRules(t)
-	_, stderr, err := l.runWithAgents(slices.Concat([]string{"apply", "--keep-connections"}, writeSpec(t, s.yaml()), flags)...)
+	_, stderr, err := l.run(slices.Concat([]string{"apply", "--keep-connections"}, writeSpec(t, s.yaml()), flags)...)
 	require.EqualError(t, err, "exit status 3", stderr)
 	require.Equal(t, before, l.dumpRules(t))
 	return stderr
@@ -181,7 +181,7 @@ func (l *recordingLab) testKeepConnections(t *testing.T) {
 
 	defer l.restoreShop(t)
 	before := l.dumpRules(t)
-	l.requireAnswer(t, "apply --keep-connections", append(writeSpec(t, newHarmlessSpec().yaml()), l.asEditor...)...)
+	l.requireOutput(t, "apply --keep-connections", append(writeSpec(t, newHarmlessSpec().yaml()), l.asEditor...)...)
 	require.NotEqual(t, before, l.dumpRules(t))
 }
 
@@ -191,15 +191,15 @@ func (l *recordingLab) testGeneratedACLs(t *testing.T) {
 		{client: "shop/web-1", kind: tcpEcho, to: "10.10.2.11:3306"}, // twin does this
 	}
 	defer l.restoreShop(t)
-	generated := l.requireAnswer(t, "connections shop -o acl")
+	generated := l.requireOutput(t, "connections shop -o acl")
 	defer func() {
 		if t.Failed() {
 			t.Log(generated)
 		}
 	}()
 	file := writeSpec(t, generated)
-	l.requireAnswer(t, "plan --connections", file...)
-	l.requireAnswer(t, "apply --keep-connections", file...)
+	l.requireOutput(t, "plan --connections", file...)
+	l.requireOutput(t, "apply --keep-connections", file...)
 	l.waitForChange(t)
 	cursor := l.readDrops(t, l.shop, "").Cursor
 	l.requireBroken(t, unobserved, func() {
@@ -213,7 +213,7 @@ func (l *recordingLab) testGeneratedACLs(t *testing.T) {
 }
 
 func (l *recordingLab) testViewer(t *testing.T) {
-	require.Contains(t, l.requireAnswer(t, "connections shop", l.shop.asViewer...), "web-2")
+	require.Contains(t, l.requireOutput(t, "connections shop", l.shop.asViewer...), "web-2")
 	for _, args := range [][]string{
 		{"connections", "shop"},
 		{"connections", "shop", "-o", "acl"},

@@ -25,6 +25,9 @@ import (
 // liveServer is the address of the lab's server, in the namespace of the databases.
 const liveServer = "127.0.0.1:8080"
 
+// busyHostTimeout gives an agent 10 seconds to answer.
+const busyHostTimeout = "--timeout=150s"
+
 // liveLab has two hypervisors with real agents, and a server. The VPCs shop and twin have the same
 // ACLs and addresses, so ovn-northd merges their logical flows. Only twin has a security group.
 type liveLab struct {
@@ -83,7 +86,7 @@ func newLiveLab(t *testing.T) *liveLab {
 	l.twin = l.addVPC(t, "twin", tokens)
 	l.apply(t, resourceYAML("SecurityGroup", "backend, vpc: twin", "rules: [{protocol: udp, ports: [1000]}, {protocol: udp, ports: [1001]}]"))
 	l.member = l.addGuest(t, 1, "twin", "db", "db-2", "10.10.2.12", "fd00:10:2::12", ", securityGroups: [backend]")
-	_, err := l.lab.StartServer(l.program, "--owner=wire", "--listen", liveServer, "--tokens", tokens)
+	_, err := l.lab.StartServer(l.program, "--owner=wire", "--listen", liveServer, "--tokens", tokens, busyHostTimeout)
 	require.NoError(t, err)
 	for _, g := range l.lab.Guests() {
 		require.NoError(t, g.WaitInstalled(t.Context()))
@@ -141,11 +144,12 @@ func (l *liveLab) waitForAgents(t *testing.T) {
 }
 
 // command returns a command line of ovn-vpc. It uses the databases, unless the arguments name the server.
+// The arguments can override its --timeout.
 func (l *liveLab) command(ctx context.Context, args ...string) *exec.Cmd {
 	if !slices.Contains(args, "--server") {
 		args = append(args, "--nb", l.lab.NB(), "--sb", l.lab.SB(), "--owner=wire")
 	}
-	cmd := exec.CommandContext(ctx, l.program, args...)
+	cmd := exec.CommandContext(ctx, l.program, append([]string{busyHostTimeout}, args...)...)
 	cmd.Env = []string{"OVN_VPC_CONFIG=" + os.DevNull}
 	return cmd
 }
@@ -165,7 +169,7 @@ func (l *liveLab) run(args ...string) (stdout, stderr string, err error) {
 func (l *liveLab) get(t require.TestingT, viewer *liveVPC, path string, result any) {
 	token, err := os.ReadFile(viewer.asViewer[len(viewer.asViewer)-1])
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), changeTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "curl", "-sS", "--fail-with-body", "--noproxy", "*",
 		"-H", "Authorization: Bearer "+strings.TrimSpace(string(token)), "http://"+liveServer+path)

@@ -252,12 +252,12 @@ func (l *liveLab) testFrozenAgent(t *testing.T) {
 		connect(t, 1, l.twin.web, l.twin.db)
 	}
 	for command, want := range map[string]string{"drops": "web-1", "hits": "web/rule 10"} {
-		stdout, stderr, err := l.run(command, "shop")
+		stdout, stderr, err := l.run(command, "shop", "--timeout=75s")
 		require.NoError(t, err, stderr)
-		require.Contains(t, stderr, `warning: no data from chassis "hv2": no answer from http://`)
+		require.Regexp(t, `warning: no data from chassis "hv2": no answer from http://\S+ within 5s`, stderr)
 		require.Contains(t, stdout, want, "hv1 answers")
 	}
-	require.Empty(t, l.requireOutput(t, "hits shop --unused"), "hv2 may have hits of the rules of tier db")
+	require.Empty(t, l.requireOutput(t, "hits shop --unused --timeout=30s"), "hv2 may have hits of the rules of tier db")
 	require.Equal(t, []api.Unanswered{{Chassis: "hv2", Reason: "the agent is not available"}}, l.readDrops(t, l.twin, "").Unanswered)
 
 	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGCONT))

@@ -158,7 +158,17 @@ func (a *app) newAgentClient() agentclient.Client {
 	return agentclient.Client{
 		TLS:       ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.agentCACert},
 		SocketDir: a.findSocketDir(),
+		Timeout:   deriveAgentTimeout(a.flags.timeout),
 	}
+}
+
+// maxAgentTimeout lets a server answer within its 30 seconds, even if it asks a silent agent for its connections.
+const maxAgentTimeout = 10 * time.Second
+
+// deriveAgentTimeout returns the time that an agent has to answer, for a value of --timeout.
+func deriveAgentTimeout(timeout time.Duration) time.Duration {
+	share := max(timeout/(defaultTimeout/agentclient.DefaultTimeout), agentclient.DefaultTimeout)
+	return min(share, timeout/3, maxAgentTimeout) // a silent agent must not use up a short --timeout
 }
 
 // findSocketDir returns the directory of the agent's socket, for the agent and for its clients.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -45,4 +46,16 @@ func TestCommandsSkipKindsOfANewerServer(t *testing.T) {
 	}
 	stdout, _ := run("delete", "vpc", "shop", "--cascade")
 	require.Contains(t, stdout, "New")
+}
+
+func TestAgentTimeoutFollowsTimeout(t *testing.T) {
+	for timeout, want := range map[time.Duration]time.Duration{
+		3 * time.Second:  time.Second,
+		10 * time.Second: 2 * time.Second,
+		defaultTimeout:   2 * time.Second,
+		2 * time.Minute:  8 * time.Second,
+		time.Hour:        10 * time.Second,
+	} {
+		require.Equal(t, want, deriveAgentTimeout(timeout), timeout)
+	}
 }

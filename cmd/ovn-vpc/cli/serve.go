@@ -45,9 +45,10 @@ gateways away from failed uplinks and from chassis that do not claim them, and
 keeps connections away from backends that are not started or whose chassis is
 dead. That needs write access to --sb.
 
-A request times out after 30 seconds, plus any wait that it asks for; --timeout
-has no effect. For a caller with a role in all VPCs, the 30 seconds start again
-after each step of a long request. On SIGTERM, requests in progress have 10
+A request times out after 30 seconds, plus any wait that it asks for. For a
+caller with a role in all VPCs, the 30 seconds start again after each step of a
+long request. --timeout only sets the time that an agent has to answer: a
+fifteenth of it, up to 10 seconds. On SIGTERM, requests in progress have 10
 seconds to finish.`
 
 const serveExample = `  # Serve http://127.0.0.1:8080 without authentication

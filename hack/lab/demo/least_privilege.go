@@ -219,14 +219,7 @@ func (r *runner) waitForCalls(ctx context.Context, calls []call) error {
 	})
 }
 
-// askAgents runs an ovn-vpc command that asks the agents. It repeats the command while the output
-// names a silent agent, because an agent on a busy host can miss the deadline.
-func (r *runner) askAgents(ctx context.Context, stdin string, args ...string) (out string, err error) {
-	const silentAgent = "no data from chassis"
-	waitErr := waitUntil(ctx, "all agents answer", func(ctx context.Context) (bool, error) {
-		out, err = r.env.RunCLI(ctx, stdin, args...)
-		isSilent := strings.Contains(fmt.Sprint(out, err), silentAgent)
-		return !isSilent, nil
-	})
-	return out, errors.Join(err, waitErr)
+// askAgents runs an ovn-vpc command that asks the agents. Its timeout gives the agents of a busy host more time.
+func (r *runner) askAgents(ctx context.Context, stdin string, args ...string) (string, error) {
+	return r.env.RunCLI(ctx, stdin, append(args, "--timeout=150s")...)
 }

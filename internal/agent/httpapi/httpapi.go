@@ -23,8 +23,10 @@ import (
 const DefaultPort = 9477
 
 const (
-	// requestTimeout limits the handshake, the request and the response, each on its own.
+	// requestTimeout limits the handshake and the request, each on its own.
 	requestTimeout = 5 * time.Second
+	// responseTimeout is longer than any client of ovn-vpc waits.
+	responseTimeout = 30 * time.Second
 	// maxConnections keeps a flood from using up the file descriptors of the other services.
 	maxConnections = 128
 	maxHeaderBytes = 8 << 10
@@ -68,7 +70,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	server := &http.Server{
 		Handler:        s.recoverRequests(mux),
 		ReadTimeout:    requestTimeout,
-		WriteTimeout:   requestTimeout,
+		WriteTimeout:   responseTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
 		// Guests may be able to reach the port, so failed handshakes must not fill the log.
 		ErrorLog: slog.NewLogLogger(s.Log.Handler(), slog.LevelDebug),
@@ -126,7 +128,7 @@ func (s *Server) verifyClientName(state tls.ConnectionState) error {
 }
 
 func (s *Server) serveStatus(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout)
 	defer cancel()
 	status, err := s.ReadStatus(ctx)
 	s.respond(w, r, status, err)

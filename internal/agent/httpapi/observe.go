@@ -28,14 +28,14 @@ func (s *Server) serveDrops(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) serveHits(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout)
 	defer cancel()
 	hits, err := s.Observer.ReadHits(ctx, r.URL.Query().Get("vpc"))
 	s.respond(w, r, hits, err)
 }
 
 func (s *Server) serveConnections(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout)
 	defer cancel()
 	connections, err := s.Observer.ReadConnections(ctx, r.URL.Query().Get("vpc"))
 	s.respond(w, r, connections, err)

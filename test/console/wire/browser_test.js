@@ -23,7 +23,7 @@ apply(
 const token = createToken("tenant", "shop");
 const browser = await launchBrowser(); // first, so that a failure leaves no server behind
 const server = new Server();
-await server.start();
+await server.start("--timeout=150s"); // gives the agent of a busy host more time
 
 /** inGuest runs a command in a guest. It ignores the exit status, because most packets are denied. */
 function inGuest(guest, ...command) {
@@ -136,7 +136,7 @@ scenario("topology draws a connection, and a plan would deny it", "vpcs/shop/top
   });
   await link(row(panel, "tcp 8080"), "web").click();
   await see(row(panel, "tcp 8080"), "app-1");
-  await see(panel, "Recorded since");
+  await see(panel, "Complete for the tracked traffic");
 
   await link(page, "Plan").click();
   await page.getByLabel("YAML documents").fill(JSON.stringify(shop("ACL", "app", {})));
@@ -144,7 +144,6 @@ scenario("topology draws a connection, and a plan would deny it", "vpcs/shop/top
   await see(page, "Changes in VPC shop");
   assert.equal(await panel.count(), 0);
   await page.getByLabel("Check recorded connections").check();
-  await repeatUntil(row(panel, "tcp 8080"), () => page.getByRole("button", { name: "Preview" }).click());
   await see(row(panel, "tcp 8080"), "ACL app, ingress default");
   await see(panel, "Recorded since");
 });

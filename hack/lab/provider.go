@@ -69,12 +69,11 @@ func (l *Lab) PlugExternal(ctx context.Context, vlan int, spec GuestSpec) (*Gues
 
 // Disconnect simulates a chassis failure by cutting its underlay and provider links, and its session
 // with the upstream router. Lab.WaitHV cannot succeed until Reconnect is called.
-func (h *Hypervisor) Disconnect() error { return errors.Join(h.CutLinks(), h.DropSession()) }
+func (h *Hypervisor) Disconnect() error {
+	return errors.Join(h.setLinks((*netlink.Handle).LinkSetDown), h.DropSession())
+}
 
-// CutLinks is like Disconnect, but the session with the upstream router stays up.
-func (h *Hypervisor) CutLinks() error { return h.setLinks((*netlink.Handle).LinkSetDown) }
-
-// Reconnect reverses Disconnect and CutLinks.
+// Reconnect reverses Disconnect.
 func (h *Hypervisor) Reconnect() error {
 	return errors.Join(h.setLinks((*netlink.Handle).LinkSetUp), h.RestoreSession())
 }

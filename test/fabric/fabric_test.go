@@ -4,6 +4,7 @@ package fabric_test
 import (
 	"encoding/json"
 	"maps"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -61,7 +63,7 @@ func TestFabric(t *testing.T) {
 	f := newFabric(t)
 	f.addVPCs(t)
 	for _, h := range f.listHosts() {
-		f.waitForUplink(t, h)
+		f.waitForUplink(t, h, ovs.UplinkUp)
 	}
 	f.waitForGateways(t, f.hv3, f.hv2)
 	for _, subtest := range []struct {
@@ -71,7 +73,6 @@ func TestFabric(t *testing.T) {
 		{"AnnouncesNoOtherRoutes", f.testAnnouncesNoOtherRoutes},
 		{"HostDoctor", f.testHostDoctor},
 		{"Drain", f.testDrain},
-		{"AgentsRestart", runInLongMode(f.testAgentsRestart)},
 		{"OneOfTwoLinksFails", runInLongMode(f.testOneOfTwoLinksFails)},
 		{"ChassisIsCutOff", runInLongMode(f.testChassisIsCutOff)},
 		{"BGPDaemonDies", runInLongMode(f.testBGPDaemonDies)},
@@ -175,40 +176,30 @@ func (f *fabric) testHostDoctor(t *testing.T) {
 	}, waitTimeout, pollInterval)
 }
 
+// testDrain also checks that a connection to a floating IP survives.
 func (f *fabric) testDrain(t *testing.T) {
+	conn, err := f.guests["internet"].Dial(t.Context(), "tcp", netip.AddrPortFrom(netip.MustParseAddr("203.0.113.42"), echoPort))
+	require.NoError(t, err)
+	defer conn.Close()
+	waitForEcho := func() {
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			outcome, err := lab.Echo(t.Context(), conn)
+			require.NoError(c, err)
+			require.Equal(c, lab.Answered, outcome)
+		}, waitTimeout, pollInterval)
+	}
+	waitForEcho()
 	f.measure(t, "drain", func() {
 		f.run(t, "drain", "hv3")
 		f.waitForGateways(t, f.hv2, f.hv2)
 	})
+	waitForEcho()
 	f.waitForPaths(t, allPaths)
 	f.measure(t, "undrain", func() {
 		f.run(t, "undrain", "hv3")
 		f.waitForGateways(t, f.hv3, f.hv2)
 	})
-}
-
-func (f *fabric) testAgentsRestart(t *testing.T) {
-	f.measure(t, "all agents stop and start", func() {
-		require.NoError(t, f.hv2.agent.Stop())
-		require.NoError(t, f.hv1.agent.Kill())
-		require.NoError(t, f.hv3.agent.Kill())
-		f.waitForPaths(t, allPaths)
-
-		// No stream uses these routes. Their return shows that the new agents have read the database.
-		unused := map[*host]string{f.hv2: "2001:db8:e::11", f.hv3: "2001:db8:e::10"}
-		for h, address := range unused {
-			runOn(t, h.router, "ip", "route", "delete", address)
-		}
-		for _, h := range f.listHosts() {
-			f.startAgent(t, h)
-		}
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			for h, address := range unused {
-				assert.Contains(c, runOn(c, h.router, "ip", "-6", "route", "show", address), address)
-			}
-		}, waitTimeout, pollInterval)
-		f.waitForGateways(t, f.hv3, f.hv2)
-	})
+	waitForEcho()
 }
 
 func (f *fabric) testOneOfTwoLinksFails(t *testing.T) {
@@ -243,13 +234,13 @@ func (f *fabric) checkFailure(t *testing.T, title string, fail, repair func()) {
 	f.waitForPaths(t, allPaths)
 	f.measure(t, "the chassis returns", func() {
 		repair()
-		f.waitForUplink(t, f.hv3)
+		f.waitForUplink(t, f.hv3, ovs.UplinkUp)
 		f.waitForGateways(t, f.hv3, f.hv2)
 	})
 }
 
-// waitForUplink waits until a host and its Chassis row report a working uplink. Until then, the server can still drain the host.
-func (f *fabric) waitForUplink(t *testing.T, h *host) {
+// waitForUplink waits until a host and its Chassis row report a result. Until then, the server can act on the previous one.
+func (f *fabric) waitForUplink(t *testing.T, h *host, want ovs.UplinkResult) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		local, err := h.Vsctl(t.Context(), "get", "Open_vSwitch", ".", "external_ids:"+ovs.CMSOptions)
@@ -257,15 +248,18 @@ func (f *fabric) waitForUplink(t *testing.T, h *host) {
 		copied, err := f.lab.Sandbox().SBCtl(t.Context(), "get", "Chassis", h.Name, "other_config:"+ovs.CMSOptions)
 		require.NoError(c, err)
 		for _, options := range []string{local, copied} {
-			assert.Equal(c, ovs.UplinkUp, ovs.ParseUplinkReport(strings.Trim(options, "\"\n"))["fabric"], options)
+			assert.Equal(c, want, ovs.ParseUplinkReport(strings.Trim(options, "\"\n"))["fabric"], options)
 		}
 	}, waitTimeout, pollInterval)
 }
 
 func (f *fabric) testBGPDaemonDies(t *testing.T) {
-	f.checkFailure(t, "bgpd is killed",
-		func() { require.NoError(t, f.hv3.router.KillBGP()) },
-		func() { require.NoError(t, f.hv3.router.StartFRR(t.Context(), f.hv3.frrConfig)) })
+	f.checkFailure(t, "bgpd is killed", func() {
+		require.NoError(t, f.hv3.router.KillBGP())
+		f.waitForUplink(t, f.hv3, ovs.UplinkNoRoute)
+	}, func() {
+		require.NoError(t, f.hv3.router.StartFRR(t.Context(), f.hv3.frrConfig))
+	})
 }
 
 func (f *fabric) testLastLinkFails(t *testing.T) {

@@ -23,12 +23,13 @@ import (
 )
 
 const (
-	exampleDir = "../../examples/bgp-fabric"
-	// waitTimeout limits the wait for an expected state.
-	waitTimeout  = 2 * time.Minute
+	exampleDir   = "../../examples/bgp-fabric"
 	pollInterval = 200 * time.Millisecond
 	echoPort     = 8080
 )
+
+// waitTimeout limits the wait for an expected state.
+var waitTimeout = testflag.Scale(2 * time.Minute)
 
 // spineConfig has no filters, so the spine learns whatever the racks let through.
 const spineConfig = `frr defaults datacenter
@@ -146,7 +147,7 @@ func (f *fabric) addSwitch(t *testing.T, name string) *lab.Router {
 
 func (f *fabric) addHost(t *testing.T, number int) *host {
 	h := &host{Hypervisor: f.lab.Hypervisors[number-1], asn: fmt.Sprint(65100 + number)}
-	if !labtest.KernelDatapath() && labtest.Root() == "" {
+	if labtest.Version(t) == "23.03" {
 		avoidUserspaceDatapathBugs(t, h.Hypervisor)
 	}
 	h.frrConfig = readExample(t, "hypervisor.conf", "65102", h.asn, "192.0.2.12", fmt.Sprint("192.0.2.", 10+number))
@@ -239,7 +240,7 @@ func (f *fabric) run(t require.TestingT, args ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	var stdout, stderr strings.Builder
-	cmd := exec.CommandContext(ctx, f.program, append([]string{"--nb", f.lab.NB(), "--sb", f.lab.SB()}, args...)...)
+	cmd := exec.CommandContext(ctx, f.program, append([]string{"--nb", f.lab.NB(), "--sb", f.lab.SB(), "--timeout=150s"}, args...)...)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	require.NoError(t, f.lab.Do(cmd.Run), "ovn-vpc %v\n%s%s", args, &stdout, &stderr)

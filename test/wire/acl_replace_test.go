@@ -3,6 +3,7 @@ package wire_test
 import (
 	"context"
 	"encoding/binary"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -52,6 +53,44 @@ func (w *wireLab) testACLReplacementIsAtomic(t *testing.T) {
 		require.Greater(t, denied.sent, replacements)
 		require.Zero(t, denied.stopCapture(t), "stateless %t: denied packets passed", stateless)
 	}
+}
+
+// testRulesChangeWithoutFlush denies and allows a connection while its packets keep the datapath's cached flows alive.
+// Nothing flushes that cache, as on a real hypervisor. A connection that stays allowed must lose nothing.
+func (w *wireLab) testRulesChangeWithoutFlush(t *testing.T) {
+	const steadyRule = "{number: 10, protocol: udp, ports: [7001]}"
+	allowing := aclSpec{rules: []string{steadyRule, "{number: 20, protocol: udp, ports: [7002]}"}}
+	denying := aclSpec{rules: []string{steadyRule}}
+	w.applyACLs(t, aclSpec{egress: "allow"}, allowing, aclSpec{})
+	steady := w.newStream(t, w.web1, w.app2, 7001)
+	changing := w.newStream(t, w.web1, w.app2, 7002)
+	stop := w.startStreams(t, []*stream{steady, changing})
+	defer stop()
+
+	// The probes belong to the same connection as the stream, and so use the same cached flows.
+	source, _ := changing.first.Ports()
+	waitForDelivery := func(want bool) {
+		t.Helper()
+		for deadline := time.Now().Add(waitTimeout); ; {
+			probe := lab.UDP(netip.AddrPortFrom(w.web1.v4, source), netip.AddrPortFrom(w.app2.v4, changing.port), w.uniquePayload())
+			isDelivered := w.countDelivered(t, w.web1, w.app2, w.web1.frameTo(w.app2, probe)) > 0
+			if isDelivered == want {
+				return
+			}
+			require.True(t, time.Now().Before(deadline), "a cached flow has kept its actions: delivered is %t", isDelivered)
+		}
+	}
+	waitForDelivery(true)
+	for range 3 {
+		w.applyWithoutFlush(t, aclYAML("shop", "app", denying))
+		waitForDelivery(false)
+		w.applyWithoutFlush(t, aclYAML("shop", "app", allowing))
+		waitForDelivery(true)
+	}
+	stop()
+	changing.stopCapture(t)
+	w.waitForStream(t, steady)
+	require.Equal(t, steady.sent, steady.stopCapture(t))
 }
 
 // stream is a sequence of UDP packets, with a capture at the destination.

@@ -15,10 +15,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // clientTimeout is long enough for an emulated machine.
-const clientTimeout = 3 * time.Minute
+var clientTimeout = testflag.Scale(3 * time.Minute)
 
 // clientScript replaces the clients' own scripts, which would change the host's
 // files. It saves the decoded lease and stops the client.

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -31,10 +30,10 @@ import (
 )
 
 // waitTimeout limits the wait for an expected event.
-const waitTimeout = 20 * time.Second
+var waitTimeout = testflag.Scale(20 * time.Second)
 
 // changeTimeout limits the time until the hypervisors have applied one change.
-const changeTimeout = time.Minute
+var changeTimeout = testflag.Scale(time.Minute)
 
 // wireLab is a lab with the VPCs "shop" and "mirror" and their guests.
 type wireLab struct {
@@ -94,10 +93,7 @@ func startWireLab(t *testing.T, options lab.Options) *wireLab {
 	w.engine = engine.New(nb, "wire", "test")
 	w.engine.Rand = testflag.Rand(t.Name()).Uint64
 	w.engine.SB, w.engine.Log = ovs.Southbound{Client: sb}, slog.New(slog.NewTextHandler(t.Output(), nil))
-	out, err := w.lab.Sandbox().NBCtl(ctx, "--version")
-	require.NoError(t, err)
-	w.ovnVersion = regexp.MustCompile(`\d\d\.\d\d`).FindString(out)
-	require.NotEmpty(t, w.ovnVersion, out)
+	w.ovnVersion = labtest.Version(t)
 	return w
 }
 
@@ -164,14 +160,20 @@ func (w *wireLab) requireDatapath(t *testing.T) {
 	t.Log("datapath", want)
 }
 
-// apply applies documents and waits for the hypervisors.
+// apply applies documents, and returns when they decide about the next packet.
 func (w *wireLab) apply(t *testing.T, yaml string) {
+	t.Helper()
+	w.applyWithoutFlush(t, yaml)
+	w.purgeDatapathFlows(t)
+}
+
+// applyWithoutFlush applies documents and waits for the hypervisors, as "apply --wait hv" does.
+func (w *wireLab) applyWithoutFlush(t *testing.T, yaml string) {
 	t.Helper()
 	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(yaml)})
 	require.False(t, diagnostics.HasErrors(), diagnostics.String())
 	_, err := w.engine.Apply(w.limitWait(t), set, false, api.WaitHV)
 	require.NoError(t, err)
-	w.purgeDatapathFlows(t)
 }
 
 // purgeDatapathFlows flushes the datapath flow cache of every hypervisor. hv_cfg covers only

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -33,21 +34,17 @@ import (
 // on hv1: app1 is behind SNAT and a load balancer, web1 has a floating IP, and edge a distributed one.
 type eventsLab struct {
 	*routedLab
-	compute, standby, primary *lab.Hypervisor
+	compute, primary *lab.Hypervisor
 }
 
 // TestRoutedEvents runs all subtests on one lab. Each starts with the gateway on the primary
-// chassis. All but the last also end that way.
+// chassis. All but the last also end that way. Package fabric has the events that move a gateway.
 func TestRoutedEvents(t *testing.T) {
 	testflag.FullOnly(t)
 	adoptDaemons(t)
 	w := newEventsLab(t)
 	for _, subtest := range []subtest{
 		{"AgentRestart", w.testAgentRestart},
-		{"Drain", w.testDrain},
-		{"ChassisFailure", runInLongMode(w.testChassisFailure)},
-		{"LostSession", runInLongMode(w.testLostSession)},
-		{"CutOff", runInLongMode(w.testCutOff)},
 		{"LostDatabase", runInLongMode(w.testLostDatabase)},
 		{"VirtualIP", runInLongMode(w.testRouteFollowsVirtualIP)},
 		{"Migration", runInLongMode(w.testRouteFollowsMigration)},
@@ -64,7 +61,6 @@ func TestRoutedEvents(t *testing.T) {
 func newEventsLab(t *testing.T) *eventsLab {
 	w := &eventsLab{routedLab: newRoutedLab(t, lab.Options{Hypervisors: 3})}
 	w.compute = w.lab.Hypervisors[0]
-	w.standby = w.lab.Hypervisors[1]
 	w.primary = w.lab.Hypervisors[2]
 	server, err := w.lab.StartServer(w.program, "--owner=wire")
 	require.NoError(t, err)
@@ -90,8 +86,21 @@ func newEventsLab(t *testing.T) *eventsLab {
 	w.edge = w.startGuest(t, 0, "shop", "edge", "edge")
 	w.app1 = w.startGuest(t, 0, "shop", "app-1", "app-1")
 	w.requireDatapath(t)
+	w.pinTunnelRoutes(t)
 	w.waitForReturn(t)
 	return w
+}
+
+// pinTunnelRoutes lets the tests count lost packets while routes change. The userspace datapath empties its copy of the
+// host's routes after each change, and drops tunnel packets until it has read them again. It keeps its own routes.
+func (w *eventsLab) pinTunnelRoutes(t *testing.T) {
+	if labtest.KernelDatapath() {
+		return
+	}
+	for _, h := range w.lab.Hypervisors {
+		underlay := netip.PrefixFrom(h.TunnelAddress(), 24).Masked()
+		w.appctl(t, h, "ovs/route/add", underlay.String(), "br-phy")
+	}
 }
 
 // run runs the program beside the databases, where it can ask the agents.
@@ -246,8 +255,7 @@ func waitForPulses(t *testing.T, pulses ...*pulse) {
 	t.Logf("the longest gap was about %v", time.Duration(longest)*pulseInterval)
 }
 
-// requireAllAnswered waits until all datagrams that have been sent so far are answered. Call it before
-// any route changes, because the userspace datapath can drop a tunnel packet while it reloads the routes.
+// requireAllAnswered waits until all datagrams that have been sent so far are answered.
 func requireAllAnswered(t *testing.T, pulses ...*pulse) {
 	t.Helper()
 	for _, p := range pulses {
@@ -295,6 +303,11 @@ func watchDeletions(t *testing.T, h *lab.Hypervisor) (listDeleted func() []strin
 
 // testAgentRestart stops all agents, and then kills them.
 func (w *eventsLab) testAgentRestart(t *testing.T) {
+	w.apply(t, resourceYAML("Attachment", "spare, vpc: shop", "tier: db")+
+		resourceYAML("FloatingIP", "spare, vpc: shop", "address: 203.0.113.22, attachment: spare"))
+	withSpare := w.routesWithGatewayOn(w.primary)
+	withSpare.add(w.primary.Name, "203.0.113.22/32")
+	w.waitForAnnouncements(t, withSpare)
 	pulses := w.startPulses(t)
 	listDeleted := watchDeletions(t, w.primary)
 	listDeletedOnCompute := watchDeletions(t, w.compute)
@@ -309,76 +322,17 @@ func (w *eventsLab) testAgentRestart(t *testing.T) {
 			require.Empty(c, readAgentRoute(c, w.compute, "203.0.113.25/32").Error)
 		}, changeTimeout, 100*time.Millisecond)
 	}
-	if testflag.Long() { // A busy machine can drop a datagram, so the other levels rely on the check of the deletions.
-		requireAllAnswered(t, pulses...)
-	}
-	waitForPulses(t, pulses...)
 
 	// An agent catches up with a change that it has missed. That must be the first deletion of a route.
 	require.NoError(t, w.agents[w.primary].Kill())
-	w.deleteResources(t, model.KindFloatingIP, "web")
+	w.deleteResources(t, model.KindFloatingIP, "spare")
 	w.startAgent(t, w.primary)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		require.Equal(c, []string{"203.0.113.21/32"}, listDeleted())
+		require.Equal(c, []string{"203.0.113.22/32"}, listDeleted())
 	}, changeTimeout, 20*time.Millisecond)
 	require.Empty(t, listDeletedOnCompute())
-	w.apply(t, resourceYAML("FloatingIP", "web, vpc: shop", "address: 203.0.113.21, attachment: web-1"))
+	requireAllAnswered(t, pulses...)
 	w.waitForReturn(t)
-}
-
-func (w *eventsLab) testDrain(t *testing.T) {
-	// The commands refuse while an agent is too busy to answer.
-	runUntilAccepted := func(t *testing.T, command string) {
-		require.EventuallyWithT(t, func(c *assert.CollectT) { w.run(t.Context(), c, command, w.primary.Name) }, changeTimeout, 100*time.Millisecond)
-	}
-	requireSurvived := keepConnection(t, w.internet, floatingHost)
-	w.measure(t, "Start", func(t *testing.T) {
-		runUntilAccepted(t, "drain")
-		w.waitForGateway(t, w.standby)
-	})
-	w.measure(t, "End", func(t *testing.T) {
-		runUntilAccepted(t, "undrain")
-		w.waitForGateway(t, w.primary)
-	})
-	requireSurvived()
-}
-
-// reconnectPrimary restores all links of the primary chassis.
-func (w *eventsLab) reconnectPrimary(t *testing.T) {
-	require.NoError(t, w.primary.Reconnect())
-	w.waitForReconnectedControllers(t)
-	w.waitForReturn(t)
-}
-
-func (w *eventsLab) testChassisFailure(t *testing.T) {
-	w.measure(t, "Failure", func(t *testing.T) {
-		require.NoError(t, w.primary.Disconnect())
-		w.waitForGateway(t, w.standby)
-	})
-	w.measure(t, "Return", w.reconnectPrimary)
-}
-
-// testLostSession checks that the server drains a chassis that has lost its default routes.
-func (w *eventsLab) testLostSession(t *testing.T) {
-	w.measure(t, "Failure", func(t *testing.T) {
-		require.NoError(t, w.primary.DropSession())
-		w.waitForGateway(t, w.standby)
-		require.Equal(t, ovs.UplinkNoRoute, w.readReport(t, w.primary)["public"])
-	})
-	w.measure(t, "Return", func(t *testing.T) {
-		require.NoError(t, w.primary.RestoreSession())
-		w.waitForReturn(t)
-	})
-}
-
-// testCutOff checks that a chassis withdraws its routes when it reaches only the upstream router. That
-// router would otherwise send half of the connections to a chassis that cannot deliver them.
-func (w *eventsLab) testCutOff(t *testing.T) {
-	w.measure(t, "Failure", func(t *testing.T) {
-		require.NoError(t, w.primary.CutLinks())
-		w.waitForGateway(t, w.standby)
-	})
-	w.measure(t, "Return", w.reconnectPrimary)
 }
 
 // testLostDatabase checks that chassis keep their routes while their tunnels work.
@@ -396,7 +350,6 @@ func (w *eventsLab) testLostDatabase(t *testing.T) {
 			require.Greater(c, w.countLostConnections(c, h), before[h], h.Name)
 		}
 	}, changeTimeout, 100*time.Millisecond)
-	requireAllAnswered(t, pulses...)
 
 	// The repair shows that the agent has decided again, without the database.
 	runOnHost(t, w.primary, "ip", "route", "delete", "2001:db8::10/128")
@@ -404,6 +357,7 @@ func (w *eventsLab) testLostDatabase(t *testing.T) {
 		require.NotEmpty(c, runOnHost(c, w.primary, "ip", "-6", "route", "show", "2001:db8::10/128"))
 	}, waitTimeout, 100*time.Millisecond)
 	w.waitForGateway(t, w.primary)
+	requireAllAnswered(t, pulses...)
 	require.Equal(t, []string{"2001:db8::10/128"}, listDeleted())
 
 	for _, h := range hosts {

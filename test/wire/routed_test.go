@@ -58,52 +58,30 @@ func (w *routedLab) startAgent(t *testing.T, h *lab.Hypervisor) {
 	w.agents[h] = agent
 }
 
-// TestRouted runs the subtests of TestExternal that apply to a routed public network, and those that
-// only such a network needs. The private networks stay bridged, because a chassis has only one routed network.
+// TestRouted checks the paths and the boundaries of a routed public network. It repeats only those subtests of TestExternal
+// in which the host's routes take part. The private networks stay bridged, because a chassis has only one routed network.
 func TestRouted(t *testing.T) {
 	adoptDaemons(t)
 	w := newRoutedLab(t, lab.Options{Hypervisors: 3, PhysicalNetwork: "physnet1"})
 	w.addVPCs(t)
 	w.addGateways(t)
 	w.addServices(t)
-	subtests := []subtest{
+	w.runSubtests(t, []subtest{
 		{"OnlyPublicAddressesAreRouted", w.testOnlyPublicAddressesAreRouted}, // first, because others add addresses
 		{"NATPaths", w.testNATPaths},
 		{"ServicePaths", w.testServicePaths},
 		{"DistributedFloatingIP", w.testDistributedFloatingIP},
 		{"HostsAreUnreachable", w.testHostsAreUnreachable},
-	}
-	if testflag.Full() {
-		subtests = append(subtests, []subtest{
-			{"WholeBlock", w.testWholeBlock},
-			{"PrivateGateways", w.testPrivateGateways},
-			{"RoutedPrivateGateway", w.testRoutedPrivateGateway},
-			{"OverlapIsRefused", w.testOverlapIsRefused},
-			{"MovingFloatingIP", w.testMovingFloatingIP},
-			{"SharedGatewayAddress", w.testSharedGatewayAddress},
-			{"NoSpoofingFromOutside", w.testNoSpoofingFromOutside},
-			{"NoLeaks", w.testNoLeaks},
-			{"NoLinkLocalServices", w.testNoLinkLocalServices},
-			{"BlockedPrefixes", w.testBlockedPrefixes},
-			{"NoBypassByTranslatedFragments", w.testNoBypassByTranslatedFragments},
-		}...)
-	}
-	if testflag.Long() {
-		subtests = append(subtests, []subtest{
-			{"SecondSubnet", w.testSecondSubnet},
-			{"VPNGuest", w.testVPNGuest},
-			{"HealthChecks", w.testHealthChecks},
-			{"VIPObeysACLs", w.testVIPObeysACLs},
-			{"SharedAddresses", w.testSharedAddresses},
-			{"SNATForRoutedPrefix", w.testSNATForRoutedPrefix},
-			{"PortForwardConnections", w.testPortForwardConnections},
-			{"FloatingIPConnections", w.testFloatingIPConnections},
-			{"FloatingIPFollowsHolder", w.testFloatingIPFollowsHolder},
-			{"PublicTrafficDuringMigration", w.testPublicTrafficDuringMigration},
-			{"Failover", w.testFailover},
-		}...)
-	}
-	w.runSubtests(t, subtests)
+		{"WholeBlock", runAtFullLevel(w.testWholeBlock)},
+		{"RoutedPrivateGateway", runAtFullLevel(w.testRoutedPrivateGateway)},
+		{"OverlapIsRefused", runAtFullLevel(w.testOverlapIsRefused)},
+		{"MovingFloatingIP", runAtFullLevel(w.testMovingFloatingIP)},
+		{"NoSpoofingFromOutside", runAtFullLevel(w.testNoSpoofingFromOutside)},
+		{"NoLeaks", runAtFullLevel(w.testNoLeaks)},
+		{"NoLinkLocalServices", runAtFullLevel(w.testNoLinkLocalServices)},
+		{"BlockedPrefixes", runAtFullLevel(w.testBlockedPrefixes)},
+		{"SecondSubnet", runInLongMode(w.testSecondSubnet)},
+	})
 }
 
 // TestRoutedSingleAddress runs a VPC on one server that has only one public address.

@@ -31,6 +31,7 @@ func TestWire(t *testing.T) {
 		{"DenyStopsEstablished", runAtFullLevel(w.testDenyStopsEstablished)},
 		{"RejectDropsEstablished", runAtFullLevel(w.testRejectDropsEstablished)},
 		{"ACLReplacementIsAtomic", runAtFullLevel(w.testACLReplacementIsAtomic)},
+		{"RulesChangeWithoutFlush", runAtFullLevel(w.testRulesChangeWithoutFlush)},
 		{"LoggingIsRateLimited", runAtFullLevel(w.testLoggingIsRateLimited)},
 		{"DenialsAreLoggedBesideBusyRule", runAtFullLevel(w.testDenialsAreLoggedBesideBusyRule)},
 		{"Fragments", runAtFullLevel(w.testFragments)},

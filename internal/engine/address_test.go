@@ -19,6 +19,7 @@ var dualStackVPC = vpc("shop", "10.0.0.0/16, fd00::/16")
 func (f *fixture) addresses(name string) string { return fmt.Sprint(f.attachment(name).Addresses) }
 
 func TestReleasedAddressIsReusedLast(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, dualStackVPC+tier("web", "10.0.0.0/28, fd00::/64")+attachment("a", "web"))
 	released := f.attachment("a").Addresses
 	require.Len(t, released, 2)
@@ -34,6 +35,7 @@ func TestReleasedAddressIsReusedLast(t *testing.T) {
 
 // A server combines concurrent deletions and creations into one change, as pruning does.
 func TestAddressReleasedByTheSameChangeIsReusedLast(t *testing.T) {
+	t.Parallel()
 	network := dualStackVPC + tier("web", "10.0.0.0/29") // five addresses
 	f := newFixture(t, network+attachment("a0", "web"))
 	now := f.Now()
@@ -57,12 +59,14 @@ func TestAddressReleasedByTheSameChangeIsReusedLast(t *testing.T) {
 }
 
 func TestIPv6OnlyAttachmentsGetDistinctMACs(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, dualStackVPC+tier("web", "fd00::/64")+attachments("a", "web", 20))
 	require.Regexp(t, "^0a:59:", f.attachment("a0").MAC)
 	f.requireConsistent()
 }
 
 func TestAttachmentKeepsAddressWhenTierGrows(t *testing.T) {
+	t.Parallel()
 	a := attachment("a", "web")
 	f := newFixture(t, dualStackVPC+tier("web", "10.0.0.0/24")+a)
 	first := f.attachment("a").Addresses[0]
@@ -75,6 +79,7 @@ func TestAttachmentKeepsAddressWhenTierGrows(t *testing.T) {
 }
 
 func TestAttachmentsCanSwapAddresses(t *testing.T) {
+	t.Parallel()
 	const ten, eleven = "addresses: [10.0.1.10]", "addresses: [10.0.1.11]"
 	f := newFixture(t, shop+attachment("a", "app", ten)+attachment("b", "app", eleven))
 	f.apply(attachment("a", "app", eleven) + attachment("b", "app", ten))
@@ -85,6 +90,7 @@ func TestAttachmentsCanSwapAddresses(t *testing.T) {
 }
 
 func TestSLAACAddressFollowsMAC(t *testing.T) {
+	t.Parallel()
 	const slaac = "dhcp: {ipv6Mode: slaac}"
 	f := newFixture(t, dualStackVPC+tier("six", "fd00:6::/64")+attachment("old", "six"))
 	six := tier("six", "fd00:6::/64", slaac)
@@ -104,11 +110,13 @@ func TestSLAACAddressFollowsMAC(t *testing.T) {
 }
 
 func TestDHCPOptionsLeaveRoomForStoredHostnames(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+attachment("a", "app", "hostname: a.example.org"))
 	f.requireRejected(tier("app", "10.0.1.0/24", "dhcp: {options: {wpad: "+strings.Repeat("a", 255)+"}}"), "hostname of Attachment shop/a")
 }
 
 func TestLinkLocalExclusionTracksRouterMAC(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, dualStackVPC+tier("web", "fd00::/64")+attachment("a", "web", `allowedAddresses: ["fe80::/64"]`))
 	f.apply(tier("web", "fd00::/64, 10.0.0.0/24")) // the router becomes fe80::c58:aff:fe00:1
 	require.Contains(t, f.nbctl("lsp-get-port-security", "shop/a"), " fe80::c58:aff:fe00:0 fe80::c58:aff:fe00:2/127 ")

@@ -13,6 +13,7 @@ import (
 )
 
 func TestApplyCommitsOnceAndIsIdempotent(t *testing.T) {
+	t.Parallel()
 	text := shop + vpnGateway + expectClosed
 	f := newFixture(t, text)
 	require.True(t, f.plan(text).Empty())
@@ -23,6 +24,7 @@ func TestApplyCommitsOnceAndIsIdempotent(t *testing.T) {
 }
 
 func TestApplyRejectsConflictsWithStoredResources(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+attachment("a", "app", `addresses: [10.0.1.10], mac: "02:00:00:00:00:01", interfaceID: one`)+
 		document("VPCOffering basic")+vpc("lab", "10.0.0.0/16")+tier("lab/t", "10.0.0.0/24"))
 	f.nbctl("ls-add", "theirs", "--", "lsp-add", "theirs", "foreign", "--", "lr-add", "taken", "--", "pg-add", "ovnvpc.shop.theirs")
@@ -57,6 +59,7 @@ func TestApplyRejectsConflictsWithStoredResources(t *testing.T) {
 }
 
 func TestApplyRejectsFeaturesOfNewerOVN(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	migrating := attachment("a", "app", "chassis: h1, migratingTo: h2")
 	pxe := tier("pxe", "10.0.5.0/24", "dhcp: {options: {next_server: 10.0.1.9}}")
@@ -69,6 +72,7 @@ func TestApplyRejectsFeaturesOfNewerOVN(t *testing.T) {
 }
 
 func TestApplyReconnectsAfterOutage(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	require.NoError(t, f.sandbox.Stop(f.ctx, "nb"))
 	requireError[*nbdb.UnreachableError](t, f.tryApply(webTier))
@@ -78,6 +82,7 @@ func TestApplyReconnectsAfterOutage(t *testing.T) {
 }
 
 func TestPruneDeletesOnlyOwnResourcesInNamedVPCs(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+webTier+attachment("mine", "app")+vpc("lab", "10.0.0.0/16")+tier("lab/t", "10.0.0.0/24"))
 	rest := f.with(engine.Options{Manager: "rest"})
 	rest.apply(attachment("theirs", "app"))
@@ -95,6 +100,7 @@ func TestPruneDeletesOnlyOwnResourcesInNamedVPCs(t *testing.T) {
 }
 
 func TestDeleteNeedsCascadeForResourcesInUse(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+attachment("a", "app")+attachment("b", "db")+expectServed+acl("both", "tiers: [app, db]"))
 	requireError[*api.NotFoundError](t, f.tryDelete("VPC none"))
 	requireCode(t, f.tryDelete("VPC shop"), diag.CodeInUse, "Tier shop/app")
@@ -112,6 +118,7 @@ func TestDeleteNeedsCascadeForResourcesInUse(t *testing.T) {
 }
 
 func TestPlanNamesChangedFields(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+expectClosed+acl("l", "number: 2147483646"))
 	for text, want := range map[string]api.FieldChange{
 		acl("l", "number: 2147483646, action: deny"):          {Field: "spec.rules[number=2147483646].action", Old: "allow", New: "deny"},
@@ -122,6 +129,7 @@ func TestPlanNamesChangedFields(t *testing.T) {
 }
 
 func TestApplyPlanRejectsStalePlans(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	p := f.plan(shop + attachment("a", "app"))
 	requireError[*api.ConflictError](t, newFixture(t, "").applyPlan(p), "another database")
@@ -139,6 +147,7 @@ func TestApplyPlanRejectsStalePlans(t *testing.T) {
 }
 
 func TestResultReportsWhichVPCsCommitted(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	p := f.plan(vpc("alpha", "10.0.0.0/8") + vpc("beta", "10.0.0.0/8"))
 	f.apply(vpc("beta", "10.0.0.0/16"))

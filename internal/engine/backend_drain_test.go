@@ -11,6 +11,7 @@ import (
 )
 
 func TestDrainedBackendLeavesOnlyTheRows(t *testing.T) {
+	t.Parallel()
 	balancer := func(backends string) string {
 		return publicBalancer("www", address13, "healthCheck: {}", "backends: ["+backends+"]")
 	}

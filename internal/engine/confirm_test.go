@@ -38,6 +38,7 @@ func (f *fixture) passDeadline() {
 func confirm(f *fixture) error { return errorOf(f.Confirm(f.ctx, "shop")) }
 
 func TestUnconfirmedChangeBlocksOnlyItsStructure(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	requireError[*api.ConflictError](t, confirm(f), "no change awaits confirmation")
 	require.EqualError(t, errorOf(f.Confirm(f.ctx, "none")), "VPC none not found")
@@ -69,6 +70,7 @@ func TestUnconfirmedChangeBlocksOnlyItsStructure(t *testing.T) {
 }
 
 func TestLateConfirmationRollsBack(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	u := f.applyProvisional(shop + vpnGateway)
 	f.passDeadline()
@@ -86,6 +88,7 @@ func TestLateConfirmationRollsBack(t *testing.T) {
 }
 
 func TestNextWriteRollsBackExpiredChange(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, next := range map[string]string{"structure": acl("more"), "no change": shop, "attachment to restored tier": attachment("a", "web")} {
 		f.runFromEachSource(name, shop+webTier, func(t *testing.T, f *fixture) {
@@ -107,6 +110,7 @@ func TestNextWriteRollsBackExpiredChange(t *testing.T) {
 }
 
 func TestRollbackEndsWaitForConfirmation(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for to := 1; to <= 3; to++ {
 		f.run(fmt.Sprint("to ", to), shop, func(t *testing.T, f *fixture) {
@@ -121,6 +125,7 @@ func TestRollbackEndsWaitForConfirmation(t *testing.T) {
 }
 
 func TestProvisionalApplyRejectsChangesOutsideHistory(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+offering("o", "")).provisional()
 	require.Empty(t, f.apply(attachment("a", "app")).Unconfirmed)
 	f.requireRejected(offering("o", "tiers: 8"), "VPCOffering o: this change cannot be rolled back")
@@ -129,6 +134,7 @@ func TestProvisionalApplyRejectsChangesOutsideHistory(t *testing.T) {
 }
 
 func TestAttachmentsMustNotPreventRollback(t *testing.T) {
+	t.Parallel()
 	const message = "it would prevent a rollback"
 	f := newFixture(t, shopWith("")+tier("app", "10.0.1.0/24", "dhcp: {enabled: false}")+attachment("old", "app"))
 	grown := dualStackVPC + tier("app", "10.0.1.0/24, 10.0.2.0/24, fd00::/64", "gateways: [10.0.1.254]")
@@ -151,6 +157,7 @@ func TestAttachmentsMustNotPreventRollback(t *testing.T) {
 }
 
 func TestAttachmentsStayWithinQuotaThatRollbackRestores(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpnGateway)
 	f.apply(offering("small", "attachments: 2") + shopWith("offering: small"))
 	f.applyProvisional(shopWith(""))
@@ -160,6 +167,7 @@ func TestAttachmentsStayWithinQuotaThatRollbackRestores(t *testing.T) {
 }
 
 func TestExpiryDropsExpectationsOfDeletedAttachments(t *testing.T) {
+	t.Parallel()
 	deny := func(name, from string) string { return expectation(name, from, "db", "udp", "deny") }
 	f := newFixture(t, shop+attachments("a", "app", 2)+deny("x", "attachment/a0")+deny("y", "a1"))
 	f.applyProvisional(leakyACL + deny("x", "app") + deny("y", "app"))
@@ -171,6 +179,7 @@ func TestExpiryDropsExpectationsOfDeletedAttachments(t *testing.T) {
 }
 
 func TestChangeThatCannotBeRolledBackStaysConfirmable(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	renumber := func(number int) func(*fixture) {
 		return func(f *fixture) {
@@ -200,6 +209,7 @@ func TestChangeThatCannotBeRolledBackStaysConfirmable(t *testing.T) {
 }
 
 func TestCorruptPendingEntryBlocksNothing(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.applyProvisional(leakyACL)
 	f.setEntry("pending/shop", "data", "junk")
@@ -208,6 +218,7 @@ func TestCorruptPendingEntryBlocksNothing(t *testing.T) {
 }
 
 func TestUnconfirmedChangeSurvivesLossOfOVNRows(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, change := range map[string]string{"tier": webTier, "rules": leakyACL} {
 		f.run(name, shop, func(t *testing.T, f *fixture) {
@@ -225,6 +236,7 @@ func TestUnconfirmedChangeSurvivesLossOfOVNRows(t *testing.T) {
 }
 
 func TestProvisionalChangeBlocksTransactionInFlight(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, change := range map[string]string{
 		"VPC": shopWith("mtu: 1400"), "tier": webTier, "ACL": acl("more"), "rules": leakyACL, "expectation": expectClosed,
@@ -242,6 +254,7 @@ func TestProvisionalChangeBlocksTransactionInFlight(t *testing.T) {
 }
 
 func TestOnlyOneOfConfirmationAndExpiryCommits(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	expire := func(f *fixture) error {
 		f.passDeadline()
@@ -262,6 +275,7 @@ func TestOnlyOneOfConfirmationAndExpiryCommits(t *testing.T) {
 }
 
 func TestRollBackExpiredActsOnceAmongServers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.applyProvisional(leakyACL)
 	f.with(engine.Options{ConfirmWithin: 3 * time.Hour}).apply(vpc("lab", "10.0.0.0/8"))
@@ -281,6 +295,7 @@ func TestRollBackExpiredActsOnceAmongServers(t *testing.T) {
 }
 
 func TestRetryDoesNotUndoRollback(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+labVPC)
 	peer := f.newPeer()
 	rollBackLab := func(func() error) error {
@@ -294,6 +309,7 @@ func TestRetryDoesNotUndoRollback(t *testing.T) {
 }
 
 func TestConfirmAndRollbackSurviveLostReplies(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.intercept(slices.Repeat([]hook{loseReply}, 5)...)
 	f.applyProvisional(leakyACL)

@@ -26,6 +26,7 @@ func (f *fixture) requireConnectionLimit(want string) {
 }
 
 func TestConnectionLimitRequiresNewerOVN(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.db.schemaVersion = schemaOf2403
 	f.requireRejected(shopWith("connectionLimit: 100"), "spec.connectionLimit", "24.09", schemaOf2403)
@@ -34,6 +35,7 @@ func TestConnectionLimitRequiresNewerOVN(t *testing.T) {
 }
 
 func TestOfferingBoundsConnectionLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.db.schemaVersion = schemaOf2409
 	f.apply(offering("o", "") + shopWith("offering: o"))
@@ -63,6 +65,7 @@ func TestOfferingBoundsConnectionLimit(t *testing.T) {
 }
 
 func TestRollbackKeepsConnectionLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.db.schemaVersion = schemaOf2409
 	f.apply(offering("o", "") + shopWith("offering: o"))
@@ -72,6 +75,7 @@ func TestRollbackKeepsConnectionLimit(t *testing.T) {
 }
 
 func TestDriftRepairsConnectionLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+attachment("a", "app"))
 	f.db.schemaVersion = schemaOf2409
 	f.apply(shopWith("connectionLimit: 100"))
@@ -86,6 +90,7 @@ func TestDriftRepairsConnectionLimit(t *testing.T) {
 }
 
 func TestRacesKeepConnectionLimit(t *testing.T) {
+	t.Parallel()
 	start := offering("o", "connections: 100") + shopWith("offering: o, connectionLimit: 10")
 	changes := []string{offering("o", "connections: 50"), shopWith("offering: o, connectionLimit: 100")}
 	for first, change := range changes {

@@ -41,6 +41,7 @@ func newFakeNorthdFixture(t *testing.T) (*fixture, *fakeNorthd) {
 func (f *fixture) nbCfg() int { return f.rows(nbdb.NBGlobalTable)[0].(*nbdb.NBGlobal).NbCfg }
 
 func TestCreationWaitsForDeletionAfterPlanning(t *testing.T) {
+	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)
 	f.nbctl("ls-del", "shop/db")
 	for i, creation := range []action{
@@ -60,6 +61,7 @@ func TestCreationWaitsForDeletionAfterPlanning(t *testing.T) {
 }
 
 func TestCreationWaitsOnlyForDeletions(t *testing.T) {
+	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)
 	bump := func(f *fixture) error { return errorOf(f.Bump(f.ctx)) }
 	f.delete("VPC v0")
@@ -75,6 +77,7 @@ func TestCreationWaitsOnlyForDeletions(t *testing.T) {
 }
 
 func TestTransactionCanWaitForDeletionAndDelete(t *testing.T) {
+	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)
 	const group = "\n---\n{apiVersion: ovn-vpc/v1, kind: SecurityGroup, metadata: {name: %s, vpc: v0}, spec: {}}\n"
 	replaceGroups := func(name string) { require.NoError(t, f.tryPrune(vpc("v0", "10.0.0.0/16")+fmt.Sprintf(group, name))) }
@@ -91,6 +94,7 @@ func TestTransactionCanWaitForDeletionAndDelete(t *testing.T) {
 }
 
 func TestCreationWaitsForDeletionWithoutRecordedNumber(t *testing.T) {
+	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)
 	f.intercept(pass, loseRequest)
 	f.delete("VPC v0")
@@ -99,6 +103,7 @@ func TestCreationWaitsForDeletionWithoutRecordedNumber(t *testing.T) {
 }
 
 func TestDeletionsDoNotStarveCreation(t *testing.T) {
+	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)
 	saved := f.plan(webTier) // a saved plan gets no second attempt
 	peer := f.newPeer()
@@ -115,6 +120,7 @@ func TestDeletionsDoNotStarveCreation(t *testing.T) {
 }
 
 func TestStalePlanIsNotMistakenForDeletion(t *testing.T) {
+	t.Parallel()
 	f, _ := newFakeNorthdFixture(t)
 	saved := f.plan(webTier)
 	f.intercept(f.preempt(applying(tier("half", "10.0.3.0/25")), deleting("VPC v0")))
@@ -123,6 +129,7 @@ func TestStalePlanIsNotMistakenForDeletion(t *testing.T) {
 }
 
 func TestCreationProceedsWithoutNorthd(t *testing.T) {
+	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)
 	northd.stopped = true
 	f.SetNorthdTimeout(time.Millisecond)
@@ -133,6 +140,7 @@ func TestCreationProceedsWithoutNorthd(t *testing.T) {
 }
 
 func TestWaitsForDeletionsShareOneTimeout(t *testing.T) {
+	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)
 	f.SetNorthdTimeout(time.Minute)
 	now := time.Now()
@@ -150,6 +158,7 @@ func TestWaitsForDeletionsShareOneTimeout(t *testing.T) {
 }
 
 func TestWaitForDeletionLeavesTimeToCommit(t *testing.T) {
+	t.Parallel()
 	f, _ := newFakeNorthdFixture(t)
 	f.SetNorthdTimeout(time.Hour)
 	var endOfWait time.Time
@@ -166,6 +175,7 @@ func TestWaitForDeletionLeavesTimeToCommit(t *testing.T) {
 }
 
 func TestRecordingNumberOfDeletionKeepsGuardValid(t *testing.T) {
+	t.Parallel()
 	f, _ := newFakeNorthdFixture(t)
 	var record func() error
 	peer := f.newPeer()
@@ -183,6 +193,7 @@ func TestRecordingNumberOfDeletionKeepsGuardValid(t *testing.T) {
 }
 
 func TestLostReplyForDeletionRowIsNoUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	f, _ := newFakeNorthdFixture(t)
 	removeRow := func() { f.nbctl("--all", "destroy", "Chassis_Template_Var") }
 	for i, lose := range []hook{loseReply, loseRequest} {

@@ -42,6 +42,7 @@ func requireDisruptions(t *testing.T, found diag.Diagnostics, patterns ...string
 }
 
 func TestApplyWarnsAboutDisruptions(t *testing.T) {
+	t.Parallel()
 	assigned := floatingIP("f", address12, "attachment: a")
 	distributed := floatingIP("f", address12, "attachment: a, distributed: true")
 	virtual := virtualIP("v", "app", "a, b", "addresses: [10.0.1.50]")
@@ -132,6 +133,7 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 }
 
 func TestDeleteWarnsAboutDisruptions(t *testing.T) {
+	t.Parallel()
 	published := shop + running + floatingIP("f", address12, "attachment: a") + floatingIP("held") + portForward("p", "22", "b") +
 		publicBalancer("b", address13, "backends: [b]") + virtualIP("v", "db", "sql") + floatingIP("virtual", "virtualIP: v")
 	const disconnects = "the deletion disconnects the running guest"
@@ -161,6 +163,7 @@ func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 }
 
 func TestWarningsLeaveOutGuestsThatAreDown(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+running+publicBalancer("b", address13, "backends: [a, b, sql]"))
 	f.nbctl("set", "Logical_Switch_Port", "shop/a", "up=true")
 	requireDisruptions(t, f.plan(gateway("g", "snat: false")).Diagnostics, "these tiers break: app$")
@@ -169,6 +172,7 @@ func TestWarningsLeaveOutGuestsThatAreDown(t *testing.T) {
 }
 
 func TestUpstreamRoutesCauseAWarningWithoutGuests(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+running)
 	f.apply(gateway("g", "routedTiers: [db]"))
 	requireDisruptions(t, f.plan(gateway("g", `routedTiers: [db], addresses: [203.0.113.20, "2001:db8::10"]`)).Diagnostics,
@@ -176,6 +180,7 @@ func TestUpstreamRoutesCauseAWarningWithoutGuests(t *testing.T) {
 }
 
 func TestReleasingAMemberWithASharedMACCausesAWarning(t *testing.T) {
+	t.Parallel()
 	const (
 		closed  = inGroup + ", " + allowsShared
 		warning = "can bypass the egress rules of its security groups with the MAC " + sharedMAC + ", because Attachment shop/peer .*stop the guest"
@@ -221,6 +226,7 @@ func TestReleasingAMemberWithASharedMACCausesAWarning(t *testing.T) {
 }
 
 func TestRollbackWarnsAboutDisruptions(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+running+publicBalancer("b", address6))
 	f.apply(publicBalancer("b", address13, "backends: [a]"))
 	f.setPortsUp(true)
@@ -230,6 +236,7 @@ func TestRollbackWarnsAboutDisruptions(t *testing.T) {
 }
 
 func TestRenamedFloatingIPKeepsItsConnections(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+running+floatingIP("old", address12, "attachment: a"))
 	f.setPortsUp(true)
 	result, err := f.Apply(f.ctx, load(shop+running+floatingIP("new", address12, "attachment: a")), true, api.WaitNone)
@@ -239,6 +246,7 @@ func TestRenamedFloatingIPKeepsItsConnections(t *testing.T) {
 }
 
 func TestSimilarDisruptionsShareAWarning(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+running+attachments("vm", "db", 9))
 	f.setPortsUp(true)
 	var text strings.Builder
@@ -249,6 +257,7 @@ func TestSimilarDisruptionsShareAWarning(t *testing.T) {
 }
 
 func TestRowsWithoutFlushCauseAWarning(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+running+portForward("p", "22", "a"))
 	f.setPortsUp(true)
 	removeOption := func() { f.nbctl("remove", "Load_Balancer", "portforward/shop/p/tcp", "options", "ct_flush") }

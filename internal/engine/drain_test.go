@@ -103,6 +103,7 @@ func (f *fixture) drainsOf(network string) string {
 }
 
 func TestDrainMovesAllGatewaysInOneTransaction(t *testing.T) {
+	t.Parallel()
 	count := testflag.Size(12, 200)
 	f := newFixture(t, shop+pinned+corpNetwork+privateGateway("c", "chassis: [a]")+manyGateways(0, count))
 	f.apply(attachment("vm", "app") + tier("lab/app", "10.0.1.0/24") + attachment("lab/vm", "app"))
@@ -139,6 +140,7 @@ func TestDrainMovesAllGatewaysInOneTransaction(t *testing.T) {
 }
 
 func TestOtherWritesDoNotUndoADrain(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+pinned)
 	f.apply(gateway("g", "chassis: [a, b], snat: false"))
 	f.applyProvisional(gateway("g", "chassis: [a]"))
@@ -167,6 +169,7 @@ func TestOtherWritesDoNotUndoADrain(t *testing.T) {
 }
 
 func TestReasonsOfADrainAreIndependent(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+publicOn("a, b, c")+gateway("g", "chassis: [a, b, c]"))
 	f.do(draining("a"), failingUplinks("a", "unknown"))
 	require.Equal(t, "a (maintenance), a (uplink-down)", f.drainsOf("public"))
@@ -196,6 +199,7 @@ func TestReasonsOfADrainAreIndependent(t *testing.T) {
 }
 
 func TestDrainKeepsAUsableChassis(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+pinned+corpOn("a, b"))
 	f.do(draining("a"), failingUplinks("c"))
 	before := f.rows(store.Table)
@@ -211,6 +215,7 @@ func TestDrainKeepsAUsableChassis(t *testing.T) {
 }
 
 func TestDrainFollowsTheChassisOfNetworks(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+publicOn("a, b, c"))
 	f.do(draining("a"), failingUplinks("b"))
 	f.requireRejected(corpOn("a"), "has only drained chassis")
@@ -228,6 +233,7 @@ func TestDrainFollowsTheChassisOfNetworks(t *testing.T) {
 }
 
 func TestDrainRacesWithOtherWriters(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := newFixture(t, "")
 	for name, other := range map[string]action{
@@ -255,6 +261,7 @@ func TestDrainRacesWithOtherWriters(t *testing.T) {
 }
 
 func TestConcurrentChangesCannotTakeTheLastChassis(t *testing.T) {
+	t.Parallel()
 	stored := publicOn("a, b") + gateway("g")
 	runRaces(t, map[string]race{
 		"two drains":      {stored, draining("a"), draining("b")},
@@ -263,6 +270,7 @@ func TestConcurrentChangesCannotTakeTheLastChassis(t *testing.T) {
 }
 
 func TestTenantsCannotStarveADrain(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+pinned)
 	f.storeEachKind()
 	tenant := f.newPeer()
@@ -281,6 +289,7 @@ func TestTenantsCannotStarveADrain(t *testing.T) {
 }
 
 func TestFailedUplinkDoesNotWaitForAPause(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+pinned)
 	f.pause(model.SharedScope, f.Now().Add(30*time.Second))
 	require.True(t, f.tryWithoutWaiting(failingUplinks("a")))
@@ -288,6 +297,7 @@ func TestFailedUplinkDoesNotWaitForAPause(t *testing.T) {
 }
 
 func TestDrainSurvivesLostMessages(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, lose := range map[string]hook{"request": loseRequest, "reply": loseReply} {
 		f.run(name, shop+pinned, func(t *testing.T, f *fixture) {
@@ -302,6 +312,7 @@ func TestDrainSurvivesLostMessages(t *testing.T) {
 }
 
 func TestDamageDoesNotBlockADrain(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	corrupt := func(record string) func(*fixture) {
 		return func(f *fixture) { f.setEntry("record/"+record, "spec", "{") }
@@ -336,6 +347,7 @@ func TestDamageDoesNotBlockADrain(t *testing.T) {
 }
 
 func TestGatewaysKeepTheirChassis(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := newFixture(t, publicOn("a, b")+manyGateways(0, 12))
 	first := f.firstChassis()
@@ -366,6 +378,7 @@ func TestGatewaysKeepTheirChassis(t *testing.T) {
 }
 
 func TestPlanNamesTheGatewaysThatMove(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+publicOn("a, b, c")+gateway("g", "chassis: [b, a]")+manyGateways(0, 9))
 	guests := attachment("vm", "app")
 	for i := range 9 {

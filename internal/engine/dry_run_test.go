@@ -23,6 +23,7 @@ func (f *fixture) approve(planned *api.Result, err error) *fixture {
 }
 
 func TestDryRunIsNotBatchedWithRealEdits(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	release := f.blockQueue(id("Attachment a"))
 	waits := []func() outcome{
@@ -39,6 +40,7 @@ func TestDryRunIsNotBatchedWithRealEdits(t *testing.T) {
 }
 
 func TestDryRunLeavesUnconfirmedChanges(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	u := f.applyProvisional(webTier)
 	f.intercept()
@@ -52,6 +54,7 @@ func TestDryRunLeavesUnconfirmedChanges(t *testing.T) {
 }
 
 func TestDryRunChecksAllTransactionsOfSavedPlan(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpc("zoo", "10.0.0.0/8"))
 	p, before := f.plan(webTier+vpc("zoo", "10.0.0.0/9")), f.export()
 	require.NoError(t, f.dryRun().applyPlan(p))
@@ -66,6 +69,7 @@ func TestDryRunChecksAllTransactionsOfSavedPlan(t *testing.T) {
 }
 
 func TestApprovedPruneDeletesNothingElse(t *testing.T) {
+	t.Parallel()
 	// Each VPC has a transaction of its own, and "lab" is first.
 	withTier := func(name string) string { return labVPC + tier("lab/"+name, "10.0.9.0/24") + shopWithTier(name) }
 	f := newFixture(t, withTier("old"))
@@ -87,6 +91,7 @@ func TestApprovedPruneDeletesNothingElse(t *testing.T) {
 }
 
 func TestApprovedRollbackUndoesNothingElse(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	for _, o := range []api.RollbackOptions{{}, {To: 1}} {
 		f.apply(acl("db", "protocol: udp"))
@@ -98,6 +103,7 @@ func TestApprovedRollbackUndoesNothingElse(t *testing.T) {
 }
 
 func TestReportedTrafficAddsNoPreconditions(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+document("SecurityGroup g")+attachment("first", "app"))
 	f.intercept(f.preempt(applying(attachment("a", "app", "securityGroups: [g]"))))
 	f.Report = true
@@ -107,6 +113,7 @@ func TestReportedTrafficAddsNoPreconditions(t *testing.T) {
 }
 
 func TestTrafficIsReportedOnRequest(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+document("SecurityGroup g"))
 	require.Empty(t, f.apply(attachment("plain", "app")).Impacts())
 
@@ -122,6 +129,7 @@ func TestTrafficIsReportedOnRequest(t *testing.T) {
 }
 
 func TestProtectedVPCCannotBeDeleted(t *testing.T) {
+	t.Parallel()
 	lab := func(protection string) string {
 		return vpc("lab", "10.0.0.0/8", "offering: small", "deletionProtection: "+protection)
 	}

@@ -85,6 +85,7 @@ var versionsOfEachKind = [][3]string{
 }
 
 func TestEditReportsOutcomeForEachKind(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := newFixture(t, "")
 	for name, hooks := range map[string][]hook{"reply": nil, "lost request": {loseRequest}, "lost reply": {loseReply}} {
@@ -114,6 +115,7 @@ func TestEditReportsOutcomeForEachKind(t *testing.T) {
 }
 
 func TestEditWithoutChangeSendsNothing(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpnGateway)
 	f.intercept()
 	keep := engine.Edit{ID: id("Tier app"), Change: func(stored *model.Resource) (*model.Resource, error) { return stored, nil }}
@@ -125,6 +127,7 @@ func TestEditWithoutChangeSendsNothing(t *testing.T) {
 }
 
 func TestEditReportsUsers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpnGateway)
 	f.apply(offering("o", "") + shopWith("offering: o"))
 	require.Equal(t, &model.OfferingStatus{UsedBy: []string{"shop"}}, f.edit(put(offering("o", "tiers: 3"))).Object.Status)
@@ -138,6 +141,7 @@ func TestEditReportsUsers(t *testing.T) {
 }
 
 func TestEditPreconditionHoldsAtCommit(t *testing.T) {
+	t.Parallel()
 	newFixture(t, "").runFromEachSource("edits", shop, func(t *testing.T, f *fixture) {
 		for _, versions := range versionsOfEachKind {
 			base, mine, theirs := put(versions[0]), put(versions[1]), put(versions[2])
@@ -159,6 +163,7 @@ func TestEditPreconditionHoldsAtCommit(t *testing.T) {
 }
 
 func TestEditIsNotRepeatedAfterLostReply(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	edit := appendRule("app", "protocol: tcp")
 	another := editing(appendRule("app", "protocol: udp"))
@@ -188,6 +193,7 @@ func TestEditIsNotRepeatedAfterLostReply(t *testing.T) {
 
 // Attachments have no history, so another writer can erase all traces of a transaction.
 func TestEditWithErasedTracesHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	plain, named := attachment("a", "app"), attachment("a", "app", "hostname: h")
 	for name, c := range map[string]struct {
@@ -210,6 +216,7 @@ func TestEditWithErasedTracesHasUnknownOutcome(t *testing.T) {
 }
 
 func TestEditIsAppliedOnceIfLostRequestArrivesLate(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	var delayed func() error
 	f.intercept(func(commit func() error) error {
@@ -221,6 +228,7 @@ func TestEditIsAppliedOnceIfLostRequestArrivesLate(t *testing.T) {
 }
 
 func TestIdempotencyKeyIsKeptAndHidden(t *testing.T) {
+	t.Parallel()
 	const key = "0123456789abcdef fedcba9876543210"
 	f := newFixture(t, shop)
 	for _, versions := range versionsOfEachKind {
@@ -244,6 +252,7 @@ func TestIdempotencyKeyIsKeptAndHidden(t *testing.T) {
 }
 
 func TestACLChangeRepairsRowsOfItsRules(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.startCache()
 	row := f.nbctl("--bare", "--columns=_uuid", "find", "ACL", `external_ids:"ovn-vpc:key"=acl-rule/shop/db/ingress/10`)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestExpectationBlocksChangeUnlessOverridden(t *testing.T) {
+	t.Parallel()
 	const message = "Expectation shop/closed: deny outside -> db all will not hold: tcp 22, 5432 is allowed by db/rule 10 (spec.yaml:2)"
 	f := newFixture(t, shop+expectClosed+attachment("a", "app"))
 	f.requireRejected(expectation("new", "a", "db", "tcp/80", "allow"), "allow a -> db tcp 80 will not hold")
@@ -35,6 +36,7 @@ func TestExpectationBlocksChangeUnlessOverridden(t *testing.T) {
 }
 
 func TestCorruptExpectationStillBlocksChanges(t *testing.T) {
+	t.Parallel()
 	newFixture(t, "").runFromEachSource("corrupt", shop+expectClosed, func(t *testing.T, f *fixture) {
 		f.setEntry("record/Expectation/shop/closed", "spec", "junk")
 		for _, err := range []error{f.tryApply(leakyACL), editing(put(leakyACL))(f), errorOf(f.Analyzer().Verify(f.ctx, nil, "shop"))} {
@@ -46,6 +48,7 @@ func TestCorruptExpectationStillBlocksChanges(t *testing.T) {
 }
 
 func TestExpectationProtectsItsEndpoints(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+webTier+attachment("a", "app")+attachment("web", "app")+expectation("e", "a", "web", "all", "deny"))
 	for _, resource := range []string{"Attachment a", "Tier web"} {
 		requireCode(t, f.tryDelete(resource), diag.CodeInUse, "Expectation shop/e")
@@ -54,6 +57,7 @@ func TestExpectationProtectsItsEndpoints(t *testing.T) {
 }
 
 func TestOpeningsIncludeAllowedAddresses(t *testing.T) {
+	t.Parallel()
 	newFixture(t, "").runFromEachSource("openings", shop+attachment("a", "app"), func(t *testing.T, f *fixture) {
 		outside, err := api.ParseOpening("outside -> db tcp 22")
 		require.NoError(t, err)
@@ -67,6 +71,7 @@ func TestOpeningsIncludeAllowedAddresses(t *testing.T) {
 }
 
 func TestVerifyPreviewsDocuments(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+expectClosed+expectServed)
 	report, err := f.Analyzer().Verify(f.ctx, load(acl("db", "number: 10, protocol: tcp, ports: [22], cidrs: [192.0.2.0/24]")), "")
 	require.NoError(t, err)

@@ -30,6 +30,7 @@ func specOf[T model.Spec](f *fixture, resource string) T {
 }
 
 func TestRacesKeepExternalResourcesValid(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	oneLeft, allocate := connected+floatingIP("held", address12), editing(create(floatingIP("lab/f")))
 	assign, labTier := applying(floatingIP("f", "attachment: a")), tier("lab/t", "10.0.3.0/25")
@@ -53,6 +54,7 @@ func TestRacesKeepExternalResourcesValid(t *testing.T) {
 }
 
 func TestAttachmentDeletionRacesWithItsUse(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected)
 	f.storeEachKind()
 	for _, user := range []string{floatingIP("f", "attachment: a"), publicBalancer("b", "backends: [a]")} {
@@ -67,6 +69,7 @@ func TestAttachmentDeletionRacesWithItsUse(t *testing.T) {
 }
 
 func TestFloatingIPsDoNotConflictWithOtherWriters(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected+floatingIP("f"))
 	f.intercept(f.preempt(applying(floatingIP("lab/f")), attaching("b", "app")))
 	f.edit(put(floatingIP("f", "attachment: a")))
@@ -74,6 +77,7 @@ func TestFloatingIPsDoNotConflictWithOtherWriters(t *testing.T) {
 }
 
 func TestUnavailableAddressesWriteNothing(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected+floatingIP("lab/f")+floatingIP("lab/h"))
 	first := vpc("first", "10.0.0.0/16") // its transaction would precede that of shop
 	for _, text := range []string{floatingIP("f"), publicBalancer("b"), gateway("first/g")} {
@@ -87,6 +91,7 @@ func TestUnavailableAddressesWriteNothing(t *testing.T) {
 }
 
 func TestQuotasLimitExternalResources(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected+floatingIP("f")+portForward("p", "22", "a")+internalBalancer("b", "app"))
 	f.apply(offering("o", "gateways: 1, floatingIPs: 1, portForwards: 1, loadBalancers: 1") + shopWith("offering: o"))
 	f.requireRejected(privateGateway("x")+floatingIP("x")+portForward("x", "23", "a")+internalBalancer("x", "app"),
@@ -95,6 +100,7 @@ func TestQuotasLimitExternalResources(t *testing.T) {
 }
 
 func TestTierChangeCannotRouteAFloatingIPsTarget(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, dualStackVPC+tier("t", "10.0.0.0/23, fd00::/64")+attachment("a", "t", "addresses: [10.0.0.9]")+
 		document("ExternalNetwork public", "physicalNetwork: p, chassis: [a], cidrs: [203.0.113.0/24, 2001:db8::/64]",
 			"routablePrefixes: [10.0.0.0/24, fd00::/48]")+gateway("g", "routedTiers: [t]")+floatingIP("f", "attachment: a"))
@@ -102,6 +108,7 @@ func TestTierChangeCannotRouteAFloatingIPsTarget(t *testing.T) {
 }
 
 func TestApplyReleasesAddressesBeforeTheirNextUse(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected+floatingIP("f", address12))
 	peer := f.newPeer()
 	f.afterEachCommit(func() { peer.requireConsistent() })
@@ -115,6 +122,7 @@ func TestApplyReleasesAddressesBeforeTheirNextUse(t *testing.T) {
 }
 
 func TestEarlierTransactionDoesNotHideAConcurrentWriter(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+corpNetwork+labVPC+privateGateway("lab/c")+privateGateway("c"))
 	f.intercept(f.preempt(applying(vpc("rival", "10.0.0.0/16") + tier("rival/t", "10.0.3.0/24") + privateGateway("rival/c"))))
 	f.requireRejected(tier("lab/t", "10.0.8.0/24")+webTier, "another VPC routes")
@@ -125,6 +133,7 @@ func TestEarlierTransactionDoesNotHideAConcurrentWriter(t *testing.T) {
 }
 
 func TestNetworkChangeUpdatesAllGateways(t *testing.T) {
+	t.Parallel()
 	count, text := testflag.Size(8, 200), publicNetwork(10, 250)+corpNetwork
 	for i := range count {
 		name := fmt.Sprint("v", i)
@@ -148,6 +157,7 @@ func TestNetworkChangeUpdatesAllGateways(t *testing.T) {
 }
 
 func TestDeletionDetachesWeakReferences(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected+webTier+attachment("w", "web")+attachment("d", "db")+floatingIP("f", "attachment: a")+
 		publicBalancer("b", "backends: [a, w, d], healthCheck: {}")+portForward("p", "22", "d"))
 	held := *specOf[*model.FloatingIPSpec](f, "FloatingIP f")
@@ -168,6 +178,7 @@ func TestDeletionDetachesWeakReferences(t *testing.T) {
 }
 
 func TestGatewaysAreRolledBack(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+publicNetwork(10, 13)+attachment("a", "app"))
 	isolated, text := f.rows(translate.Tables()...), gateway("g", "addresses: [203.0.113.10]")+floatingIP("f", address12, "attachment: a")
 	f.applyProvisional(text)
@@ -187,6 +198,7 @@ func TestGatewaysAreRolledBack(t *testing.T) {
 }
 
 func TestPruneRenamesGatewaysAndTheirTiers(t *testing.T) {
+	t.Parallel()
 	named := func(name string) string {
 		return shop + publicNetwork(10, 99) + corpNetwork + tier(name, "10.0.3.0/24") + attachment(name, name) + gateway(name) +
 			privateGateway("c", "routedTiers: ["+name+"]") + floatingIP("f", "attachment: "+name) + portForward("p", "22", name) +

@@ -51,7 +51,7 @@ func newFixture(t *testing.T, text string) *fixture {
 
 func connect(t *testing.T, sandbox *sandbox.Sandbox) *fixture {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testflag.Size(3*time.Minute, 20*time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(testflag.Size(3*time.Minute, 20*time.Minute)))
 	t.Cleanup(cancel)
 	client, err := nbdb.Dial(ctx, nbdb.Options{Remotes: sandbox.NB()})
 	require.NoError(t, err)
@@ -266,5 +266,5 @@ func hasErrorType[T error](err error) bool { return errors.As(err, new(T)) }
 
 func (f *fixture) waitUntil(condition func() bool) {
 	f.t.Helper()
-	require.Eventually(f.t, condition, time.Minute, 2*time.Millisecond)
+	require.Eventually(f.t, condition, testflag.Scale(time.Minute), 2*time.Millisecond)
 }

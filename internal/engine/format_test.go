@@ -28,6 +28,7 @@ func (f *fixture) setFormat(version int, kinds ...model.Kind) {
 }
 
 func TestNewerStorageBlocksWrites(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, upgrade := range map[string]func(*fixture){
 		"format": func(f *fixture) { f.setFormat(futureFormat) },
@@ -61,6 +62,7 @@ func (f *fixture) readFormatVersion() int {
 }
 
 func TestFirstWriteRaisesOlderFormat(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, write := range map[string]func(*fixture) error{
 		"create": attaching("a", "app"),
@@ -78,6 +80,7 @@ func TestFirstWriteRaisesOlderFormat(t *testing.T) {
 }
 
 func TestUpgradeInvalidatesTransactionInFlight(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpnGateway)
 	f.intercept(func(commit func() error) error {
 		f.setFormat(futureFormat)

@@ -56,6 +56,7 @@ func (f *fixture) rollBack(to int) {
 }
 
 func TestRollbackRestoresEachStateWithItsManagers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	var states [][]*model.Resource
 	for i, change := range []action{
@@ -86,6 +87,7 @@ func TestRollbackRestoresEachStateWithItsManagers(t *testing.T) {
 
 // The slow writer's revision number is used and dropped again before it commits.
 func TestHistoryKeepsTwentyChangesInCommitOrder(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for _, loseHead := range []bool{false, true} {
 		f.run(fmt.Sprint("lost head ", loseHead), shop, func(t *testing.T, f *fixture) {
@@ -109,6 +111,7 @@ func TestHistoryKeepsTwentyChangesInCommitOrder(t *testing.T) {
 }
 
 func TestHistoryOrdersConcurrentWriters(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shopWith(""))
 	writer := func(prefix string) action {
 		return repeat(3, func(i int) action { return applying(acl(fmt.Sprint(prefix, i))) })
@@ -120,6 +123,7 @@ func TestHistoryOrdersConcurrentWriters(t *testing.T) {
 }
 
 func TestHistoryRestartsWithoutValidHead(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	before := f.structure()
 	for _, head := range []string{"junk", `{"number":-3}`, fmt.Sprintf(`{"number":%d}`, math.MaxInt)} {
@@ -133,6 +137,7 @@ func TestHistoryRestartsWithoutValidHead(t *testing.T) {
 }
 
 func TestCorruptRevisionBlocksOnlyEarlierStates(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.apply(leakyACL)
 	const revision = "revision/shop/*/2"
@@ -153,6 +158,7 @@ func TestCorruptRevisionBlocksOnlyEarlierStates(t *testing.T) {
 }
 
 func TestHistoryReadsRevisionsOfFormatOne(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.apply(leakyACL)
 	f.setEntry("revision/shop/*/2", "data", `{"number":2,"manager":"ops","operation":"edit","summary":"~1 acl",`+
@@ -165,6 +171,7 @@ func TestHistoryReadsRevisionsOfFormatOne(t *testing.T) {
 }
 
 func TestOversizedChangeCannotBeUndone(t *testing.T) {
+	t.Parallel()
 	testflag.LongOnly(t)
 	var text strings.Builder
 	random := testflag.Rand(t.Name())
@@ -188,6 +195,7 @@ func TestOversizedChangeCannotBeUndone(t *testing.T) {
 }
 
 func TestRollbackNeedsCascadeToDeleteAttachments(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.apply(webTier + attachment("a", "web") + attachment("b", "app"))
 	p, err := f.PlanRollback(f.ctx, "shop", api.RollbackOptions{Cascade: true})
@@ -200,6 +208,7 @@ func TestRollbackNeedsCascadeToDeleteAttachments(t *testing.T) {
 }
 
 func TestRollbackChecksOpeningsAndExpectations(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	overriding := f.with(engine.Options{OverrideExpectations: true})
 	f.apply(acl("db") + expectation("closed", "app", "db", "all", "deny"))
@@ -214,6 +223,7 @@ func TestRollbackChecksOpeningsAndExpectations(t *testing.T) {
 }
 
 func TestRollbackUndoesConcurrentChangeOnlyWithExplicitTarget(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.apply(acl("one"))
 	f.intercept(f.preempt(applying(acl("two"))), f.preempt(applying(acl("three"))))

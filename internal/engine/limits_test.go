@@ -11,6 +11,7 @@ import (
 )
 
 func TestOfferingLimitsAreEnforced(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+attachment("a", "app"))
 	f.apply(offering("small", "vpcs: 1, tiers: 2, attachments: 2, aclRules: 1") + shopWith("offering: small"))
 	for _, text := range []string{webTier, attachments("b", "app", 2), acl("more", "protocol: udp"), vpc("lab", "10.0.0.0/8", "offering: small")} {
@@ -26,6 +27,7 @@ func TestOfferingLimitsAreEnforced(t *testing.T) {
 }
 
 func TestOfferingLimitsACLsAndExpectations(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+expectClosed)
 	requireCode(t, f.tryApply(offering("o", "acls: 1")+shopWith("offering: o")), diag.CodeLimit, "would have 2 ACLs")
 	f.apply(offering("o", "acls: 2, expectations: 1") + shopWith("offering: o"))
@@ -36,6 +38,7 @@ func TestOfferingLimitsACLsAndExpectations(t *testing.T) {
 }
 
 func TestOfferingLimitsLogRate(t *testing.T) {
+	t.Parallel()
 	const logsAllowed, logsDenied = "protocol: tcp, log: true", "action: reject, protocol: udp, log: true"
 	f := newFixture(t, shop)
 	f.apply(offering("o", "logRate: 0") + shopWith("offering: o"))
@@ -48,6 +51,7 @@ func TestOfferingLimitsLogRate(t *testing.T) {
 }
 
 func TestVPCSharesTwoLogMeters(t *testing.T) {
+	t.Parallel()
 	logging := func(name string) string { return acl(name, "protocol: tcp, log: true", "action: deny, log: true") }
 	f := newFixture(t, shop)
 	f.edit(appendRule("app", "log: true"))
@@ -76,6 +80,7 @@ func TestVPCSharesTwoLogMeters(t *testing.T) {
 }
 
 func TestPortLimitDependsOnEncapsulation(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := newFixture(t, shop+tier("big", "10.0.128.0/17"))
 	f.requireRejected(attachments("a", "big", 2047), "2048", "2047", "VXLAN")
@@ -87,6 +92,7 @@ func TestPortLimitDependsOnEncapsulation(t *testing.T) {
 }
 
 func TestDatapathLimitCountsAllOwners(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	capacity := func() []int {
 		used, limit, err := f.Capacity(f.ctx)

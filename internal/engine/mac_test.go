@@ -80,6 +80,7 @@ func runOnEachRecordVersion(t *testing.T, stored string, test func(*testing.T, *
 }
 
 func TestAttachmentKeepsMACWhenAddressChanges(t *testing.T) {
+	t.Parallel()
 	const first = "addresses: [10.0.1.10]"
 	f := newFixture(t, shop)
 	macs := map[model.MAC]bool{}
@@ -96,6 +97,7 @@ func TestAttachmentKeepsMACWhenAddressChanges(t *testing.T) {
 }
 
 func TestAttachmentKeepsMACWhenFamilyChanges(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, dualStackVPC+tier("web", "10.0.0.0/24, fd00::/64")+attachment("a", "web", "ipFamilies: [IPv4]"))
 	mac := f.attachment("a").MAC
 	f.apply(attachment("a", "web", "ipFamilies: [IPv6]"))
@@ -103,6 +105,7 @@ func TestAttachmentKeepsMACWhenFamilyChanges(t *testing.T) {
 }
 
 func TestAllocationUsesAnAddressWhoseMACIsKept(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, dualStackVPC+tier("web", "10.0.0.0/30, 10.0.1.0/30, fd00::/64", "dhcp: {ipv6Mode: slaac}")+
 		attachment("old", "web", "addresses: [10.0.0.2]"))
 	f.apply(attachment("new", "web") + attachment("old", "web", "addresses: [10.0.1.2]"))
@@ -112,12 +115,14 @@ func TestAllocationUsesAnAddressWhoseMACIsKept(t *testing.T) {
 }
 
 func TestVirtualIPClaimsTheMACOfItsPort(t *testing.T) {
+	t.Parallel()
 	runRaces(t, map[string]race{"MAC": {attachment("a", "app"),
 		attaching("b", "app", macField("0e:5a:0a:00:01:09")), applying(virtualIP("v", "app", "a", "addresses: [10.0.1.9]"))},
 	}, rejectedWith("0e:5a:0a:00:01:09"))
 }
 
 func TestGatewayKeepsMACWhenAddressChanges(t *testing.T) {
+	t.Parallel()
 	runOnEachRecordVersion(t, sharedNetwork, func(t *testing.T, f *fixture) {
 		for _, change := range []action{
 			applying(gatewayAt("g", 20)),
@@ -133,6 +138,7 @@ func TestGatewayKeepsMACWhenAddressChanges(t *testing.T) {
 }
 
 func TestNextHolderOfAnAddressGetsAnotherMAC(t *testing.T) {
+	t.Parallel()
 	runOnEachRecordVersion(t, sharedNetwork, func(t *testing.T, f *fixture) {
 		f.delete("Gateway lab/g")
 		f.apply(gatewayAt("lab/g", 10) + gatewayAt("g", 20))
@@ -151,6 +157,7 @@ func TestNextHolderOfAnAddressGetsAnotherMAC(t *testing.T) {
 }
 
 func TestTenantCannotTakeTheMACOfAnother(t *testing.T) {
+	t.Parallel()
 	runOnEachRecordVersion(t, sharedNetwork+distributedIP(12), func(t *testing.T, f *fixture) {
 		for _, mac := range []string{mac10, mac12} {
 			text := gatewayAt("lab/g", 11, macField(mac))
@@ -164,6 +171,7 @@ func TestTenantCannotTakeTheMACOfAnother(t *testing.T) {
 }
 
 func TestTenantCannotBlockAnotherByTakingItsMAC(t *testing.T) {
+	t.Parallel()
 	squat := applying(gatewayAt("lab/g", 11, macField(mac12)))
 	f := newFixture(t, shop+sharedNetwork)
 	f.storeEachKind()
@@ -175,6 +183,7 @@ func TestTenantCannotBlockAnotherByTakingItsMAC(t *testing.T) {
 }
 
 func TestRacesKeepExternalMACsUnique(t *testing.T) {
+	t.Parallel()
 	mac := macField("0e:5b:00:00:00:01")
 	runRaces(t, map[string]race{
 		"gateways": {sharedNetwork, applying(gatewayAt("g", 10, mac)), applying(gatewayAt("lab/g", 11, mac))},
@@ -182,6 +191,7 @@ func TestRacesKeepExternalMACsUnique(t *testing.T) {
 }
 
 func TestUnchangedApplyAndExportKeepMACs(t *testing.T) {
+	t.Parallel()
 	stored := sharedNetwork + distributedIP(12)
 	runOnEachRecordVersion(t, stored, func(t *testing.T, f *fixture) {
 		f.requireConsistent()
@@ -202,6 +212,7 @@ func TestUnchangedApplyAndExportKeepMACs(t *testing.T) {
 }
 
 func TestIPv6OnlyGatewayKeepsItsEarlierMAC(t *testing.T) {
+	t.Parallel()
 	network := document("ExternalNetwork public", `physicalNetwork: p, chassis: [a, b], cidrs: ["2001:db8::/64"]`)
 	f := newFixture(t, shop+network+gateway("g", `addresses: ["2001:db8::10"]`))
 	require.Regexp(t, "^0e:5b:", f.gatewayMAC("shop"))
@@ -219,6 +230,7 @@ func TestIPv6OnlyGatewayKeepsItsEarlierMAC(t *testing.T) {
 }
 
 func TestNewMACWarnsAndCanBeRolledBack(t *testing.T) {
+	t.Parallel()
 	runOnEachRecordVersion(t, sharedNetwork, func(t *testing.T, f *fixture) {
 		text := gatewayAt("g", 10, macField("0e:5b:00:00:00:01")) + attachment("a", "app", macField("02:00:00:00:00:01"))
 		f.setPortsUp(true)
@@ -235,6 +247,7 @@ func TestNewMACWarnsAndCanBeRolledBack(t *testing.T) {
 }
 
 func TestFloatingIPHasAMACOnlyWhileDistributed(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+sharedNetwork+distributedIP(12))
 	f.apply(floatingIP("f", address12, "attachment: a", macField(mac12)))
 	require.Empty(t, f.floatingMAC())
@@ -243,6 +256,7 @@ func TestFloatingIPHasAMACOnlyWhileDistributed(t *testing.T) {
 }
 
 func TestLostRecordsGetTheirMACsAgain(t *testing.T) {
+	t.Parallel()
 	moved := gatewayAt("g", 20) + attachment("a", "app", "addresses: [10.0.1.20]")
 	f := newFixture(t, shop+sharedNetwork)
 	mac := f.attachment("a").MAC

@@ -49,6 +49,7 @@ func namingGroup(name string, rules int) string {
 }
 
 func TestRemoteGroupsCountTheirAddressesInAnyOrder(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+withGroups(namingGroup("g", 50)+wideMembers(1, 7)))
 	reject := func(text, field string) {
 		t.Helper()
@@ -75,6 +76,7 @@ func TestRemoteGroupsCountTheirAddressesInAnyOrder(t *testing.T) {
 }
 
 func TestVPCAboveTheMatchLimitCanStillChange(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+withGroups(namingGroup("g", 1)+wideMembers(1, 8)))
 	const record = "record/SecurityGroup/shop/g"
 	rule := `{"protocol":"icmp","securityGroups":["` + strings.ReplaceAll(remoteGroups, ", ", `","`) + `"]},`
@@ -92,6 +94,7 @@ func TestVPCAboveTheMatchLimitCanStillChange(t *testing.T) {
 }
 
 func TestRacesKeepTheMatchLimit(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	nearlyFull := withGroups(namingGroup("g", 50) + wideMembers(1, 6))
 	idle := withGroups(securityGroup("g") + securityGroup("h") + member("a", "big", "h") + wideMembers(1, 1))
@@ -104,6 +107,7 @@ func TestRacesKeepTheMatchLimit(t *testing.T) {
 }
 
 func TestJoinsDoNotConflictInOrdinaryVPC(t *testing.T) {
+	t.Parallel()
 	const tiers, groups, rules = 4, 8, 6
 	stored := vpc("shop", "10.0.0.0/16")
 	for i := range tiers {
@@ -128,6 +132,7 @@ func TestJoinsDoNotConflictInOrdinaryVPC(t *testing.T) {
 }
 
 func TestOfferingLimitsGroupRulesAndPrefixes(t *testing.T) {
+	t.Parallel()
 	prefixes := func(name, cidrs string) string { return document("AddressGroup "+name, "cidrs: ["+cidrs+"]") }
 	f := newFixture(t, shop+prefixes("used", "192.0.2.1/32, 192.0.2.2/32")+prefixes("unused", "192.0.2.3/32")+
 		securityGroup("g", "securityGroups: [g], addressGroups: [used], tiers: [app]", "protocol: tcp"))

@@ -68,6 +68,7 @@ func (f *fixture) requireMemberMACs(want ...string) {
 }
 
 func TestTierReservesTheMACsOfPresentAndFormerMembers(t *testing.T) {
+	t.Parallel()
 	guest := withMAC("a", firstMAC, inGroup)
 	sharingGuest := withMAC("a", firstMAC, inGroup, allowsShared)
 	f := newFixture(t, "")
@@ -103,6 +104,7 @@ func TestTierReservesTheMACsOfPresentAndFormerMembers(t *testing.T) {
 }
 
 func TestReleasedMACsOutliveTheLastGroup(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+closedGroup()+withMAC("a", firstMAC, inGroup))
 	require.NoError(t, f.tryCascade("SecurityGroup closed"))
 	f.requireMemberMACs(firstMAC)
@@ -117,6 +119,7 @@ func TestReleasedMACsOutliveTheLastGroup(t *testing.T) {
 }
 
 func TestTierForgetsOnlyOldMACs(t *testing.T) {
+	t.Parallel()
 	const remembered, deleted = 64, 100
 	var members strings.Builder
 	var macs []string
@@ -141,6 +144,7 @@ func TestTierForgetsOnlyOldMACs(t *testing.T) {
 }
 
 func TestMembersWithDifferentMACsDoNotConflict(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+closedGroup()+withMAC("old", "02:00:00:00:00:03", inGroup))
 	f.intercept(f.preempt(
 		deleting("Attachment old"),
@@ -152,6 +156,7 @@ func TestMembersWithDifferentMACsDoNotConflict(t *testing.T) {
 }
 
 func TestConcurrentUsersOfOneMACKeepTheSetCorrect(t *testing.T) {
+	t.Parallel()
 	listStates := func(name, mac, address string) []string {
 		address = "addresses: [" + address + "]"
 		return []string{
@@ -196,6 +201,7 @@ func TestConcurrentUsersOfOneMACKeepTheSetCorrect(t *testing.T) {
 }
 
 func TestAttachOvertakenByAMemberCanUseItsMAC(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, stored := range map[string]string{"first group": shop, "existing group": shop + closedGroup()} {
 		f.run(name, stored, func(t *testing.T, f *fixture) {
@@ -207,6 +213,7 @@ func TestAttachOvertakenByAMemberCanUseItsMAC(t *testing.T) {
 }
 
 func TestDriftOfMemberMACs(t *testing.T) {
+	t.Parallel()
 	stored := shop + closedGroup() + withMAC("a", firstMAC, inGroup) + withMAC("b", secondMAC, inGroup)
 	f := newFixture(t, "")
 	for name, damage := range map[string][]string{

@@ -18,6 +18,7 @@ import (
 func statelessACL(name string) string { return document("ACL "+name, "stateless: true") }
 
 func TestRacesKeepMembersAndVirtualIPsValid(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	g, a, join := securityGroup("g"), attachment("a", "app"), applying(member("a", "app", "g"))
 	route := document("Route r", "destination: 192.0.2.0/24, nextHops: [{virtualIP: v}]")
@@ -35,6 +36,7 @@ func TestRacesKeepMembersAndVirtualIPsValid(t *testing.T) {
 }
 
 func TestVirtualIPAndItsAttachmentArePlannedAgain(t *testing.T) {
+	t.Parallel()
 	a, v := attachment("a", "app"), virtualIP("v", "app", "a")
 	renumber := applying(attachment("a", "app", "addresses: [10.0.1.8]"))
 	runRaces(t, map[string]race{
@@ -48,6 +50,7 @@ func TestVirtualIPAndItsAttachmentArePlannedAgain(t *testing.T) {
 }
 
 func TestJoinsDoNotConflict(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	stored := securityGroup("g", "securityGroups: [g], addressGroups: [p]") + document("AddressGroup p") + member("old", "app", "g")
 	join := applying(member("a", "app", "g"))
@@ -65,6 +68,7 @@ func TestJoinsDoNotConflict(t *testing.T) {
 
 // In the other order the member is planned again, because it depends on its group's version.
 func TestGroupEditDoesNotConflictWithJoins(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+securityGroup("g")+member("old", "app", "g"))
 	f.intercept(f.preempt(applying(member("a", "app", "g")), deleting("Attachment old")))
 	f.apply(securityGroup("g", "securityGroups: [g]"))
@@ -73,6 +77,7 @@ func TestGroupEditDoesNotConflictWithJoins(t *testing.T) {
 }
 
 func TestDeletingGroupsLeavesNoMemberUnfiltered(t *testing.T) {
+	t.Parallel()
 	groups := securityGroup("g", "securityGroups: [g, h]") + securityGroup("h", "direction: egress, securityGroups: [g]")
 	members := member("only", "app", "g") + member("both", "app", "g, h") + virtualIP("v", "app", "only, both")
 	f := newFixture(t, shop)
@@ -103,6 +108,7 @@ func TestDeletingGroupsLeavesNoMemberUnfiltered(t *testing.T) {
 }
 
 func TestRollbackOfProvisionalGroupKeepsOlderAttachments(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+securityGroup("old")+attachment("a", "app")+statelessACL("l")+tier("web", "10.0.3.0/24", "acl: l"))
 	change := securityGroup("new") + acl("l")
 	f.provisional().requireRejected(change+member("a", "app", "new"), "cannot be rolled back")
@@ -120,6 +126,7 @@ func TestRollbackOfProvisionalGroupKeepsOlderAttachments(t *testing.T) {
 }
 
 func TestOversizedChangeKeepsMembersFiltered(t *testing.T) {
+	t.Parallel()
 	testflag.LongOnly(t)
 	f := newFixture(t, shop)
 	f.nbctl("set", "NB_Global", ".", "options:max_tunid=16711680")

@@ -8,6 +8,7 @@ import (
 
 // OVN lets packets from this MAC pass all security groups, which the analysis could not know.
 func TestApplyRejectsMACOfHealthMonitor(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.nbctl("set", "NB_Global", ".", `options:svc_monitor_mac="02:AA:00:00:00:01"`)
 	for field, value := range map[string]string{

@@ -31,6 +31,7 @@ func peeringLimits(mtu string) map[string]string {
 func opsWithMTU(mtu string) string { return vpc("ops", "10.1.0.0/16", "mtu: "+mtu) }
 
 func TestGatewayUsesTheSmallerMTU(t *testing.T) {
+	t.Parallel()
 	const port, link = "shop/gateway.g/gw", "shop/gateway.g.vpc-link/gw"
 	network := func(fields ...string) string {
 		return document("ExternalNetwork corp", append(fields,
@@ -59,6 +60,7 @@ func TestGatewayUsesTheSmallerMTU(t *testing.T) {
 }
 
 func TestPeeringFollowsTheMTUOfBothVPCs(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
 	require.Empty(t, f.mtuLimits())
 	for _, step := range []struct {
@@ -79,6 +81,7 @@ func TestPeeringFollowsTheMTUOfBothVPCs(t *testing.T) {
 }
 
 func TestRacesKeepTheMTUOfAPeering(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	linked := opsVPC + link("shop", "ops")
 	runRaces(t, map[string]race{
@@ -95,6 +98,7 @@ var inspectApp = attachment("fw", "db", "allowedAddresses: [0.0.0.0/0]") +
 	document("Route inspect", "destination: 0.0.0.0/0, tiers: [app], nextHops: [{attachment: fw}]")
 
 func TestTierRouteLimitsItsTiersToTheGatewaysMTU(t *testing.T) {
+	t.Parallel()
 	const port = "shop/app/gw"
 	f := newFixture(t, shop+opsVPC+peering("shop", "ops")+publicNetwork(10, 13, "mtu: 1300")+inspectApp)
 	readBypass := func() string {
@@ -134,6 +138,7 @@ func TestTierRouteLimitsItsTiersToTheGatewaysMTU(t *testing.T) {
 }
 
 func TestRacesKeepTheMTUOfATierRoute(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	small := publicNetwork(10, 13, "mtu: 1300")
 	runRaces(t, map[string]race{
@@ -143,6 +148,7 @@ func TestRacesKeepTheMTUOfATierRoute(t *testing.T) {
 }
 
 func TestUntrackedErrorsFollowTiersAndMTU(t *testing.T) {
+	t.Parallel()
 	network := func(mtu string) string {
 		return document("ExternalNetwork public", `physicalNetwork: p, cidrs: ["2001:db8::/64"], chassis: [a, b], mtu: `+mtu)
 	}

@@ -51,6 +51,7 @@ func listSkipped(impacts []api.Impact) (skipped []string, compared int) {
 }
 
 func TestExpensiveTenantNeitherStopsANetworkChangeNorHidesOthers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, corpNetwork+expensiveTenant("big")+corpTenants(9))
 	requireUnchecked := func(found diag.Diagnostics) {
 		t.Helper()
@@ -83,6 +84,7 @@ func TestExpensiveTenantNeitherStopsANetworkChangeNorHidesOthers(t *testing.T) {
 }
 
 func TestNewSubnetOrRoutablePrefixConflictsWithNoPolicyOrAddress(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+publicNetwork(10, 29)+gateway("g")+securityGroup("s")+member("a", "app", "s")+expectClosed)
 	f.storeEachKind()
 	tenant := f.newPeer()

@@ -34,6 +34,7 @@ func (o *recordingObserver) Propagated(stage api.Wait, _ time.Duration) {
 }
 
 func TestObserverSeesEachAttempt(t *testing.T) {
+	t.Parallel()
 	f, observer := newNorthdFixture(t), &recordingObserver{}
 	f.Observer = observer
 	f.intercept(failWith(errInjected), f.preempt(applying(leakyACL)), loseRequest)

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func (f *fixture) recordPanics() *panictest.Recorder {
@@ -33,6 +34,7 @@ func (f *fixture) runInBackground(run func(context.Context)) {
 }
 
 func TestPanicInARollbackDoesNotDelayOtherVPCs(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.applyProvisional(leakyACL)
 	f.applyProvisional(vpc("lab", "10.0.0.0/8"))
@@ -68,13 +70,14 @@ func receive[T any](t *testing.T, values <-chan T) (value T) {
 	t.Helper()
 	select {
 	case value = <-values:
-	case <-time.After(time.Minute):
+	case <-time.After(testflag.Scale(time.Minute)):
 		t.Fatal("the handler was not called")
 	}
 	return value
 }
 
 func TestWatchReloadsAfterAPanic(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	server := f.newPeer()
 	r := server.recordPanics()
@@ -89,6 +92,7 @@ func TestWatchReloadsAfterAPanic(t *testing.T) {
 }
 
 func TestWatchOmitsAStatusThatPanics(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.edit(create(attachment("a", "app")))
 	server := f.newPeer()

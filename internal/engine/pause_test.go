@@ -26,6 +26,7 @@ func (f *fixture) pause(scope string, until time.Time) {
 }
 
 func TestNetworkGrowsWithoutConflictingWithAllocations(t *testing.T) {
+	t.Parallel()
 	stored := publicNetwork(10, 29, "vpcs: [shop, lab]") + labVPC + gateway("g") + attachment("a", "app") + floatingIP("old") + expectClosed
 	allocations := []action{
 		applying(floatingIP("f", "attachment: a") + publicBalancer("b", "backends: [a]") + portForward("p", "22", "a")),
@@ -45,6 +46,7 @@ func TestNetworkGrowsWithoutConflictingWithAllocations(t *testing.T) {
 }
 
 func TestNetworkThatGrowsAndShrinksChecksItsUsers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+publicNetwork(10, 29, "vpcs: [shop], distributedFloatingIPs: true")+gateway("g", "addresses: [203.0.113.20]")+
 		attachment("a", "app")+floatingIP("f", "address: 203.0.113.10, attachment: a, distributed: true"))
 	f.requireRejected(publicNetwork(11, 99, "distributedFloatingIPs: true"), "no longer include 203.0.113.10")
@@ -54,6 +56,7 @@ func TestNetworkThatGrowsAndShrinksChecksItsUsers(t *testing.T) {
 }
 
 func TestTenantsCannotStarveChangesOfSharedResources(t *testing.T) {
+	t.Parallel()
 	stored := publicNetwork(10, 99) + gateway("g") + expectClosed + offering("o", "attachments: 50") + shopWith("offering: o")
 	newGateway := func(i int) action {
 		name := fmt.Sprint("v", i)
@@ -94,6 +97,7 @@ func TestTenantsCannotStarveChangesOfSharedResources(t *testing.T) {
 }
 
 func TestPauseEndsWithTheSharedChange(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+publicNetwork(10, 29)+gateway("g"))
 	tenant := f.newPeer()
 
@@ -110,6 +114,7 @@ func TestPauseEndsWithTheSharedChange(t *testing.T) {
 }
 
 func TestPauseInvalidatesEarlierPlans(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.storeEachKind()
 	f.intercept(f.preempt(func(admin *fixture) error {
@@ -121,6 +126,7 @@ func TestPauseInvalidatesEarlierPlans(t *testing.T) {
 }
 
 func TestSavedPlanOutlivesAPause(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	saved := f.plan(webTier)
 	f.pause(model.SharedScope, time.Now().Add(20*time.Second))
@@ -128,6 +134,7 @@ func TestSavedPlanOutlivesAPause(t *testing.T) {
 }
 
 func TestPauseDelaysOnlyWritesThatCanWait(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.applyProvisional(webTier)
 	now := time.Now()
@@ -145,6 +152,7 @@ func TestPauseDelaysOnlyWritesThatCanWait(t *testing.T) {
 }
 
 func TestWaitingForAPauseUsesNoAttempts(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := newFixture(t, shop)
 	now := time.Now()

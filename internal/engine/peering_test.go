@@ -78,6 +78,7 @@ func (f *fixture) asTenant(vpc string) *fixture {
 }
 
 func TestLinkedVPCsCommitTogether(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+shopGateway)
 	for i, step := range []struct {
 		action action
@@ -105,6 +106,7 @@ func TestLinkedVPCsCommitTogether(t *testing.T) {
 }
 
 func TestTransitSwitchesAreReplacedInOneTransaction(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop")+publicNetwork(10, 13)+gateway("ops/g"))
 	observer := f.newPeer()
 	f.afterEachCommit(func() { observer.requireConsistent() })
@@ -139,6 +141,7 @@ func generatePeers(random *rand.Rand) (text string) {
 }
 
 func TestRandomPeerChangesKeepEveryCommitConsistent(t *testing.T) {
+	t.Parallel()
 	f, random := newFixture(t, publicNetwork(10, 99)), testflag.Rand(t.Name())
 	observer := f.newPeer()
 	f.afterEachCommit(func() { observer.requireConsistent() })
@@ -158,12 +161,14 @@ func TestRandomPeerChangesKeepEveryCommitConsistent(t *testing.T) {
 }
 
 func TestTransitSwitchOfPeerCountsTowardsLimit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+peering("ops", "shop"))
 	f.nbctl("set", "NB_Global", ".", "options:max_tunid=5")
 	f.asTenant("shop").requireRejected(peering("shop", "ops"), "Peering shop/ops: 6 logical switches")
 }
 
 func TestRacesKeepPeersFromOverlapping(t *testing.T) {
+	t.Parallel()
 	waiting, activate := opsVPC+peering("shop", "ops"), editing(create(peering("ops", "shop")))
 	races := map[string]race{
 		"two peers":     {waiting + vpc("zoo", "10.1.0.0/17") + peering("shop", "zoo"), activate, applying(peering("zoo", "shop"))},
@@ -175,6 +180,7 @@ func TestRacesKeepPeersFromOverlapping(t *testing.T) {
 }
 
 func TestRacesKeepBothSidesOfLinks(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	waiting, activate := opsVPC+peering("shop", "ops"), editing(create(peering("ops", "shop")))
 	hub := opsVPC + zooVPC + shopGateway + link("shop", "ops") + link("shop", "zoo")
@@ -194,6 +200,7 @@ func TestRacesKeepBothSidesOfLinks(t *testing.T) {
 }
 
 func TestSavedPlanDependsOnPeer(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC)
 	f.storeEachKind()
 	pending := f.plan(peering("shop", "ops"))
@@ -207,6 +214,7 @@ func TestSavedPlanDependsOnPeer(t *testing.T) {
 }
 
 func TestUnreadablePeerDoesNotBlockWithdrawal(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	ops := opsVPC + peering("ops", "shop") + blackhole("ops/r", "172.16.0.0/16") + gateway("ops/g")
 	for _, record := range []string{"record/Peering/ops/shop", "record/VPC/ops", "record/Route/ops/r"} {
@@ -232,6 +240,7 @@ func TestUnreadablePeerDoesNotBlockWithdrawal(t *testing.T) {
 }
 
 func TestWithdrawalWarnsAboutKeptRowsOfPeer(t *testing.T) {
+	t.Parallel()
 	// The source filter of the gateway depends on both the link and the route.
 	secret := document("Route ops/secret", "destination: 172.16.0.0/16, nextHops: [{attachment: a}]")
 	ops := opsVPC + attachment("ops/a", "t", "allowedAddresses: [172.16.0.0/16]") + secret + gateway("ops/g")
@@ -246,6 +255,7 @@ func TestWithdrawalWarnsAboutKeptRowsOfPeer(t *testing.T) {
 }
 
 func TestDeletingLostPeeringUpdatesPeer(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+shopGateway)
 	for _, resource := range []string{"Peering ops/shop", "VPC ops"} {
 		f.apply(opsVPC + link("shop", "ops"))
@@ -257,6 +267,7 @@ func TestDeletingLostPeeringUpdatesPeer(t *testing.T) {
 }
 
 func TestUnreadablePeerBlocksActivation(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+peering("ops", "shop")+blackhole("ops/secret", "10.0.0.0/16"))
 	f.destroyEntry("record/Route/ops/secret")
 	err := f.with(engine.Options{Repair: true}).asTenant("shop").tryApply(peering("shop", "ops"))
@@ -264,6 +275,7 @@ func TestUnreadablePeerBlocksActivation(t *testing.T) {
 }
 
 func TestDriftOfPeerIsLeftToItsOwner(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
 	f.nbctl("ls-del", "ops/t", "--", "lrp-del", "shop/peer.ops/gw")
 	report, err := f.Drift(f.ctx, "shop", true, api.WaitNone)
@@ -278,6 +290,7 @@ func TestDriftOfPeerIsLeftToItsOwner(t *testing.T) {
 }
 
 func TestEachPeerHasItsOwnDeadline(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC)
 	require.Len(t, f.provisional().apply(link("shop", "ops")).Unconfirmed, 2)
 	f.passDeadline()
@@ -289,6 +302,7 @@ func TestEachPeerHasItsOwnDeadline(t *testing.T) {
 }
 
 func TestPeerCannotPreventRollback(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+peering("shop", "ops")+blackhole("r", "10.1.0.0/16"))
 	f.applyProvisional(blackhole("r", "172.16.0.0/16"))
 	f.requireRejected(peering("ops", "shop"), "would prevent the rollback")
@@ -299,6 +313,7 @@ func TestPeerCannotPreventRollback(t *testing.T) {
 }
 
 func TestWatchReportsStateOfPeering(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+peering("shop", "ops"))
 	w := f.startCache()
 	for _, act := range []action{applying(peering("ops", "shop")), applying(vpc("ops", "10.1.0.0/17")), cascading("VPC ops")} {
@@ -308,6 +323,7 @@ func TestWatchReportsStateOfPeering(t *testing.T) {
 }
 
 func TestUnchangedEditReportsStateOfPeering(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
 	edited, err := f.Edit(f.ctx, engine.Edit{ID: id("Peering ops"), Change: func(r *model.Resource) (*model.Resource, error) { return r, nil }})
 	require.NoError(t, err)
@@ -316,6 +332,7 @@ func TestUnchangedEditReportsStateOfPeering(t *testing.T) {
 
 // The offer of shop would capture addresses that ops expects to reach through its gateway.
 func TestOnlyPeersOwnerOverridesItsExpectations(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+publicNetwork(10, 13)+gateway("ops/g")).with(engine.Options{OverrideExpectations: true})
 	expected := expectation("ops/secret", "t", "10.0.2.9", "tcp/80", "allow")
 	f.apply(peering("ops", "shop") + expected)
@@ -331,6 +348,7 @@ func TestOnlyPeersOwnerOverridesItsExpectations(t *testing.T) {
 }
 
 func TestPendingPeeringChangesNoVerdict(t *testing.T) {
+	t.Parallel()
 	denied := expectation("ops/closed", "10.0.1.9", "t", "tcp/22", "deny")
 	unreachable := expectation("ops/open", "192.0.2.8", "t", "tcp/22", "allow")
 	f := newFixture(t, opsVPC+denied)
@@ -341,12 +359,14 @@ func TestPendingPeeringChangesNoVerdict(t *testing.T) {
 }
 
 func TestOwnExpectationsDoNotBlockDeletingPeering(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+link("ops", "shop")+publicNetwork(10, 13)+gateway("ops/g"))
 	f.apply(expectation("ops/open", "10.0.1.9", "t", "tcp/22", "allow") + expectation("ops/closed", "t", "10.0.2.9", "tcp/22", "deny"))
 	require.NoError(t, f.tryDelete("Peering ops/shop"))
 }
 
 func TestAnalysesAgreeThatOnlyActivePeeringConnects(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, opsVPC+zooVPC+tier("zoo/t", "10.2.1.0/24", "acl: default-allow")+peering("ops", "zoo")+
 		attachment("ops/a", "t", "addresses: [10.1.1.9]")+attachment("zoo/a", "t", "addresses: [10.2.1.9]"))
 	check := func(from, to string, want bool) {
@@ -368,6 +388,7 @@ func TestAnalysesAgreeThatOnlyActivePeeringConnects(t *testing.T) {
 }
 
 func TestTraceWarningsHidePeersRules(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+link("ops", "shop")+attachment("ops/a", "t"))
 	query := api.TraceQuery{VPC: "ops", From: "a", To: "10.0.2.9", Set: load(expectation("ops/e", "t", "10.0.2.9", "tcp/22", "allow"))}
 	for caller, visible := range map[*fixture]bool{f: true, f.asTenant("ops"): false} {
@@ -379,6 +400,7 @@ func TestTraceWarningsHidePeersRules(t *testing.T) {
 }
 
 func TestActivationNeedsOpeningForPeer(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+peering("shop", "ops"))
 	activate := func(allowed string) error {
 		opening, err := api.ParseOpening(allowed)

@@ -75,6 +75,7 @@ func createAttachments(tier string, count int) (edits []engine.Edit) {
 }
 
 func TestQueueBatchesAttachments(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	observer := &recordingObserver{}
 	f.Observer = observer
@@ -91,6 +92,7 @@ func TestQueueBatchesAttachments(t *testing.T) {
 }
 
 func TestQueueKeepsOrderWithoutConflicts(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	a := attachment("a", "app")
 	for _, edits := range [][]engine.Edit{
@@ -108,6 +110,7 @@ func TestQueueKeepsOrderWithoutConflicts(t *testing.T) {
 }
 
 func TestBlockedQueueDelaysNoOtherVPCOrLifecycle(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpc("lab", "10.0.0.0/8"))
 	release := f.blockQueue(id("ACL app"))
 	wait := f.enqueue(f.ctx, create(webTier))
@@ -119,6 +122,7 @@ func TestBlockedQueueDelaysNoOtherVPCOrLifecycle(t *testing.T) {
 }
 
 func TestInvalidEditFailsAlone(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+expectServed+attachment("old", "db", "addresses: [10.0.2.9]"))
 	f.nbctl("ls-add", "foreign", "--", "lsp-add", "foreign", "theirs")
 	for message, edit := range map[string]engine.Edit{
@@ -141,6 +145,7 @@ func TestInvalidEditFailsAlone(t *testing.T) {
 }
 
 func TestEditThatNeedsNewerSchemaFailsAlone(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	unsupported := &nbdb.FeatureError{Table: nbdb.LogicalSwitchPortTable}
 	f.intercept(failWith(unsupported), pass, failWith(unsupported))
@@ -150,6 +155,7 @@ func TestEditThatNeedsNewerSchemaFailsAlone(t *testing.T) {
 }
 
 func TestEarlierEditsWin(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+tier("small", "10.0.5.0/29"))
 	claim := func(name, addresses string) engine.Edit {
 		return create(attachment(name, "app", "addresses: ["+addresses+"]"))
@@ -172,6 +178,7 @@ func TestEarlierEditsWin(t *testing.T) {
 }
 
 func TestQueuedEditsKeepTheirOptions(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+expectServed)
 	release := f.blockQueue(id("Attachment a"))
 	overriding := f.with(engine.Options{OverrideExpectations: true}).enqueue(f.ctx, create(attachment("a", "app")))
@@ -186,6 +193,7 @@ func TestQueuedEditsKeepTheirOptions(t *testing.T) {
 }
 
 func TestCancelledEditFailsAlone(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	release := f.blockQueue(id("Attachment a"))
 	early, cancelEarly := context.WithCancel(f.ctx)
@@ -210,6 +218,7 @@ func TestCancelledEditFailsAlone(t *testing.T) {
 }
 
 func TestQueueSurvivesPanic(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	r := f.recordPanics()
 	f.intercept(func(func() error) error { panic("injected") })
@@ -221,6 +230,7 @@ func TestQueueSurvivesPanic(t *testing.T) {
 }
 
 func TestBatchCommitsOnceAfterLostReply(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, loss := range map[string]hook{
 		"request":                   loseRequest,
@@ -241,6 +251,7 @@ func TestBatchCommitsOnceAfterLostReply(t *testing.T) {
 }
 
 func TestTwoQueuesReportTheAddressesTheyStore(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, dualStackVPC+tier("web", "10.0.0.0/22, fd00::/64"))
 	writers := []*fixture{f.newPeer(), f.newPeer()}
 	writers[0].startCache()

@@ -57,6 +57,7 @@ func attaching(name, tier string, fields ...string) action {
 }
 
 func TestRacesKeepValuesUnique(t *testing.T) {
+	t.Parallel()
 	const mac = `mac: "02:00:00:00:00:01"`
 	lab := vpc("lab", "10.0.0.0/8") + tier("lab/t", "10.0.0.0/24")
 	runRaces(t, map[string]race{
@@ -71,6 +72,7 @@ func TestRacesKeepValuesUnique(t *testing.T) {
 }
 
 func TestRacesKeepReferencesValid(t *testing.T) {
+	t.Parallel()
 	named := applying(expectation("named", "a", "db", "tcp/5432", "allow"))
 	runRaces(t, map[string]race{
 		"tier of an attachment": {webTier, deleting("Tier web"), attaching("a", "web")},
@@ -88,6 +90,7 @@ func TestRacesKeepReferencesValid(t *testing.T) {
 }
 
 func TestRacesKeepQuotas(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	const limits = "vpcs: 1, tiers: 3, attachments: 1, aclRules: 1"
 	offerings := offering("open", "") + offering("big", "attachments: 10") + offering("small", limits)
@@ -113,6 +116,7 @@ func TestRacesKeepQuotas(t *testing.T) {
 }
 
 func TestRacesKeepExpectations(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	a, disabled := attachment("a", "app", "addresses: [10.0.1.50]"), attachment("a", "app", "enabled: false")
 	widened := attachment("a", "app", "allowedAddresses: [192.0.2.0/24]")
@@ -132,6 +136,7 @@ func TestRacesKeepExpectations(t *testing.T) {
 }
 
 func TestDependentChangesArePlannedAgain(t *testing.T) {
+	t.Parallel()
 	rule := editing(appendRule("app", "tiers: [db]"))
 	runRaces(t, map[string]race{
 		"tier takes the ACL":     {"", rule, applying(tier("db", "10.0.2.0/24", "acl: app"))},
@@ -147,6 +152,7 @@ func TestDependentChangesArePlannedAgain(t *testing.T) {
 }
 
 func TestIndependentChangesDoNotConflict(t *testing.T) {
+	t.Parallel()
 	attach, rule := attaching("a", "app"), editing(appendRule("app", "tiers: [db]"))
 	runRaces(t, map[string]race{
 		"attach and detach":                {attachment("b", "app"), attach, deleting("Attachment b")},
@@ -164,6 +170,7 @@ func TestIndependentChangesDoNotConflict(t *testing.T) {
 
 // In the other order the attachment is planned again, because it depends on its tier's version.
 func TestACLReplacementDoesNotConflictWithAttaches(t *testing.T) {
+	t.Parallel()
 	newFixture(t, "").runFromEachSource("replace", shop+expectServed+attachment("old", "app"), func(t *testing.T, f *fixture) {
 		f.intercept(f.preempt(attaching("a", "app"), deleting("Attachment old")))
 		require.NoError(t, f.replaceACL("app", "default-allow"))
@@ -173,6 +180,7 @@ func TestACLReplacementDoesNotConflictWithAttaches(t *testing.T) {
 }
 
 func TestAttachmentsPlannedFromOneSnapshotAllCommit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+expectClosed+tier("big", "10.0.128.0/17")+attachment("first", "big"))
 	var plans []*api.Plan
 	for i := range 50 {
@@ -186,6 +194,7 @@ func TestAttachmentsPlannedFromOneSnapshotAllCommit(t *testing.T) {
 }
 
 func TestRecreatedVPCInvalidatesPlans(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.storeEachKind()
 	f.intercept(f.preempt(cascading("VPC shop"), applying(shop+expectClosed)))
@@ -193,6 +202,7 @@ func TestRecreatedVPCInvalidatesPlans(t *testing.T) {
 }
 
 func TestCascadeIncludesConcurrentUsers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for _, resource := range []string{"Tier app", "VPC shop"} {
 		f.runFromEachSource(resource, shop+vpnGateway, func(t *testing.T, f *fixture) {
@@ -205,6 +215,7 @@ func TestCascadeIncludesConcurrentUsers(t *testing.T) {
 }
 
 func TestDeleteRemovesRowsOfConcurrentRepair(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for resource, command := range map[string]string{
 		"Attachment vpn": "lsp-del shop/vpn", "Tier app": "ls-del shop/app", "Tier web": "ls-del shop/web",
@@ -222,6 +233,7 @@ func TestDeleteRemovesRowsOfConcurrentRepair(t *testing.T) {
 
 // Rows are read after the snapshot. Those of a faster writer must not look like orphans or corruption.
 func TestChangeBetweenReadsIsAConflict(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := newFixture(t, "")
 	for name, c := range map[string]struct {
@@ -260,6 +272,7 @@ func TestChangeBetweenReadsIsAConflict(t *testing.T) {
 }
 
 func TestWritersAllocateWhileStructureChanges(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+webTier+attachment("doomed", "web"))
 	f.apply(dualStackVPC + tier("big", "10.0.16.0/20, fd00::/64"))
 	size := testflag.Size(10, 100)
@@ -277,6 +290,7 @@ func TestWritersAllocateWhileStructureChanges(t *testing.T) {
 }
 
 func TestTwoLargeAppliesShareATier(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpnGateway+tier("big", "10.0.16.0/20"))
 	size := testflag.Size(200, 1000)
 	f.intercept(f.preempt(applying(attachments("a", "big", size))))
@@ -286,6 +300,7 @@ func TestTwoLargeAppliesShareATier(t *testing.T) {
 }
 
 func TestWritersFillQuotaExactly(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.apply(offering("o", "attachments: 10") + shopWith("offering: o"))
 	fill := func(tier string) action {

@@ -135,6 +135,7 @@ func (g generator) drawEdit() engine.Edit {
 }
 
 func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	const outstanding, attempts = 8, 30
 	f := newFixture(t, "")
@@ -162,6 +163,7 @@ func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
 }
 
 func TestCacheAndSelectsGiveSameOutcomes(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	direct, cached := newFixture(t, randomBase), newFixture(t, randomBase)
 	now := time.Now()
@@ -186,6 +188,7 @@ func TestCacheAndSelectsGiveSameOutcomes(t *testing.T) {
 }
 
 func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := newFixture(t, randomBase)
 	writers := []*fixture{f.newPeer(), f.newPeer()}
@@ -235,6 +238,7 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 
 // Drift compares all rows with a new translation, so it finds those that an incremental plan has missed.
 func TestAppliesAcrossVPCsKeepInvariants(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := newFixture(t, "")
 	for run := range testflag.Cases(1, 5) {

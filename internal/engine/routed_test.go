@@ -36,6 +36,7 @@ func (f *fixture) externalID(port, key string) string {
 }
 
 func TestRacesKeepRoutedNetworksValid(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	first := routedNetwork("first", "a, b", "198.51.100.0/24")
 	apart := routedNetwork("second", "c", "192.0.2.0/24")
@@ -50,6 +51,7 @@ func TestRacesKeepRoutedNetworksValid(t *testing.T) {
 }
 
 func TestModeChangesOnlyWithoutGateways(t *testing.T) {
+	t.Parallel()
 	bridged := publicNetwork(10, 13)
 	routed := publicNetwork(10, 13, routedMode)
 	f := newFixture(t, shop+bridged)
@@ -61,6 +63,7 @@ func TestModeChangesOnlyWithoutGateways(t *testing.T) {
 }
 
 func TestAllAddressesOfARoutedNetworkAreAllocated(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+routedNetwork("public", "a, b", "203.0.113.255/32")+attachment("a", "app")+gateway("g")+portForward("p", "22", "a"))
 	require.Equal(t, "203.0.113.255", specOf[*model.PortForwardSpec](f, "PortForward p").Address.String())
 	requireCode(t, f.requireRejected(floatingIP("f")), diag.CodeLimit, "no free address left")
@@ -72,6 +75,7 @@ func TestAllAddressesOfARoutedNetworkAreAllocated(t *testing.T) {
 }
 
 func TestGatewayPortListsWhatTheAgentRoutes(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+routedNetwork("corp", "a, b", "192.168.0.0/24")+privateGateway("c", "addresses: [192.168.0.0]"))
 	port := translate.GatewaySwitchPortName("shop", "c")
 	requirePrefixes := func(want ...string) {
@@ -94,6 +98,7 @@ func TestGatewayPortListsWhatTheAgentRoutes(t *testing.T) {
 }
 
 func TestBlockedPrefixesDoNotConflictWithFloatingIPs(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected+floatingIP("lab/f"))
 	f.intercept(f.preempt(editing(create(floatingIP("f")))))
 	f.apply(publicNetwork(10, 13, "blockedPrefixes: [192.0.2.0/24]"))
@@ -102,6 +107,7 @@ func TestBlockedPrefixesDoNotConflictWithFloatingIPs(t *testing.T) {
 }
 
 func TestWarningsOnARoutedNetworkNameNoNeighbors(t *testing.T) {
+	t.Parallel()
 	blocking := func(prefixes string) string {
 		return dualStackNetwork("mode: routed, blockedPrefixes: [" + prefixes + "]")
 	}

@@ -151,6 +151,7 @@ func listGuestChanges() map[string]guestChange {
 }
 
 func TestChangesThatCutOffGuestsCauseAWarning(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, c := range listGuestChanges() {
 		f.run(name, leasing, func(t *testing.T, f *fixture) {
@@ -172,6 +173,7 @@ func TestChangesThatCutOffGuestsCauseAWarning(t *testing.T) {
 // If this test fails for a new option, decide whether its change can cut off a running guest. Then add
 // a case to listGuestChanges, and a line to docs/reference/running-guests.md.
 func TestEveryAnnouncedOptionHasADecision(t *testing.T) {
+	t.Parallel()
 	written := slices.Concat(translate.Managed()[nbdb.DHCPOptionsTable]["options"], slices.Collect(maps.Keys(dhcpopt.Types())))
 	// The settings of router advertisements are listed nowhere, so this collects all literal keys of maps.
 	file, err := parser.ParseFile(token.NewFileSet(), "../../translate/dhcp.go", nil, 0)
@@ -197,6 +199,7 @@ func TestEveryAnnouncedOptionHasADecision(t *testing.T) {
 }
 
 func TestWarningCountsOnlyRunningGuests(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, leasing+attachment("c", "app", "chassis: a, plug: {type: netns}"))
 	f.setPortsUp(true)
 	f.nbctl("set", "Logical_Switch_Port", "shop/a", "up=false")
@@ -208,6 +211,7 @@ func TestWarningCountsOnlyRunningGuests(t *testing.T) {
 }
 
 func TestGuestThatPassesToAnotherTierCausesAWarning(t *testing.T) {
+	t.Parallel()
 	inTier := func(name, fields, addresses string) string {
 		return leasingVPC() + tier(name, leasedCIDRs, fields) + attachment(name+"-1", name, "interfaceID: nic", addresses, `mac: "02:00:00:00:00:01"`)
 	}
@@ -230,6 +234,7 @@ func TestGuestThatPassesToAnotherTierCausesAWarning(t *testing.T) {
 }
 
 func TestNewFirstAddressOfABackendCausesAWarning(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, leasing+document("LoadBalancer l", "scheme: internal, tier: app, listeners: [{port: 80}], backends: [a]"))
 	change := attachment("a", "app", `addresses: [10.0.1.21, 10.0.1.11, "fd00:0:0:1::11"]`)
 	requireDisruptions(t, f.plan(change).Diagnostics)
@@ -239,6 +244,7 @@ func TestNewFirstAddressOfABackendCausesAWarning(t *testing.T) {
 }
 
 func TestRenumberingManyGuestsCausesOneWarning(t *testing.T) {
+	t.Parallel()
 	numberedFrom := func(first int) string {
 		var text strings.Builder
 		for i := range 50 {
@@ -252,6 +258,7 @@ func TestRenumberingManyGuestsCausesOneWarning(t *testing.T) {
 }
 
 func TestPlanReadsOnlyThePortsThatAWarningNeeds(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+running+attachments("vm", "db", 20))
 	f.setPortsUp(true)
 	for name, c := range map[string]struct {
@@ -271,6 +278,7 @@ func TestPlanReadsOnlyThePortsThatAWarningNeeds(t *testing.T) {
 }
 
 func TestGuestThatStopsDoesNotInvalidateAPlan(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, leasing)
 	f.setPortsUp(true)
 	p := f.plan(attachment("a", "app", newAddresses) + leasingTier("enabled: false"))

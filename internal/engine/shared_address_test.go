@@ -33,6 +33,7 @@ func spreadPorts(first int) string {
 }
 
 func TestOneAddressServesSNATAndServices(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	for name, addresses := range map[string]string{"named": "addresses: [203.0.113.10]", "allocated": ""} {
 		text := publicNetwork(10, 10) + attachment("a", "app") + gateway("g", addresses) +
@@ -49,6 +50,7 @@ func TestOneAddressServesSNATAndServices(t *testing.T) {
 }
 
 func TestSNATPortsFollowTheServices(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected)
 	f.setPortsUp(true)
 	for _, step := range []struct {
@@ -80,6 +82,7 @@ func TestSNATPortsFollowTheServices(t *testing.T) {
 }
 
 func TestServicesMustLeavePortsForSNAT(t *testing.T) {
+	t.Parallel()
 	const problem = "fewer than 1024 consecutive ports"
 	even, odd := portForward("p", spreadPorts(2000), "a"), portForward("q", spreadPorts(1000), "a")
 	f := newFixture(t, shop+connected+even)
@@ -89,6 +92,7 @@ func TestServicesMustLeavePortsForSNAT(t *testing.T) {
 }
 
 func TestRacesKeepSharedAddressesValid(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	held, use := connected+floatingIP("f"), applying(portForward("p", "80", "a", "floatingIP: f"))
 	runRaces(t, map[string]race{
@@ -102,6 +106,7 @@ func TestRacesKeepSharedAddressesValid(t *testing.T) {
 }
 
 func TestConcurrentServicesBothShapeTheSNATPorts(t *testing.T) {
+	t.Parallel()
 	runRaces(t, map[string]race{
 		"two additions": {connected, applying(portForward("p", "60000", "a")), applying(portForward("q", "2000", "a"))},
 		"addition and deletion": {connected + portForward("p", "60000", "a") + portForward("old", "30000", "a"),
@@ -113,6 +118,7 @@ func TestConcurrentServicesBothShapeTheSNATPorts(t *testing.T) {
 }
 
 func TestServicesShareAFloatingIP(t *testing.T) {
+	t.Parallel()
 	services := portForward("p", "22", "a", "floatingIP: f") + publicBalancer("b", "floatingIP: f", "backends: [a], healthCheck: {}")
 	f := newFixture(t, shop+connected+offering("o", "floatingIPs: 1")+services+floatingIP("f"))
 	requireShared := func() {
@@ -150,6 +156,7 @@ func TestServicesShareAFloatingIP(t *testing.T) {
 }
 
 func TestRollbackKeepsServicesOnTheAddressOfTheirFloatingIP(t *testing.T) {
+	t.Parallel()
 	services := func(port string) string {
 		return portForward("p", port, "a", "floatingIP: f") + publicBalancer("b", "floatingIP: f")
 	}
@@ -164,6 +171,7 @@ func TestRollbackKeepsServicesOnTheAddressOfTheirFloatingIP(t *testing.T) {
 }
 
 func TestAddressStaysUntilItsLastServiceIsDeleted(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected+portForward("p", "22", "a", address12)+publicBalancer("b", address12))
 	f.delete("PortForward p")
 	requireCode(t, f.requireRejected(publicBalancer("lab/b", address12)), diag.CodeTaken, "VPC shop")

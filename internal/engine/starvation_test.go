@@ -40,6 +40,7 @@ func runInterleavings(t *testing.T, cases map[string]interleaving, transactions 
 }
 
 func TestPeerCannotInvalidatePlansThatDoNotUseItsChanges(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	consenting := opsVPC + zooVPC + publicNetwork(10, 13) + peering("ops", "shop") + peering("zoo", "ops")
 	linked := consenting + peering("shop", "ops")
@@ -84,6 +85,7 @@ func TestPeerCannotInvalidatePlansThatDoNotUseItsChanges(t *testing.T) {
 }
 
 func TestPeerInvalidatesPlansThatUseItsChanges(t *testing.T) {
+	t.Parallel()
 	linked := opsVPC + publicNetwork(10, 13) + link("shop", "ops")
 	narrow := []action{applying(peering("ops", "shop", "cidrs: [10.1.1.0/24]"))}
 	withdraw := deleting("Peering shop/ops")
@@ -100,6 +102,7 @@ func TestPeerInvalidatesPlansThatUseItsChanges(t *testing.T) {
 }
 
 func TestRacesKeepChangedOffersValid(t *testing.T) {
+	t.Parallel()
 	linked := opsVPC + link("shop", "ops")
 	narrowed := opsVPC + peering("shop", "ops", "cidrs: [10.0.0.0/16]") + peering("ops", "shop", "cidrs: [10.1.1.0/24]")
 	runRaces(t, map[string]race{
@@ -111,6 +114,7 @@ func TestRacesKeepChangedOffersValid(t *testing.T) {
 
 // The offer of shop would capture an address that ops expects to reach through its gateway.
 func TestRacesKeepPeersExpectations(t *testing.T) {
+	t.Parallel()
 	stored := opsVPC + publicNetwork(10, 13) + gateway("ops/g") + peering("ops", "shop")
 	expect := applying(expectation("ops/e", "t", "10.0.2.9", "tcp/80", "allow"))
 	runRaces(t, map[string]race{"activation": {stored, expect, applying(peering("shop", "ops"))}}, func(f *fixture, err error) {
@@ -120,6 +124,7 @@ func TestRacesKeepPeersExpectations(t *testing.T) {
 
 // Either the new offer or the new rule alone keeps the expectation.
 func TestRacesKeepExpectationsAboutOfferedAddresses(t *testing.T) {
+	t.Parallel()
 	stored := opsVPC + tier("ops/u", "10.1.2.0/24", "acl: default-allow") + peering("shop", "ops") +
 		peering("ops", "shop", "cidrs: [10.1.1.0/24]") + expectation("e", "10.1.2.9", "db", "tcp/22", "deny")
 	allow := applying(acl("db", "protocol: tcp, ports: [22], cidrs: [10.1.2.0/24]"))
@@ -129,6 +134,7 @@ func TestRacesKeepExpectationsAboutOfferedAddresses(t *testing.T) {
 }
 
 func TestWithdrawalOfOfferWithoutEntryIsNoticed(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+publicNetwork(10, 13)+link("shop", "ops"))
 	f.storeEachKind()
 	f.destroyEntry("offer/ops/shop")
@@ -139,6 +145,7 @@ func TestWithdrawalOfOfferWithoutEntryIsNoticed(t *testing.T) {
 }
 
 func TestNeighborsCannotInvalidatePlansWithoutTakingMore(t *testing.T) {
+	t.Parallel()
 	const sharing = "offering: o"
 	sharedOffering := offering("o", "vpcs: 5") + vpc("lab", "10.0.0.0/16", sharing) + vpc("old", "10.0.0.0/16", sharing)
 	labTiers := tier("lab/t", "10.0.9.0/24") + tier("lab/u", "10.0.8.0/24")

@@ -59,6 +59,7 @@ func (f *fixture) bind(name, chassis string) {
 }
 
 func TestAwaitReportsLaggingChassis(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t, "hv1", "hv2")
 	edit, invalid := put(attachment("a", "app")), put(attachment("b", "nowhere"))
 	edit.Bump, invalid.Bump = true, true
@@ -86,6 +87,7 @@ func TestAwaitReportsLaggingChassis(t *testing.T) {
 }
 
 func TestWaitScopeHasOnlyConcernedChassis(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t, "a", "bound", "asked", "peer", "other")
 	f.applyAndWait(attachment("a", "app") + attachment("b", "app", "chassis: asked") +
 		document("VPC ops", "cidrs: [10.9.0.0/16], distributedRouting: false, chassis: peer"))
@@ -118,6 +120,7 @@ func TestWaitScopeHasOnlyConcernedChassis(t *testing.T) {
 }
 
 func TestIncrementDoesNotMakeChassisUnresponsive(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t, "hv1")
 	f.applyAndWait(attachment("a", "app"))
 	f.bind("a", "hv1")
@@ -140,6 +143,7 @@ func TestIncrementDoesNotMakeChassisUnresponsive(t *testing.T) {
 }
 
 func TestEditReportsPortStatus(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t, "hv1")
 	edit := func(field string) *model.AttachmentStatus {
 		return f.edit(put(attachment("a", "app", field))).Object.Status.(*model.AttachmentStatus)
@@ -160,6 +164,7 @@ func TestEditReportsPortStatus(t *testing.T) {
 }
 
 func TestGetFiltersAttachments(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t, "hv1", "hv2")
 	f.applyAndWait(attachment("asks", "app", "chassis: hv1") + attachment("moves", "db", "chassis: hv2, migratingTo: hv1") +
 		attachment("bound", "app") + attachment("none", "app"))
@@ -174,6 +179,7 @@ func TestGetFiltersAttachments(t *testing.T) {
 }
 
 func TestGatewayReportsActiveChassis(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t, "hv1")
 	get := func() *model.GatewayStatus { return f.get(id("Gateway g")).Status.(*model.GatewayStatus) }
 	f.applyAndWait(connected)
@@ -193,6 +199,7 @@ func TestGatewayReportsActiveChassis(t *testing.T) {
 }
 
 func TestLoadBalancerReportsHealth(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t, "hv1")
 	balancer := func(fields string) string {
 		return document("LoadBalancer b", "scheme: internal, tier: app, backends: [a], "+
@@ -225,6 +232,7 @@ func TestLoadBalancerReportsHealth(t *testing.T) {
 }
 
 func TestNetworkStatusCountsAllVPCs(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+connected+floatingIP("lab/f")+portForward("p", "22", "a"))
 	edited := f.edit(put(publicNetwork(10, 19))).Object
 	status := edited.Status.(*model.ExternalNetworkStatus)
@@ -235,6 +243,7 @@ func TestNetworkStatusCountsAllVPCs(t *testing.T) {
 }
 
 func TestVirtualIPReportsHolder(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t)
 	vip := document("VirtualIP v", "tier: app, addresses: [10.0.1.99], attachments: [a, b]")
 	get := func() *model.VirtualIPStatus { return f.get(id("VirtualIP v")).Status.(*model.VirtualIPStatus) }
@@ -246,6 +255,7 @@ func TestVirtualIPReportsHolder(t *testing.T) {
 }
 
 func TestFailedWaitOfAReadMentionsNoCommit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	f.intercept(func(func() error) error { return errLost })
 	_, err := f.Drift(f.ctx, model.AllVPCs, false, api.WaitSB)

@@ -49,6 +49,7 @@ func newNearlyFullFixture(t *testing.T) *fixture {
 }
 
 func TestStructureSizeIsLimited(t *testing.T) {
+	t.Parallel()
 	testflag.LongOnly(t)
 	f := newNearlyFullFixture(t)
 	f.storeEachKind()

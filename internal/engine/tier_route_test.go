@@ -31,6 +31,7 @@ func tierRoute(name, tiers, action string) string {
 func (f *fixture) listPolicies() string { return f.nbctl("list", "Logical_Router_Policy") }
 
 func TestRacesKeepTierRoutesValid(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	inspected := applying(tierRoute("r", "app", viaFirewall))
 	runRaces(t, map[string]race{
@@ -43,6 +44,7 @@ func TestRacesKeepTierRoutesValid(t *testing.T) {
 }
 
 func TestTierRoutesAddNoConflictsBetweenOtherWriters(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	stored := firewalled + tierRoute("r", "app", viaFirewall) + attachment("b", "app")
 	assigned := applying(floatingIP("f", address12, "attachment: a"))
@@ -56,6 +58,7 @@ func TestTierRoutesAddNoConflictsBetweenOtherWriters(t *testing.T) {
 }
 
 func TestRowsOfTierRouteFollowOtherResources(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+firewalled+tierRoute("r", "app", viaFirewall))
 	requirePolicy := func(text string) {
 		t.Helper()
@@ -84,6 +87,7 @@ func TestRowsOfTierRouteFollowOtherResources(t *testing.T) {
 }
 
 func TestDriftOfNextHopIsRepaired(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+firewalled+tierRoute("r", "app", viaFirewall))
 	want := f.rows("Logical_Router_Policy")
 	for uuid := range strings.FieldsSeq(f.nbctl("--bare", "--columns=_uuid", "find", "Logical_Router_Policy", "action=reroute")) {
@@ -95,6 +99,7 @@ func TestDriftOfNextHopIsRepaired(t *testing.T) {
 }
 
 func TestCascadeNeverLetsATierBypassItsRoute(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, "")
 	virtual := virtualIP("v", "dmz", "fw") + tierRoute("r", "app, db", "nextHops: [{virtualIP: v}]")
 	for deleted, route := range map[string]string{
@@ -127,6 +132,7 @@ func TestCascadeNeverLetsATierBypassItsRoute(t *testing.T) {
 }
 
 func TestTierRoutesWarnAboutEstablishedConnections(t *testing.T) {
+	t.Parallel()
 	const moved = "take another path, and can break: "
 	f := newFixture(t, shop+firewalled+attachment("fw2", "dmz", "allowedAddresses: [0.0.0.0/0]"))
 	requireDisruptions(t, f.plan(tierRoute("r", "app", viaFirewall)).Diagnostics)
@@ -152,6 +158,7 @@ func TestTierRoutesWarnAboutEstablishedConnections(t *testing.T) {
 }
 
 func TestTierRouteWarnsAboutCallsToFloatingIPs(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+firewalled+floatingIP("www", "attachment: a"))
 	f.setPortsUp(true)
 	requireDisruptions(t, f.plan(tierRoute("r", "db", viaFirewall)).Diagnostics, "another path")
@@ -161,6 +168,7 @@ func TestTierRouteWarnsAboutCallsToFloatingIPs(t *testing.T) {
 }
 
 func TestPlanSaysThatDNSForwardingBypassesTierRoute(t *testing.T) {
+	t.Parallel()
 	network := publicNetwork(10, 99, "dnsServers: [192.0.2.53]")
 	forwarding := shopWith("dns: {enabled: true}")
 	f := newFixture(t, shop+firewalled+tierRoute("r", "app", viaFirewall))
@@ -182,6 +190,7 @@ func TestPlanSaysThatDNSForwardingBypassesTierRoute(t *testing.T) {
 
 // Changes of floating IPs and members are checked against a part of the policy, which must include the next hop.
 func TestExpectationsFollowTierRoutes(t *testing.T) {
+	t.Parallel()
 	open := tier("app", "10.0.1.0/24", "acl: default-allow")
 	groups := securityGroup("clients", "protocol: icmp") + securityGroup("filter", "protocol: tcp, securityGroups: [clients]")
 	filtered := groups + firewall("securityGroups: [filter]")

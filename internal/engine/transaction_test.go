@@ -20,6 +20,7 @@ func shopWithTier(name string) string {
 }
 
 func TestTierRenameIsOneTransaction(t *testing.T) {
+	t.Parallel()
 	const claims = "addresses: [10.0.3.9], interfaceID: i"
 	f := newFixture(t, "")
 	renamed := shopWithTier("new") + attachment("b", "new", claims)
@@ -42,6 +43,7 @@ func TestTierRenameIsOneTransaction(t *testing.T) {
 const oversizedCount = 10_001
 
 func TestOversizedChangeKeepsPublicAddressAndReportsItsParts(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	withAddress := func(name string) string {
 		return shop + tier("big", "10.0.128.0/17") + gateway("g") + floatingIP(name, "address: 203.0.113.20")
@@ -63,6 +65,7 @@ func TestOversizedChangeKeepsPublicAddressAndReportsItsParts(t *testing.T) {
 }
 
 func TestOversizedChangeIsChunkedAndResumed(t *testing.T) {
+	t.Parallel()
 	testflag.LongOnly(t)
 	const count = 11_500
 	f := newFixture(t, "")
@@ -95,6 +98,7 @@ func TestOversizedChangeIsChunkedAndResumed(t *testing.T) {
 
 // ovn-northd 26.03 aborts if it sees deleted and inserted switches at once.
 func TestNorthdSurvivesReplacedDatapaths(t *testing.T) {
+	t.Parallel()
 	f := newNorthdFixture(t)
 	for i := range 12 {
 		text := shop

@@ -12,6 +12,7 @@ import (
 var keepalivedPair = shop + running + virtualIP("v", "app", "a, b", "addresses: [10.0.1.50, 10.0.1.51]")
 
 func TestFloatingIPOfVirtualIPIsValidated(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, keepalivedPair+floatingIP("f", "virtualIP: v")+floatingIP("own", "attachment: a"))
 	f.requireRejected(floatingIP("x", "virtualIP: w"), "VirtualIP shop/w not found")
 	f.requireRejected(floatingIP("x", "virtualIP: v"), "10.0.1.50 is already the target of FloatingIP shop/f")
@@ -27,6 +28,7 @@ func TestFloatingIPOfVirtualIPIsValidated(t *testing.T) {
 }
 
 func TestFloatingIPOutlivesItsVirtualIP(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, keepalivedPair+floatingIP("f", address12, "virtualIP: v, targetAddress: 10.0.1.51, distributed: true"))
 	require.Contains(t, f.nbctl("list", "NAT"), "shop/vip.v/10.0.1.51")
 	require.NoError(t, f.tryDelete("Attachment a"))
@@ -39,6 +41,7 @@ func TestFloatingIPOutlivesItsVirtualIP(t *testing.T) {
 }
 
 func TestRollbackUnassignsFloatingIPOfVirtualIP(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+running)
 	f.apply(keepalivedPair + floatingIP("f", "virtualIP: v"))
 	f.rollBack(0)
@@ -46,6 +49,7 @@ func TestRollbackUnassignsFloatingIPOfVirtualIP(t *testing.T) {
 }
 
 func TestExpectationsCoverEveryHolderOfAFloatingIP(t *testing.T) {
+	t.Parallel()
 	closed := expectation("closed", "192.0.2.7", "attachment/d", "tcp/22", "deny")
 	f := newFixture(t, shop+running+attachment("c", "db")+attachment("d", "db")+virtualIP("v", "db", "c, d")+closed)
 	f.apply(acl("db", "number: 10, protocol: tcp, ports: [22]"))

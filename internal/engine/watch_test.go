@@ -121,6 +121,7 @@ func (f *fixture) runFromEachSource(name, text string, test func(*testing.T, *fi
 }
 
 func TestWatchReportsEachChangeOnce(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	w := f.startCache()
 	for _, versions := range versionsOfEachKind {
@@ -143,6 +144,7 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 }
 
 func TestWatchReportsTheNewMTUOfAttachments(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+attachment("a", "app"))
 	w := f.startCache()
 	f.edit(engine.Edit{ID: model.VPCID("shop"), Change: func(stored *model.Resource) (*model.Resource, error) {
@@ -154,6 +156,7 @@ func TestWatchReportsTheNewMTUOfAttachments(t *testing.T) {
 }
 
 func TestWatchOfOneVPCFollowsItsPeers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpc("near", "10.8.0.0/16")+vpc("far", "10.9.0.0/16"))
 	w := &watcher{f: f}
 	done := make(chan error, 1)
@@ -180,6 +183,7 @@ func TestWatchOfOneVPCFollowsItsPeers(t *testing.T) {
 }
 
 func TestWatchReportsManualChanges(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+vpnGateway)
 	w := f.startCache()
 	requireEvent := func(sign string) {
@@ -201,6 +205,7 @@ func TestWatchReportsManualChanges(t *testing.T) {
 }
 
 func TestCacheShowsEveryEarlierCommit(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop)
 	f.startCache()
 	peer := f.newPeer()
@@ -213,6 +218,7 @@ func TestCacheShowsEveryEarlierCommit(t *testing.T) {
 }
 
 func TestWatchResetsAfterDatabaseIsReplaced(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+attachment("a", "app"))
 	file := filepath.Join(f.sandbox.Dir(), "nb.db")
 	backup, err := os.ReadFile(file)
@@ -234,6 +240,7 @@ func TestWatchResetsAfterDatabaseIsReplaced(t *testing.T) {
 }
 
 func TestWatchSurvivesClusterFailover(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	f := connect(t, labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true, NBServers: 3}))
 	f.apply(shop)

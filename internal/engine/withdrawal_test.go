@@ -40,6 +40,7 @@ func (f *fixture) tryWithoutWaiting(act action) bool {
 }
 
 func TestPeerCannotPreventWithdrawal(t *testing.T) {
+	t.Parallel()
 	testflag.FullOnly(t)
 	stored := shop + publicNetwork(10, 29) + gateway("g") + opsVPC + gateway("ops/g") + link("shop", "ops") + zooVPC
 	offering := func(from, to, format string) func(int) action {
@@ -95,6 +96,7 @@ func TestPeerCannotPreventWithdrawal(t *testing.T) {
 
 // A hostile peer can spend the time of one pause with withdrawals of its own, which never yield.
 func TestWithdrawalRenewsItsPause(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
 	peer := f.newPeer()
 	expire := func(func() error) error {
@@ -111,6 +113,7 @@ func TestWithdrawalRenewsItsPause(t *testing.T) {
 }
 
 func TestPauseOfVPCDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop"))
 	f.pause("shop", time.Now().Add(2*store.PauseLifetime))
 	route := applying(blackhole("ops/r", "172.16.0.0/16"))
@@ -135,6 +138,7 @@ func TestPauseOfVPCDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
 
 // The peer may make these changes during the pause, so they must not conflict.
 func TestWithdrawalDoesNotDependOnPeersServices(t *testing.T) {
+	t.Parallel()
 	stored := opsVPC + publicNetwork(10, 29) + gateway("g") + gateway("ops/g") + link("shop", "ops") + attachment("ops/a", "t")
 	services := []action{applying(
 		floatingIP("ops/f", "attachment: a") +

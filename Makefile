@@ -22,32 +22,47 @@ CONSOLE_ASSETS := server/console/static/assets/licenses.txt
 
 # These tests create network namespaces, so they need root.
 WIRE := ^$(MODULE)/(hack/lab|test/(wire|fabric|demo|agent|status|limits|faults/nb|console/wire).*)$$
-# The Debian suites that provide OVN 25.03 and 26.03.
-SUITES := trixie sid
-# The packages that depend most on the OVN version, besides test/pipeline.
-COMPAT := ./test/wire ./test/fabric ./test/conformance ./test/upgrade ./test/limits ./test/northd ./examples ./internal/analysis/simulate ./internal/ovs ./internal/sandbox
-# The VM sends too few packets to see the short leak that this test expects.
-NOT_IN_VM := TestMonitorAll
-# The VM is slow, so test-all runs its tests in parts.
-KERNEL_PARTS := wire groups external routed connections agent failover
-KERNEL_wire := TestWire
-KERNEL_groups := TestGroups
-KERNEL_external := TestExternal
-KERNEL_routed := TestRouted.*
-KERNEL_connections := TestConnections
-KERNEL_agent := TestBackend.*|TestHalfBrokenHosts|TestDNS
-KERNEL_failover := TestGatewayChassis|TestUnclaimedGatewaysMove|TestUplinkFailover
+# The packages that depend most on the OVN version.
+COMPAT := ./test/wire ./test/fabric ./test/northd ./test/pipeline ./test/conformance ./test/upgrade ./test/limits ./examples \
+	./internal/analysis/simulate ./internal/ovs ./internal/sandbox
+# The slow VM runs only the tests of test/wire whose result depends on the datapath: those of fragments, connection tracking,
+# cached flows, meters, MTUs, and the interfaces and routes of the host. Each word is a test, as a regular expression.
+KERNEL_filter := TestWire/Stateful.* TestWire/Stateless.* TestWire/.*Established TestWire/RulesChangeWithoutFlush \
+	TestWire/Fragments.* TestWire/NoBypass.* TestWire/InfrastructureBypassesACLs TestWire/Router.* TestWire/BandwidthLimits \
+	TestWire/LoggingIsRateLimited TestGroups/Revocation TestGroups/Infrastructure TestGroups/NoBypassOfGroups
+KERNEL_nat := TestExternal/NATPaths TestExternal/ServicePaths TestExternal/DistributedFloatingIP TestExternal/NoBypassBy.*Fragment.* \
+	TestExternal/NoBypassByConntrack TestExternal/NoBypassFromStatelessTier TestExternal/PortForwardConnections \
+	TestExternal/FloatingIPConnections TestPathMTU/VLAN0 TestTierRoutes/Filtering
+KERNEL_routed := TestRouted/NATPaths TestRouted/DistributedFloatingIP TestRouted/HostsAreUnreachable TestRoutedPathMTU/VLAN100 \
+	TestRoutedEvents/AgentRestart TestRoutedEvents/SwitchRestart
+KERNEL_agent := TestConnections/List TestConnections/AgentRestart TestLiveTraffic/Attribution TestDNS/Dig TestDNS/OnlyPort53 \
+	TestUplinkFailover/CarrierLoss TestHalfBrokenHosts/ConntrackFull TestConnectionLimit TestControllerFlood
+KERNEL_PARTS := filter nat routed agent
 KERNEL_STAGES := $(addprefix test-kernel-,$(KERNEL_PARTS))
 # The packages with concurrent code.
 RACE := ./internal/engine ./internal/probe ./internal/panics ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
 SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status ./test/fabric
 
-# SEED=N and LONG=1 apply to all test targets: see test/testflag.
+# OVN=25.03 or OVN=26.03 runs the tests on the OVN of another Debian suite, which needs root. By default they use the machine's OVN.
+# The playbook installs MAIN_OVN, so CI, test-all and the VM use that version.
+OVN :=
+MAIN_OVN := 25.03
+SUITE_25.03 := trixie
+SUITE_26.03 := sid
+SUITE = $(if $(OVN),$(or $(SUITE_$(OVN)),$(error OVN=$(OVN): must be 25.03 or 26.03)))
+# with-ovn installs that OVN, prints its version, and selects it for the rest of the recipe's line.
+with-ovn = $(if $(SUITE),'$(CURDIR)/hack/setup.sh' compat $(SUITE); export OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(SUITE)";) \
+	version=$$($${OVN_VPC_TEST_ROOT:+chroot "$$OVN_VPC_TEST_ROOT"} ovn-northd --version); \
+	echo "== $@ on OVN $$(awk 'NR == 1 {print $$2}' <<<"$$version")";
+
+# SEED=N, LONG=1 and SLOWDOWN=N apply to all test targets: see test/testflag.
 SEED := $(OVN_VPC_TEST_SEED)
 LONG := $(OVN_VPC_TEST_LONG)
 export OVN_VPC_TEST_SEED := $(SEED)
 export OVN_VPC_TEST_LONG := $(LONG)
+SLOWDOWN := $(OVN_VPC_TEST_SLOWDOWN)
+export OVN_VPC_TEST_SLOWDOWN = $(SLOWDOWN)
 # FULL=1 applies to `make test`, its three parts and test-compat-short. All other targets always use the full level.
 FULL := $(OVN_VPC_TEST_FULL)
 export OVN_VPC_TEST_FULL := 1
@@ -57,12 +72,10 @@ test test-namespaces test-internal test-rest test-compat-short: export OVN_VPC_T
 # `make lint` runs vet. The summary shows failed tests, and only counts skipped ones.
 # GOGC=400 saves the tests about a sixth of their CPU time.
 PROGRAM := $(CURDIR)/bin/ovn-vpc
-gotest = GOGC=400 OVN_VPC_TEST_PROGRAM='$(PROGRAM)' '$(CURDIR)/bin/gotestsum' --format-hide-empty-pkg --hide-summary skipped \
+gotest = $(with-ovn) GOGC=400 OVN_VPC_TEST_PROGRAM='$(PROGRAM)' '$(CURDIR)/bin/gotestsum' --format-hide-empty-pkg --hide-summary skipped \
 	--jsonfile '$(CURDIR)/bin/$@.json' -- -count=1 -vet=off -timeout 2h -p $$(($$(nproc) + 1)) $(1)
-# gotest-on runs `go test $(2)` with the OVN of the Debian suite $(1).
-gotest-on = OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(1)" $(call gotest,$(2))
 # WITH_TOOLS lets a command find the programs of hack/install-tool.sh.
-WITH_TOOLS = PATH="$$PATH:$(CURDIR)/bin"
+WITH_TOOLS = export PATH="$$PATH:$(CURDIR)/bin";
 # VERSION is that of bin/ovn-vpc, without the v. Only a recipe that depends on build can use it.
 VERSION = $(shell bin/ovn-vpc --version | sed -n '1s/^ovn-vpc v//p')
 
@@ -78,7 +91,7 @@ build: build-console ## build bin/ovn-vpc with the web console; installs Node.js
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
 
 .PHONY: test
-test: prepare-tests ## run the tests; FULL=1 adds the browser and the slower tests, as in CI (uses sudo unless run as root)
+test: prepare-tests ## run the tests (uses sudo unless run as root); FULL=1 adds the browser and the slower tests, OVN=25.03 selects that OVN (root)
 ifeq ($(shell id -u),0)
 	@$(call gotest,$(SLOW) ./...)
 else
@@ -129,51 +142,51 @@ test-rest: prepare-tests
 
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
-STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-trixie test-sid test-provider test-lab test-dist \
-	test-hosts-cluster test-hosts-rest test-bench $(KERNEL_STAGES) test-kernel-rest fuzz
+STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-installed test-sid test-provider test-lab test-dist \
+	test-hosts-cluster test-hosts-rest test-bench $(KERNEL_STAGES) fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
-	@SEED='$(SEED)' hack/test-all.sh $(STAGES)
+	@SEED='$(SEED)' OVN=$(MAIN_OVN) hack/test-all.sh $(STAGES)
 
 .PHONY: test-race
 test-race: PROGRAM :=
+test-race: SLOWDOWN := $(or $(SLOWDOWN),3)
 test-race: setup bin/gotestsum ## run the race detector on the concurrent packages; RACE=./... for all (root)
-	@CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest,$(RACE))
+	@export CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1; $(call gotest,$(RACE))
 
-.PHONY: test-compat
-test-compat: test-trixie test-sid ## run the version-dependent tests on OVN 25.03 and 26.03 (root)
+.PHONY: test-installed test-sid test-compat-short
+test-installed: override OVN :=
+test-installed: prepare-tests ## run the version-dependent tests on the machine's OVN, which is 23.03 on Debian 12 (root)
+	@$(call gotest,$(COMPAT))
+	@$(call gotest,./test/cost -run TestCost/CommonChangesAreIncremental)
 
-.PHONY: test-compat-short
-test-compat-short: setup build bin/gotestsum ## run the most version-dependent tests on OVN 26.03 (root)
-	@hack/setup.sh compat sid
-	@$(call gotest-on,sid,./test/pipeline $(COMPAT))
+test-sid test-compat-short: override OVN := 26.03
+test-sid: prepare-tests ## run the version-dependent tests on OVN 26.03 (root)
+	@$(call gotest,./test/agent $(COMPAT) ./translate/match ./nbdb ./test/cost)
+	@$(call gotest,./internal/engine ./internal/drift ./internal/analysis -run 'Datapaths|PortLimit|TestExplain')
 
-.PHONY: test-trixie
-test-trixie: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 25.03 (root)
-	@$(call gotest-on,trixie,$(COMPAT))
-	@OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1 $(call gotest-on,trixie,./test/pipeline ./test/agent ./translate/match)
-	@$(call gotest-on,trixie,./test/cost -run TestCost/CommonChangesAreIncremental)
+test-compat-short: prepare-tests ## run the most version-dependent tests on OVN 26.03 (root)
+	@$(call gotest,$(COMPAT))
 
-.PHONY: test-sid
-test-sid: setup-compat build bin/gotestsum ## run the part of test-compat for OVN 26.03 (root)
-	@$(call gotest-on,sid,./test/pipeline ./test/agent $(COMPAT) ./translate/match ./nbdb ./test/cost)
-	@$(call gotest-on,sid,./internal/engine ./internal/drift ./internal/analysis -run 'Datapaths|PortLimit|TestExplain')
+# run-in-vm runs the tests $(2) on the kernel datapath, with a deadline of $(1) minutes.
+run-in-vm = hack/setup.sh kernel; $(with-ovn) set -f; hack/kernel/run.sh $(1) $(2)
+test-kernel test-kernel-short $(KERNEL_STAGES): OVN := $(MAIN_OVN)
 
 .PHONY: test-kernel
-test-kernel: ## run the packet tests on the kernel datapath in a qemu VM; RUN=pattern selects tests
-	@hack/kernel/run.sh 360 '$(value RUN)' '^$(NOT_IN_VM)$$'
+test-kernel: export OVN_VPC_TEST_LONG := 1
+test-kernel: ## run the datapath-dependent tests on the kernel datapath in a qemu VM; RUN=TestWire/Fragments selects others (root)
+	@$(call run-in-vm,240,$(if $(value RUN),'$(value RUN)',$(foreach part,$(KERNEL_PARTS),$(KERNEL_$(part)))))
 
 .PHONY: test-kernel-short
-test-kernel-short: ## run a subset of test-kernel
-	@hack/kernel/run.sh 15 '^TestWire$$/^(AcrossTiers|RouterReplies|Fragments$$)'
+test-kernel-short: ## run a subset of test-kernel (root)
+	@$(call run-in-vm,15,TestWire/AcrossTiersNeedsBothACLs TestWire/RouterReplies TestWire/Fragments)
 
-# These stages together run the same tests as `make test-kernel`. A new test is in test-kernel-rest until that grows too long.
-.PHONY: $(KERNEL_STAGES) test-kernel-rest
+# These stages together run the same tests as `make test-kernel`.
+.PHONY: $(KERNEL_STAGES)
+$(KERNEL_STAGES): export OVN_VPC_TEST_LONG := 1
 $(KERNEL_STAGES): test-kernel-%:
-	@hack/kernel/run.sh 120 '^($(KERNEL_$*))$$'
-test-kernel-rest:
-	@hack/kernel/run.sh 120 '' '^($(subst $() ,,$(foreach part,$(KERNEL_PARTS),$(KERNEL_$(part))|))$(NOT_IN_VM))$$'
+	@$(call run-in-vm,60,$(KERNEL_$*))
 
 .PHONY: test-faults
 test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N sets the number of faults (root)
@@ -188,7 +201,7 @@ test-provider: export OVN_VPC_TEST_LONG := 1
 test-provider test-provider-short: export OVN_VPC_TEST_PROVIDER_DIR := $(CURDIR)/bin/provider
 test-provider test-provider-short: setup-sandbox setup-tofu provider bin/tfplugindocs bin/gotestsum
 	@$(WITH_TOOLS) hack/provider-docs.sh check
-	@cd $(PROVIDER) && $(WITH_TOOLS) $(call gotest,./...)
+	@cd $(PROVIDER); $(WITH_TOOLS) $(call gotest,./...)
 	@$(WITH_TOOLS) $(call gotest,-tags provider ./test/conformance -run TestProviderAgreesWithApply)
 
 .PHONY: test-lab
@@ -198,7 +211,7 @@ test-lab: ## start, test and stop the lab
 .PHONY: test-dist
 test-dist: setup dist bin/gotestsum ## check the files in dist/, build them again, install the deb package and run the container image (root)
 	@hack/setup.sh engine
-	@hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
+	@$(with-ovn) hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
 
 .PHONY: test-hosts test-hosts-cluster test-hosts-rest
 test-hosts: ## follow the guides on Debian hosts with systemd, the playbook and libvirt; RUN=pattern selects tests (root)
@@ -233,9 +246,9 @@ fuzz: ## fuzz the parsers, for FUZZTIME=10s each
 SCALE ?= 1
 
 .PHONY: bench
+bench: override OVN := 26.03
 bench: setup build ## measure the performance targets on OVN 26.03; CASE=apply,start selects, SCALE=0.1 shrinks (root)
-	@hack/setup.sh compat sid
-	@OVN_VPC_TEST_PROGRAM='$(PROGRAM)' OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/sid" go test ./hack/bench -vet=off -timeout 2h \
+	@$(with-ovn) OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test ./hack/bench -vet=off -timeout 2h \
 		-bench "Targets/($$(tr , '|' <<<'$(CASE)'))" -benchtime 1x -scale $(SCALE)
 
 .PHONY: test-bench
@@ -365,7 +378,7 @@ setup-sandbox: ## install only the packages that ovn-vpc sandbox needs
 
 .PHONY: setup-compat
 setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
-	@hack/setup.sh compat $(SUITES)
+	@hack/setup.sh compat
 
 .PHONY: setup-tofu
 setup-tofu: ## install OpenTofu as bin/tofu, unless tofu is on the PATH

@@ -201,7 +201,10 @@ select_engine
 case ${1:-} in
 up) up ;;
 demo) go run ./hack/demo -compose ;;
-test) bin/gotestsum -- -count=1 -vet=off ./test/demo -compose ;;
+test)
+	echo "== lab-test on OVN $(run_in central ovn-northd --version </dev/null | awk 'NR == 1 {print $2}')"
+	bin/gotestsum -- -count=1 -vet=off ./test/demo -compose
+	;;
 down) down ;;
 purge) purge ;;
 env) print_env ;;

@@ -1,28 +1,50 @@
 #!/bin/bash
 # Runs make targets in long mode, continues after a failure, and prints a summary.
 #
-#   [SEED=N] hack/test-all.sh STAGE...
+#   [SEED=N] [OVN=VERSION] hack/test-all.sh STAGE...
 #
-# It skips the stages that have passed with the same source and seed, so a
-# repeated run resumes. Without SEED, it uses the seed of the last run on this
-# source, or a new one if there was none.
+# It skips a stage that has passed with the same seed, if the files that the stage
+# reads are the same, so a repeated run resumes. Without SEED, it uses the seed
+# of the last run on this code, or a new one if there was none.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 stages=("$@")
 
-# Each line has the form "SOURCE SEED STAGE RESULT SECONDS". Later lines override earlier ones.
+# Each line has the form "CODE SEED STAGE PAGES RESULT SECONDS". Later lines override earlier ones.
+# CODE is a checksum of all files except the documentation, and PAGES one of the documentation that the stage reads.
 results=bin/test-all.results
 
-# describe_source prints the commit, followed by a checksum of any uncommitted changes.
-describe_source() {
-	local commit changes
-	commit=$(git rev-parse --short=12 HEAD) || return
-	changes=$(git diff --binary HEAD && git ls-files -z --others --exclude-standard | xargs -0 -r sha256sum --) || return
-	if [ -z "$changes" ]; then
-		echo "$commit"
-	else
-		echo "$commit+$(sha256sum <<<"$changes" | cut -c 1-8)"
-	fi
+# The READMEs in examples/ count as code, because most stages run them.
+documentation=(docs ':(glob)*.md')
+
+# list_pages prints the documentation that stage $1 reads, as one pathspec of git in each line.
+list_pages() {
+	case $1 in
+	lint | test-internal | test-race | test-bench | test-kernel-* | fuzz) ;;
+	test-namespaces) printf '%s\n' docs/how-to/{lab,physical-server}.md ;;
+	test-installed | test-sid) printf '%s\n' docs/how-to/{physical-server,upgrade}.md ;;
+	test-provider) echo docs/reference/opentofu.md ;;
+	test-lab) printf '%s\n' docs/tutorial.md docs/how-to/{lab,least-privilege}.md ;;
+	test-hosts-*) echo docs/how-to ;;
+	*) printf '%s\n' "${documentation[@]}" ;;
+	esac
+}
+
+# sum_files prints a checksum of the tracked and untracked files that match the pathspecs $@.
+sum_files() {
+	local file
+	git ls-files -z --cached --others --exclude-standard -- "$@" | sort -zu | while IFS= read -r -d '' file; do
+		if [ -f "$file" ]; then printf '%s\0' "$file"; fi
+	done | xargs -0 -r sha256sum -- | sha256sum | cut -c 1-12
+}
+
+sum_code() { sum_files . ':(exclude)docs' ':(exclude,glob)*.md'; }
+
+# sum_pages prints a checksum of the documentation that stage $1 reads.
+sum_pages() {
+	local pages
+	mapfile -t pages < <(list_pages "$1")
+	if [ ${#pages[@]} = 0 ]; then echo none; else sum_files "${pages[@]}"; fi
 }
 
 # find_last_record prints the last line of the results that starts with the given fields.
@@ -30,43 +52,47 @@ find_last_record() {
 	awk -v prefix="$* " 'index($0, prefix) == 1 {last = $0} END {print last}' "$results"
 }
 
-# has_passed succeeds if stage $1 has passed with this source and seed.
-has_passed() {
-	local result
-	read -r _ _ _ result _ <<<"$(find_last_record "$source" "$seed" "$1")"
-	[ "$result" = PASS ]
+# read_result prints the result and the seconds of stage $1 with the present files and seed, if it has run.
+read_result() {
+	find_last_record "$code" "$seed" "$1" "$(sum_pages "$1")" | cut -d ' ' -f 5-
 }
 
+has_passed() { [[ $(read_result "$1") == PASS* ]]; }
+
 run_stage() {
-	local stage=$1 start=$SECONDS result=PASS
-	echo "== make $stage LONG=1 SEED=$seed"
+	local stage=$1 start=$SECONDS result=PASS pages
+	pages=$(sum_pages "$stage")
+	echo "== make $stage ${settings[*]}"
 	# This line keeps the seed even if the script is killed.
-	echo "$source $seed $stage UNFINISHED" >>"$results"
-	if ! make "$stage" LONG=1 "SEED=$seed" --no-print-directory; then
+	echo "$code $seed $stage $pages UNFINISHED" >>"$results"
+	if ! make "$stage" "${settings[@]}" --no-print-directory; then
 		result=FAIL
-	elif [ "$(describe_source)" != "$source" ]; then
-		echo "== $stage passed, but the source has changed since the start of this run"
+	elif [ "$(sum_code)" != "$code" ] || [ "$(sum_pages "$stage")" != "$pages" ]; then
+		echo "== $stage passed, but its files have changed meanwhile"
 		result=STALE
 	fi
-	echo "$source $seed $stage $result $((SECONDS - start))" >>"$results"
+	echo "$code $seed $stage $pages $result $((SECONDS - start))" >>"$results"
 }
 
 print_summary() {
-	local stage result seconds
-	echo "== Summary for $source with seed $seed"
+	local stage result seconds total=0
+	echo "== Summary for $commit with seed $seed"
 	for stage in "${stages[@]}"; do
-		read -r _ _ _ result seconds <<<"$(find_last_record "$source" "$seed" "$stage")"
-		printf '%-10s %7s  make %s LONG=1 SEED=%s\n' "${result:-NOT RUN}" "${seconds:+$seconds s}" "$stage" "$seed"
+		read -r result seconds <<<"$(read_result "$stage")"
+		printf '%-10s %7s  make %s\n' "${result:-NOT RUN}" "${seconds:+$seconds s}" "$stage ${settings[*]}"
+		total=$((total + ${seconds:-0}))
 	done
-	echo "Another run skips the stages that have passed. To start again, delete $results."
+	echo "These stages took $((total / 60)) minutes. Another run skips those that have passed. To start again, delete $results."
 }
 
 mkdir -p bin
 touch "$results"
-source=$(describe_source)
-read -r _ last_seed _ <<<"$(find_last_record "$source")"
+commit=$(git describe --always --dirty --abbrev=12 --exclude '*')
+code=$(sum_code)
+read -r _ last_seed _ <<<"$(find_last_record "$code")"
 new_seed=$((RANDOM * 32768 + RANDOM + 2))
 seed=${SEED:-${last_seed:-$new_seed}}
+settings=(LONG=1 "SEED=$seed" ${OVN:+"OVN=$OVN"})
 
 trap print_summary EXIT
 # These traps run as soon as make has ended, so an interrupted stage does not count as failed.

@@ -20,14 +20,15 @@ jobs:
         target:
           - lint
           - docs-site
-          # Together, these three are `make test FULL=1`.
-          - test-namespaces FULL=1
-          - test-internal FULL=1
-          - test-rest FULL=1
-          - test-race
+          # Together, these three are `make test FULL=1 OVN=25.03`.
+          - test-namespaces FULL=1 OVN=25.03
+          - test-internal FULL=1 OVN=25.03
+          - test-rest FULL=1 OVN=25.03
+          - test
+          - test-race OVN=25.03
           - test-compat-short
           - test-kernel-short
-          - test-provider-short
+          - test-provider-short OVN=25.03
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     # The make targets install Debian packages and create network namespaces.

@@ -38,11 +38,11 @@ chroot /new chrt --fifo --pid 2 "$(grep -ls ksoftirqd /new/proc/[0-9]*/comm | cu
 # starts that early, it never handles an upcall.
 until [ "$(cut -d . -f 1 /new/proc/uptime)" -ge 10 ]; do sleep 1; done
 
-export OVN_VPC_TEST_DATAPATH=kernel PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root GOGC=400 pattern skip
+export OVN_VPC_TEST_DATAPATH=kernel PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root GOGC=400 pattern
 exec switch_root /new /bin/sh -c '
 	modprobe -C /dev/null -a openvswitch vport-vxlan vport-geneve nf_conntrack_netlink veth macvlan &&
 		cd /run/source/test/wire &&
-		/run/wire.test -test.v -test.run "$pattern" -test.skip "$skip"
+		/run/wire.test -test.v -test.run "$pattern"
 	echo "test-kernel: exit status $?"
 	/run/busybox stty onlcr # waits until the console has sent all output
 	/run/busybox poweroff -f'

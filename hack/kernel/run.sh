@@ -1,16 +1,16 @@
 #!/bin/bash
 # Runs the wire tests on Open vSwitch's kernel datapath.
 #
-#   hack/kernel/run.sh MINUTES [PATTERN [SKIP]]
+#   hack/kernel/run.sh MINUTES TEST...
 #
-# MINUTES is the deadline; PATTERN and SKIP select tests as `go test -run` and `-skip` do.
+# MINUTES is the deadline. Each TEST is a regular expression for the whole name of a test or subtest,
+# such as TestWire/NoBypass.*, and must match at least one.
 # The tests run in an emulated machine with Debian's kernel and no network
 # device. It sees the host's files read-only, so it uses the host's OVN, or the
 # one in OVN_VPC_TEST_ROOT.
 set -euo pipefail
-minutes=${1:?usage: $0 MINUTES [PATTERN [SKIP]]}
-pattern=${2:-}
-skip=${3:-}
+minutes=${1:?usage: $0 MINUTES TEST...}
+tests=("${@:2}")
 cd -P "$(dirname "$0")/../.."
 PATH=$PATH:/usr/sbin:/sbin
 
@@ -19,7 +19,9 @@ fail() {
 	exit 1
 }
 
-hack/setup.sh kernel
+pattern=
+for test in "${tests[@]}"; do pattern+="${pattern:+|}^${test//\//\$/^}\$"; done
+
 kernel=$(realpath "${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}/kernel")
 release=$(ls "$kernel/lib/modules")
 ovn_root=$(realpath -e "${OVN_VPC_TEST_ROOT:-/}")
@@ -45,8 +47,8 @@ kernel=${kernel@Q}
 source=${PWD@Q}
 ovn_root=${ovn_root@Q}
 pattern=${pattern@Q}
-skip=${skip@Q}
 export OVN_VPC_TEST_FULL=1 OVN_VPC_TEST_SEED=${OVN_VPC_TEST_SEED:-} OVN_VPC_TEST_LONG=${OVN_VPC_TEST_LONG:-}
+export OVN_VPC_TEST_SLOWDOWN=${OVN_VPC_TEST_SLOWDOWN:-2}
 END
 (cd "$initramfs" && find . | cpio --quiet -o -H newc) >"$work/initrd"
 
@@ -64,6 +66,8 @@ timeout --foreground --kill-after 10 "${minutes}m" qemu-system-x86_64 \
 	</dev/null | tee "$work/console" || fail "qemu failed or exceeded the deadline of $minutes minutes"
 
 grep -q '^test-kernel: exit status 0' "$work/console" || fail "FAIL"
-if grep -q 'no tests to run' "$work/console"; then fail "no test matches $pattern"; fi
+for test in "${tests[@]}"; do
+	grep -qE -e "--- PASS: ($test) " "$work/console" || fail "no test that has run matches $test"
+done
 grep -q 'datapath system@ovs-system' "$work/console" || fail "no test confirmed the kernel datapath"
 echo "test-kernel: PASS on Linux $release in $SECONDS s"

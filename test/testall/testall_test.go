@@ -14,9 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// makefile has three stages. The stage "second" also runs the shell command in $ACTION.
+// makefile has allStages and some real names. The stage "second" also runs the shell command in $ACTION.
 const makefile = `
-first second third:
+first second third lint docs-site test-sid:
 	@echo $@ $(LONG) $(SEED) >>bin/calls
 	@if [ $@ = second ]; then eval "$$ACTION"; fi
 `
@@ -26,11 +26,13 @@ var allStages = []string{"first", "second", "third"}
 type repository struct {
 	t   *testing.T
 	dir string
+	// stages are the arguments of the script.
+	stages []string
 }
 
 func newRepository(t *testing.T) *repository {
 	testflag.SkipIfShort(t, "needs bash, git and make")
-	r := &repository{t: t, dir: t.TempDir()}
+	r := &repository{t: t, dir: t.TempDir(), stages: allStages}
 	script, err := os.ReadFile("../../hack/test-all.sh")
 	require.NoError(t, err)
 	require.NoError(t, os.Mkdir(filepath.Join(r.dir, "hack"), 0o700))
@@ -76,7 +78,7 @@ func (r *repository) runAll(env ...string) run {
 	require.NoError(r.t, os.MkdirAll(filepath.Join(r.dir, "bin"), 0o700))
 	r.write("bin/calls", "")
 	// A test that runs in the background would pass on its ignored signals.
-	cmd := r.command("env", append([]string{"--default-signal", "bash", "hack/test-all.sh"}, allStages...)...)
+	cmd := r.command("env", append([]string{"--default-signal", "bash", "hack/test-all.sh"}, r.stages...)...)
 	cmd.Env = append(cmd.Env, env...)
 	// With its own process group, "kill 0" in a stage acts like Ctrl-C in a terminal.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -155,11 +157,15 @@ func TestChangeStartsNewRun(t *testing.T) {
 		name  string
 		apply func()
 	}{
-		{"commit", func() { r.git("commit", "--allow-empty", "--message=second") }},
+		{"commit", func() {
+			r.write("tracked", "committed")
+			r.git("commit", "--all", "--message=second")
+		}},
 		{"edit", func() { r.write("tracked", "edited") }},
 		{"second edit", func() { r.write("tracked", "edited again") }},
 		{"untracked file", func() { r.write("untracked", "original") }},
 		{"edit of an untracked file", func() { r.write("untracked", "edited") }},
+		{"deleted file", func() { require.NoError(t, os.Remove(filepath.Join(r.dir, "tracked"))) }},
 		{"deleted results", func() { require.NoError(t, os.Remove(filepath.Join(r.dir, "bin/test-all.results"))) }},
 	} {
 		r.runAll("SEED=1")
@@ -169,6 +175,29 @@ func TestChangeStartsNewRun(t *testing.T) {
 		require.NotEqual(t, "1", after.seed, change.name)
 		require.Empty(t, r.runAll().stages, change.name)
 	}
+}
+
+func TestDocumentationRepeatsOnlyTheStagesThatReadIt(t *testing.T) {
+	r := newRepository(t)
+	r.stages = []string{"lint", "docs-site", "test-sid"}
+	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "docs/how-to"), 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "examples"), 0o700))
+	seed := r.runAll().seed
+	for page, want := range map[string][]string{
+		"README.md":              {"docs-site"},
+		"docs/how-to/dns.md":     {"docs-site"},
+		"docs/how-to/upgrade.md": {"docs-site", "test-sid"},
+	} {
+		r.write(page, "new")
+		r.git("add", ".")
+		r.git("commit", "--message=docs")
+		after := r.runAll()
+		require.True(t, after.passed, after.output)
+		require.Equal(t, want, after.stages, page)
+		require.Equal(t, seed, after.seed, page)
+	}
+	r.write("examples/README.md", "new")
+	require.Equal(t, r.stages, r.runAll().stages)
 }
 
 func TestStageDoesNotCountIfSourceChanges(t *testing.T) {

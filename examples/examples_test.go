@@ -71,7 +71,7 @@ type runner struct {
 // run runs ovn-vpc, requires the given exit code, and returns the output.
 func (r runner) run(wantCode int, stdin string, args ...string) (stdout, stderr string) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(r.t.Context(), testflag.Scale(time.Minute))
 	defer cancel()
 	var out, errOut bytes.Buffer
 	cmd := exec.CommandContext(ctx, r.binary, args...)

@@ -54,13 +54,13 @@ func waitForLeader(t *testing.T, servers []*server) *server {
 			}
 		}
 		return leader != nil
-	}, 2*time.Minute, 50*time.Millisecond)
+	}, testflag.Scale(2*time.Minute), 50*time.Millisecond)
 	return leader
 }
 
 func commitWithRetry(t *testing.T, c *Client, f Fragment) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testflag.Scale(40*time.Second))
 	defer cancel()
 	for isRetry := false; ; isRetry = true {
 		attempt, stop := context.WithTimeout(ctx, 3*time.Second)
@@ -153,13 +153,13 @@ func TestIsolatedMemberIsRejected(t *testing.T) {
 	}
 	require.NoError(t, tryRead(before))
 	signalOthers(servers, alone, syscall.SIGSTOP)
-	require.Eventually(t, func() bool { return tryRead(before) != nil }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return tryRead(before) != nil }, testflag.Scale(time.Minute), 50*time.Millisecond)
 	require.ErrorContains(t, tryRead(before), errNoCluster.Error())
 	require.ErrorContains(t, tryRead(newClient(t, Options{Remotes: alone.remote()})), errNoCluster.Error())
 
 	signalOthers(servers, alone, syscall.SIGCONT)
 	for _, c := range []*Client{before, newClient(t, Options{Remotes: alone.remote()})} {
-		require.Eventually(t, func() bool { return tryRead(c) == nil }, time.Minute, 50*time.Millisecond)
+		require.Eventually(t, func() bool { return tryRead(c) == nil }, testflag.Scale(time.Minute), 50*time.Millisecond)
 	}
 }
 

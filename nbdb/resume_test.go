@@ -61,7 +61,7 @@ func (r *recorder) whileDisconnected(s *server, change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.transact(`["OVN_Northbound",{"op":"insert","table":"Logical_Switch","row":{"name":"blocks the handler"}}]`)
-	require.Eventually(r.t, func() bool { return r.calls.Load() > calls }, time.Minute, time.Millisecond)
+	require.Eventually(r.t, func() bool { return r.calls.Load() > calls }, testflag.Scale(time.Minute), time.Millisecond)
 	s.appctl("ovsdb-server/reconnect")
 	change()
 }
@@ -127,7 +127,7 @@ func TestUnmonitoredTransactionsDoNotPreventResuming(t *testing.T) {
 	r := startRecorderWithRows(t, dial(t, Options{Remotes: remote, InactivityTimeout: 6 * time.Second}))
 	commitUnmonitored(t, s.dial(), historySize+2)
 	before := queries.Load()
-	require.Eventually(t, func() bool { return queries.Load() > before+1 }, time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return queries.Load() > before+1 }, testflag.Scale(time.Minute), 10*time.Millisecond)
 	s.appctl("ovsdb-server/reconnect")
 	r.requireCurrent()
 }
@@ -230,7 +230,7 @@ func TestMonitorWaitsForElectionIfLeaderHangs(t *testing.T) {
 	servers := startClusterWithTimer(t, 16*time.Second)
 	r := startRecorderWithRows(t, dial(t, Options{Remotes: joinRemotes(servers), InactivityTimeout: 2 * time.Second}))
 	waitForLeader(t, servers).signal(syscall.SIGSTOP)
-	require.Eventually(t, r.client.AwaitsElection, time.Minute, 10*time.Millisecond)
+	require.Eventually(t, r.client.AwaitsElection, testflag.Scale(time.Minute), 10*time.Millisecond)
 	r.requireCurrent()
 	require.False(t, r.client.AwaitsElection())
 	require.Equal(t, 1, r.countChanges(uid(1)))
@@ -253,7 +253,7 @@ func TestMonitorResumesAfterEachOfManyHandovers(t *testing.T) {
 	for n := range 30 {
 		leader := waitForLeader(t, servers)
 		leader.appctl("cluster/failure-test", "transfer-leadership")
-		require.Eventually(t, func() bool { return !strings.Contains(leader.status(), "Role: leader") }, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool { return !strings.Contains(leader.status(), "Role: leader") }, testflag.Scale(time.Minute), time.Millisecond)
 		require.NoError(t, r.sync(testContext(t)), "handover %d", n)
 	}
 	stop()

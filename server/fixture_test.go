@@ -138,7 +138,7 @@ func (f *fixture) waitReady() {
 	require.Eventually(f.t, func() bool {
 		r, err := f.tryRequest("GET", "/readyz", "")
 		return err == nil && r.status == http.StatusOK
-	}, time.Minute, 20*time.Millisecond)
+	}, testflag.Scale(time.Minute), 20*time.Millisecond)
 }
 
 // reply is a fully read HTTP response.
@@ -160,7 +160,7 @@ func (f *fixture) request(method, path, body string, headers ...string) reply {
 // tryRequest is like request but returns errors, so any goroutine may call it. A response that
 // violates the OpenAPI document is an error.
 func (f *fixture) tryRequest(method, path, body string, headers ...string) (reply, error) {
-	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(f.t.Context(), testflag.Scale(2*time.Minute))
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, f.url+path, strings.NewReader(body))
 	if err != nil {

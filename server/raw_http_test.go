@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // sendRaw writes text to a new connection, optionally half-closes it, and reads the response.
@@ -20,7 +21,7 @@ func (f *fixture) sendRaw(text string, closeWrite bool) reply {
 	conn, err := net.Dial("tcp", strings.TrimPrefix(f.url, "http://"))
 	require.NoError(f.t, err)
 	defer conn.Close()
-	require.NoError(f.t, conn.SetDeadline(time.Now().Add(time.Minute)))
+	require.NoError(f.t, conn.SetDeadline(time.Now().Add(testflag.Scale(time.Minute))))
 	_, err = conn.Write([]byte(text))
 	require.NoError(f.t, err)
 	if closeWrite {

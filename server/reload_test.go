@@ -27,7 +27,7 @@ func (f *fixture) requireServiceDuringReload(disconnect func()) {
 	require.Eventually(f.t, func() bool {
 		r, err := f.tryRequest("GET", "/metrics", "")
 		return err == nil && strings.Contains(r.text, "\novn_vpc_nb_connected 0\n")
-	}, time.Minute, 20*time.Millisecond)
+	}, testflag.Scale(time.Minute), 20*time.Millisecond)
 	f.waitReady()
 	f.request("PUT", attachmentsPath+"/new", `{"spec": {"tier": "web"}}`).requireStatus(http.StatusCreated)
 	require.Equal(f.t, []string{"new"}, f.request("GET", attachmentsPath, "").itemNames())
@@ -68,7 +68,7 @@ func TestServerKeepsItsCacheAfterElection(t *testing.T) {
 	require.Eventually(t, func() bool {
 		r, err := f.tryRequest("GET", "/readyz", "")
 		return err == nil && r.status == http.StatusServiceUnavailable
-	}, time.Minute, 20*time.Millisecond, "there is no quorum")
+	}, testflag.Scale(time.Minute), 20*time.Millisecond, "there is no quorum")
 }
 
 func TestServerIsReadyDuringElection(t *testing.T) {
@@ -92,6 +92,6 @@ func (f *fixture) findLeader() (leader string) {
 			}
 		}
 		return leader != ""
-	}, time.Minute, 50*time.Millisecond)
+	}, testflag.Scale(time.Minute), 50*time.Millisecond)
 	return leader
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const (
@@ -267,7 +268,7 @@ func TestBatchAuthorizesEachCallerByItsOwnToken(t *testing.T) {
 		assert.Eventually(t, func() bool {
 			r, _ := f.tryRequest("GET", "/metrics", "", "Authorization", "Bearer "+f.tokens["root"])
 			return strings.Contains(r.text, fmt.Sprintln("ovn_vpc_http_requests_in_flight", callers+1))
-		}, 20*time.Second, 5*time.Millisecond)
+		}, testflag.Scale(20*time.Second), 5*time.Millisecond)
 	}
 	f.nb.beforeCommit.Store(&hold)
 	runParallel(t, callers, func(i int) error {

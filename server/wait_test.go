@@ -85,7 +85,7 @@ func TestServerRecoversFromDatabaseOutage(t *testing.T) {
 	require.Eventually(t, func() bool {
 		r, err := f.tryRequest("GET", "/readyz", "")
 		return err == nil && r.status == 503
-	}, time.Minute, 20*time.Millisecond)
+	}, testflag.Scale(time.Minute), 20*time.Millisecond)
 
 	require.NoError(t, sandbox.Start(t.Context()))
 	f.waitReady()
@@ -103,7 +103,7 @@ func TestServerIsNotReadyUntilDatabaseIsInitialized(t *testing.T) {
 	require.Eventually(t, func() bool {
 		r, err := f.tryRequest("GET", "/readyz", "")
 		return err == nil && r.status == 503 && strings.Contains(r.text, "ovn-nbctl init")
-	}, time.Minute, 20*time.Millisecond)
+	}, testflag.Scale(time.Minute), 20*time.Millisecond)
 	f.request("GET", "/v1/vpcs", "").requireProblem(503, "unavailable")
 
 	_, err = sandbox.NBCtl(t.Context(), "init")
@@ -131,7 +131,7 @@ func TestWaitingForPropagationDoesNotBlockTheCaller(t *testing.T) {
 	require.Eventually(t, func() bool {
 		r, err := f.tryRequest("GET", "/v1/vpcs/shop", "")
 		return err == nil && r.status == http.StatusOK
-	}, 30*time.Second, 20*time.Millisecond)
+	}, testflag.Scale(30*time.Second), 20*time.Millisecond)
 	cancel()
 	require.ErrorIs(t, <-ended, context.Canceled, "the write must still have been waiting")
 }

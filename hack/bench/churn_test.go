@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // churnSpecs has a small tier for the guests that come and go. The observer pings them from another tier.
@@ -46,11 +47,12 @@ const (
 	churnInterval = 200 * time.Millisecond
 	// guestLifetime leaves two intervals to remove a guest before another one takes its place.
 	guestLifetime = (churnGuests - 2) * churnInterval
-	// guestTimeout limits the whole life of a guest.
-	guestTimeout = time.Minute
 	// pingInterval is the time between two echo requests, and so the resolution of the time to the first ping.
 	pingInterval = 5 * time.Millisecond
 )
+
+// guestTimeout limits the whole life of a guest.
+var guestTimeout = testflag.Scale(time.Minute)
 
 // churn creates and deletes attachments by REST, which the agents plug as network namespaces.
 type churn struct {

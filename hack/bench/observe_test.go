@@ -200,7 +200,7 @@ func (h *observedHost) startAgent() {
 		var drops api.AgentDrops
 		h.askAgent(c, api.AgentDropsPath, 0, &drops)
 		require.NotZero(c, drops.Since)
-	}, time.Minute, 100*time.Millisecond)
+	}, testflag.Scale(time.Minute), 100*time.Millisecond)
 }
 
 func (h *observedHost) askAgent(t require.TestingT, path string, vpc int, result any) {
@@ -313,7 +313,7 @@ func (h *observedHost) trackConnections(vpcs int) (refresh func()) {
 		for vpc := range vpcs {
 			require.Equal(c, connectionsPerVPC, h.countRecords(c, vpc))
 		}
-	}, 5*time.Minute, time.Second)
+	}, testflag.Scale(5*time.Minute), time.Second)
 	return refresh
 }
 

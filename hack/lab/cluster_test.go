@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // A server loses leadership when it is killed, paused or partitioned, and rejoins after it
@@ -22,7 +23,7 @@ func TestClusterElectsNewLeaderAfterFailure(t *testing.T) {
 		require.Eventually(t, func() bool {
 			found = c.Leader(ctx)
 			return found != "" && found != previous
-		}, time.Minute, 50*time.Millisecond)
+		}, testflag.Scale(time.Minute), 50*time.Millisecond)
 		return found
 	}
 	send := func(signal syscall.Signal) func(string) error {

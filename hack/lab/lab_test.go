@@ -170,7 +170,7 @@ func requireUnusedSourcePorts(t *testing.T, client *lab.Guest) {
 // receiver.
 func requireRawFramesArrive(t *testing.T, client, server *lab.Guest) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(10*time.Second))
 	defer cancel()
 	src, dst := guestMAC(t, client), guestMAC(t, server)
 	from, to := netip.MustParseAddrPort("10.10.1.5:7"), netip.MustParseAddrPort("10.10.1.6:7777")
@@ -207,7 +207,7 @@ func guestMAC(t *testing.T, g *lab.Guest) net.HardwareAddr {
 // checksums are valid.
 func requireKernelReplies(t *testing.T, client, server *lab.Guest) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(10*time.Second))
 	defer cancel()
 	_, err := server.Listen("udp", 7)
 	require.NoError(t, err)
@@ -397,7 +397,7 @@ func TestSweepRemovesOnlyOrphanedLabs(t *testing.T) {
 	gone := func() bool {
 		return !slices.ContainsFunc(processes, func(exe string) bool { _, err := os.Readlink(exe); return err == nil })
 	}
-	require.Eventually(t, gone, 10*time.Second, 10*time.Millisecond)
+	require.Eventually(t, gone, testflag.Scale(10*time.Second), 10*time.Millisecond)
 	require.NoError(t, kept.WaitHV(t.Context()))
 }
 

@@ -34,7 +34,7 @@ func TestUpstreamFollowsSessions(t *testing.T) {
 	}
 	waitForAnnouncements := func(want map[string][]netip.Prefix) {
 		t.Helper()
-		require.EventuallyWithT(t, func(c *assert.CollectT) { require.Equal(c, want, l.ListAnnouncements()) }, time.Minute, 10*time.Millisecond)
+		require.EventuallyWithT(t, func(c *assert.CollectT) { require.Equal(c, want, l.ListAnnouncements()) }, testflag.Scale(time.Minute), 10*time.Millisecond)
 		for _, prefix := range prefixes {
 			if len(want) > 0 {
 				require.NoError(t, host.WaitPing(t.Context(), prefix.Addr()))

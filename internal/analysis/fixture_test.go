@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // fixture is an engine on a real database.
@@ -35,7 +36,7 @@ func newFixture(t *testing.T) *fixture {
 
 func connectFixture(t *testing.T, s *sandbox.Sandbox) *fixture {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(3*time.Minute))
 	t.Cleanup(cancel)
 	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: s.NB()})
 	require.NoError(t, err)

@@ -22,10 +22,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-const (
-	waitTimeout  = 2 * time.Minute
-	pollInterval = 100 * time.Millisecond
-)
+const pollInterval = 100 * time.Millisecond
+
+var waitTimeout = testflag.Scale(2 * time.Minute)
 
 func listProblems(c api.DoctorCheck) (problems []string) {
 	for _, f := range c.Findings {

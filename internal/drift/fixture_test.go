@@ -59,7 +59,7 @@ func newFixture(t *testing.T) *fixture { return startFixture(t, sandbox.Options{
 
 func startFixture(t *testing.T, o sandbox.Options) *fixture {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), testflag.Size(2*time.Minute, 20*time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(testflag.Size(2*time.Minute, 20*time.Minute)))
 	t.Cleanup(cancel)
 	f := &fixture{Assertions: require.New(t), t: t, ctx: ctx, sandbox: labtest.NewTestSandbox(t, o)}
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: f.sandbox.NB()})

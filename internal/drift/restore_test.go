@@ -168,7 +168,7 @@ func TestCachedEngineSurvivesRestore(t *testing.T) {
 	events, done := &eventCounter{}, make(chan error)
 	go func() { done <- f.Watch(f.ctx, events) }()
 	t.Cleanup(func() { <-done })
-	f.Eventually(func() bool { return f.Cache.Ready(f.ctx) }, time.Minute, time.Millisecond)
+	f.Eventually(func() bool { return f.Cache.Ready(f.ctx) }, testflag.Scale(time.Minute), time.Millisecond)
 	attachment := f.get("Attachment v/w")
 
 	f.restore()

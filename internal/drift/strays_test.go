@@ -30,7 +30,7 @@ func (f *fixture) withCache() *fixture {
 		cancel()
 		<-done
 	})
-	f.Eventually(func() bool { return other.Cache.Ready(ctx) }, time.Minute, 10*time.Millisecond)
+	f.Eventually(func() bool { return other.Cache.Ready(ctx) }, testflag.Scale(time.Minute), 10*time.Millisecond)
 	return &other
 }
 

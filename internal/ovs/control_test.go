@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestScanDaemonVisitsTheLinesOfAReply(t *testing.T) {
@@ -47,7 +48,7 @@ func TestScanDaemonVisitsTheLinesOfAReply(t *testing.T) {
 					conn.Write([]byte(c.reply))
 				}
 			})
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(time.Minute))
 			defer cancel()
 
 			var lines []string

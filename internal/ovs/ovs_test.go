@@ -44,7 +44,7 @@ func startServer(t *testing.T, database, schema string, replacements ...string) 
 	require.Eventually(t, func() bool {
 		c, err = nbdb.Dial(t.Context(), nbdb.Options{Remotes: remote, Database: database, InactivityTimeout: 2 * time.Second})
 		return err == nil
-	}, time.Minute, 10*time.Millisecond)
+	}, testflag.Scale(time.Minute), 10*time.Millisecond)
 	t.Cleanup(c.Close)
 	return c, cmd.Process, func(ops ...string) {
 		out, err := bin.Run(t.Context(), "ovsdb-client", "transact", remote, fmt.Sprintf("[%q,%s]", database, strings.Join(ops, ",")))

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestWatchPortsLoadsOnlyLocalAndSelectedPorts(t *testing.T) {
@@ -46,7 +47,7 @@ func TestWatchPortsLoadsOnlyLocalAndSelectedPorts(t *testing.T) {
 			results <- strings.Join(names, " ")
 		},
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(time.Minute))
 	defer cancel()
 	go func() {
 		defer close(results)

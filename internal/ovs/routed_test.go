@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // routedRows has a routed network with one gateway, which is active on h1 and could move to h2. Port a is on h1, and b on no chassis.
@@ -35,7 +36,7 @@ var routedRows = strings.Join([]string{
 
 // watchRoutedNetworks returns a function that waits for the next different result, and compares it with a description.
 func watchRoutedNetworks(t *testing.T, client *nbdb.Client, owner, chassis string) func(want string) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(time.Minute))
 	t.Cleanup(cancel)
 	results := make(chan string, 100)
 	go func() {

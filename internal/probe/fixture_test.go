@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -77,7 +78,7 @@ func newFixture(t *testing.T, chassis ...string) *fixture {
 }
 
 func connect(t *testing.T, sandbox *sandbox.Sandbox) *fixture {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(3*time.Minute))
 	t.Cleanup(cancel)
 	dial := func(options nbdb.Options) *nbdb.Client {
 		client, err := nbdb.Dial(ctx, options)

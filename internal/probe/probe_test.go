@@ -170,7 +170,7 @@ func TestDoctorFailsIfNorthdCannotReachTheNorthbound(t *testing.T) {
 	require.Eventually(t, func() bool {
 		isActive, err := f.SB.HasActiveNorthd(f.ctx)
 		return err == nil && isActive
-	}, time.Minute, 50*time.Millisecond)
+	}, testflag.Scale(time.Minute), 50*time.Millisecond)
 
 	northd := f.runDoctor(30 * time.Second)["northd"]
 	require.Equal(t, api.CheckFailed, northd.Status)

@@ -70,7 +70,7 @@ func TestClusterSurvivesLossOfOneServer(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := s.NBCtl(ctx, "--wait=sb", "--may-exist", "ls-add", "more")
 		return err == nil
-	}, 30*time.Second, 100*time.Millisecond, "the remaining two servers must elect a leader")
+	}, testflag.Scale(30*time.Second), 100*time.Millisecond, "the remaining two servers must elect a leader")
 	require.NoError(t, s.Start(ctx))
 	requireRunning(t, s, true)
 }

@@ -23,7 +23,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // newStubClient starts a server with the given handler and returns a client with short retry
@@ -63,7 +63,7 @@ func writeResponse(w http.ResponseWriter, status int, body string) {
 }
 
 func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(time.Minute))
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -36,7 +36,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(2*time.Minute))
 	t.Cleanup(cancel)
 	nb, err := nbdb.Dial(ctx, nbdb.Options{Remotes: labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()})
 	require.NoError(t, err)

@@ -38,7 +38,7 @@ import (
 )
 
 // waitTimeout limits the wait for an expected event.
-const waitTimeout = 30 * time.Second
+var waitTimeout = testflag.Scale(30 * time.Second)
 
 // fixture is a lab with the VPC "shop" and the agents running on its hypervisors.
 type fixture struct {
@@ -177,7 +177,7 @@ func (f *fixture) cleanUp(t *testing.T) {
 // deleteVPC deletes a VPC and all its resources.
 func (f *fixture) deleteVPC(t *testing.T, name string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), testflag.Scale(time.Minute))
 	defer cancel()
 	_, err := f.engine.Delete(ctx, []model.ID{{Kind: model.KindVPC, Name: name}}, true, api.WaitSB)
 	require.NoError(t, err)
@@ -242,7 +242,7 @@ func (f *fixture) ovsRemote(hv int) string {
 
 func (f *fixture) apply(t *testing.T, yaml string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), testflag.Scale(time.Minute))
 	defer cancel()
 	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(yaml)})
 	require.False(t, diagnostics.HasErrors(), diagnostics.String())
@@ -252,7 +252,7 @@ func (f *fixture) apply(t *testing.T, yaml string) {
 
 func (f *fixture) deleteAttachments(t *testing.T, names ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), testflag.Scale(time.Minute))
 	defer cancel()
 	var ids []model.ID
 	for _, name := range names {

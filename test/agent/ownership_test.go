@@ -18,7 +18,7 @@ import (
 // chassis name, and recreates or removes them.
 func (f *fixture) testSurvivesChassisRename(t *testing.T) {
 	testflag.LongOnly(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(2*time.Minute))
 	defer cancel()
 	rename := func(from, to string) {
 		require.NoError(t, f.hypervisor(1).Kill(ctx, "controller"))

@@ -165,7 +165,7 @@ func (f *fixture) testSurvivesChassisDeletion(t *testing.T) {
 	f.startAgent(t, 1)
 	f.apply(t, attachmentYAML("s1", "web", "hv1", "plug: {type: netns}"))
 	before := f.waitPlugged(t, 1, "s1")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(time.Minute))
 	defer cancel()
 	require.NoError(t, f.hypervisor(1).Kill(ctx, "controller"))
 	sbctl := func(args ...string) {

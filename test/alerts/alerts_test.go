@@ -78,7 +78,7 @@ func TestRulesUseExportedMetrics(t *testing.T) {
 		exported, err = server.Get(t.Context(), "/metrics")
 		hasAgents := strings.Contains(string(exported), "\novn_vpc_chassis_condition_down{")
 		return err == nil && hasAgents && strings.Contains(string(exported), "\novn_vpc_drift_findings{")
-	}, time.Minute, 20*time.Millisecond)
+	}, testflag.Scale(time.Minute), 20*time.Millisecond)
 	runPromtool(t, string(exported), "check", "metrics")
 
 	registry, scraped := prometheus.NewRegistry(), httptest.NewRecorder()

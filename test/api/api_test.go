@@ -34,8 +34,7 @@ var requests = flag.Int("requests", testflag.Size(1000, 3000), "number of random
 
 const (
 	// numWorkers is the number of concurrent clients.
-	numWorkers     = 4
-	requestTimeout = time.Minute
+	numWorkers = 4
 	// baselineInterval is the number of requests after which a worker reapplies the baseline.
 	baselineInterval = 30
 	// maxAttempts limits the attempts to make an operation succeed. Even a valid request can fail,
@@ -44,6 +43,8 @@ const (
 	// maxFailures is the number of failures after which the test gives up.
 	maxFailures = 10
 )
+
+var requestTimeout = testflag.Scale(time.Minute)
 
 // fuzzer sends requests to one server and records the results.
 type fuzzer struct {

@@ -33,7 +33,7 @@ type database struct {
 func newDatabase(t *testing.T, o sandbox.Options) *database {
 	t.Helper()
 	box := labtest.NewTestSandbox(t, o)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(3*time.Minute))
 	t.Cleanup(cancel)
 	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: box.NB()})
 	require.NoError(t, err)
@@ -180,7 +180,7 @@ func TestCheckAcceptsValidChangesInCluster(t *testing.T) {
 			all += r.States
 		}
 		return all == 3*states
-	}, time.Minute, 100*time.Millisecond, "followers are behind")
+	}, testflag.Scale(time.Minute), 100*time.Millisecond, "followers are behind")
 	require.Greater(t, states, 30)
 }
 

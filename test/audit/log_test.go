@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // writeLog writes records in the format of ovsdb-server and returns the path.
@@ -91,7 +92,7 @@ func TestCheckAuditsCompactedLog(t *testing.T) {
 			require.Eventually(t, func() bool {
 				log, err := os.ReadFile(filepath.Join(d.box.Dir(), name+".db"))
 				return err == nil && !strings.Contains(string(log), marker) // only the transaction's comment has this text
-			}, time.Minute, 10*time.Millisecond)
+			}, testflag.Scale(time.Minute), 10*time.Millisecond)
 		}
 		d.apply(load(t, network), false)
 		d.apply(load(t, renumbered), true)

@@ -251,7 +251,7 @@ type fixture struct {
 
 // newEmptyFixture returns a fixture without a binary and a sample.
 func newEmptyFixture(t *testing.T) *fixture {
-	ctx, cancel := context.WithTimeout(t.Context(), testflag.Size(3*time.Minute, 20*time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(testflag.Size(3*time.Minute, 20*time.Minute)))
 	t.Cleanup(cancel)
 	f := &fixture{T: t, ctx: ctx, remote: labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()}
 	db, err := nbdb.Dial(ctx, nbdb.Options{Remotes: f.remote})

@@ -250,7 +250,7 @@ type site struct {
 
 // newSite starts no ovn-northd, so that the test decides which guests are running.
 func newSite(t *testing.T, binary string) *site {
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(15*time.Minute))
 	t.Cleanup(cancel)
 	box := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
 	db, err := nbdb.Dial(ctx, nbdb.Options{Remotes: box.NB()})

@@ -26,7 +26,7 @@ const root = "../.."
 
 // newCommand returns a command in its own process group, which is killed when the test ends or times out.
 func newCommand(t *testing.T, name string, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(15*time.Minute))
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -53,7 +53,7 @@ export const launchBrowser = () => chromium.launch({ executablePath: CHROMIUM, a
  */
 export async function withPage({ browser, server, token, path }, use) {
   const context = await browser.newContext({ viewport: { width: 1400, height: 800 } });
-  context.setDefaultTimeout(90_000);
+  context.setDefaultTimeout(90_000 * Number(process.env.OVN_VPC_TEST_SLOWDOWN || 1));
   const page = await context.newPage();
   const problems = [];
   page.on("pageerror", (error) => problems.push(error.stack));

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const (
@@ -23,10 +24,11 @@ const (
 	// joinTimer is the election timer while the members join. A member is silent while it loads the database.
 	joinTimer = time.Minute
 
-	// waitTimeout limits the wait for an expected state.
-	waitTimeout  = 5 * time.Minute
 	pollInterval = 100 * time.Millisecond
 )
+
+// waitTimeout limits the wait for an expected state.
+var waitTimeout = testflag.Scale(5 * time.Minute)
 
 // cluster is a clustered northbound database. Unlike the cluster of a sandbox, it starts with the rows
 // of a standalone database, which is much faster to fill.

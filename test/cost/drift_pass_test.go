@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // testDriftPass makes the calls of a server's drift pass. In a real server, they could not be told from the loading of its cache.
@@ -35,7 +36,7 @@ func testDriftPass(t *testing.T, path string) {
 
 	// measure returns the bytes that the check of one VPC has taken.
 	measure := func(vpcs int) (bytes int) {
-		require.Eventually(t, func() bool { return e.Cache.Ready(ctx) }, time.Minute, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return e.Cache.Ready(ctx) }, testflag.Scale(time.Minute), 10*time.Millisecond)
 		sizes := readTableSizes(t, f)
 		p.take()
 		scopes, inventory, err := e.ListDriftScopes(ctx)

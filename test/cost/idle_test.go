@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func testIdleServer(t *testing.T, path string) {
@@ -63,7 +64,7 @@ func testIdleServer(t *testing.T, path string) {
 	f.Remote = f.Sandbox.NB()
 	probing := f.Serve("--sb", f.Sandbox.SB(), "--probe-interval=1s")
 	start = readCfg()
-	require.Eventually(t, func() bool { return readCfg() >= start+2 }, 2*time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return readCfg() >= start+2 }, testflag.Scale(2*time.Minute), 50*time.Millisecond)
 	require.Zero(t, p.take(), "an idle server neither reads nor writes")
 	require.Contains(t, get(probing, "/metrics"), `ovn_vpc_chassis_liveness{liveness="alive"} 1`)
 }

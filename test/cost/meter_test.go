@@ -24,10 +24,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // stepTimeout limits each command and request.
-const stepTimeout = 2 * time.Minute
+var stepTimeout = testflag.Scale(2 * time.Minute)
 
 // measurement is the cost of one command or request.
 type measurement struct {

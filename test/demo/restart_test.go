@@ -9,15 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/compose"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-const (
-	// recoveryTimeout limits the wait for guests after a hypervisor restarts.
-	recoveryTimeout = 3 * time.Minute
-	// pingTimeout limits one ping, because a command can hang in a container that is stopping. On a
-	// busy host, Compose alone takes several seconds to start.
-	pingTimeout = 20 * time.Second
-)
+// recoveryTimeout limits the wait for guests after a hypervisor restarts.
+var recoveryTimeout = testflag.Scale(3 * time.Minute)
+
+// pingTimeout limits one ping, because a command can hang in a container that is stopping. On a
+// busy host, Compose alone takes several seconds to start.
+var pingTimeout = testflag.Scale(20 * time.Second)
 
 // testGuestsRecoverAfterRestart restarts hv1 in several ways. Its guests must regain connectivity
 // to and from hv2, and serve HTTP again, without intervention.

@@ -20,12 +20,12 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-const (
-	root           = "../.."
-	commandTimeout = 10 * time.Minute
-)
+const root = "../.."
+
+var commandTimeout = testflag.Scale(10 * time.Minute)
 
 // run runs a command in the root of the repository. It also works during cleanup.
 func run(args ...string) (string, error) {
@@ -94,7 +94,7 @@ func TestImageServesWithTLSAndTokens(t *testing.T) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		out, err := run(append(client, "--token-file=/etc/ovn-vpc/ops.token", "apply", "-f", "/examples/three-tier")...)
 		assert.NoError(c, err, out)
-	}, time.Minute, 200*time.Millisecond)
+	}, testflag.Scale(time.Minute), 200*time.Millisecond)
 	assert.Regexp(t, `(?m)^server v\d+\.\d+\.\d+`, mustRun(t, append(client, "version")...))
 	out, err := run(append(client, "get", "vpcs")...)
 	require.Error(t, err)

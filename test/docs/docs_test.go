@@ -21,10 +21,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-const (
-	root        = "../.."
-	pageTimeout = 3 * time.Minute
-)
+const root = "../.."
+
+var pageTimeout = testflag.Scale(3 * time.Minute)
 
 var (
 	consoleBlock = regexp.MustCompile("(?s)```console\n(.*?)```")

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-const (
-	// timeout limits each script and each wait. An emulated guest on a busy machine needs minutes to boot.
-	timeout      = 15 * time.Minute
-	pollInterval = time.Second
-)
+const pollInterval = time.Second
+
+// timeout limits each script and each wait. An emulated guest on a busy machine needs minutes to boot.
+var timeout = testflag.Scale(15 * time.Minute)
 
 // A Shell runs bash scripts as root, on a host or in the test's own namespaces.
 // A script fails at its first failing command.

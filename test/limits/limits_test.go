@@ -191,7 +191,7 @@ func TestOVNHandlesLargestVPCs(t *testing.T) {
 func requireOVNHandles(t *testing.T, s sizes) {
 	set, diags := s.loadVPC()
 	require.Empty(t, diags)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(10*time.Minute))
 	defer cancel()
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1, Encap: "vxlan"})
 	hypervisor := l.Hypervisors[0]
@@ -216,7 +216,7 @@ func requireOVNHandles(t *testing.T, s sizes) {
 			got, err := client.Probe(ctx, "tcp", netip.AddrPortFrom(server.Spec.Addresses[0].Addr(), port))
 			require.NoError(t, err)
 			require.Equal(t, want, got, "port %d", port)
-		}, 5*time.Minute, 100*time.Millisecond)
+		}, testflag.Scale(5*time.Minute), 100*time.Millisecond)
 	}
 	flows, err := hypervisor.CountFlows(ctx)
 	require.NoError(t, err)

@@ -69,7 +69,7 @@ func formatDistinctRules(n int, remote string) string {
 // measureHypervisor applies a VPC, binds up to model.GuestsPerHypervisor of its attachments to one
 // hypervisor, and returns the number of OpenFlow flows there.
 func measureHypervisor(t *testing.T, set *model.Set) int {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(10*time.Minute))
 	defer cancel()
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1})
 	hypervisor := l.Hypervisors[0]

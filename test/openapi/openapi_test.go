@@ -48,7 +48,7 @@ func TestThirdPartyToolsAcceptDocument(t *testing.T) {
 // run runs a Node.js program in dir, requires that it succeeds, and returns its output.
 func run(t *testing.T, dir string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(3*time.Minute))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "node", args...)
 	cmd.Dir = dir

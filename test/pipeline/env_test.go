@@ -30,7 +30,7 @@ import (
 )
 
 // caseTimeout limits the time that one test case waits for OVN.
-const caseTimeout = time.Minute
+var caseTimeout = testflag.Scale(time.Minute)
 
 // testEnv is an OVN sandbox without hypervisors, and an engine connected to it.
 type testEnv struct {

@@ -24,12 +24,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-const (
-	// startTimeout limits the startup of a server, which loads up to 1,000 VPCs on a machine that may be busy.
-	startTimeout = 5 * time.Minute
-	// stopTimeout limits the shutdown of a server.
-	stopTimeout = time.Minute
-)
+// startTimeout limits the startup of a server, which loads up to 1,000 VPCs on a machine that may be busy.
+var startTimeout = testflag.Scale(5 * time.Minute)
+
+// stopTimeout limits the shutdown of a server.
+var stopTimeout = testflag.Scale(time.Minute)
 
 // Build returns the path of the ovn-vpc binary. It uses $OVN_VPC_TEST_PROGRAM, which the Makefile
 // sets, or else builds the module in the directory root. Under -short, it skips the test.

@@ -39,9 +39,11 @@ const (
 	changeInterval = 25 // calls between changes to a tier or ACL
 	numKills       = 6  // server crashes per run
 
-	workloadTimeout = 10 * time.Minute // for the whole workload
-	waitTimeout     = 2 * time.Minute  // for an expected state to be reached
 )
+
+var workloadTimeout = testflag.Scale(10 * time.Minute) // for the whole workload
+
+var waitTimeout = testflag.Scale(2 * time.Minute) // for an expected state to be reached
 
 func tierNames() []string { return []string{"web", "app", "db", "cache"} }
 

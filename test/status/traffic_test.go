@@ -51,7 +51,7 @@ func TestGatewayAndBackendFollowTheirHost(t *testing.T) {
 				}
 			}
 			require.Regexp(c, pattern, text)
-		}, time.Minute, 50*time.Millisecond)
+		}, testflag.Scale(time.Minute), 50*time.Millisecond)
 	}
 	configure := func(args ...string) {
 		_, err := host.Vsctl(t.Context(), args...)

@@ -24,7 +24,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -46,7 +45,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-const commandTimeout = 3 * time.Minute
+var commandTimeout = testflag.Scale(3 * time.Minute)
 
 // brokenExpectations lists, by fixture, the expectations that no longer hold for a reason that the guide gives.
 var brokenExpectations = map[string][]string{
@@ -69,27 +68,18 @@ func TestUpgradeKeepsNetworksAndHistory(t *testing.T) {
 	binary := program.Build(t, "../..")
 	databases, err := filepath.Glob("testdata/*/nb.db.gz")
 	require.NoError(t, err)
-	installed := findOVNRelease(t)
+	installed := labtest.Version(t)
 	numTested := 0
 	for _, database := range databases {
 		fixture := filepath.Dir(database)
 		if _, release, _ := strings.Cut(fixture, "-ovn"); release > installed {
-			t.Logf("%s needs OVN %s, and this is %s: make test-compat covers it", fixture, release, installed)
+			t.Logf("%s needs OVN %s, and this is %s: make test-all covers it", fixture, release, installed)
 			continue
 		}
 		numTested++
 		t.Run(filepath.Base(fixture), func(t *testing.T) { testUpgrade(t, binary, fixture) })
 	}
 	require.NotZero(t, numTested)
-}
-
-// findOVNRelease returns the release under test, such as "23.03". Releases sort as strings.
-func findOVNRelease(t *testing.T) string {
-	binaries, err := sandbox.FindBinaries(labtest.Root(), labtest.TempDir(t), "ovn-northd")
-	require.NoError(t, err)
-	version, err := binaries.Run(t.Context(), "ovn-northd", "--version")
-	require.NoError(t, err)
-	return regexp.MustCompile(`\d\d\.\d\d`).FindString(version)
 }
 
 func testUpgrade(t *testing.T, binary, fixture string) {

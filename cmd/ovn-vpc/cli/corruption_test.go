@@ -197,7 +197,7 @@ func truncateForLog(text string) string { return text[:min(len(text), 2000)] }
 
 // sendRequest sends a REST request and fails on a 5xx response.
 func (f *corruptionFixture) sendRequest(t *rapid.T, method, path, body string) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), testflag.Scale(time.Minute))
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, f.url+path, strings.NewReader(body))
 	require.NoError(t, err)

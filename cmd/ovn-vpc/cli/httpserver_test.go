@@ -13,12 +13,14 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // The server queues up to 50 requests of a credential without reading their bodies.
 func TestUnreadBodiesDoNotStopAnHTTP2Connection(t *testing.T) {
 	const queued = 50
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(30*time.Second))
 	arrived := make(chan struct{}, queued)
 	mux := http.NewServeMux()
 	mux.HandleFunc("/queued", func(_ http.ResponseWriter, r *http.Request) {

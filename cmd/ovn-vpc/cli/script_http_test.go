@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-const serverStartTimeout = 10 * time.Second
+var serverStartTimeout = testflag.Scale(10 * time.Second)
 
 // httpMain implements the script program "http METHOD URL [BODY [NAME: VALUE]...]". It prints the
 // status and headers to stderr and the body to stdout, and retries until the server listens.

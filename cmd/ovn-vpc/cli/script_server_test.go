@@ -104,6 +104,6 @@ func startServer(t *testing.T, s *sandbox.Sandbox, flags ...string) (url string,
 		}
 		defer resp.Body.Close()
 		return resp.StatusCode == http.StatusOK
-	}, time.Minute, 20*time.Millisecond, "the server is not ready")
+	}, testflag.Scale(time.Minute), 20*time.Millisecond, "the server is not ready")
 	return url, requests
 }

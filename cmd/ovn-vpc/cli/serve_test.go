@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // testCA issues certificates into a temporary directory.
@@ -123,7 +124,7 @@ func TestServeAuthenticatesClientsOverTLS(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := get(ca.newClient(""))
 		return err == nil
-	}, 10*time.Second, 10*time.Millisecond)
+	}, testflag.Scale(10*time.Second), 10*time.Millisecond)
 	for _, c := range []struct {
 		client  string
 		headers []string
@@ -162,7 +163,7 @@ func TestServeNotifiesSystemdOnceItListens(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- a.runServe(ctx, f) }()
 
-	require.NoError(t, socket.SetReadDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, socket.SetReadDeadline(time.Now().Add(testflag.Scale(time.Minute))))
 	message := make([]byte, 100)
 	n, _, err := socket.ReadFrom(message)
 	require.NoError(t, err)
@@ -213,7 +214,7 @@ func TestShutdownDrainsRequestsAndClosesListener(t *testing.T) {
 			_ = conn.Close()
 		}
 		return err != nil && stopped.Load()
-	}, 10*time.Second, time.Millisecond)
+	}, testflag.Scale(10*time.Second), time.Millisecond)
 	close(release)
 	require.Equal(t, "complete", <-text)
 	require.NoError(t, <-done)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // screen is a terminal that both streams of an app write to. It needs the fake clock of synctest.
@@ -120,7 +121,7 @@ func TestBlockedCommandShowsProgressOnlyOnATerminal(t *testing.T) {
 	listener, err := net.Listen("unix", socket)
 	require.NoError(t, err)
 	defer listener.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(time.Minute))
 	defer cancel()
 	newCommand := func() *exec.Cmd { return exec.CommandContext(ctx, "ovn-vpc", "get", "vpcs", "--nb", "unix:"+socket) }
 

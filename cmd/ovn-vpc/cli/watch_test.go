@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // A watch must report the changes that happen while it is disconnected, and only those.
 func TestWatchSurvivesDatabaseRestart(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(2*time.Minute))
 	defer cancel()
 	s := startEnvironment(t, envNoNorthd)
 	command := func(args ...string) *exec.Cmd {

@@ -17,16 +17,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 const (
 	root = "../../.."
-	// commandTimeout limits one command.
-	commandTimeout = 5 * time.Minute
 	// exitChanges is the exit code of "tofu plan -detailed-exitcode" for a plan that is not empty.
 	exitChanges = 2
 )
+
+// commandTimeout limits one command.
+var commandTimeout = testflag.Scale(5 * time.Minute)
 
 const requiredProviders = `terraform {
   required_providers {

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestRunProbesTheServersOfVPCsThatForward(t *testing.T) {
@@ -43,7 +44,7 @@ func TestRunProbesTheServersOfVPCsThatForward(t *testing.T) {
 			{Type: api.ConditionDNSUpstream, Subject: "lab", State: model.PathDown, Message: "no answer from 127.0.0.3: connection refused"},
 			{Type: api.ConditionDNSUpstream, Subject: "shop", State: model.PathUp},
 		}, s.Conditions())
-	}, time.Minute, 10*time.Millisecond)
+	}, testflag.Scale(time.Minute), 10*time.Millisecond)
 
 	cancel()
 	<-stopped

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestConnectionsArePlainTCPWithADeliveryTimeout(t *testing.T) {
@@ -21,7 +23,7 @@ func TestConnectionsArePlainTCPWithADeliveryTimeout(t *testing.T) {
 	client, err := dialer.DialContext(t.Context(), "tcp", listener.Addr().String())
 	require.NoError(t, err)
 	defer client.Close()
-	require.NoError(t, listener.SetDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, listener.SetDeadline(time.Now().Add(testflag.Scale(time.Minute))))
 	conn, err := listener.AcceptTCP()
 	require.NoError(t, err)
 	defer conn.Close()

@@ -40,7 +40,7 @@ func startOpenVSwitchDatabase(t *testing.T) string {
 	require.Eventually(t, func() bool {
 		_, err := bin.Run(t.Context(), "ovs-vsctl", "--db="+remote, "--no-wait", "init")
 		return err == nil
-	}, time.Minute, 10*time.Millisecond)
+	}, testflag.Scale(time.Minute), 10*time.Millisecond)
 	return remote
 }
 

@@ -102,7 +102,7 @@ func (f *fixture) addChassis(i int) {
 
 func (f *fixture) eventually(check func(*assert.CollectT)) {
 	f.t.Helper()
-	require.EventuallyWithT(f.t, check, time.Minute, 50*time.Millisecond)
+	require.EventuallyWithT(f.t, check, testflag.Scale(time.Minute), 50*time.Millisecond)
 }
 
 // testLoop is a Loop with its log and its metrics.

@@ -43,7 +43,7 @@ func TestConsoleWithPackets(t *testing.T) {
 	chromium, err := exec.LookPath("chromium")
 	require.NoError(t, err, "run make setup-full")
 	binary := program.Build(t, root)
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(15*time.Minute))
 	defer cancel()
 
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 2, PhysicalNetwork: "physnet1"})

@@ -37,9 +37,10 @@ const (
 	// numRegularScenarios is the number of scenarios that share the requested number of kills.
 	numRegularScenarios = 10
 	// largeDivisor reduces the number of kills for large scenarios.
-	largeDivisor   = 40
-	commandTimeout = 3 * time.Minute
+	largeDivisor = 40
 )
+
+var commandTimeout = testflag.Scale(3 * time.Minute)
 
 // Commands are killed after a chosen part of an OVSDB message, or after a delay.
 // The database must then be in a state that an undisturbed run passes through,

@@ -30,10 +30,11 @@ const (
 	detectionTime = 10 * time.Second
 	// detectionLimit adds a margin for slow machines.
 	detectionLimit = detectionTime + 5*time.Second
-	// waitTimeout limits the wait for an expected state.
-	waitTimeout  = 2 * time.Minute
-	pollInterval = 50 * time.Millisecond
+	pollInterval   = 50 * time.Millisecond
 )
+
+// waitTimeout limits the wait for an expected state.
+var waitTimeout = testflag.Scale(2 * time.Minute)
 
 // fixture is two ovn-vpc servers that share a northbound database.
 type fixture struct {

@@ -21,11 +21,11 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-const testTimeout = 30 * time.Second
+var testTimeout = testflag.Scale(30 * time.Second)
 
 func addrs(texts ...string) (addresses []netip.Addr) {
 	for _, text := range texts {

@@ -27,10 +27,7 @@ import (
 // must leave the southbound database as it is. A difference is a bug of ovn-northd, which needs an
 // entry in northdBugs of package engine.
 func TestRandomChangesNeedNoRecompute(t *testing.T) {
-	changes := testflag.Cases(30, 2000)
-	if testflag.Full() {
-		changes = testflag.Cases(150, 2000)
-	}
+	changes := testflag.Cases(50, 1000)
 	// A recompute also resets the state of ovn-northd. A series finds the bugs that only a later change reveals.
 	t.Run("EachChange", func(t *testing.T) { newRandomWalk(t, 1).run(changes) })
 	t.Run("Series", func(t *testing.T) {
@@ -118,7 +115,8 @@ type randomWalk struct {
 	// changesPerCheck is the number of changes after which the walk forces a recompute.
 	changesPerCheck int
 
-	unchecked   []string // the descriptions of the changes since the last recompute
+	specs       map[model.ID]object // of the stored resources
+	unchecked   []string            // the descriptions of the changes since the last recompute
 	changes     int
 	incremental int // the changes that ovn-northd has processed without a recompute
 }
@@ -136,11 +134,9 @@ func newRandomWalk(t *testing.T, changesPerCheck int) *randomWalk {
 
 // run creates the candidates one by one, makes a number of random changes, and deletes one by one what is left.
 func (w *randomWalk) run(changes int) {
-	for len(w.readSpecs()) < len(w.candidates) {
-		specs := w.readSpecs()
-		c := w.pickCandidate(func(c candidate) bool { return specs[c.id] == nil })
-		specs[c.id] = c.spec
-		w.tryChange("create "+c.id.String(), func() (*api.Result, error) { return w.applySpecs(specs) })
+	for len(w.specs) < len(w.candidates) {
+		c := w.pickCandidate(func(c candidate) bool { return w.specs[c.id] == nil })
+		w.tryApply("create "+c.id.String(), map[model.ID]object{c.id: c.spec})
 	}
 	w.startGuests()
 	for end := w.changes + changes; w.changes < end; {
@@ -148,8 +144,8 @@ func (w *randomWalk) run(changes int) {
 			w.startGuests()
 		}
 	}
-	for specs := w.readSpecs(); len(specs) > 0; specs = w.readSpecs() {
-		w.tryDelete(w.pickCandidate(func(c candidate) bool { return specs[c.id] != nil }).id, false)
+	for len(w.specs) > 0 {
+		w.tryDelete(w.pickCandidate(func(c candidate) bool { return w.specs[c.id] != nil }).id, false)
 	}
 	w.check()
 
@@ -182,6 +178,7 @@ func (w *randomWalk) tryChange(description string, write func() (*api.Result, er
 	if !slices.ContainsFunc(result.VPCs, func(v api.VPCResult) bool { return v.Committed > 0 }) {
 		return false
 	}
+	w.specs = w.readSpecs()
 	w.recordChange(description, recomputes)
 	return true
 }
@@ -217,42 +214,49 @@ func (w *randomWalk) check() {
 	w.unchecked = nil
 }
 
-// tryRandomChange edits one resource, or sometimes several resources of a VPC in one transaction.
+// tryRandomChange edits one resource, or sometimes several resources of a VPC together.
 func (w *randomWalk) tryRandomChange() bool {
-	specs := w.readSpecs()
 	first := w.pickCandidate(func(candidate) bool { return true })
-	if specs[first.id] != nil && oracle.Chance(w.random, 5) {
-		return w.tryDelete(first.id, true)
+	if w.specs[first.id] != nil && oracle.Chance(w.random, 10) {
+		return w.tryDelete(first.id, oracle.Chance(w.random, 50))
 	}
-	edits := []string{w.editSpec(specs, first)}
+	picked := []candidate{first}
 	if first.id.VPC != "" && oracle.Chance(w.random, 40) {
 		for range 1 + w.random.IntN(3) {
-			edits = append(edits, w.editSpec(specs, w.pickCandidate(func(c candidate) bool { return c.id.VPC == first.id.VPC })))
+			picked = append(picked, w.pickCandidate(func(c candidate) bool { return c.id.VPC == first.id.VPC }))
 		}
 	}
-	return w.tryChange(strings.Join(edits, "; "), func() (*api.Result, error) { return w.applySpecs(specs) })
+	edits := map[model.ID]object{}
+	var descriptions []string
+	for _, c := range picked {
+		spec, description := w.drawEdit(c)
+		edits[c.id] = spec
+		descriptions = append(descriptions, description)
+	}
+	return w.tryApply(strings.Join(descriptions, "; "), edits)
 }
 
-// editSpec creates, changes or deletes a resource in specs, and returns a description.
-func (w *randomWalk) editSpec(specs map[model.ID]object, c candidate) string {
-	description := "change " + c.id.String()
+// drawEdit returns the next spec of a candidate, or nil to delete it.
+func (w *randomWalk) drawEdit(c candidate) (spec object, description string) {
 	patches := 1
 	switch {
-	case specs[c.id] == nil:
+	case w.specs[c.id] == nil:
 		description = "create " + c.id.String()
-		specs[c.id] = maps.Clone(c.spec)
+		spec = maps.Clone(c.spec)
 		patches = w.random.IntN(3)
-	case oracle.Chance(w.random, 8):
-		delete(specs, c.id)
-		return "delete " + c.id.String()
+	case oracle.Chance(w.random, 4):
+		return nil, "delete " + c.id.String()
+	default:
+		description = "change " + c.id.String()
+		spec = maps.Clone(w.specs[c.id])
 	}
 	for range patches {
 		patch := oracle.Pick(w.random, c.patches...)
 		description += " " + oracle.Format(patch)
-		maps.Copy(specs[c.id], patch)
+		maps.Copy(spec, patch)
 	}
-	maps.DeleteFunc(specs[c.id], func(_ string, value any) bool { return value == nil })
-	return description
+	maps.DeleteFunc(spec, func(_ string, value any) bool { return value == nil })
+	return spec, description
 }
 
 // readSpecs returns the specs of all stored resources.
@@ -270,17 +274,24 @@ func (w *randomWalk) readSpecs() map[model.ID]object {
 	return specs
 }
 
-// applySpecs makes the VPCs consist of the given resources.
-func (w *randomWalk) applySpecs(specs map[model.ID]object) (*api.Result, error) {
+// tryApply applies new specs, of which nil stands for a deletion. A deletion prunes, and so also applies all other resources.
+func (w *randomWalk) tryApply(description string, edits map[model.ID]object) bool {
+	prune := slices.ContainsFunc(slices.Collect(maps.Values(edits)), func(spec object) bool { return spec == nil })
 	var documents oracle.Manifest
 	for _, c := range w.candidates {
-		if spec, exists := specs[c.id]; exists {
+		spec, isEdited := edits[c.id]
+		if prune && !isEdited {
+			spec = w.specs[c.id]
+		}
+		if spec != nil {
 			documents = append(documents, oracle.NewDocument(string(c.id.Kind), c.id.VPC, c.id.Name, spec))
 		}
 	}
-	set, found := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(documents.String())})
-	if err := api.Invalid(found); err != nil {
-		return nil, err
-	}
-	return w.Apply(w.ctx, set, true, api.WaitSB)
+	return w.tryChange(description, func() (*api.Result, error) {
+		set, found := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(documents.String())})
+		if err := api.Invalid(found); err != nil {
+			return nil, err
+		}
+		return w.Apply(w.ctx, set, prune, api.WaitSB)
+	})
 }

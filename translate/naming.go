@@ -250,3 +250,13 @@ func LinkLocal(mac model.MAC) netip.Addr {
 func resourceKey(r *model.Resource, purpose string) string {
 	return strings.ToLower(string(r.Kind)) + "/" + r.Scope() + "/" + r.Metadata.Name + "/" + purpose
 }
+
+// parseResourceKey returns the resource in a result of resourceKey, or the zero ID for another text.
+func parseResourceKey(key string) model.ID {
+	parts := strings.SplitN(key, "/", 4)
+	kind, isKind := model.ParseKind(parts[0])
+	if !isKind || len(parts) < 4 {
+		return model.ID{}
+	}
+	return model.ID{Kind: kind, VPC: parts[1], Name: parts[2]}
+}

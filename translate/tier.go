@@ -2,6 +2,7 @@ package translate
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -78,6 +79,28 @@ func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 // sendsAdvertisements reports whether the router sends IPv6 router advertisements to a tier.
 func sendsAdvertisements(spec *model.TierSpec) bool {
 	return spec.DHCP.IsEnabled() && hasIPv6(spec.CIDRs)
+}
+
+// IsOnAdvertisingRouter reports whether the NAT or Load_Balancer row with a key is on a router that sends IPv6 router advertisements.
+func IsOnAdvertisingRouter(v model.View, key string) bool {
+	id := parseResourceKey(key)
+	if r := v.Get(id); r != nil && !usesVPCRouter(r) {
+		return false
+	}
+	return slices.ContainsFunc(model.List(v, id.VPC, model.KindTier), func(tier *model.Resource) bool {
+		return sendsAdvertisements(tier.Spec.(*model.TierSpec))
+	})
+}
+
+// usesVPCRouter reports whether the NAT or Load_Balancer rows of a resource are on the router of its VPC.
+func usesVPCRouter(r *model.Resource) bool {
+	switch spec := r.Spec.(type) {
+	case *model.GatewaySpec:
+		return spec.Type == model.GatewayPublic
+	case *model.LoadBalancerSpec:
+		return spec.Scheme == model.SchemePublic
+	}
+	return true
 }
 
 func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {

@@ -36,10 +36,9 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	op.result.Diagnostics = slices.Concat(op.warnings, p.Diagnostics)
 	op.nbCfg = 0
 	op.extendWaitScope(ctx, p)
-	recompute := op.needsRecompute(p)
 	for _, s := range steps[first:] {
 		callerWaits := op.bump && s.number == len(steps)-1
-		nbCfg, err := op.committer.commit(ctx, p.Global, s.transaction(), commitOptions{bump: callerWaits, recompute: recompute})
+		nbCfg, err := op.committer.commit(ctx, p.Global, s.transaction(), commitOptions{bump: callerWaits, recompute: op.needsRecompute(s)})
 		if err != nil {
 			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
 				op.uncertain = append(op.uncertain, s)

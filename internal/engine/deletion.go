@@ -43,9 +43,9 @@ const (
 //   - Version 26.03 loses a port group that returns with the same name, so its ACLs do not apply.
 var orderedTables = []string{nbdb.LogicalSwitchTable, nbdb.LogicalRouterTable, nbdb.LoadBalancerTable, nbdb.PortGroupTable}
 
-// hasRows reports whether one of the changes applies op to a row of one of the tables.
-func hasRows(rows []txn.RowChange, op txn.Op, tables ...string) bool {
-	return slices.ContainsFunc(rows, func(row txn.RowChange) bool {
+// hasRows reports whether a transaction applies op to a row of one of the tables.
+func hasRows(t txn.Transaction, op txn.Op, tables ...string) bool {
+	return slices.ContainsFunc(t.Rows, func(row txn.RowChange) bool {
 		return row.Op == op && slices.Contains(tables, row.Table)
 	})
 }
@@ -102,8 +102,8 @@ type commitOptions struct {
 
 // commit is Engine.commit for a transaction that may insert or delete rows of orderedTables.
 func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, o commitOptions) (nbCfg int, err error) {
-	inserts := hasRows(t.Rows, txn.Insert, orderedTables...)
-	needsRow := inserts || o.recompute || hasRows(t.Rows, txn.Delete, orderedTables...)
+	inserts := hasRows(t, txn.Insert, orderedTables...)
+	needsRow := inserts || o.recompute || hasRows(t, txn.Delete, orderedTables...)
 	if !needsRow || !hasNorthdRun(global) {
 		return c.engine.commit(ctx, t, o.bump)
 	}
@@ -208,7 +208,7 @@ func (c *orderedCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow,
 // commitNow commits a transaction without waiting. If it deletes rows of orderedTables, it also
 // increments nb_cfg and becomes the latest deletion.
 func (c *orderedCommitter) commitNow(ctx context.Context, row *deletionRow, t txn.Transaction, bump bool) (nbCfg int, err error) {
-	if !hasRows(t.Rows, txn.Delete, orderedTables...) {
+	if !hasRows(t, txn.Delete, orderedTables...) {
 		return c.engine.commit(ctx, t, bump)
 	}
 	token := newToken()

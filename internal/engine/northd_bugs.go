@@ -1,10 +1,11 @@
 package engine
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
-	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -15,9 +16,8 @@ import (
 type northdBug struct {
 	// since is the first release of OVN with the bug, and fixedIn the first release without it.
 	since, fixedIn string
-	// trigger reports whether changed rows can cause the bug. after has the resources after the change.
-	trigger func(rows []txn.RowChange, after *model.Graph) bool
-	harm    string
+	trigger        func(step) bool
+	harm           string
 }
 
 // notFixed sorts after every release.
@@ -37,38 +37,38 @@ var northdBugs = []northdBug{{
 }, {
 	since:   "25.03",
 	fixedIn: "26.03",
-	trigger: addsPortAndChangesACLs,
+	trigger: addsPortBesideACLChange,
 	harm:    "the new port gets no broadcasts",
 }, {
 	since:   "26.03",
 	fixedIn: notFixed,
-	trigger: addsPortAndChangesLogging,
+	trigger: addsPortBesideLoggingOrRouter,
 	harm:    "the new port gets no broadcasts",
 }, {
 	since:   "23.09",
 	fixedIn: notFixed,
-	trigger: translate.LeavesSharedAddress,
-	harm:    "the router no longer announces the address for the services that still use it",
+	trigger: movesLoadBalancer,
+	harm:    "the router stops announcing the old address, even if another load balancer has it",
 }, {
 	since:   "26.03",
 	fixedIn: notFixed,
-	trigger: translate.ChangesNATOfAdvertisingRouter,
+	trigger: changesNATOfAdvertisingRouter,
 	harm:    "periodic router advertisements stop, so guests lose their IPv6 default route",
+}, {
+	since:   "23.09",
+	fixedIn: notFixed,
+	trigger: repairsDrift,
+	harm:    "a restored port cannot claim its virtual IP, and a restored load balancer stops router advertisements",
 }}
 
-// needsRecompute reports whether a plan triggers one of northdBugs. It looks at all transactions
-// together, because ovn-northd can process several of them in one run.
-func (e *Engine) needsRecompute(p *plan.Plan) bool {
-	if p.Global == nil { // the plan changes no switch or router
+// needsRecompute reports whether a transaction triggers one of northdBugs.
+func (e *Engine) needsRecompute(s step) bool {
+	if s.plan.Global == nil { // the plan changes no switch or router
 		return false
 	}
-	var rows []txn.RowChange
-	for _, s := range stepsOf(p) {
-		rows = append(rows, s.transaction().Rows...)
-	}
-	version := northdVersion(p.Global)
+	version := northdVersion(s.plan.Global)
 	for _, bug := range northdBugs {
-		if bug.since <= version && version < bug.fixedIn && bug.trigger(rows, p.Desired) {
+		if bug.since <= version && version < bug.fixedIn && bug.trigger(s) {
 			e.Log.Debug("forcing a recompute of ovn-northd", "otherwise", bug.harm)
 			return true
 		}
@@ -76,14 +76,12 @@ func (e *Engine) needsRecompute(p *plan.Plan) bool {
 	return false
 }
 
-func deletesDatapath(rows []txn.RowChange, _ *model.Graph) bool {
-	return slices.ContainsFunc(rows, func(row txn.RowChange) bool { return row.Op == txn.Delete && plan.IsDatapath(row.Table) })
-}
+func deletesDatapath(s step) bool { return plan.CountDatapaths(s.transaction(), txn.Delete) > 0 }
 
 // changesEnabledPorts reports whether a port is disabled, enabled again, or created as disabled.
-// It includes renaming, because the row of the change does not show whether that port is disabled.
-func changesEnabledPorts(rows []txn.RowChange, _ *model.Graph) bool {
-	return slices.ContainsFunc(rows, func(row txn.RowChange) bool {
+// It includes renaming, because such a change does not show whether the port is disabled.
+func changesEnabledPorts(s step) bool {
+	return slices.ContainsFunc(s.transaction().Rows, func(row txn.RowChange) bool {
 		if row.Table != nbdb.LogicalSwitchPortTable || row.Op == txn.Delete {
 			return false
 		}
@@ -92,23 +90,69 @@ func changesEnabledPorts(rows []txn.RowChange, _ *model.Graph) bool {
 	})
 }
 
-func addsPortAndChangesACLs(rows []txn.RowChange, _ *model.Graph) bool {
-	return addsPort(rows) && slices.ContainsFunc(rows, func(row txn.RowChange) bool { return row.Table == nbdb.ACLTable || isMeter(row) })
-}
-
-func addsPortAndChangesLogging(rows []txn.RowChange, _ *model.Graph) bool {
-	return addsPort(rows) && slices.ContainsFunc(rows, func(row txn.RowChange) bool {
-		changesLog := hasColumn(row, "log") || hasColumn(row, "meter")
-		return changesLog || isMeter(row)
+func addsPortBesideACLChange(s step) bool {
+	return addsPortBeside(s, func(row txn.RowChange) bool {
+		return slices.Contains([]string{nbdb.ACLTable, nbdb.MeterTable, nbdb.MeterBandTable}, row.Table)
 	})
 }
 
-func addsPort(rows []txn.RowChange) bool {
-	return hasRows(rows, txn.Insert, nbdb.LogicalSwitchPortTable)
+func addsPortBesideLoggingOrRouter(s step) bool {
+	return addsPortBeside(s, func(row txn.RowChange) bool {
+		switch row.Table {
+		case nbdb.ACLTable:
+			return hasColumn(row, "log") || hasColumn(row, "meter")
+		case nbdb.LogicalRouterTable:
+			return row.Op == txn.Insert
+		}
+		return row.Table == nbdb.MeterTable || row.Table == nbdb.MeterBandTable
+	})
 }
 
-func isMeter(row txn.RowChange) bool {
-	return row.Table == nbdb.MeterTable || row.Table == nbdb.MeterBandTable
+// addsPortBeside reports whether a transaction adds a switch port, and its plan has a change that makes ovn-northd build all logical
+// flows again. Such a run does not update the multicast groups, and can include any of the plan's transactions.
+func addsPortBeside(s step, rebuildsFlows func(txn.RowChange) bool) bool {
+	if !hasRows(s.transaction(), txn.Insert, nbdb.LogicalSwitchPortTable) {
+		return false
+	}
+	return slices.ContainsFunc(stepsOf(s.plan), func(other step) bool { return slices.ContainsFunc(other.transaction().Rows, rebuildsFlows) })
+}
+
+// movesLoadBalancer reports whether a Load_Balancer row gets another address. It does not ask whether the old
+// address is shared, because another writer can take that address before ovn-northd runs.
+func movesLoadBalancer(s step) bool {
+	return slices.ContainsFunc(s.transaction().Rows, func(row txn.RowChange) bool {
+		return row.Op == txn.Update && slices.ContainsFunc(row.Columns, func(c txn.ColumnChange) bool {
+			return c.Column == "vips" && findVIP(c.Old) != findVIP(c.New)
+		})
+	})
+}
+
+// findVIP returns the address in a value of Load_Balancer.vips, whose keys differ only in the port.
+// The address is invalid if there is none.
+func findVIP(vips any) netip.Addr {
+	entries, _ := vips.(map[string]string)
+	for key := range entries {
+		if endpoint, err := netip.ParseAddrPort(key); err == nil {
+			return endpoint.Addr()
+		}
+	}
+	return netip.Addr{}
+}
+
+func changesNATOfAdvertisingRouter(s step) bool {
+	return slices.ContainsFunc(s.transaction().Rows, func(row txn.RowChange) bool {
+		if row.Table != nbdb.NATTable && row.Table != nbdb.LoadBalancerTable {
+			return false
+		}
+		isUnknown := s.plan.Desired == nil // a saved plan has no resources
+		return isUnknown || translate.IsOnAdvertisingRouter(s.plan.Desired, row.Key)
+	})
+}
+
+func repairsDrift(s step) bool {
+	return slices.ContainsFunc(s.plan.VPCs[s.part].Changes, func(c api.ResourceChange) bool {
+		return c.Action == api.ActionRepair && c.Transaction == s.index
+	})
 }
 
 // hasColumn reports whether a change sets, changes or deletes a value other than the column's default.

@@ -1,6 +1,7 @@
 package northd_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"syscall"
@@ -65,14 +66,15 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 		{"AttachWithRule", rule("tcp"), rule("udp") + guest, []string{"25.03"}},
 		{"AttachWithRuleInOtherVPC", rule("tcp"), rule("udp") + inOtherVPC(guest), []string{"25.03"}},
 		{"AttachWithLoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true") + guest, both},
+		{"AttachWithNewFloatingIP", "", inOtherVPC(assignedIP + guest), []string{"25.03"}},
+		{"AttachWithNewGroup", document("SecurityGroup", "first", ""),
+			document("SecurityGroup", "first", "") + document("SecurityGroup", "x", "") + guest, []string{"25.03"}},
+		{"AttachWithEmptyVPC", "", guest + "---\n" + fmt.Sprintf(vpcDocument, "empty"), both},
 		{"AttachWithNAT", inOtherVPC(heldIP), inOtherVPC(assignedIP + guest), nil},
 
 		{"LeaveSharedAddress",
 			otherForward + forward("x", "ports: [80], address: 203.0.113.60"),
 			otherForward + forward("x", "ports: [80], address: 203.0.113.61"), both},
-		{"LeaveOwnAddress",
-			otherForward + forward("x", "ports: [80], address: 203.0.113.62"),
-			otherForward + forward("x", "ports: [80], address: 203.0.113.63"), nil},
 		{"ChangePortOfSharedAddress",
 			otherForward + forward("x", "ports: [80], address: 203.0.113.60"),
 			otherForward + forward("x", "ports: [82], address: 203.0.113.60"), nil},
@@ -101,5 +103,23 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 			require.Empty(t, w.recompute())
 			require.Equal(t, slices.Contains(c.forcedOn, version), w.readRecomputeToken() != token, "forced on OVN %s", version)
 		})
+	}
+}
+
+func TestRepairsReachTheSouthboundDatabase(t *testing.T) {
+	w := newCheckedWriter(t)
+	w.replace(t, portForward("203.0.113.50")+
+		document("Attachment", "parent", "tier: t")+document("VirtualIP", "x", "tier: t, attachments: [parent]"), api.WaitSB)
+	for _, damage := range []string{"lr-lb-del v", "lsp-del v/parent"} {
+		_, err := w.sandbox.NBCtl(w.ctx, strings.Fields(damage)...)
+		require.NoError(t, err)
+		w.settle()
+		w.recompute()
+
+		report, err := w.Drift(w.ctx, "v", true, api.WaitSB)
+		require.NoError(t, err)
+		require.True(t, report.Repaired, damage)
+		w.settle()
+		require.Empty(t, w.recompute(), damage)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -18,7 +19,10 @@ func (op *operation) loadConnections(ctx context.Context, set *model.Set) error 
 	}
 	op.connections = map[string]*api.ConnectionList{}
 	var found diag.Diagnostics
-	for _, vpc := range set.VPCs() {
+	vpcs := set.VPCs()
+	for i, vpc := range vpcs {
+		// A silent agent delays each VPC.
+		progress.ReportVPCs(ctx, "asking the agents", i, len(vpcs))
 		if !op.canView(vpc) { // the planner rejects the request
 			continue
 		}

@@ -162,7 +162,7 @@ func (a *app) newAgentClient() agentclient.Client {
 	}
 }
 
-// maxAgentTimeout lets a server answer within its 30 seconds, even if it asks a silent agent for its connections.
+// maxAgentTimeout lets a server answer within its 30 seconds, even if it asks a silent agent for the connections of a VPC.
 const maxAgentTimeout = 10 * time.Second
 
 // deriveAgentTimeout returns the time that an agent has to answer, for a value of --timeout.

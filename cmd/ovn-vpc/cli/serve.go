@@ -47,9 +47,9 @@ dead. That needs write access to --sb.
 
 A request times out after 30 seconds, plus any wait that it asks for. For a
 caller with a role in all VPCs, the 30 seconds start again after each step of a
-long request. --timeout only sets the time that an agent has to answer: a
-fifteenth of it, up to 10 seconds. On SIGTERM, requests in progress have 10
-seconds to finish.`
+long request. --timeout only sets how long the server waits for an agent: 2
+seconds by default, 4 with 1m, and at most 10. On SIGTERM, requests in progress
+have 10 seconds to finish.`
 
 const serveExample = `  # Serve http://127.0.0.1:8080 without authentication
   ovn-vpc serve

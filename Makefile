@@ -27,12 +27,13 @@ COMPAT := ./test/wire ./test/fabric ./test/northd ./test/pipeline ./test/conform
 	./internal/analysis/simulate ./internal/ovs ./internal/sandbox
 # The slow VM runs only the tests of test/wire whose result depends on the datapath: those of fragments, connection tracking,
 # cached flows, meters, MTUs, and the interfaces and routes of the host. Each word is a test, as a regular expression.
-KERNEL_filter := TestWire/Stateful.* TestWire/Stateless.* TestWire/.*Established TestWire/RulesChangeWithoutFlush \
+KERNEL_filter := TestWire/AcrossTiersNeedsBothACLs TestWire/Stateful.* TestWire/Stateless.* TestWire/.*Established \
+	TestWire/RulesChangeWithoutFlush TestWire/ACLReplacementIsAtomic \
 	TestWire/Fragments.* TestWire/NoBypass.* TestWire/InfrastructureBypassesACLs TestWire/Router.* TestWire/BandwidthLimits \
-	TestWire/LoggingIsRateLimited TestGroups/Revocation TestGroups/Infrastructure TestGroups/NoBypassOfGroups
+	TestWire/LoggingIsRateLimited TestGroups/Revocation TestGroups/Infrastructure TestGroups/NoBypassOf.*
 KERNEL_nat := TestExternal/NATPaths TestExternal/ServicePaths TestExternal/DistributedFloatingIP TestExternal/NoBypassBy.*Fragment.* \
 	TestExternal/NoBypassByConntrack TestExternal/NoBypassFromStatelessTier TestExternal/PortForwardConnections \
-	TestExternal/FloatingIPConnections TestPathMTU/VLAN0 TestTierRoutes/Filtering
+	TestExternal/FloatingIPConnections TestPathMTU/VLAN0 TestTierRoutes/Filtering TestTierRoutes/PathMTU TestTierRoutes/ChangesLeakNothing
 KERNEL_routed := TestRouted/NATPaths TestRouted/DistributedFloatingIP TestRouted/HostsAreUnreachable TestRoutedPathMTU/VLAN100 \
 	TestRoutedEvents/AgentRestart TestRoutedEvents/SwitchRestart
 KERNEL_agent := TestConnections/List TestConnections/AgentRestart TestLiveTraffic/Attribution TestDNS/Dig TestDNS/OnlyPort53 \
@@ -52,7 +53,8 @@ SUITE_25.03 := trixie
 SUITE_26.03 := sid
 SUITE = $(if $(OVN),$(or $(SUITE_$(OVN)),$(error OVN=$(OVN): must be 25.03 or 26.03)))
 # with-ovn installs that OVN, prints its version, and selects it for the rest of the recipe's line.
-with-ovn = $(if $(SUITE),'$(CURDIR)/hack/setup.sh' compat $(SUITE); export OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(SUITE)";) \
+with-ovn = $(if $(SUITE),[ $$UID = 0 ] || { echo 'make $@: OVN $(OVN) needs root' >&2; exit 1; }; \
+	'$(CURDIR)/hack/setup.sh' compat $(SUITE); export OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(SUITE)";) \
 	version=$$($${OVN_VPC_TEST_ROOT:+chroot "$$OVN_VPC_TEST_ROOT"} ovn-northd --version); \
 	echo "== $@ on OVN $$(awk 'NR == 1 {print $$2}' <<<"$$version")";
 
@@ -157,8 +159,8 @@ test-race: setup bin/gotestsum ## run the race detector on the concurrent packag
 
 .PHONY: test-installed test-sid test-compat-short
 test-installed: override OVN :=
-test-installed: prepare-tests ## run the version-dependent tests on the machine's OVN, which is 23.03 on Debian 12 (root)
-	@$(call gotest,$(COMPAT))
+test-installed: prepare-tests setup-full ## run the version-dependent tests on the machine's OVN, which is 23.03 on Debian 12 (root)
+	@$(call gotest,./test/agent $(COMPAT) ./translate/match ./nbdb)
 	@$(call gotest,./test/cost -run TestCost/CommonChangesAreIncremental)
 
 test-sid test-compat-short: override OVN := 26.03

@@ -109,7 +109,7 @@ func startServer(t testing.TB, s *sandbox.Sandbox, o server.Options) *fixture {
 		level = slog.LevelInfo
 	}
 	o.Engine, o.Metrics, o.Version = e, prometheus.NewRegistry(), api.BuildInfo{Version: "test"}
-	o.RequestTimeout = 100 * time.Second // the race detector makes the largest requests several times slower
+	o.RequestTimeout = testflag.Scale(100 * time.Second) // the race detector makes the largest requests several times slower
 	if o.Log == nil {
 		o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	}

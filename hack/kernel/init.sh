@@ -29,6 +29,7 @@ if [ "$ovn_root" != / ]; then
 	for dir in dev proc sys tmp; do mount --bind /new/$dir /new/run/ovn-root/$dir; done
 	for path in /new/run/ovn-root/usr/*bin/ov[ns]*; do
 		program=${path#/new/run/ovn-root/}
+		[ "$program" != usr/bin/ovs-pki ] || continue # it needs the working directory, which chroot changes
 		rm -f "/new/$program"
 		printf '#!/run/busybox sh\nexec /run/busybox chroot /run/ovn-root /%s "$@"\n' "$program" >"/new/$program"
 		chmod +x "/new/$program"

@@ -11,7 +11,7 @@
 //	OVN_VPC_TEST_SEED=N   seed for all random input, a positive integer (default 1)
 //	OVN_VPC_TEST_LONG=1   long mode: the full level with many more cases, and the slowest tests
 //
-// OVN_VPC_TEST_SLOWDOWN=N multiplies the deadlines of all tests by N, for a slow or busy machine.
+// OVN_VPC_TEST_SLOWDOWN=N multiplies the deadlines that tests set by N, for a slow or busy machine.
 //
 // Every package with tests imports this package. The import seeds rapid and
 // defines the flags -cases and -update, so that `go test ./... -update` works.

@@ -80,7 +80,9 @@ func TestRouted(t *testing.T) {
 		{"NoLeaks", runAtFullLevel(w.testNoLeaks)},
 		{"NoLinkLocalServices", runAtFullLevel(w.testNoLinkLocalServices)},
 		{"BlockedPrefixes", runAtFullLevel(w.testBlockedPrefixes)},
+		{"NoBypassByTranslatedFragments", runAtFullLevel(w.testNoBypassByTranslatedFragments)},
 		{"SecondSubnet", runInLongMode(w.testSecondSubnet)},
+		{"SharedAddresses", runInLongMode(w.testSharedAddresses)},
 	})
 }
 

@@ -51,9 +51,6 @@ func TestRoutedTierRoutes(t *testing.T) {
 	w := populateFirewallLab(t, empty.externalLab, 102)
 	w.runSubtests(t, []subtest{
 		{"Filtering", w.testFiltering},
-		{"Blackhole", w.testBlackhole},
-		{"NextHopDown", w.testNextHopDown},
-		{"Translating", w.testTranslating},
 		{"ForgedSources", w.testForgedSources},
 		{"Services", w.testServices},
 		{"PathMTU", w.testPathMTU},

@@ -226,7 +226,7 @@ func (s unresponsiveSockets) cmdAwaitClient(ts *testscript.TestScript, neg bool,
 	select {
 	case conn := <-s[args[0]]:
 		ts.Defer(func() { ts.Check(conn.Close()) })
-	case <-time.After(10 * time.Second):
+	case <-time.After(testflag.Scale(10 * time.Second)):
 		ts.Fatalf("no client connected to %s", args[0])
 	}
 }

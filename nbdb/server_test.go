@@ -21,8 +21,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-// tempRoot contains all test directories, so that the programs of another OVN
-// version can see them. Its path is short enough for unix sockets.
+// tempRoot contains all test directories. Its path is short enough for unix sockets.
 var tempRoot string
 
 func TestMain(m *testing.M) {
@@ -39,7 +38,7 @@ func TestMain(m *testing.M) {
 func installedSchema() string { return labtest.Root() + "/usr/share/ovn/ovn-nb.ovsschema" }
 
 func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
-	return (&sandbox.Binaries{Root: labtest.Root(), Dir: tempRoot}).Command(ctx, program, args...)
+	return (&sandbox.Binaries{Root: labtest.Root()}).Command(ctx, program, args...)
 }
 
 // server is an ovsdb-server that ends with the test.

@@ -68,7 +68,7 @@ func (t table) print(b *testing.B) {
 }
 
 func describeMachine(b *testing.B) string {
-	binaries, err := sandbox.FindBinaries(labtest.Root(), labtest.TempDir(b), "ovn-northd")
+	binaries, err := sandbox.FindBinaries(labtest.Root(), "ovn-northd")
 	require.NoError(b, err)
 	version, err := binaries.Run(b.Context(), "ovn-northd", "--version")
 	require.NoError(b, err)

@@ -20,21 +20,11 @@ mount -t tmpfs tmpfs /new/run
 mkdir -p /new/lib/modules /new/run/source /new/run/ovn-root
 mount --bind "/host$kernel/lib/modules" /new/lib/modules
 mount --bind "/new$source" /new/run/source
-mount --bind "/new$ovn_root" /new/run/ovn-root
-mount -t tmpfs tmpfs /new/tmp
-
-# Replace the programs of OVN with those of another root. Given OVN_VPC_TEST_ROOT, the tests would
-# mount that root again for each command, which takes the emulator seconds.
 if [ "$ovn_root" != / ]; then
-	for dir in dev proc sys tmp; do mount --bind /new/$dir /new/run/ovn-root/$dir; done
-	for path in /new/run/ovn-root/usr/*bin/ov[ns]*; do
-		program=${path#/new/run/ovn-root/}
-		[ "$program" != usr/bin/ovs-pki ] || continue # it needs the working directory, which chroot changes
-		rm -f "/new/$program"
-		printf '#!/run/busybox sh\nexec /run/busybox chroot /run/ovn-root /%s "$@"\n' "$program" >"/new/$program"
-		chmod +x "/new/$program"
-	done
+	mount --bind "/new$ovn_root" /new/run/ovn-root
+	export OVN_VPC_TEST_ROOT=/run/ovn-root
 fi
+mount -t tmpfs tmpfs /new/tmp
 cp /wire.test /ovn-vpc /bin/busybox /new/run/
 export OVN_VPC_TEST_PROGRAM=/run/ovn-vpc
 ip link set lo up
@@ -51,7 +41,6 @@ until [ "$(cut -d . -f 1 /new/proc/uptime)" -ge 10 ]; do sleep 1; done
 export OVN_VPC_TEST_DATAPATH=kernel PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root GOGC=400 pattern
 exec switch_root /new /bin/sh -c '
 	modprobe -C /dev/null -a openvswitch vport-vxlan vport-geneve nf_conntrack_netlink veth macvlan &&
-		ovn-controller --version | head -n 1 && ovs-vswitchd --version | head -n 1 &&
 		cd /run/source/test/wire &&
 		/run/wire.test -test.v -test.run "$pattern"
 	echo "test-kernel: exit status $?"

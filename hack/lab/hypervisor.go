@@ -59,7 +59,7 @@ func (h *Hypervisor) listDaemons() []sandbox.Daemon {
 				if _, err := os.Lstat(db); err == nil {
 					return nil
 				}
-				_, err := h.lab.bin.Run(ctx, "ovsdb-tool", "create", db, schemaOVS)
+				_, err := h.lab.bin.Run(ctx, "ovsdb-tool", "create", db, h.lab.bin.Root+schemaOVS)
 				return err
 			},
 		},

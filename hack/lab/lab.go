@@ -117,7 +117,7 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 }
 
 func (l *Lab) start(ctx context.Context) error {
-	if _, err := sandbox.FindBinaries("", "", "ethtool", "ping"); err != nil {
+	if _, err := sandbox.FindBinaries("", "ethtool", "ping"); err != nil {
 		return err
 	}
 	var err error
@@ -127,7 +127,7 @@ func (l *Lab) start(ctx context.Context) error {
 	if err := l.createDir(); err != nil {
 		return err
 	}
-	bin, err := sandbox.FindBinaries(l.options.Root, l.dir,
+	bin, err := sandbox.FindBinaries(l.options.Root,
 		"ovsdb-server", "ovs-vswitchd", "ovs-vsctl", "ovs-ofctl", "ovs-appctl", "ovn-controller", "ovn-trace")
 	if err != nil {
 		return err

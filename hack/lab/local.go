@@ -36,7 +36,7 @@ func OpenLocal(o LocalOptions) (*Lab, error) {
 	if _, err := encapPort(o.Encap); err != nil {
 		return nil, fmt.Errorf("open local hypervisor: %w", err)
 	}
-	bin, err := sandbox.FindBinaries("", "", "ethtool", "ping", "ovs-vsctl", "ovs-ofctl", "ovs-appctl")
+	bin, err := sandbox.FindBinaries("", "ethtool", "ping", "ovs-vsctl", "ovs-ofctl", "ovs-appctl")
 	if err != nil {
 		return nil, fmt.Errorf("open local hypervisor: %w", err)
 	}

@@ -30,7 +30,7 @@ type pairs = map[string]string
 func startServer(t *testing.T, database, schema string, replacements ...string) (*nbdb.Client, *os.Process, func(ops ...string)) {
 	testflag.SkipIfShort(t, "needs OVN")
 	dir := labtest.TempDir(t)
-	bin := &sandbox.Binaries{Root: labtest.Root(), Dir: dir}
+	bin := &sandbox.Binaries{Root: labtest.Root()}
 	data, err := os.ReadFile(labtest.Root() + "/usr/share/" + schema)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(dir+"/schema", []byte(strings.NewReplacer(replacements...).Replace(string(data))), 0o600))

@@ -68,7 +68,7 @@ func (f *fixture) serveDatabaseFile(database string, data []byte, flags ...strin
 	file := filepath.Join(dir, "copy.db")
 	socket := filepath.Join(dir, "copy.sock")
 	require.NoError(f.t, os.WriteFile(file, data, 0o600))
-	binaries, err := sandbox.FindBinaries(labtest.Root(), dir, "ovsdb-server")
+	binaries, err := sandbox.FindBinaries(labtest.Root(), "ovsdb-server")
 	require.NoError(f.t, err)
 	server := sandbox.Daemon{Name: "copy", Program: "ovsdb-server", Dir: dir, Binaries: binaries,
 		Args: append(flags, "--remote=punix:"+socket, file)}

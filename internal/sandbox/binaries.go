@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,31 +14,19 @@ import (
 // Binaries locates and runs OVN and Open vSwitch programs. The zero value uses the programs
 // installed on the host.
 type Binaries struct {
-	// Root is a Debian root file system, as created by debootstrap. If it is set, programs run
-	// inside it through chroot(8), which requires root privileges.
+	// Root is a Debian root file system, as created by debootstrap. If it is set, programs and their
+	// libraries come from there. They still see the host's files.
 	Root string
-	// Dir is an absolute directory that is mounted at the same path inside Root, for sockets,
-	// databases and PID files. It is ignored if Root is empty.
-	Dir string
 }
 
 // systemDirs are searched after PATH, because an unprivileged Debian user has no sbin directories
 // in PATH.
 var systemDirs = [...]string{"/usr/sbin", "/sbin", "/usr/bin", "/bin"}
 
-// FindBinaries checks that the programs are installed and returns a Binaries with the given Root
-// and Dir. If any program is not installed, it returns a *MissingError.
-func FindBinaries(root, dir string, programs ...string) (*Binaries, error) {
-	b := &Binaries{Root: root, Dir: dir}
-	if root != "" {
-		programs = append(programs, "chroot")
-		if os.Geteuid() != 0 {
-			return nil, fmt.Errorf("running programs under %s requires root privileges", root)
-		}
-		if !filepath.IsAbs(root) || !filepath.IsAbs(dir) {
-			return nil, fmt.Errorf("root %q and directory %q must be absolute paths", root, dir)
-		}
-	}
+// FindBinaries checks that the programs are installed and returns a Binaries with the given Root.
+// If any program is not installed, it returns a *MissingError.
+func FindBinaries(root string, programs ...string) (*Binaries, error) {
+	b := &Binaries{Root: root}
 	var missing []string
 	for _, program := range programs {
 		if _, err := b.lookPath(program); err != nil {
@@ -52,7 +39,7 @@ func FindBinaries(root, dir string, programs ...string) (*Binaries, error) {
 	return b, nil
 }
 
-// lookPath returns the path of a program as seen from inside Root.
+// lookPath returns the path of a program.
 func (b *Binaries) lookPath(program string) (string, error) {
 	if b.Root == "" {
 		if path, err := exec.LookPath(program); err == nil {
@@ -60,25 +47,26 @@ func (b *Binaries) lookPath(program string) (string, error) {
 		}
 	}
 	for _, dir := range systemDirs {
-		path := filepath.Join(dir, program)
-		// Stat would resolve an absolute symlink against the host instead of Root.
-		info, err := os.Lstat(filepath.Join(b.Root, path))
-		if err == nil && (info.Mode()&fs.ModeSymlink != 0 || info.Mode()&0o111 != 0 && !info.IsDir()) {
+		path := b.followLinks(filepath.Join(b.Root, dir, program))
+		if info, err := os.Stat(path); err == nil && info.Mode()&0o111 != 0 && !info.IsDir() {
 			return path, nil
 		}
 	}
 	return "", &MissingError{Root: b.Root, Programs: []string{program}}
 }
 
-// chrootScript mounts directory $2 into root $1 and runs the remaining arguments there. It runs in
-// a private mount namespace, so the mounts disappear when the program exits. The tmpfs keeps
-// temporary mount points from accumulating in the root.
-const chrootScript = `set -e
-root=$1 dir=$2; shift 2
-mount -t tmpfs tmpfs "$root/tmp"
-mkdir -p "$root$dir"
-for d in /dev /proc /sys "$dir"; do mount --rbind "$d" "$root$d"; done
-exec chroot "$root" "$@"`
+// followLinks resolves absolute symbolic links inside Root, such as those of update-alternatives(1).
+func (b *Binaries) followLinks(path string) string {
+	const maxLinks = 8
+	for range maxLinks {
+		target, err := os.Readlink(path)
+		if err != nil || !filepath.IsAbs(target) || b.Root == "" {
+			break
+		}
+		path = filepath.Join(b.Root, target)
+	}
+	return path
+}
 
 // Argv returns the command line that runs a program, so that callers can add a prefix such as "ip
 // netns exec NAME". It returns a *MissingError if the program is not installed.
@@ -88,10 +76,15 @@ func (b *Binaries) Argv(program string, args ...string) ([]string, error) {
 		return nil, err
 	}
 	argv := append([]string{path}, args...)
-	if b.Root != "" {
-		argv = append([]string{"unshare", "--mount", "sh", "-c", chrootScript, "sh", b.Root, b.Dir}, argv...)
+	if b.Root == "" {
+		return argv, nil
 	}
-	return argv, nil
+	// The program needs the C library of its root, and so also that root's dynamic linker; see ld.so(8).
+	linkers, _ := filepath.Glob(filepath.Join(b.Root, "usr/lib/*/ld-linux*.so.*")) // an invalid pattern matches nothing
+	if len(linkers) == 0 {
+		return nil, fmt.Errorf("%s has no dynamic linker; it must be a Debian root file system", b.Root)
+	}
+	return append([]string{linkers[0], "--library-path", filepath.Dir(linkers[0])}, argv...), nil
 }
 
 // Command is like exec.CommandContext. If the program is not installed, starting the command
@@ -111,7 +104,7 @@ func (b *Binaries) Run(ctx context.Context, program string, args ...string) (str
 }
 
 // RunCommand runs cmd and returns its standard output. Errors include the standard error output,
-// and show program and args instead of cmd.Args, which may contain a chroot wrapper.
+// and show program and args instead of cmd.Args, which may start with a dynamic linker.
 func RunCommand(cmd *exec.Cmd, program string, args []string) (string, error) {
 	out, err := cmd.Output()
 	if err != nil {
@@ -162,10 +155,6 @@ func debianPackage(program string) string {
 		return "iproute2"
 	case "ping":
 		return "iputils-ping"
-	case "chroot":
-		return "coreutils"
-	case "unshare":
-		return "util-linux"
 	case "ovn-northd":
 		return "ovn-central"
 	}

@@ -53,7 +53,7 @@ func (s *Sandbox) prepareClusterMember(i int) func(context.Context) error {
 	db, local := s.filePath(s.NBServers()[i]+".db"), s.raftAddress(i)
 	args := []string{"join-cluster", db, "OVN_Northbound", local, s.raftAddress(0)}
 	if i == 0 {
-		args = []string{"create-cluster", db, schemaNB, local}
+		args = []string{"create-cluster", db, s.bin.Root + schemaNB, local}
 	}
 	return func(ctx context.Context) error {
 		if fileExists(db) {

@@ -134,7 +134,7 @@ func newSandbox(o Options) (*Sandbox, error) {
 	if !o.NoNorthd {
 		programs = append(programs, "ovn-northd", "ovn-sbctl")
 	}
-	bin, err := FindBinaries(o.Root, dir, programs...)
+	bin, err := FindBinaries(o.Root, programs...)
 	if err != nil {
 		return nil, err
 	}
@@ -212,7 +212,7 @@ func (s *Sandbox) listDaemons() []Daemon {
 	var daemons []Daemon
 	names := s.NBServers()
 	for i, name := range names {
-		d := s.newDatabaseServer(name, schemaNB)
+		d := s.newDatabaseServer(name, s.bin.Root+schemaNB)
 		if len(names) > 1 {
 			d.Prepare = s.prepareClusterMember(i)
 		}
@@ -221,7 +221,7 @@ func (s *Sandbox) listDaemons() []Daemon {
 	if s.options.NoNorthd {
 		return daemons
 	}
-	sb := s.newDatabaseServer("sb", schemaSB)
+	sb := s.newDatabaseServer("sb", s.bin.Root+schemaSB)
 	if s.network.SBListener != "" {
 		sb.Args = append([]string{"--remote=" + s.network.SBListener}, sb.Args...)
 	}

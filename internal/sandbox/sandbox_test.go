@@ -152,7 +152,7 @@ func TestFailedStartLeavesNoDaemons(t *testing.T) {
 func TestMissingProgramsNameTheirPackages(t *testing.T) {
 	testflag.SkipIfShort(t, "needs OVN")
 	t.Setenv("PATH", t.TempDir())
-	_, err := sandbox.FindBinaries("", "", "ovsdb-server")
+	_, err := sandbox.FindBinaries("", "ovsdb-server")
 	require.NoError(t, err, "system directories must be searched even if they are not in PATH")
 
 	bin := &sandbox.Binaries{}

@@ -48,7 +48,7 @@ type testEnv struct {
 func newTestEnv(t *testing.T) *testEnv {
 	env := &testEnv{sandbox: labtest.NewTestSandbox(t, sandbox.Options{})}
 	var err error
-	env.bin, err = sandbox.FindBinaries(env.sandbox.Binaries().Root, env.sandbox.Dir(), "ovn-trace")
+	env.bin, err = sandbox.FindBinaries(env.sandbox.Binaries().Root, "ovn-trace")
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), caseTimeout)
 	defer cancel()

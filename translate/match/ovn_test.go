@@ -31,7 +31,7 @@ type tracer struct {
 
 func newTracer(t *testing.T) *tracer {
 	sb := labtest.NewTestSandbox(t, sandbox.Options{})
-	bin, err := sandbox.FindBinaries(sb.Binaries().Root, sb.Dir(), "ovn-trace", "ovs-appctl")
+	bin, err := sandbox.FindBinaries(sb.Binaries().Root, "ovn-trace", "ovs-appctl")
 	require.NoError(t, err)
 	return &tracer{T: t, sandbox: sb, bin: bin, sock: filepath.Join(sb.Dir(), "trace.ctl"), log: filepath.Join(sb.Dir(), "trace.log")}
 }

@@ -36,7 +36,7 @@ func (a *app) crossCheck(ctx context.Context, checker api.CrossChecker) error {
 		return usageErrorf("--ovn requires the southbound database: specify it with --sb")
 	}
 	a.status.set("running ovn-trace")
-	binaries, err := sandbox.FindBinaries("", "", "ovn-trace")
+	binaries, err := sandbox.FindBinaries("", "ovn-trace")
 	if err != nil {
 		return err
 	}

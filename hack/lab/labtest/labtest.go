@@ -5,7 +5,9 @@ package labtest
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,13 +28,28 @@ func Root() string { return os.Getenv(RootEnv) }
 // Version returns the release of the OVN that tests run, such as "25.03".
 func Version(t testing.TB) string {
 	t.Helper()
-	binaries, err := sandbox.FindBinaries(Root(), TempDir(t), "ovn-northd")
+	binaries, err := sandbox.FindBinaries(Root(), "ovn-northd")
 	require.NoError(t, err)
 	out, err := binaries.Run(t.Context(), "ovn-northd", "--version")
 	require.NoError(t, err)
 	version := regexp.MustCompile(`\d\d\.\d\d`).FindString(out)
 	require.NotEmpty(t, version, out)
 	return version
+}
+
+// WrapOVNTrace returns a directory for the PATH, whose ovn-trace has the version under test.
+// An older ovn-trace cannot parse the flows.
+func WrapOVNTrace(t testing.TB) string {
+	t.Helper()
+	argv, err := (&sandbox.Binaries{Root: Root()}).Argv("ovn-trace")
+	require.NoError(t, err)
+	script := "#!/bin/sh\nexec"
+	for _, arg := range argv {
+		script += " '" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ovn-trace"), []byte(script+` "$@"`), 0o755))
+	return dir
 }
 
 // NewTestCluster starts a three-server cluster that is purged when the test finishes. It requires

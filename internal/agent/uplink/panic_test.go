@@ -30,7 +30,7 @@ func newWorkingUplink(name, bridge string) *uplink {
 // startOpenVSwitchDatabase returns the remote of an initialized database.
 func startOpenVSwitchDatabase(t *testing.T) string {
 	dir := labtest.TempDir(t)
-	bin := &sandbox.Binaries{Root: labtest.Root(), Dir: dir}
+	bin := &sandbox.Binaries{Root: labtest.Root()}
 	_, err := bin.Run(t.Context(), "ovsdb-tool", "create", dir+"/db", labtest.Root()+"/usr/share/openvswitch/vswitch.ovsschema")
 	require.NoError(t, err)
 	remote := "unix:" + dir + "/sock"

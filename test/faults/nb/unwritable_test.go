@@ -66,13 +66,13 @@ func (f *fixture) requireWritesAccepted(name string) {
 }
 
 // startOVSDBServer runs a shell script and then ovsdb-server in a new mount namespace, until the
-// test ends. All files and sockets that the server uses must be below the directory visible.
-func startOVSDBServer(t *testing.T, visible, dir, script string, args ...string) *os.Process {
+// test ends.
+func startOVSDBServer(t *testing.T, dir, script string, args ...string) *os.Process {
 	t.Helper()
 	testflag.SkipIfShort(t, "needs OVN and root")
-	bin, err := sandbox.FindBinaries(labtest.Root(), visible, "ovsdb-server", "ovsdb-tool")
+	bin, err := sandbox.FindBinaries(labtest.Root(), "ovsdb-server", "ovsdb-tool")
 	require.NoError(t, err)
-	_, err = bin.Run(t.Context(), "ovsdb-tool", "create", filepath.Join(dir, "nb.db"), "/usr/share/ovn/ovn-nb.ovsschema")
+	_, err = bin.Run(t.Context(), "ovsdb-tool", "create", filepath.Join(dir, "nb.db"), labtest.Root()+"/usr/share/ovn/ovn-nb.ovsschema")
 	require.NoError(t, err)
 	argv, err := bin.Argv("ovsdb-server", append([]string{"--unixctl=" + dir + "/ctl", "--remote=punix:" + dir + "/sock"}, args...)...)
 	require.NoError(t, err)
@@ -95,10 +95,10 @@ func TestFullDiskIsReported(t *testing.T) {
 	t.Parallel() // the test is mostly idle
 	dir := labtest.TempDir(t)
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "disk"), 0o700))
-	process := startOVSDBServer(t, dir, dir, "mount -t tmpfs -o size=400k tmpfs disk && cp nb.db disk", dir+"/disk/nb.db")
+	process := startOVSDBServer(t, dir, "mount -t tmpfs -o size=400k tmpfs disk && cp nb.db disk", dir+"/disk/nb.db")
 	// The tmpfs is visible only in the server's mount namespace.
 	disk := filepath.Join("/proc", strconv.Itoa(process.Pid), "root", dir, "disk")
-	bin, err := sandbox.FindBinaries(labtest.Root(), dir, "ovn-nbctl")
+	bin, err := sandbox.FindBinaries(labtest.Root(), "ovn-nbctl")
 	require.NoError(t, err)
 	_, err = bin.Run(t.Context(), "ovn-nbctl", "--db=unix:"+dir+"/sock", "init")
 	require.NoError(t, err)
@@ -152,7 +152,7 @@ func TestReadOnlyDatabaseIsReported(t *testing.T) {
 	active.requireWritesAccepted("existing")
 	dir := filepath.Join(sb.Dir(), "replica")
 	require.NoError(t, os.Mkdir(dir, 0o700))
-	startOVSDBServer(t, sb.Dir(), dir, ":", "--sync-from="+sb.NB(), dir+"/nb.db")
+	startOVSDBServer(t, dir, ":", "--sync-from="+sb.NB(), dir+"/nb.db")
 	f, ctx := newFixture(t, "unix:"+dir+"/sock"), t.Context()
 	for _, c := range f.clients {
 		require.Eventually(t, func() bool {
@@ -162,7 +162,7 @@ func TestReadOnlyDatabaseIsReported(t *testing.T) {
 	}
 	f.requireWritesRejected("read only mode")
 	active.requireWritesAccepted("another")
-	bin, err := sandbox.FindBinaries(labtest.Root(), dir, "ovs-appctl")
+	bin, err := sandbox.FindBinaries(labtest.Root(), "ovs-appctl")
 	require.NoError(t, err)
 	_, err = bin.Run(context.WithoutCancel(ctx), "ovs-appctl", "-t", dir+"/ctl", "ovsdb-server/disconnect-active-ovsdb-server")
 	require.NoError(t, err)

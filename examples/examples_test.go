@@ -33,7 +33,7 @@ func TestExamplesApplyAndConverge(t *testing.T) {
 		numExamples++
 		t.Run(e.Name(), func(t *testing.T) {
 			sandbox := labtest.NewTestSandbox(t, sandbox.Options{VXLAN: true})
-			r := runner{t: t, binary: binary, env: append(sandbox.Env(), "PATH="+wrapOVNTrace(t, sandbox)+":"+os.Getenv("PATH"))}
+			r := runner{t: t, binary: binary, env: append(sandbox.Env(), "PATH="+labtest.WrapOVNTrace(t)+":"+os.Getenv("PATH"))}
 			dir := "examples/" + e.Name() + "/"
 			_, stderr := r.run(0, "", "validate", "-f", dir)
 			require.Empty(t, stderr)
@@ -45,20 +45,6 @@ func TestExamplesApplyAndConverge(t *testing.T) {
 		})
 	}
 	require.GreaterOrEqual(t, numExamples, 7)
-}
-
-// wrapOVNTrace returns a directory whose ovn-trace has the sandbox's OVN version.
-// An older one cannot parse the flows.
-func wrapOVNTrace(t *testing.T, sandbox *sandbox.Sandbox) string {
-	argv, err := sandbox.Binaries().Argv("ovn-trace")
-	require.NoError(t, err)
-	script := "#!/bin/sh\nexec"
-	for _, arg := range argv {
-		script += " '" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-	}
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "ovn-trace"), []byte(script+` "$@"`), 0o755))
-	return dir
 }
 
 // runner runs ovn-vpc against a sandbox, from the repository root.

@@ -31,6 +31,8 @@ func TestExplainFindsOwnRuleForStageHintOfAnotherVPC(t *testing.T) {
 			flowDocument("Tier", vpc, "open", "cidrs: [10.0.2.0/24], acl: default-allow")
 		f.request("POST", "/v1/apply?wait=sb", documents, "Authorization", "Bearer "+tokens["owner"], "Content-Type", yamlType).
 			requireStatus(http.StatusOK)
+		_, err := f.sandbox.NBCtl(t.Context(), "--wait=sb", "sync") // ovn-northd also reacts to its own writes
+		require.NoError(t, err)
 	}
 	createVPC("coral", "deny")
 	createVPC("olive", "deny")
@@ -38,19 +40,24 @@ func TestExplainFindsOwnRuleForStageHintOfAnotherVPC(t *testing.T) {
 	ruleKey := func(vpc string) string { return "acl-rule/" + vpc + "/l/ingress/1" }
 	hintOf := func(vpc string) string { return translate.RowUUID("default", nbdb.ACLTable, ruleKey(vpc))[:8] }
 
-	// ovn-northd decides whose hint the merged flow has.
-	flows, err := f.sandbox.SBCtl(t.Context(), "--uuid", "lflow-list", "coral/t")
-	require.NoError(t, err)
-	flow := regexp.MustCompile(`uuid=0x([0-9a-f]{8}).*tcp.dst == 4321.*`).FindStringSubmatch(flows)
-	require.NotNil(t, flow, flows)
-	hint, err := f.sandbox.SBCtl(t.Context(), "get", "Logical_Flow", flow[1], "external_ids:stage-hint")
-	require.NoError(t, err)
-	hint = strings.Trim(hint, "\"\n")
-	own, other := "coral", "olive"
-	if hint == hintOf(own) {
-		own, other = other, own
+	// ovn-northd decides whose hint the merged flow has. Version 25.03 can decide again in each recompute.
+	var flowLine, hint, own, other string
+	readMergedFlow := func() {
+		flows, err := f.sandbox.SBCtl(t.Context(), "--uuid", "lflow-list", "coral/t")
+		require.NoError(t, err)
+		flow := regexp.MustCompile(`uuid=0x([0-9a-f]{8}).*tcp.dst == 4321.*`).FindStringSubmatch(flows)
+		require.NotNil(t, flow, flows)
+		flowLine = flow[0]
+		hint, err = f.sandbox.SBCtl(t.Context(), "get", "Logical_Flow", flow[1], "external_ids:stage-hint")
+		require.NoError(t, err)
+		hint = strings.Trim(hint, "\"\n")
+		own, other = "coral", "olive"
+		if hint == hintOf(own) {
+			own, other = other, own
+		}
+		require.Equal(t, hintOf(other), hint)
 	}
-	require.Equal(t, hintOf(other), hint)
+	readMergedFlow()
 
 	explain := func(user, vpc, text string) (keys []string) {
 		body, err := json.Marshal(api.ExplainRequest{VPC: vpc, Text: text})
@@ -66,7 +73,7 @@ func TestExplainFindsOwnRuleForStageHintOfAnotherVPC(t *testing.T) {
 		return keys
 	}
 	onTier := func(tier string) string { return fmt.Sprintf("Datapath: \"%s/%s\"\n%s", own, tier, hint) }
-	for _, text := range []string{flow[0], hint, "0x" + hint, onTier("t")} {
+	for _, text := range []string{flowLine, hint, "0x" + hint, onTier("t")} {
 		require.Equal(t, []string{ruleKey(own)}, explain("owner", own, text), text)
 		require.Equal(t, []string{ruleKey(own)}, explain(own, own, text), text)
 		require.Equal(t, []string{ruleKey(own)}, explain(own, "", text), text)
@@ -83,5 +90,6 @@ func TestExplainFindsOwnRuleForStageHintOfAnotherVPC(t *testing.T) {
 	}
 	withThreeVPCs := countRows()
 	createVPC("fourth", "allow")
+	readMergedFlow()
 	require.Equal(t, withThreeVPCs, countRows())
 }

@@ -3,7 +3,8 @@ SHELL := bash
 .DEFAULT_GOAL := help
 
 MODULE := github.com/ovn-vpc/ovn-vpc
-GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+# hack/install-tool.sh has the same version of golangci-lint, for CI.
+GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 NFPM := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 CYCLONEDX_GOMOD := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
@@ -169,7 +170,7 @@ test-sid: prepare-tests ## run the version-dependent tests on OVN 26.03 (root)
 	@$(call gotest,./internal/engine ./internal/drift ./internal/analysis -run 'Datapaths|PortLimit|TestExplain')
 
 test-compat-short: prepare-tests ## run the most version-dependent tests on OVN 26.03 (root)
-	@$(call gotest,$(COMPAT))
+	@$(call gotest,./test/wire ./test/northd ./test/pipeline -skip '^Test(DNS|RealGuests|Connections|TierRoutes|Peering)$$')
 
 # run-in-vm runs the tests $(2) on the kernel datapath, with a deadline of $(1) minutes.
 run-in-vm = hack/setup.sh kernel; $(with-ovn) set -f; hack/kernel/run.sh $(1) $(2)

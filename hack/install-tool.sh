@@ -6,6 +6,10 @@ cd "$(dirname "$0")/.."
 
 program=$1
 case $program in
+golangci-lint) # the version in the Makefile
+	package=golangci-lint-2.12.2-hfc2019e_0
+	sha256=7947f722958f24886f976d5dd82e2d2699c9a8f560f6427573a6545db051792b
+	;;
 lychee)
 	package=lychee-0.23.0-he64ecbb_0
 	sha256=0b1bc4b4a8fde5bf474f5b63c64fe356b3f47034f1d485fedd630b2d17de8fb5
@@ -19,7 +23,7 @@ tofu)
 	sha256=e960bb0f76a530a78c50a36f9e4cbfc69c64dcf2162382a1d250afa7f8dca27b
 	;;
 *)
-	echo "usage: $0 lychee|mdbook|tofu" >&2
+	echo "usage: $0 golangci-lint|lychee|mdbook|tofu" >&2
 	exit 1
 	;;
 esac

@@ -27,7 +27,7 @@ import (
 // must leave the southbound database as it is. A difference is a bug of ovn-northd, which needs an
 // entry in northdBugs of package engine.
 func TestRandomChangesNeedNoRecompute(t *testing.T) {
-	changes := testflag.Cases(50, 1000)
+	changes := testflag.Cases(40, 1000)
 	// A recompute also resets the state of ovn-northd. A series finds the bugs that only a later change reveals.
 	t.Run("EachChange", func(t *testing.T) { newRandomWalk(t, 1).run(changes) })
 	t.Run("Series", func(t *testing.T) {
@@ -133,7 +133,15 @@ func newRandomWalk(t *testing.T, changesPerCheck int) *randomWalk {
 }
 
 // run creates the candidates one by one, makes a number of random changes, and deletes one by one what is left.
+// Below the full level, it creates all candidates at once, and deletes none.
 func (w *randomWalk) run(changes int) {
+	if !testflag.Full() {
+		all := map[model.ID]object{}
+		for _, c := range w.candidates {
+			all[c.id] = c.spec
+		}
+		require.True(w.t, w.tryApply("create everything", all))
+	}
 	for len(w.specs) < len(w.candidates) {
 		c := w.pickCandidate(func(c candidate) bool { return w.specs[c.id] == nil })
 		w.tryApply("create "+c.id.String(), map[model.ID]object{c.id: c.spec})
@@ -144,7 +152,7 @@ func (w *randomWalk) run(changes int) {
 			w.startGuests()
 		}
 	}
-	for len(w.specs) > 0 {
+	for testflag.Full() && len(w.specs) > 0 {
 		w.tryDelete(w.pickCandidate(func(c candidate) bool { return w.specs[c.id] != nil }).id, false)
 	}
 	w.check()

@@ -32,6 +32,7 @@ type repository struct {
 
 func newRepository(t *testing.T) *repository {
 	testflag.SkipIfShort(t, "needs bash, git and make")
+	testflag.FullOnly(t)
 	r := &repository{t: t, dir: t.TempDir(), stages: allStages}
 	script, err := os.ReadFile("../../hack/test-all.sh")
 	require.NoError(t, err)

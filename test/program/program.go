@@ -166,7 +166,7 @@ func (s *Server) Kill() error {
 	if err := s.cmd.Process.Kill(); err != nil {
 		return fmt.Errorf("killing the server: %w", err)
 	}
-	<-s.exited //nolint:errcheck // the process was killed
+	<-s.exited // the error says that the process was killed
 	return nil
 }
 

@@ -101,7 +101,9 @@ else
 	@$(MAKE) --no-print-directory --keep-going -j1 test-namespaces test-internal test-rest
 endif
 
+# golangci-lint's cache has file paths. If two clones share it, one clone reports the findings that the other one excludes.
 .PHONY: lint
+lint: export GOLANGCI_LINT_CACHE := $(CURDIR)/bin/lint-cache
 lint: bin/golangci-lint bin/actionlint lint-console lint-ansible ## run golangci-lint on both Go modules, actionlint, lint-console and lint-ansible
 	bin/golangci-lint run
 	cd $(PROVIDER) && go mod tidy -diff && '$(CURDIR)/bin/golangci-lint' run

@@ -81,16 +81,7 @@ func (a *Allocator) Allocate(r, written *Resource) (*Resource, diag.Diagnostics)
 		return r, nil
 	}
 	allocated, diags := spec.allocate(a, r, written.Spec)
-	if old := a.Previous(r.ID()); old != nil && addsOnlyImpliedValues(old, allocated) {
-		allocated = old.Spec // an unchanged spec writes nothing
-	}
 	return r.WithSpec(allocated), diags
-}
-
-// addsOnlyImpliedValues reports whether the stored resource has implied values, and spec differs only by stating them.
-func addsOnlyImpliedValues(old *Resource, spec Spec) bool {
-	explicit := old.WithImpliedValues()
-	return explicit != old && EqualSpecs(explicit, old.WithSpec(spec))
 }
 
 // isTaken reports whether a resource other than r holds the claim.

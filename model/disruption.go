@@ -19,9 +19,6 @@ type Transition struct {
 	Released func(within ID) map[string]int64
 	// Now is the time of the plan.
 	Now time.Time
-	// LacksFlush is set if the stored rows lack the option that Service.EndsConnections relies on,
-	// for example because an earlier version wrote them.
-	LacksFlush bool
 	// IsPortUp is used only through isRunning.
 	IsPortUp PortStates
 }

@@ -318,7 +318,7 @@ func (t Transition) listKeptConnections() (found []Disruption) {
 		after = ServiceOf(t.After, t.New)
 	}
 	for _, protocol := range []Protocol{ProtoTCP, ProtoUDP} {
-		if !before.EndsConnections(protocol) || t.LacksFlush {
+		if !before.EndsConnections(protocol) {
 			found = append(found, t.listKeptByProtocol(before, after, protocol)...)
 		}
 	}
@@ -354,9 +354,6 @@ func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol
 	}
 	fix := fmt.Sprintf("to end them, run on the gateway chassis and the clients' hypervisors: %s %s,ct_nw_proto=%d",
 		flushCommand, formatTupleField("dst", before.Address), number)
-	if before.EndsConnections(protocol) {
-		fix = "run ovn-vpc drift --repair --wait hv first, which adds ct_flush; or, " + fix
-	}
 	if len(ports) > 0 && t.hasRunningGuest(attachments...) {
 		found = append(found, t.warn("", fix+",ct_tp_dst="+formatOneOrPlaceholder(ports, "PORT"),
 			"established %s connections to %s on port %s may continue or stall", protocol, before.Address, diag.Abbreviate(ports)))

@@ -99,12 +99,6 @@ func (s *FloatingIPSpec) externalPort() externalPort {
 	return externalPort{network: s.Network, address: s.Address, mac: s.MAC}
 }
 
-func (s *FloatingIPSpec) withMAC(mac MAC) Spec {
-	spec := *s
-	spec.MAC = mac
-	return &spec
-}
-
 func (s *FloatingIPSpec) setDefaults() {}
 
 func (s *FloatingIPSpec) normalize(*Resource) {
@@ -191,9 +185,6 @@ func (s *FloatingIPSpec) validateRelations(v *Validator, r *Resource) {
 		return
 	}
 	gateway, network := s.publicAddress().validateRelations(v, r)
-	if network != nil {
-		validateExternalMAC(v, r, network)
-	}
 	if network != nil && s.Distributed && !network.Spec.(*ExternalNetworkSpec).DistributedFloatingIPs {
 		v.rejectFirstInput(fmt.Sprintf("%s is distributed, which %s does not allow", r.ID(), network.ID()),
 			"remove spec.distributed, or set spec.distributedFloatingIPs on the network",

@@ -79,9 +79,7 @@ func (s *GatewaySpec) normalize(*Resource) { s.SNAT = new(s.usesSNAT()) }
 func (s *GatewaySpec) checkFields(c *checker) {
 	c.checkRequired("spec.network", s.Network, syntax.DNSLabel)
 	c.checkSizePerFamily("spec.addresses", "addresses", s.Addresses, 1, 1)
-	if !s.MAC.IsLegacyGatewayMAC() { // see checkLegacyMAC
-		checkExternalMAC(c, s.MAC)
-	}
+	checkExternalMAC(c, s.MAC)
 	c.checkNames("spec.routedTiers", s.RoutedTiers, MaxTiers, syntax.DNSLabel)
 	if s.Chassis != nil && len(s.Chassis) == 0 {
 		c.reject("spec.chassis", "must not be empty", "add an entry, or remove the field to use its default")

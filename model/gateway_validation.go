@@ -50,8 +50,6 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 	for i, addr := range s.Addresses {
 		validateExternalAddress(v, fieldRef{r, fieldpath.Index("spec.addresses", i)}, addr, g.network)
 	}
-	g.checkLegacyMAC()
-	validateExternalMAC(v, r, g.network)
 	g.checkChassis()
 	g.checkNetworkOverlaps()
 	g.checkRoutesLeaveVPC()

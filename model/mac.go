@@ -1,15 +1,12 @@
 package model
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"path"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
-	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // macClaim returns the claim on a MAC on the switch of a tier or an external network.
@@ -54,9 +51,6 @@ func (t Transition) listNewExternalMAC() []Disruption {
 }
 
 // externalPort is the presence of a gateway or a distributed floating IP on an external network.
-//
-// Earlier versions did not store its MAC, but derived it from the address. Such a record implies that MAC,
-// and has no claim on it. It gets the field and the claim when its spec changes.
 type externalPort struct {
 	network string
 	address netip.Addr // from which the default MAC is derived
@@ -67,7 +61,6 @@ type externalPort struct {
 type externalPortOwner interface {
 	// externalPort returns the zero value if the resource has no MAC of its own.
 	externalPort() externalPort
-	withMAC(mac MAC) Spec
 }
 
 // externalPortOf returns the zero value if r is nil or has no external port.
@@ -82,27 +75,7 @@ func externalPortOf(r *Resource) externalPort {
 
 // ExternalMACOf returns the MAC that a stored gateway or distributed floating IP has on its external
 // network. It returns "" for other resources, and for nil.
-func ExternalMACOf(r *Resource) MAC {
-	port := externalPortOf(r)
-	return cmp.Or(port.mac, port.impliedMAC())
-}
-
-// impliedMAC returns "" if the MAC is explicit, or if there is no address.
-func (p externalPort) impliedMAC() MAC {
-	if p.mac != "" || !p.address.IsValid() {
-		return ""
-	}
-	return MAC(ipam.ExternalMAC(p.address))
-}
-
-// WithImpliedValues returns a stored resource with the allocated values that the record of an earlier
-// version only implies. Applying the result yields the same rows, whatever has changed in between.
-func (r *Resource) WithImpliedValues() *Resource {
-	if mac := externalPortOf(r).impliedMAC(); mac != "" {
-		return r.WithSpec(r.Spec.(externalPortOwner).withMAC(mac))
-	}
-	return r
-}
+func ExternalMACOf(r *Resource) MAC { return externalPortOf(r).mac }
 
 // claims returns no claim while the network is unknown, as it can be in offline validation.
 func (p externalPort) claims() []Claim {
@@ -118,67 +91,16 @@ func (a *Allocator) allocateExternalMAC(r *Resource, p externalPort) MAC {
 		return p.mac
 	}
 	preferred := ipam.ExternalMAC(p.address)
-	if p.address.Is6() { // see IsLegacyGatewayMAC
+	if p.address.Is6() { // its derived MAC is outside the range of checkExternalMAC
 		preferred = ipam.SpareExternalMACs.Pick(p.address.String())
 	}
 	return a.pickMAC(r, NetworkID(p.network), MAC(preferred), ipam.SpareExternalMACs)
 }
 
-// IsLegacyGatewayMAC reports whether the MAC is in the range that earlier versions used for gateways without
-// an IPv4 address. Only its first byte is fixed, so it also contains the random MACs of other hosts.
-func (m MAC) IsLegacyGatewayMAC() bool { return strings.HasPrefix(string(m), "12:") }
-
 // checkExternalMAC keeps a tenant from using the MAC of another host on the network, or that of a tier's router.
 func checkExternalMAC(c *checker, mac MAC) {
 	if mac != "" && !strings.HasPrefix(string(mac), "0e:5a:") && !strings.HasPrefix(string(mac), "0e:5b:") {
-		c.reject("spec.mac", describeForeignMAC(mac), foreignMACFix)
-	}
-}
-
-func describeForeignMAC(mac MAC) string {
-	return string(mac) + " is outside the range for gateways and floating IPs"
-}
-
-const foreignMACFix = "omit the field, or use a MAC that starts with 0e:5a or 0e:5b"
-
-// validateExternalMAC checks a MAC that the resource does not have yet. Claims cover most conflicts.
-func validateExternalMAC(v *Validator, r, network *Resource) {
-	port := externalPortOf(r)
-	previous := ExternalMACOf(v.Previous(r.ID()))
-	if !isInput(r) || port.mac == "" || port.mac == previous {
-		return
-	}
-	if !port.mayBeImpliedByOthers(network.Spec.(*ExternalNetworkSpec)) {
-		return
-	}
-	// No precondition is needed, because no record starts to imply a MAC.
-	for _, other := range Unguarded(v.view).Referrers(network.ID(), IndexAll) {
-		impliesMAC := externalPortOf(other).impliedMAC() == port.mac && ExternalMACOf(v.Previous(other.ID())) == port.mac
-		if impliesMAC && other.ID() != r.ID() {
-			v.reject(fieldRef{r, "spec.mac"}, diag.CodeTaken, fmt.Sprintf("%s is already used on %s", port.mac, network.ID()), "choose another MAC")
-		}
-	}
-}
-
-// mayBeImpliedByOthers reports whether the MAC can be derived from an address that another resource holds.
-// Only then is it necessary to read other VPCs. That is never so for an allocated MAC.
-func (p externalPort) mayBeImpliedByOthers(network *ExternalNetworkSpec) bool {
-	if p.mac.IsLegacyGatewayMAC() {
-		return true
-	}
-	address := netip.AddrFrom4([4]byte(p.mac.hardwareAddr()[2:]))
-	return address != p.address && p.mac == MAC(ipam.ExternalMAC(address)) && iputil.ContainsAddr(network.CIDRs, address)
-}
-
-// checkLegacyMAC accepts a MAC of the legacy range only for a gateway that can have got it from an earlier version.
-func (g gatewayValidator) checkLegacyMAC() {
-	mac := g.Spec.MAC
-	if !mac.IsLegacyGatewayMAC() || mac == ExternalMACOf(g.v.Previous(g.Gateway.ID())) {
-		return
-	}
-	ipv6 := g.Spec.Address(IPv6)
-	isDerived := ipv6.IsValid() && mac == MAC(ipam.ExternalMAC(ipv6))
-	if !isDerived && g.hasFamily(IPv4) {
-		g.v.reject(fieldRef{g.Gateway, "spec.mac"}, "", describeForeignMAC(mac), foreignMACFix)
+		c.reject("spec.mac", string(mac)+" is outside the range for gateways and floating IPs",
+			"omit the field, or use a MAC that starts with 0e:5a or 0e:5b")
 	}
 }

@@ -15,7 +15,7 @@ func (a *SessionAffinity) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// IsZero omits the default from JSON, so that earlier versions can read a record without affinity.
+// IsZero omits the default from JSON.
 func (a SessionAffinity) IsZero() bool { return a == "" || a == AffinityNone }
 
 // CanHashIPv6 reports whether the load balancers of a northbound schema can select a backend by the

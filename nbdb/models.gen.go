@@ -23,6 +23,5 @@ var models = []Row{
 	&Meter{},
 	&MeterBand{},
 	&QoS{},
-	&DNS{},
 	&Copp{},
 }

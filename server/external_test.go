@@ -87,8 +87,7 @@ func TestTenantCannotPoseAsAnotherHost(t *testing.T) {
 	f := newConnectedTenancy(t)
 	setMAC := func(mac string) string { return `{"spec": {"mac": "` + mac + `"}}` }
 	f.requestAs("tenant", "PATCH", gatewayPath, setMAC("0e:5b:00:00:00:01")).requireStatus(200)
-	f.requestAs("tenant", "PATCH", gatewayPath, setMAC("12:00:00:00:00:01")).requireRoleError("spec.mac", auth.Operator)
-	for _, mac := range []string{"00:00:5e:00:01:01", "0e:58:0a:00:01:01", "0a:58:0a:00:01:05", "0f:5a:00:00:00:01"} {
+	for _, mac := range []string{"12:00:00:00:00:01", "00:00:5e:00:01:01", "0e:58:0a:00:01:01", "0a:58:0a:00:01:05", "0f:5a:00:00:00:01"} {
 		f.requestAs("tenant", "PATCH", gatewayPath, setMAC(mac)).requireStatus(422)
 	}
 }

@@ -126,7 +126,5 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.LoadBalancerTable: {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil, "selection_fields": nil,
 			"options": {"reject", "hairpin_snat_ip", optionCTFlush, "affinity_timeout"}},
 		nbdb.LoadBalancerHealthCheckTable: {"vip": nil, "options": nil},
-		// Only earlier versions wrote DNS rows. A repair deletes them.
-		nbdb.DNSTable: {},
 	}
 })

@@ -136,21 +136,6 @@ func (b *builder) newLoadBalancer(s *model.Service, pool backendPool, protocol m
 	return row
 }
 
-// LacksFlush reports whether stored rows lack the option ct_flush, although their translation has it.
-// ovn-controller decides by the row before a change, so adding the option with the change ends no connection.
-func LacksFlush(stored, translated nbdb.Fragment) bool {
-	flushes := map[string]bool{}
-	for _, row := range translated.Rows {
-		if lb, ok := row.(*nbdb.LoadBalancer); ok {
-			flushes[lb.UUID] = lb.Options[optionCTFlush] == "true"
-		}
-	}
-	return slices.ContainsFunc(stored.Rows, func(row nbdb.Row) bool {
-		lb, ok := row.(*nbdb.LoadBalancer)
-		return ok && flushes[lb.UUID] && lb.Options[optionCTFlush] != "true"
-	})
-}
-
 func (b *builder) addHealthCheck(s *model.Service, pool backendPool, listener model.Listener, loadBalancer string) {
 	key := b.rowKey(fmt.Sprintf("%s%s/health-check/%d", pool.keyPrefix, listener.Protocol, listener.Port))
 	row := &nbdb.LoadBalancerHealthCheck{

@@ -20,7 +20,7 @@ const tables = `
 	Logical_Router Logical_Router_Port Logical_Router_Policy Logical_Router_Static_Route NAT
 	Logical_Switch Port_Group Address_Set ACL DHCP_Options Logical_Switch_Port
 	HA_Chassis_Group HA_Chassis Load_Balancer Load_Balancer_Health_Check
-	Meter Meter_Band QoS DNS Copp`
+	Meter Meter_Band QoS Copp`
 
 const rowMethods = `{{define "postStructDefinitions"}}
 // Table implements Row.

@@ -61,45 +61,6 @@ func TestResolverRowsAndLimitsAreRepaired(t *testing.T) {
 	f.Equal(intact, f.dumpOVN(), "after a restore")
 }
 
-// Earlier versions used OVN's DNS table, with a QoS row, a policy and ACL rows that confined its answers.
-func TestRepairConvertsVPCWithDNSRow(t *testing.T) {
-	f := newDNSFixture(t)
-	converted := f.dumpOVN()
-	commit := func(have, want nbdb.Fragment) {
-		_, err := f.NB.Commit(f.ctx, nbdb.Diff(have, want, translate.Managed()), false)
-		f.NoError(err)
-	}
-	labels := func(resource, key string) map[string]string {
-		return map[string]string{translate.KeyOwner: "default", translate.KeyVPC: "v", translate.KeyResource: resource, translate.KeyKey: key}
-	}
-	var old nbdb.Fragment
-	add := func(row nbdb.Row, parentTable, parent, column string) {
-		old.Rows = append(old.Rows, row)
-		old.Edges = append(old.Edges, nbdb.Edge{Table: parentTable, From: parent, Column: column, Target: row.ID()})
-	}
-	web := translate.SwitchUUID("default", "v", "web")
-	add(&nbdb.DNS{
-		UUID: translate.RowUUID("default", nbdb.DNSTable, "vpc/v/dns"), ExternalIDs: labels("VPC v", "vpc/v/dns"),
-		Records: map[string]string{"w.v.internal": "10.0.1.2"},
-	}, nbdb.LogicalSwitchTable, web, "dns_records")
-	add(&nbdb.QoS{
-		UUID: translate.RowUUID("default", nbdb.QoSTable, "tier/v/web/dns-answer"), ExternalIDs: labels("Tier v/web", "tier/v/web/dns-answer"),
-		Direction: "to-lport", Match: "udp.src == 53",
-	}, nbdb.LogicalSwitchTable, web, "qos_rules")
-	add(&nbdb.LogicalRouterPolicy{
-		UUID:        translate.RowUUID("default", nbdb.LogicalRouterPolicyTable, "vpc-policy/v/dns-answer"),
-		ExternalIDs: labels("VPC v", "vpc-policy/v/dns-answer"), Priority: 32001, Match: "pkt.mark == 5300", Action: "drop",
-	}, nbdb.LogicalRouterTable, translate.RouterUUID("default", "v"), "policies")
-	commit(nbdb.Fragment{}, old)
-	f.nbctl("ls-del v/service.local -- lrp-del v/service.local/gw -- lr-policy-del v 32002 -- lr-policy-del v 32003")
-	f.nbctl("acl-del v/web from-lport -- set DHCP_Options " + dhcpRow + " options:dns_server=10.0.1.1")
-
-	f.Contains(f.findings(), "orphan VPC v: the row belongs to no spec")
-	f.True(f.repair())
-	f.Equal(converted, f.dumpOVN())
-	f.Empty(f.readRows(nbdb.DNSTable))
-}
-
 func TestDNSChangesLeaveNoDrift(t *testing.T) {
 	f := newDNSFixture(t)
 	for _, step := range []struct{ documents, want string }{

@@ -19,7 +19,7 @@ import (
 // packets pass. It lists the exceptions, so that a new table or column counts.
 func affectsTraffic(table string, columns []txn.ColumnChange) bool {
 	switch table {
-	case store.Table, nbdb.DHCPOptionsTable, nbdb.DNSTable, nbdb.QoSTable, nbdb.MeterTable, nbdb.MeterBandTable, "Mirror":
+	case store.Table, nbdb.DHCPOptionsTable, "DNS", nbdb.QoSTable, nbdb.MeterTable, nbdb.MeterBandTable, "Mirror":
 		return false
 	}
 	return len(columns) == 0 || slices.ContainsFunc(columns, func(c txn.ColumnChange) bool { return columnAffectsTraffic(table, c) })

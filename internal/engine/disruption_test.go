@@ -255,23 +255,3 @@ func TestSimilarDisruptionsShareAWarning(t *testing.T) {
 	}
 	requireDisruptions(t, f.apply(text.String()).Diagnostics, "FloatingIP shop/f0: .*; likewise for FloatingIP shop/f1, .* and 3 more")
 }
-
-func TestRowsWithoutFlushCauseAWarning(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, shop+running+portForward("p", "22", "a"))
-	f.setPortsUp(true)
-	removeOption := func() { f.nbctl("remove", "Load_Balancer", "portforward/shop/p/tcp", "options", "ct_flush") }
-	removeOption()
-	requireDisruptions(t, f.apply(portForward("p", "22", "a")).Diagnostics)
-	require.Contains(t, f.nbctl("list", "Load_Balancer"), "ct_flush")
-
-	removeOption()
-	requireDisruptions(t, f.apply(portForward("p", "22", "b")).Diagnostics, "removed backend 10.0.1.11.*drift --repair")
-	removeOption()
-	requireDisruptions(t, f.apply(attachment("b", "app", "addresses: [10.0.1.22]")).Diagnostics, "removed backend 10.0.1.12", "cuts off")
-	f.setPortsUp(true)
-	removeOption()
-	result, err := f.Delete(f.ctx, []model.ID{id("PortForward p")}, false, api.WaitNone)
-	require.NoError(t, err)
-	requireDisruptions(t, result.Diagnostics, "connections to 203.0.113.10 on port 22")
-}

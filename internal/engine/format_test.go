@@ -32,7 +32,7 @@ func TestNewerStorageBlocksWrites(t *testing.T) {
 	f := newFixture(t, "")
 	for name, upgrade := range map[string]func(*fixture){
 		"format": func(f *fixture) { f.setFormat(futureFormat) },
-		"kind":   func(f *fixture) { f.setFormat(1, "Future") },
+		"kind":   func(f *fixture) { f.setFormat(f.readFormatVersion(), "Future") },
 		"record": func(f *fixture) {
 			f.nbctl("set", store.Table, f.entry("record/Attachment/shop/vpn").ID(), "name=ovn-vpc/default/record/Future/shop/vpn")
 		},
@@ -61,22 +61,21 @@ func (f *fixture) readFormatVersion() int {
 	return format.Version
 }
 
-func TestFirstWriteRaisesOlderFormat(t *testing.T) {
+func TestDatabaseOfDevelopmentBuildIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "")
-	for name, write := range map[string]func(*fixture) error{
-		"create": attaching("a", "app"),
-		"delete": func(f *fixture) error { return f.tryCascade("Attachment vpn") },
-	} {
-		f.runFromEachSource(name, shop+vpnGateway, func(t *testing.T, f *fixture) {
-			current := f.readFormatVersion()
-			f.setFormat(current-1, model.Kinds()...)
-			require.NoError(t, f.tryApply(shop+vpnGateway))
-			require.Equal(t, current-1, f.readFormatVersion(), "an unchanged spec writes nothing")
-			require.NoError(t, write(f))
-			require.Equal(t, current, f.readFormatVersion())
-		})
-	}
+	f.runFromEachSource("format 2", shop+vpnGateway, func(t *testing.T, f *fixture) {
+		f.setFormat(2, model.Kinds()...)
+		f.intercept()
+		for _, err := range []error{
+			f.tryApply(webTier), f.tryCascade("VPC shop"), attaching("b", "app")(f), f.tryRollback(api.RollbackOptions{}),
+			errorOf(f.Drift(f.ctx, "", true, api.WaitNone)), errorOf(f.Export(f.ctx, "")),
+			errorOf(f.Analyzer().Verify(f.ctx, nil, "shop")),
+		} {
+			requireError[*api.FormatError](t, err, "storage format 2", "development build")
+		}
+		require.Zero(t, f.db.sent.Load())
+	})
 }
 
 func TestUpgradeInvalidatesTransactionInFlight(t *testing.T) {

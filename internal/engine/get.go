@@ -163,8 +163,5 @@ func (e *Engine) Export(ctx context.Context, vpc string) (resources []*model.Res
 		}
 		return e.reportCorrupt(snap, api.Filter{VPC: vpc})
 	})
-	for i, r := range resources {
-		resources[i] = r.WithImpliedValues()
-	}
 	return model.Sort(resources), err
 }

@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"fmt"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -56,29 +55,6 @@ func (f *fixture) floatingMAC() string {
 	return ""
 }
 
-// removeStoredMACs makes gateways and floating IPs look as they did before they had spec.mac.
-func (f *fixture) removeStoredMACs() {
-	field := regexp.MustCompile(`"mac":"[^"]*",`)
-	for _, pattern := range []string{"record/Gateway/*/*", "record/FloatingIP/*/*"} {
-		for _, row := range f.entries(pattern) {
-			f.nbctl("set", row.Table(), row.ID(), fmt.Sprintf("external_ids:spec=%q", field.ReplaceAllString(row.IDs()["spec"], "")))
-		}
-	}
-	for _, row := range f.entries("claim/external-mac//*/*") {
-		f.nbctl("destroy", row.Table(), row.ID())
-	}
-}
-
-// runOnEachRecordVersion runs a test on current records, and on those without spec.mac.
-func runOnEachRecordVersion(t *testing.T, stored string, test func(*testing.T, *fixture)) {
-	f := newFixture(t, "")
-	f.run("current", shop+stored, test)
-	f.run("earlier", shop+stored, func(t *testing.T, f *fixture) {
-		f.removeStoredMACs()
-		test(t, f)
-	})
-}
-
 func TestAttachmentKeepsMACWhenAddressChanges(t *testing.T) {
 	t.Parallel()
 	const first = "addresses: [10.0.1.10]"
@@ -123,51 +99,47 @@ func TestVirtualIPClaimsTheMACOfItsPort(t *testing.T) {
 
 func TestGatewayKeepsMACWhenAddressChanges(t *testing.T) {
 	t.Parallel()
-	runOnEachRecordVersion(t, sharedNetwork, func(t *testing.T, f *fixture) {
-		for _, change := range []action{
-			applying(gatewayAt("g", 20)),
-			func(f *fixture) error { return f.tryRollback(api.RollbackOptions{}) },
-			editing(put(gatewayAt("g", 21))),
-		} {
-			require.NoError(t, change(f))
-			require.Equal(t, mac10, f.gatewayMAC("shop"))
-			f.requireConsistent()
-		}
-		require.EqualValues(t, mac10, specOf[*model.GatewaySpec](f, "Gateway g").MAC)
-	})
+	f := newFixture(t, shop+sharedNetwork)
+	for _, change := range []action{
+		applying(gatewayAt("g", 20)),
+		func(f *fixture) error { return f.tryRollback(api.RollbackOptions{}) },
+		editing(put(gatewayAt("g", 21))),
+	} {
+		require.NoError(t, change(f))
+		require.Equal(t, mac10, f.gatewayMAC("shop"))
+		f.requireConsistent()
+	}
+	require.EqualValues(t, mac10, specOf[*model.GatewaySpec](f, "Gateway g").MAC)
 }
 
 func TestNextHolderOfAnAddressGetsAnotherMAC(t *testing.T) {
 	t.Parallel()
-	runOnEachRecordVersion(t, sharedNetwork, func(t *testing.T, f *fixture) {
-		f.delete("Gateway lab/g")
-		f.apply(gatewayAt("lab/g", 10) + gatewayAt("g", 20))
-		require.Equal(t, mac10, f.gatewayMAC("shop"))
-		require.Regexp(t, "^0e:5b:", f.gatewayMAC("lab"))
+	f := newFixture(t, shop+sharedNetwork)
+	f.delete("Gateway lab/g")
+	f.apply(gatewayAt("lab/g", 10) + gatewayAt("g", 20))
+	require.Equal(t, mac10, f.gatewayMAC("shop"))
+	require.Regexp(t, "^0e:5b:", f.gatewayMAC("lab"))
 
-		f.delete("Gateway lab/g")
-		f.edit(create(gatewayAt("lab/g", 10)))
-		require.Regexp(t, "^0e:5b:", f.gatewayMAC("lab"))
+	f.delete("Gateway lab/g")
+	f.edit(create(gatewayAt("lab/g", 10)))
+	require.Regexp(t, "^0e:5b:", f.gatewayMAC("lab"))
 
-		f.delete("Gateway lab/g")
-		f.edit(create(distributedIP(10)))
-		require.Regexp(t, "^0e:5b:", f.floatingMAC())
-		f.requireConsistent()
-	})
+	f.delete("Gateway lab/g")
+	f.edit(create(distributedIP(10)))
+	require.Regexp(t, "^0e:5b:", f.floatingMAC())
+	f.requireConsistent()
 }
 
 func TestTenantCannotTakeTheMACOfAnother(t *testing.T) {
 	t.Parallel()
-	runOnEachRecordVersion(t, sharedNetwork+distributedIP(12), func(t *testing.T, f *fixture) {
-		for _, mac := range []string{mac10, mac12} {
-			text := gatewayAt("lab/g", 11, macField(mac))
-			requireCode(t, f.requireRejected(text), diag.CodeTaken, "spec.mac", mac+" is already used")
-			requireCode(t, editing(put(text))(f), diag.CodeTaken, "spec.mac")
-			requireCode(t, f.requireRejected(text+gatewayAt("g", 10)+distributedIP(12)), diag.CodeTaken, "spec.mac")
-		}
-		f.requireRejected(gatewayAt("lab/g", 11, macField("12:34:56:78:9a:bc")), "outside the range")
-		f.requireConsistent()
-	})
+	f := newFixture(t, shop+sharedNetwork+distributedIP(12))
+	for _, mac := range []string{mac10, mac12} {
+		text := gatewayAt("lab/g", 11, macField(mac))
+		requireCode(t, f.requireRejected(text), diag.CodeTaken, "spec.mac", mac+" is already used")
+		requireCode(t, editing(put(text))(f), diag.CodeTaken, "spec.mac")
+		requireCode(t, f.requireRejected(text+gatewayAt("g", 10)+distributedIP(12)), diag.CodeTaken, "spec.mac")
+	}
+	f.requireConsistent()
 }
 
 func TestTenantCannotBlockAnotherByTakingItsMAC(t *testing.T) {
@@ -193,57 +165,37 @@ func TestRacesKeepExternalMACsUnique(t *testing.T) {
 func TestUnchangedApplyAndExportKeepMACs(t *testing.T) {
 	t.Parallel()
 	stored := sharedNetwork + distributedIP(12)
-	runOnEachRecordVersion(t, stored, func(t *testing.T, f *fixture) {
-		f.requireConsistent()
-		require.False(t, f.apply(stored).Changed())
-		exported := encode(t, f.export())
-		require.Contains(t, exported, mac10)
-		require.Contains(t, exported, mac12)
-		require.False(t, f.apply(exported).Changed())
-
-		f.apply(gatewayAt("g", 20) + distributedIP(10))
-		exported = encode(t, f.export())
-		f.clear()
-		f.apply(exported)
-		require.Equal(t, mac10, f.gatewayMAC("shop"))
-		require.Equal(t, mac12, f.floatingMAC())
-		f.requireConsistent()
-	})
-}
-
-func TestIPv6OnlyGatewayKeepsItsEarlierMAC(t *testing.T) {
-	t.Parallel()
-	network := document("ExternalNetwork public", `physicalNetwork: p, chassis: [a, b], cidrs: ["2001:db8::/64"]`)
-	f := newFixture(t, shop+network+gateway("g", `addresses: ["2001:db8::10"]`))
-	require.Regexp(t, "^0e:5b:", f.gatewayMAC("shop"))
-	f.removeStoredMACs()
-	f.repair()
-	mac := f.gatewayMAC("shop")
-	require.Regexp(t, "^12:", mac)
-	f.requireRejected(labVPC+gateway("lab/g", macField(mac)), "is already used")
-
-	f.apply(gateway("g", `addresses: ["2001:db8::11"]`))
+	f := newFixture(t, shop+stored)
+	f.requireConsistent()
+	require.False(t, f.apply(stored).Changed())
 	exported := encode(t, f.export())
+	require.Contains(t, exported, mac10)
+	require.Contains(t, exported, mac12)
+	require.False(t, f.apply(exported).Changed())
+
+	f.apply(gatewayAt("g", 20) + distributedIP(10))
+	exported = encode(t, f.export())
 	f.clear()
 	f.apply(exported)
-	require.Equal(t, mac, f.gatewayMAC("shop"))
+	require.Equal(t, mac10, f.gatewayMAC("shop"))
+	require.Equal(t, mac12, f.floatingMAC())
+	f.requireConsistent()
 }
 
 func TestNewMACWarnsAndCanBeRolledBack(t *testing.T) {
 	t.Parallel()
-	runOnEachRecordVersion(t, sharedNetwork, func(t *testing.T, f *fixture) {
-		text := gatewayAt("g", 10, macField("0e:5b:00:00:00:01")) + attachment("a", "app", macField("02:00:00:00:00:01"))
-		f.setPortsUp(true)
-		warnings := f.plan(text).Diagnostics.String()
-		require.Contains(t, warnings, "changes from "+mac10+" to 0e:5b:00:00:00:01")
-		require.Contains(t, warnings, "to 02:00:00:00:00:01: the running guest is disconnected")
-		f.apply(text)
-		require.Equal(t, "0e:5b:00:00:00:01", f.gatewayMAC("shop"))
-		require.Empty(t, f.plan(text).Diagnostics)
-		require.NoError(t, f.tryRollback(api.RollbackOptions{}))
-		require.Equal(t, mac10, f.gatewayMAC("shop"))
-		f.requireConsistent()
-	})
+	f := newFixture(t, shop+sharedNetwork)
+	text := gatewayAt("g", 10, macField("0e:5b:00:00:00:01")) + attachment("a", "app", macField("02:00:00:00:00:01"))
+	f.setPortsUp(true)
+	warnings := f.plan(text).Diagnostics.String()
+	require.Contains(t, warnings, "changes from "+mac10+" to 0e:5b:00:00:00:01")
+	require.Contains(t, warnings, "to 02:00:00:00:00:01: the running guest is disconnected")
+	f.apply(text)
+	require.Equal(t, "0e:5b:00:00:00:01", f.gatewayMAC("shop"))
+	require.Empty(t, f.plan(text).Diagnostics)
+	require.NoError(t, f.tryRollback(api.RollbackOptions{}))
+	require.Equal(t, mac10, f.gatewayMAC("shop"))
+	f.requireConsistent()
 }
 
 func TestFloatingIPHasAMACOnlyWhileDistributed(t *testing.T) {

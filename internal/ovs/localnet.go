@@ -24,8 +24,7 @@ func newLocalnet(options map[string]string, tag *int, externalIDs map[string]str
 	return Localnet{PhysicalNetwork: options["network_name"], VLAN: valueOrZero(tag), ExternalIDs: externalIDs}
 }
 
-// ExternalNetwork is an external network, as described by its localnet port. A port that an earlier version
-// of ovn-vpc wrote has neither routers nor chassis.
+// ExternalNetwork is an external network, as described by its localnet port.
 type ExternalNetwork struct {
 	Name            string
 	Owner           string

@@ -36,14 +36,13 @@ func (p *planner) listDisruptions(isPortUp model.PortStates) (found []model.Disr
 				continue
 			}
 			transition := model.Transition{
-				Old:        c.before,
-				New:        c.after,
-				Before:     p.snap.Graph,
-				After:      p.plan.Desired,
-				Released:   p.snap.Released,
-				Now:        p.request.Now,
-				LacksFlush: translate.LacksFlush(c.have, c.old),
-				IsPortUp:   isPortUp,
+				Old:      c.before,
+				New:      c.after,
+				Before:   p.snap.Graph,
+				After:    p.plan.Desired,
+				Released: p.snap.Released,
+				Now:      p.request.Now,
+				IsPortUp: isPortUp,
 			}
 			found = append(found, transition.Disruptions()...)
 		}

@@ -228,7 +228,7 @@ func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryE
 		}
 		entry.Changes = append(entry.Changes, c.toResourceChange())
 		if c.before != nil {
-			previous = append(previous, c.before.WithImpliedValues())
+			previous = append(previous, c.before)
 		} else if c.after == nil {
 			entry.NoRollbackReason = fmt.Sprintf("the record of %s was unreadable", c.id)
 		}

@@ -13,8 +13,10 @@ import (
 const (
 	formatKey = "format"
 	// formatVersion must increase with a release that adds a field or a value to a stored kind. An older
-	// binary would otherwise report such records as corrupt. Version 0.1.0 has format 2.
-	formatVersion = 2
+	// binary would otherwise report such records as corrupt.
+	formatVersion = 3
+	// firstReleasedFormat is the format of version 0.1.0. Only development builds wrote older formats.
+	firstReleasedFormat = 3
 )
 
 // format is the entry that keeps an older binary from writing.
@@ -64,6 +66,9 @@ func (s *Snapshot) CheckWritable() error {
 	switch {
 	case f.Version > formatVersion:
 		err = fmt.Errorf("the database has storage format %d, but this version supports only %d: upgrade ovn-vpc", f.Version, formatVersion)
+	case exists && f.Version < firstReleasedFormat:
+		err = fmt.Errorf("the database has storage format %d, from a development build before 0.1.0, which this version cannot use: "+
+			"export the resources with that build, and apply them to an empty database", f.Version)
 	case unknown >= 0:
 		err = fmt.Errorf("the database uses the kind %q, which this version does not know: upgrade ovn-vpc", f.Kinds[unknown])
 	case s.unknown.Len() > 0:

@@ -68,7 +68,7 @@ func TestRulesNeedAFieldThatIsNotEmpty(t *testing.T) {
 // A spec in which nothing is set is where the encoder could write an empty value.
 func TestUnrestrictedRecordsCanBeExportedAndLoaded(t *testing.T) {
 	for kind, spec := range map[model.Kind]string{
-		model.KindVPCOffering:   `{"capabilities":{"distributedRouting":true},"limits":{}}`, // as earlier versions stored it
+		model.KindVPCOffering:   `{"capabilities":{"distributedRouting":true},"limits":{}}`,
 		model.KindACL:           `{"rules":[],"defaults":{"ingress":"deny","egress":"allow"},"stateless":false}`,
 		model.KindSecurityGroup: `{}`,
 	} {

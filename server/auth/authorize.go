@@ -96,10 +96,6 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 		restrict("spec.chassis", specOf[model.VPCSpec](before).Chassis != specOf[model.VPCSpec](after).Chassis)
 	case model.KindGateway:
 		restrict("spec.chassis", !slices.Equal(specOf[model.GatewaySpec](before).Chassis, specOf[model.GatewaySpec](after).Chassis))
-		if mac := specOf[model.GatewaySpec](after).MAC; mac.IsLegacyGatewayMAC() && mac != model.ExternalMACOf(before) {
-			needs = append(needs, requirement{field: "spec.mac", action: "setting a MAC that starts with 12", role: Operator, vpc: after.Scope(),
-				fix: "omit the field, or use a MAC that starts with 0e:5a or 0e:5b"})
-		}
 	case model.KindAttachment:
 		old := specOf[model.AttachmentSpec](before)
 		next := specOf[model.AttachmentSpec](after)

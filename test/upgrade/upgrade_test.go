@@ -16,7 +16,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -36,7 +35,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/hosts"
 	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
@@ -46,11 +44,6 @@ import (
 )
 
 var commandTimeout = testflag.Scale(3 * time.Minute)
-
-// brokenExpectations lists, by fixture, the expectations that no longer hold for a reason that the guide gives.
-var brokenExpectations = map[string][]string{
-	"10e1f56-ovn23.03": {"clinic/operators-have-ssh"}, // allows an external address into a VPC without a gateway
-}
 
 // stableColumns has the columns and keys that guests, other hosts and gateway chassis depend on.
 var stableColumns = map[string][]string{
@@ -112,15 +105,7 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 		assert.Equal(t, fresh.run(t, printFormat), ovn.run(t, printFormat))
 	})
 	t.Run("ExpectationsHold", func(t *testing.T) {
-		var report api.VerifyReport
-		require.NoError(t, json.Unmarshal([]byte(ovn.run(t, "ovn-vpc verify -o json || [ $? = 2 ]")), &report))
-		var broken []string
-		for _, verdict := range report.Expectations {
-			if !verdict.Holds {
-				broken = append(broken, verdict.VPC+"/"+verdict.Name)
-			}
-		}
-		assert.Equal(t, brokenExpectations[filepath.Base(fixture)], broken)
+		ovn.run(t, "ovn-vpc verify")
 	})
 	t.Run("OldFilesChangeNothing", func(t *testing.T) {
 		tables := append(translate.Tables(), store.Table)

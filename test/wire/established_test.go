@@ -162,24 +162,6 @@ func (w *externalLab) testLoadBalancerConnections(t *testing.T) {
 	}
 }
 
-// testConnectionsWithoutFlush changes a port forward whose row an earlier version has written.
-func (w *externalLab) testConnectionsWithoutFlush(t *testing.T) {
-	log := w.startServers(t)
-	w.apply(t, forwardsYAML("app-1"))
-	row := w.findRow(t, "Load_Balancer", "portforward/shop/log-udp/udp")
-	w.injectDrift(t, "remove", "Load_Balancer", row, "options", "ct_flush")
-	udp := log.start(t, w.internet, "udp", snatAddress+":514")
-	warnings := w.applyUnderTraffic(t, forwardsYAML("app-2"))
-	waitForReceiver(t, w.app1.Guest, udp)
-	w.runRemedies(t, warnings, w.findActiveGateway(t))
-	waitForConversations(t, answeredBy(w.app2.Guest, upstreamAddress), udp)
-
-	w.injectDrift(t, "remove", "Load_Balancer", row, "options", "ct_flush")
-	w.repairDrift(t)
-	require.Empty(t, w.applyUnderTraffic(t, forwardsYAML("app-1")))
-	waitForConversations(t, answeredBy(w.app1.Guest, upstreamAddress), udp)
-}
-
 func (w *externalLab) testFloatingIPConnections(t *testing.T) {
 	const public = "203.0.113.27"
 	log := w.startServers(t)

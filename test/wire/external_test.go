@@ -70,7 +70,6 @@ func TestExternal(t *testing.T) {
 		{"DistributedRoutingPath", w.testDistributedRoutingPath},
 		{"PortForwardConnections", runAtFullLevel(w.testPortForwardConnections)},
 		{"LoadBalancerConnections", runInLongMode(w.testLoadBalancerConnections)},
-		{"ConnectionsWithoutFlush", runInLongMode(w.testConnectionsWithoutFlush)},
 		{"FloatingIPConnections", runAtFullLevel(w.testFloatingIPConnections)},
 		{"DistributedConnections", runInLongMode(w.testDistributedConnections)},
 		{"SwitchingDistributed", runInLongMode(w.testSwitchingDistributed)},

@@ -70,7 +70,7 @@ func TestDatabaseOfDevelopmentBuildIsRefused(t *testing.T) {
 		for _, err := range []error{
 			f.tryApply(webTier), f.tryCascade("VPC shop"), attaching("b", "app")(f), f.tryRollback(api.RollbackOptions{}),
 			errorOf(f.Drift(f.ctx, "", true, api.WaitNone)), errorOf(f.Export(f.ctx, "")),
-			errorOf(f.Analyzer().Verify(f.ctx, nil, "shop")),
+			errorOf(f.Analyzer().Verify(f.ctx, nil, "shop")), errorOf(f.Get(f.ctx, api.Filter{Kind: model.KindTier, VPC: "shop"})),
 		} {
 			requireError[*api.FormatError](t, err, "storage format 2", "development build")
 		}

@@ -55,6 +55,17 @@ func (s Store) FindMisplaced(rows []nbdb.Row) (misplaced []nbdb.Row, targets map
 	return append(misplaced, last...), targets
 }
 
+// checkReleased returns an *api.FormatError if a development build has written the database.
+func (s *Snapshot) checkReleased() error {
+	var f format
+	exists, err := decodeData(s.entry(formatKey), &f)
+	if !exists || err != nil || f.Version >= firstReleasedFormat { // CheckWritable reports err
+		return nil
+	}
+	return &api.FormatError{Err: fmt.Errorf("the database has storage format %d, from a development build before 0.1.0, "+
+		"which this version cannot use: export the resources with that build, and apply them to an empty database", f.Version)}
+}
+
 // CheckWritable returns an *api.FormatError if this binary must not write.
 func (s *Snapshot) CheckWritable() error {
 	var f format
@@ -66,9 +77,6 @@ func (s *Snapshot) CheckWritable() error {
 	switch {
 	case f.Version > formatVersion:
 		err = fmt.Errorf("the database has storage format %d, but this version supports only %d: upgrade ovn-vpc", f.Version, formatVersion)
-	case exists && f.Version < firstReleasedFormat:
-		err = fmt.Errorf("the database has storage format %d, from a development build before 0.1.0, which this version cannot use: "+
-			"export the resources with that build, and apply them to an empty database", f.Version)
 	case unknown >= 0:
 		err = fmt.Errorf("the database uses the kind %q, which this version does not know: upgrade ovn-vpc", f.Kinds[unknown])
 	case s.unknown.Len() > 0:

@@ -57,6 +57,9 @@ const maxFullScans = 32
 func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error) error {
 	if sel.Tables == nil {
 		if snap := s.cachedSnapshot(ctx); snap != nil {
+			if err := snap.checkReleased(); err != nil {
+				return err
+			}
 			return fn(snap)
 		}
 	}
@@ -85,6 +88,9 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 			if _, err := ReadGlobal(ctx, s.DB); err != nil { // the database may be uninitialized
 				return err
 			}
+		}
+		if err := snap.checkReleased(); err != nil {
+			return err
 		}
 		if err := fn(snap); !snap.Incomplete() {
 			return err

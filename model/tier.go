@@ -150,10 +150,6 @@ func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 			}
 		}
 	}
-	if s.DHCP.Options["next_server"] != "" {
-		v.requireSchema(fieldRef{r, "spec.dhcp.options.next_server"}, 6, 3, "requires OVN 22.06 or newer",
-			"upgrade OVN, or use tftp_server")
-	}
 	for _, p := range v.removedPrefixes(r) {
 		if users := v.attachmentsIn(r, p); len(users) > 0 {
 			v.reject(fieldRef{r, "spec.cidrs"}, diag.CodeInUse,

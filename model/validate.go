@@ -433,13 +433,6 @@ func (v *Validator) sharesClaim(holder ID, c Claim) bool {
 	return r != nil && slices.ContainsFunc(r.Claims(), func(other Claim) bool { return other.Shareable && other.Key() == c.Key() })
 }
 
-// requireSchema rejects a field unless the northbound schema is at least major.minor.
-func (v *Validator) requireSchema(at fieldRef, major, minor int, problem, fix string) {
-	if isSchemaOlder(v.SchemaVersion, major, minor) {
-		v.reject(at, "", problem+"; the database has schema "+v.SchemaVersion, fix)
-	}
-}
-
 // isSchemaOlder reports whether a schema version is known to be below major.minor.
 func isSchemaOlder(version string, major, minor int) bool {
 	var hasMajor, hasMinor int

@@ -10,18 +10,14 @@ type FeatureError struct {
 	Table  string
 	Column string // "" if the table is missing
 	Schema string // the server's schema version
-	Since  string // the OVN release that added the column, or "" if unknown
 }
 
 func (e *FeatureError) Error() string {
-	missing, needed := "table "+e.Table, "a newer OVN"
+	missing := "table " + e.Table
 	if e.Column != "" {
 		missing = "column " + e.Table + "." + e.Column
 	}
-	if e.Since != "" {
-		needed = "OVN " + e.Since + " or newer"
-	}
-	return fmt.Sprintf("the database (schema %s) has no %s: this needs %s", e.Schema, missing, needed)
+	return fmt.Sprintf("the database (schema %s) has no %s: upgrade OVN", e.Schema, missing)
 }
 
 // ConflictError reports a failed precondition. Nothing was written; plan again.

@@ -57,9 +57,9 @@ func TestClientToleratesOtherSchemaVersions(t *testing.T) {
 	r.requireCurrent()
 	require.Equal(t, "new-action", All[*ACL](read(t, c, Query{Table: ACLTable, Where: map[string]any{"tier": 0}}))[0].Action)
 	for message, row := range map[string]Row{
-		"no column ACL.tier: this needs OVN 23.06": &ACL{UUID: uid(99), Tier: 1},
-		"no column Logical_Switch_Port.up":         &LogicalSwitchPort{UUID: uid(99), Up: new(false)},
-		"no table Copp":                            &Copp{UUID: uid(99), Name: "a"},
+		"no column ACL.tier: upgrade OVN":  &ACL{UUID: uid(99), Tier: 1},
+		"no column Logical_Switch_Port.up": &LogicalSwitchPort{UUID: uid(99), Up: new(false)},
+		"no table Copp":                    &Copp{UUID: uid(99), Name: "a"},
 	} {
 		err := tryCommit(t, c, insertAll(Fragment{Rows: []Row{row}}))
 		require.ErrorAs(t, err, new(*FeatureError))

@@ -88,19 +88,6 @@ func (s *schema) checkTable(table string) error {
 	return nil
 }
 
-// introducedIn returns the OVN release that added a column, from OVN's NEWS file.
-func introducedIn(column string) string {
-	return map[string]string{
-		"ACL.label":         "21.09",
-		"ACL.options":       "22.03",
-		"Copp.name":         "22.03",
-		"Copp.external_ids": "22.03",
-		"ACL.tier":          "23.06",
-		"ACL.sample_new":    "24.09",
-		"ACL.sample_est":    "24.09",
-	}[column]
-}
-
 // encodeValue converts a value from its txn form to libovsdb's notation. For a
 // missing column it returns nil if the value is the default, and else a FeatureError.
 func (s *schema) encodeValue(table, column string, value any) (any, error) {
@@ -109,7 +96,7 @@ func (s *schema) encodeValue(table, column string, value any) (any, error) {
 		if isDefault(table, column, value) {
 			return nil, nil
 		}
-		return nil, &FeatureError{Table: table, Column: column, Schema: s.Version, Since: introducedIn(table + "." + column)}
+		return nil, &FeatureError{Table: table, Column: column, Schema: s.Version}
 	}
 	atom := c.Type
 	if c.TypeObj != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// learnedMACSeconds is the lifetime of a MAC that a router (OVN 22.09 and later)
-// or a switch (23.09 and later) has learned. Older versions ignore the options.
+// learnedMACSeconds is the lifetime of a MAC that a router or a switch has learned.
+// Before OVN 23.09, a switch ignores the option.
 const learnedMACSeconds = "300"
 
 // addVPC adds a VPC's router and its two built-in ACLs.

@@ -13,7 +13,7 @@ import (
 
 // The supported releases of OVN. A release is named after its year and month, so releases sort as strings.
 const (
-	oldestRelease = "22.03"
+	oldestRelease = "23.03"
 	newestRelease = "26.03"
 )
 

@@ -58,19 +58,6 @@ func TestApplyRejectsConflictsWithStoredResources(t *testing.T) {
 	f.requireRejected(shopWith("offering: basic"), "distributedRouting")
 }
 
-func TestApplyRejectsFeaturesOfNewerOVN(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, shop)
-	migrating := attachment("a", "app", "chassis: h1, migratingTo: h2")
-	pxe := tier("pxe", "10.0.5.0/24", "dhcp: {options: {next_server: 10.0.1.9}}")
-	f.db.schemaVersion = "6.1.0" // OVN 22.03
-	f.requireRejected(migrating, "spec.migratingTo", "22.09", "6.1.0")
-	f.requireRejected(pxe, "spec.dhcp.options.next_server", "22.06", "6.1.0")
-	f.db.schemaVersion = "6.3.0"
-	f.apply(pxe + migrating)
-	require.Contains(t, f.nbctl("list", "Logical_Switch_Port", "shop/a"), "activation-strategy=rarp")
-}
-
 func TestApplyReconnectsAfterOutage(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop)

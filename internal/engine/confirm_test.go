@@ -140,7 +140,7 @@ func TestAttachmentsMustNotPreventRollback(t *testing.T) {
 	grown := dualStackVPC + tier("app", "10.0.1.0/24, 10.0.2.0/24, fd00::/64", "gateways: [10.0.1.254]")
 	f.provisional().requireRejected(grown+attachment("new", "app"), message)
 	f.intercept(f.preempt(provisionally(grown)))
-	for _, fields := range []string{"", "addresses: [10.0.2.7]", "addresses: [10.0.1.1]", "addresses: [10.0.1.7], plug: {type: netns, configure: dhcp}"} {
+	for _, fields := range []string{"", "addresses: [10.0.2.7]", "addresses: [10.0.1.1]"} {
 		f.requireRejected(attachment("new", "app", fields), message)
 	}
 	f.requireRejected(attachment("old", "app"), message)

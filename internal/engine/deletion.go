@@ -108,10 +108,7 @@ func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t 
 		return c.engine.commit(ctx, t, o.bump)
 	}
 	row, err := c.ensureDeletionRow(ctx)
-	switch {
-	case hasErrorType[*nbdb.FeatureError](err): // OVN before 22.12 has neither the table nor the defects
-		return c.engine.commit(ctx, t, o.bump)
-	case err != nil:
+	if err != nil {
 		return 0, fmt.Errorf("reading the latest deletion: %w", err)
 	}
 	if o.recompute {

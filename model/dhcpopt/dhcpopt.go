@@ -48,8 +48,7 @@ const stringPunctuation = "-._~:/?#@!&*+=%[]"
 
 // Types returns the supported options and their types, by OVN name.
 //
-// An option that OVN does not know disables DHCP for the whole tier. next_server requires OVN 22.06,
-// and the others require 22.03.
+// An option that OVN does not know disables DHCP for the whole tier. OVN 23.03 knows all of these.
 func Types() map[string]Type {
 	return map[string]Type{
 		"T1":                     Seconds,

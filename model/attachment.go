@@ -20,7 +20,7 @@ type AttachmentSpec struct {
 	MAC              MAC              `json:"mac,omitempty" computed:"allocated" doc:"Unicast MAC address, unique within the tier. It stays when the addresses change. Default: allocated, usually derived from the first IP address."`
 	InterfaceID      string           `json:"interfaceID,omitzero" output:"always" computed:"derived" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
 	Chassis          string           `json:"chassis,omitempty" doc:"The only chassis (hypervisor) that may bind the interface. Default: any chassis."`
-	MigratingTo      string           `json:"migratingTo,omitempty" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis, and OVN 22.09 or newer."`
+	MigratingTo      string           `json:"migratingTo,omitempty" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis."`
 	PortSecurity     *bool            `json:"portSecurity,omitzero" output:"always" default:"true" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`
 	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"Additional addresses or prefixes that port security permits. Write 'MAC ADDRESS' to permit another MAC, and fe80::/64 for RFC 7217 link-local addresses."`
 	SecurityGroups   []string         `json:"securityGroups,omitzero" absent:"that no group filters the attachment" doc:"Up to 16 security groups. The attachment passes only traffic that one of them allows. Requires port security and a stateful tier. Default: none; only the ACLs apply."`
@@ -205,10 +205,7 @@ func (s *AttachmentSpec) ConfiguresHost() bool { return s.Plug != nil && s.Plug.
 
 func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
-	if at := (fieldRef{r, "spec.migratingTo"}); s.MigratingTo != "" {
-		v.checkChassis(at, s.MigratingTo)
-		v.requireSchema(at, 6, 3, "live migration requires OVN 22.09 or newer", "upgrade OVN, or change spec.chassis")
-	}
+	v.checkChassis(fieldRef{r, "spec.migratingTo"}, s.MigratingTo)
 	if !isValid(r, "spec.tier") {
 		return
 	}
@@ -222,12 +219,6 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 		validateMemberTier(v, r, tier)
 	}
 	if isValid(tier, "spec.dhcp") {
-		if s.Plug != nil && s.Plug.Configure == PlugDHCP && !tier.Spec.(*TierSpec).DHCP.IsEnabled() {
-			v.rejectEither(
-				conflictSide{fieldRef{r, "spec.plug.configure"}, "", fmt.Sprintf("%s has DHCP disabled", tier.ID())},
-				conflictSide{fieldRef{tier, "spec.dhcp.enabled"}, diag.CodeInUse, fmt.Sprintf("%s is configured by DHCP", r.ID())},
-				"set spec.dhcp.enabled of the tier to true, or spec.plug.configure of the attachment to static")
-		}
 		v.checkHostnameFits(r, s, tier)
 		v.checkSLAACAddress(r, s, tier)
 	}

@@ -22,23 +22,12 @@ const (
 	PlugInternal PlugType = "internal"
 )
 
-// PlugConfigure selects how an interface in a network namespace gets its addresses and routes.
-type PlugConfigure string
-
-// The configuration methods. The default is PlugStatic.
-const (
-	PlugStatic PlugConfigure = "static"
-	PlugDHCP   PlugConfigure = "dhcp"
-)
-
 // PlugSpec describes the interface that the agent on the attachment's chassis creates.
 type PlugSpec struct {
-	Type PlugType `json:"type" default:"none" doc:"Interface to create: netns (eth0 in a network namespace), tap (a persistent tap device for a VM), internal (an Open vSwitch internal port) or none. Default: none."`
-	Name string   `json:"name,omitempty" doc:"Name of the namespace for netns (default: VPC.NAME), or of the interface for tap and internal (at most 15 characters; default: generated)."`
-	// Configure is empty for PlugStatic.
-	Configure      PlugConfigure `json:"configure,omitempty" default:"static" doc:"How a netns interface gets addresses and routes: static (from the specs) or dhcp (from DHCP and router advertisements). Default: static."`
-	PostCreateExec []string      `json:"postCreateExec,omitempty" doc:"Absolute program path and arguments to run after the interface is created. ${ifname}, ${address} and ${mac} are expanded in arguments. No shell is used."`
-	PostDeleteExec []string      `json:"postDeleteExec,omitempty" doc:"Command to run after the interface is taken out of service, in the same format as postCreateExec."`
+	Type           PlugType `json:"type" default:"none" doc:"Interface to create: netns (eth0 in a network namespace), tap (a persistent tap device for a VM), internal (an Open vSwitch internal port) or none. Default: none."`
+	Name           string   `json:"name,omitempty" doc:"Name of the namespace for netns (default: VPC.NAME), or of the interface for tap and internal (at most 15 characters; default: generated)."`
+	PostCreateExec []string `json:"postCreateExec,omitempty" doc:"Absolute program path and arguments to run after the interface is created. ${ifname}, ${address} and ${mac} are expanded in arguments. No shell is used."`
+	PostDeleteExec []string `json:"postDeleteExec,omitempty" doc:"Command to run after the interface is taken out of service, in the same format as postCreateExec."`
 }
 
 const (
@@ -49,15 +38,13 @@ const (
 // HookVariables returns the variables that hook arguments may use as ${name}.
 func HookVariables() []string { return []string{"ifname", "address", "mac"} }
 
-// normalizePlug clears the default configuration method, and returns nil for a plug that requests
-// nothing.
+// normalizePlug returns nil for a plug that requests nothing.
 func normalizePlug(p *PlugSpec) *PlugSpec {
-	switch {
-	case p == nil:
+	if p == nil {
 		return nil
-	case p.Type == PlugNetns && p.Configure == PlugStatic:
-		p.Configure = ""
-	case (p.Type == "" || p.Type == PlugNone) && p.Name == "" && p.Configure == "" && len(p.PostCreateExec)+len(p.PostDeleteExec) == 0:
+	}
+	hasType := p.Type != "" && p.Type != PlugNone
+	if !hasType && p.Name == "" && len(p.PostCreateExec)+len(p.PostDeleteExec) == 0 {
 		return nil
 	}
 	return p
@@ -68,16 +55,10 @@ func (p *PlugSpec) checkFields(c *checker, chassis string) {
 	switch p.Type {
 	case PlugNetns:
 		c.checkOptional(field+".name", p.Name, plugNameSyntax("namespace name", maxNetnsLen))
-		if p.Configure != "" && p.Configure != PlugDHCP {
-			c.reject(field+".configure", "unknown configuration method "+diag.Quote(string(p.Configure)), "use static or dhcp")
-		}
 	case PlugTap, PlugInternal:
 		c.checkOptional(field+".name", p.Name, plugNameSyntax("interface name", maxIfNameLen))
 		if p.Name == "all" || p.Name == "default" {
 			c.reject(field+".name", diag.Quote(p.Name)+" is reserved by the kernel for sysctl settings", "choose another name")
-		}
-		if p.Configure != "" {
-			c.reject(field+".configure", "is allowed only with type netns", "remove the field, or set spec.plug.type to netns")
 		}
 	case "", PlugNone:
 		p.checkUnused(c)
@@ -101,7 +82,6 @@ func (p *PlugSpec) checkUnused(c *checker) {
 		}
 	}
 	rejectIfSet("name", p.Name != "")
-	rejectIfSet("configure", p.Configure != "")
 	rejectIfSet("postCreateExec", len(p.PostCreateExec) > 0)
 	rejectIfSet("postDeleteExec", len(p.PostDeleteExec) > 0)
 }

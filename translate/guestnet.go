@@ -25,8 +25,6 @@ type GuestNet struct {
 	Routes []model.DHCPRoute `json:"routes,omitempty"`
 	// NoDefaultRoute is true if the gateways are not default routers.
 	NoDefaultRoute bool `json:"noDefaultRoute,omitempty"`
-	// SLAAC is true if DHCPv6 assigns no addresses.
-	SLAAC bool `json:"slaac,omitempty"`
 	// DNSServers and Domain are the tier's, with their defaults. They are set only for netns plugs.
 	DNSServers []netip.Addr `json:"dnsServers,omitempty"`
 	Domain     string       `json:"domain,omitempty"`
@@ -40,7 +38,7 @@ func (b *builder) encodeGuestNet(spec *model.AttachmentSpec, tier *model.TierSpe
 	if spec.HasResolvConf() {
 		tier = tier.WithDNSDefaults(b.view, b.resource.Scope())
 	}
-	net := GuestNet{VPC: vpc.CIDRs, MTU: vpc.MTU, NoDefaultRoute: !tier.DHCP.HasDefaultRoute(), SLAAC: tier.DHCP.IPv6Mode == model.IPv6SLAAC}
+	net := GuestNet{VPC: vpc.CIDRs, MTU: vpc.MTU, NoDefaultRoute: !tier.DHCP.HasDefaultRoute()}
 	for i, p := range tier.CIDRs {
 		hasAddress := false
 		for _, a := range spec.Addresses {

@@ -1,22 +1,12 @@
 # yaml-language-server: $schema=../ovn-vpc.schema.json
-# The network namespace edge.static. The agent sets its addresses, routes and MTU.
+# The network namespace edge.service. The agent sets its addresses, routes and MTU.
 apiVersion: ovn-vpc/v1
 kind: Attachment
-metadata: {name: static, vpc: edge}
+metadata: {name: service, vpc: edge}
 spec:
   tier: services
   chassis: h1
   plug: {type: netns}
----
-# The network namespace edge.dynamic. The agent runs the DHCP clients, and the
-# kernel processes router advertisements.
-apiVersion: ovn-vpc/v1
-kind: Attachment
-metadata: {name: dynamic, vpc: edge}
-spec:
-  tier: services
-  chassis: h1
-  plug: {type: netns, configure: dhcp}
 ---
 # A tap device for a virtual machine. The hook programs must be listed in the
 # agent's --allowed-programs flag.

@@ -123,7 +123,7 @@ func (n *namespace) enableForwarding() error {
 
 // configureLink enables IPv6 on an interface, and adds addresses.
 func (n *namespace) configureLink(name string, addresses []netip.Prefix) error {
-	errs := []error{n.runInside(func() error { return netdev.ConfigureIPv6(name, netdev.IgnoreRA) })}
+	errs := []error{n.runInside(func() error { return netdev.ConfigureIPv6(name) })}
 	for _, address := range addresses {
 		errs = append(errs, n.addAddress(name, address))
 	}

@@ -25,7 +25,6 @@ const (
 	keyDigest     = nbdb.KeyPrefix + "spec-digest" // digest of the spec in the northbound database
 	keyState      = nbdb.KeyPrefix + "state"       // one of the states below
 	keySince      = nbdb.KeyPrefix + "since"       // time of the last state change, RFC 3339
-	keyLease      = nbdb.KeyPrefix + "lease"       // Lease as JSON, if the guest uses DHCP
 	keyError      = nbdb.KeyPrefix + "error"       // last reconciliation error
 	keyPostCreate = nbdb.KeyPrefix + "post-create" // Execution as JSON
 	keyPostDelete = nbdb.KeyPrefix + "post-delete" // Execution as JSON
@@ -123,9 +122,8 @@ func (iface managedInterface) ownershipLabels() map[string]string {
 // needsRecreate reports whether the interface cannot be updated in place to match want.
 func (iface managedInterface) needsRecreate(want *desiredPlug) bool {
 	old, next := iface.config, want.plugConfig
-	return old.Plug.Type != next.Plug.Type || old.Plug.Name != next.Plug.Name || old.Plug.Configure != next.Plug.Configure ||
+	return old.Plug.Type != next.Plug.Type || old.Plug.Name != next.Plug.Name ||
 		old.Attachment != next.Attachment || old.Chassis != next.Chassis ||
-		next.Plug.Configure == model.PlugDHCP && old.Net.SLAAC != next.Net.SLAAC ||
 		next.Plug.Type == model.PlugInternal && (old.MAC != next.MAC || old.Net.MTU != next.Net.MTU)
 }
 

@@ -249,3 +249,9 @@ func shutDownInternal(name, alias string) error {
 	}
 	return nil
 }
+
+// toAddr converts ip to an unmapped netip.Addr. It returns the zero value if ip is invalid.
+func toAddr(ip net.IP) netip.Addr {
+	a, _ := netip.AddrFromSlice(ip)
+	return a.Unmap()
+}

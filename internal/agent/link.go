@@ -58,15 +58,15 @@ func disableHostStack(name string) error {
 	)
 }
 
-// linkSettings is the IP configuration of an interface. A zero mtu leaves the MTU unchanged.
+// linkSettings is the IP configuration of an interface.
 type linkSettings struct {
 	mtu       int
 	addresses []netip.Prefix
 	routes    []route
 }
 
-// staticSettings returns the settings derived from the spec. They are empty if cfg is nil.
-func (cfg *plugConfig) staticSettings(routes func(plugConfig) []route) linkSettings {
+// linkSettings returns the settings derived from the spec. They are empty if cfg is nil.
+func (cfg *plugConfig) linkSettings(routes func(plugConfig) []route) linkSettings {
 	if cfg == nil {
 		return linkSettings{}
 	}

@@ -84,8 +84,7 @@ func (k kernel) ensurePlug(ctx context.Context, cfg plugConfig, ifname string, o
 	return fmt.Errorf("unsupported plug type %q", cfg.Plug.Type)
 }
 
-// ensureNetnsPlug creates a network namespace and connects it to the host with a veth pair. If the
-// plug uses DHCP, addresses and routes are left to applyLease.
+// ensureNetnsPlug creates a network namespace and connects it to the host with a veth pair.
 func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) error {
 	path, alias := cfg.netnsPath(k.netnsDir), k.aliasFor(cfg)
 	ns, err := openNetns(path, alias)
@@ -108,17 +107,13 @@ func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) 
 	if err := k.ensureVeth(h, int(ns), cfg, ifname, alias); err != nil {
 		return err
 	}
-	ra, desired, previous := netdev.IgnoreRA, cfg.staticSettings(guestRoutes), old.staticSettings(guestRoutes)
-	if cfg.Plug.Configure == model.PlugDHCP {
-		ra, desired, previous = netdev.AcceptRA, linkSettings{}, linkSettings{}
-	}
 	err = nsthread.RunIn(ns, func() error {
-		return errors.Join(netdev.ConfigureIPv6(guestIfname, ra), k.configureOffload(guestIfname))
+		return errors.Join(netdev.ConfigureIPv6(guestIfname), k.configureOffload(guestIfname))
 	})
 	if err != nil {
 		return fmt.Errorf("configuring %s in %s: %w", guestIfname, path, err)
 	}
-	if err := configureLink(h, guestIfname, cfg.MAC, desired, previous); err != nil {
+	if err := configureLink(h, guestIfname, cfg.MAC, cfg.linkSettings(guestRoutes), old.linkSettings(guestRoutes)); err != nil {
 		return err
 	}
 	return k.configureHostLink(ifname, cfg.Net.MTU)
@@ -282,11 +277,11 @@ func (k kernel) ensureInternalPlug(ctx context.Context, cfg plugConfig, ifname s
 	if err != nil {
 		return fmt.Errorf("waiting for ovs-vswitchd to create port %s: %w", ifname, err)
 	}
-	if err := errors.Join(netdev.ConfigureIPv6(ifname, netdev.IgnoreRA), restrictInternal(ifname), k.configureOffload(ifname)); err != nil {
+	if err := errors.Join(netdev.ConfigureIPv6(ifname), restrictInternal(ifname), k.configureOffload(ifname)); err != nil {
 		return fmt.Errorf("configuring interface %s: %w", ifname, err)
 	}
 	noRoutes := func(plugConfig) []route { return nil }
-	if err := configureLink(&netlink.Handle{}, ifname, cfg.MAC, cfg.staticSettings(noRoutes), old.staticSettings(noRoutes)); err != nil {
+	if err := configureLink(&netlink.Handle{}, ifname, cfg.MAC, cfg.linkSettings(noRoutes), old.linkSettings(noRoutes)); err != nil {
 		return err
 	}
 	link, err := netlink.LinkByName(ifname)

@@ -14,11 +14,11 @@ import (
 
 // route is an IP route. It is on-link if Via is the zero value.
 type route struct {
-	To  netip.Prefix `json:"to"`
-	Via netip.Addr   `json:"via,omitzero"`
+	To  netip.Prefix
+	Via netip.Addr
 }
 
-// guestRoutes returns the routes of a statically configured namespace.
+// guestRoutes returns the routes of a namespace.
 func guestRoutes(cfg plugConfig) []route {
 	var routes []route
 	for _, p := range cfg.Net.OnLink {

@@ -144,18 +144,18 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 		}
 	}
 	maps.DeleteFunc(s.seenPorts, func(port string, _ bool) bool { return want[port] == nil && have[port] == nil && !busy[port] })
-	plugged, next := 0, resyncInterval
+	plugged := 0
 	for _, port := range ports {
 		t := &task{session: s, kernel: s.kernel, port: port, want: want[port], have: have[port], vs: vs}
 		if t.isUpToDate() {
 			plugged++
 		}
-		next = min(next, s.scheduleTask(ctx, t, busy, full))
+		s.scheduleTask(ctx, t, busy, full)
 	}
 	s.queue.retainPorts(ports)
 	s.metrics.plugged.Set(float64(plugged))
 	s.metrics.failing.Set(float64(s.queue.countFailing()))
-	next = s.queue.nextRetry(next)
+	next := s.queue.nextRetry(resyncInterval)
 	if !graceExpired {
 		next = min(next, startupGracePeriod)
 	}
@@ -184,18 +184,12 @@ func (s *session) collectGarbage(
 	}
 }
 
-// scheduleTask starts t if its port is idle and may need work. It returns the time until the port
-// needs attention again.
-func (s *session) scheduleTask(ctx context.Context, t *task, busy map[string]bool, full bool) time.Duration {
+// scheduleTask starts t if its port is idle and may need work.
+func (s *session) scheduleTask(ctx context.Context, t *task, busy map[string]bool, full bool) {
 	s.queue.trackPort(t.port)
-	renewal := t.timeUntilRenewal()
-	if !busy[t.port] && (full || !t.isUpToDate() || renewal <= 0) {
+	if !busy[t.port] && (full || !t.isUpToDate()) {
 		s.queue.startJob(ctx, t.port, t.inputVersion(), t.run)
 	}
-	if renewal <= 0 {
-		return resyncInterval // the queue schedules a retry if the renewal fails
-	}
-	return renewal
 }
 
 // interfacesByPort returns the agent's interfaces by logical port. A port has more than one only if

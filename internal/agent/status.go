@@ -21,7 +21,6 @@ type Status struct {
 	Since      time.Time      `json:"since,omitzero"`      // time of the last state change
 	NoCarrier  bool           `json:"noCarrier,omitempty"` // the interface is plugged, but no guest uses it
 	Addresses  []netip.Prefix `json:"addresses,omitempty"`
-	Lease      *Lease         `json:"lease,omitempty"`
 	Error      string         `json:"error,omitempty"`
 	PostCreate *Execution     `json:"postCreate,omitempty"`
 	PostDelete *Execution     `json:"postDelete,omitempty"`
@@ -74,7 +73,6 @@ func (iface managedInterface) status() Status {
 		Type:       iface.config.Plug.Type,
 		State:      iface.state(),
 		Addresses:  iface.config.Net.Addresses,
-		Lease:      parseLease(ids[keyLease]),
 		Error:      ids[keyError],
 		PostCreate: parseOptionalExecution(ids[keyPostCreate]),
 	}
@@ -87,9 +85,6 @@ func (iface managedInterface) status() Status {
 	}
 	if since, err := time.Parse(time.RFC3339, ids[keySince]); err == nil {
 		s.Since = since
-	}
-	if iface.config.Plug.Configure == model.PlugDHCP {
-		s.Addresses = s.Lease.linkSettings().addresses
 	}
 	if s.Error == "" && iface.OFPort < 0 {
 		s.Error = "Open vSwitch: " + iface.Error

@@ -114,9 +114,6 @@ func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool,
 	if !iface.matchesSpec(t.want) {
 		return true, t.updateInterface(ctx, iface, releaseSlot)
 	}
-	if t.timeUntilRenewal() <= 0 {
-		return true, t.renewLease(ctx, iface, releaseSlot)
-	}
 	if resolvConfErr != nil {
 		return false, resolvConfErr
 	}
@@ -252,7 +249,7 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 		if err != nil {
 			return err
 		}
-		ids[keyState], ids[keySince], ids[keyPostCreate], ids[keyLease] = statePlugging, t.formatNow(), "", ""
+		ids[keyState], ids[keySince], ids[keyPostCreate] = statePlugging, t.formatNow(), ""
 		if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 			return err
 		}
@@ -263,17 +260,9 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 	if err := t.waitUntilOpened(ctx, iface); err != nil {
 		return err
 	}
-	// The iface-id makes OVN report the port as up, so it comes last. Only DHCP needs it earlier.
-	if t.want.Plug.Configure == model.PlugDHCP {
-		if err := t.setExternalIDs(ctx, iface, map[string]string{ovs.KeyIfaceID: t.port}); err != nil {
-			return err
-		}
-	}
+	// The iface-id makes OVN report the port as up, so it comes last.
 	ids, err := t.desiredExternalIDs()
 	if err != nil {
-		return err
-	}
-	if err := t.configureByDHCP(ctx, iface, ids, releaseSlot); err != nil {
 		return err
 	}
 	ids[keyState], ids[keySince], ids[keyError] = statePlugged, t.formatNow(), ""
@@ -317,9 +306,6 @@ func (t *task) updateInterface(ctx context.Context, iface managedInterface, rele
 	}
 	ids, err := t.desiredExternalIDs()
 	if err != nil {
-		return err
-	}
-	if err := t.configureByDHCP(ctx, iface, ids, releaseSlot); err != nil {
 		return err
 	}
 	ids[keyError] = ""

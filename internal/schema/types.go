@@ -23,7 +23,6 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, model.IPv4, model.IPv6)
 	addEnum(m, model.IPv6DHCP, model.IPv6SLAAC)
 	addEnum(m, model.PlugNone, model.PlugNetns, model.PlugTap, model.PlugInternal)
-	addEnum(m, model.PlugStatic, model.PlugDHCP)
 	addEnum(m, model.NetworkBridged, model.NetworkRouted)
 	addEnum(m, model.GatewayPublic, model.GatewayPrivate)
 	addEnum(m, model.SchemePublic, model.SchemeInternal)

@@ -14,7 +14,7 @@ import (
 )
 
 // defaultLevel lists the subtests of TestAgent that also run below the full level.
-var defaultLevel = []string{"NetnsPlug", "DHCPConfiguresGuests", "InternalPlug", "TapPlug", "PreservesUnmanagedInterfaces"}
+var defaultLevel = []string{"NetnsPlug", "InternalPlug", "TapPlug", "PreservesUnmanagedInterfaces"}
 
 // TestAgent runs all subtests on one lab. Each subtest creates its own attachments, so it can also
 // run alone (-run TestAgent/TapPlug).
@@ -25,11 +25,6 @@ func TestAgent(t *testing.T) {
 		test func(*testing.T)
 	}{
 		{"NetnsPlug", f.testNetnsPlug},
-		{"DHCPConfiguresGuests", f.testDHCPConfiguresGuests},
-		{"DHCPRenewsLease", f.testDHCPRenewsLease},
-		{"DHCPLeaseSurvivesRestart", f.testDHCPLeaseSurvivesRestart},
-		{"DHCPTimeoutIsReported", f.testDHCPTimeoutIsReported},
-		{"DHCPMustBeEnabledOnTier", f.testDHCPMustBeEnabledOnTier},
 		{"RoutesAndSLAAC", f.testRoutesAndSLAAC},
 		{"ResolvConfIsUpdatedInPlace", f.testResolvConfIsUpdatedInPlace},
 		{"ResolvConfPreservesOtherFiles", f.testResolvConfPreservesOtherFiles},
@@ -74,7 +69,7 @@ func TestAgent(t *testing.T) {
 	}
 }
 
-// testNetnsPlug checks that statically configured guests in different tiers and on different
+// testNetnsPlug checks that guests in different tiers and on different
 // hypervisors can communicate.
 func (f *fixture) testNetnsPlug(t *testing.T) {
 	f.startAgent(t, 1)

@@ -45,9 +45,9 @@ func (f *fixture) testResolvConfIsUpdatedInPlace(t *testing.T) {
 	hooks := "postCreateExec: [" + script + ", up], postDeleteExec: [" + script + ", down]"
 	f.startAgent(t, 1, "--allowed-programs", script)
 	f.apply(t, namedTierYAML("{dnsServers: [192.0.2.53, 192.0.2.54], domain: shop.example}")+
-		attachmentYAML("static", "named", "hv1", "plug: {type: netns, "+hooks+"}")+
-		attachmentYAML("leased", "named", "hv1", "plug: {type: netns, configure: dhcp, "+hooks+"}"))
-	names := []string{"static", "leased"}
+		attachmentYAML("first", "named", "hv1", "plug: {type: netns, "+hooks+"}")+
+		attachmentYAML("second", "named", "hv1", "plug: {type: netns, "+hooks+"}"))
+	names := []string{"first", "second"}
 	indexes := map[string]string{}
 	opened := map[string]*os.File{} // like a bind mount, an open file does not follow a rename
 	for _, name := range names {
@@ -76,14 +76,14 @@ func (f *fixture) testResolvConfIsUpdatedInPlace(t *testing.T) {
 	}
 	require.Equal(t, []string{"up", "up"}, readLines(t, hookLog))
 
-	hosts := filepath.Join(filepath.Dir(f.resolvConfPath("shop.leased")), "hosts")
+	hosts := filepath.Join(filepath.Dir(f.resolvConfPath("shop.second")), "hosts")
 	require.NoError(t, os.WriteFile(hosts, nil, 0o644))
 	f.deleteAttachments(t, names...)
 	for _, name := range names {
 		f.waitUnplugged(t, 1, name)
 		require.NoFileExists(t, f.resolvConfPath("shop."+name))
 	}
-	require.NoDirExists(t, filepath.Dir(f.resolvConfPath("shop.static")))
+	require.NoDirExists(t, filepath.Dir(f.resolvConfPath("shop.first")))
 	require.FileExists(t, hosts)
 }
 

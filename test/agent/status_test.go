@@ -56,7 +56,7 @@ func (f *fixture) testReportsStatus(t *testing.T) {
 	f.apply(t, attachmentYAML("y1", "web", "hv1", "plug: {type: netns, postCreateExec: ["+script+", bad, '3']}")+
 		attachmentYAML("y2", "web", "hv1", "plug: {type: internal, name: taken}")+attachmentYAML("y3", "web", "hv1", "plug: {type: internal, name: taken}")+
 		attachmentYAML("y4", "web", "hv1", "plug: {type: tap, name: tap-y4, postDeleteExec: ["+script+", done, '0']}")+
-		attachmentYAML("y5", "web", "hv1", dhcpPlug))
+		attachmentYAML("y5", "web", "hv1", "plug: {type: netns}"))
 	for _, name := range []string{"y1", "y4", "y5"} {
 		f.waitPlugged(t, 1, name)
 	}
@@ -71,8 +71,6 @@ func (f *fixture) testReportsStatus(t *testing.T) {
 	require.Equal(t, 3, *y1.PostCreate.Exit)
 	require.Equal(t, "first\nit is bad\n", y1.PostCreate.Output)
 	require.Contains(t, y1.Addresses[0].String(), f.firstAddress(t, "y1").String()+"/24")
-	y5 := f.statusByState(t, 1, "y5")["plugged"]
-	require.Equal(t, y5.Lease.Addresses, y5.Addresses)
 	require.Equal(t, "interface taken: already exists and is not managed by this agent", f.statusByState(t, 1, "y2")["failed"].Error)
 
 	f.deleteAttachments(t, "y2", "y4")
@@ -160,21 +158,20 @@ func (f *fixture) testPluggedExample(t *testing.T) {
 		}), "%s is not %s", attachment, state)
 		return found
 	}
-	for _, name := range []string{"edge/static", "edge/dynamic", "edge/machine", "edge/monitor"} {
+	for _, name := range []string{"edge/service", "edge/machine", "edge/monitor"} {
 		waitState(name, "plugged")
 	}
-	require.NotNil(t, waitState("edge/dynamic", "plugged").Lease)
 	machine := waitState("edge/machine", "plugged")
 	require.Regexp(t, `^tap-machine has the MAC 0a:58:0a:3c:02:.. and the address 10\.60\.2\.\d+\n$`, machine.PostCreate.Output)
-	for name, gateway := range map[string]string{"edge.static": "10.60.1.1", "edge.dynamic": "fd00:60:0:1::1"} {
-		path := filepath.Join(f.netnsDir(1), name)
+	path := filepath.Join(f.netnsDir(1), "edge.service")
+	for _, gateway := range []string{"10.60.1.1", "fd00:60:0:1::1"} {
 		require.True(t, pollUntil(func() bool {
 			return exec.CommandContext(t.Context(), "nsenter", "--net="+path, "ping", "-c", "1", "-W", "2", gateway).Run() == nil
-		}), "%s cannot reach %s", name, gateway)
+		}), "the guest cannot reach %s", gateway)
 	}
 	f.deleteVPC(t, "edge")
 	require.Equal(t, "tap-machine is gone\n", waitState("edge/machine", "unplugged").PostDelete.Output)
-	for _, name := range []string{"edge/static", "edge/dynamic", "edge/monitor"} {
+	for _, name := range []string{"edge/service", "edge/monitor"} {
 		waitState(name, "unplugged")
 	}
 }

@@ -23,13 +23,12 @@ routes of a routed network.
 
 The status is read from the local Open vSwitch database, so the agent does not
 have to be running. Routes are read from the kernel and compared with the
-southbound database. JSON and YAML output also include DHCP leases and the last
-output of hooks.`
+southbound database. JSON and YAML output also include the last output of hooks.`
 
 const agentStatusExample = `  # List the attachments on this hypervisor
   ovn-vpc agent status
 
-  # Include leases and hook output
+  # Include hook output
   ovn-vpc agent status -o json`
 
 // hostRoutesTimeout limits the wait for the southbound database.

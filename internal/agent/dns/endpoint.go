@@ -103,7 +103,7 @@ func createVeth(hostName string, host netns.NsHandle) (netlink.Link, error) {
 		return nil, err
 	}
 	// Only the userspace datapath needs complete checksums, but they cost a resolver next to nothing.
-	if err := errors.Join(netdev.ConfigureIPv6(innerName, netdev.IgnoreRA), netdev.DisableChecksumOffload(innerName)); err != nil {
+	if err := errors.Join(netdev.ConfigureIPv6(innerName), netdev.DisableChecksumOffload(innerName)); err != nil {
 		return nil, err
 	}
 	// Package net tests once per process whether IPv6 works, on the loopback interface of any namespace.

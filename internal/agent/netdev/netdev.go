@@ -76,25 +76,18 @@ func isolate(name string) error {
 	return nil
 }
 
-// The values of accept_ra (Linux, networking/ip-sysctl).
-const (
-	IgnoreRA = "0"
-	AcceptRA = "2" // even if forwarding is enabled
-)
+// IgnoreRA is the value of accept_ra that ignores router advertisements (Linux, networking/ip-sysctl).
+const IgnoreRA = "0"
 
-// ConfigureIPv6 enables IPv6 on an interface and sets accept_ra to ra. Duplicate address detection
-// is disabled, because it delays addresses and OVN already prevents duplicates. Router
-// solicitations are sent without delay.
-func ConfigureIPv6(name, ra string) error {
+// ConfigureIPv6 enables IPv6 on an interface, without router advertisements. Duplicate address
+// detection is disabled, because it delays addresses and OVN already prevents duplicates.
+func ConfigureIPv6(name string) error {
 	dir := "net/ipv6/conf/" + name
 	return WriteSysctls(
 		Sysctl{dir + "/disable_ipv6", "0"},
-		Sysctl{dir + "/accept_ra", ra},
+		Sysctl{dir + "/accept_ra", IgnoreRA},
 		Sysctl{dir + "/addr_gen_mode", "0"},
 		Sysctl{dir + "/accept_dad", "0"},
-		Sysctl{dir + "/accept_ra_rt_info_max_plen", "128"},
-		Sysctl{dir + "/router_solicitation_delay", "0"},
-		Sysctl{dir + "/router_solicitation_interval", "1"},
 	)
 }
 

@@ -5,7 +5,6 @@ package view
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
@@ -18,11 +17,11 @@ func (p *Printer) PrintAgentStatus(statuses []agent.Status) {
 		p.Noticef("No attachments found.")
 		return
 	}
-	rows := [][]string{{"ATTACHMENT", "INTERFACE", "NETNS", "TYPE", "STATE", "SINCE", "ADDRESSES", "LEASE", "HOOKS", "ERROR"}}
+	rows := [][]string{{"ATTACHMENT", "INTERFACE", "NETNS", "TYPE", "STATE", "SINCE", "ADDRESSES", "HOOKS", "ERROR"}}
 	for _, s := range statuses {
 		rows = append(rows, []string{
 			s.Attachment, s.Interface, s.Netns, string(s.Type), formatPlugState(s), formatTime(s.Since),
-			formatList(s.Addresses), formatLease(s.Lease), formatHooks(s), stripControl(s.Error),
+			formatList(s.Addresses), formatHooks(s), stripControl(s.Error),
 		})
 	}
 	p.printTable("", rows)
@@ -68,16 +67,6 @@ func formatPlugState(s agent.Status) string {
 		return s.State + " (no carrier)"
 	}
 	return s.State
-}
-
-func formatLease(l *agent.Lease) string {
-	switch {
-	case l == nil:
-		return ""
-	case l.IsInfinite():
-		return "forever"
-	}
-	return "until " + formatTime(l.ObtainedAt.Add(time.Duration(l.Seconds)*time.Second))
 }
 
 func formatHooks(s agent.Status) string {

@@ -280,7 +280,6 @@ spec:
   plug:
     type: netns
     name: container
-    configure: dhcp
     postCreateExec: [/bin/true]
     postDeleteExec: [/bin/false]
 ---

@@ -251,7 +251,7 @@ func (c *Client) transactOn(ctx context.Context, s *session, build buildFunc) ([
 	if err != nil {
 		return nil, false, err
 	}
-	if ContainsNUL(params) {
+	if containsNUL(params) {
 		return nil, false, errors.New("a string contains the character U+0000, which the database cannot store")
 	}
 	var results []result

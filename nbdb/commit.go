@@ -27,20 +27,15 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 		if bump {
 			ops = append(ops, incrementCfg(), selectCfg("nb_cfg"))
 		}
-		if t.Abort {
-			ops = append(ops, ovsdb.Operation{Op: ovsdb.OperationAbort})
-		}
 		return ops, err
 	})
-	if err != nil && sent && !t.Abort {
+	if err != nil && sent {
 		return 0, &UnknownOutcomeError{Err: err}
 	}
 	if err != nil {
 		return 0, err
 	}
-	if i := findFailure(results); t.Abort && i >= 0 && results[i].Error == "aborted" {
-		return 0, nil
-	} else if i >= len(labels) {
+	if i := findFailure(results); i >= len(labels) {
 		return 0, classifyFailure(results[i], "")
 	} else if i >= 0 {
 		return 0, classifyFailure(results[i], labels[i])

@@ -17,9 +17,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
-// ContainsNUL reports whether a string in encoded JSON contains U+0000, which makes
+// containsNUL reports whether a string in encoded JSON contains U+0000, which makes
 // ovsdb-server close the connection.
-func ContainsNUL(data []byte) bool {
+func containsNUL(data []byte) bool {
 	nul := []byte(`\u0000`)
 	return bytes.Contains(data, nul) && bytes.Contains(bytes.ReplaceAll(data, []byte(`\\`), nil), nul)
 }

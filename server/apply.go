@@ -2,13 +2,11 @@ package server
 
 import (
 	"errors"
-	"mime"
 	"net/http"
 	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
@@ -26,15 +24,13 @@ func (s *Server) addApplyRoutes(routes *router) {
 			&huma.Schema{Type: huma.TypeString, Examples: []any{"acl/shop/old"}}),
 	}
 	confirmParam := queryParam("confirmWithin",
-		"roll back structural changes unless they are confirmed within this time, 1s to 24h; not supported for saved plans",
+		"roll back structural changes unless they are confirmed within this time, 1s to 24h",
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9]{1,5}[smh]$`, Examples: []any{"60s"}})
 	yesParam := queryParam("yes", "approve a prune that deletes attachments or floating IPs, or releases public addresses, "+
-		"in a VPC with deletionProtection; without it, such a prune or saved plan fails with 422", boolSchema())
+		"in a VPC with deletionProtection; without it, such a prune fails with 422", boolSchema())
 	connectionsParam := queryParam("connections", "add the recorded connections that the changes would deny", boolSchema())
-	keepParam := queryParam("keepConnections", "fail with 422 if the changes would deny a recorded connection, or if that cannot be "+
-		"verified; not supported for saved plans", boolSchema())
-	documentsOrPlan := documentsBody()
-	documentsOrPlan[api.MediaTypePlan] = schemaOf[api.Plan](routes.doc)
+	keepParam := queryParam("keepConnections",
+		"fail with 422 if the changes would deny a recorded connection, or if that cannot be verified", boolSchema())
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "apply",
@@ -51,7 +47,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply",
 		summary:     "Preview the changes that applying documents would make",
-		description: "Nothing is stored. The plan can be sent to /v1/apply later.",
+		description: "Nothing is stored.",
 		params:      slices.Concat(planParams, []*huma.Param{repairParam(), connectionsParam}),
 		body:        documentsBody(),
 		responses:   responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
@@ -60,10 +56,10 @@ func (s *Server) addApplyRoutes(routes *router) {
 	})
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "apply",
-		summary:     "Create or update resources from documents or a saved plan",
+		summary:     "Create or update resources from documents",
 		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
 		params:      slices.Concat(planParams, []*huma.Param{yesParam, confirmParam, keepParam, planDigestParam()}, writeParams()),
-		body:        documentsOrPlan,
+		body:        documentsBody(),
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problems,
 		handle:      s.handleApply,
@@ -119,9 +115,6 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
 		return nil, err
 	}
-	if kind, _, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type")); kind == api.MediaTypePlan {
-		return s.applyPlan(c)
-	}
 	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err
@@ -139,45 +132,6 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 	result, err := e.Apply(c, set, c.boolParam("prune"), api.WaitNone)
 	if result != nil {
 		result.Diagnostics = append(diags, result.Diagnostics...)
-	}
-	return s.resultResponse(c, result, err)
-}
-
-// applyPlan executes a saved plan. A plan contains raw rows of any VPC, so it requires an admin of
-// all VPCs.
-func (s *Server) applyPlan(c *requestContext) (*response, error) {
-	if err := c.requireRole(auth.Admin, model.AllVPCs); err != nil {
-		return nil, err
-	}
-	data, err := c.readBody(api.MediaTypePlan)
-	if err != nil {
-		return nil, err
-	}
-	var p api.Plan
-	if err := decodeStrict(data, &p); err != nil {
-		return nil, err
-	}
-	e, err := s.writeEngine(c)
-	if err != nil {
-		return nil, err
-	}
-	if e.PlanDigest != "" {
-		return nil, problem.New(problem.Malformed, "planDigest is not supported for saved plans, which have their own preconditions")
-	}
-	if c.boolParam("createOnly") || c.stringParam("delete") != "" {
-		return nil, problem.New(problem.Malformed, "createOnly and delete are not supported for saved plans (use them when planning)")
-	}
-	if e.ConfirmWithin != 0 {
-		return nil, problem.New(problem.Malformed, "confirmWithin is not supported for saved plans (send the documents instead)")
-	}
-	if c.boolParam("keepConnections") {
-		return nil, problem.New(problem.Malformed, "keepConnections is not supported for saved plans (send the documents instead)")
-	}
-	result, err := e.ApplyPlan(c, &p, api.WaitNone)
-	if err != nil && problem.FromError(err).Status == http.StatusInternalServerError {
-		// The plan is client input, so a transaction that the database rejects is the client's
-		// error.
-		err = errors.Join(problem.New(problem.Invalid, "cannot apply plan: %s", err), err)
 	}
 	return s.resultResponse(c, result, err)
 }

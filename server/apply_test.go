@@ -30,29 +30,27 @@ func readExample(t *testing.T, name string) string {
 	return b.String()
 }
 
-func TestAppliedPlanCanBeExportedAndRepaired(t *testing.T) {
+func TestAppliedDocumentsCanBeExportedAndRepaired(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	docs := readExample(t, "three-tier")
 	var validation struct{ Diagnostics diag.Diagnostics }
 	f.request("POST", "/v1/validate", docs, "Content-Type", yamlType).requireStatus(200).decodeInto(&validation)
 	require.Empty(t, validation.Diagnostics.Errors())
 
-	var saved api.Plan
-	planned := f.request("POST", "/v1/plan", docs, "Content-Type", yamlType).requireStatus(200)
-	planned.decodeInto(&saved)
-	require.Len(t, saved.VPCs, 1)
+	var plan api.Plan
+	f.request("POST", "/v1/plan", docs, "Content-Type", yamlType).requireStatus(200).decodeInto(&plan)
+	require.Len(t, plan.VPCs, 1)
 	require.Equal(t, []string{}, f.request("GET", "/v1/vpcs", "").itemNames(), "a plan writes nothing")
 
 	var result api.Result
-	f.request("POST", "/v1/apply", planned.text, "Content-Type", "application/vnd.ovn-vpc.plan+json").requireStatus(200).decodeInto(&result)
+	f.request("POST", "/v1/apply", docs, "Content-Type", yamlType).requireStatus(200).decodeInto(&result)
 	require.True(t, result.VPCs[0].Done)
-	f.request("POST", "/v1/apply", planned.text, "Content-Type", "application/vnd.ovn-vpc.plan+json").requireProblem(409, "conflict")
 	f.request("POST", "/v1/apply", docs, "Content-Type", yamlType).requireStatus(200).decodeInto(&result)
 	require.Empty(t, result.VPCs, "a second apply must change nothing")
 
 	export := f.request("GET", "/v1/export?vpc=shop", "").requireStatus(200).text
-	f.request("POST", "/v1/plan", export).requireStatus(200).decodeInto(&saved)
-	require.True(t, saved.Empty())
+	f.request("POST", "/v1/plan", export).requireStatus(200).decodeInto(&plan)
+	require.True(t, plan.Empty())
 	f.request("GET", "/v1/export?vpc=none", "").requireProblem(404, "not-found")
 	f.request("GET", "/v1/drift?vpc=none", "").requireProblem(404, "not-found")
 
@@ -93,12 +91,6 @@ func TestBulkRoutesRejectInvalidInput(t *testing.T) {
 	var validation struct{ Diagnostics diag.Diagnostics }
 	f.request("POST", "/v1/validate", bad).requireStatus(200).decodeInto(&validation)
 	require.Greater(t, len(validation.Diagnostics), 1)
-	const plan = "application/vnd.ovn-vpc.plan+json"
-	for _, body := range []string{`{}`, `{"vpcs": null}`, `{"database": "x", "owner": "default", "vpcs": []}`} {
-		f.request("POST", "/v1/apply", body, "Content-Type", plan).requireProblem(409, "conflict")
-	}
-	f.request("POST", "/v1/apply", `{"vpc": []}`, "Content-Type", plan).requireProblem(422, "invalid")
-	f.request("POST", "/v1/apply", `[`, "Content-Type", plan).requireProblem(400, "malformed")
 
 	f.request("POST", "/v1/delete", `{"items": [{"kind": "VPC", "name": "none"}]}`).requireProblem(404, "not-found")
 	f.request("POST", "/v1/delete", `{"items": [{"kind": "Thing", "name": "none"}]}`).requireProblem(422, "invalid")

@@ -8,11 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
@@ -108,13 +111,18 @@ func TestWritesAreLoggedWithTheirChanges(t *testing.T) {
 
 func TestPartialCommitsAreLogged(t *testing.T) {
 	f := startAuditedServer(t, server.Options{Insecure: true})
-	f.createShop() // the first write to a database makes every plan stale
+	f.createShop() // the first write to a database conflicts with every other
 	vpc := func(name string) string {
 		return `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "` + name + `"}, "spec": {"cidrs": ["10.0.0.0/16"]}}`
 	}
-	plan := f.request("POST", "/v1/plan", `{"items": [`+vpc("a")+`,`+vpc("b")+`]}`).requireStatus(200).text
-	f.request("POST", "/v1/apply", vpc("b")).requireStatus(200) // makes the second half of the plan stale
-	line := f.logRequest("POST", "/v1/apply", plan, "Content-Type", api.MediaTypePlan)
+	other := engine.New(f.nb.Client, "default", "other")
+	set, diags := manifest.Load(manifest.Input{Name: "b.json", Data: []byte(vpc("b"))})
+	require.Empty(t, diags)
+	f.nb.beforeCommit.Store(new(func() {
+		_, err := other.Apply(t.Context(), set, false, api.WaitNone)
+		assert.NoError(t, err)
+	}))
+	line := f.logRequest("POST", "/v1/apply?createOnly=true", `{"items": [`+vpc("a")+`,`+vpc("b")+`]}`)
 	require.Equal(t, "partial", line.Outcome)
 	require.Equal(t, []string{"create VPC a"}, line.Changes)
 }

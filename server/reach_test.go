@@ -48,21 +48,17 @@ func TestConfirmOpensAndStrictRejectRiskyChanges(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	f.request("POST", "/v1/apply", readExample(t, "three-tier"), "Content-Type", yamlType).requireStatus(200)
 	f.request("DELETE", "/v1/vpcs/shop/expectations/db-is-private", "").requireStatus(200) // it would reject the change
-	planned := f.request("POST", "/v1/plan", openToWorld).requireStatus(200)
-	var saved api.Plan
-	planned.decodeInto(&saved)
-	require.Contains(t, saved.VPCs[0].Reach.String(), "+ outside -> db tcp 5432   by db/rule 10   OUTSIDE\n")
+	var plan api.Plan
+	f.request("POST", "/v1/plan", openToWorld).requireStatus(200).decodeInto(&plan)
+	require.Contains(t, plan.VPCs[0].Reach.String(), "+ outside -> db tcp 5432   by db/rule 10   OUTSIDE\n")
 
-	const media = "application/vnd.ovn-vpc.plan+json"
 	rejected := f.request("POST", "/v1/apply?confirmOpens=true", openToWorld).requireProblem(422, "invalid")
 	require.Equal(t, "spec.rules[0]", rejected.Diagnostics[0].Field)
-	f.request("POST", "/v1/apply?confirmOpens=true", planned.text, "Content-Type", media).requireProblem(422, "invalid")
 	f.request("POST", "/v1/apply?allowOpen="+url.QueryEscape("outside -> db tcp"), openToWorld).requireProblem(400, "malformed")
 	f.request("POST", "/v1/apply?confirmOpens=true&allowOpen=db", openToWorld).requireProblem(400, "malformed")
-	f.request("POST", "/v1/apply?confirmOpens=true&allowOpen=db", planned.text, "Content-Type", media).requireProblem(400, "malformed")
 	allowedPath := "/v1/apply?confirmOpens=true&allowOpen=" + url.QueryEscape("outside -> db tcp 5432\nweb -> db tcp 5432")
 	var result api.Result
-	f.request("POST", allowedPath, planned.text, "Content-Type", media).requireStatus(200).decodeInto(&result)
+	f.request("POST", allowedPath, openToWorld).requireStatus(200).decodeInto(&result)
 	require.True(t, result.VPCs[0].Done)
 	f.request("POST", allowedPath, openToWorld).requireStatus(200)
 

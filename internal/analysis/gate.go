@@ -206,7 +206,7 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 }
 
 // CheckOpenings returns an error for all traffic that a plan opens and the allowed openings do not
-// cover. after supplies file positions and may be nil.
+// cover. after supplies file positions.
 func CheckOpenings(part api.VPCPlan, after model.View, allowed []api.Opening) (found diag.Diagnostics) {
 	for _, impact := range part.Impacts() {
 		found = append(found, checkImpact(impact, after, allowed)...)
@@ -221,9 +221,6 @@ func checkImpact(part api.Impact, after model.View, allowed []api.Opening) diag.
 	}
 	if part.Reach == nil {
 		return nil
-	}
-	if after == nil {
-		after = model.NewGraph()
 	}
 	var found diag.Diagnostics
 	for _, c := range part.Reach.Uncovered(allowed) {

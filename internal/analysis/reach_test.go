@@ -1,7 +1,6 @@
 package analysis_test
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -9,11 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -198,27 +197,24 @@ func TestApplyRejectsUnconfirmedOpenings(t *testing.T) {
 	f.requireNoDrift()
 }
 
-// The openings of a saved plan depend on all tiers and ACLs, so a change to any of them must
-// conflict.
-func TestSavedPlanGuardsItsOpenings(t *testing.T) {
+// The openings of a change depend on all tiers and ACLs, so a change to any of them must conflict.
+func TestChangeGuardsItsOpenings(t *testing.T) {
 	f := newFixture(t)
 	f.apply(shopSpec() + acl("shop", "idle", "{number: 1}"))
-	p, err := f.Plan(f.ctx, loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [22]}")), false)
-	require.NoError(t, err)
-	data, err := json.Marshal(p)
-	require.NoError(t, err)
-	var saved api.Plan
-	require.NoError(t, json.Unmarshal(data, &saved))
-	require.ErrorContains(t, api.Invalid(analysis.CheckOpenings(saved.VPCs[0], nil, nil)), "the plan opens outside -> db tcp 22")
+	set := loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [22]}"))
+	f.Openings = &[]api.Opening{}
+	_, err := held.Apply(f.ctx, f.Engine, set, false)
+	require.ErrorContains(t, err, "the plan opens outside -> db tcp 22")
+
 	app, err := api.ParseOpening("app -> db tcp 22")
 	require.NoError(t, err)
 	outside, err := api.ParseOpening("outside -> db tcp 22")
 	require.NoError(t, err)
-	require.Empty(t, analysis.CheckOpenings(saved.VPCs[0], nil, []api.Opening{app, outside}))
+	f.Openings = &[]api.Opening{app, outside}
+	change, err := held.Apply(f.ctx, f.Engine, set, false)
+	require.NoError(t, err)
 	f.apply(acl("shop", "idle", "{number: 2}"))
-	_, err = f.ApplyPlan(f.ctx, &saved, api.WaitNone)
-	var conflict *api.ConflictError
-	require.ErrorAs(t, err, &conflict)
+	require.ErrorIs(t, change.Commit(f.ctx), held.ErrStale)
 }
 
 // Two concurrent changes open a port only in combination. The second must be replanned and

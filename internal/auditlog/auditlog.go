@@ -73,7 +73,7 @@ func (w Write) Attrs() []any {
 	changes := w.listChanges()
 	var shown ChangeList
 	for _, c := range changes[:min(len(changes), maxChanges)] {
-		shown = append(shown, Truncate(c.String())) // the names in a saved plan are not validated
+		shown = append(shown, c.String())
 	}
 	if len(shown) > 0 {
 		attrs = append(attrs, "changes", shown)

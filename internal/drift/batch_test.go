@@ -57,7 +57,7 @@ func allScopes(snap *store.Snapshot) []string {
 func (f *fixture) detectAtOnce() (found *drift.Result) {
 	all := store.Selection{All: true, Tables: translate.Tables()}
 	f.NoError(store.Store{DB: f.NB, Owner: f.Owner}.Read(f.ctx, all, func(snap *store.Snapshot) (err error) {
-		request := plan.Request{Scopes: allScopes(snap), Mode: plan.ModeSaved, Checks: plan.Checks{Claims: true, Tables: true, Referrers: true}}
+		request := plan.Request{Scopes: allScopes(snap), Mode: plan.ModePreview, Checks: plan.Checks{Claims: true, Tables: true, Referrers: true}}
 		found, err = drift.DetectWithAllGroups(f.ctx, f.NB, snap, request)
 		return err
 	}))

@@ -49,10 +49,7 @@ func TestRepairRestoresRows(t *testing.T) {
 		f.Equal(good, f.dumpOVN(), c[0])
 		if !strings.HasPrefix(c[1], "orphan") {
 			f.nbctl(c[0])
-			saved, err := f.Plan(f.ctx, f.load(allDocuments()), false)
-			f.NoError(err, c[0])
-			_, err = f.ApplyPlan(f.ctx, saved, api.WaitNone)
-			f.NoError(err, c[0])
+			f.NoError(f.apply(allDocuments()), c[0])
 			f.Equal(good, f.dumpOVN(), c[0])
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -109,11 +110,10 @@ func TestBlockedRepairNamesTheRowAndRepairsOtherVPCs(t *testing.T) {
 
 func TestApplyRejectsTakenNames(t *testing.T) {
 	f := newFixture(t)
-	saved, err := f.Plan(f.ctx, f.load(document("Attachment v/late", "tier: web")), false)
+	change, err := held.Apply(f.ctx, f.Engine, f.load(document("Attachment v/late", "tier: web")), false)
 	f.NoError(err)
 	f.nbctl("ls-add v/new -- lsp-add v/new v/late -- create Logical_Router name=v")
-	_, err = f.ApplyPlan(f.ctx, saved, api.WaitNone)
-	f.Regexp("stale.*v/late", err)
+	f.Regexp("stale.*v/late", change.Commit(f.ctx))
 	f.ErrorContains(f.apply(document("Tier v/new", "cidrs: [10.0.3.0/24]")), `"v/new" is already used`)
 	many := allDocuments()
 	for i := range 70 {
@@ -129,7 +129,7 @@ func TestApplyRejectsTakenNames(t *testing.T) {
 
 func TestRowsOfAnotherInstallationAreNotChanged(t *testing.T) {
 	f := newFixture(t)
-	saved, err := f.Plan(f.ctx, f.load(document("VPC v", resources["VPC v"])), true) // deletes all rows but the VPC's own
+	change, err := held.Apply(f.ctx, f.Engine, f.load(document("VPC v", resources["VPC v"])), true) // deletes all rows but the VPC's own
 	f.NoError(err)
 	for _, table := range translate.Tables() {
 		for _, row := range f.readRows(table) {
@@ -143,14 +143,12 @@ func TestRowsOfAnotherInstallationAreNotChanged(t *testing.T) {
 				f.ErrorContains(err, row.ID()+`) belongs to the installation "theirs"`)
 			}
 			if row.IDs()[translate.KeyResource] != "VPC v" {
-				_, err = f.ApplyPlan(f.ctx, saved, api.WaitNone)
-				f.ErrorContains(err, "stale")
+				f.ErrorIs(change.Commit(f.ctx), held.ErrStale)
 			}
 			f.Equal(before, f.dumpAll())
 			f.nbctl(setOwner + "default")
 			break
 		}
 	}
-	_, err = f.ApplyPlan(f.ctx, saved, api.WaitNone)
-	f.NoError(err)
+	f.NoError(change.Commit(f.ctx))
 }

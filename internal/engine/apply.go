@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
-	"github.com/ovn-vpc/ovn-vpc/internal/history"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -137,10 +134,6 @@ func idsOf(resources []*model.Resource) (ids []model.ID) {
 // Delete removes resources, or the rows that remain of a resource without a record.
 // A resource that is in use is rejected, unless cascade deletes its users too.
 func (e *Engine) Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error) {
-	return e.deleteOperation(ids, cascade).executeAndWait(ctx, wait)
-}
-
-func (e *Engine) deleteOperation(ids []model.ID, cascade bool) *operation {
 	firstPlan := true // a later attempt may find that this operation has deleted the resource
 	op := e.newOperation(api.OperationDelete, ids, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 		for _, id := range ids {
@@ -153,85 +146,7 @@ func (e *Engine) deleteOperation(ids []model.ID, cascade bool) *operation {
 	if slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC }) {
 		op.selection.Tables = translate.Tables() // the planner would ask for a full snapshot
 	}
-	return op
-}
-
-// ApplyPlan commits a saved plan. It returns an *api.ConflictError if the plan is stale.
-func (e *Engine) ApplyPlan(ctx context.Context, saved *api.Plan, wait api.Wait) (*api.Result, error) {
-	global, err := store.ReadGlobal(ctx, e.NB)
-	switch {
-	case err != nil:
-		return nil, err
-	case saved.Database != global.UUID:
-		return nil, &api.ConflictError{Err: errors.New("the plan was made for another database")}
-	case saved.Owner != e.Owner:
-		return nil, &api.ConflictError{Err: fmt.Errorf("the plan was made for the owner %q, not %q", saved.Owner, e.Owner)}
-	}
-	if err := e.checkSavedPlan(ctx, saved); err != nil {
-		return nil, err
-	}
-	p := &plan.Plan{Plan: *saved, Global: global}
-	op := e.newOperation(api.OperationApply, nil, nil)
-	for _, s := range stepsOf(p) {
-		store.SetTime(s.transaction(), e.Now())
-		history.SetAuthor(s.transaction(), e.User, e.Message)
-	}
-	op.prepareWait(wait)
-	if e.DryRun {
-		err = op.trySavedPlan(ctx, p)
-	} else {
-		err = op.commitSteps(ctx, p, 0)
-	}
-	switch commitResult(err) {
-	case CommitSucceeded:
-		return &op.result, e.waitFor(ctx, wait, op.nbCfg, op.result.WaitScope)
-	case CommitConflict:
-		return &op.result, &api.ConflictError{Err: fmt.Errorf("the plan is stale: %w (run ovn-vpc plan again)", err)}
-	default:
-		return &op.result, err
-	}
-}
-
-// checkSavedPlan rejects the errors that were only warnings in the preview.
-func (e *Engine) checkSavedPlan(ctx context.Context, saved *api.Plan) error {
-	if err := api.Invalid(saved.Diagnostics.FilterByCode(diag.CodeExpectation).AsErrors()); err != nil {
-		return err
-	}
-	if err := api.Invalid(saved.Diagnostics.FilterByCode(diag.CodeProtected).AsErrors()); err != nil && !e.ApprovePrune {
-		return err
-	}
-	if err := plan.CorruptError(saved.Diagnostics); err != nil && !e.Repair {
-		return err
-	}
-	var scopes, structural []string
-	var opened diag.Diagnostics
-	for _, part := range saved.VPCs {
-		if e.Openings != nil {
-			opened = append(opened, analysis.CheckOpenings(part, nil, *e.Openings)...)
-		}
-		if len(part.Transactions) == 0 {
-			return &api.ConflictError{Err: fmt.Errorf("the plan for VPC %s has no transactions: plan again with access to its peers", part.VPC)}
-		}
-		for _, c := range part.Changes {
-			changesStructure := c.Kind.Lifecycle() == model.Versioned && c.Action != api.ActionDependent
-			if changesStructure && !slices.Contains(structural, c.ID().Scope()) {
-				structural = append(structural, c.ID().Scope())
-			}
-		}
-		scopes = append(scopes, part.VPC)
-	}
-	if err := api.Invalid(opened); err != nil {
-		return err
-	}
-	scopes = slices.Compact(slices.Sorted(slices.Values(append(scopes, structural...))))
-	return e.store().Read(ctx, store.Selection{Scopes: scopes}, func(snap *store.Snapshot) error {
-		for _, vpc := range structural {
-			if u := history.Pending(snap, vpc); u != nil {
-				return plan.PendingError(u)
-			}
-		}
-		return snap.CheckWritable()
-	})
+	return op.executeAndWait(ctx, wait)
 }
 
 // Validate checks the set's resources against each other and against the stored

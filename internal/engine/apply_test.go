@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 )
 
 func TestApplyCommitsOnceAndIsIdempotent(t *testing.T) {
@@ -115,30 +116,37 @@ func TestPlanNamesChangedFields(t *testing.T) {
 	}
 }
 
-func TestApplyPlanRejectsStalePlans(t *testing.T) {
+func TestStaleChangesAreRejected(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "")
-	p := f.plan(shop + attachment("a", "app"))
-	requireError[*api.ConflictError](t, newFixture(t, "").applyPlan(p), "another database")
-	require.NoError(t, f.applyPlan(p))
-	requireError[*api.ConflictError](t, f.applyPlan(p), "stale")
+	first := f.hold(shop + attachment("a", "app"))
+	require.NoError(t, first.Commit(f.ctx))
+	require.ErrorIs(t, first.Commit(f.ctx), held.ErrStale)
 	for planned, applied := range map[string]string{
 		attachment("a", "app", "chassis: h1"): attachment("a", "app", "chassis: h2"),
 		acl("one"):                            acl("two"),
 	} {
-		p := f.plan(planned)
+		change := f.hold(planned)
 		f.apply(applied)
-		requireError[*api.ConflictError](t, f.applyPlan(p), "stale")
+		require.ErrorIs(t, change.Commit(f.ctx), held.ErrStale)
 	}
 	f.requireConsistent()
+}
+
+func TestProtectingAVPCInvalidatesItsPrune(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+attachment("a", "app"))
+	prune, err := held.Apply(f.ctx, f.Engine, load(shop), true)
+	require.NoError(t, err)
+	f.apply(shopWith("deletionProtection: true"))
+	require.ErrorIs(t, prune.Commit(f.ctx), held.ErrStale)
 }
 
 func TestResultReportsWhichVPCsCommitted(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop)
-	p := f.plan(vpc("alpha", "10.0.0.0/8") + vpc("beta", "10.0.0.0/8"))
-	f.apply(vpc("beta", "10.0.0.0/16"))
-	result, err := f.ApplyPlan(f.ctx, p, api.WaitNone)
+	f.intercept(pass, failWith(errInjected))
+	result, err := f.Apply(f.ctx, load(vpc("alpha", "10.0.0.0/8")+vpc("beta", "10.0.0.0/8")), false, api.WaitNone)
 	require.Error(t, err)
 	require.True(t, result.VPCs[0].Done)
 	require.False(t, result.VPCs[1].Done)

@@ -51,7 +51,7 @@ func TestUnconfirmedChangeBlocksOnlyItsStructure(t *testing.T) {
 	other := acl("other")
 	p := f.plan(other)
 	require.Contains(t, p.Diagnostics.String(), message)
-	for _, err := range []error{f.tryApply(other), provisionally(other)(f), editing(put(other))(f), f.tryCascade("VPC shop"), f.applyPlan(p)} {
+	for _, err := range []error{f.tryApply(other), provisionally(other)(f), editing(put(other))(f), f.tryCascade("VPC shop")} {
 		requireError[*api.ConflictError](t, err, message)
 	}
 	f.apply(shop + attachment("a", "app") + vpc("lab", "10.0.0.0/8"))

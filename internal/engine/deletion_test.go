@@ -46,7 +46,7 @@ func TestCreationWaitsForDeletionAfterPlanning(t *testing.T) {
 	f.nbctl("ls-del", "shop/db")
 	for i, creation := range []action{
 		func(f *fixture) error { return errorOf(f.Drift(f.ctx, "shop", true, api.WaitNone)) },
-		func(f *fixture) error { return f.applyPlan(f.plan(labVPC)) },
+		applying(labVPC),
 		applying(webTier),
 		applying(corpNetwork),
 		editing(create(vpc("new", "10.0.0.0/16"))),
@@ -105,7 +105,8 @@ func TestCreationWaitsForDeletionWithoutRecordedNumber(t *testing.T) {
 func TestDeletionsDoNotStarveCreation(t *testing.T) {
 	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)
-	saved := f.plan(webTier) // a saved plan gets no second attempt
+	observer := &recordingObserver{}
+	f.Observer = observer
 	peer := f.newPeer()
 	deleted := 0
 	deleteFirst := func(commit func() error) error {
@@ -114,7 +115,8 @@ func TestDeletionsDoNotStarveCreation(t *testing.T) {
 		return commit()
 	}
 	f.intercept(slices.Repeat([]hook{deleteFirst}, 4)...)
-	require.NoError(t, f.applyPlan(saved))
+	f.apply(webTier)
+	require.NotContains(t, observer.calls, "plan 1")
 	require.Len(t, northd.waits, 2)
 	require.EqualValues(t, 4, f.db.sent.Load())
 }
@@ -122,9 +124,8 @@ func TestDeletionsDoNotStarveCreation(t *testing.T) {
 func TestStalePlanIsNotMistakenForDeletion(t *testing.T) {
 	t.Parallel()
 	f, _ := newFakeNorthdFixture(t)
-	saved := f.plan(webTier)
 	f.intercept(f.preempt(applying(tier("half", "10.0.3.0/25")), deleting("VPC v0")))
-	requireError[*api.ConflictError](t, f.applyPlan(saved), "stale")
+	requireError[*api.InvalidError](t, f.tryApply(webTier), "overlaps")
 	require.EqualValues(t, 2, f.db.sent.Load())
 }
 
@@ -198,8 +199,11 @@ func TestLostReplyForDeletionRowIsNoUnknownOutcome(t *testing.T) {
 	removeRow := func() { f.nbctl("--all", "destroy", "Chassis_Template_Var") }
 	for i, lose := range []hook{loseReply, loseRequest} {
 		removeRow()
+		observer := &recordingObserver{}
+		f.Observer = observer
 		f.intercept(lose)
-		require.NoError(t, f.applyPlan(f.plan(vpc(fmt.Sprint("new", i), "10.0.0.0/16"))))
+		f.apply(vpc(fmt.Sprint("new", i), "10.0.0.0/16"))
+		require.NotContains(t, observer.calls, "plan 1")
 	}
 
 	removeRow()

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -68,35 +67,4 @@ func (op *operation) checkDigest(p *plan.Plan) error {
 		return nil
 	}
 	return &api.ConflictError{Err: errors.New("the resources have changed since the plan was shown (run the command again)")}
-}
-
-// trySavedPlan lets the database check a saved plan without committing it: the first
-// transaction, and the guards of later ones on the rows that no earlier one writes.
-func (op *operation) trySavedPlan(ctx context.Context, p *plan.Plan) error {
-	steps := stepsOf(p)
-	if len(steps) > 0 {
-		trial := steps[0].transaction()
-		written := map[string]bool{}
-		trial.Abort = true
-		trial.Guards = nil
-		for _, s := range steps {
-			t := s.transaction()
-			for _, guard := range t.Guards {
-				if !written[guard.Row] {
-					trial.Guards = append(trial.Guards, guard)
-				}
-			}
-			for _, row := range t.Rows {
-				written[row.UUID] = true
-			}
-			for _, entry := range t.Entries {
-				written[entry.Row] = true
-			}
-		}
-		if _, err := op.NB.Commit(ctx, trial, false); err != nil {
-			return err
-		}
-	}
-	op.recordDryRun(p)
-	return nil
 }

@@ -53,21 +53,6 @@ func TestDryRunLeavesUnconfirmedChanges(t *testing.T) {
 	require.Equal(t, u, f.history().Unconfirmed)
 }
 
-func TestDryRunChecksAllTransactionsOfSavedPlan(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, shop+vpc("zoo", "10.0.0.0/8"))
-	p, before := f.plan(webTier+vpc("zoo", "10.0.0.0/9")), f.export()
-	require.NoError(t, f.dryRun().applyPlan(p))
-	require.Equal(t, before, f.export())
-	f.apply(vpc("zoo", "10.0.0.0/10"))
-	requireError[*api.ConflictError](t, f.dryRun().applyPlan(p), "stale")
-
-	// The second transaction guards a row that the first inserts.
-	p = f.plan(publicNetwork(10, 29) + gateway("g"))
-	require.Len(t, p.VPCs, 2)
-	require.NoError(t, f.dryRun().applyPlan(p))
-}
-
 func TestApprovedPruneDeletesNothingElse(t *testing.T) {
 	t.Parallel()
 	// Each VPC has a transaction of its own, and "lab" is first.

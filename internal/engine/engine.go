@@ -61,8 +61,8 @@ type Options struct {
 	// User is the person or program that the history names.
 	User string
 	api.ChangeOptions
-	// Authorizer restricts the caller's changes; nil allows all. ApplyPlan and Drift
-	// bypass it, so authorize those calls as a whole.
+	// Authorizer restricts the caller's changes; nil allows all. Drift bypasses
+	// it, so authorize that call as a whole.
 	Authorizer plan.Authorizer
 	// HideHosts omits the warnings about the configuration of hosts, for a caller who may not list the chassis.
 	HideHosts bool

@@ -19,7 +19,7 @@ func TestExpectationBlocksChangeUnlessOverridden(t *testing.T) {
 	requireCode(t, f.replaceACL("db", "default-allow"), diag.CodeExpectation)
 	p := f.plan(leakyACL)
 	require.Equal(t, diag.LevelWarning, p.Diagnostics[0].Severity)
-	for _, err := range []error{f.tryApply(leakyACL), editing(put(leakyACL))(f), f.applyPlan(p)} {
+	for _, err := range []error{f.tryApply(leakyACL), editing(put(leakyACL))(f)} {
 		requireCode(t, err, diag.CodeExpectation, message)
 	}
 	require.EqualValues(t, 1, f.db.sent.Load())

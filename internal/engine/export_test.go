@@ -9,11 +9,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// PlanDelete returns the changes that Delete would make.
-func (e *Engine) PlanDelete(ctx context.Context, ids []model.ID, cascade bool) (*api.Plan, error) {
-	return e.deleteOperation(ids, cascade).preview(ctx)
-}
-
 // QueuedEdits returns the number of edits that no worker has taken yet.
 func (e *Engine) QueuedEdits() (count int) {
 	e.queues.mu.Lock()

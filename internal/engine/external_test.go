@@ -140,10 +140,9 @@ func TestNetworkChangeUpdatesAllGateways(t *testing.T) {
 		text += vpc(name, "10.0.0.0/16") + gateway(name+"/g") + privateGateway(name+"/c")
 	}
 	f := newFixture(t, text)
-	saved := f.plan(publicNetwork(10, 250, "gateways: [203.0.113.2]"))
-	require.Len(t, saved.VPCs, 1)
-	require.Len(t, saved.VPCs[0].Changes, 1+count)
-	require.NoError(t, f.applyPlan(saved))
+	result := f.apply(publicNetwork(10, 250, "gateways: [203.0.113.2]"))
+	require.Len(t, result.VPCs, 1)
+	require.Len(t, result.VPCs[0].Changes, 1+count)
 	f.apply(strings.Replace(corpNetwork, "/24", "/23", 1)) // the public gateways must reject more sources
 	f.requireConsistent()
 
@@ -217,6 +216,6 @@ func TestPruneRenamesGatewaysAndTheirTiers(t *testing.T) {
 
 	exported, rows := encode(t, f.export()), f.rows(translate.Tables()...)
 	f.clear()
-	require.NoError(t, f.applyPlan(f.plan(exported)))
+	f.apply(exported)
 	require.Equal(t, rows, f.rows(translate.Tables()...))
 }

@@ -3,7 +3,6 @@ package engine_test
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -25,6 +24,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -137,13 +137,12 @@ func (f *fixture) plan(text string) *api.Plan {
 	return p
 }
 
-// applyPlan commits a plan after a round trip through its file format.
-func (f *fixture) applyPlan(p *api.Plan) error {
-	file, err := json.Marshal(p)
+// hold plans an apply, but does not send its transactions.
+func (f *fixture) hold(text string) *held.Change {
+	f.t.Helper()
+	change, err := held.Apply(f.ctx, f.Engine, load(text), false)
 	require.NoError(f.t, err)
-	var saved api.Plan
-	require.NoError(f.t, json.Unmarshal(file, &saved))
-	return errorOf(f.ApplyPlan(f.ctx, &saved, api.WaitNone))
+	return change
 }
 
 func (f *fixture) repair() {

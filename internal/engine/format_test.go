@@ -38,12 +38,11 @@ func TestNewerStorageBlocksWrites(t *testing.T) {
 		},
 	} {
 		f.runFromEachSource(name, shop+vpnGateway, func(t *testing.T, f *fixture) {
-			structural, runtime := f.plan(webTier), f.plan(attachment("a", "app"))
 			upgrade(f)
 			f.intercept()
 			for _, err := range []error{
 				f.tryApply(webTier), f.tryCascade("VPC shop"), attaching("b", "app")(f), f.tryRollback(api.RollbackOptions{}),
-				errorOf(f.Drift(f.ctx, "", true, api.WaitNone)), f.applyPlan(structural), f.applyPlan(runtime),
+				errorOf(f.Drift(f.ctx, "", true, api.WaitNone)),
 				errorOf(f.Export(f.ctx, "")), errorOf(f.Analyzer().Verify(f.ctx, nil, "shop")),
 			} {
 				requireError[*api.FormatError](t, err, "upgrade ovn-vpc")

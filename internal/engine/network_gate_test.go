@@ -76,9 +76,8 @@ func TestExpensiveTenantNeitherStopsANetworkChangeNorHidesOthers(t *testing.T) {
 		require.Equal(t, []string{"big"}, skipped)
 		require.Equal(t, 9, compared)
 	}
-	saved := f.plan(widerCorpNetwork)
-	requireUnchecked(saved.Diagnostics)
-	require.NoError(t, f.applyPlan(saved))
+	requireUnchecked(f.plan(widerCorpNetwork).Diagnostics)
+	f.apply(widerCorpNetwork)
 
 	f.requireRejected(tier("big/db", "10.1.2.0/24", "acl: default-allow"), "will not hold") // its own changes have no limit
 }

@@ -144,8 +144,7 @@ func changesNATOfAdvertisingRouter(s step) bool {
 		if row.Table != nbdb.NATTable && row.Table != nbdb.LoadBalancerTable {
 			return false
 		}
-		isUnknown := s.plan.Desired == nil // a saved plan has no resources
-		return isUnknown || translate.IsOnAdvertisingRouter(s.plan.Desired, row.Key)
+		return translate.IsOnAdvertisingRouter(s.plan.Desired, row.Key)
 	})
 }
 

@@ -157,7 +157,7 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 		ctx, done = op.budgets.sharedChecks.spend(ctx)
 		defer done()
 	}
-	if op.guardsReach() {
+	if op.gateComparesReach() {
 		part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
 	}
 	found := analysis.CheckExpectations(ctx, change)
@@ -170,7 +170,7 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 
 // reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.
 func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) {
-	if op.guardsReach() || onlyPeerChanges(part, changed) {
+	if op.gateComparesReach() || onlyPeerChanges(part, changed) {
 		return
 	}
 	change := op.describeChange(part, before, after, changed)
@@ -200,9 +200,10 @@ func (op *operation) describeChange(part *api.VPCPlan, before, after model.View,
 	}
 }
 
-// guardsReach reports whether the opened traffic must still be accurate when the plan commits.
-func (op *operation) guardsReach() bool {
-	return op.request.Mode == plan.ModeSaved || op.Openings != nil
+// gateComparesReach reports whether the gate computes the opened traffic, instead of the report. A check of
+// openings needs the gate's preconditions, and a preview must not be cut short by the time limit of a report.
+func (op *operation) gateComparesReach() bool {
+	return op.request.Mode == plan.ModePreview || op.Openings != nil
 }
 
 // onlyPeerChanges reports whether all changes are in a peer, whose own plan shows the openings.
@@ -210,14 +211,11 @@ func onlyPeerChanges(part *api.VPCPlan, changed []model.ID) bool {
 	return !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == model.SharedScope })
 }
 
-// preview returns the operation's plan, to be shown or saved. Unlike a dry run, it
+// preview returns the operation's plan. Unlike a dry run, it
 // tolerates the errors that a user can override or wait out.
 func (op *operation) preview(ctx context.Context) (*api.Plan, error) {
-	op.request.Mode = plan.ModeSaved
+	op.request.Mode = plan.ModePreview
 	op.request.Checks.Claims = true
-	// ApplyPlan sets the author.
-	op.request.User = ""
-	op.request.Message = ""
 	if err := op.execute(ctx); err != nil {
 		return nil, err
 	}

@@ -125,14 +125,6 @@ func TestPauseInvalidatesEarlierPlans(t *testing.T) {
 	require.Empty(t, f.attachmentNames())
 }
 
-func TestSavedPlanOutlivesAPause(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, shop)
-	saved := f.plan(webTier)
-	f.pause(model.SharedScope, time.Now().Add(20*time.Second))
-	require.NoError(t, f.applyPlan(saved))
-}
-
 func TestPauseDelaysOnlyWritesThatCanWait(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop)

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -93,7 +94,7 @@ func TestLinkedVPCsCommitTogether(t *testing.T) {
 		{deleting("Peering shop/ops"), 0},
 		{func(f *fixture) error { return f.tryRollback(api.RollbackOptions{}) }, 2},
 		{func(f *fixture) error { return f.tryPrune(opsVPC + shop) }, 0},
-		{func(f *fixture) error { return f.applyPlan(f.plan(link("shop", "ops"))) }, 2},
+		{applying(link("shop", "ops")), 2},
 	} {
 		f.intercept()
 		require.NoError(t, step.action(f), i)
@@ -116,7 +117,7 @@ func TestTransitSwitchesAreReplacedInOneTransaction(t *testing.T) {
 		steps := p.VPCs[0].Transactions
 		require.Len(t, steps, 1, next)
 		require.Positive(t, min(plan.CountDatapaths(steps[0], txn.Insert), plan.CountDatapaths(steps[0], txn.Delete)), next)
-		require.NoError(t, f.applyPlan(p))
+		require.NoError(t, f.tryPrune(shop+next))
 		require.True(t, f.plan(shop+next).Empty())
 	}
 }
@@ -199,17 +200,17 @@ func TestRacesKeepBothSidesOfLinks(t *testing.T) {
 	})
 }
 
-func TestSavedPlanDependsOnPeer(t *testing.T) {
+func TestPeeringDependsOnPeer(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+opsVPC)
 	f.storeEachKind()
-	pending := f.plan(peering("shop", "ops"))
+	pending := f.hold(peering("shop", "ops"))
 	f.apply(peering("ops", "shop"))
-	requireError[*api.ConflictError](t, f.applyPlan(pending), "stale")
-	requireError[*api.ConflictError](t, f.applyPlan(f.asTenant("shop").plan(peering("shop", "ops"))), "no transactions")
-	active := f.plan(peering("shop", "ops"))
+	require.ErrorIs(t, pending.Commit(f.ctx), held.ErrStale)
+	require.Empty(t, f.asTenant("shop").plan(peering("shop", "ops")).VPCs[0].Transactions, "they would show the peer's rows")
+	active := f.hold(peering("shop", "ops"))
 	f.apply(attachment("ops/a", "t"))
-	require.NoError(t, f.applyPlan(active))
+	require.NoError(t, active.Commit(f.ctx))
 	f.requireConsistent()
 }
 
@@ -306,7 +307,7 @@ func TestPeerCannotPreventRollback(t *testing.T) {
 	f := newFixture(t, shop+opsVPC+peering("shop", "ops")+blackhole("r", "10.1.0.0/16"))
 	f.applyProvisional(blackhole("r", "172.16.0.0/16"))
 	f.requireRejected(peering("ops", "shop"), "would prevent the rollback")
-	require.NoError(t, f.applyPlan(f.plan(peering("ops", "shop", "cidrs: [10.1.1.0/24]"))))
+	f.apply(peering("ops", "shop", "cidrs: [10.1.1.0/24]"))
 	require.NoError(t, f.tryRollback(api.RollbackOptions{}))
 	require.Contains(t, f.provisional().apply(peering("shop", "ops", "cidrs: [10.0.1.0/24]")).Diagnostics.String(), "a rollback fails if VPC ops")
 	f.requireConsistent()

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -182,12 +183,12 @@ func TestACLReplacementDoesNotConflictWithAttaches(t *testing.T) {
 func TestAttachmentsPlannedFromOneSnapshotAllCommit(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+expectClosed+tier("big", "10.0.128.0/17")+attachment("first", "big"))
-	var plans []*api.Plan
+	var changes []*held.Change
 	for i := range 50 {
-		plans = append(plans, f.plan(attachment(fmt.Sprint("a", i), "big")))
+		changes = append(changes, f.hold(attachment(fmt.Sprint("a", i), "big")))
 	}
-	for _, p := range plans {
-		require.NoError(t, f.applyPlan(p))
+	for _, change := range changes {
+		require.NoError(t, change.Commit(f.ctx))
 	}
 	require.Len(t, f.attachmentNames(), 51)
 	f.requireConsistent()

@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -106,19 +108,21 @@ func (g generator) drawChange() (text string, deletes, cascade bool) {
 	return g.drawDocument(kinds[g.IntN(len(kinds))]), g.IntN(4) == 0, g.IntN(3) == 0
 }
 
-// drawPlan returns a valid plan that changes something.
-func (g generator) drawPlan(f *fixture) (p *api.Plan) {
+// drawHeldChange returns a valid change that writes something.
+func (g generator) drawHeldChange(f *fixture) *held.Change {
 	for {
-		var err error
-		if text, deletes, cascade := g.drawChange(); deletes {
-			p, err = f.PlanDelete(f.ctx, []model.ID{put(text).ID}, cascade)
-		} else {
-			p, err = f.Plan(f.ctx, load(text), false)
-		}
+		text, deletes, cascade := g.drawChange()
+		change, err := held.Write(f.Engine, func(e *engine.Engine) (*api.Result, error) {
+			if deletes {
+				return e.Delete(f.ctx, []model.ID{put(text).ID}, cascade, api.WaitNone)
+			}
+			return e.Apply(f.ctx, load(text), false, api.WaitNone)
+		})
 		if !hasErrorType[*api.InvalidError](err) && !hasErrorType[*api.NotFoundError](err) {
 			require.NoError(f.t, err)
-			if !p.Empty() && len(p.Diagnostics.FilterByCode(diag.CodeExpectation)) == 0 {
-				return p
+			// A deletion that must always be possible only warns about an expectation.
+			if change.Result.Changed() && len(change.Result.Diagnostics.FilterByCode(diag.CodeExpectation)) == 0 {
+				return change
 			}
 		}
 	}
@@ -134,7 +138,7 @@ func (g generator) drawEdit() engine.Edit {
 	return edit
 }
 
-func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
+func TestHeldChangesKeepInvariantsInAnyOrder(t *testing.T) {
 	t.Parallel()
 	testflag.FullOnly(t)
 	const outstanding, attempts = 8, 30
@@ -143,14 +147,14 @@ func TestSavedPlansKeepInvariantsInAnyOrder(t *testing.T) {
 		f.runFromEachSource(fmt.Sprint(run), randomBase, func(t *testing.T, f *fixture) {
 			f.storeEachKind()
 			g, checker := generator{testflag.Rand(t.Name())}, f.uncached()
-			var plans []*api.Plan
+			var plans []*held.Change
 			for range attempts {
 				for len(plans) < outstanding {
-					plans = append(plans, g.drawPlan(f))
+					plans = append(plans, g.drawHeldChange(f))
 				}
 				i := g.IntN(outstanding)
-				if err := f.applyPlan(plans[i]); !hasErrorType[*api.ConflictError](err) {
-					t.Log(plans[i].VPCs[0].Changes)
+				if err := plans[i].Commit(f.ctx); !errors.Is(err, held.ErrStale) {
+					t.Log(plans[i].Result.VPCs[0].Changes)
 					require.NoError(t, err)
 					checker.requireConsistent()
 					checker.requireExpectationsHold()

@@ -281,8 +281,8 @@ func TestGuestThatStopsDoesNotInvalidateAPlan(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, leasing)
 	f.setPortsUp(true)
-	p := f.plan(attachment("a", "app", newAddresses) + leasingTier("enabled: false"))
-	requireDisruptions(t, p.Diagnostics, "spec.addresses", "spec.dhcp.enabled")
+	change := f.hold(attachment("a", "app", newAddresses) + leasingTier("enabled: false"))
+	requireDisruptions(t, change.Result.Diagnostics, "spec.addresses", "spec.dhcp.enabled")
 	f.setPortsUp(false)
-	require.NoError(t, f.applyPlan(p))
+	require.NoError(t, change.Commit(f.ctx))
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
 const (
@@ -94,14 +93,6 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 		b.Delete(h.revisionKey(vpc, entry.Number-maxRevisions), store.ClassArchive)
 	}
 	return entry, nil
-}
-
-// SetAuthor replaces the user and the message in the revisions of a saved transaction.
-func SetAuthor(t txn.Transaction, user, message string) {
-	store.EditInserted(t, revisionPrefix, func(r *revision) {
-		r.User = user
-		r.Message = message
-	})
 }
 
 // Delete removes all history of a VPC.

@@ -86,14 +86,14 @@ func (sp *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed
 
 // toleratesViolations reports whether a violated expectation of the scope is only a warning.
 func (sp *scopePlanner) toleratesViolations() bool {
-	if sp.request.Mode == ModeSaved {
+	if sp.request.Mode == ModePreview {
 		return true
 	}
 	return sp.request.OverrideExpectations && sp.mayOverride()
 }
 
-// PendingError returns the *api.ConflictError for a structural change while u awaits confirmation.
-func PendingError(u *api.Unconfirmed) error {
+// pendingError returns the *api.ConflictError for a structural change while u awaits confirmation.
+func pendingError(u *api.Unconfirmed) error {
 	return &api.ConflictError{Err: fmt.Errorf("VPC %s: %s: confirm it or roll it back before changing the VPC's structure", u.VPC, u)}
 }
 
@@ -121,8 +121,8 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 		problem := pending.String() + " and has expired: it will be rolled back first, so the result may differ from this plan"
 		sp.report(vpc.FieldWarning("", problem, "roll it back, and plan again"))
 		return nil
-	case sp.changesStructure() && sp.request.Mode != ModeSaved:
-		return PendingError(pending)
+	case sp.changesStructure() && sp.request.Mode != ModePreview:
+		return pendingError(pending)
 	case sp.changesStructure():
 		sp.report(vpc.FieldWarning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
 	case expired:

@@ -30,25 +30,26 @@ func TestPlanGolden(t *testing.T) {
 		require.NoError(t, err)
 		defer db.Close()
 		e, out := engine.New(db, "default", "cli"), &printer{keys: map[string]string{}}
-		planAndPrint := func(set *model.Set) (*api.Plan, string) {
-			p, err := e.Plan(t.Context(), set, strings.Contains(string(archive.Comment), "prune"))
+		prune := strings.Contains(string(archive.Comment), "prune")
+		printPlan := func(set *model.Set) string {
+			p, err := e.Plan(t.Context(), set, prune)
 			require.NoError(t, err)
-			return p, out.printPlan(p)
+			return out.printPlan(p)
 		}
-		commit := func(p *api.Plan) {
-			_, err := e.ApplyPlan(t.Context(), p, api.WaitNone)
+		apply := func(set *model.Set) {
+			_, err := e.Apply(t.Context(), set, prune, api.WaitNone)
 			require.NoError(t, err)
 		}
-		setup, _ := planAndPrint(loadFiles(t, archive, "before"))
-		commit(setup)
+		before := loadFiles(t, archive, "before")
+		printPlan(before) // the printer learns the keys of the rows
+		apply(before)
 
 		after := loadFiles(t, archive, "after")
-		p, text := planAndPrint(after)
+		text := printPlan(after)
 		slices.Reverse(after.Resources)
-		_, reversed := planAndPrint(after)
-		require.Equal(t, text, reversed, "the plan depends on the order of the documents")
+		require.Equal(t, text, printPlan(after), "the plan depends on the order of the documents")
 
-		commit(p)
+		apply(after)
 		report, err := e.Drift(t.Context(), "", false, api.WaitNone)
 		require.NoError(t, err)
 		require.Empty(t, report.Findings)

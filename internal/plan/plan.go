@@ -70,12 +70,11 @@ const (
 	ModeCommit Mode = iota
 	// ModeDryRun is for a plan that is discarded. It is rejected for the same reasons as in ModeCommit.
 	ModeDryRun
-	// ModeSaved is for a plan that a user receives, and may commit later:
+	// ModePreview is for a plan that a user receives:
 	//
 	//   - The errors that the user can override or wait out are only warnings.
-	//   - The transactions stay valid if writes are paused in the meantime.
 	//   - The transactions that depend on a VPC which the user may not view are left out.
-	ModeSaved
+	ModePreview
 )
 
 // Request describes one planning attempt.
@@ -268,7 +267,7 @@ func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
 		db:      db,
 		snap:    snap,
 		plan: &Plan{
-			Plan:    api.Plan{Owner: snap.Owner(), VPCs: []api.VPCPlan{}},
+			Plan:    api.Plan{VPCs: []api.VPCPlan{}},
 			Desired: snap.Graph.Clone(),
 		},
 		mutations:   map[model.ID]*Mutation{},
@@ -319,7 +318,6 @@ func (p *planner) planScopes(ctx context.Context) error {
 		return err
 	}
 	writer := p.snap.NewWriter(p.request.Now)
-	writer.OutlivesPauses = p.request.Mode == ModeSaved
 	groups := p.sortedGroups()
 	for _, sp := range p.scopes {
 		if sp.group != groups[0] {

@@ -42,7 +42,7 @@ func (sp *scopePlanner) checkPruneProtection() {
 		return
 	}
 	id := model.VPCID(sp.scope)
-	stored := sp.before.Get(id) // the guard makes a saved plan stale if the protection is turned on
+	stored := sp.before.Get(id) // the guard conflicts with turning the protection on
 	desired := sp.after.Get(id)
 	wasUnreadable := stored == nil
 	if !isProtected(stored) && !isProtected(desired) && !wasUnreadable {
@@ -55,7 +55,7 @@ func (sp *scopePlanner) checkPruneProtection() {
 	if sp.request.ApprovePrune {
 		d.Fix = ""
 	}
-	if sp.request.ApprovePrune || sp.request.Mode == ModeSaved {
+	if sp.request.ApprovePrune || sp.request.Mode == ModePreview {
 		d.Severity = diag.LevelWarning
 	}
 	sp.report(d)

@@ -28,7 +28,6 @@ func (p *planner) selectRows(ctx context.Context, queries []nbdb.Query) ([][]nbd
 		return nil, &api.UninitializedError{Globals: len(globals)}
 	}
 	p.plan.Global = globals[0].(*nbdb.NBGlobal)
-	p.plan.Database = p.plan.Global.UUID
 	return results[:len(queries)], nil
 }
 

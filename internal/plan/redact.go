@@ -50,8 +50,8 @@ func (p *planner) redactError(err error) error {
 	return err
 }
 
-// redactPlan removes the resources of hidden VPCs. A saved plan omits the transactions that depend on
-// such a VPC, because even a guard shows whether it exists, and a part of a transaction is unsafe to commit.
+// redactPlan removes the resources of hidden VPCs. A preview omits the transactions that depend on
+// such a VPC, because even a guard shows whether it exists.
 func (p *planner) redactPlan() {
 	for i := range p.plan.VPCs {
 		part := &p.plan.VPCs[i]
@@ -65,7 +65,7 @@ func (p *planner) redactPlan() {
 				}
 			}
 		}
-		if readsHidden && p.request.Mode == ModeSaved {
+		if readsHidden && p.request.Mode == ModePreview {
 			part.Transactions = part.Transactions[:0]
 		}
 	}

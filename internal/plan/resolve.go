@@ -493,7 +493,7 @@ func (p *planner) checkCorruptRecords() error {
 			p.report(d)
 		}
 	}
-	if p.request.Mode == ModeSaved {
+	if p.request.Mode == ModePreview {
 		return nil
 	}
 	return CorruptError(p.plan.Diagnostics)

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -21,9 +20,6 @@ import (
 // Writer builds a sequence of transactions from one snapshot. The guards of
 // each transaction assume that the earlier ones have committed.
 type Writer struct {
-	// OutlivesPauses keeps the transactions valid when writes are paused, for a plan that is saved.
-	OutlivesPauses bool
-
 	snap     *Snapshot
 	now      time.Time
 	graph    *model.Graph      // the resources after the finished batches
@@ -88,11 +84,7 @@ func newVersion() string { return rand.Text()[:16] }
 // NewBatch starts the next transaction. The previous batch must be finished.
 func (w *Writer) NewBatch() *Batch {
 	b := &Batch{Writer: w, id: newVersion(), guarded: w.snap.NewReadSet(), pending: map[string]*entry{}}
-	if w.OutlivesPauses { // PauseWrites replaces only the version
-		b.guarded.add(formatKey, fieldData)
-	} else {
-		b.guarded.add(formatKey, fieldVersion)
-	}
+	b.guarded.add(formatKey, fieldVersion) // PauseWrites replaces it
 	return b
 }
 
@@ -353,35 +345,6 @@ func diffFields(old, e *entry) txn.EntryChange {
 	}
 	slices.Sort(change.Remove)
 	return change
-}
-
-// SetTime replaces the timestamps of the archive entries that a saved transaction inserts.
-func SetTime(t txn.Transaction, now time.Time) {
-	for _, row := range t.Rows {
-		for _, column := range row.Columns {
-			if fields, _ := column.New.(map[string]string); row.Table == Table && fields[fieldTime] != "" {
-				fields[fieldTime] = now.UTC().Format(time.RFC3339)
-			}
-		}
-	}
-}
-
-// EditInserted calls edit with the value of each entry that t inserts under a key prefix, and stores the result in t.
-// It skips values that are not a valid T, as readers do.
-func EditInserted[T any](t txn.Transaction, prefix string, edit func(*T)) {
-	for _, row := range t.Rows {
-		for _, column := range row.Columns {
-			var value T
-			fields, _ := column.New.(map[string]string)
-			if row.Table != Table || !strings.HasPrefix(row.Key, prefix) || json.Unmarshal([]byte(fields[fieldData]), &value) != nil {
-				continue
-			}
-			edit(&value)
-			if data, err := json.Marshal(value); err == nil {
-				fields[fieldData] = string(data)
-			}
-		}
-	}
 }
 
 // Committed reports whether the database proves that a transaction has committed.

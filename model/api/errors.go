@@ -27,7 +27,7 @@ func Invalid(ds diag.Diagnostics) error {
 }
 
 // ConflictError reports that a transaction conflicted with other changes, or that
-// a saved plan is stale. The transaction was not committed.
+// its plan digest is stale. The transaction was not committed.
 type ConflictError struct {
 	Err error
 }

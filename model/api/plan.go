@@ -10,11 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// Plan lists the changes that an operation would make. It can be saved as JSON
-// and committed later, as long as its preconditions hold.
+// Plan lists the changes that an operation would make.
 type Plan struct {
-	Database    string           `json:"database" doc:"UUID of the NB_Global row of the database that the plan is for."`
-	Owner       string           `json:"owner" doc:"Name of the installation that owns the rows."`
 	VPCs        []VPCPlan        `json:"vpcs" doc:"The part of the plan for each VPC."`
 	Diagnostics diag.Diagnostics `json:"diagnostics,omitempty" doc:"Warnings about the input or the stored resources."`
 }

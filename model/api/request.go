@@ -8,9 +8,8 @@ import (
 
 // The media types of the REST API, other than plain JSON and YAML.
 const (
-	MediaTypeProblem    = "application/problem+json"          // a Problem
-	MediaTypeMergePatch = "application/merge-patch+json"      // RFC 7396
-	MediaTypePlan       = "application/vnd.ovn-vpc.plan+json" // a saved Plan
+	MediaTypeProblem    = "application/problem+json"     // a Problem
+	MediaTypeMergePatch = "application/merge-patch+json" // RFC 7396
 )
 
 // The HTTP headers of the REST API that RFC 9110 does not define.

@@ -10,10 +10,10 @@ import (
 
 // The transactions in the output of "ovn-vpc plan -o json" decode into Transaction.
 func ExampleTransaction() {
-	const saved = `{"rows": [{"op": "update", "table": "ACL", "name": "shop/db/ingress/20",
+	const output = `{"rows": [{"op": "update", "table": "ACL", "name": "shop/db/ingress/20",
 		"columns": [{"column": "action", "old": "drop", "new": "reject"}]}]}`
 	var transaction txn.Transaction
-	if err := json.Unmarshal([]byte(saved), &transaction); err != nil {
+	if err := json.Unmarshal([]byte(output), &transaction); err != nil {
 		log.Fatal(err)
 	}
 	for _, row := range transaction.Rows {

@@ -6,17 +6,12 @@ import (
 	"fmt"
 )
 
-// UnmarshalJSON rejects unknown fields at any depth: ignoring a precondition
-// that another version saved would weaken the transaction.
-func (t *Transaction) UnmarshalJSON(data []byte) error {
-	type plain Transaction
-	return decodeStrict(data, (*plain)(t))
-}
-
 // UnmarshalJSON restores the value forms that the package comment lists.
 func (c *ColumnChange) UnmarshalJSON(data []byte) error {
 	type plain ColumnChange
-	if err := decodeStrict(data, (*plain)(c)); err != nil {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	if err := d.Decode((*plain)(c)); err != nil {
 		return err
 	}
 	for _, value := range []*any{&c.Old, &c.New} {
@@ -34,13 +29,6 @@ func (c *ColumnChange) UnmarshalJSON(data []byte) error {
 		}
 	}
 	return nil
-}
-
-func decodeStrict(data []byte, into any) error {
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.UseNumber()
-	d.DisallowUnknownFields()
-	return d.Decode(into)
 }
 
 func convertMap(value any) (any, error) {

@@ -9,11 +9,8 @@ import (
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-func TestUnmarshalRejectsUnknownFieldsAndValues(t *testing.T) {
+func TestUnmarshalRejectsUnknownValues(t *testing.T) {
 	for data, want := range map[string]string{
-		`{"locks":[]}`:                                           "unknown field",
-		`{"guards":[{"match":"acls"}]}`:                          "unknown field",
-		`{"rows":[{"columns":[{"was":1}]}]}`:                     "unknown field",
 		`{"rows":[{"columns":[{"column":"a","new":1.5}]}]}`:      "column a",
 		`{"rows":[{"columns":[{"column":"a","old":[1]}]}]}`:      "column a",
 		`{"rows":[{"columns":[{"column":"a","new":{"b":[]}}]}]}`: "column a",

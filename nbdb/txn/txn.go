@@ -1,5 +1,5 @@
-// Package txn describes an OVSDB transaction as plain data that can be printed,
-// saved as JSON and committed later. It does not depend on an OVSDB library.
+// Package txn describes an OVSDB transaction as plain data that can be printed, or
+// encoded as JSON. It does not depend on an OVSDB library.
 //
 // A column value is a string, an int, a bool, a sorted []string for a set, a
 // map[string]string, a map[string]int, or nil for an empty optional column or an
@@ -13,8 +13,6 @@ type Transaction struct {
 	Rows    []RowChange   `json:"rows,omitempty" doc:"Rows to insert, update or delete."`
 	Edges   []EdgeChange  `json:"edges,omitempty" doc:"Changes to set columns."`
 	Entries []EntryChange `json:"entries,omitempty" doc:"Changes to map columns."`
-	// Abort makes the database check the transaction, and then discard it (RFC 7047, 5.2.8).
-	Abort bool `json:"-"`
 }
 
 // Empty reports whether the transaction changes nothing. Guards are not changes.

@@ -19,7 +19,7 @@ const (
 	Viewer   Role = "viewer"   // read, watch, plan
 	Editor   Role = "editor"   // change VPCs and their contents, except for restricted fields
 	Operator Role = "operator" // set fields that affect a hypervisor or a shared namespace
-	Admin    Role = "admin"    // repair drift; with AllVPCs: offerings, external networks, internal plugs, saved plans
+	Admin    Role = "admin"    // repair drift; with AllVPCs: offerings, external networks, internal plugs
 )
 
 // Roles returns all roles, from the least to the most privileged.

@@ -19,8 +19,8 @@ func permissionChecks() map[string]func(Principal) bool {
 		"read shop": in(Viewer, "shop"), "change shop": in(Editor, "shop"), "repair shop": in(Admin, "shop"),
 		"read shop-2": in(Viewer, "shop-2"), "change shop-2": in(Editor, "shop-2"), "repair shop-2": in(Admin, "shop-2"),
 		"read offerings": in(Viewer, ""), "change offerings": in(Editor, ""), "administer offerings": in(Admin, ""),
-		"export all": all(Viewer), "apply plan files": all(Admin),
-		"nonsense": in("nonsense", "shop"),
+		"export all": all(Viewer),
+		"nonsense":   in("nonsense", "shop"),
 	}
 }
 
@@ -46,7 +46,7 @@ func TestPermissionsDependOnRoleAndPatterns(t *testing.T) {
 		{Viewer, "*", []string{baseline, "read shop", "read shop-2", "export all"}},
 		{Editor, "*", []string{baseline, "read shop", "change shop", "read shop-2", "change shop-2", "export all"}},
 		{Admin, "other,*", []string{baseline, "read shop", "change shop", "repair shop", "read shop-2", "change shop-2", "repair shop-2",
-			"change offerings", "administer offerings", "export all", "apply plan files"}},
+			"change offerings", "administer offerings", "export all"}},
 	} {
 		p := Principal{Name: "x", Role: c.role, VPCs: strings.Split(c.vpcs, ",")}
 		var got []string

@@ -12,8 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// Plan returns the changes that [Client.Apply] would make, without making them. The plan can be
-// committed later with [Client.ApplyPlan].
+// Plan returns the changes that [Client.Apply] would make, without making them.
 func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
 	body, err := encodeSet(set)
 	if err != nil {
@@ -47,10 +46,12 @@ func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	if err != nil {
 		return nil, err
 	}
-	if prune {
-		c.setApproval(query)
+	if prune && c.change.ApprovePrune {
+		query.Set("yes", "true")
 	}
-	c.setKeepConnections(query)
+	if c.change.ConnectionCheck == api.KeepConnections {
+		query.Set("keepConnections", "true")
+	}
 	if within := c.options.ConfirmWithin; within != 0 {
 		query.Set("confirmWithin", strconv.Itoa(int(within.Seconds()))+"s")
 	}
@@ -70,22 +71,6 @@ func locateImpacts(set *model.Set, impacts []api.Impact) {
 			impact.Connections.Locate(impact.VPC, set.Get)
 		}
 	}
-}
-
-// ApplyPlan commits a plan from [Client.Plan]. It returns an [*api.ConflictError] if the plan is
-// stale because data that it depends on has changed.
-func (c *Client) ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error) {
-	body, err := encodeJSON(p)
-	if err != nil {
-		return nil, err
-	}
-	query := url.Values{}
-	c.setRepair(query)
-	c.setApproval(query)
-	c.setKeepConnections(query) // the server rejects it, which is better than ignoring it
-	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, contentType: api.MediaTypePlan,
-		wait: wait, overridable: true}
-	return c.sendWrite(ctx, req)
 }
 
 // Delete deletes resources. If other resources still use one of them, Delete returns an
@@ -163,12 +148,6 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 	return &r.DriftReport, c.waitForPropagation(ctx, wait, r.Pending)
 }
 
-func (c *Client) setKeepConnections(query url.Values) {
-	if c.change.ConnectionCheck == api.KeepConnections {
-		query.Set("keepConnections", "true")
-	}
-}
-
 // applyQuery returns the query parameters that Plan and Apply share.
 func (c *Client) applyQuery(prune bool) url.Values {
 	query := url.Values{}
@@ -199,12 +178,6 @@ func (c *Client) setManager(query url.Values) {
 func (c *Client) setRepair(query url.Values) {
 	if c.options.Repair {
 		query.Set("repair", "true")
-	}
-}
-
-func (c *Client) setApproval(query url.Values) {
-	if c.change.ApprovePrune {
-		query.Set("yes", "true")
 	}
 }
 

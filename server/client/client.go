@@ -44,7 +44,7 @@ type Options struct {
 	// OverrideExpectations allows changes that violate Expectation resources. The override is
 	// recorded in the VPC's history.
 	OverrideExpectations bool
-	// Repair allows Plan, Apply and ApplyPlan to overwrite, and Delete to remove, resources whose
+	// Repair allows Plan and Apply to overwrite, and Delete to remove, resources whose
 	// stored spec is corrupt.
 	Repair bool
 	// ConfirmWithin, if not zero, makes the server roll back the structural changes of Apply unless

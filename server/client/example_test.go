@@ -156,7 +156,7 @@ func ExampleClient_AddRule() {
 	// Output: added rule 11
 }
 
-// This example previews a change and then commits exactly the previewed plan.
+// This example previews a change and then applies it.
 func ExampleClient_Plan() {
 	c, stop := newExampleClient()
 	defer stop()
@@ -181,7 +181,7 @@ spec: {cidrs: [10.10.2.0/24]}
 		}
 	}
 
-	result, err := c.ApplyPlan(ctx, plan, api.WaitNone)
+	result, err := c.Apply(ctx, set, false, api.WaitNone)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -150,27 +150,6 @@ func (f *fuzzer) hasSucceeded(op *operation) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(f.statuses[op.name()])), func(status int) bool { return status < 300 })
 }
 
-// A plan contains raw rows, so a tampered plan can corrupt the database. It must still not cause a
-// server error.
-func TestTamperedPlansCauseNoServerError(t *testing.T) {
-	f := newFuzzer(t)
-	apply, plan := f.doc.Paths["/v1/apply"]["post"], f.doc.Paths["/v1/plan"]["post"]
-	f.sendConcurrently(*requests/5, func(g *generator) *request {
-		request := &request{op: plan, method: http.MethodPost, path: plan.path, header: http.Header{}}
-		if len(g.plans) == 0 || g.withChance(20) {
-			g.addBody(request, "", nil)
-			return request
-		}
-		request.op, request.path, request.body = apply, apply.path, []byte(oneOf(g, g.plans...))
-		if g.withChance(80) {
-			g.mutateJSON(request)
-		}
-		request.header.Set("Content-Type", planType) // set last, because mutateJSON preserves the structure of plans
-		return request
-	})
-	f.requireHealthy()
-}
-
 // sendConcurrently sends n requests from next, spread over the workers.
 func (f *fuzzer) sendConcurrently(n int, next func(*generator) *request) {
 	f.t.Logf("seed %d", f.seed)

@@ -15,13 +15,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// generator builds random requests. It reuses ETags, continue tokens and plans from responses.
+// generator builds random requests. It reuses ETags and continue tokens from responses.
 type generator struct {
 	*rand.Rand
 	doc            *document
 	etags          []string
 	continueTokens []string
-	plans          []string
 }
 
 // request is a generated HTTP request.
@@ -189,16 +188,10 @@ func (g *generator) addParameters(r *request) {
 // addBody adds a body in one of the media types that the operation accepts.
 func (g *generator) addBody(r *request, kind string, id map[string]string) {
 	media := oneOf(g, slices.Sorted(maps.Keys(r.op.RequestBody.Content))...)
-	if media == planType && len(g.plans) == 0 {
-		media = jsonType
-	}
 	r.header.Set("Content-Type", media)
 	s := r.op.RequestBody.Content[media].Schema
 	var body any
 	switch {
-	case media == planType:
-		r.body = []byte(oneOf(g, g.plans...))
-		return
 	case r.method == http.MethodPatch:
 		body = g.randomPatch(kind)
 	case kind != "":
@@ -353,10 +346,7 @@ func (g *generator) rememberValues(r *request, resp *response) {
 		return
 	}
 	var list struct{ Continue string }
-	switch {
-	case r.op.OperationID == "plan":
-		g.plans = keep(g.plans, string(resp.body))
-	case json.Unmarshal(resp.body, &list) == nil:
+	if json.Unmarshal(resp.body, &list) == nil {
 		g.continueTokens = keep(g.continueTokens, list.Continue)
 	}
 }

@@ -100,10 +100,10 @@ func (g *generator) hostileValue() any {
 		oneOf(g, hostileStrings()...), []any{[]any{[]any{}}}, map[string]any{"spec": map[string]any{"spec": nil}})
 }
 
-// mutateJSON changes random nodes of a JSON body. Plans and other bodies are mutated as bytes.
+// mutateJSON changes random nodes of a JSON body. Other bodies are mutated as bytes.
 func (g *generator) mutateJSON(r *request) {
 	var tree any
-	if r.header.Get("Content-Type") == planType || json.Unmarshal(r.body, &tree) != nil {
+	if json.Unmarshal(r.body, &tree) != nil {
 		g.mutateBytes(r)
 		return
 	}
@@ -167,9 +167,6 @@ func (g *generator) mutateBytes(r *request) {
 // mutateYAML replaces the body with YAML that has no JSON equivalent: aliases, merge keys, tags and
 // syntax errors.
 func (g *generator) mutateYAML(r *request) {
-	if r.header.Get("Content-Type") == planType {
-		return
-	}
 	r.header.Set("Content-Type", yamlType)
 	bomb := "a: &a [x, x, x, x, x, x, x, x, x, x]\n"
 	for c := 'b'; c < 'k'; c++ {

@@ -22,7 +22,6 @@ const (
 	yamlType    = "application/yaml"
 	eventType   = "text/event-stream"
 	problemType = "application/problem+json"
-	planType    = "application/vnd.ovn-vpc.plan+json"
 )
 
 // document holds the parts of an OpenAPI document that the tests use.
@@ -214,21 +213,9 @@ func (d *document) checkBody(r *request, resp *response, mediaType string, bodyS
 		if err != nil {
 			return fmt.Errorf("invalid JSON response: %w", err)
 		}
-		err = bodySchema.Validate(value)
-		// The result of a saved plan repeats the plan's changes and warnings, even if they were tampered with.
-		if invalid, ok := errors.AsType[*jsonschema.ValidationError](err); ok && r.header.Get("Content-Type") == planType && onlyEnumsFail(invalid) {
-			return nil
-		}
-		return err
+		return bodySchema.Validate(value)
 	}
 	return bodySchema.Validate(string(resp.body))
-}
-
-func onlyEnumsFail(err *jsonschema.ValidationError) bool {
-	if len(err.Causes) == 0 {
-		return slices.Equal(err.ErrorKind.KeywordPath(), []string{"enum"})
-	}
-	return !slices.ContainsFunc(err.Causes, func(cause *jsonschema.ValidationError) bool { return !onlyEnumsFail(cause) })
 }
 
 // readYAML decodes a YAML stream into JSON values.

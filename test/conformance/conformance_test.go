@@ -29,6 +29,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -220,12 +221,11 @@ func checkCascade(f *fixture) {
 
 func checkStalePlan(f *fixture) {
 	requireStale := func(set *model.Set, interfere func()) {
-		saved, err := f.engine.Plan(f.ctx, set, false)
+		change, err := held.Apply(f.ctx, f.engine, set, false)
 		require.NoError(f, err)
 		interfere()
 		before := f.dumpAll()
-		_, err = f.engine.ApplyPlan(f.ctx, saved, api.WaitNone)
-		require.ErrorAs(f, err, new(*api.ConflictError))
+		require.ErrorIs(f, change.Commit(f.ctx), held.ErrStale)
 		require.Equal(f, before, f.dumpAll())
 	}
 	for _, ref := range f.requiredRefs() {

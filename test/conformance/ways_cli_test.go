@@ -3,7 +3,6 @@ package conformance_test
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -49,24 +48,6 @@ func (s *site) prepareApply(c change) (input string, flags []string, ok bool) {
 		}
 	}
 	return strings.Join(documents, "\n---\n"), []string{"-f", "-", "--prune"}, true
-}
-
-func applySavedPlan(s *site, c change, m mode) *outcome {
-	input, flags, ok := s.prepareApply(c)
-	if !ok {
-		return inexpressible
-	}
-	file := filepath.Join(s.t.TempDir(), "plan")
-	planned := s.runWrite(direct, m, input, append([]string{"plan", "--out", file}, flags...)...)
-	if len(planned.Errors) > 0 {
-		return planned
-	}
-	applied := s.runWrite(direct, m, "", "apply", "--plan", file)
-	if len(applied.Errors) > 0 { // a violated expectation is only a warning in a plan
-		return applied
-	}
-	require.Equal(s.t, planned, applied, "%s", c)
-	return applied
 }
 
 func runCommands(conn connection) writeFunc {

@@ -38,7 +38,6 @@ func TestAllWaysToWriteAgree(t *testing.T) {
 	testflag.FullOnly(t)
 	compareWithApply(t, map[string]way{
 		"ApplyViaServer":       {write: applyViaServer, hasDryRun: true},
-		"SavedPlan":            {write: applySavedPlan},
 		"CreatePatchDelete":    {write: runCommands(direct), hasDryRun: true},
 		"CreatePatchViaServer": {write: runCommands(viaServer)},
 		"EditAndACLCommands":   {write: runEdit, hasDryRun: true},

@@ -199,8 +199,7 @@ func runChanges(m *cloudMeter) {
 		m.runWithFile(verb, "with-network", CloudNetworkSpec+unchanged)
 	}
 	m.runWithFile("plan", "changed", changed)
-	m.runWithFile("plan --out saved.plan", "changed", changed)
-	m.run("apply --plan saved.plan")
+	m.runWithFile("apply", "changed", changed)
 	m.run("rollback vpc-0 --dry-run")
 	m.run("rollback vpc-0")
 	m.runUntil("apply --confirm-within 10m -f changed.yaml", func(await func(string)) { await("will be rolled back") })

@@ -8,10 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-const applyLong = `Create or update resources from files, or apply a saved plan.
+const applyLong = `Create or update resources from files.
 
 The changes to a VPC are normally committed in one transaction; "ovn-vpc plan"
 shows when more are needed. Applying the same files again changes nothing.
@@ -23,7 +22,7 @@ deletes a VPC, an offering or an external network. An empty input changes
 nothing. On a terminal, a prune that deletes shows the plan and asks first.
 In a VPC with spec.deletionProtection, a prune that deletes attachments or
 floating IPs, or releases public addresses, is rejected (exit code 3) unless you
-answer that question or set --yes. This also applies to saved plans.
+answer that question or set --yes.
 
 --confirm-opens rejects a change (exit code 3) that allows new traffic inside the
 VPC, or with peers or outside, unless --allow-open lists that traffic. Use the
@@ -59,9 +58,6 @@ const applyExample = `  # Apply all specs in a directory
   # Apply specs from standard input
   ovn-vpc get tiers -o json | ovn-vpc apply -f -
 
-  # Apply a saved plan; exits with 4 if the plan is stale
-  ovn-vpc apply --plan shop.plan
-
   # Fail if the change opens anything but MySQL from app to db
   ovn-vpc apply -f shop/ --confirm-opens --allow-open 'app -> db tcp 3306'
 
@@ -73,7 +69,7 @@ const applyExample = `  # Apply all specs in a directory
 
 func (a *app) newApplyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "apply {-f FILE | --plan FILE}",
+		Use:     "apply -f FILE",
 		Short:   "Create or update resources from files",
 		Long:    applyLong,
 		Example: applyExample,
@@ -84,7 +80,6 @@ func (a *app) newApplyCommand() *cobra.Command {
 	w.addYesFlag()
 	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve a prune in a protected VPC"
 	paths := addFilenameFlag(cmd)
-	planFile := cmd.Flags().String("plan", "", `Apply a plan file saved by "ovn-vpc plan --out"`)
 	addPruneFlag(cmd, &prune)
 	a.addRepairFlag(cmd, "Overwrite corrupt records")
 	cmd.Flags().Var((*confirmTimeout)(&a.flags.confirmWithin), "confirm-within",
@@ -95,21 +90,7 @@ func (a *app) newApplyCommand() *cobra.Command {
 		if *keepConnections {
 			w.options.ConnectionCheck = api.KeepConnections
 		}
-		switch {
-		case *planFile == "":
-			return a.applyFiles(ctx, w, *paths, prune)
-		case a.flags.confirmWithin != 0:
-			return usageErrorf("--plan and --confirm-within cannot be used together: apply the files with -f")
-		case *keepConnections:
-			return usageErrorf("--plan and --keep-connections cannot be used together: apply the files with -f")
-		case len(*paths) > 0:
-			return usageErrorf("--plan and -f cannot be used together")
-		case prune:
-			return usageErrorf(`--plan and --prune cannot be used together: pass --prune to "ovn-vpc plan"`)
-		case a.flags.overrideExpectations:
-			return usageErrorf("--plan and --override-expectations cannot be used together: apply the files with -f")
-		}
-		return a.applyPlanFile(ctx, w, *planFile)
+		return a.applyFiles(ctx, w, *paths, prune)
 	})
 	return cmd
 }
@@ -147,24 +128,4 @@ func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, p
 		return fmt.Errorf("%w; earlier error: %s", confirmErr, err.Error())
 	}
 	return cmp.Or(confirmErr, err)
-}
-
-func (a *app) applyPlanFile(ctx context.Context, w *writeCommand, path string) error {
-	plan, err := readPlanFile(path)
-	if err != nil {
-		return err
-	}
-	b, err := a.openBackend(ctx, northboundOnly)
-	if err != nil {
-		return err
-	}
-	defer b.Close()
-	c := change{isSavedPlan: true, execute: func(ctx context.Context, b backend) (*api.Result, error) {
-		return b.ApplyPlan(ctx, plan, w.wait)
-	}}
-	if len(plan.Diagnostics.FilterByCode(diag.CodeProtected)) > 0 {
-		c.ask = askAboutDeletions
-	}
-	_, err = w.run(ctx, b, c)
-	return err
 }

@@ -29,7 +29,6 @@ type backend interface {
 	Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error)
 	Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
 	Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error)
-	ApplyPlan(ctx context.Context, p *api.Plan, wait api.Wait) (*api.Result, error)
 	Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error)
 	Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error)
 	ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error)

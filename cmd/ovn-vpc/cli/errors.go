@@ -22,7 +22,7 @@ const (
 	exitFailure     = 1
 	exitCheckFailed = 2 // see errCheckFailed
 	exitInvalid     = 3 // invalid input or usage
-	exitConflict    = 4 // concurrent change or stale plan
+	exitConflict    = 4 // concurrent change or stale approval
 )
 
 var (

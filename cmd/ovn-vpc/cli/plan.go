@@ -1,19 +1,12 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 const planLong = `Show the changes that "ovn-vpc apply" would make, and the traffic that they would
@@ -29,11 +22,7 @@ Each resource is marked with its action:
     >  dependent update: only its OVN rows change, because of another resource
 
 --connections lists the real connections that the changes would break, each with
-the rule or other reason. The VPC must record them: see "ovn-vpc connections".
-
---out saves the plan for "ovn-vpc apply --plan", which fails if the plan has
-become stale. A plan that overwrites a corrupt record can be applied only if one
-of the two commands is run with --repair.`
+the rule or other reason. The VPC must record them: see "ovn-vpc connections".`
 
 const planExample = `  # Preview the specs in a directory
   ovn-vpc plan -f examples/three-tier/
@@ -45,11 +34,7 @@ const planExample = `  # Preview the specs in a directory
   ovn-vpc plan -f shop.yaml --connections
 
   # Exit with 2 if there are changes
-  ovn-vpc plan -f shop.yaml --exit-code
-
-  # Save a plan and apply it later
-  ovn-vpc plan -f shop.yaml --prune --out shop.plan
-  ovn-vpc apply --plan shop.plan`
+  ovn-vpc plan -f shop.yaml --exit-code`
 
 // planOptions holds the flags that determine the content of a plan.
 type planOptions struct {
@@ -69,7 +54,6 @@ func (a *app) newPlanCommand() *cobra.Command {
 	var opts planOptions
 	addPruneFlag(cmd, &opts.prune)
 	cmd.Flags().BoolVar(&opts.connections, "connections", false, "Show the recorded connections that the changes would break")
-	outFile := cmd.Flags().String("out", "", `Save the plan to this file, for "ovn-vpc apply --plan"`)
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there are changes")
 	a.addRepairFlag(cmd, "Allow the plan to overwrite corrupt records")
 	showRows := cmd.Flags().Bool("rows", false, "Also show the changes to OVN rows and columns")
@@ -78,11 +62,6 @@ func (a *app) newPlanCommand() *cobra.Command {
 		plan, err := a.buildPlan(ctx, *paths, opts)
 		if err != nil {
 			return err
-		}
-		if *outFile != "" {
-			if err := writePlanFile(*outFile, plan); err != nil {
-				return err
-			}
 		}
 		a.printOutput(plan, func() {
 			a.printer.PrintPlan(plan, *showRows)
@@ -119,37 +98,5 @@ func (a *app) buildPlan(ctx context.Context, paths []string, opts planOptions) (
 		changes = append(changes, vpc.Changes...)
 	}
 	a.noteNewImplicitDeny(set.Resources, changes)
-	return plan, nil
-}
-
-// writePlanFile saves a plan as JSON. A new file is readable only by its owner.
-func writePlanFile(path string, plan *api.Plan) error {
-	data, err := json.Marshal(plan)
-	if err != nil {
-		return fmt.Errorf("encoding the plan: %w", err)
-	}
-	if err := os.WriteFile(path, append(data, '\n'), 0o600); err != nil {
-		return fmt.Errorf("saving the plan: %w", err)
-	}
-	return nil
-}
-
-func readPlanFile(path string) (*api.Plan, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, usageErrorf("reading the plan: %w", err)
-	}
-	if nbdb.ContainsNUL(data) {
-		return nil, usageErrorf("invalid plan file %s: contains a NUL character", path)
-	}
-	plan := &api.Plan{}
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(plan); err != nil {
-		return nil, usageErrorf("%s is not a plan file for this version of ovn-vpc: %w", path, err)
-	}
-	if _, err := decoder.Token(); !errors.Is(err, io.EOF) || plan.Database == "" {
-		return nil, usageErrorf("%s is not a plan file", path)
-	}
 	return plan, nil
 }

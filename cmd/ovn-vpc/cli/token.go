@@ -35,8 +35,8 @@ Patterns are shell globs that match VPC names, for example:
     shop    shop-*    team[12]-?    *
 
 Only an admin of all VPCs can write offerings and external networks, change a
-VPC's offering, use internal plugs and apply plan files. To set quotas for a
-tenant, create an editor token with --offering.
+VPC's offering, and use internal plugs. To set quotas for a tenant, create an
+editor token with --offering.
 
 To authorize a client certificate that is signed by the server's --client-ca, use
 cert:CN=NAME or cert:sha256:FINGERPRINT as the CREDENTIAL.

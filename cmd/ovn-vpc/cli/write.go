@@ -32,8 +32,6 @@ type change struct {
 	warnings diag.Diagnostics
 	// ask, if not nil, returns the question to ask on a terminal about a planned change, or "" to proceed without one.
 	ask func(planned *api.Result) string
-	// isSavedPlan is set if the change has its own preconditions, and so takes no plan digest.
-	isSavedPlan bool
 }
 
 // newWriteCommand adds --dry-run, --message, --wait, the flags of the checks and -o to a command.
@@ -129,9 +127,7 @@ func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Resul
 			return nil, err
 		}
 		options.DryRun = false
-		if !c.isSavedPlan {
-			options.PlanDigest = planned.PlanDigest
-		}
+		options.PlanDigest = planned.PlanDigest
 		var cancel context.CancelFunc // the user's time does not count
 		ctx, cancel = w.app.withTimeout(w.cmd.Context())
 		defer cancel()

@@ -12,12 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
+	"github.com/ovn-vpc/ovn-vpc/test/held"
 	"github.com/ovn-vpc/ovn-vpc/test/informer"
 )
 
@@ -58,7 +62,7 @@ func TestServersFollowRestoredBackup(t *testing.T) {
 	deleted := kept[0].Resource.ID()
 	_, err := f.clients[0].DeleteOne(ctx, deleted, client.WriteOptions{})
 	require.NoError(t, err)
-	plan := f.changeTierAndSavePlan()
+	change := f.changeTierAndHoldNextChange(sandbox.NB())
 
 	r := f.monitorReadiness()
 	require.NoError(t, sandbox.Stop(ctx, "nb"))
@@ -70,8 +74,7 @@ func TestServersFollowRestoredBackup(t *testing.T) {
 	f.waitForRecovery(ctx)
 	r.stopAndVerify(nil)
 	f.verifyInformers(informers) // check now, before the lost names are used again
-	err = f.runCLI(ctx, "apply", "--plan", plan)
-	require.ErrorContains(t, err, "the plan is stale")
+	require.ErrorIs(t, change.Commit(ctx), held.ErrStale)
 
 	for n := range 6 {
 		// The restore also removed the idempotency keys, so they create new attachments.
@@ -172,14 +175,18 @@ func copyFile(t *testing.T, from, to string) {
 	require.NoError(t, os.WriteFile(to, data, 0o640))
 }
 
-// changeTierAndSavePlan changes the tier and returns a plan file that depends on that change.
-func (f *fixture) changeTierAndSavePlan() string {
+// changeTierAndHoldNextChange changes the tier, and returns a held change that depends on the first one.
+func (f *fixture) changeTierAndHoldNextChange(remotes string) *held.Change {
 	t, ctx := f.t, f.t.Context()
 	t.Helper()
-	plan := filepath.Join(t.TempDir(), "plan.json")
-	spec := filepath.Join(t.TempDir(), "spec.yaml")
-	require.NoError(t, os.WriteFile(spec, []byte(resourceYAML("Tier", "web", vpc, "cidrs: [10.10.0.0/17], dhcp: {leaseTime: 700}")), 0o600))
 	require.NoError(t, f.applyYAML(ctx, resourceYAML("Tier", "web", vpc, "cidrs: [10.10.0.0/17], dhcp: {leaseTime: 600}")))
-	require.NoError(t, f.runCLI(ctx, "plan", "-f", spec, "--out", plan))
-	return plan
+	next := resourceYAML("Tier", "web", vpc, "cidrs: [10.10.0.0/17], dhcp: {leaseTime: 700}")
+	set, diags := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(next)})
+	require.Empty(t, diags)
+	db, err := nbdb.Dial(ctx, nbdb.Options{Remotes: remotes})
+	require.NoError(t, err)
+	t.Cleanup(db.Close)
+	change, err := held.Apply(ctx, engine.New(db, "default", "cli"), set, false)
+	require.NoError(t, err)
+	return change
 }

@@ -106,22 +106,6 @@ func TestBulkRoutesRejectInvalidInput(t *testing.T) {
 	require.Empty(t, f.request("GET", "/v1/resources", "").itemNames())
 }
 
-func TestReplaceACLUpdatesTier(t *testing.T) {
-	f := newFixture(t, sandbox.Options{NoNorthd: true})
-	f.createShop()
-	const path = "/v1/vpcs/shop/tiers/web/acl"
-	var result api.Result
-	f.request("POST", path, `{"acl": "default-allow"}`).requireStatus(200).decodeInto(&result)
-	require.Equal(t, "spec.acl", result.VPCs[0].Changes[0].Fields[0].Field)
-	require.Equal(t, "default-allow", f.request("GET", "/v1/vpcs/shop/tiers/web", "").document().Spec["acl"])
-	f.request("POST", path, `{"acl": "none"}`).requireProblem(422, "invalid")
-	f.request("POST", path, `{}`).requireProblem(422, "invalid")
-	f.request("POST", path, `null`).requireProblem(422, "invalid")
-	f.request("POST", path, `{"list": "x"}`).requireProblem(422, "invalid")
-	f.request("POST", "/v1/vpcs/shop/tiers/none/acl", `{"acl": "open"}`).requireProblem(404, "not-found")
-	f.request("POST", "/v1/vpcs/none/tiers/web/acl", `{"acl": "open"}`).requireProblem(404, "not-found")
-}
-
 func TestValidateWarnsAboutTheDNSServersOfAStoredNetwork(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	const network = `

@@ -47,7 +47,6 @@ func FuzzCall(f *testing.F) {
 		{put, "/v1/offerings/small", "application/json", `{"metadata": {"labels": {"a/b": "c"}}, "spec": {"limits": {"tiers": 1}}}`},
 		{patch, "/v1/vpcs/v/attachments/a", "application/merge-patch+json", `{"spec": {"hostname": "h", "mac": null}, "metadata": {"labels": {"a": "b"}}}`},
 		{post, "/v1/vpcs/v/attachments", "application/json; charset=utf-8", `{"spec": {"tier": "t", "addresses": ["10.0.1.9"]}}`},
-		{post, "/v1/vpcs/v/tiers/t/acl", "application/json", `{"acl": "default-allow"}`},
 		{post, "/v1/validate?strict=true", "application/json", fuzzResources},
 		{post, "/v1/plan?prune=true&manager=m", "application/json", fuzzResources},
 		{post, "/v1/apply?confirmOpens=true", "application/json", fuzzResources},

@@ -84,7 +84,6 @@ func TestSingleWritesCheckExpectationsAndOpenings(t *testing.T) {
 		{"PUT", vpc + "/acls/db", `{"spec": {"rules": [{"number": 10, "protocol": "tcp"}]}}`, "closed"},
 		{"PATCH", vpc + "/acls/db", `{"spec": {"rules": [{"number": 10, "protocol": "udp"}]}}`, "closed"},
 		{"PATCH", vpc + "/tiers/db", `{"spec": {"acl": "default-allow"}}`, "closed"},
-		{"POST", vpc + "/tiers/db/acl", `{"acl": "default-allow"}`, "closed"},
 	} {
 		require.Contains(t, f.request(c.method, c.path, c.body).requireProblem(422, "invalid").Detail, "will not hold", c.path)
 		rejected := f.request(c.method, c.path+gate+"&overrideExpectations=true", c.body).requireProblem(422, "invalid")
@@ -118,7 +117,7 @@ func TestRemovalsThatViolateExpectationsNeedOverride(t *testing.T) {
 	for name, c := range map[string]struct{ method, path, body, reason string }{
 		"delete tier":      {"DELETE", vpc + "/tiers/app?cascade=true", "", noPath},
 		"bulk delete tier": {"POST", "/v1/delete?cascade=true", `{"items": [{"kind": "Tier", "vpc": "shop", "name": "app"}]}`, noPath},
-		"replace ACL":      {"POST", vpc + "/tiers/db/acl?", `{"acl": "default-deny"}`, blocked + "default-deny/ingress default"},
+		"replace ACL":      {"PATCH", vpc + "/tiers/db?", `{"spec": {"acl": "default-deny"}}`, blocked + "default-deny/ingress default"},
 		"remove all rules": {"PUT", vpc + "/acls/db?", `{"spec": {"defaults": {"egress": "deny"}}}`, blocked + "db/ingress default"},
 	} {
 		t.Run(name, func(t *testing.T) {

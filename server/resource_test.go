@@ -206,7 +206,7 @@ func TestConditionalHeadersGuardWrites(t *testing.T) {
 		f.request("PUT", path, body, "If-Match", malformed).requireProblem(400, "malformed")
 		f.request("DELETE", path, "", "If-None-Match", malformed).requireProblem(400, "malformed")
 	}
-	for _, post := range []string{path + "/tiers/web/acl", path + "/rollback", "/v1/apply"} {
+	for _, post := range []string{path + "/rollback", "/v1/apply"} {
 		f.request("POST", post, `{"acl": "default-allow"}`, "If-Match", current).requireProblem(400, "malformed")
 	}
 	require.Equal(t, current, f.request("GET", path, "").header.Get("ETag"))

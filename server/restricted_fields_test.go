@@ -11,7 +11,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -150,7 +149,7 @@ func TestInternalPlugCannotBeReconfiguredIndirectly(t *testing.T) {
 	}
 	both := `{"items": [` + host + `,` + vpcDocument("red", `, "offering": "small", "mtu": 1300`) + `]}`
 	f.requestAs("editor", "POST", "/v1/apply", both).requireRoleError("spec.plug.type", auth.Admin)
-	f.requestAs("editor", "POST", redPath+"/tiers/a/acl", `{"acl": "default-allow"}`).requireStatus(200)
+	f.requestAs("editor", "PATCH", redPath+"/tiers/a", `{"spec": {"acl": "default-allow"}}`).requireStatus(200)
 
 	// A namespace belongs to the guest, so it follows the editor's changes.
 	f.requestAs("root", "PATCH", vmPath, `{"spec": {"plug": {"type": "netns"}}}`).requireStatus(200)
@@ -217,8 +216,12 @@ func TestUnconfirmedChangesKeepRestrictions(t *testing.T) {
 	// The change expires even if an editor's request triggers the expiry.
 	later := f.engine.With(engine.Options{Authorizer: auth.Principal{Role: auth.Editor, VPCs: []string{"red"}}})
 	later.Now = func() time.Time { return time.Now().Add(2 * time.Hour) }
-	_, err := later.Update(t.Context(), model.ID{Kind: model.KindTier, VPC: "red", Name: "a"}, api.OperationReplaceACL,
-		func(tier *model.Resource) *model.Resource { return model.WithACL(tier, model.ACLDefaultAllow) }, api.WaitNone)
+	_, err := later.Edit(t.Context(), engine.Edit{
+		ID: model.ID{Kind: model.KindTier, VPC: "red", Name: "a"},
+		Change: func(tier *model.Resource) (*model.Resource, error) {
+			return model.WithACL(tier, model.ACLDefaultAllow), nil
+		},
+	})
 	require.NoError(t, err)
 	require.Equal(t, "small", f.requestAs("tenant", "GET", redPath, "").document().Spec["offering"])
 }

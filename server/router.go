@@ -65,7 +65,6 @@ func (s *Server) newRouter() *router {
 	s.addDriftRoutes(routes)
 	s.addDrainRoutes(routes)
 	s.addStatusRoutes(routes)
-	s.addReplaceACLRoute(routes)
 	s.addTraceRoute(routes)
 	s.addExplainRoute(routes)
 	s.addReachRoutes(routes)

@@ -25,7 +25,7 @@ func TestWaitReturnsAcceptedUntilChangePropagates(t *testing.T) {
 	out, err := f.sandbox.SBCtl(t.Context(), "--bare", "--columns=logical_port", "find", "Port_Binding", `logical_port="shop/web-1"`)
 	require.NoError(t, err)
 	require.Contains(t, out, "shop/web-1", "the change must have reached the southbound database")
-	f.request("POST", "/v1/vpcs/shop/tiers/web/acl?wait=sb&timeout=1m", `{"acl": "default-allow"}`).requireStatus(200)
+	f.request("PATCH", "/v1/vpcs/shop/tiers/web?wait=sb&timeout=1m", `{"spec": {"acl": "default-allow"}}`).requireStatus(200)
 
 	// Add a chassis that never updates nb_cfg.
 	_, err = f.sandbox.SBCtl(t.Context(), "chassis-add", "hv9", "geneve", "192.0.2.9",
@@ -44,7 +44,7 @@ func TestWaitReturnsAcceptedUntilChangePropagates(t *testing.T) {
 	for _, c := range []struct{ method, path, body string }{
 		{"POST", attachmentsPath, `{"spec": {"tier": "web"}}`},
 		{"PATCH", "/v1/vpcs/shop", `{"metadata": {"labels": {"a": "b"}}}`},
-		{"POST", "/v1/vpcs/shop/tiers/web/acl", `{"acl": "open"}`},
+		{"PATCH", "/v1/vpcs/shop/tiers/web", `{"spec": {"acl": "open"}}`},
 		{"POST", "/v1/apply", `{"apiVersion": "ovn-vpc/v1", "kind": "ACL", "metadata": {"name": "other", "vpc": "shop"}}`},
 		{"POST", "/v1/delete", `{"items": [{"kind": "ACL", "vpc": "shop", "name": "other"}]}`},
 		{"POST", "/v1/drift/repair", ""},

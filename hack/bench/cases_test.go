@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -61,7 +62,7 @@ func (s *suite) measurePropagation(b *testing.B) {
 		measure(&rawAttach, raw, raw.PrepareSync(cost.BuildAttach(i)...))
 		from, to := fmt.Sprint("acl-", i%2), fmt.Sprint("acl-", 1-i%2)
 		measure(&replace, f.Raw, func() {
-			_, err := server.ReplaceACL(b.Context(), cost.VPC, cost.Tier, to, api.WaitSB)
+			_, err := server.Tiers().Patch(b.Context(), cost.VPC, cost.Tier, map[string]any{"spec": map[string]any{"acl": to}}, client.WriteOptions{Wait: api.WaitSB})
 			require.NoError(b, err)
 		})
 		measure(&rawReplace, raw, raw.PrepareSync(raw.BuildReplaceACL(from, to)...))

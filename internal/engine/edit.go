@@ -23,8 +23,6 @@ type Edit struct {
 	// Returning nil deletes the resource, and returning the argument changes nothing.
 	// It may be called several times, and must not block or modify its argument.
 	Change func(stored *model.Resource) (*model.Resource, error)
-	// Operation names the change in the history. The default is api.OperationEdit.
-	Operation api.Operation
 	// Cascade and SkipRepair are as in plan.Mutation.
 	Cascade, SkipRepair bool
 	// Bump requests Edited.NBCfg.
@@ -81,18 +79,6 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 	return o.Edited, nil
 }
 
-// Update replaces an existing resource with change(stored), and waits for propagation.
-func (e *Engine) Update(ctx context.Context, id model.ID, kind api.Operation, change func(*model.Resource) *model.Resource,
-	wait api.Wait) (*api.Result, error) {
-	changeExisting := func(stored *model.Resource) (*model.Resource, error) {
-		if stored == nil {
-			return nil, &api.NotFoundError{ID: id}
-		}
-		return change(stored), nil
-	}
-	return e.editAndWait(ctx, wait, Edit{ID: id, Operation: kind, Change: changeExisting})
-}
-
 // Replace overwrites a resource that still has the given model.Version, and waits for propagation.
 // With model.NoVersion, it creates a resource that does not exist. Otherwise the error matches api.ErrModified.
 func (e *Engine) Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error) {
@@ -106,14 +92,9 @@ func (e *Engine) Replace(ctx context.Context, r *model.Resource, version string,
 		}
 		return r, nil
 	}
-	return e.editAndWait(ctx, wait, Edit{ID: r.ID(), Change: replace})
-}
-
-func (e *Engine) editAndWait(ctx context.Context, wait api.Wait, edit Edit) (*api.Result, error) {
 	e = e.With(e.Options)
 	e.AwaitsChassis = e.AwaitsChassis || wait == api.WaitHV
-	edit.Bump = wait.Enabled()
-	o := e.queues.submit(ctx, e, edit)
+	o := e.queues.submit(ctx, e, Edit{ID: r.ID(), Change: replace, Bump: wait.Enabled()})
 	if o.err != nil {
 		return &o.Result, o.err
 	}
@@ -131,7 +112,7 @@ type editBatch struct {
 func newEditBatch(edits []*queuedEdit) *editBatch {
 	first := edits[0]
 	b := &editBatch{edits: edits, outcomes: map[*plan.Plan][]editOutcome{}}
-	b.operation = first.engine.newOperation(cmp.Or(first.Operation, api.OperationEdit), []model.ID{first.ID}, b.buildPlan)
+	b.operation = first.engine.newOperation(api.OperationEdit, []model.ID{first.ID}, b.buildPlan)
 	b.selection.All = first.ID.Scope() == model.SharedScope // for the status
 	if first.ID.Kind.Lifecycle() == model.Versioned {
 		b.attemptLimit = maxSerializedAttempts

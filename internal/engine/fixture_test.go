@@ -126,8 +126,8 @@ func (f *fixture) delete(resources ...string) {
 }
 
 func (f *fixture) replaceACL(tier, acl string) error {
-	return errorOf(f.Update(f.ctx, id("Tier "+tier), api.OperationReplaceACL,
-		func(r *model.Resource) *model.Resource { return model.WithACL(r, acl) }, api.WaitNone))
+	change := func(r *model.Resource) (*model.Resource, error) { return model.WithACL(r, acl), nil }
+	return errorOf(f.Edit(f.ctx, engine.Edit{ID: id("Tier " + tier), Change: change}))
 }
 
 func (f *fixture) plan(text string) *api.Plan {

@@ -69,7 +69,7 @@ func TestRollbackRestoresEachStateWithItsManagers(t *testing.T) {
 		states = append(states, f.structure())
 	}
 	require.Equal(t, []string{
-		"6 ci delete: -1 tier -1 expectation", "5 ops edit: ~1 vpc", "4 ci acl replace: ~1 tier",
+		"6 ci delete: -1 tier -1 expectation", "5 ops edit: ~1 vpc", "4 ci edit: ~1 tier",
 		"3 ops edit: ~1 acl", "2 ci apply: +1 tier +1 expectation", "1 ops apply: +1 vpc +2 acls +2 tiers",
 	}, f.historyLines())
 	for _, to := range []int{2, 5, 1, 6, 3, 4} {

@@ -45,12 +45,11 @@ type Operation string
 
 // The operations.
 const (
-	OperationApply      Operation = "apply"
-	OperationEdit       Operation = "edit" // a request for a single resource
-	OperationDelete     Operation = "delete"
-	OperationReplaceACL Operation = "acl replace"
-	OperationRollback   Operation = "rollback"
-	OperationExpiry     Operation = "expiry" // the rollback of an unconfirmed change
+	OperationApply    Operation = "apply"
+	OperationEdit     Operation = "edit" // a request for a single resource
+	OperationDelete   Operation = "delete"
+	OperationRollback Operation = "rollback"
+	OperationExpiry   Operation = "expiry" // the rollback of an unconfirmed change
 )
 
 // RollbackOptions configures a rollback.

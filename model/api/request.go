@@ -33,11 +33,6 @@ type DeleteRequest struct {
 	Items []Reference `json:"items" doc:"The resources to delete."`
 }
 
-// ReplaceACLRequest is the request body of /v1/vpcs/VPC/tiers/TIER/acl.
-type ReplaceACLRequest struct {
-	ACL string `json:"acl" doc:"name of the ACL to apply to the tier"`
-}
-
 // TraceRequest is the request body of /v1/trace.
 type TraceRequest struct {
 	TraceQuery

@@ -116,21 +116,6 @@ func (c *Client) Replace(ctx context.Context, r *model.Resource, version string,
 	return result, locateError(set, err)
 }
 
-// ReplaceACL atomically switches a tier to another ACL.
-func (c *Client) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error) {
-	path, err := resourcePathOrNotFound(model.ID{Kind: model.KindTier, VPC: vpc, Name: tier})
-	if err != nil {
-		return nil, err
-	}
-	body, err := encodeJSON(api.ReplaceACLRequest{ACL: acl})
-	if err != nil {
-		return nil, err
-	}
-	query := url.Values{}
-	c.setManager(query)
-	return c.sendWrite(ctx, request{method: http.MethodPost, path: path + "/acl", query: query, body: body, wait: wait, overridable: true})
-}
-
 // Drift reports the OVN rows that differ from the stored resources of a VPC, or of all VPCs if vpc
 // is empty. With repair, it also corrects the rows, one VPC at a time.
 func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error) {

@@ -38,7 +38,7 @@ type Options struct {
 	Insecure bool
 
 	// Manager is recorded as the manager of the resources that Plan and Apply create. The history
-	// also shows it as the author of changes by Apply, Delete, ReplaceACL and Rollback. If it is
+	// also shows it as the author of changes by Apply, Delete and Rollback. If it is
 	// empty, the server's default is used.
 	Manager string
 	// OverrideExpectations allows changes that violate Expectation resources. The override is

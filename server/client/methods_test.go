@@ -154,15 +154,15 @@ func TestWritePollsUntilPropagated(t *testing.T) {
 		}
 		writeResponse(w, http.StatusOK, `{"vpcs":[]}`)
 	})
-	r, err := c.ReplaceACL(testContext(t), "shop", "web", "open", api.WaitSB)
+	r, err := c.Delete(testContext(t), []model.ID{model.VPCID("shop")}, false, api.WaitSB)
 	require.NoError(t, err)
 	require.True(t, r.Changed())
-	require.Equal(t, []string{`/v1/vpcs/shop/tiers/web/acl {"acl":"open"}`, `/v1/apply {"items":[]}`, `/v1/apply {"items":[]}`}, requests)
+	require.Equal(t, []string{`/v1/delete {"items":[{"kind":"VPC","name":"shop"}]}`, `/v1/apply {"items":[]}`, `/v1/apply {"items":[]}`}, requests)
 
 	shortCtx, cancel := context.WithTimeout(t.Context(), minWait)
 	defer cancel()
 	requests = nil
-	r, err = c.ReplaceACL(shortCtx, "shop", "web", "open", api.WaitSB)
+	r, err = c.Delete(shortCtx, []model.ID{model.VPCID("shop")}, false, api.WaitSB)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.EqualError(t, err,
 		"the change is in the northbound database, but waiting for sb failed: waiting for sb_cfg to reach 7, at 5: context deadline exceeded")

@@ -21,7 +21,7 @@ func TestClientHistoryMatchesTheEngine(t *testing.T) {
 	vpc := set.VPCs()[0]
 	_, err := c.Apply(ctx, set, false, api.WaitNone)
 	require.NoError(t, err)
-	_, err = c.ReplaceACL(ctx, vpc, "web", "default-deny", api.WaitNone)
+	_, err = c.Tiers().Patch(ctx, vpc, "web", map[string]any{"spec": map[string]any{"acl": "default-deny"}}, client.WriteOptions{})
 	require.NoError(t, err)
 	for _, name := range []string{vpc, "nosuch"} {
 		sameAs(t, func() (*api.History, error) { return e.History(ctx, name) })(c.History(ctx, name))
@@ -64,13 +64,13 @@ func TestUnconfirmedChangeBlocksWritesUntilConfirmed(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, r.Unconfirmed[0].ID, h.Unconfirmed.ID)
 	var conflict *api.ConflictError
-	_, err = c.ReplaceACL(ctx, vpc, "web", "default-deny", api.WaitNone)
+	_, err = c.Tiers().Patch(ctx, vpc, "web", map[string]any{"spec": map[string]any{"acl": "default-deny"}}, client.WriteOptions{})
 	require.ErrorAs(t, err, &conflict)
 	u, err := c.Confirm(ctx, vpc)
 	require.NoError(t, err)
 	require.Equal(t, r.Unconfirmed[0].ID, u.ID)
 	_, err = c.Confirm(ctx, vpc)
 	require.ErrorAs(t, err, &conflict)
-	_, err = c.ReplaceACL(ctx, vpc, "web", "default-deny", api.WaitNone)
+	_, err = c.Tiers().Patch(ctx, vpc, "web", map[string]any{"spec": map[string]any{"acl": "default-deny"}}, client.WriteOptions{})
 	require.NoError(t, err)
 }

@@ -146,7 +146,7 @@ func TestClientResultsMatchTheEngine(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, done.Changed())
 			sameAs(t, func() (*api.Result, error) { return e.Delete(ctx, used, false, api.WaitNone) })(c.Delete(ctx, used, false, api.WaitNone))
-			_, err = c.ReplaceACL(ctx, "a", "b", "c", api.WaitNone)
+			_, err = c.Tiers().Patch(ctx, "a", "b", map[string]any{"spec": map[string]any{"acl": "c"}}, client.WriteOptions{})
 			require.ErrorAs(t, err, new(*api.NotFoundError))
 		})
 	}

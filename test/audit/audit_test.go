@@ -90,8 +90,10 @@ func (d *database) runWorkload() {
 	for i := range 20 {
 		d.apply(load(d.t, document("Attachment", "shop", fmt.Sprintf("guest-%d", i), "tier: web")), false)
 	}
-	_, err = d.Update(d.ctx, model.ID{Kind: model.KindTier, VPC: "shop", Name: "web"}, api.OperationReplaceACL,
-		func(r *model.Resource) *model.Resource { return model.WithACL(r, "default-allow") }, api.WaitNone)
+	_, err = d.Edit(d.ctx, engine.Edit{
+		ID:     model.ID{Kind: model.KindTier, VPC: "shop", Name: "web"},
+		Change: func(r *model.Resource) (*model.Resource, error) { return model.WithACL(r, "default-allow"), nil },
+	})
 	require.NoError(d.t, err)
 	d.apply(load(d.t, renumbered), true)
 	_, err = d.Delete(d.ctx, []model.ID{{Kind: model.KindTier, VPC: "shop", Name: "db"}}, true, api.WaitNone)

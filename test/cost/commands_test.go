@@ -213,8 +213,8 @@ func runChanges(m *cloudMeter) {
 	m.run("acl rule add vpc-0/web --number 5 --protocol udp --ports 53")
 	m.run("acl rule remove vpc-0/web 5 --dry-run")
 	m.run("acl rule remove vpc-0/web 5")
-	m.run("acl replace vpc-0/app db")
-	m.run("acl replace vpc-0/app app")
+	m.run("patch tier vpc-0/app --set acl=db")
+	m.run("patch tier vpc-0/app --set acl=app")
 	m.run("delete attachment vpc-0/vm-2 --dry-run")
 
 	created := CloudVPC{Number: 999, Attachments: CloudAttachments, Groups: 2}.YAML()

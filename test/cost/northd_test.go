@@ -63,8 +63,12 @@ func listChanges(t *testing.T, f *Fixture, s Server, n int) []change {
 			[]any{Object{"op": "update", "table": nbdb.ACLTable, "where": []any{matchUUID(rawRule)}, "row": Object{"match": "tcp.dst == 81"}}}},
 		{"delete a rule", func() (any, error) { return s.DeleteRule(ctx, acl, 100, api.WaitSB) },
 			[]any{mutateSwitch("acls", "delete", encodeUUID(rawRule))}},
-		{"replace the ACL", func() (any, error) { return s.ReplaceACL(ctx, VPC, Tier, "acl-1", api.WaitSB) }, f.Raw.BuildReplaceACL("acl-0", "acl-1")},
-		{"restore the ACL", func() (any, error) { return s.ReplaceACL(ctx, VPC, Tier, "acl-0", api.WaitSB) }, f.Raw.BuildReplaceACL("acl-1", "acl-0")},
+		{"replace the ACL", func() (any, error) {
+			return s.Tiers().Patch(ctx, VPC, Tier, map[string]any{"spec": map[string]any{"acl": "acl-1"}}, client.WriteOptions{Wait: api.WaitSB})
+		}, f.Raw.BuildReplaceACL("acl-0", "acl-1")},
+		{"restore the ACL", func() (any, error) {
+			return s.Tiers().Patch(ctx, VPC, Tier, map[string]any{"spec": map[string]any{"acl": "acl-0"}}, client.WriteOptions{Wait: api.WaitSB})
+		}, f.Raw.BuildReplaceACL("acl-1", "acl-0")},
 	}
 	// A label needs no functional row. On 23.03, incrementing nb_cfg costs the same
 	// single recompute as updating a record.

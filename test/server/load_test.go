@@ -198,7 +198,7 @@ func (w *workload) changeStructure(ctx context.Context, n int) error {
 		return w.runCLI(ctx, "acl", "replace", vpc, tier, acl, "--nb", w.sandbox.NB())
 	case 2:
 		return w.callWithFailover(ctx, func(c *client.Client) error {
-			_, err := c.ReplaceACL(ctx, vpc, tier, "default-allow", api.WaitNone)
+			_, err := c.Tiers().Patch(ctx, vpc, tier, map[string]any{"spec": map[string]any{"acl": "default-allow"}}, client.WriteOptions{})
 			return err
 		})
 	case 3:

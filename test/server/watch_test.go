@@ -149,7 +149,7 @@ func TestWatchFiltersByChassis(t *testing.T) {
 	put("n3", "hv3", "", "")
 	put("n4", "hv2", "hv3", "")
 	remove("n4")
-	_, err := c.ReplaceACL(ctx, vpc, "web", "default-allow", api.WaitNone)
+	_, err := c.Tiers().Patch(ctx, vpc, "web", map[string]any{"spec": map[string]any{"acl": "default-allow"}}, client.WriteOptions{})
 	require.NoError(t, err)
 	put("n1", "hv1", "", "one")
 	expectEvents("modified n1")

@@ -356,8 +356,10 @@ func (w *wireLab) repairDrift(t *testing.T) {
 // replaceACL assigns another ACL to a tier.
 func (w *wireLab) replaceACL(t *testing.T, tier, acl string) {
 	t.Helper()
-	_, err := w.engine.Update(w.limitWait(t), model.ID{Kind: model.KindTier, VPC: "shop", Name: tier}, api.OperationReplaceACL,
-		func(r *model.Resource) *model.Resource { return model.WithACL(r, acl) }, api.WaitHV)
+	stored, err := w.engine.Get(t.Context(), api.Filter{Kind: model.KindTier, VPC: "shop", Name: tier})
+	require.NoError(t, err)
+	require.Len(t, stored, 1)
+	_, err = w.engine.Replace(w.limitWait(t), model.WithACL(stored[0].Resource, acl), model.Version(stored[0].Resource), api.WaitHV)
 	require.NoError(t, err)
 	w.purgeDatapathFlows(t)
 }

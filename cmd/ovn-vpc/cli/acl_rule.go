@@ -43,6 +43,10 @@ one of the rules does not exist, none is removed.
 const aclRuleRemoveExample = `  # Remove two rules
   ovn-vpc acl rule remove shop/web 20 30`
 
+func (a *app) newACLCommand() *cobra.Command {
+	return a.newParentCommand("acl", "Change the rules of an ACL", a.newACLRuleCommand())
+}
+
 func (a *app) newACLRuleCommand() *cobra.Command {
 	return a.newParentCommand("rule", "Add or remove rules of an ACL", a.newACLRuleAddCommand(), a.newACLRuleRemoveCommand())
 }

@@ -31,7 +31,6 @@ type backend interface {
 	Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error)
 	Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error)
 	Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error)
-	ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error)
 	History(ctx context.Context, vpc string) (*api.History, error)
 	HistoryState(ctx context.Context, vpc string, number int) ([]*model.Resource, error)
 	Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error)

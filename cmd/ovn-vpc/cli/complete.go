@@ -114,25 +114,6 @@ func (a *app) completeName(cmd *cobra.Command, kind model.Kind, vpc, prefix stri
 	return prependToEach(scope+"/", a.listNames(cmd, kind, scope))
 }
 
-// completeACLReplace completes the arguments of parseACLReplaceArgs.
-func (a *app) completeACLReplace(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	vpc := cmd.Flag("vpc").Value.String()
-	if vpc == "" && len(args) > 0 {
-		args = slices.Concat(strings.Split(args[0], "/"), args[1:])
-		vpc, args = args[0], args[1:]
-	}
-	var names []string
-	switch {
-	case vpc == "" && !strings.Contains(prefix, "/"):
-		names = a.listNames(cmd, model.KindVPC, "")
-	case len(args) == 0:
-		names = a.completeName(cmd, model.KindTier, vpc, prefix)
-	case len(args) == 1:
-		names = a.listNames(cmd, model.KindACL, vpc)
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
-}
-
 func (a *app) completeEndpoints(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	vpc, err := cmd.Flags().GetString("vpc")
 	if err != nil {

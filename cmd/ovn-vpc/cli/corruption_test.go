@@ -129,7 +129,7 @@ func (f *corruptionFixture) checkWritesAndRepair(t *rapid.T, db *rawNB) {
 		f.sendRequest(t, http.MethodPost, "/v1/vpcs/shop/attachments", `{"spec": {"tier": "web"}}`)
 		f.sendRequest(t, http.MethodPut, "/v1/vpcs/shop/attachments/db-1", `{"spec": {"tier": "db", "enabled": false}}`)
 		f.sendRequest(t, http.MethodPatch, "/v1/vpcs/shop/tiers/db", `{"metadata": {"labels": {"a": "b"}}}`)
-		f.sendRequest(t, http.MethodPost, "/v1/vpcs/shop/tiers/web/acl", `{"acl": "l"}`)
+		f.sendRequest(t, http.MethodPatch, "/v1/vpcs/shop/tiers/web", `{"spec": {"acl": "l"}}`)
 		f.sendRequest(t, http.MethodPut, "/v1/offerings/small", `{"spec": {"capabilities": {"distributedRouting": true}}}`)
 		f.sendRequest(t, http.MethodDelete, "/v1/vpcs/shop/attachments/db-1", "")
 	case 2:

@@ -12,7 +12,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -101,11 +100,6 @@ func (b localBackend) Close() {
 	for _, c := range b.connections {
 		c.Close()
 	}
-}
-
-func (b localBackend) ReplaceACL(ctx context.Context, vpc, tier, acl string, wait api.Wait) (*api.Result, error) {
-	return b.Update(ctx, model.ID{Kind: model.KindTier, VPC: vpc, Name: tier}, api.OperationReplaceACL,
-		func(stored *model.Resource) *model.Resource { return model.WithACL(stored, acl) }, wait)
 }
 
 // findUser returns the name of the person who runs the command. Under sudo, that is not the current user.

@@ -27,6 +27,9 @@ const patchExample = `  # Bind an attachment to a hypervisor
   ovn-vpc patch attachment shop/vm-1 --set migratingTo=hv2
   ovn-vpc patch attachment shop/vm-1 --set chassis=hv2 --unset migratingTo
 
+  # Switch a tier to another ACL, in one step
+  ovn-vpc patch tier shop/web --set acl=maintenance
+
   # Add a label
   ovn-vpc patch tier shop/web --set metadata.labels.env=prod
 

@@ -135,7 +135,7 @@ func (r *runner) denyStream(ctx context.Context, client *guest, to netip.AddrPor
 
 // replaceACL applies the named ACL to the app tier and waits until it takes effect.
 func (r *runner) replaceACL(ctx context.Context, name string) error {
-	err := r.runCommand(ctx, "acl", "replace", r.vpc, "app", name, "--wait", "hv")
+	err := r.runCommand(ctx, "patch", "tier", r.vpc+"/app", "--set", "acl="+name, "--wait", "hv")
 	return errors.Join(err, r.revalidateFlows(ctx))
 }
 

@@ -70,8 +70,6 @@
   spec: {cidrs: [10.0.2.0/24], acl: default-deny}
 - put: Tier shop/db
   spec: {cidrs: [10.0.2.0/24], acl: default-allow}
-  command: [acl, replace, shop/db, default-allow]
-  request: {method: POST, path: /v1/vpcs/shop/tiers/db/acl, body: {acl: default-allow}}
   traffic: + web -> db all
 - put: VPCOffering small
   spec: {capabilities: {distributedRouting: true}, limits: {tiers: 2, vpcs: 2}}

@@ -95,7 +95,7 @@ func allScenarios() []scenario {
 			spec: shopSpec() + peerSpec("lab", "10.2.0.0/16") + peerSpec("zoo", "10.3.0.0/16"), transactions: 1, northd: true},
 		{name: "delete an attachment", initial: shopSpec(), args: []string{"delete", "attachment", "shop/w3"}, transactions: 1, rerunExitCode: 1},
 		{name: "delete all", initial: shopSpec(), args: []string{"delete", "vpc", "shop", "--cascade"}, transactions: 1, rerunExitCode: 1},
-		{name: "acl replace", initial: shopSpec(), args: []string{"acl", "replace", "shop", "db", "default-allow"}, transactions: 1},
+		{name: "patch", initial: shopSpec(), args: []string{"patch", "tier", "shop/db", "--set", "acl=default-allow"}, transactions: 1},
 		{name: "repair", initial: shopSpec(), args: []string{"drift", "--repair"}, transactions: 1, manualEdits: [][]string{
 			{"pg-del", "ovnvpc.shop._members"},
 			{"acl-del", "shop/web"}, {"lsp-del", "shop/w1"}, {"ls-del", "shop/db"}, {"set", "Logical_Router_Port", "shop/web/gw", `mac="0e:58:00:00:00:09"`},

@@ -277,7 +277,7 @@ func (w *ruleWorkload) runStructureWriter(ctx context.Context) error {
 		switch n % 5 {
 		case 0:
 			_, err = w.callAndCount(ctx, func(ctx context.Context, c *client.Client) error {
-				_, err := c.ReplaceACL(ctx, ruleVPC, "t1", acl, api.WaitNone)
+				_, err := c.Tiers().Patch(ctx, ruleVPC, "t1", map[string]any{"spec": map[string]any{"acl": acl}}, client.WriteOptions{})
 				return err
 			})
 		case 1, 2:

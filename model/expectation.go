@@ -17,7 +17,6 @@ type ExpectationSpec struct {
 	To          string      `json:"to" doc:"Destination of the traffic, in the same format as from. Required."`
 	Traffic     traffic.Set `json:"traffic,omitzero" output:"always" absent:"all traffic" doc:"Protocols and ports, such as 'tcp/5432' or 'tcp 8080, 8443; icmp echo'. Default: all."`
 	Expect      Action      `json:"expect" enum:"allow,deny" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Required."`
-	Description string      `json:"description,omitempty" doc:"Free-form description: one line of at most 255 characters."`
 }
 
 // The kinds of endpoints.
@@ -54,7 +53,6 @@ func (s *ExpectationSpec) checkFields(c *checker) {
 	default:
 		c.reject("spec.expect", "unsupported value "+diag.Quote(string(s.Expect)), "use allow or deny")
 	}
-	c.checkOptional("spec.description", s.Description, syntax.Description)
 }
 
 // ExpectationsRef returns the reference whose index lists the expectations of a VPC.

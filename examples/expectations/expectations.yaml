@@ -12,8 +12,8 @@ spec: {from: web, to: records, traffic: tcp/5432, expect: allow}
 ---
 apiVersion: ovn-vpc/v1
 kind: Expectation
-metadata: {name: records-are-private, vpc: clinic}
-spec: {from: outside, to: records, expect: deny, description: no external access to records}
+metadata: {name: records-are-private, vpc: clinic, description: no external access to records}
+spec: {from: outside, to: records, expect: deny}
 ---
 apiVersion: ovn-vpc/v1
 kind: Expectation

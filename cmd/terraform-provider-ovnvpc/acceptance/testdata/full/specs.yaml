@@ -111,7 +111,6 @@ apiVersion: ovn-vpc/v1
 kind: Expectation
 metadata: {name: member, vpc: lab, labels: {team: web}, annotations: {note: sample}}
 spec:
-  description: sample
   from: b
   to: outside
   traffic: udp/53
@@ -369,7 +368,6 @@ apiVersion: ovn-vpc/v1
 kind: Expectation
 metadata: {name: separate, vpc: shop, labels: {team: web}, annotations: {note: sample}}
 spec:
-  description: sample
   from: web
   to: web
   traffic: udp/53

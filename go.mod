@@ -35,7 +35,7 @@ require (
 	golang.org/x/time v0.16.0
 	golang.org/x/tools v0.52.0
 	gopkg.in/yaml.v3 v3.0.1
-	k8s.io/client-go v0.37.2
+	k8s.io/client-go v0.25.3 // for -o jsonpath; old on purpose, so that importing server/client upgrades nobody
 	pgregory.net/rapid v1.3.0
 )
 

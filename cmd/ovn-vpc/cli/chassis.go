@@ -66,11 +66,10 @@ func (a *app) addChassisCommand(get *cobra.Command) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	noHeaders := cmd.Flags().Bool("no-headers", false, "Omit the header line of the table")
-	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile,
-		outputJSONPath, outputJSONPathFile)
-	templateFlags := addTemplateFlags(cmd)
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputJSONPath)
+	output := acceptTemplates(cmd)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, names []string) error {
-		tmpl, err := a.parseTemplate(cmd, templateFlags)
+		tmpl, err := a.parseTemplate(output)
 		if err != nil {
 			return err
 		}

@@ -106,7 +106,7 @@ func (f *globalFlags) validate() error {
 
 // rejectEmptyFlags guards against unset shell variables: --vpc "$VPC" must not select all VPCs.
 func rejectEmptyFlags(cmd *cobra.Command) error {
-	for _, name := range []string{"vpc", "plan", "out"} {
+	for _, name := range []string{"vpc", "out"} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 			return usageErrorf("--%s must not be empty", name)
 		}

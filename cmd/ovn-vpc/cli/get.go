@@ -89,9 +89,9 @@ func (a *app) newGetCommand() *cobra.Command {
 	watch := cmd.Flags().BoolP("watch", "w", false, "Print each change after the current state")
 	var opts getOptions
 	cmd.Flags().BoolVar(&opts.noHeaders, "no-headers", false, "Omit the headers of tables")
-	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputTemplateFile,
-		outputJSONPath, outputJSONPathFile, outputLibvirt, outputVirtInstall)
-	templateFlags := addTemplateFlags(cmd)
+	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputJSONPath,
+		outputLibvirt, outputVirtInstall)
+	output := acceptTemplates(cmd)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		filters, err := parseLookup(args, *vpc, *selector, kinds)
 		if err != nil {
@@ -105,7 +105,7 @@ func (a *app) newGetCommand() *cobra.Command {
 		if *watch && isInterfaceFormat(a.output) {
 			return usageErrorf("--watch and -o %s cannot be used together", a.output)
 		}
-		if opts.template, err = a.parseTemplate(cmd, templateFlags); err != nil {
+		if opts.template, err = a.parseTemplate(output); err != nil {
 			return err
 		}
 		b, err := a.openBackend(ctx, withSouthbound)
@@ -185,7 +185,7 @@ func (a *app) printObjects(objects []api.Object, filters []api.Filter, opts getO
 		a.printer.PrintJSON(value)
 	case outputYAML:
 		return a.printDocuments(documents)
-	case outputTemplate, outputTemplateFile, outputJSONPath, outputJSONPathFile:
+	case outputTemplate, outputJSONPath:
 		return a.printTemplate(opts.template, value)
 	case outputLibvirt, outputVirtInstall:
 		return a.printInterface(objects)

@@ -23,9 +23,7 @@ const (
 	outputACL     = "acl"
 
 	outputTemplate     = "go-template"
-	outputTemplateFile = "go-template-file"
 	outputJSONPath     = "jsonpath"
-	outputJSONPathFile = "jsonpath-file"
 
 	outputLibvirt     = "libvirt"
 	outputVirtInstall = "virt-install"

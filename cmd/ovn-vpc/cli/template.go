@@ -2,13 +2,10 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"slices"
 	"strings"
 	"text/template"
 
@@ -17,36 +14,34 @@ import (
 	"k8s.io/client-go/util/jsonpath"
 )
 
-// templateFlags holds a Go or JSONPath template, or the name of its file, from -o FORMAT=VALUE or --template.
-type templateFlags struct {
-	pflag.Value    // the -o flag, which receives only the format
-	inline, source string
+// templateFlag is the flag -o of a command that accepts a Go or JSONPath template, as -o FORMAT=TEMPLATE.
+type templateFlag struct {
+	pflag.Value // receives only the format
+	text        string
 }
 
-// addTemplateFlags adds --template, and lets the command's -o flag accept a template after the format.
-func addTemplateFlags(cmd *cobra.Command) *templateFlags {
+// acceptTemplates lets the command's -o flag accept a template after the format.
+func acceptTemplates(cmd *cobra.Command) *templateFlag {
 	output := cmd.Flags().Lookup("output")
-	f := &templateFlags{Value: output.Value}
+	f := &templateFlag{Value: output.Value}
 	output.Value = f
-	cmd.Flags().StringVar(&f.source, "template", "", "Template for -o go-template or jsonpath, or its file for the -file formats")
 	return f
 }
 
 // Set parses the value of -o.
-func (f *templateFlags) Set(value string) error {
-	format, inline, _ := strings.Cut(value, "=")
-	f.inline = inline
-	switch {
-	case isTemplateFormat(format):
+func (f *templateFlag) Set(value string) error {
+	format, text, _ := strings.Cut(value, "=")
+	switch format {
+	case outputTemplate, outputJSONPath:
+		if text == "" {
+			return fmt.Errorf("expected -o %s=TEMPLATE", format)
+		}
+		f.text = text
 		return f.Value.Set(format)
-	case format == "jsonpath-as-json" || format == "custom-columns":
+	case "go-template-file", "jsonpath-file", "jsonpath-as-json", "custom-columns":
 		return errors.New(format + " is not supported: use jsonpath or go-template, as in -o jsonpath='{.items[*].metadata.name}'")
 	}
 	return f.Value.Set(value)
-}
-
-func isTemplateFormat(output string) bool {
-	return slices.Contains([]string{outputTemplate, outputTemplateFile, outputJSONPath, outputJSONPathFile}, output)
 }
 
 // executor is a Go template or a JSONPath template.
@@ -78,37 +73,21 @@ func (t jsonPathTemplate) Execute(w io.Writer, data any) error {
 }
 
 // parseTemplate returns the template, or nil for the other output formats.
-func (a *app) parseTemplate(cmd *cobra.Command, f *templateFlags) (executor, error) {
-	if cmd.Flags().Changed("template") && !cmd.Flags().Changed("output") {
-		a.output = outputTemplate
-	}
-	text := cmp.Or(f.inline, f.source)
-	switch {
-	case !isTemplateFormat(a.output):
-		if text != "" {
-			return nil, usageErrorf("--template requires -o %s or -o %s", outputTemplate, outputJSONPath)
-		}
-		return nil, nil
-	case text == "" || f.inline != "" && f.source != "":
-		return nil, usageErrorf("expected one template: use either -o %s=VALUE or --template VALUE", a.output)
-	case a.output == outputTemplateFile || a.output == outputJSONPathFile:
-		data, err := os.ReadFile(text)
-		if err != nil {
-			return nil, usageErrorf("reading the template: %w", err)
-		}
-		text = string(data)
-	}
-	if a.output == outputJSONPath || a.output == outputJSONPathFile {
-		if _, err := jsonPathTemplate(text).parse(); err != nil {
+func (a *app) parseTemplate(f *templateFlag) (executor, error) {
+	switch a.output {
+	case outputJSONPath:
+		if _, err := jsonPathTemplate(f.text).parse(); err != nil {
 			return nil, usageErrorf("invalid %w", err)
 		}
-		return jsonPathTemplate(text), nil
+		return jsonPathTemplate(f.text), nil
+	case outputTemplate:
+		t, err := template.New("output").Parse(f.text)
+		if err != nil {
+			return nil, usageErrorf("invalid %w", err)
+		}
+		return t, nil
 	}
-	t, err := template.New("output").Parse(text)
-	if err != nil {
-		return nil, usageErrorf("invalid %w", err)
-	}
-	return t, nil
+	return nil, nil
 }
 
 // printTemplate executes a template on the JSON form of v. It prints nothing if the template fails.

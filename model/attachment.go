@@ -237,7 +237,7 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 type AttachmentStatus struct {
 	Addresses           []netip.Addr    `json:"addresses" doc:"Assigned IP addresses."`
 	PrefixLengths       []int           `json:"prefixLengths,omitempty" doc:"Prefix length of the subnet of each address, in the order of addresses."`
-	Gateways            []netip.Addr    `json:"gateways,omitempty" doc:"Router address in the subnet of each address, in the order of addresses."`
+	GatewayAddresses    []netip.Addr    `json:"gatewayAddresses,omitempty" doc:"Router address in the subnet of each address, in the order of addresses."`
 	MTU                 int             `json:"mtu,omitempty" doc:"MTU for the guest's interface, in bytes: that of the VPC."`
 	MAC                 MAC             `json:"mac" doc:"Assigned MAC address."`
 	InterfaceID         string          `json:"interfaceID" doc:"Value to set as external_ids:iface-id on the Open vSwitch interface."`
@@ -275,7 +275,7 @@ func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {
 		status.MTU = vpc.Spec.(*VPCSpec).MTU
 	}
 	if tier := v.Get(r.siblingID(KindTier, s.Tier)); tier != nil {
-		status.PrefixLengths, status.Gateways = tier.Spec.(*TierSpec).describeSubnets(s.Addresses)
+		status.PrefixLengths, status.GatewayAddresses = tier.Spec.(*TierSpec).describeSubnets(s.Addresses)
 	}
 	return status
 }

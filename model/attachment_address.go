@@ -224,10 +224,10 @@ func validateAddress(v *Validator, at fieldRef, addr netip.Addr, tier *Resource)
 	if err := iputil.CheckHostAddr(spec.CIDRs[prefix], addr); err != nil {
 		v.reject(at, "", err.Error(), "use a host address")
 	}
-	if i := slices.Index(spec.Gateways, addr); i >= 0 {
+	if i := slices.Index(spec.GatewayAddresses, addr); i >= 0 {
 		v.rejectEither(
 			conflictSide{at, diag.CodeTaken, fmt.Sprintf("%s is the gateway of %s", addr, tier.ID())},
-			conflictSide{fieldRef{tier, fieldpath.Index("spec.gateways", i)}, diag.CodeTaken,
+			conflictSide{fieldRef{tier, fieldpath.Index("spec.gatewayAddresses", i)}, diag.CodeTaken,
 				fmt.Sprintf("%s is already used by %s", addr, at.r.ID())},
 			"choose another address")
 	}

@@ -9,8 +9,8 @@ import (
 
 // The paths of the limit on tracked connections in a VPC, and of its maximum in an offering.
 const (
-	connectionLimitField = "spec.connectionLimit"
-	connectionsField     = "spec.limits.connections"
+	connectionLimitField         = "spec.connectionLimit"
+	offeringConnectionLimitField = "spec.limits.connectionLimit"
 )
 
 // CanLimitConnections reports whether the OVN of a northbound schema has the option ct-zone-limit. That
@@ -32,16 +32,16 @@ func (v *Validator) requireConnectionLimits(at fieldRef) {
 	}
 }
 
-// maxConnections returns limits.connections of the VPC's offering, or nil if there is no valid one.
+// maxConnections returns limits.connectionLimit of the VPC's offering, or nil if there is no valid one.
 func (s *VPCSpec) maxConnections(v View) *int {
 	if s.Offering == "" {
 		return nil
 	}
 	offering := v.Get(s.offeringID())
-	if !isValid(offering, connectionsField) {
+	if !isValid(offering, offeringConnectionLimitField) {
 		return nil
 	}
-	return offering.Spec.(*VPCOfferingSpec).Limits.Connections
+	return offering.Spec.(*VPCOfferingSpec).Limits.ConnectionLimit
 }
 
 // resolveRefs copies the offering's limit on connections to a VPC that states none. The rows of a VPC
@@ -82,6 +82,6 @@ func (s *VPCSpec) validateConnectionLimit(v *Validator, r *Resource) {
 	problem := fmt.Sprintf("quota exceeded: %s %s, but %s permits %d", r.ID(), usage, offering.ID(), *maximum)
 	v.rejectEither(
 		conflictSide{at, diag.CodeLimit, problem},
-		conflictSide{fieldRef{offering, connectionsField}, diag.CodeInUse, problem},
+		conflictSide{fieldRef{offering, offeringConnectionLimitField}, diag.CodeInUse, problem},
 		fmt.Sprintf("set the VPC's connectionLimit to at most %d, or raise the limit in the offering", *maximum))
 }

@@ -28,7 +28,7 @@ func (v observedView) Holders(c model.Claim) []model.ID {
 func validateAttachments(ctx context.Context, t *testing.T, count int, onHolders func()) (diag.Diagnostics, error) {
 	const document = "--- {apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s}, spec: {%s}}\n"
 	var text strings.Builder
-	fmt.Fprintf(&text, document, "VPCOffering", "o", "capabilities: {distributedRouting: true}, limits: {attachments: 200}")
+	fmt.Fprintf(&text, document, "VPCOffering", "o", "limits: {attachments: 200}")
 	fmt.Fprintf(&text, document, "VPC", "v", "cidrs: [10.0.0.0/16], offering: o")
 	fmt.Fprintf(&text, document, "Tier", "t, vpc: v", "cidrs: [10.0.0.0/16]")
 	for i := range count {

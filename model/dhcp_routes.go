@@ -49,9 +49,9 @@ func (s *TierSpec) ClasslessRoutes(prefix int) []DHCPRoute {
 			routes = append(routes, DHCPRoute{p, netip.IPv4Unspecified()})
 		}
 	}
-	routes = append(routes, s.DHCP.RoutesVia(s.Gateways[prefix])...)
+	routes = append(routes, s.DHCP.RoutesVia(s.GatewayAddresses[prefix])...)
 	if len(routes) > 0 && s.DHCP.HasDefaultRoute() {
-		routes = append(routes, DHCPRoute{netip.PrefixFrom(netip.IPv4Unspecified(), 0), s.Gateways[prefix]})
+		routes = append(routes, DHCPRoute{netip.PrefixFrom(netip.IPv4Unspecified(), 0), s.GatewayAddresses[prefix]})
 	}
 	return routes
 }

@@ -47,7 +47,7 @@ func (s *TierSpec) routeOptionSize() int {
 			shortest = i
 		}
 	}
-	if shortest < 0 || shortest >= len(s.Gateways) {
+	if shortest < 0 || shortest >= len(s.GatewayAddresses) {
 		return 0
 	}
 	size := 0

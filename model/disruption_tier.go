@@ -21,7 +21,7 @@ func (s *TierSpec) disruptions(t Transition) []Disruption {
 	}
 	before := announcedTier(t.Before, t.Old.ID())
 	after := announcedTier(t.After, t.Old.ID()) // if nil, the guests may pass to another tier
-	if after != nil && slices.Equal(before.Gateways, after.Gateways) && reflect.DeepEqual(before.DHCP, after.DHCP) {
+	if after != nil && slices.Equal(before.GatewayAddresses, after.GatewayAddresses) && reflect.DeepEqual(before.DHCP, after.DHCP) {
 		return nil
 	}
 	guests := t.listGuests(t.Before.Referrers(t.Old.ID(), IndexOf(KindAttachment))...)
@@ -70,12 +70,12 @@ func describeRouterChange(before, after *TierSpec) cutoff {
 	if !before.DHCP.IsEnabled() {
 		c.fix = "in each guest, correct the gateway and run ip neighbor flush all"
 	}
-	lost := slices.DeleteFunc(slices.Clone(before.Gateways), func(addr netip.Addr) bool { return !after.lacksGateway(addr) })
+	lost := slices.DeleteFunc(slices.Clone(before.GatewayAddresses), func(addr netip.Addr) bool { return !after.lacksGateway(addr) })
 	if len(lost) > 0 {
-		c.field = "spec.gateways"
+		c.field = "spec.gatewayAddresses"
 		c.problem = "giving up the gateway %s cuts off %s from other networks"
 		c.details = []any{joinValues(lost)}
-		c.fix = "list it in spec.gateways to keep it; or, " + c.fix
+		c.fix = "list it in spec.gatewayAddresses to keep it; or, " + c.fix
 	}
 	return c
 }
@@ -83,12 +83,12 @@ func describeRouterChange(before, after *TierSpec) cutoff {
 // lacksGateway reports whether the tier has the subnet of an earlier gateway, but not that gateway.
 // The guests of a removed subnet get new addresses, which has a warning of its own.
 func (s *TierSpec) lacksGateway(addr netip.Addr) bool {
-	return iputil.ContainsAddr(s.CIDRs, addr) && !slices.Contains(s.Gateways, addr)
+	return iputil.ContainsAddr(s.CIDRs, addr) && !slices.Contains(s.GatewayAddresses, addr)
 }
 
 func (g guest) measureRouterChange(family IPFamily) time.Duration {
 	vpc := g.attachment.Scope()
-	hasNewMAC := ipam.RouterMAC(vpc, g.before.Gateways) != ipam.RouterMAC(vpc, g.after.Gateways)
+	hasNewMAC := ipam.RouterMAC(vpc, g.before.GatewayAddresses) != ipam.RouterMAC(vpc, g.after.GatewayAddresses)
 	if family == IPv6 && g.before.DHCP.IsEnabled() {
 		// The guest's next hop is the link-local address, which is derived from the MAC.
 		if hasNewMAC {
@@ -116,7 +116,7 @@ func (g guest) listUsedGateways(family IPFamily) (used []netip.Addr) {
 		used = append(used, own[0])
 	}
 	for _, route := range g.before.DHCP.RoutesVia(own[0]) {
-		if slices.Contains(g.before.Gateways, route.NextHop) {
+		if slices.Contains(g.before.GatewayAddresses, route.NextHop) {
 			used = append(used, route.NextHop)
 		}
 	}

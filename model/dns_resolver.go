@@ -212,7 +212,7 @@ func (v *Validator) checkOwnDNSServers(tier *Resource) {
 	isResolver := func(server netip.Addr) bool { return slices.Contains(ResolverAddresses(), server) }
 	// A guest may run a server that forwards to the resolver. Nothing answers at the gateway.
 	mayKnowNames := func(server netip.Addr) bool {
-		isGuest := iputil.ContainsAddr(vpc.Spec.(*VPCSpec).CIDRs, server) && !slices.Contains(spec.Gateways, server)
+		isGuest := iputil.ContainsAddr(vpc.Spec.(*VPCSpec).CIDRs, server) && !slices.Contains(spec.GatewayAddresses, server)
 		return isGuest || isResolver(server)
 	}
 	at := fieldRef{tier, "spec.dhcp.dnsServers"}
@@ -235,7 +235,7 @@ func (v *Validator) checkRoutesToResolver(tier *Resource) {
 		return
 	}
 	for i, route := range spec.DHCP.Routes {
-		leadsToGuest := route.NextHop.IsValid() && !slices.Contains(spec.Gateways, route.NextHop)
+		leadsToGuest := route.NextHop.IsValid() && !slices.Contains(spec.GatewayAddresses, route.NextHop)
 		if leadsToGuest && route.Destination == iputil.HostPrefix(ResolverIPv4()) {
 			v.rejectFirstInput(fmt.Sprintf("%s routes %s, the address of the VPC's resolver, to %s", tier.ID(), ResolverIPv4(), route.NextHop),
 				"remove the route, or set spec.dns.enabled of the VPC to false",

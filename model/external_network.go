@@ -47,7 +47,7 @@ type ExternalNetworkSpec struct {
 	VLAN                   int            `json:"vlan,omitempty" minimum:"0" maximum:"4094" doc:"VLAN ID, 1 to 4094. Default: untagged."`
 	MTU                    int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"Largest IP packet that the network carries, in bytes: 576 (1280 with IPv6) to 9000. A gateway uses the smaller of this and its VPC's MTU. Default: 1500."`
 	CIDRs                  []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the network. On a routed network, a subnet can be a single address. Required."`
-	Gateways               []netip.Addr   `json:"gateways,omitempty" computed:"derived" dependsOn:"cidrs,mode" doc:"Addresses of the upstream routers, at most one per subnet. Not allowed on a routed network. Default: the first host address of each subnet."`
+	GatewayAddresses       []netip.Addr   `json:"gatewayAddresses,omitempty" computed:"derived" dependsOn:"cidrs,mode" doc:"Addresses of the upstream routers, at most one per subnet. Not allowed on a routed network. Default: the first host address of each subnet."`
 	DNSServers             []netip.Addr   `json:"dnsServers,omitempty" doc:"Up to three resolvers per IP family, for the VPCs with a public gateway on the network. The agent forwards to them if the VPC has DNS enabled, so every hypervisor must reach them. Otherwise DHCP announces them to guests. Default: none."`
 	Pools                  []AddrRange    `json:"pools,omitzero" absent:"all host addresses" doc:"Addresses or ranges (FIRST-LAST) that VPCs may use. Default: all host addresses except the upstream routers, or all addresses of a routed network."`
 	Chassis                []string       `json:"chassis" doc:"System IDs of the chassis that are connected to the network and can host gateways. For failover, list three: a chassis that reaches no other chassis gives up its gateways. Required."`
@@ -88,7 +88,7 @@ func (r *Resource) PrepareForMode(mode NetworkMode) *Resource {
 	spec := *stored
 	switch mode {
 	case NetworkRouted:
-		spec.Gateways = nil
+		spec.GatewayAddresses = nil
 	case NetworkBridged:
 		spec.BlockedPrefixes = nilIfEmpty(spec.BlockedPrefixes)
 	}
@@ -102,9 +102,9 @@ func (s *ExternalNetworkSpec) setDefaults() {
 
 func (s *ExternalNetworkSpec) normalize(r *Resource) {
 	if s.IsRouted() {
-		s.Gateways = nilIfEmpty(s.Gateways)
+		s.GatewayAddresses = nilIfEmpty(s.GatewayAddresses)
 	} else {
-		s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
+		s.GatewayAddresses = normalizeGateways(r, s.CIDRs, s.GatewayAddresses)
 	}
 	if len(s.DNSServers) == 0 {
 		s.DNSServers = nil
@@ -132,7 +132,7 @@ func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 	}
 	if keepsAddresses && s.keepsSubnetsOf(&previous) {
 		previous.CIDRs = s.CIDRs
-		previous.Gateways = s.Gateways
+		previous.GatewayAddresses = s.GatewayAddresses
 	}
 	previous.RoutablePrefixes = s.RoutablePrefixes
 	previous.BlockedPrefixes = s.BlockedPrefixes
@@ -229,14 +229,14 @@ func (s *ExternalNetworkSpec) prefixLengths(c *checker) prefixLengths {
 // checkFieldsOfMode checks the fields that only one of the modes needs.
 func (s *ExternalNetworkSpec) checkFieldsOfMode(c *checker) {
 	if !s.IsRouted() {
-		c.checkGateways("network", s.CIDRs, s.Gateways)
+		c.checkGateways("network", s.CIDRs, s.GatewayAddresses)
 		if s.BlockedPrefixes != nil && len(s.BlockedPrefixes) == 0 { // see Restriction
 			c.reject("spec.blockedPrefixes", "must not be empty", "set a value; to block nothing on a bridged network, remove the field")
 		}
 		return
 	}
-	if len(s.Gateways) > 0 {
-		c.reject("spec.gateways", "is not allowed on a routed network, where each chassis is the upstream router",
+	if len(s.GatewayAddresses) > 0 {
+		c.reject("spec.gatewayAddresses", "is not allowed on a routed network, where each chassis is the upstream router",
 			"remove the field")
 	}
 	if s.BlockedPrefixes == nil {
@@ -377,7 +377,7 @@ func (s *ExternalNetworkSpec) usableAddresses(subnet netip.Prefix) *netipx.IPSet
 	if subnet.Addr().Is4() {
 		b.Remove(netipx.PrefixLastIP(subnet))
 	}
-	for _, router := range s.Gateways {
+	for _, router := range s.GatewayAddresses {
 		b.Remove(router)
 	}
 	return iputil.BuildSet(&b)

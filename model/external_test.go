@@ -50,7 +50,7 @@ func TestZeroValuesInGoSelectDefaults(t *testing.T) {
 		want string
 	}{
 		model.KindExternalNetwork: {&model.ExternalNetworkSpec{PhysicalNetwork: "p", Chassis: []string{"a"},
-			CIDRs: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}, `"gateways":["192.0.2.1"]`},
+			CIDRs: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}, `"gatewayAddresses":["192.0.2.1"]`},
 		model.KindGateway:     {&model.GatewaySpec{Network: "n"}, `"type":"public","snat":true`},
 		model.KindPortForward: {&model.PortForwardSpec{Attachment: "a", Ports: []model.PortRange{{First: 1, Last: 1}}}, `"protocol":"tcp"`},
 		model.KindLoadBalancer: {&model.LoadBalancerSpec{Scheme: model.SchemePublic, Listeners: []model.Listener{{Port: 1}},

@@ -10,7 +10,7 @@ import (
 
 // VPCOfferingSpec is the spec of a VPCOffering: the features and quotas granted to VPCs.
 type VPCOfferingSpec struct {
-	Capabilities Capabilities `json:"capabilities" doc:"Features that VPCs with this offering may use."`
+	Capabilities Capabilities `json:"capabilities,omitzero" output:"always" absent:"all features" doc:"Features that VPCs with this offering may use. Default: all."`
 	Limits       Limits       `json:"limits,omitzero" absent:"no quotas" doc:"Quotas for VPCs with this offering. Default: no quotas."`
 }
 
@@ -18,7 +18,12 @@ var _ statusReporter = (*VPCOfferingSpec)(nil)
 
 // Capabilities are the features that an offering permits.
 type Capabilities struct {
-	DistributedRouting bool `json:"distributedRouting" doc:"Whether VPCs may use distributed routing. Default: false."`
+	DistributedRouting *bool `json:"distributedRouting,omitzero" output:"always" default:"true" absent:"that distributed routing is permitted" doc:"Whether VPCs may use distributed routing. Default: true."`
+}
+
+// PermitsDistributedRouting returns the value of DistributedRouting, which is true by default.
+func (c Capabilities) PermitsDistributedRouting() bool {
+	return c.DistributedRouting == nil || *c.DistributedRouting
 }
 
 // OfferingStatus is the status of a VPCOffering.
@@ -40,11 +45,15 @@ func limitField(kind Kind) string {
 	return "spec.limits." + strings.ToLower(first) + string(kind[len(first):]) + "s"
 }
 
-func (s *VPCOfferingSpec) setDefaults()         {}
-func (s *VPCOfferingSpec) normalize(*Resource)  {}
+func (s *VPCOfferingSpec) setDefaults() { s.Capabilities.DistributedRouting = new(true) }
+
+func (s *VPCOfferingSpec) normalize(*Resource) {
+	s.Capabilities.DistributedRouting = new(s.Capabilities.PermitsDistributedRouting())
+}
+
 func (s *VPCOfferingSpec) refs(*Resource) []Ref { return nil }
 
-// byField returns the limits on counts by field path. Those are all except Connections.
+// byField returns the limits on counts by field path. Those are all except ConnectionLimit.
 func (l Limits) byField() map[string]*int {
 	limits := map[string]*int{
 		logRateField:              l.LogRate,
@@ -64,7 +73,7 @@ func (l Limits) Missing(schemaVersion string) []string {
 	var names []string
 	limits := l.byField()
 	if CanLimitConnections(schemaVersion) {
-		limits[connectionsField] = l.Connections
+		limits[offeringConnectionLimitField] = l.ConnectionLimit
 	}
 	for _, field := range sortedKeys(limits) {
 		if limits[field] == nil {
@@ -86,7 +95,7 @@ func (s *VPCOfferingSpec) limits() map[string]int {
 }
 
 func (s *VPCOfferingSpec) checkFields(c *checker) {
-	c.checkConnectionLimit(connectionsField, s.Limits.Connections)
+	c.checkConnectionLimit(offeringConnectionLimitField, s.Limits.ConnectionLimit)
 	limits := s.limits()
 	for _, field := range sortedKeys(limits) {
 		if limits[field] < 0 {
@@ -96,8 +105,8 @@ func (s *VPCOfferingSpec) checkFields(c *checker) {
 }
 
 func (s *VPCOfferingSpec) validateRelations(v *Validator, r *Resource) {
-	if s.Limits.Connections != nil && isValid(r, connectionsField) {
-		v.requireConnectionLimits(fieldRef{r, connectionsField})
+	if s.Limits.ConnectionLimit != nil && isValid(r, offeringConnectionLimitField) {
+		v.requireConnectionLimits(fieldRef{r, offeringConnectionLimitField})
 	}
 }
 

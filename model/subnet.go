@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// normalizeGateways orders spec.gateways like the prefixes and fills in the defaults. It moves gateways
+// normalizeGateways orders spec.gatewayAddresses like the prefixes and fills in the defaults. It moves gateways
 // that match no prefix, or an already matched prefix, to the end, where checkGateways rejects them.
 func normalizeGateways(r *Resource, cidrs []netip.Prefix, written []netip.Addr) []netip.Addr {
 	if isFarOverLimit(len(cidrs), maxTierPrefixesV4+maxTierPrefixesV6) {
@@ -33,14 +33,14 @@ func normalizeGateways(r *Resource, cidrs []netip.Prefix, written []netip.Addr) 
 			gateways[i] = FirstUsable(p)
 		}
 	}
-	r.recordOrder("spec.gateways", order)
+	r.recordOrder("spec.gatewayAddresses", order)
 	return gateways
 }
 
-// checkGateways checks the normalized spec.gateways. noun is "tier" or "network".
+// checkGateways checks the normalized spec.gatewayAddresses. noun is "tier" or "network".
 func (c *checker) checkGateways(noun string, cidrs []netip.Prefix, gateways []netip.Addr) {
 	for i, gateway := range gateways {
-		field := fieldpath.Index("spec.gateways", i)
+		field := fieldpath.Index("spec.gatewayAddresses", i)
 		// A default gateway can be wrong only if its prefix is, and that is reported separately.
 		if !gateway.IsValid() || i < len(cidrs) && gateway == FirstUsable(cidrs[i]) {
 			continue

@@ -20,11 +20,11 @@ import (
 // TierSpec is the spec of a Tier: a layer 2 segment with one or more subnets. After normalization,
 // Gateways[i] is the gateway of CIDRs[i].
 type TierSpec struct {
-	CIDRs    []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the tier. They must be inside the VPC's cidrs and must not overlap other tiers. Required."`
-	Gateways []netip.Addr   `json:"gateways,omitzero" output:"always" computed:"derived" dependsOn:"cidrs" doc:"Router addresses, at most one per subnet. Default: the first host address of each subnet."`
-	Reserved []AddrRange    `json:"reserved,omitempty" doc:"Addresses or ranges (FIRST-LAST) to exclude from automatic allocation."`
-	ACL      string         `json:"acl,omitzero" output:"always" doc:"Name of the ACL that filters traffic entering and leaving the tier. Default: default-deny."`
-	DHCP     DHCPSpec       `json:"dhcp" doc:"Settings for DHCP and IPv6 router advertisements."`
+	CIDRs            []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the tier. They must be inside the VPC's cidrs and must not overlap other tiers. Required."`
+	GatewayAddresses []netip.Addr   `json:"gatewayAddresses,omitzero" output:"always" computed:"derived" dependsOn:"cidrs" doc:"Router addresses, at most one per subnet. Default: the first host address of each subnet."`
+	Reserved         []AddrRange    `json:"reserved,omitempty" doc:"Addresses or ranges (FIRST-LAST) to exclude from automatic allocation."`
+	ACL              string         `json:"acl,omitzero" output:"always" doc:"Name of the ACL that filters traffic entering and leaving the tier. Default: default-deny."`
+	DHCP             DHCPSpec       `json:"dhcp" doc:"Settings for DHCP and IPv6 router advertisements."`
 }
 
 var (
@@ -52,7 +52,7 @@ func (s *TierSpec) setDefaults() {
 
 func (s *TierSpec) normalize(r *Resource) {
 	s.DHCP.normalize()
-	s.Gateways = normalizeGateways(r, s.CIDRs, s.Gateways)
+	s.GatewayAddresses = normalizeGateways(r, s.CIDRs, s.GatewayAddresses)
 }
 
 func (s *TierSpec) checkFields(c *checker) {
@@ -62,7 +62,7 @@ func (s *TierSpec) checkFields(c *checker) {
 	if c.checkSizePerFamily("spec.cidrs", "prefixes", iputil.NetworkAddrs(s.CIDRs), maxTierPrefixesV4, maxTierPrefixesV6) {
 		c.checkCIDRs(s.CIDRs, subnetLengths(minTierBitsV4, minTierBitsV6))
 	}
-	c.checkGateways("tier", s.CIDRs, s.Gateways)
+	c.checkGateways("tier", s.CIDRs, s.GatewayAddresses)
 	c.checkSize("spec.reserved", len(s.Reserved), MaxReserved, "entries")
 	for i, reserved := range s.Reserved {
 		c.checkAddrRange(fieldpath.Index("spec.reserved", i), "tier", s.CIDRs, reserved)
@@ -93,7 +93,7 @@ func (s *TierSpec) describeSubnets(addresses []netip.Addr) (lengths []int, gatew
 			return nil, nil
 		}
 		lengths = append(lengths, s.CIDRs[i].Bits())
-		gateways = append(gateways, s.Gateways[i])
+		gateways = append(gateways, s.GatewayAddresses[i])
 	}
 	return lengths, gateways
 }
@@ -223,7 +223,7 @@ func (v *Validator) checkTierOverlaps(vpc string) {
 // Pool returns the addresses of one of the tier's prefixes that may be allocated.
 func (s *TierSpec) Pool(prefix netip.Prefix) *ipam.Pool {
 	var excluded []netipx.IPRange
-	for _, gateway := range s.Gateways {
+	for _, gateway := range s.GatewayAddresses {
 		excluded = append(excluded, netipx.IPRangeFrom(gateway, gateway))
 	}
 	for _, reserved := range s.Reserved {
@@ -254,7 +254,7 @@ func (s *TierSpec) status(r *Resource, v View, _ OVNState) any {
 	dhcp := s.WithDNSDefaults(v, r.Scope()).DHCP
 	return &TierStatus{
 		Attachments: v.Count(r.ID(), IndexOf(KindAttachment)),
-		RouterMAC:   MAC(ipam.RouterMAC(r.Metadata.VPC, s.Gateways)),
+		RouterMAC:   MAC(ipam.RouterMAC(r.Metadata.VPC, s.GatewayAddresses)),
 		Prefixes:    PrefixUsage(r, v.Referrers(r.ID(), IndexAll)),
 		DNSServers:  dhcp.DNSServers,
 		Domain:      dhcp.Domain,
@@ -285,7 +285,7 @@ func ExplainAddressConflict(v View, parent ID, addr netip.Addr) (conflict string
 	switch holders := v.Holders(addressClaim(parent, addr)); {
 	case len(holders) > 0:
 		return "a duplicate of the address of " + holders[0].String(), true
-	case slices.Contains(spec.Gateways, addr):
+	case slices.Contains(spec.GatewayAddresses, addr):
 		return "a duplicate of the gateway's address", true
 	case iputil.ContainsAddr(spec.CIDRs, addr) && !slices.ContainsFunc(spec.Reserved, reserved):
 		return "which is not reserved, so an attachment may get it too: add it to spec.reserved", false

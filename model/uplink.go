@@ -68,7 +68,7 @@ func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Ad
 	case u.Network.IsRouted():
 		return u.Network.CIDRs[i], RoutedNextHop(u.Spec.Address(family))
 	}
-	return u.Network.CIDRs[i], u.Network.Gateways[i]
+	return u.Network.CIDRs[i], u.Network.GatewayAddresses[i]
 }
 
 // InterfaceAddresses returns the gateway's addresses with the lengths of their subnets.

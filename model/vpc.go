@@ -19,7 +19,7 @@ type VPCSpec struct {
 	DistributedRouting *bool          `json:"distributedRouting,omitzero" output:"always" default:"true" doc:"If true, every hypervisor routes between tiers locally. If false, one chassis routes all traffic. Default: true."`
 	Chassis            string         `json:"chassis,omitempty" doc:"Chassis that routes between tiers. Required if distributedRouting is false, and not allowed otherwise."`
 	Offering           string         `json:"offering,omitempty" absent:"no quotas" computed:"resolved" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
-	ConnectionLimit    *int           `json:"connectionLimit,omitempty" minimum:"1" maximum:"2147483647" absent:"the limit of the offering, or no limit" computed:"resolved" dependsOn:"offering" doc:"Maximum number of tracked connections of each attachment, and of each router of the VPC on each chassis. At most limits.connections of the offering. Requires OVN 24.09 or newer. Default: the offering's limit when the VPC is written, or else no limit."`
+	ConnectionLimit    *int           `json:"connectionLimit,omitempty" minimum:"1" maximum:"2147483647" absent:"the limit of the offering, or no limit" computed:"resolved" dependsOn:"offering" doc:"Maximum number of tracked connections of each attachment, and of each router of the VPC on each chassis. At most limits.connectionLimit of the offering. Requires OVN 24.09 or newer. Default: the offering's limit when the VPC is written, or else no limit."`
 	MTU                int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"MTU announced to guests, in bytes: 576 (1280 with IPv6) to 9000. Default: 1442, which fits Geneve or VXLAN on a 1500-byte IPv4 underlay."`
 	DNS                DNSSpec        `json:"dns,omitzero" doc:"Name resolution for the guests of the VPC. Default: disabled."`
 	LogDenied          bool           `json:"logDenied,omitempty" doc:"If true, ovn-controller logs the packets that the VPC's ACLs and security groups deny, also by default. Each hypervisor logs at most 100 denied packets of the VPC per second, including those of rules with log. Default: false."`
@@ -135,7 +135,7 @@ func (s *VPCSpec) validateRelations(v *Validator, r *Resource) {
 		return
 	}
 	offering := v.view.Get(s.offeringID())
-	if isValid(offering, "spec.capabilities") && !offering.Spec.(*VPCOfferingSpec).Capabilities.DistributedRouting {
+	if isValid(offering, "spec.capabilities") && !offering.Spec.(*VPCOfferingSpec).Capabilities.PermitsDistributedRouting() {
 		v.rejectEither(
 			conflictSide{fieldRef{r, "spec.distributedRouting"}, diag.CodeLimit,
 				fmt.Sprintf("%s does not permit distributed routing", offering.ID())},

@@ -48,7 +48,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply",
 		summary:     "Preview the changes that applying documents would make",
 		description: "Nothing is stored.",
-		params:      slices.Concat(planParams, []*huma.Param{repairParam(), connectionsParam}),
+		params:      slices.Concat(planParams, []*huma.Param{overwriteCorruptParam(), connectionsParam}),
 		body:        documentsBody(),
 		responses:   responsesWith(schemaOf[api.Plan](routes.doc), http.StatusOK),
 		problems:    problems,

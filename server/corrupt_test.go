@@ -57,7 +57,7 @@ func TestOverwritingACorruptRecordNeedsRepair(t *testing.T) {
 		f.request("GET", webPath, "").requireProblem(409, "corrupt")
 		require.Contains(t, f.request(method, path, document).requireProblem(409, "corrupt").Detail, "Attachment shop/web-1: its record is corrupt")
 		f.request("POST", attachmentsPath, webSpec).requireStatus(201)
-		f.request(method, path+"?repair=true", document).requireStatus(200)
+		f.request(method, path+"?overwriteCorrupt=true", document).requireStatus(200)
 		f.requireNoDrift()
 	}
 }
@@ -69,10 +69,10 @@ func TestDeletingACorruptRecordNeedsRepair(t *testing.T) {
 		f.request("DELETE", c[1]+"?cascade=true", "").requireProblem(409, "corrupt")
 		f.request("POST", "/v1/delete?cascade=true", `{"items": [{"kind": "VPC", "name": "shop"}]}`).requireProblem(409, "corrupt")
 		if c[1] == aclPath {
-			f.request("DELETE", aclPath+"?repair=true", "").requireProblem(409, "in-use")
+			f.request("DELETE", aclPath+"?overwriteCorrupt=true", "").requireProblem(409, "in-use")
 		}
-		f.request("DELETE", c[1]+"?cascade=true&repair=true", "").requireStatus(200)
-		f.request("DELETE", c[1]+"?cascade=true&repair=true", "").requireProblem(404, "not-found")
+		f.request("DELETE", c[1]+"?cascade=true&overwriteCorrupt=true", "").requireStatus(200)
+		f.request("DELETE", c[1]+"?cascade=true&overwriteCorrupt=true", "").requireProblem(404, "not-found")
 		f.requireNoDrift()
 	}
 }
@@ -84,7 +84,7 @@ func TestRowsOfALostRecordCanBeAdoptedOrDeleted(t *testing.T) {
 	f.request("PUT", attachmentsPath+"/web-2", webSpec).requireStatus(201)
 	f.requireNoDrift()
 	for _, c := range [][4]string{
-		{"Attachment/shop/web-1", "DELETE", webPath + "?repair=true"},
+		{"Attachment/shop/web-1", "DELETE", webPath + "?overwriteCorrupt=true"},
 		{"Attachment/shop/web-2", "POST", "/v1/delete", `{"items": [{"kind": "Attachment", "vpc": "shop", "name": "web-2"}]}`},
 		{"Tier/shop/web", "DELETE", "/v1/vpcs/shop/tiers/web"},
 		{"VPC/shop", "DELETE", "/v1/vpcs/shop?cascade=true"},

@@ -93,7 +93,7 @@ func (s *Server) deleteResource(c *requestContext, col collection) (*response, e
 	edited, pending, err := s.executeEdit(c, engine.Edit{ID: id, Cascade: c.boolParam("cascade"), Change: remove})
 	// Finding the rows of a lost record takes table scans. Repeated deletions of
 	// Runtime resources are routine, so they scan only on request.
-	if errors.As(err, new(*api.NotFoundError)) && (col.Lifecycle != model.Runtime || c.boolParam("repair")) {
+	if errors.As(err, new(*api.NotFoundError)) && (col.Lifecycle != model.Runtime || c.boolParam("overwriteCorrupt")) {
 		return s.deleteResources(c, id)
 	}
 	if err != nil {

@@ -49,7 +49,7 @@ func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.boolParam("confirmOpens") {
+	if c.boolParam("keepClosed") || len(openings) > 0 {
 		o.Openings = &openings
 	}
 	o.ConfirmWithin, err = c.parseConfirmWithin()
@@ -59,7 +59,7 @@ func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 func (s *Server) engineOptions(c *requestContext, a plan.Authorizer) engine.Options {
 	return engine.Options{Manager: cmp.Or(c.stringParam("manager"), s.engine.Manager), Authorizer: a,
 		HideHosts:            !c.principal.HasGlobalRole(auth.Viewer),
-		OverrideExpectations: c.boolParam("overrideExpectations"), Repair: c.boolParam("repair")}
+		OverrideExpectations: c.boolParam("overrideExpectations"), OverwriteCorrupt: c.boolParam("overwriteCorrupt")}
 }
 
 // listEngine returns an engine that lists only the caller's VPCs. It appends to warnings for each
@@ -84,13 +84,13 @@ func writeParams() []*huma.Param {
 	message := &huma.Schema{Type: huma.TypeString, MaxLength: new(api.MaxMessageLength)}
 	return append(waitParams(),
 		dryRunParam(),
-		queryParam("report", "respond with the traffic that the change opens and closes; dryRun and confirmOpens imply it", boolSchema()),
+		queryParam("report", "respond with the traffic that the change opens and closes; dryRun and keepClosed imply it", boolSchema()),
 		queryParam("message", "reason for the change, recorded in the history; one line", message),
 		queryParam("overrideExpectations", "proceed even if expectations are violated, and record that in the history", boolSchema()),
-		repairParam(),
-		queryParam("confirmOpens", "reject the change if it allows new traffic between tiers that allowOpen does not list", boolSchema()),
-		queryParam("allowOpen", "traffic that the change may allow, one entry per line, "+
-			"such as `app -> db tcp 3306` or `outside -> web tcp 80, 443`", stringSchema()))
+		overwriteCorruptParam(),
+		queryParam("keepClosed", "reject the change if it opens traffic that allowOpen does not list", boolSchema()),
+		queryParam("allowOpen", "traffic that the change may open, one entry per line, "+
+			"such as `app -> db tcp 3306` or `outside -> web tcp 80, 443`; implies keepClosed", stringSchema()))
 }
 
 func dryRunParam() *huma.Param {
@@ -102,8 +102,8 @@ func planDigestParam() *huma.Param {
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9a-f]{32}$`, Examples: []any{"5d41402abc4b2a76b9719d911017c592"}})
 }
 
-func repairParam() *huma.Param {
-	return queryParam("repair", "overwrite or delete a corrupt record instead of failing with 409; "+
+func overwriteCorruptParam() *huma.Param {
+	return queryParam("overwriteCorrupt", "overwrite or delete a corrupt record instead of failing with 409; "+
 		"also required to DELETE an attachment or floating IP whose record is lost", boolSchema())
 }
 
@@ -139,9 +139,6 @@ func (c *requestContext) parseAllowedOpenings() ([]api.Opening, error) {
 			return nil, problem.New(problem.Malformed, "invalid query parameter allowOpen: %s", err)
 		}
 		openings = append(openings, o)
-	}
-	if len(openings) > 0 && !c.boolParam("confirmOpens") {
-		return nil, problem.New(problem.Malformed, "allowOpen requires confirmOpens=true")
 	}
 	return openings, nil
 }

@@ -168,7 +168,7 @@ func TestDiagnosticsHideOtherTenantsOfANetwork(t *testing.T) {
 
 	// The preconditions of a valid plan must not name the VPCs whose prefixes were compared.
 	requireHidden(redDocument("Gateway", "g", `"network": "public"`), "create", "blue")
-	f.requestAs("root", "PATCH", "/v1/vpcs/blue/tiers/a", `{"spec": {"cidrs": ["10.0.2.0/24"], "gateways": null}}`).requireStatus(200)
+	f.requestAs("root", "PATCH", "/v1/vpcs/blue/tiers/a", `{"spec": {"cidrs": ["10.0.2.0/24"], "gatewayAddresses": null}}`).requireStatus(200)
 	requireHidden(redDocument("Gateway", "g", `"network": "public", "routedTiers": ["a"]`), "update", "blue")
 }
 

@@ -49,7 +49,7 @@ func FuzzCall(f *testing.F) {
 		{post, "/v1/vpcs/v/attachments", "application/json; charset=utf-8", `{"spec": {"tier": "t", "addresses": ["10.0.1.9"]}}`},
 		{post, "/v1/validate?strict=true", "application/json", fuzzResources},
 		{post, "/v1/plan?prune=true&manager=m", "application/json", fuzzResources},
-		{post, "/v1/apply?confirmOpens=true", "application/json", fuzzResources},
+		{post, "/v1/apply?keepClosed=true", "application/json", fuzzResources},
 		{post, "/v1/delete?cascade=true", "application/json", `{"items": [{"kind": "Tier", "vpc": "v", "name": "t"}]}`},
 		{post, "/v1/explain", "application/json", `{"text": "name=\"v/l/ingress/1\"", "items": []}`},
 		{post, "/v1/trace", "application/json", `{"from": "a", "to": "10.0.1.7", "traffic": "tcp/80", "vpc": "v"}`},

@@ -78,7 +78,7 @@ func listAttacks() []attack {
 			head: "{kind: VPC, metadata: {name: @@@@@@@@@@}, spec: {", unit: "k#: 1, ", tail: "}}", count: 2000,
 			status: 422, problem: "stopped reading after 1000"},
 		{name: "prefixes in every diagnostic", path: "/v1/validate",
-			head: tier + "{gateways: [" + strings.Repeat("1.1.1.1,", 900) + "], cidrs: [", unit: "'fd00:#::/64',", tail: "]}}", count: 9000,
+			head: tier + "{gatewayAddresses: [" + strings.Repeat("1.1.1.1,", 900) + "], cidrs: [", unit: "'fd00:#::/64',", tail: "]}}", count: 9000,
 			status: 422, problem: "has 9000 IPv6 prefixes"},
 		{name: "long traffic", path: "/v1/validate",
 			head: "{kind: Expectation, spec: {traffic: 'tcp ", unit: "#1,", tail: "1'}}", count: 6000,
@@ -185,10 +185,10 @@ func TestLargeResultsAreLimited(t *testing.T) {
 func TestLongQueriesAreRejected(t *testing.T) {
 	send := serveTenant(t)
 	for path, problem := range map[string]string{
-		"/v1/reach?vpc=red-a&port=tcp/" + strings.Repeat("1,", 3000):                     "port exceeds 4096 bytes",
-		"/v1/reach?vpc=red-a&from=" + strings.Repeat("a,", 3000):                         "from exceeds 4096 bytes",
-		"/v1/apply?confirmOpens=true&allowOpen=a-%3Eb+tcp+" + strings.Repeat("1,", 3000): "at most 1000 lines of 4096 bytes",
-		"/v1/apply?confirmOpens=true&allowOpen=" + strings.Repeat("a-%3Eb+tcp%0A", 1001): "at most 1000 lines of 4096 bytes",
+		"/v1/reach?vpc=red-a&traffic=tcp/" + strings.Repeat("1,", 3000):                "traffic exceeds 4096 bytes",
+		"/v1/reach?vpc=red-a&from=" + strings.Repeat("a,", 3000):                       "from exceeds 4096 bytes",
+		"/v1/apply?keepClosed=true&allowOpen=a-%3Eb+tcp+" + strings.Repeat("1,", 3000): "at most 1000 lines of 4096 bytes",
+		"/v1/apply?keepClosed=true&allowOpen=" + strings.Repeat("a-%3Eb+tcp%0A", 1001): "at most 1000 lines of 4096 bytes",
 	} {
 		p := send(t, "POST", path, "{}").requireProblem(http.StatusBadRequest, "malformed")
 		require.Contains(t, p.Detail, problem)

@@ -18,7 +18,7 @@ func (s *Server) addReachRoutes(routes *router) {
 		queryParam("from", "comma-separated sources: NAME, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC, an IP address or outside",
 			stringSchema()),
 		queryParam("to", "comma-separated destinations, in the same format as from", stringSchema()),
-		queryParam("port", "restrict to this traffic, such as tcp/22 or icmp", stringSchema()),
+		queryParam("traffic", "restrict to this traffic, such as tcp/22 or icmp", stringSchema()),
 		queryParam("rules", "include the matching rules", boolSchema()),
 		queryParam("omitProtocols", "give traffic only as text, which makes the response much smaller", boolSchema()),
 	}
@@ -64,10 +64,10 @@ func (c *requestContext) parseReachOptions() (api.ReachOptions, error) {
 			*endpoints = append(*endpoints, endpoint)
 		}
 	}
-	if port := c.stringParam("port"); port != "" {
-		set, err := traffic.Parse(port)
+	if text := c.stringParam("traffic"); text != "" {
+		set, err := traffic.Parse(text)
 		if err != nil {
-			return o, problem.New(problem.Malformed, "invalid query parameter port: %s", err)
+			return o, problem.New(problem.Malformed, "invalid query parameter traffic: %s", err)
 		}
 		o.Traffic = &set
 	}

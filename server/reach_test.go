@@ -25,7 +25,7 @@ func TestReachReportsStoredAndProposedPaths(t *testing.T) {
 	f.request("GET", "/v1/reach?vpc=shop", "").requireProblem(404, "not-found")
 	f.request("POST", "/v1/apply", readExample(t, "three-tier"), "Content-Type", yamlType).requireStatus(200)
 	var r api.ReachReport
-	f.request("GET", "/v1/reach?to=db&port=tcp/5432&from=app,outside", "").requireStatus(200).decodeInto(&r)
+	f.request("GET", "/v1/reach?to=db&traffic=tcp/5432&from=app,outside", "").requireStatus(200).decodeInto(&r)
 	require.Len(t, r.VPCs[0].Paths, 1)
 	app, db, outside := api.Endpoint{Kind: api.EndpointTier, Name: "app"}, api.Endpoint{Kind: api.EndpointTier, Name: "db"},
 		api.Endpoint{Kind: api.EndpointOutside}
@@ -44,7 +44,7 @@ func TestReachReportsStoredAndProposedPaths(t *testing.T) {
 		"spec": {"cidrs": ["10.99.0.0/24"]}}`).requireProblem(422, "invalid")
 }
 
-func TestConfirmOpensAndStrictRejectRiskyChanges(t *testing.T) {
+func TestKeepClosedAndStrictRejectRiskyChanges(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	f.request("POST", "/v1/apply", readExample(t, "three-tier"), "Content-Type", yamlType).requireStatus(200)
 	f.request("DELETE", "/v1/vpcs/shop/expectations/db-is-private", "").requireStatus(200) // it would reject the change
@@ -52,11 +52,11 @@ func TestConfirmOpensAndStrictRejectRiskyChanges(t *testing.T) {
 	f.request("POST", "/v1/plan", openToWorld).requireStatus(200).decodeInto(&plan)
 	require.Contains(t, plan.VPCs[0].Reach.String(), "+ outside -> db tcp 5432   by db/rule 10   OUTSIDE\n")
 
-	rejected := f.request("POST", "/v1/apply?confirmOpens=true", openToWorld).requireProblem(422, "invalid")
+	rejected := f.request("POST", "/v1/apply?keepClosed=true", openToWorld).requireProblem(422, "invalid")
 	require.Equal(t, "spec.rules[0]", rejected.Diagnostics[0].Field)
 	f.request("POST", "/v1/apply?allowOpen="+url.QueryEscape("outside -> db tcp"), openToWorld).requireProblem(400, "malformed")
-	f.request("POST", "/v1/apply?confirmOpens=true&allowOpen=db", openToWorld).requireProblem(400, "malformed")
-	allowedPath := "/v1/apply?confirmOpens=true&allowOpen=" + url.QueryEscape("outside -> db tcp 5432\nweb -> db tcp 5432")
+	f.request("POST", "/v1/apply?keepClosed=true&allowOpen=db", openToWorld).requireProblem(400, "malformed")
+	allowedPath := "/v1/apply?keepClosed=true&allowOpen=" + url.QueryEscape("outside -> db tcp 5432\nweb -> db tcp 5432")
 	var result api.Result
 	f.request("POST", allowedPath, openToWorld).requireStatus(200).decodeInto(&result)
 	require.True(t, result.VPCs[0].Done)
@@ -71,14 +71,14 @@ func TestConfirmOpensAndStrictRejectRiskyChanges(t *testing.T) {
 	}
 }
 
-// Single-resource writes honor confirmOpens and overrideExpectations, and overrides are recorded.
+// Single-resource writes honor keepClosed and overrideExpectations, and overrides are recorded.
 func TestSingleWritesCheckExpectationsAndOpenings(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	const vpc = "/v1/vpcs/shop"
 	f.request("POST", "/v1/apply", readExample(t, "three-tier"), "Content-Type", yamlType).requireStatus(200)
 	f.request("PUT", vpc+"/expectations/closed", `{"spec": {"from": "outside", "to": "db", "expect": "deny"}}`).requireStatus(201)
 	f.request("PUT", vpc+"/expectations/served", `{"spec": {"from": "db-1", "to": "web", "expect": "deny"}}`).requireStatus(201)
-	const gate, allow = "?confirmOpens=true", "&allowOpen="
+	const gate, allow = "?keepClosed=true", "&allowOpen="
 	all := allow + "outside+-%3E+db+all%0Aweb+-%3E+db+all%0Aapp+-%3E+db+all%0Adb+-%3E+outside+all%0Adb+-%3E+web+all%0Adb+-%3E+app+all"
 	for _, c := range []struct{ method, path, body, overridden string }{
 		{"PUT", vpc + "/acls/db", `{"spec": {"rules": [{"number": 10, "protocol": "tcp"}]}}`, "closed"},

@@ -65,7 +65,7 @@ func (f tenancy) requireForbidden(caller, path, document, field string, role aut
 	f.t.Helper()
 	commits := f.nb.commits.Load()
 	f.requestAs(caller, "PUT", path, document).requireRoleError(field, role)
-	f.requestAs(caller, "PUT", path+"?repair=true", document).requireRoleError(field, role)
+	f.requestAs(caller, "PUT", path+"?overwriteCorrupt=true", document).requireRoleError(field, role)
 	for _, route := range []string{"/v1/plan", "/v1/apply", "/v1/apply?confirmWithin=1h"} {
 		f.requestAs(caller, "POST", route, document).requireRoleError(field, role)
 	}
@@ -143,7 +143,7 @@ func TestInternalPlugCannotBeReconfiguredIndirectly(t *testing.T) {
 		{vmPath, `"addresses": ["10.0.1.77", "10.0.1.78"]`},
 		{redPath, `"cidrs": ["10.0.0.0/16", "192.168.0.0/16"]`},
 		{redPath, `"mtu": 1300`},
-		{redPath + "/tiers/a", `"cidrs": ["10.0.1.0/24", "10.0.2.0/24"], "gateways": ["10.0.1.1", "10.0.2.1"]`},
+		{redPath + "/tiers/a", `"cidrs": ["10.0.1.0/24", "10.0.2.0/24"], "gatewayAddresses": ["10.0.1.1", "10.0.2.1"]`},
 	} {
 		f.requestAs("operator", "PATCH", c[0], `{"spec": {`+c[1]+`}}`).requireRoleError("spec.plug.type", auth.Admin)
 	}
@@ -309,11 +309,11 @@ func TestUnreadableRecordsDoNotLiftRestrictions(t *testing.T) {
 	} {
 		for _, breakRecord := range []func(string){f.corruptRecord, f.deleteRecord} {
 			breakRecord(c.key)
-			f.requestAs("admin", "PUT", c.path+"?repair=true", c.document).requireRoleError("", auth.Admin)
-			f.requestAs("admin", "POST", "/v1/apply?repair=true", c.document).requireRoleError("", auth.Admin)
-			f.requestAs("admin", "DELETE", c.path+"?repair=true&cascade=true", "").requireRoleError("", auth.Admin)
-			f.requestAs("admin", "DELETE", redPath+"?repair=true&cascade=true", "").requireRoleError("", auth.Admin)
-			f.requestAs("root", "PUT", c.path+"?repair=true", c.document).requireStatus(200)
+			f.requestAs("admin", "PUT", c.path+"?overwriteCorrupt=true", c.document).requireRoleError("", auth.Admin)
+			f.requestAs("admin", "POST", "/v1/apply?overwriteCorrupt=true", c.document).requireRoleError("", auth.Admin)
+			f.requestAs("admin", "DELETE", c.path+"?overwriteCorrupt=true&cascade=true", "").requireRoleError("", auth.Admin)
+			f.requestAs("admin", "DELETE", redPath+"?overwriteCorrupt=true&cascade=true", "").requireRoleError("", auth.Admin)
+			f.requestAs("root", "PUT", c.path+"?overwriteCorrupt=true", c.document).requireStatus(200)
 		}
 	}
 }

@@ -318,7 +318,7 @@ func TestRuleEditsCheckExpectationsAndOpenings(t *testing.T) {
 	f.requireRowsMatchFullApply()
 
 	f.request("DELETE", "/v1/vpcs/shop/expectations/db-is-private", "").requireStatus(200)
-	const gate, allow = "?confirmOpens=true", "&allowOpen=outside+-%3E+db+tcp+5432%0Aweb+-%3E+db+tcp+5432"
+	const gate, allow = "?keepClosed=true", "&allowOpen=outside+-%3E+db+tcp+5432%0Aweb+-%3E+db+tcp+5432"
 	require.Contains(t, f.request("POST", rules+gate, wide).requireProblem(422, "invalid").Detail, "the plan opens")
 	f.request("POST", rules+gate+allow, wide).requireStatus(201)
 	deny := strings.Replace(wide, `"number"`, `"action": "deny", "number"`, 1)

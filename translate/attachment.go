@@ -26,7 +26,7 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 		ExternalIDs: b.ownerLabels(AddressKey(m.VPC, spec.Addresses[0])),
 	}
 	if spec.HasPortSecurity() {
-		port.PortSecurity, b.err = portSecurity(spec, model.VirtualAddressesOf(b.view, b.resource.ID()), RouterMAC(m.VPC, tier.Gateways))
+		port.PortSecurity, b.err = portSecurity(spec, model.VirtualAddressesOf(b.view, b.resource.ID()), RouterMAC(m.VPC, tier.GatewayAddresses))
 	}
 	if spec.Plug != nil {
 		b.addAgentData(port, spec, tier)

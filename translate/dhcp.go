@@ -29,10 +29,10 @@ func (b *builder) addDHCPRows(spec *model.TierSpec, vpc *model.VPCSpec) {
 
 // buildDHCPv4Options returns the options for spec.CIDRs[cidrIndex].
 func (b *builder) buildDHCPv4Options(spec *model.TierSpec, cidrIndex, mtu int) map[string]string {
-	gateway := spec.Gateways[cidrIndex].String()
+	gateway := spec.GatewayAddresses[cidrIndex].String()
 	options := map[string]string{
 		"server_id":  gateway,
-		"server_mac": string(RouterMAC(b.resource.Metadata.VPC, spec.Gateways)),
+		"server_mac": string(RouterMAC(b.resource.Metadata.VPC, spec.GatewayAddresses)),
 		"lease_time": strconv.Itoa(spec.DHCP.LeaseTime),
 		"mtu":        strconv.Itoa(mtu),
 	}
@@ -57,7 +57,7 @@ func (b *builder) buildDHCPv4Options(spec *model.TierSpec, cidrIndex, mtu int) m
 }
 
 func (b *builder) buildDHCPv6Options(spec *model.TierSpec) map[string]string {
-	options := map[string]string{"server_id": string(RouterMAC(b.resource.Metadata.VPC, spec.Gateways))}
+	options := map[string]string{"server_id": string(RouterMAC(b.resource.Metadata.VPC, spec.GatewayAddresses))}
 	if s := formatAddrSet(spec.DHCP.DNSServers, netip.Addr.Is6); s != "" {
 		options["dns_server"] = s
 	}

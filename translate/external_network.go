@@ -54,7 +54,7 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 		port.ExternalIDs[KeyPrefixes] = joinWithCommas(spec.CIDRs)
 		port.ExternalIDs[KeyBlocked] = joinWithCommas(spec.BlockedPrefixes)
 	} else {
-		port.ExternalIDs[KeyRouters] = joinWithCommas(spec.Gateways)
+		port.ExternalIDs[KeyRouters] = joinWithCommas(spec.GatewayAddresses)
 	}
 }
 

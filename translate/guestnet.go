@@ -49,7 +49,7 @@ func (b *builder) encodeGuestNet(spec *model.AttachmentSpec, tier *model.TierSpe
 		}
 		switch {
 		case hasAddress:
-			net.Gateways = append(net.Gateways, tier.Gateways[i])
+			net.Gateways = append(net.Gateways, tier.GatewayAddresses[i])
 		case slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return a.Is4() == p.Addr().Is4() }):
 			net.OnLink = append(net.OnLink, p)
 		}

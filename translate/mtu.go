@@ -81,7 +81,7 @@ func (b *builder) addPacketTooBigRows(uplink *model.Uplink) {
 	}
 	vpc := b.resource.Scope()
 	for _, tier := range model.List(b.view, vpc, model.KindTier) {
-		_, v6 := hostPrefixesByFamily(tier.Spec.(*model.TierSpec).Gateways)
+		_, v6 := hostPrefixesByFamily(tier.Spec.(*model.TierSpec).GatewayAddresses)
 		if len(v6) == 0 {
 			continue
 		}

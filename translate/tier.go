@@ -65,9 +65,9 @@ func (b *builder) tierACL(tier *model.Resource) *model.ACLSpec {
 
 func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 	m := b.resource.Metadata
-	port := &nbdb.LogicalRouterPort{Name: RouterPortName(m.VPC, m.Name), MAC: string(RouterMAC(m.VPC, spec.Gateways))}
+	port := &nbdb.LogicalRouterPort{Name: RouterPortName(m.VPC, m.Name), MAC: string(RouterMAC(m.VPC, spec.GatewayAddresses))}
 	for i, p := range spec.CIDRs {
-		port.Networks = append(port.Networks, netip.PrefixFrom(spec.Gateways[i], p.Bits()).String())
+		port.Networks = append(port.Networks, netip.PrefixFrom(spec.GatewayAddresses[i], p.Bits()).String())
 	}
 	if sendsAdvertisements(spec) {
 		port.Ipv6RaConfigs = buildRAConfigs(spec.DHCP, vpc.MTU)
@@ -113,11 +113,11 @@ func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 	}
 	// Resolving a VIP to the router makes traffic to it count as routed, even inside the tier.
 	if vips := b.listInternalVIPs(); len(vips) > 0 {
-		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.Gateways), vips))
+		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.GatewayAddresses), vips))
 	}
 	// Many guests consider all of 169.254.0.0/16 to be on their link (RFC 3927, 2.6.2).
 	if b.vpcSpec().DNS.Enabled {
-		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.Gateways), []netip.Addr{model.ResolverIPv4()}))
+		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.GatewayAddresses), []netip.Addr{model.ResolverIPv4()}))
 	}
 	b.addPortToSwitch(switchUUID, tierRouterPortKey(m.VPC, m.Name), port)
 	if b.vpcSpec().LogConnections {
@@ -147,7 +147,7 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 	allow := ovnAction(model.Allow, acl.Stateless)
 	// Unlike matchRouted, this excludes unused MACs. The switch floods those to the ports without port
 	// security, which a member of a closed security group could then reach.
-	toRouter := match.EthMasked(match.EthDst, string(RouterMAC(b.resource.Metadata.VPC, spec.Gateways)), "ff:ff:ff:ff:ff:ff", true)
+	toRouter := match.EthMasked(match.EthDst, string(RouterMAC(b.resource.Metadata.VPC, spec.GatewayAddresses)), "ff:ff:ff:ff:ff:ff", true)
 	for i, m := range matchGatewayRequests(b.resource.Metadata.VPC, spec, acl.Stateless) {
 		gateway = append(gateway, b.newSystemACL(fromLport, prioSystem-i, match.And(toRouter, m), allow))
 	}
@@ -186,7 +186,7 @@ func (b *builder) newSystemACL(direction string, priority int, m match.Expr, act
 // requests and unicast DHCP renewals (RFC 2131, 4.3.2). For a stateless switch it also matches
 // unicast neighbor discovery (RFC 4861, 7.3), for which ovn-northd adds no flows there.
 func matchGatewayRequests(vpc string, spec *model.TierSpec, stateless bool) []match.Expr {
-	v4, v6 := hostPrefixesByFamily(spec.Gateways)
+	v4, v6 := hostPrefixesByFamily(spec.GatewayAddresses)
 	var out []match.Expr
 	if len(v4) > 0 {
 		out = append(out,
@@ -194,7 +194,7 @@ func matchGatewayRequests(vpc string, spec *model.TierSpec, stateless bool) []ma
 			match.And(match.Addrs(match.IP4Dst, v4...), match.Is(match.UDP), matchNumber(match.UDPSrc, 68), matchNumber(match.UDPDst, 67)))
 	}
 	if len(v6) > 0 {
-		v6 = append(v6, netip.PrefixFrom(LinkLocal(RouterMAC(vpc, spec.Gateways)), 128))
+		v6 = append(v6, netip.PrefixFrom(LinkLocal(RouterMAC(vpc, spec.GatewayAddresses)), 128))
 		types := []match.Range{{Lo: 128, Hi: 128}}
 		if stateless {
 			types = append(types, match.Range{Lo: 135, Hi: 136})
@@ -210,11 +210,11 @@ func matchGatewayRequests(vpc string, spec *model.TierSpec, stateless bool) []ma
 // does not change them.
 func (b *builder) matchRouterReplies(spec *model.TierSpec, stateless bool) []match.Expr {
 	vpc := b.resource.Metadata.VPC
-	gateways := spec.Gateways
+	gateways := spec.GatewayAddresses
 	if stateless {
 		gateways = nil
 		for _, t := range model.List(b.view, vpc, model.KindTier) {
-			gateways = append(gateways, t.Spec.(*model.TierSpec).Gateways...)
+			gateways = append(gateways, t.Spec.(*model.TierSpec).GatewayAddresses...)
 		}
 	}
 	v4, v6 := hostPrefixesByFamily(gateways)
@@ -224,7 +224,7 @@ func (b *builder) matchRouterReplies(spec *model.TierSpec, stateless bool) []mat
 			match.Num(match.ICMP4Type, match.Range{Lo: 0, Hi: 0}, match.Range{Lo: 3, Hi: 3}, match.Range{Lo: 11, Hi: 11})))
 	}
 	if hasIPv6(spec.CIDRs) {
-		v6 = append(v6, netip.PrefixFrom(LinkLocal(RouterMAC(vpc, spec.Gateways)), 128))
+		v6 = append(v6, netip.PrefixFrom(LinkLocal(RouterMAC(vpc, spec.GatewayAddresses)), 128))
 		out = append(out, match.And(match.Addrs(match.IP6Src, v6...), match.Is(match.ICMP6),
 			match.Num(match.ICMP6Type, match.Range{Lo: 1, Hi: 3}, match.Range{Lo: 129, Hi: 129}, match.Range{Lo: 134, Hi: 136})))
 	}
@@ -245,7 +245,7 @@ func (b *builder) addGatewayPolicies(spec *model.TierSpec) {
 	port := RouterPortName(m.VPC, m.Name)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "same-tier"), prioSameTierPolicy, "allow",
 		match.And(match.Port(match.Inport, port), match.Port(match.Outport, port)))
-	v4, v6 := hostPrefixesByFamily(spec.Gateways)
+	v4, v6 := hostPrefixesByFamily(spec.GatewayAddresses)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "gateway-source"), prioGatewaySourcePolicy, "drop",
 		match.And(matchRouted(toLport), match.Or(match.Addrs(match.IP4Src, v4...), match.Addrs(match.IP6Src, v6...))))
 }

@@ -37,7 +37,7 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 		inbound := match.And(match.Port(match.Inport, gatewayPort), match.Port(match.Outport, tierPort))
 		b.addPolicy(vpc, b.rowKey(tier+"/drop"), prioTierRouteDropPolicy, "drop", match.And(inFamily, match.Or(outbound, inbound)))
 
-		gateways := keepInFamily(iputil.HostPrefixes(b.tierSpec(tier).Gateways))
+		gateways := keepInFamily(iputil.HostPrefixes(b.tierSpec(tier).GatewayAddresses))
 		if spec.Blackhole || len(gateways) == 0 {
 			continue
 		}

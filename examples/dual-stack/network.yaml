@@ -14,7 +14,7 @@ spec:
   cidrs: [10.20.1.0/24, 10.20.2.0/24, "fd00:20:0:1::/64"]
   # The second subnet uses its last host address as the gateway. The others use
   # the default, which is the first host address.
-  gateways: [10.20.2.254]
+  gatewayAddresses: [10.20.2.254]
   reserved: [10.20.1.2-10.20.1.9]
   acl: web
   dhcp:

@@ -33,7 +33,7 @@ const (
 
 // floodSpecs are the resources of the flooding tenant, which is a peer of the measured VPC.
 const floodSpecs = `
-{apiVersion: ovn-vpc/v1, kind: VPCOffering, metadata: {name: small}, spec: {capabilities: {distributedRouting: true}, limits: {vpcs: 20}}}
+{apiVersion: ovn-vpc/v1, kind: VPCOffering, metadata: {name: small}, spec: {limits: {vpcs: 20}}}
 --- {apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: red-a}, spec: {cidrs: [172.16.0.0/16], offering: small}}
 --- {apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: red-b}, spec: {cidrs: [172.16.0.0/16], offering: small}}
 --- {apiVersion: ovn-vpc/v1, kind: Peering, metadata: {name: p, vpc: red-a}, spec: {peer: ` + cost.VPC + `}}

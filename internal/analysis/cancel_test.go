@@ -51,7 +51,7 @@ const cancelableTiers = 6
 func cancelableVPC() string {
 	text := vpc("v", "10.0.0.0/16") + document("Gateway", "v", "g", "network: public") +
 		"---\n{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {name: public}, spec: {physicalNetwork: physnet, " +
-		"cidrs: [203.0.113.0/24], gateways: [203.0.113.1], pools: [203.0.113.10-203.0.113.99], chassis: [hv1]}}\n"
+		"cidrs: [203.0.113.0/24], gatewayAddresses: [203.0.113.1], pools: [203.0.113.10-203.0.113.99], chassis: [hv1]}}\n"
 	var rules []string
 	for i := range cancelableTiers {
 		name := fmt.Sprint("t", i)

@@ -228,7 +228,7 @@ func checkImpact(part api.Impact, after model.View, allowed []api.Opening) diag.
 		if c.Outside {
 			problem += ", which crosses the VPC boundary"
 		}
-		fix := fmt.Sprintf("confirm it with --allow-open '%s -> %s %s', or change the spec", c.FromEndpoint, c.ToEndpoint, c.Traffic)
+		fix := fmt.Sprintf("allow it with --allow-open '%s -> %s %s', or change the spec", c.FromEndpoint, c.ToEndpoint, c.Traffic)
 		cause, field := findCause(after, part.VPC, c)
 		found = append(found, cause.FieldError(field, problem, fix))
 	}

@@ -108,7 +108,7 @@ func reduceNetwork(network model.ExternalNetworkSpec, uplink model.Uplink) model
 	reduced.PhysicalNetwork = ""
 	reduced.VLAN = 0
 	reduced.MTU = 0
-	reduced.Gateways = nil
+	reduced.GatewayAddresses = nil
 	reduced.Chassis = nil
 
 	// These fields only restrict the resources of VPCs.

@@ -44,7 +44,7 @@ func TestNetworkChangeDoesNotAnalyzeAnUnaffectedVPC(t *testing.T) {
 		"chassis":          editNetwork("[a, b]", "[a, b, c]"),
 		"blockedPrefixes":  editNetwork("spec: {", `spec: {blockedPrefixes: ["2001:db8::/32"], `),
 		"label":            editNetwork("name: public", "name: public, labels: {a: b}"),
-		"link":             editNetwork("physicalNetwork: p", "physicalNetwork: q, vlan: 5, mtu: 1400, gateways: [203.0.113.254]"),
+		"link":             editNetwork("physicalNetwork: p", "physicalNetwork: q, vlan: 5, mtu: 1400, gatewayAddresses: [203.0.113.254]"),
 		"permissions":      editNetwork("spec: {", "spec: {pools: [203.0.113.10], vpcs: [shop], distributedFloatingIPs: true, "),
 	} {
 		require.Zero(t, countPolicies(t, shopOnNetwork(), put), name)

@@ -39,7 +39,7 @@ func TestDeletionOfDamagedVPCRemovesControlPlaneProtection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			f.nbctl(fmt.Sprintf(damage, recordRow("VPC v")))
-			f.Repair = true
+			f.OverwriteCorrupt = true
 			f.NoError(f.cascade("VPC v"))
 			f.NotContains(fmt.Sprint(f.dump(store.Table)), "ovnvpc.v._control")
 		})

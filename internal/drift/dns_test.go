@@ -145,7 +145,7 @@ func TestNetworkChangeWarnsAboutUnreadableGateway(t *testing.T) {
 	f.Equal("[192.0.2.2]", fmt.Sprint(f.readDNSConfig().Forwarders))
 
 	// Recovering the gateway brings its VPC up to date.
-	f.Repair = true
+	f.OverwriteCorrupt = true
 	f.NoError(f.apply(document("Gateway other/gw", "network: public")))
 	f.requireUpstream("192.0.2.2")
 }

@@ -33,12 +33,12 @@ func TestUnreadableRecordIsReportedAndRecoverable(t *testing.T) {
 					if name == "lost" {
 						f.Regexp("unreadable "+id+": .*missing.*apply", f.findings())
 					} else {
-						f.Regexp("unreadable "+id+": .*apply --repair.*delete --repair", f.findings())
-						f.ErrorContains(fix(), "--repair")
-						f.Repair = true
+						f.Regexp("unreadable "+id+": .*--overwrite-corrupt", f.findings())
+						f.ErrorContains(fix(), "--overwrite-corrupt")
+						f.OverwriteCorrupt = true
 					}
 					f.NoError(fix())
-					f.Repair = false
+					f.OverwriteCorrupt = false
 					f.Empty(f.findings())
 				}
 				damageAndFix(func() error { return f.apply(document(id, resources[id])) })
@@ -62,7 +62,7 @@ func TestAttachmentWithUnreadableRecordKeepsItsAddress(t *testing.T) {
 			f.ErrorContains(f.apply(document("Attachment v/new", "tier: web")), "add a prefix")
 			f.Regexp(`10.0.1.2$`, f.nbctl("lsp-get-addresses v/w"))
 			f.ErrorContains(f.cascade("Tier v/web"), "v/w")
-			f.Repair = name != "lost"
+			f.OverwriteCorrupt = name != "lost"
 			f.NoError(f.cascade("VPC v"))
 			f.NotContains(fmt.Sprint(f.dumpAll()), "v/w")
 		})

@@ -67,7 +67,7 @@ func TestRepairFlagKeepsRowsThatAnUnreadableRecordNeeds(t *testing.T) {
 	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
 	good := f.dumpOVN()
 	f.corruptRecord("LoadBalancer v/b")
-	f.Repair = true
+	f.OverwriteCorrupt = true
 
 	// Without any service, the tiers would stop tracking connections.
 	f.ErrorContains(f.cascade("PortForward v/p"), "LoadBalancer v/b is missing or corrupt")
@@ -84,7 +84,7 @@ func TestRecoveryOfOneRecordKeepsRowsOfAnother(t *testing.T) {
 	good := f.dumpOVN()
 	f.corruptRecord("Attachment v/m")
 	f.corruptRecord("VirtualIP v/vip")
-	f.Repair = true
+	f.OverwriteCorrupt = true
 
 	attachment := document("Attachment v/m", groupResources["Attachment v/m"])
 	f.ErrorContains(f.apply(attachment), "or in the same command")

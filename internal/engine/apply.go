@@ -188,12 +188,12 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
 		// The error is returned last: an unknown kind or a corrupt record is the more likely cause.
 		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{
-			Mutations:    e.putMutations(resources),
-			Operation:    api.OperationApply,
-			Manager:      e.Manager,
-			Repair:       true,
-			ReadChassis:  e.chassisReader(ctx),
-			FindUnmapped: e.mappingChecker(ctx),
+			Mutations:        e.putMutations(resources),
+			Operation:        api.OperationApply,
+			Manager:          e.Manager,
+			OverwriteCorrupt: true,
+			ReadChassis:      e.chassisReader(ctx),
+			FindUnmapped:     e.mappingChecker(ctx),
 		})
 		for _, scope := range selection.Scopes {
 			if scope != model.SharedScope && err == nil { // a rejected set may have any number of peerings

@@ -40,7 +40,7 @@ func TestApplyRejectsConflictsWithStoredResources(t *testing.T) {
 		{tier("x", "10.0.5.0/24", "acl: default-permit"), "", "spec.acl", "default-allow"},
 		{tier("shpo/x", "10.0.5.0/24"), "", "metadata.vpc", "shpo"},
 		{tier("app", "10.0.5.0/24"), diag.CodeInUse, "spec.cidrs", "in it: a"},
-		{tier("app", "10.0.1.0/24", "gateways: [10.0.1.10]"), diag.CodeTaken, "spec.gateways", "shop/a"},
+		{tier("app", "10.0.1.0/24", "gatewayAddresses: [10.0.1.10]"), diag.CodeTaken, "spec.gatewayAddresses", "shop/a"},
 		{attachment("b", "app", "addresses: [10.0.1.10]"), diag.CodeTaken, "spec.addresses[0]", "shop/a"},
 		{attachment("b", "app", "addresses: [10.0.1.1]"), diag.CodeTaken, "spec.addresses[0]", "gateway"},
 		{attachment("b", "app", `mac: "02:00:00:00:00:01"`), diag.CodeTaken, "spec.mac", "shop/a"},

@@ -137,7 +137,7 @@ func TestAttachmentsMustNotPreventRollback(t *testing.T) {
 	t.Parallel()
 	const message = "it would prevent a rollback"
 	f := newFixture(t, shopWith("")+tier("app", "10.0.1.0/24", "dhcp: {enabled: false}")+attachment("old", "app"))
-	grown := dualStackVPC + tier("app", "10.0.1.0/24, 10.0.2.0/24, fd00::/64", "gateways: [10.0.1.254]")
+	grown := dualStackVPC + tier("app", "10.0.1.0/24, 10.0.2.0/24, fd00::/64", "gatewayAddresses: [10.0.1.254]")
 	f.provisional().requireRejected(grown+attachment("new", "app"), message)
 	f.intercept(f.preempt(provisionally(grown)))
 	for _, fields := range []string{"", "addresses: [10.0.2.7]", "addresses: [10.0.1.1]"} {

@@ -30,7 +30,7 @@ func TestConnectionLimitRequiresNewerOVN(t *testing.T) {
 	f := newFixture(t, shop)
 	f.db.schemaVersion = schemaOf2403
 	f.requireRejected(shopWith("connectionLimit: 100"), "spec.connectionLimit", "24.09", schemaOf2403)
-	rejected := f.requireRejected(offering("o", "connections: 100")+shopWith("offering: o"), "spec.limits.connections", "24.09")
+	rejected := f.requireRejected(offering("o", "connectionLimit: 100")+shopWith("offering: o"), "spec.limits.connectionLimit", "24.09")
 	require.Len(t, rejected.Diagnostics, 1, "the VPC does not state the limit")
 }
 
@@ -39,10 +39,10 @@ func TestOfferingBoundsConnectionLimit(t *testing.T) {
 	f := newFixture(t, shop)
 	f.db.schemaVersion = schemaOf2409
 	f.apply(offering("o", "") + shopWith("offering: o"))
-	requireCode(t, f.tryApply(offering("o", "connections: 100")), diag.CodeInUse, "VPC shop has no connection limit")
+	requireCode(t, f.tryApply(offering("o", "connectionLimit: 100")), diag.CodeInUse, "VPC shop has no connection limit")
 
 	t.Log("a VPC that states no limit gets the offering's")
-	f.apply(offering("o", "connections: 100") + shopWith("offering: o"))
+	f.apply(offering("o", "connectionLimit: 100") + shopWith("offering: o"))
 	f.requireConnectionLimit("100")
 	require.False(t, f.apply(shopWith("offering: o")).Changed())
 	f.apply(shopWith("offering: o, connectionLimit: 50"))
@@ -52,10 +52,10 @@ func TestOfferingBoundsConnectionLimit(t *testing.T) {
 
 	t.Log("no value lifts the limit")
 	requireCode(t, f.tryApply(shopWith("offering: o, connectionLimit: 101")), diag.CodeLimit, "spec.connectionLimit", "permits 100")
-	requireCode(t, f.tryApply(offering("o", "connections: 99")), diag.CodeInUse, "spec.limits.connections", "VPC shop")
+	requireCode(t, f.tryApply(offering("o", "connectionLimit: 99")), diag.CodeInUse, "spec.limits.connectionLimit", "VPC shop")
 
 	t.Log("a change of the offering rewrites no VPC")
-	f.apply(offering("o", "connections: 200"))
+	f.apply(offering("o", "connectionLimit: 200"))
 	f.apply(offering("o", ""))
 	f.requireConnectionLimit("100")
 	f.requireConsistent()
@@ -69,7 +69,7 @@ func TestRollbackKeepsConnectionLimit(t *testing.T) {
 	f := newFixture(t, shop)
 	f.db.schemaVersion = schemaOf2409
 	f.apply(offering("o", "") + shopWith("offering: o"))
-	f.apply(offering("o", "connections: 100") + shopWith("offering: o, connectionLimit: 50"))
+	f.apply(offering("o", "connectionLimit: 100") + shopWith("offering: o, connectionLimit: 50"))
 	require.NoError(t, errorOf(f.Rollback(f.ctx, "shop", api.RollbackOptions{}, api.WaitNone)))
 	f.requireConnectionLimit("100")
 }
@@ -91,8 +91,8 @@ func TestDriftRepairsConnectionLimit(t *testing.T) {
 
 func TestRacesKeepConnectionLimit(t *testing.T) {
 	t.Parallel()
-	start := offering("o", "connections: 100") + shopWith("offering: o, connectionLimit: 10")
-	changes := []string{offering("o", "connections: 50"), shopWith("offering: o, connectionLimit: 100")}
+	start := offering("o", "connectionLimit: 100") + shopWith("offering: o, connectionLimit: 10")
+	changes := []string{offering("o", "connectionLimit: 50"), shopWith("offering: o, connectionLimit: 100")}
 	for first, change := range changes {
 		f := newFixture(t, shop)
 		other := f.newPeer()

@@ -158,7 +158,7 @@ func TestOtherWritesDoNotUndoADrain(t *testing.T) {
 		},
 		func(f *fixture) error {
 			f.setEntry("record/ExternalNetwork/public", "spec", "{")
-			return f.with(engine.Options{Repair: true}).tryApply(publicOn("a, b, c"))
+			return f.with(engine.Options{OverwriteCorrupt: true}).tryApply(publicOn("a, b, c"))
 		},
 	} {
 		f.do(act)

@@ -233,7 +233,7 @@ func (b *editBatch) resolveLostReply(i int, snap *store.Snapshot, o *editOutcome
 
 // applyChange calls Change and checks its result.
 func (q *queuedEdit) applyChange(snap *store.Snapshot, stored *model.Resource) (*model.Resource, error) {
-	if cause := snap.Corrupt[q.ID]; cause != nil && !errors.Is(cause, store.ErrLost) && !q.engine.Repair {
+	if cause := snap.Corrupt[q.ID]; cause != nil && !errors.Is(cause, store.ErrLost) && !q.engine.OverwriteCorrupt {
 		return nil, plan.CorruptError(diag.Diagnostics{plan.CorruptRecord(q.ID, cause)})
 	}
 	r, err := q.Change(stored)

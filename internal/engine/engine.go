@@ -70,8 +70,8 @@ type Options struct {
 	SkipAgents bool
 	// OverrideExpectations allows changes that break expectations.
 	OverrideExpectations bool
-	// Repair allows overwriting and deleting corrupt records.
-	Repair bool
+	// OverwriteCorrupt allows overwriting and deleting corrupt records.
+	OverwriteCorrupt bool
 	// ConfirmWithin, if not zero, is the time after which the structural changes
 	// of Apply are rolled back unless Confirm is called.
 	ConfirmWithin time.Duration

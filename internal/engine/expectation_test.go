@@ -42,7 +42,7 @@ func TestCorruptExpectationStillBlocksChanges(t *testing.T) {
 		for _, err := range []error{f.tryApply(leakyACL), editing(put(leakyACL))(f), errorOf(f.Analyzer().Verify(f.ctx, nil, "shop"))} {
 			requireError[*api.CorruptError](t, err, "Expectation shop/closed")
 		}
-		f.with(engine.Options{Repair: true}).apply(expectClosed)
+		f.with(engine.Options{OverwriteCorrupt: true}).apply(expectClosed)
 		f.requireRejected(leakyACL, "will not hold")
 	})
 }

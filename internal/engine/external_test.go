@@ -87,7 +87,7 @@ func TestUnavailableAddressesWriteNothing(t *testing.T) {
 	requireCode(t, f.requireRejected(publicNetwork(10, 12)), diag.CodeInUse, "no longer include 203.0.113.13")
 	f.requireRejected(first+floatingIP("first/f"), "has no public gateway")
 	f.destroyEntry("record/ExternalNetwork/public")
-	f.with(engine.Options{Repair: true}).requireRejected(floatingIP("f"), "ExternalNetwork public not found")
+	f.with(engine.Options{OverwriteCorrupt: true}).requireRejected(floatingIP("f"), "ExternalNetwork public not found")
 }
 
 func TestQuotasLimitExternalResources(t *testing.T) {
@@ -140,7 +140,7 @@ func TestNetworkChangeUpdatesAllGateways(t *testing.T) {
 		text += vpc(name, "10.0.0.0/16") + gateway(name+"/g") + privateGateway(name+"/c")
 	}
 	f := newFixture(t, text)
-	result := f.apply(publicNetwork(10, 250, "gateways: [203.0.113.2]"))
+	result := f.apply(publicNetwork(10, 250, "gatewayAddresses: [203.0.113.2]"))
 	require.Len(t, result.VPCs, 1)
 	require.Len(t, result.VPCs[0].Changes, 1+count)
 	f.apply(strings.Replace(corpNetwork, "/24", "/23", 1)) // the public gateways must reject more sources

@@ -217,7 +217,7 @@ func (c *invariants) checkTier(r *model.Resource, spec *model.TierSpec, vpc *mod
 		require.False(c.t, slices.ContainsFunc(c.subnets[r.Scope()], prefix.Overlaps), "%s overlaps another tier", r.ID())
 		c.subnets[r.Scope()] = append(c.subnets[r.Scope()], prefix)
 		c.requireInside(r, prefix, vpc.CIDRs)
-		c.claim(r, fmt.Sprintf("address %s in %s", spec.Gateways[i], r.Scope()))
+		c.claim(r, fmt.Sprintf("address %s in %s", spec.GatewayAddresses[i], r.Scope()))
 	}
 }
 

@@ -121,7 +121,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		User:                 e.User,
 		Message:              e.Message,
 		OverrideExpectations: e.OverrideExpectations,
-		Repair:               e.Repair,
+		OverwriteCorrupt:     e.OverwriteCorrupt,
 		ApprovePrune:         e.ApprovePrune,
 		Gate:                 op.checkTraffic,
 		Report:               op.reportTraffic,

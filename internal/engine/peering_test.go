@@ -224,7 +224,7 @@ func TestUnreadablePeerDoesNotBlockWithdrawal(t *testing.T) {
 			"corrupt": func(f *fixture) { f.setEntry(record, "spec", "{") },
 		} {
 			f.run(record+"/"+name, shop+shopGateway+peering("shop", "ops")+ops, func(t *testing.T, f *fixture) {
-				tenant, admin := f.asTenant("shop"), f.with(engine.Options{Repair: true})
+				tenant, admin := f.asTenant("shop"), f.with(engine.Options{OverwriteCorrupt: true})
 				damage(f)
 				tenant.apply(attachment("a", "app"))
 				admin.apply(ops)
@@ -271,7 +271,7 @@ func TestUnreadablePeerBlocksActivation(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+opsVPC+peering("ops", "shop")+blackhole("ops/secret", "10.0.0.0/16"))
 	f.destroyEntry("record/Route/ops/secret")
-	err := f.with(engine.Options{Repair: true}).asTenant("shop").tryApply(peering("shop", "ops"))
+	err := f.with(engine.Options{OverwriteCorrupt: true}).asTenant("shop").tryApply(peering("shop", "ops"))
 	require.NotContains(t, requireError[*api.CorruptError](t, err, "peer VPC ops").Error(), "secret")
 }
 

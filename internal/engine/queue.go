@@ -107,7 +107,7 @@ func (q *queuedEdit) canJoin(batch []*queuedEdit) bool {
 // isBatchable excludes the options that apply to a whole plan.
 func (q *queuedEdit) isBatchable() bool {
 	o := q.engine.Options
-	return q.ID.Kind.Lifecycle() == model.Runtime && !q.Cascade && !o.OverrideExpectations && !o.Repair &&
+	return q.ID.Kind.Lifecycle() == model.Runtime && !q.Cascade && !o.OverrideExpectations && !o.OverwriteCorrupt &&
 		o.Openings == nil && !o.DryRun && !o.Report && o.PlanDigest == ""
 }
 

@@ -66,7 +66,7 @@ func TestRacesKeepValuesUnique(t *testing.T) {
 		"address":        {"", attaching("a", "app", "addresses: [10.0.1.9]"), attaching("b", "app", "addresses: [10.0.1.9]")},
 		"second address": {"", attaching("a", "app", "addresses: [10.0.1.9]"), attaching("b", "app", "addresses: [10.0.1.8, 10.0.1.9]")},
 		"last address":   {tier("tiny", "10.0.5.0/30"), attaching("a", "tiny"), attaching("b", "tiny")},
-		"gateway":        {"", attaching("a", "app", "addresses: [10.0.1.9]"), applying(tier("app", "10.0.1.0/24", "gateways: [10.0.1.9]"))},
+		"gateway":        {"", attaching("a", "app", "addresses: [10.0.1.9]"), applying(tier("app", "10.0.1.0/24", "gatewayAddresses: [10.0.1.9]"))},
 		"MAC":            {"", attaching("a", "app", mac), attaching("b", "app", mac)},
 		"interface ID":   {lab, attaching("a", "app", "interfaceID: i"), attaching("lab/b", "t", "interfaceID: i")},
 	}, rejectedWith(""))

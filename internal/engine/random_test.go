@@ -50,7 +50,7 @@ func (g generator) drawDocument(kind model.Kind) string {
 	case model.KindTier:
 		return tier(scope+"t"+g.pick(net, net, "2", "3"), "10.0."+net+g.pick(".0/28", ".0/29"),
 			g.pick("", "acl: l0", "acl: l1", "acl: default-allow"), g.pick("", "", "dhcp: {enabled: false}", "dhcp: {guard: false}",
-				"gateways: [10.0."+net+".6]"))
+				"gatewayAddresses: [10.0."+net+".6]"))
 	case model.KindAttachment:
 		return attachment(fmt.Sprint(scope, "a", g.IntN(5)), "t"+net,
 			g.pick("", fmt.Sprintf("addresses: [10.0.%s.%d, 10.0.%[1]s.6]", net, 8+g.IntN(6))), g.pick("", `mac: "02:00:00:00:00:01"`),
@@ -85,7 +85,7 @@ func (g generator) drawExternalDocument(kind model.Kind, scope string) string {
 	serviceAddress := g.pick(address, address, "floatingIP: "+g.pick("x0", "x1"))
 	switch kind {
 	case model.KindExternalNetwork:
-		return g.pick(publicNetwork(10, 14+g.IntN(3), g.pick("", "gateways: [203.0.113.2]", "vlan: 9")),
+		return g.pick(publicNetwork(10, 14+g.IntN(3), g.pick("", "gatewayAddresses: [203.0.113.2]", "vlan: 9")),
 			strings.Replace(corpNetwork, "/24", g.pick("/24", "/23"), 1))
 	case model.KindGateway:
 		routed := g.pick("", "", "routedTiers: [t0]", "routedTiers: [t1]")

@@ -63,7 +63,7 @@ func listGuestChanges() map[string]guestChange {
 		tap       = "chassis: a, plug: {type: tap}"
 		noDHCP    = "enabled: false"
 		ownRoute  = "defaultRoute: false, routes: [{destination: 172.16.0.0/12, nextHop: 10.0.1.12}]"
-		moved     = "gateways: [10.0.1.254]"
+		moved     = "gatewayAddresses: [10.0.1.254]"
 		ownServer = "dnsServers: [9.9.9.9]"
 	)
 	return map[string]guestChange{
@@ -94,13 +94,13 @@ func listGuestChanges() map[string]guestChange {
 		"second address": {stored: guest(`addresses: [10.0.1.11, 10.0.1.31, "fd00:0:0:1::11"]`), change: guest(newAddresses), want: "IPv4 indefinitely,"},
 
 		"gateway": {change: leasingTier("", moved), options: "router server_id",
-			want: "Tier shop/app: spec.gateways: giving up the gateway 10.0.1.1 cuts off 2 running guests from other networks: " +
+			want: "Tier shop/app: spec.gatewayAddresses: giving up the gateway 10.0.1.1 cuts off 2 running guests from other networks: " +
 				"IPv4 for up to 1h, IPv6 for up to 10m "},
 		"unused gateway": {stored: leasingTier(ownRoute), change: leasingTier(ownRoute, moved), want: "1 running guest .*: IPv6 for up to 10m "},
 		"static gateway": {stored: leasingTier(noDHCP), change: leasingTier(noDHCP, moved), want: "IPv4 indefinitely, IPv6 for up to 1m "},
-		"IPv6 gateway":   {change: leasingTier("", `gateways: ["fd00:0:0:1::ff"]`), want: harmless},
-		"larger prefix":  {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`), want: "giving up the gateway 10.0.1.1 .*list it in spec.gateways"},
-		"kept gateway":   {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`, "gateways: [10.0.1.1]"), want: harmless},
+		"IPv6 gateway":   {change: leasingTier("", `gatewayAddresses: ["fd00:0:0:1::ff"]`), want: harmless},
+		"larger prefix":  {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`), want: "giving up the gateway 10.0.1.1 .*list it in spec.gatewayAddresses"},
+		"kept gateway":   {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`, "gatewayAddresses: [10.0.1.1]"), want: harmless},
 		"last prefix":    {change: tier("app", leasedCIDRs+", 10.0.5.0/24"), want: harmless},
 		"first prefix": {change: tier("app", "10.0.5.0/24, "+leasedCIDRs), options: "server_mac",
 			want: "spec.cidrs: the router gets another MAC, .*: IPv4 for up to 1m, IPv6 for up to 10m "},
@@ -222,7 +222,7 @@ func TestGuestThatPassesToAnotherTierCausesAWarning(t *testing.T) {
 	}{
 		"same settings": {inTier("new", "", leasedAddresses), nil},
 		"addresses":     {inTier("new", "", newAddresses), []string{"Attachment shop/new-1: spec.addresses: giving up 10.0.1.11"}},
-		"gateway":       {inTier("new", "gateways: [10.0.1.254]", leasedAddresses), []string{"Tier shop/old: giving up the gateway 10.0.1.1"}},
+		"gateway":       {inTier("new", "gatewayAddresses: [10.0.1.254]", leasedAddresses), []string{"Tier shop/old: giving up the gateway 10.0.1.1"}},
 	} {
 		f.run(name, inTier("old", "", leasedAddresses), func(t *testing.T, f *fixture) {
 			f.setPortsUp(true)

@@ -82,7 +82,7 @@ func TestStructureSizeIsLimited(t *testing.T) {
 	f.destroyEntry("record/ACL/shop/x")
 	f.apply(padded(acl("x"), paddingBytes))
 	f.setEntry("record/ACL/shop/x", "spec", "nonsense")
-	f.with(engine.Options{Repair: true}).apply(padded(acl("x"), paddingBytes))
+	f.with(engine.Options{OverwriteCorrupt: true}).apply(padded(acl("x"), paddingBytes))
 	f.apply(acl("x") + webTier)
 	requireCode(t, errorOf(f.Rollback(f.ctx, "shop", api.RollbackOptions{}, api.WaitNone)), diag.CodeLimit, tooLarge)
 	f.delete("VPC shop")

@@ -130,7 +130,7 @@ func drawSpecs(t *rapid.T, l layout) []string {
 		name, prefixes := fmt.Sprint("t", i), rapid.Permutation(l.prefixes[i]).Draw(t, "prefixes")
 		documents = append(documents, tier(name, strings.ReplaceAll(strings.Join(prefixes, ", "), "*", "0"),
 			"acl: "+pick(t, pick(t, acls...), "default-allow", "default-deny"),
-			maybe(t, "gateways: "+hostsIn(prefixes, 99)), maybe(t, "reserved: "+hostsIn(prefixes, 60)),
+			maybe(t, "gatewayAddresses: "+hostsIn(prefixes, 99)), maybe(t, "reserved: "+hostsIn(prefixes, 60)),
 			maybe(t, "dhcp: {enabled: false}", "dhcp: {leaseTime: 600}", "dhcp: {dnsServers: [10.0.0.3, fd00::53], domain: shop.example, options: {ntp_server: 192.0.2.1}}")))
 		for k, host := range hosts[3*i:][:pick(t, 2, 3, 0)] {
 			documents = append(documents, attachment(fmt.Sprint(name, l.name, k), name,

@@ -198,7 +198,7 @@ func TestWatchReportsManualChanges(t *testing.T) {
 	requireEvent("~")
 	f.setEntry("record/Attachment/shop/vpn", "spec", "junk")
 	requireEvent("-")
-	f.with(engine.Options{Repair: true}).apply(vpnGateway)
+	f.with(engine.Options{OverwriteCorrupt: true}).apply(vpnGateway)
 	requireEvent("+")
 	f.destroyEntry("record/Attachment/shop/vpn")
 	requireEvent("-")

@@ -112,7 +112,7 @@ func (m connectionMerger) isInfrastructure(address netip.Addr) bool {
 	entry, _ := m.table.Lookup(address)
 	switch {
 	case entry.Type == model.RouteTier:
-		return slices.Contains(entry.Owner.Spec.(*model.TierSpec).Gateways, address)
+		return slices.Contains(entry.Owner.Spec.(*model.TierSpec).GatewayAddresses, address)
 	case entry.Type == model.RouteResolver:
 		return true
 	case address.Is4() && address.IsLinkLocalUnicast(): // a Route may lead there

@@ -17,7 +17,7 @@ import (
 const recordedSpecs = `
 {apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.0.0.0/16], dns: {enabled: true}}}
 {apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: fast, vpc: v}, spec: {stateless: true}}
-{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: v}, spec: {cidrs: [10.0.1.0/24], gateways: [10.0.1.1], acl: default-allow}}
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: v}, spec: {cidrs: [10.0.1.0/24], gatewayAddresses: [10.0.1.1], acl: default-allow}}
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: app, vpc: v}, spec: {cidrs: [10.0.2.0/24], acl: default-allow}}
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: log, vpc: v}, spec: {cidrs: [10.0.3.0/24], acl: fast}}
 {apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: web-1, vpc: v}, spec: {tier: web, addresses: [10.0.1.11]}}

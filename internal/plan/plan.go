@@ -112,8 +112,8 @@ type Request struct {
 	Batched bool
 	// OverrideExpectations turns the gate's diag.CodeExpectation errors into warnings.
 	OverrideExpectations bool
-	// Repair allows overwriting and deleting corrupt records.
-	Repair bool
+	// OverwriteCorrupt allows overwriting and deleting corrupt records.
+	OverwriteCorrupt bool
 	// ApprovePrune turns diag.CodeProtected errors into warnings.
 	ApprovePrune bool
 

@@ -461,7 +461,7 @@ func CorruptRecord(id model.ID, cause error) diag.Diagnostic {
 			"apply the resource again, or delete it; its rows are kept until then").WithCode(diag.CodeCorrupt)
 	}
 	return model.Placeholder(id).FieldWarning("", "its record is corrupt: "+cause.Error(),
-		"overwrite it with apply --repair, or remove it with delete --repair; REST: ?repair=true").WithCode(diag.CodeCorrupt)
+		"apply or delete the resource with --overwrite-corrupt; REST: ?overwriteCorrupt=true").WithCode(diag.CodeCorrupt)
 }
 
 // CorruptError returns an *api.CorruptError for the diag.CodeCorrupt diagnostics, or nil.
@@ -481,7 +481,7 @@ func CorruptError(found diag.Diagnostics) error {
 // checkCorruptRecords protects corrupt records from being overwritten. It also
 // rejects changes that cannot be validated because such a record is unreadable.
 func (p *planner) checkCorruptRecords() error {
-	if p.request.Repair {
+	if p.request.OverwriteCorrupt {
 		return nil
 	}
 	for _, id := range p.snap.CorruptIDs() {

@@ -94,7 +94,7 @@ func derivedOptions() map[string]string {
 		"ms_classless_static_route": "spec.dhcp.routes",
 		"mtu":                       "the VPC's spec.mtu",
 		"netmask":                   "spec.cidrs",
-		"router":                    "spec.gateways and spec.dhcp.defaultRoute",
+		"router":                    "spec.gatewayAddresses and spec.dhcp.defaultRoute",
 	}
 }
 

@@ -43,7 +43,7 @@ func drawResources(t *rapid.T) []*model.Resource {
 	if vpc.DistributedRouting = new(rapid.Bool().Draw(t, "distributed")); !vpc.IsDistributed() {
 		vpc.Chassis = rapid.StringMatching(`[!#-&*+\-./0-:<-Z^_a-z|~]{1,20}`).Draw(t, "chassis")
 	}
-	offering := &model.VPCOfferingSpec{Capabilities: model.Capabilities{DistributedRouting: true}}
+	offering := &model.VPCOfferingSpec{Capabilities: model.Capabilities{DistributedRouting: new(true)}}
 	if rapid.Bool().Draw(t, "limited") {
 		limit := rapid.IntRange(100, 1000).Draw(t, "limit")
 		offering.Limits.ACLRules = &limit
@@ -121,18 +121,18 @@ func drawACL(t *rapid.T) *model.ACLSpec {
 func drawTier(t *rapid.T, i int) *model.TierSpec {
 	spec := model.NewSpec(model.KindTier).(*model.TierSpec)
 	spec.CIDRs = []netip.Prefix{netip.MustParsePrefix(fmt.Sprintf("10.%d.0.0/16", i)), netip.MustParsePrefix(fmt.Sprintf("fd00:%d::/64", i))}
-	spec.Gateways = []netip.Addr{netip.MustParseAddr(fmt.Sprintf("10.%d.0.%d", i, rapid.IntRange(1, 255).Draw(t, "gateway"))),
+	spec.GatewayAddresses = []netip.Addr{netip.MustParseAddr(fmt.Sprintf("10.%d.0.%d", i, rapid.IntRange(1, 255).Draw(t, "gateway"))),
 		netip.MustParseAddr(fmt.Sprintf("fd00:%d::1", i))}
 	spec.ACL = rapid.SampledFrom([]string{"rules", model.ACLDefaultAllow, model.ACLDefaultDeny}).Draw(t, "acl")
 	spec.DHCP.LeaseTime = rapid.IntRange(10, math.MaxUint32).Draw(t, "lease")
 	if rapid.Bool().Draw(t, "reserved") {
 		spec.Reserved = []model.AddrRange{
-			{First: spec.CIDRs[0].Addr(), Last: spec.Gateways[0]},
-			{First: spec.Gateways[1], Last: spec.Gateways[1]},
+			{First: spec.CIDRs[0].Addr(), Last: spec.GatewayAddresses[0]},
+			{First: spec.GatewayAddresses[1], Last: spec.GatewayAddresses[1]},
 		}
 	}
 	if rapid.Bool().Draw(t, "options") {
-		spec.DHCP.DNSServers = []netip.Addr{spec.Gateways[1], spec.Gateways[0]}
+		spec.DHCP.DNSServers = []netip.Addr{spec.GatewayAddresses[1], spec.GatewayAddresses[0]}
 		spec.DHCP.Domain = "example.org"
 		spec.DHCP.Options = map[string]string{"ntp_server": "10.0.0.1,10.0.0.2", "default_ttl": "7", "ip_forward_enable": "true", "tftp_server": "10.0.0.9"}
 	}

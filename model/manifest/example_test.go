@@ -21,7 +21,7 @@ spec: {cidrs: [10.0.1.0/24]}
 	}
 	tier := set.Resources[0]
 	spec := tier.Spec.(*model.TierSpec)
-	fmt.Println(tier.ID(), spec.Gateways, spec.ACL)
+	fmt.Println(tier.ID(), spec.GatewayAddresses, spec.ACL)
 	// Output: Tier shop/web [10.0.1.1] default-deny
 }
 

@@ -76,7 +76,7 @@ func (c *Client) Reach(ctx context.Context, set *model.Set, opts api.ReachOption
 		query.Set("by", string(opts.By))
 	}
 	if opts.Traffic != nil {
-		query.Set("port", opts.Traffic.String())
+		query.Set("traffic", opts.Traffic.String())
 	}
 	if opts.Rules {
 		query.Set("rules", "true")

@@ -86,7 +86,7 @@ func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 	}
 	query := url.Values{"cascade": {strconv.FormatBool(cascade)}}
 	c.setManager(query)
-	c.setRepair(query)
+	c.setOverwriteCorrupt(query)
 	req := request{method: http.MethodPost, path: "/v1/delete", query: query, body: body, wait: wait, overridable: true}
 	return c.sendWrite(ctx, req)
 }
@@ -101,7 +101,7 @@ func (c *Client) Replace(ctx context.Context, r *model.Resource, version string,
 		return nil, err
 	}
 	query := url.Values{}
-	c.setRepair(query)
+	c.setOverwriteCorrupt(query)
 	c.setManager(query)
 	query.Set("version", version)
 	req := request{method: http.MethodPost, path: "/v1/replace", query: query, body: body, wait: wait, overridable: true}
@@ -149,7 +149,7 @@ func (c *Client) applyQuery(prune bool) url.Values {
 	if len(deleted) > 0 {
 		query.Set("delete", strings.Join(deleted, ","))
 	}
-	c.setRepair(query)
+	c.setOverwriteCorrupt(query)
 	c.setManager(query)
 	return query
 }
@@ -160,15 +160,15 @@ func (c *Client) setManager(query url.Values) {
 	}
 }
 
-func (c *Client) setRepair(query url.Values) {
-	if c.options.Repair {
-		query.Set("repair", "true")
+func (c *Client) setOverwriteCorrupt(query url.Values) {
+	if c.options.OverwriteCorrupt {
+		query.Set("overwriteCorrupt", "true")
 	}
 }
 
 // setAllowedOpenings makes the server reject a change that opens any other traffic.
 func setAllowedOpenings(query url.Values, allowed []api.Opening) {
-	query.Set("confirmOpens", "true")
+	query.Set("keepClosed", "true")
 	var lines []string
 	for _, o := range allowed {
 		lines = append(lines, o.String())

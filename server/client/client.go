@@ -44,9 +44,9 @@ type Options struct {
 	// OverrideExpectations allows changes that violate Expectation resources. The override is
 	// recorded in the VPC's history.
 	OverrideExpectations bool
-	// Repair allows Plan and Apply to overwrite, and Delete to remove, resources whose
+	// OverwriteCorrupt allows Plan and Apply to overwrite, and Delete to remove, resources whose
 	// stored spec is corrupt.
-	Repair bool
+	OverwriteCorrupt bool
 	// ConfirmWithin, if not zero, makes the server roll back the structural changes of Apply unless
 	// [Client.Confirm] is called within this time. It is truncated to whole seconds.
 	ConfirmWithin time.Duration

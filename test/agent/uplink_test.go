@@ -219,7 +219,7 @@ func (f *uplinkFixture) testFollowsNetworks(t *testing.T) {
 	f.waitForReport(t, ovs.UplinkReport{"public": ovs.UplinkUp, "office": ovs.UplinkNoAnswer, "six": ovs.UplinkUp})
 
 	f.apply(t, externalNetworkYAML("office", office+"vlan: 100")+
-		externalNetworkYAML("six", `cidrs: ["2001:db8::/64"], gateways: ["2001:db8::2"], chassis: [hv1, hv2], vlan: 101`))
+		externalNetworkYAML("six", `cidrs: ["2001:db8::/64"], gatewayAddresses: ["2001:db8::2"], chassis: [hv1, hv2], vlan: 101`))
 	f.waitForReport(t, ovs.UplinkReport{"public": ovs.UplinkUp, "office": ovs.UplinkUp, "six": ovs.UplinkNoAnswer})
 	f.waitForProbePorts(t, 3)
 

@@ -107,7 +107,7 @@ func (d *database) runWorkload() {
 // network has ACLs whose rows depend on its tiers. renumbered replaces one tier
 // and moves two addresses to other attachments.
 var (
-	network = document("VPCOffering", "", "exact", "capabilities: {distributedRouting: true}, limits: {vpcs: 1, tiers: 2, attachments: 4, aclRules: 5}") +
+	network = document("VPCOffering", "", "exact", "limits: {vpcs: 1, tiers: 2, attachments: 4, aclRules: 5}") +
 		document("VPC", "", "ward", "cidrs: [10.9.0.0/16, 'fd09::/48'], offering: exact") +
 		document("Tier", "ward", "old", "cidrs: [10.9.1.0/24], acl: loose") +
 		document("Tier", "ward", "stay", "cidrs: [10.9.2.0/24, 'fd09:0:0:2::/64'], acl: named") +
@@ -137,7 +137,7 @@ var grouped = document("VPC", "", "club", "cidrs: [10.0.0.0/16]") +
 
 // connected has two VPCs on one external network.
 var connected = document("ExternalNetwork", "", "net", "physicalNetwork: p, cidrs: [192.0.2.0/24], chassis: [a, b]") +
-	document("VPCOffering", "", "two-ips", "capabilities: {distributedRouting: true}, limits: {floatingIPs: 2}") +
+	document("VPCOffering", "", "two-ips", "limits: {floatingIPs: 2}") +
 	document("VPC", "", "east", "cidrs: [10.0.0.0/16], mtu: 1400, offering: two-ips") + document("VPC", "", "west", "cidrs: [10.0.0.0/16]") +
 	document("Gateway", "east", "g", "network: net, addresses: [192.0.2.10]") +
 	document("Gateway", "west", "g", "network: net, addresses: [192.0.2.20], type: private") +

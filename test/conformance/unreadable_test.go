@@ -41,7 +41,7 @@ func TestRepairKeepsRowsOfUnreadableRecords(t *testing.T) {
 				f.reapplyOthers(applied, r.ID())
 				require.Equal(t, damaged, f.dumpAll())
 
-				recovery := f.engine.With(engine.Options{Manager: f.engine.Manager, Repair: true})
+				recovery := f.engine.With(engine.Options{Manager: f.engine.Manager, OverwriteCorrupt: true})
 				_, err := recovery.Apply(f.ctx, setOf(r), false, api.WaitNone)
 				require.NoError(t, err)
 				require.Equal(t, intact, f.dump(translate.Tables()...))
@@ -68,7 +68,7 @@ func TestUnreadableRecordSkipsNoUpdateSilently(t *testing.T) {
 	f := newEmptyFixture(t)
 	text := string(f.readFile("testdata/in-use.yaml"))
 	original := f.load([]byte(text))
-	moved := f.load([]byte(strings.Replace(text, "physicalNetwork: p,", "physicalNetwork: p, gateways: [203.0.113.254, \"2001:db8::1\"],", 1)))
+	moved := f.load([]byte(strings.Replace(text, "physicalNetwork: p,", "physicalNetwork: p, gatewayAddresses: [203.0.113.254, \"2001:db8::1\"],", 1)))
 	network := model.ID{Kind: model.KindExternalNetwork, Name: "public"}
 	gateway := model.ID{Kind: model.KindGateway, VPC: "shop", Name: "internet"}
 	f.apply(original)

@@ -75,7 +75,7 @@ func formatSample(kind model.Kind) string {
 // neighborSpecs returns the specs that a cloud has besides its typical VPCs.
 func neighborSpecs() string {
 	return formatDocument(model.KindExternalNetwork, "name: private", "physicalNetwork: p, cidrs: [172.30.0.0/24], chassis: [hv0, hv1]") +
-		formatDocument(model.KindVPCOffering, "name: small", "capabilities: {distributedRouting: true}, limits: {tiers: 5, floatingIPs: 5}") +
+		formatDocument(model.KindVPCOffering, "name: small", "limits: {tiers: 5, floatingIPs: 5}") +
 		formatDocument(model.KindAttachment, "name: vpn, vpc: "+VPC, "tier: db, allowedAddresses: [172.24.0.0/16]") +
 		formatDocument(model.KindVPC, "name: peer", "cidrs: [10.1.0.0/16]") +
 		formatDocument(model.KindTier, "name: tools, vpc: peer", "cidrs: [10.1.0.0/24], acl: default-allow") +

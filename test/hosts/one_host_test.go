@@ -83,9 +83,9 @@ func (o *oneHost) refuseMistakes(t *testing.T) {
 		"ovn_vpc_datapth is not a setting", "ovn_vpc_encapsulation must be one of vxlan, geneve")
 	o.playbook.assertRefused(t, "-e ovn_vpc_tokens=ops", "ovn_vpc_tokens must be a list")
 	o.playbook.assertRefused(t, "-e ovn_vpc_external_mode=bridged -e ovn_vpc_external_interface=eth0", "eth0 has an address of the host")
-	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_network: {cidrs: [10.1.0.0/24], gateways: [10.1.0.1], blockedPrefixes: [10.0.0.0/8]}}'`,
+	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_network: {cidrs: [10.1.0.0/24], gatewayAddresses: [10.1.0.1], blockedPrefixes: [10.0.0.0/8]}}'`,
 		"10.1.0.0/24 overlaps 10.0.0.0/8")
-	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_network: {cidrs: [10.1.0.0/24], gateways: [10.1.0.1], blockedPrefix: [10.0.0.0/8]}}'`,
+	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_network: {cidrs: [10.1.0.0/24], gatewayAddresses: [10.1.0.1], blockedPrefix: [10.0.0.0/8]}}'`,
 		"unknown field")
 
 	o.host.Run(t, "apt-get install openvswitch-switch ovn-central ovn-host")

@@ -247,7 +247,7 @@ func (g *generator) addTiers() {
 			routers = append(routers, hostIn(subnet, Pick(r, 1, 1, 1, otherRouter)))
 		}
 		setList(tier.spec, "cidrs", tier.subnets)
-		setList(tier.spec, "gateways", routers)
+		setList(tier.spec, "gatewayAddresses", routers)
 		if Chance(r, 15) {
 			tier.spec["dhcp"] = Document{"enabled": false}
 		}

@@ -177,7 +177,7 @@ func (v *VPC) addTiers(resources []*model.Resource) {
 	acls["default-allow"] = &model.ACLSpec{Defaults: model.ACLDefaults{Ingress: model.Allow, Egress: model.Allow}}
 	acls["default-deny"] = &model.ACLSpec{Defaults: model.ACLDefaults{Ingress: model.Deny, Egress: model.Deny}}
 	for name, spec := range listSpecs[*model.TierSpec](resources, v.Name) {
-		tier := &Tier{VPC: v, Name: name, Prefixes: spec.CIDRs, Routers: spec.Gateways, ACLName: spec.ACL, ACL: acls[spec.ACL]}
+		tier := &Tier{VPC: v, Name: name, Prefixes: spec.CIDRs, Routers: spec.GatewayAddresses, ACLName: spec.ACL, ACL: acls[spec.ACL]}
 		tier.Assumed = &Guest{Tier: tier, Allowed: spec.CIDRs, Enabled: true, PortSecurity: true}
 		v.Tiers = append(v.Tiers, tier)
 	}

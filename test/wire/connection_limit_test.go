@@ -67,7 +67,7 @@ func (w *connectionLab) start(t *testing.T) {
 	w.partner = w.addHost(t, 101, "172.21.0.1/24")
 	specs := resourceYAML("ExternalNetwork", "public", "physicalNetwork: physnet1, cidrs: [203.0.113.0/24], chassis: [hv1]") +
 		resourceYAML("ExternalNetwork", "partner", "physicalNetwork: physnet1, vlan: 101, cidrs: [172.21.0.0/24], chassis: [hv1]") +
-		resourceYAML("VPCOffering", "small", "capabilities: {distributedRouting: true}, limits: {connections: "+strconv.Itoa(connectionLimit)+"}") +
+		resourceYAML("VPCOffering", "small", "limits: {connectionLimit: "+strconv.Itoa(connectionLimit)+"}") +
 		resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16], offering: small") +
 		resourceYAML("Gateway", "partner, vpc: red", "type: private, network: partner, snat: true") +
 		resourceYAML("VPC", "blue", "cidrs: [10.1.0.0/16]")

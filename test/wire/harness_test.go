@@ -299,9 +299,9 @@ func (w *wireLab) describeGuest(t *testing.T, vpc, attachment, name string) (*gu
 	require.NoError(t, err)
 	guestSpec := lab.GuestSpec{Name: name, InterfaceID: spec.InterfaceID, MAC: string(spec.MAC)}
 	tierSpec := tier.Resource.Spec.(*model.TierSpec)
-	g.gateways = tierSpec.Gateways
+	g.gateways = tierSpec.GatewayAddresses
 	for i, prefix := range tierSpec.CIDRs {
-		gateway, used := tierSpec.Gateways[i], false
+		gateway, used := tierSpec.GatewayAddresses[i], false
 		for _, address := range spec.Addresses {
 			if prefix.Contains(address) {
 				used = true

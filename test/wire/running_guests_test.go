@@ -167,7 +167,7 @@ func (w *wireLab) testExpiredLease(t *testing.T) {
 
 func (w *wireLab) testNewTierGateway(t *testing.T) {
 	g := w.startLeasingGuest(t, "")
-	warning := g.change(t, g.tierYAML("gateways: [10.0.1.254]"), "gateway 10.0.1.1 cuts off .*: IPv4 for up to 1h, IPv6 for up to 10m$")
+	warning := g.change(t, g.tierYAML("gatewayAddresses: [10.0.1.254]"), "gateway 10.0.1.1 cuts off .*: IPv4 for up to 1h, IPv6 for up to 10m$")
 	g.requireCutOff(t, leasingServer4, leasingServer6)
 	g.runRemedy(t, warning)
 }
@@ -233,9 +233,9 @@ func (w *wireLab) checkDelayedCutoff(t *testing.T, dhcp, pattern string) {
 func (w *wireLab) testHarmlessChanges(t *testing.T) {
 	g := w.startLeasingGuest(t, "dnsServers: [9.9.9.9]")
 	for _, yaml := range []string{
-		g.tierYAML(`gateways: ["fd00:0:0:1::ff"], dhcp: {leaseTime: 60, dnsServers: [1.1.1.1], domain: a.org, routes: [{destination: 172.16.0.0/12}]}`),
+		g.tierYAML(`gatewayAddresses: ["fd00:0:0:1::ff"], dhcp: {leaseTime: 60, dnsServers: [1.1.1.1], domain: a.org, routes: [{destination: 172.16.0.0/12}]}`),
 		resourceYAML("Tier", "a, vpc: "+g.vpc,
-			`cidrs: [10.0.0.0/23, 10.0.2.0/24, "fd00:0:0:1::/64"], gateways: [10.0.1.1], acl: default-allow, dhcp: {dnsServers: [1.1.1.1]}`),
+			`cidrs: [10.0.0.0/23, 10.0.2.0/24, "fd00:0:0:1::/64"], gatewayAddresses: [10.0.1.1], acl: default-allow, dhcp: {dnsServers: [1.1.1.1]}`),
 		g.attachmentYAML(`addresses: [10.0.1.21, 10.0.1.11, "fd00:0:0:1::21", "fd00:0:0:1::11"]`),
 		g.attachmentYAML(changedAddresses + `, allowedAddresses: [10.0.1.11, "fd00:0:0:1::11"]`),
 		g.attachmentYAML(`addresses: [10.0.1.21, 10.0.1.11, "fd00:0:0:1::21", "fd00:0:0:1::11"]`),

@@ -30,7 +30,6 @@ SIGTERM and leaves the interfaces in place when it exits.
 
 For each VPC that sets spec.dns.enabled and has guests on this chassis, the agent
 runs a resolver. The guests cannot resolve names while the agent is stopped.
-The flags that start with --dns- limit what guests may use of the resolvers.
 
 On a gateway chassis, the agent checks the uplink to each external network every
 second. It reports a failed uplink to OVN, and "ovn-vpc serve" then moves the

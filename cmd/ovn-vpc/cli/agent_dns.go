@@ -21,6 +21,7 @@ type dnsLimitFlag struct {
 // dnsLimitFlags has one group of flags for each limit. In a group, each flag covers more guests than the one before.
 type dnsLimitFlags [][]dnsLimitFlag
 
+// addDNSLimitFlags adds hidden flags: they are for tuning, and may change in any release.
 func addDNSLimitFlags(cmd *cobra.Command, limits *resolver.Limits) dnsLimitFlags {
 	*limits = resolver.DefaultLimits()
 	groups := dnsLimitFlags{{
@@ -38,6 +39,7 @@ func addDNSLimitFlags(cmd *cobra.Command, limits *resolver.Limits) dnsLimitFlags
 	for _, group := range groups {
 		for _, f := range group {
 			cmd.Flags().IntVar(f.value, f.name, *f.value, f.usage)
+			cmd.Flags().Lookup(f.name).Hidden = true
 		}
 	}
 	return groups

@@ -24,10 +24,11 @@ In a VPC with spec.deletionProtection, a prune that deletes attachments or
 floating IPs, or releases public addresses, is rejected (exit code 3) unless you
 answer that question or set --yes.
 
---confirm-opens rejects a change (exit code 3) that allows new traffic inside the
-VPC, or with peers or outside, unless --allow-open lists that traffic. Use the
-format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC. New exposure, such as a
-floating IP, counts as traffic from outside to the target's tier and port.
+--keep-closed rejects a change (exit code 3) that allows new traffic inside the
+VPC, or with peers or outside. --allow-open does the same, except for the traffic
+that it lists. Use the format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC. New
+exposure, such as a floating IP, counts as traffic from outside to the target's
+tier and port.
 
 --keep-connections rejects a change (exit code 3) that would break a connection
 that the VPC has recorded; see "ovn-vpc connections". It also rejects the change
@@ -47,7 +48,7 @@ the VPC fail with exit code 4.
 
 A corrupt stored record blocks changes to its VPC (exit code 1), except to
 unrelated attachments and floating IPs. Other VPCs in the input are still
-applied. --repair replaces the record with the spec from the input.`
+applied. --overwrite-corrupt replaces the record with the spec from the input.`
 
 const applyExample = `  # Apply all specs in a directory
   ovn-vpc apply -f examples/three-tier/
@@ -59,7 +60,7 @@ const applyExample = `  # Apply all specs in a directory
   ovn-vpc get tiers -o json | ovn-vpc apply -f -
 
   # Fail if the change opens anything but MySQL from app to db
-  ovn-vpc apply -f shop/ --confirm-opens --allow-open 'app -> db tcp 3306'
+  ovn-vpc apply -f shop/ --allow-open 'app -> db tcp 3306'
 
   # Fail if the change would break a recorded connection
   ovn-vpc apply -f shop/ --keep-connections
@@ -81,7 +82,7 @@ func (a *app) newApplyCommand() *cobra.Command {
 	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve a prune in a protected VPC"
 	paths := addFilenameFlag(cmd)
 	addPruneFlag(cmd, &prune)
-	a.addRepairFlag(cmd, "Overwrite corrupt records")
+	a.addOverwriteCorruptFlag(cmd, "Overwrite corrupt records")
 	cmd.Flags().Var((*confirmTimeout)(&a.flags.confirmWithin), "confirm-within",
 		"Roll back the change unless it is confirmed within this time, such as 60s")
 	registerCompletion(cmd, "confirm-within", cobra.NoFileCompletions)

@@ -117,7 +117,7 @@ func (a *app) newClient() (*client.Client, error) {
 		Key:                  a.flags.key,
 		Manager:              a.flags.manager,
 		OverrideExpectations: a.flags.overrideExpectations,
-		Repair:               a.flags.repair,
+		OverwriteCorrupt:     a.flags.overwriteCorrupt,
 		ConfirmWithin:        a.flags.confirmWithin,
 		MaxAttempts:          1,
 		OnCorrupt:            a.warnSkipped,

@@ -28,7 +28,7 @@ import (
 
 // initialSpecs is applied before the database is corrupted.
 const initialSpecs = `
-{apiVersion: ovn-vpc/v1, kind: VPCOffering, metadata: {name: small}, spec: {capabilities: {distributedRouting: true}, limits: {tiers: 9}}}
+{apiVersion: ovn-vpc/v1, kind: VPCOffering, metadata: {name: small}, spec: {limits: {tiers: 9}}}
 ---
 {apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: shop}, spec: {cidrs: [10.0.0.0/8, "fd00::/32"], offering: small}}
 ---
@@ -139,7 +139,7 @@ func (f *corruptionFixture) checkWritesAndRepair(t *rapid.T, db *rawNB) {
 	f.runCommand(t, anyExit, "drift", "--repair")
 	f.sendRequest(t, http.MethodPost, "/v1/drift/repair", "")
 	f.checkCorruptRecordsPreserved(t, db)
-	if run([]string{"--nb", f.nb, "apply", "--repair", "-f", f.exportFile}, strings.NewReader(""), io.Discard, io.Discard) == exitOK {
+	if run([]string{"--nb", f.nb, "apply", "--overwrite-corrupt", "-f", f.exportFile}, strings.NewReader(""), io.Discard, io.Discard) == exitOK {
 		f.runCommand(t, anyExit, "drift", "--repair")
 		var remaining api.DriftReport
 		require.NoError(t, json.Unmarshal([]byte(f.runCommand(t, exitOK, "drift", "-o", "json")), &remaining))

@@ -28,7 +28,7 @@ first, and so does deleting a VPC together with other resources.
 A VPC with spec.deletionProtection cannot be deleted. A deletion that violates a
 remaining expectation is rejected (exit code 3) unless --override-expectations is set.
 A deletion can also open traffic, for example that of a blackhole route. The output
-lists the traffic that opens and closes, and --confirm-opens works as for apply.
+lists the traffic that opens and closes, and --keep-closed works as for apply.
 
 Deleting an attachment unassigns its floating IPs and removes it from load
 balancers and virtual IPs. Deleting a virtual IP unassigns its floating IPs.
@@ -42,7 +42,8 @@ If a NAME does not exist, nothing is deleted. With -f, resources that do not exi
 are skipped with a warning. --ignore-not-found skips them silently in both cases.
 
 If a resource's stored record is missing, specify VPC/NAME to delete its remaining
-OVN rows. Deleting a corrupt record requires --repair, even with --cascade.
+OVN rows. Deleting a corrupt record requires --overwrite-corrupt, even with
+--cascade.
 
 To delete thousands of attachments, increase --timeout, for example to 5m.`
 
@@ -116,7 +117,7 @@ func (a *app) newDeleteCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&opts.cascade, "cascade", false, "Also delete dependent resources")
 	selector := addSelectorFlag(cmd)
 	cmd.Flags().BoolVar(&opts.ignoreNotFound, "ignore-not-found", false, "Skip resources that do not exist")
-	a.addRepairFlag(cmd, "Allow deleting corrupt records")
+	a.addOverwriteCorruptFlag(cmd, "Allow deleting corrupt records")
 	opts.setRun(func(ctx context.Context, args []string) error {
 		hasSelector := cmd.Flags().Changed("selector")
 		switch {

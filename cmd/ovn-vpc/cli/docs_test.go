@@ -140,6 +140,9 @@ func writeFlagTable(b *strings.Builder, flags *pflag.FlagSet) {
 	}
 	escape := strings.NewReplacer("|", `\|`).Replace
 	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
 		syntax, usage := "--"+f.Name, f.Usage
 		if f.Shorthand != "" {
 			syntax = "-" + f.Shorthand + ", " + syntax

@@ -40,7 +40,7 @@ type globalFlags struct {
 
 	// These flags exist only on commands that plan or make changes.
 	overrideExpectations bool
-	repair               bool
+	overwriteCorrupt     bool
 	confirmWithin        time.Duration
 
 	// isSet reports whether a global flag appeared on the command line.
@@ -145,7 +145,24 @@ func addEnumFlag[T ~string](cmd *cobra.Command, value *T, name, shorthand, usage
 func (a *app) addOutputFlag(cmd *cobra.Command, formats ...string) {
 	output := formats[0]
 	addEnumFlag(cmd, &output, "output", "o", "Output format", formats...)
+	if output == outputText || output == outputTable {
+		flag := cmd.Flags().Lookup("output")
+		flag.Value = plainOutputValue{Value: flag.Value, name: output}
+	}
 	cmd.PreRun = func(*cobra.Command, []string) { a.output = output }
+}
+
+// plainOutputValue is a value of -o that accepts both names of the format for people: text and table.
+type plainOutputValue struct {
+	pflag.Value
+	name string // the name that the command uses
+}
+
+func (v plainOutputValue) Set(format string) error {
+	if format == outputText || format == outputTable {
+		format = v.name
+	}
+	return v.Value.Set(format)
 }
 
 func addWaitFlag(cmd *cobra.Command, wait *api.Wait) {
@@ -175,6 +192,6 @@ func (a *app) addOverrideFlag(cmd *cobra.Command) {
 		"Allow a change that violates expectations, and record the override")
 }
 
-func (a *app) addRepairFlag(cmd *cobra.Command, usage string) {
-	cmd.Flags().BoolVar(&a.flags.repair, "repair", false, usage)
+func (a *app) addOverwriteCorruptFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().BoolVar(&a.flags.overwriteCorrupt, "overwrite-corrupt", false, usage)
 }

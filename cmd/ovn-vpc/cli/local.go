@@ -43,7 +43,9 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	e := a.newEngine(nb, log)
 	e.User = a.findUser()
 	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
-	e.OverrideExpectations, e.ConfirmWithin, e.Repair = a.flags.overrideExpectations, a.flags.confirmWithin, a.flags.repair
+	e.OverrideExpectations = a.flags.overrideExpectations
+	e.ConfirmWithin = a.flags.confirmWithin
+	e.OverwriteCorrupt = a.flags.overwriteCorrupt
 
 	opts := a.southboundOptions(log)
 	if dbs == northboundOnly && !a.awaitsChassis || opts.Remotes == "" {

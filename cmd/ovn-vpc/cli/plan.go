@@ -55,7 +55,7 @@ func (a *app) newPlanCommand() *cobra.Command {
 	addPruneFlag(cmd, &opts.prune)
 	cmd.Flags().BoolVar(&opts.connections, "connections", false, "Show the recorded connections that the changes would break")
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there are changes")
-	a.addRepairFlag(cmd, "Allow the plan to overwrite corrupt records")
+	a.addOverwriteCorruptFlag(cmd, "Allow the plan to overwrite corrupt records")
 	showRows := cmd.Flags().Bool("rows", false, "Also show the changes to OVN rows and columns")
 	a.addOutputFlag(cmd, outputText, outputJSON)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {

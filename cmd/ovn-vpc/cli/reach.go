@@ -23,8 +23,8 @@ reflects only the rules. "ovn-vpc exposure" shows what external networks can rea
 
 --from and --to accept outside, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC,
 NAME or an IP address. A tier includes its members of security groups. An address
-follows the real path through routes, gateways, NAT and peerings. --port accepts
-traffic such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
+follows the real path through routes, gateways, NAT and peerings. --traffic accepts
+values such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
 
 The result includes the traffic that a guest can send with a forged source address,
 because of its allowedAddresses or because it has no port security.
@@ -38,7 +38,7 @@ const reachExample = `  # Show the allowed traffic between the tiers of a VPC
   ovn-vpc reach -f examples/three-tier/ --rules
 
   # Find all paths that allow SSH
-  ovn-vpc reach --port tcp/22
+  ovn-vpc reach --traffic tcp/22
 
   # List the attachments that can reach db-1
   ovn-vpc reach shop --by attachment --to db-1
@@ -62,11 +62,11 @@ func (a *app) newReachCommand() *cobra.Command {
 	addEnumFlag(cmd, &opts.By, "by", "", "Kind of endpoint to group the result by", api.EndpointTier, api.EndpointAttachment)
 	from := cmd.Flags().StringSlice("from", nil, "Show only traffic from this endpoint; can be repeated")
 	to := cmd.Flags().StringSlice("to", nil, "Show only traffic to this endpoint; can be repeated")
-	port := cmd.Flags().String("port", "", "Show only this traffic, such as tcp/22")
+	trafficText := cmd.Flags().String("traffic", "", "Show only this traffic, such as tcp/22")
 	cmd.Flags().BoolVar(&opts.Rules, "rules", false, "Also show the rules that allow the traffic")
 	registerCompletion(cmd, "from", a.completeEndpoints)
 	registerCompletion(cmd, "to", a.completeEndpoints)
-	registerCompletion(cmd, "port", cobra.NoFileCompletions)
+	registerCompletion(cmd, "traffic", cobra.NoFileCompletions)
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputMermaid, outputDOT)
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		opts.VPC = *vpc
@@ -78,10 +78,10 @@ func (a *app) newReachCommand() *cobra.Command {
 		if opts.To, err = parseEndpointFlag(cmd, "to", *to); err != nil {
 			return err
 		}
-		if cmd.Flags().Changed("port") {
-			set, err := traffic.Parse(*port)
+		if cmd.Flags().Changed("traffic") {
+			set, err := traffic.Parse(*trafficText)
 			if err != nil {
-				return usageErrorf("--port: %w", err)
+				return usageErrorf("--traffic: %w", err)
 			}
 			opts.Traffic = &set
 		}

@@ -30,9 +30,8 @@ until it has loaded the resources.
 Without it, every client has the admin role. Listening on a non-loopback address
 requires TLS and --tokens, unless --insecure is set.
 
-The --tenant-* flags limit each viewer and editor. The --operator-* flags limit
-each operator and admin, or all clients together without --tokens. A surplus
-request waits for up to 10 seconds, and then gets status 429. 0 means no limit.
+The server limits the requests of each viewer and editor. A surplus request waits
+for up to 10 seconds, and then gets status 429.
 
 The server checks for drift in the background, one VPC at a time. It logs the
 findings and exports them as metrics. With --drift=repair it also restores the
@@ -135,10 +134,14 @@ func (a *app) newServeCommand() *cobra.Command {
 }
 
 // addLimitFlags adds a flag for each limit. Their present values become the defaults.
+// addLimitFlags adds hidden flags: they are for tuning, and may change in any release.
 func addLimitFlags(cmd *cobra.Command, l *server.Limits, prefix, roles string) {
 	cmd.Flags().IntVar(&l.Concurrency, prefix+"-concurrency", l.Concurrency, "Maximum concurrent requests of each "+roles)
 	cmd.Flags().IntVar(&l.Rate, prefix+"-rate", l.Rate, "Maximum requests per second of each "+roles)
 	cmd.Flags().IntVar(&l.Watches, prefix+"-watches", l.Watches, "Maximum open watches of each "+roles)
+	for _, suffix := range []string{"-concurrency", "-rate", "-watches"} {
+		cmd.Flags().Lookup(prefix + suffix).Hidden = true
+	}
 }
 
 func validateLimits(l server.Limits, prefix string) error {

@@ -20,8 +20,8 @@ type writeCommand struct {
 	options api.ChangeOptions
 	yes     bool
 
-	confirmOpens bool
-	allowOpen    []string
+	keepClosed bool
+	allowOpen  []string
 }
 
 // change is one call that changes resources.
@@ -75,8 +75,9 @@ func (w *writeCommand) addYesFlag() {
 // addOpeningFlags adds the flags that limit the traffic that a change may open.
 func (w *writeCommand) addOpeningFlags() {
 	flags := w.cmd.Flags()
-	flags.BoolVar(&w.confirmOpens, "confirm-opens", false, "Reject the change if it opens traffic that is not listed in --allow-open")
-	flags.StringArrayVar(&w.allowOpen, "allow-open", nil, "Traffic that the change may open, such as 'app -> db tcp 3306'; can be repeated")
+	flags.BoolVar(&w.keepClosed, "keep-closed", false, "Reject the change if it opens traffic that is not listed in --allow-open")
+	flags.StringArrayVar(&w.allowOpen, "allow-open", nil,
+		"Traffic that the change may open, such as 'app -> db tcp 3306'; implies --keep-closed; can be repeated")
 	registerCompletion(w.cmd, "allow-open", cobra.NoFileCompletions)
 }
 
@@ -94,9 +95,6 @@ func (w *writeCommand) parseFlags() error {
 	if err := api.CheckMessage(w.options.Message); err != nil {
 		return usageErrorf("invalid --message: %w", err)
 	}
-	if len(w.allowOpen) > 0 && !w.confirmOpens {
-		return usageErrorf("--allow-open requires --confirm-opens")
-	}
 	var allowed []api.Opening
 	for _, value := range w.allowOpen {
 		opening, err := api.ParseOpening(value)
@@ -105,7 +103,7 @@ func (w *writeCommand) parseFlags() error {
 		}
 		allowed = append(allowed, opening)
 	}
-	if w.confirmOpens {
+	if w.keepClosed || len(allowed) > 0 {
 		w.options.Openings = &allowed
 	}
 	return nil

@@ -251,7 +251,7 @@ func TestConnectionLimitFollowsOffering(t *testing.T) {
 	w := i.newWorkspace()
 	applyOffering := func(limit int) {
 		i.cli(fmt.Sprintf(`{apiVersion: ovn-vpc/v1, kind: VPCOffering, metadata: {name: small},
-			spec: {capabilities: {distributedRouting: true}, limits: {connections: %d}}}`, limit), "apply", "-f", "-")
+			spec: {limits: {connectionLimit: %d}}}`, limit), "apply", "-f", "-")
 	}
 	applyVPC := func(attribute string, want int) {
 		w.apply(fmt.Sprintf(`resource "ovnvpc_vpc" "shop" {

@@ -199,7 +199,7 @@ func TestEmptyValuesOfModulesAreAccepted(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
 	i.newWorkspace().apply(shopWith(`description = ""`, "labels = {}",
-		block(`tier "web"`, `cidrs = ["10.0.1.0/24"]`, `acl = "web"`, "reserved = []", "gateways = []", "dhcp { dns_servers = [] }"),
+		block(`tier "web"`, `cidrs = ["10.0.1.0/24"]`, `acl = "web"`, "reserved = []", "gateway_addresses = []", "dhcp { dns_servers = [] }"),
 		aclWithRule(`protocol = "tcp"`, "ports = [22]", `cidrs = ["192.0.2.0/24"]`, "tiers = []", "address_groups = []"),
 		`acl "empty" {}`) +
 		attachment("vm", `tier = "web"`, "addresses = []", "allowed_addresses = []", `hostname = ""`) +

@@ -31,7 +31,7 @@ func buildVPC(rules []model.Rule, stateless bool) []*model.Resource {
 	tier := func(name, acl string, cidrs []netip.Prefix) *model.Resource {
 		spec := &model.TierSpec{CIDRs: cidrs, ACL: acl}
 		for _, p := range cidrs {
-			spec.Gateways = append(spec.Gateways, model.FirstUsable(p))
+			spec.GatewayAddresses = append(spec.GatewayAddresses, model.FirstUsable(p))
 		}
 		return &model.Resource{Kind: model.KindTier, Metadata: meta(name), Spec: spec}
 	}

@@ -170,7 +170,7 @@ func reservedAddresses(spec *model.TierSpec) []netip.Prefix {
 			add(netipx.PrefixLastIP(p))
 		}
 	}
-	for _, g := range spec.Gateways {
+	for _, g := range spec.GatewayAddresses {
 		add(g)
 	}
 	return reserved

@@ -35,7 +35,7 @@ func buildLargeVPC(tiersPerACL int) []*model.Resource {
 	for i := range manyTiers {
 		spec := &model.TierSpec{CIDRs: []netip.Prefix{prefix(i), prefix6(i)}, ACL: fmt.Sprintf("l%03d", i%acls)}
 		for _, p := range spec.CIDRs {
-			spec.Gateways = append(spec.Gateways, model.FirstUsable(p))
+			spec.GatewayAddresses = append(spec.GatewayAddresses, model.FirstUsable(p))
 		}
 		all = append(all, &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: name(i), VPC: "v"}, Spec: spec})
 	}

@@ -197,6 +197,6 @@ func (t *tracer) staysInTier(src, dst host) bool {
 		return false
 	}
 	return !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
-		return slices.Contains(r.Spec.(*model.TierSpec).Gateways, dst.addr)
+		return slices.Contains(r.Spec.(*model.TierSpec).GatewayAddresses, dst.addr)
 	})
 }

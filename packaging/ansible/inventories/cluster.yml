@@ -28,7 +28,7 @@ all:
     ovn_vpc_external_network:
       cidrs: [203.0.113.0/24]
       # The upstream router.
-      gateways: [203.0.113.1]
+      gatewayAddresses: [203.0.113.1]
       pools: [203.0.113.10-203.0.113.200]
       dnsServers: [9.9.9.9]
       # Guests cannot reach these networks. List those of your hosts.

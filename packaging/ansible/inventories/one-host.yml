@@ -14,7 +14,7 @@ all:
       # This subnet exists only inside the host. Choose another if your network uses it.
       cidrs: [198.19.0.0/24]
       # The host's address in that subnet.
-      gateways: [198.19.0.1]
+      gatewayAddresses: [198.19.0.1]
       # Any resolver that the host can reach, except one on its loopback address.
       dnsServers: [9.9.9.9]
       # Guests cannot reach these networks. The list must not cover the subnet above.

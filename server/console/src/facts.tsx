@@ -48,7 +48,7 @@ function listFacts(r: Resource): Facts {
         "Security groups": r.spec.securityGroups?.join(", "),
       };
     case "Tier":
-      return { CIDRs: addresses, "Router addresses": r.spec.gateways.join(", "), ACL: r.spec.acl };
+      return { CIDRs: addresses, "Router addresses": r.spec.gatewayAddresses.join(", "), ACL: r.spec.acl };
     case "Gateway":
       return {
         Addresses: addresses,

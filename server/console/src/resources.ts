@@ -85,7 +85,7 @@ export function search(resources: Resource[], text: string) {
   const exact: Resource[] = [];
   const partial: Resource[] = [];
   for (const r of resources) {
-    const terms = [r.metadata.name, ...addressesOf(r), ...(r.kind === "Tier" ? r.spec.gateways : [])];
+    const terms = [r.metadata.name, ...addressesOf(r), ...(r.kind === "Tier" ? r.spec.gatewayAddresses : [])];
     const mac = "mac" in r.spec ? r.spec.mac : r.kind === "Tier" ? r.status?.routerMAC : undefined;
     if (terms.includes(query) || mac === macQuery) exact.push(r);
     else if (terms.some((term) => term.includes(query)) || mac?.includes(macQuery)) partial.push(r);

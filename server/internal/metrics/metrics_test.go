@@ -58,7 +58,7 @@ func TestCapacityIsCachedAndOmittedWhileDisconnected(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(servertest.Scrape(t, registry), "\n"), "addresses_free", "the database has not been read yet")
 
-	tier := &model.TierSpec{CIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/29")}, Gateways: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}
+	tier := &model.TierSpec{CIDRs: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/29")}, GatewayAddresses: []netip.Addr{netip.MustParseAddr("10.0.0.1")}}
 	web := servertest.Attachment("shop", "a", "web", "", "")
 	web.Resource.Spec.(*model.AttachmentSpec).Addresses = []netip.Addr{netip.MustParseAddr("10.0.0.2")}
 	h.Reset([]api.Object{{Resource: &model.Resource{Kind: model.KindTier, Metadata: model.Metadata{Name: "web", VPC: "shop"}, Spec: tier}}, *web})

@@ -9,11 +9,11 @@
 
 # The platform.
 - put: VPCOffering small
-  spec: {capabilities: {distributedRouting: true}, limits: {tiers: 1}}
+  spec: {limits: {tiers: 1}}
 - put: VPCOffering small
-  spec: {capabilities: {distributedRouting: true}, limits: {tiers: 3, vpcs: 2}}
+  spec: {limits: {tiers: 3, vpcs: 2}}
 - put: VPCOffering small
-  spec: {capabilities: {distributedRouting: true}, limits: {tiers: -1, vpcs: 2}}
+  spec: {limits: {tiers: -1, vpcs: 2}}
   error: must not be negative
 - put: ExternalNetwork public
   spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2]}
@@ -72,7 +72,7 @@
   spec: {cidrs: [10.0.2.0/24], acl: default-allow}
   traffic: + web -> db all
 - put: VPCOffering small
-  spec: {capabilities: {distributedRouting: true}, limits: {tiers: 2, vpcs: 2}}
+  spec: {limits: {tiers: 2, vpcs: 2}}
 - put: Tier shop/wide
   spec: {cidrs: [10.0.3.0/24]}
   error: quota exceeded
@@ -292,5 +292,5 @@
   traffic: "- outside -> cage all"
 - delete: VPC zoo
 - put: VPCOffering large
-  spec: {capabilities: {distributedRouting: true}, limits: {tiers: 9}}
+  spec: {limits: {tiers: 9}}
 - delete: VPCOffering large

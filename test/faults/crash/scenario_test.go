@@ -31,7 +31,7 @@ func resourceYAML(kind, vpc, name, spec string) string {
 
 // shopSpec returns a dual-stack VPC whose resources refer to each other.
 func shopSpec() string {
-	text := resourceYAML("VPCOffering", "", "small", "capabilities: {distributedRouting: true}, limits: {tiers: 9}") +
+	text := resourceYAML("VPCOffering", "", "small", "limits: {tiers: 9}") +
 		resourceYAML("VPC", "", "shop", "cidrs: [10.1.0.0/16, 'fd01::/48'], offering: small") +
 		resourceYAML("Tier", "shop", "web", "cidrs: [10.1.1.0/24, 'fd01:0:0:1::/64'], acl: front") +
 		resourceYAML("Tier", "shop", "db", "cidrs: [10.1.2.0/24], acl: back") +

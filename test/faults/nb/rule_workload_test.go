@@ -56,7 +56,7 @@ type ruleWorkload struct {
 // startRuleWorkload creates a VPC and starts the workers that edit it.
 func (f *fixture) startRuleWorkload() *ruleWorkload {
 	f.t.Helper()
-	text := resourceYAML("VPCOffering", "few", "", fmt.Sprintf("capabilities: {distributedRouting: true}, limits: {attachments: %d}", attachmentQuota)) +
+	text := resourceYAML("VPCOffering", "few", "", fmt.Sprintf("limits: {attachments: %d}", attachmentQuota)) +
 		resourceYAML("VPC", ruleVPC, "", "cidrs: [10.30.0.0/16], offering: few")
 	for _, name := range append(editedACLs(), "tail") {
 		text += resourceYAML("ACL", name, ruleVPC, "rules: []")

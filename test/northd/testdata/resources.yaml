@@ -12,7 +12,7 @@
   spec: {capabilities: {distributedRouting: true}}
   patches:
     - {limits: {logRate: 10}}
-    - {limits: {logRate: 20, connections: 5000}}
+    - {limits: {logRate: 20, connectionLimit: 5000}}
     - {limits: null}
 
 - kind: ExternalNetwork
@@ -101,7 +101,7 @@
     - {dhcp: {guard: false, options: {ntp_server: 192.0.2.123}}}
     - {dhcp: {ipv6Mode: stateless}}
     - {dhcp: null}
-    - {cidrs: [10.$N.1.0/24, "fd00:$N:0:1::/64", 10.$N.11.0/24], gateways: null}
+    - {cidrs: [10.$N.1.0/24, "fd00:$N:0:1::/64", 10.$N.11.0/24], gatewayAddresses: null}
 
 - kind: Tier
   names: [db]

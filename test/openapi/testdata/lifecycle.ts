@@ -48,7 +48,7 @@ expect([tier.metadata.labels, tier.spec.acl, tier.spec.dhcp.leaseTime, tier.stat
 
 // kind selects the type of a resource.
 const resources = await ok(client.GET("/v1/resources", { params: { query: { vpc: "shop" } } }));
-expect(resources.items.flatMap((r) => (r.kind === "Tier" ? r.spec.gateways : [])), ["10.0.1.1"]);
+expect(resources.items.flatMap((r) => (r.kind === "Tier" ? r.spec.gatewayAddresses : [])), ["10.0.1.1"]);
 
 const db: Schemas["ResourceManifest"] = {
   apiVersion: "ovn-vpc/v1", kind: "Tier", metadata: { vpc: "shop", name: "db" }, spec: { cidrs: ["10.0.2.0/24"] },

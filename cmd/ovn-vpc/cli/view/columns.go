@@ -100,7 +100,7 @@ func offeringColumns() []column {
 	}
 	return slices.Concat(
 		[]column{{"DISTRIBUTED", false, typedCell(func(s *spec, _ *status) string {
-			return formatBool(s.Capabilities.DistributedRouting)
+			return formatBool(s.Capabilities.PermitsDistributedRouting())
 		})}},
 		limits,
 		[]column{{"USED-BY", false, typedCell(func(_ *spec, s *status) string { return strings.Join(s.UsedBy, ",") })}},
@@ -114,7 +114,7 @@ func tierColumns() []column {
 		{"CIDRS", false, typedCell(func(s *spec, _ *status) string { return formatList(s.CIDRs) })},
 		{"ACL", false, typedCell(func(s *spec, _ *status) string { return s.ACL })},
 		{"ATTACHMENTS", false, typedCell(func(_ *spec, s *status) string { return strconv.Itoa(s.Attachments) })},
-		{"GATEWAYS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.Gateways) })},
+		{"GATEWAY-ADDRESSES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.GatewayAddresses) })},
 		{"USED", true, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatUsed) })},
 		{"FREE", true, typedCell(func(_ *spec, s *status) string { return joinFunc(s.Prefixes, formatFree) })},
 		{"ROUTER-MAC", true, typedCell(func(_ *spec, s *status) string { return string(s.RouterMAC) })},

@@ -247,7 +247,7 @@ func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierS
 		rows := [][]string{{"PREFIX", "GATEWAY", "USED", "FREE"}}
 		for i, prefix := range status.Prefixes {
 			used, free := formatAddressCount(prefix.Used), formatAddressCount(prefix.Free)
-			rows = append(rows, []string{prefix.CIDR.String(), spec.Gateways[i].String(), used, free})
+			rows = append(rows, []string{prefix.CIDR.String(), spec.GatewayAddresses[i].String(), used, free})
 		}
 		p.Printf("\nPrefixes:\n")
 		p.printTable("", rows)
@@ -329,7 +329,7 @@ func (p *Printer) describeAttachment(props properties, o api.Object, spec *model
 	props.addColumns(o)
 	if status, ok := o.Status.(*model.AttachmentStatus); ok {
 		props.add("Prefix lengths", joinFunc(status.PrefixLengths, strconv.Itoa))
-		props.add("Gateways", formatList(status.Gateways))
+		props.add("Gateways", formatList(status.GatewayAddresses))
 		props.add("MTU", formatMTU(status.MTU))
 		if status.PlugError != "" {
 			props.add("Agent problem", status.PlugError)

@@ -25,7 +25,7 @@ func externalNetworkColumns() []column {
 		{"UPLINKS", false, typedCell(func(_ *spec, s *status) string { return summarizeUplinks(s.Uplinks) })},
 		{"MTU", true, typedCell(func(s *spec, _ *status) string { return strconv.Itoa(s.MTU) })},
 		{"POOLS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(formatList(s.Pools), "(all)") })},
-		{"UPSTREAM-ROUTERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.Gateways) })},
+		{"UPSTREAM-ROUTERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.GatewayAddresses) })},
 		{"DNS-SERVERS", true, typedCell(func(s *spec, _ *status) string { return formatList(s.DNSServers) })},
 		{"CHASSIS", true, typedCell(func(s *spec, st *status) string { return formatDrained(s.Chassis, st.Drains) })},
 		{"ROUTABLE-PREFIXES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.RoutablePrefixes) })},

@@ -10,7 +10,7 @@ spec:
     addressGroupPrefixes: 102
     addressGroups: 103
     attachments: 104
-    connections: 2000
+    connectionLimit: 2000
     expectations: 121
     floatingIPs: 105
     gateways: 106
@@ -68,7 +68,7 @@ spec:
   chassis: [hv2, hv3]
   distributedFloatingIPs: true
   dnsServers: [203.0.113.53]
-  gateways: [203.0.113.254]
+  gatewayAddresses: [203.0.113.254]
   mtu: 1400
   pools: [203.0.113.100-203.0.113.200]
   routablePrefixes: [100.64.0.0/16]
@@ -179,7 +179,7 @@ kind: Tier
 metadata: {name: unused, vpc: shop}
 spec:
   cidrs: [10.0.4.0/24, "fd00:0:0:4::/64"]
-  gateways: [10.0.4.254, "fd00:0:0:4::fe"]
+  gatewayAddresses: [10.0.4.254, "fd00:0:0:4::fe"]
   dhcp:
     dnsServers: [192.0.2.53]
     domain: shop.example

@@ -64,12 +64,12 @@ linters:
             - {pkg: github.com/ovn-vpc/ovn-vpc/server, desc: a package may import only the layers below it}
             - {pkg: github.com/ovn-vpc/ovn-vpc/cmd, desc: a package may import only the layers below it}
         agent:
-          files: ["${base-path}/internal/{agent,ovs}/**", "!$test"]
+          files: ["${base-path}/internal/{agent,sbdb}/**", "!$test"]
           deny:
             - {pkg: github.com/ovn-vpc/ovn-vpc/internal/engine, desc: the agent never uses the northbound database}
             - {pkg: github.com/ovn-vpc/ovn-vpc/internal/store, desc: the agent never uses the northbound database}
         core:
-          files: ["${base-path}/internal/{store,plan,history,drift}/**", "!$test"]
+          files: ["${base-path}/internal/{store,plan,drift}/**", "!$test"]
           deny:
             - {pkg: github.com/ovn-vpc/ovn-vpc/internal/analysis, desc: analysis is passed in as a plan.Gate}
         product:
@@ -89,7 +89,7 @@ linters:
           deny:
             - {pkg: gopkg.in/yaml.v3, desc: only the model packages read and write YAML}
         http:
-          files: ["$all", "!$test", "!${base-path}/{cmd,server,test,hack}/**", "!${base-path}/internal/{agent/httpapi,agentclient}/**"]
+          files: ["$all", "!$test", "!${base-path}/{cmd,server,test,hack}/**", "!${base-path}/internal/agent/{httpapi,client}/**"]
           deny:
             - {pkg: net/http, desc: "HTTP belongs in the server, the CLI and the agent's API"}
         frontends:
@@ -121,7 +121,7 @@ linters:
   exclusions:
     presets: [std-error-handling]
     rules:
-      - {linters: [forbidigo], text: must not name a kind, path-except: ^internal/(store|plan|history|drift|engine)/}
+      - {linters: [forbidigo], text: must not name a kind, path-except: ^internal/(store|plan|drift|engine)/}
       - {linters: [forbidigo], text: must not name a kind, path: _test\.go$}
       - {linters: [errcheck, forbidigo, gochecknoinits], path: ^test/testflag/}
       - {linters: [errcheck, lll], path: _test\.go$}

@@ -25,7 +25,7 @@ CONSOLE_ASSETS := server/console/static/assets/licenses.txt
 WIRE := ^$(MODULE)/(hack/lab|test/(wire|fabric|demo|agent|status|limits|faults/nb|console/wire).*)$$
 # The packages that depend most on the OVN version.
 COMPAT := ./test/wire ./test/fabric ./test/northd ./test/pipeline ./test/conformance ./test/upgrade ./test/limits ./examples \
-	./internal/analysis/simulate ./internal/ovs ./internal/sandbox
+	./internal/analysis/simulate ./internal/sbdb ./internal/agent/vswitchdb ./internal/sandbox
 # The slow VM runs only the tests of test/wire whose result depends on the datapath: those of fragments, connection tracking,
 # cached flows, meters, MTUs, and the interfaces and routes of the host. Each word is a test, as a regular expression.
 KERNEL_filter := TestWire/AcrossTiersNeedsBothACLs TestWire/Stateful.* TestWire/Stateless.* TestWire/.*Established \
@@ -42,7 +42,7 @@ KERNEL_agent := TestConnections/List TestConnections/AgentRestart TestLiveTraffi
 KERNEL_PARTS := filter nat routed agent
 KERNEL_STAGES := $(addprefix test-kernel-,$(KERNEL_PARTS))
 # The packages with concurrent code.
-RACE := ./internal/engine ./internal/probe ./internal/panics ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
+RACE := ./internal/engine ./internal/health/probe ./internal/panics ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
 SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status ./test/fabric
 

@@ -19,8 +19,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -102,7 +102,7 @@ func startServer(t testing.TB, s *sandbox.Sandbox, o server.Options) *fixture {
 		sb, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: s.SB(), Database: nbdb.Southbound})
 		require.NoError(t, err)
 		t.Cleanup(sb.Close)
-		e.SB = ovs.Southbound{Client: sb}
+		e.SB = sbdb.Southbound{Client: sb}
 	}
 	level := slog.LevelError + 1
 	if testing.Verbose() && os.Getenv("SERVER_LOG") != "" {

@@ -22,7 +22,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -357,7 +357,7 @@ func (h *observedHost) measureLookup(vpcs int) (times samples) {
 	client, err := nbdb.New(nbdb.Options{Remotes: h.lab.SB(), Database: nbdb.Southbound})
 	require.NoError(h.b, err)
 	defer client.Close()
-	sb := ovs.Southbound{Client: client}
+	sb := sbdb.Southbound{Client: client}
 	var names []string
 	for vpc := range vpcs {
 		for tier := range observedTiers {
@@ -368,7 +368,7 @@ func (h *observedHost) measureLookup(vpcs int) (times samples) {
 	require.NoError(h.b, err)
 	isACLPriority := func(priority int) bool { return priority >= translate.ACLPriorityOffset }
 	for range scale(3) {
-		var flows map[string][]ovs.LogicalFlow
+		var flows map[string][]sbdb.LogicalFlow
 		times.measure(func() {
 			flows, err = sb.ReadLogicalFlows(h.b.Context(), slices.Collect(maps.Keys(datapaths)), isACLPriority)
 		})

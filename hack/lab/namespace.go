@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
-	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 

@@ -1,12 +1,13 @@
-// Package agent runs the services of a hypervisor. It monitors the southbound database for ports
-// that request its chassis, and plugs those that have spec.plug into Open vSwitch. Independently of
-// that, it runs the checks of package uplink, the routes of package routes, the resolvers of package dns,
-// the observer of package observe and the API of package httpapi.
+// Package agent runs the services of a hypervisor. Each service is a subpackage, and can fail without stopping the others:
 //
-// The agent's only state file has the recorded connections. It labels everything it creates, using
-// external_ids in Open vSwitch and link aliases in the kernel, and finds its interfaces by those labels
-// after a restart. After a reboot, it restores them from the Open vSwitch database.
-// Stopping the agent leaves the interfaces of attachments in place.
+//	plug      creates the interfaces of attachments
+//	uplink    checks the uplinks to external networks
+//	routes    keeps the kernel routes of a routed network
+//	dns       answers the DNS queries of guests
+//	observe   records denied packets, hits and connections
+//	httpapi   serves the results, which package client pulls
+//
+// This package holds the agent's lock, and announces the agent to OVN.
 package agent
 
 import (
@@ -26,21 +27,23 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/observe"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/plug"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/routes"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // The names of the services, for Options.Services.
 const (
-	ServicePlugs   = "plugs"            // creates the interfaces of attachments
-	ServiceUplinks = "uplinks"          // checks the uplinks to external networks
-	ServiceRoutes  = ovs.ServiceRoutes  // keeps the kernel routes of a routed network
-	ServiceDNS     = ovs.ServiceDNS     // answers the DNS queries of guests
-	ServiceObserve = ovs.ServiceObserve // records denied packets, hits and connections, if the API is enabled
+	ServicePlugs   = "plugs"             // creates the interfaces of attachments
+	ServiceUplinks = "uplinks"           // checks the uplinks to external networks
+	ServiceRoutes  = sbdb.ServiceRoutes  // keeps the kernel routes of a routed network
+	ServiceDNS     = sbdb.ServiceDNS     // answers the DNS queries of guests
+	ServiceObserve = sbdb.ServiceObserve // records denied packets, hits and connections, if the API is enabled
 )
 
 // ListServices returns the names of all services.
@@ -64,7 +67,7 @@ type Options struct {
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
 	// Host overrides the settings of ovn-controller.
-	Host ovs.Host
+	Host vswitchdb.Host
 	// Owner is the installation whose attachments are plugged.
 	Owner string
 	// NetnsDir is the directory of named network namespaces (ip-netns(8)).
@@ -92,36 +95,23 @@ type Options struct {
 }
 
 const (
-	// startupGracePeriod is how long a new session waits before it removes interfaces whose ports
-	// are missing. OVN itself may still be starting during that time.
-	startupGracePeriod = 3 * time.Second
-	// maxServerLag is how long a follower or a relay that has been cut off may serve old rows before it reports that.
-	// A follower needs two election timers, and a relay two inactivity probes and 30 seconds.
-	maxServerLag = 3 * time.Minute
-	// debounceDelay batches southbound updates that arrive in quick succession.
-	debounceDelay = 20 * time.Millisecond
-	// resyncInterval is the time between full syncs.
-	resyncInterval = 10 * time.Second
-	// portReleaseTimeout is how long to wait for ovn-controller to release an interface.
-	portReleaseTimeout = 2 * time.Second
-	// maxWorkers is the number of ports that are reconciled concurrently.
-	maxWorkers = 8
-	// initialBackoff and maxBackoff bound the delay before a failed port is retried.
+	// initialBackoff and maxBackoff bound the delay before a failed service is retried.
 	initialBackoff = 500 * time.Millisecond
-	maxBackoff     = 30 * time.Second
-	// maxReconnectBackoff is the longest delay between sessions.
-	maxReconnectBackoff = 5 * time.Second
+	maxBackoff     = 5 * time.Second
+	// stableRunTime is how long a service must have run before its next failure gets initialBackoff again.
+	stableRunTime = 30 * time.Second
+	// readyTimeout is the longest time until Options.Ready is called. It is shorter than
+	// TimeoutStartSec in the systemd unit, and than the default timeout of hooks, which may wait for libvirt.
+	readyTimeout = 20 * time.Second
 	// southboundInactivityTimeout is long, because a busy server must not make all agents reconnect.
 	southboundInactivityTimeout = 30 * time.Second
 )
 
-// Agent manages the interfaces of one installation on one hypervisor. Use New to create it.
+// Agent runs the services of one installation on one hypervisor. Use New to create it.
 type Agent struct {
 	opts     Options
-	metrics  *metrics
 	panics   *panics.Guard
-	hooks    hookRunner
-	queue    *workQueue
+	plugs    *plug.Service // nil if it does not run
 	uplinks  *uplink.Checker
 	routes   *routes.Service
 	dns      *dns.Service
@@ -129,31 +119,18 @@ type Agent struct {
 	api      *httpapi.Server
 
 	apiURLMu sync.Mutex
-	apiURL   string // ovs.NoAgentAPI until chooseAPIURL has found a URL
-
-	hostRoutingMu sync.Mutex // held while an internal plug is checked and configured
+	apiURL   string // sbdb.NoAgentAPI until chooseAPIURL has found a URL
 
 	// datapathConditions is nil while they cannot be read.
 	datapathConditions atomic.Pointer[[]api.Condition]
 
-	// firstTasksStarted is set after the first sync, or after the first attempt has failed.
-	firstTasksStarted atomic.Bool
-
-	// The clients reconnect automatically and are shared by consecutive sessions.
-	ovs, sb   *nbdb.Client
-	sbRemotes string   // the remotes that sb was dialed with
-	lockFile  *os.File // nil until acquireLock succeeds
+	ovs      *nbdb.Client // reconnects automatically
+	lockFile *os.File     // nil until acquireLock succeeds
 }
 
 // New returns an Agent and registers its metrics. It does not connect to any database.
 func New(opts Options) (*Agent, error) {
-	a := &Agent{
-		opts:    opts,
-		metrics: newMetrics(),
-		panics:  &panics.Guard{},
-		hooks:   hookRunner{allowed: opts.AllowedPrograms, timeout: opts.HookTimeout, now: opts.Now},
-		queue:   newWorkQueue(opts.Now),
-	}
+	a := &Agent{opts: opts, panics: &panics.Guard{}}
 	a.opts.Southbound.Database = nbdb.Southbound
 	a.opts.Southbound.AnyMember = true // The agent only reads, and all agents together would overload the leader.
 	a.opts.Southbound.Logger = opts.Log
@@ -161,12 +138,11 @@ func New(opts Options) (*Agent, error) {
 	if err := registerPanicCounters(opts.Registerer, a.panics); err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
-	if slices.Contains(opts.Services, ServicePlugs) {
-		if err := a.metrics.register(opts.Registerer); err != nil {
-			return nil, fmt.Errorf("registering metrics: %w", err)
-		}
-	}
 	var err error
+	a.ovs, err = nbdb.New(nbdb.Options{Remotes: opts.OVS, Database: nbdb.OpenVSwitch, Logger: opts.Log})
+	if err != nil {
+		return nil, err
+	}
 	a.routes, err = routes.New(routes.Options{
 		Disabled:   !slices.Contains(opts.Services, ServiceRoutes),
 		Southbound: a.opts.Southbound,
@@ -179,6 +155,29 @@ func New(opts Options) (*Agent, error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	if slices.Contains(opts.Services, ServicePlugs) {
+		a.plugs, err = plug.New(plug.Options{
+			Southbound:         a.opts.Southbound,
+			Northbound:         opts.Northbound,
+			OVS:                opts.OVS,
+			Host:               opts.Host,
+			Owner:              opts.Owner,
+			LockChassis:        a.acquireLock,
+			ListPublicPrefixes: a.routes.ListPublicPrefixes,
+			AllowInternalPlugs: opts.AllowInternalPlugs,
+			NetnsDir:           opts.NetnsDir,
+			AllowedPrograms:    opts.AllowedPrograms,
+			HookTimeout:        opts.HookTimeout,
+			Timeout:            opts.Timeout,
+			Registerer:         opts.Registerer,
+			Panics:             a.panics,
+			Log:                opts.Log,
+			Now:                opts.Now,
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
 	a.uplinks, err = uplink.New(uplink.Options{
 		Disabled:     !slices.Contains(opts.Services, ServiceUplinks),
@@ -238,18 +237,19 @@ func New(opts Options) (*Agent, error) {
 // own while a database is unreachable, and after a panic.
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.close()
-	defer a.queue.wait()
 	var services sync.WaitGroup
 	defer services.Wait()
-	services.Go(func() { _ = a.panics.Do(a.opts.Log, panics.Startup, func() { a.reportReady(ctx) }) })
-	var host ovs.Host
+	locked := make(chan struct{})
+	services.Go(func() { _ = a.panics.Do(a.opts.Log, panics.Startup, func() { a.reportReady(ctx, locked) }) })
+	var host vswitchdb.Host
 	a.retry(ctx, panics.Startup, "cannot start, retrying", func(ctx context.Context) (err error) {
-		host, _, err = a.lockChassis(ctx)
+		host, err = a.lockChassis(ctx)
 		return err
 	})
 	if ctx.Err() != nil {
 		return nil
 	}
+	close(locked)
 	services.Go(func() {
 		a.retry(ctx, panics.Startup, "cannot announce the agent, retrying", func(ctx context.Context) error {
 			return a.keepAnnounced(ctx, host.Chassis)
@@ -269,12 +269,32 @@ func (a *Agent) Run(ctx context.Context) error {
 			})
 		})
 	}
-	if slices.Contains(a.opts.Services, ServicePlugs) {
-		services.Go(func() { a.retry(ctx, panics.Plugs, "cannot watch ports, retrying", a.runSession) })
-	} else {
-		a.firstTasksStarted.Store(true)
+	if a.plugs != nil {
+		services.Go(func() { a.retry(ctx, panics.Plugs, "cannot watch ports, retrying", a.plugs.RunSession) })
 	}
 	return nil
+}
+
+// reportReady calls Options.Ready when the agent has its lock and has tried each plug, or after readyTimeout.
+func (a *Agent) reportReady(ctx context.Context, locked <-chan struct{}) {
+	waitCtx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	var err error
+	select {
+	case <-waitCtx.Done():
+		err = waitCtx.Err()
+	case <-locked:
+		if a.plugs != nil {
+			err = a.plugs.WaitForFirstTasks(waitCtx)
+		}
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		a.opts.Log.WarnContext(ctx, "reporting readiness although the start is not complete", "waited", readyTimeout)
+	}
+	a.opts.Ready()
 }
 
 // retry calls attempt with backoff until it succeeds or ctx is canceled. A panic counts as a failure.
@@ -286,54 +306,14 @@ func (a *Agent) retry(ctx context.Context, task panics.Task, message string, att
 		if err == nil || ctx.Err() != nil {
 			break
 		}
-		if a.opts.Now().Sub(startedAt) > maxBackoff {
+		if a.opts.Now().Sub(startedAt) > stableRunTime {
 			delay = initialBackoff
 		}
 		a.opts.Log.WarnContext(ctx, message, "error", err, "backoff", delay)
 		if sleepContext(ctx, delay) != nil {
 			break
 		}
-		delay = min(2*delay, maxReconnectBackoff)
-	}
-}
-
-// runSession opens a session and syncs ports on every change, until the monitor closes, a sync
-// fails or ctx is canceled.
-func (a *Agent) runSession(ctx context.Context) error {
-	defer a.firstTasksStarted.Store(true)
-	s, err := a.openSession(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.requests.Close()
-	a.opts.Log.InfoContext(ctx, "watching", "chassis", s.chassis, "bridge", s.bridge)
-	a.metrics.connected.Set(1)
-	defer a.metrics.connected.Set(0)
-	tick := time.NewTicker(resyncInterval)
-	defer tick.Stop()
-	for full := true; ; {
-		next, err := s.syncPorts(ctx, full)
-		if err != nil {
-			return err
-		}
-		a.firstTasksStarted.Store(true)
-		full = false
-		retry := time.NewTimer(next)
-		select {
-		case <-ctx.Done():
-		case <-s.requests.Done():
-			err = fmt.Errorf("southbound connection lost or chassis deleted: %w", s.requests.Err())
-		case <-s.syncRequested:
-			err = sleepContext(ctx, debounceDelay)
-		case <-a.queue.finished:
-		case <-tick.C:
-			full = true
-		case <-retry.C:
-		}
-		retry.Stop()
-		if ctx.Err() != nil || err != nil {
-			return errors.Join(err, ctx.Err())
-		}
+		delay = min(2*delay, maxBackoff)
 	}
 }
 
@@ -347,35 +327,23 @@ func sleepContext(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// connectSouthbound dials the configured remotes, or controllerRemotes if there are none. It keeps
-// the existing client if the remotes have not changed.
-func (a *Agent) connectSouthbound(ctx context.Context, controllerRemotes string) error {
-	opts := a.opts.Southbound
-	if opts.Remotes == "" {
-		opts.Remotes = controllerRemotes
-	}
-	if a.sb != nil && a.sbRemotes == opts.Remotes {
-		return nil
-	}
-	if a.sb != nil {
-		a.sb.Close()
-		a.sb = nil
-	}
-	sb, err := nbdb.Dial(ctx, opts)
-	if err != nil {
-		return err
-	}
-	a.sb, a.sbRemotes = sb, opts.Remotes
-	return nil
-}
-
 func (a *Agent) close() {
-	for _, c := range []*nbdb.Client{a.ovs, a.sb} {
-		if c != nil {
-			c.Close()
-		}
+	if a.plugs != nil {
+		a.plugs.Close()
 	}
+	a.ovs.Close()
 	if a.lockFile != nil {
 		_ = a.lockFile.Close() // process exit releases the lock in any case
 	}
+}
+
+// registerPanicCounters exports the counts of a guard.
+func registerPanicCounters(r prometheus.Registerer, guard *panics.Guard) error {
+	var errs []error
+	for _, task := range panics.ListAgentTasks() {
+		opts := prometheus.CounterOpts{Namespace: "ovn_vpc_agent", Name: "panics_total", ConstLabels: prometheus.Labels{"task": string(task)},
+			Help: "Total number of panics that the agent has recovered from, by task."}
+		errs = append(errs, r.Register(prometheus.NewCounterFunc(opts, func() float64 { return float64(guard.Count(task)) })))
+	}
+	return errors.Join(errs...)
 }

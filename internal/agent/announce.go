@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
+
+// announceInterval is the time between two checks of the announcement.
+const announceInterval = 10 * time.Second
 
 // keepAnnounced announces the agent in ovn-cms-options, and does so again if an administrator has
 // overwritten that setting. It returns when ctx is canceled or the database fails.
@@ -18,9 +23,9 @@ func (a *Agent) keepAnnounced(ctx context.Context, chassis string) error {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("updating %s: %w", ovs.CMSOptions, err)
+			return fmt.Errorf("updating %s: %w", sbdb.CMSOptions, err)
 		}
-		if err := sleepContext(ctx, resyncInterval); err != nil {
+		if err := sleepContext(ctx, announceInterval); err != nil {
 			return err
 		}
 	}
@@ -30,7 +35,7 @@ func (a *Agent) keepAnnounced(ctx context.Context, chassis string) error {
 func (a *Agent) announce(ctx context.Context, chassis string) error {
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
 	defer cancel()
-	vswitch := ovs.OpenVSwitch{Client: a.ovs}
+	vswitch := vswitchdb.OpenVSwitch{Client: a.ovs}
 	settings, err := vswitch.ReadSettings(ctx)
 	if err != nil {
 		return err
@@ -39,8 +44,8 @@ func (a *Agent) announce(ctx context.Context, chassis string) error {
 	if err != nil {
 		return err
 	}
-	key := ovs.SettingKey(settings, chassis, ovs.CMSOptions)
-	options := ovs.AgentAnnouncement{Owner: a.opts.Owner, Services: a.opts.Services, URL: url}.MergeInto(settings[key])
+	key := vswitchdb.SettingKey(settings, chassis, sbdb.CMSOptions)
+	options := sbdb.AgentAnnouncement{Owner: a.opts.Owner, Services: a.opts.Services, URL: url}.MergeInto(settings[key])
 	if options == settings[key] {
 		return nil
 	}

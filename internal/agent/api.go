@@ -10,8 +10,10 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/plug"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -33,7 +35,7 @@ type APIOptions struct {
 	// Address is for APITCP. It defaults to the first tunnel address, with httpapi.DefaultPort.
 	Address netip.AddrPort
 	// TLS and Clients are as in httpapi.Server.
-	TLS     ovs.TLSFiles
+	TLS     vswitchdb.TLSFiles
 	Clients []string
 	// Version is the version of the program.
 	Version string
@@ -66,7 +68,7 @@ func (a *Agent) runAPI(ctx context.Context, chassis string) {
 		}
 		var listener net.Listener
 		if a.opts.API.Transport == APISocket {
-			listener, err = a.api.ListenOnSocket(ctx, ovs.AgentSocketPath(a.opts.API.SocketDir, chassis, url))
+			listener, err = a.api.ListenOnSocket(ctx, sbdb.AgentSocketPath(a.opts.API.SocketDir, chassis, url))
 		} else {
 			listener, err = new(net.ListenConfig).Listen(ctx, "tcp", strings.TrimPrefix(url, a.api.Scheme()+"://"))
 		}
@@ -82,7 +84,7 @@ func (a *Agent) runAPI(ctx context.Context, chassis string) {
 func (a *Agent) chooseAPIURL(ctx context.Context, chassis string) (string, error) {
 	a.apiURLMu.Lock()
 	defer a.apiURLMu.Unlock()
-	if a.apiURL != ovs.NoAgentAPI {
+	if a.apiURL != sbdb.NoAgentAPI {
 		return a.apiURL, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
@@ -90,11 +92,11 @@ func (a *Agent) chooseAPIURL(ctx context.Context, chassis string) (string, error
 	switch a.opts.API.Transport {
 	case APIOff:
 	case APISocket:
-		host, err := ovs.OpenVSwitch{Client: a.ovs}.ReadUUID(ctx)
+		host, err := vswitchdb.OpenVSwitch{Client: a.ovs}.ReadUUID(ctx)
 		if err != nil {
 			return "", err
 		}
-		a.apiURL = ovs.AgentSocketScheme + hashStrings(a.opts.Owner, host)[:12]
+		a.apiURL = sbdb.AgentSocketScheme + hashNames(a.opts.Owner, host)
 	case APITCP:
 		address, err := a.findAPIAddress(ctx, chassis)
 		if err != nil {
@@ -109,11 +111,11 @@ func (a *Agent) findAPIAddress(ctx context.Context, chassis string) (netip.AddrP
 	if a.opts.API.Address.IsValid() {
 		return a.opts.API.Address, nil
 	}
-	settings, err := ovs.OpenVSwitch{Client: a.ovs}.ReadSettings(ctx)
+	settings, err := vswitchdb.OpenVSwitch{Client: a.ovs}.ReadSettings(ctx)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	first, _, _ := strings.Cut(ovs.Setting(settings, chassis, "ovn-encap-ip"), ",")
+	first, _, _ := strings.Cut(vswitchdb.Setting(settings, chassis, "ovn-encap-ip"), ",")
 	ip, err := netip.ParseAddr(strings.TrimSpace(first))
 	if err != nil || ip.Unmap().IsUnspecified() {
 		return netip.AddrPort{}, fmt.Errorf("%w: external_ids:ovn-encap-ip is %q; set it, or use --api-listen", errNoAPIAddress, first)
@@ -123,24 +125,24 @@ func (a *Agent) findAPIAddress(ctx context.Context, chassis string) (netip.AddrP
 
 var errNoAPIAddress = errors.New("no tunnel address")
 
-// findAPIURL returns the URL to announce, or ovs.NoAgentAPI. The URL does not depend on whether
+// findAPIURL returns the URL to announce, or sbdb.NoAgentAPI. The URL does not depend on whether
 // the listener works: clients then report the failure, and the announcement stays the same.
 func (a *Agent) findAPIURL(ctx context.Context, chassis string) (string, error) {
 	url, err := a.chooseAPIURL(ctx, chassis)
 	if errors.Is(err, errNoAPIAddress) { // runAPI logs it
-		return ovs.NoAgentAPI, nil
+		return sbdb.NoAgentAPI, nil
 	}
 	return url, err
 }
 
 func (a *Agent) readAPIStatus(ctx context.Context) (api.AgentStatus, error) {
-	vswitch, err := ovs.OpenVSwitch{Client: a.ovs}.ReadVSwitch(ctx)
+	vswitch, err := vswitchdb.OpenVSwitch{Client: a.ovs}.ReadVSwitch(ctx)
 	if err != nil {
 		return api.AgentStatus{}, err
 	}
 	status := api.AgentStatus{Version: a.opts.API.Version, Services: a.opts.Services, Plugs: []api.AgentPlug{}, Conditions: a.listConditions()}
-	for _, s := range ListStatus(vswitch, a.opts.Owner) {
-		if s.State != stateUnplugged {
+	for _, s := range plug.ListStatus(vswitch, a.opts.Owner) {
+		if s.State != plug.StateUnplugged {
 			status.Plugs = append(status.Plugs, api.AgentPlug{Attachment: s.Attachment, State: s.State, Error: s.Error})
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/condition"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -16,7 +16,7 @@ const conditionInterval = 2 * time.Second
 // watchConditions keeps the conditions of the datapath current. It returns when ctx is canceled or the database fails.
 func (a *Agent) watchConditions(ctx context.Context, bridge string) error {
 	defer a.datapathConditions.Store(nil) // old results are no evidence
-	datapath := condition.Datapath{DB: ovs.OpenVSwitch{Client: a.ovs}, Remote: a.opts.OVS, Bridge: bridge}
+	datapath := condition.Datapath{DB: vswitchdb.OpenVSwitch{Client: a.ovs}, Remote: a.opts.OVS, Bridge: bridge}
 	var damper condition.Damper
 	for {
 		read, err := datapath.Read(ctx)

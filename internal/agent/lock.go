@@ -1,6 +1,9 @@
 package agent
 
 import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,12 +11,29 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 )
+
+// lockChassis acquires the lock for the chassis of this host, and returns the host with its defaults.
+func (a *Agent) lockChassis(ctx context.Context) (vswitchdb.Host, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
+	defer cancel()
+	settings, err := vswitchdb.OpenVSwitch{Client: a.ovs}.ReadSettings(ctx)
+	if err != nil {
+		return vswitchdb.Host{}, err
+	}
+	host := a.opts.Host.WithDefaults(settings)
+	return host, a.acquireLock(host.Chassis)
+}
 
 // acquireLock ensures that only one agent per owner and chassis runs on this host, because two
 // agents would both run the hooks. The lock is held until close is called or the process exits. The
 // lock file is never deleted.
 func (a *Agent) acquireLock(chassis string) error {
+	if chassis == "" {
+		return errors.New("chassis name is required: set external_ids:system-id in Open vSwitch or use --chassis")
+	}
 	path := lockPath(a.opts.NetnsDir, a.opts.Owner, chassis)
 	if a.lockFile != nil && a.lockFile.Name() == path {
 		return nil
@@ -40,7 +60,13 @@ func (a *Agent) acquireLock(chassis string) error {
 }
 
 func lockPath(netnsDir, owner, chassis string) string {
-	return filepath.Join(filepath.Dir(netnsDir), "ovn-vpc-agent-"+hashStrings(owner, chassis)[:12]+".lock")
+	return filepath.Join(filepath.Dir(netnsDir), "ovn-vpc-agent-"+hashNames(owner, chassis)+".lock")
+}
+
+// hashNames returns 12 hexadecimal digits that identify the names.
+func hashNames(names ...string) string {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%q", names))
+	return hex.EncodeToString(hash[:6])
 }
 
 // IsRunning reports whether an agent with these options holds its lock. An agent that starts

@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -26,7 +26,7 @@ type Source interface {
 	ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot
 	// ReadOptionalFlows returns the logical flows of the named switches that have one of the stage
 	// hints. It returns nil if the southbound database is not available.
-	ReadOptionalFlows(ctx context.Context, hints, switches []string) []ovs.HintedFlow
+	ReadOptionalFlows(ctx context.Context, hints, switches []string) []sbdb.HintedFlow
 	// ReadRows returns the OVN rows that are labeled for a VPC, as they were at one moment. networks
 	// lists the external networks of its gateways.
 	ReadRows(ctx context.Context, vpc string, networks []model.ID) ([]nbdb.Row, error)

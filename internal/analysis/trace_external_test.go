@@ -10,7 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -37,24 +37,24 @@ var natTraceSpec = `{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {n
 type placedSource struct {
 	analysis.Source
 	// configs has the chassis that are registered, and unresponsive those that have failed.
-	configs      map[string]ovs.ChassisConfig
+	configs      map[string]sbdb.ChassisConfig
 	unresponsive []string
 }
 
 func (s placedSource) ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot {
 	snapshot := &health.Snapshot{
-		Liveness: &health.Liveness{Global: &nbdb.NBGlobal{}, DueCfg: 1, Progress: map[string]ovs.Progress{}},
+		Liveness: &health.Liveness{Global: &nbdb.NBGlobal{}, DueCfg: 1, Progress: map[string]sbdb.Progress{}},
 		Configs:  s.configs,
-		Bindings: map[string]ovs.Binding{},
+		Bindings: map[string]sbdb.Binding{},
 	}
 	for _, name := range s.unresponsive {
-		snapshot.Liveness.Progress[name] = ovs.Progress{}
+		snapshot.Liveness.Progress[name] = sbdb.Progress{}
 	}
 	for vpc := range q.PortsByVPC {
 		stored, _, _ := s.Preview(ctx, nil, vpc)
 		for _, r := range stored.InScope(vpc) {
 			if port := translate.BindingName(r); port != "" {
-				snapshot.Bindings[port] = ovs.Binding{Chassis: r.Metadata.Name}
+				snapshot.Bindings[port] = sbdb.Binding{Chassis: r.Metadata.Name}
 			}
 		}
 	}
@@ -157,7 +157,7 @@ func TestTraceNotesFailuresOfRoutedPathsAndVisiblePeers(t *testing.T) {
 		tierWith("w", "t", "cidrs: [10.1.1.0/24], acl: default-allow") + document("Attachment", "w", "b", "tier: t, addresses: [10.1.1.5]") +
 		document("Peering", "v", "w", "peer: w") + document("Peering", "w", "v", "peer: v"))
 	a := f.Analyzer()
-	a.Source = placedSource{Source: a.Source, configs: map[string]ovs.ChassisConfig{"out": {}}, unresponsive: []string{"b", "central"}}
+	a.Source = placedSource{Source: a.Source, configs: map[string]sbdb.ChassisConfig{"out": {}}, unresponsive: []string{"b", "central"}}
 	traceTo := func(destination string) string {
 		r, err := a.Trace(f.ctx, api.TraceQuery{VPC: "v", From: "a", To: destination, Traffic: "tcp/80"})
 		require.NoError(t, err)

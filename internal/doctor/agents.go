@@ -6,7 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
@@ -14,19 +15,19 @@ const fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; " +
 	"if the agent runs and has a certificate, check the firewall, the agent's --api-clients, and the client's --agent-ca-cert"
 
 // checkAgents reports silent agents and plug errors. An agent that cannot be asked is not a problem.
-func (d *doctor) checkAgents(ctx context.Context, c *check) {
+func (d *doctor) checkAgents(ctx context.Context, c *check.Result) {
 	if d.engine.SB == nil {
-		c.skip(noSouthbound)
+		c.Skip(noSouthbound)
 		return
 	}
 	asked := len(d.agents.Statuses) + len(d.agents.Silent)
 	unknown := len(d.registered) - asked
 	if asked == 0 && unknown > 0 {
-		c.skip("no agent can be asked; " + d.explainUnknownAgent(ctx))
+		c.Skip("no agent can be asked; " + d.explainUnknownAgent(ctx))
 		return
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
-		c.addFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer: %s", chassis, d.agents.Silent[chassis])
+		c.AddFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer: %s", chassis, d.agents.Silent[chassis])
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Statuses)) {
 		var failures []string
@@ -36,7 +37,7 @@ func (d *doctor) checkAgents(ctx context.Context, c *check) {
 			}
 		}
 		if len(failures) > 0 {
-			c.addFinding("correct spec.plug or the host; ovn-vpc agent status on that host lists all errors",
+			c.AddFinding("correct spec.plug or the host; ovn-vpc agent status on that host lists all errors",
 				"the agent on chassis %q cannot plug %s", chassis, diag.Abbreviate(failures))
 		}
 	}
@@ -48,9 +49,9 @@ func (d *doctor) checkAgents(ctx context.Context, c *check) {
 
 // explainUnknownAgent returns the reason for the first agent that cannot be asked.
 func (d *doctor) explainUnknownAgent(ctx context.Context) string {
-	configs := ovs.ConfigsOf(d.registered)
+	configs := sbdb.ConfigsOf(d.registered)
 	for _, chassis := range slices.Sorted(maps.Keys(configs)) {
-		agent, isAnnounced := ovs.FindAgent(configs[chassis][ovs.CMSOptions], d.engine.Owner)
+		agent, isAnnounced := sbdb.FindAgent(configs[chassis][sbdb.CMSOptions], d.engine.Owner)
 		if err := d.engine.Agents.CheckAccess(ctx, chassis, agent.URL); isAnnounced && err != nil {
 			return fmt.Sprintf("chassis %q: %s", chassis, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -15,11 +16,11 @@ import (
 
 const fixSilentChassis = "run ovn-vpc doctor --host on that host, or remove a retired host with ovn-sbctl --no-leader-only chassis-del "
 
-func (d *doctor) checkChassis(_ context.Context, c *check) {
+func (d *doctor) checkChassis(_ context.Context, c *check.Result) {
 	if d.chassis == nil {
-		c.skip(noSouthbound)
+		c.Skip(noSouthbound)
 		if d.liveness.HypervisorsBehind {
-			c.addFinding("to find out which chassis, run ovn-vpc doctor with --sb",
+			c.AddFinding("to find out which chassis, run ovn-vpc doctor with --sb",
 				"a chassis is unresponsive: it has not applied the latest change (hv_cfg is %d, but nb_cfg is %d)",
 				d.liveness.Global.HvCfg, d.liveness.Global.NbCfg)
 		}
@@ -31,16 +32,16 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 		case api.LivenessAlive, api.LivenessLagging:
 			alive++
 		case api.LivenessUnresponsive:
-			c.addFinding(fixSilentChassis+chassis.Name,
+			c.AddFinding(fixSilentChassis+chassis.Name,
 				"chassis %q is unresponsive: %s", chassis.Name, chassis.Reason)
 		case api.LivenessUnknown:
 			if d.liveness.Northd.State == health.NorthdResponsive {
-				c.addFinding(fixSilentChassis+chassis.Name,
+				c.AddFinding(fixSilentChassis+chassis.Name,
 					"chassis %q is registered, but no ovn-controller reports for it", chassis.Name)
 			}
 		}
 		if !strings.EqualFold(chassis.Config["ovn-monitor-all"], "true") {
-			c.addFinding("on that host, run ovs-vsctl set Open_vSwitch . external_ids:ovn-monitor-all=true",
+			c.AddFinding("on that host, run ovs-vsctl set Open_vSwitch . external_ids:ovn-monitor-all=true",
 				"chassis %q does not have ovn-monitor-all=true, so denied packets can reach a new guest for a moment", chassis.Name)
 		}
 	}
@@ -50,15 +51,12 @@ func (d *doctor) checkChassis(_ context.Context, c *check) {
 		d.checkRequestedChassis(c)
 	}
 	if d.liveness.Northd.State != health.NorthdResponsive && len(d.chassis) > 0 {
-		c.Summary = fmt.Sprintf("%d registered; they cannot be tested until ovn-northd answers", len(d.chassis))
-		if c.Status == api.CheckOK {
-			c.Status = api.CheckSkipped
-		}
+		c.Skip(fmt.Sprintf("%d registered; they cannot be tested until ovn-northd answers", len(d.chassis)))
 	}
 }
 
 // checkEncapsulation requires a tunnel type that all chassis have.
-func (d *doctor) checkEncapsulation(c *check) {
+func (d *doctor) checkEncapsulation(c *check.Result) {
 	users := map[string][]string{} // by type
 	for _, chassis := range d.chassis {
 		for _, encap := range chassis.Encaps {
@@ -73,13 +71,13 @@ func (d *doctor) checkEncapsulation(c *check) {
 		groups = append(groups, encap+" on "+diag.Abbreviate(users[encap]))
 	}
 	if len(groups) > 0 {
-		c.addFinding("set the same external_ids:ovn-encap-type on all hosts",
+		c.AddFinding("set the same external_ids:ovn-encap-type on all hosts",
 			"the chassis have no encapsulation in common: %s", strings.Join(groups, "; "))
 	}
 }
 
 // checkRequestedChassis reports the chassis that specs name, but that are not registered.
-func (d *doctor) checkRequestedChassis(c *check) {
+func (d *doctor) checkRequestedChassis(c *check.Result) {
 	names, hostnames := map[string]bool{}, map[string]bool{}
 	for _, chassis := range d.chassis {
 		names[chassis.Name], hostnames[chassis.Hostname] = true, true
@@ -93,21 +91,21 @@ func (d *doctor) checkRequestedChassis(c *check) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		c.addFinding("run ovn-vpc doctor --host on the host with that system-id, or correct the specs",
+		c.AddFinding("run ovn-vpc doctor --host on the host with that system-id, or correct the specs",
 			"chassis %q is not registered, but is requested by %s", name, diag.Abbreviate(users[name]))
 	}
 }
 
 // checkGatewayLoad reports the chassis on which too many gateways of one network are active.
-func (d *doctor) checkGatewayLoad(c *check) {
+func (d *doctor) checkGatewayLoad(c *check.Result) {
 	for _, problem := range d.specs.overloads {
-		c.addWarning(model.GatewayOverloadFix, "%s", problem)
+		c.AddWarning(model.GatewayOverloadFix, "%s", problem)
 	}
 }
 
-func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
+func (d *doctor) checkBridgeMappings(_ context.Context, c *check.Result) {
 	if d.specs == nil {
-		c.skip(noResources)
+		c.Skip(noResources)
 		return
 	}
 	for _, r := range d.specs.networks {
@@ -121,7 +119,7 @@ func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 				purpose = "can host the network's distributed floating IPs"
 			}
 			if !health.HasBridgeMapping(chassis.Config, network.PhysicalNetwork) {
-				c.addFinding(model.BridgeMappingFix(network.PhysicalNetwork),
+				c.AddFinding(model.BridgeMappingFix(network.PhysicalNetwork),
 					"%s: chassis %q %s, but has no bridge mapping for %q", r.ID(), chassis.Name, purpose, network.PhysicalNetwork)
 			}
 		}
@@ -130,7 +128,7 @@ func (d *doctor) checkBridgeMappings(_ context.Context, c *check) {
 	case len(d.specs.networks) == 0:
 		c.Summary = "no external network needs a bridge mapping"
 	case d.chassis == nil:
-		c.skip(noSouthbound)
+		c.Skip(noSouthbound)
 	case c.Status == api.CheckOK:
 		c.Summary = "each registered chassis has the bridge mappings that it needs"
 	}

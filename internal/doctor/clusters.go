@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -73,13 +74,13 @@ func (d *doctor) listClusters() []*database {
 	return slices.DeleteFunc(slices.Clone(d.databases), func(db *database) bool { return len(db.listJoined()) == 0 })
 }
 
-func (d *doctor) checkClusters(_ context.Context, c *check) {
+func (d *doctor) checkClusters(_ context.Context, c *check.Result) {
 	for _, db := range d.databases {
 		if db.isUnknown() { // The check of the databases has reported the error.
-			c.extendSummary(db.name + ": not available")
+			extendSummary(c, db.name+": not available")
 			continue
 		}
-		c.extendSummary(db.name + ": " + db.summarize())
+		extendSummary(c, db.name+": "+db.summarize())
 		for _, m := range db.members {
 			db.checkMember(c, m)
 		}
@@ -112,41 +113,41 @@ func (db *database) summarize() string {
 }
 
 // checkMember reports what is wrong with one address, regardless of the others.
-func (db *database) checkMember(c *check, m nbdb.Member) {
+func (db *database) checkMember(c *check.Result, m nbdb.Member) {
 	subject := fmt.Sprintf("%s (%s)", m.Remote, db.flag)
 	switch {
 	case m.Err != nil:
-		c.addFinding("check that the database runs on that node, and check the address, the certificate and the firewall; "+
+		c.AddFinding("check that the database runs on that node, and check the address, the certificate and the firewall; "+
 			"a new member opens this port only after it has joined the cluster, so read the member's log too",
 			"%s does not answer: %s", subject, m.Err)
 	case m.Model == nbdb.Standalone && len(db.members) > 1:
-		c.addFinding("make that server join the cluster, or list only one address; clients write to the first server that answers",
+		c.AddFinding("make that server join the cluster, or list only one address; clients write to the first server that answers",
 			"%s is a standalone database, not a member of a cluster", subject)
 	case m.Model == nbdb.Relay && !m.Connected:
-		c.addFinding("start the database that the relay copies, and check its address in the relay's options",
+		c.AddFinding("start the database that the relay copies, and check its address in the relay's options",
 			"%s is a relay that is not connected to its source", subject)
 	case m.Model == nbdb.Relay && db.schema == nbdb.Northbound:
-		c.addWarning("list the members of the cluster instead", "%s is a relay, whose rows can be out of date", subject)
+		c.AddWarning("list the members of the cluster instead", "%s is a relay, whose rows can be out of date", subject)
 	case !m.Joined:
-		c.addFinding("read the log of that member, and check that it reaches the Raft port of the others; "+
+		c.AddFinding("read the log of that member, and check that it reaches the Raft port of the others; "+
 			"with TLS, give ovn-ctl the key files as in docs/reference/installation.md", "%s has not joined its cluster", subject)
 	case !m.Connected:
-		c.addFinding("start the other members, and check TCP ports 6643 and 6644 between the nodes",
+		c.AddFinding("start the other members, and check TCP ports 6643 and 6644 between the nodes",
 			"%s is cut off from the majority of its cluster", subject)
 	}
 }
 
 // checkIdentities reports addresses that lead to different clusters, or to the same member.
-func (db *database) checkIdentities(c *check) {
+func (db *database) checkIdentities(c *check.Result) {
 	joined := db.listJoined()
 	if clusters := groupRemotes(joined, func(m nbdb.Member) string { return m.ClusterID }); len(clusters) > 1 {
-		c.addFinding("correct the addresses, or keep the cluster that has your data, "+
+		c.AddFinding("correct the addresses, or keep the cluster that has your data, "+
 			"and replace the other nodes as in docs/how-to/production.md",
 			"the addresses of %s belong to %d different clusters: %v", db.flag, len(clusters), clusters)
 	}
 	for _, remotes := range groupRemotes(joined, func(m nbdb.Member) string { return m.ServerID }) {
 		if len(remotes) > 1 {
-			c.addFinding("list each member once, with an address of its own",
+			c.AddFinding("list each member once, with an address of its own",
 				"%s (%s) are the same member", strings.Join(remotes, " and "), db.flag)
 		}
 	}
@@ -168,20 +169,20 @@ func groupRemotes(members []nbdb.Member, key func(nbdb.Member) string) (groups [
 }
 
 // checkLeader reports a list without a server that the client would use. With one address, any member will do.
-func (db *database) checkLeader(c *check) {
+func (db *database) checkLeader(c *check.Result) {
 	isUsable := func(m nbdb.Member) bool { return m.Connected && (m.Leader || m.Model == nbdb.Relay) }
 	if len(db.members) > 1 && len(db.listJoined()) > 0 && !slices.ContainsFunc(db.members, isUsable) {
-		c.addFinding("list all members, and make sure that more than half of them run; during an election, run the command again",
+		c.AddFinding("list all members, and make sure that more than half of them run; during an election, run the command again",
 			"no address of %s is the leader of the cluster", db.flag)
 	}
 }
 
 // checkRedundancy reports a list that is too short to prove that the cluster survives the loss of a member.
-func (db *database) checkRedundancy(c *check) {
+func (db *database) checkRedundancy(c *check.Result) {
 	if len(db.members) >= minMembers || len(db.listJoined()) < len(db.members) {
 		return
 	}
-	c.addWarning(fmt.Sprintf("list all members in %s, at least %d, separated by commas", db.flag, minMembers),
+	c.AddWarning(fmt.Sprintf("list all members in %s, at least %d, separated by commas", db.flag, minMembers),
 		"%s names only %d of the members of a cluster, so any other members cannot be checked",
 		db.flag, len(db.members))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -88,7 +89,7 @@ func TestClusterFindings(t *testing.T) {
 				m.Remote = "abc"[i : i+1]
 				db.members = append(db.members, m)
 			}
-			c := newCheck("clusters")
+			c := check.New("clusters")
 			(&doctor{databases: []*database{db}}).checkClusters(t.Context(), c)
 			assert.Equal(t, test.status, c.Status)
 			problems := listProblems(c.DoctorCheck)
@@ -120,7 +121,7 @@ func TestChecksOfRealCluster(t *testing.T) {
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			d.databases = nil
 			d.askMembers(ctx)()
-			c := newCheck("clusters")
+			c := check.New("clusters")
 			d.checkClusters(ctx, c)
 			assert.Equal(t, status, c.Status)
 			assert.Regexp(t, pattern, fmt.Sprint(c.Summary, listProblems(c.DoctorCheck)))
@@ -131,7 +132,7 @@ func TestChecksOfRealCluster(t *testing.T) {
 		d.specs = &specs{}
 		d.datapaths = 4 * vpcs
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
-			c := newCheck("election-timers")
+			c := check.New("election-timers")
 			d.checkElectionTimers(ctx, c)
 			assert.Equal(t, status, c.Status)
 			assert.Contains(t, c.Summary, summary)
@@ -195,7 +196,7 @@ func TestMemberThatCannotJoinIsNamed(t *testing.T) {
 	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		d := &doctor{engine: e}
 		d.askMembers(t.Context())()
-		c := newCheck("clusters")
+		c := check.New("clusters")
 		d.checkClusters(t.Context(), c)
 		assert.Equal(collect, []string{
 			s.NB() + " (--nb) is a standalone database, not a member of a cluster",

@@ -4,15 +4,16 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // checkDatapaths reports the chassis that forward nothing, have a failed tunnel, or cannot track many more connections.
-func (d *doctor) checkDatapaths(_ context.Context, c *check) {
+func (d *doctor) checkDatapaths(_ context.Context, c *check.Result) {
 	if d.engine.SB == nil {
-		c.skip(noSouthbound)
+		c.Skip(noSouthbound)
 		return
 	}
 	if len(d.registered) == 0 {
@@ -20,7 +21,7 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check) {
 		return
 	}
 	if len(d.agents.Statuses) == 0 {
-		c.skip("no agent has answered, so the state of Open vSwitch and its tunnels is unknown")
+		c.Skip("no agent has answered, so the state of Open vSwitch and its tunnels is unknown")
 		return
 	}
 	snapshot := &health.Snapshot{Liveness: d.liveness, Agents: d.agents}
@@ -32,7 +33,7 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check) {
 	for _, chassis := range d.chassis {
 		for _, fault := range snapshot.ListFaults(chassis.Name) {
 			if !isReported[fault.Reason] {
-				c.addFinding(fault.Type.Fix(), "%s (%s)", fault.Reason, fault.Detail)
+				c.AddFinding(fault.Type.Fix(), "%s (%s)", fault.Reason, fault.Detail)
 			}
 			isReported[fault.Reason] = true
 		}

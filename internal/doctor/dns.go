@@ -5,26 +5,27 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // checkDNS reports the chassis whose guests get no answers, because no agent runs their resolver or no upstream server answers.
-func (d *doctor) checkDNS(ctx context.Context, c *check) {
+func (d *doctor) checkDNS(ctx context.Context, c *check.Result) {
 	switch {
 	case d.specs == nil:
-		c.skip(noResources)
+		c.Skip(noResources)
 		return
 	case len(d.specs.resolvers) == 0:
 		c.Summary = "no VPC has DNS enabled"
 		return
 	case d.engine.SB == nil:
-		c.skip(noSouthbound)
+		c.Skip(noSouthbound)
 		return
 	}
 	snapshot, err := d.engine.Prober().ReadHealth(ctx, d.specs.resolverQuery)
 	if err != nil {
-		c.addFinding("check the logs of the databases, or increase --timeout", "cannot read where the guests run: %s", err)
+		c.AddFinding("check the logs of the databases, or increase --timeout", "cannot read where the guests run: %s", err)
 		return
 	}
 	snapshot.Agents = d.agents
@@ -43,17 +44,17 @@ func (d *doctor) checkDNS(ctx context.Context, c *check) {
 		}
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(vpcs)) {
-		c.addFinding("on that host, run systemctl enable --now ovn-vpc-agent, and check that its --services include dns",
+		c.AddFinding("on that host, run systemctl enable --now ovn-vpc-agent, and check that its --services include dns",
 			"chassis %q has no agent that answers the DNS queries of %s", chassis, diag.Abbreviate(vpcs[chassis]))
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(unanswered)) {
-		c.addFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer, so the DNS queries of %s may get no answer",
+		c.AddFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer, so the DNS queries of %s may get no answer",
 			chassis, diag.Abbreviate(unanswered[chassis]))
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(withoutUpstream)) {
 		names := withoutUpstream[chassis]
 		detail := d.agents.Find(chassis, api.ConditionDNSUpstream, names[0]).Message
-		c.addFinding(api.ConditionDNSUpstream.Fix(), "%s, so its guests in VPC %s cannot resolve public names (%s)",
+		c.AddFinding(api.ConditionDNSUpstream.Fix(), "%s, so its guests in VPC %s cannot resolve public names (%s)",
 			snapshot.ExplainUpstreamFailure(chassis, names[0]), diag.Abbreviate(names), detail)
 	}
 	if len(c.Findings) == 0 {

@@ -8,12 +8,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -32,7 +33,7 @@ type doctor struct {
 	engine     *engine.Engine // without the southbound database if that is unreachable
 	databases  []*database
 	datapaths  int // the number of logical switches and routers
-	registered []ovs.Chassis
+	registered []sbdb.Chassis
 	probed     chan probeResult // receives one value
 	liveness   *health.Liveness
 	chassis    []api.Chassis
@@ -61,39 +62,19 @@ type probeResult struct {
 	err      error
 }
 
-// check collects the result of one check.
-type check struct{ api.DoctorCheck }
-
-func newCheck(name string) *check { return &check{api.DoctorCheck{Name: name, Status: api.CheckOK}} }
-
-func (c *check) addFinding(fix, format string, args ...any) {
-	c.Status = api.CheckFailed
-	c.Findings = append(c.Findings, api.DoctorFinding{Problem: fmt.Sprintf(format, args...), Fix: fix})
-}
-
-// addWarning adds a finding that does not make the installation unhealthy.
-func (c *check) addWarning(fix, format string, args ...any) {
-	if c.Status != api.CheckFailed {
-		c.Status = api.CheckWarning
-	}
-	c.Findings = append(c.Findings, api.DoctorFinding{Problem: fmt.Sprintf(format, args...), Fix: fix})
-}
-
-func (c *check) skip(reason string) { c.Status, c.Summary = api.CheckSkipped, reason }
-
 // Run runs all checks. Errors become findings.
 func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorReport {
 	d := &doctor{engine: e.With(engine.Options{Manager: e.Manager}), options: options}
 	awaitMembers := d.askMembers(ctx)
-	databases := newCheck("databases")
+	databases := check.New("databases")
 	d.checkDatabases(ctx, databases)
-	run := func(name string, isPossible bool, step func(context.Context, *check)) api.DoctorCheck {
-		c := newCheck(name)
+	run := func(name string, isPossible bool, step func(context.Context, *check.Result)) api.DoctorCheck {
+		c := check.New(name)
 		if isPossible {
 			progress.Report(ctx, "checking %s", name)
 			step(ctx, c)
 		} else {
-			c.skip(noNorthbound)
+			c.Skip(noNorthbound)
 		}
 		return c.DoctorCheck
 	}
@@ -105,7 +86,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	awaitMembers()
 	if isReadable {
 		progress.Report(ctx, "asking the agents")
-		d.agents = d.engine.Prober().AskAgents(ctx, ovs.ConfigsOf(d.registered))
+		d.agents = d.engine.Prober().AskAgents(ctx, sbdb.ConfigsOf(d.registered))
 		progress.Report(ctx, "waiting for ovn-northd and the chassis")
 		d.awaitProbe(databases)
 		d.readSurvey(ctx, databases)
@@ -134,16 +115,16 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 }
 
 // checkDatabases also starts the probe, and reads the state for the other checks.
-func (d *doctor) checkDatabases(ctx context.Context, c *check) {
+func (d *doctor) checkDatabases(ctx context.Context, c *check.Result) {
 	e := d.engine
 	limited, cancel := context.WithTimeout(ctx, connectTimeout)
 	datapaths, _, nbErr := e.Capacity(limited)
 	cancel()
 	d.datapaths = datapaths
 	if errors.As(nbErr, new(*api.UninitializedError)) {
-		c.addFinding("run ovn-nbctl init, or start ovn-northd", "%s", nbErr)
+		c.AddFinding("run ovn-nbctl init, or start ovn-northd", "%s", nbErr)
 	} else if nbErr != nil {
-		c.addFinding("start the database, or correct --nb or $OVN_NB_DB; for a cluster, see the clusters check; "+
+		c.AddFinding("start the database, or correct --nb or $OVN_NB_DB; for a cluster, see the clusters check; "+
 			"to check a hypervisor, run ovn-vpc doctor --host there",
 			"cannot read the northbound database: %s", nbErr)
 	}
@@ -152,7 +133,7 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 		defer cancel()
 		var err error
 		if d.registered, err = e.SB.ReadChassis(limited); err != nil {
-			c.addFinding("start the database, or correct --sb or $OVN_SB_DB", "cannot read the southbound database: %s", err)
+			c.AddFinding("start the database, or correct --sb or $OVN_SB_DB", "cannot read the southbound database: %s", err)
 			e.SB = nil
 		}
 	}
@@ -173,10 +154,10 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check) {
 }
 
 // awaitProbe completes the check of the databases with the result of the probe.
-func (d *doctor) awaitProbe(c *check) {
+func (d *doctor) awaitProbe(c *check.Result) {
 	result := <-d.probed
 	if result.err != nil {
-		c.addFinding("check the logs of the databases, or increase --timeout", "%s", result.err)
+		c.AddFinding("check the logs of the databases, or increase --timeout", "%s", result.err)
 		return
 	}
 	d.liveness = result.liveness
@@ -185,7 +166,7 @@ func (d *doctor) awaitProbe(c *check) {
 		d.liveness.SetNorthd(d.engine.ProbeLimits.ReviseNorthd(d.liveness.Northd, size), d.engine.Now())
 	}
 	if d.liveness.ReadOnly != nil {
-		c.addFinding("connect to the active server, and check its disk space and the client's role",
+		c.AddFinding("connect to the active server, and check its disk space and the client's role",
 			"the northbound database is not writable: %s", d.liveness.ReadOnly)
 	}
 	c.Summary = "northbound schema " + d.engine.NB.SchemaVersion()
@@ -207,32 +188,32 @@ func (d *doctor) estimateSize() (size health.Size, isKnown bool) {
 	return health.EstimateSize(d.specs.resources, d.datapaths), true
 }
 
-func (d *doctor) checkNorthd(_ context.Context, c *check) {
+func (d *doctor) checkNorthd(_ context.Context, c *check.Result) {
 	switch northd := d.liveness.Northd; {
 	case northd.State == health.NorthdFailed:
 		fix := "start or resume ovn-northd, and check in its log that it stays connected to both databases"
 		if len(d.listClusters()) > 0 {
 			fix += "; ovn-northd must reach the leader of each cluster, so list all members in --ovn-northd-nb-db and --ovn-northd-sb-db of ovn-ctl"
 		}
-		c.addFinding(fix, "%s", northd.Reason)
+		c.AddFinding(fix, "%s", northd.Reason)
 	case northd.State == health.NorthdBusy:
-		c.addWarning("run the command again later; changes take effect when ovn-northd has caught up", "%s", northd.Reason)
+		c.AddWarning("run the command again later; changes take effect when ovn-northd has caught up", "%s", northd.Reason)
 	case d.liveness.ReadOnly != nil:
-		c.skip("the northbound database is not writable")
+		c.Skip("the northbound database is not writable")
 	default:
 		c.Summary = "ovn-northd processes changes"
 	}
 }
 
-func (d *doctor) checkCapacity(ctx context.Context, c *check) {
+func (d *doctor) checkCapacity(ctx context.Context, c *check.Result) {
 	used, limit, err := d.engine.Capacity(ctx)
 	if err != nil {
-		c.addFinding("check the northbound database, or increase --timeout", "cannot count the datapaths: %s", err)
+		c.AddFinding("check the northbound database, or increase --timeout", "cannot count the datapaths: %s", err)
 		return
 	}
 	c.Summary = fmt.Sprintf("%d of at most %d logical switches and routers", used, limit)
 	if plan.IsNearLimit(used, limit) {
-		c.addFinding("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
+		c.AddFinding("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
 			"%d of the %d tunnel keys for logical switches and routers are in use", used, limit)
 	}
 	if d.specs != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
@@ -29,28 +30,28 @@ type DriftPass struct {
 }
 
 // checkDrift compares all VPCs, unless a server has already done so.
-func (d *doctor) checkDrift(ctx context.Context, c *check) {
+func (d *doctor) checkDrift(ctx context.Context, c *check.Result) {
 	switch pass := d.options.DriftPass; {
 	case errors.As(d.specsErr, new(*api.FormatError)):
-		c.skip(noResources)
+		c.Skip(noResources)
 	case pass == nil:
 		d.checkAllScopes(ctx, c)
 	case pass.Unusable != "":
 		d.checkAllScopes(ctx, c)
-		c.extendSummary("checked now, because " + pass.Unusable)
+		extendSummary(c, "checked now, because "+pass.Unusable)
 	default:
 		d.checkSuspects(ctx, c, pass)
 	}
 }
 
-func (d *doctor) checkAllScopes(ctx context.Context, c *check) {
+func (d *doctor) checkAllScopes(ctx context.Context, c *check.Result) {
 	found, err := d.engine.InspectDrift(ctx, nil)
 	if err != nil {
-		c.addDriftError(err)
+		addDriftError(c, err)
 		return
 	}
 	findings := listFindings(found)
-	c.addDriftFindings(findings)
+	addDriftFindings(c, findings)
 	switch {
 	case len(findings) == 0:
 		c.Summary = "the rows match the specs"
@@ -61,10 +62,10 @@ func (d *doctor) checkAllScopes(ctx context.Context, c *check) {
 
 // checkSuspects relies on the pass for the scopes that it found in order, and checks the others again.
 // The server therefore need not keep findings, and a repair shows before the next pass.
-func (d *doctor) checkSuspects(ctx context.Context, c *check, pass *DriftPass) {
-	defer c.extendSummary(fmt.Sprintf("the server's last drift check ended %s ago", pass.Age.Truncate(time.Second)))
+func (d *doctor) checkSuspects(ctx context.Context, c *check.Result, pass *DriftPass) {
+	defer extendSummary(c, fmt.Sprintf("the server's last drift check ended %s ago", pass.Age.Truncate(time.Second)))
 	if err := d.engine.CheckWritable(ctx); err != nil { // the database may have been restored since the pass
-		c.addDriftError(err)
+		addDriftError(c, err)
 		return
 	}
 	var findings []api.DriftFinding
@@ -72,8 +73,8 @@ func (d *doctor) checkSuspects(ctx context.Context, c *check, pass *DriftPass) {
 		progress.ReportVPCs(ctx, "checking for drift", i, len(pass.Suspects))
 		found, err := d.engine.InspectDrift(ctx, []string{scope})
 		if err != nil {
-			c.addDriftFindings(findings)
-			c.addDriftError(err)
+			addDriftFindings(c, findings)
+			addDriftError(c, err)
 			return
 		}
 		findings = append(findings, listFindings(found)...)
@@ -82,7 +83,7 @@ func (d *doctor) checkSuspects(ctx context.Context, c *check, pass *DriftPass) {
 			break
 		}
 	}
-	c.addDriftFindings(findings)
+	addDriftFindings(c, findings)
 	if len(findings) == 0 {
 		c.Summary = "no known drift (to check again now, run ovn-vpc drift)"
 	}
@@ -108,21 +109,21 @@ func listFindings(found *engine.DriftInspection) (findings []api.DriftFinding) {
 	})
 }
 
-func (c *check) addDriftFindings(findings []api.DriftFinding) {
+func addDriftFindings(c *check.Result, findings []api.DriftFinding) {
 	for _, f := range findings[:min(len(findings), maxDriftFindings)] {
-		c.addFinding(f.Fix, "%s", f.Summary())
+		c.AddFinding(f.Fix, "%s", f.Summary())
 	}
 }
 
-func (c *check) addDriftError(err error) {
+func addDriftError(c *check.Result, err error) {
 	fix := "run ovn-vpc drift, and follow its advice"
 	if errors.Is(err, context.DeadlineExceeded) {
 		fix = "omit or increase --timeout, or run ovn-vpc drift"
 	}
-	c.addFinding(fix, "cannot compare the rows with the specs: %s", err)
+	c.AddFinding(fix, "cannot compare the rows with the specs: %s", err)
 }
 
-func (c *check) extendSummary(text string) {
+func extendSummary(c *check.Result, text string) {
 	if c.Summary != "" {
 		c.Summary += "; "
 	}

@@ -8,13 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 )
 
 // checkElectionTimers compares the election timer of each cluster with the size of the deployment.
 //
 // Only the control socket of a member reveals the timer. Without it, the timer may still be the default.
-func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
+func (d *doctor) checkElectionTimers(ctx context.Context, c *check.Result) {
 	clusters := d.listClusters()
 	if len(clusters) == 0 {
 		c.Summary = "nothing to check: --nb and --sb name no cluster"
@@ -22,7 +23,7 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
 	}
 	size, isKnown := d.estimateSize()
 	if !isKnown {
-		c.skip(noResources)
+		c.Skip(noResources)
 		return
 	}
 	if !size.NeedsLongerElectionTimer() {
@@ -32,18 +33,18 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check) {
 	for _, db := range clusters {
 		timer, isRead := db.readElectionTimer(ctx, d.options.RunDir)
 		if !isRead {
-			c.extendSummary(db.name + ": unknown")
-			c.addWarning("to read the timer, run ovn-vpc doctor as root on a central node, without --server",
+			extendSummary(c, db.name+": unknown")
+			c.AddWarning("to read the timer, run ovn-vpc doctor as root on a central node, without --server",
 				"the databases are as large as %d typical VPCs, so the %s cluster needs a longer election timer than the default (%s is recommended); "+
 					"the timer cannot be read from here", size, db.name, db.recommendedTimer)
 			continue
 		}
-		c.extendSummary(fmt.Sprintf("%s: %s", db.name, timer))
+		extendSummary(c, fmt.Sprintf("%s: %s", db.name, timer))
 		if timer < size.ScaleElectionTimer(db.recommendedTimer) {
 			fix := fmt.Sprintf("on the leader, run ovn-appctl -t /var/run/ovn/%s cluster/change-election-timer %s MS; "+
 				"MS is in milliseconds and can at most double each time, so repeat the command until MS is %d",
 				db.controlSocket, db.schema, db.recommendedTimer.Milliseconds())
-			c.addWarning(fix, "the %s election timer of %s is too short for databases as large as %d typical VPCs: "+
+			c.AddWarning(fix, "the %s election timer of %s is too short for databases as large as %d typical VPCs: "+
 				"a client that connects can make the cluster lose its leader", db.name, timer, size)
 		}
 	}
@@ -64,7 +65,7 @@ func (db *database) readElectionTimer(ctx context.Context, runDir string) (timer
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	for _, socket := range sockets {
-		reply, err := ovs.CallDaemon(ctx, socket, "cluster/status", db.schema)
+		reply, err := vswitchdb.CallDaemon(ctx, socket, "cluster/status", db.schema)
 		if err != nil {
 			continue // the usual case on other hosts, and for other users than root
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -14,7 +15,7 @@ import (
 )
 
 func TestTooManyGatewaysOnOneChassisAreAWarning(t *testing.T) {
-	checkLoad := func(gateways int) check {
+	checkLoad := func(gateways int) check.Result {
 		const document = "---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {%s}, spec: {%s}}\n"
 		var text strings.Builder
 		fmt.Fprintf(&text, document, "ExternalNetwork", "name: net", "physicalNetwork: p, cidrs: [192.0.2.0/24], chassis: [a, b]")
@@ -24,7 +25,7 @@ func TestTooManyGatewaysOnOneChassisAreAWarning(t *testing.T) {
 		}
 		set, diags := manifest.Load(manifest.Input{Name: "specs", Data: []byte(text.String())})
 		require.Empty(t, diags)
-		var c check
+		var c check.Result
 		(&doctor{specs: extractSpecs(model.NewGraph(set.Resources...))}).checkGatewayLoad(&c)
 		return c
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -20,9 +21,9 @@ type Credential struct {
 // checkQuotas warns about a tenant without an offering, and about a tenant's offering that lacks a limit.
 // An offering is a tenant's if a credential names it, or if it limits the number of VPCs, which has
 // no other use. The owner of an installation may use other offerings with few limits or none.
-func (d *doctor) checkQuotas(_ context.Context, c *check) {
+func (d *doctor) checkQuotas(_ context.Context, c *check.Result) {
 	if d.specs == nil {
-		c.skip(noResources)
+		c.Skip(noResources)
 		return
 	}
 	exists := map[string]bool{}
@@ -33,7 +34,7 @@ func (d *doctor) checkQuotas(_ context.Context, c *check) {
 		isNamed := slices.ContainsFunc(d.options.Credentials, func(credential Credential) bool { return credential.Offering == name })
 		isForTenants := limits.VPCs != nil || isNamed
 		if missing := limits.Missing(d.engine.NB.SchemaVersion()); isForTenants && len(missing) > 0 {
-			c.addWarning("set these limits in spec.limits; a count of 0 forbids a feature",
+			c.AddWarning("set these limits in spec.limits; a count of 0 forbids a feature",
 				"%s leaves shared resources unlimited for its tenants: %s", offering.ID(), strings.Join(missing, ", "))
 		}
 	}
@@ -42,10 +43,10 @@ func (d *doctor) checkQuotas(_ context.Context, c *check) {
 		switch {
 		case seen[credential]:
 		case credential.Offering == "" && credential.IsTenant:
-			c.addWarning("add offering=NAME to its line in the token file",
+			c.AddWarning("add offering=NAME to its line in the token file",
 				"credential %q has no offering, so the VPCs that it creates have no quotas", credential.Name)
 		case credential.Offering != "" && !exists[credential.Offering]:
-			c.addWarning("create the offering, or correct offering=NAME in the token file",
+			c.AddWarning("create the offering, or correct offering=NAME in the token file",
 				"credential %q names the offering %q, which does not exist", credential.Name, credential.Offering)
 		}
 		seen[credential] = true

@@ -8,9 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
+	agentclient "github.com/ovn-vpc/ovn-vpc/internal/agent/client"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -21,20 +22,20 @@ import (
 const routeSettleTime = time.Second
 
 // checkRoutes checks the routed networks: that guests cannot reach the tunnels, and that the agents keep the right routes.
-func (d *doctor) checkRoutes(ctx context.Context, c *check) {
+func (d *doctor) checkRoutes(ctx context.Context, c *check.Result) {
 	isRouted := func(network *model.Resource) bool { return model.NetworkChassisOf(network).IsRouted() }
 	switch {
 	case d.specs == nil:
-		c.skip(noResources)
+		c.Skip(noResources)
 		return
 	case !slices.ContainsFunc(d.specs.networks, isRouted):
 		c.Summary = "no external network is routed"
 		return
 	case d.survey == nil:
-		c.skip(noSouthbound)
+		c.Skip(noSouthbound)
 		return
 	}
-	hosts := &health.Snapshot{Owner: d.engine.Owner, Liveness: d.liveness, Configs: ovs.ConfigsOf(d.registered), Agents: d.agents}
+	hosts := &health.Snapshot{Owner: d.engine.Owner, Liveness: d.liveness, Configs: sbdb.ConfigsOf(d.registered), Agents: d.agents}
 	for _, network := range d.survey.Networks {
 		if isRouted(network.Network) {
 			d.checkTunnelsAreBlocked(c, network.Network)
@@ -46,7 +47,7 @@ func (d *doctor) checkRoutes(ctx context.Context, c *check) {
 }
 
 // checkTunnelsAreBlocked reports the tunnel addresses to which a host would forward the packets of guests.
-func (d *doctor) checkTunnelsAreBlocked(c *check, network *model.Resource) {
+func (d *doctor) checkTunnelsAreBlocked(c *check.Result, network *model.Resource) {
 	spec := network.Spec.(*model.ExternalNetworkSpec)
 	var exposed []string
 	for _, chassis := range d.registered {
@@ -62,17 +63,17 @@ func (d *doctor) checkTunnelsAreBlocked(c *check, network *model.Resource) {
 		}
 	}
 	if len(exposed) > 0 {
-		c.addFinding("add the tunnel network to spec.blockedPrefixes",
+		c.AddFinding("add the tunnel network to spec.blockedPrefixes",
 			"%s: guests can send packets to tunnel addresses that are outside blockedPrefixes: %s",
 			network.ID(), diag.Abbreviate(slices.Compact(exposed)))
 	}
 }
 
 // checkRouteKeepers reports the chassis of a network on which no agent is known to add and delete routes.
-func (d *doctor) checkRouteKeepers(c *check, hosts *health.Snapshot, network *health.NetworkSurvey) {
+func (d *doctor) checkRouteKeepers(c *check.Result, hosts *health.Snapshot, network *health.NetworkSurvey) {
 	for _, uplink := range network.Uplinks {
 		if problem := hosts.ExplainStaleRoutes(network.Network, uplink.Chassis); problem != "" && len(uplink.Drained) > 0 {
-			c.addWarning(health.StaleRoutesFix, "%s: %s", network.Network.ID(), problem)
+			c.AddWarning(health.StaleRoutesFix, "%s: %s", network.Network.ID(), problem)
 		}
 		if !uplink.Cause.LacksAgent() {
 			continue
@@ -85,17 +86,17 @@ func (d *doctor) checkRouteKeepers(c *check, hosts *health.Snapshot, network *he
 		if _, isSilent := d.agents.Silent[uplink.Chassis]; isSilent {
 			fix = d.suggestAgentFix(uplink.Chassis)
 		}
-		c.addFinding(fix, "%s", problem)
+		c.AddFinding(fix, "%s", problem)
 	}
 }
 
 // checkFormerChassis warns about the silent agents of hosts that map a network, but no longer serve it. Their routes cannot be compared.
-func (d *doctor) checkFormerChassis(c *check, hosts *health.Snapshot, network *health.NetworkSurvey) {
+func (d *doctor) checkFormerChassis(c *check.Result, hosts *health.Snapshot, network *health.NetworkSurvey) {
 	physicalNetwork := network.Network.Spec.(*model.ExternalNetworkSpec).PhysicalNetwork
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
 		isServing := slices.ContainsFunc(network.Uplinks, func(uplink *health.UplinkSurvey) bool { return uplink.Chassis == chassis })
-		if !isServing && hosts.HasService(chassis, ovs.ServiceRoutes) && health.HasBridgeMapping(hosts.Configs[chassis], physicalNetwork) {
-			c.addWarning(health.StaleRoutesFix, "%s: the agent on chassis %q does not answer, so the host may still have stale routes",
+		if !isServing && hosts.HasService(chassis, sbdb.ServiceRoutes) && health.HasBridgeMapping(hosts.Configs[chassis], physicalNetwork) {
+			c.AddWarning(health.StaleRoutesFix, "%s: the agent on chassis %q does not answer, so the host may still have stale routes",
 				network.Network.ID(), chassis)
 		}
 	}
@@ -103,11 +104,11 @@ func (d *doctor) checkFormerChassis(c *check, hosts *health.Snapshot, network *h
 
 // checkAgentRoutes compares the routes of the agents that have answered before. That includes the
 // chassis that no network names, because they may have kept routes.
-func (d *doctor) checkAgentRoutes(ctx context.Context, c *check, hosts *health.Snapshot) {
+func (d *doctor) checkAgentRoutes(ctx context.Context, c *check.Result, hosts *health.Snapshot) {
 	urls := health.FindAgentURLs(hosts.Configs, hosts.Owner)
 	announced := 0
 	for chassis := range hosts.Configs {
-		hasService := hosts.HasService(chassis, ovs.ServiceRoutes)
+		hasService := hosts.HasService(chassis, sbdb.ServiceRoutes)
 		if hasService {
 			announced++
 		}
@@ -115,12 +116,7 @@ func (d *doctor) checkAgentRoutes(ctx context.Context, c *check, hosts *health.S
 			delete(urls, chassis)
 		}
 	}
-	leaveUncompared := func(reason string) {
-		c.Summary = "the routes are not compared, because " + reason
-		if c.Status == api.CheckOK {
-			c.Status = api.CheckSkipped
-		}
-	}
+	leaveUncompared := func(reason string) { c.Skip("the routes are not compared, because " + reason) }
 	if len(urls) == 0 {
 		leaveUncompared("no agent with the routes service can be asked")
 		return
@@ -131,11 +127,11 @@ func (d *doctor) checkAgentRoutes(ctx context.Context, c *check, hosts *health.S
 	}
 	faults, answers, err := d.findLastingFaults(ctx, urls)
 	if err != nil {
-		c.addFinding("check the logs of the databases, or increase --timeout", "cannot compare the routes: %s", err)
+		c.AddFinding("check the logs of the databases, or increase --timeout", "cannot compare the routes: %s", err)
 		return
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(answers.Failures)) {
-		c.addFinding(fixAgentView, "the agent on chassis %q does not list its routes: %s", chassis, answers.Failures[chassis])
+		c.AddFinding(fixAgentView, "the agent on chassis %q does not list its routes: %s", chassis, answers.Failures[chassis])
 	}
 	d.reportRouteFaults(c, faults)
 	c.Summary = fmt.Sprintf("compared on %d of %d chassis with the routes service", len(answers.Values), announced)
@@ -179,7 +175,7 @@ func (d *doctor) findLastingFaults(ctx context.Context, urls map[string]string) 
 const fixAgentView = "on that host, run ovn-vpc agent status, and check that the agent reaches the southbound database"
 
 // reportRouteFaults adds one finding for each chassis and kind of fault.
-func (d *doctor) reportRouteFaults(c *check, faults []health.RouteFault) {
+func (d *doctor) reportRouteFaults(c *check.Result, faults []health.RouteFault) {
 	texts := map[string]map[health.RouteFaultKind][]string{} // by chassis
 	for _, fault := range faults {
 		text := fault.Prefix.String()
@@ -197,14 +193,14 @@ func (d *doctor) reportRouteFaults(c *check, faults []health.RouteFault) {
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(texts)) {
 		if refused := texts[chassis][health.RouteRefused]; len(refused) > 0 {
-			c.addFinding("correct the host or the specs; ovn-vpc agent status on that host lists all errors",
+			c.AddFinding("correct the host or the specs; ovn-vpc agent status on that host lists all errors",
 				"the agent on chassis %q cannot route %s", chassis, diag.Abbreviate(refused))
 		}
 		if missing := texts[chassis][health.RouteMissing]; len(missing) > 0 {
-			c.addFinding(fixAgentView+"; see also the drift check", "chassis %q has no route for %s", chassis, diag.Abbreviate(missing))
+			c.AddFinding(fixAgentView+"; see also the drift check", "chassis %q has no route for %s", chassis, diag.Abbreviate(missing))
 		}
 		if stale := texts[chassis][health.RouteStale]; len(stale) > 0 {
-			c.addFinding(fixAgentView+"; see also the drift check", "chassis %q has stale routes for %s", chassis, diag.Abbreviate(stale))
+			c.AddFinding(fixAgentView+"; see also the drift check", "chassis %q has stale routes for %s", chassis, diag.Abbreviate(stale))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -14,14 +15,14 @@ import (
 )
 
 // readSurvey evaluates the uplinks, gateways and backends with the result of the probe. It reports an error in c.
-func (d *doctor) readSurvey(ctx context.Context, c *check) {
+func (d *doctor) readSurvey(ctx context.Context, c *check.Result) {
 	if d.liveness == nil || d.specs == nil || d.engine.SB == nil {
 		return
 	}
 	progress.Report(ctx, "reading the state of gateways and backends")
 	snapshot, err := d.engine.Prober().ReadHealth(ctx, d.specs.inventory.Query)
 	if err != nil {
-		c.addFinding("check the logs of the databases, or increase --timeout", "cannot read the state of gateways and backends: %s", err)
+		c.AddFinding("check the logs of the databases, or increase --timeout", "cannot read the state of gateways and backends: %s", err)
 		return
 	}
 	snapshot.Liveness = d.liveness
@@ -30,15 +31,15 @@ func (d *doctor) readSurvey(ctx context.Context, c *check) {
 }
 
 // withSurvey returns a check that is skipped if there is no survey.
-func (d *doctor) withSurvey(run func(*health.Survey, *check)) func(context.Context, *check) {
-	return func(_ context.Context, c *check) {
+func (d *doctor) withSurvey(run func(*health.Survey, *check.Result)) func(context.Context, *check.Result) {
+	return func(_ context.Context, c *check.Result) {
 		switch {
 		case d.specs == nil:
-			c.skip(noResources)
+			c.Skip(noResources)
 		case d.specs.inventory.IsEmpty():
 			run(&health.Survey{}, c)
 		case d.survey == nil:
-			c.skip(noSouthbound)
+			c.Skip(noSouthbound)
 		default:
 			run(d.survey, c)
 		}
@@ -47,7 +48,7 @@ func (d *doctor) withSurvey(run func(*health.Survey, *check)) func(context.Conte
 
 // checkUplinks reports the failures that agents have found. A missing bridge mapping has a check of its own,
 // which does not know the floating IPs that depend on the mapping.
-func checkUplinks(survey *health.Survey, c *check) {
+func checkUplinks(survey *health.Survey, c *check.Result) {
 	counts := map[model.PathState]int{}
 	unmapped := 0
 	for _, network := range survey.Networks {
@@ -67,14 +68,14 @@ func checkUplinks(survey *health.Survey, c *check) {
 	}
 }
 
-func reportUnmappedIPs(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
+func reportUnmappedIPs(c *check.Result, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
 	if len(uplink.DistributedIPs) > 0 {
-		c.addFinding(model.BridgeMappingFix(network.Network.Spec.(*model.ExternalNetworkSpec).PhysicalNetwork),
+		c.AddFinding(model.BridgeMappingFix(network.Network.Spec.(*model.ExternalNetworkSpec).PhysicalNetwork),
 			"%s: %s; floating IPs that need this uplink: %s", network.Network.ID(), uplink.Reason, abbreviateIDs(uplink.DistributedIPs))
 	}
 }
 
-func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
+func reportFailedUplink(c *check.Result, network *health.NetworkSurvey, uplink *health.UplinkSurvey) {
 	problem := fmt.Sprintf("%s: %s", network.Network.ID(), uplink.Reason)
 	fix := suggestUplinkFix(network.Network.Spec.(*model.ExternalNetworkSpec), uplink.Cause)
 	if len(uplink.Gateways) == 0 {
@@ -90,7 +91,7 @@ func reportFailedUplink(c *check, network *health.NetworkSurvey, uplink *health.
 		fix = fmt.Sprintf("move the gateways with ovn-vpc drain %s, or run ovn-vpc serve with --sb, which moves them automatically; then %s",
 			uplink.Chassis, fix)
 	}
-	c.addFinding(fix, "%s", problem)
+	c.AddFinding(fix, "%s", problem)
 }
 
 func suggestUplinkFix(network *model.ExternalNetworkSpec, cause model.UplinkCause) string {
@@ -107,9 +108,9 @@ func suggestUplinkFix(network *model.ExternalNetworkSpec, cause model.UplinkCaus
 }
 
 // checkDrains warns about drained chassis, because a forgotten drain leaves fewer chassis to carry the gateways.
-func (d *doctor) checkDrains(_ context.Context, c *check) {
+func (d *doctor) checkDrains(_ context.Context, c *check.Result) {
 	if d.specs == nil {
-		c.skip(noResources)
+		c.Skip(noResources)
 		return
 	}
 	var drains []model.Drain
@@ -138,7 +139,7 @@ func (d *doctor) checkDrains(_ context.Context, c *check) {
 			fix = "ovn-vpc serve with --sb ends the drain at that time; " +
 				"if the cause is repaired, you can end it now with ovn-vpc undrain " + drain.Chassis
 		}
-		c.addWarning(fix, "%s", problem)
+		c.AddWarning(fix, "%s", problem)
 	}
 	if len(drains) == 0 {
 		c.Summary = "no chassis is drained"
@@ -146,7 +147,7 @@ func (d *doctor) checkDrains(_ context.Context, c *check) {
 }
 
 // checkGateways reports the gateways that pass no traffic. Those with the same problem share a finding.
-func (d *doctor) checkGateways(survey *health.Survey, c *check) {
+func (d *doctor) checkGateways(survey *health.Survey, c *check.Result) {
 	counts := map[model.PathState]int{}
 	var unrouted []model.ID
 	for _, network := range survey.Networks {
@@ -165,13 +166,13 @@ func (d *doctor) checkGateways(survey *health.Survey, c *check) {
 		}
 	}
 	if len(unrouted) > 0 {
-		c.addFinding("see the routes check", "no route leads to some or all addresses of %s", abbreviateIDs(unrouted))
+		c.AddFinding("see the routes check", "no route leads to some or all addresses of %s", abbreviateIDs(unrouted))
 	}
 	c.Summary = summarizeStates(counts)
 }
 
 // reportFailedGateways reports gateways that have the same reason, and so the same active chassis.
-func reportFailedGateways(c *check, gateways []health.GatewaySurvey) {
+func reportFailedGateways(c *check.Result, gateways []health.GatewaySurvey) {
 	var ids []model.ID
 	hasStandby := false
 	for _, g := range gateways {
@@ -188,11 +189,11 @@ func reportFailedGateways(c *check, gateways []health.GatewaySurvey) {
 	case hasStandby:
 		fix = "repair that chassis, or move the gateways to a standby with ovn-vpc drain " + chassis
 	}
-	c.addFinding(fix, "no working path for %s: %s", abbreviateIDs(ids), gateways[0].Reason)
+	c.AddFinding(fix, "no working path for %s: %s", abbreviateIDs(ids), gateways[0].Reason)
 }
 
 // checkBackends only warns, because a stopped guest does not make the installation unhealthy.
-func checkBackends(survey *health.Survey, c *check) {
+func checkBackends(survey *health.Survey, c *check.Result) {
 	total := 0
 	losing := 0
 	for _, balancer := range survey.LoadBalancers {
@@ -211,10 +212,10 @@ func checkBackends(survey *health.Survey, c *check) {
 		total += len(balancer.Backends)
 		losing += len(problems)
 		if len(problems) > 0 {
-			c.addWarning(fix, "%s sends connections to backends that cannot serve: %s", balancer.ID, diag.Abbreviate(problems))
+			c.AddWarning(fix, "%s sends connections to backends that cannot serve: %s", balancer.ID, diag.Abbreviate(problems))
 		}
 		if len(drained) > 0 {
-			c.addWarning("repair the hosts or tunnels of these backends; ovn-vpc serve ends the drain when the agents report that the tunnels work",
+			c.AddWarning("repair the hosts or tunnels of these backends; ovn-vpc serve ends the drain when the agents report that the tunnels work",
 				"%s has drained backends: %s", balancer.ID, diag.Abbreviate(drained))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -23,24 +24,22 @@ func controllerFeatures() map[string]string {
 	return map[string]string{"22.09": "mac-binding-timestamp", "23.09": "fdb-timestamp", "24.09": "ct-commit-to-zone"}
 }
 
-func (d *doctor) checkVersions(_ context.Context, c *check) {
+func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
 	if errors.As(d.specsErr, new(*api.FormatError)) {
-		c.addFinding("see docs/how-to/upgrade.md", "%s", d.specsErr)
+		c.AddFinding("see docs/how-to/upgrade.md", "%s", d.specsErr)
 	}
 	version, _, _ := strings.Cut(d.liveness.Global.Options["northd_internal_version"], "-")
 	release := regexp.MustCompile(`^\d\d\.\d\d`).FindString(version)
 	if release == "" {
-		if c.Status == api.CheckOK {
-			c.skip("ovn-northd has not reported its version")
-		}
+		c.Skip("ovn-northd has not reported its version")
 		return
 	}
 	c.Summary = "ovn-northd " + version
 	switch {
 	case release < oldestRelease:
-		c.addFinding("upgrade OVN", "OVN %s is older than the oldest supported release, %s", version, oldestRelease)
+		c.AddFinding("upgrade OVN", "OVN %s is older than the oldest supported release, %s", version, oldestRelease)
 	case release > newestRelease:
-		c.addFinding("upgrade ovn-vpc", "OVN %s is newer than the newest supported release, %s", version, newestRelease)
+		c.AddFinding("upgrade ovn-vpc", "OVN %s is newer than the newest supported release, %s", version, newestRelease)
 	}
 	features := controllerFeatures()
 	for _, chassis := range d.chassis {
@@ -49,7 +48,7 @@ func (d *doctor) checkVersions(_ context.Context, c *check) {
 		}
 		for _, since := range slices.Sorted(maps.Keys(features)) {
 			if since <= release && chassis.Config[features[since]] == "" {
-				c.addFinding("upgrade OVN on that host; ovn-controller must not be older than ovn-northd",
+				c.AddFinding("upgrade OVN on that host; ovn-controller must not be older than ovn-northd",
 					"ovn-controller on chassis %q is older than %s, but ovn-northd is %s", chassis.Name, since, version)
 				break
 			}

@@ -12,13 +12,13 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
+	agentclient "github.com/ovn-vpc/ovn-vpc/internal/agent/client"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
-	"github.com/ovn-vpc/ovn-vpc/internal/probe"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -85,12 +85,12 @@ type Options struct {
 type Southbound interface {
 	probe.Southbound
 	nbdb.Cluster
-	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]ovs.HintedFlow, error)
+	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]sbdb.HintedFlow, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
-	ReadGatewayBindings(ctx context.Context) (map[string]ovs.Binding, error)
+	ReadGatewayBindings(ctx context.Context) (map[string]sbdb.Binding, error)
 	ReadHostnames(ctx context.Context) (map[string]string, error)
-	RunMirror(ctx context.Context, m *ovs.Mirror) error
-	UpdateServiceMonitors(ctx context.Context, updates []ovs.MonitorUpdate) error
+	RunMirror(ctx context.Context, m *sbdb.Mirror) error
+	UpdateServiceMonitors(ctx context.Context, updates []sbdb.MonitorUpdate) error
 }
 
 // New returns an engine for an installation.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -37,7 +37,7 @@ func (e *Engine) ReadOptionalHealth(ctx context.Context, q *health.Query) *healt
 }
 
 // ReadOptionalFlows implements analysis.Source.
-func (e *Engine) ReadOptionalFlows(ctx context.Context, hints, switches []string) []ovs.HintedFlow {
+func (e *Engine) ReadOptionalFlows(ctx context.Context, hints, switches []string) []sbdb.HintedFlow {
 	if e.SB == nil {
 		return nil
 	}

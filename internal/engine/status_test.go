@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -25,7 +25,7 @@ func newNorthdFixture(t *testing.T, chassis ...string) *fixture {
 	client, err := nbdb.Dial(f.ctx, nbdb.Options{Remotes: f.sandbox.SB(), Database: nbdb.Southbound})
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	f.SB = ovs.Southbound{Client: client}
+	f.SB = sbdb.Southbound{Client: client}
 	f.apply(shop)
 	for _, name := range chassis {
 		f.sbctl("chassis-add", name, "geneve", name)

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -42,10 +42,10 @@ func NewAgents(statuses map[string]api.AgentStatus, silent map[string]string) Ag
 }
 
 // FindAgentURLs returns the URL of each chassis on which the owner's agent announces an API.
-func FindAgentURLs(configs map[string]ovs.ChassisConfig, owner string) map[string]string {
+func FindAgentURLs(configs map[string]sbdb.ChassisConfig, owner string) map[string]string {
 	urls := map[string]string{}
 	for chassis, config := range configs {
-		if agent, ok := ovs.FindAgent(config[ovs.CMSOptions], owner); ok && agent.URL != ovs.NoAgentAPI {
+		if agent, ok := sbdb.FindAgent(config[sbdb.CMSOptions], owner); ok && agent.URL != sbdb.NoAgentAPI {
 			urls[chassis] = agent.URL
 		}
 	}
@@ -54,7 +54,7 @@ func FindAgentURLs(configs map[string]ovs.ChassisConfig, owner string) map[strin
 
 // HasService reports whether the agent of a chassis has announced a service. The agent may have stopped since.
 func (s *Snapshot) HasService(chassis, service string) bool {
-	agent, _ := ovs.FindAgent(s.Configs[chassis][ovs.CMSOptions], s.Owner)
+	agent, _ := sbdb.FindAgent(s.Configs[chassis][sbdb.CMSOptions], s.Owner)
 	return slices.Contains(agent.Services, service)
 }
 

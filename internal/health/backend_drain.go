@@ -3,14 +3,14 @@ package health
 import (
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // SelectDrainCandidates returns the services for which ChooseDrainedBackends could change something.
 // While all tunnels work there are none, and a dead gateway chassis does not make the backends of all its peers candidates.
-func SelectDrainCandidates(services []*model.Service, monitors []ovs.ServiceMonitor, agents Agents) (candidates []*model.Service) {
+func SelectDrainCandidates(services []*model.Service, monitors []sbdb.ServiceMonitor, agents Agents) (candidates []*model.Service) {
 	observed := &Snapshot{Agents: agents}
 	mayBeUnreachable := map[string]bool{} // by logical port
 	for _, m := range monitors {

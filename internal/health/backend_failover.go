@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -31,7 +31,7 @@ func BackendActions() []BackendAction {
 
 // BackendUpdate is one decision of a BackendFailover.
 type BackendUpdate struct {
-	ovs.MonitorUpdate
+	sbdb.MonitorUpdate
 	Action BackendAction
 }
 
@@ -41,7 +41,7 @@ type BackendUpdate struct {
 type BackendFailover struct {
 	// Services are the load balancers of the installation. The monitors of others are left alone.
 	Services []*model.Service
-	Monitors []ovs.ServiceMonitor
+	Monitors []sbdb.ServiceMonitor
 	// Liveness must cover all chassis.
 	Liveness *Liveness
 	Missed   MissedProbes
@@ -51,9 +51,9 @@ type BackendFailover struct {
 
 // MayNeedUpdate reports whether a BackendFailover could update any of the monitors. If not, its
 // other inputs need not be read.
-func MayNeedUpdate(monitors []ovs.ServiceMonitor, missed MissedProbes) bool {
-	return slices.ContainsFunc(monitors, func(m ovs.ServiceMonitor) bool {
-		lacksProber := m.Chassis == ovs.NoChassis || missed[m.Chassis].isRepeated
+func MayNeedUpdate(monitors []sbdb.ServiceMonitor, missed MissedProbes) bool {
+	return slices.ContainsFunc(monitors, func(m sbdb.ServiceMonitor) bool {
+		lacksProber := m.Chassis == sbdb.NoChassis || missed[m.Chassis].isRepeated
 		return m.IsSuspected() || lacksProber && m.Status.GetsConnections()
 	})
 }
@@ -79,16 +79,16 @@ func (f BackendFailover) Decide() (updates []BackendUpdate) {
 	return updates
 }
 
-func (f BackendFailover) decideMonitor(m ovs.ServiceMonitor, others replacement) (_ BackendUpdate, isNeeded bool) {
-	set := func(action BackendAction, status ovs.MonitorStatus) (BackendUpdate, bool) {
-		return BackendUpdate{Action: action, MonitorUpdate: ovs.MonitorUpdate{Status: status}}, true
+func (f BackendFailover) decideMonitor(m sbdb.ServiceMonitor, others replacement) (_ BackendUpdate, isNeeded bool) {
+	set := func(action BackendAction, status sbdb.MonitorStatus) (BackendUpdate, bool) {
+		return BackendUpdate{Action: action, MonitorUpdate: sbdb.MonitorUpdate{Status: status}}, true
 	}
 	liveness := f.Liveness.Of(m.Chassis)
 	switch {
-	case m.Chassis == ovs.NoChassis && m.Status.GetsConnections():
+	case m.Chassis == sbdb.NoChassis && m.Status.GetsConnections():
 		// This is no suspicion: packets cannot reach the port. It thus applies to the last backend too.
-		return set(ExcludeUnbound, ovs.MonitorOffline)
-	case m.Chassis == ovs.NoChassis && m.IsSuspected():
+		return set(ExcludeUnbound, sbdb.MonitorOffline)
+	case m.Chassis == sbdb.NoChassis && m.IsSuspected():
 		return set(ReleaseSuspected, m.Status)
 	case f.Liveness.Northd.State != NorthdResponsive:
 		// The chassis cannot be probed, and a change would have no effect.
@@ -96,16 +96,16 @@ func (f BackendFailover) decideMonitor(m ovs.ServiceMonitor, others replacement)
 		// ovn-controller corrects the status as soon as it has a result.
 		return set(ReleaseSuspected, m.Status)
 	case liveness != api.LivenessUnresponsive:
-	case others == noReplacement && m.IsSuspected() && m.Status == ovs.MonitorOffline:
-		return set(RestoreSuspected, ovs.MonitorUnprobed)
+	case others == noReplacement && m.IsSuspected() && m.Status == sbdb.MonitorOffline:
+		return set(RestoreSuspected, sbdb.MonitorUnprobed)
 	case others == aliveReplacement && f.mayExclude(m):
-		update := ovs.MonitorUpdate{Status: ovs.MonitorOffline, SuspectedAt: f.Now}
+		update := sbdb.MonitorUpdate{Status: sbdb.MonitorOffline, SuspectedAt: f.Now}
 		return BackendUpdate{Action: ExcludeUnresponsive, MonitorUpdate: update}, true
 	}
 	return BackendUpdate{}, false
 }
 
-func (f BackendFailover) mayExclude(m ovs.ServiceMonitor) bool {
+func (f BackendFailover) mayExclude(m sbdb.ServiceMonitor) bool {
 	// A time in the future counts like one in the past, so that a wrong clock does not prolong the wait.
 	isBackingOff := m.IsSuspected() && f.Now.Sub(m.SuspectedAt).Abs() < overwriteBackoff
 	return m.Status.GetsConnections() && f.Missed.confirm(f.Liveness, m.Chassis) && !isBackingOff
@@ -136,7 +136,7 @@ func (f BackendFailover) findReplaceable() map[model.Probe]replacement {
 	online := map[model.Probe]replacement{}
 	observed := &Snapshot{Liveness: f.Liveness, Agents: f.Agents}
 	for _, m := range f.Monitors {
-		if m.Status != ovs.MonitorOnline || observed.isCauseOfCutOff(m.Chassis) {
+		if m.Status != sbdb.MonitorOnline || observed.isCauseOfCutOff(m.Chassis) {
 			continue
 		}
 		switch f.Liveness.Of(m.Chassis) {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -21,10 +21,10 @@ func newProbeRound(sbCfg int, applied map[string]int) *health.Liveness {
 		Global:   &nbdb.NBGlobal{SbCfg: sbCfg},
 		Northd:   health.Northd{State: health.NorthdResponsive},
 		DueCfg:   sbCfg - 1,
-		Progress: map[string]ovs.Progress{},
+		Progress: map[string]sbdb.Progress{},
 	}
 	for chassis, nbCfg := range applied {
-		l.Progress[chassis] = ovs.Progress{NBCfg: nbCfg}
+		l.Progress[chassis] = sbdb.Progress{NBCfg: nbCfg}
 	}
 	return l
 }
@@ -50,10 +50,10 @@ func newBackendFailover(backends, loadBalancers []string) health.BackendFailover
 	}
 	for _, backend := range backends {
 		fields := strings.Fields(backend)
-		m := ovs.ServiceMonitor{
+		m := sbdb.ServiceMonitor{
 			Probe:   health.ProbeOf(newBackend(fields[0]), listener),
 			Chassis: strings.TrimPrefix(fields[1], "-"),
-			Status:  ovs.MonitorStatus(strings.TrimPrefix(fields[2], "-")),
+			Status:  sbdb.MonitorStatus(strings.TrimPrefix(fields[2], "-")),
 		}
 		if len(fields) > 3 {
 			age, _ := time.ParseDuration(fields[3])
@@ -73,7 +73,7 @@ func newBackendFailover(backends, loadBalancers []string) health.BackendFailover
 
 func TestBackendFailover(t *testing.T) {
 	stopNorthd := func(f *health.BackendFailover) { f.Liveness.Northd.State = health.NorthdBusy }
-	failMostChassis := func(f *health.BackendFailover) { f.Liveness.Progress["dead3"] = ovs.Progress{} }
+	failMostChassis := func(f *health.BackendFailover) { f.Liveness.Progress["dead3"] = sbdb.Progress{} }
 	restartServer := func(f *health.BackendFailover) { f.Missed = nil }
 	report := func(reports string) func(*health.BackendFailover) {
 		return func(f *health.BackendFailover) { f.Agents = parseAgents(reports) }

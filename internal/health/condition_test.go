@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -78,7 +78,7 @@ func TestAttachmentStateFollowsItsChassis(t *testing.T) {
 	} {
 		s := newSnapshot()
 		s.Agents = parseAgents(c.reports)
-		s.Bindings[translate.BindingName(attachment)] = ovs.Binding{Chassis: c.host}
+		s.Bindings[translate.BindingName(attachment)] = sbdb.Binding{Chassis: c.host}
 		state := s.StateOf(g, attachment)
 		state.Up = new(true)
 		status := attachment.Status(g, state).(*model.AttachmentStatus)
@@ -121,9 +121,9 @@ func TestBackendIsDrainedOnlyWhileAnotherCanServe(t *testing.T) {
 		service := model.ServiceOf(g, balancer)
 		s := newSnapshot()
 		s.Agents = parseAgents(c.reports)
-		s.Bindings[translate.GatewayBindingName("v", "g")] = ovs.Binding{Chassis: gateway}
-		s.Bindings["v/a"] = ovs.Binding{Chassis: "up"}
-		s.Bindings["v/b"] = ovs.Binding{Chassis: c.hostOfB}
+		s.Bindings[translate.GatewayBindingName("v", "g")] = sbdb.Binding{Chassis: gateway}
+		s.Bindings["v/a"] = sbdb.Binding{Chassis: "up"}
+		s.Bindings["v/b"] = sbdb.Binding{Chassis: c.hostOfB}
 		s.Probes[health.ProbeOf(service.Backends[0], service.Listeners[0])] = true
 		s.Probes[health.ProbeOf(service.Backends[1], service.Listeners[0])] = !c.failsProbes
 		require.Equal(t, c.want, strings.Join(s.ChooseDrainedBackends(service), " "), c.name)
@@ -133,7 +133,7 @@ func TestBackendIsDrainedOnlyWhileAnotherCanServe(t *testing.T) {
 func TestDeadGatewayChassisMakesNoDrainCandidates(t *testing.T) {
 	backend := model.Backend{Attachment: &model.AttachmentSpec{InterfaceID: "v/a"}}
 	services := []*model.Service{{Resource: &model.Resource{}, Gateway: "g", Backends: []model.Backend{backend}}}
-	monitors := []ovs.ServiceMonitor{{Probe: model.Probe{InterfaceID: "v/a"}, Chassis: "host"}}
+	monitors := []sbdb.ServiceMonitor{{Probe: model.Probe{InterfaceID: "v/a"}, Chassis: "host"}}
 	require.Empty(t, health.SelectDrainCandidates(services, monitors, parseAgents("host>gw1:down host>gw2:up gw2>gw1:down")))
 	require.Len(t, health.SelectDrainCandidates(services, monitors, parseAgents("gw1>host:down gw1>gw2:up")), 1)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -27,7 +27,7 @@ func newFailoverScene(t *testing.T) *failoverScene {
 	s.Network = model.NetworkChassisOf(&model.Resource{Kind: model.KindExternalNetwork, Metadata: model.Metadata{Name: "public"}, Spec: spec})
 	s.Now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	s.Snapshot = &health.Snapshot{
-		Bindings: map[string]ovs.Binding{},
+		Bindings: map[string]sbdb.Binding{},
 		Liveness: &health.Liveness{Global: &nbdb.NBGlobal{SbCfg: 2}, DueCfg: 1, Northd: health.Northd{State: health.NorthdResponsive}},
 	}
 	return s
@@ -47,7 +47,7 @@ func (s *failoverScene) addGateway(chassis, claimedBy string) *model.Resource {
 }
 
 func (s *failoverScene) claim(gateway *model.Resource, chassis string) {
-	s.Bindings[translate.BindingName(gateway)] = ovs.Binding{Chassis: chassis}
+	s.Bindings[translate.BindingName(gateway)] = sbdb.Binding{Chassis: chassis}
 }
 
 func (s *failoverScene) orderOf(gateway *model.Resource) string {
@@ -57,27 +57,27 @@ func (s *failoverScene) orderOf(gateway *model.Resource) string {
 // decide gives the chassis these states, stores the decision, and returns the drains.
 func (s *failoverScene) decide(states string) string {
 	s.t.Helper()
-	s.Configs = map[string]ovs.ChassisConfig{}
-	s.Liveness.Progress = map[string]ovs.Progress{}
+	s.Configs = map[string]sbdb.ChassisConfig{}
+	s.Liveness.Progress = map[string]sbdb.Progress{}
 	for i, state := range strings.Fields(states) {
-		result := ovs.UplinkUp
+		result := sbdb.UplinkUp
 		applied := 2
-		agent := ovs.AgentAnnouncement{Services: []string{ovs.ServiceRoutes}}
+		agent := sbdb.AgentAnnouncement{Services: []string{sbdb.ServiceRoutes}}
 		switch state {
 		case "missing":
 			continue
 		case "no-carrier":
-			result = ovs.UplinkNoCarrier
+			result = sbdb.UplinkNoCarrier
 		case "no-answer":
-			result = ovs.UplinkNoAnswer
+			result = sbdb.UplinkNoAnswer
 		case "no-route":
-			result = ovs.UplinkNoRoute
+			result = sbdb.UplinkNoRoute
 		case "no-forwarding":
-			result = ovs.UplinkNoForwarding
+			result = sbdb.UplinkNoForwarding
 		case "no-filter":
-			result = ovs.UplinkNoFilter
+			result = sbdb.UplinkNoFilter
 		case "stopped":
-			result = ovs.UplinkUnchecked
+			result = sbdb.UplinkUnchecked
 		case "no-service":
 			agent.Services = nil
 		case "lagging":
@@ -86,9 +86,9 @@ func (s *failoverScene) decide(states string) string {
 			applied = 0
 		}
 		chassis := s.Network.Chassis[i]
-		options := ovs.UplinkReport{"public": result}.MergeInto(agent.MergeInto(""))
-		s.Configs[chassis] = ovs.ChassisConfig{"ovn-bridge-mappings": "physnet:br-ex", ovs.CMSOptions: options}
-		s.Liveness.Progress[chassis] = ovs.Progress{NBCfg: applied}
+		options := sbdb.UplinkReport{"public": result}.MergeInto(agent.MergeInto(""))
+		s.Configs[chassis] = sbdb.ChassisConfig{"ovn-bridge-mappings": "physnet:br-ex", sbdb.CMSOptions: options}
+		s.Liveness.Progress[chassis] = sbdb.Progress{NBCfg: applied}
 	}
 	s.Network = s.Network.WithAutomaticDrains(s.Decide(), s.Now)
 	assert.True(s.t, s.Decide().Equal(s.Network.AutomaticDrains()), "the decision is stable")

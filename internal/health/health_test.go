@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -42,15 +42,15 @@ func newSnapshot() *health.Snapshot {
 		ExternalIDs: map[string]string{"ovn-vpc:missed-nb-cfg": "2"}}
 	s := &health.Snapshot{
 		Liveness: health.NewLiveness(global, health.Limits{Response: time.Second, Busy: time.Minute}, now),
-		Configs:  map[string]ovs.ChassisConfig{},
-		Bindings: map[string]ovs.Binding{},
+		Configs:  map[string]sbdb.ChassisConfig{},
+		Bindings: map[string]sbdb.Binding{},
 		Probes:   map[model.Probe]bool{},
 	}
-	s.Liveness.Progress = map[string]ovs.Progress{}
+	s.Liveness.Progress = map[string]sbdb.Progress{}
 	for name, c := range chassis {
-		s.Configs[name] = ovs.ChassisConfig{"ovn-bridge-mappings": c.mappings, ovs.CMSOptions: c.options}
+		s.Configs[name] = sbdb.ChassisConfig{"ovn-bridge-mappings": c.mappings, sbdb.CMSOptions: c.options}
 		if c.nbCfg > 0 {
-			s.Liveness.Progress[name] = ovs.Progress{NBCfg: c.nbCfg}
+			s.Liveness.Progress[name] = sbdb.Progress{NBCfg: c.nbCfg}
 		}
 	}
 	return s
@@ -112,7 +112,7 @@ func TestGatewayState(t *testing.T) {
 		g := load(t, strings.Trim(c.active+","+c.standby, ","), document("Gateway", "name: g, vpc: v", "network: public"))
 		gateway := model.List(g, "v", model.KindGateway)[0]
 		s := newSnapshot()
-		s.Bindings[translate.BindingName(gateway)] = ovs.Binding{Chassis: c.active}
+		s.Bindings[translate.BindingName(gateway)] = sbdb.Binding{Chassis: c.active}
 		status := gateway.Status(g, s.StateOf(g, gateway)).(*model.GatewayStatus)
 		require.Equal(t, c.state, status.State, c)
 		require.Regexp(t, c.reason, status.Reason, c)
@@ -124,26 +124,26 @@ func TestBackendState(t *testing.T) {
 	const noCheck = "no health check"
 	for _, c := range []struct {
 		attachment string
-		binding    ovs.Binding
+		binding    sbdb.Binding
 		probes     string // the results for the ports 80 and 81: + online, - offline, ? none
 		want       string // the health, the cause, and whether it loses connections
 		reason     string
 	}{
-		{"", ovs.Binding{Chassis: "up"}, "++", "healthy  false", "^$"},
-		{"", ovs.Binding{Chassis: "unplugged"}, "++", "healthy  false", "^$"},
-		{"", ovs.Binding{Chassis: "up"}, "+?", "unknown unprobed false", "no probe"},
-		{"", ovs.Binding{Chassis: "up"}, "?-", "unhealthy probes-fail false", "fail on tcp/81$"},
-		{"", ovs.Binding{Chassis: "unverified"}, "++", "unknown unverified false", "liveness"},
-		{"", ovs.Binding{Chassis: "dead"}, "-+", "unhealthy unresponsive true", `"dead" is unresponsive`},
-		{"", ovs.Binding{Chassis: "dead"}, "--", "unhealthy unresponsive false", `"dead" is unresponsive`},
-		{"", ovs.Binding{}, "??", "unhealthy unbound true", "not started"},
-		{"", ovs.Binding{}, "--", "unhealthy unbound false", "not started"},
-		{"", ovs.Binding{Up: true}, "++", "unhealthy unbound true", "no chassis has bound"},
-		{"chassis: gone", ovs.Binding{Up: true}, "++", "unhealthy unbound true", `"gone" is not registered`},
-		{"chassis: dead", ovs.Binding{RequestedChassis: "dead"}, "??", "unhealthy unbound true", `"dead" is unresponsive`},
-		{"enabled: false", ovs.Binding{}, "??", "unhealthy disabled false", "disabled"},
-		{"", ovs.Binding{Chassis: "up"}, noCheck, "unchecked  false", "^$"},
-		{"", ovs.Binding{Chassis: "dead"}, noCheck, "unchecked unresponsive true", "unresponsive"},
+		{"", sbdb.Binding{Chassis: "up"}, "++", "healthy  false", "^$"},
+		{"", sbdb.Binding{Chassis: "unplugged"}, "++", "healthy  false", "^$"},
+		{"", sbdb.Binding{Chassis: "up"}, "+?", "unknown unprobed false", "no probe"},
+		{"", sbdb.Binding{Chassis: "up"}, "?-", "unhealthy probes-fail false", "fail on tcp/81$"},
+		{"", sbdb.Binding{Chassis: "unverified"}, "++", "unknown unverified false", "liveness"},
+		{"", sbdb.Binding{Chassis: "dead"}, "-+", "unhealthy unresponsive true", `"dead" is unresponsive`},
+		{"", sbdb.Binding{Chassis: "dead"}, "--", "unhealthy unresponsive false", `"dead" is unresponsive`},
+		{"", sbdb.Binding{}, "??", "unhealthy unbound true", "not started"},
+		{"", sbdb.Binding{}, "--", "unhealthy unbound false", "not started"},
+		{"", sbdb.Binding{Up: true}, "++", "unhealthy unbound true", "no chassis has bound"},
+		{"chassis: gone", sbdb.Binding{Up: true}, "++", "unhealthy unbound true", `"gone" is not registered`},
+		{"chassis: dead", sbdb.Binding{RequestedChassis: "dead"}, "??", "unhealthy unbound true", `"dead" is unresponsive`},
+		{"enabled: false", sbdb.Binding{}, "??", "unhealthy disabled false", "disabled"},
+		{"", sbdb.Binding{Chassis: "up"}, noCheck, "unchecked  false", "^$"},
+		{"", sbdb.Binding{Chassis: "dead"}, noCheck, "unchecked unresponsive true", "unresponsive"},
 	} {
 		balancer := "scheme: internal, tier: t, address: 10.0.1.9, backends: [a], listeners: [{port: 80}, {port: 81}]"
 		if c.probes != noCheck {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -20,7 +20,7 @@ type Liveness struct {
 	Global *nbdb.NBGlobal
 	Northd Northd
 	// Progress has an entry for each chassis whose ovn-controller has reported.
-	Progress map[string]ovs.Progress
+	Progress map[string]sbdb.Progress
 	// DueCfg is the nb_cfg that a chassis must have applied, or else it is unresponsive.
 	DueCfg int
 	// ReadOnly is the error with which the database rejected the probe, or nil.
@@ -112,7 +112,7 @@ func (l *Liveness) Explain(chassis string) string {
 }
 
 // Describe returns a chassis with its liveness.
-func (l *Liveness) Describe(c ovs.Chassis) api.Chassis {
+func (l *Liveness) Describe(c sbdb.Chassis) api.Chassis {
 	applied := l.Progress[c.Name]
 	out := api.Chassis{
 		Name:           c.Name,

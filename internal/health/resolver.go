@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -37,7 +37,7 @@ func ResolverOf(v model.View, r *model.Resource) *Resolver {
 }
 
 // listChassis returns the chassis that have guests of the VPC or should get some, or else the one that routes for them.
-func (r *Resolver) listChassis(bindings map[string]ovs.Binding) []string {
+func (r *Resolver) listChassis(bindings map[string]sbdb.Binding) []string {
 	names := slices.Clone(r.destinations)
 	for _, port := range r.guestPorts {
 		names = append(names, findHost(bindings[port]))
@@ -95,5 +95,5 @@ func (s *Snapshot) ExplainUpstreamFailure(chassis, vpc string) string {
 // LacksDNSAgent reports whether a chassis is in Configs, but no agent has announced its DNS service there.
 func (s *Snapshot) LacksDNSAgent(chassis string) bool {
 	_, isRegistered := s.Configs[chassis]
-	return isRegistered && !s.HasService(chassis, ovs.ServiceDNS)
+	return isRegistered && !s.HasService(chassis, sbdb.ServiceDNS)
 }

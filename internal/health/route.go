@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -113,7 +113,7 @@ const StaleRoutesFix = "if the host still runs, repair its ovn-controller and it
 // ExplainStaleRoutes returns why a drained chassis may keep the routes of the gateways that have left it. It returns ""
 // if the network is bridged, or nothing is known that would keep the agent from deleting them.
 func (s *Snapshot) ExplainStaleRoutes(network *model.Resource, chassis string) string {
-	if !model.NetworkChassisOf(network).IsRouted() || !s.IsAvailable() || !s.HasService(chassis, ovs.ServiceRoutes) {
+	if !model.NetworkChassisOf(network).IsRouted() || !s.IsAvailable() || !s.HasService(chassis, sbdb.ServiceRoutes) {
 		return ""
 	}
 	const consequence = "so it may keep stale routes that attract the traffic of gateways on other chassis"

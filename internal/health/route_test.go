@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -113,9 +113,9 @@ func TestCompareRoutes(t *testing.T) {
 		inVPC("LoadBalancer", "public", "scheme: public, gateway: g, address: 203.0.113.5, listeners: [{port: 80}]"),
 		inVPC("LoadBalancer", "internal", "scheme: internal, tier: t, address: 10.0.1.9, listeners: [{port: 80}]"))
 	s := newSnapshot()
-	s.Bindings[translate.GatewayBindingName("v", "g")] = ovs.Binding{Chassis: "a"}
-	s.Bindings["x"] = ovs.Binding{Chassis: "b"}
-	s.Bindings["y"] = ovs.Binding{Chassis: "b"}
+	s.Bindings[translate.GatewayBindingName("v", "g")] = sbdb.Binding{Chassis: "a"}
+	s.Bindings["x"] = sbdb.Binding{Chassis: "b"}
+	s.Bindings["y"] = sbdb.Binding{Chassis: "b"}
 	compare := func(agents map[string]api.AgentRoutes) (faults []string) {
 		kinds := map[health.RouteFaultKind]string{health.RouteMissing: "missing", health.RouteRefused: "refused", health.RouteStale: "stale"}
 		for _, f := range s.CompareRoutes(health.NewInventory(g), agents) {

@@ -10,7 +10,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -24,9 +24,9 @@ type Snapshot struct {
 	Owner    string
 	Liveness *Liveness
 	// Configs has an entry for each registered chassis whose uplinks or agent matter.
-	Configs map[string]ovs.ChassisConfig
+	Configs map[string]sbdb.ChassisConfig
 	// Bindings is indexed by the name of the logical port.
-	Bindings map[string]ovs.Binding
+	Bindings map[string]sbdb.Binding
 	// Probes reports whether each health check succeeds. It omits those that have no result yet.
 	Probes map[model.Probe]bool
 	// Agents is the zero value if the agents were not asked.
@@ -126,7 +126,7 @@ func (q *Query) addPort(r *model.Resource, port string) {
 }
 
 // ListConfigChassis returns the chassis for Snapshot.Configs, given the bindings of PortsByVPC.
-func (q *Query) ListConfigChassis(bindings map[string]ovs.Binding) []string {
+func (q *Query) ListConfigChassis(bindings map[string]sbdb.Binding) []string {
 	names := slices.Clone(q.uplinkChassis)
 	for _, port := range q.uplinkPorts {
 		names = append(names, bindings[port].Chassis)
@@ -138,7 +138,7 @@ func (q *Query) ListConfigChassis(bindings map[string]ovs.Binding) []string {
 }
 
 // ListChassis returns the chassis for Snapshot.Liveness, given the bindings of PortsByVPC.
-func (q *Query) ListChassis(bindings map[string]ovs.Binding) []string {
+func (q *Query) ListChassis(bindings map[string]sbdb.Binding) []string {
 	names := slices.Concat(q.routerChassis, q.uplinkChassis)
 	for _, binding := range bindings {
 		names = append(names, findHost(binding))
@@ -148,7 +148,7 @@ func (q *Query) ListChassis(bindings map[string]ovs.Binding) []string {
 }
 
 // findHost returns the chassis that has bound a port, or else the chassis that should, or "".
-func findHost(b ovs.Binding) string { return cmp.Or(b.Chassis, b.RequestedChassis) }
+func findHost(b sbdb.Binding) string { return cmp.Or(b.Chassis, b.RequestedChassis) }
 
 // sortNames also removes duplicates and empty names.
 func sortNames(names []string) []string {

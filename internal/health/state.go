@@ -3,7 +3,7 @@ package health
 import (
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -108,8 +108,8 @@ func (s *Snapshot) describeBackends(service *model.Service) (backends []model.Ba
 }
 
 // DescribeChassis returns the chassis with their liveness, uplinks and conditions. The view must have the external networks.
-func DescribeChassis(v model.View, chassis []ovs.Chassis, owner string, liveness *Liveness, agents Agents) []api.Chassis {
-	s := &Snapshot{Owner: owner, Liveness: liveness, Agents: agents, Configs: map[string]ovs.ChassisConfig{}}
+func DescribeChassis(v model.View, chassis []sbdb.Chassis, owner string, liveness *Liveness, agents Agents) []api.Chassis {
+	s := &Snapshot{Owner: owner, Liveness: liveness, Agents: agents, Configs: map[string]sbdb.ChassisConfig{}}
 	networks := model.List(v, model.SharedScope, model.KindExternalNetwork)
 	described := []api.Chassis{}
 	for _, c := range chassis {

@@ -3,7 +3,7 @@ package health
 import (
 	"fmt"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -41,7 +41,7 @@ func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkS
 	config, isRegistered := s.Configs[chassis]
 	spec := network.Spec.(*model.ExternalNetworkSpec)
 	_, isSilent := s.Agents.Silent[chassis]
-	result := ovs.ParseUplinkReport(config[ovs.CMSOptions])[network.Metadata.Name]
+	result := sbdb.ParseUplinkReport(config[sbdb.CMSOptions])[network.Metadata.Name]
 	fault := s.findWorstFault(chassis)
 	switch liveness := s.Liveness.Of(chassis); {
 	case !isRegistered:
@@ -49,41 +49,41 @@ func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkS
 	case !HasBridgeMapping(config, spec.PhysicalNetwork):
 		return describe(model.PathDown, model.UplinkNoMapping,
 			fmt.Sprintf("chassis %q has no bridge mapping for %q", chassis, spec.PhysicalNetwork))
-	case result == ovs.UplinkNoCarrier && spec.IsRouted():
+	case result == sbdb.UplinkNoCarrier && spec.IsRouted():
 		return describeFailure(model.UplinkNoCarrier, "the mapped bridge, or the host's port on it, is missing")
-	case result == ovs.UplinkNoCarrier:
+	case result == sbdb.UplinkNoCarrier:
 		return describeFailure(model.UplinkNoCarrier, "no carrier")
-	case result == ovs.UplinkNoRoute:
+	case result == sbdb.UplinkNoRoute:
 		return describeFailure(model.UplinkNoRoute, "the host has no default route in an IP family of the network")
-	case result == ovs.UplinkNoForwarding:
+	case result == sbdb.UplinkNoForwarding:
 		return describeFailure(model.UplinkNoForwarding, "the host does not forward an IP family of the network")
-	case result == ovs.UplinkNoFilter:
+	case result == sbdb.UplinkNoFilter:
 		return describeFailure(model.UplinkNoFilter, "the agent cannot load the filter that protects the host")
 	case fault.Extent == model.FaultTotal: // the probes cannot pass, whatever the state of the uplink
 		return describe(model.PathUnknown, model.UplinkHostFault, fault.Reason)
-	case result == ovs.UplinkNoAnswer:
+	case result == sbdb.UplinkNoAnswer:
 		return describeFailure(model.UplinkNoAnswer, "the upstream router does not answer")
 	case liveness == api.LivenessUnresponsive:
 		return describe(model.PathUnknown, model.UplinkUnresponsive, explainUnresponsive(chassis))
 	case s.isCauseOfCutOff(chassis):
 		return describe(model.PathUnknown, model.UplinkHostFault, fault.Reason)
-	case spec.IsRouted() && !s.HasService(chassis, ovs.ServiceRoutes):
+	case spec.IsRouted() && !s.HasService(chassis, sbdb.ServiceRoutes):
 		return describe(model.PathUnknown, model.UplinkNoService, fmt.Sprintf("chassis %q has no agent with the routes service", chassis))
-	case spec.IsRouted() && result == ovs.UplinkUnchecked:
+	case spec.IsRouted() && result == sbdb.UplinkUnchecked:
 		return describe(model.PathUnknown, model.UplinkNoReport,
 			fmt.Sprintf("the agent on chassis %q does not report: it is stopped, or lacks the uplinks service", chassis))
 	case spec.IsRouted() && isSilent: // an agent that was killed has not withdrawn its report
 		return describe(model.PathUnknown, model.UplinkNoReport, fmt.Sprintf("the agent on chassis %q does not answer", chassis))
 	case liveness == api.LivenessUnknown:
 		return describe(model.PathUnknown, model.UplinkUnverified, s.Liveness.explainUnverified(chassis))
-	case result == ovs.UplinkUnchecked:
+	case result == sbdb.UplinkUnchecked:
 		return describe(model.PathUnknown, model.UplinkUnchecked, fmt.Sprintf("no agent checks the uplink of chassis %q", chassis))
 	}
 	return describe(model.PathUp, "", "")
 }
 
 // HasBridgeMapping reports whether a chassis is configured for a physical network.
-func HasBridgeMapping(config ovs.ChassisConfig, physicalNetwork string) bool {
+func HasBridgeMapping(config sbdb.ChassisConfig, physicalNetwork string) bool {
 	return config.BridgeMappings()[physicalNetwork] != ""
 }
 

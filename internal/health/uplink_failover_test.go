@@ -7,21 +7,21 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestChooseFailedUplinks(t *testing.T) {
-	report := func(result ovs.UplinkResult) ovs.ChassisConfig {
-		return ovs.ChassisConfig{"ovn-bridge-mappings": "physnet:br-ex", ovs.CMSOptions: ovs.UplinkReport{"public": result}.MergeInto("")}
+	report := func(result sbdb.UplinkResult) sbdb.ChassisConfig {
+		return sbdb.ChassisConfig{"ovn-bridge-mappings": "physnet:br-ex", sbdb.CMSOptions: sbdb.UplinkReport{"public": result}.MergeInto("")}
 	}
-	configs := map[string]ovs.ChassisConfig{
-		"up":         report(ovs.UplinkUp),
-		"unchecked":  report(ovs.UplinkUnchecked),
-		"no-answer":  report(ovs.UplinkNoAnswer),
-		"no-carrier": report(ovs.UplinkNoCarrier),
+	configs := map[string]sbdb.ChassisConfig{
+		"up":         report(sbdb.UplinkUp),
+		"unchecked":  report(sbdb.UplinkUnchecked),
+		"no-answer":  report(sbdb.UplinkNoAnswer),
+		"no-carrier": report(sbdb.UplinkNoCarrier),
 		"no-mapping": {},
 	}
 	for name, test := range map[string]struct {
@@ -48,19 +48,19 @@ func TestChooseFailedUplinks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			spec := &model.ExternalNetworkSpec{PhysicalNetwork: "physnet"}
 			s := &health.Snapshot{
-				Configs:  map[string]ovs.ChassisConfig{},
-				Liveness: &health.Liveness{Global: &nbdb.NBGlobal{SbCfg: 1}, DueCfg: 1, Progress: map[string]ovs.Progress{}},
+				Configs:  map[string]sbdb.ChassisConfig{},
+				Liveness: &health.Liveness{Global: &nbdb.NBGlobal{SbCfg: 1}, DueCfg: 1, Progress: map[string]sbdb.Progress{}},
 			}
 			for i, uplink := range strings.Fields(test.uplinks) {
 				chassis := string(rune('a' + i))
 				spec.Chassis = append(spec.Chassis, chassis)
 				if uplink != "missing" {
 					s.Configs[chassis] = configs[uplink]
-					s.Liveness.Progress[chassis] = ovs.Progress{NBCfg: 1}
+					s.Liveness.Progress[chassis] = sbdb.Progress{NBCfg: 1}
 				}
 			}
 			if test.unresponsive != "" {
-				s.Liveness.Progress[test.unresponsive] = ovs.Progress{NBCfg: 0}
+				s.Liveness.Progress[test.unresponsive] = sbdb.Progress{NBCfg: 0}
 			}
 			network := &model.Resource{Kind: model.KindExternalNetwork, Metadata: model.Metadata{Name: "public"}, Spec: spec}
 

@@ -15,9 +15,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
+	agentclient "github.com/ovn-vpc/ovn-vpc/internal/agent/client"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -25,8 +25,8 @@ import (
 
 // Southbound is the part of the southbound database that says where a VPC runs.
 type Southbound interface {
-	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]ovs.Binding, error)
-	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]ovs.ChassisConfig, error)
+	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]sbdb.Binding, error)
+	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]sbdb.ChassisConfig, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
 }
 
@@ -156,14 +156,14 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 		return err
 	}
 	for _, chassis := range names {
-		agent, isAnnounced := ovs.FindAgent(configs[chassis][ovs.CMSOptions], r.Owner)
+		agent, isAnnounced := sbdb.FindAgent(configs[chassis][sbdb.CMSOptions], r.Owner)
 		accessErr := r.Agents.CheckAccess(ctx, chassis, agent.URL)
 		var problem string
 		switch {
 		case !isAnnounced:
 			problem = "no agent runs there; start ovn-vpc-agent.service on that host"
-		case !slices.Contains(agent.Services, ovs.ServiceObserve):
-			problem = fmt.Sprintf("the agent does not record traffic; add %s to the agent's --services", ovs.ServiceObserve)
+		case !slices.Contains(agent.Services, sbdb.ServiceObserve):
+			problem = fmt.Sprintf("the agent does not record traffic; add %s to the agent's --services", sbdb.ServiceObserve)
 		case accessErr != nil:
 			problem = accessErr.Error()
 		default:

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/history"
+	"github.com/ovn-vpc/ovn-vpc/internal/store/history"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"

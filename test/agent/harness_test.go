@@ -27,8 +27,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -316,16 +316,16 @@ func pollUntil(condition func() bool) bool {
 }
 
 // managedInterfaces returns the agent's interfaces in the VPC "shop", by attachment name.
-func (f *fixture) managedInterfaces(t *testing.T, hv int) map[string]ovs.Interface {
+func (f *fixture) managedInterfaces(t *testing.T, hv int) map[string]vswitchdb.Interface {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), waitTimeout)
 	defer cancel()
 	c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: f.ovsRemote(hv), Database: nbdb.OpenVSwitch})
 	require.NoError(t, err)
 	defer c.Close()
-	vs, err := ovs.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
+	vs, err := vswitchdb.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
 	require.NoError(t, err)
-	out := map[string]ovs.Interface{}
+	out := map[string]vswitchdb.Interface{}
 	for _, i := range vs.Bridges["br-int"].Interfaces {
 		if name, ok := strings.CutPrefix(i.ExternalIDs["ovn-vpc:attachment"], "shop/"); ok {
 			require.NotContains(t, out, name, "attachment has two interfaces")
@@ -337,9 +337,9 @@ func (f *fixture) managedInterfaces(t *testing.T, hv int) map[string]ovs.Interfa
 
 // waitPlugged waits until an attachment is plugged and its post-create hook has finished, and
 // returns its interface.
-func (f *fixture) waitPlugged(t *testing.T, hv int, name string) ovs.Interface {
+func (f *fixture) waitPlugged(t *testing.T, hv int, name string) vswitchdb.Interface {
 	t.Helper()
-	var i ovs.Interface
+	var i vswitchdb.Interface
 	ok := pollUntil(func() bool {
 		i = f.managedInterfaces(t, hv)[name]
 		hook := parseHookResult(t, i.ExternalIDs["ovn-vpc:post-create"]).State

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
-	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/plug"
 )
 
 const allowInternal = "--allow-internal-plugs"
@@ -43,10 +43,10 @@ func (f *fixture) hostRoutes(t *testing.T) string {
 // waitStatus waits until hv1 reports a state and an error for an attachment.
 func (f *fixture) waitStatus(t *testing.T, attachment, state, message string) {
 	t.Helper()
-	var all []agent.Status
+	var all []plug.Status
 	ok := pollUntil(func() bool {
 		all = f.listStatus(t, 1)
-		return slices.ContainsFunc(all, func(s agent.Status) bool {
+		return slices.ContainsFunc(all, func(s plug.Status) bool {
 			return s.Attachment == attachment && s.State == state && strings.Contains(s.Error, message) && (message != "" || s.Error == "")
 		})
 	})

@@ -12,24 +12,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/plug"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 // listStatus returns the items printed by "ovn-vpc agent status".
-func (f *fixture) listStatus(t *testing.T, hv int) []agent.Status {
+func (f *fixture) listStatus(t *testing.T, hv int) []plug.Status {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), f.binary, "agent", "status", "--ovs", f.ovsRemote(hv), "-o", "json").Output()
 	require.NoError(t, err)
-	var list struct{ Items []agent.Status }
+	var list struct{ Items []plug.Status }
 	require.NoError(t, json.Unmarshal(out, &list))
 	return list.Items
 }
 
 // statusByState returns the status entries of one attachment, keyed by state.
-func (f *fixture) statusByState(t *testing.T, hv int, name string) map[string]agent.Status {
+func (f *fixture) statusByState(t *testing.T, hv int, name string) map[string]plug.Status {
 	t.Helper()
-	found := map[string]agent.Status{}
+	found := map[string]plug.Status{}
 	for _, s := range f.listStatus(t, hv) {
 		if s.Attachment == "shop/"+name {
 			found[s.State] = s
@@ -147,7 +147,7 @@ func (f *fixture) testPluggedExample(t *testing.T) {
 		f.apply(t, replacer.Replace(string(text)))
 	}
 	f.startAgent(t, 1, allowInternal, "--allowed-programs", up, "--allowed-programs", down)
-	waitState := func(attachment, state string) (found agent.Status) {
+	waitState := func(attachment, state string) (found plug.Status) {
 		require.True(t, pollUntil(func() bool {
 			for _, s := range f.listStatus(t, 1) {
 				if s.Attachment == attachment && s.State == state && s.Error == "" {

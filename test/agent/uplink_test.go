@@ -17,7 +17,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -81,7 +81,7 @@ func (f *uplinkFixture) addRouter(t *testing.T, vlan int, address string) *lab.G
 func (f *uplinkFixture) reset(t *testing.T) {
 	require.NoError(t, f.hv.RestoreUplink(context.WithoutCancel(t.Context())))
 	f.cleanUp(t)
-	f.runOnHost(t, "ovs-vsctl", "remove", "Open_vSwitch", ".", "external_ids", ovs.CMSOptions)
+	f.runOnHost(t, "ovs-vsctl", "remove", "Open_vSwitch", ".", "external_ids", sbdb.CMSOptions)
 }
 
 // runOnHost runs a program on hv1, also in a cleanup function.
@@ -104,18 +104,18 @@ func (f *uplinkFixture) readOptions(t *testing.T) string {
 
 func (f *uplinkFixture) readAllOptions(t *testing.T) string {
 	t.Helper()
-	return strings.Trim(f.runOnHost(t, "ovs-vsctl", "--if-exists", "get", "Open_vSwitch", ".", "external_ids:"+ovs.CMSOptions), `"`)
+	return strings.Trim(f.runOnHost(t, "ovs-vsctl", "--if-exists", "get", "Open_vSwitch", ".", "external_ids:"+sbdb.CMSOptions), `"`)
 }
 
-func (f *uplinkFixture) waitForReport(t *testing.T, want ovs.UplinkReport) {
+func (f *uplinkFixture) waitForReport(t *testing.T, want sbdb.UplinkReport) {
 	t.Helper()
-	pollUntil(func() bool { return assert.ObjectsAreEqual(want, ovs.ParseUplinkReport(f.readOptions(t))) })
-	require.Equal(t, want, ovs.ParseUplinkReport(f.readOptions(t)))
+	pollUntil(func() bool { return assert.ObjectsAreEqual(want, sbdb.ParseUplinkReport(f.readOptions(t))) })
+	require.Equal(t, want, sbdb.ParseUplinkReport(f.readOptions(t)))
 }
 
-func (f *uplinkFixture) waitForPublic(t *testing.T, want ovs.UplinkResult) {
+func (f *uplinkFixture) waitForPublic(t *testing.T, want sbdb.UplinkResult) {
 	t.Helper()
-	f.waitForReport(t, ovs.UplinkReport{"public": want})
+	f.waitForReport(t, sbdb.UplinkReport{"public": want})
 }
 
 func (f *uplinkFixture) listProbePorts(t *testing.T) []string {
@@ -152,16 +152,16 @@ func stopAgent(t *testing.T, p *process) {
 
 func (f *uplinkFixture) testReportsFailures(t *testing.T) {
 	f.startAgent(t, 1, quickRecovery, "--metrics-listen", "127.0.0.1:9476")
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	require.Contains(t, f.scrapeMetrics(t), `ovn_vpc_agent_uplink_up{network="public"} 1`)
 	probe := f.waitForProbes(t, 1)[0].Data
 	require.Equal(t, f.router.Spec.MAC, net.HardwareAddr(probe[:6]).String(), "a known router is probed by unicast")
 	require.Equal(t, []byte{0, 0, 0, 0}, probe[28:32], "sender address")
 
 	require.NoError(t, f.hv.CutUplink(t.Context()))
-	f.waitForPublic(t, ovs.UplinkNoAnswer)
+	f.waitForPublic(t, sbdb.UplinkNoAnswer)
 	require.NoError(t, f.hv.UnplugUplink())
-	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.waitForPublic(t, sbdb.UplinkNoCarrier)
 	metrics := f.scrapeMetrics(t)
 	require.Contains(t, metrics, `ovn_vpc_agent_uplink_up{network="public"} 0`)
 	require.Contains(t, metrics, `ovn_vpc_agent_uplink_failed_checks_total{network="public",reason="no carrier"}`)
@@ -179,12 +179,12 @@ func (f *uplinkFixture) testReportsFailures(t *testing.T) {
 	require.Contains(t, string(printStatus("yaml")), "reason: no carrier")
 
 	require.NoError(t, f.hv.RestoreUplink(t.Context()))
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 }
 
 func (f *uplinkFixture) testStopKeepsOnlyFailures(t *testing.T) {
 	p := f.startAgent(t, 1)
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	stopAgent(t, p)
 	require.Empty(t, f.readOptions(t))
 	require.Empty(t, f.listProbePorts(t))
@@ -192,72 +192,72 @@ func (f *uplinkFixture) testStopKeepsOnlyFailures(t *testing.T) {
 	// The host boots with its NIC down.
 	f.runOnHost(t, "ip", "link", "set", "ext0", "down")
 	p = f.startAgent(t, 1)
-	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.waitForPublic(t, sbdb.UplinkNoCarrier)
 	stopAgent(t, p)
 	f.runOnHost(t, "ip", "link", "set", "ext0", "up")
 
 	// The next agent waits for the recovery time, although all its checks succeed.
 	p = f.startAgent(t, 1, "--uplink-recovery-time=1h")
 	f.waitForProbes(t, 3)
-	require.Equal(t, ovs.UplinkReport{"public": ovs.UplinkNoCarrier}, ovs.ParseUplinkReport(f.readOptions(t)))
+	require.Equal(t, sbdb.UplinkReport{"public": sbdb.UplinkNoCarrier}, sbdb.ParseUplinkReport(f.readOptions(t)))
 
 	// An agent without the service removes what a crashed one has left.
 	p.kill(t)
 	f.startAgent(t, 1, "--services=plugs")
-	f.waitForReport(t, ovs.UplinkReport{})
+	f.waitForReport(t, sbdb.UplinkReport{})
 	f.waitForProbePorts(t, 0)
 }
 
 func (f *uplinkFixture) testFollowsNetworks(t *testing.T) {
 	f.startAgent(t, 1, quickRecovery)
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	f.addRouter(t, 100, "172.20.1.1/24")
 	f.addRouter(t, 101, "2001:db8::1/64")
 	const office = "cidrs: [172.20.0.0/24, 172.20.1.0/24], chassis: [hv1, hv2], " // only the second router exists
 	f.apply(t, externalNetworkYAML("office", office+"vlan: 99")+
 		externalNetworkYAML("six", `cidrs: ["2001:db8::/64"], chassis: [hv1, hv2], vlan: 101`))
-	f.waitForReport(t, ovs.UplinkReport{"public": ovs.UplinkUp, "office": ovs.UplinkNoAnswer, "six": ovs.UplinkUp})
+	f.waitForReport(t, sbdb.UplinkReport{"public": sbdb.UplinkUp, "office": sbdb.UplinkNoAnswer, "six": sbdb.UplinkUp})
 
 	f.apply(t, externalNetworkYAML("office", office+"vlan: 100")+
 		externalNetworkYAML("six", `cidrs: ["2001:db8::/64"], gatewayAddresses: ["2001:db8::2"], chassis: [hv1, hv2], vlan: 101`))
-	f.waitForReport(t, ovs.UplinkReport{"public": ovs.UplinkUp, "office": ovs.UplinkUp, "six": ovs.UplinkNoAnswer})
+	f.waitForReport(t, sbdb.UplinkReport{"public": sbdb.UplinkUp, "office": sbdb.UplinkUp, "six": sbdb.UplinkNoAnswer})
 	f.waitForProbePorts(t, 3)
 
 	_, err := f.engine.Delete(t.Context(), []model.ID{model.NetworkID("office"), model.NetworkID("six")}, false, api.WaitSB)
 	require.NoError(t, err)
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	f.waitForProbePorts(t, 1)
 
 	// A compute host does not check, although it maps the network.
 	f.apply(t, externalNetworkYAML("public", "cidrs: [203.0.113.0/24], chassis: [hv2]"))
-	f.waitForReport(t, ovs.UplinkReport{})
+	f.waitForReport(t, sbdb.UplinkReport{})
 	f.waitForProbePorts(t, 0)
 
 	// It does if it can carry floating IPs.
 	f.apply(t, externalNetworkYAML("public", "cidrs: [203.0.113.0/24], chassis: [hv2], distributedFloatingIPs: true"))
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 }
 
 func (f *uplinkFixture) testChecksWithoutSouthbound(t *testing.T) {
 	p := f.startAgent(t, 1, quickRecovery)
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	require.NoError(t, f.hv.Disconnect())
 	t.Cleanup(func() { require.NoError(t, f.hv.Reconnect()) })
-	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.waitForPublic(t, sbdb.UplinkNoCarrier)
 	require.NoError(t, f.hv.Reconnect())
 
 	remote := f.runOnHost(t, "ovs-vsctl", "get", "Open_vSwitch", ".", "external_ids:ovn-remote")
 	t.Cleanup(func() { f.runOnHost(t, "ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:ovn-remote="+remote) })
 	f.runOnHost(t, "ovs-vsctl", "set", "Open_vSwitch", ".", `external_ids:ovn-remote="tcp:127.0.0.1:1"`)
 	require.True(t, pollUntil(func() bool { return strings.Contains(p.log.String(), "cannot watch external networks") }))
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	require.NoError(t, f.hv.CutUplink(t.Context()))
-	f.waitForPublic(t, ovs.UplinkNoAnswer)
+	f.waitForPublic(t, sbdb.UplinkNoAnswer)
 
 	// A new agent cannot know the networks, and must keep the failure.
 	p = f.startAgent(t, 1, quickRecovery)
 	require.True(t, pollUntil(func() bool { return strings.Count(p.log.String(), "cannot watch external networks") >= 2 }))
-	require.Equal(t, ovs.UplinkReport{"public": ovs.UplinkNoAnswer}, ovs.ParseUplinkReport(f.readOptions(t)))
+	require.Equal(t, sbdb.UplinkReport{"public": sbdb.UplinkNoAnswer}, sbdb.ParseUplinkReport(f.readOptions(t)))
 }
 
 func (f *uplinkFixture) testUnusualBridges(t *testing.T) {
@@ -270,30 +270,30 @@ func (f *uplinkFixture) testUnusualBridges(t *testing.T) {
 	})
 	setMappings("physnet1:br-local")
 	f.startAgent(t, 1, quickRecovery)
-	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.waitForPublic(t, sbdb.UplinkNoCarrier)
 
 	// The bridge has no NIC, and the host becomes the upstream router.
 	datapath := f.runOnHost(t, "ovs-vsctl", "get", "Bridge", "br-ex", "datapath_type")
 	f.runOnHost(t, "ovs-vsctl", "add-br", "br-local", "--", "set", "Bridge", "br-local", "datapath_type="+datapath)
-	f.waitForPublic(t, ovs.UplinkNoAnswer)
+	f.waitForPublic(t, sbdb.UplinkNoAnswer)
 	f.runOnHost(t, "ip", "link", "set", "br-local", "up")
 	f.runOnHost(t, "ip", "address", "add", "203.0.113.1/24", "dev", "br-local")
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 
 	// A missing NIC has no carrier, which matters only if the router does not answer.
 	f.runOnHost(t, "ip", "address", "flush", "dev", "br-local")
 	f.runOnHost(t, "ovs-vsctl", "--no-wait", "add-port", "br-local", "missing0")
-	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.waitForPublic(t, sbdb.UplinkNoCarrier)
 	f.runOnHost(t, "ip", "address", "add", "203.0.113.1/24", "dev", "br-local")
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	f.runOnHost(t, "ovs-vsctl", "del-br", "br-local")
-	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.waitForPublic(t, sbdb.UplinkNoCarrier)
 
 	setMappings("physnet1:br-ex")
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	f.waitForProbePorts(t, 1)
 	setMappings("")
-	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.waitForPublic(t, sbdb.UplinkNoCarrier)
 	f.waitForProbePorts(t, 0)
 }
 
@@ -310,11 +310,11 @@ func (f *uplinkFixture) testPatchedBridge(t *testing.T) {
 	vsctl("add-port br-up to-ex tag=200 -- set Interface to-ex type=patch options:peer=to-phy")
 
 	f.startAgent(t, 1, quickRecovery)
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	vsctl("set Interface to-phy options:peer=nowhere")
-	f.waitForPublic(t, ovs.UplinkNoAnswer)
+	f.waitForPublic(t, sbdb.UplinkNoAnswer)
 	vsctl("set Interface to-phy options:peer=to-ex")
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 }
 
 func (f *uplinkFixture) testPortOfEarlierVersion(t *testing.T) {
@@ -323,10 +323,10 @@ func (f *uplinkFixture) testPortOfEarlierVersion(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, f.hv.CutUplink(t.Context()))
 	f.startAgent(t, 1, quickRecovery)
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	require.Empty(t, f.listProbePorts(t))
 	require.NoError(t, f.hv.UnplugUplink())
-	f.waitForPublic(t, ovs.UplinkNoCarrier)
+	f.waitForPublic(t, sbdb.UplinkNoCarrier)
 
 	require.NoError(t, f.hv.RestoreUplink(t.Context()))
 	drift, err := f.engine.InspectDrift(t.Context(), nil)
@@ -349,16 +349,16 @@ func (f *uplinkFixture) testSharesReport(t *testing.T) {
 		`external_ids:"ovn-vpc:resource"="`+model.NetworkID("theirs").String()+`"`)
 	t.Cleanup(func() { nbctl("ls-del", "theirs") })
 	setOptions := func(options string) {
-		f.runOnHost(t, "ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:"+ovs.CMSOptions+`="`+options+`"`)
+		f.runOnHost(t, "ovs-vsctl", "set", "Open_vSwitch", ".", "external_ids:"+sbdb.CMSOptions+`="`+options+`"`)
 	}
 	setOptions("enable-chassis-as-gw,ovn-vpc-uplink-down=deleted:theirs")
 	f.startAgent(t, 1)
-	f.waitForReport(t, ovs.UplinkReport{"public": ovs.UplinkUp, "theirs": ovs.UplinkNoAnswer})
+	f.waitForReport(t, sbdb.UplinkReport{"public": sbdb.UplinkUp, "theirs": sbdb.UplinkNoAnswer})
 	require.Contains(t, f.readOptions(t), "enable-chassis-as-gw,")
 
 	// The agent restores a report that was overwritten, but does not rewrite an equal one.
 	setOptions("availability-zones=az0:az1")
-	f.waitForPublic(t, ovs.UplinkUp)
+	f.waitForPublic(t, sbdb.UplinkUp)
 	require.Equal(t, "availability-zones=az0:az1,ovn-vpc-uplink-up=public", f.readOptions(t))
 	const reordered = "ovn-vpc-uplink-up=public,availability-zones=az0:az1"
 	setOptions(reordered)

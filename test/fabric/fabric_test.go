@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -63,7 +63,7 @@ func TestFabric(t *testing.T) {
 	f := newFabric(t)
 	f.addVPCs(t)
 	for _, h := range f.listHosts() {
-		f.waitForUplink(t, h, ovs.UplinkUp)
+		f.waitForUplink(t, h, sbdb.UplinkUp)
 	}
 	f.waitForGateways(t, f.hv3, f.hv2)
 	for _, subtest := range []struct {
@@ -234,21 +234,21 @@ func (f *fabric) checkFailure(t *testing.T, title string, fail, repair func()) {
 	f.waitForPaths(t, allPaths)
 	f.measure(t, "the chassis returns", func() {
 		repair()
-		f.waitForUplink(t, f.hv3, ovs.UplinkUp)
+		f.waitForUplink(t, f.hv3, sbdb.UplinkUp)
 		f.waitForGateways(t, f.hv3, f.hv2)
 	})
 }
 
 // waitForUplink waits until a host and its Chassis row report a result. Until then, the server can act on the previous one.
-func (f *fabric) waitForUplink(t *testing.T, h *host, want ovs.UplinkResult) {
+func (f *fabric) waitForUplink(t *testing.T, h *host, want sbdb.UplinkResult) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		local, err := h.Vsctl(t.Context(), "get", "Open_vSwitch", ".", "external_ids:"+ovs.CMSOptions)
+		local, err := h.Vsctl(t.Context(), "get", "Open_vSwitch", ".", "external_ids:"+sbdb.CMSOptions)
 		require.NoError(c, err)
-		copied, err := f.lab.Sandbox().SBCtl(t.Context(), "get", "Chassis", h.Name, "other_config:"+ovs.CMSOptions)
+		copied, err := f.lab.Sandbox().SBCtl(t.Context(), "get", "Chassis", h.Name, "other_config:"+sbdb.CMSOptions)
 		require.NoError(c, err)
 		for _, options := range []string{local, copied} {
-			assert.Equal(c, want, ovs.ParseUplinkReport(strings.Trim(options, "\"\n"))["fabric"], options)
+			assert.Equal(c, want, sbdb.ParseUplinkReport(strings.Trim(options, "\"\n"))["fabric"], options)
 		}
 	}, waitTimeout, pollInterval)
 }
@@ -256,7 +256,7 @@ func (f *fabric) waitForUplink(t *testing.T, h *host, want ovs.UplinkResult) {
 func (f *fabric) testBGPDaemonDies(t *testing.T) {
 	f.checkFailure(t, "bgpd is killed", func() {
 		require.NoError(t, f.hv3.router.KillBGP())
-		f.waitForUplink(t, f.hv3, ovs.UplinkNoRoute)
+		f.waitForUplink(t, f.hv3, sbdb.UplinkNoRoute)
 	}, func() {
 		require.NoError(t, f.hv3.router.StartFRR(t.Context(), f.hv3.frrConfig))
 	})

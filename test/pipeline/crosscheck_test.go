@@ -14,7 +14,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -227,7 +227,7 @@ func (s *cachedSource) ReadOptionalHealth(context.Context, *health.Query) *healt
 }
 
 // ReadOptionalFlows returns nothing, because these tests explain no stage hints.
-func (s *cachedSource) ReadOptionalFlows(context.Context, []string, []string) []ovs.HintedFlow {
+func (s *cachedSource) ReadOptionalFlows(context.Context, []string, []string) []sbdb.HintedFlow {
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -31,7 +31,7 @@ func startLab(t *testing.T) (*lab.Lab, *engine.Engine) {
 		return c
 	}
 	e := engine.New(dial(nbdb.Options{Remotes: l.NB()}), "default", "test")
-	e.SB = ovs.Southbound{Client: dial(nbdb.Options{Remotes: l.SB(), Database: nbdb.Southbound})}
+	e.SB = sbdb.Southbound{Client: dial(nbdb.Options{Remotes: l.SB(), Database: nbdb.Southbound})}
 	for _, h := range l.Hypervisors {
 		require.NoError(t, apply(t, e, h.Name, time.Minute))
 		port := "on-" + h.Name + "/guest"

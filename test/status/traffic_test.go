@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -64,8 +64,8 @@ func TestGatewayAndBackendFollowTheirHost(t *testing.T) {
 	awaitStatus(`^up \(\)`)
 	require.Empty(t, listProblems(t, e))
 
-	report := ovs.UplinkReport{"public": ovs.UplinkNoCarrier}.MergeInto("")
-	configure("set", "Open_vSwitch", ".", fmt.Sprintf("external_ids:%s=%q", ovs.CMSOptions, report))
+	report := sbdb.UplinkReport{"public": sbdb.UplinkNoCarrier}.MergeInto("")
+	configure("set", "Open_vSwitch", ".", fmt.Sprintf("external_ids:%s=%q", sbdb.CMSOptions, report))
 	awaitStatus(`^down \(.*no carrier\), healthy`)
 
 	require.NoError(t, host.Kill(t.Context(), "controller"))

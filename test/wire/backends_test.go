@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -73,7 +73,7 @@ func (w *backendLab) connectEngine(t *testing.T) *engine.Engine {
 	t.Cleanup(sb.Close)
 	e := engine.New(nb, "wire", "test")
 	e.Rand = testflag.Rand(t.Name()).Uint64
-	e.SB = ovs.Southbound{Client: sb}
+	e.SB = sbdb.Southbound{Client: sb}
 	e.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 	return e
 }
@@ -113,7 +113,7 @@ func (w *backendLab) waitForNoLoss(t *testing.T, vips ...string) {
 }
 
 // waitForMonitors waits until both monitors of a backend have a status, and are marked as suspected or not.
-func (w *backendLab) waitForMonitors(t *testing.T, backend string, status ovs.MonitorStatus, isSuspected bool) {
+func (w *backendLab) waitForMonitors(t *testing.T, backend string, status sbdb.MonitorStatus, isSuspected bool) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		out, err := w.lab.Sandbox().SBCtl(t.Context(), "--format=csv", "--no-headings", "--data=bare", "--columns=logical_port,status,external_ids",
@@ -133,11 +133,11 @@ func TestBackendThatIsNotRunningGetsNoConnections(t *testing.T) {
 
 	// A backend joins before its guest boots.
 	w.apply(t, backendYAML("c", "")+checkedBalancersYAML("a, b, c"))
-	w.waitForMonitors(t, "c", ovs.MonitorOffline, false)
+	w.waitForMonitors(t, "c", sbdb.MonitorOffline, false)
 	w.waitForNoLoss(t, checkedVIP)
 
 	w.startGuest(t, 0, "pool", "a", "a")
-	w.waitForMonitors(t, "a", ovs.MonitorOnline, false)
+	w.waitForMonitors(t, "a", sbdb.MonitorOnline, false)
 	w.waitForNoLoss(t, checkedVIP, uncheckedVIP)
 
 	w.apply(t, backendYAML("a", ", enabled: false"))
@@ -155,25 +155,25 @@ func TestBackendOnDeadHypervisorGetsNoConnections(t *testing.T) {
 	w.startGuest(t, 0, "pool", "a", "a")
 	w.runServer(t, time.Second)
 	w.runServer(t, time.Second)
-	w.waitForMonitors(t, "a", ovs.MonitorOnline, false)
-	w.waitForMonitors(t, "b", ovs.MonitorOnline, false)
+	w.waitForMonitors(t, "a", sbdb.MonitorOnline, false)
+	w.waitForMonitors(t, "b", sbdb.MonitorOnline, false)
 
 	require.NoError(t, hv1.Disconnect())
 	require.NoError(t, hv1.Kill(ctx, "controller"))
 	w.waitForNoLoss(t, checkedVIP, checkedVIPv6)
-	w.waitForMonitors(t, "a", ovs.MonitorOffline, true)
+	w.waitForMonitors(t, "a", sbdb.MonitorOffline, true)
 
 	// The last backend is suspected too, although it still serves.
 	require.NoError(t, hv2.Kill(ctx, "controller"))
-	w.waitForMonitors(t, "a", ovs.MonitorUnprobed, false)
-	w.waitForMonitors(t, "b", ovs.MonitorOnline, false)
+	w.waitForMonitors(t, "a", sbdb.MonitorUnprobed, false)
+	w.waitForMonitors(t, "b", sbdb.MonitorOnline, false)
 	waitForEcho(t, w.client.Guest, "tcp", checkedVIP)
 	require.NoError(t, hv2.Start(ctx, "controller"))
 	w.waitForNoLoss(t, checkedVIP)
 
 	require.NoError(t, hv1.Reconnect())
 	require.NoError(t, hv1.Start(ctx, "controller"))
-	w.waitForMonitors(t, "a", ovs.MonitorOnline, false)
+	w.waitForMonitors(t, "a", sbdb.MonitorOnline, false)
 	w.waitForNoLoss(t, checkedVIP)
 
 	// The administrator deletes a dead chassis before any probe has noticed it.
@@ -181,6 +181,6 @@ func TestBackendOnDeadHypervisorGetsNoConnections(t *testing.T) {
 	require.NoError(t, hv1.Kill(ctx, "controller"))
 	_, err := w.lab.Sandbox().SBCtl(ctx, "chassis-del", hv1.Name)
 	require.NoError(t, err)
-	w.waitForMonitors(t, "a", ovs.MonitorOffline, false)
+	w.waitForMonitors(t, "a", sbdb.MonitorOffline, false)
 	w.waitForNoLoss(t, checkedVIP, checkedVIPv6)
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -92,7 +92,7 @@ func startWireLab(t *testing.T, options lab.Options) *wireLab {
 	t.Cleanup(sb.Close)
 	w.engine = engine.New(nb, "wire", "test")
 	w.engine.Rand = testflag.Rand(t.Name()).Uint64
-	w.engine.SB, w.engine.Log = ovs.Southbound{Client: sb}, slog.New(slog.NewTextHandler(t.Output(), nil))
+	w.engine.SB, w.engine.Log = sbdb.Southbound{Client: sb}, slog.New(slog.NewTextHandler(t.Output(), nil))
 	w.ovnVersion = labtest.Version(t)
 	return w
 }

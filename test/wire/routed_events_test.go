@@ -24,7 +24,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -145,7 +145,7 @@ func (w *eventsLab) waitForReturn(t *testing.T) {
 			down, err := h.Vsctl(t.Context(), "--bare", "--columns=name", "find", "Interface", "bfd:enable=true", "bfd_status:state!=up")
 			require.NoError(c, err)
 			require.Empty(c, down, "tunnels of %s", h.Name)
-			require.Equal(c, ovs.UplinkUp, w.readReport(c, h)["public"], "uplink of %s", h.Name)
+			require.Equal(c, sbdb.UplinkUp, w.readReport(c, h)["public"], "uplink of %s", h.Name)
 		}
 		networks, err := w.engine.ListNetworkChassis(t.Context())
 		require.NoError(c, err)

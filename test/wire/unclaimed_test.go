@@ -11,7 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -81,7 +81,7 @@ func (w *uplinkLab) waitForOrder(t *testing.T, vpc string, chassis ...string) {
 // restartPrimary starts the ovn-controller of the primary chassis, and waits for the gateway to return.
 func (w *uplinkLab) restartPrimary(t *testing.T) {
 	require.NoError(t, w.primary.Start(t.Context(), "controller"))
-	w.waitForReport(t, w.primary, ovs.UplinkUp)
+	w.waitForReport(t, w.primary, sbdb.UplinkUp)
 	w.waitForReturn(t)
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -189,7 +189,7 @@ func (w *uplinkLab) testDistributedFloatingIP(t *testing.T) {
 
 	// No traffic uses the uplink yet.
 	require.NoError(t, host.UnplugUplink())
-	w.waitForReport(t, host, ovs.UplinkNoCarrier)
+	w.waitForReport(t, host, sbdb.UplinkNoCarrier)
 	w.requireFloatingIPWorks(t)
 
 	w.apply(t, resourceYAML("FloatingIP", "web, vpc: shop", "address: 203.0.113.21, attachment: web-1, distributed: true"))

@@ -18,7 +18,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -85,7 +85,7 @@ func newUplinkLab(t *testing.T) *uplinkLab {
 	t.Cleanup(sb.Close)
 	w.engine = engine.New(nb, "default", "test")
 	w.engine.Rand = testflag.Rand(t.Name()).Uint64
-	w.engine.SB = ovs.Southbound{Client: sb}
+	w.engine.SB = sbdb.Southbound{Client: sb}
 	w.engine.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 
 	w.internet = w.addHost(t, 0, "203.0.113.1/24")
@@ -110,7 +110,7 @@ func newUplinkLab(t *testing.T) *uplinkLab {
 	t.Cleanup(func() { w.printLogs(t) })
 	for h, g := range w.guests {
 		require.NoError(t, w.web1.WaitPing(t.Context(), g.v4))
-		w.waitForReport(t, h, ovs.UplinkUp)
+		w.waitForReport(t, h, sbdb.UplinkUp)
 	}
 	w.waitForGateway(t, w.primary)
 	return w
@@ -147,15 +147,15 @@ func (w *uplinkLab) startAgent(t *testing.T, h *lab.Hypervisor, flags ...string)
 }
 
 // readReport returns the report in a hypervisor's Chassis row.
-func (w *wireLab) readReport(t require.TestingT, h *lab.Hypervisor) ovs.UplinkReport {
+func (w *wireLab) readReport(t require.TestingT, h *lab.Hypervisor) sbdb.UplinkReport {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	out, err := w.lab.Sandbox().SBCtl(ctx, "--if-exists", "get", "Chassis", h.Name, "other_config:"+ovs.CMSOptions)
+	out, err := w.lab.Sandbox().SBCtl(ctx, "--if-exists", "get", "Chassis", h.Name, "other_config:"+sbdb.CMSOptions)
 	require.NoError(t, err)
-	return ovs.ParseUplinkReport(strings.Trim(out, "\"\n"))
+	return sbdb.ParseUplinkReport(strings.Trim(out, "\"\n"))
 }
 
-func (w *uplinkLab) waitForReport(t *testing.T, h *lab.Hypervisor, want ovs.UplinkResult) {
+func (w *uplinkLab) waitForReport(t *testing.T, h *lab.Hypervisor, want sbdb.UplinkResult) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		require.Equal(c, want, w.readReport(c, h)["public"])
@@ -204,7 +204,7 @@ type uplinkWrites struct {
 // expectWrites checks at the end of the test how many writes it has caused.
 func (w *uplinkLab) expectWrites(t *testing.T, want uplinkWrites) {
 	countMoves := func() int { return w.countTransactions(t, "central/nb.db", `"HA_Chassis":`) }
-	countReports := func() int { return w.countTransactions(t, "hv3/ovsdb.db", ovs.CMSOptions) }
+	countReports := func() int { return w.countTransactions(t, "hv3/ovsdb.db", sbdb.CMSOptions) }
 	before := uplinkWrites{countMoves(), countReports()}
 	t.Cleanup(func() {
 		assert.Equal(t, want, uplinkWrites{countMoves() - before.moves, countReports() - before.reports})
@@ -277,7 +277,7 @@ func (w *uplinkLab) testCarrierLoss(t *testing.T) {
 	w.expectWrites(t, uplinkWrites{moves: 2, reports: 2})
 	require.NoError(t, w.primary.UnplugUplink())
 	w.waitForGateway(t, w.standby)
-	w.waitForReport(t, w.primary, ovs.UplinkNoCarrier)
+	w.waitForReport(t, w.primary, sbdb.UplinkNoCarrier)
 	w.requireNoDrift(t)
 	w.restorePrimary(t)
 }
@@ -287,7 +287,7 @@ func (w *uplinkLab) testSilentCut(t *testing.T) {
 	w.expectWrites(t, uplinkWrites{moves: 2, reports: 2})
 	require.NoError(t, w.primary.CutUplink(t.Context()))
 	w.waitForGateway(t, w.standby)
-	w.waitForReport(t, w.primary, ovs.UplinkNoAnswer)
+	w.waitForReport(t, w.primary, sbdb.UplinkNoAnswer)
 	w.restorePrimary(t)
 }
 
@@ -313,15 +313,15 @@ func (w *uplinkLab) testFlaps(t *testing.T) {
 func (w *uplinkLab) testDeadRouter(t *testing.T) {
 	w.keepSending(t, w.primary)
 	w.expectWrites(t, uplinkWrites{moves: 0, reports: 2})
-	changeRouter := func(operation string, want ovs.UplinkResult) {
+	changeRouter := func(operation string, want sbdb.UplinkResult) {
 		_, err := w.internet.Exec(t.Context(), "ip", "address", operation, "203.0.113.1/24", "dev", "eth0")
 		require.NoError(t, err)
 		w.waitForReport(t, w.primary, want)
 		w.waitForReport(t, w.standby, want)
 		w.outlastServer(t)
 	}
-	changeRouter("delete", ovs.UplinkNoAnswer)
-	changeRouter("add", ovs.UplinkUp)
+	changeRouter("delete", sbdb.UplinkNoAnswer)
+	changeRouter("add", sbdb.UplinkUp)
 	w.waitForGateway(t, w.primary)
 }
 
@@ -334,12 +334,12 @@ func (w *uplinkLab) testSecondUplinkFails(t *testing.T) {
 	t.Run("NoMove", func(t *testing.T) {
 		w.expectWrites(t, uplinkWrites{})
 		require.NoError(t, w.standby.UnplugUplink())
-		w.waitForReport(t, w.standby, ovs.UplinkNoCarrier)
+		w.waitForReport(t, w.standby, sbdb.UplinkNoCarrier)
 		w.outlastServer(t)
 	})
 	w.restorePrimary(t)
 	require.NoError(t, w.standby.RestoreUplink(t.Context()))
-	w.waitForReport(t, w.standby, ovs.UplinkUp)
+	w.waitForReport(t, w.standby, sbdb.UplinkUp)
 	w.outlastServer(t)
 }
 
@@ -361,7 +361,7 @@ func (w *uplinkLab) testControllerRestart(t *testing.T) {
 	require.NoError(t, err)
 	w.outlastServer(t)
 	require.NoError(t, w.primary.Start(t.Context(), "controller"))
-	w.waitForReport(t, w.primary, ovs.UplinkNoCarrier)
+	w.waitForReport(t, w.primary, sbdb.UplinkNoCarrier)
 	w.outlastServer(t)
 	w.waitForGateway(t, w.standby)
 	w.restorePrimary(t)
@@ -383,8 +383,8 @@ func (w *uplinkLab) testAgentDeath(t *testing.T) {
 	require.NoError(t, w.standby.Reconnect())
 	w.startAgent(t, w.primary, quickRecovery)
 	require.NoError(t, w.lab.WaitHV(t.Context()))
-	w.waitForReport(t, w.primary, ovs.UplinkUp)
-	w.waitForReport(t, w.standby, ovs.UplinkUp)
+	w.waitForReport(t, w.primary, sbdb.UplinkUp)
+	w.waitForReport(t, w.standby, sbdb.UplinkUp)
 	w.outlastServer(t)
 	w.waitForReturn(t)
 }
@@ -397,10 +397,10 @@ func (w *uplinkLab) testPlannedDrain(t *testing.T) {
 	w.waitForGateway(t, w.standby)
 
 	require.NoError(t, w.primary.UnplugUplink())
-	w.waitForReport(t, w.primary, ovs.UplinkNoCarrier)
+	w.waitForReport(t, w.primary, sbdb.UplinkNoCarrier)
 	w.outlastServer(t)
 	require.NoError(t, w.primary.RestoreUplink(t.Context()))
-	w.waitForReport(t, w.primary, ovs.UplinkUp)
+	w.waitForReport(t, w.primary, sbdb.UplinkUp)
 	w.outlastServer(t)
 	w.waitForGateway(t, w.standby)
 	w.requireNoDrift(t)

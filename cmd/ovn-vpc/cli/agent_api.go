@@ -10,7 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 )
 
 // apiOff is the value of --api-listen that disables the API.
@@ -38,7 +38,7 @@ func (a *app) newAgentAPIOptions(f agentAPIFlags) (agent.APIOptions, error) {
 	if f.listen == apiOff {
 		return agent.APIOptions{Transport: agent.APIOff}, nil
 	}
-	files := ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
+	files := vswitchdb.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
 	hasCA := files.CACert != "" && files.CACert != noCACert
 	hasTLS := files.PrivateKey != "" && files.Certificate != "" && hasCA
 	opts := agent.APIOptions{Transport: agent.APISocket, SocketDir: a.findSocketDir(), Clients: f.clients, Version: readBuildInfo().Version}

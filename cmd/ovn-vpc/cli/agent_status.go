@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/plug"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/routes"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -54,13 +54,13 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 			return err
 		}
 		defer c.Close()
-		vswitch, err := ovs.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
+		vswitch, err := vswitchdb.OpenVSwitch{Client: c}.ReadVSwitch(ctx)
 		if err != nil {
 			return err
 		}
-		statuses := agent.ListStatus(vswitch, a.flags.owner)
+		statuses := plug.ListStatus(vswitch, a.flags.owner)
 		uplinks := uplink.ListStatus(vswitch.ExternalIDs)
-		hostRoutes := a.readHostRoutes(ctx, ovs.OpenVSwitch{Client: c})
+		hostRoutes := a.readHostRoutes(ctx, vswitchdb.OpenVSwitch{Client: c})
 		switch a.output {
 		case outputYAML:
 			var documents []any
@@ -87,7 +87,7 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 }
 
 // readHostRoutes only warns about an error, because the rest of the status must not depend on the southbound database.
-func (a *app) readHostRoutes(ctx context.Context, vswitch ovs.OpenVSwitch) []api.AgentRoute {
+func (a *app) readHostRoutes(ctx context.Context, vswitch vswitchdb.OpenVSwitch) []api.AgentRoute {
 	ctx, cancel := context.WithTimeout(ctx, hostRoutesTimeout)
 	defer cancel()
 	found, err := routes.ReadStatus(ctx, vswitch, a.southboundOptions(nil), a.flags.owner)

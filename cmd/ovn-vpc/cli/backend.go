@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agentclient"
+	agentclient "github.com/ovn-vpc/ovn-vpc/internal/agent/client"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -154,7 +154,7 @@ func (a *app) southboundOptions(log *slog.Logger) nbdb.Options {
 // hypervisors must not be trusted to identify a database.
 func (a *app) newAgentClient() agentclient.Client {
 	return agentclient.Client{
-		TLS:       ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.agentCACert},
+		TLS:       vswitchdb.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.agentCACert},
 		SocketDir: a.findSocketDir(),
 		Timeout:   deriveAgentTimeout(a.flags.timeout),
 	}

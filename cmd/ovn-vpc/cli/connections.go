@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
-	"github.com/ovn-vpc/ovn-vpc/internal/aclgen"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/aclgen"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 

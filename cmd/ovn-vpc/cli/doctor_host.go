@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/hostcheck"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 )
 
 // addHostCheck adds --host to the doctor command, whose RunE must already be set.
@@ -27,7 +27,7 @@ func (a *app) addHostCheck(cmd *cobra.Command) {
 		}
 		opts.ControllerDir = a.findOVNRunDir()
 		opts.Southbound = a.flags.sb // the default is the database that ovn-controller uses
-		opts.TLS = ovs.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
+		opts.TLS = vswitchdb.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
 		opts.Owner = a.flags.owner
 		opts.Now = time.Now()
 		report := hostcheck.Run(ctx, opts)

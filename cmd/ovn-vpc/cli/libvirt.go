@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -147,7 +147,7 @@ func newLibvirtInterface(spec *model.AttachmentSpec, mtu int) libvirtInterface {
 		return device
 	}
 	device.Type = "bridge"
-	device.Source = &libvirtSource{Bridge: ovs.DefaultBridge}
+	device.Source = &libvirtSource{Bridge: vswitchdb.DefaultBridge}
 	device.VirtualPort = &libvirtVirtualPort{Type: "openvswitch"}
 	device.VirtualPort.Parameters.InterfaceID = spec.InterfaceID
 	return device

@@ -10,8 +10,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -57,7 +57,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 			nb.Close()
 			return nil, err
 		}
-		e.SB = ovs.Southbound{Client: sb}
+		e.SB = sbdb.Southbound{Client: sb}
 		return newLocalBackend(e, nb, sb), nil
 	}
 	ctx, cancel := a.withOptionalDialTimeout(ctx)
@@ -68,7 +68,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 		a.printer.Noticef("warning: continuing without the southbound database: %s", a.formatError(err))
 		return newLocalBackend(e, nb), nil
 	}
-	e.SB = ovs.Southbound{Client: sb}
+	e.SB = sbdb.Southbound{Client: sb}
 	return newLocalBackend(e, nb, sb), nil
 }
 
@@ -86,7 +86,7 @@ func (a *app) newLazyEngine(log *slog.Logger) (e *engine.Engine, closeEngine fun
 	if err != nil {
 		return nil, nil, err
 	}
-	e.SB = ovs.Southbound{Client: sb}
+	e.SB = sbdb.Southbound{Client: sb}
 	return e, func() { nb.Close(); sb.Close() }, nil
 }
 

@@ -280,15 +280,6 @@ func TestPortForwardReturnsToGatewayAddress(t *testing.T) {
 	require.Equal(t, "192.0.2.11", readAddress())
 }
 
-func TestExpectationHasOneDescription(t *testing.T) {
-	testflag.LongOnly(t)
-	t.Parallel()
-	i := newInstallation(t)
-	w := i.newWorkspace()
-	w.apply(edit(t, twoTiers, `"sql" {`, `"sql" {`+"\n"+`description = "queries"`))
-	require.Equal(t, "queries", readSpec[*model.ExpectationSpec](i, model.KindExpectation, "sql").Description)
-}
-
 func TestRenamedTierReplacesItsAttachments(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -33,7 +33,7 @@ const stuckInFlowRestore = "ovs-vswitchd is stuck in flow-restore-wait, " +
 
 // Datapath is the Open vSwitch of this host.
 type Datapath struct {
-	DB ovs.OpenVSwitch
+	DB vswitchdb.OpenVSwitch
 	// Remote is the remote of DB. The sockets of ovs-vswitchd must be in the same directory.
 	Remote string
 	// Bridge is the integration bridge.
@@ -73,7 +73,7 @@ func (d Datapath) checkForwarding(ctx context.Context, datapathType string) api.
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := ovs.ProbeBridge(ctx, d.Remote, d.Bridge); err != nil {
+	if err := vswitchdb.ProbeBridge(ctx, d.Remote, d.Bridge); err != nil {
 		return describe(model.PathDown, fmt.Sprintf("ovs-vswitchd does not run bridge %s: %s", d.Bridge, err))
 	}
 	upcalls, err := d.callVSwitchd(ctx, "upcall/show")
@@ -151,17 +151,17 @@ func readNetfilterSetting(name string) (string, error) {
 }
 
 func (d Datapath) callVSwitchd(ctx context.Context, command string, args ...string) (string, error) {
-	socket, isLocal := ovs.FindManagementSocket(d.Remote, d.Bridge)
+	socket, isLocal := vswitchdb.FindManagementSocket(d.Remote, d.Bridge)
 	if !isLocal {
 		return "", fmt.Errorf("its control socket is unknown, because %s is not a Unix socket", d.Remote)
 	}
 	// The usual name is ovs-vswitchd.PID.ctl.
-	reply, err := ovs.CallDaemon(ctx, filepath.Join(filepath.Dir(socket), "*vswitchd*.ctl"), command, args...)
+	reply, err := vswitchdb.CallDaemon(ctx, filepath.Join(filepath.Dir(socket), "*vswitchd*.ctl"), command, args...)
 	return reply.Text, err
 }
 
 // describeTunnels returns one condition for each chassis. Like OVN, it counts a chassis with several tunnels as reachable if one is up.
-func describeTunnels(tunnels []ovs.Tunnel, forwarding api.Condition) (conditions []api.Condition) {
+func describeTunnels(tunnels []vswitchdb.Tunnel, forwarding api.Condition) (conditions []api.Condition) {
 	byChassis := map[string]api.Condition{}
 	for _, tunnel := range tunnels {
 		c := api.Condition{Type: api.ConditionTunnel, Subject: tunnel.Chassis, State: model.PathUp}

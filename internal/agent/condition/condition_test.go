@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -47,7 +47,7 @@ system@ovs-system:
 }
 
 func TestTunnelStateNeedsAWorkingVSwitchd(t *testing.T) {
-	tunnels := []ovs.Tunnel{{Chassis: "hv3"}, {Chassis: "hv2", IsUp: true}, {Chassis: "hv2"}}
+	tunnels := []vswitchdb.Tunnel{{Chassis: "hv3"}, {Chassis: "hv2", IsUp: true}, {Chassis: "hv2"}}
 	for forwarding, want := range map[model.PathState]string{model.PathUp: "hv2:up hv3:down", model.PathUnknown: "hv2:unknown hv3:unknown"} {
 		var states []string
 		for _, c := range describeTunnels(tunnels, api.Condition{State: forwarding}) {

@@ -20,7 +20,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -191,7 +191,7 @@ func TestUserspaceTableShowsWhetherServersAnswer(t *testing.T) {
 	prefix := "zone " + strings.Trim(zone, "\"\n") + ": "
 
 	table, err := Open("netdev", func(ctx context.Context, visit func(string), command string, args ...string) error {
-		return ovs.ScanDaemon(ctx, filepath.Join(l.Dir(), "hv1", "vswitchd.ctl"), visit, command, args...)
+		return vswitchdb.ScanDaemon(ctx, filepath.Join(l.Dir(), "hv1", "vswitchd.ctl"), visit, command, args...)
 	})
 	require.NoError(t, err)
 	defer table.Close()

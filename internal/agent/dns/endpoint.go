@@ -18,7 +18,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
-	"github.com/ovn-vpc/ovn-vpc/internal/nsthread"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )

@@ -24,8 +24,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns/resolver"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -42,7 +43,7 @@ const (
 const keyOwner = nbdb.KeyPrefix + "dns-owner"
 
 // IsResolverPort reports whether an interface leads to a resolver of any installation.
-func IsResolverPort(i ovs.Interface) bool { return i.ExternalIDs[keyOwner] != "" }
+func IsResolverPort(i vswitchdb.Interface) bool { return i.ExternalIDs[keyOwner] != "" }
 
 // Options configures a Service. Limits, Registerer, Panics, Log and Now are required.
 type Options struct {
@@ -54,7 +55,7 @@ type Options struct {
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
 	// Host overrides the settings of ovn-controller.
-	Host ovs.Host
+	Host vswitchdb.Host
 	// Owner is the installation whose VPCs are served.
 	Owner string
 	// Limits says what guests may use of the resolvers.
@@ -71,7 +72,7 @@ type Options struct {
 type Service struct {
 	opts    Options
 	metrics *metrics
-	ovs     ovs.OpenVSwitch
+	ovs     vswitchdb.OpenVSwitch
 
 	limiter   *resolver.Limiter
 	upstreams *resolver.Upstreams
@@ -79,7 +80,7 @@ type Service struct {
 	// forwarders has the upstream servers of each VPC that forwards. The map is replaced, never modified.
 	forwarders atomic.Pointer[map[string][]netip.Addr]
 
-	watcher *ovs.Watcher
+	watcher *sbdb.Watcher
 	chassis atomic.Value             // the name, for the watcher's next connection
 	loaded  chan map[string]zoneData // holds the latest zones until Run takes them
 
@@ -103,7 +104,7 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{opts: opts, ovs: ovs.OpenVSwitch{Client: client}, loaded: make(chan map[string]zoneData, 1), vpcs: map[string]*servedVPC{}}
+	s := &Service{opts: opts, ovs: vswitchdb.OpenVSwitch{Client: client}, loaded: make(chan map[string]zoneData, 1), vpcs: map[string]*servedVPC{}}
 	s.limiter = resolver.NewLimiter(opts.Limits)
 	s.upstreams = resolver.NewUpstreams(model.DNSPort, opts.Now)
 	s.publishForwarders()
@@ -112,10 +113,10 @@ func New(opts Options) (*Service, error) {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
 	selector := &zoneSelector{owner: opts.Owner, now: opts.Now, leftAt: map[string]time.Time{}}
-	monitor := func(ctx context.Context, sb ovs.Southbound) error {
+	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
 		return s.runGuarded(func() error { return selector.watch(ctx, sb, s.chassis.Load().(string), s.offerZones) })
 	}
-	s.watcher = ovs.NewWatcher(opts.Southbound, monitor, func(ctx context.Context, err error) {
+	s.watcher = sbdb.NewWatcher(opts.Southbound, monitor, func(ctx context.Context, err error) {
 		opts.Log.WarnContext(ctx, "cannot watch the names of VPCs, retrying", "error", err)
 	})
 	return s, nil
@@ -235,10 +236,10 @@ func (v *servedVPC) closeEndpoint() {
 	}
 }
 
-func (s *Service) readHost(ctx context.Context) (ovs.Host, error) {
+func (s *Service) readHost(ctx context.Context) (vswitchdb.Host, error) {
 	settings, err := s.ovs.ReadSettings(ctx)
 	if err != nil {
-		return ovs.Host{}, err
+		return vswitchdb.Host{}, err
 	}
 	return s.opts.Host.WithDefaults(settings), nil
 }
@@ -304,12 +305,12 @@ func (s *Service) syncPorts(ctx context.Context, bridge string) (failing int, er
 }
 
 // readPorts returns the interfaces of this installation's resolvers on a bridge, by name.
-func (s *Service) readPorts(ctx context.Context, name string) (map[string]ovs.Interface, error) {
+func (s *Service) readPorts(ctx context.Context, name string) (map[string]vswitchdb.Interface, error) {
 	bridge, err := s.ovs.ReadBridge(ctx, name)
 	if err != nil || bridge == nil {
 		return nil, err
 	}
-	ports := map[string]ovs.Interface{}
+	ports := map[string]vswitchdb.Interface{}
 	for _, i := range bridge.Interfaces {
 		if i.ExternalIDs[keyOwner] == s.opts.Owner {
 			ports[i.Name] = i
@@ -319,7 +320,7 @@ func (s *Service) readPorts(ctx context.Context, name string) (map[string]ovs.In
 }
 
 // connectVPC creates the endpoint and the port of a VPC, if they are missing.
-func (s *Service) connectVPC(ctx context.Context, name, bridge string, ports map[string]ovs.Interface) error {
+func (s *Service) connectVPC(ctx context.Context, name, bridge string, ports map[string]vswitchdb.Interface) error {
 	v := s.vpcs[name]
 	if v.zoneErr != nil {
 		return fmt.Errorf("invalid external_ids:%s of port %s: %w", translate.KeyDNS, translate.ResolverPortName(name), v.zoneErr)
@@ -337,9 +338,9 @@ func (s *Service) connectVPC(ctx context.Context, name, bridge string, ports map
 	}
 	port, exists := ports[v.endpoint.name]
 	if !exists {
-		return s.ovs.AddInterface(ctx, bridge, ovs.NewInterface{
+		return s.ovs.AddInterface(ctx, bridge, vswitchdb.NewInterface{
 			Name:        v.endpoint.name,
-			ExternalIDs: map[string]string{ovs.KeyIfaceID: translate.ResolverPortName(name), keyOwner: s.opts.Owner},
+			ExternalIDs: map[string]string{vswitchdb.KeyIfaceID: translate.ResolverPortName(name), keyOwner: s.opts.Owner},
 		})
 	}
 	if port.OFPort < 0 {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -36,17 +36,17 @@ type zoneSelector struct {
 }
 
 // watch passes the zones by VPC to loaded, at the start and after each change, until ctx ends or the connection breaks.
-func (s *zoneSelector) watch(ctx context.Context, sb ovs.Southbound, chassis string, loaded func(map[string]zoneData)) error {
-	return sb.WatchPorts(ctx, ovs.PortWatch{
+func (s *zoneSelector) watch(ctx context.Context, sb sbdb.Southbound, chassis string, loaded func(map[string]zoneData)) error {
+	return sb.WatchPorts(ctx, sbdb.PortWatch{
 		Chassis:  chassis,
 		Select:   s.selectPorts,
 		Interval: lingerTime / 3,
-		Loaded:   func(state ovs.PortState) { loaded(s.buildZones(state.Ports)) },
+		Loaded:   func(state sbdb.PortState) { loaded(s.buildZones(state.Ports)) },
 	})
 }
 
 // selectPorts selects all ports of the VPCs that need a resolver on this chassis.
-func (s *zoneSelector) selectPorts(ports []ovs.Port, isRegistered bool) (selection ovs.PortSelection) {
+func (s *zoneSelector) selectPorts(ports []sbdb.Port, isRegistered bool) (selection sbdb.PortSelection) {
 	s.updateLocalVPCs(ports, isRegistered)
 	for _, vpc := range slices.Sorted(maps.Keys(s.leftAt)) {
 		selection = append(selection, map[string]string{translate.KeyOwner: s.owner, translate.KeyVPC: vpc})
@@ -54,7 +54,7 @@ func (s *zoneSelector) selectPorts(ports []ovs.Port, isRegistered bool) (selecti
 	return selection
 }
 
-func (s *zoneSelector) updateLocalVPCs(ports []ovs.Port, isRegistered bool) {
+func (s *zoneSelector) updateLocalVPCs(ports []sbdb.Port, isRegistered bool) {
 	local := map[string]bool{}
 	for _, port := range ports {
 		if port.IsLocal && port.ExternalIDs[translate.KeyNeedsResolver] != "" && port.ExternalIDs[translate.KeyOwner] == s.owner {
@@ -77,7 +77,7 @@ func (s *zoneSelector) updateLocalVPCs(ports []ovs.Port, isRegistered bool) {
 }
 
 // findConfigs returns the configuration of each local VPC that has a resolver.
-func (s *zoneSelector) findConfigs(ports []ovs.Port) map[string]string {
+func (s *zoneSelector) findConfigs(ports []sbdb.Port) map[string]string {
 	configs := map[string]string{}
 	for _, port := range ports {
 		vpc := port.ExternalIDs[translate.KeyVPC]
@@ -89,7 +89,7 @@ func (s *zoneSelector) findConfigs(ports []ovs.Port) map[string]string {
 	return configs
 }
 
-func (s *zoneSelector) buildZones(ports []ovs.Port) map[string]zoneData {
+func (s *zoneSelector) buildZones(ports []sbdb.Port) map[string]zoneData {
 	zones := map[string]zoneData{}
 	for vpc, config := range s.findConfigs(ports) {
 		zones[vpc] = zoneData{config: config, attachments: map[string][]netip.Addr{}}
@@ -107,7 +107,7 @@ func (s *zoneSelector) buildZones(ports []ovs.Port) map[string]zoneData {
 }
 
 // parseAddresses returns the IP addresses of an attachment's port.
-func parseAddresses(port ovs.Port) (addresses []netip.Addr) {
+func parseAddresses(port sbdb.Port) (addresses []netip.Addr) {
 	for _, entry := range port.Addresses {
 		for field := range strings.FieldsSeq(entry) {
 			if address, err := netip.ParseAddr(field); err == nil {

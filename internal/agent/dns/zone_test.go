@@ -7,28 +7,28 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // newPort returns a port of a resource. Every VPC but "plain" has DNS enabled.
-func newPort(vpc string, kind model.Kind, name string, addresses ...string) ovs.Port {
+func newPort(vpc string, kind model.Kind, name string, addresses ...string) sbdb.Port {
 	id := model.ID{Kind: kind, VPC: vpc, Name: name}
 	labels := map[string]string{translate.KeyOwner: "me", translate.KeyVPC: vpc, translate.KeyResource: id.String()}
 	if kind == model.KindAttachment && vpc != "plain" {
 		labels[translate.KeyNeedsResolver] = "true"
 	}
-	return ovs.Port{Name: vpc + "/" + name, Addresses: addresses, ExternalIDs: labels}
+	return sbdb.Port{Name: vpc + "/" + name, Addresses: addresses, ExternalIDs: labels}
 }
 
-func newResolverPort(vpc string) ovs.Port {
+func newResolverPort(vpc string) sbdb.Port {
 	labels := map[string]string{translate.KeyOwner: "me", translate.KeyVPC: vpc, translate.KeyDNS: "{}"}
-	return ovs.Port{Name: translate.ResolverPortName(vpc), ExternalIDs: labels}
+	return sbdb.Port{Name: translate.ResolverPortName(vpc), ExternalIDs: labels}
 }
 
-func makeLocal(port ovs.Port) ovs.Port {
+func makeLocal(port sbdb.Port) sbdb.Port {
 	port.IsLocal = true
 	return port
 }
@@ -37,7 +37,7 @@ func TestSelectorLoadsOnlyLocalVPCsWithResolver(t *testing.T) {
 	gateway := makeLocal(newPort("edge", model.KindGateway, "internet"))
 	foreign := makeLocal(newPort("shop", model.KindAttachment, "foreign", "0a:00:00:00:00:03 10.0.0.3"))
 	foreign.ExternalIDs[translate.KeyOwner] = "other"
-	ports := []ovs.Port{
+	ports := []sbdb.Port{
 		newResolverPort("shop"),
 		makeLocal(newPort("shop", model.KindAttachment, "web", "0a:00:00:00:00:01 10.0.0.1 fd00::1", "unknown")),
 		newPort("shop", model.KindVirtualIP, "db", "0a:00:00:00:00:02 10.0.0.2"),
@@ -48,7 +48,7 @@ func TestSelectorLoadsOnlyLocalVPCsWithResolver(t *testing.T) {
 	}
 	s := &zoneSelector{owner: "me", now: time.Now, leftAt: map[string]time.Time{}}
 
-	require.Equal(t, ovs.PortSelection{{translate.KeyOwner: "me", translate.KeyVPC: "shop"}}, s.selectPorts(ports, true))
+	require.Equal(t, sbdb.PortSelection{{translate.KeyOwner: "me", translate.KeyVPC: "shop"}}, s.selectPorts(ports, true))
 	addresses := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("fd00::1")}
 	require.Equal(t, map[string]zoneData{"shop": {config: "{}", attachments: map[string][]netip.Addr{"web": addresses}}}, s.buildZones(ports))
 }
@@ -71,7 +71,7 @@ func TestSelectorKeepsVPCForAWhileAndWithoutChassis(t *testing.T) {
 		now = now.Add(step.after)
 		guest := newPort("shop", model.KindAttachment, "web")
 		guest.IsLocal = step.isLocal
-		ports := []ovs.Port{newResolverPort("shop"), guest}
+		ports := []sbdb.Port{newResolverPort("shop"), guest}
 		s.selectPorts(ports, step.isRegistered)
 		_, isServed := s.buildZones(ports)["shop"]
 		require.Equal(t, step.isServed, isServed, "step %d", i)

@@ -9,19 +9,21 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 const readVSwitchdLog = "start ovs-vswitchd, or read /var/log/openvswitch/ovs-vswitchd.log"
 
-func datapathType(bridge ovs.Bridge) string { return cmp.Or(bridge.Datapath, "system") }
+func datapathType(bridge vswitchdb.Bridge) string { return cmp.Or(bridge.Datapath, "system") }
 
-func (h *host) checkIntegrationBridge(ctx context.Context, c *check) {
+func (h *host) checkIntegrationBridge(ctx context.Context, c *check.Result) {
 	bridge, exists := h.vswitch.Bridges[h.bridge]
 	if !exists {
-		c.addFinding("start ovn-controller, which creates the bridge, or "+readControllerLog, "bridge %s does not exist", h.bridge)
+		c.AddFinding("start ovn-controller, which creates the bridge, or "+readControllerLog, "bridge %s does not exist", h.bridge)
 		return
 	}
 	c.Summary = fmt.Sprintf("%s, datapath type %s", h.bridge, datapathType(bridge))
@@ -30,7 +32,7 @@ func (h *host) checkIntegrationBridge(ctx context.Context, c *check) {
 		if datapathType(bridge) == "system" {
 			fix += "; without the openvswitch kernel module, run " + setCommand("ovn-bridge-datapath-type", "netdev")
 		}
-		c.addFinding(fix, "bridge %s does not work: %s", h.bridge, err)
+		c.AddFinding(fix, "bridge %s does not work: %s", h.bridge, err)
 	}
 }
 
@@ -43,14 +45,14 @@ func (h *host) probeBridge(ctx context.Context, name string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := ovs.ProbeBridge(ctx, h.opts.OVS, name); err != nil {
+	if err := vswitchdb.ProbeBridge(ctx, h.opts.OVS, name); err != nil {
 		return fmt.Errorf("ovs-vswitchd does not run it: %w", err)
 	}
 	return nil
 }
 
 // checkDatapath reports the conditions that the agent would report. A tunnel is only a warning, because its other end may be the cause.
-func (h *host) checkDatapath(c *check) {
+func (h *host) checkDatapath(c *check.Result) {
 	var up, total int
 	for _, condition := range h.conditions {
 		switch {
@@ -60,14 +62,14 @@ func (h *host) checkDatapath(c *check) {
 				up++
 			}
 			if condition.State == model.PathDown {
-				c.addWarning(condition.Type.Fix(), "the tunnel to chassis %q is down: %s", condition.Subject, condition.Message)
+				c.AddWarning(condition.Type.Fix(), "the tunnel to chassis %q is down: %s", condition.Subject, condition.Message)
 			}
 		case condition.State == model.PathDown && condition.Type == api.ConditionConntrack:
-			c.addFinding(condition.Type.Fix(), "the connection tracking table is nearly full, so new connections may fail: %s", condition.Message)
+			c.AddFinding(condition.Type.Fix(), "the connection tracking table is nearly full, so new connections may fail: %s", condition.Message)
 		case condition.State == model.PathDown:
-			c.addFinding(condition.Type.Fix(), "%s is down: %s", condition.Type, condition.Message)
+			c.AddFinding(condition.Type.Fix(), "%s is down: %s", condition.Type, condition.Message)
 		case condition.State == model.PathUnknown:
-			c.skip(condition.Message)
+			c.Skip(condition.Message)
 		}
 	}
 	if c.Status == api.CheckOK {
@@ -82,8 +84,8 @@ func (h *host) isForwardingDown() bool {
 	})
 }
 
-func (h *host) checkUplinks(ctx context.Context, c *check) {
-	mappings := ovs.ParseBridgeMappings(h.setting("ovn-bridge-mappings"))
+func (h *host) checkUplinks(ctx context.Context, c *check.Result) {
+	mappings := sbdb.ParseBridgeMappings(h.setting("ovn-bridge-mappings"))
 	c.Summary = cmp.Or(h.setting("ovn-bridge-mappings"), "no physical network is mapped")
 	for _, network := range slices.Sorted(maps.Keys(mappings)) {
 		h.checkMappedBridge(ctx, c, network, mappings[network])
@@ -94,13 +96,13 @@ func (h *host) checkUplinks(ctx context.Context, c *check) {
 			if h.isRouted(status.Network) {
 				fix = "see the routes check, and " + readAgentLog
 			}
-			c.addFinding(fix+"; after a repair, the agent waits for --uplink-recovery-time",
+			c.AddFinding(fix+"; after a repair, the agent waits for --uplink-recovery-time",
 				"the agent reports that the uplink to external network %q is down: %s", status.Network, status.Reason)
 		}
 	}
 }
 
-func (h *host) checkMappedBridge(ctx context.Context, c *check, network, name string) {
+func (h *host) checkMappedBridge(ctx context.Context, c *check.Result, network, name string) {
 	integration, hasIntegration := h.vswitch.Bridges[h.bridge]
 	setDatapath := fmt.Sprintf("set Bridge %s datapath_type=%s", name, datapathType(integration))
 	bridge, exists := h.vswitch.Bridges[name]
@@ -110,16 +112,16 @@ func (h *host) checkMappedBridge(ctx context.Context, c *check, network, name st
 		if !isRouted {
 			fix += fmt.Sprintf(" -- add-port %s NIC", name)
 		}
-		c.addFinding(fix, "bridge %s of physical network %q does not exist", name, network)
+		c.AddFinding(fix, "bridge %s of physical network %q does not exist", name, network)
 		return
 	}
 	if hasIntegration && datapathType(bridge) != datapathType(integration) {
-		c.addFinding("run ovs-vsctl "+setDatapath,
+		c.AddFinding("run ovs-vsctl "+setDatapath,
 			"bridge %s has datapath type %s, but %s has %s", name, datapathType(bridge), h.bridge, datapathType(integration))
 		return
 	}
 	if err := h.probeBridge(ctx, name); err != nil {
-		c.addFinding(readVSwitchdLog, "bridge %s does not work: %s", name, err)
+		c.AddFinding(readVSwitchdLog, "bridge %s does not work: %s", name, err)
 		return
 	}
 	if !isRouted { // checkRoutes requires the opposite
@@ -128,8 +130,8 @@ func (h *host) checkMappedBridge(ctx context.Context, c *check, network, name st
 }
 
 // checkNICs checks that the bridge of a bridged network leads somewhere.
-func checkNICs(c *check, name string, bridge ovs.Bridge) {
-	var nics []ovs.Interface
+func checkNICs(c *check.Result, name string, bridge vswitchdb.Bridge) {
+	var nics []vswitchdb.Interface
 	for _, i := range bridge.Interfaces {
 		if i.IsNIC() {
 			nics = append(nics, i)
@@ -137,14 +139,14 @@ func checkNICs(c *check, name string, bridge ovs.Bridge) {
 	}
 	if len(nics) == 0 && !hasHostAddress(bridge) {
 		// A patch port to another bridge can also lead to the network.
-		c.addWarning(fmt.Sprintf("for a routed network, the bridge needs no NIC, so just create the ExternalNetwork; "+
+		c.AddWarning(fmt.Sprintf("for a routed network, the bridge needs no NIC, so just create the ExternalNetwork; "+
 			"for a bridged network, add a spare NIC with ovs-vsctl add-port %s NIC; "+
 			"if this host is the upstream router, give the bridge the router's address and bring the bridge up", name),
 			"bridge %s has no NIC, and this host has no address on it", name)
 	}
-	report := c.addFinding
-	if slices.ContainsFunc(nics, func(i ovs.Interface) bool { return i.LinkUp }) {
-		report = c.addWarning // for example one member of a bond
+	report := c.AddFinding
+	if slices.ContainsFunc(nics, func(i vswitchdb.Interface) bool { return i.LinkUp }) {
+		report = c.AddWarning // for example one member of a bond
 	}
 	for _, nic := range nics {
 		if nic.Error != "" {
@@ -157,7 +159,7 @@ func checkNICs(c *check, name string, bridge ovs.Bridge) {
 }
 
 // hasHostAddress reports whether a port of the bridge is up and has an address, as when this host is the upstream router.
-func hasHostAddress(bridge ovs.Bridge) bool {
+func hasHostAddress(bridge vswitchdb.Bridge) bool {
 	for _, i := range bridge.Interfaces {
 		link, err := net.InterfaceByName(i.Name)
 		if err == nil && link.Flags&net.FlagUp != 0 && slices.ContainsFunc(listAddresses(link), net.IP.IsGlobalUnicast) {

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -15,11 +16,11 @@ const readControllerLog = "read /var/log/ovn/ovn-controller.log"
 
 // southbound holds the part of the southbound database that concerns this host.
 type southbound struct {
-	chassis  *ovs.Chassis // nil if it is not registered
-	requests []ovs.Request
+	chassis  *sbdb.Chassis // nil if it is not registered
+	requests []sbdb.Request
 	macs     map[string][]net.HardwareAddr // of the guests' logical ports that exist
 	dnsVPCs  []string                      // the VPCs whose resolver must run on this host
-	networks []ovs.ExternalNetwork
+	networks []sbdb.ExternalNetwork
 }
 
 func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
@@ -33,7 +34,7 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 		return nil, err
 	}
 	defer client.Close()
-	db := ovs.Southbound{Client: client}
+	db := sbdb.Southbound{Client: client}
 
 	var ports []string
 	for _, guest := range h.listGuests() {
@@ -53,11 +54,11 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(all, func(c ovs.Chassis) bool { return c.Name == h.chassis }); i >= 0 {
+	if i := slices.IndexFunc(all, func(c sbdb.Chassis) bool { return c.Name == h.chassis }); i >= 0 {
 		state.chassis = &all[i]
 	}
 	requests, err := db.WatchRequests(ctx, h.chassis, func() {})
-	if errors.Is(err, ovs.ErrNoChassis) {
+	if errors.Is(err, sbdb.ErrNoChassis) {
 		return state, nil
 	}
 	if err != nil {
@@ -68,12 +69,12 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	return state, err
 }
 
-func (h *host) checkChassis(c *check) {
+func (h *host) checkChassis(c *check.Result) {
 	for _, required := range []struct{ key, value string }{
 		{"system-id", "NAME"}, {"ovn-remote", "ssl:ADDRESS:6642"}, {"ovn-encap-type", "vxlan"}, {"ovn-encap-ip", "ADDRESS"},
 	} {
 		if h.setting(required.key) == "" {
-			c.addFinding("run "+setCommand(required.key, required.value), "external_ids:%s is not set", required.key)
+			c.AddFinding("run "+setCommand(required.key, required.value), "external_ids:%s is not set", required.key)
 		}
 	}
 	if len(c.Findings) > 0 {
@@ -81,18 +82,18 @@ func (h *host) checkChassis(c *check) {
 	}
 	switch {
 	case h.controllerErr != nil:
-		c.addFinding("start or restart ovn-controller; set $OVN_RUNDIR if its socket is elsewhere",
+		c.AddFinding("start or restart ovn-controller; set $OVN_RUNDIR if its socket is elsewhere",
 			"ovn-controller does not answer: %s", h.controllerErr)
 	case !h.controller.isConnected:
-		c.addFinding("check ovn-remote, the TLS files and the firewall, and "+readControllerLog,
+		c.AddFinding("check ovn-remote, the TLS files and the firewall, and "+readControllerLog,
 			"ovn-controller is not connected to %s", h.setting("ovn-remote"))
 	}
 	switch {
 	case h.southboundErr != nil:
-		c.addFinding("start the database, or correct ovn-remote, the TLS files or the firewall",
+		c.AddFinding("start the database, or correct ovn-remote, the TLS files or the firewall",
 			"cannot read the southbound database: %s", h.southboundErr)
 	case h.southbound.chassis == nil:
-		c.addFinding(readControllerLog+"; if another chassis has the same ovn-encap-ip, "+
+		c.AddFinding(readControllerLog+"; if another chassis has the same ovn-encap-ip, "+
 			"remove that chassis with ovn-sbctl --no-leader-only chassis-del",
 			"chassis %q is not registered in the southbound database", h.chassis)
 	default:
@@ -102,7 +103,7 @@ func (h *host) checkChassis(c *check) {
 }
 
 // compareEncaps reports a Chassis row that ovn-controller cannot update, or that another host writes.
-func (h *host) compareEncaps(c *check) {
+func (h *host) compareEncaps(c *check.Result) {
 	var configured, registered []string
 	for _, kind := range h.listSetting("ovn-encap-type") {
 		for _, ip := range h.listSetting("ovn-encap-ip") {
@@ -115,14 +116,14 @@ func (h *host) compareEncaps(c *check) {
 	slices.Sort(configured)
 	slices.Sort(registered)
 	if !slices.Equal(configured, registered) {
-		c.addFinding("give each host its own system-id, and "+readControllerLog,
+		c.AddFinding("give each host its own system-id, and "+readControllerLog,
 			"chassis %q is registered with %s, but this host has %s", h.chassis, strings.Join(registered, ", "), strings.Join(configured, ", "))
 	}
 }
 
-func (h *host) checkMonitorAll(c *check) {
+func (h *host) checkMonitorAll(c *check.Result) {
 	if !strings.EqualFold(h.setting("ovn-monitor-all"), "true") {
-		c.addFinding("run "+setCommand("ovn-monitor-all", "true"),
+		c.AddFinding("run "+setCommand("ovn-monitor-all", "true"),
 			"ovn-monitor-all is not true, so denied packets can reach a new guest for a moment")
 		return
 	}

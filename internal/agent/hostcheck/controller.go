@@ -6,20 +6,20 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 )
 
 // controller describes a running ovn-controller.
 type controller struct {
-	isConnected bool         // to the southbound database
-	tls         ovs.TLSFiles // from its command line
+	isConnected bool               // to the southbound database
+	tls         vswitchdb.TLSFiles // from its command line
 }
 
 // queryController asks the ovn-controller whose control socket is in dir.
 func queryController(ctx context.Context, dir string) (*controller, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	reply, err := ovs.CallDaemon(ctx, filepath.Join(dir, "ovn-controller.*.ctl"), "connection-status")
+	reply, err := vswitchdb.CallDaemon(ctx, filepath.Join(dir, "ovn-controller.*.ctl"), "connection-status")
 	if err != nil {
 		return nil, err
 	}
@@ -30,8 +30,8 @@ func queryController(ctx context.Context, dir string) (*controller, error) {
 }
 
 // parseTLSOptions returns the files in the arguments of ovn-controller(8).
-func parseTLSOptions(args []string) ovs.TLSFiles {
-	var files ovs.TLSFiles
+func parseTLSOptions(args []string) vswitchdb.TLSFiles {
+	var files vswitchdb.TLSFiles
 	for i, arg := range args {
 		option, value, hasValue := strings.Cut(arg, "=")
 		if !hasValue && i+1 < len(args) {

@@ -6,7 +6,10 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/plug"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -20,27 +23,27 @@ const (
 // isPlug reports whether the external_ids of an interface show that the agent has created it.
 func (h *host) isPlug(ids map[string]string) bool { return ids[translate.KeyOwner] == h.opts.Owner }
 
-func (h *host) checkAgent(c *check) {
+func (h *host) checkAgent(c *check.Result) {
 	isRunning, err := agent.IsRunning(h.opts.NetnsDir, h.opts.Owner, h.chassis)
 	if err != nil {
-		c.addFinding("run the command as root", "cannot find out whether the agent runs: %s", err)
+		c.AddFinding("run the command as root", "cannot find out whether the agent runs: %s", err)
 		return
 	}
-	for _, status := range agent.ListStatus(h.vswitch, h.opts.Owner) {
+	for _, status := range plug.ListStatus(h.vswitch, h.opts.Owner) {
 		if status.Error != "" {
-			c.addFinding("remove the cause, or change spec.plug; the agent retries by itself", "attachment %s: %s", status.Attachment, status.Error)
+			c.AddFinding("remove the cause, or change spec.plug; the agent retries by itself", "attachment %s: %s", status.Attachment, status.Error)
 		}
 	}
-	hasPlugs := slices.ContainsFunc(h.listGuests(), func(i ovs.Interface) bool { return h.isPlug(i.ExternalIDs) })
+	hasPlugs := slices.ContainsFunc(h.listGuests(), func(i vswitchdb.Interface) bool { return h.isPlug(i.ExternalIDs) })
 	missing := h.listMissingPlugs()
 	switch {
 	case isRunning:
 		c.Summary = "running"
 		if len(missing) > 0 && len(c.Findings) == 0 { // otherwise the errors explain it
-			c.addFinding(readAgentLog+", and check the agent's TLS files and --services", "the agent has not plugged %s", diag.Abbreviate(missing))
+			c.AddFinding(readAgentLog+", and check the agent's TLS files and --services", "the agent has not plugged %s", diag.Abbreviate(missing))
 		}
 	case hasPlugs || len(missing) > 0:
-		c.addFinding(startAgent, "the agent is not running, but attachments on this chassis have spec.plug")
+		c.AddFinding(startAgent, "the agent is not running, but attachments on this chassis have spec.plug")
 	case len(h.listServedNetworks()) > 0: // checkRoutes reports that
 		c.Summary = "not running"
 	case !h.needsResolver():
@@ -53,17 +56,17 @@ func (h *host) checkAgent(c *check) {
 
 func (h *host) needsResolver() bool { return h.southbound != nil && len(h.southbound.dnsVPCs) > 0 }
 
-func (h *host) checkDNSService(c *check, isRunning bool) {
+func (h *host) checkDNSService(c *check.Result, isRunning bool) {
 	var vpcs []string
 	for _, name := range h.southbound.dnsVPCs {
 		vpcs = append(vpcs, model.VPCID(name).String())
 	}
-	announcement, _ := ovs.FindAgent(h.setting(ovs.CMSOptions), h.opts.Owner)
+	announcement, _ := sbdb.FindAgent(h.setting(sbdb.CMSOptions), h.opts.Owner)
 	switch {
 	case !isRunning:
-		c.addFinding(startAgent, "the agent is not running, but must answer the DNS queries of %s", diag.Abbreviate(vpcs))
-	case !slices.Contains(announcement.Services, ovs.ServiceDNS):
-		c.addFinding("add dns to the agent's --services",
+		c.AddFinding(startAgent, "the agent is not running, but must answer the DNS queries of %s", diag.Abbreviate(vpcs))
+	case !slices.Contains(announcement.Services, sbdb.ServiceDNS):
+		c.AddFinding("add dns to the agent's --services",
 			"the agent lacks the dns service, but must answer the DNS queries of %s", diag.Abbreviate(vpcs))
 	}
 }
@@ -87,17 +90,17 @@ func (h *host) listMissingPlugs() []string {
 	return missing
 }
 
-func (h *host) checkInterfaces(c *check) {
+func (h *host) checkInterfaces(c *check.Result) {
 	guests := h.listGuests()
 	withoutCarrier, withoutMAC := 0, 0
 	for _, guest := range guests {
 		if guest.Error != "" && !h.isPlug(guest.ExternalIDs) { // checkAgent reports plugs
-			c.addFinding("create the device, or run ovs-vsctl del-port "+guest.Name, "interface %s: %s", guest.Name, guest.Error)
+			c.AddFinding("create the device, or run ovs-vsctl del-port "+guest.Name, "interface %s: %s", guest.Name, guest.Error)
 		}
 		if !guest.LinkUp {
 			withoutCarrier++
 		}
-		if guest.ExternalIDs[ovs.KeyAttachedMAC] == "" {
+		if guest.ExternalIDs[vswitchdb.KeyAttachedMAC] == "" {
 			withoutMAC++
 		}
 		if h.southbound != nil {
@@ -112,25 +115,25 @@ func (h *host) checkInterfaces(c *check) {
 		c.Summary += fmt.Sprintf(", %d whose MAC is unknown (no external_ids:attached-mac)", withoutMAC)
 	}
 	if h.southbound == nil && len(guests) > 0 {
-		c.skip("the southbound database is not available")
+		c.Skip("the southbound database is not available")
 	}
 }
 
-func (h *host) compareWithBinding(c *check, guest ovs.Interface) {
+func (h *host) compareWithBinding(c *check.Result, guest vswitchdb.Interface) {
 	port := logicalPort(guest)
 	macs, exists := h.southbound.macs[port]
 	if !exists {
-		c.addFinding("create an attachment with this interfaceID, or correct or remove the interface",
+		c.AddFinding("create an attachment with this interfaceID, or correct or remove the interface",
 			"interface %s has iface-id %s, but OVN has no such port", guest.Name, port)
 		return
 	}
-	text := guest.ExternalIDs[ovs.KeyAttachedMAC]
+	text := guest.ExternalIDs[vswitchdb.KeyAttachedMAC]
 	if text == "" || len(macs) == 0 {
 		return
 	}
 	attached, _ := net.ParseMAC(text) // an invalid address matches none
 	if !slices.ContainsFunc(macs, func(mac net.HardwareAddr) bool { return slices.Equal(mac, attached) }) {
-		c.addFinding(fmt.Sprintf("give the guest the MAC %s and start it again, or set spec.mac of the attachment to %s", macs[0], text),
+		c.AddFinding(fmt.Sprintf("give the guest the MAC %s and start it again, or set spec.mac of the attachment to %s", macs[0], text),
 			"interface %s has the MAC %s, but its port %s has %s", guest.Name, text, port, macs[0])
 	}
 }

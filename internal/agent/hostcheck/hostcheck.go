@@ -5,13 +5,13 @@ package hostcheck
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/condition"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -28,7 +28,7 @@ type Options struct {
 	// Southbound overrides ovn-remote, if it is not empty.
 	Southbound string
 	// TLS is used if the files of ovn-controller are unknown.
-	TLS ovs.TLSFiles
+	TLS vswitchdb.TLSFiles
 	// Owner and NetnsDir are the agent's options.
 	Owner    string
 	NetnsDir string
@@ -39,41 +39,17 @@ type Options struct {
 // host holds the facts that the checks examine.
 type host struct {
 	opts       Options
-	vswitch    *ovs.VSwitch
+	vswitch    *vswitchdb.VSwitch
 	chassis    string
 	bridge     string // the integration bridge
 	remotes    string // of the southbound database
-	tls        ovs.TLSFiles
+	tls        vswitchdb.TLSFiles
 	conditions []api.Condition
 
 	controller    *controller // nil if controllerErr is set
 	controllerErr error
 	southbound    *southbound // nil if southboundErr is set
 	southboundErr error
-}
-
-// check collects the result of one check.
-type check struct{ api.DoctorCheck }
-
-func (c *check) addFinding(fix, format string, args ...any) {
-	c.addWarning(fix, format, args...)
-	c.Status = api.CheckFailed
-}
-
-// addWarning adds a finding that does not make the host unhealthy.
-func (c *check) addWarning(fix, format string, args ...any) {
-	if c.Status != api.CheckFailed {
-		c.Status = api.CheckWarning
-	}
-	c.Findings = append(c.Findings, api.DoctorFinding{Problem: fmt.Sprintf(format, args...), Fix: fix})
-}
-
-// skip marks the check as incomplete, unless it has already found a problem.
-func (c *check) skip(reason string) {
-	c.Summary = reason
-	if c.Status == api.CheckOK {
-		c.Status = api.CheckSkipped
-	}
 }
 
 // Run runs all checks. Errors become findings.
@@ -88,27 +64,27 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 		h.tls = cmp.Or(h.tls, opts.TLS)
 		h.southbound, h.southboundErr = h.readSouthbound(ctx)
 	}
-	run := func(name string, step func(*check)) api.DoctorCheck {
-		c := &check{api.DoctorCheck{Name: name, Status: api.CheckOK}}
+	run := func(name string, step func(*check.Result)) api.DoctorCheck {
+		c := check.New(name)
 		switch {
 		case vswitchErr == nil:
 			step(c)
 		case name == "bridge":
-			c.addFinding("run the command as root on a hypervisor, start Open vSwitch, or correct --ovs",
+			c.AddFinding("run the command as root on a hypervisor, start Open vSwitch, or correct --ovs",
 				"cannot read the Open vSwitch database: %s", vswitchErr)
 		default:
-			c.skip("the Open vSwitch database is not available")
+			c.Skip("the Open vSwitch database is not available")
 		}
 		return c.DoctorCheck
 	}
 	return &api.DoctorReport{Checks: []api.DoctorCheck{
-		run("bridge", func(c *check) { h.checkIntegrationBridge(ctx, c) }),
+		run("bridge", func(c *check.Result) { h.checkIntegrationBridge(ctx, c) }),
 		run("datapath", h.checkDatapath),
 		run("tls", h.checkTLS),
 		run("chassis", h.checkChassis),
 		run("monitor-all", h.checkMonitorAll),
 		run("tunnel-mtu", h.checkTunnelMTU),
-		run("uplinks", func(c *check) { h.checkUplinks(ctx, c) }),
+		run("uplinks", func(c *check.Result) { h.checkUplinks(ctx, c) }),
 		run("routes", h.checkRoutes),
 		run("agent", h.checkAgent),
 		run("interfaces", h.checkInterfaces),
@@ -123,11 +99,11 @@ func (h *host) readVSwitch(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
-	db := ovs.OpenVSwitch{Client: client}
+	db := vswitchdb.OpenVSwitch{Client: client}
 	if h.vswitch, err = db.ReadVSwitch(ctx); err != nil {
 		return err
 	}
-	settings := ovs.Host{Southbound: h.opts.Southbound}.WithDefaults(h.vswitch.ExternalIDs)
+	settings := vswitchdb.Host{Southbound: h.opts.Southbound}.WithDefaults(h.vswitch.ExternalIDs)
 	h.chassis = settings.Chassis
 	h.bridge = settings.Bridge
 	h.remotes = settings.Southbound
@@ -139,7 +115,9 @@ func (h *host) readVSwitch(ctx context.Context) error {
 }
 
 // setting returns a setting of ovn-controller.
-func (h *host) setting(key string) string { return ovs.Setting(h.vswitch.ExternalIDs, h.chassis, key) }
+func (h *host) setting(key string) string {
+	return vswitchdb.Setting(h.vswitch.ExternalIDs, h.chassis, key)
+}
 
 // listSetting returns the elements of a comma-separated setting.
 func (h *host) listSetting(key string) []string {
@@ -147,8 +125,8 @@ func (h *host) listSetting(key string) []string {
 }
 
 // listGuests returns the interfaces of the integration bridge that name a logical port, except those of resolvers.
-func (h *host) listGuests() []ovs.Interface {
-	var guests []ovs.Interface
+func (h *host) listGuests() []vswitchdb.Interface {
+	var guests []vswitchdb.Interface
 	for _, i := range h.vswitch.Bridges[h.bridge].Interfaces {
 		if logicalPort(i) != "" && !dns.IsResolverPort(i) {
 			guests = append(guests, i)
@@ -157,7 +135,7 @@ func (h *host) listGuests() []ovs.Interface {
 	return guests
 }
 
-func logicalPort(i ovs.Interface) string { return i.ExternalIDs[ovs.KeyIfaceID] }
+func logicalPort(i vswitchdb.Interface) string { return i.ExternalIDs[vswitchdb.KeyIfaceID] }
 
 // setCommand returns the command that changes a setting of ovn-controller.
 func setCommand(key, value string) string {

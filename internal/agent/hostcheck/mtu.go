@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -17,23 +18,23 @@ const (
 	ethernetMTU    = 1500
 )
 
-func (h *host) checkTunnelMTU(c *check) {
+func (h *host) checkTunnelMTU(c *check.Result) {
 	addresses := h.listSetting("ovn-encap-ip")
 	if len(addresses) == 0 {
-		c.skip("ovn-encap-ip is not set")
+		c.Skip("ovn-encap-ip is not set")
 		return
 	}
 	links, err := net.Interfaces()
 	if err != nil {
-		c.addFinding("run the command as root", "cannot list the interfaces: %s", err)
+		c.AddFinding("run the command as root", "cannot list the interfaces: %s", err)
 		return
 	}
 	guestMTU, guest := h.findLargestGuestMTU(links)
-	report := c.addFinding
+	report := c.AddFinding
 	if guestMTU == 0 {
 		guestMTU = model.DefaultMTU
 		guest = "a VPC by default"
-		report = c.addWarning
+		report = c.AddWarning
 	}
 	var summaries []string
 	isIncomplete := false
@@ -41,7 +42,7 @@ func (h *host) checkTunnelMTU(c *check) {
 		ip := net.ParseIP(address)
 		i := slices.IndexFunc(links, func(link net.Interface) bool { return slices.ContainsFunc(listAddresses(&link), ip.Equal) })
 		if i < 0 {
-			c.addFinding("restore the address, also at each boot, or run "+setCommand("ovn-encap-ip", "ADDRESS"),
+			c.AddFinding("restore the address, also at each boot, or run "+setCommand("ovn-encap-ip", "ADDRESS"),
 				"no interface has the tunnel address %s", address)
 			continue
 		}
@@ -61,7 +62,7 @@ func (h *host) checkTunnelMTU(c *check) {
 	}
 	c.Summary = strings.Join(summaries, "; ")
 	if isIncomplete {
-		c.skip(c.Summary)
+		c.Skip(c.Summary)
 	}
 }
 

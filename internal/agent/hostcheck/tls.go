@@ -6,13 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 )
 
 // expiryWarning is how long before its expiry a certificate causes a warning.
 const expiryWarning = 30 * 24 * time.Hour
 
-func (h *host) checkTLS(c *check) {
+func (h *host) checkTLS(c *check.Result) {
 	if !strings.Contains(h.remotes, "ssl:") {
 		c.Summary = "the southbound connection does not use TLS"
 		return
@@ -20,16 +21,16 @@ func (h *host) checkTLS(c *check) {
 	files := h.tls
 	if files.PrivateKey == "" || files.Certificate == "" || files.CACert == "" {
 		if h.controller == nil {
-			c.skip("ovn-controller does not answer, so its TLS files are unknown; name them with --private-key, --certificate and --ca-cert")
+			c.Skip("ovn-controller does not answer, so its TLS files are unknown; name them with --private-key, --certificate and --ca-cert")
 			return
 		}
-		c.addFinding("add --ovn-controller-ssl-key, --ovn-controller-ssl-cert and --ovn-controller-ssl-ca-cert to OVN_CTL_OPTS "+
+		c.AddFinding("add --ovn-controller-ssl-key, --ovn-controller-ssl-cert and --ovn-controller-ssl-ca-cert to OVN_CTL_OPTS "+
 			"in /etc/default/ovn-host, and restart ovn-host", "ovn-controller lacks a private key, a certificate or a CA certificate")
 		return
 	}
 	pair, err := tls.LoadX509KeyPair(files.Certificate, files.PrivateKey)
 	if err != nil {
-		c.addFinding("install this host's certificate together with its own private key",
+		c.AddFinding("install this host's certificate together with its own private key",
 			"cannot use %s with %s: %s", files.Certificate, files.PrivateKey, err)
 		return
 	}
@@ -40,22 +41,22 @@ func (h *host) checkTLS(c *check) {
 
 	if name := leaf.Subject.CommonName; name != h.chassis {
 		// Without RBAC any name works. With it, the chassis check fails too.
-		c.addWarning(reissue, "%s has the common name %q, but southbound RBAC requires the chassis name %q", files.Certificate, name, h.chassis)
+		c.AddWarning(reissue, "%s has the common name %q, but southbound RBAC requires the chassis name %q", files.Certificate, name, h.chassis)
 	}
 	switch now := h.opts.Now; {
 	case now.After(leaf.NotAfter):
-		c.addFinding(reissue, "%s expired on %s", files.Certificate, expiry)
+		c.AddFinding(reissue, "%s expired on %s", files.Certificate, expiry)
 		return
 	case now.Before(leaf.NotBefore):
-		c.addFinding("correct the clock of this host", "%s is not valid before %s", files.Certificate, leaf.NotBefore.UTC().Format(time.RFC3339))
+		c.AddFinding("correct the clock of this host", "%s is not valid before %s", files.Certificate, leaf.NotBefore.UTC().Format(time.RFC3339))
 		return
 	case now.Add(expiryWarning).After(leaf.NotAfter):
-		c.addWarning(reissue, "%s expires on %s", files.Certificate, expiry)
+		c.AddWarning(reissue, "%s expires on %s", files.Certificate, expiry)
 	}
 	// The CA file identifies the database. Another CA may have signed this host's certificate.
 	if files.CACert == "none" {
-		c.addWarning("give ovn-controller the CA certificate", "the certificate of the southbound database is not verified")
+		c.AddWarning("give ovn-controller the CA certificate", "the certificate of the southbound database is not verified")
 	} else if _, err := tlsfiles.ReadPool(files.CACert); err != nil {
-		c.addFinding("install the certificate of the CA that signs for the southbound database", "%s", err)
+		c.AddFinding("install the certificate of the CA that signs for the southbound database", "%s", err)
 	}
 }

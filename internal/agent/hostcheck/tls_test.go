@@ -17,7 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -52,10 +53,10 @@ func TestTLSCheckFindsFaults(t *testing.T) {
 		{"hv1-privkey.pem", "hv1-cert.pem", ca, lifetime - time.Hour, api.CheckWarning, "expires on"},
 		{"hv1-privkey.pem", "hv1-cert.pem", ca, lifetime + time.Hour, api.CheckFailed, "expired on"},
 	} {
-		h := &host{opts: Options{Now: time.Now().Add(tc.age)}, chassis: "hv1", remotes: "ssl:192.0.2.1:6642", tls: ovs.TLSFiles{
+		h := &host{opts: Options{Now: time.Now().Add(tc.age)}, chassis: "hv1", remotes: "ssl:192.0.2.1:6642", tls: vswitchdb.TLSFiles{
 			PrivateKey: filepath.Join(dir, tc.key), Certificate: filepath.Join(dir, tc.cert), CACert: filepath.Join(dir, tc.ca),
 		}}
-		c := &check{api.DoctorCheck{Status: api.CheckOK}}
+		c := check.New("test")
 		h.checkTLS(c)
 		require.Equal(t, tc.status, c.Status, "%+v: %+v", tc, c.Findings)
 		if tc.status != api.CheckOK {
@@ -80,9 +81,9 @@ func TestTLSCheckAcceptsKeyAndCertificateInOneFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "hv1.pem")
 	for _, content := range [][]byte{slices.Concat(certPEM, keyPEM), slices.Concat(keyPEM, certPEM)} {
 		require.NoError(t, os.WriteFile(path, content, 0o600))
-		files := ovs.TLSFiles{PrivateKey: path, Certificate: path, CACert: path}
+		files := vswitchdb.TLSFiles{PrivateKey: path, Certificate: path, CACert: path}
 		h := &host{opts: Options{Now: now}, chassis: "hv1", remotes: "ssl:192.0.2.1:6642", tls: files}
-		c := &check{api.DoctorCheck{Status: api.CheckOK}}
+		c := check.New("test")
 		h.checkTLS(c)
 		require.Empty(t, c.Findings)
 		require.Contains(t, c.Summary, "valid until")
@@ -91,6 +92,6 @@ func TestTLSCheckAcceptsKeyAndCertificateInOneFile(t *testing.T) {
 
 func TestTLSFilesAreFoundOnTheCommandLine(t *testing.T) {
 	args := strings.Fields("ovn-controller unix:db.sock --private-key=key.pem -c cert.pem --ca-cert=ca.pem --detach -p")
-	require.Equal(t, ovs.TLSFiles{PrivateKey: "key.pem", Certificate: "cert.pem", CACert: "ca.pem"}, parseTLSOptions(args[:len(args)-1]))
+	require.Equal(t, vswitchdb.TLSFiles{PrivateKey: "key.pem", Certificate: "cert.pem", CACert: "ca.pem"}, parseTLSOptions(args[:len(args)-1]))
 	require.Empty(t, parseTLSOptions(args).PrivateKey, "an option without a value")
 }

@@ -1,4 +1,4 @@
-// Package httpapi serves the agent's read-only HTTP API. Package agentclient is its client.
+// Package httpapi serves the agent's read-only HTTP API. Package agent/client is its client.
 package httpapi
 
 import (
@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -35,7 +35,7 @@ const (
 // Server is the API of one agent.
 type Server struct {
 	// TLS has the certificate of the chassis and the CA of the clients. The zero value selects plain HTTP.
-	TLS ovs.TLSFiles
+	TLS vswitchdb.TLSFiles
 	// Clients lists the permitted common names of client certificates.
 	Clients    []string
 	ReadStatus func(context.Context) (api.AgentStatus, error)
@@ -49,7 +49,7 @@ type Server struct {
 
 // Scheme returns the scheme of the API's URL.
 func (s *Server) Scheme() string {
-	if s.TLS == (ovs.TLSFiles{}) {
+	if s.TLS == (vswitchdb.TLSFiles{}) {
 		return "http"
 	}
 	return "https"

@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/conntrack"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/observe/connections"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -78,7 +78,7 @@ func (s *Service) recordConnections(ctx context.Context) {
 	}
 }
 
-func (s *Service) readBridge(ctx context.Context) (*ovs.Bridge, error) {
+func (s *Service) readBridge(ctx context.Context) (*vswitchdb.Bridge, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
 	name := s.currentHost().Bridge
@@ -94,7 +94,7 @@ func (s *Service) scanVSwitchd(ctx context.Context, visit func(line string), com
 	if err != nil {
 		return err
 	}
-	return ovs.ScanDaemon(ctx, filepath.Join(filepath.Dir(socket), "*vswitchd*.ctl"), visit, command, args...)
+	return vswitchdb.ScanDaemon(ctx, filepath.Join(filepath.Dir(socket), "*vswitchd*.ctl"), visit, command, args...)
 }
 
 // hasFlows reports whether the bridge has a flow of a Port_Binding in the datapath with a tunnel key.

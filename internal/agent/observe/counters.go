@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -192,7 +192,7 @@ func (o cookieOwner) addFlow(flow, counted flowReading, dump *flowDump) {
 
 // replaceRows derives the rows from all logical flows of the switch that have the priority of an ACL
 // row. They must have been read after addDump(dump). A row inherits the counters of an earlier one with its signature.
-func (c *switchCounters) replaceRows(flows []ovs.LogicalFlow, dump *flowDump) {
+func (c *switchCounters) replaceRows(flows []sbdb.LogicalFlow, dump *flowDump) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if dump.startedAt.Before(c.rowsAt) { // a concurrent update has been faster
@@ -294,7 +294,7 @@ var (
 )
 
 // parseACLFlow returns false for a flow of another stage.
-func parseACLFlow(flow ovs.LogicalFlow) (aclFlow, bool) {
+func parseACLFlow(flow sbdb.LogicalFlow) (aclFlow, bool) {
 	if !stagePattern().MatchString(flow.Stage) {
 		return aclFlow{}, false
 	}

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-func newLogicalFlow(cookie, priority int, match string) ovs.LogicalFlow {
-	return ovs.LogicalFlow{UUID: fmt.Sprintf("%08x-0", cookie), Stage: "ls_out_acl", Priority: priority, Match: match, Actions: "next;"}
+func newLogicalFlow(cookie, priority int, match string) sbdb.LogicalFlow {
+	return sbdb.LogicalFlow{UUID: fmt.Sprintf("%08x-0", cookie), Stage: "ls_out_acl", Priority: priority, Match: match, Actions: "next;"}
 }
 
 func dumpAt(elapsed time.Duration, flows ...flowReading) *flowDump {
@@ -20,7 +20,7 @@ func dumpAt(elapsed time.Duration, flows ...flowReading) *flowDump {
 }
 
 // update counts a dump like the service, which finds the given logical flows if it needs them.
-func update(c *switchCounters, flows []ovs.LogicalFlow, dump *flowDump) (hasLookedUp bool) {
+func update(c *switchCounters, flows []sbdb.LogicalFlow, dump *flowDump) (hasLookedUp bool) {
 	if isComplete := c.addDump(dump); isComplete {
 		return false
 	}
@@ -60,9 +60,9 @@ func TestCountersDetectFlowsThatStartAgain(t *testing.T) {
 		"new cookie, either is correct": {flowReading{cookie: 2, packets: 8, age: 4 * s, idleTime: s}, 8},
 	} {
 		var counters switchCounters
-		update(&counters, []ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dumpAt(0, flowReading{cookie: 1, packets: 5, age: 60 * s}))
+		update(&counters, []sbdb.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dumpAt(0, flowReading{cookie: 1, packets: 5, age: 60 * s}))
 		dump := dumpAt(10*s, c.later)
-		update(&counters, []ovs.LogicalFlow{newLogicalFlow(2, 2000, "udp")}, dump)
+		update(&counters, []sbdb.LogicalFlow{newLogicalFlow(2, 2000, "udp")}, dump)
 		require.True(t, counters.addDump(dump))
 		require.Equal(t, []uint64{c.want}, listPackets(&counters), name)
 		require.Equal(t, epoch.Add(-60*s), counters.listRows()[0].Since, name)
@@ -71,11 +71,11 @@ func TestCountersDetectFlowsThatStartAgain(t *testing.T) {
 
 func TestCountersOfDuplicateRulesFollowTheirOrder(t *testing.T) {
 	var counters switchCounters
-	update(&counters, []ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp"), newLogicalFlow(2, 1999, "udp")},
+	update(&counters, []sbdb.LogicalFlow{newLogicalFlow(1, 2000, "udp"), newLogicalFlow(2, 1999, "udp")},
 		dumpAt(0, flowReading{id: 1, cookie: 1, packets: 5}, flowReading{id: 2, cookie: 2}))
 
 	// After an insertion, the first duplicate has the former flow of the second.
-	flows := []ovs.LogicalFlow{newLogicalFlow(3, 2000, "tcp"), newLogicalFlow(2, 1999, "udp"), newLogicalFlow(4, 1998, "udp")}
+	flows := []sbdb.LogicalFlow{newLogicalFlow(3, 2000, "tcp"), newLogicalFlow(2, 1999, "udp"), newLogicalFlow(4, 1998, "udp")}
 	update(&counters, flows, dumpAt(time.Minute, flowReading{id: 3, cookie: 3}, flowReading{id: 2, cookie: 2, packets: 1, age: time.Minute}))
 	require.Equal(t, []uint64{0, 6, 0}, listPackets(&counters))
 }
@@ -88,7 +88,7 @@ func TestMissingCookieIsLookedUpAgainLater(t *testing.T) {
 
 	dump := dumpAt(missingCookieRetry+time.Second, flow)
 	require.False(t, counters.addDump(dump))
-	update(&counters, []ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dump)
+	update(&counters, []sbdb.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dump)
 	require.Equal(t, []uint64{5}, listPackets(&counters))
 }
 
@@ -108,7 +108,7 @@ func TestConcurrentUpdatesCountEachPacketOnce(t *testing.T) {
 	var counters switchCounters
 	slow := dumpAt(0, flowReading{cookie: 1, packets: 5, age: time.Hour})
 	require.False(t, counters.addDump(slow))
-	update(&counters, []ovs.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dumpAt(time.Second, flowReading{cookie: 1, packets: 9, age: time.Hour + time.Second}))
+	update(&counters, []sbdb.LogicalFlow{newLogicalFlow(1, 2000, "udp")}, dumpAt(time.Second, flowReading{cookie: 1, packets: 9, age: time.Hour + time.Second}))
 
 	counters.replaceRows(nil, slow)
 	require.True(t, counters.addDump(dumpAt(time.Second/2, flowReading{cookie: 1, packets: 7, age: time.Hour})))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -74,7 +74,7 @@ func (s *Service) pollCounters(ctx context.Context) error {
 }
 
 // listSwitches returns copies of the switches, and the southbound database or nil.
-func (s *Service) listSwitches() (switches []localSwitch, sb *ovs.Southbound) {
+func (s *Service) listSwitches() (switches []localSwitch, sb *sbdb.Southbound) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sw := range s.switches {
@@ -85,7 +85,7 @@ func (s *Service) listSwitches() (switches []localSwitch, sb *ovs.Southbound) {
 
 // updateCounters adds the packets since the last update to the counters of some switches. keys must select
 // their flows. It holds no lock while it reads, so a large VPC does not delay the requests about others.
-func (s *Service) updateCounters(ctx context.Context, sb *ovs.Southbound, switches []localSwitch, keys []uint64) error {
+func (s *Service) updateCounters(ctx context.Context, sb *sbdb.Southbound, switches []localSwitch, keys []uint64) error {
 	if len(switches) == 0 {
 		return nil
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 )
@@ -22,7 +22,7 @@ func newObservingService(t *testing.T) (*Service, *panictest.Recorder) {
 	s, err := New(Options{OVS: "unix:/missing/db.sock", Registerer: prometheus.NewRegistry(), Panics: r.Guard, Log: r.Log, Now: time.Now})
 	require.NoError(t, err)
 	t.Cleanup(s.ovs.Close)
-	s.sb = &ovs.Southbound{}
+	s.sb = &sbdb.Southbound{}
 	s.byKey = map[uint64]*localSwitch{1: s.ensureSwitch("datapath", "shop")}
 	s.startListening()
 	return s, r

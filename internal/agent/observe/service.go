@@ -22,8 +22,9 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/observe/connections"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -48,7 +49,7 @@ type Options struct {
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
 	// Host overrides the settings of ovn-controller.
-	Host ovs.Host
+	Host vswitchdb.Host
 	// Owner is the installation whose VPCs are observed.
 	Owner string
 	// StateDir is the directory for the file of recorded connections.
@@ -65,7 +66,7 @@ type Options struct {
 type Service struct {
 	opts     Options
 	metrics  *metrics
-	ovs      ovs.OpenVSwitch
+	ovs      vswitchdb.OpenVSwitch
 	recorder *connections.Recorder
 	// requests lets concurrent requests about a VPC share one update of its counters.
 	requests singleflight.Group
@@ -73,8 +74,8 @@ type Service struct {
 	refreshes singleflight.Group
 
 	mu        sync.Mutex
-	host      ovs.Host
-	sb        *ovs.Southbound         // nil while the ports are not being watched
+	host      vswitchdb.Host
+	sb        *sbdb.Southbound        // nil while the ports are not being watched
 	listenErr error                   // nil while packets are being received
 	switches  map[string]*localSwitch // by datapath
 	byKey     map[uint64]*localSwitch // the same, by tunnel key
@@ -106,7 +107,7 @@ func New(opts Options) (*Service, error) {
 	s := &Service{
 		opts:      opts,
 		metrics:   m,
-		ovs:       ovs.OpenVSwitch{Client: client},
+		ovs:       vswitchdb.OpenVSwitch{Client: client},
 		listenErr: errStarting,
 		switches:  map[string]*localSwitch{},
 		logs:      map[string]*dropLog{},
@@ -121,10 +122,10 @@ func (s *Service) Run(ctx context.Context) {
 	if err := s.runGuarded(s.recorder.Load); err != nil {
 		s.opts.Log.WarnContext(ctx, "cannot load the recorded connections, starting without them", "error", err)
 	}
-	monitor := func(ctx context.Context, sb ovs.Southbound) error {
+	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
 		return s.runGuarded(func() error { return s.watchPorts(ctx, sb) })
 	}
-	watcher := ovs.NewWatcher(s.opts.Southbound, monitor, func(ctx context.Context, err error) {
+	watcher := sbdb.NewWatcher(s.opts.Southbound, monitor, func(ctx context.Context, err error) {
 		s.opts.Log.WarnContext(ctx, "cannot watch ports, retrying", "error", err)
 	})
 	defer watcher.Stop()
@@ -167,12 +168,12 @@ func (s *Service) runGuarded(work func() error) error {
 	return s.opts.Panics.Run(s.opts.Log, panics.Observe, work)
 }
 
-func (s *Service) followHost(ctx context.Context) (ovs.Host, error) {
+func (s *Service) followHost(ctx context.Context) (vswitchdb.Host, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
 	settings, err := s.ovs.ReadSettings(ctx)
 	if err != nil {
-		return ovs.Host{}, err
+		return vswitchdb.Host{}, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,14 +181,14 @@ func (s *Service) followHost(ctx context.Context) (ovs.Host, error) {
 	return s.host, nil
 }
 
-func (s *Service) currentHost() ovs.Host {
+func (s *Service) currentHost() vswitchdb.Host {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.host
 }
 
 func (s *Service) findSocket() (string, error) {
-	socket, isKnown := ovs.FindManagementSocket(s.opts.OVS, s.currentHost().Bridge)
+	socket, isKnown := vswitchdb.FindManagementSocket(s.opts.OVS, s.currentHost().Bridge)
 	if !isKnown {
 		return "", errors.New("the directory of Open vSwitch's sockets is unknown: set --ovs to a unix: remote")
 	}
@@ -195,19 +196,19 @@ func (s *Service) findSocket() (string, error) {
 }
 
 // watchPorts follows the ports of the chassis until ctx ends or the connection breaks.
-func (s *Service) watchPorts(ctx context.Context, sb ovs.Southbound) error {
+func (s *Service) watchPorts(ctx context.Context, sb sbdb.Southbound) error {
 	defer s.recorder.Suspend()
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.sb = nil
 	}()
-	return sb.WatchPorts(ctx, ovs.PortWatch{
+	return sb.WatchPorts(ctx, sbdb.PortWatch{
 		Chassis:   s.currentHost().Chassis,
-		Select:    func([]ovs.Port, bool) ovs.PortSelection { return s.recorder.SelectPorts() },
+		Select:    func([]sbdb.Port, bool) sbdb.PortSelection { return s.recorder.SelectPorts() },
 		Interval:  time.Minute,
 		Datapaths: true,
-		Loaded: func(state ovs.PortState) {
+		Loaded: func(state sbdb.PortState) {
 			if s.opts.Panics.Do(s.opts.Log, panics.Observe, func() { s.recorder.SetPorts(state) }) != nil {
 				s.recorder.Suspend()
 			}
@@ -225,7 +226,7 @@ func (s *Service) watchPorts(ctx context.Context, sb ovs.Southbound) error {
 
 // markMissedSwitches records that packets were discarded, in the VPCs that have got a further local
 // switch while the southbound database was unreachable.
-func (s *Service) markMissedSwitches(ports []ovs.Port) {
+func (s *Service) markMissedSwitches(ports []sbdb.Port) {
 	for _, port := range ports {
 		if id, ok := s.findAttachment(port); ok && s.switches[port.Datapath] == nil && s.logs[id.VPC] != nil {
 			s.logs[id.VPC].addInterruption(s.opts.Now())
@@ -234,13 +235,13 @@ func (s *Service) markMissedSwitches(ports []ovs.Port) {
 }
 
 // findAttachment returns false for a port that is no attachment of the installation.
-func (s *Service) findAttachment(port ovs.Port) (model.ID, bool) {
+func (s *Service) findAttachment(port sbdb.Port) (model.ID, bool) {
 	id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource])
 	return id, ok && id.Kind == model.KindAttachment && port.ExternalIDs[translate.KeyOwner] == s.opts.Owner
 }
 
 // updateSwitches records the tiers and attachments behind the tunnel keys of the local ports.
-func (s *Service) updateSwitches(ports []ovs.Port, keys map[string]int) {
+func (s *Service) updateSwitches(ports []sbdb.Port, keys map[string]int) {
 	now := s.opts.Now()
 	attachments := map[*localSwitch]map[uint32]string{}
 	for _, port := range ports {

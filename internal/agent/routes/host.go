@@ -14,12 +14,12 @@ import (
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
 // ListFamilies returns the IP families of a routed network.
-func ListFamilies(network ovs.ExternalNetwork) (families []model.IPFamily) {
+func ListFamilies(network sbdb.ExternalNetwork) (families []model.IPFamily) {
 	if slices.ContainsFunc(network.CIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() }) {
 		families = append(families, model.IPv4)
 	}

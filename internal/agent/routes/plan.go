@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -14,7 +14,7 @@ var errCutOff = errors.New("withdrawn, because all tunnels of this chassis are d
 
 // route is a prefix that OVN serves on this chassis.
 type route struct {
-	ovs.ResidentPrefix
+	sbdb.ResidentPrefix
 	network string
 	// err says why the kernel must not have the route, or does not have it.
 	err error
@@ -22,7 +22,7 @@ type route struct {
 
 // choosePort returns the port that the host needs, or noPort, and why each of the other networks is not
 // served. Among several networks, the one that is being served stays.
-func choosePort(networks []ovs.RoutedNetwork, bridges map[string]string, served string) (portConfig, map[string]error) {
+func choosePort(networks []sbdb.RoutedNetwork, bridges map[string]string, served string) (portConfig, map[string]error) {
 	problems := map[string]error{}
 	var candidates []portConfig
 	for _, n := range networks {
@@ -45,7 +45,7 @@ func choosePort(networks []ovs.RoutedNetwork, bridges map[string]string, served 
 }
 
 // planRoutes is decideRoutes with the present networks of the host.
-func planRoutes(networks []ovs.RoutedNetwork, host hostState) ([]route, error) {
+func planRoutes(networks []sbdb.RoutedNetwork, host hostState) ([]route, error) {
 	if len(networks) == 0 {
 		return nil, nil
 	}
@@ -57,7 +57,7 @@ func planRoutes(networks []ovs.RoutedNetwork, host hostState) ([]route, error) {
 }
 
 // decideRoutes returns one route for each prefix of a network, sorted by prefix.
-func decideRoutes(networks []ovs.RoutedNetwork, host hostState, connected []HostNetwork) (routes []route) {
+func decideRoutes(networks []sbdb.RoutedNetwork, host hostState, connected []HostNetwork) (routes []route) {
 	for _, n := range networks {
 		isListed := map[netip.Prefix]bool{}
 		for _, resident := range n.Prefixes {

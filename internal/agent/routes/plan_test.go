@@ -7,17 +7,18 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
-func newNetwork(name, physicalNetwork string, prefixes ...ovs.ResidentPrefix) ovs.RoutedNetwork {
-	network := ovs.ExternalNetwork{Name: name, PhysicalNetwork: physicalNetwork, MTU: 576}
-	return ovs.RoutedNetwork{ExternalNetwork: network, Prefixes: prefixes}
+func newNetwork(name, physicalNetwork string, prefixes ...sbdb.ResidentPrefix) sbdb.RoutedNetwork {
+	network := sbdb.ExternalNetwork{Name: name, PhysicalNetwork: physicalNetwork, MTU: 576}
+	return sbdb.RoutedNetwork{ExternalNetwork: network, Prefixes: prefixes}
 }
 
 func TestHostKeepsServingItsNetworkWhenAnotherAppears(t *testing.T) {
-	networks := []ovs.RoutedNetwork{newNetwork("a", "unmapped"), newNetwork("b", "physnet1"), newNetwork("c", "physnet2")}
+	networks := []sbdb.RoutedNetwork{newNetwork("a", "unmapped"), newNetwork("b", "physnet1"), newNetwork("c", "physnet2")}
 	bridges := map[string]string{"physnet1": "br-1", "physnet2": "br-2"}
 
 	port, problems := choosePort(networks, bridges, "c")
@@ -33,11 +34,11 @@ func TestHostKeepsServingItsNetworkWhenAnotherAppears(t *testing.T) {
 }
 
 func TestRoutesAreRefusedOrWithdrawnWithAReason(t *testing.T) {
-	gateway := func(prefix string) ovs.ResidentPrefix {
-		return ovs.ResidentPrefix{Prefix: netip.MustParsePrefix(prefix), CanFailOver: true}
+	gateway := func(prefix string) sbdb.ResidentPrefix {
+		return sbdb.ResidentPrefix{Prefix: netip.MustParsePrefix(prefix), CanFailOver: true}
 	}
-	distributed := ovs.ResidentPrefix{Prefix: netip.MustParsePrefix("203.0.113.2/32")}
-	networks := []ovs.RoutedNetwork{newNetwork("public", "physnet1",
+	distributed := sbdb.ResidentPrefix{Prefix: netip.MustParsePrefix("203.0.113.2/32")}
+	networks := []sbdb.RoutedNetwork{newNetwork("public", "physnet1",
 		distributed, gateway("203.0.113.1/32"), gateway("203.0.113.1/32"), gateway("10.99.0.0/16"), gateway("2001:db8::1/128"))}
 	connected := []HostNetwork{{netip.MustParsePrefix("10.99.5.0/24"), "mg0"}, {netip.MustParsePrefix("2001:db8::/64"), "eth0"}}
 	decide := func(host hostState) (lines []string) {
@@ -67,6 +68,6 @@ func TestRoutesAreRefusedOrWithdrawnWithAReason(t *testing.T) {
 
 func TestChassisWithoutBFDIsNotCutOff(t *testing.T) {
 	assert.False(t, isCutOff(nil))
-	assert.False(t, isCutOff([]ovs.Tunnel{{IsUp: false}, {IsUp: true}}))
-	assert.True(t, isCutOff([]ovs.Tunnel{{IsUp: false}}))
+	assert.False(t, isCutOff([]vswitchdb.Tunnel{{IsUp: false}, {IsUp: true}}))
+	assert.True(t, isCutOff([]vswitchdb.Tunnel{{IsUp: false}}))
 }

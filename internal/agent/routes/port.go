@@ -15,7 +15,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -67,7 +67,7 @@ type portConfig struct {
 var noPort portConfig
 
 // parsePortConfig returns noPort if the interface is nil or belongs to another installation.
-func parsePortConfig(i *ovs.Interface, owner string) portConfig {
+func parsePortConfig(i *vswitchdb.Interface, owner string) portConfig {
 	if i == nil || i.ExternalIDs[keyOwner] != owner {
 		return noPort
 	}
@@ -76,11 +76,13 @@ func parsePortConfig(i *ovs.Interface, owner string) portConfig {
 }
 
 // IsPortOf reports whether an interface is the port of a routed network.
-func IsPortOf(i ovs.Interface, network string) bool { return i.ExternalIDs[keyNetwork] == network }
+func IsPortOf(i vswitchdb.Interface, network string) bool {
+	return i.ExternalIDs[keyNetwork] == network
+}
 
 // ensurePort takes the next step toward a working port. present is nil if Open vSwitch has no port with the name.
 // It returns errPortPending while more steps follow.
-func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *ovs.Interface) error {
+func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *vswitchdb.Interface) error {
 	if err := s.ensureFilter(); err != nil {
 		return err
 	}
@@ -113,7 +115,7 @@ func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *ov
 }
 
 // ensureMTU is separate from ensurePort, because a port with the old MTU still passes packets and keeps its routes.
-func (s *Service) ensureMTU(ctx context.Context, wanted portConfig, present ovs.Interface) error {
+func (s *Service) ensureMTU(ctx context.Context, wanted portConfig, present vswitchdb.Interface) error {
 	if present.RequestedMTU == wanted.mtu {
 		return nil
 	}
@@ -121,7 +123,7 @@ func (s *Service) ensureMTU(ctx context.Context, wanted portConfig, present ovs.
 }
 
 func (s *Service) addPort(ctx context.Context, config portConfig) error {
-	err := s.ovs.AddInterface(ctx, config.bridge, ovs.NewInterface{
+	err := s.ovs.AddInterface(ctx, config.bridge, vswitchdb.NewInterface{
 		Name: PortName,
 		Type: "internal",
 		MAC:  portMAC.String(),
@@ -211,7 +213,7 @@ func configureLink(link netlink.Link, bridge string) error {
 // could not answer its own VPC: OVN sends that reply to the gateway's MAC, which may be on another host.
 // ovs-vswitchd loses the flow when it restarts.
 func (s *Service) ensureFlow(ctx context.Context, config portConfig) error {
-	socket, isLocal := ovs.FindManagementSocket(s.opts.OVS, config.bridge)
+	socket, isLocal := vswitchdb.FindManagementSocket(s.opts.OVS, config.bridge)
 	if !isLocal {
 		return fmt.Errorf("cannot add a flow to bridge %s, because %s is not a Unix socket", config.bridge, s.opts.OVS)
 	}
@@ -226,7 +228,7 @@ func (s *Service) ensureFlow(ctx context.Context, config portConfig) error {
 
 // removePort removes this installation's port with its routes, its filter and its flow. The port goes last, so
 // that the next check repeats an interrupted removal.
-func (s *Service) removePort(ctx context.Context, present *ovs.Interface) error {
+func (s *Service) removePort(ctx context.Context, present *vswitchdb.Interface) error {
 	if present == nil && s.isFilterLoaded { // the port could not be added, or someone has deleted it
 		return s.deleteFilter()
 	}
@@ -237,7 +239,7 @@ func (s *Service) removePort(ctx context.Context, present *ovs.Interface) error 
 	if err := s.deleteFilter(); err != nil {
 		return err
 	}
-	if socket, isLocal := ovs.FindManagementSocket(s.opts.OVS, config.bridge); isLocal {
+	if socket, isLocal := vswitchdb.FindManagementSocket(s.opts.OVS, config.bridge); isLocal {
 		// Without the socket, ovs-vswitchd does not run the bridge, and so has no flow.
 		err := openflow.DeleteFlows(ctx, socket, flowCookie)
 		if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ECONNREFUSED) {

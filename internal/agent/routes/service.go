@@ -21,8 +21,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -44,7 +45,7 @@ type Options struct {
 	// OVS is the remote of the hypervisor's Open vSwitch database. The sockets of the bridges must be in the same directory.
 	OVS string
 	// Host overrides the settings of ovn-controller.
-	Host ovs.Host
+	Host vswitchdb.Host
 	// Owner is the installation whose networks are served.
 	Owner      string
 	Registerer prometheus.Registerer
@@ -56,12 +57,12 @@ type Options struct {
 type Service struct {
 	opts    Options
 	metrics *metrics
-	ovs     ovs.OpenVSwitch
+	ovs     vswitchdb.OpenVSwitch
 
-	watcher *ovs.Watcher
+	watcher *sbdb.Watcher
 	chassis atomic.Value // the name, for the watcher's next connection
 	// networks is nil until the southbound database has been read. It stays while that is unreachable.
-	networks atomic.Pointer[[]ovs.RoutedNetwork]
+	networks atomic.Pointer[[]sbdb.RoutedNetwork]
 	changed  chan struct{} // has an element after a change of networks
 
 	// Only Run uses these fields.
@@ -92,15 +93,15 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{opts: opts, ovs: ovs.OpenVSwitch{Client: client}, changed: make(chan struct{}, 1)}
+	s := &Service{opts: opts, ovs: vswitchdb.OpenVSwitch{Client: client}, changed: make(chan struct{}, 1)}
 	s.metrics, err = newMetrics(opts.Registerer)
 	if err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
-	monitor := func(ctx context.Context, sb ovs.Southbound) error {
+	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
 		return s.runGuarded(func() error { return sb.WatchRoutedNetworks(ctx, opts.Owner, s.chassis.Load().(string), s.setNetworks) })
 	}
-	s.watcher = ovs.NewWatcher(opts.Southbound, monitor, func(ctx context.Context, err error) {
+	s.watcher = sbdb.NewWatcher(opts.Southbound, monitor, func(ctx context.Context, err error) {
 		opts.Log.WarnContext(ctx, "cannot watch routed networks, retrying", "error", err)
 	})
 	return s, nil
@@ -111,7 +112,7 @@ func (s *Service) runGuarded(work func() error) error {
 }
 
 // setNetworks passes the networks to Run without blocking.
-func (s *Service) setNetworks(networks []ovs.RoutedNetwork) {
+func (s *Service) setNetworks(networks []sbdb.RoutedNetwork) {
 	s.networks.Store(&networks)
 	select {
 	case s.changed <- struct{}{}:
@@ -169,7 +170,7 @@ func (s *Service) checkHost(ctx context.Context) error {
 		return errors.Join(filterErr, err)
 	}
 	host := s.opts.Host.WithDefaults(settings)
-	bridges := ovs.ParseBridgeMappings(ovs.Setting(settings, host.Chassis, "ovn-bridge-mappings"))
+	bridges := sbdb.ParseBridgeMappings(vswitchdb.Setting(settings, host.Chassis, "ovn-bridge-mappings"))
 	wanted := parsePortConfig(present, s.opts.Owner)
 	// Most hosts have no external network, and need not load the southbound database with another monitor.
 	if needsNetworks := len(bridges) > 0 || wanted != noPort; needsNetworks && !s.opts.Disabled {
@@ -219,8 +220,8 @@ func (s *Service) checkTunnels(ctx context.Context) error {
 	return nil
 }
 
-func isCutOff(tunnels []ovs.Tunnel) bool {
-	return len(tunnels) > 0 && !slices.ContainsFunc(tunnels, func(t ovs.Tunnel) bool { return t.IsUp })
+func isCutOff(tunnels []vswitchdb.Tunnel) bool {
+	return len(tunnels) > 0 && !slices.ContainsFunc(tunnels, func(t vswitchdb.Tunnel) bool { return t.IsUp })
 }
 
 // updateRoutes brings the kernel's routes in line with the last known state of the southbound database.
@@ -278,36 +279,36 @@ func (s *Service) ListPublicPrefixes() (prefixes []netip.Prefix) {
 }
 
 // CheckUplink reports whether the host can pass the packets of a routed network now. It is safe for concurrent use.
-func (s *Service) CheckUplink(network ovs.ExternalNetwork) (ovs.UplinkResult, error) {
+func (s *Service) CheckUplink(network sbdb.ExternalNetwork) (sbdb.UplinkResult, error) {
 	latest := s.latest.Load()
 	if latest == nil {
-		return ovs.UplinkUnchecked, nil
+		return sbdb.UplinkUnchecked, nil
 	}
 	switch problem := latest.host.findProblem(network.Name); {
 	case errors.Is(problem, errPortPending):
-		return ovs.UplinkUnchecked, nil
+		return sbdb.UplinkUnchecked, nil
 	case errors.Is(problem, errNoFilter):
-		return ovs.UplinkNoFilter, nil
+		return sbdb.UplinkNoFilter, nil
 	case problem != nil:
-		return ovs.UplinkNoCarrier, nil
+		return sbdb.UplinkNoCarrier, nil
 	}
 	for _, family := range ListFamilies(network) {
 		isForwarding, err := IsForwarding(family)
 		if err != nil {
-			return ovs.UplinkUnchecked, err
+			return sbdb.UplinkUnchecked, err
 		}
 		if !isForwarding {
-			return ovs.UplinkNoForwarding, nil
+			return sbdb.UplinkNoForwarding, nil
 		}
 		interfaces, err := FindDefaultRoute(family)
 		if err != nil {
-			return ovs.UplinkUnchecked, err
+			return sbdb.UplinkUnchecked, err
 		}
 		if len(interfaces) == 0 {
-			return ovs.UplinkNoRoute, nil
+			return sbdb.UplinkNoRoute, nil
 		}
 	}
-	return ovs.UplinkUp, nil
+	return sbdb.UplinkUp, nil
 }
 
 // findProblem returns nil if the host's port serves a network.

@@ -9,7 +9,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -22,7 +23,7 @@ var errMissing = errors.New("the kernel does not have the route; see the log of 
 // all of the kernel's routes in that way, together with the error. It returns nothing for a host without the port.
 //
 // The remotes of southbound default to external_ids:ovn-remote, and its TLS files to those of "ovs-vsctl set-ssl".
-func ReadStatus(ctx context.Context, vswitch ovs.OpenVSwitch, southbound nbdb.Options, owner string) ([]api.AgentRoute, error) {
+func ReadStatus(ctx context.Context, vswitch vswitchdb.OpenVSwitch, southbound nbdb.Options, owner string) ([]api.AgentRoute, error) {
 	port, err := vswitch.ReadInterface(ctx, PortName)
 	if err != nil || parsePortConfig(port, owner) == noPort {
 		return nil, err
@@ -40,7 +41,7 @@ func ReadStatus(ctx context.Context, vswitch ovs.OpenVSwitch, southbound nbdb.Op
 		return nil, err
 	}
 
-	host := ovs.Host{}.WithDefaults(settings)
+	host := vswitchdb.Host{}.WithDefaults(settings)
 	southbound.Remotes = cmp.Or(southbound.Remotes, host.Southbound)
 	southbound.AnyMember = true
 	if southbound.PrivateKey == "" {
@@ -55,7 +56,7 @@ func ReadStatus(ctx context.Context, vswitch ovs.OpenVSwitch, southbound nbdb.Op
 	networks, southboundErr := readNetworks(ctx, southbound, owner, host.Chassis)
 	state := hostState{isCutOff: isCutOff(tunnels)}
 	served := parsePortConfig(port, owner).network
-	bridges := ovs.ParseBridgeMappings(ovs.Setting(settings, host.Chassis, "ovn-bridge-mappings"))
+	bridges := sbdb.ParseBridgeMappings(vswitchdb.Setting(settings, host.Chassis, "ovn-bridge-mappings"))
 	state.port, state.problems = choosePort(networks, bridges, served)
 	routes, err := planRoutes(networks, state)
 	if err != nil {
@@ -86,7 +87,7 @@ func listInstalledRoutes() (map[netip.Prefix]netip.Addr, error) {
 }
 
 // readNetworks returns the first result of a watch.
-func readNetworks(ctx context.Context, options nbdb.Options, owner, chassis string) (networks []ovs.RoutedNetwork, err error) {
+func readNetworks(ctx context.Context, options nbdb.Options, owner, chassis string) (networks []sbdb.RoutedNetwork, err error) {
 	client, err := nbdb.New(options)
 	if err != nil {
 		return nil, err
@@ -95,7 +96,7 @@ func readNetworks(ctx context.Context, options nbdb.Options, owner, chassis stri
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	isLoaded := false
-	err = ovs.Southbound{Client: client}.WatchRoutedNetworks(ctx, owner, chassis, func(loaded []ovs.RoutedNetwork) {
+	err = sbdb.Southbound{Client: client}.WatchRoutedNetworks(ctx, owner, chassis, func(loaded []sbdb.RoutedNetwork) {
 		networks = loaded
 		isLoaded = true
 		cancel()

@@ -27,8 +27,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -79,11 +80,11 @@ type Options struct {
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
 	// Host overrides the settings of ovn-controller.
-	Host ovs.Host
+	Host vswitchdb.Host
 	// Owner is the installation whose external networks are checked.
 	Owner string
 	// CheckRouted returns the result of a single check of a routed network.
-	CheckRouted func(ovs.ExternalNetwork) (ovs.UplinkResult, error)
+	CheckRouted func(sbdb.ExternalNetwork) (sbdb.UplinkResult, error)
 	// RecoveryTime is how long a failed uplink must work before it is reported as up.
 	RecoveryTime time.Duration
 	// Timeout limits the database requests of each round of checks.
@@ -98,7 +99,7 @@ type Options struct {
 type Checker struct {
 	opts    Options
 	metrics *metrics
-	ovs     ovs.OpenVSwitch
+	ovs     vswitchdb.OpenVSwitch
 	watch   *networkWatch
 
 	uplinks map[string]*uplink // by the name of the network
@@ -131,7 +132,7 @@ func New(opts Options) (*Checker, error) {
 	return &Checker{
 		opts:    opts,
 		metrics: m,
-		ovs:     ovs.OpenVSwitch{Client: client},
+		ovs:     vswitchdb.OpenVSwitch{Client: client},
 		watch:   newNetworkWatch(opts.Southbound, opts.Panics, opts.Log),
 		uplinks: map[string]*uplink{},
 	}, nil
@@ -209,7 +210,7 @@ func (c *Checker) runRound(ctx context.Context) error {
 	}
 	c.updateUplinks(host, networks)
 	checkErr := c.checkUplinks(ctx)
-	reportErr := c.updateReport(ctx, func(report ovs.UplinkReport) {
+	reportErr := c.updateReport(ctx, func(report sbdb.UplinkReport) {
 		if isCurrent {
 			c.removeOwnResults(report, networks)
 		}
@@ -220,11 +221,11 @@ func (c *Checker) runRound(ctx context.Context) error {
 
 func (c *Checker) recordUnchecked(ctx context.Context) {
 	for _, u := range c.uplinks {
-		c.recordResult(ctx, u, ovs.UplinkUnchecked)
+		c.recordResult(ctx, u, sbdb.UplinkUnchecked)
 	}
 }
 
-func (c *Checker) addResults(report ovs.UplinkReport) {
+func (c *Checker) addResults(report sbdb.UplinkReport) {
 	for name, u := range c.uplinks {
 		report[name] = u.damper.result
 	}
@@ -259,16 +260,16 @@ func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) 
 
 // checkUplinks checks all uplinks concurrently, because each may wait for an answer.
 func (c *Checker) checkUplinks(ctx context.Context) error {
-	readBridge := map[string]func() (*ovs.Bridge, error){
-		noBridge: func() (*ovs.Bridge, error) { return nil, nil },
+	readBridge := map[string]func() (*vswitchdb.Bridge, error){
+		noBridge: func() (*vswitchdb.Bridge, error) { return nil, nil },
 	}
 	for _, u := range c.uplinks {
 		if readBridge[u.bridge] == nil {
-			readBridge[u.bridge] = sync.OnceValues(func() (*ovs.Bridge, error) { return c.ovs.ReadBridge(ctx, u.bridge) })
+			readBridge[u.bridge] = sync.OnceValues(func() (*vswitchdb.Bridge, error) { return c.ovs.ReadBridge(ctx, u.bridge) })
 		}
 	}
 	names := slices.Sorted(maps.Keys(c.uplinks))
-	results := slices.Repeat([]ovs.UplinkResult{ovs.UplinkUnchecked}, len(names))
+	results := slices.Repeat([]sbdb.UplinkResult{sbdb.UplinkUnchecked}, len(names))
 	errs := make([]error, len(names))
 	var checks sync.WaitGroup
 	for i, name := range names {
@@ -301,28 +302,28 @@ func (c *Checker) checkUplinks(ctx context.Context) error {
 
 // checkUplink returns the result of a single check. bridge is nil if it does not exist. The result
 // is also valid with an error, because a loss of carrier needs no probe.
-func (c *Checker) checkUplink(ctx context.Context, u *uplink, bridge *ovs.Bridge) (ovs.UplinkResult, error) {
+func (c *Checker) checkUplink(ctx context.Context, u *uplink, bridge *vswitchdb.Bridge) (sbdb.UplinkResult, error) {
 	carrier := checkCarrier(bridge)
 	if bridge == nil || len(u.network.Routers) == 0 {
 		return carrier, nil
 	}
 	result, err := c.probeRouters(ctx, u, bridge, carrier)
-	if carrier == ovs.UplinkNoCarrier && result != ovs.UplinkUp {
-		return ovs.UplinkNoCarrier, err
+	if carrier == sbdb.UplinkNoCarrier && result != sbdb.UplinkUp {
+		return sbdb.UplinkNoCarrier, err
 	}
 	return result, err
 }
 
 // probeRouters returns UplinkUp if an upstream router answers, and UplinkUnchecked if it cannot ask.
-func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridge, carrier ovs.UplinkResult) (ovs.UplinkResult, error) {
+func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *vswitchdb.Bridge, carrier sbdb.UplinkResult) (sbdb.UplinkResult, error) {
 	link, err := c.ensureProbePort(ctx, u, bridge)
 	if errors.Is(err, errPortPending) {
-		return ovs.UplinkUnchecked, nil
+		return sbdb.UplinkUnchecked, nil
 	}
 	if err != nil {
-		return ovs.UplinkUnchecked, err
+		return sbdb.UplinkUnchecked, err
 	}
-	if carrier == ovs.UplinkNoCarrier {
+	if carrier == sbdb.UplinkNoCarrier {
 		// A router can still answer if the path does not use the bridge's NICs, for example because
 		// this host is the router. That is rare, and must not delay the failover much.
 		var cancel context.CancelFunc
@@ -335,11 +336,11 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridg
 		return u.prober.result(), nil
 	}
 	if err := u.prober.probe(ctx, link, u.network.Routers, u.pace); err != nil {
-		return ovs.UplinkUnchecked, fmt.Errorf("probing from %s: %w", u.port, err)
+		return sbdb.UplinkUnchecked, fmt.Errorf("probing from %s: %w", u.port, err)
 	}
 	result := u.prober.result()
-	isClear := result == ovs.UplinkUp || u.prober.hasGivenUp()
-	if isClear && carrier != ovs.UplinkNoCarrier {
+	isClear := result == sbdb.UplinkUp || u.prober.hasGivenUp()
+	if isClear && carrier != sbdb.UplinkNoCarrier {
 		u.pause = u.pace.choosePause()
 	}
 	return result, nil
@@ -347,25 +348,25 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *ovs.Bridg
 
 // checkCarrier returns UplinkUp if any NIC of a bridge has carrier, including any member of a bond.
 // It returns UplinkUnchecked if the bridge has no NIC.
-func checkCarrier(bridge *ovs.Bridge) ovs.UplinkResult {
+func checkCarrier(bridge *vswitchdb.Bridge) sbdb.UplinkResult {
 	if bridge == nil {
-		return ovs.UplinkNoCarrier
+		return sbdb.UplinkNoCarrier
 	}
-	result := ovs.UplinkUnchecked
+	result := sbdb.UplinkUnchecked
 	for _, i := range bridge.Interfaces {
 		if !i.IsNIC() {
 			continue
 		}
 		if i.LinkUp {
-			return ovs.UplinkUp
+			return sbdb.UplinkUp
 		}
-		result = ovs.UplinkNoCarrier
+		result = sbdb.UplinkNoCarrier
 	}
 	return result
 }
 
 // recordResult passes the result of a single check to the damper, the log and the metrics.
-func (c *Checker) recordResult(ctx context.Context, u *uplink, result ovs.UplinkResult) {
+func (c *Checker) recordResult(ctx context.Context, u *uplink, result sbdb.UplinkResult) {
 	previous := u.damper.result
 	u.damper.observe(result, c.opts.Now())
 	c.metrics.recordCheck(u.network.Name, result, u.damper.result)
@@ -374,9 +375,9 @@ func (c *Checker) recordResult(ctx context.Context, u *uplink, result ovs.Uplink
 	}
 	log := c.opts.Log.With("network", u.network.Name, "physicalNetwork", u.network.PhysicalNetwork, "bridge", u.bridge)
 	switch u.damper.result {
-	case ovs.UplinkUp:
+	case sbdb.UplinkUp:
 		log.InfoContext(ctx, "uplink is up")
-	case ovs.UplinkUnchecked:
+	case sbdb.UplinkUnchecked:
 		log.WarnContext(ctx, "state of uplink is unknown")
 	default:
 		log.WarnContext(ctx, "uplink is down", "reason", describeFailure(u.damper.result))
@@ -390,9 +391,9 @@ func (c *Checker) withdraw(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	err := c.updateReport(ctx, func(report ovs.UplinkReport) {
+	err := c.updateReport(ctx, func(report sbdb.UplinkReport) {
 		for name := range c.uplinks {
-			if report[name] == ovs.UplinkUp {
+			if report[name] == sbdb.UplinkUp {
 				delete(report, name)
 			}
 		}

@@ -3,7 +3,7 @@ package uplink
 import (
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 )
 
 // The numbers of consecutive checks after which the reported result changes.
@@ -17,44 +17,44 @@ const (
 // flows and may break connections.
 type damper struct {
 	recoveryTime time.Duration
-	result       ovs.UplinkResult
+	result       sbdb.UplinkResult
 
 	localFailures, failures, notUp int       // the numbers of consecutive checks
 	upSince, locallyUpSince        time.Time // zero if the last check did not show that
 }
 
 // observe adds the result of a check. UplinkUnchecked stands for a check that could not be made.
-func (d *damper) observe(check ovs.UplinkResult, now time.Time) {
+func (d *damper) observe(check sbdb.UplinkResult, now time.Time) {
 	d.localFailures = countIf(isLocalFailure(check), d.localFailures)
 	d.failures = countIf(check.IsFailure(), d.failures)
-	d.notUp = countIf(check != ovs.UplinkUp, d.notUp)
-	d.upSince = startIf(check == ovs.UplinkUp, d.upSince, now)
+	d.notUp = countIf(check != sbdb.UplinkUp, d.notUp)
+	d.upSince = startIf(check == sbdb.UplinkUp, d.upSince, now)
 	d.locallyUpSince = startIf(!isLocalFailure(check), d.locallyUpSince, now)
 	isStable := func(since time.Time) bool { return !since.IsZero() && now.Sub(since) >= d.recoveryTime }
 
 	switch {
-	case check == ovs.UplinkUp:
+	case check == sbdb.UplinkUp:
 		if !d.result.IsFailure() || isStable(d.upSince) {
-			d.result = ovs.UplinkUp
+			d.result = sbdb.UplinkUp
 		}
 	case d.localFailures >= checksWithLocalFailure:
 		d.result = check
 	case d.failures >= checksWithoutAnswer:
 		if !isLocalFailure(d.result) || isStable(d.locallyUpSince) {
-			d.result = ovs.UplinkNoAnswer
+			d.result = sbdb.UplinkNoAnswer
 		}
-	case check == ovs.UplinkUnchecked && d.notUp >= checksWithoutAnswer:
+	case check == sbdb.UplinkUnchecked && d.notUp >= checksWithoutAnswer:
 		// "Up" needs evidence, and so does the end of a failure. For a local failure, that needs no probe.
 		hasLocalFailureEnded := isLocalFailure(d.result) && isStable(d.locallyUpSince)
-		if d.result == ovs.UplinkUp || hasLocalFailureEnded {
-			d.result = ovs.UplinkUnchecked
+		if d.result == sbdb.UplinkUp || hasLocalFailureEnded {
+			d.result = sbdb.UplinkUnchecked
 		}
 	}
 }
 
 // isLocalFailure reports whether the host sees a failure without a probe, such as a loss of carrier or of its default route.
-func isLocalFailure(result ovs.UplinkResult) bool {
-	return result.IsFailure() && result != ovs.UplinkNoAnswer
+func isLocalFailure(result sbdb.UplinkResult) bool {
+	return result.IsFailure() && result != sbdb.UplinkNoAnswer
 }
 
 // countIf continues a count while a condition holds, and resets it otherwise.

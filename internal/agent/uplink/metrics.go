@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 )
 
 // metrics holds the Prometheus collectors of a Checker.
@@ -29,14 +29,14 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 }
 
 // recordCheck takes the result of a single check and the result that is reported after it.
-func (m *metrics) recordCheck(network string, check, reported ovs.UplinkResult) {
+func (m *metrics) recordCheck(network string, check, reported sbdb.UplinkResult) {
 	if check.IsFailure() {
 		m.failedChecks.WithLabelValues(network, describeFailure(check)).Inc()
 	}
 	switch reported {
-	case ovs.UplinkUnchecked:
+	case sbdb.UplinkUnchecked:
 		m.up.DeleteLabelValues(network)
-	case ovs.UplinkUp:
+	case sbdb.UplinkUp:
 		m.up.WithLabelValues(network).Set(1)
 	default:
 		m.up.WithLabelValues(network).Set(0)

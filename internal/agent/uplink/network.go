@@ -6,13 +6,13 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // network is an external network whose uplink a chassis may check.
-type network struct{ ovs.ExternalNetwork }
+type network struct{ sbdb.ExternalNetwork }
 
 // isCheckedOn reports whether a chassis that maps the network to a bridge, or to noBridge, checks it.
 // With distributed floating IPs, all hypervisors do, because a guest with such an address can move to any of them.
@@ -31,7 +31,7 @@ func (n network) paceOn(chassis string) pace {
 }
 
 // parseNetworks returns the external networks of all installations by name.
-func parseNetworks(ports []ovs.Localnet) map[string]network {
+func parseNetworks(ports []sbdb.Localnet) map[string]network {
 	networks := map[string]network{}
 	for _, port := range ports {
 		if n, ok := port.ParseNetwork(); ok {
@@ -44,7 +44,7 @@ func parseNetworks(ports []ovs.Localnet) map[string]network {
 // networkWatch follows the external networks in the southbound database. It keeps the last list
 // while the database is unreachable.
 type networkWatch struct {
-	*ovs.Watcher
+	*sbdb.Watcher
 
 	mu        sync.Mutex
 	networks  map[string]network
@@ -53,18 +53,18 @@ type networkWatch struct {
 
 func newNetworkWatch(options nbdb.Options, guard *panics.Guard, log *slog.Logger) *networkWatch {
 	w := &networkWatch{}
-	monitor := func(ctx context.Context, sb ovs.Southbound) error {
+	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
 		return guard.Run(log, panics.Uplinks, func() error { return w.monitor(ctx, sb) })
 	}
-	w.Watcher = ovs.NewWatcher(options, monitor, func(ctx context.Context, err error) {
+	w.Watcher = sbdb.NewWatcher(options, monitor, func(ctx context.Context, err error) {
 		log.WarnContext(ctx, "cannot watch external networks, retrying", "error", err)
 	})
 	return w
 }
 
 // monitor updates the list until the connection breaks or ctx is canceled.
-func (w *networkWatch) monitor(ctx context.Context, sb ovs.Southbound) error {
-	err := sb.WatchLocalnets(ctx, func(ports []ovs.Localnet) {
+func (w *networkWatch) monitor(ctx context.Context, sb sbdb.Southbound) error {
+	err := sb.WatchLocalnets(ctx, func(ports []sbdb.Localnet) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.networks = parseNetworks(ports)

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -24,7 +24,7 @@ func newRecordedChecker(t *testing.T, remote string) (*Checker, *panictest.Recor
 }
 
 func newWorkingUplink(name, bridge string) *uplink {
-	return &uplink{network: network{ovs.ExternalNetwork{Name: name}}, bridge: bridge, damper: damper{result: ovs.UplinkUp}}
+	return &uplink{network: network{sbdb.ExternalNetwork{Name: name}}, bridge: bridge, damper: damper{result: sbdb.UplinkUp}}
 }
 
 // startOpenVSwitchDatabase returns the remote of an initialized database.
@@ -47,14 +47,14 @@ func startOpenVSwitchDatabase(t *testing.T) string {
 func TestRoundsThatPanicWithdrawTheResultUp(t *testing.T) {
 	testflag.SkipIfShort(t, "needs Open vSwitch")
 	c, r := newRecordedChecker(t, startOpenVSwitchDatabase(t))
-	readReport := func() ovs.UplinkReport {
+	readReport := func() sbdb.UplinkReport {
 		host, err := c.readHost(t.Context())
 		require.NoError(t, err)
 		return host.report()
 	}
 	c.uplinks["public"] = newWorkingUplink("public", "br-ex")
 	require.NoError(t, c.updateReport(t.Context(), c.addResults))
-	require.Equal(t, ovs.UplinkReport{"public": ovs.UplinkUp}, readReport())
+	require.Equal(t, sbdb.UplinkReport{"public": sbdb.UplinkUp}, readReport())
 
 	c.watch.Watcher = nil
 	for range checksWithoutAnswer {
@@ -72,7 +72,7 @@ func TestPanicInACheckAffectsOnlyItsUplink(t *testing.T) {
 	for range checksWithoutAnswer {
 		require.ErrorContains(t, c.checkUplinks(t.Context()), "network broken: internal error")
 	}
-	require.Equal(t, ovs.UplinkUnchecked, c.uplinks["broken"].damper.result)
-	require.Equal(t, ovs.UplinkNoCarrier, c.uplinks["unmapped"].damper.result)
+	require.Equal(t, sbdb.UplinkUnchecked, c.uplinks["broken"].damper.result)
+	require.Equal(t, sbdb.UplinkNoCarrier, c.uplinks["unmapped"].damper.result)
 	r.Require(t, panics.Uplinks, checksWithoutAnswer, "checkUplinks")
 }

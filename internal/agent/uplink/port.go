@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/netdev"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -36,10 +36,10 @@ func nameProbePort(chassis, bridge string, n network) string {
 //
 // A packet socket on the NIC cannot replace the port, because the kernel datapath takes the answers
 // before the socket sees them.
-func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *ovs.Bridge) (*net.Interface, error) {
-	index := slices.IndexFunc(bridge.Interfaces, func(i ovs.Interface) bool { return i.Name == u.port && c.isProbePort(i) })
+func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *vswitchdb.Bridge) (*net.Interface, error) {
+	index := slices.IndexFunc(bridge.Interfaces, func(i vswitchdb.Interface) bool { return i.Name == u.port && c.isProbePort(i) })
 	if index < 0 {
-		err := c.ovs.AddInterface(ctx, u.bridge, ovs.NewInterface{
+		err := c.ovs.AddInterface(ctx, u.bridge, vswitchdb.NewInterface{
 			Name:        u.port,
 			Type:        "internal",
 			VLAN:        new(u.network.VLAN),
@@ -67,7 +67,7 @@ func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *ovs.Br
 	return link, nil
 }
 
-func (c *Checker) isProbePort(i ovs.Interface) bool {
+func (c *Checker) isProbePort(i vswitchdb.Interface) bool {
 	return i.ExternalIDs[keyProbeOwner] == c.opts.Owner
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 )
 
 // The times to wait for an answer. Together they are shorter than checkInterval.
@@ -35,11 +35,11 @@ type prober struct {
 func (p *prober) hasGivenUp() bool { return p.misses >= checksWithoutAnswer }
 
 // result returns the result of the last probe.
-func (p *prober) result() ovs.UplinkResult {
+func (p *prober) result() sbdb.UplinkResult {
 	if p.misses > 0 {
-		return ovs.UplinkNoAnswer
+		return sbdb.UplinkNoAnswer
 	}
-	return ovs.UplinkUp
+	return sbdb.UplinkUp
 }
 
 // probe finds out whether any of the routers answers before ctx ends. One is enough, because all subnets share

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 )
 
 var (
@@ -122,8 +122,8 @@ func TestRepetitionsEndWhenTheUplinkIsDown(t *testing.T) {
 }
 
 func TestHypervisorsCheckOnlyNetworksWithDistributedFloatingIPs(t *testing.T) {
-	central := network{ovs.ExternalNetwork{Chassis: []string{"gw"}}}
-	distributed := network{ovs.ExternalNetwork{Chassis: []string{"gw"}, IsDistributed: true}}
+	central := network{sbdb.ExternalNetwork{Chassis: []string{"gw"}}}
+	distributed := network{sbdb.ExternalNetwork{Chassis: []string{"gw"}, IsDistributed: true}}
 	assert.True(t, central.isCheckedOn("gw", noBridge))
 	assert.False(t, central.isCheckedOn("hv", "br-ex"))
 	assert.True(t, distributed.isCheckedOn("hv", "br-ex"))

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -15,22 +16,22 @@ const noBridge = ""
 
 // hostSettings holds the settings of ovn-controller that concern the uplinks.
 type hostSettings struct {
-	ovs.Host
+	vswitchdb.Host
 	bridges    map[string]string // by physical network
 	optionsKey string            // the key of options in external_ids
-	options    string            // the value of ovs.CMSOptions
+	options    string            // the value of sbdb.CMSOptions
 }
 
-func (h hostSettings) report() ovs.UplinkReport { return ovs.ParseUplinkReport(h.options) }
+func (h hostSettings) report() sbdb.UplinkReport { return sbdb.ParseUplinkReport(h.options) }
 
 // parseHostSettings reads the external_ids of Open_vSwitch.
-func parseHostSettings(externalIDs map[string]string, overrides ovs.Host) hostSettings {
+func parseHostSettings(externalIDs map[string]string, overrides vswitchdb.Host) hostSettings {
 	host := overrides.WithDefaults(externalIDs)
 	return hostSettings{
 		Host:       host,
-		bridges:    ovs.ParseBridgeMappings(ovs.Setting(externalIDs, host.Chassis, "ovn-bridge-mappings")),
-		optionsKey: ovs.SettingKey(externalIDs, host.Chassis, ovs.CMSOptions),
-		options:    ovs.Setting(externalIDs, host.Chassis, ovs.CMSOptions),
+		bridges:    sbdb.ParseBridgeMappings(vswitchdb.Setting(externalIDs, host.Chassis, "ovn-bridge-mappings")),
+		optionsKey: vswitchdb.SettingKey(externalIDs, host.Chassis, sbdb.CMSOptions),
+		options:    vswitchdb.Setting(externalIDs, host.Chassis, sbdb.CMSOptions),
 	}
 }
 
@@ -44,7 +45,7 @@ func (c *Checker) readHost(ctx context.Context) (hostSettings, error) {
 
 // updateReport lets edit change the report in Open vSwitch. It writes only if the report differs,
 // and starts again if another program has changed the option in the meantime.
-func (c *Checker) updateReport(ctx context.Context, edit func(ovs.UplinkReport)) error {
+func (c *Checker) updateReport(ctx context.Context, edit func(sbdb.UplinkReport)) error {
 	for {
 		host, err := c.readHost(ctx)
 		if err != nil {
@@ -52,7 +53,7 @@ func (c *Checker) updateReport(ctx context.Context, edit func(ovs.UplinkReport))
 		}
 		report := host.report()
 		edit(report)
-		maps.DeleteFunc(report, func(_ string, result ovs.UplinkResult) bool { return result == ovs.UplinkUnchecked })
+		maps.DeleteFunc(report, func(_ string, result sbdb.UplinkResult) bool { return result == sbdb.UplinkUnchecked })
 		if maps.Equal(report, host.report()) {
 			return nil
 		}
@@ -69,7 +70,7 @@ func (c *Checker) updateReport(ctx context.Context, edit func(ovs.UplinkReport))
 
 // removeOwnResults removes all results except those that the agent of another installation may have
 // written. The names of networks are unique across installations, as are the names of their ports.
-func (c *Checker) removeOwnResults(report ovs.UplinkReport, networks map[string]network) {
+func (c *Checker) removeOwnResults(report sbdb.UplinkReport, networks map[string]network) {
 	for name := range report {
 		if n, exists := networks[name]; !exists || n.Owner == c.opts.Owner {
 			delete(report, name)

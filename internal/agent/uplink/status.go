@@ -4,7 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 )
 
 // Status is the state of the uplink to one external network, as reported by the agent.
@@ -17,7 +18,7 @@ type Status struct {
 // ListStatus returns the results in the external_ids of Open_vSwitch, sorted by network. The agent
 // does not have to be running.
 func ListStatus(externalIDs map[string]string) []Status {
-	report := parseHostSettings(externalIDs, ovs.Host{}).report()
+	report := parseHostSettings(externalIDs, vswitchdb.Host{}).report()
 	all := []Status{}
 	for _, name := range slices.Sorted(maps.Keys(report)) {
 		if report[name].IsFailure() {
@@ -29,15 +30,15 @@ func ListStatus(externalIDs map[string]string) []Status {
 	return all
 }
 
-func describeFailure(result ovs.UplinkResult) string {
+func describeFailure(result sbdb.UplinkResult) string {
 	switch result {
-	case ovs.UplinkNoCarrier:
+	case sbdb.UplinkNoCarrier:
 		return "no carrier"
-	case ovs.UplinkNoRoute:
+	case sbdb.UplinkNoRoute:
 		return "no default route"
-	case ovs.UplinkNoForwarding:
+	case sbdb.UplinkNoForwarding:
 		return "no forwarding"
-	case ovs.UplinkNoFilter:
+	case sbdb.UplinkNoFilter:
 		return "no filter"
 	}
 	return "no answer"

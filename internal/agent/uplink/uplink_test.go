@@ -12,13 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestDamperFailsQuicklyAndRecoversSlowly(t *testing.T) {
-	results := map[byte]ovs.UplinkResult{
-		'u': ovs.UplinkUp, 'a': ovs.UplinkNoAnswer, 'c': ovs.UplinkNoCarrier, 'r': ovs.UplinkNoRoute, '-': ovs.UplinkUnchecked,
+	results := map[byte]sbdb.UplinkResult{
+		'u': sbdb.UplinkUp, 'a': sbdb.UplinkNoAnswer, 'c': sbdb.UplinkNoCarrier, 'r': sbdb.UplinkNoRoute, '-': sbdb.UplinkUnchecked,
 	}
 	// Each letter is a second: up, no answer, no carrier, no route, or unchecked.
 	for _, test := range []struct {
@@ -52,14 +53,14 @@ func TestDamperFailsQuicklyAndRecoversSlowly(t *testing.T) {
 }
 
 func TestCarrierIgnoresPatchAndInternalPorts(t *testing.T) {
-	withNICs := func(nics ...ovs.Interface) *ovs.Bridge {
-		virtual := []ovs.Interface{{Type: "internal", LinkUp: true}, {Type: "patch", LinkUp: true}}
-		return &ovs.Bridge{Interfaces: append(virtual, nics...)}
+	withNICs := func(nics ...vswitchdb.Interface) *vswitchdb.Bridge {
+		virtual := []vswitchdb.Interface{{Type: "internal", LinkUp: true}, {Type: "patch", LinkUp: true}}
+		return &vswitchdb.Bridge{Interfaces: append(virtual, nics...)}
 	}
-	assert.Equal(t, ovs.UplinkNoCarrier, checkCarrier(nil))
-	assert.Equal(t, ovs.UplinkUnchecked, checkCarrier(withNICs()))
-	assert.Equal(t, ovs.UplinkNoCarrier, checkCarrier(withNICs(ovs.Interface{}, ovs.Interface{OFPort: -1})))
-	assert.Equal(t, ovs.UplinkUp, checkCarrier(withNICs(ovs.Interface{}, ovs.Interface{Type: "dpdk", LinkUp: true})))
+	assert.Equal(t, sbdb.UplinkNoCarrier, checkCarrier(nil))
+	assert.Equal(t, sbdb.UplinkUnchecked, checkCarrier(withNICs()))
+	assert.Equal(t, sbdb.UplinkNoCarrier, checkCarrier(withNICs(vswitchdb.Interface{}, vswitchdb.Interface{OFPort: -1})))
+	assert.Equal(t, sbdb.UplinkUp, checkCarrier(withNICs(vswitchdb.Interface{}, vswitchdb.Interface{Type: "dpdk", LinkUp: true})))
 }
 
 func TestSettingsOfChassisOverrideGlobalOnes(t *testing.T) {
@@ -69,7 +70,7 @@ func TestSettingsOfChassisOverrideGlobalOnes(t *testing.T) {
 		"ovn-cms-options":     "ovn-vpc-uplink-up=hidden",
 		"ovn-cms-options-hv1": "ovn-vpc-uplink-up=a,ovn-vpc-uplink-down=b:c,ovn-vpc-uplink-no-carrier=c",
 	}
-	host := parseHostSettings(externalIDs, ovs.Host{})
+	host := parseHostSettings(externalIDs, vswitchdb.Host{})
 	assert.Equal(t, map[string]string{"a": "br-a", "b": "br-b"}, host.bridges)
 	assert.Equal(t, "ovn-cms-options-hv1", host.optionsKey)
 	assert.Equal(t, []Status{{"a", "up", ""}, {"b", "down", "no answer"}, {"c", "down", "no carrier"}}, ListStatus(externalIDs))

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -25,7 +25,7 @@ type Input struct {
 	// Set provides file positions.
 	Set *model.Set
 	// Flows has the logical flows of the stage hints whose rows are not available. See ListUnknownHints.
-	Flows []ovs.HintedFlow
+	Flows []sbdb.HintedFlow
 }
 
 // Text explains the rows that a text mentions, in order. Earlier states take precedence. It fails only
@@ -58,7 +58,7 @@ type rowIndex struct {
 	byID       map[string][]nbdb.Row  // by UUID and by stage hint
 	byFlow     map[string][]*nbdb.ACL // by pipeline and flow priority, such as "in2000"
 	switchACLs map[string][]string    // ACL UUIDs by switch name
-	flows      []ovs.HintedFlow
+	flows      []sbdb.HintedFlow
 }
 
 // add indexes the rows of a state. Rows that were added earlier take precedence.

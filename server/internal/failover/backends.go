@@ -8,7 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -21,13 +21,13 @@ const (
 
 // reactToBackends sets the status of the health checks that no chassis runs. It uses one
 // transaction, because each makes ovn-northd recompute everything.
-func (l *Loop) reactToBackends(ctx context.Context, state *ovs.MirrorState) error {
+func (l *Loop) reactToBackends(ctx context.Context, state *sbdb.MirrorState) error {
 	updates, err := l.decideBackends(ctx, state.Monitors)
 	if err != nil || len(updates) == 0 {
 		return err
 	}
 	updates = updates[:min(len(updates), maxUpdates)]
-	var writes []ovs.MonitorUpdate
+	var writes []sbdb.MonitorUpdate
 	for _, u := range updates {
 		writes = append(writes, u.MonitorUpdate)
 	}
@@ -47,7 +47,7 @@ func (l *Loop) reactToBackends(ctx context.Context, state *ovs.MirrorState) erro
 	return nil
 }
 
-func (l *Loop) decideBackends(ctx context.Context, monitors []ovs.ServiceMonitor) ([]health.BackendUpdate, error) {
+func (l *Loop) decideBackends(ctx context.Context, monitors []sbdb.ServiceMonitor) ([]health.BackendUpdate, error) {
 	l.mu.Lock()
 	f := health.BackendFailover{Monitors: monitors, Missed: l.missed, Agents: l.opts.Engine.LatestAgents.Load(), Now: time.Now()}
 	l.mu.Unlock()

@@ -19,9 +19,9 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
-	"github.com/ovn-vpc/ovn-vpc/internal/probe"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 )
 
 const (
@@ -58,7 +58,7 @@ type Options struct {
 // Loop reacts to failures. Probed may be called concurrently with one call of Run.
 type Loop struct {
 	opts    Options
-	mirror  *ovs.Mirror
+	mirror  *sbdb.Mirror
 	wake    chan struct{}
 	metrics metrics
 	pending pendingUplinks
@@ -73,7 +73,7 @@ type Loop struct {
 // New registers the metrics and returns a loop. It does not access the databases.
 func New(o Options) (*Loop, error) {
 	l := &Loop{opts: o, wake: make(chan struct{}, 1), logged: map[step]string{}}
-	l.mirror = ovs.NewMirror(l.requestRound)
+	l.mirror = sbdb.NewMirror(l.requestRound)
 	var err error
 	l.metrics, err = registerMetrics(o.Metrics, l.mirror)
 	return l, err
@@ -142,16 +142,18 @@ func (l *Loop) runRound(ctx context.Context) {
 	l.runStep(ctx, stepUplinks, l.reactToUplinks)
 	l.runStep(ctx, stepBackends, l.reactToBackends)
 	if evidence := l.evidence.Swap(nil); evidence != nil {
-		l.runStep(ctx, stepTunnels, func(ctx context.Context, state *ovs.MirrorState) error { return l.reactToTunnels(ctx, state, evidence) })
+		l.runStep(ctx, stepTunnels, func(ctx context.Context, state *sbdb.MirrorState) error {
+			return l.reactToTunnels(ctx, state, evidence)
+		})
 	}
 }
 
 // runStep calls react with a deadline. A panic fails only this step.
-func (l *Loop) runStep(ctx context.Context, s step, react func(context.Context, *ovs.MirrorState) error) {
+func (l *Loop) runStep(ctx context.Context, s step, react func(context.Context, *sbdb.MirrorState) error) {
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	state, err := l.mirror.Read(limited)
-	if errors.Is(err, ovs.ErrMirrorNotReady) {
+	if errors.Is(err, sbdb.ErrMirrorNotReady) {
 		return // RunMirror has returned the cause
 	}
 	l.recordResult(ctx, stepMonitor, err)

@@ -18,10 +18,10 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
-	"github.com/ovn-vpc/ovn-vpc/internal/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -78,7 +78,7 @@ func (f *fixture) newEngine(owner, southbound string) *engine.Engine {
 	require.NoError(f.t, err)
 	f.t.Cleanup(sb.Close)
 	e := engine.New(nb, owner, "test")
-	e.SB = ovs.Southbound{Client: sb}
+	e.SB = sbdb.Southbound{Client: sb}
 	return e
 }
 
@@ -155,8 +155,8 @@ func (l testLoop) settle(ctx context.Context) {
 	l.runRound(ctx)
 }
 
-func (f *fixture) reportUplink(chassis string, result ovs.UplinkResult) {
-	f.sbctl("set Chassis %s other_config:%s=%q", chassis, ovs.CMSOptions, ovs.UplinkReport{"public": result}.MergeInto(""))
+func (f *fixture) reportUplink(chassis string, result sbdb.UplinkResult) {
+	f.sbctl("set Chassis %s other_config:%s=%q", chassis, sbdb.CMSOptions, sbdb.UplinkReport{"public": result}.MergeInto(""))
 }
 
 // readGatewayOrder returns the gateway's chassis by descending priority.
@@ -181,9 +181,9 @@ func TestTwoServersMoveAGatewayOnceWithoutNorthd(t *testing.T) {
 	second := f.startLoop()
 	f.runUntilCleanup(func(ctx context.Context) { first.opts.Engine.Prober().MonitorLiveness(ctx, time.Second, first.Probed) })
 
-	f.reportUplink("hv1", ovs.UplinkNoCarrier)
+	f.reportUplink("hv1", sbdb.UplinkNoCarrier)
 	f.eventually(func(c *assert.CollectT) { assert.Equal(c, "hv2 hv3 hv1", f.readGatewayOrder()) })
-	f.reportUplink("hv1", ovs.UplinkUp)
+	f.reportUplink("hv1", sbdb.UplinkUp)
 	f.eventually(func(c *assert.CollectT) {
 		assert.Equal(c, "hv1 hv2 hv3", f.readGatewayOrder())
 		log := first.log.String() + second.log.String()
@@ -199,20 +199,20 @@ func TestUplinkReportsMustSettle(t *testing.T) {
 
 	// The router fails, and the chassis notice it one after another.
 	for _, chassis := range []string{"hv1", "hv2", "hv3"} {
-		f.reportUplink(chassis, ovs.UplinkNoAnswer)
+		f.reportUplink(chassis, sbdb.UplinkNoAnswer)
 		l.runRound(ctx)
 	}
 	l.settle(ctx)
 	require.NotContains(t, l.log.String(), "reason=uplink")
 
-	f.reportUplink("hv1", ovs.UplinkNoCarrier)
+	f.reportUplink("hv1", sbdb.UplinkNoCarrier)
 	l.settle(ctx)
 	require.Equal(t, "hv2 hv3 hv1", f.readGatewayOrder())
 	require.Contains(t, servertest.Scrape(t, l.registry), `ovn_vpc_failover_uplink_actions_total{action="drain"} 1`)
 
 	// ovn-controller restarts.
-	f.reportUplink("hv2", ovs.UplinkUp)
-	f.reportUplink("hv3", ovs.UplinkUp)
+	f.reportUplink("hv2", sbdb.UplinkUp)
+	f.reportUplink("hv3", sbdb.UplinkUp)
 	f.sbctl("chassis-del hv1")
 	l.settle(ctx)
 	require.Equal(t, "hv2 hv3 hv1", f.readGatewayOrder())
@@ -250,7 +250,7 @@ func TestSkippedGatewaysAreLogged(t *testing.T) {
 	f := newFixture(t)
 	l := f.newManualLoop("default", f.sandbox.SB())
 	f.nbctl("clear Logical_Router_Port v/gateway.out/gw ha_chassis_group -- --all destroy HA_Chassis_Group")
-	f.reportUplink("hv1", ovs.UplinkNoCarrier)
+	f.reportUplink("hv1", sbdb.UplinkNoCarrier)
 	l.settle(t.Context())
 	require.Contains(t, l.log.String(), "Gateway v/out: is skipped, because its HA_Chassis_Group is missing")
 }
@@ -258,7 +258,7 @@ func TestSkippedGatewaysAreLogged(t *testing.T) {
 func TestDrainAndUndrainConsultTheUplinks(t *testing.T) {
 	f := newFixture(t)
 	ctx := t.Context()
-	f.reportUplink("hv2", ovs.UplinkNoCarrier)
+	f.reportUplink("hv2", sbdb.UplinkNoCarrier)
 	_, err := f.engine.Drain(ctx, "hv1", api.WaitNone)
 	require.ErrorContains(t, err, `gateways could move to a failed chassis: the uplink of chassis "hv2" is down`)
 
@@ -269,7 +269,7 @@ func TestDrainAndUndrainConsultTheUplinks(t *testing.T) {
 
 	// The router ignores all probes. A server would not move gateways for an equally failed uplink.
 	for _, chassis := range []string{"hv1", "hv2", "hv3"} {
-		f.reportUplink(chassis, ovs.UplinkNoAnswer)
+		f.reportUplink(chassis, sbdb.UplinkNoAnswer)
 	}
 	_, err = f.engine.Undrain(ctx, "hv2", api.WaitNone)
 	require.NoError(t, err)
@@ -367,7 +367,7 @@ func TestReadOnlySouthboundIsLoggedOnce(t *testing.T) {
 	f.eventually(func(c *assert.CollectT) { assert.FileExists(c, socket) })
 	l := f.newManualLoop("default", "unix:"+socket)
 
-	f.reportUplink("hv1", ovs.UplinkNoCarrier)
+	f.reportUplink("hv1", sbdb.UplinkNoCarrier)
 	l.settle(t.Context())
 	require.Equal(t, "hv2 hv3 hv1", f.readGatewayOrder())
 	require.Equal(t, 1, strings.Count(l.log.String(), "rejects writes to Service_Monitor"), l.log.String())
@@ -378,7 +378,7 @@ func TestReadOnlySouthboundIsLoggedOnce(t *testing.T) {
 func TestPanicFailsOnlyItsStep(t *testing.T) {
 	f := newFixture(t)
 	l := f.newManualLoop("default", f.sandbox.SB())
-	l.runStep(t.Context(), stepUplinks, func(context.Context, *ovs.MirrorState) error { panic("a defect") })
+	l.runStep(t.Context(), stepUplinks, func(context.Context, *sbdb.MirrorState) error { panic("a defect") })
 	require.Equal(t, 1, l.opts.Engine.Panics.Count(panics.Failover))
 	require.Regexp(t, "task=failover .*stack=.*TestPanicFailsOnlyItsStep", l.log.String())
 	require.Contains(t, servertest.Scrape(t, l.registry), `ovn_vpc_failover_failing{step="uplinks"} 1`)

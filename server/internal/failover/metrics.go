@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 )
 
 // The actions of the metric for uplinks. The metric for backends has the first and the last too.
@@ -24,7 +24,7 @@ type metrics struct {
 	failing        *prometheus.GaugeVec
 }
 
-func registerMetrics(registry prometheus.Registerer, mirror *ovs.Mirror) (metrics, error) {
+func registerMetrics(registry prometheus.Registerer, mirror *sbdb.Mirror) (metrics, error) {
 	const prefix = "ovn_vpc_failover_"
 	newCounter := func(name, help, label string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: prefix + name, Help: help}, []string{label})

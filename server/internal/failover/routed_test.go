@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -52,7 +52,7 @@ func newRoutedFixture(t *testing.T) (*fixture, map[string]*fakeAgent) {
 		a.setRoutes(nil)
 		a.Server = httptest.NewServer(a)
 		t.Cleanup(a.Close)
-		a.report(ovs.UplinkUp)
+		a.report(sbdb.UplinkUp)
 		agents[chassis] = a
 	}
 	f.sbctl("lsp-bind %s hv1", gatewayPort)
@@ -78,32 +78,32 @@ func (a *fakeAgent) setRoutes(answers ...[]api.AgentRoute) {
 	a.answers = answers
 }
 
-func (a *fakeAgent) report(result ovs.UplinkResult) {
-	announcement := ovs.AgentAnnouncement{Owner: "default", Services: []string{ovs.ServiceRoutes}, URL: a.URL}
-	options := ovs.UplinkReport{"public": result}.MergeInto(announcement.MergeInto(""))
-	a.f.sbctl("set Chassis %s other_config:%s=%q", a.chassis, ovs.CMSOptions, options)
+func (a *fakeAgent) report(result sbdb.UplinkResult) {
+	announcement := sbdb.AgentAnnouncement{Owner: "default", Services: []string{sbdb.ServiceRoutes}, URL: a.URL}
+	options := sbdb.UplinkReport{"public": result}.MergeInto(announcement.MergeInto(""))
+	a.f.sbctl("set Chassis %s other_config:%s=%q", a.chassis, sbdb.CMSOptions, options)
 }
 
 func TestGatewayLeavesAChassisWithoutDefaultRoute(t *testing.T) {
 	f, agents := newRoutedFixture(t)
 	l := f.newManualLoop("default", f.sandbox.SB())
-	agents["hv1"].report(ovs.UplinkUnchecked)
-	agents["hv2"].report(ovs.UplinkUnchecked)
+	agents["hv1"].report(sbdb.UplinkUnchecked)
+	agents["hv2"].report(sbdb.UplinkUnchecked)
 	l.settle(t.Context())
 	require.Empty(t, f.readDrains())
 
-	agents["hv1"].report(ovs.UplinkNoRoute)
+	agents["hv1"].report(sbdb.UplinkNoRoute)
 	l.settle(t.Context())
 	require.Equal(t, "hv3 hv1 hv2", f.readGatewayOrder())
 	require.Contains(t, l.log.String(), "no default route")
 
 	// The gateway returns only when the agent of hv3 can delete its routes.
 	f.sbctl("lsp-unbind %[1]s -- lsp-bind %[1]s hv3", gatewayPort)
-	agents["hv1"].report(ovs.UplinkUp)
-	agents["hv3"].report(ovs.UplinkUnchecked)
+	agents["hv1"].report(sbdb.UplinkUp)
+	agents["hv3"].report(sbdb.UplinkUnchecked)
 	l.settle(t.Context())
 	require.Equal(t, "hv3 hv1 hv2", f.readGatewayOrder())
-	agents["hv3"].report(ovs.UplinkUp)
+	agents["hv3"].report(sbdb.UplinkUp)
 	l.settle(t.Context())
 	require.Equal(t, "hv1 hv3 hv2", f.readGatewayOrder())
 }

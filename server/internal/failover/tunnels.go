@@ -9,7 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/drain"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -57,7 +57,7 @@ func (l *Loop) askAgents(ctx context.Context) (pause time.Duration) {
 }
 
 // reactToTunnels drains the backends that their gateway cannot reach, and ends such drains.
-func (l *Loop) reactToTunnels(ctx context.Context, state *ovs.MirrorState, evidence *tunnelEvidence) error {
+func (l *Loop) reactToTunnels(ctx context.Context, state *sbdb.MirrorState, evidence *tunnelEvidence) error {
 	services := health.SelectDrainCandidates(evidence.services, state.Monitors, evidence.agents)
 	if len(services) == 0 {
 		return nil

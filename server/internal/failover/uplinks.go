@@ -10,7 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/drain"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -47,7 +47,7 @@ func (p pendingUplinks) limitPause(pause time.Duration, now time.Time) time.Dura
 }
 
 // reactToUplinks drains the chassis that cannot carry gateways, and undrains those that work again.
-func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error {
+func (l *Loop) reactToUplinks(ctx context.Context, state *sbdb.MirrorState) error {
 	if len(state.Configs) == 0 {
 		l.pending = nil
 		return nil
@@ -83,7 +83,7 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *ovs.MirrorState) error
 }
 
 // readNetwork returns the inputs of the decision about a network. While nothing has failed, it reads nothing.
-func (l *Loop) readNetwork(ctx context.Context, state *ovs.MirrorState, network model.NetworkChassis,
+func (l *Loop) readNetwork(ctx context.Context, state *sbdb.MirrorState, network model.NetworkChassis,
 	readLiveness func() (*health.Liveness, error)) (f health.GatewayFailover, err error) {
 	f = health.GatewayFailover{
 		Snapshot: &health.Snapshot{Owner: l.opts.Engine.Owner, Configs: state.Configs, Liveness: &health.Liveness{}},

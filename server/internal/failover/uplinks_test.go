@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
-	"github.com/ovn-vpc/ovn-vpc/internal/probe"
+	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
@@ -72,9 +72,9 @@ func TestHoldDownIsSharedByServers(t *testing.T) {
 		l.settle(ctx)
 	}
 	failAndRecover := func() {
-		f.reportUplink("hv1", ovs.UplinkNoCarrier)
+		f.reportUplink("hv1", sbdb.UplinkNoCarrier)
 		react()
-		f.reportUplink("hv1", ovs.UplinkUp)
+		f.reportUplink("hv1", sbdb.UplinkUp)
 		react()
 	}
 	requireHeldFor := func(d time.Duration) {

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/plug"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // PrintAgentStatus prints a table of the attachments that a hypervisor's agent manages.
-func (p *Printer) PrintAgentStatus(statuses []agent.Status) {
+func (p *Printer) PrintAgentStatus(statuses []plug.Status) {
 	if len(statuses) == 0 {
 		p.Noticef("No attachments found.")
 		return
@@ -62,14 +62,14 @@ func (p *Printer) PrintAgentRoutes(routes []api.AgentRoute) {
 	p.printTable("", rows)
 }
 
-func formatPlugState(s agent.Status) string {
+func formatPlugState(s plug.Status) string {
 	if s.NoCarrier {
 		return s.State + " (no carrier)"
 	}
 	return s.State
 }
 
-func formatHooks(s agent.Status) string {
+func formatHooks(s plug.Status) string {
 	var parts []string
 	if s.PostCreate != nil {
 		parts = append(parts, "post-create "+formatHook(s.PostCreate))
@@ -82,7 +82,7 @@ func formatHooks(s agent.Status) string {
 
 // formatHook returns a hook's state, exit code and duration. Unless the hook succeeded, it adds the
 // last line of output.
-func formatHook(hook *agent.Execution) string {
+func formatHook(hook *plug.Execution) string {
 	text := hook.State
 	if hook.Exit != nil {
 		text += fmt.Sprintf(" (%d)", *hook.Exit)
@@ -90,7 +90,7 @@ func formatHook(hook *agent.Execution) string {
 	if hook.Seconds > 0 {
 		text += fmt.Sprintf(" %gs", hook.Seconds)
 	}
-	if line := lastLine(hook.Error + "\n" + hook.Output); line != "" && hook.State != agent.HookDone {
+	if line := lastLine(hook.Error + "\n" + hook.Output); line != "" && hook.State != plug.HookDone {
 		text += ": " + line
 	}
 	return text

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/tools/txtar"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agent"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/plug"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -63,7 +63,7 @@ func renderInput(t *testing.T, p *Printer, input txtar.File, variant string) {
 	case "drift.json":
 		p.PrintDrift(decodeJSON[*api.DriftReport](t, input.Data))
 	case "status.json":
-		p.PrintAgentStatus(decodeJSON[[]agent.Status](t, input.Data))
+		p.PrintAgentStatus(decodeJSON[[]plug.Status](t, input.Data))
 	default:
 		t.Fatalf("unknown input %s", input.Name)
 	}

@@ -19,7 +19,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/conntrack"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -38,7 +39,7 @@ type Options struct {
 	StateDir  string
 	OpenTable func(datapathType string) (conntrack.Table, error)
 	// ReadBridge returns the integration bridge.
-	ReadBridge func(context.Context) (*ovs.Bridge, error)
+	ReadBridge func(context.Context) (*vswitchdb.Bridge, error)
 	// HasFlows reports whether ovn-controller has installed a Port_Binding in the datapath with a tunnel key.
 	HasFlows   func(ctx context.Context, bindingUUID string, datapathKey int) (bool, error)
 	Registerer prometheus.Registerer
@@ -90,8 +91,8 @@ func NewRecorder(opts Options) (*Recorder, error) {
 func (r *Recorder) now() time.Time { return r.opts.Now().UTC() }
 
 // SelectPorts selects the ports that SetPorts needs besides the local ones: one for each recorded tier.
-func (r *Recorder) SelectPorts() ovs.PortSelection {
-	return ovs.PortSelection{{translate.KeyOwner: r.opts.Owner, translate.KeyLogConnections: "true"}}
+func (r *Recorder) SelectPorts() sbdb.PortSelection {
+	return sbdb.PortSelection{{translate.KeyOwner: r.opts.Owner, translate.KeyLogConnections: "true"}}
 }
 
 // Suspend stops the recording until the next call of SetPorts. Without the southbound database, the
@@ -110,7 +111,7 @@ func (r *Recorder) Suspend() {
 }
 
 // SetPorts passes the local ports and those of SelectPorts. It deletes the records of the tiers that are not recorded.
-func (r *Recorder) SetPorts(state ovs.PortState) {
+func (r *Recorder) SetPorts(state sbdb.PortState) {
 	tiers := map[string]recording{} // by the datapath of each recorded tier
 	for _, port := range state.Ports {
 		if port.ExternalIDs[translate.KeyOwner] == r.opts.Owner && port.ExternalIDs[translate.KeyLogConnections] != "" {

@@ -17,7 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/conntrack"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
@@ -108,28 +109,28 @@ func (f fakeTable) Read(_ context.Context, visit func(conntrack.Entry)) error {
 	return f.tableErr
 }
 
-func (h *host) readBridge(context.Context) (*ovs.Bridge, error) {
-	bridge := &ovs.Bridge{ExternalIDs: map[string]string{}}
+func (h *host) readBridge(context.Context) (*vswitchdb.Bridge, error) {
+	bridge := &vswitchdb.Bridge{ExternalIDs: map[string]string{}}
 	for name, zone := range h.zones {
 		bridge.ExternalIDs["ct-zone-"+name] = strconv.Itoa(zone)
 	}
 	for name, uuid := range h.interfaces {
-		bridge.Interfaces = append(bridge.Interfaces, ovs.Interface{UUID: uuid, OFPort: 1, ExternalIDs: map[string]string{ovs.KeyIfaceID: name}})
+		bridge.Interfaces = append(bridge.Interfaces, vswitchdb.Interface{UUID: uuid, OFPort: 1, ExternalIDs: map[string]string{vswitchdb.KeyIfaceID: name}})
 	}
 	return bridge, nil
 }
 
 // sync passes the southbound database to the Recorder.
 func (h *host) sync() {
-	var state ovs.PortState
+	var state sbdb.PortState
 	for vpc := range h.recorded {
-		state.Ports = append(state.Ports, ovs.Port{Name: vpc + "-router", Datapath: vpc, ExternalIDs: map[string]string{
+		state.Ports = append(state.Ports, sbdb.Port{Name: vpc + "-router", Datapath: vpc, ExternalIDs: map[string]string{
 			translate.KeyOwner: h.owner, translate.KeyLogConnections: "true", translate.KeyVPCCIDRs: "10.0.0.0/8,fd00::/48",
 			translate.KeyRecordingSince: h.since.Format(time.RFC3339Nano),
 		}})
 	}
 	for name, vpc := range h.ports {
-		state.Ports = append(state.Ports, ovs.Port{Name: name, Datapath: vpc, IsLocal: true, ExternalIDs: map[string]string{
+		state.Ports = append(state.Ports, sbdb.Port{Name: name, Datapath: vpc, IsLocal: true, ExternalIDs: map[string]string{
 			translate.KeyOwner: h.owner, translate.KeyResource: model.ID{Kind: model.KindAttachment, VPC: vpc, Name: name}.String(),
 		}})
 	}

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/conntrack"
-	"github.com/ovn-vpc/ovn-vpc/internal/ovs"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -48,8 +49,8 @@ type zoneHolder struct {
 type zoneHolders map[uint16]zoneHolder
 
 // updateBindings returns the bindings of the local ports, with the field port cleared.
-func (r *Recorder) updateBindings(state ovs.PortState) map[*binding]ovs.Port {
-	local := map[*binding]ovs.Port{}
+func (r *Recorder) updateBindings(state sbdb.PortState) map[*binding]sbdb.Port {
+	local := map[*binding]sbdb.Port{}
 	for _, port := range state.Ports {
 		if !port.IsLocal {
 			continue
@@ -89,7 +90,7 @@ func replaceBinding(previous *binding, datapath string) *binding {
 }
 
 // readHolders returns the holders of the zones, and the bridge. It forgets the past of the names without a zone.
-func (r *Recorder) readHolders(ctx context.Context) (zoneHolders, *ovs.Bridge, error) {
+func (r *Recorder) readHolders(ctx context.Context) (zoneHolders, *vswitchdb.Bridge, error) {
 	bridge, err := r.opts.ReadBridge(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -106,7 +107,7 @@ func (r *Recorder) readHolders(ctx context.Context) (zoneHolders, *ovs.Bridge, e
 	}
 	holders := zoneHolders{}
 	for _, iface := range bridge.Interfaces {
-		name := iface.ExternalIDs[ovs.KeyIfaceID]
+		name := iface.ExternalIDs[vswitchdb.KeyIfaceID]
 		zone, err := strconv.ParseUint(bridge.ExternalIDs[zoneKeyPrefix+name], 10, 16)
 		b := r.bindings[name]
 		if err != nil || b == nil || !b.isLocal || iface.OFPort <= 0 {

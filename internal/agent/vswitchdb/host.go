@@ -1,0 +1,53 @@
+package vswitchdb
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"path/filepath"
+	"strings"
+)
+
+// DefaultBridge is the integration bridge unless external_ids:ovn-bridge names another (ovn-controller(8)).
+const DefaultBridge = "br-int"
+
+// Host has the settings of ovn-controller that the agent's services follow.
+type Host struct {
+	Chassis string
+	// Bridge is the integration bridge.
+	Bridge string
+	// Southbound has the remotes of the southbound database.
+	Southbound string
+}
+
+// WithDefaults fills the empty fields from the external_ids of the Open_vSwitch table, as ovn-controller(8) reads them.
+func (h Host) WithDefaults(settings map[string]string) Host {
+	h.Chassis = cmp.Or(h.Chassis, settings["system-id"])
+	h.Bridge = cmp.Or(h.Bridge, Setting(settings, h.Chassis, "ovn-bridge"), DefaultBridge)
+	h.Southbound = cmp.Or(h.Southbound, Setting(settings, h.Chassis, "ovn-remote"))
+	return h
+}
+
+// FindManagementSocket returns the path of a bridge's OpenFlow socket, which is next to the socket of
+// the Open vSwitch database. It returns false if that remote is not a Unix socket.
+func FindManagementSocket(remote, bridge string) (string, bool) {
+	socket, isLocal := strings.CutPrefix(remote, "unix:")
+	if !isLocal {
+		return "", false
+	}
+	return filepath.Join(filepath.Dir(socket), bridge+".mgmt"), true
+}
+
+// ProbeBridge returns an error if ovs-vswitchd does not listen on a bridge's OpenFlow socket. The database cannot show
+// that, because it keeps the last state when ovs-vswitchd stops. It returns nil if FindManagementSocket finds no socket.
+func ProbeBridge(ctx context.Context, remote, bridge string) error {
+	socket, isKnown := FindManagementSocket(remote, bridge)
+	if !isKnown {
+		return nil
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}

@@ -1,0 +1,113 @@
+package sbdb
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// Localnet is a logical port that connects a switch to a physical network.
+type Localnet struct {
+	PhysicalNetwork string // as in ovn-bridge-mappings
+	VLAN            int    // 0 if the network is untagged
+	// ExternalIDs is copied from the northbound port. It must not be modified.
+	ExternalIDs map[string]string
+}
+
+func newLocalnet(options map[string]string, tag *int, externalIDs map[string]string) Localnet {
+	return Localnet{PhysicalNetwork: options["network_name"], VLAN: valueOrZero(tag), ExternalIDs: externalIDs}
+}
+
+// ExternalNetwork is an external network, as described by its localnet port.
+type ExternalNetwork struct {
+	Name            string
+	Owner           string
+	PhysicalNetwork string
+	VLAN            int      // 0 if the network is untagged
+	Chassis         []string // the gateway chassis
+	IsDistributed   bool     // whether every hypervisor can carry floating IPs
+	IsRouted        bool
+
+	// Routers is only set for a bridged network.
+	Routers []netip.Addr
+
+	// These fields are only set for a routed network.
+	MTU             int // in bytes
+	CIDRs           []netip.Prefix
+	BlockedPrefixes []netip.Prefix
+}
+
+// ParseNetwork returns false if the port does not belong to an ExternalNetwork of any installation.
+func (l Localnet) ParseNetwork() (ExternalNetwork, bool) {
+	id, ok := model.ParseID(l.ExternalIDs[translate.KeyResource])
+	mtu, _ := strconv.Atoi(l.ExternalIDs[translate.KeyMTU]) // absent on a bridged network
+	return ExternalNetwork{
+		Name:            id.Name,
+		Owner:           l.ExternalIDs[translate.KeyOwner],
+		PhysicalNetwork: l.PhysicalNetwork,
+		VLAN:            l.VLAN,
+		Chassis:         strings.FieldsFunc(l.ExternalIDs[translate.KeyChassis], func(r rune) bool { return r == ',' }),
+		IsDistributed:   l.ExternalIDs[translate.KeyDistributed] == "true",
+		IsRouted:        l.ExternalIDs[translate.KeyMode] == string(model.NetworkRouted),
+		Routers:         parseList(l.ExternalIDs[translate.KeyRouters], netip.ParseAddr),
+		MTU:             mtu,
+		CIDRs:           parseList(l.ExternalIDs[translate.KeyPrefixes], netip.ParsePrefix),
+		BlockedPrefixes: parseList(l.ExternalIDs[translate.KeyBlocked], netip.ParsePrefix),
+	}, ok && id.Kind == model.KindExternalNetwork
+}
+
+// parseList returns the valid elements of a comma-separated list.
+func parseList[T any](list string, parse func(string) (T, error)) (values []T) {
+	for text := range strings.SplitSeq(list, ",") {
+		if value, err := parse(text); err == nil {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+// ReadExternalNetworks returns the external networks of all installations, sorted by name.
+func (s Southbound) ReadExternalNetworks(ctx context.Context) (networks []ExternalNetwork, err error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &localnetRow{}, Where: map[string]any{"type": "localnet"}})
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range nbdb.All[*localnetRow](state) {
+		if network, ok := newLocalnet(row.Options, row.Tag, row.ExternalIDs).ParseNetwork(); ok {
+			networks = append(networks, network)
+		}
+	}
+	slices.SortFunc(networks, func(a, b ExternalNetwork) int { return strings.Compare(a.Name, b.Name) })
+	return networks, nil
+}
+
+// WatchLocalnets calls changed with all localnet ports, at the start and after each change. The
+// server sends it no other ports. It returns an error when ctx ends or the monitor cannot resume.
+func (s Southbound) WatchLocalnets(ctx context.Context, changed func([]Localnet)) error {
+	handler := &localnetHandler{rows: nbdb.NewState(), changed: changed}
+	return s.Monitor(ctx, handler, nbdb.Query{Model: &localnetRow{}, Where: map[string]any{"type": "localnet"}})
+}
+
+type localnetHandler struct {
+	rows    *nbdb.State
+	changed func([]Localnet)
+}
+
+// Update implements nbdb.Handler.
+func (h *localnetHandler) Update(changes []nbdb.Change) {
+	applyChanges(h.rows, changes)
+	var ports []Localnet
+	for _, row := range nbdb.All[*localnetRow](h.rows) {
+		ports = append(ports, newLocalnet(row.Options, row.Tag, row.ExternalIDs))
+	}
+	h.changed(ports)
+}
+
+// Ready implements nbdb.Handler.
+func (*localnetHandler) Ready(func(context.Context) error) {}

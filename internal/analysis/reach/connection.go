@@ -33,13 +33,6 @@ func (e *endpoint) isOutsideAddress() bool {
 	return e.kind == kindOutside && e.address.IsValid()
 }
 
-// needsConnections reports whether gateways, NAT or the resolver, and not only rules, decide between two endpoints.
-func (p *Policy) needsConnections(from, to *endpoint) bool {
-	isInbound := from.isOutsideAddress() && to.kind == kindGuest
-	isOutbound := to.isOutsideAddress() && from.kind == kindGuest
-	return isInbound || isOutbound || p.frontends[to.address] != nil || to.kind == kindResolver
-}
-
 // DescribeNoPath explains why a VPC without a gateway exchanges no traffic with an address.
 func DescribeNoPath(addr netip.Addr) string {
 	return fmt.Sprintf("the VPC has no gateway, and no route or active peering leads to %s", addr)
@@ -211,7 +204,7 @@ func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set)
 	return found
 }
 
-// verifyConnections is verifyPair for endpoints that satisfy needsConnections.
+// verifyConnections is verifyPair for wayConnections.
 func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
 	var connections []connection
 	if v.Expect == model.Allow {
@@ -231,7 +224,7 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 	}
 }
 
-// buildConnectionPath is buildPath for endpoints that satisfy needsConnections.
+// buildConnectionPath is buildPath for wayConnections.
 func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	path := api.ReachPath{From: from.label, To: to.label}
 	possible := commonFamilies(from, to)

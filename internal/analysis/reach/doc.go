@@ -26,7 +26,8 @@
 //
 // The package does not look up routes itself. [model.RoutingTable] decides where an address leads
 // and which guests can send from it. The package turns these answers into endpoints (resolve.go,
-// route.go), and into the addresses behind each gateway and peering (nat.go, peer.go).
+// route.go), and into the addresses behind each gateway and peering (nat.go, peer.go). For each pair of
+// endpoints, findWay then decides which of these lie between them (way.go).
 //
 // # Forged sources
 //
@@ -146,8 +147,8 @@
 //
 // # Recorded connections
 //
-// [FindDenied] follows each recorded connection through two policies, as one packet (recorded.go). It finds
-// the way as a query for two addresses does, and then matches the rules one by one.
+// [FindDenied] follows each recorded connection through two policies, as one packet (call.go), and
+// compares the results (recorded.go). It finds the way as a query for two addresses does, and then matches the rules one by one.
 //
 // # Extending the model
 //

@@ -169,16 +169,19 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 
 // findPath returns the part of the wanted traffic that is allowed between two endpoints, on all ways.
 func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	switch {
-	case !p.canExchange(from, to):
+	if !p.canExchange(from, to) {
 		return api.ReachPath{}
-	case crossesPeering(from, to):
+	}
+	switch p.findWay(from, to) {
+	case wayPeering:
 		return ev.buildPeerPath(from, to, wanted)
-	case from.kind == kindPeer, to.kind == kindPeer:
-		return api.ReachPath{}
-	case p.needsConnections(from, to):
+	case wayConnections:
 		return p.buildConnectionPath(ev, from, to, wanted)
-	case from.kind == kindOutside && to.kind == kindOutside, from.label.Kind == api.EndpointAttachment && from == to:
+	case wayBeyondPeering, wayOutside:
+		return api.ReachPath{}
+	case wayDirect:
+	}
+	if from.label.Kind == api.EndpointAttachment && from == to {
 		return api.ReachPath{}
 	}
 	path := ev.buildPath(from, to, wanted)

@@ -139,16 +139,16 @@ func addRemoteScope(v *api.Verdict, e *endpoint) {
 func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
 	expectAllow := v.Expect == model.Allow
 	isUnfiltered := sharesTier(from, to) && !from.hasGroups() && !to.hasGroups()
-	switch {
-	case from.kind == kindPeer || to.kind == kindPeer:
+	switch way := p.findWay(from, to); {
+	case way == wayPeering, way == wayBeyondPeering:
 		p.verifyPeerPair(v, ev, from, to, wanted)
-	case p.needsConnections(from, to):
+	case way == wayConnections:
 		p.verifyConnections(v, ev, from, to, wanted)
 	case from.kind == kindOutside && p.isOnPublicNetwork(to.address):
 		if expectAllow { // a denial holds, so that it does not prevent the release of a public address
 			v.Problem = fmt.Sprintf("%s is not a public address of the VPC", to.address)
 		}
-	case from.kind == kindOutside && to.kind == kindOutside:
+	case way == wayOutside:
 		v.Problem = "both endpoints are outside the VPC, so no ACL applies"
 	case isUnfiltered && !expectAllow && from.forger.name == "":
 		v.Problem = fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.guest.tier)

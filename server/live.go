@@ -84,8 +84,7 @@ func (s *Server) handleDrops(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	query.After = c.stringParam("after")
-	list, err := s.liveEngine(c).Drops(c, query)
+	list, err := s.liveEngine(c).Drops(c, query, c.stringParam("after"))
 	return &response{body: list}, err
 }
 
@@ -94,13 +93,13 @@ func (s *Server) handleConnections(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := s.liveEngine(c).Connections(c, query.ForConnections())
+	list, err := s.liveEngine(c).Connections(c, query)
 	return &response{body: list}, err
 }
 
 // parseTrafficFilters reads the parameter limit, and those of trafficFilterParams.
-func (c *requestContext) parseTrafficFilters() (api.DropQuery, error) {
-	q := api.DropQuery{
+func (c *requestContext) parseTrafficFilters() (api.TrafficFilter, error) {
+	q := api.TrafficFilter{
 		VPC:        c.pathParam("vpc"),
 		Limit:      c.intParam("limit"),
 		Attachment: c.stringParam("attachment"),

@@ -26,7 +26,7 @@ func (op *operation) loadConnections(ctx context.Context, set *model.Set) error 
 		if !op.canView(vpc) { // the planner rejects the request
 			continue
 		}
-		list, err := op.Connections(ctx, api.ConnectionQuery{VPC: vpc})
+		list, err := op.Connections(ctx, api.TrafficFilter{VPC: vpc})
 		if errors.As(err, new(*api.NotFoundError)) { // a new VPC has no connections to lose
 			continue
 		}

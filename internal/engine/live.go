@@ -10,11 +10,11 @@ import (
 
 // Drops returns the packets that the agents have seen being denied in a VPC. It needs the southbound
 // database, and bypasses the Authorizer.
-func (e *Engine) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error) {
+func (e *Engine) Drops(ctx context.Context, q api.TrafficFilter, after string) (*api.DropList, error) {
 	if e.SB == nil {
 		return nil, probe.ErrNoSouthbound
 	}
-	return e.newLiveReader().Drops(ctx, q)
+	return e.newLiveReader().Drops(ctx, q, after)
 }
 
 // Hits is like Drops for the counters of a VPC's rules.
@@ -26,7 +26,7 @@ func (e *Engine) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 }
 
 // Connections is like Drops for the connections that the agents have recorded.
-func (e *Engine) Connections(ctx context.Context, q api.ConnectionQuery) (*api.ConnectionList, error) {
+func (e *Engine) Connections(ctx context.Context, q api.TrafficFilter) (*api.ConnectionList, error) {
 	if e.SB == nil {
 		return nil, probe.ErrNoSouthbound
 	}

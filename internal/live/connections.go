@@ -13,7 +13,7 @@ import (
 
 // Connections returns the recorded connections that match a query. For a VPC without
 // spec.logConnections, it asks no agent and returns an empty list.
-func (r *Reader) Connections(ctx context.Context, q api.ConnectionQuery) (*api.ConnectionList, error) {
+func (r *Reader) Connections(ctx context.Context, q api.TrafficFilter) (*api.ConnectionList, error) {
 	p, err := r.readPlacement(ctx, q.VPC)
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func (r *Reader) Connections(ctx context.Context, q api.ConnectionQuery) (*api.C
 }
 
 // selectConnections returns the connections that a query selects, in the order of api.ConnectionList.
-func selectConnections(q api.ConnectionQuery, now time.Time, connections []api.Connection) []api.Connection {
+func selectConnections(q api.TrafficFilter, now time.Time, connections []api.Connection) []api.Connection {
 	selected := []api.Connection{}
 	for _, c := range connections {
 		isRecent := q.Since == 0 || now.Sub(c.LastSeen) <= q.Since
@@ -72,7 +72,7 @@ func selectConnections(q api.ConnectionQuery, now time.Time, connections []api.C
 	return selected
 }
 
-func matchesEndpoints(q api.ConnectionQuery, c api.Connection) bool {
+func matchesEndpoints(q api.TrafficFilter, c api.Connection) bool {
 	endpoints := []api.ConnectionEndpoint{c.NextHop}
 	if q.Direction != model.Ingress {
 		endpoints = append(endpoints, c.Client)
@@ -90,7 +90,7 @@ func matchesEndpoints(q api.ConnectionQuery, c api.Connection) bool {
 	return slices.ContainsFunc(endpoints, hasAttachment) && slices.ContainsFunc(endpoints, hasTier)
 }
 
-func matchesHeader(q api.ConnectionQuery, c api.Connection) bool {
+func matchesHeader(q api.TrafficFilter, c api.Connection) bool {
 	addresses := []netip.Addr{c.Client.Address, c.Server.Address, c.Via.Addr()}
 	hasAddress := !q.Address.IsValid() || slices.ContainsFunc(addresses, q.Address.Contains)
 	hasProtocol := q.Protocol == "" || q.Protocol == model.ProtoAll || q.Protocol == c.Protocol

@@ -107,7 +107,7 @@ func TestMergeConnections(t *testing.T) {
 		starts := map[string]time.Time{"web-1": minute(0), "app-1": minute(0)}
 		merged := mergeConnections(newTestPlacement(t), map[string]api.AgentConnections{"hv1": answer}, starts)
 		var got []string
-		for _, c := range selectConnections(api.ConnectionQuery{}, minute(9), merged) {
+		for _, c := range selectConnections(api.TrafficFilter{}, minute(9), merged) {
 			text := fmt.Sprint(c.Client.Name(), " ", c.Server.Name(), " ", c.State)
 			if c.Via.IsValid() {
 				text += " via " + c.Via.String()
@@ -140,20 +140,20 @@ func TestSelectConnections(t *testing.T) {
 		{Client: app, Server: remote, Service: api.Service{Protocol: model.ProtoUDP, Port: 53}, LastSeen: minute(3)},
 	}
 	for _, c := range []struct {
-		query api.ConnectionQuery
+		query api.TrafficFilter
 		ports []uint16
 	}{
-		{api.ConnectionQuery{}, []uint16{443, 53, 8080}},
-		{api.ConnectionQuery{Limit: 2}, []uint16{443, 53}},
-		{api.ConnectionQuery{Since: time.Minute}, []uint16{53}},
-		{api.ConnectionQuery{Attachment: "web-1"}, []uint16{443, 8080}},
-		{api.ConnectionQuery{Attachment: "web-1", Direction: model.Egress}, []uint16{8080}},
-		{api.ConnectionQuery{Attachment: "web-1", Tier: "app"}, []uint16{8080}},
-		{api.ConnectionQuery{Tier: "app", Direction: model.Ingress}, []uint16{8080}},
-		{api.ConnectionQuery{Direction: model.Egress}, []uint16{53, 8080}},
-		{api.ConnectionQuery{Address: netip.MustParsePrefix("10.0.2.100/32")}, []uint16{8080}},
-		{api.ConnectionQuery{Protocol: model.ProtoUDP}, []uint16{53}},
-		{api.ConnectionQuery{Port: 80}, []uint16{8080}},
+		{api.TrafficFilter{}, []uint16{443, 53, 8080}},
+		{api.TrafficFilter{Limit: 2}, []uint16{443, 53}},
+		{api.TrafficFilter{Since: time.Minute}, []uint16{53}},
+		{api.TrafficFilter{Attachment: "web-1"}, []uint16{443, 8080}},
+		{api.TrafficFilter{Attachment: "web-1", Direction: model.Egress}, []uint16{8080}},
+		{api.TrafficFilter{Attachment: "web-1", Tier: "app"}, []uint16{8080}},
+		{api.TrafficFilter{Tier: "app", Direction: model.Ingress}, []uint16{8080}},
+		{api.TrafficFilter{Direction: model.Egress}, []uint16{53, 8080}},
+		{api.TrafficFilter{Address: netip.MustParsePrefix("10.0.2.100/32")}, []uint16{8080}},
+		{api.TrafficFilter{Protocol: model.ProtoUDP}, []uint16{53}},
+		{api.TrafficFilter{Port: 80}, []uint16{8080}},
 	} {
 		var ports []uint16
 		for _, selected := range selectConnections(c.query, minute(4), all) {

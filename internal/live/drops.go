@@ -12,8 +12,8 @@ import (
 )
 
 // Drops returns the latest denied packets that match a query.
-func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error) {
-	positions, err := parseCursor(q.After)
+func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (*api.DropList, error) {
+	positions, err := parseCursor(after)
 	if err != nil {
 		return nil, err
 	}
@@ -22,7 +22,7 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 		return nil, err
 	}
 	// A client that is following keeps its filter when the resource is deleted.
-	if err := p.checkNames(q.Tier, q.Attachment); err != nil && q.After == "" {
+	if err := p.checkNames(q.Tier, q.Attachment); err != nil && after == "" {
 		return nil, err
 	}
 	answers := r.Agents.ReadDrops(ctx, p.agents, q.VPC, func(chassis string) uint64 { return positions[hashChassis(chassis)] })
@@ -40,7 +40,7 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 		list.Since = later(list.Since, answer.Since)
 	}
 	list.Cursor = positions.String()
-	list.Items, list.Lost = selectDrops(q, r.Now(), p, answers.Values)
+	list.Items, list.Lost = selectDrops(q, after != "", r.Now(), p, answers.Values)
 	if len(list.Items) == 0 {
 		return list, nil
 	}
@@ -56,7 +56,9 @@ func (r *Reader) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 }
 
 // selectDrops merges the answers of the agents. It returns the packets that a query selects, and the losses during their time.
-func selectDrops(q api.DropQuery, now time.Time, p *placement, answers map[string]api.AgentDrops) ([]api.Drop, []api.DropLoss) {
+func selectDrops(
+	q api.TrafficFilter, isFollowing bool, now time.Time, p *placement, answers map[string]api.AgentDrops,
+) ([]api.Drop, []api.DropLoss) {
 	var start time.Time
 	if q.Since > 0 {
 		start = now.Add(-q.Since)
@@ -78,7 +80,6 @@ func selectDrops(q api.DropQuery, now time.Time, p *placement, answers map[strin
 	}
 	slices.SortStableFunc(drops, func(a, b api.Drop) int { return a.Time.Compare(b.Time) })
 
-	isFollowing := q.After != ""
 	limit := cmp.Or(q.Limit, api.DefaultDropLimit)
 	if isFollowing {
 		limit = cmp.Or(q.Limit, api.MaxDropLimit)
@@ -113,7 +114,7 @@ func selectDrops(q api.DropQuery, now time.Time, p *placement, answers map[strin
 }
 
 // matches reports whether a packet passes the filters of a query, other than those for its time.
-func matches(q api.DropQuery, d api.Drop) bool {
+func matches(q api.TrafficFilter, d api.Drop) bool {
 	isPort := func(port *uint16) bool { return port != nil && *port == q.Port }
 	switch {
 	case q.Attachment != "" && d.Attachment != q.Attachment && d.RemoteAttachment != q.Attachment:

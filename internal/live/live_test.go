@@ -31,16 +31,16 @@ func TestSelectDropsMergesLimitsAndReportsLosses(t *testing.T) {
 	}
 	rateLimit := api.DropLoss{Chassis: "hv2", Reason: api.LossRateLimit}
 	for name, c := range map[string]struct {
-		query   api.DropQuery
+		query   api.TrafficFilter
 		minutes []int
 		lost    []api.DropLoss
 	}{
-		"all":       {api.DropQuery{}, []int{1, 2, 3, 4}, []api.DropLoss{overflow("hv1", 9), rateLimit}},
-		"latest":    {api.DropQuery{Limit: 2}, []int{3, 4}, []api.DropLoss{rateLimit}},
-		"recent":    {api.DropQuery{Since: 2 * time.Minute}, []int{4}, nil},
-		"following": {api.DropQuery{Limit: 2, After: "x"}, []int{3, 4}, []api.DropLoss{overflow("hv1", 10), rateLimit, overflow("hv2", 1)}},
+		"all":       {api.TrafficFilter{}, []int{1, 2, 3, 4}, []api.DropLoss{overflow("hv1", 9), rateLimit}},
+		"latest":    {api.TrafficFilter{Limit: 2}, []int{3, 4}, []api.DropLoss{rateLimit}},
+		"recent":    {api.TrafficFilter{Since: 2 * time.Minute}, []int{4}, nil},
+		"following": {api.TrafficFilter{Limit: 2}, []int{3, 4}, []api.DropLoss{overflow("hv1", 10), rateLimit, overflow("hv2", 1)}},
 	} {
-		drops, lost := selectDrops(c.query, minute(6), &placement{tiers: map[string]string{"current": "web"}}, answers)
+		drops, lost := selectDrops(c.query, name == "following", minute(6), &placement{tiers: map[string]string{"current": "web"}}, answers)
 		var minutes []int
 		for _, drop := range drops {
 			minutes = append(minutes, drop.Time.Minute())

@@ -17,27 +17,8 @@ import (
 // ConnectionRetention is how long the agents keep a connection after they last saw it. It covers a monthly job.
 const ConnectionRetention = 35 * 24 * time.Hour
 
-// MaxConnectionLimit is the largest ConnectionQuery.Limit.
+// MaxConnectionLimit is the largest TrafficFilter.Limit.
 const MaxConnectionLimit = 1_000_000
-
-// ConnectionQuery selects connections of a VPC. Zero fields select everything.
-type ConnectionQuery struct {
-	VPC string
-	// Limit selects this many of the connections that were seen last.
-	Limit int
-	// Since selects the connections that were last seen at most this long ago.
-	Since time.Duration
-	// Attachment and Tier must be those of the client, the server or the next hop.
-	Attachment, Tier string
-	// Direction narrows that to the server for ingress, and to the client for egress. Without Attachment
-	// and Tier, that endpoint must be in any tier.
-	Direction model.Direction
-	// Address must contain the client, the server or Connection.Via.
-	Address  netip.Prefix
-	Protocol model.Protocol
-	// Port must equal the server's port or that of Connection.Via.
-	Port uint16
-}
 
 // ConnectionList has the connections that the agents have recorded in a VPC.
 type ConnectionList struct {

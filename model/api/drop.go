@@ -17,35 +17,29 @@ const (
 	MaxDropLimit     = 10_000
 )
 
-// DropQuery selects denied packets of one VPC. A filter with the zero value selects all packets.
-type DropQuery struct {
+// TrafficFilter selects denied packets or recorded connections of one VPC. A field with the zero value selects all.
+type TrafficFilter struct {
 	VPC string
-	// After is the Cursor of an earlier DropList. It selects the packets that were denied since then.
-	After string
-	// Limit is the number of packets to return: the latest ones. Zero means DefaultDropLimit, and with After MaxDropLimit.
+	// Limit selects this many of those that were seen last. For packets, zero means DefaultDropLimit,
+	// or MaxDropLimit after a cursor.
 	Limit int
-	// Since selects the packets that are at most this old.
+	// Since selects those that were last seen at most this long ago.
 	Since time.Duration
-	// Attachment must equal Drop.Attachment or Drop.RemoteAttachment.
+	// Attachment must be at either end, or be the next hop of a connection.
 	Attachment string
-	Tier       string
-	Direction  model.Direction
-	// Address must contain the source or the destination.
+	// Tier must be the tier that denied a packet, or that of a connection's client, server or next hop.
+	Tier string
+	// Direction must be that of the rule that denied a packet. For a connection, it narrows Attachment and Tier to the
+	// server for ingress, and to the client for egress. Without them, that endpoint must be in any tier.
+	Direction model.Direction
+	// Address must contain the source, the destination or Connection.Via.
 	Address  netip.Prefix
 	Protocol model.Protocol
-	// Port must equal the source or the destination port.
+	// Port must equal either port of a packet. For a connection, it is the server's port or that of Connection.Via.
 	Port uint16
 }
 
-// ForConnections returns the query that applies the same filters to recorded connections.
-func (q DropQuery) ForConnections() ConnectionQuery {
-	return ConnectionQuery{
-		VPC: q.VPC, Limit: q.Limit, Since: q.Since, Attachment: q.Attachment, Tier: q.Tier,
-		Direction: q.Direction, Address: q.Address, Protocol: q.Protocol, Port: q.Port,
-	}
-}
-
-// ParseAge parses a duration for DropQuery.Since, such as "1h30m", or a whole number of days, such as "7d".
+// ParseAge parses a duration for TrafficFilter.Since, such as "1h30m", or a whole number of days, such as "7d".
 func ParseAge(text string) (time.Duration, error) {
 	if number, isDays := strings.CutSuffix(text, "d"); isDays {
 		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
@@ -59,7 +53,7 @@ func ParseAge(text string) (time.Duration, error) {
 	return age, nil
 }
 
-// ParseAddressFilter parses an IP address or a CIDR for DropQuery.Address.
+// ParseAddressFilter parses an IP address or a CIDR for TrafficFilter.Address.
 func ParseAddressFilter(text string) (netip.Prefix, error) {
 	if address, err := netip.ParseAddr(text); err == nil && address.Zone() == "" {
 		return netip.PrefixFrom(address, address.BitLen()), nil

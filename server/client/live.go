@@ -12,11 +12,11 @@ import (
 )
 
 // Drops returns the latest denied packets of a VPC. To follow them, call it every second or two, and
-// set q.After to the previous cursor.
-func (c *Client) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error) {
-	query := trafficFilterQuery(q.ForConnections())
-	if q.After != "" {
-		query.Set("after", q.After)
+// pass the previous Cursor as after. Otherwise after is "".
+func (c *Client) Drops(ctx context.Context, q api.TrafficFilter, after string) (*api.DropList, error) {
+	query := trafficFilterQuery(q)
+	if after != "" {
+		query.Set("after", after)
 	}
 	list := &api.DropList{}
 	return list, c.sendToVPC(ctx, q.VPC, request{method: http.MethodGet, path: "/drops", query: query, readOnly: true}, list)
@@ -24,13 +24,13 @@ func (c *Client) Drops(ctx context.Context, q api.DropQuery) (*api.DropList, err
 
 // Connections returns the recorded connections of a VPC. The list's Coverage says whether the VPC is
 // recorded at all, and which connections can be missing.
-func (c *Client) Connections(ctx context.Context, q api.ConnectionQuery) (*api.ConnectionList, error) {
+func (c *Client) Connections(ctx context.Context, q api.TrafficFilter) (*api.ConnectionList, error) {
 	query := trafficFilterQuery(q)
 	list := &api.ConnectionList{}
 	return list, c.sendToVPC(ctx, q.VPC, request{method: http.MethodGet, path: "/connections", query: query, readOnly: true}, list)
 }
 
-func trafficFilterQuery(q api.ConnectionQuery) url.Values {
+func trafficFilterQuery(q api.TrafficFilter) url.Values {
 	query := url.Values{
 		"attachment": {q.Attachment},
 		"tier":       {q.Tier},

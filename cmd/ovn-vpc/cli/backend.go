@@ -43,8 +43,8 @@ type backend interface {
 	Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error)
 	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
 	Explain(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error)
-	Drops(ctx context.Context, q api.DropQuery) (*api.DropList, error)
-	Connections(ctx context.Context, q api.ConnectionQuery) (*api.ConnectionList, error)
+	Drops(ctx context.Context, q api.TrafficFilter, after string) (*api.DropList, error)
+	Connections(ctx context.Context, q api.TrafficFilter) (*api.ConnectionList, error)
 	Hits(ctx context.Context, vpc string) (*api.HitReport, error)
 	Close()
 }

@@ -73,7 +73,7 @@ func (a *app) newConnectionsCommand() *cobra.Command {
 			return err
 		}
 		defer b.Close()
-		list, err := b.Connections(ctx, query.ForConnections())
+		list, err := b.Connections(ctx, query)
 		if err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (a *app) newConnectionsCommand() *cobra.Command {
 		defer a.printer.NoteCoverage(coverage, now)
 		switch a.output {
 		case outputACL:
-			return a.printGeneratedACLs(ctx, b, query.ForConnections(), list)
+			return a.printGeneratedACLs(ctx, b, query, list)
 		case outputJSON:
 			view.PrintJSONLines(a.printer, list.Items)
 		default:
@@ -107,7 +107,7 @@ func (a *app) newConnectionsCommand() *cobra.Command {
 }
 
 // printGeneratedACLs prints the ACLs for the connections that a query has returned.
-func (a *app) printGeneratedACLs(ctx context.Context, b backend, q api.ConnectionQuery, list *api.ConnectionList) error {
+func (a *app) printGeneratedACLs(ctx context.Context, b backend, q api.TrafficFilter, list *api.ConnectionList) error {
 	if list.Coverage.Since.IsZero() {
 		return fmt.Errorf("cannot generate ACLs: no guest of VPC %s is being recorded", q.VPC)
 	}

@@ -68,7 +68,7 @@ func (a *app) newDropsCommand() *cobra.Command {
 			return err
 		}
 		defer b.Close()
-		list, err := b.Drops(ctx, query)
+		list, err := b.Drops(ctx, query, "")
 		if err != nil {
 			return err
 		}
@@ -91,8 +91,7 @@ func (a *app) newDropsCommand() *cobra.Command {
 }
 
 // followDrops prints the packets after a cursor until the context ends. It outlasts a failure of the server or a database.
-func (a *app) followDrops(ctx context.Context, b backend, q api.DropQuery, cursor string, printer *view.DropPrinter) error {
-	q.After = cursor
+func (a *app) followDrops(ctx context.Context, b backend, q api.TrafficFilter, cursor string, printer *view.DropPrinter) error {
 	q.Limit = api.MaxDropLimit
 	isFailing := false
 	for {
@@ -105,7 +104,7 @@ func (a *app) followDrops(ctx context.Context, b backend, q api.DropQuery, curso
 		case <-time.After(followInterval):
 		}
 		requestCtx, cancel := context.WithTimeout(ctx, a.flags.timeout)
-		list, err := b.Drops(requestCtx, q)
+		list, err := b.Drops(requestCtx, q, cursor)
 		cancel()
 		switch {
 		case ctx.Err() != nil:
@@ -114,7 +113,7 @@ func (a *app) followDrops(ctx context.Context, b backend, q api.DropQuery, curso
 			return err
 		case err == nil:
 			printer.Print(list, time.Now())
-			q.After = list.Cursor
+			cursor = list.Cursor
 		case !isFailing:
 			a.printer.Noticef("warning: %s; retrying", a.formatError(err))
 		}

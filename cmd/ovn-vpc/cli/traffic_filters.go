@@ -25,7 +25,7 @@ type trafficFilters struct {
 	flags   *pflag.FlagSet
 	vpc     *string
 
-	query             api.DropQuery
+	query             api.TrafficFilter
 	address, protocol string
 }
 
@@ -83,7 +83,7 @@ func (f *trafficFilters) findSetExceptSince() (name string, found bool) {
 	return "", false
 }
 
-func (f *trafficFilters) buildQuery() (q api.DropQuery, err error) {
+func (f *trafficFilters) buildQuery() (q api.TrafficFilter, err error) {
 	q = f.query
 	q.VPC = *f.vpc
 	if f.flags.Changed("last") && (q.Limit < 1 || q.Limit > f.options.maxLimit) {

@@ -87,6 +87,17 @@ func (s *TierSpec) replySize(hostname string) int {
 	return total
 }
 
+// A reply gets its options from up to four resources. Each check adds some of them, and rejects the input that is to blame:
+//
+//	check                     adds
+//	checkReplySize            the tier's own options
+//	checkHostnameFits         an attachment's hostname
+//	checkResolverFits         the VPC's domain and resolver, if the VPC has DNS
+//	checkUpstreamServersFit   the DNS servers of the external network, otherwise
+
+// noHostname stands for a guest without a hostname.
+const noHostname = ""
+
 func (s *TierSpec) checkReplySize(c *checker) {
 	if size := s.routeOptionSize(); s.DHCP.IsEnabled() && size > dhcpopt.MaxValueSize {
 		field := "spec.cidrs"
@@ -96,45 +107,64 @@ func (s *TierSpec) checkReplySize(c *checker) {
 		problem := fmt.Sprintf("the tier's IPv4 prefixes and routes take %d bytes in DHCP option 121, which holds at most %d",
 			size, dhcpopt.MaxValueSize)
 		c.reject(field, problem, "use fewer prefixes or routes")
-	} else if size := s.replySize(""); size > maxReplySize {
+	} else if size := s.replySize(noHostname); size > maxReplySize {
 		c.reject("spec.dhcp", "the DHCP reply "+describeOversize(size), "use fewer or shorter options, DNS servers, routes or prefixes")
 	}
 }
 
-func (v *Validator) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *Resource) {
-	if spec.Hostname == "" || !isValid(r, "spec.hostname") || !isValid(tier, "spec.cidrs") {
-		return
-	}
-	if size := tier.Spec.(*TierSpec).replySize(spec.Hostname); size > maxReplySize {
-		v.rejectEither(
-			conflictSide{fieldRef{r, "spec.hostname"}, "",
-				fmt.Sprintf("with the options of %s the DHCP reply %s", tier.ID(), describeOversize(size))},
-			conflictSide{fieldRef{tier, "spec.dhcp"}, diag.CodeInUse,
-				fmt.Sprintf("with the hostname of %s the DHCP reply %s", r.ID(), describeOversize(size))},
-			"shorten the hostname or the tier's DHCP options")
-	} else {
-		v.checkDNSDefaultsFit(tier, spec.Hostname, fieldRef{r, "spec.hostname"})
-	}
-}
-
-// checkDNSDefaultsFit checks the size of a DHCP reply with the options that TierSpec.WithDNSDefaults adds.
-func (v *Validator) checkDNSDefaultsFit(tier *Resource, hostname string, at fieldRef) {
+// checkDNSDefaultsFit checks a tier with the options that TierSpec.WithDNSDefaults adds.
+func (v *Validator) checkDNSDefaultsFit(tier *Resource) {
 	vpc := v.view.Get(VPCID(tier.Scope()))
-	domain := DNSDomain(vpc)
 	if !isValid(tier, "spec") {
 		return
 	}
+	at := fieldRef{tier, "spec.dhcp"}
+	domain := DNSDomain(vpc)
 	if domain == "" {
-		v.checkUpstreamServersFit(tier, hostname, at)
+		v.checkUpstreamServersFit(tier, noHostname, at)
 		return
 	}
 	spec := tier.Spec.(*TierSpec).withResolver(domain)
-	if hostname == "" && spec.DHCP.IsEnabled() && spec.routeOptionSize() > dhcpopt.MaxValueSize {
-		v.rejectFirstInput(fmt.Sprintf("the routes of %s leave no room in DHCP option 121 for the route to the VPC's resolver", tier.ID()),
-			"use fewer prefixes or routes", at, fieldRef{vpc, "spec.dns"})
-	} else if size := spec.replySize(hostname); size > maxReplySize {
-		v.rejectFirstInput(fmt.Sprintf("with the VPC's DNS settings the DHCP reply for %s %s", at.r.ID(), describeOversize(size)),
-			"shorten the domain, the hostname or the tier's DHCP options", at, fieldRef{vpc, "spec.dns"}, fieldRef{tier, "spec.dhcp"})
+	if spec.DHCP.IsEnabled() && spec.routeOptionSize() > dhcpopt.MaxValueSize {
+		problem := fmt.Sprintf("the routes of %s leave no room in DHCP option 121 for the route to the VPC's resolver", tier.ID())
+		fix := "use fewer prefixes or routes"
+		v.rejectFirstInput(problem, fix, at, fieldRef{vpc, "spec.dns"})
+		return
+	}
+	v.checkResolverFits(vpc, tier, noHostname, at)
+}
+
+func (v *Validator) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *Resource) {
+	if spec.Hostname == noHostname || !isValid(r, "spec.hostname") || !isValid(tier, "spec.cidrs") {
+		return
+	}
+	at := fieldRef{r, "spec.hostname"}
+	if size := tier.Spec.(*TierSpec).replySize(spec.Hostname); size > maxReplySize {
+		onAttachment := conflictSide{at: at, problem: fmt.Sprintf("with the options of %s the DHCP reply %s", tier.ID(), describeOversize(size))}
+		onTier := conflictSide{
+			at:      fieldRef{tier, "spec.dhcp"},
+			code:    diag.CodeInUse,
+			problem: fmt.Sprintf("with the hostname of %s the DHCP reply %s", r.ID(), describeOversize(size)),
+		}
+		v.rejectEither(onAttachment, onTier, "shorten the hostname or the tier's DHCP options")
+		return
+	}
+	vpc := v.view.Get(VPCID(tier.Scope()))
+	switch {
+	case !isValid(tier, "spec"):
+	case DNSDomain(vpc) == "":
+		v.checkUpstreamServersFit(tier, spec.Hostname, at)
+	default:
+		v.checkResolverFits(vpc, tier, spec.Hostname, at)
+	}
+}
+
+// checkResolverFits rejects at, the VPC or the tier, whichever comes first among those that are in the input.
+func (v *Validator) checkResolverFits(vpc, tier *Resource, hostname string, at fieldRef) {
+	if size := tier.Spec.(*TierSpec).withResolver(DNSDomain(vpc)).replySize(hostname); size > maxReplySize {
+		problem := fmt.Sprintf("with the VPC's DNS settings the DHCP reply for %s %s", at.r.ID(), describeOversize(size))
+		fix := "shorten the domain, the hostname or the tier's DHCP options"
+		v.rejectFirstInput(problem, fix, at, fieldRef{vpc, "spec.dns"}, fieldRef{tier, "spec.dhcp"})
 	}
 }
 

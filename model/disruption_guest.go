@@ -18,7 +18,6 @@ import (
 
 // The times after which a guest replaces a setting by itself. For DHCPv4, see guest.leaseTime.
 const (
-	unaffected time.Duration = 0
 	// forever is the lifetime of DHCPv6 leases, and of advertised prefixes, routes and DNS settings.
 	forever time.Duration = math.MaxInt64
 	// guestNeighborLifetime is the time in which a guest notices that a neighbor's MAC is dead (RFC 4861, 7.3).
@@ -43,28 +42,32 @@ type guest struct {
 	before, after *TierSpec
 }
 
-// cutoff describes one way in which a change cuts off guests.
+// cutoff describes one way in which a change cuts off guests. Its warning is the problem, followed by the times:
+//
+//	the new IPv6 addresses cut off 2 running guests: IPv6 indefinitely
 type cutoff struct {
+	// cause is equal for the cutoffs of several resources that one warning can summarize.
+	cause string
 	field string
-	// problem has a %s for the number of guests. details fill the verbs before it.
-	problem string
-	details []any
+	// problem receives the number of guests, such as "2 running guests".
+	problem func(guests string) string
 	fix     string
 	// isDelayed is set if the guests work until a setting expires. Usually they fail until then.
 	isDelayed bool
-	// measure returns the time until the setting expires for a family that the guest has, or unaffected.
-	measure func(guest, IPFamily) time.Duration
+	// measure reports whether a family that the guest has is cut off, and returns the time until the setting expires.
+	measure func(guest, IPFamily) (expiry time.Duration, isCutOff bool)
 }
 
 // listCutoffs returns one disruption for each cutoff that affects a running guest.
 func (t Transition) listCutoffs(guests []guest, cutoffs ...cutoff) (found []Disruption) {
 	for _, c := range cutoffs {
-		count, times := t.measureCutoff(guests, c)
+		count, longest := t.measureCutoff(guests, c)
 		if count == 0 {
 			continue
 		}
-		// The times are part of the format, so that a summary does not hide a longer one.
-		d := t.warn(c.field, c.fix, c.problem+": "+c.formatTimes(times), append(c.details, formatGuestCount(count))...)
+		times := c.formatTimes(longest)
+		d := t.warn(c.field, c.fix, "%s: %s", c.problem(formatGuestCount(count)), times)
+		d.cause = c.cause + ": " + times // so that a summary does not hide a longer time
 		d.guests = count
 		found = append(found, d)
 	}
@@ -80,7 +83,7 @@ func (t Transition) measureCutoff(guests []guest, c cutoff) (count int, longest 
 			if !slices.ContainsFunc(g.old.Addresses, family.contains) {
 				continue
 			}
-			if d := c.measure(g, family); d != unaffected {
+			if d, isCutOff := c.measure(g, family); isCutOff {
 				times[family] = d
 			}
 		}
@@ -235,20 +238,20 @@ func (t Transition) describeAddressChange(g guest) cutoff {
 		fix = restartInterface
 	}
 	return cutoff{
+		cause:   "lost address",
 		field:   "spec.addresses",
-		problem: "giving up %s cuts off %s",
-		details: []any{joinValues(lost)},
+		problem: func(guests string) string { return "giving up " + joinValues(lost) + " cuts off " + guests },
 		fix:     fix,
-		measure: func(g guest, family IPFamily) time.Duration {
+		measure: func(g guest, family IPFamily) (time.Duration, bool) {
 			if !slices.ContainsFunc(lost, family.contains) {
-				return unaffected
+				return 0, false
 			}
 			losesStatic := slices.ContainsFunc(lost, func(addr netip.Addr) bool { return family.contains(addr) && !isLeased(addr) })
 			getsNewLease := g.after.DHCP.IsEnabled() && slices.ContainsFunc(g.new.Addresses, family.contains)
 			if losesStatic || !getsNewLease {
-				return forever
+				return forever, true
 			}
-			return g.leaseTime(family)
+			return g.leaseTime(family), true
 		},
 	}
 }
@@ -257,16 +260,19 @@ func (t Transition) describeAddressChange(g guest) cutoff {
 // Floating IPs and services then send to an address that the guest does not have yet.
 func (t Transition) describeTargetChange() cutoff {
 	return cutoff{
-		field:   "spec.addresses",
-		problem: "the new first address cuts off %s from its floating IP, port forwards or load balancers",
-		fix:     restartInterface,
-		measure: func(g guest, family IPFamily) time.Duration {
+		cause: "first address",
+		field: "spec.addresses",
+		problem: func(guests string) string {
+			return "the new first address cuts off " + guests + " from its floating IP, port forwards or load balancers"
+		},
+		fix: restartInterface,
+		measure: func(g guest, family IPFamily) (time.Duration, bool) {
 			target := family.findFirst(g.new.Addresses)
 			isNew := target.IsValid() && !slices.Contains(g.old.Addresses, target)
 			if !isNew || slices.ContainsFunc(t.listLostAddresses(g), family.contains) || !t.receivesTraffic(target) {
-				return unaffected
+				return 0, false
 			}
-			return g.leaseTime(family)
+			return g.leaseTime(family), true
 		},
 	}
 }

@@ -137,7 +137,7 @@ func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 	validateStatelessTier(v, r)
 	v.checkOwnDNSServers(r)
 	v.checkRoutesToResolver(r)
-	v.checkDNSDefaultsFit(r, "", fieldRef{r, "spec.dhcp"})
+	v.checkDNSDefaultsFit(r)
 	if !isInput(r) {
 		return
 	}

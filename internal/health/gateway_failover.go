@@ -11,30 +11,59 @@ import (
 )
 
 // GatewayFailover decides which chassis the gateways of an external network avoid. See docs/design/failover.md.
+//
+// On each network, a chassis is in one of three states. model.AutomaticDrains lists those that are not in service:
+//
+//	                its uplink fails, or it is unresponsive and leaves a gateway unclaimed
+//	+------------+ ---------------------------------------------> +----------------------------+
+//	| in service |                                                | failed: in UplinkDown,     |
+//	+------------+ <--------------------------------------------- | in Unresponsive or in both |
+//	      ^         it recovers from its first recent failure     +----------------------------+
+//	      |                                                          |                  ^
+//	      |                                  it recovers from a      |                  | it fails
+//	      |                                  repeated failure        v                  | again
+//	      |         it has worked for the hold-down time,         +----------------------------+
+//	      +------------------------------------------------------ | in HoldDown                |
+//	                or no other chassis is usable                 +----------------------------+
+//
+// An unresponsive chassis may still forward, so the gateways that it has claimed stay on it. Those are Kept.
+//
+// A routed network also needs the agent of a chassis, for the routes. That adds the two steps of Decide that say so.
 type GatewayFailover struct {
-	// Snapshot needs Liveness if an uplink is down or the network has an automatic drain, and the Bindings of the Gateways.
+	// The caller may leave out the expensive inputs while they cannot matter:
+	//
+	//	input                         needed if
+	//	Liveness                      an uplink is down, a chassis has missed a probe, or one is not in service
+	//	Gateways and their Bindings   a chassis has missed a probe or is in Unresponsive,
+	//	                              or Liveness is needed and HasChassisWithoutAgent
 	*Snapshot
 	Network model.NetworkChassis
-	// Gateways are those of the network. They are required while a chassis is drained as unresponsive, and
-	// if HasChassisWithoutAgent while a chassis has failed or is drained. Without them, no drain as unresponsive starts.
+	// Gateways are those of the network.
 	Gateways []*model.Resource
 	Now      time.Time
 }
 
-// Decide returns the automatic drains that the network should have.
+// Decide returns the automatic drains that the network should have. Each step uses only the results of the earlier ones.
 func (f GatewayFailover) Decide() model.AutomaticDrains {
 	present := f.Network.AutomaticDrains()
 	next := present
+
+	// 1. Find the chassis that have failed. Without ovn-northd, none can be probed, and no gateway would move.
 	next.UplinkDown = f.ChooseFailedUplinks(f.Network.Network, present.UplinkDown)
-	// Without ovn-northd, the chassis cannot be probed, and no gateway would move.
 	if f.Liveness.Northd.State == NorthdResponsive {
 		next.Unresponsive = f.chooseUnresponsive(present.Unresponsive)
 		next.Kept = f.chooseKept(present, next.Unresponsive)
 	}
+
+	// 2. On a routed network, keep the gateways of a newly failed chassis away from the chassis without an agent.
 	next.UplinkDown = sortNames(slices.Concat(next.UplinkDown, f.chooseBypassed(present, next)))
+
+	// 3. Hold down the chassis that have recovered from a repeated failure.
 	next.HoldDown = f.chooseHeldDown(present, next)
+
+	// 4. On a routed network, gateways do not return from a chassis whose stopped agent would keep their routes.
 	if !f.hasNewFailure(present, next) && f.leavesStaleRoutes(next) {
-		return present // the return of the gateways can wait for the agent
+		return present
 	}
 	return next
 }

@@ -98,15 +98,15 @@ func indexRules(rows *nbdb.State) map[string]switchRules {
 
 // addHits adds the counters of one chassis to the totals.
 func (s switchRules) addHits(totals map[ruleID]total, hits api.AgentSwitchHits) {
-	completeSince := hits.CompleteSince
+	gap := hits.CompleteSince
 	for _, row := range hits.Rows {
 		if _, exists := s[row.ACLRowID]; !exists { // its packets may belong to any of the rules
-			completeSince = later(completeSince, row.LastHit)
+			gap = later(gap, row.LastHit)
 		}
 	}
 	for _, row := range hits.Rows {
 		for _, id := range s[row.ACLRowID].rules {
-			totals[id] = totals[id].add(row, completeSince)
+			totals[id] = totals[id].add(row, gap)
 		}
 	}
 }
@@ -145,13 +145,21 @@ func listRulesOfRow(row *nbdb.ACL) (ids []ruleID) {
 }
 
 // total is the sum of the rows of one rule, on all switches and chassis.
+//
+// Each chassis starts to count a row at its own time, and may lack some of the packets until a later time:
+//
+//	hv1   counts from 9:00 -------------------------------------> now
+//	hv2            counts from 10:00 --- a guest arrives at 11:00 --> now
+//
+// A report has one time, api.RuleHits.Since, which must not claim too much:
+//
+//   - Of a rule with hits, it says that none is older. That is the earliest start of a row with packets.
+//   - Of a rule without hits, it says that none can have been missed since then. That is the latest of all times, 11:00.
 type total struct {
 	connections, packets, bytes uint64
 	lastHit                     time.Time
-	// countedSince is when the first row with packets began to count.
-	countedSince time.Time
-	// completeSince is the time after which no packet can be missing.
-	completeSince time.Time
+	earliestStart               time.Time // of the rows with packets
+	latestGap                   time.Time // the last time at which any row can have missed a packet
 	// isPartial is true if a chassis that applies the rule has not answered.
 	isPartial bool
 }
@@ -161,15 +169,16 @@ func (t total) markPartial() total {
 	return t
 }
 
-func (t total) add(row api.AgentRowHits, completeSince time.Time) total {
+// add returns the total with one more row. switchGap is the last time at which the row's switch can have missed a packet.
+func (t total) add(row api.AgentRowHits, switchGap time.Time) total {
 	t.connections += row.Connections
 	t.packets += row.Packets
 	t.bytes += row.Bytes
 	t.lastHit = later(t.lastHit, row.LastHit)
-	t.completeSince = later(t.completeSince, later(row.Since, completeSince))
-	isEarlier := t.countedSince.IsZero() || row.Since.Before(t.countedSince)
+	t.latestGap = later(t.latestGap, later(row.Since, switchGap))
+	isEarlier := t.earliestStart.IsZero() || row.Since.Before(t.earliestStart)
 	if row.Packets > 0 && isEarlier {
-		t.countedSince = row.Since
+		t.earliestStart = row.Since
 	}
 	return t
 }
@@ -181,10 +190,13 @@ func (t total) fill(hits *api.RuleHits, now time.Time) {
 	hits.Packets = t.packets
 	hits.Bytes = t.bytes
 	hits.LastHit = t.lastHit.Truncate(time.Second)
-	if t.packets > 0 {
-		hits.Since = t.countedSince.Truncate(time.Second)
-	} else if !t.isPartial {
-		hits.Since = t.completeSince.Truncate(time.Second)
+	switch {
+	case t.packets > 0:
+		hits.Since = t.earliestStart.Truncate(time.Second)
+	case t.isPartial, t.latestGap.IsZero():
+		// Nothing shows that the rule is unused, so Since stays absent.
+	default:
+		hits.Since = t.latestGap.Truncate(time.Second)
+		hits.Recent = now.Sub(hits.Since) < minWatchTime
 	}
-	hits.Recent = t.packets == 0 && hits.IsCounted() && now.Sub(hits.Since) < minWatchTime
 }

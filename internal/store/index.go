@@ -11,46 +11,69 @@ import (
 )
 
 // rowIndex is the part of the cache that finds OVN rows. ovsdb-server would scan a table for each
-// of these searches, and serves nobody else meanwhile.
+// of these searches, and serves nobody else meanwhile. Each tree answers one question.
 type rowIndex struct {
-	// byScope has the rows of the root tables, such as switches and routers, because no parent leads
-	// to them. It also has the unmanaged ACL rows, which are hard to find among all others.
-	byScope *btree.BTreeG[scopedRow]
-	// byName has the rows of all owners in the tables for which hasIndexedNames is true.
-	byName *btree.BTreeG[namedRow]
+	// roots has our rows in the root tables, such as switches and routers, by scope. No parent leads to them.
+	roots *btree.BTreeG[keyedRow]
+	// unmanaged has the rows that lack the owner's label, by table; see hasIndexedUnmanaged.
+	unmanaged *btree.BTreeG[keyedRow]
+	// names has the rows of all owners, by name; see hasIndexedNames.
+	names *btree.BTreeG[keyedRow]
+	// groups has the port groups of all owners, by UUID.
+	groups *btree.BTreeG[*nbdb.PortGroup]
 }
 
-type scopedRow struct {
-	scope string
-	rowRef
-	group *nbdb.PortGroup // nil in other tables
-}
-
-type namedRow struct {
-	name string
+// keyedRow is an item of a tree in which several rows can have the same key.
+type keyedRow struct {
+	key string
 	rowRef
 }
 
-// unmanagedScope is the scope under which the index lists the rows that lack the owner's label. No VPC can have this name.
-const unmanagedScope = "(unmanaged)"
+func newRowTree() *btree.BTreeG[keyedRow] {
+	return btree.NewBTreeG(func(a, b keyedRow) bool {
+		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.table, b.table), cmp.Compare(a.uuid, b.uuid)) < 0
+	})
+}
+
+// findByKey returns the rows of a tree that have a key.
+func findByKey(tree *btree.BTreeG[keyedRow], key string) (refs []rowRef) {
+	tree.Ascend(keyedRow{key: key}, func(row keyedRow) bool {
+		if row.key == key {
+			refs = append(refs, row.rowRef)
+		}
+		return row.key == key
+	})
+	return refs
+}
+
+// keepTable returns the UUIDs of those rows that are in a table.
+func keepTable(refs []rowRef, table string) (uuids []string) {
+	for _, ref := range refs {
+		if ref.table == table {
+			uuids = append(uuids, ref.uuid)
+		}
+	}
+	return uuids
+}
 
 // rootTables returns the root tables in which resources own rows.
 func rootTables() []string {
 	return slices.DeleteFunc(translate.Tables(), func(table string) bool { return !isRootTable(table) })
 }
 
-// isRootTable reports whether one of translate.Tables is a root table. It is false for Table.
-func isRootTable(table string) bool { return table != Table && nbdb.IsRoot(table) }
+// isRootTable reports whether one of translate.Tables is a root table. It is false for Copp, which holds the
+// store's own entries and has its own part of the cache.
+func isRootTable(table string) bool { return table != nbdb.CoppTable && nbdb.IsRoot(table) }
 
-// hasIndexedScopes reports whether rowIndex.byScope has at least the unmanaged rows of a table.
-func hasIndexedScopes(table string) bool {
+// hasIndexedUnmanaged reports whether rowIndex.unmanaged covers a table. Unmanaged ACL rows are hard to find among all others.
+func hasIndexedUnmanaged(table string) bool {
 	return table == nbdb.ACLTable || isRootTable(table)
 }
 
-// hasIndexedNames reports whether rowIndex.byName has the rows of a table.
+// hasIndexedNames reports whether rowIndex.names covers a table.
 func hasIndexedNames(table string) bool {
 	_, hasName := translate.Managed()[table]["name"]
-	return hasName && table != nbdb.ACLTable && table != Table
+	return hasName && table != nbdb.ACLTable && table != nbdb.CoppTable
 }
 
 // indexQueries selects the rows of the index. They include the states of all switch ports.
@@ -75,83 +98,66 @@ func (s Store) indexQueries() []nbdb.Query {
 
 func newRowIndex() *rowIndex {
 	return &rowIndex{
-		byScope: btree.NewBTreeG(func(a, b scopedRow) bool {
-			return cmp.Or(cmp.Compare(a.scope, b.scope), cmp.Compare(a.table, b.table), cmp.Compare(a.uuid, b.uuid)) < 0
-		}),
-		byName: btree.NewBTreeG(func(a, b namedRow) bool {
-			return cmp.Or(cmp.Compare(a.table, b.table), cmp.Compare(a.name, b.name), cmp.Compare(a.uuid, b.uuid)) < 0
-		}),
+		roots:     newRowTree(),
+		unmanaged: newRowTree(),
+		names:     newRowTree(),
+		groups:    btree.NewBTreeG(func(a, b *nbdb.PortGroup) bool { return a.UUID < b.UUID }),
 	}
 }
 
 func (x *rowIndex) clone() *rowIndex {
-	return &rowIndex{byScope: x.byScope.Copy(), byName: x.byName.Copy()}
+	return &rowIndex{roots: x.roots.Copy(), unmanaged: x.unmanaged.Copy(), names: x.names.Copy(), groups: x.groups.Copy()}
 }
 
 // apply updates the index with the changes of a monitor.
 func (x *rowIndex) apply(owner string, changes []nbdb.Change) {
 	for _, c := range changes {
-		table := cmp.Or(c.New, c.Old).Table()
-		if hasIndexedScopes(table) {
-			if c.Old != nil {
-				x.byScope.Delete(newScopedRow(owner, c.Old))
-			}
-			if c.New != nil {
-				x.byScope.Set(newScopedRow(owner, c.New))
-			}
+		if c.Old != nil {
+			x.forEachItem(owner, c.Old, func(tree *btree.BTreeG[keyedRow], item keyedRow) { tree.Delete(item) })
 		}
-		if hasIndexedNames(table) {
-			if c.Old != nil {
-				x.byName.Delete(newNamedRow(c.Old))
-			}
-			if c.New != nil {
-				x.byName.Set(newNamedRow(c.New))
-			}
+		if c.New != nil {
+			x.forEachItem(owner, c.New, func(tree *btree.BTreeG[keyedRow], item keyedRow) { tree.Set(item) })
+		}
+		if group, ok := c.New.(*nbdb.PortGroup); ok {
+			x.groups.Set(group)
+		} else if group, ok := c.Old.(*nbdb.PortGroup); ok {
+			x.groups.Delete(group)
 		}
 	}
 }
 
-func newScopedRow(owner string, row nbdb.Row) scopedRow {
-	scoped := scopedRow{scope: unmanagedScope, rowRef: rowRef{row.Table(), row.ID()}}
-	if hasLabel(row, labelOwner, owner) {
-		scoped.scope = translate.ScopeOf(row)
+// forEachItem calls fn for each tree of keyed rows in which a row belongs.
+func (x *rowIndex) forEachItem(owner string, row nbdb.Row, fn func(*btree.BTreeG[keyedRow], keyedRow)) {
+	ref := rowRef{row.Table(), row.ID()}
+	isOurs := hasLabel(row, labelOwner, owner)
+	if isOurs && isRootTable(ref.table) {
+		fn(x.roots, keyedRow{translate.ScopeOf(row), ref})
 	}
-	if group, ok := row.(*nbdb.PortGroup); ok {
-		scoped.group = group
+	if !isOurs && hasIndexedUnmanaged(ref.table) {
+		fn(x.unmanaged, keyedRow{ref.table, ref})
 	}
-	return scoped
-}
-
-func newNamedRow(row nbdb.Row) namedRow {
-	return namedRow{name: nbdb.NameOf(row), rowRef: rowRef{row.Table(), row.ID()}}
+	if hasIndexedNames(ref.table) {
+		fn(x.names, keyedRow{nbdb.NameOf(row), ref})
+	}
 }
 
 // listRoots returns the rows of a VPC, or of model.SharedScope, in the root tables.
-func (x *rowIndex) listRoots(scope string) (refs []rowRef) {
-	x.byScope.Ascend(scopedRow{scope: scope}, func(row scopedRow) bool {
-		if row.scope == scope {
-			refs = append(refs, row.rowRef)
-		}
-		return row.scope == scope
-	})
-	return refs
+func (x *rowIndex) listRoots(scope string) []rowRef { return findByKey(x.roots, scope) }
+
+// listUnmanaged returns the UUIDs of the rows that lack the owner's label.
+func (x *rowIndex) listUnmanaged(table string) []string {
+	return keepTable(findByKey(x.unmanaged, table), table)
 }
 
-// listUnmanaged returns the UUIDs of the rows that lack the owner's label. See hasIndexedScopes.
-func (x *rowIndex) listUnmanaged(table string) (uuids []string) {
-	x.byScope.Ascend(scopedRow{scope: unmanagedScope, rowRef: rowRef{table: table}}, func(row scopedRow) bool {
-		matches := row.scope == unmanagedScope && row.table == table
-		if matches {
-			uuids = append(uuids, row.uuid)
-		}
-		return matches
-	})
-	return uuids
+// findByName returns the UUIDs of the rows with a name.
+func (x *rowIndex) findByName(table, name string) []string {
+	return keepTable(findByKey(x.names, name), table)
 }
 
 // listTable returns the UUIDs of all rows of a root table.
-func (x *rowIndex) listTable(table string) (uuids []string) {
-	x.byScope.Scan(func(row scopedRow) bool {
+func (x *rowIndex) listTable(table string) []string {
+	uuids := x.listUnmanaged(table)
+	x.roots.Scan(func(row keyedRow) bool {
 		if row.table == table {
 			uuids = append(uuids, row.uuid)
 		}
@@ -167,27 +173,11 @@ func (x *rowIndex) findGroups(members []string) (uuids []string) {
 		wanted[uuid] = true
 	}
 	isWanted := func(uuid string) bool { return wanted[uuid] }
-	x.byScope.Scan(func(row scopedRow) bool {
-		if row.group == nil {
-			return true
+	for _, group := range x.groups.Items() {
+		if slices.ContainsFunc(group.Ports, isWanted) || slices.ContainsFunc(group.ACLs, isWanted) {
+			uuids = append(uuids, group.UUID)
 		}
-		if slices.ContainsFunc(row.group.Ports, isWanted) || slices.ContainsFunc(row.group.ACLs, isWanted) {
-			uuids = append(uuids, row.uuid)
-		}
-		return true
-	})
-	return uuids
-}
-
-// findByName returns the UUIDs of the rows with a name. See hasIndexedNames.
-func (x *rowIndex) findByName(table, name string) (uuids []string) {
-	x.byName.Ascend(namedRow{name: name, rowRef: rowRef{table: table}}, func(row namedRow) bool {
-		matches := row.table == table && row.name == name
-		if matches {
-			uuids = append(uuids, row.uuid)
-		}
-		return matches
-	})
+	}
 	return uuids
 }
 
@@ -198,10 +188,8 @@ func (s *Snapshot) listScopes() []string {
 	for id := range s.Corrupt {
 		scopes = append(scopes, id.Scope())
 	}
-	for _, row := range s.index.byScope.Items() {
-		if row.scope != unmanagedScope {
-			scopes = append(scopes, row.scope)
-		}
+	for _, row := range s.index.roots.Items() {
+		scopes = append(scopes, row.key)
 	}
 	return scopes
 }

@@ -49,7 +49,7 @@ func (s Store) FindUnmanaged(ctx context.Context, candidates map[string][]string
 	for table, uuids := range candidates {
 		query := nbdb.Query{Table: table, Excludes: map[string]string{labelOwner: s.Owner}, Columns: []string{}}
 		switch {
-		case index != nil && hasIndexedScopes(table):
+		case index != nil && hasIndexedUnmanaged(table):
 			for _, uuid := range index.listUnmanaged(table) {
 				unmanaged[uuid] = true
 			}

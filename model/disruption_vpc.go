@@ -1,0 +1,95 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+func (s *VPCSpec) disruptions(t Transition) []Disruption {
+	if t.Old == nil || t.New == nil {
+		return nil
+	}
+	found := t.listVPCCutoffs(s)
+	if t.Old.Spec.(*VPCSpec).LogConnections && !s.LogConnections {
+		found = append(found, t.warn("spec.logConnections", "to keep them, set the field to true",
+			"the change ends the recording, and deletes the recorded connections"))
+	}
+	return found
+}
+
+// listVPCCutoffs returns the cutoffs that concern all guests of a VPC. See disruption_guest.go.
+func (t Transition) listVPCCutoffs(s *VPCSpec) []Disruption {
+	var cutoffs []cutoff
+	if old := t.Old.Spec.(*VPCSpec); old.MTU != s.MTU {
+		// A guest drops the packets that exceed its own MTU, so a larger MTU is no safer than a smaller one.
+		cutoffs = append(cutoffs, cutoff{
+			cause: "MTU",
+			field: "spec.mtu",
+			problem: func(guests string) string {
+				return "guests do not all learn the new MTU at once, which can cut off " + guests + " from large packets"
+			},
+			fix:     fmt.Sprintf("run ip link set eth0 mtu %d in each guest, and likewise for its interface on the hypervisor", s.MTU),
+			measure: guest.measureNewMTU,
+		})
+	}
+	oldDomain := DNSDomain(t.Old)
+	newDomain := DNSDomain(t.New)
+	switch {
+	case oldDomain == "" || oldDomain == newDomain:
+	case newDomain == "":
+		cutoffs = append(cutoffs, cutoff{
+			cause:   "lost resolver",
+			field:   "spec.dns.enabled",
+			problem: func(guests string) string { return "removing the resolver cuts off " + guests + " from DNS" },
+			fix:     "first announce another server in spec.dhcp.dnsServers of the tiers; then, " + restartInterface,
+			measure: guest.measureLostResolver,
+		})
+	default:
+		cutoffs = append(cutoffs, cutoff{
+			cause: "lost domain",
+			field: "spec.dns.domain",
+			problem: func(guests string) string {
+				return "the search domain " + oldDomain + " no longer exists, which cuts off " + guests + " from short DNS names"
+			},
+			fix:     restartInterface,
+			measure: func(g guest, family IPFamily) (time.Duration, bool) { return g.measureLostDomain(family, oldDomain) },
+		})
+	}
+	if len(cutoffs) == 0 {
+		return nil
+	}
+	return t.listCutoffs(t.listGuests(t.listAttachments()...), cutoffs...)
+}
+
+func (g guest) measureNewMTU(family IPFamily) (time.Duration, bool) {
+	if family == IPv6 && g.before.DHCP.IsEnabled() {
+		return advertisementInterval, true
+	}
+	return g.leaseTime(family), true
+}
+
+// usesResolver reports whether the guest has learned the address of the VPC's resolver in a family.
+func (g guest) usesResolver(family IPFamily) bool {
+	return g.before.DHCP.IsEnabled() && slices.Contains(g.before.DHCP.DNSServers, family.findFirst(ResolverAddresses()))
+}
+
+func (g guest) measureLostResolver(family IPFamily) (time.Duration, bool) {
+	switch {
+	case !g.usesResolver(family) || g.canUseExternalDNSServer(g.before):
+		return 0, false
+	case !g.canUseExternalDNSServer(g.after):
+		return forever, true
+	}
+	return g.leaseTime(family), true
+}
+
+func (g guest) measureLostDomain(family IPFamily, domain string) (time.Duration, bool) {
+	switch {
+	case !g.usesResolver(family) || g.before.DHCP.Domain != domain:
+		return 0, false
+	case g.after.DHCP.Domain == domain: // the tier names it
+		return forever, true
+	}
+	return g.leaseTime(family), true
+}

@@ -63,7 +63,9 @@ func ParseRecord(id ID, data []byte) (*Resource, error) {
 	if diags := r.Check().Errors(); len(diags) > 0 {
 		return nil, errors.New(diag.Truncate(diags[0].Field + ": " + diags[0].Problem))
 	}
-	if spec, ok := r.Spec.(allocatable); ok && !spec.isAllocated() {
+	port := externalPortOf(r)
+	lacksMAC := port.address.IsValid() && port.mac == ""
+	if spec, ok := r.Spec.(allocatable); ok && (!spec.isAllocated() || lacksMAC) {
 		return nil, errors.New("allocated addresses are missing")
 	}
 	return r, nil

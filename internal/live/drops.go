@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// Drops returns the latest denied packets that match a query.
+// Drops returns the latest denied packets that match a filter. after is the Cursor of an earlier list, or "".
 func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (*api.DropList, error) {
 	positions, err := parseCursor(after)
 	if err != nil {

@@ -172,6 +172,22 @@ func TestEveryCommandHasHelpAndExamples(t *testing.T) {
 	walk(newTestApp(io.Discard, io.Discard).newRootCommand())
 }
 
+func TestTextAndTableAreSynonyms(t *testing.T) {
+	var walk func(cmd *cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		if output := cmd.Flags().Lookup("output"); output != nil && (output.DefValue == outputText || output.DefValue == outputTable) {
+			for _, format := range []string{outputText, outputTable} {
+				require.NoError(t, output.Value.Set(format), cmd.CommandPath())
+				require.Equal(t, output.DefValue, output.Value.String(), cmd.CommandPath())
+			}
+		}
+		for _, sub := range cmd.Commands() {
+			walk(sub)
+		}
+	}
+	walk(newTestApp(io.Discard, io.Discard).newRootCommand())
+}
+
 func TestDocumentedSpecsAreValid(t *testing.T) {
 	block := regexp.MustCompile("(?s)```yaml\n(.*?)```")
 	blocks := block.FindAllStringSubmatch(readFile(t, resourceReference), -1)

@@ -41,7 +41,10 @@ spec:
 // omits a field from a literal could turn off a protection without noticing.
 func TestGoLiteralsMeanTheSameAsDocuments(t *testing.T) {
 	samples := slices.Concat(loadExamples(t), mustLoad(t, nestedSamples).Resources)
-	omittedIfZero := []reflect.Type{reflect.TypeFor[model.Bandwidth](), reflect.TypeFor[model.Limits](), reflect.TypeFor[model.GroupDefaults]()}
+	omittedIfZero := []reflect.Type{
+		reflect.TypeFor[model.Bandwidth](), reflect.TypeFor[model.Limits](), reflect.TypeFor[model.GroupDefaults](),
+		reflect.TypeFor[model.Capabilities](),
+	}
 	checked := map[reflect.Type]bool{}
 	for _, r := range samples {
 		visitStructs(reflect.ValueOf(r.Spec), []any{"spec"}, func(parent reflect.Value, path []any) {

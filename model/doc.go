@@ -16,7 +16,7 @@
 //	validation           check.go, validate.go, limits.go, counts.go
 //	field types          values.go, address.go, restriction.go
 //	effects of a change  disruption.go, disruption_external.go, disruption_guest.go, disruption_tier.go, disruption_member.go,
-//	                     disruption_route.go
+//	                     disruption_route.go, disruption_vpc.go
 //
 // Each kind is defined in the first file of its line:
 //

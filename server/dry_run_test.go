@@ -49,7 +49,7 @@ func TestDryRunRespondsLikeRealRequest(t *testing.T) {
 		{"POST", shop + "/acls/open/rules?", `{"protocol": "udp"}`, 201},
 		{"PUT", shop + "/acls/open/rules/70?", `{"protocol": "icmp"}`, 201},
 		{"DELETE", shop + "/acls/open/rules/70?", "", 200},
-		{"PATCH", shop + "/tiers/web?", `{"spec": {"acl": "default-deny"}}`, 200},
+		{"PATCH", shop + "/tiers/web?report=true", `{"spec": {"acl": "default-deny"}}`, 200},
 		{"POST", shop + "/rollback?", "", 200},
 		{"POST", "/v1/apply?confirmWithin=1h", tier, 200},
 		{"POST", shop + "/confirm?", "", 200},

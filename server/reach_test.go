@@ -54,9 +54,9 @@ func TestKeepClosedAndStrictRejectRiskyChanges(t *testing.T) {
 
 	rejected := f.request("POST", "/v1/apply?keepClosed=true", openToWorld).requireProblem(422, "invalid")
 	require.Equal(t, "spec.rules[0]", rejected.Diagnostics[0].Field)
-	f.request("POST", "/v1/apply?allowOpen="+url.QueryEscape("outside -> db tcp"), openToWorld).requireProblem(400, "malformed")
-	f.request("POST", "/v1/apply?keepClosed=true&allowOpen=db", openToWorld).requireProblem(400, "malformed")
-	allowedPath := "/v1/apply?keepClosed=true&allowOpen=" + url.QueryEscape("outside -> db tcp 5432\nweb -> db tcp 5432")
+	f.request("POST", "/v1/apply?allowOpen="+url.QueryEscape("outside -> db tcp"), openToWorld).requireProblem(422, "invalid")
+	f.request("POST", "/v1/apply?allowOpen=db", openToWorld).requireProblem(400, "malformed")
+	allowedPath := "/v1/apply?allowOpen=" + url.QueryEscape("outside -> db tcp 5432\nweb -> db tcp 5432")
 	var result api.Result
 	f.request("POST", allowedPath, openToWorld).requireStatus(200).decodeInto(&result)
 	require.True(t, result.VPCs[0].Done)

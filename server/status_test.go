@@ -50,7 +50,7 @@ func TestDoctorAsksForConnectionLimitOnlyIfOVNHasIt(t *testing.T) {
 		f.request("PUT", "/v1/offerings/red", `{"spec": {"limits": {"vpcs": 4}}}`).requireStatus(http.StatusCreated)
 		check := f.runDoctor("quotas")
 		require.Len(t, check.Findings, 1)
-		require.Equal(t, isAsked, strings.Contains(check.Findings[0].Problem, "connections"), check.Findings[0].Problem)
+		require.Equal(t, isAsked, strings.Contains(check.Findings[0].Problem, "connectionLimit"), check.Findings[0].Problem)
 	}
 }
 

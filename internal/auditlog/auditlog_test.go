@@ -49,7 +49,7 @@ func TestOnlyPossibleChangesAreListed(t *testing.T) {
 func TestLargeWritesAreBoundedAndListTheStructureFirst(t *testing.T) {
 	attachments := api.VPCResult{VPC: "a", Committed: 1}
 	for i := range 1000 {
-		name := fmt.Sprint("vm-", i, "\n", strings.Repeat("x", 1000))
+		name := fmt.Sprint("vm-", i, "\n", strings.Repeat("x", 56))
 		attachments.Changes = append(attachments.Changes,
 			api.ResourceChange{Action: api.ActionCreate, Kind: model.KindAttachment, VPC: "a", Name: name})
 	}

@@ -27,7 +27,7 @@ func TestApplyCommitsOnceAndIsIdempotent(t *testing.T) {
 func TestApplyRejectsConflictsWithStoredResources(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+attachment("a", "app", `addresses: [10.0.1.10], mac: "02:00:00:00:00:01", interfaceID: one`)+
-		document("VPCOffering basic")+vpc("lab", "10.0.0.0/16")+tier("lab/t", "10.0.0.0/24"))
+		document("VPCOffering basic", "capabilities: {distributedRouting: false}")+vpc("lab", "10.0.0.0/16")+tier("lab/t", "10.0.0.0/24"))
 	f.nbctl("ls-add", "theirs", "--", "lsp-add", "theirs", "foreign", "--", "lr-add", "taken", "--", "pg-add", "ovnvpc.shop.theirs")
 	for _, c := range []struct {
 		text           string

@@ -51,9 +51,9 @@ func document(resource string, fields ...string) string {
 
 func offering(name, limits string) string {
 	if limits == "" {
-		return document("VPCOffering "+name, "capabilities: {distributedRouting: true}")
+		return document("VPCOffering " + name)
 	}
-	return document("VPCOffering "+name, "capabilities: {distributedRouting: true}", "limits: {"+limits+"}")
+	return document("VPCOffering "+name, "limits: {"+limits+"}")
 }
 
 func vpc(name, cidrs string, fields ...string) string {

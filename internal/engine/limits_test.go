@@ -18,7 +18,7 @@ func TestOfferingLimitsAreEnforced(t *testing.T) {
 		requireCode(t, f.requireRejected(text), diag.CodeLimit, "small permits")
 	}
 	requireCode(t, f.tryApply(offering("small", "tiers: 1")), diag.CodeInUse, "spec.limits.tiers")
-	requireCode(t, f.tryApply(document("VPCOffering small")), diag.CodeInUse, "distributedRouting")
+	requireCode(t, f.tryApply(document("VPCOffering small", "capabilities: {distributedRouting: false}")), diag.CodeInUse, "distributedRouting")
 	requireCode(t, f.tryDelete("VPCOffering small"), diag.CodeInUse, "VPC shop")
 	f.apply(offering("small", "tiers: 3") + webTier)
 	f.requireConsistent()

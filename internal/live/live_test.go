@@ -69,6 +69,7 @@ func TestSinceOverstatesNeitherUseNorDisuse(t *testing.T) {
 	sum.fill(&hits, minute(10))
 	require.Equal(t, minute(5), hits.Since, "the guest that arrived last may have used the rule elsewhere")
 
+	hits = api.RuleHits{}
 	sum.add(api.AgentRowHits{Packets: 1, Since: minute(3)}, minute(9)).add(api.AgentRowHits{Packets: 2, Since: minute(4)}, minute(9)).fill(&hits, minute(10))
 	require.Equal(t, api.RuleHits{Packets: 3, Since: minute(3)}, hits)
 }

@@ -37,7 +37,7 @@ spec:
 	fmt.Print(diags)
 	// Output:
 	// web.yaml:6:11: error: Tier shop/web: spec.cidrs[0]: "10.0.1.1/24" has host bits set (use 10.0.1.0/24)
-	// web.yaml:7:3: error: Tier shop/web: spec.gateway: unknown field (did you mean gateways?)
+	// web.yaml:7:3: error: Tier shop/web: spec.gateway: unknown field (valid fields: cidrs, gatewayAddresses, reserved, acl, dhcp)
 }
 
 func ExampleEncodeYAML() {

@@ -25,6 +25,7 @@ copy_package_files() {
 	tar -c --mode=u+rw,go=rX --mtime="@$SOURCE_DATE_EPOCH" \
 		--exclude='*_test.go' --exclude='.terraform*' --exclude='*.tfstate*' --exclude=packaging/ansible examples packaging |
 		tar -x --no-same-owner -C "$work"
+	gzip -9n <CHANGELOG.md >"$work/changelog.gz"
 }
 
 # print_go_sbom prints the CycloneDX SBOM of the Go binary $1. It leaves out the checksums of the

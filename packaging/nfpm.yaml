@@ -24,6 +24,7 @@ contents:
   - {src: bin/dist/completions/_ovn-vpc, dst: /usr/share/zsh/site-functions/_ovn-vpc, packager: rpm}
   - {src: bin/dist/examples, dst: /usr/share/ovn-vpc/examples, type: tree}
   - {src: bin/dist/packaging/prometheus/ovn-vpc.rules.yml, dst: /usr/share/ovn-vpc/prometheus/ovn-vpc.rules.yml}
+  - {src: bin/dist/changelog.gz, dst: /usr/share/doc/ovn-vpc/changelog.gz, file_info: {mode: 0644}}
   - {src: bin/dist/program/LICENSE, dst: /usr/share/doc/ovn-vpc/copyright, packager: deb}
   - {src: bin/dist/program/LICENSE, dst: /usr/share/licenses/ovn-vpc/LICENSE, type: license, packager: rpm}
   - {src: bin/dist/program/third-party-licenses.txt, dst: /usr/share/ovn-vpc/third-party-licenses.txt}

@@ -20,7 +20,7 @@ jobs:
     # govulncheck also checks the standard library, so use the Go of the release workflow.
     container: golang:1.26-bookworm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -114,6 +114,7 @@ func TestPackagesHaveLicenses(t *testing.T) {
 		mustRun(t, "dpkg-deb", "--extract", path, dir)
 		assertLicenses(t, filepath.Join(dir, "usr/bin/ovn-vpc"), filepath.Join(dir, "usr/share/ovn-vpc"))
 		assert.FileExists(t, filepath.Join(dir, "usr/share/doc/ovn-vpc/copyright"))
+		assert.FileExists(t, filepath.Join(dir, "usr/share/doc/ovn-vpc/changelog.gz"))
 	}
 	// The header of an rpm package lists the names of its files, uncompressed and separated by NUL.
 	for _, path := range findFiles(t, "dist/*.rpm") {

@@ -43,7 +43,7 @@ type LoadBalancerSpec struct {
 	Listeners       []Listener      `json:"listeners" doc:"Up to 50 ports to accept connections on. Required."`
 	Backends        []string        `json:"backends,omitempty" doc:"Up to 256 attachments. A disabled attachment gets no connections. Deleting an attachment removes it from this list. Default: none; connections are refused."`
 	HealthCheck     *HealthCheck    `json:"healthCheck,omitempty" doc:"Probes the target ports, and sends new connections only to healthy backends. Write {} for the default settings. Default: off."`
-	SessionAffinity SessionAffinity `json:"sessionAffinity,omitzero" default:"None" doc:"ClientIP sends all connections from one address to the same backend. None chooses a backend for each connection. Default: None."`
+	SessionAffinity SessionAffinity `json:"sessionAffinity,omitzero" default:"none" doc:"With client-ip, the load balancer sends all connections from one address to the same backend. With none, each connection can go to any backend. Default: none."`
 	Gateway         string          `json:"gateway,omitempty" computed:"resolved" dependsOn:"scheme" doc:"The VPC's public gateway. Set automatically for public."`
 	Network         string          `json:"network,omitempty" computed:"resolved" dependsOn:"scheme" doc:"The external network of that gateway. Set automatically for public."`
 }

@@ -5,8 +5,8 @@ type SessionAffinity string
 
 // The session affinities, named as in a Kubernetes Service.
 const (
-	AffinityNone     SessionAffinity = "None"
-	AffinityClientIP SessionAffinity = "ClientIP"
+	AffinityNone     SessionAffinity = "none"
+	AffinityClientIP SessionAffinity = "client-ip"
 )
 
 // UnmarshalText implements encoding.TextUnmarshaler.

@@ -20,7 +20,7 @@ func (s *Server) addDeleteRoute(routes *router) {
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/delete", id: "deleteResources", tag: "apply",
 		summary:     "Delete multiple resources",
-		description: "Fails with 409 if other resources depend on one of them, unless cascade is set.",
+		description: "Fails with 409 if other resources depend on one of them, unless cascade is set." + unstable,
 		params:      slices.Concat(writeParams(), []*huma.Param{cascadeParam(), managerParam(), planDigestParam()}),
 		body:        map[string]*huma.Schema{jsonType: schemaOf[api.DeleteRequest](routes.doc)},
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),

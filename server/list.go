@@ -69,7 +69,7 @@ func (s *Server) addResourceListRoute(routes *router) {
 		description: "The items are sorted by kind, VPC and name. Use limit and continue to read them in pages.",
 		params: append(params, kindParam(), vpcParam(), queryParam("name", "filter by name", filterSchema()),
 			queryParam("builtins", "include built-in ACLs", boolSchema()),
-			queryParam("managers", "include the manager of each item", boolSchema())),
+			queryParam("managers", "include the manager of each item."+unstable, boolSchema())),
 		responses: responsesWith(schemaRef("ResourceList"), http.StatusOK),
 		problems:  problemStatuses(),
 		handle:    func(c *requestContext) (*response, error) { return s.listResources(c, "") },
@@ -103,7 +103,7 @@ func kindParam() *huma.Param {
 func tierParam() *huma.Param { return queryParam("tier", "filter attachments by tier", filterSchema()) }
 
 func labelsParam() *huma.Param {
-	return queryParam("labels", "label selector, as in Kubernetes, such as env in (dev,test),app!=db,!old", stringSchema())
+	return queryParam("labels", "label selector, as in Kubernetes, such as env in (dev,test),app!=db,!old", filterSchema())
 }
 
 func addressParam() *huma.Param {
@@ -126,6 +126,9 @@ func (c *requestContext) parseFilter() (api.Filter, error) {
 	var err error
 	if f.Selector, err = api.ParseSelector(c.stringParam("labels")); err != nil {
 		return f, problem.New(problem.Malformed, "%s", err)
+	}
+	if c.stringParam("labels") != "" && len(f.Selector) == 0 {
+		return f, problem.New(problem.Malformed, "query parameter labels must not be blank (omit it to select all resources)")
 	}
 	if address := c.stringParam("address"); address != "" {
 		if f.Address, err = api.ParseAddress(address); err != nil {

@@ -19,6 +19,9 @@ import (
 
 const openAPIType = "application/openapi+json"
 
+// unstable ends the description of what exists only for ovn-vpc's own clients. See docs/reference/compatibility.md.
+const unstable = " Not covered by the compatibility promise: it can change in any release."
+
 const schemaPrefix = "#/components/schemas/"
 
 // openAPIDocument accumulates routes and their schemas.
@@ -110,7 +113,7 @@ func (d *openAPIDocument) addKinds() {
 	}
 	components["ResourceList"] = listSchema(schemaRef("Resource"))
 	components["ResourceList"].Properties["managers"] = &huma.Schema{Type: huma.TypeArray, Items: stringSchema(),
-		Description: "The manager of each item, in the same order. Only with managers=true."}
+		Description: "The manager of each item, in the same order. Only with managers=true." + unstable}
 	components["ResourceManifestList"] = objectSchema(map[string]*huma.Schema{"items": documentsSchema("The resources.")}, "items")
 }
 

@@ -20,7 +20,7 @@ func (s *Server) addReplaceRoute(routes *router) {
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/replace", id: "replaceResource", tag: "apply",
 		summary:     "Replace one resource of any kind if it is unchanged",
-		description: "Like a conditional PUT, but the response lists the changes.",
+		description: "Like a conditional PUT, but the response lists the changes." + unstable,
 		params:      slices.Concat([]*huma.Param{version, managerParam()}, writeParams()),
 		body:        documentsBody(),
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),

@@ -13,7 +13,7 @@ spec:
   address: 198.51.100.2
   listeners: [{port: 443}]
   backends: [server-1, server-2]
-  sessionAffinity: ClientIP # each client stays with one backend
+  sessionAffinity: client-ip # each client stays with one backend
 ---
 # A port forward uses the gateway's address by default.
 apiVersion: ovn-vpc/v1

@@ -42,7 +42,7 @@ func TestTraceAndVerifyFollowRoutes(t *testing.T) {
 		{"172.16.0.5", "client", "tcp/22", true, "tier edge to tier app"},
 		{"172.16.0.5", "client", "tcp/80", false, "^tier edge deny"},
 		{"172.16.66.5", "client", "tcp/22", true, "established connection.*is a blackhole .*forged its address$"}, // a lists the address, b forges it
-		{"client", "outside", "tcp/22", true, "no route"},
+		{"client", "outside", "tcp/22", true, "no-route"},
 	} {
 		query := "from: " + c.from + ", to: " + c.to + ", traffic: " + c.traffic
 		set := loadSpec(t, specs+expectation("shop", "allow", query+", expect: allow")+expectation("shop", "deny", query+", expect: deny"))

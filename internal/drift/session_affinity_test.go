@@ -10,7 +10,7 @@ import (
 func TestRepairRestoresSessionAffinityAndSNATPorts(t *testing.T) {
 	testflag.FullOnly(t)
 	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
-	f.NoError(f.apply(document("LoadBalancer v/sticky", `scheme: public, listeners: [{port: 80}], sessionAffinity: ClientIP`) +
+	f.NoError(f.apply(document("LoadBalancer v/sticky", `scheme: public, listeners: [{port: 80}], sessionAffinity: client-ip`) +
 		document("PortForward v/high", `ports: [51820], attachment: w`)))
 	good := f.dumpOVN()
 	for _, command := range []string{

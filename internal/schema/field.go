@@ -16,6 +16,7 @@
 //	dependsOn         comma-separated fields of the same object whose change can change that value
 //	pattern           a regular expression for a string
 //	output:"always"   responses contain the field, although the json tag lets a Go literal omit it
+//	local:"true"      a server never fills the field, so no schema has it
 //	nullable:"true"   responses may contain null
 package schema
 
@@ -186,7 +187,7 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 func listFields(t reflect.Type, defaults reflect.Value) []Field {
 	var fields []Field
 	for _, member := range reflect.VisibleFields(t) {
-		if name := member.Tag.Get("json"); name == "" || name == "-" {
+		if name := member.Tag.Get("json"); name == "" || name == "-" || member.Tag.Get("local") == "true" {
 			continue
 		}
 		var value reflect.Value

@@ -17,7 +17,7 @@ type Decision struct {
 	Direction     model.Direction `json:"direction" doc:"Direction of the rule."`
 	Rule          int             `json:"rule,omitempty" doc:"Number of the rule, or its position in a security group, starting at 1. Absent for the default action."`
 	Action        model.Action    `json:"action" doc:"Action of the rule or default."`
-	File          string          `json:"file,omitempty" doc:"Name of the input file with the definition."`
+	File          string          `json:"file,omitempty" local:"true" doc:"Name of the input file with the definition."`
 	Line          int             `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
 }
 

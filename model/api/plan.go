@@ -24,7 +24,7 @@ func (p *Plan) Empty() bool { return len(p.VPCs) == 0 }
 type VPCPlan struct {
 	VPC          string            `json:"vpc" doc:"Name of the VPC. Empty for resources that belong to no VPC."`
 	Changes      []ResourceChange  `json:"changes" doc:"The changed resources."`
-	Transactions []txn.Transaction `json:"transactions" doc:"The OVSDB transactions. Empty if they depend on a VPC that the caller may not view."`
+	Transactions []txn.Transaction `json:"transactions" doc:"The OVSDB transactions. Empty if they depend on a VPC that the caller may not view. Not covered by the compatibility promise: it can change in any release."`
 	Reach        *Difference       `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or if reachSkipped is set."`
 	ReachSkipped string            `json:"reachSkipped,omitempty" doc:"Why reach was not computed, although traffic may change."`
 	Affected     []Impact          `json:"affected,omitempty" doc:"Effect on other VPCs."`

@@ -67,7 +67,7 @@ type TracePath struct {
 	Hops      []TraceHop     `json:"hops" doc:"The steps of the path, in order."`
 	Reply     *TraceReply    `json:"reply,omitempty" doc:"Path of the reply. Absent if no reply is expected."`
 	Pairs     int            `json:"pairs" doc:"Number of endpoint pairs that the path represents."`
-	OVN       *OVNVerdict    `json:"ovn,omitempty" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
+	OVN       *OVNVerdict    `json:"ovn,omitempty" local:"true" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 }
 
 // IsForwardedToNextHop reports whether the packet arrives at the next hop of a tier route, which is the Target.
@@ -93,8 +93,8 @@ const (
 	OutcomeAnswered  Outcome = "answered"  // the router itself replies
 	OutcomeDropped   Outcome = "dropped"
 	OutcomeRejected  Outcome = "rejected" // with a TCP reset or ICMP unreachable
-	OutcomeNoRoute   Outcome = "no route"
-	OutcomeNoHost    Outcome = "no host" // no port has the destination address
+	OutcomeNoRoute   Outcome = "no-route"
+	OutcomeNoHost    Outcome = "no-host" // no port has the destination address
 )
 
 // ResolverResource is TraceEndpoint.Resource for the VPC's resolver.
@@ -155,7 +155,7 @@ type Explanation struct {
 	Resource    string    `json:"resource" doc:"Resource that the row implements, such as ACL shop/db."`
 	VPC         string    `json:"vpc,omitempty" doc:"Name of the VPC."`
 	Decision    *Decision `json:"decision,omitempty" doc:"Set if the row implements a rule or default."`
-	File        string    `json:"file,omitempty" doc:"Name of the input file with the definition."`
+	File        string    `json:"file,omitempty" local:"true" doc:"Name of the input file with the definition."`
 	Line        int       `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
 	Match       string    `json:"match,omitempty" doc:"Match expression of the OVN row."`
 	Action      string    `json:"action,omitempty" doc:"Action of an ACL row."`

@@ -29,7 +29,7 @@ type Verdict struct {
 	To         string       `json:"to" doc:"Destination of the traffic."`
 	Traffic    string       `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
 	Protocols  Protocols    `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
-	File       string       `json:"file,omitempty" doc:"Name of the input file with the definition."`
+	File       string       `json:"file,omitempty" local:"true" doc:"Name of the input file with the definition."`
 	Line       int          `json:"line,omitempty" doc:"Line of the definition in the input, starting at 1."`
 	Holds      bool         `json:"holds" doc:"Whether the expectation holds."`
 	Violations []Violation  `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`

@@ -39,7 +39,7 @@ const (
 // for a resource that was read from the database.
 type Diagnostic struct {
 	Severity Level  `json:"severity" doc:"Either error or warning."`
-	File     string `json:"file,omitempty" doc:"Name of the input file."`
+	File     string `json:"file,omitempty" local:"true" doc:"Name of the input file."`
 	Line     int    `json:"line,omitempty" doc:"Line in the input, starting at 1."`
 	Column   int    `json:"column,omitempty" doc:"Column in characters, starting at 1."`
 	Resource string `json:"resource,omitempty" doc:"Affected resource, such as Tier shop/web."`

@@ -11,11 +11,19 @@ import (
 // ProtocolMatch lists headers of one address family as numbers, for programs that cannot parse the
 // text of a [Set]. Protocol determines which one of Ports, ICMP and Numbers is set.
 type ProtocolMatch struct {
-	Family   string        `json:"family" enum:"ipv4,ipv6" doc:"Address family."`
+	Family   string        `json:"family" enum:"IPv4,IPv6" doc:"Address family."`
 	Protocol string        `json:"protocol" enum:"tcp,udp,sctp,icmp,icmpv6,other,fragment" doc:"Name of the protocol. other stands for the protocols without ports or ICMP types, and fragment for the fragments of any protocol."`
 	Ports    []NumberRange `json:"ports,omitempty" doc:"Destination ports. Always present for tcp, udp and sctp."`
 	ICMP     []ICMPMatch   `json:"icmp,omitempty" doc:"ICMP types and codes. Always present for icmp and icmpv6."`
 	Numbers  []NumberRange `json:"numbers,omitempty" doc:"IP protocol numbers. Always present for other and fragment."`
+}
+
+// fieldValue returns the family as ProtocolMatch.Family and the specs spell it.
+func (f Family) fieldValue() string {
+	if f == IPv4 {
+		return "IPv4"
+	}
+	return "IPv6"
 }
 
 // The values of ProtocolMatch.Protocol that stand for several protocols.
@@ -73,7 +81,7 @@ func (s Set) Matches() []ProtocolMatch {
 			if len(values) == 0 {
 				continue
 			}
-			m := ProtocolMatch{Family: f.String(), Protocol: p.name}
+			m := ProtocolMatch{Family: f.fieldValue(), Protocol: p.name}
 			for _, span := range values {
 				if HasPorts(p.number) {
 					m.Ports = append(m.Ports, NumberRange{int(span.First), int(span.Last)})
@@ -84,10 +92,10 @@ func (s Set) Matches() []ProtocolMatch {
 			matches = append(matches, m)
 		}
 		if numbers := listCovered(byProtocol, coversUnfragmented); len(numbers) > 0 {
-			matches = append(matches, ProtocolMatch{Family: f.String(), Protocol: MatchOther, Numbers: numbers})
+			matches = append(matches, ProtocolMatch{Family: f.fieldValue(), Protocol: MatchOther, Numbers: numbers})
 		}
 		if numbers := listCovered(byProtocol, coversFragments); len(numbers) > 0 {
-			matches = append(matches, ProtocolMatch{Family: f.String(), Protocol: MatchFragment, Numbers: numbers})
+			matches = append(matches, ProtocolMatch{Family: f.fieldValue(), Protocol: MatchFragment, Numbers: numbers})
 		}
 	}
 	return matches
@@ -145,7 +153,7 @@ func FromMatches(matches []ProtocolMatch) (Set, error) {
 }
 
 func (m ProtocolMatch) toSet() (Set, error) {
-	i := slices.IndexFunc(Families(), func(f Family) bool { return f.String() == m.Family })
+	i := slices.IndexFunc(Families(), func(f Family) bool { return f.fieldValue() == m.Family })
 	if i < 0 {
 		return Set{}, errors.New("the family must be ipv4 or ipv6")
 	}

@@ -58,17 +58,17 @@ func TestPacketSetHasOneHeader(t *testing.T) {
 
 func TestFromMatchesValidatesInput(t *testing.T) {
 	for text, want := range map[string]string{
-		`[{"family": "ipv4", "protocol": "tcp", "ports": [{"first": 5, "last": 9}, {"first": 1, "last": 6}]}]`: "ipv4 tcp 1-9",
+		`[{"family": "IPv4", "protocol": "tcp", "ports": [{"first": 5, "last": 9}, {"first": 1, "last": 6}]}]`: "ipv4 tcp 1-9",
 
 		`[{"family": "ipv5", "protocol": "tcp"}]`:                                         "must be ipv4 or ipv6",
-		`[{"family": "ipv6", "protocol": "icmp"}]`:                                        "no such protocol",
-		`[{"family": "ipv4", "protocol": "tcp"}, {"family": "ipv4", "protocol": "tcp"}]`:  "listed twice",
-		`[{"family": "ipv4", "protocol": "tcp", "ports": [{"first": 1, "last": 65536}]}]`: "between 0 and 65535",
-		`[{"family": "ipv4", "protocol": "udp", "ports": [{"first": 2, "last": 1}]}]`:     "ascending range",
-		`[{"family": "ipv4", "protocol": "fragment", "numbers": [{"first": -1}]}]`:        "between 0 and 255",
-		`[{"family": "ipv4", "protocol": "other", "numbers": [{"first": 5, "last": 7}]}]`: "protocol 6 must be listed by its name",
-		`[{"family": "ipv4", "protocol": "icmp", "icmp": [{"code": {"last": 256}}]}]`:     "between 0 and 255",
-		`[{"family": "ipv4", "protocol": "icmp", "icmp": [{"type": {"last": 1}}]}]`:       "must have all codes",
+		`[{"family": "IPv6", "protocol": "icmp"}]`:                                        "no such protocol",
+		`[{"family": "IPv4", "protocol": "tcp"}, {"family": "IPv4", "protocol": "tcp"}]`:  "listed twice",
+		`[{"family": "IPv4", "protocol": "tcp", "ports": [{"first": 1, "last": 65536}]}]`: "between 0 and 65535",
+		`[{"family": "IPv4", "protocol": "udp", "ports": [{"first": 2, "last": 1}]}]`:     "ascending range",
+		`[{"family": "IPv4", "protocol": "fragment", "numbers": [{"first": -1}]}]`:        "between 0 and 255",
+		`[{"family": "IPv4", "protocol": "other", "numbers": [{"first": 5, "last": 7}]}]`: "protocol 6 must be listed by its name",
+		`[{"family": "IPv4", "protocol": "icmp", "icmp": [{"code": {"last": 256}}]}]`:     "between 0 and 255",
+		`[{"family": "IPv4", "protocol": "icmp", "icmp": [{"type": {"last": 1}}]}]`:       "must have all codes",
 	} {
 		var matches []traffic.ProtocolMatch
 		require.NoError(t, json.Unmarshal([]byte(text), &matches))

@@ -36,7 +36,7 @@ func TestParseBlocksFindsSectionsAndHosts(t *testing.T) {
 func TestParseBlocksRejectsHiddenCommands(t *testing.T) {
 	for name, page := range map[string]string{
 		"no marker":      "text\n```sh\ntrue\n```\n",
-		"no host":        "<!-- run on: -->\n```sh\ntrue\n```\n",
+		"no-host":        "<!-- run on: -->\n```sh\ntrue\n```\n",
 		"no reason":      "<!-- not run: -->\n```sh\ntrue\n```\n",
 		"other language": "<!-- run on: hv1 -->\n```bash\ntrue\n```\n",
 		"indented":       "<!-- run on: hv1 -->\n  ```sh\n  true\n  ```\n",

@@ -654,7 +654,7 @@ func (g *generator) addLoadBalancer(r *rand.Rand, name string, address netip.Add
 		listeners = append(listeners, Document{"protocol": protocol, "port": Pick(r, free...), "targetPort": Pick(r, ports...)})
 	}
 	if Chance(g.choose("service", name+" affinity"), 30) {
-		spec["sessionAffinity"] = "ClientIP"
+		spec["sessionAffinity"] = "client-ip"
 	}
 	spec["address"] = address
 	setList(spec, "listeners", listeners)

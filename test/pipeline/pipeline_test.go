@@ -60,7 +60,7 @@ func TestPipelineAgreesWithOVN(t *testing.T) {
 		return
 	}
 	for _, kind := range []string{
-		"delivered", "forwarded", "answered", "dropped", "rejected", "no route", "no host",
+		"delivered", "forwarded", "answered", "dropped", "rejected", "no-route", "no-host",
 		"delivered from a gateway", "delivered to a next hop", "delivered to a peer", "delivered after NAT", "forwarded after NAT",
 		"dropped to a blocked address", "dropped from a blocked address",
 		"forwarded to a routed network", "delivered from a routed network",

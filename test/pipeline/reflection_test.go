@@ -124,7 +124,7 @@ func (env *testEnv) crossCheckPings(t *testing.T, ports *portIndex, destinations
 		"blackhole":              "10.4.0.9",
 		"peer":                   "10.5.0.9",
 		"route of the gateway":   "10.6.0.9",
-		"no route":               "10.7.0.9",
+		"no-route":               "10.7.0.9",
 		"unused part of the VPC": "10.0.9.9",
 		"guest of another tier":  "10.0.2.5",
 	} {

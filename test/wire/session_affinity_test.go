@@ -94,7 +94,7 @@ type affinityCase struct {
 }
 
 func (c affinityCase) yaml(backends string) string {
-	return resourceYAML("LoadBalancer", c.name+", vpc: shop", fmt.Sprintf(`%s, address: "%s", sessionAffinity: ClientIP, backends: %s,
+	return resourceYAML("LoadBalancer", c.name+", vpc: shop", fmt.Sprintf(`%s, address: "%s", sessionAffinity: client-ip, backends: %s,
 		listeners: [{port: 1, targetPort: %[4]d}, {port: 2, targetPort: %[4]d}, {port: 1, targetPort: %[4]d, protocol: udp}]`,
 		c.fields, c.vip, backends, namePort))
 }

@@ -202,7 +202,7 @@ func TestWalkRoutesPackets(t *testing.T) {
 			packet:   udpPacket("a1", "10.0.2.99"),
 			want:     api.OutcomeNoHost,
 		},
-		"no route": {
+		"no-route": {
 			topology: newTopology(),
 			packet:   udpPacket("a1", "192.0.2.1"),
 			want:     api.OutcomeNoRoute,

@@ -265,8 +265,8 @@
     - {healthCheck: {}}
     - {healthCheck: {interval: 10}}
     - {healthCheck: null}
-    - {sessionAffinity: ClientIP}
-    - {sessionAffinity: None}
+    - {sessionAffinity: client-ip}
+    - {sessionAffinity: none}
     - {address: 203.0.113.4$N}
     - {address: 203.0.113.5$N}
     - {address: "2001:db8::5$N"}

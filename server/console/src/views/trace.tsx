@@ -10,7 +10,7 @@ import { Await, Badge, Diagnostics, Empty, Notes, plural, useDraft } from "../ui
 type Path = Schemas["TracePath"];
 type Hop = Schemas["TraceHop"];
 
-const isBlocked = (hop: Hop) => ["deny", "reject", "dropped", "rejected", "no route", "no host"].includes(hop.verdict);
+const isBlocked = (hop: Hop) => ["deny", "reject", "dropped", "rejected", "no-route", "no-host"].includes(hop.verdict);
 
 /** locatePath returns the keys of the elements that a packet passes, and the decisions to show on their cards. */
 function locatePath(inventory: Inventory, path: Path) {

@@ -356,7 +356,7 @@ spec:
   address: 192.0.2.30
   listeners: [{port: 443, targetPort: 8443}]
   backends: [vm]
-  sessionAffinity: ClientIP
+  sessionAffinity: client-ip
   healthCheck:
     interval: 10
     timeout: 4

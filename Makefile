@@ -302,7 +302,8 @@ build-console: $(CONSOLE_ASSETS) ## only compile the web console
 
 .PHONY: lint-console
 lint-console: build-console ## generate the console's API types, and check its types and formatting
-	go run ./hack/openapi | (cd server/console && npx openapi-typescript -o src/openapi.d.ts)
+	@# The console ships with its server, so it can rely on the known values of a field.
+	go run ./hack/openapi | sed s/x-extensible-enum/enum/g | (cd server/console && npx openapi-typescript -o src/openapi.d.ts)
 	cd server/console && npm run --silent lint
 
 .PHONY: provider

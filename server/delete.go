@@ -22,7 +22,7 @@ func (s *Server) addDeleteRoute(routes *router) {
 		summary:     "Delete multiple resources",
 		description: "Fails with 409 if other resources depend on one of them, unless cascade is set." + unstable,
 		params:      slices.Concat(writeParams(), []*huma.Param{cascadeParam(), managerParam(), planDigestParam()}),
-		body:        map[string]*huma.Schema{jsonType: schemaOf[api.DeleteRequest](routes.doc)},
+		body:        map[string]*huma.Schema{jsonType: inputSchemaOf[api.DeleteRequest](routes.doc)},
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problemStatuses(bodyProblems(http.StatusNotFound)...),
 		handle:      s.handleBulkDelete,

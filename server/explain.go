@@ -13,7 +13,7 @@ import (
 )
 
 func (s *Server) addExplainRoute(routes *router) {
-	body := &huma.Schema{Type: huma.TypeObject, Required: []string{"text"}, Properties: map[string]*huma.Schema{
+	body := &huma.Schema{Type: huma.TypeObject, AdditionalProperties: false, Required: []string{"text"}, Properties: map[string]*huma.Schema{
 		"text": {Type: huma.TypeString, Description: "a row UUID or its first 8 digits, an OVN ACL name, " +
 			"or lines from the ovn-controller log, ovn-trace or ovn-sbctl lflow-list"},
 		"vpc":   {Type: huma.TypeString, Description: "search only the rows of this VPC"},

@@ -3,13 +3,17 @@ package server
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"mime"
 	"net/http"
 	pathpkg "path"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -21,7 +25,20 @@ type Checker func(*http.Request, *http.Response, []byte) error
 func NewChecker(s *Server) Checker {
 	routes := s.newRouter()
 	for _, component := range routes.doc.registry.Map() {
+		closeSchema(component)
 		component.PrecomputeMessages() // required by huma.Validate
+	}
+	for _, item := range routes.doc.Paths {
+		for _, op := range []*huma.Operation{item.Get, item.Put, item.Patch, item.Post, item.Delete} {
+			if op == nil {
+				continue
+			}
+			for _, response := range op.Responses {
+				for _, media := range response.Content {
+					closeSchema(media.Schema)
+				}
+			}
+		}
 	}
 	return func(r *http.Request, response *http.Response, body []byte) error {
 		_, pattern := routes.mux.Handler(&http.Request{Method: r.Method, URL: r.URL})
@@ -67,4 +84,21 @@ func (d *openAPIDocument) validateResponse(op *huma.Operation, response *http.Re
 		return fmt.Errorf("the body does not match the schema: %v", result.Errors)
 	}
 	return nil
+}
+
+// closeSchema makes a response schema reject the fields and values that it does not document.
+func closeSchema(s *huma.Schema) {
+	if s == nil {
+		return
+	}
+	if s.Type == huma.TypeObject && s.AdditionalProperties == nil && s.Properties != nil {
+		s.AdditionalProperties = false
+	}
+	if values, isOpen := s.Extensions[schema.KnownValues].([]any); isOpen {
+		s.Enum = values
+	}
+	values, _ := s.AdditionalProperties.(*huma.Schema)
+	for _, child := range slices.Concat(s.AnyOf, s.OneOf, s.AllOf, slices.Collect(maps.Values(s.Properties)), []*huma.Schema{s.Items, values}) {
+		closeSchema(child)
+	}
 }

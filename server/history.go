@@ -40,7 +40,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history/{number}", id: "getRevision", role: auth.Viewer,
 			summary:     "Get the documents of a revision",
 			description: "The YAML response is a multi-document stream. Fails with 404 if the revision is unknown or no longer retained.",
-			responses:   responsesWith(listSchema(schemaRef("ResourceManifest")), http.StatusOK),
+			responses:   responsesWith(listSchema(schemaRef("ResourceWatched")), http.StatusOK),
 			problems:    problemStatuses(http.StatusNotFound),
 			handle:      s.getRevision,
 		}, {

@@ -241,7 +241,7 @@ func (s *Server) addExportRoute(routes *router) {
 		summary:     "Export documents that recreate the stored resources",
 		description: "The YAML response is a multi-document stream.",
 		params:      []*huma.Param{vpcParam()},
-		responses:   responsesWith(listSchema(schemaRef("ResourceManifest")), http.StatusOK),
+		responses:   responsesWith(listSchema(schemaRef("ResourceWatched")), http.StatusOK),
 		problems:    problemStatuses(http.StatusNotFound),
 		handle:      s.handleExport,
 	})

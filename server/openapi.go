@@ -83,7 +83,7 @@ func schemaOf[T any](d *openAPIDocument) *huma.Schema {
 	return d.schemas.Type(reflect.TypeFor[T](), schema.Output)
 }
 
-// inputSchemaOf returns the schema of a part of a spec in a request, which may omit fields that have a default.
+// inputSchemaOf returns the schema of a type in a request. It is closed, and requires the fields whose description says so.
 func inputSchemaOf[T any](d *openAPIDocument) *huma.Schema {
 	return d.schemas.Type(reflect.TypeFor[T](), schema.Input)
 }
@@ -115,14 +115,16 @@ func (d *openAPIDocument) addKinds() {
 	components["ResourceList"].Properties["managers"] = &huma.Schema{Type: huma.TypeArray, Items: stringSchema(),
 		Description: "The manager of each item, in the same order. Only with managers=true." + unstable}
 	components["ResourceManifestList"] = objectSchema(map[string]*huma.Schema{"items": documentsSchema("The resources.")}, "items")
+	components["ResourceManifestList"].AdditionalProperties = false
 }
 
 func kindSchema(kind model.Kind) *huma.Schema { return schemaRef(string(kind)) }
 
 func kindListSchema(kind model.Kind) *huma.Schema { return schemaRef(string(kind) + "List") }
 
+// objectSchema describes an object in a response, which may get more fields.
 func objectSchema(properties map[string]*huma.Schema, required ...string) *huma.Schema {
-	return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: false, Required: required, Properties: properties}
+	return &huma.Schema{Type: huma.TypeObject, Required: required, Properties: properties}
 }
 
 func listSchema(item *huma.Schema) *huma.Schema {

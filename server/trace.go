@@ -11,7 +11,7 @@ import (
 )
 
 func (s *Server) addTraceRoute(routes *router) {
-	body := schemaOf[api.TraceRequest](routes.doc)
+	body := inputSchemaOf[api.TraceRequest](routes.doc)
 	routes.doc.registry.SchemaFromRef(body.Ref).Properties["items"] = documentsSchema("Trace as if these documents were applied.")
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/trace", id: "trace", tag: "analysis",

@@ -3,6 +3,7 @@ package schema
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"reflect"
 	"strconv"
@@ -19,9 +20,10 @@ type Variant string
 
 // The variants.
 const (
-	// Output describes a response. It requires the fields that are always present.
+	// Output describes a response. It requires the fields that are always present. It is open, so that a
+	// later release can add fields and values: objects allow other fields, and KnownValues replaces enum.
 	Output Variant = ""
-	// Watched is like Output, but for a resource in a watch event, which may lack its status.
+	// Watched is like Output, but for a resource that may lack its status, as in a watch event or an export.
 	Watched Variant = "Watched"
 	// Input describes a request. It requires the fields that have no default. A resource may omit its identity, which the URL provides.
 	Input Variant = "Input"
@@ -31,6 +33,21 @@ const (
 	// that is not a model.Restriction.
 	Patch Variant = "Patch"
 )
+
+// KnownValues is the keyword under which an open schema lists the values that exist today. It comes from
+// Zalando's API guidelines (rule 112), and validators ignore it.
+const KnownValues = "x-extensible-enum"
+
+func (v Variant) isResponse() bool { return v == Output || v == Watched }
+
+// newObject returns an object without properties, which is closed unless it is for a response.
+func (v Variant) newObject() *huma.Schema {
+	s := &huma.Schema{Type: huma.TypeObject, Properties: map[string]*huma.Schema{}}
+	if !v.isResponse() {
+		s.AdditionalProperties = false
+	}
+	return s
+}
 
 // Generator converts kinds and Go types to JSON Schema. Each struct becomes a named definition.
 type Generator struct {
@@ -61,8 +78,8 @@ func (g *Generator) Type(t reflect.Type, v Variant) *huma.Schema {
 func (g *Generator) Kind(kind model.Kind, v Variant) *huma.Schema {
 	return g.define(string(kind)+string(v), nil, func() *huma.Schema {
 		root := Describe(kind)
-		s := &huma.Schema{Type: huma.TypeObject, Description: root.Description, AdditionalProperties: false,
-			Properties: map[string]*huma.Schema{}}
+		s := v.newObject()
+		s.Description = root.Description
 		for _, f := range root.Fields {
 			if v == Patch && f.Name != "metadata" && f.Name != "spec" {
 				continue
@@ -84,6 +101,8 @@ func (g *Generator) envelopeSchema(kind model.Kind, f Field, v Variant) *huma.Sc
 		v = Output
 	}
 	switch {
+	case f.Name == "apiVersion" || f.Name == "kind": // each has one value, also in a response
+		return g.valueSchema(f, f.goType, Input)
 	case f.ReadOnly:
 		return g.valueSchema(f, f.goType, Output)
 	case f.Name != "metadata" && v == Manifest:
@@ -103,6 +122,7 @@ func (g *Generator) envelopeSchema(kind model.Kind, f Field, v Variant) *huma.Sc
 		case Patch:
 			delete(s.Properties, "name")
 			delete(s.Properties, "vpc")
+			maps.DeleteFunc(s.Properties, func(_ string, p *huma.Schema) bool { return p.ReadOnly })
 		}
 		return s
 	})
@@ -119,7 +139,7 @@ func (g *Generator) define(name string, t reflect.Type, build func() *huma.Schem
 }
 
 func (g *Generator) objectSchema(fields []Field, v Variant) *huma.Schema {
-	s := &huma.Schema{Type: huma.TypeObject, AdditionalProperties: false, Properties: map[string]*huma.Schema{}}
+	s := v.newObject()
 	for _, f := range fields {
 		required := v == Output && !f.omittable || v != Output && v != Patch && f.Required
 		if required {
@@ -140,7 +160,15 @@ func (g *Generator) objectSchema(fields []Field, v Variant) *huma.Schema {
 			p.Default = f.Default
 			p = &huma.Schema{AllOf: []*huma.Schema{p}}
 		}
+		if isRemovable {
+			// By default, oapi-codegen sends a nullable field that is not set as null, which would reset it.
+			p.Extensions = map[string]any{"x-omitempty": true}
+		}
 		p.Description = f.Description
+		if v == Output && f.Enum != nil {
+			p.Description += " Known values: " + strings.Join(f.Enum, ", ") + "."
+		}
+		p.ReadOnly = f.ReadOnly
 		s.Properties[f.Name] = p
 	}
 	return s
@@ -208,6 +236,10 @@ func (g *Generator) scalarSchema(f Field, t reflect.Type, v Variant) *huma.Schem
 	}
 	for _, value := range f.Enum {
 		s.Enum = append(s.Enum, value)
+	}
+	if v == Output && s.Enum != nil {
+		s.Extensions = map[string]any{KnownValues: s.Enum}
+		s.Enum = nil
 	}
 	if minimum := intTag(f.tag, "minimum"); minimum != nil {
 		s.Minimum = new(float64(*minimum))

@@ -23,14 +23,14 @@ const (
 
 // Reference is the JSON form of a model.ID. The two types can be converted to each other.
 type Reference struct {
-	Kind model.Kind `json:"kind" doc:"Kind of the resource."`
+	Kind model.Kind `json:"kind" doc:"Kind of the resource. Required."`
 	VPC  string     `json:"vpc,omitempty" doc:"VPC of the resource. Omit it for kinds that belong to no VPC."`
-	Name string     `json:"name" doc:"Name of the resource."`
+	Name string     `json:"name" doc:"Name of the resource. Required."`
 }
 
 // DeleteRequest is the request body of /v1/delete.
 type DeleteRequest struct {
-	Items []Reference `json:"items" doc:"The resources to delete."`
+	Items []Reference `json:"items" doc:"The resources to delete. Required."`
 }
 
 // TraceRequest is the request body of /v1/trace.

@@ -11,8 +11,8 @@ import (
 // TraceQuery describes the packets to trace.
 type TraceQuery struct {
 	VPC     string `json:"vpc,omitempty" doc:"Name of the VPC. It may be omitted if there is only one."`
-	From    string `json:"from" doc:"Source: NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside."`
-	To      string `json:"to" doc:"Destination, in the same format as from."`
+	From    string `json:"from" doc:"Source: NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside. Required."`
+	To      string `json:"to" doc:"Destination, in the same format as from. Required."`
 	Traffic string `json:"traffic,omitempty" doc:"Protocols and ports, such as tcp/443. Default: ping."`
 	// Set, if not nil, selects the state that applying the set would produce.
 	Set *model.Set `json:"-"`

@@ -78,6 +78,26 @@ func (s *schema) allowsType(name string) bool {
 	return s.Type == name || ok && slices.Contains(types, any(name))
 }
 
+// closeSchemas makes the schemas in a part of the document reject the fields and values that they do not list.
+func closeSchemas(node any) {
+	switch node := node.(type) {
+	case []any:
+		for _, child := range node {
+			closeSchemas(child)
+		}
+	case map[string]any:
+		for _, child := range node {
+			closeSchemas(child)
+		}
+		if node["type"] == "object" && node["properties"] != nil && node["additionalProperties"] == nil {
+			node["additionalProperties"] = false
+		}
+		if values := node["x-extensible-enum"]; values != nil {
+			node["enum"] = values
+		}
+	}
+}
+
 func parseDocument(data []byte) (*document, error) {
 	d := &document{}
 	if err := json.Unmarshal(data, d); err != nil {
@@ -87,6 +107,7 @@ func parseDocument(data []byte) (*document, error) {
 	if err != nil {
 		return nil, err
 	}
+	closeSchemas(root)
 	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft2020)
 	compiler.AssertFormat()

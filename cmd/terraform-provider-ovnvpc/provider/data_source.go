@@ -60,11 +60,7 @@ func newKindSource(kind model.Kind) *dataSource {
 
 func newTraceSource() *dataSource {
 	report := newAttribute(schema.DescribeType[api.TraceReport]())
-	var inputs []attribute
-	for _, input := range newAttribute(schema.DescribeType[api.TraceQuery]()).children {
-		input.Required = input.Name != "traffic"
-		inputs = append(inputs, input)
-	}
+	inputs := newAttribute(schema.DescribeType[api.TraceQuery]()).children
 	inputs[slices.IndexFunc(inputs, func(a attribute) bool { return a.Name == vpcKey })] = newVPCInput()
 	return &dataSource{
 		name:        typeName + "_trace",

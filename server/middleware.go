@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -71,6 +72,9 @@ func recordRoute(mux http.Handler) http.Handler {
 	})
 }
 
+// statusClientClosedRequest is nginx's code for a request that failed because its client hung up.
+const statusClientClosedRequest = 499
+
 // recordMetrics returns middleware that counts and times requests.
 func recordMetrics(recorder *metrics.Recorder) negroni.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
@@ -84,6 +88,9 @@ func recordMetrics(recorder *metrics.Recorder) negroni.HandlerFunc {
 		defer func() { finish(info.route, status) }()
 		next(rw, r)
 		status = cmp.Or(rw.Status(), http.StatusOK)
+		if status >= http.StatusInternalServerError && errors.Is(r.Context().Err(), context.Canceled) {
+			status = statusClientClosedRequest
+		}
 	}
 }
 

@@ -193,8 +193,8 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 	for _, status := range rt.problems {
 		r := &huma.Response{Description: http.StatusText(status),
 			Content: map[string]*huma.MediaType{api.MediaTypeProblem: {Schema: schemaOf[api.Problem](d)}}}
-		if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
-			r.Headers = map[string]*huma.Param{"Retry-After": responseHeader("seconds to wait before the next attempt")}
+		if slices.Contains([]int{http.StatusConflict, http.StatusTooManyRequests, http.StatusServiceUnavailable}, status) {
+			r.Headers = map[string]*huma.Param{"Retry-After": responseHeader("seconds to wait before the next attempt, if one can succeed")}
 		}
 		op.Responses[strconv.Itoa(status)] = r
 	}

@@ -113,9 +113,24 @@ func (routes *router) serve(rt *route, w http.ResponseWriter, r *http.Request) e
 	}
 	resp, err := routes.handleWithProgress(rt, c, w)
 	if err != nil {
-		return err
+		return routes.blameMissingVPC(c, err)
 	}
 	return c.writeResponse(w, resp)
+}
+
+// blameMissingVPC replaces the rejection of a request with an *api.NotFoundError if the VPC in its path does not exist.
+// A client can then tell a deleted VPC from its own mistakes.
+func (s *Server) blameMissingVPC(c *requestContext, err error) error {
+	vpc := c.pathParam("vpc")
+	createsVPC := c.request.Method == http.MethodPut && c.request.URL.Path == resourcePath(model.VPCID(vpc))
+	rejections := []string{api.ProblemInvalid, api.ProblemPrecondition, api.ProblemConflict}
+	if vpc == "" || createsVPC || !slices.Contains(rejections, problem.FromError(err).Type) {
+		return err
+	}
+	if missing := s.checkVPCExists(c, vpc); errors.As(missing, new(*api.NotFoundError)) {
+		return missing
+	}
+	return err
 }
 
 // rewordTimeout gives the timeout of a read or a dry run a title that does not suggest a commit.

@@ -66,5 +66,8 @@ func (op *operation) checkDigest(p *plan.Plan) error {
 	if op.result.Changed() && !slices.ContainsFunc(slices.Collect(maps.Keys(deleted)), isNew) {
 		return nil
 	}
-	return &api.ConflictError{Err: errors.New("the resources have changed since the plan was shown (run the command again)")}
+	return &api.ConflictError{
+		Reason: api.ConflictStalePlan,
+		Err:    errors.New("the resources have changed since the plan was shown (run the command again)"),
+	}
 }

@@ -301,7 +301,10 @@ func (op *operation) prepareRetry(err error) error {
 	case commitResult(err) == CommitFailed || hasErrorType[*api.ConflictError](err):
 		return backoff.Permanent(err)
 	case op.attempt == op.attemptLimit || op.violations == maxViolations:
-		return backoff.Permanent(&api.ConflictError{Err: fmt.Errorf("transaction conflict: gave up after %d attempts: %w", op.attempt, err)})
+		return backoff.Permanent(&api.ConflictError{
+			Reason: api.ConflictContention,
+			Err:    fmt.Errorf("transaction conflict: gave up after %d attempts: %w", op.attempt, err),
+		})
 	}
 	op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
 	op.request.Checks.Claims = true

@@ -94,7 +94,10 @@ func (sp *scopePlanner) toleratesViolations() bool {
 
 // pendingError returns the *api.ConflictError for a structural change while u awaits confirmation.
 func pendingError(u *api.Unconfirmed) error {
-	return &api.ConflictError{Err: fmt.Errorf("VPC %s: %s: confirm it or roll it back before changing the VPC's structure", u.VPC, u)}
+	return &api.ConflictError{
+		Reason: api.ConflictUnconfirmed,
+		Err:    fmt.Errorf("VPC %s: %s: confirm it or roll it back before changing the VPC's structure", u.VPC, u),
+	}
 }
 
 // checkPending ensures that a change which awaits confirmation can still be rolled back.

@@ -26,11 +26,27 @@ func Invalid(ds diag.Diagnostics) error {
 	return &InvalidError{Diagnostics: ds}
 }
 
-// ConflictError reports that a transaction conflicted with other changes, or that
-// its plan digest is stale. The transaction was not committed.
+// ConflictError reports that a change conflicts with other changes or with the state of its VPC. Nothing more was committed.
 type ConflictError struct {
-	Err error
+	Reason ConflictReason
+	Err    error
 }
+
+// ConflictReason tells a program what to do about a ConflictError.
+type ConflictReason int
+
+// The reasons of a conflict. Each has a problem type of its own.
+const (
+	// ConflictState means that the request does not fit the present state, such as a confirmation when
+	// no change awaits one. Repeating it does not help.
+	ConflictState ConflictReason = iota
+	// ConflictContention means that other writers won every attempt. Repeat the request.
+	ConflictContention
+	// ConflictUnconfirmed means that an earlier change must first be confirmed or rolled back.
+	ConflictUnconfirmed
+	// ConflictStalePlan means that the plan no longer has the given digest. Start again with a dry run.
+	ConflictStalePlan
+)
 
 func (e *ConflictError) Error() string { return e.Err.Error() }
 func (e *ConflictError) Unwrap() error { return e.Err }

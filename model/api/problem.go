@@ -33,7 +33,10 @@ const (
 	ProblemInUse            = ProblemPrefix + "in-use"                 // 409: another resource refers to this one
 	ProblemTaken            = ProblemPrefix + "taken"                  // 409: another resource has the address or value
 	ProblemExists           = ProblemPrefix + "exists"                 // 409: the resource or rule already exists
-	ProblemConflict         = ProblemPrefix + "conflict"               // 409: see ConflictError
+	ProblemConflict         = ProblemPrefix + "conflict"               // 409: see ConflictState
+	ProblemContention       = ProblemPrefix + "contention"             // 409: see ConflictContention
+	ProblemUnconfirmed      = ProblemPrefix + "unconfirmed-change"     // 409: see ConflictUnconfirmed
+	ProblemStalePlan        = ProblemPrefix + "stale-plan"             // 409: see ConflictStalePlan
 	ProblemCorrupt          = ProblemPrefix + "corrupt"                // 409: see CorruptError
 	ProblemStorageFormat    = ProblemPrefix + "storage-format"         // 409: see FormatError
 	ProblemPrecondition     = ProblemPrefix + "precondition"           // 412
@@ -48,3 +51,13 @@ const (
 	ProblemRejected         = ProblemPrefix + "rejected"               // 503: the database is read-only or full
 	ProblemTimeout          = ProblemPrefix + "timeout"                // 504: a write may have been committed
 )
+
+// ConflictProblems returns the problem type of each ConflictReason.
+func ConflictProblems() map[ConflictReason]string {
+	return map[ConflictReason]string{
+		ConflictState:       ProblemConflict,
+		ConflictContention:  ProblemContention,
+		ConflictUnconfirmed: ProblemUnconfirmed,
+		ConflictStalePlan:   ProblemStalePlan,
+	}
+}

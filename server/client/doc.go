@@ -82,7 +82,7 @@
 //   - [*api.InvalidError]: the input is invalid, a resource is in use, or a unique value such as
 //     an address is already allocated.
 //   - [*api.NotFoundError]: the resource or rule does not exist.
-//   - [*api.ConflictError]: the write conflicted with other changes, or its plan digest is stale.
+//   - [*api.ConflictError]: the write conflicted with other changes. Its Reason says whether to repeat it.
 //   - [*api.FormatError]: the storage format of the database prevents the operation.
 //   - [*PreconditionError]: a precondition in [WriteOptions] does not hold.
 //   - [*UnknownOutcomeError]: the write may or may not have been committed. Test for this type

@@ -98,7 +98,11 @@ func errorFromResponse(resp *response) error {
 		return generic
 	}
 	generic.Type = p.Type
-	conflict := &api.ConflictError{Err: errors.New(p.Detail)}
+	for reason, problemType := range api.ConflictProblems() {
+		if p.Type == problemType {
+			return &api.ConflictError{Reason: reason, Err: errors.New(p.Detail)}
+		}
+	}
 	switch {
 	case p.Type == api.ProblemForbidden: // even if it carries diagnostics
 		generic.Diagnostics = p.Diagnostics
@@ -108,9 +112,7 @@ func errorFromResponse(resp *response) error {
 	case p.Diagnostics.HasErrors():
 		return &api.InvalidError{Diagnostics: p.Diagnostics}
 	case p.Type == api.ProblemPrecondition:
-		return &PreconditionError{ConflictError: conflict}
-	case p.Type == api.ProblemConflict:
-		return conflict
+		return &PreconditionError{ConflictError: &api.ConflictError{Err: errors.New(p.Detail)}}
 	case p.Type == api.ProblemNotFound && p.Resource != nil:
 		return &api.NotFoundError{ID: model.ID(*p.Resource)}
 	case p.Type == api.ProblemNotFound:

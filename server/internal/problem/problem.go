@@ -32,6 +32,9 @@ const (
 	Taken            Kind = api.ProblemTaken
 	Exists           Kind = api.ProblemExists
 	Conflict         Kind = api.ProblemConflict
+	Contention       Kind = api.ProblemContention
+	Unconfirmed      Kind = api.ProblemUnconfirmed
+	StalePlan        Kind = api.ProblemStalePlan
 	Corrupt          Kind = api.ProblemCorrupt
 	StorageFormat    Kind = api.ProblemStorageFormat
 	Precondition     Kind = api.ProblemPrecondition
@@ -47,10 +50,10 @@ const (
 	TooManyWatches   Kind = api.ProblemTooManyWatches
 )
 
-// The Retry-After header of 429 and 503 responses.
+// The Retry-After header of 429 and 503 responses, and of Contention.
 const (
 	retryAfterSeconds = 5
-	// retryRequestAfterSeconds is for TooManyRequests. A rate limit allows at least one request per second.
+	// retryRequestAfterSeconds is for Contention and TooManyRequests. A rate limit allows at least one request per second.
 	retryRequestAfterSeconds = 1
 )
 
@@ -78,6 +81,12 @@ func (k Kind) statusAndTitle() (status int, title string) {
 		return http.StatusConflict, "Resource already exists"
 	case Conflict:
 		return http.StatusConflict, "Conflict with the current state"
+	case Contention:
+		return http.StatusConflict, "Too many concurrent changes"
+	case Unconfirmed:
+		return http.StatusConflict, "A change awaits confirmation"
+	case StalePlan:
+		return http.StatusConflict, "The plan is stale"
 	case Corrupt:
 		return http.StatusConflict, "Stored data is corrupt"
 	case StorageFormat:
@@ -146,7 +155,7 @@ func FromError(err error) *api.Problem {
 	case errors.As(err, &repeated):
 		return NewKeyReused(repeated.ID)
 	case errors.As(err, &conflict):
-		return New(Conflict, "%s", conflict)
+		return New(Kind(api.ConflictProblems()[conflict.Reason]), "%s", conflict)
 	case hasType[*api.FormatError](err):
 		return New(StorageFormat, "%s", err)
 	case hasType[*nbdb.RejectedError](err):
@@ -216,7 +225,7 @@ func Write(w http.ResponseWriter, p *api.Problem) {
 	if err != nil {
 		panic(fmt.Errorf("encoding a problem: %w", err)) // a Problem is always encodable
 	}
-	if Kind(p.Type) == TooManyRequests {
+	if Kind(p.Type) == TooManyRequests || Kind(p.Type) == Contention {
 		w.Header().Set("Retry-After", strconv.Itoa(retryRequestAfterSeconds))
 	} else if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", strconv.Itoa(retryAfterSeconds))

@@ -239,7 +239,7 @@ func (s *Server) addExportRoute(routes *router) {
 	routes.add(route{
 		method: http.MethodGet, path: "/v1/export", id: "exportResources", tag: "apply",
 		summary:     "Export documents that recreate the stored resources",
-		description: "The YAML response is a multi-document stream.",
+		description: "The YAML response is a multi-document stream. It has offerings and external networks only for a viewer of all VPCs.",
 		params:      []*huma.Param{vpcParam()},
 		responses:   responsesWith(listSchema(schemaRef("ResourceWatched")), http.StatusOK),
 		problems:    problemStatuses(http.StatusNotFound),
@@ -260,7 +260,10 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 		return nil, &api.NotFoundError{ID: model.VPCID(vpc)}
 	}
 	for _, r := range resources {
-		list.Items = append(list.Items, c.principal.Redact(&api.Object{Resource: r}))
+		if r.Kind.Lifecycle() == model.Shared && !c.principal.HasGlobalRole(auth.Viewer) {
+			continue // a tenant could not apply it
+		}
+		list.Items = append(list.Items, model.NewDocument(r, nil))
 	}
 	return &response{body: list, yamlDocuments: list.Items}, nil
 }

@@ -47,8 +47,7 @@ type Mutation struct {
 // state that the transaction guards, so a concurrent write cannot invalidate its
 // decision. Its methods must not modify their arguments.
 type Authorizer interface {
-	// Default returns after with the caller's defaults. It is called for new
-	// resources, with a nil before, and for every resource of an apply.
+	// Default returns after with the caller's defaults. before is nil for a new resource.
 	Default(before, after *model.Resource) *model.Resource
 	// Authorize returns an error with diag.CodeForbidden for each forbidden part of
 	// a change. before is nil for a creation, after for a deletion. They are equal

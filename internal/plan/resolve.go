@@ -107,8 +107,7 @@ func (p *planner) applyPuts() {
 		}
 		r := m.Resource
 		old := p.snap.Graph.Get(m.ID)
-		needsDefaults := old == nil || p.request.Operation == api.OperationApply
-		if m.Authorizer != nil && needsDefaults {
+		if m.Authorizer != nil {
 			r = m.Authorizer.Default(old, r)
 		}
 		r = r.AsInput()

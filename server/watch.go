@@ -19,14 +19,13 @@ func (s *Server) addWatchRoute(routes *router) {
 		vpcParam(), kindParam(), tierParam(),
 		queryParam("chassis", "filter attachments by spec.chassis or spec.migratingTo", filterSchema()),
 		labelsParam(), addressParam(),
-		queryParam("initial", "send the current state before any changes", withDefault(boolSchema(), true)),
 		queryParam("lastEventId", "alternative to the Last-Event-ID header", stringSchema()),
 		headerParam("Last-Event-ID", "resume after the event with this ID"),
 	}
 	routes.addRaw(route{
 		method: http.MethodGet, path: watchPath, id: "watch", tag: "resources",
 		summary: "Watch resources as server-sent events",
-		description: "The events added, modified and deleted contain the complete resource. " +
+		description: "The schema describes the data of one event. Ignore the types that you do not know. " +
 			"The stream starts with an added event for each existing resource, followed by synced. " +
 			"If the server cannot resume after Last-Event-ID, it sends reset and starts over. Slow clients are disconnected.",
 		params:     params,
@@ -70,10 +69,9 @@ func (s *Server) openSubscription(r *http.Request, params []*huma.Param) (*watch
 	if f.VPC != "" && !c.principal.CanView(f.VPC) {
 		return nil, roleRequired(auth.Viewer, f.VPC)
 	}
-	initial, isSet := query["initial"].(bool)
 	subscription, err := s.hub.Subscribe(
 		watch.Filter{Principal: c.principal, Resources: f},
-		watch.Options{LastEventID: cmp.Or(r.Header.Get("Last-Event-ID"), c.stringParam("lastEventId")), SkipInitial: isSet && !initial})
+		cmp.Or(r.Header.Get("Last-Event-ID"), c.stringParam("lastEventId")))
 	if err != nil {
 		return nil, problem.New(problem.Unavailable, "%s", err)
 	}

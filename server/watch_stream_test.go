@@ -61,13 +61,14 @@ type event struct{ name, id, data string }
 // String summarizes the event as "EVENT NAME LABEL" or "reset REASON".
 func (e event) String() string {
 	var d struct {
-		Metadata model.Metadata
-		Reason   string
+		Type, Reason string
+		Object       struct{ Metadata model.Metadata }
 	}
-	if json.Unmarshal([]byte(e.data), &d) != nil {
-		return e.name + " with invalid JSON data"
+	if e.name != "end" && (json.Unmarshal([]byte(e.data), &d) != nil || d.Type != e.name) {
+		return e.name + " with invalid data"
 	}
-	return strings.Join(strings.Fields(strings.Join([]string{e.name, d.Metadata.Name, d.Metadata.Labels["l"], d.Reason}, " ")), " ")
+	metadata := d.Object.Metadata
+	return strings.Join(strings.Fields(strings.Join([]string{e.name, metadata.Name, metadata.Labels["l"], d.Reason}, " ")), " ")
 }
 
 // watchClient reads the events of a watch response.
@@ -106,7 +107,7 @@ func (w *watchClient) nextEvent() event {
 	for {
 		line, err := w.lines.ReadString('\n')
 		if err != nil {
-			return event{name: "end", data: "{}"}
+			return event{name: "end"}
 		}
 		field, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": ")
 		switch field {
@@ -146,7 +147,7 @@ func TestWatchSendsStateThenChangesAndResumes(t *testing.T) {
 	require.Equal(t, "text/event-stream", w.response.Header.Get("Content-Type"))
 	first := w.nextEvent()
 	require.Equal(t, "added a 1", first.String())
-	require.Empty(t, first.id)
+	require.Equal(t, "reset", first.id)
 	require.JSONEq(t, `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"vpc": "shop", "name": "a", "labels": {"l": "1"}},
 		"status": {"interfaceID": "shop/a", "addresses": null, "mac": "", "state": "unknown"}}`, withoutSpec(t, first.data))
 	synced := w.requireEvents("added b 1", "synced")
@@ -154,7 +155,7 @@ func TestWatchSendsStateThenChangesAndResumes(t *testing.T) {
 
 	h1 := s.openWatch(t, s.token, "chassis=h1&kind=attachments&labels=l=1", "")
 	h1.requireEvents("added c 1", "added b 1", "synced")
-	none := s.openWatch(t, s.token, "vpc=shop&tier=nosuch&initial=false", "")
+	none := s.openWatch(t, s.token, "vpc=shop&tier=nosuch", "")
 	none.requireEvents("synced")
 
 	s.put("other", "c", "h1", "2")
@@ -180,16 +181,24 @@ func TestWatchSendsStateThenChangesAndResumes(t *testing.T) {
 	w = s.openWatch(t, shop, "lastEventId="+last.id, "")
 	w.requireEvents("modified a 3")
 
+	// A standard client sends the last ID that it has seen. If it loses the connection after it has discarded its
+	// state, that ID must not let it resume, not even on the server that it came from.
 	w = s.openWatch(t, shop, "", "0-1")
-	w.requireEvents("reset event ID was not issued by this server", "added a 3", "synced")
+	for _, e := range []event{w.requireEvents("reset event ID was not issued by this server"), w.requireEvents("added a 3")} {
+		require.NotEmpty(t, e.id)
+		s.openWatch(t, shop, "", e.id).requireEvents("reset the initial state was not complete", "added a 3", "synced")
+	}
 }
 
-// withoutSpec removes the spec from a JSON document.
-func withoutSpec(t *testing.T, document string) string {
-	var d map[string]any
-	require.NoError(t, json.Unmarshal([]byte(document), &d))
+// withoutSpec returns the object of an event, without its spec and version.
+func withoutSpec(t *testing.T, eventData string) string {
+	var e struct{ Object map[string]any }
+	require.NoError(t, json.Unmarshal([]byte(eventData), &e))
+	d := e.Object
 	require.NotEmpty(t, d["spec"])
 	delete(d, "spec")
+	require.NotEmpty(t, d["metadata"].(map[string]any)["version"])
+	delete(d["metadata"].(map[string]any), "version")
 	data, err := json.Marshal(d)
 	require.NoError(t, err)
 	return string(data)
@@ -200,7 +209,7 @@ func TestWatchReportsErrorsBeforeStreaming(t *testing.T) {
 	s := newWatchServer(t, shopLine)
 	for query, status := range map[string]int{
 		"vpc=other": http.StatusForbidden, "vpc=nosuch": http.StatusForbidden, "kind=nonsense": http.StatusBadRequest,
-		"labels=x+y": http.StatusBadRequest, "initial=perhaps": http.StatusBadRequest, "vpc=%zz": http.StatusBadRequest,
+		"labels=x+y": http.StatusBadRequest, "initial=false": http.StatusBadRequest, "vpc=%zz": http.StatusBadRequest,
 		"chasis=hv1": http.StatusBadRequest, "chassis=hv1&chassis=hv2": http.StatusBadRequest, "vpc=SHOP": http.StatusBadRequest,
 	} {
 		w := s.openWatch(t, shop, query, "")
@@ -287,28 +296,34 @@ func TestSlowReadersAreDisconnected(t *testing.T) {
 	for i := range 300 {
 		s.put("shop", fmt.Sprintf("a%03d", i), "h1", label)
 	}
-	dial := func(query string) net.Conn {
+	dial := func() net.Conn {
 		conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", s.httpServer.Listener.Addr().String())
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		require.NoError(t, conn.(*net.TCPConn).SetReadBuffer(4096))
-		_, err = fmt.Fprintf(conn, "GET %s?%s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", watchPath, query, s.token)
+		_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", watchPath, s.token)
 		require.NoError(t, err)
 		return conn
 	}
 	allClosed := func() bool { return s.hub.Subscribers() == 0 }
-	dial("") // doesn't read the state
+	dial() // doesn't read the state
 	require.Eventually(t, func() bool { return strings.Contains(s.logs.String(), watch.ErrSlowClient.Error()) && allClosed() }, servertest.Timeout,
 		time.Millisecond)
 
-	conn := dial("initial=false") // doesn't read changes
+	for i := range 300 {
+		s.put("shop", fmt.Sprintf("a%03d", i), "h1", "small")
+	}
+	conn := dial() // doesn't read changes
 	buffered := bufio.NewReader(conn)
 	for line := ""; line != "event: synced\n"; {
 		var err error
 		line, err = buffered.ReadString('\n')
 		require.NoError(t, err)
 	}
-	quick := s.openWatch(t, s.token, "initial=false", "")
+	quick := s.openWatch(t, s.token, "", "")
+	for range 300 {
+		require.Equal(t, "added", quick.nextEvent().name)
+	}
 	quick.requireEvents("synced")
 	for i := 0; strings.Count(s.logs.String(), watch.ErrSlowClient.Error()) < 2; i++ {
 		s.put("shop", fmt.Sprintf("a%03d", i%300), "h1", label+fmt.Sprint(i))

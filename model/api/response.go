@@ -78,16 +78,20 @@ type ChassisList struct {
 	Items []Chassis `json:"items" doc:"The chassis, sorted by name."`
 }
 
-// The names of the server-sent events of /v1/watch.
+// The types of the server-sent events of /v1/watch.
 const (
-	EventAdded    = "added"    // the data is a model.Document
-	EventModified = "modified" // the data is a model.Document
-	EventDeleted  = "deleted"  // the data is a model.Document
-	EventSynced   = "synced"   // the data is an empty object
-	EventReset    = "reset"    // the data is a ResetBody
+	EventAdded    = "added"
+	EventModified = "modified"
+	EventDeleted  = "deleted"
+	EventSynced   = "synced"
+	EventReset    = "reset"
 )
 
-// ResetBody is the data of an EventReset.
-type ResetBody struct {
-	Reason string `json:"reason"`
+// WatchEvent is the data of a server-sent event. Its type is also the name of the event.
+type WatchEvent struct {
+	Type string `json:"type"`
+	// Object is set for EventAdded, EventModified and EventDeleted.
+	Object *model.Document `json:"object,omitempty"`
+	// Reason is set for EventReset.
+	Reason string `json:"reason,omitempty"`
 }

@@ -54,7 +54,9 @@ func TestListsSkipUnknownKinds(t *testing.T) {
 }
 
 func TestWatchSkipsUnknownKinds(t *testing.T) {
-	unknown := func(id string) string { return "event: added\nid: " + id + "\ndata: " + unknownKindBody + "\n\n" }
+	unknown := func(id string) string {
+		return "event: added\nid: " + id + "\ndata: " + `{"type": "added", "object": ` + unknownKindBody + "}\n\n"
+	}
 	c, lastEventIDs := newScriptedClient(t,
 		unknown("1"),
 		unknown("1")+formatEvent(Added, "2")+formatEvent(Synced, "3")+unknown("4"),

@@ -8,11 +8,11 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -186,29 +186,28 @@ func (w *watcher) openStream(ctx context.Context) (io.ReadCloser, error) {
 // may add.
 func (w *watcher) deliverEvent(raw sseEvent) error {
 	e := Event{Type: EventType(raw.event)}
-	switch e.Type {
-	case Added, Modified, Deleted:
-		var d model.Document
-		if err := json.Unmarshal([]byte(raw.data), &d); err != nil {
-			return fmt.Errorf("%w: %w", errInvalidEvent, err)
-		}
+	if !slices.Contains([]EventType{Added, Modified, Deleted, Synced, Reset}, e.Type) {
+		return nil
+	}
+	var data api.WatchEvent
+	if err := json.Unmarshal([]byte(raw.data), &data); err != nil {
+		return fmt.Errorf("%w: %w", errInvalidEvent, err)
+	}
+	switch {
+	case e.Type == Synced:
+		w.synced = true
+	case e.Type == Reset:
+		w.synced = false
+		w.lastID = ""
+		e.Reason = data.Reason
+	case data.Object == nil:
+		return fmt.Errorf("%w: the object is missing", errInvalidEvent)
+	default:
 		var known bool
-		if e.Object, known = toObject(d); !known {
+		if e.Object, known = toObject(*data.Object); !known {
 			w.skipEvent(raw)
 			return nil
 		}
-	case Synced:
-		w.synced = true
-	case Reset:
-		w.synced = false
-		w.lastID = ""
-		var body api.ResetBody
-		if err := json.Unmarshal([]byte(raw.data), &body); err != nil {
-			return fmt.Errorf("%w: %w", errInvalidEvent, err)
-		}
-		e.Reason = body.Reason
-	default:
-		return nil
 	}
 	if w.synced {
 		e.ID = raw.id

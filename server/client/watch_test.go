@@ -20,12 +20,13 @@ import (
 )
 
 func formatEvent(kind EventType, id string) string {
-	data := strings.ReplaceAll(strings.Join(strings.Fields(nicBody), " "), "web-1", "nic-"+id)
+	nic := strings.ReplaceAll(strings.Join(strings.Fields(nicBody), " "), "web-1", "nic-"+id)
+	data := fmt.Sprintf(`{"type": %q, "object": %s}`, kind, nic)
 	switch kind {
 	case Reset:
-		data = `{"reason":"too long ago"}`
+		data = `{"type": "reset", "reason": "too long ago"}`
 	case Synced:
-		data = "{}"
+		data = `{"type": "synced"}`
 	}
 	if id != "" {
 		id = "id: " + id + "\n"

@@ -47,7 +47,7 @@ func (g *generator) mutateQuery(r *request) {
 	r.query = append(r.query, oneOf(g, "nosuch=1", "limit=0", "limit=1001", "limit=x", "limit=99999999999999999999", "up=maybe", "cascade=1", "wait=soon",
 		"timeout=61s", "timeout=-1s", "timeout=x", "timeout=99999m", "kind=Pod", "vpc=UPPER", "vpc=%00",
 		"labels=a+b", "labels=%00%3Db", "labels=%3D", "continue=!",
-		"continue=AAAA", "manager=%20", "manager="+strings.Repeat("m", 100), "initial=2", "%zz=1", "a;b", "=", "&", "vpc", "tier=%ff",
+		"continue=AAAA", "manager=%20", "manager="+strings.Repeat("m", 100), "%zz=1", "a;b", "=", "&", "vpc", "tier=%ff",
 		"chassis="+strings.Repeat("c", 5000),
 		"builtins=TRUE", "prune=", "name=%0A"))
 	if len(r.query) > 1 && g.withChance(20) {

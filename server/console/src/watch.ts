@@ -39,7 +39,7 @@ async function readEvents(vpc: string, signal: AbortSignal, onEvent: (event: Sch
       }),
     );
     const parser = createParser({
-      onEvent: ({ event, data }) => onEvent({ event, data: JSON.parse(data) } as Schemas["WatchEvent"]),
+      onEvent: ({ data }) => onEvent(JSON.parse(data)),
     });
     const reader = body!.pipeThrough(new TextDecoderStream()).getReader();
     for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
@@ -128,20 +128,20 @@ class Watcher {
     }
   }
 
-  private handle({ event, data }: Schemas["WatchEvent"]) {
-    if (event === "reset") {
+  private handle(event: Schemas["WatchEvent"]) {
+    if (event.type === "reset") {
       this.incoming = new Map();
-    } else if (event === "synced") {
+    } else if (event.type === "synced") {
       if (this.resources) this.changed.add(`VPC/${this.vpc}`); // events may have been missed
       this.resources = this.incoming;
       this.incoming = this.error = undefined;
       this.statuses.clear();
     } else {
-      const key = keyOf(data);
+      const key = keyOf(event.object);
       const resources = this.incoming ?? this.resources;
-      if (event === "deleted") resources?.delete(key);
-      else resources?.set(key, data);
-      if (event === "deleted" || "status" in data) this.statuses.delete(key);
+      if (event.type === "deleted") resources?.delete(key);
+      else resources?.set(key, event.object);
+      if (event.type === "deleted" || "status" in event.object) this.statuses.delete(key);
       if (!this.incoming) this.changed.add(key);
     }
     if (!this.incoming) this.publish();

@@ -99,7 +99,8 @@ func (h *Hub) Reset(all []api.Object) {
 
 // equalObjects compares the fields that are visible to clients.
 func equalObjects(a, b *api.Object) bool {
-	return reflect.DeepEqual(a.Resource.Metadata, b.Resource.Metadata) &&
+	return a.Resource.CreationTime.Equal(b.Resource.CreationTime) &&
+		reflect.DeepEqual(a.Resource.Metadata, b.Resource.Metadata) &&
 		reflect.DeepEqual(a.Resource.Spec, b.Resource.Spec) &&
 		reflect.DeepEqual(a.Status, b.Status)
 }

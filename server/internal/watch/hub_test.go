@@ -45,7 +45,7 @@ type fakeClient struct {
 
 // connect subscribes, resuming after the last received event if there is one.
 func (c *fakeClient) connect() {
-	sub, err := c.hub.Subscribe(c.filter, Options{LastEventID: c.lastID})
+	sub, err := c.hub.Subscribe(c.filter, c.lastID)
 	require.NoError(c.t, err)
 	c.sub, c.inFlight = sub, sub.remainder
 	if sub.resumed {
@@ -206,7 +206,7 @@ func drainEvents(t *testing.T, q *queue) []string {
 
 func TestQueueKeepsOnlyNewestState(t *testing.T) {
 	h := newTestHub(t)
-	sub, err := h.Subscribe(Filter{Principal: globalViewer(), Resources: api.Filter{Chassis: "h1"}}, Options{})
+	sub, err := h.Subscribe(Filter{Principal: globalViewer(), Resources: api.Filter{Chassis: "h1"}}, "")
 	require.NoError(t, err)
 	put := func(name, chassis, label string) {
 		h.Change([]api.Event{{After: servertest.Attachment("a", name, "t", chassis, label)}})
@@ -246,7 +246,7 @@ func TestQueueKeepsOnlyNewestState(t *testing.T) {
 func TestQueueOverflowIsPermanent(t *testing.T) {
 	h := newTestHub(t)
 	h.Limits.MaxPending, h.history = 2, make([]change, 1)
-	sub, err := h.Subscribe(Filter{Principal: globalViewer()}, Options{})
+	sub, err := h.Subscribe(Filter{Principal: globalViewer()}, "")
 	require.NoError(t, err)
 	for range 3 {
 		_, ok := sub.queue.drain()
@@ -273,7 +273,7 @@ func TestSubscribeResumesOnlyFromRetainedEvents(t *testing.T) {
 		"0000000000000008-10": "not issued", "-": "not issued", "-1": "not issued", "0000000000000007": "not issued",
 		"0000000000000007-x": "not issued", "0000000000000007-1.2": "not issued", "0000000000000007-1.2.3.4": "not issued", "0000000000000007--1": "not issued",
 	} {
-		sub, err := h.Subscribe(Filter{Principal: globalViewer()}, Options{LastEventID: id})
+		sub, err := h.Subscribe(Filter{Principal: globalViewer()}, id)
 		require.NoError(t, err)
 		if reset == "" {
 			require.Empty(t, sub.resetReason, id)

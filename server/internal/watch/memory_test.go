@@ -65,7 +65,7 @@ func TestClosedSubscriptionsLeakNothing(t *testing.T) {
 	runWatches := func(n int) {
 		for i := range n {
 			ctx, cancel := context.WithCancel(t.Context())
-			sub, err := h.Subscribe(Filter{Principal: globalViewer()}, Options{})
+			sub, err := h.Subscribe(Filter{Principal: globalViewer()}, "")
 			require.NoError(t, err)
 			w := &syncRecorder{ResponseRecorder: httptest.NewRecorder(), synced: make(chan struct{}, 1)}
 			done := make(chan error)

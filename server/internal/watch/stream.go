@@ -20,6 +20,9 @@ const (
 	chunkSize = 32 << 10
 	// keepalive is an empty comment, which clients ignore.
 	keepalive = ":\n\n"
+	// resetID is the ID of the events from which a client cannot resume. Without an ID, a standard
+	// client would keep an earlier one, and a server might resume from that.
+	resetID = "reset"
 )
 
 // Errors returned by Stream.
@@ -32,8 +35,8 @@ var (
 // Stream writes server-sent events (HTML Living Standard, section 9.2) to w until ctx is done,
 // revoked or the hub is closed, or the client falls behind. It always returns the reason.
 //
-// A new stream starts with an "added" event for each resource, followed by "synced". These "added"
-// events have no ID, because a client cannot resume from them; all later events have an opaque ID.
+// A new stream starts with an "added" event for each resource, followed by "synced". The events before
+// "synced" have the ID resetID; all later events have an opaque ID from which a client can resume.
 // If a resource changes faster than the client reads, intermediate states are skipped, but never
 // the latest. A stream that cannot be resumed starts with "reset" and continues like a new one.
 func (s *Subscription) Stream(ctx context.Context, w http.ResponseWriter, revoked <-chan struct{}) error {
@@ -74,18 +77,18 @@ func (s *Subscription) writeInitialEvents(out *eventWriter) error {
 		return s.writeBatch(out, s.remainder)
 	}
 	if s.resetReason != "" {
-		if err := out.writeEvent(api.EventReset, "", api.ResetBody{Reason: s.resetReason}); err != nil {
+		if err := out.writeEvent(resetID, api.WatchEvent{Type: api.EventReset, Reason: s.resetReason}); err != nil {
 			return err
 		}
 	}
 	slices.SortFunc(s.initial, func(a, b *api.Object) int { return model.CompareIDs(a.Resource.ID(), b.Resource.ID()) })
 	for _, o := range s.initial {
-		if err := out.writeEvent(api.EventAdded, "", s.queue.filter.Principal.Redact(o)); err != nil {
+		if err := out.writeEvent(resetID, s.describe(api.EventAdded, o)); err != nil {
 			return err
 		}
 	}
 	s.initial = nil
-	if err := out.writeEvent(api.EventSynced, formatEventID(s.hub.epoch, cursorAfter(s.queue.lastDrained)), struct{}{}); err != nil {
+	if err := out.writeEvent(formatEventID(s.hub.epoch, cursorAfter(s.queue.lastDrained)), api.WatchEvent{Type: api.EventSynced}); err != nil {
 		return err
 	}
 	return out.flush()
@@ -93,11 +96,15 @@ func (s *Subscription) writeInitialEvents(out *eventWriter) error {
 
 func (s *Subscription) writeBatch(out *eventWriter, batch []event) error {
 	for _, e := range batch {
-		if err := out.writeEvent(e.name, formatEventID(s.hub.epoch, e.cursor), s.queue.filter.Principal.Redact(e.object)); err != nil {
+		if err := out.writeEvent(formatEventID(s.hub.epoch, e.cursor), s.describe(e.name, e.object)); err != nil {
 			return err
 		}
 	}
 	return out.flush()
+}
+
+func (s *Subscription) describe(eventType string, o *api.Object) api.WatchEvent {
+	return api.WatchEvent{Type: eventType, Object: new(s.queue.filter.Principal.Redact(o))}
 }
 
 // eventWriter encodes events and sends them to a client in chunks.
@@ -109,17 +116,13 @@ type eventWriter struct {
 	buffer  bytes.Buffer
 }
 
-// writeEvent buffers an event and flushes a full chunk. An empty id is omitted.
-func (e *eventWriter) writeEvent(name, id string, data any) error {
-	e.buffer.WriteString("event: " + name + "\n")
-	if id != "" {
-		e.buffer.WriteString("id: " + id + "\n")
-	}
-	e.buffer.WriteString("data: ")
+// writeEvent buffers an event and flushes a full chunk.
+func (e *eventWriter) writeEvent(id string, data api.WatchEvent) error {
+	fmt.Fprintf(&e.buffer, "event: %s\nid: %s\ndata: ", data.Type, id)
 	encoder := json.NewEncoder(&e.buffer) // appends a newline
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(data); err != nil {
-		return fmt.Errorf("encoding %s event: %w", name, err)
+		return fmt.Errorf("encoding %s event: %w", data.Type, err)
 	}
 	e.buffer.WriteByte('\n')
 	if e.buffer.Len() < chunkSize {

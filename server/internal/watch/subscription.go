@@ -19,14 +19,6 @@ func (f *Filter) matches(o api.Object) bool {
 	return f.Resources.Matches(withoutStatus) && f.Principal.CanViewResource(o.Resource)
 }
 
-// Options determines where a subscription starts. By default it starts with the current state.
-type Options struct {
-	// LastEventID resumes after an event of an earlier subscription, if possible.
-	LastEventID string
-	// SkipInitial omits the current state and sends only changes.
-	SkipInitial bool
-}
-
 // Subscription is one client's watch. It must be closed after use.
 type Subscription struct {
 	hub   *Hub
@@ -38,9 +30,10 @@ type Subscription struct {
 	resetReason string        // why resuming failed, if it was requested
 }
 
-// Subscribe starts a watch. There is no gap or overlap between the initial or replayed events and
+// Subscribe starts a watch after an event of an earlier subscription. If lastEventID is empty or that is not
+// possible, it starts with the current state. There is no gap or overlap between the initial or replayed events and
 // later changes. It fails with the error of Ready.
-func (h *Hub) Subscribe(filter Filter, o Options) (*Subscription, error) {
+func (h *Hub) Subscribe(filter Filter, lastEventID string) (*Subscription, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := h.readyLocked(); err != nil {
@@ -48,14 +41,16 @@ func (h *Hub) Subscribe(filter Filter, o Options) (*Subscription, error) {
 	}
 	// The queue must fit a full replay. Otherwise it would overflow on every attempt to resume.
 	s := &Subscription{hub: h, queue: newQueue(filter, max(h.Limits.MaxPending, len(h.history)), h.sequence)}
-	if o.LastEventID != "" {
-		epoch, last := parseEventID(o.LastEventID)
+	if lastEventID == resetID {
+		s.resetReason = "the initial state was not complete"
+	} else if lastEventID != "" {
+		epoch, last := parseEventID(lastEventID)
 		if s.resetReason = h.resetReasonLocked(epoch, last); s.resetReason == "" {
 			s.resumed = true
 			s.remainder = h.replayLocked(s.queue, last)
 		}
 	}
-	if !s.resumed && !o.SkipInitial {
+	if !s.resumed {
 		for _, object := range h.state {
 			if filter.matches(*object) {
 				s.initial = append(s.initial, object)

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -201,14 +202,27 @@ func (g *Graph) Holders(c Claim) (ids []ID) {
 // InScope returns a VPC and all its resources, sorted by ID. For SharedScope it returns the Shared resources.
 func (g *Graph) InScope(vpc string) []*Resource { return resourcesUnder(g.resources, vpc) }
 
+// ListAfter yields the resources of one kind in a scope, in the order of their IDs. It omits those up to the ID after.
+func (g *Graph) ListAfter(scope string, kind Kind, after ID) iter.Seq[*Resource] {
+	return func(yield func(*Resource) bool) {
+		start := slices.MaxFunc([]ID{{Kind: kind}, after}, CompareIDs)
+		g.resources.Ascend(graphItem{key: scope, resource: Placeholder(start)}, func(item graphItem) bool {
+			if item.key != scope || item.resource.Kind != kind {
+				return false
+			}
+			return item.resource.ID() == after || yield(item.resource)
+		})
+	}
+}
+
 // Scopes returns the sorted scopes that have resources, without visiting those.
 func (g *Graph) Scopes() (scopes []string) {
-	iter := g.resources.Iter()
-	defer iter.Release()
-	for found := iter.First(); found; {
-		scope := iter.Item().key
+	cursor := g.resources.Iter()
+	defer cursor.Release()
+	for found := cursor.First(); found; {
+		scope := cursor.Item().key
 		scopes = append(scopes, scope)
-		found = iter.Seek(graphItem{key: scope + "\x00"}) // the smallest greater string
+		found = cursor.Seek(graphItem{key: scope + "\x00"}) // the smallest greater string
 	}
 	return scopes
 }

@@ -3,12 +3,14 @@ package server
 import (
 	"cmp"
 	"encoding/base64"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -26,7 +28,7 @@ func (s *Server) addListRoutes(routes *router) {
 		if col.Kind == model.KindACL {
 			description += " Built-in ACLs are omitted."
 		}
-		var role auth.Role // any caller may list VPCs; pageResponse filters them
+		var role auth.Role // any caller may list VPCs; listPage filters them
 		if col.Kind != model.KindVPC {
 			role = auth.Viewer
 		}
@@ -146,17 +148,16 @@ func (s *Server) listCollection(c *requestContext, col collection) (*response, e
 	}
 	f.Kind = col.Kind
 	f.VPC = c.pathParam("vpc")
-	var warnings diag.Diagnostics
-	objects, err := s.listEngine(c, &warnings).Get(c, f)
+	list, err := s.listPage(c, f)
 	if err != nil {
 		return nil, err
 	}
-	if len(objects) == 0 && f.VPC != "" {
+	if len(list.Items) == 0 && f.VPC != "" {
 		if err := s.checkVPCExists(c, f.VPC); err != nil {
 			return nil, err
 		}
 	}
-	return c.pageResponse(objects, warnings)
+	return &response{body: list}, nil
 }
 
 // checkVPCExists returns an *api.NotFoundError if the VPC does not exist.
@@ -178,61 +179,63 @@ func (s *Server) listResources(c *requestContext, kind model.Kind) (*response, e
 	if f.VPC != "" && !c.principal.CanView(f.VPC) {
 		return nil, roleRequired(auth.Viewer, f.VPC)
 	}
-	var warnings diag.Diagnostics
-	objects, err := s.listEngine(c, &warnings).Get(c, f)
-	if err != nil {
-		return nil, err
-	}
-	return c.pageResponse(objects, warnings)
+	list, err := s.listPage(c, f)
+	return &response{body: list}, err
 }
 
-// pageResponse returns the requested page of the objects that the caller may view.
-func (c *requestContext) pageResponse(objects []api.Object, warnings diag.Diagnostics) (*response, error) {
+// listPage returns the requested page of the matching resources that the caller may view.
+func (s *Server) listPage(c *requestContext, f api.Filter) (api.ResourceList, error) {
+	list := api.ResourceList{Items: []model.Document{}}
 	after, err := c.parseContinueToken()
 	if err != nil {
-		return nil, err
+		return list, err
 	}
-	list := api.ResourceList{Items: []model.Document{}}
-	if after == nil {
+	page := engine.Page{After: after, Limit: math.MaxInt, Includes: func(r *model.Resource) bool {
+		return c.principal.CanViewResource(r) && (c.boolParam("builtins") || !isBuiltin(r.ID()))
+	}}
+	limit := c.intParam("limit")
+	if limit > 0 {
+		page.Limit = limit + 1 // the extra item shows that there is another page
+	}
+	var warnings diag.Diagnostics
+	objects, err := s.listEngine(c, &warnings).GetPage(c, f, page)
+	if err != nil {
+		return list, err
+	}
+	if after == (model.ID{}) {
 		list.Diagnostics = warnings
 	}
-	limit := c.intParam("limit")
+	if len(objects) == page.Limit {
+		objects = objects[:limit]
+		list.Continue = continueToken(objects[limit-1].Resource.ID())
+	}
 	for _, o := range objects {
-		id := o.Resource.ID()
-		hidden := isBuiltin(id) && !c.boolParam("builtins")
-		if hidden || !c.principal.CanViewResource(o.Resource) || after != nil && model.CompareIDs(id, *after) <= 0 {
-			continue
-		}
-		if limit > 0 && len(list.Items) == limit {
-			list.Continue = continueToken(list.Items[limit-1])
-			break
-		}
 		list.Items = append(list.Items, c.principal.Redact(&o))
 		if c.boolParam("managers") {
 			list.Managers = append(list.Managers, o.Resource.Manager)
 		}
 	}
-	return &response{body: list}, nil
+	return list, nil
 }
 
 // continueToken encodes the ID of a page's last item. The next page starts after that ID, even if
 // the resource has been deleted.
-func continueToken(d model.Document) string {
-	return base64.RawURLEncoding.EncodeToString([]byte(string(d.Kind) + "/" + d.Metadata.VPC + "/" + d.Metadata.Name))
+func continueToken(id model.ID) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(string(id.Kind) + "/" + id.VPC + "/" + id.Name))
 }
 
-// parseContinueToken returns the ID after which the page starts, or nil for the first page.
-func (c *requestContext) parseContinueToken() (*model.ID, error) {
+// parseContinueToken returns the ID after which the page starts, or the zero ID for the first page.
+func (c *requestContext) parseContinueToken() (model.ID, error) {
 	token := c.stringParam("continue")
 	if token == "" {
-		return nil, nil
+		return model.ID{}, nil
 	}
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	parts := strings.Split(string(data), "/")
 	if err != nil || len(parts) != 3 || !slices.Contains(model.Kinds(), model.Kind(parts[0])) {
-		return nil, problem.New(problem.Malformed, "invalid continue token (use the value from the previous page)")
+		return model.ID{}, problem.New(problem.Malformed, "invalid continue token (use the value from the previous page)")
 	}
-	return &model.ID{Kind: model.Kind(parts[0]), VPC: parts[1], Name: parts[2]}, nil
+	return model.ID{Kind: model.Kind(parts[0]), VPC: parts[1], Name: parts[2]}, nil
 }
 
 func (s *Server) addExportRoute(routes *router) {
@@ -263,7 +266,7 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 		if r.Kind.Lifecycle() == model.Shared && !c.principal.HasGlobalRole(auth.Viewer) {
 			continue // a tenant could not apply it
 		}
-		list.Items = append(list.Items, model.NewDocument(r, nil))
+		list.Items = append(list.Items, model.NewDocument(r))
 	}
 	return &response{body: list, yamlDocuments: list.Items}, nil
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
@@ -16,53 +17,86 @@ import (
 // Get returns the matching resources with their status, sorted by ID. It skips
 // corrupt records, unless the filter names one: that is an *api.CorruptError.
 // A filter for all VPCs covers only those that the Authorizer may view.
-func (e *Engine) Get(ctx context.Context, f api.Filter) (objects []api.Object, err error) {
-	selection := selectFiltered(f)
-	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
-		resources := slices.DeleteFunc(e.listSelected(snap, selection), func(r *model.Resource) bool { return !f.MatchesResource(r) })
-		model.Sort(resources)
-		if namesOneResource(f) && len(resources) == 1 && e.portUUID(resources[0]) != "" {
-			// The status of a port depends on its subnet. Reading that by ID avoids a scan of the whole VPC.
-			for _, ref := range resources[0].Refs() {
-				snap.RequireResource(ref.To)
-			}
-			if snap.Incomplete() {
-				return nil // store.Read calls again
-			}
-		}
-		view := snap.View()
-		query := health.NewQuery(view, resources)
-		if snap.Incomplete() {
-			return nil // store.Read calls again, and the agents should be asked only once
-		}
-		observed := e.ReadOptionalHealth(ctx, query)
-		states, err := e.readStates(ctx, snap, view, resources, observed)
-		if err != nil {
-			return err
-		}
-		if f.Name != "" && len(resources) == 1 && !e.SkipAgents {
-			states[0].PlugError = e.Prober().ReadPlugError(ctx, resources[0], states[0], observed.Agents)
-		}
+func (e *Engine) Get(ctx context.Context, f api.Filter) ([]api.Object, error) {
+	return e.GetPage(ctx, f, Page{Limit: math.MaxInt})
+}
+
+// Page is a part of a list that is sorted by ID.
+type Page struct {
+	// After is the last ID of the previous page, which need not exist. It is zero for the first page.
+	After model.ID
+	// Limit is the maximum number of resources. It must be positive.
+	Limit int
+	// Includes can narrow the list. It may be nil.
+	Includes func(*model.Resource) bool
+}
+
+// GetPage is like Get for a part of the list. It computes the status only for that part.
+func (e *Engine) GetPage(ctx context.Context, f api.Filter, page Page) (objects []api.Object, err error) {
+	err = e.store().Read(ctx, selectFiltered(f), func(snap *store.Snapshot) error {
 		objects = nil
-		for i, r := range resources {
-			if err := ctx.Err(); err != nil {
-				return err
+		// A filter on the status can reject any number of resources, so each batch is twice as large as the last.
+		for batch := page; len(objects) < page.Limit; batch.Limit *= 2 {
+			resources := e.listPage(snap, f, batch)
+			matching, err := e.readObjects(ctx, snap, f, resources)
+			if err != nil || snap.Incomplete() {
+				return err // store.Read calls again with the missing records
 			}
-			o := api.Object{Resource: r, Status: r.Status(view, states[i])}
-			if !f.Matches(o) {
-				continue
+			objects = append(objects, matching...)
+			if len(resources) < batch.Limit {
+				break
 			}
-			// The analysis is too slow for all VPCs, and would be incomplete with an unknown kind.
-			if !selection.All && snap.CheckKnown() == nil {
-				if err := analysis.AddStatus(ctx, &o, view); err != nil {
-					return err
-				}
-			}
-			objects = append(objects, o)
+			batch.After = resources[len(resources)-1].ID()
 		}
 		return e.reportCorrupt(snap, f)
 	})
-	return objects, err
+	return objects[:min(len(objects), page.Limit)], err
+}
+
+// readObjects adds the status to resources, and returns those that match the filter.
+// The result is meaningless if the snapshot is incomplete afterward.
+func (e *Engine) readObjects(ctx context.Context, snap *store.Snapshot, f api.Filter, resources []*model.Resource) ([]api.Object, error) {
+	if namesOneResource(f) && len(resources) == 1 && e.portUUID(resources[0]) != "" {
+		// The status of a port depends on its subnet. Reading that by ID avoids a scan of the whole VPC.
+		for _, ref := range resources[0].Refs() {
+			snap.RequireResource(ref.To)
+		}
+		if snap.Incomplete() {
+			return nil, nil
+		}
+	}
+	view := snap.View()
+	query := health.NewQuery(view, resources)
+	if snap.Incomplete() {
+		return nil, nil // the agents should be asked only once
+	}
+	observed := e.ReadOptionalHealth(ctx, query)
+	states, err := e.readStates(ctx, snap, view, resources, observed)
+	if err != nil {
+		return nil, err
+	}
+	if f.Name != "" && len(resources) == 1 && !e.SkipAgents {
+		states[0].PlugError = e.Prober().ReadPlugError(ctx, resources[0], states[0], observed.Agents)
+	}
+	// The analysis is too slow for all VPCs, and would be incomplete with an unknown kind.
+	canAnalyze := !selectFiltered(f).All && snap.CheckKnown() == nil
+	var objects []api.Object
+	for i, r := range resources {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		o := api.Object{Resource: r, Status: r.Status(view, states[i])}
+		if !f.Matches(o) {
+			continue
+		}
+		if canAnalyze {
+			if err := analysis.AddStatus(ctx, &o, view); err != nil {
+				return nil, err
+			}
+		}
+		objects = append(objects, o)
+	}
+	return objects, nil
 }
 
 // namesOneResource reports whether the filter has a name, and the VPC in which to look for it if one is needed.
@@ -85,28 +119,56 @@ func selectFiltered(f api.Filter) store.Selection {
 	return store.Selection{IDs: []model.ID{id, model.VPCID(id.Scope())}}
 }
 
-// listSelected returns the selected resources and the built-in ones of the selected VPCs.
-func (e *Engine) listSelected(snap *store.Snapshot, selection store.Selection) (resources []*model.Resource) {
-	if selection.All {
-		for _, scope := range snap.Graph.Scopes() {
-			if e.canView(scope) {
-				resources = append(resources, snap.Graph.InScope(scope)...)
+// listPage returns the stored and built-in resources of a page, sorted by ID. It ignores filters on the status.
+func (e *Engine) listPage(snap *store.Snapshot, f api.Filter, page Page) []*model.Resource {
+	var resources []*model.Resource
+	add := func(candidates ...*model.Resource) {
+		for _, r := range candidates {
+			isIncluded := page.Includes == nil || page.Includes(r)
+			if isIncluded && f.MatchesResource(r) && model.CompareIDs(r.ID(), page.After) > 0 {
+				resources = append(resources, r)
 			}
 		}
-	} else if len(selection.Scopes) > 0 {
-		resources = snap.Graph.InScope(selection.Scopes[0])
 	}
-	for _, id := range slices.Compact(slices.Clone(selection.IDs)) {
+	addBuiltins := func(vpc string) {
+		if snap.Graph.Get(model.VPCID(vpc)) != nil {
+			add(model.Builtins(vpc)...)
+		}
+	}
+
+	selection := selectFiltered(f)
+	if len(selection.IDs) > 0 {
+		id := selection.IDs[0]
 		if r := snap.Graph.Get(id); r != nil {
-			resources = append(resources, r)
+			add(r)
+		}
+		addBuiltins(id.Scope())
+		return resources
+	}
+	scopes := selection.Scopes
+	if selection.All {
+		scopes = slices.DeleteFunc(snap.Graph.Scopes(), func(scope string) bool { return !e.canView(scope) })
+	}
+	for _, kind := range model.Kinds() {
+		if f.Kind != "" && kind != f.Kind {
+			continue
+		}
+		for _, scope := range scopes {
+			if len(resources) >= page.Limit {
+				break
+			}
+			for r := range snap.Graph.ListAfter(scope, kind, page.After) {
+				add(r)
+				if len(resources) == page.Limit {
+					break
+				}
+			}
+			if kind == model.KindACL {
+				addBuiltins(scope)
+			}
 		}
 	}
-	for _, r := range resources {
-		if r.Kind == model.KindVPC {
-			resources = append(resources, model.Builtins(r.Metadata.Name)...)
-		}
-	}
-	return resources
+	return model.Sort(resources)[:min(len(resources), page.Limit)]
 }
 
 // reportCorrupt passes the corrupt records that the filter may match to Skipped. It returns an

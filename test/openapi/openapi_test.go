@@ -3,6 +3,7 @@ package openapi_test
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -25,7 +27,8 @@ func TestThirdPartyToolsAcceptDocument(t *testing.T) {
 	require.DirExists(t, modules, "run make setup-full")
 
 	ovn := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
-	server := program.Serve(t, program.Build(t, "../.."), "--nb", ovn.NB())
+	binary := program.Build(t, "../..")
+	server := program.Serve(t, binary, "--nb", ovn.NB())
 	document, err := server.Get(t.Context(), "/openapi.json")
 	require.NoError(t, err)
 
@@ -36,21 +39,59 @@ func TestThirdPartyToolsAcceptDocument(t *testing.T) {
 
 	t.Run("Lint", func(t *testing.T) {
 		// This rule set treats the warnings of the default one as errors.
-		run(t, dir, "node_modules/.bin/redocly", "lint", "--extends", "recommended-strict", "--format", "stylish", "openapi.json")
+		run(t, dir, "node", "node_modules/.bin/redocly", "lint", "--extends", "recommended-strict", "--format", "stylish", "openapi.json")
 	})
 	t.Run("GeneratedClient", func(t *testing.T) {
-		run(t, dir, "node_modules/.bin/openapi-typescript", "openapi.json", "-o", "api.d.ts")
-		run(t, dir, "node_modules/.bin/tsc")
-		require.Contains(t, run(t, dir, "lifecycle.js", server.URL()), "life cycle complete")
+		run(t, dir, "node", "node_modules/.bin/openapi-typescript", "openapi.json", "-o", "api.d.ts")
+		run(t, dir, "node", "node_modules/.bin/tsc")
+		require.Contains(t, run(t, dir, "node", "lifecycle.js", server.URL()), "life cycle complete")
+	})
+
+	apply := exec.CommandContext(t.Context(), binary, "apply", "--server", server.URL(), "-f", "testdata/every-kind.yaml")
+	out, err := apply.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	t.Run("TypeScriptPatches", func(t *testing.T) {
+		requireOnlyDescriptionsChange(t, server, func(description string) { run(t, dir, "node", "patch.js", server.URL(), description) })
+	})
+	t.Run("GoPatches", func(t *testing.T) {
+		testflag.LongOnly(t) // it downloads oapi-codegen, and compiles 100,000 lines
+		module := filepath.Join(dir, "goclient")
+		run(t, module, "go", "generate")
+		requireOnlyDescriptionsChange(t, server, func(description string) { run(t, module, "go", "run", ".", server.URL(), description) })
 	})
 }
 
-// run runs a Node.js program in dir, requires that it succeeds, and returns its output.
+// requireOnlyDescriptionsChange checks that patchAll sets the description of every resource, and nothing else.
+func requireOnlyDescriptionsChange(t *testing.T, server *program.Server, patchAll func(description string)) {
+	type resource struct {
+		Kind     model.Kind
+		Metadata model.Metadata
+		Spec     any
+	}
+	export := func() []resource {
+		body, err := server.Get(t.Context(), "/v1/export")
+		require.NoError(t, err)
+		var list struct{ Items []resource }
+		require.NoError(t, json.Unmarshal(body, &list))
+		return list.Items
+	}
+	want := export()
+	var kinds []model.Kind
+	for i := range want {
+		want[i].Metadata.Description = t.Name()
+		kinds = append(kinds, want[i].Kind)
+	}
+	require.Subset(t, kinds, model.Kinds(), "every-kind.yaml is incomplete")
+	patchAll(t.Name())
+	require.Equal(t, want, export())
+}
+
+// run runs a program in dir, requires that it succeeds, and returns its output.
 func run(t *testing.T, dir string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(3*time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), testflag.Scale(10*time.Minute))
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "node", args...)
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "REDOCLY_TELEMETRY=off", "REDOCLY_SUPPRESS_UPDATE_NOTICE=true")
 	out, err := cmd.CombinedOutput()

@@ -70,7 +70,7 @@ console.log("life cycle complete");
 // The remaining functions are only type-checked.
 
 export function describeEvent(e: Schemas["WatchEvent"]): string {
-  return e.event === "reset" ? e.data.reason : e.event === "synced" ? "" : e.data.metadata.name;
+  return e.type === "reset" ? e.reason : e.type === "synced" ? "" : e.object.metadata.name;
 }
 
 export function makeMistakes() {

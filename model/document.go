@@ -3,20 +3,37 @@ package model
 import (
 	"encoding/json"
 	"fmt"
+	"time"
 )
 
 // Document is the external form of a resource, as used in files and in the REST API.
 type Document struct {
-	APIVersion string   `json:"apiVersion"`
-	Kind       Kind     `json:"kind"`
-	Metadata   Metadata `json:"metadata"`
-	Spec       Spec     `json:"spec"`
-	Status     any      `json:"status,omitempty"`
+	APIVersion string           `json:"apiVersion"`
+	Kind       Kind             `json:"kind"`
+	Metadata   DocumentMetadata `json:"metadata"`
+	Spec       Spec             `json:"spec"`
+	Status     any              `json:"status,omitempty"`
 }
 
-// NewDocument returns the document for a resource. The status may be nil.
-func NewDocument(r *Resource, status any) Document {
-	return Document{APIVersion: APIVersion, Kind: r.Kind, Metadata: r.Metadata, Spec: r.Spec, Status: status}
+// DocumentMetadata is the metadata of a Document: that of the resource, and read-only fields, which input ignores.
+type DocumentMetadata struct {
+	Metadata
+	CreationTimestamp time.Time `json:"creationTimestamp,omitzero" readOnly:"true" doc:"When the resource was created, with nanoseconds. It tells the resource from an earlier one with its name. Read-only, and absent in exports."`
+	Version           string    `json:"version,omitempty" readOnly:"true" doc:"The ETag without quotes. It changes with the metadata, the spec and the creation time. Read-only, and absent in exports. For a conditional write, send it in If-Match."`
+}
+
+// NewDocument returns the document that describes a resource in a file, without the read-only fields.
+func NewDocument(r *Resource) Document {
+	return Document{APIVersion: APIVersion, Kind: r.Kind, Metadata: DocumentMetadata{Metadata: r.Metadata}, Spec: r.Spec}
+}
+
+// NewStoredDocument returns the document that shows a stored resource, with the read-only fields. The status may be nil.
+func NewStoredDocument(r *Resource, status any) Document {
+	d := NewDocument(r)
+	d.Metadata.CreationTimestamp = r.CreationTime
+	d.Metadata.Version = Version(r)
+	d.Status = status
+	return d
 }
 
 // UnmarshalJSON decodes a document that ovn-vpc has written, such as a response of the REST API. Use
@@ -64,5 +81,5 @@ func MarshalDocument(r *Resource) ([]byte, error) {
 	return compactJSON(struct {
 		Document
 		Metadata metadata `json:"metadata"`
-	}{NewDocument(r, nil), metadata{r.Metadata.Name, r.Metadata}})
+	}{NewDocument(r), metadata{r.Metadata.Name, r.Metadata}})
 }

@@ -60,7 +60,7 @@ func TestZeroValuesInGoSelectDefaults(t *testing.T) {
 		if !kind.Global() {
 			r.Metadata.VPC = "shop"
 		}
-		sent, err := json.Marshal(model.NewDocument(r, nil))
+		sent, err := json.Marshal(model.NewDocument(r))
 		require.NoError(t, err)
 		stored, err := model.MarshalStored(mustLoad(t, string(sent)).Resources[0])
 		require.NoError(t, err)

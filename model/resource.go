@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
@@ -95,6 +96,9 @@ type Resource struct {
 	// Request identifies the request that created the resource: an idempotency
 	// key, a space and a digest of the body. It is optional and never changes.
 	Request string
+	// CreationTime tells the resource from earlier ones with its ID. The planner sets it, and Equal, exports and
+	// the history ignore it. It is zero for input, and for a built-in resource.
+	CreationTime time.Time
 	// State is what the system has decided about the resource. It is not in the document.
 	State State
 	// Source is the position in the input. It is nil for a stored resource.

@@ -65,7 +65,7 @@ func TestRelocateRestoresFilePositions(t *testing.T) {
 			Items []model.Document `json:"items"`
 		}{}
 		for _, r := range set.Resources {
-			sent.Items = append(sent.Items, model.NewDocument(r, nil))
+			sent.Items = append(sent.Items, model.NewDocument(r))
 		}
 		data, err := json.MarshalIndent(sent, "", "  ")
 		require.NoError(t, err)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -74,15 +75,16 @@ func ParseRecord(id ID, data []byte) (*Resource, error) {
 // NoVersion stands for the Version of a resource that does not exist.
 const NoVersion = "none"
 
-// Version returns a hash of the resource's metadata and spec. It serves as an
+// Version returns a hash of the resource's metadata, spec and creation time. It serves as an
 // entity tag (RFC 9110, 8.8.3).
 func Version(r *Resource) string {
 	data, _ := MarshalStored(r) // specs hold only values that JSON can encode
-	sum := sha256.Sum256(data)
+	sum := sha256.Sum256(r.CreationTime.UTC().AppendFormat(data, time.RFC3339Nano))
 	return hex.EncodeToString(sum[:8])
 }
 
-// Equal reports whether two resources have the same stored form, apart from their State. Either may be nil.
+// Equal reports whether two resources have the same stored form, apart from their State and CreationTime.
+// Either may be nil.
 func Equal(a, b *Resource) bool {
 	if a == nil || b == nil || a == b {
 		return a == b

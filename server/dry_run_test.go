@@ -66,7 +66,7 @@ func TestDryRunRespondsLikeRealRequest(t *testing.T) {
 		require.Equal(t, commits, f.nb.commits.Load(), "%s %s", c.method, c.path)
 		committed := f.request(c.method, c.path, c.body).requireStatus(c.status)
 		if committed.header.Get("ETag") != "" {
-			require.Equal(t, committed.text, dry.text)
+			require.Equal(t, withoutIdentity(committed.text), withoutIdentity(dry.text))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -212,12 +213,12 @@ func (r reply) decodeInto(value any) {
 
 // document is a resource as a client sees it.
 type document struct {
-	APIVersion string         `json:"apiVersion"`
-	Kind       model.Kind     `json:"kind"`
-	Metadata   model.Metadata `json:"metadata"`
-	Spec       map[string]any `json:"spec"`
-	Status     map[string]any `json:"status"`
-	Pending    *api.Pending   `json:"pending"`
+	APIVersion string                 `json:"apiVersion"`
+	Kind       model.Kind             `json:"kind"`
+	Metadata   model.DocumentMetadata `json:"metadata"`
+	Spec       map[string]any         `json:"spec"`
+	Status     map[string]any         `json:"status"`
+	Pending    *api.Pending           `json:"pending"`
 }
 
 func (r reply) document() document {
@@ -225,6 +226,11 @@ func (r reply) document() document {
 	var d document
 	r.decodeInto(&d)
 	return d
+}
+
+// withoutIdentity removes the creation times and the versions from a JSON response.
+func withoutIdentity(text string) string {
+	return regexp.MustCompile(`"(creationTimestamp|version)": "[^"]*"`).ReplaceAllString(text, "")
 }
 
 type list struct {

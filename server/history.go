@@ -99,7 +99,7 @@ func (s *Server) getRevision(c *requestContext) (*response, error) {
 	}
 	list := api.ResourceList{Items: []model.Document{}}
 	for _, r := range state {
-		list.Items = append(list.Items, model.NewDocument(r, nil))
+		list.Items = append(list.Items, model.NewDocument(r))
 	}
 	return &response{body: list, yamlDocuments: list.Items}, nil
 }

@@ -40,7 +40,7 @@ func TestChangesCanBeListedRolledBackAndConfirmed(t *testing.T) {
 		f.request("POST", "/v1/apply?confirmWithin="+within, `{"items": []}`).requireProblem(400, "malformed")
 	}
 	require.Contains(t, f.request("POST", "/v1/apply?confirmWithin=10m", change).requireStatus(200).text, `"unconfirmed": [`)
-	f.request("PATCH", shop, `{"metadata": {"labels": {"a": "d"}}}`).requireProblem(409, "conflict")
+	f.request("PATCH", shop, `{"metadata": {"labels": {"a": "d"}}}`).requireProblem(409, "unconfirmed-change")
 	f.request("PUT", shop+"/attachments/web-1", `{"spec": {"tier": "web"}}`).requireStatus(http.StatusCreated)
 	f.request("POST", shop+"/confirm", "").requireStatus(200)
 

@@ -130,8 +130,13 @@ func TestRequestsAreCounted(t *testing.T) {
 	} {
 		chain.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(c.method, c.path, nil))
 	}
+	mux.HandleFunc("GET /v1/drift", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	abandoned, hangUp := context.WithCancel(t.Context())
+	hangUp()
+	chain.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(abandoned, http.MethodGet, "/v1/drift", nil))
 	lines := servertest.Scrape(t, registry)
 	for _, want := range []string{
+		`ovn_vpc_http_requests_total{code="499",method="GET",route="/v1/drift"} 1`,
 		`ovn_vpc_http_requests_total{code="200",method="GET",route="/v1/vpcs/{vpc}"} 2`,
 		`ovn_vpc_http_requests_total{code="404",method="GET",route="/v1/vpcs/{vpc}"} 1`,
 		`ovn_vpc_http_requests_total{code="500",method="PUT",route="/v1/vpcs/{vpc}"} 1`,

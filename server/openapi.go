@@ -136,22 +136,25 @@ func listSchema(item *huma.Schema) *huma.Schema {
 	}, "items")
 }
 
-// watchEventSchema registers and returns the schema of one server-sent event, with its data decoded.
+// watchEventSchema registers and returns the schema of api.WatchEvent, as a union of its types.
 func (d *openAPIDocument) watchEventSchema() *huma.Schema {
-	union := &huma.Schema{Description: "One server-sent event. Its data field contains JSON."}
-	add := func(name, doc string, data *huma.Schema, events ...string) {
-		event := enumSchema(events...)
-		event.Description = "Type of the event."
-		data.Description = doc
-		d.registry.Map()[name] = objectSchema(map[string]*huma.Schema{"event": event, "data": data,
-			"id": {Type: huma.TypeString, Description: "Value for Last-Event-ID. Absent before the synced event."}}, "event", "data")
+	union := &huma.Schema{Description: "The data of one server-sent event."}
+	add := func(name, doc string, fields map[string]*huma.Schema, types ...string) {
+		fields["type"] = enumSchema(types...)
+		fields["type"].Description = "Type of the event."
+		event := objectSchema(fields, slices.Sorted(maps.Keys(fields))...)
+		event.Description = doc
+		d.registry.Map()[name] = event
 		union.OneOf = append(union.OneOf, schemaRef(name))
 	}
-	add("ResourceEvent", "The resource after the change, or before its deletion.", schemaRef("ResourceWatched"),
+	object := schemaRef("ResourceWatched")
+	object.Description = "The resource after the change, or before its deletion."
+	reason := &huma.Schema{Type: huma.TypeString, Description: "Why the stream cannot be resumed."}
+	add("ResourceEvent", "A resource has changed.", map[string]*huma.Schema{"object": object},
 		api.EventAdded, api.EventModified, api.EventDeleted)
-	add("SyncedEvent", "Empty. The current state has been sent.", objectSchema(nil), api.EventSynced)
-	reason := map[string]*huma.Schema{"reason": {Type: huma.TypeString, Description: "Why the stream cannot be resumed."}}
-	add("ResetEvent", "The client must discard its state, because the stream starts over.", objectSchema(reason, "reason"), api.EventReset)
+	add("SyncedEvent", "The current state has been sent.", map[string]*huma.Schema{}, api.EventSynced)
+	add("ResetEvent", "The client must discard its state, because the stream starts over.", map[string]*huma.Schema{"reason": reason},
+		api.EventReset)
 	d.registry.Map()["WatchEvent"] = union
 	return schemaRef("WatchEvent")
 }
@@ -209,7 +212,7 @@ func responseHeader(doc string) *huma.Param {
 func describeHeader(name string) string {
 	switch name {
 	case "ETag":
-		return "version of the resource; changes only with its metadata or spec"
+		return "version of the resource; changes with its metadata or spec, and if it is created again"
 	case "Location":
 		return "path of the created resource"
 	}

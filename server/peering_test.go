@@ -37,7 +37,7 @@ func TestPendingPeeringHidesWhetherPeerExists(t *testing.T) {
 		}
 		for _, request := range []string{"GET " + peeringPath, "GET " + redPath + "/rollback", "GET /v1/drift?vpc=red", "DELETE " + peeringPath} {
 			method, path, _ := strings.Cut(request, " ")
-			responses = append(responses, f.requestAs("tenant", method, path, "").requireStatus(200).text)
+			responses = append(responses, withoutIdentity(f.requestAs("tenant", method, path, "").requireStatus(200).text))
 		}
 		return responses
 	}

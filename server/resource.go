@@ -132,8 +132,7 @@ func (s *Server) loadObject(c *requestContext, id model.ID) (api.Object, error) 
 func (c *requestContext) resourceResponse(edited engine.Edited, status int, pending *api.Pending) *response {
 	o := edited.Object
 	document := c.principal.Redact(&o)
-	version := model.Version(o.Resource.WithSpec(document.Spec)) // a hash of redacted names would confirm guesses
-	return &response{status: acceptedIfPending(pending, status), header: map[string]string{"ETag": `"` + version + `"`},
+	return &response{status: acceptedIfPending(pending, status), header: map[string]string{"ETag": `"` + document.Metadata.Version + `"`},
 		body: api.ResourceBody{Document: document, WriteReport: newWriteReport(edited, pending)}}
 }
 

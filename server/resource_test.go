@@ -21,7 +21,7 @@ func TestPutGetDelete(t *testing.T) {
 	first := f.request("PUT", "/v1/vpcs/shop", body).requireStatus(201)
 	require.Equal(t, "/v1/vpcs/shop", first.header.Get("Location"))
 	require.Regexp(t, `^"[^"]+"$`, first.header.Get("ETag"))
-	require.Equal(t, model.Metadata{Name: "shop", Labels: map[string]string{"env": "prod"}}, first.document().Metadata)
+	require.Equal(t, model.Metadata{Name: "shop", Labels: map[string]string{"env": "prod"}}, first.document().Metadata.Metadata)
 
 	commits := f.nb.commits.Load()
 	again := f.request("PUT", "/v1/vpcs/shop", body).requireStatus(200)
@@ -130,7 +130,7 @@ func TestInvalidBodiesAreRejected(t *testing.T) {
 		"bad wait":         {tierPath + "?wait=long", validBody, nil, 400, "malformed", "wait"},
 		"bad timeout":      {tierPath + "?wait=sb&timeout=-1s", validBody, nil, 400, "malformed", "timeout"},
 		"long timeout":     {tierPath + "?wait=sb&timeout=61s", validBody, nil, 400, "malformed", "timeout"},
-		"no such VPC":      {"/v1/vpcs/none/tiers/db", validBody, nil, 422, "invalid", "none"},
+		"no such VPC":      {"/v1/vpcs/none/tiers/db", validBody, nil, 404, "not-found", "none"},
 		"bad precondition": {tierPath, validBody, []string{"If-Match", "abc"}, 400, "malformed", "If-Match"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -186,8 +186,8 @@ func TestConditionalHeadersGuardWrites(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	const path, body, other = "/v1/vpcs/shop", `{"spec": {"cidrs": ["10.10.0.0/16"]}}`, `{"spec": {"cidrs": ["10.20.0.0/16"]}}`
 	f.request("PUT", path, body, "If-Match", "*").requireProblem(412, "precondition")
-	f.request("PATCH", path, `{}`, "If-Match", `"x"`).requireProblem(412, "precondition")
-	f.request("DELETE", path, "", "If-Match", `"x"`).requireProblem(412, "precondition")
+	f.request("PATCH", path, `{}`, "If-Match", `"x"`).requireProblem(404, "not-found")
+	f.request("DELETE", path, "", "If-Match", `"x"`).requireProblem(404, "not-found")
 	old := f.request("PUT", path, body, "If-None-Match", "*").requireStatus(201).header.Get("ETag")
 	f.request("PUT", path, body, "If-None-Match", "*").requireProblem(412, "precondition")
 	f.request("PUT", path, other, "If-Match", `"stale", "older"`).requireProblem(412, "precondition")
@@ -293,6 +293,6 @@ func TestDescriptionAndAnnotationsCanBeWritten(t *testing.T) {
 	patched := f.request("PATCH", webPath, `{"metadata": {"annotations": {"a": null, "c": "3"}}}`).requireStatus(200)
 	require.NotEqual(t, put.header.Get("ETag"), patched.header.Get("ETag"))
 	require.Equal(t, model.Metadata{Name: "web-1", VPC: "shop", Description: "<a> & b", Annotations: map[string]string{"b": `{"x": null}`, "c": "3"}},
-		f.request("GET", webPath, "").document().Metadata)
+		f.request("GET", webPath, "").document().Metadata.Metadata)
 	require.Empty(t, f.request("PATCH", webPath, `{"metadata": {"description": null}}`).requireStatus(200).document().Metadata.Description)
 }

@@ -162,7 +162,7 @@ func TestRestrictedVPCFields(t *testing.T) {
 		f.requireForbidden(caller, redPath, vpcDocument("red", ""), "spec.offering", auth.Admin)
 		f.requireForbidden(caller, redPath, vpcDocument("red", `, "offering": "large"`), "spec.offering", auth.Admin)
 	}
-	f.requestAs("tenant", "PUT", redPath, vpcDocument("red", "")).requireRoleError("spec.offering", auth.Admin)
+	require.Equal(t, "small", f.requestAs("tenant", "PUT", redPath, vpcDocument("red", "")).requireStatus(200).document().Spec["offering"])
 	f.requestAs("tenant", "PATCH", redPath, `{"spec": {"offering": "large"}}`).requireRoleError("spec.offering", auth.Admin)
 
 	central := vpcDocument("red", `, "offering": "small", "distributedRouting": false, "chassis": "hv1"`)

@@ -46,6 +46,7 @@ type router struct {
 	writes     map[string]bool // by pattern
 	writeError func(http.ResponseWriter, *http.Request, error)
 	now        func() time.Time
+	checkVPC   func(c *requestContext, vpc string) error
 }
 
 func (s *Server) newRouter() *router {
@@ -53,6 +54,7 @@ func (s *Server) newRouter() *router {
 	routes := &router{mux: mux, adapter: humago.NewAdapter(mux, ""), doc: newOpenAPIDocument(), writeError: s.writeError}
 	routes.writes = map[string]bool{}
 	routes.now = s.now
+	routes.checkVPC = s.checkVPCExists
 	for _, kind := range model.Kinds() {
 		s.addResourceRoutes(routes, collectionOf(kind))
 	}
@@ -120,14 +122,14 @@ func (routes *router) serve(rt *route, w http.ResponseWriter, r *http.Request) e
 
 // blameMissingVPC replaces the rejection of a request with an *api.NotFoundError if the VPC in its path does not exist.
 // A client can then tell a deleted VPC from its own mistakes.
-func (s *Server) blameMissingVPC(c *requestContext, err error) error {
+func (routes *router) blameMissingVPC(c *requestContext, err error) error {
 	vpc := c.pathParam("vpc")
 	createsVPC := c.request.Method == http.MethodPut && c.request.URL.Path == resourcePath(model.VPCID(vpc))
 	rejections := []string{api.ProblemInvalid, api.ProblemPrecondition, api.ProblemConflict}
 	if vpc == "" || createsVPC || !slices.Contains(rejections, problem.FromError(err).Type) {
 		return err
 	}
-	if missing := s.checkVPCExists(c, vpc); errors.As(missing, new(*api.NotFoundError)) {
+	if missing := routes.checkVPC(c, vpc); errors.As(missing, new(*api.NotFoundError)) {
 		return missing
 	}
 	return err

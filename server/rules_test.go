@@ -334,9 +334,9 @@ func TestUnconfirmedChangeBlocksRuleEdits(t *testing.T) {
 	const change = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop", "labels": {"a": "c"}}, "spec": {"cidrs": ["10.10.0.0/16"]}}`
 	f.request("POST", "/v1/apply?confirmWithin=10m", change).requireStatus(200)
 	before := f.aclRows()
-	f.request("POST", aclPath+"/rules", allowAllRule).requireProblem(409, "conflict")
-	f.request("PUT", aclPath+"/rules/1", allowAllRule).requireProblem(409, "conflict")
-	f.request("DELETE", aclPath+"/rules/1", "").requireProblem(409, "conflict")
+	f.request("POST", aclPath+"/rules", allowAllRule).requireProblem(409, "unconfirmed-change")
+	f.request("PUT", aclPath+"/rules/1", allowAllRule).requireProblem(409, "unconfirmed-change")
+	f.request("DELETE", aclPath+"/rules/1", "").requireProblem(409, "unconfirmed-change")
 	require.Equal(t, before, f.aclRows())
 	f.request("POST", "/v1/vpcs/shop/confirm", "").requireStatus(200)
 	f.request("POST", aclPath+"/rules", allowAllRule).requireStatus(201)

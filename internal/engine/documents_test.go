@@ -145,7 +145,7 @@ func load(text string) *model.Set {
 func encode(t require.TestingT, resources []*model.Resource) string {
 	var documents []model.Document
 	for _, r := range resources {
-		documents = append(documents, model.NewDocument(r, nil))
+		documents = append(documents, model.NewDocument(r))
 	}
 	var text strings.Builder
 	require.NoError(t, manifest.EncodeYAML(&text, documents...))

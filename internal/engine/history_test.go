@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -34,8 +35,13 @@ func (f *fixture) historyLines() (lines []string) {
 	return lines
 }
 
-func (f *fixture) structure() []*model.Resource {
-	return model.Structure(model.NewGraph(f.export()...), "shop")
+func (f *fixture) structure() (structure []*model.Resource) {
+	for _, r := range model.Structure(model.NewGraph(f.export()...), "shop") {
+		recorded := *r
+		recorded.CreationTime = time.Time{} // the history ignores it
+		structure = append(structure, &recorded)
+	}
+	return structure
 }
 
 func (f *fixture) state(number int) []*model.Resource {

@@ -59,9 +59,9 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 func selectDrops(
 	q api.TrafficFilter, isFollowing bool, now time.Time, p *placement, answers map[string]api.AgentDrops,
 ) ([]api.Drop, []api.DropLoss) {
-	var start time.Time
+	start := p.createdAt // an earlier VPC has had the same datapaths if ovn-northd has missed its deletion
 	if q.Since > 0 {
-		start = now.Add(-q.Since)
+		start = later(start, now.Add(-q.Since))
 	}
 	drops := []api.Drop{}
 	chassisNames := slices.Sorted(maps.Keys(answers))

@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +38,10 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 			if !isCurrent {
 				continue
 			}
+			if hasCountedBefore(sw, p.createdAt) {
+				answers.Failures[chassis] = "the counters of tier " + tier + " include an earlier VPC with this name"
+				continue
+			}
 			rules := switches[translate.SwitchName(vpc, tier)]
 			rules.addHits(totals, sw)
 			if sw.HasOldFlows || rules.isAheadOf(sw) {
@@ -61,6 +66,18 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 		totals[ruleID{rule.ACL, rule.SecurityGroup, rule.Direction, rule.Rule}].fill(&report.Rules[i], r.Now())
 	}
 	return report, nil
+}
+
+// maxClockError is how much too early an agent can date the start of a counter.
+const maxClockError = 2 * time.Second
+
+// hasCountedBefore reports whether a switch has counted packets before its VPC was created. A new
+// VPC gets the datapaths of an earlier one, with their counters, if ovn-northd has missed the deletion.
+func hasCountedBefore(sw api.AgentSwitchHits, createdAt time.Time) bool {
+	return slices.ContainsFunc(sw.Rows, func(row api.AgentRowHits) bool {
+		isOlder := row.LastHit.Before(createdAt) || row.Since.Before(createdAt.Add(-maxClockError))
+		return row.Packets > 0 && isOlder
+	})
 }
 
 // ruleID identifies an api.RuleHits.

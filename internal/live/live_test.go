@@ -50,6 +50,24 @@ func TestSelectDropsMergesLimitsAndReportsLosses(t *testing.T) {
 	}
 }
 
+// If ovn-northd misses a deletion, a new VPC inherits the datapaths of the earlier one.
+func TestTrafficOfAnEarlierVPCIsHidden(t *testing.T) {
+	answers := map[string]api.AgentDrops{"hv1": {Items: []api.AgentDrop{{Time: minute(1), Datapath: "d"}, {Time: minute(3), Datapath: "d"}}}}
+	p := &placement{tiers: map[string]string{"d": "web"}, createdAt: minute(2)}
+	for _, since := range []time.Duration{0, time.Hour} {
+		drops, _ := selectDrops(api.TrafficFilter{Since: since}, false, minute(6), p, answers)
+		require.Len(t, drops, 1)
+		require.Equal(t, minute(3), drops[0].Time)
+	}
+
+	isInherited := func(row api.AgentRowHits) bool {
+		return hasCountedBefore(api.AgentSwitchHits{Rows: []api.AgentRowHits{row}}, minute(2))
+	}
+	require.True(t, isInherited(api.AgentRowHits{Since: minute(1), LastHit: minute(3), Packets: 1}))
+	require.False(t, isInherited(api.AgentRowHits{Since: minute(1)}), "nothing was counted")
+	require.False(t, isInherited(api.AgentRowHits{Since: minute(2).Add(-time.Second), LastHit: minute(3), Packets: 1}))
+}
+
 func TestCursorRoundTrips(t *testing.T) {
 	for _, c := range []cursor{{}, {hashChassis("hv1"): 1, hashChassis("hv2"): 1 << 60}} {
 		require.NotEmpty(t, c.String())

@@ -44,8 +44,9 @@ type Reader struct {
 
 // placement says where the guests of a VPC run.
 type placement struct {
-	vpc   string
-	graph *model.Graph
+	vpc       string
+	graph     *model.Graph
+	createdAt time.Time // of the VPC
 	// tiers has the names of the tiers, by the UUID of their datapaths.
 	tiers map[string]string
 	// holders has the names of the attachments, by their addresses.
@@ -73,6 +74,7 @@ func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, err
 		return nil, &api.NotFoundError{ID: id}
 	}
 	p := &placement{vpc: vpc, graph: graph, tiers: map[string]string{}, agents: map[string]string{}, holders: indexAddresses(graph, vpc)}
+	p.createdAt = graph.Get(id).CreationTime
 	if err := r.findDatapaths(ctx, p); err != nil {
 		return nil, fmt.Errorf("reading the datapaths of VPC %s: %w", vpc, err)
 	}

@@ -113,6 +113,7 @@ func (p *planner) applyPuts() {
 		r = r.AsInput()
 		r.Manager = cmp.Or(r.Manager, p.request.Manager)
 		r.State = p.snap.State(m.ID)
+		r.CreationTime = p.request.Now.UTC()
 		if old != nil {
 			r = r.Inherit(old)
 		}

@@ -16,6 +16,7 @@
 //	dependsOn         comma-separated fields of the same object whose change can change that value
 //	pattern           a regular expression for a string
 //	output:"always"   responses contain the field, although the json tag lets a Go literal omit it
+//	readOnly:"true"   input ignores the field
 //	local:"true"      a server never fills the field, so no schema has it
 //	nullable:"true"   responses may contain null
 package schema
@@ -83,7 +84,7 @@ func Describe(kind model.Kind) Field {
 	kindName := envelope("kind", "Type of the resource.", "", true)
 	apiVersion.Enum, kindName.Enum = []string{model.APIVersion}, []string{string(kind)}
 
-	metadata := envelope("metadata", "Name, labels and other fields that all kinds have.", model.Metadata{}, true)
+	metadata := envelope("metadata", "Name, labels and other fields that all kinds have.", model.DocumentMetadata{}, true)
 	metadata.Fields = slices.DeleteFunc(metadata.Fields, func(f Field) bool { return f.Name == "vpc" && info.Global })
 	for i, f := range metadata.Fields {
 		if f.Name == "name" || f.Name == "vpc" {
@@ -154,6 +155,7 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 	omittable := strings.Contains(options, "omit") && tag.Get("output") != "always"
 	f := Field{Name: name, Type: typeName(t), Description: doc, goType: t, tag: tag, omittable: omittable,
 		Required: strings.Contains(doc, "Required.") || strings.Contains(doc, "Required and immutable.")}
+	f.ReadOnly = tag.Get("readOnly") == "true"
 	f.Immutable = tag.Get("immutable") == "true"
 	f.Computed = Computation(tag.Get("computed"))
 	if names := tag.Get("dependsOn"); names != "" {

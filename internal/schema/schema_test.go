@@ -67,7 +67,7 @@ func TestEditorSchemaAcceptsExamplesAndExports(t *testing.T) {
 		set, _ := manifest.Load(manifest.Input{Name: path, Data: data})
 		var documents []model.Document
 		for _, r := range set.Resources {
-			documents = append(documents, model.NewDocument(r, nil))
+			documents = append(documents, model.NewDocument(r))
 		}
 		var exported bytes.Buffer
 		require.NoError(t, manifest.EncodeYAML(&exported, documents...))

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -18,6 +19,7 @@ const (
 	fieldManager = "manager"
 	fieldRequest = "request"
 	fieldState   = "state"
+	fieldCreated = "created" // RFC 3339, with nanoseconds
 	// fieldSpecVersion is like fieldVersion, but Batch.PutMetadata leaves it alone. Only Versioned records have it.
 	fieldSpecVersion = "spec-version"
 	// A record has a token for each index of its referrers, and the Unix time
@@ -77,6 +79,10 @@ func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
 	}
 	r.Manager = e.field(fieldManager)
 	r.Request = e.field(fieldRequest)
+	r.CreationTime, err = time.Parse(time.RFC3339Nano, e.field(fieldCreated))
+	if err != nil {
+		return nil, errors.New("its creation time is invalid")
+	}
 	r.State, err = model.ParseState(e.field(fieldState))
 	if err != nil {
 		return nil, err
@@ -90,7 +96,7 @@ func (s Store) hasLabels(e *entry, vpc string) bool {
 
 // sameRecord reports whether two entries differ at most in their bookkeeping fields.
 func sameRecord(a, b *entry) bool {
-	for _, name := range []string{fieldSpec, fieldManager, fieldRequest, fieldState, labelOwner, labelClass, labelVPC} {
+	for _, name := range []string{fieldSpec, fieldManager, fieldRequest, fieldState, fieldCreated, labelOwner, labelClass, labelVPC} {
 		if a.field(name) != b.field(name) {
 			return false
 		}

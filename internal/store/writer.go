@@ -213,6 +213,7 @@ func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 	fields := b.editWithGuard(recordKey(id), ClassState, id.Scope())
 	fields[fieldSpec] = string(spec)
 	fields[fieldManager] = after.Manager
+	fields[fieldCreated] = after.CreationTime.Format(time.RFC3339Nano)
 	delete(fields, fieldRequest)
 	if after.Request != "" {
 		fields[fieldRequest] = after.Request

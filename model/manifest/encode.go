@@ -35,7 +35,7 @@ func EncodeYAML[T any](w io.Writer, values ...T) error {
 // EncodeCommentedACL is like EncodeYAML for one ACL, but puts each rule on one line, below a comment.
 // comments has one element for each rule. Each is empty, or consists of lines that start with "#".
 func EncodeCommentedACL(w io.Writer, acl *model.Resource, comments []string) error {
-	document, err := buildNode(model.NewDocument(acl, nil))
+	document, err := buildNode(model.NewDocument(acl))
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func TestNormalizedResourcesRoundTrip(t *testing.T) {
 		resources := drawResources(t)
 		var documents []model.Document
 		for _, r := range resources {
-			documents = append(documents, model.NewDocument(r, nil))
+			documents = append(documents, model.NewDocument(r))
 		}
 		var out bytes.Buffer
 		require.NoError(t, manifest.EncodeYAML(&out, documents...))
@@ -161,7 +161,7 @@ func drawAttachment(t *rapid.T, i int) *model.AttachmentSpec {
 func requireRoundTrip(t require.TestingT, set *model.Set) {
 	var documents []model.Document
 	for _, r := range set.Resources {
-		documents = append(documents, model.NewDocument(r, map[string]string{"ignored": "yes"}))
+		documents = append(documents, model.NewStoredDocument(r, map[string]string{"ignored": "yes"}))
 	}
 	var out bytes.Buffer
 	require.NoError(t, manifest.EncodeYAML(&out, documents...))

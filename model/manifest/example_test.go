@@ -46,7 +46,7 @@ func ExampleEncodeYAML() {
 	if diags.HasErrors() {
 		log.Fatal(diags)
 	}
-	if err := manifest.EncodeYAML(os.Stdout, model.NewDocument(vpc, nil)); err != nil {
+	if err := manifest.EncodeYAML(os.Stdout, model.NewDocument(vpc)); err != nil {
 		log.Fatal(err)
 	}
 	// Output:

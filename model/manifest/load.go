@@ -199,16 +199,18 @@ func (l *loader) loadResource(doc document, itemPath string) {
 	l.set.Add(r)
 }
 
-// withoutWriteReport returns a document's root without the fields of api.WriteReport, so that the
-// server's response to a write can be sent back as it is.
-func withoutWriteReport(root *yaml.Node) *yaml.Node {
-	if root.Kind != yaml.MappingNode {
-		return root
+// writeReportKeys returns the fields of api.WriteReport.
+func writeReportKeys() []string { return []string{"diagnostics", "impacts", "pending"} }
+
+// withoutKeys returns a mapping without some of its entries. It returns other nodes, and nil, as they are.
+func withoutKeys(n *yaml.Node, keys ...string) *yaml.Node {
+	if n == nil || n.Kind != yaml.MappingNode {
+		return n
 	}
-	rest := *root
+	rest := *n
 	rest.Content = nil
-	for entry := range slices.Chunk(root.Content, 2) {
-		if !slices.Contains([]string{"diagnostics", "impacts", "pending"}, entry[0].Value) {
+	for entry := range slices.Chunk(n.Content, 2) {
+		if !slices.Contains(keys, entry[0].Value) {
 			rest.Content = append(rest.Content, entry...)
 		}
 	}
@@ -216,10 +218,11 @@ func withoutWriteReport(root *yaml.Node) *yaml.Node {
 }
 
 // decodeResource decodes the root mapping. It returns nil if the kind is missing or unknown.
+// It ignores the read-only fields, including those of api.WriteReport, so that a response can be sent back as it is.
 func (d *decoder) decodeResource() *model.Resource {
 	known := []string{"apiVersion", "kind", "metadata", "spec", "status"}
 	fields := make(map[string]*yaml.Node)
-	for _, e := range d.mappingEntries(withoutWriteReport(d.doc.root), "") {
+	for _, e := range d.mappingEntries(withoutKeys(d.doc.root, writeReportKeys()...), "") {
 		switch value := resolveAlias(e.value); {
 		case !slices.Contains(known, e.name):
 			d.rejectUnknownField(e, "", known)
@@ -228,7 +231,7 @@ func (d *decoder) decodeResource() *model.Resource {
 		}
 	}
 	r := &model.Resource{Kind: d.decodeKind(fields["kind"]), Source: d.doc.newSource()}
-	d.decodeInto(fields["metadata"], "metadata", &r.Metadata)
+	d.decodeInto(withoutKeys(fields["metadata"], "creationTimestamp", "version"), "metadata", &r.Metadata)
 	// Every diagnostic repeats the names. A truncated name is still too long to be valid.
 	r.Metadata.Name = diag.Truncate(r.Metadata.Name)
 	r.Metadata.VPC = diag.Truncate(r.Metadata.VPC)

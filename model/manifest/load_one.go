@@ -45,7 +45,7 @@ func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
 	rule := &model.Rule{}
 	rule.SetDefaults()
 	if d.checkComplexity() {
-		d.decodeItem(withoutWriteReport(doc.root), "", reflect.ValueOf(rule).Elem())
+		d.decodeItem(withoutKeys(doc.root, writeReportKeys()...), "", reflect.ValueOf(rule).Elem())
 	}
 	l.report(rule.FinishDecoding(acl, doc.newSource(), d.undecoded)...)
 	return rule, l.finish()

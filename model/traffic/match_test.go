@@ -3,6 +3,7 @@ package traffic_test
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,7 +17,7 @@ func matchesPacket(m traffic.ProtocolMatch, p traffic.Packet) bool {
 	includes := func(n int, ranges ...traffic.NumberRange) bool {
 		return slices.ContainsFunc(ranges, func(r traffic.NumberRange) bool { return r.First <= n && n <= r.Last })
 	}
-	if m.Family != p.Family.String() || p.Fragment != (m.Protocol == "fragment") {
+	if m.Family != strings.Replace(p.Family.String(), "ip", "IP", 1) || p.Fragment != (m.Protocol == "fragment") {
 		return false
 	}
 	if m.Protocol == "fragment" || m.Protocol == "other" {

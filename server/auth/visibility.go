@@ -30,7 +30,12 @@ const redactedPlugError = "the agent reports an error or does not answer; ask an
 // Redact converts an object to a document that omits the VPCs and hosts that the principal may not view. It
 // does not check access to the object itself.
 func (p Principal) Redact(o *api.Object) model.Document {
-	d := model.NewDocument(o.Resource, o.Status)
+	r := o.Resource
+	if network := specOf[model.ExternalNetworkSpec](r); network.VPCs != nil && !p.HasGlobalRole(Viewer) {
+		network.VPCs = p.narrowPatterns(network.VPCs)
+		r = r.WithSpec(&network) // also for the version: a hash of redacted names would confirm guesses
+	}
+	d := model.NewStoredDocument(r, o.Status)
 	if offering, ok := o.Status.(*model.OfferingStatus); ok {
 		visible := slices.DeleteFunc(slices.Clone(offering.UsedBy), func(vpc string) bool { return !p.CanView(vpc) })
 		d.Status = &model.OfferingStatus{UsedBy: visible}
@@ -44,10 +49,6 @@ func (p Principal) Redact(o *api.Object) model.Document {
 		withoutDetails := *attachment
 		withoutDetails.PlugError = redactedPlugError
 		d.Status = &withoutDetails
-	}
-	if network := specOf[model.ExternalNetworkSpec](o.Resource); network.VPCs != nil && !p.HasGlobalRole(Viewer) {
-		network.VPCs = p.narrowPatterns(network.VPCs)
-		d.Spec = &network
 	}
 	return d
 }

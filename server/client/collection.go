@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -22,6 +23,8 @@ type Item[Spec model.Spec, Status any] struct {
 	// Status is nil if the server sent none, as in the watch events of most kinds.
 	Status Status
 
+	// CreationTime tells the resource from an earlier one with its name.
+	CreationTime time.Time
 	// The remaining fields are as in [StoredResource].
 	Version  string
 	Created  bool
@@ -91,7 +94,13 @@ func (c Collection[Spec, Status]) FromObject(o api.Object) (*Item[Spec, Status],
 		return nil, false
 	}
 	status, _ := o.Status.(Status)
-	return &Item[Spec, Status]{Metadata: o.Resource.Metadata, Spec: spec, Status: status, Version: model.Version(o.Resource)}, true
+	return &Item[Spec, Status]{
+		Metadata:     o.Resource.Metadata,
+		Spec:         spec,
+		Status:       status,
+		CreationTime: o.Resource.CreationTime,
+		Version:      model.Version(o.Resource),
+	}, true
 }
 
 // fromResponse converts the results of a method that returns a single resource.

@@ -9,7 +9,7 @@ import (
 
 // toObject converts a decoded document. It returns false if the client does not know the kind.
 func toObject(d model.Document) (api.Object, bool) {
-	r := &model.Resource{Kind: d.Kind, Metadata: d.Metadata, Spec: d.Spec}
+	r := &model.Resource{Kind: d.Kind, Metadata: d.Metadata.Metadata, Spec: d.Spec, CreationTime: d.Metadata.CreationTimestamp}
 	return api.Object{Resource: r, Status: d.Status}, d.Spec != nil
 }
 
@@ -43,7 +43,7 @@ func resourcesOf(objects []api.Object) []*model.Resource {
 func toDocuments(set *model.Set) []model.Document {
 	documents := make([]model.Document, len(set.Resources))
 	for i, r := range set.Resources {
-		documents[i] = model.NewDocument(r, nil)
+		documents[i] = model.NewDocument(r)
 	}
 	return documents
 }

@@ -29,10 +29,10 @@ func TestClientHistoryMatchesTheEngine(t *testing.T) {
 		for _, o := range []api.RollbackOptions{{}, {To: 1}, {To: 9}, {To: 1, Cascade: true}} {
 			sameAs(t, func() (*api.Plan, error) { return e.PlanRollback(ctx, name, o) })(c.PlanRollback(ctx, name, o))
 		}
-		sameAs(t, func() (*api.Result, error) {
-			return e.Rollback(ctx, name, api.RollbackOptions{Unconfirmed: 2}, api.WaitNone)
-		})(c.Rollback(ctx, name, api.RollbackOptions{Unconfirmed: 2}, api.WaitNone))
 	}
+	sameAs(t, func() (*api.Result, error) {
+		return e.Rollback(ctx, vpc, api.RollbackOptions{Unconfirmed: 2}, api.WaitNone)
+	})(c.Rollback(ctx, vpc, api.RollbackOptions{Unconfirmed: 2}, api.WaitNone))
 	for _, number := range []int{1, 2, 3} {
 		sameAs(t, func() ([]model.Document, error) { return toDocuments(e.HistoryState(ctx, vpc, number)) })(
 			toDocuments(c.HistoryState(ctx, vpc, number)))
@@ -47,7 +47,7 @@ func TestClientHistoryMatchesTheEngine(t *testing.T) {
 func toDocuments(resources []*model.Resource, err error) ([]model.Document, error) {
 	var out []model.Document
 	for _, r := range resources {
-		out = append(out, model.NewDocument(r, nil))
+		out = append(out, model.NewDocument(r))
 	}
 	return out, err
 }
@@ -66,6 +66,7 @@ func TestUnconfirmedChangeBlocksWritesUntilConfirmed(t *testing.T) {
 	var conflict *api.ConflictError
 	_, err = c.Tiers().Patch(ctx, vpc, "web", map[string]any{"spec": map[string]any{"acl": "default-deny"}}, client.WriteOptions{})
 	require.ErrorAs(t, err, &conflict)
+	require.Equal(t, api.ConflictUnconfirmed, conflict.Reason)
 	u, err := c.Confirm(ctx, vpc)
 	require.NoError(t, err)
 	require.Equal(t, r.Unconfirmed[0].ID, u.ID)

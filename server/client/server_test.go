@@ -138,7 +138,7 @@ func TestClientResultsMatchTheEngine(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, exported, len(want))
 			for i, r := range want {
-				require.Equal(t, model.NewDocument(r, nil), model.NewDocument(exported[i], nil))
+				require.Equal(t, model.NewDocument(r), model.NewDocument(exported[i]))
 			}
 			used := []model.ID{{Kind: model.KindVPC, Name: set.VPCs()[0]}}
 			sameAs(t, func() (*api.Result, error) { return e.Delete(ctx, used, false, api.WaitNone) })(c.Delete(ctx, used, false, api.WaitNone))

@@ -278,7 +278,7 @@ func checkEvents(body []byte, eventSchema *jsonschema.Schema) error {
 		if err != nil {
 			return fmt.Errorf("invalid JSON in event: %w", err)
 		}
-		if err := eventSchema.Validate(map[string]any{"event": name, "data": value}); err != nil {
+		if err := eventSchema.Validate(value); err != nil {
 			return err
 		}
 	}

@@ -77,8 +77,14 @@ func checkCLI(f *fixture) {
 
 	other := newFixture(f.T, f.binary, f.id.Kind)
 	other.apply(f.load([]byte(f.run("export"))))
-	require.Equal(f, stored, other.get())
+	requireSameApartFromAge(f, stored, other.get())
 	require.Equal(f, f.dump(translate.Tables()...), other.dump(translate.Tables()...))
+}
+
+func requireSameApartFromAge(f *fixture, want, got *model.Resource) {
+	aged := *got
+	aged.CreationTime = want.CreationTime
+	require.Equal(f, want, &aged)
 }
 
 func checkRESTAndWatch(f *fixture) {
@@ -181,7 +187,7 @@ func checkHistory(f *fixture) {
 	rollBack := func() {
 		_, err := f.engine.Rollback(f.ctx, f.id.Scope(), api.RollbackOptions{}, api.WaitNone)
 		require.NoError(f, err)
-		require.Equal(f, created, f.get())
+		requireSameApartFromAge(f, created, f.get())
 		require.Equal(f, rows, f.dump(translate.Tables()...))
 	}
 	rollBack()

@@ -180,7 +180,7 @@ func checkEmptyListInLiterals(f *fixture, url string, v emptyValue) {
 	}
 	var document model.Document
 	require.NoError(f, json.Unmarshal([]byte(f.encodeJSON(f.documentWith(f.id.Name, v))), &document))
-	literal := &model.Resource{Kind: document.Kind, Metadata: document.Metadata, Spec: document.Spec}
+	literal := &model.Resource{Kind: document.Kind, Metadata: document.Metadata.Metadata, Spec: document.Spec}
 	f.requireEmptyValueError(literal.Check(), v.path, "Check")
 
 	c, err := client.New(client.Options{URL: url})

@@ -300,7 +300,7 @@ func (s *site) readState() string {
 	require.NoError(s.t, err)
 	var specs strings.Builder
 	for _, r := range resources {
-		specs.WriteString(toJSON(model.NewDocument(r, nil)) + "\n")
+		specs.WriteString(toJSON(model.NewDocument(r)) + "\n")
 	}
 	// Each site begins to record connections at another time.
 	return specs.String() + regexp.MustCompile(translate.KeyRecordingSince+" = .*").ReplaceAllString(rows.String(), translate.KeyRecordingSince)

@@ -148,5 +148,6 @@ func createWorkDir(t *testing.T, page string) string {
 // normalizeOutput replaces the values that differ between runs.
 func normalizeOutput(output string) string {
 	output = regexp.MustCompile(`"instance": "[^"]*"`).ReplaceAllString(output, `"instance": "..."`)
+	output = regexp.MustCompile(`(?m)^(\s*version: )"?[0-9a-f]{16}"?$`).ReplaceAllString(output, "${1}5d41402abc4b2a76")
 	return regexp.MustCompile(`20\d\d-\d\d-\d\dT[\d:.]+Z`).ReplaceAllString(output, "2026-01-31T12:00:00Z")
 }

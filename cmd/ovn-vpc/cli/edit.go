@@ -130,7 +130,7 @@ func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
 // editResource runs an edit. If that fails after the user has changed the file, it keeps the file.
 func (a *app) editResource(w *writeCommand, stored *model.Resource) error {
 	var original strings.Builder
-	if err := manifest.EncodeYAML(&original, model.NewDocument(stored, nil)); err != nil {
+	if err := manifest.EncodeYAML(&original, model.NewDocument(stored)); err != nil {
 		return err
 	}
 	d, err := newDraft(original.String())

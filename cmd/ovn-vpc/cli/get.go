@@ -174,7 +174,7 @@ func (a *app) printFound(objects []api.Object, missing error, filters []api.Filt
 func (a *app) printObjects(objects []api.Object, filters []api.Filter, opts getOptions) error {
 	documents := make([]model.Document, len(objects))
 	for i, o := range objects {
-		documents[i] = model.NewDocument(o.Resource, o.Status)
+		documents[i] = model.NewStoredDocument(o.Resource, o.Status)
 	}
 	var value any = map[string]any{"items": documents}
 	if f := filters[0]; len(filters) == 1 && f.Kind != "" && (f.Name != "" || f.Address != "") && len(documents) == 1 {

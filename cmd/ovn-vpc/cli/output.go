@@ -22,8 +22,8 @@ const (
 	outputJUnit   = "junit"
 	outputACL     = "acl"
 
-	outputTemplate     = "go-template"
-	outputJSONPath     = "jsonpath"
+	outputTemplate = "go-template"
+	outputJSONPath = "jsonpath"
 
 	outputLibvirt     = "libvirt"
 	outputVirtInstall = "virt-install"
@@ -84,7 +84,7 @@ func (a *app) printDocuments(documents []model.Document) error {
 func toDocuments(resources []*model.Resource) []model.Document {
 	documents := make([]model.Document, len(resources))
 	for i, r := range resources {
-		documents[i] = model.NewDocument(r, nil)
+		documents[i] = model.NewDocument(r)
 	}
 	return documents
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -98,7 +99,7 @@ func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 	vars = append(vars, "OVN_VPC_CONFIG="+os.DevNull)
 	sockets := unresponsiveSockets{}
 	commands := map[string]func(*testscript.TestScript, bool, []string){
-		"exits": cmdExits, "terminal": cmdTerminal, "eventually": cmdEventually,
+		"exits": cmdExits, "terminal": cmdTerminal, "eventually": cmdEventually, "mask-identity": cmdMaskIdentity,
 		"unresponsive": sockets.cmdListen, "connected": sockets.cmdAwaitClient, "freeport": cmdFreePort,
 	}
 	if s != nil {
@@ -122,6 +123,14 @@ func runScript(t *testing.T, file string, s *sandbox.Sandbox, vars ...string) {
 			return slices.ContainsFunc(vars, func(v string) bool { return strings.HasPrefix(v, "OVN_VPC_SERVER=") }), nil
 		},
 	})
+}
+
+// cmdMaskIdentity replaces the creation times and the versions in stdout, because they differ between runs.
+func cmdMaskIdentity(ts *testscript.TestScript, _ bool, _ []string) {
+	masked := regexp.MustCompile(`(creationTimestamp"?: "?)[^"\n]+`).ReplaceAllString(ts.ReadFile("stdout"), "${1}2026-01-31T12:00:00Z")
+	masked = regexp.MustCompile(`(version"?: )"?[0-9a-f]{16}"?`).ReplaceAllString(masked, `${1}"5d41402abc4b2a76"`)
+	_, err := io.WriteString(ts.Stdout(), masked)
+	ts.Check(err)
 }
 
 // cmdTerminal runs a shell command whose standard input is a terminal, and requires an exit code. The text on that

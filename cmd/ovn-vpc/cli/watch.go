@@ -190,7 +190,7 @@ func (t *changeTracker) update(o api.Object) []view.Event {
 	switch {
 	case !known:
 		return []view.Event{{Type: string(client.Added), Object: o}}
-	case reflect.DeepEqual(model.NewDocument(last.Resource, last.Status), model.NewDocument(o.Resource, o.Status)):
+	case reflect.DeepEqual(model.NewStoredDocument(last.Resource, last.Status), model.NewStoredDocument(o.Resource, o.Status)):
 		return nil
 	}
 	return []view.Event{{Type: string(client.Modified), Object: o}}
@@ -218,7 +218,7 @@ func (a *app) printChanges(changes []view.Event, table *view.EventTable, opts ge
 		return a.printer.Out.Flush()
 	}
 	for _, c := range changes {
-		document := eventDocument{strings.ToUpper(c.Type), model.NewDocument(c.Object.Resource, c.Object.Status)}
+		document := eventDocument{strings.ToUpper(c.Type), model.NewStoredDocument(c.Object.Resource, c.Object.Status)}
 		switch {
 		case opts.template != nil:
 			err = a.printTemplate(opts.template, document)

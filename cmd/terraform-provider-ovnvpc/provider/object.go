@@ -24,7 +24,7 @@ type objectType struct {
 func newObjectType(kind model.Kind) objectType {
 	t := objectType{kind: kind, metadata: newAttribute(lookupField(kind, "metadata")), spec: newAttribute(lookupField(kind, "spec"))}
 	t.metadata.children = slices.DeleteFunc(t.metadata.children, func(a attribute) bool {
-		return a.Name == nameKey || a.Name == vpcKey
+		return a.ReadOnly || a.Name == nameKey || a.Name == vpcKey
 	})
 	for i, a := range t.spec.children {
 		t.spec.children[i].isComputed = !a.Required && (a.Default != nil || a.Computed != "")

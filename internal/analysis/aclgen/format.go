@@ -33,7 +33,7 @@ func (g *generator) format(acls []tierACL, rated ratedList) (*Result, error) {
 			return nil, err
 		}
 		out.WriteString("---\n")
-		if err := manifest.EncodeYAML(&out, model.NewDocument(tier, nil)); err != nil {
+		if err := manifest.EncodeYAML(&out, model.NewDocument(tier)); err != nil {
 			return nil, err
 		}
 	}

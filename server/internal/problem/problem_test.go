@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,4 +30,17 @@ func TestUninitializedDatabaseIsUnavailable(t *testing.T) {
 	p := FromError(fmt.Errorf("reading: %w", &api.UninitializedError{}))
 	require.Equal(t, http.StatusServiceUnavailable, p.Status)
 	require.Contains(t, p.Detail, "ovn-nbctl init")
+}
+
+func TestOnlyContentionAsksForARetry(t *testing.T) {
+	types := map[string]bool{}
+	for reason := range api.ConflictProblems() {
+		p := FromError(&api.ConflictError{Reason: api.ConflictReason(reason), Err: errors.New("no")})
+		w := httptest.NewRecorder()
+		Write(w, p)
+		require.Equal(t, http.StatusConflict, w.Code)
+		require.Equal(t, p.Type == api.ProblemContention, w.Header().Get("Retry-After") != "", p.Type)
+		types[p.Type] = true
+	}
+	require.Len(t, types, 4)
 }

@@ -2624,7 +2624,7 @@ spec:
       port: 443
       targetPort: 443
   backends: [server-1, server-2]
-  sessionAffinity: ClientIP
+  sessionAffinity: client-ip
   gateway: internet
   network: isp
 ---

@@ -485,7 +485,7 @@ spec:
   address: 198.51.100.2
   listeners: [{port: 443}]
   backends: [server-1, server-2]
-  sessionAffinity: ClientIP # each client stays with one backend
+  sessionAffinity: client-ip # each client stays with one backend
 ---
 apiVersion: ovn-vpc/v1
 kind: PortForward

@@ -98,10 +98,15 @@ func TestMissingVPCInPathIsAlwaysNotFound(t *testing.T) {
 	require.Equal(t, &api.Reference{Kind: model.KindVPC, Name: "gone"}, p.Resource)
 }
 
-func TestStalePlanHasItsOwnProblemType(t *testing.T) {
+func TestPlanIsStaleWhenItsResourcesAreCreatedAgain(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	f.createShop()
-	stale := f.request("POST", "/v1/delete?cascade=true&planDigest="+strings.Repeat("0", 32), `{"items": [{"kind": "VPC", "name": "shop"}]}`)
+	const shop = `{"items": [{"kind": "VPC", "name": "shop"}]}`
+	var preview api.Result
+	f.request("POST", "/v1/delete?cascade=true&dryRun=true", shop).requireStatus(200).decodeInto(&preview)
+	f.request("POST", "/v1/delete?cascade=true&planDigest="+preview.PlanDigest, shop).requireStatus(200)
+	f.createShop()
+	stale := f.request("POST", "/v1/delete?cascade=true&planDigest="+preview.PlanDigest, shop)
 	stale.requireProblem(409, "stale-plan")
 	require.Empty(t, stale.header.Get("Retry-After"))
 }
@@ -177,6 +182,19 @@ func TestResourceThatIsCreatedAgainIsAnotherResource(t *testing.T) {
 	require.NotEqual(t, tier.Version, read(shop+"/tiers/web").Version)
 	require.Equal(t, current.CreationTimestamp, read(shop).CreationTimestamp)
 	f.requireNoDrift()
+}
+
+func TestRepairedRecordKeepsItsCreationTime(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	before := f.request("GET", "/v1/vpcs/shop", "").document().Metadata
+	export := f.request("GET", "/v1/export", "").text
+	uuid, err := f.sandbox.NBCtl(t.Context(), "--bare", "--columns=_uuid", "find", "Copp", "name=ovn-vpc/default/record/VPC/shop")
+	require.NoError(t, err)
+	_, err = f.sandbox.NBCtl(t.Context(), "set", "Copp", strings.TrimSpace(uuid), "external_ids:spec=junk")
+	require.NoError(t, err)
+	f.request("POST", "/v1/apply?overwriteCorrupt=true", export).requireStatus(200)
+	require.Equal(t, before, f.request("GET", "/v1/vpcs/shop", "").requireStatus(200).document().Metadata)
 }
 
 func TestPagesAddUpToTheListAndCostTheirItems(t *testing.T) {

@@ -20,6 +20,7 @@ const (
 
 // controllerFeatures returns, by release, a key that ovn-controller sets in the other_config of its
 // chassis from that release on. The southbound database does not have the version itself.
+// The first entry reveals a chassis that is too old to be supported.
 func controllerFeatures() map[string]string {
 	return map[string]string{"22.09": "mac-binding-timestamp", "23.09": "fdb-timestamp", "24.09": "ct-commit-to-zone"}
 }

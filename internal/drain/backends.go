@@ -29,7 +29,7 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
 	}
-	result := &plan.Plan{Plan: api.Plan{VPCs: []api.VPCPlan{}}}
+	result := &plan.Plan{Plan: api.Plan{VPCs: []api.VPCPlan{}}, Stored: snap.Graph}
 	p := &planner{snap: snap, reads: snap.NewReadSet(), batch: snap.NewWriter(now).NewBatch()}
 	id := d.LoadBalancer.ID()
 	view := p.reads.View(snap.Graph)

@@ -213,7 +213,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 	for _, network := range desired {
 		p.updateNetwork(network)
 	}
-	result := &plan.Plan{Plan: api.Plan{VPCs: []api.VPCPlan{}}}
+	result := &plan.Plan{Plan: api.Plan{VPCs: []api.VPCPlan{}}, Stored: snap.Graph}
 	result.Diagnostics = listUnreadable(snap, model.KindExternalNetwork)
 	if len(p.changes) == 0 || snap.Incomplete() { // store.Read calls again with all VPCs
 		return result, nil

@@ -121,7 +121,7 @@ func TestDeletionsDoNotStarveCreation(t *testing.T) {
 	require.EqualValues(t, 4, f.db.sent.Load())
 }
 
-func TestStalePlanIsNotMistakenForDeletion(t *testing.T) {
+func TestApplyPlansAgainIfAnotherVPCIsDeletedMeanwhile(t *testing.T) {
 	t.Parallel()
 	f, _ := newFakeNorthdFixture(t)
 	f.intercept(f.preempt(applying(tier("half", "10.0.3.0/25")), deleting("VPC v0")))

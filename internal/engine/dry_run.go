@@ -30,13 +30,20 @@ func (op *operation) digestPlan(p *plan.Plan) string {
 	affected := map[string][]any{}
 	for _, part := range p.VPCs {
 		for _, c := range part.Changes {
-			if c.Action == api.ActionDelete {
-				affected[c.String()] = nil
-			} else if c.Action == api.ActionUpdate && op.request.Operation != api.OperationApply {
+			overwrites := c.Action == api.ActionUpdate && op.request.Operation != api.OperationApply
+			if c.Action != api.ActionDelete && !overwrites {
+				continue
+			}
+			var values []any
+			if stored := p.Stored.Get(c.ID()); stored != nil {
+				values = append(values, stored.CreationTime) // a later resource with that name was not approved
+			}
+			if overwrites {
 				for _, f := range c.Fields {
-					affected[c.String()] = append(affected[c.String()], f.Field, f.Old)
+					values = append(values, f.Field, f.Old)
 				}
 			}
+			affected[c.String()] = values
 		}
 	}
 	hash := sha256.New()

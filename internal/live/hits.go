@@ -39,7 +39,7 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 				continue
 			}
 			if hasCountedBefore(sw, p.createdAt) {
-				answers.Failures[chassis] = "the counters of tier " + tier + " include an earlier VPC with this name"
+				answers.Failures[chassis] = "the counters of tier " + tier + " are older than the VPC's record, so they may include an earlier VPC"
 				continue
 			}
 			rules := switches[translate.SwitchName(vpc, tier)]

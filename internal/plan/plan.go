@@ -137,8 +137,8 @@ type Checks struct {
 // Plan is the result of Build.
 type Plan struct {
 	api.Plan
-	// Desired is the snapshot's graph after the plan.
-	Desired *model.Graph
+	// Stored is the snapshot's graph, and Desired is that graph after the plan.
+	Stored, Desired *model.Graph
 	// Global is the NB_Global row as read during planning. It is nil if no OVN rows were compared, as in a drain.
 	Global *nbdb.NBGlobal
 	// Unconfirmed lists the provisional changes that the plan starts.
@@ -267,6 +267,7 @@ func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
 		snap:    snap,
 		plan: &Plan{
 			Plan:    api.Plan{VPCs: []api.VPCPlan{}},
+			Stored:  snap.Graph,
 			Desired: snap.Graph.Clone(),
 		},
 		mutations:   map[model.ID]*Mutation{},
@@ -342,7 +343,7 @@ func (p *planner) planScopes(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := p.selectRows(ctx, nil); err != nil { // an empty plan names its database too
+	if _, err := p.selectRows(ctx, nil); err != nil { // reads Global if no other read has
 		return err
 	}
 	p.report(model.CheckMonitorMAC(p.inputs, p.plan.Global.Options["svc_monitor_mac"])...)

@@ -114,6 +114,9 @@ func (p *planner) applyPuts() {
 		r.Manager = cmp.Or(r.Manager, p.request.Manager)
 		r.State = p.snap.State(m.ID)
 		r.CreationTime = p.request.Now.UTC()
+		if created, exists := p.snap.CreationTime(m.ID); exists { // a corrupt record is not a new resource
+			r.CreationTime = created
+		}
 		if old != nil {
 			r = r.Inherit(old)
 		}

@@ -16,7 +16,8 @@ import (
 
 const formatAdvice = `The stored fields differ from %s, which -update deliberately does not write.
 If a release has format %d, increase formatVersion and rename the file. A new kind alone needs no new format.
-Then edit the file. Records with a removed field or value must remain readable.`
+Then edit the file. Records with a removed field or value must remain readable.
+The first new format also needs a test that a write raises the format of an older database.`
 
 func TestStoredFieldsMatchFormatVersion(t *testing.T) {
 	fields := listFields("metadata", schema.DescribeType[model.Metadata]())

@@ -155,6 +155,12 @@ func (s *Snapshot) State(id model.ID) model.State {
 	return state
 }
 
+// CreationTime returns the creation time in a record, even if its spec is unreadable. It returns false if there is none.
+func (s *Snapshot) CreationTime(id model.ID) (time.Time, bool) {
+	created, err := time.Parse(time.RFC3339Nano, s.entry(recordKey(id)).field(fieldCreated))
+	return created, err == nil
+}
+
 // CorruptIDs returns the sorted keys of Corrupt.
 func (s *Snapshot) CorruptIDs() []model.ID {
 	return slices.SortedFunc(maps.Keys(s.Corrupt), model.CompareIDs)

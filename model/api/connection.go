@@ -17,7 +17,7 @@ import (
 // ConnectionRetention is how long the agents keep a connection after they last saw it. It covers a monthly job.
 const ConnectionRetention = 35 * 24 * time.Hour
 
-// MaxConnectionLimit is the largest TrafficFilter.Limit.
+// MaxConnectionLimit is the largest TrafficFilter.Limit for connections.
 const MaxConnectionLimit = 1_000_000
 
 // ConnectionList has the connections that the agents have recorded in a VPC.

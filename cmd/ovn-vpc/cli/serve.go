@@ -134,7 +134,7 @@ func (a *app) newServeCommand() *cobra.Command {
 }
 
 // addLimitFlags adds a flag for each limit. Their present values become the defaults.
-// addLimitFlags adds hidden flags: they are for tuning, and may change in any release.
+// The flags are hidden, because they are for tuning, and may change in any release.
 func addLimitFlags(cmd *cobra.Command, l *server.Limits, prefix, roles string) {
 	cmd.Flags().IntVar(&l.Concurrency, prefix+"-concurrency", l.Concurrency, "Maximum concurrent requests of each "+roles)
 	cmd.Flags().IntVar(&l.Rate, prefix+"-rate", l.Rate, "Maximum requests per second of each "+roles)

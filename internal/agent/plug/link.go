@@ -89,7 +89,7 @@ func configureLink(h *netlink.Handle, name string, address model.MAC, desired, o
 			return fmt.Errorf("interface %s: setting MAC address %s: %w", name, mac, err)
 		}
 	}
-	if desired.mtu != 0 && link.Attrs().MTU != desired.mtu {
+	if link.Attrs().MTU != desired.mtu {
 		if err := h.LinkSetMTU(link, desired.mtu); err != nil {
 			return fmt.Errorf("interface %s: setting MTU %d: %w", name, desired.mtu, err)
 		}

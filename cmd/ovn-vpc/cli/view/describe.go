@@ -329,7 +329,7 @@ func (p *Printer) describeAttachment(props properties, o api.Object, spec *model
 	props.addColumns(o)
 	if status, ok := o.Status.(*model.AttachmentStatus); ok {
 		props.add("Prefix lengths", joinFunc(status.PrefixLengths, strconv.Itoa))
-		props.add("Gateways", formatList(status.GatewayAddresses))
+		props.add("Gateway addresses", formatList(status.GatewayAddresses))
 		props.add("MTU", formatMTU(status.MTU))
 		if status.PlugError != "" {
 			props.add("Agent problem", status.PlugError)

@@ -30,6 +30,7 @@ func DescribeACL(key string) string {
 		guardPurpose(toLport, prioGuardSpoofed):         "the source is not behind this gateway (reverse path check)",
 		guardPurpose(toLport, prioGuardException):       "the destination is a public or routed address",
 		guardPurpose(toLport, prioGuardDefault):         "the destination is neither a public address nor in a routed tier",
+		guardPurpose(fromLport, prioGuardLoop):          "the destination is a service of this VPC that has no such listener",
 		guardPurpose(fromLport, prioGuardException):     "the source is a public or routed address",
 		guardPurpose(fromLport, prioGuardDefault):       "the source has no SNAT or floating IP, and is not in a routed tier",
 		"hairpin": "a backend can always reach itself",

@@ -22,7 +22,14 @@ func ExternalSwitchUUID(owner, network string) string {
 	return RowUUID(owner, nbdb.LogicalSwitchTable, externalNetworkKey(network))
 }
 
+// LocalnetPortUUID returns the UUID of the port that LocalnetPortName names.
+func LocalnetPortUUID(owner, network string) string {
+	return RowUUID(owner, nbdb.LogicalSwitchPortTable, localnetKey(network))
+}
+
 func externalNetworkKey(network string) string { return "external-network/" + network }
+
+func localnetKey(network string) string { return externalNetworkKey(network) + "/localnet" }
 
 // addExternalNetwork adds a switch with a localnet port (ovn-architecture(7)).
 func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
@@ -41,7 +48,7 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 		port.Tag = new(spec.VLAN)
 	}
 	b.addRow(sw)
-	b.addPortToSwitch(sw.UUID, key+"/localnet", port)
+	b.addPortToSwitch(sw.UUID, localnetKey(name), port)
 	b.addBlockedPrefixes(spec.BlockedPrefixes)
 
 	port.ExternalIDs[KeyChassis] = joinWithCommas(slices.Sorted(slices.Values(spec.Chassis)))

@@ -105,6 +105,10 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 		// nat-addresses makes the active chassis announce all public addresses with gratuitous ARP.
 		Options: map[string]string{"router-port": port.Name, "nat-addresses": "router"},
 	}
+	if uplink.Spec.Type == model.GatewayPrivate {
+		// Its load balancers are the internal ones. A tenant chooses their addresses, which may belong to a neighbor on the VLAN.
+		switchPort.Options["exclude-lb-vips-from-garp"] = "true"
+	}
 	b.addPortToSwitch(ExternalSwitchUUID(b.owner, uplink.Spec.Network), b.rowKey("switch-port"), switchPort)
 	if uplink.Network.IsRouted() {
 		v4, v6 := hostPrefixesByFamily(uplink.Spec.Addresses)

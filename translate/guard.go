@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -34,6 +35,16 @@ func (b *builder) addGuard(uplink *model.Uplink) {
 func (b *builder) addGuardExceptions(gateway *model.Resource, addresses ...netip.Prefix) {
 	b.addGuardRow(gateway, toLport, prioGuardException, matchDestination(addresses...), actionUntracked)
 	b.addGuardRow(gateway, fromLport, prioGuardException, matchSource(addresses...), actionUntracked)
+}
+
+// addLoopGuard drops a guest's packets for a service's address that no listener has taken. On a routed
+// network, they would leave through the gateway, and the host would route them back until their TTL ends.
+func (b *builder) addLoopGuard(gateway *model.Resource, address netip.Addr) {
+	uplink := model.UplinkOf(b.view, gateway)
+	// The router drops such packets for its own addresses. The replies of a distributed floating IP to SNAT must pass.
+	if uplink != nil && uplink.Network.IsRouted() && !slices.Contains(uplink.Spec.Addresses, address) {
+		b.addGuardRow(gateway, fromLport, prioGuardLoop, matchDestination(iputil.HostPrefix(address)), actionDrop)
+	}
 }
 
 func (b *builder) addGuardRow(gateway *model.Resource, direction string, priority int, m match.Expr, action string) {

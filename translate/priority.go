@@ -70,6 +70,8 @@ const (
 	prioBlockedDestination = 1003
 	// A packet is dropped if replies to its source would not leave through the same gateway.
 	prioGuardSpoofed = 1002
+	// A guest's packet for a service address without a listener is dropped. This row has the other direction.
+	prioGuardLoop = 1002
 	// Traffic to and from the VPC's public and routed addresses is allowed.
 	prioGuardException = 1001
 	// All other IP traffic is dropped.

@@ -32,6 +32,7 @@ func (b *builder) addService() {
 		spec := gateway.Spec.(*model.GatewaySpec)
 		if gateway.Metadata.Name == s.Gateway {
 			b.addGuardExceptions(gateway, iputil.HostPrefix(s.Address))
+			b.addLoopGuard(gateway, s.Address)
 		} else if s.Tier == "" || spec.Type == model.GatewayPublic {
 			continue
 		}

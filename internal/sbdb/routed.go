@@ -154,7 +154,7 @@ func (h *routedHandler) listResidentPrefixes(switchPort *routedBindingRow, netwo
 		}
 		mac, addresses := parseAddresses(list)
 		for _, addr := range addresses {
-			// The list includes internal load balancers, to which a tenant can give the address of another VPC's routed guest.
+			// Even drifted rows must not attract the traffic of an address that the network did not allocate.
 			if iputil.ContainsAddr(network.CIDRs, addr) {
 				add(iputil.HostPrefix(addr), mac, bound[name])
 			}

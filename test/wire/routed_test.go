@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,9 +13,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/vishvananda/netlink"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/httpapi"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/routes"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
@@ -72,6 +75,7 @@ func TestRouted(t *testing.T) {
 		{"ServicePaths", w.testServicePaths},
 		{"DistributedFloatingIP", w.testDistributedFloatingIP},
 		{"HostsAreUnreachable", w.testHostsAreUnreachable},
+		{"NoLoops", runAtFullLevel(w.testNoLoops)},
 		{"WholeBlock", runAtFullLevel(w.testWholeBlock)},
 		{"RoutedPrivateGateway", runAtFullLevel(w.testRoutedPrivateGateway)},
 		{"OverlapIsRefused", runAtFullLevel(w.testOverlapIsRefused)},
@@ -84,6 +88,36 @@ func TestRouted(t *testing.T) {
 		{"SecondSubnet", runInLongMode(w.testSecondSubnet)},
 		{"SharedAddresses", runInLongMode(w.testSharedAddresses)},
 	})
+}
+
+// testNoLoops sends to ports of services that have no listener. The host would route such a packet back to the gateway.
+func (w *routedLab) testNoLoops(t *testing.T) {
+	const datagrams = 10 // each would pass the host about 30 times
+	countReceived := func() (sum uint64) {
+		for _, h := range w.lab.Hypervisors {
+			require.NoError(t, h.Do(func() error {
+				link, err := netlink.LinkByName(routes.PortName)
+				if err == nil {
+					sum += link.Attrs().Statistics.RxPackets
+				}
+				return err
+			}))
+		}
+		return sum
+	}
+	for _, from := range []*guest{w.web1, w.app1, w.edge} {
+		for _, to := range []string{"203.0.113.50:9", "[2001:db8::50]:9", "203.0.113.10:9"} {
+			before := countReceived()
+			for range datagrams {
+				conn, err := from.Dial(t.Context(), "udp", netip.MustParseAddrPort(to))
+				require.NoError(t, err)
+				_, err = conn.Write([]byte("x"))
+				require.NoError(t, errors.Join(err, conn.Close()))
+			}
+			waitForEcho(t, from.Guest, "tcp", "192.0.2.7:80") // follows the datagrams through the host
+			require.Less(t, countReceived()-before, uint64(10*datagrams), "%s -> %s", from.Spec.Name, to)
+		}
+	}
 }
 
 // TestRoutedSingleAddress runs a VPC on one server that has only one public address.
@@ -176,10 +210,11 @@ func (w *routedLab) testOnlyPublicAddressesAreRouted(t *testing.T) {
 		resourceYAML("LoadBalancer", "bait, vpc: thief", fmt.Sprintf("scheme: internal, tier: main, address: %q", stolen)+listenersYAML)+
 		resourceYAML("Gateway", "internet, vpc: thief", `type: private, network: public, addresses: [203.0.113.13], snat: true`))
 
-	// The agent learns the public addresses from this column.
+	// The agent learns the public addresses from this column, and ovn-controller announces them on a bridged network.
 	listed, err := w.lab.Sandbox().SBCtl(t.Context(), "--bare", "--columns=nat_addresses", "list", "Port_Binding")
 	require.NoError(t, err)
-	require.Contains(t, listed, stolen, "OVN does not list the internal load balancer, so the test proves nothing")
+	require.Contains(t, listed, "203.0.113.50")
+	require.NotContains(t, listed, stolen)
 
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		gateways, err := w.engine.Get(t.Context(), api.Filter{Kind: model.KindGateway, Name: "internet"})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -106,5 +107,40 @@ func (s *TierSpec) checkNextHop(c *checker, field string, r DHCPRoute) {
 		if err := iputil.CheckHostAddr(s.CIDRs[prefix], r.NextHop); err != nil {
 			c.reject(field, err.Error(), "use a host address")
 		}
+	}
+}
+
+// warnAboutMissingDefaultRoute warns about a field that leads a public address into a tier without a default route.
+// Such a tier usually has the second interface of a guest, which then replies through its first one.
+func warnAboutMissingDefaultRoute(v *Validator, at fieldRef, tierName string) {
+	tier := Unguarded(v.view).Get(at.r.siblingID(KindTier, tierName)) // a warning needs no precondition
+	if !isValid(tier, "spec") {
+		return
+	}
+	dhcp := tier.Spec.(*TierSpec).DHCP
+	hasOwnDefault := slices.ContainsFunc(dhcp.Routes, func(route DHCPRoute) bool { return route.Destination.Bits() == 0 })
+	if dhcp.IsEnabled() && !dhcp.HasDefaultRoute() && !hasOwnDefault {
+		v.warn(at, fmt.Sprintf("%s announces no default route, so its guests may not reply on their public addresses", tier.ID()),
+			"in the guest, route the packets from its address in that tier to the tier's gateway, with ip rule")
+	}
+}
+
+// warnAboutPublicAddresses gives the same warning if a tier that already has public addresses loses its default route.
+func (s *TierSpec) warnAboutPublicAddresses(v *Validator, r *Resource) {
+	previous := v.Previous(r.ID())
+	if previous == nil || !previous.Spec.(*TierSpec).DHCP.HasDefaultRoute() || s.DHCP.HasDefaultRoute() {
+		return
+	}
+	view := Unguarded(v.view)
+	isTargeted := func(floatingIP *Resource) bool {
+		target := FloatingTargetOf(view, floatingIP)
+		return target != nil && target.Tier == r.Metadata.Name
+	}
+	isServed := func(service *Service) bool {
+		isInTier := func(b Backend) bool { return b.Attachment.Tier == r.Metadata.Name }
+		return service.Tier == "" && slices.ContainsFunc(service.Backends, isInTier)
+	}
+	if slices.ContainsFunc(List(view, r.Scope(), KindFloatingIP), isTargeted) || slices.ContainsFunc(Services(view, r.Scope()), isServed) {
+		warnAboutMissingDefaultRoute(v, fieldRef{r, "spec.dhcp.defaultRoute"}, r.Metadata.Name)
 	}
 }

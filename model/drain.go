@@ -17,7 +17,7 @@ type DrainReason string
 const (
 	DrainMaintenance  DrainReason = "maintenance"  // set by ovn-vpc drain; the server sets all others
 	DrainUplinkDown   DrainReason = "uplink-down"  // another chassis has a better uplink
-	DrainUnresponsive DrainReason = "unresponsive" // the chassis is unresponsive, and has left gateways unclaimed
+	DrainUnresponsive DrainReason = "unresponsive" // the chassis has left gateways unclaimed, or has failed and awaits its agent
 	DrainHoldDown     DrainReason = "hold-down"    // the chassis works again, but has failed repeatedly
 )
 
@@ -29,7 +29,7 @@ func DrainReasons() []DrainReason {
 // Drain states that the gateways of an external network avoid a chassis.
 type Drain struct {
 	Chassis string      `json:"chassis" doc:"Name of the chassis."`
-	Reason  DrainReason `json:"reason" doc:"maintenance after ovn-vpc drain. A server sets uplink-down for a failed uplink, unresponsive for a chassis that does not claim its gateways, and hold-down after repeated failures."`
+	Reason  DrainReason `json:"reason" doc:"maintenance after ovn-vpc drain. A server sets uplink-down for a failed uplink, unresponsive for a chassis that does not claim its gateways or whose agent has not returned after a failure, and hold-down after repeated failures."`
 	Until   time.Time   `json:"until,omitzero" doc:"End of a hold-down."`
 }
 

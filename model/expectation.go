@@ -13,10 +13,10 @@ import (
 // ExpectationSpec is the spec of an Expectation: an assertion that the VPC allows or denies some
 // traffic. It does not affect forwarding.
 type ExpectationSpec struct {
-	From        string      `json:"from" doc:"Source of the traffic: tier/NAME, attachment/NAME, NAME (a tier, or else an attachment), an IP address, or outside. Required."`
-	To          string      `json:"to" doc:"Destination of the traffic, in the same format as from. Required."`
-	Traffic     traffic.Set `json:"traffic,omitzero" output:"always" absent:"all traffic" doc:"Protocols and ports, such as 'tcp/5432' or 'tcp 8080, 8443; icmp echo'. Default: all."`
-	Expect      Action      `json:"expect" enum:"allow,deny" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Required."`
+	From    string      `json:"from" doc:"Source of the traffic: tier/NAME, attachment/NAME, NAME (a tier, or else an attachment), an IP address, or outside. Required."`
+	To      string      `json:"to" doc:"Destination of the traffic, in the same format as from. Required."`
+	Traffic traffic.Set `json:"traffic,omitzero" output:"always" absent:"all traffic" doc:"Protocols and ports, such as 'tcp/5432' or 'tcp 8080, 8443; icmp echo'. Default: all."`
+	Expect  Action      `json:"expect" enum:"allow,deny" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Required."`
 }
 
 // The kinds of endpoints.

@@ -276,27 +276,43 @@ func (s *ExternalNetworkSpec) validateRelations(v *Validator, r *Resource) {
 	}
 	if isInput(r) && isValid(r, "spec") {
 		s.checkStandby(v, r)
+		s.warnAboutBlockedPools(v, r)
 		s.checkDrains(v, r)
 		s.checkTransition(v, r)
 		s.checkOtherRoutedNetworks(v, r)
 	}
 	v.checkBridgeMappings(r, s.PhysicalNetwork, s.Chassis, s.Chassis)
-	previous := v.Previous(r.ID())
-	if isInput(r) && isValid(r, "spec") && previous != nil && !slices.Equal(previous.Spec.(*ExternalNetworkSpec).Chassis, s.Chassis) {
-		warnAboutGatewayLoad(v, fieldRef{r, "spec.chassis"}, r.ID(), func(view View) []*Resource {
-			return view.Referrers(r.ID(), IndexOf(KindGateway))
-		})
-	}
 }
 
-// checkStandby warns about a network with one chassis, if OVN has a second chassis to add.
+// Two chassis that have no other tunnel with BFD cannot tell a dead peer from their own isolation.
+const (
+	twoChassisProblem = "gateways may not fail over with only two chassis, because a chassis that reaches no other gives up its gateways"
+	twoChassisFix     = "list three chassis; two are enough only while a third hypervisor runs a guest of a VPC with a gateway"
+)
+
+// checkStandby warns when a network gets two chassis, and about a single one if OVN has a second to add.
 func (s *ExternalNetworkSpec) checkStandby(v *Validator, r *Resource) {
+	at := fieldRef{r, "spec.chassis"}
+	previous := v.Previous(r.ID())
+	if len(s.Chassis) == 2 && (previous == nil || !slices.Equal(NetworkChassisOf(previous).Chassis, s.Chassis)) {
+		v.warn(at, twoChassisProblem, twoChassisFix)
+	}
 	if len(s.Chassis) != 1 || s.IsRouted() || v.ReadChassis == nil { // a block is often routed to a single server
 		return
 	}
 	if registered, _ := v.ReadChassis(); len(registered) > 1 {
-		v.warn(fieldRef{r, "spec.chassis"}, "gateways cannot fail over with only one chassis",
-			"list three chassis; two are enough only while a third hypervisor runs a guest of a VPC with a gateway")
+		v.warn(at, "gateways cannot fail over with only one chassis", twoChassisFix)
+	}
+}
+
+// warnAboutBlockedPools warns about the blockedPrefixes that cover addresses which VPCs may get.
+func (s *ExternalNetworkSpec) warnAboutBlockedPools(v *Validator, r *Resource) {
+	for _, subnet := range s.CIDRs {
+		if i := slices.IndexFunc(s.BlockedPrefixes, s.usableAddresses(subnet).OverlapsPrefix); i >= 0 {
+			v.warn(fieldRef{r, fieldpath.Index("spec.blockedPrefixes", i)},
+				fmt.Sprintf("%s covers addresses in %s that VPCs may get, so other VPCs cannot reach them there", s.BlockedPrefixes[i], subnet),
+				"block a narrower prefix, or keep spec.pools outside it")
+		}
 	}
 }
 

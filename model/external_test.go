@@ -78,14 +78,14 @@ func repeatDocument(count int, kind model.Kind, metadata, spec string) string {
 	return text.String()
 }
 
-func gatewaysOnOneChassis(count int) string {
-	return repeatDocument(1, model.KindExternalNetwork, "name: net", "physicalNetwork: p, cidrs: [192.0.2.0/24], chassis: [a, b]") +
+func gatewaysOnOneNetwork(count int) string {
+	return repeatDocument(1, model.KindExternalNetwork, "name: net", "physicalNetwork: p, cidrs: [192.0.2.0/24], chassis: [a, b, c]") +
 		repeatDocument(count, model.KindVPC, "name: v#", "cidrs: [10.0.0.0/16]") +
-		repeatDocument(count, model.KindGateway, "name: g, vpc: v#", "network: net, chassis: [a]")
+		repeatDocument(count, model.KindGateway, "name: g, vpc: v#", "network: net")
 }
 
 func TestExternalSizeLimits(t *testing.T) {
-	base := gatewaysOnOneChassis(1) + repeatDocument(1, model.KindTier, "name: t, vpc: v0", "cidrs: [10.0.0.0/24]") +
+	base := gatewaysOnOneNetwork(1) + repeatDocument(1, model.KindTier, "name: t, vpc: v0", "cidrs: [10.0.0.0/24]") +
 		repeatDocument(5, model.KindAttachment, "name: a#, vpc: v0", "tier: t")
 	services := func(kind model.Kind, spec string) func(int) string {
 		return func(count int) string { return base + repeatDocument(count, kind, "name: s#, vpc: v0", spec) }
@@ -95,11 +95,10 @@ func TestExternalSizeLimits(t *testing.T) {
 		limit int
 		build func(count int) string
 	}{
-		`151 gateways of ExternalNetwork net are active on chassis "a"`: {150, gatewaysOnOneChassis},
-
-		"257 load balancers": {256, services(model.KindLoadBalancer, balancer)},
-		"2010 health probes": {200, services(model.KindLoadBalancer, balancer+", healthCheck: {}")},
-		"52000 matches":      {25, services(model.KindPortForward, "address: 192.0.2.1#, ports: [1-1000], attachment: a0")},
+		"net has 151 gateways": {150, gatewaysOnOneNetwork},
+		"257 load balancers":   {256, services(model.KindLoadBalancer, balancer)},
+		"2010 health probes":   {200, services(model.KindLoadBalancer, balancer+", healthCheck: {}")},
+		"52000 matches":        {25, services(model.KindPortForward, "address: 192.0.2.1#, ports: [1-1000], attachment: a0")},
 	} {
 		require.Empty(t, validateNew(mustLoad(t, c.build(c.limit)), true))
 		found := validateNew(mustLoad(t, c.build(c.limit+1)), true)

@@ -193,6 +193,9 @@ func (s *FloatingIPSpec) validateRelations(v *Validator, r *Resource) {
 	if target := FloatingTargetOf(v.view, r); target != nil {
 		s.validateTarget(v, r, target, gateway)
 		s.validateTargetTier(v, r, target)
+		if isInput(r) {
+			warnAboutMissingDefaultRoute(v, fieldRef{r, s.targetRef(r).Field}, target.Tier)
+		}
 		if s.Distributed && s.Attachment != "" { // the address of a virtual IP is never a backend
 			rejectDistributedBackend(v, target.Resource.ID())
 		}

@@ -3,7 +3,6 @@ package model
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -15,9 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// maxActiveGateways is the number of gateways on one network and chassis above which a broadcast
-// exceeds Open vSwitch's limit of 4,096 resubmits, so that some routers miss it.
-const maxActiveGateways = 150
+// maxBridgedGateways is the number of gateways on one bridged network above which a broadcast exceeds Open vSwitch's
+// limit of 4,096 resubmits. A chassis passes it to every gateway, also to those that are active elsewhere.
+const maxBridgedGateways = 150
 
 // gatewayValidator checks one gateway against other resources.
 type gatewayValidator struct {
@@ -79,50 +78,47 @@ func (g gatewayValidator) checkChassis() {
 		}
 	}
 	g.v.checkBridgeMappings(g.Gateway, g.Network.PhysicalNetwork, g.Chassis(), g.Spec.Chassis)
-	if g.v.Previous(g.Gateway.ID()) == nil {
-		// Listing the stored gateways would make each new gateway read all VPCs.
-		warnAboutGatewayLoad(g.v, fieldRef{g.Gateway, "spec.chassis"}, g.network.ID(), func(View) []*Resource {
-			return slices.Concat(slices.Collect(maps.Values(g.v.input))...)
-		})
+	previous := g.v.Previous(g.Gateway.ID())
+	if previous == nil {
+		g.warnAboutOverload()
+	}
+	isNewList := previous == nil || !slices.Equal(previous.Spec.(*GatewaySpec).Chassis, g.Spec.Chassis)
+	if isNewList && len(g.Spec.Chassis) == 2 && len(g.Network.Chassis) > 2 {
+		g.v.warn(fieldRef{g.Gateway, "spec.chassis"}, twoChassisProblem, twoChassisFix)
 	}
 }
 
-// warnAboutGatewayLoad warns once per network if too many of the listed resources prefer the same chassis.
-func warnAboutGatewayLoad(v *Validator, at fieldRef, network ID, list func(View) []*Resource) {
-	if v.warned[network] {
+// warnAboutOverload warns once per network.
+func (g gatewayValidator) warnAboutOverload() {
+	if g.v.warned[g.network.ID()] {
 		return
 	}
-	v.warned[network] = true
-	view := Unguarded(v.view) // a warning needs no precondition
-	for _, problem := range DescribeGatewayOverload(view, network, list(view)) {
-		v.warn(at, problem, GatewayOverloadFix)
+	g.v.warned[g.network.ID()] = true
+	// Counting the stored gateways would make each new gateway read all VPCs.
+	count := 0
+	for _, resources := range g.v.input {
+		for _, r := range resources {
+			if spec, isGateway := r.Spec.(*GatewaySpec); isGateway && spec.Network == g.Spec.Network {
+				count++
+			}
+		}
+	}
+	if problem := DescribeGatewayOverload(g.network, count); problem != "" {
+		g.v.warn(fieldRef{g.Gateway, "spec.network"}, problem, GatewayOverloadFix)
 	}
 }
 
-// GatewayOverloadFix resolves the problems that DescribeGatewayOverload returns.
-const GatewayOverloadFix = "add chassis to the network, or use a second network"
+// GatewayOverloadFix resolves the problem that DescribeGatewayOverload returns.
+const GatewayOverloadFix = "give the upstream router a virtual MAC, add a network on a second VLAN, or use a routed network"
 
-// DescribeGatewayOverload returns a problem for each chassis that too many gateways of a network prefer.
-// It counts only the gateways among the given resources. A routed network has no such limit, because
-// its chassis know the MACs of the gateways, and send no ARP requests.
-func DescribeGatewayOverload(v View, network ID, resources []*Resource) (problems []string) {
-	active := map[string]int{}
-	for _, r := range resources {
-		if spec, isGateway := r.Spec.(*GatewaySpec); !isGateway || spec.Network != network.Name || !isValid(r, "spec") {
-			continue
-		}
-		if uplink := UplinkOf(v, r); uplink != nil && !uplink.Network.IsRouted() {
-			active[uplink.Chassis()[0]]++
-		}
+// DescribeGatewayOverload returns the problem of an external network with so many gateways, or "".
+// A routed network has no such limit, because the next hop of its gateways is the host, whose MAC does not change.
+func DescribeGatewayOverload(network *Resource, gateways int) string {
+	if gateways <= maxBridgedGateways || NetworkChassisOf(network).IsRouted() {
+		return ""
 	}
-	for _, chassis := range sortedKeys(active) {
-		if active[chassis] > maxActiveGateways {
-			problems = append(problems, fmt.Sprintf("%d gateways of %s are active on chassis %q; "+
-				"with more than %d, some gateways miss ARP broadcasts",
-				active[chassis], network, chassis, maxActiveGateways))
-		}
-	}
-	return problems
+	return fmt.Sprintf("%s has %d gateways; with more than %d, some miss ARP broadcasts, "+
+		"and lose their traffic for minutes if the upstream router gets a new MAC", network.ID(), gateways, maxBridgedGateways)
 }
 
 // checkNetworkOverlaps rejects everything in the VPC's routing table that would hide the network.
@@ -184,7 +180,19 @@ func (g gatewayValidator) checkRoutes() {
 			g.v.rejectFirstInput(fmt.Sprintf("next hop %s is not a neighbor of %s", hop, g.Gateway.ID()),
 				"use the address of a router in "+subnet.String(), fieldRef{g.Gateway, field + ".nextHop"}, fieldRef{g.network, "spec.cidrs"})
 		}
+		g.checkNextHopIsNotBlocked(fieldRef{g.Gateway, field + ".nextHop"}, route.NextHop)
 	}
+}
+
+// checkNextHopIsNotBlocked rejects a blocked host as a next hop. The rows of blockedPrefixes see only the
+// destination of a packet, so guests would reach the host at its other addresses.
+func (g gatewayValidator) checkNextHopIsNotBlocked(at fieldRef, hop netip.Addr) {
+	i := slices.IndexFunc(g.Network.BlockedPrefixes, func(p netip.Prefix) bool { return p.Contains(hop) })
+	if i < 0 || slices.Contains(g.Network.GatewayAddresses, hop) {
+		return
+	}
+	g.v.rejectFirstInput(fmt.Sprintf("next hop %s of %s is in the blockedPrefixes of %s", hop, g.Gateway.ID(), g.network.ID()),
+		"use another router, or block a narrower prefix", at, fieldRef{g.network, fieldpath.Index("spec.blockedPrefixes", i)})
 }
 
 func (g gatewayValidator) checkRoutedTiers() {

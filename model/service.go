@@ -159,6 +159,7 @@ func validateService(v *Validator, r *Resource) {
 		}
 		if s.Tier == "" && isInput(r) {
 			rejectDistributedBackend(v, id)
+			warnAboutMissingDefaultRoute(v, at, backend.Attachment.Tier)
 		}
 		if s.Tier == "" {
 			rejectPrivateBackend(v, s, at, attachment)

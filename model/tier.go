@@ -141,6 +141,7 @@ func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 	if !isInput(r) {
 		return
 	}
+	s.warnAboutPublicAddresses(v, r)
 	if vpc := v.view.Get(VPCID(r.Metadata.VPC)); isValid(vpc, "spec.cidrs") {
 		allowed := vpc.Spec.(*VPCSpec).CIDRs
 		for i, p := range s.CIDRs {

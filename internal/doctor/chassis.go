@@ -96,7 +96,7 @@ func (d *doctor) checkRequestedChassis(c *check.Result) {
 	}
 }
 
-// checkGatewayLoad reports the chassis on which too many gateways of one network are active.
+// checkGatewayLoad reports the networks with too many gateways.
 func (d *doctor) checkGatewayLoad(c *check.Result) {
 	for _, problem := range d.specs.overloads {
 		c.AddWarning(model.GatewayOverloadFix, "%s", problem)

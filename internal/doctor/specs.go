@@ -13,7 +13,7 @@ type specs struct {
 	networks  []*model.Resource
 	// chassisUsers lists, by the name of a chassis, the resources that request it.
 	chassisUsers map[string][]model.ID
-	// overloads describes the chassis with too many gateways of one network.
+	// overloads describes the networks with too many gateways.
 	overloads []string
 	inventory *health.Inventory
 	// resolvers has one element for each VPC with DNS, and resolverQuery reads their state.
@@ -46,8 +46,9 @@ func extractSpecs(graph *model.Graph) *specs {
 	}
 	s.resolverQuery = health.NewQuery(graph, vpcsWithDNS)
 	for _, network := range s.networks {
-		gateways := graph.Referrers(network.ID(), model.IndexOf(model.KindGateway))
-		s.overloads = append(s.overloads, model.DescribeGatewayOverload(graph, network.ID(), gateways)...)
+		if problem := model.DescribeGatewayOverload(network, graph.Count(network.ID(), model.IndexOf(model.KindGateway))); problem != "" {
+			s.overloads = append(s.overloads, problem)
+		}
 	}
 	return s
 }

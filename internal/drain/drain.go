@@ -257,24 +257,13 @@ func (p *planner) updateNetwork(after model.NetworkChassis) {
 	}
 	p.batch.PutRecord(id, before.Network, after.Network)
 	p.addChange(api.ActionUpdate, id, "status.drains", before.Drains, after.Drains)
-	gateways := before.Gateways(view)
-	p.warnAboutOverload(after.Network, gateways)
-	for _, gateway := range gateways {
+	for _, gateway := range before.Gateways(view) {
 		g := chassisGroup{gateway: gateway, before: before.OrderFor(gateway), after: after.OrderFor(gateway)}
 		if !slices.Equal(g.before, g.after) {
 			g.old = translate.ChassisGroup(p.snap.Owner(), gateway, g.before)
 			g.want = translate.ChassisGroup(p.snap.Owner(), gateway, g.after)
 			p.groups = append(p.groups, g)
 		}
-	}
-}
-
-// warnAboutOverload warns if too many gateways prefer one of the remaining chassis.
-func (p *planner) warnAboutOverload(network *model.Resource, gateways []*model.Resource) {
-	desired := p.snap.Graph.Clone()
-	desired.Put(network)
-	for _, problem := range model.DescribeGatewayOverload(desired, network.ID(), gateways) {
-		p.warnings = append(p.warnings, network.FieldWarning("", problem, "keep the drain short"))
 	}
 }
 

@@ -394,7 +394,7 @@ func TestPlanNamesTheGatewaysThatMove(t *testing.T) {
 	}
 	require.Contains(t, f.plan(gateway("g", "chassis: [c, b]")).Diagnostics.String(),
 		`Gateway shop/g: spec.chassis: moves from chassis "b" to "c"`)
-	require.Empty(t, f.plan(gateway("g", "chassis: [b, c]")).Diagnostics)
+	requireDisruptions(t, f.plan(gateway("g", "chassis: [b, c]")).Diagnostics)
 
 	f.apply(gateway("g", "chassis: [b]"))
 	require.Contains(t, f.plan(gateway("g", "chassis: [b, c]")).Diagnostics.String(), "gets its first standby chassis can pause")

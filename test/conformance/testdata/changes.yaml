@@ -16,24 +16,24 @@
   spec: {limits: {tiers: -1, vpcs: 2}}
   error: must not be negative
 - put: ExternalNetwork public
-  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2]}
+  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2, gw3]}
 - put: ExternalNetwork public
-  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2], pools: [198.51.100.1]}
+  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2, gw3], pools: [198.51.100.1]}
   error: outside the network
 
 # The modes of a network.
 - put: ExternalNetwork fabric
-  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2]}
+  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2, gw3]}
 - put: ExternalNetwork fabric
-  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2], mode: routed}
+  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2, gw3], mode: routed}
   error: is required on a routed network
 - put: ExternalNetwork fabric
-  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2], mode: routed, blockedPrefixes: []}
+  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2, gw3], mode: routed, blockedPrefixes: []}
 - put: ExternalNetwork public
-  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2], mode: routed, blockedPrefixes: []}
+  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2, gw3], mode: routed, blockedPrefixes: []}
   error: only one routed network
 - put: ExternalNetwork fabric
-  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2], mode: bridged, blockedPrefixes: [192.0.2.0/24]}
+  spec: {physicalNetwork: fabric, cidrs: [198.51.100.0/24], chassis: [gw1, gw2, gw3], mode: bridged, blockedPrefixes: [192.0.2.0/24]}
 - delete: ExternalNetwork fabric
 
 # A VPC with two tiers.
@@ -182,9 +182,9 @@
   spec: {network: public, snat: true}
   traffic: + db -> outside all
 - put: ExternalNetwork public
-  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2], routablePrefixes: [10.0.0.0/8]}
+  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2, gw3], routablePrefixes: [10.0.0.0/8]}
 - put: ExternalNetwork public
-  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2], routablePrefixes: [10.0.0.0/8], mode: routed, blockedPrefixes: []}
+  spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2, gw3], routablePrefixes: [10.0.0.0/8], mode: routed, blockedPrefixes: []}
   error: is immutable while the network has gateways
 - put: Route shop/office
   spec: {destination: 172.16.0.0/16, nextHops: [{attachment: web-1}]}

@@ -106,6 +106,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		run("drains", isProbed, d.checkDrains),
 		run("gateways", isProbed, d.withSurvey(d.checkGateways)),
 		run("backends", isProbed, d.withSurvey(checkBackends)),
+		run("next-hops", isProbed, d.withSurvey(checkNextHops)),
 		run("agents", isProbed, d.checkAgents),
 		run("dns", isProbed, d.checkDNS),
 		capacity,

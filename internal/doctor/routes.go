@@ -72,10 +72,10 @@ func (d *doctor) checkTunnelsAreBlocked(c *check.Result, network *model.Resource
 // checkRouteKeepers reports the chassis of a network on which no agent is known to add and delete routes.
 func (d *doctor) checkRouteKeepers(c *check.Result, hosts *health.Snapshot, network *health.NetworkSurvey) {
 	for _, uplink := range network.Uplinks {
-		if problem := hosts.ExplainStaleRoutes(network.Network, uplink.Chassis); problem != "" && len(uplink.Drained) > 0 {
-			c.AddWarning(health.StaleRoutesFix, "%s: %s", network.Network.ID(), problem)
-		}
 		if !uplink.Cause.LacksAgent() {
+			if problem := hosts.ExplainStaleRoutes(network.Network, uplink.Chassis); problem != "" && len(uplink.Drained) > 0 {
+				c.AddWarning(health.StaleRoutesFix, "%s: %s", network.Network.ID(), problem)
+			}
 			continue
 		}
 		problem := fmt.Sprintf("%s: %s, so its routes may be missing or stale", network.Network.ID(), uplink.Reason)

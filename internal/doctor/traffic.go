@@ -132,8 +132,9 @@ func (d *doctor) checkDrains(_ context.Context, c *check.Result) {
 		case model.DrainUplinkDown:
 			fix = "repair the uplink; ovn-vpc serve with --sb ends the drain once the uplink is stable"
 		case model.DrainUnresponsive:
-			problem += ", because it did not claim its gateways"
-			fix = "check the host and its ovn-controller; ovn-vpc serve with --sb ends the drain once the chassis is alive"
+			problem += ", because it has failed or did not claim its gateways"
+			fix = "check the host and its ovn-controller; ovn-vpc serve with --sb ends the drain once the chassis is alive " +
+				"and, on a routed network, its agent answers"
 		case model.DrainHoldDown:
 			problem += fmt.Sprintf(" until %s, because it has failed repeatedly", drain.Until.Format(time.RFC3339))
 			fix = "ovn-vpc serve with --sb ends the drain at that time; " +
@@ -223,6 +224,44 @@ func checkBackends(survey *health.Survey, c *check.Result) {
 	if total == 0 {
 		c.Summary = nothingToCheck
 	}
+}
+
+// checkNextHops reports the Routes whose next hops are all down, or that use a virtual IP that is down.
+// Like checkBackends, it only warns.
+func checkNextHops(survey *health.Survey, c *check.Result) {
+	failed := 0
+	for _, route := range survey.Routes {
+		var problems []string
+		fix := "start the guests, or give the Route other next hops"
+		hasFailedVirtualIP := false
+		for _, hop := range route.NextHops {
+			if hop.Failure == "" {
+				continue
+			}
+			problems = append(problems, hop.ID.String()+" "+hop.Failure)
+			if hop.ID.Kind == model.KindVirtualIP {
+				hasFailedVirtualIP = true
+				fix = suggestVirtualIPFix(hop)
+			}
+		}
+		if len(problems) == len(route.NextHops) {
+			failed++
+			c.AddWarning(fix, "%s loses its traffic: %s", route.ID, diag.Abbreviate(problems))
+		} else if hasFailedVirtualIP {
+			c.AddWarning(fix, "%s loses some of its traffic: %s", route.ID, diag.Abbreviate(problems))
+		}
+	}
+	c.Summary = fmt.Sprintf("%d of %d Routes have a working next hop", len(survey.Routes)-failed, len(survey.Routes))
+	if len(survey.Routes) == 0 {
+		c.Summary = nothingToCheck
+	}
+}
+
+func suggestVirtualIPFix(hop health.NextHopSurvey) string {
+	if hop.IsCutOff {
+		return "repair that chassis, or remove the holder from spec.attachments of the virtual IP, so that another guest's announcement counts"
+	}
+	return "start a guest of the virtual IP, and let it announce the address; keepalived repeats that only with garp_master_refresh"
 }
 
 const nothingToCheck = "there are none"

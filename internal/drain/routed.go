@@ -13,6 +13,7 @@ import (
 
 // checkAgents rejects a change of a routed network's drains if the routes could not follow the gateways. The agent of
 // the old chassis must delete them, or else two chassis attract the traffic, and that of the new chassis must add them.
+// Only the chassis in maintenance needs no agent: after a reboot without one, a drain is what restores the traffic.
 func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, observed *health.Snapshot) (diags diag.Diagnostics) {
 	if !before.IsRouted() {
 		return nil
@@ -47,7 +48,9 @@ func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, obser
 		}
 	}
 	for _, uplink := range observed.Uplinks(network) {
-		if uplink.Cause.LacksAgent() && slices.Contains(involved, uplink.Chassis) {
+		entersMaintenance := after.IsDrained(uplink.Chassis, model.DrainMaintenance) &&
+			!before.IsDrained(uplink.Chassis, model.DrainMaintenance)
+		if uplink.Cause.LacksAgent() && slices.Contains(involved, uplink.Chassis) && !entersMaintenance {
 			diags = append(diags, reject("their routes would not follow: "+uplink.Reason,
 				fmt.Sprintf("start ovn-vpc-agent on %s with the services routes and uplinks; if it runs, see ovn-vpc doctor", uplink.Chassis)))
 		}

@@ -33,7 +33,7 @@ func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
 		isStandby := func(chassis string) bool { return chassis != state.Chassis && IsUsable(s.Uplink(g.network, chassis)) }
 		state.Gateway.HasStandby = new(slices.ContainsFunc(g.chassis, isStandby))
 	}
-	switch {
+	switch refusal := s.explainRefusedRoute(g.port); {
 	case !s.IsAvailable():
 		state.Gateway.State = model.PathUnknown
 		state.Reason = noSouthbound
@@ -56,6 +56,9 @@ func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
 	case uplink.Cause.LacksAgent():
 		state.Gateway.State = model.PathUnknown
 		state.Reason = uplink.Reason
+	case refusal != "":
+		state.Gateway.State = model.PathDown
+		state.Reason = refusal
 	case state.Unverified:
 		state.Gateway.State = model.PathUnknown
 	default:
@@ -123,5 +126,5 @@ func (s *Snapshot) explainDistributedIP(ip *distributedIP) string {
 	if uplink := s.Uplink(ip.network, host); uplink.State == model.PathDown || uplink.Cause.LacksAgent() {
 		return uplink.Reason
 	}
-	return ""
+	return s.explainRefusedRoute(ip.port)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -28,19 +29,22 @@ import (
 //
 // An unresponsive chassis may still forward, so the gateways that it has claimed stay on it. Those are Kept.
 //
-// A routed network also needs the agent of a chassis, for the routes. That adds the two steps of Decide that say so.
+// A routed network also needs the agent of a chassis, for the routes. That adds the two steps of Decide that say so,
+// and one more way into Unresponsive: a chassis fails, and stays there until its agent answers. See chooseUnresponsive.
 type GatewayFailover struct {
 	// The caller may leave out the expensive inputs while they cannot matter:
 	//
 	//	input                         needed if
-	//	Liveness                      an uplink is down, a chassis has missed a probe, or one is not in service
-	//	Gateways and their Bindings   a chassis has missed a probe or is in Unresponsive,
-	//	                              or Liveness is needed and HasChassisWithoutAgent
+	//	Gateways and their Bindings   a chassis has missed a probe or is in Unresponsive, or MissesAnyAgent
+	//	Liveness                      the same, or an uplink is down, or a chassis is not in service
 	*Snapshot
 	Network model.NetworkChassis
 	// Gateways are those of the network.
 	Gateways []*model.Resource
-	Now      time.Time
+	// Unanswered has the chassis whose agent the caller can ask, but has no answer from. Only missesAgent uses it.
+	// Snapshot.Agents must be empty, because a firewall in front of the agents must not turn off the failover.
+	Unanswered []string
+	Now        time.Time
 }
 
 // Decide returns the automatic drains that the network should have. Each step uses only the results of the earlier ones.
@@ -68,9 +72,28 @@ func (f GatewayFailover) Decide() model.AutomaticDrains {
 	return next
 }
 
-// HasChassisWithoutAgent reports whether no agent is known to keep the routes on a chassis of the network.
-func (f GatewayFailover) HasChassisWithoutAgent() bool {
-	return slices.ContainsFunc(f.Uplinks(f.Network.Network), func(uplink model.UplinkStatus) bool { return uplink.Cause.LacksAgent() })
+// MissesAnyAgent reports whether the network is routed, and no agent is known to keep the routes on one of its chassis.
+func (f GatewayFailover) MissesAnyAgent() bool {
+	return slices.ContainsFunc(f.Network.Chassis, f.missesAgent)
+}
+
+// missesAgent reports whether a routed network has no agent on a chassis.
+// It does not rely on the agent's report alone, because that survives a loss of power, and the routes do not.
+func (f GatewayFailover) missesAgent(chassis string) bool {
+	result := sbdb.ParseUplinkReport(f.Configs[chassis][sbdb.CMSOptions])[f.Network.Name()]
+	reports := result != sbdb.UplinkUnchecked && f.HasService(chassis, sbdb.ServiceRoutes)
+	return f.Network.IsRouted() && (!reports || slices.Contains(f.Unanswered, chassis))
+}
+
+// isPassedOver reports whether OVN has made a gateway active on a chassis in service, although the gateway prefers this one.
+func (f GatewayFailover) isPassedOver(chassis string) bool {
+	return slices.ContainsFunc(f.Gateways, func(gateway *model.Resource) bool {
+		order := f.Network.OrderFor(gateway)
+		active := f.Locate(gateway)
+		// A gateway on a drained chassis is about to move.
+		isInService := active != "" && f.Network.IsAvailable(active)
+		return isInService && slices.Contains(order, chassis) && slices.Index(order, chassis) < slices.Index(order, active)
+	})
 }
 
 func (f GatewayFailover) hasNewFailure(present, next model.AutomaticDrains) bool {
@@ -118,11 +141,18 @@ func (s *Snapshot) ElectChassis(network *model.Resource, order []string) string 
 }
 
 // chooseUnresponsive returns the sorted chassis that keep a gateway unclaimed, or did so and are not alive yet.
+// On a routed network, it adds those that have failed and have no agent. OVN would return their gateways after a reboot.
 func (f GatewayFailover) chooseUnresponsive(present []string) []string {
 	// Lagging is not enough, because an increment of nb_cfg can make a dead chassis look so.
 	drained := slices.DeleteFunc(slices.Clone(present), func(chassis string) bool { return f.Liveness.Of(chassis) == api.LivenessAlive })
+	for _, chassis := range f.Network.Chassis {
+		hasFailed := slices.Contains(present, chassis) || f.Liveness.Of(chassis) == api.LivenessUnresponsive || f.isPassedOver(chassis)
+		if hasFailed && f.missesAgent(chassis) {
+			drained = append(drained, chassis)
+		}
+	}
 	if !slices.ContainsFunc(f.Network.Chassis, f.IsResponsive) {
-		return drained
+		return sortNames(drained)
 	}
 	for _, gateway := range f.Gateways {
 		if binding, hasBinding := f.Bindings[translate.BindingName(gateway)]; hasBinding && binding.Chassis == "" {
@@ -189,7 +219,7 @@ func (f GatewayFailover) chooseHeldDown(present, next model.AutomaticDrains) (he
 			isHeld = failures.HoldDown() > 0 && hasAlternative && !hasGateways
 		case slices.Contains(present.HoldDown, chassis):
 			mayEnd := failures.HasWorkedFor(failures.HoldDown(), f.Now) || !hasAlternative
-			isHeld = !mayEnd || !isUsable(chassis)
+			isHeld = !mayEnd || !isUsable(chassis) || f.missesAgent(chassis)
 		}
 		if isHeld {
 			held = append(held, chassis)

@@ -107,6 +107,18 @@ func (s *Snapshot) CompareRoutes(in *Inventory, agents map[string]api.AgentRoute
 	return faults
 }
 
+// explainRefusedRoute returns why the chassis that has bound a port lacks one of the port's routes, or "".
+// The agent's own error can name the host's networks, so only doctor shows it.
+func (s *Snapshot) explainRefusedRoute(port string) string {
+	chassis := s.Bindings[port].Chassis
+	for _, refused := range s.Agents.Statuses[chassis].RefusedRoutes {
+		if refused.Port == port {
+			return fmt.Sprintf("chassis %q has refused the route for %s: see ovn-vpc doctor", chassis, refused.Prefix)
+		}
+	}
+	return ""
+}
+
 // StaleRoutesFix is the advice for the problem that ExplainStaleRoutes returns.
 const StaleRoutesFix = "if the host still runs, repair its ovn-controller and its agent, or stop its BGP daemon"
 
@@ -120,8 +132,7 @@ func (s *Snapshot) ExplainStaleRoutes(network *model.Resource, chassis string) s
 	if s.Liveness.Of(chassis) == api.LivenessUnresponsive {
 		return fmt.Sprintf("chassis %q is unresponsive, %s", chassis, consequence)
 	}
-	// The uplink's cause shows a silent agent too, unless the agent has reported a failure before.
-	if _, isSilent := s.Agents.Silent[chassis]; isSilent && !s.Uplink(network, chassis).Cause.LacksAgent() {
+	if _, isSilent := s.Agents.Silent[chassis]; isSilent || s.Uplink(network, chassis).Cause.LacksAgent() {
 		return fmt.Sprintf("the agent on chassis %q does not answer, %s", chassis, consequence)
 	}
 	return ""

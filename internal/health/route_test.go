@@ -3,6 +3,7 @@ package health_test
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -86,6 +87,54 @@ func TestGatewaysReturnOnlyWhenBothAgentsReport(t *testing.T) {
 	assert.Equal(t, drained, s.decide("stopped up up"), "a would add no routes")
 	assert.Equal(t, drained, s.decide("up stopped up"), "b would keep its routes")
 	assert.Empty(t, s.decide("up up stopped"))
+}
+
+// After a loss of power, Open vSwitch still has the agent's last report, but the kernel has no routes.
+func TestGatewaysReturnAfterAFailureOnlyWhenTheAgentAnswers(t *testing.T) {
+	s := newRoutedScene(t)
+	gateway := s.addGateway("a b c", "a")
+	s.Unanswered = []string{"a"}
+	assert.Empty(t, s.decide("up up up"), "a silent agent alone moves nothing")
+
+	const drained = "a (unresponsive)"
+	s.claim(gateway, "b")
+	assert.Equal(t, drained, s.decide("up up up"), "OVN notices the failure before any probe does")
+	assert.Equal(t, drained, s.decide("unresponsive up up"))
+	assert.Equal(t, drained, s.decide("up up up"), "the host is back without its agent")
+	assert.Equal(t, "b c a", s.orderOf(gateway))
+	s.Unanswered = nil
+	assert.Equal(t, drained, s.decide("stopped up up"))
+	assert.Empty(t, s.decide("up up up"))
+}
+
+func TestStandbyAwaitsItsAgentToo(t *testing.T) {
+	s := newRoutedScene(t)
+	s.addGateway("a b c", "a")
+	s.Unanswered = []string{"b"}
+	assert.Equal(t, "b (unresponsive)", s.decide("up unresponsive up"))
+	assert.Equal(t, "b (unresponsive)", s.decide("up up up"))
+	assert.Contains(t, s.decide("no-route up missing"), "b (unresponsive)", "a short fault of the others must not end the wait")
+
+	bridged := newFailoverScene(t)
+	bridged.addGateway("a b c", "b")
+	bridged.Unanswered = []string{"a"}
+	assert.Empty(t, bridged.decide("unresponsive up up"))
+}
+
+func TestRefusedRouteIsInTheGatewaysStatus(t *testing.T) {
+	s := newRoutedScene(t)
+	gateway := s.addGateway("a b c", "a")
+	g := load(t, "a", document("Gateway", "name: out, vpc: v0", "network: public"), document("VPC", "name: v0", "cidrs: [10.0.0.0/16]"))
+	g.Put(s.Network.Network)
+	s.decide("up up up")
+	refused := api.AgentRoute{Prefix: netip.MustParsePrefix("203.0.113.10/32"), Port: translate.BindingName(gateway), Error: "overlaps eth0"}
+	for chassis, want := range map[string]model.PathState{"a": model.PathDown, "b": model.PathUp} {
+		s.Agents = health.NewAgents(map[string]api.AgentStatus{chassis: {RefusedRoutes: []api.AgentRoute{refused}}}, nil)
+		state := s.StateOf(g, gateway)
+		assert.Equal(t, want, state.Gateway.State)
+		assert.Equal(t, want == model.PathDown, strings.Contains(state.Reason, "203.0.113.10/32"))
+		assert.NotContains(t, state.Reason, "eth0", "tenants read the reason")
+	}
 }
 
 func TestUnclaimedGatewayLeavesAnUnresponsiveChassisOfARoutedNetwork(t *testing.T) {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -16,11 +17,12 @@ type Inventory struct {
 	distributedIPs []*distributedIP
 	balancers      []*model.Service
 	routes         []route
+	nextHops       map[model.ID][]*model.Resource // by Route
 }
 
 // NewInventory extracts the inventory from a graph that has all VPCs.
 func NewInventory(g *model.Graph) *Inventory {
-	in := &Inventory{networks: model.List(g, model.SharedScope, model.KindExternalNetwork)}
+	in := &Inventory{networks: model.List(g, model.SharedScope, model.KindExternalNetwork), nextHops: map[model.ID][]*model.Resource{}}
 	resources := slices.Clone(in.networks)
 	for _, vpc := range g.Scopes() {
 		for _, r := range model.List(g, vpc, model.KindGateway) {
@@ -38,18 +40,25 @@ func NewInventory(g *model.Graph) *Inventory {
 			in.balancers = append(in.balancers, model.ServiceOf(g, r))
 			resources = append(resources, r)
 		}
+		for _, r := range model.List(g, vpc, model.KindRoute) {
+			if hops := listNextHops(g, r); len(hops) > 0 {
+				in.nextHops[r.ID()] = hops
+				resources = append(resources, hops...)
+			}
+		}
 	}
 	in.Query = NewQuery(g, resources)
 	return in
 }
 
-// IsEmpty reports whether the installation has neither external networks nor load balancers.
-func (in *Inventory) IsEmpty() bool { return len(in.networks) == 0 && len(in.balancers) == 0 }
+// IsEmpty reports whether the installation has no external networks, load balancers or next hops.
+func (in *Inventory) IsEmpty() bool { return len(in.networks)+len(in.balancers)+len(in.nextHops) == 0 }
 
-// Survey is the state of all uplinks, gateways and backends of an installation.
+// Survey is the state of all uplinks, gateways, backends and next hops of an installation.
 type Survey struct {
 	Networks      []*NetworkSurvey
 	LoadBalancers []LoadBalancerSurvey
+	Routes        []RouteSurvey
 }
 
 // NetworkSurvey is the state of an external network and its gateways.
@@ -115,6 +124,13 @@ func (s *Snapshot) Survey(in *Inventory) *Survey {
 	}
 	for _, service := range in.balancers {
 		survey.LoadBalancers = append(survey.LoadBalancers, LoadBalancerSurvey{service.Resource.ID(), s.describeBackends(service)})
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(in.nextHops), model.CompareIDs) {
+		route := RouteSurvey{ID: id}
+		for _, hop := range in.nextHops[id] {
+			route.NextHops = append(route.NextHops, s.evaluateNextHop(hop))
+		}
+		survey.Routes = append(survey.Routes, route)
 	}
 	return survey
 }

@@ -25,6 +25,8 @@ type AgentStatus struct {
 	Services   []string    `json:"services"`
 	Plugs      []AgentPlug `json:"plugs"`
 	Conditions []Condition `json:"conditions,omitempty"`
+	// RefusedRoutes has the first route of each port that the kernel does not have.
+	RefusedRoutes []AgentRoute `json:"refusedRoutes,omitempty"`
 }
 
 // AgentPlug is an attachment whose interface an agent has created, or has failed to create.

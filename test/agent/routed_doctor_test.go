@@ -83,6 +83,8 @@ func TestDoctorAgreesWithTheRoutesOfAgents(t *testing.T) {
 
 	configure("hv2", "ip address add 203.0.113.21/31 dev fabric")
 	waitForOutput("doctor", `the agent on chassis "hv2" cannot route 203.0.113.20/32 of Gateway shop/out (refused`, "failed   gateways")
+	waitForOutput("get gateway out --vpc shop -o jsonpath={.status.state}:{.status.reason}",
+		`down:chassis "hv2" has refused the route for 203.0.113.20/32`)
 
 	// The agent of another installation must leave the port and its routes alone.
 	const other = `{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {name: other},

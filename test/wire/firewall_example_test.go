@@ -1,10 +1,13 @@
 package wire_test
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"os"
 	"path"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,6 +48,7 @@ func TestFirewallExample(t *testing.T) {
 	t.Run("NAT", w.testFirewallNAT)
 	// The earlier tests change only the first firewall, which could lose the election on a busy host.
 	defer w.startFirewall(t, w.fw2)()
+	t.Run("SplitBrain", w.testSplitBrain)
 	t.Run("Failover", w.testFirewallFailover)
 	t.Run("FailsClosed", w.testWithoutFirewalls)
 }
@@ -112,9 +116,7 @@ func (w *paymentsLab) changeRules(t *testing.T, command string) {
 func (w *paymentsLab) waitForActiveFirewall(t *testing.T, want *guest) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		objects, err := w.engine.Get(t.Context(), api.Filter{Kind: model.KindVirtualIP, VPC: "payments"})
-		require.NoError(c, err)
-		require.Equal(c, path.Base(want.port), objects[0].Status.(*model.VirtualIPStatus).Holder)
+		require.Equal(c, path.Base(want.port), w.readHolder(c))
 	}, waitTimeout, pulseInterval)
 	waitForEcho(t, w.internet, "tcp", paymentsSite)
 	waitForEcho(t, w.web.Guest, "tcp", paymentsAllowed)
@@ -157,6 +159,45 @@ func (w *paymentsLab) testFirewallNAT(t *testing.T) {
 		add rule inet firewall postrouting ip saddr 10.190.1.0/24 masquerade`)
 	waitForConversations(t, answeredBy(w.internet, "192.0.2.200"), log.start(t, w.web.Guest, "tcp", server))
 	waitForEcho(t, w.internet, "tcp", paymentsSite)
+}
+
+// testSplitBrain lets the standby take the address, as it does when its host loses its tunnels, and applies the guide's remedy.
+func (w *paymentsLab) testSplitBrain(t *testing.T) {
+	setHolders := func(names string) {
+		spec := `tier: firewall, addresses: [10.190.9.10], attachments: [` + names + "]"
+		w.apply(t, resourceYAML("VirtualIP", "firewall, vpc: payments", spec))
+	}
+	w.exec(t, w.fw2, "nft", "insert rule inet firewall input ip protocol vrrp drop; insert rule inet firewall forward drop; "+
+		"add chain inet firewall output { type filter hook output priority filter; }; add rule inet firewall output ip protocol vrrp drop")
+	require.EventuallyWithT(t, func(c *assert.CollectT) { require.Equal(c, "fw-2", w.readHolder(c)) }, waitTimeout, pulseInterval)
+
+	// The first firewall has noticed nothing. Only garp_master_refresh makes it announce the address again.
+	setHolders("fw-1")
+	w.waitForActiveFirewall(t, w.fw1)
+
+	w.exec(t, w.fw2, "nft", "--file", firewallExample+"nftables.conf")
+	setHolders("fw-1, fw-2")
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		var masters []*guest
+		for _, g := range []*guest{w.fw1, w.fw2} {
+			addresses, err := g.Exec(t.Context(), "ip", "address")
+			require.NoError(c, err)
+			if strings.Contains(addresses, "10.190.9.10/") {
+				masters = append(masters, g)
+			}
+		}
+		require.Len(c, masters, 1)
+		w.fw1, w.fw2 = masters[0], slices.DeleteFunc([]*guest{w.fw1, w.fw2}, func(g *guest) bool { return g == masters[0] })[0]
+	}, waitTimeout, pulseInterval)
+	w.waitForActiveFirewall(t, w.fw1)
+}
+
+func (w *paymentsLab) readHolder(t require.TestingT) string {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	defer cancel()
+	objects, err := w.engine.Get(ctx, api.Filter{Kind: model.KindVirtualIP, VPC: "payments"})
+	require.NoError(t, err)
+	return objects[0].Status.(*model.VirtualIPStatus).Holder
 }
 
 func (w *paymentsLab) testFirewallFailover(t *testing.T) {

@@ -35,12 +35,14 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     gateways         each gateway is active on a chassis that can carry its traffic
     backends         no load balancer sends connections to a backend that cannot
                      serve (only a warning)
+    next-hops        each Route has a running next hop, and its virtual IPs have a
+                     holder on a working chassis (only a warning)
     agents           each agent that can be asked answers, and has created the
                      interfaces that attachments request with spec.plug
     dns              if a VPC has DNS enabled, each chassis with its guests has an
                      agent, and the agent reaches an upstream DNS server
     capacity         the logical switches and routers use less than 80% of OVN's limit,
-                     and no chassis is preferred by over 150 gateways of one network
+                     and no bridged network has over 150 gateways
     quotas           each tenant has an offering that sets every limit (only a warning)
     drift            OVN's rows match the specs, and no unmanaged row affects traffic
 

@@ -23,8 +23,8 @@ the gateways could end up without a working chassis.
 
 On a routed network, the agents must move the routes. The command needs the
 southbound database, and fails unless the agents report on the chassis that gateways
-leave and on those that they move to. An unresponsive chassis can be drained once its
-gateways have failed over.
+move to. If the agent of the drained chassis is silent, the command warns about stale
+routes. An unresponsive chassis can be drained once its gateways have failed over.
 --wait hv waits neither for the agents' routes nor for BGP.
 
 With --server, the command needs the role admin in all VPCs.`
@@ -43,7 +43,8 @@ it is unresponsive, or because another chassis has a better uplink.
 
 The command also ends the hold-down of a chassis that has failed repeatedly.
 
-On a routed network, it needs the same reports of the agents as "ovn-vpc drain".
+On a routed network, the agents must report on the chassis that gateways leave, and on
+those that they move to.
 
 With --server, the command needs the role admin in all VPCs.`
 

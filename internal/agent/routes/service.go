@@ -268,6 +268,19 @@ func (s *Service) ReadRoutes() (api.AgentRoutes, error) {
 	return api.AgentRoutes{}, errors.New("the agent has not read the southbound database yet")
 }
 
+// ListRefused returns the first route of each port that the kernel does not have. It does not wait.
+func (s *Service) ListRefused() (refused []api.AgentRoute) {
+	routes, _ := s.ReadRoutes() // without them, nothing was refused
+	isListed := map[string]bool{}
+	for _, r := range routes.Items {
+		if r.Error != "" && !isListed[r.Port] {
+			isListed[r.Port] = true
+			refused = append(refused, r)
+		}
+	}
+	return refused
+}
+
 // ListPublicPrefixes returns the cidrs of the routed networks that concern the host, as far as they are known.
 func (s *Service) ListPublicPrefixes() (prefixes []netip.Prefix) {
 	if networks := s.networks.Load(); networks != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,6 +38,7 @@ type fakeAgent struct {
 	*httptest.Server
 	f       *fixture
 	chassis string
+	isDown  atomic.Bool
 
 	mu sync.Mutex
 	// answers are the next lists of routes. The last one repeats.
@@ -62,6 +64,9 @@ func newRoutedFixture(t *testing.T) (*fixture, map[string]*fakeAgent) {
 func (a *fakeAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.isDown.Load() {
+		panic(http.ErrAbortHandler)
+	}
 	if r.URL.Path != api.AgentRoutesPath {
 		_ = json.NewEncoder(w).Encode(api.AgentStatus{})
 		return
@@ -87,6 +92,7 @@ func (a *fakeAgent) report(result sbdb.UplinkResult) {
 func TestGatewayLeavesAChassisWithoutDefaultRoute(t *testing.T) {
 	f, agents := newRoutedFixture(t)
 	l := f.newManualLoop("default", f.sandbox.SB())
+	l.askAgents(t.Context())
 	agents["hv1"].report(sbdb.UplinkUnchecked)
 	agents["hv2"].report(sbdb.UplinkUnchecked)
 	l.settle(t.Context())
@@ -108,6 +114,23 @@ func TestGatewayLeavesAChassisWithoutDefaultRoute(t *testing.T) {
 	require.Equal(t, "hv1 hv3 hv2", f.readGatewayOrder())
 }
 
+func TestGatewayDoesNotReturnToAChassisWithoutAgent(t *testing.T) {
+	f, agents := newRoutedFixture(t)
+	l := f.newManualLoop("default", f.sandbox.SB())
+	react := func() string {
+		l.askAgents(t.Context())
+		l.settle(t.Context())
+		return f.readGatewayOrder()
+	}
+	agents["hv1"].isDown.Store(true)
+	require.Equal(t, "hv1 hv2 hv3", react())
+	f.sbctl("lsp-unbind %[1]s -- lsp-bind %[1]s hv2", gatewayPort)
+	require.Equal(t, "hv2 hv3 hv1", react())
+	require.Equal(t, "hv2 hv3 hv1", react())
+	agents["hv1"].isDown.Store(false)
+	require.Equal(t, "hv1 hv2 hv3", react())
+}
+
 func TestDrainNoticesAKilledAgent(t *testing.T) {
 	f, agents := newRoutedFixture(t)
 	l := f.newManualLoop("default", f.sandbox.SB())
@@ -116,10 +139,11 @@ func TestDrainNoticesAKilledAgent(t *testing.T) {
 
 	// No gateway leaves hv3 or moves to it.
 	agents["hv3"].Close()
-	_, err := server.Drain(t.Context(), "hv1", api.WaitNone)
-	require.NoError(t, err)
-
 	agents["hv1"].Close()
+	result, err := server.Drain(t.Context(), "hv1", api.WaitNone)
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(result.Diagnostics), "stale routes")
+
 	_, err = server.Undrain(t.Context(), "hv1", api.WaitNone)
 	require.ErrorContains(t, err, `their routes would not follow: the agent on chassis "hv1" does not answer`)
 	_, err = server.Drain(t.Context(), "hv2", api.WaitNone)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // The time between two requests to an agent is agentInterval, plus agentIntervalPerChassis for each chassis.
@@ -35,7 +37,14 @@ type tunnelEvidence struct {
 // its own, so that a silent agent delays no reaction. It returns the time until its next call.
 func (l *Loop) askAgents(ctx context.Context) (pause time.Duration) {
 	var evidence tunnelEvidence
-	defer func() { l.opts.Engine.LatestAgents.Store(evidence.agents) }() // old answers are no evidence, even after a panic
+	defer func() {
+		previous := l.opts.Engine.LatestAgents.Load()
+		l.opts.Engine.LatestAgents.Store(evidence.agents) // old answers are no evidence, even after a panic
+		haveSameChassis := maps.EqualFunc(previous.Statuses, evidence.agents.Statuses, func(_, _ api.AgentStatus) bool { return true })
+		if !haveSameChassis {
+			l.requestRound() // gateways may wait for an agent
+		}
+	}()
 	l.evidence.Store(nil)
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

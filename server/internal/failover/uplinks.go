@@ -86,17 +86,17 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *sbdb.MirrorState) erro
 func (l *Loop) readNetwork(ctx context.Context, state *sbdb.MirrorState, network model.NetworkChassis,
 	readLiveness func() (*health.Liveness, error)) (f health.GatewayFailover, err error) {
 	f = health.GatewayFailover{
-		Snapshot: &health.Snapshot{Owner: l.opts.Engine.Owner, Configs: state.Configs, Liveness: &health.Liveness{}},
-		Network:  network,
-		Now:      l.opts.Engine.Now(),
+		Snapshot:   &health.Snapshot{Owner: l.opts.Engine.Owner, Configs: state.Configs, Liveness: &health.Liveness{}},
+		Network:    network,
+		Unanswered: l.listUnanswered(ctx, state, network),
+		Now:        l.opts.Engine.Now(),
 	}
 	present := network.AutomaticDrains()
-	needsClaims := len(present.Unresponsive) > 0 || slices.ContainsFunc(network.Chassis, l.hasMissedProbe)
+	needsClaims := len(present.Unresponsive) > 0 || slices.ContainsFunc(network.Chassis, l.hasMissedProbe) || f.MissesAnyAgent()
 	if needsClaims || slices.ContainsFunc(network.Chassis, present.Has) || f.HasFailedUplink(network.Network) {
 		if f.Liveness, err = readLiveness(); err != nil {
 			return f, err
 		}
-		needsClaims = needsClaims || f.HasChassisWithoutAgent()
 	}
 	if !needsClaims {
 		return f, nil
@@ -106,6 +106,23 @@ func (l *Loop) readNetwork(ctx context.Context, state *sbdb.MirrorState, network
 	}
 	f.Bindings, err = l.opts.Engine.SB.ReadGatewayBindings(ctx)
 	return f, err
+}
+
+// listUnanswered returns the chassis of a routed network whose agent was silent, or has not been asked since the chassis registered.
+func (l *Loop) listUnanswered(ctx context.Context, state *sbdb.MirrorState, network model.NetworkChassis) (unanswered []string) {
+	if !network.IsRouted() {
+		return nil
+	}
+	e := l.opts.Engine
+	urls := health.FindAgentURLs(state.Configs, e.Owner)
+	answers := e.LatestAgents.Load().Statuses
+	for _, chassis := range network.Chassis {
+		url, hasAPI := urls[chassis]
+		if _, hasAnswered := answers[chassis]; hasAPI && !hasAnswered && e.Agents.CheckAccess(ctx, chassis, url) == nil {
+			unanswered = append(unanswered, chassis)
+		}
+	}
+	return unanswered
 }
 
 func (l *Loop) hasMissedProbe(chassis string) bool {
@@ -140,7 +157,7 @@ func (l *Loop) storeDrains(ctx context.Context, snapshot *health.Snapshot, netwo
 		}
 		if isAdded(present.Unresponsive, next.Unresponsive) {
 			l.metrics.uplinkActions.WithLabelValues(actionDrainUnresponsive).Inc()
-			log.Warn("gateways leave a chassis that has not claimed them", "chassis", chassis, "reason", snapshot.ExplainFailure(chassis))
+			log.Warn("gateways avoid a chassis that has failed or has not claimed them", "chassis", chassis, "reason", snapshot.ExplainFailure(chassis))
 		}
 		if isAdded(present.HoldDown, next.HoldDown) {
 			l.metrics.uplinkActions.WithLabelValues(actionHoldDown).Inc()

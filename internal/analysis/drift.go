@@ -138,7 +138,9 @@ func (a *Analyzer) warnAboutDrift(ctx context.Context, g *model.Graph, vpcs []st
 	scopes := slices.Clone(vpcs)
 	remoteScopes := map[string][]string{}
 	for _, vpc := range vpcs {
-		remoteScopes[vpc] = []string{model.SharedScope}
+		if len(model.ListNetworks(g, vpc)) > 0 { // the external switches grow with the number of VPCs
+			remoteScopes[vpc] = []string{model.SharedScope}
+		}
 		for _, link := range model.PeerLinks(g, vpc) {
 			remoteScopes[vpc] = append(remoteScopes[vpc], link.Remote.VPC)
 		}

@@ -24,8 +24,10 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 	state := nbdb.NewState(rows...)
 	var queries []nbdb.Query
 	parents := slices.Concat(state.Rows(nbdb.LogicalSwitchTable), state.Rows(nbdb.LogicalRouterTable), state.Rows(nbdb.PortGroupTable))
+	isChild := map[string]bool{}
 	for _, row := range parents {
 		for _, edge := range nbdb.EdgesOf(row) {
+			isChild[edge.Target] = true
 			if table := edge.TargetTable(); nbdb.HasModel(table) && state.Get(table, edge.Target) == nil {
 				queries = append(queries, nbdb.Query{Table: table, UUID: edge.Target})
 			}
@@ -41,20 +43,54 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 	for _, row := range slices.Concat(results...) {
 		state.Put(row)
 	}
+	children := slices.Concat(state.Rows(nbdb.LogicalSwitchPortTable), state.Rows(nbdb.ACLTable))
+	children = slices.DeleteFunc(children, func(row nbdb.Row) bool { return isChild[row.ID()] })
+	for _, network := range networks {
+		if sw, ok := state.Get(nbdb.LogicalSwitchTable, translate.ExternalSwitchUUID(a.Owner, network.Name)).(*nbdb.LogicalSwitch); ok {
+			if err := a.addChildren(ctx, sw, children); err != nil {
+				return nil, fmt.Errorf("reading the switch of %s: %w", network, err)
+			}
+		}
+	}
 	return state, nil
 }
 
 // networkQueries selects the switch, the localnet port and the ACL rows of an external network.
+// It leaves out the switch's ports and acls, which list the rows of all VPCs.
 func (a *Analyzer) networkQueries(network model.ID) []nbdb.Query {
-	labels := map[string]string{translate.KeyOwner: a.Owner, translate.KeyResource: network.String()}
+	columns := []string{"name", "external_ids", "other_config"}
 	queries := []nbdb.Query{
-		{Table: nbdb.LogicalSwitchTable, Includes: labels},
-		{Table: nbdb.LogicalSwitchPortTable, Includes: labels},
+		{Table: nbdb.LogicalSwitchTable, UUID: translate.ExternalSwitchUUID(a.Owner, network.Name), Columns: columns},
+		{Table: nbdb.LogicalSwitchPortTable, UUID: translate.LocalnetPortUUID(a.Owner, network.Name)},
 	}
 	for _, uuid := range translate.BlockedRowUUIDs(a.Owner, network.Name) {
 		queries = append(queries, nbdb.Query{Table: nbdb.ACLTable, UUID: uuid})
 	}
 	return queries
+}
+
+// addChildren asks the database which of some ports and ACL rows a switch has, and adds those to its row.
+func (a *Analyzer) addChildren(ctx context.Context, sw *nbdb.LogicalSwitch, candidates []nbdb.Row) error {
+	columns := map[string]string{nbdb.LogicalSwitchPortTable: "ports", nbdb.ACLTable: "acls"}
+	var queries []nbdb.Query
+	for _, row := range candidates {
+		contains := map[string][]string{columns[row.Table()]: {row.ID()}}
+		queries = append(queries, nbdb.Query{Table: nbdb.LogicalSwitchTable, UUID: sw.UUID, Contains: contains, Columns: []string{}})
+	}
+	results, err := a.NB.Select(ctx, queries...)
+	if err != nil {
+		return err
+	}
+	for i, row := range candidates {
+		switch {
+		case len(results[i]) == 0:
+		case row.Table() == nbdb.ACLTable:
+			sw.ACLs = append(sw.ACLs, row.ID())
+		default:
+			sw.Ports = append(sw.Ports, row.ID())
+		}
+	}
+	return nil
 }
 
 // translateVPCs returns the rows of the given VPCs of a graph, and of their external networks.

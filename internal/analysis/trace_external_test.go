@@ -73,7 +73,7 @@ func TestTraceFollowsNAT(t *testing.T) {
 			`^delivered.*@out translated LoadBalancer www: destination 203.0.113.50:80 to 10.0.1.11:8080; router v@out .*tier a@a1 allow`,
 			`^delivered.* to 10.0.2.11:8080; .*tier s@s1 allow s/ingress default; tier s@s1 allow s/egress default$`},
 		"192.0.2.7 203.0.113.21 tcp/80": {`^delivered; gateway out@a2 allow .*@a2 translated FloatingIP f: .*router v@a2`},
-		"192.0.2.7 203.0.113.50 tcp/81": {`^no host.*LoadBalancer www does not forward`},
+		"192.0.2.7 203.0.113.50 tcp/81": {`^no-host.*LoadBalancer www does not forward`},
 		"192.0.2.7 203.0.113.51 tcp/80": {`^rejected.*LoadBalancer none has no enabled backends$`},
 		"192.0.2.7 a1 tcp/80":           {`^dropped; gateway out@out deny the destination is neither`},
 		"10.0.9.9 203.0.113.50 tcp/80":  {`^dropped; gateway out@out deny the source is not behind`},

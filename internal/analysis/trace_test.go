@@ -113,16 +113,16 @@ func TestTraceReportsHops(t *testing.T) {
 			"192.0.2.1 10.0.1.10: dropped x1: router v routed outside to tier a; tier a deny a/ingress default (spec.yaml:26)",
 			"198.51.100.1 10.0.1.10: delivered x1: " +
 				"router v routed outside to tier a; tier a allow a/rule 30 (spec.yaml:29) | tier a allow established connection"},
-		"a1 203.0.113.9 udp/53": {"10.0.1.10 203.0.113.9: no route x1: tier a allow a/egress default (spec.yaml:26); " +
-			"router v no route to 203.0.113.9"},
+		"a1 203.0.113.9 udp/53": {"10.0.1.10 203.0.113.9: no-route x1: tier a allow a/egress default (spec.yaml:26); " +
+			"router v no-route to 203.0.113.9"},
 		"a1 a2 ipv4 udp 1": {"10.0.1.10 10.0.1.20: dropped x1: tier a dropped same tier: no ACL applies"},
 		"a2 b1 ipv4 udp 1": {"10.0.1.20 10.0.2.10: dropped x1: tier a dropped the port is disabled"},
 		"a1 10.0.1.1":      {"10.0.1.10 10.0.1.1: answered x1: tier a allow built-in tier rule; router v answered by the router itself"},
 		"b1 10.0.1.1 tcp/40000": {"10.0.2.10 10.0.1.1: dropped x1: tier b allow b/rule 3 (spec.yaml:39); " +
 			"router v routed the router's own reply to tier b; tier b deny b/ingress default (spec.yaml:41)"},
 		"outside 10.0.1.1 udp/53": {"192.0.2.1 10.0.1.1: dropped x2: router v dropped no route for the router's reply"},
-		"a1 10.0.3.7": {"10.0.1.10 10.0.3.7: no host x1: tier a allow a/egress default (spec.yaml:26); " +
-			"router v no host no attachment has address 10.0.3.7"},
+		"a1 10.0.3.7": {"10.0.1.10 10.0.3.7: no-host x1: tier a allow a/egress default (spec.yaml:26); " +
+			"router v no-host no attachment has address 10.0.3.7"},
 		"10.9.0.1 b1 ipv4 tcp 23": {"10.9.0.1 10.0.2.10: delivered x1: tier a allow a/egress default (spec.yaml:26); " +
 			"router v routed tier a to tier b; tier b allow b/rule 2 (spec.yaml:38)" +
 			" | tier b deny b/egress default (spec.yaml:41)"},

@@ -98,7 +98,7 @@ func TestTraceFollowsTierRoutes(t *testing.T) {
 		"app-1 198.51.100.7 tcp/23":   {`^app-1>fw-1 dropped; .*` + outbound + `; tier dmz deny$`},
 		"db-1 198.51.100.7 tcp/443":   {blackhole},
 		"db-1 203.0.113.21 tcp/443":   {blackhole},
-		"db-1 outside tcp/443":        {`^db-1> no route; .* \|; tier db allow established connection$`},
+		"db-1 outside tcp/443":        {`^db-1> no-route; .* \|; tier db allow established connection$`},
 		"db-1 app-1 tcp/443":          {`^db-1> delivered; .*tier db to tier app.*established connection$`},
 
 		"outside 203.0.113.21 tcp/22": {enters},
@@ -135,12 +135,12 @@ func TestTraceReturnsRepliesOnlyToTheNextHop(t *testing.T) {
 func TestTraceCoversEveryHolderOfATierRouteNextHop(t *testing.T) {
 	pair := firewallAttachment("fw-1", "") + firewallAttachment("fw-2", ", enabled: false") +
 		document("VirtualIP", "v", "fw", "tier: dmz, attachments: [fw-1, fw-2]")
-	const disabled = `>fw-2 no host; .*router v no host route inspect .*, but attachment fw-2 is disabled$`
+	const disabled = `>fw-2 no-host; .*router v no-host route inspect .*, but attachment fw-2 is disabled$`
 	requireTracedPaths(t, buildTracedFirewallSpec("virtualIP: fw", pair), map[string][]string{
 		"app-1 198.51.100.7 tcp/443":  {`^app-1>fw-1 forwarded`, disabled},
 		"outside 203.0.113.50 tcp/80": {`^>fw-1 forwarded`, disabled, `^>web-1 delivered`},
 	})
 	requireTracedPaths(t, buildTracedFirewallSpec("virtualIP: fw", document("VirtualIP", "v", "fw", "tier: dmz")), map[string][]string{
-		"app-1 198.51.100.7 tcp/443": {`^app-1> no host; .*, but virtual IP fw has no attachments$`},
+		"app-1 198.51.100.7 tcp/443": {`^app-1> no-host; .*, but virtual IP fw has no attachments$`},
 	})
 }

@@ -18,7 +18,7 @@ const CloudNetworkSpec = `---
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
 metadata: {name: public}
-spec: {physicalNetwork: physnet1, cidrs: [100.64.0.0/16], chassis: [hv0, hv1, hv2, hv3]}
+spec: {physicalNetwork: physnet1, cidrs: [100.64.0.0/16], blockedPrefixes: [192.168.0.0/16, 198.18.0.0/15], chassis: [hv0, hv1, hv2, hv3]}
 `
 
 // CloudSpecs returns the specs of typical VPCs, from vpc-FIRST up to but excluding vpc-END. They need CloudNetworkSpec.

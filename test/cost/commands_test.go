@@ -140,8 +140,6 @@ var searchingCommands = regexp.MustCompile(strings.Join([]string{
 func listScannableTables(name string) []string {
 	tables := []string{"Chassis_Template_Var"} // has the state of deletions, and does not grow with the VPCs
 	switch {
-	case strings.HasPrefix(name, "trace "): // for the switch and the localnet port of an external network
-		return append(tables, nbdb.LogicalSwitchTable, nbdb.LogicalSwitchPortTable)
 	case strings.Contains(name, "--dry-run"): // for the rows that would block a deletion
 		return append(tables, nbdb.LogicalSwitchTable)
 	case strings.Contains(name, "new-vpc"): // for the name of the control plane protection, because the VPC has an offering

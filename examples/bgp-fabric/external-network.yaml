@@ -7,6 +7,6 @@ spec:
   physicalNetwork: physnet1 # mapped to a bridge without a NIC
   cidrs: [203.0.113.0/25, "2001:db8:e::/64"] # for gateways, floating IPs and load balancers
   routablePrefixes: [203.0.113.128/25, "2001:db8:1::/48"] # for tiers without NAT
-  blockedPrefixes: [192.0.2.0/24, 10.0.0.0/8, "fc00::/7"] # tunnels, databases, management and switches
-  chassis: [hv2, hv3]
-  distributedFloatingIPs: true # hv1 also runs the agent and FRR
+  blockedPrefixes: [192.0.2.0/24, 10.0.0.0/8, 100.64.0.0/10, "fc00::/7"] # tunnels, databases, management, switches and VPNs
+  chassis: [hv1, hv2, hv3]
+  distributedFloatingIPs: true # every hypervisor runs the agent and FRR

@@ -20,7 +20,7 @@ spec: {cidrs: [10.180.1.0/24, "2001:db8:1:1::/64"], acl: web}
 apiVersion: ovn-vpc/v1
 kind: Gateway
 metadata: {name: internet, vpc: video}
-spec: {network: fabric, addresses: [203.0.113.10, "2001:db8:e::10"], routedTiers: [web], chassis: [hv3, hv2]}
+spec: {network: fabric, addresses: [203.0.113.10, "2001:db8:e::10"], routedTiers: [web], chassis: [hv3, hv2, hv1]}
 ---
 apiVersion: ovn-vpc/v1
 kind: Attachment

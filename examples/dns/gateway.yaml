@@ -8,7 +8,7 @@ spec:
   vlan: 700
   cidrs: [192.0.2.32/27]
   dnsServers: [198.51.100.53] # every hypervisor must reach them
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 # With a public gateway, the VPC forwards other queries to the network's dnsServers.
 apiVersion: ovn-vpc/v1

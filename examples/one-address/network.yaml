@@ -7,7 +7,7 @@ spec:
   vlan: 400
   cidrs: [198.51.100.0/29]
   pools: [198.51.100.2-198.51.100.3]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: VPC

@@ -11,7 +11,7 @@ resource "ovnvpc_external_network" "internet" {
   name             = "store-internet"
   physical_network = "physnet2"
   cidrs            = ["192.0.2.0/24"]
-  chassis          = ["hv1", "hv2"]
+  chassis          = ["hv1", "hv2", "hv3"]
 }
 
 # Everything in this resource changes in one transaction.

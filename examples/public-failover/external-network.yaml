@@ -8,4 +8,4 @@ spec:
   vlan: 500
   cidrs: [192.0.2.64/26] # the upstream router has the first address
   pools: [192.0.2.70-192.0.2.120]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]

@@ -8,4 +8,4 @@ spec:
   cidrs: [203.0.113.0/24] # the upstream router has the first address
   pools: [203.0.113.10-203.0.113.200]
   dnsServers: [203.0.113.1] # every hypervisor must reach them
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]

@@ -4,7 +4,7 @@
 apiVersion: ovn-vpc/v1
 kind: Gateway
 metadata: {name: internet, vpc: site}
-spec: {network: public, addresses: [203.0.113.10], chassis: [hv3, hv2]}
+spec: {network: public, addresses: [203.0.113.10], chassis: [hv3, hv2, hv1]}
 ---
 # www-1 has a public address of its own, in both directions.
 apiVersion: ovn-vpc/v1

@@ -6,4 +6,4 @@ spec:
   physicalNetwork: physnet1
   vlan: 300
   cidrs: [192.0.2.128/25]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]

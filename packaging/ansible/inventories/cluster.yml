@@ -32,7 +32,7 @@ all:
       pools: [203.0.113.10-203.0.113.200]
       dnsServers: [9.9.9.9]
       # Guests cannot reach these networks. List those of your hosts.
-      blockedPrefixes: [192.0.2.0/24]
+      blockedPrefixes: [192.0.2.0/24, 100.64.0.0/10]
 
     # Tokens for the REST API, as "ovn-vpc token new" prints them. The entries contain only hashes.
     ovn_vpc_tokens: []

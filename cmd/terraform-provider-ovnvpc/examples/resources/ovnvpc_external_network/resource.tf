@@ -2,7 +2,7 @@ resource "ovnvpc_external_network" "internet" {
   name             = "internet"
   physical_network = "physnet1"
   cidrs            = ["203.0.113.0/24"]
-  chassis          = ["hv1", "hv2"]
+  chassis          = ["hv1", "hv2", "hv3"]
 }
 
 # A block of addresses that is routed to the chassis. Guests cannot reach the management network.
@@ -11,6 +11,6 @@ resource "ovnvpc_external_network" "fabric" {
   mode             = "routed"
   physical_network = "physnet2"
   cidrs            = ["198.51.100.0/29"]
-  blocked_prefixes = ["192.0.2.0/24"]
-  chassis          = ["hv1", "hv2"]
+  blocked_prefixes = ["192.0.2.0/24", "100.64.0.0/10"]
+  chassis          = ["hv1", "hv2", "hv3"]
 }

@@ -153,6 +153,7 @@ func (e *Engine) listPage(snap *store.Snapshot, f api.Filter, page Page) []*mode
 		if f.Kind != "" && kind != f.Kind {
 			continue
 		}
+		hasBuiltins := slices.ContainsFunc(model.Builtins(""), func(r *model.Resource) bool { return r.Kind == kind })
 		for _, scope := range scopes {
 			if len(resources) >= page.Limit {
 				break
@@ -163,7 +164,7 @@ func (e *Engine) listPage(snap *store.Snapshot, f api.Filter, page Page) []*mode
 					break
 				}
 			}
-			if kind == model.KindACL {
+			if hasBuiltins {
 				addBuiltins(scope)
 			}
 		}

@@ -35,20 +35,25 @@ func (f *fixture) historyLines() (lines []string) {
 	return lines
 }
 
-func (f *fixture) structure() (structure []*model.Resource) {
-	for _, r := range model.Structure(model.NewGraph(f.export()...), "shop") {
+func (f *fixture) structure() []*model.Resource {
+	return withoutCreationTimes(model.Structure(model.NewGraph(f.export()...), "shop"))
+}
+
+// withoutCreationTimes returns copies that compare as the history does.
+func withoutCreationTimes(resources []*model.Resource) (copies []*model.Resource) {
+	for _, r := range resources {
 		recorded := *r
-		recorded.CreationTime = time.Time{} // the history ignores it
-		structure = append(structure, &recorded)
+		recorded.CreationTime = time.Time{}
+		copies = append(copies, &recorded)
 	}
-	return structure
+	return copies
 }
 
 func (f *fixture) state(number int) []*model.Resource {
 	f.t.Helper()
 	state, err := f.HistoryState(f.ctx, "shop", number)
 	require.NoError(f.t, err)
-	return state
+	return withoutCreationTimes(state)
 }
 
 func (f *fixture) tryRollback(o api.RollbackOptions) error {

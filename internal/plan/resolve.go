@@ -107,7 +107,8 @@ func (p *planner) applyPuts() {
 		}
 		r := m.Resource
 		old := p.snap.Graph.Get(m.ID)
-		if m.Authorizer != nil {
+		restoresOld := old != nil && p.request.Operation == api.OperationRollback // it must restore exactly, or be rejected
+		if m.Authorizer != nil && !restoresOld {
 			r = m.Authorizer.Default(old, r)
 		}
 		r = r.AsInput()

@@ -375,7 +375,7 @@ scenario(
 
 scenario("history shows a new revision and its diff", "#/vpcs/shop/history", async (page) => {
   await see(page, "create Tier web");
-  cli("acl", "replace", "shop/admin", "default-deny", "-m", "Lock the door");
+  cli("patch", "tier", "shop/admin", "--set=acl=default-deny", "-m", "Lock the door");
   await see(details(page), "Lock the door");
   await see(page.locator("del"), "acl: admin");
   await see(page.locator("ins"), "acl: default-deny");
@@ -403,7 +403,7 @@ scenario("a view shows a change that happens while it loads", "#/vpcs/shop/topol
   let requests = 0;
   await page.route("**/history", (route) => requests++ > 0 && route.continue()); // the first request hangs
   await Promise.all([page.waitForRequest("**/history"), link(page, "History").click()]);
-  cli("acl", "replace", "shop/admin", "admin", "-m", "Unlock the door");
+  cli("patch", "tier", "shop/admin", "--set=acl=admin", "-m", "Unlock the door");
   await see(details(page), "Unlock the door");
 });
 

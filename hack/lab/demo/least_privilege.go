@@ -103,7 +103,7 @@ func (r *runner) showLeastPrivilege(ctx context.Context) (result LeastPrivilege,
 func (r *runner) startRecording(ctx context.Context) error {
 	r.printLine("All tiers start with the ACL default-allow, and the agents record their connections:")
 	for _, tier := range []string{"web", "app", "db"} {
-		if err := r.runCommand(ctx, "acl", "replace", r.vpc, tier, "default-allow"); err != nil {
+		if err := r.runCommand(ctx, "patch", "tier", r.vpc+"/"+tier, "--set", "acl=default-allow"); err != nil {
 			return err
 		}
 	}

@@ -104,7 +104,12 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{opts: opts, ovs: vswitchdb.OpenVSwitch{Client: client}, loaded: make(chan map[string]zoneData, 1), vpcs: map[string]*servedVPC{}}
+	s := &Service{
+		opts:   opts,
+		ovs:    vswitchdb.OpenVSwitch{Client: client},
+		loaded: make(chan map[string]zoneData, 1),
+		vpcs:   map[string]*servedVPC{},
+	}
 	s.limiter = resolver.NewLimiter(opts.Limits)
 	s.upstreams = resolver.NewUpstreams(model.DNSPort, opts.Now)
 	s.publishForwarders()

@@ -171,8 +171,12 @@ func (t *task) desiredExternalIDs() (map[string]string, error) {
 		return nil, fmt.Errorf("encoding plug configuration of %s: %w", t.want.Attachment, err)
 	}
 	return map[string]string{
-		vswitchdb.KeyIfaceID: t.port, vswitchdb.KeyAttachedMAC: string(t.want.MAC), translate.KeyOwner: t.opts.Owner, keyAttachment: t.want.Attachment,
-		keyPlugConfig: string(text), keyDigest: t.want.digest,
+		vswitchdb.KeyIfaceID:     t.port,
+		vswitchdb.KeyAttachedMAC: string(t.want.MAC),
+		translate.KeyOwner:       t.opts.Owner,
+		keyAttachment:            t.want.Attachment,
+		keyPlugConfig:            string(text),
+		keyDigest:                t.want.digest,
 	}, nil
 }
 

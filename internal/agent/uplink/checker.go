@@ -315,7 +315,8 @@ func (c *Checker) checkUplink(ctx context.Context, u *uplink, bridge *vswitchdb.
 }
 
 // probeRouters returns UplinkUp if an upstream router answers, and UplinkUnchecked if it cannot ask.
-func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *vswitchdb.Bridge, carrier sbdb.UplinkResult) (sbdb.UplinkResult, error) {
+func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *vswitchdb.Bridge,
+	carrier sbdb.UplinkResult) (sbdb.UplinkResult, error) {
 	link, err := c.ensureProbePort(ctx, u, bridge)
 	if errors.Is(err, errPortPending) {
 		return sbdb.UplinkUnchecked, nil

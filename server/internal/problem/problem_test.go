@@ -35,7 +35,7 @@ func TestUninitializedDatabaseIsUnavailable(t *testing.T) {
 func TestOnlyContentionAsksForARetry(t *testing.T) {
 	types := map[string]bool{}
 	for reason := range api.ConflictProblems() {
-		p := FromError(&api.ConflictError{Reason: api.ConflictReason(reason), Err: errors.New("no")})
+		p := FromError(&api.ConflictError{Reason: reason, Err: errors.New("no")})
 		w := httptest.NewRecorder()
 		Write(w, p)
 		require.Equal(t, http.StatusConflict, w.Code)

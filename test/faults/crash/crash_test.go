@@ -265,7 +265,7 @@ func (r *runner) dumpDatabase() string {
 			// Versions, tokens and the history contain random IDs and times.
 			maps.DeleteFunc(row.ExternalIDs, func(key, _ string) bool {
 				field, _, _ := strings.Cut(key, "/")
-				return slices.Contains([]string{"version", "spec-version", "index", "released", "released-mac", "data"}, field)
+				return slices.Contains([]string{"created", "version", "spec-version", "index", "released", "released-mac", "data"}, field)
 			})
 		case *nbdb.LogicalSwitchPort:
 			row.Up = nil

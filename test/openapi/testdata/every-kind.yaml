@@ -34,7 +34,7 @@ spec:
   hostname: db
   allowedAddresses: [172.16.0.0/16]
   securityGroups: [sample]
-  bandwidth: {egress: 10M}
+  bandwidth: {egress: 10Mbps}
 ---
 {apiVersion: ovn-vpc/v1, kind: VirtualIP, metadata: {name: vip, vpc: sample}, spec: {tier: sample, attachments: [sample]}}
 ---

@@ -52,7 +52,7 @@ func TestTraceNamesTheBlockedPrefix(t *testing.T) {
 		"192.0.2.11 203.0.113.11 tcp/22":   "^dropped; " + fmt.Sprintf(blocked, "192.0.2.0/24"),
 		"192.0.2.11 203.0.113.11 icmp/8":   "^dropped; " + fmt.Sprintf(blocked, "192.0.2.0/24"),
 		"192.0.2.11 203.0.113.11 icmp/3/4": "^delivered",
-		"192.0.2.11 a icmp/3/4":            "^dropped; gateway out deny the destination is neither",
+		"192.0.2.11 10.0.1.11 icmp/3/4":    "^dropped; gateway out deny the destination is neither",
 		"192.0.2.11 203.0.113.99 icmp/3/4": "^dropped; gateway out deny the destination is neither",
 		"10.0.9.9 203.0.113.11 icmp/3/4":   "^dropped; gateway out deny the source is not behind",
 		"outside 203.0.113.11 tcp/22":      "^delivered",

@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,10 @@ import (
 // Trace walks packets over the northbound rows, or over the planned rows if the
 // query has a set. It reports one path for all packets that match the same rules.
 func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error) {
+	q, err := splitPort(q)
+	if err != nil {
+		return nil, err
+	}
 	vpc, notes, err := a.selectTraceVPC(ctx, q)
 	if err != nil {
 		return nil, err
@@ -46,6 +51,21 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	r.Diagnostics.Sort()
 	r.Locate(q.Set)
 	return r, nil
+}
+
+// splitPort moves the port of a destination such as 10.0.0.1:5432 or [fd00::1]:443 into the traffic.
+func splitPort(q api.TraceQuery) (api.TraceQuery, error) {
+	to, err := netip.ParseAddrPort(q.To)
+	if hasPort := err == nil; !hasPort {
+		return q, nil
+	}
+	protocol := cmp.Or(q.Traffic, "tcp")
+	if !slices.Contains([]string{"tcp", "udp", "sctp"}, protocol) {
+		return q, reject.Query(fmt.Sprintf("the destination %s already has a port", to), "specify only tcp, udp or sctp as the traffic")
+	}
+	q.To = to.Addr().String()
+	q.Traffic = fmt.Sprintf("%s/%d", protocol, to.Port())
+	return q, nil
 }
 
 // selectTraceVPC returns the VPC that the query names, or else the only VPC, or else the only VPC

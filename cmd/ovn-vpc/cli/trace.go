@@ -18,19 +18,21 @@ const traceLong = `Trace a packet through a VPC and show the rules that match it
 
 FROM and TO are each an attachment, a tier, a virtual IP, an IP address, or
 "outside" for the addresses that are not in a tier or a peer. If a name is
-ambiguous, write attachment/NAME, tier/NAME or virtualip/NAME. A tier represents all
+ambiguous, write KIND/NAME, such as tier/web or loadbalancer/www. A tier represents all
 its attachments: pairs that match the same rules are grouped, and one packet is
 traced for each group. A virtual IP has one path for each of its attachments. To
 cross a peering, specify an IP address in the peer. VPC/NAME selects the VPC too.
 
 TRAFFIC is a protocol with a port or ICMP type, such as tcp/443, udp/53, icmp/3 or
-"protocol 47". A port alone, such as 443, means TCP. The default is ping.
+"protocol 47". A port alone, such as 443, means TCP. TO can have the port instead,
+as in 10.0.0.5:443. The default is ping, or the first port of a service that TO names.
 
 "outside" counts as reachable if the rules allow the packet, whether or not a path
 exists. An IP address follows the real path: without a gateway, route or peering
-that leads to it, it is not reachable. TO can also be the address of a floating IP,
-port forward or load balancer. The trace shows each translation, and one path for
-each backend.
+that leads to it, it is not reachable. TO can also be the name or address of a
+floating IP, port forward or load balancer. The trace shows each translation, and
+one path for each backend. From an address on the internet to the name of a guest,
+the trace follows the guest's public addresses.
 
 If FROM is an IP address, the trace shows each regular sender of that address, and
 each guest that can forge it and whose packet passes.

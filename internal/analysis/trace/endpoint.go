@@ -20,7 +20,7 @@ import (
 // This file turns the endpoints of a query into hosts. A tier or "outside" has too many addresses to
 // trace them all, so one host represents each class of addresses that the rules treat alike.
 
-const traceEndpointForms = "NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside"
+const traceEndpointForms = "NAME, KIND/NAME such as tier/web or loadbalancer/www, an IP address or outside"
 
 // resolveHosts returns the hosts for an endpoint of a trace query. For a source, dst is one of the destinations.
 func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, error) {
@@ -52,19 +52,40 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 		for _, a := range pickOnePerFamily(spec.Addresses) {
 			hosts = append(hosts, t.listHolders(r, a)...)
 		}
+	case *model.FloatingIPSpec:
+		return t.resolveAddress(spec.Address, role)
+	case *model.LoadBalancerSpec, *model.PortForwardSpec:
+		return t.resolveAddress(model.ServiceOf(t.graph, r).Address, role)
 	default:
 		return t.pickTierHosts(r, dst)
 	}
 	return hosts, nil
 }
 
+// describeFirstListener returns traffic such as "tcp/443" if an endpoint names a service, and otherwise "".
+func (t *tracer) describeFirstListener(endpoint string) string {
+	named, _ := t.findEndpoint(endpoint) // resolveHosts reports the error
+	for _, s := range t.services {
+		if s.Resource == named && len(s.Listeners) > 0 {
+			return fmt.Sprintf("%s/%d", s.Listeners[0].Protocol, s.Listeners[0].Port)
+		}
+	}
+	return ""
+}
+
 // findEndpoint returns the resource for NAME or KIND/NAME. Without a kind, a tier or attachment
-// takes precedence over a virtual IP, which is often named after its tier.
+// takes precedence over the other kinds, which are often named after one of those. It returns nil for outside.
 func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
+	if text == string(api.EndpointOutside) {
+		return nil, nil
+	}
 	kinds := map[string]model.Kind{
-		"attachment": model.KindAttachment,
-		"tier":       model.KindTier,
-		"virtualip":  model.KindVirtualIP,
+		"attachment":   model.KindAttachment,
+		"tier":         model.KindTier,
+		"virtualip":    model.KindVirtualIP,
+		"loadbalancer": model.KindLoadBalancer,
+		"portforward":  model.KindPortForward,
+		"floatingip":   model.KindFloatingIP,
 	}
 	id := model.ID{Kind: model.KindAttachment, VPC: t.vpc, Name: text}
 	get := func(kind model.Kind) *model.Resource {
@@ -83,7 +104,11 @@ func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
 		return nil, reject.Query(fmt.Sprintf("%q is ambiguous: both a tier and an attachment have this name", text),
 			"use tier/"+text+" or attachment/"+text)
 	default:
-		found = cmp.Or(get(model.KindAttachment), get(model.KindTier), get(model.KindVirtualIP))
+		found = cmp.Or(get(model.KindAttachment), get(model.KindTier), get(model.KindVirtualIP),
+			get(model.KindLoadBalancer), get(model.KindPortForward), get(model.KindFloatingIP))
+	}
+	if found == nil && strings.Contains(text, ".") {
+		return nil, reject.Query(fmt.Sprintf("invalid endpoint %q", text), "use "+traceEndpointForms+"; trace does not look up DNS names")
 	}
 	if found == nil {
 		return nil, &api.NotFoundError{ID: id}

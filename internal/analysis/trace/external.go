@@ -22,7 +22,7 @@ func (t *tracer) addFrontends() {
 		t.gateways = append(t.gateways, &gateway{Uplink: u, name: u.Gateway.Metadata.Name, remote: t.table.Destinations(u.Gateway.ID())})
 	}
 	backends := map[netip.Addr]int{}
-	for _, s := range model.Services(t.graph, t.vpc) {
+	for _, s := range t.services {
 		backends[s.Address] = max(backends[s.Address], len(s.EnabledBackends()))
 	}
 	t.frontends = map[netip.Addr]host{}
@@ -109,7 +109,7 @@ func (t *tracer) listTranslatedSources(dst host) (addrs []netip.Addr) {
 	if dst.gateway == nil && dst.kind != hostFrontend {
 		return nil
 	}
-	for _, s := range model.Services(t.graph, t.vpc) {
+	for _, s := range t.services {
 		if s.Address != dst.addr {
 			continue
 		}

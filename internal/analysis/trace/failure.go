@@ -40,6 +40,7 @@ func (t *tracer) listFailures(w *walk) (failures []string) {
 			failures = append(failures, fmt.Sprintf(format+": %s", name, reason))
 		}
 	}
+	add("attachment %s is down", w.From.Attachment, t.explainUnbound(w.From.Attachment))
 	add("attachment %s may be down", w.From.Attachment, t.health.ExplainFailure(w.From.Chassis))
 	if w.verdict.Routed {
 		add("router %s may be down", t.vpc, t.health.ExplainFailure(t.chassis.router))
@@ -61,9 +62,22 @@ func (t *tracer) listFailures(w *walk) (failures []string) {
 	if reason := t.explainBackendFailure(w, receiver.Attachment); reason != "" {
 		add("backend %s cannot serve", receiver.Attachment, reason)
 	} else {
+		add("attachment %s is down", receiver.Attachment, t.explainUnbound(receiver.Attachment))
 		add("attachment %s may be down", receiver.Attachment, t.health.ExplainFailure(receiver.Chassis))
 	}
 	return failures
+}
+
+// explainUnbound returns "" unless a stored, enabled attachment is known to have no running guest.
+func (t *tracer) explainUnbound(attachment string) string {
+	stored := t.stored.Get(t.makeID(model.KindAttachment, attachment))
+	if stored == nil || !attachmentSpec(stored).IsEnabled() {
+		return ""
+	}
+	if state := t.health.StateOf(t.stored, stored); state.SouthboundKnown && state.Chassis == "" {
+		return "no guest is connected to its port"
+	}
+	return ""
 }
 
 // explainMissingAgent returns "" unless the chassis that routes a query to the resolver is known to have no agent.

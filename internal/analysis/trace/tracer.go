@@ -44,11 +44,12 @@ type Input struct {
 
 // Trace reports one path for all packets of a query that match the same rules.
 func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, error) {
-	headers, set, err := parseHeaders(q.Traffic)
+	t, err := newTracer(in)
 	if err != nil {
 		return nil, err
 	}
-	t, err := newTracer(in)
+	q.Traffic = cmp.Or(q.Traffic, t.describeFirstListener(q.To))
+	headers, set, err := parseHeaders(q.Traffic)
 	if err != nil {
 		return nil, err
 	}
@@ -93,6 +94,7 @@ type tracer struct {
 	network            *simulate.Network
 	table              *model.RoutingTable
 	gateways           []*gateway
+	services           []*model.Service
 	frontends          map[netip.Addr]host // VIPs and public addresses
 	tierRouteHops      []string            // see listTierRouteHops
 	chassis            placement
@@ -120,6 +122,7 @@ func newTracer(in Input) (*tracer, error) {
 		rows:        map[rowName]nbdb.Row{},
 		network:     network,
 		table:       model.RoutingTableOf(in.Graph, in.VPC),
+		services:    model.Services(in.Graph, in.VPC),
 		chassis:     newPlacement(in),
 		stored:      in.Stored,
 		health:      in.Health,
@@ -156,11 +159,15 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 			fmt.Sprintf("query too large: tracing %s to %s needs %d packets, the limit is %d", r.From, r.To, n, maxWalks),
 			"specify an attachment or an IP address, or use ovn-vpc reach")
 	}
+	tracePair := t.traceHosts
+	if named, _ := t.findEndpoint(r.To); named != nil && (named.Kind == model.KindAttachment || named.Kind == model.KindVirtualIP) {
+		tracePair = t.traceToNamedGuest
+	}
 	var walks []*walk
 	bySignature := map[string]*walk{}
 	for _, s := range from {
 		for _, d := range to {
-			paths, err := t.traceHosts(ctx, s, d, headers)
+			paths, err := tracePair(ctx, s, d, headers)
 			if err != nil {
 				return nil, err
 			}
@@ -194,7 +201,7 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 		if h.Family != family {
 			continue
 		}
-		paths, err := t.tracePacket(src, dst, h)
+		paths, err := t.tracePacket(src, t.selectService(dst, h), h)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}

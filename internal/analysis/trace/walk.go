@@ -45,7 +45,7 @@ func (w *walk) listParts() []*walk {
 
 // signature is equal for walks of the same header that match the same rows.
 func (w *walk) signature() string {
-	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.Outcome, w.Reason, w.choices, w.Target)
+	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.To.Resource, w.Outcome, w.Reason, w.choices, w.Target)
 	for _, h := range w.AllHops() {
 		// Members can match the same row, although their security groups differ.
 		if w.isAtAttachment(h) {

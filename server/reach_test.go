@@ -67,7 +67,7 @@ func TestKeepClosedAndStrictRejectRiskyChanges(t *testing.T) {
 		f.request("POST", "/v1/validate"+query, openToWorld).requireStatus(200).decodeInto(&validation)
 		require.Len(t, validation.Diagnostics, 1)
 		require.Equal(t, severity, validation.Diagnostics[0].Severity)
-		require.Contains(t, validation.Diagnostics[0].Problem, "rule is unreachable")
+		require.Contains(t, validation.Diagnostics[0].Problem, "this rule has no effect")
 	}
 }
 

@@ -1,11 +1,9 @@
 package analysis
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -24,34 +22,6 @@ func (c Change) changesResolver(id model.ID) bool {
 func (c Change) changesUpstreamDNSServers() bool {
 	before := model.UpstreamDNSServers(model.Unguarded(c.Before), c.VPC)
 	return !slices.Equal(before, model.UpstreamDNSServers(model.Unguarded(c.After), c.VPC))
-}
-
-// WarnAboutDNSServers returns the warnings of lint.CheckDNSServers that are new after
-// the change. Its reads are no preconditions.
-func WarnAboutDNSServers(ctx context.Context, c Change) diag.Diagnostics {
-	changesStructure := func(id model.ID) bool {
-		if id.Kind == model.KindExternalNetwork {
-			return c.changesUplink(id) || c.changesUpstreamDNSServers()
-		}
-		return id.Kind.Lifecycle() == model.Versioned && !c.isInPeer(id) && c.changesSpec(id)
-	}
-	if ctx.Err() != nil || !slices.ContainsFunc(c.Changed, changesStructure) {
-		return nil
-	}
-	ctx, cancel := c.limitWork(ctx)
-	defer cancel()
-	// The comparison of the traffic reports why a policy cannot be analyzed.
-	warnings, err := lint.CheckDNSServers(ctx, model.Unguarded(c.After), c.VPC)
-	if err != nil || len(warnings) == 0 {
-		return nil
-	}
-	known, _ := lint.CheckDNSServers(ctx, model.Unguarded(c.Before), c.VPC)
-	if ctx.Err() != nil {
-		return nil
-	}
-	return slices.DeleteFunc(warnings, func(d diag.Diagnostic) bool {
-		return slices.ContainsFunc(known, func(old diag.Diagnostic) bool { return old.Resource == d.Resource && old.Field == d.Field })
-	})
 }
 
 // WarnAboutDNSForwarding warns that the resolver lets the tiers of a tier route send queries out of the VPC. It does

@@ -32,7 +32,7 @@ func countPolicies(t *testing.T, stored, put string) int {
 	require.Empty(t, analysis.CheckExpectations(t.Context(), c))
 	_, skipped := analysis.DiffReach(t.Context(), c)
 	require.Empty(t, skipped)
-	analysis.WarnAboutDNSServers(t.Context(), c)
+	analysis.LintChange(t.Context(), c)
 	return len(slices.DeleteFunc(*reads, func(read string) bool { return read != string(model.KindACL) }))
 }
 

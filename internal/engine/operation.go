@@ -165,7 +165,9 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
 	}
 	found = append(found, op.checkConnections(ctx, part, change)...)
-	return slices.Concat(found, analysis.WarnAboutDNSServers(ctx, change), analysis.WarnAboutDNSForwarding(change))
+	limited, done := new(newReportBudget(ctx)).spend(ctx)
+	defer done()
+	return slices.Concat(found, analysis.LintChange(limited, change), analysis.WarnAboutDNSForwarding(change))
 }
 
 // reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.

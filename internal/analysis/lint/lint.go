@@ -20,6 +20,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// UnusedACL is the problem of an ACL that no tier has.
+const UnusedACL = "ACL is not used by any tier"
+
 // UsageFunc returns the number of allocated addresses of a family in a tier.
 type UsageFunc func(tier string, f traffic.Family) uint64
 
@@ -202,7 +205,7 @@ func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.AC
 	}
 	tiers := l.tiersByACL[r.Metadata.Name]
 	if len(tiers) == 0 {
-		l.addWarning(r, "metadata.name", "ACL is not used by any tier", "set it as spec.acl of a tier, or delete it")
+		l.addWarning(r, "metadata.name", UnusedACL, "set it as spec.acl of a tier, or delete it")
 	}
 	acl := &analyzedACL{resource: r, spec: spec, classes: map[model.Direction][]reach.RemoteClass{}}
 	for _, rule := range spec.Rules {

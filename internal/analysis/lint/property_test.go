@@ -89,14 +89,15 @@ func checkRandomACL(t *rapid.T, seen map[string]int) {
 	for _, d := range found {
 		changed := slices.Clone(rules)
 		i, rest, ok := parseRuleField(d.Field)
+		isShadowed := strings.Contains(d.Problem, "this rule has no effect")
 		switch {
 		case !ok:
 			continue
-		case strings.Contains(d.Problem, "rule is unreachable") || strings.Contains(d.Problem, "duplicate of") ||
+		case isShadowed && rules[i].Action == model.Allow || strings.Contains(d.Problem, "duplicate of") ||
 			strings.Contains(d.Problem, "rule never matches"):
 			seen["rule"]++
 			changed = slices.Delete(changed, i, i+1)
-		case strings.Contains(d.Problem, "only fragments"):
+		case isShadowed:
 			// Removing the rule must affect only fragments.
 			seen["fragments"]++
 			for _, c := range diffRules(t, rules, slices.Delete(changed, i, i+1), stateless) {

@@ -97,13 +97,19 @@ func (l *linter) findAdmitted(key admissionKey) traffic.Set {
 }
 
 func (l *linter) findAdmittedByGroup(key admissionKey, excluded []netip.Prefix) (admitted traffic.Set) {
-	clients := remoteHosts{addresses: iputil.Complement(iputil.SetOf(excluded))}
-	if !key.public {
-		clients.securityGroups = slices.Collect(maps.Keys(l.groupRules))
-	}
-	for _, rule := range l.groupRules[key.name] {
-		if rule.Direction == model.Ingress && l.matchesAny(rule, clients) {
-			admitted = admitted.Union(rule.traffic)
+	for _, family := range traffic.Families() {
+		otherFamily := netip.MustParsePrefix("::/0")
+		if family == traffic.IPv6 {
+			otherFamily = netip.MustParsePrefix("0.0.0.0/0")
+		}
+		clients := remoteHosts{addresses: iputil.Complement(iputil.SetOf(append(slices.Clone(excluded), otherFamily)))}
+		if !key.public {
+			clients.securityGroups = slices.Collect(maps.Keys(l.groupRules))
+		}
+		for _, rule := range l.groupRules[key.name] {
+			if rule.Direction == model.Ingress && l.matchesAny(rule, clients) {
+				admitted = admitted.Union(rule.traffic.Only(family))
+			}
 		}
 	}
 	return admitted

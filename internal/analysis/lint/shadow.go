@@ -49,8 +49,7 @@ func (l *linter) checkShadowedDeny(acl *analyzedACL, i int) {
 	if rule.Action == model.Allow || !hasPortsOrTypes || len(shadowing) == 0 {
 		return
 	}
-	problem := "rule matches only fragments: all other traffic is shadowed by " + acl.formatRules(shadowing)
-	l.addWarning(acl.resource, ruleField(i), problem, shadowedFix)
+	l.addWarning(acl.resource, ruleField(i), acl.describeShadow(shadowing), shadowedFix)
 }
 
 // reportUnusedRule explains why rule i is never the first match.
@@ -70,19 +69,19 @@ func (l *linter) reportUnusedRule(acl *analyzedACL, i int) {
 			"change the CIDRs, the tiers or the protocol, or remove the rule")
 		return
 	}
-	l.addWarning(acl.resource, ruleField(i), "rule is unreachable: shadowed by "+acl.formatRules(shadowing), shadowedFix)
+	l.addWarning(acl.resource, ruleField(i), acl.describeShadow(shadowing), shadowedFix)
 }
 
-// formatRules returns a text such as "rule 10" or "rules 10 and 20".
-func (acl *analyzedACL) formatRules(indexes []int) string {
+// describeShadow returns the problem of a rule whose traffic the rules with these indexes match first.
+func (acl *analyzedACL) describeShadow(indexes []int) string {
 	var numbers []string
 	for _, k := range indexes {
 		numbers = append(numbers, strconv.Itoa(acl.spec.Rules[k].Number))
 	}
 	if len(numbers) == 1 {
-		return "rule " + numbers[0]
+		return "this rule has no effect: rule " + numbers[0] + " decides first"
 	}
-	return "rules " + joinWords(numbers)
+	return "this rule has no effect: rules " + joinWords(numbers) + " decide first"
 }
 
 // isDuplicate reports whether two rules have the same match and action.

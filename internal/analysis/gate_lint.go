@@ -1,0 +1,78 @@
+package analysis
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// LintChange returns the warnings of package lint that are new after the change. Its reads are no preconditions.
+// It skips a change of only attachments or floating IPs, which must stay cheap.
+func LintChange(ctx context.Context, c Change) diag.Diagnostics {
+	changesStructure := func(id model.ID) bool {
+		if id.Kind == model.KindExternalNetwork {
+			return c.changesUplink(id) || c.changesUpstreamDNSServers()
+		}
+		return id.Kind.Lifecycle() == model.Versioned && !c.isInPeer(id) && c.changesSpec(id)
+	}
+	if ctx.Err() != nil || !slices.ContainsFunc(c.Changed, changesStructure) {
+		return nil
+	}
+	ctx, cancel := c.limitWork(ctx)
+	defer cancel()
+	// The comparison of the traffic reports why a policy cannot be analyzed.
+	warnings, err := c.lint(ctx, c.After)
+	var known diag.Diagnostics
+	if err == nil && len(warnings) > 0 {
+		known, _ = c.lint(ctx, c.Before)
+	}
+	switch {
+	case ctx.Err() != nil && !c.IsShared():
+		vpc := model.Placeholder(model.VPCID(c.VPC))
+		return diag.Diagnostics{vpc.FieldWarning("", "the search for rules without effect takes too long", "run ovn-vpc validate")}
+	case ctx.Err() != nil || err != nil:
+		return nil
+	}
+	isKnown := map[string]bool{}
+	for _, warning := range known {
+		isKnown[identify(c.Before, warning)] = true
+	}
+	// An ACL must exist before a tier can use it, so that is no mistake if the change only creates the ACL.
+	onlyCreatesACL := len(c.Changed) == 1 && c.Changed[0].Kind == model.KindACL && c.Before.Get(c.Changed[0]) == nil
+	return slices.DeleteFunc(warnings, func(warning diag.Diagnostic) bool {
+		return isKnown[identify(c.After, warning)] || onlyCreatesACL && warning.Problem == lint.UnusedACL
+	})
+}
+
+func (c Change) lint(ctx context.Context, v model.View) (diag.Diagnostics, error) {
+	v = model.Unguarded(v)
+	if c.IsShared() { // it may concern thousands of VPCs, and can cause no other warning
+		return lint.CheckDNSServers(ctx, v, c.VPC)
+	}
+	if v.Get(model.VPCID(c.VPC)) == nil {
+		return nil, nil
+	}
+	resources := readPolicyInputs(v, c.VPC, listMembers(v, c.VPC))
+	for _, r := range resources {
+		if _, isMissing := r.MissingRef(v); isMissing && r.Scope() == c.VPC {
+			return nil, nil // a record is corrupt
+		}
+	}
+	return lint.Check(ctx, c.VPC, resources, nil)
+}
+
+// identify returns a text that is equal for the same warning before and after a change.
+// It names a rule of an ACL by its number, because an inserted rule shifts the indexes.
+func identify(v model.View, warning diag.Diagnostic) string {
+	field := warning.Field
+	id, _ := model.ParseID(warning.Resource)
+	var index int
+	if _, err := fmt.Sscanf(field, "spec.rules[%d]", &index); err == nil && id.Kind == model.KindACL {
+		field = fmt.Sprint("rule ", model.Unguarded(v).Get(id).Spec.(*model.ACLSpec).Rules[index].Number)
+	}
+	return fmt.Sprintln(id, field, warning.Problem)
+}

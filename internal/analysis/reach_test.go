@@ -111,8 +111,8 @@ func TestPlanReportsOpenedTraffic(t *testing.T) {
 	f.apply(shopSpec())
 	part := f.planVPC(acl("shop", "db", "{number: 10, protocol: tcp, ports: [22], cidrs: [10.0.1.0/24, 192.0.2.0/24]}"))
 	require.Equal(t, ""+
-		"+ app -> db tcp 22   by db/rule 10 (spec.yaml:2)\n"+
-		"+ outside -> db tcp 22 from 192.0.2.0/24   by db/rule 10   OUTSIDE\n"+
+		"+ outside -> db tcp 22 from 192.0.2.0/24   by db/rule 10 (spec.yaml:2)   OUTSIDE\n"+
+		"+ app -> db tcp 22   by db/rule 10\n"+
 		"- app -> db tcp 5432   by db/ingress default (spec.yaml:2)\n", part.Reach.String())
 
 	// Changes that cannot affect traffic have no diff.
@@ -244,7 +244,7 @@ func TestLintWarnsOnlyAboutInput(t *testing.T) {
 		loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, tiers: [app]}, {number: 20, protocol: tcp, ports: [22], tiers: [app]}")))
 	require.NoError(t, err)
 	require.Len(t, found, 1, found.String())
-	require.Contains(t, found.String(), "spec.yaml:2:128: warning: ACL shop/db: spec.rules[1]: rule is unreachable: shadowed by rule 10")
+	require.Contains(t, found.String(), "spec.yaml:2:128: warning: ACL shop/db: spec.rules[1]: this rule has no effect: rule 10 decides first")
 }
 
 func TestTooComplexACLIsStoredButNotAnalyzed(t *testing.T) {

@@ -88,8 +88,13 @@ func ListDecisions(decisions ...*Decision) (list []Decision) {
 	return list
 }
 
-// JoinDecisions returns the decisions as text, separated by commas.
+// JoinDecisions returns the decisions as text, separated by commas. It omits the built-in
+// ACL default-allow if anything else decides.
 func JoinDecisions(decisions []Decision) string {
+	others := slices.DeleteFunc(slices.Clone(decisions), func(d Decision) bool { return d.ACL == model.ACLDefaultAllow })
+	if len(others) > 0 {
+		decisions = others
+	}
 	texts := make([]string, len(decisions))
 	for i, d := range decisions {
 		texts[i] = d.String()

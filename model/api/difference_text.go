@@ -9,6 +9,7 @@ import (
 )
 
 // String returns the changes for people to read: "+" for Opens, "-" for Closes and "~" for Replies. The Notes follow.
+// The traffic that opens from outside comes first, because it is the most dangerous.
 //
 // The text continues that of Exposure.String. It omits the exposure, and the file positions which that text has.
 func (d *Difference) String() string {
@@ -18,7 +19,15 @@ func (d *Difference) String() string {
 			w.located[rule] = true
 		}
 	}
+	var inbound, others []ReachChange
 	for _, c := range omitCoveredForgeries(d.Opens) {
+		if c.FromEndpoint.Kind == EndpointOutside {
+			inbound = append(inbound, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	for _, c := range slices.Concat(inbound, others) {
 		line := w.format(c)
 		if c.Outside {
 			line += "   OUTSIDE"
@@ -51,6 +60,26 @@ func (d ExposureDifference) String() string {
 		fmt.Fprintln(w, "-", w.format(c))
 	}
 	return w.String()
+}
+
+// CutChanges splits the text of a Difference or an ExposureDifference into at most limit lines, with their line ends.
+// If there are more, rest says how many, and how many of those open traffic from outside. Otherwise it is "".
+func CutChanges(text string, limit int) (lines []string, rest string) {
+	lines = slices.Collect(strings.Lines(text))
+	if len(lines) <= limit {
+		return lines, ""
+	}
+	rest = fmt.Sprintf("and %d more", len(lines)-limit)
+	inbound := 0
+	for _, line := range lines[limit:] {
+		if strings.HasPrefix(line, "+ "+string(EndpointOutside)+" -> ") {
+			inbound++
+		}
+	}
+	if inbound > 0 {
+		rest += fmt.Sprintf(", of which %d open traffic from outside", inbound)
+	}
+	return lines[:limit], rest
 }
 
 // changeWriter collects lines, and gives the file position of each rule only once.

@@ -251,13 +251,13 @@ scenario("traffic from outside stands out in the matrix", "#/vpcs/shop/reach", a
   }
   assert.equal(colors.size, 4);
   assert.deepEqual(await page.locator("tbody th").allInnerTexts(), [
+    "outside",
     "web",
     "app",
     "db",
     "admin",
     "admin[bastion]",
     "peer/monitoring",
-    "outside",
   ]);
 });
 

@@ -237,9 +237,9 @@ func describeImpact(impact api.Impact) string {
 	}
 	var sections []string
 	addSection := func(title, text string) {
-		lines := slices.Collect(strings.Lines(text))
-		if len(lines) > maxTrafficLines {
-			lines = append(lines[:maxTrafficLines], fmt.Sprintf("and %d more\n", len(lines)-maxTrafficLines))
+		lines, rest := api.CutChanges(text, maxTrafficLines)
+		if rest != "" {
+			lines = append(lines, rest+"\n")
 		}
 		if len(lines) > 0 { // OpenTofu does not wrap lines that are indented
 			sections = append(sections, title+" (+ opened, - closed):\n  "+strings.Join(lines, "  "))

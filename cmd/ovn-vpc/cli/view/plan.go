@@ -1,9 +1,6 @@
 package view
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -71,11 +68,11 @@ func (p *Printer) printReachDiff(plan api.Impact) {
 
 func (p *Printer) printDiffLines(text string) {
 	colors := map[byte]string{'+': green, '-': red, '~': yellow}
-	lines := slices.Collect(strings.Lines(text))
-	for _, line := range lines[:min(len(lines), maxReachLines)] {
+	lines, rest := api.CutChanges(text, maxReachLines)
+	for _, line := range lines {
 		p.Printf("  %s%s", p.colorize(colors[line[0]], line[:1]), line[1:])
 	}
-	if len(lines) > maxReachLines {
-		p.Printf("  and %d more (use -o json to see all)\n", len(lines)-maxReachLines)
+	if rest != "" {
+		p.Printf("  %s (use -o json to see all)\n", rest)
 	}
 }

@@ -156,8 +156,13 @@ function Impact({ impact: { vpc, reach, reachSkipped, connections } }: { impact:
   const opens = <Badge tone="bad" label="opens" />;
   const closes = <Badge tone="idle" label="closes" />;
   const label = <T,>(badge: React.ReactNode, items: T[] = []) => items.map((item) => ({ badge, item }));
+  const isInbound = (change: Schemas["ReachChange"]) => change.from.kind === "outside";
   const changes = [
-    ...label(opens, reach?.opens),
+    ...label(opens, reach?.opens.filter(isInbound)),
+    ...label(
+      opens,
+      reach?.opens.filter((change) => !isInbound(change)),
+    ),
     ...label(closes, reach?.closes),
     ...label(<Badge tone="idle" label="replies" />, reach?.replies),
   ];

@@ -28,7 +28,7 @@ function listEndpoints(inventory: Inventory, paths: Path[]) {
     })),
     ...inventory.list("Peering").map((r): Endpoint => ({ kind: "peer", name: r.spec.peer })),
   ];
-  const rank = (e: Endpoint) => ["tier", "peer", "outside"].indexOf(e.kind);
+  const rank = (e: Endpoint) => ["outside", "tier", "peer"].indexOf(e.kind);
   const tiers = listTiers(inventory).map((r) => r.metadata.name);
   const position = (e: Endpoint) => (e.kind === "tier" ? tiers.indexOf(e.name!) : 0);
   const unique = new Map(endpoints.map((e) => [formatEndpoint(e), e]));

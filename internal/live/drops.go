@@ -97,7 +97,12 @@ func selectDrops(
 
 	var lost []api.DropLoss
 	for _, chassis := range chassisNames {
-		for _, loss := range answers[chassis].Lost {
+		losses := answers[chassis].Lost
+		isInterrupted := slices.ContainsFunc(losses, func(l api.AgentLoss) bool { return l.Reason == api.LossInterrupted })
+		if q.Since > 0 && !isInterrupted { // an agent knows nothing from before its start
+			losses = append(slices.Clone(losses), api.AgentLoss{Reason: api.LossInterrupted, Until: answers[chassis].Since})
+		}
+		for _, loss := range losses {
 			switch {
 			case loss.Until.Before(start):
 			case loss.Reason == api.LossOverflow:

@@ -68,6 +68,12 @@ func TestTrafficOfAnEarlierVPCIsHidden(t *testing.T) {
 	require.False(t, isInherited(api.AgentRowHits{Since: minute(2).Add(-time.Second), LastHit: minute(3), Packets: 1}))
 }
 
+func TestDropsReportAnAgentThatStartedWithinTheRequestedTime(t *testing.T) {
+	answers := map[string]api.AgentDrops{"hv1": {Since: minute(1)}, "hv2": {Since: minute(5)}}
+	_, lost := selectDrops(api.TrafficFilter{Since: 3 * time.Minute}, false, minute(6), &placement{}, answers)
+	require.Equal(t, []api.DropLoss{{Chassis: "hv2", Reason: api.LossInterrupted}}, lost)
+}
+
 func TestCursorRoundTrips(t *testing.T) {
 	for _, c := range []cursor{{}, {hashChassis("hv1"): 1, hashChassis("hv2"): 1 << 60}} {
 		require.NotEmpty(t, c.String())

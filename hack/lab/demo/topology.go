@@ -30,8 +30,8 @@ type (
 		Plug          *model.PlugSpec
 	}]
 	tier = resource[struct {
-		CIDRs    []netip.Prefix
-		Gateways []netip.Addr
+		CIDRs            []netip.Prefix
+		GatewayAddresses []netip.Addr
 	}]
 	acl     = resource[struct{}]
 	gateway struct {
@@ -100,7 +100,7 @@ func (g *guest) addAddresses(addresses []netip.Addr, t tier) {
 		for i, prefix := range t.Spec.CIDRs {
 			if prefix.Contains(address) {
 				g.Addresses = append(g.Addresses, netip.PrefixFrom(address, prefix.Bits()))
-				g.Gateways = append(g.Gateways, t.Spec.Gateways[i])
+				g.Gateways = append(g.Gateways, t.Spec.GatewayAddresses[i])
 			}
 		}
 	}

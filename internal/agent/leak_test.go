@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

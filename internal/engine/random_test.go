@@ -169,10 +169,11 @@ func TestHeldChangesKeepInvariantsInAnyOrder(t *testing.T) {
 func TestCacheAndSelectsGiveSameOutcomes(t *testing.T) {
 	t.Parallel()
 	testflag.FullOnly(t)
-	direct, cached := newFixture(t, randomBase), newFixture(t, randomBase)
+	direct, cached := newFixture(t, ""), newFixture(t, "")
 	now := time.Now()
 	for _, f := range []*fixture{direct, cached} {
 		f.Now, f.Rand = func() time.Time { return now }, func() uint64 { return 0 }
+		f.apply(randomBase)
 	}
 	cached.startCache()
 	g := generator{testflag.Rand(t.Name())}

@@ -3,6 +3,7 @@ package fabric_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/netip"
 	"os"
@@ -78,6 +79,7 @@ func TestFabric(t *testing.T) {
 		{"BGPDaemonDies", runInLongMode(f.testBGPDaemonDies)},
 		{"LastLinkFails", runInLongMode(f.testLastLinkFails)},
 		{"ChassisDies", runInLongMode(f.testChassisDies)},
+		{"ChassisRebootsWithoutAgent", runInLongMode(f.testChassisRebootsWithoutAgent)},
 	} {
 		f.waitForPaths(t, allPaths)
 		if !t.Run(subtest.name, subtest.test) {
@@ -276,6 +278,28 @@ func (f *fabric) testChassisDies(t *testing.T) {
 		require.NoError(t, f.hv3.uplinks[0].Restore(t.Context()))
 		require.NoError(t, f.hv3.Reconnect())
 	})
+}
+
+// testChassisRebootsWithoutAgent removes what a loss of power does: the agent and its routes, but not its last report.
+func (f *fabric) testChassisRebootsWithoutAgent(t *testing.T) {
+	f.checkFailure(t, "the chassis reboots without its agent", func() {
+		require.NoError(t, f.hv3.agent.Kill())
+		require.NoError(t, f.hv3.Disconnect())
+		for _, family := range []string{"-4", "-6"} {
+			runOn(t, f.hv3.router, "ip", family, "route", "flush", "protocol", fmt.Sprint(lab.AgentProtocol))
+		}
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			require.Contains(c, f.run(c, "get", "externalnetwork", "fabric", "-o", "jsonpath={.status.drains}"), "unresponsive")
+		}, waitTimeout, pollInterval)
+
+		require.NoError(t, f.hv3.Reconnect())
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			require.Regexp(c, `(?m)^hv3 .* alive `, f.run(c, "get", "chassis"))
+			down, err := f.hv3.Vsctl(t.Context(), "--bare", "--columns=name", "find", "Interface", "bfd:enable=true", "bfd_status:state!=up")
+			require.NoError(c, err)
+			require.Empty(c, down, "OVN would return the gateway now")
+		}, waitTimeout, pollInterval)
+	}, func() { f.startAgent(t, f.hv3) })
 }
 
 // testChassisIsCutOff leaves the BGP session up, so only the agent can end the announcements of hv3.

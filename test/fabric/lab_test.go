@@ -220,7 +220,7 @@ func (f *fabric) addEchoServers(t *testing.T, guest *lab.Guest) {
 
 func (f *fabric) startAgent(t *testing.T, h *host) {
 	var err error
-	h.agent, err = h.StartAgent(f.program, "--uplink-recovery-time=1s")
+	h.agent, err = h.StartAgent(f.program, "--uplink-recovery-time=1s", "--api-allow-http")
 	require.NoError(t, err)
 }
 

@@ -195,7 +195,7 @@ func (w *workload) changeStructure(ctx context.Context, n int) error {
 	case 0:
 		return w.applyVersion(ctx, n, "--nb", w.sandbox.NB())
 	case 1:
-		return w.runCLI(ctx, "acl", "replace", vpc, tier, acl, "--nb", w.sandbox.NB())
+		return w.runCLI(ctx, "patch", "tier", vpc+"/"+tier, "--set", "acl="+acl, "--nb", w.sandbox.NB())
 	case 2:
 		return w.callWithFailover(ctx, func(c *client.Client) error {
 			_, err := c.Tiers().Patch(ctx, vpc, tier, map[string]any{"spec": map[string]any{"acl": "default-allow"}}, client.WriteOptions{})

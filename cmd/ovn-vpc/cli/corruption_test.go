@@ -123,7 +123,7 @@ func (f *corruptionFixture) checkWritesAndRepair(t *rapid.T, db *rawNB) {
 	unmanaged := db.dumpUnmanaged(t)
 	switch rapid.IntRange(0, 3).Draw(t, "change") {
 	case 0:
-		f.runCommand(t, anyExit, "acl", "replace", "shop", "web", "l")
+		f.runCommand(t, anyExit, "patch", "tier", "shop/web", "--set", "acl=l")
 		f.runCommand(t, anyExit, "delete", "attachment", "shop/web-1")
 	case 1:
 		f.sendRequest(t, http.MethodPost, "/v1/vpcs/shop/attachments", `{"spec": {"tier": "web"}}`)

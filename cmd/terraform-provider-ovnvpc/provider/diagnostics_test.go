@@ -15,7 +15,7 @@ func TestMessagesUseNamesOfConfiguration(t *testing.T) {
 	}{
 		{model.KindACL, "first listed at spec.rules[2].addressGroups[0].", "first listed at rule[2].address_groups[0]."},
 		{model.KindRoute, "remove spec.nextHops", "remove next_hop"},
-		{model.KindTier, "see spec.dhcp.routes[0].nextHop and spec.gatewayAddresses", "see dhcp.route[0].next_hop and gateways"},
+		{model.KindTier, "see spec.dhcp.routes[0].nextHop and spec.gatewayAddresses", "see dhcp.route[0].next_hop and gateway_addresses"},
 		{model.KindVPC, "set distributedRouting to false on chassis hvEast", "set distributed_routing to false on chassis hvEast"},
 		{model.KindVPC, `metadata.labels.costCenter: invalid "spec.logDenied"`, `labels.costCenter: invalid "spec.logDenied"`},
 	} {

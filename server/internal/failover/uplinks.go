@@ -157,7 +157,8 @@ func (l *Loop) storeDrains(ctx context.Context, snapshot *health.Snapshot, netwo
 		}
 		if isAdded(present.Unresponsive, next.Unresponsive) {
 			l.metrics.uplinkActions.WithLabelValues(actionDrainUnresponsive).Inc()
-			log.Warn("gateways avoid a chassis that has failed or has not claimed them", "chassis", chassis, "reason", snapshot.ExplainFailure(chassis))
+			log.Warn("gateways avoid a chassis that has failed or has not claimed them", "chassis", chassis,
+				"reason", snapshot.ExplainFailure(chassis))
 		}
 		if isAdded(present.HoldDown, next.HoldDown) {
 			l.metrics.uplinkActions.WithLabelValues(actionHoldDown).Inc()

@@ -1,4 +1,4 @@
-// Sets the description of each resource of every-kind.yaml. The patches have the objects of each spec, but no values in them.
+// Sets the description of each resource of every-kind.yaml. The patches have the objects of each spec, but no new values in them.
 import createClient from "openapi-fetch";
 import type { paths } from "./api.js";
 
@@ -11,15 +11,15 @@ const named = (name: string) => ({ path: { vpc: "sample", name } });
 const params = named("sample");
 
 for (const patch of [
-  () => client.PATCH("/v1/offerings/{name}", { params, body: { metadata, spec: { limits: {} } } }),
+  () => client.PATCH("/v1/offerings/{name}", { params, body: { metadata, spec: { limits: { tiers: 9 } } } }),
   () => client.PATCH("/v1/externalnetworks/{name}", { params, body }),
-  () => client.PATCH("/v1/vpcs/{vpc}", { params, body: { metadata, spec: { dns: {}, mtu: undefined } } }),
-  () => client.PATCH("/v1/vpcs/{vpc}/acls/{name}", { params, body: { metadata, spec: { defaults: {} } } }),
+  () => client.PATCH("/v1/vpcs/{vpc}", { params, body: { metadata, spec: { dns: { enabled: true }, mtu: undefined } } }),
+  () => client.PATCH("/v1/vpcs/{vpc}/acls/{name}", { params, body: { metadata, spec: { defaults: { egress: "deny" } } } }),
   () => client.PATCH("/v1/vpcs/{vpc}/addressgroups/{name}", { params, body }),
   () => client.PATCH("/v1/vpcs/{vpc}/securitygroups/{name}", { params, body }),
   () => client.PATCH("/v1/vpcs/{vpc}/tiers/{name}", { params, body: { metadata, spec: { dhcp: {} } } }),
   () => client.PATCH("/v1/vpcs/{vpc}/gateways/{name}", { params, body }),
-  () => client.PATCH("/v1/vpcs/{vpc}/attachments/{name}", { params, body: { metadata, spec: { bandwidth: {} } } }),
+  () => client.PATCH("/v1/vpcs/{vpc}/attachments/{name}", { params, body: { metadata, spec: { bandwidth: { egress: "10Mbps" } } } }),
   () => client.PATCH("/v1/vpcs/{vpc}/attachments/{name}", { params: named("backend"), body }),
   () => client.PATCH("/v1/vpcs/{vpc}/virtualips/{name}", { params: named("vip"), body }),
   () => client.PATCH("/v1/vpcs/{vpc}/routes/{name}", { params, body }),

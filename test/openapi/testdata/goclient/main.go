@@ -1,5 +1,5 @@
 // Command goclient sets the description of every resource with a client from oapi-codegen.
-// Each patch has the objects of the resource's spec, but no values in them.
+// Each patch has the objects of the resource's spec, but no new values in them.
 //
 // Usage: goclient URL DESCRIPTION
 package main
@@ -11,9 +11,11 @@ import (
 	"encoding/json"
 	"io"
 	"log"
+	"maps"
 	"net/http"
 	"os"
 	"reflect"
+	"slices"
 )
 
 type resource struct {
@@ -58,11 +60,13 @@ func patch(client *Client, r resource, description string) {
 	}
 }
 
-func keepObjects(object map[string]any) map[string]any {
+// keepObjects returns the objects of a spec, each with only its first field.
+func keepObjects(spec map[string]any) map[string]any {
 	kept := map[string]any{}
-	for name, value := range object {
-		if nested, isObject := value.(map[string]any); isObject {
-			kept[name] = keepObjects(nested)
+	for name, value := range spec {
+		if object, isObject := value.(map[string]any); isObject && len(object) > 0 {
+			first := slices.Sorted(maps.Keys(object))[0]
+			kept[name] = map[string]any{first: object[first]}
 		}
 	}
 	return kept

@@ -109,7 +109,7 @@ spec:
 ---
 apiVersion: ovn-vpc/v1
 kind: Expectation
-metadata: {name: member, vpc: lab, labels: {team: web}, annotations: {note: sample}}
+metadata: {name: member, vpc: lab, description: sample, labels: {team: web}, annotations: {note: sample}}
 spec:
   from: b
   to: outside
@@ -366,7 +366,7 @@ spec:
 ---
 apiVersion: ovn-vpc/v1
 kind: Expectation
-metadata: {name: separate, vpc: shop, labels: {team: web}, annotations: {note: sample}}
+metadata: {name: separate, vpc: shop, description: sample, labels: {team: web}, annotations: {note: sample}}
 spec:
   from: web
   to: web

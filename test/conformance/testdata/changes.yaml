@@ -232,6 +232,7 @@
   command: [acl, rule, remove, shop/web, "20"]
   request: {method: DELETE, path: /v1/vpcs/shop/acls/web/rules/20}
   traffic: "- outside -> web tcp 22"
+  warning: "no external client can connect: tcp 22 is blocked by ACL web"
 
 # A peer.
 - put: VPC zoo
@@ -286,6 +287,7 @@
 - put: Tier shop/web
   spec: {cidrs: [10.0.1.0/24], acl: default-deny}
   traffic: "- outside -> web tcp 80, 443"
+  warning: ACL is not used by any tier
 - delete: ACL shop/web
 - delete: Peering zoo/shop
 - delete: Tier zoo/cage

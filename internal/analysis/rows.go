@@ -47,9 +47,11 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 	children = slices.DeleteFunc(children, func(row nbdb.Row) bool { return isChild[row.ID()] })
 	for _, network := range networks {
 		if sw, ok := state.Get(nbdb.LogicalSwitchTable, translate.ExternalSwitchUUID(a.Owner, network.Name)).(*nbdb.LogicalSwitch); ok {
-			if err := a.addChildren(ctx, sw, children); err != nil {
+			completed := *sw // the database may share its rows
+			if err := a.addChildren(ctx, &completed, children); err != nil {
 				return nil, fmt.Errorf("reading the switch of %s: %w", network, err)
 			}
+			state.Put(&completed)
 		}
 	}
 	return state, nil

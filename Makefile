@@ -204,7 +204,7 @@ test-provider: ## test the OpenTofu provider in long mode, and check its referen
 test-provider-short: ## run a subset of test-provider
 test-provider: export OVN_VPC_TEST_LONG := 1
 test-provider test-provider-short: export OVN_VPC_TEST_PROVIDER_DIR := $(CURDIR)/bin/provider
-test-provider test-provider-short: setup-sandbox setup-tofu provider bin/tfplugindocs bin/gotestsum
+test-provider test-provider-short: setup-sandbox setup-tofu build provider bin/tfplugindocs bin/gotestsum
 	@$(WITH_TOOLS) hack/provider-docs.sh check
 	@cd $(PROVIDER); $(WITH_TOOLS) $(call gotest,./...)
 	@$(WITH_TOOLS) $(call gotest,-tags provider ./test/conformance -run TestProviderAgreesWithApply)
@@ -307,7 +307,7 @@ lint-console: build-console ## generate the console's API types, and check its t
 	cd server/console && npm run --silent lint
 
 .PHONY: provider
-provider: build ## build the OpenTofu provider into bin/provider/
+provider: ## build the OpenTofu provider into bin/provider/
 	go build -C $(PROVIDER) -ldflags '-X main.version=v$(VERSION)' -o '$(CURDIR)/bin/provider/' .
 
 .PHONY: install-provider

@@ -218,7 +218,11 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 			d.rejectUnknownField(e, path, names)
 			continue
 		}
-		switch restriction, isRestriction := model.RestrictionOf(v.Type().Field(i).Tag); {
+		tag := v.Type().Field(i).Tag
+		switch restriction, isRestriction := model.RestrictionOf(tag); {
+		case isOutsideEnum(e.value, v.Field(i), tag):
+			values := strings.Split(tag.Get("enum"), ",")
+			d.reject(e.value, fieldpath.Key(path, e.name), "unsupported value "+diag.Quote(e.value.Value), "use "+strings.Join(values, " or "))
 		case !isRestriction:
 			d.decodeValue(e.value, fieldpath.Key(path, e.name), v.Field(i))
 		case restriction.IsRemote && isEmptyList(e.value) && d.hasRemote(entries, v.Type()):
@@ -227,6 +231,16 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 			d.decodeRestriction(e.value, fieldpath.Key(path, e.name), v.Field(i), restriction)
 		}
 	}
+}
+
+// isOutsideEnum reports whether a field accepts only some values of its type, and the text is no value of that type at all.
+// The type's own error would suggest values that the field rejects.
+func isOutsideEnum(n *yaml.Node, field reflect.Value, tag reflect.StructTag) bool {
+	if tag.Get("enum") == "" || n.Kind != yaml.ScalarNode || n.ShortTag() != "!!str" || n.Value == "" {
+		return false
+	}
+	parser, isText := reflect.New(field.Type()).Interface().(encoding.TextUnmarshaler)
+	return isText && parser.UnmarshalText([]byte(n.Value)) != nil
 }
 
 // fieldNames returns the JSON names of a struct's fields, in declaration order.

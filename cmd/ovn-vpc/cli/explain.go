@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -53,7 +54,8 @@ func (a *app) newExplainCommand() *cobra.Command {
 		Short:   "Describe spec fields, or map OVN rows and log lines to resources",
 		Long:    explainLong,
 		Example: explainExample,
-		Args:    a.requireArgs(1, 1, "expected KIND[.FIELD], a UUID, a stage hint, an ACL name, or - for standard input"),
+		Args: a.requireArgs(1, 1, "expected KIND[.FIELD], a UUID, a stage hint, an ACL name, or - for standard input; "+
+			"the kinds are "+strings.Join(kindNames(), ", ")),
 	}
 	cmd.ValidArgsFunction = completeFirstArgs(1, completeFieldPath)
 	recursive := cmd.Flags().Bool("recursive", false, "List all nested fields of a kind, without descriptions")

@@ -51,7 +51,7 @@ const tokenNewExample = `  # Create a token for CI and add it to the token file
   ovn-vpc token new --name red --role editor --vpc red --offering small
 
   # Create a read-only token that expires in 90 days
-  ovn-vpc token new --name monitor --role viewer --vpc '*' --valid-for 2160h -o json`
+  ovn-vpc token new --name monitor --role viewer --vpc '*' --valid-for 90d -o json`
 
 // tokenOutput is the JSON output of "token new".
 type tokenOutput struct {
@@ -77,7 +77,9 @@ func (a *app) newTokenNewCommand() *cobra.Command {
 	addEnumFlag(cmd, &grant.Role, "role", "", "Role to grant (required)", auth.Roles()...)
 	flags.StringArrayVar(&grant.VPCs, "vpc", nil, "Pattern of the VPC names that the role applies to; can be repeated (required)")
 	flags.StringVar(&grant.Offering, "offering", "", "Offering to assign to every VPC that the token creates")
-	validFor := flags.Duration("valid-for", 0, "Lifetime of the token, such as 2160h (default: no expiry)")
+	var validFor time.Duration
+	flags.Var((*ageValue)(&validFor), "valid-for", "Lifetime of the token, such as 12h or 90d (default: no expiry)")
+	flags.Lookup("valid-for").DefValue = ""
 	tokenFile := flags.String("append", "", "Append the entry to this token file, creating it if necessary")
 	registerCompletion(cmd, "name", cobra.NoFileCompletions)
 	registerCompletion(cmd, "offering", cobra.NoFileCompletions)
@@ -90,11 +92,8 @@ func (a *app) newTokenNewCommand() *cobra.Command {
 		if len(grant.VPCs) == 0 {
 			return usageErrorf("--vpc is required: specify a VPC, a pattern such as 'shop-*', or '*' for all VPCs")
 		}
-		if *validFor < 0 {
-			return usageErrorf("invalid --valid-for %s: must be positive", *validFor)
-		}
-		if *validFor > 0 {
-			grant.Expires = time.Now().Add(*validFor)
+		if validFor > 0 {
+			grant.Expires = time.Now().Add(validFor)
 		}
 		return a.issueToken(grant, *tokenFile)
 	})

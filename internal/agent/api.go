@@ -142,6 +142,11 @@ func (a *Agent) readAPIStatus(ctx context.Context) (api.AgentStatus, error) {
 	}
 	status := api.AgentStatus{Version: a.opts.API.Version, Services: a.opts.Services, Plugs: []api.AgentPlug{}, Conditions: a.listConditions()}
 	status.RefusedRoutes = a.routes.ListRefused()
+	if a.observer != nil {
+		if err := a.observer.SouthboundError(); err != nil {
+			status.SouthboundError = err.Error()
+		}
+	}
 	for _, s := range plug.ListStatus(vswitch, a.opts.Owner) {
 		if s.State != plug.StateUnplugged {
 			status.Plugs = append(status.Plugs, api.AgentPlug{Attachment: s.Attachment, State: s.State, Error: s.Error})

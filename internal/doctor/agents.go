@@ -14,7 +14,7 @@ import (
 const fixSilentAgent = "on that host, run systemctl status ovn-vpc-agent; " +
 	"if the agent runs and has a certificate, check the firewall, the agent's --api-clients, and the client's --agent-ca-cert"
 
-// checkAgents reports silent agents and plug errors. An agent that cannot be asked is not a problem.
+// checkAgents reports silent agents, agents without a southbound database, and plug errors. An agent that cannot be asked is not a problem.
 func (d *doctor) checkAgents(ctx context.Context, c *check.Result) {
 	if d.engine.SB == nil {
 		c.Skip(noSouthbound)
@@ -30,6 +30,10 @@ func (d *doctor) checkAgents(ctx context.Context, c *check.Result) {
 		c.AddFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer: %s", chassis, d.agents.Silent[chassis])
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Statuses)) {
+		if reason := d.agents.Statuses[chassis].SouthboundError; reason != "" {
+			c.AddFinding("give the agent the same southbound database as ovn-controller: correct its --sb, or omit that flag",
+				"the agent on chassis %q cannot watch its ports: %s", chassis, reason)
+		}
 		var failures []string
 		for _, plug := range d.agents.Statuses[chassis].Plugs {
 			if plug.Error != "" {

@@ -25,6 +25,8 @@ type AgentStatus struct {
 	Services   []string    `json:"services"`
 	Plugs      []AgentPlug `json:"plugs"`
 	Conditions []Condition `json:"conditions,omitempty"`
+	// SouthboundError is set if the agent keeps failing to read its ports from the southbound database.
+	SouthboundError string `json:"southboundError,omitempty"`
 	// RefusedRoutes has the first route of each port that the kernel does not have.
 	RefusedRoutes []AgentRoute `json:"refusedRoutes,omitempty"`
 }

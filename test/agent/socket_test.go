@@ -97,8 +97,12 @@ func TestAPIOnSocket(t *testing.T) {
 	require.NoError(t, agent.cmd.Process.Signal(syscall.SIGTERM))
 	<-agent.done
 	waitForOutput(root, "doctor", `the agent on chassis "hv1" does not answer`)
-	agent = f.startAgent(t, 1)
+	f.startAgent(t, 1)
 	waitForOutput(root, "doctor", healthy)
+
+	t.Log("an agent with the wrong southbound database answers, but is not healthy")
+	agent = f.startAgent(t, 1, "--sb", "unix:"+filepath.Join(f.lab.Dir(), "other.sock"))
+	waitForOutput(root, "doctor", `the agent on chassis "hv1" cannot watch its ports: .*other\.sock`)
 
 	t.Log("the other services run if the agent cannot listen")
 	agent.kill(t)

@@ -73,6 +73,7 @@ func (c *Client) ReadStatus(ctx context.Context, urls map[string]string) Answers
 }
 
 func checkStatus(status *api.AgentStatus) error {
+	status.SouthboundError = sanitize(status.SouthboundError)
 	for i, plug := range status.Plugs {
 		status.Plugs[i].Attachment = sanitize(plug.Attachment)
 		status.Plugs[i].Error = sanitize(plug.Error)

@@ -73,13 +73,16 @@ type Service struct {
 	// refreshes does the same for its connections.
 	refreshes singleflight.Group
 
-	mu        sync.Mutex
-	host      vswitchdb.Host
-	sb        *sbdb.Southbound        // nil while the ports are not being watched
-	listenErr error                   // nil while packets are being received
-	switches  map[string]*localSwitch // by datapath
-	byKey     map[uint64]*localSwitch // the same, by tunnel key
-	logs      map[string]*dropLog     // by VPC
+	mu   sync.Mutex
+	host vswitchdb.Host
+	sb   *sbdb.Southbound // nil while the ports are not being watched
+	// watchFailures counts the attempts to watch the ports that have failed in a row, and watchErr is the last error.
+	watchFailures int
+	watchErr      error
+	listenErr     error                   // nil while packets are being received
+	switches      map[string]*localSwitch // by datapath
+	byKey         map[uint64]*localSwitch // the same, by tunnel key
+	logs          map[string]*dropLog     // by VPC
 }
 
 // localSwitch is the switch of a tier that has or recently had a port on this chassis.
@@ -127,6 +130,10 @@ func (s *Service) Run(ctx context.Context) {
 	}
 	watcher := sbdb.NewWatcher(s.opts.Southbound, monitor, func(ctx context.Context, err error) {
 		s.opts.Log.WarnContext(ctx, "cannot watch ports, retrying", "error", err)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.watchFailures++
+		s.watchErr = err
 	})
 	defer watcher.Stop()
 	var loops sync.WaitGroup
@@ -145,6 +152,19 @@ func (s *Service) Run(ctx context.Context) {
 		start()
 		return nil
 	})
+}
+
+// toleratedWatchFailures covers the restart of a southbound server.
+const toleratedWatchFailures = 2
+
+// SouthboundError returns the reason why the service cannot watch the ports of its chassis, or nil.
+func (s *Service) SouthboundError() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.watchFailures <= toleratedWatchFailures {
+		return nil
+	}
+	return s.watchErr
 }
 
 // repeat calls step until ctx is canceled, with an interval between the calls. It logs an error unless it is repeated.
@@ -220,6 +240,7 @@ func (s *Service) watchPorts(ctx context.Context, sb sbdb.Southbound) error {
 			}
 			s.updateSwitches(state.Ports, state.DatapathKeys)
 			s.sb = &sb
+			s.watchFailures = 0
 		},
 	})
 }

@@ -13,7 +13,7 @@ import (
 // ExpectationSpec is the spec of an Expectation: an assertion that the VPC allows or denies some
 // traffic. It does not affect forwarding.
 type ExpectationSpec struct {
-	From    string      `json:"from" doc:"Source of the traffic: tier/NAME, attachment/NAME, NAME (a tier, or else an attachment), an IP address, or outside. Required."`
+	From    string      `json:"from" doc:"Source of the traffic: tier/NAME, attachment/NAME, NAME (a tier, or else an attachment), group/NAME (each present and future member of a security group), an IP address, or outside. Required."`
 	To      string      `json:"to" doc:"Destination of the traffic, in the same format as from. Required."`
 	Traffic traffic.Set `json:"traffic,omitzero" output:"always" absent:"all traffic" doc:"Protocols and ports, such as 'tcp/5432' or 'tcp 8080, 8443; icmp echo'. Default: all."`
 	Expect  Action      `json:"expect" enum:"allow,deny" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Required."`
@@ -24,6 +24,7 @@ const (
 	endpointOutside    = "outside"
 	endpointTier       = "tier"
 	endpointAttachment = "attachment"
+	endpointGroup      = "group"
 )
 
 func (s *ExpectationSpec) setDefaults() { s.Traffic = traffic.All() }
@@ -39,7 +40,7 @@ func (s *ExpectationSpec) normalize(*Resource) {
 func (s *ExpectationSpec) checkFields(c *checker) {
 	c.checkRequired("spec.from", s.From, checkEndpoint)
 	c.checkRequired("spec.to", s.To, checkEndpoint)
-	if s.From == s.To && s.From != "" && !mayBeTier(s.From) {
+	if s.From == s.To && s.From != "" && !mayHaveSeveralGuests(s.From) {
 		c.reject("spec.to", "must differ from spec.from", "use two different endpoints")
 	}
 	if s.Traffic.Empty() {
@@ -73,9 +74,25 @@ func ListExpectedAddresses(r *Resource) (addresses []netip.Addr) {
 	return addresses
 }
 
-// mayBeTier reports whether the endpoint can refer to a tier. Only a tier can be both source and
-// destination.
-func mayBeTier(endpoint string) bool {
+// NamesGroup reports whether the source or the destination is a security group.
+func (s *ExpectationSpec) NamesGroup() bool {
+	_, isFromGroup := CutGroupEndpoint(s.From)
+	_, isToGroup := CutGroupEndpoint(s.To)
+	return isFromGroup || isToGroup
+}
+
+// CutGroupEndpoint returns the name in "group/NAME", and whether the endpoint has that form.
+// Only an expectation can name a security group.
+func CutGroupEndpoint(text string) (name string, isGroup bool) {
+	return strings.CutPrefix(text, endpointGroup+"/")
+}
+
+// mayHaveSeveralGuests reports whether the endpoint can refer to a tier or a security group. Only
+// those can be both source and destination.
+func mayHaveSeveralGuests(endpoint string) bool {
+	if _, isGroup := CutGroupEndpoint(endpoint); isGroup {
+		return true
+	}
 	kind, _, ok := SplitEndpoint(endpoint)
 	_, err := netip.ParseAddr(endpoint)
 	return ok && err != nil && (kind == endpointTier || kind == "")
@@ -91,9 +108,12 @@ func checkEndpoint(text string) error {
 		}
 		return nil
 	}
+	if name, isGroup := CutGroupEndpoint(text); isGroup {
+		return syntax.DNSLabel(name)
+	}
 	kind, name, ok := SplitEndpoint(text)
-	if !ok {
-		return diag.NewError("invalid endpoint "+diag.Quote(text), "use NAME, tier/NAME, attachment/NAME, an IP address, or outside")
+	if !ok || strings.Contains(name, "[") { // reports have the form TIER[GROUPS]
+		return diag.NewError("invalid endpoint "+diag.Quote(text), "use NAME, tier/NAME, attachment/NAME, group/NAME, an IP address, or outside")
 	}
 	if kind == endpointOutside {
 		return nil
@@ -120,6 +140,10 @@ func SplitEndpoint(text string) (kind, name string, ok bool) {
 // refs resolves a bare name to the tier if that exists, and otherwise to the attachment.
 func (s *ExpectationSpec) refs(r *Resource) (refs []Ref) {
 	for _, endpoint := range []struct{ field, text string }{{"spec.from", s.From}, {"spec.to", s.To}} {
+		if name, isGroup := CutGroupEndpoint(endpoint.text); isGroup {
+			refs = append(refs, Ref{To: r.siblingID(KindSecurityGroup, name), Field: endpoint.field})
+			continue
+		}
 		kind, name, ok := SplitEndpoint(endpoint.text)
 		if _, err := netip.ParseAddr(endpoint.text); err == nil || !ok {
 			continue

@@ -202,19 +202,20 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 		return nil, err
 	}
 	diff.Exposure = exposure
+	c.markNewGuestChanges(diff)
 	return diff, nil
 }
 
-// CheckOpenings returns an error for all traffic that a plan opens and the allowed openings do not
-// cover. after supplies file positions.
-func CheckOpenings(part api.VPCPlan, after model.View, allowed []api.Opening) (found diag.Diagnostics) {
+// CheckOpenings returns an error for all traffic that a plan opens and the allowed openings do not cover.
+// c is the change of the plan's own VPC.
+func CheckOpenings(part api.VPCPlan, c Change, allowed []api.Opening) (found diag.Diagnostics) {
 	for _, impact := range part.Impacts() {
-		found = append(found, checkImpact(impact, after, allowed)...)
+		found = append(found, c.checkImpact(impact, allowed)...)
 	}
 	return found
 }
 
-func checkImpact(part api.Impact, after model.View, allowed []api.Opening) diag.Diagnostics {
+func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnostics {
 	if part.ReachSkipped != "" {
 		vpc := model.Placeholder(model.VPCID(part.VPC))
 		return diag.Diagnostics{vpc.FieldError("", "cannot verify what the plan opens: "+part.ReachSkipped, "")}
@@ -223,21 +224,47 @@ func checkImpact(part api.Impact, after model.View, allowed []api.Opening) diag.
 		return nil
 	}
 	var found diag.Diagnostics
-	for _, c := range part.Reach.Uncovered(allowed) {
-		problem := "the plan opens " + c.Summary()
-		if c.Outside {
+	for _, opened := range part.Reach.Uncovered(allowed) {
+		problem := "the plan opens " + opened.Summary()
+		if opened.Outside {
 			problem += ", which crosses the VPC boundary"
 		}
-		fix := fmt.Sprintf("allow it with --allow-open '%s -> %s %s', or change the spec", c.FromEndpoint, c.ToEndpoint, c.Traffic)
-		cause, field := findCause(after, part.VPC, c)
+		if opened.NewGuestsOnly {
+			problem += "; " + concernsOnlyNewGuests
+		}
+		fix := fmt.Sprintf("allow it with --allow-open '%s -> %s %s', or change the spec", opened.FromEndpoint, opened.ToEndpoint, opened.Traffic)
+		cause, field := c.findCause(part.VPC, opened)
 		found = append(found, cause.FieldError(field, problem, fix))
 	}
 	return found
 }
 
-// findCause returns the rule that opens traffic, or else its tier, or else the VPC.
-func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, field string) {
-	for _, by := range slices.Backward(c.By) {
+// findCause returns the resource that an error about opened traffic should point to. It prefers what the change touches.
+func (c Change) findCause(vpc string, opened api.ReachChange) (r *model.Resource, field string) {
+	rule, field := findRule(c.After, vpc, opened.By)
+	if rule != nil && c.changesSpec(rule.ID()) {
+		return rule, field
+	}
+	if route := c.findChangedRoute(vpc, opened); route != nil {
+		return route, ""
+	}
+	if rule != nil { // for example, an address group or a tier's acl has changed
+		return rule, field
+	}
+	for _, e := range []api.Endpoint{opened.ToEndpoint, opened.FromEndpoint} {
+		if e.Kind != api.EndpointTier {
+			continue
+		}
+		if tier := c.After.Get(endpointID(vpc, e.Kind, e.Name)); tier != nil {
+			return tier, ""
+		}
+	}
+	return model.Placeholder(model.VPCID(vpc)), ""
+}
+
+// findRule returns the ACL or security group of the VPC that made the last decision, and the field of its rule. It may return nil.
+func findRule(v model.View, vpc string, decisions []api.Decision) (r *model.Resource, field string) {
+	for _, by := range slices.Backward(decisions) {
 		if by.VPC != "" || model.IsBuiltinACL(by.ACL) {
 			continue
 		}
@@ -245,15 +272,29 @@ func findCause(v model.View, vpc string, c api.ReachChange) (r *model.Resource, 
 			return r, by.Field(r)
 		}
 	}
-	for _, e := range []api.Endpoint{c.ToEndpoint, c.FromEndpoint} {
-		if e.Kind != api.EndpointTier {
-			continue
-		}
-		if tier := v.Get(endpointID(vpc, e.Kind, e.Name)); tier != nil {
-			return tier, ""
+	return nil, ""
+}
+
+// findChangedRoute returns a created, updated or deleted Route that can have given the traffic a new path, or nil.
+func (c Change) findChangedRoute(vpc string, opened api.ReachChange) *model.Resource {
+	var addresses []netip.Prefix
+	for _, side := range []*api.Addresses{opened.From, opened.To} {
+		if side != nil {
+			addresses = append(addresses, side.In...)
 		}
 	}
-	return model.Placeholder(model.VPCID(vpc)), ""
+	for _, id := range c.Changed {
+		if id.Kind != model.KindRoute || id.VPC != vpc || !c.changesSpec(id) {
+			continue
+		}
+		route := cmp.Or(c.After.Get(id), c.Before.Get(id))
+		spec := route.Spec.(*model.RouteSpec)
+		divertsTier := slices.Contains(spec.Tiers, opened.FromEndpoint.Name) || slices.Contains(spec.Tiers, opened.ToEndpoint.Name)
+		if divertsTier || slices.ContainsFunc(addresses, spec.Destination.Overlaps) {
+			return route
+		}
+	}
+	return nil
 }
 
 // CheckExpectations returns an error for each expectation that fails after the
@@ -312,6 +353,9 @@ func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
 		id := model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}
 		if held[v.Name] || c.changesSpec(id) {
 			problem := fmt.Sprintf("%s will not hold: %s", v.Summary(), strings.Join(v.Reasons(), "; "))
+			if v.Note != "" {
+				problem += "; " + v.Note
+			}
 			found = append(found, c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation))
 		}
 	}

@@ -98,7 +98,8 @@ func CheckConnections(vpc string, predicted *api.PlanConnections, after model.Vi
 			problem := fmt.Sprintf("the change would break %d more recorded connections", len(predicted.Denied)-i)
 			return append(found, subject.FieldError("", problem, `list them with "ovn-vpc plan --connections"`))
 		}
-		cause, field := findCause(after, vpc, api.ReachChange{By: c.By})
+		cause, field := findRule(after, vpc, c.By)
+		cause = cmp.Or(cause, subject)
 		found = append(found, cause.FieldError(field, describeDenial(c), "revise the change, or apply without --keep-connections"))
 	}
 	return found

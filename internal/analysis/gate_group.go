@@ -41,6 +41,7 @@ func (c Change) addsOrRemovesMember(id model.ID) bool {
 //
 // Groups only allow, so a new member never makes another member's groups deny more. Treating the other
 // members as unfiltered is therefore safe for an allow. A deny that involves them must hold without any groups.
+// Neither shortcut works if an expectation names a group, because it would lose the members that it is about.
 func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
 	created := getExisting(c.After, ids)
 	deleted := getExisting(c.Before, ids)
@@ -59,6 +60,8 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 		isNamed := func(a netip.Addr) bool { return a.String() == spec.From || a.String() == spec.To }
 		switch involvement := policy.FindInvolvement(r, addresses); {
 		case slices.ContainsFunc(addresses, isNamed):
+			return true
+		case involvement == reach.InvolvedWithMembers && spec.NamesGroup():
 			return true
 		case involvement == reach.InvolvedWithMembers && spec.Expect == model.Deny:
 			withoutGroups = append(withoutGroups, r)

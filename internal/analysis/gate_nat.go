@@ -41,6 +41,9 @@ func (c Change) changesNATTarget(id model.ID) bool {
 // reads no other floating IP, so a harmless assignment neither slows down with their number nor
 // conflicts with their changes.
 func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
+	if slices.ContainsFunc(expectations, dependsOnMembersAndNAT) {
+		return true
+	}
 	var verdicts [2][]api.Verdict
 	for i, v := range []model.View{c.Before, c.After} {
 		policy, err := compilePolicy(ctx, v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
@@ -56,6 +59,19 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 	return !slices.EqualFunc(verdicts[0], verdicts[1], func(before, after api.Verdict) bool {
 		return after.Holds || reflect.DeepEqual(before, after)
 	})
+}
+
+// dependsOnMembersAndNAT reports whether an expectation names a security group, and floating IPs could decide it.
+// A policy without the group's members cannot tell.
+func dependsOnMembersAndNAT(expectation *model.Resource) bool {
+	spec := expectation.Spec.(*model.ExpectationSpec)
+	if !spec.NamesGroup() {
+		return false
+	}
+	// Between guests, a floating IP only adds a path. The results for outside follow from the rules alone.
+	outside := string(api.EndpointOutside)
+	isDeniedBetweenGuests := spec.Expect == model.Deny && spec.From != outside && spec.To != outside
+	return isDeniedBetweenGuests || len(model.ListExpectedAddresses(expectation)) > 0
 }
 
 // onlyReleases reports whether the change only deletes attachments, peerings and the weak

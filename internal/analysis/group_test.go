@@ -60,7 +60,7 @@ func TestReleasingMemberIsNeverBlocked(t *testing.T) {
 	c.Before, c.After = c.After, c.Before
 	diff, _ := analysis.DiffReach(context.Background(), c)
 	require.Empty(t, diff.Opens)
-	require.Contains(t, diff.String(), "- app -> db[sql] tcp 5432 to 10.0.2.12")
+	require.Contains(t, diff.String(), "- app[client] -> db[sql] tcp 5432 to 10.0.2.12")
 	found := analysis.CheckExpectations(context.Background(), c)
 	require.Len(t, found, 1)
 	require.False(t, found.HasErrors())
@@ -148,5 +148,5 @@ func TestCorruptPeerDoesNotBlockChanges(t *testing.T) {
 	require.Empty(t, analysis.CheckExpectations(context.Background(), c))
 	diff, skipped := analysis.DiffReach(context.Background(), c)
 	require.Empty(t, skipped)
-	require.Contains(t, diff.String(), "+ peer/ops -> db tcp 23 ")
+	require.Contains(t, diff.String(), "peer/ops (tcp 23)")
 }

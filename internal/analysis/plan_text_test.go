@@ -161,6 +161,6 @@ func TestPlanDoesNotNameTheGuestsOfAPeer(t *testing.T) {
 	stored := shopWithPendingPeer() + opsPeering("10.1.0.0/16") + tierWith("ops", "open", "cidrs: [10.1.2.0/24], acl: default-allow") +
 		document("Attachment", "ops", "secret-2", "tier: open, addresses: [10.1.2.11], portSecurity: false")
 	diff := diffAsClient(t, stored, acl("shop", "db", "{protocol: tcp, ports: [22, 5432]}, {protocol: udp, cidrs: [10.1.9.0/24]}"))
-	require.Contains(t, diff.String(), "+ peer/ops -> db udp from 10.1.9.0/24")
+	require.Contains(t, diff.String(), "peer/ops (udp from 10.1.9.0/24)")
 	require.NotContains(t, string(must(json.Marshal(diff))), "secret-2")
 }

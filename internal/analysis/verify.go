@@ -60,7 +60,11 @@ func verifyVPC(ctx context.Context, v model.View, vpc string, canView func(strin
 	if policy == nil {
 		return nil, &api.NotFoundError{ID: model.VPCID(vpc)}
 	}
-	return policy.Verify(ctx, expectations)
+	verdicts, err := policy.Verify(ctx, expectations)
+	for i := range verdicts {
+		noteNewGuestViolations(&verdicts[i], v)
+	}
+	return verdicts, err
 }
 
 // AddStatus sets ExpectationsHeld in the status of a VPC, if the VPC has

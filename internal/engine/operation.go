@@ -162,7 +162,7 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 	}
 	found := analysis.CheckExpectations(ctx, change)
 	if op.Openings != nil {
-		found = append(found, analysis.CheckOpenings(*part, after, *op.Openings)...)
+		found = append(found, analysis.CheckOpenings(*part, change, *op.Openings)...)
 	}
 	found = append(found, op.checkConnections(ctx, part, change)...)
 	limited, done := new(newReportBudget(ctx)).spend(ctx)

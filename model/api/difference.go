@@ -16,7 +16,7 @@ type Difference struct {
 	Closes   []ReachChange      `json:"closes" doc:"Traffic that is allowed only before the change."`
 	Replies  []ReachChange      `json:"replies" doc:"Traffic that stays allowed, but whose replies are treated differently."`
 	Exposure ExposureDifference `json:"exposure,omitzero" doc:"Change in the traffic that external networks can send to guests."`
-	Notes    []string           `json:"notes,omitempty" doc:"Routes with tiers that restrict some of the opened traffic."`
+	Notes    []string           `json:"notes,omitempty" doc:"Remarks on the result. They summarize the entries with newGuestsOnly, and name the Routes with tiers that restrict opened traffic."`
 }
 
 // Empty reports whether reachability and exposure are unchanged.
@@ -71,25 +71,31 @@ func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 
 // ReachChange is traffic that is treated differently after a change.
 type ReachChange struct {
-	FromEndpoint Endpoint   `json:"from" doc:"Source of the traffic."`
-	ToEndpoint   Endpoint   `json:"to" doc:"Destination of the traffic."`
-	Traffic      string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
-	Protocols    Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
-	From         *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
-	To           *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
-	Via          string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, the gateway whose routes or NAT change, or the VPC's resolver if that forwards the queries of all guests of the tier."`
-	Outside      bool       `json:"outside,omitempty" doc:"True if one endpoint is outside the VPC."`
-	By           []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
-	Replies      string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
-	ForgedBy     string     `json:"forgedBy,omitempty" doc:"Up to five attachments of the source that have no port security, as in 'web-1, web-2'. Set for opened traffic, if all of it needs a forged IP or MAC address."`
-	Packets      PacketSet  `json:"-"`
+	FromEndpoint  Endpoint   `json:"from" doc:"Source of the traffic."`
+	ToEndpoint    Endpoint   `json:"to" doc:"Destination of the traffic."`
+	Traffic       string     `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
+	Protocols     Protocols  `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
+	From          *Addresses `json:"fromAddresses,omitempty" doc:"Source addresses. Absent for all addresses of the endpoint."`
+	To            *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
+	Via           string     `json:"via,omitempty" doc:"The destination NAT that the traffic passes, the gateway whose routes or NAT change, or the VPC's resolver if that forwards the queries of all guests of the tier."`
+	Outside       bool       `json:"outside,omitempty" doc:"True if one endpoint is outside the VPC."`
+	By            []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
+	Replies       string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
+	ForgedBy      string     `json:"forgedBy,omitempty" doc:"Up to five attachments of the source that have no port security, as in 'web-1, web-2'. Set for opened traffic, if all of it needs a forged IP or MAC address."`
+	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest: an endpoint is a tier without groups, and all guests of that tier have security groups."`
+	Packets       PacketSet  `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`
 }
 
 // Summary returns a text such as "app -> db tcp 3306".
 func (c ReachChange) Summary() string {
-	return fmt.Sprintf("%s -> %s %s", c.FromEndpoint, c.ToEndpoint, formatTraffic(c.Traffic, c.From, c.To, c.Via, joinRanges))
+	return fmt.Sprintf("%s -> %s %s", c.FromEndpoint, c.ToEndpoint, c.DescribeTraffic())
+}
+
+// DescribeTraffic returns the summary without the endpoints, such as "tcp 22 from 10.1.0.0/25".
+func (c ReachChange) DescribeTraffic() string {
+	return formatTraffic(c.Traffic, c.From, c.To, c.Via, joinRanges)
 }
 
 // String returns the summary, followed by the rules and the treatment of replies.

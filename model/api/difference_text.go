@@ -9,18 +9,19 @@ import (
 )
 
 // String returns the changes for people to read: "+" for Opens, "-" for Closes and "~" for Replies. The Notes follow.
-// The traffic that opens from outside comes first, because it is the most dangerous.
+// The traffic that opens from outside comes first, because it is the most dangerous. The changes with NewGuestsOnly are
+// left to the Notes.
 //
 // The text continues that of Exposure.String. It omits the exposure, and the file positions which that text has.
 func (d *Difference) String() string {
 	w := newChangeWriter()
 	for _, e := range slices.Concat(d.Exposure.Opens, d.Exposure.Closes) {
 		for _, rule := range ListDecisions(e.Rule, e.GroupRule) {
-			w.located[rule] = true
+			w.located[rule] = w.located[rule] || !e.NewGuestsOnly
 		}
 	}
 	var inbound, others []ReachChange
-	for _, c := range omitCoveredForgeries(d.Opens) {
+	for _, c := range omitCoveredForgeries(omitNewGuests(d.Opens)) {
 		if c.FromEndpoint.Kind == EndpointOutside {
 			inbound = append(inbound, c)
 		} else {
@@ -34,7 +35,7 @@ func (d *Difference) String() string {
 		}
 		fmt.Fprintln(w, "+", line)
 	}
-	for _, c := range d.Closes {
+	for _, c := range omitNewGuests(d.Closes) {
 		fmt.Fprintln(w, "-", w.format(c))
 	}
 	for _, c := range d.Replies {
@@ -53,13 +54,17 @@ func (d *Difference) String() string {
 // Changes that differ only in the attachment share a line.
 func (d ExposureDifference) String() string {
 	w := newChangeWriter()
-	for _, c := range mergeBackends(d.Opens) {
+	for _, c := range omitNewGuests(mergeBackends(d.Opens)) {
 		fmt.Fprintln(w, "+", w.format(c))
 	}
-	for _, c := range mergeBackends(d.Closes) {
+	for _, c := range omitNewGuests(mergeBackends(d.Closes)) {
 		fmt.Fprintln(w, "-", w.format(c))
 	}
 	return w.String()
+}
+
+func omitNewGuests(changes []ReachChange) []ReachChange {
+	return slices.DeleteFunc(slices.Clone(changes), func(c ReachChange) bool { return c.NewGuestsOnly })
 }
 
 // CutChanges splits the text of a Difference or an ExposureDifference into at most limit lines, with their line ends.

@@ -50,8 +50,9 @@ type Exposure struct {
 	NextHopOf string `json:"nextHopOf,omitempty" doc:"Name of a Route, if the receiver is its next hop and gets the traffic for another guest."`
 	Through   string `json:"through,omitempty" doc:"Name of a Route, if the traffic arrives only if the next hop of that Route forwards it."`
 	// Groups selects the members of a routed tier; see Endpoint.Groups.
-	Groups       string     `json:"groups,omitempty" doc:"Selects the members of a routed tier by their security groups, such as admin+web."`
-	Destinations *Addresses `json:"destinations,omitempty" doc:"Set if a plan affects only some addresses of a routed tier."`
+	Groups        string     `json:"groups,omitempty" doc:"Selects the members of a routed tier by their security groups, such as admin+web."`
+	Destinations  *Addresses `json:"destinations,omitempty" doc:"Set if a plan affects only some addresses of a routed tier."`
+	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"Set in a plan if this concerns no existing guest, because all guests of the routed tier have security groups."`
 	// Rule and GroupRule are the matching ingress rules of the ACL and, for a member, of a security group.
 	// For traffic that a plan closes, only the one that blocks it is set, or neither if the path is removed.
 	Rule      *Decision `json:"rule,omitempty" doc:"The matching ingress rule of the ACL."`
@@ -75,7 +76,7 @@ func (e *Exposure) AsChange() ReachChange {
 	c := ReachChange{
 		FromEndpoint: Endpoint{Kind: EndpointOutside}, ToEndpoint: Endpoint{Kind: EndpointTier, Name: e.Tier, Groups: e.Groups},
 		Traffic: e.TargetTraffic, Protocols: e.TargetProtocols, From: e.Sources, To: e.Destinations, Outside: true, Replies: e.Replies,
-		Via: fmt.Sprintf("%s %s (%s)", e.Kind, e.Name, e.Address), By: ListDecisions(e.Rule, e.GroupRule),
+		Via: fmt.Sprintf("%s %s (%s)", e.Kind, e.Name, e.Address), By: ListDecisions(e.Rule, e.GroupRule), NewGuestsOnly: e.NewGuestsOnly,
 	}
 	family := traffic.IPv4
 	if strings.Contains(e.Address, ":") {

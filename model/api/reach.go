@@ -36,7 +36,7 @@ type ReachResult struct {
 	VPC   string       `json:"vpc" doc:"Name of the VPC."`
 	By    EndpointKind `json:"by" doc:"Type of the endpoints."`
 	Paths []ReachPath  `json:"paths" doc:"The pairs of endpoints between which traffic is allowed."`
-	Notes []string     `json:"notes,omitempty" doc:"Remarks on the result."`
+	Notes []string     `json:"notes,omitempty" doc:"Remarks on the result. They also summarize the paths with newGuestsOnly."`
 }
 
 // Find returns the path between two endpoints. It has no parts if no traffic is allowed.
@@ -63,13 +63,14 @@ func (r *ReachResult) Locate(find func(model.ID) *model.Resource) {
 
 // ReachPath is the allowed traffic from one endpoint to another.
 type ReachPath struct {
-	From      Endpoint    `json:"from" doc:"Source of the traffic."`
-	To        Endpoint    `json:"to" doc:"Destination of the traffic."`
-	Traffic   string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '."`
-	Protocols Protocols   `json:"protocols,omitzero" doc:"The protocols and port ranges of all parts together. A part may allow its traffic only for some addresses. Absent with omitProtocols."`
-	InTier    bool        `json:"inTier,omitempty" doc:"True if the traffic stays in one tier, and no security group applies."`
-	Forger    string      `json:"forger,omitempty" doc:"Set if the source is an address that a guest must forge. Names that guest, such as attachment web-1."`
-	Parts     []ReachPart `json:"parts" doc:"Subsets of the traffic that are each treated uniformly."`
+	From          Endpoint    `json:"from" doc:"Source of the traffic."`
+	To            Endpoint    `json:"to" doc:"Destination of the traffic."`
+	Traffic       string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '."`
+	Protocols     Protocols   `json:"protocols,omitzero" doc:"The protocols and port ranges of all parts together. A part may allow its traffic only for some addresses. Absent with omitProtocols."`
+	InTier        bool        `json:"inTier,omitempty" doc:"True if the traffic stays in one tier, and no security group applies."`
+	Forger        string      `json:"forger,omitempty" doc:"Set if the source is an address that a guest must forge. Names that guest, such as attachment web-1."`
+	NewGuestsOnly bool        `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest: an endpoint is a tier without groups, and all guests of that tier have security groups."`
+	Parts         []ReachPart `json:"parts" doc:"Subsets of the traffic that are each treated uniformly."`
 }
 
 // SetProtocols derives the Protocols of the path and of its parts from the parts' Packets.

@@ -35,7 +35,7 @@ type Verdict struct {
 	Violations []Violation  `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`
 	Unverified bool         `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them, or ovn-northd has not processed them. holds is then false."`
 	Problem    string       `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
-	Note       string       `json:"note,omitempty" doc:"Set if a denial holds, but the VPC's resolver forwards DNS queries to the destination."`
+	Note       string       `json:"note,omitempty" doc:"A remark on the result, such as that a denial holds although the VPC's resolver forwards DNS queries to the destination."`
 	// RemoteScopes lists the peers that contain an endpoint, and model.SharedScope for an endpoint outside.
 	// A server does not send it.
 	RemoteScopes []string `json:"-"`

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,7 @@ attachments, and to or from peers and outside. Traffic that is not listed is blo
 
 In the output, app[admin+web] means the attachments of tier app that have exactly
 the security groups admin and web, and app means all other addresses of the tier.
+If no guest has those other addresses, a note replaces their lines; JSON keeps them.
 Results for a peer, such as peer/ops, include the effect of the peer's rules.
 
 The result applies to the first packet of a connection. Replies are allowed unless
@@ -121,6 +123,9 @@ func (a *app) printReachReport(report *api.ReachReport, showRules bool) {
 	a.printer.PrintDiagnostics(report.Diagnostics)
 	if len(report.VPCs) == 0 {
 		a.printer.Noticef("No VPCs found.")
+	}
+	for _, result := range report.VPCs { // the notes summarize these paths
+		result.Paths = slices.DeleteFunc(result.Paths, func(p api.ReachPath) bool { return p.NewGuestsOnly })
 	}
 	switch a.output {
 	case outputMermaid:

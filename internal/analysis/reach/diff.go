@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -110,6 +111,9 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	if err := ctx.Err(); err != nil { // the work limit may have cut the last step short
 		return nil, err
 	}
+	// The addresses that enter or leave a class are paired with each other, even if they are those of one guest.
+	d.result.Opens = slices.DeleteFunc(d.result.Opens, after.staysInGuest)
+	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return before.staysInGuest(c) || after.staysInGuest(c) })
 	for _, v := range endpoints {
 		if v.latest().kind == kindPeer {
 			for _, changes := range []*[]api.ReachChange{&d.result.Opens, &d.result.Closes, &d.result.Replies} {
@@ -122,6 +126,18 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	d.result.Closes = append(d.result.Closes, before.listNewForwarding(after)...)
 	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
 	return d.result, nil
+}
+
+// staysInGuest reports whether all sources and destinations of a change are the addresses of one member. p may be nil.
+func (p *Policy) staysInGuest(c api.ReachChange) bool {
+	if p == nil || c.Via != "" || c.FromEndpoint != c.ToEndpoint {
+		return false
+	}
+	both := iputil.Union(c.Packets.From, c.Packets.To)
+	return slices.ContainsFunc(p.holders[both.Ranges()[0].From()], func(name string) bool {
+		own := newHostSpace(p.guests[name].Addresses...).addrs
+		return iputil.IsEmpty(iputil.Subtract(both, own))
+	})
 }
 
 // mergePeerChanges applies mergeClasses to the changes of one peer, and moves them to the end.

@@ -115,7 +115,7 @@ type Involvement int
 const (
 	NotInvolved         Involvement = iota
 	InvolvedAlone                   // the other endpoint does not depend on unnamed members
-	InvolvedWithMembers             // the other endpoint may contain any member of a tier
+	InvolvedWithMembers             // the other endpoint may contain any member of a tier or group
 )
 
 // FindInvolvement returns how an expectation depends on the group membership of some addresses.
@@ -129,6 +129,7 @@ func (p *Policy) FindInvolvement(expectation *model.Resource, addresses []netip.
 		if entry, _ := p.table.Lookup(addr); entry.Type == model.RoutePeer && !p.mayBeForged(addr, Role(role)) {
 			continue // avoids loading the peer
 		}
+		_, mayHaveMembers[role] = model.CutGroupEndpoint(text)
 		for _, e := range p.resolveEndpoint(text, Role(role)).listAll() {
 			if e.srcAddrs.addrs.Overlaps(changed) {
 				contains[role] = true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -29,6 +30,7 @@ type resolution struct {
 	irregular []*endpoint
 	loss      string // why traffic is lost regardless of rules
 	problem   string // why the endpoint is invalid
+	vacancy   string // why there are no endpoints, if that satisfies any expectation
 }
 
 func (r resolution) listAll() []*endpoint { return slices.Concat(r.endpoints, r.irregular) }
@@ -48,6 +50,9 @@ func (p *Policy) resolveEndpoint(text string, role Role) resolution {
 }
 
 func (p *Policy) resolveName(text string) resolution {
+	if name, isGroup := model.CutGroupEndpoint(text); isGroup {
+		return p.resolveGroup(name)
+	}
 	e, err := api.ParseEndpoint(text)
 	if err != nil {
 		return resolution{problem: err.Error()}
@@ -65,6 +70,19 @@ func (p *Policy) resolveName(text string) resolution {
 		return resolution{loss: "an attachment is disabled and cannot send or receive traffic"}
 	}
 	return splitIrregular(findEndpoint(p.attachments, e.Name))
+}
+
+// resolveGroup returns the classes of all tiers that have an enabled member of a security group.
+func (p *Policy) resolveGroup(name string) resolution {
+	classes := slices.DeleteFunc(expandTiers(p.tiers), func(class *endpoint) bool {
+		hasGroup := slices.Contains(strings.Split(class.class, api.GroupSeparator), name)
+		return !hasGroup || iputil.IsEmpty(class.srcAddrs.addrs)
+	})
+	r := splitIrregular(classes...)
+	if len(classes) == 0 {
+		r.vacancy = fmt.Sprintf("security group %s has no enabled members yet", name)
+	}
+	return r
 }
 
 // resolveDestination returns the receivers of an address.

@@ -49,7 +49,7 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 		if v.Holds && v.Expect == model.Deny && len(p.forwarders) > 0 {
 			from := p.resolveEndpoint(v.From, Source)
 			to := p.resolveEndpoint(v.To, Destination)
-			v.Note = p.describeForwarding(from.endpoints, to.endpoints, spec.Traffic)
+			v.Note = cmp.Or(v.Note, p.describeForwarding(from.endpoints, to.endpoints, spec.Traffic))
 		}
 		out = append(out, v)
 	}
@@ -61,6 +61,9 @@ func (p *Policy) verifyExpectation(ctx context.Context, v *api.Verdict, ev *eval
 	from := p.resolveEndpoint(v.From, Source)
 	to := p.resolveEndpoint(v.To, Destination)
 	v.Problem = cmp.Or(from.problem, to.problem)
+	if v.Note = cmp.Or(from.vacancy, to.vacancy); v.Note != "" {
+		return nil
+	}
 	if v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, from.loss, to.loss)
 	}

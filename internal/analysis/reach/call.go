@@ -20,21 +20,43 @@ import (
 // the ephemeral ranges of Linux and of RFC 6335.
 const assumedClientPort = 50000
 
-// call is a recorded connection as its client has opened it, before destination NAT.
+// call is a recorded connection as its client has opened it, before destination NAT. It does not say who
+// has received the connection, because the next one can take another path.
 type call struct {
-	api.Connection
-	address netip.Addr
-	packet  traffic.Packet
+	client, server api.ConnectionEndpoint // without attachments and tiers
+	packet         traffic.Packet
+	serverPort     uint16 // after destination NAT
 }
 
 // callResult says what becomes of a call under one policy.
 type callResult struct {
-	hasPath bool
-	// loss says why there is no path, or why the path can drop packets.
-	loss string
+	paths []callPath
+	// losses say why there is no path, or why some packets are dropped regardless of rules.
+	losses []string
+}
+
+func (r *callResult) addLoss(loss string) {
+	if loss != "" && !slices.Contains(r.losses, loss) {
+		r.losses = append(r.losses, loss)
+	}
+}
+
+// callPath is one way that a call can take. A call has a path for each backend of a load balancer, each
+// next hop of a route, and each holder of a virtual IP. The next hop of a tier route splits a path into legs:
+//
+//	client --> load balancer --+--> app-1             a path with one leg
+//	                           +--> fw --> job-1      a path with two legs
+type callPath struct {
+	id     string   // equal for the same path under another policy
+	guests []string // the attachments on the path, as far as they are known
+	legs   []connection
 	// The rules that deny the request, and the stateless ones that deny its reply.
 	by, replyBy []api.Decision
 }
+
+func (p callPath) allowsRequest() bool { return len(p.by) == 0 }
+
+func (p callPath) allowsReply() bool { return p.allowsRequest() && len(p.replyBy) == 0 }
 
 // callEvaluator follows single packets through a policy. It matches rules one by one, which is much
 // cheaper than building their tables.
@@ -81,58 +103,99 @@ func (e *callEvaluator) findRules(local api.ConnectionEndpoint) *endpoint {
 // listCalls returns the calls that can have caused a connection. An outside client's own address and
 // port for the server are translated before any guest's port sees them, so each possibility counts.
 func (e *callEvaluator) listCalls(recorded api.Connection) []call {
-	packet := recorded.Packet(recorded.Server.Address)
-	newCall := func(address netip.Addr, port uint16) call {
-		c := call{Connection: recorded, address: address, packet: packet}
+	direct := e.newCall(recorded)
+	callFrontend := func(address netip.Addr, port uint16) call {
+		c := direct
+		c.server.Address = address
 		c.packet.Port = port
 		return c
 	}
 	if recorded.Via.IsValid() {
-		return []call{newCall(recorded.Via.Addr(), recorded.Via.Port())}
+		return []call{callFrontend(recorded.Via.Addr(), recorded.Via.Port())}
 	}
-	calls := []call{newCall(recorded.Server.Address, recorded.Port)}
+	calls := []call{direct}
 	server := e.findRules(recorded.Server)
-	isOutsideClient := e.findGateway(recorded.Client.Address) != nil && e.frontends[recorded.Client.Address] == nil
+	isOutsideClient := e.findGateway(direct.client.Address) != nil && e.frontends[direct.client.Address] == nil
 	if server == nil || !isOutsideClient {
 		return calls
 	}
 	for _, t := range e.findTargets(server) {
-		if t.private == recorded.Server.Address && t.headers.Contains(packet) {
-			calls = append(calls, newCall(t.address, uint16(int(recorded.Port)-t.offset)))
+		if t.private == recorded.Server.Address && t.headers.Contains(direct.packet) {
+			calls = append(calls, callFrontend(t.address, uint16(int(recorded.Port)-t.offset)))
 		}
 	}
 	return calls
 }
 
+// newCall returns the call to the server's own address.
+func (e *callEvaluator) newCall(recorded api.Connection) call {
+	return call{
+		client:     api.ConnectionEndpoint{Address: e.chooseAddress(recorded.Client), Merged: recorded.Client.Merged},
+		server:     api.ConnectionEndpoint{Address: e.chooseAddress(recorded.Server), Merged: recorded.Server.Merged},
+		packet:     recorded.Packet(recorded.Server.Address),
+		serverPort: recorded.Port,
+	}
+}
+
+// chooseAddress returns the address of an endpoint. If that is only one of many merged addresses and has
+// been cut off since, another one takes its place.
+func (e *callEvaluator) chooseAddress(recorded api.ConnectionEndpoint) netip.Addr {
+	routeType := e.lookUpType(recorded.Address)
+	isCutOff := routeType == model.RouteBlocked || routeType == model.RouteBlackhole
+	if recorded.Merged && isCutOff {
+		for _, g := range e.gateways {
+			if ranges := iputil.Intersect(g.remote, recorded.ListMergeable()).Ranges(); len(ranges) > 0 {
+				return ranges[0].From()
+			}
+		}
+	}
+	return recorded.Address
+}
+
+// evaluate returns all paths of a call.
 func (e *callEvaluator) evaluate(c call) (result callResult) {
 	from := e.resolveClient(c)
-	to := e.resolveDestination(c.address)
+	to := e.resolveDestination(c.server.Address)
 	if len(from.endpoints) == 0 || len(to.endpoints) == 0 {
-		return callResult{loss: cmp.Or(from.loss, to.loss)}
+		result.addLoss(cmp.Or(from.loss, to.loss))
+		return result
 	}
-	for _, src := range preferAttachment(from.endpoints, c.Client.Attachment) {
-		for _, dst := range preferAttachment(to.endpoints, c.Server.Attachment) {
-			dst.backend = c.Server.Address
-			legs, loss := e.listLegs(src, dst, c.packet.Set())
-			result.loss = cmp.Or(result.loss, loss)
-			for _, leg := range legs {
-				e.addLeg(&result, leg, c.Client.Address)
+	for _, src := range from.endpoints {
+		for _, dst := range to.endpoints {
+			for _, legs := range e.listPaths(&result, c, src, dst) {
+				result.paths = append(result.paths, e.judgePath(c, src, dst, legs))
 				// Nothing shows that the server listens on another port.
-				if !leg.headers.Contains(c.Packet(c.Server.Address)) {
-					result.loss = cmp.Or(result.loss, fmt.Sprintf("%s no longer forwards it to port %d", c.address, c.Port))
+				if legs[len(legs)-1].packet().Port != c.serverPort {
+					result.addLoss(fmt.Sprintf("%s no longer forwards it to port %d", c.server.Address, c.serverPort))
 				}
 			}
 		}
 	}
+	e.addDeadNextHops(&result, c.server.Address)
+	e.addDeadNextHops(&result, c.client.Address) // for the replies
 	return result
+}
+
+// addDeadNextHops adds a loss for each next hop of an address that leads to no guest.
+func (e *callEvaluator) addDeadNextHops(result *callResult, address netip.Addr) {
+	entry, _ := e.table.Lookup(address)
+	if entry.Type != model.RouteNextHop {
+		return
+	}
+	for _, hop := range routeSpec(entry.Owner).NextHops {
+		if len(e.listForwarders(hop)) == 0 {
+			result.addLoss(fmt.Sprintf("next hop %s of route %s keeps its share of the traffic, but has no enabled attachment",
+				hop, entry.Owner.Metadata.Name))
+		}
+	}
 }
 
 // resolveClient returns those who can have opened a connection. They must also get its replies.
 func (e *callEvaluator) resolveClient(c call) resolution {
-	address := c.Client.Address
+	address := c.client.Address
 	if e.frontends[address] != nil {
 		// No connection runs between two frontends, so one of these addresses had another user when it was recorded.
-		if e.frontends[c.address] != nil {
+		if e.frontends[c.server.Address] != nil {
 			return resolution{}
 		}
 		// A guest has called a floating IP; its own half is another connection.
@@ -146,23 +209,67 @@ func (e *callEvaluator) resolveClient(c call) resolution {
 	return found
 }
 
-// evaluateForwarding applies the egress rules of a connection's next hop. For the rest of the analysis,
-// an outbound packet counts as delivered when the next hop has it.
-func (e *callEvaluator) evaluateForwarding(recorded api.Connection) (result callResult) {
-	from := &endpoint{acl: e.findRules(recorded.NextHop).acl, srcAddrs: newHostSpace(recorded.Client.Address)}
-	to := newUnassignedEndpoint(recorded.Server.Address)
-	e.addLeg(&result, connection{from: from, to: to, headers: recorded.Packet(to.address).Set()}, recorded.Client.Address)
-	return result
+// evaluateForwarding applies only the egress rules of a guest that forwards a call.
+func (e *callEvaluator) evaluateForwarding(c call, nextHop string) callResult {
+	from := e.newForwarder(c, nextHop)
+	to := newUnassignedEndpoint(c.server.Address)
+	leg := connection{from: from, to: to, headers: c.packet.Set()}
+	return callResult{paths: []callPath{e.judgePath(c, from, to, []connection{leg})}}
 }
 
-// preferAttachment narrows the candidates for an address to the one that was seen, if that is still among them.
-func preferAttachment(candidates []*endpoint, attachment string) []*endpoint {
-	for _, e := range candidates {
-		if attachment != "" && e.guest.attachment == attachment {
-			return []*endpoint{e}
+// newForwarder returns a guest that sends on the packets of a call, without translation.
+func (e *callEvaluator) newForwarder(c call, attachment string) *endpoint {
+	forwarder := newUnassignedEndpoint(c.client.Address)
+	forwarder.assignTo(e.guests[attachment])
+	return forwarder
+}
+
+// listPaths returns the legs of each path between two endpoints, and adds the losses to a result.
+func (e *callEvaluator) listPaths(result *callResult, c call, from, to *endpoint) (paths [][]connection) {
+	legs, loss := e.listLegs(from, to, c.packet.Set())
+	result.addLoss(loss)
+	legs = slices.DeleteFunc(legs, func(leg connection) bool {
+		return leg.headers.Empty() || !leg.from.srcAddrs.addrs.Contains(c.client.Address) || iputil.IsEmpty(leg.to.dstAddrs.addrs)
+	})
+	// A call to a service is balanced before a tier route can take it.
+	front := e.frontends[to.address]
+	isBalanced := front != nil && front.balanced.Contains(c.packet)
+	isDiverted := e.findWay(from, to) == wayConnections && e.findOutboundRoute(from, to.address) != nil
+	if !isDiverted || isBalanced {
+		return joinLegs(legs)
+	}
+
+	// For the rest of the analysis, an outbound packet counts as delivered when the next hop has it.
+	for _, first := range legs {
+		onward, loss := e.findConnections(e.newForwarder(c, first.receiver), to, first.headers)
+		result.addLoss(loss)
+		if len(onward) == 0 { // the next hop may answer the call itself, as a proxy does
+			paths = append(paths, []connection{first})
+		}
+		for _, rest := range joinLegs(onward) {
+			paths = append(paths, slices.Concat([]connection{first}, rest))
 		}
 	}
-	return candidates
+	return paths
+}
+
+// joinLegs turns legs into paths. A leg from the next hop of a tier route continues a leg to that next hop.
+func joinLegs(legs []connection) (paths [][]connection) {
+	isNextHop := map[string]bool{}
+	for _, leg := range legs {
+		if leg.isPrerequisite {
+			isNextHop[leg.sender] = true
+		}
+	}
+	for _, leg := range legs {
+		if leg.isPrerequisite {
+			first := slices.IndexFunc(legs, func(other connection) bool { return other.receiver == leg.sender })
+			paths = append(paths, []connection{legs[first], leg})
+		} else if !isNextHop[leg.receiver] {
+			paths = append(paths, []connection{leg})
+		}
+	}
+	return paths
 }
 
 // listLegs is findConnections for any two addresses.
@@ -183,26 +290,39 @@ func (e *callEvaluator) listLegs(from, to *endpoint, header traffic.Set) (legs [
 	return []connection{{from: src, to: dst, headers: header}}, ""
 }
 
-// addLeg applies the rules of both ends of a leg with one header and at most one destination.
-func (e *callEvaluator) addLeg(result *callResult, leg connection, client netip.Addr) {
-	headers, _ := leg.headers.Headers(1)
-	destinations := leg.to.dstAddrs.addrs.Ranges()
-	if len(headers) == 0 || len(destinations) == 0 || !leg.from.srcAddrs.addrs.Contains(client) {
-		return
-	}
-	request := headers[0]
-	server := destinations[0].From()
-	result.hasPath = true
-	result.by = appendNew(result.by, e.listDenials(leg.from, model.Egress, server, request))
-	result.by = appendNew(result.by, e.listDenials(leg.to, model.Ingress, client, request))
+// packet returns the header on one leg of a call.
+func (c connection) packet() traffic.Packet {
+	headers, _ := c.headers.Headers(1)
+	return headers[0]
+}
 
-	reply := buildReply(request)
-	if leg.to.acl != nil && leg.to.acl.stateless {
-		result.replyBy = appendNew(result.replyBy, e.listDenials(leg.to, model.Egress, client, reply))
+// judgePath applies the rules at both ends of each leg.
+func (e *callEvaluator) judgePath(c call, from, to *endpoint, legs []connection) callPath {
+	e.ev.meter.Spend(pathSteps)
+	path := callPath{legs: legs}
+	client := c.client.Address
+	var receivers []string
+	for _, leg := range legs {
+		receivers = append(receivers, leg.receiver)
+		request := leg.packet()
+		server := leg.to.dstAddrs.addrs.Ranges()[0].From()
+		path.by = appendNew(path.by, e.listDenials(leg.from, model.Egress, server, request))
+		path.by = appendNew(path.by, e.listDenials(leg.to, model.Ingress, client, request))
+
+		reply := buildReply(request)
+		if leg.to.acl != nil && leg.to.acl.stateless {
+			path.replyBy = appendNew(path.replyBy, e.listDenials(leg.to, model.Egress, client, reply))
+		}
+		if leg.from.acl != nil && leg.from.acl.stateless {
+			path.replyBy = appendNew(path.replyBy, e.listDenials(leg.from, model.Ingress, server, reply))
+		}
 	}
-	if leg.from.acl != nil && leg.from.acl.stateless {
-		result.replyBy = appendNew(result.replyBy, e.listDenials(leg.from, model.Ingress, server, reply))
-	}
+	// An address has one endpoint for each class of the guests that can have it.
+	path.id = fmt.Sprint(from.guest.tier, "/", from.class, receivers, to.guest.tier, "/", to.class)
+	findName := func(e *endpoint) string { return cmp.Or(e.guest.attachment, e.guest.nextHop) }
+	guests := slices.Concat([]string{findName(from)}, receivers, []string{findName(to)})
+	path.guests = slices.DeleteFunc(guests, func(name string) bool { return name == "" })
+	return path
 }
 
 func appendNew(list, more []api.Decision) []api.Decision {
@@ -239,6 +359,24 @@ func (e *callEvaluator) listDenials(local *endpoint, d model.Direction, remote n
 		rule = DefaultRule
 	}
 	return local.describeDecision(newDecision(rule, false), d)
+}
+
+// findFilter returns the end of a leg whose rules apply in a direction.
+func (c connection) findFilter(d model.Direction) *endpoint {
+	if d == model.Egress {
+		return c.from
+	}
+	return c.to
+}
+
+// selectAllowedRemotes returns those of some remote addresses that all rules of a direction allow on the path.
+func (p callPath) selectAllowedRemotes(d model.Direction, remotes *netipx.IPSet) *netipx.IPSet {
+	for _, leg := range p.legs {
+		if acl := leg.findFilter(d).acl; acl != nil {
+			remotes = iputil.Intersect(remotes, acl.listAllowedRemotes(d, leg.packet()))
+		}
+	}
+	return remotes
 }
 
 // listAllowedRemotes returns the remote addresses for which the rules allow a header.

@@ -21,6 +21,8 @@ type connection struct {
 	headers  traffic.Set
 	offset   int    // port in headers minus port in the query
 	via      string // empty without destination NAT, a tier route or the resolver
+	// sender and receiver name the attachments at the ends, if a tier route or a frontend has chosen them.
+	sender, receiver string
 	// sources and destinations are set if only some addresses of the queried endpoints take this way.
 	sources, destinations *addrSubset
 	// isPrerequisite marks one leg of a way through the next hop of a tier route. An expectation of allowed
@@ -107,7 +109,7 @@ func (c connection) restrictSources(sources *netipx.IPSet, f traffic.Family) con
 
 func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	unserved := wanted
-	for _, t := range p.frontends[to.address].selectTargets(to.backend, wanted) {
+	for _, t := range p.frontends[to.address].targets {
 		public := shiftPorts(t.headers, -t.offset).Intersect(wanted)
 		if public.Empty() {
 			continue
@@ -152,7 +154,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 
 // connectDirectly is connectTarget without regard to tier routes.
 func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
-	c := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String()}
+	c := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String(), receiver: t.attachment}
 	f := iputil.FamilyOf(t.address)
 	switch {
 	case t.to == nil:

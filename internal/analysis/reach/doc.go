@@ -147,8 +147,9 @@
 //
 // # Recorded connections
 //
-// [FindDenied] follows each recorded connection through two policies, as one packet (call.go), and
-// compares the results (recorded.go). It finds the way as a query for two addresses does, and then matches the rules one by one.
+// [FindDenied] turns each recorded connection into the call that its client has made. It follows that call through
+// two policies, as one packet on every path that it can take (call.go), and compares the paths (recorded.go).
+// It finds the way as a query for two addresses does, and then matches the rules one by one.
 //
 // # Extending the model
 //

@@ -40,7 +40,6 @@ type endpoint struct {
 	kind    endpointKind
 	label   api.Endpoint // the name in reports
 	address netip.Addr   // valid if a query names the endpoint by its address
-	backend netip.Addr   // if valid, the only receiver of a frontend's packets, as long as it is one of its backends
 	via     string       // the value of the Via fields for traffic to the endpoint
 
 	acl      *compiledACL // nil if no rules apply

@@ -39,19 +39,6 @@ func (f *frontend) isAssignedFloatingIP() bool {
 	return slices.ContainsFunc(f.targets, func(t *target) bool { return t.isFloating() && t.nextHopOf == nil })
 }
 
-// selectTargets returns the targets with a private address that take some public headers, or all targets if there are none.
-func (f *frontend) selectTargets(private netip.Addr, headers traffic.Set) (selected []*target) {
-	for _, t := range f.targets {
-		if t.private == private && !shiftPorts(t.headers, -t.offset).Intersect(headers).Empty() {
-			selected = append(selected, t)
-		}
-	}
-	if len(selected) == 0 {
-		return f.targets
-	}
-	return selected
-}
-
 // target is a destination NAT from a frontend to one attachment.
 type target struct {
 	resource         model.ID

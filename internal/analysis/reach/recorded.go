@@ -16,38 +16,45 @@ import (
 // FindDenied returns the recorded connections that work under one policy, but not under the other.
 // Both policies must know all attachments. It ignores the connections of a client that the change removes.
 //
-// It errs on the side of listing a connection. If an outside client can have used several public
+// A connection stands for the calls that its client will make, so every path that those can take must work.
+// FindDenied errs on the side of listing a connection. If an outside client can have used several public
 // addresses or ports, or if an endpoint is merged, the loss of one possibility is enough.
 func FindDenied(ctx context.Context, before, after *Policy, connections []api.Connection) ([]api.DeniedConnection, error) {
-	c := recordedChecker{before: newCallEvaluator(ctx, before), after: newCallEvaluator(ctx, after)}
+	c := recordedChecker{before: newCallEvaluator(ctx, before), after: newCallEvaluator(ctx, after), denials: map[call][]denial{}}
 	denied := []api.DeniedConnection{}
 	for _, recorded := range connections {
-		found, isDenied := c.findDenial(recorded)
+		found := c.listDenials(recorded)
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if isDenied {
-			found.Connection = recorded
-			denied = append(denied, found)
+		if len(found) > 0 {
+			denied = append(denied, describeDenial(recorded, found))
 		}
 	}
 	return denied, nil
 }
 
-// compareResults returns the denial if a call works only before a change.
-func compareResults(before, after callResult) (api.DeniedConnection, bool) {
-	if !before.hasPath || len(before.by) > 0 {
-		return api.DeniedConnection{}, false
+// denial says why a call works only before a change.
+type denial struct {
+	by     []api.Decision
+	reason string
+	guests []string // on the path that the rules deny
+}
+
+// describeDenial prefers a denial on the recorded path. For any other, it names the guests on the path.
+func describeDenial(recorded api.Connection, denials []denial) api.DeniedConnection {
+	shown := []string{recorded.Client.Attachment, recorded.Server.Attachment, recorded.NextHop.Attachment}
+	listOtherGuests := func(d denial) []string {
+		return slices.DeleteFunc(slices.Clone(d.guests), func(name string) bool { return slices.Contains(shown, name) })
 	}
-	switch {
-	case len(after.by) > 0:
-		return api.DeniedConnection{By: after.by, Reason: joinNames(after.by)}, true
-	case !after.hasPath, after.loss != "" && before.loss == "":
-		return api.DeniedConnection{Reason: cmp.Or(after.loss, "the router drops its packets")}, true
-	case len(after.replyBy) > 0 && len(before.replyBy) == 0:
-		return api.DeniedConnection{By: after.replyBy, Reason: joinNames(after.replyBy) + " (the replies)"}, true
+	for _, d := range denials {
+		if len(listOtherGuests(d)) == 0 {
+			return api.DeniedConnection{Connection: recorded, By: d.by, Reason: d.reason}
+		}
 	}
-	return api.DeniedConnection{}, false
+	d := denials[0]
+	reason := d.reason + " on the path through " + strings.Join(listOtherGuests(d), ", ")
+	return api.DeniedConnection{Connection: recorded, By: d.by, Reason: reason}
 }
 
 // joinNames omits the positions in files, which only the client of a server knows.
@@ -60,34 +67,101 @@ func joinNames(decisions []api.Decision) string {
 }
 
 // recordedChecker compares two policies for single connections.
-type recordedChecker struct{ before, after *callEvaluator }
+type recordedChecker struct {
+	before, after *callEvaluator
+	// denials caches the results of checkCall. A call to a load balancer is recorded once for each backend.
+	denials map[call][]denial
+}
 
-// findDenial reports whether a connection works only before the change. That can have three causes, in this order:
-//
-//  1. The way from the client to the server is lost, or a rule on it denies the connection.
-//  2. The connection's next hop may no longer send it on.
-//  3. One end stands for many addresses, and the rules close some of those.
-func (c recordedChecker) findDenial(recorded api.Connection) (api.DeniedConnection, bool) {
+// listDenials returns the reasons why a connection works only before the change, if there are any.
+func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 	if c.removesClient(recorded.Client) {
-		return api.DeniedConnection{}, false
+		return nil
 	}
 	for _, call := range c.before.listCalls(recorded) {
-		var after callResult
-		if reason, isLost := c.findLostEnd(call); isLost {
-			after.loss = reason
-		} else {
-			after = c.after.evaluate(call)
+		if _, isChecked := c.denials[call]; !isChecked {
+			c.denials[call] = c.checkCall(call)
 		}
-		if denial, isDenied := compareResults(c.before.evaluate(call), after); isDenied {
-			return denial, true
+		if found := c.denials[call]; len(found) > 0 {
+			return found
 		}
 	}
-	if c.before.isEnabled(recorded.NextHop.Attachment) && c.after.isEnabled(recorded.NextHop.Attachment) {
-		if denial, isDenied := compareResults(c.before.evaluateForwarding(recorded), c.after.evaluateForwarding(recorded)); isDenied {
-			return denial, true
+
+	// A guest can also choose a next hop itself. No spec shows that, so the recorded next hop always counts.
+	hop := recorded.NextHop.Attachment
+	if !c.before.isEnabled(hop) || !c.after.isEnabled(hop) {
+		return nil
+	}
+	call := c.before.newCall(recorded)
+	return c.compareResults(call, c.before.evaluateForwarding(call, hop), c.after.evaluateForwarding(call, hop))
+}
+
+// checkCall is listDenials for one call.
+func (c recordedChecker) checkCall(call call) []denial {
+	before := c.before.evaluate(call)
+	if reason, isLost := c.findLostEnd(call); isLost {
+		return c.compareResults(call, before, callResult{losses: []string{reason}})
+	}
+	return c.compareResults(call, before, c.after.evaluate(call))
+}
+
+// compareResults returns the reasons why some packets of a call get through only before the change.
+// That can have three causes, and only the first one that applies is returned:
+//
+//  1. The rules on a path deny the packets that have passed so far.
+//  2. No path is left.
+//  3. Some packets are lost for a new reason.
+func (c recordedChecker) compareResults(call call, before, after callResult) (denials []denial) {
+	oldPaths := indexPaths(before.paths)
+	newPaths := indexPaths(after.paths)
+	removed := slices.DeleteFunc(slices.Clone(before.paths), func(p callPath) bool { return newPaths[p.id] != nil })
+	for _, path := range after.paths {
+		// A new path can get the packets of any former path. A path that stays gets its own, and those of the removed paths.
+		// So a backend that is already denied does not count again, unless it replaces one that works.
+		former := before.paths
+		if old := oldPaths[path.id]; old != nil {
+			former = append([]callPath{*old}, removed...)
+		}
+		if by, reason := c.comparePaths(call, former, path); len(by) > 0 {
+			denials = append(denials, denial{by: by, reason: reason, guests: path.guests})
 		}
 	}
-	return c.findMergedDenial(recorded)
+	if len(denials) > 0 || !slices.ContainsFunc(before.paths, callPath.allowsRequest) {
+		return denials
+	}
+
+	if len(after.paths) == 0 {
+		firstLoss := cmp.Or(after.losses...)
+		return []denial{{reason: cmp.Or(firstLoss, "the router drops its packets")}}
+	}
+	for _, loss := range after.losses {
+		if !slices.Contains(before.losses, loss) {
+			return []denial{{reason: loss}}
+		}
+	}
+	return nil
+}
+
+func indexPaths(paths []callPath) map[string]*callPath {
+	byID := map[string]*callPath{}
+	for i, p := range paths {
+		byID[p.id] = &paths[i]
+	}
+	return byID
+}
+
+// comparePaths returns the rules on a path that deny packets which one of the former paths allows.
+func (c recordedChecker) comparePaths(call call, former []callPath, path callPath) (by []api.Decision, reason string) {
+	if len(path.by) > 0 && slices.ContainsFunc(former, callPath.allowsRequest) {
+		return path.by, joinNames(path.by)
+	}
+	if len(path.replyBy) > 0 && slices.ContainsFunc(former, callPath.allowsReply) {
+		return path.replyBy, joinNames(path.replyBy) + " (the replies)"
+	}
+	by = slices.Concat(
+		c.listMergedDenials(call.client, model.Ingress, former, path),
+		c.listMergedDenials(call.server, model.Egress, former, path))
+	return by, joinNames(by) + " (for some addresses)"
 }
 
 func (c recordedChecker) removesClient(client api.ConnectionEndpoint) bool {
@@ -102,16 +176,16 @@ func (c recordedChecker) removesClient(client api.ConnectionEndpoint) bool {
 // may well allow the packets after that, but a default route takes them, or nobody answers.
 func (c recordedChecker) findLostEnd(call call) (reason string, isLost bool) {
 	// The client has called either a frontend or a host.
-	if front := c.before.frontends[call.address]; front == nil {
-		if reason, isLost := c.findLostHost(call.address); isLost {
+	if front := c.before.frontends[call.server.Address]; front == nil {
+		if reason, isLost := c.findLostHost(call.server.Address); isLost {
 			return reason, true
 		}
-	} else if c.after.frontends[call.address] == nil {
-		return fmt.Sprintf("%s %s no longer has the address %s", front.Owner.Kind, front.Owner.Metadata.Name, call.address), true
+	} else if c.after.frontends[call.server.Address] == nil {
+		return fmt.Sprintf("%s %s no longer has the address %s", front.Owner.Kind, front.Owner.Metadata.Name, call.server.Address), true
 	}
 
 	// The replies must still get to the client.
-	client := call.Client.Address
+	client := call.client.Address
 	if front := c.after.frontends[client]; front != nil && c.before.frontends[client] == nil {
 		return describeTakeover(front.Owner, client), true
 	}
@@ -146,24 +220,26 @@ func describeTakeover(owner *model.Resource, address netip.Addr) string {
 	return fmt.Sprintf("%s %s takes over the address %s", owner.Kind, owner.Metadata.Name, address)
 }
 
-// findMergedDenial checks whether the guest's rules close any address that a merged endpoint can stand for.
-func (c recordedChecker) findMergedDenial(recorded api.Connection) (api.DeniedConnection, bool) {
-	check := func(merged api.ConnectionEndpoint, d model.Direction, local api.ConnectionEndpoint) []api.Decision {
-		before := c.before.findRules(local)
-		after := c.after.findRules(local)
-		if !merged.Merged || before == nil || after == nil {
-			return nil
-		}
-		packet := recorded.Packet(merged.Address)
-		candidates := iputil.Subtract(merged.ListMergeable(), c.before.table.OwnAddresses())
-		closed := iputil.Subtract(before.acl.listAllowedRemotes(d, packet), after.acl.listAllowedRemotes(d, packet))
-		if ranges := iputil.Intersect(closed, candidates).Ranges(); len(ranges) > 0 {
-			return c.after.listDenials(after, d, ranges[0].From(), packet)
-		}
+// listMergedDenials returns the rules on a path that close an address for which a merged endpoint can stand.
+func (c recordedChecker) listMergedDenials(
+	remote api.ConnectionEndpoint, d model.Direction, former []callPath, path callPath,
+) []api.Decision {
+	if !remote.Merged {
 		return nil
 	}
-	by := slices.Concat(
-		check(recorded.Client, model.Ingress, recorded.Server), check(recorded.Client, model.Ingress, recorded.NextHop),
-		check(recorded.Server, model.Egress, recorded.Client), check(recorded.Server, model.Egress, recorded.NextHop))
-	return api.DeniedConnection{By: by, Reason: joinNames(by) + " (for some addresses)"}, len(by) > 0
+	candidates := iputil.Subtract(remote.ListMergeable(), c.before.table.OwnAddresses())
+	allowed := path.selectAllowedRemotes(d, candidates)
+	for _, old := range former {
+		c.after.ev.meter.Spend(pathSteps)
+		closed := iputil.Subtract(old.selectAllowedRemotes(d, candidates), allowed).Ranges()
+		if len(closed) == 0 {
+			continue
+		}
+		var by []api.Decision
+		for _, leg := range path.legs {
+			by = appendNew(by, c.after.listDenials(leg.findFilter(d), d, closed[0].From(), leg.packet()))
+		}
+		return by
+	}
+	return nil
 }

@@ -1,7 +1,9 @@
 package reach_test
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -116,20 +118,23 @@ func TestFindDenied(t *testing.T) {
 			"direct": appIngress, "ipv6": appIngress, "ping": appIngress, "balanced 1": appIngress, "balanced 2": appIngress,
 			"forwarded": appIngress, "from peer": appIngress, "deleted user": appIngress,
 		}},
-		"one family":      {change: addRule("app", `cidrs: ["::/0"]`), want: reasons{"ipv6": "app/rule 1"}},
-		"icmp type":       {change: addRule("app", "protocol: icmp, icmp: {type: 8}"), want: reasons{"ping": "app/rule 1"}},
-		"public port":     {change: addRule("app", "protocol: tcp, ports: [80, 2222]"), want: reasons{}},
-		"one backend":     {change: addRule("app", "direction: egress, cidrs: [10.0.2.12/32]"), want: reasons{"balanced 2": "app/rule 1"}},
-		"other backend":   {change: addRule("web", "direction: egress, cidrs: [10.0.2.12/32]"), want: reasons{}},
-		"already denied":  {prepare: addRule("app", "protocol: icmp"), change: []string{"protocol: icmp", "protocol: icmp, log: info"}, want: reasons{}},
-		"egress outside":  {change: addRule("app", "direction: egress, cidrs: [198.51.100.0/24]"), want: reasons{"snat": "app/rule 1"}},
-		"hairpin source":  {change: addRule("web", "protocol: tcp, ports: [443], cidrs: [203.0.113.2/32]"), want: reasons{"hairpin out": "web/rule 1", "hairpin in": "web/rule 1"}},
+		"one family":     {change: addRule("app", `cidrs: ["::/0"]`), want: reasons{"ipv6": "app/rule 1"}},
+		"icmp type":      {change: addRule("app", "protocol: icmp, icmp: {type: 8}"), want: reasons{"ping": "app/rule 1"}},
+		"public port":    {change: addRule("app", "protocol: tcp, ports: [80, 2222]"), want: reasons{}},
+		"one backend":    {change: addRule("app", "direction: egress, cidrs: [10.0.2.12/32]"), want: reasons{"balanced 2": "app/rule 1"}},
+		"other backend":  {change: addRule("web", "direction: egress, cidrs: [10.0.2.12/32]"), want: reasons{"balanced 1": "web/rule 1 on the path through app-2"}},
+		"already denied": {prepare: addRule("app", "protocol: icmp"), change: []string{"protocol: icmp", "protocol: icmp, log: info"}, want: reasons{}},
+		"egress outside": {change: addRule("app", "direction: egress, cidrs: [198.51.100.0/24]"), want: reasons{"snat": "app/rule 1"}},
+		"hairpin source": {change: addRule("web", "protocol: tcp, ports: [443], cidrs: [203.0.113.2/32]"), want: reasons{
+			"hairpin out": "web/rule 1 on the path through web-1", "hairpin in": "web/rule 1",
+		}},
 		"some of merged":  {change: addRule("web", "cidrs: [8.0.0.0/8]"), want: reasons{"merged": "web/rule 1 (for some addresses)"}},
 		"none of merged":  {change: addRule("web", "cidrs: [192.168.0.0/16]"), want: reasons{}},
 		"into next hop":   {change: addRule("edge", "protocol: tcp"), want: reasons{"to route": "edge/rule 1", "firewalled": "edge/rule 1"}},
 		"out of next hop": {change: addRule("edge", "direction: egress"), want: reasons{"firewalled": "edge/rule 1"}},
 		"first group": {change: []string{`::11"]` + "\nAttachment v/app-2", `::11"], securityGroups: [closed]` + "\nAttachment v/app-2"}, want: reasons{
 			"direct": groupClosed, "ipv6": groupClosed, "in tier": groupClosed, "balanced 1": groupClosed,
+			"balanced 2": groupClosed + " on the path through app-1",
 		}},
 		"stateless": {
 			prepare: []string{"LoadBalancer", "#LoadBalancer", "PortForward", "#PortForward"},
@@ -163,10 +168,11 @@ func TestFindDenied(t *testing.T) {
 			want:    reasons{},
 		},
 		"address blocked": {change: []string{"chassis: [hv1]", "chassis: [hv1], blockedPrefixes: [198.51.100.0/24]"}, want: reasons{
-			"snat":      "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
-			"floating":  "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
-			"merged":    "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
-			"forwarded": "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+			"firewalled": "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+			"snat":       "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+			"floating":   "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+			"merged":     "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
+			"forwarded":  "blocked by ExternalNetwork net: 198.51.100.0/24 is in its blockedPrefixes",
 		}},
 		"client is renumbered": {change: []string{"[10.0.4.11]", "[10.0.4.12]"}, want: reasons{
 			"firewalled": "no enabled attachment has the address 10.0.4.11",
@@ -180,20 +186,168 @@ func TestFindDenied(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			specs := strings.NewReplacer(c.prepare...).Replace(recordedSpecs)
-			changed := strings.NewReplacer(c.change...).Replace(specs)
-			require.Equal(t, c.change == nil, specs == changed)
-			before := buildRecordedPolicy(t, specs)
-			after := buildRecordedPolicy(t, changed)
-			got := reasons{}
-			for name, connection := range listRecorded() {
-				denied, err := reach.FindDenied(t.Context(), before, after, []api.Connection{connection})
-				require.NoError(t, err)
-				for _, d := range denied {
-					got[name] = d.Reason
-				}
+			require.Equal(t, c.want, findReasons(t, recordedSpecs, c.prepare, c.change, listRecorded()))
+		})
+	}
+}
+
+// findReasons returns why a change denies connections, by their names. prepare and change are pairs of old and new text.
+func findReasons(t *testing.T, specs string, prepare, change []string, recorded map[string]api.Connection) map[string]string {
+	specs = strings.NewReplacer(prepare...).Replace(specs)
+	changed := strings.NewReplacer(change...).Replace(specs)
+	require.Equal(t, change == nil, specs == changed)
+	before := buildRecordedPolicy(t, specs)
+	after := buildRecordedPolicy(t, changed)
+	denied, err := reach.FindDenied(t.Context(), before, after, slices.Collect(maps.Values(recorded)))
+	require.NoError(t, err)
+	reasons := map[string]string{}
+	for name, connection := range recorded {
+		for _, d := range denied {
+			if d.Connection == connection {
+				reasons[name] = d.Reason
 			}
-			require.Equal(t, c.want, got)
+		}
+	}
+	return reasons
+}
+
+// pathSpecs adds other paths to recordedSpecs. The guests of tier spare can neither send nor receive.
+const pathSpecs = recordedSpecs + `
+ACL v/spare: defaults: {ingress: deny, egress: deny}
+Tier v/spare: cidrs: [10.0.5.0/24], acl: spare
+Attachment v/spare-1: tier: spare, addresses: [10.0.5.11], allowedAddresses: [0.0.0.0/0]
+Attachment v/spare-2: tier: spare, addresses: [10.0.5.12], allowedAddresses: [0.0.0.0/0], enabled: false
+Attachment v/app-4: tier: app, addresses: [10.0.2.14], securityGroups: [closed]
+SecurityGroup v/mute: rules: [{direction: ingress}, {direction: egress, protocol: udp}]
+Attachment v/app-5: tier: app, addresses: [10.0.2.15], securityGroups: [mute]
+VirtualIP v/db: tier: app, addresses: [10.0.2.50], attachments: [app-1]
+FloatingIP v/db: address: 203.0.113.50, virtualIP: db
+LoadBalancer v/www: scheme: public, gateway: internet, address: 203.0.113.20, listeners: [{port: 443}], backends: [app-3]`
+
+func listRecordedPaths() map[string]api.Connection {
+	recorded := listRecorded()
+	web := recorded["direct"].Client
+	job := recorded["firewalled"].Client
+	app3 := recorded["forwarded"].Server
+	remote := recorded["forwarded"].Client
+	virtual := api.ConnectionEndpoint{Address: netip.MustParseAddr("10.0.2.50"), Attachment: "app-1", Tier: "app"}
+	https := api.Service{Protocol: model.ProtoTCP, Port: 443}
+	recorded["to virtual"] = api.Connection{Client: web, Server: virtual, Service: https}
+	recorded["from virtual"] = api.Connection{Client: virtual, Server: web, Service: https}
+	recorded["floating virtual"] = api.Connection{Client: remote, Server: virtual, Service: https}
+	recorded["public"] = api.Connection{Client: remote, Server: app3, Service: https}
+	recorded["public merged"] = api.Connection{Client: recorded["merged"].Client, Server: app3, Service: https}
+	recorded["from route"] = api.Connection{Client: recorded["to route"].Server, Server: web, Service: https}
+	recorded["firewalled hairpin"] = api.Connection{
+		Client: job, Server: recorded["hairpin out"].Server, Service: https, NextHop: recorded["firewalled"].NextHop,
+	}
+	return recorded
+}
+
+func TestFindDeniedJudgesEveryPath(t *testing.T) {
+	type reasons = map[string]string
+	const (
+		backends     = "backends: [app-1, app-2]"
+		holders      = "attachments: [app-1]"
+		office       = "172.24.0.0/16, nextHops: [{attachment: fw}"
+		inspect      = "tiers: [guarded], nextHops: [{attachment: fw}"
+		spareACL     = "ACL v/spare: defaults: {ingress: deny, egress: deny}"
+		spareIngress = "spare/ingress default on the path through spare-1"
+		spareEgress  = "spare/egress default on the path through spare-1"
+		closedHolder = "group closed/ingress default on the path through app-4"
+	)
+	withSpareBackend := []string{backends, "backends: [app-1, app-2, spare-1]"}
+	onlyIngress := []string{spareACL, "ACL v/spare: defaults: {ingress: allow, egress: deny}"}
+	bothBalanced := func(reason string) reasons { return reasons{"balanced 1": reason, "balanced 2": reason} }
+	for name, c := range map[string]struct {
+		// prepare changes both policies, and change only the second one. Both are pairs of old and new text.
+		prepare, change []string
+		want            reasons
+	}{
+		"allowed backend": {change: []string{backends, "backends: [app-1, app-2, app-3]"}, want: reasons{}},
+		"denied backend":  {change: withSpareBackend, want: bothBalanced(spareIngress)},
+		"backend is enabled": {
+			prepare: []string{backends, "backends: [app-1, app-2, spare-2]"},
+			change:  []string{", enabled: false", ""},
+			want:    bothBalanced("spare/ingress default on the path through spare-2"),
+		},
+		"backend moves to another tier": {
+			prepare: []string{backends, "backends: [app-1, app-2, batch]\nAttachment v/batch: tier: app, addresses: [10.0.2.99]"},
+			change:  []string{"tier: app, addresses: [10.0.2.99]", "tier: spare, addresses: [10.0.5.99]"},
+			want:    bothBalanced("spare/ingress default on the path through batch"),
+		},
+		"backend was already denied": {prepare: withSpareBackend, change: []string{"[app-1, app-2, ", "[app-1, app-2, app-3, "}, want: reasons{}},
+		"second denied backend":      {prepare: withSpareBackend, change: []string{"spare-1]", "spare-1, app-4]"}, want: bothBalanced(closedHolder)},
+		"only the denied backend is left": {
+			prepare: withSpareBackend,
+			change:  []string{"[app-1, app-2, ", "["},
+			want:    bothBalanced(spareIngress),
+		},
+		"backend denies some of merged": {
+			prepare: []string{spareACL, "ACL v/spare: rules: [{number: 1, action: deny, cidrs: [8.0.0.0/8]}], defaults: {ingress: allow}"},
+			change:  []string{"backends: [app-3]", "backends: [app-3, spare-1]"},
+			want:    reasons{"public merged": "spare/rule 1 (for some addresses) on the path through spare-1"},
+		},
+		"the address that stands for merged was already blocked": {
+			prepare: []string{"chassis: [hv1]", "chassis: [hv1], blockedPrefixes: [198.51.100.0/24]"},
+			change:  []string{"ACL v/web: ", "ACL v/web: rules: [{number: 1, action: deny, cidrs: [8.0.0.0/8]}], "},
+			want:    reasons{"merged": "web/rule 1 (for some addresses)"},
+		},
+		"backend behind a closed firewall": {
+			prepare: []string{inspect, "tiers: [guarded], nextHops: [{attachment: spare-1}"},
+			change:  []string{"backends: [app-3]", "backends: [app-3, job]"},
+			want: reasons{
+				"public":        "spare/ingress default, spare/egress default on the path through spare-1, job",
+				"public merged": "spare/ingress default, spare/egress default on the path through spare-1, job",
+			},
+		},
+		"port forward moves": {change: []string{"attachment: app-3", "attachment: spare-1"}, want: reasons{"forwarded": spareIngress}},
+		"floating IP moves": {change: []string{"attachment: web-1", "attachment: spare-1"}, want: reasons{
+			"floating": spareIngress, "merged": spareIngress, "hairpin out": spareIngress, "firewalled hairpin": spareIngress,
+		}},
+
+		"allowed holder": {change: []string{holders, "attachments: [app-1, app-2]"}, want: reasons{}},
+		"holder cannot receive": {change: []string{holders, "attachments: [app-1, app-4]"}, want: reasons{
+			"to virtual": closedHolder, "floating virtual": closedHolder,
+		}},
+		"holder cannot send": {change: []string{holders, "attachments: [app-1, app-5]"}, want: reasons{
+			"from virtual": "group mute/egress default on the path through app-5",
+		}},
+		"a denied holder does not hide another": {
+			prepare: []string{holders, "attachments: [app-2, app-4]"},
+			change:  []string{"[10.0.2.12]", "[10.0.2.12], securityGroups: [closed]", backends, "backends: [app-1]"},
+			want: reasons{
+				"to virtual":       "group closed/ingress default on the path through app-2",
+				"floating virtual": "group closed/ingress default on the path through app-2",
+			},
+		},
+
+		"second next hop": {change: []string{office, office + ", {attachment: spare-1}"}, want: reasons{
+			"to route": spareIngress, "from route": spareEgress,
+		}},
+		"disabled next hop": {change: []string{office, office + ", {attachment: spare-2}"}, want: reasons{
+			"to route":   "next hop spare-2 of route office keeps its share of the traffic, but has no enabled attachment",
+			"from route": "next hop spare-2 of route office keeps its share of the traffic, but has no enabled attachment",
+		}},
+		"firewall cannot send": {
+			prepare: onlyIngress,
+			change:  []string{inspect, "tiers: [guarded], nextHops: [{attachment: spare-1}"},
+			want:    reasons{"firewalled": spareEgress, "firewalled hairpin": spareEgress + ", web-1"},
+		},
+		"new firewall cannot send": {
+			prepare: append([]string{"Route v/inspect", "#Route v/inspect"}, onlyIngress...),
+			change:  []string{"#Route v/inspect", "Route v/inspect", inspect, "tiers: [guarded], nextHops: [{attachment: spare-1}"},
+			want:    reasons{"firewalled": spareEgress, "firewalled hairpin": spareEgress + ", web-1"},
+		},
+		// Only the routing table of the client leads to this next hop.
+		"next hop without a route is closed": {
+			prepare: []string{"Route v/office", "#Route v/office", "tiers: [guarded]", "tiers: [idle]", "Tier v/guarded", "Tier v/idle: cidrs: [10.0.6.0/24]\nTier v/guarded"},
+			change:  []string{"acl: edge", "acl: spare"},
+			want:    reasons{"firewalled": "spare/egress default", "firewalled hairpin": "spare/egress default"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Equal(t, c.want, findReasons(t, pathSpecs, c.prepare, c.change, listRecordedPaths()))
 		})
 	}
 }

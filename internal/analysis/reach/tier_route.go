@@ -271,6 +271,7 @@ func (r *tierRoute) listLegsToNextHop(c connection) (legs []connection) {
 func (r *tierRoute) newLegToNextHop(c connection, hop *guest) connection {
 	c.to = &endpoint{acl: hop.class.acl, dstAddrs: c.to.dstAddrs}
 	c.via = fmt.Sprintf("Route %s (to %s)", r.name, hop.name)
+	c.receiver = hop.name
 	return c
 }
 
@@ -280,6 +281,7 @@ func (r *tierRoute) listLegsFromNextHop(c connection) (legs []connection) {
 		leg := c
 		leg.from = &endpoint{acl: hop.class.acl, srcAddrs: c.from.srcAddrs}
 		leg.via = fmt.Sprintf("Route %s (from %s)", r.name, hop.name)
+		leg.sender = hop.name
 		leg.isPrerequisite = true
 		legs = append(legs, leg)
 	}

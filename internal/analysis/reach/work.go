@@ -12,6 +12,7 @@ const (
 	intervalSteps  = 10   // visiting an interval of headers in a product
 	rectangleSteps = 10   // crossing a group of sources with a group of destinations
 	flowSteps      = 200  // building and describing a flow
+	pathSteps      = 300  // judging one path of a recorded connection
 )
 
 // countRanges returns the size of some rules: their number, and that of their ranges of addresses and headers.

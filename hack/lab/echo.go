@@ -71,6 +71,16 @@ func (g *Guest) Listen(network string, port uint16) (stop func() error, err erro
 	return servers.Close, nil
 }
 
+// ListenAt runs an echo server on an address from AddAddress, until the guest is unplugged.
+func (g *Guest) ListenAt(network string, addr netip.AddrPort) error {
+	server, err := g.startEchoServer(network, addr)
+	if err != nil {
+		return fmt.Errorf("listen in %s: %w", g.Spec.Name, err)
+	}
+	g.ns.closeOnRelease(server)
+	return nil
+}
+
 // startEchoServer runs an echo server on one address until the result is closed.
 func (g *Guest) startEchoServer(network string, addr netip.AddrPort) (server io.Closer, err error) {
 	err = g.ns.runInside(func() error {

@@ -16,7 +16,7 @@ import (
 )
 
 // A connection that works before an edit must be predicted to break if its first packet no longer arrives,
-// and no rule may be blamed if that packet takes the same way as before.
+// or if it is denied on one of several paths. No rule may be blamed if that packet takes the same way as before.
 func TestPredictionAgreesWithOracle(t *testing.T) {
 	seen := coverage{}
 	forEachEdit(t, 4, 40, func(e *edit) {
@@ -50,6 +50,11 @@ func (f *fixture) recordConnection(p oracle.Packet) (api.Connection, bool) {
 	}
 	path := answer.Regular[0]
 	if path.ToResolver || !path.LeavesSender() || !p.Src.IsGlobalUnicast() || !p.Dst.IsGlobalUnicast() {
+		return api.Connection{}, false
+	}
+	// A peer gets no replies if a longer route hides its address, so it cannot establish a connection.
+	isFromPeer := path.Sender != nil && path.Sender.Tier.VPC != f.actual
+	if isFromPeer && !f.actual.RoutesToPeer(p.Src) {
 		return api.Connection{}, false
 	}
 	describe := func(a netip.Addr, g *oracle.Guest) api.ConnectionEndpoint {
@@ -106,15 +111,18 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	// An outside client with several ways to its server counts as using all of them.
 	hasOneWay := c.Client.Attachment != "" || len(before.Translated) == 0 && !was.Translated
 	takesSameWay := hasOneWay && len(after.Regular) == 1 && after.Regular[0].String() == was.String()
-	blamesRule := len(denial.By) > 0 && !strings.HasSuffix(denial.Reason, "(the replies)")
+	blamesRule := len(denial.By) > 0 && !strings.Contains(denial.Reason, "(the replies)")
+	isDeniedSomewhere := slices.ContainsFunc(after.Regular, isDenied)
 	switch {
+	case isDeniedSomewhere && !isDenied(was) && !isPredicted:
+		e.failf(p, "%s is denied on a path, but that is not predicted: %s, then %s", c, was, after.Regular)
 	case len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives) && !isPredicted:
 		// Only the VPC of a server knows its attachment, so a plan reports the loss of that attachment there.
 		losesServerInPeer := was.Peer != nil && was.Peer != e.before.actual && after.Regular[0].Outcome == api.OutcomeNoHost
 		if !losesServerInPeer || !e.isPredictedIn(was.Peer.Name, p) {
 			e.failf(p, "%s breaks, but that is not predicted: %s, then %s", c, was, after.Regular)
 		}
-	case takesSameWay && after.SatisfiesAllow().Certainly && blamesRule:
+	case takesSameWay && after.SatisfiesAllow().Certainly && !isDeniedSomewhere && blamesRule:
 		e.failf(p, "%s still works, but is predicted to be denied by %s", c, denial.Reason)
 	case !isPredicted:
 		seen["kept"]++
@@ -123,6 +131,14 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	default:
 		seen["loses its path"]++
 	}
+}
+
+// isDenied reports whether a packet is dropped or rejected on a path, or after the next hop of a tier route has sent it on.
+func isDenied(path oracle.Path) bool {
+	if path.Diversion != oracle.NotDiverted && path.Arrives() {
+		return slices.ContainsFunc(path.Forward(), isDenied)
+	}
+	return path.Outcome == api.OutcomeDropped || path.Outcome == api.OutcomeRejected
 }
 
 // isPredictedIn reports whether the prediction for a peer has the connection, as that VPC records it.

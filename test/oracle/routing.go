@@ -75,6 +75,12 @@ func (v *VPC) FindGateway(a netip.Addr) *Gateway {
 	return e.gateway
 }
 
+// RoutesToPeer reports whether the router sends the packets for an address to a peer.
+func (v *VPC) RoutesToPeer(a netip.Addr) bool {
+	e, _ := v.lookUp(a)
+	return e.peer != nil
+}
+
 // isRouterAddress reports whether the VPC's router has an address. A private gateway has a router of its own.
 func (v *VPC) isRouterAddress(a netip.Addr) bool {
 	inTier := slices.ContainsFunc(v.Tiers, func(t *Tier) bool { return t.isRouterAddress(a) })

@@ -2,7 +2,7 @@
 //
 // A drain is often the reaction to a failure, so it depends on as little as possible. Unlike package
 // plan, it neither validates nor translates whole resources. It reads the records of external networks and their
-// gateways, and changes only the networks' model.State and the gateways' HA_Chassis rows. See docs/design/drain.md.
+// gateways, and changes only the networks' model.State and the gateways' HA_Chassis rows. See docs/design/failover.md.
 package drain
 
 import (

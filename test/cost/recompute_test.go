@@ -20,7 +20,7 @@ var (
 	never         = []string{}
 )
 
-// classifiedChange is a change from the list in docs/design/performance.md.
+// classifiedChange is a change from the list in docs/how-to/sizing.md.
 type classifiedChange struct {
 	name string
 	// incrementalIn lists the releases whose ovn-northd needs no full recompute for the change.

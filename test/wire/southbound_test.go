@@ -31,7 +31,7 @@ const (
 	relayRemote = "ssl:198.18.0.4:6645"
 )
 
-// TestHypervisorsWorkBehindRelay sets up a relay as docs/design/performance.md describes it: with TLS, and with
+// TestHypervisorsWorkBehindRelay sets up a relay as docs/how-to/sizing.md describes it: with TLS, and with
 // the listeners of the database, whose role makes the relay enforce RBAC.
 func TestHypervisorsWorkBehindRelay(t *testing.T) {
 	testflag.LongOnly(t)

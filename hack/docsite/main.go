@@ -26,7 +26,8 @@ const (
 
 // pagePatterns select the pages of the site.
 var pagePatterns = []string{
-	"*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/*.md", providerDocs + "/*.md", providerDocs + "/*/*.md",
+	"*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md",
+	"examples/*.md", "examples/*/*.md", providerDocs + "/*.md", providerDocs + "/*/*.md",
 }
 
 var (

@@ -40,15 +40,23 @@ func buildSummary(pages site) (string, error) {
 }
 
 // addContents adds the headings of contentsPage, and its first link to each page in docs.
+// A link to a section does not count. The pages of an indented line go below the page before them.
 func (s *summary) addContents(contents string) {
 	for line := range strings.SplitSeq(contents, "\n") {
 		if strings.HasPrefix(line, "##") {
 			s.addPart(strings.TrimLeft(line, "# "))
 		}
+		depth := 0
+		if strings.HasPrefix(line, "  ") {
+			depth = 1
+		}
 		for _, match := range relativeLink.FindAllStringSubmatch(line, -1) {
+			if anchor := match[4]; anchor != "" {
+				continue
+			}
 			page, found := s.unlisted.findPage(path.Join("docs", match[3]))
 			if found && strings.HasPrefix(page, "docs/") {
-				s.addPage(0, page)
+				s.addPage(depth, page)
 			}
 		}
 	}

@@ -39,7 +39,7 @@ var (
 // With -update it writes their output into the page.
 func TestCommandsPrintDocumentedOutput(t *testing.T) {
 	testflag.FullOnly(t)
-	for path, page := range readPages(t, "*.md", "docs/*.md", "docs/*/*.md") {
+	for path, page := range readPages(t, "*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md") {
 		if !consoleBlock.MatchString(page) {
 			continue
 		}
@@ -63,7 +63,7 @@ func TestCommandsPrintDocumentedOutput(t *testing.T) {
 }
 
 func TestRelativeLinksResolve(t *testing.T) {
-	pages := readPages(t, "*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/*.md")
+	pages := readPages(t, "*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "examples/*.md", "examples/*/*.md")
 	for path, page := range pages {
 		for _, match := range link.FindAllStringSubmatch(page, -1) {
 			target, anchor := path, match[2]

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,16 +28,25 @@ const (
 	resourceReference = "../../../docs/reference/resources.md"
 )
 
+// kindReference returns the path of a kind's reference page.
+func kindReference(kind model.Kind) string {
+	return "../../../docs/reference/kinds/" + strings.ToLower(string(kind)) + ".md"
+}
+
 // The reference pages contain generated sections between "<!-- begin NAME -->" and "<!-- end -->".
 // Run this test with -update to regenerate them.
 func TestDocsAreUpToDate(t *testing.T) {
+	pages := []string{cliReference, resourceReference}
 	for _, kind := range model.Kinds() {
-		require.Contains(t, readFile(t, resourceReference), "<!-- begin "+string(kind)+" -->")
+		page := kindReference(kind)
+		require.Contains(t, readFile(t, page), "<!-- begin "+string(kind)+" -->")
+		require.Contains(t, readFile(t, resourceReference), "(kinds/"+filepath.Base(page)+")", "the list of kinds is incomplete")
+		pages = append(pages, page)
 	}
 	require.Contains(t, readFile(t, cliReference), "<!-- begin commands -->")
 	require.Contains(t, readFile(t, cliReference), "<!-- begin flags -->")
 	section := regexp.MustCompile(`(?s)<!-- begin ([A-Za-z]+) -->\n.*?<!-- end -->`)
-	for _, path := range []string{cliReference, resourceReference} {
+	for _, path := range pages {
 		got := readFile(t, path)
 		want := section.ReplaceAllStringFunc(got, func(match string) string {
 			name := section.FindStringSubmatch(match)[1]
@@ -96,7 +106,7 @@ func writeFieldRows(b *strings.Builder, path string, parent schema.Field) {
 	for _, f := range parent.Fields {
 		typeName := f.Type
 		if f.Absent != "" {
-			typeName += ", [restriction](#empty-values)"
+			typeName += ", [restriction](../resources.md#empty-values)"
 		}
 		fmt.Fprintf(b, "| `%s.%s` | %s | %s |\n", path, f.Name, typeName, f.Description)
 		writeFieldRows(b, path+"."+f.Name, f)
@@ -188,20 +198,20 @@ func TestTextAndTableAreSynonyms(t *testing.T) {
 	walk(newTestApp(io.Discard, io.Discard).newRootCommand())
 }
 
+// The examples of all kinds refer to each other, so they are validated together.
 func TestDocumentedSpecsAreValid(t *testing.T) {
 	block := regexp.MustCompile("(?s)```yaml\n(.*?)```")
-	blocks := block.FindAllStringSubmatch(readFile(t, resourceReference), -1)
-	require.NotEmpty(t, blocks)
-	var all bytes.Buffer
-	for _, b := range blocks {
-		all.WriteString("---\n" + b[1])
+	var inputs []manifest.Input
+	for _, kind := range model.Kinds() {
+		path := kindReference(kind)
+		page := readFile(t, path)
+		introduction, _, _ := strings.Cut(page, "\n## ")
+		require.Contains(t, introduction, "\nkind: "+string(kind)+"\n", "%s must start with an example", path)
+		for _, match := range block.FindAllStringSubmatch(page, -1) {
+			inputs = append(inputs, manifest.Input{Name: path, Data: []byte(match[1])})
+		}
 	}
-	set, diags := manifest.Load(manifest.Input{Name: resourceReference, Data: all.Bytes()})
+	set, diags := manifest.Load(inputs...)
 	diags = append(diags, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
 	require.Empty(t, diags, diags.String())
-	kinds := map[model.Kind]bool{}
-	for _, r := range set.Resources {
-		kinds[r.Kind] = true
-	}
-	require.Len(t, kinds, len(model.Kinds()), "every kind needs an example")
 }

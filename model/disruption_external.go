@@ -18,7 +18,7 @@ import (
 
 // This file finds the changes of public addresses and services that established connections do not
 // follow. OVN translates a connection by its first packet, and forgets it early only for the rows of
-// Service.EndsConnections. docs/reference/established-connections.md explains each remedy.
+// Service.EndsConnections. docs/reference/running-guests.md explains each remedy.
 
 // neighborLifetime is the time after which no router is expected to remember the MAC of an unused address.
 const neighborLifetime = 24 * time.Hour

@@ -23,7 +23,7 @@ list_pages() {
 	lint | test-internal | test-race | test-bench | test-kernel-* | fuzz) ;;
 	test-namespaces) printf '%s\n' docs/how-to/{lab,physical-server}.md ;;
 	test-installed | test-sid) printf '%s\n' docs/how-to/{physical-server,upgrade}.md ;;
-	test-provider) echo docs/reference/opentofu.md ;;
+	test-provider) echo docs/how-to/opentofu.md ;;
 	test-lab) printf '%s\n' docs/tutorial.md docs/how-to/{lab,least-privilege}.md ;;
 	test-hosts-*) echo docs/how-to ;;
 	*) printf '%s\n' "${documentation[@]}" ;;

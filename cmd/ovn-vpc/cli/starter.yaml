@@ -42,3 +42,4 @@ kind: Attachment
 metadata: {name: web-1, vpc: $NAME}
 spec:
   tier: web
+  # addresses: [10.0.1.10]  # a fixed address in the tier

@@ -100,7 +100,7 @@ func TestInvalidBlocksCauseOneError(t *testing.T) {
 
 func TestDocumentedDynamicBlocks(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(root + "/docs/reference/opentofu.md")
+	page, err := os.ReadFile(root + "/docs/how-to/opentofu.md")
 	require.NoError(t, err)
 	hcl := regexp.MustCompile("(?s)```hcl\n(variable \"tiers\".*?)```").FindSubmatch(page)
 	require.NotNil(t, hcl)

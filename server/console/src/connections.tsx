@@ -1,10 +1,10 @@
 // Displays the connections that the agents have recorded.
+import { useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
-import { client, useApi, type Schemas } from "./api";
+import { client, hasStatus, queryClient, unwrap, withTimeout, type Schemas } from "./api";
 import { UnansweredNotice } from "./hits";
 import type { Link } from "./layout";
-import { contains } from "./packet";
-import { keyOf, type Inventory } from "./resources";
+import { keyOfPeer, type Inventory } from "./resources";
 import { withParams } from "./route";
 import { Await, Badge, formatNumber, formatRecentTime, plural, Table } from "./ui";
 
@@ -16,6 +16,9 @@ const maxConnections = 10_000;
 /** With more arrows, none can be followed. A selection has at most two for each card, so it shows all. */
 const maxArrows = 30;
 const maxServices = 5;
+/** Each address outside the tiers costs a request, and a public service can have thousands of clients. */
+const maxTracedAddresses = 20;
+const traceLifetimeMs = 60_000;
 
 /** Arrow stands for the connections from one card of the topology to another, or inside a card. */
 interface Arrow extends Link {
@@ -27,21 +30,41 @@ function formatService({ protocol, port = 0, icmpType = 0 }: Connection) {
   return protocol.startsWith("icmp") ? `${protocol} type ${icmpType}` : `${protocol} ${port}`;
 }
 
-/** newCardFinder returns a function that finds an endpoint's card: its tier, or the peer or gateway that leads to it. */
-function newCardFinder(inventory: Inventory, networks: Schemas["ExternalNetwork"][]) {
-  const routes: { cidr: string; key: string }[] = [];
-  const add = (key: string, cidrs: string[] = []) => routes.push(...cidrs.map((cidr) => ({ cidr, key })));
+/** traceOrigin returns the key of the card behind which an address is: a gateway, a peer, or the tier of a next hop. */
+async function traceOrigin(inventory: Inventory, from: string, to: string, signal: AbortSignal) {
   const router = `VPC/${inventory.vpc}`;
-  for (const r of inventory.list("Gateway")) {
-    add(keyOf(r), networks.find((network) => network.metadata.name === r.spec.network)?.spec.cidrs);
-    add(keyOf(r), r.spec.type === "public" ? ["0.0.0.0/0", "::/0"] : r.spec.routes?.map((route) => route.destination));
+  const body = { vpc: inventory.vpc, from, to };
+  try {
+    const { paths } = await unwrap(client.POST("/v1/trace", { body, signal: withTimeout(signal) }));
+    const path = paths.find((path) => !path.from.forged);
+    if (path?.from.vpc) return keyOfPeer(inventory, path.from.vpc);
+    if (path?.from.tier) return `Tier/${path.from.tier}`;
+    const [type, name] = path?.hops[0]?.location.split(" ") ?? [];
+    return type === "gateway" ? `Gateway/${name}` : router;
+  } catch (error) {
+    if (hasStatus(error, 404, 422)) return router; // for example, the address is that of a floating IP
+    throw error;
   }
-  for (const r of inventory.list("Peering")) add(keyOf(r), r.status?.peerCIDRs);
-  add(router, inventory.find("VPC", inventory.vpc)?.spec.cidrs);
-  const lengthOf = (cidr: string) => Number(cidr.split("/")[1]);
-  routes.sort((a, b) => lengthOf(b.cidr) - lengthOf(a.cidr));
-  return ({ tier, address = "" }: Endpoint) =>
-    tier ? `Tier/${tier}` : (routes.find(({ cidr }) => contains(cidr, address))?.key ?? router);
+}
+
+/** locateAddresses returns the cards of the addresses that are in no tier. Only the server knows the routing table. */
+async function locateAddresses(inventory: Inventory, connections: Connection[]) {
+  const destinations = new Map<string, string>();
+  for (const { client, server, nextHop } of connections) {
+    const relay = nextHop?.attachment && `attachment/${nextHop.attachment}`;
+    if (!client.tier) destinations.set(client.address!, relay ?? server.address!);
+    if (!server.tier) destinations.set(server.address!, relay ?? client.address!);
+  }
+  const cards = new Map<string, string>();
+  for (const [from, to] of [...destinations].slice(0, maxTracedAddresses)) {
+    const card = await queryClient.fetchQuery({
+      queryKey: ["origin", inventory.vpc, from],
+      queryFn: ({ signal }) => traceOrigin(inventory, from, to, signal),
+      staleTime: traceLifetimeMs,
+    });
+    cards.set(from, card);
+  }
+  return { cards, untraced: destinations.size - cards.size };
 }
 
 /** useConnections polls the connections of the element with the key select, or without one, those of the whole VPC. */
@@ -49,20 +72,24 @@ export function useConnections(inventory: Inventory, select: string | undefined)
   const { vpc } = inventory;
   const isRecorded = !!inventory.find("VPC", vpc)?.spec.logConnections;
   const enabled = isRecorded && (!select || /^(Attachment|Tier|Gateway|Peering|VPC)\//.test(select));
-  const options = { enabled, refetchInterval: intervalMs, staleTime: intervalMs };
   const params = { path: { vpc }, query: { limit: maxConnections } };
-  const query = useApi(
-    ["connections", vpc],
-    (signal) => client.GET("/v1/vpcs/{vpc}/connections", { params, signal }),
-    options,
-  );
-  const networks = useApi(["networks"], (signal) => client.GET("/v1/externalnetworks", { signal }), options).data;
-  const items = enabled && !query.error ? query.data?.items : undefined;
+  const query = useQuery({
+    queryKey: ["connections", vpc],
+    queryFn: async ({ signal }) => {
+      const list = await unwrap(client.GET("/v1/vpcs/{vpc}/connections", { params, signal: withTimeout(signal) }));
+      return { ...list, ...(await locateAddresses(inventory, list.items)) };
+    },
+    enabled,
+    refetchInterval: intervalMs,
+    staleTime: intervalMs,
+  });
+  const data = enabled && !query.error ? query.data : undefined;
   const selection = useMemo(() => {
-    const findCard = newCardFinder(inventory, networks?.items ?? []);
+    const findCard = ({ tier, address = "" }: Endpoint) =>
+      tier ? `Tier/${tier}` : (data?.cards.get(address) ?? `VPC/${vpc}`);
     const isAll = !select || select === `VPC/${vpc}`;
     const isSelected = (e?: Endpoint) => e && (select === `Attachment/${e.attachment}` || select === findCard(e));
-    const selected = (items ?? []).filter((c) => isAll || [c.client, c.server, c.nextHop].some(isSelected));
+    const selected = (data?.items ?? []).filter((c) => isAll || [c.client, c.server, c.nextHop].some(isSelected));
     const working = selected.filter((c) => c.state !== "failed");
     const byCards = new Map<string, Arrow>();
     for (const c of working) {
@@ -75,7 +102,7 @@ export function useConnections(inventory: Inventory, select: string | undefined)
     const arrows = [...byCards.values()];
     const drawn = isAll && arrows.length > maxArrows ? [] : arrows;
     return { working, failed: selected.filter((c) => c.state === "failed"), arrows, drawn };
-  }, [inventory, networks, items, select]);
+  }, [vpc, data, select]);
   return { enabled, query, ...selection };
 }
 
@@ -88,11 +115,17 @@ export function Connections({ inventory, select }: { inventory: Inventory; selec
     <section aria-label="Connections">
       <h3>Connections</h3>
       <Await query={query}>
-        {({ items, coverage }) => (
+        {({ items, coverage, untraced }) => (
           <>
             <Coverage vpc={inventory.vpc} coverage={coverage} />
             {items.length === maxConnections && (
               <p className="message warning">Only the VPC's {formatNumber(maxConnections)} latest are shown.</p>
+            )}
+            {untraced > 0 && (
+              <p className="message warning">
+                Only {maxTracedAddresses} outside addresses are shown at their gateway or peer. Select the router to see
+                the other {formatNumber(untraced)}.
+              </p>
             )}
             {drawn.length < arrows.length && <p className="note">Select a tier to see its arrows.</p>}
             {select ? (

@@ -46,6 +46,10 @@ export class Inventory {
   }
 }
 
+/** keyOfPeer returns the key of the peering with another VPC. */
+export const keyOfPeer = (inventory: Inventory, vpc: string) =>
+  `Peering/${inventory.list("Peering").find((r) => r.spec.peer === vpc)?.metadata.name}`;
+
 /** listBackendTiers returns the names of the tiers that contain the backends of a load balancer. */
 export const listBackendTiers = (inventory: Inventory, balancer: ResourceOf<"LoadBalancer">) =>
   (balancer.spec.backends ?? []).flatMap((name) => inventory.find("Attachment", name)?.spec.tier ?? []);
@@ -68,8 +72,8 @@ export function addressesOf({ spec }: Resource): string[] {
 
 /** endpointOf returns the text that selects a resource in a trace, if the resource can be an endpoint. */
 export function endpointOf(r: Resource | undefined) {
-  if (r?.kind === "Tier" || r?.kind === "Attachment" || r?.kind === "VirtualIP") return keyOf(r).toLowerCase();
-  return r && "address" in r.spec ? r.spec.address : undefined;
+  const kinds: Kind[] = ["Tier", "Attachment", "VirtualIP", "FloatingIP", "LoadBalancer", "PortForward"];
+  return r && kinds.includes(r.kind) ? keyOf(r).toLowerCase() : undefined;
 }
 
 /** canonicalIPv6 returns the RFC 5952 form of an IPv6 address, in which the server sends addresses. */

@@ -227,7 +227,7 @@ function Details({ inventory, resource: r }: { inventory: Inventory; resource: R
         {Object.entries(labels).map(([key, value]) => (
           <code key={key}>{`${key}=${value}`}</code>
         ))}
-        {endpoint && !("address" in r.spec) && (
+        {["Tier", "Attachment", "VirtualIP"].includes(r.kind) && (
           <a href={vpcHref(inventory.vpc, "trace", { from: endpoint })}>Trace from here</a>
         )}
         {endpoint && <a href={vpcHref(inventory.vpc, "trace", { to: endpoint })}>Trace to here</a>}

@@ -2,7 +2,7 @@
 import { useMemo } from "react";
 import { client, useApi, type Schemas } from "../api";
 import { Diagram } from "../diagram";
-import { addressesOf, endpointOf, keyOf, search, type Inventory } from "../resources";
+import { addressesOf, endpointOf, keyOf, keyOfPeer, search, type Inventory } from "../resources";
 import { useRoute, vpcHref, withParams } from "../route";
 import { Decisions, formatDecision } from "../rules";
 import { Await, Badge, Diagnostics, Empty, Notes, plural, useDraft } from "../ui";
@@ -16,11 +16,9 @@ const isBlocked = (hop: Hop) => ["deny", "reject", "dropped", "rejected", "no-ro
 function locatePath(inventory: Inventory, path: Path) {
   const highlighted = new Set<string>();
   const callouts = new Map<string, { text: string; tone: string }>();
-  const peerKey = (vpc: string) =>
-    `Peering/${inventory.list("Peering").find((r) => r.spec.peer === vpc)?.metadata.name}`;
   const cardOf = ({ vpc, location }: Hop) => {
     const [type, name = ""] = location.split(" ");
-    if (vpc || (type === "VPC" && name !== inventory.vpc)) return peerKey(vpc ?? name);
+    if (vpc || (type === "VPC" && name !== inventory.vpc)) return keyOfPeer(inventory, vpc ?? name);
     if (type === "attachment") return `Tier/${inventory.find("Attachment", name)?.spec.tier}`;
     return type === "tier" ? `Tier/${name}` : type === "gateway" ? `Gateway/${name}` : `VPC/${inventory.vpc}`;
   };
@@ -35,7 +33,7 @@ function locatePath(inventory: Inventory, path: Path) {
     }
   }
   for (const endpoint of isDelivered ? [path.from, path.target ?? path.to] : [path.from]) {
-    if (endpoint.vpc) highlighted.add(peerKey(endpoint.vpc));
+    if (endpoint.vpc) highlighted.add(keyOfPeer(inventory, endpoint.vpc));
     else if (endpoint.tier) highlighted.add(`Tier/${endpoint.tier}`).add(`Attachment/${endpoint.attachment}`);
     else {
       const gateways = inventory.list("Gateway").filter((r) => highlighted.has(keyOf(r)));
@@ -94,7 +92,7 @@ export function TraceView({ inventory }: { inventory: Inventory }) {
             name="traffic"
             value={port}
             onChange={(event) => setPort(event.target.value)}
-            placeholder="443 or udp/53; empty for ping"
+            placeholder="443 or udp/53; optional"
           />
           <button className="primary">Trace</button>
         </form>
@@ -154,10 +152,16 @@ function Report({
   report: Schemas["TraceReport"];
   selected?: Path;
 }) {
-  const nameOf = (e: Schemas["TraceEndpoint"]) => (e.attachment ? `${e.attachment} (${e.address})` : e.address);
+  const nameOf = (e: Schemas["TraceEndpoint"]) => {
+    const name = e.attachment ?? e.resource;
+    return name ? `${name} (${e.address}${e.forged ? ", forged" : ""})` : e.address;
+  };
   // A forwarded packet has a target if a route takes it to a next hop, which does not own the address.
-  const destinationOf = ({ outcome, target, to }: Path) =>
-    outcome === "forwarded" && target ? `${target.address} via ${target.attachment}` : nameOf(target ?? to);
+  const destinationOf = ({ outcome, target, to }: Path) => {
+    if (!target) return nameOf(to);
+    if (outcome === "forwarded") return `${target.address} via ${target.attachment}`;
+    return to.resource ? `${nameOf(target)} via ${nameOf(to)}` : nameOf(target);
+  };
   const verdict = report.reachable
     ? "Reachable"
     : report.paths.some((path) => path.passes)

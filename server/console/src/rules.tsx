@@ -77,11 +77,16 @@ export const Action = ({ action }: { action: string }) => (
   <Badge tone={action === "allow" ? "good" : "bad"} label={action} />
 );
 
-/** Decisions lists deciding rules. With an inventory, it links to them and, unless it is brief, shows what they match. */
+/**
+ * Decisions lists deciding rules, without the built-in ACL default-allow if anything else decides.
+ * With an inventory, it links to the rules and, unless it is brief, shows what they match.
+ */
 export function Decisions(props: { decisions: (Decision | undefined)[]; inventory?: Inventory; isBrief?: boolean }) {
-  const { decisions, inventory, isBrief } = props;
+  const { inventory, isBrief } = props;
+  const all = props.decisions.filter((d) => !!d);
+  const others = all.filter((d) => d.acl !== "default-allow");
+  const decisions = others.length > 0 ? others : all;
   return decisions.map((d, i) => {
-    if (!d) return null;
     const [kind, name = ""] = ownerOf(d);
     const rule = inventory && !d.vpc && listRules(inventory, kind, name).find((r) => isRuleOf(d, r));
     const link = rule && vpcHref(inventory.vpc, "topology", { select: `${kind}/${name}`, rule: formatRuleParam(rule) });

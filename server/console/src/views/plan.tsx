@@ -1,17 +1,20 @@
 // Previews the effect of YAML documents. It never applies them.
-import { useRef, useState } from "react";
+import { Fragment, useRef, useState, type ReactNode } from "react";
 import { ApiError, client, useApi, type Schemas } from "../api";
 import { ChangeTable } from "../changes";
 import { ConnectionCells, connectionColumns, Coverage } from "../connections";
 import { replaceParams, useRoute, useTitle } from "../route";
 import { Decisions } from "../rules";
 import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
-import { Await, Badge, Empty, formatDiagnostic, plural, Table, useMore } from "../ui";
+import { Await, Badge, Empty, formatDiagnostic, Notes, plural, Table, useMore } from "../ui";
 
 const placeholder = `apiVersion: ovn-vpc/v1
 kind: VPC
 metadata: {name: demo}
 spec: {cidrs: [10.0.0.0/16]}`;
+
+/** A table starts with this many rows, or with more if it needs them for the traffic that opens from outside. */
+const pageSize = 100;
 
 export function PlanView() {
   useTitle("Plan");
@@ -116,17 +119,31 @@ function LineDiagnostics({
   );
 }
 
+/** listImpacts returns the effect of a part of a plan on its own VPC, and then on other VPCs. */
+const listImpacts = (part: Schemas["VPCPlan"]) => [...(part.vpc ? [part] : []), ...(part.affected ?? [])];
+
+/** Plan starts with the exposure of all VPCs, because traffic that opens from outside is the most dangerous. */
 function Plan({ plan }: { plan: Schemas["Plan"] }) {
   if (plan.vpcs.length === 0) return <Empty>No changes. The database already matches these documents.</Empty>;
-  return plan.vpcs.map((part, i) => (
-    <section key={i}>
-      <h2>{part.vpc ? `Changes in VPC ${part.vpc}` : "Changes to shared resources"}</h2>
-      <ChangeTable changes={part.changes} />
-      {[...(part.vpc ? [part] : []), ...(part.affected ?? [])].map((impact) => (
-        <Impact key={impact.vpc} impact={impact} />
+  return (
+    <>
+      {plan.vpcs.flatMap(listImpacts).map((impact, i) => (
+        <ExposureChanges key={i} impact={impact} />
       ))}
-    </section>
-  ));
+      {plan.vpcs.map((part, i) => (
+        <section key={i}>
+          <h2>{part.vpc ? `Changes in VPC ${part.vpc}` : "Changes to shared resources"}</h2>
+          <ChangeTable changes={part.changes} />
+          {listImpacts(part).map((impact) => (
+            <Fragment key={impact.vpc}>
+              {impact.connections && <DeniedConnections vpc={impact.vpc} connections={impact.connections} />}
+              <ReachChanges impact={impact} />
+            </Fragment>
+          ))}
+        </section>
+      ))}
+    </>
+  );
 }
 
 function DeniedConnections({ vpc, connections }: { vpc: string; connections: Schemas["PlanConnections"] }) {
@@ -152,33 +169,66 @@ function DeniedConnections({ vpc, connections }: { vpc: string; connections: Sch
   );
 }
 
-function Impact({ impact: { vpc, reach, reachSkipped, connections } }: { impact: Schemas["Impact"] }) {
-  const opens = <Badge tone="bad" label="opens" />;
-  const closes = <Badge tone="idle" label="closes" />;
-  const label = <T,>(badge: React.ReactNode, items: T[] = []) => items.map((item) => ({ badge, item }));
-  const isInbound = (change: Schemas["ReachChange"]) => change.from.kind === "outside";
-  const changes = [
-    ...label(opens, reach?.opens.filter(isInbound)),
-    ...label(
-      opens,
-      reach?.opens.filter((change) => !isInbound(change)),
-    ),
-    ...label(closes, reach?.closes),
-    ...label(<Badge tone="idle" label="replies" />, reach?.replies),
-  ];
-  const exposure = [...label(opens, reach?.exposure?.opens), ...label(closes, reach?.exposure?.closes)];
+const badges = {
+  opens: <Badge tone="bad" label="opens" />,
+  closes: <Badge tone="idle" label="closes" />,
+  replies: <Badge tone="idle" label="replies" />,
+};
+
+/** listRows gives each item a badge. It omits the items that concern no existing guest, which the notes summarize. */
+function listRows<T extends { newGuestsOnly?: boolean }>(badge: ReactNode, items: T[] = []) {
+  return items.filter((item) => !item.newGuestsOnly).map((item) => ({ badge, item }));
+}
+
+function ExposureChanges({ impact: { vpc, reach } }: { impact: Schemas["Impact"] }) {
+  const opens = listRows(badges.opens, reach?.exposure?.opens);
+  const rows = [...opens, ...listRows(badges.closes, reach?.exposure?.closes)];
+  if (rows.length === 0) return null;
   return (
-    <>
-      {connections && <DeniedConnections vpc={vpc} connections={connections} />}
+    <section aria-label={`Exposure of VPC ${vpc}`}>
+      <h2>Exposure of VPC {vpc}</h2>
+      <Table columns={["Change", ...exposureColumns]} pageSize={Math.max(pageSize, opens.length)}>
+        {rows.map(({ badge, item }, i) => (
+          <tr key={i}>
+            <td>{badge}</td>
+            <ExposureCells exposure={item} />
+          </tr>
+        ))}
+      </Table>
+    </section>
+  );
+}
+
+/** explainNoRows returns the text that replaces an empty table of changes in reachability. */
+function explainNoRows({ reach, reachSkipped }: Schemas["Impact"]) {
+  if (reachSkipped) return `Not computed: ${reachSkipped}.`;
+  const exposures = [...(reach?.exposure?.opens ?? []), ...(reach?.exposure?.closes ?? [])];
+  if (exposures.some((e) => !e.newGuestsOnly)) return "Only the exposure changes.";
+  return reach?.notes?.length ? "Nothing opens or closes for the existing guests." : "Nothing opens or closes.";
+}
+
+function ReachChanges({ impact }: { impact: Schemas["Impact"] }) {
+  const { vpc, reach } = impact;
+  const opens = listRows(badges.opens, reach?.opens);
+  const inbound = opens.filter(({ item }) => item.from.kind === "outside");
+  const others = opens.filter(({ item }) => item.from.kind !== "outside");
+  const replies = reach?.replies.map((change) => ({ ...change, replies: change.replies ?? "allowed" }));
+  const rows = [...inbound, ...others, ...listRows(badges.closes, reach?.closes), ...listRows(badges.replies, replies)];
+  return (
+    <section aria-label={`Reachability in VPC ${vpc}`}>
       <h3>Reachability in VPC {vpc}</h3>
       <Table
         columns={["Change", "From", "To", "Traffic", "Rules"]}
-        empty={reachSkipped ? `Not computed: ${reachSkipped}.` : "Nothing opens or closes."}
+        empty={explainNoRows(impact)}
+        pageSize={Math.max(pageSize, inbound.length)}
       >
-        {changes.map(({ badge, item }, i) => (
+        {rows.map(({ badge, item }, i) => (
           <tr key={i}>
             <td>{badge}</td>
-            <td>{formatEndpoint(item.from)}</td>
+            <td>
+              {item.forgedBy ?? formatEndpoint(item.from)}
+              {item.forgedBy && <div className="warning">can forge any address: port security is off</div>}
+            </td>
             <td>{formatEndpoint(item.to)}</td>
             <td>{formatTraffic(item)}</td>
             <td>
@@ -187,15 +237,7 @@ function Impact({ impact: { vpc, reach, reachSkipped, connections } }: { impact:
           </tr>
         ))}
       </Table>
-      {exposure.length > 0 && <h3>Exposure of VPC {vpc}</h3>}
-      <Table columns={["Change", ...exposureColumns]}>
-        {exposure.map(({ badge, item }, i) => (
-          <tr key={i}>
-            <td>{badge}</td>
-            <ExposureCells exposure={item} />
-          </tr>
-        ))}
-      </Table>
-    </>
+      <Notes notes={reach?.notes} />
+    </section>
   );
 }

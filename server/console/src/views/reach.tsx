@@ -5,7 +5,7 @@ import { compareNames, listTiers, type Inventory } from "../resources";
 import { useRoute, vpcHref, withParams } from "../route";
 import { Decisions, RuleTable } from "../rules";
 import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
-import { Await, Diagnostics, Empty, Filter, Notes, Table } from "../ui";
+import { Await, Diagnostics, Empty, Filter, Notes, plural, Table } from "../ui";
 
 type Endpoint = Schemas["Endpoint"];
 type Path = Schemas["ReachPath"];
@@ -15,7 +15,10 @@ const maxEndpoints = 64;
 
 const cellKey = (from: Endpoint, to: Endpoint) => `${formatEndpoint(from)} ${formatEndpoint(to)}`;
 
-/** listEndpoints returns the rows of the matrix. A result omits the endpoints without any allowed traffic. */
+/**
+ * listEndpoints returns the rows of the matrix. A result omits the endpoints without any allowed traffic.
+ * If all guests of a tier have security groups, a note replaces the row for the tier's other addresses.
+ */
 function listEndpoints(inventory: Inventory, paths: Path[]) {
   const endpoints: Endpoint[] = [
     { kind: "outside" },
@@ -32,6 +35,10 @@ function listEndpoints(inventory: Inventory, paths: Path[]) {
   const tiers = listTiers(inventory).map((r) => r.metadata.name);
   const position = (e: Endpoint) => (e.kind === "tier" ? tiers.indexOf(e.name!) : 0);
   const unique = new Map(endpoints.map((e) => [formatEndpoint(e), e]));
+  // Either end of a path can be the reason for newGuestsOnly, so only a path with equal ends identifies the row.
+  for (const { from, to, newGuestsOnly } of paths) {
+    if (newGuestsOnly && formatEndpoint(from) === formatEndpoint(to)) unique.delete(formatEndpoint(from));
+  }
   return [...unique.values()].sort(
     (a, b) => rank(a) - rank(b) || position(a) - position(b) || compareNames(formatEndpoint(a), formatEndpoint(b)),
   );
@@ -69,6 +76,7 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
   const [rows = [], columns = []] = [params.rows, params.columns].map((text = "") =>
     endpoints.filter((e) => formatEndpoint(e).includes(text)),
   );
+  const cutInbound = columns.slice(maxEndpoints).filter((e) => paths.has(cellKey({ kind: "outside" }, e)));
   return (
     <div className="split">
       <div className="content">
@@ -80,6 +88,11 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
             <span className="muted">Only the first {maxEndpoints} are shown.</span>
           )}
         </div>
+        {cutInbound.length > 0 && (
+          <p className="message warning">
+            Not shown: {plural(cutInbound.length, "more destination")} with traffic from outside. Use the filter.
+          </p>
+        )}
         <Matrix
           rows={rows.slice(0, maxEndpoints)}
           columns={columns.slice(0, maxEndpoints)}

@@ -50,21 +50,18 @@ const contains = (card: Card, key: string | undefined) =>
 function Member({ resource, props }: { resource: Resource; props: DiagramProps }) {
   const key = keyOf(resource);
   const health = healthOf(resource);
-  const label = `${nounOf(resource.kind)} ${resource.metadata.name}${health ? `, ${health.label}` : ""}`;
+  const noun = nounOf(resource.kind);
+  const label = `${noun} ${resource.metadata.name}${health ? `, ${health.label}` : ""}`;
   const hasDot = resource.kind === "Attachment" || isFailing(resource);
   const className = `member ${props.highlighted?.has(key) ? "marked" : ""}`;
   return (
-    <a
-      className={className}
-      href={props.linkTo(key)}
-      aria-current={props.selected === key}
-      aria-label={label}
-      title={label}
-    >
+    <a className={className} href={props.linkTo(key)} aria-current={props.selected === key} title={label}>
       {health && hasDot ? (
-        <span className={`dot ${health.tone}`} />
+        <span className={`dot ${health.tone}`} role="img" aria-label={noun} />
       ) : (
-        <small>{resource.kind.replace(/[a-z]/g, "")}</small>
+        <small role="img" aria-label={noun}>
+          {resource.kind.replace(/[a-z]/g, "")}
+        </small>
       )}
       <span className="name">{resource.metadata.name}</span>
       <span className="muted">{addressesOf(resource)[0]}</span>
@@ -126,21 +123,14 @@ function CardView({ data: { card, props, hasDrift } }: NodeProps<CardNode>) {
       onFocus={(event) => event.target.matches(":focus-visible") && reveal(card)}
     >
       <Handle type="target" position={Position.Top} isConnectable={false} />
-      <a
-        className="title"
-        href={linkTo(card.key)}
-        aria-current={props.selected === card.key}
-        aria-label={`${card.caption} ${card.name}`}
-      >
-        <span className="caption">
-          {card.caption}
-          {card.resource?.kind === "Tier" && <span className="muted">ACL {card.resource.spec.acl}</span>}
-        </span>
+      <a className="title" href={linkTo(card.key)} aria-current={props.selected === card.key}>
+        <span className="caption">{card.caption}</span>
         <span className="name">
           <strong title={card.name}>{card.name}</strong>
           {health && !card.hasStateRow && <Badge {...health} />}
           {hasDrift && <Badge tone="bad" label="drift" />}
         </span>
+        {card.resource?.kind === "Tier" && <span className="acl muted">ACL {card.resource.spec.acl}</span>}
         {health && card.hasStateRow && <Badge {...health} />}
         {kind === "ExternalNetwork" ? (
           <NetworkPrefixes vpc={props.inventory.vpc} name={card.name} />

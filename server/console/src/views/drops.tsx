@@ -97,7 +97,7 @@ export function DropsView({ inventory }: { inventory: Inventory }) {
               "Action",
               "Rule",
               "Chassis",
-              "",
+              "Path",
             ]}
             empty={isFiltered ? "No reported packet matches the filters." : "No denied packets have been reported."}
           >

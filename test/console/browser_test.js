@@ -1,8 +1,9 @@
 // Drives the console in headless Chromium. Run it with "OVN_VPC_TEST_FULL=1 go test ./test/console".
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { findViolations } from "./accessibility.js";
 import { apply, cli, createToken, launchBrowser, resource, run, Server, signIn, withPage } from "./fixture.js";
-import { arrow, arrows, details, diagram, link, row, section, see, seeCount } from "./locators.js";
+import { arrow, arrows, card, details, diagram, link, member, row, section, see, seeCount } from "./locators.js";
 
 cli("apply", "-f", "../../hack/console/vpcs.yaml", "--wait=sb");
 const tokens = {
@@ -17,6 +18,11 @@ await server.start();
 async function searchFor(page, text) {
   await page.getByRole("searchbox").fill(text);
   await page.keyboard.press("Enter");
+}
+
+async function preview(page, ...items) {
+  await page.getByLabel("YAML documents").fill(items.map((item) => JSON.stringify(item)).join("\n---\n"));
+  await page.keyboard.press("Control+Enter");
 }
 
 /** seeLitCards waits until the topology highlights exactly the cards with these names. */
@@ -88,30 +94,25 @@ scenario("overview shows VPCs and usage", "", async (page) => {
 });
 
 scenario("topology shows every element and its details", "#/vpcs/shop/topology", async (page) => {
-  const names = [
+  const cards = [
     "External network public",
     "Gateway internet",
-    "Floating IP bastion, assigned",
     "Router shop",
     "Peer VPC monitoring",
-  ];
-  for (const name of [
-    ...names,
     "Load balancer www",
     "Internal load balancer api",
-    "Virtual IP primary",
-    "Attachment web-1, down",
-  ]) {
-    await link(diagram(page), name).waitFor();
-  }
-  await link(diagram(page), "Tier db").click();
+  ];
+  for (const name of cards) await card(page, name).waitFor();
+  for (const title of ["Floating IP bastion, assigned", "Virtual IP primary", "Attachment web-1, down"])
+    await member(page, title).waitFor();
+  await card(page, "Tier db").click();
   await see(row(details(page), "reject"), "tcp 5432 from tier web");
   await see(details(page), "routerMAC: 0e:58:0a:0a:03:01");
   await seeCount(page.locator(".react-flow__edge"), 10);
 
   await page.reload(); // the URL holds the selection
   await see(details(page), "acl: db");
-  await link(diagram(page), "External network public").click();
+  await card(page, "External network public").click();
   await see(details(page), "physicalNetwork: physnet1");
 });
 
@@ -122,7 +123,7 @@ scenario("a gateway that is down is a problem", "", async (page) => {
   await seeProblem(page, "internet", "down", "no chassis has claimed the gateway");
   await seeProblem(page, "www", "3 unchecked", "web-1: the guest is not started");
   await see(page.locator(".card.Gateway.failing"), /^down$/);
-  await see(link(diagram(page), "Load balancer www"), "3 of 3 lose connections");
+  await see(card(page, "Load balancer www"), "3 of 3 lose connections");
   await seeStatesOfGet(page, "shop");
 });
 
@@ -138,19 +139,18 @@ scenario("topology does not move after it appears", "#/vpcs/shop/topology", asyn
     });
   });
   await page.reload();
-  await see(link(diagram(page), "Load balancer www"), "3 of 3 lose connections"); // a status makes its card taller
-  await link(diagram(page), "Tier db").click();
+  await see(card(page, "Load balancer www"), "3 of 3 lose connections"); // a status makes its card taller
+  await card(page, "Tier db").click();
   await see(details(page), "acl: db");
   const transforms = await page.evaluate(() => [...window.transforms]);
   assert.equal(transforms.length, 1, transforms.join("; "));
 });
 
 scenario("topology has ordered tiers and no crossing lines", "#/vpcs/shop/topology", async (page) => {
-  await see(link(diagram(page), "External network public"), "203.0.113.0/24");
+  await see(card(page, "External network public"), "203.0.113.0/24");
   await seeCount(page.locator(".react-flow__edge"), 10);
   const lefts = [];
-  for (const name of ["web", "app", "db", "admin"])
-    lefts.push((await link(diagram(page), `Tier ${name}`).boundingBox()).x);
+  for (const name of ["web", "app", "db", "admin"]) lefts.push((await card(page, `Tier ${name}`).boundingBox()).x);
   assert.deepEqual(
     lefts,
     lefts.toSorted((a, b) => a - b),
@@ -168,7 +168,7 @@ scenario("topology has ordered tiers and no crossing lines", "#/vpcs/shop/topolo
 });
 
 scenario("resource tables can be filtered", "#/vpcs/shop/topology", async (page) => {
-  await see(link(diagram(page), "Tier web"), "3 of 3 attachments down");
+  await see(card(page, "Tier web"), "3 of 3 attachments down");
   await link(details(page), "8 attachments down").click();
   await seeCount(page.locator("tbody tr"), 8);
   await page.getByLabel("State").selectOption("");
@@ -196,7 +196,7 @@ scenario("search covers all VPCs", "#/search", async (page) => {
 });
 
 scenario("search and selection work with the keyboard", "#/vpcs/shop/topology", async (page) => {
-  await link(diagram(page), "Tier db").waitFor();
+  await card(page, "Tier db").waitFor();
   await page.keyboard.press("/");
   for (const text of ["app-2", "10.10.2.12", "0A-58-0A-0A-02-0C"]) {
     await page.keyboard.press("Control+a");
@@ -206,7 +206,7 @@ scenario("search and selection work with the keyboard", "#/vpcs/shop/topology", 
     await page.keyboard.press("Enter");
     await see(details(page), "Attachment app-2");
   }
-  await link(diagram(page), "Tier web").focus();
+  await card(page, "Tier web").focus();
   await page.keyboard.press("Tab");
   await page.keyboard.press("Enter");
   await see(details(page), "Attachment web-1");
@@ -255,7 +255,6 @@ scenario("traffic from outside stands out in the matrix", "#/vpcs/shop/reach", a
     "web",
     "app",
     "db",
-    "admin",
     "admin[bastion]",
     "peer/monitoring",
   ]);
@@ -268,10 +267,10 @@ async function seeTierRoutes(page) {
   await see(row(page, "web-1"), "only if the next hop of route inspect forwards it");
 
   await link(page, "Topology").click();
-  await see(link(diagram(page), "Tier web"), "internet via firewall");
-  await see(link(diagram(page), "Tier db"), "private: no internet");
+  await see(card(page, "Tier web"), "internet via firewall");
+  await see(card(page, "Tier db"), "private: no internet");
   await page.locator('.nextHop[data-id="nextHop Tier/web Tier/firewall"] path[marker-end]').waitFor();
-  await link(diagram(page), "Route inspect").click();
+  await card(page, "Route inspect").click();
   await see(details(page).locator("dl"), /Next hops\s*firewall\s*Tiers\s*web/);
 
   await page.goto(`${server.url}/#/vpcs/payments/trace?from=web-1&to=198.51.100.7&traffic=443`);
@@ -281,6 +280,11 @@ async function seeTierRoutes(page) {
   await seeLitCards(page, ["carrier", "firewall", "internet", "payments"]);
   await page.goto(`${server.url}/#/vpcs/payments/trace?from=db-1&to=198.51.100.7&traffic=443`);
   await see(page.locator(".card.VPC .callout.bad"), "deny");
+
+  await link(page, "Plan").click();
+  const rules = [{ number: 10, protocol: "tcp", ports: [443, 8443] }];
+  await preview(page, resource("ACL", { name: "web", vpc: "payments" }, { rules }));
+  await see(section(page, "Result"), /^Note: .*route inspect/i);
 }
 
 scenario("exposure lists public services, also behind a firewall", "#/vpcs/shop/exposure", async (page) => {
@@ -319,6 +323,19 @@ scenario("trace draws the path and the deciding rule", "#/vpcs/shop/trace", asyn
   await see(page.getByRole("alert"), "nosuch");
 });
 
+scenario("plan shows forged traffic and new warnings", "#/plan", async (page) => {
+  const spec = { tier: "web", addresses: ["10.10.1.11"], portSecurity: false };
+  await preview(page, resource("Attachment", { name: "web-1", vpc: "shop" }, spec));
+  await see(row(page, "opens"), /^web-1\s*can forge any address/);
+
+  const rules = [
+    { number: 10, protocol: "tcp", ports: [80, 443] },
+    { number: 20, protocol: "tcp", ports: [443], action: "deny" },
+  ];
+  await preview(page, resource("ACL", { name: "web", vpc: "shop" }, { rules }));
+  await see(page.locator(".message.warning"), "rule 10 decides first");
+});
+
 scenario("plan shows errors by line, then changes and openings", "#/plan", async (page) => {
   const before = cli("export");
   const editor = page.getByLabel("YAML documents");
@@ -334,7 +351,88 @@ scenario("plan shows errors by line, then changes and openings", "#/plan", async
   await see(row(page, "ACL shop/web"), "[8443]");
   await see(row(page, "opens").filter({ hasText: "outside" }), "tcp 8443");
   await see(row(page, "closes"), "Load balancer www");
+  assert.equal(await section(page, "Result").getByRole("heading").first().innerText(), "Exposure of VPC shop");
   assert.equal(cli("export"), before);
+});
+
+scenario("a note replaces the addresses of a tier that no guest has", "#/plan", async (page) => {
+  const inVPC = (kind, name, spec) => resource(kind, { name, vpc: "groups" }, spec);
+  const items = [
+    resource("VPC", { name: "groups" }, { cidrs: ["10.70.0.0/16"] }),
+    inVPC("Tier", "app", { cidrs: ["10.70.1.0/24"], acl: "default-allow" }),
+    inVPC("Tier", "data", { cidrs: ["10.70.2.0/24"], acl: "default-allow" }),
+    inVPC("SecurityGroup", "app", { rules: [{ protocol: "tcp", ports: [8080] }] }),
+    inVPC("SecurityGroup", "db", { rules: [{ protocol: "tcp", ports: [5432], securityGroups: ["app"] }] }),
+    inVPC("Attachment", "app-1", { tier: "app", securityGroups: ["app"] }),
+    inVPC("Attachment", "db-1", { tier: "data", securityGroups: ["db"] }),
+    inVPC("Expectation", "private", { from: "outside", to: "group/db", expect: "deny" }),
+  ];
+  const note = "all guests in data have security groups; a new guest without groups could be reached from outside";
+  const changes = section(page, "Reachability in VPC groups");
+  await preview(page, ...items);
+  await see(changes, note);
+  const ends = await changes.locator("td:nth-child(2), td:nth-child(3)").allInnerTexts();
+  assert.deepEqual(ends.slice(0, 2), ["outside", "app[app]"]);
+  assert.deepEqual(new Set(ends), new Set(["outside", "app[app]", "data[db]"]));
+  const rulesOfFirst = await changes.locator("td:last-child").first().innerText();
+  assert.equal(rulesOfFirst, "Security group app, rule 1"); // without default-allow
+
+  apply(items);
+  try {
+    const rules = [{ number: 10, protocol: "tcp", ports: [5432] }];
+    await preview(
+      page,
+      inVPC("ACL", "data", { rules, defaults: { ingress: "deny", egress: "allow" } }),
+      inVPC("Tier", "data", { cidrs: ["10.70.2.0/24"], acl: "data" }),
+    );
+    await see(changes, "Nothing opens or closes for the existing guests.");
+    await see(changes, "could no longer be reached from outside");
+
+    await page.goto(`${server.url}/#/vpcs/groups/reach`);
+    await see(page, note);
+    const names = ["outside", "app[app]", "data[db]"];
+    assert.deepEqual(await page.getByRole("rowheader").allInnerTexts(), names);
+    assert.deepEqual(await page.locator("th[scope=col]").allInnerTexts(), names);
+    await link(page, "outside to data[db]: none").waitFor();
+    apply([inVPC("Attachment", "plain", { tier: "data" })]);
+    await link(page, "outside to data: all").waitFor();
+    await page.getByText(note).waitFor({ state: "detached" });
+
+    await link(page, "Resources").click();
+    await link(row(section(page, "Expectations"), "group/db"), "private").click();
+    await see(details(page).locator("dl"), /From\s*outside\s*To\s*group\/db/);
+  } finally {
+    cli("delete", "vpc", "groups", "--cascade", "--yes");
+  }
+});
+
+// A real VPC of this size would only make the test slow.
+scenario("traffic from outside is first, and is not cut silently", "#/plan", async (page) => {
+  const outside = { kind: "outside" };
+  const tiers = Array.from({ length: 110 }, (_, i) => ({ kind: "tier", name: `t${i}` }));
+  const inbound = tiers.map((to) => ({ from: outside, to, traffic: "all", parts: [] }));
+  const outbound = tiers.slice(0, 5).map((from) => ({ from, to: outside, traffic: "all" }));
+  const exposed = { kind: "Gateway", name: "internet", address: "203.0.113.0/24", network: "public", traffic: "all" };
+  const exposure = {
+    opens: [
+      { ...exposed, tier: "empty", newGuestsOnly: true },
+      ...tiers.map(({ name }) => ({ ...exposed, tier: name })),
+    ],
+    closes: [{ ...exposed, tier: "old" }],
+  };
+  const reach = { opens: [...outbound, ...inbound], closes: [], replies: [], exposure };
+  await page.route("**/v1/plan?*", (route) => route.fulfill({ json: { vpcs: [{ vpc: "shop", changes: [], reach }] } }));
+  await preview(page, resource("VPC", { name: "shop" }, {}));
+  const changes = section(page, "Reachability in VPC shop");
+  await see(changes, "Show more (5 remaining)");
+  assert.deepEqual(await changes.locator("td:nth-child(2)").allInnerTexts(), Array(110).fill("outside"));
+  await see(section(page, "Exposure of VPC shop"), "Show more (1 remaining)");
+  await seeCount(row(section(page, "Exposure of VPC shop"), "opens"), 110);
+
+  await page.route("**/v1/reach?*", (route) => route.fulfill({ json: { vpcs: [{ vpc: "shop", paths: inbound }] } }));
+  await page.goto(`${server.url}/#/vpcs/shop/reach?rows=outside`);
+  await see(page, "Not shown: 47 more destinations with traffic from outside.");
+  await seeCount(link(page, /^outside to t\d+: all$/), 63);
 });
 
 // The tests in wire use real packets, but OVN's rate limit makes them too slow to fill the list.
@@ -383,6 +481,31 @@ scenario("history shows a new revision and its diff", "#/vpcs/shop/history", asy
   await see(page, "create Tier web");
 });
 
+// This adds revisions, so it must follow the scenario for the history.
+scenario("trace accepts services and ADDRESS:PORT, and shows notes", "#/vpcs/shop/trace", async (page) => {
+  const forward = { ports: [2222], targetPorts: [22], attachment: "app-1" };
+  apply([resource("PortForward", { name: "ssh", vpc: "shop" }, forward)]);
+  await page.getByLabel("From", { exact: true }).fill("198.51.100.7");
+  const destinations = [
+    ["www", "via LoadBalancer www (203.0.113.50)", "tcp 443 from port"],
+    ["floatingip/bastion", "via FloatingIP bastion (203.0.113.21)", "attachment bastion is down"],
+    ["ssh", "via PortForward ssh (203.0.113.10)", "tcp 2222 from port"],
+    ["203.0.113.21:22", "via FloatingIP bastion (203.0.113.21)", "tcp 22 from port"],
+  ];
+  for (const [to, ...texts] of destinations) {
+    await page.getByLabel("To", { exact: true }).fill(to);
+    await page.keyboard.press("Enter");
+    for (const text of texts) await see(details(page), text);
+  }
+  cli("delete", "portforward", "shop/ssh");
+
+  await link(page, "Topology").click();
+  await card(page, "Load balancer www").click();
+  await link(details(page), "Trace to here").click();
+  await card(page, "External network public").click();
+  await see(details(page), "tcp 443 from port");
+});
+
 scenario("topology follows changes", "#/vpcs/shop/topology?select=Attachment/web-3", async (page) => {
   await see(details(page), "10.10.1.13");
   const viewport = () => page.locator(".react-flow__viewport").getAttribute("style");
@@ -416,7 +539,7 @@ scenario("the matrix follows changes in a peer", "#/vpcs/monitoring/reach", asyn
 /** newConnection returns an established TCP connection. An endpoint is an address, or an attachment such as "web-1". */
 function newConnection(client, server, port, fields) {
   const newEndpoint = (text) =>
-    text.includes("-") ? { address: "10.10.0.1", attachment: text, tier: text.split("-")[0] } : { address: text };
+    text.includes("-") ? { address: "10.10.2.11", attachment: text, tier: text.split("-")[0] } : { address: text };
   const endpoints = { client: newEndpoint(client), server: newEndpoint(server) };
   return { ...endpoints, protocol: "tcp", port, state: "established", lastSeen: new Date().toISOString(), ...fields };
 }
@@ -432,6 +555,8 @@ scenario("topology draws connections between its cards", "#/vpcs/shop/topology",
     newConnection("10.20.1.11", "app-1", 9100),
     newConnection("app-1", "172.20.0.5", 514, { protocol: "udp", state: "unconfirmed" }),
     newConnection("192.168.200.7", "app-2", 22),
+    newConnection("172.20.7.1", "app-2", 22), // a Route takes this prefix from the gateway
+    newConnection("203.0.113.21", "web-2", 80), // a floating IP
     ...[1, 2, 3, 4, 5, 6, 7].map((port) => newConnection("db-1", "db-2", port)),
     newConnection("web-1", "db-1", 5432, { state: "failed" }),
   ];
@@ -451,6 +576,12 @@ scenario("topology draws connections between its cards", "#/vpcs/shop/topology",
   apply([
     resource("ExternalNetwork", { name: "corporate" }, { ...corporate, chassis: ["hv1"] }),
     resource("Gateway", { name: "office", vpc: "shop" }, gateway),
+    resource("Attachment", { name: "vpn", vpc: "shop" }, { tier: "admin", allowedAddresses: ["172.20.7.0/24"] }),
+    resource(
+      "Route",
+      { name: "vpn", vpc: "shop" },
+      { destination: "172.20.7.0/24", nextHops: [{ attachment: "vpn" }] },
+    ),
   ]);
   cli(...(await page.getByText(/^ovn-vpc patch/).innerText()).split(" ").slice(1));
 
@@ -462,6 +593,8 @@ scenario("topology draws connections between its cards", "#/vpcs/shop/topology",
     ["Peering/monitoring", "Tier/app"],
     ["Tier/app", "Gateway/office"],
     ["Gateway/office", "Tier/app"],
+    ["Tier/admin", "Tier/app"],
+    ["VPC/shop", "Tier/web"],
     ["Tier/db", "Tier/db"],
   ];
   for (const [from, to] of expected) await arrow(page, from, to).waitFor();
@@ -478,28 +611,35 @@ scenario("topology draws connections between its cards", "#/vpcs/shop/topology",
   await see(row(panel, "app-1"), "icmp type 8");
   await panel.getByText("1 failed attempt").click();
   await see(row(panel.locator("details"), "db-1"), "tcp 5432");
-  await link(diagram(page), "Private gateway office").click();
+  await card(page, "Private gateway office").click();
   await see(row(panel, "udp 514"), "unconfirmed");
-  await link(diagram(page), "Gateway internet").click();
+  await card(page, "Gateway internet").click();
   await see(row(panel, "web-2"), "outside");
+
+  items.length = 0;
+  for (let i = 1; i <= 23; i++) items.push(newConnection(`198.51.100.${i}`, "web-1", 443));
+  await page.reload();
+  await see(panel, "Select the router to see the other 3.");
+  cli("delete", "route", "shop/vpn");
+  cli("delete", "attachment", "shop/vpn");
   cli("delete", "gateway", "shop/office");
   cli("delete", "external-network", "corporate");
 });
 
 scenario("a gateway is unknown without the southbound database", "#/vpcs/shop/topology", async (page) => {
-  await see(link(diagram(page), "Gateway internet"), /^down$/);
+  await see(card(page, "Gateway internet"), /^down$/);
   await server.kill();
   await server.start("--sb=");
-  await link(diagram(page), "Gateway internet").click();
+  await card(page, "Gateway internet").click();
   await see(details(page), "reason: the southbound database is not available");
-  await see(link(diagram(page), "Gateway internet").locator(".badge.idle"), "unknown");
+  await see(card(page, "Gateway internet").locator(".badge.idle"), "unknown");
   await seeStatesOfGet(page, "shop", "--sb=");
 });
 
 scenario("rules work without hits and drops", "#/vpcs/shop/topology?select=ACL/db", async (page) => {
   await see(details(page), /Hits are not available: .*southbound/);
   await see(row(details(page), "reject"), "tcp 5432 from tier web");
-  assert.equal(await page.getByRole("columnheader", { name: "Hits" }).count(), 0);
+  assert.equal(await page.getByText("Hits", { exact: true }).count(), 0);
   await link(page, "Drops").click();
   await see(page.getByRole("alert"), "southbound");
 });
@@ -517,14 +657,14 @@ scenario("topology and plan say that they cannot read connections", "#/vpcs/shop
 
 // This also restores the southbound database.
 scenario("console recovers from a server restart", "#/vpcs/shop/topology", async (page) => {
-  await link(diagram(page), "Tier cache").waitFor();
+  await card(page, "Tier cache").waitFor();
   await server.kill();
   await see(page.getByRole("alert"), "Disconnected");
   await see(page.locator(".tabs"), "disconnected");
-  await link(diagram(page), "Tier cache").waitFor(); // the last state stays visible
+  await card(page, "Tier cache").waitFor(); // the last state stays visible
   cli("delete", "tier", "shop/cache", "--cascade");
   await server.start();
-  await link(diagram(page), "Tier cache").waitFor({ state: "detached" });
+  await card(page, "Tier cache").waitFor({ state: "detached" });
   await see(page.locator(".tabs"), "live");
   await page.getByRole("alert").waitFor({ state: "detached" });
 });
@@ -610,13 +750,65 @@ scenario("drift and an unresponsive chassis are reported", "#/vpcs/shop/drift", 
   await see(row(page, "geneve 192.0.2.9"), "unresponsive");
   await see(row(page, "The online shop"), "1 attachment unresponsive");
   await link(page, "shop").click();
-  await link(diagram(page), "Attachment web-1, unresponsive").waitFor();
+  await member(page, "Attachment web-1, unresponsive").waitFor();
   await link(page, /^Drift \d+$/).waitFor();
-  await see(link(diagram(page), "Tier db"), "drift");
-  assert.doesNotMatch(await link(diagram(page), "Tier web").innerText(), /drift/);
+  await see(card(page, "Tier db"), "drift");
+  assert.doesNotMatch(await card(page, "Tier web").innerText(), /drift/);
   await see(page.locator(".card.failing"), "web-1");
   await seeProblem(page, "web-1", "unresponsive", 'chassis "hv9" is unresponsive');
   await seeStatesOfGet(page, "shop");
+});
+
+// The previous scenarios have left drift, a failing chassis and a history, so that the views have something to show.
+scenario("axe-core finds nothing serious in any view", "#/plan", async (page) => {
+  const drop = {
+    time: "2020-06-15T12:00:00Z",
+    chassis: "hv9",
+    tier: "db",
+    attachment: "db-1",
+    direction: "ingress",
+    source: "10.10.1.11",
+    destination: "10.10.3.11",
+    protocol: "tcp",
+    destinationPort: 5432,
+    action: "reject",
+    by: [{ acl: "db", direction: "ingress", rule: 20, action: "reject" }],
+  };
+  await page.route("**/drops?*", (route) => {
+    const items = route.request().url().includes("after=") ? [] : [drop];
+    return route.fulfill({ json: { items, cursor: "1" } });
+  });
+  await preview(page, resource("ACL", { name: "web", vpc: "shop" }, { rules: [{ number: 10 }, { number: 20 }] }));
+  // Each path is followed by the parts of its view that arrive last.
+  const drift = link(page, /^Drift \d+$/);
+  const network = card(page, "External network public").getByText("203.0.113.0/24");
+  const hits = details(page).getByText("Hits", { exact: true });
+  const views = [
+    ["plan", row(page, "opens")],
+    ["", page.getByText(/\d+ findings/), row(page, "geneve 192.0.2.9"), row(page, "Datapaths"), row(page, "3 of 51")],
+    ["search?q=web", row(page, "web-1")],
+    ["chassis?name=hv9", page.getByText("geneve 192.0.2.9"), row(page, "web-1")],
+    ["vpcs/shop/topology", drift, network, section(page, "Problems")],
+    ["vpcs/shop/topology?select=Tier/db&q=db", hits, page.locator(".card.faded")],
+    ["vpcs/shop/resources", section(page, "Load balancers")],
+    ["vpcs/shop/reach?from=app&to=db", hits, page.locator("td.inbound")],
+    ["vpcs/shop/exposure", row(page, "Floating IP bastion")],
+    ["vpcs/shop/trace?from=outside&to=www", network, page.locator(".callout.good")],
+    ["vpcs/shop/trace?from=web-2&to=app-1&traffic=22", page.locator(".callout.bad")],
+    ["vpcs/shop/drops", row(page, "db-1"), page.getByText("Path", { exact: true })],
+    ["vpcs/shop/history", page.locator("ins, del")],
+    ["vpcs/shop/drift", row(page, "missing")],
+  ];
+  const violations = [];
+  for (const [path, ...parts] of views) {
+    await page.goto(`${server.url}/#/${path}`);
+    for (const part of parts) await part.first().waitFor();
+    violations.push(...(await findViolations(page)));
+  }
+  await page.getByRole("button", { name: "Sign out" }).click();
+  await page.getByLabel("API token").waitFor();
+  violations.push(...(await findViolations(page)));
+  assert.deepEqual(violations, []);
 });
 
 scenario("a chassis lists its guests", "#/vpcs/shop/topology?select=Attachment/web-1", async (page) => {
@@ -635,7 +827,7 @@ scenario("a chassis lists its guests", "#/vpcs/shop/topology?select=Attachment/w
 });
 
 scenario("topology follows the server's drift checks", "#/vpcs/shop/topology", async (page) => {
-  await see(link(diagram(page), "Tier db"), "drift");
+  await see(card(page, "Tier db"), "drift");
   await server.kill();
   await server.start("--drift-interval=1s");
   await page.reload();
@@ -656,8 +848,8 @@ scenario("a failed uplink is reported", "", async (page) => {
   await see(row(page, "The online shop"), "1 gateway down");
   await link(page, "shop").click();
   await seeProblem(page, "internet", "down", "has no bridge mapping");
-  await see(link(diagram(page), "Gateway internet"), `on chassis ${chassis}`);
-  await link(diagram(page), "External network public").click();
+  await see(card(page, "Gateway internet"), `on chassis ${chassis}`);
+  await card(page, "External network public").click();
   await see(details(page).locator(".badge.bad"), readTable("external-network", "public")[0].UPLINKS);
   await seeStatesOfGet(page, "shop");
   await link(page, "Overview").click();
@@ -710,7 +902,7 @@ scenario("every state has the words of get", "", async (page) => {
   await see(row(page, "10.60.0.0/16").locator(".badge.idle"), "1 peering pending");
   await link(page, "states").click();
   await seeProblem(page, "states", "DNS agents missing", "missing on hv1");
-  await see(link(diagram(page), "Gateway gw").locator(".badge.good"), "up");
+  await see(card(page, "Gateway gw").locator(".badge.good"), "up");
   assert.deepEqual(await seeStatesOfGet(page, "states"), [
     ...["migrating", "disabled", "up", "down", "plugged"],
     "up",
@@ -792,7 +984,7 @@ scenario("large tiers collapse", "#/vpcs/large/topology", async (page) => {
   await page.getByRole("searchbox").fill("vm-49-7");
   await page.keyboard.press("Enter");
   await see(details(page), "Attachment vm-49-7");
-  await link(diagram(page), "Attachment vm-49-7, down").click();
+  await member(page, "Attachment vm-49-7, down").click();
 });
 
 scenario("many arrows appear only for a selection", "#/vpcs/large/topology", async (page) => {

@@ -6,6 +6,10 @@ export const link = (scope, name) => scope.getByRole("link", { name, exact: type
 export const row = (scope, text) => scope.getByRole("row").filter({ hasText: text });
 export const details = (page) => page.getByRole("complementary");
 export const diagram = (page) => page.locator(".diagram");
+/** card finds the title of a card by its first words, such as "Tier web". */
+export const card = (page, name) => link(diagram(page), new RegExp(`^${name}( |$)`));
+/** member finds a line of a card by its tooltip, such as "Attachment web-1, down". */
+export const member = (page, title) => diagram(page).getByTitle(title, { exact: true });
 export const section = (page, name) => page.getByRole("region", { name });
 export const arrows = (page) => page.locator(".react-flow__edge.connection");
 export const arrow = (page, from, to) => arrows(page).and(page.getByLabel(`from ${from} to ${to}`));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { apply, cli, createToken, launchBrowser, resource, Server, withPage } from "../fixture.js";
-import { arrow, details, diagram, link, row, section, see, seeCount } from "../locators.js";
+import { arrow, card, details, diagram, link, row, section, see, seeCount } from "../locators.js";
 
 const shop = (kind, name, spec) => resource(kind, { name, vpc: "shop" }, spec);
 apply(
@@ -160,7 +160,7 @@ scenario("a hypervisor without an agent makes zeros unknown", "vpcs/shop/drops",
   await see(row(page, "from tier app"), "at least 3 connections");
   await see(details(page), /The hits are incomplete.*chassis hv2/);
   await see(details(page), /The connections are incomplete.*chassis hv2/);
-  await link(diagram(page), "Tier web").click();
+  await card(page, "Tier web").click();
   await see(row(page, "tcp 22 from tier admin"), "unknown");
   assert.doesNotMatch(await details(page).innerText(), /unused/);
 });

@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,6 +70,14 @@ func (r *Resource) recordOrder(list string, order []int) {
 		r.Source.order = make(map[string][]int)
 	}
 	r.Source.order[list] = order
+}
+
+// NormalizedIndex converts an index in a diagnostic, which counts the items of a list in the document, to the index in the spec.
+func (r *Resource) NormalizedIndex(list string, index int) int {
+	if r.Source == nil || r.Source.order[list] == nil {
+		return index
+	}
+	return slices.Index(r.Source.order[list], index)
 }
 
 // FieldError returns an error about a field, or about the whole resource if field is empty. The

@@ -24,7 +24,6 @@ func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	}
 	ctx, cancel := c.limitWork(ctx)
 	defer cancel()
-	// The comparison of the traffic reports why a policy cannot be analyzed.
 	warnings, err := c.lint(ctx, c.After)
 	var known diag.Diagnostics
 	if err == nil && len(warnings) > 0 {
@@ -34,7 +33,7 @@ func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	case ctx.Err() != nil && !c.IsShared():
 		vpc := model.Placeholder(model.VPCID(c.VPC))
 		return diag.Diagnostics{vpc.FieldWarning("", "the search for rules without effect takes too long", "run ovn-vpc validate")}
-	case ctx.Err() != nil || err != nil:
+	case ctx.Err() != nil || err != nil: // the comparison of the traffic reports why a policy cannot be analyzed
 		return nil
 	}
 	isKnown := map[string]bool{}
@@ -44,7 +43,8 @@ func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	// An ACL must exist before a tier can use it, so that is no mistake if the change only creates the ACL.
 	onlyCreatesACL := len(c.Changed) == 1 && c.Changed[0].Kind == model.KindACL && c.Before.Get(c.Changed[0]) == nil
 	return slices.DeleteFunc(warnings, func(warning diag.Diagnostic) bool {
-		return isKnown[identify(c.After, warning)] || onlyCreatesACL && warning.Problem == lint.UnusedACL
+		isExpected := onlyCreatesACL && warning.Problem == lint.UnusedACL
+		return isExpected || isKnown[identify(c.After, warning)]
 	})
 }
 
@@ -72,7 +72,9 @@ func identify(v model.View, warning diag.Diagnostic) string {
 	id, _ := model.ParseID(warning.Resource)
 	var index int
 	if _, err := fmt.Sscanf(field, "spec.rules[%d]", &index); err == nil && id.Kind == model.KindACL {
-		field = fmt.Sprint("rule ", model.Unguarded(v).Get(id).Spec.(*model.ACLSpec).Rules[index].Number)
+		acl := model.Unguarded(v).Get(id)
+		rule := acl.Spec.(*model.ACLSpec).Rules[acl.NormalizedIndex("spec.rules", index)]
+		field = fmt.Sprint("rule ", rule.Number)
 	}
 	return fmt.Sprintln(id, field, warning.Problem)
 }

@@ -226,6 +226,7 @@ func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.AC
 		case usedByFragments:
 			l.checkShadowedDeny(acl, i)
 		default:
+			l.checkLateException(acl, i)
 			l.checkIPv4OnlyDeny(acl, i, tiers)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -50,6 +51,43 @@ func (l *linter) checkShadowedDeny(acl *analyzedACL, i int) {
 		return
 	}
 	l.addWarning(acl.resource, ruleField(i), acl.describeShadow(shadowing), shadowedFix)
+}
+
+// checkLateException warns about a deny rule that is meant as an exception to an allow rule, but comes after it.
+// For example, rule 10 allows tcp 443 from anywhere, and rule 20 denies everything from one address.
+// Rule 20 does match packets, but only those that the default denies anyway.
+func (l *linter) checkLateException(acl *analyzedACL, i int) {
+	rule := acl.spec.Rules[i]
+	repeatsDefault := rule.Action == model.Deny && rule.Log == "" && acl.actionOf(reach.DefaultRule, rule.Direction) == model.Deny
+	if !repeatsDefault || acl.remotes[i] == nil || acl.overridesLaterRule(i) {
+		return
+	}
+	var allowing []int
+	for _, k := range acl.findFirstMatches(i) {
+		isWider := acl.remotes[k] == nil || !iputil.IsEmpty(iputil.Subtract(acl.remotes[k], acl.remotes[i]))
+		containsRemotes := acl.remotes[k] == nil || iputil.IsEmpty(iputil.Subtract(acl.remotes[i], acl.remotes[k]))
+		if acl.spec.Rules[k].Action == model.Allow && isWider && containsRemotes {
+			allowing = append(allowing, k)
+		}
+	}
+	if len(allowing) > 0 {
+		l.addWarning(acl.resource, ruleField(i), acl.describeShadow(allowing), shadowedFix)
+	}
+}
+
+// overridesLaterRule reports whether a later rule with another action matches some of the packets of rule i, which has remotes.
+func (acl *analyzedACL) overridesLaterRule(i int) bool {
+	rule := acl.spec.Rules[i]
+	for k := i + 1; k < len(acl.spec.Rules); k++ {
+		later := acl.spec.Rules[k]
+		if later.Direction != rule.Direction || later.Action == rule.Action || acl.traffic[k].Intersect(acl.traffic[i]).Empty() {
+			continue
+		}
+		if acl.remotes[k] == nil || acl.remotes[k].Overlaps(acl.remotes[i]) {
+			return true
+		}
+	}
+	return false
 }
 
 // reportUnusedRule explains why rule i is never the first match.

@@ -39,12 +39,22 @@ func (t *tracer) traceToNamedGuest(ctx context.Context, src, guest host, headers
 				if err != nil {
 					return nil, err
 				}
-				endsElsewhere := func(w *walk) bool { return w.Target != nil && w.Target.Attachment != guest.guest.attachment }
-				walks = append(walks, slices.DeleteFunc(paths, endsElsewhere)...)
+				walks = append(walks, slices.DeleteFunc(paths, guest.isMissedBy)...)
 			}
 		}
 	}
 	return walks, nil
+}
+
+// isMissedBy reports whether NAT has sent a packet to another guest than h.
+func (h host) isMissedBy(w *walk) bool {
+	switch {
+	case w.Target == nil:
+		return false
+	case w.verdict.Rerouted: // the target is a next hop, which gets the packet in place of the address's owner
+		return w.verdict.Balancer != nil && w.Target.Address != h.addr.String()
+	}
+	return w.Target.Attachment != h.guest.attachment
 }
 
 // listPublicEntries returns the packets that reach a guest with a header, through its floating IPs and public services.
@@ -52,18 +62,19 @@ func (t *tracer) listPublicEntries(guest host, h traffic.Packet) (entries []publ
 	if h.Family != iputil.FamilyOf(guest.addr) {
 		return nil
 	}
-	owner := t.makeID(model.KindAttachment, guest.guest.attachment)
-	if guest.virtualIP != "" {
-		owner = t.makeID(model.KindVirtualIP, guest.virtualIP)
-	}
-	for _, r := range t.graph.Referrers(owner, model.IndexOf(model.KindFloatingIP)) {
-		if address := r.Spec.(*model.FloatingIPSpec).Address; address.Is4() == guest.addr.Is4() {
-			entries = append(entries, publicEntry{address, h})
+	for _, owner := range t.listAddressOwners(guest) {
+		for _, r := range t.graph.Referrers(owner, model.IndexOf(model.KindFloatingIP)) {
+			if address := r.Spec.(*model.FloatingIPSpec).Address; address.Is4() == guest.addr.Is4() {
+				entries = append(entries, publicEntry{address, h})
+			}
 		}
 	}
+	if guest.virtualIP != "" { // it cannot be a backend
+		return entries
+	}
 	for _, s := range t.services {
-		isBackend := slices.ContainsFunc(s.EnabledBackends(), func(b model.Backend) bool { return b.Name == guest.guest.attachment })
-		if s.Tier != "" || !isBackend || guest.virtualIP != "" || s.Address.Is4() != guest.addr.Is4() {
+		isBackend := slices.ContainsFunc(s.ActiveBackends(), func(b model.Backend) bool { return b.Name == guest.guest.attachment })
+		if s.Tier != "" || !isBackend || s.Address.Is4() != guest.addr.Is4() {
 			continue
 		}
 		for _, listener := range s.Listeners {
@@ -75,6 +86,18 @@ func (t *tracer) listPublicEntries(guest host, h traffic.Packet) (entries []publ
 		}
 	}
 	return entries
+}
+
+// listAddressOwners returns the virtual IP that a query names, or else the named attachment and the virtual IPs that it can hold.
+func (t *tracer) listAddressOwners(guest host) []model.ID {
+	if guest.virtualIP != "" {
+		return []model.ID{t.makeID(model.KindVirtualIP, guest.virtualIP)}
+	}
+	owners := []model.ID{t.makeID(model.KindAttachment, guest.guest.attachment)}
+	for _, r := range t.graph.Referrers(owners[0], model.IndexOf(model.KindVirtualIP)) {
+		owners = append(owners, r.ID())
+	}
+	return owners
 }
 
 // selectService names the service that listens for a header, because several can share an address.

@@ -10,16 +10,21 @@ import (
 // PrintTrace prints the overall verdict of a trace, followed by the hops of each packet.
 func (p *Printer) PrintTrace(report *api.TraceReport) {
 	p.PrintDiagnostics(report.Diagnostics)
-	passing := 0
+	var passing, forged int
 	for _, path := range report.Paths {
 		if path.Passes {
 			passing++
+			if path.From.Forged {
+				forged++
+			}
 		}
 	}
 	verdict, color := "reachable", green
 	switch {
 	case passing == 0:
 		verdict, color = "not reachable", red
+	case passing == forged && passing < len(report.Paths):
+		verdict, color = "reachable only for a guest that forges the source address", yellow
 	case passing < len(report.Paths):
 		verdict, color = "partially reachable", yellow
 	}

@@ -154,9 +154,46 @@ func TestFloatingIPCannotBreakAnExpectationOfAGroup(t *testing.T) {
 }
 
 func TestPlanOmitsTheTrafficOfAGuestToItself(t *testing.T) {
-	text := diffAsClient(t, groupsOnly(), member("app-2", "app", "10.0.1.12", "app")).String()
+	stored := groupsOnly() + document("Attachment", "shop", "app-2", "tier: app, addresses: [10.0.1.12]")
+	text := diffAsClient(t, stored, member("app-2", "app", "10.0.1.12", "app")).String()
 	require.Contains(t, text, "from 10.0.1.11 to 10.0.1.12")
 	require.NotContains(t, text, "from 10.0.1.12 to 10.0.1.12")
+}
+
+func TestPlanDoesNotCloseTrafficOfAFreeAddress(t *testing.T) {
+	diff := diffAsClient(t, groupsOnly(), member("app-2", "app", "10.0.1.12", "app"))
+	require.Equal(t, []string{"app[app] -> data[db] tcp 5432 from 10.0.1.12"}, listOpened(diff))
+	require.NotContains(t, "\n"+diff.String(), "\n- ")
+	require.NotContains(t, diff.String(), "no longer")
+	require.Contains(t, diff.String(), "note: new guests (app-2) get all traffic")
+	require.NotEmpty(t, diff.Closes, "JSON stays exact")
+
+	routed := groupsOnly() + externalNetwork("public", "203.0.113.0/24") +
+		document("Gateway", "shop", "public", "network: public, type: private, addresses: [203.0.113.10]")
+	diff = diffAsClient(t, routed, member("db-2", "app", "10.0.1.12", "db"))
+	require.NotEmpty(t, diff.Exposure.Closes)
+	require.Empty(t, diff.Exposure.String())
+}
+
+func TestPlanShowsWhatAGuestLosesWithItsLastGroup(t *testing.T) {
+	text := diffAsClient(t, groupsOnly(), document("Attachment", "shop", "app-1", "tier: app, addresses: [10.0.1.11]")).String()
+	require.Contains(t, text, "- app -> data[db] tcp 5432 from 10.0.1.11")
+	require.NotContains(t, text, "from 10.0.1.11 to 10.0.1.11")
+}
+
+func TestPlanPutsTrafficFromAPeerBeforeTrafficInside(t *testing.T) {
+	diff := diffAsClient(t, shopWithPendingPeer()+opsPeering("10.1.0.0/16"), acl("shop", "db", "{protocol: tcp, ports: [22, 23, 5432]}")+
+		document("Attachment", "shop", "plain", "tier: db, addresses: [10.0.2.99]"))
+	require.Equal(t, []string{"outside -> db tcp 23", "peer/ops -> db tcp 23 from 10.1.1.0/24"}, listOpened(diff)[:2])
+	_, rest := api.CutChanges(diff.String(), 1)
+	require.Contains(t, rest, "of which 1 open traffic from outside")
+}
+
+func TestLongPlanKeepsItsNotes(t *testing.T) {
+	lines, rest := api.CutChanges(diffAsClient(t, vpc("shop", "10.0.0.0/16"), groupsOnly()).String(), 1)
+	require.Equal(t, "and 4 more", rest)
+	require.Contains(t, lines, "note: "+noteAboutData+"\n")
+	require.Contains(t, lines, noGatewayNote)
 }
 
 func TestGateBlamesTheDeletedRoute(t *testing.T) {

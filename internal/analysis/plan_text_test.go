@@ -13,6 +13,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+const noGatewayNote = "note: the VPC has no gateway, so it is not connected to the internet; the lines with outside show what the rules allow\n"
+
 // diffAsClient returns the difference that a client of the server decodes.
 func diffAsClient(t *testing.T, stored, put string) *api.Difference {
 	t.Helper()
@@ -104,7 +106,7 @@ func TestPlanNamesTheGuestThatCanForge(t *testing.T) {
 	require.Equal(t, ""+
 		"+ web-1 -> servers[db] all"+cause+"\n"+
 		"+ web-1 -> outside ipv6"+cause+"   by default-allow/egress default   OUTSIDE\n"+
-		"+ web-1 -> outside ipv4"+cause+"   by default-allow/egress default   OUTSIDE\n", diff.String())
+		"+ web-1 -> outside ipv4"+cause+"   by default-allow/egress default   OUTSIDE\n"+noGatewayNote, diff.String())
 	require.Len(t, diff.Opens, 4, "JSON keeps each part")
 	require.NotNil(t, diff.Opens[0].From)
 	require.Contains(t, diff.Opens[0].Summary(), "servers -> servers[db] ", "--allow-open needs the tier")

@@ -113,7 +113,7 @@ func TestPlanReportsOpenedTraffic(t *testing.T) {
 	require.Equal(t, ""+
 		"+ outside -> db tcp 22 from 192.0.2.0/24   by db/rule 10 (spec.yaml:2)   OUTSIDE\n"+
 		"+ app -> db tcp 22   by db/rule 10\n"+
-		"- app -> db tcp 5432   by db/ingress default (spec.yaml:2)\n", part.Reach.String())
+		"- app -> db tcp 5432   by db/ingress default (spec.yaml:2)\n"+noGatewayNote, part.Reach.String())
 
 	// Changes that cannot affect traffic have no diff.
 	require.Nil(t, f.planVPC(attachment("shop", "app-1", "app")).Reach)

@@ -82,7 +82,7 @@ type ReachChange struct {
 	By            []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
 	Replies       string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
 	ForgedBy      string     `json:"forgedBy,omitempty" doc:"Up to five attachments of the source that have no port security, as in 'web-1, web-2'. Set for opened traffic, if all of it needs a forged IP or MAC address."`
-	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest: an endpoint is a tier without groups, and all guests of that tier have security groups."`
+	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest. Either an endpoint is a tier without groups, and all guests of that tier have security groups, or the traffic closes for an address that was free."`
 	Packets       PacketSet  `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`

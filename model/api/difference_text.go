@@ -9,26 +9,32 @@ import (
 )
 
 // String returns the changes for people to read: "+" for Opens, "-" for Closes and "~" for Replies. The Notes follow.
-// The traffic that opens from outside comes first, because it is the most dangerous. The changes with NewGuestsOnly are
+// The traffic that opens from outside or from a peer comes first, because it is the most dangerous. The changes with NewGuestsOnly are
 // left to the Notes.
 //
 // The text continues that of Exposure.String. It omits the exposure, and the file positions which that text has.
 func (d *Difference) String() string {
 	w := newChangeWriter()
 	for _, e := range slices.Concat(d.Exposure.Opens, d.Exposure.Closes) {
+		if e.NewGuestsOnly {
+			continue
+		}
 		for _, rule := range ListDecisions(e.Rule, e.GroupRule) {
-			w.located[rule] = w.located[rule] || !e.NewGuestsOnly
+			w.located[rule] = true
 		}
 	}
-	var inbound, others []ReachChange
+	var fromOutside, fromPeers, others []ReachChange
 	for _, c := range omitCoveredForgeries(omitNewGuests(d.Opens)) {
-		if c.FromEndpoint.Kind == EndpointOutside {
-			inbound = append(inbound, c)
-		} else {
+		switch c.FromEndpoint.Kind {
+		case EndpointOutside:
+			fromOutside = append(fromOutside, c)
+		case EndpointPeer:
+			fromPeers = append(fromPeers, c)
+		default:
 			others = append(others, c)
 		}
 	}
-	for _, c := range slices.Concat(inbound, others) {
+	for _, c := range slices.Concat(fromOutside, fromPeers, others) {
 		line := w.format(c)
 		if c.Outside {
 			line += "   OUTSIDE"
@@ -67,24 +73,31 @@ func omitNewGuests(changes []ReachChange) []ReachChange {
 	return slices.DeleteFunc(slices.Clone(changes), func(c ReachChange) bool { return c.NewGuestsOnly })
 }
 
-// CutChanges splits the text of a Difference or an ExposureDifference into at most limit lines, with their line ends.
-// If there are more, rest says how many, and how many of those open traffic from outside. Otherwise it is "".
+// CutChanges splits the text of a Difference or an ExposureDifference into at most limit changes and all notes, with their line ends.
+// If there are more changes, rest says how many, and how many of those open traffic from outside. Otherwise it is "".
 func CutChanges(text string, limit int) (lines []string, rest string) {
-	lines = slices.Collect(strings.Lines(text))
+	var notes []string
+	for line := range strings.Lines(text) {
+		if strings.HasPrefix(line, "note:") {
+			notes = append(notes, line)
+		} else {
+			lines = append(lines, line)
+		}
+	}
 	if len(lines) <= limit {
-		return lines, ""
+		return append(lines, notes...), ""
 	}
 	rest = fmt.Sprintf("and %d more", len(lines)-limit)
 	inbound := 0
 	for _, line := range lines[limit:] {
-		if strings.HasPrefix(line, "+ "+string(EndpointOutside)+" -> ") {
+		if strings.HasPrefix(line, "+ "+string(EndpointOutside)+" -> ") || strings.HasPrefix(line, "+ "+string(EndpointPeer)+"/") {
 			inbound++
 		}
 	}
 	if inbound > 0 {
 		rest += fmt.Sprintf(", of which %d open traffic from outside", inbound)
 	}
-	return lines[:limit], rest
+	return append(lines[:limit], notes...), rest
 }
 
 // changeWriter collects lines, and gives the file position of each rule only once.

@@ -52,7 +52,7 @@ type Exposure struct {
 	// Groups selects the members of a routed tier; see Endpoint.Groups.
 	Groups        string     `json:"groups,omitempty" doc:"Selects the members of a routed tier by their security groups, such as admin+web."`
 	Destinations  *Addresses `json:"destinations,omitempty" doc:"Set if a plan affects only some addresses of a routed tier."`
-	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"Set in a plan if this concerns no existing guest, because all guests of the routed tier have security groups."`
+	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"Set in a plan if this concerns no existing guest, because all guests of the routed tier have security groups, or because the traffic closes for an address that was free."`
 	// Rule and GroupRule are the matching ingress rules of the ACL and, for a member, of a security group.
 	// For traffic that a plan closes, only the one that blocks it is set, or neither if the path is removed.
 	Rule      *Decision `json:"rule,omitempty" doc:"The matching ingress rule of the ACL."`

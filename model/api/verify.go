@@ -74,11 +74,19 @@ func (v *Verdict) Reasons() []string {
 	for _, violation := range v.Violations {
 		text := formatTraffic(violation.Traffic, violation.From, violation.To, violation.Via, joinPrefixes)
 		if violation.FromGroups != "" || violation.ToGroups != "" {
-			text = fmt.Sprintf("%s -> %s %s", appendGroups(v.From, violation.FromGroups), appendGroups(v.To, violation.ToGroups), text)
+			text = fmt.Sprintf("%s -> %s %s", selectMembers(v.From, violation.FromGroups), selectMembers(v.To, violation.ToGroups), text)
 		}
 		out = append(out, fmt.Sprintf("%s %s %s", text, actual, violation.describeCause()))
 	}
 	return out
+}
+
+// selectMembers narrows an endpoint of an expectation to the guests with exactly these groups.
+func selectMembers(endpoint, groups string) string {
+	if name, isGroup := model.CutGroupEndpoint(endpoint); isGroup && name == groups {
+		return endpoint
+	}
+	return appendGroups(endpoint, groups)
 }
 
 func (v Violation) describeCause() string {

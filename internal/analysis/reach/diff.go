@@ -112,8 +112,9 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		return nil, err
 	}
 	// The addresses that enter or leave a class are paired with each other, even if they are those of one guest.
-	d.result.Opens = slices.DeleteFunc(d.result.Opens, after.staysInGuest)
-	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return before.staysInGuest(c) || after.staysInGuest(c) })
+	staysInGuest := func(c api.ReachChange) bool { return before.staysInGuest(c) || after.staysInGuest(c) }
+	d.result.Opens = slices.DeleteFunc(d.result.Opens, staysInGuest)
+	d.result.Closes = slices.DeleteFunc(d.result.Closes, staysInGuest)
 	for _, v := range endpoints {
 		if v.latest().kind == kindPeer {
 			for _, changes := range []*[]api.ReachChange{&d.result.Opens, &d.result.Closes, &d.result.Replies} {

@@ -163,7 +163,8 @@ func (b *policyBuilder) addTransits() {
 	}
 }
 
-// explainOpenedOutside returns the notes of the tier routes that some opened traffic with outside does not show. p may be nil.
+// explainOpenedOutside returns notes on the opened traffic with outside that the rules allow, but that has no direct path.
+// p may be nil.
 func (p *Policy) explainOpenedOutside(opens []api.ReachChange) (notes []string) {
 	if p == nil {
 		return nil
@@ -174,6 +175,9 @@ func (p *Policy) explainOpenedOutside(opens []api.ReachChange) (notes []string) 
 			tier = c.ToEndpoint
 		} else if c.ToEndpoint != p.outside.label {
 			continue
+		}
+		if len(p.gateways) == 0 && c.Via == "" {
+			return []string{"the VPC has no gateway, so it is not connected to the internet; the lines with outside show what the rules allow"}
 		}
 		for _, f := range traffic.Families() {
 			route := p.findTierRoute(tier.Name, f)

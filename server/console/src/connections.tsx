@@ -1,7 +1,7 @@
 // Displays the connections that the agents have recorded.
 import { useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
-import { client, hasStatus, queryClient, unwrap, withTimeout, type Schemas } from "./api";
+import { client, queryClient, unwrap, withTimeout, type Schemas } from "./api";
 import { UnansweredNotice } from "./hits";
 import type { Link } from "./layout";
 import { keyOfPeer, type Inventory } from "./resources";
@@ -42,8 +42,8 @@ async function traceOrigin(inventory: Inventory, from: string, to: string, signa
     const [type, name] = path?.hops[0]?.location.split(" ") ?? [];
     return type === "gateway" ? `Gateway/${name}` : router;
   } catch (error) {
-    if (hasStatus(error, 404, 422)) return router; // for example, the address is that of a floating IP
-    throw error;
+    if (signal.aborted) throw error;
+    return router; // for example, the address is that of a floating IP; the list matters more than its arrows
   }
 }
 

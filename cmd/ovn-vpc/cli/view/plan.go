@@ -41,9 +41,12 @@ func (p *Printer) PrintPlan(plan *api.Plan, showRows bool) {
 
 func (p *Printer) printExposureDiffs(impacts []api.Impact) {
 	for _, impact := range impacts {
-		if impact.Reach != nil && !impact.Reach.Exposure.Empty() {
+		if impact.Reach == nil {
+			continue
+		}
+		if text := impact.Reach.Exposure.String(); text != "" {
 			p.Printf("Exposure changes in VPC %s (+ opened, - closed):\n", impact.VPC)
-			p.printDiffLines(impact.Reach.Exposure.String())
+			p.printDiffLines(text)
 		}
 	}
 }

@@ -210,8 +210,9 @@ function explainNoRows({ reach, reachSkipped }: Schemas["Impact"]) {
 function ReachChanges({ impact }: { impact: Schemas["Impact"] }) {
   const { vpc, reach } = impact;
   const opens = listRows(badges.opens, reach?.opens);
-  const inbound = opens.filter(({ item }) => item.from.kind === "outside");
-  const others = opens.filter(({ item }) => item.from.kind !== "outside");
+  const remoteKinds = ["outside", "peer"];
+  const inbound = remoteKinds.flatMap((kind) => opens.filter(({ item }) => item.from.kind === kind));
+  const others = opens.filter(({ item }) => !remoteKinds.includes(item.from.kind));
   const replies = reach?.replies.map((change) => ({ ...change, replies: change.replies ?? "allowed" }));
   const rows = [...inbound, ...others, ...listRows(badges.closes, reach?.closes), ...listRows(badges.replies, replies)];
   return (

@@ -4,6 +4,7 @@
 #     make deb
 #     ansible-playbook -i INVENTORY packaging/ansible/site.yml
 #
+# Run both commands in the top directory of the clone, because the playbook needs its ansible.cfg.
 # Start from a file in inventories/. roles/ovn_vpc/defaults/main.yml lists all settings.
 #
 # The play "Restart and upgrade" takes one host at a time. The other plays write files, change settings and
@@ -23,6 +24,7 @@
   become: true
   roles:
     - ovn_vpc
+    - secrets
     - packages
     - firewall
     - role: certificates

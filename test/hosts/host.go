@@ -77,7 +77,7 @@ func (h *Host) createDisk(t *testing.T) {
 		mkdir -p %[1]s/{changes,work,root}
 		mount -t overlay overlay -o lowerdir=%[2]q/root,upperdir=%[1]s/changes,workdir=%[1]s/work %[1]s/root
 		mkdir %[1]s/root/etc/libvirt
-		cp -r %[3]s/{dist,examples,packaging} %[1]s/root/root
+		cp -r %[3]s/{ansible.cfg,dist,examples,packaging} %[1]s/root/root
 		rm -rf %[1]s/root/root/packaging/ansible/inventories/secrets
 		cp -rT %[4]s/ssh %[1]s/root/root/.ssh`, h.dir, s.images, repository, s.dir))
 

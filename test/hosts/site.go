@@ -19,7 +19,7 @@ const ImageDir = "/var/lib/libvirt/images"
 
 // A Site is a set of hosts with their networks and shared storage. Only one Site can exist at a time.
 //
-// On each host, /root has a copy of dist/, examples/ and packaging/. ImageDir has debian.qcow2, a
+// On each host, /root has a copy of ansible.cfg, dist/, examples/ and packaging/. ImageDir has debian.qcow2, a
 // guest with cloud-init, and its vmlinuz and initrd. Root can log in to all hosts by SSH.
 type Site struct {
 	// Outside runs scripts on the routers of the hosts, with the addresses 192.0.2.254 and 203.0.113.1.

@@ -1,4 +1,12 @@
 ---
+# This comes before the first answer of a host, which could otherwise override any variable.
+- name: Check that the hosts cannot override the inventory
+  ansible.builtin.fail:
+    msg: >-
+      Ansible would let the facts of a host override the inventory.
+      Run the playbook in the top directory of the clone, which has ansible.cfg, or set ANSIBLE_INJECT_FACT_VARS=false.
+  when: lookup('config', 'INJECT_FACTS_AS_VARS')
+
 - name: Check the inventory
   ansible.builtin.import_tasks: inventory.yml
 

@@ -1,7 +1,9 @@
 ---
 - name: Copy the package
   vars:
-    architecture: "{{ {'x86_64': 'amd64', 'aarch64': 'arm64'}[ansible_facts.architecture] | default(ansible_facts.architecture) }}"
+    # The host reports this value, so it must not lead to another directory.
+    machine: "{{ ansible_facts.architecture | basename }}"
+    architecture: "{{ {'x86_64': 'amd64', 'aarch64': 'arm64'}[machine] | default(machine) }}"
     pattern: "{{ ovn_vpc_package_dir | realpath }}/ovn-vpc_*_{{ architecture }}.deb"
     files: "{{ query('fileglob', pattern) }}"
   block:

@@ -1,11 +1,17 @@
 ---
 # Unlike a handler, this also finds the restarts that an interrupted run has left out.
+# The CAs count as configuration: OVN loads a new CA while it runs, but trusts the old CA until it restarts.
 - name: Find services that are older than their configuration
   ansible.builtin.shell: |
     set -eu
     for unit in {{ upgrade_units | join(' ') }}; do
       started=$(systemctl show --value --timestamp=unix --property InactiveExitTimestamp "$unit")
-      [ "$(stat --format %Y "/etc/default/$unit")" -le "${started#@}" ] || echo "$unit"
+      for file in "/etc/default/$unit" {{ '' if ovn_vpc_single_host else '/etc/ovn-vpc/both-cas.pem' }}; do
+        if [ "$(stat --format %Y "$file")" -gt "${started#@}" ]; then
+          echo "$unit"
+          break
+        fi
+      done
     done
   register: upgrade_outdated
   changed_when: false

@@ -81,6 +81,7 @@ not need the northbound database.
                      the agent's filter, and its own networks are blocked
     agent            the agent runs if it is needed, and no plug has failed
     interfaces       each guest's interface has the MAC of its attachment
+    firewall         the playbook's nftables table is loaded, if the host has one
 
 The exit code is 2 if a check has failed, and otherwise 0, also with warnings.`
 

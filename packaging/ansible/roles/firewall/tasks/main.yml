@@ -7,6 +7,13 @@
     validate: /usr/sbin/nft --check --file %s
   register: firewall_rules
 
+# Debian's file starts with "flush ruleset". nft loads a file in one transaction, so the rules are never missing.
+# With a wildcard, the file still loads after ovn-vpc was removed.
+- name: Include the rules in /etc/nftables.conf
+  ansible.builtin.lineinfile:
+    path: /etc/nftables.conf
+    line: include "/etc/ovn-vpc/*.nft"
+
 - name: Install the firewall's unit
   ansible.builtin.copy:
     src: systemd/

@@ -68,6 +68,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	awaitMembers := d.askMembers(ctx)
 	databases := check.New("databases")
 	d.checkDatabases(ctx, databases)
+	checkBackup(databases, LatestBackup, e.Now())
 	run := func(name string, isPossible bool, step func(context.Context, *check.Result)) api.DoctorCheck {
 		c := check.New(name)
 		if isPossible {

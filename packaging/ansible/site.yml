@@ -35,7 +35,7 @@
   gather_facts: false
   any_errors_fatal: true
   become: true
-  roles: [ovn_vpc, central, server]
+  roles: [ovn_vpc, central, server, backup]
 
 - name: Set up the hypervisors
   hosts: hypervisors

@@ -37,6 +37,13 @@ groups:
           summary: The leader of the {{ $labels.database }} database changes again and again.
           description: Each election delays changes. Run ovn-vpc doctor as root on a central node, to check the members and the election timers.
 
+      - alert: OVNVPCBackupOld
+        expr: time() - (ovn_vpc_backup_timestamp_seconds > 0) > 26 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: The host of server {{ $labels.instance }} has missed its daily backup.
+          description: See journalctl -u ovn-vpc-backup on that host.
+
       - alert: OVNVPCHighErrorRate
         expr: |
           sum by (job, instance) (rate(ovn_vpc_http_requests_total{route=~"/v1.*", code=~"5.."}[5m]))

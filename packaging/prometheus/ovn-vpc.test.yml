@@ -43,6 +43,22 @@ tests:
               summary: Server a is not connected to the northbound database.
               description: Its API requests fail. Run ovn-vpc doctor.
 
+  # Server a misses its second backup. Server b makes each backup, and server c has no timer.
+  - interval: 5m
+    input_series:
+      - {series: 'ovn_vpc_backup_timestamp_seconds{job="ovn-vpc-server", instance="a"}', values: 60x330}
+      - {series: 'ovn_vpc_backup_timestamp_seconds{job="ovn-vpc-server", instance="b"}', values: 60x299 90000x30}
+      - {series: 'ovn_vpc_backup_timestamp_seconds{job="ovn-vpc-server", instance="c"}', values: 0x330}
+    alert_rule_test:
+      - {alertname: OVNVPCBackupOld, eval_time: 25h}
+      - alertname: OVNVPCBackupOld
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, severity: warning}
+            exp_annotations:
+              summary: The host of server a has missed its daily backup.
+              description: See journalctl -u ovn-vpc-backup on that host.
+
   # Both servers see the three southbound members compact their files, one after the other.
   - interval: 1m
     input_series:

@@ -14,7 +14,8 @@ import (
 
 const doctorLong = `Check the installation, and suggest a fix for each problem.
 
-    databases        both databases are reachable, and the northbound is writable
+    databases        both databases are reachable, and the northbound is writable; on
+                     a central node, the daily backups work (only a warning)
     clusters         --nb and --sb each name a standalone database, or connected
                      members of one cluster; --sb can also name relays
     election-timers  the election timer of each cluster is long enough for the size

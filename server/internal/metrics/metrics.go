@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
@@ -63,10 +64,18 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 		func() float64 { return float64(oneIf(o.Hub.Connected())) })
 	subscribers := prometheus.NewGaugeFunc(gaugeOpts("watch_subscribers", "Number of open watches."),
 		func() float64 { return float64(o.Hub.Subscribers()) })
+	backup := prometheus.NewGaugeFunc(gaugeOpts("backup_timestamp_seconds", "Time of the last good backup on this host, or 0 if it has none."),
+		func() float64 {
+			last, isKnown := doctor.ReadBackupTime(doctor.LatestBackup)
+			if !isKnown {
+				return 0
+			}
+			return float64(last.Unix())
+		})
 	var errs []error
 	for _, c := range []prometheus.Collector{
 		r.requests, r.requestDuration, r.inFlight, r.batchSize, r.batchDuration, r.plans, r.replans, r.conflicts,
-		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers,
+		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers, backup,
 		guardedCollector{newCapacityCollector(o), o}, guardedCollector{newHealthCollector(o), o}, guardedCollector{r.agents, o},
 		guardedCollector{newLeaderCollector(o), o},
 		r.liveness.northdState, r.liveness.northdBehind, r.liveness.chassis, r.liveness.probeInterval,

@@ -57,6 +57,9 @@ ovn_vpc_controller_settings: {}
 ovn_vpc_certificate_days: 825
 ovn_vpc_renewal_days: 365
 
+# The number of daily backups that each central node keeps in /var/backups/ovn-vpc.
+ovn_vpc_backups: 14
+
 # Whether the hosts may get other CAs than they have. Set this with -e for one run, after a loss or theft of the secrets.
 ovn_vpc_replace_cas: false
 

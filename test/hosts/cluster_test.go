@@ -71,6 +71,7 @@ func (d *deployment) prepareControlMachine(t *testing.T) {
 	d.Follow(t, "install.md", "Install a package")
 	d.Follow(t, "production.md", "Prepare the control machine")
 	useUserspaceDatapath(t, d.control, d.hv1, d.hv2, d.hv3, d.hv4)
+	d.playbook.assertRefused(t, "--limit hv1", "leaves out hv2 and hv3")
 	d.playbook.assertRefused(t, "--limit hv1,hv2", "leaves out the central node hv3")
 	d.playbook.assertRefused(t, "-e ovn_vpc_tunnel_interface=eth0", "eth0 has an address of the host")
 }

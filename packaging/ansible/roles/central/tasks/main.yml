@@ -25,10 +25,11 @@
   changed_when: false
   check_mode: false
 
+# The member of a node that is down would look like that of a replaced node.
 - name: Remove the members of replaced nodes
   ansible.builtin.include_tasks: members.yml
   loop: "{{ central_databases | list }}"
-  when: central_is_clustered
+  when: central_is_clustered and not ovn_vpc_absent_central
 
 # The databases hold their listeners, so one node sets them for all. ovn-northd and large
 # hypervisors are silent while they compute, for longer than the default probe of 5 seconds.

@@ -10,9 +10,11 @@
 - name: Check the installation
   when: inventory_hostname == ovn_vpc_first_central
   block:
+    # The exit code 2 means that a check has failed, as it must while a central node is down.
     - name: Run ovn-vpc doctor
       ansible.builtin.command: ovn-vpc doctor
       register: doctor_installation
+      failed_when: doctor_installation.rc not in ([0, 2] if ovn_vpc_absent_central else [0])
       until: doctor_installation is succeeded
       retries: 18
       changed_when: false
@@ -21,3 +23,12 @@
     - name: Show the result
       ansible.builtin.debug:
         msg: "{{ doctor_installation.stdout_lines }}"
+
+    - name: Warn about the central node that was left out
+      ansible.builtin.debug:
+        msg:
+          - "WARNING: this run has left out the central node {{ ovn_vpc_absent_central[0] }}."
+          - "Until a run includes it, that node keeps its old tokens and firewall rules. Its server would accept a revoked token."
+          - "To keep the majority, this run has not restarted the databases, upgraded OVN on a central node, or removed old members."
+          - "The problems that ovn-vpc doctor reports above have not failed this run. Check that they concern only that node."
+      when: ovn_vpc_absent_central | length > 0

@@ -3,8 +3,12 @@
 
 ovn_vpc_is_central: "{{ 'central' in group_names }}"
 ovn_vpc_is_hypervisor: "{{ 'hypervisors' in group_names }}"
-ovn_vpc_first_central: "{{ groups.central | first }}"
 ovn_vpc_gateways: "{{ groups.gateways | default(groups.hypervisors, true) }}"
+
+# --limit may leave out a central node that is down. These values are valid only in a play that includes the group central.
+ovn_vpc_present_central: "{{ groups.central | select('in', ansible_play_hosts_all) | list }}"
+ovn_vpc_absent_central: "{{ groups.central | reject('in', ansible_play_hosts_all) | list }}"
+ovn_vpc_first_central: "{{ ovn_vpc_present_central | first }}"
 
 # The mode of this host. Distributed floating IPs need the external network on every hypervisor.
 ovn_vpc_is_external: >-

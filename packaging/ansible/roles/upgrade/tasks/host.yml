@@ -16,7 +16,7 @@
 
 # The uplink of the previous host may need a moment before it can take gateways.
 - name: Move the gateways away
-  ansible.builtin.command: ovn-vpc drain {{ inventory_hostname }} --wait hv --timeout 2m
+  ansible.builtin.command: ovn-vpc drain {{ inventory_hostname }} --wait {{ upgrade_wait }} --timeout 2m
   delegate_to: "{{ ovn_vpc_first_central }}"
   when: upgrade_needs_drain
   register: upgrade_drain
@@ -50,7 +50,7 @@
     tasks_from: host.yml
 
 - name: Let the gateways return
-  ansible.builtin.command: ovn-vpc undrain {{ inventory_hostname }} --wait hv --timeout 2m
+  ansible.builtin.command: ovn-vpc undrain {{ inventory_hostname }} --wait {{ upgrade_wait }} --timeout 2m
   delegate_to: "{{ ovn_vpc_first_central }}"
   when: upgrade_needs_drain
   register: upgrade_undrain

@@ -23,7 +23,7 @@
     state: latest
     only_upgrade: true
     install_recommends: false
-  when: ovn_vpc_upgrade_ovn | bool
+  when: ovn_vpc_upgrade_ovn | bool and not upgrade_must_keep_databases
   check_mode: true
   register: upgrade_ovn
 

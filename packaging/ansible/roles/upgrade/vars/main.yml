@@ -1,6 +1,10 @@
 ---
+# While one central node is down, a restart of another member would stop the cluster. A later run catches up.
+upgrade_must_keep_databases: "{{ ovn_vpc_is_central and ovn_vpc_absent_central | length > 0 }}"
 upgrade_units: >-
-  {{ (['ovn-central', 'ovn-vpc-server'] if ovn_vpc_is_central else []) + (['ovn-host', 'ovn-vpc-agent'] if ovn_vpc_is_hypervisor else []) }}
+  {{ (['ovn-central'] if ovn_vpc_is_central and not upgrade_must_keep_databases else [])
+     + (['ovn-vpc-server'] if ovn_vpc_is_central else [])
+     + (['ovn-host', 'ovn-vpc-agent'] if ovn_vpc_is_hypervisor else []) }}
 upgrade_has_new_package: "{{ preflight_package.stdout == 'upgrade' }}"
 upgrade_has_new_ovn: "{{ upgrade_ovn.changed }}"
 upgrade_was_interrupted: "{{ ansible_local.ovn_vpc_drained is defined }}"
@@ -17,3 +21,6 @@ upgrade_was_drained: >-
   {{ upgrade_networks | map(attribute='status.drains', default=[]) | flatten
      | selectattr('chassis', 'eq', inventory_hostname) | selectattr('reason', 'eq', 'maintenance') | list | length > 0 }}
 upgrade_needs_drain: "{{ upgrade_disturbs_gateways and upgrade_networks | length > 0 and (upgrade_was_interrupted or not upgrade_was_drained) }}"
+
+# "--wait hv" would also wait for a gateway chassis that is down.
+upgrade_wait: "{{ 'sb' if ovn_vpc_absent_central | intersect(ovn_vpc_gateways) else 'hv' }}"

@@ -63,7 +63,10 @@ ovn_vpc_backups: 14
 # Whether the hosts may get other CAs than they have. Set this with -e for one run, after a loss or theft of the secrets.
 ovn_vpc_replace_cas: false
 
-# Whether to upgrade OVN and Open vSwitch too. That interrupts the guests of each host for some seconds.
+# Whether the firewalls may close to a hypervisor that is registered with OVN, but missing from the inventory. Set this with -e for one run.
+ovn_vpc_cut_off_hypervisors: false
+
+# Whether to upgrade OVN and Open vSwitch too, which the playbook otherwise holds. That interrupts the guests of each host for some seconds.
 ovn_vpc_upgrade_ovn: false
 
 # The directory that has the package, on the control machine.

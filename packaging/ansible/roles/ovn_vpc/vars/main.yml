@@ -25,7 +25,9 @@ ovn_vpc_sb: "{{ 'unix:/run/ovn/ovnsb_db.sock' if ovn_vpc_single_host else ovn_vp
 ovn_vpc_hypervisor_sb: "{{ ovn_vpc_sb | replace(':16642', ':6642') }}"
 
 ovn_vpc_ovn_packages: >-
-  {{ (['ovn-central'] if ovn_vpc_is_central else []) + (['ovn-host', 'openvswitch-switch'] if ovn_vpc_is_hypervisor else []) }}
+  {{ ['ovn-common', 'openvswitch-common']
+     + (['ovn-central'] if ovn_vpc_is_central else [])
+     + (['ovn-host', 'openvswitch-switch'] if ovn_vpc_is_hypervisor else []) }}
 ovn_vpc_package_copy: /var/cache/ovn-vpc.deb
 
 ovn_vpc_external_spec: >-

@@ -22,6 +22,9 @@
     # Debian would start the services at once, and create standalone databases.
     policy_rc_d: 101
 
+- name: Hold the packages of OVN
+  ansible.builtin.import_tasks: hold.yml
+
 - name: Install ovn-vpc
   ansible.builtin.apt:
     deb: "{{ ovn_vpc_package_copy }}"

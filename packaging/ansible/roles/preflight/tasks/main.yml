@@ -13,6 +13,10 @@
 - name: Check the hosts
   ansible.builtin.import_tasks: host.yml
 
+- name: Check the registered hypervisors
+  ansible.builtin.import_tasks: chassis.yml
+  when: ovn_vpc_is_central and not ovn_vpc_single_host and not ovn_vpc_cut_off_hypervisors | bool
+
 - name: Check the package
   ansible.builtin.import_tasks: package.yml
 

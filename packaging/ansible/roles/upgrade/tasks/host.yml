@@ -30,7 +30,14 @@
     name: "{{ ovn_vpc_ovn_packages }}"
     state: latest
     only_upgrade: true
+    allow_change_held_packages: true
     install_recommends: false
+  when: upgrade_has_new_ovn
+
+- name: Hold the new packages of OVN
+  ansible.builtin.include_role:
+    name: packages
+    tasks_from: hold.yml
   when: upgrade_has_new_ovn
 
 - name: Upgrade ovn-vpc

@@ -22,6 +22,7 @@
     name: "{{ ovn_vpc_ovn_packages }}"
     state: latest
     only_upgrade: true
+    allow_change_held_packages: true
     install_recommends: false
   when: ovn_vpc_upgrade_ovn | bool and not upgrade_must_keep_databases
   check_mode: true

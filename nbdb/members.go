@@ -2,10 +2,12 @@ package nbdb
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 )
@@ -41,6 +43,8 @@ type Member struct {
 	Leader    bool
 	// ClusterID and ServerID are UUIDs. Only a member that has joined a cluster is sure to have them.
 	ClusterID, ServerID string
+	// CertificateExpiry is the end of the server's certificate. It is zero for a remote without TLS.
+	CertificateExpiry time.Time
 }
 
 // ReadMembers asks all remotes in parallel, and returns their answers in the order of the remotes. It uses
@@ -85,7 +89,14 @@ func (c *Client) readMember(ctx context.Context, remote string) (Member, error) 
 	if len(results) == 0 || len(results[0].Rows) == 0 {
 		return Member{}, fmt.Errorf("the server has no database %s", c.options.Database)
 	}
-	return decodeMember(results[0].Rows[0])
+	member, err := decodeMember(results[0].Rows[0])
+	if err != nil {
+		return Member{}, err
+	}
+	if conn, isTLS := s.conn.Conn.(*tls.Conn); isTLS {
+		member.CertificateExpiry = conn.ConnectionState().PeerCertificates[0].NotAfter
+	}
+	return member, nil
 }
 
 func decodeMember(data json.RawMessage) (Member, error) {

@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -124,6 +125,9 @@ func TestTLSVerifiesBothPeers(t *testing.T) {
 	c := dial(t, o)
 	commit(t, c, insertAll(sample()))
 	startRecorder(t, c, allTables()...).requireCurrent()
+	pair, err := tls.LoadX509KeyPair(ours.file("server"), ours.file("server-key"))
+	require.NoError(t, err)
+	require.Equal(t, pair.Leaf.NotAfter, c.ReadMembers(testContext(t))[0].CertificateExpiry)
 	unchecked := o
 	unchecked.CACert = "none"
 	dial(t, unchecked)

@@ -138,6 +138,9 @@ func New(opts Options) (*Agent, error) {
 	if err := registerPanicCounters(opts.Registerer, a.panics); err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
+	if err := opts.Registerer.Register(newCertificateGauge(opts.Southbound)); err != nil {
+		return nil, fmt.Errorf("registering metrics: %w", err)
+	}
 	var err error
 	a.ovs, err = nbdb.New(nbdb.Options{Remotes: opts.OVS, Database: nbdb.OpenVSwitch, Logger: opts.Log})
 	if err != nil {

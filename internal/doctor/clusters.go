@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -83,6 +84,7 @@ func (d *doctor) checkClusters(_ context.Context, c *check.Result) {
 		extendSummary(c, db.name+": "+db.summarize())
 		for _, m := range db.members {
 			db.checkMember(c, m)
+			db.checkCertificate(c, m)
 		}
 		db.checkIdentities(c)
 		db.checkLeader(c)
@@ -103,7 +105,7 @@ func (db *database) summarize() string {
 		if m.Connected {
 			connected++
 		}
-		if m.Model == nbdb.Clustered && m.Leader {
+		if m.Model == nbdb.Clustered && m.Leader && m.Connected { // A failed member still claims to be the leader.
 			detail = ", leader " + m.Remote
 		} else if m.Model == nbdb.Relay && detail == "" {
 			detail = ", the servers behind relays are not checked"
@@ -117,7 +119,8 @@ func (db *database) checkMember(c *check.Result, m nbdb.Member) {
 	subject := fmt.Sprintf("%s (%s)", m.Remote, db.flag)
 	switch {
 	case m.Err != nil:
-		c.AddFinding("check that the database runs on that node, and check the address, the certificate and the firewall; "+
+		c.AddFinding("check that the database runs on that node and that its disk has space, "+
+			"and check the address, the certificate and the firewall; "+
 			"a new member opens this port only after it has joined the cluster, so read the member's log too",
 			"%s does not answer: %s", subject, m.Err)
 	case m.Model == nbdb.Standalone && len(db.members) > 1:
@@ -132,8 +135,17 @@ func (db *database) checkMember(c *check.Result, m nbdb.Member) {
 		c.AddFinding("read the log of that member, and check that it reaches the Raft port of the others; "+
 			"with TLS, give ovn-ctl the key files as in docs/reference/installation.md", "%s has not joined its cluster", subject)
 	case !m.Connected:
-		c.AddFinding("start the other members, and check TCP ports 6643 and 6644 between the nodes",
-			"%s is cut off from the majority of its cluster", subject)
+		c.AddFinding("start the other members, and check TCP ports 6643 and 6644 between the nodes; "+
+			"if the disk of that node is or was full, free some space and run systemctl restart ovn-central there",
+			"%s is cut off from the majority of its cluster, or has failed", subject)
+	}
+}
+
+// checkCertificate warns about a certificate that expires soon. After the expiry, checkMember reports the failed connection.
+func (db *database) checkCertificate(c *check.Result, m nbdb.Member) {
+	if !m.CertificateExpiry.IsZero() && time.Until(m.CertificateExpiry) < tlsfiles.ExpiryWarning {
+		c.AddWarning("run the playbook, or issue a new certificate for that node",
+			"the certificate of %s (%s) expires on %s", m.Remote, db.flag, m.CertificateExpiry.UTC().Format(time.DateOnly))
 	}
 }
 

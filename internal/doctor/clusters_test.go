@@ -44,6 +44,10 @@ func TestClusterFindings(t *testing.T) {
 	otherLeader.Leader = true
 	cutOff := third
 	cutOff.Connected = false
+	expiring := second
+	expiring.CertificateExpiry = time.Now().AddDate(0, 0, 29)
+	renewed := third
+	renewed.CertificateExpiry = time.Now().AddDate(0, 0, 31)
 	var (
 		down       = nbdb.Member{Err: errors.New("connection refused")}
 		joining    = nbdb.Member{Model: nbdb.Clustered, ServerID: "5"}
@@ -70,6 +74,7 @@ func TestClusterFindings(t *testing.T) {
 		"northbound relay": {newNorthbound, members{relay}, api.CheckWarning, []string{"a (--nb) is a relay"}},
 		"lost relay":       {newSouthbound, members{relay, lostRelay}, api.CheckFailed, []string{"b (--sb) is a relay that is not connected"}},
 		"cut off":          {newNorthbound, members{leader, second, cutOff}, api.CheckFailed, []string{"c (--nb) is cut off"}},
+		"certificate":      {newNorthbound, members{leader, expiring, renewed}, api.CheckWarning, []string{"certificate of b (--nb) expires on"}},
 		"only one joining": {newNorthbound, members{joining}, api.CheckFailed, []string{"a (--nb) has not joined"}},
 		"same member":      {newNorthbound, members{leader, second, leader}, api.CheckFailed, []string{"a and c (--nb) are the same member"}},
 		"two clusters":     {newNorthbound, members{leader, otherLeader, third}, api.CheckFailed, []string{"2 different clusters: [[a c] [b]]"}},

@@ -8,7 +8,11 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 )
+
+// ExpiryWarning is how long before its expiry a certificate causes a warning. The alert rules use the same time.
+const ExpiryWarning = 30 * 24 * time.Hour
 
 // ReadPool returns the CA certificates in a PEM file.
 func ReadPool(path string) (*x509.CertPool, error) {

@@ -37,6 +37,21 @@ groups:
           summary: The leader of the {{ $labels.database }} database changes again and again.
           description: Each election delays changes. Run ovn-vpc doctor as root on a central node, to check the members and the election timers.
 
+      - alert: OVNVPCDatabaseMemberDown
+        expr: max by (job, database, member) (ovn_vpc_database_member_connected) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Member {{ $labels.member }} of the {{ $labels.database }} database is missing or has failed.
+          description: Check that node and its disk space, and restart ovn-central there. Run ovn-vpc doctor.
+
+      - alert: OVNVPCDatabaseCertificateExpiring
+        expr: min by (job, member) (ovn_vpc_database_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of {{ $labels.member }} expires within 30 days.
+          description: Run the playbook, which renews it.
+
       - alert: OVNVPCBackupOld
         expr: time() - (ovn_vpc_backup_timestamp_seconds > 0) > 26 * 3600
         labels: {severity: warning}
@@ -268,6 +283,13 @@ groups:
         annotations:
           summary: Agent {{ $labels.instance }} is not connected to the southbound database.
           description: New attachments are not plugged on its hypervisor. See journalctl -u ovn-vpc-agent.
+
+      - alert: OVNVPCAgentCertificateExpiring
+        expr: (ovn_vpc_agent_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of agent {{ $labels.instance }} expires within 30 days.
+          description: Run the playbook, which renews it.
 
       - alert: OVNVPCAgentSilent
         expr: max by (job, chassis) (ovn_vpc_chassis_agent_answering) == 0

@@ -43,6 +43,48 @@ tests:
               summary: Server a is not connected to the northbound database.
               description: Its API requests fail. Run ovn-vpc doctor.
 
+  # No server reaches member x. Only server a is cut off from member y.
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_database_member_connected{job="ovn-vpc-server", instance="a", database="northbound", member="x"}', values: 0x10}
+      - {series: 'ovn_vpc_database_member_connected{job="ovn-vpc-server", instance="b", database="northbound", member="x"}', values: 0x10}
+      - {series: 'ovn_vpc_database_member_connected{job="ovn-vpc-server", instance="a", database="northbound", member="y"}', values: 0x10}
+      - {series: 'ovn_vpc_database_member_connected{job="ovn-vpc-server", instance="b", database="northbound", member="y"}', values: 1x10}
+    alert_rule_test:
+      - {alertname: OVNVPCDatabaseMemberDown, eval_time: 4m}
+      - alertname: OVNVPCDatabaseMemberDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, database: northbound, member: x, severity: critical}
+            exp_annotations:
+              summary: Member x of the northbound database is missing or has failed.
+              description: Check that node and its disk space, and restart ovn-central there. Run ovn-vpc doctor.
+
+  # Two certificates expire after 30 days and 5 minutes. Member y and agent b have no certificate.
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_database_certificate_expiry_timestamp_seconds{job="ovn-vpc-server", instance="a", member="x"}', values: 2592300x10}
+      - {series: 'ovn_vpc_database_certificate_expiry_timestamp_seconds{job="ovn-vpc-server", instance="a", member="y"}', values: 0x10}
+      - {series: 'ovn_vpc_agent_certificate_expiry_timestamp_seconds{job="ovn-vpc-agent", instance="a"}', values: 2592300x10}
+      - {series: 'ovn_vpc_agent_certificate_expiry_timestamp_seconds{job="ovn-vpc-agent", instance="b"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: OVNVPCDatabaseCertificateExpiring, eval_time: 4m}
+      - {alertname: OVNVPCAgentCertificateExpiring, eval_time: 4m}
+      - alertname: OVNVPCDatabaseCertificateExpiring
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, member: x, severity: warning}
+            exp_annotations:
+              summary: The certificate of x expires within 30 days.
+              description: Run the playbook, which renews it.
+      - alertname: OVNVPCAgentCertificateExpiring
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-agent, instance: a, severity: warning}
+            exp_annotations:
+              summary: The certificate of agent a expires within 30 days.
+              description: Run the playbook, which renews it.
+
   # Server a misses its second backup. Server b makes each backup, and server c has no timer.
   - interval: 5m
     input_series:

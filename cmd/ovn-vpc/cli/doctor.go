@@ -17,7 +17,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     databases        both databases are reachable, and the northbound is writable; on
                      a central node, the daily backups work (only a warning)
     clusters         --nb and --sb each name a standalone database, or connected
-                     members of one cluster; --sb can also name relays
+                     members of one cluster; --sb can also name relays; their
+                     certificates last 30 more days (only a warning)
     election-timers  the election timer of each cluster is long enough for the size
                      of the databases (only a warning)
     northd           ovn-northd processes changes (only a warning while it is busy)

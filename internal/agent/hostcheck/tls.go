@@ -10,9 +10,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 )
 
-// expiryWarning is how long before its expiry a certificate causes a warning.
-const expiryWarning = 30 * 24 * time.Hour
-
 func (h *host) checkTLS(c *check.Result) {
 	if !strings.Contains(h.remotes, "ssl:") {
 		c.Summary = "the southbound connection does not use TLS"
@@ -50,7 +47,7 @@ func (h *host) checkTLS(c *check.Result) {
 	case now.Before(leaf.NotBefore):
 		c.AddFinding("correct the clock of this host", "%s is not valid before %s", files.Certificate, leaf.NotBefore.UTC().Format(time.RFC3339))
 		return
-	case now.Add(expiryWarning).After(leaf.NotAfter):
+	case now.Add(tlsfiles.ExpiryWarning).After(leaf.NotAfter):
 		c.AddWarning(reissue, "%s expires on %s", files.Certificate, expiry)
 	}
 	// The CA file identifies the database. Another CA may have signed this host's certificate.

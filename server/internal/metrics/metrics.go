@@ -77,7 +77,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 		r.requests, r.requestDuration, r.inFlight, r.batchSize, r.batchDuration, r.plans, r.replans, r.conflicts,
 		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers, backup,
 		guardedCollector{newCapacityCollector(o), o}, guardedCollector{newHealthCollector(o), o}, guardedCollector{r.agents, o},
-		guardedCollector{newLeaderCollector(o), o},
+		guardedCollector{newLeaderCollector(o), o}, guardedCollector{newMemberCollector(o), o},
 		r.liveness.northdState, r.liveness.northdBehind, r.liveness.chassis, r.liveness.probeInterval,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {

@@ -13,14 +13,22 @@
     dest: /etc/ansible/facts.d/ovn_vpc.fact
     mode: "644"
 
+# OVN's packages have rules for logrotate, but do not depend on it.
 - name: Install OVN
   ansible.builtin.apt:
-    name: "{{ ovn_vpc_ovn_packages + ['nftables', 'ethtool', 'curl'] }}"
+    name: "{{ ovn_vpc_ovn_packages + ['nftables', 'ethtool', 'curl', 'logrotate'] }}"
     install_recommends: false
     update_cache: true
     cache_valid_time: "{{ 0 if ovn_vpc_upgrade_ovn | bool else 3600 }}"
     # Debian would start the services at once, and create standalone databases.
     policy_rc_d: 101
+
+# The installation above has not started this timer, which would then wait for a reboot.
+- name: Rotate the logs
+  ansible.builtin.systemd:
+    name: logrotate.timer
+    enabled: true
+    state: started
 
 - name: Hold the packages of OVN
   ansible.builtin.import_tasks: hold.yml

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -25,6 +26,15 @@ func controllerFeatures() map[string]string {
 	return map[string]string{"22.09": "mac-binding-timestamp", "23.09": "fdb-timestamp", "24.09": "ct-commit-to-zone"}
 }
 
+// leaksControllerMemory reports whether a version of OVN, such as 25.03.0, is older than 25.03.3.
+func leaksControllerMemory(version string) bool {
+	var year, month, patch int
+	if _, err := fmt.Sscanf(version, "%d.%d.%d", &year, &month, &patch); err != nil {
+		return false
+	}
+	return slices.Compare([]int{year, month, patch}, []int{25, 3, 3}) < 0
+}
+
 func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
 	if errors.As(d.specsErr, new(*api.FormatError)) {
 		c.AddFinding("see docs/how-to/upgrade.md", "%s", d.specsErr)
@@ -41,6 +51,13 @@ func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
 		c.AddFinding("upgrade OVN", "OVN %s is older than the oldest supported release, %s", version, oldestRelease)
 	case release > newestRelease:
 		c.AddFinding("upgrade ovn-vpc", "OVN %s is newer than the newest supported release, %s", version, newestRelease)
+	}
+	hasTenants := slices.ContainsFunc(d.options.Credentials, func(credential Credential) bool { return credential.IsTenant })
+	if hasTenants && leaksControllerMemory(version) {
+		// This is only a warning, because a distribution can fix the bugs without changing the version.
+		c.AddWarning("upgrade OVN on every hypervisor and central node, unless your packages have the fixes; see docs/how-to/upgrade.md",
+			"the server has tenants, and OVN %s is older than 25.03.3, so a guest can read the memory of ovn-controller "+
+				"(CVE-2026-5367, CVE-2026-5265)", version)
 	}
 	features := controllerFeatures()
 	for _, chassis := range d.chassis {

@@ -148,7 +148,7 @@ test-rest: prepare-tests
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
 STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-installed test-sid test-provider test-lab test-dist \
-	test-hosts-cluster test-hosts-rest test-bench $(KERNEL_STAGES) fuzz
+	test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
@@ -218,15 +218,16 @@ test-dist: setup dist bin/gotestsum ## check the files in dist/, build them agai
 	@hack/setup.sh engine
 	@$(with-ovn) hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
 
-.PHONY: test-hosts test-hosts-cluster test-hosts-rest
+.PHONY: test-hosts test-hosts-cluster test-hosts-recovery test-hosts-rest
 test-hosts: ## follow the guides on Debian hosts with systemd, the playbook and libvirt; RUN=pattern selects tests (root)
 test-hosts: HOST_TESTS = -run '$(value RUN)'
-# These two stages together run the same tests as `make test-hosts`.
+# These three stages together run the same tests as `make test-hosts`.
 test-hosts-cluster: HOST_TESTS = -run '^TestCluster$$'
-test-hosts-rest: HOST_TESTS = -skip '^TestCluster$$'
-test-hosts test-hosts-cluster test-hosts-rest: deb
+test-hosts-recovery: HOST_TESTS = -run '^TestRecovery$$'
+test-hosts-rest: HOST_TESTS = -skip '^Test(Cluster|Recovery)$$'
+test-hosts test-hosts-cluster test-hosts-recovery test-hosts-rest: deb
 	@hack/setup.sh hosts
-	go test -v -count=1 -vet=off -timeout 2h -tags hosts ./test/hosts $(HOST_TESTS)
+	go test -v -count=1 -vet=off -timeout 3h -tags hosts ./test/hosts $(HOST_TESTS)
 
 .PHONY: lint-ansible
 lint-ansible: ## check the playbook; installs ansible-lint if it is missing

@@ -182,6 +182,17 @@ func (d *deployment) removeHypervisor(t *testing.T) {
 	hosts.PowerOff(t, d.hv4)
 }
 
+// runWithoutGatewayNode leaves out a central node that is a gateway chassis too. The run must also drain another host.
+func (d *deployment) runWithoutGatewayNode(t *testing.T) {
+	hosts.PowerOff(t, d.hv3)
+	d.hv2.Run(t, "echo true >/etc/ansible/facts.d/ovn_vpc_drained.fact")
+	output := d.Follow(t, "production.md", "Run the playbook while a central node is down")
+	assert.Contains(t, output, "this run has left out the central node hv3")
+	assert.Len(t, upgradeTask.FindAllString(output, -1), 2, "hv2 must be drained and undrained:\n%s", output)
+	assert.NotContains(t, d.hv1.Run(t, "ovn-vpc get chassis"), "maintenance")
+	d.checkTraffic(t)
+}
+
 func (d *deployment) replaceCentralNode(t *testing.T) {
 	d.hv3.Reinstall(t)
 	d.playbook.run(t, "")

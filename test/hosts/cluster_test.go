@@ -57,6 +57,7 @@ func TestCluster(t *testing.T) {
 	site.Step(t, "Migrate", d.migrate)
 	site.Step(t, "Upgrade", d.upgrade)
 	site.Step(t, "RemoveHypervisor", d.removeHypervisor)
+	site.Step(t, "RunWithoutGatewayNode", d.runWithoutGatewayNode)
 	site.Step(t, "ReplaceCentralNode", d.replaceCentralNode)
 	site.Step(t, "RebootWithoutQuorum", d.rebootWithoutQuorum)
 	site.Step(t, "RebootOthers", d.rebootOthers)

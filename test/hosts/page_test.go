@@ -17,9 +17,12 @@ var clusterPages = []string{"install.md", "production.md", "hypervisors.md", "ex
 // oneHostPages are the guides that TestOneHost follows.
 var oneHostPages = []string{"one-host.md", "containers.md"}
 
+// recoveryPages are the guides that TestRecovery follows.
+var recoveryPages = []string{"backup.md"}
+
 // TestGuidesMarkEveryBlock needs no hosts, so that "make test" finds a missing marker.
 func TestGuidesMarkEveryBlock(t *testing.T) {
-	for _, page := range slices.Concat(clusterPages, oneHostPages) {
+	for _, page := range slices.Concat(clusterPages, oneHostPages, recoveryPages) {
 		assert.NotEmpty(t, hosts.ReadBlocks(t, page), page)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/hosts"
 )
 
-// routedInventory has one central node, to which the test routes a block.
+// routedInventory has one central node, to which the test routes a block, and a second hypervisor.
 const routedInventory = `all:
   hosts:
     hv1: {ovn_vpc_address: 192.0.2.11}
@@ -24,6 +24,8 @@ const routedInventory = `all:
 central:
   hosts: {hv1: }
 hypervisors:
+  hosts: {hv1: , hv2: }
+gateways:
   hosts: {hv1: }
 `
 
@@ -40,12 +42,14 @@ const routedVPC = `
 	ovn-vpc create attachment blog/web-1 --set tier=web --set chassis=hv1 --set plug.type=netns
 	ovn-vpc create floatingip blog/web-1 --set attachment=web-1 --set address=198.18.0.1`
 
-// TestRoutedNetwork starts with one central node, grows to three, and restores a backup.
+// TestRoutedNetwork starts with one central node, restores it, grows to three, and returns to an older backup.
 func TestRoutedNetwork(t *testing.T) {
 	site := hosts.NewSite(t)
 	control := site.AddHost(t, "control", "192.0.2.1")
 	hv1 := site.AddHost(t, "hv1", "192.0.2.11")
-	nodes := []*hosts.Host{hv1, site.AddHost(t, "hv2", "192.0.2.12"), site.AddHost(t, "hv3", "192.0.2.13")}
+	hv2 := site.AddHost(t, "hv2", "192.0.2.12")
+	hv3 := site.AddHost(t, "hv3", "192.0.2.13")
+	nodes := []*hosts.Host{hv1, hv2, hv3}
 	p := playbook{control: control, inventory: clusterInventory}
 	site.Outside.Run(t, "ip route add 198.18.0.0/29 via "+hv1.Address)
 	checkTraffic := func(t *testing.T) {
@@ -55,10 +59,11 @@ func TestRoutedNetwork(t *testing.T) {
 	}
 
 	site.Step(t, "Install", func(t *testing.T) {
-		hosts.Boot(t, control, hv1)
+		hosts.Boot(t, control, hv1, hv2)
 		hv1.Run(t, addAdmin)
+		hv2.Run(t, addAdmin)
 		p.install(t)
-		useUserspaceDatapath(t, control, hv1)
+		useUserspaceDatapath(t, control, hv1, hv2)
 		control.WriteFile(t, clusterInventory, routedInventory)
 		p.run(t, "")
 		hv1.Run(t, routedVPC)
@@ -75,15 +80,25 @@ func TestRoutedNetwork(t *testing.T) {
 		checkTraffic(t)
 	})
 
+	site.Step(t, "RestoreOnlyNode", func(t *testing.T) {
+		site.Follow(t, "backup.md", "Back up the database")
+		site.Follow(t, "backup.md", "Copy the backups to another machine")
+		hv1.Reinstall(t)
+		hv1.Run(t, addAdmin)
+		site.Follow(t, "backup.md", "2b. Or take a backup")
+		assertNoWarning(t, site.Follow(t, "backup.md", "3. Run the playbook"))
+		checkTraffic(t)
+		hv1.Run(t, "ovn-vpc create attachment blog/web-2 --set tier=web --set chassis=hv2 --set plug.type=netns")
+		hv2.Wait(t, "ip netns exec blog.web-2 ping -c1 -W2 203.0.113.1")
+	})
+
 	site.Step(t, "GrowToThreeNodes", func(t *testing.T) {
-		hosts.Boot(t, nodes[1:]...)
-		for _, node := range nodes[1:] {
-			node.Run(t, addAdmin)
-		}
+		hosts.Boot(t, hv3)
+		hv3.Run(t, addAdmin)
 		// The node that has the data need not be the first.
 		p.edit(t, `/^central:/,/hosts/ s/hv1: /hv2: , hv3: , hv1: /`)
 		p.run(t, "")
-		assert.Contains(t, nodes[1].Run(t, "ovn-vpc get vpcs"), "blog")
+		assert.Contains(t, hv2.Run(t, "ovn-vpc get vpcs"), "blog")
 		checkTraffic(t)
 
 		// The firewall of the last member would shut out the two others before their successors have joined.
@@ -97,16 +112,19 @@ func TestRoutedNetwork(t *testing.T) {
 	})
 
 	site.Step(t, "RestoreBackup", func(t *testing.T) {
-		hv1.Run(t, "ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-vpc delete floatingip blog/web-1")
+		site.Follow(t, "backup.md", "Back up the database")
+		site.Follow(t, "backup.md", "Copy the backups to another machine")
+		hv1.Run(t, "ovn-vpc delete floatingip blog/web-1")
 		for _, node := range nodes {
-			node.Run(t, "systemctl stop 'ovn-ovsdb-server-*' ovn-central; rm /var/lib/ovn/ovnnb_db.db")
+			node.Run(t, hosts.FindBlock(t, "backup.md", "1. Stop the remaining databases", "sh"))
 		}
 		// This node now tries to join a cluster that does not exist, as after an interrupted first run.
-		nodes[1].Run(t, "systemctl start ovn-ovsdb-server-nb")
-		nodes[1].Wait(t, "test -s /var/lib/ovn/ovnnb_db.db")
+		hv2.Run(t, "systemctl start ovn-ovsdb-server-nb")
+		hv2.Wait(t, "test -s /var/lib/ovn/ovnnb_db.db")
 		p.assertRefused(t, "", "no central node has a database")
-		hv1.Run(t, "cp nb.backup /var/lib/ovn/ovnnb_db.db")
-		p.run(t, "")
+		site.Follow(t, "backup.md", "2b. Or take a backup")
+		assertNoWarning(t, site.Follow(t, "backup.md", "3. Run the playbook"))
 		checkTraffic(t)
+		hv2.Wait(t, "ip netns exec blog.web-2 ping -c1 -W2 203.0.113.1")
 	})
 }

@@ -174,7 +174,8 @@ func (d *deployment) removeHypervisor(t *testing.T) {
 	d.hv1.Run(t, "ovn-vpc patch attachment shop/app-2 --unset chassis --unset plug")
 	d.playbook.edit(t, "/^    hv4:/d")
 	// The same run finishes an upgrade that was interrupted after the drain.
-	d.hv2.Run(t, "echo true >/etc/ansible/facts.d/ovn_vpc_drained.fact; ovn-vpc drain hv2")
+	d.playbook.control.Run(t, "touch cloud/secrets/hv2.drained")
+	d.hv2.Run(t, "ovn-vpc drain hv2")
 	assertNoWarning(t, d.Follow(t, "hypervisors.md", "Remove a hypervisor"))
 	assert.NotContains(t, d.hv1.Run(t, "ovn-vpc get chassis"), "maintenance")
 	assert.NotContains(t, d.hv1.Run(t, "ovn-vpc get chassis"), "hv4")
@@ -185,7 +186,7 @@ func (d *deployment) removeHypervisor(t *testing.T) {
 // runWithoutGatewayNode leaves out a central node that is a gateway chassis too. The run must also drain another host.
 func (d *deployment) runWithoutGatewayNode(t *testing.T) {
 	hosts.PowerOff(t, d.hv3)
-	d.hv2.Run(t, "echo true >/etc/ansible/facts.d/ovn_vpc_drained.fact")
+	d.playbook.control.Run(t, "touch cloud/secrets/hv2.drained")
 	output := d.Follow(t, "production.md", "Run the playbook while a central node is down")
 	assert.Contains(t, output, "this run has left out the central node hv3")
 	assert.Len(t, upgradeTask.FindAllString(output, -1), 2, "hv2 must be drained and undrained:\n%s", output)

@@ -9,9 +9,11 @@
 
 - name: Record that the drain is not the operator's
   ansible.builtin.copy:
-    content: "true\n"
-    dest: /etc/ansible/facts.d/ovn_vpc_drained.fact
-    mode: "644"
+    content: ""
+    dest: "{{ upgrade_drain_record }}"
+    mode: "600"
+  delegate_to: localhost
+  become: false
   when: upgrade_needs_drain
 
 # The uplink of the previous host may need a moment before it can take gateways.
@@ -67,6 +69,8 @@
 
 - name: Record that the drain has ended
   ansible.builtin.file:
-    path: /etc/ansible/facts.d/ovn_vpc_drained.fact
+    path: "{{ upgrade_drain_record }}"
     state: absent
+  delegate_to: localhost
+  become: false
   when: upgrade_needs_drain or upgrade_was_interrupted

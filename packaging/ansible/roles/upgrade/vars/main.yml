@@ -7,7 +7,9 @@ upgrade_units: >-
      + (['ovn-host', 'ovn-vpc-agent'] if ovn_vpc_is_hypervisor else []) }}
 upgrade_has_new_package: "{{ preflight_package.stdout == 'upgrade' }}"
 upgrade_has_new_ovn: "{{ upgrade_ovn.changed }}"
-upgrade_was_interrupted: "{{ ansible_local.ovn_vpc_drained is defined }}"
+# The record is on the control machine. Otherwise a compromised host could forge it, and end the operator's drain.
+upgrade_drain_record: "{{ ovn_vpc_secrets_dir | expanduser }}/{{ inventory_hostname }}.drained"
+upgrade_was_interrupted: "{{ upgrade_drain_record is exists }}"
 upgrade_disturbs_gateways: >-
   {{ upgrade_has_new_package or upgrade_has_new_ovn or upgrade_was_interrupted or 'ovn-host' in upgrade_outdated.stdout_lines }}
 
@@ -22,5 +24,5 @@ upgrade_was_drained: >-
      | selectattr('chassis', 'eq', inventory_hostname) | selectattr('reason', 'eq', 'maintenance') | list | length > 0 }}
 upgrade_needs_drain: "{{ upgrade_disturbs_gateways and upgrade_networks | length > 0 and (upgrade_was_interrupted or not upgrade_was_drained) }}"
 
-# "--wait hv" would also wait for a gateway chassis that is down.
-upgrade_wait: "{{ 'sb' if ovn_vpc_absent_central | intersect(ovn_vpc_gateways) else 'hv' }}"
+# "--wait hv" would also wait for a gateway chassis that --limit leaves out because it is down.
+upgrade_wait: "{{ 'sb' if ovn_vpc_gateways | difference(ansible_play_hosts_all) else 'hv' }}"

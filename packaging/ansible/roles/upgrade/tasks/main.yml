@@ -17,6 +17,17 @@
   changed_when: false
   check_mode: false
 
+# A new release needs another order of the hosts, and a conversion of the databases.
+- name: Check that the newer OVN packages are of the same release  # noqa: risky-shell-pipe
+  ansible.builtin.shell: |
+    releases=$(LC_ALL=C apt-cache policy ovn-common | awk '/Installed:|Candidate:/ {print substr($2, 1, 5)}' | uniq)
+    if [ "$(echo "$releases" | wc -l)" -gt 1 ]; then
+      echo "apt offers another release of OVN, which the playbook cannot install. See Upgrade OVN in docs/how-to/upgrade.md." >&2
+      exit 1
+    fi
+  when: ovn_vpc_upgrade_ovn | bool and not ansible_check_mode
+  changed_when: false
+
 - name: Look for newer OVN packages  # noqa: package-latest
   ansible.builtin.apt:
     name: "{{ ovn_vpc_ovn_packages }}"

@@ -86,6 +86,10 @@ func TestRoutedNetwork(t *testing.T) {
 		hv1.Reinstall(t)
 		hv1.Run(t, addAdmin)
 		site.Follow(t, "backup.md", "2b. Or take a backup")
+		hv1.Run(t, "truncate --size -100 /var/lib/ovn/ovnnb_db.db")
+		_, err := p.control.Try(p.command(""))
+		assert.ErrorContains(t, err, "is damaged. Copy the backup again")
+		site.Follow(t, "backup.md", "2b. Or take a backup")
 		assertNoWarning(t, site.Follow(t, "backup.md", "3. Run the playbook"))
 		checkTraffic(t)
 		hv1.Run(t, "ovn-vpc create attachment blog/web-2 --set tier=web --set chassis=hv2 --set plug.type=netns")
@@ -125,6 +129,16 @@ func TestRoutedNetwork(t *testing.T) {
 		site.Follow(t, "backup.md", "2b. Or take a backup")
 		assertNoWarning(t, site.Follow(t, "backup.md", "3. Run the playbook"))
 		checkTraffic(t)
+		hv2.Wait(t, "ip netns exec blog.web-2 ping -c1 -W2 203.0.113.1")
+	})
+
+	site.Step(t, "StartWithoutBackup", func(t *testing.T) {
+		hv1.Run(t, "ovn-vpc export blog >blog.yaml")
+		for _, node := range nodes {
+			node.Run(t, hosts.FindBlock(t, "backup.md", "1. Stop the remaining databases", "sh"))
+		}
+		p.run(t, "-e ovn_vpc_start_empty=true")
+		hv1.Run(t, "ovn-vpc apply -f blog.yaml")
 		hv2.Wait(t, "ip netns exec blog.web-2 ping -c1 -W2 203.0.113.1")
 	})
 }

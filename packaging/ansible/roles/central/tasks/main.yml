@@ -1,4 +1,14 @@
 ---
+# ovsdb-server would take a backup that was copied only in part for an empty database.
+- name: Check that the restored backup is complete
+  ansible.builtin.shell: |
+    if ! ovsdb-tool show-log /var/lib/ovn/ovnnb_db.db >/dev/null; then
+      echo "/var/lib/ovn/ovnnb_db.db is damaged. Copy the backup again, or take an older one." >&2
+      exit 1
+    fi
+  when: preflight_host.nb.kind == 'standalone' and preflight_host.sb.kind == 'none'
+  changed_when: false
+
 - name: Create or join the clusters
   ansible.builtin.shell: "{{ lookup('template', 'create-member.sh.j2') }}"  # noqa: command-instead-of-shell
   loop: "{{ central_databases | list }}"

@@ -63,6 +63,9 @@ ovn_vpc_backups: 14
 # Whether the hosts may get other CAs than they have. Set this with -e for one run, after a loss or theft of the secrets.
 ovn_vpc_replace_cas: false
 
+# Whether the central nodes may start with empty databases, which cuts off all guests. Set this with -e for one run, if you have no backup.
+ovn_vpc_start_empty: false
+
 # Whether the firewalls may close to a hypervisor that is registered with OVN, but missing from the inventory. Set this with -e for one run.
 ovn_vpc_cut_off_hypervisors: false
 

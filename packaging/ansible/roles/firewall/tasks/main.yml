@@ -13,6 +13,8 @@
   ansible.builtin.lineinfile:
     path: /etc/nftables.conf
     line: include "/etc/ovn-vpc/*.nft"
+    create: true
+    mode: "755"
 
 - name: Install the firewall's unit
   ansible.builtin.copy:

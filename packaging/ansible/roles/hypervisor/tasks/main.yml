@@ -39,7 +39,7 @@
   loop: [ovn-host, ovn-controller, ovn-vpc-agent]
 
 # ovn-controller refuses a southbound cluster that was rebuilt, because its Raft index is lower than before.
-# Each run does this, so that it also reaches a host that the restore has left out. It interrupts no traffic.
+# Each run does this, so that it also reaches a host that the restore has left out. It causes a full recompute, but interrupts no traffic.
 - name: Let ovn-controller accept a rebuilt southbound cluster
   ansible.builtin.command: ovn-appctl --timeout 120 -t ovn-controller sb-cluster-state-reset
   when: groups.central | length > 1

@@ -26,13 +26,16 @@ func controllerFeatures() map[string]string {
 	return map[string]string{"22.09": "mac-binding-timestamp", "23.09": "fdb-timestamp", "24.09": "ct-commit-to-zone"}
 }
 
-// leaksControllerMemory reports whether a version of OVN, such as 25.03.0, is older than 25.03.3.
+// leaksControllerMemory reports whether a version of OVN, such as 25.03.0, may have CVE-2026-5367 and CVE-2026-5265.
+// OVN's NEWS lists the fixes in 25.03.3, 25.09.3 and 26.03.1.
 func leaksControllerMemory(version string) bool {
-	var year, month, patch int
-	if _, err := fmt.Sscanf(version, "%d.%d.%d", &year, &month, &patch); err != nil {
+	var release string
+	var patch int
+	if _, err := fmt.Sscanf(version, "%5s.%d", &release, &patch); err != nil {
 		return false
 	}
-	return slices.Compare([]int{year, month, patch}, []int{25, 3, 3}) < 0
+	firstFixedPatch := map[string]int{"25.03": 3, "25.09": 3, "26.03": 1}
+	return release < "25.03" || patch < firstFixedPatch[release]
 }
 
 func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
@@ -56,8 +59,8 @@ func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
 	if hasTenants && leaksControllerMemory(version) {
 		// This is only a warning, because a distribution can fix the bugs without changing the version.
 		c.AddWarning("upgrade OVN on every hypervisor and central node, unless your packages have the fixes; see docs/how-to/upgrade.md",
-			"the server has tenants, and OVN %s is older than 25.03.3, so a guest can read the memory of ovn-controller "+
-				"(CVE-2026-5367, CVE-2026-5265)", version)
+			"the server has tenants, and on OVN %s a guest can read the memory of ovn-controller "+
+				"(CVE-2026-5367, CVE-2026-5265; fixed in 25.03.3, 25.09.3 and 26.03.1)", version)
 	}
 	features := controllerFeatures()
 	for _, chassis := range d.chassis {

@@ -23,6 +23,8 @@ func TestOldOVNCausesWarningOnlyWithTenants(t *testing.T) {
 		{"25.03.2", false, api.CheckOK},
 		{"25.03.3", true, api.CheckOK},
 		{"25.03.10", true, api.CheckOK},
+		{"25.09.2", true, api.CheckWarning},
+		{"26.03.0", true, api.CheckWarning},
 		{"26.03.1", true, api.CheckOK},
 	} {
 		global := &nbdb.NBGlobal{Options: map[string]string{"northd_internal_version": test.version + "-20.41.0-78.8"}}

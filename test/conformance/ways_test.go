@@ -196,7 +196,7 @@ func (o *outcome) addImpacts(impacts []api.Impact) {
 	}
 }
 
-var trafficLine = regexp.MustCompile(`(?m)^ *[-+~] .* -> .*$`)
+var trafficLine = regexp.MustCompile(`(?m)^ *([-+~] .* -> |note: ).*$`)
 
 func (o *outcome) addTraffic(text string) {
 	o.Traffic = append(o.Traffic, trafficLine.FindAllString(text, -1)...)

@@ -98,7 +98,7 @@
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.11], securityGroups: [db]}
   running: true
-  traffic: "- web -> db[db] all except tcp 5432"
+  traffic: "note: new guests (db-1) get all traffic"
 - put: SecurityGroup shop/db
   spec: {rules: [{protocol: tcp, ports: [5432, 6379], tiers: [web]}]}
   traffic: + web -> db[db] tcp 6379

@@ -3,14 +3,13 @@
 # It needs an empty sandbox:
 #
 #     ovn-vpc sandbox up && eval "$(ovn-vpc sandbox env)"
-#     test/upgrade/make-fixture.sh v0.1.0 [EXAMPLE...]
+#     test/upgrade/make-fixture.sh v0.1.0
 #
-# By default it applies all examples of that version. Name some if they conflict, or need a newer OVN.
+# Run it on the oldest supported OVN, because the test cannot use a fixture on an older OVN than its own.
 set -euo pipefail
 cd "$(dirname "$0")"
 here=$PWD
-revision=${1:?usage: make-fixture.sh TAG_OR_COMMIT [EXAMPLE...]}
-shift
+revision=${1:?usage: make-fixture.sh TAG_OR_COMMIT}
 : "${OVN_NB_DB:?start a sandbox first}"
 if [ -n "$(ovn-nbctl list Copp)" ]; then
 	echo "make-fixture.sh: the database in OVN_NB_DB is not empty" >&2
@@ -25,10 +24,10 @@ go build -o ovn-vpc ./cmd/ovn-vpc
 export OVN_VPC_SERVER='' SUDO_USER=alice
 
 mkdir fixture
-[ $# -gt 0 ] || set -- $(ls examples)
-for file in $(cd examples && find "$@" -name '*.yaml' | sort); do
-	echo "--- # examples/$file"
-	grep -v '^#' "examples/$file"
+# The two routed examples use the same physical network as public-web. allocated-1.yaml has a routed network instead.
+for file in $(find examples -name '*.yaml' ! -path '*/bgp-fabric/*' ! -path '*/routed-block/*' | sort); do
+	echo "--- # $file"
+	grep -v '^#' "$file"
 done >fixture/examples.yaml
 ./ovn-vpc apply -f fixture/examples.yaml
 for file in "$here"/testdata/allocated-*.yaml; do

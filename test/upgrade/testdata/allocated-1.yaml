@@ -76,3 +76,48 @@ apiVersion: ovn-vpc/v1
 kind: LoadBalancer
 metadata: {name: ntp, vpc: allocated}
 spec: {scheme: public, listeners: [{protocol: udp, port: 123}], backends: [app-1, app-2]}
+---
+apiVersion: ovn-vpc/v1
+kind: ExternalNetwork
+metadata: {name: allocated-routed}
+spec:
+  mode: routed
+  physicalNetwork: physnet8
+  cidrs: [198.18.1.0/24, "2001:db8:908::/64"]
+  blockedPrefixes: [192.0.2.0/24, "2001:db8:2::/48"]
+  chassis: [hv1, hv2, hv3]
+---
+apiVersion: ovn-vpc/v1
+kind: VPC
+metadata: {name: allocated-routed}
+spec: {cidrs: [10.201.0.0/16]}
+---
+apiVersion: ovn-vpc/v1
+kind: Tier
+metadata: {name: app, vpc: allocated-routed}
+spec: {cidrs: [10.201.1.0/24], acl: default-allow}
+---
+apiVersion: ovn-vpc/v1
+kind: Gateway
+metadata: {name: internet, vpc: allocated-routed}
+spec: {network: allocated-routed}
+---
+apiVersion: ovn-vpc/v1
+kind: SecurityGroup
+metadata: {name: web, vpc: allocated-routed}
+spec: {rules: [{protocol: tcp, ports: [443], cidrs: [0.0.0.0/0]}]}
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata: {name: app-1, vpc: allocated-routed}
+spec: {tier: app, securityGroups: [web]}
+---
+apiVersion: ovn-vpc/v1
+kind: FloatingIP
+metadata: {name: app-1, vpc: allocated-routed}
+spec: {attachment: app-1}
+---
+apiVersion: ovn-vpc/v1
+kind: Expectation
+metadata: {name: no-ssh, vpc: allocated-routed}
+spec: {from: outside, to: group/web, traffic: tcp/22, expect: deny}

@@ -59,7 +59,7 @@ spec:
   vlan: 700
   cidrs: [192.0.2.32/27]
   dnsServers: [198.51.100.53] # every hypervisor must reach them
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: Gateway
@@ -206,7 +206,7 @@ spec:
   physicalNetwork: physnet1
   vlan: 60
   cidrs: [198.51.100.0/24]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: Gateway
@@ -321,7 +321,7 @@ spec:
   physicalNetwork: physnet1 # as in ovn-bridge-mappings on the chassis
   vlan: 800
   cidrs: [192.0.2.192/26] # the upstream router has the first address
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: VPC
@@ -442,7 +442,7 @@ spec:
   vlan: 400
   cidrs: [198.51.100.0/29]
   pools: [198.51.100.2-198.51.100.3]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: VPC
@@ -626,7 +626,7 @@ spec:
   vlan: 200
   cidrs: [192.168.200.0/24, "2001:db8:200::/64"]
   pools: [192.168.200.10-192.168.200.99, "2001:db8:200::10-2001:db8:200::99"]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
   # VPCs can route only these addresses to the network without NAT.
   routablePrefixes: [10.110.0.0/16, "2001:db8:110::/48"]
   vpcs: [erp]
@@ -691,7 +691,7 @@ spec:
   vlan: 500
   cidrs: [192.0.2.64/26] # the upstream router has the first address
   pools: [192.0.2.70-192.0.2.120]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 --- # examples/public-failover/vpc.yaml
 apiVersion: ovn-vpc/v1
 kind: VPC
@@ -763,12 +763,12 @@ spec:
   cidrs: [203.0.113.0/24] # the upstream router has the first address
   pools: [203.0.113.10-203.0.113.200]
   dnsServers: [203.0.113.1] # every hypervisor must reach them
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 --- # examples/public-web/services.yaml
 apiVersion: ovn-vpc/v1
 kind: Gateway
 metadata: {name: internet, vpc: site}
-spec: {network: public, addresses: [203.0.113.10], chassis: [hv3, hv2]}
+spec: {network: public, addresses: [203.0.113.10], chassis: [hv3, hv2, hv1]}
 ---
 apiVersion: ovn-vpc/v1
 kind: FloatingIP
@@ -1128,7 +1128,7 @@ spec:
   physicalNetwork: physnet1
   vlan: 300
   cidrs: [192.0.2.128/25]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 --- # examples/vpn/vpc.yaml
 apiVersion: ovn-vpc/v1
 kind: VPC

@@ -35,6 +35,18 @@ spec:
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
 metadata:
+  name: allocated-routed
+spec:
+  mode: routed
+  physicalNetwork: physnet8
+  mtu: 1500
+  cidrs: [198.18.1.0/24, '2001:db8:908::/64']
+  chassis: [hv1, hv2, hv3]
+  blockedPrefixes: [192.0.2.0/24, '2001:db8:2::/48']
+---
+apiVersion: ovn-vpc/v1
+kind: ExternalNetwork
+metadata:
   name: allocated-v6
 spec:
   mode: bridged
@@ -59,7 +71,7 @@ spec:
   cidrs: [192.0.2.32/27]
   gatewayAddresses: [192.0.2.33]
   dnsServers: [198.51.100.53]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
@@ -72,7 +84,7 @@ spec:
   mtu: 1500
   cidrs: [192.0.2.192/26]
   gatewayAddresses: [192.0.2.193]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
@@ -86,7 +98,7 @@ spec:
   cidrs: [192.168.200.0/24, '2001:db8:200::/64']
   gatewayAddresses: [192.168.200.1, '2001:db8:200::1']
   pools: [192.168.200.10-192.168.200.99, '2001:db8:200::10-2001:db8:200::99']
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
   routablePrefixes: [10.110.0.0/16, '2001:db8:110::/48']
   vpcs: [erp]
 ---
@@ -102,7 +114,7 @@ spec:
   cidrs: [192.0.2.64/26]
   gatewayAddresses: [192.0.2.65]
   pools: [192.0.2.70-192.0.2.120]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
@@ -115,7 +127,7 @@ spec:
   mtu: 1500
   cidrs: [198.51.100.0/24]
   gatewayAddresses: [198.51.100.1]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
@@ -129,7 +141,7 @@ spec:
   cidrs: [198.51.100.0/29]
   gatewayAddresses: [198.51.100.1]
   pools: [198.51.100.2-198.51.100.3]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
@@ -143,7 +155,7 @@ spec:
   gatewayAddresses: [203.0.113.1]
   dnsServers: [203.0.113.1]
   pools: [203.0.113.10-203.0.113.200]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: ExternalNetwork
@@ -156,7 +168,7 @@ spec:
   mtu: 1500
   cidrs: [192.0.2.128/25]
   gatewayAddresses: [192.0.2.129]
-  chassis: [hv2, hv3]
+  chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
 kind: VPC
@@ -173,6 +185,15 @@ metadata:
   name: allocated
 spec:
   cidrs: [10.200.0.0/16, 'fd00:200::/48']
+  distributedRouting: true
+  mtu: 1442
+---
+apiVersion: ovn-vpc/v1
+kind: VPC
+metadata:
+  name: allocated-routed
+spec:
+  cidrs: [10.201.0.0/16]
   distributedRouting: true
   mtu: 1442
 ---
@@ -932,6 +953,19 @@ spec:
 apiVersion: ovn-vpc/v1
 kind: Tier
 metadata:
+  name: app
+  vpc: allocated-routed
+spec:
+  cidrs: [10.201.1.0/24]
+  gatewayAddresses: [10.201.1.1]
+  acl: default-allow
+  dhcp:
+    enabled: true
+    leaseTime: 3600
+---
+apiVersion: ovn-vpc/v1
+kind: Tier
+metadata:
   name: api
   vpc: billing
 spec:
@@ -1430,6 +1464,18 @@ spec:
 apiVersion: ovn-vpc/v1
 kind: SecurityGroup
 metadata:
+  name: web
+  vpc: allocated-routed
+spec:
+  rules:
+    - direction: ingress
+      protocol: tcp
+      ports: [443]
+      cidrs: [0.0.0.0/0]
+---
+apiVersion: ovn-vpc/v1
+kind: SecurityGroup
+metadata:
   name: db
   vpc: forum
 spec:
@@ -1522,6 +1568,20 @@ spec:
   mac: 0a:58:0a:c8:01:59
   interfaceID: allocated/app-3
   portSecurity: true
+  enabled: true
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata:
+  name: app-1
+  vpc: allocated-routed
+spec:
+  tier: app
+  addresses: [10.201.1.232]
+  mac: 0a:58:0a:c9:01:e8
+  interfaceID: allocated-routed/app-1
+  portSecurity: true
+  securityGroups: [web]
   enabled: true
 ---
 apiVersion: ovn-vpc/v1
@@ -2380,6 +2440,18 @@ apiVersion: ovn-vpc/v1
 kind: Gateway
 metadata:
   name: internet
+  vpc: allocated-routed
+spec:
+  network: allocated-routed
+  type: public
+  addresses: [198.18.1.246, '2001:db8:908::688a:85f6']
+  mac: 0e:5a:c6:12:01:f6
+  snat: true
+---
+apiVersion: ovn-vpc/v1
+kind: Gateway
+metadata:
+  name: internet
   vpc: clinic
 spec:
   network: internet
@@ -2451,7 +2523,7 @@ spec:
   addresses: [203.0.113.10]
   mac: 0e:5a:cb:00:71:0a
   snat: true
-  chassis: [hv3, hv2]
+  chassis: [hv3, hv2, hv1]
 ---
 apiVersion: ovn-vpc/v1
 kind: Gateway
@@ -2497,6 +2569,17 @@ spec:
   address: 198.18.0.30
   gateway: internet
   network: allocated
+---
+apiVersion: ovn-vpc/v1
+kind: FloatingIP
+metadata:
+  name: app-1
+  vpc: allocated-routed
+spec:
+  address: 198.18.1.184
+  attachment: app-1
+  gateway: internet
+  network: allocated-routed
 ---
 apiVersion: ovn-vpc/v1
 kind: FloatingIP
@@ -2697,6 +2780,17 @@ spec:
         address: 10.100.1.121
   gateway: internet
   network: public
+---
+apiVersion: ovn-vpc/v1
+kind: Expectation
+metadata:
+  name: no-ssh
+  vpc: allocated-routed
+spec:
+  from: outside
+  to: group/web
+  traffic: tcp 22
+  expect: deny
 ---
 apiVersion: ovn-vpc/v1
 kind: Expectation

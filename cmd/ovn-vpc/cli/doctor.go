@@ -24,7 +24,7 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     northd           ovn-northd processes changes (only a warning while it is busy)
     versions         OVN and the storage format are supported, and no ovn-controller
                      is known to be older than ovn-northd; a server with tenants
-                     warns if OVN is older than 25.03.3
+                     warns if OVN lacks the fixes of 25.03.3, 25.09.3 or 26.03.1
     chassis          all chassis (hypervisors) respond, share a tunnel type and have
                      ovn-monitor-all=true, and each chassis that a spec names exists
     datapaths        no agent reports that Open vSwitch forwards nothing, that a tunnel

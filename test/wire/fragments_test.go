@@ -90,7 +90,7 @@ func (w *wireLab) testFragmentsToDeniedPort(t *testing.T) {
 			for _, from := range []*guest{w.web1, w.db1} {
 				for _, to := range []*guest{w.app1, w.app2} {
 					if stateless && from == w.web1 && to == w.app1 && !labtest.KernelDatapath() {
-						continue // a known leak of the userspace datapath: see docs/reference/packet-flow.md
+						continue // a known leak of the userspace datapath: see docs/reference/known-issues.md
 					}
 					for _, f := range []family{ipv4, ipv6} {
 						parts := w.newFragments(from, to, f, "udp", 22)

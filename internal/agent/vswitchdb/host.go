@@ -3,9 +3,11 @@ package vswitchdb
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // DefaultBridge is the integration bridge unless external_ids:ovn-bridge names another (ovn-controller(8)).
@@ -45,7 +47,12 @@ func ProbeBridge(ctx context.Context, remote, bridge string) error {
 	if !isKnown {
 		return nil
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	// ovs-vswitchd logs a warning for each connection that ends without an OpenFlow handshake. A datagram
+	// socket opens none: the kernel answers EPROTOTYPE if a process still has the stream socket (unix(7)).
+	conn, err := new(net.Dialer).DialContext(ctx, "unixgram", socket)
+	if errors.Is(err, syscall.EPROTOTYPE) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}

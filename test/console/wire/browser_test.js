@@ -117,7 +117,11 @@ scenario("drops can be filtered and paused", "vpcs/shop/topology?select=Attachme
 
 scenario("rules show hits", "vpcs/shop/topology?select=ACL/db", async (page) => {
   for (let i = 0; i < 3; i++) connect("app-1", "10.10.3.11:5432");
-  await repeatUntil(row(page, "from tier app").getByText(/^3 connections/), () => page.reload());
+  await repeatUntil(row(page, "from tier app").getByText(/^3 connections/), async () => {
+    await page.reload();
+    // On a busy host, loading the hits takes longer than one attempt.
+    await row(page, "from tier app").locator(".hits").waitFor();
+  });
   await see(row(page, "from tier app"), "since");
   await see(row(page, "reject"), /\d packets?/);
   await see(rule(page, "ACL db: egress", "default"), /\d packets/);

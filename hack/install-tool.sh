@@ -48,5 +48,6 @@ curl --fail --silent --show-error --location --proto '=https' --retry 3 --output
 sha256sum --check --quiet <<<"$sha256  $dir/$package.conda"
 
 # A conda package is a zip file with two compressed tar files. The programs need only the C libraries.
-unzip -p "$dir/$package.conda" "pkg-$package.tar.zst" | tar -x --zstd --no-same-owner -C "$dir" "bin/$program"
+# Without --touch, the program would be older than the Makefile, and make would compile it again.
+unzip -p "$dir/$package.conda" "pkg-$package.tar.zst" | tar -x --zstd --no-same-owner --touch -C "$dir" "bin/$program"
 mv "$dir/bin/$program" "bin/$program"

@@ -2,6 +2,8 @@ module github.com/ovn-vpc/ovn-vpc/cmd/terraform-provider-ovnvpc
 
 go 1.26.0
 
+toolchain go1.26.12
+
 // The provider normalizes specs with the same code as the server of its commit.
 replace github.com/ovn-vpc/ovn-vpc => ../..
 

@@ -148,10 +148,7 @@ func (w *walker) leaveGateway(out *routerPort, p match.Packet) api.Outcome {
 	if outcome, stopped := w.filterRoutedPacket(out.peer, p); stopped {
 		return outcome
 	}
-	if w.verdict.Replied {
-		return api.OutcomeAnswered
-	}
-	return api.OutcomeForwarded
+	return w.verdict.outcomeOfLeaving()
 }
 
 // UpstreamMAC returns the MAC that traces use for any host outside the VPC.

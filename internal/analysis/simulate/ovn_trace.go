@@ -81,7 +81,7 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		v = o.ParseSummary(summary, p.Inport)
 		out := o.Network.routerPorts[v.lastPort]
 		if v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
-			v.Outcome = api.OutcomeForwarded // a router with a gateway learns the peer's MAC only with the first packet
+			v.Outcome = v.outcomeOfLeaving() // a router with a gateway learns the peer's MAC only with the first packet
 		}
 		v.checkedPort = findCheckedPort(summary)
 		if len(v.candidates) == 0 { // otherwise only compareBackend knows the destination

@@ -88,11 +88,8 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 	if out.isExternal() {
 		return w.leaveGateway(out, p)
 	}
-	if out.peering && w.verdict.Replied {
-		return api.OutcomeAnswered
-	}
 	if out.peering {
-		return api.OutcomeForwarded // the peer's rows are not part of this network
+		return w.verdict.outcomeOfLeaving() // the peer's rows are not part of this network
 	}
 	to := out.findNeighbor(nextHop)
 	switch holder := w.findHolder(out, nextHop); {

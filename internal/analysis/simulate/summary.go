@@ -72,14 +72,11 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 			return v
 		case inRouter && generatesReply(line):
 			v.Replied = true
-		case v.Replied && o.leavesGateway(line):
-			v.Outcome = api.OutcomeAnswered
-			return v
 		case v.Replied && tracked && startsEgress(line, sender):
 			v.Outcome = api.OutcomeAnswered
 			return v
 		case o.leavesGateway(line) || o.reachesPeer(line):
-			v.Outcome = api.OutcomeForwarded
+			v.Outcome = v.outcomeOfLeaving()
 			return v
 		case strings.HasPrefix(line, "ingress("):
 			v.inports = append(v.inports, parseInport(line))

@@ -62,6 +62,14 @@ type Verdict struct {
 	filtersReset bool // a guest's rules apply to the router's TCP reset or SCTP abort
 }
 
+// outcomeOfLeaving returns the outcome if the packet, or the router's reply to it, leaves through a gateway or a peering.
+func (v Verdict) outcomeOfLeaving() api.Outcome {
+	if v.Replied {
+		return api.OutcomeAnswered
+	}
+	return api.OutcomeForwarded
+}
+
 // PortSecurity is the Reason for a packet that port security drops.
 const PortSecurity = "port security"
 

@@ -151,3 +151,37 @@ func validateProbeSources(v *Validator, r *Resource, s *LoadBalancerSpec) {
 		}
 	}
 }
+
+// warnAboutSharedProbes finds a load balancer that checks the same backend port with other settings. OVN has one monitor
+// for that port, and gives it the settings of either. An error would make it impossible to change them one after the other.
+func warnAboutSharedProbes(v *Validator, r *Resource, s *LoadBalancerSpec) {
+	if s.HealthCheck == nil || !isInput(r) {
+		return
+	}
+	isBackend := map[string]bool{}
+	for _, name := range s.Backends {
+		isBackend[name] = true
+	}
+	for _, other := range List(v.view, r.Scope(), KindLoadBalancer) {
+		spec := other.Spec.(*LoadBalancerSpec)
+		if !isValid(other, "spec") || spec.HealthCheck == nil || spec.HealthCheck.hasSettingsOf(s.HealthCheck) {
+			continue
+		}
+		sharesBackend := slices.ContainsFunc(spec.Backends, func(name string) bool { return isBackend[name] })
+		if sharesBackend && spec.Address.Is6() == s.Address.Is6() && slices.ContainsFunc(spec.Listeners, s.hasTargetOf) {
+			v.warn(fieldRef{r, "spec.healthCheck"},
+				fmt.Sprintf("%s checks the same backend and port with other settings, and OVN may use either for both", other.ID()),
+				"use the same interval, timeout and thresholds")
+			return
+		}
+	}
+}
+
+func (h *HealthCheck) hasSettingsOf(other *HealthCheck) bool {
+	return h.Interval == other.Interval && h.Timeout == other.Timeout &&
+		h.HealthyThreshold == other.HealthyThreshold && h.UnhealthyThreshold == other.UnhealthyThreshold
+}
+
+func (s *LoadBalancerSpec) hasTargetOf(other Listener) bool {
+	return slices.ContainsFunc(s.Listeners, func(l Listener) bool { return l.Protocol == other.Protocol && l.TargetPort == other.TargetPort })
+}

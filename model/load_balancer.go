@@ -274,6 +274,7 @@ func (s *LoadBalancerSpec) validateRelations(v *Validator, r *Resource) {
 		validateVirtualAddress(v, fieldRef{r, "spec.address"}, s.Address, s.Tier)
 	}
 	validateProbeSources(v, r, s)
+	warnAboutSharedProbes(v, r, s)
 	validateService(v, r)
 }
 

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -215,12 +216,30 @@ func (w *randomWalk) recordChange(description string, recomputes int) {
 }
 
 func (w *randomWalk) check() {
-	if differences := w.recompute(); differences != nil {
+	if differences := slices.DeleteFunc(w.recompute(), w.isAmbiguousInterval); len(differences) > 0 {
 		w.t.Errorf("after these changes:\n%s\na recompute has changed the southbound database:\n%s",
 			strings.Join(w.unchecked, "\n"), strings.Join(differences, "\n"))
 	}
 	w.unchecked = nil
 }
+
+// isAmbiguousInterval reports whether a difference is the interval of a monitor, in a VPC whose two load balancers
+// disagree on it. If they share the monitor, ovn-northd may take either interval, and the plan warns about that.
+func (w *randomWalk) isAmbiguousInterval(difference string) bool {
+	match := intervalDifference.FindStringSubmatch(difference)
+	if match == nil {
+		return false
+	}
+	intervals := map[any]bool{}
+	for id, spec := range w.specs {
+		if check, ok := spec["healthCheck"].(map[string]any); ok && id.VPC == match[1] {
+			intervals[check["interval"]] = true
+		}
+	}
+	return len(intervals) > 1
+}
+
+var intervalDifference = regexp.MustCompile(`^[-+] Service_Monitor (\w+)/\S+: options: interval=\d+$`)
 
 // tryRandomChange edits one resource, or sometimes several resources of a VPC together.
 func (w *randomWalk) tryRandomChange() bool {

@@ -26,6 +26,7 @@ type call struct {
 	client, server api.ConnectionEndpoint // without attachments and tiers
 	packet         traffic.Packet
 	serverPort     uint16 // after destination NAT
+	isProxied      bool   // the next hop of a tier route answers the call itself
 }
 
 // callResult says what becomes of a call under one policy.
@@ -231,6 +232,9 @@ func (e *callEvaluator) listPaths(result *callResult, c call, from, to *endpoint
 	legs = slices.DeleteFunc(legs, func(leg connection) bool {
 		return leg.headers.Empty() || !leg.from.srcAddrs.addrs.Contains(c.client.Address) || iputil.IsEmpty(leg.to.dstAddrs.addrs)
 	})
+	if c.isProxied { // no leg starts at the next hop
+		return joinLegs(slices.DeleteFunc(legs, func(leg connection) bool { return leg.sender != "" }))
+	}
 	// A call to a service is balanced before a tier route can take it.
 	front := e.frontends[to.address]
 	isBalanced := front != nil && front.balanced.Contains(c.packet)

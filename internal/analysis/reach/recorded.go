@@ -99,10 +99,20 @@ func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 // checkCall is listDenials for one call.
 func (c recordedChecker) checkCall(call call) []denial {
 	before := c.before.evaluate(call)
-	if reason, isLost := c.findLostEnd(call); isLost {
-		return c.compareResults(call, before, callResult{losses: []string{reason}})
+	denials := c.compareResults(call, before, c.evaluateAfter(call))
+	if len(denials) > 0 || slices.ContainsFunc(before.paths, callPath.allowsReply) {
+		return denials
 	}
-	return c.compareResults(call, before, c.after.evaluate(call))
+	// The server cannot answer the call, but a transparent proxy on the way can.
+	call.isProxied = true
+	return c.compareResults(call, c.before.evaluate(call), c.evaluateAfter(call))
+}
+
+func (c recordedChecker) evaluateAfter(call call) callResult {
+	if reason, isLost := c.findLostEnd(call); isLost {
+		return callResult{losses: []string{reason}}
+	}
+	return c.after.evaluate(call)
 }
 
 // compareResults returns the reasons why some packets of a call get through only before the change.

@@ -352,6 +352,43 @@ func TestFindDeniedJudgesEveryPath(t *testing.T) {
 	}
 }
 
+// The next hop may not send the call on, but it can answer the call itself, as a transparent proxy does.
+func TestFindDeniedForAProxyThatMayNotReachTheServer(t *testing.T) {
+	const guarded = "[10.0.4.0/24], acl: default-allow"
+	proxy := []string{"ACL v/edge: defaults: {ingress: allow, egress: allow}", "ACL v/edge: defaults: {ingress: allow, egress: deny}"}
+	recorded := map[string]api.Connection{"proxied": listRecorded()["firewalled"]}
+	for name, c := range map[string]struct {
+		change []string
+		want   string
+	}{
+		"proxy cannot receive": {[]string{"ingress: allow, egress: deny", "ingress: deny, egress: deny"}, "edge/ingress default"},
+		"client cannot send":   {[]string{guarded, "[10.0.4.0/24], acl: default-deny"}, "default-deny/egress default"},
+		"proxy is disabled":    {[]string{"v/fw: ", "v/fw: enabled: false, "}, "next hop fw of route inspect is disabled"},
+		"harmless group":       {[]string{"[10.0.4.11]", "[10.0.4.11], securityGroups: [closed]"}, ""},
+		"proxy is renamed":     {[]string{"fw", "squid"}, ""},
+		"direct access":        {[]string{"Route v/inspect", "#Route v/inspect"}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Equal(t, c.want, findReasons(t, recordedSpecs, proxy, c.change, recorded)["proxied"])
+		})
+	}
+}
+
+// The server accepts only the proxy's own address, so the connections from outside end at the proxy.
+func TestFindDeniedForAReverseProxy(t *testing.T) {
+	specs := recordedSpecs + `
+ACL v/guarded: rules: [{number: 1, cidrs: [10.0.3.11/32]}]
+FloatingIP v/job: address: 203.0.113.11, attachment: job`
+	onlyFromProxy := []string{"[10.0.4.0/24], acl: default-allow", "[10.0.4.0/24], acl: guarded"}
+	c := listRecorded()["floating"]
+	c.Server = api.ConnectionEndpoint{Address: netip.MustParseAddr("10.0.4.11"), Attachment: "fw", Tier: "edge"}
+	recorded := map[string]api.Connection{"proxied": c}
+
+	closeProxy := []string{"ACL v/edge: defaults: {ingress: allow", "ACL v/edge: defaults: {ingress: deny"}
+	require.Equal(t, "edge/ingress default", findReasons(t, specs, onlyFromProxy, closeProxy, recorded)["proxied"])
+	require.Empty(t, findReasons(t, specs, onlyFromProxy, []string{"10.0.3.11/32", "10.0.3.0/24"}, recorded))
+}
+
 func TestFindDeniedWhenTheVPCTakesTheAddressOfAClient(t *testing.T) {
 	before := buildRecordedPolicy(t, recordedSpecs)
 	after := buildRecordedPolicy(t, recordedSpecs+"\nFloatingIP v/new: address: 203.0.113.99, attachment: app-2")

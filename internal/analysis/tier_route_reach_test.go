@@ -208,3 +208,21 @@ func TestPlanOmitsTrafficThatMovesBetweenARouteAndATierRoute(t *testing.T) {
 	require.NotContains(t, text, "app -> dmz")
 	require.Contains(t, text, "+ ops -> dmz tcp 22, 80, 443 to 172.24.0.0/16 ")
 }
+
+func TestPlanComparesEachFirewallOfAPairWithItself(t *testing.T) {
+	spec := shopWithFirewall("") +
+		document("SecurityGroup", "shop", "ssh", "rules: [{direction: ingress, protocol: tcp, ports: [22]}]") +
+		document("Attachment", "shop", "fw-2", "tier: dmz, allowedAddresses: [0.0.0.0/0], securityGroups: [ssh]") +
+		document("VirtualIP", "shop", "fw", "tier: dmz, attachments: [fw, fw-2]") +
+		document("Route", "shop", "inspect", "destination: 0.0.0.0/0, tiers: [app], nextHops: [{virtualIP: fw}]")
+	_, routed := previewPolicy(t, spec+document("Route", "shop", "office", "destination: 172.24.0.0/16, nextHops: [{virtualIP: fw}]"))
+	_, diverted := previewPolicy(t, spec)
+
+	text := must(reach.Diff(t.Context(), routed, diverted, api.EndpointTier)).String()
+	require.NotContains(t, text, "app -> dmz", "each firewall gets the same packets in both states")
+	require.Contains(t, text, "- ops -> dmz[ssh] tcp 22 to 172.24.0.0/16\n")
+
+	text = must(reach.Diff(t.Context(), diverted, routed, api.EndpointTier)).String()
+	require.NotContains(t, text, "app -> dmz")
+	require.Contains(t, text, "+ ops -> dmz[ssh] tcp 22 to 172.24.0.0/16 ")
+}

@@ -158,7 +158,7 @@ func isSameGuest(from, to *endpoint) bool {
 //
 // The endpoints belong to immutable policies, so a pair with fewer addresses holds copies of them.
 func matchClasses(before, after []*endpoint) []*endpointVersions {
-	return separateMovedAddresses(matchEndpoints(before, after))
+	return separateMovedAddresses(matchEndpoints(before, after), (*endpoint).overlaps)
 }
 
 // matchRoutedClasses is matchClasses for the addresses behind next hops, which can also move between a Route and a tier route.
@@ -167,11 +167,14 @@ func (v *endpointVersions) matchRoutedClasses() []*endpointVersions {
 	for _, f := range traffic.Families() {
 		pairs = append(pairs, matchEndpoints(v.before.listDiverted(f), v.after.listDiverted(f))...)
 	}
-	return separateMovedAddresses(pairs)
+	// Next hops of several classes can get the same addresses. A class that keeps them is compared only with itself.
+	staysInClass := func(gained, lost *endpoint) bool { return gained.class == lost.class && gained.overlaps(lost) }
+	pairs = separateMovedAddresses(pairs, staysInClass)
+	return separateMovedAddresses(pairs, (*endpoint).overlaps)
 }
 
 // separateMovedAddresses adds a pair for the addresses that move from one of the pairs to another.
-func separateMovedAddresses(pairs []*endpointVersions) []*endpointVersions {
+func separateMovedAddresses(pairs []*endpointVersions, isMove func(gained, lost *endpoint) bool) []*endpointVersions {
 	if len(pairs) < 2 {
 		return pairs // there is no other class to move to
 	}
@@ -190,7 +193,7 @@ func separateMovedAddresses(pairs []*endpointVersions) []*endpointVersions {
 	// Addresses that one class loses and another gains leave both pairs, and form a new one.
 	for _, gain := range gains {
 		for _, loss := range losses {
-			if !gain.part.overlaps(loss.part) {
+			if !isMove(gain.part, loss.part) {
 				continue
 			}
 			moved := pairMovedAddresses(loss.part, gain.part)

@@ -145,8 +145,8 @@ func (o *OVN) isUnresolvedHairpin(got Verdict, dst netip.Addr) bool {
 // compareBackend repeats a trace until ovn-trace, which chooses at random, selects the wanted
 // backend. Its option --lb-dst is of no use, because it translates packets to any destination.
 //
-// Only the output port reveals the choice. If the packet is dropped before that, any attempt that
-// ends at the same port with the same outcome counts.
+// Only the output port and the next hop reveal the choice. If the packet is dropped before that, any
+// attempt that ends at the same port with the same outcome counts.
 func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 	backend := want.Target().String()
 	var got Verdict
@@ -174,11 +174,12 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 		if o.Network.switchPorts[got.lastPort] == nil {
 			got.lastPort = "" // not a guest
 		}
-		if got.lastPort != want.lastPort {
+		reachedGuest := got.lastPort != ""
+		reachedNextHop := reachedGuest && got.NextHop != want.NextHop
+		if got.lastPort != want.lastPort || reachedNextHop {
 			continue // another backend
 		}
-		agrees := want.Agrees(got)
-		if reachedGuest := got.lastPort != ""; reachedGuest || agrees {
+		if agrees := want.Agrees(got); reachedGuest || agrees {
 			return Comparison{Verdict: got, Agrees: agrees}, nil
 		}
 	}

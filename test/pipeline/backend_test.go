@@ -1,0 +1,46 @@
+package pipeline_test
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+)
+
+// The firewall is a backend, and also gets the packets for the other backend. Both paths end at its port.
+func TestCrossCheckOfABackendThatIsTheNextHopOfAnother(t *testing.T) {
+	env := newTestEnv(t)
+	ports := env.applyFixture(t,
+		oracle.NewDocument("ExternalNetwork", "", "public", oracle.Document{
+			"physicalNetwork": "public", "cidrs": []string{"203.0.113.0/24"}, "chassis": []string{"hv1"},
+		}),
+		oracle.NewDocument("Gateway", "v", "public", oracle.Document{"network": "public"}),
+		oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "default-allow"}),
+		oracle.NewDocument("Attachment", "v", "fw", oracle.Document{"tier": "d", "allowedAddresses": []string{"0.0.0.0/0"}}),
+		oracle.NewDocument("Route", "v", "inspect", oracle.Document{
+			"destination": "0.0.0.0/0", "tiers": []string{"b"}, "nextHops": []oracle.Document{{"attachment": "fw"}},
+		}),
+		oracle.NewDocument("LoadBalancer", "v", "www", oracle.Document{
+			"scheme": "public", "address": "203.0.113.50", "backends": []string{"b1", "fw"}, "listeners": []oracle.Document{{"port": 80}},
+		}))
+	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
+
+	// ovn-trace selects a backend at random, so it takes several packets to see them in both orders.
+	for i := range uint16(10) {
+		syn := ports.buildPacket(probe{
+			From: "public", Frame: toGateway, Src: netip.MustParseAddr("198.51.100.7"), Dst: netip.MustParseAddr("203.0.113.50"),
+			TTL: 64, Proto: 6, SrcPort: 40000 + i, DstPort: 80,
+		})
+		for backend := range 2 {
+			walked, err := ports.network.Walk(simulate.WalkOptions{Port: syn.Inport, Backend: backend}, syn)
+			require.NoError(t, err)
+			require.Equal(t, []string{"v/fw"}, walked.Ports)
+			got, err := ovn.Compare(syn, walked)
+			require.NoError(t, err)
+			require.True(t, got.Agrees, "backend %s: ovn-trace: %s %s", walked.Target(), got.Verdict.Outcome, got.Skipped)
+		}
+	}
+}

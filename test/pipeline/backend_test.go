@@ -44,3 +44,24 @@ func TestCrossCheckOfABackendThatIsTheNextHopOfAnother(t *testing.T) {
 		}
 	}
 }
+
+// A private gateway has its own router. Its next hop is the VPC's router, whichever backend it selects.
+func TestCrossCheckOfABackendBehindAPrivateGateway(t *testing.T) {
+	env := newTestEnv(t)
+	ports := env.applyFixture(t, append(privateGatewayDocuments(),
+		oracle.NewDocument("LoadBalancer", "v", "api", oracle.Document{
+			"scheme": "internal", "tier": "b", "address": "10.0.2.100", "backends": []string{"b1"}, "listeners": []oracle.Document{{"port": 80}},
+		}))...)
+	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
+
+	syn := ports.buildPacket(probe{
+		From: "private", Frame: toGateway, Src: netip.MustParseAddr("10.6.0.9"), Dst: netip.MustParseAddr("10.0.2.100"),
+		TTL: 64, Proto: 6, SrcPort: 40000, DstPort: 80,
+	})
+	walked, err := ports.network.Walk(simulate.WalkOptions{Port: syn.Inport}, syn)
+	require.NoError(t, err)
+	require.Equal(t, []string{"v/b1"}, walked.Ports)
+	got, err := ovn.Compare(syn, walked)
+	require.NoError(t, err)
+	require.True(t, got.Agrees, "ovn-trace: %s %s", got.Verdict.Outcome, got.Skipped)
+}

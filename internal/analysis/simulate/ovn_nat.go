@@ -175,7 +175,7 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 			got.lastPort = "" // not a guest
 		}
 		reachedGuest := got.lastPort != ""
-		reachedNextHop := reachedGuest && got.NextHop != want.NextHop
+		reachedNextHop := reachedGuest && got.NextHop.IsValid() && !got.Replied
 		if got.lastPort != want.lastPort || reachedNextHop {
 			continue // another backend
 		}

@@ -397,6 +397,12 @@ func (l *liveLab) testVSwitchRestart(t *testing.T) {
 		require.Len(c, l.readDrops(c, l.shop, "").Unanswered, 1)
 	}, waitTimeout, 200*time.Millisecond)
 	require.NoError(t, l.hv2.Start(t.Context(), "vswitchd"))
+	// ovn-controller 23.03 confirms changes before it has installed its flows again, which it does in one bundle.
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		flows, err := l.hv2.CountFlows(t.Context())
+		require.NoError(c, err)
+		require.NotZero(c, flows)
+	}, changeTimeout, 200*time.Millisecond)
 	require.NoError(t, l.lab.WaitHV(l.limitWait(t)))
 	l.waitForAgents(t)
 

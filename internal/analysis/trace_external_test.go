@@ -169,3 +169,20 @@ func TestTraceNotesFailuresOfRoutedPathsAndVisiblePeers(t *testing.T) {
 	a.CanView = func(vpc string) bool { return vpc == "v" }
 	require.Empty(t, traceTo("10.1.1.5"))
 }
+
+// The router sends some of the replies to the next hop that no attachment holds.
+func TestTraceFromBehindAPeersNextHopWithoutAttachments(t *testing.T) {
+	set := loadSpec(t, vpc("shop", "10.0.0.0/16")+vpc("ops", "10.1.0.0/16")+
+		document("Peering", "shop", "ops", "peer: ops")+document("Peering", "ops", "shop", "peer: shop")+
+		tierWith("shop", "web", "cidrs: [10.0.1.0/24], acl: default-allow")+attachment("shop", "web-1", "web")+
+		tierWith("ops", "edge", "cidrs: [10.1.1.0/24], acl: default-allow")+
+		document("Attachment", "ops", "vpn", "tier: edge, allowedAddresses: [10.1.9.0/24]")+
+		document("VirtualIP", "ops", "spare", "tier: edge")+
+		document("Route", "ops", "office", "destination: 10.1.9.0/24, nextHops: [{attachment: vpn}, {virtualIP: spare}]"))
+
+	r := must(offlineAnalyzer().Trace(t.Context(), api.TraceQuery{VPC: "shop", From: "10.1.9.5", To: "web-1", Traffic: "tcp/22", Set: set}))
+	require.False(t, r.Reachable)
+	require.Len(t, r.Paths, 2)
+	require.Equal(t, "no attachment has the source address 10.1.9.5", r.Paths[0].Hops[0].Text)
+	require.True(t, r.Paths[1].Passes)
+}

@@ -115,6 +115,7 @@ func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet)
 	if err != nil {
 		return nil, err
 	}
+	hasUnheld := slices.ContainsFunc(senders, func(h host) bool { return h.kind == hostUnheld })
 	senders = slices.DeleteFunc(senders, func(h host) bool { return h.kind != hostGuest })
 	isRegular := func(h host) bool { return !h.isForged() }
 	isActive := func(h host) bool { return isRegular(h) && t.isEnabled(h.guest.attachment) }
@@ -124,7 +125,7 @@ func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet)
 		return []*walk{unsent}, nil
 	}
 	var walks []*walk
-	if !slices.ContainsFunc(senders, isRegular) {
+	if hasUnheld || !slices.ContainsFunc(senders, isRegular) {
 		unsent := t.newUnsentWalk(host{addr: src}, host{}, h, fmt.Sprintf("no attachment has the source address %s", src))
 		unsent.noSender = true
 		walks = append(walks, unsent)

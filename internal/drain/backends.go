@@ -54,6 +54,8 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if result.Global, err = store.ReadGlobal(ctx, db); err != nil { // the engine needs it to insert or delete a load balancer
 		return nil, err
 	}
+	result.Desired = snap.Graph.Clone()
+	result.Desired.Put(after)
 	p.batch.PutRecord(id, before, after)
 	p.addChange(api.ActionUpdate, id, "status.drainedBackends", before.State.DrainedBackends, d.Drained)
 	p.batch.Guard(p.reads, func(model.ID) bool { return false })

@@ -84,4 +84,11 @@ func TestDrainedBackendLeavesOnlyTheRows(t *testing.T) {
 		f.apply(attachment("a", "app", "addresses: [10.0.1.21], chassis: a"))
 		requireTargets(t, f, onlyB)
 	})
+	// Only for this version does the engine look for router advertisements when a load balancer changes.
+	f.run("ovn-northd 26.03 runs", specs, func(t *testing.T, f *fixture) {
+		f.nbctl("set", "NB_Global", ".", "options:northd_internal_version=26.03.1")
+		require.True(t, store(t, f, decide(f, "a")))
+		f.nbctl("remove", "NB_Global", ".", "options", "northd_internal_version")
+		requireTargets(t, f, onlyB)
+	})
 }

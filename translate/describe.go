@@ -33,6 +33,7 @@ func DescribeACL(key string) string {
 		guardPurpose(fromLport, prioGuardLoop):          "the destination is a service of this VPC that has no such listener",
 		guardPurpose(fromLport, prioGuardException):     "the source is a public or routed address",
 		guardPurpose(fromLport, prioGuardDefault):       "the source has no SNAT or floating IP, and is not in a routed tier",
+		guardPurpose(fromLport, prioGuardStandby):       "only the active chassis may send ARP with the gateway's MAC",
 		"hairpin": "a backend can always reach itself",
 	}[purposeOf(key)]
 }

@@ -63,6 +63,7 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 		})
 	}
 	b.addGuard(uplink)
+	b.addStandbyGuard(b.resource)
 	b.addPacketTooBigRows(uplink)
 }
 
@@ -153,7 +154,7 @@ func (b *builder) addPrivateRouter(uplink *model.Uplink, router string) {
 		UUID:        router,
 		Name:        name,
 		Copp:        b.controlPlaneProtection(b.vpcSpec()),
-		Options:     withConnectionLimit(gatewayRouterOptions(), b.vpcSpec()),
+		Options:     withConnectionLimit(gatewayRouterOptions(b.resource), b.vpcSpec()),
 		ExternalIDs: b.ownerLabels(b.rowKey("router")),
 	})
 
@@ -193,12 +194,17 @@ func (b *builder) addLinkPort(name string, local, remote routerLink, destination
 	return port
 }
 
-// gatewayRouterOptions returns the options of a router on an external switch. Without them, flows
-// and MAC bindings grow with the square of the number of routers there.
-func gatewayRouterOptions() map[string]string {
-	return map[string]string{
-		"mac_binding_age_threshold": learnedMACSeconds, "dynamic_neigh_routers": "true", "always_learn_from_arp_request": "false",
+// gatewayRouterOptions returns the options of a router in a VPC with gateways. ownGateway is the gateway
+// whose external port is on this router. It is nil for the router of a VPC that has only private gateways.
+func gatewayRouterOptions(ownGateway *model.Resource) map[string]string {
+	// Without these, flows and MAC bindings grow with the square of the number of routers on an external switch.
+	options := map[string]string{"dynamic_neigh_routers": "true", "always_learn_from_arp_request": "false"}
+
+	// Aging makes standby chassis send with the gateway's MAC, so it needs addStandbyGuard.
+	if ownGateway == nil || canGuardStandby(ownGateway) {
+		options["mac_binding_age_threshold"] = learnedMACSeconds
 	}
+	return options
 }
 
 // addPortToRouter labels a port and adds it to a router.

@@ -30,6 +30,29 @@ func (b *builder) addGuard(uplink *model.Uplink) {
 	}
 }
 
+// addStandbyGuard keeps all chassis but the active one from sending ARP with the gateway's MAC.
+//
+// Suppose that the gateway is active on hv1, and a guest on hv2 uses it. Before OVN 25.03.3, hv2
+// refreshes the aging MAC binding of the upstream router, with an ARP request on its own uplink. The
+// physical switch then sends the VPC's incoming traffic to hv2, which drops it.
+func (b *builder) addStandbyGuard(gateway *model.Resource) {
+	if !canGuardStandby(gateway) {
+		return
+	}
+
+	// A distributed floating IP uses the same port on any chassis, but has a MAC of its own.
+	hasGatewayMAC := match.EthMasked(match.EthSrc, string(model.ExternalMACOf(gateway)), "ff:ff:ff:ff:ff:ff", true)
+	isActive := match.ChassisResident(BindingName(gateway))
+	b.addGuardRow(gateway, fromLport, prioGuardStandby, match.And(match.Is(match.ARP), hasGatewayMAC, match.Not(isActive)), actionDrop)
+}
+
+// canGuardStandby reports whether addStandbyGuard works for a gateway. If the gateway has an IPv4
+// address, OVN 25.03.0 uses ARP for the bindings of both families. Otherwise it sends neighbor
+// solicitations, which bypass all ACL rows.
+func canGuardStandby(gateway *model.Resource) bool {
+	return gateway.Spec.(*model.GatewaySpec).Address(model.IPv4).IsValid()
+}
+
 // addGuardExceptions lets traffic to and from some of the VPC's addresses pass a gateway. Each
 // resource has its own exceptions, so that a new public address changes no existing row.
 func (b *builder) addGuardExceptions(gateway *model.Resource, addresses ...netip.Prefix) {

@@ -76,6 +76,8 @@ const (
 	prioGuardException = 1001
 	// All other IP traffic is dropped.
 	prioGuardDefault = 1000
+	// See addStandbyGuard. No other row of a gateway matches ARP.
+	prioGuardStandby = 999
 )
 
 // Priorities of router policies, highest first.

@@ -19,7 +19,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	router := &nbdb.LogicalRouter{UUID: RouterUUID(b.owner, name), Name: RouterName(name), ExternalIDs: b.ownerLabels(VPCKey(name))}
 	router.Options = map[string]string{"mac_binding_age_threshold": learnedMACSeconds}
 	if model.HasGateways(b.view, name) {
-		router.Options = gatewayRouterOptions()
+		router.Options = gatewayRouterOptions(model.PublicGateway(b.view, name))
 		// The links to peers and private gateways are in this prefix too, but their routes are longer.
 		b.addDiscardRoute(model.LinkLocalIPv4())
 	}

@@ -24,6 +24,7 @@ func validExpressions() []string {
 		`eth.src == 0a:58:0a:01:02:03`, `eth.dst == 0e:58:00:00:00:00/ff:fe:00:00:00:00`, `eth.dst != 0E:58:00:00:00:00/ff:fe:00:00:00:00`,
 		`eth.dst == {01:00:5e:00:00:01, ff:ff:ff:ff:ff:ff}`, `eth.src == 0x0a580a010203`, `eth.src < 0a:58:0a:01:02:03`,
 		`inport == "a"`, `"a" == inport`, `inport == {"a", "b"}`, `!(inport != "a")`, `inport == "a\u0062\"\\\/"`, `inport == ""`, `inport == "é"`,
+		`arp && ip4 && is_chassis_resident("a")`, `arp && ip4 && !is_chassis_resident("a")`,
 	}
 }
 
@@ -47,5 +48,6 @@ func invalidExpressions() []string {
 		`inport != "a"`, `!(inport == "a")`, `inport < "a"`, `inport == a`, `inport == 1`, `inport == "a`, `inport == "\q"`, `tcp.dst == "80"`, `inport`,
 		`inport == {"a", 1}`, `inport == "\u0000"`, `tcp.dst == 80;`, `tcp.dst == 80 #`, `tcp..dst == 80`,
 		`nosuch`, `nosuch == 1`, `nosuch(1)`, `ip4.src == $`, `inport == @1`, `inport == $set`, `ip4.src == @pg`, `ip4.src < $set`,
+		`is_chassis_resident`, `is_chassis_resident()`, `is_chassis_resident("a"`, `is_chassis_resident(@pg)`,
 	}
 }

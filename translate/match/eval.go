@@ -18,11 +18,15 @@ type Packet struct {
 	Inport, Outport string
 	// Loopback is the value of flags.loopback, 0 or 1.
 	Loopback uint8
+
+	// A packet does not say on which chassis it is. So every ChassisResident, negated or not, counts as
+	// true, or with failsChassisTests as false. Sets.Eval tries both.
+	failsChassisTests bool
 }
 
 // Eval reports whether the packet matches e, with the semantics of ovn-trace(8). Any comparison,
 // including !=, is false if the packet lacks the field. Address sets and port groups count as
-// empty: see [Sets.Eval].
+// empty, and tests of the chassis as true: see [Sets.Eval].
 func Eval(e Expr, p Packet) bool { return e.evalPacket(&p, &Sets{}) }
 
 func (e boolExpr) evalPacket(*Packet, *Sets) bool { return bool(e) }

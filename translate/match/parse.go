@@ -10,7 +10,7 @@ const maxParens = 100
 // masks and comments. Errors include the column.
 //
 // Parse rejects everything that OVN rejects, except unknown address sets and port groups (see
-// [Sets.Eval]). It also rejects these unsupported features: subfields ("ip4.src[0..7]"), functions,
+// [Sets.Eval]). It also rejects these unsupported features: subfields ("ip4.src[0..7]"),
 // connection state, and fields and predicates that this package does not define.
 //
 // Like OVN, Parse accepts two likely mistakes: an empty range, and a negated fragment or IP
@@ -46,6 +46,14 @@ func (p *parser) acceptPunct(punct string) (bool, error) {
 		return false, nil
 	}
 	return true, p.nextToken()
+}
+
+// requirePunct consumes the current token, which must be punct.
+func (p *parser) requirePunct(punct string) error {
+	if !p.atPunct(punct) {
+		return p.errorExpected(punct)
+	}
+	return p.nextToken()
 }
 
 // errorExpected returns an error for an unexpected current token.
@@ -103,8 +111,8 @@ func (p *parser) parseOperand(negated bool) (Expr, error) {
 	return e, err
 }
 
-// parsePrimary parses a parenthesized expression, predicate, Boolean constant or comparison. atomic
-// is false for a comparison, which cannot directly follow "!".
+// parsePrimary parses a parenthesized expression, predicate, function call, Boolean constant or
+// comparison. atomic is false for a comparison, which cannot directly follow "!".
 func (p *parser) parsePrimary(negated bool) (e Expr, atomic bool, err error) {
 	switch {
 	case p.atPunct("("):
@@ -112,6 +120,9 @@ func (p *parser) parsePrimary(negated bool) (e Expr, atomic bool, err error) {
 		return e, true, err
 	case p.tok.kind == tokName && Predicate(p.tok.text).isKnown():
 		e, err = p.parsePredicate(negated)
+		return e, true, err
+	case p.tok.kind == tokName && p.tok.text == residentFunction:
+		e, err = p.parseResident(negated)
 		return e, true, err
 	case p.tok.kind == tokName:
 		e, err = p.parseFieldFirst(negated)

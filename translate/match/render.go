@@ -73,9 +73,7 @@ func (s symbol) appendConstant(b []byte, c constant) []byte {
 		return append(b, c.reference...)
 	}
 	if s.kind == kindPort {
-		// OVN uses JSON escapes. Marshaling a string cannot fail.
-		text, _ := json.Marshal(c.name)
-		return append(b, text...)
+		return appendPortName(b, c.name)
 	}
 	b = s.appendNumber(b, c.value)
 	if c.mask == lowBits(s.bits) {
@@ -86,6 +84,12 @@ func (s symbol) appendConstant(b []byte, c constant) []byte {
 		return strconv.AppendInt(b, int64(n), 10)
 	}
 	return s.appendNumber(b, c.mask)
+}
+
+func appendPortName(b []byte, name string) []byte {
+	// OVN uses JSON escapes. Marshaling a string cannot fail.
+	text, _ := json.Marshal(name)
+	return append(b, text...)
 }
 
 func (s symbol) appendNumber(b []byte, v uint128) []byte {

@@ -17,12 +17,21 @@ type Sets struct {
 }
 
 // Eval is like the function [Eval], but looks up references in s. It returns an error if e refers
-// to a name that s lacks, because OVN then rejects the whole expression.
+// to a name that s lacks, because OVN then rejects the whole expression. It also returns an
+// error if the result depends on a [ChassisResident].
 func (s *Sets) Eval(e Expr, p Packet) (bool, error) {
 	if err := s.checkReferences(e); err != nil {
 		return false, err
 	}
-	return e.evalPacket(&p, s), nil
+	if !e.evalPacket(&p, s) {
+		return false, nil
+	}
+
+	p.failsChassisTests = true
+	if !e.evalPacket(&p, s) {
+		return false, fmt.Errorf("the result depends on %s", residentFunction)
+	}
+	return true, nil
 }
 
 func (s *Sets) checkReferences(e Expr) error {

@@ -37,3 +37,21 @@ func TestSetsResolveReferences(t *testing.T) {
 	require.EqualError(t, err, "unknown address set or port group @empty")
 	require.False(t, Eval(AddrsOrSets(IP4Src, nil, "a.b_ip4"), p))
 }
+
+func TestEvalFailsOnlyIfTheChassisDecides(t *testing.T) {
+	packet := Packet{EthType: 0x800}
+	resident := ChassisResident("a")
+
+	for _, onChassis := range []Expr{resident, Not(resident)} {
+		matches, err := new(Sets).Eval(And(onChassis, Is(ARP)), packet)
+		require.NoError(t, err)
+		require.False(t, matches)
+
+		matches, err = new(Sets).Eval(Or(onChassis, Is(IP4)), packet)
+		require.NoError(t, err)
+		require.True(t, matches)
+
+		_, err = new(Sets).Eval(And(onChassis, Is(IP4)), packet)
+		require.EqualError(t, err, "the result depends on is_chassis_resident")
+	}
+}

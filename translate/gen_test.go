@@ -79,6 +79,7 @@ func genNetwork(t *rapid.T) object {
 func genGateway(t *rapid.T) object {
 	gateway := object{
 		"network": vpcPlaceholder, "addresses": []string{"203.0.113.10", "2001:db8:e::10"}, "snat": rapid.Bool().Draw(t, "SNAT"),
+		"mac": "0e:5a:cb:00:71:0a",
 	}
 	if rapid.Bool().Draw(t, "routes a tier") {
 		gateway["routedTiers"] = []string{tierName(0)}

@@ -42,6 +42,11 @@ func (h *Hypervisor) RestoreUplink(ctx context.Context) error {
 	return h.setUplinkPeer((*netlink.Handle).LinkSetUp)
 }
 
+// CaptureUplink is like Guest.Capture, for the hypervisor's link to the provider network.
+func (h *Hypervisor) CaptureUplink(keep func(Frame) bool) (*Capture, error) {
+	return h.ns.startCapture(providerPort, keep)
+}
+
 // setUplinkPeer changes the switch's end of the hypervisor's link to the provider network.
 func (h *Hypervisor) setUplinkPeer(set func(*netlink.Handle, netlink.Link) error) error {
 	if h.lab.provider == nil {

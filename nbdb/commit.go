@@ -24,6 +24,9 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 	var labels []string
 	results, sent, err := c.transact(ctx, func(s *schema) (ops []ovsdb.Operation, err error) {
 		ops, labels, err = buildOperations(s, t)
+		if t.Recompute {
+			ops = append(ops, forceRecompute()...)
+		}
 		if bump {
 			ops = append(ops, incrementCfg(), selectCfg("nb_cfg"))
 		}

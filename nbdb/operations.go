@@ -57,7 +57,7 @@ func buildOperations(s *schema, t txn.Transaction) (ops []ovsdb.Operation, label
 		b.addEdges(e)
 	}
 	for _, e := range t.Entries {
-		b.replaceKeys(target{rowID: rowID{e.Table, e.Row}}, cmp.Or(e.Column, columnExternalIDs), e.Remove, e.Set)
+		b.replaceKeys(target{rowID: rowID{e.Table, e.Row}}, columnExternalIDs, e.Remove, e.Set)
 	}
 	for _, c := range t.Rows {
 		if c.Op == txn.Delete {

@@ -37,8 +37,11 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	op.nbCfg = 0
 	op.extendWaitScope(ctx, p)
 	for _, s := range steps[first:] {
+		t := s.transaction()
+		t.Recompute = op.needsRecompute(s)
 		callerWaits := op.bump && s.number == len(steps)-1
-		nbCfg, err := op.committer.commit(ctx, p.Global, s.transaction(), commitOptions{bump: callerWaits, recompute: op.needsRecompute(s)})
+
+		nbCfg, err := op.committer.commit(ctx, p.Global, t, callerWaits)
 		if err != nil {
 			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
 				op.uncertain = append(op.uncertain, s)
@@ -50,6 +53,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 			op.recordFailure(steps[s.number:], err)
 			return err
 		}
+
 		op.nbCfg = nbCfg
 		op.recordCommit(s)
 		if s.changesShared() { // the other VPCs of a large apply must not prolong the pause

@@ -71,12 +71,6 @@ func (r *deletionRow) set(key, value string) txn.EntryChange {
 	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Set: map[string]string{key: value}}
 }
 
-// forceRecompute makes ovn-northd recompute all datapaths and ports in the run that sees the change.
-// It has no incremental handler for this column.
-func (r *deletionRow) forceRecompute() txn.EntryChange {
-	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Column: "variables", Set: map[string]string{"deletion": newToken()}}
-}
-
 func newToken() string { return rand.Text()[:16] }
 
 // orderedCommitter commits the transactions of one operation so that ovn-northd sees deletions and
@@ -94,34 +88,25 @@ func northdVersion(global *nbdb.NBGlobal) string { return global.Options["northd
 // hasNorthdRun reports whether ovn-northd has ever connected to the database.
 func hasNorthdRun(global *nbdb.NBGlobal) bool { return northdVersion(global) != "" }
 
-// commitOptions says what to add to a transaction.
-type commitOptions struct {
-	bump      bool // increment nb_cfg
-	recompute bool // force a full recompute of ovn-northd
-}
-
 // commit is Engine.commit for a transaction that may insert or delete rows of orderedTables.
-func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, o commitOptions) (nbCfg int, err error) {
+func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t txn.Transaction, bump bool) (nbCfg int, err error) {
 	inserts := hasRows(t, txn.Insert, orderedTables...)
-	needsRow := inserts || o.recompute || hasRows(t, txn.Delete, orderedTables...)
+	needsRow := inserts || hasRows(t, txn.Delete, orderedTables...)
 	if !needsRow || !hasNorthdRun(global) {
-		return c.engine.commit(ctx, t, o.bump)
+		return c.engine.commit(ctx, t, bump)
 	}
 	row, err := c.ensureDeletionRow(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("reading the latest deletion: %w", err)
-	}
-	if o.recompute {
-		t.Entries = append(slices.Clip(t.Entries), row.forceRecompute())
 	}
 	var emptied []txn.RowChange
 	if losesPortGroups(global) {
 		t, emptied = keepMemberSwitches(t)
 	}
 	if inserts {
-		nbCfg, err = c.commitAfterDeletion(ctx, row, t, o.bump)
+		nbCfg, err = c.commitAfterDeletion(ctx, row, t, bump)
 	} else {
-		nbCfg, err = c.commitNow(ctx, row, t, o.bump)
+		nbCfg, err = c.commitNow(ctx, row, t, bump)
 	}
 	if err == nil && len(emptied) > 0 {
 		c.deleteEmptySwitches(ctx, row, emptied, nbCfg)
@@ -163,7 +148,7 @@ func (c *orderedCommitter) deleteEmptySwitches(ctx context.Context, row *deletio
 		err = errors.New("ovn-northd is not responding")
 	}
 	if err == nil {
-		_, err = c.commitNow(ctx, row, txn.Transaction{Rows: switches, Entries: []txn.EntryChange{row.forceRecompute()}}, false)
+		_, err = c.commitNow(ctx, row, txn.Transaction{Rows: switches, Recompute: true}, false)
 	}
 	if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, a switch is gone or in use again
 		c.engine.Log.Warn("the empty switch of a deleted tier remains; once ovn-northd works, run ovn-vpc drift --repair", "error", err)

@@ -35,15 +35,20 @@ var northdBugs = []northdBug{{
 	trigger: changesEnabledPorts,
 	harm:    "a disabled port gets broadcasts, and a port that is enabled again gets none",
 }, {
+	// Suppose that "shop" changes a rule while "bank" attaches a guest, and ovn-northd sees both in one run.
+	// The rule makes it build all logical flows again, and it then skips the step that adds new ports to the
+	// multicast groups. Neither writer knows of the other. So the rule forces the recompute, because its
+	// run is expensive anyway.
 	since:   "25.03",
 	fixedIn: "26.03",
-	trigger: addsPortBesideACLChange,
-	harm:    "the new port gets no broadcasts",
+	trigger: changesACLOrMeter,
+	harm:    "a new port of any VPC in the same run gets no broadcasts",
 }, {
+	// This is the same bug, but fewer changes make this version build all logical flows again.
 	since:   "26.03",
 	fixedIn: notFixed,
-	trigger: addsPortBesideLoggingOrRouter,
-	harm:    "the new port gets no broadcasts",
+	trigger: changesLoggingOrAddsRouter,
+	harm:    "a new port of any VPC in the same run gets no broadcasts",
 }, {
 	since:   "23.09",
 	fixedIn: notFixed,
@@ -68,7 +73,8 @@ func (e *Engine) needsRecompute(s step) bool {
 	}
 	version := northdVersion(s.plan.Global)
 	for _, bug := range northdBugs {
-		if bug.since <= version && version < bug.fixedIn && bug.trigger(s) {
+		// The trigger comes first, so that the tests run it on every version of OVN.
+		if bug.trigger(s) && bug.since <= version && version < bug.fixedIn {
 			e.Log.Debug("forcing a recompute of ovn-northd", "otherwise", bug.harm)
 			return true
 		}
@@ -90,14 +96,14 @@ func changesEnabledPorts(s step) bool {
 	})
 }
 
-func addsPortBesideACLChange(s step) bool {
-	return addsPortBeside(s, func(row txn.RowChange) bool {
+func changesACLOrMeter(s step) bool {
+	return slices.ContainsFunc(s.transaction().Rows, func(row txn.RowChange) bool {
 		return slices.Contains([]string{nbdb.ACLTable, nbdb.MeterTable, nbdb.MeterBandTable}, row.Table)
 	})
 }
 
-func addsPortBesideLoggingOrRouter(s step) bool {
-	return addsPortBeside(s, func(row txn.RowChange) bool {
+func changesLoggingOrAddsRouter(s step) bool {
+	return slices.ContainsFunc(s.transaction().Rows, func(row txn.RowChange) bool {
 		switch row.Table {
 		case nbdb.ACLTable:
 			return hasColumn(row, "log") || hasColumn(row, "meter")
@@ -106,15 +112,6 @@ func addsPortBesideLoggingOrRouter(s step) bool {
 		}
 		return row.Table == nbdb.MeterTable || row.Table == nbdb.MeterBandTable
 	})
-}
-
-// addsPortBeside reports whether a transaction adds a switch port, and its plan has a change that makes ovn-northd build all logical
-// flows again. Such a run does not update the multicast groups, and can include any of the plan's transactions.
-func addsPortBeside(s step, rebuildsFlows func(txn.RowChange) bool) bool {
-	if !hasRows(s.transaction(), txn.Insert, nbdb.LogicalSwitchPortTable) {
-		return false
-	}
-	return slices.ContainsFunc(stepsOf(s.plan), func(other step) bool { return slices.ContainsFunc(other.transaction().Rows, rebuildsFlows) })
 }
 
 // movesLoadBalancer reports whether a Load_Balancer row gets another address. It does not ask whether the old

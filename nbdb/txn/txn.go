@@ -12,7 +12,9 @@ type Transaction struct {
 	Guards  []Guard       `json:"guards,omitempty" doc:"Preconditions of the transaction."`
 	Rows    []RowChange   `json:"rows,omitempty" doc:"Rows to insert, update or delete."`
 	Edges   []EdgeChange  `json:"edges,omitempty" doc:"Changes to set columns."`
-	Entries []EntryChange `json:"entries,omitempty" doc:"Changes to map columns."`
+	Entries []EntryChange `json:"entries,omitempty" doc:"Changes to external_ids."`
+	// Recompute makes ovn-northd process the transaction in a full recompute instead of incrementally.
+	Recompute bool `json:"-"`
 }
 
 // Empty reports whether the transaction changes nothing. Guards are not changes.
@@ -80,12 +82,11 @@ type EdgeChange struct {
 	Remove []string `json:"remove,omitempty" doc:"Elements to remove."`
 }
 
-// EntryChange removes keys from a map of strings, and then overwrites others. It has no
+// EntryChange removes keys from the external_ids of a row, and then overwrites others. It has no
 // precondition, and does nothing if the row is missing.
 type EntryChange struct {
 	Table  string            `json:"table" doc:"Name of the northbound table."`
 	Row    string            `json:"row" doc:"UUID of the northbound row."`
-	Column string            `json:"column,omitempty" doc:"Name of the column. Default: external_ids."`
 	Set    map[string]string `json:"set,omitempty" doc:"Keys to add or overwrite."`
 	Remove []string          `json:"remove,omitempty" doc:"Keys to remove."`
 }

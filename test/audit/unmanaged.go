@@ -26,8 +26,8 @@ func (c *checker) checkUnmanaged(changes []change) {
 	for _, x := range changes {
 		owner := c.ownerOf(x)
 		switch {
-		case isDeletionRow(x.after):
-			// All owners share this row.
+		case isDeletionRow(x.after), isRecomputeRow(cmp.Or(x.before, x.after)):
+			// All owners share these rows.
 		case x.before != nil && x.after != nil:
 			mayChange := c.permittedChanges(x, deleted)
 			if owner != "" && len(c.differingColumns(x.before, x.after, mayChange)) > 0 {
@@ -58,6 +58,12 @@ func (c *checker) checkUnmanaged(changes []change) {
 // isDeletionRow reports whether r is the row that each deletion of a datapath changes. r may be nil.
 func isDeletionRow(r *row) bool {
 	return r != nil && r.table == "Chassis_Template_Var" && r.label(nbdb.KeyPrefix+"nb-cfg") != ""
+}
+
+// isRecomputeRow reports whether r is the row that a transaction replaces to force a recompute.
+func isRecomputeRow(r *row) bool {
+	_, hasPort := r.get("logical_port")[nbdb.RecomputePort]
+	return r.table == nbdb.RecomputeTable && hasPort
 }
 
 // ownerOf returns the owner of a changed row, or "". A row that has lost its

@@ -161,7 +161,6 @@ func (f *fixture) corruptRecord(id model.ID) {
 	change := txn.EntryChange{
 		Table:  store.Table,
 		Row:    f.findEntries(id, "record")[0],
-		Column: "external_ids",
 		Remove: []string{"spec"},
 		Set:    map[string]string{"spec": "nonsense"},
 	}

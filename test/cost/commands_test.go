@@ -138,7 +138,7 @@ var searchingCommands = regexp.MustCompile(strings.Join([]string{
 
 // listScannableTables returns the tables that a server may scan for any other command or request.
 func listScannableTables(name string) []string {
-	tables := []string{"Chassis_Template_Var"} // has the state of deletions, and does not grow with the VPCs
+	tables := []string{"Chassis_Template_Var", nbdb.RecomputeTable} // each has one row, whatever the number of VPCs
 	switch {
 	case strings.Contains(name, "--dry-run"): // for the rows that would block a deletion
 		return append(tables, nbdb.LogicalSwitchTable)

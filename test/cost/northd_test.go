@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -96,7 +98,7 @@ func testRecomputes(t *testing.T, path string) {
 		}
 		lowest[name] = r
 	}
-	for n := 0; n < minRounds || n < maxRounds && listExcess(actual, minimum) != nil; n++ {
+	for n := 0; n < minRounds || n < maxRounds && listExcess(t, actual, minimum) != nil; n++ {
 		changes := listChanges(t, f, server, n)
 		for _, c := range changes {
 			measure(minimum, c.name, f.Raw.PrepareSync(c.minimum...))
@@ -109,12 +111,16 @@ func testRecomputes(t *testing.T, path string) {
 		}
 	}
 	t.Log(actual)
-	require.Empty(t, listExcess(actual, minimum))
+	require.Empty(t, listExcess(t, actual, minimum))
 }
 
-func listExcess(actual, minimum map[string]recomputes) (excess []string) {
+func listExcess(t *testing.T, actual, minimum map[string]recomputes) (excess []string) {
 	for name, r := range actual {
-		if m := minimum[name]; r.northd > m.northd || r.lflow > m.lflow {
+		m := minimum[name]
+		if strings.HasSuffix(name, " a rule") && labtest.Version(t) == "25.03" {
+			m.northd++ // ovn-vpc forces a recompute, but the flows must not be built more often
+		}
+		if r.northd > m.northd || r.lflow > m.lflow {
 			excess = append(excess, fmt.Sprintf("%s: %+v, minimum %+v", name, r, m))
 		}
 	}

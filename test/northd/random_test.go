@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,6 +35,11 @@ func TestRandomChangesNeedNoRecompute(t *testing.T) {
 	t.Run("Series", func(t *testing.T) {
 		testflag.LongOnly(t)
 		newRandomWalk(t, 10).run(changes)
+	})
+	// A busy ovn-northd gets the commands of several tenants in one run.
+	t.Run("Together", func(t *testing.T) {
+		testflag.FullOnly(t)
+		newRandomWalk(t, 1).runTogether(changes)
 	})
 }
 
@@ -117,6 +123,7 @@ type randomWalk struct {
 	changesPerCheck int
 
 	specs       map[model.ID]object // of the stored resources
+	commands    []string            // the descriptions of the commands that ovn-northd has not processed yet
 	unchecked   []string            // the descriptions of the changes since the last recompute
 	changes     int
 	incremental int // the changes that ovn-northd has processed without a recompute
@@ -130,6 +137,7 @@ func newRandomWalk(t *testing.T, changesPerCheck int) *randomWalk {
 		changesPerCheck: changesPerCheck,
 	}
 	w.OverrideExpectations = true
+	w.NB = resumingDatabase{w.NB, w.sandbox}
 	return w
 }
 
@@ -137,25 +145,70 @@ func newRandomWalk(t *testing.T, changesPerCheck int) *randomWalk {
 // Below the full level, it creates all candidates at once, and deletes none.
 func (w *randomWalk) run(changes int) {
 	if !testflag.Full() {
-		all := map[model.ID]object{}
-		for _, c := range w.candidates {
-			all[c.id] = c.spec
-		}
-		require.True(w.t, w.tryApply("create everything", all))
+		w.inOneRun(w.createAll)
 	}
 	for len(w.specs) < len(w.candidates) {
 		c := w.pickCandidate(func(c candidate) bool { return w.specs[c.id] == nil })
-		w.tryApply("create "+c.id.String(), map[model.ID]object{c.id: c.spec})
+		w.inOneRun(func() { w.tryCreate(c) })
 	}
-	w.startGuests()
-	for end := w.changes + changes; w.changes < end; {
-		if w.tryRandomChange() && oracle.Chance(w.random, 10) {
-			w.startGuests()
+	w.inOneRun(w.startGuests)
+
+	for range changes {
+		w.inOneRun(w.makeRandomChange)
+		if oracle.Chance(w.random, 10) {
+			w.inOneRun(w.startGuests)
 		}
 	}
+
 	for testflag.Full() && len(w.specs) > 0 {
-		w.tryDelete(w.pickCandidate(func(c candidate) bool { return w.specs[c.id] != nil }).id, false)
+		c := w.pickCandidate(func(c candidate) bool { return w.specs[c.id] != nil })
+		w.inOneRun(func() { w.tryDelete(c.id, false) })
 	}
+	w.finish()
+}
+
+// runTogether gives ovn-northd several commands in each run. Many random changes cause a recompute, which hides
+// the bugs of the whole run. So a run has only one or two of them, and a guest that comes or goes in each VPC.
+func (w *randomWalk) runTogether(runs int) {
+	w.inOneRun(w.createAll)
+	w.inOneRun(w.startGuests)
+
+	for range runs {
+		w.inOneRun(func() {
+			w.makeRandomChange()
+			w.toggleVisitors()
+			if oracle.Chance(w.random, 30) {
+				w.makeRandomChange()
+			}
+		})
+	}
+	w.finish()
+}
+
+func (w *randomWalk) createAll() {
+	all := map[model.ID]object{}
+	for _, c := range w.candidates {
+		all[c.id] = c.spec
+	}
+	require.True(w.t, w.tryApply("create everything", all))
+}
+
+// toggleVisitors creates the attachment "visitor" in each VPC that lacks it, and usually deletes it in the others.
+func (w *randomWalk) toggleVisitors() {
+	for _, c := range w.candidates {
+		if c.id.Name != "visitor" {
+			continue
+		}
+		if w.specs[c.id] == nil {
+			w.tryCreate(c)
+		} else if oracle.Chance(w.random, 80) {
+			w.tryDelete(c.id, false)
+		}
+	}
+}
+
+// finish checks the last changes, and requires that enough changes were incremental.
+func (w *randomWalk) finish() {
 	w.check()
 
 	version := labtest.Version(w.t)
@@ -178,7 +231,6 @@ func (w *randomWalk) pickCandidate(matches func(candidate) bool) candidate {
 
 // tryChange calls write, and reports whether that was valid and has changed something.
 func (w *randomWalk) tryChange(description string, write func() (*api.Result, error)) bool {
-	recomputes := w.sb.countRecomputes()
 	result, err := write()
 	if _, isRejected := errors.AsType[*api.InvalidError](err); isRejected {
 		return false
@@ -188,28 +240,41 @@ func (w *randomWalk) tryChange(description string, write func() (*api.Result, er
 		return false
 	}
 	w.specs = w.readSpecs()
-	w.recordChange(description, recomputes)
+	w.commands = append(w.commands, description)
 	return true
 }
 
 func (w *randomWalk) tryDelete(id model.ID, cascade bool) bool {
-	return w.tryChange("delete "+id.String(), func() (*api.Result, error) { return w.Delete(w.ctx, []model.ID{id}, cascade, api.WaitSB) })
+	return w.tryChange("delete "+id.String(), func() (*api.Result, error) { return w.Delete(w.ctx, []model.ID{id}, cascade, api.WaitNone) })
+}
+
+func (w *randomWalk) tryCreate(c candidate) {
+	w.tryApply("create "+c.id.String(), map[model.ID]object{c.id: c.spec})
 }
 
 func (w *randomWalk) startGuests() {
-	recomputes := w.sb.countRecomputes()
 	w.sb.startGuests()
-	w.recordChange("start all guests", recomputes)
+	w.commands = append(w.commands, "start all guests")
 }
 
-// recordChange counts a change, and checks it when it is time. recomputes is the count of recomputes before the change.
-func (w *randomWalk) recordChange(description string, recomputes int) {
+// inOneRun stops ovn-northd while some commands run, unless a command has to wait for it.
+// The commands count as one change, which is checked when it is time.
+func (w *randomWalk) inOneRun(runCommands func()) {
+	recomputes := w.sb.countRecomputes()
+	w.commands = nil
+	require.NoError(w.t, w.sandbox.Signal(w.ctx, "northd", syscall.SIGSTOP))
+	runCommands()
+	if len(w.commands) == 0 { // all were rejected
+		require.NoError(w.t, w.sandbox.Signal(w.ctx, "northd", syscall.SIGCONT))
+		return
+	}
 	w.settle()
+
 	w.changes++
 	if w.sb.countRecomputes() == recomputes {
 		w.incremental++
 	}
-	w.unchecked = append(w.unchecked, fmt.Sprint(w.changes, ": ", description))
+	w.unchecked = append(w.unchecked, fmt.Sprint(w.changes, ": ", strings.Join(w.commands, ", then ")))
 	if len(w.unchecked) == w.changesPerCheck {
 		w.check()
 	}
@@ -240,6 +305,13 @@ func (w *randomWalk) isAmbiguousInterval(difference string) bool {
 }
 
 var intervalDifference = regexp.MustCompile(`^[-+] Service_Monitor (\w+)/\S+: options: interval=\d+$`)
+
+// makeRandomChange draws changes until one is valid.
+func (w *randomWalk) makeRandomChange() {
+	for isChanged := false; !isChanged; {
+		isChanged = w.tryRandomChange()
+	}
+}
 
 // tryRandomChange edits one resource, or sometimes several resources of a VPC together.
 func (w *randomWalk) tryRandomChange() bool {
@@ -319,6 +391,6 @@ func (w *randomWalk) tryApply(description string, edits map[model.ID]object) boo
 		if err := api.Invalid(found); err != nil {
 			return nil, err
 		}
-		return w.Apply(w.ctx, set, prune, api.WaitSB)
+		return w.Apply(w.ctx, set, prune, api.WaitNone)
 	})
 }

@@ -11,11 +11,13 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
 // readRecomputeToken returns the value that a writer changes to force a recompute.
 func (w checkedWriter) readRecomputeToken() string {
-	token, err := w.sandbox.NBCtl(w.ctx, "--bare", "--columns=variables", "list", "Chassis_Template_Var")
+	token, err := w.sandbox.NBCtl(w.ctx, "--bare", "--columns=_uuid", "list", nbdb.RecomputeTable)
 	require.NoError(w.t, err)
 	return token
 }
@@ -62,7 +64,8 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 		{"RenameDisabled", disabled, document("Attachment", "x", "tier: t, enabled: false, interfaceID: other"), both},
 		{"DetachDisabled", disabled, "", nil},
 
-		{"Rule", rule("tcp"), rule("udp"), nil},
+		{"Rule", rule("tcp"), rule("udp"), []string{"25.03"}},
+		{"LoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true"), both},
 		{"AttachWithRule", rule("tcp"), rule("udp") + guest, []string{"25.03"}},
 		{"AttachWithRuleInOtherVPC", rule("tcp"), rule("udp") + inOtherVPC(guest), []string{"25.03"}},
 		{"AttachWithLoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true") + guest, both},
@@ -83,7 +86,7 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 		{"PublicBackendWithIPv6", balancer("scheme: public, backends: [a]"), balancer("scheme: public, backends: [a, b]"), []string{"26.03"}},
 		{"InternalBackendWithIPv6", balancer("scheme: internal, tier: t, backends: [a]"), balancer("scheme: internal, tier: t, backends: [a, b]"), nil},
 
-		{"DeleteTier", document("Tier", "x", "cidrs: [10.0.8.0/24]"), "", []string{"26.03"}},
+		{"DeleteTier", document("Tier", "x", "cidrs: [10.0.8.0/24]"), "", both},
 	}
 	version := labtest.Version(t)
 	w := newCheckedWriter(t)
@@ -104,6 +107,34 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 			require.Equal(t, slices.Contains(c.forcedOn, version), w.readRecomputeToken() != token, "forced on OVN %s", version)
 		})
 	}
+}
+
+func TestForcedRecomputeRunsOnce(t *testing.T) {
+	w := newCheckedWriter(t)
+	w.replace(t, "", api.WaitSB)
+	w.settle()
+
+	// Depending on timing, ovn-northd sometimes recomputes once more, so the lowest count matters.
+	countRecomputes := func(forced bool) int {
+		var counts []int
+		for range 10 {
+			before := w.sb.countRecomputes()
+			nbCfg, err := w.NB.Commit(w.ctx, txn.Transaction{Recompute: forced}, true)
+			require.NoError(t, err)
+			require.NoError(t, w.NB.WaitCfg(w.ctx, "sb_cfg", nbCfg))
+			w.requireProcessed(t, w.sandbox)
+			counts = append(counts, w.sb.countRecomputes()-before)
+		}
+		return slices.Min(counts)
+	}
+	forced := countRecomputes(true)
+	if labtest.Version(t) != "23.03" { // which recomputes for every wait
+		require.Equal(t, 1, forced)
+		require.Zero(t, countRecomputes(false))
+	}
+
+	require.Len(t, strings.Fields(w.readRecomputeToken()), 1, "the rows must not pile up")
+	require.Empty(t, w.sb.decode(w.sb.takeSnapshot())[nbdb.RecomputeTable], "the row must not reach the hypervisors")
 }
 
 func TestRepairsReachTheSouthboundDatabase(t *testing.T) {

@@ -161,6 +161,13 @@
   spec: {tier: db, allowedAddresses: [0.0.0.0/0, "::/0"]}
   patches: *attachmentPatches
 
+# Nothing refers to this guest, so it can always come and go.
+- kind: Attachment
+  names: [visitor]
+  spec: {tier: web}
+  patches:
+    - {securityGroups: [front]}
+
 - kind: VirtualIP
   names: [shared]
   spec: {tier: web, attachments: [web-1]}

@@ -71,8 +71,8 @@ func (p *Printer) printRowChanges(tx txn.Transaction, names rowNames) {
 	}
 	for _, entry := range tx.Entries {
 		p.Printf("    %s %s %s\n", p.colorize(yellow, "~"), entry.Table, names.resolve(entry.Row))
-		p.printSetDiff("        "+entry.Column, entry.Remove, nil, names)
-		p.printMapDiff("        "+entry.Column, nil, entry.Set)
+		p.printSetDiff("        external_ids", entry.Remove, nil, names)
+		p.printMapDiff("        external_ids", nil, entry.Set)
 	}
 }
 

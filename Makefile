@@ -33,7 +33,7 @@ KERNEL_filter := TestWire/AcrossTiersNeedsBothACLs TestWire/Stateful.* TestWire/
 	TestWire/Fragments.* TestWire/NoBypass.* TestWire/InfrastructureBypassesACLs TestWire/Router.* TestWire/BandwidthLimits \
 	TestWire/LoggingIsRateLimited TestGroups/Revocation TestGroups/Infrastructure TestGroups/NoBypassOf.*
 KERNEL_nat := TestExternal/NATPaths TestExternal/ServicePaths TestExternal/DistributedFloatingIP TestExternal/NoBypassBy.*Fragment.* \
-	TestExternal/NoBypassByConntrack TestExternal/NoBypassFromStatelessTier TestExternal/PortForwardConnections \
+	TestExternal/NoBypassByConntrack TestExternal/NoBypassFromStatelessTier TestExternal/PortForwardConnections TestExternal/SNATKeeps.* \
 	TestExternal/FloatingIPConnections TestPathMTU/VLAN0 TestTierRoutes/Filtering TestTierRoutes/PathMTU TestTierRoutes/ChangesLeakNothing
 KERNEL_routed := TestRouted/NATPaths TestRouted/DistributedFloatingIP TestRouted/HostsAreUnreachable TestRoutedPathMTU/VLAN100 \
 	TestRoutedEvents/AgentRestart TestRoutedEvents/SwitchRestart

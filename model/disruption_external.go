@@ -104,6 +104,7 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 		found = t.keepIfRunning(moves, t.listAttachments()...)
 	}
 	found = append(found, t.listNewExternalMAC()...)
+	found = append(found, t.listSNATRestriction(before, after)...)
 	flushSNAT := fmt.Sprintf("so that UDP flows recover, run on the gateway chassis: %s '' %s",
 		flushCommand, formatTupleField("dst", before.Spec.Address(IPv4)))
 	for _, addr := range before.Spec.Addresses {

@@ -225,7 +225,7 @@ type GatewayStatus struct {
 	UplinkFailure       UplinkCause    `json:"uplinkFailure,omitempty" enum:"no-mapping,no-carrier,no-answer,no-route,no-forwarding,no-filter" doc:"Set if the uplink of the active chassis is down."`
 	HasStandby          *bool          `json:"hasStandby,omitempty" doc:"Whether another of the chassis could take over. Absent if the southbound database is not available."`
 	Reason              string         `json:"reason,omitempty" doc:"Why the state is down or unknown, or why a gateway that is up may lose some traffic."`
-	SNATPorts           PortRange      `json:"snatPorts,omitzero" doc:"Source ports of outgoing connections, if the gateway uses SNAT. They exclude the ports of the services on its address."`
+	SNATPorts           PortRange      `json:"snatPorts,omitzero" doc:"Source ports of outgoing connections, if services share the SNAT address. Otherwise a connection keeps its source port if that is free."`
 	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers. Absent on a routed network."`
 }
 
@@ -246,7 +246,7 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		status.Chassis = uplink.Chassis()
 		status.Drains = uplink.Drains()
 		if len(uplink.SNATPrefixes()) > 0 {
-			status.SNATPorts = SNATPorts(v, r)
+			status.SNATPorts, _ = SNATPorts(v, r)
 		}
 		status.UpstreamRoutes = uplink.upstreamRoutes()
 	}

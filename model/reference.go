@@ -22,9 +22,6 @@ func IndexOf(kind Kind) Index { return Index(kind) }
 
 // CanSelect reports whether the index can select resources of a kind.
 func (i Index) CanSelect(kind Kind) bool {
-	if i == indexHighPorts {
-		return kind == KindPortForward || kind == KindLoadBalancer
-	}
 	_, isIndexOfKind := Kind(i).Info()
 	return !isIndexOfKind || i == IndexOf(kind)
 }

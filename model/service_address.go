@@ -51,14 +51,9 @@ func listPublicServices(v View, gateway ID) []*Resource {
 
 // listAddressRefs returns the references of a service to the providers of its public address.
 func listAddressRefs(r *Resource, spec serviceSpec) []Ref {
-	public := spec.publicAddress()
-	refs := public.refs(r)
+	refs := spec.publicAddress().refs(r)
 	if name := spec.floatingIP(); name != "" {
-		return append(refs, Ref{To: r.siblingID(KindFloatingIP, name), Field: "spec.floatingIP"})
-	}
-	isHigh := func(p servicePorts) bool { return p.Last >= firstDefaultSNATPort }
-	if public.gateway != "" && slices.ContainsFunc(spec.listPorts(), isHigh) {
-		refs = append(refs, Ref{To: r.siblingID(KindGateway, public.gateway), Field: "spec.gateway", Index: indexHighPorts, Optional: true})
+		refs = append(refs, Ref{To: r.siblingID(KindFloatingIP, name), Field: "spec.floatingIP"})
 	}
 	return refs
 }

@@ -13,43 +13,40 @@ import (
 // connection would be forwarded to the service's backend. A NAT row has one port range for all
 // protocols, so SNAT gets one range that contains the port of no service.
 const (
-	firstDefaultSNATPort = 32768
-	firstSNATPort        = 1024 // firewalls and servers treat lower source ports specially
-	lastSNATPort         = 65535
+	firstHighPort = 32768
+	firstSNATPort = 1024 // firewalls and servers treat lower source ports specially
+	lastSNATPort  = 65535
 
 	// MinSNATPorts is the number of consecutive ports that services must leave to SNAT.
 	MinSNATPorts = 1024
 )
 
-// indexHighPorts selects the services of a gateway that have a port in the default range of SNAT.
-// Without any, the gateway's rows do not depend on its services, so its readers do not conflict with their writers.
-const indexHighPorts Index = "highPorts"
+// SNATPorts returns the range to which the services on a gateway's IPv4 address restrict the source
+// ports of its SNAT: 32768-65535 if no service has a port there, and otherwise the largest range from
+// 1024 that no service uses. The gateway must use SNAT. Validation ensures that the range has MinSNATPorts.
+//
+// Without such a service the ports are not restricted, and a connection keeps its source port if that
+// is free. NFS and STUN depend on this. With any range, OVN chooses every port at random.
+func SNATPorts(v View, gateway *Resource) (ports PortRange, isRestricted bool) {
+	used := collectPorts(listSNATServices(v, gateway))
+	if len(used) == 0 {
+		return PortRange{}, false
+	}
 
-// SNATPorts returns the source ports of a gateway's SNAT: 32768-65535 if no service on the gateway's
-// IPv4 address has a port there, and otherwise the largest range from 1024 that no such service uses.
-// The gateway must use SNAT. Validation ensures that the range has MinSNATPorts.
-func SNATPorts(v View, gateway *Resource) PortRange {
-	var used []PortRange
-	if v.Count(gateway.ID(), indexHighPorts) > 0 {
-		used = collectPorts(listSNATServices(v, gateway))
+	highPorts := PortRange{firstHighPort, lastSNATPort}
+	if !slices.ContainsFunc(used, highPorts.overlaps) {
+		return highPorts, true
 	}
-	if !hasHighPort(used) {
-		return PortRange{firstDefaultSNATPort, lastSNATPort}
-	}
-	return findLargestGap(used)
+	return findLargestGap(used), true
 }
 
-// AffectsSNATPorts reports whether SNATPorts reads a resource of the view. r may be nil.
-func AffectsSNATPorts(v View, r *Resource) bool {
+// AffectsSNATPorts reports whether r is a public service, which SNATPorts reads. r may be nil.
+func AffectsSNATPorts(r *Resource) bool {
 	if r == nil {
 		return false
 	}
 	spec, isService := r.Spec.(serviceSpec)
-	return isService && v.Count(r.siblingID(KindGateway, spec.publicAddress().gateway), indexHighPorts) > 0
-}
-
-func hasHighPort(ports []PortRange) bool {
-	return slices.ContainsFunc(ports, func(r PortRange) bool { return r.Last >= firstDefaultSNATPort })
+	return isService && spec.publicAddress().gateway != ""
 }
 
 // listSNATServices returns the valid services on a gateway's IPv4 address.
@@ -98,12 +95,13 @@ func (v *Validator) checkSNATPorts(gateway *Resource) {
 	if !gateway.Spec.(*GatewaySpec).usesSNAT() {
 		return
 	}
-	services := listSNATServices(v.view, gateway)
-	if countPorts([]PortRange{SNATPorts(v.view, gateway)}) >= MinSNATPorts {
+	ports, isRestricted := SNATPorts(v.view, gateway)
+	if !isRestricted || countPorts([]PortRange{ports}) >= MinSNATPorts {
 		return
 	}
+
 	cause := fieldRef{gateway, "spec.snat"}
-	for _, r := range v.sortByNovelty(services) {
+	for _, r := range v.sortByNovelty(listSNATServices(v.view, gateway)) {
 		if v.isChanged(r) {
 			cause = fieldRef{r, r.Spec.(serviceSpec).listPorts()[0].field}
 		}
@@ -111,6 +109,25 @@ func (v *Validator) checkSNATPorts(gateway *Resource) {
 	v.reject(cause, diag.CodeLimit,
 		fmt.Sprintf("the services on the address of %s would leave fewer than %d consecutive ports for SNAT", gateway.ID(), MinSNATPorts),
 		"use ports that are closer together, or move a service to a floating IP")
+}
+
+// listSNATRestriction returns the effect on a gateway of the first services that share its SNAT address.
+// It does not depend on running guests, because a guest that starts later cannot keep its ports either.
+func (t Transition) listSNATRestriction(before, after *Uplink) []Disruption {
+	if len(before.SNATPrefixes()) == 0 || len(after.SNATPrefixes()) == 0 {
+		return nil
+	}
+	_, wasRestricted := SNATPorts(t.Before, t.Old)
+	ports, isRestricted := SNATPorts(t.After, t.New)
+	if wasRestricted || !isRestricted {
+		return nil
+	}
+
+	service := listSNATServices(t.After, t.New)[0]
+	return []Disruption{t.warn("", "to keep the source ports, move the service to a floating IP",
+		"sharing the address with %s restricts the SNAT ports to %s: new outgoing connections get a random source port, "+
+			"which can break NFS and STUN, and established ones break if a service takes their port",
+		service.ID(), ports)}
 }
 
 // listLostSNATPorts returns the effect of ports that pass from SNAT to a service. Connections with
@@ -128,12 +145,17 @@ func (t Transition) listLostSNATPorts() []Disruption {
 	if !isSNATAddress(t.Before.Get(id)) || !isSNATAddress(t.After.Get(id)) {
 		return nil
 	}
-	before := SNATPorts(t.Before, t.Before.Get(id))
+
+	before, wasRestricted := SNATPorts(t.Before, t.Before.Get(id))
+	if !wasRestricted {
+		return nil // the gateway warns once for all its first services: see listSNATRestriction
+	}
+	after, _ := SNATPorts(t.After, t.After.Get(id))
 	for _, ports := range spec.listPorts() {
 		if ports.overlaps(before) && t.hasRunningGuest(t.listSNATUsers(t.Before.Get(id))...) {
 			return []Disruption{t.warn(ports.field, "reconnect those clients, or move the service to a floating IP",
 				"the SNAT ports of %s change from %s to %s: outgoing connections that use a port of this service break",
-				id, before, SNATPorts(t.After, t.After.Get(id)))}
+				id, before, after)}
 		}
 	}
 	return nil

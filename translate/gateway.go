@@ -53,14 +53,16 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 	b.addGatewayPort(uplink, router)
 	b.addUplinkRoutes(uplink, router)
 	for _, p := range uplink.SNATPrefixes() {
-		ports := model.SNATPorts(b.view, b.resource)
-		b.addNAT(router, b.rowKey("snat/"+p.String()), &nbdb.NAT{
+		nat := &nbdb.NAT{
 			Type:       nbdb.NATTypeSNAT,
 			ExternalIP: spec.Address(model.IPv4).String(),
 			LogicalIP:  p.String(),
-			// A connection whose source port equals the port of a service would get no replies.
-			ExternalPortRange: ports.String(),
-		})
+		}
+		// A connection whose source port equals the port of a service would get no replies.
+		if ports, isRestricted := model.SNATPorts(b.view, b.resource); isRestricted {
+			nat.ExternalPortRange = ports.String()
+		}
+		b.addNAT(router, b.rowKey("snat/"+p.String()), nat)
 	}
 	b.addGuard(uplink)
 	b.addStandbyGuard(b.resource)

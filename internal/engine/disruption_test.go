@@ -49,14 +49,18 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 	balanced := publicBalancer("b", address13, "backends: [a, b]")
 	renumbered := attachment("a", "app", "addresses: [10.0.1.21], chassis: a")
 	// These changes also affect the guests that start later.
-	independentOfGuests := []string{"VLAN", "IPv6 address changes VPC", "IPv6 address is released"}
+	independentOfGuests := []string{"first services", "VLAN", "IPv6 address changes VPC", "IPv6 address is released"}
 	gatewayWith := func(field string) string { return gateway("g", field) }
 	f := newFixture(t, "")
 	for name, c := range map[string]struct {
 		stored, change string
 		want           []string
 	}{
-		"SNAT port for a service": {"", document("PortForward shop/p", "ports: [40000], attachment: a"),
+		"first services": {"", portForward("p", "22", "a") + portForward("q", "40000", "a"),
+			[]string{"Gateway shop/g: sharing the address with PortForward shop/p restricts the SNAT ports to 1024-39999.*NFS.*established"}},
+		"first service without SNAT": {gatewayWith("snat: false"), portForward("p", "22", "a"), nil},
+		"first service with IPv6":    {"", publicBalancer("b", `address: "2001:db8::10"`), nil},
+		"SNAT port for a service": {portForward("first", "22", "a"), document("PortForward shop/p", "ports: [40000], attachment: a"),
 			[]string{"spec.ports: the SNAT ports of Gateway shop/g change from 32768-65535 to 1024-39999"}},
 		"DNS turned off": {vpc("shop", "10.0.0.0/16", "dns: {enabled: true}"), vpc("shop", "10.0.0.0/16"),
 			[]string{"spec.dns.enabled: removing the resolver cuts off 3 running guests"}},

@@ -17,6 +17,9 @@ import (
 
 const gatewayAddress = "address: 203.0.113.10"
 
+// unrestricted is the port range of an SNAT row that keeps source ports.
+const unrestricted = ""
+
 // snatPorts returns the port range of the SNAT row of shop.
 func (f *fixture) snatPorts() string {
 	return strings.TrimSpace(f.nbctl("--bare", "--columns=external_port_range", "find", nbdb.NATTable,
@@ -57,15 +60,19 @@ func TestSNATPortsFollowTheServices(t *testing.T) {
 		text, want string
 		warns      bool
 	}{
-		{portForward("low", "32767", "a"), "32768-65535", false},
-		{portForward("other", "40000", "a", address12), "32768-65535", false},
+		{portForward("other", "40000", "a", address12), unrestricted, false},
+		{publicBalancer("b", gatewayAddress), "32768-65535", true},
+		{publicBalancer("b", address12), unrestricted, false},
+		{portForward("low", "32767", "a", address12), unrestricted, false},
+		{portForward("low", "32767", "a", gatewayAddress), "32768-65535", true},
+		{publicBalancer("b", gatewayAddress), "32768-65535", false},
 		{portForward("high", "65535", "a"), "32768-65534", true},
 		{portForward("high", "65535", "a"), "32768-65534", false},
 		{portForward("high", "40000-40010", "a", "protocol: udp"), "1024-32766", true},
 		{portForward("low", "20000", "a"), "40011-65535", true},
 		{portForward("outside", "39000", "a"), "40011-65535", false},
-		{gateway("g", "addresses: [203.0.113.13]"), "32768-65535", false},
-		{gateway("g", "addresses: [203.0.113.12]"), "1024-39999", false},
+		{gateway("g", "addresses: [203.0.113.13]"), unrestricted, false},
+		{gateway("g", "addresses: [203.0.113.12]"), "1024-39999", true},
 	} {
 		result := f.apply(step.text)
 		require.Equal(t, step.want, f.snatPorts(), step.text)
@@ -73,11 +80,11 @@ func TestSNATPortsFollowTheServices(t *testing.T) {
 		f.requireConsistent()
 	}
 	f.delete("PortForward other")
-	require.Equal(t, "32768-65535", f.snatPorts())
+	require.Equal(t, unrestricted, f.snatPorts())
 	require.NoError(t, f.tryRollback(api.RollbackOptions{}))
 	require.Equal(t, "1024-39999", f.snatPorts())
 	require.NoError(t, f.tryCascade("Attachment a"))
-	require.Equal(t, "32768-65535", f.snatPorts())
+	require.Equal(t, unrestricted, f.snatPorts())
 	f.requireConsistent()
 }
 
@@ -114,6 +121,23 @@ func TestConcurrentServicesBothShapeTheSNATPorts(t *testing.T) {
 	}, func(f *fixture, err error) {
 		require.NoError(f.t, err)
 		require.Equal(f.t, "2001-59999", f.snatPorts())
+	})
+}
+
+// A writer that has planned without the first service must not leave the SNAT ports unrestricted.
+func TestRacesWithTheFirstServiceRestrictTheSNATPorts(t *testing.T) {
+	t.Parallel()
+	add := applying(portForward("p", "22", "a"))
+	runRaces(t, map[string]race{
+		"last service": {connected + portForward("old", "23", "a"), deleting("PortForward old"), add},
+		"last backend": {connected + attachment("b", "app") + portForward("old", "23", "b"), cascading("Attachment b"), add},
+		"first SNAT":   {publicNetwork(10, 13) + attachment("a", "app") + gateway("g", "snat: false"), applying(gateway("g")), add},
+		"peer":         {connected + opsVPC + link("shop", "ops"), deleting("Peering ops/shop"), add},
+		"gateway address": {connected, applying(gateway("g", "addresses: [203.0.113.12]")),
+			applying(portForward("p", "22", "a", address12))},
+	}, func(f *fixture, err error) {
+		require.NoError(f.t, err)
+		require.Equal(f.t, "32768-65535", f.snatPorts())
 	})
 }
 

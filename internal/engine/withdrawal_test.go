@@ -63,8 +63,11 @@ func TestPeerCannotPreventWithdrawal(t *testing.T) {
 		"tier": {"", withdraw, func(i int) action {
 			return applying(tier("ops/t", "10.1.1.0/24", []string{"acl: default-deny", "acl: default-allow"}[i%2]))
 		}},
-		"SNAT ports": {attachment("ops/a", "t") + portForward("ops/high", "50000", "a"), withdraw, func(i int) action {
+		"SNAT ports": {attachment("ops/a", "t"), withdraw, func(i int) action {
 			return applying(portForward("ops/p", fmt.Sprint(2000+i), "a"))
+		}},
+		"backends": {attachment("ops/a", "t"), withdraw, func(i int) action {
+			return applying(publicBalancer("ops/b", []string{"backends: [a]", ""}[i%2]))
 		}},
 		"consent": {"", withdraw, func(i int) action {
 			return []action{deleting("Peering ops/shop"), applying(peering("ops", "shop"))}[i%2]
@@ -136,18 +139,18 @@ func TestPauseOfVPCDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
 	require.True(t, f.tryWithoutWaiting(deleting("Peering ops/shop")), "a withdrawal never waits")
 }
 
-// The peer may make these changes during the pause, so they must not conflict.
-func TestWithdrawalDoesNotDependOnPeersServices(t *testing.T) {
+// The peer may make these changes during the pause, so they must not conflict. Public services
+// determine the SNAT ports, so their changes yield instead: see TestPeerCannotPreventWithdrawal.
+func TestWithdrawalDoesNotDependOnPeersOtherResources(t *testing.T) {
 	t.Parallel()
 	stored := opsVPC + publicNetwork(10, 29) + gateway("g") + gateway("ops/g") + link("shop", "ops") + attachment("ops/a", "t")
-	services := []action{applying(
+	others := []action{applying(
 		floatingIP("ops/f", "attachment: a") +
-			portForward("ops/p", "80", "a") +
 			document("LoadBalancer ops/b", "scheme: internal, tier: t, listeners: [{port: 80}], backends: [a]") +
 			securityGroup("ops/s", "protocol: tcp") +
 			expectation("ops/e", "outside", "t", "tcp/22", "allow"))}
 	runInterleavings(t, map[string]interleaving{
-		"peering": {stored, deleting("Peering shop/ops"), services},
-		"VPC":     {stored, cascading("VPC shop"), services},
+		"peering": {stored, deleting("Peering shop/ops"), others},
+		"VPC":     {stored, cascading("VPC shop"), others},
 	}, 1)
 }

@@ -16,8 +16,8 @@ func (c *change) changesRouting() bool {
 }
 
 // invalidatesWithdrawals is like changesRouting, but includes the other resources that the rows of a gateway depend on.
-func (p *planner) invalidatesWithdrawals(c *change) bool {
-	affectsSNAT := model.AffectsSNATPorts(p.snap.Graph, c.before) || model.AffectsSNATPorts(p.plan.Desired, c.after)
+func (c *change) invalidatesWithdrawals() bool {
+	affectsSNAT := model.AffectsSNATPorts(c.before) || model.AffectsSNATPorts(c.after)
 	return c.changesRouting() || affectsSNAT && !model.EqualSpecs(c.before, c.after)
 }
 
@@ -51,7 +51,7 @@ func (p *planner) reportWithdrawals() {
 // a limited number of conflicts, because it cannot create again what it has deleted.
 func (g *commitGroup) yieldToWithdrawals() error {
 	p := g.planner
-	if p.request.Mode != ModeCommit || !slices.ContainsFunc(g.listAffected(), p.invalidatesWithdrawals) || g.isWithdrawal() {
+	if p.request.Mode != ModeCommit || !slices.ContainsFunc(g.listAffected(), (*change).invalidatesWithdrawals) || g.isWithdrawal() {
 		return nil
 	}
 	for _, sp := range g.scopes {

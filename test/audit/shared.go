@@ -32,7 +32,10 @@ func checkSharedAddress(v model.View, r *model.Resource) (found findings) {
 				found.add(Shared, "%s does not hold %s for %s", target.ID(), s.Address, r.ID())
 			}
 		case *model.GatewaySpec:
-			snat := model.SNATPorts(v, target)
+			snat, isRestricted := model.SNATPorts(v, target)
+			if !isRestricted {
+				snat = model.PortRange{First: 1, Last: 65535}
+			}
 			inRange := func(l model.Listener) bool { return int(snat.First) <= l.Port && l.Port <= int(snat.Last) }
 			if *spec.SNAT && spec.Address(model.IPv4) == s.Address && slices.ContainsFunc(s.Listeners, inRange) {
 				found.add(Shared, "%s uses one of the SNAT ports of %s, %s", r.ID(), target.ID(), snat)

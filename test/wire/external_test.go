@@ -38,6 +38,7 @@ const listenersYAML = ", listeners: [{protocol: tcp, port: 81, targetPort: 80}, 
 func TestExternal(t *testing.T) {
 	adoptDaemons(t)
 	w := newExternalLab(t)
+	t.Run("SNATKeepsSourcePorts", w.testSNATKeepsSourcePorts)
 	t.Run("FirstLoadBalancer", w.testFirstLoadBalancer)
 	w.addServices(t)
 	w.runSubtests(t, []subtest{

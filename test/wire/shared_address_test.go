@@ -76,6 +76,52 @@ func sharedBalancerYAML(name, fields string, port int, attachment string) string
 		listeners: [{protocol: tcp, port: %[2]d, targetPort: 80}, {protocol: udp, port: %[2]d, targetPort: 80}]`, fields, port, attachment))
 }
 
+// findPublicPort connects from a port of a guest to a new TCP server on the internet, and returns the
+// source port that the server sees.
+func (w *externalLab) findPublicPort(t *testing.T, g *guest, port uint16) int {
+	t.Helper()
+	var server *net.TCPListener
+	require.NoError(t, w.internet.Do(func() (err error) {
+		server, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: net.ParseIP("192.0.2.7")})
+		return err
+	}))
+	defer server.Close()
+
+	client, err := dialFrom(w.limitWait(t), g.Guest, "tcp", netip.AddrPortFrom(g.v4, port), server.Addr().String())
+	require.NoError(t, err)
+	defer client.Close()
+
+	require.NoError(t, server.SetDeadline(time.Now().Add(waitTimeout)))
+	accepted, err := server.Accept()
+	require.NoError(t, err)
+	defer accepted.Close()
+	return accepted.RemoteAddr().(*net.TCPAddr).Port
+}
+
+// testSNATKeepsSourcePorts adds the first service on the SNAT address, and removes it. It must run before addServices.
+func (w *externalLab) testSNATKeepsSourcePorts(t *testing.T) {
+	const remote = "192.0.2.7:80"
+	waitForEcho(t, w.db1.Guest, "tcp", remote)
+	require.Equal(t, 860, w.findPublicPort(t, w.db1, 860))
+
+	// The second guest finds its port taken, and must get another.
+	conns := connectFromPorts(t, w.db1, remote, 900)
+	conns = append(conns, connectFromPorts(t, w.app2, remote, 900)...)
+
+	w.apply(t, sharedForwardsYAML("first", "address: 203.0.113.10", 861, "app-1"))
+	require.GreaterOrEqual(t, w.findPublicPort(t, w.db1, 861), 32768)
+	conns = append(conns, connectFromPorts(t, w.db1, remote, 901)...)
+	for _, conn := range conns {
+		requireEcho(t, lab.Answered, conn)
+	}
+
+	w.deleteResources(t, model.KindPortForward, "first-tcp", "first-udp")
+	require.Equal(t, 861, w.findPublicPort(t, w.app2, 861))
+	for _, conn := range conns {
+		requireEcho(t, lab.Answered, conn)
+	}
+}
+
 // testSharedGatewayAddress adds and removes services on the SNAT address, under outgoing connections.
 func (w *externalLab) testSharedGatewayAddress(t *testing.T) {
 	const address, remote = "address: 203.0.113.10", "192.0.2.7:80"

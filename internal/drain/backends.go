@@ -29,7 +29,7 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
 	}
-	result := &plan.Plan{Plan: api.Plan{VPCs: []api.VPCPlan{}}, Stored: snap.Graph}
+	result := plan.NewEmpty(snap)
 	p := &planner{snap: snap, reads: snap.NewReadSet(), batch: snap.NewWriter(now).NewBatch()}
 	id := d.LoadBalancer.ID()
 	view := p.reads.View(snap.Graph)
@@ -54,7 +54,6 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if result.Global, err = store.ReadGlobal(ctx, db); err != nil { // the engine needs it to insert or delete a load balancer
 		return nil, err
 	}
-	result.Desired = snap.Graph.Clone()
 	result.Desired.Put(after)
 	p.batch.PutRecord(id, before, after)
 	p.addChange(api.ActionUpdate, id, "status.drainedBackends", before.State.DrainedBackends, d.Drained)

@@ -210,10 +210,11 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 		return nil, err
 	}
 	p := &planner{snap: snap, reads: snap.NewReadSet(), batch: snap.NewWriter(now).NewBatch(), warnings: diags}
+	result := plan.NewEmpty(snap)
 	for _, network := range desired {
 		p.updateNetwork(network)
+		result.Desired.Put(network.Network)
 	}
-	result := &plan.Plan{Plan: api.Plan{VPCs: []api.VPCPlan{}}, Stored: snap.Graph}
 	result.Diagnostics = listUnreadable(snap, model.KindExternalNetwork)
 	if len(p.changes) == 0 || snap.Incomplete() { // store.Read calls again with all VPCs
 		return result, nil

@@ -145,6 +145,11 @@ type Plan struct {
 	Unconfirmed []api.Unconfirmed
 }
 
+// NewEmpty returns a plan that changes nothing.
+func NewEmpty(snap *store.Snapshot) *Plan {
+	return &Plan{Plan: api.Plan{VPCs: []api.VPCPlan{}}, Stored: snap.Graph, Desired: snap.Graph.Clone()}
+}
+
 // ErrNeedFull means that the records do not show which rows exist. Plan again
 // with a full snapshot, which also repairs all drift in the request's VPCs.
 var ErrNeedFull = errors.New("planning needs a full snapshot")
@@ -262,14 +267,10 @@ func Preview(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Requ
 
 func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
 	p := &planner{
-		request: &r,
-		db:      db,
-		snap:    snap,
-		plan: &Plan{
-			Plan:    api.Plan{VPCs: []api.VPCPlan{}},
-			Stored:  snap.Graph,
-			Desired: snap.Graph.Clone(),
-		},
+		request:     &r,
+		db:          db,
+		snap:        snap,
+		plan:        NewEmpty(snap),
 		mutations:   map[model.ID]*Mutation{},
 		scopes:      map[string]*scopePlanner{},
 		changes:     map[model.ID]*change{},

@@ -93,7 +93,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		d.readSurvey(ctx, databases)
 	}
 	isProbed := d.liveness != nil
-	return &api.DoctorReport{Checks: []api.DoctorCheck{
+	checks := []api.DoctorCheck{
 		databases.DoctorCheck,
 		run("clusters", true, d.checkClusters), // It can explain why the databases are not readable.
 		run("election-timers", isReadable, d.checkElectionTimers),
@@ -113,7 +113,24 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		capacity,
 		quotas,
 		driftCheck,
-	}}
+	}
+
+	// An "ok" would be misleading, because this process knows nothing about the panics of other servers.
+	if c := run("internal-errors", true, d.checkPanics); c.Status != api.CheckOK {
+		checks = append(checks, c)
+	}
+	return &api.DoctorReport{Checks: checks}
+}
+
+// checkPanics reports the panics of the process that runs the checks. It needs no database.
+func (d *doctor) checkPanics(_ context.Context, c *check.Result) {
+	c.Summary = "ovn-vpc has recovered from a defect"
+	fix := fmt.Sprintf("search the server's log for %q, and report the defect; a restart clears this warning", panics.LogMessage)
+	for _, task := range panics.ListServerTasks() {
+		if count := d.engine.Panics.Count(task); count > 0 {
+			c.AddWarning(fix, "internal errors in the task %q since the start: %d", task, count)
+		}
+	}
 }
 
 // checkDatabases also starts the probe, and reads the state for the other checks.

@@ -17,6 +17,9 @@ import (
 	"time"
 )
 
+// LogMessage is the message with which a Guard logs a panic.
+const LogMessage = "recovered from a panic"
+
 // logInterval is the shortest time between two log messages about one task. A guest may be able to
 // cause a panic with each packet.
 const logInterval = time.Minute
@@ -64,7 +67,7 @@ func (g *Guard) Run(log *slog.Logger, task Task, work func() error) error {
 		return err
 	}
 	if shouldLog := g.record(task); shouldLog {
-		log.Error("recovered from a panic", "task", task, "cause", fmt.Sprint(caught.cause), "stack", string(caught.stack))
+		log.Error(LogMessage, "task", task, "cause", fmt.Sprint(caught.cause), "stack", string(caught.stack))
 	}
 	return errors.New(err.Error()) // An enclosing Run must not count the panic again.
 }

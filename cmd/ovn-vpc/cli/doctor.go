@@ -48,6 +48,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
                      and no bridged network has over 150 gateways
     quotas           each tenant has an offering that sets every limit (only a warning)
     drift            OVN's rows match the specs, and no unmanaged row affects traffic
+    internal-errors  with --server, appears if that server has recovered from a panic
+                     since its start (only a warning)
 
 The command repairs nothing. To test ovn-northd and the chassis, it makes a harmless
 change (it increments nb_cfg), and waits for them to process the change. Some checks

@@ -1,0 +1,29 @@
+package doctor
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+func TestRecoveredPanicIsAWarningEvenWithoutADatabase(t *testing.T) {
+	nb, err := nbdb.New(nbdb.Options{Remotes: "unix:" + filepath.Join(t.TempDir(), "none")})
+	require.NoError(t, err)
+	defer nb.Close()
+	e := engine.New(nb, "default", "server")
+	before := Run(t.Context(), e, Options{}).Checks
+
+	require.Error(t, e.Panics.Do(e.Log, panics.Failover, func() { panic("a defect") }))
+	added := Run(t.Context(), e, Options{}).Checks[len(before):]
+
+	require.Len(t, added, 1)
+	require.Equal(t, api.CheckWarning, added[0].Status)
+	require.Len(t, added[0].Findings, 1)
+	require.Equal(t, `internal errors in the task "failover" since the start: 1`, added[0].Findings[0].Problem)
+}

@@ -259,7 +259,10 @@ func checkNextHops(survey *health.Survey, c *check.Result) {
 
 func suggestVirtualIPFix(hop health.NextHopSurvey) string {
 	if hop.IsCutOff {
-		return "repair that chassis, or remove the holder from spec.attachments of the virtual IP, so that another guest's announcement counts"
+		// Removing the holder from the virtual IP is not enough. The allowedAddresses of a firewall
+		// still let its announcements pass, and the router learns its MAC from them.
+		return fmt.Sprintf("repair that chassis; until then, remove the holder from spec.attachments of the virtual IP, "+
+			"and then stop its announcements with ovn-vpc patch attachment %s/HOLDER --set enabled=false", hop.ID.VPC)
 	}
 	return "start a guest of the virtual IP, and let it announce the address; keepalived repeats that only with garp_master_refresh"
 }

@@ -167,15 +167,29 @@ func (w *paymentsLab) testSplitBrain(t *testing.T) {
 		spec := `tier: firewall, addresses: [10.190.9.10], attachments: [` + names + "]"
 		w.apply(t, resourceYAML("VirtualIP", "firewall, vpc: payments", spec))
 	}
+	setStandbyEnabled := func(enabled bool) {
+		spec := fmt.Sprint("tier: firewall, addresses: [10.190.9.12], allowedAddresses: [0.0.0.0/0], enabled: ", enabled)
+		w.apply(t, resourceYAML("Attachment", "fw-2, vpc: payments", spec))
+	}
 	w.exec(t, w.fw2, "nft", "insert rule inet firewall input ip protocol vrrp drop; insert rule inet firewall forward drop; "+
 		"add chain inet firewall output { type filter hook output priority filter; }; add rule inet firewall output ip protocol vrrp drop")
 	require.EventuallyWithT(t, func(c *assert.CollectT) { require.Equal(c, "fw-2", w.readHolder(c)) }, waitTimeout, pulseInterval)
 
 	// The first firewall has noticed nothing. Only garp_master_refresh makes it announce the address again.
 	setHolders("fw-1")
+	setStandbyEnabled(false)
 	w.waitForActiveFirewall(t, w.fw1)
 
+	// The standby keeps announcing the address. If the router learned its MAC, the traffic would stop again.
+	for range 3 {
+		w.exec(t, w.fw2, "busybox", "arping", "-U", "-c", "1", "-I", "eth0", "10.190.9.10")
+		learned, err := w.lab.Sandbox().SBCtl(t.Context(), "--bare", "--columns=mac", "find", "MAC_Binding", "ip=10.190.9.10")
+		require.NoError(t, err)
+		require.NotContains(t, learned, w.fw2.Spec.MAC)
+	}
+
 	w.exec(t, w.fw2, "nft", "--file", firewallExample+"nftables.conf")
+	setStandbyEnabled(true)
 	setHolders("fw-1, fw-2")
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		var masters []*guest

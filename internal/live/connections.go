@@ -36,22 +36,23 @@ func (r *Reader) Connections(ctx context.Context, q api.TrafficFilter) (*api.Con
 		}
 	}
 	recordedSince := p.findRecordingStarts(answers.Values)
+	gaps := map[string]string{}
 	for attachment, chassis := range p.chassisOf {
 		if _, hasAnswered := answers.Values[chassis]; hasAnswered && recordedSince[attachment].IsZero() {
-			answers.Failures[chassis] = "the agent has not begun to record all guests yet"
+			gaps[chassis] = "the agent has not begun to record all guests yet"
 		}
 	}
 	for _, name := range p.stopped {
 		// ovn-controller removes its chassis when it exits, but the guests keep running.
 		spec := p.graph.Get(model.ID{Kind: model.KindAttachment, VPC: q.VPC, Name: name}).Spec.(*model.AttachmentSpec)
 		if spec.IsEnabled() && spec.Chassis != "" && p.guestTiers[spec.Chassis] == nil {
-			answers.Failures[spec.Chassis] = "the chassis is not registered in the southbound database"
+			gaps[spec.Chassis] = "the chassis is not registered in the southbound database"
 		}
 	}
 	connections := mergeConnections(p, answers.Values, recordedSince)
 	return &api.ConnectionList{
 		Items:    selectConnections(q, r.Now(), connections),
-		Coverage: describeCoverage(p, answers.Values, recordedSince, r.listUnanswered(p, answers.Failures), r.Now()),
+		Coverage: describeCoverage(p, answers.Values, recordedSince, r.listUnanswered(p, answers.Failures, gaps), r.Now()),
 	}, nil
 }
 

@@ -32,7 +32,7 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 
 	list := &api.DropList{
 		Answered:   len(answers.Values),
-		Unanswered: r.listUnanswered(p, answers.Failures),
+		Unanswered: r.listUnanswered(p, answers.Failures, nil),
 		LogDenied:  p.graph.Get(model.VPCID(q.VPC)).Spec.(*model.VPCSpec).LogDenied,
 	}
 	for chassis, answer := range answers.Values {

@@ -32,6 +32,7 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 
 	switches := indexRules(nbdb.NewState(rows...))
 	totals := map[ruleID]total{}
+	gaps := map[string]string{}
 	for chassis, answer := range answers.Values {
 		for _, sw := range answer.Switches {
 			tier, isCurrent := p.tiers[sw.Datapath]
@@ -39,20 +40,20 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 				continue
 			}
 			if hasCountedBefore(sw, p.createdAt) {
-				answers.Failures[chassis] = "the counters of tier " + tier + " are older than the VPC's record, so they may include an earlier VPC"
+				gaps[chassis] = "the counters of tier " + tier + " are older than the VPC's record, so they may include an earlier VPC"
 				continue
 			}
 			rules := switches[translate.SwitchName(vpc, tier)]
 			rules.addHits(totals, sw)
 			if sw.HasOldFlows || rules.isAheadOf(sw) {
-				answers.Failures[chassis] = "the chassis has not applied the current rules of tier " + tier
+				gaps[chassis] = "the chassis has not applied the current rules of tier " + tier
 			}
 		}
 	}
 	report := &api.HitReport{
 		Rules:      listRules(p.graph, vpc),
 		Answered:   len(answers.Values),
-		Unanswered: r.listUnanswered(p, answers.Failures),
+		Unanswered: r.listUnanswered(p, answers.Failures, gaps),
 		Stopped:    len(p.stopped),
 	}
 	for tier := range p.findTiersOn(report.Unanswered) {

@@ -68,6 +68,17 @@ func TestTrafficOfAnEarlierVPCIsHidden(t *testing.T) {
 	require.False(t, isInherited(api.AgentRowHits{Since: minute(2).Add(-time.Second), LastHit: minute(3), Packets: 1}))
 }
 
+func TestTenantSeesWhyAnAnswerIsIncompleteButNotWhyAnAgentFailed(t *testing.T) {
+	p := &placement{withoutAgent: []api.Unanswered{{Chassis: "hv3", Reason: "192.0.2.3 has no certificate"}}}
+	failures := map[string]string{"hv1": "192.0.2.1: connection refused"}
+	gaps := map[string]string{"hv2": "the counters are too old"}
+	require.Equal(t, []api.Unanswered{
+		{Chassis: "hv1", Reason: "the agent is not available"},
+		{Chassis: "hv2", Reason: "the counters are too old"},
+		{Chassis: "hv3", Reason: "the agent is not available"},
+	}, (&Reader{HideHosts: true}).listUnanswered(p, failures, gaps))
+}
+
 func TestDropsReportAnAgentThatStartedWithinTheRequestedTime(t *testing.T) {
 	answers := map[string]api.AgentDrops{"hv1": {Since: minute(1)}, "hv2": {Since: minute(5)}}
 	_, lost := selectDrops(api.TrafficFilter{Since: 3 * time.Minute}, false, minute(6), &placement{}, answers)

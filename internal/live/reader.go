@@ -186,8 +186,10 @@ func (p *placement) findTiersOn(chassis []api.Unanswered) map[string]bool {
 	return tiers
 }
 
-// listUnanswered returns the chassis without an agent and those whose agent has failed, sorted by name.
-func (r *Reader) listUnanswered(p *placement, failures map[string]string) []api.Unanswered {
+// listUnanswered returns the chassis whose answer is missing or incomplete, sorted by name. Both maps have
+// a reason for each chassis. failures has the errors of requests to agents, which can name the addresses of
+// hypervisors. gaps has the Reader's own findings about the VPC, which a tenant may read too.
+func (r *Reader) listUnanswered(p *placement, failures, gaps map[string]string) []api.Unanswered {
 	all := slices.Clone(p.withoutAgent)
 	for chassis, reason := range failures {
 		all = append(all, api.Unanswered{Chassis: chassis, Reason: reason})
@@ -196,6 +198,10 @@ func (r *Reader) listUnanswered(p *placement, failures map[string]string) []api.
 		for i := range all {
 			all[i].Reason = "the agent is not available"
 		}
+	}
+
+	for chassis, reason := range gaps {
+		all = append(all, api.Unanswered{Chassis: chassis, Reason: reason})
 	}
 	slices.SortFunc(all, func(a, b api.Unanswered) int { return strings.Compare(a.Chassis, b.Chassis) })
 	return all

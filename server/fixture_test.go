@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -114,6 +115,7 @@ func startServer(t testing.TB, s *sandbox.Sandbox, o server.Options) *fixture {
 	if o.Log == nil {
 		o.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	}
+	o.Log = panictest.Watch(t, o.Log)
 	e.Log = o.Log
 	if o.Now == nil {
 		o.Now = time.Now

@@ -141,7 +141,7 @@ func TestPanicFailsOnlyItsRequest(t *testing.T) {
 }
 
 func TestPanicAbortsAStartedResponse(t *testing.T) {
-	s := newTestServer(t)
+	s := newBrokenServer(t, brokenNorthbound{}, time.Now)
 	require.PanicsWithValue(t, http.ErrAbortHandler, func() {
 		s.recoverRequest(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, watchPath, nil), func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusOK)

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 )
 
 // testServer is a Server without a database. Tests feed its hub directly.
@@ -37,14 +38,16 @@ func newLimitedTestServer(t *testing.T, limits Limits, lines ...string) *testSer
 	s := &testServer{logs: &servertest.LogBuffer{}}
 	s.token, s.tokenLine = newToken(t, "all", auth.Viewer, "*")
 	s.tokenFile = servertest.NewTokenFile(t, append(lines, s.tokenLine)...)
+	e := engine.New(engine.EmptyDatabase{}, "default", "server")
+	e.Log = panictest.Watch(t, slog.New(slog.NewTextHandler(s.logs, nil)))
 	var err error
 	s.Server, err = New(Options{
-		Engine:       engine.New(engine.EmptyDatabase{}, "default", "server"),
+		Engine:       e,
 		TokenFile:    s.tokenFile,
 		TenantLimits: limits,
 		Metrics:      prometheus.NewRegistry(),
 		Version:      api.BuildInfo{Version: "v1"},
-		Log:          slog.New(slog.NewTextHandler(s.logs, nil)),
+		Log:          e.Log,
 		Now:          time.Now,
 		Rand:         func() uint64 { return 7 },
 	})

@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -113,6 +114,7 @@ func (s *suite) startAgent(b *testing.B, h *lab.Hypervisor, owner string) {
 	require.NoError(b, h.Do(agent.Start))
 	b.Cleanup(func() {
 		_ = agent.Wait() // the end of the context kills the agent
+		panictest.CheckLog(b, "the agent on "+h.Name, log.String())
 		if b.Failed() {
 			b.Logf("end of the agent's log on %s:\n%s", h.Name, log.Bytes()[max(0, log.Len()-2000):])
 		}

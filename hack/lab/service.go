@@ -10,6 +10,12 @@ import (
 	"time"
 )
 
+// The names of the log files. A service that is started again appends to the same file.
+const (
+	agentLog  = "agent.log"
+	serverLog = "server.log"
+)
+
 // Service is an ovn-vpc agent or server that runs in the lab. Lab.Down kills it.
 type Service struct {
 	// LogPath is the file to which the service appends its output.
@@ -25,7 +31,7 @@ func (h *Hypervisor) StartAgent(program string, flags ...string) (*Service, erro
 	args := append([]string{"agent", "--ovs", h.db, "--netns-dir", filepath.Join(h.dir, "netns"), "--state-dir", h.StateDir()}, flags...)
 	cmd := exec.Command(program, args...)
 	cmd.Env = []string{"OVN_VPC_RUNDIR=" + h.dir}
-	return h.ns.startService(cmd, filepath.Join(h.dir, "agent.log"))
+	return h.ns.startService(cmd, filepath.Join(h.dir, agentLog))
 }
 
 // StateDir returns the directory in which the agent of StartAgent keeps its recorded connections.
@@ -35,7 +41,14 @@ func (h *Hypervisor) StateDir() string { return filepath.Join(h.dir, "state") }
 // program is the path of ovn-vpc.
 func (l *Lab) StartServer(program string, flags ...string) (*Service, error) {
 	args := append([]string{"serve", "--nb", l.NB(), "--sb", l.SB(), "--listen", "127.0.0.1:0"}, flags...)
-	return l.central.startService(exec.Command(program, args...), filepath.Join(l.dir, "server.log"))
+	return l.central.startService(exec.Command(program, args...), filepath.Join(l.dir, serverLog))
+}
+
+// ListServiceLogs returns the log files of all servers and agents that the lab has started.
+func (l *Lab) ListServiceLogs() []string {
+	servers, _ := filepath.Glob(filepath.Join(l.dir, serverLog)) // the patterns are valid
+	agents, _ := filepath.Glob(filepath.Join(l.dir, "*", agentLog))
+	return append(servers, agents...)
 }
 
 func (n *namespace) startService(cmd *exec.Cmd, logPath string) (*Service, error) {

@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/test/held"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -59,6 +60,7 @@ func connect(t *testing.T, sandbox *sandbox.Sandbox) *fixture {
 	db := &hookedDB{Database: client}
 	e := engine.New(db, "default", "cli")
 	e.Rand = testflag.Rand(t.Name()).Uint64
+	e.Log = panictest.Watch(t, e.Log)
 	return &fixture{Engine: e, t: t, test: t, ctx: ctx, sandbox: sandbox, db: db}
 }
 

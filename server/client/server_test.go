@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -48,8 +49,10 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) newServer() *server.Server {
 	f.t.Helper()
-	s, err := server.New(server.Options{Engine: f.engine, Insecure: true, Metrics: prometheus.NewRegistry(),
-		Log: slog.New(slog.NewTextHandler(f.t.Output(), nil)), Now: time.Now, Rand: testflag.Rand(f.t.Name()).Uint64})
+	e := *f.engine
+	e.Log = panictest.Watch(f.t, slog.New(slog.NewTextHandler(f.t.Output(), nil)))
+	s, err := server.New(server.Options{Engine: &e, Insecure: true, Metrics: prometheus.NewRegistry(),
+		Log: e.Log, Now: time.Now, Rand: testflag.Rand(f.t.Name()).Uint64})
 	require.NoError(f.t, err)
 	return s
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -47,6 +48,7 @@ type fixture struct {
 	binary string
 	dir    string
 	agents map[string]*process // by hypervisor
+	logs   []*syncBuffer       // also of the agents that were replaced
 }
 
 const networkYAML = `
@@ -73,6 +75,9 @@ func newFixture(t *testing.T, options lab.Options) *fixture {
 	t.Cleanup(func() {
 		for _, p := range f.agents {
 			p.kill(t)
+		}
+		for _, log := range f.logs {
+			panictest.CheckLog(t, "an agent", log.String())
 		}
 		require.NoError(t, removeTestDir(f.dir))
 	})
@@ -228,6 +233,7 @@ func (f *fixture) startWrappedAgent(t *testing.T, hv int, wrapper []string, args
 		close(p.done)
 	}()
 	f.agents[name] = p
+	f.logs = append(f.logs, p.log)
 	t.Cleanup(func() {
 		if t.Failed() && p.log.String() != "" {
 			t.Logf("agent log of %s:\n%s", name, p.log)

@@ -35,6 +35,7 @@ export class Server {
     this.url = await new Promise((resolve, reject) => {
       this.process.on("exit", () => reject(new Error("the server exited")));
       createInterface(this.process.stderr).on("line", (line) => {
+        assert.ok(!line.includes("recovered from a panic"), line);
         if (line.includes("listening")) resolve(line.match(/http:\/\/[\d.:]+/)[0]);
       });
     });

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/compose"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/demo"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/program"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -31,6 +32,11 @@ func openEnvironment(t *testing.T) demo.Environment {
 		env, err := compose.Open(context.WithoutCancel(t.Context()), repoRoot)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, env.Close()) })
+		t.Cleanup(func() {
+			logs, err := env.Compose(context.WithoutCancel(t.Context()), "logs", "--no-color")
+			require.NoError(t, err)
+			panictest.CheckLog(t, "the Compose lab", logs)
+		})
 		return env
 	}
 	binary := program.Build(t, repoRoot)

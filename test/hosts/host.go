@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 )
 
 // A Host is a Debian 13 machine with systemd and SSH, but without Python, OVN and libvirt.
@@ -65,6 +67,7 @@ func (h *Host) Reinstall(t *testing.T) {
 
 func (h *Host) destroy(t *testing.T) {
 	if h.exited != nil {
+		h.checkPanics(t)
 		require.NoError(t, os.WriteFile(filepath.Join(h.cgroup, "cgroup.kill"), []byte("1"), 0))
 		h.waitUntilOff(t)
 	}
@@ -150,6 +153,8 @@ func (h *Host) start(t *testing.T) {
 func PowerOff(t *testing.T, hosts ...*Host) {
 	t.Helper()
 	for _, h := range hosts {
+		h.checkPanics(t)
+
 		// The shutdown may kill the command before it has exited.
 		if _, err := h.Try("systemctl poweroff"); err != nil {
 			t.Log(err)
@@ -172,6 +177,17 @@ func (h *Host) waitUntilOff(t *testing.T) {
 	h.site.Outside.Wait(t, fmt.Sprintf("grep -x 'populated 0' %s/cgroup.events", h.cgroup))
 	require.NoError(t, removeCgroup(h.cgroup))
 	h.site.Outside.Run(t, fmt.Sprintf("for n in 0 1 2; do ip link delete %[1]s-eth$n; done; ip netns delete %[1]s", h.Name))
+}
+
+// checkPanics fails the test if the server or the agent of a running host has recovered from a panic.
+func (h *Host) checkPanics(t *testing.T) {
+	t.Helper()
+	log, err := h.Try("journalctl --no-pager --all --output cat --unit ovn-vpc-server --unit ovn-vpc-agent")
+	if err != nil {
+		t.Error(err) // not Fatal, because the caller must still stop the host
+		return
+	}
+	panictest.CheckLog(t, h.Name, log)
 }
 
 // printLogs prints the end of the host's logs, or its console if it does not run.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -58,10 +59,11 @@ type Server struct {
 }
 
 // Serve starts a server without authentication and waits until it is ready. At the end of the test,
-// the server must exit cleanly on SIGTERM.
+// the server must exit cleanly on SIGTERM, and must not have recovered from a panic.
 func Serve(t testing.TB, binary string, flags ...string) *Server {
 	t.Helper()
 	s := &Server{binary: binary, flags: flags, logPath: filepath.Join(t.TempDir(), "log")}
+	t.Cleanup(func() { panictest.CheckFile(t, s.logPath) })
 	require.NoError(t, s.Start(t.Context()))
 	t.Cleanup(func() { require.NoError(t, s.stopGracefully(), "stopping the server") })
 	return s

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -74,7 +75,7 @@ func (w *backendLab) connectEngine(t *testing.T) *engine.Engine {
 	e := engine.New(nb, "wire", "test")
 	e.Rand = testflag.Rand(t.Name()).Uint64
 	e.SB = sbdb.Southbound{Client: sb}
-	e.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+	e.Log = panictest.Watch(t, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	return e
 }
 

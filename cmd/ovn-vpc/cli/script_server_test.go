@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -72,6 +73,7 @@ func startServer(t *testing.T, s *sandbox.Sandbox, flags ...string) (url string,
 		defer close(logClosed)
 		for lines := bufio.NewScanner(stderr); lines.Scan(); {
 			t.Log(lines.Text())
+			panictest.CheckLog(t, "the server", lines.Text())
 			var line struct{ Msg, Address, Route string }
 			switch err := json.Unmarshal(lines.Bytes(), &line); {
 			case err != nil:

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -20,7 +21,7 @@ func KernelDatapath() bool { return os.Getenv("OVN_VPC_TEST_DATAPATH") == "kerne
 
 // NewTestLab removes orphaned labs and starts a new lab, which is stopped when the test finishes.
 // o.Root defaults to Root(). The test fails if the lab leaks a namespace or its temporary
-// directory.
+// directory, or if one of its servers or agents has recovered from a panic.
 func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 	t.Helper()
 	testflag.SkipIfShort(t, "needs OVN and root")
@@ -38,6 +39,9 @@ func NewTestLab(t testing.TB, o lab.Options) *lab.Lab {
 		defer cancel()
 		if t.Failed() {
 			logAborts(t, dir)
+		}
+		for _, path := range l.ListServiceLogs() {
+			panictest.CheckFile(t, path)
 		}
 		require.NoError(t, l.Down(ctx))
 		leaked, err := filepath.Glob(filepath.Join("/run/netns", filepath.Base(dir)+"-*"))

@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
 
@@ -115,7 +116,7 @@ type testLoop struct {
 func (f *fixture) newLoop(owner, southbound string) testLoop {
 	l := testLoop{log: &servertest.LogBuffer{}, registry: prometheus.NewRegistry()}
 	e := f.newEngine(owner, southbound)
-	e.Log = slog.New(slog.NewTextHandler(l.log, nil))
+	e.Log = panictest.Watch(f.t, slog.New(slog.NewTextHandler(l.log, nil)))
 	e.LatestAgents = &probe.LatestAgents{}
 	var err error
 	l.Loop, err = New(Options{Engine: e, Ready: func() error { return nil }, Metrics: l.registry, Log: e.Log})
@@ -378,6 +379,7 @@ func TestReadOnlySouthboundIsLoggedOnce(t *testing.T) {
 func TestPanicFailsOnlyItsStep(t *testing.T) {
 	f := newFixture(t)
 	l := f.newManualLoop("default", f.sandbox.SB())
+	l.opts.Log = slog.New(slog.NewTextHandler(l.log, nil)) // the fixture's logger would fail the test
 	l.runStep(t.Context(), stepUplinks, func(context.Context, *sbdb.MirrorState) error { panic("a defect") })
 	require.Equal(t, 1, l.opts.Engine.Panics.Count(panics.Failover))
 	require.Regexp(t, "task=failover .*stack=.*TestPanicFailsOnlyItsStep", l.log.String())

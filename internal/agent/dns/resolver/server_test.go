@@ -21,6 +21,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/test/panictest"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -58,7 +59,7 @@ func newLimitedServer(t testing.TB, limiter *Limiter, forwarders ...string) *Ser
 		Upstreams: NewUpstreams(model.DNSPort, time.Now),
 		Metrics:   metrics,
 		Panics:    &panics.Guard{},
-		Log:       slog.New(slog.DiscardHandler),
+		Log:       panictest.Watch(t, slog.New(slog.DiscardHandler)),
 	})
 	start := time.Now()
 	s.budgets.now = func() time.Time { return start }

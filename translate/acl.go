@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -161,16 +162,30 @@ func matchRemote(s model.Selector, family model.IPFamily) match.Expr {
 	if s.Direction == model.Egress {
 		field = destination
 	}
+
 	var all []match.Expr
 	for _, remote := range s.Remotes {
 		var sets []string
 		for _, group := range remote.Groups {
 			sets = append(sets, AddressSetName(group, family))
 		}
+		if len(sets) > 1 || len(s.Remotes) > 1 {
+			sets = withoutIncrementalUpdates(sets)
+		}
 		all = append(all, match.AddrsOrSets(field, remote.Prefixes, sets...))
 	}
 	return match.And(all...)
 }
+
+// withoutIncrementalUpdates names each address set twice. The match means the same, but ovn-controller
+// cannot trace a duplicate address to its set, so it translates the whole row again when a set changes.
+//
+// Otherwise ovn-controller adds and removes the flows of single addresses, which fails if two entries have
+// the same flow. Suppose that an address moves from $a to $b in "ip4.src == {$a, $b}". If $b is updated first,
+// the flow exists already. The update of $a then removes it, so a deny rule lets the address pass. If the rule
+// has several ports, OVN 25.03.0 aborts instead. In "ip4.src == $a && ip4.src == 10.0.1.0/24", all entries
+// of $a that contain the prefix have the same flow too.
+func withoutIncrementalUpdates(sets []string) []string { return slices.Concat(sets, sets) }
 
 // matchProtocol matches a rule's protocol and its ports or ICMP type. Fragments expose neither, so
 // a deny or reject rule that specifies them also matches all fragments of its protocol.

@@ -271,3 +271,37 @@ func (w *wireLab) testAddressGroupChanges(t *testing.T) {
 		w.checkPolicy(t, p, w.app1)
 	}
 }
+
+// testEntriesWithSameFlow changes address groups so that two entries need the same OpenFlow flow. If ovn-controller
+// handles such a change incrementally, it loses the flow, or aborts. After an abort, the apply times out.
+func (w *wireLab) testEntriesWithSameFlow(t *testing.T) {
+	// ovn-controller is incremental only if most of a set stays the same.
+	groupX := func(cidrs ...string) string {
+		return addressGroupYAML("x", append(cidrs, "10.10.3.101/32", "10.10.3.103/32", "10.10.3.105/32")...)
+	}
+	groupY := func(cidrs ...string) string {
+		return addressGroupYAML("y", append(cidrs, "10.10.3.201/32", "10.10.3.203/32", "10.10.3.205/32")...)
+	}
+	client := w.db1.v4.String() + "/32"
+	requireDelivery := func(want bool, description string) {
+		t.Helper()
+		w.requireDelivery(t, want, w.db1, w.app1, w.newUDP(w.db1, w.app1, ipv4, 7001), description)
+	}
+
+	// The address moves there and back, because the order in which ovn-controller updates the sets is unknown.
+	acl := aclSpec{ingress: "allow", rules: []string{"{number: 10, action: deny, addressGroups: [x, y]}"}}
+	w.apply(t, tierACLsYAML("shop", allowAll(), acl, allowAll())+w.membersYAML(nil)+groupX(client)+groupY())
+	w.apply(t, groupX()+groupY(client))
+	requireDelivery(false, "a denied address that has moved to y")
+	w.apply(t, groupX(client)+groupY())
+	requireDelivery(false, "a denied address that has moved to x")
+
+	// The member's row intersects x with the prefix of tier db, which two entries of x contain.
+	acl = aclSpec{rules: []string{"{number: 10, tiers: [db]}"}}
+	server := groupYAML("shop", "server", "{protocol: udp, ports: [7001, 7003, 7005], addressGroups: [x]}")
+	w.apply(t, aclYAML("shop", "app", acl)+w.membersYAML(memberships{w.app1: "server"})+server+groupX("10.10.0.0/16"))
+	w.apply(t, groupX("10.10.0.0/16", "10.0.0.0/8", client))
+	requireDelivery(true, "an address in three entries")
+	w.apply(t, groupX())
+	requireDelivery(false, "an address in no entry")
+}

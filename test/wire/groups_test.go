@@ -33,6 +33,7 @@ func TestGroups(t *testing.T) {
 		{"Matrix", w.testGroupMatrix},
 		{"RandomPolicies", w.testRandomPolicies},
 		{"AddressGroupChanges", runAtFullLevel(w.testAddressGroupChanges)},
+		{"EntriesWithSameFlow", runAtFullLevel(w.testEntriesWithSameFlow)},
 		{"Revocation", runAtFullLevel(w.testRevocation)},
 		{"NewMemberIsFiltered", runAtFullLevel(w.testNewMemberIsFiltered)},
 		{"ReleasedMember", runAtFullLevel(w.testReleasedMember)},

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
@@ -171,6 +172,7 @@ func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress s
 		debug.SetGCPercent(agentGCPercent)
 	}
 	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	opts.Southbound = a.southboundOptions(nil)
 	opts.Northbound = a.northboundOptions(nil).Remotes
 	opts.Owner, opts.Timeout, opts.Registerer, opts.Now = a.flags.owner, a.flags.timeout, registry, time.Now

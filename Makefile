@@ -22,7 +22,7 @@ NODE_MODULES := node_modules/.package-lock.json
 CONSOLE_ASSETS := server/console/static/assets/licenses.txt
 
 # These tests create network namespaces, so they need root.
-WIRE := ^$(MODULE)/(hack/lab|test/(wire|fabric|demo|agent|status|limits|faults/nb|console/wire).*)$$
+WIRE := ^$(MODULE)/(hack/lab|test/(wire|fabric|demo|agent|status|soak|limits|faults/nb|console/wire).*)$$
 # The packages that depend most on the OVN version.
 COMPAT := ./test/wire ./test/fabric ./test/northd ./test/pipeline ./test/conformance ./test/upgrade ./test/limits ./examples \
 	./internal/analysis/simulate ./internal/sbdb ./internal/agent/vswitchdb ./internal/sandbox
@@ -44,7 +44,7 @@ KERNEL_STAGES := $(addprefix test-kernel-,$(KERNEL_PARTS))
 # The packages with concurrent code.
 RACE := ./internal/engine ./internal/health/probe ./internal/panics ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
-SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status ./test/fabric
+SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status ./test/fabric ./test/soak
 
 # OVN=25.03 or OVN=26.03 runs the tests on the OVN of another Debian suite, which needs root. By default they use the machine's OVN.
 # The playbook installs MAIN_OVN, so CI, test-all and the VM use that version.
@@ -145,10 +145,10 @@ test-internal: prepare-tests
 test-rest: prepare-tests
 	@$(call gotest,$$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
 
-# An interrupted stage starts again, so each should take less than 40 minutes on two cores.
+# An interrupted stage starts again, so each should take less than 40 minutes on two cores. Only test-soak needs an hour.
 # fuzz is last, because it changes the source when it saves a failing input.
 STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-installed test-sid test-provider test-lab test-dist \
-	test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) fuzz
+	test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) test-soak fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
@@ -198,6 +198,11 @@ test-faults: setup build bin/gotestsum ## run the fault injection tests; COUNT=N
 	@$(call gotest,./test/audit/... ./test/faults/... $(if $(COUNT),-cases $(COUNT)))
 	@grep -oE 'faults: [0-9]+ tried, [0-9]+ states checked, [0-9]+' bin/$@.json | \
 		awk '{t += $$2; s += $$4; v += $$7} END {print "faults: " t " tried, " s " states checked, " v " violations"}'
+
+.PHONY: test-soak
+test-soak: OVN := $(MAIN_OVN)
+test-soak: setup ## send packets on all kinds of path for an hour, and fail if any is lost (root)
+	@$(with-ovn) go test -v -count=1 -vet=off -timeout 2h ./test/soak -real-time
 
 .PHONY: test-provider test-provider-short
 test-provider: ## test the OpenTofu provider in long mode, and check its reference pages; installs OpenTofu if it is missing

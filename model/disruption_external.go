@@ -302,7 +302,43 @@ func (s *PortForwardSpec) disruptions(t Transition) []Disruption {
 }
 
 func (s *LoadBalancerSpec) disruptions(t Transition) []Disruption {
-	return append(t.listKeptConnections(), t.listLostSNATPorts()...)
+	return slices.Concat(t.listKeptConnections(), t.listLostSNATPorts(), t.listChangedProbeSources())
+}
+
+// listChangedProbeSources returns the tiers in which running backends get their health checks from another address.
+// Some versions of ovn-controller keep sending from the old address, which the backends can no longer resolve.
+func (t Transition) listChangedProbeSources() (found []Disruption) {
+	if t.New == nil {
+		return nil
+	}
+	spec := t.New.Spec.(*LoadBalancerSpec)
+
+	for _, source := range spec.HealthCheck.listSources() {
+		var oldAddress netip.Addr
+		var keptBackends []*Resource
+
+		// The old address may belong to another load balancer, which this one replaces.
+		for _, previous := range List(t.Before, t.New.Scope(), KindLoadBalancer) {
+			old := previous.Spec.(*LoadBalancerSpec).HealthCheck.Source(source.Tier)
+			if old == source.Address || old.BitLen() != source.Address.BitLen() {
+				continue
+			}
+
+			oldAddress = old
+			for _, backend := range ServiceOf(t.Before, previous).Backends {
+				if backend.Attachment.Tier == source.Tier && slices.Contains(spec.Backends, backend.Name) {
+					keptBackends = append(keptBackends, t.Before.Get(previous.siblingID(KindAttachment, backend.Name)))
+				}
+			}
+		}
+
+		if t.hasRunningGuest(keptBackends...) {
+			found = append(found, t.warn("spec.healthCheck", fmt.Sprintf("keep %s in spec.healthCheck.sources", oldAddress),
+				"the probes of tier %s get another source address: on some versions of OVN, such as 25.03.0, its backends then stay unhealthy",
+				source.Tier))
+		}
+	}
+	return found
 }
 
 // listKeptConnections returns the connections that outlive their listener or backend.

@@ -136,6 +136,29 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 	}
 }
 
+func TestNewProbeSourceIsADisruption(t *testing.T) {
+	t.Parallel()
+	checked := func(name, backend, source string) string {
+		return internalBalancer(name, "app", "backends: ["+backend+"], healthCheck: {sources: [{tier: app, address: "+source+"}]}")
+	}
+	f := newFixture(t, shop+running+checked("first", "a", "10.0.1.90"))
+	requireDisruptions(t, f.plan(checked("first", "a", "10.0.1.91")).Diagnostics)
+
+	f.setPortsUp(true)
+	const warning = "spec.healthCheck: the probes of tier app get another source.*keep 10.0.1.90"
+	requireDisruptions(t, f.plan(checked("first", "a", "10.0.1.91")).Diagnostics, warning)
+	requireDisruptions(t, f.plan(checked("first", "b", "10.0.1.91")).Diagnostics)
+
+	// A new name for the load balancer is harmless only with the old source.
+	rename := func(source string) diag.Diagnostics {
+		result, err := f.dryRun().Apply(f.ctx, load(shop+running+checked("second", "a", source)), true, api.WaitNone)
+		require.NoError(t, err)
+		return result.Diagnostics
+	}
+	requireDisruptions(t, rename("10.0.1.90"))
+	requireDisruptions(t, rename("10.0.1.91"), warning)
+}
+
 func TestDeleteWarnsAboutDisruptions(t *testing.T) {
 	t.Parallel()
 	published := shop + running + floatingIP("f", address12, "attachment: a") + floatingIP("held") + portForward("p", "22", "b") +

@@ -26,10 +26,10 @@ func TestRunningClusterLosesNoPacket(t *testing.T) {
 	c := startCluster(t)
 
 	half := 30 * time.Minute
-	var restoreTimers []string
+	var restoreAging, restoreAdvertisements []string
 	if !*realTime {
 		half = 50 * time.Second
-		restoreTimers = c.shortenTimers(t)
+		restoreAging, restoreAdvertisements = c.shortenTimers(t)
 	}
 
 	clients := c.startDHCPClients(t)
@@ -47,6 +47,12 @@ func TestRunningClusterLosesNoPacket(t *testing.T) {
 
 	t.Logf("%s: nothing changes for %v", formatTime(time.Now()), half)
 	time.Sleep(half)
+	if !*realTime {
+		// While OVN learns an expired MAC again, it queues only four packets. That is too few if the machine is
+		// busy with other tests, and ovn-controller with the tenants' changes.
+		c.nbctl(t, restoreAging...)
+	}
+
 	t.Logf("%s: other tenants make changes for %v", formatTime(time.Now()), half)
 	c.runTenants(t, half)
 	stop()
@@ -62,16 +68,16 @@ func TestRunningClusterLosesNoPacket(t *testing.T) {
 	c.checkNoGrowth(t, baseline)
 
 	if !*realTime {
-		c.nbctl(t, restoreTimers...)
+		c.nbctl(t, restoreAdvertisements...)
 	}
 	_, err := c.run(t.Context(), command{args: "drift --exit-code"})
 	require.NoError(t, err)
 }
 
 // shortenTimers makes leases, MAC bindings and router advertisements come due within the first half.
-// Only the lease time is in a spec, so the other changes are drift. The result has the arguments with
+// Only the lease time is in a spec, so the other changes are drift. The results are the arguments with
 // which ovn-nbctl undoes exactly those changes. A repair would also hide any other drift.
-func (c *cluster) shortenTimers(t *testing.T) (restore []string) {
+func (c *cluster) shortenTimers(t *testing.T) (restoreAging, restoreAdvertisements []string) {
 	_, err := c.run(t.Context(), command{args: "patch tier shop/dynamic --set dhcp.leaseTime=60"})
 	require.NoError(t, err)
 
@@ -80,16 +86,16 @@ func (c *cluster) shortenTimers(t *testing.T) (restore []string) {
 	for _, router := range c.findRows(t, "Logical_Router", threshold+`!=""`) {
 		original := c.nbctl(t, "get", "Logical_Router", router, threshold)
 		shorten = append(shorten, "--", "set", "Logical_Router", router, threshold+"=24")
-		restore = append(restore, "--", "set", "Logical_Router", router, threshold+"="+original)
+		restoreAging = append(restoreAging, "--", "set", "Logical_Router", router, threshold+"="+original)
 	}
 	for _, port := range c.findRows(t, "Logical_Router_Port", "ipv6_ra_configs:send_periodic=true") {
 		shorten = append(shorten, "--", "set", "Logical_Router_Port", port, "ipv6_ra_configs:max_interval=10")
-		restore = append(restore, "--", "remove", "Logical_Router_Port", port, "ipv6_ra_configs", "max_interval")
+		restoreAdvertisements = append(restoreAdvertisements, "--", "remove", "Logical_Router_Port", port, "ipv6_ra_configs", "max_interval")
 	}
 
 	c.nbctl(t, shorten...)
 	require.NoError(t, c.lab.WaitHV(t.Context()))
-	return restore
+	return restoreAging, restoreAdvertisements
 }
 
 // findRows returns the UUIDs of the northbound rows that satisfy a condition of ovn-nbctl(8).

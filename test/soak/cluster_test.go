@@ -45,6 +45,7 @@ func startCluster(t *testing.T) *cluster {
 	testflag.SkipIfShort(t, "needs OVN and root")
 	// Debian 12's Open vSwitch aborts under this traffic: see "Userspace datapath" in docs/reference/known-issues.md.
 	if labtest.Version(t) < "25.03" {
+		require.False(t, *realTime, "make test-soak needs OVN 25.03 or newer")
 		t.Skip("needs OVN 25.03 or newer; run make with OVN=25.03")
 	}
 
@@ -73,7 +74,29 @@ func startCluster(t *testing.T) *cluster {
 	c.plugGuests(t)
 	c.waitForGateways(t)
 	require.NoError(t, c.lab.WaitHV(t.Context()))
+	c.startFirewall(t)
 	return c
+}
+
+// startFirewall lets a guest forward packets, and take a virtual IP. The guest announces the addresses only at
+// the start, because further announcements would refresh OVN's state.
+func (c *cluster) startFirewall(t *testing.T) {
+	firewall := c.hosts["vault/firewall"]
+	for _, address := range parsePrefixes("10.7.9.10/32", "fd00:7:9::10/128") {
+		require.NoError(t, firewall.AddAddress(address))
+	}
+	runScript(t, firewall, `cd /proc/sys/net
+		echo 1 | tee ipv4/ip_forward ipv6/conf/all/forwarding ipv4/conf/eth0/arp_notify ipv6/conf/eth0/ndisc_notify`)
+
+	require.EventuallyWithT(t, func(attempt *assert.CollectT) {
+		// Setting the MAC makes Linux announce all addresses.
+		_, err := firewall.Exec(t.Context(), "ip", "link", "set", "eth0", "address", firewall.Spec.MAC)
+		require.NoError(attempt, err)
+
+		holders, err := c.lab.Sandbox().SBCtl(t.Context(), "--bare", "--columns=virtual_parent", "find", "Port_Binding", "type=virtual")
+		require.NoError(attempt, err)
+		require.Len(attempt, strings.Fields(holders), 2)
+	}, waitTimeout, 200*time.Millisecond)
 }
 
 // setUpHypervisor adds the settings of packaging/ansible/roles/hypervisor that the lab lacks, and starts the agent.
@@ -95,7 +118,7 @@ func (c *cluster) setUpHypervisor(t *testing.T, h *lab.Hypervisor) {
 
 func (c *cluster) plugRemoteHosts(t *testing.T) {
 	c.plugUpstreamRouter(t, "public", 0, parsePrefixes("203.0.113.1/24", "2001:db8::1/64"),
-		"fd00:1::/32 via 2001:db8::11", "fd00:3::/32 via 2001:db8::13", "fd00:4::/32 via 2001:db8::14")
+		"fd00:1::/32 via 2001:db8::11", "fd00:3::/32 via 2001:db8::13", "fd00:4::/32 via 2001:db8::14", "fd00:7::/32 via 2001:db8::17")
 	c.plugUpstreamRouter(t, "office", 100, parsePrefixes("172.20.0.1/24", "fd20::1/64"),
 		"10.5.0.0/16 via 172.20.0.15", "fd00:15::/32 via fd20::15")
 

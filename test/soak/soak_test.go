@@ -100,7 +100,9 @@ func (c *cluster) shortenTimers(t *testing.T) (restoreAging, restoreAdvertisemen
 
 // findRows returns the UUIDs of the northbound rows that satisfy a condition of ovn-nbctl(8).
 func (c *cluster) findRows(t *testing.T, table, condition string) []string {
-	return strings.Fields(c.nbctl(t, "--bare", "--columns=_uuid", "find", table, condition))
+	uuids := strings.Fields(c.nbctl(t, "--bare", "--columns=_uuid", "find", table, condition))
+	require.NotEmpty(t, uuids, "no %s has %s", table, condition)
+	return uuids
 }
 
 // formatTime formats a time as the logs of OVN do.

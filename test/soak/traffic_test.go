@@ -33,6 +33,10 @@ const (
 	// A stream keeps changing its source port, because a fault can affect only new or only established connections.
 	packetsPerConnection = 10
 
+	// The run with real timers fails for any lost packet. The short run fails if a connection loses minOutage packets.
+	// It shares the machine with other tests, and OVN queues only four packets while it learns an expired MAC again.
+	minOutage = 3
+
 	// resolver is the server of a path that leads to the agent's DNS service, and not to a host.
 	resolver = "resolver"
 )
@@ -49,13 +53,14 @@ var paths = []struct {
 	{"across tiers", "shop/standby", "shop/app", []string{"10.1.2.12", "fd00:1:2::12"}},
 	{"route through a guest", "shop/standby", "shop/vpn", []string{"172.16.0.1", "fd16::1"}},
 	{"peering", "shop/standby", "bank/server", []string{"10.2.1.11", "fd00:2:1::11"}},
-	{"internal load balancer", "shop/standby", "shop/app", []string{"10.1.2.100", "fd00:1:2::100"}},
+	{"internal load balancer with health checks", "shop/standby", "shop/app", []string{"10.1.2.100", "fd00:1:2::100"}},
 	{"DNS", "shop/standby", resolver, []string{"169.254.169.254", "fd00:ec2::254"}},
 	{"from dhclient and SLAAC", "shop/dhclient", "shop/app", []string{"10.1.2.12", "fd00:1:2::12"}},
 	{"from udhcpc and SLAAC", "shop/udhcpc", "shop/app", []string{"10.1.2.12", "fd00:1:2::12"}},
 
 	{"out by SNAT", "shop/standby", "public", []string{remote4}},
 	{"out from a routed tier", "shop/standby", "public", []string{remote6}},
+	{"out through a firewall's virtual IP", "vault/client", "public", []string{remote4, remote6}},
 	{"floating IP, active chassis", "public", "shop/active", []string{"203.0.113.21"}},
 	{"routed tier, active chassis", "public", "shop/active", []string{"fd00:1:1::13"}},
 	{"distributed floating IP", "public", "shop/edge", []string{"203.0.113.22"}},
@@ -85,7 +90,9 @@ type stream struct {
 
 // openStreams starts the echo servers, waits until all paths work, and opens their idle connections.
 func (c *cluster) openStreams(t *testing.T) (streams []*stream) {
+	listeners := map[string]*net.TCPListener{}
 	for name, host := range c.hosts {
+		listeners[name] = listenTCP(t, host)
 		if name == "shop/vpn" {
 			// A server on the wildcard address would answer from the guest's address in the tier.
 			require.NoError(t, host.ListenAt("udp", netip.MustParseAddrPort("172.16.0.1:7")))
@@ -94,6 +101,8 @@ func (c *cluster) openStreams(t *testing.T) (streams []*stream) {
 		}
 		require.NoError(t, host.ListenAt("udp", netip.AddrPortFrom(netip.IPv6Unspecified(), echoPort)))
 	}
+
+	c.waitForHealthChecks(t)
 
 	for _, path := range paths {
 		port := uint16(echoPort)
@@ -111,7 +120,7 @@ func (c *cluster) openStreams(t *testing.T) (streams []*stream) {
 			s := &stream{name: path.name + family, client: c.hosts[path.client], destination: netip.AddrPortFrom(address, port)}
 			s.waitForReply(t)
 			if !s.isDNS() {
-				s.openIdleConnection(t, c.hosts[path.server])
+				s.openIdleConnection(t, listeners[path.server])
 			}
 			streams = append(streams, s)
 		}
@@ -134,7 +143,7 @@ func (s *stream) waitForReply(t *testing.T) {
 	}, waitTimeout, 50*time.Millisecond, s.name)
 }
 
-// run sends packets until ctx is done, and fails the test if any is lost. It starts after a delay, so that
+// run sends packets until ctx is done, and checks their replies. It starts after a delay, so that
 // the streams do not all send at the same moment.
 func (s *stream) run(ctx context.Context, t *testing.T, delay time.Duration) {
 	var receivers sync.WaitGroup
@@ -167,7 +176,10 @@ func (s *stream) checkReplies(t *testing.T, conn net.Conn, unanswered map[uint16
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			lost := slices.Sorted(maps.Keys(unanswered))
 			s.lost.Add(int64(len(lost)))
-			t.Errorf("%s: %s: lost packets %v", formatTime(unanswered[lost[0]]), s.name, lost)
+			t.Logf("%s: %s: lost packets %v", formatTime(unanswered[lost[0]]), s.name, lost)
+			if *realTime || len(lost) >= minOutage {
+				t.Fail()
+			}
 			return
 		}
 		if assert.NoError(t, err, s.name) {
@@ -193,14 +205,28 @@ func (s *stream) receiveNumber(conn net.Conn) (uint16, error) {
 	return reply.Id, nil
 }
 
-// openIdleConnection opens a TCP connection without the keepalives that Go sends by default.
-func (s *stream) openIdleConnection(t *testing.T, server *lab.Guest) {
-	var listener *net.TCPListener
-	require.NoError(t, server.Do(func() (err error) {
+// listenTCP keeps the port open for the whole test, because health checks probe it.
+func listenTCP(t *testing.T, host *lab.Guest) (listener *net.TCPListener) {
+	require.NoError(t, host.Do(func() (err error) {
 		listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: echoPort})
 		return err
 	}))
-	defer listener.Close()
+	t.Cleanup(func() { listener.Close() })
+	return listener
+}
+
+// waitForHealthChecks waits until the load balancers use their backend for both protocols and both families.
+func (c *cluster) waitForHealthChecks(t *testing.T) {
+	require.EventuallyWithT(t, func(attempt *assert.CollectT) {
+		states, err := c.lab.Sandbox().SBCtl(t.Context(), "--bare", "--columns=status", "list", "Service_Monitor")
+		require.NoError(attempt, err)
+		require.Equal(attempt, 4, strings.Count(states, "online"), states)
+	}, waitTimeout, 200*time.Millisecond)
+	require.NoError(t, c.lab.WaitHV(t.Context()))
+}
+
+// openIdleConnection opens a TCP connection without the keepalives that Go sends by default.
+func (s *stream) openIdleConnection(t *testing.T, listener *net.TCPListener) {
 	require.NoError(t, listener.SetDeadline(time.Now().Add(waitTimeout)))
 
 	require.NoError(t, s.client.Do(func() (err error) {

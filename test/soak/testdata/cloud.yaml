@@ -138,6 +138,7 @@ spec:
   address: 10.1.2.100
   listeners: [{protocol: udp, port: 7}, {protocol: tcp, port: 7}]
   backends: [app]
+  healthCheck: {interval: 2, healthyThreshold: 1, unhealthyThreshold: 5}
 ---
 apiVersion: ovn-vpc/v1
 kind: LoadBalancer
@@ -148,6 +149,7 @@ spec:
   address: "fd00:1:2::100"
   listeners: [{protocol: udp, port: 7}, {protocol: tcp, port: 7}]
   backends: [app]
+  healthCheck: {interval: 2, healthyThreshold: 1, unhealthyThreshold: 5}
 ---
 apiVersion: ovn-vpc/v1
 kind: Peering
@@ -312,3 +314,49 @@ apiVersion: ovn-vpc/v1
 kind: FloatingIP
 metadata: {name: server, vpc: rack}
 spec: {address: 192.0.2.61, attachment: server}
+---
+# The external traffic of the tier "main" passes a firewall, which holds a virtual IP.
+apiVersion: ovn-vpc/v1
+kind: VPC
+metadata: {name: vault}
+spec: {cidrs: [10.7.0.0/16, "fd00:7::/32"]}
+---
+apiVersion: ovn-vpc/v1
+kind: Tier
+metadata: {name: main, vpc: vault}
+spec: {cidrs: [10.7.1.0/24, "fd00:7:1::/64"], acl: default-allow}
+---
+apiVersion: ovn-vpc/v1
+kind: Tier
+metadata: {name: firewall, vpc: vault}
+spec: {cidrs: [10.7.9.0/24, "fd00:7:9::/64"], acl: default-allow}
+---
+apiVersion: ovn-vpc/v1
+kind: Gateway
+metadata: {name: internet, vpc: vault}
+spec: {network: public, chassis: [hv3, hv2, hv1], addresses: [203.0.113.17, "2001:db8::17"], routedTiers: [main]}
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata: {name: client, vpc: vault}
+spec: {tier: main, chassis: hv1}
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata: {name: firewall, vpc: vault}
+spec: {tier: firewall, chassis: hv2, allowedAddresses: [0.0.0.0/0, "::/0"]}
+---
+apiVersion: ovn-vpc/v1
+kind: VirtualIP
+metadata: {name: firewall, vpc: vault}
+spec: {tier: firewall, addresses: [10.7.9.10, "fd00:7:9::10"], attachments: [firewall]}
+---
+apiVersion: ovn-vpc/v1
+kind: Route
+metadata: {name: inspect4, vpc: vault}
+spec: {destination: 0.0.0.0/0, tiers: [main], nextHops: [{virtualIP: firewall}]}
+---
+apiVersion: ovn-vpc/v1
+kind: Route
+metadata: {name: inspect6, vpc: vault}
+spec: {destination: "::/0", tiers: [main], nextHops: [{virtualIP: firewall}]}

@@ -152,11 +152,13 @@ func (b *builder) addChassisGroup(chassis []string) string {
 func (b *builder) addPrivateRouter(uplink *model.Uplink, router string) {
 	m := b.resource.Metadata
 	name := GatewayName(m.VPC, m.Name)
+	options := gatewayRouterOptions()
+	disableUnsafeAging(options, b.resource)
 	b.addRow(&nbdb.LogicalRouter{
 		UUID:        router,
 		Name:        name,
 		Copp:        b.controlPlaneProtection(b.vpcSpec()),
-		Options:     withConnectionLimit(gatewayRouterOptions(b.resource), b.vpcSpec()),
+		Options:     withConnectionLimit(options, b.vpcSpec()),
 		ExternalIDs: b.ownerLabels(b.rowKey("router")),
 	})
 
@@ -196,17 +198,20 @@ func (b *builder) addLinkPort(name string, local, remote routerLink, destination
 	return port
 }
 
-// gatewayRouterOptions returns the options of a router in a VPC with gateways. ownGateway is the gateway
-// whose external port is on this router. It is nil for the router of a VPC that has only private gateways.
-func gatewayRouterOptions(ownGateway *model.Resource) map[string]string {
-	// Without these, flows and MAC bindings grow with the square of the number of routers on an external switch.
-	options := map[string]string{"dynamic_neigh_routers": "true", "always_learn_from_arp_request": "false"}
-
-	// Aging makes standby chassis send with the gateway's MAC, so it needs addStandbyGuard.
-	if ownGateway == nil || canGuardStandby(ownGateway) {
-		options["mac_binding_age_threshold"] = learnedMACSeconds
+// gatewayRouterOptions returns the options of a router on an external switch. Without them, flows
+// and MAC bindings grow with the square of the number of routers there.
+func gatewayRouterOptions() map[string]string {
+	return map[string]string{
+		optionMACBindingAge: learnedMACSeconds, "dynamic_neigh_routers": "true", "always_learn_from_arp_request": "false",
 	}
-	return options
+}
+
+// disableUnsafeAging edits the options of the router that has a gateway's external port. Aging MAC bindings
+// make standby chassis send with the gateway's MAC, so they are safe only with addStandbyGuard.
+func disableUnsafeAging(options map[string]string, gateway *model.Resource) {
+	if !canGuardStandby(gateway) {
+		delete(options, optionMACBindingAge)
+	}
 }
 
 // addPortToRouter labels a port and adds it to a router.

@@ -32,7 +32,7 @@ func (b *builder) addGuard(uplink *model.Uplink) {
 
 // addStandbyGuard keeps all chassis but the active one from sending ARP with the gateway's MAC.
 //
-// Suppose that the gateway is active on hv1, and a guest on hv2 uses it. Before OVN 25.03.3, hv2
+// Suppose that the gateway is active on hv1, and a guest on hv2 uses it. On OVN 25.03.0, hv2
 // refreshes the aging MAC binding of the upstream router, with an ARP request on its own uplink. The
 // physical switch then sends the VPC's incoming traffic to hv2, which drops it.
 func (b *builder) addStandbyGuard(gateway *model.Resource) {

@@ -99,7 +99,7 @@ func Tables() []string {
 var managed = sync.OnceValue(func() nbdb.Managed {
 	return nbdb.Managed{
 		nbdb.LogicalRouterTable: {"name": nil, "enabled": nil, "copp": nil,
-			"options": {"chassis", "mac_binding_age_threshold", "dynamic_neigh_routers", "always_learn_from_arp_request", OptionConnectionLimit}},
+			"options": {"chassis", optionMACBindingAge, "dynamic_neigh_routers", "always_learn_from_arp_request", OptionConnectionLimit}},
 		nbdb.LogicalRouterPortTable: {"name": nil, "mac": nil, "networks": nil, "enabled": nil, "peer": nil,
 			"ipv6_ra_configs": nil, "ha_chassis_group": nil, "options": {"route_table"}},
 		nbdb.LogicalRouterStaticRouteTable: {"ip_prefix": nil, "nexthop": nil, "policy": nil,

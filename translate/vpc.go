@@ -13,13 +13,20 @@ import (
 // Before OVN 23.09, a switch ignores the option.
 const learnedMACSeconds = "300"
 
+// optionMACBindingAge is the option of a Logical_Router for that lifetime. Without it, a learned MAC never expires.
+const optionMACBindingAge = "mac_binding_age_threshold"
+
 // addVPC adds a VPC's router and its two built-in ACLs.
 func (b *builder) addVPC(spec *model.VPCSpec) {
 	name := b.resource.Metadata.Name
 	router := &nbdb.LogicalRouter{UUID: RouterUUID(b.owner, name), Name: RouterName(name), ExternalIDs: b.ownerLabels(VPCKey(name))}
-	router.Options = map[string]string{"mac_binding_age_threshold": learnedMACSeconds}
+	router.Options = map[string]string{optionMACBindingAge: learnedMACSeconds}
 	if model.HasGateways(b.view, name) {
-		router.Options = gatewayRouterOptions(model.PublicGateway(b.view, name))
+		router.Options = gatewayRouterOptions()
+		if gateway := model.PublicGateway(b.view, name); gateway != nil {
+			disableUnsafeAging(router.Options, gateway)
+		}
+
 		// The links to peers and private gateways are in this prefix too, but their routes are longer.
 		b.addDiscardRoute(model.LinkLocalIPv4())
 	}

@@ -71,8 +71,6 @@ func (r *deletionRow) set(key, value string) txn.EntryChange {
 	return txn.EntryChange{Table: deletionTable, Row: r.UUID, Set: map[string]string{key: value}}
 }
 
-func newToken() string { return rand.Text()[:16] }
-
 // orderedCommitter commits the transactions of one operation so that ovn-northd sees deletions and
 // insertions in orderedTables in separate runs. See docs/design/deletions.md.
 type orderedCommitter struct {
@@ -193,7 +191,7 @@ func (c *orderedCommitter) commitNow(ctx context.Context, row *deletionRow, t tx
 	if !hasRows(t, txn.Delete, orderedTables...) {
 		return c.engine.commit(ctx, t, bump)
 	}
-	token := newToken()
+	token := rand.Text()[:16]
 	t.Entries = append(slices.Clip(t.Entries), row.set(keyDeletion, token), row.set(keyDeletionCfg, pendingCfg))
 	nbCfg, err = c.engine.commit(ctx, t, true)
 	if err != nil {

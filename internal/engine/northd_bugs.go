@@ -68,7 +68,7 @@ var northdBugs = []northdBug{{
 
 // needsRecompute reports whether a transaction triggers one of northdBugs.
 func (e *Engine) needsRecompute(s step) bool {
-	if s.plan.Global == nil { // the plan changes no switch or router
+	if s.plan.Global == nil { // the drain of a chassis, which changes only the priorities of gateway chassis
 		return false
 	}
 	version := northdVersion(s.plan.Global)

@@ -14,6 +14,7 @@ type Transaction struct {
 	Edges   []EdgeChange  `json:"edges,omitempty" doc:"Changes to set columns."`
 	Entries []EntryChange `json:"entries,omitempty" doc:"Changes to external_ids."`
 	// Recompute makes ovn-northd process the transaction in a full recompute instead of incrementally.
+	// It does not count as a change: see Empty.
 	Recompute bool `json:"-"`
 }
 

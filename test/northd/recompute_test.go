@@ -15,11 +15,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// readRecomputeToken returns the value that a writer changes to force a recompute.
-func (w checkedWriter) readRecomputeToken() string {
-	token, err := w.sandbox.NBCtl(w.ctx, "--bare", "--columns=_uuid", "list", nbdb.RecomputeTable)
+// readRecomputeUUID returns the UUID of the row that a writer replaces to force a recompute.
+func (w checkedWriter) readRecomputeUUID() string {
+	uuid, err := w.sandbox.NBCtl(w.ctx, "--bare", "--columns=_uuid", "list", nbdb.RecomputeTable)
 	require.NoError(w.t, err)
-	return token
+	return uuid
 }
 
 // otherVPC has no IPv6.
@@ -97,14 +97,14 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 			w.replace(t, otherVPC+c.before, api.WaitSB)
 			w.settle()
 			w.recompute()
-			token := w.readRecomputeToken()
+			uuid := w.readRecomputeUUID()
 
 			// All transactions of the change arrive in one run.
 			require.NoError(t, w.sandbox.Signal(w.ctx, "northd", syscall.SIGSTOP))
 			w.replace(t, otherVPC+c.after, api.WaitSB)
 			w.settle()
 			require.Empty(t, w.recompute())
-			require.Equal(t, slices.Contains(c.forcedOn, version), w.readRecomputeToken() != token, "forced on OVN %s", version)
+			require.Equal(t, slices.Contains(c.forcedOn, version), w.readRecomputeUUID() != uuid, "forced on OVN %s", version)
 		})
 	}
 }
@@ -133,7 +133,7 @@ func TestForcedRecomputeRunsOnce(t *testing.T) {
 		require.Zero(t, countRecomputes(false))
 	}
 
-	require.Len(t, strings.Fields(w.readRecomputeToken()), 1, "the rows must not pile up")
+	require.Len(t, strings.Fields(w.readRecomputeUUID()), 1, "the rows must not pile up")
 	require.Empty(t, w.sb.decode(w.sb.takeSnapshot())[nbdb.RecomputeTable], "the row must not reach the hypervisors")
 }
 

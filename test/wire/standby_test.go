@@ -44,7 +44,8 @@ func TestOnlyActiveChassisSendsWithGatewayMAC(t *testing.T) {
 	t.Run("Unchanged", func(t *testing.T) { w.checkSenders(t, "hv1") })
 
 	t.Run("OneFlowForEachGateway", func(t *testing.T) {
-		// The guard's row has the priority 999. Two of the gateways have IPv4, and none is a standby on hv1.
+		// The guard's row has the priority 999, to which ovn-northd adds 1000.
+		// Two of the gateways have IPv4, and none is a standby on hv1.
 		for i, want := range []int{0, 2, 2} {
 			flows, err := w.lab.Hypervisors[i].Run(t.Context(), "ovs-ofctl", "--protocols=OpenFlow15", "dump-flows", "br-int")
 			require.NoError(t, err)

@@ -93,6 +93,11 @@ help:
 build: build-console ## build bin/ovn-vpc with the web console; installs Node.js if it is missing
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
 
+# The full level has the soak test, which Debian 12's OVN cannot run.
+ifeq ($(shell id -u),0)
+test: OVN := $(if $(filter 1,$(FULL) $(LONG)),$(MAIN_OVN))
+endif
+
 .PHONY: test
 test: prepare-tests ## run the tests (uses sudo unless run as root); FULL=1 adds the browser and the slower tests, OVN=25.03 selects that OVN (root)
 ifeq ($(shell id -u),0)

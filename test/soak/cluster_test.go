@@ -44,10 +44,7 @@ type cluster struct {
 func startCluster(t *testing.T) *cluster {
 	testflag.SkipIfShort(t, "needs OVN and root")
 	// Debian 12's Open vSwitch aborts under this traffic: see "Userspace datapath" in docs/reference/known-issues.md.
-	if labtest.Version(t) < "25.03" {
-		require.False(t, *realTime, "make test-soak needs OVN 25.03 or newer")
-		t.Skip("needs OVN 25.03 or newer; run make with OVN=25.03")
-	}
+	require.GreaterOrEqual(t, labtest.Version(t), "25.03", "the soak test needs a newer OVN; run make with OVN=25.03")
 
 	c := &cluster{
 		program: program.Build(t, "../.."),

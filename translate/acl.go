@@ -169,7 +169,8 @@ func matchRemote(s model.Selector, family model.IPFamily) match.Expr {
 		for _, group := range remote.Groups {
 			sets = append(sets, AddressSetName(group, family))
 		}
-		if len(sets) > 1 || len(s.Remotes) > 1 {
+		isIntersection := len(s.Remotes) > 1
+		if len(sets) > 1 || isIntersection {
 			sets = withoutIncrementalUpdates(sets)
 		}
 		all = append(all, match.AddrsOrSets(field, remote.Prefixes, sets...))
@@ -184,7 +185,8 @@ func matchRemote(s model.Selector, family model.IPFamily) match.Expr {
 // the same flow. Suppose that an address moves from $a to $b in "ip4.src == {$a, $b}". If $b is updated first,
 // the flow exists already. The update of $a then removes it, so a deny rule lets the address pass. If the rule
 // has several ports, OVN 25.03.0 aborts instead. In "ip4.src == $a && ip4.src == 10.0.1.0/24", all entries
-// of $a that contain the prefix have the same flow too.
+// of $a that contain the prefix have the same flow too. Even the set of a security group is not safe in
+// such an intersection: if only one member is in the prefix, a second member gets no working flow.
 func withoutIncrementalUpdates(sets []string) []string { return slices.Concat(sets, sets) }
 
 // matchProtocol matches a rule's protocol and its ports or ICMP type. Fragments expose neither, so

@@ -28,13 +28,27 @@ func (b *builder) addAddressGroup(spec *model.AddressGroupSpec) {
 		set := &nbdb.AddressSet{
 			UUID:        b.rowUUID(nbdb.AddressSetTable, key),
 			Name:        AddressSetName(b.resource.ID(), family),
+			Addresses:   listSetEntries(spec, family),
 			ExternalIDs: b.ownerLabels(key),
-		}
-		for _, p := range spec.CIDRs {
-			if p.Addr().Is4() == (family == model.IPv4) {
-				set.Addresses = append(set.Addresses, formatPrefix(p))
-			}
 		}
 		b.addRow(set)
 	}
+}
+
+// listSetEntries returns the entries of a group's Address_Set for one IP family.
+func listSetEntries(spec *model.AddressGroupSpec, family model.IPFamily) (entries []string) {
+	for _, p := range spec.CIDRs {
+		if p.Addr().Is4() != (family == model.IPv4) {
+			continue
+		}
+
+		// A /0 must stand alone. ovn-controller leaves such a set out of a rule's conjunctive flows. If the set
+		// then gained an address, the new flow would take the place of another condition, such as the rule's
+		// security group. That address could then reach guests outside the group.
+		if p.Bits() == 0 {
+			return []string{formatPrefix(p)}
+		}
+		entries = append(entries, formatPrefix(p))
+	}
+	return entries
 }

@@ -305,3 +305,23 @@ func (w *wireLab) testEntriesWithSameFlow(t *testing.T) {
 	w.apply(t, groupX())
 	requireDelivery(false, "an address in no entry")
 }
+
+// testGroupWithAllAddresses adds a client to an address group that already has a /0. That must not open the
+// ports of the security group "server" on app-1, which is not a member. The rules have several ports and several
+// members on hv1, so that ovn-controller uses conjunctive flows.
+func (w *wireLab) testGroupWithAllAddresses(t *testing.T) {
+	everyone := []string{"192.0.2.1/32", "192.0.2.3/32", "0.0.0.0/0"}
+	w.applyMembers(t, memberships{w.app1: "other"},
+		addressGroupYAML("everyone", everyone...),
+		groupYAML("shop", "server", "{protocol: udp, ports: [7001, 7003], addressGroups: [everyone]}"),
+		groupYAML("shop", "other", "{protocol: udp, ports: [53, 123]}"))
+
+	member := w.addGuest(t, 0, "shop", "app", "server-1", "10.10.2.71", "fd00:10:2::71", ", securityGroups: [server]")
+	inBoth := w.addGuest(t, 0, "shop", "app", "server-2", "10.10.2.72", "fd00:10:2::72", ", securityGroups: [server, other]")
+	require.NoError(t, member.WaitInstalled(t.Context()))
+	require.NoError(t, inBoth.WaitInstalled(t.Context()))
+
+	w.apply(t, addressGroupYAML("everyone", append(everyone, w.db1.v4.String()+"/32")...))
+	w.requireDelivery(t, true, w.db1, member, w.newUDP(w.db1, member, ipv4, 7001), "a member")
+	w.requireDelivery(t, false, w.db1, w.app1, w.newUDP(w.db1, w.app1, ipv4, 7001), "a guest in another group")
+}

@@ -21,7 +21,7 @@ import (
 )
 
 // TestGroups covers security groups, address groups, the DHCP guard and virtual IPs. Each subtest
-// can run alone. The first two need a VPC without groups, and the last adds load balancers.
+// can run alone. The first two need a VPC without groups, and the last two add load balancers and guests.
 func TestGroups(t *testing.T) {
 	w := newWireLab(t, "physnet1")
 	for _, subtest := range []struct {
@@ -45,6 +45,7 @@ func TestGroups(t *testing.T) {
 		{"NoBypassOfACLs", runAtFullLevel(w.testNoBypassOfACLsByMembers)},
 		{"VirtualIP", runAtFullLevel(w.testVirtualIP)},
 		{"Services", runAtFullLevel(w.testMemberServices)},
+		{"GroupWithAllAddresses", runAtFullLevel(w.testGroupWithAllAddresses)},
 	} {
 		t.Run(subtest.name, subtest.test)
 		w.requireNoAbort(t)

@@ -53,6 +53,25 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 		b.addReroute(spec, tier+"/outbound", match.And(outbound, matchSource(sources...)))
 		b.addReroute(spec, tier+"/inbound", match.And(inFamily, inbound))
 	}
+
+	// The router knows the MAC of an attachment, but must ask for that of a virtual IP.
+	if spec.Destination.Addr().Is6() && !spec.Blackhole && spec.NextHops[0].VirtualIP != "" {
+		b.addSolicitationRoute(b.findNextHopAddress(spec, spec.NextHops[0]))
+	}
+}
+
+// UnusedRouteTable is a route table that no router port selects, so its routes carry no traffic.
+const UnusedRouteTable = nbdb.KeyPrefix + "unused"
+
+// addSolicitationRoute lets the router resolve the IPv6 next hop of a policy.
+//
+// OVN sends a neighbor solicitation to the next hop's multicast group (RFC 4861, 7.2.2) only if a static
+// route has that next hop. Otherwise it uses the group of the packet's destination, and gets no answer.
+// All traffic would then stop as soon as the next hop's MAC binding expires.
+func (b *builder) addSolicitationRoute(nextHop netip.Addr) {
+	router := RouterUUID(b.owner, b.resource.Scope())
+	route := b.addStaticRoute(router, b.rowKey("solicitation"), iputil.HostPrefix(nextHop), nextHop.String())
+	route.RouteTable = UnusedRouteTable
 }
 
 // addReroute adds a policy that forwards packets to the only next hop of a tier route.

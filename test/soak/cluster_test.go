@@ -94,6 +94,11 @@ func (c *cluster) startFirewall(t *testing.T) {
 		require.NoError(attempt, err)
 		require.Len(attempt, strings.Fields(holders), 2)
 	}, waitTimeout, 200*time.Millisecond)
+
+	// The router has learned the MAC from the announcements. It must also be able to ask for it.
+	_, err := c.lab.Sandbox().SBCtl(t.Context(), "--all", "destroy", "MAC_Binding")
+	require.NoError(t, err)
+	require.NoError(t, c.lab.WaitHV(t.Context()))
 }
 
 // setUpHypervisor adds the settings of packaging/ansible/roles/hypervisor that the lab lacks, and starts the agent.

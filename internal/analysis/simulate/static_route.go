@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Blackhole is the Reason for a packet that a static route discards.
@@ -23,6 +24,10 @@ func (r *logicalRouter) addRoute(row *nbdb.LogicalRouterStaticRoute) error {
 	if row == nil || !isManaged(row) {
 		return nil
 	}
+	if row.RouteTable == translate.UnusedRouteTable {
+		return nil
+	}
+
 	route, ok := parseStaticRoute(row)
 	if !ok {
 		return fmt.Errorf("static route %s has been modified", row.UUID)

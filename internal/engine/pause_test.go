@@ -29,11 +29,13 @@ func TestNetworkGrowsWithoutConflictingWithAllocations(t *testing.T) {
 	t.Parallel()
 	stored := publicNetwork(10, 29, "vpcs: [shop, lab]") + labVPC + gateway("g") + attachment("a", "app") + floatingIP("old") + expectClosed
 	allocations := []action{
-		applying(floatingIP("f", "attachment: a") + publicBalancer("b", "backends: [a]") + portForward("p", "22", "a")),
+		applying(floatingIP("f", "attachment: a")),
 		deleting("FloatingIP old"),
 		attaching("b", "app"),
 	}
-	withGateway := append(slices.Clone(allocations), applying(gateway("lab/g")))
+	// New chassis change the rows of all gateways, which depend on their public services. That needs the pause.
+	services := applying(publicBalancer("b", "backends: [a]") + portForward("p", "22", "a"))
+	withGateway := append(slices.Clone(allocations), services, applying(gateway("lab/g")))
 	runInterleavings(t, map[string]interleaving{
 		"larger pool":      {stored, applying(publicNetwork(5, 99, "vpcs: [shop, lab]")), withGateway},
 		"by an edit":       {stored, editing(put(publicNetwork(5, 99, "vpcs: [shop, lab]"))), withGateway},
@@ -63,6 +65,7 @@ func TestTenantsCannotStarveChangesOfSharedResources(t *testing.T) {
 		return applying(vpc(name, "10.0.0.0/16") + gateway(name+"/g"))
 	}
 	newAddress := func(i int) action { return editing(create(floatingIP(fmt.Sprint("f", i)))) }
+	newService := func(i int) action { return applying(publicBalancer(fmt.Sprint("b", i))) }
 	newAttachment := func(i int) action { return attaching(fmt.Sprint("a", i), "app") }
 	secondSubnet := strings.Replace(publicNetwork(10, 99), "cidrs: [", "cidrs: [198.51.100.0/24, ", 1)
 	f := newFixture(t, "")
@@ -70,10 +73,11 @@ func TestTenantsCannotStarveChangesOfSharedResources(t *testing.T) {
 		change action
 		churn  func(i int) action
 	}{
-		"chassis":       {applying(withThirdChassis(publicNetwork(10, 99))), newGateway},
-		"second subnet": {applying(secondSubnet), newGateway},
-		"fewer VPCs":    {editing(put(publicNetwork(10, 99, "vpcs: [shop]"))), newAddress},
-		"offering":      {applying(offering("o", "attachments: 40")), newAttachment},
+		"chassis":              {applying(withThirdChassis(publicNetwork(10, 99))), newGateway},
+		"chassis and services": {applying(withThirdChassis(publicNetwork(10, 99))), newService},
+		"second subnet":        {applying(secondSubnet), newGateway},
+		"fewer VPCs":           {editing(put(publicNetwork(10, 99, "vpcs: [shop]"))), newAddress},
+		"offering":             {applying(offering("o", "attachments: 40")), newAttachment},
 	} {
 		f.runFromEachSource(name, shop, func(t *testing.T, f *fixture) {
 			f.apply(stored)

@@ -73,25 +73,25 @@ var registry = sync.OnceValue(func() []KindInfo {
 			Lifecycle: Versioned, AffectsTraffic: true, Strict: true, NewSpec: newSpec[RouteSpec],
 			Doc: "A static route in the router of a VPC."},
 		{Kind: KindPeering, Plural: "peerings", Path: "peerings", NamePrefix: "peer",
-			maxPerVPC: MaxPeerings, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			maxPerVPC: MaxPeerings, Lifecycle: Versioned, AffectsTraffic: true, Exposes: true, Strict: true,
 			NewSpec: newSpec[PeeringSpec], NewStatus: newStatus[PeeringStatus],
 			Nesting: Nested,
 			Doc:     "One side of a connection between two VPCs."},
 		{Kind: KindGateway, Plural: "gateways", Path: "gateways", NamePrefix: "g", Aliases: []string{"gw", "gws"},
-			maxPerVPC: MaxGateways, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			maxPerVPC: MaxGateways, Lifecycle: Versioned, AffectsTraffic: true, Exposes: true, Strict: true,
 			NewSpec: newSpec[GatewaySpec], NewStatus: newStatus[GatewayStatus],
 			Nesting: Nested,
 			Doc:     "A connection from a VPC to an external network."},
 		{Kind: KindFloatingIP, Plural: "floatingips", Path: "floatingips", NamePrefix: "f", Aliases: []string{"fip", "fips", "eip", "eips"},
-			Lifecycle: Runtime, AffectsTraffic: true, Strict: true,
+			Lifecycle: Runtime, AffectsTraffic: true, Exposes: true, Strict: true,
 			NewSpec: newSpec[FloatingIPSpec], NewStatus: newStatus[FloatingIPStatus],
 			Doc: "A public IPv4 address that is translated to one attachment or virtual IP."},
 		{Kind: KindPortForward, Plural: "portforwards", Path: "portforwards", NamePrefix: "p", Aliases: []string{"pf", "pfs"},
-			maxPerVPC: MaxPortForwards, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			maxPerVPC: MaxPortForwards, Lifecycle: Versioned, AffectsTraffic: true, Exposes: true, Strict: true,
 			NewSpec: newSpec[PortForwardSpec], NewStatus: newStatus[PortForwardStatus],
 			Doc: "A translation of ports on a public address to ports of an attachment."},
 		{Kind: KindLoadBalancer, Plural: "loadbalancers", Path: "loadbalancers", NamePrefix: "b", Aliases: []string{"lb", "lbs"},
-			maxPerVPC: MaxLoadBalancers, Lifecycle: Versioned, AffectsTraffic: true, Strict: true,
+			maxPerVPC: MaxLoadBalancers, Lifecycle: Versioned, AffectsTraffic: true, Exposes: true, Strict: true,
 			NewSpec: newSpec[LoadBalancerSpec], NewStatus: newStatus[LoadBalancerStatus],
 			Doc: "An address whose TCP or UDP connections are distributed across attachments."},
 		{Kind: KindExpectation, Plural: "expectations", Path: "expectations", NamePrefix: "e", maxPerVPC: MaxExpectations,
@@ -172,6 +172,8 @@ type KindInfo struct {
 	Nesting    Nesting
 	// AffectsTraffic is set if analysis must model the kind to give correct answers.
 	AffectsTraffic bool
+	// Exposes is set if the kind can let traffic into a VPC from an external network or from another VPC.
+	Exposes bool
 	// NewSpec returns a spec with the kind's defaults.
 	NewSpec func() Spec
 	// NewStatus returns a pointer to an empty status. It is nil if the kind has none.

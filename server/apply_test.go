@@ -76,6 +76,19 @@ func TestApplyPrunesByManager(t *testing.T) {
 	f.request("POST", "/v1/apply?manager=~", one).requireProblem(400, "malformed")
 }
 
+func TestOnlyBulkRoutesWarnAboutPrune(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	const vpc = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop"}, "spec": {"cidrs": ["10.10.0.0/16"]}}`
+	send := func(method, path string) string { return f.request(method, path, vpc).requireStatus(200).text }
+
+	require.Contains(t, send("POST", "/v1/plan"), "are kept: ACL shop/open, Tier shop/web")
+	require.Contains(t, send("POST", "/v1/apply"), "are kept: ACL shop/open, Tier shop/web")
+	require.Contains(t, send("POST", "/v1/plan?delete=tier/shop/web"), `are kept: ACL shop/open"`)
+	require.NotContains(t, send("POST", "/v1/apply?manager=other"), "not-pruned")
+	require.NotContains(t, send("PUT", "/v1/vpcs/shop"), "not-pruned")
+}
+
 func TestBulkRoutesRejectInvalidInput(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	f.createShop()

@@ -16,6 +16,7 @@ import (
 
 // Apply creates or updates the set's resources and repairs their rows. With prune,
 // it deletes the other resources that this manager created in the set's VPCs.
+// Without prune, it warns about them if the set contains the VPC itself.
 // Each VPC commits separately; the result reports which did, also after an error.
 func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
 	op := e.applyOperation(set, prune)
@@ -63,7 +64,12 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 			if prune {
 				r.Mutations = append(r.Mutations, e.pruneMutations(snap, set)...)
 			}
-			return plan.Build(ctx, e.NB, snap, r)
+
+			p, err := plan.Build(ctx, e.NB, snap, r)
+			if err == nil && !prune {
+				p.Diagnostics = append(e.warnAboutUnpruned(snap, set), p.Diagnostics...)
+			}
+			return p, err
 		})
 	return op
 }
@@ -122,6 +128,38 @@ func (e *Engine) pruneMutations(snap *store.Snapshot, set *model.Set) (mutations
 		}
 	}
 	return mutations
+}
+
+// warnAboutUnpruned returns one warning that names the resources which a prune would delete.
+//
+// A set without the VPC itself is usually meant as a part of that VPC, such as one more attachment, so it
+// causes no warning. But if another VPC causes one, the list covers all VPCs, because the prune would too.
+func (e *Engine) warnAboutUnpruned(snap *store.Snapshot, set *model.Set) diag.Diagnostics {
+	isDefined := func(vpc string) bool { return set.Get(model.VPCID(vpc)) != nil }
+	if !slices.ContainsFunc(set.VPCs(), isDefined) {
+		return nil // without visiting every resource of a large VPC
+	}
+	mutations := e.pruneMutations(snap, set)
+	if !slices.ContainsFunc(mutations, func(m plan.Mutation) bool { return isDefined(m.ID.VPC) }) {
+		return nil
+	}
+
+	// A long list is cut. A forgotten port forward must not be hidden behind many attachments.
+	var exposing, others []string
+	for _, m := range mutations {
+		if info, _ := m.ID.Kind.Info(); info.Exposes {
+			exposing = append(exposing, m.ID.String())
+		} else {
+			others = append(others, m.ID.String())
+		}
+	}
+
+	return diag.Diagnostics{{
+		Severity: diag.LevelWarning,
+		Code:     diag.CodeNotPruned,
+		Problem:  "resources that are not in the input are kept: " + diag.Abbreviate(slices.Concat(exposing, others)),
+		Fix:      "to delete them, use --prune; REST: ?prune=true",
+	}}
 }
 
 func idsOf(resources []*model.Resource) (ids []model.ID) {

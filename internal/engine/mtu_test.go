@@ -53,7 +53,7 @@ func TestGatewayUsesTheSmallerMTU(t *testing.T) {
 		require.Equal(t, step.want, f.mtuLimits(), step.text)
 		require.Contains(t, warnings, step.warning)
 		require.Equal(t, step.warning != "", strings.Contains(warnings, "MTU"), warnings)
-		require.Empty(t, f.apply(step.text).Diagnostics, "an unchanged spec does not warn again")
+		require.NotContains(t, f.apply(step.text).Diagnostics.String(), "MTU", "an unchanged spec does not warn again")
 		f.requireConsistent()
 	}
 	require.Equal(t, 8900, f.get(id("Gateway g")).Status.(*model.GatewayStatus).MTU)
@@ -72,9 +72,9 @@ func TestPeeringFollowsTheMTUOfBothVPCs(t *testing.T) {
 		{shopWith("mtu: 8000"), peeringLimits("8000")},
 		{shopWith("mtu: 8900"), map[string]string{}},
 	} {
-		warnings := f.apply(step.text).Diagnostics
+		warnings := f.apply(step.text).Diagnostics.String()
 		require.Equal(t, step.want, f.mtuLimits(), step.text)
-		require.Equal(t, len(step.want) == 0, len(warnings) == 0, warnings)
+		require.Equal(t, len(step.want) > 0, strings.Contains(warnings, "MTU"), warnings)
 		f.requireConsistent()
 	}
 	require.Equal(t, 8900, f.get(id("Peering ops")).Status.(*model.PeeringStatus).MTU)

@@ -37,7 +37,7 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, model.PeeringPending, model.PeeringActive)
 	addEnum(m, diag.LevelError, diag.LevelWarning)
 	addEnum(m, diag.CodeInUse, diag.CodeTaken, diag.CodeImmutable, diag.CodeExpectation, diag.CodeProtected, diag.CodeCorrupt,
-		diag.CodeLimit, diag.CodeForbidden, diag.CodeSyntax, diag.CodeDisruption)
+		diag.CodeLimit, diag.CodeForbidden, diag.CodeSyntax, diag.CodeDisruption, diag.CodeNotPruned)
 	addEnum(m, txn.Insert, txn.Update, txn.Delete)
 	addEnum(m, api.ActionCreate, api.ActionUpdate, api.ActionDelete, api.ActionRepair, api.ActionDependent)
 	addEnum(m, api.LossRateLimit, api.LossOverflow, api.LossInterrupted)

@@ -33,6 +33,7 @@ const (
 	CodeForbidden   Code = "forbidden"   // the caller lacks the required role
 	CodeSyntax      Code = "syntax"      // the input is not valid YAML or JSON
 	CodeDisruption  Code = "disruption"  // the change interrupts traffic, or established connections outlive it
+	CodeNotPruned   Code = "not-pruned"  // an apply keeps resources that a prune would delete
 )
 
 // Diagnostic describes a problem, its location, and how to fix it. File, Line and Column are zero
@@ -46,7 +47,7 @@ type Diagnostic struct {
 	Field    string `json:"field,omitempty" doc:"Path of the affected field, such as spec.rules[2].ports[0]."`
 	Problem  string `json:"problem" doc:"Description of the problem."`
 	Fix      string `json:"fix,omitempty" doc:"Suggested fix."`
-	Code     Code   `json:"code,omitempty" doc:"One of in-use, taken, immutable, expectation, protected, corrupt, limit, forbidden, syntax or disruption."`
+	Code     Code   `json:"code,omitempty" doc:"One of in-use, taken, immutable, expectation, protected, corrupt, limit, forbidden, syntax, disruption or not-pruned."`
 	// RevealedVPC is set if Problem names another VPC, which the caller may not be authorized to
 	// see. Problem must contain it in the form "VPC name".
 	RevealedVPC string `json:"-"`

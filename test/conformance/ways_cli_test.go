@@ -27,7 +27,17 @@ func (s *site) apply(conn connection, c change, m mode) *outcome {
 	if !ok {
 		return inexpressible
 	}
-	return s.runWrite(conn, m, input, append([]string{"apply"}, flags...)...)
+	o := s.runWrite(conn, m, input, append([]string{"apply"}, flags...)...)
+
+	// If the input is a VPC alone, apply names the VPC's other resources. No other way may do that.
+	var warnings []string
+	for _, warning := range o.Warnings {
+		if !strings.HasPrefix(warning, "resources that are not in the input are kept") {
+			warnings = append(warnings, warning)
+		}
+	}
+	o.Warnings = warnings
+	return o
 }
 
 // prepareApply returns the input and the flags with which apply or plan makes a change.

@@ -24,6 +24,9 @@ In a VPC with spec.deletionProtection, a prune that deletes attachments or
 floating IPs, or releases public addresses, is rejected (exit code 3) unless you
 answer that question or set --yes.
 
+Without --prune, if the input contains the VPC itself, a warning names the
+resources that --prune would delete.
+
 --keep-closed rejects a change (exit code 3) that allows new traffic inside the
 VPC, or with peers or outside. --allow-open does the same, except for the traffic
 that it lists. Use the format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC. New

@@ -67,6 +67,9 @@ var inputPosition = regexp.MustCompile(` \((line \d+, column \d+|in the input)\)
 // report adds diagnostics of ovn-vpc, each at the attribute that has caused it.
 func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.Diagnostics) {
 	for _, d := range problems {
+		if d.Code == diag.CodeNotPruned { // the provider never prunes, and sends a VPC without its separate resources
+			continue
+		}
 		subject := identify(r.root.kind, v)
 		if d.Resource != "" {
 			subject, _ = model.ParseID(d.Resource)

@@ -3,9 +3,11 @@ package provider
 import (
 	"testing"
 
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/stretchr/testify/assert"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 func TestMessagesUseNamesOfConfiguration(t *testing.T) {
@@ -21,4 +23,11 @@ func TestMessagesUseNamesOfConfiguration(t *testing.T) {
 	} {
 		assert.Equal(t, c.want, translateText(c.kind, c.text))
 	}
+}
+
+func TestWarningAboutPruneIsNotShown(t *testing.T) {
+	r := &kindResource{root: objectType{kind: model.KindVPC}}
+	var out tfdiag.Diagnostics
+	r.report(&out, values{nameKey: "shop"}, diag.Diagnostics{{Severity: diag.LevelWarning, Code: diag.CodeNotPruned}})
+	assert.Empty(t, out)
 }

@@ -26,7 +26,8 @@ export function PlanView() {
     ["plan", submitted, connections],
     (signal) =>
       client.POST("/v1/plan", {
-        params: { query: { connections } },
+        // The manager of "ovn-vpc apply" decides which resources the warning about --prune names.
+        params: { query: { connections, manager: "cli" } },
         body: { items: [] },
         bodySerializer: () => submitted,
         headers: { "Content-Type": "application/yaml" },

@@ -31,8 +31,8 @@ as in 10.0.0.5:443. The default is ping, or the first port of a service that TO 
 exists. An IP address follows the real path: without a gateway, route or peering
 that leads to it, it is not reachable. TO can also be the name or address of a
 floating IP, port forward or load balancer. The trace shows each translation, and
-one path for each backend. From an address on the internet to the name of a guest,
-the trace follows the guest's public addresses.
+one path for each backend. From an address on the internet to the name of a guest
+or a tier, the trace follows the public addresses of the guests.
 
 If FROM is an IP address, the trace shows each regular sender of that address, and
 each guest that can forge it and whose packet passes.

@@ -157,6 +157,13 @@ func (h host) isOnPublicNetwork() bool {
 	return h.gateway != nil && h.gateway.Spec.Type == model.GatewayPublic && iputil.ContainsAddr(h.gateway.Network.CIDRs, h.addr)
 }
 
+// listMembers returns the hosts that h represents, including itself.
+func (h host) listMembers() []host {
+	others := h.others
+	h.others = nil
+	return append([]host{h}, others...)
+}
+
 // pickPair returns one of the n pairs of distinct addresses that two hosts represent.
 func pickPair(s, d host) (from, to host, n int) {
 	if s.tier != d.tier {

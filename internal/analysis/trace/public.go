@@ -2,10 +2,13 @@ package trace
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -17,78 +20,189 @@ type publicEntry struct {
 	header  traffic.Packet
 }
 
-// traceToNamedGuest is like traceHosts for a guest that the query names. A client on the public network
-// uses the guest's public addresses. The private address is traced only if it is routed, or if there is no other way.
-func (t *tracer) traceToNamedGuest(ctx context.Context, src, guest host, headers []traffic.Packet) (walks []*walk, err error) {
-	isPublicClient := src.kind == hostExternal && src.gateway != nil && src.gateway.Spec.Type == model.GatewayPublic
-	if !isPublicClient || src.addr.Is4() != guest.addr.Is4() {
-		return t.traceHosts(ctx, src, guest, headers)
+// isPublicClient reports whether the host is behind the public gateway.
+func (h host) isPublicClient() bool {
+	return h.kind == hostExternal && h.gateway != nil && h.gateway.Spec.Type == model.GatewayPublic
+}
+
+// traceFromPublicClient traces the headers to the guests of an attachment, a virtual IP or a tier. to has the hosts for
+// that resource. The client uses the guests' public addresses. A private address is traced only if it is routed, or if
+// there is no other way to its guest.
+func (t *tracer) traceFromPublicClient(
+	ctx context.Context, src host, to []host, kind model.Kind, headers []traffic.Packet,
+) ([]*walk, error) {
+	var guests []host
+	for _, class := range to {
+		guests = append(guests, class.listMembers()...)
 	}
+	isMissed := newMissFilter(guests)
+
+	var walks []*walk
+	traced := 0
 	for _, h := range headers {
-		entries := t.listPublicEntries(guest, h)
-		if len(entries) == 0 || iputil.ContainsAddr(src.gateway.RoutedPrefixes(), guest.addr) {
-			direct, err := t.traceHosts(ctx, src, guest, []traffic.Packet{h})
-			if err != nil {
-				return nil, err
-			}
-			walks = append(walks, direct...)
+		if h.Family != iputil.FamilyOf(src.addr) {
+			continue
 		}
+		entries, isPublished := t.listPublicEntries(guests, h)
+		paths, err := t.tracePrivateAddresses(ctx, src, to, isPublished, h)
+		if err != nil {
+			return nil, err
+		}
+
 		for _, entry := range entries {
 			for _, frontend := range t.splitByHolder(t.frontends[entry.address]) {
-				paths, err := t.traceHosts(ctx, src, frontend, []traffic.Packet{entry.header})
+				public, err := t.traceHosts(ctx, src, frontend, []traffic.Packet{entry.header})
 				if err != nil {
 					return nil, err
 				}
-				walks = append(walks, slices.DeleteFunc(paths, guest.isMissedBy)...)
+				traced += len(public)
+				if traced > maxWalks {
+					return nil, reject.Query(
+						fmt.Sprintf("query too large: tracing the public addresses needs more than %d packets", maxWalks),
+						"specify a public address or fewer ports, or use ovn-vpc exposure")
+				}
+				paths = append(paths, slices.DeleteFunc(public, isMissed)...)
 			}
 		}
+
+		if kind == model.KindTier { // it can have hundreds of floating IPs
+			paths = mergeWalks(paths, (*walk).ruleSignature)
+		}
+		walks = append(walks, paths...)
+	}
+
+	if kind == model.KindTier {
+		walks = putPassingFirst(walks)
 	}
 	return walks, nil
 }
 
-// isMissedBy reports whether NAT has sent a packet to another guest than h.
-func (h host) isMissedBy(w *walk) bool {
-	switch {
-	case w.Target == nil:
-		return false
-	case w.verdict.Rerouted: // the target is a next hop, which gets the packet in place of the address's owner
-		return w.verdict.Balancer != nil && w.Target.Address != h.addr.String()
+// tracePrivateAddresses traces a header to the guests that are routed or not published. isPublished is indexed by attachment.
+func (t *tracer) tracePrivateAddresses(
+	ctx context.Context, src host, to []host, isPublished map[string]bool, h traffic.Packet,
+) ([]*walk, error) {
+	routed := src.gateway.RoutedPrefixes()
+	var walks []*walk
+	for _, class := range to {
+		members := slices.DeleteFunc(class.listMembers(), func(member host) bool {
+			return isPublished[member.guest.attachment] && !iputil.ContainsAddr(routed, member.addr)
+		})
+		if len(members) == 0 {
+			continue
+		}
+
+		dst := members[0]
+		dst.others = members[1:]
+		paths, err := t.traceHosts(ctx, src, dst, []traffic.Packet{h})
+		if err != nil {
+			return nil, err
+		}
+		walks = append(walks, paths...)
 	}
-	return w.Target.Attachment != h.guest.attachment
+	return walks, nil
 }
 
-// listPublicEntries returns the packets that reach a guest with a header, through its floating IPs and public services.
-func (t *tracer) listPublicEntries(guest host, h traffic.Packet) (entries []publicEntry) {
-	if h.Family != iputil.FamilyOf(guest.addr) {
-		return nil
+// newMissFilter returns a function that reports whether NAT has sent a packet to none of the guests.
+func newMissFilter(guests []host) func(*walk) bool {
+	attachments := map[string]bool{}
+	addresses := map[string]bool{}
+	for _, h := range guests {
+		attachments[h.guest.attachment] = true
+		addresses[h.addr.String()] = true
 	}
-	for _, owner := range t.listAddressOwners(guest) {
-		for _, r := range t.graph.Referrers(owner, model.IndexOf(model.KindFloatingIP)) {
-			if address := r.Spec.(*model.FloatingIPSpec).Address; address.Is4() == guest.addr.Is4() {
+
+	return func(w *walk) bool {
+		switch {
+		case w.Target == nil:
+			return false
+		case w.verdict.Rerouted: // the target is a next hop, which gets the packet in place of the address's owner
+			return w.verdict.Balancer != nil && !addresses[w.Target.Address]
+		}
+		return !attachments[w.Target.Attachment]
+	}
+}
+
+// ruleSignature is like signature, but ignores which public address and which guest a packet is sent to.
+// It is equal for two floating IPs whose packets match the same rules, but not for a floating IP and a port forward.
+// It ignores the rows, because a gateway has separate rows for each public address.
+func (w *walk) ruleSignature() string {
+	kind, _, _ := strings.Cut(w.To.Resource, " ")
+	text := fmt.Sprintln(kind, w.Outcome, w.Reason)
+	for _, h := range w.AllHops() {
+		switch {
+		case h.Translation != nil: // its text has the addresses
+		case w.isAtAttachment(h):
+			text += fmt.Sprintln(h.Decision, h.Text)
+		default:
+			text += fmt.Sprintln(h.Location, h.Verdict, h.Decision, h.Text)
+		}
+	}
+	return text
+}
+
+// putPassingFirst returns the walks that pass, followed by the others, so that many drops cannot hide one open guest.
+func putPassingFirst(walks []*walk) []*walk {
+	var passing, blocked []*walk
+	for _, w := range walks {
+		if w.Passes {
+			passing = append(passing, w)
+		} else {
+			blocked = append(blocked, w)
+		}
+	}
+	return append(passing, blocked...)
+}
+
+// listPublicEntries returns the packets that reach any of the guests with a header, through floating IPs and
+// public services. It also returns the attachments that these packets are for.
+func (t *tracer) listPublicEntries(guests []host, h traffic.Packet) (entries []publicEntry, isPublished map[string]bool) {
+	isPublished = map[string]bool{}
+	isListed := map[netip.Addr]bool{} // the holders of a virtual IP share its floating IP
+	canBeBackend := map[string]bool{}
+	for _, guest := range guests {
+		canBeBackend[guest.guest.attachment] = guest.virtualIP == ""
+		for _, address := range t.listFloatingIPs(guest, h.Family) {
+			isPublished[guest.guest.attachment] = true
+			if !isListed[address] {
+				isListed[address] = true
 				entries = append(entries, publicEntry{address, h})
 			}
 		}
 	}
-	if guest.virtualIP != "" { // it cannot be a backend
-		return entries
-	}
+
 	for _, s := range t.services {
-		isBackend := slices.ContainsFunc(s.ActiveBackends(), func(b model.Backend) bool { return b.Name == guest.guest.attachment })
-		if s.Tier != "" || !isBackend || s.Address.Is4() != guest.addr.Is4() {
+		backends := slices.DeleteFunc(s.ActiveBackends(), func(b model.Backend) bool { return !canBeBackend[b.Name] })
+		if s.Tier != "" || len(backends) == 0 || iputil.FamilyOf(s.Address) != h.Family {
 			continue
 		}
 		for _, listener := range s.Listeners {
-			if !h.Fragment && reach.TargetTraffic(listener).Contains(h) {
-				public := h
-				public.Port = uint16(listener.Port)
-				entries = append(entries, publicEntry{s.Address, public})
+			if h.Fragment || !reach.TargetTraffic(listener).Contains(h) {
+				continue
+			}
+			public := h
+			public.Port = uint16(listener.Port)
+			entries = append(entries, publicEntry{s.Address, public})
+			for _, backend := range backends {
+				isPublished[backend.Name] = true
 			}
 		}
 	}
-	return entries
+	return entries, isPublished
 }
 
-// listAddressOwners returns the virtual IP that a query names, or else the named attachment and the virtual IPs that it can hold.
+// listFloatingIPs returns the addresses of a family that floating IPs translate to a guest.
+func (t *tracer) listFloatingIPs(guest host, family traffic.Family) (addresses []netip.Addr) {
+	for _, owner := range t.listAddressOwners(guest) {
+		for _, r := range t.graph.Referrers(owner, model.IndexOf(model.KindFloatingIP)) {
+			if address := r.Spec.(*model.FloatingIPSpec).Address; iputil.FamilyOf(address) == family {
+				addresses = append(addresses, address)
+			}
+		}
+	}
+	return addresses
+}
+
+// listAddressOwners returns the virtual IP that a query names, or else the guest's attachment and the virtual IPs that it can hold.
 func (t *tracer) listAddressOwners(guest host) []model.ID {
 	if guest.virtualIP != "" {
 		return []model.ID{t.makeID(model.KindVirtualIP, guest.virtualIP)}

@@ -159,34 +159,49 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 			fmt.Sprintf("query too large: tracing %s to %s needs %d packets, the limit is %d", r.From, r.To, n, maxWalks),
 			"specify an attachment or an IP address, or use ovn-vpc reach")
 	}
-	tracePair := t.traceHosts
-	if named, _ := t.findEndpoint(r.To); named != nil && (named.Kind == model.KindAttachment || named.Kind == model.KindVirtualIP) {
-		tracePair = t.traceToNamedGuest
-	}
+
+	named, _ := t.findEndpoint(r.To) // nil for an address
+	namesGuests := named != nil && slices.Contains([]model.Kind{model.KindAttachment, model.KindVirtualIP, model.KindTier}, named.Kind)
 	var walks []*walk
-	bySignature := map[string]*walk{}
 	for _, s := range from {
-		for _, d := range to {
-			paths, err := tracePair(ctx, s, d, headers)
+		if namesGuests && s.isPublicClient() {
+			paths, err := t.traceFromPublicClient(ctx, s, to, named.Kind, headers)
 			if err != nil {
 				return nil, err
 			}
-			for _, w := range paths {
-				key := w.signature()
-				if first := bySignature[key]; first != nil {
-					first.Pairs += w.Pairs
-					first.Protocols.Set = first.Protocols.Union(w.Protocols.Set)
-					continue
-				}
-				bySignature[key] = w
-				walks = append(walks, w)
+			walks = append(walks, paths...)
+			continue
+		}
+		for _, d := range to {
+			paths, err := t.traceHosts(ctx, s, d, headers)
+			if err != nil {
+				return nil, err
 			}
+			walks = append(walks, paths...)
 		}
 	}
+
+	walks = mergeWalks(walks, (*walk).signature)
 	if err := checkWalks(r, from, firstDst, walks); err != nil {
 		return nil, err
 	}
 	return walks, nil
+}
+
+// mergeWalks returns the first walk with each signature, which then represents the others too.
+func mergeWalks(walks []*walk, signature func(*walk) string) (merged []*walk) {
+	bySignature := map[string]*walk{}
+	for _, w := range walks {
+		key := signature(w)
+		if first := bySignature[key]; first != nil {
+			first.Pairs += w.Pairs
+			first.Protocols.Set = first.Protocols.Union(w.Protocols.Set)
+			continue
+		}
+		bySignature[key] = w
+		merged = append(merged, w)
+	}
+	return merged
 }
 
 // traceHosts traces the headers of the hosts' family between one pair of the addresses that they represent.

@@ -143,6 +143,7 @@ func validateService(v *Validator, r *Resource) {
 	if spec.floatingIP() != "" {
 		validateSharedFloatingIP(v, r, spec)
 	}
+	checkedTiers := map[string]bool{} // the backends of a tier share one warning
 	for _, backend := range s.Backends {
 		id := r.siblingID(KindAttachment, backend.Name)
 		at := fieldRef{r, r.findRefField(id)}
@@ -159,7 +160,10 @@ func validateService(v *Validator, r *Resource) {
 		}
 		if s.Tier == "" && isInput(r) {
 			rejectDistributedBackend(v, id)
-			warnAboutMissingDefaultRoute(v, at, backend.Attachment.Tier)
+			if tier := backend.Attachment.Tier; !checkedTiers[tier] {
+				checkedTiers[tier] = true
+				warnAboutMissingDefaultRoute(v, at, tier)
+			}
 		}
 		if s.Tier == "" {
 			rejectPrivateBackend(v, s, at, attachment)

@@ -20,21 +20,49 @@ type admissionKey struct {
 	public bool // only clients outside the VPC count
 }
 
-// checkService warns about a port forward or listener whose traffic no backend admits.
+// blockedTargets is traffic of a service that no backend admits.
+type blockedTargets struct {
+	field    string
+	targets  traffic.Set
+	blockers []string
+}
+
+// checkService warns about a port forward or listeners whose traffic no backend admits.
 func (l *linter) checkService(s *model.Service) {
 	clients := "client"
 	if s.Tier == "" {
 		clients = "external client"
 	}
-	for field, targets := range groupTargets(s) {
-		if blockers := l.findBlockers(s, targets); len(blockers) > 0 {
-			l.addWarning(s.Resource, field, fmt.Sprintf("no %s can connect: %s is blocked by %s", clients, targets, diag.Abbreviate(blockers)),
-				"add an ingress rule for the target port")
-		}
+	for _, blocked := range l.listBlockedTargets(s) {
+		// The text has all ports, because a change shows only the warnings whose text is new.
+		problem := fmt.Sprintf("no %s can connect: %s is blocked by %s", clients, blocked.targets, diag.Abbreviate(blocked.blockers))
+		l.addWarning(s.Resource, blocked.field, problem, "add an ingress rule for the target port")
 	}
 	for _, backend := range s.Backends {
 		l.backendTiers[backend.Attachment.Tier] = true
 	}
+}
+
+// listBlockedTargets returns one entry for all listeners that have the same blockers.
+func (l *linter) listBlockedTargets(s *model.Service) (found []blockedTargets) {
+	for i, targets := range groupTargets(s) {
+		blockers := l.findBlockers(s, targets)
+		if len(blockers) == 0 {
+			continue
+		}
+
+		same := slices.IndexFunc(found, func(other blockedTargets) bool { return slices.Equal(other.blockers, blockers) })
+		switch {
+		case same >= 0:
+			found[same].field = "spec.listeners"
+			found[same].targets = found[same].targets.Union(targets)
+		case s.Resource.Kind == model.KindLoadBalancer:
+			found = append(found, blockedTargets{fmt.Sprintf("spec.listeners[%d]", i), targets, blockers})
+		default:
+			found = append(found, blockedTargets{"spec.ports", targets, blockers})
+		}
+	}
+	return found
 }
 
 // findBlockers returns the ACLs and security groups that keep the traffic from a service's backends.
@@ -68,15 +96,14 @@ func (l *linter) findBlockers(s *model.Service, targets traffic.Set) (blockers [
 	return slices.Compact(blockers)
 }
 
-// groupTargets returns the translated traffic of each listener, or of a whole port forward, by field.
-func groupTargets(s *model.Service) map[string]traffic.Set {
-	targets := map[string]traffic.Set{}
+// groupTargets returns the translated traffic of each listener, or one set for a whole port forward.
+func groupTargets(s *model.Service) (targets []traffic.Set) {
 	for i, listener := range s.Listeners {
-		field := "spec.ports"
-		if s.Resource.Kind == model.KindLoadBalancer {
-			field = fmt.Sprintf("spec.listeners[%d]", i)
+		if i == 0 || s.Resource.Kind == model.KindLoadBalancer {
+			targets = append(targets, traffic.Set{})
 		}
-		targets[field] = targets[field].Union(reach.TargetTraffic(listener))
+		last := len(targets) - 1
+		targets[last] = targets[last].Union(reach.TargetTraffic(listener))
 	}
 	return targets
 }

@@ -942,6 +942,74 @@ scenario("the matrix uses the width of the window", "#/vpcs/wide/reach", async (
   await details(page).waitFor({ state: "detached" });
 });
 
+/** measureTopology runs in the page. It returns the smallest font size on the screen, and the cards with a flaw. */
+function measureTopology() {
+  const canvas = document.querySelector(".diagram").getBoundingClientRect();
+  const zoom = new DOMMatrix(document.querySelector(".react-flow__viewport").style.transform).a;
+  const texts = [...document.querySelectorAll(".card :is(.caption, .name, .muted)")];
+  const fontSize = zoom * Math.min(...texts.map((text) => parseFloat(getComputedStyle(text).fontSize)));
+
+  const linePoints = [...document.querySelectorAll(".react-flow__edge-path")].flatMap((line) => {
+    const points = Array.from({ length: line.getTotalLength() / 8 }, (_, i) => line.getPointAtLength(8 * i));
+    return points.map((point) => point.matrixTransform(line.getScreenCTM()));
+  });
+  const isInside = (box, { x, y }) => x > box.left + 1 && x < box.right - 1 && y > box.top + 1 && y < box.bottom - 1;
+  const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+
+  const flaws = [];
+  const nodes = [...document.querySelectorAll(".react-flow__node")];
+  for (const node of nodes) {
+    const box = node.getBoundingClientRect();
+    const others = nodes.filter((other) => other !== node).map((other) => other.getBoundingClientRect());
+    const isInView = isInside(canvas, box) && isInside(canvas, { x: box.right, y: box.bottom });
+    if (!isInView) flaws.push(`${node.dataset.id} is out of view`);
+    if (others.some((other) => overlap(box, other))) flaws.push(`${node.dataset.id} overlaps another card`);
+    if (linePoints.some((point) => isInside(box, point))) flaws.push(`a line runs through ${node.dataset.id}`);
+  }
+  return { fontSize, flaws };
+}
+
+scenario("topology is readable with eight tiers", "", async (page) => {
+  const add = (kind, name, spec) => resource(kind, { name, vpc: "eight" }, spec);
+  const addPublic = (name, ports, backends) =>
+    add("LoadBalancer", name, {
+      scheme: "public",
+      floatingIP: "lb",
+      listeners: ports.map((port) => ({ port })),
+      backends,
+    });
+  const items = [
+    resource("VPC", { name: "eight" }, { cidrs: ["10.80.0.0/16"] }),
+    add("Gateway", "internet", { network: "public" }),
+    add("FloatingIP", "lb", {}),
+    addPublic("https", [443], ["vm-0-0", "vm-1-0"]),
+    addPublic("ssh", [2222], ["vm-0-1", "vm-1-1"]),
+    addPublic("range", [1026, 80, 1024, 1025], ["vm-2-0"]),
+    add("LoadBalancer", "sql", { scheme: "internal", tier: "t7", listeners: [{ port: 5432 }], backends: ["vm-7-0"] }),
+  ];
+  for (const [t, guests] of [4, 8, 1, 0, 4, 0, 0, 1].entries()) {
+    items.push(add("Tier", `t${t}`, { cidrs: [`10.80.${t}.0/24`] }));
+    for (let g = 0; g < guests; g++) items.push(add("Attachment", `vm-${t}-${g}`, { tier: `t${t}` }));
+  }
+  apply(items);
+  await page.setViewportSize({ width: 1440, height: 850 });
+  await page.goto(`${server.url}/#/vpcs/eight/topology`);
+  await see(card(page, "Tier t7"), "1 of 1 attachment down");
+
+  const { fontSize, flaws } = await page.evaluate(measureTopology);
+  assert.ok(fontSize >= 10.5, `text of 12 pixels has shrunk to ${fontSize}`);
+  assert.deepEqual(flaws, []);
+  await see(card(page, "Load balancer range"), "tcp 80, 1024-1026");
+
+  // Only a failing card has the color of a state.
+  const kindsWithStateColor = await page.locator(".card:not(.failing)").evaluateAll((cards) => {
+    const read = (element, name) => getComputedStyle(element).getPropertyValue(name);
+    const stateColors = ["--good", "--warn", "--bad"].map((name) => read(document.body, name));
+    return cards.filter((card) => stateColors.includes(read(card, "--kind"))).map((card) => card.className);
+  });
+  assert.deepEqual(kindsWithStateColor, []);
+});
+
 scenario("the theme follows the system and the menu", "", async (page) => {
   const background = () => page.evaluate(() => getComputedStyle(document.documentElement).backgroundColor);
   const light = await background();

@@ -2,12 +2,10 @@
 import {
   BaseEdge,
   Controls,
-  getBezierPath,
   Handle,
   MarkerType,
   Position,
   ReactFlow,
-  useNodes,
   useReactFlow,
   useStoreApi,
   type Edge,
@@ -20,7 +18,7 @@ import { client, useApi } from "./api";
 import { useDriftedKeys } from "./drift";
 import { healthOf, isFailing, isUp } from "./health";
 import { buildTopology, gap, type Card, type Link, type Topology } from "./layout";
-import { addressesOf, keyOf, nounOf, type Inventory, type Resource } from "./resources";
+import { addressesOf, formatListeners, keyOf, nounOf, type Inventory, type Resource } from "./resources";
 import { Badge, formatNumber, plural } from "./ui";
 
 export interface DiagramProps {
@@ -39,10 +37,13 @@ export interface DiagramProps {
 }
 
 type CardNode = Node<{ card: Card; props: DiagramProps; hasDrift: boolean }>;
-type TierEdge = Edge<{ tierTop: number }>;
+type LinkEdge = Edge<{ from: Card; to: Card; lane?: number; topology: Topology }>;
 
 const minReadableZoom = 0.6;
-const fitOptions = { maxZoom: 1.1, padding: 0.1 }; // the padding has room for an arrow below the tiers
+/** The padding at the bottom has room for an arrow or a callout below the tiers. */
+const fitOptions = { maxZoom: 1.1, padding: { x: "20px", top: "12px", bottom: "32px" } } as const;
+/** This padding shows the top of the next row of tiers, so that the user sees that there is more. */
+const paddingForMoreRows = { ...fitOptions.padding, bottom: "72px" } as const;
 
 const contains = (card: Card, key: string | undefined) =>
   card.key === key || card.visibleMembers.some((r) => keyOf(r) === key);
@@ -54,6 +55,7 @@ function Member({ resource, props }: { resource: Resource; props: DiagramProps }
   const label = `${noun} ${resource.metadata.name}${health ? `, ${health.label}` : ""}`;
   const hasDot = resource.kind === "Attachment" || isFailing(resource);
   const className = `member ${props.highlighted?.has(key) ? "marked" : ""}`;
+  const sharesAddress = resource.kind === "LoadBalancer" && resource.spec.floatingIP;
   return (
     <a className={className} href={props.linkTo(key)} aria-current={props.selected === key} title={label}>
       {health && hasDot ? (
@@ -64,7 +66,7 @@ function Member({ resource, props }: { resource: Resource; props: DiagramProps }
         </small>
       )}
       <span className="name">{resource.metadata.name}</span>
-      <span className="muted">{addressesOf(resource)[0]}</span>
+      <span className="muted">{sharesAddress ? formatListeners(resource) : addressesOf(resource)[0]}</span>
     </a>
   );
 }
@@ -72,15 +74,12 @@ function Member({ resource, props }: { resource: Resource; props: DiagramProps }
 /** MemberSummary stands for the members of a collapsed card. */
 function MemberSummary({ card, link }: { card: Card; link: string }) {
   const attachments = card.members.filter((r) => r.kind === "Attachment");
-  const tones = attachments.map((r) => healthOf(r)?.tone);
+  const tones = attachments.map((r) => healthOf(r)?.tone ?? "idle");
+  const worst = (["bad", "warning", "idle", "good"] as const).find((tone) => tones.includes(tone));
   const up = attachments.filter(isUp).length;
   return (
     <a className="member" href={link} tabIndex={-1}>
-      {attachments.length > 0 && (
-        <span
-          className={`dot ${tones.includes("bad") ? "bad" : tones.every((tone) => tone === "good") ? "good" : "idle"}`}
-        />
-      )}
+      {attachments.length > 0 && <span className={`dot ${worst}`} />}
       {attachments.length > 0
         ? `${plural(attachments.length, "attachment")}, ${formatNumber(up)} up`
         : plural(card.members.length, "resource")}
@@ -157,26 +156,56 @@ function CardView({ data: { card, props, hasDrift } }: NodeProps<CardNode>) {
   );
 }
 
-/** TierEdgeView connects the router to a tier. It reaches the lower rows of a grid through the gaps between the cards. */
-function TierEdgeView({ sourceX, sourceY, target, targetX, targetY, data }: EdgeProps<TierEdge>) {
-  const { x, y } = useReactFlow().getNode(target)?.position ?? { x: targetX, y: targetY };
-  const detour = y > data!.tierTop ? `H ${x - gap / 2} V ${y - gap / 2}` : "";
-  return <BaseEdge path={`M ${sourceX} ${sourceY} V ${data!.tierTop - gap} ${detour} H ${targetX} V ${targetY}`} />;
+const middleOf = (card: Card) => card.x + card.width / 2;
+const bottomOf = (card: Card) => card.y + card.height;
+const bottomOfRow = ({ cards }: Topology, card: Card) =>
+  Math.max(...cards.filter(({ y }) => y === card.y).map(bottomOf));
+
+/** CurvedEdgeView connects a card to a card in the next row. The curve starts below the row, to avoid taller cards. */
+function CurvedEdgeView({ data }: EdgeProps<LinkEdge>) {
+  const { from, to, topology } = data!;
+  const start = bottomOfRow(topology, from);
+  const bend = (start + to.y) / 2;
+  const curve = `C ${middleOf(from)} ${bend} ${middleOf(to)} ${bend} ${middleOf(to)} ${to.y}`;
+  return <BaseEdge path={`M ${middleOf(from)} ${bottomOf(from)} V ${start} ${curve}`} />;
 }
 
-/** BackendEdgeView connects a public load balancer to a tier. It ends to the left of the router's link. */
-function BackendEdgeView({ sourceX, sourceY, targetX, targetY }: EdgeProps) {
-  const [path] = getBezierPath({ sourceX: sourceX - gap, sourceY, targetX: targetX - gap, targetY });
-  return <BaseEdge path={path} />;
+/** TierEdgeView connects the router to a tier. It reaches the lower rows through the gaps between the cards. */
+function TierEdgeView({ data }: EdgeProps<LinkEdge>) {
+  const { from, to, topology } = data!;
+  const top = topology.tierTops[0]!;
+  const detour = to.y > top ? `H ${to.x - gap / 2} V ${to.y - gap / 2}` : "";
+  return (
+    <BaseEdge path={`M ${middleOf(from)} ${bottomOf(from)} V ${top - gap / 2} ${detour} H ${middleOf(to)} V ${to.y}`} />
+  );
+}
+
+/** The distances of the lanes from the router's link, in the gap between two tiers. */
+const laneOffsetsInGap = [5, -5, 10, -10];
+
+/** BackendEdgeView connects a load balancer to a tier. It enters the first row from above, and lower rows from the left. */
+function BackendEdgeView({ data }: EdgeProps<LinkEdge>) {
+  const { from, to, lane = 0, topology } = data!;
+  const top = topology.tierTops[0]!;
+  const offset = 9 * (lane + 1);
+  const start = `M ${middleOf(from)} ${bottomOf(from)} V ${top - gap / 2 - offset}`;
+  const fromAbove = `H ${middleOf(to) - gap - offset} V ${to.y}`;
+  const fromLeft = `H ${to.x - gap / 2 - laneOffsetsInGap[lane]!} V ${to.y + gap / 2 + offset} H ${to.x}`;
+  const path = `${start} ${to.y === top ? fromAbove : fromLeft}`;
+
+  // The backdrop hides the other links in the lane. Their dashes would fill each other's gaps, and look like a solid line.
+  return (
+    <>
+      <path className="backdrop" d={path} />
+      <BaseEdge path={path} />
+    </>
+  );
 }
 
 /** NextHopEdgeView is an arrow from a tier to the tier of its next hop. It runs below the cards, through their gaps. */
-function NextHopEdgeView({ source, target, markerEnd }: EdgeProps) {
-  const cards = useNodes<CardNode>().map((node) => node.data.card);
-  const [from, to] = [source, target].map((key) => cards.find((card) => card.key === key));
-  if (!from || !to) return null;
-  const bottomOf = (card: Card) => card.y + card.height;
-  const belowRow = (card: Card) => Math.max(...cards.filter(({ y }) => y === card.y).map(bottomOf)) + gap * 0.75;
+function NextHopEdgeView({ data, markerEnd }: EdgeProps<LinkEdge>) {
+  const { from, to, topology } = data!;
+  const belowRow = (card: Card) => bottomOfRow(topology, card) + gap * 0.75;
   const detour = from.y === to.y ? "" : `H ${to.x + to.width + gap / 4} V ${belowRow(to)}`;
   const start = `M ${from.x + gap / 2} ${bottomOf(from)} V ${belowRow(from)}`;
   return (
@@ -188,12 +217,11 @@ function NextHopEdgeView({ source, target, markerEnd }: EdgeProps) {
  * ConnectionEdgeView is a curved arrow between two cards. The ends of longer arrows are closer to the middle of a card,
  * so that the arcs above a row of tiers nest. An arrow inside a card is a small loop.
  */
-function ConnectionEdgeView({ source, target, markerEnd }: EdgeProps) {
-  const cards = useNodes<CardNode>().map((node) => node.data.card);
-  const [from, to] = [source, target].map((key) => cards.find((card) => card.key === key));
-  if (!from || !to) return null;
+function ConnectionEdgeView({ data, markerEnd }: EdgeProps<LinkEdge>) {
+  const { from, to, topology } = data!;
   const columns = Math.abs(to.x - from.x) / (from.width + gap);
-  const bend = from.y === to.y ? gap * Math.min(1 + columns / 2, 2.5) : 2 * gap;
+  const maxBend = from.y > topology.tierTops[0]! ? 1.1 : 2.5; // an arc above a lower row must not reach the row before it
+  const bend = from.y === to.y ? gap * Math.min(1 + columns / 2, maxBend) : 2 * gap;
   // The shift keeps the arrows of both directions apart.
   const findEnd = (card: Card, other: Card, shift: number) => {
     const side = other.x < card.x ? -1 : 1;
@@ -209,14 +237,15 @@ function ConnectionEdgeView({ source, target, markerEnd }: EdgeProps) {
 
 const nodeTypes = { card: CardView };
 const edgeTypes = {
+  curved: CurvedEdgeView,
   tier: TierEdgeView,
   backend: BackendEdgeView,
   nextHop: NextHopEdgeView,
   connection: ConnectionEdgeView,
 };
 const arrowheads: Partial<Record<Link["kind"], Edge["markerEnd"]>> = {
-  nextHop: { type: MarkerType.ArrowClosed, color: "var(--accent)" },
-  connection: { type: MarkerType.ArrowClosed, color: "var(--good)" },
+  nextHop: { type: MarkerType.ArrowClosed, color: "var(--external)" },
+  connection: { type: MarkerType.ArrowClosed, color: "var(--accent)" },
 };
 
 /** useReveal returns a function that moves the view to a card, unless the card is visible and readable. */
@@ -233,6 +262,13 @@ function useReveal() {
   };
 }
 
+/** listFramedCards returns the cards that the view starts with. More than two rows of tiers would make the text too small. */
+function listFramedCards({ cards, tierTops }: Topology, path: Card[] | undefined) {
+  const thirdRow = tierTops[2];
+  if (thirdRow === undefined) return cards;
+  return path ?? cards.filter((card) => card.y < thirdRow);
+}
+
 /** Camera fits the view to the cards when they change, and reveals the selection. */
 function Camera({ topology, props, onFit }: { topology: Topology; props: DiagramProps; onFit: () => void }) {
   const flow = useReactFlow();
@@ -245,10 +281,9 @@ function Camera({ topology, props, onFit }: { topology: Topology; props: Diagram
   useEffect(() => {
     // A new or deleted card must not undo the user's panning and zooming.
     if (!props.showPath && fitted.current && fitted.current !== viewport()) return;
-    const nodes = shown.map((card) => ({ id: card.key }));
-    // Context matters more than size, so a path is enlarged only in a large topology.
-    const isLarge = topology.cards.length > 20;
-    void flow.fitView({ ...fitOptions, nodes: isLarge ? nodes : undefined }).then(() => {
+    const nodes = listFramedCards(topology, props.showPath ? shown : undefined).map((card) => ({ id: card.key }));
+    const padding = topology.tierTops.length > 2 ? paddingForMoreRows : fitOptions.padding;
+    void flow.fitView({ ...fitOptions, nodes, padding }).then(() => {
       fitted.current = viewport();
       if (selected) reveal(selected);
       onFit();
@@ -281,16 +316,18 @@ export function Diagram(props: DiagramProps) {
   });
   const isOnPath = (link: Link) =>
     !!showPath && link.kind !== "nextHop" && !!highlighted?.has(link.source) && highlighted.has(link.target);
-  const edges = [...topology.links, ...connections]
+  const cards = new Map(topology.cards.map((card) => [card.key, card]));
+  const arrows = connections.filter((link) => cards.has(link.source) && cards.has(link.target));
+  const edges = [...topology.links, ...arrows]
     .toSorted((a, b) => Number(isOnPath(a)) - Number(isOnPath(b))) // draw the path last, because links overlap
-    .map((link): TierEdge => ({
+    .map((link): LinkEdge => ({
       id: `${link.kind} ${link.source} ${link.target}`,
       source: link.source,
       target: link.target,
-      type: link.kind in edgeTypes ? link.kind : "default",
+      type: link.kind in edgeTypes ? link.kind : "curved",
       className: `${link.kind} ${isOnPath(link) ? "lit" : highlighted ? "faded" : ""}`,
       markerEnd: arrowheads[link.kind],
-      data: { tierTop: topology.tierTop },
+      data: { from: cards.get(link.source)!, to: cards.get(link.target)!, lane: link.lane, topology },
     }));
   return (
     <div className={`diagram ${isFitted ? "" : "unfitted"}`}>

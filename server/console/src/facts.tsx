@@ -1,7 +1,7 @@
 // The most important fields of each kind. Tables show them as columns, and the details of a resource start with them.
 import { Fragment, type ReactNode } from "react";
 import { healthOf } from "./health";
-import { addressesOf, keyOf, nounOf, vpcOf, type Resource } from "./resources";
+import { addressesOf, formatListeners, keyOf, nounOf, vpcOf, type Resource } from "./resources";
 import { href, vpcHref } from "./route";
 import { Badge, Table } from "./ui";
 
@@ -82,7 +82,7 @@ function listFacts(r: Resource): Facts {
       return {
         Address: addresses,
         Scheme: r.spec.scheme,
-        Listeners: r.spec.listeners.map(({ protocol, port }) => `${protocol} ${port}`).join(", "),
+        Listeners: formatListeners(r),
         Backends: r.spec.backends?.length ?? 0,
       };
     case "Route": {

@@ -2,6 +2,7 @@
 import { healthOf, isDown } from "./health";
 import {
   addressesOf,
+  formatListeners,
   keyOf,
   listBackendTiers,
   listTiers,
@@ -13,7 +14,7 @@ import {
 import { formatNumber, plural } from "./ui";
 
 /** Sizes in pixels. style.css uses the same heights. */
-const cardWidth = 208;
+const cardWidth = 204;
 /** The longest state that leaves room for a name in the same row. */
 const maxInlineState = 12;
 const headerHeight = 66;
@@ -22,13 +23,19 @@ const rowHeight = 22;
 const membersPadding = 9;
 export const gap = 32;
 const columnWidth = cardWidth + gap;
+/** No link passes between the cards in the router's row, so they can be closer. */
+const routerColumnWidth = cardWidth + gap / 3;
 
+// These limits let eight tiers fit into a window of 1440 by 850 pixels, with text of about its normal size.
+
+/** More tiers wrap into further rows. */
+const maxTiersInRow = 4;
+/** With more load balancers, they become members of the router's card. diagram.tsx has as many lanes. */
+const maxLoadBalancerCards = 4;
 /** A card with more members shows only their number. */
 const maxMembers = 8;
-/** With more load balancers, they become members of the router's card. */
-const maxLoadBalancerCards = 6;
-/** More tiers are arranged in a grid. */
-const maxTiersInRow = 6;
+/** This replaces maxMembers for tiers that need several rows. */
+const maxMembersOfWrappedTier = 4;
 
 interface Note {
   text: string;
@@ -58,13 +65,15 @@ export interface Link {
   source: string;
   target: string;
   kind: "uplink" | "tier" | "public" | "backend" | "internal" | "pending" | "nextHop" | "connection";
+  /** The links of the kind "backend" run side by side in lanes, which are numbered from 0. */
+  lane?: number;
 }
 
 export interface Topology {
   cards: Card[];
   links: Link[];
-  /** The y coordinate of the first row of tiers. */
-  tierTop: number;
+  /** The y coordinate of each row of tiers. */
+  tierTops: number[];
 }
 
 /** parentOf returns the key of the card that contains a resource, if there is one. */
@@ -81,14 +90,16 @@ export function parentOf(r: Resource, vpc: string) {
   }
 }
 
+const wrapsTiers = (inventory: Inventory) => inventory.list("Tier").length > maxTiersInRow;
+
 /** buildTopology lays out a VPC. The resources with the pinned keys are visible even in a collapsed card. */
 export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>): Topology {
   const { cards, links } = collectCards(inventory);
+  const tierLimit = wrapsTiers(inventory) ? maxMembersOfWrappedTier : maxMembers;
   for (const card of cards.values()) {
-    const collapsed = card.members.length > maxMembers;
-    card.visibleMembers = collapsed
-      ? card.members.filter((r) => pinned.has(keyOf(r))).slice(0, maxMembers)
-      : card.members;
+    const limit = card.resource?.kind === "Tier" ? tierLimit : maxMembers;
+    const collapsed = card.members.length > limit;
+    card.visibleMembers = collapsed ? card.members.filter((r) => pinned.has(keyOf(r))).slice(0, limit) : card.members;
     const rows = card.visibleMembers.length + Number(card.visibleMembers.length < card.members.length);
     const note = describeState(card);
     if (note) card.notes.push(note);
@@ -102,7 +113,7 @@ export function buildTopology(inventory: Inventory, pinned: ReadonlySet<string>)
   return {
     cards: [...cards.values()],
     links: complete,
-    tierTop: placeCards([...cards.values()], complete),
+    tierTops: placeCards([...cards.values()], complete),
   };
 }
 
@@ -161,7 +172,7 @@ function collectCards(inventory: Inventory) {
   const addResource = (r: Resource, caption = nounOf(r.kind)) =>
     add(keyOf(r), caption, r.metadata.name, addressesOf(r).join(", "), r);
 
-  // The public gateway comes first, because its load balancers are to the left of the router.
+  // The public gateway comes first, because the first load balancer is to the left of the router.
   const gateways = inventory
     .list("Gateway")
     .sort((a, b) => Number(b.spec.type === "public") - Number(a.spec.type === "public"));
@@ -179,22 +190,37 @@ function collectCards(inventory: Inventory) {
     links.push({ source: keyOf(r), target: router, kind: r.status?.state === "pending" ? "pending" : "uplink" });
   }
   for (const r of inventory.list("VPC")) addResource(r, "Router");
-  const balancers = inventory.list("LoadBalancer");
+
+  const balancers = inventory
+    .list("LoadBalancer")
+    .sort((a, b) => Number(b.spec.scheme === "public") - Number(a.spec.scheme === "public"));
+  const lanes: string[] = [];
   for (const r of balancers) {
     if (balancers.length > maxLoadBalancerCards) {
       cards.get(router)?.members.push(r);
       continue;
     }
     addResource(r, r.spec.scheme === "internal" ? "Internal load balancer" : "Load balancer");
-    const tiers = listBackendTiers(inventory, r);
-    if (r.spec.scheme === "public") {
+    cards.get(keyOf(r))!.notes = [{ text: formatListeners(r), tone: "muted" }];
+    if (r.spec.scheme === "public")
       links.push({ source: `Gateway/${r.spec.gateway}`, target: keyOf(r), kind: "public" });
-      for (const tier of new Set(tiers)) links.push({ source: keyOf(r), target: `Tier/${tier}`, kind: "backend" });
-    } else {
-      for (const tier of new Set([r.spec.tier, ...tiers]))
-        links.push({ source: `Tier/${tier}`, target: keyOf(r), kind: "internal" });
+
+    const ownTier = r.spec.tier ? [r.spec.tier] : [];
+    const tiers = new Set([...ownTier, ...listBackendTiers(inventory, r)]);
+
+    // An internal load balancer is below its tier, unless further rows of tiers need that place.
+    if (r.spec.scheme === "internal" && !wrapsTiers(inventory)) {
+      for (const tier of tiers) links.push({ source: `Tier/${tier}`, target: keyOf(r), kind: "internal" });
+      continue;
     }
+
+    // Load balancers share a lane only if they have the same tiers. Otherwise each would seem to lead to the other's.
+    const tierNames = [...tiers].sort().join();
+    if (!lanes.includes(tierNames)) lanes.push(tierNames);
+    const lane = lanes.indexOf(tierNames);
+    for (const tier of tiers) links.push({ source: keyOf(r), target: `Tier/${tier}`, kind: "backend", lane });
   }
+
   for (const r of listTiers(inventory)) {
     addResource(r);
     links.push({ source: router, target: keyOf(r), kind: "tier" });
@@ -208,34 +234,35 @@ function collectCards(inventory: Inventory) {
 }
 
 /**
- * placeCards sets the cards' positions, and returns the top of the tiers. The load balancers are
- * outside of the router's links to the tiers, so that their own links need not cross those:
+ * placeCards sets the cards' positions, and returns the top of each row of tiers:
  *
- *                 external networks
- *                 gateways, peers
- *     public load balancers   router
- *                      tiers
- *              internal load balancers
+ *                    external networks
+ *                     gateways, peers
+ *        load balancers   router   load balancers
+ *               tier    tier    tier    tier
+ *          more tiers, or internal load balancers
  */
 function placeCards(cards: Card[], links: Link[]) {
   const ofKind = (kind: string) => cards.filter((card) => card.key.startsWith(`${kind}/`));
-  const balancers = (scheme: string) =>
-    cards.filter(({ resource: r }) => r?.kind === "LoadBalancer" && r.spec.scheme === scheme);
   const xOf = (key: string | undefined) => cards.find((card) => card.key === key)?.x ?? 0;
+  const isBelowTiers = (card: Card) => links.some((link) => link.kind === "internal" && link.target === card.key);
   const networks = ofKind("ExternalNetwork");
   const uplinks = [...ofKind("Gateway"), ...ofKind("Peering")];
-  const routers = ofKind("VPC");
+  const balancers = ofKind("LoadBalancer").filter((card) => !isBelowTiers(card));
+  const internal = ofKind("LoadBalancer").filter(isBelowTiers);
   const tiers = ofKind("Tier");
-  const columns = tiers.length <= maxTiersInRow ? tiers.length : Math.ceil(Math.sqrt(tiers.length));
+  const columns = Math.min(tiers.length, maxTiersInRow);
 
-  for (const row of [uplinks, routers]) row.forEach((card, i) => (card.x = offsetInRow(i, row.length)));
+  uplinks.forEach((card, i) => (card.x = offsetInRow(i, uplinks.length)));
   tiers.forEach((card, i) => (card.x = offsetInRow(i % columns, columns)));
   for (const card of networks) card.x = xOf(links.find((link) => link.source === card.key)?.target);
-  const publicRight = Math.min(offsetInRow(0, 1) - columnWidth, offsetInRow(0, columns));
-  balancers("public").forEach((card, i) => (card.x = publicRight - i * columnWidth));
+
+  // The router is in the middle, with half of the load balancers on each side.
+  const routerIndex = Math.ceil(balancers.length / 2);
+  const routerRow = balancers.toSpliced(routerIndex, 0, ...ofKind("VPC"));
+  routerRow.forEach((card, i) => (card.x = offsetInRow(0, 1) + (i - routerIndex) * routerColumnWidth));
 
   // An internal load balancer goes below its tier, or to the next free place on the right.
-  const internal = balancers("internal");
   for (const card of internal) card.x = xOf(links.find((link) => link.target === card.key)?.source);
   let nextFree = -Infinity;
   for (const card of internal.toSorted((a, b) => a.x - b.x)) {
@@ -249,14 +276,17 @@ function placeCards(cards: Card[], links: Link[]) {
     for (const card of row) card.y = y;
     y += Math.max(...row.map((card) => card.height)) + spaceBelow;
   };
-  placeRow(networks, gap);
-  placeRow(uplinks, 1.5 * gap);
-  placeRow([...balancers("public"), ...routers], 2 * gap);
-  const tierTop = y;
-  for (let i = 0; i < tiers.length; i += columns) placeRow(tiers.slice(i, i + columns), gap);
+  placeRow(networks, 0.75 * gap);
+  placeRow(uplinks, 1.25 * gap);
+  placeRow(routerRow, 2 * gap);
+  const tierTops: number[] = [];
+  for (let i = 0; i < tiers.length; i += columns) {
+    tierTops.push(y);
+    placeRow(tiers.slice(i, i + columns), gap);
+  }
   y += gap / 2; // a trace attaches its decisions below the tiers
   placeRow(internal, 0);
-  return tierTop;
+  return tierTops;
 }
 
 const offsetInRow = (index: number, count: number) => (index - count / 2) * columnWidth;

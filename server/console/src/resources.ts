@@ -54,6 +54,21 @@ export const keyOfPeer = (inventory: Inventory, vpc: string) =>
 export const listBackendTiers = (inventory: Inventory, balancer: ResourceOf<"LoadBalancer">) =>
   (balancer.spec.backends ?? []).flatMap((name) => inventory.find("Attachment", name)?.spec.tier ?? []);
 
+/** formatListeners returns the ports of a load balancer with consecutive ports as a range: "tcp 80, 1024-1073; udp 53". */
+export function formatListeners({ spec }: ResourceOf<"LoadBalancer">) {
+  const texts: string[] = [];
+  for (const protocol of ["tcp", "udp"]) {
+    const ports = spec.listeners.filter((listener) => listener.protocol === protocol).map(({ port }) => port);
+    ports.sort((a, b) => a - b);
+
+    const firsts = ports.filter((port) => !ports.includes(port - 1));
+    const lasts = ports.filter((port) => !ports.includes(port + 1));
+    const ranges = firsts.map((first, i) => (first === lasts[i] ? first : `${first}-${lasts[i]}`));
+    if (ranges.length > 0) texts.push(`${protocol} ${ranges.join(", ")}`);
+  }
+  return texts.join("; ");
+}
+
 /** listTiers returns the tiers in the order for display: those behind public load balancers first, then by address. */
 export function listTiers(inventory: Inventory) {
   const publicBalancers = inventory.list("LoadBalancer").filter((r) => r.spec.scheme === "public");

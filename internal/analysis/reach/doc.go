@@ -109,8 +109,8 @@
 // refinement of their atoms. It then runs steps 4 and 5 with the change of outcome as the result.
 // Addresses that move between classes are compared separately, so joining a group opens only new traffic.
 //
-// Outside ignores routes, so this comparison misses traffic that gains or loses its way through an
-// existing gateway, for example by a new route or SNAT. Diff compares the gateways to find these
+// Outside ignores routes, so this comparison misses traffic that gains or loses its way through a
+// gateway, for example by a new gateway, route or SNAT. Diff compares the gateways to find these
 // addresses, and reports the traffic that the rules allow between them (gateway_diff.go).
 //
 // # Gateways and NAT

@@ -18,9 +18,8 @@ type changedPath struct {
 	to      *endpoint // the part of outside that is concerned
 }
 
-// listChangedPaths compares the gateways to the networks that both policies are connected to, even
-// if they are renamed. Outbound access is the purpose of a new gateway, so it counts only for the
-// tiers that lose a tier route. The result has the paths for each tier. Either policy may be nil.
+// listChangedPaths compares the gateways that two policies have to each network, even if they are renamed.
+// The result has the paths for each tier. Either policy may be nil.
 func listChangedPaths(before, after *Policy) map[string][]changedPath {
 	if before == nil || after == nil {
 		return nil
@@ -28,29 +27,52 @@ func listChangedPaths(before, after *Policy) map[string][]changedPath {
 	compare := func(old, current *gateway) []changedPath {
 		return slices.Concat(after.listExtraPaths(current, old, true), before.listExtraPaths(old, current, false))
 	}
+
 	paths := map[string][]changedPath{}
-	for _, current := range after.gateways {
-		i := slices.IndexFunc(before.gateways, func(g *gateway) bool { return g.Spec.Network == current.Spec.Network })
-		old := current
-		if i >= 0 {
-			old = before.gateways[i]
-		}
-		common := compare(old, current)
+	for _, versions := range matchGateways(before.gateways, after.gateways) {
+		common := compare(versions.before, versions.after)
 		for _, tier := range after.tiers {
 			name := tier.label.Name
-			oldView := before.viewGateway(old, name)
-			currentView := after.viewGateway(current, name)
-			switch {
-			case oldView == old && currentView == current:
+			oldView := before.viewGateway(versions.before, name)
+			currentView := after.viewGateway(versions.after, name)
+			if oldView == versions.before && currentView == versions.after {
 				paths[name] = append(paths[name], common...)
-			case i < 0:
-				paths[name] = append(paths[name], after.listExtraPaths(currentView, oldView, true)...)
-			default:
+			} else {
 				paths[name] = append(paths[name], compare(oldView, currentView)...)
 			}
 		}
 	}
 	return paths
+}
+
+// gatewayVersions holds the gateway to one network before and after a change.
+type gatewayVersions struct{ before, after *gateway }
+
+// matchGateways pairs the gateways by their networks. A gateway that only one list has is paired
+// with a copy that leads nowhere, so that all of its traffic changes.
+func matchGateways(before, after []*gateway) (pairs []gatewayVersions) {
+	indexOf := func(gateways []*gateway, g *gateway) int {
+		return slices.IndexFunc(gateways, func(other *gateway) bool { return other.Spec.Network == g.Spec.Network })
+	}
+	disconnect := func(g *gateway) *gateway {
+		unused := *g
+		unused.remote = &netipx.IPSet{}
+		return &unused
+	}
+
+	for _, current := range after {
+		if i := indexOf(before, current); i >= 0 {
+			pairs = append(pairs, gatewayVersions{before: before[i], after: current})
+		} else {
+			pairs = append(pairs, gatewayVersions{before: disconnect(current), after: current})
+		}
+	}
+	for _, old := range before {
+		if indexOf(after, old) < 0 {
+			pairs = append(pairs, gatewayVersions{before: old, after: disconnect(old)})
+		}
+	}
+	return pairs
 }
 
 // viewGateway returns a gateway with only the addresses that a tier reaches through it. That is g
@@ -79,7 +101,7 @@ func (p *Policy) listExtraPaths(g, other *gateway, opens bool) []changedPath {
 			}
 			to := *p.outside
 			to.dstAddrs = to.dstAddrs.without(iputil.SetOf(model.UnroutablePrefixes())).narrow(addrs)
-			to.via = "gateway " + g.Gateway.Metadata.Name
+			to.via = DescribeGateway(g.Gateway.Metadata.Name)
 			// Keeping the other family spares reports from listing the sources of a dual-stack tier.
 			paths = append(paths, changedPath{opens: opens, sources: iputil.Union(sources, iputil.Complement(family)), to: &to})
 		}
@@ -90,6 +112,9 @@ func (p *Policy) listExtraPaths(g, other *gateway, opens bool) []changedPath {
 	add(iputil.Subtract(g.outbound, other.outbound), iputil.Intersect(g.remote, other.remote))
 	return paths
 }
+
+// DescribeGateway returns the Via of a change that gains or loses its way through a gateway.
+func DescribeGateway(name string) string { return "gateway " + name }
 
 // diffPath adds the traffic that the rules allow from an endpoint along a changed path.
 func (d *differ) diffPath(from *endpointVersions, path changedPath) {

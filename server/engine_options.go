@@ -90,7 +90,7 @@ func writeParams() []*huma.Param {
 		overwriteCorruptParam(),
 		queryParam("keepClosed", "reject the change if it opens traffic that allowOpen does not list", boolSchema()),
 		queryParam("allowOpen", "traffic that the change may open, one entry per line, "+
-			"such as `app -> db tcp 3306` or `outside -> web tcp 80, 443`; implies keepClosed", stringSchema()))
+			"such as `group/app -> db tcp 3306` or `outside -> web tcp 80, 443`; implies keepClosed", stringSchema()))
 }
 
 func dryRunParam() *huma.Param {
@@ -129,6 +129,7 @@ func (c *requestContext) parseApplyOptions(o *api.ChangeOptions) error {
 // parseAllowedOpenings parses the allowOpen parameter, which has one opening per line.
 func (c *requestContext) parseAllowedOpenings() ([]api.Opening, error) {
 	var openings []api.Opening
+	names := 0
 	for line := range strings.Lines(c.stringParam("allowOpen")) {
 		if len(openings) == maxOpenings || len(line) > maxParamBytes {
 			return nil, problem.New(problem.Malformed,
@@ -137,6 +138,10 @@ func (c *requestContext) parseAllowedOpenings() ([]api.Opening, error) {
 		o, err := api.ParseOpening(strings.TrimSpace(line))
 		if err != nil {
 			return nil, problem.New(problem.Malformed, "invalid query parameter allowOpen: %s", err)
+		}
+		names += len(o.From) + len(o.To)
+		if names > maxOpeningNames {
+			return nil, problem.New(problem.Malformed, "query parameter allowOpen must have at most %d sources and destinations", maxOpeningNames)
 		}
 		openings = append(openings, o)
 	}

@@ -14,8 +14,9 @@ const (
 	// maxBodyComments does the same for YAML comments. The parser also searches them whenever a block ends.
 	maxBodyComments = 100_000
 	// maxParamBytes limits a query parameter, or a field of the body with the same purpose.
-	maxParamBytes = 4096
-	maxOpenings   = 1000
+	maxParamBytes   = 4096
+	maxOpenings     = 1000
+	maxOpeningNames = 4000 // the sources and destinations of all openings together
 
 	// maxAnalysisBytes limits the results of the analyses of a request, as compact JSON.
 	maxAnalysisBytes = 32 << 20

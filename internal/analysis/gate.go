@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/summary"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -44,6 +46,11 @@ func getExisting(v model.View, ids []model.ID) (resources []*model.Resource) {
 		}
 	}
 	return resources
+}
+
+// listCreated returns the resources that the change creates.
+func (c Change) listCreated() []*model.Resource {
+	return slices.DeleteFunc(getExisting(c.After, c.Changed), func(r *model.Resource) bool { return c.Before.Get(r.ID()) != nil })
 }
 
 // changesSpec reports whether a resource is created, deleted or gets another spec.
@@ -162,7 +169,9 @@ func (c Change) receivesNewPrefixes() bool {
 }
 
 // AffectsReach reports whether the change can open or close traffic. It analyzes no rules, so it is cheap.
-func (c Change) AffectsReach() bool { return slices.ContainsFunc(c.Changed, c.affectsReach) }
+func (c Change) AffectsReach() bool {
+	return slices.ContainsFunc(c.Changed, c.affectsReach) || slices.ContainsFunc(c.Changed, c.createsFirstUnfilteredGuest)
+}
 
 // DiffReach returns the traffic that a change opens and closes between tiers and from external networks, or
 // the reason why it cannot be computed. It returns neither if the change cannot
@@ -184,15 +193,11 @@ func DiffReach(ctx context.Context, c Change) (diff *api.Difference, skipped str
 }
 
 func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
-	// A changed attachment is needed even without groups, to distinguish leaving them from releasing its addresses.
-	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
-		return id.Kind != model.KindAttachment || c.isInPeer(id)
-	})
-	before, beforeErr := buildPolicy(ctx, c.Before, c.VPC, c.CanView)
-	after, afterErr := buildPolicy(ctx, c.After, c.VPC, c.CanView, getExisting(c.After, attachments)...)
-	if err := cmp.Or(afterErr, beforeErr); err != nil {
+	before, after, err := c.buildComparedPolicies(ctx)
+	if err != nil {
 		return nil, err
 	}
+
 	exposure, err := reach.DiffExposure(ctx, before, after)
 	if err != nil {
 		return nil, err
@@ -202,7 +207,13 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 		return nil, err
 	}
 	diff.Exposure = exposure
+
 	c.markNewGuestChanges(diff)
+	omitted := summary.AddLines(diff)
+	noteOmittedLines(diff, omitted)
+	if err := resultsize.Add(ctx, slices.Concat(diff.Exposure.Lines, diff.Lines)...); err != nil {
+		return nil, err
+	}
 	return diff, nil
 }
 
@@ -223,16 +234,25 @@ func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnos
 	if part.Reach == nil {
 		return nil
 	}
+
+	uncovered := part.Reach.Uncovered(allowed)
+	for i := range uncovered {
+		uncovered[i].ForgedBy = "" // an opening names the tier of such a guest
+	}
+
 	var found diag.Diagnostics
-	for _, opened := range part.Reach.Uncovered(allowed) {
-		problem := "the plan opens " + opened.Summary()
+	for _, line := range summary.MergeChanges(api.EffectOpens, uncovered, part.Reach.ClassesAfter) {
+		opened := line.First
+		problem := "the plan opens " + line.Summary()
 		if opened.Outside {
 			problem += ", which crosses the VPC boundary"
 		}
 		if opened.NewGuestsOnly {
 			problem += "; " + concernsOnlyNewGuests
 		}
-		fix := fmt.Sprintf("allow it with --allow-open '%s -> %s %s', or change the spec", opened.FromEndpoint, opened.ToEndpoint, opened.Traffic)
+
+		opening := fmt.Sprintf("%s -> %s %s", strings.Join(line.From, ", "), strings.Join(line.To, ", "), opened.Traffic)
+		fix := fmt.Sprintf("allow it with --allow-open '%s', or change the spec", opening)
 		cause, field := c.findCause(part.VPC, opened)
 		found = append(found, cause.FieldError(field, problem, fix))
 	}
@@ -248,6 +268,9 @@ func (c Change) findCause(vpc string, opened api.ReachChange) (r *model.Resource
 	if route := c.findChangedRoute(vpc, opened); route != nil {
 		return route, ""
 	}
+	if created := c.findCreatedCause(vpc, opened); created != nil {
+		return created, ""
+	}
 	if rule != nil { // for example, an address group or a tier's acl has changed
 		return rule, field
 	}
@@ -260,6 +283,22 @@ func (c Change) findCause(vpc string, opened api.ReachChange) (r *model.Resource
 		}
 	}
 	return model.Placeholder(model.VPCID(vpc)), ""
+}
+
+// findCreatedCause returns a new gateway that the traffic passes, or a new guest at one of its ends. It may return nil.
+func (c Change) findCreatedCause(vpc string, opened api.ReachChange) *model.Resource {
+	for _, r := range c.listCreated() {
+		if r.Scope() != vpc {
+			continue
+		}
+		if r.Kind == model.KindGateway && opened.Via == reach.DescribeGateway(r.Metadata.Name) {
+			return r
+		}
+		if r.Kind == model.KindAttachment && (classOf(r) == opened.FromEndpoint || classOf(r) == opened.ToEndpoint) {
+			return r
+		}
+	}
+	return nil
 }
 
 // findRule returns the ACL or security group of the VPC that made the last decision, and the field of its rule. It may return nil.

@@ -17,8 +17,9 @@ import (
 // recorder logs the reads from a view, except those of the changed resources.
 type recorder struct {
 	model.View
-	changed []model.ID
-	reads   *[]string
+	changed     []model.ID
+	reads       *[]string
+	isUnguarded bool
 }
 
 func (r recorder) Get(id model.ID) *model.Resource {
@@ -33,7 +34,20 @@ func (r recorder) Referrers(to model.ID, index model.Index) []*model.Resource {
 	return r.View.Referrers(to, index)
 }
 
-func (r recorder) Count(to model.ID, index model.Index) int { return len(r.Referrers(to, index)) }
+// Count logs only a count that becomes a precondition. Any other count costs nothing.
+func (r recorder) Count(to model.ID, index model.Index) int {
+	if r.isUnguarded {
+		return r.View.Count(to, index)
+	}
+	return len(r.Referrers(to, index))
+}
+
+func (r recorder) GuardOffer(_, _ string) {}
+
+func (r recorder) Unguarded() model.View {
+	r.isUnguarded = true
+	return r
+}
 
 // newChange returns the change that applies put to stored, and its log of reads.
 func newChange(t *testing.T, stored, put string) (analysis.Change, *[]string) {
@@ -44,7 +58,8 @@ func newChange(t *testing.T, stored, put string) (analysis.Change, *[]string) {
 		after.Put(r)
 		ids = append(ids, r.ID())
 	}
-	return analysis.Change{VPC: "shop", Before: recorder{before, ids, reads}, After: recorder{after, ids, reads}, Changed: ids}, reads
+	record := func(g *model.Graph) recorder { return recorder{View: g, changed: ids, reads: reads} }
+	return analysis.Change{VPC: "shop", Before: record(before), After: record(after), Changed: ids}, reads
 }
 
 // shopWithExpectations has two expectations that hold and one that fails.

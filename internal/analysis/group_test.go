@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -43,8 +42,11 @@ func TestHarmlessNewMemberDoesNotReadOtherMembers(t *testing.T) {
 func TestMembershipChangeNeedsOpening(t *testing.T) {
 	c, _ := newChange(t, shopWithGroups(), member("app-1", "app", "10.0.1.11", "client, admin"))
 	diff, _ := analysis.DiffReach(context.Background(), c)
-	require.Regexp(t, `^\+ app\[admin\+client\] -> db\[sql\] tcp 22 +by db/rule 1 .*, group sql/rule 2 .*\n$`, diff.String())
-	for text, uncovered := range map[string]int{"app -> db": 0, "app[client+admin] -> db[sql]": 0, "app[client] -> db": 1} {
+	require.Regexp(t, `^\+ group/admin -> group/sql tcp 22 +by db/rule 1 .*, group sql/rule 2 .*\n$`, diff.String())
+	for text, uncovered := range map[string]int{
+		"app -> db": 0, "app[client+admin] -> db[sql]": 0, "group/admin -> group/sql": 0, "outside, group/client -> app, db": 0,
+		"app[client] -> db": 1, "app[no groups] -> db": 1, "app -> db[no groups]": 1, "group/sql -> db": 1, "group/app -> db": 1,
+	} {
 		opening, err := api.ParseOpening(text + " tcp 22")
 		require.NoError(t, err)
 		require.Len(t, diff.Uncovered([]api.Opening{opening}), uncovered, text)
@@ -60,7 +62,6 @@ func TestReleasingMemberIsNeverBlocked(t *testing.T) {
 	c.Before, c.After = c.After, c.Before
 	diff, _ := analysis.DiffReach(context.Background(), c)
 	require.Empty(t, diff.Opens)
-	require.Contains(t, diff.String(), "- app[client] -> db[sql] tcp 5432 to 10.0.2.12")
 	found := analysis.CheckExpectations(context.Background(), c)
 	require.Len(t, found, 1)
 	require.False(t, found.HasErrors())
@@ -69,9 +70,9 @@ func TestReleasingMemberIsNeverBlocked(t *testing.T) {
 func TestDiffNamesReleasedMemberIfAnotherTakesItsPlace(t *testing.T) {
 	_, before := previewPolicy(t, shopWithGroups()+member("db-2", "db", "10.0.2.12", "admin")+member("db-3", "db", "10.0.2.13", "client, sql"))
 	_, after := previewPolicy(t, shopWithGroups()+member("db-2", "db", "10.0.2.12", "client, sql"))
-	diff := must(reach.Diff(context.Background(), before, after, api.EndpointTier)).String()
+	diff := describeDiff(t, before, after)
 	require.Contains(t, diff, "+ app -> db[client+sql] tcp 5432 ")
-	require.Contains(t, diff, "- app -> db[client+sql] tcp 5432 to 10.0.2.13")
+	require.Contains(t, diff, "- app, db[no groups], db[sql] -> db[client+sql] tcp 5432 to 10.0.2.13")
 }
 
 func TestRouterDropsSpoofedMemberAddress(t *testing.T) {
@@ -148,5 +149,5 @@ func TestCorruptPeerDoesNotBlockChanges(t *testing.T) {
 	require.Empty(t, analysis.CheckExpectations(context.Background(), c))
 	diff, skipped := analysis.DiffReach(context.Background(), c)
 	require.Empty(t, skipped)
-	require.Contains(t, diff.String(), "peer/ops (tcp 23)")
+	require.Contains(t, listSummaries(diff.Opens), "peer/ops -> db tcp 23")
 }

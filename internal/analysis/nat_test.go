@@ -38,7 +38,7 @@ func TestHarmlessAssignmentReadsNoOtherFloatingIP(t *testing.T) {
 	before, _ := previewPolicy(t, stored)
 	after, _ := previewPolicy(t, stored+document("FloatingIP", "shop", "new", "attachment: app-1"))
 	ids, reads := []model.ID{{Kind: model.KindFloatingIP, VPC: "shop", Name: "new"}}, new([]string)
-	c := analysis.Change{VPC: "shop", Before: recorder{before, ids, reads}, After: recorder{after, ids, reads}, Changed: ids}
+	c := analysis.Change{VPC: "shop", Before: recorder{View: before, changed: ids, reads: reads}, After: recorder{View: after, changed: ids, reads: reads}, Changed: ids}
 	require.Empty(t, analysis.CheckExpectations(context.Background(), c))
 	require.Contains(t, *reads, "Attachment shop/app-1")
 	for _, read := range []string{"FloatingIP", "Attachment", "Attachment shop/other"} {

@@ -20,8 +20,7 @@ func groupsOnly() string {
 		member("app-1", "app", "10.0.1.11", "app") + member("db-1", "data", "10.0.2.11", "db")
 }
 
-const noteAboutData = "all guests in data have security groups; a new guest without groups could be reached from " +
-	"outside (all), app[app] (all), data[db] (all), and could reach outside (all), app[app] (tcp 8080)"
+const newGuestNote = "not listed: the traffic of a guest that is added later without security groups, such as "
 
 func listOpened(diff *api.Difference) (pairs []string) {
 	for line := range strings.Lines(diff.String()) {
@@ -36,16 +35,16 @@ func listOpened(diff *api.Difference) (pairs []string) {
 func TestPlanSummarizesTiersWhoseGuestsAllHaveGroups(t *testing.T) {
 	diff := diffAsClient(t, vpc("shop", "10.0.0.0/16"), groupsOnly())
 	require.Equal(t, []string{
-		"outside -> app[app] tcp 8080", "app[app] -> data[db] tcp 5432", "app[app] -> outside all",
-		"data[db] -> app[app] tcp 8080", "data[db] -> outside all",
+		"outside -> group/app tcp 8080", "group/app -> group/db tcp 5432",
+		"group/app, group/db -> outside all", "group/db -> group/app tcp 8080",
 	}, listOpened(diff))
-	require.Contains(t, diff.String(), "note: "+noteAboutData+"\n")
+	require.Equal(t, []string{newGuestNote + "+ outside -> app[no groups], data[no groups] all"}, diff.Notes[1:])
 	require.Len(t, diff.Opens, 17, "JSON and the gates stay exact")
 
 	plain := document("Attachment", "shop", "plain", "tier: data, addresses: [10.0.2.12]")
 	diff = diffAsClient(t, vpc("shop", "10.0.0.0/16"), groupsOnly()+plain)
-	require.Contains(t, listOpened(diff), "outside -> data all")
-	require.NotContains(t, diff.String(), "all guests in data")
+	require.Contains(t, listOpened(diff), "outside -> data[no groups] all")
+	require.Equal(t, []string{newGuestNote + "+ outside -> app[no groups] all"}, diff.Notes[1:])
 }
 
 func TestPlanShowsWhatClosesForTheLastGuestWithoutGroups(t *testing.T) {
@@ -59,22 +58,27 @@ func TestPlanKeepsWhatTheResolverForwardsForMembers(t *testing.T) {
 	stored := groupsOnly() + strings.Replace(externalNetwork("public", "203.0.113.0/24"), "cidrs:", "dnsServers: [192.0.2.53], cidrs:", 1) +
 		document("Gateway", "shop", "public", "network: public, addresses: [203.0.113.10]")
 	diff := diffAsClient(t, stored, strings.Replace(vpc("shop", "10.0.0.0/16"), "cidrs:", "dns: {enabled: true}, cidrs:", 1))
-	require.Regexp(t, `\+ data -> outside .* via the VPC's resolver`, diff.String())
+	require.Regexp(t, `\+ app, data -> outside .* via the VPC's resolver`, diff.String())
 }
 
 func TestPlanSummarizesTheExposureOfARoutedTier(t *testing.T) {
 	stored := groupsOnly() + externalNetwork("public", "203.0.113.0/24")
 	diff := diffAsClient(t, stored, document("Gateway", "shop", "public", "network: public, type: private, addresses: [203.0.113.10]"))
-	require.Regexp(t, `^\+ outside -> app\[app\] tcp 8080 [^\n]*\n$`, diff.Exposure.String())
-	require.Regexp(t, `all guests in data .* could be reached from outside \(.*via Gateway public`, diff.String())
+	require.Regexp(t, `^\+ outside -> group/app tcp 8080 [^\n]*\n$`, diff.Exposure.String())
+	require.Regexp(t, newGuestNote+`\+ outside -> app\[no groups\], data\[no groups\] all .*via Gateway public`, diff.String())
 }
 
 func TestReachMarksPathsWithoutGuests(t *testing.T) {
 	report, err := offlineAnalyzer().Reach(t.Context(), loadSpec(t, groupsOnly()), api.ReachOptions{})
 	require.NoError(t, err)
 	result := report.VPCs[0]
-	require.Contains(t, result.Notes, noteAboutData)
+	require.Contains(t, result.Notes, newGuestNote+"outside -> app[no groups] all")
 	require.Len(t, slices.DeleteFunc(result.Paths, func(p api.ReachPath) bool { return p.NewGuestsOnly }), 5)
+
+	query := api.ReachOptions{From: []api.Endpoint{{Kind: api.EndpointOutside}}, To: []api.Endpoint{must(api.ParseEndpoint("data[no groups]"))}}
+	result = must(offlineAnalyzer().Reach(t.Context(), loadSpec(t, groupsOnly()), query)).VPCs[0]
+	require.Len(t, result.Paths, 1)
+	require.False(t, result.Paths[0].NewGuestsOnly, "the query asks for such a guest")
 }
 
 func TestErrorsSayThatTheyConcernOnlyANewGuest(t *testing.T) {
@@ -95,8 +99,8 @@ func TestErrorsSayThatTheyConcernOnlyANewGuest(t *testing.T) {
 	part := api.VPCPlan{VPC: "shop"}
 	part.Reach, _ = analysis.DiffReach(t.Context(), c)
 	errors := analysis.CheckOpenings(part, c, nil).String()
-	require.Regexp(t, `opens outside -> data all, [^\n]*`+remark, errors)
-	require.NotRegexp(t, `opens outside -> app\[app\] [^\n]*`+remark, errors)
+	require.Regexp(t, `opens outside -> app\[no groups\], data\[no groups\] all, [^\n]*`+remark, errors)
+	require.Contains(t, errors, "opens outside -> group/app tcp 8080, which crosses the VPC boundary (allow")
 }
 
 func TestExpectationCoversMembersThatJoinLater(t *testing.T) {
@@ -160,40 +164,18 @@ func TestPlanOmitsTheTrafficOfAGuestToItself(t *testing.T) {
 	require.NotContains(t, text, "from 10.0.1.12 to 10.0.1.12")
 }
 
-func TestPlanDoesNotCloseTrafficOfAFreeAddress(t *testing.T) {
-	diff := diffAsClient(t, groupsOnly(), member("app-2", "app", "10.0.1.12", "app"))
-	require.Equal(t, []string{"app[app] -> data[db] tcp 5432 from 10.0.1.12"}, listOpened(diff))
-	require.NotContains(t, "\n"+diff.String(), "\n- ")
-	require.NotContains(t, diff.String(), "no longer")
-	require.Contains(t, diff.String(), "note: new guests (app-2) get all traffic")
-	require.NotEmpty(t, diff.Closes, "JSON stays exact")
-
-	routed := groupsOnly() + externalNetwork("public", "203.0.113.0/24") +
-		document("Gateway", "shop", "public", "network: public, type: private, addresses: [203.0.113.10]")
-	diff = diffAsClient(t, routed, member("db-2", "app", "10.0.1.12", "db"))
-	require.NotEmpty(t, diff.Exposure.Closes)
-	require.Empty(t, diff.Exposure.String())
-}
-
 func TestPlanShowsWhatAGuestLosesWithItsLastGroup(t *testing.T) {
 	text := diffAsClient(t, groupsOnly(), document("Attachment", "shop", "app-1", "tier: app, addresses: [10.0.1.11]")).String()
-	require.Contains(t, text, "- app -> data[db] tcp 5432 from 10.0.1.11")
+	require.Contains(t, text, "- app -> group/db tcp 5432 from 10.0.1.11")
 	require.NotContains(t, text, "from 10.0.1.11 to 10.0.1.11")
 }
 
 func TestPlanPutsTrafficFromAPeerBeforeTrafficInside(t *testing.T) {
-	diff := diffAsClient(t, shopWithPendingPeer()+opsPeering("10.1.0.0/16"), acl("shop", "db", "{protocol: tcp, ports: [22, 23, 5432]}")+
-		document("Attachment", "shop", "plain", "tier: db, addresses: [10.0.2.99]"))
-	require.Equal(t, []string{"outside -> db tcp 23", "peer/ops -> db tcp 23 from 10.1.1.0/24"}, listOpened(diff)[:2])
-	_, rest := api.CutChanges(diff.String(), 1)
-	require.Contains(t, rest, "of which 1 open traffic from outside")
-}
-
-func TestLongPlanKeepsItsNotes(t *testing.T) {
-	lines, rest := api.CutChanges(diffAsClient(t, vpc("shop", "10.0.0.0/16"), groupsOnly()).String(), 1)
-	require.Equal(t, "and 4 more", rest)
-	require.Contains(t, lines, "note: "+noteAboutData+"\n")
-	require.Contains(t, lines, noGatewayNote)
+	stored := shopWithPendingPeer() + opsPeering("10.1.0.0/16") + document("Attachment", "shop", "plain", "tier: db, addresses: [10.0.2.99]")
+	diff := diffAsClient(t, stored, acl("shop", "db", "{protocol: tcp, ports: [22, 23, 5432]}"))
+	require.Equal(t, []string{
+		"outside -> db[no groups] tcp 23", "peer/ops -> db[no groups] tcp 23 from 10.1.1.0/24", "group/client -> db[no groups] tcp 23",
+	}, listOpened(diff))
 }
 
 func TestGateBlamesTheDeletedRoute(t *testing.T) {

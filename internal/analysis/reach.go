@@ -75,7 +75,7 @@ func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string,
 	if err != nil {
 		return nil, reject.Query(err.Error(), "")
 	}
-	markNewGuestPaths(result, g)
+	markNewGuestPaths(result, g, o)
 	return result, nil
 }
 

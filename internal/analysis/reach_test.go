@@ -107,7 +107,7 @@ func (f *fixture) planVPC(text string) api.VPCPlan {
 
 func TestPlanReportsOpenedTraffic(t *testing.T) {
 	f := newFixture(t)
-	require.Contains(t, f.planVPC(shopSpec()).Reach.String(), "+ app -> db tcp 5432   by app/egress default (spec.yaml:6), db/rule 10 (spec.yaml:4)\n")
+	require.Contains(t, f.planVPC(shopSpec()).Reach.String(), "+ app -> db tcp 5432   by db/rule 10 (spec.yaml:4)\n")
 	f.apply(shopSpec())
 	part := f.planVPC(acl("shop", "db", "{number: 10, protocol: tcp, ports: [22], cidrs: [10.0.1.0/24, 192.0.2.0/24]}"))
 	require.Equal(t, ""+

@@ -157,17 +157,19 @@ func TestDeletedTierRouteOpensTrafficThroughANewGateway(t *testing.T) {
 	_, before := previewPolicy(t, stored+private+document("Gateway", "shop", "old", "network: old"))
 	moved := stored + document("Gateway", "shop", "new", "network: new")
 	_, after := previewPolicy(t, moved)
-	require.Regexp(t, `^\+ vault -> outside all to 0.0.0.0/0 .* via gateway new .*\n$`,
-		must(reach.Diff(t.Context(), before, after, api.EndpointTier)).String())
+	text := describeDiff(t, before, after)
+	require.Regexp(t, `\+ vault -> outside all to 0.0.0.0/0 .* via gateway new `, text)
+	require.NotContains(t, text, "- vault")
+
 	_, after = previewPolicy(t, moved+private)
-	require.Empty(t, must(reach.Diff(t.Context(), before, after, api.EndpointTier)).String())
+	require.NotContains(t, describeDiff(t, before, after), "vault")
 }
 
 func TestPlanShowsWhatATierRouteOpensAndCloses(t *testing.T) {
 	describe := func(before, after string) string {
 		_, old := previewPolicy(t, shopWithFirewall("")+before)
 		_, current := previewPolicy(t, shopWithFirewall("")+after)
-		return must(reach.DiffExposure(t.Context(), old, current)).String() + must(reach.Diff(t.Context(), old, current, api.EndpointTier)).String()
+		return describeDiff(t, old, current)
 	}
 	require.Empty(t, describe(inspectRoutes(), strings.ReplaceAll(inspectRoutes(), "inspect", "renamed")))
 
@@ -192,21 +194,23 @@ func TestPlanShowsWhatATierRouteOpensAndCloses(t *testing.T) {
 		"+ outside -> dmz tcp 443 via PortForward tls (203.0.113.22 tcp 8443 to fw), as next hop of Route inspect on the way to 10.0.1.11")
 	require.Contains(t, text, "+ app -> dmz tcp 22, 80, 443 to 0.0.0.0/0 ")
 	require.Contains(t, text, "- app -> outside all to 0.0.0.0/0")
-	require.NotContains(t, text, "+ outside -> app", "a next hop cannot add to the exposure of the tier")
+	require.NotRegexp(t, `\+ outside -> (\S+, )*app`, text, "a next hop cannot add to the exposure of the tier")
 }
+
+const fromAppToDMZ = `[+-] app.* -> .*dmz`
 
 func TestPlanOmitsTrafficThatMovesBetweenARouteAndATierRoute(t *testing.T) {
 	spec := shopWithFirewall("") + inspectRoutes()
 	_, routed := previewPolicy(t, spec+document("Route", "shop", "office", "destination: 172.24.0.0/16, nextHops: [{attachment: fw}]"))
 	_, diverted := previewPolicy(t, spec)
 
-	text := must(reach.Diff(t.Context(), routed, diverted, api.EndpointTier)).String()
-	require.NotContains(t, text, "app -> dmz", "the firewall gets these packets in both states")
-	require.Contains(t, text, "- ops -> dmz tcp 22, 80, 443 to 172.24.0.0/16\n")
+	text := describeDiff(t, routed, diverted)
+	require.NotRegexp(t, fromAppToDMZ, text, "the firewall gets these packets in both states")
+	require.Contains(t, text, "- db, ops -> dmz tcp 22, 80, 443 to 172.24.0.0/16\n")
 
-	text = must(reach.Diff(t.Context(), diverted, routed, api.EndpointTier)).String()
-	require.NotContains(t, text, "app -> dmz")
-	require.Contains(t, text, "+ ops -> dmz tcp 22, 80, 443 to 172.24.0.0/16 ")
+	text = describeDiff(t, diverted, routed)
+	require.NotRegexp(t, fromAppToDMZ, text)
+	require.Contains(t, text, "+ db, ops -> dmz tcp 22, 80, 443 to 172.24.0.0/16 ")
 }
 
 func TestPlanComparesEachFirewallOfAPairWithItself(t *testing.T) {
@@ -218,11 +222,11 @@ func TestPlanComparesEachFirewallOfAPairWithItself(t *testing.T) {
 	_, routed := previewPolicy(t, spec+document("Route", "shop", "office", "destination: 172.24.0.0/16, nextHops: [{virtualIP: fw}]"))
 	_, diverted := previewPolicy(t, spec)
 
-	text := must(reach.Diff(t.Context(), routed, diverted, api.EndpointTier)).String()
-	require.NotContains(t, text, "app -> dmz", "each firewall gets the same packets in both states")
-	require.Contains(t, text, "- ops -> dmz[ssh] tcp 22 to 172.24.0.0/16\n")
+	text := describeDiff(t, routed, diverted)
+	require.NotRegexp(t, fromAppToDMZ, text, "each firewall gets the same packets in both states")
+	require.Contains(t, text, "- db, dmz, ops -> dmz[ssh] tcp 22 to 172.24.0.0/16\n")
 
-	text = must(reach.Diff(t.Context(), diverted, routed, api.EndpointTier)).String()
-	require.NotContains(t, text, "app -> dmz")
-	require.Contains(t, text, "+ ops -> dmz[ssh] tcp 22 to 172.24.0.0/16 ")
+	text = describeDiff(t, diverted, routed)
+	require.NotRegexp(t, fromAppToDMZ, text)
+	require.Contains(t, text, "+ db, ops -> dmz[ssh] tcp 22 to 172.24.0.0/16 ")
 }

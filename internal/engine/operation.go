@@ -167,7 +167,8 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 	found = append(found, op.checkConnections(ctx, part, change)...)
 	limited, done := new(newReportBudget(ctx)).spend(ctx)
 	defer done()
-	return slices.Concat(found, analysis.LintChange(limited, change), analysis.WarnAboutDNSForwarding(change))
+	return slices.Concat(found, analysis.LintChange(limited, change), analysis.WarnAboutDNSForwarding(change),
+		analysis.WarnAboutUnfilteredGuests(change))
 }
 
 // reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.

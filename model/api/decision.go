@@ -9,6 +9,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
+// AnyGroup is the SecurityGroup of a merged Decision that stands for the defaults of several groups.
+const AnyGroup = "*"
+
 // Decision identifies the rule or default of an ACL or security group that matched traffic.
 type Decision struct {
 	VPC           string          `json:"vpc,omitempty" doc:"Set if the rule belongs to a peer. If the caller may not view that VPC, the only other fields are direction and action."`
@@ -88,13 +91,18 @@ func ListDecisions(decisions ...*Decision) (list []Decision) {
 	return list
 }
 
-// JoinDecisions returns the decisions as text, separated by commas. It omits the built-in
-// ACL default-allow if anything else decides.
-func JoinDecisions(decisions []Decision) string {
+// OmitBuiltinAllow returns the decisions without the built-in ACL default-allow, unless nothing else decides.
+func OmitBuiltinAllow(decisions []Decision) []Decision {
 	others := slices.DeleteFunc(slices.Clone(decisions), func(d Decision) bool { return d.ACL == model.ACLDefaultAllow })
-	if len(others) > 0 {
-		decisions = others
+	if len(others) == 0 {
+		return decisions
 	}
+	return others
+}
+
+// JoinDecisions returns the result of OmitBuiltinAllow as text, separated by commas.
+func JoinDecisions(decisions []Decision) string {
+	decisions = OmitBuiltinAllow(decisions)
 	texts := make([]string, len(decisions))
 	for i, d := range decisions {
 		texts[i] = d.String()

@@ -3,7 +3,6 @@ package api
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -16,7 +15,12 @@ type Difference struct {
 	Closes   []ReachChange      `json:"closes" doc:"Traffic that is allowed only before the change."`
 	Replies  []ReachChange      `json:"replies" doc:"Traffic that stays allowed, but whose replies are treated differently."`
 	Exposure ExposureDifference `json:"exposure,omitzero" doc:"Change in the traffic that external networks can send to guests."`
-	Notes    []string           `json:"notes,omitempty" doc:"Remarks on the result. They summarize the entries with newGuestsOnly, and name the Routes with tiers that restrict opened traffic."`
+	Lines    []ChangeLine       `json:"lines,omitempty" doc:"opens, closes and replies for people to read: merged, with the most dangerous first, and without the entries that have newGuestsOnly. Not covered by the compatibility promise: it can change in any release."`
+	Notes    []string           `json:"notes,omitempty" doc:"Remarks on the result. They mention the entries with newGuestsOnly, and name the Routes with tiers that restrict opened traffic."`
+
+	// ClassesBefore and ClassesAfter list the classes that can have closed and opened traffic. A server does not send them.
+	ClassesBefore []Class `json:"-"`
+	ClassesAfter  []Class `json:"-"`
 }
 
 // Empty reports whether reachability and exposure are unchanged.
@@ -29,10 +33,17 @@ func (d *Difference) Locate(vpc string, find func(model.ID) *model.Resource) {
 	for _, e := range slices.Concat(d.Exposure.Opens, d.Exposure.Closes) {
 		e.Locate(find)
 	}
-	for _, c := range slices.Concat(d.Opens, d.Closes, d.Replies) {
-		for i := range c.By {
-			c.By[i].Locate(find(c.By[i].ID(vpc)))
+
+	locate := func(decisions []Decision) {
+		for i := range decisions {
+			decisions[i].Locate(find(decisions[i].ID(vpc)))
 		}
+	}
+	for _, c := range slices.Concat(d.Opens, d.Closes, d.Replies) {
+		locate(c.By)
+	}
+	for _, line := range slices.Concat(d.Exposure.Lines, d.Lines) {
+		locate(line.By)
 	}
 }
 
@@ -52,7 +63,7 @@ func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 		}
 		rest := set
 		for _, o := range allowed {
-			if o.From.Contains(c.FromEndpoint) && o.To.Contains(c.ToEndpoint) {
+			if o.containsEnds(c) {
 				rest = rest.Minus(o.Traffic)
 			}
 		}
@@ -82,10 +93,12 @@ type ReachChange struct {
 	By            []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
 	Replies       string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
 	ForgedBy      string     `json:"forgedBy,omitempty" doc:"Up to five attachments of the source that have no port security, as in 'web-1, web-2'. Set for opened traffic, if all of it needs a forged IP or MAC address."`
-	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest. Either an endpoint is a tier without groups, and all guests of that tier have security groups, or the traffic closes for an address that was free."`
+	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest: an endpoint is a tier without groups, and all guests of that tier have security groups."`
 	Packets       PacketSet  `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`
+	// Exposure is set in the result of Exposure.AsChange.
+	Exposure *Exposure `json:"-"`
 }
 
 // Summary returns a text such as "app -> db tcp 3306".
@@ -99,17 +112,8 @@ func (c ReachChange) DescribeTraffic() string {
 }
 
 // String returns the summary, followed by the rules and the treatment of replies.
-// For forged traffic, it has ForgedBy in place of the source and its addresses.
 func (c ReachChange) String() string {
 	text := c.Summary()
-	if c.ForgedBy != "" {
-		subject := c.ForgedBy
-		if strings.Contains(subject, ",") {
-			subject = "these guests"
-		}
-		text = fmt.Sprintf("%s -> %s %s (%s can forge any address: port security is off)",
-			c.ForgedBy, c.ToEndpoint, formatTraffic(c.Traffic, nil, c.To, c.Via, joinRanges), subject)
-	}
 	if len(c.By) > 0 {
 		text += "   by " + JoinDecisions(c.By)
 	}
@@ -118,45 +122,3 @@ func (c ReachChange) String() string {
 	}
 	return text
 }
-
-// Opening is traffic that a change may open, between all addresses of two endpoints.
-type Opening struct {
-	From, To Endpoint
-	Traffic  traffic.Set
-}
-
-// ParseOpening parses FROM -> TO TRAFFIC, such as "app -> db tcp 3306" or
-// "outside -> web tcp 80, 443; icmp echo".
-func ParseOpening(text string) (Opening, error) {
-	var o Opening
-	from, rest, hasArrow := strings.Cut(text, "->")
-	to, trafficText, hasTraffic := strings.Cut(strings.TrimSpace(rest), " ")
-	if !hasArrow || !hasTraffic {
-		return o, fmt.Errorf("invalid opening %q: must be FROM -> TO TRAFFIC, such as 'app -> db tcp 3306'", text)
-	}
-	var err error
-	if o.From, err = parseOpeningEndpoint(strings.TrimSpace(from)); err != nil {
-		return o, err
-	}
-	if o.To, err = parseOpeningEndpoint(to); err != nil {
-		return o, err
-	}
-	o.Traffic, err = traffic.Parse(trafficText)
-	return o, err
-}
-
-func parseOpeningEndpoint(text string) (Endpoint, error) {
-	e, err := ParseEndpoint(text)
-	switch {
-	case err != nil:
-		return e, err
-	case e.Kind == EndpointAttachment || e.Kind == EndpointAddress:
-		return e, fmt.Errorf("invalid endpoint %q: must be a tier, a peer or outside", text)
-	case e.Kind == "":
-		e.Kind = EndpointTier
-	}
-	return e, nil
-}
-
-// String returns the text that ParseOpening parses to o.
-func (o Opening) String() string { return fmt.Sprintf("%s -> %s %s", o.From, o.To, o.Traffic) }

@@ -8,171 +8,164 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// String returns the changes for people to read: "+" for Opens, "-" for Closes and "~" for Replies. The Notes follow.
-// The traffic that opens from outside or from a peer comes first, because it is the most dangerous. The changes with NewGuestsOnly are
-// left to the Notes.
+// Effect says what a change does to some traffic.
+type Effect string
+
+// The effects. They are named like the lists of a Difference.
+const (
+	EffectOpens   Effect = "opens"
+	EffectCloses  Effect = "closes"
+	EffectReplies Effect = "replies"
+)
+
+// Sign returns the first character of a line with this effect: "+", "-" or "~".
+func (e Effect) Sign() string {
+	switch e {
+	case EffectOpens:
+		return "+"
+	case EffectCloses:
+		return "-"
+	}
+	return "~"
+}
+
+// ChangeLine merges the changes that differ only in their ends, for people to read. It holds for each
+// source with each destination. The ends are named as in an expectation, so "app" means the whole tier.
+type ChangeLine struct {
+	Effect  Effect     `json:"effect" doc:"What happens to the traffic."`
+	From    []string   `json:"from" doc:"The sources, such as outside, app, group/web, app[admin+web], app[no groups] or peer/ops."`
+	To      []string   `json:"to" doc:"The destinations, named like the sources."`
+	Traffic string     `json:"traffic" doc:"Protocols and ports, followed by the addresses and the way if only some are affected."`
+	By      []Decision `json:"by,omitempty" doc:"The deciding rules. The security group * means that the group differs from guest to guest."`
+	Replies string     `json:"replies,omitempty" doc:"What happens to the replies, if that changes or if some are dropped."`
+	Outside bool       `json:"outside,omitempty" doc:"True if one end is outside the VPC."`
+	Forged  bool       `json:"forged,omitempty" doc:"True if the sources are attachments without port security, and the traffic needs a forged address."`
+}
+
+// Summary returns a text such as "group/app -> group/db tcp 3306". It shortens long lists of ends.
+func (l ChangeLine) Summary() string {
+	return fmt.Sprintf("%s -> %s %s", diag.Abbreviate(l.From), diag.Abbreviate(l.To), l.Traffic)
+}
+
+// String returns the sign and the summary, followed by the rules and the treatment of replies.
+func (l ChangeLine) String() string {
+	text := l.Effect.Sign() + " " + l.Summary()
+	if l.Forged {
+		subject := diag.Abbreviate(l.From)
+		if strings.Contains(subject, ",") {
+			subject = "these guests"
+		}
+		text += fmt.Sprintf(" (%s can forge any address: port security is off)", subject)
+	}
+	if len(l.By) > 0 {
+		text += "   by " + JoinDecisions(l.By)
+	}
+	if l.Replies != "" {
+		text += ", replies " + l.Replies
+	}
+	return text
+}
+
+// String returns the Lines and the Notes.
 //
 // The text continues that of Exposure.String. It omits the exposure, and the file positions which that text has.
 func (d *Difference) String() string {
-	w := newChangeWriter()
-	for _, e := range slices.Concat(d.Exposure.Opens, d.Exposure.Closes) {
-		if e.NewGuestsOnly {
-			continue
-		}
-		for _, rule := range ListDecisions(e.Rule, e.GroupRule) {
-			w.located[rule] = true
-		}
+	located := locatedRules{}
+	for _, line := range d.Exposure.Lines {
+		located.omitKnownPositions(line)
 	}
-	var fromOutside, fromPeers, others []ReachChange
-	for _, c := range omitCoveredForgeries(omitNewGuests(d.Opens)) {
-		switch c.FromEndpoint.Kind {
-		case EndpointOutside:
-			fromOutside = append(fromOutside, c)
-		case EndpointPeer:
-			fromPeers = append(fromPeers, c)
-		default:
-			others = append(others, c)
+
+	var b strings.Builder
+	for _, line := range d.Lines {
+		fmt.Fprint(&b, located.omitKnownPositions(line))
+		if line.Outside && line.Effect == EffectOpens {
+			b.WriteString("   OUTSIDE")
 		}
-	}
-	for _, c := range slices.Concat(fromOutside, fromPeers, others) {
-		line := w.format(c)
-		if c.Outside {
-			line += "   OUTSIDE"
-		}
-		fmt.Fprintln(w, "+", line)
-	}
-	for _, c := range omitNewGuests(d.Closes) {
-		fmt.Fprintln(w, "-", w.format(c))
-	}
-	for _, c := range d.Replies {
-		if c.Replies == "" {
-			c.Replies = "allowed"
-		}
-		fmt.Fprintln(w, "~", w.format(c))
+		b.WriteString("\n")
 	}
 	for _, note := range d.Notes {
-		fmt.Fprintln(w, "note:", note)
+		fmt.Fprintln(&b, "note:", note)
 	}
-	return w.String()
+	return b.String()
 }
 
-// String returns the changes for people to read: "+" for Opens and "-" for Closes.
-// Changes that differ only in the attachment share a line.
+// String returns the Lines.
 func (d ExposureDifference) String() string {
-	w := newChangeWriter()
-	for _, c := range omitNewGuests(mergeBackends(d.Opens)) {
-		fmt.Fprintln(w, "+", w.format(c))
+	located := locatedRules{}
+	var b strings.Builder
+	for _, line := range d.Lines {
+		fmt.Fprintln(&b, located.omitKnownPositions(line))
 	}
-	for _, c := range omitNewGuests(mergeBackends(d.Closes)) {
-		fmt.Fprintln(w, "-", w.format(c))
-	}
-	return w.String()
+	return b.String()
 }
 
-func omitNewGuests(changes []ReachChange) []ReachChange {
-	return slices.DeleteFunc(slices.Clone(changes), func(c ReachChange) bool { return c.NewGuestsOnly })
+// locatedRules holds the rules whose file position a text has already given.
+type locatedRules map[Decision]bool
+
+// omitKnownPositions returns a line without the positions that an earlier line has, and records its other positions.
+func (located locatedRules) omitKnownPositions(line ChangeLine) ChangeLine {
+	line.By = slices.Clone(line.By)
+	for i, rule := range line.By {
+		if located[rule] {
+			line.By[i].File = ""
+		}
+		located[rule] = true
+	}
+	return line
 }
 
-// CutChanges splits the text of a Difference or an ExposureDifference into at most limit changes and all notes, with their line ends.
-// If there are more changes, rest says how many, and how many of those open traffic from outside. Otherwise it is "".
+// CutChanges splits the text of a Difference or an ExposureDifference into at most limit changes and all notes,
+// with their line ends. If there are more changes, rest counts them by sign. Otherwise it is "".
+//
+// Opened traffic comes first, so it could fill the limit. A third of the lines is therefore reserved for the other changes.
 func CutChanges(text string, limit int) (lines []string, rest string) {
-	var notes []string
+	var opened, others, notes []string
 	for line := range strings.Lines(text) {
-		if strings.HasPrefix(line, "note:") {
+		switch {
+		case strings.HasPrefix(line, "note:"):
 			notes = append(notes, line)
-		} else {
-			lines = append(lines, line)
+		case strings.HasPrefix(line, EffectOpens.Sign()):
+			opened = append(opened, line)
+		default:
+			others = append(others, line)
 		}
 	}
-	if len(lines) <= limit {
-		return append(lines, notes...), ""
-	}
-	rest = fmt.Sprintf("and %d more", len(lines)-limit)
-	inbound := 0
-	for _, line := range lines[limit:] {
-		if strings.HasPrefix(line, "+ "+string(EndpointOutside)+" -> ") || strings.HasPrefix(line, "+ "+string(EndpointPeer)+"/") {
-			inbound++
-		}
-	}
-	if inbound > 0 {
-		rest += fmt.Sprintf(", of which %d open traffic from outside", inbound)
-	}
-	return append(lines[:limit], notes...), rest
+
+	reserved := min(len(others), limit/3)
+	keptOpened := min(len(opened), limit-reserved)
+	keptOthers := min(len(others), limit-keptOpened)
+
+	lines = slices.Concat(opened[:keptOpened], others[:keptOthers], notes)
+	return lines, countOmitted(slices.Concat(opened[keptOpened:], others[keptOthers:]))
 }
 
-// changeWriter collects lines, and gives the file position of each rule only once.
-type changeWriter struct {
-	strings.Builder
-	located map[Decision]bool
-}
-
-func newChangeWriter() *changeWriter { return &changeWriter{located: map[Decision]bool{}} }
-
-// format returns the text of a change, without the positions that an earlier line has.
-func (w *changeWriter) format(c ReachChange) string {
-	c.By = slices.Clone(c.By)
-	for i, rule := range c.By {
-		if w.located[rule] {
-			c.By[i].File = ""
-		}
-		w.located[rule] = true
+// countOmitted returns a text such as "and 12 more: 9 opened (2 from outside), 3 closed", or "" for no lines.
+func countOmitted(lines []string) string {
+	if len(lines) == 0 {
+		return ""
 	}
-	return c.String()
-}
-
-// mergeBackends returns one change for each group of exposures whose text differs only in the attachment.
-func mergeBackends(exposures []Exposure) []ReachChange {
-	var groups []Exposure
-	var backends [][]string // parallel to groups
-	indexes := map[string]int{}
-	for _, e := range exposures {
-		anonymous := e
-		if e.Attachment != "" {
-			anonymous.Attachment = "*"
-		}
-		key := e.Network + " " + anonymous.AsChange().String()
-		i, found := indexes[key]
-		if !found {
-			i = len(groups)
-			indexes[key] = i
-			groups = append(groups, e)
-			backends = append(backends, nil)
-		}
-		backends[i] = append(backends[i], e.Attachment)
-	}
-	changes := make([]ReachChange, len(groups))
-	for i, e := range groups {
-		slices.Sort(backends[i])
-		e.Attachment = diag.Abbreviate(slices.Compact(backends[i]))
-		changes[i] = e.AsChange()
-	}
-	return changes
-}
-
-// omitCoveredForgeries omits each forged change whose line would say nothing new. Such lines have
-// no source addresses, so "all except tcp 443" from some addresses adds nothing to "all" from others.
-func omitCoveredForgeries(changes []ReachChange) []ReachChange {
-	keys := make([]string, len(changes)) // the text without the traffic
-	similar := map[string][]int{}
-	for i, c := range changes {
-		if c.ForgedBy != "" && !c.Protocols.Empty() {
-			c.Traffic = ""
-			keys[i] = c.String()
-			similar[keys[i]] = append(similar[keys[i]], i)
-		}
-	}
-	var kept []ReachChange
-	for i, c := range changes {
-		isCovered := slices.ContainsFunc(similar[keys[i]], func(k int) bool {
-			other := changes[k].Protocols.Set
-			if c.Protocols.Equal(other) {
-				return k < i
+	count := func(prefix string) (n int) {
+		for _, line := range lines {
+			if strings.HasPrefix(line, prefix) {
+				n++
 			}
-			return c.Protocols.Minus(other).Empty()
-		})
-		if !isCovered {
-			kept = append(kept, c)
 		}
+		return n
 	}
-	return kept
+
+	var counts []string
+	if n := count(EffectOpens.Sign()); n > 0 {
+		text := fmt.Sprintf("%d opened", n)
+		if inbound := count("+ outside -> ") + count("+ peer/"); inbound > 0 {
+			text += fmt.Sprintf(" (%d from outside)", inbound)
+		}
+		counts = append(counts, text)
+	}
+	if n := count(EffectCloses.Sign()); n > 0 {
+		counts = append(counts, fmt.Sprintf("%d closed", n))
+	}
+	if n := count(EffectReplies.Sign()); n > 0 {
+		counts = append(counts, fmt.Sprintf("%d with changed replies", n))
+	}
+	return fmt.Sprintf("and %d more: %s", len(lines), strings.Join(counts, ", "))
 }

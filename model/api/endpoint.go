@@ -21,10 +21,15 @@ const (
 	EndpointOutside    EndpointKind = "outside" // all addresses that are in no tier
 	EndpointAddress    EndpointKind = "address" // the name is an IP address
 	EndpointPeer       EndpointKind = "peer"    // the name is a VPC, which stands for the prefixes that it offers
+	EndpointGroup      EndpointKind = "group"   // all members of a security group; only in an Opening
 )
 
 // GroupSeparator separates the names in Endpoint.Groups.
 const GroupSeparator = "+"
+
+// NoGroups is the value of Endpoint.Groups with which a query or an Opening selects only the addresses
+// of a tier that no security group filters.
+const NoGroups = "no groups"
 
 // Endpoint is a source or destination of traffic.
 type Endpoint struct {
@@ -35,9 +40,31 @@ type Endpoint struct {
 	Groups string `json:"groups,omitempty" doc:"Selects the attachments with exactly these security groups, such as admin+web. In a result, a tier without groups excludes the members of security groups."`
 }
 
+// ListGroups returns the names in Groups, for an endpoint of a result.
+func (e Endpoint) ListGroups() []string {
+	if e.Groups == "" {
+		return nil
+	}
+	return strings.Split(e.Groups, GroupSeparator)
+}
+
 // Contains reports whether an endpoint of a query includes an endpoint of a result.
 func (e Endpoint) Contains(other Endpoint) bool {
-	return e.Kind == other.Kind && e.Name == other.Name && (e.Groups == "" || e.Groups == other.Groups)
+	switch {
+	case e.Kind == EndpointGroup:
+		return other.Kind == EndpointTier && slices.Contains(other.ListGroups(), e.Name)
+	case e.Kind != other.Kind || e.Name != other.Name:
+		return false
+	case e.Groups == NoGroups:
+		return other.Groups == ""
+	}
+	return e.Groups == "" || e.Groups == other.Groups
+}
+
+// Class is a part of a tier: the attachments that have exactly the same security groups, or else all other addresses.
+type Class struct {
+	Endpoint Endpoint `json:"endpoint" doc:"The tier and the security groups."`
+	Single   bool     `json:"single,omitempty" doc:"True if the class has security groups and exactly one enabled attachment, so that it has no traffic to itself."`
 }
 
 // ParseEndpoint parses outside, an IP address, tier/NAME, TIER[GROUP+GROUP], attachment/NAME, peer/VPC
@@ -66,10 +93,10 @@ func ParseEndpoint(text string) (Endpoint, error) {
 	return e, nil
 }
 
-// String returns the endpoint's name and groups. It includes the kind only for a peer, and for a
-// resource that is named "outside".
+// String returns the endpoint's name and groups. It includes the kind only for a peer, a security
+// group, and a resource that is named "outside".
 func (e Endpoint) String() string {
-	if e.Kind == EndpointOutside || e.Kind == EndpointPeer || e.Name == string(EndpointOutside) {
+	if e.Kind == EndpointOutside || e.Kind == EndpointPeer || e.Kind == EndpointGroup || e.Name == string(EndpointOutside) {
 		return e.Reference()
 	}
 	return appendGroups(e.Name, e.Groups)

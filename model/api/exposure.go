@@ -49,10 +49,10 @@ type Exposure struct {
 	// A Route with spec.tiers gives two kinds of entries: for its next hop, and for the guests behind the next hop.
 	NextHopOf string `json:"nextHopOf,omitempty" doc:"Name of a Route, if the receiver is its next hop and gets the traffic for another guest."`
 	Through   string `json:"through,omitempty" doc:"Name of a Route, if the traffic arrives only if the next hop of that Route forwards it."`
-	// Groups selects the members of a routed tier; see Endpoint.Groups.
-	Groups        string     `json:"groups,omitempty" doc:"Selects the members of a routed tier by their security groups, such as admin+web."`
+	// Groups is as in Endpoint.
+	Groups        string     `json:"groups,omitempty" doc:"The security groups of the attachment, such as admin+web. In a routed tier, it selects the members with exactly these groups."`
 	Destinations  *Addresses `json:"destinations,omitempty" doc:"Set if a plan affects only some addresses of a routed tier."`
-	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"Set in a plan if this concerns no existing guest, because all guests of the routed tier have security groups, or because the traffic closes for an address that was free."`
+	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"Set in a plan if this concerns no existing guest, because all guests of the routed tier have security groups."`
 	// Rule and GroupRule are the matching ingress rules of the ACL and, for a member, of a security group.
 	// For traffic that a plan closes, only the one that blocks it is set, or neither if the path is removed.
 	Rule      *Decision `json:"rule,omitempty" doc:"The matching ingress rule of the ACL."`
@@ -74,25 +74,44 @@ func (e *Exposure) Locate(find func(model.ID) *model.Resource) {
 // AsChange describes the exposure as traffic from outside to its tier, which an Opening can cover.
 func (e *Exposure) AsChange() ReachChange {
 	c := ReachChange{
-		FromEndpoint: Endpoint{Kind: EndpointOutside}, ToEndpoint: Endpoint{Kind: EndpointTier, Name: e.Tier, Groups: e.Groups},
-		Traffic: e.TargetTraffic, Protocols: e.TargetProtocols, From: e.Sources, To: e.Destinations, Outside: true, Replies: e.Replies,
-		Via: fmt.Sprintf("%s %s (%s)", e.Kind, e.Name, e.Address), By: ListDecisions(e.Rule, e.GroupRule), NewGuestsOnly: e.NewGuestsOnly,
-	}
-	family := traffic.IPv4
-	if strings.Contains(e.Address, ":") {
-		family = traffic.IPv6
+		FromEndpoint:  Endpoint{Kind: EndpointOutside},
+		ToEndpoint:    Endpoint{Kind: EndpointTier, Name: e.Tier, Groups: e.Groups},
+		Traffic:       e.TargetTraffic,
+		Protocols:     e.TargetProtocols,
+		From:          e.Sources,
+		To:            e.Destinations,
+		Via:           e.DescribeEntrance(),
+		Outside:       true,
+		By:            ListDecisions(e.Rule, e.GroupRule),
+		Replies:       e.Replies,
+		NewGuestsOnly: e.NewGuestsOnly,
+		Exposure:      e,
 	}
 	if set, err := traffic.Parse(e.TargetTraffic); err == nil { // otherwise no Opening covers the change
-		c.Packets.Traffic = set.Only(family)
-		c.Possible = traffic.All().Only(family)
-	}
-	if e.Attachment != "" {
-		c.Via = fmt.Sprintf("%s %s (%s %s to %s)", e.Kind, e.Name, e.Address, e.Traffic, e.Attachment)
-	}
-	if route := e.DescribeRoute(); route != "" {
-		c.Via += ", " + route
+		c.Packets.Traffic = set.Only(e.Family())
+		c.Possible = traffic.All().Only(e.Family())
 	}
 	return c
+}
+
+// Family returns the family of Address.
+func (e *Exposure) Family() traffic.Family {
+	if strings.Contains(e.Address, ":") {
+		return traffic.IPv6
+	}
+	return traffic.IPv4
+}
+
+// DescribeEntrance returns the way into the VPC, such as "LoadBalancer www (203.0.113.50 tcp 80 to web-1)".
+func (e *Exposure) DescribeEntrance() string {
+	text := fmt.Sprintf("%s %s (%s)", e.Kind, e.Name, e.Address)
+	if e.Attachment != "" {
+		text = fmt.Sprintf("%s %s (%s %s to %s)", e.Kind, e.Name, e.Address, e.Traffic, e.Attachment)
+	}
+	if route := e.DescribeRoute(); route != "" {
+		text += ", " + route
+	}
+	return text
 }
 
 // DescribeRoute returns how a Route with tiers affects the traffic, such as "through Route inspect", or "".
@@ -110,8 +129,9 @@ func (e *Exposure) DescribeRoute() string {
 
 // ExposureDifference lists the exposure that a change adds and removes.
 type ExposureDifference struct {
-	Opens  []Exposure `json:"opens,omitempty" doc:"Exposure that the change adds."`
-	Closes []Exposure `json:"closes,omitempty" doc:"Exposure that the change removes."`
+	Opens  []Exposure   `json:"opens,omitempty" doc:"Exposure that the change adds."`
+	Closes []Exposure   `json:"closes,omitempty" doc:"Exposure that the change removes."`
+	Lines  []ChangeLine `json:"lines,omitempty" doc:"opens and closes for people to read, like the lines of the reachability. Not covered by the compatibility promise: it can change in any release."`
 }
 
 // Empty reports whether the exposure is unchanged.

@@ -26,11 +26,17 @@ func TestParseEndpointRoundTrips(t *testing.T) {
 }
 
 func TestParseOpeningRoundTrips(t *testing.T) {
-	for _, text := range []string{"app -> db tcp 3306", "outside -> web tcp 80, 443; icmp echo", "tier/outside -> web all but tcp 22, fragments"} {
+	for _, text := range []string{
+		"app -> db tcp 3306", "outside -> web tcp 80, 443; icmp echo", "tier/outside -> web all but tcp 22, fragments",
+		"group/app -> group/outside tcp 22", "app[no groups], peer/ops -> db[a+b], web[no groups], group/c tcp 80, 443",
+	} {
 		require.Equal(t, text, mustParseOpening(t, text).String())
 	}
 	require.Equal(t, mustParseOpening(t, "app -> db tcp 22"), mustParseOpening(t, " app->db  tcp/22"))
-	for _, text := range []string{"", "app -> db", "app db tcp 22", "app -> db http", "attachment/a -> db all", "a b -> db all", "-> db all"} {
+	for _, text := range []string{
+		"", "app -> db", "app db tcp 22", "app -> db http", "attachment/a -> db all", "a b -> db all", "-> db all",
+		"group/ -> db all", "group/a[b] -> db all", "app, -> db all", "app -> db, tcp 22", "a, b and 3 more -> db all",
+	} {
 		_, err := api.ParseOpening(text)
 		require.Error(t, err, text)
 	}

@@ -33,10 +33,11 @@ type ReachReport struct {
 
 // ReachResult lists the allowed traffic of one VPC.
 type ReachResult struct {
-	VPC   string       `json:"vpc" doc:"Name of the VPC."`
-	By    EndpointKind `json:"by" doc:"Type of the endpoints."`
-	Paths []ReachPath  `json:"paths" doc:"The pairs of endpoints between which traffic is allowed."`
-	Notes []string     `json:"notes,omitempty" doc:"Remarks on the result. They also summarize the paths with newGuestsOnly."`
+	VPC     string       `json:"vpc" doc:"Name of the VPC."`
+	By      EndpointKind `json:"by" doc:"Type of the endpoints."`
+	Paths   []ReachPath  `json:"paths" doc:"The pairs of endpoints between which traffic is allowed."`
+	Classes []Class      `json:"classes,omitempty" doc:"The parts into which security groups divide the tiers, including those without a path."`
+	Notes   []string     `json:"notes,omitempty" doc:"Remarks on the result. They also mention the paths with newGuestsOnly."`
 }
 
 // Find returns the path between two endpoints. It has no parts if no traffic is allowed.

@@ -367,13 +367,13 @@ scenario("a note replaces the addresses of a tier that no guest has", "#/plan", 
     inVPC("Attachment", "db-1", { tier: "data", securityGroups: ["db"] }),
     inVPC("Expectation", "private", { from: "outside", to: "group/db", expect: "deny" }),
   ];
-  const note = "all guests in data have security groups; a new guest without groups could be reached from outside";
+  const note = "not listed: the traffic of a guest that is added later without security groups";
   const changes = section(page, "Reachability in VPC groups");
   await preview(page, ...items);
   await see(changes, note);
   const ends = await changes.locator("td:nth-child(2), td:nth-child(3)").allInnerTexts();
-  assert.deepEqual(ends.slice(0, 2), ["outside", "app[app]"]);
-  assert.deepEqual(new Set(ends), new Set(["outside", "app[app]", "data[db]"]));
+  assert.deepEqual(ends.slice(0, 2), ["outside", "group/app"]);
+  assert.deepEqual(new Set(ends), new Set(["outside", "group/app", "group/db", "group/app, group/db"]));
   const rulesOfFirst = await changes.locator("td:last-child").first().innerText();
   assert.equal(rulesOfFirst, "Security group app, rule 1"); // without default-allow
 
@@ -386,7 +386,7 @@ scenario("a note replaces the addresses of a tier that no guest has", "#/plan", 
       inVPC("Tier", "data", { cidrs: ["10.70.2.0/24"], acl: "data" }),
     );
     await see(changes, "Nothing opens or closes for the existing guests.");
-    await see(changes, "could no longer be reached from outside");
+    await see(changes, note);
 
     await page.goto(`${server.url}/#/vpcs/groups/reach`);
     await see(page, note);
@@ -407,27 +407,23 @@ scenario("a note replaces the addresses of a tier that no guest has", "#/plan", 
 });
 
 // A real VPC of this size would only make the test slow.
-scenario("traffic from outside is first, and is not cut silently", "#/plan", async (page) => {
+scenario("a long plan hides neither traffic from outside nor what closes", "#/plan", async (page) => {
   const outside = { kind: "outside" };
   const tiers = Array.from({ length: 110 }, (_, i) => ({ kind: "tier", name: `t${i}` }));
   const inbound = tiers.map((to) => ({ from: outside, to, traffic: "all", parts: [] }));
-  const outbound = tiers.slice(0, 5).map((from) => ({ from, to: outside, traffic: "all" }));
-  const exposed = { kind: "Gateway", name: "internet", address: "203.0.113.0/24", network: "public", traffic: "all" };
-  const exposure = {
-    opens: [
-      { ...exposed, tier: "empty", newGuestsOnly: true },
-      ...tiers.map(({ name }) => ({ ...exposed, tier: name })),
-    ],
-    closes: [{ ...exposed, tier: "old" }],
-  };
-  const reach = { opens: [...outbound, ...inbound], closes: [], replies: [], exposure };
+  const line = (effect, from, to) => ({ effect, from: [from], to: [to], traffic: "all", outside: from === "outside" });
+  const fromOutside = tiers.map(({ name }) => line("opens", "outside", name));
+  const inside = tiers.slice(0, 5).map(({ name }) => line("opens", name, "db"));
+  const exposure = { lines: [...fromOutside, line("closes", "outside", "old")] };
+  const lines = [...fromOutside, ...inside, line("closes", "app", "db")];
+  const reach = { opens: [], closes: [], replies: [], lines, exposure };
   await page.route("**/v1/plan?*", (route) => route.fulfill({ json: { vpcs: [{ vpc: "shop", changes: [], reach }] } }));
   await preview(page, resource("VPC", { name: "shop" }, {}));
   const changes = section(page, "Reachability in VPC shop");
   await see(changes, "Show more (5 remaining)");
-  assert.deepEqual(await changes.locator("td:nth-child(2)").allInnerTexts(), Array(110).fill("outside"));
-  await see(section(page, "Exposure of VPC shop"), "Show more (1 remaining)");
+  assert.deepEqual(await changes.locator("td:nth-child(2)").allInnerTexts(), [...Array(110).fill("outside"), "app"]);
   await seeCount(row(section(page, "Exposure of VPC shop"), "opens"), 110);
+  await seeCount(row(section(page, "Exposure of VPC shop"), "closes"), 1);
 
   await page.route("**/v1/reach?*", (route) => route.fulfill({ json: { vpcs: [{ vpc: "shop", paths: inbound }] } }));
   await page.goto(`${server.url}/#/vpcs/shop/reach?rows=outside`);

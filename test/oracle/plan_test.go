@@ -72,19 +72,44 @@ func TestPlanAgreesWithOracle(t *testing.T) {
 			if e.mayOverstate(p.Src) || e.mayOverstate(p.Dst) {
 				continue // the plan is the difference of two results that need not be exact
 			}
+			if e.isComparedByClass(p.Src) || e.isComparedByClass(p.Dst) {
+				continue // see TestPlanShowsAllTrafficOfAFirstGuest
+			}
 			e.checkRuleChanges(diff, p, seen)
 			e.checkGatewayChanges(diff, p, seen)
 			e.checkFloatingIPChanges(diff, p, seen)
 			e.checkExposureChanges(diff.Exposure, p, seen)
 		}
+		e.checkLines(diff, seen)
 		e.checkExpectationGate(seen)
 	})
-	seen.require(t, "opens", "closes", "replies change", "opens through a gateway", "opens through a floating IP", "violates an expectation",
+	seen.require(t, "opens through a new gateway", "line with a group", "opens", "closes", "replies change", "opens through a gateway", "opens through a floating IP", "violates an expectation",
 		"exposes: direct", "exposes: next hop", "hides: behind a next hop", "opens without a tier route", "opens to the next hop of a tier route")
 }
 
 func (e *edit) mayOverstate(a netip.Addr) bool {
 	return e.before.mayOverstate(a) || e.after.mayOverstate(a)
+}
+
+// isComparedByClass reports whether a plan compares an address with other guests, and not with what the address
+// could do before. That is so for a new or deleted member, and for the first guest of a tier without groups.
+func (e *edit) isComparedByClass(a netip.Addr) bool {
+	before := e.before.actual
+	after := e.after.actual
+	for _, g := range slices.Concat(before.Guests, after.Guests) {
+		isCreated := before.Guest(g.Name) == nil
+		isDeleted := after.Guest(g.Name) == nil
+		if len(g.Groups) > 0 && (isCreated || isDeleted) && slices.Contains(g.Addresses, a) {
+			return true
+		}
+
+		isSibling := func(other *oracle.Guest) bool { return classOf(other) == classOf(g) }
+		isFirstUnfiltered := len(g.Groups) == 0 && isCreated && !slices.ContainsFunc(before.Guests, isSibling)
+		if isFirstUnfiltered && after.FindTier(a) == g.Tier && model.HasSecurityGroups(e.before.graph, before.Name) {
+			return true
+		}
+	}
+	return false
 }
 
 // dropGroups returns the pair of whole tiers that contains a pair of classes.
@@ -279,14 +304,14 @@ func (f *fixture) listArrivals(p oracle.Packet) []oracle.Path {
 
 func isCertain(path oracle.Path) bool { return oracle.AnyArrives([]oracle.Path{path}).Certainly }
 
-// checkGatewayChanges requires the plan to list each packet that can newly leave through a gateway that existed before.
+// checkGatewayChanges requires the plan to list each packet that can newly leave through a gateway.
 func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
 	// A public address that the VPC gives up is like any other on its network.
 	if e.before.actual.IsFrontend(p.Dst) || e.hasNoSender(p) {
 		return
 	}
 	for _, path := range e.after.listArrivals(p) {
-		if path.Exit == nil || !isCertain(path) || e.before.actual.Gateway(path.Exit.Name) == nil {
+		if path.Exit == nil || !isCertain(path) {
 			continue
 		}
 		couldLeave := slices.ContainsFunc(e.before.listArrivals(p), func(old oracle.Path) bool {
@@ -302,6 +327,9 @@ func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen c
 		}
 		if listed[0].Via != "" {
 			seen["opens through a gateway"]++
+		}
+		if listed[0].Via != "" && e.before.actual.Gateway(path.Exit.Name) == nil {
+			seen["opens through a new gateway"]++
 		}
 		if slices.ContainsFunc(e.before.assumed.Ask(p).Regular, isDiverted) {
 			seen["opens without a tier route"]++

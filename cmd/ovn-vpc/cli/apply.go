@@ -29,9 +29,9 @@ resources that --prune would delete.
 
 --keep-closed rejects a change (exit code 3) that allows new traffic inside the
 VPC, or with peers or outside. --allow-open does the same, except for the traffic
-that it lists. Use the format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC. New
-exposure, such as a floating IP, counts as traffic from outside to the target's
-tier and port.
+that it lists. Use the format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC, where
+an end can be a tier or group/NAME. New exposure, such as a floating IP, counts as
+traffic from outside to the target and its port.
 
 --keep-connections rejects a change (exit code 3) that would break a connection
 that the VPC has recorded; see "ovn-vpc connections". It also rejects the change

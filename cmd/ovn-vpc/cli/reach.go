@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,9 +13,11 @@ import (
 const reachLong = `Show all traffic that the ACLs and security groups allow between tiers or
 attachments, and to or from peers and outside. Traffic that is not listed is blocked.
 
-In the output, app[admin+web] means the attachments of tier app that have exactly
-the security groups admin and web, and app means all other addresses of the tier.
-If no guest has those other addresses, a note replaces their lines; JSON keeps them.
+A row holds for each of its sources with each of its destinations. In a row, app
+means the whole tier, and group/web all members of a security group. app[admin+web]
+means the attachments of the tier that have exactly those groups, and app[no groups]
+all other addresses of the tier. If no guest has those other addresses, a note
+replaces their rows. JSON has each pair of a source and a destination separately.
 Results for a peer, such as peer/ops, include the effect of the peer's rules.
 
 The result applies to the first packet of a connection. Replies are allowed unless
@@ -123,9 +124,6 @@ func (a *app) printReachReport(report *api.ReachReport, showRules bool) {
 	a.printer.PrintDiagnostics(report.Diagnostics)
 	if len(report.VPCs) == 0 {
 		a.printer.Noticef("No VPCs found.")
-	}
-	for _, result := range report.VPCs { // the notes summarize these paths
-		result.Paths = slices.DeleteFunc(result.Paths, func(p api.ReachPath) bool { return p.NewGuestsOnly })
 	}
 	switch a.output {
 	case outputMermaid:

@@ -134,6 +134,44 @@ func expandTiers(endpoints []*endpoint) (expanded []*endpoint) {
 	return expanded
 }
 
+// describeClasses returns the classes among some endpoints, except for those whose members are all disabled.
+// Several endpoints may be parts of one class.
+func describeClasses(endpoints []*endpoint) (classes []api.Class) {
+	indexes := map[api.Endpoint]int{}
+	for _, e := range endpoints {
+		if e.label.Kind != api.EndpointTier || iputil.IsEmpty(e.srcAddrs.addrs) {
+			continue
+		}
+		if i, isKnown := indexes[e.label]; isKnown {
+			classes[i].Single = false
+			continue
+		}
+		indexes[e.label] = len(classes)
+		classes = append(classes, api.Class{Endpoint: e.label, Single: e.label.Groups != "" && e.guest.attachment != ""})
+	}
+	return classes
+}
+
+// WithoutFreeAddresses returns a copy of the policy in which some addresses do not exist, as far as they belong to
+// no member of a security group. If the copy is the old policy of a difference, all of their traffic is new. p may be nil.
+func (p *Policy) WithoutFreeAddresses(addrs *netipx.IPSet) *Policy {
+	if p == nil || iputil.IsEmpty(addrs) {
+		return p
+	}
+
+	reduced := *p
+	reduced.tiers = nil
+	for _, original := range p.tiers {
+		tier := *original
+		// A guest that could forge one of the addresses still can.
+		tier.srcAddrs = tier.srcAddrs.without(iputil.Subtract(addrs, tier.guest.usage.sources))
+		tier.dstAddrs = tier.dstAddrs.without(addrs)
+		tier.classes = append([]*endpoint{&tier}, original.classes[1:]...)
+		reduced.tiers = append(reduced.tiers, &tier)
+	}
+	return &reduced
+}
+
 // isSameGuest reports whether traffic between two endpoints would never leave an attachment.
 func isSameGuest(from, to *endpoint) bool {
 	return from.guest.attachment != "" && from.guest.attachment == to.guest.attachment && staysInTier(from, to)

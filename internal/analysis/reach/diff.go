@@ -125,8 +125,26 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return isTakenByResolver(c.Packets, before, after) })
 	d.result.Opens = append(d.result.Opens, after.listNewForwarding(before)...)
 	d.result.Closes = append(d.result.Closes, before.listNewForwarding(after)...)
+	d.result.ClassesBefore, d.result.ClassesAfter = listComparedClasses(sources)
 	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
 	return d.result, nil
+}
+
+// listComparedClasses returns the classes that can have closed traffic, and those that can have opened traffic.
+// Addresses that move to another class count for their new class in both lists, as they do in the changes.
+func listComparedClasses(versions []*endpointVersions) (before, after []api.Class) {
+	var old, current []*endpoint
+	for _, v := range versions {
+		if v.before != nil {
+			relabeled := *v.before
+			relabeled.label = v.latest().label
+			old = append(old, &relabeled)
+		}
+		if v.after != nil {
+			current = append(current, v.after)
+		}
+	}
+	return describeClasses(old), describeClasses(current)
 }
 
 // staysInGuest reports whether all sources and destinations of a change are the addresses of one member. p may be nil.

@@ -52,6 +52,7 @@ func compareEntrances(a, b entranceKey) int {
 type entrance struct {
 	admission
 	headers traffic.Set // after NAT
+	groups  string      // of the attachment, if the key has one
 	// The names of tier routes; see api.Exposure.
 	through, nextHopOf string
 }
@@ -110,7 +111,12 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 			tier:       t.hop.Tier,
 			attachment: t.hop.name,
 		}
-		entrances[key] = entrance{admission: admission{p.public, f, t.hop.class.acl}, headers: traffic.All().Only(f), nextHopOf: t.route.name}
+		entrances[key] = entrance{
+			admission: admission{p.public, f, t.hop.class.acl},
+			headers:   traffic.All().Only(f),
+			groups:    t.hop.class.class,
+			nextHopOf: t.route.name,
+		}
 	}
 	return entrances
 }
@@ -150,7 +156,7 @@ func (p *Policy) addTargetEntrances(entrances map[entranceKey]entrance, g *gatew
 				private:    t.private,
 				offset:     t.offset,
 			}
-			e := entrance{admission: admission{g, iputil.FamilyOf(t.address), class.acl}, headers: t.headers}
+			e := entrance{admission: admission{g, iputil.FamilyOf(t.address), class.acl}, headers: t.headers, groups: class.class}
 			if t.through != nil {
 				e.through = t.through.name
 			}
@@ -283,20 +289,23 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after entrance, hea
 			continue
 		}
 		e := key.describeFlow(f)
+		to := &endpoint{acl: after.acl}
+		e.Rule, e.GroupRule = splitDecisions(to.describeDecision(f.value.ingress, model.Ingress))
+
+		// The traffic is described for the policy that allows it.
+		open := before
+		list := &d.result.Closes
+		if f.value.opens {
+			open = after
+			list = &d.result.Opens
+		}
+		e.Groups = open.groups
+		e.Through = open.through
+		e.NextHopOf = open.nextHopOf
 		if key.attachment == "" {
 			d.parts[key.part].restrictExposure(&e)
 		}
-		to := &endpoint{acl: after.acl}
-		e.Rule, e.GroupRule = splitDecisions(to.describeDecision(f.value.ingress, model.Ingress))
-		if f.value.opens {
-			e.Through = after.through
-			e.NextHopOf = after.nextHopOf
-			d.result.Opens = append(d.result.Opens, e)
-		} else {
-			e.Through = before.through
-			e.NextHopOf = before.nextHopOf
-			d.result.Closes = append(d.result.Closes, e)
-		}
+		*list = append(*list, e)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/summary"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -28,9 +29,13 @@ func renderArchive(t *testing.T, archive *txtar.Archive) []byte {
 	hasKeyword := func(word string) bool { return strings.Contains(string(archive.Comment), word) }
 	if hasKeyword("diff") {
 		before, after := loadArchiveDir(t, archive, "before/"), loadArchiveDir(t, archive, "after/")
-		d := must(reach.Diff(context.Background(), before, after, api.EndpointTier))
-		require.Empty(t, must(reach.Diff(context.Background(), after, after, api.EndpointTier)).String())
-		return []byte(d.String() + "== by attachment\n" + must(reach.Diff(context.Background(), before, after, api.EndpointAttachment)).String())
+		require.True(t, must(reach.Diff(context.Background(), after, after, api.EndpointTier)).Empty())
+		describe := func(by api.EndpointKind) string {
+			d := must(reach.Diff(context.Background(), before, after, by))
+			summary.AddLines(d)
+			return d.String()
+		}
+		return []byte(describe(api.EndpointTier) + "== by attachment\n" + describe(api.EndpointAttachment))
 	}
 	p := loadArchiveDir(t, archive, "")
 	o := reach.Options{Rules: true}

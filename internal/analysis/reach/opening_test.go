@@ -9,6 +9,7 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/summary"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -16,6 +17,7 @@ func TestUncoveredSubtractsOpenings(t *testing.T) {
 	archive, err := txtar.ParseFile("testdata/change.txtar")
 	require.NoError(t, err)
 	d := must(reach.Diff(context.Background(), loadArchiveDir(t, archive, "before/"), loadArchiveDir(t, archive, "after/"), api.EndpointTier))
+	summary.AddLines(d)
 	require.Equal(t, d.Opens, d.Uncovered(nil))
 	var all []api.Opening
 	for _, c := range d.Opens {

@@ -60,6 +60,7 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 		return nil, &TooManyPairsError{sources, destinations}
 	}
 	r := &api.ReachResult{VPC: p.vpc, By: o.By, Paths: []api.ReachPath{}, Notes: slices.Clone(p.notes)}
+	r.Classes = describeClasses(expandTiers(p.tiers))
 	wanted := traffic.All()
 	if o.Traffic != nil {
 		wanted = *o.Traffic
@@ -105,9 +106,6 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 		if note := e.peer.describeFailure() + ", so it is assumed to allow everything"; !slices.Contains(r.Notes, note) {
 			r.Notes = append(r.Notes, note)
 		}
-	}
-	if o.By == api.EndpointTier && slices.ContainsFunc(slices.Concat(from, to), func(e *endpoint) bool { return e.label.Groups != "" }) {
-		r.Notes = append(r.Notes, "TIER[GROUPS] means the attachments with exactly these security groups, and TIER all other addresses")
 	}
 	return r, nil
 }

@@ -67,7 +67,8 @@ const isRuleOf = (d: RuleID, rule: Rule) => d.direction === rule.direction && d.
 export function formatDecision(d: RuleID) {
   const [kind, name] = ownerOf(d);
   if (!name) return `VPC ${d.vpc}`;
-  return `${d.vpc ? `VPC ${d.vpc}: ` : ""}${nounOf(kind)} ${name}, ${d.rule ? `rule ${d.rule}` : `${d.direction} default`}`;
+  const owner = name === "*" ? "each security group" : `${nounOf(kind)} ${name}`;
+  return `${d.vpc ? `VPC ${d.vpc}: ` : ""}${owner}, ${d.rule ? `rule ${d.rule}` : `${d.direction} default`}`;
 }
 
 /** formatRuleParam returns the parameter with which a URL marks a rule, such as "ingress/20" or "egress/default". */

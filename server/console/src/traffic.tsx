@@ -30,19 +30,14 @@ export function formatTraffic(part: Schemas["ReachPart"]) {
 
 export const exposureColumns = ["Address", "Traffic", "Via", "Target", "Rules"];
 
-export function ExposureCells({ exposure: e, inventory }: { exposure: Schemas["Exposure"]; inventory?: Inventory }) {
+export function ExposureCells({ exposure: e, inventory }: { exposure: Schemas["Exposure"]; inventory: Inventory }) {
   return (
     <>
       <td>
         {e.address} <span className="muted">on {e.network}</span>
       </td>
       <td>
-        {formatTraffic({
-          traffic: e.traffic,
-          fromAddresses: e.sources,
-          toAddresses: e.destinations,
-          replies: e.replies,
-        })}
+        {formatTraffic({ traffic: e.traffic, fromAddresses: e.sources, replies: e.replies })}
       </td>
       <td>{`${nounOf(e.kind)} ${e.name}`}</td>
       <td>

@@ -89,6 +89,7 @@
 - put: Attachment shop/web-1
   spec: {tier: web}
   running: true
+  traffic: + outside -> web tcp 80
 - put: Attachment shop/web-2
   spec: {tier: web, addresses: [10.0.1.12]}
   running: true
@@ -98,14 +99,20 @@
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.11], securityGroups: [db]}
   running: true
-  traffic: "note: new guests (db-1) get all traffic"
+  traffic: + web -> group/db tcp 5432
+- put: Attachment shop/db-2
+  spec: {tier: db, addresses: [10.0.2.12]}
+  traffic: + web -> db[no groups] all
+  warning: no group filters db-2
+- delete: Attachment shop/db-2
 - put: SecurityGroup shop/db
   spec: {rules: [{protocol: tcp, ports: [5432, 6379], tiers: [web]}]}
-  traffic: + web -> db[db] tcp 6379
+  traffic: + web -> group/db tcp 6379
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.11]}
   request: {method: PUT, path: /v1/vpcs/shop/attachments/db-1, body: {spec: {tier: db}}} # a merge patch cannot lift a restriction
   traffic: + web -> db all except
+  warning: no group filters db-1
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.21]}
   warning: giving up 10.0.2.11 cuts off 1 running guest
@@ -145,6 +152,7 @@
   error: outside the pools
 - put: Gateway shop/internet
   spec: {network: public}
+  traffic: + web -> outside all to 0.0.0.0/0
 - put: FloatingIP shop/web-1
   spec: {attachment: web-1}
   traffic: + outside -> web tcp 22 from 192.0.2.0/24 via FloatingIP web-1
@@ -196,7 +204,7 @@
   warning: will stall
 - put: Route shop/office
   spec: {destination: 172.16.0.0/16, blackhole: true}
-  traffic: "- db -> db all to 172.16.0.0/16"
+  traffic: "- db, web -> db all to 172.16.0.0/16"
 - put: Route shop/private
   spec: {destination: 0.0.0.0/0, tiers: [], blackhole: true}
   error: must not be empty
@@ -270,6 +278,7 @@
   traffic: "- outside -> web tcp 80, 443 via FloatingIP web-1"
   warning: no longer leads to Attachment shop/web-2
 - delete: Gateway shop/internet
+  traffic: "- web -> outside all to 0.0.0.0/0"
   warning: breaks all connections
 - delete: ExternalNetwork public
 - delete: VirtualIP shop/www
@@ -277,9 +286,9 @@
   traffic: "- db -> outside all from 172.16.0.0/16"
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.21], securityGroups: [db]}
-  traffic: "- db -> db[db] all"
+  traffic: "- db[no groups] -> group/db all"
 - delete: Attachment shop/db-1
-  traffic: "- db[db] -> outside all"
+  traffic: "- group/db -> outside all"
   warning: the deletion disconnects the running guest
 - delete: SecurityGroup shop/db
 - delete: AddressGroup shop/office

@@ -1,6 +1,8 @@
 package view
 
 import (
+	"slices"
+
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -15,7 +17,7 @@ func (p *Printer) PrintReach(results []*api.ReachResult, showRules bool) {
 			p.Printf("VPC %s:\n", result.VPC)
 		}
 		switch {
-		case len(result.Paths) == 0:
+		case !slices.ContainsFunc(result.Paths, func(p api.ReachPath) bool { return !p.NewGuestsOnly }):
 			p.Printf("No traffic is allowed.\n")
 		case showRules:
 			p.Printf("%s", FormatReachRuleTable(result))

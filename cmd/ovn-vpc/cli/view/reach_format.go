@@ -3,50 +3,42 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/summary"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// FormatReachTable returns a table of the allowed traffic, with one row for each term of a path.
+// FormatReachTable returns a table of the allowed traffic.
 func FormatReachTable(r *api.ReachResult) string {
 	rows := [][]string{{"FROM", "TO", "TRAFFIC"}}
-	for _, p := range r.Paths {
-		for i, term := range p.Terms() {
-			if p.InTier && i == 0 { // any further terms are routed
-				term += " (same tier, not filtered)"
-			}
-			rows = append(rows, []string{formatSource(p), p.To.String(), term})
-		}
+	for _, row := range summary.MergeTerms(r) {
+		rows = append(rows, []string{diag.Abbreviate(row.From), diag.Abbreviate(row.To), row.Traffic})
 	}
 	return alignColumns(rows)
 }
 
-// FormatReachRuleTable returns a table with one row for each part of a path and the rules that allow it.
+// FormatReachRuleTable returns a table of the allowed traffic and the rules that allow it.
 func FormatReachRuleTable(r *api.ReachResult) string {
 	rows := [][]string{{"FROM", "TO", "TRAFFIC", "EGRESS RULE", "INGRESS RULE", "REPLIES"}}
-	for _, p := range r.Paths {
-		for _, part := range p.Parts {
-			rows = append(rows, []string{
-				formatSource(p), p.To.String(), part.String(),
-				formatDecisions(part.Egress, part.EgressGroup), formatDecisions(part.Ingress, part.IngressGroup), cmp.Or(part.Replies, "allowed"),
-			})
-		}
+	for _, row := range summary.MergeParts(r) {
+		rows = append(rows, []string{
+			diag.Abbreviate(row.From), diag.Abbreviate(row.To), row.Traffic,
+			formatDecisions(row.By, model.Egress), formatDecisions(row.By, model.Ingress), cmp.Or(row.Replies, "allowed"),
+		})
 	}
 	return alignColumns(rows)
 }
 
-func formatSource(p api.ReachPath) string {
-	if p.Forger == "" {
-		return p.From.String()
-	}
-	return fmt.Sprintf("%s (forged by %s)", p.From, p.Forger)
-}
-
-func formatDecisions(acl, group *api.Decision) string {
-	return cmp.Or(api.JoinDecisions(api.ListDecisions(acl, group)), "-")
+// formatDecisions returns the decisions of one direction, or "-" if there are none.
+func formatDecisions(decisions []api.Decision, direction model.Direction) string {
+	selected := slices.DeleteFunc(slices.Clone(decisions), func(d api.Decision) bool { return d.Direction != direction })
+	return cmp.Or(api.JoinDecisions(selected), "-")
 }
 
 func alignColumns(rows [][]string) string {
@@ -70,7 +62,7 @@ func FormatMermaid(results ...*api.ReachResult) string {
 		}
 		names := declareNodes(r, nodePrefix(i, results), func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s[\"%s\"]\n", id, e) })
 		for _, p := range r.Paths {
-			if !p.InTier {
+			if !p.InTier && !p.NewGuestsOnly {
 				fmt.Fprintf(&b, "  %s -->|\"%s\"| %s\n", names[p.From], strings.Join(p.Terms(), "<br>"), names[p.To])
 			}
 		}
@@ -96,7 +88,7 @@ func FormatDOT(results ...*api.ReachResult) string {
 		}
 		names := declareNodes(r, nodePrefix(i, results), func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s [label=%q];\n", id, e) })
 		for _, p := range r.Paths {
-			if !p.InTier {
+			if !p.InTier && !p.NewGuestsOnly {
 				fmt.Fprintf(&b, "  %s -> %s [label=%q];\n", names[p.From], names[p.To], strings.Join(p.Terms(), "\n"))
 			}
 		}
@@ -121,6 +113,9 @@ func nodePrefix(i int, results []*api.ReachResult) string {
 func declareNodes(r *api.ReachResult, prefix string, declare func(id string, e api.Endpoint)) map[api.Endpoint]string {
 	names := map[api.Endpoint]string{}
 	for _, p := range r.Paths {
+		if p.NewGuestsOnly {
+			continue
+		}
 		for _, e := range []api.Endpoint{p.From, p.To} {
 			if names[e] == "" {
 				names[e] = prefix + strconv.Itoa(len(names))

@@ -1,11 +1,11 @@
 // Previews the effect of YAML documents. It never applies them.
-import { Fragment, useRef, useState, type ReactNode } from "react";
+import { Fragment, useRef, useState } from "react";
 import { ApiError, client, useApi, type Schemas } from "../api";
 import { ChangeTable } from "../changes";
 import { ConnectionCells, connectionColumns, Coverage } from "../connections";
 import { replaceParams, useRoute, useTitle } from "../route";
 import { Decisions } from "../rules";
-import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
+import { formatTraffic } from "../traffic";
 import { Await, Badge, Empty, formatDiagnostic, Notes, plural, Table, useMore } from "../ui";
 
 const placeholder = `apiVersion: ovn-vpc/v1
@@ -13,7 +13,7 @@ kind: VPC
 metadata: {name: demo}
 spec: {cidrs: [10.0.0.0/16]}`;
 
-/** A table starts with this many rows, or with more if it needs them for the traffic that opens from outside. */
+/** A table starts with this many rows, or with more if it needs them for the opened traffic that crosses the boundary. */
 const pageSize = 100;
 
 export function PlanView() {
@@ -176,26 +176,42 @@ const badges = {
   replies: <Badge tone="idle" label="replies" />,
 };
 
-/** listRows gives each item a badge. It omits the items that concern no existing guest, which the notes summarize. */
-function listRows<T extends { newGuestsOnly?: boolean }>(badge: ReactNode, items: T[] = []) {
-  return items.filter((item) => !item.newGuestsOnly).map((item) => ({ badge, item }));
+type Line = Schemas["ChangeLine"];
+
+/** ChangeLines shows the lines that the server has merged and ordered. */
+function ChangeLines({ lines }: { lines: Line[] }) {
+  // In a long plan, the opened traffic gets a table of its own, so that it cannot push what closes to a later page.
+  const opens = lines.filter((line) => line.effect === "opens");
+  const tables = lines.length > pageSize ? [opens, lines.slice(opens.length)] : [lines];
+  const outsideRows = opens.findLastIndex((line) => line.outside) + 1;
+
+  return tables.map((rows, table) => (
+    <Table key={table} columns={["Change", "From", "To", "Traffic", "Rules"]} pageSize={Math.max(pageSize, outsideRows)}>
+      {rows.map((line, i) => (
+        <tr key={i}>
+          <td>{badges[line.effect]}</td>
+          <td>
+            {line.from.join(", ")}
+            {line.forged && <div className="warning">can forge any address: port security is off</div>}
+          </td>
+          <td>{line.to.join(", ")}</td>
+          <td>{formatTraffic(line)}</td>
+          <td>
+            <Decisions decisions={line.by ?? []} />
+          </td>
+        </tr>
+      ))}
+    </Table>
+  ));
 }
 
 function ExposureChanges({ impact: { vpc, reach } }: { impact: Schemas["Impact"] }) {
-  const opens = listRows(badges.opens, reach?.exposure?.opens);
-  const rows = [...opens, ...listRows(badges.closes, reach?.exposure?.closes)];
-  if (rows.length === 0) return null;
+  const lines = reach?.exposure?.lines;
+  if (!lines) return null;
   return (
     <section aria-label={`Exposure of VPC ${vpc}`}>
       <h2>Exposure of VPC {vpc}</h2>
-      <Table columns={["Change", ...exposureColumns]} pageSize={Math.max(pageSize, opens.length)}>
-        {rows.map(({ badge, item }, i) => (
-          <tr key={i}>
-            <td>{badge}</td>
-            <ExposureCells exposure={item} />
-          </tr>
-        ))}
-      </Table>
+      <ChangeLines lines={lines} />
     </section>
   );
 }
@@ -203,42 +219,16 @@ function ExposureChanges({ impact: { vpc, reach } }: { impact: Schemas["Impact"]
 /** explainNoRows returns the text that replaces an empty table of changes in reachability. */
 function explainNoRows({ reach, reachSkipped }: Schemas["Impact"]) {
   if (reachSkipped) return `Not computed: ${reachSkipped}.`;
-  const exposures = [...(reach?.exposure?.opens ?? []), ...(reach?.exposure?.closes ?? [])];
-  if (exposures.some((e) => !e.newGuestsOnly)) return "Only the exposure changes.";
+  if (reach?.exposure?.lines) return "Only the exposure changes.";
   return reach?.notes?.length ? "Nothing opens or closes for the existing guests." : "Nothing opens or closes.";
 }
 
 function ReachChanges({ impact }: { impact: Schemas["Impact"] }) {
   const { vpc, reach } = impact;
-  const opens = listRows(badges.opens, reach?.opens);
-  const remoteKinds = ["outside", "peer"];
-  const inbound = remoteKinds.flatMap((kind) => opens.filter(({ item }) => item.from.kind === kind));
-  const others = opens.filter(({ item }) => !remoteKinds.includes(item.from.kind));
-  const replies = reach?.replies.map((change) => ({ ...change, replies: change.replies ?? "allowed" }));
-  const rows = [...inbound, ...others, ...listRows(badges.closes, reach?.closes), ...listRows(badges.replies, replies)];
   return (
     <section aria-label={`Reachability in VPC ${vpc}`}>
       <h3>Reachability in VPC {vpc}</h3>
-      <Table
-        columns={["Change", "From", "To", "Traffic", "Rules"]}
-        empty={explainNoRows(impact)}
-        pageSize={Math.max(pageSize, inbound.length)}
-      >
-        {rows.map(({ badge, item }, i) => (
-          <tr key={i}>
-            <td>{badge}</td>
-            <td>
-              {item.forgedBy ?? formatEndpoint(item.from)}
-              {item.forgedBy && <div className="warning">can forge any address: port security is off</div>}
-            </td>
-            <td>{formatEndpoint(item.to)}</td>
-            <td>{formatTraffic(item)}</td>
-            <td>
-              <Decisions decisions={item.by ?? []} />
-            </td>
-          </tr>
-        ))}
-      </Table>
+      {reach?.lines ? <ChangeLines lines={reach.lines} /> : <Empty>{explainNoRows(impact)}</Empty>}
       <Notes notes={reach?.notes} />
     </section>
   );

@@ -48,13 +48,8 @@ const useExposure = (vpc: string) =>
   useApi(["vpc", vpc, "exposure"], (signal) => client.GET("/v1/exposure", { params: { query: { vpc } }, signal }));
 
 /** listExposed returns the names of the columns that external networks can reach. */
-function listExposed(inventory: Inventory, exposures: Schemas["Exposure"][]) {
-  return new Set(
-    exposures.map(({ tier, groups, attachment }) => {
-      const groupsOfTarget = inventory.find("Attachment", attachment)?.spec.securityGroups?.toSorted().join("+");
-      return formatEndpoint({ kind: "tier", name: tier, groups: groups ?? groupsOfTarget });
-    }),
-  );
+function listExposed(exposures: Schemas["Exposure"][]) {
+  return new Set(exposures.map(({ tier, groups }) => formatEndpoint({ kind: "tier", name: tier, groups })));
 }
 
 export function ReachView({ inventory }: { inventory: Inventory }) {
@@ -97,7 +92,7 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
           rows={rows.slice(0, maxEndpoints)}
           columns={columns.slice(0, maxEndpoints)}
           paths={paths}
-          exposed={exposure && listExposed(inventory, exposure.items)}
+          exposed={exposure && listExposed(exposure.items)}
           selected={from && to && cellKey(from, to)}
         />
         <Legend />

@@ -1,0 +1,211 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// Line is several changes that differ only in their ends.
+type Line struct {
+	api.ChangeLine
+	// First is the first of those changes. If it has NewGuestsOnly, they all have.
+	First api.ReachChange
+}
+
+// AddLines sets the Lines of a difference and of its exposure. It returns the lines that it leaves
+// out because they concern only new guests, with the most dangerous first.
+func AddLines(d *api.Difference) (omitted []Line) {
+	keep := func(lines ...[]Line) (kept []api.ChangeLine) {
+		for _, line := range slices.Concat(lines...) {
+			if line.First.NewGuestsOnly {
+				omitted = append(omitted, line)
+			} else {
+				kept = append(kept, line.ChangeLine)
+			}
+		}
+		return kept
+	}
+
+	d.Exposure.Lines = keep(
+		MergeChanges(api.EffectOpens, asChanges(d.Exposure.Opens), d.ClassesAfter),
+		MergeChanges(api.EffectCloses, asChanges(d.Exposure.Closes), d.ClassesBefore),
+	)
+	d.Lines = keep(
+		MergeChanges(api.EffectOpens, omitCoveredForgeries(d.Opens), d.ClassesAfter),
+		MergeChanges(api.EffectCloses, d.Closes, d.ClassesBefore),
+		MergeChanges(api.EffectReplies, d.Replies, d.ClassesAfter),
+	)
+	return omitted
+}
+
+func asChanges(exposures []api.Exposure) (changes []api.ReachChange) {
+	for i := range exposures {
+		changes = append(changes, exposures[i].AsChange())
+	}
+	return changes
+}
+
+// MergeChanges returns the lines for changes that have the same effect. Traffic that opens
+// from outside or from a peer comes first, because it is the most dangerous.
+func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Class) (lines []Line) {
+	entries := make([]entry, len(changes))
+	for i, c := range changes {
+		entries[i] = newChangeEntry(c)
+		entries[i].index = i
+	}
+
+	for _, b := range merge(entries, classes) {
+		first := changes[b.entries[0].index]
+		line := api.ChangeLine{
+			Effect:  effect,
+			From:    b.from.names,
+			To:      b.to.names,
+			Traffic: b.entries[0].facts.traffic,
+			By:      b.listDecisions(),
+			Replies: first.Replies,
+			Outside: first.Outside,
+			Forged:  first.ForgedBy != "",
+		}
+		if first.Exposure != nil {
+			merged := first
+			merged.Via = describeEntrances(b, changes)
+			line.Traffic = merged.DescribeTraffic()
+		}
+		if effect == api.EffectReplies {
+			line.Replies = cmp.Or(line.Replies, "allowed")
+		}
+		lines = append(lines, Line{ChangeLine: line, First: first})
+	}
+
+	if effect == api.EffectOpens {
+		sources := []api.EndpointKind{api.EndpointPeer, api.EndpointOutside}
+		danger := func(l Line) int { return slices.Index(sources, l.First.FromEndpoint.Kind) }
+		slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(danger(b), danger(a)) })
+	}
+	return lines
+}
+
+func newChangeEntry(c api.ReachChange) entry {
+	e := entry{
+		from:          c.FromEndpoint,
+		to:            c.ToEndpoint,
+		by:            omitAllowingDefaults(c.By),
+		newGuestsOnly: c.NewGuestsOnly,
+		facts: facts{
+			replies: c.Replies,
+			from:    newSide(c.FromEndpoint, c.From != nil),
+			to:      newSide(c.ToEndpoint, c.To != nil),
+		},
+	}
+
+	switch {
+	case c.ForgedBy != "": // the guests say more than the addresses that they can forge
+		e.facts.from = side{kind: api.EndpointAttachment, naming: namedAlone, name: c.ForgedBy}
+		c.From = nil
+	case c.Via == api.ViaResolver: // the source is the whole tier
+		e.facts.from.naming = namedByLabel
+	case c.Exposure != nil:
+		if c.Exposure.Attachment != "" { // the entrance names the guests, which need not be a whole class
+			e.to.Groups = ""
+			e.facts.to.naming = namedByLabel
+		}
+		c.Via = classifyEntrance(c.Exposure)
+	}
+
+	e.facts.traffic = c.DescribeTraffic()
+	return e
+}
+
+// omitAllowingDefaults returns the decisions that are worth naming. A default that allows the traffic is not
+// among them if a rule decides too. Otherwise one ingress rule would get a line for each source's egress default.
+func omitAllowingDefaults(decisions []api.Decision) []api.Decision {
+	isRule := func(d api.Decision) bool { return d.Rule != 0 }
+	isAllowingDefault := func(d api.Decision) bool {
+		isHiddenByPeer := d.ACL == "" && d.SecurityGroup == ""
+		return !isRule(d) && d.Action == model.Allow && !isHiddenByPeer
+	}
+
+	if slices.ContainsFunc(decisions, isRule) {
+		return slices.DeleteFunc(slices.Clone(decisions), isAllowingDefault)
+	}
+	return api.OmitBuiltinAllow(decisions)
+}
+
+// classifyEntrance returns a text that is equal for the floating IPs, load balancers and so on that may share a line.
+func classifyEntrance(e *api.Exposure) string {
+	return fmt.Sprintln(e.Network, e.Family(), e.Kind, e.Through, e.NextHopOf)
+}
+
+// describeEntrances returns the way into the VPC for a block of exposures, such as
+// "LoadBalancer www (203.0.113.50 tcp 80 to web-1, web-2)". It names each entrance once.
+func describeEntrances(b block, changes []api.ReachChange) string {
+	var entrances []string
+	exposures := map[string][]*api.Exposure{}
+	for _, e := range b.entries {
+		exposure := changes[e.index].Exposure
+		entrance := *exposure
+		*findReceiver(&entrance) = "*"
+		key := entrance.DescribeEntrance()
+		if exposures[key] == nil {
+			entrances = append(entrances, key)
+		}
+		exposures[key] = append(exposures[key], exposure)
+	}
+
+	var texts []string
+	for _, key := range entrances {
+		var receivers []string
+		for _, exposure := range exposures[key] {
+			receivers = append(receivers, *findReceiver(exposure))
+		}
+		slices.Sort(receivers)
+
+		merged := *exposures[key][0]
+		*findReceiver(&merged) = diag.Abbreviate(slices.Compact(receivers))
+		texts = append(texts, merged.DescribeEntrance())
+	}
+	return diag.Abbreviate(texts)
+}
+
+// findReceiver returns the field in which the exposures of one entrance differ: the attachment, or the prefix of a routed tier.
+func findReceiver(e *api.Exposure) *string {
+	if e.Attachment == "" {
+		return &e.Address
+	}
+	return &e.Attachment
+}
+
+// omitCoveredForgeries omits each forged change whose line would say nothing new. Such lines have
+// no source addresses, so "all except tcp 443" from some addresses adds nothing to "all" from others.
+func omitCoveredForgeries(changes []api.ReachChange) []api.ReachChange {
+	keys := make([]string, len(changes)) // all but the traffic and the source addresses
+	similar := map[string][]int{}
+	for i, c := range changes {
+		if c.ForgedBy != "" && !c.Protocols.Empty() {
+			c.Traffic = ""
+			c.From = nil
+			keys[i] = c.String()
+			similar[keys[i]] = append(similar[keys[i]], i)
+		}
+	}
+
+	var kept []api.ReachChange
+	for i, c := range changes {
+		isCovered := slices.ContainsFunc(similar[keys[i]], func(k int) bool {
+			other := changes[k].Protocols.Set
+			if c.Protocols.Equal(other) {
+				return k < i
+			}
+			return c.Protocols.Minus(other).Empty()
+		})
+		if !isCovered {
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,142 @@
+package summary
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// naming says which names may stand for the sources, or the destinations, of a line.
+type naming int
+
+const (
+	// namedByTierOrGroup uses the name of a tier or of a security group, if the line holds for all of its classes.
+	namedByTierOrGroup naming = iota
+	// namedByTier is for a line that lists addresses. It does not hold for every member of a group.
+	namedByTier
+	// namedByLabel lists the endpoints as they are, because they are not classes.
+	namedByLabel
+	// namedAlone is for an endpoint that shares its line with no other, such as an attachment or an address.
+	namedAlone
+)
+
+// end is the sources, or the destinations, of a line.
+type end struct {
+	names   []string    // sorted
+	classes endpointSet // everything that the names stand for
+}
+
+// classIndex finds the classes of one VPC.
+type classIndex struct {
+	members  map[api.Endpoint][]api.Endpoint // the classes of each tier and each security group
+	isSingle endpointSet                     // the classes that have exactly one guest
+}
+
+func newClassIndex(classes []api.Class) *classIndex {
+	index := &classIndex{members: map[api.Endpoint][]api.Endpoint{}, isSingle: endpointSet{}}
+	for _, class := range classes {
+		index.isSingle[class.Endpoint] = class.Single
+		for _, name := range listContainers(class.Endpoint) {
+			index.members[name] = append(index.members[name], class.Endpoint)
+		}
+	}
+	return index
+}
+
+// listContainers returns the tier of a class, and its security groups.
+func listContainers(class api.Endpoint) []api.Endpoint {
+	containers := []api.Endpoint{{Kind: api.EndpointTier, Name: class.Name}}
+	for _, group := range class.ListGroups() {
+		containers = append(containers, api.Endpoint{Kind: api.EndpointGroup, Name: group})
+	}
+	return containers
+}
+
+// nameEnd returns few names that together stand for the wanted endpoints. The names stand for another
+// class only if mayInclude accepts that class.
+func (x *classIndex) nameEnd(s side, wanted endpointSet, mayInclude func(api.Endpoint) bool) end {
+	if s.naming == namedAlone {
+		return end{names: []string{s.name}, classes: wanted}
+	}
+
+	result := end{classes: maps.Clone(wanted)}
+	unnamed := maps.Clone(wanted)
+	candidates := x.listCandidates(s.naming, wanted, mayInclude)
+	for {
+		best, found := x.chooseCandidate(candidates, unnamed)
+		if !found {
+			break
+		}
+		result.names = append(result.names, best.String())
+		for _, class := range x.members[best] {
+			result.classes[class] = true
+			delete(unnamed, class)
+		}
+	}
+
+	for e := range unnamed {
+		// The name of the tier alone would stand for its members of security groups too.
+		if s.naming != namedByLabel && e.Groups == "" && len(x.members[e]) > 0 {
+			e.Groups = api.NoGroups
+		}
+		result.names = append(result.names, e.String())
+	}
+	slices.Sort(result.names)
+	return result
+}
+
+// listCandidates returns the tiers and groups for which a line holds, with the preferred ones first.
+func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude func(api.Endpoint) bool) (candidates []api.Endpoint) {
+	if n == namedByLabel {
+		return nil
+	}
+
+	counts := map[api.Endpoint]int{} // of the wanted classes
+	for class := range wanted {
+		for _, container := range listContainers(class) {
+			if container.Kind == api.EndpointTier || n == namedByTierOrGroup {
+				counts[container]++
+			}
+		}
+	}
+
+	isExcluded := func(class api.Endpoint) bool { return !wanted[class] && !mayInclude(class) }
+	for container, count := range counts {
+		classes := x.members[container]
+		isVague := count == 1 && len(classes) > 1 // the name of the class is as short, and says more
+		if !isVague && !slices.ContainsFunc(classes, isExcluded) {
+			candidates = append(candidates, container)
+		}
+	}
+
+	// If a tier and a group have the same guests, the group is preferred, so that those guests have one name in all lines.
+	kinds := []api.EndpointKind{api.EndpointGroup, api.EndpointTier}
+	slices.SortFunc(candidates, func(a, b api.Endpoint) int {
+		return cmp.Or(
+			cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)),
+			cmp.Compare(len(x.members[a]), len(x.members[b])),
+			cmp.Compare(a.Name, b.Name),
+		)
+	})
+	return candidates
+}
+
+// chooseCandidate returns the first candidate that has the most unnamed classes. It returns false if none has any.
+func (x *classIndex) chooseCandidate(candidates []api.Endpoint, unnamed endpointSet) (best api.Endpoint, found bool) {
+	most := 0
+	for _, candidate := range candidates {
+		count := 0
+		for _, class := range x.members[candidate] {
+			if unnamed[class] {
+				count++
+			}
+		}
+		if count > most {
+			best = candidate
+			most = count
+		}
+	}
+	return best, most > 0
+}

@@ -1,0 +1,123 @@
+// Package summary merges the exact results of the analysis into a few lines for people. Plans, the
+// errors of gates and the list of reach all get their lines here.
+//
+// An exact result has one entry for each pair of classes. A class is the guests of one tier that have the
+// same security groups. So one rule of the group "db" can give these four entries:
+//
+//	a[app] -> a[db] tcp 5432
+//	a[app] -> b[db] tcp 5432
+//	b[app] -> a[db] tcp 5432
+//	b[app] -> b[db] tcp 5432
+//
+// Three steps turn them into "group/app -> group/db tcp 5432":
+//
+//  1. Collect the entries that have the same facts, and so differ only in their ends (this file).
+//  2. Divide those entries into blocks, in which every source has an entry for every destination (block.go).
+//  3. Name the sources and the destinations of each block by their tiers and groups, if possible (name.go).
+//
+// The lines neither lose nor invent a pair, but two lines may have a pair in common.
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// entry is traffic from one endpoint to another, as an exact result has it.
+type entry struct {
+	from, to      api.Endpoint
+	facts         facts
+	by            []api.Decision
+	newGuestsOnly bool
+	index         int // position in the input, which decides the order of the lines
+}
+
+// facts holds everything that the entries of one line have in common, except for the rules.
+type facts struct {
+	traffic  string // with the addresses and the way
+	replies  string
+	from, to side
+}
+
+// side describes how the sources, or the destinations, of several entries can be merged.
+type side struct {
+	kind   api.EndpointKind // endpoints of different kinds get different lines
+	naming naming
+	name   string // set for namedAlone
+}
+
+// newSide returns the usual side for an endpoint. isPartial says that the traffic concerns only some of its addresses.
+func newSide(e api.Endpoint, isPartial bool) side {
+	switch {
+	case e.Kind == api.EndpointPeer:
+		return side{kind: e.Kind, naming: namedByLabel}
+	case e.Kind != api.EndpointTier:
+		return side{kind: e.Kind, naming: namedAlone, name: e.String()}
+	case isPartial:
+		return side{kind: e.Kind, naming: namedByTier}
+	}
+	return side{kind: e.Kind, naming: namedByTierOrGroup}
+}
+
+// merge divides entries into blocks, and names their ends. The blocks are in the order of their first entries.
+func merge(entries []entry, classes []api.Class) []block {
+	type key struct {
+		facts
+		rules string
+	}
+	similar := map[key][]entry{}
+	for _, e := range entries {
+		k := key{e.facts, fmt.Sprint(generalize(e.by))}
+		similar[k] = append(similar[k], e)
+	}
+
+	index := newClassIndex(classes)
+	var blocks []block
+	for _, entries := range similar {
+		blocks = append(blocks, findBlocks(entries, index)...)
+	}
+	slices.SortFunc(blocks, func(a, b block) int { return cmp.Compare(a.entries[0].index, b.entries[0].index) })
+	return blocks
+}
+
+// generalize replaces the defaults of security groups by the default of api.AnyGroup.
+//
+// If the group "base" loses a rule, the traffic closes for web[base+web] by the defaults of "base" and
+// "web", and for db[base+db] by those of "base" and "db". That difference is not worth a second line.
+func generalize(decisions []api.Decision) (general []api.Decision) {
+	for _, d := range decisions {
+		general = append(general, generalizeOne(d))
+	}
+	return slices.Compact(general)
+}
+
+func generalizeOne(d api.Decision) api.Decision {
+	if d.SecurityGroup == "" || d.Rule != 0 {
+		return d
+	}
+	return api.Decision{VPC: d.VPC, SecurityGroup: api.AnyGroup, Direction: d.Direction, Action: d.Action}
+}
+
+// listDecisions returns the rules that decide all entries of a block. It uses api.AnyGroup only
+// if the entries have no group's default in common.
+func (b block) listDecisions() (decisions []api.Decision) {
+	first := b.entries[0].by
+	for _, general := range generalize(first) {
+		var common []api.Decision
+		for _, d := range first {
+			lacksDecision := func(e entry) bool { return !slices.Contains(e.by, d) }
+			if generalizeOne(d) == general && !slices.ContainsFunc(b.entries, lacksDecision) {
+				common = append(common, d)
+			}
+		}
+
+		if len(common) == 0 {
+			common = []api.Decision{general}
+		}
+		decisions = append(decisions, common...)
+	}
+	return decisions
+}

@@ -15,7 +15,8 @@ func (s *Server) addReachRoutes(routes *router) {
 	params := []*huma.Param{
 		vpcParam(),
 		queryParam("by", "type of endpoint to report on", withDefault(enumSchema(api.EndpointTier, api.EndpointAttachment), api.EndpointTier)),
-		queryParam("from", "comma-separated sources: NAME, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC, an IP address or outside",
+		queryParam("from", "comma-separated sources: NAME, tier/NAME, TIER[GROUPS], attachment/NAME, group/NAME, peer/VPC, "+
+			"an IP address or outside",
 			stringSchema()),
 		queryParam("to", "comma-separated destinations, in the same format as from", stringSchema()),
 		queryParam("traffic", "restrict to this traffic, such as tcp/22 or icmp", stringSchema()),

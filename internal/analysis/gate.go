@@ -210,11 +210,24 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 
 	c.markNewGuestChanges(diff)
 	omitted := summary.AddLines(diff)
+	noteMissingExposure(diff, after)
 	noteOmittedLines(diff, omitted)
 	if err := resultsize.Add(ctx, slices.Concat(diff.Exposure.Lines, diff.Lines)...); err != nil {
 		return nil, err
 	}
 	return diff, nil
+}
+
+// noteMissingExposure says that the lines from outside do not mean new exposure, which readers otherwise assume.
+// A VPC without gateways has another note.
+func noteMissingExposure(d *api.Difference, after *reach.Policy) {
+	opensFromOutside := slices.ContainsFunc(d.Opens, func(c api.ReachChange) bool {
+		return c.FromEndpoint.Kind == api.EndpointOutside && !c.NewGuestsOnly
+	})
+	exposesGuests := slices.ContainsFunc(d.Exposure.Opens, func(e api.Exposure) bool { return !e.NewGuestsOnly })
+	if opensFromOutside && !exposesGuests && after.HasGateways() {
+		d.Notes = append(d.Notes, "the lines from outside show what the rules allow; no gateway leads that traffic to a guest yet")
+	}
 }
 
 // CheckOpenings returns an error for all traffic that a plan opens and the allowed openings do not cover.
@@ -240,6 +253,7 @@ func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnos
 		uncovered[i].ForgedBy = "" // an opening names the tier of such a guest
 	}
 
+	created := c.indexCreatedCauses(part.VPC)
 	var found diag.Diagnostics
 	for _, line := range summary.MergeChanges(api.EffectOpens, uncovered, part.Reach.ClassesAfter) {
 		opened := line.First
@@ -253,14 +267,14 @@ func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnos
 
 		opening := fmt.Sprintf("%s -> %s %s", strings.Join(line.From, ", "), strings.Join(line.To, ", "), opened.Traffic)
 		fix := fmt.Sprintf("allow it with --allow-open '%s', or change the spec", opening)
-		cause, field := c.findCause(part.VPC, opened)
+		cause, field := c.findCause(part.VPC, opened, created)
 		found = append(found, cause.FieldError(field, problem, fix))
 	}
 	return found
 }
 
 // findCause returns the resource that an error about opened traffic should point to. It prefers what the change touches.
-func (c Change) findCause(vpc string, opened api.ReachChange) (r *model.Resource, field string) {
+func (c Change) findCause(vpc string, opened api.ReachChange, created createdCauses) (r *model.Resource, field string) {
 	rule, field := findRule(c.After, vpc, opened.By)
 	if rule != nil && c.changesSpec(rule.ID()) {
 		return rule, field
@@ -268,8 +282,8 @@ func (c Change) findCause(vpc string, opened api.ReachChange) (r *model.Resource
 	if route := c.findChangedRoute(vpc, opened); route != nil {
 		return route, ""
 	}
-	if created := c.findCreatedCause(vpc, opened); created != nil {
-		return created, ""
+	if r := cmp.Or(created.gateways[opened.Via], created.guests[opened.ToEndpoint], created.guests[opened.FromEndpoint]); r != nil {
+		return r, ""
 	}
 	if rule != nil { // for example, an address group or a tier's acl has changed
 		return rule, field
@@ -285,20 +299,24 @@ func (c Change) findCause(vpc string, opened api.ReachChange) (r *model.Resource
 	return model.Placeholder(model.VPCID(vpc)), ""
 }
 
-// findCreatedCause returns a new gateway that the traffic passes, or a new guest at one of its ends. It may return nil.
-func (c Change) findCreatedCause(vpc string, opened api.ReachChange) *model.Resource {
+// createdCauses holds the new resources that can explain opened traffic, if no rule or route has changed.
+type createdCauses struct {
+	gateways map[string]*model.Resource       // by the Via of their traffic
+	guests   map[api.Endpoint]*model.Resource // the first one of each class
+}
+
+func (c Change) indexCreatedCauses(vpc string) createdCauses {
+	causes := createdCauses{gateways: map[string]*model.Resource{}, guests: map[api.Endpoint]*model.Resource{}}
 	for _, r := range c.listCreated() {
-		if r.Scope() != vpc {
-			continue
-		}
-		if r.Kind == model.KindGateway && opened.Via == reach.DescribeGateway(r.Metadata.Name) {
-			return r
-		}
-		if r.Kind == model.KindAttachment && (classOf(r) == opened.FromEndpoint || classOf(r) == opened.ToEndpoint) {
-			return r
+		switch {
+		case r.Scope() != vpc:
+		case r.Kind == model.KindGateway:
+			causes.gateways[reach.DescribeGateway(r.Metadata.Name)] = r
+		case r.Kind == model.KindAttachment && causes.guests[classOf(r)] == nil:
+			causes.guests[classOf(r)] = r
 		}
 	}
-	return nil
+	return causes
 }
 
 // findRule returns the ACL or security group of the VPC that made the last decision, and the field of its rule. It may return nil.

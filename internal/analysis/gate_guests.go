@@ -32,26 +32,24 @@ import (
 
 // buildComparedPolicies returns the policies from which a plan computes its traffic. Either may be nil.
 func (c Change) buildComparedPolicies(ctx context.Context) (before, after *reach.Policy, err error) {
+	furtherCreated, unused := c.classifyNewMembers()
+
+	// A deleted member is a new member of the reverse change. The new policy keeps it, so that nothing closes.
 	reversed := c
 	reversed.Before = c.After
 	reversed.After = c.Before
-	added, first := c.classifyNewMembers()
-	removed, _ := reversed.classifyNewMembers()
+	furtherDeleted, _ := reversed.classifyNewMembers()
 
 	// A changed attachment is needed even without groups, to distinguish leaving them from releasing its addresses.
 	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
 		return id.Kind != model.KindAttachment || c.isInPeer(id)
 	})
-	before, beforeErr := buildPolicy(ctx, c.Before, c.VPC, c.CanView, added...)
-	after, afterErr := buildPolicy(ctx, c.After, c.VPC, c.CanView, append(getExisting(c.After, attachments), removed...)...)
+	before, beforeErr := buildPolicy(ctx, c.Before, c.VPC, c.CanView, furtherCreated...)
+	after, afterErr := buildPolicy(ctx, c.After, c.VPC, c.CanView, append(getExisting(c.After, attachments), furtherDeleted...)...)
 	if err := cmp.Or(afterErr, beforeErr); err != nil {
 		return nil, nil, err
 	}
 
-	var unused []netip.Prefix
-	for _, r := range first {
-		unused = append(unused, iputil.HostPrefixes(attachmentSpec(r).Addresses)...)
-	}
 	for _, id := range attachments {
 		if c.createsFirstUnfilteredGuest(id) {
 			unused = append(unused, listTierPrefixes(c.Before, c.After.Get(id))...)
@@ -60,10 +58,12 @@ func (c Change) buildComparedPolicies(ctx context.Context) (before, after *reach
 	return before.WithoutFreeAddresses(iputil.SetOf(unused)), after, nil
 }
 
-// classifyNewMembers returns the members of security groups that the change creates at free addresses.
-// further has those whose class already had a guest, with only the fields that they have in common
-// with such a guest. first has all others.
-func (c Change) classifyNewMembers() (further, first []*model.Resource) {
+// classifyNewMembers examines the members of security groups that the change creates. further has those
+// whose class already had a guest, with only the fields that they have in common with such a guest. unused has
+// the addresses of the others.
+//
+// Both leave out an address that a member takes over from another guest. The plan compares those two guests.
+func (c Change) classifyNewMembers() (further []*model.Resource, unused []netip.Prefix) {
 	created := slices.DeleteFunc(c.listCreated(), func(r *model.Resource) bool {
 		return r.Kind != model.KindAttachment || r.Scope() != c.VPC || !isMember(r)
 	})
@@ -81,28 +81,26 @@ func (c Change) classifyNewMembers() (further, first []*model.Resource) {
 	previous := c.listPreviousAddresses()
 	for _, r := range created {
 		spec := attachmentSpec(r)
+		addresses := slices.DeleteFunc(slices.Clone(spec.Addresses), previous.Contains)
 		subnets := listTierPrefixes(c.Before, r)
-		isInNewSubnet := slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return !iputil.ContainsAddr(subnets, a) })
+		isInNewSubnet := slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !iputil.ContainsAddr(subnets, a) })
 
-		switch {
-		case slices.ContainsFunc(spec.Addresses, previous.Contains):
-			// The guest takes over the address of another, and is compared with that one.
-		case hasGuest[classOf(r)] && !isInNewSubnet:
+		if !hasGuest[classOf(r)] || isInNewSubnet {
+			unused = append(unused, iputil.HostPrefixes(addresses)...)
+		} else if len(addresses) > 0 {
 			// Anything else that the guest can do, such as sending from allowedAddresses, remains a difference.
 			further = append(further, r.WithSpec(&model.AttachmentSpec{
 				Tier:           spec.Tier,
-				Addresses:      spec.Addresses,
+				Addresses:      addresses,
 				SecurityGroups: spec.SecurityGroups,
 				Enabled:        spec.Enabled,
 			}))
-		default:
-			first = append(first, r)
 		}
 	}
-	return further, first
+	return further, unused
 }
 
-// listPreviousAddresses returns the addresses that the changed attachments and virtual IPs had before the change.
+// listPreviousAddresses returns the addresses that the changed attachments and virtual IPs used before the change.
 func (c Change) listPreviousAddresses() *netipx.IPSet {
 	var addresses []netip.Addr
 	for _, r := range getExisting(c.Before, c.Changed) {
@@ -111,9 +109,13 @@ func (c Change) listPreviousAddresses() *netipx.IPSet {
 		}
 		switch spec := r.Spec.(type) {
 		case *model.AttachmentSpec:
-			addresses = append(addresses, spec.Addresses...)
+			if spec.IsEnabled() {
+				addresses = append(addresses, spec.Addresses...)
+			}
 		case *model.VirtualIPSpec:
-			addresses = append(addresses, spec.Addresses...)
+			if len(spec.Attachments) > 0 {
+				addresses = append(addresses, spec.Addresses...)
+			}
 		}
 	}
 	return iputil.SetOf(iputil.HostPrefixes(addresses))

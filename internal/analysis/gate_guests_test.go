@@ -2,11 +2,13 @@ package analysis_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -183,4 +185,50 @@ func TestNewAndDeletedGatewaysShowTheirOutboundTraffic(t *testing.T) {
 	c.Before, c.After = c.After, c.Before
 	diff, _ = analysis.DiffReach(t.Context(), c)
 	require.Contains(t, listSummaries(diff.Closes), line)
+}
+
+func TestFirstMemberIsComparedOnlyWithARunningHolderOfItsAddress(t *testing.T) {
+	stored := strings.NewReplacer("10.0.0.0/16", "10.0.0.0/16, 'fd00::/48'", "10.0.2.0/24", "10.0.2.0/24, 'fd00:0:0:2::/64'").Replace(groupsOnly()) +
+		document("SecurityGroup", "shop", "cache", "rules: [{protocol: tcp, ports: [22]}]")
+	for old, want := range map[string]string{
+		"addresses: [10.0.2.12, 'fd00:0:0:2::12'], enabled: false": "outside -> data[cache] tcp 22",
+		"addresses: [10.0.2.12]":                                   "outside -> data[cache] tcp 22 to fd00:0:0:2::12",
+	} {
+		before := model.NewGraph(loadSpec(t, stored+document("Attachment", "shop", "old", "tier: data, "+old)).Resources...)
+		after := model.NewGraph(loadSpec(t, stored+member("new", "data", "10.0.2.12, 'fd00:0:0:2::12'", "cache")).Resources...)
+		changed := []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: "old"}, {Kind: model.KindAttachment, VPC: "shop", Name: "new"}}
+
+		diff, _ := analysis.DiffReach(t.Context(), analysis.Change{VPC: "shop", Before: before, After: after, Changed: changed})
+		require.Contains(t, listSummaries(diff.Opens), want)
+	}
+}
+
+// The plan that adds a further member at that address will show nothing.
+func TestRuleForAFreeAddressIsShown(t *testing.T) {
+	rules := "rules: [{protocol: tcp, ports: [5432], securityGroups: [app]}, {protocol: tcp, ports: [22], cidrs: [10.0.1.99/32]}]"
+	diff := diffAsClient(t, groupsOnly(), document("SecurityGroup", "shop", "db", rules))
+	require.Equal(t, []string{"app[no groups] -> group/db tcp 22 from 10.0.1.99"}, listOpened(diff))
+}
+
+func TestPlanSaysIfTrafficFromOutsideHasNoWayIn(t *testing.T) {
+	const note = "no gateway leads that traffic to a guest yet"
+	stored := groupsOnly() + externalNetwork("public", "203.0.113.0/24") +
+		document("Gateway", "shop", "public", "network: public, addresses: [203.0.113.10]")
+	ssh := document("SecurityGroup", "shop", "app", "rules: [{protocol: tcp, ports: [22, 8080]}]")
+	floatingIP := document("FloatingIP", "shop", "f", "gateway: public, network: public, address: 203.0.113.21, attachment: app-1")
+
+	require.Contains(t, diffAsClient(t, stored, ssh).String(), note)
+	require.NotContains(t, diffAsClient(t, stored+floatingIP, ssh).String(), note)
+	require.NotContains(t, diffAsClient(t, routedGroups(), ssh).String(), note)
+}
+
+func TestReachSelectsTheMembersOfAGroup(t *testing.T) {
+	query := func(from string) (*api.ReachReport, error) {
+		o := api.ReachOptions{From: []api.Endpoint{must(api.ParseEndpoint(from))}, To: []api.Endpoint{must(api.ParseEndpoint("group/db"))}}
+		return offlineAnalyzer().Reach(t.Context(), loadSpec(t, groupsOnly()+member("app-2", "data", "10.0.2.12", "app")), o)
+	}
+	require.Len(t, must(query("group/app")).VPCs[0].Paths, 2)
+
+	_, err := query("group/missing")
+	require.ErrorContains(t, err, "SecurityGroup shop/missing not found")
 }

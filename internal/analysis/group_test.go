@@ -61,7 +61,7 @@ func TestReleasingMemberIsNeverBlocked(t *testing.T) {
 	c, _ := newChange(t, stored, member("db-2", "db", "10.0.2.12", "sql"))
 	c.Before, c.After = c.After, c.Before
 	diff, _ := analysis.DiffReach(context.Background(), c)
-	require.Empty(t, diff.Opens)
+	require.True(t, diff.Empty(), "db-1 has the same groups")
 	found := analysis.CheckExpectations(context.Background(), c)
 	require.Len(t, found, 1)
 	require.False(t, found.HasErrors())

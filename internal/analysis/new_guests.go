@@ -38,11 +38,6 @@ func (g groupTiers) hasNoGuests(e api.Endpoint) bool {
 	return e.Kind == api.EndpointTier && e.Groups == "" && g[e.Name]
 }
 
-// hasEndWithoutGuests reports whether the traffic between two endpoints of a result concerns no existing guest.
-func (g groupTiers) hasEndWithoutGuests(from, to api.Endpoint) bool {
-	return g.hasNoGuests(from) || g.hasNoGuests(to)
-}
-
 // formatNewGuestNote returns the note that replaces all entries with NewGuestsOnly. example is the most dangerous of them.
 func formatNewGuestNote(example string) string {
 	return "not listed: the traffic of a guest that is added later without security groups, such as " + example
@@ -59,7 +54,7 @@ func markNewGuestPaths(r *api.ReachResult, v model.View, o api.ReachOptions) {
 
 	var marked []api.ReachPath
 	for i, path := range r.Paths {
-		if tiers.hasEndWithoutGuests(path.From, path.To) {
+		if tiers.hasNoGuests(path.From) || tiers.hasNoGuests(path.To) {
 			r.Paths[i].NewGuestsOnly = true
 			marked = append(marked, path)
 		}
@@ -85,8 +80,12 @@ func markNewGuestPaths(r *api.ReachResult, v model.View, o api.ReachOptions) {
 func (c Change) markNewGuestChanges(d *api.Difference) {
 	markChanges := func(tiers groupTiers, changes []api.ReachChange) {
 		for i, change := range changes {
+			// A rule may name the address of a member that is added later. The plan of that member will not
+			// show the traffic if it has the same groups as another guest, so this plan must.
+			fromAnyFreeAddress := tiers.hasNoGuests(change.FromEndpoint) && change.From == nil
+			toAnyFreeAddress := tiers.hasNoGuests(change.ToEndpoint) && change.To == nil
 			concernsMembers := change.Via == api.ViaResolver // the resolver forwards for the whole tier
-			changes[i].NewGuestsOnly = !concernsMembers && tiers.hasEndWithoutGuests(change.FromEndpoint, change.ToEndpoint)
+			changes[i].NewGuestsOnly = (fromAnyFreeAddress || toAnyFreeAddress) && !concernsMembers
 		}
 	}
 	markExposures := func(tiers groupTiers, exposures []api.Exposure) {

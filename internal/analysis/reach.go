@@ -110,8 +110,11 @@ func resolveEndpoints(v model.View, vpc string, endpoints []api.Endpoint, prefer
 }
 
 func endpointID(vpc string, kind api.EndpointKind, name string) model.ID {
-	if kind == api.EndpointAttachment {
+	switch kind {
+	case api.EndpointAttachment:
 		return model.ID{Kind: model.KindAttachment, VPC: vpc, Name: name}
+	case api.EndpointGroup:
+		return model.ID{Kind: model.KindSecurityGroup, VPC: vpc, Name: name}
 	}
 	return model.ID{Kind: model.KindTier, VPC: vpc, Name: name}
 }

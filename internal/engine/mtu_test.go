@@ -1,12 +1,15 @@
 package engine_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -49,11 +52,11 @@ func TestGatewayUsesTheSmallerMTU(t *testing.T) {
 		{network("vlan: 7, mtu: 1280"), map[string]string{port: "1280", link: "1280"}, "packets above 1280 bytes"},
 		{network("mtu: 9000"), map[string]string{port: "8900", link: "8900"}, ""},
 	} {
-		warnings := f.apply(step.text).Diagnostics.String()
+		warnings := formatWarnings(f.apply(step.text))
 		require.Equal(t, step.want, f.mtuLimits(), step.text)
 		require.Contains(t, warnings, step.warning)
-		require.Equal(t, step.warning != "", strings.Contains(warnings, "MTU"), warnings)
-		require.NotContains(t, f.apply(step.text).Diagnostics.String(), "MTU", "an unchanged spec does not warn again")
+		require.Equal(t, step.warning != "", warnings != "", warnings)
+		require.Empty(t, formatWarnings(f.apply(step.text)), "an unchanged spec does not warn again")
 		f.requireConsistent()
 	}
 	require.Equal(t, 8900, f.get(id("Gateway g")).Status.(*model.GatewayStatus).MTU)
@@ -72,9 +75,9 @@ func TestPeeringFollowsTheMTUOfBothVPCs(t *testing.T) {
 		{shopWith("mtu: 8000"), peeringLimits("8000")},
 		{shopWith("mtu: 8900"), map[string]string{}},
 	} {
-		warnings := f.apply(step.text).Diagnostics.String()
+		warnings := formatWarnings(f.apply(step.text))
 		require.Equal(t, step.want, f.mtuLimits(), step.text)
-		require.Equal(t, len(step.want) > 0, strings.Contains(warnings, "MTU"), warnings)
+		require.Equal(t, len(step.want) > 0, warnings != "", warnings)
 		f.requireConsistent()
 	}
 	require.Equal(t, 8900, f.get(id("Peering ops")).Status.(*model.PeeringStatus).MTU)
@@ -162,4 +165,9 @@ func TestUntrackedErrorsFollowTiersAndMTU(t *testing.T) {
 	f.apply(network("1500"))
 	require.Empty(t, findRows())
 	f.requireConsistent()
+}
+
+// formatWarnings omits the warning that the input lacks some resources of its VPC.
+func formatWarnings(result *api.Result) string {
+	return slices.DeleteFunc(result.Diagnostics, func(d diag.Diagnostic) bool { return d.Code == diag.CodeNotPruned }).String()
 }

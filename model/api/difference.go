@@ -16,7 +16,7 @@ type Difference struct {
 	Replies  []ReachChange      `json:"replies" doc:"Traffic that stays allowed, but whose replies are treated differently."`
 	Exposure ExposureDifference `json:"exposure,omitzero" doc:"Change in the traffic that external networks can send to guests."`
 	Lines    []ChangeLine       `json:"lines,omitempty" doc:"opens, closes and replies for people to read: merged, with the most dangerous first, and without the entries that have newGuestsOnly. Not covered by the compatibility promise: it can change in any release."`
-	Notes    []string           `json:"notes,omitempty" doc:"Remarks on the result. They mention the entries with newGuestsOnly, and name the Routes with tiers that restrict opened traffic."`
+	Notes    []string           `json:"notes,omitempty" doc:"Remarks on the result. For example, they name the Routes with tiers that restrict opened traffic."`
 
 	// ClassesBefore and ClassesAfter list the classes that can have closed and opened traffic. A server does not send them.
 	ClassesBefore []Class `json:"-"`
@@ -93,7 +93,7 @@ type ReachChange struct {
 	By            []Decision `json:"by,omitempty" doc:"Rules that match after the change, on the sides that blocked the traffic before or block it now. Absent if an endpoint is deleted."`
 	Replies       string     `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
 	ForgedBy      string     `json:"forgedBy,omitempty" doc:"Up to five attachments of the source that have no port security, as in 'web-1, web-2'. Set for opened traffic, if all of it needs a forged IP or MAC address."`
-	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest: an endpoint is a tier without groups, and all guests of that tier have security groups."`
+	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest: an endpoint is all addresses of a tier without groups, and all guests of that tier have security groups."`
 	Packets       PacketSet  `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`

@@ -66,7 +66,7 @@ func (l ChangeLine) String() string {
 	return text
 }
 
-// String returns the Lines and the Notes.
+// String returns the Lines and the Notes. It does not look at Opens, Closes and Replies.
 //
 // The text continues that of Exposure.String. It omits the exposure, and the file positions which that text has.
 func (d *Difference) String() string {

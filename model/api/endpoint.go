@@ -21,7 +21,7 @@ const (
 	EndpointOutside    EndpointKind = "outside" // all addresses that are in no tier
 	EndpointAddress    EndpointKind = "address" // the name is an IP address
 	EndpointPeer       EndpointKind = "peer"    // the name is a VPC, which stands for the prefixes that it offers
-	EndpointGroup      EndpointKind = "group"   // all members of a security group; only in an Opening
+	EndpointGroup      EndpointKind = "group"   // all members of a security group; only in a query or an Opening
 )
 
 // GroupSeparator separates the names in Endpoint.Groups.
@@ -67,16 +67,18 @@ type Class struct {
 	Single   bool     `json:"single,omitempty" doc:"True if the class has security groups and exactly one enabled attachment, so that it has no traffic to itself."`
 }
 
-// ParseEndpoint parses outside, an IP address, tier/NAME, TIER[GROUP+GROUP], attachment/NAME, peer/VPC
-// or NAME. The last form leaves Kind empty.
+// ParseEndpoint parses outside, an IP address, tier/NAME, TIER[GROUP+GROUP], attachment/NAME, group/NAME,
+// peer/VPC or NAME. The last form leaves Kind empty.
 func ParseEndpoint(text string) (Endpoint, error) {
-	const forms = "NAME, tier/NAME, attachment/NAME, peer/VPC, an IP address or outside"
+	const forms = "NAME, tier/NAME, TIER[GROUPS], attachment/NAME, group/NAME, peer/VPC, an IP address or outside"
 	if addr, err := netip.ParseAddr(text); err == nil {
 		return Endpoint{Kind: EndpointAddress, Name: addr.WithZone("").Unmap().String()}, nil
 	}
-	base, isPeer := strings.CutPrefix(text, string(EndpointPeer)+"/")
-	if isPeer && base != "" && !strings.ContainsAny(base, "/, [") {
-		return Endpoint{Kind: EndpointPeer, Name: base}, nil
+	for _, kind := range []EndpointKind{EndpointPeer, EndpointGroup} {
+		name, hasKind := strings.CutPrefix(text, string(kind)+"/")
+		if hasKind && name != "" && !strings.ContainsAny(name, "/, [") {
+			return Endpoint{Kind: kind, Name: name}, nil
+		}
 	}
 	base, groups, hasGroups := strings.Cut(text, "[")
 	kind, name, ok := model.SplitEndpoint(base)

@@ -21,7 +21,7 @@ func ExampleParseEndpoint() {
 	// kind="tier" name="web"
 	// kind="" name="web-1"
 	// kind="outside" name=""
-	// invalid endpoint "vpc/shop": must be NAME, tier/NAME, attachment/NAME, peer/VPC, an IP address or outside
+	// invalid endpoint "vpc/shop": must be NAME, tier/NAME, TIER[GROUPS], attachment/NAME, group/NAME, peer/VPC, an IP address or outside
 }
 
 // This example finds the traffic that a plan opens without approval.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -44,11 +43,6 @@ func ParseOpening(text string) (Opening, error) {
 func parseOpeningEndpoints(list string) (endpoints []Endpoint, err error) {
 	for text := range strings.SplitSeq(list, ",") {
 		text = strings.TrimSpace(text)
-		if name, isGroup := model.CutGroupEndpoint(text); isGroup && name != "" && !strings.ContainsAny(name, "/ [") {
-			endpoints = append(endpoints, Endpoint{Kind: EndpointGroup, Name: name})
-			continue
-		}
-
 		e, err := ParseEndpoint(text)
 		if err != nil || e.Kind == EndpointAttachment || e.Kind == EndpointAddress {
 			return nil, fmt.Errorf("invalid endpoint %q: must be a tier, TIER[GROUPS], group/NAME, peer/VPC or outside", text)

@@ -62,7 +62,7 @@ func TestEquivalentRulesProduceSameOutput(t *testing.T) {
 		require.Equal(f.t, view.FormatReachTable(want), view.FormatReachTable(got))
 		diff, err := reach.Diff(f.t.Context(), f.policy, rewritten, api.EndpointTier)
 		require.NoError(f.t, err)
-		require.Empty(f.t, diff.String())
+		require.True(f.t, diff.Empty(), "%+v", diff)
 	})
 }
 

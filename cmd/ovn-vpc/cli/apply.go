@@ -29,9 +29,13 @@ resources that --prune would delete.
 
 --keep-closed rejects a change (exit code 3) that allows new traffic inside the
 VPC, or with peers or outside. --allow-open does the same, except for the traffic
-that it lists. Use the format that "ovn-vpc plan" prints: FROM -> TO TRAFFIC, where
-an end can be a tier or group/NAME. New exposure, such as a floating IP, counts as
-traffic from outside to the target and its port.
+that it lists. Write FROM -> TO TRAFFIC as "ovn-vpc plan" prints it, but without
+"from", "to", "via" and "by": it covers all addresses of both ends. New exposure,
+such as a floating IP, counts as traffic from outside to the target and its port.
+
+Both flags also check the traffic of a guest without security groups that could be
+added later. A plan leaves that traffic out, but the error says how to allow it.
+One more guest with the same tier and groups as another opens nothing.
 
 --keep-connections rejects a change (exit code 3) that would break a connection
 that the VPC has recorded; see "ovn-vpc connections". It also rejects the change

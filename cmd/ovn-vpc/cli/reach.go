@@ -24,8 +24,8 @@ The result applies to the first packet of a connection. Replies are allowed unle
 the output says otherwise. "outside" means any address that is not in a tier; it
 reflects only the rules. "ovn-vpc exposure" shows what external networks can reach.
 
---from and --to accept outside, tier/NAME, TIER[GROUPS], attachment/NAME, peer/VPC,
-NAME or an IP address. A tier includes its members of security groups. An address
+--from and --to accept outside, tier/NAME, TIER[GROUPS], attachment/NAME, group/NAME,
+peer/VPC, NAME or an IP address. A tier includes its members of groups. An address
 follows the real path through routes, gateways, NAT and peerings. --traffic accepts
 values such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
 

@@ -139,7 +139,8 @@ func expandTiers(endpoints []*endpoint) (expanded []*endpoint) {
 func describeClasses(endpoints []*endpoint) (classes []api.Class) {
 	indexes := map[api.Endpoint]int{}
 	for _, e := range endpoints {
-		if e.label.Kind != api.EndpointTier || iputil.IsEmpty(e.srcAddrs.addrs) {
+		hasAddresses := !iputil.IsEmpty(e.srcAddrs.addrs) || !iputil.IsEmpty(e.dstAddrs.addrs)
+		if e.label.Kind != api.EndpointTier || !hasAddresses {
 			continue
 		}
 		if i, isKnown := indexes[e.label]; isKnown {

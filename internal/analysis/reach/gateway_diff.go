@@ -113,6 +113,9 @@ func (p *Policy) listExtraPaths(g, other *gateway, opens bool) []changedPath {
 	return paths
 }
 
+// HasGateways reports whether the VPC is connected to an external network.
+func (p *Policy) HasGateways() bool { return len(p.gateways) > 0 }
+
 // DescribeGateway returns the Via of a change that gains or loses its way through a gateway.
 func DescribeGateway(name string) string { return "gateway " + name }
 

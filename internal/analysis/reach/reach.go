@@ -145,6 +145,9 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 				out = append(out, link.load())
 			}
 			continue
+		case api.EndpointGroup:
+			out = append(out, slices.DeleteFunc(expandTiers(p.tiers), func(class *endpoint) bool { return !e.Contains(class.label) })...)
+			continue
 		case api.EndpointTier:
 			found = findEndpoint(p.tiers, e.Name)
 		case api.EndpointAttachment:

@@ -32,21 +32,28 @@ func (s pairSet) holds(from, to api.Endpoint) bool {
 // Otherwise it gets into a block that has only such entries, which a report can leave out.
 func findBlocks(entries []entry, classes *classIndex) []block {
 	set := pairSet{pairs: map[[2]api.Endpoint]bool{}, classes: classes}
-	var existing, future []entry
+	var existing, newGuestsOnly []entry
 	for _, e := range entries {
 		set.pairs[[2]api.Endpoint{e.from, e.to}] = true
 		if e.newGuestsOnly {
-			future = append(future, e)
+			newGuestsOnly = append(newGuestsOnly, e)
 		} else {
 			existing = append(existing, e)
 		}
 	}
 
 	blocks := set.buildBlocks(existing)
-	future = slices.DeleteFunc(future, func(e entry) bool {
-		return slices.ContainsFunc(blocks, func(b block) bool { return b.from.classes[e.from] && b.to.classes[e.to] })
+	sources := map[api.Endpoint][]endpointSet{} // of the blocks that name a destination
+	for _, b := range blocks {
+		for to := range b.to.classes {
+			sources[to] = append(sources[to], b.from.classes)
+		}
+	}
+
+	newGuestsOnly = slices.DeleteFunc(newGuestsOnly, func(e entry) bool {
+		return slices.ContainsFunc(sources[e.to], func(from endpointSet) bool { return from[e.from] })
 	})
-	return append(blocks, set.buildBlocks(future)...)
+	return append(blocks, set.buildBlocks(newGuestsOnly)...)
 }
 
 // buildBlocks returns one block for all destinations that have the same sources.

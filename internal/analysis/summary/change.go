@@ -114,6 +114,9 @@ func newChangeEntry(c api.ReachChange) entry {
 			e.to.Groups = ""
 			e.facts.to.naming = namedByLabel
 		}
+		if len(c.ToEndpoint.ListGroups()) > 1 { // an exposure has only the default of the first group, which may be blameless
+			e.by = generalize(e.by)
+		}
 		c.Via = classifyEntrance(c.Exposure)
 	}
 
@@ -144,40 +147,33 @@ func classifyEntrance(e *api.Exposure) string {
 // describeEntrances returns the way into the VPC for a block of exposures, such as
 // "LoadBalancer www (203.0.113.50 tcp 80 to web-1, web-2)". It names each entrance once.
 func describeEntrances(b block, changes []api.ReachChange) string {
-	var entrances []string
-	exposures := map[string][]*api.Exposure{}
+	var entrances []api.Exposure
+	receivers := map[string][]string{} // by the text of the entrance
 	for _, e := range b.entries {
-		exposure := changes[e.index].Exposure
-		entrance := *exposure
-		*findReceiver(&entrance) = "*"
-		key := entrance.DescribeEntrance()
-		if exposures[key] == nil {
-			entrances = append(entrances, key)
+		exposure := *changes[e.index].Exposure
+		key := describeWithReceiver(exposure, "*")
+		if receivers[key] == nil {
+			entrances = append(entrances, exposure)
 		}
-		exposures[key] = append(exposures[key], exposure)
+		receivers[key] = append(receivers[key], cmp.Or(exposure.Attachment, exposure.Address))
 	}
 
 	var texts []string
-	for _, key := range entrances {
-		var receivers []string
-		for _, exposure := range exposures[key] {
-			receivers = append(receivers, *findReceiver(exposure))
-		}
-		slices.Sort(receivers)
-
-		merged := *exposures[key][0]
-		*findReceiver(&merged) = diag.Abbreviate(slices.Compact(receivers))
-		texts = append(texts, merged.DescribeEntrance())
+	for _, entrance := range entrances {
+		names := slices.Sorted(slices.Values(receivers[describeWithReceiver(entrance, "*")]))
+		texts = append(texts, describeWithReceiver(entrance, diag.Abbreviate(slices.Compact(names))))
 	}
 	return diag.Abbreviate(texts)
 }
 
-// findReceiver returns the field in which the exposures of one entrance differ: the attachment, or the prefix of a routed tier.
-func findReceiver(e *api.Exposure) *string {
+// describeWithReceiver describes an entrance with another text in place of the attachment, or of the prefix of a routed tier.
+func describeWithReceiver(e api.Exposure, receiver string) string {
 	if e.Attachment == "" {
-		return &e.Address
+		e.Address = receiver
+	} else {
+		e.Attachment = receiver
 	}
-	return &e.Attachment
+	return e.DescribeEntrance()
 }
 
 // omitCoveredForgeries omits each forged change whose line would say nothing new. Such lines have

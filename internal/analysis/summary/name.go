@@ -38,20 +38,20 @@ func newClassIndex(classes []api.Class) *classIndex {
 	index := &classIndex{members: map[api.Endpoint][]api.Endpoint{}, isSingle: endpointSet{}}
 	for _, class := range classes {
 		index.isSingle[class.Endpoint] = class.Single
-		for _, name := range listContainers(class.Endpoint) {
+		for _, name := range listTierAndGroups(class.Endpoint) {
 			index.members[name] = append(index.members[name], class.Endpoint)
 		}
 	}
 	return index
 }
 
-// listContainers returns the tier of a class, and its security groups.
-func listContainers(class api.Endpoint) []api.Endpoint {
-	containers := []api.Endpoint{{Kind: api.EndpointTier, Name: class.Name}}
+// listTierAndGroups returns the tier of a class, and its security groups.
+func listTierAndGroups(class api.Endpoint) []api.Endpoint {
+	names := []api.Endpoint{{Kind: api.EndpointTier, Name: class.Name}}
 	for _, group := range class.ListGroups() {
-		containers = append(containers, api.Endpoint{Kind: api.EndpointGroup, Name: group})
+		names = append(names, api.Endpoint{Kind: api.EndpointGroup, Name: group})
 	}
-	return containers
+	return names
 }
 
 // nameEnd returns few names that together stand for the wanted endpoints. The names stand for another
@@ -63,14 +63,13 @@ func (x *classIndex) nameEnd(s side, wanted endpointSet, mayInclude func(api.End
 
 	result := end{classes: maps.Clone(wanted)}
 	unnamed := maps.Clone(wanted)
-	candidates := x.listCandidates(s.naming, wanted, mayInclude)
-	for {
-		best, found := x.chooseCandidate(candidates, unnamed)
-		if !found {
-			break
+	for _, candidate := range x.listCandidates(s.naming, wanted, mayInclude) {
+		members := x.members[candidate]
+		if !slices.ContainsFunc(members, func(class api.Endpoint) bool { return unnamed[class] }) {
+			continue
 		}
-		result.names = append(result.names, best.String())
-		for _, class := range x.members[best] {
+		result.names = append(result.names, candidate.String())
+		for _, class := range members {
 			result.classes[class] = true
 			delete(unnamed, class)
 		}
@@ -87,7 +86,7 @@ func (x *classIndex) nameEnd(s side, wanted endpointSet, mayInclude func(api.End
 	return result
 }
 
-// listCandidates returns the tiers and groups for which a line holds, with the preferred ones first.
+// listCandidates returns the tiers and groups for which a line holds, starting with those that have the most wanted classes.
 func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude func(api.Endpoint) bool) (candidates []api.Endpoint) {
 	if n == namedByLabel {
 		return nil
@@ -95,19 +94,25 @@ func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude fun
 
 	counts := map[api.Endpoint]int{} // of the wanted classes
 	for class := range wanted {
-		for _, container := range listContainers(class) {
-			if container.Kind == api.EndpointTier || n == namedByTierOrGroup {
-				counts[container]++
+		for _, name := range listTierAndGroups(class) {
+			if name.Kind == api.EndpointTier || n == namedByTierOrGroup {
+				counts[name]++
 			}
 		}
 	}
 
-	isExcluded := func(class api.Endpoint) bool { return !wanted[class] && !mayInclude(class) }
-	for container, count := range counts {
-		classes := x.members[container]
+	included := maps.Clone(wanted) // mayInclude is slow, and a class can have many groups
+	isExcluded := func(class api.Endpoint) bool {
+		if _, isKnown := included[class]; !isKnown {
+			included[class] = mayInclude(class)
+		}
+		return !included[class]
+	}
+	for name, count := range counts {
+		classes := x.members[name]
 		isVague := count == 1 && len(classes) > 1 // the name of the class is as short, and says more
 		if !isVague && !slices.ContainsFunc(classes, isExcluded) {
-			candidates = append(candidates, container)
+			candidates = append(candidates, name)
 		}
 	}
 
@@ -115,28 +120,11 @@ func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude fun
 	kinds := []api.EndpointKind{api.EndpointGroup, api.EndpointTier}
 	slices.SortFunc(candidates, func(a, b api.Endpoint) int {
 		return cmp.Or(
+			cmp.Compare(counts[b], counts[a]),
 			cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)),
 			cmp.Compare(len(x.members[a]), len(x.members[b])),
 			cmp.Compare(a.Name, b.Name),
 		)
 	})
 	return candidates
-}
-
-// chooseCandidate returns the first candidate that has the most unnamed classes. It returns false if none has any.
-func (x *classIndex) chooseCandidate(candidates []api.Endpoint, unnamed endpointSet) (best api.Endpoint, found bool) {
-	most := 0
-	for _, candidate := range candidates {
-		count := 0
-		for _, class := range x.members[candidate] {
-			if unnamed[class] {
-				count++
-			}
-		}
-		if count > most {
-			best = candidate
-			most = count
-		}
-	}
-	return best, most > 0
 }

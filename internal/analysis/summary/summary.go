@@ -70,7 +70,7 @@ func merge(entries []entry, classes []api.Class) []block {
 	}
 	similar := map[key][]entry{}
 	for _, e := range entries {
-		k := key{e.facts, fmt.Sprint(generalize(e.by))}
+		k := key{e.facts, fmt.Sprintf("%#v", generalize(e.by))} // the usual text omits some fields
 		similar[k] = append(similar[k], e)
 	}
 

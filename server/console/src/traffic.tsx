@@ -36,9 +36,7 @@ export function ExposureCells({ exposure: e, inventory }: { exposure: Schemas["E
       <td>
         {e.address} <span className="muted">on {e.network}</span>
       </td>
-      <td>
-        {formatTraffic({ traffic: e.traffic, fromAddresses: e.sources, replies: e.replies })}
-      </td>
+      <td>{formatTraffic({ traffic: e.traffic, fromAddresses: e.sources, replies: e.replies })}</td>
       <td>{`${nounOf(e.kind)} ${e.name}`}</td>
       <td>
         {e.attachment ?? formatEndpoint({ kind: "tier", name: e.tier, groups: e.groups })}{" "}

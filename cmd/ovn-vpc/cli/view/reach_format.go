@@ -119,9 +119,18 @@ func declareNodes(r *api.ReachResult, prefix string, declare func(id string, e a
 		for _, e := range []api.Endpoint{p.From, p.To} {
 			if names[e] == "" {
 				names[e] = prefix + strconv.Itoa(len(names))
-				declare(names[e], e)
+				declare(names[e], labelClass(r, e))
 			}
 		}
 	}
 	return names
+}
+
+// labelClass returns an endpoint as a diagram names it. The name of a tier alone would stand for its members of groups too.
+func labelClass(r *api.ReachResult, e api.Endpoint) api.Endpoint {
+	hasMembers := slices.ContainsFunc(r.Classes, func(class api.Class) bool { return class.Endpoint != e && e.Contains(class.Endpoint) })
+	if hasMembers {
+		e.Groups = api.NoGroups
+	}
+	return e
 }

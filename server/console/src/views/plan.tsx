@@ -13,7 +13,7 @@ kind: VPC
 metadata: {name: demo}
 spec: {cidrs: [10.0.0.0/16]}`;
 
-/** A table starts with this many rows, or with more if it needs them for the opened traffic that crosses the boundary. */
+/** A table starts with this many rows, or with more if it needs them for the traffic that opens from outside. */
 const pageSize = 100;
 
 export function PlanView() {
@@ -183,10 +183,10 @@ function ChangeLines({ lines }: { lines: Line[] }) {
   // In a long plan, the opened traffic gets a table of its own, so that it cannot push what closes to a later page.
   const opens = lines.filter((line) => line.effect === "opens");
   const tables = lines.length > pageSize ? [opens, lines.slice(opens.length)] : [lines];
-  const outsideRows = opens.findLastIndex((line) => line.outside) + 1;
+  const inbound = opens.filter(({ from }) => from[0] === "outside" || from[0]?.startsWith("peer/")).length;
 
   return tables.map((rows, table) => (
-    <Table key={table} columns={["Change", "From", "To", "Traffic", "Rules"]} pageSize={Math.max(pageSize, outsideRows)}>
+    <Table key={table} columns={["Change", "From", "To", "Traffic", "Rules"]} pageSize={Math.max(pageSize, inbound)}>
       {rows.map((line, i) => (
         <tr key={i}>
           <td>{badges[line.effect]}</td>

@@ -101,6 +101,11 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
           decide it. A connection from outside also needs a public address or a routed tier.{" "}
           <a href={vpcHref(inventory.vpc, "exposure")}>Exposure</a> lists those.
         </p>
+        {endpoints.some((e) => e.groups) && (
+          <p className="muted">
+            TIER[GROUPS] means the attachments with exactly these security groups, and TIER all other addresses.
+          </p>
+        )}
         <Notes notes={result?.notes} />
       </div>
       {from && to && (

@@ -255,7 +255,7 @@ func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnos
 
 	created := c.indexCreatedCauses(part.VPC)
 	var found diag.Diagnostics
-	for _, line := range summary.MergeChanges(api.EffectOpens, uncovered, part.Reach.ClassesAfter) {
+	for _, line := range summary.MergeChanges(api.EffectOpens, uncovered, part.Reach.OpeningClasses) {
 		opened := line.First
 		problem := "the plan opens " + line.Summary()
 		if opened.Outside {

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // In a VPC with security groups, a plan compares a new guest with the guests that exist.
@@ -32,13 +33,13 @@ import (
 
 // buildComparedPolicies returns the policies from which a plan computes its traffic. Either may be nil.
 func (c Change) buildComparedPolicies(ctx context.Context) (before, after *reach.Policy, err error) {
-	furtherCreated, unused := c.classifyNewMembers()
+	furtherCreated, unused := c.classifyNewAddresses()
 
 	// A deleted member is a new member of the reverse change. The new policy keeps it, so that nothing closes.
 	reversed := c
 	reversed.Before = c.After
 	reversed.After = c.Before
-	furtherDeleted, _ := reversed.classifyNewMembers()
+	furtherDeleted, _ := reversed.classifyNewAddresses()
 
 	// A changed attachment is needed even without groups, to distinguish leaving them from releasing its addresses.
 	attachments := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
@@ -58,43 +59,47 @@ func (c Change) buildComparedPolicies(ctx context.Context) (before, after *reach
 	return before.WithoutFreeAddresses(iputil.SetOf(unused)), after, nil
 }
 
-// classifyNewMembers examines the members of security groups that the change creates. further has those
-// whose class already had a guest, with only the fields that they have in common with such a guest. unused has
-// the addresses of the others.
+// classifyNewAddresses examines the addresses that members of security groups get. further has the new members
+// whose class already had a guest, with only the fields and IP families that they have in common with such a guest.
+// unused has all other new addresses.
 //
 // Both leave out an address that a member takes over from another guest. The plan compares those two guests.
-func (c Change) classifyNewMembers() (further []*model.Resource, unused []netip.Prefix) {
-	created := slices.DeleteFunc(c.listCreated(), func(r *model.Resource) bool {
-		return r.Kind != model.KindAttachment || r.Scope() != c.VPC || !isMember(r)
-	})
-	if len(created) == 0 {
-		return nil, nil
+func (c Change) classifyNewAddresses() (further []*model.Resource, unused []netip.Prefix) {
+	type classFamily struct {
+		class  api.Endpoint
+		family traffic.Family
 	}
-
-	hasGuest := map[api.Endpoint]bool{}
+	hasGuest := map[classFamily]bool{}
 	for _, r := range listMembers(c.Before, c.VPC) {
-		if attachmentSpec(r).IsEnabled() {
-			hasGuest[classOf(r)] = true
+		for _, a := range attachmentSpec(r).Addresses {
+			if attachmentSpec(r).IsEnabled() {
+				hasGuest[classFamily{classOf(r), iputil.FamilyOf(a)}] = true
+			}
 		}
 	}
 
 	previous := c.listPreviousAddresses()
-	for _, r := range created {
+	for _, r := range getExisting(c.After, c.Changed) {
+		if r.Kind != model.KindAttachment || r.Scope() != c.VPC || !isMember(r) {
+			continue
+		}
 		spec := attachmentSpec(r)
-		addresses := slices.DeleteFunc(slices.Clone(spec.Addresses), previous.Contains)
+		isCreated := c.Before.Get(r.ID()) == nil
 		subnets := listTierPrefixes(c.Before, r)
-		isInNewSubnet := slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !iputil.ContainsAddr(subnets, a) })
 
-		if !hasGuest[classOf(r)] || isInNewSubnet {
-			unused = append(unused, iputil.HostPrefixes(addresses)...)
-		} else if len(addresses) > 0 {
-			// Anything else that the guest can do, such as sending from allowedAddresses, remains a difference.
-			further = append(further, r.WithSpec(&model.AttachmentSpec{
-				Tier:           spec.Tier,
-				Addresses:      addresses,
-				SecurityGroups: spec.SecurityGroups,
-				Enabled:        spec.Enabled,
-			}))
+		// Anything else that the guest can do, such as sending from allowedAddresses, remains a difference.
+		common := &model.AttachmentSpec{Tier: spec.Tier, SecurityGroups: spec.SecurityGroups, Enabled: spec.Enabled}
+		for _, a := range spec.Addresses {
+			switch {
+			case previous.Contains(a):
+			case isCreated && hasGuest[classFamily{classOf(r), iputil.FamilyOf(a)}] && iputil.ContainsAddr(subnets, a):
+				common.Addresses = append(common.Addresses, a)
+			default:
+				unused = append(unused, iputil.HostPrefix(a))
+			}
+		}
+		if len(common.Addresses) > 0 {
+			further = append(further, r.WithSpec(common))
 		}
 	}
 	return further, unused
@@ -157,10 +162,11 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 		return false
 	}
 	guest := c.After.Get(id)
-	if guest == nil || isMember(guest) || c.Before.Get(id) != nil {
+	if guest == nil || isMember(guest) || !model.HasSecurityGroups(model.Unguarded(c.After), c.VPC) {
 		return false
 	}
-	if !model.HasSecurityGroups(model.Unguarded(c.Before), c.VPC) {
+	// A running member that leaves its groups is compared with itself. A disabled one has no traffic to compare.
+	if old := c.Before.Get(id); old != nil && (!isMember(old) || attachmentSpec(old).IsEnabled()) {
 		return false
 	}
 
@@ -168,31 +174,38 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 	return unfiltered == 0
 }
 
-// WarnAboutUnfilteredGuests warns if a tier whose guests all have security groups gets a guest without groups,
+// WarnAboutUnfilteredGuests warns if a tier whose other guests all have security groups gets guests without groups,
 // because securityGroups is easy to forget. It warns once for each tier. Its reads are no preconditions.
 func WarnAboutUnfilteredGuests(c Change) (warnings diag.Diagnostics) {
-	guests := map[model.ID][]string{} // by tier
+	names := map[model.ID][]string{} // of the guests that are new or leave their groups, by tier
 	var firstGuests []*model.Resource
 	for _, r := range getExisting(c.After, c.Changed) {
 		if r.Kind != model.KindAttachment || c.isInPeer(r.ID()) || isMember(r) {
 			continue
 		}
+		if old := c.Before.Get(r.ID()); old != nil && !isMember(old) {
+			continue
+		}
 		tier := tierOf(r)
-		if guests[tier] == nil {
+		if names[tier] == nil {
 			firstGuests = append(firstGuests, r)
 		}
-		guests[tier] = append(guests[tier], r.Metadata.Name)
+		names[tier] = append(names[tier], r.Metadata.Name)
 	}
 
 	for _, r := range firstGuests {
 		tier := tierOf(r)
-		if members, unfiltered := countGuests(model.Unguarded(c.Before), tier); members == 0 || unfiltered > 0 {
-			continue
+		membersBefore, unfilteredBefore := countGuests(model.Unguarded(c.Before), tier)
+		members, unfiltered := countGuests(model.Unguarded(c.After), tier)
+
+		hadGuests := membersBefore+unfilteredBefore > 0 // a tier that one change fills may mix both kinds on purpose
+		usesGroups := membersBefore+members > 0
+		if hadGuests && usesGroups && unfiltered == len(names[tier]) {
+			problem := fmt.Sprintf("no group filters %s, although all other guests of tier %s have security groups",
+				diag.Abbreviate(names[tier]), tier.Name)
+			warnings = append(warnings, r.FieldWarning("spec.securityGroups", problem,
+				"list the security groups, unless the tier's ACL alone is meant to protect this guest"))
 		}
-		problem := fmt.Sprintf("until now all guests of tier %s had security groups, but no group filters %s", tier.Name,
-			diag.Abbreviate(guests[tier]))
-		warnings = append(warnings, r.FieldWarning("spec.securityGroups", problem,
-			"list the security groups, unless the tier's ACL alone is meant to protect this guest"))
 	}
 	return warnings
 }

@@ -103,7 +103,7 @@ func TestFirstGuestWithoutGroupsOpensItsTrafficAndGetsAWarning(t *testing.T) {
 	require.Equal(t, "Attachment shop/db-2", checkOpenings(t, c)[0].Resource)
 	warnings := analysis.WarnAboutUnfilteredGuests(c)
 	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0].Problem, "all guests of tier data had security groups, but no group filters db-2, db-3")
+	require.Contains(t, warnings[0].Problem, "no group filters db-2, db-3, although all other guests of tier data have")
 
 	c, _ = newChange(t, routedGroups()+forgotten, unfilteredGuest("db-3", "data", "10.0.2.13"))
 	require.False(t, c.AffectsReach(), "it is like db-2")
@@ -231,4 +231,55 @@ func TestReachSelectsTheMembersOfAGroup(t *testing.T) {
 
 	_, err := query("group/missing")
 	require.ErrorContains(t, err, "SecurityGroup shop/missing not found")
+}
+
+func TestFirstIPv6AddressOfAClassOpensItsTraffic(t *testing.T) {
+	stored := strings.NewReplacer("10.0.0.0/16", "10.0.0.0/16, 'fd00::/48'", "10.0.1.0/24", "10.0.1.0/24, 'fd00:0:0:1::/64'").Replace(groupsOnly())
+	for _, put := range []string{
+		member("app-2", "app", "10.0.1.12, 'fd00:0:0:1::12'", "app"),
+		member("app-1", "app", "10.0.1.11, 'fd00:0:0:1::12'", "app"),
+	} {
+		diff := diffAsClient(t, stored, put)
+		require.Contains(t, listOpened(diff), "outside -> group/app ipv6 tcp 8080", put)
+		require.Empty(t, diff.Closes, put)
+	}
+}
+
+func TestMemberWithAnotherAddressOpensWhatItCloses(t *testing.T) {
+	text := diffAsClient(t, groupsOnly(), member("db-1", "data", "10.0.2.19", "db")).String()
+	require.Contains(t, text, "+ group/app -> data[db] tcp 5432 to 10.0.2.19")
+	require.Contains(t, text, "- group/app -> data[db] tcp 5432 to 10.0.2.11")
+	require.NotContains(t, text, "- outside")
+}
+
+func TestGuestWithoutGroupsIsNoticedWhileGroupsAreIntroduced(t *testing.T) {
+	tiers, _, _ := strings.Cut(groupsOnly(), "---\n{apiVersion: ovn-vpc/v1, kind: SecurityGroup")
+	put := strings.TrimPrefix(groupsOnly(), tiers) + unfilteredGuest("db-2", "data", "10.0.2.12")
+	require.Contains(t, listOpened(diffAsClient(t, tiers, put)), "outside -> data[no groups] all")
+
+	c, _ := newChange(t, tiers+unfilteredGuest("db-1", "data", "10.0.2.11"), put)
+	require.Len(t, analysis.WarnAboutUnfilteredGuests(c), 1)
+}
+
+func TestReplacedMemberDoesNotCloseTheTrafficOfItsGroup(t *testing.T) {
+	before := model.NewGraph(loadSpec(t, groupsOnly()).Resources...)
+	after := before.Clone()
+	old := model.ID{Kind: model.KindAttachment, VPC: "shop", Name: "db-1"}
+	replacement := loadSpec(t, member("db-2", "app", "10.0.1.12", "db")).Resources[0]
+	after.Delete(old)
+	after.Put(replacement)
+
+	diff, _ := analysis.DiffReach(t.Context(), analysis.Change{VPC: "shop", Before: before, After: after, Changed: []model.ID{old, replacement.ID()}})
+	require.Contains(t, diff.String(), "+ group/app -> group/db tcp 5432")
+	require.Contains(t, diff.String(), "- group/app -> data[db] tcp 5432")
+}
+
+func TestExposureNamesAGroupOnlyIfAllMembersAreExposed(t *testing.T) {
+	stored := groupsOnly() + externalNetwork("public", "203.0.113.0/24") +
+		document("Gateway", "shop", "public", "network: public, addresses: [203.0.113.10]")
+	floatingIP := document("FloatingIP", "shop", "f", "gateway: public, network: public, address: 203.0.113.21, attachment: app-1")
+
+	require.Contains(t, diffAsClient(t, stored, floatingIP).Exposure.String(), "+ outside -> group/app tcp 8080 via FloatingIP f")
+	stored += member("app-2", "app", "10.0.1.12", "app")
+	require.Contains(t, diffAsClient(t, stored, floatingIP).Exposure.String(), "+ outside -> app[app] tcp 8080 via FloatingIP f")
 }

@@ -46,7 +46,7 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, api.WaitNone, api.WaitSB, api.WaitHV)
 	addEnum(m, api.DriftMissing, api.DriftChanged, api.DriftOrphan, api.DriftUnreadable, api.DriftUnmanaged)
 	addEnum(m, api.EffectOpens, api.EffectCloses, api.EffectReplies)
-	addEnum(m, api.EndpointTier, api.EndpointAttachment, api.EndpointOutside, api.EndpointAddress, api.EndpointPeer)
+	addEnum(m, api.EndpointTier, api.EndpointAttachment, api.EndpointOutside, api.EndpointAddress, api.EndpointPeer, api.EndpointGroup)
 	addEnum(m, api.OperationApply, api.OperationEdit, api.OperationDelete, api.OperationRollback, api.OperationExpiry)
 	addEnum(m, api.OutcomeDelivered, api.OutcomeForwarded, api.OutcomeAnswered, api.OutcomeDropped, api.OutcomeRejected,
 		api.OutcomeNoRoute, api.OutcomeNoHost)

@@ -18,9 +18,10 @@ type Difference struct {
 	Lines    []ChangeLine       `json:"lines,omitempty" doc:"opens, closes and replies for people to read: merged, with the most dangerous first, and without the entries that have newGuestsOnly. Not covered by the compatibility promise: it can change in any release."`
 	Notes    []string           `json:"notes,omitempty" doc:"Remarks on the result. For example, they name the Routes with tiers that restrict opened traffic."`
 
-	// ClassesBefore and ClassesAfter list the classes that can have closed and opened traffic. A server does not send them.
-	ClassesBefore []Class `json:"-"`
-	ClassesAfter  []Class `json:"-"`
+	// ClosingClasses and OpeningClasses list the classes that a line about closed or opened traffic must hold for, to
+	// name their tier or group. A server does not send them.
+	ClosingClasses []Class `json:"-"`
+	OpeningClasses []Class `json:"-"`
 }
 
 // Empty reports whether reachability and exposure are unchanged.

@@ -35,7 +35,7 @@ type ChangeLine struct {
 	Effect  Effect     `json:"effect" doc:"What happens to the traffic."`
 	From    []string   `json:"from" doc:"The sources, such as outside, app, group/web, app[admin+web], app[no groups] or peer/ops."`
 	To      []string   `json:"to" doc:"The destinations, named like the sources."`
-	Traffic string     `json:"traffic" doc:"Protocols and ports, followed by the addresses and the way if only some are affected."`
+	Traffic string     `json:"trafficText" doc:"Protocols and ports, followed by the addresses and the way if only some are affected."`
 	By      []Decision `json:"by,omitempty" doc:"The deciding rules. The security group * means that the group differs from guest to guest."`
 	Replies string     `json:"replies,omitempty" doc:"What happens to the replies, if that changes or if some are dropped."`
 	Outside bool       `json:"outside,omitempty" doc:"True if one end is outside the VPC."`

@@ -64,7 +64,7 @@ func (e Endpoint) Contains(other Endpoint) bool {
 // Class is a part of a tier: the attachments that have exactly the same security groups, or else all other addresses.
 type Class struct {
 	Endpoint Endpoint `json:"endpoint" doc:"The tier and the security groups."`
-	Single   bool     `json:"single,omitempty" doc:"True if the class has security groups and exactly one enabled attachment, so that it has no traffic to itself."`
+	Members  int      `json:"members,omitempty" doc:"The number of enabled attachments. Absent for the class without security groups."`
 }
 
 // ParseEndpoint parses outside, an IP address, tier/NAME, TIER[GROUP+GROUP], attachment/NAME, group/NAME,

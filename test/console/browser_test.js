@@ -411,7 +411,7 @@ scenario("a long plan hides neither traffic from outside nor what closes", "#/pl
   const outside = { kind: "outside" };
   const tiers = Array.from({ length: 110 }, (_, i) => ({ kind: "tier", name: `t${i}` }));
   const inbound = tiers.map((to) => ({ from: outside, to, traffic: "all", parts: [] }));
-  const line = (effect, from, to) => ({ effect, from: [from], to: [to], traffic: "all", outside: from === "outside" });
+  const line = (effect, from, to) => ({ effect, from: [from], to: [to], trafficText: "all" });
   const fromOutside = tiers.map(({ name }) => line("opens", "outside", name));
   const inside = tiers.slice(0, 5).map(({ name }) => line("opens", name, "db"));
   const exposure = { lines: [...fromOutside, line("closes", "outside", "old")] };

@@ -92,20 +92,21 @@ func (e *edit) mayOverstate(a netip.Addr) bool {
 }
 
 // isComparedByClass reports whether a plan compares an address with other guests, and not with what the address
-// could do before. That is so for a new or deleted member, and for the first guest of a tier without groups.
+// could do before. That is so for a deleted member, the new addresses of a member, and the first guest of a tier without groups.
 func (e *edit) isComparedByClass(a netip.Addr) bool {
 	before := e.before.actual
 	after := e.after.actual
 	for _, g := range slices.Concat(before.Guests, after.Guests) {
 		isCreated := before.Guest(g.Name) == nil
 		isDeleted := after.Guest(g.Name) == nil
-		if len(g.Groups) > 0 && (isCreated || isDeleted) && slices.Contains(g.Addresses, a) {
+		isNewAddress := !isDeleted && (isCreated || !slices.Contains(before.Guest(g.Name).Addresses, a))
+		if len(g.Groups) > 0 && (isNewAddress || isDeleted) && slices.Contains(g.Addresses, a) {
 			return true
 		}
 
 		isSibling := func(other *oracle.Guest) bool { return classOf(other) == classOf(g) }
-		isFirstUnfiltered := len(g.Groups) == 0 && isCreated && !slices.ContainsFunc(before.Guests, isSibling)
-		if isFirstUnfiltered && after.FindTier(a) == g.Tier && model.HasSecurityGroups(e.before.graph, before.Name) {
+		isFirstUnfiltered := len(g.Groups) == 0 && (isCreated || !before.Guest(g.Name).Enabled) && !slices.ContainsFunc(before.Guests, isSibling)
+		if isFirstUnfiltered && after.FindTier(a) == g.Tier && model.HasSecurityGroups(e.after.graph, after.Name) {
 			return true
 		}
 	}

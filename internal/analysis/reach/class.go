@@ -78,6 +78,7 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 				enabled = append(enabled, g.name)
 			}
 		}
+		class.guest.members = len(enabled)
 		if len(enabled) == 1 {
 			class.guest.attachment = enabled[0]
 		}
@@ -135,22 +136,25 @@ func expandTiers(endpoints []*endpoint) (expanded []*endpoint) {
 }
 
 // describeClasses returns the classes among some endpoints, except for those whose members are all disabled.
-// Several endpoints may be parts of one class.
+// Several endpoints may be parts of one class, whose members are then not counted.
 func describeClasses(endpoints []*endpoint) (classes []api.Class) {
 	indexes := map[api.Endpoint]int{}
 	for _, e := range endpoints {
-		hasAddresses := !iputil.IsEmpty(e.srcAddrs.addrs) || !iputil.IsEmpty(e.dstAddrs.addrs)
-		if e.label.Kind != api.EndpointTier || !hasAddresses {
+		if e.label.Kind != api.EndpointTier || !e.hasAddresses() {
 			continue
 		}
 		if i, isKnown := indexes[e.label]; isKnown {
-			classes[i].Single = false
+			classes[i].Members = 0
 			continue
 		}
 		indexes[e.label] = len(classes)
-		classes = append(classes, api.Class{Endpoint: e.label, Single: e.label.Groups != "" && e.guest.attachment != ""})
+		classes = append(classes, api.Class{Endpoint: e.label, Members: e.guest.members})
 	}
 	return classes
+}
+
+func (e *endpoint) hasAddresses() bool {
+	return !iputil.IsEmpty(e.srcAddrs.addrs) || !iputil.IsEmpty(e.dstAddrs.addrs)
 }
 
 // WithoutFreeAddresses returns a copy of the policy in which some addresses do not exist, as far as they belong to

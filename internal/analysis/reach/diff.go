@@ -125,26 +125,30 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return isTakenByResolver(c.Packets, before, after) })
 	d.result.Opens = append(d.result.Opens, after.listNewForwarding(before)...)
 	d.result.Closes = append(d.result.Closes, before.listNewForwarding(after)...)
-	d.result.ClassesBefore, d.result.ClassesAfter = listComparedClasses(sources)
+	d.result.ClosingClasses, d.result.OpeningClasses = listComparedClasses(sources)
 	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
 	return d.result, nil
 }
 
-// listComparedClasses returns the classes that can have closed traffic, and those that can have opened traffic.
-// Addresses that move to another class count for their new class in both lists, as they do in the changes.
-func listComparedClasses(versions []*endpointVersions) (before, after []api.Class) {
-	var old, current []*endpoint
+// listComparedClasses returns the classes that a line about closed traffic must hold for, and those for opened traffic.
+//
+// The former include the classes that are new. Suppose that a member of "db" in one tier replaces the member in
+// another. The traffic of the old guest closes, but "- app -> group/db" would read as if app lost the database.
+func listComparedClasses(versions []*endpointVersions) (closing, opening []api.Class) {
+	var all, current []*endpoint
 	for _, v := range versions {
-		if v.before != nil {
-			relabeled := *v.before
-			relabeled.label = v.latest().label
-			old = append(old, &relabeled)
-		}
 		if v.after != nil {
 			current = append(current, v.after)
 		}
+
+		keepsName := v.before != nil && v.before.label == v.latest().label
+		if keepsName && v.before.hasAddresses() {
+			all = append(all, v.before)
+		} else {
+			all = append(all, v.latest())
+		}
 	}
-	return describeClasses(old), describeClasses(current)
+	return describeClasses(all), describeClasses(current)
 }
 
 // staysInGuest reports whether all sources and destinations of a change are the addresses of one member. p may be nil.

@@ -68,6 +68,7 @@ type guestEndpoint struct {
 	nextHop    string        // name of the attachment, if the endpoint is a single routed or virtual address
 	linkLocal  bool          // the addresses are valid only inside the tier; see forgery.go
 	assigned   *netipx.IPSet // the own addresses of the enabled attachments; set for the classes of a tier
+	members    int           // the number of enabled attachments; set for a class with security groups
 	forgers    []string      // the names of the enabled attachments without port security
 	isVacant   bool          // the address has no enabled attachment, so only the next hop of a tier route gets its packets
 	usage      tierUsage     // set for the first class of a tier

@@ -32,13 +32,13 @@ func AddLines(d *api.Difference) (omitted []Line) {
 	}
 
 	d.Exposure.Lines = keep(
-		MergeChanges(api.EffectOpens, asChanges(d.Exposure.Opens), d.ClassesAfter),
-		MergeChanges(api.EffectCloses, asChanges(d.Exposure.Closes), d.ClassesBefore),
+		MergeChanges(api.EffectOpens, asChanges(d.Exposure.Opens), d.OpeningClasses),
+		MergeChanges(api.EffectCloses, asChanges(d.Exposure.Closes), d.ClosingClasses),
 	)
 	d.Lines = keep(
-		MergeChanges(api.EffectOpens, omitCoveredForgeries(d.Opens), d.ClassesAfter),
-		MergeChanges(api.EffectCloses, d.Closes, d.ClassesBefore),
-		MergeChanges(api.EffectReplies, d.Replies, d.ClassesAfter),
+		MergeChanges(api.EffectOpens, omitCoveredForgeries(d.Opens), d.OpeningClasses),
+		MergeChanges(api.EffectCloses, d.Closes, d.ClosingClasses),
+		MergeChanges(api.EffectReplies, d.Replies, d.OpeningClasses),
 	)
 	return omitted
 }
@@ -58,6 +58,7 @@ func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Cl
 		entries[i] = newChangeEntry(c)
 		entries[i].index = i
 	}
+	markPartlyExposedClasses(entries, changes, classes)
 
 	for _, b := range merge(entries, classes) {
 		first := changes[b.entries[0].index]
@@ -110,10 +111,6 @@ func newChangeEntry(c api.ReachChange) entry {
 	case c.Via == api.ViaResolver: // the source is the whole tier
 		e.facts.from.naming = namedByLabel
 	case c.Exposure != nil:
-		if c.Exposure.Attachment != "" { // the entrance names the guests, which need not be a whole class
-			e.to.Groups = ""
-			e.facts.to.naming = namedByLabel
-		}
 		if len(c.ToEndpoint.ListGroups()) > 1 { // an exposure has only the default of the first group, which may be blameless
 			e.by = generalize(e.by)
 		}
@@ -122,6 +119,36 @@ func newChangeEntry(c api.ReachChange) entry {
 
 	e.facts.traffic = c.DescribeTraffic()
 	return e
+}
+
+// markPartlyExposedClasses keeps a line from naming a group, if only some of its members are backends or have a floating IP.
+func markPartlyExposedClasses(entries []entry, changes []api.ReachChange, classes []api.Class) {
+	type key struct {
+		line  lineKey
+		class api.Endpoint
+	}
+	keys := map[int]key{} // by the index of the entry
+	exposed := map[key]map[string]bool{}
+	for i, e := range entries {
+		if exposure := changes[i].Exposure; exposure != nil && exposure.Attachment != "" {
+			k := key{e.key(), e.to}
+			keys[i] = k
+			if exposed[k] == nil {
+				exposed[k] = map[string]bool{}
+			}
+			exposed[k][exposure.Attachment] = true
+		}
+	}
+
+	members := map[api.Endpoint]int{}
+	for _, class := range classes {
+		members[class.Endpoint] = class.Members
+	}
+	for i, k := range keys {
+		if len(exposed[k]) != members[k.class] {
+			entries[i].facts.to.naming = namedByTier
+		}
+	}
 }
 
 // omitAllowingDefaults returns the decisions that are worth naming. A default that allows the traffic is not

@@ -14,7 +14,7 @@ type naming int
 const (
 	// namedByTierOrGroup uses the name of a tier or of a security group, if the line holds for all of its classes.
 	namedByTierOrGroup naming = iota
-	// namedByTier is for a line that lists addresses. It does not hold for every member of a group.
+	// namedByTier is for a line that lists addresses or backends. It does not hold for every member of a group.
 	namedByTier
 	// namedByLabel lists the endpoints as they are, because they are not classes.
 	namedByLabel
@@ -37,7 +37,7 @@ type classIndex struct {
 func newClassIndex(classes []api.Class) *classIndex {
 	index := &classIndex{members: map[api.Endpoint][]api.Endpoint{}, isSingle: endpointSet{}}
 	for _, class := range classes {
-		index.isSingle[class.Endpoint] = class.Single
+		index.isSingle[class.Endpoint] = class.Members == 1
 		for _, name := range listTierAndGroups(class.Endpoint) {
 			index.members[name] = append(index.members[name], class.Endpoint)
 		}

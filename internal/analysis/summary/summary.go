@@ -62,16 +62,22 @@ func newSide(e api.Endpoint, isPartial bool) side {
 	return side{kind: e.Kind, naming: namedByTierOrGroup}
 }
 
+// lineKey is equal for the entries that may share a line.
+type lineKey struct {
+	facts
+	rules string
+}
+
+func (e entry) key() lineKey {
+	return lineKey{e.facts, fmt.Sprintf("%#v", generalize(e.by))} // the usual text of a decision omits some fields
+}
+
 // merge divides entries into blocks, and names their ends. The blocks are in the order of their first entries.
 func merge(entries []entry, classes []api.Class) []block {
-	type key struct {
-		facts
-		rules string
-	}
-	similar := map[key][]entry{}
+	similar := map[lineKey][]entry{}
 	for _, e := range entries {
-		k := key{e.facts, fmt.Sprintf("%#v", generalize(e.by))} // the usual text omits some fields
-		similar[k] = append(similar[k], e)
+		key := e.key()
+		similar[key] = append(similar[key], e)
 	}
 
 	index := newClassIndex(classes)

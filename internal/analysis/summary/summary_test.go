@@ -24,7 +24,11 @@ func parseClasses(t *testing.T, texts ...string) (classes []api.Class) {
 		}
 		e, err := api.ParseEndpoint("tier/" + text)
 		require.NoError(t, err)
-		classes = append(classes, api.Class{Endpoint: e, Single: isSingle})
+		class := api.Class{Endpoint: e}
+		if isSingle {
+			class.Members = 1
+		}
+		classes = append(classes, class)
 	}
 	return classes
 }
@@ -35,7 +39,7 @@ func connect(t *testing.T, classes []api.Class, text string, by ...api.Decision)
 	require.NoError(t, err)
 	for _, from := range selectClasses(classes, o.From) {
 		for _, to := range selectClasses(classes, o.To) {
-			if from != to || !from.Single {
+			if from != to || from.Members != 1 {
 				changes = append(changes, api.ReachChange{FromEndpoint: from.Endpoint, ToEndpoint: to.Endpoint, Traffic: o.Traffic.String(), By: by})
 			}
 		}
@@ -140,7 +144,7 @@ func TestExposureNamesEachEntranceOnce(t *testing.T) {
 	other := to("b")
 	other.Tier = "app"
 	other.Groups = "admin"
-	require.Equal(t, line("app, web", www("a, b")), describe(to("a"), other))
+	require.Equal(t, line("app[admin], web", www("a, b")), describe(to("a"), other))
 
 	other = to("b")
 	other.Traffic = "tcp 81"

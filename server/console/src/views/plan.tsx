@@ -195,7 +195,7 @@ function ChangeLines({ lines }: { lines: Line[] }) {
             {line.forged && <div className="warning">can forge any address: port security is off</div>}
           </td>
           <td>{line.to.join(", ")}</td>
-          <td>{formatTraffic(line)}</td>
+          <td>{formatTraffic({ traffic: line.trafficText, replies: line.replies })}</td>
           <td>
             <Decisions decisions={line.by ?? []} />
           </td>

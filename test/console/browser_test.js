@@ -350,7 +350,7 @@ scenario("plan shows errors by line, then changes and openings", "#/plan", async
   await page.getByRole("button", { name: "Preview" }).click();
   await see(row(page, "ACL shop/web"), "[8443]");
   await see(row(page, "opens").filter({ hasText: "outside" }), "tcp 8443");
-  await see(row(page, "closes"), "Load balancer www");
+  await see(row(page, "closes"), "LoadBalancer www");
   assert.equal(await section(page, "Result").getByRole("heading").first().innerText(), "Exposure of VPC shop");
   assert.equal(cli("export"), before);
 });
@@ -396,7 +396,7 @@ scenario("a note replaces the addresses of a tier that no guest has", "#/plan", 
     await link(page, "outside to data[db]: none").waitFor();
     apply([inVPC("Attachment", "plain", { tier: "data" })]);
     await link(page, "outside to data: all").waitFor();
-    await page.getByText(note).waitFor({ state: "detached" });
+    await link(page, "outside to app: all").waitFor({ state: "detached" }); // all guests of app still have groups
 
     await link(page, "Resources").click();
     await link(row(section(page, "Expectations"), "group/db"), "private").click();

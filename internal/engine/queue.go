@@ -58,7 +58,7 @@ func (q *queues) submit(ctx context.Context, e *Engine, edit Edit) editOutcome {
 	q.mu.Unlock()
 	switch batchSize {
 	case 0:
-		return editOutcome{err: fmt.Errorf("waiting for other changes to the VPC: %w", ctx.Err())}
+		return editOutcome{err: reportUnchanged(ctx, fmt.Errorf("waiting for other changes to the VPC: %w", ctx.Err()))}
 	case 1: // the worker stops with the context, and knows the outcome
 		return <-queued.done
 	}

@@ -123,3 +123,11 @@ type FormatError struct {
 
 func (e *FormatError) Error() string { return e.Err.Error() }
 func (e *FormatError) Unwrap() error { return e.Err }
+
+// TimeoutError reports that a change ran out of time, and that no part of it was committed.
+type TimeoutError struct {
+	Err error // matches context.DeadlineExceeded
+}
+
+func (e *TimeoutError) Error() string { return "nothing was changed: " + e.Err.Error() }
+func (e *TimeoutError) Unwrap() error { return e.Err }

@@ -50,6 +50,7 @@ const (
 	ProblemUnavailable      = ProblemPrefix + "unavailable"            // 503: the database is unreachable
 	ProblemRejected         = ProblemPrefix + "rejected"               // 503: the database is read-only or full
 	ProblemTimeout          = ProblemPrefix + "timeout"                // 504: a write may have been committed
+	ProblemNotCommitted     = ProblemPrefix + "not-committed"          // 504: see TimeoutError
 )
 
 // ConflictProblems returns the problem type of each ConflictReason.

@@ -34,3 +34,14 @@ func TestOnlyWritesTimeOutWithUnknownOutcome(t *testing.T) {
 		require.NotRegexp(t, "commit|change", err.Error(), name)
 	}
 }
+
+func TestTimeoutBeforeTheCommitHasAKnownOutcome(t *testing.T) {
+	c := newStubClient(t, Options{}, func(w http.ResponseWriter, _ *http.Request) {
+		writeResponse(w, http.StatusGatewayTimeout, `{"type":"`+api.ProblemNotCommitted+`"}`)
+	})
+	for name, call := range methodCalls() {
+		err := call.do(testContext(t), c)
+		require.ErrorContains(t, err, "504", name)
+		require.NotErrorAs(t, err, new(*UnknownOutcomeError), name)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -57,23 +58,27 @@ func isTerminal(stream any) bool {
 
 // runWithTimeout is like runOffline, but resolves the connection settings before it calls fn.
 func (a *app) runWithTimeout(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
-	return a.runOffline(func(ctx context.Context, args []string) error {
-		if err := a.resolveConnection(roleClient); err != nil {
-			return err
-		}
-		return fn(ctx, args)
-	})
+	return a.runPrepared(func() error { return a.resolveConnection(roleClient) }, fn)
 }
 
 // runOffline returns a RunE function that validates the common flags and then calls fn with a
 // context from withTimeout. On a terminal, it shows the progress of a slow command. It does not read
 // the configuration file, so that a broken one stops only the commands that connect.
 func (a *app) runOffline(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
+	return a.runPrepared(func() error { return nil }, fn)
+}
+
+// runPrepared implements runWithTimeout and runOffline. It calls prepare before the time limit starts.
+func (a *app) runPrepared(prepare func() error, fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.started, a.commandPath = true, cmd.CommandPath()
 		if err := cmp.Or(a.flags.validate(), rejectEmptyFlags(cmd)); err != nil {
 			return err
 		}
+		if err := prepare(); err != nil {
+			return err
+		}
+
 		wait := cmd.Flags().Lookup("wait")
 		a.awaitsChassis = wait != nil && wait.Value.String() == string(api.WaitHV)
 		a.status.start(a.commandPath)
@@ -84,6 +89,10 @@ func (a *app) runOffline(fn func(ctx context.Context, args []string) error) func
 	}
 }
 
+// serverGrace lets a server's limit of 30 seconds expire before the default of --timeout. Only the
+// server knows whether a change that has timed out was committed.
+const serverGrace = 5 * time.Second
+
 // withTimeout returns a context that expires after --timeout, and whose progress appears in the status
 // line. Unless the user has set the flag, the limit starts again with each step of progress.
 func (a *app) withTimeout(parent context.Context) (context.Context, context.CancelFunc) {
@@ -91,7 +100,12 @@ func (a *app) withTimeout(parent context.Context) (context.Context, context.Canc
 	if a.flags.isSet("timeout") {
 		return context.WithTimeout(parent, a.flags.timeout)
 	}
-	ctx, cancel := progress.WithTimeout(parent, a.flags.timeout)
+
+	timeout := a.flags.timeout
+	if a.flags.server != "" {
+		timeout += serverGrace
+	}
+	ctx, cancel := progress.WithTimeout(parent, timeout)
 	return progress.WithObserver(ctx, func(string) { ctx.Restart() }), cancel
 }
 

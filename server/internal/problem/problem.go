@@ -46,6 +46,7 @@ const (
 	Unavailable      Kind = api.ProblemUnavailable
 	Rejected         Kind = api.ProblemRejected
 	Timeout          Kind = api.ProblemTimeout
+	NotCommitted     Kind = api.ProblemNotCommitted
 	TooManyRequests  Kind = api.ProblemTooManyRequests
 	TooManyWatches   Kind = api.ProblemTooManyWatches
 )
@@ -107,6 +108,8 @@ func (k Kind) statusAndTitle() (status int, title string) {
 		return http.StatusServiceUnavailable, "Database rejected the change"
 	case Timeout:
 		return http.StatusGatewayTimeout, "Timed out with unknown outcome"
+	case NotCommitted:
+		return http.StatusGatewayTimeout, "Timed out before the commit"
 	case TooManyRequests:
 		return http.StatusTooManyRequests, "Too many requests"
 	case TooManyWatches:
@@ -160,6 +163,8 @@ func FromError(err error) *api.Problem {
 		return New(StorageFormat, "%s", err)
 	case hasType[*nbdb.RejectedError](err):
 		return New(Rejected, "%s", err)
+	case hasType[*api.TimeoutError](err): // whichever step noticed the deadline, also a read from the database
+		return New(NotCommitted, "%s", err)
 	case hasType[*nbdb.UnreachableError](err), hasType[*api.UninitializedError](err):
 		return New(Unavailable, "%s", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -24,6 +25,13 @@ func TestUnknownOutcomeIsNeverReportedAsARejection(t *testing.T) {
 		require.NotEqual(t, http.StatusGatewayTimeout, FromError(rejection).Status)
 		require.Equal(t, http.StatusGatewayTimeout, FromError(fmt.Errorf("%w; retry failed: %w", unknown, rejection)).Status)
 	}
+}
+
+func TestTimeoutBeforeTheCommitDoesNotBlameTheDatabase(t *testing.T) {
+	p := FromError(&api.TimeoutError{Err: &nbdb.UnreachableError{Err: context.DeadlineExceeded}})
+	require.Equal(t, api.ProblemNotCommitted, p.Type)
+	require.Equal(t, http.StatusGatewayTimeout, p.Status)
+	require.Contains(t, p.Detail, "nothing was changed")
 }
 
 func TestUninitializedDatabaseIsUnavailable(t *testing.T) {

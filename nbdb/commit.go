@@ -21,7 +21,7 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 	if t.Empty() && !bump {
 		return 0, nil
 	}
-	var labels []string
+	var labels []label
 	results, sent, err := c.transact(ctx, func(s *schema) (ops []ovsdb.Operation, err error) {
 		ops, labels, err = buildOperations(s, t)
 		if t.Recompute {
@@ -39,7 +39,7 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 		return 0, err
 	}
 	if i := findFailure(results); i >= len(labels) {
-		return 0, classifyFailure(results[i], "")
+		return 0, classifyFailure(results[i], label{})
 	} else if i >= 0 {
 		return 0, classifyFailure(results[i], labels[i])
 	}
@@ -117,7 +117,7 @@ func (c *Client) waitForCfgChange(ctx context.Context, column string, value int)
 	case err != nil && !sent:
 		return err
 	case err == nil && results[0].Error != "" && results[0].Error != waitTimedOut:
-		return classifyFailure(results[0], "")
+		return classifyFailure(results[0], label{})
 	}
 	return nil // If the connection was lost, the next read reconnects.
 }

@@ -23,6 +23,7 @@ func (e *FeatureError) Error() string {
 // ConflictError reports a failed precondition. Nothing was written; plan again.
 type ConflictError struct {
 	What string // describes the precondition
+	Row  string // the name of its row, as in txn.Guard; empty if unknown
 }
 
 func (e *ConflictError) Error() string { return "concurrent change: " + e.What }
@@ -62,10 +63,11 @@ func formatRejection(kind, details, what string) string {
 const waitTimedOut = "timed out"
 
 // classifyFailure converts an OVSDB error (RFC 7047, 4.1.3; ovsdb-server(7)).
-func classifyFailure(r result, what string) error {
+func classifyFailure(r result, operation label) error {
+	what := operation.text
 	switch r.Error {
 	case waitTimedOut:
-		return &ConflictError{What: what}
+		return &ConflictError{What: what, Row: operation.row}
 	case "duplicate uuid":
 		return &ConflictError{What: what + " already exists"}
 	case "constraint violation", "referential integrity violation", "range error", "domain error":

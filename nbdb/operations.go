@@ -23,18 +23,24 @@ func (t target) String() string { return t.table + " " + cmp.Or(t.name, t.uuid) 
 
 func targetOf(c txn.RowChange) target { return target{rowID{c.Table, c.UUID}, cmp.Or(c.Key, c.Name)} }
 
+// label describes an operation in errors.
+type label struct {
+	text string
+	row  string // the name of the row
+}
+
 // builder converts a transaction to operations (RFC 7047, 5.2). It keeps its first error.
 type builder struct {
 	schema  *schema
 	ops     []ovsdb.Operation
-	labels  []string      // describes each operation in errors
+	labels  []label       // parallel to ops
 	mutates map[rowID]int // the index of each row's mutate operation
 	err     error
 }
 
 // buildOperations orders the operations as follows: preconditions, inserts and
 // updates, mutations, deletions.
-func buildOperations(s *schema, t txn.Transaction) (ops []ovsdb.Operation, labels []string, err error) {
+func buildOperations(s *schema, t txn.Transaction) (ops []ovsdb.Operation, labels []label, err error) {
 	b := &builder{schema: s, mutates: map[rowID]int{}}
 	for _, g := range t.Guards {
 		b.addMutation(target{rowID{g.Table, g.Row}, g.Name}, columnExternalIDs, ovsdb.MutateOperationInsert, g.Defaults)
@@ -86,7 +92,8 @@ func (b *builder) addOperation(t target, problem string, op ovsdb.Operation) {
 	} else {
 		op.Where = slices.Insert(op.Where, 0, ovsdb.NewCondition(columnUUID, ovsdb.ConditionEqual, ovsdb.UUID{GoUUID: t.uuid}))
 	}
-	b.ops, b.labels = append(b.ops, op), append(b.labels, t.String()+problem)
+	b.ops = append(b.ops, op)
+	b.labels = append(b.labels, label{text: t.String() + problem, row: t.name})
 }
 
 // addWait requires that the row exists and meets the conditions, or with

@@ -2,11 +2,11 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
@@ -47,8 +47,8 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 				op.uncertain = append(op.uncertain, s)
 				op.lostReply = err
 			}
-			if hasErrorType[*nbdb.ConflictError](err) && s.changesShared() {
-				op.needsPause[model.SharedScope] = true
+			if conflict, ok := errors.AsType[*nbdb.ConflictError](err); ok {
+				op.pauseAfterConflict(ctx, s, conflict)
 			}
 			op.recordFailure(steps[s.number:], err)
 			return err
@@ -56,9 +56,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 
 		op.nbCfg = nbCfg
 		op.recordCommit(s)
-		if s.changesShared() { // the other VPCs of a large apply must not prolong the pause
-			op.resumeOthers(ctx, model.SharedScope)
-		}
+		op.endPausesAfter(ctx, s)
 		progress.Report(ctx, "committed %d of %d transactions", s.number+1, len(steps))
 	}
 	op.final = p

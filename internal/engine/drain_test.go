@@ -291,7 +291,7 @@ func TestTenantsCannotStarveADrain(t *testing.T) {
 func TestFailedUplinkDoesNotWaitForAPause(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+pinned)
-	f.pause(model.SharedScope, f.Now().Add(30*time.Second))
+	f.pause(store.PauseOfAll(), f.Now().Add(30*time.Second))
 	require.True(t, f.tryWithoutWaiting(failingUplinks("a")))
 	f.requireOrder("shop/g", "b", "c", "a")
 }

@@ -77,8 +77,11 @@ func (db *hookedDB) Commit(ctx context.Context, t txn.Transaction, bump bool) (n
 
 // isPause reports whether a transaction only pauses or resumes other writers.
 func isPause(t txn.Transaction) bool {
-	const field = "paused-until"
-	return len(t.Entries) == 1 && (t.Entries[0].Set[field] != "" || slices.Contains(t.Entries[0].Remove, field))
+	if len(t.Entries) != 1 {
+		return false
+	}
+	isPauseField := func(field string) bool { return t.Entries[0].Set[field] != "" || slices.Contains(t.Entries[0].Remove, field) }
+	return isPauseField("paused-until") || isPauseField("peers-paused-until")
 }
 
 func (db *hookedDB) Select(ctx context.Context, queries ...nbdb.Query) ([][]nbdb.Row, error) {

@@ -49,7 +49,7 @@ type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (
 //	  execute                   a transaction conflicts, its reply is lost,  maxAttempts or maxSerializedAttempts
 //	                            or a peer has paused the change
 //	                            the database rejects a row                   maxViolations
-//	                            all writes are paused                        the context; see store.PauseLifetime
+//	                            the operation is paused                      the context; see store.PauseLifetime
 //	    planOnce                another operation had to roll back first     once for each VPC
 //	                            the planner needs a full snapshot            once
 //	      store.Read            the planner has read beyond the snapshot,    the snapshot has everything,
@@ -85,8 +85,9 @@ type operation struct {
 	lostReply    error
 	budgets      analysisBudgets // of the current plan
 
-	needsPause map[string]bool // the scopes to pause before the next attempt
-	hasPaused  map[string]bool // the scopes that this operation has paused
+	snapshot    *store.Snapshot           // of the current plan
+	pauses      map[store.Pause]time.Time // those that this operation has begun, with their ends
+	withdrawing map[string]bool           // the VPCs whose peers to pause before the next attempt
 
 	approved map[model.ID]bool // the deletions of the plan that matched PlanDigest
 
@@ -106,8 +107,8 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		selection:     selectScopes(ids),
 		build:         build,
 		committer:     orderedCommitter{engine: e, waitBudget: e.northdTimeout},
-		needsPause:    map[string]bool{},
-		hasPaused:     map[string]bool{},
+		pauses:        map[store.Pause]time.Time{},
+		withdrawing:   map[string]bool{},
 		ids:           ids,
 		awaitsChassis: e.AwaitsChassis,
 		result:        api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun},
@@ -243,29 +244,32 @@ func (op *operation) execute(ctx context.Context) error {
 	}
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(20*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
-	defer func() { op.resumeOthers(ctx, slices.Collect(maps.Keys(op.hasPaused))...) }()
-	isWaiting := false
+	defer func() { op.endPauses(ctx, slices.Collect(maps.Keys(op.pauses))...) }()
+
+	var awaited error // the errPaused of the last round, or nil
 	err := backoff.Retry(func() error {
-		op.pauseOthers(ctx)
+		op.pausePeers(ctx)
 		var err error
-		if isWaiting { // an empty selection leaves the database's time to the change that is awaited
-			err = op.store().Read(ctx, store.Selection{}, op.checkPause)
+		if awaited != nil {
+			err = op.recheckPause(ctx)
 		}
 		if err == nil {
 			err = op.tryOnce(ctx)
 		}
-		isWaiting = errors.Is(err, errPaused)
+
+		awaited = nil
 		switch {
 		case err == nil:
 			return nil
-		case isWaiting: // this does not count as an attempt
+		case errors.Is(err, errPaused): // this does not count as an attempt
+			awaited = err
 			op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
 			return err
 		}
 		return op.prepareRetry(err)
 	}, backoff.WithContext(delays, ctx))
-	if isWaiting {
-		err = fmt.Errorf("%v: %w", errPaused, err)
+	if awaited != nil {
+		err = fmt.Errorf("%v: %w", awaited, err)
 	}
 
 	var invalid *api.InvalidError
@@ -279,6 +283,17 @@ func (op *operation) execute(ctx context.Context) error {
 	case errors.As(err, &invalid):
 		op.clearFailures()
 		invalid.Diagnostics = slices.Concat(op.warnings, invalid.Diagnostics)
+	case op.request.Mode != plan.ModePreview && op.lostReply == nil:
+		return reportUnchanged(ctx, err)
+	}
+	return err
+}
+
+// reportUnchanged returns the error of a change that has committed nothing. If the change ran out of
+// time, the error says so, because a caller must otherwise assume that the outcome is unknown.
+func reportUnchanged(ctx context.Context, err error) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) && errors.Is(err, context.DeadlineExceeded) {
+		return &api.TimeoutError{Err: err}
 	}
 	return err
 }
@@ -366,6 +381,7 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 			if err := op.checkPause(snap); err != nil {
 				return err
 			}
+			op.snapshot = snap
 			op.request.Now = op.Now()
 			op.budgets = newAnalysisBudgets(ctx)
 			expired = op.findExpired(snap)

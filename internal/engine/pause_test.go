@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/test/testflag"
 )
@@ -19,9 +18,9 @@ func withThirdChassis(network string) string {
 	return strings.Replace(network, "[a, b]", "[a, b, c]", 1)
 }
 
-// pause makes the database look as if a process had died while changing a Shared resource, or ending a link of a VPC.
-func (f *fixture) pause(scope string, until time.Time) {
-	change := store.Store{DB: f.NB, Owner: f.Owner}.PauseWrites(scope, until)
+// pause makes the database look as if a process had died during a pause.
+func (f *fixture) pause(p store.Pause, until time.Time) {
+	change := store.Store{DB: f.NB, Owner: f.Owner}.BeginPause(p, until)
 	require.NoError(f.t, errorOf(f.NB.Commit(f.ctx, txn.Transaction{Entries: []txn.EntryChange{change}}, false)))
 }
 
@@ -122,7 +121,7 @@ func TestPauseInvalidatesEarlierPlans(t *testing.T) {
 	f := newFixture(t, shop)
 	f.storeEachKind()
 	f.intercept(f.preempt(func(admin *fixture) error {
-		admin.pause(model.SharedScope, time.Now().Add(20*time.Second))
+		admin.pause(store.PauseOfAll(), time.Now().Add(20*time.Second))
 		return nil
 	}))
 	require.False(t, f.tryWithoutWaiting(attaching("a", "app")))
@@ -136,14 +135,14 @@ func TestPauseDelaysOnlyWritesThatCanWait(t *testing.T) {
 	now := time.Now()
 	f.Now = func() time.Time { return now }
 
-	f.pause(model.SharedScope, now.Add(10*time.Second))
+	f.pause(store.PauseOfAll(), now.Add(10*time.Second))
 	require.False(t, f.tryWithoutWaiting(attaching("a", "app")))
 	f.plan(attachment("a", "app"))
 	require.NoError(t, errorOf(f.Confirm(f.ctx, "shop")))
 
-	f.pause(model.SharedScope, now.Add(-time.Second))
+	f.pause(store.PauseOfAll(), now.Add(-time.Second))
 	require.True(t, f.tryWithoutWaiting(attaching("a", "app")), "the pause has expired")
-	f.pause(model.SharedScope, now.Add(time.Hour))
+	f.pause(store.PauseOfAll(), now.Add(time.Hour))
 	require.True(t, f.tryWithoutWaiting(attaching("b", "app")), "the pause is from a wrong clock")
 }
 
@@ -152,7 +151,7 @@ func TestWaitingForAPauseUsesNoAttempts(t *testing.T) {
 	testflag.FullOnly(t)
 	f := newFixture(t, shop)
 	now := time.Now()
-	f.pause(model.SharedScope, now.Add(14*time.Second))
+	f.pause(store.PauseOfAll(), now.Add(14*time.Second))
 	f.Now = func() time.Time { // more readings until the pause expires than an operation has attempts
 		now = now.Add(time.Second)
 		return now

@@ -103,7 +103,7 @@ func TestWithdrawalRenewsItsPause(t *testing.T) {
 	f := newFixture(t, shop+opsVPC+link("shop", "ops"))
 	peer := f.newPeer()
 	expire := func(func() error) error {
-		peer.pause("shop", time.Now().Add(-time.Second))
+		peer.pause(store.PauseOfPeers("shop"), time.Now().Add(-time.Second))
 		return errConflict
 	}
 	requirePaused := func(commit func() error) error {
@@ -118,7 +118,7 @@ func TestWithdrawalRenewsItsPause(t *testing.T) {
 func TestPauseOfVPCDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+opsVPC+zooVPC+link("shop", "ops")+peering("zoo", "shop"))
-	f.pause("shop", time.Now().Add(2*store.PauseLifetime))
+	f.pause(store.PauseOfPeers("shop"), time.Now().Add(2*store.PauseLifetime))
 	route := applying(blackhole("ops/r", "172.16.0.0/16"))
 	require.False(t, f.tryWithoutWaiting(route))
 	for name, act := range map[string]action{
@@ -130,12 +130,12 @@ func TestPauseOfVPCDelaysOnlyRoutingChangesOfPeers(t *testing.T) {
 		require.True(t, f.tryWithoutWaiting(act), name)
 	}
 
-	f.pause("shop", time.Now().Add(-time.Hour))
+	f.pause(store.PauseOfPeers("shop"), time.Now().Add(-time.Hour))
 	require.True(t, f.tryWithoutWaiting(route), "the pause has expired")
-	f.pause("shop", time.Now().Add(time.Hour))
+	f.pause(store.PauseOfPeers("shop"), time.Now().Add(time.Hour))
 	require.True(t, f.tryWithoutWaiting(applying(blackhole("ops/s", "172.17.0.0/16"))), "the pause is from a wrong clock")
 
-	f.pause("shop", time.Now().Add(2*store.PauseLifetime))
+	f.pause(store.PauseOfPeers("shop"), time.Now().Add(2*store.PauseLifetime))
 	require.True(t, f.tryWithoutWaiting(deleting("Peering ops/shop")), "a withdrawal never waits")
 }
 

@@ -59,7 +59,7 @@ func (p *planner) redactPlan() {
 		readsHidden := false
 		for _, t := range part.Transactions {
 			for k, guard := range t.Guards {
-				if scope, ok := store.FindGuardedScope(guard); ok && p.isHidden(scope) {
+				if scope, ok := store.FindGuardedScope(guard.Name); ok && guard.Table == store.Table && p.isHidden(scope) {
 					t.Guards[k].Name = "another VPC" // a conflict reports this name
 					readsHidden = true
 				}

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -56,7 +57,7 @@ func (g *commitGroup) yieldToWithdrawals() error {
 	}
 	for _, sp := range g.scopes {
 		for _, peer := range model.ListPeers(sp.scope, p.snap.Graph, p.plan.Desired) {
-			if p.snap.IsPaused(peer, p.request.Now) && model.FindPeering(p.snap.Graph, peer, sp.scope) != nil {
+			if p.snap.IsPaused(store.PauseOfPeers(peer), p.request.Now) && model.FindPeering(p.snap.Graph, peer, sp.scope) != nil {
 				return &nbdb.ConflictError{What: "another VPC is ending a peering"}
 			}
 		}

@@ -11,36 +11,49 @@ import (
 // default time limit of a request, so that waiting requests still succeed.
 const PauseLifetime = 20 * time.Second
 
-// fieldPause holds the time, in RFC 3339 format, until which other writers let a change of a scope go first.
-// No plan guards the field, and consistency does not depend on it.
-const fieldPause = "paused-until"
+// These fields hold the time, in RFC 3339 format, until which other writers let a change go first.
+// No plan guards them, and consistency does not depend on them.
+const (
+	fieldWritersPause = "paused-until"
+	fieldPeersPause   = "peers-paused-until"
+)
 
-// pauseKey returns the entry that has a scope's fieldPause. Every snapshot has the format entry.
-func pauseKey(scope string) string {
-	if scope == model.SharedScope {
-		return formatKey
-	}
-	return recordKey(model.VPCID(scope))
-}
+// Pause identifies the writers that a change asks to wait. It is a field of an entry.
+type Pause struct{ key, field string }
 
-// PauseWrites returns the change that makes IsPaused true until a deadline. It has no precondition.
-func (s Store) PauseWrites(scope string, until time.Time) txn.EntryChange {
-	fields := map[string]string{fieldPause: until.UTC().Format(time.RFC3339)}
-	if scope == model.SharedScope { // plans from before the pause must not commit, unless they were saved
+// PauseOfAll concerns all writers. It is in the format entry, which every snapshot has.
+func PauseOfAll() Pause { return Pause{formatKey, fieldWritersPause} }
+
+// PauseOfVPC concerns the writers of one VPC.
+func PauseOfVPC(vpc string) Pause { return Pause{recordKey(model.VPCID(vpc)), fieldWritersPause} }
+
+// PauseOfPeers concerns the peers of a VPC.
+func PauseOfPeers(vpc string) Pause { return Pause{recordKey(model.VPCID(vpc)), fieldPeersPause} }
+
+// BeginPause returns the change that makes IsPaused true until a deadline. It has no precondition.
+func (s Store) BeginPause(p Pause, until time.Time) txn.EntryChange {
+	fields := map[string]string{p.field: until.UTC().Format(time.RFC3339)}
+	if p.field == fieldWritersPause { // plans from before the pause must not commit, unless they were saved
 		fields[fieldVersion] = newVersion()
 	}
-	return txn.EntryChange{Table: Table, Row: s.rowUUID(pauseKey(scope)), Set: fields}
+	return txn.EntryChange{Table: Table, Row: s.rowUUID(p.key), Set: fields}
 }
 
-// ResumeWrites returns the change that undoes PauseWrites.
-func (s Store) ResumeWrites(scope string) txn.EntryChange {
-	return txn.EntryChange{Table: Table, Row: s.rowUUID(pauseKey(scope)), Remove: []string{fieldPause}}
+// EndPause returns the change that undoes BeginPause.
+func (s Store) EndPause(p Pause) txn.EntryChange {
+	return txn.EntryChange{Table: Table, Row: s.rowUUID(p.key), Remove: []string{p.field}}
 }
 
-// IsPaused reports whether a change of a scope has asked other writers to wait. It returns false
+// GuardNoNewPause returns the precondition that nobody has begun a PauseOfVPC since the snapshot.
+func (s *Snapshot) GuardNoNewPause(p Pause) txn.Guard {
+	version := s.entry(p.key).field(fieldVersion)
+	return txn.Guard{Table: Table, Row: s.store.rowUUID(p.key), Name: p.key, Includes: map[string]string{fieldVersion: version}}
+}
+
+// IsPaused reports whether a change has asked other writers to wait. It returns false
 // for a VPC that the snapshot does not cover.
-func (s *Snapshot) IsPaused(scope string, now time.Time) bool {
-	until, _ := time.Parse(time.RFC3339, s.entry(pauseKey(scope)).field(fieldPause)) // zero if absent or corrupt
+func (s *Snapshot) IsPaused(p Pause, now time.Time) bool {
+	until, _ := time.Parse(time.RFC3339, s.entry(p.key).field(p.field)) // zero if absent or corrupt
 	remaining := until.Sub(now)
 	isPlausible := remaining <= 2*PauseLifetime // a wrong clock must not stop writes for long
 	return remaining > 0 && isPlausible

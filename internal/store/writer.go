@@ -84,7 +84,7 @@ func newVersion() string { return rand.Text()[:16] }
 // NewBatch starts the next transaction. The previous batch must be finished.
 func (w *Writer) NewBatch() *Batch {
 	b := &Batch{Writer: w, id: newVersion(), guarded: w.snap.NewReadSet(), pending: map[string]*entry{}}
-	b.guarded.add(formatKey, fieldVersion) // PauseWrites replaces it
+	b.guarded.add(formatKey, fieldVersion) // PauseOfAll replaces it
 	return b
 }
 
@@ -320,15 +320,12 @@ func (b *Batch) buildGuard(key string) txn.Guard {
 	return g
 }
 
-// FindGuardedScope returns the scope of the record or offer that a guard protects. It returns false for other guards.
-func FindGuardedScope(g txn.Guard) (scope string, ok bool) {
-	if g.Table != Table {
-		return "", false
-	}
-	if id, isRecord := recordID(g.Name); isRecord {
+// FindGuardedScope returns the scope of the record or offer that a guard with this name protects. It returns false for other guards.
+func FindGuardedScope(name string) (scope string, ok bool) {
+	if id, isRecord := recordID(name); isRecord {
 		return id.Scope(), true
 	}
-	return offerScope(g.Name)
+	return offerScope(name)
 }
 
 // diffFields changes only the fields that differ, and so preserves concurrently replaced tokens.

@@ -1,0 +1,257 @@
+package engine_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+)
+
+// busyShop has an expectation and members of a group, so that the gate of a rule reads all members.
+var busyShop = securityGroup("base", "protocol: tcp") + member("first", "app", "base") + expectClosed
+
+var changeRule = applying(securityGroup("base", "protocol: tcp, ports: [5432]"))
+
+func keepingClosed(act action) action {
+	return func(f *fixture) error {
+		return act(f.with(engine.Options{ChangeOptions: api.ChangeOptions{Openings: &[]api.Opening{}}}))
+	}
+}
+
+func joining(name string) action { return attaching(name, "app", "securityGroups: [base]") }
+
+// churnMembers lets another process create or delete a member before each transaction. It returns their number.
+func (f *fixture) churnMembers(change action) (writes int) {
+	autoscaler := f.newPeer()
+	churn := func() bool {
+		if writes%2 == 0 {
+			return autoscaler.tryWithoutWaiting(joining("job"))
+		}
+		return autoscaler.tryWithoutWaiting(deleting("Attachment job"))
+	}
+	interfere := func(commit func() error) error {
+		if churn() {
+			writes++
+		}
+		return commit()
+	}
+
+	f.intercept()
+	f.db.hooks = slices.Repeat([]hook{interfere}, 100) // more than any operation sends
+	require.NoError(f.t, change(f))
+	f.db.hooks = nil
+
+	require.True(f.t, churn(), "the guests must continue afterwards")
+	return writes
+}
+
+func TestGuestsCannotStarveAChangeOfTheStructure(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, "")
+	for name, change := range map[string]action{
+		"apply":                   changeRule,
+		"edit":                    editing(put(securityGroup("base", "protocol: tcp, ports: [5432]"))),
+		"keep closed":             keepingClosed(changeRule),
+		"attach with keep closed": keepingClosed(joining("second")),
+		"expectation":             applying(expectation("other", "outside", "app", "udp", "deny")),
+		"rollback":                func(f *fixture) error { return f.tryRollback(api.RollbackOptions{}) },
+	} {
+		f.runFromEachSource(name, shop+busyShop, func(t *testing.T, f *fixture) {
+			f.storeEachKind()
+			f.apply(securityGroup("base", "protocol: tcp, ports: [80, 5432]"))
+
+			require.Equal(t, 2, f.churnMembers(change), "one during the first attempt, and one before the pause")
+			require.EqualValues(t, 2, f.db.sent.Load())
+			f.requireConsistent()
+		})
+	}
+}
+
+func TestPauseOfAVPCInvalidatesEarlierPlansOfItsGuests(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, "")
+	for name, act := range map[string]action{"attach": joining("job"), "detach": deleting("Attachment first")} {
+		f.run(name, shop+busyShop, func(t *testing.T, f *fixture) {
+			f.storeEachKind()
+			f.intercept(f.preempt(func(other *fixture) error {
+				other.pause(store.PauseOfVPC("shop"), time.Now().Add(store.PauseLifetime))
+				return nil
+			}))
+			require.False(t, f.tryWithoutWaiting(act))
+			require.Equal(t, []string{"first"}, f.attachmentNames())
+		})
+	}
+}
+
+func TestPauseOfAVPCDelaysNoOtherVPC(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+opsVPC+publicNetwork(10, 29)+gateway("g")+gateway("ops/g")+link("shop", "ops"))
+	f.storeEachKind()
+	f.applyProvisional(acl("app", "protocol: tcp"))
+	pause := func(f *fixture) error {
+		f.pause(store.PauseOfVPC("shop"), time.Now().Add(2*store.PauseLifetime))
+		return nil
+	}
+	require.NoError(t, pause(f))
+	require.False(t, f.tryWithoutWaiting(attaching("a", "app")))
+	require.True(t, f.tryWithoutWaiting(func(f *fixture) error { return errorOf(f.Confirm(f.ctx, "shop")) }))
+
+	for name, act := range map[string]action{
+		"guest of a peer":  attaching("ops/a", "t"),
+		"route of a peer":  applying(blackhole("ops/r", "172.16.0.0/16")),
+		"offer of a peer":  applying(peering("ops", "shop", "cidrs: [10.1.1.0/24]")),
+		"external network": applying(withThirdChassis(publicNetwork(10, 29))),
+	} {
+		f.intercept(f.preempt(pause))
+		require.True(t, f.tryWithoutWaiting(act), name)
+	}
+
+	require.True(t, f.tryWithoutWaiting(applying(attachment("b", "app")+attachment("ops/b", "t"))), "a change of two VPCs")
+	require.True(t, f.tryWithoutWaiting(func(f *fixture) error { return errorOf(f.Drift(f.ctx, "shop", true, api.WaitNone)) }), "a repair")
+}
+
+func TestConflictWithAPeerDoesNotPauseTheGuests(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+opsVPC+publicNetwork(10, 29)+link("shop", "ops"))
+	f.storeEachKind()
+	guest := f.newPeer()
+
+	f.intercept(f.preempt(applying(peering("ops", "shop", "cidrs: [10.1.1.0/24]"))), func(commit func() error) error {
+		err := commit()
+		require.True(t, guest.tryWithoutWaiting(attaching("a", "app")))
+		return err
+	})
+	f.apply(gateway("g"))
+}
+
+// Otherwise several changes could take turns, and the guests would wait for all of them.
+func TestChangeThatLosesToAPauseDoesNotBeginTheNext(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+busyShop)
+	f.storeEachKind()
+	guest := f.newPeer()
+	expiredPause := func(other *fixture) error {
+		other.pause(store.PauseOfVPC("shop"), time.Now().Add(-time.Second))
+		return nil
+	}
+
+	// The first attempt, the pause that is refused, and the second attempt.
+	f.intercept(f.preempt(expiredPause), pass, func(commit func() error) error {
+		require.True(t, guest.tryWithoutWaiting(attaching("a", "db")))
+		return commit()
+	})
+	require.NoError(t, changeRule(f))
+}
+
+func TestPauseOfAVPCIsNotRenewed(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+busyShop)
+	f.storeEachKind()
+	now := time.Now()
+	f.Now = func() time.Time { return now }
+	guest := f.newPeer()
+	guest.Now = f.Now
+
+	jobs := 0
+	attach := func(commit func() error) error {
+		jobs++
+		require.True(t, guest.tryWithoutWaiting(joining(fmt.Sprint("job", jobs))))
+		return commit()
+	}
+	outlastPause := func(commit func() error) error {
+		now = now.Add(store.PauseLifetime)
+		return attach(commit)
+	}
+
+	// The second attempt loses its pause. The guests must get the whole third attempt before the next pause.
+	f.intercept(attach, pass, outlastPause, attach, pass, pass)
+	require.NoError(t, changeRule(f))
+	require.EqualValues(t, 4, f.db.sent.Load())
+}
+
+func TestPauseOfAVPCEndsWithItsChange(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+busyShop)
+	f.storeEachKind()
+	guest := f.newPeer()
+
+	// The conflict, the pause, the VPC shop, the end of the pause, and the other VPC.
+	f.intercept(f.preempt(joining("a")), pass, pass, pass, func(commit func() error) error {
+		require.True(t, guest.tryWithoutWaiting(joining("b")))
+		return commit()
+	})
+	f.apply(securityGroup("base", "protocol: udp") + zooVPC)
+
+	f.intercept(f.preempt(joining("c")), pass, failWith(errInjected))
+	require.ErrorIs(t, changeRule(f), errInjected)
+	require.True(t, guest.tryWithoutWaiting(joining("d")), "a failed change ends the pause too")
+}
+
+// The gate of the rule must see the member, or the gate of the member must see the rule.
+func TestPausedChangeCannotBreakAnExpectation(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+securityGroup("base", "protocol: tcp, ports: [22]")+securityGroup("sql")+member("first", "app", "base")+
+		expectation("private", "group/base", "group/sql", "tcp/22", "deny"))
+	f.storeEachKind()
+
+	f.intercept(f.preempt(attaching("db-1", "app", "securityGroups: [sql]")))
+	require.ErrorContains(t, f.tryApply(securityGroup("sql", "protocol: tcp, ports: [22]")), "will not hold")
+	require.True(t, f.newPeer().tryWithoutWaiting(joining("b")), "a rejected change ends the pause")
+}
+
+func TestTimeoutBeforeTheCommitSaysThatNothingWasChanged(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+busyShop)
+	f.storeEachKind()
+	tryBriefly := func(act action) error {
+		ctx, cancel := context.WithTimeout(f.ctx, 100*time.Millisecond)
+		defer cancel()
+		impatient := f.with(f.Options)
+		impatient.ctx = ctx
+		return act(impatient)
+	}
+
+	f.pause(store.PauseOfVPC("shop"), time.Now().Add(2*store.PauseLifetime))
+	for _, act := range []action{changeRule, joining("job")} {
+		err := tryBriefly(act)
+		require.ErrorAs(t, err, new(*api.TimeoutError))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorContains(t, err, "nothing was changed")
+	}
+}
+
+func TestTimeoutAfterALostRequestDoesNotSayThatNothingWasChanged(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+busyShop)
+	f.storeEachKind()
+	ctx, expire := context.WithCancel(f.ctx)
+	defer expire()
+	impatient := f.with(f.Options)
+	impatient.ctx = expiringContext{ctx}
+
+	f.intercept(func(func() error) error {
+		expire()
+		return &nbdb.UnknownOutcomeError{Err: context.DeadlineExceeded}
+	})
+	err := changeRule(impatient)
+	require.ErrorAs(t, err, new(*nbdb.UnknownOutcomeError))
+	require.NotErrorAs(t, err, new(*api.TimeoutError))
+}
+
+// expiringContext reports its cancellation as a timeout.
+type expiringContext struct{ context.Context }
+
+func (c expiringContext) Err() error {
+	if c.Context.Err() != nil {
+		return context.DeadlineExceeded
+	}
+	return nil
+}

@@ -82,6 +82,24 @@ func (v *Validator) checkTotal(r *Resource, total, limit int, noun string) {
 	}
 }
 
+// checkDesignTotal is like checkTotal, for a total that results from the VPC's design, such as a product of two counts.
+// No single resource is to blame, so the error names no field, and the fix must say how to change the design.
+func (v *Validator) checkDesignTotal(changed *Resource, total, limit int, noun, fix string) {
+	if total > limit {
+		v.noteUsage(changed, total, limit)
+		problem := fmt.Sprintf("the VPC would have %d %s, but the limit is %d", total, noun, limit)
+		v.reject(fieldRef{preferVPC(v.view, changed), ""}, diag.CodeLimit, problem, fix)
+	}
+}
+
+// preferVPC returns the VPC of an input resource if the VPC is part of the input too, and otherwise the resource.
+func preferVPC(v View, changed *Resource) *Resource {
+	if vpc := v.Get(VPCID(changed.Scope())); vpc != nil && isInput(vpc) {
+		return vpc
+	}
+	return changed
+}
+
 // checkGrowth is like checkTotal, but accepts a VPC that is stored above the limit as long as its usage does not increase.
 func (v *Validator) checkGrowth(r *Resource, measure func(v View, vpc string) int, limit int, noun string) {
 	if v.Stored == nil {
@@ -190,7 +208,8 @@ func checkMatchLimits(v View, changed *Resource) diag.Diagnostics {
 	if total > MaxVPCMatches {
 		problem := fmt.Sprintf("the VPC's rules need %d matches (prefixes x ports, for each tier that uses the ACL), the limit is %d",
 			total, MaxVPCMatches)
-		diags = append(diags, changed.FieldError("spec", problem, "use fewer rules, prefixes or ports").WithCode(diag.CodeLimit))
+		const fix = "use an ACL with a long list of prefixes only for the tiers that need it, merge prefixes or ports, or split the VPC"
+		diags = append(diags, preferVPC(v, changed).FieldError("", problem, fix).WithCode(diag.CodeLimit))
 	}
 	return diags
 }

@@ -46,8 +46,9 @@ func (v *Validator) checkGroupLimits(vpc string) {
 		return
 	}
 	groups := List(v.view, vpc, KindSecurityGroup)
-	v.checkTotal(changed, len(groups)*v.view.Count(VPCID(vpc), IndexOf(KindTier)), MaxGroupsTimesTiers,
-		"pairs of a security group and a tier")
+	v.checkDesignTotal(changed, len(groups)*v.view.Count(VPCID(vpc), IndexOf(KindTier)), MaxGroupsTimesTiers,
+		"pairs of a security group and a tier",
+		"merge tiers or groups, or split the VPC; each group counts for every tier, even without a member there")
 	v.checkGrowth(changed, countGroupRules, MaxVPCGroupRules, "security group rules")
 	var groupRules []ResolvedRule
 	for _, group := range groups {
@@ -67,9 +68,13 @@ func (v *Validator) checkGroupLimits(vpc string) {
 			matches += matchesPerTier * len(byACL[name])
 		}
 	}
-	v.checkTotal(changed, pairs, MaxRulePairs, "pairs of a security group rule and an ACL rule, counting each prefix in cidrs and tiers")
-	v.checkTotal(changed, intersections, MaxIntersections, "intersections of a security group rule with an ACL's allow rule")
-	v.checkTotal(changed, matches, MaxGroupMatches, "matches for security groups (prefixes x ports, for each tier)")
+	v.checkDesignTotal(changed, pairs, MaxRulePairs,
+		"pairs of a security group rule and an ACL rule, counting each prefix in cidrs and tiers",
+		"let tiers share an ACL, or move long lists of prefixes into address groups")
+	v.checkDesignTotal(changed, intersections, MaxIntersections, "intersections of a security group rule with an ACL's allow rule",
+		"let tiers share an ACL, which then counts once, or give the ACLs a few broad allow rules and leave the details to the groups")
+	v.checkDesignTotal(changed, matches, MaxGroupMatches, "matches for security groups (prefixes x ports, for each tier)",
+		"use fewer tiers, or fewer prefixes and ports in the rules of the groups, or split the VPC")
 }
 
 func countGroupRules(v View, vpc string) (count int) {

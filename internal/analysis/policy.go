@@ -100,7 +100,7 @@ func compilePolicy(ctx context.Context, v model.View, vpc string, canView func(s
 	load := func(peer string) (*reach.Policy, error) { return buildPolicy(ctx, model.Unguarded(v), peer, canView) }
 	policy, err := reach.NewWithPeers(ctx, vpc, resources, reach.Peers{Load: load, CanView: canView})
 	if e, ok := errors.AsType[*reach.TooComplexError](err); ok {
-		return nil, reject.Resource(e.ID, "spec.rules", e.Problem(), e.Fix())
+		return nil, reject.Resource(e.ID, e.Field(), e.Problem(), e.Fix())
 	}
 	if e, ok := errors.AsType[*reach.MissingError](err); ok {
 		return nil, reject.Missing(e.Referrer, e.ID)

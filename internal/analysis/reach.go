@@ -67,7 +67,7 @@ func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string,
 		By: o.By, Rules: o.Rules, From: from, To: to, Traffic: o.Traffic, Protocols: !o.OmitProtocols,
 	})
 	if errors.Is(err, resultsize.ErrTooLarge) {
-		return nil, reject.Query(err.Error(), "narrow the query with vpc, from, to or port, report by tier, or omit the rules")
+		return nil, reject.Query(err.Error(), "narrow the query with vpc, from, to or traffic, report by tier, or omit the rules")
 	}
 	if errors.As(err, new(*reach.TooManyPairsError)) {
 		return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "narrow the query with --from or --to")

@@ -247,6 +247,24 @@ func TestLintWarnsOnlyAboutInput(t *testing.T) {
 	require.Contains(t, found.String(), "spec.yaml:2:128: warning: ACL shop/db: spec.rules[1]: this rule has no effect: rule 10 decides first")
 }
 
+func TestTooManyClassesBlameTheVPC(t *testing.T) {
+	const header = "---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s, vpc: shop}, spec: {%s}}\n"
+	var text strings.Builder
+	text.WriteString(vpc("shop", "10.0.0.0/8") + tierWith("shop", "web", "cidrs: [10.0.0.0/16], acl: default-allow"))
+	for i := range 46 { // 1,035 pairs
+		fmt.Fprintf(&text, header, "SecurityGroup", fmt.Sprint("g", i), "")
+		for k := range i {
+			fmt.Fprintf(&text, header, "Attachment", fmt.Sprintf("a%d-%d", i, k), fmt.Sprintf("tier: web, securityGroups: [g%d, g%d]", i, k))
+		}
+	}
+
+	f := newFixture(t)
+	found, err := f.Analyzer().Lint(f.ctx, loadSpec(t, text.String()))
+	require.NoError(t, err)
+	require.Contains(t, found.String(), "VPC shop: too complex to analyze: the attachments have more than 1000 combinations")
+	require.Contains(t, found.String(), "or split the VPC")
+}
+
 func TestTooComplexACLIsStoredButNotAnalyzed(t *testing.T) {
 	testflag.FullOnly(t)
 	f := newFixture(t)

@@ -131,6 +131,23 @@ func TestGroupLimitsAreExact(t *testing.T) {
 	}
 }
 
+func TestLimitsOfTheDesignBlameTheVPCAndGiveARemedy(t *testing.T) {
+	for message, remedy := range map[string]string{
+		"5100 intersections":                        "share an ACL",
+		"5100 pairs of a security group and a tier": "split the VPC",
+		"1001000 pairs of a security group rule":    "share an ACL",
+		"202000 matches for security groups":        "fewer tiers",
+		"the limit is 50000":                        "only for the tiers that need it",
+	} {
+		l := groupLimits[message]
+		_, diags := loadAndValidate(l.build(l.maximum + 1))
+		require.Len(t, diags, 1, message)
+		require.Equal(t, "VPC v", diags[0].Resource, message)
+		require.Empty(t, diags[0].Field, message)
+		require.Contains(t, diags[0].Fix, remedy, message)
+	}
+}
+
 func TestOrdinaryGroupsFitTheLimits(t *testing.T) {
 	const rule = "protocol: tcp, ports: [22, 8000-9000], securityGroups: [r1001]"
 	_, diags := loadAndValidate(formatResources(3, "Tier", "cidrs: ['fd00:#::/64'], acl: default-allow") +

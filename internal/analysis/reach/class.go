@@ -45,7 +45,7 @@ func (b *policyBuilder) ensureClass(r *model.Resource, tier *endpoint) (*endpoin
 	}
 	b.classes++
 	if b.classes > maxClasses {
-		return nil, &TooComplexError{ID: groups.id, classes: true}
+		return nil, &TooComplexError{ID: model.VPCID(b.policy.vpc), classes: true}
 	}
 	class := &endpoint{kind: kindGuest, label: tier.label, class: key, guest: guestEndpoint{tier: tier.guest.tier}}
 	class.label.Groups = key

@@ -23,13 +23,21 @@ type MissingError struct {
 
 func (e *MissingError) Error() string { return fmt.Sprintf("%s: %s not found", e.Referrer, e.ID) }
 
-// TooComplexError reports an ACL or security group whose analysis would take too much time and memory.
+// TooComplexError reports an ACL, security group or VPC whose analysis would take too much time and memory.
 type TooComplexError struct {
 	ID      model.ID
 	classes bool // maxClasses is exceeded
 }
 
 func (e *TooComplexError) Error() string { return fmt.Sprintf("%s: %s", e.ID, e.Problem()) }
+
+// Field returns the field of the resource that causes the error. It is empty for a VPC.
+func (e *TooComplexError) Field() string {
+	if e.classes {
+		return ""
+	}
+	return "spec.rules"
+}
 
 // Problem returns the error message without the ID.
 func (e *TooComplexError) Problem() string {
@@ -42,7 +50,7 @@ func (e *TooComplexError) Problem() string {
 // Fix returns a hint on how to resolve the error.
 func (e *TooComplexError) Fix() string {
 	if e.classes {
-		return "give more attachments the same security groups"
+		return "give more attachments of a tier the same set of security groups, or split the VPC"
 	}
 	return "merge or remove rules"
 }

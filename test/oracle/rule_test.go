@@ -25,7 +25,7 @@ func TestRemoteClassesAgreeWithOracle(t *testing.T) {
 }
 
 func (f *fixture) checkRemoteClasses(tier *oracle.Tier, direction, reverse model.Direction) {
-	classes := f.policy.ClassifyRemotes(tier.ACLName, direction)
+	classes := f.policy.ClassifyRemotes(f.t.Context(), tier.ACLName, direction)
 	findRule := func(d model.Direction, p oracle.Packet) int {
 		number := tier.Decide(d, p).Rule
 		return slices.IndexFunc(tier.ACL.Rules, func(r model.Rule) bool { return r.Number == number })

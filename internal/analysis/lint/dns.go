@@ -33,6 +33,9 @@ func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagno
 	}
 	var warnings diag.Diagnostics
 	for _, tier := range tiers {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		spec := tier.Spec.(*model.TierSpec)
 		servers := spec.WithDNSDefaults(v, vpc).DHCP.DNSServers
 		if !spec.DHCP.IsEnabled() || len(spec.DHCP.DNSServers) > 0 || len(servers) == 0 {

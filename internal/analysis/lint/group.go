@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -40,10 +41,13 @@ func (l *linter) compileGroup(spec *model.SecurityGroupSpec) (rules []groupRule)
 }
 
 // checkRedundantRules warns about each rule that another covers. Of two equal rules, it reports the second.
-func (l *linter) checkRedundantRules(r *model.Resource) {
+func (l *linter) checkRedundantRules(ctx context.Context, r *model.Resource) {
 	count := min(len(r.Spec.(*model.SecurityGroupSpec).Rules), maxComparedRules)
 	rules := l.groupRules[r.Metadata.Name][:count]
 	for i, rule := range rules {
+		if ctx.Err() != nil {
+			return
+		}
 		for k, other := range rules {
 			if !other.covers(rule) {
 				continue

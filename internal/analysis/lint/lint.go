@@ -4,6 +4,7 @@
 package lint
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -58,16 +60,25 @@ func CountAddresses(vpc string, resources []*model.Resource) UsageFunc {
 // Check returns warnings about a VPC, sorted by file position. The resources must be complete and
 // must have passed validation. If usage is nil, Check does not warn about address exhaustion.
 // It ignores the resources of other VPCs, so the warnings reveal nothing about a peer.
-// The external networks are optional.
+// The external networks are optional. If the context ends, Check soon returns its error.
 func Check(ctx context.Context, vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagnostics, error) {
+	warnings, err := findWarnings(worklimit.UntilDone(ctx), vpc, resources, usage)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return warnings, err
+}
+
+// findWarnings does the work of Check. If the context ends, it and its helpers skip the remaining work, so the result is invalid.
+func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagnostics, error) {
 	networks := slices.DeleteFunc(slices.Clone(resources), func(r *model.Resource) bool { return r.Kind != model.KindExternalNetwork })
 	resources = model.ByVPC(resources)[vpc]
-	p, err := reach.New(vpc, resources)
+	p, err := reach.NewWithPeers(ctx, vpc, resources, reach.Peers{})
 	var tooComplex *reach.TooComplexError
 	if errors.As(err, &tooComplex) {
-		i := slices.IndexFunc(resources, func(r *model.Resource) bool { return r.ID() == tooComplex.ID })
+		cause := cmp.Or(model.NewGraph(resources...).Get(tooComplex.ID), model.Placeholder(tooComplex.ID))
 		problem := tooComplex.Problem() + "; skipped linting this VPC"
-		return diag.Diagnostics{resources[i].FieldWarning("spec.rules", problem, tooComplex.Fix())}, nil
+		return diag.Diagnostics{cause.FieldWarning(tooComplex.Field(), problem, tooComplex.Fix())}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -86,9 +97,12 @@ func Check(ctx context.Context, vpc string, resources []*model.Resource, usage U
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		l.checkRedundantRules(r)
+		l.checkRedundantRules(ctx, r)
 	}
 	for _, r := range byKind[model.KindVirtualIP] {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		l.checkVRRP(r)
 	}
 	l.checkOpenEgress(byKind[model.KindAttachment])
@@ -96,7 +110,7 @@ func Check(ctx context.Context, vpc string, resources []*model.Resource, usage U
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		l.checkService(s)
+		l.checkService(ctx, s)
 	}
 	for _, r := range byKind[model.KindACL] {
 		if err := l.checkACL(ctx, r, r.Spec.(*model.ACLSpec)); err != nil {
@@ -213,30 +227,30 @@ func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.AC
 		acl.remotes = append(acl.remotes, l.resolveRemotes(rule))
 	}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
-		acl.classes[d] = l.policy.ClassifyRemotes(r.Metadata.Name, d)
+		acl.classes[d] = l.policy.ClassifyRemotes(ctx, r.Metadata.Name, d)
 	}
-	usage := acl.computeUsage()
+	usage := acl.computeUsage(ctx)
 	for i := range spec.Rules {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		switch usage[i] {
 		case usedNever:
-			l.reportUnusedRule(acl, i)
+			l.reportUnusedRule(ctx, acl, i)
 		case usedByFragments:
-			l.checkShadowedDeny(acl, i)
+			l.checkShadowedDeny(ctx, acl, i)
 		default:
-			l.checkLateException(acl, i)
-			l.checkIPv4OnlyDeny(acl, i, tiers)
+			l.checkLateException(ctx, acl, i)
+			l.checkIPv4OnlyDeny(ctx, acl, i, tiers)
 		}
 	}
-	if err := l.checkRemotes(acl, tiers, usage); err != nil {
+	if err := l.checkRemotes(ctx, acl, tiers, usage); err != nil {
 		return err
 	}
 	l.checkAllowOnly(r, spec, model.Ingress, spec.Defaults.Ingress)
 	l.checkAllowOnly(r, spec, model.Egress, spec.Defaults.Egress)
 	if len(tiers) > 0 {
-		l.checkStatelessReplies(acl, tiers)
+		l.checkStatelessReplies(ctx, acl, tiers)
 	}
 	return nil
 }
@@ -281,7 +295,7 @@ func (l *linter) tierPrefixes(tier string) []netip.Prefix {
 
 // checkIPv4OnlyDeny warns if a rule blocks only IPv4 prefixes while a dual-stack tier allows the
 // same traffic over IPv6.
-func (l *linter) checkIPv4OnlyDeny(acl *analyzedACL, i int, tiers []string) {
+func (l *linter) checkIPv4OnlyDeny(ctx context.Context, acl *analyzedACL, i int, tiers []string) {
 	rule := acl.spec.Rules[i]
 	if rule.Action == model.Allow || len(rule.CIDRs)+len(rule.AddressGroups) == 0 || slices.ContainsFunc(acl.remotes[i].Prefixes(), isIPv6) {
 		return
@@ -295,6 +309,9 @@ func (l *linter) checkIPv4OnlyDeny(acl *analyzedACL, i int, tiers []string) {
 	}
 	var open traffic.Set
 	for _, class := range acl.classes[rule.Direction] {
+		if ctx.Err() != nil {
+			return
+		}
 		if class.Family == traffic.IPv6 {
 			allowed := class.Rules.Spans(func(k int) bool { return acl.actionOf(k, rule.Direction) == model.Allow })
 			open = open.Union(traffic.FromSpans(traffic.IPv6, allowed).Intersect(ipv6))
@@ -333,7 +350,7 @@ func (acl *analyzedACL) actionOf(rule int, d model.Direction) model.Action {
 }
 
 // checkStatelessReplies warns if a stateless ACL allows requests but drops their replies.
-func (l *linter) checkStatelessReplies(acl *analyzedACL, tiers []string) {
+func (l *linter) checkStatelessReplies(ctx context.Context, acl *analyzedACL, tiers []string) {
 	var possible traffic.Set
 	for _, tier := range tiers {
 		for _, p := range l.tierPrefixes(tier) {
@@ -342,8 +359,11 @@ func (l *linter) checkStatelessReplies(acl *analyzedACL, tiers []string) {
 	}
 	reverse := map[model.Direction]model.Direction{model.Ingress: model.Egress, model.Egress: model.Ingress}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
-		splits := l.policy.SplitByReplies(acl.resource.Metadata.Name, d)
+		splits := l.policy.SplitByReplies(ctx, acl.resource.Metadata.Name, d, acl.classes[d])
 		for i := reach.DefaultRule; i < len(acl.spec.Rules); i++ {
+			if ctx.Err() != nil {
+				return
+			}
 			dropped := splits[i].Dropped.Intersect(possible)
 			if dropped.Empty() {
 				continue

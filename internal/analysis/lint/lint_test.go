@@ -26,6 +26,14 @@ func TestGolden(t *testing.T) {
 }
 
 func renderArchive(t *testing.T, archive *txtar.Archive) []byte {
+	resources, used := loadArchive(t, archive)
+	found, err := lint.Check(context.Background(), "v", resources, used)
+	require.NoError(t, err)
+	require.Empty(t, found.Errors())
+	return []byte(found.String())
+}
+
+func loadArchive(t *testing.T, archive *txtar.Archive) ([]*model.Resource, lint.UsageFunc) {
 	var inputs []manifest.Input
 	var used lint.UsageFunc
 	for _, f := range archive.Files {
@@ -40,10 +48,7 @@ func renderArchive(t *testing.T, archive *txtar.Archive) []byte {
 	set, found := manifest.Load(inputs...)
 	found = append(found, model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return true })...)
 	require.Empty(t, found.Errors(), found.String())
-	found, err := lint.Check(context.Background(), "v", set.Resources, used)
-	require.NoError(t, err)
-	require.Empty(t, found.Errors())
-	return []byte(found.String())
+	return set.Resources, used
 }
 
 func parseUsage(t *testing.T, text string) lint.UsageFunc {

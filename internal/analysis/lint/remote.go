@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -13,16 +14,19 @@ import (
 
 // checkRemotes warns about CIDRs and tiers in rules that cannot contain a remote address. aclTiers
 // names the tiers that use the ACL.
-func (l *linter) checkRemotes(acl *analyzedACL, aclTiers []string, usage map[int]ruleUsage) error {
+func (l *linter) checkRemotes(ctx context.Context, acl *analyzedACL, aclTiers []string, usage map[int]ruleUsage) error {
 	if len(aclTiers) == 0 {
 		return nil
 	}
 	checker := &remoteChecker{linter: l, aclTiers: aclTiers, stateless: acl.spec.Stateless}
 	var err error
-	if checker.possible, err = checker.computePossible(); err != nil {
+	if checker.possible, err = checker.computePossible(ctx); err != nil {
 		return err
 	}
 	for i, rule := range acl.spec.Rules {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		if usage[i] != usedByPackets {
 			continue // a warning about the entire rule is more useful
 		}
@@ -53,9 +57,12 @@ type remoteChecker struct {
 // computePossible returns the addresses that can be remote for any tier that uses the ACL. For one
 // tier, these are all addresses of its families except its own, unroutable addresses, and parts of
 // the VPC that are in no tier. Allowed addresses and route destinations are always possible.
-func (c *remoteChecker) computePossible() (*netipx.IPSet, error) {
+func (c *remoteChecker) computePossible(ctx context.Context) (*netipx.IPSet, error) {
 	var all netipx.IPSetBuilder
 	for _, tier := range c.aclTiers {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		var remotes netipx.IPSetBuilder
 		for _, p := range []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)} {
 			if slices.ContainsFunc(c.tierPrefixes(tier), func(own netip.Prefix) bool { return sameFamily(own, p) }) {

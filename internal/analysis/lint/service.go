@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -28,12 +29,12 @@ type blockedTargets struct {
 }
 
 // checkService warns about a port forward or listeners whose traffic no backend admits.
-func (l *linter) checkService(s *model.Service) {
+func (l *linter) checkService(ctx context.Context, s *model.Service) {
 	clients := "client"
 	if s.Tier == "" {
 		clients = "external client"
 	}
-	for _, blocked := range l.listBlockedTargets(s) {
+	for _, blocked := range l.listBlockedTargets(ctx, s) {
 		// The text has all ports, because a change shows only the warnings whose text is new.
 		problem := fmt.Sprintf("no %s can connect: %s is blocked by %s", clients, blocked.targets, diag.Abbreviate(blocked.blockers))
 		l.addWarning(s.Resource, blocked.field, problem, "add an ingress rule for the target port")
@@ -44,9 +45,9 @@ func (l *linter) checkService(s *model.Service) {
 }
 
 // listBlockedTargets returns one entry for all listeners that have the same blockers.
-func (l *linter) listBlockedTargets(s *model.Service) (found []blockedTargets) {
+func (l *linter) listBlockedTargets(ctx context.Context, s *model.Service) (found []blockedTargets) {
 	for i, targets := range groupTargets(s) {
-		blockers := l.findBlockers(s, targets)
+		blockers := l.findBlockers(ctx, s, targets)
 		if len(blockers) == 0 {
 			continue
 		}
@@ -67,7 +68,7 @@ func (l *linter) listBlockedTargets(s *model.Service) (found []blockedTargets) {
 
 // findBlockers returns the ACLs and security groups that keep the traffic from a service's backends.
 // It returns nil if some of the traffic may reach a backend.
-func (l *linter) findBlockers(s *model.Service, targets traffic.Set) (blockers []string) {
+func (l *linter) findBlockers(ctx context.Context, s *model.Service, targets traffic.Set) (blockers []string) {
 	if s.Address.Is4() {
 		targets = targets.Only(traffic.IPv4)
 	} else if s.Address.Is6() {
@@ -75,9 +76,12 @@ func (l *linter) findBlockers(s *model.Service, targets traffic.Set) (blockers [
 	}
 	public := s.Tier == ""
 	for _, backend := range s.EnabledBackends() {
+		if ctx.Err() != nil {
+			return nil
+		}
 		tier := backend.Attachment.Tier
 		groups := backend.Attachment.SecurityGroups
-		passed := targets.Intersect(l.findAdmitted(admissionKey{model.KindTier, tier, public}))
+		passed := targets.Intersect(l.findAdmitted(ctx, admissionKey{model.KindTier, tier, public}))
 		if passed.Empty() {
 			blockers = append(blockers, "ACL "+l.tiers[tier].ACL)
 			continue
@@ -86,7 +90,7 @@ func (l *linter) findBlockers(s *model.Service, targets traffic.Set) (blockers [
 			return nil
 		}
 		for _, group := range groups {
-			if !passed.Intersect(l.findAdmitted(admissionKey{model.KindSecurityGroup, group, public})).Empty() {
+			if !passed.Intersect(l.findAdmitted(ctx, admissionKey{model.KindSecurityGroup, group, public})).Empty() {
 				return nil
 			}
 			blockers = append(blockers, "security group "+group)
@@ -108,14 +112,14 @@ func groupTargets(s *model.Service) (targets []traffic.Set) {
 	return targets
 }
 
-func (l *linter) findAdmitted(key admissionKey) traffic.Set {
+func (l *linter) findAdmitted(ctx context.Context, key admissionKey) traffic.Set {
 	if _, ok := l.admitted[key]; !ok {
 		excluded := model.UnroutablePrefixes()
 		if key.public {
 			excluded = append(excluded, l.vpcCIDRs...)
 		}
 		if key.kind == model.KindTier {
-			l.admitted[key] = l.policy.FindAdmitted(key.name, excluded)
+			l.admitted[key] = l.policy.FindAdmitted(ctx, key.name, excluded)
 		} else {
 			l.admitted[key] = l.findAdmittedByGroup(key, excluded)
 		}

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -21,10 +22,13 @@ const (
 )
 
 // computeUsage returns the usage of each rule index.
-func (acl *analyzedACL) computeUsage() map[int]ruleUsage {
+func (acl *analyzedACL) computeUsage(ctx context.Context) map[int]ruleUsage {
 	out := map[int]ruleUsage{}
 	for _, classes := range acl.classes {
 		for _, class := range classes {
+			if ctx.Err() != nil {
+				return out
+			}
 			first := traffic.Point(0)
 			for _, step := range class.Rules {
 				usage := usedByPackets
@@ -43,9 +47,9 @@ const shadowedFix = "give the rule a lower number, or remove it"
 
 // checkShadowedDeny warns about a deny or reject rule whose ports or ICMP types are all shadowed.
 // Such a rule still blocks the fragments of its protocol.
-func (l *linter) checkShadowedDeny(acl *analyzedACL, i int) {
+func (l *linter) checkShadowedDeny(ctx context.Context, acl *analyzedACL, i int) {
 	rule := acl.spec.Rules[i]
-	shadowing := slices.DeleteFunc(acl.findFirstMatches(i), func(k int) bool { return k == i })
+	shadowing := slices.DeleteFunc(acl.findFirstMatches(ctx, i), func(k int) bool { return k == i })
 	hasPortsOrTypes := len(rule.Ports) > 0 || rule.ICMP != nil
 	if rule.Action == model.Allow || !hasPortsOrTypes || len(shadowing) == 0 {
 		return
@@ -56,14 +60,17 @@ func (l *linter) checkShadowedDeny(acl *analyzedACL, i int) {
 // checkLateException warns about a deny rule that is meant as an exception to an allow rule, but comes after it.
 // For example, rule 10 allows tcp 443 from anywhere, and rule 20 denies everything from one address.
 // Rule 20 does match packets, but only those that the default denies anyway.
-func (l *linter) checkLateException(acl *analyzedACL, i int) {
+func (l *linter) checkLateException(ctx context.Context, acl *analyzedACL, i int) {
 	rule := acl.spec.Rules[i]
 	repeatsDefault := rule.Action == model.Deny && rule.Log == "" && acl.actionOf(reach.DefaultRule, rule.Direction) == model.Deny
-	if !repeatsDefault || acl.remotes[i] == nil || acl.overridesLaterRule(i) {
+	if !repeatsDefault || acl.remotes[i] == nil || acl.overridesLaterRule(ctx, i) {
 		return
 	}
 	var allowing []int
-	for _, k := range acl.findFirstMatches(i) {
+	for _, k := range acl.findFirstMatches(ctx, i) {
+		if ctx.Err() != nil {
+			return
+		}
 		isWider := acl.remotes[k] == nil || !iputil.IsEmpty(iputil.Subtract(acl.remotes[k], acl.remotes[i]))
 		containsRemotes := acl.remotes[k] == nil || iputil.IsEmpty(iputil.Subtract(acl.remotes[i], acl.remotes[k]))
 		if acl.spec.Rules[k].Action == model.Allow && isWider && containsRemotes {
@@ -76,9 +83,12 @@ func (l *linter) checkLateException(acl *analyzedACL, i int) {
 }
 
 // overridesLaterRule reports whether a later rule with another action matches some of the packets of rule i, which has remotes.
-func (acl *analyzedACL) overridesLaterRule(i int) bool {
+func (acl *analyzedACL) overridesLaterRule(ctx context.Context, i int) bool {
 	rule := acl.spec.Rules[i]
 	for k := i + 1; k < len(acl.spec.Rules); k++ {
+		if ctx.Err() != nil {
+			return false
+		}
 		later := acl.spec.Rules[k]
 		if later.Direction != rule.Direction || later.Action == rule.Action || acl.traffic[k].Intersect(acl.traffic[i]).Empty() {
 			continue
@@ -91,8 +101,8 @@ func (acl *analyzedACL) overridesLaterRule(i int) bool {
 }
 
 // reportUnusedRule explains why rule i is never the first match.
-func (l *linter) reportUnusedRule(acl *analyzedACL, i int) {
-	shadowing := acl.findFirstMatches(i)
+func (l *linter) reportUnusedRule(ctx context.Context, acl *analyzedACL, i int) {
+	shadowing := acl.findFirstMatches(ctx, i)
 	if len(shadowing) == 0 && len(acl.spec.Rules[i].AddressGroups) > 0 {
 		return // an empty group, such as a block list, may be filled later
 	}
@@ -137,9 +147,12 @@ func (acl *analyzedACL) isDuplicate(i, k int) bool {
 
 // findFirstMatches returns the sorted indexes of the rules that are the first match for some of the
 // traffic of rule i.
-func (acl *analyzedACL) findFirstMatches(i int) []int {
-	var out []int
+func (acl *analyzedACL) findFirstMatches(ctx context.Context, i int) []int {
+	isFirstMatch := make([]bool, len(acl.spec.Rules))
 	for _, class := range acl.classes[acl.spec.Rules[i].Direction] {
+		if ctx.Err() != nil {
+			return nil
+		}
 		if acl.remotes[i] != nil && !acl.remotes[i].Overlaps(class.Addresses) {
 			continue
 		}
@@ -150,11 +163,17 @@ func (acl *analyzedACL) findFirstMatches(i int) []int {
 			}
 			return reach.DefaultRule
 		}) {
-			if step.Value != reach.DefaultRule && !slices.Contains(out, step.Value) {
-				out = append(out, step.Value)
+			if step.Value != reach.DefaultRule {
+				isFirstMatch[step.Value] = true
 			}
 		}
 	}
-	slices.Sort(out)
+
+	var out []int
+	for k := range isFirstMatch {
+		if isFirstMatch[k] {
+			out = append(out, k)
+		}
+	}
 	return out
 }

@@ -1,11 +1,13 @@
 package reach
 
 import (
+	"context"
 	"net/netip"
 
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
@@ -22,20 +24,23 @@ type RemoteClass struct {
 }
 
 // ClassifyRemotes partitions all addresses into classes that the named ACL treats identically as
-// sources (ingress) or destinations (egress). It returns nil for an unknown ACL.
-func (p *Policy) ClassifyRemotes(aclName string, d model.Direction) []RemoteClass {
+// sources (ingress) or destinations (egress). It returns nil for an unknown ACL, or if the context ends.
+func (p *Policy) ClassifyRemotes(ctx context.Context, aclName string, d model.Direction) []RemoteClass {
 	acl := p.acls[aclName]
-	if acl == nil {
+	if acl == nil || ctx.Err() != nil {
 		return nil
 	}
 	remotes := iputil.SetOf(defaultPrefixes())
 	var out []RemoteClass
 	forward, _ := acl.buildTables(remotes, d)
 	var reverse [2]table.Table[int]
-	if acl.stateless {
+	if acl.stateless && ctx.Err() == nil {
 		reverse, _ = acl.buildTables(remotes, reverseDirection(d))
 	}
 	for _, f := range traffic.Families() {
+		if ctx.Err() != nil {
+			return nil
+		}
 		t := forward[f]
 		all := []table.Table[int]{t}
 		if acl.stateless {
@@ -64,9 +69,14 @@ func (p *Policy) ClassifyRemotes(aclName string, d model.Direction) []RemoteClas
 }
 
 // FindAdmitted returns the headers that an existing tier admits from at least one source that is not excluded.
-func (p *Policy) FindAdmitted(tier string, excluded []netip.Prefix) (admitted traffic.Set) {
+// The result is incomplete if the context ends.
+func (p *Policy) FindAdmitted(ctx context.Context, tier string, excluded []netip.Prefix) (admitted traffic.Set) {
 	from := &endpoint{srcAddrs: newExactSpace(iputil.Subtract(iputil.SetOf(defaultPrefixes()), iputil.SetOf(excluded)))}
-	for _, f := range newEvaluator(false, nil).buildProduct(from, findEndpoint(p.tiers, tier)).listFlows(outcome.isAllowed) {
+	prod := newEvaluator(false, worklimit.MeterOf(ctx)).buildProduct(from, findEndpoint(p.tiers, tier))
+	for _, f := range prod.listFlows(outcome.isAllowed) {
+		if ctx.Err() != nil {
+			break
+		}
 		admitted = admitted.Union(f.traffic)
 	}
 	return admitted
@@ -77,35 +87,40 @@ func (p *Policy) FindAdmitted(tier string, excluded []netip.Prefix) (admitted tr
 type ReplySplit struct{ Allowed, Dropped traffic.Set }
 
 // SplitByReplies returns a ReplySplit for each rule index, or DefaultRule, that allows traffic in
-// direction d. It returns nil if the ACL is stateful or unknown.
-func (p *Policy) SplitByReplies(aclName string, d model.Direction) map[int]ReplySplit {
+// direction d. classes is the result of ClassifyRemotes for the same ACL and direction.
+// It returns nil if the ACL is stateful or unknown, or if the context ends.
+func (p *Policy) SplitByReplies(ctx context.Context, aclName string, d model.Direction, classes []RemoteClass) map[int]ReplySplit {
 	acl := p.acls[aclName]
 	if acl == nil || !acl.stateless {
 		return nil
 	}
+
+	type ruleResult struct {
+		rule    int
+		dropped bool
+	}
 	out := map[int]ReplySplit{}
-	for _, class := range p.ClassifyRemotes(aclName, d) {
-		reverse := traffic.Convert(class.ReverseRules, func(rule int) bool { return acl.allows(rule, reverseDirection(d)) })
-		type ruleResult struct {
-			rule    int
-			dropped bool
+	for _, class := range classes {
+		if ctx.Err() != nil {
+			return nil
 		}
-		m := traffic.Join(class.Rules, computeReplyStatus(class.Family, reverse), func(rule int, status string) ruleResult {
+		reverse := traffic.Convert(class.ReverseRules, func(rule int) bool { return acl.allows(rule, reverseDirection(d)) })
+		results := traffic.Join(class.Rules, computeReplyStatus(class.Family, reverse), func(rule int, status string) ruleResult {
 			return ruleResult{rule, status == repliesDropped}
 		})
-		for _, step := range m {
-			rule := step.Value.rule
-			if !acl.allows(rule, d) {
+
+		for result, spans := range results.ByValue() {
+			if !acl.allows(result.rule, d) {
 				continue
 			}
-			set := traffic.FromSpans(class.Family, m.Spans(func(v ruleResult) bool { return v == step.Value }))
-			split := out[rule]
-			if step.Value.dropped {
+			set := traffic.FromSpans(class.Family, spans)
+			split := out[result.rule]
+			if result.dropped {
 				split.Dropped = split.Dropped.Union(set)
 			} else {
 				split.Allowed = split.Allowed.Union(set)
 			}
-			out[rule] = split
+			out[result.rule] = split
 		}
 	}
 	return out

@@ -19,6 +19,7 @@ var ErrExceeded = errors.New("the analysis needs too much work")
 type Meter struct {
 	remaining int
 	cancel    context.CancelCauseFunc
+	ctx       context.Context // of UntilDone; nil for a limit on steps
 }
 
 type meterKey struct{}
@@ -28,6 +29,12 @@ func WithLimit(ctx context.Context, steps int) (context.Context, context.CancelF
 	ctx, cancel := context.WithCancelCause(ctx)
 	meter := &Meter{remaining: steps, cancel: cancel}
 	return context.WithValue(ctx, meterKey{}, meter), func() { cancel(nil) }
+}
+
+// UntilDone returns a context whose Meter refuses all work once ctx has ended, and none before. It replaces the
+// Meter of ctx. The caller must check ctx.Err after the analysis, and discard the result if that is not nil.
+func UntilDone(ctx context.Context) context.Context {
+	return context.WithValue(ctx, meterKey{}, &Meter{ctx: ctx})
 }
 
 // MeterOf returns the Meter of a context, or nil if the context has no limit.
@@ -41,6 +48,9 @@ func MeterOf(ctx context.Context) *Meter {
 func (m *Meter) Spend(steps int) bool {
 	if m == nil {
 		return true
+	}
+	if m.ctx != nil {
+		return m.ctx.Err() == nil
 	}
 	m.remaining -= steps
 	if m.remaining < 0 {

@@ -385,6 +385,15 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 	return found
 }
 
+// EnforceExpectations is CheckExpectations for a caller that ignores warnings. It does not analyze a change that
+// only releases NICs or ends peerings.
+func EnforceExpectations(ctx context.Context, c Change) diag.Diagnostics {
+	if c.onlyReleases() {
+		return nil
+	}
+	return CheckExpectations(ctx, c)
+}
+
 // findNewFailures returns an error if the expectations cannot be verified.
 func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
 	verdicts, err := c.verifyWithinLimit(ctx, c.After)

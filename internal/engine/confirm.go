@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -19,8 +21,10 @@ import (
 const (
 	// expiryInterval is how often RollBackExpired looks for expired changes.
 	expiryInterval = time.Second
-	// expiryTimeout limits one such round.
+	// expiryTimeout limits that search, and each rollback.
 	expiryTimeout = 2 * time.Minute
+	// rejectionRestFactor is the wait after a rejected rollback, as a multiple of the time that the rollback took.
+	rejectionRestFactor = 10
 )
 
 // Confirm makes a VPC's provisional change permanent, and returns it. After the
@@ -104,12 +108,20 @@ func checkAlreadyConfirmed(ctx context.Context, snap *store.Snapshot, vpc string
 // rollBackUnconfirmed rolls back an unconfirmed change. The caller that triggers it is not
 // the change's author, so the caller's options do not apply.
 func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) error {
-	author := e.With(Options{
-		Manager:              u.Manager,
-		OverrideExpectations: true,
-		ChangeOptions:        api.ChangeOptions{DryRun: e.DryRun},
-	})
-	result, err := author.Rollback(ctx, u.VPC, api.RollbackOptions{Unconfirmed: u.Number}, api.WaitNone)
+	author := e.With(Options{Manager: u.Manager, ChangeOptions: api.ChangeOptions{DryRun: e.DryRun}})
+	op := author.rollbackOperation(u.VPC, api.RollbackOptions{Unconfirmed: u.Number})
+
+	// Nobody reads the warnings or the report, and the VPC's own expectations must not stop the rollback.
+	// Only the expectations of a peer can, so nothing else is analyzed.
+	op.request.Report = nil
+	op.request.Gate = func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
+		if part.VPC == u.VPC {
+			return nil
+		}
+		return analysis.EnforceExpectations(ctx, op.describeChange(part, before, after, changed))
+	}
+
+	result, err := op.executeAndWait(ctx, api.WaitNone)
 	e.logAutomaticWrite("expiry", u.VPC, result, err)
 	if err != nil {
 		return fmt.Errorf("VPC %s: cannot roll back the expired revision %d: %w", u.VPC, u.Number, err)
@@ -160,7 +172,9 @@ func (op *operation) rollBackFirst(ctx context.Context, u *api.Unconfirmed) {
 // RollBackExpired rolls back changes as they expire, until the context ends.
 // Several processes may run it at once. With a Cache, it pauses while that is not ready.
 func (e *Engine) RollBackExpired(ctx context.Context) {
-	logged := map[string]bool{}
+	loop := &expiryLoop{Engine: e}
+	defer loop.rollbacks.Wait()
+
 	ticker := time.NewTicker(expiryInterval)
 	defer ticker.Stop()
 	for {
@@ -168,33 +182,78 @@ func (e *Engine) RollBackExpired(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			e.expireAll(ctx, logged)
+			loop.startRollbacks(ctx)
 		}
 	}
 }
 
-func (e *Engine) expireAll(ctx context.Context, logged map[string]bool) {
-	ctx, cancel := context.WithTimeout(ctx, expiryTimeout)
-	defer cancel()
-	if e.Cache != nil && !e.Cache.Ready(ctx) {
+// expiryLoop is the state of RollBackExpired.
+//
+// Each rollback has its own goroutine, because a tenant can make the rollback of its VPC slow: it can cause
+// conflicts, or give a peer expensive expectations. With a fixed number of workers, it could occupy them all.
+type expiryLoop struct {
+	*Engine
+	rollbacks sync.WaitGroup
+	running   sync.Map // has an expiryKey for each goroutine
+	logged    sync.Map // has an expiryKey for each change whose rollback has failed
+}
+
+// expiryKey identifies an unconfirmed change. One operation can make such a change in several VPCs.
+type expiryKey struct{ operationID, vpc string }
+
+// startRollbacks starts the rollback of each expired change, unless it is already running.
+func (l *expiryLoop) startRollbacks(ctx context.Context) {
+	expired, err := l.listExpired(ctx)
+	if err != nil {
+		l.Log.Debug("cannot look for expired changes", "error", err)
 		return
 	}
-	err := e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
-		for _, u := range history.Expired(snap, e.Now()) {
-			// The expired change is stored, so its panic would recur in each round, before the turn of other VPCs.
-			log := e.Log.With("vpc", u.VPC)
-			err := e.Panics.Run(log, panics.Expiry, func() error { return e.rollBackUnconfirmed(ctx, u) })
-			if err == nil || hasErrorType[*api.ConflictError](err) {
-				continue // after a conflict, another process has ended the wait or the next round tries again
-			}
-			if !logged[u.ID+u.VPC] {
-				logged[u.ID+u.VPC] = true
-				log.Warn("an expired change remains", "error", err)
-			}
+
+	for _, u := range expired {
+		key := expiryKey{u.ID, u.VPC}
+		if _, isRunning := l.running.LoadOrStore(key, true); isRunning {
+			continue
 		}
+		l.rollbacks.Go(func() {
+			defer l.running.Delete(key)
+			l.tryRollback(ctx, u)
+		})
+	}
+}
+
+func (l *expiryLoop) listExpired(ctx context.Context) (expired []*api.Unconfirmed, err error) {
+	ctx, cancel := context.WithTimeout(ctx, expiryTimeout)
+	defer cancel()
+	if l.Cache != nil && !l.Cache.Ready(ctx) {
+		return nil, nil
+	}
+	err = l.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
+		expired = history.Expired(snap, l.Now())
 		return nil
 	})
-	if err != nil {
-		e.Log.Debug("cannot look for expired changes", "error", err)
+	return expired, err
+}
+
+// tryRollback returns when the change is rolled back, or when the next round may try again.
+func (l *expiryLoop) tryRollback(ctx context.Context, u *api.Unconfirmed) {
+	limited, cancel := context.WithTimeout(ctx, expiryTimeout)
+	defer cancel()
+	log := l.Log.With("vpc", u.VPC)
+	start := time.Now()
+	err := l.Panics.Run(log, panics.Expiry, func() error { return l.rollBackUnconfirmed(limited, u) })
+	if err == nil || hasErrorType[*api.ConflictError](err) {
+		return // after a conflict, another process has ended the wait or the next round tries again
+	}
+
+	if _, isLogged := l.logged.LoadOrStore(expiryKey{u.ID, u.VPC}, true); !isLogged {
+		log.Warn("an expired change remains", "error", err)
+	}
+
+	// A rejection usually recurs, and no request limit applies here. Without a rest, each such VPC could keep a core busy.
+	if hasErrorType[*api.InvalidError](err) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(rejectionRestFactor * time.Since(start)):
+		}
 	}
 }

@@ -294,6 +294,55 @@ func TestRollBackExpiredActsOnceAmongServers(t *testing.T) {
 	require.NoError(t, errorOf(f.Confirm(f.ctx, "lab")))
 }
 
+func TestStuckRollbackDoesNotDelayOtherVPCs(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+labVPC)
+	f.applyProvisional(acl("new"))
+	f.applyProvisional(acl("lab/new"))
+	server := f.newPeer()
+	server.passDeadline()
+	release := make(chan struct{})
+	defer close(release)
+	server.intercept(func(commit func() error) error {
+		<-release
+		return commit()
+	})
+	countPending := func() (count int) {
+		for _, vpc := range []string{"lab", "shop"} {
+			h, err := f.History(f.ctx, vpc)
+			require.NoError(t, err)
+			if h.Unconfirmed != nil {
+				count++
+			}
+		}
+		return count
+	}
+
+	server.runInBackground(server.RollBackExpired)
+	f.waitUntil(func() bool { return countPending() == 1 })
+
+	// The other VPC's next change expires while the first rollback is still stuck.
+	for _, name := range []string{"lab/next", "next"} {
+		_ = f.provisional().tryApply(acl(name)) // the stuck VPC rejects it
+	}
+	f.waitUntil(func() bool { return countPending() == 1 })
+	require.EqualValues(t, 3, server.db.sent.Load(), "the stuck rollback must not start again")
+}
+
+func TestExpiryDoesNotEvaluateOwnExpectations(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop)
+	f.apply(acl("db") + expectation("closed", "app", "db", "all", "deny"))
+	f.with(engine.Options{OverrideExpectations: true}).apply(shop)
+	f.applyProvisional(acl("db"))
+	f.passDeadline()
+
+	f.RunExpiryRound(f.ctx)
+	newest := f.history().Entries[0]
+	require.Equal(t, api.OperationExpiry, newest.Operation)
+	require.False(t, newest.Overridden)
+}
+
 func TestRetryDoesNotUndoRollback(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+labVPC)

@@ -22,8 +22,12 @@ func (e *Engine) QueuedEdits() (count int) {
 // SetNorthdTimeout replaces the time after which a creation proceeds without ovn-northd.
 func (e *Engine) SetNorthdTimeout(timeout time.Duration) { e.northdTimeout = timeout }
 
-// RunExpiryRound runs one round of RollBackExpired.
-func (e *Engine) RunExpiryRound(ctx context.Context) { e.expireAll(ctx, map[string]bool{}) }
+// RunExpiryRound runs one round of RollBackExpired, and waits for its rollbacks.
+func (e *Engine) RunExpiryRound(ctx context.Context) {
+	loop := &expiryLoop{Engine: e}
+	loop.startRollbacks(ctx)
+	loop.rollbacks.Wait()
+}
 
 // ReadWatchedObject returns a resource as Watch delivers it. It calls beforeStatus once it has the record.
 func (e *Engine) ReadWatchedObject(ctx context.Context, id model.ID, beforeStatus func()) (object *api.Object, err error) {

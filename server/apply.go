@@ -33,7 +33,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		"fail with 422 if the changes would deny a recorded connection, or if that cannot be verified", boolSchema())
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "apply",
+		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "apply", analyzes: true,
 		summary: "Validate documents on their own and against the stored resources",
 		description: "The status is 200 if validation has finished, even if the diagnostics include errors. " +
 			"It is 422 if checks were skipped because the documents exceed a limit. " +
@@ -45,7 +45,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		handle:    s.handleValidate,
 	})
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply",
+		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply", analyzes: true,
 		summary:     "Preview the changes that applying documents would make",
 		description: "Nothing is stored.",
 		params:      slices.Concat(planParams, []*huma.Param{overwriteCorruptParam(), connectionsParam}),

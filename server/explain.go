@@ -20,7 +20,7 @@ func (s *Server) addExplainRoute(routes *router) {
 		"items": documentsSchema("documents whose rows are searched in addition to the stored resources"),
 	}}
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/explain", id: "explain", tag: "analysis",
+		method: http.MethodPost, path: "/v1/explain", id: "explain", tag: "analysis", analyzes: true,
 		summary:     "Find the resource and rule behind an OVN row, flow or log line",
 		description: "Only rows of VPCs that the caller may view are returned.",
 		body:        map[string]*huma.Schema{jsonType: body},

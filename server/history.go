@@ -44,7 +44,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 			problems:    problemStatuses(http.StatusNotFound),
 			handle:      s.getRevision,
 		}, {
-			method: http.MethodGet, path: "/v1/vpcs/{vpc}/rollback", id: "planRollback", role: auth.Viewer,
+			method: http.MethodGet, path: "/v1/vpcs/{vpc}/rollback", id: "planRollback", role: auth.Viewer, analyzes: true,
 			summary:     "Preview a rollback",
 			description: "Nothing is stored.",
 			params:      rollbackParams,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
@@ -32,8 +33,14 @@ func (r *interimRecorder) WriteHeader(status int) {
 
 // serveStub sends a request to a route with this handler, behind the middleware for time limits.
 func serveStub(rt route, r *http.Request, caller auth.Principal) *interimRecorder {
+	return serveStubWithDatabase(rt, r, caller, nil)
+}
+
+// serveStubWithDatabase is like serveStub. pingErr is the result of asking the database.
+func serveStubWithDatabase(rt route, r *http.Request, caller auth.Principal, pingErr error) *interimRecorder {
 	s := &Server{now: time.Now, log: slog.New(slog.DiscardHandler)}
 	routes := s.newRouter()
+	routes.pingDatabase = func(context.Context) error { return pingErr }
 	rt.method = r.Method
 	rt.path = r.URL.Path
 	rt.id = "stub"
@@ -76,6 +83,32 @@ func TestProgressRestartsTheTimeLimit(t *testing.T) {
 				require.Equal(t, c.statuses, w.statuses)
 				require.Empty(t, w.Header().Get(api.HeaderProgress))
 				require.Equal(t, c.status == http.StatusOK, w.read.After(time.Now()), "the connection's deadline")
+			})
+		})
+	}
+}
+
+func TestSlowAnalysisDoesNotBlameTheDatabase(t *testing.T) {
+	unreachable := &nbdb.UnreachableError{Err: context.DeadlineExceeded}
+	for name, c := range map[string]struct {
+		err, pingErr error
+		status       int
+		text         string
+	}{
+		"ends in the analysis": {context.DeadlineExceeded, nil, http.StatusGatewayTimeout, "the analysis took too long"},
+		"ends in a read":       {unreachable, nil, http.StatusGatewayTimeout, "the analysis took too long"},
+		"database is down":     {unreachable, unreachable, http.StatusServiceUnavailable, "Database unavailable"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				slow := route{analyzes: true, handle: func(request *requestContext) (*response, error) {
+					<-request.Done()
+					return nil, c.err
+				}}
+				w := serveStubWithDatabase(slow, httptest.NewRequest(http.MethodGet, "/stub", nil), auth.Principal{}, c.pingErr)
+				require.Equal(t, c.status, w.Code)
+				require.Contains(t, w.Body.String(), c.text)
+				require.NotContains(t, w.Body.String(), "unknown outcome")
 			})
 		})
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"path"
 	"slices"
@@ -27,7 +28,9 @@ type route struct {
 	tag          string
 	// role is required in the VPC named by the path, or for shared resources if the path names no
 	// VPC. If role is empty, the handler must authorize the request.
-	role       auth.Role
+	role auth.Role
+	// analyzes is set if the handler only reads, and can spend all its time on an analysis of traffic.
+	analyzes   bool
 	pathParams []*huma.Param // derived from path by router.add
 	params     []*huma.Param
 	body       map[string]*huma.Schema // by media type
@@ -47,6 +50,8 @@ type router struct {
 	writeError func(http.ResponseWriter, *http.Request, error)
 	now        func() time.Time
 	checkVPC   func(c *requestContext, vpc string) error
+	// pingDatabase returns an error if the database does not answer soon.
+	pingDatabase func(context.Context) error
 }
 
 func (s *Server) newRouter() *router {
@@ -55,6 +60,7 @@ func (s *Server) newRouter() *router {
 	routes.writes = map[string]bool{}
 	routes.now = s.now
 	routes.checkVPC = s.checkVPCExists
+	routes.pingDatabase = s.pingDatabase
 	for _, kind := range model.Kinds() {
 		s.addResourceRoutes(routes, collectionOf(kind))
 	}
@@ -88,6 +94,7 @@ func (routes *router) add(rt route) {
 	routes.adapter.Handle(op, func(ctx huma.Context) {
 		r, w := humago.Unwrap(ctx)
 		if err := routes.serve(&rt, w, r); err != nil {
+			err = routes.blameSlowAnalysis(&rt, r, err)
 			routes.writeError(w, r, rt.rewordTimeout(r, err))
 		}
 	})
@@ -133,6 +140,21 @@ func (routes *router) blameMissingVPC(c *requestContext, err error) error {
 		return missing
 	}
 	return err
+}
+
+// blameSlowAnalysis replaces the error of an analysis that has used up the request's time. That error comes from
+// the step that notices the deadline, which is often a read from a database that works well.
+func (routes *router) blameSlowAnalysis(rt *route, r *http.Request, err error) error {
+	isLate := errors.Is(r.Context().Err(), context.DeadlineExceeded) && errors.Is(err, context.DeadlineExceeded)
+	if !rt.analyzes || !isLate {
+		return err
+	}
+	if routes.pingDatabase(context.WithoutCancel(r.Context())) != nil {
+		return err
+	}
+	p := problem.New(problem.Timeout, "the analysis took too long for the server's time limit "+
+		"(narrow the request, or run the command with direct access to the database and a longer --timeout)")
+	return fmt.Errorf("%w: %v", p, err) // the log keeps the cause
 }
 
 // rewordTimeout gives the timeout of a read or a dry run a title that does not suggest a commit.
@@ -244,6 +266,7 @@ func (routes *router) addReport(get route, postSummary string) {
 	get.method = http.MethodGet
 	get.path = "/v1/" + get.id
 	get.tag = "analysis"
+	get.analyzes = true
 	get.problems = problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
 	routes.add(get)
 

@@ -137,7 +137,7 @@ func New(o Options) (*Server, error) {
 		&requestGuard{timeout: o.RequestTimeout, loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
 		serveConsole(consoleFiles),
 		requireAuthentication(authenticator),
-		limitRequests(limiter, s.pingDatabase),
+		limitRequests(limiter, func(ctx context.Context) { _ = s.pingDatabase(ctx) }), // only the delay matters
 		negroni.Wrap(recordRoute(routes)),
 	)
 	return s, nil

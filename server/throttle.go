@@ -52,8 +52,9 @@ func limitRequests(t *throttle.Throttle, pingDatabase func(context.Context)) neg
 }
 
 // pingDatabase makes a round trip on the connection that all requests share.
-func (s *Server) pingDatabase(ctx context.Context) {
+func (s *Server) pingDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	_, _ = s.engine.NB.Select(ctx, nbdb.Query{Table: nbdb.NBGlobalTable}) // only the delay matters
+	_, err := s.engine.NB.Select(ctx, nbdb.Query{Table: nbdb.NBGlobalTable})
+	return err
 }

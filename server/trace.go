@@ -14,7 +14,7 @@ func (s *Server) addTraceRoute(routes *router) {
 	body := inputSchemaOf[api.TraceRequest](routes.doc)
 	routes.doc.registry.SchemaFromRef(body.Ref).Properties["items"] = documentsSchema("Trace as if these documents were applied.")
 	routes.add(route{
-		method: http.MethodPost, path: "/v1/trace", id: "trace", tag: "analysis",
+		method: http.MethodPost, path: "/v1/trace", id: "trace", tag: "analysis", analyzes: true,
 		summary: "Trace a packet and show the rules that match it",
 		description: "An endpoint is an attachment, a tier, a virtual IP, an IP address or outside. " +
 			"A path in a peer that the caller may not view shows only whether the peer allows the packet. " +

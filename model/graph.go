@@ -2,6 +2,7 @@ package model
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -91,14 +92,48 @@ func newGraphTree() *btree.BTreeG[graphItem] {
 	})
 }
 
-// NewGraph returns a graph of the resources.
+// NewGraph returns a graph of the resources. Of several resources with the same ID, it keeps the last.
+// It is several times faster than a Put of each resource, because it fills the indexes in their order.
 func NewGraph(resources ...*Resource) *Graph {
 	g := &Graph{resources: newGraphTree(), referrers: newGraphTree(), holders: newGraphTree(),
 		counts: btree.NewBTreeG(func(a, b countItem) bool { return a.key < b.key })}
 	for _, r := range resources {
-		g.Put(r)
+		g.resources.Load(graphItem{r.Scope(), r})
+	}
+
+	referrers := map[string][]*Resource{}
+	holders := map[string][]*Resource{}
+	counts := map[string]int{}
+	for _, item := range g.resources.Items() {
+		r := item.resource
+		for _, key := range indexKeys(r) {
+			referrers[key] = append(referrers[key], r)
+			counts[key]++
+		}
+		for key, count := range memberCounts(r) {
+			counts[key] += count
+		}
+		for _, c := range r.Claims() {
+			key := c.Key()
+			holders[key] = append(holders[key], r)
+		}
+	}
+
+	loadIndex(g.referrers, referrers)
+	loadIndex(g.holders, holders)
+	for key, count := range counts {
+		g.addCount(key, count)
 	}
 	return g
+}
+
+// loadIndex lists resources under their keys. Load accepts any order, but is fastest for an item that sorts last.
+func loadIndex(tree *btree.BTreeG[graphItem], byKey map[string][]*Resource) {
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		for _, r := range byKey[key] {
+			tree.Load(graphItem{key, r})
+		}
+	}
 }
 
 // Clone returns an independent copy that shares the resources.

@@ -97,11 +97,20 @@ func (b *builder) hasSecurityGroups() bool {
 func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
 	vpc := b.resource.Scope()
 	name := b.resource.Metadata.Name
+
+	// A plan translates every group, so an ACL that many tiers share is checked only once.
+	isChecked := map[string]bool{}
 	for _, tier := range model.List(b.view, vpc, model.KindTier) {
-		if b.tierACL(tier) == nil {
+		acl := tier.Spec.(*model.TierSpec).ACL
+		if !b.requireRefs(tier) {
 			return
 		}
+		if !isChecked[acl] && b.tierACL(tier) == nil {
+			return
+		}
+		isChecked[acl] = true
 	}
+
 	ports := securityGroupPorts(vpc, name)
 	rules := spec.ResolveRules(b.view, vpc)
 	var rows []*nbdb.ACL

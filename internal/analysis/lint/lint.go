@@ -117,7 +117,11 @@ func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, 
 			return nil, fmt.Errorf("checking %s: %w", r.ID(), err)
 		}
 	}
-	dnsWarnings, err := CheckDNSServers(ctx, model.NewGraph(slices.Concat(resources, networks)...), vpc)
+	withNetworks := l.view.Clone()
+	for _, network := range networks {
+		withNetworks.Put(network)
+	}
+	dnsWarnings, err := CheckDNSServers(ctx, withNetworks, vpc)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +133,7 @@ func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, 
 // linter collects the warnings for one VPC.
 type linter struct {
 	vpc           string
-	view          model.View
+	view          *model.Graph
 	policy        *reach.Policy
 	vpcCIDRs      []netip.Prefix
 	tiers         map[string]*model.TierSpec
@@ -137,9 +141,10 @@ type linter struct {
 	addressGroups map[string][]netip.Prefix
 	groupRules    map[string][]groupRule // by security group
 	tiersByACL    map[string][]string
-	extraPrefixes []netip.Prefix               // allowedAddresses and destinations of routes with next hops
-	backendTiers  map[string]bool              // tiers with a backend of a load balancer or port forward
-	admitted      map[admissionKey]traffic.Set // results of findAdmitted
+	extraPrefixes []netip.Prefix                 // allowedAddresses and destinations of routes with next hops
+	backendTiers  map[string]bool                // tiers with a backend of a load balancer or port forward
+	admitted      map[admissionKey]traffic.Set   // results of findAdmitted
+	finders       map[bool]reach.AdmissionFinder // by admissionKey.public
 	warnings      diag.Diagnostics
 }
 
@@ -147,7 +152,7 @@ type linter struct {
 func newLinter(vpc string, resources []*model.Resource, policy *reach.Policy) *linter {
 	l := &linter{
 		vpc:           vpc,
-		view:          model.NewGraph(resources...),
+		view:          policy.CloneResources(),
 		policy:        policy,
 		tiers:         map[string]*model.TierSpec{},
 		attachments:   map[string]*model.AttachmentSpec{},
@@ -156,6 +161,7 @@ func newLinter(vpc string, resources []*model.Resource, policy *reach.Policy) *l
 		tiersByACL:    map[string][]string{},
 		backendTiers:  map[string]bool{},
 		admitted:      map[admissionKey]traffic.Set{},
+		finders:       map[bool]reach.AdmissionFinder{},
 	}
 	for _, r := range resources {
 		name := r.Metadata.Name

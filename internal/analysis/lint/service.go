@@ -119,7 +119,10 @@ func (l *linter) findAdmitted(ctx context.Context, key admissionKey) traffic.Set
 			excluded = append(excluded, l.vpcCIDRs...)
 		}
 		if key.kind == model.KindTier {
-			l.admitted[key] = l.policy.FindAdmitted(ctx, key.name, excluded)
+			if l.finders[key.public] == nil {
+				l.finders[key.public] = l.policy.NewAdmissionFinder(ctx, excluded)
+			}
+			l.admitted[key] = l.finders[key.public](key.name)
 		} else {
 			l.admitted[key] = l.findAdmittedByGroup(key, excluded)
 		}

@@ -68,18 +68,30 @@ func (p *Policy) ClassifyRemotes(ctx context.Context, aclName string, d model.Di
 	return out
 }
 
-// FindAdmitted returns the headers that an existing tier admits from at least one source that is not excluded.
-// The result is incomplete if the context ends.
-func (p *Policy) FindAdmitted(ctx context.Context, tier string, excluded []netip.Prefix) (admitted traffic.Set) {
+// AdmissionFinder returns the headers that an existing tier admits from at least one of some sources.
+// It is not safe for concurrent use.
+type AdmissionFinder func(tier string) traffic.Set
+
+// NewAdmissionFinder returns an AdmissionFinder for all sources that are not excluded. It evaluates
+// each ACL once, however many tiers share that ACL. Its results are incomplete if the context ends.
+func (p *Policy) NewAdmissionFinder(ctx context.Context, excluded []netip.Prefix) AdmissionFinder {
 	from := &endpoint{srcAddrs: newExactSpace(iputil.Subtract(iputil.SetOf(defaultPrefixes()), iputil.SetOf(excluded)))}
-	prod := newEvaluator(false, worklimit.MeterOf(ctx)).buildProduct(from, findEndpoint(p.tiers, tier))
-	for _, f := range prod.listFlows(outcome.isAllowed) {
-		if ctx.Err() != nil {
-			break
+	ev := newEvaluator(false, worklimit.MeterOf(ctx))
+
+	return func(tier string) (admitted traffic.Set) {
+		prod := ev.buildProduct(from, findEndpoint(p.tiers, tier))
+
+		// Flows would also describe their sources, which is slow if the ACL has a long block list.
+		for _, f := range traffic.Families() {
+			for _, group := range prod.groupHeaders(f, outcome.isAllowed) {
+				if ctx.Err() != nil {
+					return admitted
+				}
+				admitted = admitted.Union(traffic.FromSpans(f, group.headers))
+			}
 		}
-		admitted = admitted.Union(f.traffic)
+		return admitted
 	}
-	return admitted
 }
 
 // ReplySplit divides the requests that a stateless rule allows by whether the same ACL allows their

@@ -60,6 +60,7 @@ func (e *TooComplexError) Fix() string {
 // before the next pair of endpoints. The work for one pair is limited by maxCost.
 type Policy struct {
 	vpc         string
+	resources   *model.Graph
 	tiers       []*endpoint             // sorted by name
 	attachments []*endpoint             // enabled attachments, sorted by name
 	guests      map[string]*guest       // all attachments
@@ -109,10 +110,11 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 	relevant := slices.DeleteFunc(slices.Clone(resources), func(r *model.Resource) bool {
 		return r.Metadata.VPC != vpc && !r.Kind.Global() && r.Kind != model.KindPeering
 	})
+	p.resources = model.NewGraph(relevant...)
 	b := &policyBuilder{
 		policy:        p,
 		meter:         meter,
-		view:          model.NewGraph(relevant...),
+		view:          p.resources,
 		groupPrefixes: map[model.ID][]netip.Prefix{},
 		groupRules:    map[string][]compiledRule{},
 		guests:        map[*endpoint][]*guest{},
@@ -133,6 +135,9 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 	slices.Sort(p.notes)
 	return p, nil
 }
+
+// CloneResources returns the resources from which the policy was built. Unlike model.NewGraph, it takes constant time.
+func (p *Policy) CloneResources() *model.Graph { return p.resources.Clone() }
 
 // policyBuilder holds the indexes that are needed while a Policy is built.
 type policyBuilder struct {

@@ -250,6 +250,48 @@ func (acl *compiledACL) hasSameRules(other *compiledACL) bool {
 		slices.EqualFunc(acl.rules, other.rules, compiledRule.hasSameEffect) && acl.groups.hasSameRules(other.groups)
 }
 
+// hasSameRulesFor is like hasSameRules, but compares only the rules that make up the filter for one
+// direction and some remote addresses. It returns false if the meter's limit is exceeded.
+func (acl *compiledACL) hasSameRulesFor(other *compiledACL, d model.Direction, remotes *netipx.IPSet, meter *worklimit.Meter) bool {
+	if acl == nil || other == nil {
+		return acl == other
+	}
+	if acl.stateless != other.stateless || !maps.EqualFunc(acl.defaults, other.defaults, compiledRule.hasSameEffect) {
+		return false
+	}
+
+	ranges := remotes.Ranges()
+	own := acl.selectRules(d, ranges)
+	others := other.selectRules(d, ranges)
+	if !meter.Spend(len(acl.rules) + len(other.rules) + countRanges(own...) + countRanges(others...)) {
+		return false
+	}
+	return slices.EqualFunc(own, others, compiledRule.hasSameEffect)
+}
+
+// selectRules returns the rules that can decide a direction's traffic with some sorted remote addresses.
+// Each rule keeps only its ranges that overlap those addresses.
+func (acl *compiledACL) selectRules(d model.Direction, remotes []netipx.IPRange) (selected []compiledRule) {
+	for _, rule := range acl.rules {
+		// A stateless ACL evaluates replies with the other direction's rules.
+		if rule.direction != d && !acl.stateless {
+			continue
+		}
+
+		nearby := clipRanges(rule.remotes, remotes)
+		rule.remotes = nil
+		for _, r := range nearby {
+			if overlapsAny(remotes, r) {
+				rule.remotes = append(rule.remotes, r)
+			}
+		}
+		if rule.anyRemote || len(rule.remotes) > 0 {
+			selected = append(selected, rule)
+		}
+	}
+	return selected
+}
+
 func (r compiledRule) hasSameEffect(other compiledRule) bool {
 	return r.action == other.action && r.direction == other.direction &&
 		r.anyRemote == other.anyRemote && slices.Equal(r.remotes, other.remotes) && r.traffic.Equal(other.traffic)

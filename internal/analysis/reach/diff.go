@@ -314,6 +314,10 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	if from.after != nil && to.after != nil {
 		src.after, dst.after = d.after.connect(from.after, to.after)
 	}
+	if hasSameFilters(&src, &dst, d.after.meter) {
+		return
+	}
+
 	prod := d.buildProduct(&src, &dst)
 	possible := prod.possibleTraffic()
 	regular := sync.OnceValue(func() []api.PacketSet { return d.after.listRegularTraffic(from.after, to.after) })
@@ -350,6 +354,26 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 			d.result.Replies = append(d.result.Replies, c)
 		}
 	}
+}
+
+// hasSameFilters reports whether the traffic between two connected endpoints has the same addresses and
+// meets the same rules in both policies. No packet can then change, so the pair needs no tables.
+//
+// Suppose that a group of all guests gets a rule for SSH from the bastions. The rules of every class
+// change, but a pair has other filters only if its source is a bastion.
+func hasSameFilters(from, to *endpointVersions, meter *worklimit.Meter) bool {
+	if from.before == nil || from.after == nil || to.before == nil || to.after == nil {
+		return false
+	}
+
+	sources := from.after.srcAddrs.addrs
+	destinations := to.after.dstAddrs.addrs
+	if !sources.Equal(from.before.srcAddrs.addrs) || !destinations.Equal(to.before.dstAddrs.addrs) {
+		return false
+	}
+
+	return to.before.acl.hasSameRulesFor(to.after.acl, model.Ingress, sources, meter) &&
+		from.before.acl.hasSameRulesFor(from.after.acl, model.Egress, destinations, meter)
 }
 
 // listChanges returns the flows that change. For floating IPs, it omits traffic that is also

@@ -109,6 +109,9 @@
 // refinement of their atoms. It then runs steps 4 and 5 with the change of outcome as the result.
 // Addresses that move between classes are compared separately, so joining a group opens only new traffic.
 //
+// Most pairs need no tables. Diff skips a pair if neither endpoint has changed (mayDiffer), or if the rules
+// that have changed do not match the other endpoint's addresses (hasSameFilters). DiffExposure does the latter too.
+//
 // Outside ignores routes, so this comparison misses traffic that gains or loses its way through a
 // gateway, for example by a new gateway, route or SNAT. Diff compares the gateways to find these
 // addresses, and reports the traffic that the rules allow between them (gateway_diff.go).
@@ -158,7 +161,7 @@
 // changes which addresses lead to an endpoint belongs in [model.RoutingTable]; route.go shows how
 // its entries become endpoints.
 //
-// Any new input must also become part of the evaluator's cache keys and of
+// Any new input must also become part of the evaluator's cache keys, of hasSameFilters and of
 // endpointVersions.isUnchanged, and its kind must be added to modeledKinds in package analysis.
 // A new loop whose length a VPC's editor can multiply must count its steps; see work.go.
 package reach

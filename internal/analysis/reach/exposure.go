@@ -263,6 +263,11 @@ func (d *exposureDiffer) ensureFlows(before, after admission) []flow[change] {
 	var from, to endpointVersions
 	from.before, to.before = before.buildEndpoints()
 	from.after, to.after = after.buildEndpoints()
+	if hasSameFilters(&from, &to, d.meter) {
+		d.flows[key] = nil
+		return nil
+	}
+
 	flows := newDiffer(d.meter).buildProduct(&from, &to).listFlows(func(c change) bool { return c.opens || c.closes })
 	all := &addrSubset{set: from.srcAddrs().addrs}
 	if cmp.Or(after.gateway, before.gateway).Spec.Type == model.GatewayPrivate {

@@ -262,14 +262,14 @@ fuzz: ## fuzz the parsers, for FUZZTIME=10s each
 SCALE ?= 1
 
 .PHONY: bench
-bench: override OVN := 26.03
-bench: setup build ## measure the performance targets on OVN 26.03; CASE=apply,start selects, SCALE=0.1 shrinks (root)
+bench: OVN := 26.03
+bench: setup build ## measure the performance targets on OVN 26.03; CASE=apply,start selects, SCALE=0.1 shrinks, OVN=25.03 selects that OVN (root)
 	@$(with-ovn) OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test ./hack/bench -vet=off -timeout 2h \
 		-bench "Targets/($$(tr , '|' <<<'$(CASE)'))" -benchtime 1x -scale $(SCALE)
 
 .PHONY: test-bench
 test-bench: ## check at a small scale that the benchmark works (root)
-	@$(MAKE) --no-print-directory bench SCALE=0.02
+	@$(MAKE) --no-print-directory bench SCALE=0.02 OVN=26.03
 
 .PHONY: microbench
 microbench: ## run the Go benchmarks of single packages

@@ -41,6 +41,7 @@ func BenchmarkTargets(b *testing.B) {
 	b.Run("reach", s.measureReach)
 	b.Run("start", s.measureStart)
 	b.Run("cloud", s.measureCloud)
+	b.Run("company", s.measureCompany)
 	b.Run("cluster", s.measureCluster)
 	if len(s.rows) > 0 {
 		s.tables = append(s.tables, append(table{{"case", "measured", "baseline", "ratio", "target", "result"}}, s.rows...))

@@ -75,9 +75,14 @@ func (c *cloud) addChassis() {
 
 // grow adds VPCs up to the given number, binds their ports, and restarts the server.
 func (c *cloud) grow(vpcs int) {
-	require.NoError(c.b, c.server.Process.Kill())
-	c.pauseNorthdDuring(func() { c.AddCloudVPCs(c.vpcs, vpcs) })
+	c.populate(func() { c.AddCloudVPCs(c.vpcs, vpcs) })
 	c.vpcs = vpcs
+}
+
+// populate runs apply without the server, binds the new ports, and restarts the server.
+func (c *cloud) populate(apply func()) {
+	require.NoError(c.b, c.server.Process.Kill())
+	c.pauseNorthdDuring(apply)
 	c.bindPorts()
 	c.waitForNorthd()
 

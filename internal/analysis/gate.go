@@ -140,7 +140,7 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 		switch {
 		case id.Kind == model.KindFloatingIP:
 			floatingIPs = append(floatingIPs, id)
-		case !involved[id] && c.addsOrRemovesMember(id):
+		case !involved[id] && c.changesOnlyMember(id):
 			members = append(members, id)
 		case involved[id] || c.affectsReach(id):
 			return true

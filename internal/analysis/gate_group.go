@@ -7,7 +7,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 func isMember(attachment *model.Resource) bool {
@@ -27,61 +26,314 @@ func (c Change) changesMember(id model.ID) bool {
 		!slices.Equal(old.Addresses, spec.Addresses) || !slices.Equal(old.SecurityGroups, spec.SecurityGroups)
 }
 
-// addsOrRemovesMember reports whether a resource is a new or deleted member that uses only its own addresses.
-func (c Change) addsOrRemovesMember(id model.ID) bool {
-	if id.Kind != model.KindAttachment {
-		return false
-	}
-	isCreatedOrDeleted := c.Before.Get(id) == nil || c.After.Get(id) == nil
-	return isCreatedOrDeleted && c.changesMember(id) && !c.changesForwarding(id)
+// changesOnlyMember reports whether a resource is a changed member, and the change affects only its own addresses.
+func (c Change) changesOnlyMember(id model.ID) bool {
+	return id.Kind == model.KindAttachment && c.changesMember(id) && !c.changesForwarding(id)
 }
 
-// membersMayViolate reports whether creating or deleting some members may make an expectation fail. It does
-// not list the other members, so a harmless change neither slows down with their number nor conflicts with theirs.
+// membersMayViolate reports whether changing some members may make an expectation fail. If it returns
+// true, the caller must verify the whole VPC, which takes long and conflicts with every attach.
 //
-// Groups only allow, so a new member never makes another member's groups deny more. Treating the other
-// members as unfiltered is therefore safe for an allow. A deny that involves them must hold without any groups.
-// Neither shortcut works if an expectation names a group, because it would lose the members that it is about.
+// A packet between two guests depends on the groups of those two, and not on other members. A policy that
+// lacks most members therefore suffices. Each of these steps settles some expectations, and reads more than the last:
+//
+//  1. Many expectations can be verified without any other member; see listUnsettled.
+//  2. A member that is like two existing ones changes no verdict; see hasTwins.
+//  3. The remaining members are verified against those at the other end; see holdWithCounterparts.
 func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
-	created := getExisting(c.After, ids)
-	deleted := getExisting(c.Before, ids)
-	var addresses []netip.Addr
-	for _, r := range slices.Concat(created, deleted) {
-		addresses = append(addresses, attachmentSpec(r).Addresses...)
+	var created, changed []model.ID
+	for _, id := range ids {
+		if c.Before.Get(id) == nil {
+			created = append(created, id)
+		} else {
+			changed = append(changed, id)
+		}
 	}
-	resources := readPolicyInputs(c.After, c.VPC, append(created, model.List(c.After, c.VPC, model.KindFloatingIP)...))
+	if namesAnyAddress(expectations, c.listAddresses(ids)) || c.mayRemoveFamily(changed, expectations) {
+		return true
+	}
+
+	// A member that other resources use, such as a backend, also gets traffic for other addresses than its own.
+	inputs := readPolicyInputs(c.After, c.VPC, model.List(c.After, c.VPC, model.KindFloatingIP))
+	classifier := newMemberClassifier(inputs)
+	if slices.ContainsFunc(changed, classifier.isUnique) {
+		return true
+	}
+
+	resources := model.SortUnique(slices.Concat(inputs, getExisting(c.After, ids)))
 	policy, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, resources)
 	if err != nil || policy == nil {
 		return true
 	}
-	var withGroups, withoutGroups []*model.Resource
-	for _, r := range expectations {
-		spec := r.Spec.(*model.ExpectationSpec)
-		isNamed := func(a netip.Addr) bool { return a.String() == spec.From || a.String() == spec.To }
-		switch involvement := policy.FindInvolvement(r, addresses); {
-		case slices.ContainsFunc(addresses, isNamed):
-			return true
-		case involvement == reach.InvolvedWithMembers && spec.NamesGroup():
-			return true
-		case involvement == reach.InvolvedWithMembers && spec.Expect == model.Deny:
-			withoutGroups = append(withoutGroups, r)
-		case involvement != reach.NotInvolved:
-			withGroups = append(withGroups, r)
-		}
-	}
-	if !allHold(ctx, policy, withGroups) {
+	open, err := c.listUnsettled(ctx, policy, resources, expectations, c.listAddresses(created), c.listAddresses(changed))
+	if err != nil {
 		return true
 	}
-	if len(withoutGroups) == 0 {
+	if len(open) == 0 {
 		return false
 	}
-	policy, err = compilePolicy(ctx, c.After, c.VPC, c.CanView, removeMemberships(resources))
-	return err != nil || !allHold(ctx, policy, withoutGroups)
+
+	// The way to an address can lead through a gateway or a peer, which may tell twins apart.
+	var byAddress, byName []*model.Resource
+	for _, r := range open {
+		if len(model.ListExpectedAddresses(r)) > 0 {
+			byAddress = append(byAddress, r)
+		} else {
+			byName = append(byName, r)
+		}
+	}
+	byAddress, addressCounterparts := findInvolved(policy, byAddress, c.listAddresses(ids))
+	byName, nameCounterparts := findInvolved(policy, byName, c.listAddresses(c.listWithoutTwins(ids, classifier)))
+
+	open = slices.Concat(byAddress, byName)
+	counterparts := slices.Concat(addressCounterparts, nameCounterparts)
+	return len(open) > 0 && !c.holdWithCounterparts(ctx, resources, open, c.listAddresses(ids), counterparts)
 }
 
-func allHold(ctx context.Context, policy *reach.Policy, expectations []*model.Resource) bool {
+// listAddresses returns the addresses that some attachments have before or after the change.
+func (c Change) listAddresses(ids []model.ID) (addresses []netip.Addr) {
+	for _, r := range slices.Concat(getExisting(c.Before, ids), getExisting(c.After, ids)) {
+		addresses = append(addresses, attachmentSpec(r).Addresses...)
+	}
+	return addresses
+}
+
+func namesAnyAddress(expectations []*model.Resource, addresses []netip.Addr) bool {
+	for _, r := range expectations {
+		for _, named := range model.ListExpectedAddresses(r) {
+			if slices.Contains(addresses, named) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// findInvolved returns the expectations that have one of the addresses at an end, and their counterparts.
+func findInvolved(policy *reach.Policy, expectations []*model.Resource,
+	addresses []netip.Addr) (involved []*model.Resource, counterparts []model.ID) {
+	for _, r := range expectations {
+		if ids, isInvolved := policy.FindCounterparts(r, addresses); isInvolved {
+			involved = append(involved, r)
+			counterparts = append(counterparts, ids...)
+		}
+	}
+	return involved, counterparts
+}
+
+// listUnsettled returns the expectations that may fail, as far as a policy without the other members can tell.
+// The policy is compiled from resources. created has the addresses of new members, and changed those of the others.
+//
+// The policy takes the missing members for addresses without groups. That is good enough in three cases:
+//
+//   - The other end has no members, or only members that the policy knows.
+//   - An allow names no group, and the member is new. Its address was free, so the groups of the other
+//     members already had to allow it. Groups only allow, so they do not deny more now.
+//   - A deny names no group, and holds even if no attachment has groups.
+func (c Change) listUnsettled(ctx context.Context, policy *reach.Policy, resources, expectations []*model.Resource,
+	created, changed []netip.Addr) ([]*model.Resource, error) {
+	var unsettled, withGroups, withoutGroups []*model.Resource
+	for _, r := range expectations {
+		spec := r.Spec.(*model.ExpectationSpec)
+		ofCreated, involvesCreated := policy.FindCounterparts(r, created)
+		ofChanged, involvesChanged := policy.FindCounterparts(r, changed)
+		switch {
+		case !involvesCreated && !involvesChanged:
+		case len(ofCreated) == 0 && len(ofChanged) == 0:
+			withGroups = append(withGroups, r)
+		case spec.NamesGroup():
+			unsettled = append(unsettled, r)
+		case spec.Expect == model.Deny:
+			withoutGroups = append(withoutGroups, r)
+		case len(ofChanged) == 0:
+			withGroups = append(withGroups, r)
+		default:
+			unsettled = append(unsettled, r)
+		}
+	}
+
+	failing, err := listFailing(ctx, policy, withGroups)
+	if err != nil {
+		return nil, err
+	}
+	unsettled = append(unsettled, failing...)
+	if len(withoutGroups) == 0 {
+		return unsettled, nil
+	}
+
+	unfiltered, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, removeMemberships(resources))
+	if err != nil {
+		return nil, err
+	}
+	failing, err = listFailing(ctx, unfiltered, withoutGroups)
+	if err != nil {
+		return nil, err
+	}
+	return append(unsettled, failing...), nil
+}
+
+// listFailing returns the expectations that do not hold. All must belong to the policy's VPC.
+func listFailing(ctx context.Context, policy *reach.Policy, expectations []*model.Resource) (failing []*model.Resource, err error) {
 	verdicts, err := policy.Verify(ctx, expectations)
-	return err == nil && !slices.ContainsFunc(verdicts, func(v api.Verdict) bool { return !v.Holds })
+	if err != nil {
+		return nil, err
+	}
+	for i, v := range verdicts {
+		if !v.Holds {
+			failing = append(failing, expectations[i])
+		}
+	}
+	return failing, nil
+}
+
+// listWithoutTwins returns those of the changed members that can change a verdict; see hasTwins.
+func (c Change) listWithoutTwins(ids []model.ID, classifier *memberClassifier) (rest []model.ID) {
+	hasTwins := map[memberProfile]bool{}
+	for _, id := range ids {
+		before := c.Before.Get(id)
+		after := c.After.Get(id)
+		if !isMember(after) || classifier.isUnique(id) {
+			rest = append(rest, id)
+			continue
+		}
+
+		profile := classifier.classify(after)
+		if _, isKnown := hasTwins[profile]; !isKnown {
+			hasTwins[profile] = c.hasTwins(after, classifier)
+		}
+
+		// No twin stands for a released address, which no group filters any more.
+		releasesAddress := before != nil && !slices.Equal(attachmentSpec(before).Addresses, attachmentSpec(after).Addresses)
+		if !hasTwins[profile] || releasesAddress {
+			rest = append(rest, id)
+		}
+	}
+	return rest
+}
+
+// hasTwins reports whether two unchanged members have the same profile as a member. An expectation that held
+// for those twins then holds for the member too. It takes two, so that their traffic with each other
+// stands for the member's traffic with them.
+//
+// Only the twins are guarded. A new member at the other end lists them, and is thus verified for this member too.
+func (c Change) hasTwins(member *model.Resource, classifier *memberClassifier) bool {
+	unguarded := model.Unguarded(c.After)
+	attachments := model.IndexOf(model.KindAttachment)
+	smallest := slices.MinFunc(attachmentSpec(member).SecurityGroups, func(a, b string) int {
+		return unguarded.Count(c.groupID(a), attachments) - unguarded.Count(c.groupID(b), attachments)
+	})
+
+	profile := classifier.classify(member)
+	var twins []model.ID
+	for _, other := range unguarded.Referrers(c.groupID(smallest), attachments) {
+		id := other.ID()
+		if classifier.isUnique(id) || classifier.classify(other) != profile {
+			continue
+		}
+		if model.EqualSpecs(model.Unguarded(c.Before).Get(id), other) {
+			twins = append(twins, id)
+		}
+		if len(twins) == 2 {
+			getExisting(c.After, twins) // adds the preconditions
+			return true
+		}
+	}
+	return false
+}
+
+func (c Change) groupID(name string) model.ID {
+	return model.ID{Kind: model.KindSecurityGroup, VPC: c.VPC, Name: name}
+}
+
+// holdWithCounterparts reports whether the expectations hold for the traffic of some addresses. The policy has the
+// resources, and the members of some security groups and tiers. One member of each profile stands for the others.
+//
+// The lists of those members are guarded. Suppose that the first members of both groups of a deny are created at
+// the same time. Each finds the other group empty, so without the guard both would be committed.
+func (c Change) holdWithCounterparts(ctx context.Context, resources, expectations []*model.Resource,
+	addresses []netip.Addr, counterparts []model.ID) bool {
+	view := c.After
+	if c.onlyReleases() { // a release is never rejected, so a guard would guarantee nothing
+		view = model.Unguarded(view)
+	}
+
+	classifier := newMemberClassifier(resources)
+	isRepresented := map[memberProfile]bool{}
+	var representatives []*model.Resource
+	slices.SortFunc(counterparts, model.CompareIDs)
+	for _, id := range slices.Compact(counterparts) {
+		index := model.IndexOf(model.KindAttachment)
+		if id.Kind == model.KindTier {
+			index = model.IndexMembers
+		}
+		for _, member := range view.Referrers(id, index) {
+			if classifier.isUnique(member.ID()) {
+				continue // it is among the resources
+			}
+			if profile := classifier.classify(member); !isRepresented[profile] {
+				isRepresented[profile] = true
+				representatives = append(representatives, member)
+			}
+		}
+	}
+
+	policy, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, slices.Concat(resources, representatives))
+	if err != nil {
+		return false
+	}
+	failing, err := listFailing(ctx, policy.FocusOn(addresses), expectations)
+	return err == nil && len(failing) == 0
+}
+
+// mayRemoveFamily reports whether a group that an allow names may lose its last member with IPv4 or with IPv6,
+// and keep other members. The expectation fails if its ends then have no address family in common.
+func (c Change) mayRemoveFamily(ids []model.ID, expectations []*model.Resource) bool {
+	isNamed := map[model.ID]bool{}
+	for _, r := range expectations {
+		if r.Spec.(*model.ExpectationSpec).Expect == model.Allow {
+			for _, ref := range r.Refs() {
+				isNamed[ref.To] = true
+			}
+		}
+	}
+
+	for _, old := range getExisting(c.Before, ids) {
+		spec := attachmentSpec(old)
+		for _, name := range spec.SecurityGroups {
+			group := c.groupID(name)
+			if spec.IsEnabled() && isNamed[group] && !c.keepsFamilies(group, spec) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// keepsFamilies reports whether a group has an enabled member with all address families of a former member,
+// or no enabled member at all.
+func (c Change) keepsFamilies(group model.ID, former *model.AttachmentSpec) bool {
+	isVacant := true
+	for _, member := range model.Unguarded(c.After).Referrers(group, model.IndexOf(model.KindAttachment)) {
+		spec := attachmentSpec(member)
+		if !spec.IsEnabled() {
+			continue
+		}
+		isVacant = false
+
+		lacksFamily := func(old netip.Addr) bool {
+			return !slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return a.Is4() == old.Is4() })
+		}
+		if !slices.ContainsFunc(former.Addresses, lacksFamily) {
+			c.After.Get(member.ID()) // adds the precondition
+			return true
+		}
+	}
+
+	// The guard keeps a member of another family from joining at the same time.
+	if isVacant {
+		c.After.Count(group, model.IndexOf(model.KindAttachment))
+	}
+	return isVacant
 }
 
 // removeMemberships returns copies of the resources in which no attachment has security groups.

@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"context"
+	"net/netip"
 	"reflect"
 	"slices"
 
@@ -39,18 +40,30 @@ func (c Change) changesNATTarget(id model.ID) bool {
 
 // floatingIPsMayViolate reports whether changing some floating IPs may make an expectation fail. It
 // reads no other floating IP, so a harmless assignment neither slows down with their number nor
-// conflicts with their changes.
+// conflicts with their changes. The exception is in targetsMayViolate.
 func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
-	if slices.ContainsFunc(expectations, dependsOnMembersAndNAT) {
+	var withMembers, others []*model.Resource
+	for _, r := range expectations {
+		if dependsOnMembersAndNAT(r) {
+			withMembers = append(withMembers, r)
+		} else {
+			others = append(others, r)
+		}
+	}
+	if len(withMembers) > 0 && c.targetsMayViolate(ctx, ids, withMembers) {
 		return true
 	}
+	if len(others) == 0 {
+		return false
+	}
+
 	var verdicts [2][]api.Verdict
 	for i, v := range []model.View{c.Before, c.After} {
 		policy, err := compilePolicy(ctx, v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
-		if err != nil || policy == nil || slices.ContainsFunc(expectations, policy.DependsOnHairpin) {
+		if err != nil || policy == nil || slices.ContainsFunc(others, policy.DependsOnHairpin) {
 			return true
 		}
-		verdicts[i], err = policy.Verify(ctx, expectations)
+		verdicts[i], err = policy.Verify(ctx, others)
 		if err != nil || resultsize.Check(ctx) != nil { // shortened verdicts cannot be compared
 			return true
 		}
@@ -59,6 +72,45 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 	return !slices.EqualFunc(verdicts[0], verdicts[1], func(before, after api.Verdict) bool {
 		return after.Holds || reflect.DeepEqual(before, after)
 	})
+}
+
+// targetsMayViolate is floatingIPsMayViolate for the expectations that depend on members. A floating IP
+// changes only the traffic of its old and its new target. The other floating IPs and the members are
+// therefore read only if a target is at one end of an expectation.
+func (c Change) targetsMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
+	var addresses []netip.Addr
+	known := getExisting(c.After, ids)
+	for _, v := range []model.View{c.Before, c.After} {
+		for _, r := range getExisting(v, ids) {
+			if public := r.Spec.(*model.FloatingIPSpec).Address; public.IsValid() {
+				addresses = append(addresses, public)
+			}
+			if target := model.FloatingTargetOf(v, r); target != nil && target.Address.IsValid() {
+				addresses = append(addresses, target.Address)
+			}
+			for _, ref := range r.Refs() {
+				if ref.To.Kind == model.KindAttachment {
+					known = append(known, getExisting(c.After, []model.ID{ref.To})...)
+				}
+			}
+		}
+	}
+	if namesAnyAddress(expectations, addresses) {
+		return true
+	}
+
+	policy, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, readPolicyInputs(c.After, c.VPC, known))
+	if err != nil || policy == nil {
+		return true
+	}
+	involved, counterparts := findInvolved(policy, expectations, addresses)
+	if len(involved) == 0 {
+		return false
+	}
+
+	// A call to a floating IP also depends on the floating IP of the caller.
+	known = append(known, model.List(c.After, c.VPC, model.KindFloatingIP)...)
+	return !c.holdWithCounterparts(ctx, readPolicyInputs(c.After, c.VPC, known), involved, addresses, counterparts)
 }
 
 // dependsOnMembersAndNAT reports whether an expectation names a security group, and floating IPs could decide it.

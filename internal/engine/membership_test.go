@@ -66,6 +66,66 @@ func TestJoinsDoNotConflict(t *testing.T) {
 	})
 }
 
+func TestRacesOfMembersKeepExpectations(t *testing.T) {
+	t.Parallel()
+	testflag.FullOnly(t)
+	groups := tier("app", "10.0.1.0/24", "acl: default-allow") + tier("db", "10.0.2.0/24", "acl: default-allow") +
+		securityGroup("web") + securityGroup("admin") + securityGroup("closed") + securityGroup("sql", "securityGroups: [admin]")
+	deny := groups + expectation("e", "group/web", "group/sql", "tcp/22", "deny")
+	twins := member("t1", "app", "web, admin") + member("t2", "app", "web, admin")
+	admin := applying(member("a", "app", "web, admin"))
+	sql := applying(member("b", "db", "sql"))
+
+	// The group public accepts the caller's floating IP, and no private address.
+	public := groups + publicNetwork(10, 30) + gateway("g", "addresses: [203.0.113.10]") +
+		securityGroup("public", "cidrs: [203.0.113.21/32]") +
+		member("a", "app", "web") + expectation("e", "group/web", "group/public", "tcp/22", "deny")
+	ofCaller := floatingIP("caller", "address: 203.0.113.21", "attachment: a")
+	ofCallee := floatingIP("callee", "address: 203.0.113.22", "attachment: b")
+
+	runRaces(t, map[string]race{
+		"first members":  {deny, admin, sql},
+		"first of class": {deny + member("old", "app", "web"), admin, sql},
+		"join":           {deny + member("a", "app", "web"), admin, sql},
+		"enable":         {deny + attachment("a", "app", "securityGroups: [web, admin]", "enabled: false"), admin, sql},
+		"tier": {groups + expectation("e", "group/web", "db", "tcp/22", "allow"),
+			applying(member("a", "app", "web")), applying(member("b", "db", "closed"))},
+		"floating IPs":         {public + member("b", "db", "public"), applying(ofCaller), applying(ofCallee)},
+		"floating IP and join": {public + member("b", "db", "closed") + ofCaller, applying(ofCallee), applying(member("b", "db", "public"))},
+	}, rejectedWith("will not hold"))
+
+	// The new member relies on its twins. They disappear, which lets the first member of sql in.
+	newFixture(t, "").runFromEachSource("twins", shop, func(_ *testing.T, f *fixture) {
+		f.storeEachKind()
+		f.apply(deny + twins)
+		f.intercept(f.preempt(deleting("Attachment t1"), deleting("Attachment t2"), sql))
+		rejectedWith("will not hold")(f, admin(f))
+	})
+}
+
+func TestExpectationsDoNotMakeUnrelatedMembersConflict(t *testing.T) {
+	t.Parallel()
+	testflag.FullOnly(t)
+	stored := tier("app", "10.0.1.0/24", "acl: default-allow") + tier("db", "10.0.2.0/24", "acl: default-allow") +
+		securityGroup("base", "protocol: tcp, ports: [22]")
+	for _, app := range []string{"a", "b"} {
+		stored += securityGroup(app+"-web") + securityGroup(app+"-db") +
+			member(app+"1", "app", "base, "+app+"-web") + member(app+"2", "app", "base, "+app+"-web") + member(app+"3", "app", "base, "+app+"-web") +
+			expectation(app, "group/"+app+"-web", "group/"+app+"-db", "tcp/80", "deny")
+	}
+	everyone := stored + expectation("ssh", "group/base", "group/base", "tcp/22", "allow")
+	attach := applying(member("new", "app", "base, a-web"))
+	runRaces(t, map[string]race{
+		"first members":       {stored, applying(member("x", "db", "base, a-db")), applying(member("y", "db", "base, b-db"))},
+		"group of all guests": {everyone, attach, applying(member("y", "app", "base, b-web"))},
+		"same class":          {everyone, attach, applying(member("y", "app", "base, a-web"))},
+		"detach":              {everyone, attach, deleting("Attachment b3")},
+	}, func(f *fixture, err error) {
+		require.NoError(f.t, err)
+		require.EqualValues(f.t, 1, f.db.sent.Load())
+	})
+}
+
 // In the other order the member is planned again, because it depends on its group's version.
 func TestGroupEditDoesNotConflictWithJoins(t *testing.T) {
 	t.Parallel()

@@ -557,7 +557,7 @@ func (e *edit) checkExpectationGate(seen coverage) {
 	}
 }
 
-// nameAddress returns an address, or sometimes the name of its tier or attachment, if that exists in both states.
+// nameAddress returns an address, or sometimes the name of its tier, attachment or security group, if that exists in both states.
 func (e *edit) nameAddress(a netip.Addr) string {
 	names := []string{a.String()}
 	if tier := e.before.actual.FindTier(a); tier != nil && e.after.actual.Tier(tier.Name) != nil {
@@ -566,6 +566,11 @@ func (e *edit) nameAddress(a netip.Addr) string {
 	for _, g := range e.before.actual.Guests {
 		if slices.Contains(g.Addresses, a) && e.after.actual.Guest(g.Name) != nil {
 			names = append(names, "attachment/"+g.Name)
+			for _, group := range e.before.graph.Get(model.ID{Kind: model.KindAttachment, VPC: e.change.VPC, Name: g.Name}).Refs() {
+				if group.To.Kind == model.KindSecurityGroup && e.after.graph.Get(group.To) != nil {
+					names = append(names, "group/"+group.To.Name)
+				}
+			}
 		}
 	}
 	return oracle.Pick(e.before.rand, names...)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
@@ -108,42 +109,80 @@ func (e *endpoint) withoutRules() *endpoint {
 	return &unfiltered
 }
 
-// Involvement says how the group membership of some addresses can affect an expectation.
-type Involvement int
-
-// The degrees of involvement, in ascending order.
-const (
-	NotInvolved         Involvement = iota
-	InvolvedAlone                   // the other endpoint does not depend on unnamed members
-	InvolvedWithMembers             // the other endpoint may contain any member of a tier or group
-)
-
-// FindInvolvement returns how an expectation depends on the group membership of some addresses.
-// The policy need not know the other members.
-func (p *Policy) FindInvolvement(expectation *model.Resource, addresses []netip.Addr) Involvement {
+// FindCounterparts reports whether some addresses of guests are at one end of an expectation. If so, it returns
+// the security groups and tiers whose members decide about their traffic with the other end. The policy need not
+// know those members, but it must know the attachments that have the addresses.
+//
+// For example, take an expectation from group/web to the tier db. The counterpart of a member of web is
+// the tier db, and that of an address in db is the group web. Outside needs no counterpart.
+func (p *Policy) FindCounterparts(expectation *model.Resource, addresses []netip.Addr) (counterparts []model.ID, isInvolved bool) {
 	spec := expectation.Spec.(*model.ExpectationSpec)
 	changed := newHostSpace(addresses...).addrs
-	var contains, mayHaveMembers [2]bool
-	for role, text := range [2]string{Source: spec.From, Destination: spec.To} {
+	hasChanged := func(e *endpoint) bool { return e.srcAddrs.addrs.Overlaps(changed) }
+
+	texts := [2]string{Source: spec.From, Destination: spec.To}
+	var ends [2][]*endpoint
+	for role, text := range texts {
 		addr, _ := netip.ParseAddr(text)
 		if entry, _ := p.table.Lookup(addr); entry.Type == model.RoutePeer && !p.mayBeForged(addr, Role(role)) {
 			continue // avoids loading the peer
 		}
-		_, mayHaveMembers[role] = model.CutGroupEndpoint(text)
-		for _, e := range p.resolveEndpoint(text, Role(role)).listAll() {
-			if e.srcAddrs.addrs.Overlaps(changed) {
-				contains[role] = true
+		ends[role] = p.resolveEndpoint(text, Role(role)).listAll()
+	}
+
+	for role, other := range [2]Role{Source: Destination, Destination: Source} {
+		if !slices.ContainsFunc(ends[role], hasChanged) {
+			continue
+		}
+		isInvolved = true
+
+		name, isGroup := model.CutGroupEndpoint(texts[other])
+		if isGroup {
+			counterparts = append(counterparts, model.ID{Kind: model.KindSecurityGroup, VPC: p.vpc, Name: name})
+		}
+		for _, e := range ends[other] {
+			if e.kind != kindGuest {
+				continue
 			}
-			if e.leadsToTier() && e.guest.attachment == "" {
-				mayHaveMembers[role] = true
+			tiers := p.listBorrowedTiers(e)
+			if !isGroup && e.guest.attachment == "" {
+				tiers = append(tiers, e.guest.tier)
+			}
+			for _, tier := range tiers {
+				counterparts = append(counterparts, model.ID{Kind: model.KindTier, VPC: p.vpc, Name: tier})
 			}
 		}
 	}
-	switch {
-	case contains[Source] && mayHaveMembers[Destination], contains[Destination] && mayHaveMembers[Source]:
-		return InvolvedWithMembers
-	case contains[Source] || contains[Destination]:
-		return InvolvedAlone
+	return counterparts, isInvolved
+}
+
+// FocusOn returns a copy of the policy whose Verify skips two classes of members if neither has one of the addresses.
+// A change of those addresses cannot affect such a pair, and a group of all guests has very many pairs.
+func (p *Policy) FocusOn(addresses []netip.Addr) *Policy {
+	focused := *p
+	focused.focus = newHostSpace(addresses...).addrs
+	return &focused
+}
+
+func (p *Policy) isOutOfFocus(e *endpoint) bool {
+	isClassOfMembers := e.label.Kind == api.EndpointTier && e.class != "" && !e.guest.linkLocal
+	return p.focus != nil && isClassOfMembers && !e.srcAddrs.addrs.Overlaps(p.focus)
+}
+
+// listBorrowedTiers returns the tiers whose addresses the guests of an endpoint can use besides their own.
+// A guest that uses the address of a member passes the rules that name the member's groups.
+func (p *Policy) listBorrowedTiers(e *endpoint) (tiers []string) {
+	for _, g := range p.borrowers {
+		isInClass := e.label.Kind == api.EndpointTier && g.Tier == e.guest.tier && g.class.class == e.class
+		if !isInClass && e.guest.attachment != g.name {
+			continue
+		}
+		borrowed := iputil.SetOf(g.ExtraSources())
+		for _, tier := range p.tiers {
+			if slices.ContainsFunc(tier.dstAddrs.prefixes, borrowed.OverlapsPrefix) {
+				tiers = append(tiers, tier.guest.tier)
+			}
+		}
 	}
-	return NotInvolved
+	return tiers
 }

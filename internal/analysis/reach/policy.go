@@ -64,6 +64,7 @@ type Policy struct {
 	tiers       []*endpoint             // sorted by name
 	attachments []*endpoint             // enabled attachments, sorted by name
 	guests      map[string]*guest       // all attachments
+	borrowers   []*guest                // the attachments with extra sources
 	holders     map[netip.Addr][]string // names of attachments, for the addresses of members and virtual IPs
 	virtualIPs  map[string]*model.VirtualIPSpec
 	table       *model.RoutingTable
@@ -83,6 +84,8 @@ type Policy struct {
 
 	hasResolver bool
 	forwarders  []netip.Addr // of the resolver
+
+	focus *netipx.IPSet // nil unless the policy comes from FocusOn
 }
 
 // New builds the policy of a VPC. It ignores resources of other VPCs, except those of its peers. It
@@ -254,6 +257,9 @@ func (b *policyBuilder) addAttachments() error {
 		}
 		g.class = class
 		p.guests[g.name] = g
+		if len(g.ExtraSources()) > 0 {
+			p.borrowers = append(p.borrowers, g)
+		}
 		b.guests[g.class] = append(b.guests[g.class], g)
 		if g.class != tier {
 			for _, addr := range g.Addresses {

@@ -105,6 +105,9 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 				continue
 			}
 			hasPackets = true
+			if p.isOutOfFocus(src) && p.isOutOfFocus(dst) {
+				continue
+			}
 			addRemoteScope(v, src)
 			addRemoteScope(v, dst)
 			first := len(v.Violations)

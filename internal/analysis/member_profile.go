@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"go4.org/netipx"
 
@@ -21,8 +20,7 @@ import (
 //
 //	10.0.1.0 - .63    10.0.1.64 - .127    10.0.1.128 - .255
 type memberProfile struct {
-	tier      string
-	groups    string // sorted and joined
+	class     api.Endpoint // the tier and the groups
 	isEnabled bool
 	ranges    string // for each address, the encoded number of its range
 }
@@ -79,8 +77,6 @@ func (m *memberClassifier) isUnique(attachment model.ID) bool { return m.unique[
 
 func (m *memberClassifier) classify(member *model.Resource) memberProfile {
 	spec := attachmentSpec(member)
-	groups := slices.Clone(spec.SecurityGroups)
-	slices.Sort(groups)
 
 	var ranges []byte
 	for _, addr := range spec.Addresses {
@@ -91,10 +87,5 @@ func (m *memberClassifier) classify(member *model.Resource) memberProfile {
 		ranges = binary.AppendUvarint(ranges, uint64(number))
 	}
 
-	return memberProfile{
-		tier:      spec.Tier,
-		groups:    strings.Join(groups, api.GroupSeparator),
-		isEnabled: spec.IsEnabled(),
-		ranges:    string(ranges),
-	}
+	return memberProfile{class: classOf(member), isEnabled: spec.IsEnabled(), ranges: string(ranges)}
 }

@@ -75,6 +75,15 @@ func TestGuestsCannotStarveAChangeOfTheStructure(t *testing.T) {
 	}
 }
 
+func TestGuestsCannotStarveTheFirstMemberOfAGroup(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+busyShop+securityGroup("sql")+expectation("private", "group/base", "group/sql", "tcp/22", "deny"))
+	f.storeEachKind()
+
+	require.Equal(t, 4, f.churnMembers(attaching("db-1", "db", "securityGroups: [sql]")), "three attempts, and one before the pause")
+	f.requireConsistent()
+}
+
 func TestPauseOfAVPCInvalidatesEarlierPlansOfItsGuests(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "")

@@ -80,7 +80,9 @@ func isPause(t txn.Transaction) bool {
 	if len(t.Entries) != 1 {
 		return false
 	}
-	isPauseField := func(field string) bool { return t.Entries[0].Set[field] != "" || slices.Contains(t.Entries[0].Remove, field) }
+	isPauseField := func(field string) bool {
+		return t.Entries[0].Set[field] != "" || slices.Contains(t.Entries[0].Remove, field)
+	}
 	return isPauseField("paused-until") || isPauseField("peers-paused-until")
 }
 

@@ -24,9 +24,9 @@ import (
 //	a withdrawal, which ends a link   store.PauseOfPeers   the peers' routing changes conflict; see package plan
 
 const (
-	// withdrawalAttempts is the number of failed attempts after which a withdrawal pauses the peers.
-	// The other changes pause after their first conflict.
-	withdrawalAttempts = 3
+	// attemptsBeforePause is the number of failed attempts after which a withdrawal pauses the peers, and any
+	// change pauses its VPC. A change that is known to read much pauses after its first conflict.
+	attemptsBeforePause = 3
 	// resumeTimeout limits the end of a pause, which outlives a canceled operation.
 	resumeTimeout = 5 * time.Second
 )
@@ -64,8 +64,13 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 	// A conflict in another VPC is no reason to pause this one. Otherwise a peer could delay its guests.
 	vpc, _ := store.FindGuardedScope(conflict.Row)
 	isOwnVPC := vpc != model.SharedScope && slices.Contains(op.selection.Search, vpc)
+	if !isOwnVPC || op.request.Operation == noRevision {
+		return
+	}
+
+	// Most conflicts of an attach are bad luck. But the first guest of its kind can depend on all members too.
 	readsAllMembers := s.changesStructure(vpc) || op.Openings != nil
-	if !isOwnVPC || !readsAllMembers || op.request.Operation == noRevision {
+	if !readsAllMembers && op.attempt+1 < attemptsBeforePause {
 		return
 	}
 
@@ -80,7 +85,7 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 
 // noteWithdrawal is the plan.Request.OnWithdrawal. It asks for a pause, in case this attempt fails too.
 func (op *operation) noteWithdrawal(vpc string) {
-	if op.attempt+1 >= withdrawalAttempts && op.request.Mode == plan.ModeCommit {
+	if op.attempt+1 >= attemptsBeforePause && op.request.Mode == plan.ModeCommit {
 		op.withdrawing[vpc] = true
 		// The peers can still commit the plans that they have already made, and their own withdrawals.
 		op.attemptLimit = maxSerializedAttempts

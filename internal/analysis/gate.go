@@ -140,7 +140,7 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 		switch {
 		case id.Kind == model.KindFloatingIP:
 			floatingIPs = append(floatingIPs, id)
-		case !involved[id] && c.changesOnlyMember(id):
+		case !involved[id] && c.changesOnlyOwnTraffic(id):
 			members = append(members, id)
 		case involved[id] || c.affectsReach(id):
 			return true
@@ -385,9 +385,9 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 	return found
 }
 
-// EnforceExpectations is CheckExpectations for a caller that ignores warnings. It does not analyze a change that
+// CheckExpectationsForErrors is CheckExpectations for a caller that ignores warnings. It does not analyze a change that
 // only releases NICs or ends peerings.
-func EnforceExpectations(ctx context.Context, c Change) diag.Diagnostics {
+func CheckExpectationsForErrors(ctx context.Context, c Change) diag.Diagnostics {
 	if c.onlyReleases() {
 		return nil
 	}

@@ -26,8 +26,8 @@ func (c Change) changesMember(id model.ID) bool {
 		!slices.Equal(old.Addresses, spec.Addresses) || !slices.Equal(old.SecurityGroups, spec.SecurityGroups)
 }
 
-// changesOnlyMember reports whether a resource is a changed member, and the change affects only its own addresses.
-func (c Change) changesOnlyMember(id model.ID) bool {
+// changesOnlyOwnTraffic reports whether a resource is a changed member, and the change affects only its own addresses.
+func (c Change) changesOnlyOwnTraffic(id model.ID) bool {
 	return id.Kind == model.KindAttachment && c.changesMember(id) && !c.changesForwarding(id)
 }
 
@@ -41,6 +41,10 @@ func (c Change) changesOnlyMember(id model.ID) bool {
 //  2. A member that is like two existing ones changes no verdict; see hasTwins.
 //  3. The remaining members are verified against those at the other end; see holdWithCounterparts.
 func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
+	if c.onlyReleases() { // a release is never rejected, so a guard would guarantee nothing
+		c.After = model.Unguarded(c.After)
+	}
+
 	var created, changed []model.ID
 	for _, id := range ids {
 		if c.Before.Get(id) == nil {
@@ -65,17 +69,17 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 	if err != nil || policy == nil {
 		return true
 	}
-	open, err := c.listUnsettled(ctx, policy, resources, expectations, c.listAddresses(created), c.listAddresses(changed))
+	unsettled, err := c.listUnsettled(ctx, policy, resources, expectations, c.listAddresses(created), c.listAddresses(changed))
 	if err != nil {
 		return true
 	}
-	if len(open) == 0 {
+	if len(unsettled) == 0 {
 		return false
 	}
 
 	// The way to an address can lead through a gateway or a peer, which may tell twins apart.
 	var byAddress, byName []*model.Resource
-	for _, r := range open {
+	for _, r := range unsettled {
 		if len(model.ListExpectedAddresses(r)) > 0 {
 			byAddress = append(byAddress, r)
 		} else {
@@ -85,9 +89,9 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 	byAddress, addressCounterparts := findInvolved(policy, byAddress, c.listAddresses(ids))
 	byName, nameCounterparts := findInvolved(policy, byName, c.listAddresses(c.listWithoutTwins(ids, classifier)))
 
-	open = slices.Concat(byAddress, byName)
+	unsettled = slices.Concat(byAddress, byName)
 	counterparts := slices.Concat(addressCounterparts, nameCounterparts)
-	return len(open) > 0 && !c.holdWithCounterparts(ctx, resources, open, c.listAddresses(ids), counterparts)
+	return len(unsettled) > 0 && !c.holdWithCounterparts(ctx, resources, unsettled, c.listAddresses(ids), counterparts)
 }
 
 // listAddresses returns the addresses that some attachments have before or after the change.
@@ -252,11 +256,6 @@ func (c Change) groupID(name string) model.ID {
 // the same time. Each finds the other group empty, so without the guard both would be committed.
 func (c Change) holdWithCounterparts(ctx context.Context, resources, expectations []*model.Resource,
 	addresses []netip.Addr, counterparts []model.ID) bool {
-	view := c.After
-	if c.onlyReleases() { // a release is never rejected, so a guard would guarantee nothing
-		view = model.Unguarded(view)
-	}
-
 	classifier := newMemberClassifier(resources)
 	isRepresented := map[memberProfile]bool{}
 	var representatives []*model.Resource
@@ -266,7 +265,7 @@ func (c Change) holdWithCounterparts(ctx context.Context, resources, expectation
 		if id.Kind == model.KindTier {
 			index = model.IndexMembers
 		}
-		for _, member := range view.Referrers(id, index) {
+		for _, member := range c.After.Referrers(id, index) {
 			if classifier.isUnique(member.ID()) {
 				continue // it is among the resources
 			}

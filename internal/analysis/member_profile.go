@@ -49,6 +49,7 @@ func newMemberClassifier(inputs []*model.Resource) *memberClassifier {
 }
 
 // listMatchedPrefixes returns the prefixes by which a resource can tell the addresses of a tier apart.
+// Those of peerings and gateways matter only for an expectation that names an address, for which twins do not count.
 func listMatchedPrefixes(r *model.Resource) (prefixes []netip.Prefix) {
 	switch spec := r.Spec.(type) {
 	case *model.ACLSpec:

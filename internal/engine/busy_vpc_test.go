@@ -30,7 +30,10 @@ func joining(name string) action { return attaching(name, "app", "securityGroups
 
 // churnMembers lets another process create or delete a member before each transaction. It returns their number.
 func (f *fixture) churnMembers(change action) (writes int) {
+	now := time.Now()
+	f.Now = func() time.Time { return now } // the pause must not expire on a slow machine
 	autoscaler := f.newPeer()
+	autoscaler.Now = f.Now
 	churn := func() bool {
 		if writes%2 == 0 {
 			return autoscaler.tryWithoutWaiting(joining("job"))
@@ -84,6 +87,24 @@ func TestGuestsCannotStarveTheFirstMemberOfAGroup(t *testing.T) {
 	f.requireConsistent()
 }
 
+func TestGuestsCannotDelayARejection(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+securityGroup("base", "protocol: tcp, ports: [80]")+member("a", "app", "base")+member("b", "app", "base")+
+		expectation("no-ssh", "group/base", "group/base", "tcp/22", "deny"))
+	f.storeEachKind()
+
+	autoscaler := f.newPeer()
+	jobs := 0
+	f.db.beforeSelect = func() {
+		jobs++
+		require.NoError(t, joining(fmt.Sprint("job", jobs))(autoscaler))
+	}
+	err := f.tryApply(securityGroup("base", "protocol: tcp, ports: [22]"))
+	f.db.beforeSelect = nil
+
+	require.ErrorContains(t, err, "will not hold")
+}
+
 func TestPauseOfAVPCInvalidatesEarlierPlansOfItsGuests(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "")
@@ -123,8 +144,26 @@ func TestPauseOfAVPCDelaysNoOtherVPC(t *testing.T) {
 		require.True(t, f.tryWithoutWaiting(act), name)
 	}
 
-	require.True(t, f.tryWithoutWaiting(applying(attachment("b", "app")+attachment("ops/b", "t"))), "a change of two VPCs")
+	unchanged := gateway("g")
+	require.True(t, f.tryWithoutWaiting(applying(unchanged+attachment("ops/b", "t"))), "an input that only names the paused VPC")
 	require.True(t, f.tryWithoutWaiting(func(f *fixture) error { return errorOf(f.Drift(f.ctx, "shop", true, api.WaitNone)) }), "a repair")
+}
+
+// An orchestrator may send its whole configuration with every new guest.
+func TestInputWithSeveralScopesWaitsForThePause(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+opsVPC+publicNetwork(10, 29))
+	f.storeEachKind()
+	f.pause(store.PauseOfVPC("shop"), time.Now().Add(2*store.PauseLifetime))
+
+	for name, rest := range map[string]string{
+		"unchanged external network": publicNetwork(10, 29),
+		"unchanged VPC":              opsVPC,
+		"guest of another VPC":       attachment("ops/b", "t"),
+	} {
+		require.False(t, f.tryWithoutWaiting(applying(attachment("a", "app")+rest)), name)
+		require.NotContains(t, f.attachmentNames(), "a", name)
+	}
 }
 
 func TestConflictWithAPeerDoesNotPauseTheGuests(t *testing.T) {
@@ -137,6 +176,21 @@ func TestConflictWithAPeerDoesNotPauseTheGuests(t *testing.T) {
 		err := commit()
 		require.True(t, guest.tryWithoutWaiting(attaching("a", "app")))
 		return err
+	})
+	f.apply(gateway("g"))
+}
+
+func TestConflictWithAPeerEndsThePause(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+busyShop+opsVPC+publicNetwork(10, 29)+link("shop", "ops"))
+	f.storeEachKind()
+	guest := f.newPeer()
+	narrowOffer := applying(peering("ops", "shop", "cidrs: [10.1.1.0/24]"))
+
+	// The first attempt, the pause, the second attempt, the end of the pause, and the third attempt.
+	f.intercept(f.preempt(joining("a")), pass, f.preempt(narrowOffer), pass, func(commit func() error) error {
+		require.True(t, guest.tryWithoutWaiting(attaching("b", "db")))
+		return commit()
 	})
 	f.apply(gateway("g"))
 }
@@ -204,16 +258,29 @@ func TestPauseOfAVPCEndsWithItsChange(t *testing.T) {
 	require.True(t, guest.tryWithoutWaiting(joining("d")), "a failed change ends the pause too")
 }
 
-// The gate of the rule must see the member, or the gate of the member must see the rule.
-func TestPausedChangeCannotBreakAnExpectation(t *testing.T) {
+// A process with a wrong clock does not wait, so the pause must not replace the guards.
+func TestMemberThatJoinsDuringThePauseIsChecked(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+securityGroup("base", "protocol: tcp, ports: [22]")+securityGroup("sql")+member("first", "app", "base")+
 		expectation("private", "group/base", "group/sql", "tcp/22", "deny"))
 	f.storeEachKind()
 
-	f.intercept(f.preempt(attaching("db-1", "app", "securityGroups: [sql]")))
+	joinWithWrongClock := func(other *fixture) error {
+		other = other.with(other.Options)
+		other.Now = func() time.Time { return time.Now().Add(time.Hour) }
+		return other.tryApply(member("db-1", "app", "sql"))
+	}
+
+	f.intercept(f.preempt(joining("a")), pass, f.preempt(joinWithWrongClock))
 	require.ErrorContains(t, f.tryApply(securityGroup("sql", "protocol: tcp, ports: [22]")), "will not hold")
 	require.True(t, f.newPeer().tryWithoutWaiting(joining("b")), "a rejected change ends the pause")
+}
+
+func TestDetachesOfOneGroupDoNotConflict(t *testing.T) {
+	t.Parallel()
+	stored := securityGroup("base", "protocol: tcp") + member("a1", "app", "base") + member("a2", "app", "base") + member("a3", "app", "base") +
+		expectation("mesh", "group/base", "group/base", "tcp/22", "allow")
+	runInterleavings(t, map[string]interleaving{"oldest first": {stored, deleting("Attachment a1"), []action{deleting("Attachment a2")}}}, 1)
 }
 
 func TestTimeoutBeforeTheCommitSaysThatNothingWasChanged(t *testing.T) {

@@ -37,6 +37,11 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	op.nbCfg = 0
 	op.extendWaitScope(ctx, p)
 	for _, s := range steps[first:] {
+		if err := op.checkPausesOfVPCs(s); err != nil {
+			op.recordFailure(steps[s.number:], err)
+			return err
+		}
+
 		t := s.transaction()
 		t.Recompute = op.needsRecompute(s)
 		callerWaits := op.bump && s.number == len(steps)-1

@@ -23,8 +23,9 @@ const (
 	expiryInterval = time.Second
 	// expiryTimeout limits that search, and each rollback.
 	expiryTimeout = 2 * time.Minute
-	// rejectionRestFactor is the wait after a rejected rollback, as a multiple of the time that the rollback took.
-	rejectionRestFactor = 10
+	// restFactor is the wait after a failed rollback, as a multiple of the time that the rollback took. maxRest limits it.
+	restFactor = 10
+	maxRest    = 30 * time.Second
 )
 
 // Confirm makes a VPC's provisional change permanent, and returns it. After the
@@ -118,7 +119,7 @@ func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) er
 		if part.VPC == u.VPC {
 			return nil
 		}
-		return analysis.EnforceExpectations(ctx, op.describeChange(part, before, after, changed))
+		return analysis.CheckExpectationsForErrors(ctx, op.describeChange(part, before, after, changed))
 	}
 
 	result, err := op.executeAndWait(ctx, api.WaitNone)
@@ -241,19 +242,20 @@ func (l *expiryLoop) tryRollback(ctx context.Context, u *api.Unconfirmed) {
 	log := l.Log.With("vpc", u.VPC)
 	start := time.Now()
 	err := l.Panics.Run(log, panics.Expiry, func() error { return l.rollBackUnconfirmed(limited, u) })
-	if err == nil || hasErrorType[*api.ConflictError](err) {
-		return // after a conflict, another process has ended the wait or the next round tries again
+	if err == nil {
+		return
 	}
 
-	if _, isLogged := l.logged.LoadOrStore(expiryKey{u.ID, u.VPC}, true); !isLogged {
-		log.Warn("an expired change remains", "error", err)
-	}
-
-	// A rejection usually recurs, and no request limit applies here. Without a rest, each such VPC could keep a core busy.
-	if hasErrorType[*api.InvalidError](err) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(rejectionRestFactor * time.Since(start)):
+	// After a conflict, another process has ended the wait, or a later round tries again.
+	if !hasErrorType[*api.ConflictError](err) {
+		if _, isLogged := l.logged.LoadOrStore(expiryKey{u.ID, u.VPC}, true); !isLogged {
+			log.Warn("an expired change remains", "error", err)
 		}
+	}
+
+	// A failure usually recurs, and no request limit applies here. Without a rest, each such VPC could keep a core busy.
+	select {
+	case <-ctx.Done():
+	case <-time.After(min(restFactor*time.Since(start), maxRest)):
 	}
 }

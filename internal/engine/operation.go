@@ -246,12 +246,12 @@ func (op *operation) execute(ctx context.Context) error {
 		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
 	defer func() { op.endPauses(ctx, slices.Collect(maps.Keys(op.pauses))...) }()
 
-	var awaited error // the errPaused of the last round, or nil
+	var awaited *pausedError // of the last round, or nil
 	err := backoff.Retry(func() error {
 		op.pausePeers(ctx)
 		var err error
 		if awaited != nil {
-			err = op.recheckPause(ctx)
+			err = op.recheckPause(ctx, awaited)
 		}
 		if err == nil {
 			err = op.tryOnce(ctx)
@@ -261,8 +261,8 @@ func (op *operation) execute(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, errPaused): // this does not count as an attempt
-			awaited = err
+		case errors.As(err, &awaited): // this does not count as an attempt
+			op.endPausesOfVPCs(ctx) // or two changes of the same two VPCs could wait for each other
 			op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
 			return err
 		}
@@ -283,7 +283,8 @@ func (op *operation) execute(ctx context.Context) error {
 	case errors.As(err, &invalid):
 		op.clearFailures()
 		invalid.Diagnostics = slices.Concat(op.warnings, invalid.Diagnostics)
-	case op.request.Mode != plan.ModePreview && op.lostReply == nil:
+	case op.request.Mode != plan.ModePreview && op.lostReply == nil && op.request.Operation != noRevision:
+		// A confirmation has no revision. It is left out because it may have run a rollback instead.
 		return reportUnchanged(ctx, err)
 	}
 	return err
@@ -354,6 +355,7 @@ func (op *operation) tryOnce(ctx context.Context) error {
 		}
 	}
 	if planErr != nil {
+		op.endPausesOfVPCs(ctx) // a retry would wait for others, such as a peer that ends its link
 		return planErr
 	}
 	if err := op.checkDigest(p); err != nil {
@@ -378,7 +380,7 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 	for {
 		var expired *api.Unconfirmed
 		err := op.store().Read(ctx, op.selection, func(snap *store.Snapshot) (err error) {
-			if err := op.checkPause(snap); err != nil {
+			if err := op.checkPauseOfAll(snap); err != nil {
 				return err
 			}
 			op.snapshot = snap

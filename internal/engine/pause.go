@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -19,8 +18,8 @@ import (
 // Such a change therefore pauses them (see docs/design/concurrency.md):
 //
 //	change                            pause                effect
-//	of a Shared resource              store.PauseOfAll     all writers wait; see checkPause
-//	of the structure of a VPC         store.PauseOfVPC     the writers of only that VPC wait
+//	of a Shared resource              store.PauseOfAll     all writers wait; see checkPauseOfAll
+//	of the structure of a VPC         store.PauseOfVPC     the writers of that VPC wait; see checkPausesOfVPCs
 //	a withdrawal, which ends a link   store.PauseOfPeers   the peers' routing changes conflict; see package plan
 
 const (
@@ -31,8 +30,17 @@ const (
 	resumeTimeout = 5 * time.Second
 )
 
-// errPaused is the reason for planning again while another operation has paused this one.
-var errPaused = errors.New("writes are paused")
+// pausedError is the reason for planning again while another operation has paused this one.
+type pausedError struct {
+	vpc string // empty for the pause of all writers
+}
+
+func (e *pausedError) Error() string {
+	if e.vpc == "" {
+		return "writes are paused while an external network or an offering is changed"
+	}
+	return fmt.Sprintf("writes are paused while another change of VPC %s is checked", e.vpc)
+}
 
 // changesShared reports whether a transaction updates or deletes a Shared resource. Its plan may have read
 // every VPC, so that any write of any tenant invalidates it.
@@ -61,14 +69,15 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 		return
 	}
 
-	// A conflict in another VPC is no reason to pause this one. Otherwise a peer could delay its guests.
+	// Suppose that a peer causes a conflict in every attempt. If that began or prolonged a
+	// pause, the peer could delay this VPC's guests.
 	vpc, _ := store.FindGuardedScope(conflict.Row)
-	isOwnVPC := vpc != model.SharedScope && slices.Contains(op.selection.Search, vpc)
-	if !isOwnVPC || op.request.Operation == noRevision {
+	if !op.isRequestedVPC(vpc) || op.servesAllVPCs() {
+		op.endPausesOfVPCs(ctx)
 		return
 	}
 
-	// Most conflicts of an attach are bad luck. But the first guest of its kind can depend on all members too.
+	// Most conflicts of an attach are bad luck. But the first member with its tier and groups can depend on all members too.
 	readsAllMembers := s.changesStructure(vpc) || op.Openings != nil
 	if !readsAllMembers && op.attempt+1 < attemptsBeforePause {
 		return
@@ -79,7 +88,7 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 	// could wait until they fail. So B waits like them, and must lose once more.
 	pause := store.PauseOfVPC(vpc)
 	if !op.snapshot.IsPaused(pause, op.request.Now) {
-		op.beginPause(ctx, pause, op.snapshot.GuardNoNewPause(pause))
+		op.beginPause(ctx, pause, op.snapshot.GuardNoNewPause(vpc))
 	}
 }
 
@@ -114,74 +123,94 @@ func (op *operation) beginPause(ctx context.Context, p store.Pause, guards ...tx
 	op.pauses[p] = until // also after an error, which may only be a lost reply
 }
 
-// holdsPause reports whether the operation has begun a pause that has not expired.
-func (op *operation) holdsPause(p store.Pause) bool { return op.Now().Before(op.pauses[p]) }
-
 // endPausesAfter ends the pauses that were for a committed transaction. The other VPCs of a large apply must not prolong them.
 func (op *operation) endPausesAfter(ctx context.Context, s step) {
-	part := s.plan.VPCs[s.part]
 	if s.changesShared() {
 		op.endPauses(ctx, store.PauseOfAll())
 	}
-	if s.index == len(part.Transactions)-1 {
-		op.endPauses(ctx, store.PauseOfVPC(part.VPC))
+	if s.index == len(s.plan.VPCs[s.part].Transactions)-1 {
+		op.endPausesOfVPCs(ctx)
 	}
 }
 
-// endPauses ends those of the pauses that the operation holds. One that has expired may belong to another change by now.
+func (op *operation) endPausesOfVPCs(ctx context.Context) {
+	for _, vpc := range op.selection.Search {
+		op.endPauses(ctx, store.PauseOfVPC(vpc))
+	}
+}
+
+// endPauses ends those of the pauses that the operation has begun.
 func (op *operation) endPauses(ctx context.Context, pauses ...store.Pause) {
-	var t txn.Transaction
 	for _, p := range pauses {
-		if op.holdsPause(p) {
-			t.Entries = append(t.Entries, op.store().EndPause(p))
+		until, hasBegun := op.pauses[p]
+		if !hasBegun {
+			continue
 		}
 		delete(op.pauses, p)
-	}
-	if t.Empty() {
-		return
-	}
 
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resumeTimeout)
-	defer cancel()
-	if _, err := op.commit(ctx, t, false); err != nil {
-		op.Log.Warn("cannot resume other writers; the pause will expire", "error", err)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resumeTimeout)
+		_, err := op.commit(ctx, op.store().EndPause(p, until), false)
+		cancel()
+		if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, the pause is another change's
+			op.Log.Warn("cannot resume other writers; the pause will expire", "error", err)
+		}
 	}
 }
 
-// findPausableVPC returns the VPC for whose pause the operation waits, if there is one.
-//
-// A tenant can pause its VPC. So nothing waits that another VPC depends on: neither a change of
-// several scopes, nor a drain or a repair, which one loop makes for all VPCs.
-func (op *operation) findPausableVPC() (vpc string, found bool) {
-	scopes := op.selection.Search
-	if len(scopes) != 1 || scopes[0] == model.SharedScope || op.request.Operation == noRevision {
-		return "", false
-	}
-	return scopes[0], true
-}
+// servesAllVPCs reports whether the operation changes no spec, as a drain or a repair does. One loop runs those for all VPCs.
+func (op *operation) servesAllVPCs() bool { return op.request.Operation == noRevision }
 
-// checkPause returns errPaused if the operation must let another change go first.
-func (op *operation) checkPause(snap *store.Snapshot) error {
+// mustWait reports whether another operation has begun a pause that this one must respect.
+func (op *operation) mustWait(snap *store.Snapshot, p store.Pause) bool {
 	if op.isUrgent || op.request.Mode != plan.ModeCommit {
-		return nil
+		return false
 	}
-	mustWait := func(p store.Pause) bool { return snap.IsPaused(p, op.Now()) && !op.holdsPause(p) }
+	isOwn := snap.PausedUntil(p).Equal(op.pauses[p])
+	return snap.IsPaused(p, op.Now()) && !isOwn
+}
 
-	if mustWait(store.PauseOfAll()) {
-		return fmt.Errorf("%w while an external network or an offering is changed", errPaused)
-	}
-	if vpc, found := op.findPausableVPC(); found && mustWait(store.PauseOfVPC(vpc)) {
-		return fmt.Errorf("%w while another change of VPC %s is checked", errPaused, vpc)
+// checkPauseOfAll returns a *pausedError if a change of a Shared resource must go first.
+func (op *operation) checkPauseOfAll(snap *store.Snapshot) error {
+	if op.mustWait(snap, store.PauseOfAll()) {
+		return &pausedError{}
 	}
 	return nil
 }
 
-// recheckPause is checkPause for an operation that is waiting. It reads little, to leave the
-// database's time to the change that is awaited.
-func (op *operation) recheckPause(ctx context.Context) error {
-	var selection store.Selection
-	if vpc, found := op.findPausableVPC(); found {
-		selection.IDs = []model.ID{model.VPCID(vpc)}
+// checkPausesOfVPCs returns a *pausedError if a transaction has a requested change in a paused VPC.
+//
+// A tenant can pause its VPC. So nothing waits that other VPCs depend on: neither an
+// operation that servesAllVPCs, nor the rows that follow a change in another scope.
+func (op *operation) checkPausesOfVPCs(s step) error {
+	if op.servesAllVPCs() {
+		return nil
 	}
-	return op.store().Read(ctx, selection, op.checkPause)
+	for _, c := range s.plan.VPCs[s.part].Changes {
+		vpc := c.ID().Scope()
+		changesSpec := c.Action != api.ActionDependent && c.Action != api.ActionRepair
+		if changesSpec && op.isRequestedVPC(vpc) && op.mustWait(op.snapshot, store.PauseOfVPC(vpc)) {
+			return &pausedError{vpc: vpc}
+		}
+	}
+	return nil
+}
+
+func (op *operation) isRequestedVPC(scope string) bool {
+	return scope != model.SharedScope && slices.Contains(op.selection.Search, scope)
+}
+
+// recheckPause returns the awaited error again if its pause has not ended. It reads little,
+// to leave the database's time to the change that is awaited.
+func (op *operation) recheckPause(ctx context.Context, awaited *pausedError) error {
+	if awaited.vpc == "" {
+		return op.store().Read(ctx, store.Selection{}, op.checkPauseOfAll)
+	}
+
+	selection := store.Selection{IDs: []model.ID{model.VPCID(awaited.vpc)}}
+	return op.store().Read(ctx, selection, func(snap *store.Snapshot) error {
+		if op.mustWait(snap, store.PauseOfVPC(awaited.vpc)) {
+			return awaited
+		}
+		return nil
+	})
 }

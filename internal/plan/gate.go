@@ -76,6 +76,9 @@ func (sp *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed
 			d.Severity = diag.LevelWarning
 			overridden = append(overridden, id.Name)
 		}
+		if d.Severity == diag.LevelError {
+			sp.planner.isRejectedByGate = true
+		}
 		sp.report(d)
 	}
 	if sp.request.Report != nil {

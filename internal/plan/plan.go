@@ -171,7 +171,8 @@ type planner struct {
 	inputs    []*model.Resource    // the written resources, with their allocated values
 	reversed  bool                 // see sortedScopes
 
-	unreadable []model.ID // see listUnreadable
+	unreadable       []model.ID // see listUnreadable
+	isRejectedByGate bool       // see confirmRejection
 
 	names       map[string]map[string][]nbdb.Row // tables that were read completely, by name
 	usedNames   map[string]map[string]bool       // by table; see removeUnusedNames
@@ -373,6 +374,12 @@ func (p *planner) report(found ...diag.Diagnostic) {
 // confirmRejection returns a conflict instead of err if the snapshot is out of date.
 // Rows are read after the snapshot, so a concurrent change can look like corruption.
 func (p *planner) confirmRejection(ctx context.Context, err error) error {
+	// A gate reads only the snapshot, so its verdict is sound. It may have read every member
+	// of a busy VPC, so that the snapshot would be out of date after every attempt.
+	if p.isRejectedByGate && errors.As(err, new(*api.InvalidError)) {
+		return err
+	}
+
 	rejected := errors.Is(err, ErrNeedFull) || errors.As(err, new(*api.InvalidError)) || errors.As(err, new(*api.CorruptError))
 	hasReadRows := p.plan.Global != nil || len(p.snap.ClaimRows()) > 0
 	if !rejected || !hasReadRows || p.snap.Incomplete() {

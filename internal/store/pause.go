@@ -32,29 +32,42 @@ func PauseOfPeers(vpc string) Pause { return Pause{recordKey(model.VPCID(vpc)), 
 
 // BeginPause returns the change that makes IsPaused true until a deadline. It has no precondition.
 func (s Store) BeginPause(p Pause, until time.Time) txn.EntryChange {
-	fields := map[string]string{p.field: until.UTC().Format(time.RFC3339)}
+	fields := map[string]string{p.field: formatDeadline(until)}
 	if p.field == fieldWritersPause { // plans from before the pause must not commit, unless they were saved
 		fields[fieldVersion] = newVersion()
 	}
 	return txn.EntryChange{Table: Table, Row: s.rowUUID(p.key), Set: fields}
 }
 
-// EndPause returns the change that undoes BeginPause.
-func (s Store) EndPause(p Pause) txn.EntryChange {
-	return txn.EntryChange{Table: Table, Row: s.rowUUID(p.key), Remove: []string{p.field}}
+// EndPause returns the transaction that undoes BeginPause with the same arguments. It conflicts if
+// another change has begun the pause since.
+func (s Store) EndPause(p Pause, until time.Time) txn.Transaction {
+	row := s.rowUUID(p.key)
+	return txn.Transaction{
+		Guards:  []txn.Guard{{Table: Table, Row: row, Name: p.key, Includes: map[string]string{p.field: formatDeadline(until)}}},
+		Entries: []txn.EntryChange{{Table: Table, Row: row, Remove: []string{p.field}}},
+	}
 }
 
-// GuardNoNewPause returns the precondition that nobody has begun a PauseOfVPC since the snapshot.
-func (s *Snapshot) GuardNoNewPause(p Pause) txn.Guard {
-	version := s.entry(p.key).field(fieldVersion)
-	return txn.Guard{Table: Table, Row: s.store.rowUUID(p.key), Name: p.key, Includes: map[string]string{fieldVersion: version}}
+func formatDeadline(until time.Time) string { return until.UTC().Format(time.RFC3339Nano) }
+
+// GuardNoNewPause returns the precondition that nobody has begun the PauseOfVPC since the snapshot.
+func (s *Snapshot) GuardNoNewPause(vpc string) txn.Guard {
+	key := PauseOfVPC(vpc).key
+	version := s.entry(key).field(fieldVersion)
+	return txn.Guard{Table: Table, Row: s.store.rowUUID(key), Name: key, Includes: map[string]string{fieldVersion: version}}
 }
 
-// IsPaused reports whether a change has asked other writers to wait. It returns false
-// for a VPC that the snapshot does not cover.
+// PausedUntil returns the deadline of a pause, which also identifies the change that has begun it.
+// It is zero if the field is absent or corrupt, or if the snapshot does not cover the VPC.
+func (s *Snapshot) PausedUntil(p Pause) time.Time {
+	until, _ := time.Parse(time.RFC3339, s.entry(p.key).field(p.field))
+	return until
+}
+
+// IsPaused reports whether a change has asked other writers to wait.
 func (s *Snapshot) IsPaused(p Pause, now time.Time) bool {
-	until, _ := time.Parse(time.RFC3339, s.entry(p.key).field(p.field)) // zero if absent or corrupt
-	remaining := until.Sub(now)
+	remaining := s.PausedUntil(p).Sub(now)
 	isPlausible := remaining <= 2*PauseLifetime // a wrong clock must not stop writes for long
 	return remaining > 0 && isPlausible
 }

@@ -163,5 +163,6 @@
 //
 // Any new input must also become part of the evaluator's cache keys, of hasSameFilters and of
 // endpointVersions.isUnchanged, and its kind must be added to modeledKinds in package analysis.
+// If it has prefixes that a rule can match, add them to listMatchedPrefixes there too.
 // A new loop whose length a VPC's editor can multiply must count its steps; see work.go.
 package reach

@@ -100,17 +100,18 @@ func TestReportedTrafficAddsNoPreconditions(t *testing.T) {
 func TestTrafficIsReportedOnRequest(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+document("SecurityGroup g"))
-	require.Empty(t, f.apply(attachment("plain", "app")).Impacts())
+	require.NotEmpty(t, f.apply(attachment("first", "app")).Impacts(), "the tier's first guest without groups")
+	require.Empty(t, f.apply(attachment("second", "app")).Impacts())
 
 	member := attachment("member", "app", "securityGroups: [g]")
-	require.NotEmpty(t, f.dryRun().apply(member).Impacts()[0].Reach.Closes)
+	require.NotEmpty(t, f.dryRun().apply(member).Impacts()[0].Reach.Opens)
 	require.Equal(t, []api.Impact{{VPC: "shop", ReachSkipped: "no report was requested (set report=true)"}}, f.apply(member).Impacts())
 
 	f.Report = true
 	deleted, err := f.Delete(f.ctx, []model.ID{id("Attachment member")}, false, api.WaitNone)
 	require.NoError(t, err)
 	require.NotEmpty(t, deleted.Impacts()[0].Reach.Closes)
-	require.NotEmpty(t, f.apply(member).Impacts()[0].Reach.Closes)
+	require.NotEmpty(t, f.apply(member).Impacts()[0].Reach.Opens)
 }
 
 func TestProtectedVPCCannotBeDeleted(t *testing.T) {

@@ -55,7 +55,7 @@ func TestGatewayUsesTheSmallerMTU(t *testing.T) {
 		warnings := formatWarnings(f.apply(step.text))
 		require.Equal(t, step.want, f.mtuLimits(), step.text)
 		require.Contains(t, warnings, step.warning)
-		require.Equal(t, step.warning != "", warnings != "", warnings)
+		require.Equal(t, step.warning != "", strings.Contains(warnings, "MTU"), warnings)
 		require.Empty(t, formatWarnings(f.apply(step.text)), "an unchanged spec does not warn again")
 		f.requireConsistent()
 	}

@@ -296,7 +296,8 @@ func (d *detector) reportReservedMACs(parent nbdb.Row, t plan.Target, reserved *
 	if !ok || reserved == nil {
 		return
 	}
-	words := strings.Fields(strings.ToLower(joinPortAddresses(port) + " " + strings.Join(port.PortSecurity, " ")))
+	entries := slices.Concat(port.ListAddresses(), port.PortSecurity)
+	words := strings.Fields(strings.ToLower(strings.Join(entries, " ")))
 	for _, mac := range reserved.Addresses {
 		if slices.Contains(words, mac) {
 			problem := fmt.Sprintf("the unmanaged %s cannot send from %s, the MAC of a present or former member of security groups: "+
@@ -306,26 +307,11 @@ func (d *detector) reportReservedMACs(parent nbdb.Row, t plan.Target, reserved *
 	}
 }
 
-// joinPortAddresses returns the static and dynamic addresses of a switch port, separated by spaces.
-func joinPortAddresses(port *nbdb.LogicalSwitchPort) string {
-	text := strings.Join(port.Addresses, " ")
-	if port.DynamicAddresses != nil {
-		text += " " + *port.DynamicAddresses
-	}
-	return text
-}
-
 // portAddresses returns the IP addresses of a switch port, and none for other rows.
-func portAddresses(row nbdb.Row) (addrs []netip.Addr) {
+func portAddresses(row nbdb.Row) []netip.Addr {
 	port, ok := row.(*nbdb.LogicalSwitchPort)
 	if !ok {
 		return nil
 	}
-	for word := range strings.FieldsSeq(joinPortAddresses(port)) {
-		host, _, _ := strings.Cut(word, "/")
-		if addr, err := netip.ParseAddr(host); err == nil && !slices.Contains(addrs, addr) {
-			addrs = append(addrs, addr)
-		}
-	}
-	return addrs
+	return nbdb.ParseIPs(port.ListAddresses()...)
 }

@@ -74,11 +74,11 @@ func parseList[T any](list string, parse func(string) (T, error)) (values []T) {
 
 // ReadExternalNetworks returns the external networks of all installations, sorted by name.
 func (s Southbound) ReadExternalNetworks(ctx context.Context) (networks []ExternalNetwork, err error) {
-	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &localnetRow{}, Where: map[string]any{"type": "localnet"}})
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &externalPortRow{}, Where: map[string]any{"type": "localnet"}})
 	if err != nil {
 		return nil, err
 	}
-	for _, row := range nbdb.All[*localnetRow](state) {
+	for _, row := range nbdb.All[*externalPortRow](state) {
 		if network, ok := newLocalnet(row.Options, row.Tag, row.ExternalIDs).ParseNetwork(); ok {
 			networks = append(networks, network)
 		}
@@ -87,27 +87,54 @@ func (s Southbound) ReadExternalNetworks(ctx context.Context) (networks []Extern
 	return networks, nil
 }
 
-// WatchLocalnets calls changed with all localnet ports, at the start and after each change. The
-// server sends it no other ports. It returns an error when ctx ends or the monitor cannot resume.
-func (s Southbound) WatchLocalnets(ctx context.Context, changed func([]Localnet)) error {
-	handler := &localnetHandler{rows: nbdb.NewState(), changed: changed}
-	return s.Monitor(ctx, handler, nbdb.Query{Model: &localnetRow{}, Where: map[string]any{"type": "localnet"}})
+// GatewayPort is a port with which another tool's OVN router can be connected to a physical network.
+type GatewayPort struct {
+	MAC       model.MAC
+	Addresses []netip.Addr
 }
 
-type localnetHandler struct {
+// WatchExternalPorts calls changed with all localnet ports and all unmanaged gateway ports, at the start and after each
+// change. The server sends it no ports of guests. It returns an error when ctx ends or the monitor cannot resume.
+func (s Southbound) WatchExternalPorts(ctx context.Context, changed func([]Localnet, []GatewayPort)) error {
+	var queries []nbdb.Query
+	for _, portType := range []string{"localnet", "chassisredirect", "l3gateway"} {
+		queries = append(queries, nbdb.Query{Model: &externalPortRow{}, Where: map[string]any{"type": portType}})
+	}
+	return s.Monitor(ctx, &externalPortHandler{rows: nbdb.NewState(), changed: changed}, queries...)
+}
+
+type externalPortHandler struct {
 	rows    *nbdb.State
-	changed func([]Localnet)
+	changed func([]Localnet, []GatewayPort)
 }
 
 // Update implements nbdb.Handler.
-func (h *localnetHandler) Update(changes []nbdb.Change) {
+func (h *externalPortHandler) Update(changes []nbdb.Change) {
 	applyChanges(h.rows, changes)
-	var ports []Localnet
-	for _, row := range nbdb.All[*localnetRow](h.rows) {
-		ports = append(ports, newLocalnet(row.Options, row.Tag, row.ExternalIDs))
+
+	var localnets []Localnet
+	var gateways []GatewayPort
+	for _, row := range nbdb.All[*externalPortRow](h.rows) {
+		if row.Type == "localnet" {
+			localnets = append(localnets, newLocalnet(row.Options, row.Tag, row.ExternalIDs))
+		} else if port, ok := parseGatewayPort(row); ok {
+			gateways = append(gateways, port)
+		}
 	}
-	h.changed(ports)
+	h.changed(localnets, gateways)
+}
+
+// parseGatewayPort returns false for a port of ovn-vpc, and for a port without a MAC.
+func parseGatewayPort(row *externalPortRow) (GatewayPort, bool) {
+	if row.ExternalIDs[translate.KeyOwner] != "" || len(row.MAC) == 0 {
+		return GatewayPort{}, false
+	}
+
+	// A router port has one entry, such as "02:00:00:00:00:01 192.0.2.1/24".
+	macText, networks, _ := strings.Cut(row.MAC[0], " ")
+	mac, err := model.ParseMAC(macText)
+	return GatewayPort{MAC: mac, Addresses: nbdb.ParseIPs(networks)}, err == nil
 }
 
 // Ready implements nbdb.Handler.
-func (*localnetHandler) Ready(func(context.Context) error) {}
+func (*externalPortHandler) Ready(func(context.Context) error) {}

@@ -114,16 +114,18 @@ type flowRow struct {
 
 func (*flowRow) Table() string { return flowTable }
 
-type localnetRow struct {
+type externalPortRow struct {
 	UUID        string            `ovsdb:"_uuid"`
+	Type        string            `ovsdb:"type"`
+	MAC         []string          `ovsdb:"mac"`
 	Tag         *int              `ovsdb:"tag"`
 	Options     map[string]string `ovsdb:"options"`
 	ExternalIDs map[string]string `ovsdb:"external_ids"`
 }
 
-func (*localnetRow) Table() string            { return bindingTable }
-func (r *localnetRow) ID() string             { return r.UUID }
-func (r *localnetRow) IDs() map[string]string { return r.ExternalIDs }
+func (*externalPortRow) Table() string            { return bindingTable }
+func (r *externalPortRow) ID() string             { return r.UUID }
+func (r *externalPortRow) IDs() map[string]string { return r.ExternalIDs }
 
 type routedBindingRow struct {
 	UUID         string            `ovsdb:"_uuid"`

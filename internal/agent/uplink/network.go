@@ -3,12 +3,14 @@ package uplink
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // network is an external network whose uplink a chassis may check.
@@ -31,14 +33,30 @@ func (n network) paceOn(chassis string) pace {
 }
 
 // parseNetworks returns the external networks of all installations by name.
-func parseNetworks(ports []sbdb.Localnet) map[string]network {
+func parseNetworks(ports []sbdb.Localnet, gateways []sbdb.GatewayPort) map[string]network {
 	networks := map[string]network{}
 	for _, port := range ports {
 		if n, ok := port.ParseNetwork(); ok {
+			n.Routers = append(n.Routers, listLinkLocals(n.Routers, gateways)...)
 			networks[n.Name] = network{n}
 		}
 	}
 	return networks
+}
+
+// listLinkLocals returns the IPv6 link-local addresses of the upstream routers that are OVN routers.
+//
+// An OVN router answers ARP only for senders in its own subnet, so it ignores probes from 0.0.0.0 (ovn-northd(8), "IP Input").
+// But each of its ports has a link-local address, even without an IPv6 subnet, and answers neighbor solicitations for it.
+// A router with the same address on another VLAN does no harm, because the probes do not reach it.
+func listLinkLocals(routers []netip.Addr, gateways []sbdb.GatewayPort) (linkLocals []netip.Addr) {
+	isUpstream := func(addr netip.Addr) bool { return slices.Contains(routers, addr) }
+	for _, port := range gateways {
+		if slices.ContainsFunc(port.Addresses, isUpstream) {
+			linkLocals = append(linkLocals, translate.LinkLocal(port.MAC))
+		}
+	}
+	return linkLocals
 }
 
 // networkWatch follows the external networks in the southbound database. It keeps the last list
@@ -64,10 +82,10 @@ func newNetworkWatch(options nbdb.Options, guard *panics.Guard, log *slog.Logger
 
 // monitor updates the list until the connection breaks or ctx is canceled.
 func (w *networkWatch) monitor(ctx context.Context, sb sbdb.Southbound) error {
-	err := sb.WatchLocalnets(ctx, func(ports []sbdb.Localnet) {
+	err := sb.WatchExternalPorts(ctx, func(ports []sbdb.Localnet, gateways []sbdb.GatewayPort) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.networks = parseNetworks(ports)
+		w.networks = parseNetworks(ports, gateways)
 		w.isCurrent = true
 	})
 	w.mu.Lock()

@@ -50,8 +50,9 @@ func (d *doctor) checkAllScopes(ctx context.Context, c *check.Result) {
 		addDriftError(c, err)
 		return
 	}
-	findings := listFindings(found)
-	addDriftFindings(c, findings)
+
+	findings, notes := listFindings(found)
+	addDriftFindings(c, findings, notes)
 	switch {
 	case len(findings) == 0:
 		c.Summary = "the rows match the specs"
@@ -68,50 +69,75 @@ func (d *doctor) checkSuspects(ctx context.Context, c *check.Result, pass *Drift
 		addDriftError(c, err)
 		return
 	}
-	var findings []api.DriftFinding
+
+	var findings, notes []api.DriftFinding
 	for i, scope := range pass.Suspects {
 		progress.ReportVPCs(ctx, "checking for drift", i, len(pass.Suspects))
 		found, err := d.engine.InspectDrift(ctx, []string{scope})
 		if err != nil {
-			addDriftFindings(c, findings)
+			addDriftFindings(c, findings, notes)
 			addDriftError(c, err)
 			return
 		}
-		findings = append(findings, listFindings(found)...)
+
+		scopeFindings, scopeNotes := listFindings(found)
+		findings = append(findings, scopeFindings...)
+		notes = append(notes, scopeNotes...)
 		if len(findings) > maxDriftFindings {
 			c.Summary = fmt.Sprintf("the first %d findings; ovn-vpc drift lists all", maxDriftFindings)
 			break
 		}
 	}
-	addDriftFindings(c, findings)
+
+	addDriftFindings(c, findings, notes)
 	if len(findings) == 0 {
 		c.Summary = "no known drift (to check again now, run ovn-vpc drift)"
 	}
 }
 
-// listFindings returns each finding once, with its fix. Those that affect traffic come first. They
-// include notes about unmanaged rows.
-func listFindings(found *engine.DriftInspection) (findings []api.DriftFinding) {
+// listFindings returns each finding once, with its fix. Those that affect traffic come first.
+// It also returns the notes about unmanaged rows that can affect traffic.
+func listFindings(found *engine.DriftInspection) (findings, notes []api.DriftFinding) {
+	keyOf := func(f api.DriftFinding) string { return f.Row + f.Summary() }
+
+	var all []api.DriftFinding
 	for _, scope := range slices.Sorted(maps.Keys(found.Traffic)) {
-		findings = append(findings, found.Traffic[scope]...)
+		all = append(all, found.Traffic[scope]...)
 	}
+	isFinding := map[string]bool{}
 	for _, f := range found.Findings {
 		id, _ := model.ParseID(f.Resource)
 		f.Fix = drift.SuggestFix(f, id.Scope())
-		findings = append(findings, f)
+		all = append(all, f)
+		isFinding[keyOf(f)] = true
 	}
+
 	seen := map[string]bool{}
-	return slices.DeleteFunc(findings, func(f api.DriftFinding) bool {
-		key := f.Row + f.Summary()
-		isRepeated := seen[key]
+	for _, f := range all {
+		key := keyOf(f)
+		switch {
+		case seen[key]:
+		case isFinding[key]:
+			findings = append(findings, f)
+		default:
+			notes = append(notes, f)
+		}
 		seen[key] = true
-		return isRepeated
-	})
+	}
+	return findings, notes
 }
 
-func addDriftFindings(c *check.Result, findings []api.DriftFinding) {
+// addDriftFindings fails the check only if "ovn-vpc drift" would report drift. Users may add rows of their own.
+func addDriftFindings(c *check.Result, findings, notes []api.DriftFinding) {
 	for _, f := range findings[:min(len(findings), maxDriftFindings)] {
 		c.AddFinding(f.Fix, "%s", f.Summary())
+	}
+
+	for _, note := range notes[:min(len(notes), maxDriftFindings)] {
+		c.AddWarning("if that is not intended, "+note.Fix, "%s; this can affect traffic, so expectations cannot be verified", note.Summary())
+	}
+	if omitted := len(notes) - maxDriftFindings; omitted > 0 {
+		c.AddWarning("run ovn-vpc drift, which lists them as notes", "more unmanaged rows that can affect traffic: %d", omitted)
 	}
 }
 

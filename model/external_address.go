@@ -87,14 +87,10 @@ func validateExternalAddress(v *Validator, at fieldRef, addr netip.Addr, network
 	if !addr.IsValid() || i >= 0 && spec.usableAddresses(spec.CIDRs[i]).Contains(addr) {
 		return
 	}
-	var usable []string
-	for _, subnet := range spec.CIDRs {
-		for _, r := range spec.usableAddresses(subnet).Ranges() {
-			usable = append(usable, AddrRange{r.From(), r.To()}.String())
-		}
-	}
+
 	if isInput(at.r) {
-		v.reject(at, "", fmt.Sprintf("%s is outside the pools of %s", addr, network.ID()), "use an address in "+diag.Abbreviate(usable))
+		v.reject(at, "", fmt.Sprintf("%s is outside the pools of %s", addr, network.ID()),
+			"use an address in "+abbreviateRanges(spec.pooledAddresses()))
 		return
 	}
 	v.reject(fieldRef{network, "spec.pools"}, diag.CodeInUse, fmt.Sprintf("would no longer include %s, which %s uses", addr, at.r.ID()),

@@ -262,11 +262,7 @@ func checkNamePattern(pattern string) error {
 
 // claims reserves the segment, because two networks on it could allocate the same address.
 func (s *ExternalNetworkSpec) claims(*Resource) []Claim {
-	segment := s.PhysicalNetwork + " untagged"
-	if s.VLAN != 0 {
-		segment = fmt.Sprintf("%s VLAN %d", s.PhysicalNetwork, s.VLAN)
-	}
-	return []Claim{{Type: "segment", Value: segment, Field: "spec.physicalNetwork",
+	return []Claim{{Type: "segment", Value: s.segment().String(), Field: "spec.physicalNetwork",
 		problem: "%s is already used by", fix: "use another VLAN, or add the subnets to that network"}}
 }
 

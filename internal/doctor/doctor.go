@@ -83,6 +83,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	// These checks run during the probe, so that a busy ovn-northd does not use up their time.
 	capacity := run("capacity", isReadable, d.checkCapacity)
 	quotas := run("quotas", isReadable, d.checkQuotas)
+	pools := run("pools", isReadable, d.checkPools)
 	driftCheck := run("drift", isReadable, d.checkDrift)
 	awaitMembers()
 	if isReadable {
@@ -112,6 +113,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		run("dns", isProbed, d.checkDNS),
 		capacity,
 		quotas,
+		pools,
 		driftCheck,
 	}
 

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -145,6 +146,11 @@ func (e *Engine) canView(vpc string) bool { return e.Authorizer == nil || e.Auth
 // Capacity returns the number of switches and routers of all owners, and OVN's limit for it.
 func (e *Engine) Capacity(ctx context.Context) (used, limit int, err error) {
 	return plan.Capacity(ctx, e.store())
+}
+
+// ReadUnmanagedAddresses returns the addresses that the routers and guests of other tools use on a segment.
+func (e *Engine) ReadUnmanagedAddresses(ctx context.Context, segment model.Segment) (model.UnmanagedAddresses, error) {
+	return e.store().ReadUnmanagedAddresses(ctx, segment)
 }
 
 // CheckReadable returns the error with which every read would fail, if any.

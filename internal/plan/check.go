@@ -56,7 +56,8 @@ func (sp *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error 
 	if err := k.checkEdges(); err != nil {
 		return err
 	}
-	for _, check := range []func(context.Context) error{k.checkNames, k.checkChildren, k.checkMembers, k.checkReferrers, k.checkPorts} {
+	checks := []func(context.Context) error{k.checkNames, k.checkChildren, k.checkMembers, k.checkReferrers, k.checkPorts, k.checkPools}
+	for _, check := range checks {
 		if err := check(ctx); err != nil {
 			return err
 		}
@@ -112,6 +113,26 @@ func (k *rowChecker) checkEdges() error {
 				}
 			}
 		}
+	}
+	return nil
+}
+
+// checkPools rejects a change that would let VPCs get an address of another tool's router. It adds no guard:
+// that tool can take the address at any later time too, which doctor reports.
+func (k *rowChecker) checkPools(ctx context.Context) error {
+	read := func(segment model.Segment) (model.UnmanagedAddresses, error) {
+		return k.sp.snap.Store().ReadUnmanagedAddresses(ctx, segment)
+	}
+
+	for _, c := range k.sp.affected {
+		if !c.modified || c.after == nil {
+			continue
+		}
+		clashes, err := model.CheckPools(c.before, c.after, read)
+		if err != nil {
+			return err
+		}
+		k.sp.report(clashes...)
 	}
 	return nil
 }

@@ -22,9 +22,14 @@ func (s Store) currentIndex(ctx context.Context) *rowIndex {
 	return nil
 }
 
+// selectUnmanaged returns a query for the rows that lack the owner's label.
+func (s Store) selectUnmanaged(table string, columns ...string) nbdb.Query {
+	return nbdb.Query{Table: table, Excludes: map[string]string{labelOwner: s.Owner}, Columns: columns}
+}
+
 // ReadUnmanaged returns the rows of a root table that lack the owner's label. It reads all columns if none are given.
 func (s Store) ReadUnmanaged(ctx context.Context, table string, columns ...string) (*nbdb.State, error) {
-	query := nbdb.Query{Table: table, Excludes: map[string]string{labelOwner: s.Owner}, Columns: columns}
+	query := s.selectUnmanaged(table, columns...)
 	index := s.currentIndex(ctx)
 	if index == nil {
 		return nbdb.Read(ctx, s.DB, query)

@@ -63,7 +63,7 @@ func (r *DoctorReport) Healthy() bool {
 
 // DoctorCheck is the result of one check.
 type DoctorCheck struct {
-	Name     string          `json:"name" doc:"One of databases, clusters, election-timers, northd, versions, chassis, datapaths, bridge-mappings, uplinks, drains, gateways, backends, agents, dns, capacity, quotas and drift."`
+	Name     string          `json:"name" doc:"One of databases, clusters, election-timers, northd, versions, chassis, datapaths, bridge-mappings, uplinks, routes, drains, gateways, backends, next-hops, agents, dns, capacity, quotas, pools, drift and internal-errors."`
 	Status   CheckStatus     `json:"status" enum:"ok,warning,failed,skipped" doc:"Outcome of the check."`
 	Summary  string          `json:"summary,omitempty" doc:"What the check has seen, or why it was skipped."`
 	Findings []DoctorFinding `json:"findings,omitempty" doc:"Problems, if the status is warning or failed."`

@@ -47,7 +47,10 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     capacity         the logical switches and routers use less than 80% of OVN's limit,
                      and no bridged network has over 150 gateways
     quotas           each tenant has an offering that sets every limit (only a warning)
-    drift            OVN's rows match the specs, and no unmanaged row affects traffic
+    pools            no router or port of another tool uses an address in the pools of
+                     an external network
+    drift            OVN's rows match the specs; an unmanaged row that can affect
+                     traffic is only a warning
     internal-errors  with --server, appears if that server has recovered from a panic
                      since its start (only a warning)
 

@@ -33,7 +33,7 @@ func TestExamplesApplyAndConverge(t *testing.T) {
 		numExamples++
 		t.Run(e.Name(), func(t *testing.T) {
 			sandbox := labtest.NewTestSandbox(t, sandbox.Options{VXLAN: true})
-			r := runner{t: t, binary: binary, env: append(sandbox.Env(), "PATH="+labtest.WrapOVNTrace(t)+":"+os.Getenv("PATH"))}
+			r := runner{t: t, binary: binary, env: append(sandbox.Env(), "PATH="+labtest.WrapPrograms(t, "ovn-trace")+":"+os.Getenv("PATH"))}
 			dir := "examples/" + e.Name() + "/"
 			_, stderr := r.run(0, "", "validate", "-f", dir)
 			require.Empty(t, stderr)

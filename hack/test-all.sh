@@ -20,9 +20,10 @@ documentation=(docs ':(glob)*.md')
 # list_pages prints the documentation that stage $1 reads, as one pathspec of git in each line.
 list_pages() {
 	case $1 in
-	lint | test-internal | test-race | test-bench | test-kernel-* | test-soak | fuzz) ;;
-	test-namespaces) printf '%s\n' docs/how-to/{lab,physical-server}.md ;;
-	test-installed | test-sid) printf '%s\n' docs/how-to/{physical-server,upgrade}.md ;;
+	lint | test-internal | test-bench | test-kernel-* | test-soak | fuzz) ;;
+	test-race) echo docs/how-to/existing-ovn.md ;;
+	test-namespaces) printf '%s\n' docs/how-to/{existing-ovn,lab,physical-server}.md ;;
+	test-installed | test-sid) printf '%s\n' docs/how-to/{existing-ovn,physical-server,upgrade}.md ;;
 	test-provider) echo docs/how-to/opentofu.md ;;
 	test-lab) printf '%s\n' docs/tutorial.md docs/how-to/{lab,least-privilege}.md ;;
 	test-hosts-*) echo docs/how-to ;;

@@ -126,7 +126,7 @@ func runCommands(t *testing.T, page string) []string {
 	shell := exec.CommandContext(ctx, "bash", "-c", strings.Join(script, "\n"))
 	shell.Dir = createWorkDir(t, page)
 	shell.Env = append(os.Environ(), "API="+server.URL(), "OVN_NB_DB="+ovn.NB(), "OVN_SB_DB="+ovn.SB(), "OVN_VPC_SERVER=",
-		"PATH="+filepath.Dir(binary)+":"+labtest.WrapOVNTrace(t)+":"+os.Getenv("PATH"),
+		"PATH="+filepath.Dir(binary)+":"+labtest.WrapPrograms(t, "ovn-trace")+":"+os.Getenv("PATH"),
 		"HOME="+shell.Dir, "LC_ALL=C.UTF-8", "SUDO_USER=alice")
 	output, err := shell.CombinedOutput()
 	require.NoError(t, err, string(output))

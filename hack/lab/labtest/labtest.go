@@ -37,18 +37,21 @@ func Version(t testing.TB) string {
 	return version
 }
 
-// WrapOVNTrace returns a directory for the PATH, whose ovn-trace has the version under test.
-// An older ovn-trace cannot parse the flows.
-func WrapOVNTrace(t testing.TB) string {
+// WrapPrograms returns a directory for the PATH, in which the given programs of OVN have the version under test.
+// For example, an older ovn-trace cannot parse the flows.
+func WrapPrograms(t testing.TB, programs ...string) string {
 	t.Helper()
-	argv, err := (&sandbox.Binaries{Root: Root()}).Argv("ovn-trace")
-	require.NoError(t, err)
-	script := "#!/bin/sh\nexec"
-	for _, arg := range argv {
-		script += " '" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-	}
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "ovn-trace"), []byte(script+` "$@"`), 0o755))
+	for _, program := range programs {
+		argv, err := (&sandbox.Binaries{Root: Root()}).Argv(program)
+		require.NoError(t, err)
+
+		script := "#!/bin/sh\nexec"
+		for _, arg := range argv {
+			script += " '" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, program), []byte(script+` "$@"`), 0o755))
+	}
 	return dir
 }
 

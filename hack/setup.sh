@@ -223,25 +223,51 @@ if [ "$(id -u)" != 0 ]; then
 fi
 flock 9
 
-# apt_install installs packages. It simulates the installation first, and fails if that would
-# upgrade OVN or Open vSwitch.
-apt_install() {
-	local command=(apt-get install --no-install-recommends --no-upgrade --no-remove -y "$@") plan changed
-	if ! plan=$("${command[@]}" --simulate 2>&1); then
-		run_quietly apt-get update -q
-		plan=$("${command[@]}" --simulate 2>&1) || { echo "setup: $plan" >&2; return 1; }
+# run_apt runs apt-get. It waits for up to ten minutes while another program holds one of apt's
+# locks, as on a VM that has just booted. The option DPkg::Lock::Timeout is not enough, because
+# "apt-get update" ignores it.
+run_apt() {
+	local deadline=$((SECONDS + 600)) output lock reported=
+	until output=$(apt-get -q "$@" </dev/null 2>&1); do
+		if ! lock=$(grep -m 1 '^E: Could not get lock' <<<"$output") || [ $SECONDS -ge $deadline ]; then
+			echo "$output" >&2
+			echo "setup: apt-get $1 failed" >&2
+			return 1
+		fi
+
+		[ "$lock" = "$reported" ] || echo "setup: waiting for apt: ${lock#E: }"
+		reported=$lock
+		sleep 1
+	done
+}
+
+# wait_for_dpkg returns when no other program installs packages. "apt-get check" needs dpkg's lock.
+wait_for_dpkg() { run_apt check; }
+
+install_args=(install --no-install-recommends --no-upgrade --no-remove -y)
+
+# download_packages puts packages into apt's cache. It simulates their installation first, and fails
+# if that would upgrade OVN or Open vSwitch.
+download_packages() {
+	local args=("${install_args[@]}" "$@") plan changed
+	if ! plan=$(apt-get "${args[@]}" --simulate 2>&1); then
+		run_apt update
+		wait_for_dpkg # half-installed packages also make the simulation fail
+		plan=$(apt-get "${args[@]}" --simulate 2>&1) || { echo "setup: $plan" >&2; return 1; }
 	fi
+
 	changed=$(awk '$1 == "Inst" && $3 ~ /^\[/ && $2 ~ /^(ovn|openvswitch|python3-openvswitch)/ {print $2}' <<<"$plan")
 	if [ -n "$changed" ]; then
 		echo "setup: installing $* would upgrade these packages and affect their services:" $changed >&2
 		echo "setup: upgrade them manually, then run setup again" >&2
 		return 1
 	fi
+
 	# A stale package index may refer to files that the mirror no longer has.
-	run_quietly "${command[@]}" -q || {
+	run_apt "${args[@]}" --download-only || {
 		echo "setup: updating the package index and trying again" >&2
-		run_quietly apt-get update -q
-		run_quietly "${command[@]}" -q
+		run_apt update
+		run_apt "${args[@]}" --download-only
 	}
 }
 
@@ -273,6 +299,11 @@ disable_new_services() {
 
 if [ ${#missing[@]} != 0 ]; then
 	echo "setup: installing ${missing[*]}"
+	download_packages "${missing[@]}"
+
+	# Suppose that cloud-init is still installing nginx. Without this wait, nginx would count as one
+	# of our new packages, and its service would be blocked and disabled.
+	wait_for_dpkg
 	before=$(list_installed)
 	enabled=$(list_configured_units)
 	# Clean up even if the installation fails or is interrupted.
@@ -281,7 +312,7 @@ if [ ${#missing[@]} != 0 ]; then
 	trap 'exit 130' INT
 	trap 'exit 143' TERM
 	block_services
-	apt_install "${missing[@]}"
+	run_apt "${install_args[@]}" "${missing[@]}"
 	restore_policy
 	disable_new_services "$before" "$enabled"
 	trap - EXIT
@@ -329,7 +360,7 @@ unpack_kernel() (
 	cd "$cache/kernel.partial"
 	download_kernel || {
 		rm -f ./*.deb
-		apt-get update -q
+		run_apt update
 		download_kernel
 	}
 	for deb in *.deb; do dpkg-deb -x "$deb" .; done

@@ -46,6 +46,9 @@ x-hypervisor: &hypervisor
     - NET_BIND_SERVICE # let guests listen on ports below 1024
     - SETUID # let tcpdump drop privileges
     - SETGID # let tcpdump drop privileges
+    - CHOWN # let "tcpdump -w" give its file to the user tcpdump
+    - DAC_OVERRIDE # let "tcpdump -w" overwrite that file
+    - KILL # let kill and timeout stop tcpdump
   devices:
     - /dev/net/tun # the internal ports of the userspace datapath are tap devices
   security_opt:
@@ -110,7 +113,7 @@ services:
   internet:
     <<: *service
     command: /usr/local/lib/ovn-lab/internet.sh
-    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SETUID, SETGID] # as for the hypervisors
+    cap_add: [NET_ADMIN, NET_RAW, NET_BIND_SERVICE, SETUID, SETGID, CHOWN, DAC_OVERRIDE, KILL] # as for the hypervisors
     devices: [/dev/net/tun]
     tmpfs: [/run]
     environment: *environment

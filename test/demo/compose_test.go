@@ -113,3 +113,20 @@ func testInternetHasNoRouteOut(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `^203\.0\.113\.0/24 dev br-ex .*\n$`, routes)
 }
+
+// tcpdump gives its file to the user tcpdump, for which the containers need capabilities.
+func testTcpdumpWritesFile(t *testing.T) {
+	// The second capture overwrites a file that root no longer owns.
+	const capture = `
+		ping -i 0.1 127.0.0.1 >/dev/null &
+		trap "kill $!; rm -f /run/lab-test.pcap" EXIT
+		tcpdump -ni lo -c 1 -w /run/lab-test.pcap icmp
+		tcpdump -ni lo -c 1 -w /run/lab-test.pcap icmp
+		tcpdump -nr /run/lab-test.pcap`
+
+	for _, host := range []string{"hv1", "hv1/www-1", "internet"} {
+		packets, err := runScript(t.Context(), ".", "hack/lab.sh exec "+host+" sh -ec '"+capture+"'")
+		require.NoError(t, err, host)
+		require.Contains(t, packets, "ICMP echo", host)
+	}
+}

@@ -7,6 +7,7 @@ spec:
   physicalNetwork: physnet1
   vlan: 700
   cidrs: [192.0.2.32/27]
+  pools: [192.0.2.40-192.0.2.60]
   dnsServers: [198.51.100.53] # every hypervisor must reach them
   chassis: [hv1, hv2, hv3]
 ---

@@ -7,6 +7,7 @@ spec:
   physicalNetwork: physnet1
   vlan: 60
   cidrs: [198.51.100.0/24]
+  pools: [198.51.100.10-198.51.100.200]
   chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1

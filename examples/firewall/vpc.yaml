@@ -7,6 +7,7 @@ spec:
   physicalNetwork: physnet1 # as in ovn-bridge-mappings on the chassis
   vlan: 800
   cidrs: [192.0.2.192/26] # the upstream router has the first address
+  pools: [192.0.2.200-192.0.2.250]
   chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1

@@ -11,6 +11,7 @@ resource "ovnvpc_external_network" "internet" {
   name             = "store-internet"
   physical_network = "physnet2"
   cidrs            = ["192.0.2.0/24"]
+  pools            = ["192.0.2.10-192.0.2.200"]
   chassis          = ["hv1", "hv2", "hv3"]
 }
 

@@ -6,4 +6,5 @@ spec:
   physicalNetwork: physnet1
   vlan: 300
   cidrs: [192.0.2.128/25]
+  pools: [192.0.2.140-192.0.2.250]
   chassis: [hv1, hv2, hv3]

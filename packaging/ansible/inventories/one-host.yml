@@ -15,6 +15,8 @@ all:
       cidrs: [198.19.0.0/24]
       # The host's address in that subnet.
       gatewayAddresses: [198.19.0.1]
+      # The addresses in that subnet that VPCs may use.
+      pools: [198.19.0.2-198.19.0.254]
       # Any resolver that the host can reach, except one on its loopback address.
       dnsServers: [9.9.9.9]
       # Guests cannot reach these networks. The list must not cover the subnet above.

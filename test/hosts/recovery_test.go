@@ -265,15 +265,26 @@ func (r *recovery) returnNode(t *testing.T) {
 
 const printGuestIndex = "ip netns exec blog.without-one-node cat /sys/class/net/eth0/iflink"
 
-// restoreFromSurvivor keeps a guest that is newer than the last backup.
+// printTunnelKeys includes the UUIDs of the rows, because a rebuilt database of this size can get the same keys by chance.
+const printTunnelKeys = `for table in Datapath_Binding Port_Binding; do
+	ovn-sbctl --no-leader-only --format csv --no-headings --columns _uuid,tunnel_key list $table | sort
+done`
+
+// restoreFromSurvivor keeps the tunnel keys, and a guest that is newer than the last backup.
 func (r *recovery) restoreFromSurvivor(t *testing.T) {
+	keys := r.hv1.Run(t, printTunnelKeys)
+	require.NotEmpty(t, keys)
 	index := r.hv4.Run(t, printGuestIndex)
 	r.hv2.Reinstall(t)
 	r.hv3.Reinstall(t)
 	r.checkGuest(t, "without-one-node")
+
 	r.Follow(t, "backup.md", "1. Stop the remaining databases")
+	r.Follow(t, "backup.md", "Keep the southbound data")
 	r.Follow(t, "backup.md", "2a. Take the data of a surviving node")
 	assertNoWarning(t, r.Follow(t, "backup.md", "3. Run the playbook"))
+
+	assert.Equal(t, keys, r.hv2.Run(t, printTunnelKeys))
 	r.startGuest(t, "from-survivor")
 	r.checkGuest(t, "without-one-node")
 	assert.Equal(t, index, r.hv4.Run(t, printGuestIndex), "the guest has lost its interface")

@@ -80,15 +80,27 @@ func TestRoutedNetwork(t *testing.T) {
 		checkTraffic(t)
 	})
 
-	site.Step(t, "RestoreOnlyNode", func(t *testing.T) {
+	site.Step(t, "ReturnOnlyNodeToBackup", func(t *testing.T) {
+		keys := hv1.Run(t, printTunnelKeys)
 		site.Follow(t, "backup.md", "Back up the database")
 		site.Follow(t, "backup.md", "Copy the backups to another machine")
-		hv1.Reinstall(t)
-		hv1.Run(t, addAdmin)
+		site.Follow(t, "backup.md", "1. Stop the remaining databases")
+		hv1.Run(t, "cp ~/old-databases/ovnsb_db.db /var/lib/ovn/")
+
 		site.Follow(t, "backup.md", "2b. Or take a backup")
 		hv1.Run(t, "truncate --size -100 /var/lib/ovn/ovnnb_db.db")
 		_, err := p.control.Try(p.command(""))
 		assert.ErrorContains(t, err, "is damaged. Copy the backup again")
+
+		site.Follow(t, "backup.md", "2b. Or take a backup")
+		assertNoWarning(t, site.Follow(t, "backup.md", "3. Run the playbook"))
+		assert.Equal(t, keys, hv1.Run(t, printTunnelKeys))
+		checkTraffic(t)
+	})
+
+	site.Step(t, "RestoreOnlyNode", func(t *testing.T) {
+		hv1.Reinstall(t)
+		hv1.Run(t, addAdmin)
 		site.Follow(t, "backup.md", "2b. Or take a backup")
 		assertNoWarning(t, site.Follow(t, "backup.md", "3. Run the playbook"))
 		checkTraffic(t)
@@ -126,6 +138,7 @@ func TestRoutedNetwork(t *testing.T) {
 		hv2.Run(t, "systemctl start ovn-ovsdb-server-nb")
 		hv2.Wait(t, "test -s /var/lib/ovn/ovnnb_db.db")
 		p.assertRefused(t, "", "no central node has a database")
+		site.Follow(t, "backup.md", "Keep the southbound data")
 		site.Follow(t, "backup.md", "2b. Or take a backup")
 		assertNoWarning(t, site.Follow(t, "backup.md", "3. Run the playbook"))
 		checkTraffic(t)

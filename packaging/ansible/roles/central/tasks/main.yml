@@ -1,12 +1,13 @@
 ---
 # ovsdb-server would take a backup that was copied only in part for an empty database.
+# The file of a running database is not a backup, and can end in a record that is being written.
 - name: Check that the restored backup is complete
   ansible.builtin.shell: |
-    if ! ovsdb-tool show-log /var/lib/ovn/ovnnb_db.db >/dev/null; then
+    if ! systemctl is-active --quiet ovn-ovsdb-server-nb && ! ovsdb-tool show-log /var/lib/ovn/ovnnb_db.db >/dev/null; then
       echo "/var/lib/ovn/ovnnb_db.db is damaged. Copy the backup again, or take an older one." >&2
       exit 1
     fi
-  when: preflight_host.nb.kind == 'standalone' and preflight_host.sb.kind == 'none'
+  when: preflight_host.nb.kind == 'standalone'
   changed_when: false
 
 - name: Create or join the clusters

@@ -19,7 +19,6 @@
     name: "{{ ovn_vpc_ovn_packages + ['nftables', 'ethtool', 'curl', 'logrotate'] }}"
     install_recommends: false
     update_cache: true
-    cache_valid_time: "{{ 0 if ovn_vpc_upgrade_ovn | bool else 3600 }}"
     # Debian would start the services at once, and create standalone databases.
     policy_rc_d: 101
 

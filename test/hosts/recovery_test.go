@@ -371,7 +371,15 @@ func (r *recovery) cutOffHypervisorAndUpgradeOVN(t *testing.T) {
 	r.hv1.Run(t, `for guest in without-one-node from-survivor from-backup new-cas; do ovn-vpc delete attachment blog/$guest; done
 		systemd-run bash -c 'while nft list table inet ovn-vpc-host | grep -F 192.0.2.14; do sleep 1; done
 			ovn-sbctl --no-leader-only chassis-del hv4'`)
-	r.playbook.run(t, "-e ovn_vpc_cut_off_hypervisors=true -e ovn_vpc_upgrade_ovn=true")
+
+	// A tenant has deleted the attachment of a running guest, and has chosen an MTU that the underlay cannot carry.
+	r.hv1.Run(t, `ovs-vsctl add-port br-int vnet0 -- set Interface vnet0 type=internal external_ids:iface-id=blog/deleted
+		ovn-vpc patch vpc blog --set mtu=9000`)
+
+	output := r.control.Run(t, r.playbook.command("-e ovn_vpc_cut_off_hypervisors=true -e ovn_vpc_upgrade_ovn=true"))
+	assert.Contains(t, output, "has iface-id blog/deleted, but OVN has no such port")
+	assert.Contains(t, output, "has MTU 9000")
+	assert.Len(t, warning.FindAllString(output, -1), 2)
 	assertFails(t, &r.hv4.Shell, connect(r.hv1.Address, 6642))
 	assert.Equal(t, 3, strings.Count(r.hv1.Run(t, printVersions), "+newer"))
 	assert.Len(t, strings.Fields(r.hv1.Run(t, "apt-mark showhold")), 5)

@@ -151,10 +151,9 @@ func TestRoutedNetwork(t *testing.T) {
 			node.Run(t, hosts.FindBlock(t, "backup.md", "1. Stop the remaining databases", "sh"))
 		}
 		// The last check names the guests that have lost their attachments.
-		_, err := p.control.Try(p.command("-e ovn_vpc_start_empty=true"))
-		assert.ErrorContains(t, err, "has iface-id blog/web-2, but OVN has no such port")
+		output := p.control.Run(t, p.command("-e ovn_vpc_start_empty=true"))
+		assert.Contains(t, output, "has iface-id blog/web-2, but OVN has no such port")
 		hv1.Run(t, "ovn-vpc apply -f blog.yaml")
 		hv2.Wait(t, "ip netns exec blog.web-2 ping -c1 -W2 203.0.113.1")
-		p.run(t, "")
 	})
 }

@@ -83,12 +83,14 @@ not need the northbound database.
     tls              the key and certificate match, are valid, and name the chassis
     chassis          ovn-controller is connected, and has registered this host
     monitor-all      ovn-monitor-all is true
-    tunnel-mtu       the interface with the tunnel address carries the guests' MTU
+    tunnel-mtu       an interface has the tunnel address; it carries the guests' MTU
+                     (only a warning)
     uplinks          each mapped bridge works and has carrier
     routes           for a routed network, the host forwards, has default routes and
                      the agent's filter, and its own networks are blocked
     agent            the agent runs if it is needed, and no plug has failed
-    interfaces       each guest's interface has the MAC of its attachment
+    interfaces       each guest's interface exists, and has an attachment with its MAC
+                     (only a warning)
     firewall         the playbook's nftables table is loaded, if the host has one
 
 The exit code is 2 if a check has failed, and otherwise 0, also with warnings.`

@@ -90,12 +90,14 @@ func (h *host) listMissingPlugs() []string {
 	return missing
 }
 
+// checkInterfaces only warns. A tenant can delete the attachment of a running guest or change its MAC,
+// and a guest that stops can take its device with it.
 func (h *host) checkInterfaces(c *check.Result) {
 	guests := h.listGuests()
 	withoutCarrier, withoutMAC := 0, 0
 	for _, guest := range guests {
 		if guest.Error != "" && !h.isPlug(guest.ExternalIDs) { // checkAgent reports plugs
-			c.AddFinding("create the device, or run ovs-vsctl del-port "+guest.Name, "interface %s: %s", guest.Name, guest.Error)
+			c.AddWarning("create the device, or run ovs-vsctl del-port "+guest.Name, "interface %s: %s", guest.Name, guest.Error)
 		}
 		if !guest.LinkUp {
 			withoutCarrier++
@@ -123,7 +125,7 @@ func (h *host) compareWithBinding(c *check.Result, guest vswitchdb.Interface) {
 	port := logicalPort(guest)
 	macs, exists := h.southbound.macs[port]
 	if !exists {
-		c.AddFinding("create an attachment with this interfaceID, or correct or remove the interface",
+		c.AddWarning("create an attachment with this interfaceID, or correct or remove the interface",
 			"interface %s has iface-id %s, but OVN has no such port", guest.Name, port)
 		return
 	}
@@ -133,7 +135,7 @@ func (h *host) compareWithBinding(c *check.Result, guest vswitchdb.Interface) {
 	}
 	attached, _ := net.ParseMAC(text) // an invalid address matches none
 	if !slices.ContainsFunc(macs, func(mac net.HardwareAddr) bool { return slices.Equal(mac, attached) }) {
-		c.AddFinding(fmt.Sprintf("give the guest the MAC %s and start it again, or set spec.mac of the attachment to %s", macs[0], text),
+		c.AddWarning(fmt.Sprintf("give the guest the MAC %s and start it again, or set spec.mac of the attachment to %s", macs[0], text),
 			"interface %s has the MAC %s, but its port %s has %s", guest.Name, text, port, macs[0])
 	}
 }

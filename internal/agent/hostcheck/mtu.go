@@ -30,11 +30,9 @@ func (h *host) checkTunnelMTU(c *check.Result) {
 		return
 	}
 	guestMTU, guest := h.findLargestGuestMTU(links)
-	report := c.AddFinding
 	if guestMTU == 0 {
 		guestMTU = model.DefaultMTU
 		guest = "a VPC by default"
-		report = c.AddWarning
 	}
 	var summaries []string
 	isIncomplete := false
@@ -56,8 +54,9 @@ func (h *host) checkTunnelMTU(c *check.Result) {
 		limit := link.MTU - overhead
 		summaries = append(summaries, fmt.Sprintf("%s carries a guest MTU of up to %d", link.Name, limit))
 		if guestMTU > limit {
-			report(fmt.Sprintf("raise the MTU of %s and the underlay to %d, or set spec.mtu of the VPC to %d", link.Name, guestMTU+overhead, limit),
-				"%s has MTU %d and tunnels add %d bytes, but %s has MTU %d", link.Name, link.MTU, overhead, guest, guestMTU)
+			// This is only a warning, because a tenant chooses the MTU of its VPC.
+			fix := fmt.Sprintf("raise the MTU of %s and the underlay to %d, or set spec.mtu of the VPC to %d", link.Name, guestMTU+overhead, limit)
+			c.AddWarning(fix, "%s has MTU %d and tunnels add %d bytes, but %s has MTU %d", link.Name, link.MTU, overhead, guest, guestMTU)
 		}
 	}
 	c.Summary = strings.Join(summaries, "; ")

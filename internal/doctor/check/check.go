@@ -13,7 +13,8 @@ type Result struct{ api.DoctorCheck }
 // New returns the result of a check that has found nothing yet.
 func New(name string) *Result { return &Result{api.DoctorCheck{Name: name, Status: api.CheckOK}} }
 
-// AddFinding adds a problem that fails the check.
+// AddFinding adds a problem that fails the check. A failed check stops the playbook,
+// so use AddWarning for a problem that a tenant or a guest can cause.
 func (r *Result) AddFinding(fix, format string, args ...any) {
 	r.AddWarning(fix, format, args...)
 	r.Status = api.CheckFailed

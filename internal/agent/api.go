@@ -149,7 +149,9 @@ func (a *Agent) readAPIStatus(ctx context.Context) (api.AgentStatus, error) {
 	}
 	for _, s := range plug.ListStatus(vswitch, a.opts.Owner) {
 		if s.State != plug.StateUnplugged {
-			status.Plugs = append(status.Plugs, api.AgentPlug{Attachment: s.Attachment, State: s.State, Error: s.Error})
+			status.Plugs = append(status.Plugs, api.AgentPlug{
+				Attachment: s.Attachment, State: s.State, Error: s.Error, GuestControlled: s.IsGuestControlled(),
+			})
 		}
 	}
 	return status, nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
@@ -34,20 +35,31 @@ func (d *doctor) checkAgents(ctx context.Context, c *check.Result) {
 			c.AddFinding("give the agent the same southbound database as ovn-controller: correct its --sb, or omit that flag",
 				"the agent on chassis %q cannot watch its ports: %s", chassis, reason)
 		}
-		var failures []string
-		for _, plug := range d.agents.Statuses[chassis].Plugs {
-			if plug.Error != "" {
-				failures = append(failures, fmt.Sprintf("%s (%s)", plug.Attachment, plug.Error))
-			}
-		}
-		if len(failures) > 0 {
-			c.AddFinding("correct spec.plug or the host; ovn-vpc agent status on that host lists all errors",
-				"the agent on chassis %q cannot plug %s", chassis, diag.Abbreviate(failures))
-		}
+		reportFailedPlugs(c, chassis, d.agents.Statuses[chassis].Plugs)
 	}
 	c.Summary = fmt.Sprintf("%d answering", len(d.agents.Statuses))
 	if unknown > 0 {
 		c.Summary += fmt.Sprintf(", %d cannot be asked; %s", unknown, d.explainUnknownAgent(ctx))
+	}
+}
+
+// reportFailedPlugs only warns if guests may have caused all errors.
+func reportFailedPlugs(c *check.Result, chassis string, plugs []api.AgentPlug) {
+	var failures []string
+	report := c.AddWarning
+	for _, plug := range plugs {
+		if plug.Error == "" {
+			continue
+		}
+		failures = append(failures, fmt.Sprintf("%s (%s)", plug.Attachment, plug.Error))
+		if !plug.GuestControlled {
+			report = c.AddFinding
+		}
+	}
+
+	if len(failures) > 0 {
+		report("correct spec.plug or the host; ovn-vpc agent status on that host lists all errors",
+			"the agent on chassis %q cannot plug %s", chassis, diag.Abbreviate(failures))
 	}
 }
 

@@ -36,6 +36,8 @@ type AgentPlug struct {
 	Attachment string `json:"attachment"` // VPC/NAME
 	State      string `json:"state"`      // plugging, plugged, unplugging or failed
 	Error      string `json:"error,omitempty"`
+	// GuestControlled is set if the guest can reconfigure the interface, and so may have caused Error.
+	GuestControlled bool `json:"guestControlled,omitempty"`
 }
 
 // AgentRoutes has the routes of the routed networks on one hypervisor.

@@ -192,3 +192,37 @@ func TestHostDoctorKnowsThatDNSNeedsTheAgent(t *testing.T) {
 	f.startAgent(t, 1)
 	f.waitForFinding(t, noFindings)
 }
+
+func TestGuestThatBreaksItsNamespaceIsOnlyAWarning(t *testing.T) {
+	testflag.FullOnly(t)
+	f := newFixture(t, lab.Options{Hypervisors: 1})
+	waitForAgentsCheck := func(status api.CheckStatus) {
+		t.Helper()
+		want := regexp.MustCompile(string(status) + ` +agents .*\n.*cannot plug`)
+		var out []byte
+		pollUntil(func() bool {
+			_ = f.hypervisor(1).Do(func() (err error) { // the output shows any failure
+				out, err = exec.CommandContext(t.Context(), f.binary, "--nb", f.lab.NB(), "--sb", f.lab.SB(), "doctor").CombinedOutput()
+				return err
+			})
+			return want.Match(out)
+		})
+		require.Regexp(t, want, string(out))
+	}
+	f.apply(t, attachmentYAML("ns", "web", "hv1", "plug: {type: netns}"))
+	f.startAgent(t, 1)
+	f.waitUp(t, "ns")
+
+	_, err := f.runInGuest(t.Context(), 1, "ns", "ip", "link", "set", "lo", "alias", "mine")
+	require.NoError(t, err)
+	f.startAgent(t, 1, "--api-allow-http")
+	f.waitForFinding(t, `\Awarning agent: attachment shop/ns: .*not managed by this agent.*\n\z`)
+	waitForAgentsCheck(api.CheckWarning)
+
+	t.Log("the warning hides no fault of the host")
+	f.apply(t, attachmentYAML("bad", "web", "hv1", "plug: {type: tap, name: lo}"))
+	waitForAgentsCheck(api.CheckFailed)
+	f.startAgent(t, 1, "--services", "uplinks")
+	f.apply(t, attachmentYAML("late", "web", "hv1", "plug: {type: tap}"))
+	f.waitForFinding(t, `failed agent: the agent has not plugged shop/late;`)
+}

@@ -41,7 +41,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     next-hops        each Route has a running next hop, and its virtual IPs have a
                      holder on a working chassis (only a warning)
     agents           each agent that can be asked answers, and has created the
-                     interfaces that attachments request with spec.plug
+                     interfaces that attachments request with spec.plug (an error in a
+                     guest's network namespace is only a warning)
     dns              if a VPC has DNS enabled, each chassis with its guests has an
                      agent, and the agent reaches an upstream DNS server
     capacity         the logical switches and routers use less than 80% of OVN's limit,
@@ -88,7 +89,8 @@ not need the northbound database.
     uplinks          each mapped bridge works and has carrier
     routes           for a routed network, the host forwards, has default routes and
                      the agent's filter, and its own networks are blocked
-    agent            the agent runs if it is needed, and no plug has failed
+    agent            the agent runs if it is needed, and no plug has failed (an error
+                     in a guest's network namespace is only a warning)
     interfaces       each guest's interface exists, and has an attachment with its MAC
                      (only a warning)
     firewall         the playbook's nftables table is loaded, if the host has one

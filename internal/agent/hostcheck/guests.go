@@ -29,17 +29,27 @@ func (h *host) checkAgent(c *check.Result) {
 		c.AddFinding("run the command as root", "cannot find out whether the agent runs: %s", err)
 		return
 	}
+
+	hasFailed := map[string]bool{} // by VPC/NAME
 	for _, status := range plug.ListStatus(h.vswitch, h.opts.Owner) {
-		if status.Error != "" {
-			c.AddFinding("remove the cause, or change spec.plug; the agent retries by itself", "attachment %s: %s", status.Attachment, status.Error)
+		if status.Error == "" {
+			continue
 		}
+		hasFailed[status.Attachment] = true
+		report := c.AddFinding
+		if status.IsGuestControlled() {
+			report = c.AddWarning
+		}
+		report("remove the cause, or change spec.plug; the agent retries by itself", "attachment %s: %s", status.Attachment, status.Error)
 	}
+
 	hasPlugs := slices.ContainsFunc(h.listGuests(), func(i vswitchdb.Interface) bool { return h.isPlug(i.ExternalIDs) })
 	missing := h.listMissingPlugs()
 	switch {
 	case isRunning:
 		c.Summary = "running"
-		if len(missing) > 0 && len(c.Findings) == 0 { // otherwise the errors explain it
+		missing = slices.DeleteFunc(missing, func(attachment string) bool { return hasFailed[attachment] })
+		if len(missing) > 0 {
 			c.AddFinding(readAgentLog+", and check the agent's TLS files and --services", "the agent has not plugged %s", diag.Abbreviate(missing))
 		}
 	case hasPlugs || len(missing) > 0:
@@ -71,7 +81,7 @@ func (h *host) checkDNSService(c *check.Result, isRunning bool) {
 	}
 }
 
-// listMissingPlugs returns the logical ports that ask this chassis for a plug, but have no interface.
+// listMissingPlugs returns the attachments that ask this chassis for a plug, but have no interface.
 func (h *host) listMissingPlugs() []string {
 	if h.southbound == nil {
 		return nil
@@ -82,9 +92,9 @@ func (h *host) listMissingPlugs() []string {
 	}
 	var missing []string
 	for _, request := range h.southbound.requests {
-		hasPlug := request.ExternalIDs[translate.KeyOwner] == h.opts.Owner && request.ExternalIDs[translate.KeySpec] != ""
+		attachment, hasPlug := plug.FindAttachment(request, h.opts.Owner, h.chassis)
 		if hasPlug && !present[request.LogicalPort] {
-			missing = append(missing, request.LogicalPort)
+			missing = append(missing, attachment)
 		}
 	}
 	return missing

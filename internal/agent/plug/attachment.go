@@ -93,6 +93,15 @@ func parseDesiredPlug(request sbdb.Request, owner, chassis string) *desiredPlug 
 	return want
 }
 
+// FindAttachment returns the Status.Attachment of a port. hasPlug is false unless owner's agent must plug the port.
+func FindAttachment(request sbdb.Request, owner, chassis string) (attachment string, hasPlug bool) {
+	want := parseDesiredPlug(request, owner, chassis)
+	if want == nil {
+		return "", false
+	}
+	return want.Attachment, true
+}
+
 // managedInterface is an Open vSwitch interface that the agent created.
 type managedInterface struct {
 	vswitchdb.Interface

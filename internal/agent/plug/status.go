@@ -26,6 +26,10 @@ type Status struct {
 	PostDelete *Execution     `json:"postDelete,omitempty"`
 }
 
+// IsGuestControlled reports whether the guest can make the plug fail. For example, root in a
+// network namespace can remove the alias by which the agent recognizes the namespace.
+func (s Status) IsGuestControlled() bool { return s.Type == model.PlugNetns }
+
 // The states of attachments without an interface.
 const (
 	stateFailed    = "failed"

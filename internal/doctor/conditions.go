@@ -32,8 +32,12 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check.Result) {
 	isReported := map[string]bool{} // by reason, because both ends of a tunnel can have its fault
 	for _, chassis := range d.chassis {
 		for _, fault := range snapshot.ListFaults(chassis.Name) {
+			report := c.AddFinding
+			if fault.Type == api.ConditionConntrack { // guests can fill the table
+				report = c.AddWarning
+			}
 			if !isReported[fault.Reason] {
-				c.AddFinding(fault.Type.Fix(), "%s (%s)", fault.Reason, fault.Detail)
+				report(fault.Type.Fix(), "%s (%s)", fault.Reason, fault.Detail)
 			}
 			isReported[fault.Reason] = true
 		}

@@ -54,7 +54,8 @@ func (d *doctor) checkDNS(ctx context.Context, c *check.Result) {
 	for _, chassis := range slices.Sorted(maps.Keys(withoutUpstream)) {
 		names := withoutUpstream[chassis]
 		detail := d.agents.Find(chassis, api.ConditionDNSUpstream, names[0]).Message
-		c.AddFinding(api.ConditionDNSUpstream.Fix(), "%s, so its guests in VPC %s cannot resolve public names (%s)",
+		// This is only a warning. If hypervisors cannot reach the network's servers, any tenant could cause it by enabling DNS.
+		c.AddWarning(api.ConditionDNSUpstream.Fix(), "%s, so its guests in VPC %s cannot resolve public names (%s)",
 			snapshot.ExplainUpstreamFailure(chassis, names[0]), diag.Abbreviate(names), detail)
 	}
 	if len(c.Findings) == 0 {

@@ -234,7 +234,11 @@ func (d *doctor) checkCapacity(ctx context.Context, c *check.Result) {
 	}
 	c.Summary = fmt.Sprintf("%d of at most %d logical switches and routers", used, limit)
 	if plan.IsNearLimit(used, limit) {
-		c.AddFinding("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
+		report := c.AddWarning // tenants may create tiers up to the limit
+		if used > limit {
+			report = c.AddFinding
+		}
+		report("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
 			"%d of the %d tunnel keys for logical switches and routers are in use", used, limit)
 	}
 	if d.specs != nil {

@@ -276,7 +276,8 @@ func (w *conditionLab) testConntrackFull(t *testing.T) {
 			_, err := socket.WriteToUDPAddrPort([]byte("x"), netip.AddrPortFrom(w.b.v4, uint16(2000+port)))
 			require.NoError(c, err)
 		}
-		require.Contains(c, w.run(c, "doctor"), `the connection tracking table of chassis "hv1" is nearly full`)
+		require.Regexp(c, `warning +datapaths .*\n.*the connection tracking table of chassis "hv1" is nearly full`, w.run(c, "doctor"))
+		require.Regexp(c, `warning +datapath\b.*\n.*nearly full`, w.run(c, "doctor --host --ovs "+w.hv1.DB()))
 	}, changeTimeout, 200*time.Millisecond)
 	requireNoResponse(t, w.a.Guest, "tcp", net.JoinHostPort(w.c.v4.String(), "80"))
 	w.waitForOutput(t, "get attachment shop/a", " degraded ")
@@ -290,6 +291,7 @@ func (w *conditionLab) testUpstreamDNSUnreachable(t *testing.T) {
 	waitForAnswer(t, w.a, name, upstream1)
 	require.NoError(t, w.hv1.CutUplink(t.Context()))
 	w.waitForDoctor(t, `dns: no upstream DNS server answers chassis "hv1", so its guests in VPC shop cannot resolve public names .*`)
+	w.waitForOutput(t, "doctor", `warning +dns\b`)
 	answer, err := resolve(w.a.Guest, "udp", resolver4, name, waitTimeout)
 	require.NoError(t, err)
 	require.Equal(t, "SERVFAIL", answer)

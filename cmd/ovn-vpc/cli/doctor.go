@@ -27,8 +27,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
                      warns if OVN lacks the fixes of 25.03.3, 25.09.3 or 26.03.1
     chassis          all chassis (hypervisors) respond, share a tunnel type and have
                      ovn-monitor-all=true, and each chassis that a spec names exists
-    datapaths        no agent reports that Open vSwitch forwards nothing, that a tunnel
-                     is down, or that the connection tracking table is nearly full
+    datapaths        no agent reports that Open vSwitch forwards nothing or that a tunnel
+                     is down; the connection tracking tables have room (only a warning)
     bridge-mappings  the chassis of each external network map its physical network
     uplinks          no agent reports a failed uplink, such as a lost carrier, a silent
                      upstream router or a missing default route
@@ -44,9 +44,10 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
                      interfaces that attachments request with spec.plug (an error in a
                      guest's network namespace is only a warning)
     dns              if a VPC has DNS enabled, each chassis with its guests has an
-                     agent, and the agent reaches an upstream DNS server
+                     agent; the agent reaches an upstream DNS server (only a warning)
     capacity         the logical switches and routers use less than 80% of OVN's limit,
-                     and no bridged network has over 150 gateways
+                     and no bridged network has over 150 gateways (only a warning,
+                     unless OVN's limit is exceeded)
     quotas           each tenant has an offering that sets every limit (only a warning)
     pools            no router or port of another tool uses an address in the pools of
                      an external network
@@ -79,8 +80,8 @@ root. It uses the southbound address and the TLS files of ovn-controller, and do
 not need the northbound database.
 
     bridge           ovs-vswitchd runs the integration bridge
-    datapath         ovs-vswitchd forwards packets, the connection tracking table has
-                     room, and BFD is up on the tunnels (only a warning)
+    datapath         ovs-vswitchd forwards packets; the connection tracking table has
+                     room, and BFD is up on the tunnels (only warnings)
     tls              the key and certificate match, are valid, and name the chassis
     chassis          ovn-controller is connected, and has registered this host
     monitor-all      ovn-monitor-all is true

@@ -52,6 +52,7 @@ func (h *host) probeBridge(ctx context.Context, name string) error {
 }
 
 // checkDatapath reports the conditions that the agent would report. A tunnel is only a warning, because its other end may be the cause.
+// So is the connection tracking table, which guests can fill.
 func (h *host) checkDatapath(c *check.Result) {
 	var up, total int
 	for _, condition := range h.conditions {
@@ -65,7 +66,7 @@ func (h *host) checkDatapath(c *check.Result) {
 				c.AddWarning(condition.Type.Fix(), "the tunnel to chassis %q is down: %s", condition.Subject, condition.Message)
 			}
 		case condition.State == model.PathDown && condition.Type == api.ConditionConntrack:
-			c.AddFinding(condition.Type.Fix(), "the connection tracking table is nearly full, so new connections may fail: %s", condition.Message)
+			c.AddWarning(condition.Type.Fix(), "the connection tracking table is nearly full, so new connections may fail: %s", condition.Message)
 		case condition.State == model.PathDown:
 			c.AddFinding(condition.Type.Fix(), "%s is down: %s", condition.Type, condition.Message)
 		case condition.State == model.PathUnknown:

@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -26,4 +28,15 @@ func TestRecoveredPanicIsAWarningEvenWithoutADatabase(t *testing.T) {
 	require.Equal(t, api.CheckWarning, added[0].Status)
 	require.Len(t, added[0].Findings, 1)
 	require.Equal(t, `internal errors in the task "failover" since the start: 1`, added[0].Findings[0].Problem)
+}
+
+func TestRefusedRouteFailsUnlessItOverlapsTheHost(t *testing.T) {
+	report := func(faults ...health.RouteFault) api.CheckStatus {
+		c := check.New("routes")
+		new(doctor).reportRouteFaults(c, faults)
+		return c.Status
+	}
+	overlap := health.RouteFault{Kind: health.RouteRefused, OverlapsHost: true}
+	require.Equal(t, api.CheckWarning, report(overlap))
+	require.Equal(t, api.CheckFailed, report(health.RouteFault{Kind: health.RouteRefused}, overlap))
 }

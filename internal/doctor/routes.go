@@ -174,9 +174,11 @@ func (d *doctor) findLastingFaults(ctx context.Context, urls map[string]string) 
 
 const fixAgentView = "on that host, run ovn-vpc agent status, and check that the agent reaches the southbound database"
 
-// reportRouteFaults adds one finding for each chassis and kind of fault.
+// reportRouteFaults adds one finding for each chassis and kind of fault. An overlap with a network of the host
+// is only a warning, because a tenant can choose any address in the pools and any part of routablePrefixes.
 func (d *doctor) reportRouteFaults(c *check.Result, faults []health.RouteFault) {
 	texts := map[string]map[health.RouteFaultKind][]string{} // by chassis
+	hasHostError := map[string]bool{}                        // by chassis
 	for _, fault := range faults {
 		text := fault.Prefix.String()
 		if fault.Kind != health.RouteStale {
@@ -185,15 +187,23 @@ func (d *doctor) reportRouteFaults(c *check.Result, faults []health.RouteFault) 
 		}
 		if fault.Kind == health.RouteRefused {
 			text += " (" + fault.Detail + ")"
+			if !fault.OverlapsHost {
+				hasHostError[fault.Chassis] = true
+			}
 		}
 		if texts[fault.Chassis] == nil {
 			texts[fault.Chassis] = map[health.RouteFaultKind][]string{}
 		}
 		texts[fault.Chassis][fault.Kind] = append(texts[fault.Chassis][fault.Kind], text)
 	}
+
 	for _, chassis := range slices.Sorted(maps.Keys(texts)) {
 		if refused := texts[chassis][health.RouteRefused]; len(refused) > 0 {
-			c.AddFinding("correct the host or the specs; ovn-vpc agent status on that host lists all errors",
+			report := c.AddWarning
+			if hasHostError[chassis] {
+				report = c.AddFinding
+			}
+			report("correct the host or the specs; ovn-vpc agent status on that host lists all errors",
 				"the agent on chassis %q cannot route %s", chassis, diag.Abbreviate(refused))
 		}
 		if missing := texts[chassis][health.RouteMissing]; len(missing) > 0 {

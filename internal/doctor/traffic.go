@@ -154,9 +154,9 @@ func (d *doctor) checkGateways(survey *health.Survey, c *check.Result) {
 	for _, network := range survey.Networks {
 		byReason := map[string][]health.GatewaySurvey{}
 		for _, g := range network.Gateways {
-			if g.State == model.PathDown {
+			if g.State == model.PathDown && !g.HasRefusedRoute {
 				byReason[g.Reason] = append(byReason[g.Reason], g)
-			} else if slices.Contains(d.unrouted, g.ID) {
+			} else if g.HasRefusedRoute || slices.Contains(d.unrouted, g.ID) {
 				unrouted = append(unrouted, g.ID)
 				g.State = model.PathDown
 			}
@@ -167,7 +167,8 @@ func (d *doctor) checkGateways(survey *health.Survey, c *check.Result) {
 		}
 	}
 	if len(unrouted) > 0 {
-		c.AddFinding("see the routes check", "no route leads to some or all addresses of %s", abbreviateIDs(unrouted))
+		// The routes check knows the cause, and fails if the host is at fault.
+		c.AddWarning("see the routes check", "no route leads to some or all addresses of %s", abbreviateIDs(unrouted))
 	}
 	c.Summary = summarizeStates(counts)
 }

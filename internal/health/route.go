@@ -75,6 +75,8 @@ type RouteFault struct {
 	Carrier model.ID
 	// Detail is the agent's error for RouteRefused. It is only for operators.
 	Detail string
+	// OverlapsHost is set for RouteRefused if the prefix overlaps a network of the host.
+	OverlapsHost bool
 }
 
 // CompareRoutes returns the faults in the routes of some agents, which are indexed by chassis. The result is sorted by chassis.
@@ -95,7 +97,9 @@ func (s *Snapshot) CompareRoutes(in *Inventory, agents map[string]api.AgentRoute
 			if item, isListed := listed[r.prefix]; !isListed {
 				faults = append(faults, RouteFault{Kind: RouteMissing, Chassis: chassis, Prefix: r.prefix, Carrier: r.carrier})
 			} else if item.Error != "" {
-				faults = append(faults, RouteFault{Kind: RouteRefused, Chassis: chassis, Prefix: r.prefix, Carrier: r.carrier, Detail: item.Error})
+				faults = append(faults, RouteFault{
+					Kind: RouteRefused, Chassis: chassis, Prefix: r.prefix, Carrier: r.carrier, Detail: item.Error, OverlapsHost: item.OverlapsHost,
+				})
 			}
 		}
 		for _, item := range agents[chassis].Items {

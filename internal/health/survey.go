@@ -83,6 +83,8 @@ type GatewaySurvey struct {
 	// ActiveChassis is empty if no chassis has claimed the gateway.
 	ActiveChassis string
 	Reason        string
+	// HasRefusedRoute is set if the gateway is down only because its chassis lacks a route.
+	HasRefusedRoute bool
 }
 
 // LoadBalancerSurvey is the state of the backends of a load balancer.
@@ -109,8 +111,10 @@ func (s *Snapshot) Survey(in *Inventory) *Survey {
 		}
 		state := s.evaluateGateway(g)
 		network := networks[g.network.Metadata.Name]
-		network.Gateways = append(network.Gateways,
-			GatewaySurvey{ID: g.id, GatewayHealth: state.Gateway, ActiveChassis: state.Chassis, Reason: state.Reason})
+		network.Gateways = append(network.Gateways, GatewaySurvey{
+			ID: g.id, GatewayHealth: state.Gateway, ActiveChassis: state.Chassis, Reason: state.Reason,
+			HasRefusedRoute: state.Reason != "" && state.Reason == s.explainRefusedRoute(g.port),
+		})
 		if state.Chassis != "" {
 			uplink := s.ensureUplink(network, state.Chassis)
 			uplink.Gateways = append(uplink.Gateways, g.id)

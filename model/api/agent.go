@@ -55,6 +55,8 @@ type AgentRoute struct {
 	Port string `json:"port"`
 	// Error says why the kernel does not have the route. It is empty if the kernel has it.
 	Error string `json:"error,omitempty"`
+	// OverlapsHost is set if the cause of Error is that the prefix overlaps a network of the host.
+	OverlapsHost bool `json:"overlapsHost,omitempty"`
 }
 
 // AgentDrops has the latest denied packets of one VPC on one hypervisor.

@@ -82,7 +82,8 @@ func TestDoctorAgreesWithTheRoutesOfAgents(t *testing.T) {
 	waitForOutput("doctor", agrees, "ok       gateways         1 up")
 
 	configure("hv2", "ip address add 203.0.113.21/31 dev fabric")
-	waitForOutput("doctor", `the agent on chassis "hv2" cannot route 203.0.113.20/32 of Gateway shop/out (refused`, "failed   gateways")
+	waitForOutput("doctor", `the agent on chassis "hv2" cannot route 203.0.113.20/32 of Gateway shop/out (refused`,
+		"warning  routes", "warning  gateways         0 up, 1 down")
 	waitForOutput("get gateway out --vpc shop -o jsonpath={.status.state}:{.status.reason}",
 		`down:chassis "hv2" has refused the route for 203.0.113.20/32`)
 

@@ -33,7 +33,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     uplinks          no agent reports a failed uplink, such as a lost carrier, a silent
                      upstream router or a missing default route
     routes           on each routed network, guests cannot reach the tunnel addresses,
-                     and each chassis has an agent and the right routes
+                     and each chassis has an agent and the right routes (a prefix that
+                     overlaps a network of the host is only a warning)
     drains           no chassis is drained (only a warning)
     gateways         each gateway is active on a chassis that can carry its traffic
     backends         no load balancer sends connections to a backend that cannot

@@ -10,7 +10,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-var errCutOff = errors.New("withdrawn, because all tunnels of this chassis are down and another chassis takes over the gateway")
+var (
+	errOverlap = errors.New("refused, because it overlaps the host's network")
+	errCutOff  = errors.New("withdrawn, because all tunnels of this chassis are down and another chassis takes over the gateway")
+)
 
 // route is a prefix that OVN serves on this chassis.
 type route struct {
@@ -68,7 +71,7 @@ func decideRoutes(networks []sbdb.RoutedNetwork, host hostState, connected []Hos
 			r := route{ResidentPrefix: resident, network: n.Name}
 			switch i := slices.IndexFunc(connected, func(own HostNetwork) bool { return own.Prefix.Overlaps(r.Prefix) }); {
 			case i >= 0:
-				r.err = fmt.Errorf("refused, because it overlaps the host's network %s on %s", connected[i].Prefix, connected[i].Interface)
+				r.err = fmt.Errorf("%w %s on %s", errOverlap, connected[i].Prefix, connected[i].Interface)
 			case host.isCutOff && r.CanFailOver:
 				r.err = errCutOff
 			default:
@@ -87,6 +90,7 @@ func describeRoutes(routes []route) []api.AgentRoute {
 		d := api.AgentRoute{Prefix: r.Prefix, Network: r.network, Gateway: r.Gateway.VPC + "/" + r.Gateway.Name, Port: r.Port}
 		if r.err != nil {
 			d.Error = r.err.Error()
+			d.OverlapsHost = errors.Is(r.err, errOverlap)
 		}
 		described = append(described, d)
 	}

@@ -183,7 +183,7 @@ ok gateways: 1 up, 0 down, 0 unknown
 ExternalNetwork public: the agent on chassis "hv3" does not answer, so its routes may be missing or stale
 the agent on chassis "hv1" cannot route 203.0.113.10/32 of Gateway v/out (overlaps eth0)
 chassis "hv2" has stale routes for 203.0.113.10/32
-failed gateways: 0 up, 1 down, 0 unknown
+warning gateways: 0 up, 1 down, 0 unknown
 no route leads to some or all addresses of Gateway v/out
 `, runDoctor())
 

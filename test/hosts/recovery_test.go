@@ -121,6 +121,10 @@ func (r *recovery) keepFirewall(t *testing.T) {
 	_, err := r.hv1.Try("ovn-vpc doctor --host")
 	assert.ErrorContains(t, err, "the nftables table ovn-vpc-host of /etc/ovn-vpc/firewall.nft is missing")
 	r.hv1.Run(t, "systemctl reload ovn-vpc-firewall; ovn-vpc doctor --host")
+
+	// hv2 is only a central node.
+	assertFails(t, &r.hv2.Shell, "nft flush ruleset; ovn-vpc doctor --host")
+	r.hv2.Run(t, "systemctl reload ovn-vpc-firewall; ovn-vpc doctor --host")
 }
 
 func (r *recovery) backUp(t *testing.T) {

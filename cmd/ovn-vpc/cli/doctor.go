@@ -78,7 +78,8 @@ editor and no offering.
 
 With --host, the command checks the hypervisor on which it runs instead. Run it as
 root. It uses the southbound address and the TLS files of ovn-controller, and does
-not need the northbound database.
+not need the northbound database. On a central node that is not a hypervisor, it
+checks only the firewall.
 
     bridge           ovs-vswitchd runs the integration bridge
     datapath         ovs-vswitchd forwards packets; the connection tracking table has

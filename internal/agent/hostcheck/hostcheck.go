@@ -5,6 +5,10 @@ package hostcheck
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -69,6 +73,8 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 		switch {
 		case vswitchErr == nil:
 			step(c)
+		case isOnlyCentral(certificateDir):
+			c.Skip("this central node is not a hypervisor")
 		case name == "bridge":
 			c.AddFinding("run the command as root on a hypervisor, start Open vSwitch, or correct --ovs",
 				"cannot read the Open vSwitch database: %s", vswitchErr)
@@ -90,6 +96,16 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 		run("interfaces", h.checkInterfaces),
 		checkFirewall(),
 	}}
+}
+
+// certificateDir is where the playbook installs one certificate for each role of a host.
+const certificateDir = "/etc/ovn-vpc"
+
+// isOnlyCentral reports whether dir has the certificate of a central node, but not that of a hypervisor.
+func isOnlyCentral(dir string) bool {
+	_, centralErr := os.Stat(filepath.Join(dir, "central.pem"))
+	_, hypervisorErr := os.Stat(filepath.Join(dir, "hypervisor.pem"))
+	return centralErr == nil && errors.Is(hypervisorErr, fs.ErrNotExist)
 }
 
 func (h *host) readVSwitch(ctx context.Context) error {

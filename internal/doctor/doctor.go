@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
@@ -145,16 +147,17 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check.Result) {
 	if errors.As(nbErr, new(*api.UninitializedError)) {
 		c.AddFinding("run ovn-nbctl init, or start ovn-northd", "%s", nbErr)
 	} else if nbErr != nil {
-		c.AddFinding("start the database, or correct --nb or $OVN_NB_DB; for a cluster, see the clusters check; "+
-			"to check a hypervisor, run ovn-vpc doctor --host there",
-			"cannot read the northbound database: %s", nbErr)
+		fix := suggestDatabaseFix(nbErr, "start the database, or correct --nb or $OVN_NB_DB; for a cluster, see the clusters check; "+
+			"to check a hypervisor, run ovn-vpc doctor --host there")
+		c.AddFinding(fix, "cannot read the northbound database: %s", nbErr)
 	}
 	if e.SB != nil {
 		limited, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
 		var err error
 		if d.registered, err = e.SB.ReadChassis(limited); err != nil {
-			c.AddFinding("start the database, or correct --sb or $OVN_SB_DB", "cannot read the southbound database: %s", err)
+			fix := suggestDatabaseFix(err, "start the database, or correct --sb or $OVN_SB_DB")
+			c.AddFinding(fix, "cannot read the southbound database: %s", err)
 			e.SB = nil
 		}
 	}
@@ -172,6 +175,14 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check.Result) {
 	}()
 	progress.Report(ctx, "reading the resources")
 	d.specsErr = e.ReadAll(ctx, func(graph *model.Graph) { d.specs = extractSpecs(graph) })
+}
+
+// suggestDatabaseFix returns usualFix, unless the process may not open the database's socket or a TLS file.
+func suggestDatabaseFix(err error, usualFix string) string {
+	if strings.Contains(err.Error(), syscall.EACCES.Error()) { // nbdb joins the errors of its remotes as text
+		return "run the command as root, for example with sudo; for a server, see Databases on the same host in docs/reference/server.md"
+	}
+	return usualFix
 }
 
 // awaitProbe completes the check of the databases with the result of the probe.

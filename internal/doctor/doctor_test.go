@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"errors"
 	"path/filepath"
 	"testing"
 
@@ -39,4 +40,9 @@ func TestRefusedRouteFailsUnlessItOverlapsTheHost(t *testing.T) {
 	overlap := health.RouteFault{Kind: health.RouteRefused, OverlapsHost: true}
 	require.Equal(t, api.CheckWarning, report(overlap))
 	require.Equal(t, api.CheckFailed, report(health.RouteFault{Kind: health.RouteRefused}, overlap))
+}
+
+func TestPermissionDeniedSuggestsSudo(t *testing.T) {
+	require.Contains(t, suggestDatabaseFix(errors.New("connect: permission denied"), "start it"), "sudo")
+	require.Equal(t, "start it", suggestDatabaseFix(errors.New("connect: connection refused"), "start it"))
 }

@@ -113,7 +113,13 @@ func TestRoutedNetwork(t *testing.T) {
 		hv3.Run(t, addAdmin)
 		// The node that has the data need not be the first.
 		p.edit(t, `/^central:/,/hosts/ s/hv1: /hv2: , hv3: , hv1: /`)
-		p.run(t, "")
+
+		// The same run blocks an address that a tenant expects to reach.
+		hv1.Run(t, "ovn-vpc create expectation blog/veto --set from=web-1 --set to=100.64.0.1 --set traffic=icmp --set expect=allow")
+		p.edit(t, `s|blockedPrefixes: \[|&100.64.0.0/24, |`)
+		assert.Contains(t, control.Run(t, p.command("")), "veto")
+		hv1.Run(t, "ovn-vpc delete expectation blog/veto")
+
 		assert.Contains(t, hv2.Run(t, "ovn-vpc get vpcs"), "blog")
 		checkTraffic(t)
 

@@ -45,7 +45,7 @@
 
     - name: Check that the external network can be applied
       ansible.builtin.command:
-        cmd: ovn-vpc apply --manager ansible --timeout 2m --dry-run -f -
+        cmd: ovn-vpc apply --manager ansible --override-expectations --timeout 2m --dry-run -f -
         stdin: "{{ ovn_vpc_external_document }}"
       when: ovn_vpc_external_mode != 'none' and preflight_networks.rc == 0
       changed_when: false

@@ -7,10 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -45,4 +47,16 @@ func TestRefusedRouteFailsUnlessItOverlapsTheHost(t *testing.T) {
 func TestPermissionDeniedSuggestsSudo(t *testing.T) {
 	require.Contains(t, suggestDatabaseFix(errors.New("connect: permission denied"), "start it"), "sudo")
 	require.Equal(t, "start it", suggestDatabaseFix(errors.New("connect: connection refused"), "start it"))
+}
+
+func TestCapacityFailsOnlyBeyondTheLimit(t *testing.T) {
+	s := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	d := &doctor{engine: newEngine(t, s.NB())}
+	for _, want := range []api.CheckStatus{api.CheckOK, api.CheckWarning, api.CheckFailed} {
+		_, err := s.NBCtl(t.Context(), "ls-add", "--", "set", "NB_Global", ".", "options:max_tunid=2")
+		require.NoError(t, err)
+		c := check.New("capacity")
+		d.checkCapacity(t.Context(), c)
+		require.Equal(t, want, c.Status, c.Summary)
+	}
 }

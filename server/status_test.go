@@ -99,7 +99,9 @@ func TestDoctorUsesTheLastDriftPass(t *testing.T) {
 	require.Equal(t, current.Findings, check.Findings)
 
 	withoutPass.request("POST", "/v1/drift/repair", "").requireStatus(http.StatusOK)
-	require.Equal(t, current.Findings[:1], afterDamage.runDoctor("drift").Findings, "a repair shows before the next pass")
+	check = afterDamage.runDoctor("drift")
+	require.Equal(t, current.Findings[1:], check.Findings, "a repair shows before the next pass")
+	require.Equal(t, api.CheckWarning, check.Status, "the note is no drift")
 }
 
 func TestClientReceivesTheProgressOfARequest(t *testing.T) {

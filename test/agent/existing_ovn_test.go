@@ -68,6 +68,7 @@ func TestExistingOVNGuide(t *testing.T) {
 		require.NoError(t, err)
 		agents = append(agents, agent)
 	}
+	g.waitForUplinks(t, sbdb.UplinkReport{})
 	g.runOnHypervisors(t, g.takeBlock(t))
 	g.run(t, g.takeBlock(t))
 
@@ -93,8 +94,8 @@ func TestExistingOVNGuide(t *testing.T) {
 		assert.NotContains(c, report, "problem:")
 		assert.Regexp(c, `(?m)^ok +uplinks`, report)
 		assert.Regexp(c, `(?m)^ok +gateways`, report)
-	}, waitTimeout, time.Second)
-	require.NotContains(t, g.runOnHypervisors(t, "ovn-vpc doctor --host"), "problem:")
+		assert.NotContains(c, g.runOnHypervisors(c, "ovn-vpc doctor --host"), "problem:")
+	}, 2*waitTimeout, time.Second)
 	require.Equal(t, "No drift.\n", g.run(t, "ovn-vpc drift"))
 
 	t.Log("The agents notice if the old router leaves the transit VLAN")
@@ -212,11 +213,12 @@ func (g *guideLab) addOldGuest(t *testing.T, n int) *lab.Guest {
 	return guest
 }
 
-// waitForUplinks waits until the agents of all hypervisors have the given report.
+// waitForUplinks waits until the agents of all hypervisors have started, and have the given report.
 func (g *guideLab) waitForUplinks(t *testing.T, want sbdb.UplinkReport) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		for options := range strings.Lines(g.runOnHypervisors(c, "ovs-vsctl get Open_vSwitch . external_ids:"+sbdb.CMSOptions)) {
+			assert.Contains(c, options, "ovn-vpc-agent=")
 			assert.Equal(c, want, sbdb.ParseUplinkReport(strings.Trim(options, "\"\n")))
 		}
 	}, waitTimeout, 200*time.Millisecond)

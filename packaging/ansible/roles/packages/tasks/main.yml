@@ -18,6 +18,7 @@
   ansible.builtin.apt:
     name: "{{ ovn_vpc_ovn_packages + ['nftables', 'ethtool', 'curl', 'logrotate'] }}"
     install_recommends: false
+    # A new image can have package lists that are recent but empty, so there is no cache_valid_time.
     update_cache: true
     # Debian would start the services at once, and create standalone databases.
     policy_rc_d: 101

@@ -51,8 +51,8 @@ func (d *doctor) checkAllScopes(ctx context.Context, c *check.Result) {
 		return
 	}
 
-	findings, notes := listFindings(found)
-	addDriftFindings(c, findings, notes)
+	findings := listFindings(found)
+	addDriftFindings(c, findings)
 	switch {
 	case len(findings) == 0:
 		c.Summary = "the rows match the specs"
@@ -70,76 +70,71 @@ func (d *doctor) checkSuspects(ctx context.Context, c *check.Result, pass *Drift
 		return
 	}
 
-	var findings, notes []api.DriftFinding
+	var findings []api.DriftFinding
 	for i, scope := range pass.Suspects {
 		progress.ReportVPCs(ctx, "checking for drift", i, len(pass.Suspects))
 		found, err := d.engine.InspectDrift(ctx, []string{scope})
 		if err != nil {
-			addDriftFindings(c, findings, notes)
+			addDriftFindings(c, findings)
 			addDriftError(c, err)
 			return
 		}
 
-		scopeFindings, scopeNotes := listFindings(found)
-		findings = append(findings, scopeFindings...)
-		notes = append(notes, scopeNotes...)
-		if len(findings) > maxDriftFindings {
-			c.Summary = fmt.Sprintf("the first %d findings; ovn-vpc drift lists all", maxDriftFindings)
-			break
+		findings = append(findings, listFindings(found)...)
+		if len(findings) > maxDriftFindings && slices.ContainsFunc(findings, isManaged) {
+			break // the list is full, and the check fails
 		}
 	}
 
-	addDriftFindings(c, findings, notes)
-	if len(findings) == 0 {
+	addDriftFindings(c, findings)
+	switch {
+	case len(findings) == 0:
 		c.Summary = "no known drift (to check again now, run ovn-vpc drift)"
+	case len(findings) > maxDriftFindings:
+		c.Summary = fmt.Sprintf("the first %d findings; ovn-vpc drift lists all", maxDriftFindings)
 	}
 }
 
-// listFindings returns each finding once, with its fix. Those that affect traffic come first.
-// It also returns the notes about unmanaged rows that can affect traffic.
-func listFindings(found *engine.DriftInspection) (findings, notes []api.DriftFinding) {
-	keyOf := func(f api.DriftFinding) string { return f.Row + f.Summary() }
-
-	var all []api.DriftFinding
+// listFindings returns each finding once, with its fix. Those that affect traffic come first. They
+// include notes about unmanaged rows.
+func listFindings(found *engine.DriftInspection) (findings []api.DriftFinding) {
 	for _, scope := range slices.Sorted(maps.Keys(found.Traffic)) {
-		all = append(all, found.Traffic[scope]...)
+		findings = append(findings, found.Traffic[scope]...)
 	}
-	isFinding := map[string]bool{}
 	for _, f := range found.Findings {
 		id, _ := model.ParseID(f.Resource)
 		f.Fix = drift.SuggestFix(f, id.Scope())
-		all = append(all, f)
-		isFinding[keyOf(f)] = true
+		findings = append(findings, f)
 	}
 
 	seen := map[string]bool{}
-	for _, f := range all {
-		key := keyOf(f)
-		switch {
-		case seen[key]:
-		case isFinding[key]:
-			findings = append(findings, f)
-		default:
-			notes = append(notes, f)
-		}
+	return slices.DeleteFunc(findings, func(f api.DriftFinding) bool {
+		key := f.Row + f.Summary()
+		isRepeated := seen[key]
 		seen[key] = true
-	}
-	return findings, notes
+		return isRepeated
+	})
 }
 
-// addDriftFindings fails the check only if "ovn-vpc drift" would report drift. Users may add rows of their own.
-func addDriftFindings(c *check.Result, findings, notes []api.DriftFinding) {
-	for _, f := range findings[:min(len(findings), maxDriftFindings)] {
+// addDriftFindings only warns about unmanaged rows. An operator may add such rows, and a tenant can
+// cause a conflict with one, for example by taking the address of an unmanaged port in its tier.
+func addDriftFindings(c *check.Result, findings []api.DriftFinding) {
+	// The limit must not hide the findings that fail the check.
+	managed := slices.DeleteFunc(slices.Clone(findings), isUnmanaged)
+	for _, f := range managed[:min(len(managed), maxDriftFindings)] {
 		c.AddFinding(f.Fix, "%s", f.Summary())
 	}
 
-	for _, note := range notes[:min(len(notes), maxDriftFindings)] {
-		c.AddWarning("if that is not intended, "+note.Fix, "%s; this can affect traffic, so expectations cannot be verified", note.Summary())
-	}
-	if omitted := len(notes) - maxDriftFindings; omitted > 0 {
-		c.AddWarning("run ovn-vpc drift, which lists them as notes", "more unmanaged rows that can affect traffic: %d", omitted)
+	for _, f := range findings {
+		if isUnmanaged(f) && len(c.Findings) < maxDriftFindings {
+			c.AddWarning("if that is not intended, "+f.Fix, "%s; this can affect traffic", f.Summary())
+		}
 	}
 }
+
+func isUnmanaged(f api.DriftFinding) bool { return f.Kind == api.DriftUnmanaged }
+
+func isManaged(f api.DriftFinding) bool { return !isUnmanaged(f) }
 
 func addDriftError(c *check.Result, err error) {
 	fix := "run ovn-vpc drift, and follow its advice"

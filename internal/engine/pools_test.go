@@ -42,6 +42,9 @@ func TestPoolsExcludeTheAddressesOfOtherRouters(t *testing.T) {
 	f.apply(publicNetwork(10, 20, "vlan: 7") + gateway("g"))
 	f.requireRejected(publicNetwork(5, 20, "vlan: 7"), `get 203.0.113.5, which router "lr0"`)
 
+	f.nbctl("set", "Logical_Switch_Port", "ln", "tag_request=0", "tag=7")
+	f.requireRejected(publicNetwork(5, 20, "vlan: 7"), `router "lr0"`)
+
 	// A clash that appears later blocks no other change.
 	f.nbctl("lr-nat-add", "lr0", "dnat_and_snat", "203.0.113.12", "192.168.1.12")
 	f.apply(publicNetwork(10, 30, "vlan: 7, mtu: 1400"))

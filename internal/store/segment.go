@@ -97,8 +97,11 @@ func segmentOf(localnet *nbdb.LogicalSwitchPort) model.Segment {
 	segment := model.Segment{PhysicalNetwork: localnet.Options["network_name"]}
 
 	// ovn-northd copies tag_request to tag, but some tools set only tag.
-	if tag := cmp.Or(localnet.TagRequest, localnet.Tag); tag != nil {
-		segment.VLAN = *tag
+	switch {
+	case localnet.TagRequest != nil && *localnet.TagRequest != 0:
+		segment.VLAN = *localnet.TagRequest
+	case localnet.Tag != nil:
+		segment.VLAN = *localnet.Tag
 	}
 	return segment
 }

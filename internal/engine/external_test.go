@@ -121,7 +121,19 @@ func TestApplyReleasesAddressesBeforeTheirNextUse(t *testing.T) {
 	f.requireRejected(publicNetwork(11, 13)+gateway("g", "addresses: [203.0.113.13]"), "each VPC commits separately")
 }
 
+// One call deletes a VPC, and then its offering. The second transaction guards the token of the offering's users,
+// but the first has overwritten that token. So the first must notice that a rival has begun to use the offering.
 func TestEarlierTransactionDoesNotHideAConcurrentWriter(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, offering("o", "")+vpc("lab", "10.0.0.0/16", "offering: o"))
+	f.intercept(f.preempt(applying(vpc("rival", "10.0.0.0/16", "offering: o"))))
+
+	_, err := f.Delete(f.ctx, []model.ID{id("VPC lab"), id("VPCOffering o")}, false, api.WaitNone)
+	requireCode(t, err, diag.CodeInUse, "rival")
+	f.requireConsistent()
+}
+
+func TestApplyToTwoVPCsNoticesAConcurrentRoutedTier(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+corpNetwork+labVPC+privateGateway("lab/c")+privateGateway("c"))
 	f.intercept(f.preempt(applying(vpc("rival", "10.0.0.0/16") + tier("rival/t", "10.0.3.0/24") + privateGateway("rival/c"))))

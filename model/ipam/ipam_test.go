@@ -76,3 +76,15 @@ func TestMACsDoNotCollideWithinPool(t *testing.T) {
 		}
 	})
 }
+
+func TestPoolCutsAnIPv6RangeAtTheEndOfIts96(t *testing.T) {
+	var b netipx.IPSetBuilder
+	b.AddRange(netipx.MustParseIPRange("2001:db8::ffff:fffe-2001:db8::1:0:5"))
+	set, err := b.IPSet()
+	require.NoError(t, err)
+
+	p := NewPoolOf(netip.MustParsePrefix("2001:db8::/64"), set)
+	require.EqualValues(t, 2, p.Size())
+	require.True(t, p.Contains(mustAddr("2001:db8::ffff:ffff")))
+	require.False(t, p.Contains(mustAddr("2001:db8::1:0:0")))
+}

@@ -11,10 +11,12 @@ type Packet struct {
 	TTL                uint8 // or hop limit
 	SrcPort, DstPort   uint16
 	ICMPType, ICMPCode uint8
+
 	// Frag marks a fragment other than the first. Open vSwitch reads the ports, ICMP type and ICMP
 	// code of all fragments as 0 (ovs-ofctl(8), set-frags, "normal"), so those fields are ignored
 	// if Frag is set.
-	Frag            bool
+	Frag bool
+
 	Inport, Outport string
 	// Loopback is the value of flags.loopback, 0 or 1.
 	Loopback uint8
@@ -37,6 +39,7 @@ func (e predicateExpr) evalPacket(p *Packet, _ *Sets) bool {
 
 func (e logicalExpr) evalPacket(p *Packet, sets *Sets) bool {
 	for _, sub := range e.operands {
+		// One false operand decides an AND, and one true operand decides an OR.
 		if sub.evalPacket(p, sets) != e.isAnd {
 			return !e.isAnd
 		}
@@ -97,6 +100,7 @@ func (p Predicate) matchesPacket(pkt *Packet) bool {
 	ip4 := pkt.EthType == 0x800
 	ip6 := pkt.EthType == 0x86dd
 	ip := ip4 || ip6
+
 	switch p {
 	case IP:
 		return ip
@@ -174,6 +178,8 @@ func (p *Packet) numericValue(f Field) uint64 {
 	case IPTTL:
 		return uint64(p.TTL)
 	}
+
+	// The remaining fields are in the transport header; see Packet.Frag.
 	if p.Frag {
 		return 0
 	}

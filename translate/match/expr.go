@@ -8,6 +8,16 @@
 // Fields and predicates follow OVN's symbol table (lib/logical-fields.c), which distinguishes
 // nominal from ordinal symbols. Nominal symbols (protocols, Ethernet types, ICMP types and logical
 // ports) support only equality and cannot be negated.
+//
+// A field can have a prerequisite: only a packet that matches "tcp" has a tcp.dst.
+//
+// For example, this expression renders as "ip4 && tcp.dst == {80, 443}":
+//
+//	And(Is(IP4), Num(TCPDst, Range{80, 80}, Range{443, 443}))
+//
+// Read symbol.go for the fields, expr.go for the tree and its constructors, and then render.go. Package translate
+// needs little else. To follow a packet through stored rows, lex.go and parse.go turn the text back into a tree,
+// and eval.go and sets.go test the packet against it.
 package match
 
 import (
@@ -93,6 +103,7 @@ func joinOperands(isAnd bool, exprs []Expr) Expr {
 	for _, e := range exprs {
 		switch e := e.(type) {
 		case boolExpr:
+			// False decides an AND, and true decides an OR. The other constant has no effect.
 			if bool(e) != isAnd {
 				return e
 			}
@@ -106,6 +117,7 @@ func joinOperands(isAnd bool, exprs []Expr) Expr {
 			operands = append(operands, e)
 		}
 	}
+
 	switch len(operands) {
 	case 0:
 		return boolExpr(isAnd)
@@ -218,6 +230,7 @@ func Addrs(f Field, prefixes ...netip.Prefix) Expr {
 			sorted = append(sorted, p.Masked())
 		}
 	}
+
 	// A prefix sorts before the prefixes that it contains.
 	slices.SortFunc(sorted, func(a, b netip.Prefix) int {
 		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
@@ -231,6 +244,7 @@ func Addrs(f Field, prefixes ...netip.Prefix) Expr {
 		last = p
 		values = append(values, constant{value: fromAddr(p.Addr()), mask: prefixMask(p.Bits(), s.bits)})
 	}
+
 	if len(values) == 0 {
 		return Or()
 	}
@@ -241,6 +255,7 @@ func Addrs(f Field, prefixes ...netip.Prefix) Expr {
 // prefixes, f may be an Ethernet address field.
 func AddrsOrSets(f Field, prefixes []netip.Prefix, sets ...string) Expr {
 	f.mustHaveKind("AddrsOrSets", kindIPv4, kindIPv6, kindMAC)
+
 	var values []constant
 	if len(prefixes) > 0 {
 		literal, _ := Addrs(f, prefixes...).(compareExpr)
@@ -249,6 +264,7 @@ func AddrsOrSets(f Field, prefixes []netip.Prefix, sets ...string) Expr {
 	for _, name := range sets {
 		values = append(values, constant{reference: "$" + name})
 	}
+
 	if len(values) == 0 {
 		return Or()
 	}
@@ -276,6 +292,8 @@ type Range struct{ Lo, Hi uint32 }
 func Num(f Field, ranges ...Range) Expr {
 	s := f.mustHaveKind("Num", kindDecimal, kindHex)
 	limit := uint32(1)<<s.bits - 1
+
+	// Single values share one set, as in "tcp.dst == {22, 443} || 8000 <= tcp.dst <= 8080".
 	var values []constant
 	var spans []Expr
 	for _, r := range mergeRanges(ranges, limit) {
@@ -290,6 +308,7 @@ func Num(f Field, ranges ...Range) Expr {
 			spans = append(spans, rangeExpr{f, uint128{lo: uint64(r.Lo)}, uint128{lo: uint64(r.Hi)}})
 		}
 	}
+
 	if len(values) > 0 {
 		spans = slices.Insert(spans, 0, Expr(compareExpr{f, eq, values}))
 	}
@@ -300,6 +319,7 @@ func Num(f Field, ranges ...Range) Expr {
 func mergeRanges(ranges []Range, limit uint32) []Range {
 	ranges = slices.Clone(ranges)
 	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.Lo, b.Lo) })
+
 	var out []Range
 	for _, r := range ranges {
 		r.Hi = min(r.Hi, limit)

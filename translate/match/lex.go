@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// This file splits a match into tokens for parse.go. As in OVN, addresses are integers in another notation,
+// so "ip4.src == 10.0.0.0/8" has three tokens: a name, punctuation, and an integer with a mask.
+
 type tokenKind int
 
 const (
@@ -37,6 +40,7 @@ type token struct {
 	text string // name, unescaped string, punctuation, or integer as written
 	// reference is true for an address set, whose kind is tokInteger, and a port group, whose kind is tokString.
 	reference bool
+
 	// The remaining fields apply to integers. mask is valid only if masked is true.
 	value, mask uint128
 	masked      bool
@@ -70,10 +74,10 @@ func scanToken(s string, i int) (token, int, error) {
 	if err != nil || i == len(s) {
 		return token{kind: tokEOF, pos: i}, i, err
 	}
+
 	rest := s[i:]
 	switch c := rest[0]; {
-	case strings.IndexByte(digits, c) >= 0, strings.HasPrefix(rest, "::"),
-		strings.IndexByte(hexDigits, c) >= 0 && strings.HasPrefix(rest[countLeading(rest, hexDigits):], ":"):
+	case startsWithInteger(rest):
 		return scanInteger(s, i)
 	case c == '"':
 		return scanString(s, i)
@@ -85,12 +89,24 @@ func scanToken(s string, i int) (token, int, error) {
 		n := countLeading(rest, nameStart+digits)
 		return token{kind: tokName, pos: i, text: rest[:n]}, i + n, nil
 	}
+
 	for _, p := range []string{"==", "!=", "<=", ">=", "&&", "||", "<", ">", "!", "(", ")", "{", "}", ",", "["} {
 		if strings.HasPrefix(rest, p) {
 			return token{kind: tokPunct, pos: i, text: p}, i + len(p), nil
 		}
 	}
 	return token{}, i, errorAt(i, "unexpected %q", rest[:1])
+}
+
+// startsWithInteger reports whether s, which is not empty, starts with a number or an address.
+func startsWithInteger(s string) bool {
+	if strings.IndexByte(digits, s[0]) >= 0 || strings.HasPrefix(s, "::") {
+		return true
+	}
+
+	// An address such as fe80::1 starts like a name. Only the colon tells them apart.
+	n := countLeading(s, hexDigits)
+	return n > 0 && strings.HasPrefix(s[n:], ":")
 }
 
 // skipSpace returns the first offset at or after i that is not in white space or a comment.
@@ -157,38 +173,48 @@ func scanInteger(s string, i int) (token, int, error) {
 	if err != nil || !strings.HasPrefix(s[end:], "/") { // OVN 23.03 allows no comment here
 		return t, end, err
 	}
+
 	m, end, err := scanNumber(s, end+1)
 	if err != nil {
 		return token{}, i, err
 	}
+
 	t.masked = true
 	bits := map[notation]int{ipv4Address: 32, ipv6Address: 128}[t.notation]
 	switch {
-	case t.notation == m.notation:
+	case t.notation == m.notation: // 10.0.0.0/255.0.0.0
 		t.mask = m.value
-	case m.notation == decimal && bits > 0 && m.value.hi == 0 && m.value.lo <= uint64(bits):
+	case m.notation == decimal && bits > 0 && m.value.hi == 0 && m.value.lo <= uint64(bits): // 10.0.0.0/8
 		t.mask = prefixMask(int(m.value.lo), bits)
-	case t.notation == decimal && m.notation == hexadecimal && t.value == uint128{}:
+	case t.notation == decimal && m.notation == hexadecimal && t.value == uint128{}: // 0/0xff
 		t.notation = hexadecimal
 		t.mask = m.value
 	default:
 		return token{}, i, errorAt(m.pos, "invalid mask %s for value %s", m.text, t.text)
 	}
+
 	t.value = t.value.and(t.mask)
 	return t, end, nil
 }
 
 // scanNumber scans an unmasked integer in any notation.
 func scanNumber(s string, i int) (token, int, error) {
+	// The number consists of letters, digits, single dots and colons. A colon after a dot ends it, as in 10.0.0.1:80.
 	end := i
 	for dot := false; end < len(s); end++ {
 		c := s[end]
 		if c == '.' && !strings.HasPrefix(s[end:], "..") {
 			dot = true
-		} else if (c != ':' || dot) && (c == '.' || c == '_' || strings.IndexByte(digits+nameStart, c) < 0) {
+			continue
+		}
+
+		isAddressColon := c == ':' && !dot
+		isAlphanumeric := c != '.' && c != '_' && strings.IndexByte(digits+nameStart, c) >= 0
+		if !isAddressColon && !isAlphanumeric {
 			break
 		}
 	}
+
 	t := token{kind: tokInteger, pos: i, text: s[i:end]}
 	switch {
 	case len(t.text) == 17 && isMAC(t.text):
@@ -196,8 +222,9 @@ func scanNumber(s string, i int) (token, int, error) {
 		t.notation = macAddress
 		t.value = fromBytes(mac)
 	case t.text != "" && countLeading(t.text, digits) == len(t.text):
+		hasLeadingZero := t.text[0] == '0' && len(t.text) > 1
 		n, err := strconv.ParseUint(t.text, 10, 64)
-		if err != nil || t.text[0] == '0' && len(t.text) > 1 {
+		if err != nil || hasLeadingZero {
 			return t, i, errorAt(i, "invalid decimal number %s: must be less than 2**64 and have no leading zeros", t.text)
 		}
 		t.notation = decimal

@@ -10,8 +10,10 @@ import (
 func Microflow(p Packet) string {
 	var parts []string
 	add := func(format string, args ...any) { parts = append(parts, fmt.Sprintf(format, args...)) }
+
 	add("inport == %q", p.Inport)
 	add("eth.src == %s && eth.dst == %s", net.HardwareAddr(p.EthSrc[:]), net.HardwareAddr(p.EthDst[:]))
+
 	version := "4"
 	if p.EthType == 0x86dd { // IPv6
 		version = "6"
@@ -22,6 +24,7 @@ func Microflow(p Packet) string {
 		add("ip.frag == 3") // a fragment other than the first
 		return strings.Join(parts, " && ")
 	}
+
 	switch p.Proto {
 	case 6, 17, 132:
 		name := map[uint8]string{6: "tcp", 17: "udp", 132: "sctp"}[p.Proto]

@@ -26,6 +26,13 @@ func Parse(s string) (Expr, error) {
 
 // parser is a recursive descent parser. As in OVN, negation is applied while parsing: the negated
 // parameter of a method is true if an odd number of "!" operators enclose the current token.
+//
+// The grammar is:
+//
+//	logical    = operand {"&&" operand} | operand {"||" operand}
+//	operand    = ["!"] primary
+//	primary    = "(" logical ")" | predicate | call | "0" | "1" | comparison
+//	comparison = field operator constants | constants operator field [operator constants]
 type parser struct {
 	text  string
 	next  int   // offset of the first byte after tok
@@ -78,9 +85,13 @@ func (p *parser) parseInput() (Expr, error) {
 // parseLogical parses one or more operands joined by either && or ||.
 func (p *parser) parseLogical(negated bool) (Expr, error) {
 	e, err := p.parseOperand(negated)
-	if err != nil || !p.atPunct("&&") && !p.atPunct("||") {
+	if err != nil {
 		return e, err
 	}
+	if !p.atPunct("&&") && !p.atPunct("||") {
+		return e, nil
+	}
+
 	op := p.tok.text
 	operands := []Expr{e}
 	for p.atPunct(op) {
@@ -95,7 +106,9 @@ func (p *parser) parseLogical(negated bool) (Expr, error) {
 	if p.atPunct("&&") || p.atPunct("||") {
 		return nil, errorAt(p.tok.pos, "&& and || must be parenthesized when used together")
 	}
-	return joinOperands((op == "&&") != negated, operands), nil
+
+	isAnd := (op == "&&") != negated // !(a || b) is !a && !b
+	return joinOperands(isAnd, operands), nil
 }
 
 func (p *parser) parseOperand(negated bool) (Expr, error) {
@@ -104,6 +117,7 @@ func (p *parser) parseOperand(negated bool) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e, atomic, err := p.parsePrimary(negated != hasNot)
 	if err == nil && hasNot && !atomic {
 		err = errorAt(pos, "a negated comparison must be parenthesized")
@@ -137,6 +151,7 @@ func (p *parser) parseParenthesized(negated bool) (Expr, error) {
 	}
 	p.depth++
 	defer func() { p.depth-- }()
+
 	if err := p.nextToken(); err != nil {
 		return nil, err
 	}
@@ -144,6 +159,7 @@ func (p *parser) parseParenthesized(negated bool) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if closed, err := p.acceptPunct(")"); closed || err != nil {
 		return e, err
 	}
@@ -156,6 +172,7 @@ func (p *parser) parsePredicate(negated bool) (Expr, error) {
 	if err := p.nextToken(); err != nil {
 		return nil, err
 	}
+
 	if p.atOperator() || p.atPunct("[") {
 		return nil, errorAt(p.tok.pos, "predicate %s cannot be compared or indexed", pred)
 	}
@@ -174,6 +191,7 @@ func (p *parser) parseField() (Field, error) {
 	if err := p.nextToken(); err != nil {
 		return "", err
 	}
+
 	switch {
 	case p.atPunct("("):
 		return "", errorAt(pos, "function %s is not supported", f)
@@ -210,6 +228,7 @@ func (p *parser) parseConstants() (constantSet, error) {
 	if c.braces, err = p.acceptPunct("{"); err != nil {
 		return c, err
 	}
+
 	for done := false; !done; {
 		if p.tok.kind != tokInteger && p.tok.kind != tokString {
 			return c, p.errorExpected("constant")
@@ -221,6 +240,8 @@ func (p *parser) parseConstants() (constantSet, error) {
 		if err := p.nextToken(); err != nil {
 			return c, err
 		}
+
+		// Without braces, there is only one constant. Within them, commas are optional.
 		if done = !c.braces; !done {
 			if _, err := p.acceptPunct(","); err != nil {
 				return c, err
@@ -256,9 +277,13 @@ func (p *parser) parseConstantFirst(negated bool) (e Expr, atomic bool, err erro
 	if err != nil {
 		return nil, false, err
 	}
-	if t := c.tokens[0]; !p.atOperator() && !c.braces && (t.text == "0" || t.text == "1") && t.kind == tokInteger {
+
+	t := c.tokens[0]
+	isZeroOrOne := t.text == "0" || t.text == "1"
+	if !p.atOperator() && !c.braces && isZeroOrOne && t.kind == tokInteger {
 		return boolExpr((t.text == "1") != negated), true, nil
 	}
+
 	op, err := p.parseOperator()
 	if err != nil {
 		return nil, false, err
@@ -267,6 +292,7 @@ func (p *parser) parseConstantFirst(negated bool) (e Expr, atomic bool, err erro
 	if err != nil {
 		return nil, false, err
 	}
+
 	if !p.atOperator() {
 		e, err = newComparison(f, op.swapOperands(), c, negated)
 		return e, false, err
@@ -286,11 +312,13 @@ func (p *parser) parseRange(first constantSet, op1 operator, f Field, negated bo
 	if err != nil {
 		return nil, err
 	}
+
 	ascending := (op1 == lt || op1 == le) && (op2 == lt || op2 == le)
 	descending := (op1 == gt || op1 == ge) && (op2 == gt || op2 == ge)
 	if !ascending && !descending {
 		return nil, errorAt(pos, "invalid range: must be x < field < y or x > field > y, optionally with <= or >=")
 	}
+
 	a, err := newComparison(f, op1.swapOperands(), first, false)
 	if err != nil {
 		return nil, err
@@ -299,12 +327,15 @@ func (p *parser) parseRange(first constantSet, op1 operator, f Field, negated bo
 	if err != nil {
 		return nil, err
 	}
+
+	// A rangeExpr includes both ends. Any other range remains two comparisons.
 	e := And(a, b)
 	if op1 == le && op2 == le {
 		e = rangeExpr{f, first.tokens[0].value, second.tokens[0].value}
 	} else if op1 == ge && op2 == ge {
 		e = rangeExpr{f, second.tokens[0].value, first.tokens[0].value}
 	}
+
 	if negated {
 		return e.negate()
 	}
@@ -322,6 +353,7 @@ func newComparison(f Field, op operator, c constantSet, negated bool) (Expr, err
 		}
 		values[i] = v
 	}
+
 	if op != eq && op != ne {
 		switch {
 		case s.nominal:
@@ -332,6 +364,7 @@ func newComparison(f Field, op operator, c constantSet, negated bool) (Expr, err
 			return nil, errorAt(c.pos, "a masked constant supports only == and !=")
 		}
 	}
+
 	if negated {
 		op = op.invert()
 	}
@@ -354,6 +387,8 @@ func (s symbol) parseConstant(f Field, t token) (constant, error) {
 	case s.kind == kindPort:
 		return constant{name: t.text}, nil
 	}
+
+	// The constant must fit the field. An address has a fixed width, and a number is as wide as its value.
 	width := map[notation]int{ipv4Address: 32, ipv6Address: 128, macAddress: 48}[t.notation]
 	switch {
 	case t.masked && s.nominal:
@@ -366,6 +401,7 @@ func (s symbol) parseConstant(f Field, t token) (constant, error) {
 	if width > s.bits {
 		return constant{}, errorAt(t.pos, "%d-bit value %s does not fit in %d-bit field %s", width, t.text, s.bits, f)
 	}
+
 	if !t.masked {
 		t.mask = lowBits(s.bits)
 	}

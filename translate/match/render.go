@@ -39,6 +39,7 @@ func (e compareExpr) appendText(b []byte) []byte {
 	if len(e.values) == 1 {
 		return s.appendConstant(b, e.values[0])
 	}
+
 	b = append(b, '{')
 	for i, v := range e.values {
 		if i > 0 {
@@ -75,12 +76,15 @@ func (s symbol) appendConstant(b []byte, c constant) []byte {
 	if s.kind == kindPort {
 		return appendPortName(b, c.name)
 	}
+
 	b = s.appendNumber(b, c.value)
 	if c.mask == lowBits(s.bits) {
 		return b
 	}
+
 	b = append(b, '/')
-	if n := c.mask.prefixLen(s.bits); n >= 0 && (s.kind == kindIPv4 || s.kind == kindIPv6) {
+	isIP := s.kind == kindIPv4 || s.kind == kindIPv6
+	if n := c.mask.prefixLen(s.bits); n >= 0 && isIP {
 		return strconv.AppendInt(b, int64(n), 10)
 	}
 	return s.appendNumber(b, c.mask)

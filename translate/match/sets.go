@@ -27,6 +27,7 @@ func (s *Sets) Eval(e Expr, p Packet) (bool, error) {
 		return false, nil
 	}
 
+	// The packet matches if every test of the chassis is true. It must also match if they are all false.
 	p.failsChassisTests = true
 	if !e.evalPacket(&p, s) {
 		return false, fmt.Errorf("the result depends on %s", residentFunction)

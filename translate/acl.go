@@ -9,6 +9,20 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// An ACL becomes an ACL row for each rule, and for the default action of each direction:
+//
+//	kind: ACL
+//	metadata: {name: web, vpc: shop}
+//	spec: {rules: [{protocol: tcp, ports: [443]}]}
+//
+//	Port_Group  ovnvpc.shop.web, which holds the rows and has no ports
+//	ACL         to-lport    30000  eth.src == ROUTER && tcp && tcp.dst == 443  allow-related
+//	ACL         to-lport      100  eth.src == ROUTER && ip                     drop
+//	ACL         from-lport    100  eth.dst == ROUTER && ip                     allow-related
+//
+// ROUTER stands for the range of MACs below. The rows name no tier: addTier adds the same rows to the switch of
+// each tier that uses the ACL.
+
 // All router ports have a MAC in this range, which is how ACLs recognize routed packets. Guests
 // cannot forge it, because the router rewrites the MAC. Matching on inport would not work with
 // VXLAN, which does not carry the input port.
@@ -71,6 +85,7 @@ func (b *builder) addACL(name string, spec *model.ACLSpec) {
 	vpc := b.resource.Scope()
 	rows := b.buildACLRows(vpc, name, spec)
 	b.addPortGroupACLs(rows, b.addPortGroup(portGroup{PortGroupName(vpc, name), aclKey(vpc, name)}))
+
 	var uuids []string
 	for _, r := range rows {
 		uuids = append(uuids, r.UUID)
@@ -82,6 +97,7 @@ func (b *builder) addACL(name string, spec *model.ACLSpec) {
 func (b *builder) aclRowUUIDs(name string, spec *model.ACLSpec) []string {
 	id := model.ID{VPC: b.resource.Scope(), Name: name}
 	if b.aclUUIDs[id] == nil {
+		// addACL remembers the UUIDs. The rows themselves must not become part of this fragment.
 		scratch := &builder{Translator: b.Translator, resource: b.resource}
 		scratch.addACL(name, spec)
 	}
@@ -94,16 +110,18 @@ func (b *builder) buildACLRows(vpc, name string, spec *model.ACLSpec) []*nbdb.AC
 	for i, rule := range spec.ResolveRules(b.view, vpc) {
 		priority := prioRules - i
 		switch {
-		case rule.Number == 0:
+		case rule.Number == 0: // the default action
 			priority = prioDefault
 		case len(spec.Rules) > numRulePriorities: // model.MaxRules ensures that one direction fits
 			priority = prioRules - rule.Rank
 		}
+
 		routed := matchRouted(ovnDirection(rule.Direction))
 		ruleRows := b.buildRuleRows(aclRuleKey(vpc, name, rule), priority, routed, rule, ovnAction(rule.Action, spec.Stateless))
 		b.applyLogging(ruleRows, name, rule)
 		rows = append(rows, ruleRows...)
 	}
+
 	if b.tracksInTier(spec) {
 		applyAfterLoadBalancing(rows...)
 	}
@@ -122,6 +140,7 @@ func (b *builder) buildRuleRows(key string, priority int, scope match.Expr, rule
 	newRow := func(key string, remote match.Expr) *nbdb.ACL {
 		return b.newACLRow(key, ovnDirection(rule.Direction), priority, match.And(scope, remote, protocol), action)
 	}
+
 	families := rule.Families()
 	switch len(families) {
 	case 0:
@@ -129,9 +148,11 @@ func (b *builder) buildRuleRows(key string, priority int, scope match.Expr, rule
 	case 1:
 		return []*nbdb.ACL{newRow(key, matchRemote(rule.Selector, families[0]))}
 	}
+
 	v4 := matchRemote(rule.Selector, model.IPv4)
 	v6 := matchRemote(rule.Selector, model.IPv6)
-	if len(rule.Remotes) > 0 && len(rule.Ports) > 0 || rule.HasGroups() {
+	hasAddressesAndPorts := len(rule.Remotes) > 0 && len(rule.Ports) > 0
+	if hasAddressesAndPorts || rule.HasGroups() {
 		return []*nbdb.ACL{newRow(key+"/ipv4", v4), newRow(key+"/ipv6", v6)}
 	}
 	return []*nbdb.ACL{newRow(key, match.Or(v4, v6))}
@@ -211,13 +232,14 @@ func matchProtocol(r model.ResolvedRule) match.Expr {
 	case model.ProtoICMPv6:
 		proto = match.Is(match.ICMP6)
 		detail = matchICMP(match.ICMP6Type, match.ICMP6Code, r.ICMP)
-	default:
+	default: // a protocol number, such as "47"
 		n, _ := strconv.ParseUint(string(r.Protocol), 10, 8)
 		return match.Num(match.IPProto, match.Range{Lo: uint32(n), Hi: uint32(n)})
 	}
 	if detail == nil {
 		return proto
 	}
+
 	switch {
 	case r.Action != model.Allow:
 		detail = match.Or(detail, match.Is(match.IsFrag))

@@ -7,6 +7,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// An AddressGroup becomes two address sets:
+//
+//	kind: AddressGroup
+//	metadata: {name: head-office, vpc: shop}
+//	spec: {cidrs: [192.0.2.0/24, 198.51.100.7/32]}
+//
+//	Address_Set  ovnvpc.shop._ag.head_office_ip4  192.0.2.0/24, 198.51.100.7
+//	Address_Set  ovnvpc.shop._ag.head_office_ip6  empty
+//
+// A rule refers to the sets by name (see matchRemote), so a change of the addresses changes no ACL row.
+
 // AddressSetName returns the name of the address set with one IP family of an AddressGroup or
 // SecurityGroup. ovn-northd derives the sets of a security group from its port group.
 func AddressSetName(group model.ID, family model.IPFamily) string {

@@ -10,12 +10,24 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// An Attachment becomes a port on the switch of its tier:
+//
+//	kind: Attachment
+//	metadata: {name: web-1, vpc: shop}
+//	spec: {tier: web, addresses: [10.0.1.5], mac: "0a:58:0a:00:01:05"}
+//
+//	Logical_Switch_Port  shop/web-1
+//	  addresses          "0a:58:0a:00:01:05 10.0.1.5"
+//	  port_security      "0a:58:0a:00:01:05 10.0.1.5"
+//	  dhcpv4_options     the tier's DHCP_Options row for 10.0.1.0/24
+
 // addAttachment adds an attachment's Logical_Switch_Port to the switch of its tier.
 func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 	if len(spec.Addresses) == 0 || spec.MAC == "" {
 		b.fail("address or MAC is not allocated")
 		return
 	}
+
 	m := b.resource.Metadata
 	tier := b.tierSpec(spec.Tier)
 	port := &nbdb.LogicalSwitchPort{
@@ -25,8 +37,10 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 		Options:     portOptions(spec),
 		ExternalIDs: b.ownerLabels(AddressKey(m.VPC, spec.Addresses[0])),
 	}
+
 	if spec.HasPortSecurity() {
-		port.PortSecurity, b.err = portSecurity(spec, model.VirtualAddressesOf(b.view, b.resource.ID()), RouterMAC(m.VPC, tier.GatewayAddresses))
+		virtual := model.VirtualAddressesOf(b.view, b.resource.ID())
+		port.PortSecurity, b.err = portSecurity(spec, virtual, RouterMAC(m.VPC, tier.GatewayAddresses))
 	}
 	if spec.Plug != nil {
 		b.addAgentData(port, spec, tier)
@@ -41,6 +55,7 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 		port.Dhcpv4Options = b.findDHCPOptions(spec, tier, netip.Addr.Is4)
 		port.Dhcpv6Options = b.findDHCPOptions(spec, tier, netip.Addr.Is6)
 	}
+
 	b.addRow(port)
 	b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, m.VPC, spec.Tier), "ports", port.UUID)
 	b.addMemberships(spec, port.UUID)
@@ -64,6 +79,7 @@ func portOptions(spec *model.AttachmentSpec) map[string]string {
 		options["requested-chassis"] = spec.Chassis
 	}
 	if spec.MigratingTo != "" {
+		// Both chassis bind the port. The new one blocks it until the migrated guest announces itself with RARP.
 		options["requested-chassis"] = spec.Chassis + "," + spec.MigratingTo
 		options["activation-strategy"] = "rarp"
 	}

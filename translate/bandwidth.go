@@ -16,6 +16,7 @@ func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
 		if rate == "" {
 			return
 		}
+
 		key := b.rowKey("bandwidth/" + string(direction))
 		row := &nbdb.QoS{
 			UUID:        b.rowUUID(nbdb.QoSTable, key),
@@ -28,6 +29,7 @@ func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
 		b.addRow(row)
 		b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, b.resource.Scope(), spec.Tier), "qos_rules", row.UUID)
 	}
+
 	addLimit(model.Ingress, match.Outport, spec.Bandwidth.Ingress)
 	addLimit(model.Egress, match.Inport, spec.Bandwidth.Egress)
 }

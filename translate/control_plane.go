@@ -21,6 +21,7 @@ func (b *builder) addControlPlaneProtection() {
 		ExternalIDs: b.ownerLabels(key),
 	}
 	b.addRow(copp)
+
 	meter := func(class string, protocols ...string) {
 		name := copp.Name + "." + class
 		b.addMeter(name, key+"/"+class, controlPacketRate)

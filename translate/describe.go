@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// This file goes the other way, from the key of a row back to its meaning. A trace uses it to tell the user
+// why a row has allowed or dropped a packet. See naming.go for the keys.
+
 // DescribeACL explains why a built-in ACL row matches a packet, given the row's key. It returns ""
 // for the rows of rules, and for most rows that every tier has.
 func DescribeACL(key string) string {
@@ -22,6 +25,7 @@ func DescribeACL(key string) string {
 	case strings.HasPrefix(key, "tier-acl/"):
 		return describeTierRow(purpose)
 	}
+
 	return map[string]string{
 		guardPurpose(fromLport, prioBlockedException):   "blockedPrefixes do not apply to inbound ICMP errors and to neighbor discovery",
 		guardPurpose(fromLport, prioBlockedSource):      "the source is in the network's blockedPrefixes",
@@ -64,6 +68,7 @@ func DescribePolicy(key string) string {
 	if route, ok := TierRouteOf(key); ok {
 		return describeTierRoutePolicy(route, purposeOf(key))
 	}
+
 	switch {
 	case IsResolverGuard(key):
 		return "only DNS queries from a tier reach the VPC's resolver, and nobody else may send from its addresses"
@@ -72,6 +77,7 @@ func DescribePolicy(key string) string {
 	case isPolicy(key, "tier-policy", "resolver-query"):
 		return "the packet is a DNS query to the VPC's resolver from an address of the tier"
 	}
+
 	return map[string]string{
 		"offered":     "the source and the destination are in the prefixes that the peering offers",
 		"not-offered": "the source or the destination is outside the prefixes that the peering offers",
@@ -141,7 +147,10 @@ func guardPurpose(direction string, priority int) string {
 	return fmt.Sprintf("guard/%s/%d", direction, priority)
 }
 
-// purposeOf returns the last argument of resourceKey, or the part of a key that follows externalNetworkKey.
+// purposeOf returns the part of a key that follows the name of the resource, or "":
+//
+//	gateway/shop/internet/guard/to-lport/1000  ->  guard/to-lport/1000
+//	external-network/public/localnet           ->  localnet
 func purposeOf(key string) string {
 	if rest, ok := strings.CutPrefix(key, externalNetworkKey("")); ok {
 		_, purpose, _ := strings.Cut(rest, "/")

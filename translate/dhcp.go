@@ -13,6 +13,9 @@ import (
 )
 
 // addDHCPRows adds one DHCP_Options row for each prefix of a tier.
+//
+// ovn-controller answers a guest's DHCP requests itself, from the row to which the guest's port refers
+// (see findDHCPOptions). The options are described in ovn-nb(5), DHCP_Options.
 func (b *builder) addDHCPRows(spec *model.TierSpec, vpc *model.VPCSpec) {
 	m := b.resource.Metadata
 	for i, p := range spec.CIDRs {
@@ -36,6 +39,7 @@ func (b *builder) buildDHCPv4Options(spec *model.TierSpec, cidrIndex, mtu int) m
 		"lease_time": strconv.Itoa(spec.DHCP.LeaseTime),
 		"mtu":        strconv.Itoa(mtu),
 	}
+
 	if spec.DHCP.HasDefaultRoute() {
 		options["router"] = gateway
 	}
@@ -46,12 +50,14 @@ func (b *builder) buildDHCPv4Options(spec *model.TierSpec, cidrIndex, mtu int) m
 	if len(routes) > 0 {
 		options["classless_static_route"] = "{" + strings.Join(routes, ", ") + "}"
 	}
+
 	if s := formatAddrSet(spec.DHCP.DNSServers, netip.Addr.Is4); s != "" {
 		options["dns_server"] = s
 	}
 	if spec.DHCP.Domain != "" {
 		options["domain_name"] = quoteString(spec.DHCP.Domain)
 	}
+
 	addCustomOptions(spec.DHCP, 4, options)
 	return options
 }
@@ -61,11 +67,13 @@ func (b *builder) buildDHCPv6Options(spec *model.TierSpec) map[string]string {
 	if s := formatAddrSet(spec.DHCP.DNSServers, netip.Addr.Is6); s != "" {
 		options["dns_server"] = s
 	}
+
 	// OVN encodes the whole name as one label, which corrupts a name with dots.
 	// Router advertisements carry every name correctly.
 	if domain := spec.DHCP.Domain; domain != "" && !strings.Contains(domain, ".") {
 		options["domain_search"] = quoteString(domain)
 	}
+
 	if spec.DHCP.IPv6Mode == model.IPv6SLAAC {
 		options["dhcpv6_stateless"] = "true"
 	}
@@ -93,6 +101,7 @@ func buildRAConfigs(spec model.DHCPSpec, mtu int) map[string]string {
 		// OVN cannot advertise a router lifetime of zero.
 		options["router_preference"] = "LOW"
 	}
+
 	var routes []string
 	for _, r := range spec.Routes {
 		if r.Destination.Addr().Is6() {
@@ -102,6 +111,7 @@ func buildRAConfigs(spec model.DHCPSpec, mtu int) map[string]string {
 	if len(routes) > 0 {
 		options["route_info"] = strings.Join(routes, ",")
 	}
+
 	for _, a := range spec.DNSServers {
 		if a.Is6() {
 			options["rdnss"] = a.String()

@@ -68,6 +68,7 @@ func (b *builder) addResolver(spec *model.VPCSpec) {
 		routerPort.Networks = append(routerPort.Networks, gateway.String())
 	}
 	b.addPortToRouter(RouterUUID(b.owner, vpc), key+"/gateway", routerPort)
+
 	switchPort := &nbdb.LogicalSwitchPort{
 		Name:      SwitchRouterPortName(vpc, model.ResolverLinkName),
 		Type:      RouterPortType,
@@ -84,6 +85,7 @@ func (b *builder) addResolver(spec *model.VPCSpec) {
 		Addresses: []string{formatPortAddresses(ResolverMAC, model.ResolverAddresses())},
 	}
 	b.addPortToSwitch(sw.UUID, key+"/agent", port)
+
 	config, err := json.Marshal(b.buildDNSConfig(spec))
 	if err != nil {
 		b.fail("encoding the DNS configuration: %w", err)
@@ -109,6 +111,7 @@ func (b *builder) buildDNSConfig(spec *model.VPCSpec) DNSConfig {
 		Forwarders: model.DNSForwarders(b.view, vpc),
 		MTU:        spec.MTU,
 	}
+
 	for _, r := range slices.Concat(model.List(b.view, vpc, model.KindVirtualIP), model.List(b.view, vpc, model.KindLoadBalancer)) {
 		if addresses, named := model.DNSAddressesOf(r); named {
 			config.Hosts[r.Metadata.Name+"."+config.Domain] = addresses

@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// In a VPC with services, egress rules apply after load balancing, so that they see the backend instead of
+// the VIP. For some packets that is too late. addService therefore adds the "early" ACL rows of this file,
+// which apply before load balancing and match the VIP.
+
 // addEarlyDrop drops a tier's packets to a service before load balancing, in two cases.
 //
 // A stateless tier cannot use the service: its switch does not balance, and the router's load
@@ -20,15 +24,18 @@ import (
 // would thus let the backend reply past the ACL. That is prevented if all backends are denied.
 func (b *builder) addEarlyDrop(s *model.Service, tier string, acl *model.ACLSpec) {
 	listeners := s.Listeners
-	clients := match.And()
+	clients := match.And() // all
 	if !acl.Stateless {
+		// Keep the UDP listeners whose backends are all denied.
 		if listeners = listUDPListeners(s); len(listeners) > 0 {
 			rules := acl.ResolveRules(b.view, b.resource.Scope())
 			listeners = slices.DeleteFunc(listeners, func(l model.Listener) bool { return mayAllowBackend(rules, s, l) })
 		}
+
 		elsewhere := func(backend model.Backend) bool { return backend.Attachment.Tier != tier }
 		clients = matchClientsExcept(slices.DeleteFunc(slices.Clone(s.Backends), elsewhere))
 	}
+
 	if len(listeners) > 0 {
 		m := match.And(clients, matchListeners(s, listeners, model.Deny))
 		row := b.newACLRow(b.rowKey("early-drop/"+tier), fromLport, prioEarlyDrop, m, actionDrop)
@@ -37,18 +44,23 @@ func (b *builder) addEarlyDrop(s *model.Service, tier string, acl *model.ACLSpec
 }
 
 // addMemberEarlyDrop does the same for the UDP datagrams of members whose security groups deny all backends.
+//
+// One row drops the datagrams of all members. Above it, each group that may allow a backend lets its members pass.
 func (b *builder) addMemberEarlyDrop(s *model.Service) {
 	vpc := b.resource.Scope()
 	listeners := listUDPListeners(s)
 	if len(listeners) == 0 {
 		return
 	}
+
 	add := func(purpose string, ports portGroup, priority int, m match.Expr, action string) {
 		row := b.newACLRow(b.rowKey(purpose), fromLport, priority, match.And(ports.matchPorts(fromLport), m), action)
 		b.addPortGroupACLs([]*nbdb.ACL{row}, b.portGroupUUID(ports))
 	}
+
 	add("early-drop/_members", memberPorts(vpc), prioMemberEarlyDrop,
 		match.And(matchClientsExcept(s.Backends), matchListeners(s, listeners, model.Deny)), actionDrop)
+
 	for _, group := range model.List(b.view, vpc, model.KindSecurityGroup) {
 		name := group.Metadata.Name
 		rules := group.Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, vpc)
@@ -87,6 +99,7 @@ func matchListeners(s *model.Service, listeners []model.Listener, action model.A
 	for _, l := range listeners {
 		ports[l.Protocol] = append(ports[l.Protocol], model.PortRange{First: uint16(l.Port), Last: uint16(l.Port)})
 	}
+
 	var matches []match.Expr
 	for _, protocol := range slices.Sorted(maps.Keys(ports)) {
 		selector := model.Selector{Protocol: protocol, Ports: ports[protocol]}
@@ -102,6 +115,9 @@ func mayAllowBackend(rules []model.ResolvedRule, s *model.Service, l model.Liste
 	return slices.ContainsFunc(s.EnabledBackends(), func(backend model.Backend) bool {
 		packet := model.Selector{Direction: model.Egress, Protocol: l.Protocol, Ports: []model.PortRange{port},
 			Remotes: []model.Remote{{Prefixes: []netip.Prefix{iputil.HostPrefix(backend.Address)}}}}
+
+		// The first matching rule decides. Whether the backend is in a group is unknown here, so assume
+		// that an allow rule with groups matches, and that a deny rule with groups does not.
 		for _, rule := range rules {
 			if _, overlap := rule.Intersect(packet); overlap && (rule.Action == model.Allow || !rule.HasGroups()) {
 				return rule.Action == model.Allow

@@ -10,6 +10,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// An ExternalNetwork becomes a switch that is bridged to a physical network:
+//
+//	kind: ExternalNetwork
+//	metadata: {name: office}
+//	spec: {physicalNetwork: physnet1, vlan: 100, cidrs: [172.20.0.0/24], chassis: [hv1]}
+//
+//	Logical_Switch       external.office
+//	Logical_Switch_Port  external.office/localnet  type=localnet, network_name=physnet1, tag=100
+//
+// All VPCs share this switch. Each of their gateways adds a port to it; see gateway.go.
+
 // ExternalSwitchName returns the name of an external network's Logical_Switch. The dot keeps it
 // distinct from the names in any VPC.
 func ExternalSwitchName(network string) string { return "external." + network }
@@ -47,10 +58,12 @@ func (b *builder) addExternalNetwork(spec *model.ExternalNetworkSpec) {
 		port.TagRequest = new(spec.VLAN)
 		port.Tag = new(spec.VLAN)
 	}
+
 	b.addRow(sw)
 	b.addPortToSwitch(sw.UUID, localnetKey(name), port)
 	b.addBlockedPrefixes(spec.BlockedPrefixes)
 
+	// The rest is for the agents, which read the port's external_ids from the southbound database.
 	port.ExternalIDs[KeyChassis] = joinWithCommas(slices.Sorted(slices.Values(spec.Chassis)))
 	if spec.DistributedFloatingIPs {
 		port.ExternalIDs[KeyDistributed] = "true"

@@ -6,7 +6,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// addFloatingIP adds a static NAT. A held address keeps its guard exceptions, so that assigning or
+// A FloatingIP becomes a NAT row on the VPC's router, and two ACL rows that let its address pass the
+// gateway's guard (guard.go). If the attachment "a" has the address 10.0.1.11:
+//
+//	kind: FloatingIP
+//	metadata: {name: a, vpc: shop}
+//	spec: {gateway: internet, address: 203.0.113.21, attachment: a}
+//
+//	NAT  dnat_and_snat, external_ip=203.0.113.21, logical_ip=10.0.1.11
+//	ACL  to-lport    1001  outport == "shop/gateway.internet/rtr" && ip4.dst == 203.0.113.21  allow-stateless
+//	ACL  from-lport  1001  inport == "shop/gateway.internet/rtr" && ip4.src == 203.0.113.21   allow-stateless
+
+// addFloatingIP adds a static NAT. A floating IP without a target has its ACL rows too, so that assigning or
 // moving it changes only the NAT row.
 func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 	gateway := b.getResource(model.KindGateway, spec.Gateway)
@@ -15,12 +26,15 @@ func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 		return
 	}
 	b.addGuardExceptions(gateway, iputil.HostPrefix(spec.Address))
+
 	target := model.FloatingTargetOf(b.view, b.resource)
 	if target == nil {
 		return
 	}
+
 	nat := &nbdb.NAT{Type: nbdb.NATTypeDNATAndSNAT, ExternalIP: spec.Address.String(), LogicalIP: target.Address.String()}
 	if target.Distributed {
+		// With both columns set, OVN translates on the guest's chassis instead of the gateway's.
 		nat.LogicalPort = new(FloatingPortName(target))
 		nat.ExternalMAC = new(string(model.ExternalMACOf(b.resource)))
 	}

@@ -9,6 +9,24 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// A Gateway connects a router to the switch of an external network, here 203.0.113.0/24:
+//
+//	kind: Gateway
+//	metadata: {name: internet, vpc: shop}
+//	spec: {network: public, addresses: [203.0.113.10]}
+//
+//	Logical_Router_Port          shop/gateway.internet/gw   203.0.113.10/24, on the router "shop"
+//	Logical_Switch_Port          shop/gateway.internet/rtr  on the switch "external.public"
+//	HA_Chassis_Group             shop/gateway.internet      the chassis that can host the port, by priority
+//	Logical_Router_Static_Route  0.0.0.0/0 via 203.0.113.1
+//	NAT                          snat, logical_ip=10.0.0.0/16, external_ip=203.0.113.10
+//	ACL                          the guard; see guard.go
+//
+// A private gateway has a router of its own in between:
+//
+//	public:   VPC's router ---------------------- external switch
+//	private:  VPC's router -- gateway's router -- external switch
+
 // The two ends of the link between a VPC's router and a private gateway's router. All links can use
 // the same addresses, because their routes name the output port.
 const (
@@ -45,6 +63,7 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 			return
 		}
 	}
+
 	uplink := model.UplinkOf(b.view, b.resource)
 	router := GatewayRouterUUID(b.owner, b.resource)
 	if spec.Type == model.GatewayPrivate {
@@ -52,6 +71,7 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 	}
 	b.addGatewayPort(uplink, router)
 	b.addUplinkRoutes(uplink, router)
+
 	for _, p := range uplink.SNATPrefixes() {
 		nat := &nbdb.NAT{
 			Type:       nbdb.NATTypeSNAT,
@@ -64,6 +84,7 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 		}
 		b.addNAT(router, b.rowKey("snat/"+p.String()), nat)
 	}
+
 	b.addGuard(uplink)
 	b.addStandbyGuard(b.resource)
 	b.addPacketTooBigRows(uplink)
@@ -77,7 +98,9 @@ func (b *builder) addUplinkRoutes(uplink *model.Uplink, router string) {
 		}
 		return
 	}
-	// The port has no subnet, so the network's subnets need routes too, and OVN cannot derive the port from the next hop.
+
+	// On a routed network, the port has a /32 or /128 address. So the network's own subnets need routes too,
+	// and each route must name the port, which OVN cannot derive from the next hop.
 	for _, destination := range uplink.Destinations() {
 		nextHop := model.RoutedNextHop(destination.Addr())
 		route := b.addStaticRoute(router, b.rowKey("route/"+destination.String()), destination, nextHop.String())
@@ -108,11 +131,14 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 		// nat-addresses makes the active chassis announce all public addresses with gratuitous ARP.
 		Options: map[string]string{"router-port": port.Name, "nat-addresses": "router"},
 	}
+
 	if uplink.Spec.Type == model.GatewayPrivate {
 		// Its load balancers are the internal ones. A tenant chooses their addresses, which may belong to a neighbor on the VLAN.
 		switchPort.Options["exclude-lb-vips-from-garp"] = "true"
 	}
 	b.addPortToSwitch(ExternalSwitchUUID(b.owner, uplink.Spec.Network), b.rowKey("switch-port"), switchPort)
+
+	// Tell the agent which prefixes to route to this gateway.
 	if uplink.Network.IsRouted() {
 		v4, v6 := hostPrefixesByFamily(uplink.Spec.Addresses)
 		switchPort.ExternalIDs[KeyPrefixes] = joinWithCommas(slices.Concat(v4, v6, uplink.RoutedPrefixes()))
@@ -135,6 +161,7 @@ func (b *builder) addChassisGroup(chassis []string) string {
 		UUID: b.rowUUID(nbdb.HAChassisGroupTable, key), Name: GatewayName(m.VPC, m.Name), ExternalIDs: b.ownerLabels(key),
 	}
 	b.addRow(group)
+
 	for rank, name := range chassis {
 		member := &nbdb.HAChassis{
 			UUID:        b.rowUUID(nbdb.HAChassisTable, key+"/"+name),
@@ -187,6 +214,7 @@ func (b *builder) addLinkPort(name string, local, remote routerLink, destination
 		Networks: []string{local.address.String()},
 	}
 	b.addPortToRouter(local.router, b.rowKey(local.side), port)
+
 	for _, p := range destinations {
 		nextHop := remote.address.Addr()
 		if p.Addr().Is6() {

@@ -10,6 +10,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// The guard of a gateway is a set of ACL rows on the external switch. Their directions are those of the switch:
+// to-lport packets enter the VPC, and from-lport packets leave it. For a gateway with the address 203.0.113.10:
+//
+//	to-lport    1002  from an address that cannot be outside, such as the VPC's own  drop
+//	to-lport    1001  to 203.0.113.10                                                allow
+//	to-lport    1000  all other IP packets                                           drop
+//	from-lport  1001  from 203.0.113.10                                              allow
+//	from-lport  1000  all other IP packets                                           drop
+//
+// Each floating IP and public service adds two more rows at 1001, its "exceptions".
+
 // addGuard adds the ACL rows that protect a gateway's port on the external switch. Without them, a
 // neighbor could route to private addresses or spoof them, and untranslated packets could leave.
 // Router policies cannot do this, because they see packets only after destination NAT.
@@ -25,6 +36,7 @@ func (b *builder) addGuard(uplink *model.Uplink) {
 		own = append(own, linkLocal, linkMulticast) // for neighbor discovery
 	}
 	b.addGuardExceptions(uplink.Gateway, own...)
+
 	for _, direction := range []string{toLport, fromLport} {
 		b.addGuardRow(uplink.Gateway, direction, prioGuardDefault, match.Is(match.IP), actionDrop)
 	}
@@ -90,6 +102,7 @@ func (b *builder) addBlockedPrefixes(blocked []netip.Prefix) {
 	if len(blocked) == 0 {
 		return
 	}
+
 	network := b.resource.Metadata.Name
 	addRow := func(priority int, m match.Expr, action string) {
 		b.addSwitchACL(b.newACLRow(blockedRowKey(network, priority), fromLport, priority, m, action), ExternalSwitchUUID(b.owner, network))
@@ -99,10 +112,12 @@ func (b *builder) addBlockedPrefixes(blocked []netip.Prefix) {
 		match.Num(match.ICMP4Type, match.Range{Lo: 3, Hi: 3}, match.Range{Lo: 11, Hi: 12}), // RFC 792
 		match.Num(match.ICMP6Type, match.Range{Lo: 1, Hi: 4}),                              // RFC 4443, 3
 	)
+
 	// Hypervisors and routers send ICMP errors from their management addresses, and path MTU discovery needs them.
 	// The list may also cover the upstream router, and OVN 23.03.0 does not exempt neighbor discovery by itself.
 	addRow(prioBlockedException, match.Or(match.And(isInbound, isICMPError), match.Is(match.ND)), actionUntracked)
 	addRow(prioBlockedSource, match.And(isInbound, matchSource(blocked...)), actionDrop)
+
 	// The list may cover the VPCs' own public addresses, so the last row must not apply to inbound packets.
 	addRow(prioBlockedInbound, isInbound, actionUntracked)
 	addRow(prioBlockedDestination, matchDestination(blocked...), actionDrop)

@@ -39,6 +39,8 @@ func (b *builder) encodeGuestNet(spec *model.AttachmentSpec, tier *model.TierSpe
 		tier = tier.WithDNSDefaults(b.view, b.resource.Scope())
 	}
 	net := GuestNet{VPC: vpc.CIDRs, MTU: vpc.MTU, NoDefaultRoute: !tier.DHCP.HasDefaultRoute()}
+
+	// The guest has a gateway in each subnet in which it has an address.
 	for i, p := range tier.CIDRs {
 		hasAddress := false
 		for _, a := range spec.Addresses {
@@ -47,27 +49,37 @@ func (b *builder) encodeGuestNet(spec *model.AttachmentSpec, tier *model.TierSpe
 				net.Addresses = append(net.Addresses, netip.PrefixFrom(a, p.Bits()))
 			}
 		}
+
 		switch {
 		case hasAddress:
 			net.Gateways = append(net.Gateways, tier.GatewayAddresses[i])
-		case slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return a.Is4() == p.Addr().Is4() }):
+		case hasSameFamily(spec.Addresses, p.Addr()):
 			net.OnLink = append(net.OnLink, p)
 		}
 	}
+
+	// The extra routes of each family use its first gateway.
 	for _, family := range []func(netip.Addr) bool{netip.Addr.Is4, netip.Addr.Is6} {
 		if i := slices.IndexFunc(net.Gateways, family); i >= 0 {
 			net.Routes = append(net.Routes, tier.DHCP.RoutesVia(net.Gateways[i])...)
 		}
 	}
+
 	if spec.HasResolvConf() {
 		net.Domain = tier.DHCP.Domain
 		net.DNSServers = slices.DeleteFunc(slices.Clone(tier.DHCP.DNSServers), func(server netip.Addr) bool {
-			return !slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return a.Is4() == server.Is4() })
+			return !hasSameFamily(spec.Addresses, server)
 		})
 	}
+
 	text, err := json.Marshal(net)
 	if err != nil {
 		return "", fmt.Errorf("encoding guest network configuration: %w", err)
 	}
 	return string(text), nil
+}
+
+// hasSameFamily reports whether any of addrs is in the IP family of other.
+func hasSameFamily(addrs []netip.Addr, other netip.Addr) bool {
+	return slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == other.Is4() })
 }

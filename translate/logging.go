@@ -40,6 +40,7 @@ func (b *builder) addMeter(name, key string, rate int) {
 		Rate:        rate,
 		ExternalIDs: b.ownerLabels(bandKey),
 	}
+
 	b.addRow(meter)
 	b.addRow(band)
 	b.addEdge(nbdb.MeterTable, meter.UUID, "bands", band.UUID)
@@ -50,11 +51,13 @@ func (b *builder) applyLogging(rows []*nbdb.ACL, acl string, rule model.Resolved
 	if rule.Log == "" {
 		return
 	}
+
 	vpc := b.resource.Scope()
 	meter := denialMeterName(vpc)
 	if rule.Action == model.Allow {
 		meter = allowedMeterName(vpc)
 	}
+
 	for _, row := range rows {
 		row.Name = new(ACLName(aclRuleKey(vpc, acl, rule)))
 		row.Log = true
@@ -74,6 +77,7 @@ func (b *builder) applyLogDenied() {
 		if !isACL || strings.HasPrefix(purposeOf(acl.ExternalIDs[KeyKey]), "guard/") {
 			continue
 		}
+
 		denies := acl.Action == actionDrop || acl.Action == actionReject
 		if denies && !acl.Log && b.vpcSpec().LogDenied {
 			acl.Log = true

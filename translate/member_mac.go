@@ -16,9 +16,12 @@ func MemberMACsUUID(owner string, tier model.ID) string {
 
 func memberMACsKey(tier model.ID) string { return TierKey(tier.VPC, tier.Name) + "/member-macs" }
 
-// addReleasedPortDrop drops the packets of a member whose port a hypervisor has just released. Such a
-// port is in no port group, but the datapath still admits its packets. A bound member never reaches
-// this row, because the row at prioMemberDefault comes first. See docs/design/released-ports.md.
+// addReleasedPortDrop keeps a guest from escaping its security groups while its port is deleted or moved.
+//
+// When a hypervisor releases a port, the port leaves its port groups at once, but cached datapath flows admit the
+// guest's packets a little longer. No row of a security group matches those packets, so this row drops them
+// by their source MAC. A bound member never reaches the row, because the one at prioMemberDefault
+// comes first. See docs/design/released-ports.md.
 func (b *builder) addReleasedPortDrop(switchUUID string) {
 	tier := b.resource.ID()
 	set := &nbdb.AddressSet{
@@ -27,6 +30,7 @@ func (b *builder) addReleasedPortDrop(switchUUID string) {
 		ExternalIDs: b.ownerLabels(memberMACsKey(tier)),
 	}
 	b.addRow(set)
+
 	fromMember := match.And(match.AddrsOrSets(match.EthSrc, nil, set.Name), match.Is(match.IP))
 	row := b.newSystemACL(fromLport, prioReleasedPort, fromMember, actionDrop)
 	applyAfterLoadBalancing(row)

@@ -11,6 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// A guest can send packets that are too large for an external network or a peer. This file makes the router
+// answer them with an ICMP error, from which the guest learns the smaller MTU (path MTU discovery).
+
 // OptionGatewayMTU makes a router answer the larger packets to and from a port with an ICMP error,
 // which reports the option's value (ovn-nb(5), Logical_Router_Port).
 const OptionGatewayMTU = "gateway_mtu"
@@ -35,6 +38,7 @@ func externalPortLimit(uplink *model.Uplink) int {
 	if uplink.Network.VLAN == 0 {
 		return uplink.MTU()
 	}
+
 	limit := uplink.MTU() - vlanTagSize
 	if uplink.Spec.Address(model.IPv6).IsValid() { // hosts ignore an error that reports less (RFC 8201, 4)
 		return max(limit, model.MinMTUv6)
@@ -47,7 +51,7 @@ func externalPortLimit(uplink *model.Uplink) int {
 // hop's tier, and addGatewayPolicies keeps such an error from reaching the guest.
 func (b *builder) limitReroutedPackets(port *nbdb.LogicalRouterPort) {
 	m := b.resource.Metadata
-	var families []netip.Prefix
+	var families []netip.Prefix // the destination of a tier route is 0.0.0.0/0 or ::/0
 	for _, route := range model.ListTierRoutes(b.view, m.VPC) {
 		if spec := route.Spec.(*model.RouteSpec); slices.Contains(spec.Tiers, m.Name) && !spec.Blackhole {
 			families = append(families, spec.Destination)
@@ -56,17 +60,20 @@ func (b *builder) limitReroutedPackets(port *nbdb.LogicalRouterPort) {
 	if len(families) == 0 {
 		return
 	}
+
 	gateway := model.PublicGateway(b.view, m.VPC)
 	if gateway == nil || !b.requireRefs(gateway) {
 		return
 	}
 	uplink := model.UplinkOf(b.view, gateway)
+
 	// OVN checks the size before it routes, so the limit must exclude the multicast inside the tier.
 	routable := iputil.Subtract(iputil.SetOf(families), iputil.SetOf(model.UnroutablePrefixes()))
 	rerouted := iputil.Intersect(uplink.RemoteAddresses(), routable).Prefixes()
 	if uplink.MTU() == b.vpcSpec().MTU || len(rerouted) == 0 {
 		return
 	}
+
 	port.Options = mtuOptions(uplink.MTU())
 	port.Options[OptionGatewayMTUBypass] = match.Render(matchDestination(complementOf(rerouted)...))
 	port.ExternalIDs[nbdb.KeyBorrowed] = OptionGatewayMTU + " " + OptionGatewayMTUBypass
@@ -79,12 +86,14 @@ func (b *builder) addPacketTooBigRows(uplink *model.Uplink) {
 	if uplink.MTU() == b.vpcSpec().MTU || !uplink.Spec.Address(model.IPv6).IsValid() {
 		return
 	}
+
 	vpc := b.resource.Scope()
 	for _, tier := range model.List(b.view, vpc, model.KindTier) {
 		_, v6 := hostPrefixesByFamily(tier.Spec.(*model.TierSpec).GatewayAddresses)
 		if len(v6) == 0 {
 			continue
 		}
+
 		m := match.And(matchRouted(toLport), match.Addrs(match.IP6Src, v6...), match.Is(match.ICMP6), matchNumber(match.ICMP6Type, 2))
 		row := b.newACLRow(b.rowKey("packet-too-big/"+tier.Metadata.Name), toLport, prioPacketTooBig, m, actionUntracked)
 		b.addSwitchACL(row, SwitchUUID(b.owner, vpc, tier.Metadata.Name))

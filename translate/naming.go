@@ -15,6 +15,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// A row is identified in three ways. For the switch of the tier "web" in the VPC "shop":
+//
+//	name  "shop/web"       for operators, and for matches and options that refer to a row
+//	key   "tier/shop/web"  for this program; stored in external_ids
+//	UUID  d33718eb-...     for references; a hash of the owner, the table and the key
+
 // The ownership labels in the external_ids of every translated row. They do not
 // change, because that can make ovn-northd recompute everything.
 const (
@@ -165,6 +171,7 @@ func ACLName(key string) string {
 	if len(name) <= MaxACLName {
 		return name
 	}
+
 	sum := sha256.Sum256([]byte(name))
 	hash := hex.EncodeToString(sum[:4]) + "~"
 	return hash + name[len(name)-MaxACLName+len(hash):]
@@ -208,15 +215,25 @@ type RuleKey struct {
 }
 
 // ParseRuleKey parses the row key of a rule or default action. It returns false for any other key.
+//
+// The keys have these forms, and may end in "/ipv4" or "/ipv6" if a rule is split by family:
+//
+//	acl-default/VPC/ACL/DIRECTION
+//	acl-rule/VPC/ACL/DIRECTION/NUMBER
+//	member-rule/VPC/ACL/DIRECTION/NUMBER/tier/TIER
+//	group-rule/VPC/sg.GROUP/DIRECTION/POSITION
+//	group-rule/VPC/sg.GROUP/DIRECTION/POSITION/acl/ACL/NUMBER
 func ParseRuleKey(key string) (row RuleKey, ok bool) {
 	parts := strings.Split(key, "/")
 	if len(parts) < 4 {
 		return RuleKey{}, false
 	}
+
 	row = RuleKey{VPC: parts[1], ACL: parts[2], Direction: model.Direction(parts[3])}
 	if len(parts) == 4 {
 		return row, parts[0] == "acl-default"
 	}
+
 	n, err := strconv.Atoi(parts[4])
 	switch {
 	case parts[0] == "acl-rule" && n > 0, parts[0] == "member-rule":

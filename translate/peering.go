@@ -8,6 +8,23 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// Two VPCs are linked once each has a Peering that names the other. Until then, a Peering has no rows.
+//
+//	router "ops" -- transit switch "ops/peer.shop" -- router "shop"
+//
+// If "ops" offers 10.1.0.0/16, this is the side of "shop":
+//
+//	kind: Peering
+//	metadata: {name: ops, vpc: shop}
+//	spec: {peer: ops, cidrs: [10.0.1.0/24]}
+//
+//	Logical_Router_Port          shop/peer.ops/gw  169.254.0.2/30
+//	Logical_Router_Static_Route  10.1.0.0/16 via 169.254.0.1
+//	Logical_Router_Policy        31001  from that port, from 10.1.0.0/16 to 10.0.1.0/24  allow
+//	Logical_Router_Policy        31000  everything else from that port                   drop
+//
+// The transit switch and its two ports belong to the VPC whose name sorts first.
+
 // PeeringPortName returns the name of the Logical_Router_Port of a VPC that leads to a peer.
 func PeeringPortName(vpc, peer string) string { return peeringName(vpc, peer) + "/gw" }
 
@@ -34,6 +51,7 @@ func (b *builder) addPeering() {
 	if !active {
 		return
 	}
+
 	vpc := link.Local.VPC
 	router := RouterUUID(b.owner, link.Local.VPC)
 	address, mac := transitAddresses(link)
@@ -47,7 +65,8 @@ func (b *builder) addPeering() {
 		if p.Addr().Is6() {
 			nextHop = LinkLocal(remoteMAC)
 		}
-		b.addStaticRoute(router, b.rowKey("route/"+p.String()), p, nextHop.String()).OutputPort = &port.Name
+		route := b.addStaticRoute(router, b.rowKey("route/"+p.String()), p, nextHop.String())
+		route.OutputPort = &port.Name
 	}
 
 	// Without these policies, the peer could spoof sources and use the VPC's gateways, routes and other peers.
@@ -57,6 +76,7 @@ func (b *builder) addPeering() {
 		match.And(match.Addrs(match.IP6Src, link.Remote.Prefixes...), match.Addrs(match.IP6Dst, link.Local.Prefixes...)))
 	b.addPolicy(vpc, b.rowKey("offered"), prioOfferedPolicy, "allow", match.And(fromPeer, offered))
 	b.addPolicy(vpc, b.rowKey("not-offered"), prioNotOfferedPolicy, "drop", fromPeer)
+
 	if ownsTransitSwitch(link) {
 		b.addTransitSwitch(link)
 	}
@@ -71,6 +91,7 @@ func (b *builder) addTransitSwitch(link model.PeerLink) {
 		ExternalIDs: b.ownerLabels(key),
 	}
 	b.addRow(sw)
+
 	for _, side := range []model.PeerLink{link, link.Reverse()} {
 		b.addPortToSwitch(sw.UUID, key+"/"+side.Local.VPC, &nbdb.LogicalSwitchPort{
 			Name:      PeeringSwitchPortName(side.Local.VPC, side.Remote.VPC),

@@ -20,8 +20,10 @@ import (
 func portAddresses(spec *model.AttachmentSpec) []string {
 	addresses := []string{formatPortAddresses(spec.MAC, spec.Addresses)}
 	hasOtherMAC := func(a model.AllowedAddress) bool { return a.MAC != "" && a.MAC != spec.MAC }
+	mayUseOtherMACs := !spec.HasPortSecurity() || slices.ContainsFunc(spec.AllowedAddresses, hasOtherMAC)
+
 	// For a disabled port, ovn-northd would refer to a multicast group that it does not create.
-	if spec.IsEnabled() && (!spec.HasPortSecurity() || slices.ContainsFunc(spec.AllowedAddresses, hasOtherMAC)) {
+	if spec.IsEnabled() && mayUseOtherMACs {
 		addresses = append(addresses, "unknown")
 	}
 	return addresses
@@ -41,6 +43,8 @@ func portSecurity(spec *model.AttachmentSpec, virtual []netip.Addr, routerMAC mo
 	if slices.ContainsFunc(own, netip.Addr.Is6) {
 		own = append(own, LinkLocal(spec.MAC))
 	}
+
+	// An element has the form "MAC ADDRESS...", such as "02:00:00:00:00:0a 10.0.1.11 172.16.0.0/16".
 	elements := map[model.MAC]string{spec.MAC: formatPortAddresses(spec.MAC, own)}
 	var linkLocal netipx.IPSetBuilder
 	for _, a := range spec.AllowedAddresses {
@@ -53,6 +57,7 @@ func portSecurity(spec *model.AttachmentSpec, virtual []netip.Addr, routerMAC mo
 			elements[a.MAC] = cmp.Or(elements[a.MAC], formatPortAddresses(a.MAC, own)) + " " + formatPrefix(a.Prefix)
 		}
 	}
+
 	linkLocal.Remove(LinkLocal(routerMAC))
 	set, err := linkLocal.IPSet()
 	if err != nil {
@@ -61,6 +66,7 @@ func portSecurity(spec *model.AttachmentSpec, virtual []netip.Addr, routerMAC mo
 	for _, p := range set.Prefixes() {
 		elements[spec.MAC] += " " + formatPrefix(p)
 	}
+
 	return slices.Sorted(maps.Values(elements)), nil
 }
 

@@ -9,6 +9,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// This file has the lists that a new kind must join: the function that translates it, the port that shows
+// its status, and the columns that it writes.
+
 // addResource adds the rows of the builder's resource.
 func (b *builder) addResource() {
 	switch spec := b.resource.Spec.(type) {
@@ -88,6 +91,8 @@ func RequestedChassis(v model.View, r *model.Resource) (chassis []string) {
 // are never written, but are included because any value would change forwarding or isolation. All
 // others are left to the administrator; see docs/reference/ovn-rows.md. The result must not be
 // modified.
+//
+// The result maps a table and a column to the managed keys of that column. nil stands for the whole column.
 func Managed() nbdb.Managed { return managed() }
 
 // Tables returns the sorted names of the tables in which resources own rows. It omits Copp, which

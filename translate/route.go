@@ -8,12 +8,24 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// A Route becomes static routes on the VPC's router. If the attachments have the addresses 10.0.9.11 and 10.0.9.12:
+//
+//	kind: Route
+//	metadata: {name: office, vpc: shop}
+//	spec: {destination: 172.16.0.0/16, nextHops: [{attachment: a}, {attachment: b}]}
+//
+//	Logical_Router_Static_Route  172.16.0.0/16 via 10.0.9.11
+//	Logical_Router_Static_Route  172.16.0.0/16 via 10.0.9.12
+//
+// A Route that lists tiers becomes router policies instead; see tier_route.go.
+
 // addRoute adds one row per next hop. OVN combines rows with the same prefix into an ECMP group.
 func (b *builder) addRoute(spec *model.RouteSpec) {
 	if spec.IsTierRoute() {
 		b.addTierRoute(spec)
 		return
 	}
+
 	router := RouterUUID(b.owner, b.resource.Scope())
 	key := "route/" + b.resource.Metadata.VPC + "/" + b.resource.Metadata.Name
 	if spec.Blackhole {

@@ -50,10 +50,17 @@ func FindDeletedMemberTiers(t txn.Transaction) map[string]model.ID {
 			deleted[row.Key] = true
 		}
 	}
+
 	tiers := map[string]model.ID{}
 	for key := range deleted {
-		if found := tierMembersKey.FindStringSubmatch(key); found != nil && !deleted[memberPorts(found[1]).key] {
-			tiers[TierKey(found[1], found[2])] = model.VPCID(found[1])
+		found := tierMembersKey.FindStringSubmatch(key)
+		if found == nil {
+			continue
+		}
+		vpc := found[1]
+		tier := found[2]
+		if !deleted[memberPorts(vpc).key] {
+			tiers[TierKey(vpc, tier)] = model.VPCID(vpc)
 		}
 	}
 	return tiers
@@ -94,6 +101,20 @@ func (b *builder) hasSecurityGroups() bool {
 }
 
 // addSecurityGroup adds a group's port groups, its rules, and their intersections with each ACL in use.
+//
+// Suppose that the ACL of the tier "web" allows TCP ports 80-90 from 10.0.0.0/8. These are the ingress rows
+// that a group has for that tier:
+//
+//	kind: SecurityGroup
+//	metadata: {name: front, vpc: shop}
+//	spec: {rules: [{cidrs: [10.0.2.0/24]}]}
+//
+//	Port_Group  ovnvpc.shop._sg.front.web  the members in "web"
+//	  ACL       31900  to a member, routed, from 10.0.2.0/24, TCP ports 80-90  allow-related
+//	Port_Group  ovnvpc.shop._sg.front      all members
+//	  ACL       30020  to a member, from 10.0.2.0/24                           allow-related
+//
+// No routed packet reaches the second ACL row, because addMemberDefaults drops those at 30030.
 func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
 	vpc := b.resource.Scope()
 	name := b.resource.Metadata.Name
@@ -111,6 +132,7 @@ func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
 		isChecked[acl] = true
 	}
 
+	// Inside a tier, the group's rules apply as they are.
 	ports := securityGroupPorts(vpc, name)
 	rules := spec.ResolveRules(b.view, vpc)
 	var rows []*nbdb.ACL
@@ -121,13 +143,16 @@ func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
 	applyAfterLoadBalancing(rows...)
 	b.addPortGroupACLs(rows, b.addPortGroup(ports))
 
+	// A routed packet needs the consent of the ACL too. Tiers with the same ACL share these rows.
 	byACL := model.StatefulTiers(b.view, vpc)
 	for _, acl := range slices.Sorted(maps.Keys(byACL)) {
 		var holders []string
 		for _, tier := range byACL[acl] {
 			holders = append(holders, b.addPortGroup(ports.inTier(tier.Metadata.Name)))
 		}
-		for _, aclRule := range model.ACLOf(b.view, byACL[acl][0]).ResolveRules(b.view, vpc) {
+
+		aclRules := model.ACLOf(b.view, byACL[acl][0]).ResolveRules(b.view, vpc)
+		for _, aclRule := range aclRules {
 			if aclRule.Action == model.Allow {
 				b.addPortGroupACLs(b.buildIntersections(acl, aclRule, rules), holders...)
 			}
@@ -173,6 +198,7 @@ func (b *builder) addMemberDefaults() {
 				match.And(members, matchRouted(direction), match.Is(match.IP)), actionDrop),
 			b.newACLRow(key, direction, prioMemberDefault, match.And(members, match.Is(match.IP)), actionDrop))
 	}
+
 	applyAfterLoadBalancing(rows...)
 	b.addPortGroupACLs(rows, b.addPortGroup(ports))
 }
@@ -197,10 +223,12 @@ func (b *builder) addMemberships(spec *model.AttachmentSpec, port string) {
 	if len(spec.SecurityGroups) == 0 {
 		return
 	}
+
 	groups := []portGroup{memberPorts(b.resource.Scope())}
 	for _, name := range spec.SecurityGroups {
 		groups = append(groups, securityGroupPorts(b.resource.Scope(), name))
 	}
+
 	for _, g := range groups {
 		b.addEdge(nbdb.PortGroupTable, b.portGroupUUID(g), "ports", port)
 		b.addEdge(nbdb.PortGroupTable, b.portGroupUUID(g.inTier(spec.Tier)), "ports", port)

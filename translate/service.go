@@ -13,6 +13,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// A LoadBalancer and a PortForward are both read as a model.Service, and become one Load_Balancer row for each
+// protocol. If the attachment "a" has the address 10.0.1.11:
+//
+//	kind: LoadBalancer
+//	metadata: {name: www, vpc: shop}
+//	spec: {scheme: public, gateway: internet, address: 203.0.113.50, listeners: [{port: 80}], backends: [a]}
+//
+//	Load_Balancer  loadbalancer/shop/www/tcp  vips: 203.0.113.50:80 -> 10.0.1.11:80
+//	ACL            to-lport  31960  flags.loopback == 1 && ip4.src == 203.0.113.50  allow-related
+//	ACL            two rows that let 203.0.113.50 pass the gateway; see guard.go
+//
+// The first ACL row is for "hairpin" traffic: a backend calls the service, and is balanced to itself.
+
 // DummyAddress is the source that a backend sees when it reaches itself through the SNAT address
 // (RFC 7600). Using the VIP there would capture its replies to neighbors behind SNAT.
 const DummyAddress = "192.0.0.8"
@@ -28,6 +41,9 @@ func (b *builder) addService() {
 	vpc := b.resource.Scope()
 	hairpinSource := s.Address
 	var routers, switches []string
+
+	// A public service is on the router of its gateway. An internal one, which has a tier instead,
+	// is on the routers of all private gateways.
 	for _, gateway := range model.List(b.view, vpc, model.KindGateway) {
 		spec := gateway.Spec.(*model.GatewaySpec)
 		if gateway.Metadata.Name == s.Gateway {
@@ -36,11 +52,14 @@ func (b *builder) addService() {
 		} else if s.Tier == "" || spec.Type == model.GatewayPublic {
 			continue
 		}
+
 		routers = append(routers, GatewayRouterUUID(b.owner, gateway))
 		if s.Address == spec.Address(model.IPv4) {
 			hairpinSource = netip.MustParseAddr(DummyAddress)
 		}
 	}
+
+	// Load balancing needs connection tracking, so only the switches of stateful tiers get the service.
 	for _, tier := range model.List(b.view, vpc, model.KindTier) {
 		acl := b.tierACL(tier)
 		if acl == nil {
@@ -51,6 +70,7 @@ func (b *builder) addService() {
 			switches = append(switches, SwitchUUID(b.owner, vpc, tier.Metadata.Name))
 		}
 	}
+
 	if drained := s.DrainedBackends(); len(drained) > 0 {
 		// No switch or router has these rows. They keep the health checks running, so that
 		// a backend does not lose its status, and return as healthy without a probe.
@@ -64,8 +84,10 @@ func (b *builder) addService() {
 			b.addEdge(nbdb.LogicalSwitchTable, sw, "load_balancer", uuid)
 		}
 	}
+
 	hairpin := match.And(matchNumber(match.Loopback, 1), matchSource(iputil.HostPrefix(hairpinSource)))
 	b.addSwitchACL(b.newACLRow(b.rowKey("hairpin"), toLport, prioHairpin, hairpin, actionTracked), switches...)
+
 	if b.hasSecurityGroups() {
 		b.addMemberEarlyDrop(s)
 		if s.HealthCheck != nil {
@@ -91,6 +113,7 @@ func (b *builder) addLoadBalancers(s *model.Service, pool backendPool, hairpinSo
 			rows[listener.Protocol] = row
 			uuids = append(uuids, row.UUID)
 		}
+
 		var targets []string
 		for _, backend := range pool.backends {
 			targets = append(targets, formatEndpoint(backend.Address, listener.TargetPort))
@@ -111,6 +134,7 @@ func (b *builder) newLoadBalancer(s *model.Service, pool backendPool, protocol m
 		// hairpin_snat_ip for a missing one; see below.
 		key += "6"
 	}
+
 	row := &nbdb.LoadBalancer{
 		UUID:           b.rowUUID(nbdb.LoadBalancerTable, key),
 		Name:           key,
@@ -120,6 +144,7 @@ func (b *builder) newLoadBalancer(s *model.Service, pool backendPool, protocol m
 		Options:        map[string]string{"reject": "true"}, // if no backend is healthy
 		ExternalIDs:    b.ownerLabels(key),
 	}
+
 	// The option is set even to its default, the VIP. Once a row loses it, the row's next
 	// change makes ovn-northd 26.03 abort with a double free.
 	row.Options["hairpin_snat_ip"] = hairpinSource.String()
@@ -129,6 +154,8 @@ func (b *builder) newLoadBalancer(s *model.Service, pool backendPool, protocol m
 	if s.EndsConnections(protocol) {
 		row.Options[optionCTFlush] = "true"
 	}
+
+	// A health check needs the port of each backend, and the source address for its probes.
 	for _, backend := range pool.backends {
 		if source := s.HealthCheck.Source(backend.Attachment.Tier); source.IsValid() {
 			row.IPPortMappings[formatHost(backend.Address)] = backend.Attachment.InterfaceID + ":" + formatHost(source)

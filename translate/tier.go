@@ -11,6 +11,22 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// A Tier becomes a switch that is connected to the VPC's router:
+//
+//	kind: Tier
+//	metadata: {name: web, vpc: shop}
+//	spec: {cidrs: [10.0.1.0/24]}
+//
+//	Logical_Switch         shop/web
+//	Logical_Switch_Port    shop/web/rtr  type=router, router-port=shop/web/gw
+//	Logical_Router_Port    shop/web/gw   10.0.1.1/24, mac=0e:58:0a:00:01:01
+//	DHCP_Options           10.0.1.0/24   router=10.0.1.1, mtu=1442
+//	Logical_Router_Policy  two rows that keep packets from 10.0.1.1 out of other tiers
+//	ACL                    built-in rows, for example to allow traffic inside the tier
+//
+// The switch also refers to the rows of the tier's ACL (acl.go). In this file, "gateway" means the guests' default
+// gateway, here 10.0.1.1, unless the code names the Gateway resource.
+
 // addTier adds a tier's switch, connects it to the VPC's router, and applies the tier's ACL.
 func (b *builder) addTier(spec *model.TierSpec) {
 	m := b.resource.Metadata
@@ -19,6 +35,7 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	if acl == nil {
 		return
 	}
+
 	sw := &nbdb.LogicalSwitch{
 		UUID:        SwitchUUID(b.owner, m.VPC, m.Name),
 		Name:        SwitchName(m.VPC, m.Name),
@@ -27,21 +44,25 @@ func (b *builder) addTier(spec *model.TierSpec) {
 		ExternalIDs: b.ownerLabels(TierKey(m.VPC, m.Name)),
 	}
 	b.addRow(sw)
+
 	spec = spec.WithDNSDefaults(b.view, m.VPC)
 	if vpc.DNS.Enabled {
 		b.addResolverAccess(spec)
 	}
+
 	b.addRouterPort(spec, vpc)
 	b.addGatewayPolicies(spec)
 	if b.tracksInTier(acl) || b.hasSecurityGroups() || model.HasPeerings(b.view, m.VPC) {
 		b.addSourcePolicies(spec)
 	}
+
 	if !acl.Stateless && b.hasSecurityGroups() {
 		b.addTierMembers(spec.ACL, acl)
 	}
 	if model.ReservesMemberMACs(b.view, b.resource) {
 		b.addReleasedPortDrop(sw.UUID)
 	}
+
 	b.addSwitchRouterPort(sw.UUID, spec)
 	for _, r := range b.buildSystemACLs(spec, acl) {
 		b.addSwitchACL(r, sw.UUID)
@@ -49,6 +70,7 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	for _, uuid := range b.aclRowUUIDs(spec.ACL, acl) {
 		b.addEdge(nbdb.LogicalSwitchTable, sw.UUID, "acls", uuid)
 	}
+
 	if spec.DHCP.IsEnabled() {
 		b.addDHCPRows(spec, vpc)
 	}
@@ -57,9 +79,18 @@ func (b *builder) addTier(spec *model.TierSpec) {
 // tierACL returns a tier's ACL. It fails the builder and returns nil if the ACL cannot be translated.
 func (b *builder) tierACL(tier *model.Resource) *model.ACLSpec {
 	name := tier.Spec.(*model.TierSpec).ACL
-	if !b.requireRefs(tier) || !model.IsBuiltinACL(name) && !b.requireRefs(b.getResource(model.KindACL, name)) {
+	if !b.requireRefs(tier) {
 		return nil
 	}
+
+	// A built-in ACL is not a resource, so it has no references to check.
+	if !model.IsBuiltinACL(name) {
+		acl := b.getResource(model.KindACL, name)
+		if !b.requireRefs(acl) {
+			return nil
+		}
+	}
+
 	return model.ACLOf(b.view, tier)
 }
 
@@ -72,6 +103,7 @@ func (b *builder) addRouterPort(spec *model.TierSpec, vpc *model.VPCSpec) {
 	if sendsAdvertisements(spec) {
 		port.Ipv6RaConfigs = buildRAConfigs(spec.DHCP, vpc.MTU)
 	}
+
 	b.addPortToRouter(RouterUUID(b.owner, m.VPC), tierGatewayKey(m.VPC, m.Name), port)
 	b.limitReroutedPackets(port)
 }
@@ -111,14 +143,18 @@ func (b *builder) addSwitchRouterPort(switchUUID string, spec *model.TierSpec) {
 		Addresses: []string{"router"},
 		Options:   map[string]string{"router-port": RouterPortName(m.VPC, m.Name)},
 	}
+
 	// Resolving a VIP to the router makes traffic to it count as routed, even inside the tier.
 	if vips := b.listInternalVIPs(); len(vips) > 0 {
 		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.GatewayAddresses), vips))
 	}
-	// Many guests consider all of 169.254.0.0/16 to be on their link (RFC 3927, 2.6.2).
+
+	// Many guests consider all of 169.254.0.0/16 to be on their link (RFC 3927, 2.6.2). They ask for the
+	// resolver's MAC with ARP, and must get that of the router.
 	if b.vpcSpec().DNS.Enabled {
 		port.Addresses = append(port.Addresses, formatPortAddresses(RouterMAC(m.VPC, spec.GatewayAddresses), []netip.Addr{model.ResolverIPv4()}))
 	}
+
 	b.addPortToSwitch(switchUUID, tierRouterPortKey(m.VPC, m.Name), port)
 	if b.vpcSpec().LogConnections {
 		port.ExternalIDs[KeyLogConnections] = "true"
@@ -143,6 +179,8 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 		b.newSystemACL(fromLport, prioMulticast, match.Or(match.Is(match.IP4Mcast), match.Is(match.IP6Mcast)), actionUntracked),
 		b.newSystemACL(fromLport, prioMulticastFrame, match.And(match.Is(match.EthMcast), match.Is(match.IP)), actionDrop),
 	}
+
+	// Some traffic with the router and the resolver is allowed whatever the tier's ACL says.
 	var gateway []*nbdb.ACL
 	allow := ovnAction(model.Allow, acl.Stateless)
 	// Unlike matchRouted, this excludes unused MACs. The switch floods those to the ports without port
@@ -160,6 +198,8 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 			gateway = append(gateway, b.newSystemACL(toLport, prioResolver, match.And(matchRouted(toLport), matchDNSAnswers()), allow))
 		}
 	}
+
+	// So is the traffic inside the tier.
 	if b.tracksInTier(acl) {
 		applyAfterLoadBalancing(gateway...)
 		rows = append(rows, b.buildTrackedInTierACLs(spec)...)
@@ -168,6 +208,7 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 			b.newSystemACL(fromLport, prioInTier, matchInTier(fromLport), actionUntracked),
 			b.newSystemACL(toLport, prioInTier, matchInTier(toLport), actionUntracked))
 	}
+
 	if spec.DHCP.HasGuard() {
 		rows = append(rows, b.buildDHCPGuard()...)
 	}
@@ -193,11 +234,12 @@ func matchGatewayRequests(vpc string, spec *model.TierSpec, stateless bool) []ma
 			match.And(match.Addrs(match.IP4Dst, v4...), match.Is(match.ICMP4), matchNumber(match.ICMP4Type, 8)),
 			match.And(match.Addrs(match.IP4Dst, v4...), match.Is(match.UDP), matchNumber(match.UDPSrc, 68), matchNumber(match.UDPDst, 67)))
 	}
+
 	if len(v6) > 0 {
 		v6 = append(v6, netip.PrefixFrom(LinkLocal(RouterMAC(vpc, spec.GatewayAddresses)), 128))
-		types := []match.Range{{Lo: 128, Hi: 128}}
+		types := []match.Range{{Lo: 128, Hi: 128}} // echo request
 		if stateless {
-			types = append(types, match.Range{Lo: 135, Hi: 136})
+			types = append(types, match.Range{Lo: 135, Hi: 136}) // neighbor solicitation and advertisement
 		}
 		out = append(out, match.And(match.Addrs(match.IP6Dst, v6...), match.Is(match.ICMP6), match.Num(match.ICMP6Type, types...)))
 	}
@@ -217,14 +259,18 @@ func (b *builder) matchRouterReplies(spec *model.TierSpec, stateless bool) []mat
 			gateways = append(gateways, t.Spec.(*model.TierSpec).GatewayAddresses...)
 		}
 	}
+
 	v4, v6 := hostPrefixesByFamily(gateways)
 	var out []match.Expr
 	if len(v4) > 0 {
+		// Echo reply, destination unreachable, and time exceeded.
 		out = append(out, match.And(match.Addrs(match.IP4Src, v4...), match.Is(match.ICMP4),
 			match.Num(match.ICMP4Type, match.Range{Lo: 0, Hi: 0}, match.Range{Lo: 3, Hi: 3}, match.Range{Lo: 11, Hi: 11})))
 	}
 	if hasIPv6(spec.CIDRs) {
 		v6 = append(v6, netip.PrefixFrom(LinkLocal(RouterMAC(vpc, spec.GatewayAddresses)), 128))
+
+		// Errors (1-3), echo reply (129), and router and neighbor discovery (134-136).
 		out = append(out, match.And(match.Addrs(match.IP6Src, v6...), match.Is(match.ICMP6),
 			match.Num(match.ICMP6Type, match.Range{Lo: 1, Hi: 3}, match.Range{Lo: 129, Hi: 129}, match.Range{Lo: 134, Hi: 136})))
 	}
@@ -245,6 +291,7 @@ func (b *builder) addGatewayPolicies(spec *model.TierSpec) {
 	port := RouterPortName(m.VPC, m.Name)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "same-tier"), prioSameTierPolicy, "allow",
 		match.And(match.Port(match.Inport, port), match.Port(match.Outport, port)))
+
 	v4, v6 := hostPrefixesByFamily(spec.GatewayAddresses)
 	b.addPolicy(m.VPC, tierPolicyKey(m.VPC, m.Name, "gateway-source"), prioGatewaySourcePolicy, "drop",
 		match.And(matchRouted(toLport), match.Or(match.Addrs(match.IP4Src, v4...), match.Addrs(match.IP6Src, v6...))))

@@ -10,6 +10,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// A tier route is a Route that lists tiers. It sends their traffic with the public gateway through a next hop,
+// such as a firewall, or drops it. If the virtual IP "fw" has the address 10.0.9.100:
+//
+//	kind: Route
+//	metadata: {name: inspect, vpc: shop}
+//	spec: {destination: 0.0.0.0/0, tiers: [app], nextHops: [{virtualIP: fw}]}
+//
+//	Logical_Router_Policy  31602  between app and the gateway, with a forged source  drop
+//	Logical_Router_Policy  31601  from app's addresses to the gateway                reroute to 10.0.9.100
+//	Logical_Router_Policy  31601  from the gateway to app                            reroute to 10.0.9.100
+//	Logical_Router_Policy  31600  all other IPv4 packets between the two             drop
+
 // addTierRoute adds the router policies that take the packets between some tiers and the public gateway.
 // Policies run after routing and destination NAT, so they see both ports. Static routes cannot do
 // this: the connected route of the external subnet would win over them.
@@ -23,6 +35,8 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 		return
 	}
 	gatewayPort := GatewayPortName(vpc, gateway.Metadata.Name)
+
+	// The destination is 0.0.0.0/0 or ::/0, so it only selects an IP family.
 	inFamily := match.Is(match.IP4)
 	if spec.Destination.Addr().Is6() {
 		inFamily = match.Is(match.IP6)
@@ -30,6 +44,7 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 	keepInFamily := func(prefixes []netip.Prefix) []netip.Prefix {
 		return slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool { return !spec.Destination.Overlaps(p) })
 	}
+
 	table := model.RoutingTableOf(b.view, vpc)
 	for _, tier := range spec.Tiers {
 		tierPort := RouterPortName(vpc, tier)
@@ -41,6 +56,7 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 		if spec.Blackhole || len(gateways) == 0 {
 			continue
 		}
+
 		// A reroute hides the policies that validate sources, so the route must do that itself:
 		//   - The next hop's tier may admit ICMP from any gateway, which a guest could forge or provoke.
 		//   - A guest's call to a floating IP returns from the gateway. Without SNAT it keeps a forged source.
@@ -49,6 +65,7 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 			match.And(outbound, matchSource(gateways...)),
 			match.And(inbound, matchSource(keepInFamily(b.vpcSpec().CIDRs)...)))
 		b.addPolicy(vpc, b.rowKey(tier+"/forged-source"), prioTierRouteForgedPolicy, "drop", forged)
+
 		sources := keepInFamily(table.AddressesBehind(tier).Prefixes())
 		b.addReroute(spec, tier+"/outbound", match.And(outbound, matchSource(sources...)))
 		b.addReroute(spec, tier+"/inbound", match.And(inFamily, inbound))

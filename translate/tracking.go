@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// A stateful tier normally tracks only the connections that pass the router. Once its VPC has a service or a
+// security group, it must track those inside the tier too. This file has the rows that addTier adds for that,
+// and the limit on the number of connections.
+
 // OptionConnectionLimit limits the entries in each connection tracking zone of a datapath (ovn-nb(5)).
 // On each chassis, a switch has a zone for each port, and a router has one for SNAT and one for DNAT.
 const OptionConnectionLimit = "ct-zone-limit"
@@ -53,10 +57,13 @@ func (b *builder) buildTrackedInTierACLs(spec *model.TierSpec) (rows []*nbdb.ACL
 			m := match.And(matchInTier(direction), match.Addrs(field, outside...))
 			rows = append(rows, b.newSystemACL(direction, prioOutsideAddress-i, m, actionUntracked))
 		}
+
 		tracked := b.newSystemACL(direction, prioTrackedInTier, match.Is(match.IP), actionTracked)
 		applyAfterLoadBalancing(tracked)
 		rows = append(rows, tracked)
 	}
+
+	// A packet to a VIP must go to the router's MAC. Any other is not tracked, and therefore not balanced.
 	if v4, v6 := hostPrefixesByFamily(b.listInternalVIPs()); len(v4)+len(v6) > 0 {
 		m := match.And(matchInTier(fromLport), matchDestination(append(v4, v6...)...))
 		rows = append(rows, b.newSystemACL(fromLport, prioSwitchedVIP, m, actionUntracked))

@@ -1,13 +1,3 @@
-// Package translate converts resources to rows of OVN's northbound database. It has one file per
-// resource kind and performs no I/O.
-//
-// A VPC becomes a logical router, a tier a logical switch, an attachment a switch port, an ACL a
-// port group with ACL rows, and a route one or more static routes. See docs/reference/ovn-rows.md
-// for details.
-//
-// Every row has a key that states its purpose, such as "tier/shop/web". The row's UUID is derived
-// from the key (see [RowUUID]), so the output is deterministic and rows can refer to each other
-// without a database lookup.
 package translate
 
 import (
@@ -50,7 +40,8 @@ func (t *Translator) Fragment(r *model.Resource) (nbdb.Fragment, error) {
 	return b.fragment, nil
 }
 
-// builder collects the fragment of one resource.
+// builder collects the fragment of one resource. Its add methods extend the fragment, and its build methods
+// only return rows or values. A method that fails sets err, and Fragment then discards the rows.
 type builder struct {
 	*Translator
 	resource *model.Resource

@@ -8,6 +8,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// A VirtualIP is an address that guests pass between them, for example with VRRP:
+//
+//	kind: VirtualIP
+//	metadata: {name: vpn, vpc: shop}
+//	spec: {tier: web, addresses: [10.0.1.200], attachments: [a]}
+//
+//	Logical_Switch_Port  shop/vip.vpn/10.0.1.200  type=virtual, virtual-ip=10.0.1.200, virtual-parents=shop/a
+//
+// addAttachment adds the address to the port security of each parent.
+
 // VirtualPortName returns the name of the Logical_Switch_Port for one address of a VirtualIP.
 func VirtualPortName(vip model.ID, addr netip.Addr) string {
 	return vip.VPC + "/vip." + vip.Name + "/" + addr.String()
@@ -18,8 +28,10 @@ func VirtualPortName(vip model.ID, addr netip.Addr) string {
 func (b *builder) addVirtualIP(spec *model.VirtualIPSpec) {
 	var parents []string
 	for _, name := range spec.Attachments {
-		parents = append(parents, b.getResource(model.KindAttachment, name).Spec.(*model.AttachmentSpec).InterfaceID)
+		attachment := b.getResource(model.KindAttachment, name).Spec.(*model.AttachmentSpec)
+		parents = append(parents, attachment.InterfaceID)
 	}
+
 	for _, addr := range spec.Addresses {
 		port := &nbdb.LogicalSwitchPort{
 			Name:      VirtualPortName(b.resource.ID(), addr),

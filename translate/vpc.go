@@ -9,6 +9,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// A VPC becomes a router, and the two built-in ACLs that its tiers can use:
+//
+//	kind: VPC
+//	metadata: {name: shop}
+//	spec: {cidrs: [10.0.0.0/16]}
+//
+//	Logical_Router  shop
+//	Port_Group      ovnvpc.shop.default_allow  with an ACL row for each direction; see acl.go
+//	Port_Group      ovnvpc.shop.default_deny   likewise
+//
+// Tiers, gateways and peerings add their own ports to the router. The VPC also owns the rows that its resources
+// share, such as the meters for logging.
+
 // learnedMACSeconds is the lifetime of a MAC that a router or a switch has learned.
 // Before OVN 23.09, a switch ignores the option.
 const learnedMACSeconds = "300"
@@ -21,6 +34,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	name := b.resource.Metadata.Name
 	router := &nbdb.LogicalRouter{UUID: RouterUUID(b.owner, name), Name: RouterName(name), ExternalIDs: b.ownerLabels(VPCKey(name))}
 	router.Options = map[string]string{optionMACBindingAge: learnedMACSeconds}
+
 	if model.HasGateways(b.view, name) {
 		router.Options = gatewayRouterOptions()
 		if gateway := model.PublicGateway(b.view, name); gateway != nil {
@@ -33,12 +47,14 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	if model.DiscardsUnusedAddresses(b.view, name) {
 		b.addDiscardRoutes(spec)
 	}
+
 	if !spec.IsDistributed() {
 		router.Options["chassis"] = spec.Chassis
 	}
 	router.Options = withConnectionLimit(router.Options, spec)
 	router.Copp = b.controlPlaneProtection(spec)
 	b.addRow(router)
+
 	if router.Copp != nil {
 		b.addControlPlaneProtection()
 	}
@@ -48,6 +64,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	if hasIPv6(spec.CIDRs) {
 		b.addLinkLocalPolicy(name)
 	}
+
 	for _, acl := range []string{model.ACLDefaultAllow, model.ACLDefaultDeny} {
 		b.addACL(acl, model.BuiltinACL(acl))
 	}
@@ -62,7 +79,8 @@ func (b *builder) addDiscardRoutes(spec *model.VPCSpec) {
 	routes := model.List(b.view, b.resource.Scope(), model.KindRoute)
 	for _, p := range spec.CIDRs {
 		// OVN would balance between a Route and a discard route with the same prefix.
-		if !slices.ContainsFunc(routes, func(r *model.Resource) bool { return r.Spec.(*model.RouteSpec).Destination == p }) {
+		hasSamePrefix := func(r *model.Resource) bool { return r.Spec.(*model.RouteSpec).Destination == p }
+		if !slices.ContainsFunc(routes, hasSamePrefix) {
 			b.addDiscardRoute(p)
 		}
 	}

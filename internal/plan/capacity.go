@@ -66,7 +66,7 @@ func Capacity(ctx context.Context, s store.Store) (used, limit int, err error) {
 // checkDatapaths checks the whole plan against the datapath limit. It adds no guard.
 func (p *planner) checkDatapaths(ctx context.Context) error {
 	added := 0
-	var cause model.ID
+	var cause model.ID // the first resource that adds a datapath; it gets the diagnostic
 	for _, vpc := range p.plan.VPCs {
 		for _, t := range vpc.Transactions {
 			added += CountDatapaths(t, txn.Insert) - CountDatapaths(t, txn.Delete)
@@ -81,9 +81,12 @@ func (p *planner) checkDatapaths(ctx context.Context) error {
 	if added <= 0 || cause == (model.ID{}) {
 		return nil
 	}
+
+	// A peer can gain a transit switch. Report that on the user's own resource.
 	if sp := p.scopes[cause.Scope()]; sp != nil && !sp.isRequested() {
 		cause = sp.cause.ID()
 	}
+
 	used, limit, err := Capacity(ctx, p.snap.Store())
 	if err != nil {
 		return err
@@ -101,13 +104,14 @@ func countFragmentDatapaths(f nbdb.Fragment) (count int) {
 	return count
 }
 
-// checkPorts checks the switches that gain ports. The referrers of a switch's
-// resource approximate its ports, so the set is read and guarded only near the limit.
+// checkPorts checks the switches that gain ports against OVN's limit. Only near the limit does it guard
+// the number of ports, because that makes all attaches to the switch conflict with each other.
 func (k *rowChecker) checkPorts(ctx context.Context) error {
 	limit := genevePorts
 	if datapathLimit(k.sp.planner.plan.Global) <= vxlanDatapaths {
 		limit = vxlanPorts
 	}
+
 	added := map[string]int{} // by the UUID of the switch
 	count := func(edges []nbdb.Edge, delta int) {
 		for _, e := range edges {
@@ -120,6 +124,7 @@ func (k *rowChecker) checkPorts(ctx context.Context) error {
 		count(c.want.Edges, +1)
 		count(c.have.Edges, -1)
 	}
+
 	for _, uuid := range slices.Sorted(maps.Keys(added)) {
 		if added[uuid] <= 0 {
 			continue
@@ -146,9 +151,12 @@ func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (ow
 	if !labeled {
 		owner = model.VPCID(k.sp.scope)
 	}
+
+	// The set of ports can be large. The number of resources that refer to the switch's resource is a cheap estimate.
 	if !k.sp.request.Checks.Tables && !IsNearLimit(k.sp.planner.plan.Desired.Count(owner, model.IndexAll), limit) {
 		return owner, 0, nil
 	}
+
 	results, err := k.sp.planner.selectRows(ctx, []nbdb.Query{{Table: nbdb.LogicalSwitchTable, UUID: uuid, Columns: []string{"ports"}}})
 	if err != nil {
 		return owner, 0, err
@@ -162,6 +170,7 @@ func (k *rowChecker) countPorts(ctx context.Context, uuid string, limit int) (ow
 // IsNearLimit reports whether at least 80% of a limit is in use.
 func IsNearLimit(count, limit int) bool { return count*10 >= limit*8 }
 
+// checkLimit reports an error on a resource if the plan exceeds a limit, and a warning if it comes near.
 func (p *planner) checkLimit(id model.ID, what string, used, added, limit int) {
 	r := cmp.Or(p.plan.Desired.Get(id), model.Placeholder(id))
 	encapsulation := "Geneve"
@@ -170,6 +179,7 @@ func (p *planner) checkLimit(id model.ID, what string, used, added, limit int) {
 	}
 	problem := fmt.Sprintf("%d %s: there are %d and the plan adds %d; OVN supports at most %d with %s",
 		used+added, what, used, added, limit, encapsulation)
+
 	if used+added > limit {
 		p.report(r.FieldError("", problem, "use fewer, or move all hypervisors from VXLAN to Geneve").WithCode(diag.CodeLimit))
 	} else if IsNearLimit(used+added, limit) {

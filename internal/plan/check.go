@@ -18,6 +18,10 @@ import (
 )
 
 // rowChecker checks a scope's row changes against rows that the scope does not own.
+//
+// Validation sees only specs, but other tools write to the same database. For example, deleting a tier
+// would destroy a port that an administrator has added to its switch. More checks are in names.go,
+// membership.go and capacity.go.
 type rowChecker struct {
 	sp         *scopePlanner
 	diff       txn.Transaction
@@ -25,6 +29,7 @@ type rowChecker struct {
 	explained  map[nbdb.Edge]bool // the existing edges of the affected resources
 }
 
+// checkRows runs all checks of rowChecker on t, the scope's row changes. It reports most problems as diagnostics.
 func (sp *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error {
 	k := &rowChecker{
 		sp:        sp,
@@ -33,6 +38,7 @@ func (sp *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error 
 		want:      map[string]*change{},
 		explained: map[nbdb.Edge]bool{},
 	}
+
 	for _, c := range sp.affected {
 		for _, e := range c.have.Edges {
 			k.explained[e] = true
@@ -53,6 +59,7 @@ func (sp *scopePlanner) checkRows(ctx context.Context, t txn.Transaction) error 
 			sp.planner.unlinked[nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column, Target: target}] = true
 		}
 	}
+
 	if err := k.checkEdges(); err != nil {
 		return err
 	}
@@ -96,6 +103,7 @@ func (k *rowChecker) checkEdges() error {
 		if c.action == actionNone {
 			continue
 		}
+
 		for i, e := range slices.Concat(c.want.Edges, c.have.Edges) {
 			isWanted := i < len(c.want.Edges)
 			for _, end := range []edgeEnd{{e.Table, e.From}, {e.TargetTable(), e.Target}} {
@@ -104,6 +112,7 @@ func (k *rowChecker) checkEdges() error {
 				if !isRow || isPlanned || seen[end.uuid] {
 					continue
 				}
+
 				if row := k.sp.rows.Get(end.table, end.uuid); row != nil {
 					seen[end.uuid] = true
 					k.checkOwner(c, row)
@@ -139,6 +148,7 @@ func (k *rowChecker) checkPools(ctx context.Context) error {
 
 // checkChildren rejects deletions that would make OVSDB garbage-collect rows of others.
 func (k *rowChecker) checkChildren(ctx context.Context) error {
+	// Find the children of deleted rows that no part of the plan accounts for.
 	var edges []nbdb.Edge
 	for _, change := range k.diff.Rows {
 		if change.Op != txn.Delete {
@@ -153,6 +163,7 @@ func (k *rowChecker) checkChildren(ctx context.Context) error {
 			}
 		}
 	}
+
 	targets, err := ReadTargets(ctx, k.sp.planner.db, edges)
 	if err != nil {
 		return err
@@ -180,6 +191,7 @@ func ChildrenOf(table string, row nbdb.Row) map[string][]string {
 			children[ref.Column] = []string{}
 		}
 	}
+
 	if row != nil {
 		for _, e := range nbdb.EdgesOf(row) {
 			if children[e.Column] != nil {
@@ -209,6 +221,7 @@ func ReadTargets(ctx context.Context, db nbdb.Database, edges []nbdb.Edge) ([]Ta
 	if err != nil {
 		return nil, err
 	}
+
 	var targets []Target
 	for _, e := range edges {
 		if row := rows.Get(e.TargetTable(), e.Target); row != nil {
@@ -233,6 +246,7 @@ func ReadUnmanagedTargets(ctx context.Context, s store.Store, edges []nbdb.Edge)
 	if err != nil {
 		return nil, err
 	}
+
 	isManaged := func(e nbdb.Edge) bool { return nbdb.HasModel(e.TargetTable()) && !unmanaged[e.Target] }
 	return ReadTargets(ctx, s.DB, slices.DeleteFunc(slices.Clone(edges), isManaged))
 }
@@ -242,6 +256,7 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 	if !k.sp.request.Checks.Referrers {
 		return nil
 	}
+
 	deletedRows := map[string]bool{}
 	deletedByTable := map[string][]string{}
 	for _, change := range k.diff.Rows {
@@ -250,6 +265,7 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 			deletedByTable[change.Table] = append(deletedByTable[change.Table], change.UUID)
 		}
 	}
+
 	type reference struct{ from, target string }
 	removed := map[reference]bool{}
 	for _, change := range k.diff.Edges {
@@ -257,6 +273,7 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 			removed[reference{change.From, target}] = true
 		}
 	}
+
 	referrers, err := k.sp.planner.readParents(ctx, deletedByTable)
 	if err != nil {
 		return err
@@ -267,6 +284,7 @@ func (k *rowChecker) checkReferrers(ctx context.Context) error {
 			if !remains || !deletedRows[e.Target] {
 				continue
 			}
+
 			target := k.sp.rows.Get(e.TargetTable(), e.Target)
 			problem := fmt.Sprintf("%s cannot be deleted while %s refers to it", Describe(target), Describe(row))
 			k.sp.report(k.have[e.Target].subject().FieldError("", problem, "remove that reference; see ovn-vpc drift").WithCode(diag.CodeInUse))
@@ -288,6 +306,7 @@ func (p *planner) readParents(ctx context.Context, childrenByTable map[string][]
 		if len(children) == 0 {
 			continue
 		}
+
 		parents, err := p.snap.Store().FindReferrers(ctx, table, children)
 		if err != nil {
 			return nil, err
@@ -297,6 +316,7 @@ func (p *planner) readParents(ctx context.Context, childrenByTable map[string][]
 			queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
 		}
 	}
+
 	results, err := p.selectRows(ctx, queries)
 	return slices.Concat(results...), err
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file decides what happens to each affected resource. It translates the resource before and after the request
+// (change.old and change.want), has read.go fetch its rows (change.have), and chooses an action from those three.
+
 // compareRows sets the fragments and the action of every affected resource.
 func (g *commitGroup) compareRows(ctx context.Context) error {
 	for _, sp := range g.scopes {
@@ -19,11 +22,13 @@ func (g *commitGroup) compareRows(ctx context.Context) error {
 		if !g.planner.snap.Full() && mayChangeLinks && sp.mayHaveStaleLinks() {
 			return ErrNeedFull
 		}
+
 		slices.SortFunc(sp.affected, func(a, b *change) int { return model.CompareIDs(a.id, b.id) })
 		if err := sp.classifyAll(ctx); err != nil {
 			return err
 		}
 	}
+
 	for _, sp := range g.scopes {
 		if err := sp.describeChanges(); err != nil {
 			return err
@@ -41,11 +46,13 @@ func (sp *scopePlanner) describeChanges() error {
 		if c.action == actionNone {
 			continue
 		}
+
 		if sp.hadUnreadableRecord(c) {
 			sp.planner.authorizeChange(c, model.Placeholder(c.id))
 		} else if !c.modified && sp.isRequested() {
 			sp.planner.authorizeChange(c, c.before)
 		}
+
 		described := c.toResourceChange()
 		if c.action == api.ActionUpdate {
 			described.Fields = changedFields(c.before, c.after)
@@ -64,9 +71,11 @@ func (sp *scopePlanner) hadUnreadableRecord(c *change) bool {
 	return c.action != api.ActionCreate || sp.snap.Corrupt[c.id] != nil
 }
 
-// classifyAll repeats the comparison if a partly read resource has drifted,
-// because restoring only some of its rows could leave a policy with holes. It also repeats
-// the comparison without a resource that turns out to be kept, whose edges then belong to no one.
+// classifyAll translates, reads and compares the affected resources. It starts again in two cases:
+//
+//   - Only some rows of a resource were read, and they have drifted. The next round reads all of its rows,
+//     because restoring only some rules could leave a policy with holes.
+//   - A resource turns out to be kept. The next round leaves it out, so that its edges belong to no one.
 func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 	for again := true; again; {
 		if err := sp.translateAffected(ctx); err != nil {
@@ -77,6 +86,7 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 			return err
 		}
 		sp.fillMemberMACs()
+
 		again = false
 		unreadable := sp.confirmUnreadable()
 		for _, c := range sp.affected {
@@ -104,6 +114,7 @@ func (sp *scopePlanner) translateAffected(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+
 		var oldErr, err error
 		if c.after != nil {
 			c.want, err = after.Fragment(c.after)
@@ -122,7 +133,8 @@ func (sp *scopePlanner) translateAffected(ctx context.Context) error {
 			sp.kept[c.id] = err
 			continue
 		}
-		// In these cases, only their labels show which rows exist.
+
+		// In these cases, no old translation lists all the rows to remove. Only their labels lead to them.
 		deletesLeftovers := c.after == nil && c.before == nil
 		deletesVPC := c.after == nil && c.id == model.VPCID(sp.scope)
 		hasUnknownRows := deletesLeftovers || deletesVPC || oldErr != nil || sp.snap.Corrupt[c.id] != nil
@@ -130,6 +142,7 @@ func (sp *scopePlanner) translateAffected(ctx context.Context) error {
 			return ErrNeedFull
 		}
 	}
+
 	sp.affected = slices.DeleteFunc(sp.affected, func(c *change) bool { return sp.kept[c.id] != nil })
 	return nil
 }
@@ -149,6 +162,7 @@ func (sp *scopePlanner) dropUnchanged() {
 			c.dropUnchangedRows()
 		}
 	}
+
 	remaining := sp.findWantedRows()
 	for _, c := range sp.affected {
 		if !c.repair {
@@ -163,6 +177,7 @@ func (c *change) dropUnchangedRows() {
 	for _, row := range c.want.Rows {
 		unchanged[row.ID()] = reflect.DeepEqual(old.Get(row.Table(), row.ID()), row)
 	}
+
 	drop := func(row nbdb.Row) bool { return unchanged[row.ID()] }
 	c.old.Rows = slices.DeleteFunc(c.old.Rows, drop)
 	c.want.Rows = slices.DeleteFunc(c.want.Rows, drop)
@@ -205,8 +220,10 @@ func (c *change) chooseAction() {
 	case c.before != nil && c.modified:
 		c.action = api.ActionUpdate
 	case c.before == nil || claimsDiffer || !diffFragments(c.have, c.old).Empty():
+		// Rows have outlived their record, or the claims or rows do not match the stored spec.
 		c.action = api.ActionRepair
 	default:
+		// The rows follow another resource, as a tier's do when its ACL gains a rule.
 		c.action = api.ActionDependent
 	}
 }

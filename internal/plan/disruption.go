@@ -11,14 +11,18 @@ import (
 
 // warnAboutDisruptions reports the effects of the chosen actions on running traffic. The warnings only
 // inform, so their reads add no preconditions.
+//
+// The model decides what counts as a disruption; see model.Transition.
 func (p *planner) warnAboutDisruptions(ctx context.Context) error {
 	if p.plan.Diagnostics.HasErrors() {
 		return nil // nothing will change
 	}
+
 	found, err := FindDisruptions(ctx, p.snap, p.listDisruptions)
 	if err != nil {
 		return err
 	}
+
 	if !p.request.Batched {
 		p.report(model.SummarizeDisruptions(found)...)
 		return nil
@@ -69,6 +73,7 @@ func FindDisruptions(ctx context.Context, snap *store.Snapshot,
 	if len(names) == 0 {
 		return found, nil
 	}
+
 	ports, err := snap.Ports(ctx, uuids, names)
 	if err != nil {
 		return nil, fmt.Errorf("reading the states of ports: %w", err)

@@ -25,8 +25,10 @@ func (sp *scopePlanner) assignEdges(unassigned map[nbdb.Edge]bool, owners map[st
 		sp.assignTranslatedEdges(unassigned)
 		return
 	}
+
 	hasOwnParent := findRowsWithOwnParent(unassigned, owners) // needs the translated edges too
 	sp.assignTranslatedEdges(unassigned)
+
 	rows := rowFacts{
 		owners:       owners,
 		wanted:       sp.findWantedRows(),
@@ -101,6 +103,7 @@ func (sp *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
 	if isMembership(e) {
 		return sp.findMembershipRemover(e, rows.owners)
 	}
+
 	parentOwner := rows.owners[e.From]
 	targetOwner := rows.owners[e.Target]
 	if sp.scope == model.SharedScope || sp.planner.sharedRows[e.From] {

@@ -13,6 +13,8 @@ import (
 )
 
 // changedFields returns the fields in which two versions of a resource differ, sorted by path.
+//
+// It compares their JSON forms. A path looks like "spec.mtu" or "spec.rules[number=20].action".
 func changedFields(before, after *model.Resource) (changes []api.FieldChange) {
 	compareValues("", toTree(before), toTree(after), &changes)
 	slices.SortFunc(changes, func(a, b api.FieldChange) int { return strings.Compare(a.Field, b.Field) })
@@ -26,10 +28,12 @@ func toTree(r *model.Resource) (tree any) {
 	return tree
 }
 
+// compareValues appends the differences between two JSON values at a path. It descends into objects and lists of objects.
 func compareValues(path string, old, value any, changes *[]api.FieldChange) {
 	if reflect.DeepEqual(old, value) {
 		return
 	}
+
 	oldMembers := membersOf(old)
 	members := membersOf(value)
 	isAddedOrRemoved := old == nil || value == nil
@@ -38,6 +42,7 @@ func compareValues(path string, old, value any, changes *[]api.FieldChange) {
 		*changes = append(*changes, api.FieldChange{Field: strings.TrimPrefix(path, "."), Old: old, New: value})
 		return
 	}
+
 	if members["[0]"] != nil { // omit the elements that an insertion or removal has only shifted
 		removed := subtractMembers(oldMembers, members)
 		added := subtractMembers(members, oldMembers)
@@ -46,6 +51,7 @@ func compareValues(path string, old, value any, changes *[]api.FieldChange) {
 			members = added
 		}
 	}
+
 	all := maps.Clone(members)
 	maps.Copy(all, oldMembers)
 	for suffix := range all {

@@ -13,6 +13,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// runChecks calls the two checks of this file for each scope. runGate asks the caller's Gate whether the effect
+// on traffic is acceptable, for example whether the VPC's expectations still hold. checkPending protects
+// the rollback of a provisional change, which is undone unless the user confirms it in time.
+
 // runGate checks each VPC once against all changes that affect it: in its own scope if the plan
 // modifies the VPC or its links, and otherwise with the Shared resources that it depends on.
 func (sp *scopePlanner) runGate(ctx context.Context) {
@@ -23,6 +27,7 @@ func (sp *scopePlanner) runGate(ctx context.Context) {
 	if sp.request.Gate == nil || len(changed) == 0 {
 		return
 	}
+
 	if sp.scope != model.SharedScope {
 		if shared := sp.planner.scopes[model.SharedScope]; shared != nil && shared.findDependentScopes()[sp.scope] {
 			changed = append(changed, shared.listModified()...)
@@ -30,6 +35,8 @@ func (sp *scopePlanner) runGate(ctx context.Context) {
 		sp.overridden = sp.callGate(ctx, &sp.result, changed)
 		return
 	}
+
+	// A Shared resource, such as an external network, is checked once for each VPC that depends on it.
 	for _, vpc := range slices.Sorted(maps.Keys(sp.findDependentScopes())) {
 		if ctx.Err() != nil {
 			return
@@ -81,6 +88,7 @@ func (sp *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed
 		}
 		sp.report(d)
 	}
+
 	if sp.request.Report != nil {
 		sp.request.Report(ctx, part, model.Unguarded(sp.before), model.Unguarded(sp.after), changed)
 	}
@@ -93,6 +101,24 @@ func (sp *scopePlanner) toleratesViolations() bool {
 		return true
 	}
 	return sp.request.OverrideExpectations && sp.mayOverride()
+}
+
+// mayOverride reports whether the caller may override the scope's expectations.
+func (sp *scopePlanner) mayOverride() bool {
+	if sp.isRequested() {
+		return true
+	}
+
+	// An automatic rollback has no authorizer, so it would pass the test below. But it acts for the author
+	// of the change, who may have no rights in this peer.
+	if sp.request.Operation == api.OperationExpiry {
+		return false
+	}
+
+	// In a peer, the caller needs the permission to write that VPC.
+	vpc := sp.after.Get(model.VPCID(sp.scope))
+	forbids := func(a Authorizer) bool { return a != nil && a.Authorize(vpc, vpc).HasErrors() }
+	return vpc != nil && !slices.ContainsFunc(sp.request.Authorizers, forbids)
 }
 
 // pendingError returns the *api.ConflictError for a structural change while u awaits confirmation.
@@ -109,18 +135,23 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 		return nil
 	}
 	pending := history.Pending(sp.reads, sp.scope)
+
+	// This request may be provisional itself.
 	if sp.request.ConfirmWithin > 0 {
 		if err := sp.checkProvisional(ctx); err != nil {
 			return err
 		}
 		sp.warnAboutWithdrawals()
 	}
+
+	// The rest concerns an earlier change that is still pending.
 	if pending == nil || sp.request.EndPending {
 		return nil
 	}
 	if pending.ID == sp.request.OperationID && !sp.changesStructure() {
 		return nil // a retry creates the remaining attachments of an oversized change
 	}
+
 	vpc := model.Placeholder(model.VPCID(sp.scope))
 	switch expired := pending.Expired(sp.request.Now); {
 	case sp.request.Mode != ModeCommit && expired: // only an operation that commits rolls it back
@@ -134,6 +165,7 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 	case expired:
 		return nil // its rollback has already failed
 	}
+
 	previous, err := sp.loadRollbackState(ctx)
 	if err != nil || previous == nil {
 		return err
@@ -163,10 +195,12 @@ func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 		if c.modified && losesPrevious {
 			sp.report(c.subject().FieldError("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
 		}
+
 		if c.before == nil && isProtected(c.after) {
 			sp.report(c.after.FieldError(protectionField, "would prevent the rollback, which deletes the new VPC",
 				"set it after the change is confirmed"))
 		}
+
 		for _, claim := range sp.snap.Graph.StoredClaims(c.before) {
 			if sp.releasesShared(claim) {
 				sp.report(c.subject().FieldWarning("", fmt.Sprintf("a rollback fails if another VPC takes the released %s", claim.Value),
@@ -174,16 +208,21 @@ func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 			}
 		}
 	}
+
 	return sp.checkRollbackPossible(ctx, sp.snap.Graph.Clone(), nil)
 }
 
 // checkRollbackPossible validates the written Runtime resources against the structure
 // that a rollback would restore. pending is nil if this plan is the provisional change.
+//
+// Suppose that a pending change has created the tier "db". A later attachment to "db" is rejected,
+// because the rollback would have to delete it together with the tier.
 func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *model.Graph, pending *api.Unconfirmed) error {
 	for _, c := range sp.affected {
 		if !c.modified || c.after == nil || c.id.Kind.Lifecycle() != model.Runtime {
 			continue
 		}
+
 		reject := func(problem string) {
 			if pending != nil {
 				problem += " (" + pending.String() + ")"
@@ -193,6 +232,7 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *mod
 		if host, ok := c.after.Spec.(model.HostConfigurer); ok && host.ConfiguresHost() && pending != nil {
 			reject("a rollback could change the host routes that it configures")
 		}
+
 		survivor := c.after // as the cascading deletions of a rollback would leave it
 		for survivor != nil {
 			id, missing := survivor.MissingRef(previous)
@@ -208,6 +248,8 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *mod
 		if survivor == nil {
 			continue
 		}
+
+		// What survives the rollback must be valid in the old structure.
 		previous.Put(survivor)
 		validator := model.NewValidator([]*model.Resource{survivor}, sp.snap.Graph.Get)
 		resources := append(previous.Referrers(c.id, model.IndexAll), survivor)

@@ -19,6 +19,7 @@ func (p *planner) markFormerMembers() {
 			if tier == nil || tier.State.HasFormerMembers {
 				continue
 			}
+
 			tier = tier.WithFormerMembers()
 			p.plan.Desired.Put(tier)
 			if tierChange := p.changes[use.Tier]; tierChange != nil {
@@ -44,14 +45,17 @@ func (sp *scopePlanner) listExpectedMACs(tier model.ID, stored *nbdb.AddressSet)
 	if stored != nil && !sp.repairsAll {
 		return stored.Addresses // the row is newer than the snapshot, so a difference would not prove drift
 	}
+
 	macs := sp.snap.ListMemberMACs(tier)
 	if stored != nil && sp.keepsUnreadableRuntime() {
 		macs = append(macs, stored.Addresses...) // any of them may belong to that resource
 		slices.Sort(macs)
 		macs = slices.Compact(macs)
 	}
+
+	// If the plan writes the whole set, it depends on all members. Counting them adds that guard.
 	if stored == nil || !slices.Equal(macs, slices.Sorted(slices.Values(stored.Addresses))) {
-		sp.before.Count(tier, model.IndexMembers) // the plan writes the whole set, so it depends on all members
+		sp.before.Count(tier, model.IndexMembers)
 	}
 	return macs
 }

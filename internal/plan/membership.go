@@ -10,6 +10,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// A security group filters a guest only while the guest's port is in its port groups. This file has the parts of
+// assignEdges and checkRows that keep a plan from dropping such a membership by accident.
+
 // isMembership reports whether an edge puts a port into a port group. Such an edge belongs to the
 // port's resource. It is a weak reference, so a port that loses it stays connected, but unfiltered.
 func isMembership(e nbdb.Edge) bool { return e.Table == nbdb.PortGroupTable && e.Column == "ports" }
@@ -19,10 +22,12 @@ func (sp *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*ch
 	if portOwner := owners[e.Target]; portOwner != nil {
 		return portOwner
 	}
+
 	groupOwner := owners[e.From]
 	if groupOwner == nil {
 		return nil
 	}
+
 	port := sp.planner.labeledRows.Get(e.TargetTable(), e.Target)
 	if port != nil && translate.ScopeOf(port) == groupOwner.id.Scope() {
 		return nil // the port's resource cannot be translated, and the port must stay filtered
@@ -39,16 +44,20 @@ func (k *rowChecker) checkMembers(ctx context.Context) error {
 		switch {
 		case row.Table != nbdb.PortGroupTable:
 		case row.Op == txn.Insert && !k.sp.snap.Full() && slices.ContainsFunc(k.want[row.UUID].old.Rows, isSame):
+			// The group should already exist. Only a plan that compares all attachments restores its members.
 			return ErrNeedFull
 		case row.Op == txn.Delete:
 			members = append(members, nbdb.EdgesOf(k.sp.rows.Get(row.Table, row.UUID))...)
 		}
 	}
+
+	// These ports would lose their group, although no affected resource accounts for their membership.
 	remaining := slices.DeleteFunc(members, func(e nbdb.Edge) bool { return !isMembership(e) || k.explained[e] })
 	ports, err := ReadTargets(ctx, k.sp.planner.db, remaining)
 	if err != nil {
 		return err
 	}
+
 	reported := map[string]bool{}
 	for _, port := range ports {
 		if port.Row.IDs()[translate.KeyOwner] != k.sp.snap.Owner() || reported[port.Target] {

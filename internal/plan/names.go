@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file has the check of checkRows that a new name, such as that of the switch "shop/web", is still free.
+// OVSDB scans a table to find a name, so most of the code serves to avoid scans.
+
 // maxNameLookups is the number of names that a plan looks up in a table, with one scan each, before it reads all names.
 const maxNameLookups = 5
 
@@ -35,9 +38,11 @@ func (k *rowChecker) tablesSharingNames(table string) []string {
 
 // checkNames rejects new names that another row has.
 func (k *rowChecker) checkNames(ctx context.Context) error {
+	// Collect the names that the plan writes.
+	setsName := func(c txn.ColumnChange) bool { return c.Column == "name" }
 	wanted := map[string]map[string]*change{} // by table and name
 	for _, row := range k.diff.Rows {
-		if row.Op == txn.Delete || !slices.ContainsFunc(row.Columns, func(c txn.ColumnChange) bool { return c.Column == "name" }) {
+		if row.Op == txn.Delete || !slices.ContainsFunc(row.Columns, setsName) {
 			continue
 		}
 		for _, table := range k.tablesSharingNames(row.Table) {
@@ -47,6 +52,8 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 			wanted[table][row.Name] = k.want[row.UUID]
 		}
 	}
+
+	// Read the rows outside the plan that have one of those names.
 	var duplicates []nbdb.Query
 	for _, table := range slices.Sorted(maps.Keys(wanted)) {
 		uuids, err := k.sp.planner.findByName(ctx, table, slices.Sorted(maps.Keys(wanted[table])))
@@ -63,11 +70,14 @@ func (k *rowChecker) checkNames(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, row := range slices.Concat(results...) {
 		c := wanted[row.Table()][nbdb.NameOf(row)]
 		if c == nil {
 			continue // renamed since
 		}
+
+		// The row may be a leftover of the same resource, which a plan with a full snapshot deletes.
 		holder, _ := translate.ResourceOf(row)
 		isLeftover := holder == c.id && row.IDs()[translate.KeyOwner] == k.sp.snap.Owner()
 		if isLeftover && !k.sp.snap.Full() {
@@ -83,6 +93,7 @@ func (p *planner) findByName(ctx context.Context, table string, names []string) 
 	if uuids, ok := p.snap.Store().FindCachedNames(ctx, table, names); ok {
 		return uuids, nil
 	}
+
 	rows, err := p.scanForNames(ctx, table, names)
 	if err != nil {
 		return nil, err
@@ -102,6 +113,8 @@ func (p *planner) scanForNames(ctx context.Context, table string, names []string
 			return nil, err
 		}
 	}
+
+	// Look up a few names one by one.
 	if len(names) <= maxNameLookups {
 		var queries []nbdb.Query
 		for _, name := range names {
@@ -110,6 +123,8 @@ func (p *planner) scanForNames(ctx context.Context, table string, names []string
 		results, err := p.selectRows(ctx, queries)
 		return slices.Concat(results...), err
 	}
+
+	// For more, read all names of the table, once for the whole plan.
 	if p.names[table] == nil {
 		results, err := p.selectRows(ctx, []nbdb.Query{{Table: table, Columns: []string{"name"}}})
 		if err != nil {
@@ -127,7 +142,8 @@ func (p *planner) scanForNames(ctx context.Context, table string, names []string
 	return rows, nil
 }
 
-// removeUnusedNames usually removes all names. It reads the table without the UUIDs, which are longer than the names.
+// removeUnusedNames returns those of the names that a row of the table has, which is usually none.
+// It reads the table without the UUIDs, which are longer than the names.
 func (p *planner) removeUnusedNames(ctx context.Context, table string, names []string) ([]string, error) {
 	if p.usedNames[table] == nil {
 		results, err := p.selectRows(ctx, []nbdb.Query{{Table: table, Columns: []string{"name"}, Distinct: true}})
@@ -150,6 +166,7 @@ func (k *rowChecker) reportTakenName(c *change, row nbdb.Row) {
 			field = claim.Field
 		}
 	}
+
 	d := c.after.FieldError(field, fmt.Sprintf("the name %q is already used by a %s row that belongs to ", name, row.Table()),
 		"choose another name, or remove the other row").WithCode(diag.CodeTaken)
 	switch owner := row.IDs()[translate.KeyOwner]; owner {

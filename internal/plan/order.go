@@ -11,7 +11,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// commitGroup is a set of scopes that share their transactions.
+// commitGroup is a set of scopes that share their transactions. Each scope starts in a group of its own, and
+// the groups commit one after the other. linkPeers joins the groups of peered VPCs that must change at once.
 type commitGroup struct {
 	planner *planner
 	scopes  []*scopePlanner // sorted by name
@@ -71,14 +72,18 @@ func (p *planner) chooseCommitOrder(ctx context.Context) error {
 	if len(p.inputs) == 0 || !slices.ContainsFunc(p.sortedGroups()[1:], mayRelease) {
 		return nil
 	}
+
 	found, err := p.validateIntermediateStates(ctx)
 	if err != nil || len(found) == 0 {
 		return err
 	}
+
+	// Only one other order is tried.
 	p.reversed = true
 	if foundReversed, err := p.validateIntermediateStates(ctx); err != nil || len(foundReversed) == 0 {
 		return err
 	}
+
 	for _, d := range found {
 		d.Fix = "each VPC commits separately, so apply the change that resolves this first, by itself"
 		p.report(d)
@@ -96,6 +101,7 @@ func (p *planner) validateIntermediateStates(ctx context.Context) (diag.Diagnost
 			inputs = append(inputs, sp.applyTo(state)...)
 			structure = append(structure, model.Structure(state, sp.scope)...)
 		}
+
 		view := g.scopes[0].reads.View(state)
 		resources := slices.Concat(inputs, structure)
 		for _, r := range inputs {
@@ -103,6 +109,7 @@ func (p *planner) validateIntermediateStates(ctx context.Context) (diag.Diagnost
 				resources = append(resources, model.Dependents(view, before, r)...)
 			}
 		}
+
 		validator := model.NewValidator(inputs, p.snap.Graph.Get)
 		found, err := validator.Validate(ctx, view, model.SortUnique(resources))
 		if err != nil || found.HasErrors() {

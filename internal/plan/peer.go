@@ -1,22 +1,36 @@
 package plan
 
 import (
-	"context"
-	"fmt"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/store/history"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// linkPeers adds the VPCs whose rows follow the changes of this scope, and joins their commit groups.
+// A request for one VPC can change the rows of another. This file adds such VPCs to the plan.
+//
+// Suppose that "shop" and "bank" each have a Peering that names the other, so that they have a link. Each Peering
+// offers some prefixes of its own VPC. Now a request makes "shop" offer 10.0.2.0/24 too. No record of "bank"
+// changes, but its router needs a route to that prefix, in the same transaction. The plan then has two scopes:
+//
+//	scope  isRequested  cause           changedPeers  affected resources
+//	shop   true         nil             none          its structure
+//	bank   false        shop's Peering  shop          its Peering, gateways and tier routes
+//
+// "bank" is foreign: the request does not name it, and it may belong to another tenant. Its cause is the user's
+// own resource, on which a problem in "bank" can be reported.
+//
+// offer.go checks that "bank" can accept the prefix, and redact.go hides "bank" from a user who may not view it.
+
+// linkPeers adds the VPCs whose rows follow the changes of this scope, and makes them commit together with it.
+// addAffected calls it for each scope of the request.
 func (sp *scopePlanner) linkPeers() {
 	if !slices.ContainsFunc(sp.affected, (*change).entersHistory) {
-		return
+		return // only the structure of a VPC matters to its peers
 	}
+
 	affected := model.AffectedVPCs(sp.before, sp.after, sp.scope)
-	if sp.planner.hasUnreadableLinks(sp.scope) { // only the other side still shows which links exist
+	if sp.planner.hasUnreadableLinks(sp.scope) {
+		// This VPC's records no longer tell who its peers are. Search all VPCs for Peerings that name it.
 		sp.snap.RequireAll()
 		for _, r := range sp.snap.Graph.All() {
 			if model.PeerOf(r) == sp.scope && !slices.Contains(affected, r.Scope()) {
@@ -27,24 +41,35 @@ func (sp *scopePlanner) linkPeers() {
 	for _, vpc := range affected {
 		sp.includePeer(vpc)
 	}
-	// A state between the commits of two peers could allow traffic that neither the old nor the new one does.
+
+	// Peers that both change must commit together, even if their link stays the same. Suppose that a file
+	// lets "shop" send SSH, and makes "bank" stop accepting it. If "shop" were committed first, it could
+	// log in to "bank" for a moment, which neither the old nor the new rules allow.
 	for _, vpc := range model.ListPeers(sp.scope, sp.before, sp.after) {
 		peer := sp.planner.scopes[vpc]
-		if peer != nil && len(peer.listModified()) > 0 && slices.Contains(model.ListPeers(vpc, sp.before, sp.after), sp.scope) {
+		if peer == nil || len(peer.listModified()) == 0 {
+			continue
+		}
+
+		isMutual := slices.Contains(model.ListPeers(vpc, sp.before, sp.after), sp.scope)
+		if isMutual {
 			sp.joinGroups(peer)
 		}
 	}
 }
 
+// includePeer adds the resources of another VPC whose rows depend on its link to this scope.
 func (sp *scopePlanner) includePeer(vpc string) {
 	if sp.planner.scopes[vpc] == nil {
 		sp.planner.scopeFor(vpc).cause = sp.findCause(vpc)
 	}
+
 	peer := sp.planner.scopes[vpc]
 	peer.changedPeers = append(peer.changedPeers, sp)
 	for _, r := range model.ListLinkDependents(peer.after, vpc, sp.scope) {
 		peer.includeResource(r.ID())
 	}
+
 	sp.joinGroups(peer)
 }
 
@@ -56,14 +81,17 @@ func (sp *scopePlanner) findCause(peer string) *model.Resource {
 			return c.subject()
 		}
 	}
+
+	// No Peering with that peer changes. The link also depends on the VPC's own spec, such as its MTU.
 	if c := sp.planner.changes[model.VPCID(sp.scope)]; c != nil {
 		return c.subject()
 	}
 	return model.Placeholder(model.VPCID(sp.scope))
 }
 
-// isRequested reports whether the request names the scope. Otherwise the scope is a peer that has only
-// dependent updates. Its consent authorizes those, and the request's options do not apply to it.
+// isRequested reports whether the request names the scope. Otherwise includePeer has added it, and only its rows
+// change. That needs no permission, because the peer has agreed by creating its own Peering. The request's
+// options, such as a confirmation deadline, do not apply to such a scope.
 func (sp *scopePlanner) isRequested() bool { return sp.cause == nil }
 
 // isForeign reports whether a scope is a VPC that the request does not name.
@@ -73,113 +101,14 @@ func (p *planner) isForeign(scope string) bool {
 	return scope != model.SharedScope && !isRequested
 }
 
-// forgetUnusedOffers drops the preconditions on links if the group's changes do not depend on them.
-// A VPC's structure is validated and translated as a whole, so even a change to an ACL has read its links.
-// So has the gate, but invalidateGates closes that race from the other side. It must follow all checks.
-func (g *commitGroup) forgetUnusedOffers() {
-	usesLinks := func(c *change) bool {
-		// A concurrent offer cannot know the addresses of an expectation that is not stored yet.
-		namesAddresses := len(model.ListExpectedAddresses(c.after)) > 0
-		dependsOnOffers := c.id.Kind.MustAgreeWithLinks() || namesAddresses
-		return c.action != actionNone && dependsOnOffers && !c.changesOnlyMetadata()
-	}
-	if slices.ContainsFunc(g.listAffected(), usesLinks) {
-		return
-	}
-	for _, sp := range g.scopes {
-		sp.reads.ForgetOffers()
-	}
-}
-
-// invalidateGates makes the scope's concurrent plans check its expectations again, if a peer starts to
-// offer an address that one of them names. No other new prefix can change a verdict, and no expectation
-// prevents the withdrawal of a prefix.
-func (sp *scopePlanner) invalidateGates() {
-	for _, from := range sp.changedPeers {
-		if model.OffersExpectedAddress(sp.before, sp.after, from.scope, sp.scope) {
-			sp.invalidated = append(sp.invalidated, model.ExpectationsRef(sp.scope))
-		}
-	}
-}
-
+// hasUnreadableLinks reports whether the record of a VPC, or of one of its Peerings, is lost or corrupt.
 func (p *planner) hasUnreadableLinks(vpc string) bool {
 	return slices.ContainsFunc(p.snap.CorruptIDs(), func(id model.ID) bool { return id.Scope() == vpc && id.Kind.DefinesLinks() })
 }
 
-// mayHaveStaleLinks reports whether the scope may have rows that the records do not show. A link
-// counts as inactive while the other side is unreadable, but its rows remain.
+// mayHaveStaleLinks reports whether the scope may have rows that its translation does not show. If the
+// Peering of "bank" is unreadable, that of "shop" seems to have no partner, and translates to nothing.
+// But its port and routes still exist, and only a full snapshot finds them.
 func (sp *scopePlanner) mayHaveStaleLinks() bool {
 	return len(sp.snap.Corrupt) > 0 && slices.ContainsFunc(model.ListPeers(sp.scope, sp.before), sp.planner.hasUnreadableLinks)
-}
-
-// getsNewOfferFrom reports whether the changes of a peer offer additional prefixes to this scope.
-func (sp *scopePlanner) getsNewOfferFrom(peer *scopePlanner) bool {
-	return peer.changesStructure() && model.OffersMore(sp.before, sp.after, peer.scope, sp.scope)
-}
-
-// checkNewOffers rejects additional prefixes that a peer cannot safely accept now. Nothing in the
-// peer's records blocks a withdrawal.
-func (sp *scopePlanner) checkNewOffers(ctx context.Context) error {
-	isUnreadable := func(id model.ID) bool {
-		return id.Scope() == sp.scope && id.Kind.Lifecycle() == model.Versioned && sp.planner.changes[id] == nil
-	}
-	for _, from := range sp.changedPeers {
-		if !sp.getsNewOfferFrom(from) {
-			continue
-		}
-		cause := from.findCause(sp.scope)
-		if slices.ContainsFunc(sp.snap.CorruptIDs(), isUnreadable) {
-			err := fmt.Errorf("cannot check %s: the peer VPC %s has a missing or corrupt record", cause.ID(), sp.scope)
-			return &api.CorruptError{VPC: from.scope, Err: err}
-		}
-		if err := sp.checkRollbackWithOffer(ctx, cause); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkRollbackWithOffer validates a peer's change against the structure that a rollback of this scope would restore.
-func (sp *scopePlanner) checkRollbackWithOffer(ctx context.Context, cause *model.Resource) error {
-	if pending := history.Pending(sp.reads, sp.scope); pending == nil || pending.ID == sp.request.OperationID {
-		return nil
-	}
-	previous, err := sp.loadRollbackState(ctx)
-	if err != nil || previous == nil {
-		return err
-	}
-	validator := model.NewValidator(sp.planner.scopes[cause.Scope()].applyTo(previous), sp.snap.Graph.Get)
-	found, err := validator.Validate(ctx, sp.reads.View(previous), model.ListLinkEnds(previous, cause.Scope()))
-	if err != nil {
-		return err
-	}
-	if found.HasErrors() {
-		sp.report(cause.FieldError("", "it would prevent the rollback of an unconfirmed change in the peer VPC "+sp.scope,
-			"apply it after that change is confirmed"))
-	}
-	return nil
-}
-
-// warnAboutWithdrawals warns that the rollback of a provisional change depends on the peers.
-func (sp *scopePlanner) warnAboutWithdrawals() {
-	for _, peer := range sp.group.scopes {
-		if slices.Contains(peer.changedPeers, sp) && model.OffersMore(sp.after, sp.before, sp.scope, peer.scope) {
-			sp.report(sp.findCause(peer.scope).FieldWarning("",
-				fmt.Sprintf("a rollback fails if VPC %s no longer accepts the withdrawn prefixes", peer.scope),
-				"withdraw them after the change is confirmed"))
-		}
-	}
-}
-
-// mayOverride reports whether the caller may override the scope's expectations.
-func (sp *scopePlanner) mayOverride() bool {
-	if sp.isRequested() {
-		return true
-	}
-	if sp.request.Operation == api.OperationExpiry { // it has no authorizer, but acts for the author of the change
-		return false
-	}
-	vpc := sp.after.Get(model.VPCID(sp.scope))
-	forbids := func(a Authorizer) bool { return a != nil && a.Authorize(vpc, vpc).HasErrors() }
-	return vpc != nil && !slices.ContainsFunc(sp.request.Authorizers, forbids)
 }

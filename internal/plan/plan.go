@@ -1,16 +1,3 @@
-// Package plan turns requested changes into guarded transactions. It is the only
-// planner, and it never writes. Of the resource kinds, it knows only the VPC, the links between VPCs, and the MACs of members.
-//
-// Build applies mutations to a copy of a snapshot, allocates, validates and
-// authorizes (resolve.go); translates the affected resources (compare.go); reads
-// their rows (read.go, edges.go); checks limits and ownership (check.go); and encodes
-// the difference (transaction.go). Rows that may depend on an unreadable record are kept (unreadable.go).
-//
-// A scope is a VPC, or model.SharedScope. Each scope commits separately (order.go),
-// except that peers whose changes depend on each other form one commit group (peer.go).
-// A fragment is the set of rows that a resource owns, plus its edges:
-// the elements that it adds to set columns, such as a port in Logical_Switch.ports.
-// A full snapshot has all labeled OVN rows of its scopes, not only their records.
 package plan
 
 import (
@@ -82,6 +69,7 @@ type Request struct {
 	Mutations []Mutation
 	// Scopes adds VPCs that have no mutation.
 	Scopes []string
+
 	// Authorizers restrict the changes that follow from the mutations. Elements may be nil.
 	Authorizers []Authorizer
 	Gate        Gate // may be nil
@@ -161,10 +149,11 @@ var ErrNeedFull = errors.New("planning needs a full snapshot")
 //	    scopePlanner     one for each scope: translates, reads and compares
 //	      change         one for each affected resource
 type planner struct {
-	request   *Request
-	db        nbdb.Database
-	snap      *store.Snapshot
-	plan      *Plan
+	request *Request
+	db      nbdb.Database
+	snap    *store.Snapshot
+	plan    *Plan
+
 	mutations map[model.ID]*Mutation
 	scopes    map[string]*scopePlanner
 	changes   map[model.ID]*change // of all scopes
@@ -196,14 +185,17 @@ type scopePlanner struct {
 	request *Request
 	snap    *store.Snapshot
 
-	scope         string
+	scope string
+	// before shows the stored resources, and after the desired ones. Both note their reads in
+	// reads, from which the guards of the transaction follow.
 	reads         *store.ReadSet
 	before, after model.View
-	affected      []*change
-	dependents    []*model.Resource // to validate here, even if another scope writes them
-	invalidated   []model.Ref       // see model.Validator.Invalidated
-	result        api.VPCPlan
-	overridden    []string // the names of the overridden expectations
+
+	affected    []*change
+	dependents  []*model.Resource // to validate here, even if another scope writes them
+	invalidated []model.Ref       // see model.Validator.Invalidated
+	result      api.VPCPlan
+	overridden  []string // the names of the overridden expectations
 
 	group        *commitGroup
 	changedPeers []*scopePlanner // whose changes alter their link to this scope
@@ -214,12 +206,18 @@ type scopePlanner struct {
 	rows      *nbdb.State
 	labeled   []nbdb.Row
 	claimRows map[model.ID][]string
+
 	// kept holds the resources whose rows are left alone, with the reason.
 	kept    map[model.ID]error
 	orphans []nbdb.Row
 }
 
 // change is the effect of a plan on one resource.
+//
+// It has three fragments. The transaction turns have into want, and old tells why they differ:
+//
+//	old differs from want   the request changes the rows
+//	old differs from have   the rows have drifted
 type change struct {
 	id            model.ID
 	before, after *model.Resource // nil if there is no readable record
@@ -231,6 +229,7 @@ type change struct {
 
 	old, want nbdb.Fragment // the translations of before and after
 	have      nbdb.Fragment // the rows and edges in the database
+
 	// missingClaims and surplusClaims are keys of claim rows.
 	missingClaims, surplusClaims []string
 	action                       api.Action
@@ -248,6 +247,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Reques
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
 	}
+
 	p, err := resolveMutations(ctx, db, snap, r)
 	if err == nil {
 		p.reportWithdrawals()
@@ -256,6 +256,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Reques
 	if err != nil {
 		return nil, p.redactError(p.confirmRejection(ctx, err))
 	}
+
 	p.redactPlan()
 	return p.plan, nil
 }
@@ -281,6 +282,7 @@ func newPlanner(db nbdb.Database, snap *store.Snapshot, r Request) *planner {
 		inserted:    map[string]*change{},
 		unlinked:    map[nbdb.Edge]bool{},
 	}
+
 	for i, m := range r.Mutations {
 		p.mutations[m.ID] = &r.Mutations[i]
 	}
@@ -295,6 +297,7 @@ func (p *planner) scopeFor(scope string) *scopePlanner {
 	if sp := p.scopes[scope]; sp != nil {
 		return sp
 	}
+
 	reads := p.snap.NewReadSet()
 	reads.IsForeign = p.isForeign
 	sp := &scopePlanner{
@@ -314,11 +317,14 @@ func (p *planner) scopeFor(scope string) *scopePlanner {
 	return sp
 }
 
+// planScopes turns the validated desired state into transactions, one commit group after the other.
 func (p *planner) planScopes(ctx context.Context) error {
 	p.markFormerMembers()
 	if err := p.chooseCommitOrder(ctx); err != nil {
 		return err
 	}
+
+	// The transactions of the first groups must not hide a concurrent write from the guards of later ones.
 	writer := p.snap.NewWriter(p.request.Now)
 	groups := p.sortedGroups()
 	for _, sp := range p.scopes {
@@ -326,11 +332,13 @@ func (p *planner) planScopes(ctx context.Context) error {
 			writer.ExpectGuards(sp.reads)
 		}
 	}
+
 	planned := 0
 	total := countVPCs(p.sortedScopes())
 	for _, g := range groups {
 		progress.ReportVPCs(ctx, "planning", planned, total)
 		planned += countVPCs(g.scopes)
+
 		if err := g.compareRows(ctx); err != nil {
 			return err
 		}
@@ -338,6 +346,7 @@ func (p *planner) planScopes(ctx context.Context) error {
 			sp.warnAboutKept()
 			sp.warnAboutUnreadableUsers()
 		}
+
 		if err := g.yieldToWithdrawals(); err != nil {
 			return err
 		}
@@ -345,6 +354,8 @@ func (p *planner) planScopes(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// The remaining checks concern the plan as a whole.
 	if _, err := p.selectRows(ctx, nil); err != nil { // reads Global if no other read has
 		return err
 	}
@@ -371,8 +382,12 @@ func (p *planner) report(found ...diag.Diagnostic) {
 	p.plan.Diagnostics = append(p.plan.Diagnostics, found...)
 }
 
-// confirmRejection returns a conflict instead of err if the snapshot is out of date.
-// Rows are read after the snapshot, so a concurrent change can look like corruption.
+// confirmRejection returns a conflict instead of err if the snapshot is out of date, so that the caller plans again.
+// Rows are read after the snapshot, so a concurrent change can look like corruption:
+//
+//  1. Alice takes a snapshot, in order to attach a guest to the tier "web".
+//  2. Bob deletes that tier.
+//  3. Alice reads the rows, and finds no switch for a tier that her snapshot still has.
 func (p *planner) confirmRejection(ctx context.Context, err error) error {
 	// A gate reads only the snapshot, so its verdict is sound. It may have read every member
 	// of a busy VPC, so that the snapshot would be out of date after every attempt.
@@ -385,6 +400,7 @@ func (p *planner) confirmRejection(ctx context.Context, err error) error {
 	if !rejected || !hasReadRows || p.snap.Incomplete() {
 		return err
 	}
+
 	for _, sp := range p.scopes {
 		for _, c := range sp.affected {
 			if c.modified || p.mutations[c.id] != nil {

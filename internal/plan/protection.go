@@ -29,8 +29,9 @@ func (p *planner) checkProtection(c *change) {
 	}
 }
 
-// checkPruneProtection requires approval for a prune that a rollback cannot undo, if the VPC is
-// protected before or after the plan. The input may be truncated, so the stored protection must count.
+// checkPruneProtection requires approval if a prune deletes something that a rollback cannot restore, and the VPC
+// is protected. A prune deletes the resources that the user's file omits. A truncated file may omit the
+// protection too, so the stored VPC counts as well as the desired one.
 func (sp *scopePlanner) checkPruneProtection() {
 	var losses []string
 	for _, c := range sp.affected {
@@ -41,6 +42,7 @@ func (sp *scopePlanner) checkPruneProtection() {
 	if len(losses) == 0 {
 		return
 	}
+
 	id := model.VPCID(sp.scope)
 	stored := sp.before.Get(id) // the guard conflicts with turning the protection on
 	desired := sp.after.Get(id)

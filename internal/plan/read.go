@@ -13,16 +13,22 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file finds out what the database has of the affected resources; readRows is its entry point. The translations
+// already give the UUIDs of the rows, so no table is scanned. Large sets are not transferred either: to check
+// the edge of one attachment, a query asks whether the switch contains that port.
+
 // selectRows runs queries in one transaction. The first call also reads NB_Global.
 func (p *planner) selectRows(ctx context.Context, queries []nbdb.Query) ([][]nbdb.Row, error) {
 	if p.plan.Global != nil {
 		return p.db.Select(ctx, queries...)
 	}
+
 	results, err := p.db.Select(ctx, append(queries,
 		nbdb.Query{Table: nbdb.NBGlobalTable, Columns: []string{"options"}})...)
 	if err != nil {
 		return nil, err
 	}
+
 	globals := results[len(queries)]
 	if len(globals) != 1 {
 		return nil, &api.UninitializedError{Globals: len(globals)}
@@ -36,11 +42,14 @@ func (sp *scopePlanner) readRows(ctx context.Context) error {
 	if err := sp.planner.indexSharedRows(ctx); err != nil {
 		return err
 	}
+
+	// classifyAll may call again, so forget the results of an earlier round.
 	sp.rows = nbdb.NewState(sp.labeled...)
 	sp.orphans = nil
 	for _, c := range sp.affected {
 		c.have = nbdb.Fragment{}
 	}
+
 	rowQueries := sp.rowQueries()
 	edgeQueries := sp.edgeQueries()
 	results, err := sp.planner.selectRows(ctx, slices.Concat(rowQueries, edgeQueries))
@@ -54,6 +63,8 @@ func (sp *scopePlanner) readRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// Decide to which resource each row belongs, and then each edge.
 	owners, err := sp.assignRows()
 	if err != nil {
 		return err
@@ -85,6 +96,7 @@ func (sp *scopePlanner) readOtherScopes(ctx context.Context, edges map[nbdb.Edge
 			})
 		}
 	}
+
 	results, err := sp.planner.selectRows(ctx, queries)
 	if err != nil {
 		return err
@@ -106,6 +118,7 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 			return
 		}
 		seen[uuid] = true
+
 		// A VPC must not see the edges of a Shared row that lead to other VPCs.
 		isForeign := sp.scope != model.SharedScope && sp.planner.sharedRows[uuid]
 		if sp.snap.Full() && !isForeign {
@@ -113,6 +126,8 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 		}
 		queries = append(queries, nbdb.Query{Table: table, UUID: uuid, Columns: columns})
 	}
+
+	// The first query for a row wins. So the second loop adds only the rows that are no longer wanted.
 	for _, c := range sp.affected {
 		for _, row := range c.want.Rows {
 			add(row.Table(), row.ID(), listPlannedColumns(row.Table()))
@@ -123,6 +138,8 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 			add(row.Table(), row.ID(), allColumns)
 		}
 	}
+
+	// At the ends of edges, only the existence and the labels of a row matter.
 	for _, c := range sp.affected {
 		for _, e := range slices.Concat(c.old.Edges, c.want.Edges) {
 			add(e.Table, e.From, []string{"external_ids"})
@@ -145,9 +162,10 @@ func listPlannedColumns(table string) []string {
 // edgeQueries returns one query per set, which tests for all the elements that the set should have.
 func (sp *scopePlanner) edgeQueries() (queries []nbdb.Query) {
 	if sp.snap.Full() {
-		return nil
+		return nil // the rows are read with their sets
 	}
-	sets := map[nbdb.Edge]map[string]bool{}
+
+	sets := map[nbdb.Edge]map[string]bool{} // the targets, by an edge without its Target
 	for _, c := range sp.affected {
 		for _, e := range c.old.Edges {
 			set := nbdb.Edge{Table: e.Table, From: e.From, Column: e.Column}
@@ -157,6 +175,7 @@ func (sp *scopePlanner) edgeQueries() (queries []nbdb.Query) {
 			sets[set][e.Target] = true
 		}
 	}
+
 	for set, targets := range sets {
 		queries = append(queries, nbdb.Query{
 			Table:    set.Table,
@@ -183,6 +202,7 @@ func (sp *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query,
 			}
 		}
 	}
+
 	results, err := sp.planner.selectRows(ctx, incomplete)
 	if err != nil {
 		return nil, err
@@ -209,11 +229,13 @@ func (sp *scopePlanner) assignRows() (map[string]*change, error) {
 			c.have.Rows = append(c.have.Rows, row)
 		}
 	}
+
 	for _, c := range sp.affected {
 		for _, row := range c.old.Rows {
 			assign(c, sp.rows.Get(row.Table(), row.ID()))
 		}
 	}
+
 	for _, c := range sp.affected {
 		for _, wanted := range c.want.Rows {
 			if row := sp.rows.Get(wanted.Table(), wanted.ID()); row != nil && owners[row.ID()] == nil {
@@ -224,6 +246,7 @@ func (sp *scopePlanner) assignRows() (map[string]*change, error) {
 			}
 		}
 	}
+
 	for _, row := range sp.labeled {
 		id, _ := translate.ResourceOf(row)
 		if sp.kept[id] != nil {
@@ -263,6 +286,8 @@ func (p *planner) indexSharedRows(ctx context.Context) error {
 	if !p.snap.Full() || p.sharedRows != nil {
 		return nil
 	}
+
+	// The snapshot has the labeled rows. Read the others by the UUIDs of their translations.
 	var unlabeled []nbdb.Query
 	rows := slices.DeleteFunc(slices.Clone(p.snap.Rows), func(row nbdb.Row) bool {
 		id, labeled := translate.ResourceOf(row)
@@ -281,6 +306,7 @@ func (p *planner) indexSharedRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	p.sharedRows = map[string]bool{}
 	p.sharedEdges = map[string][]nbdb.Edge{}
 	for _, row := range append(rows, slices.Concat(results...)...) {

@@ -36,6 +36,9 @@ type Difference struct {
 
 // Reconcile plans the repair of the request's scopes from a full snapshot. It calls
 // visit for each scope. A scope that cannot be repaired is left out of the plan.
+//
+// It is like Build without mutations: the desired state is the stored one, so every difference is drift.
+// Package drift turns the comparisons into findings.
 func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Request, visit func(Comparison) error) (*Plan, error) {
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
@@ -44,11 +47,13 @@ func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Re
 	if err != nil {
 		return nil, err
 	}
+
 	writer := snap.NewWriter(r.Now)
 	for _, sp := range p.sortedScopes() {
 		if err := sp.group.compareRows(ctx); err != nil { // without mutations, a group has one scope
 			return nil, err
 		}
+
 		comparison := sp.buildComparison()
 		err := sp.group.buildTransactions(ctx, writer)
 		if err != nil && !errors.As(err, new(*api.CorruptError)) {
@@ -58,6 +63,8 @@ func Reconcile(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r Re
 		if err := visit(comparison); err != nil {
 			return nil, err
 		}
+
+		// The errors of this scope must not block the repair of the next.
 		p.plan.Diagnostics = nil
 		for _, c := range sp.affected {
 			*c = change{id: c.id} // the translations of all VPCs would double the memory
@@ -74,6 +81,7 @@ func (sp *scopePlanner) buildComparison() Comparison {
 		OrphanedClaims: map[model.ID][]string{},
 		Untranslatable: sp.kept,
 	}
+
 	for _, change := range sp.affected {
 		if change.action != actionNone {
 			c.Differences = append(c.Differences, Difference{
@@ -84,6 +92,7 @@ func (sp *scopePlanner) buildComparison() Comparison {
 			})
 		}
 	}
+
 	for holder, keys := range sp.claimRows {
 		if sp.planner.changes[holder] == nil {
 			c.OrphanedClaims[holder] = keys

@@ -10,6 +10,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// A tenant's change can update the rows of a peered VPC that belongs to another tenant; see peer.go. This file
+// keeps the resources of such a hidden VPC out of the diagnostics, errors and plans that the caller receives.
+
 // CanView reports whether every caller that shares the request may view a VPC.
 func (r *Request) CanView(vpc string) bool {
 	return !slices.ContainsFunc(r.Authorizers, func(a Authorizer) bool { return a != nil && !a.CanView(vpc) })
@@ -24,6 +27,7 @@ func (sp *scopePlanner) report(found ...diag.Diagnostic) {
 		sp.planner.report(found...)
 		return
 	}
+
 	for _, d := range found {
 		problem := "the rows of the peer VPC " + sp.scope + " cannot be updated"
 		if d.Code == diag.CodeExpectation {
@@ -31,6 +35,7 @@ func (sp *scopePlanner) report(found ...diag.Diagnostic) {
 		} else if d.Severity == diag.LevelWarning {
 			continue
 		}
+
 		redacted := sp.cause.FieldError("", problem, "ask the owner of that VPC").WithCode(d.Code)
 		redacted.Severity = d.Severity
 		if !slices.Contains(sp.planner.plan.Diagnostics, redacted) {
@@ -56,6 +61,7 @@ func (p *planner) redactPlan() {
 	for i := range p.plan.VPCs {
 		part := &p.plan.VPCs[i]
 		part.Changes = slices.DeleteFunc(part.Changes, func(c api.ResourceChange) bool { return p.isHidden(c.ID().Scope()) })
+
 		readsHidden := false
 		for _, t := range part.Transactions {
 			for k, guard := range t.Guards {

@@ -18,6 +18,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file is the first step of Build, and works on specs. It applies the mutations to a copy of the snapshot,
+// allocates addresses, finds the other resources that are affected, and validates the result.
+
 // maxClaimLookups is the number of collisions with other VPCs after which reading all records is cheaper.
 const maxClaimLookups = 8
 
@@ -34,6 +37,8 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 			return p, err
 		}
 		p.addAffected()
+
+		// The snapshot may lack the VPC that holds a value which was just allocated, such as a public address.
 		if resources := p.listResourcesToLookUp(); len(resources) > 0 {
 			found, err := snap.LookUpClaims(ctx, resources)
 			if err != nil {
@@ -46,6 +51,7 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 				continue // allocation must avoid the claims that were found
 			}
 		}
+
 		return p, p.validateDesired(ctx)
 	}
 }
@@ -58,6 +64,7 @@ func (p *planner) listResourcesToLookUp() (resources []*model.Resource) {
 			return p.request.Operation != api.OperationApply || !slices.ContainsFunc(r.Claims(), model.Claim.IsWithinShared)
 		})
 	}
+
 	for _, m := range p.request.Mutations {
 		resources = append(resources, p.changes[m.ID].subject())
 	}
@@ -93,6 +100,7 @@ func (p *planner) setDesired(id model.ID, r *model.Resource) {
 	c.after = r
 	m := p.mutations[id]
 	c.repair = m == nil || !m.SkipRepair
+
 	if r == nil {
 		p.plan.Desired.Delete(id)
 	} else {
@@ -100,17 +108,21 @@ func (p *planner) setDesired(id model.ID, r *model.Resource) {
 	}
 }
 
+// applyPuts puts the created and replaced resources into the desired state.
 func (p *planner) applyPuts() {
 	for _, m := range p.request.Mutations {
 		if m.Resource == nil {
 			continue
 		}
+
 		r := m.Resource
 		old := p.snap.Graph.Get(m.ID)
 		restoresOld := old != nil && p.request.Operation == api.OperationRollback // it must restore exactly, or be rejected
 		if m.Authorizer != nil && !restoresOld {
 			r = m.Authorizer.Default(old, r)
 		}
+
+		// Add what the user does not write, mostly from the stored version.
 		r = r.AsInput()
 		r.Manager = cmp.Or(r.Manager, p.request.Manager)
 		r.State = p.snap.State(m.ID)
@@ -121,6 +133,7 @@ func (p *planner) applyPuts() {
 		if old != nil {
 			r = r.Inherit(old)
 		}
+
 		p.setDesired(m.ID, r)
 	}
 }
@@ -132,12 +145,14 @@ func (p *planner) applyDeletions() {
 			deleted = append(deleted, m)
 		}
 	}
+
 	// Users are looked up before anything is deleted, because a deletion can
 	// change which resource an ambiguous reference denotes.
 	var users [][]*model.Resource
 	for _, m := range deleted {
 		users = append(users, model.Users(p.scopeFor(m.ID.Scope()).after, m.ID))
 	}
+
 	for _, m := range deleted {
 		if m.Cascade {
 			p.deleteWithUsers(m.ID)
@@ -167,10 +182,12 @@ func (p *planner) releaseUsers(deletion Mutation, users []*model.Resource) {
 		case !isMutated: // otherwise validation reports the missing reference
 			p.setDesired(user.ID(), current.Detach(id))
 		}
+
 		if c := p.changes[user.ID()]; c != nil && isWeak && id.Kind.Lifecycle() == model.Runtime {
 			c.detached = c.after != nil && !isMutated
 		}
 	}
+
 	if len(blocking) > 0 {
 		p.report(p.changes[id].subject().FieldError("", "still in use by "+diag.Abbreviate(blocking),
 			"change or delete those first, or use --cascade to do that automatically").WithCode(diag.CodeInUse))
@@ -181,6 +198,7 @@ func (p *planner) releaseUsers(deletion Mutation, users []*model.Resource) {
 func (p *planner) deleteWithUsers(id model.ID) {
 	users := model.Users(p.scopeFor(id.Scope()).after, id)
 	p.setDesired(id, nil)
+
 	for _, listed := range users {
 		user := p.scopeFor(listed.Scope()).after.Get(listed.ID()) // the recursion may have changed it
 		if user == nil {
@@ -225,6 +243,7 @@ func (p *planner) allocateValues(ctx context.Context) error {
 			p.setDesired(m.ID, resolved)
 		}
 	}
+
 	allocator := model.Allocator{Previous: p.snap.Graph.Get, Released: p.indexReleased(), Held: p.snap.ClaimRows(), Salt: p.request.Salt}
 	spansVPCs := countVPCs(p.sortedScopes()) > 1
 	done := 0
@@ -234,10 +253,12 @@ func (p *planner) allocateValues(ctx context.Context) error {
 				if err := ctx.Err(); err != nil {
 					return err
 				}
+
 				allocator.View = p.scopes[m.ID.Scope()].after
 				allocated, found := allocator.Allocate(p.changes[m.ID].after, m.Resource)
 				p.setDesired(m.ID, p.updateState(allocated))
 				p.report(found...)
+
 				done++
 				if spansVPCs {
 					progress.Report(ctx, "allocating addresses: %d of %d resources", done, len(puts))
@@ -245,6 +266,7 @@ func (p *planner) allocateValues(ctx context.Context) error {
 			}
 		}
 	}
+
 	for _, m := range puts {
 		p.inputs = append(p.inputs, p.changes[m.ID].after)
 	}
@@ -268,6 +290,7 @@ func (p *planner) indexReleased() func(within model.ID) map[string]int64 {
 		}
 		return released[within]
 	}
+
 	for _, c := range p.changes {
 		if c.before == nil {
 			continue
@@ -283,6 +306,7 @@ func (p *planner) indexReleased() func(within model.ID) map[string]int64 {
 
 // addAffected adds the resources whose validity or rows may depend on the mutations.
 func (p *planner) addAffected() {
+	// The structure of a VPC is validated and translated as a whole, so one Versioned resource brings in all others.
 	mutated := map[*scopePlanner][]*change{}
 	for _, sp := range p.scopes {
 		mutated[sp] = slices.Clone(sp.affected)
@@ -295,14 +319,18 @@ func (p *planner) addAffected() {
 			}
 		}
 	}
+
 	for _, sp := range p.sortedScopes() {
 		sp.linkPeers()
 	}
+
 	if p.snap.Full() {
 		p.addFullSnapshot()
 	}
 	p.unreadable = p.listUnreadable()
 	p.leaveClaimsOfUnreadable()
+
+	// Dependents can be outside the structure, such as the attachments of a tier or the gateways of a network.
 	for _, sp := range p.sortedScopes() {
 		for _, c := range mutated[sp] {
 			if c.modified {
@@ -323,6 +351,7 @@ func (sp *scopePlanner) includeDependent(r *model.Resource) {
 	if !owner.isRequested() { // a retry would not know that these rows are outdated
 		sp.joinGroups(owner)
 	}
+
 	if r.Scope() != sp.scope && r.Kind.Lifecycle() == model.Versioned && !r.Kind.Global() {
 		// Resources of one kind can depend on each other without a reference, by sharing a routing table.
 		for _, sibling := range model.List(owner.after, r.Scope(), r.Kind) {
@@ -346,6 +375,8 @@ func (p *planner) addFullSnapshot() {
 			sp.repairsAll = true
 		}
 	}
+
+	// Give each scope its rows and claims.
 	p.labeledRows = nbdb.NewState(p.snap.Rows...)
 	for _, row := range p.snap.Rows {
 		if sp := scopes[translate.ScopeOf(row)]; sp != nil {
@@ -357,6 +388,8 @@ func (p *planner) addFullSnapshot() {
 			sp.claimRows[holder] = keys
 		}
 	}
+
+	// Compare every resource, not only those that the mutations affect.
 	for _, sp := range scopes {
 		for _, r := range p.plan.Desired.InScope(sp.scope) {
 			sp.includeResource(r.ID())
@@ -392,21 +425,25 @@ func (sp *scopePlanner) findUnreadable() map[model.ID]bool {
 			ids[id] = true
 		}
 	}
+
 	maps.DeleteFunc(ids, func(id model.ID, _ bool) bool { return sp.snap.Graph.Get(id) != nil })
 	return ids
 }
 
+// validateDesired authorizes and validates the changes of all scopes. It collects the problems of all before it fails.
 func (p *planner) validateDesired(ctx context.Context) error {
 	validator := p.newValidator(p.inputs)
 	validator.SchemaVersion = p.db.SchemaVersion()
 	validator.ReadChassis = p.request.ReadChassis
 	validator.FindUnmapped = p.request.FindUnmapped
+
 	seen := map[diag.Diagnostic]bool{} // two scopes may validate the same dependent
 	scopes := p.sortedScopes()
 	for i, sp := range scopes {
 		if len(p.inputs) > 0 {
 			progress.ReportVPCs(ctx, "validating", countVPCs(scopes[:i]), countVPCs(scopes))
 		}
+
 		resources := sp.dependents
 		for _, c := range sp.affected {
 			isRequestedStructure := c.isVersioned() && sp.isRequested()
@@ -420,6 +457,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 			}
 		}
 		sp.checkPruneProtection()
+
 		found, err := validator.Validate(ctx, sp.after, resources)
 		if err != nil {
 			return err
@@ -432,6 +470,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 		}
 		sp.invalidated = validator.Invalidated
 	}
+
 	if p.snap.Incomplete() {
 		return errors.New("the snapshot is incomplete") // store.Read calls again
 	}
@@ -447,6 +486,7 @@ func (p *planner) authorizeChange(c *change, before *model.Resource) {
 	if before == nil && c.after == nil {
 		return
 	}
+
 	authorizers := p.request.Authorizers
 	if m := p.mutations[c.id]; m != nil {
 		authorizers = []Authorizer{m.Authorizer}
@@ -488,6 +528,7 @@ func (p *planner) checkCorruptRecords() error {
 	if p.request.OverwriteCorrupt {
 		return nil
 	}
+
 	for _, id := range p.snap.CorruptIDs() {
 		if p.isBlockedBy(id) {
 			d := CorruptRecord(id, p.snap.Corrupt[id])
@@ -497,6 +538,7 @@ func (p *planner) checkCorruptRecords() error {
 			p.report(d)
 		}
 	}
+
 	if p.request.Mode == ModePreview {
 		return nil
 	}
@@ -506,11 +548,13 @@ func (p *planner) checkCorruptRecords() error {
 // isBlockedBy reports whether the plan would overwrite an unreadable record, or depends on it.
 func (p *planner) isBlockedBy(id model.ID) bool {
 	if p.changes[id] != nil {
+		// A lost record has no content that the plan could destroy.
 		return !errors.Is(p.snap.Corrupt[id], store.ErrLost)
 	}
 	if p.deletesWithCascade(id.Scope()) {
 		return false // the plan with a full snapshot includes the record
 	}
+
 	sp := p.scopes[id.Scope()]
 	if sp != nil && id.Kind.Lifecycle() == model.Versioned && sp.changesStructure() {
 		return true // the structure of a VPC is validated as a whole
@@ -522,7 +566,8 @@ func refersTo(r *model.Resource, id model.ID) bool {
 	return slices.ContainsFunc(r.Refs(), func(ref model.Ref) bool { return ref.To == id })
 }
 
-// changesStructure does not count the recovery of unreadable records.
+// changesStructure reports whether the plan changes a Versioned resource of the scope. Replacing or deleting an
+// unreadable record does not count.
 func (sp *scopePlanner) changesStructure() bool {
 	return slices.ContainsFunc(sp.affected, func(c *change) bool { return c.entersHistory() && sp.snap.Corrupt[c.id] == nil })
 }

@@ -26,6 +26,8 @@ func (p *planner) splitBySize(changes []*change) [][]*change {
 	if rows <= maxRows {
 		return [][]*change{changes}
 	}
+
+	// A resource can leave the main transaction only if nothing refers to it, as is true for most attachments.
 	var deleted, main, created []*change
 	for _, c := range changes {
 		switch {
@@ -39,6 +41,7 @@ func (p *planner) splitBySize(changes []*change) [][]*change {
 			main = append(main, c)
 		}
 	}
+
 	transactions := slices.Collect(slices.Chunk(deleted, chunkSize))
 	if len(main) > 0 {
 		transactions = append(transactions, main)
@@ -63,6 +66,7 @@ func numberTransactions(described []api.ResourceChange, transactions [][]*change
 			indexes[c.id] = i
 		}
 	}
+
 	for i := range described {
 		described[i].Transaction = indexes[described[i].ID()]
 	}

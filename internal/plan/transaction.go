@@ -15,6 +15,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file is the last step of Build. A transaction combines the difference of the OVN rows, the changed
+// records, a revision for the history, and guards. It commits all of them or none.
+
 // buildTransactions checks the compared scopes and adds their transactions to the plan.
 func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Writer) error {
 	var rows txn.Transaction
@@ -25,6 +28,7 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		}
 	}
 	g.forgetUnusedOffers()
+
 	result := g.mergeResults()
 	if len(result.Changes) == 0 && !g.planner.request.EndPending {
 		return nil
@@ -32,6 +36,7 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 	if g.planner.plan.Diagnostics.HasErrors() {
 		return nil // the caller collects the errors of all scopes
 	}
+
 	transactions := g.planner.splitBySize(g.listAffected())
 	numberTransactions(result.Changes, transactions)
 	for i, changes := range transactions {
@@ -39,6 +44,7 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		if len(transactions) > 1 || len(g.scopes) > 1 {
 			t = diffAll(changes)
 		}
+
 		batch := writer.NewBatch()
 		g.writeRecords(batch, changes)
 		for _, sp := range g.scopes {
@@ -46,6 +52,8 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 				return err
 			}
 		}
+
+		// guardRows must see only the OVN rows, so it runs before Finish adds those of the store.
 		rowGuards := g.guardRows(t)
 		if err := batch.Finish(&t); err != nil {
 			return err
@@ -53,6 +61,7 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		t.Guards = append(t.Guards, rowGuards...)
 		result.Transactions = append(result.Transactions, t)
 	}
+
 	g.planner.plan.VPCs = append(g.planner.plan.VPCs, result)
 	return nil
 }
@@ -119,6 +128,7 @@ func (g *commitGroup) guardRows(t txn.Transaction) (guards []txn.Guard) {
 			return
 		}
 		seen[uuid] = true
+
 		owned := txn.Guard{Table: table, Row: uuid}
 		if row := g.findRow(table, uuid); row != nil && row.IDs()[translate.KeyOwner] != "" {
 			owned.Name = row.IDs()[translate.KeyKey]
@@ -126,6 +136,7 @@ func (g *commitGroup) guardRows(t txn.Transaction) (guards []txn.Guard) {
 		}
 		guards = append(guards, owned)
 	}
+
 	for i, row := range t.Rows {
 		if row.Op != txn.Insert {
 			guard(row.Table, row.UUID)
@@ -143,6 +154,7 @@ func (g *commitGroup) guardRows(t txn.Transaction) (guards []txn.Guard) {
 	return guards
 }
 
+// writeRecords adds the records of one transaction's changes to its batch, and the guards for the group's reads.
 func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 	members := map[model.ID]bool{}
 	for _, c := range changes {
@@ -150,11 +162,13 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 		for _, key := range c.surplusClaims {
 			batch.DeleteClaim(key)
 		}
+
 		switch {
 		case c.action == api.ActionDependent:
 			batch.AddDependent(c.after)
 			if g.planner.startsReservingMACs(c) {
-				// An attach that was planned without the set would not take its MAC out of the set.
+				// Give the tier a new version, so that concurrent attaches plan again. An attach without
+				// security groups must take its MAC out of the new set, which its plan has not seen.
 				batch.PutMetadata(c.before, c.after)
 			}
 		case c.changesOnlyMetadata():
@@ -164,6 +178,7 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 			batch.PutRecord(c.id, c.before, c.after)
 		}
 	}
+
 	// Thousands of Runtime resources may be written in other transactions. Each is guarded in its own.
 	skip := func(id model.ID) bool {
 		c := g.planner.changes[id]
@@ -183,6 +198,7 @@ func (sp *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last
 		history.Delete(batch, sp.scope)
 		return nil
 	}
+
 	if last && sp.request.EndPending && sp.isRequested() {
 		history.ClearPending(batch, sp.scope)
 	}
@@ -194,6 +210,7 @@ func (sp *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last
 			Expectations: sp.overridden,
 		})
 	}
+
 	entry, previous := sp.buildHistoryEntry(changes)
 	if len(entry.Changes) == 0 {
 		return nil
@@ -219,6 +236,7 @@ func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryE
 		To:         sp.request.RollbackTo,
 		Overridden: len(sp.overridden) > 0,
 	}
+
 	for _, c := range changes {
 		if c.id.Scope() != sp.scope || !c.entersHistory() {
 			continue
@@ -226,6 +244,7 @@ func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryE
 		if c.after != nil && sp.hadUnreadableRecord(c) {
 			continue // a rollback must not delete a resource that was only recovered
 		}
+
 		entry.Changes = append(entry.Changes, c.toResourceChange())
 		if c.before != nil {
 			previous = append(previous, c.before)
@@ -243,6 +262,7 @@ func (sp *scopePlanner) requireConfirmation(batch *store.Batch, entry api.Histor
 		sp.report(vpc.FieldError("", "the change cannot be rolled back: "+entry.NoRollbackReason,
 			"apply it in parts, or without a confirmation deadline"))
 	}
+
 	u := api.Unconfirmed{
 		VPC:     sp.scope,
 		Number:  entry.Number,

@@ -36,12 +36,15 @@ func (sp *scopePlanner) confirmUnreadable() []model.ID {
 		id, _ := translate.ResourceOf(row)
 		hasOrphans[id] = true
 	}
+
 	return slices.DeleteFunc(slices.Clone(sp.planner.unreadable), func(id model.ID) bool {
 		return id.Scope() == sp.scope && sp.snap.Corrupt[id] == nil && sp.repairsAll && !hasOrphans[id]
 	})
 }
 
-// leaveClaimsOfUnreadable keeps a repair from passing the row of a shareable claim to its next holder.
+// leaveClaimsOfUnreadable keeps a repair from taking a claim away from a resource whose record is unreadable.
+// If two resources share a value, the claim's row names the first. Without the record of the first, the
+// second seems to be the only holder, and its claim seems to be missing.
 func (p *planner) leaveClaimsOfUnreadable() {
 	for _, sp := range p.scopes {
 		held := map[string]bool{}
@@ -99,6 +102,7 @@ func (sp *scopePlanner) mayPostponeUpdates() bool {
 	if len(sp.changedPeers) > 0 {
 		return !slices.ContainsFunc(sp.changedPeers, sp.getsNewOfferFrom)
 	}
+
 	for _, c := range sp.planner.changes {
 		isRecovery := sp.snap.Corrupt[c.id] != nil
 		if c.modified && !isRecovery {
@@ -115,6 +119,7 @@ func (sp *scopePlanner) warnAboutKept() {
 		sp.planner.report(sp.cause.FieldWarning("", problem, "ask the owner of that VPC to repair it"))
 		return
 	}
+
 	for _, id := range slices.SortedFunc(maps.Keys(sp.kept), model.CompareIDs) {
 		sp.report(model.Placeholder(id).FieldWarning("", "its rows are not updated: "+sp.kept[id].Error(),
 			"apply or delete the resource with the unreadable record, then run ovn-vpc drift --repair"))
@@ -129,6 +134,8 @@ func (sp *scopePlanner) warnAboutUnreadableUsers() {
 		if c.id.Scope() != model.SharedScope || c.action != api.ActionUpdate {
 			continue
 		}
+
+		// List the dependents only to learn which unreadable resources could have been among them.
 		view := &watchedView{View: p.plan.Desired, unreadable: p.unreadable}
 		model.Dependents(view, c.before, c.after)
 		var skipped []string
@@ -137,6 +144,7 @@ func (sp *scopePlanner) warnAboutUnreadableUsers() {
 				skipped = append(skipped, id.String())
 			}
 		}
+
 		if len(skipped) > 0 {
 			problem := "the change skips resources that may use it, because their records are missing or corrupt: " + diag.Abbreviate(skipped)
 			sp.report(c.after.FieldWarning("", problem, "apply or delete those resources; see ovn-vpc drift"))

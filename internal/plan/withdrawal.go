@@ -8,6 +8,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// A withdrawal ends the link between two VPCs by deleting a Peering. It is the only defense against a
+// hostile peer, so that peer must not be able to prevent it, as it could in this way:
+//
+//  1. Alice plans to delete the Peering of "shop". The rows of bank's gateway change too, so she reads bank's routes.
+//  2. Bob changes a route of "bank".
+//  3. Alice's transaction fails. She plans again, and Bob repeats step 2.
+//
+// reportWithdrawals therefore tells the engine about Alice's plan. After a few failed attempts, the engine pauses
+// the peers of "shop", and yieldToWithdrawals rejects Bob's plans. See "Ending a link" in docs/design/concurrency.md.
+
 // changesRouting reports whether the change can invalidate the plan of a peer that ends a link.
 func (c *change) changesRouting() bool {
 	if !c.entersHistory() || !c.id.Kind.AddsRouteEntries() {
@@ -18,8 +28,11 @@ func (c *change) changesRouting() bool {
 
 // invalidatesWithdrawals is like changesRouting, but includes the other resources that the rows of a gateway depend on.
 func (c *change) invalidatesWithdrawals() bool {
+	if c.changesRouting() {
+		return true
+	}
 	affectsSNAT := model.AffectsSNATPorts(c.before) || model.AffectsSNATPorts(c.after)
-	return c.changesRouting() || affectsSNAT && !model.EqualSpecs(c.before, c.after)
+	return affectsSNAT && !model.EqualSpecs(c.before, c.after)
 }
 
 func (c *change) deletesPeering() bool {
@@ -55,6 +68,7 @@ func (g *commitGroup) yieldToWithdrawals() error {
 	if p.request.Mode != ModeCommit || !slices.ContainsFunc(g.listAffected(), (*change).invalidatesWithdrawals) || g.isWithdrawal() {
 		return nil
 	}
+
 	for _, sp := range g.scopes {
 		for _, peer := range model.ListPeers(sp.scope, p.snap.Graph, p.plan.Desired) {
 			if p.snap.IsPaused(store.PauseOfPeers(peer), p.request.Now) && model.FindPeering(p.snap.Graph, peer, sp.scope) != nil {

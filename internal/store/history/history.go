@@ -1,5 +1,15 @@
 // Package history records the changes to a VPC's structure, reconstructs earlier
 // states, and tracks changes that await confirmation. It knows no resource kind.
+//
+// The structure is the VPC's Versioned resources, such as tiers and ACLs. Each change adds a revision, which holds
+// what is needed to undo it. After a user has created "shop" and then edited an ACL, the store has these entries:
+//
+//	head/shop              the newest revision is 2
+//	revision/shop/EPOCH/2  updated the ACL; has its previous version
+//	revision/shop/EPOCH/1  created the VPC and the ACL
+//
+// history.go writes revisions. log.go reads them, and finds an earlier state by undoing them, newest first.
+// pending.go stores the deadline of a change that is rolled back unless the user confirms it.
 package history
 
 import (
@@ -68,13 +78,16 @@ type storedVersion struct {
 func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, previous []*model.Resource) (api.HistoryEntry, error) {
 	var h head
 	if !b.Get(headKey(vpc), &h) || h.Number < 1 || h.Number >= math.MaxInt32 {
+		// The VPC is new, or its head is lost or corrupt. Start a new history.
 		h = head{Epoch: operationID}
 		if first := entry.Changes[0]; first.ID() != model.VPCID(vpc) || first.Action != api.ActionCreate {
 			h.Number = 1 // the existing state needs a number too
 		}
 	}
+
 	entry.Number = h.Number + 1
 	entry.Summary = summarize(entry.Changes)
+
 	versions, err := compress(previous)
 	if err != nil {
 		return entry, fmt.Errorf("encoding a revision: %w", err)
@@ -87,6 +100,7 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 		entry.Changes = nil
 		versions = nil
 	}
+
 	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID})
 	b.Put(h.revisionKey(vpc, entry.Number), store.ClassArchive, vpc, revision{HistoryEntry: entry, Previous: versions})
 	if entry.Number > maxRevisions {
@@ -117,6 +131,7 @@ func summarize(changes []api.ResourceChange) string {
 				counts[c.Kind]++
 			}
 		}
+
 		for _, kind := range model.Kinds() {
 			noun := strings.ToLower(kind.Noun())
 			if counts[kind] > 1 {
@@ -134,6 +149,7 @@ func compress(resources []*model.Resource) ([]byte, error) {
 	if len(resources) == 0 {
 		return nil, nil
 	}
+
 	versions := map[string]storedVersion{}
 	for _, r := range resources {
 		stored, err := model.MarshalStored(r)
@@ -142,6 +158,7 @@ func compress(resources []*model.Resource) ([]byte, error) {
 		}
 		versions[r.ID().String()] = storedVersion{stored, r.Manager, r.Request}
 	}
+
 	var buffer bytes.Buffer
 	w := gzip.NewWriter(&buffer)
 	err := errors.Join(json.NewEncoder(w).Encode(versions), w.Close())

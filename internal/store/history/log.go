@@ -30,6 +30,7 @@ func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the history: %w", err)
 	}
+
 	l := &Log{
 		History:     api.History{VPC: vpc, Entries: []api.HistoryEntry{}, Unconfirmed: Pending(snap, vpc)},
 		OperationID: h.OperationID,
@@ -39,6 +40,7 @@ func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
 		if len(a.Data) == 0 {
 			break
 		}
+
 		var r revision
 		if number := h.Number - i; json.Unmarshal(a.Data, &r) != nil || !r.isValid(vpc, number) {
 			r = revision{HistoryEntry: api.HistoryEntry{Number: number, NoRollbackReason: "the revision is corrupt"}}
@@ -76,12 +78,16 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 	if len(l.Entries) == 0 || undo < 0 || undo > len(l.Entries) {
 		return nil, l.Errorf("revision %d not found", number)
 	}
+
 	state := l.current.Clone()
 	for i, entry := range l.Entries[:undo] {
 		if err := undoEntry(state, entry, l.previous[i]); err != nil {
 			return nil, l.Errorf("revision %d is not available, because revision %d cannot be undone: %s", number, entry.Number, err)
 		}
 	}
+
+	// Fit the old structure to the present Runtime resources. For example, a load balancer must not get back
+	// a backend that has been deleted since.
 	for _, r := range model.Structure(state, l.VPC) {
 		state.Put(r.WithRuntimeValues(state))
 		for _, ref := range r.Refs() {
@@ -103,6 +109,9 @@ func (l *Log) BeforePending() (*model.Graph, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Remove the references to deleted Runtime resources one by one. Detach returns nil for a resource that cannot
+	// exist without its reference, which then stays deleted.
 	for _, r := range model.Structure(state, l.VPC) {
 		for r != nil {
 			id, missing := r.MissingRef(state)
@@ -133,11 +142,13 @@ func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) erro
 	if err != nil {
 		return err
 	}
+
 	for _, c := range entry.Changes {
 		if c.Action == api.ActionCreate {
 			state.Delete(c.ID())
 			continue
 		}
+
 		old := versions[c.ID().String()]
 		r, err := model.ParseRecord(c.ID(), old.Stored)
 		if err != nil {

@@ -21,18 +21,20 @@ type Cache struct {
 // Ready reports whether the cache is serving reads.
 func (c *Cache) Ready(ctx context.Context) bool { return c.currentSnapshot(ctx) != nil }
 
-// currentSnapshot returns an up-to-date snapshot, or nil. It waits for the monitor,
-// because no guard validates a read, a rejection or an empty plan.
+// currentSnapshot returns an up-to-date snapshot, or nil. It first waits until the monitor has caught up with the
+// database. Guards would catch a write from an old snapshot, but nothing would catch an outdated answer or rejection.
 func (c *Cache) currentSnapshot(ctx context.Context) *Snapshot {
 	if c == nil {
 		return nil
 	}
+
 	c.mu.Lock()
 	sync := c.sync
 	c.mu.Unlock()
 	if sync == nil || sync(ctx) != nil {
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.latest == nil {
@@ -102,6 +104,7 @@ func (m *monitor) Ready(sync func(context.Context) error) {
 	m.publish(func(c *Cache) { c.sync = sync })
 }
 
+// Update applies changes to a copy of the latest snapshot, which readers may still be using, and publishes the copy.
 func (m *monitor) Update(changes []nbdb.Change) {
 	before := m.latest
 	if before == nil {
@@ -111,9 +114,11 @@ func (m *monitor) Update(changes []nbdb.Change) {
 	} else {
 		m.latest = before.clone()
 	}
+
 	m.latest.index.apply(m.store.Owner, changes)
 	changed := append(m.applyEntries(changes), m.applyPorts(changes)...)
 	slices.SortFunc(changed, model.CompareIDs)
+
 	m.publish(func(c *Cache) { c.latest = m.latest })
 	m.notify(before, m.latest, slices.Compact(changed))
 }
@@ -128,6 +133,7 @@ func (m *monitor) applyEntries(changes []nbdb.Change) (changed []model.ID) {
 			entries[e.key] = e
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(entries)) { // B-trees fill faster in order
 		if m.latest.setEntry(key, entries[key]) {
 			id, _ := recordID(key)

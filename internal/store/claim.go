@@ -7,6 +7,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
+// A claim reserves a unique value. The UUID of its row follows from the value. So if Alice and Bob both give
+// 10.0.1.5 to an attachment, both insert the same row, and the database rejects the second transaction.
+// Several resources can hold a shareable claim. Its row then names the first of them.
+
 // writeClaims releases and takes the claims of the batch's records.
 func (b *Batch) writeClaims(before *model.Graph) {
 	var ids []model.ID
@@ -20,12 +24,17 @@ func (b *Batch) writeClaims(before *model.Graph) {
 			}
 		}
 	}
+
+	// Release all claims before taking any, because a value can pass from one resource to another.
 	for _, id := range ids {
-		for _, c := range subtractClaims(before.StoredClaims(before.Get(id)), b.graph.StoredClaims(b.graph.Get(id))) {
+		old := before.StoredClaims(before.Get(id))
+		current := b.graph.StoredClaims(b.graph.Get(id))
+		for _, c := range subtractClaims(old, current) {
 			b.Delete(claimKey(c), classClaim)
 			b.rememberReleased(c)
 		}
 	}
+
 	for _, id := range ids {
 		claims := b.graph.StoredClaims(b.graph.Get(id))
 		if !b.snap.Full() { // a full snapshot also restores missing rows
@@ -47,8 +56,10 @@ func subtractClaims(a, b []model.Claim) []model.Claim {
 // takeClaim inserts the row of a claim, which fails if another writer was first (concurrency rule 3).
 func (b *Batch) takeClaim(holder model.ID, key string) {
 	if b.pending[key] == nil && b.currentEntry(key) != nil {
+		// The row exists, so no insertion can fail. Require that its holder is still the same.
 		b.guarded.add(key, fieldHolder)
 	}
+
 	fields := b.editFields(key)
 	maps.Copy(fields, b.snap.store.labels(classClaim, holder.Scope()))
 	fields[fieldHolder] = holder.String()

@@ -10,6 +10,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// An installation has one format entry, which every snapshot includes. It answers two questions before a write:
+// has a newer version of ovn-vpc stored something that this one does not understand, and has a restore
+// from a backup given the rows other UUIDs?
+
 const (
 	formatKey = "format"
 	// formatVersion must increase with a release that adds a field or a value to a stored kind. An older
@@ -73,6 +77,7 @@ func (s *Snapshot) CheckWritable() error {
 	if err != nil {
 		return &api.FormatError{Err: fmt.Errorf("unknown storage format: %w", err)}
 	}
+
 	unknown := slices.IndexFunc(f.Kinds, func(k model.Kind) bool { return k.Lifecycle() == 0 })
 	switch {
 	case f.Version > formatVersion:
@@ -95,6 +100,7 @@ func (b *Batch) updateFormat(kind model.Kind) {
 	if slices.Contains(b.kinds, kind) {
 		return
 	}
+
 	var f format
 	b.Get(formatKey, &f)
 	isNewKind := !slices.Contains(f.Kinds, kind)

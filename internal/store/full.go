@@ -13,8 +13,10 @@ import (
 // maxReadsByUUID is the number of attempts after which loadFull scans for all scopes.
 const maxReadsByUUID = 3
 
-// loadFull reads a full snapshot of some scopes. It reads a scope by UUID if that does not change
-// meanwhile, and otherwise by scanning all tables, which takes one transaction and so cannot fail that way.
+// loadFull reads a full snapshot of some scopes: their records, claims and OVN rows at one moment.
+//
+// Reading by UUID is cheap, but takes several transactions, between which another writer may change a scope. The next
+// attempt then scans all tables for that scope. That is expensive, but takes one transaction, and so is always consistent.
 func (s Store) loadFull(ctx context.Context, sel Selection) (*Snapshot, error) {
 	scanned := map[string]bool{}
 	for range maxReadsByUUID {
@@ -23,12 +25,14 @@ func (s Store) loadFull(ctx context.Context, sel Selection) (*Snapshot, error) {
 		if err != nil || len(changed) == 0 {
 			return r.snap, err
 		}
+
 		for _, scope := range changed {
 			scanned[scope] = true
 		}
 		// A VPC's ports must be from the same moment as the external switches that refer to them.
 		scanned[model.SharedScope] = true
 	}
+
 	sel.All = len(sel.Scopes) > maxFullScans
 	return s.loadSnapshot(ctx, sel)
 }
@@ -59,15 +63,18 @@ func (r *fullReader) read(ctx context.Context) (changed []string, err error) {
 			r.byUUID = append(r.byUUID, scope)
 		}
 	}
+
 	if err := r.readEntries(ctx); err != nil {
 		return nil, err
 	}
 	if !r.snap.hasFormat() { // Store.Read then scans everything
 		return nil, nil
 	}
+
 	if err := r.readRows(ctx); err != nil || len(r.byUUID) == 0 {
 		return nil, err
 	}
+
 	changed, err = r.findChangedScopes(ctx)
 	if err != nil {
 		return nil, err
@@ -90,6 +97,8 @@ func (r *fullReader) readEntries(ctx context.Context) error {
 
 	queries := s.pointQueries(r.snap.selected.IDs)
 	var rootQueries []nbdb.Query
+
+	// A scanned scope is read completely. The others need a scan only for what is not known yet.
 	for scope := range r.scanned {
 		queries = append(queries, scopeQueries(s.scopeLabels(scope), r.snap.selected.Tables)...)
 	}
@@ -110,6 +119,8 @@ func (r *fullReader) readEntries(ctx context.Context) error {
 	if err := r.snap.load(ctx, queries); err != nil {
 		return err
 	}
+
+	// Queue the remaining rows for step 2.
 	for scope := range r.scanned {
 		r.requestUnscanned(inventory.listRows(scope))
 		if cached != nil {
@@ -170,11 +181,13 @@ func (r *fullReader) readRows(ctx context.Context) error {
 			return err
 		}
 		r.queries = nil
+
 		for _, row := range slices.Concat(results...) {
 			if !isTranslatedRow(row) {
 				r.addClaim(row)
 				continue
 			}
+
 			scope, isTranslated := translated[rowRef{row.Table(), row.ID()}]
 			isLabeled := r.belongsToScopes(row)
 			if isLabeled {
@@ -183,6 +196,7 @@ func (r *fullReader) readRows(ctx context.Context) error {
 			if !isLabeled && !isTranslated { // a translated row is followed even if it has lost its labels
 				continue
 			}
+
 			if !isTranslated {
 				scope = translate.ScopeOf(row)
 			}
@@ -214,6 +228,7 @@ func (r *fullReader) requestTranslated() map[rowRef]string {
 			for _, c := range r.snap.Graph.StoredClaims(resource) {
 				r.request(rowRef{Table, r.store.rowUUID(claimKey(c))})
 			}
+
 			fragment, _ := translator.Fragment(resource) // the planner reports the error
 			for _, row := range fragment.Rows {
 				ref := rowRef{row.Table(), row.ID()}
@@ -233,6 +248,7 @@ func (r *fullReader) belongsToScopes(row nbdb.Row) bool {
 	case !hasLabel(row, labelOwner, r.store.Owner):
 		return false
 	case r.scanned[scope]:
+		// A scan selects by the VPC label, so it has missed a row whose label was removed or changed.
 		return !hasVPC || !r.scanned[vpc]
 	}
 	return slices.Contains(r.byUUID, scope)
@@ -260,6 +276,7 @@ func (r *fullReader) findChangedScopes(ctx context.Context) (changed []string, e
 			}
 		}
 	}
+
 	for _, vpc := range r.byUUID {
 		if vpc == model.SharedScope {
 			continue
@@ -306,6 +323,7 @@ func (r *fullReader) findScopesWithoutRecords() (scopes []string) {
 			ids = append(ids, id)
 		}
 	}
+
 	for _, id := range ids {
 		if r.snap.entry(recordKey(id)) == nil && slices.Contains(r.byUUID, id.Scope()) {
 			scopes = append(scopes, id.Scope())

@@ -118,6 +118,7 @@ func (x *rowIndex) apply(owner string, changes []nbdb.Change) {
 		if c.New != nil {
 			x.forEachItem(owner, c.New, func(tree *btree.BTreeG[keyedRow], item keyedRow) { tree.Set(item) })
 		}
+
 		if group, ok := c.New.(*nbdb.PortGroup); ok {
 			x.groups.Set(group)
 		} else if group, ok := c.Old.(*nbdb.PortGroup); ok {
@@ -172,6 +173,7 @@ func (x *rowIndex) findGroups(members []string) (uuids []string) {
 	for _, uuid := range members {
 		wanted[uuid] = true
 	}
+
 	isWanted := func(uuid string) bool { return wanted[uuid] }
 	for _, group := range x.groups.Items() {
 		if slices.ContainsFunc(group.Ports, isWanted) || slices.ContainsFunc(group.ACLs, isWanted) {

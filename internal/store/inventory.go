@@ -109,6 +109,7 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 			}
 			continue
 		}
+
 		if isClaim := e.field(labelClass) != string(ClassState); isClaim {
 			inv.addRow(e.scope(), rowRef{Table, e.uuid})
 		} else if !hasCache {
@@ -120,6 +121,7 @@ func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool
 		if hasCache && nbdb.IsRoot(table) {
 			continue
 		}
+
 		progress.Report(ctx, "listing the rows of %s", table)
 		rows, err := s.selectOwnRows(ctx, labelsQuery(table, labels))
 		if err != nil {

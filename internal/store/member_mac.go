@@ -14,6 +14,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// While the port of a member of security groups is being deleted, its groups no longer filter it. Each tier
+// with members therefore has an address set of their MACs, from which it drops such packets.
+// Batch.Finish keeps that set up to date, by calling writeMemberMACs.
+//
 // The address set of a tier has the MACs for which model.IsReservedForMembers is true. That depends
 // on the attachments, and on the released MACs in the tier's record. A batch adds and removes single
 // MACs, so only the writers of the same MAC conflict. See docs/design/released-ports.md.
@@ -40,6 +44,7 @@ func (s *Snapshot) ListMemberMACs(tier model.ID) (macs []string) {
 			candidates = append(candidates, use.MAC)
 		}
 	}
+
 	for _, mac := range candidates {
 		if isReserved(s.Graph, record, tier, mac) {
 			macs = append(macs, string(mac))
@@ -81,6 +86,7 @@ func (b *Batch) writeMemberMACs(before *model.Graph) (edges []txn.EdgeChange) {
 	for _, id := range slices.SortedFunc(maps.Keys(byTier), model.CompareIDs) {
 		changes := byTier[id]
 		b.writeSharedMACs(changes)
+
 		tier := b.graph.Get(id)
 		if tier == nil {
 			continue
@@ -90,6 +96,7 @@ func (b *Batch) writeMemberMACs(before *model.Graph) (edges []txn.EdgeChange) {
 			b.graph.Put(tier)
 			b.editFields(recordKey(id))[fieldState] = tier.State.Marshal()
 		}
+
 		if !model.ReservesMemberMACs(b.graph, tier) {
 			continue
 		}
@@ -108,6 +115,7 @@ func (b *Batch) listMACChanges() map[model.ID]*macChanges {
 		}
 		return byTier[use.Tier]
 	}
+
 	for _, u := range b.updates {
 		old := model.ListMACUses(u.before)
 		current := model.ListMACUses(u.after)
@@ -151,11 +159,13 @@ func (b *Batch) updateMemberMACs(before *model.Graph, tier model.ID, changes *ma
 	for _, mac := range changes.released {
 		b.editFields(key)[releasedMACPrefix+string(mac)] = strconv.FormatInt(b.now.Unix(), 10)
 	}
+
 	isAdded := map[model.MAC]bool{}
 	for _, use := range changes.added {
 		isAdded[use.MAC] = true
 		delete(b.editFields(key), releasedMACPrefix+string(use.MAC))
 	}
+
 	for _, use := range slices.Concat(changes.added, changes.removed) {
 		affected = append(affected, use.MAC)
 	}
@@ -165,7 +175,10 @@ func (b *Batch) updateMemberMACs(before *model.Graph, tier model.ID, changes *ma
 	for _, mac := range slices.Compact(affected) {
 		b.guardMACUsers(before, tier, mac)
 		reserved := isReserved(b.graph, b.currentEntry(key), tier, mac)
-		// A new user does not rely on the snapshot: a member may have had the MAC in the meantime.
+
+		// A MAC with a new user is written even if the snapshot shows no need. While Alice plans an attachment
+		// without groups, Bob may create and delete a member with the same MAC. That leaves the MAC in
+		// the set, and the packets of Alice's guest would be dropped.
 		if !isAdded[mac] && reserved == isReserved(before, b.committedEntry(key), tier, mac) {
 			continue
 		}
@@ -184,12 +197,14 @@ func (b *Batch) forgetOldMACs(tier model.ID, newMACs int) (forgotten []model.MAC
 	if newMACs == 0 {
 		return nil
 	}
+
 	key := recordKey(tier)
 	stored := releasedMACs(b.snap.entry(key))
 	current := releasedMACs(b.currentEntry(key))
 	oldestFirst := slices.SortedFunc(maps.Keys(stored), func(x, y model.MAC) int {
 		return cmp.Or(cmp.Compare(stored[x], stored[y]), cmp.Compare(x, y))
 	})
+
 	for _, mac := range oldestFirst {
 		limit := maxReleased
 		if b.now.Sub(time.Unix(stored[mac], 0)) < recentMACAge {
@@ -200,6 +215,7 @@ func (b *Batch) forgetOldMACs(tier model.ID, newMACs int) (forgotten []model.MAC
 		if hasRoom || len(forgotten) == newMACs+maxReleased {
 			break
 		}
+
 		if _, isRemembered := current[mac]; isRemembered {
 			delete(b.editFields(key), releasedMACPrefix+string(mac))
 			forgotten = append(forgotten, mac)

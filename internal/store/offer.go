@@ -8,6 +8,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
+// An offer is what one VPC contributes to a peering, such as its prefixes. The rows of "bank" depend on the offer of its
+// peer "shop". If the plans of "bank" guarded the records of "shop", unrelated edits by another tenant would
+// make them fail. They guard the entry offer/shop/bank instead, which holds only a version.
+
 // offerPrefix starts the key of an offer entry, whose version changes whenever a model.Offer does. The
 // plans of the peer guard that entry instead of the records from which the offer follows.
 const offerPrefix = "offer/"
@@ -32,6 +36,7 @@ func (v trackedView) GuardOffer(vpc, peer string) {
 	if snap.entry(offerKey(vpc, peer)) != nil {
 		return
 	}
+
 	// If the entry was lost, only the record shows that the offer is withdrawn.
 	if peering := model.FindPeering(snap.Graph, vpc, peer); peering != nil {
 		v.set.add(recordKey(peering.ID()), fieldExists)
@@ -56,14 +61,19 @@ func (b *Batch) writeOffers(before *model.Graph) {
 			vpcs[u.id.Scope()] = true
 		}
 	}
+
 	for vpc := range vpcs {
 		old := model.ListOffers(before, vpc)
 		offers := model.ListOffers(b.graph, vpc)
+
+		// A new or changed offer gets a new version.
 		for peer, offer := range offers {
 			if key := offerKey(vpc, peer); !offer.Equal(old[peer]) || b.currentEntry(key) == nil {
 				b.editWithGuard(key, ClassState, vpc)
 			}
 		}
+
+		// A withdrawn offer loses its entry.
 		peers := slices.Collect(maps.Keys(old))
 		for _, key := range b.snap.Keys(offerKey(vpc, "")) { // the record of a Peering may be unreadable
 			peers = append(peers, strings.TrimPrefix(key, offerKey(vpc, "")))

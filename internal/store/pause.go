@@ -7,6 +7,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
+// A change that reads much can lose every race. Suppose that Alice's plan reads all attachments of a VPC and
+// takes a second, while Bob attaches ten guests in each second. Every attempt of hers would fail. So she
+// writes a deadline to the VPC's record, and Bob waits until she is done or the deadline has passed.
+//
+// This file only stores such pauses. Package engine begins and ends them; see "Pauses" in docs/design/concurrency.md.
+
 // PauseLifetime limits a pause, also if the process that began it dies. It is shorter than the
 // default time limit of a request, so that waiting requests still succeed.
 const PauseLifetime = 20 * time.Second

@@ -12,6 +12,10 @@ import (
 )
 
 // ReadSet tracks the reads on which a decision depends.
+//
+// For example, getting the tier "web" through its View notes the field "version" of record/Tier/shop/web.
+// Batch.Guard then makes a transaction require that each noted field still has the value in the snapshot.
+// The numbered concurrency rules are those of docs/design/concurrency.md.
 type ReadSet struct {
 	// IsForeign reports whether a scope may belong to another tenant. Reading a record there does not
 	// guard its metadata. It may be nil.
@@ -56,6 +60,7 @@ func (r *ReadSet) Verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for i, key := range keys {
 		seen := r.snap.entry(key)
 		if r.snap.store.isMisplaced(seen) {
@@ -65,6 +70,7 @@ func (r *ReadSet) Verify(ctx context.Context) error {
 		if seen == nil && isInvisible {
 			continue // a row without its labels or name is invisible to every snapshot
 		}
+
 		for _, field := range r.reads[key] {
 			if cmp.Or(seen.field(field), initialToken) != cmp.Or(entries[i].field(field), initialToken) {
 				return &nbdb.ConflictError{What: key + " has changed"}
@@ -74,6 +80,8 @@ func (r *ReadSet) Verify(ctx context.Context) error {
 	return nil
 }
 
+// trackedView answers from a graph, and notes each read in a ReadSet. A read of a scope that the snapshot
+// lacks makes the snapshot incomplete, so that Store.Read starts again with that scope.
 type trackedView struct {
 	set   *ReadSet
 	graph *model.Graph
@@ -139,6 +147,7 @@ func (v trackedView) Holders(c model.Claim) []model.ID {
 	if !ok || slices.Contains(holders, id) {
 		return holders
 	}
+
 	lacksRecord := snap.Graph.Get(id) == nil
 	// Only a plan with a full snapshot removes a claim row that no record explains.
 	isUnexplained := !snap.Full() && len(snap.Graph.Holders(c)) == 0

@@ -40,6 +40,7 @@ const (
 	maxReleased = 64
 )
 
+// recordKey returns the key of the entry with a resource's spec, such as "record/Tier/shop/web".
 func recordKey(id model.ID) string { return recordPrefix + strings.Replace(id.String(), " ", "/", 1) }
 
 // specVersionField returns the field that changes with a record's spec, and with its resource's rows.
@@ -66,6 +67,7 @@ func recordID(key string) (model.ID, bool) {
 	return id, isRecord && ok
 }
 
+// decodeRecord returns the resource in a record. An error becomes the reason in Snapshot.Corrupt.
 func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
 	if e.wrongName != nil {
 		return nil, errors.New("its name was changed")
@@ -73,10 +75,12 @@ func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
 	if !s.hasLabels(e, id.Scope()) {
 		return nil, errors.New("its labels were changed")
 	}
+
 	r, err := model.ParseRecord(id, []byte(e.field(fieldSpec)))
 	if err != nil {
 		return nil, err
 	}
+
 	r.Manager = e.field(fieldManager)
 	r.Request = e.field(fieldRequest)
 	r.CreationTime, err = time.Parse(time.RFC3339Nano, e.field(fieldCreated))

@@ -34,6 +34,7 @@ func (s Store) ReadUnmanaged(ctx context.Context, table string, columns ...strin
 	if index == nil {
 		return nbdb.Read(ctx, s.DB, query)
 	}
+
 	var queries []nbdb.Query
 	for _, uuid := range index.listUnmanaged(table) {
 		query.UUID = uuid
@@ -49,6 +50,7 @@ func (s Store) FindUnmanaged(ctx context.Context, candidates map[string][]string
 	if len(candidates) == 0 {
 		return unmanaged, nil
 	}
+
 	index := s.currentIndex(ctx)
 	var queries []nbdb.Query
 	for table, uuids := range candidates {
@@ -67,6 +69,7 @@ func (s Store) FindUnmanaged(ctx context.Context, candidates map[string][]string
 			}
 		}
 	}
+
 	results, err := s.DB.Select(ctx, queries...)
 	if err != nil {
 		return nil, err
@@ -104,6 +107,7 @@ func (s Store) CountRows(ctx context.Context, tables ...string) (count int, err 
 			queries = append(queries, nbdb.Query{Table: table, Columns: []string{}})
 		}
 	}
+
 	results, err := s.DB.Select(ctx, queries...)
 	if err != nil {
 		return 0, err
@@ -138,6 +142,7 @@ func (s Store) FindReferrers(ctx context.Context, table string, targets map[stri
 		}
 		queries = []nbdb.Query{unrelated, all}
 	}
+
 	results, err := s.DB.Select(ctx, queries...)
 	if err != nil {
 		return nil, err
@@ -145,6 +150,7 @@ func (s Store) FindReferrers(ctx context.Context, table string, targets map[stri
 	for _, row := range slices.Concat(results[1:]...) {
 		candidates = append(candidates, row.ID())
 	}
+
 	excluded := nbdb.NewState(results[0]...)
 	return slices.DeleteFunc(candidates, func(uuid string) bool { return excluded.Get(table, uuid) != nil }), nil
 }

@@ -27,11 +27,13 @@ type Snapshot struct {
 	// Rows are the rows of Selection.Tables.
 	Rows []nbdb.Row
 
-	store            Store
-	entries          *btree.BTreeG[*entry]
-	unknown          *btree.BTreeG[*entry]                  // records of unknown kinds
-	ports            *btree.BTreeG[*nbdb.LogicalSwitchPort] // only from the cache
-	index            *rowIndex                              // only from the cache
+	store   Store
+	entries *btree.BTreeG[*entry]
+	unknown *btree.BTreeG[*entry]                  // records of unknown kinds
+	ports   *btree.BTreeG[*nbdb.LogicalSwitchPort] // only from the cache
+	index   *rowIndex                              // only from the cache
+
+	// selected is what was loaded. missed is what readers have asked for beyond that; see Store.Read.
 	selected, missed Selection
 }
 
@@ -108,11 +110,14 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 		return old
 	}
 	old := replace(s.entries)
+
 	if path, isMarker := strings.CutPrefix(key, markerPrefix); isMarker {
 		if id, known := recordID(recordPrefix + path); known {
 			s.updateLost(id)
 		}
 	}
+
+	// The rest keeps Graph and Corrupt in step with the records. A new token or version changes neither.
 	if !strings.HasPrefix(key, recordPrefix) || sameRecord(old, e) {
 		return false
 	}
@@ -121,6 +126,7 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 		replace(s.unknown)
 		return false
 	}
+
 	s.Graph.Delete(id)
 	delete(s.Corrupt, id)
 	if e == nil {
@@ -135,6 +141,7 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 	return true
 }
 
+// updateLost notes in Corrupt whether a resource has a marker but no record.
 func (s *Snapshot) updateLost(id model.ID) {
 	switch {
 	case s.entry(recordKey(id)) != nil:
@@ -251,15 +258,20 @@ func (s *Snapshot) LookUpClaims(ctx context.Context, resources []*model.Resource
 			}
 		}
 	}
-	entries, err := s.store.fetchEntries(ctx, slices.DeleteFunc(keys, func(key string) bool { return s.entry(key) != nil }))
+
+	unseen := slices.DeleteFunc(keys, func(key string) bool { return s.entry(key) != nil })
+	entries, err := s.store.fetchEntries(ctx, unseen)
 	if err != nil {
 		return false, err
 	}
+
 	found := false
 	for _, e := range entries {
 		if e == nil {
 			continue
 		}
+
+		// The snapshot would have included an intact record, so this one is newer.
 		if id, isRecord := recordID(e.key); isRecord && e.wrongName == nil && s.store.hasLabels(e, id.Scope()) {
 			return false, &nbdb.ConflictError{What: id.String() + " was created"}
 		}
@@ -291,6 +303,7 @@ func (s *Snapshot) Ports(ctx context.Context, uuids, names []string) ([]*nbdb.Lo
 			known.Set(row.(*nbdb.LogicalSwitchPort))
 		}
 	}
+
 	ports := make([]*nbdb.LogicalSwitchPort, len(names))
 	for i, name := range names {
 		port, exists := known.Get(&nbdb.LogicalSwitchPort{Name: name})

@@ -1,14 +1,3 @@
-// Package store keeps resources in the northbound database, and turns reads into
-// the preconditions of optimistic transactions. Only member_mac.go depends on specific resource kinds.
-//
-// Everything is stored as entries, which are rows of Table. A record is the entry
-// with a resource's spec. A claim is an entry that reserves a unique value, such as
-// an IP address. An index token is a field of a record that changes whenever a
-// resource that refers to it is written.
-//
-// Read provides a Snapshot. A ReadSet tracks what a caller reads from it, and a
-// Writer builds transactions that fail if any of that has changed. See
-// docs/design/store.md and docs/design/concurrency.md.
 package store
 
 import (
@@ -33,6 +22,7 @@ type Selection struct {
 	All    bool
 	Scopes []string   // VPCs, or model.SharedScope; each costs a table scan
 	IDs    []model.ID // single resources; these cost no scan
+
 	// Tables makes the snapshot full: it adds the scopes' claims and their labeled rows in these
 	// tables, which must be translate.Tables. Unless All is set, it may lack stray rows: surplus claims,
 	// and surplus rows to which none of the scope's own rows refers.
@@ -55,6 +45,7 @@ const maxFullScans = 32
 // before the call. If fn reads beyond the selection, its result is discarded
 // and it is called again with a larger snapshot.
 func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error) error {
+	// The cache has the records of all scopes, but cannot provide a full snapshot.
 	if sel.Tables == nil {
 		if snap := s.cachedSnapshot(ctx); snap != nil {
 			if err := snap.checkReleased(); err != nil {
@@ -63,6 +54,7 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 			return fn(snap)
 		}
 	}
+
 	for {
 		sel.All = sel.All || sel.hasTooManyScans()
 		load := s.loadSnapshot
@@ -80,6 +72,7 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 		if err != nil {
 			return err
 		}
+
 		if !snap.hasFormat() {
 			if !sel.All { // the store is empty, or only a scan finds its entries
 				sel.All = true
@@ -92,9 +85,12 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 		if err := snap.checkReleased(); err != nil {
 			return err
 		}
+
 		if err := fn(snap); !snap.Incomplete() {
 			return err
 		}
+
+		// Load again, with what fn has missed.
 		sel.All = snap.missed.All
 		sel.Scopes = slices.Concat(sel.Scopes, snap.missed.Scopes)
 		sel.IDs = slices.Concat(sel.IDs, snap.missed.IDs)
@@ -129,6 +125,7 @@ func (s Store) loadSnapshot(ctx context.Context, sel Selection) (*Snapshot, erro
 			queries = append(queries, scopeQueries(s.scopeLabels(vpc), sel.Tables)...)
 		}
 	}
+
 	snap := newSnapshot(s, sel)
 	if err := snap.load(ctx, queries); err != nil {
 		return nil, err
@@ -142,6 +139,7 @@ func (s *Snapshot) load(ctx context.Context, queries []nbdb.Query) error {
 	if err != nil {
 		return err
 	}
+
 	for _, row := range slices.Concat(results...) {
 		if e := s.store.parseRow(row); e != nil {
 			s.setEntry(e.key, e)
@@ -149,6 +147,7 @@ func (s *Snapshot) load(ctx context.Context, queries []nbdb.Query) error {
 			s.Rows = append(s.Rows, row)
 		}
 	}
+
 	for _, id := range s.selected.IDs {
 		if id.Name != "" && s.entry(recordKey(id)) == nil { // only a scan finds a record with a wrong UUID
 			s.requireScope(id.Scope())
@@ -170,12 +169,14 @@ func (s Store) scopeLabels(scope string) map[string]string {
 	return map[string]string{labelOwner: s.Owner, labelVPC: scope}
 }
 
+// scopeQueries selects the ClassState entries with some labels. With tables, it also selects the claims and OVN rows.
 func scopeQueries(labels map[string]string, tables []string) []nbdb.Query {
 	if tables == nil {
 		entries := scanQuery(maps.Clone(labels))
 		entries.Includes[labelClass] = string(ClassState)
 		return []nbdb.Query{entries}
 	}
+
 	entries := entriesAndClaimsQuery(labels)
 	entries.Columns = append(entries.Columns, "meters") // this query also finds the translated rows of Table
 	queries := []nbdb.Query{entries}
@@ -201,6 +202,7 @@ func (s Store) fetchEntries(ctx context.Context, keys []string) ([]*entry, error
 	if err != nil {
 		return nil, err
 	}
+
 	entries := make([]*entry, len(keys))
 	for i, rows := range results {
 		for _, row := range rows {

@@ -19,6 +19,16 @@ import (
 
 // Writer builds a sequence of transactions from one snapshot. The guards of
 // each transaction assume that the earlier ones have committed.
+//
+// Each transaction has one Batch:
+//
+//	batch := writer.NewBatch()
+//	batch.PutRecord(id, before, after)
+//	batch.Guard(reads, skip)
+//	err := batch.Finish(&transaction)
+//
+// An entry thus has up to three states: in the snapshot, after the finished batches (committedEntry), and with
+// the changes of the open batch (currentEntry).
 type Writer struct {
 	snap     *Snapshot
 	now      time.Time
@@ -40,7 +50,13 @@ func (s *Snapshot) NewWriter(now time.Time) *Writer {
 }
 
 // ExpectGuards announces the reads of a later batch. A batch that replaces one of their index tokens
-// then guards it too, because it would otherwise hide a concurrent writer from the later batch.
+// then guards it too. Otherwise it could hide a concurrent writer:
+//
+//  1. Alice plans two transactions. The first adds a gateway to a network, and the second depends on
+//     the list of that network's gateways.
+//  2. Bob adds a gateway too, which replaces the token of the list.
+//  3. Alice's first transaction overwrites Bob's token with her own.
+//  4. Her second transaction finds the token that it expects, and commits without having seen Bob's gateway.
 func (w *Writer) ExpectGuards(reads *ReadSet) {
 	for key, fields := range reads.reads {
 		for _, field := range fields {
@@ -183,6 +199,7 @@ func (b *Batch) PutRecord(id model.ID, before, after *model.Resource) {
 			b.refs = append(b.refs, reference{id, ref})
 		}
 	}
+
 	b.writeRecord(id, before, after)
 	if after != nil {
 		b.editFields(recordKey(id))[specVersionField(id)] = b.id
@@ -196,24 +213,29 @@ func (b *Batch) PutMetadata(before, after *model.Resource) { b.writeRecord(after
 func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 	b.updates = append(b.updates, recordUpdate{id, before, after})
 	b.updateFormat(id.Kind) // also for a deletion, whose revision holds the spec
+
 	switch {
 	case id.Kind.Lifecycle() == model.Runtime:
 		// Runtime resources have no marker.
 	case after == nil:
-		b.Delete(markerKey(id), classClaim) // the record's guard suffices
+		b.Delete(markerKey(id), classClaim) // this class adds no guard; that of the record suffices
 	case before == nil:
 		maps.Copy(b.editFields(markerKey(id)), b.snap.store.labels(ClassState, id.Scope()))
 	}
+
 	if after == nil {
 		b.Delete(recordKey(id), ClassState)
 		return
 	}
+
 	spec, err := model.MarshalStored(after)
 	b.err = errors.Join(b.err, err)
 	fields := b.editWithGuard(recordKey(id), ClassState, id.Scope())
 	fields[fieldSpec] = string(spec)
 	fields[fieldManager] = after.Manager
 	fields[fieldCreated] = after.CreationTime.Format(time.RFC3339Nano)
+
+	// The optional fields must not keep their old values.
 	delete(fields, fieldRequest)
 	if after.Request != "" {
 		fields[fieldRequest] = after.Request
@@ -232,18 +254,21 @@ func (b *Batch) replaceToken(to model.ID, index model.Index) {
 	if b.currentEntry(key) == nil {
 		return
 	}
+
 	b.editFields(key)[field] = b.id
 	if slices.Contains(b.expected.reads[key], field) {
 		b.guarded.add(key, field)
 	}
 }
 
-// rememberReleased notes the release of a value in the record that it belongs to.
+// rememberReleased notes when a value, such as an address, was released, so that allocation can avoid reusing it
+// at once. The note is in the record that the value belongs to, which keeps only the latest maxReleased.
 func (b *Batch) rememberReleased(c model.Claim) {
 	key := recordKey(c.Within)
 	if !c.DelayReuse || b.currentEntry(key) == nil {
 		return
 	}
+
 	fields := b.editFields(key)
 	for released := releasedValues(b.currentEntry(key)); len(released) >= maxReleased; {
 		oldest := slices.MinFunc(slices.Collect(maps.Keys(released)), func(x, y string) int {
@@ -265,6 +290,8 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 			b.graph.Put(u.after)
 		}
 	}
+
+	// Write what follows from the changed records.
 	for _, ref := range b.refs {
 		if ref.AffectsIndex(before, b.graph, ref.from) {
 			b.replaceToken(ref.To, ref.Index)
@@ -274,12 +301,15 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 	b.writeClaims(before)
 	b.writeOffers(before)
 	t.Edges = append(t.Edges, b.writeMemberMACs(before)...)
+
 	t.ID = b.id
 	for _, key := range slices.Sorted(maps.Keys(b.guarded.reads)) {
 		if isInsert := b.committedEntry(key) == nil && b.pending[key] != nil; !isInsert { // an insert guards itself
 			t.Guards = append(t.Guards, b.buildGuard(key))
 		}
 	}
+
+	// Turn the edited entries into row operations.
 	for _, key := range slices.Sorted(maps.Keys(b.pending)) {
 		old := b.committedEntry(key)
 		e := b.pending[key]
@@ -295,10 +325,12 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 			}
 		}
 	}
+
 	maps.Copy(b.written, b.pending)
 	return b.err
 }
 
+// buildGuard returns the precondition that an entry is still absent, or that its guarded fields are unchanged.
 func (b *Batch) buildGuard(key string) txn.Guard {
 	e := b.committedEntry(key)
 	g := txn.Guard{Table: Table, Row: b.snap.store.rowUUID(key), Name: key, Absent: e == nil}
@@ -308,6 +340,7 @@ func (b *Batch) buildGuard(key string) txn.Guard {
 	if e.uuid != g.Row {
 		b.err = &api.FormatError{Err: ErrRestored}
 	}
+
 	g.Includes = map[string]string{}
 	g.Defaults = map[string]string{}
 	for _, field := range b.guarded.reads[key] {
@@ -347,6 +380,8 @@ func diffFields(old, e *entry) txn.EntryChange {
 
 // Committed reports whether the database proves that a transaction has committed.
 // False is inconclusive: its versions and tokens may have been replaced since.
+//
+// It serves a caller that has lost the database's reply. The proof is the transaction's ID in an entry that it wrote.
 func (s Store) Committed(ctx context.Context, t txn.Transaction) (bool, error) {
 	var queries []nbdb.Query
 	for _, row := range t.Rows {
@@ -360,6 +395,7 @@ func (s Store) Committed(ctx context.Context, t txn.Transaction) (bool, error) {
 	if len(queries) == 0 {
 		return s.recordsDeleted(ctx, t)
 	}
+
 	results, err := s.DB.Select(ctx, queries...)
 	if err != nil {
 		return false, err
@@ -377,6 +413,7 @@ func (s Store) recordsDeleted(ctx context.Context, t txn.Transaction) (bool, err
 			queries = append(queries, s.pointQuery(row.Key))
 		}
 	}
+
 	results, err := s.DB.Select(ctx, queries...)
 	if err != nil {
 		return false, err

@@ -1,5 +1,3 @@
-// Package drift classifies the differences between records and rows that the
-// planner finds. It knows no resource kind, apart from a tier's set of member MACs.
 package drift
 
 import (
@@ -46,7 +44,7 @@ func DetectWithAllGroups(ctx context.Context, db nbdb.Database, snap *store.Snap
 	return detect(ctx, db, snap, r, &groupFinder{db: db, snap: snap})
 }
 
-// detect ignores the port groups of other scopes if otherGroups is nil.
+// detect implements Detect. It ignores the port groups of other scopes if otherGroups is nil.
 func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.Request, otherGroups *groupFinder) (*Result, error) {
 	unmanagedGroups, err := snap.Store().ReadUnmanaged(ctx, nbdb.PortGroupTable)
 	if err != nil {
@@ -57,16 +55,21 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	if err != nil {
 		return nil, err
 	}
+
 	d := &detector{snap: snap}
 	d.Report.Findings = []api.DriftFinding{}
 	d.Traffic = map[string][]api.DriftFinding{}
 	repair, err := plan.Reconcile(ctx, db, snap, r, func(c plan.Comparison) error {
 		d.scope = c.Scope
 		d.reportRecords(c)
+
+		// A repair removes only the findings of reportDifferences.
 		others := len(d.Report.Findings)
 		d.reportDifferences(c)
 		d.Repairable += len(d.Report.Findings) - others
 		d.reportBlocked(c)
+
+		// The rest is about rows that are not the scope's own.
 		d.reportForeignGroups(c, groups)
 		if otherGroups != nil {
 			others, err := otherGroups.find(ctx, c)
@@ -81,10 +84,12 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	if err != nil {
 		return nil, err
 	}
+
 	d.Repair = repair
 	return &d.Result, nil
 }
 
+// detector collects the Result, from the comparison of one scope after the other.
 type detector struct {
 	Result
 	snap  *store.Snapshot
@@ -112,6 +117,23 @@ func (d *detector) addTraffic(f api.DriftFinding) {
 	d.Traffic[d.scope] = append(d.Traffic[d.scope], f)
 }
 
+// SuggestFix returns the fix for a finding in a scope. No flag selects the Shared resources, so
+// the command for model.SharedScope covers all VPCs.
+func SuggestFix(f api.DriftFinding, scope string) string {
+	flag := ""
+	if scope != model.SharedScope {
+		flag = " --vpc " + scope
+	}
+
+	switch f.Kind {
+	case api.DriftUnmanaged:
+		return "remove the unmanaged row or the reference to it with ovn-nbctl"
+	case api.DriftUnreadable:
+		return "recover the record as described by ovn-vpc drift" + flag
+	}
+	return "run ovn-vpc drift --repair" + flag
+}
+
 func rowFinding(kind api.DriftKind, row nbdb.Row, problem string) api.DriftFinding {
 	return api.DriftFinding{
 		Kind:     kind,
@@ -127,6 +149,8 @@ func rowFinding(kind api.DriftKind, row nbdb.Row, problem string) api.DriftFindi
 // reportRecords reports missing and corrupt records, which only the user can replace.
 func (d *detector) reportRecords(c plan.Comparison) {
 	const missing = "its record is missing, so its rows are kept: apply the resource again, or delete it"
+
+	// Each resource gets one finding. A later, more specific problem replaces an earlier one.
 	problems := map[model.ID]string{}
 	for _, row := range c.Orphans {
 		if id, ok := translate.ResourceOf(row); ok {
@@ -146,6 +170,7 @@ func (d *detector) reportRecords(c plan.Comparison) {
 			problems[id] = corrupt.Problem + " (" + corrupt.Fix + ")"
 		}
 	}
+
 	if vpc := model.VPCID(c.Scope); history.HasCorruptPending(d.snap, c.Scope) {
 		d.Report.Notes = append(d.Report.Notes, api.DriftFinding{
 			Kind:     api.DriftUnreadable,
@@ -153,6 +178,7 @@ func (d *detector) reportRecords(c plan.Comparison) {
 			Problem:  "the deadline of an unconfirmed change is corrupt, so that change will not be rolled back automatically",
 		})
 	}
+
 	for _, id := range slices.SortedFunc(maps.Keys(problems), model.CompareIDs) {
 		d.add(api.DriftFinding{
 			Kind:     api.DriftUnreadable,
@@ -162,6 +188,7 @@ func (d *detector) reportRecords(c plan.Comparison) {
 	}
 }
 
+// reportDifferences reports what a repair would change: first rows and claims, and then references between rows.
 func (d *detector) reportDifferences(c plan.Comparison) {
 	replaced := map[string]bool{} // the edges of these rows need no findings of their own
 	for _, difference := range c.Differences {
@@ -177,6 +204,7 @@ func (d *detector) reportDifferences(c plan.Comparison) {
 			d.add(claimFinding(api.DriftOrphan, resource, key, "the claim belongs to no spec"))
 		}
 	}
+
 	for _, difference := range c.Differences {
 		for _, e := range difference.Repair.Edges {
 			from := c.Rows.Get(e.Table, e.From)
@@ -226,6 +254,7 @@ func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, mis
 	if row := c.Rows.Get(e.TargetTable(), e.Target); row != nil {
 		target = diag.Truncate(row.IDs()[translate.KeyKey])
 	}
+
 	f := rowFinding(api.DriftOrphan, from, fmt.Sprintf("column %s has an unexpected reference to %s", e.Column, target))
 	if missing {
 		f.Kind = api.DriftMissing
@@ -250,17 +279,18 @@ func (d *detector) reportBlocked(c plan.Comparison) {
 
 // reportUnmanaged notes the unmanaged rows to which the scope's rows refer.
 func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error {
+	isOwnTarget := func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil }
 	var edges []nbdb.Edge
 	for _, table := range translate.Tables() {
 		for _, row := range c.Rows.Rows(table) {
-			edges = append(edges, slices.DeleteFunc(nbdb.EdgesOf(row),
-				func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil })...)
+			edges = append(edges, slices.DeleteFunc(nbdb.EdgesOf(row), isOwnTarget)...)
 		}
 	}
 	targets, err := plan.ReadUnmanagedTargets(ctx, d.snap.Store(), edges) // a reference into another VPC is a difference
 	if err != nil {
 		return err
 	}
+
 	type switchAddress struct {
 		switchUUID string
 		addr       netip.Addr
@@ -270,8 +300,11 @@ func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error
 		parent := c.Rows.Get(t.Table, t.From)
 		d.addNote(rowFinding(api.DriftUnmanaged, parent, fmt.Sprintf("column %s refers to the unmanaged %s", t.Column, t.Description)),
 			d.unmanagedAffectsTraffic(t))
+
+		// An unmanaged port is also a finding if its MAC or one of its addresses causes a conflict.
 		id, _ := translate.ResourceOf(parent)
-		d.reportReservedMACs(parent, t, nbdb.Lookup[*nbdb.AddressSet](c.Rows, translate.MemberMACsUUID(d.snap.Owner(), id)))
+		reserved := nbdb.Lookup[*nbdb.AddressSet](c.Rows, translate.MemberMACsUUID(d.snap.Owner(), id))
+		d.reportReservedMACs(parent, t, reserved)
 		for _, addr := range portAddresses(t.Row) {
 			conflict, inUse := model.ExplainAddressConflict(d.snap.Graph, id, addr)
 			key := switchAddress{t.From, addr}
@@ -296,6 +329,7 @@ func (d *detector) reportReservedMACs(parent nbdb.Row, t plan.Target, reserved *
 	if !ok || reserved == nil {
 		return
 	}
+
 	entries := slices.Concat(port.ListAddresses(), port.PortSecurity)
 	words := strings.Fields(strings.ToLower(strings.Join(entries, " ")))
 	for _, mac := range reserved.Addresses {

@@ -17,6 +17,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// ovn-vpc finds a row by a UUID that it derives from the row's key. "ovsdb-client restore" gives every row a
+// random UUID instead, so that all rows are misplaced. A UUID cannot be edited. To move a row, a recovery
+// therefore inserts a copy with the right UUID, redirects all references, and deletes the original.
+//
+// Some rows need a preparing step, for the sake of ovn-northd. For the switch "shop/web":
+//
+//  1. Insert a placeholder, the empty switch "shop/web..restoring", with the right UUID.
+//  2. Copy all columns to the placeholder, and delete the original.
+
 const (
 	// temporarySuffix ends the names that rows have only during a recovery.
 	temporarySuffix = "..restoring"
@@ -59,24 +68,31 @@ func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error)
 	if err != nil {
 		return nil, err
 	}
+
+	// The store moves last, so the recovery is complete if its entries are in place.
 	r := &recovery{rows: rows, misplaced: map[string][]nbdb.Row{}, referrers: map[string][]nbdb.Edge{}}
 	_, r.targets = s.FindMisplaced(rows.Rows(store.Table))
 	if len(r.targets) == 0 {
 		return nil, nil
 	}
+
 	r.findReferrers()
 	if err := errors.Join(r.findMisplaced(s.Owner), r.findMembers(s.Owner)); err != nil {
 		return nil, &api.FormatError{Err: fmt.Errorf("cannot recover the restored database: %w", err)}
 	}
-	// Rows of one table do not refer to each other, so their moves are independent.
+
+	// A step handles the first table that has misplaced rows. Rows of one table do not refer to each other,
+	// so their moves are independent.
 	for _, table := range translatedTables() {
 		if table == nbdb.LogicalSwitchTable && len(r.members) > 0 { // as late as possible; ports and port groups follow
 			return r.suspendMembers(), nil
 		}
+
 		misplaced := r.misplaced[table]
 		if ready := slices.DeleteFunc(slices.Clone(misplaced), r.needsPreparation); len(ready) > 0 {
 			return r.moveRows(ready), nil
 		}
+
 		if count := min(len(misplaced), maxPrepared); count > 0 {
 			used, limit, err := plan.Capacity(ctx, s)
 			if err != nil {
@@ -88,6 +104,8 @@ func PlanRecovery(ctx context.Context, s store.Store) ([]txn.Transaction, error)
 			return []txn.Transaction{r.prepareRows(misplaced[:count], s.Owner)}, nil
 		}
 	}
+
+	// All OVN rows are in place. Move the store's entries.
 	if rows, err = nbdb.Read(ctx, s.DB, nbdb.Query{Table: store.Table}); err != nil {
 		return nil, err
 	}
@@ -107,6 +125,7 @@ func (r *recovery) findMisplaced(owner string) (err error) {
 			if row.IDs()[translate.KeyOwner] != owner || key == "" {
 				continue
 			}
+
 			target := translate.RowUUID(owner, table, key)
 			if occupant := r.rows.Get(table, target); occupant != nil && !isPlaceholder(occupant) {
 				continue // the row is in its place, or is a copy of the row that is
@@ -115,6 +134,7 @@ func (r *recovery) findMisplaced(owner string) (err error) {
 				err = errors.Join(err, fmt.Errorf("%s and %s have the same labels: clear the external_ids of the copy", plan.Describe(other),
 					plan.Describe(row)))
 			}
+
 			sources[target] = row
 			r.targets[row.ID()] = target
 			r.misplaced[table] = append(r.misplaced[table], row)
@@ -145,6 +165,7 @@ func (r *recovery) findMembers(owner string) (err error) {
 				plan.Describe(group), diag.Abbreviate(names)))
 		}
 	}
+
 	slices.Sort(r.members)
 	r.members = slices.Compact(r.members)
 	return err
@@ -164,6 +185,7 @@ func (r *recovery) suspendMembers() (transactions []txn.Transaction) {
 				Name:    nbdb.NameOf(port),
 				Columns: []txn.ColumnChange{{Column: "enabled", Old: nbdb.Columns(port)["enabled"], New: false}},
 			})
+
 			for _, e := range r.referrers[uuid] {
 				if e.Table == nbdb.PortGroupTable {
 					t.Edges = append(t.Edges, txn.EdgeChange{Table: e.Table, From: e.From, Column: e.Column, Remove: []string{uuid}})
@@ -230,14 +252,16 @@ func guardRow(row nbdb.Row) txn.Guard {
 	return txn.Guard{Table: row.Table(), Row: row.ID(), Name: nbdb.NameOf(row), Includes: row.IDs()}
 }
 
+// moveRows returns the transactions that move rows to their correct UUIDs. No move spans two transactions.
 func (r *recovery) moveRows(rows []nbdb.Row) (transactions []txn.Transaction) {
-	size := maxBytes
+	size := maxBytes // so that the first row starts a transaction
 	for _, row := range rows {
 		if size >= maxBytes {
 			transactions = append(transactions, txn.Transaction{})
 			size = 0
 		}
 		t := &transactions[len(transactions)-1]
+
 		copied := r.copyRow(row)
 		t.Guards = append(t.Guards, guardRow(row))
 		t.Rows = append(t.Rows, copied)
@@ -248,6 +272,7 @@ func (r *recovery) moveRows(rows []nbdb.Row) (transactions []txn.Transaction) {
 			Name:     nbdb.NameOf(row),
 			Children: plan.ChildrenOf(row.Table(), row),
 		})
+
 		for _, e := range r.referrers[row.ID()] {
 			t.Edges = append(t.Edges, txn.EdgeChange{
 				Table:  e.Table,
@@ -274,6 +299,7 @@ func (r *recovery) copyRow(row nbdb.Row) txn.RowChange {
 		c.Name = strings.TrimSuffix(c.Name, temporarySuffix)
 		columns["name"] = c.Name
 	}
+
 	for _, column := range slices.Sorted(maps.Keys(columns)) {
 		c.Columns = append(c.Columns, txn.ColumnChange{Column: column, Old: old[column], New: columns[column]})
 	}

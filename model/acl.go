@@ -33,6 +33,16 @@ type ACLSpec struct {
 	Stateless bool        `json:"stateless" doc:"If true, connections are not tracked, so replies must be allowed explicitly. Default: false."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK               CALLED BY
+//	setDefaults        NewSpec
+//	normalize          Resource.FinishDecoding, ParseStored
+//	checkFields        Resource.FinishDecoding, Resource.Check
+//	refs               Resource.Refs
+//	validateRelations  Validator.Validate
+//	withoutRef         Resource.Detach
+//	status             Resource.Status
 var (
 	_ detacher       = (*ACLSpec)(nil)
 	_ statusReporter = (*ACLSpec)(nil)
@@ -111,18 +121,23 @@ func (s *ACLSpec) normalize(r *Resource) {
 	if s.Rules == nil {
 		s.Rules = []Rule{}
 	}
+
 	s.assignNumbers()
 	for i := range s.Rules {
 		s.Rules[i].normalize()
 	}
+
 	if slices.IsSortedFunc(s.Rules, func(a, b Rule) int { return cmp.Compare(a.Number, b.Number) }) {
 		return
 	}
+
+	// Sort the indexes instead of the rules. An error about a rule needs its old index to point at the right line.
 	order := make([]int, len(s.Rules))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(s.Rules[a].Number, s.Rules[b].Number) })
+
 	sorted := make([]Rule, len(s.Rules))
 	for i, from := range order {
 		sorted[i] = s.Rules[from]
@@ -153,6 +168,7 @@ func (s *ACLSpec) assignNumbers() {
 		if *number == unnumbered {
 			*number = next
 		}
+
 		switch {
 		case *number >= 1 && *number <= math.MaxInt32:
 			next = *number + 1
@@ -167,11 +183,14 @@ func (s *ACLSpec) checkFields(c *checker) {
 		d := c.resource.FieldError("metadata.name", diag.Quote(name)+" is built in and cannot be changed", "choose another name")
 		c.report(d.WithCode(diag.CodeImmutable))
 	}
+
 	count := map[Direction]int{}
 	for i := range s.Rules {
 		rule := &s.Rules[i]
 		field := fieldpath.Index("spec.rules", i)
 		count[rule.Direction]++
+
+		// The rules are sorted, so equal numbers are neighbors.
 		if i > 0 && s.Rules[i-1].Number == rule.Number && rule.Number != unnumbered {
 			first := c.originalPath(fieldpath.Index("spec.rules", i-1))
 			c.reject(field+".number", fmt.Sprintf("duplicate rule number %d, first used by %s", rule.Number, first),
@@ -179,6 +198,7 @@ func (s *ACLSpec) checkFields(c *checker) {
 		}
 		rule.checkFields(c, field)
 	}
+
 	for _, direction := range []Direction{Ingress, Egress} {
 		if count[direction] > MaxRules {
 			c.reject("spec.rules", fmt.Sprintf("has %d %s rules", count[direction], direction),
@@ -188,7 +208,8 @@ func (s *ACLSpec) checkFields(c *checker) {
 }
 
 func (r *Rule) checkFields(c *checker, field string) {
-	if r.Number != unnumbered && (r.Number < 1 || r.Number > math.MaxInt32) {
+	isInRange := r.Number >= 1 && r.Number <= math.MaxInt32
+	if r.Number != unnumbered && !isInRange {
 		c.reject(fieldpath.Key(field, "number"), fmt.Sprintf("%d is out of range", r.Number),
 			fmt.Sprintf("must be between 1 and %d", math.MaxInt32))
 	}
@@ -217,7 +238,12 @@ func (c *checker) checkRemoteNames(field string, names []string) {
 
 // hasUsableRemote reports whether the rule names a remote side that its protocol can match.
 func (r *Rule) hasUsableRemote() bool {
-	return len(r.Tiers)+len(r.AddressGroups) > 0 || slices.ContainsFunc(r.CIDRs, func(p netip.Prefix) bool {
+	if len(r.Tiers)+len(r.AddressGroups) > 0 {
+		return true
+	}
+
+	// The protocol icmp needs an IPv4 prefix, and icmpv6 an IPv6 prefix.
+	return slices.ContainsFunc(r.CIDRs, func(p netip.Prefix) bool {
 		return !r.Protocol.IsICMP() || p.Addr().Is4() == (r.Protocol == ProtoICMP)
 	})
 }
@@ -226,11 +252,13 @@ func (r *Rule) checkICMP(c *checker, field string) {
 	if r.ICMP == nil || !c.isDecoded(fieldpath.Key(field, "protocol")) {
 		return
 	}
+
 	field = fieldpath.Key(field, "icmp")
 	if !r.Protocol.IsICMP() {
 		c.reject(field, fmt.Sprintf("must not be set with protocol %s", r.Protocol), "set protocol to icmp or icmpv6, or remove the field")
 		return
 	}
+
 	if r.ICMP.TypeOrAny() < -1 || r.ICMP.TypeOrAny() > 255 {
 		c.reject(field+".type", fmt.Sprintf("%d is out of range", r.ICMP.TypeOrAny()), "must be between 0 and 255, or -1 for any")
 	}
@@ -251,6 +279,7 @@ func (r *Rule) checkFamily(c *checker, field string) {
 	if !c.isDecoded(fieldpath.Key(field, "tiers"), fieldpath.Key(field, "addressGroups"), fieldpath.Key(field, "securityGroups")) {
 		return
 	}
+
 	other := ProtoICMPv6
 	family := IPv6
 	if r.Protocol == ProtoICMPv6 {
@@ -310,17 +339,20 @@ func (s *ACLSpec) refs(r *Resource) (refs []Ref) {
 		refs = append(refs, r.refsTo(KindTier, field+".tiers", rule.Tiers)...)
 		refs = append(refs, r.refsTo(KindAddressGroup, field+".addressGroups", rule.AddressGroups)...)
 	}
+
 	if s.Stateless {
 		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: indexStateless})
 	}
 	return refs
 }
 
-// withoutRef omits the rules that can no longer match: without a remote side they would match everything.
+// withoutRef removes a deleted tier or address group from the rules. A rule that loses its last usable remote is
+// dropped: "allow from tier web" must not turn into "allow from anywhere" when that tier is deleted.
 func (s *ACLSpec) withoutRef(target ID) Spec {
 	if target.Kind == KindVPC {
 		return nil
 	}
+
 	spec := *s
 	spec.Rules = []Rule{}
 	for _, rule := range s.Rules {

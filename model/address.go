@@ -20,6 +20,7 @@ func ParsePrefix(text string) (netip.Prefix, error) {
 		}
 		return netip.Prefix{}, diag.NewError("invalid CIDR "+diag.Quote(text), "use a prefix such as 10.0.0.0/16 or fd00:1::/48")
 	}
+
 	if prefix.Addr().Is4In6() {
 		fix := "use the IPv4 prefix"
 		if prefix.Bits() >= 96 {
@@ -27,6 +28,7 @@ func ParsePrefix(text string) (netip.Prefix, error) {
 		}
 		return netip.Prefix{}, diag.NewError(diag.Quote(text)+" is an IPv4-mapped IPv6 prefix", fix)
 	}
+
 	if masked := prefix.Masked(); masked != prefix {
 		return netip.Prefix{}, diag.NewError(diag.Quote(text)+" has host bits set", "use "+masked.String())
 	}
@@ -73,10 +75,12 @@ func ParseAddrRange(text string) (AddrRange, error) {
 	if !isRange {
 		return AddrRange{first, first}, nil
 	}
+
 	last, err := ParseAddr(high)
 	if err != nil {
 		return AddrRange{}, err
 	}
+
 	if first.BitLen() != last.BitLen() {
 		return AddrRange{}, diag.NewError("range "+diag.Quote(text)+" mixes IPv4 and IPv6", "use two addresses of the same family")
 	}

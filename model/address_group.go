@@ -15,6 +15,15 @@ type AddressGroupSpec struct {
 	CIDRs []netip.Prefix `json:"cidrs,omitempty" doc:"Up to 10,000 IPv4 and IPv6 prefixes. Default: none; the group matches nothing."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK               CALLED BY
+//	setDefaults        NewSpec
+//	normalize          Resource.FinishDecoding, ParseStored
+//	checkFields        Resource.FinishDecoding, Resource.Check
+//	refs               Resource.Refs
+//	validateRelations  Validator.Validate
+//	status             Resource.Status
 var _ statusReporter = (*AddressGroupSpec)(nil)
 
 func (s *AddressGroupSpec) setDefaults()                            {}

@@ -36,8 +36,11 @@ func (r *Resource) Inherit(old *Resource) *Resource {
 	return &merged
 }
 
-// Allocator chooses unclaimed addresses for the resources of one operation.
-// The choice is only a proposal: the claim in the transaction decides.
+// Allocator chooses unclaimed addresses for the resources of one operation. The planner calls Allocate for each
+// resource that it writes, and the hook allocate of that kind calls back into helpers such as pickAddress.
+//
+// The choice is only a proposal. If two servers choose the same address, both transactions insert the row of its
+// Claim. The second insertion fails, and that server plans again.
 type Allocator struct {
 	// View is the desired state, including the results of earlier calls.
 	View View
@@ -85,7 +88,7 @@ func (a *Allocator) Allocate(r, written *Resource) (*Resource, diag.Diagnostics)
 	return r.WithSpec(allocated), diags
 }
 
-// isTaken reports whether a resource other than r holds the claim.
+// isTaken reports whether a resource other than r holds the claim. An advisory claim counts even if r holds it.
 func (a *Allocator) isTaken(r *Resource, c Claim) bool {
 	return slices.ContainsFunc(a.View.Holders(c), func(id ID) bool { return c.Advisory || id != r.ID() })
 }
@@ -93,11 +96,14 @@ func (a *Allocator) isTaken(r *Resource, c Claim) bool {
 // pickAddress returns a free address from the pools. Recently released addresses come last, oldest
 // first, because neighbors may have cached their MACs.
 func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, error) {
+	// A resource whose record was lost gets its old address back.
 	for _, claim := range a.Held[r.ID()] {
 		if addr, ok := parseAvailable(path.Base(claim), pools, taken); ok {
 			return addr, nil
 		}
 	}
+
+	// An earlier call may have found that only released addresses are left, or none at all.
 	search := a.searchFor(within, pools)
 	if search.exhausted {
 		return netip.Addr{}, exhaustionError(within, pools)
@@ -105,22 +111,28 @@ func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, take
 	if addr, ok := search.reuse(pools, taken); ok {
 		return addr, nil
 	}
+
+	// The usual case: an address that is free and was not released recently.
 	hash := fnv.New64a()
 	hash.Write([]byte(r.Metadata.VPC + "/" + r.Metadata.Name))
 	released := a.Released(within)
+	isRecentOrTaken := func(addr netip.Addr) bool {
+		_, recent := released[addr.String()]
+		return recent || taken(addr)
+	}
 	for _, pool := range pools {
-		if addr, ok := pool.Pick(hash.Sum64()^a.Salt, func(addr netip.Addr) bool {
-			_, recent := released[addr.String()]
-			return recent || taken(addr)
-		}); ok {
+		if addr, ok := pool.Pick(hash.Sum64()^a.Salt, isRecentOrTaken); ok {
 			return addr, nil
 		}
 	}
+
+	// Only released addresses are left.
 	byAge := func(x, y string) int { return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y)) }
 	search.reusable = slices.SortedFunc(maps.Keys(released), byAge)
 	if addr, ok := search.reuse(pools, taken); ok {
 		return addr, nil
 	}
+
 	search.exhausted = true
 	return netip.Addr{}, exhaustionError(within, pools)
 }

@@ -21,6 +21,7 @@ type AllowedAddress struct {
 // ParseAllowedAddress parses an address or prefix with an optional MAC before it.
 func ParseAllowedAddress(text string) (AllowedAddress, error) {
 	const fix = `use an address or prefix, optionally after a MAC, as in "00:00:5e:00:01:07 10.0.1.77"`
+
 	first, rest, hasSpace := strings.Cut(text, " ")
 	mac, err := ParseMAC(first)
 	switch {
@@ -31,6 +32,7 @@ func ParseAllowedAddress(text string) (AllowedAddress, error) {
 	case hasSpace:
 		return AllowedAddress{}, diag.NewError(diag.Quote(text)+" contains a space but does not start with a MAC", fix)
 	}
+
 	prefix, err := parseHostPrefix(text)
 	return AllowedAddress{Prefix: prefix, MAC: mac}, err
 }
@@ -68,15 +70,18 @@ func (s *AttachmentSpec) checkAllowedMACs(c *checker) {
 		if a.MAC == "" {
 			continue
 		}
+
 		macs[a.MAC] = true
 		field := fieldpath.Index("spec.allowedAddresses", i)
 		checkGuestMAC(c, field, a.MAC)
+
 		// Excluding the router's address splits a range into dozens of prefixes,
 		// which would cost hundreds of flows for every MAC.
 		if a.IsLinkLocalRange() {
 			c.reject(field, "a link-local prefix cannot be combined with a MAC", "list the single link-local address that this MAC uses")
 		}
 	}
+
 	if len(macs) > MaxAllowedMACs {
 		c.reject("spec.allowedAddresses", fmt.Sprintf("has %d different MACs", len(macs)),
 			fmt.Sprintf("use at most %d, or set portSecurity to false", MaxAllowedMACs))

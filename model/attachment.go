@@ -30,6 +30,21 @@ type AttachmentSpec struct {
 	Plug             *PlugSpec        `json:"plug,omitempty" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                                  CALLED BY
+//	setDefaults                           NewSpec
+//	normalize                             Resource.FinishDecoding, ParseStored
+//	checkFields                           Resource.FinishDecoding, Resource.Check
+//	refs                                  Resource.Refs
+//	validateRelations                     Validator.Validate
+//	claims (attachment_address.go)        Resource.Claims
+//	inherit (attachment_address.go)       Resource.Inherit
+//	allocate (attachment_address.go)      Allocator.Allocate
+//	isAllocated (attachment_address.go)   ParseRecord
+//	withoutRef (security_group.go)        Resource.Detach
+//	disruptions (disruption_external.go)  Transition.Disruptions
+//	status                                Resource.Status
 var (
 	_ claimer        = (*AttachmentSpec)(nil)
 	_ detacher       = (*AttachmentSpec)(nil)
@@ -60,6 +75,7 @@ func (s *AttachmentSpec) normalize(r *Resource) {
 
 func (s *AttachmentSpec) checkFields(c *checker) {
 	c.checkRequired("spec.tier", s.Tier, syntax.DNSLabel)
+
 	c.checkSize("spec.addresses", len(s.Addresses), MaxAddresses, "addresses")
 	c.checkSize("spec.allowedAddresses", len(s.AllowedAddresses), MaxAllowedAddresses, "entries")
 	for i, addr := range s.Addresses {
@@ -72,24 +88,29 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 	}
 	checkUnique(c, "spec.addresses", s.Addresses)
 	checkUnique(c, "spec.allowedAddresses", s.AllowedAddresses)
+
 	checkGuestMAC(c, "spec.mac", s.MAC)
 	s.checkAllowedMACs(c)
 	s.checkIPFamilies(c)
 	s.checkSecurityGroups(c)
 	s.Bandwidth.checkFields(c)
+
 	c.checkOptional("spec.interfaceID", s.InterfaceID, checkInterfaceID)
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
 	c.checkOptional("spec.migratingTo", s.MigratingTo, syntax.ChassisName)
 	c.checkOptional("spec.hostname", s.Hostname, syntax.DNSName)
+
 	switch {
 	case s.MigratingTo != "" && s.Chassis == "" && c.isDecoded("spec.chassis"):
 		c.reject("spec.migratingTo", "requires spec.chassis", "set spec.chassis to the source of the migration")
 	case s.MigratingTo != "" && s.MigratingTo == s.Chassis:
 		c.reject("spec.migratingTo", "must differ from spec.chassis", "name the destination chassis, or remove the field")
 	}
+
 	if s.Plug != nil {
 		s.Plug.checkFields(c, s.Chassis)
 	}
+
 	// Another MAC has an effect even without port security: see IsReservedForMembers.
 	if !s.HasPortSecurity() && len(s.AllowedAddresses) > 0 && len(s.listOtherMACs()) == 0 {
 		c.warn("spec.allowedAddresses", "has no effect when portSecurity is false", "remove the field")
@@ -100,6 +121,7 @@ func checkGuestMAC(c *checker, field string, mac MAC) {
 	if mac == "" {
 		return
 	}
+
 	hw := mac.hardwareAddr()
 	switch {
 	case hw[0]&1 != 0:
@@ -119,12 +141,14 @@ func CheckMonitorMAC(resources []*Resource, monitor string) diag.Diagnostics {
 	if err != nil {
 		return nil
 	}
+
 	var found diag.Diagnostics
 	for _, r := range resources {
 		spec, ok := r.Spec.(*AttachmentSpec)
 		if !ok {
 			continue
 		}
+
 		check := func(field string, mac MAC) {
 			if mac == reserved {
 				found = append(found, r.FieldError(field, string(mac)+" is reserved for OVN's health checks", "use another MAC"))
@@ -152,6 +176,7 @@ func checkInterfaceID(text string) error {
 	if err := syntax.OVNIdentifier(text, "interface ID"); err != nil {
 		return err
 	}
+
 	parts := strings.Split(text, "/")
 	if len(parts) == 3 && syntax.IsHostLabel(parts[0]) && (parts[2] == "gw" || parts[2] == "rtr") {
 		return diag.NewError(diag.Quote(text)+" is reserved for router ports",
@@ -168,6 +193,7 @@ func checkInterfaceID(text string) error {
 	if len(parts) == 3 && strings.HasPrefix(parts[1], "vip.") {
 		return diag.NewError(diag.Quote(text)+" is reserved for a virtual IP", "choose an ID that is not of the form VPC/vip.NAME/ADDRESS")
 	}
+
 	return checkPortNameNotReserved(text)
 }
 
@@ -188,6 +214,9 @@ const IndexExtraSources Index = "allowedAddresses"
 
 func (s *AttachmentSpec) refs(r *Resource) []Ref {
 	refs := []Ref{{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier"}}
+
+	// These references only list the attachment in an index, so that a reader can find such attachments without
+	// listing all others.
 	if len(s.AllowedAddresses) > 0 || !s.HasPortSecurity() {
 		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: IndexExtraSources})
 	}
@@ -197,6 +226,7 @@ func (s *AttachmentSpec) refs(r *Resource) []Ref {
 	if len(s.SecurityGroups) > 0 {
 		refs = append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier", Index: IndexMembers, Optional: true})
 	}
+
 	return append(refs, r.refsTo(KindSecurityGroup, "spec.securityGroups", s.SecurityGroups)...)
 }
 
@@ -206,6 +236,7 @@ func (s *AttachmentSpec) ConfiguresHost() bool { return s.Plug != nil && s.Plug.
 func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
 	v.checkChassis(fieldRef{r, "spec.migratingTo"}, s.MigratingTo)
+
 	if !isValid(r, "spec.tier") {
 		return
 	}
@@ -214,6 +245,7 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 			"delete the attachment and create it in the new tier")
 		return
 	}
+
 	tier := v.view.Get(r.siblingID(KindTier, s.Tier))
 	if tier != nil && len(s.SecurityGroups) > 0 {
 		validateMemberTier(v, r, tier)
@@ -222,6 +254,7 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 		v.checkHostnameFits(r, s, tier)
 		v.checkSLAACAddress(r, s, tier)
 	}
+
 	if !isValid(tier, "spec.cidrs") {
 		return
 	}
@@ -251,13 +284,15 @@ type AttachmentStatus struct {
 }
 
 func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {
-	// OVN does not reset the state of a port whose chassis has failed or was deleted.
+	// OVN does not reset the state of a port whose chassis has failed or was deleted. It also reports a port as
+	// down after its guest has migrated, although the port passes traffic.
 	isUnbound := port.Up != nil && port.HasBinding && port.Chassis == ""
 	if port.Unresponsive || isUnbound || port.Fault == FaultTotal {
 		port.Up = new(false)
 	} else if port.HasMigrated && s.IsEnabled() {
 		port.Up = new(true)
 	}
+
 	status := &AttachmentStatus{
 		Addresses:           s.Addresses,
 		MAC:                 s.MAC,
@@ -270,6 +305,7 @@ func (s *AttachmentSpec) status(r *Resource, v View, port OVNState) any {
 		Reason:              s.downReason(port),
 		PlugError:           port.PlugError,
 	}
+
 	// The VPC or the tier is missing if its record is corrupt.
 	if vpc := v.Get(VPCID(r.Metadata.VPC)); vpc != nil {
 		status.MTU = vpc.Spec.(*VPCSpec).MTU
@@ -304,7 +340,9 @@ func (s *AttachmentSpec) stateOf(port OVNState) AttachmentState {
 	return AttachmentUp
 }
 
+// downReason returns AttachmentStatus.Reason. It is empty for a port that is up and has no known problem.
 func (s *AttachmentSpec) downReason(port OVNState) string {
+	awaitsBinding := port.SouthboundKnown && !port.HasBinding
 	switch {
 	case port.Missing:
 		return "logical switch port is missing: run ovn-vpc drift --repair"
@@ -314,7 +352,7 @@ func (s *AttachmentSpec) downReason(port OVNState) string {
 		return port.Reason
 	case port.Up != nil && *port.Up:
 		return ""
-	case port.Up == nil || port.SouthboundKnown && !port.HasBinding:
+	case port.Up == nil || awaitsBinding:
 		return "ovn-northd has not processed the port yet"
 	case port.SouthboundKnown && s.Chassis != "" && port.RequestedChassis == "":
 		return fmt.Sprintf("requested chassis %q is not registered with OVN", s.Chassis)

@@ -12,6 +12,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file gives an attachment its addresses and its MAC. When the planner writes an attachment, inherit keeps
+// the values of the stored version, allocate chooses those that are still missing, and claims reserves them. The
+// checks at the end belong to checkFields and validateRelations in attachment.go.
+
 // IPFamily is an IP version.
 type IPFamily string
 
@@ -38,7 +42,8 @@ func (f IPFamily) findFirst(addrs []netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-// addressClaim has no value if the address is not allocated yet.
+// addressClaim returns the claim on an address in a tier. If the address is not allocated yet, the claim has no
+// value, and Resource.Claims omits it.
 func addressClaim(tier ID, addr netip.Addr) Claim {
 	c := Claim{Within: tier, Type: "address", isAddress: true, DelayReuse: true,
 		problem: "%s is already used by", fix: "choose another address"}
@@ -55,6 +60,7 @@ func sharedAddressClaim(tier ID, addr netip.Addr) Claim {
 
 func defaultMAC(vpc string, addr netip.Addr) MAC { return MAC(ipam.MAC(vpc, addr)) }
 
+// claims returns the interface ID, the addresses and the MACs, for Resource.Claims.
 func (s *AttachmentSpec) claims(r *Resource) []Claim {
 	tier := r.siblingID(KindTier, s.Tier)
 	port := PortClaim(s.InterfaceID)
@@ -63,14 +69,17 @@ func (s *AttachmentSpec) claims(r *Resource) []Claim {
 	port.problem = "%q is already used by"
 	port.fix = "choose another interface ID"
 	claims := []Claim{port}
+
 	for i, addr := range s.Addresses {
 		c := addressClaim(tier, addr)
 		c.Field = fieldpath.Index("spec.addresses", i)
 		claims = append(claims, c)
+		// A duplicate address also gives a duplicate default MAC. Report only the address.
 		if i == 0 && isInput(r) && addr.IsValid() && s.MAC == defaultMAC(tier.VPC, addr) {
 			mac.derivedFrom = &c
 		}
 	}
+
 	for _, allowed := range s.AllowedAddresses {
 		if allowed.Prefix.IsSingleIP() {
 			claims = append(claims, sharedAddressClaim(tier, allowed.Prefix.Addr()))
@@ -92,13 +101,16 @@ func (s *AttachmentSpec) wantsAllocation(family IPFamily) bool {
 
 func (s *AttachmentSpec) isAllocated() bool { return len(s.Addresses) > 0 && s.MAC != "" }
 
+// inherit keeps the stored MAC and addresses where the user has written none, for Resource.Inherit.
 func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	merged := *s
 	previous := old.Spec.(*AttachmentSpec)
 	if previous.Tier != s.Tier {
-		return s
+		return s // validation rejects a change of the tier
 	}
+
 	merged.MAC = cmp.Or(s.MAC, previous.MAC)
+
 	// An address that the tier no longer covers is kept too. Validation then
 	// rejects the change, instead of renumbering a running guest.
 	merged.Addresses = slices.Clone(s.Addresses)
@@ -110,7 +122,9 @@ func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	if len(merged.Addresses) == 0 || len(previous.Addresses) == 0 {
 		return &merged
 	}
-	// The first address identifies the port.
+
+	// The first address identifies the port's row. If the old first address was inherited, it now stands behind
+	// the addresses that the user wrote, so move it back to the front.
 	first := previous.Addresses[0]
 	if i := slices.Index(merged.Addresses, first); i >= len(s.Addresses) {
 		merged.Addresses = slices.Insert(slices.Delete(merged.Addresses, i, i+1), 0, first)
@@ -118,11 +132,13 @@ func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	return &merged
 }
 
+// allocate chooses the missing addresses and the MAC, for Allocator.Allocate.
 func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
 	tier := a.View.Get(r.siblingID(KindTier, s.Tier))
 	if tier == nil {
-		return s, nil
+		return s, nil // validation reports the missing tier
 	}
+
 	spec := *s
 	wanted := written.(*AttachmentSpec)
 	spec.Addresses = slices.Clone(s.Addresses)
@@ -135,10 +151,13 @@ func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec
 			return s, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
 		}
 	}
+
 	if spec.MAC == "" && len(spec.Addresses) > 0 {
 		spec.MAC = a.pickMAC(r, tier.ID(), defaultMAC(r.Metadata.VPC, spec.Addresses[0]), ipam.SpareGuestMACs)
 	}
-	// With SLAAC, an allocated IPv6 address only served to derive the MAC.
+
+	// With SLAAC, the guest forms its IPv6 address from its MAC. That address replaces an allocated one, which
+	// only served to derive the MAC.
 	if formed, ok := tier.Spec.(*TierSpec).SLAACAddress(spec.MAC); ok {
 		if i := slices.IndexFunc(spec.Addresses, netip.Addr.Is6); i < 0 {
 			spec.Addresses = append(spec.Addresses, formed)
@@ -156,9 +175,11 @@ func (s *AttachmentSpec) allocateAddress(a *Allocator, r, tier *Resource, family
 	if len(pools) == 0 {
 		return nil
 	}
+
 	taken := func(addr netip.Addr) bool {
 		return a.isTaken(r, addressClaim(tier.ID(), addr)) || a.isTaken(r, sharedAddressClaim(tier.ID(), addr))
 	}
+
 	for _, pool := range pools {
 		if len(s.Addresses) == 0 {
 			break
@@ -168,6 +189,7 @@ func (s *AttachmentSpec) allocateAddress(a *Allocator, r, tier *Resource, family
 			return nil
 		}
 	}
+
 	addr, err := a.pickAddress(r, tier.ID(), pools, taken)
 	s.Addresses = append(s.Addresses, addr)
 	return err
@@ -181,6 +203,7 @@ func (s *AttachmentSpec) checkIPFamilies(c *checker) {
 			return
 		}
 	}
+
 	for i, addr := range s.Addresses {
 		if len(s.IPFamilies) > 0 && addr.IsValid() && !slices.Contains(s.IPFamilies, familyOf(addr)) {
 			c.reject(fieldpath.Index("spec.addresses", i), fmt.Sprintf("%s is not in spec.ipFamilies", familyOf(addr)),
@@ -189,20 +212,24 @@ func (s *AttachmentSpec) checkIPFamilies(c *checker) {
 	}
 }
 
+// validateFamilies checks the attachment's IP families against those of its tier.
 func (s *AttachmentSpec) validateFamilies(v *Validator, r, tier *Resource) {
 	tierSpec := tier.Spec.(*TierSpec)
 	for _, family := range []IPFamily{IPv4, IPv6} {
 		offered := slices.ContainsFunc(iputil.NetworkAddrs(tierSpec.CIDRs), family.contains)
 		formed := family == IPv6 && tierSpec.DHCP.IPv6Mode == IPv6SLAAC
-		switch requested := slices.Contains(s.IPFamilies, family); {
+		requested := slices.Contains(s.IPFamilies, family)
+		// For example, the user gives a fixed IPv4 address in a dual-stack tier, and may expect IPv6 too.
+		omitted := len(s.IPFamilies) == 0 && len(s.Addresses) > 0 && !slices.ContainsFunc(s.Addresses, family.contains)
+
+		switch {
 		case requested && !offered:
 			v.reject(fieldRef{r, "spec.ipFamilies"}, "", fmt.Sprintf("%s has no %s prefix", tier.ID(), family),
 				"remove the family, or add a prefix to the tier")
 		case len(s.IPFamilies) > 0 && formed && !requested:
 			v.reject(fieldRef{r, "spec.ipFamilies"}, "", fmt.Sprintf("%s uses SLAAC, so every guest has an IPv6 address", tier.ID()),
 				"add IPv6")
-		case len(s.IPFamilies) == 0 && offered && !formed && len(s.Addresses) > 0 && isValid(r, "spec.addresses") &&
-			!slices.ContainsFunc(s.Addresses, family.contains) && v.Previous(r.ID()) == nil:
+		case omitted && offered && !formed && isValid(r, "spec.addresses") && v.Previous(r.ID()) == nil:
 			v.warn(fieldRef{r, "spec.addresses"},
 				fmt.Sprintf("the attachment gets no %s address, although %s has that family", family, tier.ID()),
 				"set spec.ipFamilies to [IPv4, IPv6] to allocate one, or to a single family if this is intended")
@@ -221,6 +248,7 @@ func validateAddress(v *Validator, at fieldRef, addr netip.Addr, tier *Resource)
 		}
 		return
 	}
+
 	if err := iputil.CheckHostAddr(spec.CIDRs[prefix], addr); err != nil {
 		v.reject(at, "", err.Error(), "use a host address")
 	}

@@ -6,6 +6,12 @@ import (
 	"time"
 )
 
+// The server drains a chassis whose uplink is down, or that is unresponsive, so that gateways avoid it (see
+// drain.go). Package health makes that decision, and package drain stores it with WithAutomaticDrains.
+//
+// A chassis that fails again and again would move its gateways back and forth. From its second failure on, it
+// therefore stays drained for a while after it has recovered. That wait is the hold-down.
+
 const (
 	// minHoldDown is the hold-down after the second failure of a chassis. Each further failure doubles it.
 	minHoldDown = 30 * time.Second
@@ -77,22 +83,27 @@ func (n NetworkChassis) WithAutomaticDrains(next AutomaticDrains, now time.Time)
 	present := n.AutomaticDrains()
 	state := n.Network.State
 	state.Kept = next.Kept
+
 	state.Failures = map[string]Failures{}
 	for _, chassis := range n.Chassis {
 		failures := n.Network.State.Failures[chassis]
 		switch {
 		case next.HasFailed(chassis) && !present.HasFailed(chassis):
+			// A failure begins.
 			if failures.HasWorkedFor(failureMemory, now) {
 				failures.Count = 0
 			}
 			failures = Failures{Count: min(failures.Count+1, maxFailureCount)}
 		case present.HasFailed(chassis) && !next.HasFailed(chassis):
+			// A failure ends.
 			failures.Recovered = now.UTC().Truncate(time.Second)
 		}
+
 		if failures.Count > 0 {
 			state.Failures[chassis] = failures
 		}
 	}
+
 	return NetworkChassisOf(n.Network.WithState(state)).
 		WithDrained(DrainUnresponsive, next.Unresponsive). // first, because WithDrained drops the Kept of other chassis
 		WithDrained(DrainUplinkDown, next.UplinkDown).

@@ -50,6 +50,7 @@ func parseKbps(text string) (int, error) {
 	if err != nil || factor == 0 {
 		return 0, diag.NewError("invalid rate "+diag.Quote(text), "use a number followed by kbps, Mbps or Gbps, such as 100Mbps")
 	}
+
 	kbps := math.Round(number * factor)
 	if kbps < minKbps || kbps > maxKbps {
 		return 0, diag.NewError("rate "+diag.Quote(text)+" is out of range", "use 100kbps to 1000Gbps, or remove the field for no limit")

@@ -22,6 +22,7 @@ func (v *Validator) checkBridgeMappings(r *Resource, physicalNetwork string, cha
 	if v.FindUnmapped == nil || !isInput(r) || !isValid(r, "spec") {
 		return
 	}
+
 	if v.checkedMappings == nil {
 		v.checkedMappings = map[bridgeMapping]bool{}
 	}
@@ -32,6 +33,7 @@ func (v *Validator) checkBridgeMappings(r *Resource, physicalNetwork string, cha
 			unchecked = append(unchecked, name)
 		}
 	}
+
 	for _, name := range v.FindUnmapped(physicalNetwork, unchecked) {
 		field := "spec.chassis"
 		if i := slices.Index(listed, name); i >= 0 {

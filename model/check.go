@@ -27,6 +27,7 @@ func (r *Resource) FinishDecoding(undecoded []string) diag.Diagnostics {
 		r.Source.oversized = true
 		c.diags.MarkFatal()
 	}
+
 	r.Source.invalid = slices.Clone(undecoded)
 	for _, d := range c.diags.Errors() {
 		r.Source.invalid = append(r.Source.invalid, d.Field)
@@ -43,6 +44,9 @@ func (r *Resource) checkExcept(undecoded []string) *checker {
 }
 
 // checker collects the diagnostics about the fields of one resource.
+// It is the argument of the hook Spec.checkFields, and its methods are the checks that several kinds share. A
+// field is named by its path, such as "spec.rules[2].ports". Checks that need other resources use a Validator
+// instead.
 type checker struct {
 	resource  *Resource
 	undecoded []string // paths of the fields that could not be decoded
@@ -57,6 +61,7 @@ func (c *checker) report(d diag.Diagnostic) {
 	}
 }
 
+// reject adds an error about a field, unless the decoder has already reported that field.
 func (c *checker) reject(field, problem, fix string) {
 	// This repeats the test of report, because locating a field is expensive.
 	if len(c.diags) < diag.MaxReported && !fieldpath.OverlapsAny(c.originalPath(field), c.undecoded) {
@@ -200,11 +205,13 @@ func (c *checker) checkCIDRs(prefixes []netip.Prefix, lengths prefixLengths) {
 		if !p.IsValid() {
 			continue
 		}
+
 		field := fieldpath.Index("spec.cidrs", i)
 		if special, ok := iputil.FindSpecialRange(p); ok {
 			c.reject(field, fmt.Sprintf("%s overlaps %s", p, special), "use private address space such as 10.0.0.0/8 or fd00::/8")
 			continue
 		}
+
 		minBits := lengths.minV4
 		maxBits := lengths.maxV4
 		if p.Addr().Is6() {
@@ -216,6 +223,7 @@ func (c *checker) checkCIDRs(prefixes []netip.Prefix, lengths prefixLengths) {
 				fmt.Sprintf("must be between /%d and /%d", minBits, maxBits))
 			continue
 		}
+
 		valid[i] = true
 		for j, other := range prefixes[:i] {
 			if valid[j] && p.Overlaps(other) {
@@ -239,6 +247,7 @@ func joinValues[T any](values []T) string {
 	if len(values) > limit {
 		return fmt.Sprintf("%s and %d more", joinValues(values[:limit]), len(values)-limit)
 	}
+
 	texts := make([]string, len(values))
 	for i, value := range values {
 		texts[i] = fmt.Sprint(value)

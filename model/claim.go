@@ -6,6 +6,10 @@ import (
 )
 
 // Claim is a value that only one resource may hold, such as an IP address.
+//
+// Each kind lists its claims in the hook of claimer. A Validator rejects a value that another resource holds.
+// The store also inserts a row whose UUID follows from the value, so if two writers take the same value at the
+// same moment, the second transaction fails.
 type Claim struct {
 	// Within is the resource in which the value is unique. The zero ID stands
 	// for the whole installation.
@@ -14,6 +18,7 @@ type Claim struct {
 	// in Within.
 	Type  string
 	Value string
+
 	// Advisory claims only steer allocation. Several resources may hold one.
 	Advisory bool
 	// Shareable lets the Versioned resources of one VPC hold the value together, if all their claims on it are shareable.
@@ -30,7 +35,8 @@ type Claim struct {
 	// the name of the other holder is appended to it.
 	problem string
 	fix     string
-	// derivedFrom is a claim whose conflict explains a conflict of this one.
+	// derivedFrom is the claim from which this value follows, as a default MAC follows from an address. If
+	// another resource holds both values, only the conflict of that claim is reported.
 	derivedFrom *Claim
 }
 
@@ -54,6 +60,7 @@ func (r *Resource) Claims() []Claim {
 	if spec, ok := r.Spec.(claimer); ok {
 		claims = slices.DeleteFunc(spec.claims(r), func(c Claim) bool { return c.Value == "" || !isValid(r, c.Field) })
 	}
+
 	if r.Request != "" {
 		claims = append(claims, r.RequestClaim())
 	}
@@ -81,8 +88,12 @@ func (g *Graph) StoredClaims(r *Resource) []Claim {
 	if r == nil {
 		return nil
 	}
+
 	precedes := func(holder ID) bool { return CompareIDs(holder, r.ID()) < 0 }
 	return slices.DeleteFunc(r.Claims(), func(c Claim) bool {
-		return c.Advisory || c.Shareable && slices.ContainsFunc(g.Holders(c), precedes)
+		if c.Advisory {
+			return true
+		}
+		return c.Shareable && slices.ContainsFunc(g.Holders(c), precedes)
 	})
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// A VPC can limit its tracked connections with spec.connectionLimit. The limit of its offering is both the
+// default and the maximum of that field. The hooks in vpc.go and offering.go call the checks in this file.
+
 // The paths of the limit on tracked connections in a VPC, and of its maximum in an offering.
 const (
 	connectionLimitField         = "spec.connectionLimit"
@@ -46,6 +49,7 @@ func (s *VPCSpec) maxConnections(v View) *int {
 
 // resolveRefs copies the offering's limit on connections to a VPC that states none. The rows of a VPC
 // thus follow from its own records, and a change of an offering rewrites no VPC.
+// Resource.ResolveRefs calls this hook.
 func (s *VPCSpec) resolveRefs(v View, _ *Resource) Spec {
 	if s.ConnectionLimit != nil {
 		return s
@@ -60,6 +64,7 @@ func (s *VPCSpec) validateConnectionLimit(v *Validator, r *Resource) {
 	if !isValid(r, connectionLimitField) {
 		return
 	}
+
 	at := fieldRef{r, connectionLimitField}
 	maximum := s.maxConnections(v.view)
 	if maximum == nil {
@@ -68,13 +73,16 @@ func (s *VPCSpec) validateConnectionLimit(v *Validator, r *Resource) {
 		}
 		return
 	}
+
 	offering := v.view.Get(s.offeringID())
 	if !isInput(offering) { // otherwise the offering gets this error
 		v.requireConnectionLimits(at)
 	}
+
 	if s.ConnectionLimit != nil && *s.ConnectionLimit <= *maximum {
 		return
 	}
+
 	usage := "has no connection limit"
 	if s.ConnectionLimit != nil {
 		usage = fmt.Sprintf("has a limit of %d connections", *s.ConnectionLimit)

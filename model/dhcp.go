@@ -52,12 +52,14 @@ func (d *DHCPSpec) normalize() {
 	}
 }
 
+// checkDHCP is the part of TierSpec.checkFields that checks spec.dhcp.
 func (s *TierSpec) checkDHCP(c *checker) {
 	d := s.DHCP
 	if d.LeaseTime < minLeaseTime || d.LeaseTime > maxLeaseTime {
 		c.reject("spec.dhcp.leaseTime", fmt.Sprintf("%d is out of range", d.LeaseTime),
 			fmt.Sprintf("must be between %d and %d seconds", minLeaseTime, maxLeaseTime))
 	}
+
 	for i, server := range d.DNSServers {
 		if server.IsValid() && (server.IsUnspecified() || server.IsMulticast()) {
 			c.reject(fieldpath.Index("spec.dhcp.dnsServers", i), fmt.Sprintf("invalid DNS server address %s", server),
@@ -66,6 +68,7 @@ func (s *TierSpec) checkDHCP(c *checker) {
 	}
 	checkUnique(c, "spec.dhcp.dnsServers", d.DNSServers)
 	c.checkOptional("spec.dhcp.domain", d.Domain, checkDomainName)
+
 	for _, name := range sortedKeys(d.Options) {
 		_, err := dhcpopt.Parse(name, d.Options[name])
 		c.rejectOnError(fieldpath.Key("spec.dhcp.options", name), err)
@@ -75,8 +78,10 @@ func (s *TierSpec) checkDHCP(c *checker) {
 	}
 	d.checkBootFiles(c)
 	s.checkIPv6Mode(c)
+
 	serversFit := c.checkSizePerFamily("spec.dhcp.dnsServers", "DNS servers", d.DNSServers, maxDNSServersV4, maxDNSServersV6)
-	if routesFit := s.checkRoutes(c); serversFit && routesFit {
+	routesFit := s.checkRoutes(c)
+	if serversFit && routesFit {
 		s.checkReplySize(c)
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file handles spec.dhcp.routes and spec.dhcp.defaultRoute of a tier. Those routes are announced to the
+// guests, and do not affect the VPC's router. For the router's own routes, see route.go.
+
 // DHCPRoute is a route that is announced to guests.
 type DHCPRoute struct {
 	Destination netip.Prefix `json:"destination" doc:"IPv4 or IPv6 prefix outside the tier. Required."`
@@ -50,6 +53,7 @@ func (s *TierSpec) ClasslessRoutes(prefix int) []DHCPRoute {
 			routes = append(routes, DHCPRoute{p, netip.IPv4Unspecified()})
 		}
 	}
+
 	routes = append(routes, s.DHCP.RoutesVia(s.GatewayAddresses[prefix])...)
 	if len(routes) > 0 && s.DHCP.HasDefaultRoute() {
 		routes = append(routes, DHCPRoute{netip.PrefixFrom(netip.IPv4Unspecified(), 0), s.GatewayAddresses[prefix]})
@@ -57,13 +61,14 @@ func (s *TierSpec) ClasslessRoutes(prefix int) []DHCPRoute {
 	return routes
 }
 
-// checkRoutes validates the routes and reports whether their number is within the limits.
+// checkRoutes validates the routes for checkDHCP, and reports whether their number is within the limits.
 func (s *TierSpec) checkRoutes(c *checker) bool {
 	const field = "spec.dhcp.routes"
 	if s.DHCP.IsEnabled() && !s.DHCP.HasDefaultRoute() && len(s.ipv6Prefixes()) > 0 {
 		c.warn("spec.dhcp.defaultRoute", "OVN still advertises an IPv6 default route, with low preference",
 			"to ignore it, set accept_ra_defrtr=0 in the guest")
 	}
+
 	var destinations []netip.Prefix
 	for _, r := range s.DHCP.Routes {
 		destinations = append(destinations, r.Destination)
@@ -72,6 +77,7 @@ func (s *TierSpec) checkRoutes(c *checker) bool {
 		return false
 	}
 	checkUnique(c, field, destinations)
+
 	for i, r := range s.DHCP.Routes {
 		if !r.Destination.IsValid() {
 			c.reject(fieldpath.Index(field, i)+".destination", "is required", "use a prefix, such as 172.16.0.0/16")
@@ -97,6 +103,7 @@ func (s *TierSpec) checkDestination(c *checker, field string, p netip.Prefix) {
 func (s *TierSpec) checkNextHop(c *checker, field string, r DHCPRoute) {
 	switch prefix := iputil.FindPrefix(s.CIDRs, r.NextHop); {
 	case !r.NextHop.IsValid():
+		// The route uses the guest's gateway.
 	case r.Destination.Addr().Is6():
 		c.reject(field, "an IPv6 route cannot have a next hop: router advertisements carry none",
 			"remove the field to route through the gateway")
@@ -117,6 +124,7 @@ func warnAboutMissingDefaultRoute(v *Validator, at fieldRef, tierName string) {
 	if !isValid(tier, "spec") {
 		return
 	}
+
 	dhcp := tier.Spec.(*TierSpec).DHCP
 	hasOwnDefault := slices.ContainsFunc(dhcp.Routes, func(route DHCPRoute) bool { return route.Destination.Bits() == 0 })
 	if dhcp.IsEnabled() && !dhcp.HasDefaultRoute() && !hasOwnDefault {
@@ -131,6 +139,7 @@ func (s *TierSpec) warnAboutPublicAddresses(v *Validator, r *Resource) {
 	if previous == nil || !previous.Spec.(*TierSpec).DHCP.HasDefaultRoute() || s.DHCP.HasDefaultRoute() {
 		return
 	}
+
 	view := Unguarded(v.view)
 	isTargeted := func(floatingIP *Resource) bool {
 		target := FloatingTargetOf(view, floatingIP)
@@ -138,8 +147,10 @@ func (s *TierSpec) warnAboutPublicAddresses(v *Validator, r *Resource) {
 	}
 	isServed := func(service *Service) bool {
 		isInTier := func(b Backend) bool { return b.Attachment.Tier == r.Metadata.Name }
-		return service.Tier == "" && slices.ContainsFunc(service.Backends, isInTier)
+		isPublic := service.Tier == ""
+		return isPublic && slices.ContainsFunc(service.Backends, isInTier)
 	}
+
 	if slices.ContainsFunc(List(view, r.Scope(), KindFloatingIP), isTargeted) || slices.ContainsFunc(Services(view, r.Scope()), isServed) {
 		warnAboutMissingDefaultRoute(v, fieldRef{r, "spec.dhcp.defaultRoute"}, r.Metadata.Name)
 	}

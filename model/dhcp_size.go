@@ -9,6 +9,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file computes the size of a tier's DHCP replies, so that the validation of tiers and attachments can
+// reject settings that do not fit. The table above noHostname lists the checks.
+
 // Size limits for DHCP replies and router advertisements. OVN checks none of them, never splits an
 // option and never fragments a reply.
 const (
@@ -43,13 +46,16 @@ func checkDomainName(text string) error {
 func (s *TierSpec) routeOptionSize() int {
 	shortest := -1
 	for i, p := range s.CIDRs {
-		if p.Addr().Is4() && (shortest < 0 || p.Bits() < s.CIDRs[shortest].Bits()) {
+		isShorter := shortest < 0 || p.Bits() < s.CIDRs[shortest].Bits()
+		if p.Addr().Is4() && isShorter {
 			shortest = i
 		}
 	}
 	if shortest < 0 || shortest >= len(s.GatewayAddresses) {
 		return 0
 	}
+
+	// A route has one byte for the prefix length, the significant bytes of the destination, and the next hop (RFC 3442).
 	size := 0
 	for _, r := range s.ClasslessRoutes(shortest) {
 		size += 1 + (r.Destination.Bits()+7)/8 + 4
@@ -64,6 +70,7 @@ func (s *TierSpec) replySize(hostname string) int {
 	if !d.IsEnabled() || !s.hasIPv4() {
 		return 0
 	}
+
 	servers, _ := iputil.CountFamilies(d.DNSServers)
 	sizes := map[string]int{"dns_server": 4 * servers, "domain_name": len(d.Domain), "hostname": len(hostname),
 		"routes": s.routeOptionSize()}
@@ -78,6 +85,7 @@ func (s *TierSpec) replySize(hostname string) int {
 	if sizes["bootfile_name_alt"] > 0 { // a reply has one of the two, and this is the longer
 		delete(sizes, "bootfile_name")
 	}
+
 	total := minReplySize
 	for _, size := range sizes {
 		if size > 0 {
@@ -118,12 +126,14 @@ func (v *Validator) checkDNSDefaultsFit(tier *Resource) {
 	if !isValid(tier, "spec") {
 		return
 	}
+
 	at := fieldRef{tier, "spec.dhcp"}
 	domain := DNSDomain(vpc)
 	if domain == "" {
 		v.checkUpstreamServersFit(tier, noHostname, at)
 		return
 	}
+
 	spec := tier.Spec.(*TierSpec).withResolver(domain)
 	if spec.DHCP.IsEnabled() && spec.routeOptionSize() > dhcpopt.MaxValueSize {
 		problem := fmt.Sprintf("the routes of %s leave no room in DHCP option 121 for the route to the VPC's resolver", tier.ID())
@@ -131,6 +141,7 @@ func (v *Validator) checkDNSDefaultsFit(tier *Resource) {
 		v.rejectFirstInput(problem, fix, at, fieldRef{vpc, "spec.dns"})
 		return
 	}
+
 	v.checkResolverFits(vpc, tier, noHostname, at)
 }
 
@@ -138,6 +149,7 @@ func (v *Validator) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *R
 	if spec.Hostname == noHostname || !isValid(r, "spec.hostname") || !isValid(tier, "spec.cidrs") {
 		return
 	}
+
 	at := fieldRef{r, "spec.hostname"}
 	if size := tier.Spec.(*TierSpec).replySize(spec.Hostname); size > maxReplySize {
 		onAttachment := conflictSide{at: at, problem: fmt.Sprintf("with the options of %s the DHCP reply %s", tier.ID(), describeOversize(size))}
@@ -149,9 +161,11 @@ func (v *Validator) checkHostnameFits(r *Resource, spec *AttachmentSpec, tier *R
 		v.rejectEither(onAttachment, onTier, "shorten the hostname or the tier's DHCP options")
 		return
 	}
+
 	vpc := v.view.Get(VPCID(tier.Scope()))
 	switch {
 	case !isValid(tier, "spec"):
+		// The tier has an error of its own.
 	case DNSDomain(vpc) == "":
 		v.checkUpstreamServersFit(tier, spec.Hostname, at)
 	default:
@@ -175,6 +189,7 @@ func (v *Validator) checkUpstreamServersFit(tier *Resource, hostname string, at 
 	if room := maxReplySize - spec.replySize(hostname); room >= dhcpopt.HeaderSize+4*maxUpstreamDNSServers {
 		return
 	}
+
 	if size := spec.WithDNSDefaults(v.view, tier.Scope()).replySize(hostname); size > maxReplySize {
 		v.warn(at, "with the DNS servers of the external network the DHCP reply "+describeOversize(size),
 			"shorten the hostname or the tier's DHCP options")

@@ -8,6 +8,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// A valid change can still hurt running guests. For example, a guest whose attachment gets another address keeps
+// using the old one until its lease ends. The planner therefore builds a Transition for each resource that a
+// plan changes, calls Disruptions, and shows the results as warnings.
+//
+// This file has the common parts. The hooks of the kinds are in the other disruption_*.go files.
+
 // Transition is the effect of a plan on one resource. Unlike a Validator, which sees only the input, it
 // also describes deletions, and resources whose rows follow another resource.
 type Transition struct {
@@ -15,6 +21,7 @@ type Transition struct {
 	Old, New *Resource
 	// Before and After are the states around the whole plan.
 	Before, After View
+
 	// Released is like Allocator.Released, without the values that the plan itself releases.
 	Released func(within ID) map[string]int64
 	// Now is the time of the plan.
@@ -23,8 +30,12 @@ type Transition struct {
 	IsPortUp PortStates
 }
 
-// PortStates reports whether the port of an attachment is up before a plan. It is called only for the
-// attachments that a warning depends on. A port that is up must not hide the question about another.
+// PortStates reports whether the port of an attachment is up before a plan.
+//
+// The planner looks for disruptions twice. The first time, it answers "up" for every port, and notes which ports
+// it was asked about. It then reads only those from the database, and looks again. So ask only about the
+// attachments that a warning depends on, and do not stop at the first port that is up: that port may turn out to
+// be down, and the others would not have been read.
 type PortStates func(attachment *Resource) bool
 
 // isRunning reports whether the guest of an attachment can have traffic before the plan.
@@ -106,6 +117,7 @@ func (t Transition) Disruptions() []Disruption {
 	return append(spec.disruptions(t), t.listNeighborDisruptions()...)
 }
 
+// subject returns the resource that the warnings are about: its new version, or the old one for a deletion.
 func (t Transition) subject() *Resource { return cmp.Or(t.New, t.Old) }
 
 // warn returns a disruption. The cause is the format of the problem, so that equal wording implies an equal cause.
@@ -136,6 +148,7 @@ func SummarizeDisruptions(disruptions []Disruption) (warnings diag.Diagnostics) 
 		names[d.cause] = append(names[d.cause], d.id.String())
 		guests[d.cause] += d.guests
 	}
+
 	summarized := map[string]bool{}
 	for _, d := range disruptions {
 		if summarized[d.cause] {

@@ -19,6 +19,9 @@ import (
 // This file finds the changes of public addresses and services that established connections do not
 // follow. OVN translates a connection by its first packet, and forgets it early only for the rows of
 // Service.EndsConnections. docs/reference/running-guests.md explains each remedy.
+//
+// Transition.Disruptions calls the methods named disruptions, one for each kind, and listNeighborDisruptions.
+// The other functions are their parts. See disruption.go for how the planner uses the results.
 
 // neighborLifetime is the time after which no router is expected to remember the MAC of an unused address.
 const neighborLifetime = 24 * time.Hour
@@ -55,10 +58,12 @@ func (t Transition) isRouted(name string) bool {
 	return network != nil && network.Spec.(*ExternalNetworkSpec).IsRouted()
 }
 
+// disruptions warns if a network that has gateways moves to another segment, or blocks more addresses.
 func (s *ExternalNetworkSpec) disruptions(t Transition) []Disruption {
 	if t.Old == nil || t.New == nil || t.Before.Count(t.Old.ID(), IndexOf(KindGateway)) == 0 {
 		return nil
 	}
+
 	old := t.Old.Spec.(*ExternalNetworkSpec)
 	found := s.listSegmentChange(t, old)
 	if added := iputil.Subtract(iputil.SetOf(s.BlockedPrefixes), iputil.SetOf(old.BlockedPrefixes)); !iputil.IsEmpty(added) {
@@ -76,6 +81,7 @@ func (s *ExternalNetworkSpec) listSegmentChange(t Transition, old *ExternalNetwo
 		fix = "first make sure that each chassis runs the agent, and maps the physical network to a bridge"
 		problem = "all addresses of the network are unreachable until the agents have moved their ports to the other %s"
 	}
+
 	switch {
 	case old.PhysicalNetwork != s.PhysicalNetwork:
 		// ovn-controller cannot move its patch port, because the new one has the same name.
@@ -87,6 +93,7 @@ func (s *ExternalNetworkSpec) listSegmentChange(t Transition, old *ExternalNetwo
 	return nil
 }
 
+// disruptions warns if a gateway is deleted, moves to another chassis, or changes its addresses or its NAT.
 func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 	if t.Old == nil {
 		return nil
@@ -95,28 +102,35 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 		deletion := t.warn("", noFix, "the deletion breaks all connections between the VPC and network %s", s.Network)
 		return t.keepIfRunning([]Disruption{deletion}, t.listAttachments()...)
 	}
+
 	before := UplinkOf(t.Before, t.Old)
 	after := UplinkOf(t.After, t.New)
 	if before == nil || after == nil {
 		return nil
 	}
+
 	if moves := t.listMoves(before.Chassis(), after.Chassis()); len(moves) > 0 {
 		found = t.keepIfRunning(moves, t.listAttachments()...)
 	}
 	found = append(found, t.listNewExternalMAC()...)
 	found = append(found, t.listSNATRestriction(before, after)...)
+
+	// Addresses that the gateway gives up.
 	flushSNAT := fmt.Sprintf("so that UDP flows recover, run on the gateway chassis: %s '' %s",
 		flushCommand, formatTupleField("dst", before.Spec.Address(IPv4)))
 	for _, addr := range before.Spec.Addresses {
 		if slices.Contains(s.Addresses, addr) {
 			continue
 		}
+
+		// Without a running guest no connection breaks, but the upstream router may still route to the address.
 		if !t.hasRunningGuest(t.listAttachments()...) {
 			if slices.ContainsFunc(before.upstreamRoutes(), func(route GatewayRoute) bool { return route.NextHop == addr }) {
 				found = append(found, t.warn("spec.addresses", noFix, "giving up %s breaks the upstream routes that use it", addr))
 			}
 			continue
 		}
+
 		fix := noFix
 		if addr.Is4() && before.Spec.usesSNAT() {
 			fix = flushSNAT
@@ -127,11 +141,13 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 		}
 		found = append(found, t.warn("spec.addresses", fix, problem, addr))
 	}
-	// The family of an address that is given up needs no second warning.
+
+	// Tiers that lose SNAT. If the gateway loses a whole IP family, the loop above has already warned about it.
 	keptFamilies := func(prefixes []netip.Prefix) *netipx.IPSet {
 		return iputil.SetOf(slices.DeleteFunc(prefixes, func(p netip.Prefix) bool { return !after.hasFamily(familyOf(p.Addr())) }))
 	}
-	if tiers := t.listTiersIn(iputil.Subtract(keptFamilies(before.SNATPrefixes()), iputil.SetOf(after.SNATPrefixes()))); tiers != "" {
+	lostSNAT := iputil.Subtract(keptFamilies(before.SNATPrefixes()), iputil.SetOf(after.SNATPrefixes()))
+	if tiers := t.listTiersIn(lostSNAT); tiers != "" {
 		field := "spec.snat"
 		if s.usesSNAT() {
 			field = "spec.routedTiers"
@@ -142,7 +158,10 @@ func (s *GatewaySpec) disruptions(t Transition) (found []Disruption) {
 		}
 		found = append(found, t.warn(field, fix, "the SNAT connections of these tiers break: %s", tiers))
 	}
-	if tiers := t.listTiersIn(iputil.Subtract(keptFamilies(before.RoutedPrefixes()), iputil.SetOf(after.RoutedPrefixes()))); tiers != "" {
+
+	// Tiers that are no longer routed.
+	lostRouting := iputil.Subtract(keptFamilies(before.RoutedPrefixes()), iputil.SetOf(after.RoutedPrefixes()))
+	if tiers := t.listTiersIn(lostRouting); tiers != "" {
 		found = append(found, t.warn("spec.routedTiers", noFix, "the routed connections of these tiers break: %s", tiers))
 	}
 	return found
@@ -164,6 +183,7 @@ func (t Transition) listTiersIn(addresses *netipx.IPSet) string {
 	return diag.Abbreviate(names)
 }
 
+// disruptions warns about the connections of a floating IP's old target, and of its new one.
 func (s *FloatingIPSpec) disruptions(t Transition) []Disruption {
 	var before *FloatingTarget
 	if t.Old != nil {
@@ -172,6 +192,7 @@ func (s *FloatingIPSpec) disruptions(t Transition) []Disruption {
 	if before == nil {
 		return t.listKeptSNAT()
 	}
+
 	found := append(t.listLostTranslations(before), t.listNewExternalMAC()...)
 	return append(t.keepIfRunning(found, t.findAttachments(before.Attachments...)...), t.listKeptSNAT()...)
 }
@@ -182,17 +203,20 @@ func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 	if t.losesGateway(old.Gateway) {
 		return nil
 	}
+
 	host := "the gateway chassis"
 	if before.Distributed {
 		host = "the hypervisor of " + before.Resource.Metadata.Name
 	}
 	flush := fmt.Sprintf("run on %s: %s %s; %[2]s '' %[3]s", host, flushCommand, formatTupleField("dst", old.Address))
 
+	// Follow the address instead of the name, because another floating IP may take it over in the same plan.
 	successor := findFloatingIP(t.After, t.Old)
 	var after *FloatingTarget
 	if successor != nil {
 		after = FloatingTargetOf(t.After, successor)
 	}
+
 	switch field := old.targetRef(t.Old).Field; {
 	case after == nil:
 		if successor == nil {
@@ -213,6 +237,8 @@ func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 		}
 		return found
 	case after.Distributed == before.Distributed:
+		// The address keeps its target, and the NAT stays where it is. In all cases below, the NAT moves between
+		// the gateway chassis and the guest's hypervisor.
 		return nil
 	case after.Distributed && old.Distributed: // the end of a migration needs no second warning
 		return nil
@@ -226,10 +252,13 @@ func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 			"%s gets another MAC: its traffic can pause for about a second, and connections can break; "+
 				"on OVN 26.03, other VPCs can keep the old MAC and not reach the address for up to 5 minutes", old.Address)}
 	case successor.Spec.(*FloatingIPSpec).Distributed:
+		// The spec still says distributed, but the gateway chassis does the NAT during a migration.
 		return []Disruption{t.warn("spec.distributed", formatReassignment(successor),
 			"%s uses the gateway's MAC while %s migrates: now and at the last step, connections can break; "+unannouncedMAC,
 			old.Address, after.Resource.ID())}
 	}
+
+	// The user has turned off spec.distributed.
 	return []Disruption{t.warn("spec.distributed", formatReassignment(successor),
 		"%s gets another MAC, and connections can break; "+unannouncedMAC, old.Address)}
 }
@@ -269,6 +298,7 @@ func (t Transition) listKeptSNAT() []Disruption {
 	if t.New == nil {
 		return nil
 	}
+
 	spec := t.New.Spec.(*FloatingIPSpec)
 	target := FloatingTargetOf(t.After, t.New)
 	previous := FloatingTargetOf(t.Before, t.New) // the same resource before the plan
@@ -276,6 +306,8 @@ func (t Transition) listKeptSNAT() []Disruption {
 	if target == nil || previous == nil || gateway == nil || !slices.Contains(previous.addresses, target.Address) {
 		return nil
 	}
+
+	// The target has such connections only if SNAT covered its address, no floating IP did, and its guest runs.
 	if uplink := UplinkOf(t.Before, gateway); uplink == nil || !iputil.ContainsAddr(uplink.SNATPrefixes(), target.Address) {
 		return nil
 	}
@@ -287,6 +319,7 @@ func (t Transition) listKeptSNAT() []Disruption {
 	if !t.hasRunningGuest(t.findAttachments(previous.Attachments...)...) {
 		return nil
 	}
+
 	field := spec.targetRef(t.New).Field
 	if target.Distributed { // their packets no longer reach the chassis that knows them
 		return []Disruption{t.warn(field, noFix, "SNAT connections that %s has established break", target.Resource.ID())}
@@ -350,10 +383,12 @@ func (t Transition) listKeptConnections() (found []Disruption) {
 	if len(before.EnabledBackends()) == 0 || t.losesGateway(before.Gateway) || t.After.Get(VPCID(t.Old.Scope())) == nil {
 		return nil
 	}
+
 	after := &Service{}
 	if t.New != nil {
 		after = ServiceOf(t.After, t.New)
 	}
+
 	for _, protocol := range []Protocol{ProtoTCP, ProtoUDP} {
 		if !before.EndsConnections(protocol) {
 			found = append(found, t.listKeptByProtocol(before, after, protocol)...)
@@ -362,7 +397,9 @@ func (t Transition) listKeptConnections() (found []Disruption) {
 	return found
 }
 
+// listKeptByProtocol is listKeptConnections for one protocol. after is an empty Service for a deletion.
 func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol) (found []Disruption) {
+	// Find the ports whose listener is changed or removed.
 	var ports []string
 	keepsListener := false
 	for _, l := range before.Listeners {
@@ -374,6 +411,8 @@ func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol
 			ports = append(ports, strconv.Itoa(l.Port))
 		}
 	}
+
+	// Find the running backends that are removed from a listener that stays.
 	var attachments []*Resource
 	var backends []string
 	for _, old := range before.EnabledBackends() {
@@ -391,6 +430,7 @@ func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol
 	}
 	fix := fmt.Sprintf("to end them, run on the gateway chassis and the clients' hypervisors: %s %s,ct_nw_proto=%d",
 		flushCommand, formatTupleField("dst", before.Address), number)
+
 	if len(ports) > 0 && t.hasRunningGuest(attachments...) {
 		found = append(found, t.warn("", fix+",ct_tp_dst="+formatOneOrPlaceholder(ports, "PORT"),
 			"established %s connections to %s on port %s may continue or stall", protocol, before.Address, diag.Abbreviate(ports)))
@@ -411,10 +451,12 @@ func formatOneOrPlaceholder(values []string, placeholder string) string {
 	return placeholder
 }
 
+// disruptions collects the warnings about an attachment. Most are in disruption_guest.go and disruption_member.go.
 func (s *AttachmentSpec) disruptions(t Transition) []Disruption {
 	if t.Old == nil {
 		return nil
 	}
+
 	old := t.Old.Spec.(*AttachmentSpec)
 	found := t.listEgressLeak(old)
 	found = append(found, t.listRemoval()...)
@@ -431,6 +473,7 @@ func (t Transition) listMigrationOutage(old, s *AttachmentSpec) []Disruption {
 	if s.MigratingTo == "" || old.MigratingTo == s.MigratingTo {
 		return nil
 	}
+
 	var cutOff []string
 	for _, r := range t.After.Referrers(t.New.ID(), IndexOf(KindLoadBalancer)) {
 		spec := r.Spec.(*LoadBalancerSpec)
@@ -439,6 +482,7 @@ func (t Transition) listMigrationOutage(old, s *AttachmentSpec) []Disruption {
 			cutOff = append(cutOff, r.ID().String())
 		}
 	}
+
 	for _, vip := range t.After.Referrers(t.New.ID(), IndexOf(KindVirtualIP)) {
 		for _, r := range t.After.Referrers(vip.ID(), IndexOf(KindFloatingIP)) {
 			if r.Spec.(*FloatingIPSpec).Distributed {
@@ -446,6 +490,7 @@ func (t Transition) listMigrationOutage(old, s *AttachmentSpec) []Disruption {
 			}
 		}
 	}
+
 	if len(cutOff) == 0 || !t.isRunning(t.Old) {
 		return nil
 	}
@@ -458,12 +503,16 @@ func (t Transition) listMigrationOutage(old, s *AttachmentSpec) []Disruption {
 // OVN announces a new IPv4 address with gratuitous ARP, but sends nothing for IPv6.
 func (t Transition) listNeighborDisruptions() (found []Disruption) {
 	const fix = "delete the neighbor entry on the upstream router; on Linux: ip -6 neighbor flush to "
+
+	// Addresses that the resource releases.
 	for _, c := range t.listNeighborClaims(t.Before, t.Old) {
 		if len(t.After.Holders(c)) == 0 {
 			found = append(found, t.warn("", "before another VPC uses it, "+fix+c.Value,
 				"%s is released, but the upstream router keeps its MAC for a while", c.Value))
 		}
 	}
+
+	// Addresses that it takes from another VPC, or that were released recently.
 	for _, c := range t.listNeighborClaims(t.After, t.New) {
 		holders := t.Before.Holders(c)
 		wasInOtherVPC := len(holders) > 0 && holders[0].Scope() != t.New.Scope()

@@ -15,6 +15,10 @@ import (
 // This file finds the changes that cut off a running guest. OVN cannot tell a guest that a setting has
 // changed, so the guest uses what it has learned by DHCP or from router advertisements until that expires.
 // docs/reference/running-guests.md lists the settings, including those that are safe to change.
+//
+// The disruptions hooks of attachments, tiers and VPCs all work in the same way. They collect the affected
+// guests with listGuests, describe each harmful change as a cutoff, and let listCutoffs write the warnings.
+// The first half of this file has those tools. From listRemoval on, it has the changes of an attachment.
 
 // The times after which a guest replaces a setting by itself. For DHCPv4, see guest.leaseTime.
 const (
@@ -52,6 +56,7 @@ type cutoff struct {
 	// problem receives the number of guests, such as "2 running guests".
 	problem func(guests string) string
 	fix     string
+
 	// isDelayed is set if the guests work until a setting expires. Usually they fail until then.
 	isDelayed bool
 	// measure reports whether a family that the guest has is cut off, and returns the time until the setting expires.
@@ -65,6 +70,7 @@ func (t Transition) listCutoffs(guests []guest, cutoffs ...cutoff) (found []Disr
 		if count == 0 {
 			continue
 		}
+
 		times := c.formatTimes(longest)
 		d := t.warn(c.field, c.fix, "%s: %s", c.problem(formatGuestCount(count)), times)
 		d.cause = c.cause + ": " + times // so that a summary does not hide a longer time
@@ -90,6 +96,7 @@ func (t Transition) measureCutoff(guests []guest, c cutoff) (count int, longest 
 		if len(times) == 0 || !t.isRunning(g.attachment) {
 			continue
 		}
+
 		count++
 		for family, d := range times {
 			longest[family] = max(longest[family], d)
@@ -136,6 +143,7 @@ func (t Transition) listGuests(attachments ...*Resource) (guests []guest) {
 		if successor == nil || isConfiguredByAgent {
 			continue
 		}
+
 		g := guest{attachment: r, old: old, new: successor.Spec.(*AttachmentSpec)}
 		g.before = announcedTier(t.Before, r.siblingID(KindTier, g.old.Tier))
 		g.after = announcedTier(t.After, r.siblingID(KindTier, g.new.Tier))
@@ -195,6 +203,7 @@ func (t Transition) listAttachmentCutoffs() []Disruption {
 	if len(guests) == 0 {
 		return nil
 	}
+
 	g := guests[0]
 	t.New = t.findSuccessor(t.Old) // the subject of the warnings
 	return append(t.listDisconnections(g), t.listCutoffs(guests, t.describeAddressChange(g), t.describeTargetChange())...)
@@ -203,12 +212,14 @@ func (t Transition) listAttachmentCutoffs() []Disruption {
 // listDisconnections returns the changes after which OVN no longer recognizes the guest's interface.
 func (t Transition) listDisconnections(g guest) []Disruption {
 	found := t.listNewMAC(g.old.MAC, g.new.MAC, "the running guest is disconnected until its interface has the new MAC")
+
 	// The agent gives a tap its new ID.
 	if g.old.InterfaceID != g.new.InterfaceID && g.old.Plug == nil {
 		found = append(found, t.warn("spec.interfaceID",
 			"on its hypervisor, run ovs-vsctl set Interface NAME external_ids:iface-id="+g.new.InterfaceID,
 			"the running guest is disconnected until its interface has the new ID"))
 	}
+
 	if g.old.isMovedWithoutMigration(g.new) {
 		found = append(found, t.warn("spec.chassis", "for a live migration, set spec.migratingTo instead",
 			"the running guest is disconnected unless it runs on %s", g.new.Chassis))
@@ -225,11 +236,14 @@ func (s *AttachmentSpec) isMovedWithoutMigration(next *AttachmentSpec) bool {
 	return next.Chassis != "" && next.Chassis != s.Chassis && next.Chassis != s.MigratingTo
 }
 
+// describeAddressChange covers a guest that can no longer use one of its addresses.
 func (t Transition) describeAddressChange(g guest) cutoff {
 	lost := t.listLostAddresses(g)
 	if g.changesIPv6Mode() { // the tier has one warning for all of its guests
 		lost = slices.DeleteFunc(lost, netip.Addr.Is6)
 	}
+
+	// DHCP hands out only the first address of each family. The others are configured in the guest.
 	isLeased := func(addr netip.Addr) bool {
 		return g.before.DHCP.IsEnabled() && addr == familyOf(addr).findFirst(g.old.Addresses)
 	}
@@ -237,6 +251,7 @@ func (t Transition) describeAddressChange(g guest) cutoff {
 	if slices.ContainsFunc(lost, isLeased) {
 		fix = restartInterface
 	}
+
 	return cutoff{
 		cause:   "lost address",
 		field:   "spec.addresses",
@@ -246,6 +261,7 @@ func (t Transition) describeAddressChange(g guest) cutoff {
 			if !slices.ContainsFunc(lost, family.contains) {
 				return 0, false
 			}
+
 			losesStatic := slices.ContainsFunc(lost, func(addr netip.Addr) bool { return family.contains(addr) && !isLeased(addr) })
 			getsNewLease := g.after.DHCP.IsEnabled() && slices.ContainsFunc(g.new.Addresses, family.contains)
 			if losesStatic || !getsNewLease {
@@ -299,6 +315,7 @@ func (t Transition) listLostAddresses(g guest) []netip.Addr {
 		if slices.Contains(g.new.Addresses, addr) {
 			return true
 		}
+
 		isAllowed := slices.ContainsFunc(g.new.AllowedAddresses, func(a AllowedAddress) bool { return a.Prefix.Contains(addr) })
 		isAdmitted := isAllowed || !g.new.HasPortSecurity()
 		isFree := len(t.After.Holders(addressClaim(g.attachment.siblingID(KindTier, g.new.Tier), addr))) == 0

@@ -2,9 +2,15 @@ package model
 
 import "slices"
 
-// listEgressLeak reports that a hypervisor releases the port of a running member of security groups,
-// and that an attachment without groups uses one of its MACs. The tier then cannot drop the packets that
-// cached datapath flows still admit. See docs/design/released-ports.md.
+// This file has one of the warnings of AttachmentSpec.disruptions.
+//
+// A hypervisor releases a port when the port is deleted, renamed or bound elsewhere. For a moment, cached
+// datapath flows still admit the guest's packets, although the port is in no security group any more. The tier
+// normally drops those packets by their source MAC (see member_mac.go). It cannot do so if an attachment without
+// groups uses the same MAC. See docs/design/released-ports.md.
+
+// listEgressLeak warns if the port of a running member is released while an attachment without groups uses one
+// of its MACs.
 func (t Transition) listEgressLeak(old *AttachmentSpec) []Disruption {
 	if !t.restrictsEgress(old.SecurityGroups) {
 		return nil
@@ -13,6 +19,7 @@ func (t Transition) listEgressLeak(old *AttachmentSpec) []Disruption {
 	if !isReleased {
 		return nil
 	}
+
 	for _, use := range ListMACUses(t.Old) {
 		// A guest that leaves its last group has no rules left to bypass.
 		if _, other := findMACUsers(t.After, use.Tier, use.MAC); other != nil && other.ID() != t.Old.ID() {
@@ -40,6 +47,7 @@ func (t Transition) findPortRelease(old *AttachmentSpec) (field string, isReleas
 	if t.New == nil {
 		return "", t.After.Get(t.Old.siblingID(KindTier, old.Tier)) != nil
 	}
+
 	s := t.New.Spec.(*AttachmentSpec)
 	switch {
 	case s.InterfaceID != old.InterfaceID:

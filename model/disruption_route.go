@@ -13,7 +13,11 @@ import (
 
 // disruptions warns if a tier route sends established connections another way. A firewall
 // does not know the connections that began without it, and one that translates changes their source.
+//
+// Transition.Disruptions calls this hook. A tier route is a Route with spec.tiers: see tier_route.go.
 func (s *RouteSpec) disruptions(t Transition) []Disruption {
+	// For each tier that the old or the new version lists, compare the tier's route before and after the plan.
+	// Collect the prefixes whose traffic takes another path, and those whose traffic is now dropped.
 	var moved, dropped netipx.IPSetBuilder
 	for _, version := range []*Resource{t.Old, t.New} {
 		if version == nil {
@@ -25,6 +29,7 @@ func (s *RouteSpec) disruptions(t Transition) []Disruption {
 			if tier == nil || !t.keepsPublicGateway(spec.family()) {
 				continue
 			}
+
 			before, _ := findTierRoute(t.Before, tier.ID(), spec.family())
 			after, _ := findTierRoute(t.After, tier.ID(), spec.family())
 			isTakenOver := after.r != nil && after.r.ID() != version.ID() // that route has the warning
@@ -32,6 +37,8 @@ func (s *RouteSpec) disruptions(t Transition) []Disruption {
 			if isTakenOver || keepsPath || isBlackhole(before.r) {
 				continue
 			}
+
+			// The destination is 0.0.0.0/0 or ::/0, so this selects the tier's prefixes of one IP family.
 			prefixes := iputil.Intersect(iputil.SetOf(tier.Spec.(*TierSpec).CIDRs), iputil.SetOf([]netip.Prefix{spec.Destination}))
 			if isBlackhole(after.r) {
 				dropped.AddSet(prefixes)
@@ -40,6 +47,7 @@ func (s *RouteSpec) disruptions(t Transition) []Disruption {
 			}
 		}
 	}
+
 	var found []Disruption
 	if tiers := t.listTiersIn(iputil.BuildSet(&dropped)); tiers != "" {
 		found = append(found, t.warn("spec.blackhole", noFix,
@@ -61,6 +69,7 @@ func (s *RouteSpec) warnAboutHairpin(t Transition, moved *netipx.IPSet) []Disrup
 	if t.New == nil || s.family() != IPv4 || uplink == nil || len(uplink.SNATPrefixes()) == 0 {
 		return nil
 	}
+
 	var names []string
 	for _, r := range List(t.After, vpc, KindFloatingIP) {
 		target := FloatingTargetOf(t.After, r)
@@ -71,6 +80,7 @@ func (s *RouteSpec) warnAboutHairpin(t Transition, moved *netipx.IPSet) []Disrup
 	if len(names) == 0 {
 		return nil
 	}
+
 	fix := fmt.Sprintf("let the next hop masquerade the source %s, or call the private addresses", uplink.Spec.Address(IPv4))
 	return []Disruption{t.warn("spec.nextHops", fix,
 		"guests of the VPC without a floating IP can call these floating IPs only if the next hop translates the source: %s",

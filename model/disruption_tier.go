@@ -12,21 +12,28 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// This file has the cutoffs that concern all guests of a tier. See disruption_guest.go.
+// This file warns about the changes of a tier that cut off its running guests, because they keep using what they
+// have learned by DHCP or from router advertisements. Each function named measure... is the measure of one
+// cutoff: it returns when the guest's old setting expires, and whether the guest is affected at all.
+// See disruption_guest.go for the types cutoff and guest.
 
+// disruptions lists the ways in which a change of a tier can cut off guests, for Transition.Disruptions.
 func (s *TierSpec) disruptions(t Transition) []Disruption {
 	if t.Old == nil {
 		return nil
 	}
+
 	before := announcedTier(t.Before, t.Old.ID())
 	after := announcedTier(t.After, t.Old.ID()) // if nil, the guests may pass to another tier
 	if after != nil && slices.Equal(before.GatewayAddresses, after.GatewayAddresses) && reflect.DeepEqual(before.DHCP, after.DHCP) {
 		return nil
 	}
+
 	guests := t.listGuests(t.Before.Referrers(t.Old.ID(), IndexOf(KindAttachment))...)
 	if len(guests) == 0 {
 		return nil
 	}
+
 	return t.listCutoffs(guests,
 		describeRouterChange(before, guests[0].after),
 		cutoff{
@@ -82,6 +89,8 @@ func describeRouterChange(before, after *TierSpec) cutoff {
 	if !before.DHCP.IsEnabled() {
 		c.fix = "in each guest, correct the gateway and run ip neighbor flush all"
 	}
+
+	// If the router also loses an address, the warning names that address instead of the MAC.
 	lost := slices.DeleteFunc(slices.Clone(before.GatewayAddresses), func(addr netip.Addr) bool { return !after.lacksGateway(addr) })
 	if len(lost) > 0 {
 		c.field = "spec.gatewayAddresses"
@@ -110,6 +119,7 @@ func (g guest) measureRouterChange(family IPFamily) (time.Duration, bool) {
 		}
 		return 0, false
 	}
+
 	gateways := g.listUsedGateways(family)
 	switch {
 	case slices.ContainsFunc(gateways, g.after.lacksGateway):
@@ -126,6 +136,7 @@ func (g guest) listUsedGateways(family IPFamily) (used []netip.Addr) {
 	if len(own) == 0 {
 		return nil
 	}
+
 	if !g.before.DHCP.IsEnabled() || g.before.DHCP.HasDefaultRoute() {
 		used = append(used, own[0])
 	}
@@ -153,7 +164,7 @@ func (g guest) measureLostDHCP(family IPFamily) (time.Duration, bool) {
 	case family == IPv6:
 		return routerLifetime, true
 	case g.leaseTime(family) == forever:
-		return 0, false
+		return 0, false // the guest never has to renew its lease
 	}
 	return g.leaseTime(family), true
 }
@@ -190,6 +201,7 @@ func (t Transition) measureLostDNSServers(g guest, family IPFamily) (time.Durati
 	if !g.renewsLease(family) || !hadServer || slices.ContainsFunc(g.after.DHCP.DNSServers, g.hasFamilyOf) {
 		return 0, false
 	}
+
 	// The VPC warns about the loss of its resolver, and a gateway about its deletion.
 	gateway := PublicGateway(t.Before, g.attachment.Scope())
 	losesGateway := gateway != nil && t.losesGateway(gateway.Metadata.Name)

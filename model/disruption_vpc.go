@@ -6,10 +6,17 @@ import (
 	"time"
 )
 
+// This file warns about the changes of a VPC that affect its running guests: another MTU, and the loss of the
+// resolver or of its domain. Each function named measure... is the measure of one cutoff: it returns when the
+// guest's old setting expires, and whether the guest is affected at all. See disruption_guest.go for those
+// types.
+
+// disruptions returns the warnings about an update of a VPC, for Transition.Disruptions.
 func (s *VPCSpec) disruptions(t Transition) []Disruption {
 	if t.Old == nil || t.New == nil {
 		return nil
 	}
+
 	found := t.listVPCCutoffs(s)
 	if t.Old.Spec.(*VPCSpec).LogConnections && !s.LogConnections {
 		found = append(found, t.warn("spec.logConnections", "to keep them, set the field to true",
@@ -33,10 +40,12 @@ func (t Transition) listVPCCutoffs(s *VPCSpec) []Disruption {
 			measure: guest.measureNewMTU,
 		})
 	}
+
 	oldDomain := DNSDomain(t.Old)
 	newDomain := DNSDomain(t.New)
 	switch {
 	case oldDomain == "" || oldDomain == newDomain:
+		// The guests lose nothing.
 	case newDomain == "":
 		cutoffs = append(cutoffs, cutoff{
 			cause:   "lost resolver",
@@ -56,6 +65,7 @@ func (t Transition) listVPCCutoffs(s *VPCSpec) []Disruption {
 			measure: func(g guest, family IPFamily) (time.Duration, bool) { return g.measureLostDomain(family, oldDomain) },
 		})
 	}
+
 	if len(cutoffs) == 0 {
 		return nil
 	}
@@ -79,7 +89,7 @@ func (g guest) measureLostResolver(family IPFamily) (time.Duration, bool) {
 	case !g.usesResolver(family) || g.canUseExternalDNSServer(g.before):
 		return 0, false
 	case !g.canUseExternalDNSServer(g.after):
-		return forever, true
+		return forever, true // a new lease brings no other server
 	}
 	return g.leaseTime(family), true
 }

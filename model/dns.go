@@ -11,6 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
+// This file defines spec.dns of a VPC, and keeps the VPC's DNS names unique. The hooks of VPCSpec call the
+// methods of DNSSpec that have the same names. For how guests reach the resolver, see dns_resolver.go.
+
 // Size limits that apply with or without an offering.
 const (
 	MaxDNSRecords         = 256 // per VPC
@@ -77,21 +80,26 @@ func (d *DNSSpec) forwards() bool { return d.Forward == nil || *d.Forward }
 func dnsRecordField(i int) string { return fieldpath.Index("spec.dns.records", i) }
 
 func (d *DNSSpec) checkFields(c *checker) {
-	if !d.Enabled && (d.Domain != "" || !d.forwards() || len(d.Records) > 0) {
+	hasSettings := d.Domain != "" || !d.forwards() || len(d.Records) > 0
+	if !d.Enabled && hasSettings {
 		c.warn("spec.dns", "has no effect when enabled is false", "set spec.dns.enabled to true")
 	}
+
 	c.checkOptional("spec.dns.domain", d.Domain, checkForwardName)
 	c.checkSize("spec.dns.domain", len(d.Domain), maxDNSDomainLength, "characters")
+
 	c.checkSize("spec.dns.records", len(d.Records), MaxDNSRecords, "records")
 	names := make([]string, len(d.Records))
 	for i, record := range d.Records {
 		c.checkRequired(dnsRecordField(i)+".name", record.Name, checkForwardName)
+
 		field := dnsRecordField(i) + ".addresses"
 		if len(record.Addresses) == 0 {
 			c.reject(field, "is required", "add an IPv4 or IPv6 address")
 		}
 		c.checkSize(field, len(record.Addresses), MaxDNSRecordAddresses, "addresses")
 		checkUnique(c, field, record.Addresses)
+
 		if syntax.DNSName(record.Name) == nil {
 			names[i] = record.FullName(d.domainOf(c.resource.Metadata.Name))
 		}
@@ -138,11 +146,15 @@ func (v *Validator) findDNSHolder(vpc, name string, except Kind) *Resource {
 		if kind == except {
 			continue
 		}
+
+		// Get would add one precondition for each name, and a request can create many attachments. Count is
+		// called only for its single precondition, which covers all resources of the kind.
 		view := v.view
-		if kind.Lifecycle() == Versioned { // one precondition on the kind serves any number of attachments
+		if kind.Lifecycle() == Versioned {
 			v.view.Count(VPCID(vpc), IndexOf(kind))
 			view = Unguarded(v.view)
 		}
+
 		if r := view.Get(ID{Kind: kind, VPC: vpc, Name: name}); hasDNSName(r) {
 			return r
 		}
@@ -153,6 +165,7 @@ func (v *Validator) findDNSHolder(vpc, name string, except Kind) *Resource {
 const dnsCollisionFix = "rename one of them"
 
 // checkDNSName rejects a resource whose DNS name belongs to another resource or to a record.
+// Validator.Validate calls it for the resources of every kind.
 func (v *Validator) checkDNSName(r *Resource) {
 	if !hasDNSName(r) {
 		return
@@ -162,27 +175,35 @@ func (v *Validator) checkDNSName(r *Resource) {
 	if domain == "" {
 		return
 	}
+
 	at := fieldRef{r, "metadata.name"}
 	name := r.Metadata.Name + "." + domain
-	// The later resource reports a collision. Stored ones have equal positions, and collide when DNS is enabled.
+
+	// Of two resources with one name, the later one in the input reports the collision. Two stored resources can
+	// collide too, when the VPC enables DNS. Both then have position 0, so their IDs decide.
 	other := v.findDNSHolder(r.Scope(), r.Metadata.Name, r.Kind)
 	if other != nil && cmp.Or(v.position[r.ID()]-v.position[other.ID()], CompareIDs(r.ID(), other.ID())) > 0 {
 		problem := fmt.Sprintf("%s and %s would both have the DNS name %s", other.ID(), r.ID(), name)
 		v.rejectEither(conflictSide{at, diag.CodeTaken, problem},
 			conflictSide{fieldRef{vpc, "spec.dns.enabled"}, diag.CodeTaken, problem}, dnsCollisionFix)
 	}
+
+	// If the VPC is in the input, its record gets the error instead: see DNSSpec.validateRelations.
 	for i, record := range vpc.Spec.(*VPCSpec).DNS.Records {
-		if !isInput(vpc) && (record.Name == r.Metadata.Name || record.Name == name) {
+		hasSameName := record.Name == r.Metadata.Name || record.Name == name
+		if !isInput(vpc) && hasSameName {
 			v.reject(at, diag.CodeTaken, fmt.Sprintf("DNS name %s is already used by %s of %s", name, dnsRecordField(i), vpc.ID()), dnsCollisionFix)
 		}
 	}
 }
 
+// validateRelations rejects the records of an input VPC that have the DNS name of a resource.
 func (d *DNSSpec) validateRelations(v *Validator, vpc *Resource) {
 	domain := DNSDomain(vpc)
 	if domain == "" || !isInput(vpc) {
 		return
 	}
+
 	for i, record := range d.Records {
 		label := strings.TrimSuffix(record.Name, "."+domain)
 		if holder := v.findDNSHolder(vpc.Metadata.Name, label, KindVPC); holder != nil {

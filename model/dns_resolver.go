@@ -11,6 +11,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file decides which DNS servers the guests of a tier get, and checks that they can use those servers:
+//
+//	the tier has spec.dhcp.dnsServers   guest -> those servers
+//	else, the VPC has DNS enabled       guest -> the VPC's resolver -> dnsServers of the external network
+//	else                                guest -> dnsServers of the external network
+//
+// The agent runs the resolver, behind a port of the VPC's router. The hooks of VPCs, tiers and external networks
+// call the checks in this file. For the names that the resolver knows, see dns.go.
+
 const (
 	// DNSPort is the UDP and TCP port of the resolver and of upstream servers.
 	DNSPort = 53
@@ -75,6 +84,7 @@ func (s *TierSpec) WithDNSDefaults(v View, vpc string) *TierSpec {
 	if len(s.DHCP.DNSServers) > 0 {
 		return s
 	}
+
 	spec := *s
 	spec.DHCP.DNSServers = s.filterByFamily(UpstreamDNSServers(v, vpc))
 	return &spec
@@ -87,6 +97,7 @@ func (s *TierSpec) withResolver(domain string) *TierSpec {
 	if len(s.DHCP.DNSServers) == 0 {
 		spec.DHCP.DNSServers = s.filterByFamily(ResolverAddresses())
 	}
+
 	for _, addr := range s.filterByFamily(ResolverAddresses()) {
 		if slices.Contains(spec.DHCP.DNSServers, addr) && s.needsRouteTo(addr) {
 			spec.DHCP.Routes = append(slices.Clip(spec.DHCP.Routes), DHCPRoute{Destination: iputil.HostPrefix(addr)})
@@ -95,7 +106,9 @@ func (s *TierSpec) withResolver(domain string) *TierSpec {
 	return &spec
 }
 
-// needsRouteTo reports whether guests might not send to their gateway for an address that has no route of its own.
+// needsRouteTo reports whether DHCP must announce a host route for an address, so that guests send to their
+// gateway. That is so if they get no default route, or if a wider route names a next hop. A host route that the
+// user has written is left alone.
 func (s *TierSpec) needsRouteTo(addr netip.Addr) bool {
 	needed := !s.DHCP.HasDefaultRoute()
 	for _, route := range s.DHCP.Routes {
@@ -129,6 +142,7 @@ func listDNSServerUsers(v View, network ID) (users []*Resource) {
 		if vpc == nil || gateway.Spec.(*GatewaySpec).Type != GatewayPublic {
 			continue
 		}
+
 		if DNSDomain(vpc) != "" {
 			users = append(users, vpc)
 		} else {
@@ -138,7 +152,8 @@ func listDNSServerUsers(v View, network ID) (users []*Resource) {
 	return users
 }
 
-// listIndirectDependents returns the attachments that gain or lose the network's DNS servers.
+// listIndirectDependents returns the attachments whose resolv.conf gains or loses the network's DNS servers,
+// because a public gateway is created or deleted. Dependents calls this hook.
 func (s *GatewaySpec) listIndirectDependents(v View, before, after *Resource) []*Resource {
 	vpc := cmp.Or(after, before).Scope()
 	isUpdate := before != nil && after != nil // the network and the type are immutable
@@ -158,6 +173,7 @@ func (c *checker) checkUpstreamDNSServers(servers []netip.Addr) {
 	if !c.checkSizePerFamily(field, "DNS servers", servers, maxUpstreamDNSServers, maxUpstreamDNSServers) {
 		return
 	}
+
 	for i, server := range servers {
 		if !server.IsValid() {
 			continue
@@ -189,7 +205,8 @@ func (v *Validator) checkResolverLink(vpc *Resource) {
 	for _, link := range listResolverEntries(vpc) {
 		for _, other := range v.routingTable(vpc.Scope()).entries {
 			isOwnPrefix := other.Type == RouteUnused && other.Prefix.Overlaps(link.Prefix) && isValid(vpc, "spec.cidrs")
-			if isOwnPrefix || other.isStatic() && other.hides(link) {
+			isHidingRoute := other.isStatic() && other.hides(link)
+			if isOwnPrefix || isHidingRoute {
 				problem := fmt.Sprintf("%s of %s overlaps %s, which the VPC's resolver uses", other.Prefix, other.Owner.ID(), link.Prefix)
 				v.rejectEither(conflictSide{other.cause(), diag.CodeTaken, problem}, conflictSide{link.cause(), diag.CodeTaken, problem},
 					"use another prefix, or set spec.dns.enabled of the VPC to false")
@@ -209,12 +226,14 @@ func (v *Validator) checkOwnDNSServers(tier *Resource) {
 	if !isValid(vpc, "spec") {
 		return
 	}
+
 	isResolver := func(server netip.Addr) bool { return slices.Contains(ResolverAddresses(), server) }
 	// A guest may run a server that forwards to the resolver. Nothing answers at the gateway.
 	mayKnowNames := func(server netip.Addr) bool {
 		isGuest := iputil.ContainsAddr(vpc.Spec.(*VPCSpec).CIDRs, server) && !slices.Contains(spec.GatewayAddresses, server)
 		return isGuest || isResolver(server)
 	}
+
 	at := fieldRef{tier, "spec.dhcp.dnsServers"}
 	switch hasResolver := DNSDomain(vpc) != ""; {
 	case !hasResolver && slices.ContainsFunc(servers, isResolver):
@@ -231,9 +250,14 @@ func (v *Validator) checkOwnDNSServers(tier *Resource) {
 func (v *Validator) checkRoutesToResolver(tier *Resource) {
 	spec := tier.Spec.(*TierSpec)
 	vpc := v.view.Get(VPCID(tier.Scope()))
-	if DNSDomain(vpc) == "" || !isValid(tier, "spec") || !slices.Contains(spec.withResolver(DNSDomain(vpc)).DHCP.DNSServers, ResolverIPv4()) {
+	if DNSDomain(vpc) == "" || !isValid(tier, "spec") {
 		return
 	}
+	announced := spec.withResolver(DNSDomain(vpc)).DHCP.DNSServers
+	if !slices.Contains(announced, ResolverIPv4()) {
+		return
+	}
+
 	for i, route := range spec.DHCP.Routes {
 		leadsToGuest := route.NextHop.IsValid() && !slices.Contains(spec.GatewayAddresses, route.NextHop)
 		if leadsToGuest && route.Destination == iputil.HostPrefix(ResolverIPv4()) {

@@ -7,6 +7,63 @@
 // Validation has two stages. [Resource.Check] examines the fields of a single resource. A
 // [Validator] then checks resources against each other: references, conflicts and quotas.
 //
+// Read resource.go first, then virtual_ip.go as a short example of a kind, and then reference.go, claim.go,
+// graph.go and validate.go.
+//
+// # Hooks
+//
+// Code that serves all kinds reaches a kind through the unexported methods of its spec, the hooks. Every kind
+// has the five hooks of [Spec]. The others belong to optional interfaces. The main file of each kind has a table
+// of its hooks.
+//
+// When package manifest loads a document, or the store reads a record:
+//
+//	HOOK         CALLED BY                                PURPOSE
+//	setDefaults  NewSpec                                  set the defaults, before decoding
+//	normalize    Resource.FinishDecoding, ParseStored     give equivalent specs the same form
+//	checkFields  Resource.FinishDecoding, Resource.Check  validate the resource by itself
+//	isAllocated  ParseRecord                              detect a record that lacks its addresses
+//
+// When package plan prepares a change, in this order:
+//
+//	inherit                 Resource.Inherit        keep the addresses of the stored version
+//	withoutRef              Resource.Detach         drop a reference to a deleted resource
+//	resolveRefs             Resource.ResolveRefs    take defaults from other resources
+//	allocate                Allocator.Allocate      choose the addresses that are still missing
+//	nextState               Resource.UpdateState    update the State
+//	listIndirectDependents  Dependents              add resources to validate and translate again
+//	affectedReferrers       Dependents              leave out the referrers that cannot be affected
+//	validateRelations       Validator.Validate      validate the resource against others
+//	disruptions             Transition.Disruptions  warn about the effects on running guests
+//
+// At any time:
+//
+//	refs          Resource.Refs           list the resources that this one uses
+//	claims        Resource.Claims         list the unique values
+//	routeEntries  RoutingTableOf          add prefixes to the VPC's routing table
+//	frontends     RoutingTable.Frontends  list the addresses for destination NAT
+//	externalPort  externalPortOf          describe the MAC on an external network
+//	status        Resource.Status         compute the status that the API shows
+//
+// # Terms
+//
+//	record      the stored form of a resource, in the northbound database
+//	rows        the OVN rows that package translate derives from a resource
+//	input       the resources that the user writes in one operation; only those get errors (see Validator)
+//	offline     validation that allocates nothing, so addresses may be missing; it may lack the database too
+//	scope       the VPC that a resource belongs to, or SharedScope
+//	structure   a VPC and its Versioned resources (see Lifecycle)
+//	referrer    a resource with a Ref to another; an Index selects some of the referrers
+//	claim       a value that only one resource may hold, such as an address
+//	guard       to make a transaction fail if something that its plan has read changes (see View)
+//	token       a value that changes with the referrers in an index, so that their list can be guarded
+//	guest       the VM or container behind an attachment
+//	member      an attachment in a security group
+//	service     a port forward or a load balancer
+//	link        an active peering; each VPC's part of it is an Offer
+//	tier route  a Route with spec.tiers, which takes the traffic between those tiers and the public gateway
+//	match       the unit in which size limits estimate OpenFlow flows, such as one prefix with one port
+//
 // # Files
 //
 // The files form four groups. The generic files provide what all kinds share:
@@ -24,7 +81,7 @@
 //	AddressGroup     address_group.go
 //	Attachment       attachment.go, attachment_address.go, allowed_address.go, bandwidth.go, plug.go
 //	Expectation      expectation.go
-//	ExternalNetwork  external_network.go, bridge_mapping.go, drain.go, automatic_drain.go
+//	ExternalNetwork  external_network.go, segment.go, bridge_mapping.go, drain.go, automatic_drain.go
 //	FloatingIP       floating_ip.go
 //	Gateway          gateway.go, gateway_chassis.go, gateway_validation.go, snat.go
 //	LoadBalancer     load_balancer.go, health_check.go, load_balancer_status.go, session_affinity.go
@@ -55,5 +112,5 @@
 //	routing_table.go  [RoutingTable]: where an address leads, and who can send from it
 //
 // To add a kind, implement [Spec] in a new file, add an entry to registry.go, and list the file
-// above. route.go is a small, complete example.
+// above. route.go is a complete example.
 package model

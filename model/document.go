@@ -42,6 +42,7 @@ func NewStoredDocument(r *Resource, status any) Document {
 // Because a newer version may have written the document, unknown fields are ignored, and an unknown
 // kind is not an error but leaves Spec and Status nil.
 func (d *Document) UnmarshalJSON(data []byte) error {
+	// The types of the spec and the status depend on the kind, so decode the other fields first.
 	type withoutMethods Document
 	var raw struct {
 		withoutMethods
@@ -52,15 +53,18 @@ func (d *Document) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	*d = Document(raw.withoutMethods)
+
 	info, known := d.Kind.Info()
 	if !known {
 		return nil
 	}
+
 	id := ID{Kind: d.Kind, VPC: d.Metadata.VPC, Name: d.Metadata.Name}
 	d.Spec = info.NewSpec()
 	if err := json.Unmarshal(raw.Spec, d.Spec); err != nil {
 		return fmt.Errorf("decoding the spec of %s: %w", id, err)
 	}
+
 	if len(raw.Status) == 0 || info.NewStatus == nil {
 		return nil
 	}

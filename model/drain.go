@@ -10,6 +10,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// A gateway is active on one chassis of its external network. Draining a chassis moves it to the end of each
+// gateway's order of preference, so that the gateways leave it (see NetworkChassis.OrderFor). An operator drains
+// a chassis for maintenance, and the server does so after a failure (see automatic_drain.go).
+//
+// Drains are in the network's State, not in its spec, so applying a file does not undo them.
+
 // DrainReason tells why a chassis is drained.
 type DrainReason string
 
@@ -91,6 +97,8 @@ func (n NetworkChassis) HasUsableChassis() bool { return slices.ContainsFunc(n.C
 // forgets the chassis that the network does not name.
 func (n NetworkChassis) WithDrained(reason DrainReason, chassis []string) NetworkChassis {
 	state := n.Network.State
+
+	// Keep the drains with other reasons, and replace those with this reason.
 	var drains []Drain
 	for _, d := range n.Drains {
 		if d.Reason != reason && n.Has(d.Chassis) {
@@ -107,10 +115,13 @@ func (n NetworkChassis) WithDrained(reason DrainReason, chassis []string) Networ
 			drains = append(drains, drain)
 		}
 	}
+
 	slices.SortFunc(drains, func(a, b Drain) int {
 		return cmp.Or(cmp.Compare(a.Chassis, b.Chassis), cmp.Compare(a.Reason, b.Reason))
 	})
 	state.Drains = slices.Compact(drains)
+
+	// Forget the failures of chassis that have left, and the exemptions from drains that have ended.
 	state.Failures = keepEntries(state.Failures, func(name string, _ Failures) bool { return n.Has(name) })
 	state.Kept = keepEntries(state.Kept, func(_, name string) bool {
 		return slices.Contains(state.Drains, Drain{Chassis: name, Reason: DrainUnresponsive})
@@ -156,8 +167,8 @@ func (n NetworkChassis) rank(chassis string) int {
 	return rankUsable
 }
 
-// nextState forgets the chassis that leave the network. A chassis that joins starts a generation, and
-// is in maintenance if it is so on another network.
+// nextState forgets the chassis that leave the network. A chassis that joins starts a generation (see
+// State.Joined), and is in maintenance if it is so on another network. Resource.UpdateState calls this hook.
 func (s *ExternalNetworkSpec) nextState(r *Resource, before, _ View, _ bool, _ time.Time) State {
 	added := s.listAddedChassis(before.Get(r.ID()))
 	network := NetworkChassisOf(r)
@@ -169,6 +180,7 @@ func (s *ExternalNetworkSpec) nextState(r *Resource, before, _ View, _ bool, _ t
 			}
 		}
 	}
+
 	state := network.WithDrained(DrainMaintenance, inMaintenance).Network.State
 	state.Joined = s.assignGenerations(r, before)
 	return state
@@ -186,29 +198,38 @@ func (s *ExternalNetworkSpec) listAddedChassis(previous *Resource) []string {
 func listNetworksWithAny(v View, chassis []string) (networks []NetworkChassis) {
 	for _, network := range ListNetworkChassis(v) {
 		if slices.ContainsFunc(chassis, network.Has) {
-			v.Get(network.Network.ID()) // listing a Shared kind guards nothing
+			v.Get(network.Network.ID()) // the list of a Shared kind does not guard its records
 			networks = append(networks, network)
 		}
 	}
 	return networks
 }
 
-// checkDrains keeps a change of the network's chassis from undoing a drain, or escaping one.
+// checkDrains rejects a change of spec.chassis that leaves only drained chassis, and protects a drain that runs
+// at the same time. It is part of ExternalNetworkSpec.validateRelations.
 func (s *ExternalNetworkSpec) checkDrains(v *Validator, r *Resource) {
 	previous := v.Previous(r.ID())
 	if previous != nil && slices.Equal(NetworkChassisOf(previous).Chassis, s.Chassis) {
 		return
 	}
+
 	network := NetworkChassisOf(r)
 	if len(network.Drains) > 0 && !network.HasUsableChassis() {
 		v.reject(fieldRef{r, "spec.chassis"}, diag.CodeInUse, "has only drained chassis: "+DescribeDrains(network.Drains),
 			"list a chassis that is not drained, or first end a maintenance with ovn-vpc undrain")
 	}
+
 	if v.Stored == nil {
 		return
 	}
-	// A concurrent drain of an added chassis does not know this network yet. It lists the gateways
-	// of the other networks, so replacing their tokens makes it plan again.
+
+	// Suppose that Alice drains hv1 while Bob adds hv1 to this network:
+	//
+	//  1. Alice plans. She finds hv1 only on the other networks, and lists their gateways.
+	//  2. Bob commits. hv1 is not in maintenance yet, so it joins this network without a drain.
+	//  3. Alice commits, and hv1 would still host the gateways of this network.
+	//
+	// Bob therefore replaces the tokens of the lists that Alice has read. Her commit fails, and she plans again.
 	for _, other := range listNetworksWithAny(v.Stored, s.listAddedChassis(previous)) {
 		v.Invalidated = append(v.Invalidated, Ref{To: other.Network.ID(), Index: IndexOf(KindGateway)})
 	}

@@ -7,6 +7,10 @@ import (
 	"slices"
 )
 
+// An early drop is an ACL row that drops a denied UDP datagram before it is load balanced. Without that row, OVN
+// would track the connection before the egress rules see it, and the backend could send replies past those
+// rules. Package translate writes the rows. This file estimates their cost, for Validator.Validate.
+
 // MaxEarlyDropMatches limits the matches of the rows that filter UDP datagrams before load
 // balancing. Such a row matches all sources except the backends, which takes many prefixes, and OVN
 // repeats them for each port. A match costs two flows, but four times the memory of other matches.
@@ -21,6 +25,7 @@ func (v *Validator) checkEarlyDropLimit(vpc string) {
 	if changed == nil {
 		return
 	}
+
 	v.checkGrowth(changed, countEarlyDropMatches, MaxEarlyDropMatches,
 		"matches for UDP load balancers and port forwards (ports x the prefixes between their backends)")
 }
@@ -46,6 +51,7 @@ func countEarlyDropMatches(v View, vpc string) int {
 	groups := v.Count(VPCID(vpc), IndexOf(KindSecurityGroup))
 	localTiers := min(v.Count(VPCID(vpc), IndexOf(KindTier)), GuestsPerHypervisor)
 	matches := 0
+
 	for _, s := range Services(v, vpc) {
 		var udp []PortRange
 		for _, l := range s.Listeners {
@@ -64,9 +70,11 @@ func countEarlyDropMatches(v View, vpc string) int {
 			all = append(all, backend.Address)
 			byTier[backend.Attachment.Tier] = append(byTier[backend.Attachment.Tier], backend.Address)
 		}
+
 		for _, addresses := range byTier {
 			matches += ports * countComplement(addresses)
 		}
+
 		if groups > 0 {
 			// One row drops the datagrams of all members, and each group has an exception.
 			matches += ports * (localTiers*countComplement(all) + GuestsPerHypervisor)

@@ -19,6 +19,15 @@ type ExpectationSpec struct {
 	Expect  Action      `json:"expect" enum:"allow,deny" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Required."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK               CALLED BY
+//	setDefaults        NewSpec
+//	normalize          Resource.FinishDecoding, ParseStored
+//	checkFields        Resource.FinishDecoding, Resource.Check
+//	refs               Resource.Refs
+//	validateRelations  Validator.Validate
+
 // The kinds of endpoints.
 const (
 	endpointOutside    = "outside"
@@ -40,13 +49,16 @@ func (s *ExpectationSpec) normalize(*Resource) {
 func (s *ExpectationSpec) checkFields(c *checker) {
 	c.checkRequired("spec.from", s.From, checkEndpoint)
 	c.checkRequired("spec.to", s.To, checkEndpoint)
+
 	if s.From == s.To && s.From != "" && !mayHaveSeveralGuests(s.From) {
 		c.reject("spec.to", "must differ from spec.from", "use two different endpoints")
 	}
+
 	if s.Traffic.Empty() {
 		c.reject("spec.traffic", "matches no traffic", "use a value such as tcp/443, or remove the field to match all traffic")
 	}
 	c.checkSize("spec.traffic", len(s.Traffic.String()), MaxTrafficBytes, "bytes")
+
 	switch s.Expect {
 	case Allow, Deny:
 	case "":
@@ -95,7 +107,9 @@ func mayHaveSeveralGuests(endpoint string) bool {
 	}
 	kind, _, ok := SplitEndpoint(endpoint)
 	_, err := netip.ParseAddr(endpoint)
-	return ok && err != nil && (kind == endpointTier || kind == "")
+	isName := ok && err != nil
+	mayBeTier := kind == endpointTier || kind == ""
+	return isName && mayBeTier
 }
 
 func checkEndpoint(text string) error {
@@ -108,9 +122,11 @@ func checkEndpoint(text string) error {
 		}
 		return nil
 	}
+
 	if name, isGroup := CutGroupEndpoint(text); isGroup {
 		return syntax.DNSLabel(name)
 	}
+
 	kind, name, ok := SplitEndpoint(text)
 	if !ok || strings.Contains(name, "[") { // reports have the form TIER[GROUPS]
 		return diag.NewError("invalid endpoint "+diag.Quote(text), "use NAME, tier/NAME, attachment/NAME, group/NAME, an IP address, or outside")
@@ -144,10 +160,12 @@ func (s *ExpectationSpec) refs(r *Resource) (refs []Ref) {
 			refs = append(refs, Ref{To: r.siblingID(KindSecurityGroup, name), Field: endpoint.field})
 			continue
 		}
+
 		kind, name, ok := SplitEndpoint(endpoint.text)
 		if _, err := netip.ParseAddr(endpoint.text); err == nil || !ok {
 			continue
 		}
+
 		tier := Ref{To: r.siblingID(KindTier, name), Field: endpoint.field}
 		attachment := Ref{To: r.siblingID(KindAttachment, name), Field: endpoint.field}
 		switch kind {

@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// Gateways, floating IPs, port forwards and public load balancers all take their addresses from the pools of an
+// external network. This file has the claims, the allocation and the checks that their hooks share.
+
 // externalAddressClaim returns the claim on an address of an external network. Offline validation
 // may not know the network, and then finds duplicates only within the VPC.
 func externalAddressClaim(r *Resource, network string, addr netip.Addr, field string) Claim {
@@ -32,23 +35,28 @@ func (a *Allocator) allocateExternalAddress(r *Resource, field, name string, fam
 	if network == nil || !isUsableBy(network, r.Scope()) {
 		return netip.Addr{}, nil
 	}
+
 	var addr netip.Addr
 	err := fmt.Errorf("%s has no pool for %s", network.ID(), joinValues(families))
 	for _, family := range families {
 		if pools := network.Spec.(*ExternalNetworkSpec).poolsOf(family); len(pools) > 0 {
 			addr, err = a.pickAddress(r, network.ID(), pools, func(addr netip.Addr) bool {
-				// A gateway whose record was lost gets its address again, even if services share it.
 				c := externalAddressClaim(r, name, addr, field)
-				return a.isTaken(r, c) && !slices.ContainsFunc(a.Held[r.ID()], func(held string) bool { return strings.HasSuffix(held, c.Key()) })
+				// A gateway whose record was lost gets its address again, even if services share it.
+				isThisClaim := func(held string) bool { return strings.HasSuffix(held, c.Key()) }
+				return a.isTaken(r, c) && !slices.ContainsFunc(a.Held[r.ID()], isThisClaim)
 			})
 			break
 		}
 	}
-	if err != nil && r.Kind == KindGateway { // the VPC's services may name the last address
+
+	// A service of the same VPC may have asked for the last free address. The gateway can share that address.
+	if err != nil && r.Kind == KindGateway {
 		if shared := findServiceAddress(a.View, r, families); shared.IsValid() {
 			return shared, nil
 		}
 	}
+
 	if err != nil {
 		d := r.FieldError(field, err.Error(), "release an address, or extend the network's pools")
 		return addr, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
@@ -83,8 +91,11 @@ func rejectNotAdmitted(v *Validator, r, network *Resource) {
 // validateExternalAddress checks an address against the pools of its network.
 func validateExternalAddress(v *Validator, at fieldRef, addr netip.Addr, network *Resource) {
 	spec := network.Spec.(*ExternalNetworkSpec)
+	if !addr.IsValid() {
+		return // not allocated yet
+	}
 	i := iputil.FindPrefix(spec.CIDRs, addr)
-	if !addr.IsValid() || i >= 0 && spec.usableAddresses(spec.CIDRs[i]).Contains(addr) {
+	if i >= 0 && spec.usableAddresses(spec.CIDRs[i]).Contains(addr) {
 		return
 	}
 
@@ -109,6 +120,7 @@ func PublicGateway(v View, vpc string) *Resource {
 
 // publicAddress is the address of a floating IP, port forward or public load balancer, with the
 // names of its gateway and network. Users may omit all three.
+// The hooks of those kinds call its methods.
 type publicAddress struct {
 	address          netip.Addr
 	gateway, network string
@@ -148,12 +160,13 @@ func (p publicAddress) claim(r *Resource) Claim {
 // validateRelations returns the public gateway and its network. Each is nil if it is unusable.
 func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, network *Resource) {
 	gateway = PublicGateway(v.view, r.Scope())
-	if gateway == nil && (v.Complete == nil || v.Complete(r.Scope())) && v.view.Get(VPCID(r.Scope())) != nil {
+	if gateway == nil && v.isComplete(r.Scope()) && v.view.Get(VPCID(r.Scope())) != nil {
 		v.reject(fieldRef{r, "metadata.vpc"}, "", fmt.Sprintf("VPC %s has no public gateway", r.Scope()), "create a Gateway of type public")
 	}
 	if !isValid(gateway, "spec") {
 		return nil, nil
 	}
+
 	spec := gateway.Spec.(*GatewaySpec)
 	if p.gateway != "" && p.gateway != gateway.Metadata.Name {
 		v.reject(fieldRef{r, "spec.gateway"}, "", "must be the VPC's public gateway, "+gateway.Metadata.Name, "remove the field")
@@ -161,6 +174,7 @@ func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, ne
 	if p.network != "" && p.network != spec.Network {
 		v.reject(fieldRef{r, "spec.network"}, "", "must be the network of the public gateway, "+spec.Network, "remove the field")
 	}
+
 	if network = getNetwork(v.view, spec.Network); network == nil {
 		if id := NetworkID(spec.Network); !isInput(gateway) && v.view.Get(id) == nil { // its record is lost
 			v.reportMissing(fieldRef{r, "spec.network"}, id)
@@ -168,11 +182,12 @@ func (p publicAddress) validateRelations(v *Validator, r *Resource) (gateway, ne
 		return gateway, nil
 	}
 	if !isUsableBy(network, r.Scope()) {
-		if !isInput(gateway) && !isInput(network) {
+		if !isInput(gateway) && !isInput(network) { // otherwise the validation of the gateway reports it
 			rejectNotAdmitted(v, r, network)
 		}
 		return nil, nil
 	}
+
 	at := fieldRef{r, "spec.address"}
 	family := familyOf(p.address)
 	validateExternalAddress(v, at, p.address, network)

@@ -38,9 +38,9 @@ func (m *NetworkMode) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// ExternalNetworkSpec is the spec of an ExternalNetwork: a physical network to which gateways
-// connect VPCs. After normalization, Gateways[i] is the upstream router of CIDRs[i]. A routed
-// network has no Gateways.
+// ExternalNetworkSpec is the spec of an ExternalNetwork: a physical network to which gateways connect VPCs.
+// After normalization, GatewayAddresses[i] is the upstream router of CIDRs[i]. A routed network has no
+// GatewayAddresses.
 type ExternalNetworkSpec struct {
 	Mode                   NetworkMode    `json:"mode,omitempty" output:"always" doc:"bridged if the chassis share a layer 2 network that has the addresses, or routed if the addresses are routed to the chassis. A routed network needs the agent. Immutable while the network has gateways. Default: bridged."`
 	PhysicalNetwork        string         `json:"physicalNetwork" doc:"Name of the network in ovn-bridge-mappings on the gateway chassis. Required."`
@@ -57,6 +57,20 @@ type ExternalNetworkSpec struct {
 	VPCs                   []string       `json:"vpcs,omitzero" absent:"all VPCs" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                                  CALLED BY
+//	setDefaults                           NewSpec
+//	normalize                             Resource.FinishDecoding, ParseStored
+//	checkFields                           Resource.FinishDecoding, Resource.Check
+//	refs                                  Resource.Refs
+//	validateRelations                     Validator.Validate
+//	claims                                Resource.Claims
+//	nextState (drain.go)                  Resource.UpdateState
+//	affectedReferrers                     Dependents
+//	listIndirectDependents                Dependents
+//	disruptions (disruption_external.go)  Transition.Disruptions
+//	status                                Resource.Status
 var (
 	_ claimer          = (*ExternalNetworkSpec)(nil)
 	_ dependencyFilter = (*ExternalNetworkSpec)(nil)
@@ -85,6 +99,7 @@ func (r *Resource) PrepareForMode(mode NetworkMode) *Resource {
 	if !isNetwork {
 		return r
 	}
+
 	spec := *stored
 	switch mode {
 	case NetworkRouted:
@@ -113,10 +128,14 @@ func (s *ExternalNetworkSpec) normalize(r *Resource) {
 
 func (s *ExternalNetworkSpec) refs(*Resource) []Ref { return nil }
 
-// affectedReferrers ignores the changes that only permit more. Listing the network's users
-// conflicts with every tenant that allocates an address, and pools are extended when many do.
+// affectedReferrers selects as few of the network's users as possible. A plan that lists all users fails
+// whenever a tenant allocates an address, and an operator extends the pools just when many tenants do that.
+//
+// It copies the harmless changes into the old spec, and then looks whether any difference is left.
 func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 	previous := *old.(*ExternalNetworkSpec)
+
+	// Changes that only permit more affect nobody.
 	keepsAddresses := s.keepsAddressesOf(&previous)
 	if keepsAddresses {
 		previous.Pools = s.Pools
@@ -130,6 +149,8 @@ func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 	if reflect.DeepEqual(&previous, s) {
 		return indexNone
 	}
+
+	// These changes affect only the gateways.
 	if keepsAddresses && s.keepsSubnetsOf(&previous) {
 		previous.CIDRs = s.CIDRs
 		previous.GatewayAddresses = s.GatewayAddresses
@@ -142,6 +163,7 @@ func (s *ExternalNetworkSpec) affectedReferrers(old Spec) Index {
 	if reflect.DeepEqual(&previous, s) {
 		return IndexOf(KindGateway)
 	}
+
 	return IndexAll
 }
 
@@ -149,10 +171,12 @@ func (s *ExternalNetworkSpec) listIndirectDependents(v View, before, after *Reso
 	if before == nil || after == nil {
 		return nil
 	}
+
 	previous := before.Spec.(*ExternalNetworkSpec)
 	if !slices.Equal(previous.DNSServers, s.DNSServers) {
 		dependents = listDNSServerUsers(v, after.ID())
 	}
+
 	// A resized subnet can hide another part of a route's destination: see RoutingTable.AddressesBehind.
 	losesSubnet := slices.ContainsFunc(previous.CIDRs, func(p netip.Prefix) bool { return !slices.Contains(s.CIDRs, p) })
 	if losesSubnet || previous.MTU != s.MTU {
@@ -194,6 +218,7 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		c.checkRange("spec.vlan", s.VLAN, 1, maxVLAN)
 	}
 	c.checkMTU(s.MTU, "a network", s.CIDRs)
+
 	if len(s.CIDRs) == 0 {
 		c.reject("spec.cidrs", "is required", "add at least one prefix, such as 203.0.113.0/24")
 	}
@@ -204,14 +229,17 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 		s.checkFieldsOfMode(c)
 	}
 	c.checkUpstreamDNSServers(s.DNSServers)
+
 	c.checkSize("spec.pools", len(s.Pools), maxNetworkEntries, "entries")
 	for i, pool := range s.Pools {
 		c.checkAddrRange(fieldpath.Index("spec.pools", i), "network", s.CIDRs, pool)
 	}
+
 	c.checkNames("spec.chassis", s.Chassis, maxNetworkEntries, syntax.ChassisName)
 	if len(s.Chassis) == 0 {
 		c.reject("spec.chassis", "is required", "list the chassis that are connected to the network")
 	}
+
 	c.checkSize("spec.routablePrefixes", len(s.RoutablePrefixes), maxNetworkEntries, "prefixes")
 	c.checkSize("spec.blockedPrefixes", len(s.BlockedPrefixes), maxNetworkEntries, "prefixes")
 	checkUnique(c, "spec.blockedPrefixes", s.BlockedPrefixes)
@@ -235,6 +263,7 @@ func (s *ExternalNetworkSpec) checkFieldsOfMode(c *checker) {
 		}
 		return
 	}
+
 	if len(s.GatewayAddresses) > 0 {
 		c.reject("spec.gatewayAddresses", "is not allowed on a routed network, where each chassis is the upstream router",
 			"remove the field")
@@ -290,9 +319,11 @@ const (
 func (s *ExternalNetworkSpec) checkStandby(v *Validator, r *Resource) {
 	at := fieldRef{r, "spec.chassis"}
 	previous := v.Previous(r.ID())
-	if len(s.Chassis) == 2 && (previous == nil || !slices.Equal(NetworkChassisOf(previous).Chassis, s.Chassis)) {
+	isNewList := previous == nil || !slices.Equal(NetworkChassisOf(previous).Chassis, s.Chassis)
+	if len(s.Chassis) == 2 && isNewList {
 		v.warn(at, twoChassisProblem, twoChassisFix)
 	}
+
 	if len(s.Chassis) != 1 || s.IsRouted() || v.ReadChassis == nil { // a block is often routed to a single server
 		return
 	}
@@ -318,14 +349,18 @@ func (s *ExternalNetworkSpec) checkTransition(v *Validator, r *Resource) {
 	if stored == nil {
 		return
 	}
+
 	previous := stored.Spec.(*ExternalNetworkSpec)
 	if s.IsRouted() && len(s.BlockedPrefixes) == 0 && len(previous.BlockedPrefixes) > 0 {
 		v.warn(fieldRef{r, "spec.blockedPrefixes"}, "becomes empty, so guests can reach all networks of the chassis",
 			"list the tunnel and management networks")
 	}
+
 	if s.IsRouted() == previous.IsRouted() {
 		return
 	}
+
+	// The mode changes. Only gateways that exist already prevent that.
 	var gateways []string
 	for _, gateway := range v.view.Referrers(r.ID(), IndexOf(KindGateway)) {
 		if v.Previous(gateway.ID()) != nil {
@@ -345,13 +380,19 @@ func (s *ExternalNetworkSpec) checkOtherRoutedNetworks(v *Validator, r *Resource
 	if !s.IsRouted() || !v.isChanged(r) {
 		return
 	}
+
+	// If Alice and Bob each add a routed network at the same moment, neither sees the other's. Both therefore
+	// replace the token of the list of networks, so that the second commit fails and is planned again.
 	v.Invalidated = append(v.Invalidated, Ref{Index: IndexOf(KindExternalNetwork)})
+
 	for _, network := range List(v.view, SharedScope, KindExternalNetwork) {
 		other := network.Spec.(*ExternalNetworkSpec)
+		// Of two changed networks, the later one reports the conflict. This also skips r itself.
 		isCheckedLater := v.position[network.ID()] >= v.position[r.ID()] && v.isChanged(network)
 		if !other.IsRouted() || isCheckedLater || !isValid(network, "spec") {
 			continue
 		}
+
 		const rule = "a chassis can have only one routed network"
 		shared := slices.IndexFunc(s.Chassis, func(chassis string) bool { return slices.Contains(other.Chassis, chassis) })
 		switch {
@@ -382,9 +423,11 @@ func (s *ExternalNetworkSpec) usableAddresses(subnet netip.Prefix) *netipx.IPSet
 			b.AddRange(netipx.IPRangeFrom(pool.First, pool.Last))
 		}
 	}
+
 	if s.IsRouted() { // no link, and so no address for a router or for broadcasts
 		return iputil.BuildSet(&b)
 	}
+
 	b.Remove(subnet.Addr())
 	if subnet.Addr().Is4() {
 		b.Remove(netipx.PrefixLastIP(subnet))

@@ -23,6 +23,24 @@ type FloatingIPSpec struct {
 	Network       string     `json:"network,omitempty" computed:"resolved" doc:"The external network of that gateway. Set automatically."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                                  CALLED BY
+//	setDefaults                           NewSpec
+//	normalize                             Resource.FinishDecoding, ParseStored
+//	checkFields                           Resource.FinishDecoding, Resource.Check
+//	refs                                  Resource.Refs
+//	validateRelations                     Validator.Validate
+//	claims                                Resource.Claims
+//	inherit                               Resource.Inherit
+//	allocate                              Allocator.Allocate
+//	isAllocated                           ParseRecord
+//	resolveRefs                           Resource.ResolveRefs
+//	withoutRef                            Resource.Detach
+//	frontends                             RoutingTable.Frontends
+//	externalPort                          externalPortOf
+//	disruptions (disruption_external.go)  Transition.Disruptions
+//	status                                Resource.Status
 var (
 	_ claimer        = (*FloatingIPSpec)(nil)
 	_ refResolver    = (*FloatingIPSpec)(nil)
@@ -56,10 +74,12 @@ func FloatingTargetOf(v View, r *Resource) *FloatingTarget {
 	if s.IsHeld() {
 		return nil
 	}
+
 	t := &FloatingTarget{Resource: v.Get(s.targetRef(r).To)}
 	if !isValid(t.Resource, "spec") {
 		return nil
 	}
+
 	switch spec := t.Resource.Spec.(type) {
 	case *AttachmentSpec:
 		t.Tier = spec.Tier
@@ -111,11 +131,13 @@ func (s *FloatingIPSpec) checkFields(c *checker) {
 	const fix = "for IPv6, add the tier to the gateway's routedTiers"
 	checkExternalMAC(c, s.MAC)
 	s.publicAddress().checkFields(c)
+
 	c.checkOptional("spec.attachment", s.Attachment, syntax.DNSLabel)
 	c.checkOptional("spec.virtualIP", s.VirtualIP, syntax.DNSLabel)
 	if s.Attachment != "" && s.VirtualIP != "" {
 		c.reject("spec.virtualIP", "cannot be combined with spec.attachment: a floating IP has one target", "remove one of them")
 	}
+
 	if s.Address.Is6() {
 		c.reject("spec.address", "must be an IPv4 address", fix)
 	}
@@ -184,12 +206,14 @@ func (s *FloatingIPSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") {
 		return
 	}
+
 	gateway, network := s.publicAddress().validateRelations(v, r)
 	if network != nil && s.Distributed && !network.Spec.(*ExternalNetworkSpec).DistributedFloatingIPs {
 		v.rejectFirstInput(fmt.Sprintf("%s is distributed, which %s does not allow", r.ID(), network.ID()),
 			"remove spec.distributed, or set spec.distributedFloatingIPs on the network",
 			fieldRef{r, "spec.distributed"}, fieldRef{network, "spec.distributedFloatingIPs"})
 	}
+
 	if target := FloatingTargetOf(v.view, r); target != nil {
 		s.validateTarget(v, r, target, gateway)
 		s.validateTargetTier(v, r, target)
@@ -207,6 +231,7 @@ func (s *FloatingIPSpec) validateTarget(v *Validator, r *Resource, target *Float
 	id := target.Resource.ID()
 	at := fieldRef{r, s.targetRef(r).Field}
 	addresses := fieldRef{target.Resource, "spec.addresses"}
+
 	if !target.requireIPv4(v, at) {
 		return
 	}
@@ -214,6 +239,8 @@ func (s *FloatingIPSpec) validateTarget(v *Validator, r *Resource, target *Float
 		v.rejectFirstInput(fmt.Sprintf("%s, the target of %s, is not an address of %s", target.Address, r.ID(), id),
 			"use one of the "+id.Kind.Noun()+"'s addresses", fieldRef{r, "spec.targetAddress"}, addresses)
 	}
+
+	// An address can have only one floating IP. The later one in the input gets the error.
 	for _, other := range v.view.Referrers(id, IndexOf(KindFloatingIP)) {
 		isEarlier := other.ID() != r.ID() && v.position[other.ID()] <= v.position[r.ID()]
 		if isEarlier && other.Spec.(*FloatingIPSpec).selectTargetAddress(target.addresses) == target.Address {
@@ -223,6 +250,7 @@ func (s *FloatingIPSpec) validateTarget(v *Validator, r *Resource, target *Float
 				"use one floating IP for each address")
 		}
 	}
+
 	if gateway == nil {
 		return
 	}
@@ -240,6 +268,7 @@ func (t *FloatingTarget) requireIPv4(v *Validator, at fieldRef) bool {
 	if !isVirtual {
 		return requireAddress(v, at, t.Resource, IPv4)
 	}
+
 	found := IPv4.findFirst(vip.Addresses).IsValid()
 	if !found && vip.isAllocated() {
 		v.rejectFirstInput(fmt.Sprintf("%s, the target of %s, has no IPv4 address", t.Resource.ID(), at.r.ID()),
@@ -257,10 +286,12 @@ func rejectDistributedBackend(v *Validator, attachment ID) {
 	if len(fips) == 0 {
 		return
 	}
+
 	for _, user := range v.view.Referrers(attachment, IndexAll) {
 		if service := ServiceOf(v.view, user); service == nil || service.Tier != "" {
-			continue
+			continue // not a public service
 		}
+
 		cause := fieldRef{user, user.findRefField(attachment)}
 		for _, fip := range fips {
 			if v.hasTooManyErrors() {
@@ -287,6 +318,7 @@ func (s *FloatingIPSpec) status(r *Resource, v View, state OVNState) any {
 	for _, user := range v.Referrers(r.ID(), IndexAll) {
 		status.UsedBy = append(status.UsedBy, string(user.Kind)+"/"+user.Metadata.Name)
 	}
+
 	if target := FloatingTargetOf(v, r); target != nil {
 		status.State = "assigned"
 		status.TargetAddress = target.Address

@@ -46,6 +46,26 @@ type GatewaySpec struct {
 	Chassis     []string       `json:"chassis,omitzero" doc:"Up to five of the network's chassis, in order of preference. Default: a selection that spreads gateways across the chassis."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                                       CALLED BY
+//	setDefaults                                NewSpec
+//	normalize                                  Resource.FinishDecoding, ParseStored
+//	checkFields                                Resource.FinishDecoding, Resource.Check
+//	refs                                       Resource.Refs
+//	validateRelations (gateway_validation.go)  Validator.Validate
+//	claims                                     Resource.Claims
+//	inherit                                    Resource.Inherit
+//	allocate                                   Allocator.Allocate
+//	isAllocated                                ParseRecord
+//	withoutRef                                 Resource.Detach
+//	nextState (gateway_chassis.go)             Resource.UpdateState
+//	listIndirectDependents (dns_resolver.go)   Dependents
+//	routeEntries                               RoutingTableOf
+//	frontends                                  RoutingTable.Frontends
+//	externalPort                               externalPortOf
+//	disruptions (disruption_external.go)       Transition.Disruptions
+//	status                                     Resource.Status
 var (
 	_ claimer        = (*GatewaySpec)(nil)
 	_ detacher       = (*GatewaySpec)(nil)
@@ -81,10 +101,12 @@ func (s *GatewaySpec) checkFields(c *checker) {
 	c.checkSizePerFamily("spec.addresses", "addresses", s.Addresses, 1, 1)
 	checkExternalMAC(c, s.MAC)
 	c.checkNames("spec.routedTiers", s.RoutedTiers, MaxTiers, syntax.DNSLabel)
+
 	if s.Chassis != nil && len(s.Chassis) == 0 {
 		c.reject("spec.chassis", "must not be empty", "add an entry, or remove the field to use its default")
 	}
 	c.checkNames("spec.chassis", s.Chassis, MaxGatewayChassis, syntax.ChassisName)
+
 	if s.Type == GatewayPublic && len(s.Routes) > 0 && c.isDecoded("spec.type") {
 		c.reject("spec.routes", "is not allowed on a public gateway, which has the default route",
 			"remove the field, or set spec.type to private")
@@ -139,21 +161,26 @@ func (s *GatewaySpec) claims(r *Resource) []Claim {
 	vpc := VPCID(r.Scope())
 	claims := []Claim{{Within: vpc, Type: "gateway-network", Value: s.Network, Field: "spec.network",
 		problem: "the VPC is already connected to %q by", fix: "use one gateway for each network"}}
+
 	public := Claim{Within: vpc, Type: "gateway-type", Value: string(s.Type), Field: "spec.type",
 		problem: "the VPC already has a %s gateway,", fix: "set spec.type to private, or delete the other gateway"}
 	if s.Type == GatewayPublic {
 		claims = append(claims, public)
 	}
+
 	for i, addr := range s.Addresses {
 		address := externalAddressClaim(r, s.Network, addr, fieldpath.Index("spec.addresses", i))
 		address.Shareable = true // with port forwards and load balancers
 		claims = append(claims, address)
+
+		// A public gateway has the default route of each of its IP families, so no ordinary Route can have it.
 		if s.Type == GatewayPublic && addr.IsValid() {
 			route := destinationClaim(r, defaultRoute(addr), "spec.type")
 			route.derivedFrom = &public
 			claims = append(claims, route)
 		}
 	}
+
 	for i, route := range s.Routes {
 		claims = append(claims, destinationClaim(r, route.Destination, fieldpath.Index("spec.routes", i)+".destination"))
 	}
@@ -187,11 +214,14 @@ func (s *GatewaySpec) inherit(old *Resource) Spec {
 func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
 	network := getNetwork(a.View, s.Network)
 	if network == nil || !isUsableBy(network, r.Scope()) {
-		return s, nil
+		return s, nil // validation reports the network
 	}
+
+	// A user who writes addresses gets no others, even if the network has a second IP family.
 	if len(written.(*GatewaySpec).Addresses) > 0 {
 		return s.withMAC(a.allocateExternalMAC(r, s.externalPort())), nil
 	}
+
 	spec := *s
 	for _, family := range []IPFamily{IPv4, IPv6} {
 		hasPool := len(network.Spec.(*ExternalNetworkSpec).poolsOf(family)) > 0
@@ -207,6 +237,7 @@ func (s *GatewaySpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, d
 		d := r.FieldError("spec.addresses", fmt.Sprintf("%s has no usable address", network.ID()), "extend the network's pools")
 		return s, diag.Diagnostics{d.WithCode(diag.CodeLimit)}
 	}
+
 	spec.MAC = a.allocateExternalMAC(r, spec.externalPort())
 	return &spec, nil
 }
@@ -241,6 +272,7 @@ func (s *GatewaySpec) status(r *Resource, v View, port OVNState) any {
 		HasStandby:          port.Gateway.HasStandby,
 		Reason:              port.Reason,
 	}
+
 	if uplink := UplinkOf(v, r); uplink != nil {
 		status.MTU = uplink.MTU()
 		status.Chassis = uplink.Chassis()

@@ -8,6 +8,12 @@ import (
 	"time"
 )
 
+// This file decides on which chassis a gateway runs, and warns if a change moves the gateway.
+//
+// A move breaks connections, so a new chassis must not attract the existing gateways. That is what generations
+// are for. Suppose that a network starts with hv1 and hv2 (generation 0), and gains hv3 later (generation 1). A
+// gateway from before that change has generation 0, and puts hv3 last. A newer gateway treats all three alike.
+
 // OrderFor returns the chassis that can host a gateway of the network, in order of preference. The result
 // depends on no other resource, and is never empty.
 //
@@ -15,6 +21,7 @@ import (
 // come last, and the network's better chassis stand in for them, because the remaining own ones may be dead.
 func (n NetworkChassis) OrderFor(gateway *Resource) []string {
 	n = n.forGateway(gateway)
+
 	all := n.orderByDefault(gateway)
 	own := gateway.Spec.(*GatewaySpec).Chassis
 	if len(own) == 0 {
@@ -23,10 +30,12 @@ func (n NetworkChassis) OrderFor(gateway *Resource) []string {
 	byRank := func(a, b string) int { return cmp.Compare(n.rank(a), n.rank(b)) }
 	own = slices.SortedStableFunc(slices.Values(own), byRank)
 
+	// If an own chassis is drained, the network's other chassis with a better rank are substitutes.
 	worst := n.rank(own[len(own)-1])
 	substitutes := slices.DeleteFunc(all, func(chassis string) bool { return n.rank(chassis) >= worst || slices.Contains(own, chassis) })
 	slices.SortStableFunc(substitutes, byRank)
 	room := max(MaxGatewayChassis-len(own), 1) // with five own chassis, the worst must make room
+
 	chassis := slices.Concat(own, substitutes[:min(len(substitutes), room)])
 	slices.SortStableFunc(chassis, byRank)
 	return chassis[:min(len(chassis), MaxGatewayChassis)]
@@ -41,6 +50,7 @@ func (n NetworkChassis) orderByDefault(gateway *Resource) []string {
 		sum := sha256.Sum256([]byte(gateway.ID().String() + "\x00" + name))
 		weights[name] = sum[:]
 	}
+
 	generation := func(name string) int { return max(n.Network.State.Joined[name], gateway.State.Generation) }
 	return slices.SortedFunc(slices.Values(n.Chassis), func(a, b string) int {
 		return cmp.Or(cmp.Compare(generation(a), generation(b)), bytes.Compare(weights[a], weights[b]))
@@ -52,7 +62,7 @@ func (n NetworkChassis) Gateways(v View) []*Resource {
 	return v.Referrers(n.Network.ID(), IndexOf(KindGateway))
 }
 
-// nextState notes which chassis exist when the gateway is created.
+// nextState gives a new gateway the latest generation of its network. Resource.UpdateState calls this hook.
 func (s *GatewaySpec) nextState(r *Resource, _, after View, isNew bool, _ time.Time) State {
 	network := getNetwork(after, s.Network)
 	if !isNew || network == nil {
@@ -76,16 +86,20 @@ func (s *ExternalNetworkSpec) assignGenerations(r *Resource, before View) map[st
 			joined[chassis] = generation
 		}
 	}
+
 	previous := before.Get(r.ID())
 	if added := s.listAddedChassis(previous); previous != nil && len(added) > 0 {
+		// The new generation must be above those of all gateways. A gateway can have a generation that
+		// State.Joined no longer shows, because all chassis of that generation have left.
 		latest := r.State.latestGeneration()
-		for _, gateway := range NetworkChassisOf(previous).Gateways(before) { // a generation may have lost all its chassis
+		for _, gateway := range NetworkChassisOf(previous).Gateways(before) {
 			latest = max(latest, gateway.State.Generation)
 		}
 		for _, chassis := range added {
 			joined[chassis] = latest + 1
 		}
 	}
+
 	if len(joined) == 0 {
 		return nil
 	}

@@ -25,10 +25,13 @@ type gatewayValidator struct {
 	vpc, network *Resource
 }
 
+// validateRelations checks a gateway against its VPC, its network and the other VPCs on that network.
+// Validator.Validate calls this hook, and the rest of this file has its steps.
 func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") || !s.checkImmutableFields(v, r) {
 		return
 	}
+
 	vpc := v.view.Get(VPCID(r.Scope()))
 	if !isValid(vpc, "spec") {
 		return
@@ -37,6 +40,7 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 		v.rejectFirstInput(fmt.Sprintf("%s requires distributed routing", r.ID()), "set spec.distributedRouting of the VPC to true",
 			fieldRef{r, "metadata.vpc"}, fieldRef{vpc, "spec.distributedRouting"})
 	}
+
 	uplink := UplinkOf(v.view, r)
 	if uplink == nil {
 		return
@@ -46,6 +50,7 @@ func (s *GatewaySpec) validateRelations(v *Validator, r *Resource) {
 		rejectNotAdmitted(v, r, g.network)
 		return
 	}
+
 	for i, addr := range s.Addresses {
 		validateExternalAddress(v, fieldRef{r, fieldpath.Index("spec.addresses", i)}, addr, g.network)
 	}
@@ -78,6 +83,7 @@ func (g gatewayValidator) checkChassis() {
 		}
 	}
 	g.v.checkBridgeMappings(g.Gateway, g.Network.PhysicalNetwork, g.Chassis(), g.Spec.Chassis)
+
 	previous := g.v.Previous(g.Gateway.ID())
 	if previous == nil {
 		g.warnAboutOverload()
@@ -88,12 +94,13 @@ func (g gatewayValidator) checkChassis() {
 	}
 }
 
-// warnAboutOverload warns once per network.
+// warnAboutOverload warns, once for each network, if the input alone puts too many gateways on it.
 func (g gatewayValidator) warnAboutOverload() {
 	if g.v.warned[g.network.ID()] {
 		return
 	}
 	g.v.warned[g.network.ID()] = true
+
 	// Counting the stored gateways would make each new gateway read all VPCs.
 	count := 0
 	for _, resources := range g.v.input {
@@ -103,6 +110,7 @@ func (g gatewayValidator) warnAboutOverload() {
 			}
 		}
 	}
+
 	if problem := DescribeGatewayOverload(g.network, count); problem != "" {
 		g.v.warn(fieldRef{g.Gateway, "spec.network"}, problem, GatewayOverloadFix)
 	}
@@ -139,6 +147,7 @@ func (g gatewayValidator) checkNetworkOverlaps() {
 				}
 				cause = fieldRef{network, "spec.cidrs"}
 			}
+
 			g.v.rejectFirstInput(
 				fmt.Sprintf("%s of %s overlaps %s, the network of %s", other.Prefix, cause.r.ID(), g.network.ID(), g.Gateway.ID()),
 				"use addresses outside "+joinValues(g.Network.CIDRs),
@@ -168,18 +177,23 @@ func (g gatewayValidator) checkRoutes() {
 			g.v.reject(fieldRef{g.Gateway, field + ".destination"}, "", fmt.Sprintf("the gateway has no %s address", family),
 				"add an address of that family, or remove the route")
 		}
+
 		if route.NextHop.IsValid() && g.Network.IsRouted() {
 			g.v.rejectFirstInput(fmt.Sprintf("%s has the next hop %s, but %s is routed", g.Gateway.ID(), route.NextHop, g.network.ID()),
 				"remove nextHop; the routing table of the chassis selects the next hop",
 				fieldRef{g.Gateway, field + ".nextHop"}, fieldRef{g.network, "spec.mode"})
 			continue
 		}
+
 		subnet, _ := g.Subnet(family)
-		if hop := route.NextHop; hop.IsValid() && subnet.IsValid() &&
-			(!subnet.Contains(hop) || iputil.CheckHostAddr(subnet, hop) != nil || hop == g.Spec.Address(family)) {
-			g.v.rejectFirstInput(fmt.Sprintf("next hop %s is not a neighbor of %s", hop, g.Gateway.ID()),
-				"use the address of a router in "+subnet.String(), fieldRef{g.Gateway, field + ".nextHop"}, fieldRef{g.network, "spec.cidrs"})
+		if hop := route.NextHop; hop.IsValid() && subnet.IsValid() {
+			isNeighbor := subnet.Contains(hop) && iputil.CheckHostAddr(subnet, hop) == nil && hop != g.Spec.Address(family)
+			if !isNeighbor {
+				g.v.rejectFirstInput(fmt.Sprintf("next hop %s is not a neighbor of %s", hop, g.Gateway.ID()),
+					"use the address of a router in "+subnet.String(), fieldRef{g.Gateway, field + ".nextHop"}, fieldRef{g.network, "spec.cidrs"})
+			}
 		}
+
 		g.checkNextHopIsNotBlocked(fieldRef{g.Gateway, field + ".nextHop"}, route.NextHop)
 	}
 }
@@ -195,33 +209,45 @@ func (g gatewayValidator) checkNextHopIsNotBlocked(at fieldRef, hop netip.Addr) 
 		"use another router, or block a narrower prefix", at, fieldRef{g.network, fieldpath.Index("spec.blockedPrefixes", i)})
 }
 
+// checkRoutedTiers checks the tiers that the gateway routes without NAT. The network must permit their prefixes,
+// and no other VPC may route them.
 func (g gatewayValidator) checkRoutedTiers() {
 	at := fieldRef{g.Gateway, "spec.routedTiers"}
 	changed := g.mayRouteMore()
 	takenByOthers := sync.OnceValue(g.collectPrefixesOfOtherVPCs)
+
 	for _, tier := range g.routedTiers() {
 		prefixes := g.routedPrefixesOf(tier)
 		cidrs := fieldRef{tier, "spec.cidrs"}
-		// Reading other VPCs and floating IPs conflicts with their writers, so only new prefixes do it.
+
+		// A plan that reads other VPCs or floating IPs fails if someone writes those meanwhile. So read them
+		// only if the gateway may route a new prefix.
 		previous := g.v.Previous(tier.ID())
 		renumbered := previous == nil || !slices.Equal(previous.Spec.(*TierSpec).CIDRs, tier.Spec.(*TierSpec).CIDRs)
+		mayBeNew := changed || renumbered
+
 		if len(prefixes) == 0 && !g.Spec.routesAllTiers() {
 			g.v.rejectFirstInput(fmt.Sprintf("%s and %s have no IP family in common", tier.ID(), g.Gateway.ID()),
 				"add an address to the gateway, or remove the tier from spec.routedTiers", at, cidrs)
 		}
+
 		for _, p := range prefixes {
 			g.checkNotBlocked(tier, p)
 			if !g.isRoutable(p) {
 				g.v.rejectFirstInput(fmt.Sprintf("%s routes %s of %s, which is outside the routablePrefixes of %s",
 					g.Gateway.ID(), p, tier.ID(), g.network.ID()), "add the prefix to the network, or list only routable tiers in spec.routedTiers",
 					at, cidrs, fieldRef{g.network, "spec.routablePrefixes"})
-			} else if (changed || renumbered) && takenByOthers().OverlapsPrefix(p) {
+			} else if mayBeNew && takenByOthers().OverlapsPrefix(p) {
 				g.v.rejectFirstInput(fmt.Sprintf("%s of %s overlaps a prefix that another VPC routes on %s", p, tier.ID(), g.network.ID()),
 					"use another prefix, or do not route the tier", at, cidrs)
 			}
 		}
+
 		g.checkNATIsKept(tier)
-		if renumbered && previous != nil { // floating IPs do not refer to their tier
+
+		// The target of a floating IP must not be routed. Floating IPs do not refer to their tier, so a change
+		// of the tier does not validate them by itself.
+		if renumbered && previous != nil {
 			for _, fip := range g.view.Referrers(g.Gateway.ID(), IndexOf(KindFloatingIP)) {
 				fip.Spec.validateRelations(g.v, fip)
 			}
@@ -263,12 +289,16 @@ func routesNewPrefix(before, after View, gateway ID) bool {
 		}
 		return nil
 	}
+
 	old := iputil.SetOf(listRouted(before))
 	return slices.ContainsFunc(listRouted(after), func(p netip.Prefix) bool { return !old.ContainsPrefix(p) })
 }
 
-// collectPrefixesOfOtherVPCs guards only the network's index, so that a plan names no other VPC. That
-// suffices, because a new routed prefix is at least a dependent update of its gateway.
+// collectPrefixesOfOtherVPCs returns the prefixes that other VPCs route on the network.
+//
+// It guards only the list of routed gateways, so that the plan names no other VPC. That is enough. Suppose that
+// "shop" has read the list, and "bank" then adds a prefix to a routed tier. That change updates the gateway of
+// "bank", which replaces the token of the list. The commit of "shop" fails, and its next plan sees the prefix.
 func (g gatewayValidator) collectPrefixesOfOtherVPCs() *netipx.IPSet {
 	var prefixes []netip.Prefix
 	for _, gateway := range g.view.Referrers(g.network.ID(), indexRoutedGateways) {
@@ -287,6 +317,7 @@ func (g gatewayValidator) checkNATIsKept(tier *Resource) {
 	if network == nil || gateway == nil || !slices.Contains(gateway.Spec.(*GatewaySpec).RoutedTiers, tier.Metadata.Name) {
 		return
 	}
+
 	before := *g.Uplink
 	before.Network = network.Spec.(*ExternalNetworkSpec)
 	if !slices.Equal(before.routedPrefixesOf(tier), g.routedPrefixesOf(tier)) {

@@ -11,6 +11,17 @@ import (
 
 // View gives read access to a set of resources. During planning, the results of
 // Get, Referrers and Count become preconditions of the transaction.
+//
+// Get guards the version of one record. Referrers and Count guard the token of an index, which a writer of any
+// of those referrers replaces. For example:
+//
+//  1. Alice plans to delete a tier. She lists its referrers, and finds none.
+//  2. Bob commits an attachment in that tier, which replaces the token.
+//  3. Alice's transaction fails. She plans again, and learns that the tier is in use.
+//
+// So read no more than a check needs: a plan that lists all attachments conflicts with every new attachment.
+// Some code calls Get or Count only for the precondition, and ignores the result. See
+// docs/design/concurrency.md.
 type View interface {
 	// Get returns a resource, or nil.
 	Get(ID) *Resource
@@ -42,7 +53,8 @@ func Unguarded(v View) View {
 }
 
 // List returns a VPC's resources of one kind, or all resources of a Shared kind.
-// Listing a Shared kind adds no precondition, so concurrent additions are not detected.
+// The list of a Shared kind does not guard its records, and detects a concurrent addition only if that writer
+// replaces its token: see Validator.Invalidated.
 func List(v View, vpc string, kind Kind) []*Resource {
 	if kind.Lifecycle() == Shared {
 		return v.Referrers(ID{}, IndexOf(kind))
@@ -68,8 +80,10 @@ func Structure(v View, vpc string) []*Resource {
 // takes constant time. Reads and Clone are safe for concurrent use; Put and
 // Delete need exclusive access.
 type Graph struct {
-	resources, referrers, holders *btree.BTreeG[graphItem]
-	counts                        *btree.BTreeG[countItem]
+	resources *btree.BTreeG[graphItem] // by scope
+	referrers *btree.BTreeG[graphItem] // by indexKey, such as "Attachment of Tier shop/web"
+	holders   *btree.BTreeG[graphItem] // by Claim.Key
+	counts    *btree.BTreeG[countItem] // the sizes of the indexes, and the sums of memberCounts
 }
 
 // graphItem lists a resource under a key. Items sort by key, then by resource ID.
@@ -88,7 +102,10 @@ func newGraphTree() *btree.BTreeG[graphItem] {
 		if order := strings.Compare(a.key, b.key); order != 0 {
 			return order < 0
 		}
-		return b.resource != nil && (a.resource == nil || CompareIDs(a.resource.ID(), b.resource.ID()) < 0)
+		if b.resource == nil {
+			return false
+		}
+		return a.resource == nil || CompareIDs(a.resource.ID(), b.resource.ID()) < 0
 	})
 }
 
@@ -145,6 +162,7 @@ func (g *Graph) Clone() *Graph {
 func (g *Graph) Put(r *Resource) {
 	g.Delete(r.ID())
 	g.resources.Set(graphItem{r.Scope(), r})
+
 	for _, key := range indexKeys(r) {
 		g.referrers.Set(graphItem{key, r})
 		g.addCount(key, 1)
@@ -163,6 +181,7 @@ func (g *Graph) Delete(id ID) {
 	if !ok {
 		return
 	}
+
 	for _, key := range indexKeys(old.resource) {
 		g.referrers.Delete(graphItem{key, old.resource})
 		g.addCount(key, -1)

@@ -1,5 +1,8 @@
 package model
 
+// This file defines the states and causes that appear in the status of attachments, gateways and external
+// networks. Package health finds the facts behind them, which reach Resource.Status in an OVNState.
+
 // AttachmentState is whether the port of an attachment is in service.
 type AttachmentState string
 

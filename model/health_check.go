@@ -11,6 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file handles spec.healthCheck of a load balancer, for the hooks in load_balancer.go. Most of it concerns
+// the source addresses of the probes: OVN needs a spare address in each tier that has a backend.
+
 // The upper limits of a health check's settings.
 const (
 	maxProbeSeconds   = 3600
@@ -54,7 +57,7 @@ func (h *HealthCheck) Source(tier string) netip.Addr {
 	return netip.Addr{}
 }
 
-// listSources works on a nil health check.
+// listSources returns Sources, or nil if h is nil.
 func (h *HealthCheck) listSources() []ProbeSource {
 	if h == nil {
 		return nil
@@ -84,6 +87,7 @@ func (h *HealthCheck) checkFields(c *checker, listeners []Listener) {
 	c.checkRange("spec.healthCheck.timeout", h.Timeout, 1, maxProbeSeconds)
 	c.checkRange("spec.healthCheck.healthyThreshold", h.HealthyThreshold, 1, maxProbeThreshold)
 	c.checkRange("spec.healthCheck.unhealthyThreshold", h.UnhealthyThreshold, 1, maxProbeThreshold)
+
 	var tiers []string
 	for i, source := range h.Sources {
 		tiers = append(tiers, source.Tier)
@@ -93,6 +97,7 @@ func (h *HealthCheck) checkFields(c *checker, listeners []Listener) {
 		}
 	}
 	checkUnique(c, "spec.healthCheck.sources", tiers)
+
 	if slices.ContainsFunc(listeners, func(l Listener) bool { return l.Protocol == ProtoUDP }) {
 		c.warn("spec.healthCheck", "a UDP health check detects a closed port, but not an unresponsive backend",
 			"monitor the UDP service separately")
@@ -110,17 +115,20 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 			iputil.ContainsAddr(tier.Spec.(*TierSpec).CIDRs, source.Address)
 	}
 	check := service.HealthCheck.withoutSources(func(s ProbeSource) bool { return !fits(s) && !slices.Contains(written.Sources, s) })
+
 	for _, backend := range service.Backends {
 		tier := backend.Attachment.Tier
 		if check.Source(tier).IsValid() {
 			continue
 		}
+
 		// OVN has one monitor for each backend port, so load balancers must agree on its source.
 		for _, other := range List(a.View, r.Scope(), KindLoadBalancer) {
 			if source := (ProbeSource{tier, other.Spec.(*LoadBalancerSpec).HealthCheck.Source(tier)}); fits(source) {
 				check = check.withDefaultSources(source)
 			}
 		}
+
 		if !check.Source(tier).IsValid() {
 			addr, diags := a.allocateVirtualAddress(r, "spec.healthCheck", tier, family)
 			if diags != nil {
@@ -136,9 +144,12 @@ func validateProbeSources(v *Validator, r *Resource, s *LoadBalancerSpec) {
 	for i, source := range s.HealthCheck.listSources() {
 		at := fieldRef{r, probeSourceField(i) + ".address"}
 		validateVirtualAddress(v, at, source.Address, source.Tier)
-		if s.Address.IsValid() && (source.Address == s.Address || familyOf(source.Address) != familyOf(s.Address)) {
+		isUnsuitable := source.Address == s.Address || familyOf(source.Address) != familyOf(s.Address)
+		if s.Address.IsValid() && isUnsuitable {
 			v.reject(at, "", "must be in the family of spec.address, and differ from it", "remove the entry to allocate an address")
 		}
+
+		// All load balancers must probe a tier from the same address in each IP family: see allocateProbeSources.
 		if !isInput(r) {
 			continue
 		}
@@ -158,15 +169,18 @@ func warnAboutSharedProbes(v *Validator, r *Resource, s *LoadBalancerSpec) {
 	if s.HealthCheck == nil || !isInput(r) {
 		return
 	}
+
 	isBackend := map[string]bool{}
 	for _, name := range s.Backends {
 		isBackend[name] = true
 	}
+
 	for _, other := range List(v.view, r.Scope(), KindLoadBalancer) {
 		spec := other.Spec.(*LoadBalancerSpec)
 		if !isValid(other, "spec") || spec.HealthCheck == nil || spec.HealthCheck.hasSettingsOf(s.HealthCheck) {
 			continue
 		}
+
 		sharesBackend := slices.ContainsFunc(spec.Backends, func(name string) bool { return isBackend[name] })
 		if sharesBackend && spec.Address.Is6() == s.Address.Is6() && slices.ContainsFunc(spec.Listeners, s.hasTargetOf) {
 			v.warn(fieldRef{r, "spec.healthCheck"},

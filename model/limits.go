@@ -7,6 +7,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
+// This file has the fixed size limits of a VPC, which a Validator applies with checkVPCSize. For the quotas that
+// an operator can set, see offering.go.
+//
+// Several limits count matches, as an estimate of OpenFlow flows. A rule with 3 prefixes and 2 ports has 6 matches.
+
 // Size limits that apply with or without an offering. All tenants share OVN's
 // databases and the hypervisors, so nothing that reaches them is unbounded.
 const (
@@ -74,6 +79,7 @@ func totalPrefixes(resources []*Resource) int {
 	return total
 }
 
+// checkTotal rejects r if a total of its VPC exceeds a limit. noun says what was counted, such as "tier prefixes".
 func (v *Validator) checkTotal(r *Resource, total, limit int, noun string) {
 	if total > limit {
 		v.noteUsage(r, total, limit)
@@ -117,12 +123,14 @@ func (v *Validator) checkVPCSize(vpc string) {
 			v.checkTotal(r, v.view.Count(VPCID(vpc), IndexOf(info.Kind)), info.maxPerVPC, info.Kind.Noun()+"s")
 		}
 	}
+
 	if tier := v.lastInput(vpc, KindTier); tier != nil {
 		v.checkTotal(tier, totalPrefixes(List(v.view, vpc, KindTier)), MaxVPCTierPrefixes, "tier prefixes")
 	}
 	if changed := v.lastInput(vpc, KindACL, KindAddressGroup, KindTier); changed != nil {
 		v.addDiagnostics(checkMatchLimits(v.view, changed)...)
 	}
+
 	v.checkStructureSize(vpc)
 }
 
@@ -132,6 +140,7 @@ func (v *Validator) checkStructureSize(vpc string) {
 	if v.Stored == nil {
 		return
 	}
+
 	var cause *Resource // the input that grows most
 	var largestGrowth, recovered int
 	for _, r := range v.input[vpc] {
@@ -140,6 +149,7 @@ func (v *Validator) checkStructureSize(vpc string) {
 		}
 		growth := storedSize(r) - storedSize(v.Previous(r.ID()))
 		if v.Unreadable[r.ID()] != nil {
+			// The resource exists, but v.Stored lacks it. Writing it again is not growth.
 			recovered += growth
 		} else if growth > largestGrowth {
 			cause = r
@@ -149,10 +159,12 @@ func (v *Validator) checkStructureSize(vpc string) {
 	if cause == nil {
 		return
 	}
+
 	size := storedSize(Structure(v.view, vpc)...)
 	if size <= MaxStructureBytes || size <= storedSize(Structure(v.Stored, vpc)...)+recovered {
 		return
 	}
+
 	const limitKiB = MaxStructureBytes >> 10
 	sizeKiB := (size + 1023) >> 10
 	v.noteUsage(cause, sizeKiB, limitKiB)
@@ -176,18 +188,20 @@ func storedSize(resources ...*Resource) (size int) {
 // MaxVPCMatches. Errors about stored resources are reported on changed.
 func checkMatchLimits(v View, changed *Resource) diag.Diagnostics {
 	tiers := List(v, changed.Scope(), KindTier)
-	users := map[string]int{}
+	users := map[string]int{} // the number of tiers, by the name of their ACL
 	for _, tier := range tiers {
 		users[tier.Spec.(*TierSpec).ACL]++
 	}
+
 	var diags diag.Diagnostics
 	total := 0
-	gateways := totalPrefixes(tiers)
+	gateways := totalPrefixes(tiers) // each prefix has one gateway address
 	for _, acl := range List(v, changed.Scope(), KindACL) {
 		spec := acl.Spec.(*ACLSpec)
 		if spec.Stateless {
 			total += gatewayMatches * gateways * users[acl.Metadata.Name]
 		}
+
 		for i, rule := range spec.Rules {
 			prefixes := rule.countPrefixes(v, acl)
 			ports := countPortMatches(rule.Ports)
@@ -195,6 +209,7 @@ func checkMatchLimits(v View, changed *Resource) diag.Diagnostics {
 				total += prefixes * ports * max(users[acl.Metadata.Name], 1)
 				continue
 			}
+
 			at := fieldRef{acl, fieldpath.Index("spec.rules", i)}
 			if !isInput(acl) {
 				at = fieldRef{changed, "spec"}
@@ -205,6 +220,7 @@ func checkMatchLimits(v View, changed *Resource) diag.Diagnostics {
 				at.r.FieldError(at.field, problem, "use fewer prefixes or ports, or split the rule").WithCode(diag.CodeLimit))
 		}
 	}
+
 	if total > MaxVPCMatches {
 		problem := fmt.Sprintf("the VPC's rules need %d matches (prefixes x ports, for each tier that uses the ACL), the limit is %d",
 			total, MaxVPCMatches)

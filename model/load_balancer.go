@@ -48,6 +48,24 @@ type LoadBalancerSpec struct {
 	Network         string          `json:"network,omitempty" computed:"resolved" dependsOn:"scheme" doc:"The external network of that gateway. Set automatically for public."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                                  CALLED BY
+//	setDefaults                           NewSpec
+//	normalize                             Resource.FinishDecoding, ParseStored
+//	checkFields                           Resource.FinishDecoding, Resource.Check
+//	refs                                  Resource.Refs
+//	validateRelations                     Validator.Validate
+//	claims                                Resource.Claims
+//	inherit                               Resource.Inherit
+//	allocate                              Allocator.Allocate
+//	isAllocated                           ParseRecord
+//	resolveRefs                           Resource.ResolveRefs
+//	withoutRef                            Resource.Detach
+//	nextState (load_balancer_status.go)   Resource.UpdateState
+//	frontends                             RoutingTable.Frontends
+//	disruptions (disruption_external.go)  Transition.Disruptions
+//	status (load_balancer_status.go)      Resource.Status
 var (
 	_ claimer        = (*LoadBalancerSpec)(nil)
 	_ refResolver    = (*LoadBalancerSpec)(nil)
@@ -65,6 +83,8 @@ type Listener struct {
 
 // SyntaxHint returns the fix to suggest if a listener is not written as a mapping.
 func (Listener) SyntaxHint() string { return "use {port: 80, targetPort: 8080}" }
+
+// The next five methods implement serviceSpec, for the code that load balancers share with port forwards.
 
 func (s *LoadBalancerSpec) publicAddress() publicAddress {
 	return publicAddress{s.Address, s.Gateway, s.Network}
@@ -123,6 +143,7 @@ func (s *LoadBalancerSpec) checkFields(c *checker) {
 	default:
 		c.reject("spec.scheme", "is required", "use public or internal")
 	}
+
 	s.checkListeners(c)
 	c.checkNames("spec.backends", s.Backends, MaxBackends, syntax.DNSLabel)
 	if s.HealthCheck != nil {
@@ -135,6 +156,7 @@ func (s *LoadBalancerSpec) checkListeners(c *checker) {
 		c.reject("spec.listeners", "is required", "add a listener, such as {port: 80}")
 	}
 	c.checkSize("spec.listeners", len(s.Listeners), MaxListeners, "listeners")
+
 	ports := make([]string, len(s.Listeners))
 	for i, l := range s.Listeners {
 		field := fieldpath.Index("spec.listeners", i)
@@ -184,10 +206,11 @@ func (s *LoadBalancerSpec) claims(r *Resource) []Claim {
 		vip.Field = "spec.address"
 		claims = []Claim{vip}
 	}
+
 	for i, source := range s.HealthCheck.listSources() {
 		c := addressClaim(r.siblingID(KindTier, source.Tier), source.Address)
 		c.Field = probeSourceField(i) + ".address"
-		c.Shareable = true
+		c.Shareable = true // with the other load balancers that probe the tier
 		claims = append(claims, c)
 	}
 	return claims
@@ -202,7 +225,8 @@ func (s *LoadBalancerSpec) resolveRefs(v View, r *Resource) Spec {
 }
 
 func (s *LoadBalancerSpec) isAllocated() bool {
-	return s.Scheme == SchemeInternal && s.Address.IsValid() || s.publicAddress().isAllocated()
+	hasInternalAddress := s.Scheme == SchemeInternal && s.Address.IsValid()
+	return hasInternalAddress || s.publicAddress().isAllocated()
 }
 
 func (s *LoadBalancerSpec) inherit(old *Resource) Spec {
@@ -212,6 +236,7 @@ func (s *LoadBalancerSpec) inherit(old *Resource) Spec {
 	if s.Tier == previous.Tier && ownsAddress {
 		spec.Address = cmp.Or(s.Address, previous.Address)
 	}
+
 	if s.HealthCheck != nil {
 		spec.HealthCheck = s.HealthCheck.withDefaultSources(previous.HealthCheck.listSources()...)
 	}
@@ -223,6 +248,7 @@ func (s *LoadBalancerSpec) allocate(a *Allocator, r *Resource, written Spec) (Sp
 	spec := *s
 	switch {
 	case s.Address.IsValid():
+		// The address is written or inherited.
 	case s.FloatingIP != "":
 		spec.Address = findFloatingAddress(a.View, r, s.FloatingIP)
 	case s.Scheme == SchemePublic:
@@ -230,6 +256,7 @@ func (s *LoadBalancerSpec) allocate(a *Allocator, r *Resource, written Spec) (Sp
 	default:
 		spec.Address, diags = a.allocateVirtualAddress(r, "spec.address", s.Tier, IPv4, IPv6)
 	}
+
 	if s.HealthCheck != nil && spec.Address.IsValid() {
 		spec.HealthCheck, diags = allocateProbeSources(a, r.WithSpec(&spec), written.(*LoadBalancerSpec).HealthCheck)
 	}
@@ -243,10 +270,13 @@ func (a *Allocator) allocateVirtualAddress(r *Resource, field, name string, fami
 	if tier == nil {
 		return netip.Addr{}, nil
 	}
+
+	// isTaken ignores the claims of r itself, but a probe source must not get its load balancer's address.
 	own := claimedAddresses(tier.ID(), []*Resource{r})
 	taken := func(addr netip.Addr) bool {
 		return slices.Contains(own, addr) || a.isTaken(r, addressClaim(tier.ID(), addr)) || a.isTaken(r, sharedAddressClaim(tier.ID(), addr))
 	}
+
 	for _, family := range families {
 		if pools := tier.Spec.(*TierSpec).poolsOf(family); len(pools) > 0 {
 			addr, err := a.pickAddress(r, tier.ID(), pools, taken)
@@ -268,11 +298,13 @@ func (s *LoadBalancerSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") {
 		return
 	}
+
 	if s.Scheme == SchemePublic {
 		s.publicAddress().validateRelations(v, r)
 	} else {
 		validateVirtualAddress(v, fieldRef{r, "spec.address"}, s.Address, s.Tier)
 	}
+
 	validateProbeSources(v, r, s)
 	warnAboutSharedProbes(v, r, s)
 	validateService(v, r)
@@ -284,6 +316,7 @@ func validateVirtualAddress(v *Validator, at fieldRef, addr netip.Addr, name str
 	if !addr.IsValid() || !isValid(tier, "spec.cidrs") {
 		return
 	}
+
 	cidrs := tier.Spec.(*TierSpec).CIDRs
 	if i := iputil.FindPrefix(cidrs, addr); i < 0 || iputil.CheckHostAddr(cidrs[i], addr) != nil {
 		v.rejectFirstInput(fmt.Sprintf("%s of %s is not a host address of %s", addr, at.r.ID(), tier.ID()),

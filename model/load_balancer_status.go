@@ -41,11 +41,13 @@ type Probe struct {
 	Port        int
 }
 
+// status returns the backends' states as package health has found them, for Resource.Status.
 func (s *LoadBalancerSpec) status(_ *Resource, _ View, state OVNState) any {
 	return &LoadBalancerStatus{Address: s.Address, Backends: append([]BackendStatus{}, state.Backends...)}
 }
 
-// nextState ends the drains that no server would look at again.
+// nextState keeps a backend drained only while it is a backend and has a health check. The server looks only at
+// such backends, so it would never end any other drain. Resource.UpdateState calls this hook.
 func (s *LoadBalancerSpec) nextState(r *Resource, _, _ View, _ bool, _ time.Time) State {
 	var state State
 	for _, name := range r.State.DrainedBackends {

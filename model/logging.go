@@ -41,7 +41,8 @@ func (l Logging) rate() (rate int) {
 	return rate
 }
 
-// logRateCause returns the input that may raise the usage of Limits.LogRate, if any. It prefers a changed resource.
+// logRateCause returns the input that checkQuotas blames if the VPC exceeds Limits.LogRate, if there is any. It
+// prefers a changed resource.
 func (v *Validator) logRateCause(vpc string) (cause fieldRef) {
 	for _, r := range v.input[vpc] {
 		field := findLogField(r)

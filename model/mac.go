@@ -9,6 +9,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 )
 
+// This file claims and allocates MACs, for the hooks of several kinds. An attachment has a MAC in its tier. A
+// gateway or a distributed floating IP has one on its external network: see externalPort.
+
 // macClaim returns the claim on a MAC on the switch of a tier or an external network.
 func macClaim(within ID, mac MAC) Claim {
 	c := Claim{Within: within, Type: "mac", isAddress: true, Value: string(mac), Field: "spec.mac", problem: "%s is already used by",
@@ -22,11 +25,13 @@ func macClaim(within ID, mac MAC) Claim {
 // pickMAC returns a free MAC for a resource that has none. The preferred MAC follows from an address,
 // so an earlier holder of that address may have kept it. The result is then in the spare range.
 func (a *Allocator) pickMAC(r *Resource, within ID, preferred MAC, spare ipam.SpareMACs) MAC {
+	// A resource whose record was lost gets its old MAC back.
 	for _, held := range a.Held[r.ID()] {
 		if mac, err := ParseMAC(path.Base(held)); err == nil && strings.HasSuffix(held, macClaim(within, mac).Key()) {
 			return mac
 		}
 	}
+
 	mac := preferred
 	for attempt := 0; a.isTaken(r, macClaim(within, mac)); attempt++ {
 		mac = MAC(spare.Pick(fmt.Sprint(r.ID(), a.Salt, attempt)))
@@ -90,6 +95,7 @@ func (a *Allocator) allocateExternalMAC(r *Resource, p externalPort) MAC {
 	if p.mac != "" || !p.address.IsValid() {
 		return p.mac
 	}
+
 	preferred := ipam.ExternalMAC(p.address)
 	if p.address.Is6() { // its derived MAC is outside the range of checkExternalMAC
 		preferred = ipam.SpareExternalMACs.Pick(p.address.String())

@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file limits the OpenFlow flows that a VPC's security groups need on one hypervisor. Unlike the limits in
+// security_group_limits.go, this one grows with the members, the attachments in the groups. Validator.Validate
+// calls checkMemberLimits, which decides what to guard. memberUsage does the counting.
+
 // The OpenFlow flows for security groups depend on the members in two ways. A rule has flows for each
 // address behind its remote groups, and for each member that runs on the hypervisor. It has them once
 // for each tier with such a member, and none elsewhere.
@@ -50,6 +54,7 @@ func memberCounts(r *Resource) map[string]int {
 	if !ok || len(spec.SecurityGroups) == 0 {
 		return nil
 	}
+
 	counts := map[string]int{indexKey(VPCID(r.Scope()), indexMembersWith(len(spec.SecurityGroups))): 1}
 	for _, name := range spec.SecurityGroups {
 		group := r.siblingID(KindSecurityGroup, name)
@@ -59,24 +64,28 @@ func memberCounts(r *Resource) map[string]int {
 	return counts
 }
 
-// checkMemberLimits applies MaxHypervisorMatches. A VPC that already exceeds it may still change,
-// as long as its matches do not increase.
+// checkMemberLimits applies MaxHypervisorMatches. A VPC that already exceeds it may still change, as long as its
+// matches do not increase.
 //
-// Guarding all that the check reads would make every new member conflict with all other members
-// and all edits of rules. The guards therefore depend on the situation:
+// Suppose that Alice and Bob each add a member at the same moment. Neither plan sees the other's member, so
+// together they could exceed the limit. If both guarded all members and rules (see View), one of them would
+// always have to plan again, even in a small VPC. The guards therefore depend on the situation:
 //
-//  1. Every change guards the token of indexGrowth.
-//  2. A change that takes a group past a multiple of growthStep addresses, or that has an attachment
-//     with more groups than any before, also replaces that token and guards the rules.
-//  3. A change that leaves no room for spareAddresses does the same, and also guards the members.
+//  1. Every change guards the token of indexGrowth. Usually that is all, and both commit: each has checked
+//     that the VPC would still fit if every group gained spareAddresses.
+//  2. If Alice takes a group past a multiple of growthStep addresses, or has an attachment with more groups
+//     than any before, she may use up the room that Bob relies on. She also guards the rules, and replaces
+//     the token, so that Bob plans again.
+//  3. If Alice leaves no room for spareAddresses, she does the same, and also guards the members.
 func (v *Validator) checkMemberLimits(vpc string) {
 	cause := v.memberMatchesCause(vpc)
 	if cause.r == nil || v.Stored == nil {
 		return
 	}
 	if len(v.diags.FilterByCode(diag.CodeLimit)) > 0 {
-		return // only the other limits bound the time of this check
+		return // counting could take very long in a VPC that exceeds the other limits
 	}
+
 	desired := memberUsage{view: Unguarded(v.view), vpc: vpc}
 	if !HasSecurityGroups(desired.view, vpc) {
 		return
@@ -84,7 +93,10 @@ func (v *Validator) checkMemberLimits(vpc string) {
 	stored := memberUsage{view: v.Stored, vpc: vpc}
 	grown := memberUsage{view: desired.view, vpc: vpc, assumesGrowth: true}
 
+	// Case 1. Here and below, v.view.Count is called only for its precondition.
 	v.view.Count(VPCID(vpc), indexGrowth)
+
+	// Cases 2 and 3.
 	isNearLimit := grown.countMatches() > MaxHypervisorMatches
 	if isNearLimit || desired.isStepAbove(stored) {
 		v.Invalidated = append(v.Invalidated, Ref{To: VPCID(vpc), Index: indexGrowth})
@@ -95,9 +107,12 @@ func (v *Validator) checkMemberLimits(vpc string) {
 	if !isNearLimit {
 		return
 	}
+
+	// Case 3.
 	for _, tier := range List(v.view, vpc, KindTier) {
 		v.view.Count(tier.ID(), IndexMembers)
 	}
+
 	if matches := desired.countMatches(); matches > MaxHypervisorMatches && matches > stored.countMatches() {
 		problem := fmt.Sprintf("the VPC's security groups would need %d matches on a hypervisor, but the limit is %d",
 			matches, MaxHypervisorMatches)
@@ -128,6 +143,7 @@ func addsMemberAddresses(before, after *Resource) bool {
 	if before == nil {
 		return true
 	}
+
 	old := before.Spec.(*AttachmentSpec)
 	isNew := func(group string) bool { return !slices.Contains(old.SecurityGroups, group) }
 	return len(spec.Addresses) > len(old.Addresses) || slices.ContainsFunc(spec.SecurityGroups, isNew)
@@ -141,8 +157,8 @@ type memberUsage struct {
 	assumesGrowth bool
 }
 
-// isStepAbove reports whether the members have grown by more than assumesGrowth covers for a
-// concurrent change that has seen the state before.
+// isStepAbove reports whether a group has grown past a multiple of growthStep addresses, or an attachment has
+// more groups than any had before. This is case 2 of checkMemberLimits.
 func (u memberUsage) isStepAbove(before memberUsage) bool {
 	for _, group := range List(u.view, u.vpc, KindSecurityGroup) {
 		if u.countAddresses(group.ID())/growthStep > before.countAddresses(group.ID())/growthStep {
@@ -189,6 +205,7 @@ func (u memberUsage) countMatches() int {
 	for _, group := range List(u.view, u.vpc, KindSecurityGroup) {
 		groupRules[group.ID()] = group.Spec.(*SecurityGroupSpec).ResolveRules(u.view, u.vpc)
 	}
+
 	var tierPrefixes []netip.Prefix
 	for _, tier := range List(u.view, u.vpc, KindTier) {
 		tierPrefixes = append(tierPrefixes, prefixesOf(tier)...)
@@ -202,6 +219,7 @@ func (u memberUsage) countMatches() int {
 		for _, tier := range tiers {
 			ofTiers = append(ofTiers, denied.matches(u.countLocalMembers(tier.ID(), IndexMembers)))
 		}
+
 		allowRules := u.listAllowRules(aclRules, inside)
 		for group, rules := range groupRules {
 			allowed := u.measureGroupRules(rules, allowRules)
@@ -211,6 +229,7 @@ func (u memberUsage) countMatches() int {
 			}
 		}
 	}
+
 	return sumLargest(ofTiers, GuestsPerHypervisor) + sumLargest(ofGroupsInTiers, GuestsPerHypervisor*u.mostGroupsPerMember())
 }
 
@@ -241,6 +260,7 @@ func (u memberUsage) listAllowRules(aclRules []ResolvedRule, inside *netipx.IPSe
 		if rule.Action != Allow {
 			continue
 		}
+
 		isExternal := false
 		for _, remote := range rule.Remotes { // at most one
 			prefixes := slices.Clone(remote.Prefixes)
@@ -264,6 +284,7 @@ func (u memberUsage) measureGroupRules(groupRules []ResolvedRule, aclRules []all
 		cost.perMember += len(s.Families())
 	}
 	withoutMembers := func(group ID) int { return len(prefixesOf(u.view.Get(group))) }
+
 	for _, groupRule := range groupRules {
 		addRow(groupRule.Selector, u.countAddresses)
 		for _, aclRule := range aclRules {
@@ -287,6 +308,7 @@ func (u memberUsage) measureDenyRules(aclRules []ResolvedRule) rowCost {
 		if rule.Action == Allow {
 			continue
 		}
+
 		alternatives := 1
 		if len(rule.Ports) > 0 || rule.ICMP != nil {
 			alternatives += countPortMatches(rule.Ports)

@@ -2,8 +2,10 @@ package model
 
 import "slices"
 
-// A tier drops the packets that have the MAC of a member of security groups, but do not come from a
-// member's port. This file says which MACs those are. See docs/design/released-ports.md.
+// When a hypervisor releases the port of a member of security groups, cached flows admit the guest's packets for
+// a moment, but the groups no longer filter them. A tier therefore drops the packets that have a member's MAC
+// and do not come from a member's port. This file says which MACs those are, and package store keeps them in an
+// address set. See docs/design/released-ports.md.
 
 // MACUse is an attachment's permission to send from a MAC.
 type MACUse struct {
@@ -20,6 +22,7 @@ func ListMACUses(r *Resource) []MACUse {
 	if r == nil || r.Kind != KindAttachment {
 		return nil
 	}
+
 	spec := r.Spec.(*AttachmentSpec)
 	own := MACUse{Tier: r.siblingID(KindTier, spec.Tier), MAC: spec.MAC, IsMember: len(spec.SecurityGroups) > 0}
 	uses := []MACUse{own}
@@ -74,7 +77,8 @@ func findMACUsers(v View, tier ID, mac MAC) (member, other *Resource) {
 // tier remembers the MAC as that of a former member. An attachment without groups can always use its MACs.
 func IsReservedForMembers(v View, tier ID, mac MAC, isReleased bool) bool {
 	member, other := findMACUsers(v, tier, mac)
-	return other == nil && (member != nil || isReleased)
+	isMemberMAC := member != nil || isReleased
+	return other == nil && isMemberMAC
 }
 
 // ReservesMemberMACs reports whether a tier has the rows that reserve MACs for members. A tier with former

@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// A gateway and a peering each join two networks whose MTUs can differ. The smaller MTU then applies. This file
+// computes it, and has the warnings that the validation of gateways and peerings gives about it.
+
 // DefaultExternalMTU is the default MTU of an external network, in bytes: that of Ethernet.
 const DefaultExternalMTU = 1500
 
@@ -34,6 +37,7 @@ func (c *checker) checkMTU(mtu int, noun string, cidrs []netip.Prefix) {
 		lowest = MinMTUv6
 		condition = " in " + noun + " with IPv6"
 	}
+
 	if mtu < lowest || mtu > maxMTU {
 		c.reject("spec.mtu", fmt.Sprintf("%d is out of range", mtu), fmt.Sprintf("must be between %d and %d bytes%s", lowest, maxMTU, condition))
 	}
@@ -51,9 +55,12 @@ func (g gatewayValidator) warnAboutMTU() {
 	if !isValid(g.vpc, "spec.mtu") || vpcMTU <= g.Network.MTU {
 		return
 	}
+
 	problem := fmt.Sprintf("%s has MTU %d, but %s only %d: %s", g.vpc.ID(), vpcMTU, g.network.ID(), g.Network.MTU,
 		describeLargerPackets(g.Network.MTU))
 	const fix = "set spec.mtu of the network to its real MTU; if guests ignore ICMP errors, lower spec.mtu of the VPC"
+
+	// Warn on the resource whose change causes the difference. An old difference gets no new warning.
 	previousNetwork := g.v.Previous(g.network.ID())
 	switch {
 	case g.v.Previous(g.Gateway.ID()) == nil:
@@ -70,6 +77,7 @@ func warnAboutLinkMTU(v *Validator, link PeerLink, vpc *Resource) {
 	if !isValid(vpc, "spec.mtu") || link.MTULimit() == NoMTULimit {
 		return
 	}
+
 	problem := fmt.Sprintf("%s has MTU %d, but its peer %s has %d: %s", vpc.ID(), link.Local.MTU, link.Remote.VPC, link.Remote.MTU,
 		describeLargerPackets(link.MTU()))
 	const fix = "if guests ignore ICMP errors, give both VPCs the same spec.mtu"

@@ -14,6 +14,15 @@ type VPCOfferingSpec struct {
 	Limits       Limits       `json:"limits,omitzero" absent:"no quotas" doc:"Quotas for VPCs with this offering. Default: no quotas."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK               CALLED BY
+//	setDefaults        NewSpec
+//	normalize          Resource.FinishDecoding, ParseStored
+//	checkFields        Resource.FinishDecoding, Resource.Check
+//	refs               Resource.Refs
+//	validateRelations  Validator.Validate
+//	status             Resource.Status
 var _ statusReporter = (*VPCOfferingSpec)(nil)
 
 // Capabilities are the features that an offering permits.
@@ -122,13 +131,16 @@ type quota struct {
 	problem string // format with one verb for the usage
 }
 
-// checkQuotas checks a VPC against its offering. It counts only if the input
-// can exceed a limit, because counting conflicts with concurrent writers.
+// checkQuotas checks a VPC against its offering, for Validator.checkCounts.
+//
+// It counts a usage only if the input can exceed its limit. Counting the attachments, for example, makes the
+// plan fail if someone else adds an attachment meanwhile (see View).
 func (v *Validator) checkQuotas(name string) {
 	vpc := v.view.Get(VPCID(name))
 	if vpc == nil || vpc.Spec.(*VPCSpec).Offering == "" {
 		return
 	}
+
 	offering := v.view.Get(vpc.Spec.(*VPCSpec).offeringID())
 	if offering == nil {
 		if input := v.input[name]; len(input) > 0 && !isInput(vpc) {
@@ -137,10 +149,14 @@ func (v *Validator) checkQuotas(name string) {
 		}
 		return
 	}
-	var joining fieldRef // set if the VPC starts to use the offering
+
+	// A VPC that starts to use the offering must meet all of its quotas.
+	var joining fieldRef
 	if old := v.Previous(vpc.ID()); old == nil || old.Spec.(*VPCSpec).offeringID() != offering.ID() {
 		joining = fieldRef{vpc, "spec.offering"}
 	}
+
+	// The numbers of resources.
 	v.checkQuota(offering, quota{limitField(KindVPC), joining,
 		func() int { return v.view.Count(offering.ID(), IndexOf(KindVPC)) }, "%d VPCs would use the offering"})
 	for _, kind := range Kinds() {
@@ -154,16 +170,21 @@ func (v *Validator) checkQuotas(name string) {
 		v.checkQuota(offering, quota{limitField(kind), cause,
 			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.Noun() + "s"})
 	}
+
+	// The quotas that count something else.
 	v.checkQuota(offering, quota{logRateField, cmp.Or(v.logRateCause(name), joining),
 		func() int { return LoggingOf(v.view, vpc).rate() },
 		vpc.ID().String() + " would log up to %d packets per second" +
 			fmt.Sprintf(" (denied packets count as %d, and allowed ones as another %[1]d)", LogRate)})
+
 	v.checkQuota(offering, quota{aclRulesField, cmp.Or(v.ruleUsageCause(name, KindACL), joining),
 		func() int { return aclRuleUsage(v.view, name) },
 		vpc.ID().String() + " would have %d ACL rules (counting prefixes and long port lists)"})
+
 	v.checkQuota(offering, quota{securityGroupRulesField, cmp.Or(v.ruleUsageCause(name, KindSecurityGroup), joining),
 		func() int { return groupRuleUsage(v.view, name) },
 		vpc.ID().String() + " would have %d security group rules (counting prefixes, remote groups and long port lists)"})
+
 	prefixCause := joining
 	if group := v.lastInput(name, KindAddressGroup); group != nil {
 		prefixCause = fieldRef{group, "spec.cidrs"}
@@ -178,6 +199,8 @@ func (v *Validator) checkQuota(offering *Resource, q quota) {
 	if !limited || !isValid(offering, q.field) {
 		return
 	}
+
+	// If the input adds or lowers the limit, the offering gets the error instead of the VPC.
 	code := diag.CodeLimit
 	if old := v.Previous(offering.ID()); old != nil && isInput(offering) {
 		if previous, ok := old.Spec.(*VPCOfferingSpec).limits()[q.field]; !ok || previous > limit {
@@ -185,6 +208,7 @@ func (v *Validator) checkQuota(offering *Resource, q quota) {
 			code = diag.CodeInUse
 		}
 	}
+
 	if q.cause.r == nil {
 		return
 	}

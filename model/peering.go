@@ -17,11 +17,25 @@ const MaxPeerings = 64
 
 // PeeringSpec is the spec of a Peering: one VPC's consent to be connected to another. It has no
 // reference to the peer, so it neither requires the peer nor prevents its deletion.
+//
+// If "shop" has a Peering that names "bank", that peering is pending. Once "bank" has one that names "shop",
+// both are active and form a PeerLink. Each VPC then routes the prefixes that the other one offers.
 type PeeringSpec struct {
 	Peer  string         `json:"peer" immutable:"true" doc:"Name of the other VPC. The peering is pending until that VPC has a Peering that names this one. Required and immutable."`
 	CIDRs []netip.Prefix `json:"cidrs,omitzero" absent:"all prefixes of the VPC" doc:"Prefixes of this VPC that can exchange traffic with the peer. Default: all of the VPC's cidrs."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK               CALLED BY
+//	setDefaults        NewSpec
+//	normalize          Resource.FinishDecoding, ParseStored
+//	checkFields        Resource.FinishDecoding, Resource.Check
+//	refs               Resource.Refs
+//	validateRelations  Validator.Validate
+//	claims             Resource.Claims
+//	routeEntries       RoutingTableOf
+//	status             Resource.Status
 var (
 	_ claimer        = (*PeeringSpec)(nil)
 	_ statusReporter = (*PeeringSpec)(nil)
@@ -47,6 +61,7 @@ func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 	if !isValid(peering, "spec") {
 		return PeerLink{}, false
 	}
+
 	vpc := peering.Scope()
 	peer := PeerOf(peering)
 	guardOffer(v, vpc, peer)
@@ -54,6 +69,8 @@ func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 	if other == nil {
 		return PeerLink{}, false
 	}
+
+	// Both offers are guarded now. Guarding the records too would let unrelated edits in the peer fail this plan.
 	v = Unguarded(v)
 	link := PeerLink{Local: newPeeringSide(v, peering), Remote: newPeeringSide(v, other)}
 	return link, v.Get(VPCID(vpc)) != nil && v.Get(VPCID(peer)) != nil
@@ -146,11 +163,13 @@ func (s *PeeringSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") || !isValid(vpc, "spec.cidrs") {
 		return
 	}
+
 	if previous := cmp.Or(v.Previous(r.ID()), r).Spec.(*PeeringSpec); previous.Peer != s.Peer {
 		v.reject(fieldRef{r, "spec.peer"}, diag.CodeImmutable, "is immutable: the peer is "+previous.Peer,
 			"delete the peering and create another")
 		return
 	}
+
 	for i, p := range s.CIDRs {
 		if !iputil.CoveredBy(p, prefixesOf(vpc)) {
 			v.rejectFirstInput(fmt.Sprintf("%s, which %s offers, is outside %s", p, r.ID(), vpc.ID()),
@@ -158,6 +177,7 @@ func (s *PeeringSpec) validateRelations(v *Validator, r *Resource) {
 			return
 		}
 	}
+
 	if link, active := LinkOf(v.view, r); active {
 		validateLink(v, link, vpc)
 		warnAboutLinkMTU(v, link, vpc)
@@ -173,7 +193,9 @@ func validateLink(v *Validator, link PeerLink, vpc *Resource) {
 			fix, fieldRef{r, "spec.peer"}, cause)
 		return
 	}
-	// Reading the peer's routing table conflicts with the peer's writers, so only new prefixes do it.
+
+	// A plan that reads the peer's routing table fails if the peer changes it meanwhile. So check that side only
+	// if this VPC offers a new prefix.
 	hasInput := isInput(r) || isInput(vpc)
 	if !hasInput || !offersNewPrefix(v, link.Local) {
 		return

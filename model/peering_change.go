@@ -7,6 +7,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// A change in one VPC can reach into its peers. If "shop" offers another prefix to "bank", the router of "bank"
+// needs another route, and an expectation of "bank" may no longer hold. The planner, the store and the analysis
+// use this file to find such effects. For peerings and links themselves, see peering.go.
+
 // DefinesLinks reports whether the resources of a kind determine the PeerLinks of their VPC.
 func (k Kind) DefinesLinks() bool { return k == KindVPC || k == KindPeering }
 
@@ -34,6 +38,7 @@ func ListOffers(v View, vpc string) map[string]Offer {
 	if v.Get(VPCID(vpc)) == nil {
 		return offers
 	}
+
 	for _, peering := range List(v, vpc, KindPeering) {
 		side := newPeeringSide(v, peering)
 		offers[PeerOf(peering)] = Offer{Peering: peering.ID(), Prefixes: side.Prefixes, MTU: side.MTU}
@@ -105,6 +110,7 @@ func OffersExpectedAddress(before, after View, vpc, peer string) bool {
 	if !OffersMore(before, after, vpc, peer) {
 		return false
 	}
+
 	_, old := findOffer(before, vpc, peer)
 	_, current := findOffer(after, vpc, peer)
 	for _, expectation := range List(after, peer, KindExpectation) {

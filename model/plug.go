@@ -50,6 +50,7 @@ func normalizePlug(p *PlugSpec) *PlugSpec {
 	return p
 }
 
+// checkFields is the part of AttachmentSpec.checkFields that checks spec.plug. chassis is the attachment's spec.chassis.
 func (p *PlugSpec) checkFields(c *checker, chassis string) {
 	const field = "spec.plug"
 	switch p.Type {
@@ -67,6 +68,7 @@ func (p *PlugSpec) checkFields(c *checker, chassis string) {
 		c.reject(field+".type", "unknown plug type "+diag.Quote(string(p.Type)), "use none, netns, tap or internal")
 		return
 	}
+
 	checkHook(c, field+".postCreateExec", p.PostCreateExec)
 	checkHook(c, field+".postDeleteExec", p.PostDeleteExec)
 	if chassis == "" && c.isDecoded("spec.chassis") {
@@ -102,6 +104,7 @@ func plugNameSyntax(noun string, maxLen int) syntax.Rule {
 // checkHook checks the command line of a hook. The agent runs hooks without a shell.
 func checkHook(c *checker, field string, argv []string) {
 	c.checkSize(field, len(strings.Join(argv, " ")), MaxHookBytes, "bytes")
+
 	variablePattern := regexp.MustCompile(`\$\{[^}]*\}?`)
 	for i, arg := range argv {
 		argField := fieldpath.Index(field, i)
@@ -110,7 +113,7 @@ func checkHook(c *checker, field string, argv []string) {
 			c.rejectOnError(argField, err)
 		case arg == "":
 			c.reject(argField, "must not be empty", "set a value, or remove the argument")
-		case i == 0 && (!path.IsAbs(arg) || path.Clean(arg) != arg):
+		case i == 0 && !isCleanAbsolutePath(arg):
 			c.reject(argField, "invalid program path "+diag.Quote(arg), `use an absolute path without ".", ".." or extra slashes`)
 		default:
 			for _, variable := range variablePattern.FindAllString(arg, -1) {
@@ -122,3 +125,5 @@ func checkHook(c *checker, field string, argv []string) {
 		}
 	}
 }
+
+func isCleanAbsolutePath(text string) bool { return path.IsAbs(text) && path.Clean(text) == text }

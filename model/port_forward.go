@@ -27,12 +27,30 @@ type PortForwardSpec struct {
 	Network     string      `json:"network,omitempty" computed:"resolved" doc:"The external network of that gateway. Set automatically."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                                  CALLED BY
+//	setDefaults                           NewSpec
+//	normalize                             Resource.FinishDecoding, ParseStored
+//	checkFields                           Resource.FinishDecoding, Resource.Check
+//	refs                                  Resource.Refs
+//	validateRelations                     Validator.Validate
+//	claims                                Resource.Claims
+//	inherit                               Resource.Inherit
+//	allocate                              Allocator.Allocate
+//	isAllocated                           ParseRecord
+//	resolveRefs                           Resource.ResolveRefs
+//	frontends                             RoutingTable.Frontends
+//	disruptions (disruption_external.go)  Transition.Disruptions
+//	status                                Resource.Status
 var (
 	_ claimer        = (*PortForwardSpec)(nil)
 	_ refResolver    = (*PortForwardSpec)(nil)
 	_ allocatable    = (*PortForwardSpec)(nil)
 	_ statusReporter = (*PortForwardSpec)(nil)
 )
+
+// The next five methods implement serviceSpec, for the code that port forwards share with load balancers.
 
 func (s *PortForwardSpec) publicAddress() publicAddress {
 	return publicAddress{s.Address, s.Gateway, s.Network}
@@ -72,6 +90,7 @@ func (s *PortForwardSpec) checkFields(c *checker) {
 	c.checkOptional("spec.floatingIP", s.FloatingIP, syntax.DNSLabel)
 	c.checkServiceProtocol("spec.protocol", s.Protocol)
 	c.checkRequired("spec.attachment", s.Attachment, syntax.DNSLabel)
+
 	count := countPorts(s.Ports)
 	if count == 0 {
 		c.reject("spec.ports", "is required", "add a port, such as 2222")
@@ -80,6 +99,7 @@ func (s *PortForwardSpec) checkFields(c *checker) {
 	if countPorts(mergePorts(s.Ports)) != count {
 		c.reject("spec.ports", "lists a port more than once", "remove the overlap")
 	}
+
 	if targets := countPorts(s.TargetPorts); s.TargetPorts != nil && targets != count && c.isDecoded("spec.ports") {
 		c.reject("spec.targetPorts", fmt.Sprintf("has %d ports, but spec.ports has %d", targets, count), "list one target port for each port")
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
-// Index selects some of the resources that refer to a resource.
+// Index selects some of the resources that refer to a resource, its referrers. For example, v.Referrers(tier,
+// IndexOf(KindAttachment)) returns the attachments of a tier.
 type Index string
 
 // IndexAll selects every referrer.
@@ -33,13 +34,15 @@ type Ref struct {
 	Field string
 	// Index lists the referrer in an index other than that of its kind.
 	Index Index
+
 	// Optional is set if the target need not exist.
 	Optional bool
 	// Weak is set if deleting the target removes the reference instead of being rejected. The spec must be a detacher.
 	Weak bool
 	// AffectsTarget is set if the target's rows depend on the referrer.
 	AffectsTarget bool
-	// ShadowedBy makes the reference inactive while that resource exists.
+	// ShadowedBy makes the reference inactive while that resource exists. For example, "web" in an expectation
+	// means the attachment only if no tier has that name.
 	ShadowedBy ID
 }
 
@@ -49,6 +52,7 @@ func (r *Resource) Refs() []Ref {
 	if !r.Kind.Global() {
 		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc"})
 	}
+
 	for i := range refs {
 		if refs[i].Index == "" {
 			refs[i].Index = IndexOf(r.Kind)
@@ -59,9 +63,12 @@ func (r *Resource) Refs() []Ref {
 
 func (ref Ref) isActive(v View) bool { return ref.ShadowedBy == ID{} || v.Get(ref.ShadowedBy) == nil }
 
-// AffectsIndex reports whether a write of the referrer, or of something that it depends on, matters to the
-// readers of the reference's index. That is always so within a VPC. The tenants that share an offering or
-// a network read its index only to check that there is room, so only taking more matters to them.
+// AffectsIndex reports whether a write of the referrer, or of something that it depends on, matters to the plans
+// that have read the reference's index. Within a VPC, it always does.
+//
+// Two indexes are read by other tenants, who only check that there is room: the VPCs of an offering, and the
+// routed gateways of a network. If "shop" has counted the VPCs of an offering, it must plan again when "bank"
+// joins that offering, but not when "bank" changes its MTU or leaves.
 func (ref Ref) AffectsIndex(before, after View, referrer ID) bool {
 	switch {
 	case ref.Index == indexRoutedGateways:
@@ -79,8 +86,9 @@ func (ref Ref) AffectsIndex(before, after View, referrer ID) bool {
 // MissingRef returns a resource that r requires and the view lacks, if there is one.
 func (r *Resource) MissingRef(v View) (ID, bool) {
 	for _, ref := range r.Refs() {
+		// The VPC is deleted only together with r. Guarding it would only add conflicts with edits of the VPC.
 		view := v
-		if ref.To.Kind == KindVPC { // it is deleted only together with r, so its other changes need not conflict
+		if ref.To.Kind == KindVPC {
 			view = Unguarded(v)
 		}
 		if !ref.Optional && ref.isActive(v) && view.Get(ref.To) == nil {
@@ -176,7 +184,8 @@ func (r *Resource) Detach(target ID) *Resource {
 	return nil
 }
 
-// dependencyFilter is a Spec that has many referrers.
+// dependencyFilter is a Spec that has many referrers. Without it, Dependents returns all of them for any change
+// of the spec, and the planner validates and translates them again.
 type dependencyFilter interface {
 	// affectedReferrers selects the referrers to which a change from old can matter. It may
 	// ignore the Structure of the resource's own VPC.
@@ -207,6 +216,8 @@ func Dependents(v View, before, after *Resource) []*Resource {
 	if before == nil || after == nil {
 		return dependents
 	}
+
+	// An update also affects the referrers.
 	affected := IndexAll
 	if filter, ok := after.Spec.(dependencyFilter); ok {
 		affected = filter.affectedReferrers(before.Spec)

@@ -161,23 +161,27 @@ const (
 
 // KindInfo is the registry's entry for a kind.
 type KindInfo struct {
-	Kind       Kind
-	Doc        string   // describes the kind in a sentence or two
+	Kind Kind
+	Doc  string // describes the kind in a sentence or two
+
 	Plural     string   // lowercase, as in "get tiers"
 	Aliases    []string // other words that the command line accepts
 	Path       string   // the REST collection
 	NamePrefix string   // starts the names that the server generates
-	Global     bool     // resources have no metadata.vpc
-	Lifecycle  Lifecycle
-	Nesting    Nesting
+
+	Global    bool // resources have no metadata.vpc
+	Lifecycle Lifecycle
+	Nesting   Nesting
 	// AffectsTraffic is set if analysis must model the kind to give correct answers.
 	AffectsTraffic bool
 	// Exposes is set if the kind can let traffic into a VPC from an external network or from another VPC.
 	Exposes bool
+
 	// NewSpec returns a spec with the kind's defaults.
 	NewSpec func() Spec
 	// NewStatus returns a pointer to an empty status. It is nil if the kind has none.
 	NewStatus func() any
+
 	// Strict is set for kinds whose documents reject null in every field of the spec, and keep an
 	// empty list distinct from an absent one. A Restriction rejects empty values in any kind.
 	Strict bool
@@ -186,6 +190,7 @@ type KindInfo struct {
 	maxPerVPC int
 }
 
+// newSpec returns a *T with its defaults. The parameter P only states that *T implements Spec.
 func newSpec[T any, P interface {
 	*T
 	Spec

@@ -91,6 +91,7 @@ type Resource struct {
 	Metadata Metadata
 	// Spec is a pointer to the kind's spec type, such as *TierSpec.
 	Spec Spec
+
 	// Manager names the tool that manages the resource (apply --manager). It is not in the document.
 	Manager string
 	// Request identifies the request that created the resource: an idempotency
@@ -101,13 +102,17 @@ type Resource struct {
 	CreationTime time.Time
 	// State is what the system has decided about the resource. It is not in the document.
 	State State
+
 	// Source is the position in the input. It is nil for a stored resource.
 	Source *Source
 }
 
-// Spec is the kind-specific part of a resource. A kind may also implement the optional interfaces
-// claimer, refResolver, detacher, dependencyFilter, indirectDependency, allocatable, statusReporter,
-// routeProvider, frontendProvider, disrupter, stateKeeper and HostConfigurer.
+// Spec is the kind-specific part of a resource. Its methods are the hooks that every kind has. "Hooks" in the
+// package comment says who calls each of them.
+//
+// A kind may also implement the optional interfaces claimer, refResolver, detacher, dependencyFilter,
+// indirectDependency, allocatable, statusReporter, routeProvider, frontendProvider, externalPortOwner,
+// disrupter, stateKeeper and HostConfigurer.
 // They are found by type assertion, so a method with a wrong name or signature would be ignored.
 // Each kind therefore declares its own, as in "var _ claimer = (*RouteSpec)(nil)".
 //

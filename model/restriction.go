@@ -69,12 +69,14 @@ func findEmptyRestrictions(v reflect.Value) (found []emptyRestriction) {
 			if !value.CanInterface() { // unexported, as in netip.Prefix
 				continue
 			}
+
 			lists := findEmptyRestrictions(value)
 			if value.Kind() == reflect.Slice && !value.IsNil() && value.Len() == 0 {
 				if restriction, ok := RestrictionOf(v.Type().Field(i).Tag); ok && !restriction.AllowsEmptyList {
 					lists = append(lists, emptyRestriction{Restriction: restriction})
 				}
 			}
+
 			for _, list := range lists {
 				name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ",")
 				list.path = "." + name + list.path

@@ -27,6 +27,18 @@ type RouteSpec struct {
 	Blackhole   bool         `json:"blackhole,omitempty" doc:"If true, the traffic is dropped. Cannot be combined with next hops. Default: false."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                               CALLED BY
+//	setDefaults                        NewSpec
+//	normalize                          Resource.FinishDecoding, ParseStored
+//	checkFields                        Resource.FinishDecoding, Resource.Check
+//	refs                               Resource.Refs
+//	validateRelations                  Validator.Validate
+//	claims                             Resource.Claims
+//	withoutRef                         Resource.Detach
+//	routeEntries                       RoutingTableOf
+//	disruptions (disruption_route.go)  Transition.Disruptions
 var (
 	_ claimer  = (*RouteSpec)(nil)
 	_ detacher = (*RouteSpec)(nil)
@@ -83,11 +95,13 @@ func (s *RouteSpec) checkFields(c *checker) {
 	case !s.Blackhole && len(s.NextHops) == 0 && c.isDecoded("spec.blackhole"):
 		c.reject("spec.nextHops", "at least one next hop is required", "add a next hop, or set spec.blackhole to true")
 	}
+
 	if s.IsTierRoute() {
 		s.checkTierRouteFields(c)
 	} else {
 		c.checkSize("spec.nextHops", len(s.NextHops), MaxNextHops, "next hops")
 	}
+
 	checkUnique(c, "spec.nextHops", s.NextHops)
 	for i, hop := range s.NextHops {
 		if !c.isDecoded(fieldpath.Index("spec.nextHops", i) + ".virtualIP") {
@@ -129,6 +143,7 @@ func (s *RouteSpec) withoutRef(target ID) Spec {
 	if target.Kind == KindVPC || len(s.NextHops) < 2 {
 		return nil
 	}
+
 	spec := *s
 	spec.NextHops = slices.DeleteFunc(slices.Clone(s.NextHops), func(h NextHop) bool { return h.ID(target.VPC) == target })
 	return &spec
@@ -141,6 +156,7 @@ func (s *RouteSpec) claims(r *Resource) []Claim {
 	if !s.isOrdinary(r) {
 		return s.listTierClaims(r)
 	}
+
 	claim := destinationClaim(r, s.Destination, "spec.destination")
 	if s.Destination.Bits() == 0 {
 		claim.fix = "beside a public gateway, list the tiers that use this route in spec.tiers; otherwise list all next hops in one route"
@@ -173,11 +189,13 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec.destination") {
 		return
 	}
+
 	if !s.isOrdinary(r) {
 		s.validateTierRoute(v, r)
 	} else if isInput(r) || v.lastInput(r.Metadata.VPC, KindTier) != nil {
 		s.validateDestination(v, r)
 	}
+
 	hopsInTier := map[string]int{}
 	for _, ref := range s.nextHopRefs(r) {
 		at := fieldRef{r, ref.Field}
@@ -185,6 +203,7 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 		if !isValid(r, ref.Field) || !isValid(hop, "spec") {
 			continue
 		}
+
 		switch spec := hop.Spec.(type) {
 		case *AttachmentSpec:
 			requireAddress(v, at, hop, s.family())
@@ -195,8 +214,10 @@ func (s *RouteSpec) validateRelations(v *Validator, r *Resource) {
 			hopsInTier[spec.Tier] += len(spec.Attachments)
 		}
 	}
-	// Counting a tier's attachments conflicts with concurrent writers, so stored routes skip it.
-	// The neighbors of a tier route's next hop do not use the route.
+
+	// The warning counts a tier's attachments, which makes the plan fail if someone adds one meanwhile. A route
+	// that is only stored therefore skips it. So does a tier route, which the neighbors of its next hop do not
+	// use.
 	if isInput(r) && s.isOrdinary(r) && isValid(r, "spec.nextHops") {
 		for _, tier := range sortedKeys(hopsInTier) {
 			warnAboutSharedTier(v, r, tier, hopsInTier[tier])
@@ -224,6 +245,7 @@ func (s *RouteSpec) validateVirtualNextHop(v *Validator, at fieldRef, vip *Resou
 		v.rejectFirstInput(fmt.Sprintf("%s, a next hop of %s, has no %s address", vip.ID(), at.r.ID(), s.family()),
 			"add an address of that family to the virtual IP, or use another next hop", at, fieldRef{vip, "spec.addresses"})
 	}
+
 	for _, ref := range vip.refsTo(KindAttachment, "spec.attachments", spec.Attachments) {
 		cause := at
 		if !isInput(at.r) && isInput(vip) {
@@ -242,7 +264,10 @@ func (s *RouteSpec) validateAllowedAddresses(v *Validator, at fieldRef, hop *Res
 	for _, p := range spec.AllowedPrefixes() {
 		allowed.AddPrefix(p)
 	}
-	if set, err := allowed.IPSet(); spec.HasPortSecurity() && (err != nil || !set.ContainsPrefix(s.Destination)) {
+	set, err := allowed.IPSet()
+	coversDestination := err == nil && set.ContainsPrefix(s.Destination)
+
+	if spec.HasPortSecurity() && !coversDestination {
 		v.rejectEither(
 			conflictSide{at, "", fmt.Sprintf("the allowedAddresses of %s do not cover %s", hop.ID(), s.Destination)},
 			conflictSide{fieldRef{hop, "spec.allowedAddresses"}, diag.CodeInUse,
@@ -270,13 +295,17 @@ func awaitsAddress(v *Validator, attachment *Resource, family IPFamily) bool {
 	if !isInput(attachment) {
 		return false
 	}
+
 	spec := attachment.Spec.(*AttachmentSpec)
 	tier := v.view.Get(attachment.siblingID(KindTier, spec.Tier))
 	if !isValid(tier, "spec") {
 		return true
 	}
+
 	tierSpec := tier.Spec.(*TierSpec)
-	return len(tierSpec.poolsOf(family)) > 0 && (spec.wantsAllocation(family) || family == IPv6 && tierSpec.DHCP.IPv6Mode == IPv6SLAAC)
+	usesSLAAC := family == IPv6 && tierSpec.DHCP.IPv6Mode == IPv6SLAAC
+	wantsAddress := spec.wantsAllocation(family) || usesSLAAC
+	return len(tierSpec.poolsOf(family)) > 0 && wantsAddress
 }
 
 // warnAboutSharedTier warns of asymmetric paths. A next hop replies to its
@@ -286,6 +315,7 @@ func warnAboutSharedTier(v *Validator, route *Resource, name string, nextHops in
 	if tier == nil {
 		return
 	}
+
 	acl := ACLOf(v.view, tier)
 	if acl != nil && !acl.Stateless && v.view.Count(tier.ID(), IndexOf(KindAttachment)) > nextHops {
 		v.warn(fieldRef{route, "spec.nextHops"},

@@ -114,6 +114,7 @@ func RoutingTableOf(v View, vpc string) *RoutingTable {
 	for _, r := range listImplementing[routeProvider](v, vpc) {
 		t.entries = append(t.entries, r.Spec.(routeProvider).routeEntries(v, r)...)
 	}
+
 	slices.SortStableFunc(t.entries, func(a, b RouteEntry) int {
 		return cmp.Or(cmp.Compare(b.Prefix.Bits(), a.Prefix.Bits()), cmp.Compare(a.Type, b.Type))
 	})
@@ -175,6 +176,7 @@ func (t *RoutingTable) findRoutedTo(owner ID) *netipx.IPSet {
 		if e.reserved || e.Owner.ID() != owner {
 			continue
 		}
+
 		var b netipx.IPSetBuilder
 		b.AddPrefix(e.Prefix)
 		for _, preferred := range t.entries[:i] {
@@ -206,10 +208,12 @@ type Senders struct {
 func (t *RoutingTable) Senders(source netip.Addr) Senders {
 	var s Senders
 	best, routed := t.Lookup(source)
+
 	// A gateway accepts only the sources that are routed back to it (RFC 3704, 2.2).
 	if routed && !best.drops() {
 		s.Entries = append(s.Entries, best)
 	}
+
 	// A peering has no such check, so a peer can use an address that a longer prefix leads elsewhere.
 	for _, e := range t.entries {
 		if e.Type == RoutePeer && e.Owner != best.Owner && e.Prefix.Contains(source) {
@@ -217,11 +221,13 @@ func (t *RoutingTable) Senders(source netip.Addr) Senders {
 			break // the prefixes of different peers are disjoint
 		}
 	}
+
 	for _, r := range t.view.Referrers(VPCID(t.vpc), IndexExtraSources) {
 		spec := r.Spec.(*AttachmentSpec)
 		if !iputil.ContainsAddr(spec.ExtraSources(), source) {
 			continue
 		}
+
 		// Without a route, a guest that lists the address is its only user. 0.0.0.0/0 lists no address.
 		isOnlyUser := len(s.Entries) == 0 && spec.listsAddress(source, 0)
 		if isOnlyUser || best.isHeldBy(spec, source) {
@@ -297,6 +303,7 @@ func (e RouteEntry) hides(other RouteEntry) bool {
 	if !e.isStatic() {
 		return false
 	}
+
 	inside := e.Prefix.Bits() >= other.Prefix.Bits()
 	switch other.Type {
 	case RouteTier, RouteResolver, RouteExternalNetwork:

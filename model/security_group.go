@@ -32,6 +32,17 @@ type SecurityGroupSpec struct {
 	Defaults GroupDefaults `json:"defaults,omitzero" absent:"that egress is allowed, unless there is an egress rule" doc:"Action for traffic that matches no rule. For ingress it is always deny."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK               CALLED BY
+//	setDefaults        NewSpec
+//	normalize          Resource.FinishDecoding, ParseStored
+//	checkFields        Resource.FinishDecoding, Resource.Check
+//	refs               Resource.Refs
+//	validateRelations  Validator.Validate
+//	withoutRef         Resource.Detach
+//	affectedReferrers  Dependents
+//	status             Resource.Status
 var (
 	_ detacher         = (*SecurityGroupSpec)(nil)
 	_ dependencyFilter = (*SecurityGroupSpec)(nil)
@@ -95,6 +106,7 @@ func (s *SecurityGroupSpec) normalize(*Resource) {
 	if s.Defaults.Egress != "" { // otherwise checkFields must see an empty list
 		s.Rules = nilIfEmpty(s.Rules)
 	}
+
 	for i := range s.Rules {
 		rule := &s.Rules[i]
 		normal := s.Rules[i].ToACLRule()
@@ -112,6 +124,7 @@ func (s *SecurityGroupSpec) checkFields(c *checker) {
 		c.reject("spec.rules", "must not be empty without spec.defaults.egress, because the group would allow all egress",
 			"add a rule, or set spec.defaults.egress to deny or allow")
 	}
+
 	for i, rule := range s.Rules {
 		field := fieldpath.Index("spec.rules", i)
 		common := rule.ToACLRule()
@@ -121,6 +134,7 @@ func (s *SecurityGroupSpec) checkFields(c *checker) {
 			common.checkFamily(c, field)
 		}
 	}
+
 	switch {
 	case s.Defaults.Egress == Reject:
 		c.reject("spec.defaults.egress", "a security group cannot reject", "use allow or deny")
@@ -142,25 +156,31 @@ func (s *SecurityGroupSpec) refs(r *Resource) (refs []Ref) {
 // affectedReferrers selects none, because members depend only on the group's name.
 func (s *SecurityGroupSpec) affectedReferrers(Spec) Index { return indexNone }
 
-// withoutRef is like the method of ACLSpec. Omitting the last egress rule does not open egress.
+// withoutRef removes a deleted tier or group from the rules. A rule that loses its last usable remote is
+// dropped, because a rule without remotes would allow any address.
 func (s *SecurityGroupSpec) withoutRef(target ID) Spec {
 	if target.Kind == KindVPC {
 		return nil
 	}
+
 	spec := &SecurityGroupSpec{Defaults: s.Defaults}
 	for _, rule := range s.Rules {
 		common := rule.ToACLRule()
 		matchesAnyAddress := !common.HasRemote() && len(rule.SecurityGroups) == 0
+
 		common.removeRemote(target)
 		rule.Tiers = common.Tiers
 		rule.AddressGroups = common.AddressGroups
 		if target.Kind == KindSecurityGroup {
 			rule.SecurityGroups = removeName(rule.SecurityGroups, target.Name)
 		}
+
 		if matchesAnyAddress || common.hasUsableRemote() || len(rule.SecurityGroups) > 0 {
 			spec.Rules = append(spec.Rules, rule)
 		}
 	}
+
+	// A group without egress rules allows all egress by default. Dropping the last such rule must not have that effect.
 	if spec.DefaultEgress() != s.DefaultEgress() {
 		spec.Defaults.Egress = Deny
 	}
@@ -196,7 +216,8 @@ func validateMemberTier(v *Validator, attachment, tier *Resource) {
 	}
 }
 
-// validateStatelessTier is the counterpart of validateMemberTier, for stored members.
+// validateStatelessTier rejects a tier that gets a stateless ACL while stored attachments in it have security
+// groups. Members in the input get their own error from validateMemberTier.
 func validateStatelessTier(v *Validator, tier *Resource) {
 	if acl := ACLOf(v.view, tier); acl == nil || !acl.Stateless {
 		return
@@ -205,6 +226,7 @@ func validateStatelessTier(v *Validator, tier *Resource) {
 	if len(members) == 0 {
 		return
 	}
+
 	acl := v.view.Get(tier.siblingID(KindACL, tier.Spec.(*TierSpec).ACL))
 	problem := fmt.Sprintf("%s cannot be stateless while its attachments are in security groups: %s",
 		tier.ID(), diag.Abbreviate(namesOf(members)))

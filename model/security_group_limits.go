@@ -39,35 +39,42 @@ func StatefulTiers(v View, vpc string) map[string][]*Resource {
 	return byACL
 }
 
-// checkGroupLimits checks a VPC against the limits in this file.
+// checkGroupLimits checks a VPC against the limits in this file, for Validator.Validate. They depend only on
+// rules and tiers. For the limit that depends on the members, see member_limits.go.
 func (v *Validator) checkGroupLimits(vpc string) {
 	changed := v.lastInput(vpc, KindSecurityGroup, KindACL, KindAddressGroup, KindTier)
 	if changed == nil || !HasSecurityGroups(v.view, vpc) {
 		return
 	}
+
 	groups := List(v.view, vpc, KindSecurityGroup)
 	v.checkDesignTotal(changed, len(groups)*v.view.Count(VPCID(vpc), IndexOf(KindTier)), MaxGroupsTimesTiers,
 		"pairs of a security group and a tier",
 		"merge tiers or groups, or split the VPC; each group counts for every tier, even without a member there")
 	v.checkGrowth(changed, countGroupRules, MaxVPCGroupRules, "security group rules")
+
 	var groupRules []ResolvedRule
 	for _, group := range groups {
 		rules := group.Spec.(*SecurityGroupSpec).ResolveRules(v.view, vpc)
 		v.checkGroupRuleMatches(changed, group, rules)
 		groupRules = append(groupRules, rules...)
 	}
+
+	// Tiers with the same ACL share the intersections, but each tier has its own matches.
 	var pairs, intersections, matches int
 	byACL := StatefulTiers(v.view, vpc)
 	for _, name := range sortedKeys(byACL) {
 		aclRules := ACLOf(v.view, byACL[name][0]).ResolveRules(v.view, vpc)
 		v.checkRulesWithGroups(changed, changed.siblingID(KindACL, name), aclRules)
+
 		pairs += max(len(aclRules)*countLiteralPrefixes(groupRules), countLiteralPrefixes(aclRules)*len(groupRules))
-		if pairs <= MaxRulePairs {
+		if pairs <= MaxRulePairs { // beyond this limit, intersecting would take too long
 			rows, matchesPerTier := measureIntersections(v.view, aclRules, groupRules)
 			intersections += rows
 			matches += matchesPerTier * len(byACL[name])
 		}
 	}
+
 	v.checkDesignTotal(changed, pairs, MaxRulePairs,
 		"pairs of a security group rule and an ACL rule, counting each prefix in cidrs and tiers",
 		"let tiers share an ACL, or move long lists of prefixes into address groups")
@@ -113,7 +120,8 @@ func (v *Validator) checkGroupRuleMatches(changed, group *Resource, rules []Reso
 // checkRulesWithGroups reports too many rules on the ACL if that is part of the input, and otherwise on changed.
 func (v *Validator) checkRulesWithGroups(changed *Resource, acl ID, rules []ResolvedRule) {
 	for _, rule := range rules {
-		if rule.Number == 0 && rule.Rank > MaxRulesWithGroups { // the default comes after all rules of its direction
+		// Number 0 is a default action. It comes after all rules of its direction, so its Rank is their count.
+		if rule.Number == 0 && rule.Rank > MaxRulesWithGroups {
 			problem := fmt.Sprintf("%s has %d %s rules, but a VPC with security groups supports at most %d",
 				acl, rule.Rank, rule.Direction, MaxRulesWithGroups)
 			v.rejectEither(
@@ -133,6 +141,7 @@ func measureIntersections(v View, aclRules, groupRules []ResolvedRule) (rows, ma
 			if !overlap || aclRule.Action != Allow {
 				continue
 			}
+
 			matches += both.countMatches(v)
 			if len(both.Remotes) == 0 {
 				rows++

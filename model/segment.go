@@ -12,6 +12,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// The routers of other tools can be on the same VLAN as an external network, and hold no claims on their
+// addresses. The planner and "ovn-vpc doctor" call CheckPools to keep those addresses out of the network's
+// pools.
+
 // Segment is one VLAN of a physical network. An address must be unique on it.
 type Segment struct {
 	PhysicalNetwork string // as in ovn-bridge-mappings

@@ -10,6 +10,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file gives the rules of ACLs and security groups one common form. A packet of a group's member must pass
+// both, but OVN evaluates one table of rules, so package translate writes their intersections. For example, "tcp
+// from 10.0.0.0/16" and "tcp 80 from anywhere" intersect in "tcp 80 from 10.0.0.0/16".
+
 // Selector is the set of packets that a rule matches, or that two rules have in common.
 type Selector struct {
 	Direction Direction
@@ -48,6 +52,7 @@ func (s *ACLSpec) ResolveRules(v View, vpc string) []ResolvedRule {
 		rules = append(rules, ResolvedRule{r.buildSelector(v, vpc, nil), r.Number, ranks[r.Direction], r.Action, r.Log})
 		ranks[r.Direction]++
 	}
+
 	for _, rule := range s.Rules {
 		add(rule)
 	}
@@ -74,6 +79,7 @@ func (r Rule) buildSelector(v View, vpc string, securityGroups []string) Selecto
 	if !r.HasRemote() && len(securityGroups) == 0 {
 		return s
 	}
+
 	remote := Remote{Prefixes: slices.Clone(r.CIDRs)}
 	for _, name := range r.Tiers {
 		remote.Prefixes = append(remote.Prefixes, prefixesOf(v.Get(ID{KindTier, vpc, name}))...)
@@ -84,6 +90,7 @@ func (r Rule) buildSelector(v View, vpc string, securityGroups []string) Selecto
 	for _, name := range securityGroups {
 		remote.Groups = append(remote.Groups, ID{KindSecurityGroup, vpc, name})
 	}
+
 	s.Remotes = []Remote{remote}
 	return s
 }
@@ -118,6 +125,7 @@ func (s Selector) Families() []IPFamily {
 	case ProtoICMPv6:
 		families = []IPFamily{IPv6}
 	}
+
 	for _, remote := range s.Remotes {
 		families = slices.DeleteFunc(families, func(f IPFamily) bool { return !remote.hasFamily(f) })
 	}
@@ -134,9 +142,11 @@ func (s Selector) Intersect(other Selector) (Selector, bool) {
 	if s.Protocol == ProtoAll {
 		s.Protocol = other.Protocol
 	}
-	if s.Direction != other.Direction || s.Protocol != other.Protocol && other.Protocol != ProtoAll {
+	protocolsOverlap := s.Protocol == other.Protocol || other.Protocol == ProtoAll
+	if s.Direction != other.Direction || !protocolsOverlap {
 		return Selector{}, false
 	}
+
 	ports, portsOverlap := intersectPorts(s.Ports, other.Ports)
 	icmp, typesOverlap := intersectICMP(s.ICMP, other.ICMP)
 	if !portsOverlap || !typesOverlap {
@@ -144,6 +154,8 @@ func (s Selector) Intersect(other Selector) (Selector, bool) {
 	}
 	s.Ports = ports
 	s.ICMP = icmp
+
+	// Two lists of prefixes can be intersected now. The content of a group can change, so then both remotes stay.
 	s.Remotes = slices.Concat(s.Remotes, other.Remotes)
 	if len(s.Remotes) == 2 && !s.HasGroups() {
 		var common netipx.IPSetBuilder
@@ -156,8 +168,9 @@ func (s Selector) Intersect(other Selector) (Selector, bool) {
 
 func intersectPorts(a, b []PortRange) (common []PortRange, overlap bool) {
 	if len(a) == 0 || len(b) == 0 {
-		return slices.Concat(a, b), true
+		return slices.Concat(a, b), true // an empty list means all ports, so the other list is the result
 	}
+
 	for len(a) > 0 && len(b) > 0 {
 		first := max(a[0].First, b[0].First)
 		last := min(a[0].Last, b[0].Last)
@@ -178,8 +191,10 @@ func intersectICMP(a, b *ICMP) (common *ICMP, overlap bool) {
 	if a == nil || b == nil {
 		return cmp.Or(a, b), true
 	}
+
 	codeA := a.CodeOrAny()
 	codeB := b.CodeOrAny()
 	codesOverlap := codeA == codeB || codeA == AnyICMP || codeB == AnyICMP
-	return NewICMP(a.TypeOrAny(), max(codeA, codeB)), a.TypeOrAny() == b.TypeOrAny() && codesOverlap
+	code := max(codeA, codeB) // AnyICMP is -1, so a specific code wins
+	return NewICMP(a.TypeOrAny(), code), a.TypeOrAny() == b.TypeOrAny() && codesOverlap
 }

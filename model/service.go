@@ -26,7 +26,8 @@ type Service struct {
 	// Tier contains the VIP of an internal load balancer. It is empty for a public service.
 	Tier string
 	// Gateway is the gateway of a public service.
-	Gateway     string
+	Gateway string
+
 	Listeners   []Listener
 	Backends    []Backend
 	HealthCheck *HealthCheck // nil if there is none
@@ -50,8 +51,11 @@ func (s *Service) EnabledBackends() []Backend {
 	return slices.DeleteFunc(slices.Clone(s.Backends), func(b Backend) bool { return !b.Attachment.IsEnabled() })
 }
 
-// ActiveBackends returns the enabled backends that are not drained. If all are drained, it returns those, because
-// a change of the spec has then removed their replacements. Drains are brief, so only the rows follow them, and no analysis of specs does.
+// ActiveBackends returns the enabled backends that are not drained. The server drains a backend that the gateway
+// cannot reach. If a user then removes all other backends, only drained ones are left, and those count as
+// active.
+//
+// Drains are brief, so only the rows follow them. The analysis of specs ignores them.
 func (s *Service) ActiveBackends() []Backend {
 	if active := slices.DeleteFunc(s.EnabledBackends(), func(b Backend) bool { return b.IsDrained }); len(active) > 0 {
 		return active
@@ -74,6 +78,7 @@ func ServiceOf(v View, r *Resource) *Service {
 	if !isValid(r, "spec") {
 		return nil
 	}
+
 	var s *Service
 	var backends []string
 	switch spec := r.Spec.(type) {
@@ -85,6 +90,7 @@ func ServiceOf(v View, r *Resource) *Service {
 		s = &Service{Resource: r, Address: spec.Address, Gateway: spec.Gateway, Listeners: spec.buildListeners()}
 		backends = []string{spec.Attachment}
 	}
+
 	for _, name := range backends {
 		if attachment := v.Get(r.siblingID(KindAttachment, name)); isValid(attachment, "spec") {
 			spec := attachment.Spec.(*AttachmentSpec)
@@ -137,42 +143,50 @@ func (c *checker) checkServiceProtocol(field string, protocol Protocol) {
 }
 
 // validateService checks the floating IP and the backends of a valid LoadBalancer or PortForward.
+// It is the common part of their validateRelations hooks.
 func validateService(v *Validator, r *Resource) {
 	s := ServiceOf(v.view, r)
 	spec := r.Spec.(serviceSpec)
 	if spec.floatingIP() != "" {
 		validateSharedFloatingIP(v, r, spec)
 	}
+
+	isPublic := s.Tier == ""
 	checkedTiers := map[string]bool{} // the backends of a tier share one warning
 	for _, backend := range s.Backends {
 		id := r.siblingID(KindAttachment, backend.Name)
 		at := fieldRef{r, r.findRefField(id)}
 		attachment := v.view.Get(id)
+
 		if s.Address.IsValid() {
 			requireAddress(v, at, attachment, familyOf(s.Address))
 		} else if spec.floatingIP() != "" {
-			requireAddress(v, at, attachment, IPv4)
+			requireAddress(v, at, attachment, IPv4) // the floating IP has no address yet, but it will be IPv4
 		}
+
 		// OVN ends the port's name at the first colon, and would probe another port (ovn-nb(5), ip_port_mappings).
 		if s.HealthCheck != nil && strings.Contains(backend.Attachment.InterfaceID, ":") {
 			v.rejectFirstInput(fmt.Sprintf("%s cannot check the health of %s, whose interface ID contains ':'", r.ID(), id),
 				"use another interface ID, or remove the health check", at, fieldRef{attachment, "spec.interfaceID"})
 		}
-		if s.Tier == "" && isInput(r) {
+
+		if isPublic && isInput(r) {
 			rejectDistributedBackend(v, id)
 			if tier := backend.Attachment.Tier; !checkedTiers[tier] {
 				checkedTiers[tier] = true
 				warnAboutMissingDefaultRoute(v, at, tier)
 			}
 		}
-		if s.Tier == "" {
+		if isPublic {
 			rejectPrivateBackend(v, s, at, attachment)
 		}
 	}
+
 	if !isInput(r) {
 		return
 	}
 	warnAboutAffinity(v, s)
+
 	stateless := slices.DeleteFunc(List(v.view, r.Scope(), KindTier), func(tier *Resource) bool {
 		acl := ACLOf(v.view, tier)
 		return acl == nil || !acl.Stateless
@@ -189,6 +203,7 @@ func (v *Validator) checkServiceLimits(vpc string) {
 	if changed == nil {
 		return
 	}
+
 	var matches, probes int
 	for _, s := range Services(v.view, vpc) {
 		matches += len(s.Listeners) * (len(s.Backends) + v.view.Count(VPCID(vpc), IndexOf(KindTier)))
@@ -196,6 +211,7 @@ func (v *Validator) checkServiceLimits(vpc string) {
 			probes += len(s.Listeners) * len(s.Backends)
 		}
 	}
+
 	v.checkTotal(changed, matches, MaxServiceMatches, "matches for load balancers and port forwards (ports x (backends + tiers))")
 	v.checkTotal(changed, probes, MaxHealthProbes, "health probes (listeners x backends)")
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// This file decides which address a public service has, and who can share it. For the terms input,
-// changed and valid, see Validator.
+// This file decides which address a public service has, and who can share it. The hooks of port forwards and
+// load balancers use it, and Validator.Validate calls checkPublicPorts. For the terms input, changed and
+// valid, see Validator.
 
 // serviceSpec is the spec of a PortForward or a LoadBalancer. The public ones of a VPC can share an
 // address with each other, with the public gateway, or with a held floating IP.
@@ -86,6 +87,7 @@ func (r *Resource) WithRuntimeValues(v View) *Resource {
 	if !isService || spec.floatingIP() == "" {
 		return r
 	}
+
 	address := findFloatingAddress(v, r, spec.floatingIP())
 	if !address.IsValid() {
 		return r
@@ -112,6 +114,7 @@ func validateSharedFloatingIP(v *Validator, r *Resource, spec serviceSpec) {
 	if !isValid(fip, "spec") {
 		return
 	}
+
 	floating := fip.Spec.(*FloatingIPSpec)
 	switch {
 	case floating.IsHeld():
@@ -136,6 +139,7 @@ func validateSharedFloatingIP(v *Validator, r *Resource, spec serviceSpec) {
 			"remove spec.address or spec.floatingIP")
 		return
 	}
+
 	// The service is stored, and can get no error. The floating IP must be what has changed.
 	v.reject(fieldRef{fip, "spec.address"}, diag.CodeInUse, fmt.Sprintf("cannot change while %s uses %s", r.ID(), address),
 		"apply the floating IP together with its services, and omit their spec.address")
@@ -146,10 +150,12 @@ func (v *Validator) checkPublicPorts(vpc string) {
 	if v.lastInput(vpc, KindPortForward, KindLoadBalancer, KindGateway) == nil {
 		return // the input has nothing that uses a port
 	}
+
 	gateway := PublicGateway(v.view, vpc)
 	if !isValid(gateway, "spec") {
 		gateway = nil
 	}
+
 	v.checkPortClashes(vpc, gateway)
 	if gateway != nil {
 		v.checkSNATPorts(gateway)
@@ -164,13 +170,16 @@ func (v *Validator) checkPortClashes(vpc string, gateway *Resource) {
 		port     int
 	}
 	users := map[endpoint]*Resource{}
-	for _, r := range v.sortByNovelty(slices.Concat(List(v.view, vpc, KindPortForward), List(v.view, vpc, KindLoadBalancer))) {
+
+	services := slices.Concat(List(v.view, vpc, KindPortForward), List(v.view, vpc, KindLoadBalancer))
+	for _, r := range v.sortByNovelty(services) {
 		if !isValid(r, "spec") {
 			continue
 		}
 		if balancer, ok := r.Spec.(*LoadBalancerSpec); ok && balancer.Scheme == SchemeInternal {
 			continue // the claim of an internal load balancer is not shareable
 		}
+
 		spec := r.Spec.(serviceSpec)
 		address := spec.addressKey(r, gateway)
 		reported := map[ID]bool{} // one error for each other service is enough

@@ -57,6 +57,8 @@ func (s *Set) relocateProblem(problem string) string {
 	if !ok || len(words) < 2 {
 		return problem
 	}
+
+	// The two words before the origin are the ID, such as "Tier shop/web".
 	id, ok := ParseID(strings.Join(words[len(words)-2:], " "))
 	if !ok || s.Get(id) == nil {
 		return problem

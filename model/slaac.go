@@ -9,6 +9,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
+// With SLAAC, a guest forms its own IPv6 address from the tier's prefix and its MAC. The attachment must have
+// exactly that address. This file computes it for allocation, and has the checks of tiers and attachments.
+
 // IPv6Mode selects how the guests of a tier get their IPv6 address.
 type IPv6Mode string
 
@@ -42,13 +45,15 @@ func (s *TierSpec) checkIPv6Mode(c *checker) {
 	const field = "spec.dhcp.ipv6Mode"
 	mode := s.DHCP.IPv6Mode
 	prefixes := s.ipv6Prefixes()
+	hasSingle64 := len(prefixes) == 1 && prefixes[0].Bits() == 64
+
 	switch {
 	case mode == "" || mode == IPv6DHCP:
 	case mode != IPv6SLAAC:
 		c.reject(field, "unknown IPv6 mode "+diag.Quote(string(mode)), "use dhcpv6 or slaac")
 	case !s.DHCP.IsEnabled():
 		c.reject(field, "SLAAC requires router advertisements", "set spec.dhcp.enabled to true, or remove the mode")
-	case allValid(s.CIDRs) && (len(prefixes) != 1 || prefixes[0].Bits() != 64):
+	case allValid(s.CIDRs) && !hasSingle64:
 		c.reject(field, "SLAAC requires exactly one IPv6 prefix, of length 64", "change spec.cidrs, or use dhcpv6")
 	}
 }
@@ -59,11 +64,13 @@ func (v *Validator) checkSLAACAddress(r *Resource, spec *AttachmentSpec, tier *R
 	if !ok || !isValid(r, "spec.mac") || !isValid(tier, "spec.cidrs") {
 		return
 	}
+
 	if isInput(tier) && !isInput(r) && !slices.ContainsFunc(spec.Addresses, netip.Addr.Is6) {
 		v.reject(fieldRef{tier, "spec.dhcp.ipv6Mode"}, diag.CodeInUse,
 			fmt.Sprintf("%s has no IPv6 address, but would form %s with SLAAC", r.ID(), formed),
 			"apply the attachment together with the tier")
 	}
+
 	for i, addr := range spec.Addresses {
 		if addr.Is6() && addr != formed {
 			v.rejectEither(

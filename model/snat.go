@@ -9,6 +9,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file divides the ports of a gateway's IPv4 address between SNAT and the services (port forwards and load
+// balancers) on that address. SNATPorts decides. Validation calls checkSNATPorts, and the disruptions hooks of
+// gateways and services call the methods of Transition.
+
 // SNAT and services can share a gateway's address, but not a port: the replies to an outgoing
 // connection would be forwarded to the service's backend. A NAT row has one port range for all
 // protocols, so SNAT gets one range that contains the port of no service.
@@ -55,7 +59,8 @@ func listSNATServices(v View, gateway *Resource) (services []*Resource) {
 	for _, r := range listPublicServices(v, gateway.ID()) {
 		key := r.Spec.(serviceSpec).addressKey(r, gateway)
 		awaitsAllocation := key.owner == gateway.ID()
-		if awaitsAllocation || address.IsValid() && key.address == address {
+		hasAddress := address.IsValid() && key.address == address
+		if awaitsAllocation || hasAddress {
 			services = append(services, r)
 		}
 	}
@@ -82,6 +87,7 @@ func findLargestGap(used []PortRange) (largest PortRange) {
 			largest = PortRange{uint16(first), uint16(last)}
 		}
 	}
+
 	for _, r := range used {
 		keepIfLargest(int(r.First) - 1)
 		first = max(first, int(r.Last)+1)
@@ -100,6 +106,7 @@ func (v *Validator) checkSNATPorts(gateway *Resource) {
 		return
 	}
 
+	// Blame the last service that changes, or else the gateway.
 	cause := fieldRef{gateway, "spec.snat"}
 	for _, r := range v.sortByNovelty(listSNATServices(v.view, gateway)) {
 		if v.isChanged(r) {
@@ -136,6 +143,7 @@ func (t Transition) listLostSNATPorts() []Disruption {
 	if t.New == nil {
 		return nil
 	}
+
 	spec := t.New.Spec.(serviceSpec)
 	public := spec.publicAddress()
 	id := t.New.siblingID(KindGateway, public.gateway)
@@ -150,6 +158,7 @@ func (t Transition) listLostSNATPorts() []Disruption {
 	if !wasRestricted {
 		return nil // the gateway warns once for all its first services: see listSNATRestriction
 	}
+
 	after, _ := SNATPorts(t.After, t.After.Get(id))
 	for _, ports := range spec.listPorts() {
 		if ports.overlaps(before) && t.hasRunningGuest(t.listSNATUsers(t.Before.Get(id))...) {

@@ -42,17 +42,20 @@ func (s *Source) Pos(field string) (line, column int) {
 }
 
 // originalPath converts a path in the normalized spec to the corresponding path in the document.
+// For example, if sorting has moved the third rule to the front, "spec.rules[0].ports" becomes "spec.rules[2].ports".
 func (s *Source) originalPath(field string) string {
 	for list, order := range s.order {
 		rest, ok := strings.CutPrefix(field, list+"[")
 		if !ok {
 			continue
 		}
+
 		digits, rest, _ := strings.Cut(rest, "]")
 		i, err := strconv.Atoi(digits)
 		if err != nil || i < 0 || i >= len(order) {
 			return field
 		}
+
 		if order[i] < 0 {
 			return list
 		}

@@ -21,12 +21,16 @@ type State struct {
 	// Joined has the generation in which each chassis joined an external network. Every change that adds
 	// chassis starts a generation. The network's original chassis have generation 0, and are omitted.
 	Joined map[string]int `json:"joined,omitempty"`
+
 	// Generation is the latest generation of a gateway's network at the time when the gateway was created.
 	Generation int `json:"generation,omitempty"`
+
 	// DrainedBackends lists the sorted backends that a server has taken out of a load balancer, because its gateway cannot reach them.
 	DrainedBackends []string `json:"drainedBackends,omitempty"`
+
 	// HasFormerMembers is set for good once a member of security groups has given up a MAC in a tier.
 	HasFormerMembers bool `json:"hasFormerMembers,omitempty"`
+
 	// RecordingSince is when a VPC's spec.logConnections became true. It also tells the recording from
 	// that of an earlier VPC with the same name.
 	RecordingSince time.Time `json:"recordingSince,omitzero"`

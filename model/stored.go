@@ -35,6 +35,7 @@ func ParseStored(kind Kind, data []byte) (*Resource, error) {
 	if document.Spec == nil {
 		return nil, fmt.Errorf("decode stored resource: unknown kind %s", diag.Quote(string(kind)))
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&document); err != nil {
@@ -46,6 +47,7 @@ func ParseStored(kind Kind, data []byte) (*Resource, error) {
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("decode stored %s: unexpected data after the document", kind)
 	}
+
 	r := &Resource{Kind: kind, Metadata: document.Metadata, Spec: document.Spec}
 	r.Spec.normalize(r)
 	return r, nil
@@ -64,10 +66,13 @@ func ParseRecord(id ID, data []byte) (*Resource, error) {
 	if diags := r.Check().Errors(); len(diags) > 0 {
 		return nil, errors.New(diag.Truncate(diags[0].Field + ": " + diags[0].Problem))
 	}
+
 	port := externalPortOf(r)
 	lacksMAC := port.address.IsValid() && port.mac == ""
-	if spec, ok := r.Spec.(allocatable); ok && (!spec.isAllocated() || lacksMAC) {
-		return nil, errors.New("allocated addresses are missing")
+	if spec, ok := r.Spec.(allocatable); ok {
+		if !spec.isAllocated() || lacksMAC {
+			return nil, errors.New("allocated addresses are missing")
+		}
 	}
 	return r, nil
 }

@@ -10,14 +10,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// Tiers and external networks both have subnets (spec.cidrs) with a router address in each
+// (spec.gatewayAddresses). This file has the code that their hooks share. Here, a gateway is such an address,
+// not a Gateway resource.
+
 // normalizeGateways orders spec.gatewayAddresses like the prefixes and fills in the defaults. It moves gateways
 // that match no prefix, or an already matched prefix, to the end, where checkGateways rejects them.
 func normalizeGateways(r *Resource, cidrs []netip.Prefix, written []netip.Addr) []netip.Addr {
 	if isFarOverLimit(len(cidrs), maxTierPrefixesV4+maxTierPrefixesV6) {
 		written = nil // the resource will be rejected, and matching takes quadratic time
 	}
+
 	gateways := make([]netip.Addr, len(cidrs))
-	order := slices.Repeat([]int{-1}, len(cidrs))
+	order := slices.Repeat([]int{-1}, len(cidrs)) // see Source.order
 	for i, gateway := range written {
 		prefix := iputil.FindPrefix(cidrs, gateway)
 		if prefix >= 0 && !gateways[prefix].IsValid() {
@@ -28,11 +33,13 @@ func normalizeGateways(r *Resource, cidrs []netip.Prefix, written []netip.Addr) 
 		gateways = append(gateways, gateway)
 		order = append(order, i)
 	}
+
 	for i, p := range cidrs {
 		if p.IsValid() && !gateways[i].IsValid() {
 			gateways[i] = FirstUsable(p)
 		}
 	}
+
 	r.recordOrder("spec.gatewayAddresses", order)
 	return gateways
 }
@@ -42,9 +49,11 @@ func (c *checker) checkGateways(noun string, cidrs []netip.Prefix, gateways []ne
 	for i, gateway := range gateways {
 		field := fieldpath.Index("spec.gatewayAddresses", i)
 		// A default gateway can be wrong only if its prefix is, and that is reported separately.
-		if !gateway.IsValid() || i < len(cidrs) && gateway == FirstUsable(cidrs[i]) {
+		isDefault := i < len(cidrs) && gateway == FirstUsable(cidrs[i])
+		if !gateway.IsValid() || isDefault {
 			continue
 		}
+
 		switch prefix := iputil.FindPrefix(cidrs, gateway); {
 		case prefix < 0:
 			if allValid(cidrs) {

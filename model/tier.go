@@ -18,7 +18,7 @@ import (
 )
 
 // TierSpec is the spec of a Tier: a layer 2 segment with one or more subnets. After normalization,
-// Gateways[i] is the gateway of CIDRs[i].
+// GatewayAddresses[i] is the gateway of CIDRs[i].
 type TierSpec struct {
 	CIDRs            []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the tier. They must be inside the VPC's cidrs and must not overlap other tiers. Required."`
 	GatewayAddresses []netip.Addr   `json:"gatewayAddresses,omitzero" output:"always" computed:"derived" dependsOn:"cidrs" doc:"Router addresses, at most one per subnet. Default: the first host address of each subnet."`
@@ -27,6 +27,18 @@ type TierSpec struct {
 	DHCP             DHCPSpec       `json:"dhcp" doc:"Settings for DHCP and IPv6 router advertisements."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                              CALLED BY
+//	setDefaults                       NewSpec
+//	normalize                         Resource.FinishDecoding, ParseStored
+//	checkFields                       Resource.FinishDecoding, Resource.Check
+//	refs                              Resource.Refs
+//	validateRelations                 Validator.Validate
+//	affectedReferrers                 Dependents
+//	routeEntries                      RoutingTableOf
+//	disruptions (disruption_tier.go)  Transition.Disruptions
+//	status                            Resource.Status
 var (
 	_ dependencyFilter = (*TierSpec)(nil)
 	_ statusReporter   = (*TierSpec)(nil)
@@ -63,10 +75,12 @@ func (s *TierSpec) checkFields(c *checker) {
 		c.checkCIDRs(s.CIDRs, subnetLengths(minTierBitsV4, minTierBitsV6))
 	}
 	c.checkGateways("tier", s.CIDRs, s.GatewayAddresses)
+
 	c.checkSize("spec.reserved", len(s.Reserved), MaxReserved, "entries")
 	for i, reserved := range s.Reserved {
 		c.checkAddrRange(fieldpath.Index("spec.reserved", i), "tier", s.CIDRs, reserved)
 	}
+
 	c.checkRequired("spec.acl", s.ACL, syntax.DNSLabel)
 	s.checkDHCP(c)
 }
@@ -138,10 +152,12 @@ func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkOwnDNSServers(r)
 	v.checkRoutesToResolver(r)
 	v.checkDNSDefaultsFit(r)
+
 	if !isInput(r) {
 		return
 	}
 	s.warnAboutPublicAddresses(v, r)
+
 	if vpc := v.view.Get(VPCID(r.Metadata.VPC)); isValid(vpc, "spec.cidrs") {
 		allowed := vpc.Spec.(*VPCSpec).CIDRs
 		for i, p := range s.CIDRs {
@@ -151,6 +167,7 @@ func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 			}
 		}
 	}
+
 	for _, p := range v.removedPrefixes(r) {
 		if users := v.attachmentsIn(r, p); len(users) > 0 {
 			v.reject(fieldRef{r, "spec.cidrs"}, diag.CodeInUse,
@@ -181,12 +198,12 @@ func (v *Validator) attachmentsIn(tier *Resource, p netip.Prefix) []string {
 	}))
 }
 
-// checkTierOverlaps reports tiers of a VPC that share addresses. In address
-// order, a prefix can overlap only the earlier prefixes that contain it.
+// checkTierOverlaps reports tiers of a VPC that share addresses, for Validator.Validate.
 func (v *Validator) checkTierOverlaps(vpc string) {
 	if v.lastInput(vpc, KindTier) == nil {
 		return
 	}
+
 	type subnet struct {
 		fieldRef
 		prefix netip.Prefix
@@ -199,14 +216,19 @@ func (v *Validator) checkTierOverlaps(vpc string) {
 			}
 		}
 	}
+
 	slices.SortFunc(subnets, func(a, b subnet) int {
 		return cmp.Or(a.prefix.Addr().Compare(b.prefix.Addr()), cmp.Compare(a.prefix.Bits(), b.prefix.Bits()),
 			cmp.Compare(v.position[a.r.ID()], v.position[b.r.ID()]))
 	})
+
+	// In address order, a prefix can overlap only the earlier prefixes that contain it. enclosing is the stack
+	// of those, with the narrowest on top. Of two tiers that overlap, the later one in the input gets the error.
 	for _, inner := range subnets {
 		for len(enclosing) > 0 && !enclosing[len(enclosing)-1].prefix.Overlaps(inner.prefix) {
 			enclosing = enclosing[:len(enclosing)-1]
 		}
+
 		if len(enclosing) > 0 && enclosing[len(enclosing)-1].r != inner.r {
 			first := enclosing[len(enclosing)-1]
 			later := inner
@@ -217,6 +239,7 @@ func (v *Validator) checkTierOverlaps(vpc string) {
 				fmt.Sprintf("%s overlaps %s of %s (%s)", later.prefix, first.prefix, first.r.ID(), first.r.describeOrigin()),
 				"change one of the two prefixes")
 		}
+
 		enclosing = append(enclosing, inner)
 	}
 }
@@ -281,6 +304,7 @@ func ExplainAddressConflict(v View, parent ID, addr netip.Addr) (conflict string
 	if tier == nil || parent.Kind != KindTier {
 		return "", false
 	}
+
 	spec := tier.Spec.(*TierSpec)
 	reserved := func(r AddrRange) bool { return r.Contains(addr) }
 	switch holders := v.Holders(addressClaim(parent, addr)); {

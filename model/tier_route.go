@@ -47,10 +47,12 @@ func (t *RoutingTable) LookupFrom(tier string, destination netip.Addr) (RouteEnt
 	if !routed {
 		return RouteEntry{}, false
 	}
+
 	gateway, isGateway := entry.Owner.Spec.(*GatewaySpec)
 	if !isGateway || gateway.Type != GatewayPublic {
 		return entry, true
 	}
+
 	for _, r := range t.routes {
 		if spec := r.Spec.(*RouteSpec); spec.Destination.Contains(destination) && slices.Contains(spec.Tiers, tier) {
 			return spec.newRouteEntry(r), true

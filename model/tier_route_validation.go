@@ -9,12 +9,20 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
+// This file has the parts of a Route's hooks that apply to a tier route, a Route with spec.tiers (see the
+// picture in tier_route.go). The hooks in route.go call checkTierRouteFields, detachTierRoute, listTierClaims
+// and validateTierRoute.
+//
+// Floating IPs and public services check the same conflicts from their side, with validateTargetTier and
+// rejectPrivateBackend. A tier is private if a blackhole route lists it.
+
 func (s *RouteSpec) checkTierRouteFields(c *checker) {
 	c.checkNames("spec.tiers", s.Tiers, MaxTiers, syntax.DNSLabel)
 	if s.Destination.Bits() > 0 {
 		c.reject("spec.destination", "must be 0.0.0.0/0 or ::/0 in a route with spec.tiers",
 			fmt.Sprintf("use %s, or remove spec.tiers to route %s for all tiers", defaultRoute(s.Destination.Addr()), s.Destination))
 	}
+
 	// OVN might choose another next hop for the replies, which a stateful firewall would drop.
 	if len(s.NextHops) > 1 && !s.Blackhole {
 		c.reject("spec.nextHops", fmt.Sprintf("has %d next hops, but a route with spec.tiers can have only one", len(s.NextHops)),
@@ -45,6 +53,7 @@ func (s *RouteSpec) listTierClaims(r *Resource) (claims []Claim) {
 	if !isValid(r, "spec.destination") {
 		return nil
 	}
+
 	for i, tier := range s.Tiers {
 		claims = append(claims, Claim{
 			Within:  VPCID(r.Metadata.VPC),
@@ -75,15 +84,18 @@ func (s *RouteSpec) validateTierRoute(v *Validator, r *Resource) {
 	if !isValid(r, "spec") {
 		return
 	}
+
 	for _, ref := range s.nextHopRefs(r) {
 		if hop := v.view.Get(ref.To); isValid(hop, "spec") {
 			s.validateNextHopTier(v, fieldRef{r, ref.Field}, hop)
 		}
 	}
-	// Listing the floating IPs conflicts with their writers, so a route that keeps its spec skips it.
+
+	// A plan that lists the floating IPs fails if someone writes one meanwhile, so an unchanged route skips this.
 	if v.isChanged(r) && s.family() == IPv4 {
 		s.validateFloatingIPs(v, r)
 	}
+
 	s.warnAboutFamilies(v, r)
 }
 
@@ -100,14 +112,18 @@ func (s *RouteSpec) validateFloatingIPs(v *Validator, r *Resource) {
 	}
 }
 
-// validateNextHopTier rejects a next hop in the tier of any tier route. Its own route would return its packets to it.
-// Another route would get them only on the way out, because the router reroutes a packet from the gateway once.
+// validateNextHopTier rejects a next hop in a tier that any tier route lists.
+//
+// Suppose that a firewall in tier "dmz" is the next hop. If this route lists "dmz", the packets that the
+// firewall sends on come back to it. If another route lists "dmz", its next hop sees them only on the way out,
+// because the router reroutes a packet from the gateway only once.
 func (s *RouteSpec) validateNextHopTier(v *Validator, at fieldRef, hop *Resource) {
 	tier := s.NextHops[0].findTier(v.view, hop.Scope())
 	listed, found := findTierRoute(v.view, hop.siblingID(KindTier, tier), s.family())
 	if !found {
 		return
 	}
+
 	problem := fmt.Sprintf("%s, the next hop of %s, is in tier %s, which %s lists", hop.ID(), at.r.ID(), tier, listed.r.ID())
 	if listed.r.ID() == at.r.ID() {
 		problem = fmt.Sprintf("%s, the next hop of %s, is in tier %s, which that route lists", hop.ID(), at.r.ID(), tier)
@@ -167,6 +183,7 @@ func listGatewayFamilies(v View, gateway *Resource) (families []IPFamily, known 
 	if !isValid(gateway, "spec") {
 		return nil, false
 	}
+
 	spec := gateway.Spec.(*GatewaySpec)
 	for _, addr := range spec.Addresses {
 		families = append(families, familyOf(addr))
@@ -174,6 +191,8 @@ func listGatewayFamilies(v View, gateway *Resource) (families []IPFamily, known 
 	if len(families) > 0 {
 		return families, true
 	}
+
+	// The addresses are not allocated yet, so the pools of the network decide.
 	uplink := UplinkOf(v, gateway)
 	if uplink == nil {
 		return nil, false
@@ -190,7 +209,7 @@ func lacksFamily(v View, gateway *Resource, family IPFamily) bool {
 // warnAboutFamilies warns if a tier route has no effect, or leaves the other IP family of a tier open.
 func (s *RouteSpec) warnAboutFamilies(v *Validator, r *Resource) {
 	family := s.family()
-	isComplete := v.Complete == nil || v.Complete(r.Scope())
+	isComplete := v.isComplete(r.Scope())
 	gateway := PublicGateway(v.view, r.Scope())
 	switch {
 	case gateway == nil && isComplete:
@@ -200,17 +219,20 @@ func (s *RouteSpec) warnAboutFamilies(v *Validator, r *Resource) {
 		v.warn(fieldRef{r, "spec.destination"}, fmt.Sprintf("the route has no effect, because %s has no %s address", gateway.ID(), family),
 			"add an address of that family to the gateway, or change the destination")
 	}
+
 	for _, ref := range r.refsTo(KindTier, "spec.tiers", s.Tiers) {
 		at := fieldRef{r, ref.Field}
 		tier := v.view.Get(ref.To)
 		if !isValid(tier, "spec.cidrs") {
 			continue
 		}
+
 		cidrs := tier.Spec.(*TierSpec).CIDRs
 		if !slices.ContainsFunc(cidrs, s.Destination.Overlaps) {
 			v.warn(at, fmt.Sprintf("the route has no effect on %s, which has no %s prefix", tier.ID(), family),
 				"remove the tier from the route, or change the destination")
 		}
+
 		isOtherFamily := func(p netip.Prefix) bool { return !family.contains(p.Addr()) }
 		if i := slices.IndexFunc(cidrs, isOtherFamily); i >= 0 && isComplete {
 			warnAboutDirectFamily(v, at, tier, gateway, defaultRoute(cidrs[i].Addr()))
@@ -225,6 +247,7 @@ func warnAboutDirectFamily(v *Validator, listed fieldRef, tier, gateway *Resourc
 	if _, isRouted := findTierRoute(v.view, tier.ID(), family); isRouted || !slices.Contains(gatewayFamilies, family) {
 		return
 	}
+
 	// If the route is only stored, the tier or the gateway may have gained the family.
 	for _, cause := range []fieldRef{listed, {tier, "spec.cidrs"}, {gateway, "spec.addresses"}} {
 		if isInput(listed.r) || v.isChanged(cause.r) {

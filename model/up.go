@@ -3,6 +3,7 @@ package model
 import "cmp"
 
 // UpReporter is the status of a kind whose resources can be up or down.
+// "ovn-vpc wait --for=up" waits until DownReason is empty.
 type UpReporter interface {
 	// DownReason returns why the resource passes no traffic, or "" if it is up.
 	DownReason() string

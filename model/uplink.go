@@ -89,6 +89,7 @@ func (u *Uplink) Routes() []GatewayRoute {
 			routes = append(routes, GatewayRoute{Destination: defaultRoute(addr)})
 		}
 	}
+
 	for i, route := range routes {
 		_, upstream := u.Subnet(familyOf(route.Destination.Addr()))
 		routes[i].NextHop = cmp.Or(route.NextHop, upstream)
@@ -189,11 +190,16 @@ func (u *Uplink) routedPrefixesOf(tier *Resource) []netip.Prefix {
 	spec := tier.Spec.(*TierSpec)
 	canUseSNAT := u.Spec.usesSNAT() && len(spec.ipv6Prefixes()) > 0 && u.hasFamily(IPv6)
 	return slices.DeleteFunc(slices.Clone(spec.CIDRs), func(p netip.Prefix) bool {
-		return !u.hasFamily(familyOf(p.Addr())) || canUseSNAT && p.Addr().Is4() && !u.isRoutable(p)
+		if !u.hasFamily(familyOf(p.Addr())) {
+			return true
+		}
+		staysBehindSNAT := canUseSNAT && p.Addr().Is4() && !u.isRoutable(p)
+		return staysBehindSNAT
 	})
 }
 
-// hasFamily also works offline, before the gateway's addresses are allocated.
+// hasFamily reports whether the gateway has an address of a family. If its addresses are not allocated yet, as
+// in offline validation, it reports whether the gateway will get one.
 func (u *Uplink) hasFamily(family IPFamily) bool {
 	if u.Spec.isAllocated() {
 		return u.Spec.Address(family).IsValid()
@@ -211,6 +217,7 @@ func (u *Uplink) SNATPrefixes() []netip.Prefix {
 	if !u.Spec.usesSNAT() || !u.hasFamily(IPv4) {
 		return nil
 	}
+
 	var b netipx.IPSetBuilder
 	b.AddSet(iputil.SetOf(u.vpcSpec().CIDRs))
 	b.RemoveSet(iputil.SetOf(u.RoutedPrefixes()))
@@ -225,7 +232,8 @@ func (u *Uplink) Chassis() []string {
 
 // Drains returns the network's drains of the gateway's Chassis.
 func (u *Uplink) Drains() (drains []Drain) {
-	for _, d := range NetworkChassisOf(u.view.Get(NetworkID(u.Spec.Network))).forGateway(u.Gateway).Drains {
+	network := NetworkChassisOf(u.view.Get(NetworkID(u.Spec.Network)))
+	for _, d := range network.forGateway(u.Gateway).Drains {
 		if slices.Contains(u.Chassis(), d.Chassis) {
 			drains = append(drains, d)
 		}

@@ -34,12 +34,14 @@ type Validator struct {
 	// Complete reports whether the view holds everything in a scope. If it does
 	// not, a missing reference is only a warning. Nil means that it always does.
 	Complete func(vpc string) bool
+
 	// SchemaVersion is the version of the northbound schema, or "" if unknown.
 	SchemaVersion string
 	// ReadChassis returns the host names of the registered chassis by their names, or false if they are unknown. It may be nil.
 	ReadChassis func() (map[string]string, bool)
 	// FindUnmapped returns those of the chassis that certainly have no bridge mapping for a physical network. It may be nil.
 	FindUnmapped func(physicalNetwork string, chassis []string) []string
+
 	// Stored is the state before the operation. It lets a VPC keep what it uses beyond a limit. If it
 	// is nil, as for intermediate states, such limits are not checked.
 	Stored View
@@ -47,8 +49,8 @@ type Validator struct {
 	// them again does not count as growth of their VPC. It may be nil.
 	Unreadable map[ID]error
 
-	// Invalidated is a result of Validate: the indexes whose tokens the change must replace, although
-	// it writes none of their referrers.
+	// Invalidated is a result of Validate: the indexes whose tokens the change must replace, although it writes
+	// none of their referrers. Concurrent plans that have read those indexes then fail: see View.
 	Invalidated []Ref
 
 	input    map[string][]*Resource // by scope
@@ -83,8 +85,10 @@ func NewValidator(input []*Resource, previous func(ID) *Resource) *Validator {
 // Validate checks a whole desired state, which consists of input and stored resources. For the other
 // parameters, see Validator.Previous and Validator.Complete.
 func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc string) bool) diag.Diagnostics {
-	v := NewValidator(slices.DeleteFunc(slices.Clone(set), func(r *Resource) bool { return !isInput(r) }), previous)
+	input := slices.DeleteFunc(slices.Clone(set), func(r *Resource) bool { return !isInput(r) })
+	v := NewValidator(input, previous)
 	v.Complete = complete
+
 	stored := NewGraph()
 	for _, r := range set {
 		if old := previous(r.ID()); old != nil {
@@ -92,6 +96,7 @@ func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc st
 		}
 	}
 	v.Stored = stored
+
 	desired := NewGraph(set...)
 	if found := v.CheckCounts(desired); v.farOverLimit {
 		return found
@@ -114,16 +119,21 @@ func ValidateSet(ctx context.Context, set *Set, stored *Graph, newView func(desi
 		}
 		desired.Put(r)
 	}
+
 	view := newView(desired)
 	v := NewValidator(set.Resources, stored.Get)
 	v.Stored = stored
 	if found := v.CheckCounts(view); v.farOverLimit {
 		return found, nil
 	}
+
+	// Complete the input as the planner would, but allocate nothing.
 	desired.ResolveRefs(set.Resources)
 	for _, r := range Sort(slices.Clone(set.Resources)) {
 		desired.Put(desired.Get(r.ID()).UpdateState(stored, view, stored.Get(r.ID()) == nil, time.Time{}))
 	}
+
+	// Check the Shared resources, everything in the VPCs of the input, and the users of its Shared resources.
 	affected := desired.InScope(SharedScope)
 	for _, vpc := range set.VPCs() {
 		affected = append(affected, desired.InScope(vpc)...)
@@ -144,6 +154,8 @@ func (v *Validator) Validate(ctx context.Context, desired View, resources []*Res
 	scopes := sortedKeys(ByVPC(resources))
 	v.checkCounts(scopes)
 	shouldStop := func() bool { return v.farOverLimit || v.hasTooManyErrors() || ctx.Err() != nil }
+
+	// The checks of single resources.
 	for _, r := range resources {
 		if shouldStop() {
 			break
@@ -155,6 +167,8 @@ func (v *Validator) Validate(ctx context.Context, desired View, resources []*Res
 		r.Spec.validateRelations(v, r)
 		v.checkDNSName(r)
 	}
+
+	// The checks of whole VPCs, which belong to no single kind.
 	for _, vpc := range scopes {
 		if vpc != SharedScope && !shouldStop() {
 			v.checkTierOverlaps(vpc)
@@ -165,6 +179,7 @@ func (v *Validator) Validate(ctx context.Context, desired View, resources []*Res
 			v.checkMemberLimits(vpc)
 		}
 	}
+
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -183,6 +198,7 @@ func (v *Validator) start(desired View) {
 // finish returns the diagnostics since start.
 func (v *Validator) finish() diag.Diagnostics {
 	stopped := v.hasTooManyErrors()
+
 	v.diags.Sort()
 	seen := map[diag.Diagnostic]bool{} // both sides of a conflict may report it
 	found := slices.DeleteFunc(v.diags, func(d diag.Diagnostic) bool {
@@ -190,6 +206,7 @@ func (v *Validator) finish() diag.Diagnostics {
 		seen[d] = true
 		return isRepeated
 	})
+
 	if stopped {
 		found = append(found, diag.Diagnostic{
 			Severity: diag.LevelError,
@@ -210,6 +227,9 @@ func (v *Validator) addDiagnostics(found ...diag.Diagnostic) {
 }
 
 func (v *Validator) hasTooManyErrors() bool { return v.errors >= diag.MaxReported }
+
+// isComplete reports whether the view holds everything in a scope. See Validator.Complete.
+func (v *Validator) isComplete(scope string) bool { return v.Complete == nil || v.Complete(scope) }
 
 // routingTable returns the routing table of a VPC in the desired state, building it on first use.
 func (v *Validator) routingTable(vpc string) *RoutingTable {
@@ -331,6 +351,7 @@ func (v *Validator) rejectFirstChanged(problem, fix string, causes ...fieldRef) 
 	}
 }
 
+// checkRefs reports the references to resources that do not exist. If the VPC is missing, it reports only that.
 func (v *Validator) checkRefs(r *Resource) {
 	if vpc := VPCID(r.Metadata.VPC); !r.Kind.Global() && v.view.Get(vpc) == nil {
 		if vpc.Name != "" {
@@ -338,29 +359,35 @@ func (v *Validator) checkRefs(r *Resource) {
 		}
 		return
 	}
+
 	for _, ref := range r.Refs() {
 		if v.hasTooManyErrors() {
 			return
 		}
-		if !ref.Optional && ref.To.Name != "" && isValid(r, ref.Field) && ref.isActive(v.view) && v.view.Get(ref.To) == nil {
+		mustExist := !ref.Optional && ref.To.Name != "" && isValid(r, ref.Field) && ref.isActive(v.view)
+		if mustExist && v.view.Get(ref.To) == nil {
 			v.reportMissing(fieldRef{r, ref.Field}, cmp.Or(ref.ShadowedBy, ref.To))
 		}
 	}
 }
 
+// reportMissing rejects a reference to a missing resource, and suggests other names. If the view is incomplete,
+// the resource may exist in the database, so it only warns.
 func (v *Validator) reportMissing(at fieldRef, id ID) {
-	if v.Complete != nil && !v.Complete(id.Scope()) {
+	if !v.isComplete(id.Scope()) {
 		if !v.warned[id] {
 			v.warned[id] = true
 			v.warn(at, fmt.Sprintf("%s is not in the input", id), "it must exist in the database when you apply")
 		}
 		return
 	}
+
 	var names []string
 	if v.suggested < maxSuggestionCandidates {
 		names = v.alternativeNames(id, at.r.Scope())
 		v.suggested += len(names)
 	}
+
 	fix := "create it"
 	if len(names) > 0 {
 		fix += ", or use one of " + diag.Abbreviate(names)
@@ -375,6 +402,7 @@ func (v *Validator) alternativeNames(id ID, forVPC string) []string {
 		v.suggested += len(v.input) // most of them may be missing too
 		return slices.DeleteFunc(sortedKeys(v.input), func(vpc string) bool { return vpc == SharedScope || v.view.Get(VPCID(vpc)) == nil })
 	}
+
 	builtins := slices.DeleteFunc(Builtins(id.VPC), func(r *Resource) bool { return r.Kind != id.Kind })
 	usable := slices.DeleteFunc(List(v.view, id.VPC, id.Kind), func(r *Resource) bool { return !isUsableBy(r, forVPC) })
 	return namesOf(Sort(append(usable, builtins...)))
@@ -384,11 +412,16 @@ func (v *Validator) alternativeNames(id ID, forVPC string) []string {
 func (v *Validator) checkClaims(r *Resource) {
 	for _, c := range r.Claims() {
 		holder, taken := v.earlierHolder(r, c)
-		if !taken || c.derivedFrom != nil && slices.Contains(v.listHolders(*c.derivedFrom), holder) {
+		if !taken {
 			continue
 		}
+		if c.derivedFrom != nil && slices.Contains(v.listHolders(*c.derivedFrom), holder) {
+			continue // the error about that claim explains this conflict too
+		}
+
 		d := r.FieldError(c.Field, fmt.Sprintf(c.problem, c.Value), c.fix).WithCode(diag.CodeTaken)
 		if v.position[holder] == 0 && holder.Scope() != r.Scope() {
+			// The holder may belong to another tenant, so do not name it.
 			d.Problem = d.Problem + " a resource of VPC " + holder.Scope()
 			d.RevealedVPC = holder.Scope()
 		} else if other := v.view.Get(holder); other != nil {
@@ -445,6 +478,7 @@ func (v *Validator) checkChassis(at fieldRef, name string) {
 	if name == "" || !isInput(at.r) || v.ReadChassis == nil {
 		return
 	}
+
 	hostnames, isKnown := v.ReadChassis()
 	for chassis, hostname := range hostnames {
 		if name == chassis || name == hostname {

@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file has the small value types of specs. Their UnmarshalText methods reject a malformed value while a
+// document is decoded. The address types are in address.go.
+
 // Action is the verdict of an ACL rule.
 type Action string
 
@@ -73,6 +76,7 @@ func ParseProtocol(text string) (Protocol, error) {
 			return p, nil
 		}
 	}
+
 	if !syntax.IsDecimal(text) {
 		var names []string
 		for _, p := range named {
@@ -81,6 +85,7 @@ func ParseProtocol(text string) (Protocol, error) {
 		return "", diag.NewError("unknown protocol "+diag.Quote(text),
 			diag.Suggest(text, names, "use one of "+strings.Join(names, ", ")+" or a number from 0 to 255"))
 	}
+
 	number, err := strconv.ParseUint(text, 10, 8)
 	if err != nil {
 		return "", diag.NewError("protocol "+diag.Quote(text)+" is out of range", "use a number from 0 to 255")
@@ -116,6 +121,7 @@ func ParsePortRange(text string) (PortRange, error) {
 	if isRange && !syntax.IsDecimal(low) {
 		low = text // not a range: quote the whole text, such as "-1", in the error
 	}
+
 	first, err := parsePort(low)
 	if err != nil {
 		return PortRange{}, err
@@ -123,6 +129,7 @@ func ParsePortRange(text string) (PortRange, error) {
 	if !isRange {
 		return PortRange{first, first}, nil
 	}
+
 	last, err := parsePort(high)
 	if err != nil {
 		return PortRange{}, err
@@ -158,8 +165,10 @@ func mergePorts(ranges []PortRange) []PortRange {
 	if len(ranges) < 2 {
 		return slices.Clip(ranges)
 	}
+
 	sorted := slices.Clone(ranges)
 	slices.SortFunc(sorted, func(a, b PortRange) int { return cmp.Compare(a.First, b.First) })
+
 	var merged []PortRange
 	for _, r := range sorted {
 		if n := len(merged); n > 0 && int(r.First) <= int(merged[n-1].Last)+1 {
@@ -192,6 +201,7 @@ func parseEnum[T ~string](text, noun string, values ...T) (T, error) {
 			return value, nil
 		}
 	}
+
 	names := make([]string, len(values))
 	for i, value := range values {
 		names[i] = string(value)

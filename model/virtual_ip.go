@@ -25,6 +25,20 @@ type VirtualIPSpec struct {
 	Attachments []string     `json:"attachments,omitempty" doc:"Up to 16 attachments that may hold the addresses. Deleting an attachment removes it from this list. Default: none; the addresses are only reserved."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK               CALLED BY
+//	setDefaults        NewSpec
+//	normalize          Resource.FinishDecoding, ParseStored
+//	checkFields        Resource.FinishDecoding, Resource.Check
+//	refs               Resource.Refs
+//	validateRelations  Validator.Validate
+//	claims             Resource.Claims
+//	inherit            Resource.Inherit
+//	allocate           Allocator.Allocate
+//	isAllocated        ParseRecord
+//	withoutRef         Resource.Detach
+//	status             Resource.Status
 var (
 	_ claimer        = (*VirtualIPSpec)(nil)
 	_ detacher       = (*VirtualIPSpec)(nil)
@@ -77,6 +91,8 @@ func (s *VirtualIPSpec) claims(r *Resource) (claims []Claim) {
 		c := addressClaim(r.siblingID(KindTier, s.Tier), addr)
 		c.Field = fieldpath.Index("spec.addresses", i)
 		claims = append(claims, c)
+
+		// Each address has a switch port of its own, whose MAC no attachment may have.
 		if addr.IsValid() {
 			mac := macClaim(c.Within, VirtualPortMAC(addr))
 			mac.Field = c.Field
@@ -106,6 +122,7 @@ func (s *VirtualIPSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag.
 	if s.isAllocated() {
 		return s, nil
 	}
+
 	spec := *s
 	for _, family := range []IPFamily{IPv4, IPv6} {
 		addr, diags := a.allocateVirtualAddress(r, "spec.addresses", s.Tier, family)
@@ -123,9 +140,11 @@ func (s *VirtualIPSpec) validateRelations(v *Validator, r *Resource) {
 	if !isValid(r, "spec") {
 		return
 	}
+
 	for i, addr := range s.Addresses {
 		validateVirtualAddress(v, fieldRef{r, fieldpath.Index("spec.addresses", i)}, addr, s.Tier)
 	}
+
 	for _, ref := range r.refsTo(KindAttachment, "spec.attachments", s.Attachments) {
 		attachment := v.view.Get(ref.To)
 		if !isValid(attachment, "spec") {
@@ -135,7 +154,10 @@ func (s *VirtualIPSpec) validateRelations(v *Validator, r *Resource) {
 			v.reject(fieldRef{r, ref.Field}, "", fmt.Sprintf("%s is in tier %s", ref.To, tier), "list only attachments of tier "+s.Tier)
 		}
 	}
-	// A Route does not refer to the attachments, so a change to one of them leads only here.
+
+	// If the virtual IP is a next hop, the allowedAddresses of its attachments must cover the route's
+	// destination. A change of an attachment validates only its referrers, and the Route is not one of them. So
+	// check it from here.
 	for _, route := range v.view.Referrers(r.ID(), IndexOf(KindRoute)) {
 		route.Spec.validateRelations(v, route)
 	}

@@ -27,6 +27,20 @@ type VPCSpec struct {
 	DeletionProtection bool           `json:"deletionProtection,omitempty" absent:"no protection" doc:"If true, the VPC cannot be deleted, even by a cascading deletion. A prune that deletes its attachments or floating IPs, or releases its public addresses, must be approved. Default: false."`
 }
 
+// Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
+//
+//	HOOK                               CALLED BY
+//	setDefaults                        NewSpec
+//	normalize                          Resource.FinishDecoding, ParseStored
+//	checkFields                        Resource.FinishDecoding, Resource.Check
+//	refs                               Resource.Refs
+//	validateRelations                  Validator.Validate
+//	resolveRefs (connection_limit.go)  Resource.ResolveRefs
+//	nextState                          Resource.UpdateState
+//	affectedReferrers                  Dependents
+//	routeEntries                       RoutingTableOf
+//	disruptions (disruption_vpc.go)    Transition.Disruptions
+//	status                             Resource.Status
 var (
 	_ dependencyFilter = (*VPCSpec)(nil)
 	_ refResolver      = (*VPCSpec)(nil)
@@ -63,10 +77,12 @@ func (s *VPCSpec) checkFields(c *checker) {
 	if !c.oversized {
 		c.checkCIDRs(s.CIDRs, subnetLengths(1, 1))
 	}
+
 	if strings.HasPrefix(c.resource.Metadata.Name, "cr-") {
 		c.reject("metadata.name", `must not start with "cr-": port names start with the VPC's name, and OVN reserves this prefix`,
 			"choose another name")
 	}
+
 	if s.IsDistributed() && s.Chassis != "" && c.isDecoded("spec.distributedRouting") {
 		c.reject("spec.chassis", "must not be set when distributedRouting is true", "remove the field, or set distributedRouting to false")
 	}
@@ -74,6 +90,7 @@ func (s *VPCSpec) checkFields(c *checker) {
 		c.reject("spec.chassis", "is required when distributedRouting is false", "name the chassis that should route the VPC's traffic")
 	}
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
+
 	c.checkOptional("spec.offering", s.Offering, syntax.DNSLabel)
 	c.checkConnectionLimit(connectionLimitField, s.ConnectionLimit)
 	c.checkMTU(s.MTU, "a VPC", s.CIDRs)
@@ -117,6 +134,7 @@ func (s *VPCSpec) routeEntries(v View, r *Resource) []RouteEntry {
 		field := fieldpath.Index("spec.cidrs", i)
 		entries = append(entries, RouteEntry{Prefix: p, Type: RouteUnused, Owner: r, field: field, reserved: !discards})
 	}
+
 	if HasGateways(v, r.Scope()) {
 		entries = append(entries, RouteEntry{Prefix: LinkLocalIPv4(), Type: RouteLinkLocal, Owner: r})
 	}
@@ -131,6 +149,8 @@ func (s *VPCSpec) validateRelations(v *Validator, r *Resource) {
 	if isInput(r) && isValid(r, "spec.cidrs") {
 		s.checkCoversTiers(v, r)
 	}
+
+	// Distributed routing needs the permission of the offering.
 	if s.Offering == "" || !s.IsDistributed() || !isValid(r, "spec.distributedRouting") {
 		return
 	}
@@ -158,6 +178,7 @@ func (s *VPCSpec) checkCoversTiers(v *Validator, r *Resource) {
 	if len(uncovered) == 0 {
 		return
 	}
+
 	fix := "add prefixes that cover the tiers, or delete the tiers first"
 	if old := v.Previous(r.ID()); old != nil {
 		fix = "keep " + joinValues(old.Spec.(*VPCSpec).CIDRs) + ", or delete the tiers first"
@@ -179,6 +200,7 @@ func (s *VPCSpec) status(r *Resource, v View, state OVNState) any {
 	count := func(kind Kind) int { return v.Count(r.ID(), IndexOf(kind)) }
 	status := &VPCStatus{Tiers: count(KindTier), ACLs: count(KindACL), Attachments: count(KindAttachment),
 		Expectations: count(KindExpectation)}
+
 	if s.DNS.Enabled {
 		status.DNS = &DNSStatus{
 			Addresses:              ResolverAddresses(),

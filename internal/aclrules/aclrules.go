@@ -35,6 +35,7 @@ func Add(acl *model.Resource, rule model.Rule) (changed *model.Resource, index i
 		}
 		rule.Number++
 	}
+
 	if _, exists := model.FindRule(rules, rule.Number); exists {
 		return nil, 0, fmt.Errorf("rule %d %w in %s", rule.Number, ErrExists, acl.ID())
 	}
@@ -50,6 +51,7 @@ func Put(acl *model.Resource, rule model.Rule) (changed *model.Resource, index i
 	} else {
 		rules = slices.Insert(rules, index, rule)
 	}
+
 	changed = withRules(acl, rules)
 	if len(rules) > model.MaxRules { // the limit is per direction, so the ACL may still be valid
 		err = api.Invalid(changed.Check())
@@ -64,7 +66,9 @@ func Remove(acl *model.Resource, numbers ...int) (*model.Resource, error) {
 			return nil, fmt.Errorf("rule %d %w in %s", number, ErrNotFound, acl.ID())
 		}
 	}
-	return withRules(acl, slices.DeleteFunc(slices.Clone(Of(acl)), func(r model.Rule) bool { return slices.Contains(numbers, r.Number) })), nil
+
+	isRemoved := func(r model.Rule) bool { return slices.Contains(numbers, r.Number) }
+	return withRules(acl, slices.DeleteFunc(slices.Clone(Of(acl)), isRemoved)), nil
 }
 
 func withRules(acl *model.Resource, rules []model.Rule) *model.Resource {

@@ -1,6 +1,3 @@
-// Package analysis answers queries about the traffic of stored or planned VPCs,
-// and provides the gates that check how a change affects that traffic. It never
-// writes. The algorithms are in the subpackages reach, simulate, trace, explain and lint.
 package analysis
 
 import (
@@ -58,12 +55,14 @@ func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
 		}
 		return []string{vpc}, nil
 	}
+
 	var scopes []string
 	if set != nil {
 		scopes = set.VPCs()
 	} else {
 		scopes = g.Scopes()
 	}
+
 	var names []string
 	for _, scope := range scopes {
 		if g.Get(model.VPCID(scope)) != nil {

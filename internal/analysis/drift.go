@@ -10,7 +10,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// driftByScope holds the findings that can affect traffic.
+// Reach, Exposure and Verify compute their answers from the specs, but packets follow OVN's rows. If someone has
+// deleted an ACL row by hand, "web cannot reach db" may no longer be true. So a query about the stored state ends
+// with a look at the drift: Verify fails the affected expectations, Trace lists the findings, and the others warn.
+
+// driftByScope holds the findings that can affect traffic, by VPC or model.SharedScope.
 type driftByScope map[string][]api.DriftFinding
 
 // readDrift reads the drift of the scopes. They may contain duplicates.
@@ -77,6 +81,7 @@ func (a *Analyzer) markUnverified(ctx context.Context, g *model.Graph, report *a
 	if err != nil {
 		return err
 	}
+
 	reported := map[string]bool{}
 	for i := range report.Expectations {
 		v := &report.Expectations[i]
@@ -86,6 +91,7 @@ func (a *Analyzer) markUnverified(ctx context.Context, g *model.Graph, report *a
 			v.Unverified = true
 			v.Problem = fmt.Sprintf("cannot verify: OVN's rows of %s differ from the specs (%s)", describeSubject(found[0]), found[0].Fix)
 		}
+
 		for _, f := range found {
 			if key := f.Row + f.Summary(); !reported[key] {
 				reported[key] = true
@@ -114,6 +120,7 @@ func (a *Analyzer) findTraceDrift(ctx context.Context, g *model.Graph, r *api.Tr
 			}
 		}
 	}
+
 	all, err := a.readDrift(ctx, append(remoteScopes, r.VPC))
 	if err != nil {
 		return nil, err
@@ -138,7 +145,8 @@ func (a *Analyzer) warnAboutDrift(ctx context.Context, g *model.Graph, vpcs []st
 	scopes := slices.Clone(vpcs)
 	remoteScopes := map[string][]string{}
 	for _, vpc := range vpcs {
-		if len(model.ListNetworks(g, vpc)) > 0 { // the external switches grow with the number of VPCs
+		// The external switches grow with the number of VPCs, so they are read only for a VPC that uses one.
+		if len(model.ListNetworks(g, vpc)) > 0 {
 			remoteScopes[vpc] = []string{model.SharedScope}
 		}
 		for _, link := range model.PeerLinks(g, vpc) {
@@ -146,10 +154,12 @@ func (a *Analyzer) warnAboutDrift(ctx context.Context, g *model.Graph, vpcs []st
 		}
 		scopes = append(scopes, remoteScopes[vpc]...)
 	}
+
 	all, err := a.readDrift(ctx, scopes)
 	if err != nil {
 		return warnings, err
 	}
+
 	for _, vpc := range vpcs {
 		found := a.selectDrift(all, g, vpc, remoteScopes[vpc])
 		if len(found) == 0 {

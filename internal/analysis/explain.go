@@ -29,6 +29,7 @@ func (a *Analyzer) Explain(ctx context.Context, vpc, text string, set *model.Set
 }
 
 func (a *Analyzer) explainInAllVPCs(ctx context.Context, text string, set *model.Set) ([]api.Explanation, error) {
+	// Look up only the rows that the text names, if possible. Otherwise read all rows of this owner.
 	queries, ok := explain.ListLookups(text)
 	if !ok {
 		for _, table := range translate.Tables() {
@@ -38,6 +39,7 @@ func (a *Analyzer) explainInAllVPCs(ctx context.Context, text string, set *model
 	for i := range queries {
 		queries[i].Includes = map[string]string{translate.KeyOwner: a.Owner}
 	}
+
 	stored, err := nbdb.Read(ctx, a.NB, queries...)
 	if err != nil {
 		return nil, err
@@ -54,6 +56,7 @@ func (a *Analyzer) explainInVPC(ctx context.Context, vpc, text string, set *mode
 	if err != nil {
 		return nil, err
 	}
+
 	found, err := a.explainOwnRows(ctx, text, set, nbdb.NewState(rows...))
 	if err != nil {
 		return nil, err
@@ -72,6 +75,7 @@ func (a *Analyzer) ExplainVisible(ctx context.Context, text string, set *model.S
 	if err != nil {
 		return nil, err
 	}
+
 	var rows []nbdb.Row
 	var queries []nbdb.Query
 	seen := map[model.ID]bool{}
@@ -82,6 +86,7 @@ func (a *Analyzer) ExplainVisible(ctx context.Context, text string, set *model.S
 			return nil, err
 		}
 		rows = append(rows, own...)
+
 		for _, network := range networks[name] {
 			if !seen[network] {
 				seen[network] = true
@@ -89,11 +94,13 @@ func (a *Analyzer) ExplainVisible(ctx context.Context, text string, set *model.S
 			}
 		}
 	}
+
 	shared, err := a.NB.Select(ctx, queries...)
 	if err != nil {
 		return nil, err
 	}
-	return a.explainOwnRows(ctx, text, set, nbdb.NewState(append(rows, slices.Concat(shared...)...)...))
+	rows = append(rows, slices.Concat(shared...)...)
+	return a.explainOwnRows(ctx, text, set, nbdb.NewState(rows...))
 }
 
 // listNetworksByVPC returns the external networks of the gateways of a VPC, or of model.AllVPCs.
@@ -110,8 +117,10 @@ func (a *Analyzer) listNetworksByVPC(ctx context.Context, vpc string) (map[strin
 	return networks, nil
 }
 
-// explainOwnRows explains a text with the rows of only some VPCs. The flows of their switches can have the
-// stage hints of other VPCs' rows, so it reads those flows instead of the rows.
+// explainOwnRows explains a text with the rows of only some VPCs.
+//
+// If "shop" and "bank" have equal rules, ovn-northd merges their logical flows, and a flow of "shop" can have the stage
+// hint of a row of "bank". That row is not among the stored ones, so such a hint is resolved through its flow.
 func (a *Analyzer) explainOwnRows(ctx context.Context, text string, set *model.Set, stored *nbdb.State) ([]api.Explanation, error) {
 	input := explain.Input{Text: text, Set: set}
 	if hints := explain.ListUnknownHints(text, stored, maxFlowLookups); len(hints) > 0 {
@@ -128,6 +137,7 @@ func (a *Analyzer) explainRows(ctx context.Context, input explain.Input, stored 
 	if input.Set == nil {
 		return explain.Text(ctx, input, stored)
 	}
+
 	g, _, err := a.Source.Preview(ctx, input.Set, model.AllVPCs)
 	if err != nil {
 		return nil, err

@@ -22,6 +22,7 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 	if err != nil {
 		return nil, err
 	}
+
 	report := &api.ExposureReport{Items: []api.Exposure{}, Diagnostics: warnings}
 	for i, vpc := range vpcs {
 		progress.ReportVPCs(ctx, "analyzing", i, len(vpcs))
@@ -29,6 +30,7 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 		if err != nil {
 			return nil, err
 		}
+
 		items, err := policy.Exposure(ctx)
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -39,11 +41,13 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 		if err != nil {
 			return nil, reject.Resource(model.VPCID(vpc), "", err.Error(), "merge or remove rules")
 		}
+
 		report.Items = append(report.Items, items...)
 		if forwarding, forwards := policy.DNSForwarding(); forwards {
 			report.DNSForwarding = append(report.DNSForwarding, forwarding)
 		}
 	}
+
 	if set == nil {
 		report.Diagnostics, err = a.warnAboutDrift(ctx, g, vpcs, warnings)
 	}

@@ -91,6 +91,7 @@ func (c Change) changesExtraSources(id model.ID) bool {
 	if len(listExtraSources(after)) == 0 {
 		return false
 	}
+
 	old := attachmentSpec(before)
 	spec := attachmentSpec(after)
 	// Its own addresses matter too, because a guest forges no packets to itself.
@@ -112,6 +113,8 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 	if c.receivesNewPrefixes() || slices.ContainsFunc(c.Changed, c.changesExpectedSubnet) {
 		return true
 	}
+
+	// Set aside the changes that cannot matter. If none remains, the expectations need not even be read.
 	changed := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
 		if c.isInPeer(id) || !c.changesSpec(id) {
 			return true
@@ -124,10 +127,12 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 	if len(changed) == 0 {
 		return false
 	}
+
 	expectations := model.List(c.After, c.VPC, model.KindExpectation)
 	if len(expectations) == 0 {
 		return false
 	}
+
 	involved := map[model.ID]bool{}
 	for _, r := range expectations {
 		involved[r.ID()] = true
@@ -135,6 +140,8 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 			involved[ref.To] = true
 		}
 	}
+
+	// Floating IPs and members change often, so they have checks that read less than the whole VPC.
 	var floatingIPs, members []model.ID
 	for _, id := range changed {
 		switch {
@@ -146,6 +153,7 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 			return true
 		}
 	}
+
 	if len(floatingIPs) > 0 && c.floatingIPsMayViolate(ctx, floatingIPs, expectations) {
 		return true
 	}
@@ -180,6 +188,7 @@ func DiffReach(ctx context.Context, c Change) (diff *api.Difference, skipped str
 	if !c.AffectsReach() {
 		return nil, ""
 	}
+
 	ctx, cancel := c.limitWork(ctx)
 	defer cancel()
 	diff, err := c.comparePolicies(ctx)
@@ -218,7 +227,8 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 	return diff, nil
 }
 
-// noteMissingExposure says that the lines from outside do not mean new exposure, which readers otherwise assume.
+// noteMissingExposure adds a note if the rules now allow traffic from outside, but no gateway leads it to a guest.
+// A reader would otherwise take the line "outside -> web tcp 443" to mean that web is now public.
 // A VPC without gateways has another note.
 func noteMissingExposure(d *api.Difference, after *reach.Policy) {
 	opensFromOutside := slices.ContainsFunc(d.Opens, func(c api.ReachChange) bool {
@@ -239,6 +249,7 @@ func CheckOpenings(part api.VPCPlan, c Change, allowed []api.Opening) (found dia
 	return found
 }
 
+// checkImpact is CheckOpenings for one of the VPCs whose traffic the plan changes.
 func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnostics {
 	if part.ReachSkipped != "" {
 		vpc := model.Placeholder(model.VPCID(part.VPC))
@@ -288,6 +299,7 @@ func (c Change) findCause(vpc string, opened api.ReachChange, created createdCau
 	if rule != nil { // for example, an address group or a tier's acl has changed
 		return rule, field
 	}
+
 	for _, e := range []api.Endpoint{opened.ToEndpoint, opened.FromEndpoint} {
 		if e.Kind != api.EndpointTier {
 			continue
@@ -309,7 +321,7 @@ func (c Change) indexCreatedCauses(vpc string) createdCauses {
 	causes := createdCauses{gateways: map[string]*model.Resource{}, guests: map[api.Endpoint]*model.Resource{}}
 	for _, r := range c.listCreated() {
 		switch {
-		case r.Scope() != vpc:
+		case r.Scope() != vpc: // in a peer, or Shared
 		case r.Kind == model.KindGateway:
 			causes.gateways[reach.DescribeGateway(r.Metadata.Name)] = r
 		case r.Kind == model.KindAttachment && causes.guests[classOf(r)] == nil:
@@ -340,6 +352,7 @@ func (c Change) findChangedRoute(vpc string, opened api.ReachChange) *model.Reso
 			addresses = append(addresses, side.In...)
 		}
 	}
+
 	for _, id := range c.Changed {
 		if id.Kind != model.KindRoute || id.VPC != vpc || !c.changesSpec(id) {
 			continue
@@ -366,6 +379,7 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 	if !c.affectsExpectations(ctx) {
 		return nil
 	}
+
 	found, err := c.findNewFailures(ctx)
 	if err != nil && c.IsShared() {
 		return diag.Diagnostics{c.warnAboutUnchecked(err)}
@@ -375,6 +389,7 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 		vpc := model.Placeholder(model.VPCID(c.VPC))
 		found = diag.Diagnostics{vpc.FieldError("", "cannot verify expectations: "+problem, fix).WithCode(diag.CodeExpectation)}
 	}
+
 	if len(found) > 0 && c.onlyReleases() {
 		for i := range found {
 			found[i].Severity = diag.LevelWarning
@@ -394,16 +409,19 @@ func CheckExpectationsForErrors(ctx context.Context, c Change) diag.Diagnostics 
 	return CheckExpectations(ctx, c)
 }
 
-// findNewFailures returns an error if the expectations cannot be verified.
+// findNewFailures reports each expectation that fails after the change, and that held before or is itself changed.
+// It returns an error if the expectations cannot be verified.
 func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
 	verdicts, err := c.verifyWithinLimit(ctx, c.After)
 	if err != nil {
 		return nil, err
 	}
+
 	failing := slices.DeleteFunc(verdicts, func(v api.Verdict) bool { return v.Holds })
 	if len(failing) == 0 {
 		return nil, nil
 	}
+
 	previous, err := c.verifyWithinLimit(ctx, c.Before)
 	if errors.Is(err, worklimit.ErrExceeded) || errors.Is(err, context.DeadlineExceeded) {
 		return nil, err
@@ -413,6 +431,7 @@ func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
 	for _, v := range previous {
 		held[v.Name] = v.Holds
 	}
+
 	const fix = "revise the change, update or delete the expectation, or use --override-expectations; REST: ?overrideExpectations=true"
 	var found diag.Diagnostics
 	for _, v := range failing {

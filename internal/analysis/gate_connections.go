@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// This gate compares a change with the connections that the agents have recorded. For plan --connections, the engine
+// calls PredictDenials. For --keep-connections, it also calls CheckCoverage before that, and CheckConnections after.
+
 // maxConnectionErrors limits the errors of CheckConnections. The plan lists all connections.
 const maxConnectionErrors = 20
 
@@ -24,6 +27,7 @@ func PredictDenials(ctx context.Context, c Change, recorded *api.ConnectionList)
 	if len(connections) == 0 {
 		return result
 	}
+
 	ctx, cancel := c.limitWork(ctx)
 	defer cancel()
 	denied, err := c.findDenied(ctx, connections)
@@ -34,6 +38,7 @@ func PredictDenials(ctx context.Context, c Change, recorded *api.ConnectionList)
 		result.Skipped = describeSkip(err)
 		return result
 	}
+
 	result.Denied = denied
 	result.Checked = len(connections)
 	return result
@@ -44,6 +49,7 @@ func (c Change) findDenied(ctx context.Context, connections []api.Connection) ([
 		// An attachment that another writer adds meanwhile has no recorded connections, so it need not conflict.
 		return buildPolicy(ctx, v, c.VPC, c.CanView, model.List(model.Unguarded(v), c.VPC, model.KindAttachment)...)
 	}
+
 	before, beforeErr := build(c.Before)
 	after, afterErr := build(c.After)
 	if err := cmp.Or(afterErr, beforeErr); err != nil {
@@ -63,12 +69,14 @@ func CheckCoverage(vpc string, coverage api.Coverage) (found diag.Diagnostics) {
 		found = append(found, subject.FieldError("", "cannot verify that the change keeps the connections: "+problem, fix))
 	}
 	const applyAnyway = "apply without --keep-connections"
+
 	switch {
 	case !coverage.LogConnections:
 		reject("they are not recorded", "apply spec.logConnections without --keep-connections, and let the applications run for a while")
 	case coverage.Since.IsZero() && len(coverage.Unanswered) == 0:
 		reject("no guest is running", "start the guests, or "+applyAnyway)
 	}
+
 	for _, u := range coverage.Unanswered {
 		reject(u.String(), `check the agent with "ovn-vpc doctor", or `+applyAnyway)
 	}
@@ -79,6 +87,7 @@ func CheckCoverage(vpc string, coverage api.Coverage) (found diag.Diagnostics) {
 			found = append(found, subject.FieldWarning("", gap.Message, ""))
 		}
 	}
+
 	if !found.HasErrors() {
 		problem := "the change is checked only against recorded connections, which are complete since " +
 			coverage.CompleteSince.UTC().Format(time.RFC3339)
@@ -93,6 +102,7 @@ func CheckConnections(vpc string, predicted *api.PlanConnections, after model.Vi
 	if predicted.Skipped != "" {
 		return diag.Diagnostics{subject.FieldError("", "cannot verify that the change keeps the connections: "+predicted.Skipped, "")}
 	}
+
 	for i, c := range predicted.Denied {
 		if i == maxConnectionErrors {
 			problem := fmt.Sprintf("the change would break %d more recorded connections", len(predicted.Denied)-i)

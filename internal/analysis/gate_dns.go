@@ -8,12 +8,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// A VPC's resolver can forward the queries of guests to servers outside. No rule or route applies on that way,
+// so the gates (gate.go) treat a change of the forwarding as a change of traffic.
+
 // changesResolver reports whether the change of a VPC or an external network adds or removes the VPC's
 // resolver, or changes the servers to which it forwards.
 func (c Change) changesResolver(id model.ID) bool {
 	if !c.changesSpec(id) {
 		return false
 	}
+
 	hadResolver := model.DNSDomain(c.Before.Get(model.VPCID(c.VPC))) != ""
 	hasResolver := model.DNSDomain(c.After.Get(model.VPCID(c.VPC))) != ""
 	return hadResolver != hasResolver || !slices.Equal(model.DNSForwarders(c.Before, c.VPC), model.DNSForwarders(c.After, c.VPC))
@@ -33,6 +37,7 @@ func WarnAboutDNSForwarding(c Change) (warnings diag.Diagnostics) {
 	if !slices.ContainsFunc(c.Changed, isVersionedOrShared) || len(model.DNSForwarders(after, c.VPC)) == 0 {
 		return nil
 	}
+
 	startsForwarding := len(model.DNSForwarders(before, c.VPC)) == 0
 	for _, route := range model.ListTierRoutes(after, c.VPC) {
 		if startsForwarding || !model.EqualSpecs(before.Get(route.ID()), route) {

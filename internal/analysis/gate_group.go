@@ -9,6 +9,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
+// This file keeps an attach cheap in a VPC with expectations. Change.affectsExpectations calls membersMayViolate,
+// which tries to show that the expectations still hold without reading all members of security groups.
+//
+// Take the expectation "group/web cannot reach group/db", and a new member of "web". The expectation is unsettled
+// until a step has shown that it still holds. Its counterpart is the other end, "db". The member's twins are existing
+// members that no rule can tell from it (member_profile.go).
+
 func isMember(attachment *model.Resource) bool {
 	return attachment != nil && len(attachmentSpec(attachment).SecurityGroups) > 0
 }
@@ -20,6 +27,7 @@ func (c Change) changesMember(id model.ID) bool {
 	if !isMember(before) || !isMember(after) {
 		return isMember(before) || isMember(after)
 	}
+
 	old := attachmentSpec(before)
 	spec := attachmentSpec(after)
 	return old.IsEnabled() != spec.IsEnabled() || old.Tier != spec.Tier ||
@@ -136,20 +144,21 @@ func findInvolved(policy *reach.Policy, expectations []*model.Resource,
 //   - A deny names no group, and holds even if no attachment has groups.
 func (c Change) listUnsettled(ctx context.Context, policy *reach.Policy, resources, expectations []*model.Resource,
 	created, changed []netip.Addr) ([]*model.Resource, error) {
+	// withGroups are verified with the policy as it is, and withoutGroups with all memberships removed.
 	var unsettled, withGroups, withoutGroups []*model.Resource
 	for _, r := range expectations {
 		spec := r.Spec.(*model.ExpectationSpec)
 		ofCreated, involvesCreated := policy.FindCounterparts(r, created)
 		ofChanged, involvesChanged := policy.FindCounterparts(r, changed)
 		switch {
-		case !involvesCreated && !involvesChanged:
-		case len(ofCreated) == 0 && len(ofChanged) == 0:
+		case !involvesCreated && !involvesChanged: // the members are at neither end
+		case len(ofCreated) == 0 && len(ofChanged) == 0: // the first case above
 			withGroups = append(withGroups, r)
 		case spec.NamesGroup():
 			unsettled = append(unsettled, r)
-		case spec.Expect == model.Deny:
+		case spec.Expect == model.Deny: // the third case
 			withoutGroups = append(withoutGroups, r)
-		case len(ofChanged) == 0:
+		case len(ofChanged) == 0: // the second case
 			withGroups = append(withGroups, r)
 		default:
 			unsettled = append(unsettled, r)
@@ -221,6 +230,7 @@ func (c Change) listWithoutTwins(ids []model.ID, classifier *memberClassifier) (
 //
 // Only the twins are guarded. A new member at the other end lists them, and is thus verified for this member too.
 func (c Change) hasTwins(member *model.Resource, classifier *memberClassifier) bool {
+	// A twin is in all of the member's groups, so it suffices to search the smallest.
 	unguarded := model.Unguarded(c.After)
 	attachments := model.IndexOf(model.KindAttachment)
 	smallest := slices.MinFunc(attachmentSpec(member).SecurityGroups, func(a, b string) int {
@@ -252,8 +262,9 @@ func (c Change) groupID(name string) model.ID {
 // holdWithCounterparts reports whether the expectations hold for the traffic of some addresses. The policy has the
 // resources, and the members of some security groups and tiers. One member of each profile stands for the others.
 //
-// The lists of those members are guarded. Suppose that the first members of both groups of a deny are created at
-// the same time. Each finds the other group empty, so without the guard both would be committed.
+// The lists of those members are guarded. Suppose that "web" must not reach "db", and that both groups are empty.
+// Alice adds a member to "web", and finds "db" empty. Bob adds one to "db", and finds "web" empty.
+// Without the guard both would commit, and nobody would have checked the pair.
 func (c Change) holdWithCounterparts(ctx context.Context, resources, expectations []*model.Resource,
 	addresses []netip.Addr, counterparts []model.ID) bool {
 	classifier := newMemberClassifier(resources)

@@ -91,7 +91,7 @@ func (c Change) classifyNewAddresses() (further []*model.Resource, unused []neti
 		common := &model.AttachmentSpec{Tier: spec.Tier, SecurityGroups: spec.SecurityGroups, Enabled: spec.Enabled}
 		for _, a := range spec.Addresses {
 			switch {
-			case previous.Contains(a):
+			case previous.Contains(a): // the address was in use, so it is not new
 			case isCreated && hasGuest[classFamily{classOf(r), iputil.FamilyOf(a)}] && iputil.ContainsAddr(subnets, a):
 				common.Addresses = append(common.Addresses, a)
 			default:
@@ -165,9 +165,13 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 	if guest == nil || isMember(guest) || !model.HasSecurityGroups(model.Unguarded(c.After), c.VPC) {
 		return false
 	}
+
 	// A running member that leaves its groups is compared with itself. A disabled one has no traffic to compare.
-	if old := c.Before.Get(id); old != nil && (!isMember(old) || attachmentSpec(old).IsEnabled()) {
-		return false
+	if old := c.Before.Get(id); old != nil {
+		wasDisabledMember := isMember(old) && !attachmentSpec(old).IsEnabled()
+		if !wasDisabledMember {
+			return false
+		}
 	}
 
 	_, unfiltered := countGuests(model.Unguarded(c.Before), tierOf(guest))
@@ -186,6 +190,7 @@ func WarnAboutUnfilteredGuests(c Change) (warnings diag.Diagnostics) {
 		if old := c.Before.Get(r.ID()); old != nil && !isMember(old) {
 			continue
 		}
+
 		tier := tierOf(r)
 		if names[tier] == nil {
 			firstGuests = append(firstGuests, r)

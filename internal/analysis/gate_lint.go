@@ -22,6 +22,7 @@ func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	if ctx.Err() != nil || !slices.ContainsFunc(c.Changed, changesStructure) {
 		return nil
 	}
+
 	ctx, cancel := c.limitWork(ctx)
 	defer cancel()
 	warnings, err := c.lint(ctx, c.After)
@@ -36,6 +37,8 @@ func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	case ctx.Err() != nil || err != nil: // the comparison of the traffic reports why a policy cannot be analyzed
 		return nil
 	}
+
+	// Drop the warnings that the VPC already had.
 	isKnown := map[string]bool{}
 	for _, warning := range known {
 		isKnown[identify(c.Before, warning)] = true
@@ -56,6 +59,7 @@ func (c Change) lint(ctx context.Context, v model.View) (diag.Diagnostics, error
 	if v.Get(model.VPCID(c.VPC)) == nil {
 		return nil, nil
 	}
+
 	resources := readPolicyInputs(v, c.VPC, listMembers(v, c.VPC))
 	for _, r := range resources {
 		if _, isMissing := r.MissingRef(v); isMissing && r.Scope() == c.VPC {

@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// These helpers of gate.go decide whether a change matters for the traffic through gateways and NAT. A function
+// named ...MayViolate is a shortcut: false means that no expectation breaks, and true that
+// CheckExpectations must verify the whole VPC.
+
 // changesUnusedAddresses reports whether the update of a VPC can change the addresses that pass its gateways and peerings.
 func (c Change) changesUnusedAddresses(id model.ID) bool {
 	before := c.Before.Get(id)
@@ -29,11 +33,13 @@ func (c Change) changesNATTarget(id model.ID) bool {
 	if before == nil || after == nil {
 		return false // its users change too
 	}
+
 	old := attachmentSpec(before)
 	spec := attachmentSpec(after)
 	if old.IsEnabled() == spec.IsEnabled() && old.Tier == spec.Tier && slices.Equal(old.Addresses, spec.Addresses) {
 		return false
 	}
+
 	users := []model.Kind{model.KindFloatingIP, model.KindPortForward, model.KindLoadBalancer, model.KindVirtualIP}
 	return slices.ContainsFunc(users, func(kind model.Kind) bool { return c.After.Count(id, model.IndexOf(kind)) > 0 })
 }
@@ -50,6 +56,7 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 			others = append(others, r)
 		}
 	}
+
 	if len(withMembers) > 0 && c.targetsMayViolate(ctx, ids, withMembers) {
 		return true
 	}
@@ -57,6 +64,7 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 		return false
 	}
 
+	// Verify the others before and after the change, with policies that have only the changed floating IPs.
 	var verdicts [2][]api.Verdict
 	for i, v := range []model.View{c.Before, c.After} {
 		policy, err := compilePolicy(ctx, v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
@@ -68,7 +76,9 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 			return true
 		}
 	}
-	// An expectation that needs another floating IP has the same verdict in both partial policies.
+
+	// An expectation may fail here only because it needs a floating IP that was left out. It then fails
+	// in the same way in both policies, so only a different failure counts.
 	return !slices.EqualFunc(verdicts[0], verdicts[1], func(before, after api.Verdict) bool {
 		return after.Holds || reflect.DeepEqual(before, after)
 	})
@@ -78,6 +88,7 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 // changes only the traffic of its old and its new target. The other floating IPs and the members are
 // therefore read only if a target is at one end of an expectation.
 func (c Change) targetsMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
+	// Collect the public and private addresses of both versions, and the attachments that they lead to.
 	var addresses []netip.Addr
 	known := getExisting(c.After, ids)
 	for _, v := range []model.View{c.Before, c.After} {
@@ -146,6 +157,8 @@ func (c Change) isPartOfRelease(id model.ID) bool {
 	if before == nil {
 		return false
 	}
+
+	// An update is part of a release if it only removes references to deleted resources, as when a floating IP loses its target.
 	detached := before
 	for _, ref := range before.Refs() {
 		if ref.Weak && c.After.Get(ref.To) == nil {

@@ -82,6 +82,7 @@ func (c Change) changesUplink(id model.ID) bool {
 	if !ok {
 		return false
 	}
+
 	for _, uplink := range model.Uplinks(c.After, c.VPC) {
 		if uplink.Spec.Network == id.Name {
 			return !reflect.DeepEqual(reduceNetwork(*before, *uplink), reduceNetwork(*after, *uplink))
@@ -127,6 +128,7 @@ func (c Change) changesExpectedSubnet(id model.ID) bool {
 	if !ok || slices.Equal(before.CIDRs, after.CIDRs) {
 		return false
 	}
+
 	for _, r := range model.List(c.After, c.VPC, model.KindExpectation) {
 		for _, addr := range model.ListExpectedAddresses(r) {
 			if iputil.ContainsAddr(before.CIDRs, addr) != iputil.ContainsAddr(after.CIDRs, addr) {

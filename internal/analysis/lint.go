@@ -23,12 +23,15 @@ func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (diag.Diagnostics, 
 		} else if err != nil {
 			return nil, err
 		}
+
+		// Lint the VPC as it would be after an apply: the set, and the stored resources that it does not replace.
 		resources := slices.Concat(inputs[vpc], inputs[model.SharedScope])
 		for _, r := range slices.Concat(stored.InScope(vpc), stored.InScope(model.SharedScope)) {
 			if set.Get(r.ID()) == nil {
 				resources = append(resources, r)
 			}
 		}
+
 		warnings, err := lint.Check(ctx, vpc, resources, lint.CountAddresses(vpc, resources))
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -36,6 +39,7 @@ func (a *Analyzer) Lint(ctx context.Context, set *model.Set) (diag.Diagnostics, 
 		if err != nil {
 			found = append(found, model.Placeholder(model.VPCID(vpc)).FieldWarning("", "cannot lint: "+err.Error(), ""))
 		}
+
 		for _, d := range warnings {
 			if id, ok := model.ParseID(d.Resource); ok && set.Get(id) != nil {
 				found = append(found, d)

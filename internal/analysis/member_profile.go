@@ -43,6 +43,7 @@ func newMemberClassifier(inputs []*model.Resource) *memberClassifier {
 			m.boundaries = append(m.boundaries, addresses.From(), addresses.To().Next())
 		}
 	}
+
 	slices.SortFunc(m.boundaries, netip.Addr.Compare)
 	m.boundaries = slices.Compact(m.boundaries)
 	return m

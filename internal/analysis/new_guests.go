@@ -125,6 +125,7 @@ func noteNewGuestViolations(verdict *api.Verdict, v model.View) {
 	if len(verdict.Violations) == 0 {
 		return
 	}
+
 	tiers := findGroupTiers(v, verdict.VPC)
 	hasNoGuests := func(text, groups string) bool {
 		e, err := api.ParseEndpoint(text)
@@ -134,6 +135,7 @@ func noteNewGuestViolations(verdict *api.Verdict, v model.View) {
 		e.Groups = groups
 		return err == nil && tiers.hasNoGuests(e)
 	}
+
 	for _, violation := range verdict.Violations {
 		if !hasNoGuests(verdict.From, violation.FromGroups) && !hasNoGuests(verdict.To, violation.ToGroups) {
 			return

@@ -35,11 +35,15 @@ func isUnmodeled(kind model.Kind) bool {
 // then conflict with every concurrent attachment change.
 func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*model.Resource {
 	resources := slices.Concat(model.Structure(v, vpc), v.Referrers(model.VPCID(vpc), model.IndexExtraSources), extra)
+
+	// A resource of an unmodeled kind is included so that compilePolicy refuses to analyze the VPC.
 	for _, kind := range model.Kinds() {
 		if isUnmodeled(kind) {
 			resources = append(resources, model.List(v, vpc, kind)...)
 		}
 	}
+
+	// Add the attachments and networks that these resources name, such as backends and next hops.
 	for _, r := range resources {
 		for _, ref := range r.Refs() {
 			if ref.To.Kind != model.KindAttachment && ref.To.Kind != model.KindExternalNetwork {
@@ -50,11 +54,13 @@ func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*mode
 			}
 		}
 	}
+
 	for _, link := range model.PeerLinks(v, vpc) {
 		if peer := model.Unguarded(v).Get(model.VPCID(link.Remote.VPC)); peer != nil { // only its offer is used
 			resources = append(resources, peer, link.Remote.Peering)
 		}
 	}
+
 	return model.SortUnique(resources)
 }
 
@@ -81,6 +87,8 @@ func compilePolicy(ctx context.Context, v model.View, vpc string, canView func(s
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
+	// Refuse to answer, rather than overlook some traffic.
 	for _, r := range resources {
 		if isUnmodeled(r.Kind) {
 			return nil, reject.Resource(r.ID(), "", fmt.Sprintf("cannot verify the effect of kind %s on traffic", r.Kind), "")
@@ -95,6 +103,7 @@ func compilePolicy(ctx context.Context, v model.View, vpc string, canView func(s
 	if v.Get(model.VPCID(vpc)) == nil {
 		return nil, nil
 	}
+
 	// A peer may change its policy right after a commit, without any check of this VPC's expectations.
 	// A precondition on that policy would thus guarantee nothing, but let the peer starve this VPC's writers.
 	load := func(peer string) (*reach.Policy, error) { return buildPolicy(ctx, model.Unguarded(v), peer, canView) }

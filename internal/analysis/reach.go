@@ -24,6 +24,7 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 	if err != nil {
 		return nil, err
 	}
+
 	report := &api.ReachReport{VPCs: []*api.ReachResult{}, Diagnostics: warnings}
 	var missing *api.NotFoundError
 	for i, vpc := range vpcs {
@@ -40,10 +41,13 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 		}
 		report.VPCs = append(report.VPCs, result)
 	}
+
+	// No VPC has the endpoint, so the error should not name one of them.
 	if len(report.VPCs) == 0 && missing != nil {
 		missing.ID.VPC = ""
 		return nil, missing
 	}
+
 	if set == nil {
 		report.Diagnostics, err = a.warnAboutDrift(ctx, g, vpcs, warnings)
 	}
@@ -59,6 +63,7 @@ func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string,
 	if err != nil {
 		return nil, err
 	}
+
 	policy, err := buildPolicy(ctx, g, vpc, a.CanView, g.InScope(vpc)...)
 	if err != nil {
 		return nil, err
@@ -75,6 +80,7 @@ func (a *Analyzer) computeReach(ctx context.Context, g *model.Graph, vpc string,
 	if err != nil {
 		return nil, reject.Query(err.Error(), "")
 	}
+
 	markNewGuestPaths(result, g, o)
 	return result, nil
 }
@@ -91,6 +97,8 @@ func resolveEndpoints(v model.View, vpc string, endpoints []api.Endpoint, prefer
 			resolved = append(resolved, e)
 			continue
 		}
+
+		// A bare name such as "web" gets the first kind that has a resource with this name.
 		kinds := []api.EndpointKind{e.Kind}
 		if e.Kind == "" {
 			kinds = []api.EndpointKind{preferred, api.EndpointTier, api.EndpointAttachment}

@@ -10,6 +10,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file provides the OVN rows that Trace walks: readDatapaths those in the database, and translateVPCs those
+// that an input would produce. Explain uses parts of it too.
+
 // readDatapaths reads a VPC's rows and the unmanaged rows in its switches, routers and port groups. Of an
 // external network it reads only the network's own rows, so that no trace can show a row of another VPC.
 func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string) (*nbdb.State, error) {
@@ -22,6 +25,8 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 		return nil, err
 	}
 	state := nbdb.NewState(rows...)
+
+	// A child of those rows that is not labeled for the VPC was added by someone else, but affects the packets too.
 	var queries []nbdb.Query
 	parents := slices.Concat(state.Rows(nbdb.LogicalSwitchTable), state.Rows(nbdb.LogicalRouterTable), state.Rows(nbdb.PortGroupTable))
 	isChild := map[string]bool{}
@@ -36,6 +41,7 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 	for _, network := range networks {
 		queries = append(queries, a.networkQueries(network)...)
 	}
+
 	results, err := a.NB.Select(ctx, queries...)
 	if err != nil {
 		return nil, fmt.Errorf("reading unmanaged and external rows: %w", err)
@@ -43,6 +49,9 @@ func (a *Analyzer) readDatapaths(ctx context.Context, g *model.Graph, vpc string
 	for _, row := range slices.Concat(results...) {
 		state.Put(row)
 	}
+
+	// The external switches were read without their lists of children. Those of the VPC's ports
+	// and ACL rows that have no parent so far may belong there.
 	children := slices.Concat(state.Rows(nbdb.LogicalSwitchPortTable), state.Rows(nbdb.ACLTable))
 	children = slices.DeleteFunc(children, func(row nbdb.Row) bool { return isChild[row.ID()] })
 	for _, network := range networks {
@@ -79,13 +88,15 @@ func (a *Analyzer) addChildren(ctx context.Context, sw *nbdb.LogicalSwitch, cand
 		contains := map[string][]string{columns[row.Table()]: {row.ID()}}
 		queries = append(queries, nbdb.Query{Table: nbdb.LogicalSwitchTable, UUID: sw.UUID, Contains: contains, Columns: []string{}})
 	}
+
 	results, err := a.NB.Select(ctx, queries...)
 	if err != nil {
 		return err
 	}
+
 	for i, row := range candidates {
 		switch {
-		case len(results[i]) == 0:
+		case len(results[i]) == 0: // the switch does not have this row
 		case row.Table() == nbdb.ACLTable:
 			sw.ACLs = append(sw.ACLs, row.ID())
 		default:
@@ -102,6 +113,7 @@ func (a *Analyzer) translateVPCs(g *model.Graph, vpcs ...string) (*nbdb.State, e
 		resources = append(resources, model.ListNetworks(g, vpc)...)
 		resources = append(resources, g.InScope(vpc)...)
 	}
+
 	translator := translate.New(a.Owner, g)
 	var all nbdb.Fragment
 	for _, r := range model.SortUnique(resources) {

@@ -18,12 +18,14 @@ type SouthboundCheck struct {
 	ReadOnly bool
 }
 
-// markUnprocessed fails the expectations that still hold if the southbound database is out of date,
-// and warns if that cannot be checked. It must run after all reads on which the verdicts depend.
+// markUnprocessed is the last step of Verify. Correct northbound rows do not protect a guest until ovn-northd has
+// processed them. So if the southbound database is out of date, the expectations that still hold become unverified.
+// It warns if that cannot be checked. It must run after all reads on which the verdicts depend.
 func (a *Analyzer) markUnprocessed(ctx context.Context, report *api.VerifyReport) error {
 	if !slices.ContainsFunc(report.Expectations, func(v api.Verdict) bool { return v.Holds }) {
 		return nil
 	}
+
 	warnUnchecked := func(reason, fix string) {
 		report.Diagnostics = append(report.Diagnostics, diag.Diagnostic{
 			Severity: diag.LevelWarning,
@@ -35,6 +37,7 @@ func (a *Analyzer) markUnprocessed(ctx context.Context, report *api.VerifyReport
 		warnUnchecked("no southbound database is configured", "specify it with --sb; with --server, on the server")
 		return nil
 	}
+
 	check, err := a.CheckSouthbound(ctx)
 	if err != nil {
 		return err
@@ -45,6 +48,7 @@ func (a *Analyzer) markUnprocessed(ctx context.Context, report *api.VerifyReport
 	if check.Problem == "" {
 		return nil
 	}
+
 	for i := range report.Expectations {
 		if v := &report.Expectations[i]; v.Holds {
 			v.Holds = false

@@ -28,6 +28,7 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	if err != nil {
 		return nil, err
 	}
+
 	in, warnings, err := a.readTraceInput(ctx, q.Set, vpc)
 	if err != nil {
 		return nil, err
@@ -36,6 +37,7 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	if err != nil {
 		return nil, err
 	}
+
 	if q.Set == nil {
 		r.Drift, err = a.findTraceDrift(ctx, in.Graph, r)
 		if err != nil {
@@ -46,6 +48,7 @@ func (a *Analyzer) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceRepor
 	if err != nil {
 		return nil, err
 	}
+
 	r.Notes = append(notes, r.Notes...)
 	r.Diagnostics = slices.Concat(warnings, broken)
 	r.Diagnostics.Sort()
@@ -59,10 +62,12 @@ func splitPort(q api.TraceQuery) (api.TraceQuery, error) {
 	if hasPort := err == nil; !hasPort {
 		return q, nil
 	}
+
 	protocol := cmp.Or(q.Traffic, "tcp")
 	if !slices.Contains([]string{"tcp", "udp", "sctp"}, protocol) {
 		return q, reject.Query(fmt.Sprintf("the destination %s already has a port", to), "specify only tcp, udp or sctp as the traffic")
 	}
+
 	q.To = to.Addr().String()
 	q.Traffic = fmt.Sprintf("%s/%d", protocol, to.Port())
 	return q, nil
@@ -88,12 +93,14 @@ func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (vpc st
 			names = append(names, o.Resource.Metadata.Name)
 		}
 	}
+
 	switch len(names) {
 	case 0:
 		return "", nil, reject.Query("no VPCs found", "create one with ovn-vpc apply")
 	case 1:
 		return names[0], nil, nil
 	}
+
 	holders, err := a.findAddressHolders(ctx, q, names)
 	if err != nil {
 		return "", nil, err
@@ -101,6 +108,7 @@ func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (vpc st
 	if len(holders) != 1 {
 		return "", nil, reject.Query(fmt.Sprintf("a VPC name is required: found %d VPCs", len(names)), "select one with --vpc")
 	}
+
 	vpc = slices.Collect(maps.Keys(holders))[0]
 	note := fmt.Sprintf("tracing in VPC %s, which has the address %s", vpc, holders[vpc])
 	return vpc, []string{note}, nil
@@ -117,10 +125,12 @@ func (a *Analyzer) findAddressHolders(ctx context.Context, q api.TraceQuery, vpc
 			return nil, nil
 		}
 	}
+
 	g, _, err := a.Source.Preview(ctx, q.Set, model.AllVPCs)
 	if err != nil {
 		return nil, err
 	}
+
 	holders := map[string]string{}
 	for _, vpc := range vpcs {
 		for _, r := range g.InScope(vpc) {
@@ -142,10 +152,12 @@ func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in
 	if err != nil {
 		return nil, err
 	}
+
 	change := Change{VPC: in.VPC, Before: stored, After: in.Graph, CanView: a.CanView}
 	for _, r := range model.ByVPC(set.Resources)[in.VPC] {
 		change.Changed = append(change.Changed, r.ID())
 	}
+
 	found := CheckExpectations(ctx, change)
 	for i := range found {
 		found[i].Severity = diag.LevelWarning
@@ -162,11 +174,13 @@ func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc strin
 	if id := model.VPCID(vpc); g.Get(id) == nil {
 		return trace.Input{}, nil, &api.NotFoundError{ID: id}
 	}
+
 	in := trace.Input{VPC: vpc, Graph: g, CanView: a.CanView}
 	in.LoadPeer = func(peer string) (trace.Input, error) {
 		remote, _, err := a.readTraceInput(ctx, set, peer)
 		return remote, err
 	}
+
 	if set != nil {
 		in.Rows, err = a.translateVPCs(g, vpc)
 	} else {
@@ -175,6 +189,7 @@ func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc strin
 	if err != nil {
 		return trace.Input{}, nil, err
 	}
+
 	stored := g
 	if set != nil { // a planned port is not bound, even if a port with its name is
 		stored, err = a.readStored(ctx, vpc)

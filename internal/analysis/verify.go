@@ -23,6 +23,7 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 	if err != nil {
 		return nil, err
 	}
+
 	report := &api.VerifyReport{Expectations: []api.Verdict{}, Diagnostics: warnings}
 	for i, vpc := range vpcs {
 		progress.ReportVPCs(ctx, "analyzing", i, len(vpcs))
@@ -35,6 +36,8 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 		}
 		report.Expectations = append(report.Expectations, verdicts...)
 	}
+
+	// A planned state has no rows in OVN that could differ from it.
 	if set != nil {
 		return report, nil
 	}
@@ -53,6 +56,7 @@ func verifyVPC(ctx context.Context, v model.View, vpc string, canView func(strin
 	if len(expectations) == 0 {
 		return nil, nil
 	}
+
 	policy, err := buildPolicy(ctx, v, vpc, canView)
 	if err != nil {
 		return nil, err
@@ -60,6 +64,7 @@ func verifyVPC(ctx context.Context, v model.View, vpc string, canView func(strin
 	if policy == nil {
 		return nil, &api.NotFoundError{ID: model.VPCID(vpc)}
 	}
+
 	verdicts, err := policy.Verify(ctx, expectations)
 	for i := range verdicts {
 		noteNewGuestViolations(&verdicts[i], v)

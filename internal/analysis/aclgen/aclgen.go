@@ -117,6 +117,7 @@ func (g *generator) buildResources(acl tierACL) (aclResource, tier *model.Resour
 	for _, r := range acl.rules {
 		spec.Rules = append(spec.Rules, r.Rule)
 	}
+
 	base := g.graph.Get(g.aclID(acl.name))
 	if base == nil {
 		base = model.Placeholder(g.aclID(acl.name))

@@ -79,6 +79,8 @@ func nameOrInternet(e api.ConnectionEndpoint) string {
 	return e.Name()
 }
 
+// rateConnections decides which recorded connections deserve a rule. A port scan leaves entries too,
+// and rules for those would open every port that the scanner has tried.
 func rateConnections(connections []api.Connection) ratedList {
 	var list ratedList
 	for _, c := range connections {
@@ -94,6 +96,8 @@ func rateConnections(connections []api.Connection) ratedList {
 		}
 		list.used = append(list.used, rated)
 	}
+
+	// The failed attempts help to recognize scans, so they are removed last.
 	for _, pattern := range listScanPatterns() {
 		list.removeScans(pattern)
 	}
@@ -105,7 +109,8 @@ func rateConnections(connections []api.Connection) ratedList {
 func (l *ratedList) removeScans(pattern scanPattern) {
 	tried := map[string]map[string]bool{} // the targets of each series
 	for _, c := range l.used {
-		isAttempt := c.State == api.ConnectionUnconfirmed || (c.State == api.ConnectionFailed && pattern.hasOneClient)
+		countsAsFailure := c.State == api.ConnectionFailed && pattern.hasOneClient
+		isAttempt := c.State == api.ConnectionUnconfirmed || countsAsFailure
 		if !isAttempt {
 			continue
 		}
@@ -121,7 +126,7 @@ func (l *ratedList) removeScans(pattern scanPattern) {
 	for _, c := range l.used {
 		series, _ := pattern.classify(c.Connection)
 		switch {
-		case len(tried[series]) < scanSize:
+		case len(tried[series]) < scanSize: // not a scan
 		case c.State == api.ConnectionUnconfirmed:
 			leftOut[series] = true
 			continue
@@ -133,6 +138,7 @@ func (l *ratedList) removeScans(pattern scanPattern) {
 		kept = append(kept, c)
 	}
 	l.used = kept
+
 	for _, series := range slices.Sorted(maps.Keys(leftOut)) {
 		l.scans = append(l.scans, fmt.Sprintf("%s (%d %s)", series, len(tried[series]), pattern.targets))
 	}

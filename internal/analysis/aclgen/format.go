@@ -19,12 +19,14 @@ const (
 	commentWidth = 110
 )
 
+// format is the last step of Generate. It prints each ACL and its tier as YAML documents, with comments for the reviewer.
 func (g *generator) format(acls []tierACL, rated ratedList) (*Result, error) {
 	var out bytes.Buffer
 	out.WriteString(formatComment(g.describeInput(rated)))
 	for _, acl := range acls {
 		aclResource, tier := g.buildResources(acl)
 		out.WriteString("---\n" + formatComment(g.describeACL(acl)))
+
 		var comments []string
 		for _, r := range acl.rules {
 			comments = append(comments, strings.TrimSpace(formatComment(r.describe())))
@@ -32,11 +34,13 @@ func (g *generator) format(acls []tierACL, rated ratedList) (*Result, error) {
 		if err := manifest.EncodeCommentedACL(&out, aclResource, comments); err != nil {
 			return nil, err
 		}
+
 		out.WriteString("---\n")
 		if err := manifest.EncodeYAML(&out, model.NewDocument(tier)); err != nil {
 			return nil, err
 		}
 	}
+
 	reviews := bytes.Count(out.Bytes(), []byte("# "+reviewPrefix))
 	return &Result{YAML: out.Bytes(), Reviews: reviews}, nil
 }
@@ -47,6 +51,7 @@ func (g *generator) describeInput(rated ratedList) []string {
 		fmt.Sprintf("ACLs that allow the recorded connections of VPC %s, and deny the rest.", g.VPC),
 		`Check them with "ovn-vpc plan --connections -f FILE". Do not use --prune: the file has only ACLs and tiers.`,
 	}
+
 	coverage := g.List.Coverage
 	if coverage.CompleteSince.IsZero() {
 		text = append(text, reviewPrefix+"the recording is incomplete.")
@@ -61,12 +66,14 @@ func (g *generator) describeInput(rated ratedList) []string {
 	for _, warning := range coverage.ListWarnings() {
 		text = append(text, "Warning: "+warning+".")
 	}
+
 	if rated.failed > 0 {
 		text = append(text, fmt.Sprintf("Failed attempts, which get no rule: %d.", rated.failed))
 	}
 	if len(rated.scans) > 0 {
 		text = append(text, reviewPrefix+"these unconfirmed connections look like scans, and get no rule: "+diag.Abbreviate(rated.scans)+".")
 	}
+
 	for _, tier := range g.tiers {
 		if g.isStateless(tier) {
 			text = append(text, fmt.Sprintf("Tier %s keeps its stateless ACL %s.", tier.Metadata.Name, aclNameOf(tier)))
@@ -85,6 +92,7 @@ func (g *generator) describeACL(acl tierACL) []string {
 	if present == acl.name {
 		text = []string{fmt.Sprintf("For tier %s. This replaces the rules of its present ACL.", tier)}
 	}
+
 	if len(acl.rules) == 0 {
 		text = append(text, reviewPrefix+"no connection was seen to enter or leave the tier, so everything is denied.")
 	}
@@ -100,6 +108,7 @@ func (r rule) describe() (text []string) {
 	if r.Action != model.Allow {
 		return nil // the guard has a description
 	}
+
 	var clients, servers []string
 	for _, n := range r.needs {
 		clients = append(clients, n.client)
@@ -117,6 +126,7 @@ func (r rule) describe() (text []string) {
 	if r.isEphemeral {
 		review("this may be a client's port. Delete the rule unless a server listens there.")
 	}
+
 	remotes := "clients"
 	if r.Direction == model.Egress {
 		remotes = "servers"

@@ -38,15 +38,19 @@ func (g *generator) listNeeds(connections []ratedConnection) map[string][]need {
 	for _, c := range connections {
 		clientTier, clientExists := g.locate(table, c.Client)
 		serverTier, serverExists := g.locate(table, c.Server)
+
+		// A connection within a tier needs no rule, unless it goes through a service.
 		isSwitched := clientTier != "" && clientTier == serverTier && !c.Via.IsValid()
 		if isSwitched || !clientExists || !serverExists {
 			continue
 		}
+
 		service := c.Service
 		service.ICMPCode = 0 // rules name only the type
 		common := need{service: service, evidence: c.evidence, client: c.Client.Name(), server: c.Server.Name()}
 		egress := common.withRemote(model.Egress, c.Server, serverTier)
 		ingress := common.withRemote(model.Ingress, c.Client, clientTier)
+
 		add := func(tier string, n ...need) {
 			if tier != "" {
 				needs[tier] = append(needs[tier], n...)
@@ -66,6 +70,7 @@ func (g *generator) locate(table *model.RoutingTable, e api.ConnectionEndpoint) 
 	if entry.Type == model.RouteTier {
 		return entry.Owner.Metadata.Name, true
 	}
+
 	leadsNowhere := !hasRoute || entry.Type == model.RouteUnused
 	isVacant := leadsNowhere && e.Tier == "" && iputil.ContainsAddr(g.vpc.CIDRs, e.Address)
 	return "", !isVacant

@@ -10,6 +10,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file chooses the remote side of a generated rule, for buildServiceRules. A few addresses are listed as
+// they are. Many private ones, such as 20 clients in 192.168.7.0/24, become their networks, and many public ones
+// become "anywhere". A remote is Merged if an agent has recorded many addresses as one entry.
+
 // maxListed is the number of addresses or networks that a rule lists, before it uses wider prefixes.
 const maxListed = 8
 
@@ -47,7 +51,8 @@ func (g *generator) classifyRemote(n need) scope {
 // covers reports whether a set allows a need of the class from which the set was built.
 func (g *generator) covers(s remoteSet, n need) bool {
 	if n.remote.Merged {
-		return iputil.IsEmpty(iputil.Subtract(n.remote.ListMergeable(), iputil.SetOf(slices.Concat(s.cidrs, g.vpc.CIDRs))))
+		allowedOrOwn := iputil.SetOf(slices.Concat(s.cidrs, g.vpc.CIDRs))
+		return iputil.IsEmpty(iputil.Subtract(n.remote.ListMergeable(), allowedOrOwn))
 	}
 	return slices.Contains(s.tiers, n.remoteTier) || iputil.ContainsAddr(s.cidrs, n.remote.Address)
 }
@@ -71,6 +76,8 @@ func (g *generator) summarizeRemotes(class scope, needs []need) remoteSet {
 	case class == publicAddresses:
 		return remoteSet{scope: anywhere, cidrs: listNetworks(needs, 0, 0)}
 	}
+
+	// Widen the prefixes until the list is short enough.
 	networks := listNetworks(needs, 24, 64)
 	if len(networks) > maxListed {
 		networks = listNetworks(needs, 16, 48)
@@ -79,6 +86,7 @@ func (g *generator) summarizeRemotes(class scope, needs []need) remoteSet {
 		seen := iputil.SetOf(addresses)
 		networks = slices.DeleteFunc(g.listPrivateAndOwn(), func(p netip.Prefix) bool { return !seen.OverlapsPrefix(p) })
 	}
+
 	for _, n := range needs {
 		if n.remote.Merged {
 			networks = append(networks, n.remote.ListMergeable().Prefixes()...)
@@ -109,6 +117,7 @@ func (g *generator) excludeTiers(networks, seen []netip.Prefix) []netip.Prefix {
 	for _, tier := range g.tiers {
 		inside = iputil.Subtract(inside, iputil.SetOf(tier.Spec.(*model.TierSpec).CIDRs))
 	}
+
 	routed := slices.DeleteFunc(inside.Prefixes(), func(p netip.Prefix) bool { return !slices.ContainsFunc(seen, p.Overlaps) })
 	return append(iputil.Subtract(all, vpc).Prefixes(), routed...)
 }
@@ -131,6 +140,7 @@ func (g *generator) listNonPublic(tier *model.Resource) []netip.Prefix {
 			inUse = append(inUse, spec.Destination)
 		}
 	}
+
 	return slices.DeleteFunc(g.listPrivateAndOwn(), func(p netip.Prefix) bool {
 		isUnused := iputil.CoveredBy(p, g.vpc.CIDRs) && !slices.ContainsFunc(inUse, p.Overlaps)
 		return isUnused || !hasFamilyOf(tier.Spec.(*model.TierSpec).CIDRs, p.Addr())

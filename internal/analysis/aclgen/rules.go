@@ -38,17 +38,20 @@ func (g *generator) buildRules(tier *model.Resource, needs []need) (rules []rule
 				byService[n.service] = append(byService[n.service], n)
 			}
 		}
+
 		var allowed []rule
 		for _, service := range slices.SortedFunc(maps.Keys(byService), compareServices) {
 			allowed = append(allowed, g.buildServiceRules(byService[service])...)
 		}
 		allowed = combinePorts(allowed)
 		slices.SortStableFunc(allowed, compareRules)
+
 		if i := slices.IndexFunc(allowed, func(r rule) bool { return r.scope == anywhere }); i >= 0 {
 			allowed = slices.Insert(allowed, i, g.buildGuard(tier, direction))
 		}
 		rules = append(rules, allowed...)
 	}
+
 	for i := range rules {
 		rules[i].Number = (i + 1) * numberStep
 	}
@@ -82,6 +85,8 @@ func (g *generator) buildServiceRules(needs []need) (rules []rule) {
 			if len(selected) == 0 {
 				continue
 			}
+
+			// The rule may be wide enough to cover needs with weaker evidence, which then get no rule.
 			remotes := g.summarizeRemotes(class, selected)
 			rules = append(rules, newRule(selected, remotes))
 			open = slices.DeleteFunc(open, func(n need) bool { return g.covers(remotes, n) })
@@ -102,6 +107,7 @@ func newRule(needs []need, remotes remoteSet) rule {
 		isEphemeral: first.service.Port >= firstEphemeralPort,
 		needs:       needs,
 	}
+
 	if r.Protocol.HasPorts() {
 		r.Ports = []model.PortRange{{First: first.service.Port, Last: first.service.Port}}
 	}
@@ -124,6 +130,8 @@ func combinePorts(rules []rule) (combined []rule) {
 			combined = append(combined, r)
 			continue
 		}
+
+		// Extend the last range if the port follows it directly.
 		target := &combined[i]
 		target.needs = append(target.needs, r.needs...)
 		if last := &target.Ports[len(target.Ports)-1]; last.Last+1 == r.Ports[0].First {
@@ -132,6 +140,7 @@ func combinePorts(rules []rule) (combined []rule) {
 			target.Ports = append(target.Ports, r.Ports[0])
 		}
 	}
+
 	for i, r := range combined {
 		if len(r.Ports) > maxPortsPerRule {
 			combined[i].Ports = []model.PortRange{{First: r.Ports[0].First, Last: r.Ports[len(r.Ports)-1].Last}}

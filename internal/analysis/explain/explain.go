@@ -1,4 +1,8 @@
 // Package explain maps northbound rows, and the texts in which OVN mentions them, to resources and rules.
+//
+// For example, a user pastes a line of ovn-controller's ACL log, or the output of ovn-trace, and learns which
+// rules it is about. A stage hint is the first 8 digits of a row's UUID, which ovn-northd copies to the
+// row's logical flows. mentions.go has the patterns of such texts, and this file finds and describes the rows.
 package explain
 
 import (
@@ -41,10 +45,12 @@ func Text(ctx context.Context, input Input, states ...*nbdb.State) ([]api.Explan
 	for _, state := range states {
 		x.add(state)
 	}
+
 	rows, err := x.findRows(ctx, input.Text)
 	if err != nil {
 		return nil, err
 	}
+
 	out := []api.Explanation{}
 	for _, row := range rows {
 		out = append(out, explainRow(row, input.Set))
@@ -72,6 +78,7 @@ func (x *rowIndex) add(state *nbdb.State) {
 			if x.byID[id] != nil {
 				continue
 			}
+
 			stageHint := id[:8]
 			x.byID[id] = []nbdb.Row{row}
 			x.byID[stageHint] = append(x.byID[stageHint], row)
@@ -116,7 +123,8 @@ func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error
 			}
 		}
 	}
-	var datapath string
+
+	var datapath string // from the latest line that names one; the flows that follow belong to it
 	for line := range strings.Lines(text) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -125,10 +133,14 @@ func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error
 		if m := p.datapath.FindStringSubmatch(line); m != nil {
 			datapath = m[1]
 		}
+
+		// Names, alone or in a log line.
 		add(x.byName[strings.TrimLeft(line, "$@")])
 		for _, m := range p.name.FindAllStringSubmatch(line, -1) {
 			add(x.byName[m[1]])
 		}
+
+		// Stage hints and UUIDs. An ACL's label is its stage hint in decimal.
 		if m := p.hint.FindStringSubmatch(line); m != nil {
 			add(x.findHinted(datapath, m[1]))
 			add(x.findHintedByFlow(datapath, m[1]))
@@ -138,6 +150,8 @@ func (x *rowIndex) findRows(ctx context.Context, text string) ([]nbdb.Row, error
 		for _, uuid := range p.uuid.FindAllString(line, -1) {
 			add(x.byID[uuid])
 		}
+
+		// Logical flows, as ovn-trace and ovn-sbctl lflow-list print them.
 		for _, pattern := range []*regexp.Regexp{p.tracedFlow, p.listedFlow} {
 			if m := pattern.FindStringSubmatch(line); m != nil {
 				group := func(name string) string { return m[pattern.SubexpIndex(name)] }
@@ -161,6 +175,7 @@ func (x *rowIndex) findHinted(datapath, hint string) (found []nbdb.Row) {
 			}
 		}
 	}
+
 	for _, row := range x.byID[hint] {
 		hinted, isACL := row.(*nbdb.ACL)
 		if !isACL || !isKnown || applied[hinted.UUID] {
@@ -169,6 +184,7 @@ func (x *rowIndex) findHinted(datapath, hint string) (found []nbdb.Row) {
 		if !isACL {
 			continue
 		}
+
 		for _, other := range x.byFlow[flowOf(hinted)] {
 			if other.UUID != hinted.UUID && applied[other.UUID] && haveEqualFlows(hinted, other) {
 				found = append(found, other)
@@ -186,6 +202,7 @@ func (x *rowIndex) findHintedByFlow(datapath, hint string) (found []nbdb.Row) {
 		if flow.Hint != hint || !isOnDatapath {
 			continue
 		}
+
 		pipeline := "out"
 		if flow.IsIngress {
 			pipeline = "in"
@@ -242,6 +259,7 @@ func explainRow(row nbdb.Row, set *model.Set) api.Explanation {
 		x.Action = acl.Action
 		x.Decision = DecisionOf(x.Key, acl.Action)
 	}
+
 	x.Description = describeRow(row)
 	x.Locate(set)
 	return x

@@ -17,7 +17,12 @@ const maxLookups = 128
 
 // mentionPatterns recognize the ways in which OVN refers to rows.
 type mentionPatterns struct {
-	name, datapath, tracedFlow, listedFlow, uuid, hint *regexp.Regexp
+	name       *regexp.Regexp // name="..." in an ACL log
+	datapath   *regexp.Regexp // the heading of a switch's or router's flows
+	tracedFlow *regexp.Regexp // an ACL's flow in the output of ovn-trace
+	listedFlow *regexp.Regexp // an ACL's flow in the output of ovn-sbctl lflow-list
+	uuid       *regexp.Regexp
+	hint       *regexp.Regexp // a line with only a stage hint, the first 8 digits of a UUID
 	// rowName matches all names that ovn-vpc gives to rows.
 	rowName *regexp.Regexp
 }
@@ -46,6 +51,7 @@ func ListLookups(text string) (queries []nbdb.Query, ok bool) {
 			names[name] = true
 		}
 	}
+
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		_, err := strconv.ParseUint(line, 10, 32)
@@ -53,7 +59,8 @@ func ListLookups(text string) (queries []nbdb.Query, ok bool) {
 		if isLabel || p.hint.MatchString(line) || p.tracedFlow.MatchString(line) || p.listedFlow.MatchString(line) {
 			return nil, false
 		}
-		if p.uuid.FindString(line) != line {
+
+		if isOnlyUUID := p.uuid.FindString(line) == line; !isOnlyUUID {
 			addName(strings.TrimLeft(line, "$@"))
 		}
 		for _, m := range p.name.FindAllStringSubmatch(line, -1) {
@@ -62,6 +69,7 @@ func ListLookups(text string) (queries []nbdb.Query, ok bool) {
 		for _, uuid := range p.uuid.FindAllString(line, -1) {
 			uuids[uuid] = true
 		}
+
 		if len(names)+len(uuids) > maxLookups {
 			return nil, false
 		}
@@ -86,6 +94,7 @@ func ListUnknownHints(text string, state *nbdb.State, limit int) (hints []string
 			seen[row.ID()[:8]] = true
 		}
 	}
+
 	for line := range strings.Lines(text) {
 		if len(hints) == limit {
 			break
@@ -103,6 +112,7 @@ func listNameLookups(name string) (queries []nbdb.Query) {
 	add := func(table, name string) {
 		queries = append(queries, nbdb.Query{Table: table, Where: map[string]any{"name": name}})
 	}
+
 	if len(name) <= translate.MaxACLName { // the database rejects a condition with a longer name
 		add(nbdb.ACLTable, name)
 	}

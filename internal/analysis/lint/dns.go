@@ -16,31 +16,37 @@ import (
 // CheckDNSServers warns about each tier that announces the DNS servers of the external network by
 // default, but can use none of them. It reads only Versioned resources and external networks.
 func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagnostics, error) {
+	// The guests of a VPC with its own resolver do not get the network's servers.
 	if model.DNSDomain(v.Get(model.VPCID(vpc))) != "" || len(model.UpstreamDNSServers(v, vpc)) == 0 {
 		return nil, nil
 	}
+
 	tiers := model.List(v, vpc, model.KindTier)
 	resources := slices.Concat(tiers, model.List(v, vpc, model.KindACL), model.List(v, vpc, model.KindAddressGroup))
 	policy, err := reach.NewWithPeers(ctx, vpc, resources, reach.Peers{})
 	if err != nil {
 		return nil, err
 	}
+
 	table := model.RoutingTableOf(v, vpc)
 	uplinks := model.Uplinks(v, vpc)
 	isBlocked := func(server netip.Addr) bool {
 		entry, _ := table.Lookup(server)
 		return entry.Type == model.RouteBlocked
 	}
+
 	var warnings diag.Diagnostics
 	for _, tier := range tiers {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+
 		spec := tier.Spec.(*model.TierSpec)
 		servers := spec.WithDNSDefaults(v, vpc).DHCP.DNSServers
 		if !spec.DHCP.IsEnabled() || len(spec.DHCP.DNSServers) > 0 || len(servers) == 0 {
 			continue
 		}
+
 		routed := slices.DeleteFunc(slices.Clone(servers), func(server netip.Addr) bool { return !hasPath(table, uplinks, tier, server) })
 		isDroppedByRoute := func(server netip.Addr) bool {
 			entry, _ := table.LookupFrom(tier.Metadata.Name, server)
@@ -49,6 +55,7 @@ func CheckDNSServers(ctx context.Context, v model.View, vpc string) (diag.Diagno
 		isAllowed := func(server netip.Addr) bool {
 			return iputil.ContainsAddr(spec.CIDRs, server) || policy.AllowsQueries(ctx, tier.Metadata.Name, server)
 		}
+
 		const alternative = ", or set spec.dns.enabled of the VPC"
 		switch {
 		case len(routed) == 0 && slices.ContainsFunc(servers, isBlocked):
@@ -81,11 +88,14 @@ func hasPath(table *model.RoutingTable, uplinks []*model.Uplink, tier *model.Res
 	if slices.ContainsFunc(uplinks, func(u *model.Uplink) bool { return len(u.Spec.Addresses) == 0 }) {
 		return true
 	}
+
 	entry, routed := table.Lookup(server)
 	if !routed || entry.Type == model.RouteBlocked {
 		return false
 	}
 	entry, _ = table.LookupFrom(tier.Metadata.Name, server) // a blocked server stays blocked for a next hop
+
+	// Through a gateway, the tier needs SNAT or a routed prefix in the server's family.
 	cidrs := tier.Spec.(*model.TierSpec).CIDRs
 	for _, u := range uplinks {
 		if u.Gateway.ID() == entry.Owner.ID() {

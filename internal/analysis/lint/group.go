@@ -74,7 +74,7 @@ func (r groupRule) covers(other groupRule) bool {
 	return !slices.ContainsFunc(other.groups, lacksGroup) && !slices.ContainsFunc(other.ranges, r.lacksRange)
 }
 
-// lacksRange avoids IPSet.ContainsRange, which takes linear time.
+// lacksRange reports whether the rule's prefixes miss a part of a range. It avoids IPSet.ContainsRange, which takes linear time.
 func (r groupRule) lacksRange(wanted netipx.IPRange) bool {
 	i, _ := slices.BinarySearchFunc(r.ranges, wanted.To(), func(own netipx.IPRange, last netip.Addr) int { return own.To().Compare(last) })
 	return i == len(r.ranges) || wanted.From().Less(r.ranges[i].From())
@@ -87,14 +87,15 @@ func (r groupRule) allowsAllEgress() bool {
 // checkOpenEgress warns if a group that says nothing about egress cancels the restriction of another
 // group. It reports each such group on one attachment only, because a group can have thousands.
 func (l *linter) checkOpenEgress(attachments []*model.Resource) {
-	restricts := map[string]bool{}
-	implicit := map[string]bool{}
+	restricts := map[string]bool{} // the groups that do not allow all egress
+	implicit := map[string]bool{}  // the groups that allow all egress without saying so, and are not reported yet
 	for _, r := range model.List(l.view, l.vpc, model.KindSecurityGroup) {
 		name := r.Metadata.Name
 		spec := r.Spec.(*model.SecurityGroupSpec)
 		restricts[name] = !slices.ContainsFunc(l.groupRules[name], groupRule.allowsAllEgress)
 		implicit[name] = spec.Defaults.Egress == "" && spec.DefaultEgress() == model.Allow
 	}
+
 	for _, r := range attachments {
 		groups := r.Spec.(*model.AttachmentSpec).SecurityGroups
 		restricting := slices.IndexFunc(groups, func(name string) bool { return restricts[name] })

@@ -1,6 +1,10 @@
 // Package lint warns about resources that are valid but probably mistaken, such as shadowed
 // rules or nearly exhausted address pools. It compares the exact sets of traffic that rules match,
 // so the warnings do not depend on how a rule is written.
+//
+// Start with findWarnings, which calls all checks. Those of ACLs are in this file, shadow.go and remote.go.
+// The other files each check one subject: security groups, services, virtual IPs and DNS servers.
+// The remote addresses of a rule are the sources for ingress, and the destinations for egress.
 package lint
 
 import (
@@ -46,6 +50,7 @@ func CountAddresses(vpc string, resources []*model.Resource) UsageFunc {
 			}
 		}
 	}
+
 	for _, r := range model.ByVPC(resources)[vpc] {
 		switch spec := r.Spec.(type) {
 		case *model.AttachmentSpec:
@@ -73,6 +78,7 @@ func Check(ctx context.Context, vpc string, resources []*model.Resource, usage U
 func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, usage UsageFunc) (diag.Diagnostics, error) {
 	networks := slices.DeleteFunc(slices.Clone(resources), func(r *model.Resource) bool { return r.Kind != model.KindExternalNetwork })
 	resources = model.ByVPC(resources)[vpc]
+
 	p, err := reach.NewWithPeers(ctx, vpc, resources, reach.Peers{})
 	var tooComplex *reach.TooComplexError
 	if errors.As(err, &tooComplex) {
@@ -83,11 +89,13 @@ func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, 
 	if err != nil {
 		return nil, err
 	}
+
 	l := newLinter(vpc, resources, p)
 	byKind := map[model.Kind][]*model.Resource{}
 	for _, r := range resources {
 		byKind[r.Kind] = append(byKind[r.Kind], r)
 	}
+
 	if usage != nil {
 		for _, r := range byKind[model.KindTier] {
 			l.checkFreeAddresses(r, r.Spec.(*model.TierSpec), usage)
@@ -106,6 +114,8 @@ func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, 
 		l.checkVRRP(r)
 	}
 	l.checkOpenEgress(byKind[model.KindAttachment])
+
+	// Services must precede ACLs, because checkService fills backendTiers for checkRemotes.
 	for _, s := range model.Services(l.view, vpc) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -117,6 +127,7 @@ func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, 
 			return nil, fmt.Errorf("checking %s: %w", r.ID(), err)
 		}
 	}
+
 	withNetworks := l.view.Clone()
 	for _, network := range networks {
 		withNetworks.Put(network)
@@ -125,6 +136,7 @@ func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, 
 	if err != nil {
 		return nil, err
 	}
+
 	l.warnings = append(l.warnings, dnsWarnings...)
 	l.warnings.Sort()
 	return l.warnings, nil
@@ -132,20 +144,23 @@ func findWarnings(ctx context.Context, vpc string, resources []*model.Resource, 
 
 // linter collects the warnings for one VPC.
 type linter struct {
-	vpc           string
-	view          *model.Graph
-	policy        *reach.Policy
+	vpc    string
+	view   *model.Graph
+	policy *reach.Policy
+
 	vpcCIDRs      []netip.Prefix
 	tiers         map[string]*model.TierSpec
 	attachments   map[string]*model.AttachmentSpec
 	addressGroups map[string][]netip.Prefix
 	groupRules    map[string][]groupRule // by security group
 	tiersByACL    map[string][]string
-	extraPrefixes []netip.Prefix                 // allowedAddresses and destinations of routes with next hops
-	backendTiers  map[string]bool                // tiers with a backend of a load balancer or port forward
-	admitted      map[admissionKey]traffic.Set   // results of findAdmitted
-	finders       map[bool]reach.AdmissionFinder // by admissionKey.public
-	warnings      diag.Diagnostics
+	extraPrefixes []netip.Prefix  // allowedAddresses and destinations of routes with next hops
+	backendTiers  map[string]bool // tiers with a backend of a load balancer or port forward
+
+	admitted map[admissionKey]traffic.Set   // results of findAdmitted
+	finders  map[bool]reach.AdmissionFinder // by admissionKey.public
+
+	warnings diag.Diagnostics
 }
 
 // newLinter indexes the resources of one VPC.
@@ -163,6 +178,7 @@ func newLinter(vpc string, resources []*model.Resource, policy *reach.Policy) *l
 		admitted:      map[admissionKey]traffic.Set{},
 		finders:       map[bool]reach.AdmissionFinder{},
 	}
+
 	for _, r := range resources {
 		name := r.Metadata.Name
 		switch spec := r.Spec.(type) {
@@ -201,6 +217,7 @@ func (l *linter) checkFreeAddresses(r *model.Resource, spec *model.TierSpec, usa
 			}
 			size += spec.Pool(p).Size()
 		}
+
 		taken := usage(r.Metadata.Name, f)
 		free := size - min(taken, size)
 		if size > 0 && free <= size/10 {
@@ -216,7 +233,8 @@ type analyzedACL struct {
 	spec     *model.ACLSpec
 	traffic  []traffic.Set   // by rule index
 	remotes  []*netipx.IPSet // by rule index; nil matches any address
-	classes  map[model.Direction][]reach.RemoteClass
+	// classes divides the remote addresses into sets that the rules treat alike.
+	classes map[model.Direction][]reach.RemoteClass
 }
 
 func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.ACLSpec) error {
@@ -227,6 +245,7 @@ func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.AC
 	if len(tiers) == 0 {
 		l.addWarning(r, "metadata.name", UnusedACL, "set it as spec.acl of a tier, or delete it")
 	}
+
 	acl := &analyzedACL{resource: r, spec: spec, classes: map[model.Direction][]reach.RemoteClass{}}
 	for _, rule := range spec.Rules {
 		acl.traffic = append(acl.traffic, reach.RuleTraffic(rule))
@@ -235,6 +254,7 @@ func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.AC
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		acl.classes[d] = l.policy.ClassifyRemotes(ctx, r.Metadata.Name, d)
 	}
+
 	usage := acl.computeUsage(ctx)
 	for i := range spec.Rules {
 		if err := ctx.Err(); err != nil {
@@ -250,6 +270,7 @@ func (l *linter) checkACL(ctx context.Context, r *model.Resource, spec *model.AC
 			l.checkIPv4OnlyDeny(ctx, acl, i, tiers)
 		}
 	}
+
 	if err := l.checkRemotes(ctx, acl, tiers, usage); err != nil {
 		return err
 	}
@@ -266,6 +287,7 @@ func (l *linter) resolveRemotes(rule model.Rule) *netipx.IPSet {
 	if !rule.HasRemote() {
 		return nil
 	}
+
 	prefixes := slices.Clone(rule.CIDRs)
 	for _, name := range rule.Tiers {
 		prefixes = append(prefixes, l.tierPrefixes(name)...)
@@ -287,6 +309,7 @@ func (l *linter) checkAllowOnly(r *model.Resource, spec *model.ACLSpec, directio
 	if byDefault != model.Allow || denies || first < 0 {
 		return
 	}
+
 	l.addWarning(r, ruleField(first),
 		fmt.Sprintf("%[1]s allow rules have no effect: the %[1]s default is allow and no rule denies", direction),
 		fmt.Sprintf("set spec.defaults.%s to deny to allow only this traffic", direction))
@@ -303,9 +326,11 @@ func (l *linter) tierPrefixes(tier string) []netip.Prefix {
 // same traffic over IPv6.
 func (l *linter) checkIPv4OnlyDeny(ctx context.Context, acl *analyzedACL, i int, tiers []string) {
 	rule := acl.spec.Rules[i]
-	if rule.Action == model.Allow || len(rule.CIDRs)+len(rule.AddressGroups) == 0 || slices.ContainsFunc(acl.remotes[i].Prefixes(), isIPv6) {
+	namesPrefixes := len(rule.CIDRs)+len(rule.AddressGroups) > 0
+	if rule.Action == model.Allow || !namesPrefixes || slices.ContainsFunc(acl.remotes[i].Prefixes(), isIPv6) {
 		return
 	}
+
 	dualStack := slices.IndexFunc(tiers, func(tier string) bool {
 		return slices.ContainsFunc(l.tierPrefixes(tier), isIPv6) && slices.ContainsFunc(l.tierPrefixes(tier), isIPv4)
 	})
@@ -313,6 +338,8 @@ func (l *linter) checkIPv4OnlyDeny(ctx context.Context, acl *analyzedACL, i int,
 	if dualStack < 0 || ipv6.Empty() || acl.hasIPv6Deny(i, ipv6) {
 		return
 	}
+
+	// Find the part of the rule's traffic that is allowed for some IPv6 address.
 	var open traffic.Set
 	for _, class := range acl.classes[rule.Direction] {
 		if ctx.Err() != nil {
@@ -323,6 +350,7 @@ func (l *linter) checkIPv4OnlyDeny(ctx context.Context, acl *analyzedACL, i int,
 			open = open.Union(traffic.FromSpans(traffic.IPv6, allowed).Intersect(ipv6))
 		}
 	}
+
 	if !open.Empty() {
 		problem := fmt.Sprintf("rule blocks only IPv4: dual-stack tier %s still allows %s over IPv6",
 			tiers[dualStack], open.Describe(traffic.All().Only(traffic.IPv6)))
@@ -337,8 +365,11 @@ func (l *linter) checkIPv4OnlyDeny(ctx context.Context, acl *analyzedACL, i int,
 // hasIPv6Deny reports whether a rule other than i blocks the given traffic for IPv6 prefixes.
 func (acl *analyzedACL) hasIPv6Deny(i int, ipv6 traffic.Set) bool {
 	for k, other := range acl.spec.Rules {
-		if k != i && other.Direction == acl.spec.Rules[i].Direction && other.Action != model.Allow &&
-			acl.remotes[k] != nil && slices.ContainsFunc(acl.remotes[k].Prefixes(), isIPv6) && ipv6.Minus(acl.traffic[k]).Empty() {
+		isOtherDeny := k != i && other.Direction == acl.spec.Rules[i].Direction && other.Action != model.Allow
+		if !isOtherDeny || acl.remotes[k] == nil {
+			continue
+		}
+		if slices.ContainsFunc(acl.remotes[k].Prefixes(), isIPv6) && ipv6.Minus(acl.traffic[k]).Empty() {
 			return true
 		}
 	}
@@ -357,12 +388,13 @@ func (acl *analyzedACL) actionOf(rule int, d model.Direction) model.Action {
 
 // checkStatelessReplies warns if a stateless ACL allows requests but drops their replies.
 func (l *linter) checkStatelessReplies(ctx context.Context, acl *analyzedACL, tiers []string) {
-	var possible traffic.Set
+	var possible traffic.Set // all traffic of the tiers' address families
 	for _, tier := range tiers {
 		for _, p := range l.tierPrefixes(tier) {
 			possible = possible.Union(traffic.All().Only(iputil.FamilyOf(p.Addr())))
 		}
 	}
+
 	reverse := map[model.Direction]model.Direction{model.Ingress: model.Egress, model.Egress: model.Ingress}
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		splits := l.policy.SplitByReplies(ctx, acl.resource.Metadata.Name, d, acl.classes[d])
@@ -374,6 +406,7 @@ func (l *linter) checkStatelessReplies(ctx context.Context, acl *analyzedACL, ti
 			if dropped.Empty() {
 				continue
 			}
+
 			qualifier := ""
 			if !dropped.Intersect(splits[i].Allowed).Empty() {
 				qualifier = " for some addresses"

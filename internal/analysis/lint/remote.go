@@ -12,17 +12,20 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// checkRemotes warns about CIDRs and tiers in rules that cannot contain a remote address. aclTiers
-// names the tiers that use the ACL.
+// checkRemotes warns about CIDRs and tiers in rules that cannot contain a remote address. For example, a rule
+// "from tier web" in the ACL of web itself usually never matches, because traffic within a tier is not filtered.
+// aclTiers names the tiers that use the ACL.
 func (l *linter) checkRemotes(ctx context.Context, acl *analyzedACL, aclTiers []string, usage map[int]ruleUsage) error {
 	if len(aclTiers) == 0 {
 		return nil
 	}
+
 	checker := &remoteChecker{linter: l, aclTiers: aclTiers, stateless: acl.spec.Stateless}
 	var err error
 	if checker.possible, err = checker.computePossible(ctx); err != nil {
 		return err
 	}
+
 	for i, rule := range acl.spec.Rules {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -63,6 +66,8 @@ func (c *remoteChecker) computePossible(ctx context.Context) (*netipx.IPSet, err
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+
+		// Start with all addresses of the tier's families.
 		var remotes netipx.IPSetBuilder
 		for _, p := range []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)} {
 			if slices.ContainsFunc(c.tierPrefixes(tier), func(own netip.Prefix) bool { return sameFamily(own, p) }) {
@@ -73,6 +78,8 @@ func (c *remoteChecker) computePossible(ctx context.Context) (*netipx.IPSet, err
 		if err != nil {
 			return nil, err
 		}
+
+		// Of the VPC, keep only the other tiers and the extra prefixes.
 		for _, p := range c.vpcCIDRs {
 			remotes.RemovePrefix(p)
 		}
@@ -87,6 +94,7 @@ func (c *remoteChecker) computePossible(ctx context.Context) (*netipx.IPSet, err
 		for _, p := range c.extraPrefixes {
 			remotes.AddPrefix(p)
 		}
+
 		// Traffic through a VIP or to a next hop is routed, so it is filtered inside a tier too.
 		hasBackend := c.backendTiers[tier] && !c.stateless
 		if hasBackend || c.hasNextHop(tier) {
@@ -94,6 +102,7 @@ func (c *remoteChecker) computePossible(ctx context.Context) (*netipx.IPSet, err
 				remotes.AddPrefix(p)
 			}
 		}
+
 		remotes.Intersect(families)
 		set, err := remotes.IPSet()
 		if err != nil {
@@ -137,6 +146,8 @@ func (c *remoteChecker) explainUnmatched(rule model.Rule, prefixes []netip.Prefi
 	if slices.ContainsFunc(candidates, c.possible.OverlapsPrefix) {
 		return ""
 	}
+
+	// The prefixes cannot match. The rest only chooses the most helpful reason.
 	allWithin := func(others []netip.Prefix) bool {
 		return !slices.ContainsFunc(candidates, func(p netip.Prefix) bool {
 			return !slices.ContainsFunc(others, func(o netip.Prefix) bool { return o.Contains(p.Addr()) && o.Bits() <= p.Bits() })
@@ -153,6 +164,7 @@ func (c *remoteChecker) explainUnmatched(rule model.Rule, prefixes []netip.Prefi
 		return slices.ContainsFunc(own, func(o netip.Prefix) bool { return sameFamily(o, p) })
 	}
 	overlapsTier := func(p netip.Prefix) bool { return slices.ContainsFunc(allTiers, p.Overlaps) }
+
 	switch {
 	case !slices.ContainsFunc(candidates, hasFamily):
 		return fmt.Sprintf("no tier that uses the ACL has an %s CIDR", familyName(iputil.FamilyOf(candidates[0].Addr())))

@@ -29,6 +29,7 @@ type blockedTargets struct {
 }
 
 // checkService warns about a port forward or listeners whose traffic no backend admits.
+// For example, a load balancer sends to port 8080, but the ACL of its backends' tier allows only port 80.
 func (l *linter) checkService(ctx context.Context, s *model.Service) {
 	clients := "client"
 	if s.Tier == "" {
@@ -39,6 +40,7 @@ func (l *linter) checkService(ctx context.Context, s *model.Service) {
 		problem := fmt.Sprintf("no %s can connect: %s is blocked by %s", clients, blocked.targets, diag.Abbreviate(blocked.blockers))
 		l.addWarning(s.Resource, blocked.field, problem, "add an ingress rule for the target port")
 	}
+
 	for _, backend := range s.Backends {
 		l.backendTiers[backend.Attachment.Tier] = true
 	}
@@ -74,11 +76,13 @@ func (l *linter) findBlockers(ctx context.Context, s *model.Service, targets tra
 	} else if s.Address.Is6() {
 		targets = targets.Only(traffic.IPv6)
 	}
+
 	public := s.Tier == ""
 	for _, backend := range s.EnabledBackends() {
 		if ctx.Err() != nil {
 			return nil
 		}
+
 		tier := backend.Attachment.Tier
 		groups := backend.Attachment.SecurityGroups
 		passed := targets.Intersect(l.findAdmitted(ctx, admissionKey{model.KindTier, tier, public}))
@@ -86,6 +90,7 @@ func (l *linter) findBlockers(ctx context.Context, s *model.Service, targets tra
 			blockers = append(blockers, "ACL "+l.tiers[tier].ACL)
 			continue
 		}
+
 		if len(groups) == 0 {
 			return nil
 		}
@@ -96,6 +101,7 @@ func (l *linter) findBlockers(ctx context.Context, s *model.Service, targets tra
 			blockers = append(blockers, "security group "+group)
 		}
 	}
+
 	slices.Sort(blockers)
 	return slices.Compact(blockers)
 }
@@ -112,6 +118,7 @@ func groupTargets(s *model.Service) (targets []traffic.Set) {
 	return targets
 }
 
+// findAdmitted returns the ingress traffic that a tier's ACL or a security group allows from at least one client. It caches the results.
 func (l *linter) findAdmitted(ctx context.Context, key admissionKey) traffic.Set {
 	if _, ok := l.admitted[key]; !ok {
 		excluded := model.UnroutablePrefixes()
@@ -140,6 +147,7 @@ func (l *linter) findAdmittedByGroup(key admissionKey, excluded []netip.Prefix) 
 		if !key.public {
 			clients.securityGroups = slices.Collect(maps.Keys(l.groupRules))
 		}
+
 		for _, rule := range l.groupRules[key.name] {
 			if rule.Direction == model.Ingress && l.matchesAny(rule, clients) {
 				admitted = admitted.Union(rule.traffic.Only(family))

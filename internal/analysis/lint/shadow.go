@@ -12,12 +12,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// The first rule of an ACL that matches a packet decides. A rule is shadowed if earlier rules match all of its
+// traffic, as "10: allow tcp" does for "20: deny tcp 22". checkACL computes the usage of each rule,
+// and chooses the check in this file by that.
+
 // ruleUsage classifies the traffic for which a rule is the first match.
 type ruleUsage int
 
 const (
-	usedNever ruleUsage = iota
-	usedByFragments
+	usedNever       ruleUsage = iota
+	usedByFragments           // only for IP fragments, which have no ports
 	usedByPackets
 )
 
@@ -29,6 +33,8 @@ func (acl *analyzedACL) computeUsage(ctx context.Context) map[int]ruleUsage {
 			if ctx.Err() != nil {
 				return out
 			}
+
+			// Each step is an interval of headers, with the index of the first rule that matches it.
 			first := traffic.Point(0)
 			for _, step := range class.Rules {
 				usage := usedByPackets
@@ -66,6 +72,7 @@ func (l *linter) checkLateException(ctx context.Context, acl *analyzedACL, i int
 	if !repeatsDefault || acl.remotes[i] == nil || acl.overridesLaterRule(ctx, i) {
 		return
 	}
+
 	var allowing []int
 	for _, k := range acl.findFirstMatches(ctx, i) {
 		if ctx.Err() != nil {
@@ -77,6 +84,7 @@ func (l *linter) checkLateException(ctx context.Context, acl *analyzedACL, i int
 			allowing = append(allowing, k)
 		}
 	}
+
 	if len(allowing) > 0 {
 		l.addWarning(acl.resource, ruleField(i), acl.describeShadow(allowing), shadowedFix)
 	}
@@ -106,12 +114,14 @@ func (l *linter) reportUnusedRule(ctx context.Context, acl *analyzedACL, i int) 
 	if len(shadowing) == 0 && len(acl.spec.Rules[i].AddressGroups) > 0 {
 		return // an empty group, such as a block list, may be filled later
 	}
+
 	for k := range i {
 		if acl.isDuplicate(k, i) {
 			l.addWarning(acl.resource, ruleField(i), fmt.Sprintf("duplicate of rule %d", acl.spec.Rules[k].Number), "remove one of them")
 			return
 		}
 	}
+
 	if len(shadowing) == 0 {
 		l.addWarning(acl.resource, ruleField(i), "rule never matches: its CIDRs and tiers have no address in the protocol's family",
 			"change the CIDRs, the tiers or the protocol, or remove the rule")
@@ -156,13 +166,16 @@ func (acl *analyzedACL) findFirstMatches(ctx context.Context, i int) []int {
 		if acl.remotes[i] != nil && !acl.remotes[i].Overlaps(class.Addresses) {
 			continue
 		}
+
+		// Keep the deciding rule for the headers that rule i matches, and blank out the others with DefaultRule.
 		matched := traffic.FirstMatch([]traffic.Layer[bool]{{Spans: acl.traffic[i].Spans(class.Family), Value: true}}, false)
-		for _, step := range traffic.Join(class.Rules, matched, func(rule int, matched bool) int {
+		deciding := traffic.Join(class.Rules, matched, func(rule int, matched bool) int {
 			if matched {
 				return rule
 			}
 			return reach.DefaultRule
-		}) {
+		})
+		for _, step := range deciding {
 			if step.Value != reach.DefaultRule {
 				isFirstMatch[step.Value] = true
 			}

@@ -35,14 +35,17 @@ func (l *linter) findBlockedVRRP(name, otherName string) model.Direction {
 	if own == nil || other == nil || name == otherName || len(own.SecurityGroups) == 0 {
 		return ""
 	}
+
 	unicast := iputil.HostPrefixes(other.Addresses)
 	if len(unicast) == 0 { // not allocated yet
 		unicast = l.tierPrefixes(other.Tier)
 	}
+	// Advertisements go to VRRP's multicast groups. Over IPv6, they come from a link-local address.
 	forMulticast := map[model.Direction][]netip.Prefix{
 		model.Ingress: {netip.MustParsePrefix("fe80::/64")},
 		model.Egress:  {netip.MustParsePrefix("224.0.0.18/32"), netip.MustParsePrefix("ff02::12/128")},
 	}
+
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		hosts := remoteHosts{iputil.SetOf(slices.Concat(unicast, forMulticast[d])), other.SecurityGroups}
 		allows := func(rule groupRule) bool {

@@ -34,6 +34,7 @@ func Add[T any](ctx context.Context, items ...T) error {
 	if !ok {
 		return nil
 	}
+
 	for _, item := range items {
 		if err := Check(ctx); err != nil {
 			return err

@@ -8,6 +8,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This is step 2 of the package comment. The entries a -> x, a -> y, b -> x, b -> y and a -> z become two blocks,
+// "a, b -> x, y" and "a -> z". A single line would wrongly claim that b reaches z.
+
 // block holds the entries of one line. The line is true for each of its sources with each of its destinations.
 type block struct {
 	entries  []entry
@@ -23,7 +26,8 @@ type pairSet struct {
 // holds reports whether a line may include a pair. The line "group/web -> group/web" says nothing about
 // the traffic of a guest to itself, so a class with a single guest needs no entry for that.
 func (s pairSet) holds(from, to api.Endpoint) bool {
-	return s.pairs[[2]api.Endpoint{from, to}] || from == to && s.classes.isSingle[from]
+	isGuestToItself := from == to && s.classes.isSingle[from]
+	return isGuestToItself || s.pairs[[2]api.Endpoint{from, to}]
 }
 
 // findBlocks divides entries that have the same facts and rules.
@@ -50,6 +54,7 @@ func findBlocks(entries []entry, classes *classIndex) []block {
 		}
 	}
 
+	// Drop the entries that the names of those blocks already cover.
 	newGuestsOnly = slices.DeleteFunc(newGuestsOnly, func(e entry) bool {
 		return slices.ContainsFunc(sources[e.to], func(from endpointSet) bool { return from[e.from] })
 	})
@@ -118,6 +123,7 @@ func (s pairSet) nameEnds(entries []entry) block {
 	}
 
 	facts := entries[0].facts
+	// A name may stand for a further class, if the line is true of that class with everything at the other end.
 	from := s.classes.nameEnd(facts.from, sources, func(other api.Endpoint) bool {
 		return destinations.all(func(to api.Endpoint) bool { return s.holds(other, to) })
 	})

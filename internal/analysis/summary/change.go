@@ -10,6 +10,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// This file summarizes the traffic that a plan opens and closes. It turns each change into an entry for merge
+// (summary.go), and each resulting block into a line. An exposure is traffic from an external network to a guest,
+// and its entrance is the way in, such as a floating IP or a load balancer.
+
 // Line is several changes that differ only in their ends.
 type Line struct {
 	api.ChangeLine
@@ -222,7 +226,7 @@ func omitCoveredForgeries(changes []api.ReachChange) []api.ReachChange {
 		isCovered := slices.ContainsFunc(similar[keys[i]], func(k int) bool {
 			other := changes[k].Protocols.Set
 			if c.Protocols.Equal(other) {
-				return k < i
+				return k < i // of equal changes, the first stays
 			}
 			return c.Protocols.Minus(other).Empty()
 		})

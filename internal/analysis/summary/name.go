@@ -8,6 +8,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This is step 3 of the package comment. The classes a[db] and b[db] are called "group/db" if the group has no others.
+// If there is also c[db], of which the line is not true, they keep their own names.
+
 // naming says which names may stand for the sources, or the destinations, of a line.
 type naming int
 

@@ -7,6 +7,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file summarizes the result of a reach query. A path is all allowed traffic between two endpoints. Its terms
+// are the pieces of its text, such as "tcp 22 from 10.0.1.0/25", and its parts divide it by the rules that allow it.
+
 // Row is traffic that is allowed from each of some sources to each of some destinations.
 type Row struct {
 	From, To []string // the names, as in api.ChangeLine

@@ -52,6 +52,7 @@ func (m *Meter) Spend(steps int) bool {
 	if m.ctx != nil {
 		return m.ctx.Err() == nil
 	}
+
 	m.remaining -= steps
 	if m.remaining < 0 {
 		m.cancel(ErrExceeded)

@@ -70,11 +70,13 @@ func (w Write) Outcome() Outcome {
 // It leaves out those that are empty.
 func (w Write) Attrs() []any {
 	attrs := []any{"outcome", string(w.Outcome())}
+
 	changes := w.listChanges()
 	var shown ChangeList
 	for _, c := range changes[:min(len(changes), maxChanges)] {
 		shown = append(shown, c.String())
 	}
+
 	if len(shown) > 0 {
 		attrs = append(attrs, "changes", shown)
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// BackendDecision replaces the drained backends of a load balancer.
+// BackendDecision replaces the drained backends of a load balancer. The server's failover loop makes such
+// decisions, and the engine commits the plan from BuildBackends.
 type BackendDecision struct {
 	// LoadBalancer is the resource, with its state, on which the decision is based.
 	LoadBalancer *model.Resource
@@ -29,6 +30,7 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
 	}
+
 	result := plan.NewEmpty(snap)
 	p := &planner{snap: snap, reads: snap.NewReadSet(), batch: snap.NewWriter(now).NewBatch()}
 	id := d.LoadBalancer.ID()
@@ -37,6 +39,8 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if !model.EqualSpecs(before, d.LoadBalancer) || !slices.Equal(before.State.DrainedBackends, d.LoadBalancer.State.DrainedBackends) {
 		return result, nil
 	}
+
+	// The difference between the translations with the old and the new state is what must be written.
 	after := before.WithState(model.State{DrainedBackends: d.Drained})
 	translator := translate.New(snap.Owner(), view)
 	old, oldErr := translator.Fragment(before)
@@ -47,6 +51,7 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if err := cmp.Or(oldErr, wantErr); err != nil {
 		return nil, err
 	}
+
 	t, err := updateLoadBalancers(ctx, db, selectLoadBalancers(old), selectLoadBalancers(want))
 	if err != nil {
 		return nil, err
@@ -54,6 +59,7 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if result.Global, err = store.ReadGlobal(ctx, db); err != nil { // the engine needs it to insert or delete a load balancer
 		return nil, err
 	}
+
 	result.Desired.Put(after)
 	p.batch.PutRecord(id, before, after)
 	p.addChange(api.ActionUpdate, id, "status.drainedBackends", before.State.DrainedBackends, d.Drained)
@@ -61,6 +67,7 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	if err := p.batch.Finish(&t); err != nil {
 		return nil, err
 	}
+
 	result.VPCs = []api.VPCPlan{{VPC: id.Scope(), Changes: p.changes, Transactions: []txn.Transaction{t}}}
 	return result, nil
 }
@@ -90,6 +97,7 @@ func updateLoadBalancers(ctx context.Context, db nbdb.Database, old, want nbdb.F
 	if err != nil {
 		return txn.Transaction{}, err
 	}
+
 	have := nbdb.Fragment{
 		Rows:  slices.Concat(existing.Rows(nbdb.LoadBalancerTable), existing.Rows(nbdb.LoadBalancerHealthCheckTable)),
 		Edges: old.Edges,

@@ -1,5 +1,9 @@
 // Package drain plans the changes of drained chassis, and of drained backends (backends.go). It never writes.
 //
+// Each gateway has an ordered list of chassis, and OVN runs it on the first that is alive. A drain changes
+// those lists, so that the gateways leave a chassis. A [Request] decides which drains each network should have,
+// and [Build] turns that into a transaction.
+//
 // A drain is often the reaction to a failure, so it depends on as little as possible. Unlike package
 // plan, it neither validates nor translates whole resources. It reads the records of external networks and their
 // gateways, and changes only the networks' model.State and the gateways' HA_Chassis rows. See docs/design/failover.md.
@@ -37,16 +41,19 @@ func StartMaintenance(chassis string, readHealth ReadHealth) Request {
 		if err != nil {
 			return nil, nil, err
 		}
+
 		for _, network := range networks {
 			if network.IsDrained(chassis, model.DrainMaintenance) {
 				continue
 			}
+
 			after := network.WithDrained(model.DrainMaintenance, append(network.Drained(model.DrainMaintenance), chassis))
 			desired = append(desired, after)
 			if !after.HasUsableChassis() {
 				diags = append(diags, rejectLastChassis(network, chassis))
 				continue
 			}
+
 			observed := readHealth(networks)
 			problems := checkAgents(snap, network, after, observed)
 			if len(problems) == 0 {
@@ -66,6 +73,7 @@ func EndMaintenance(chassis string, readHealth ReadHealth) Request {
 		if err != nil {
 			return nil, nil, err
 		}
+
 		for _, network := range networks {
 			after := network.WithoutDrain(chassis, model.DrainMaintenance).WithoutFailures(chassis)
 			if network.IsDrained(chassis, model.DrainUplinkDown) && readHealth(networks).IsAmongBestUplinks(network.Network, chassis) {
@@ -74,6 +82,7 @@ func EndMaintenance(chassis string, readHealth ReadHealth) Request {
 			if network.IsDrained(chassis, model.DrainUnresponsive) && readHealth(networks).IsResponsive(chassis) {
 				after = after.WithoutDrain(chassis, model.DrainUnresponsive)
 			}
+
 			if network.IsDrained(chassis, model.DrainMaintenance) && !after.IsDrained(chassis, model.DrainUplinkDown) {
 				diags = append(diags, warnAboutFailedUplink(readHealth(networks), network.Network, chassis)...)
 			}
@@ -111,6 +120,7 @@ func checkSuccessors(network model.NetworkChassis, chassis string, uplinks []mod
 	if !health.IsUsable(uplinks[slices.Index(network.Chassis, chassis)]) {
 		return nil
 	}
+
 	reject := func(problem, fix string) diag.Diagnostics {
 		return diag.Diagnostics{network.Network.FieldError("spec.chassis", problem, fix).WithCode(diag.CodeInUse)}
 	}
@@ -125,6 +135,7 @@ func checkSuccessors(network model.NetworkChassis, chassis string, uplinks []mod
 		return reject(fmt.Sprintf("cannot drain %q, the last working chassis of the network: %s", chassis, strings.Join(reasons, "; ")),
 			"repair another chassis first: see ovn-vpc doctor")
 	}
+
 	for _, uplink := range successors {
 		if uplink.State == model.PathDown { // OVN passes over a dead chassis, but not over a failed uplink
 			return reject(fmt.Sprintf("cannot drain %q, because gateways could move to a failed chassis: %s", chassis, uplink.Reason),
@@ -171,6 +182,7 @@ func StoreDecision(d Decision, now time.Time) Request {
 		if stored == nil {
 			return nil, nil, &api.NotFoundError{ID: model.NetworkID(d.Network)}
 		}
+
 		network := model.NetworkChassisOf(stored)
 		if !network.AutomaticDrains().Equal(d.Present) {
 			return nil, nil, nil
@@ -202,6 +214,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 	if err := snap.CheckWritable(); err != nil {
 		return nil, err
 	}
+
 	desired, diags, err := request(snap)
 	if err != nil {
 		return nil, err
@@ -209,6 +222,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 	if err := api.Invalid(diags); err != nil {
 		return nil, err
 	}
+
 	p := &planner{snap: snap, reads: snap.NewReadSet(), batch: snap.NewWriter(now).NewBatch(), warnings: diags}
 	result := plan.NewEmpty(snap)
 	for _, network := range desired {
@@ -216,7 +230,9 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 		result.Desired.Put(network.Network)
 	}
 	result.Diagnostics = listUnreadable(snap, model.KindExternalNetwork)
-	if len(p.changes) == 0 || snap.Incomplete() { // store.Read calls again with all VPCs
+
+	// Listing the gateways may have read beyond the snapshot. store.Read then calls again with all VPCs.
+	if len(p.changes) == 0 || snap.Incomplete() {
 		return result, nil
 	}
 
@@ -228,6 +244,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 	if err := p.batch.Finish(&t); err != nil {
 		return nil, err
 	}
+
 	result.VPCs = []api.VPCPlan{{VPC: model.SharedScope, Changes: p.changes, Transactions: []txn.Transaction{t}}}
 	result.Diagnostics = slices.Concat(result.Diagnostics, listUnreadable(snap, model.KindGateway), p.warnings)
 	return result, nil
@@ -247,8 +264,9 @@ func listUnreadable(snap *store.Snapshot, kind model.Kind) (warnings diag.Diagno
 
 // updateNetwork writes a network's drains, and collects the groups that must follow.
 //
-// Every writer of a gateway guards the network's version, and replaces the token that listing
-// the gateways guards. So of a drain and such a writer, the second to commit plans again.
+// Suppose that Alice drains hv1 while Bob creates a gateway, which must not end up there. If Alice commits first,
+// Bob's guard on the network's version fails. If Bob commits first, he replaces the token that guards Alice's
+// list of gateways. Either way, the second writer plans again and sees the other's change.
 func (p *planner) updateNetwork(after model.NetworkChassis) {
 	view := p.reads.View(p.snap.Graph)
 	id := after.Network.ID()
@@ -256,8 +274,10 @@ func (p *planner) updateNetwork(after model.NetworkChassis) {
 	if before.Network.State.Marshal() == after.Network.State.Marshal() {
 		return
 	}
+
 	p.batch.PutRecord(id, before.Network, after.Network)
 	p.addChange(api.ActionUpdate, id, "status.drains", before.Drains, after.Drains)
+
 	for _, gateway := range before.Gateways(view) {
 		g := chassisGroup{gateway: gateway, before: before.OrderFor(gateway), after: after.OrderFor(gateway)}
 		if !slices.Equal(g.before, g.after) {
@@ -294,6 +314,7 @@ func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Trans
 	if err != nil {
 		return txn.Transaction{}, err
 	}
+
 	var have, want nbdb.Fragment
 	var moved []chassisGroup
 	for _, g := range p.groups {
@@ -303,6 +324,7 @@ func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Trans
 				"run ovn-vpc drift --repair"))
 			continue
 		}
+
 		have.Add(existing)
 		want.Add(g.want)
 		p.addChange(api.ActionDependent, g.gateway.ID(), "status.chassis", g.before, g.after)
@@ -313,6 +335,7 @@ func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Trans
 	if err := p.warnAboutMoves(ctx, moved); err != nil {
 		return txn.Transaction{}, err
 	}
+
 	t := nbdb.Diff(have, want, translate.Managed())
 	for _, row := range have.Rows { // updating a row that has just been deleted would silently do nothing
 		t.Guards = append(t.Guards, txn.Guard{Table: row.Table(), Row: row.ID(), Name: row.IDs()[translate.KeyKey]})
@@ -356,6 +379,7 @@ func (g chassisGroup) findExisting(rows *nbdb.State) (have nbdb.Fragment, hasGro
 	if group == nil {
 		return have, false
 	}
+
 	for _, row := range g.listRows() {
 		if existing := rows.Get(row.Table(), row.ID()); existing != nil {
 			have.Rows = append(have.Rows, existing)

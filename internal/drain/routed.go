@@ -22,6 +22,7 @@ func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, obser
 	reject := func(problem, fix string) diag.Diagnostic {
 		return network.FieldError("spec.chassis", "cannot move gateways, because "+problem, fix).WithCode(diag.CodeInUse)
 	}
+
 	var involved []string
 	for _, gateway := range before.Gateways(snap.View()) {
 		oldOrder := before.OrderFor(gateway)
@@ -33,12 +34,14 @@ func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, obser
 			return diag.Diagnostics{reject("only the southbound database shows whether the agents of a routed network report",
 				"set --sb or $OVN_SB_DB, and check that the database is reachable")}
 		}
+
 		// The other chassis take over from a dead host, so this one still has its tunnels, and may have lost only the database.
 		active := observed.Locate(gateway)
 		if active != "" && observed.Liveness.Of(active) == api.LivenessUnresponsive && newOrder[0] != active {
 			return diag.Diagnostics{reject(fmt.Sprintf("chassis %q is unresponsive but still active, and may not delete their routes", active),
 				"repair its ovn-controller or its connection to the southbound database; or shut the host down, so that OVN moves the gateways")}
 		}
+
 		// OVN passes over a dead host in both orders, so its drain needs no agent.
 		from := observed.ElectChassis(network, oldOrder)
 		to := observed.ElectChassis(network, newOrder)
@@ -47,6 +50,8 @@ func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, obser
 			involved = append(involved, from, to)
 		}
 	}
+
+	// Each chassis that loses or gains a gateway needs its agent.
 	for _, uplink := range observed.Uplinks(network) {
 		entersMaintenance := after.IsDrained(uplink.Chassis, model.DrainMaintenance) &&
 			!before.IsDrained(uplink.Chassis, model.DrainMaintenance)

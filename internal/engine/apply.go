@@ -24,16 +24,20 @@ func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	if err := op.loadConnections(ctx, set); err != nil {
 		return &op.result, err
 	}
+
 	result, err := op.executeAndWait(ctx, wait)
 	corrupt, ok := errors.AsType[*api.CorruptError](err)
 	if !ok || corrupt.VPC == model.SharedScope || result.Changed() {
 		return result, err
 	}
-	others := *set // a corrupt record blocks only its own VPC
+
+	// A corrupt record blocks only its own VPC, so apply the resources of the other VPCs, if there are any.
+	others := *set
 	others.Resources = slices.DeleteFunc(slices.Clone(set.Resources), func(r *model.Resource) bool { return r.Scope() == corrupt.VPC })
 	if n := len(others.Resources); n == 0 || n == len(set.Resources) {
 		return result, err
 	}
+
 	options := e.Options
 	options.Delete = slices.DeleteFunc(slices.Clone(options.Delete), func(id model.ID) bool { return id.Scope() == corrupt.VPC })
 	result, othersErr := e.With(options).Apply(ctx, &others, prune, wait)
@@ -56,6 +60,7 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 			if err := op.checkCreateOnly(snap, set); err != nil {
 				return nil, err
 			}
+
 			deletions, err := e.buildListedDeletions(snap, set)
 			if err != nil {
 				return nil, err
@@ -80,10 +85,13 @@ func (op *operation) checkCreateOnly(snap *store.Snapshot, set *model.Set) error
 	if !op.CreateOnly {
 		return nil
 	}
-	hasCommitted := map[string]bool{} // by an earlier attempt of this operation
+
+	// If an earlier attempt has committed a VPC, this operation may itself have created the resources.
+	hasCommitted := map[string]bool{}
 	for _, part := range op.result.VPCs {
 		hasCommitted[part.VPC] = part.Committed > 0
 	}
+
 	for _, r := range set.Resources {
 		exists := snap.Graph.Get(r.ID()) != nil || snap.Corrupt[r.ID()] != nil
 		if exists && !hasCommitted[r.Scope()] {
@@ -97,7 +105,8 @@ func (op *operation) checkCreateOnly(snap *store.Snapshot, set *model.Set) error
 func (e *Engine) buildListedDeletions(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation, err error) {
 	vpcs := set.VPCs()
 	var problems diag.Diagnostics
-	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(e.ChangeOptions.Delete), model.CompareIDs)) {
+	ids := slices.Compact(slices.SortedFunc(slices.Values(e.ChangeOptions.Delete), model.CompareIDs))
+	for _, id := range ids {
 		switch {
 		case id.Kind.Global() || !slices.Contains(vpcs, id.VPC):
 			problems = append(problems, model.Placeholder(id).FieldError("", "is not in a VPC of the applied resources", "delete it separately"))
@@ -177,10 +186,12 @@ func (e *Engine) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 		for _, id := range ids {
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: id, Cascade: cascade, MustExist: firstPlan, Authorizer: e.Authorizer})
 		}
+
 		p, err := plan.Build(ctx, e.NB, snap, r)
 		firstPlan = firstPlan && err != nil
 		return p, err
 	})
+
 	if slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC }) {
 		op.selection.Tables = translate.Tables() // the planner would ask for a full snapshot
 	}
@@ -200,17 +211,21 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 		if err != nil {
 			return err
 		}
-		// The snapshot may lack the VPCs that hold the set's public addresses.
+
+		// A public address in the set may belong to a VPC that the snapshot lacks. If such a value
+		// is taken, validate again with the holder's record.
 		var competing []*model.Resource
 		for _, r := range set.Resources {
 			if resolved := desired.Get(r.ID()); slices.ContainsFunc(resolved.Claims(), model.Claim.IsWithinShared) {
 				competing = append(competing, resolved)
 			}
 		}
+
 		isTaken, err := snap.LookUpClaims(ctx, competing)
 		if err != nil || !isTaken {
 			return err
 		}
+
 		found, err = model.ValidateSet(ctx, set, snap.Graph, newView)
 		return err
 	})
@@ -223,6 +238,7 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 	resources := cmp.Or(set, &model.Set{}).Resources
 	selection := selectScopes(append(idsOf(resources), model.VPCID(vpc)))
 	selection.All = set == nil && vpc == model.AllVPCs
+
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
 		// The error is returned last: an unknown kind or a corrupt record is the more likely cause.
 		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{
@@ -233,11 +249,13 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 			ReadChassis:      e.chassisReader(ctx),
 			FindUnmapped:     e.mappingChecker(ctx),
 		})
+
 		for _, scope := range selection.Scopes {
 			if scope != model.SharedScope && err == nil { // a rejected set may have any number of peerings
 				model.PeerLinks(snap.NewReadSet().View(graph), scope) // makes the store load the peers
 			}
 		}
+
 		warnings = append(warnings, findCorrupt(snap, graph, selection, model.Runtime)...)
 		return cmp.Or(snap.CheckKnown(), plan.CorruptError(findCorrupt(snap, graph, selection, model.Versioned)), err)
 	})

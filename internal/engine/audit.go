@@ -14,6 +14,7 @@ func (e *Engine) logAutomaticWrite(reason, vpc string, result *api.Result, err e
 	} else if commitResult(err) == CommitUnknown {
 		write.Ending = auditlog.Uncertain
 	}
+
 	if result.Changed() || write.Outcome() == auditlog.Unknown {
 		e.Log.With("reason", reason, "vpc", vpc).Info("automatic write", write.Attrs()...)
 	}

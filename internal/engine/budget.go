@@ -14,10 +14,13 @@ const (
 	sharedCheckTimeout = time.Hour
 )
 
-// analysisBudgets limits the time that one plan spends on all VPCs that only a Shared resource affects.
-// Package analysis limits the work for each of them, but tenants could otherwise make the sum exceed the request's time.
+// analysisBudgets limits the time that one plan spends on the VPCs that only a Shared resource affects.
+//
+// For example, the change of an external network is analyzed for the VPCs on that network. Package analysis
+// limits the work for each VPC, but many expensive VPCs together could still make the request time out.
 type analysisBudgets struct {
-	sharedChecks, sharedReports timeBudget
+	sharedChecks  timeBudget // for checkTraffic: a third of the request's remaining time
+	sharedReports timeBudget // for reportTraffic: a quarter, but at most reportTimeout
 }
 
 func newAnalysisBudgets(ctx context.Context) analysisBudgets {

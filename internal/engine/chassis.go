@@ -7,7 +7,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 )
 
-// chassisReader returns a plan.Request.ReadChassis that reads the chassis on first use.
+// The planner does not read the southbound database itself. An operation passes it these two functions,
+// with which it checks the chassis that a spec names.
+
+// chassisReader returns a plan.Request.ReadChassis, which maps the name of each chassis to its hostname.
+// It reads the chassis on first use.
 func (e *Engine) chassisReader(ctx context.Context) func() (map[string]string, bool) {
 	if e.SB == nil {
 		return nil
@@ -21,22 +25,26 @@ func (e *Engine) chassisReader(ctx context.Context) func() (map[string]string, b
 	})
 }
 
-// mappingChecker returns a plan.Request.FindUnmapped. After an error it stops reading, so that an
-// unreachable southbound database delays an operation only once.
+// mappingChecker returns a plan.Request.FindUnmapped, which lists the chassis that have no bridge mapping for a
+// physical network. After an error it stops reading, so that an unreachable southbound database delays an
+// operation only once.
 func (e *Engine) mappingChecker(ctx context.Context) func(string, []string) []string {
 	if e.SB == nil || e.HideHosts {
 		return nil
 	}
+
 	hasFailed := false
 	return func(physicalNetwork string, chassis []string) (unmapped []string) {
 		if hasFailed {
 			return nil
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 		defer cancel()
 		configs, err := e.SB.ReadChassisConfigs(ctx, chassis)
 		e.logSouthboundError(err)
 		hasFailed = err != nil
+
 		for _, name := range chassis {
 			if config, isRegistered := configs[name]; isRegistered && !health.HasBridgeMapping(config, physicalNetwork) {
 				unmapped = append(unmapped, name)

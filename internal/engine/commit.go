@@ -12,7 +12,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
-// step is one transaction of a plan.
+// This file is the second half of an attempt (see operation.tryOnce): it sends the transactions of a plan,
+// and records in the operation's result which of them have committed.
+
+// step is one transaction of a plan. If a plan has two transactions for "bank" and then one
+// for "shop", the last step has number 2, part 1 and index 0.
 type step struct {
 	plan        *plan.Plan
 	number      int // in the plan
@@ -36,6 +40,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	op.result.Diagnostics = slices.Concat(op.warnings, p.Diagnostics)
 	op.nbCfg = 0
 	op.extendWaitScope(ctx, p)
+
 	for _, s := range steps[first:] {
 		if err := op.checkPausesOfVPCs(s); err != nil {
 			op.recordFailure(steps[s.number:], err)
@@ -48,6 +53,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 
 		nbCfg, err := op.committer.commit(ctx, p.Global, t, callerWaits)
 		if err != nil {
+			// A transaction whose reply was lost may have committed. The next attempt finds out.
 			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
 				op.uncertain = append(op.uncertain, s)
 				op.lostReply = err
@@ -64,6 +70,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 		op.endPausesAfter(ctx, s)
 		progress.Report(ctx, "committed %d of %d transactions", s.number+1, len(steps))
 	}
+
 	op.final = p
 	return nil
 }
@@ -95,6 +102,7 @@ func (op *operation) addToResult(s step) *api.VPCResult {
 			Affected:     part.Affected,
 		})
 	}
+
 	result := &op.result.VPCs[i]
 	for _, c := range part.Changes {
 		if c.Transaction == s.index {
@@ -102,6 +110,7 @@ func (op *operation) addToResult(s step) *api.VPCResult {
 			result.Changes = append(result.Changes, c)
 		}
 	}
+
 	result.Planned++
 	return result
 }
@@ -109,6 +118,8 @@ func (op *operation) addToResult(s step) *api.VPCResult {
 func (op *operation) recordCommit(s step) {
 	result := op.addToResult(s)
 	result.Committed++
+
+	// A change that needs confirmation awaits it from the first transaction of its part.
 	for _, u := range s.plan.Unconfirmed {
 		inVPC := func(c api.ResourceChange) bool { return c.ID().Scope() == u.VPC }
 		if s.index == 0 && slices.ContainsFunc(s.plan.VPCs[s.part].Changes, inVPC) {

@@ -18,6 +18,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// An apply with Options.ConfirmWithin is provisional: it takes effect, but is undone unless Confirm is called
+// before the deadline. That helps if a new rule cuts off the user's own access.
+//
+// The deadline is in the database, so any process can roll back an expired change. Three paths do:
+// the loop RollBackExpired, the next write to the VPC (rollBackFirst), and a late Confirm (checkConfirmable).
+
 const (
 	// expiryInterval is how often RollBackExpired looks for expired changes.
 	expiryInterval = time.Second
@@ -37,6 +43,7 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconf
 			if pending != nil && confirmed != nil && pending.ID != confirmed.ID {
 				pending = nil // a retry must not confirm a change that began after the first attempt
 			}
+
 			var err error
 			if pending != nil {
 				confirmed = pending
@@ -49,10 +56,12 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconf
 			if err != nil {
 				return nil, err
 			}
+
 			return plan.Build(ctx, e.NB, snap, r)
 		})
-	op.checkExpiry = nil
+	op.checkExpiry = nil // checkConfirmable deals with an expired change
 	op.isUrgent = true
+
 	err = op.execute(ctx)
 	return confirmed, err
 }
@@ -68,10 +77,12 @@ func (e *Engine) checkConfirmable(ctx context.Context, u *api.Unconfirmed) error
 		if err == nil {
 			return &api.ConflictError{Err: fmt.Errorf("VPC %s: the confirmation is too late: revision %d was rolled back", u.VPC, u.Number)}
 		}
+		// A rollback that is invalid, or needs a corrupt record, would fail again. Then Confirm may still end the wait.
 		if !hasErrorType[*api.InvalidError](err) && !hasErrorType[*api.CorruptError](err) {
 			return err
 		}
 	}
+
 	return e.authorizeEndOfWait(ctx, u)
 }
 
@@ -80,6 +91,8 @@ func (e *Engine) authorizeEndOfWait(ctx context.Context, u *api.Unconfirmed) err
 	if e.Authorizer == nil {
 		return nil
 	}
+
+	// Plan the rollback only to learn whether it is forbidden. Its other problems must not prevent a confirmation.
 	_, err := e.PlanRollback(ctx, u.VPC, api.RollbackOptions{})
 	if invalid, ok := errors.AsType[*api.InvalidError](err); ok {
 		return api.Invalid(invalid.Diagnostics.FilterByCode(diag.CodeForbidden))
@@ -90,7 +103,9 @@ func (e *Engine) authorizeEndOfWait(ctx context.Context, u *api.Unconfirmed) err
 	return err
 }
 
-// checkAlreadyConfirmed returns nil if seen, which an earlier attempt found pending, still stands.
+// checkAlreadyConfirmed decides the result of a Confirm that finds nothing to confirm. seen is the change that an
+// earlier attempt found pending, or nil. Unless that change was rolled back, it has been confirmed since,
+// for example by a transaction whose reply was lost.
 func checkAlreadyConfirmed(ctx context.Context, snap *store.Snapshot, vpc string, seen *api.Unconfirmed) error {
 	log, err := loadLog(ctx, snap, vpc)
 	if err != nil {
@@ -99,6 +114,7 @@ func checkAlreadyConfirmed(ctx context.Context, snap *store.Snapshot, vpc string
 	if seen != nil && !log.RolledBack(seen) {
 		return nil
 	}
+
 	err = fmt.Errorf("VPC %s: no change awaits confirmation", vpc)
 	if newest := log.Newest(); newest.Operation == api.OperationExpiry {
 		err = fmt.Errorf("%w; the last one expired and was rolled back at %s", err, newest.Time.Format(time.RFC3339))
@@ -127,6 +143,7 @@ func (e *Engine) rollBackUnconfirmed(ctx context.Context, u *api.Unconfirmed) er
 	if err != nil {
 		return fmt.Errorf("VPC %s: cannot roll back the expired revision %d: %w", u.VPC, u.Number, err)
 	}
+
 	if !e.DryRun {
 		e.Log.Info("rolled back an expired change", "vpc", u.VPC, "number", u.Number, "manager", u.Manager)
 	}
@@ -138,6 +155,7 @@ func (op *operation) findExpired(snap *store.Snapshot) *api.Unconfirmed {
 	if op.request.Mode != plan.ModeCommit {
 		return nil // the planner warns instead
 	}
+
 	for _, u := range history.Expired(snap, op.request.Now) {
 		if slices.Contains(op.checkExpiry, u.VPC) && u.ID != op.request.OperationID {
 			return u
@@ -146,8 +164,11 @@ func (op *operation) findExpired(snap *store.Snapshot) *api.Unconfirmed {
 	return nil
 }
 
-// checkStillProvisional keeps the retry of a partly committed change from making a provisional revision
-// again, after someone has rolled it back.
+// checkStillProvisional rejects a retry that would repeat a provisional change:
+//
+//  1. Alice applies "bank" and "shop" provisionally. "bank" commits, and "shop" conflicts.
+//  2. Bob rolls "bank" back.
+//  3. Alice's retry finds that "bank" differs from her input, and would undo Bob's rollback.
 func (op *operation) checkStillProvisional(p *plan.Plan) error {
 	for _, committed := range op.result.Unconfirmed {
 		if slices.ContainsFunc(p.Unconfirmed, func(u api.Unconfirmed) bool { return u.VPC == committed.VPC }) {
@@ -228,6 +249,7 @@ func (l *expiryLoop) listExpired(ctx context.Context) (expired []*api.Unconfirme
 	if l.Cache != nil && !l.Cache.Ready(ctx) {
 		return nil, nil
 	}
+
 	err = l.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
 		expired = history.Expired(snap, l.Now())
 		return nil
@@ -239,6 +261,7 @@ func (l *expiryLoop) listExpired(ctx context.Context) (expired []*api.Unconfirme
 func (l *expiryLoop) tryRollback(ctx context.Context, u *api.Unconfirmed) {
 	limited, cancel := context.WithTimeout(ctx, expiryTimeout)
 	defer cancel()
+
 	log := l.Log.With("vpc", u.VPC)
 	start := time.Now()
 	err := l.Panics.Run(log, panics.Expiry, func() error { return l.rollBackUnconfirmed(limited, u) })

@@ -11,12 +11,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// This file implements plan --connections and apply --keep-connections, which ask whether a change would deny
+// connections that the guests really use. Apply and Plan call loadConnections once, and the gate of each
+// attempt calls checkConnections.
+
 // loadConnections prepares an apply for api.ChangeOptions.ConnectionCheck. It asks the agents before
 // planning begins, so that no snapshot waits for them and a retry does not ask again.
 func (op *operation) loadConnections(ctx context.Context, set *model.Set) error {
 	if op.ConnectionCheck == api.IgnoreConnections {
 		return nil
 	}
+
 	op.connections = map[string]*api.ConnectionList{}
 	var found diag.Diagnostics
 	vpcs := set.VPCs()
@@ -26,6 +31,7 @@ func (op *operation) loadConnections(ctx context.Context, set *model.Set) error 
 		if !op.canView(vpc) { // the planner rejects the request
 			continue
 		}
+
 		list, err := op.Connections(ctx, api.TrafficFilter{VPC: vpc})
 		if errors.As(err, new(*api.NotFoundError)) { // a new VPC has no connections to lose
 			continue
@@ -33,11 +39,13 @@ func (op *operation) loadConnections(ctx context.Context, set *model.Set) error 
 		if err != nil {
 			return err
 		}
+
 		op.connections[vpc] = list
 		if op.ConnectionCheck == api.KeepConnections {
 			found = append(found, analysis.CheckCoverage(vpc, list.Coverage)...)
 		}
 	}
+
 	if err := api.Invalid(found); err != nil {
 		return err
 	}
@@ -50,6 +58,7 @@ func (op *operation) checkConnections(ctx context.Context, part *api.VPCPlan, ch
 	if op.connections == nil || change.Before.Get(model.VPCID(part.VPC)) == nil {
 		return nil
 	}
+
 	list := op.connections[part.VPC]
 	switch {
 	case list == nil && !change.AffectsReach():
@@ -57,6 +66,7 @@ func (op *operation) checkConnections(ctx context.Context, part *api.VPCPlan, ch
 	case list == nil: // an external network affects a VPC that is not in the input
 		return diag.Diagnostics{op.reportUnchecked(part.VPC)}
 	}
+
 	part.Connections = analysis.PredictDenials(ctx, change, list)
 	if op.ConnectionCheck != api.KeepConnections {
 		return nil

@@ -17,6 +17,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// ovn-northd processes all transactions that have arrived since its last run together, and it mishandles a run
+// that both deletes and inserts certain rows. Writers keep those apart through one shared "deletion row":
+//
+//  1. Alice deletes a switch. Her transaction increments nb_cfg, and writes a new token to the row (commitNow).
+//  2. Bob wants to create a switch. He reads the row, and waits until ovn-northd has reached Alice's nb_cfg.
+//  3. Bob commits with a guard on Alice's token. If another deletion has replaced the token meanwhile,
+//     he returns to step 2 (commitAfterDeletion).
+//
+// The entry point is orderedCommitter.commit, through which commitSteps sends every transaction of a plan.
+
 // maxDeletionWaits limits the deletions that one creation waits for, so that other writers cannot starve it.
 const maxDeletionWaits = 3
 
@@ -93,19 +103,23 @@ func (c *orderedCommitter) commit(ctx context.Context, global *nbdb.NBGlobal, t 
 	if !needsRow || !hasNorthdRun(global) {
 		return c.engine.commit(ctx, t, bump)
 	}
+
 	row, err := c.ensureDeletionRow(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("reading the latest deletion: %w", err)
 	}
+
 	var emptied []txn.RowChange
 	if losesPortGroups(global) {
 		t, emptied = keepMemberSwitches(t)
 	}
+
 	if inserts {
 		nbCfg, err = c.commitAfterDeletion(ctx, row, t, bump)
 	} else {
 		nbCfg, err = c.commitNow(ctx, row, t, bump)
 	}
+
 	if err == nil && len(emptied) > 0 {
 		c.deleteEmptySwitches(ctx, row, emptied, nbCfg)
 	}
@@ -128,10 +142,13 @@ func keepMemberSwitches(t txn.Transaction) (_ txn.Transaction, deletions []txn.R
 		if !hasMembers || row.Op != txn.Delete || row.Table != nbdb.LogicalSwitchTable {
 			continue
 		}
+
 		t.Rows[i].KeepEmpty = true
-		// If the switch remains, a repair deletes it as a surplus row of the VPC. It would keep the row of a missing tier.
+		// If the second transaction never comes, a repair must delete the switch. A repair keeps the rows
+		// of a tier without a record, so label the switch as a surplus row of the VPC.
 		relabel := txn.EntryChange{Table: row.Table, Row: row.UUID, Set: map[string]string{translate.KeyResource: vpc.String()}}
 		t.Entries = append(slices.Clip(t.Entries), relabel)
+
 		row.Children = plan.ChildrenOf(row.Table, nil) // the deletion fails if the switch is in use again
 		deletions = append(deletions, row)
 	}
@@ -155,7 +172,7 @@ func (c *orderedCommitter) deleteEmptySwitches(ctx context.Context, row *deletio
 
 // ensureDeletionRow reads the deletion row, and inserts it if it is missing.
 func (c *orderedCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow, error) {
-	// The UUID differs in a restored database.
+	// Search by the chassis name, because the row has another UUID in a restored database.
 	results, err := c.engine.NB.Select(ctx, nbdb.Query{Model: &deletionRow{}, Where: map[string]any{"chassis": deletionChassis}})
 	if err != nil {
 		return nil, err
@@ -163,6 +180,7 @@ func (c *orderedCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow,
 	if len(results[0]) > 0 {
 		return results[0][0].(*deletionRow), nil
 	}
+
 	row := &deletionRow{UUID: deletionUUID, ExternalIDs: map[string]string{keyDeletion: "none", keyDeletionCfg: "0"}}
 	insert := txn.RowChange{
 		Op:      txn.Insert,
@@ -170,6 +188,7 @@ func (c *orderedCommitter) ensureDeletionRow(ctx context.Context) (*deletionRow,
 		UUID:    row.UUID,
 		Columns: []txn.ColumnChange{{Column: "chassis", New: deletionChassis}, {Column: "external_ids", New: row.ExternalIDs}},
 	}
+
 	t := txn.Transaction{Rows: []txn.RowChange{insert}}
 	_, err = c.engine.NB.Commit(ctx, t, false)
 	if hasErrorType[*nbdb.UnknownOutcomeError](err) { // the fixed UUID makes it safe to repeat the insertion
@@ -191,6 +210,7 @@ func (c *orderedCommitter) commitNow(ctx context.Context, row *deletionRow, t tx
 	if !hasRows(t, txn.Delete, orderedTables...) {
 		return c.engine.commit(ctx, t, bump)
 	}
+
 	token := rand.Text()[:16]
 	t.Entries = append(slices.Clip(t.Entries), row.set(keyDeletion, token), row.set(keyDeletionCfg, pendingCfg))
 	nbCfg, err = c.engine.commit(ctx, t, true)
@@ -220,12 +240,15 @@ func (c *orderedCommitter) commitAfterDeletion(ctx context.Context, row *deletio
 		if c.gaveUp {
 			break
 		}
+
 		guarded := t
 		guarded.Guards = append(slices.Clip(t.Guards), row.guard(deletion))
 		nbCfg, commitErr := c.commitNow(ctx, row, guarded, bump)
 		if !hasErrorType[*nbdb.ConflictError](commitErr) {
 			return nbCfg, commitErr
 		}
+
+		// Wait again only if a newer deletion has caused the conflict.
 		row, err = c.ensureDeletionRow(ctx)
 		if err != nil {
 			return 0, err
@@ -234,8 +257,10 @@ func (c *orderedCommitter) commitAfterDeletion(ctx context.Context, row *deletio
 			return 0, commitErr
 		}
 	}
-	// The recompute that the deletion of a datapath causes still protects ovn-northd. The other tables
-	// need only the first wait, which covers every deletion that the plan has seen.
+
+	// Commit without the guard, rather than starve. For switches and routers, the recompute that their deletion
+	// forces still protects ovn-northd. The other tables need only the first wait, which covers every deletion
+	// that the plan has seen.
 	return c.commitNow(ctx, row, t, bump)
 }
 
@@ -244,6 +269,7 @@ func (c *orderedCommitter) waitForDeletion(ctx context.Context, row *deletionRow
 	if c.gaveUp {
 		return nil
 	}
+
 	global, err := store.ReadGlobal(ctx, c.engine.NB)
 	if err != nil {
 		return err
@@ -252,6 +278,7 @@ func (c *orderedCommitter) waitForDeletion(ctx context.Context, row *deletionRow
 	if recorded, err := strconv.Atoi(row.ExternalIDs[keyDeletionCfg]); err == nil {
 		target = min(target, recorded)
 	}
+
 	if global.SbCfg >= target {
 		return nil
 	}
@@ -267,6 +294,7 @@ func (c *orderedCommitter) waitForNorthd(ctx context.Context, target int) error 
 		c.gaveUp = true
 		return nil
 	}
+
 	limited, cancel := context.WithTimeout(ctx, c.waitBudget)
 	defer cancel()
 	start := c.engine.Now()
@@ -278,6 +306,7 @@ func (c *orderedCommitter) waitForNorthd(ctx context.Context, target int) error 
 	case ctx.Err() != nil:
 		return fmt.Errorf("ovn-northd has not processed an earlier deletion: %w", err)
 	}
+
 	c.engine.Log.Warn("ovn-northd is not responding; continuing", "error", err)
 	c.gaveUp = true
 	return nil

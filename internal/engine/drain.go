@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// A drain moves gateways away from a chassis. An operator asks for one with Drain, and the server's failover
+// loop with SetAutomaticDrains. Package drain builds the plans, which this file runs as operations.
+
 // ListNetworkChassis returns the external networks with their chassis and drains, sorted by name.
 // It reads no VPC, and omits the networks whose records are unreadable.
 func (e *Engine) ListNetworkChassis(ctx context.Context) (networks []model.NetworkChassis, err error) {
@@ -55,6 +58,9 @@ func (e *Engine) readUplinks(ctx context.Context, networks []model.NetworkChassi
 	if !slices.ContainsFunc(networks, model.NetworkChassis.IsRouted) {
 		return e.ReadOptionalHealth(ctx, query)
 	}
+
+	// On a routed network, the agents must move the routes with the gateways. So a drain also
+	// needs the state of the agents, and the chassis on which each gateway is active.
 	prober := e.Prober()
 	prober.Latest = nil // an agent may have been killed since the server last asked
 	observed := prober.ReadOptionalHealth(ctx, query)
@@ -62,11 +68,12 @@ func (e *Engine) readUplinks(ctx context.Context, networks []model.NetworkChassi
 		return observed
 	}
 	prober.AddConditions(ctx, observed, query)
+
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
 	var err error
 	if observed.Bindings, err = e.SB.ReadGatewayBindings(ctx); err != nil {
-		return &health.Snapshot{} // The request says that it needs the southbound database.
+		return &health.Snapshot{} // package drain then reports that it needs the southbound database
 	}
 	return observed
 }

@@ -17,6 +17,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// Drift is a difference between the OVN rows and the records, such as a row that was changed with ovn-nbctl.
+// Package drift finds it and plans the repair. This file runs that for the drift command, in the batches
+// of drift_batch.go. It also recovers a database whose rows got new UUIDs when a backup was restored.
+
 const restoredProblem = "the northbound database was restored with new row UUIDs"
 
 // Drift compares the rows of a VPC, or of model.AllVPCs, with their records. With
@@ -60,12 +64,14 @@ func (e *Engine) repairRestored(ctx context.Context, wait api.Wait) (*api.DriftR
 		report.DryRun = true
 		return report, nil
 	}
+
 	committed, err := e.recoverUUIDs(ctx)
 	report.Result.VPCs = []api.VPCResult{{Committed: committed}}
 	if err != nil {
 		report.Findings[0].Problem = store.ErrRestored.Error()
 		return report, err
 	}
+
 	rest, err := e.repairDrift(ctx, model.AllVPCs, wait)
 	if rest != nil {
 		report.Findings = append(report.Findings, rest.Findings...)
@@ -75,18 +81,22 @@ func (e *Engine) repairRestored(ctx context.Context, wait api.Wait) (*api.DriftR
 	if err != nil {
 		return report, err
 	}
+
 	report.Repaired = rest.Repaired || len(rest.Findings) == 0
 	return report, nil
 }
 
 // recoverUUIDs commits the steps of drift.PlanRecovery. It returns the number of committed transactions, also with an error.
 func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
-	attempts := map[string]int{} // by first row, because losing to another recovery is progress
+	// Attempts are counted for each step, which its first row identifies. If another process has
+	// taken a step first, the recovery has advanced, and the next step starts with a new count.
+	attempts := map[string]int{}
 	for {
 		step, err := drift.PlanRecovery(ctx, e.store())
 		if err != nil || len(step) == 0 {
 			return committed, err
 		}
+
 		err = e.waitBeforeRecoveryStep(ctx, step[0])
 		for i := 0; i < len(step) && err == nil; i++ {
 			_, err = e.commit(ctx, step[i], false)
@@ -95,6 +105,8 @@ func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
 				progress.Report(ctx, "recovering the restored database: %d transactions", committed)
 			}
 		}
+
+		// Plan again, unless the step keeps returning or has failed for good.
 		first := step[0].Rows[0].UUID
 		attempts[first]++
 		if err == nil && attempts[first] < maxAttempts {
@@ -115,6 +127,7 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 	if err != nil || !hasNorthdRun(global) {
 		return err
 	}
+
 	nbCfg, err := e.Bump(ctx)
 	if err != nil {
 		return err
@@ -122,6 +135,7 @@ func (e *Engine) waitBeforeRecoveryStep(ctx context.Context, t txn.Transaction) 
 	if err := e.NB.WaitCfg(ctx, "sb_cfg", nbCfg); err != nil {
 		return fmt.Errorf("%w: check that ovn-northd is running", err)
 	}
+
 	if plan.CountDatapaths(t, txn.Insert) > 0 {
 		// The new datapaths may get the tunnel keys of deleted ones, which hypervisors
 		// should no longer use. A hypervisor that is down must not block the recovery.
@@ -140,10 +154,12 @@ func (e *Engine) checkDrift(ctx context.Context, vpc string, wait api.Wait) (*ap
 	if err != nil {
 		return nil, err
 	}
+
 	check, err := checkBatches(ctx, batches, e.newBatchOperation)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := e.awaitOrFail(ctx, wait, 0, ScopeOfDrift(vpc, &check.report)); err != nil {
 		return &check.report, fmt.Errorf("waiting for %s failed: %w", wait, err)
 	}
@@ -162,6 +178,7 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 			return nil, err
 		}
 	}
+
 	// The repair of one batch can change the findings of the next, so all are checked first.
 	var before *driftCheck
 	if len(batches) > 1 && !e.DryRun {
@@ -171,6 +188,7 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 		}
 		batches = before.drifted
 	}
+
 	repair, err := e.repairBatches(ctx, vpc, batches, wait)
 	report := &repair.report
 	if before != nil {
@@ -179,18 +197,23 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 	} else if !repair.compared {
 		return nil, err
 	}
+
 	findings := len(report.Findings)
 	if e.DryRun {
 		report.DryRun = true
-		report.Repaired = err == nil && findings > 0 && findings == repair.repairable && repair.blocked == nil
+		wouldRepairAll := findings > 0 && findings == repair.repairable && repair.blocked == nil
+		report.Repaired = err == nil && wouldRepairAll
 	}
 	if err != nil {
 		return report, err
 	}
+
 	if err := cmp.Or(e.waitFor(ctx, wait, repair.nbCfg, report.Result.WaitScope), repair.blocked); err != nil {
 		return report, err
 	}
-	// After a conflict, or since the first check, another process may have made the repair.
+
+	// Check again to learn whether the drift is gone. That is possible even if this call has written nothing:
+	// after a conflict, or since the first check, another process may have made the repair.
 	mayBeRepaired := report.Result.Changed() || repair.retried || before != nil
 	if e.DryRun || findings == 0 || !mayBeRepaired {
 		return report, nil
@@ -240,6 +263,7 @@ func (e *Engine) newDriftOperation(scopes []string, detect detectFunc) *driftOpe
 		op.latest = found
 		return found.Repair, nil
 	}
+
 	var ids []model.ID
 	for _, scope := range scopes {
 		ids = append(ids, model.VPCID(scope))
@@ -248,6 +272,7 @@ func (e *Engine) newDriftOperation(scopes []string, detect detectFunc) *driftOpe
 		Manager:       e.Manager,
 		ChangeOptions: api.ChangeOptions{DryRun: e.DryRun},
 	}
+
 	op.operation = e.With(options).newOperation(noRevision, ids, build)
 	op.selection.Tables = translate.Tables()
 	op.checkExpiry = nil

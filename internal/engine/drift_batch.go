@@ -13,14 +13,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file checks and repairs the drift of many VPCs, a few at a time, for Drift and InspectDrift.
+// A scope is the name of a VPC, or model.SharedScope for the resources that belong to no VPC.
+
 // These limit the snapshot of a batch, which includes the peers of its VPCs. A single VPC may exceed them.
 const (
 	maxBatchScopes    = 16
 	maxBatchResources = 2000
 )
 
-// maxUnbatchedScopes covers the Shared resources and a VPC with all its peers. A question about one VPC
-// must not list the whole cloud.
+// maxUnbatchedScopes is the number of scopes that always form a single batch: the Shared resources and a VPC
+// with all its peers. Splitting reads the whole cloud, which a question about one VPC must not do.
 const maxUnbatchedScopes = model.MaxPeerings + 2
 
 // driftBatch lists the scopes whose drift is checked with one snapshot. The rows of a whole cloud
@@ -36,6 +39,7 @@ func (e *Engine) listDriftBatches(ctx context.Context, scopes []string) (batches
 	if len(scopes) > 0 && len(scopes) <= maxUnbatchedScopes {
 		return []driftBatch{{scopes: scopes}}, nil
 	}
+
 	progress.Report(ctx, "listing the VPCs")
 	all, inventory, err := e.ListDriftScopes(ctx)
 	if err != nil {
@@ -44,6 +48,7 @@ func (e *Engine) listDriftBatches(ctx context.Context, scopes []string) (batches
 	if len(scopes) == 0 {
 		scopes = all
 	}
+
 	progress.Report(ctx, "reading the resources")
 	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
 		for _, part := range splitScopes(snap, scopes) {
@@ -63,6 +68,8 @@ func splitScopes(snap *store.Snapshot, scopes []string) (parts [][]string) {
 		for _, vpc := range append(model.ListPeers(scope, view), scope) {
 			needed[vpc] = len(snap.Graph.InScope(vpc))
 		}
+
+		// Add the scope to the last part if it fits, or else begin a new part.
 		combined := maps.Clone(needed)
 		maps.Copy(combined, sizes)
 		if last := len(parts) - 1; last >= 0 && fitsInBatch(combined) {
@@ -90,6 +97,7 @@ func forEachBatch(ctx context.Context, activity string, batches []driftBatch, fn
 	for _, batch := range batches {
 		total += batch.countVPCs()
 	}
+
 	done := 0
 	for _, batch := range batches {
 		progress.ReportVPCs(ctx, activity, done, total)
@@ -133,6 +141,7 @@ func checkBatches(ctx context.Context, batches []driftBatch, newOperation newDri
 		if err != nil {
 			return err
 		}
+
 		appendFindings(&check.report, &found.Report)
 		maps.Copy(check.traffic, found.Traffic)
 		if len(found.Report.Findings) > 0 || len(found.Repair.VPCs) > 0 || found.Blocked != nil {
@@ -159,6 +168,7 @@ type driftRepair struct {
 func (e *Engine) repairBatches(ctx context.Context, vpc string, batches []driftBatch, wait api.Wait) (*driftRepair, error) {
 	repair := &driftRepair{report: newDriftReport()}
 	repair.report.Result = api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun}
+
 	err := forEachBatch(ctx, "repairing", batches, func(batch driftBatch) error {
 		op := e.newBatchOperation(batch)
 		if vpc == model.AllVPCs {
@@ -166,11 +176,14 @@ func (e *Engine) repairBatches(ctx context.Context, vpc string, batches []driftB
 		}
 		op.request.Checks.Tables = false // the database rejects a duplicate, and the next attempt then names it
 		op.prepareWait(wait)
+
 		err := op.execute(ctx)
 		mayNeedShared := e.DryRun && slices.ContainsFunc(repair.report.Result.VPCs, isShared)
 		if err == nil && op.latest.Blocked != nil && mayNeedShared {
 			err = e.planWithShared(ctx, batch, op)
 		}
+
+		// The operation knows only its own batch, so its error does not say that earlier batches have committed.
 		if err != nil && repair.report.Result.Changed() && !op.result.Changed() {
 			err = partlyCommitted(err)
 		}
@@ -200,6 +213,7 @@ func (r *driftRepair) add(op *driftOperation) {
 	if op.report == nil {
 		return
 	}
+
 	appendFindings(&r.report, op.report)
 	r.compared = true
 	r.retried = r.retried || op.attempt > 0

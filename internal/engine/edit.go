@@ -16,6 +16,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// An edit changes one resource, as a REST request for that resource does. Engine.Edit hands it to a
+// queue (queue.go). The queue's worker passes one or more edits to executeEdits, which runs them as
+// one operation and then gives each caller its own part of the result.
+
 // Edit is an atomic read-modify-write of one resource.
 type Edit struct {
 	ID model.ID
@@ -60,12 +64,14 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 	if o.before == nil && o.after == nil { // there is no resource to return
 		return o.Edited, nil
 	}
+
 	r := *cmp.Or(o.after, o.before)
 	r.Source = nil
 	graph := o.desired
 	if o.after == nil { // a deleted resource has its last status
 		graph = o.snap.Graph
 	}
+
 	state := new(health.Snapshot).StateOf(graph, &r)
 	if o.after != nil && e.portUUID(o.before) == e.portUUID(o.after) { // a new switch port has no state yet
 		// The change has committed, so a failed read only leaves the status incomplete.
@@ -75,6 +81,7 @@ func (e *Engine) Edit(ctx context.Context, edit Edit) (Edited, error) {
 			state = states[0]
 		}
 	}
+
 	o.Object = api.Object{Resource: &r, Status: r.Status(graph, state)}
 	return o.Edited, nil
 }
@@ -92,6 +99,7 @@ func (e *Engine) Replace(ctx context.Context, r *model.Resource, version string,
 		}
 		return r, nil
 	}
+
 	e = e.With(e.Options)
 	e.AwaitsChassis = e.AwaitsChassis || wait == api.WaitHV
 	o := e.queues.submit(ctx, e, Edit{ID: r.ID(), Change: replace, Bump: wait.Enabled()})
@@ -104,7 +112,9 @@ func (e *Engine) Replace(ctx context.Context, r *model.Resource, version string,
 // editBatch is an operation that executes edits of distinct resources together.
 type editBatch struct {
 	*operation
-	edits    []*queuedEdit
+	edits []*queuedEdit
+	// outcomes has one outcome for each edit, by the plan of each attempt. Earlier attempts are kept,
+	// because one whose reply was lost may turn out to have committed.
 	outcomes map[*plan.Plan][]editOutcome
 }
 
@@ -117,6 +127,7 @@ func newEditBatch(edits []*queuedEdit) *editBatch {
 	if first.ID.Kind.Lifecycle() == model.Versioned {
 		b.attemptLimit = maxSerializedAttempts
 	}
+
 	b.request.Checks.Tables = false
 	b.request.Batched = len(edits) > 1
 	b.request.Authorizers = nil
@@ -133,6 +144,7 @@ func newEditBatch(edits []*queuedEdit) *editBatch {
 func executeEdits(ctx context.Context, edits []*queuedEdit) []editOutcome {
 	b := newEditBatch(edits)
 	err := b.executeAndBump(ctx)
+
 	outcomes := make([]editOutcome, len(edits))
 	for i, edit := range edits {
 		switch {
@@ -156,10 +168,13 @@ func (b *editBatch) executeAndBump(ctx context.Context) error {
 	if err := b.execute(ctx); err != nil {
 		return err
 	}
+
 	succeeded := func(o editOutcome) bool { return o.err == nil }
-	if !b.bump || b.nbCfg != 0 || !slices.ContainsFunc(b.outcomes[b.final], succeeded) {
+	needsBump := b.bump && b.nbCfg == 0
+	if !needsBump || !slices.ContainsFunc(b.outcomes[b.final], succeeded) {
 		return nil
 	}
+
 	var err error
 	b.nbCfg, err = b.Bump(ctx)
 	return err
@@ -173,6 +188,7 @@ func (b *editBatch) isRejection(err error) bool {
 	return hasErrorType[*api.InvalidError](err) || hasErrorType[*api.CorruptError](err) || hasErrorType[*nbdb.FeatureError](err)
 }
 
+// buildPlan is the batch's buildFunc. An edit whose Change fails keeps its error, and is left out of the plan.
 func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 	outcomes := make([]editOutcome, len(b.edits))
 	for i, edit := range b.edits {
@@ -184,6 +200,7 @@ func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.
 		if b.resolveLostReply(i, snap, o) {
 			continue
 		}
+
 		o.before = stored
 		o.after, o.err = edit.applyChange(snap, stored)
 		if o.err == nil && o.after != stored {
@@ -196,10 +213,13 @@ func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.
 			})
 		}
 	}
+
 	p, err := plan.Build(ctx, b.NB, snap, r)
 	if err != nil {
 		return nil, err
 	}
+
+	// The planner may have completed the resources, for example with allocated addresses.
 	for i, edit := range b.edits {
 		o := &outcomes[i]
 		o.snap = snap
@@ -213,6 +233,9 @@ func (b *editBatch) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.
 
 // resolveLostReply sets the outcome of an edit that must not be repeated, because
 // its resource has changed since a transaction whose reply was lost.
+//
+// Suppose that Alice appends a rule and gets no reply, and that Bob then changes the same ACL. Alice's retry
+// cannot tell whether her rule was added. Repeating the edit could add it twice, so the outcome stays unknown.
 func (b *editBatch) resolveLostReply(i int, snap *store.Snapshot, o *editOutcome) (resolved bool) {
 	id := b.edits[i].ID
 	for _, s := range b.uncertain {
@@ -236,6 +259,7 @@ func (q *queuedEdit) applyChange(snap *store.Snapshot, stored *model.Resource) (
 	if cause := snap.Corrupt[q.ID]; cause != nil && !errors.Is(cause, store.ErrLost) && !q.engine.OverwriteCorrupt {
 		return nil, plan.CorruptError(diag.Diagnostics{plan.CorruptRecord(q.ID, cause)})
 	}
+
 	r, err := q.Change(stored)
 	if err != nil || r == nil {
 		return r, err
@@ -243,6 +267,7 @@ func (q *queuedEdit) applyChange(snap *store.Snapshot, stored *model.Resource) (
 	if r.ID() != q.ID {
 		return r, fmt.Errorf("an edit of %s returned %s", q.ID, r.ID())
 	}
+
 	if stored == nil && r.Request != "" { // the same request may have created a resource with another name
 		for _, holder := range snap.Graph.Holders(r.RequestClaim()) {
 			err = &api.RepeatedError{ID: holder}
@@ -256,6 +281,7 @@ func (b *editBatch) resultFor(id model.ID) api.Result {
 	isOther := func(other model.ID) bool {
 		return other != id && slices.ContainsFunc(b.edits, func(edit *queuedEdit) bool { return edit.ID == other })
 	}
+
 	result := api.Result{VPCs: []api.VPCResult{}, DryRun: b.DryRun, WaitScope: b.result.WaitScope}
 	for _, v := range b.result.VPCs {
 		v.Changes = slices.DeleteFunc(slices.Clone(v.Changes), func(c api.ResourceChange) bool { return isOther(c.ID()) })
@@ -263,6 +289,7 @@ func (b *editBatch) resultFor(id model.ID) api.Result {
 			result.VPCs = append(result.VPCs, v)
 		}
 	}
+
 	for _, d := range b.result.Diagnostics {
 		if about, _ := model.ParseID(d.Resource); !isOther(about) {
 			result.Diagnostics = append(result.Diagnostics, d)

@@ -1,8 +1,3 @@
-// Package engine is the entry point that the CLI and the server share. It reads
-// resources, and plans, commits, retries and batches changes. Of the resource kinds,
-// it names only the VPC, and it leaves every question about the others to package model.
-//
-// To follow a write, start with the comment of the type operation.
 package engine
 
 import (
@@ -34,12 +29,15 @@ type Engine struct {
 	NB    nbdb.Database
 	SB    Southbound // optional
 	Owner string
+
 	// Agents asks the agents. The zero value asks only those that use plain HTTP.
 	Agents agentclient.Client
 	// LatestAgents is optional. It replaces asking the agents for the status of resources.
 	LatestAgents *probe.LatestAgents
+
 	// Cache is optional. It serves reads while Watch is running.
-	Cache    *store.Cache
+	Cache *store.Cache
+
 	Observer Observer // optional
 	Panics   *panics.Guard
 	Log      *slog.Logger
@@ -48,6 +46,7 @@ type Engine struct {
 	Rand func() uint64
 	// ProbeLimits are the times after which ovn-northd or a chassis is late.
 	ProbeLimits health.Limits
+
 	Options
 
 	queues *queues
@@ -62,17 +61,21 @@ type Options struct {
 	// User is the person or program that the history names.
 	User string
 	api.ChangeOptions
+
 	// Authorizer restricts the caller's changes; nil allows all. Drift bypasses
 	// it, so authorize that call as a whole.
 	Authorizer plan.Authorizer
+
 	// HideHosts omits the warnings about the configuration of hosts, for a caller who may not list the chassis.
 	HideHosts bool
 	// SkipAgents makes Get omit what only the agents know, so that it does not wait for an agent.
 	SkipAgents bool
+
 	// OverrideExpectations allows changes that break expectations.
 	OverrideExpectations bool
 	// OverwriteCorrupt allows overwriting and deleting corrupt records.
 	OverwriteCorrupt bool
+
 	// ConfirmWithin, if not zero, is the time after which the structural changes
 	// of Apply are rolled back unless Confirm is called.
 	ConfirmWithin time.Duration

@@ -14,6 +14,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// Reads run inside store.Read. If the callback looks up a record that the snapshot has not loaded, the snapshot
+// becomes Incomplete, and store.Read calls again with more records. So the code here stops early on an
+// incomplete snapshot, before it does anything slow or visible.
+
 // Get returns the matching resources with their status, sorted by ID. It skips
 // corrupt records, unless the filter names one: that is an *api.CorruptError.
 // A filter for all VPCs covers only those that the Authorizer may view.
@@ -42,12 +46,14 @@ func (e *Engine) GetPage(ctx context.Context, f api.Filter, page Page) (objects 
 			if err != nil || snap.Incomplete() {
 				return err // store.Read calls again with the missing records
 			}
+
 			objects = append(objects, matching...)
 			if len(resources) < batch.Limit {
 				break
 			}
 			batch.After = resources[len(resources)-1].ID()
 		}
+
 		return e.reportCorrupt(snap, f)
 	})
 	return objects[:min(len(objects), page.Limit)], err
@@ -65,11 +71,13 @@ func (e *Engine) readObjects(ctx context.Context, snap *store.Snapshot, f api.Fi
 			return nil, nil
 		}
 	}
+
 	view := snap.View()
 	query := health.NewQuery(view, resources)
 	if snap.Incomplete() {
 		return nil, nil // the agents should be asked only once
 	}
+
 	observed := e.ReadOptionalHealth(ctx, query)
 	states, err := e.readStates(ctx, snap, view, resources, observed)
 	if err != nil {
@@ -78,6 +86,7 @@ func (e *Engine) readObjects(ctx context.Context, snap *store.Snapshot, f api.Fi
 	if f.Name != "" && len(resources) == 1 && !e.SkipAgents {
 		states[0].PlugError = e.Prober().ReadPlugError(ctx, resources[0], states[0], observed.Agents)
 	}
+
 	// The analysis is too slow for all VPCs, and would be incomplete with an unknown kind.
 	canAnalyze := !selectFiltered(f).All && snap.CheckKnown() == nil
 	var objects []api.Object
@@ -89,6 +98,7 @@ func (e *Engine) readObjects(ctx context.Context, snap *store.Snapshot, f api.Fi
 		if !f.Matches(o) {
 			continue
 		}
+
 		if canAnalyze {
 			if err := analysis.AddStatus(ctx, &o, view); err != nil {
 				return nil, err
@@ -112,6 +122,7 @@ func selectFiltered(f api.Filter) store.Selection {
 	if f.Kind == "" || !namesOneResource(f) {
 		return store.Selection{All: f.VPC == model.AllVPCs, Scopes: []string{f.VPC}}
 	}
+
 	id := model.ID{Kind: f.Kind, Name: f.Name}
 	if !f.Kind.Global() {
 		id.VPC = f.VPC
@@ -136,6 +147,7 @@ func (e *Engine) listPage(snap *store.Snapshot, f api.Filter, page Page) []*mode
 		}
 	}
 
+	// A filter that names one resource needs no search.
 	selection := selectFiltered(f)
 	if len(selection.IDs) > 0 {
 		id := selection.IDs[0]
@@ -145,10 +157,13 @@ func (e *Engine) listPage(snap *store.Snapshot, f api.Filter, page Page) []*mode
 		addBuiltins(id.Scope())
 		return resources
 	}
+
 	scopes := selection.Scopes
 	if selection.All {
 		scopes = slices.DeleteFunc(snap.Graph.Scopes(), func(scope string) bool { return !e.canView(scope) })
 	}
+
+	// Visit the resources in the order of their IDs, so that the search can stop when the page is full.
 	for _, kind := range model.Kinds() {
 		if f.Kind != "" && kind != f.Kind {
 			continue
@@ -178,11 +193,13 @@ func (e *Engine) reportCorrupt(snap *store.Snapshot, f api.Filter) error {
 	if snap.Incomplete() {
 		return nil // store.Read calls again
 	}
+
 	byID := api.Filter{Kind: f.Kind, VPC: f.VPC, Name: f.Name} // nothing else is known of a corrupt record
 	for _, id := range snap.CorruptIDs() {
 		if !byID.MatchesResource(model.Placeholder(id)) {
 			continue
 		}
+
 		d := plan.CorruptRecord(id, snap.Corrupt[id])
 		if namesOneResource(f) {
 			return plan.CorruptError(diag.Diagnostics{d})
@@ -214,13 +231,16 @@ func (e *Engine) Export(ctx context.Context, vpc string) (resources []*model.Res
 		if err := snap.CheckKnown(); err != nil {
 			return err
 		}
+
 		if vpc == model.AllVPCs {
 			resources = snap.Graph.All()
 			return e.reportCorrupt(snap, api.Filter{})
 		}
+
 		resources = snap.Graph.InScope(vpc)
+		isInVPC := func(r *model.Resource) bool { return r.Scope() == vpc }
 		for _, shared := range snap.Graph.InScope(model.SharedScope) {
-			if slices.ContainsFunc(snap.Graph.Referrers(shared.ID(), model.IndexAll), func(r *model.Resource) bool { return r.Scope() == vpc }) {
+			if slices.ContainsFunc(snap.Graph.Referrers(shared.ID(), model.IndexAll), isInVPC) {
 				resources = append(resources, shared)
 			}
 		}

@@ -51,6 +51,7 @@ func loadLog(ctx context.Context, snap *store.Snapshot, vpc string) (*history.Lo
 	if err != nil {
 		return nil, err
 	}
+
 	if id := model.VPCID(vpc); snap.Graph.Get(id) == nil && len(log.Entries) == 0 && log.Unconfirmed == nil {
 		return nil, &api.NotFoundError{ID: id}
 	}
@@ -97,12 +98,16 @@ func (e *Engine) rollbackOperation(vpc string, o api.RollbackOptions) *operation
 	return b.operation
 }
 
+// buildPlan is the rollback's buildFunc. It reconstructs the target state from the history,
+// and plans the mutations that lead there from the present state.
 func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+	// A rollback of one unconfirmed revision must not run if that revision has been confirmed or undone meanwhile.
 	pending := history.Pending(snap, b.vpc)
 	isStillPending := pending != nil && pending.Number == b.Unconfirmed
 	if b.Unconfirmed != 0 && !isStillPending {
 		return nil, &api.ConflictError{Err: fmt.Errorf("VPC %s: revision %d does not await confirmation", b.vpc, b.Unconfirmed)}
 	}
+
 	log, err := loadLog(ctx, snap, b.vpc)
 	if err != nil {
 		return nil, err
@@ -111,6 +116,7 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	if err != nil {
 		return nil, err
 	}
+
 	var state *model.Graph
 	undoesPending := pending != nil && target == pending.Number-1
 	if undoesPending {
@@ -121,7 +127,9 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 		}
 	} else {
 		state, err = existingState(log, target)
-		if err == nil && pending != nil { // that state may keep the unconfirmed change
+		// The rollback ends the wait, and the target may include the unconfirmed change. That amounts to a
+		// confirmation, so it needs the same permission.
+		if err == nil && pending != nil {
 			err = b.authorizeEndOfWait(ctx, pending)
 		}
 	}
@@ -131,6 +139,8 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	if err := plan.CorruptError(findCorrupt(snap, state, b.selection, model.Versioned)); err != nil {
 		return nil, err
 	}
+
+	// Restore the resources that have been changed or deleted since.
 	for _, old := range model.Structure(state, b.vpc) {
 		if !model.Equal(old, snap.Graph.Get(old.ID())) {
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: old.ID(), Resource: old, Authorizer: b.Authorizer})
@@ -139,11 +149,15 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	if err := b.checkRuntimeRefs(snap, state, r.Mutations, target); err != nil {
 		return nil, err
 	}
+
+	// Delete those that have been created since. Undoing an unconfirmed change always cascades,
+	// because only that change itself can have added their users.
 	for _, current := range model.Structure(snap.Graph, b.vpc) {
-		if state.Get(current.ID()) == nil { // only the pending change itself can have added users
+		if state.Get(current.ID()) == nil {
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: current.ID(), Cascade: b.Cascade || undoesPending, Authorizer: b.Authorizer})
 		}
 	}
+
 	r.Scopes = []string{b.vpc}
 	r.RollbackTo = &target
 	r.EndPending = pending != nil
@@ -171,10 +185,12 @@ func (b *rollback) checkRuntimeRefs(snap *store.Snapshot, state *model.Graph, re
 // state before the newest change, and a retry must not undo a change made since.
 func (b *rollback) chooseTarget(log *history.Log) (int, error) {
 	b.first = cmp.Or(b.first, log)
+
+	hasOtherWriter := log.OperationID != b.first.OperationID && log.OperationID != b.request.OperationID
 	switch newest := b.first.Newest(); {
 	case b.To != 0:
 		return b.To, nil
-	case log.OperationID != b.first.OperationID && log.OperationID != b.request.OperationID:
+	case hasOtherWriter:
 		return 0, &api.ConflictError{Err: fmt.Errorf("VPC %s has changed concurrently, to revision %d", b.vpc, log.Newest().Number)}
 	case b.first.Unconfirmed != nil:
 		return b.first.Unconfirmed.Number - 1, nil

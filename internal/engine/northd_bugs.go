@@ -71,6 +71,7 @@ func (e *Engine) needsRecompute(s step) bool {
 	if s.plan.Global == nil { // the drain of a chassis, which changes only the priorities of gateway chassis
 		return false
 	}
+
 	version := northdVersion(s.plan.Global)
 	for _, bug := range northdBugs {
 		// The trigger comes first, so that the tests run it on every version of OVN.

@@ -44,6 +44,7 @@ func commitResult(err error) CommitResult {
 	return CommitFailed
 }
 
+// commit sends a transaction, and reports it to the Observer. With bump, it also increments nb_cfg and returns the new value.
 func (e *Engine) commit(ctx context.Context, t txn.Transaction, bump bool) (nbCfg int, err error) {
 	start := e.Now()
 	nbCfg, err = e.NB.Commit(ctx, t, bump)

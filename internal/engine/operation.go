@@ -64,18 +64,23 @@ type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (
 // Two of them take time between their rounds: execute backs off, and commitAfterDeletion waits for ovn-northd.
 type operation struct {
 	*Engine
+
 	selection store.Selection
 	request   plan.Request
 	build     buildFunc
+
 	// bump increments nb_cfg in the last transaction, for waiting.
 	bump bool
 	// ids lists the requested resources, and awaitsChassis requests a WaitScope for them.
 	ids           []model.ID
 	awaitsChassis bool
+
 	// checkExpiry lists the VPCs in which an expired change is rolled back first.
 	checkExpiry []string
 	// isUrgent is set for an operation with a deadline of its own, which does not wait for a pause.
 	isUrgent bool
+
+	// The fields above say what to do. The remaining ones record how the attempts have gone.
 
 	attempt      int
 	attemptLimit int
@@ -114,6 +119,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		result:        api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun},
 	}
 	op.checkExpiry = slices.Clone(op.selection.Scopes)
+
 	op.request = plan.Request{
 		OperationID:          rand.Text()[:16],
 		Operation:            kind,
@@ -153,19 +159,24 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 	if onlyPeerChanges(part, changed) {
 		return analysis.CheckExpectations(ctx, change)
 	}
+
 	if change.IsShared() {
 		var done func()
 		ctx, done = op.budgets.sharedChecks.spend(ctx)
 		defer done()
 	}
+
 	if op.gateComparesReach() {
 		part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
 	}
+
 	found := analysis.CheckExpectations(ctx, change)
 	if op.Openings != nil {
 		found = append(found, analysis.CheckOpenings(*part, change, *op.Openings)...)
 	}
 	found = append(found, op.checkConnections(ctx, part, change)...)
+
+	// The remaining checks only warn. The lint can be slow, so it gets the time limit of a report.
 	limited, done := new(newReportBudget(ctx)).spend(ctx)
 	defer done()
 	return slices.Concat(found, analysis.LintChange(limited, change), analysis.WarnAboutDNSForwarding(change),
@@ -177,6 +188,7 @@ func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, befor
 	if op.gateComparesReach() || onlyPeerChanges(part, changed) {
 		return
 	}
+
 	change := op.describeChange(part, before, after, changed)
 	if !change.AffectsReach() {
 		return
@@ -185,6 +197,7 @@ func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, befor
 		part.ReachSkipped = reportNotRequested
 		return
 	}
+
 	budget := &op.budgets.sharedReports
 	if !change.IsShared() {
 		budget = new(newReportBudget(ctx))
@@ -242,6 +255,7 @@ func (op *operation) execute(ctx context.Context) error {
 	if op.request.Mode == plan.ModeDryRun { // look for everything that would make the commit fail
 		op.request.Checks = plan.Checks{Claims: true, Tables: true, Referrers: true}
 	}
+
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(20*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
 	defer func() { op.endPauses(ctx, slices.Collect(maps.Keys(op.pauses))...) }()
@@ -262,7 +276,9 @@ func (op *operation) execute(ctx context.Context) error {
 		case err == nil:
 			return nil
 		case errors.As(err, &awaited): // this does not count as an attempt
-			op.endPausesOfVPCs(ctx) // or two changes of the same two VPCs could wait for each other
+			// Suppose that Alice and Bob both change "bank" and "shop". Alice has paused "bank", and Bob "shop".
+			// If they kept their pauses while waiting, each would wait for the other.
+			op.endPausesOfVPCs(ctx)
 			op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
 			return err
 		}
@@ -272,6 +288,7 @@ func (op *operation) execute(ctx context.Context) error {
 		err = fmt.Errorf("%v: %w", awaited, err)
 	}
 
+	// The error must tell the caller whether the database may have changed.
 	var invalid *api.InvalidError
 	switch {
 	case err == nil:
@@ -312,9 +329,11 @@ func (op *operation) prepareRetry(err error) error {
 		op.violations++
 	}
 	if slices.ContainsFunc(op.result.VPCs, updatedShared) {
-		// The records no longer show which rows of the remaining VPCs must follow that update.
+		// Suppose that a network's new MTU has committed, but not yet the rows of all its gateways. The next plan
+		// finds the network's record unchanged, so it must compare the rows to find the remaining work.
 		op.selection.Tables = translate.Tables()
 	}
+
 	op.attempt++
 	switch {
 	case commitResult(err) == CommitFailed || hasErrorType[*api.ConflictError](err):
@@ -325,6 +344,9 @@ func (op *operation) prepareRetry(err error) error {
 			Err:    fmt.Errorf("transaction conflict: gave up after %d attempts: %w", op.attempt, err),
 		})
 	}
+
+	// Another writer may have taken an address that this plan had allocated. So the next plan looks up
+	// the claims, and gets a new salt, so that both writers do not choose the same address again.
 	op.Log.Info("planning again", "attempt", op.attempt, "reason", err)
 	op.request.Checks.Claims = true
 	op.request.Salt = op.Rand()
@@ -337,10 +359,13 @@ func updatedShared(v api.VPCResult) bool {
 	return v.VPC == model.SharedScope && v.Committed > 0 && slices.ContainsFunc(v.Changes, isUpdate)
 }
 
+// tryOnce makes one attempt: it plans from a new snapshot, and commits the plan.
 func (op *operation) tryOnce(ctx context.Context) error {
 	p, planErr := op.planOnce(ctx)
-	// This check follows planning, so it sees a late commit whenever the plan does. Such a commit
-	// can be the cause of planErr.
+
+	// If the reply to an earlier transaction was lost, that transaction may have committed, even just now.
+	// The earlier plan then continues, and the new plan is dropped. So is planErr, which may only say that
+	// our own resource exists. This check follows planning, so it sees every commit that the new plan has seen.
 	for _, s := range op.uncertain {
 		committed, err := op.store().Committed(ctx, s.transaction())
 		if err != nil {
@@ -354,6 +379,7 @@ func (op *operation) tryOnce(ctx context.Context) error {
 			return op.commitSteps(ctx, s.plan, s.number+1)
 		}
 	}
+
 	if planErr != nil {
 		op.endPausesOfVPCs(ctx) // a retry would wait for others, such as a peer that ends its link
 		return planErr
@@ -364,10 +390,12 @@ func (op *operation) tryOnce(ctx context.Context) error {
 	if err := op.checkStillProvisional(p); err != nil {
 		return err
 	}
+
 	if op.request.Mode != plan.ModeCommit {
 		op.recordDryRun(p)
 		return nil
 	}
+
 	if op.Observer != nil {
 		op.Observer.Planned(op.attempt)
 	}
@@ -383,6 +411,7 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 			if err := op.checkPauseOfAll(snap); err != nil {
 				return err
 			}
+
 			op.snapshot = snap
 			op.request.Now = op.Now()
 			op.budgets = newAnalysisBudgets(ctx)
@@ -392,6 +421,7 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 			}
 			return err
 		})
+
 		switch {
 		case expired != nil:
 			op.rollBackFirst(ctx, expired)

@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
+// Suppose that Alice changes an ACL, and that her gate reads all members of the VPC's security groups. While
+// she plans, Bob attaches another member, so her transaction conflicts. In a busy VPC, that happens every time.
+//
 // Three kinds of changes read so much that other writers could invalidate every attempt.
 // Such a change therefore pauses them (see docs/design/concurrency.md):
 //
@@ -46,7 +49,8 @@ func (e *pausedError) Error() string {
 // every VPC, so that any write of any tenant invalidates it.
 func (s step) changesShared() bool {
 	return slices.ContainsFunc(s.plan.VPCs[s.part].Changes, func(c api.ResourceChange) bool {
-		return c.Kind.Lifecycle() == model.Shared && (c.Action == api.ActionUpdate || c.Action == api.ActionDelete)
+		altersExisting := c.Action == api.ActionUpdate || c.Action == api.ActionDelete
+		return c.Kind.Lifecycle() == model.Shared && altersExisting
 	})
 }
 
@@ -185,6 +189,7 @@ func (op *operation) checkPausesOfVPCs(s step) error {
 	if op.servesAllVPCs() {
 		return nil
 	}
+
 	for _, c := range s.plan.VPCs[s.part].Changes {
 		vpc := c.ID().Scope()
 		changesSpec := c.Action != api.ActionDependent && c.Action != api.ActionRepair

@@ -17,6 +17,9 @@ const maxBatch = 64
 
 // queues keep the edits of one process from conflicting with each other. They
 // only save work: correctness rests on the guards of each transaction.
+//
+// Each queue has one worker, which runs while there are edits. If 20 attaches arrive while the worker is
+// committing, it then takes all 20 as one batch, and executes them together (see executeEdits).
 type queues struct {
 	mu      sync.Mutex
 	waiting map[queueKey][]*queuedEdit // has a key for each running worker
@@ -41,6 +44,7 @@ type queuedEdit struct {
 func (q *queues) submit(ctx context.Context, e *Engine, edit Edit) editOutcome {
 	key := queueKey{edit.ID.Scope(), edit.ID.Kind.Lifecycle()}
 	queued := &queuedEdit{Edit: edit, ctx: ctx, engine: e, done: make(chan editOutcome, 1)}
+
 	q.mu.Lock()
 	if _, running := q.waiting[key]; !running {
 		go q.runWorker(key)
@@ -53,15 +57,18 @@ func (q *queues) submit(ctx context.Context, e *Engine, edit Edit) editOutcome {
 		return o
 	case <-ctx.Done():
 	}
+
+	// The caller has given up. Whether its edit may still commit depends on how far the worker has come.
 	q.mu.Lock()
 	batchSize := queued.batchSize
 	q.mu.Unlock()
 	switch batchSize {
-	case 0:
+	case 0: // the edit is still queued, and takeBatch will drop it
 		return editOutcome{err: reportUnchanged(ctx, fmt.Errorf("waiting for other changes to the VPC: %w", ctx.Err()))}
 	case 1: // the worker stops with the context, and knows the outcome
 		return <-queued.done
 	}
+	// The batch continues for the other callers.
 	return editOutcome{err: &nbdb.UnknownOutcomeError{Err: ctx.Err()}}
 }
 
@@ -73,6 +80,7 @@ func (q *queues) runWorker(key queueKey) {
 		if e.Observer != nil && key.lifecycle == model.Runtime {
 			e.Observer.Batched(len(batch), e.Now().Sub(start))
 		}
+
 		for i, edit := range batch {
 			edit.done <- outcomes[i]
 		}
@@ -83,15 +91,19 @@ func (q *queues) runWorker(key queueKey) {
 func (q *queues) takeBatch(key queueKey) []*queuedEdit {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	waiting := slices.DeleteFunc(q.waiting[key], func(edit *queuedEdit) bool { return edit.ctx.Err() != nil })
 	if len(waiting) == 0 {
 		delete(q.waiting, key)
 		return nil
 	}
+
+	// The batch ends at the first edit that cannot join, so that the edits keep their order.
 	size := 1
 	for size < min(len(waiting), maxBatch) && waiting[size].canJoin(waiting[:size]) {
 		size++
 	}
+
 	for _, edit := range waiting[:size] {
 		edit.batchSize = size
 	}
@@ -99,9 +111,13 @@ func (q *queues) takeBatch(key queueKey) []*queuedEdit {
 	return waiting[:size]
 }
 
+// canJoin reports whether an edit can share a plan with a batch.
 func (q *queuedEdit) canJoin(batch []*queuedEdit) bool {
-	return q.isBatchable() && batch[0].isBatchable() && q.engine.Manager == batch[0].engine.Manager &&
-		!slices.ContainsFunc(batch, func(other *queuedEdit) bool { return other.ID == q.ID })
+	if !q.isBatchable() || !batch[0].isBatchable() {
+		return false
+	}
+	hasSameResource := func(other *queuedEdit) bool { return other.ID == q.ID }
+	return q.engine.Manager == batch[0].engine.Manager && !slices.ContainsFunc(batch, hasSameResource)
 }
 
 // isBatchable excludes the options that apply to a whole plan.
@@ -120,20 +136,24 @@ func executeGuarded(batch []*queuedEdit) (outcomes []editOutcome) {
 	return outcomes
 }
 
-// executeBatch runs until all callers have given up.
+// executeBatch executes edits with a context that ends only when all of their callers have given up.
 func executeBatch(batch []*queuedEdit) []editOutcome {
 	if len(batch) == 1 {
 		return executeEdits(batch[0].ctx, batch)
 	}
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(batch[0].ctx))
 	defer cancel()
+
 	var gaveUp atomic.Int64
 	for _, edit := range batch {
-		defer context.AfterFunc(edit.ctx, func() {
+		stop := context.AfterFunc(edit.ctx, func() {
 			if gaveUp.Add(1) == int64(len(batch)) {
 				cancel()
 			}
-		})()
+		})
+		defer stop()
 	}
+
 	return executeEdits(ctx, batch)
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// The server's reconcile loop uses this file to find and repair drift in the background. In each round it calls
+// ListDriftScopes once, and then ReconcileScope for each scope.
+
 // ScopeDrift is the result of ReconcileScope.
 type ScopeDrift struct {
 	// Found lists the findings before the repair, and Remaining those after it.
@@ -45,6 +48,7 @@ func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory,
 	if err != nil {
 		return nil, err
 	}
+
 	result := &ScopeDrift{Found: before.Report.Findings, Remaining: before.Report.Findings, AffectsTraffic: len(before.Traffic) > 0}
 	if !repair || len(result.Found) == 0 {
 		return result, nil
@@ -52,9 +56,11 @@ func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory,
 	if len(before.Repair.VPCs) == 0 { // nothing can be repaired
 		return result, before.Blocked
 	}
+
 	committed, repairErr := e.newBatchOperation(batch).executeAndWait(ctx, api.WaitNone)
 	e.logAutomaticWrite("drift", scope, committed, repairErr)
 	result.Repaired = committed.Changed()
+
 	// A failed repair may have committed in part, so the second check runs in any case.
 	after, err := e.newBatchOperation(batch).check(ctx)
 	if err != nil {

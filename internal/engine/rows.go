@@ -11,12 +11,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// Package analysis reads OVN's state through these methods. "Optional" data comes from the southbound
+// database: if that is not available, the result is empty, and the query continues without it.
+
 // ReadRows implements analysis.Source. It bypasses the Authorizer.
 func (e *Engine) ReadRows(ctx context.Context, vpc string, networks []model.ID) (rows []nbdb.Row, err error) {
 	// The records of the networks suffice to find the VPC's rows on their switches, which all VPCs share.
 	selection := store.Selection{Scopes: []string{vpc}, IDs: networks, Tables: translate.Tables()}
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
-		rows = nil
+		rows = nil // store.Read may call again
 		for _, row := range snap.Rows {
 			if row.IDs()[translate.KeyVPC] == vpc {
 				rows = append(rows, row)
@@ -41,6 +44,7 @@ func (e *Engine) ReadOptionalFlows(ctx context.Context, hints, switches []string
 	if e.SB == nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
 	flows, err := e.SB.ReadHintedFlows(ctx, hints, switches)

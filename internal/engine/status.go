@@ -13,10 +13,12 @@ import (
 // southboundTimeout limits reads of the southbound database, which are all optional.
 const southboundTimeout = 5 * time.Second
 
-// readStates returns one state for each resource. The view has the resources that they refer to, and observed is the result of their query.
+// readStates returns what OVN knows about each resource, from which Get, Edit and Watch compute its status.
+// It combines observed, the result of the resources' health.Query, with the state of their northbound switch ports.
+// The view has the resources that they refer to.
 func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, view model.View, resources []*model.Resource,
 	observed *health.Snapshot) ([]model.OVNState, error) {
-	var positions []int
+	var positions []int // for each port, the index of its resource
 	var uuids, names []string
 	for i, r := range resources {
 		if uuid := e.portUUID(r); uuid != "" {
@@ -29,6 +31,7 @@ func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, view mode
 	if err != nil {
 		return nil, err
 	}
+
 	states := make([]model.OVNState, len(resources))
 	for i, r := range resources {
 		states[i] = observed.StateOf(view, r)

@@ -9,6 +9,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// The doctor and the queries of package analysis need to know whether drift can change which packets pass.
+// If it can, an answer that was computed from the specs may be wrong. These checks never repair.
+
 // DriftInspection is the result of InspectDrift.
 type DriftInspection struct {
 	Findings []api.DriftFinding
@@ -49,6 +52,7 @@ func (e *Engine) TrafficDrift(ctx context.Context, scopes []string) (map[string]
 		return op
 	})
 	if errors.Is(err, store.ErrRestored) {
+		// The rows cannot be compared with the records, so every scope counts as drifted.
 		all := map[string][]api.DriftFinding{}
 		for _, scope := range scopes {
 			all[scope] = []api.DriftFinding{{Kind: api.DriftChanged, Problem: restoredProblem, Fix: "run ovn-vpc drift --repair"}}

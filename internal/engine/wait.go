@@ -14,6 +14,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
+// A committed change is not yet in effect. OVN shows its progress with three counters in the NB_Global row:
+//
+//	nb_cfg   a writer increments it, for example to 7
+//	sb_cfg   becomes 7 when ovn-northd has written that state to the southbound database (api.WaitSB)
+//	hv_cfg   becomes 7 when all chassis have applied it
+//
+// One dead chassis holds back hv_cfg. So api.WaitHV prefers the counters of the individual chassis in the
+// southbound database, and waits only for those that the change concerns (wait_scope.go).
+
 // progressTimeout limits the reads that explain an unfinished wait.
 const progressTimeout = 2 * time.Second
 
@@ -22,6 +31,7 @@ func (e *Engine) Bump(ctx context.Context) (nbCfg int, err error) {
 	if e.DryRun {
 		return 0, nil
 	}
+
 	nbCfg, err = e.NB.Commit(ctx, txn.Transaction{}, true)
 	if lost, ok := errors.AsType[*nbdb.UnknownOutcomeError](err); ok {
 		err = lostBumpError{lost}
@@ -63,17 +73,20 @@ func (e *Engine) Await(ctx context.Context, wait api.Wait, nbCfg int, scope api.
 	if !wait.Enabled() || e.DryRun {
 		return nil, nil
 	}
+
 	start := e.Now()
 	if nbCfg == 0 {
 		if nbCfg, err = e.Bump(ctx); err != nil {
 			return nil, err
 		}
 	}
+
 	progress.Report(ctx, "waiting for ovn-northd")
 	if err = e.NB.WaitCfg(ctx, "sb_cfg", nbCfg); err == nil && wait == api.WaitHV {
 		progress.Report(ctx, "waiting for the hypervisors")
 		err = e.waitForChassis(ctx, nbCfg, scope)
 	}
+
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return e.readPending(ctx, wait, nbCfg, scope)
 	}
@@ -95,6 +108,8 @@ func (e *Engine) waitForChassis(ctx context.Context, nbCfg int, scope api.WaitSc
 		}
 		e.logSouthboundError(err)
 	}
+
+	// Without the southbound database, only the counter for all chassis is available.
 	return e.NB.WaitCfg(ctx, "hv_cfg", nbCfg)
 }
 
@@ -102,22 +117,27 @@ func (e *Engine) waitForChassis(ctx context.Context, nbCfg int, scope api.WaitSc
 func (e *Engine) readPending(ctx context.Context, wait api.Wait, nbCfg int, scope api.WaitScope) (*api.Pending, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), progressTimeout)
 	defer cancel()
+
 	global, err := store.ReadGlobal(ctx, e.NB)
 	if err != nil {
 		return nil, fmt.Errorf("reading the progress: %w", err)
 	}
+
 	pending := &api.Pending{For: wait, Target: nbCfg, Reached: global.SbCfg, Northd: global.SbCfg < nbCfg}
 	if wait == api.WaitHV {
+		// If the individual chassis cannot be read, hv_cfg tells how far the slowest has come.
 		if err := e.addLaggingChassis(ctx, pending, scope); err != nil && !pending.Northd {
 			pending.Reached = global.HvCfg
 		}
 	}
+
 	if pending.Reached >= nbCfg {
 		return nil, nil
 	}
 	return pending, nil
 }
 
+// addLaggingChassis names the chassis of a scope that have not reached the target.
 func (e *Engine) addLaggingChassis(ctx context.Context, pending *api.Pending, scope api.WaitScope) error {
 	if e.SB == nil {
 		return probe.ErrNoSouthbound
@@ -130,6 +150,7 @@ func (e *Engine) addLaggingChassis(ctx context.Context, pending *api.Pending, sc
 	if err != nil {
 		return err
 	}
+
 	pending.Selective = true
 	for _, name := range probe.ListLagging(progress, pending.Target, isConcerned) {
 		pending.Chassis = append(pending.Chassis, name)

@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// A wait for the hypervisors (wait.go) covers only the chassis that a change concerns, so that a dead host
+// without ports of "shop" or its peers does not delay a change of "shop". An operation collects an
+// api.WaitScope as it commits, and Await turns that into chassis with resolveScope.
+
 // prepareWait makes the operation provide the arguments of Await.
 func (op *operation) prepareWait(wait api.Wait) {
 	op.bump = wait.Enabled()
@@ -23,6 +27,7 @@ func (op *operation) extendWaitScope(ctx context.Context, p *plan.Plan) {
 	if !op.awaitsChassis || op.SB == nil {
 		return
 	}
+
 	scope := &op.result.WaitScope
 	ids := slices.Clone(op.ids)
 	createsOnly := true
@@ -33,6 +38,8 @@ func (op *operation) extendWaitScope(ctx context.Context, p *plan.Plan) {
 		}
 	}
 	scope.Resources = reduceToVPCs(append(ids, scope.Resources...))
+
+	// A creation takes nothing away, so Await can still find all of its chassis after the commit.
 	if !createsOnly {
 		chassis, err := op.listConcernedChassis(ctx, scope.Resources)
 		op.logSouthboundError(err)
@@ -82,6 +89,7 @@ func (e *Engine) resolveScope(ctx context.Context, scope api.WaitScope) (func(st
 
 // listConcernedChassis returns the chassis on which a port is bound or requested. See api.WaitScope.Resources.
 func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (names []string, err error) {
+	// The specs name the ports, and the chassis that they request.
 	var ports map[string][]string  // by VPC
 	concerned := map[string]bool{} // by name or hostname
 	err = e.store().Read(ctx, selectScopes(ids), func(snap *store.Snapshot) error {
@@ -102,6 +110,8 @@ func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (name
 	if err != nil || len(ports)+len(concerned) == 0 {
 		return nil, err
 	}
+
+	// The bindings say where those ports are now.
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
 	if len(ports) > 0 {
@@ -115,6 +125,8 @@ func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (name
 			}
 		}
 	}
+
+	// A chassis may have been requested by its hostname, but the result has only names.
 	hostnames, err := e.SB.ReadHostnames(ctx)
 	if err != nil {
 		return nil, err
@@ -139,11 +151,14 @@ func listConcernedVPCs(view model.View, ids []model.ID) (vpcs []string) {
 			vpcs = append(vpcs, user.Scope())
 		}
 	}
+
+	// The loop does not visit what it appends, so the peers of peers are left out.
 	for _, vpc := range vpcs {
 		for _, link := range model.PeerLinks(view, vpc) {
 			vpcs = append(vpcs, link.Remote.VPC)
 		}
 	}
+
 	slices.Sort(vpcs)
 	return slices.Compact(vpcs)
 }

@@ -40,6 +40,9 @@ func (e *Engine) WatchVPC(ctx context.Context, vpc string, handler EventHandler)
 	if vpc == model.AllVPCs {
 		return e.Watch(ctx, handler)
 	}
+
+	// The peers are known only once the monitor has delivered the VPC. So the monitor is
+	// stopped whenever the VPC names a new peer, and started again with that peer.
 	scopes := []string{vpc}
 	return e.deliverEvents(ctx, handler, func(ctx context.Context, notify store.WatchFunc) error {
 		for {
@@ -58,6 +61,7 @@ func (e *Engine) WatchVPC(ctx context.Context, vpc string, handler EventHandler)
 				notify(before, after, changed)
 			})
 			stop()
+
 			if len(scopes) == monitored {
 				return err
 			}
@@ -69,10 +73,13 @@ func (e *Engine) WatchVPC(ctx context.Context, vpc string, handler EventHandler)
 func (e *Engine) deliverEvents(ctx context.Context, handler EventHandler, monitor func(context.Context, store.WatchFunc) error) error {
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(150*time.Millisecond), backoff.WithMultiplier(2),
 		backoff.WithMaxInterval(3*time.Second), backoff.WithMaxElapsedTime(0))
+
+	// before is nil in the first call after each connection, which delivers everything.
 	notify := func(before, after *store.Snapshot, changed []model.ID) {
 		var all []api.Object
 		var events []api.Event
-		for _, id := range e.addReferringPorts(before, after, addLinkEnds(before, after, changed)) {
+		affected := e.addReferringPorts(before, after, addLinkEnds(before, after, changed))
+		for _, id := range affected {
 			if cause := after.Corrupt[id]; cause != nil {
 				e.Log.Warn("a record is corrupt", "resource", diag.Truncate(id.String()), "error", cause)
 			}
@@ -83,6 +90,7 @@ func (e *Engine) deliverEvents(ctx context.Context, handler EventHandler, monito
 				events = append(events, event)
 			}
 		}
+
 		if before == nil {
 			handler.Reset(all)
 			delays.Reset()
@@ -90,6 +98,7 @@ func (e *Engine) deliverEvents(ctx context.Context, handler EventHandler, monito
 			handler.Change(events)
 		}
 	}
+
 	runMonitor := func() error {
 		return e.Panics.Run(e.Log, panics.Watch, func() error { return monitor(ctx, notify) })
 	}
@@ -97,18 +106,22 @@ func (e *Engine) deliverEvents(ctx context.Context, handler EventHandler, monito
 }
 
 // addLinkEnds adds the resources whose status may follow the changed ones, also in other VPCs.
+// For example, when "shop" deletes its Peering with "bank", that of "bank" becomes pending without being written.
 func addLinkEnds(before, after *store.Snapshot, changed []model.ID) []model.ID {
 	if before == nil {
 		return changed
 	}
+
 	all := slices.Clone(changed)
 	seen := map[string]bool{}
 	for _, id := range changed {
 		if vpc := id.Scope(); id.Kind.DefinesLinks() && !seen[vpc] {
 			seen[vpc] = true
-			all = append(all, idsOf(slices.Concat(model.ListLinkEnds(before.Graph, vpc), model.ListLinkEnds(after.Graph, vpc)))...)
+			ends := slices.Concat(model.ListLinkEnds(before.Graph, vpc), model.ListLinkEnds(after.Graph, vpc))
+			all = append(all, idsOf(ends)...)
 		}
 	}
+
 	slices.SortFunc(all, model.CompareIDs)
 	return slices.Compact(all)
 }
@@ -119,6 +132,7 @@ func (e *Engine) addReferringPorts(before, after *store.Snapshot, changed []mode
 	if before == nil {
 		return changed
 	}
+
 	all := slices.Clone(changed)
 	for _, id := range changed {
 		if id.Kind.Lifecycle() != model.Versioned || model.EqualSpecs(before.Graph.Get(id), after.Graph.Get(id)) {
@@ -130,6 +144,7 @@ func (e *Engine) addReferringPorts(before, after *store.Snapshot, changed []mode
 			}
 		}
 	}
+
 	slices.SortFunc(all, model.CompareIDs)
 	return slices.Compact(all)
 }
@@ -146,6 +161,7 @@ func (e *Engine) watchedObject(ctx context.Context, snap *store.Snapshot, id mod
 	if e.portUUID(r) == "" && model.PeerOf(r) == "" {
 		return &api.Object{Resource: r}
 	}
+
 	object := &api.Object{Resource: r}
 	// After a panic, the resource has no status. Ending the monitor would take the cache from all VPCs.
 	_ = e.Panics.Do(e.Log, panics.Watch, func() {

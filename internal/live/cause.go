@@ -14,6 +14,9 @@ import (
 )
 
 // causeFinder names the rule, default or security groups that have denied a packet of one VPC.
+//
+// An agent reports only the name of the OVN ACL row that has logged the packet. Reader.Drops uses a causeFinder to
+// get from that name to the row's key, which says from which rule the row was translated.
 type causeFinder struct {
 	vpc   string
 	graph *model.Graph
@@ -48,22 +51,28 @@ func (f *causeFinder) explain(d *api.Drop) {
 		d.Reason = d.Row + " (deleted)"
 		return
 	}
+
 	if translate.IsMemberDefault(key) {
 		d.By = f.findMemberCause(d, translate.IsRoutedMemberDefault(key))
 	} else if decision := explain.DecisionOf(key, ""); decision != nil {
-		decision.Action = d.Action // the rule may have another by now
+		decision.Action = d.Action // the rule may have another action by now
+
+		// If the present ACL would decide otherwise, it has changed since the packet was denied,
+		// and the number may belong to another rule by now.
 		if current, ok := f.matchACL(decision.ACL, d); ok && decision.Rule > 0 && current != *decision {
-			d.Reason = decision.Name() + " (before a change)" // the number may belong to another rule by now
+			d.Reason = decision.Name() + " (before a change)"
 			return
 		}
 		d.By = []api.Decision{*decision}
 	}
+
 	d.Reason = cmp.Or(api.JoinDecisions(d.By), translate.DescribeACL(key), "built-in filter "+d.Row)
 }
 
 // findMemberCause returns the ACL's default or the defaults of the security groups, which share one row
 // for routed packets. It uses the current rules and groups, and returns nil if these do not tell.
 func (f *causeFinder) findMemberCause(d *api.Drop, isRouted bool) (decisions []api.Decision) {
+	// A routed packet must pass the tier's ACL too. The groups are the cause only if the ACL allows the packet.
 	if isRouted {
 		acl := f.graph.Get(model.ID{Kind: model.KindTier, VPC: f.vpc, Name: d.Tier}).Spec.(*model.TierSpec).ACL
 		current, ok := f.matchACL(acl, d)
@@ -74,6 +83,7 @@ func (f *causeFinder) findMemberCause(d *api.Drop, isRouted bool) (decisions []a
 			return []api.Decision{{ACL: acl, Direction: d.Direction, Action: d.Action}}
 		}
 	}
+
 	attachment := f.graph.Get(model.ID{Kind: model.KindAttachment, VPC: f.vpc, Name: d.Attachment})
 	if attachment == nil {
 		return nil

@@ -66,6 +66,7 @@ type connectionMerger struct {
 // mergeConnections returns the connections in the agents' answers, in no particular order.
 func mergeConnections(p *placement, answers map[string]api.AgentConnections, recordedSince map[string]time.Time) []api.Connection {
 	m := connectionMerger{placement: p, table: model.RoutingTableOf(p.graph, p.vpc), recordedSince: recordedSince}
+
 	groups := map[connectionKey][]sighting{}
 	for _, answer := range answers {
 		for _, port := range answer.Ports {
@@ -73,6 +74,7 @@ func mergeConnections(p *placement, answers map[string]api.AgentConnections, rec
 			if !isCurrent {
 				continue
 			}
+
 			hairpinSources := m.findHairpinSources(port.Items)
 			for _, item := range port.Items {
 				if m.isInfrastructure(item.Client) || m.isInfrastructure(item.Server) || hairpinSources[item.Client] {
@@ -84,6 +86,7 @@ func mergeConnections(p *placement, answers map[string]api.AgentConnections, rec
 			}
 		}
 	}
+
 	var connections []api.Connection
 	for _, sightings := range groups {
 		connections = append(connections, m.mergeSightings(sightings)...)
@@ -100,6 +103,7 @@ func (m connectionMerger) findHairpinSources(items []api.AgentConnection) map[ne
 			sources[item.Via.Addr()] = true
 		}
 	}
+
 	// Other guests call a floating IP from the SNAT address. For a service there, the source is the dummy address.
 	for _, gateway := range model.List(m.graph, m.vpc, model.KindGateway) {
 		delete(sources, gateway.Spec.(*model.GatewaySpec).Address(model.IPv4))
@@ -121,7 +125,9 @@ func (m connectionMerger) isInfrastructure(address netip.Addr) bool {
 	return !address.IsGlobalUnicast()
 }
 
-// findRole tries the strongest evidence first: the addresses of a guest can change, and others can take them.
+// findRole decides whether the guest whose port has tracked a connection is its client or its server, by asking which
+// of the two addresses is the guest's own. The guest may have lost that address since, and another may have taken it.
+// So there are several tests, and the strongest comes first.
 func (m connectionMerger) findRole(s sighting) role {
 	id := model.ID{Kind: model.KindAttachment, VPC: m.vpc, Name: s.attachment}
 	exists := m.graph.Get(id) != nil
@@ -130,6 +136,7 @@ func (m connectionMerger) findRole(s sighting) role {
 	isRouted := func(a netip.Addr) bool { return slices.Contains(m.listNextHops(a), s.attachment) }
 	isFreeInTier := func(a netip.Addr) bool { return m.findTier(a) == s.tier && m.holders[a] == "" }
 	mayBeReassigned := func(a netip.Addr) bool { return m.findTier(a) == s.tier && !exists }
+
 	for _, isOwn := range []func(netip.Addr) bool{isAssigned, isVirtual, isRouted, isFreeInTier, mayBeReassigned} {
 		isClient := isOwn(s.Client)
 		isServer := isOwn(s.Server)
@@ -142,6 +149,8 @@ func (m connectionMerger) findRole(s sighting) role {
 			return roleServer
 		}
 	}
+
+	// An existing guest that owns neither address has forwarded the packets.
 	if exists {
 		return roleNextHop
 	}
@@ -172,7 +181,8 @@ func (m connectionMerger) listNextHops(address netip.Addr) (attachments []string
 	return attachments
 }
 
-// mergeSightings returns one connection for each way on which a client has called a service.
+// mergeSightings combines sightings that have the same key. It returns one connection for each Via: a client that has
+// called a server both directly and through a load balancer has two.
 func (m connectionMerger) mergeSightings(sightings []sighting) (connections []api.Connection) {
 	// If several guests have had an address, the latest one names it.
 	slices.SortFunc(sightings, func(a, b sighting) int {
@@ -184,6 +194,7 @@ func (m connectionMerger) mergeSightings(sightings []sighting) (connections []ap
 		Server:  m.describeAddress(latest.Server, latest.MergedServer),
 		Service: latest.Service,
 	}
+
 	endpoints := map[role]*api.ConnectionEndpoint{roleClient: &common.Client, roleServer: &common.Server, roleNextHop: &common.NextHop}
 	for _, s := range sightings {
 		if e := endpoints[s.role]; e != nil {
@@ -191,6 +202,7 @@ func (m connectionMerger) mergeSightings(sightings []sighting) (connections []ap
 			e.Tier = s.tier
 		}
 	}
+
 	hasArrived := slices.ContainsFunc(sightings, func(s sighting) bool { return s.role == roleServer || s.role == roleUnknown })
 	isBalanced := slices.ContainsFunc(sightings, func(s sighting) bool { return s.Via.IsValid() })
 
@@ -206,6 +218,8 @@ func (m connectionMerger) mergeSightings(sightings []sighting) (connections []ap
 		}
 		addSighting(&connections[i], s)
 	}
+
+	// A connection without an answer has failed if the server's port was being recorded, and has not seen it.
 	for i, c := range connections {
 		if c.State == api.ConnectionUnconfirmed && !hasArrived && m.wouldHaveSeenArrival(c) {
 			connections[i].State = api.ConnectionFailed
@@ -236,6 +250,7 @@ func (m connectionMerger) wouldHaveSeenArrival(c api.Connection) bool {
 	if tier == nil || model.ACLOf(m.graph, tier).Stateless {
 		return false
 	}
+
 	if c.Server.Attachment == "" {
 		return true
 	}

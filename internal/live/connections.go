@@ -21,10 +21,12 @@ func (r *Reader) Connections(ctx context.Context, q api.TrafficFilter) (*api.Con
 	if err := p.checkNames(q.Tier, q.Attachment); err != nil {
 		return nil, err
 	}
+
 	vpc := p.graph.Get(model.VPCID(q.VPC))
 	if !vpc.Spec.(*model.VPCSpec).LogConnections {
 		return &api.ConnectionList{Items: []api.Connection{}}, nil
 	}
+
 	answers := r.Agents.ReadConnections(ctx, p.agents, q.VPC)
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -35,6 +37,8 @@ func (r *Reader) Connections(ctx context.Context, q api.TrafficFilter) (*api.Con
 			answers.Values[chassis] = api.AgentConnections{}
 		}
 	}
+
+	// A chassis also counts as unanswered if its answer lacks a guest, or if it could not be asked at all.
 	recordedSince := p.findRecordingStarts(answers.Values)
 	gaps := map[string]string{}
 	for attachment, chassis := range p.chassisOf {
@@ -49,6 +53,7 @@ func (r *Reader) Connections(ctx context.Context, q api.TrafficFilter) (*api.Con
 			gaps[spec.Chassis] = "the chassis is not registered in the southbound database"
 		}
 	}
+
 	connections := mergeConnections(p, answers.Values, recordedSince)
 	return &api.ConnectionList{
 		Items:    selectConnections(q, r.Now(), connections),
@@ -65,6 +70,8 @@ func selectConnections(q api.TrafficFilter, now time.Time, connections []api.Con
 			selected = append(selected, c)
 		}
 	}
+
+	// A limit keeps the connections that were seen last.
 	if 0 < q.Limit && q.Limit < len(selected) {
 		slices.SortFunc(selected, func(a, b api.Connection) int { return cmp.Or(b.LastSeen.Compare(a.LastSeen), compareConnections(a, b)) })
 		selected = selected[:q.Limit]
@@ -73,6 +80,8 @@ func selectConnections(q api.TrafficFilter, now time.Time, connections []api.Con
 	return selected
 }
 
+// matchesEndpoints applies the filters for the attachment, the tier and the direction. Ingress looks at the
+// server, and egress at the client. A next hop both receives and sends, so it counts for both.
 func matchesEndpoints(q api.TrafficFilter, c api.Connection) bool {
 	endpoints := []api.ConnectionEndpoint{c.NextHop}
 	if q.Direction != model.Ingress {
@@ -81,10 +90,11 @@ func matchesEndpoints(q api.TrafficFilter, c api.Connection) bool {
 	if q.Direction != model.Egress {
 		endpoints = append(endpoints, c.Server)
 	}
+
 	hasAttachment := func(e api.ConnectionEndpoint) bool { return q.Attachment == "" || e.Attachment == q.Attachment }
 	hasTier := func(e api.ConnectionEndpoint) bool {
 		if q.Tier == "" {
-			return q.Direction == "" || e.Tier != ""
+			return q.Direction == "" || e.Tier != "" // a direction alone selects the ends in any tier
 		}
 		return e.Tier == q.Tier
 	}

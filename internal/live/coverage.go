@@ -9,6 +9,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// A connection that is not in the list was either never made, or not recorded. A user who writes rules from the list
+// must know which, so Reader.Connections adds an api.Coverage. For example:
+//
+//	 9:00  spec.logConnections is switched on       Since
+//	10:00  the agent on hv1 is back after a stop    end of the gap "interrupted"
+//	11:00  web-1 migrates to hv2                    end of the gap "moved", and CompleteSince
+//
+// The list has connections from 9:00 on, but only from 11:00 on does it have all of them. Other gaps are
+// ongoing, such as a stateless tier. Those are listed too, but do not affect CompleteSince.
+
 // startTolerance is the time within which the agents learn that a VPC is to be recorded. A guest whose
 // recording begins later than that has come from somewhere else, or was not running.
 const startTolerance = 3 * time.Second
@@ -35,65 +45,111 @@ func (p *placement) findRecordingStarts(answers map[string]api.AgentConnections)
 func describeCoverage(
 	p *placement, answers map[string]api.AgentConnections, recordedSince map[string]time.Time, unanswered []api.Unanswered, now time.Time,
 ) api.Coverage {
-	coverage := api.Coverage{LogConnections: true, Answered: len(answers), Unanswered: unanswered}
-	for _, u := range unanswered {
-		if _, isCounted := answers[u.Chassis]; isCounted {
-			coverage.Answered--
-		}
+	coverage := api.Coverage{
+		LogConnections: true,
+		Answered:       countFullAnswers(answers, unanswered),
+		Unanswered:     unanswered,
+		Gaps:           p.listOngoingGaps(),
 	}
-	addGap := func(reason api.GapReason, ends map[string]time.Time) {
-		if len(ends) > 0 {
-			until := slices.MaxFunc(slices.Collect(maps.Values(ends)), time.Time.Compare)
-			coverage.Gaps = append(coverage.Gaps, api.NewGap(reason, slices.Sorted(maps.Keys(ends)), until))
-			coverage.CompleteSince = later(coverage.CompleteSince, until)
-		}
-	}
-
-	stateless, untracked := p.listUntrackedTiers()
-	addGap(api.GapStateless, markUnending(stateless))
-	addGap(api.GapInTier, markUnending(untracked))
-	addGap(api.GapStopped, markUnending(p.stopped))
 	if len(recordedSince) == 0 {
-		return coverage
+		return coverage // no guest is recorded, so there are no times to report
 	}
 
-	coverage.Since = p.findFirstRecord(answers)
-	// If all guests have left the chassis with the first records, only the VPC knows that there were earlier ones.
-	if switchedOn := p.graph.Get(model.VPCID(p.vpc)).State.RecordingSince; coverage.Since.Sub(switchedOn) > switchOnTolerance {
-		coverage.Since = switchedOn
-	}
-	coverage.Since = later(coverage.Since, now.Add(-api.ConnectionRetention))
-	coverage.CompleteSince = coverage.Since
-	arrivals := map[string]time.Time{}
-	for attachment, since := range recordedSince {
-		coverage.CompleteSince = later(coverage.CompleteSince, since)
-		if since.Sub(coverage.Since) > startTolerance {
-			arrivals[attachment] = since
-		}
-	}
-	addGap(api.GapMoved, arrivals)
-	for _, reason := range []api.GapReason{api.GapInterrupted, api.GapUnansweredDropped, api.GapFull} {
-		ends := map[string]time.Time{}
-		for chassis, answer := range answers {
-			if until := answer.Gaps[reason]; until.After(coverage.Since) {
-				ends[chassis] = until
-			}
-		}
-		addGap(reason, ends)
-	}
-	if len(unanswered) > 0 {
-		coverage.CompleteSince = time.Time{}
+	coverage.Since = p.findCoverageStart(answers, now)
+	pastGaps := listPastGaps(coverage.Since, answers, recordedSince)
+	coverage.Gaps = append(coverage.Gaps, pastGaps...)
+
+	// While the connections of a chassis are missing, the list is not complete for any time.
+	if len(unanswered) == 0 {
+		coverage.CompleteSince = findCompleteSince(coverage.Since, recordedSince, pastGaps)
 	}
 	return coverage
 }
 
-// markUnending gives each name the zero time, which api.Gap.Until has while connections are missing.
-func markUnending(names []string) map[string]time.Time {
-	ends := map[string]time.Time{}
-	for _, name := range names {
-		ends[name] = time.Time{}
+// countFullAnswers leaves out a chassis whose answer is incomplete. Such a chassis is in both arguments.
+func countFullAnswers(answers map[string]api.AgentConnections, unanswered []api.Unanswered) int {
+	count := len(answers)
+	for _, u := range unanswered {
+		if _, isCounted := answers[u.Chassis]; isCounted {
+			count--
+		}
 	}
-	return ends
+	return count
+}
+
+// findCoverageStart returns when the recording of the VPC began, or the oldest time that the agents still keep.
+func (p *placement) findCoverageStart(answers map[string]api.AgentConnections, now time.Time) time.Time {
+	firstRecord := p.findFirstRecord(answers)
+	switchedOn := p.graph.Get(model.VPCID(p.vpc)).State.RecordingSince
+	oldestKept := now.Add(-api.ConnectionRetention)
+
+	// Suppose that the recording began on hv1 at 9:00, and that all guests moved to hv2 at 11:00. Only hv2 is
+	// asked, so the first record is from 11:00. Starting there would hide that two hours are missing.
+	if firstRecord.Sub(switchedOn) > switchOnTolerance {
+		return later(switchedOn, oldestKept)
+	}
+	return later(firstRecord, oldestKept)
+}
+
+// findCompleteSince returns the time from which every running guest has been recorded without a gap.
+func findCompleteSince(start time.Time, recordedSince map[string]time.Time, pastGaps []api.Gap) time.Time {
+	latest := start
+	for _, since := range recordedSince {
+		latest = later(latest, since)
+	}
+	for _, gap := range pastGaps {
+		latest = later(latest, gap.Until)
+	}
+	return latest
+}
+
+// listPastGaps returns the gaps that have ended after start. There is at most one for each reason, which
+// lasts until the last of its attachments or chassis was recorded again.
+func listPastGaps(start time.Time, answers map[string]api.AgentConnections, recordedSince map[string]time.Time) (gaps []api.Gap) {
+	add := func(reason api.GapReason, endsByName map[string]time.Time) {
+		if len(endsByName) > 0 {
+			until := slices.MaxFunc(slices.Collect(maps.Values(endsByName)), time.Time.Compare)
+			gaps = append(gaps, api.NewGap(reason, slices.Sorted(maps.Keys(endsByName)), until))
+		}
+	}
+
+	// A guest that has arrived late may have left its earlier connections on another chassis.
+	arrivals := map[string]time.Time{}
+	for attachment, since := range recordedSince {
+		if since.Sub(start) > startTolerance {
+			arrivals[attachment] = since
+		}
+	}
+	add(api.GapMoved, arrivals)
+
+	// The agents report the other gaps themselves.
+	for _, reason := range []api.GapReason{api.GapInterrupted, api.GapUnansweredDropped, api.GapFull} {
+		ends := map[string]time.Time{}
+		for chassis, answer := range answers {
+			if until := answer.Gaps[reason]; until.After(start) {
+				ends[chassis] = until
+			}
+		}
+		add(reason, ends)
+	}
+	return gaps
+}
+
+// listOngoingGaps returns the gaps in which connections are still missing.
+func (p *placement) listOngoingGaps() (gaps []api.Gap) {
+	var noEnd time.Time
+	add := func(reason api.GapReason, names []string) {
+		if len(names) > 0 {
+			sorted := slices.Compact(slices.Sorted(slices.Values(names)))
+			gaps = append(gaps, api.NewGap(reason, sorted, noEnd))
+		}
+	}
+
+	stateless, onlyRouted := p.listUntrackedTiers()
+	add(api.GapStateless, stateless)
+	add(api.GapInTier, onlyRouted)
+	add(api.GapStopped, p.stopped)
+	return gaps
 }
 
 // listUntrackedTiers returns the tiers that track nothing, and those that track only routed traffic.
@@ -112,10 +168,14 @@ func (p *placement) listUntrackedTiers() (stateless, onlyRouted []string) {
 // findFirstRecord returns the earliest time at which an agent is known to have recorded the VPC.
 func (p *placement) findFirstRecord(answers map[string]api.AgentConnections) (first time.Time) {
 	consider := func(t time.Time) {
-		if !t.IsZero() && (first.IsZero() || t.Before(first)) {
+		if t.IsZero() { // the agent does not know this time
+			return
+		}
+		if first.IsZero() || t.Before(first) {
 			first = t
 		}
 	}
+
 	for _, answer := range answers {
 		for _, port := range answer.Ports {
 			if _, isCurrent := p.tiers[port.Datapath]; !isCurrent {

@@ -14,7 +14,7 @@ import (
 const (
 	// cursorVersion is the first byte of an encoded cursor, which is thus never empty.
 	cursorVersion     = 1
-	cursorEntryLength = 16
+	cursorEntryLength = 16 // 8 bytes for the hash of a chassis, and 8 for its position
 )
 
 // cursor has the position up to which a client has read the denied packets of each agent. Its keys are
@@ -33,12 +33,14 @@ func parseCursor(text string) (cursor, error) {
 	if text == "" {
 		return c, nil
 	}
+
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(data)%cursorEntryLength != 1 || data[0] != cursorVersion {
 		return nil, &api.InvalidError{Diagnostics: diag.Diagnostics{{
 			Severity: diag.LevelError, Problem: "invalid cursor", Fix: "use the cursor of an earlier response, or none",
 		}}}
 	}
+
 	for entry := range slices.Chunk(data[1:], cursorEntryLength) {
 		c[binary.BigEndian.Uint64(entry)] = binary.BigEndian.Uint64(entry[8:])
 	}

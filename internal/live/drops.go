@@ -25,6 +25,7 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 	if err := p.checkNames(q.Tier, q.Attachment); err != nil && after == "" {
 		return nil, err
 	}
+
 	answers := r.Agents.ReadDrops(ctx, p.agents, q.VPC, func(chassis string) uint64 { return positions[hashChassis(chassis)] })
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -40,6 +41,7 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 		list.Since = later(list.Since, answer.Since)
 	}
 	list.Cursor = positions.String()
+
 	list.Items, list.Lost = selectDrops(q, after != "", r.Now(), p, answers.Values)
 	if len(list.Items) == 0 {
 		return list, nil
@@ -56,6 +58,7 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 }
 
 // selectDrops merges the answers of the agents. It returns the packets that a query selects, and the losses during their time.
+// isFollowing says that the client has sent a cursor, and so expects every packet since its last call.
 func selectDrops(
 	q api.TrafficFilter, isFollowing bool, now time.Time, p *placement, answers map[string]api.AgentDrops,
 ) ([]api.Drop, []api.DropLoss) {
@@ -63,6 +66,7 @@ func selectDrops(
 	if q.Since > 0 {
 		start = later(start, now.Add(-q.Since))
 	}
+
 	drops := []api.Drop{}
 	chassisNames := slices.Sorted(maps.Keys(answers))
 	for _, chassis := range chassisNames {
@@ -80,6 +84,7 @@ func selectDrops(
 	}
 	slices.SortStableFunc(drops, func(a, b api.Drop) int { return a.Time.Compare(b.Time) })
 
+	// Keep the latest packets. For a client that is following, the others count as lost.
 	limit := cmp.Or(q.Limit, api.DefaultDropLimit)
 	if isFollowing {
 		limit = cmp.Or(q.Limit, api.MaxDropLimit)
@@ -104,7 +109,7 @@ func selectDrops(
 		}
 		for _, loss := range losses {
 			switch {
-			case loss.Until.Before(start):
+			case loss.Until.Before(start): // it ended before the time that the list covers
 			case loss.Reason == api.LossOverflow:
 				overflow[chassis] += loss.Count
 			default:
@@ -121,6 +126,8 @@ func selectDrops(
 // matches reports whether a packet passes the filters of a query, other than those for its time.
 func matches(q api.TrafficFilter, d api.Drop) bool {
 	isPort := func(port *uint16) bool { return port != nil && *port == q.Port }
+
+	// Each case is a filter that rejects the packet.
 	switch {
 	case q.Attachment != "" && d.Attachment != q.Attachment && d.RemoteAttachment != q.Attachment:
 	case q.Tier != "" && d.Tier != q.Tier:

@@ -25,11 +25,13 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	answers := r.Agents.ReadHits(ctx, p.agents, vpc)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
+	// The agents count by ACL row. Add up the rows of each rule, over all tiers and chassis.
 	switches := indexRules(nbdb.NewState(rows...))
 	totals := map[ruleID]total{}
 	gaps := map[string]string{}
@@ -43,6 +45,7 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 				gaps[chassis] = "the counters of tier " + tier + " are older than the VPC's record, so they may include an earlier VPC"
 				continue
 			}
+
 			rules := switches[translate.SwitchName(vpc, tier)]
 			rules.addHits(totals, sw)
 			if sw.HasOldFlows || rules.isAheadOf(sw) {
@@ -50,12 +53,15 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 			}
 		}
 	}
+
 	report := &api.HitReport{
 		Rules:      listRules(p.graph, vpc),
 		Answered:   len(answers.Values),
 		Unanswered: r.listUnanswered(p, answers.Failures, gaps),
 		Stopped:    len(p.stopped),
 	}
+
+	// A rule must not look unused if its hits may be on a chassis that has not answered.
 	for tier := range p.findTiersOn(report.Unanswered) {
 		for _, row := range switches[translate.SwitchName(vpc, tier)] {
 			for _, id := range row.rules {
@@ -63,8 +69,10 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 			}
 		}
 	}
+
 	for i, rule := range report.Rules {
-		totals[ruleID{rule.ACL, rule.SecurityGroup, rule.Direction, rule.Rule}].fill(&report.Rules[i], r.Now())
+		id := ruleID{rule.ACL, rule.SecurityGroup, rule.Direction, rule.Rule}
+		totals[id].fill(&report.Rules[i], r.Now())
 	}
 	return report, nil
 }
@@ -107,7 +115,8 @@ func indexRules(rows *nbdb.State) map[string]switchRules {
 			if row := nbdb.Lookup[*nbdb.ACL](rows, uuid); row != nil {
 				rules := listRulesOfRow(row)
 				id := api.NewACLRowID(row.Direction, row.Priority, row.Match)
-				index[name][id] = rowRules{rules: rules, isEverywhere: len(rules) > 0 && !strings.ContainsAny(row.Match, "$@")}
+				namesSetOrGroup := strings.ContainsAny(row.Match, "$@") // $address_set or @port_group
+				index[name][id] = rowRules{rules: rules, isEverywhere: len(rules) > 0 && !namesSetOrGroup}
 			}
 		}
 	}
@@ -116,12 +125,15 @@ func indexRules(rows *nbdb.State) map[string]switchRules {
 
 // addHits adds the counters of one chassis to the totals.
 func (s switchRules) addHits(totals map[ruleID]total, hits api.AgentSwitchHits) {
+	// The chassis may have counted packets for a row that no longer exists. Those may belong to any
+	// of the present rules, so the counts are complete only since the last such packet.
 	gap := hits.CompleteSince
 	for _, row := range hits.Rows {
-		if _, exists := s[row.ACLRowID]; !exists { // its packets may belong to any of the rules
+		if _, exists := s[row.ACLRowID]; !exists {
 			gap = later(gap, row.LastHit)
 		}
 	}
+
 	for _, row := range hits.Rows {
 		for _, id := range s[row.ACLRowID].rules {
 			totals[id] = totals[id].add(row, gap)
@@ -135,6 +147,7 @@ func (s switchRules) isAheadOf(hits api.AgentSwitchHits) bool {
 	for _, row := range hits.Rows {
 		isCounted[row.ACLRowID] = true
 	}
+
 	for id, row := range s {
 		if row.isEverywhere && !isCounted[id] {
 			return len(hits.Rows) > 0 // otherwise no guest has run there
@@ -152,6 +165,7 @@ func listRulesOfRow(row *nbdb.ACL) (ids []ruleID) {
 		}
 		return []ruleID{{direction: model.Ingress}}
 	}
+
 	rule, ok := translate.ParseRuleKey(key)
 	if ok && rule.ACL != "" {
 		ids = append(ids, ruleID{acl: rule.ACL, direction: rule.Direction, number: rule.Number})
@@ -193,6 +207,7 @@ func (t total) add(row api.AgentRowHits, switchGap time.Time) total {
 	t.packets += row.Packets
 	t.bytes += row.Bytes
 	t.lastHit = later(t.lastHit, row.LastHit)
+
 	t.latestGap = later(t.latestGap, later(row.Since, switchGap))
 	isEarlier := t.earliestStart.IsZero() || row.Since.Before(t.earliestStart)
 	if row.Packets > 0 && isEarlier {
@@ -208,6 +223,7 @@ func (t total) fill(hits *api.RuleHits, now time.Time) {
 	hits.Packets = t.packets
 	hits.Bytes = t.bytes
 	hits.LastHit = t.lastHit.Truncate(time.Second)
+
 	switch {
 	case t.packets > 0:
 		hits.Since = t.earliestStart.Truncate(time.Second)

@@ -1,8 +1,3 @@
-// Package live reports the real traffic of a VPC: the packets that were denied, the hits of each rule, and the connections.
-//
-// The agents have the data, and know only OVN's view of it. A Reader asks the agents of the chassis with
-// guests of the VPC, and maps their answers to resources. It accepts data only for the VPC's current
-// datapaths. So a VPC gets nothing of another, or of an earlier one with the same name.
 package live
 
 import (
@@ -42,20 +37,23 @@ type Reader struct {
 	Now       func() time.Time
 }
 
-// placement says where the guests of a VPC run.
+// placement says where the guests of a VPC run, and maps OVN's identifiers to its resources. Each query reads it first.
 type placement struct {
 	vpc       string
 	graph     *model.Graph
 	createdAt time.Time // of the VPC
+
 	// tiers has the names of the tiers, by the UUID of their datapaths.
 	tiers map[string]string
 	// holders has the names of the attachments, by their addresses.
 	holders map[netip.Addr]string
+
 	// guestTiers has the tiers with guests on each chassis.
 	guestTiers map[string]map[string]bool
 	// chassisOf has the chassis on which each attachment runs, or else is requested. stopped has the other attachments.
 	chassisOf map[string]string
 	stopped   []string
+
 	// agents has the URL of the agent of each chassis with a guest. withoutAgent has the other such chassis.
 	agents       map[string]string
 	withoutAgent []api.Unanswered
@@ -66,6 +64,7 @@ func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, err
 	if !id.HasValidNames() {
 		return nil, &api.NotFoundError{ID: id}
 	}
+
 	graph, _, err := r.Source.Preview(ctx, nil, vpc)
 	if err != nil {
 		return nil, err
@@ -73,6 +72,7 @@ func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, err
 	if graph.Get(id) == nil {
 		return nil, &api.NotFoundError{ID: id}
 	}
+
 	p := &placement{vpc: vpc, graph: graph, tiers: map[string]string{}, agents: map[string]string{}, holders: indexAddresses(graph, vpc)}
 	p.createdAt = graph.Get(id).CreationTime
 	if err := r.findDatapaths(ctx, p); err != nil {
@@ -111,6 +111,7 @@ func (r *Reader) findDatapaths(ctx context.Context, p *placement) error {
 	for _, tier := range model.List(p.graph, p.vpc, model.KindTier) {
 		tiers[translate.SwitchName(p.vpc, tier.Metadata.Name)] = tier.Metadata.Name
 	}
+
 	switches, err := r.SB.FindDatapaths(ctx, slices.Sorted(maps.Keys(tiers)))
 	if err != nil {
 		return err
@@ -133,6 +134,7 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 	if err != nil {
 		return err
 	}
+
 	p.guestTiers = map[string]map[string]bool{}
 	p.chassisOf = map[string]string{}
 	for port, binding := range bindings {
@@ -142,6 +144,7 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 		} else {
 			p.stopped = append(p.stopped, attachment.Metadata.Name)
 		}
+
 		// The requested chassis still has the counters of a guest that is stopped.
 		for _, chassis := range append(binding.AdditionalChassis, binding.Chassis, binding.RequestedChassis) {
 			if p.guestTiers[chassis] == nil {
@@ -152,11 +155,13 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 	}
 	delete(p.guestTiers, "") // of the ports that are not bound
 
+	// Find out whose agents can be asked.
 	names := slices.Sorted(maps.Keys(p.guestTiers))
 	configs, err := r.SB.ReadChassisConfigs(ctx, names)
 	if err != nil {
 		return err
 	}
+
 	for _, chassis := range names {
 		agent, isAnnounced := sbdb.FindAgent(configs[chassis][sbdb.CMSOptions], r.Owner)
 		accessErr := r.Agents.CheckAccess(ctx, chassis, agent.URL)

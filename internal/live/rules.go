@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// Reader.Hits starts its report from this list, so that a rule without any hits appears too.
+// The rule number 0 stands for a default.
+
 // otherTraffic is the traffic of a default.
 const otherTraffic = "all other traffic"
 
@@ -25,6 +28,7 @@ func listRules(graph *model.Graph, vpc string) []api.RuleHits {
 	for _, tier := range model.List(graph, vpc, model.KindTier) {
 		acls[tier.Spec.(*model.TierSpec).ACL] = model.ACLOf(graph, tier)
 	}
+
 	groups := model.List(graph, vpc, model.KindSecurityGroup)
 	rules := []api.RuleHits{}
 	for _, name := range slices.Sorted(maps.Keys(acls)) {
@@ -35,6 +39,7 @@ func listRules(graph *model.Graph, vpc string) []api.RuleHits {
 			rules = append(rules, rule)
 		}
 	}
+
 	for _, group := range groups {
 		rules = append(rules, listGroupRules(group.Metadata.Name, group.Spec.(*model.SecurityGroupSpec))...)
 	}
@@ -54,6 +59,7 @@ func listACLRules(name string, spec *model.ACLSpec) (rules []api.RuleHits) {
 		}
 		rules = append(rules, rule)
 	}
+
 	for _, r := range spec.Rules {
 		add(api.RuleHits{Direction: r.Direction, Rule: r.Number, Action: r.Action, Traffic: describeTraffic(r, nil)})
 	}
@@ -69,6 +75,7 @@ func listGroupRules(name string, spec *model.SecurityGroupSpec) (rules []api.Rul
 			SecurityGroup: name, Direction: direction, Rule: number, Action: model.Allow, Traffic: traffic, Connections: new(uint64),
 		})
 	}
+
 	for i, r := range spec.Rules {
 		add(r.Direction, i+1, describeTraffic(r.ToACLRule(), r.SecurityGroups))
 	}
@@ -107,6 +114,7 @@ func describeTraffic(r model.Rule, securityGroups []string) string {
 	addNames("tier", r.Tiers)
 	addNames("address group", r.AddressGroups)
 	addNames("group", securityGroups)
+
 	preposition := " from "
 	if r.Direction == model.Egress {
 		preposition = " to "

@@ -66,6 +66,7 @@ func (g *Guard) Run(log *slog.Logger, task Task, work func() error) error {
 	if !isPanic {
 		return err
 	}
+
 	if shouldLog := g.record(task); shouldLog {
 		log.Error(LogMessage, "task", task, "cause", fmt.Sprint(caught.cause), "stack", string(caught.stack))
 	}
@@ -86,6 +87,7 @@ func (g *Guard) record(task Task) (shouldLog bool) {
 	if g.tasks == nil {
 		g.tasks = map[Task]taskState{}
 	}
+
 	state := g.tasks[task]
 	state.count++
 	shouldLog = time.Since(state.loggedAt) >= logInterval

@@ -64,6 +64,7 @@ func Remaining(ctx context.Context) (remaining time.Duration, isLimited bool) {
 			return time.Until(c.expiry), true
 		}
 	}
+
 	if !isLimited {
 		return 0, false
 	}

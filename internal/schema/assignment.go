@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
-// AssignableField is a field that a manifest.Assignment can change.
+// AssignableField is a field that a manifest.Assignment can change, as in --set plug.type=tap.
 type AssignableField struct {
 	Field
 	// ShortPath is relative to spec, as in plug.type, unless it starts with "metadata.".
@@ -46,6 +46,7 @@ func ListAssignable(kind model.Kind) []AssignableField {
 			}
 		}
 	}
+
 	root := Describe(kind)
 	spec, _ := root.Lookup("spec")
 	metadata, _ := root.Lookup("metadata")
@@ -77,28 +78,33 @@ func FindAssignable(kind model.Kind, path string) (AssignableField, error) {
 	if isIdentity(path) {
 		return AssignableField{}, diag.NewError(path+" cannot be set or unset", "name the resource as NAME or VPC/NAME")
 	}
+
 	short := path
 	if !strings.HasPrefix(path, "spec.metadata.") {
 		short = strings.TrimPrefix(path, "spec.")
 	}
+
 	var all, topLevel []string
 	for _, f := range ListAssignable(kind) {
 		key, isBelow := strings.CutPrefix(short, f.ShortPath+".")
 		isIndexed := strings.HasPrefix(short, f.ShortPath+"[")
+		isInside := isBelow || isIndexed
 		switch {
 		case short == f.ShortPath:
 			return f, nil
 		case isBelow && f.IsMap():
 			return f.entry(key), nil
-		case (isBelow || isIndexed) && f.goType.Kind() == reflect.Slice:
+		case isInside && f.goType.Kind() == reflect.Slice:
 			return AssignableField{}, diag.NewError(f.ShortPath+" is a list, whose items cannot be changed singly",
 				fmt.Sprintf("set the whole list, as in %s=[...]", f.ShortPath))
 		}
+
 		all = append(all, f.ShortPath)
-		if len(f.Path) == 2 {
+		if len(f.Path) == 2 { // directly below spec or metadata
 			topLevel = append(topLevel, f.ShortPath)
 		}
 	}
+
 	return AssignableField{}, diag.NewError("unknown field "+diag.Quote(path),
 		diag.Suggest(short, all, "valid fields: "+strings.Join(topLevel, ", ")))
 }

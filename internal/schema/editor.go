@@ -12,6 +12,7 @@ func ForEditors() any {
 	type object = map[string]any
 	g := NewGenerator("#/definitions/", map[string]*huma.Schema{})
 	g.forEditors = true
+
 	var byKind []object
 	for _, kind := range model.Kinds() {
 		byKind = append(byKind, object{
@@ -19,12 +20,14 @@ func ForEditors() any {
 			"then": g.Kind(kind, Manifest),
 		})
 	}
+
 	g.definitions["Resource"] = &huma.Schema{Type: huma.TypeObject, Required: []string{"apiVersion", "kind", "metadata"},
 		Extensions: object{"allOf": byKind, "properties": object{
 			"apiVersion": object{"description": "Version of the document format.", "enum": []string{model.APIVersion}},
 			"kind":       object{"description": "Type of the resource.", "enum": model.Kinds()},
 			"metadata":   object{"type": "object"},
 		}}}
+
 	resource := &huma.Schema{Ref: g.prefix + "Resource"}
 	return object{
 		"$schema":     "http://json-schema.org/draft-07/schema#",

@@ -77,20 +77,26 @@ func Describe(kind model.Kind) Field {
 	envelope := func(name, doc string, value any, required bool) Field {
 		v := reflect.Indirect(reflect.ValueOf(value))
 		f := newField(v.Type(), "", v)
-		f.Name, f.Description, f.Required = name, doc, required
+		f.Name = name
+		f.Description = doc
+		f.Required = required
 		return f
 	}
+
 	apiVersion := envelope("apiVersion", "Version of the document format.", "", true)
+	apiVersion.Enum = []string{model.APIVersion}
 	kindName := envelope("kind", "Type of the resource.", "", true)
-	apiVersion.Enum, kindName.Enum = []string{model.APIVersion}, []string{string(kind)}
+	kindName.Enum = []string{string(kind)}
 
 	metadata := envelope("metadata", "Name, labels and other fields that all kinds have.", model.DocumentMetadata{}, true)
 	metadata.Fields = slices.DeleteFunc(metadata.Fields, func(f Field) bool { return f.Name == "vpc" && info.Global })
 	for i, f := range metadata.Fields {
 		if f.Name == "name" || f.Name == "vpc" {
-			metadata.Fields[i].Required, metadata.Fields[i].omittable = true, false
+			metadata.Fields[i].Required = true
+			metadata.Fields[i].omittable = false
 		}
 	}
+
 	spec := envelope("spec", "Desired state of the "+kind.Noun()+".", info.NewSpec(), false)
 	spec.Required = slices.ContainsFunc(spec.Fields, func(f Field) bool { return f.Required })
 
@@ -98,7 +104,8 @@ func Describe(kind model.Kind) Field {
 	if info.NewStatus != nil {
 		t := reflect.TypeOf(info.NewStatus()).Elem()
 		status := newField(t, "", reflect.Value{})
-		status.Name, status.Description = "status", "Observed state of the "+kind.Noun()+". Read-only: it is ignored in input."
+		status.Name = "status"
+		status.Description = "Observed state of the " + kind.Noun() + ". Read-only: it is ignored in input."
 		status.ReadOnly = true
 		root.Fields = append(root.Fields, status)
 	}
@@ -136,7 +143,9 @@ func (f Field) Lookup(path ...string) (Field, error) {
 			return Field{}, fmt.Errorf("unknown field %q in %s (%s)", name, parent,
 				diag.Suggest(name, names, "valid fields: "+strings.Join(names, ", ")))
 		}
-		f, parent = f.Fields[i], parent+"."+name
+
+		f = f.Fields[i]
+		parent += "." + name
 	}
 	return f, nil
 }
@@ -145,11 +154,13 @@ func (f Field) Lookup(path ...string) (Field, error) {
 // that the decoder starts from.
 func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Field {
 	if t.Kind() == reflect.Pointer {
-		t, defaults = t.Elem(), reflect.Value{}
+		t = t.Elem()
+		defaults = reflect.Value{}
 	}
 	if t == reflect.TypeFor[api.Protocols]() {
 		t = reflect.TypeFor[[]traffic.ProtocolMatch]() // its JSON form
 	}
+
 	doc := tag.Get("doc")
 	name, options, _ := strings.Cut(tag.Get("json"), ",")
 	omittable := strings.Contains(options, "omit") && tag.Get("output") != "always"
@@ -166,14 +177,18 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 		f.AllowsEmptyList = restriction.AllowsEmptyList
 		f.IsRemote = restriction.IsRemote
 	}
+
 	item := itemType(t)
-	if f.Enum = enumValues()[item]; tag.Get("enum") != "" {
+	f.Enum = enumValues()[item]
+	if tag.Get("enum") != "" {
 		f.Enum = strings.Split(tag.Get("enum"), ",")
 	}
 	if !isObject(item) {
 		f.Default = findDefault(t, tag, defaults)
 		return f
 	}
+
+	// The field is an object, or a list or map of objects. The default of a list says nothing about its items.
 	if item != t {
 		defaults = reflect.Value{}
 	}

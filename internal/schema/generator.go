@@ -40,6 +40,34 @@ const KnownValues = "x-extensible-enum"
 
 func (v Variant) isResponse() bool { return v == Output || v == Watched }
 
+// requiresTopLevel reports whether a resource must have a top-level field, such as spec or status.
+func (v Variant) requiresTopLevel(f Field) bool {
+	switch v {
+	case Output:
+		return true
+	case Watched:
+		return !f.ReadOnly
+	case Manifest:
+		return f.Required
+	case Input:
+		return f.Required && f.Name == "spec"
+	default:
+		return false
+	}
+}
+
+// requiresNested reports whether any other object must have a field.
+func (v Variant) requiresNested(f Field) bool {
+	switch v {
+	case Output:
+		return !f.omittable
+	case Patch:
+		return false
+	default:
+		return f.Required
+	}
+}
+
 // newObject returns an object without properties, which is closed unless it is for a response.
 func (v Variant) newObject() *huma.Schema {
 	s := &huma.Schema{Type: huma.TypeObject, Properties: map[string]*huma.Schema{}}
@@ -80,15 +108,18 @@ func (g *Generator) Kind(kind model.Kind, v Variant) *huma.Schema {
 		root := Describe(kind)
 		s := v.newObject()
 		s.Description = root.Description
+
 		for _, f := range root.Fields {
 			if v == Patch && f.Name != "metadata" && f.Name != "spec" {
 				continue
 			}
-			if v == Output || v == Watched && !f.ReadOnly || v == Manifest && f.Required || v == Input && f.Required && f.Name == "spec" {
+			if v.requiresTopLevel(f) {
 				s.Required = append(s.Required, f.Name)
 			}
+
 			p := g.envelopeSchema(kind, f, v)
-			p.Description, p.ReadOnly = f.Description, f.ReadOnly
+			p.Description = f.Description
+			p.ReadOnly = f.ReadOnly
 			s.Properties[f.Name] = p
 		}
 		return s
@@ -110,6 +141,8 @@ func (g *Generator) envelopeSchema(kind model.Kind, f Field, v Variant) *huma.Sc
 	case f.Name != "metadata":
 		return g.valueSchema(f, f.goType, v)
 	}
+
+	// Only metadata remains. The kinds share its definitions, but a global kind has no metadata.vpc.
 	name := "Metadata"
 	if kind.Global() && v != Patch {
 		name = "GlobalMetadata"
@@ -131,7 +164,8 @@ func (g *Generator) envelopeSchema(kind model.Kind, f Field, v Variant) *huma.Sc
 // define returns a reference to a definition, and builds the definition if it is new.
 func (g *Generator) define(name string, t reflect.Type, build func() *huma.Schema) *huma.Schema {
 	if g.definitions[name] == nil {
-		g.definitions[name], g.types[name] = build(), t
+		g.definitions[name] = build()
+		g.types[name] = t
 	} else if g.types[name] != t {
 		panic(fmt.Sprintf("schema name %s is used by both %v and %v", name, g.types[name], t))
 	}
@@ -141,18 +175,20 @@ func (g *Generator) define(name string, t reflect.Type, build func() *huma.Schem
 func (g *Generator) objectSchema(fields []Field, v Variant) *huma.Schema {
 	s := v.newObject()
 	for _, f := range fields {
-		required := v == Output && !f.omittable || v != Output && v != Patch && f.Required
+		required := v.requiresNested(f)
 		if required {
 			s.Required = append(s.Required, f.Name)
 		}
+
 		p := g.valueSchema(f, f.goType, v)
 		isRemovable := v == Patch && !f.Required && f.Absent == ""
 		isNullable := v == Output && f.tag.Get("nullable") == "true"
 		if isRemovable || isNullable {
 			p = allowNull(p)
 		}
+
 		switch {
-		case f.Default == nil || v == Patch:
+		case f.Default == nil || v == Patch: // a field that a patch omits keeps its value
 		case required || g.forEditors:
 			p.Default = f.Default
 		case v != Output:
@@ -164,6 +200,7 @@ func (g *Generator) objectSchema(fields []Field, v Variant) *huma.Schema {
 			// By default, oapi-codegen sends a nullable field that is not set as null, which would reset it.
 			p.Extensions = map[string]any{"x-omitempty": true}
 		}
+
 		p.Description = f.Description
 		if v == Output && f.Enum != nil {
 			p.Description += " Known values: " + strings.Join(f.Enum, ", ") + "."
@@ -234,6 +271,7 @@ func (g *Generator) scalarSchema(f Field, t reflect.Type, v Variant) *huma.Schem
 	if f.Absent != "" && s.Type == huma.TypeString && f.Enum == nil && v != Output {
 		s.MinLength = new(1)
 	}
+
 	for _, value := range f.Enum {
 		s.Enum = append(s.Enum, value)
 	}
@@ -241,6 +279,7 @@ func (g *Generator) scalarSchema(f Field, t reflect.Type, v Variant) *huma.Schem
 		s.Extensions = map[string]any{KnownValues: s.Enum}
 		s.Enum = nil
 	}
+
 	if minimum := intTag(f.tag, "minimum"); minimum != nil {
 		s.Minimum = new(float64(*minimum))
 	}
@@ -250,12 +289,15 @@ func (g *Generator) scalarSchema(f Field, t reflect.Type, v Variant) *huma.Schem
 	if kind := t.Kind(); (kind == reflect.Int || kind == reflect.Int64) && !g.forEditors {
 		s.Format = "int64"
 	}
+
 	if format := textFormats()[t]; format.example != "" {
 		s.Examples = []any{format.example}
 		if v != Output {
 			s.Pattern = format.pattern
 		}
 	}
+
+	// Some types have a format of their own, or several forms, such as the ports 80 and "8000-9000".
 	switch {
 	case t == reflect.TypeFor[time.Time]():
 		s.Format = "date-time"

@@ -20,6 +20,7 @@ func ReadPool(path string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the CA certificate: %w", err)
 	}
+
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
 		return nil, fmt.Errorf("no certificate in %s", path)
@@ -40,6 +41,8 @@ func SetClientCertificate(config *tls.Config, certFile, keyFile string) error {
 		}
 		return &pair, nil
 	}
+
+	// Read the files once now, so that a wrong path is reported before the first connection.
 	_, err := config.GetClientCertificate(nil)
 	return err
 }
@@ -52,6 +55,7 @@ func VerifyServer(state tls.ConnectionState, caFile, name string) error {
 	if err != nil {
 		return err
 	}
+
 	options := x509.VerifyOptions{Roots: roots, DNSName: name, Intermediates: x509.NewCertPool()}
 	for _, c := range state.PeerCertificates[1:] {
 		options.Intermediates.AddCert(c)

@@ -17,6 +17,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file compiles rules into sets of headers and addresses, once for each Policy. Queries evaluate the result
+// as tables (sweep.go) or for single packets (rule_list.go). The file also compares two versions of the rules
+// for Diff, and finds the rule in a spec that stands behind a decision.
+
 // DefaultRule is the rule index that represents an ACL's default action.
 const DefaultRule = -1
 
@@ -27,12 +31,15 @@ type compiledACL struct {
 	stateless bool
 	rules     []compiledRule // for an ACL alone, parallel to the rules in its spec
 	defaults  map[model.Direction]compiledRule
-	groups    *compiledACL // the security groups alone, or nil
-	redacted  bool         // the rules belong to a peer that the caller may not view
+
+	groups   *compiledACL // the security groups alone, or nil
+	redacted bool         // the rules belong to a peer that the caller may not view
+
 	// wildcardTables lazily builds the tables for addresses that no rule names. Only rules that
 	// match any remote address apply to those.
 	wildcardTables map[model.Direction]func() [2]table.Table[int]
-	// hairpin is the ACL as it applies to guests that call a floating IP; see sourceNAT.rewriteACL.
+
+	// hairpin is the ACL as it applies to the VPC's own guests when they call a floating IP; see sourceNAT.rewriteACL.
 	// It is nil if no floating IP leads to the ACL.
 	hairpin *compiledACL
 }
@@ -91,6 +98,7 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 		if compiled[i].anyRemote {
 			continue
 		}
+
 		prefixes := slices.Clone(r.Remotes[0].Prefixes)
 		for _, group := range r.Remotes[0].Groups {
 			if b.view.Get(group) == nil {
@@ -98,6 +106,7 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 			}
 			prefixes = append(prefixes, b.groupPrefixes[group]...)
 		}
+
 		b.work += len(prefixes)
 		if b.work > maxGroupWork {
 			return nil, &TooComplexError{ID: id}
@@ -105,6 +114,7 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 		if !b.meter.Spend(len(prefixes) * ruleSteps) {
 			return nil, worklimit.ErrExceeded
 		}
+
 		remotes, err := newPrefixSet(prefixes)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", id, err)
@@ -132,13 +142,15 @@ func estimateCost(rules []compiledRule) int {
 			}
 			for _, remote := range r.remotes {
 				if iputil.FamilyOf(remote.From()) == f {
-					atoms += 2
+					atoms += 2 // each end of the range can split an atom
 				}
 			}
 		}
+
 		slices.Sort(boundaries)
 		boundaries = slices.Compact(boundaries)
 		cost += len(boundaries) * atoms
+
 		for _, r := range rules {
 			for _, s := range r.traffic.Spans(f) {
 				first, _ := slices.BinarySearch(boundaries, s.First)
@@ -176,6 +188,7 @@ func RuleTraffic(r model.Rule) traffic.Set {
 		}
 		all = traffic.Protocol(uint8(number))
 	}
+
 	switch {
 	case !restricted:
 		return all
@@ -246,8 +259,10 @@ func (acl *compiledACL) hasSameRules(other *compiledACL) bool {
 	if acl == other || acl == nil || other == nil {
 		return acl == other
 	}
-	return acl.stateless == other.stateless && maps.EqualFunc(acl.defaults, other.defaults, compiledRule.hasSameEffect) &&
-		slices.EqualFunc(acl.rules, other.rules, compiledRule.hasSameEffect) && acl.groups.hasSameRules(other.groups)
+	return acl.stateless == other.stateless &&
+		maps.EqualFunc(acl.defaults, other.defaults, compiledRule.hasSameEffect) &&
+		slices.EqualFunc(acl.rules, other.rules, compiledRule.hasSameEffect) &&
+		acl.groups.hasSameRules(other.groups)
 }
 
 // hasSameRulesFor is like hasSameRules, but compares only the rules that make up the filter for one
@@ -308,6 +323,7 @@ func (e *endpoint) describeDecision(dec decision, d model.Direction) (out []api.
 	case e.acl.redacted:
 		return []api.Decision{{VPC: e.peer.name, Direction: d, Action: model.Deny}}
 	}
+
 	rule := e.acl.ruleAt(dec.ruleIndex(), d)
 	for _, o := range rule.origins {
 		described := o.describe(d, rule.action)

@@ -15,11 +15,19 @@ import (
 )
 
 // addrSpace is the set of addresses that an endpoint can use, with the prefixes that describe it in
-// reports.
+// reports. For a tier with the gateway 10.0.1.1, it is:
+//
+//	addrs      10.0.1.2 to 10.0.1.254
+//	prefixes   10.0.1.0/24
+//	unusable   10.0.1.0, 10.0.1.1 and 10.0.1.255
+//
+// Rules are evaluated for addrs. The other fields keep reports short: they can say "10.0.1.0/25" instead of
+// listing the six prefixes from 10.0.1.2 to 10.0.1.127.
 type addrSpace struct {
 	addrs    *netipx.IPSet
 	prefixes []netip.Prefix
 	unusable *netipx.IPSet // covered by prefixes but never used, such as network addresses
+
 	// routed is set for addresses behind a next hop and for floating IPs. They are not the endpoint's
 	// own, so reports always list them.
 	routed bool
@@ -71,7 +79,9 @@ func (s addrSpace) restrict(keep *netipx.IPSet, f traffic.Family) (addrSpace, *a
 	if kept.Equal(s.ofFamily(f)) {
 		return s, nil
 	}
-	return addrSpace{addrs: kept, prefixes: s.coverSubset(kept, f), unusable: s.unusable}, &addrSubset{kept, s.describeSubset(kept)}
+
+	space := addrSpace{addrs: kept, prefixes: s.coverSubset(kept, f), unusable: s.unusable}
+	return space, &addrSubset{kept, s.describeSubset(kept)}
 }
 
 // narrow returns the addresses that are in keep. Reports list them, unless keep has all of s.
@@ -98,10 +108,12 @@ func (s addrSpace) union(t addrSpace) addrSpace {
 	if s.whole == t.whole && s.addrs.Equal(t.addrs) && s.unusable.Equal(t.unusable) && slices.Equal(s.prefixes, t.prefixes) {
 		return s
 	}
+
 	addrs := iputil.Union(s.addrs, t.addrs)
 	covered := iputil.SetOf(append(slices.Clone(s.prefixes), t.prefixes...))
 	unusable := iputil.Subtract(iputil.Union(s.unusable, t.unusable), addrs)
 	out := addrSpace{addrs: addrs, prefixes: covered.Prefixes(), unusable: unusable, routed: s.routed}
+
 	if s.whole != nil || t.whole != nil {
 		if whole := iputil.Union(addrs, s.whole, t.whole); !whole.Equal(addrs) {
 			out.whole = whole
@@ -121,13 +133,14 @@ func (s addrSpace) intersect(t addrSpace) addrSpace {
 }
 
 // describeSubset returns the shorter description of a subset for each family: either its prefixes,
-// or the prefixes of the entire space with exceptions.
+// or the prefixes of the entire space with exceptions, as in "10.0.1.0/24 except 10.0.1.7".
 func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 	var a api.Addresses
 	all := cmp.Or(s.whole, s.addrs)
 	if s.routed {
 		all = iputil.Subtract(iputil.SetOf(s.prefixes), s.unusable) // longer routes must appear as exceptions
 	}
+
 	for _, f := range traffic.Families() {
 		in := s.coverSubset(subset, f)
 		except := s.coverSubset(iputil.Subtract(all, subset), f)
@@ -203,6 +216,7 @@ func newPrefixSet(prefixes []netip.Prefix) (*netipx.IPSet, error) {
 	return s, nil
 }
 
+// splitByFamily returns the sorted ranges of a set, indexed by traffic.Family.
 func splitByFamily(s *netipx.IPSet) [2][]netipx.IPRange {
 	ranges := s.Ranges()
 	i, _ := slices.BinarySearchFunc(ranges, netip.IPv6Unspecified(), compareRangeEnd)

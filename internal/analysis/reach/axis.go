@@ -12,11 +12,18 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// axis is one side of a product: the tables over one endpoint's addresses, with caches for the
-// address subsets that appear in results.
+// axis is the source side or the destination side of a product (see product.go). Its tables have one column
+// for each atom, which is a range of the endpoint's addresses that all rules treat alike.
+//
+// A product refers to a set of atoms by a small ID, which is cheap to compare. The axis hands out these IDs,
+// and at the end turns them back into addresses for the report:
+//
+//	a row          groupAtoms        intern   resolveSubset
+//	deny, allow    allow: atom 1     ID 1     10.0.1.128/25
 type axis[V comparable] struct {
-	tables   [2]table.Table[V] // by family
-	space    addrSpace
+	tables [2]table.Table[V] // by family
+	space  addrSpace
+
 	groups   [2][][]atomGroup[V]       // results of groupAtoms, by family and row
 	atomSets [2]atomSetInterner        // by family
 	subsets  map[subsetKey]*addrSubset // results of resolveSubset
@@ -55,6 +62,7 @@ func (s *atomSetInterner) intern(spans []table.AtomSpan) int {
 	if table.IsAllAtoms(spans) {
 		return allAtomsID
 	}
+
 	s.key = s.key[:0]
 	for _, span := range spans {
 		s.key = binary.AppendUvarint(s.key, uint64(span.First))
@@ -63,6 +71,7 @@ func (s *atomSetInterner) intern(spans []table.AtomSpan) int {
 	if id, ok := s.ids[string(s.key)]; ok {
 		return id
 	}
+
 	if s.ids == nil {
 		s.ids = map[string]int{}
 	}
@@ -87,6 +96,7 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 	if cached := x.groups[f][row]; cached != nil {
 		return cached
 	}
+
 	indexes := map[V]int{}
 	var out []atomGroup[V]
 	first := table.AtomIndex(0)
@@ -100,6 +110,7 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 		out[i].atoms = append(out[i].atoms, table.AtomSpan{First: first, Last: step.Last})
 		first = step.Last + 1
 	}
+
 	x.groups[f][row] = out
 	return out
 }
@@ -112,15 +123,18 @@ func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
 	if isUnrestricted && !x.space.routed && x.space.whole == nil {
 		return nil
 	}
+
 	if cached, ok := x.subsets[key]; ok {
 		return cached
 	}
+
 	var ranges []netipx.IPRange
 	for f, id := range key {
 		if id != noAtomsID {
 			ranges = append(ranges, x.tables[f].AddressRanges(x.atomSets[f].lookup(id))...)
 		}
 	}
+
 	subset := &addrSubset{set: iputil.SetOfRanges(ranges)}
 	subset.description = x.space.describeSubset(subset.set)
 	if x.subsets == nil {
@@ -145,6 +159,7 @@ func mergeSpans(sets ...[]table.AtomSpan) []table.AtomSpan {
 	if len(sets) == 1 {
 		return sets[0]
 	}
+
 	all := slices.Concat(sets...)
 	slices.SortFunc(all, func(a, b table.AtomSpan) int { return int(a.First) - int(b.First) })
 	out := all[:0]

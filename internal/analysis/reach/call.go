@@ -16,6 +16,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file answers one question for FindDenied (recorded.go): if the client of a recorded connection called
+// again under a given policy, what would happen? listCalls reconstructs the address and port that the client
+// has called. evaluate then lists all paths of that call, each with the rules that deny it.
+
 // assumedClientPort stands for the source port of a recorded connection, which is not kept. It is in
 // the ephemeral ranges of Linux and of RFC 6335.
 const assumedClientPort = 50000
@@ -101,8 +105,9 @@ func (e *callEvaluator) findRules(local api.ConnectionEndpoint) *endpoint {
 	return findEndpoint(e.tiers, local.Tier)
 }
 
-// listCalls returns the calls that can have caused a connection. An outside client's own address and
-// port for the server are translated before any guest's port sees them, so each possibility counts.
+// listCalls returns the calls that can have caused a connection. Connections are recorded at the guest's port,
+// after the gateway's NAT. If a client on the internet is recorded at 10.0.1.10:8080, it may have called that
+// address, the guest's floating IP, or port 80 of a load balancer. Each possibility counts.
 func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 	direct := e.newCall(recorded)
 	callFrontend := func(address netip.Addr, port uint16) call {
@@ -111,18 +116,22 @@ func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 		c.packet.Port = port
 		return c
 	}
+
 	if recorded.Via.IsValid() {
 		return []call{callFrontend(recorded.Via.Addr(), recorded.Via.Port())}
 	}
+
 	calls := []call{direct}
 	server := e.findRules(recorded.Server)
 	isOutsideClient := e.findGateway(direct.client.Address) != nil && e.frontends[direct.client.Address] == nil
 	if server == nil || !isOutsideClient {
 		return calls
 	}
+
 	for _, t := range e.findTargets(server) {
 		if t.private == recorded.Server.Address && t.headers.Contains(direct.packet) {
-			calls = append(calls, callFrontend(t.address, uint16(int(recorded.Port)-t.offset)))
+			publicPort := uint16(int(recorded.Port) - t.offset)
+			calls = append(calls, callFrontend(t.address, publicPort))
 		}
 	}
 	return calls
@@ -138,8 +147,8 @@ func (e *callEvaluator) newCall(recorded api.Connection) call {
 	}
 }
 
-// chooseAddress returns the address of an endpoint. If that is only one of many merged addresses and has
-// been cut off since, another one takes its place.
+// chooseAddress returns the address of an endpoint. A merged endpoint stands for many remote addresses, but
+// has only one as a sample. If the sample has been blocked since, another address takes its place.
 func (e *callEvaluator) chooseAddress(recorded api.ConnectionEndpoint) netip.Addr {
 	routeType := e.lookUpType(recorded.Address)
 	isCutOff := routeType == model.RouteBlocked || routeType == model.RouteBlackhole
@@ -161,17 +170,21 @@ func (e *callEvaluator) evaluate(c call) (result callResult) {
 		result.addLoss(cmp.Or(from.loss, to.loss))
 		return result
 	}
+
 	for _, src := range from.endpoints {
 		for _, dst := range to.endpoints {
 			for _, legs := range e.listPaths(&result, c, src, dst) {
 				result.paths = append(result.paths, e.judgePath(c, src, dst, legs))
-				// Nothing shows that the server listens on another port.
-				if legs[len(legs)-1].packet().Port != c.serverPort {
+
+				// If a service now has another target port, nothing shows that the server listens there.
+				lastLeg := legs[len(legs)-1]
+				if lastLeg.packet().Port != c.serverPort {
 					result.addLoss(fmt.Sprintf("%s no longer forwards it to port %d", c.server.Address, c.serverPort))
 				}
 			}
 		}
 	}
+
 	e.addDeadNextHops(&result, c.server.Address)
 	e.addDeadNextHops(&result, c.client.Address) // for the replies
 	return result
@@ -183,6 +196,7 @@ func (e *callEvaluator) addDeadNextHops(result *callResult, address netip.Addr) 
 	if entry.Type != model.RouteNextHop {
 		return
 	}
+
 	for _, hop := range routeSpec(entry.Owner).NextHops {
 		if len(e.listForwarders(hop)) == 0 {
 			result.addLoss(fmt.Sprintf("next hop %s of route %s keeps its share of the traffic, but has no enabled attachment",
@@ -202,6 +216,7 @@ func (e *callEvaluator) resolveClient(c call) resolution {
 		// A guest has called a floating IP; its own half is another connection.
 		return resolution{endpoints: []*endpoint{{kind: kindFloating, srcAddrs: newHostSpace(address)}}}
 	}
+
 	found := e.resolveSource(address)
 	// A peer can send from an address that a longer route leads elsewhere, but the replies follow that route.
 	if e.lookUpType(address) != model.RoutePeer {
@@ -232,9 +247,11 @@ func (e *callEvaluator) listPaths(result *callResult, c call, from, to *endpoint
 	legs = slices.DeleteFunc(legs, func(leg connection) bool {
 		return leg.headers.Empty() || !leg.from.srcAddrs.addrs.Contains(c.client.Address) || iputil.IsEmpty(leg.to.dstAddrs.addrs)
 	})
+
 	if c.isProxied { // no leg starts at the next hop
 		return joinLegs(slices.DeleteFunc(legs, func(leg connection) bool { return leg.sender != "" }))
 	}
+
 	// A call to a service is balanced before a tier route can take it.
 	front := e.frontends[to.address]
 	isBalanced := front != nil && front.balanced.Contains(c.packet)
@@ -243,7 +260,8 @@ func (e *callEvaluator) listPaths(result *callResult, c call, from, to *endpoint
 		return joinLegs(legs)
 	}
 
-	// For the rest of the analysis, an outbound packet counts as delivered when the next hop has it.
+	// The legs end at the next hop of a tier route, where other queries stop. A call works only if it also
+	// gets from there to the server.
 	for _, first := range legs {
 		onward, loss := e.findConnections(e.newForwarder(c, first.receiver), to, first.headers)
 		result.addLoss(loss)
@@ -265,6 +283,7 @@ func joinLegs(legs []connection) (paths [][]connection) {
 			isNextHop[leg.sender] = true
 		}
 	}
+
 	for _, leg := range legs {
 		if leg.isPrerequisite {
 			first := slices.IndexFunc(legs, func(other connection) bool { return other.receiver == leg.sender })
@@ -287,6 +306,7 @@ func (e *callEvaluator) listLegs(from, to *endpoint, header traffic.Set) (legs [
 		loss = "the peering does not carry these addresses"
 	case wayDirect:
 	}
+
 	src, dst := e.ev.connect(from, to)
 	if iputil.IsEmpty(src.srcAddrs.addrs) || iputil.IsEmpty(dst.dstAddrs.addrs) {
 		return nil, loss
@@ -304,6 +324,7 @@ func (c connection) packet() traffic.Packet {
 func (e *callEvaluator) judgePath(c call, from, to *endpoint, legs []connection) callPath {
 	e.ev.meter.Spend(pathSteps)
 	path := callPath{legs: legs}
+
 	client := c.client.Address
 	var receivers []string
 	for _, leg := range legs {
@@ -313,6 +334,7 @@ func (e *callEvaluator) judgePath(c call, from, to *endpoint, legs []connection)
 		path.by = appendNew(path.by, e.listDenials(leg.from, model.Egress, server, request))
 		path.by = appendNew(path.by, e.listDenials(leg.to, model.Ingress, client, request))
 
+		// Stateful rules allow all replies.
 		reply := buildReply(request)
 		if leg.to.acl != nil && leg.to.acl.stateless {
 			path.replyBy = appendNew(path.replyBy, e.listDenials(leg.to, model.Egress, client, reply))
@@ -321,8 +343,10 @@ func (e *callEvaluator) judgePath(c call, from, to *endpoint, legs []connection)
 			path.replyBy = appendNew(path.replyBy, e.listDenials(leg.from, model.Ingress, server, reply))
 		}
 	}
+
 	// An address has one endpoint for each class of the guests that can have it.
 	path.id = fmt.Sprint(from.guest.tier, "/", from.class, receivers, to.guest.tier, "/", to.class)
+
 	findName := func(e *endpoint) string { return cmp.Or(e.guest.attachment, e.guest.nextHop) }
 	guests := slices.Concat([]string{findName(from)}, receivers, []string{findName(to)})
 	path.guests = slices.DeleteFunc(guests, func(name string) bool { return name == "" })
@@ -359,6 +383,7 @@ func (e *callEvaluator) listDenials(local *endpoint, d model.Direction, remote n
 	if local.acl.allows(rule, d) {
 		return nil
 	}
+
 	if len(local.acl.ruleAt(rule, d).origins) == 0 { // the ACL allows the packet, but no group does
 		rule = DefaultRule
 	}
@@ -390,6 +415,8 @@ func (acl *compiledACL) listAllowedRemotes(d model.Direction, packet traffic.Pac
 	if acl.allows(DefaultRule, d) {
 		allowed.AddSet(everywhere)
 	}
+
+	// The first match wins, so go backward and let each rule overwrite the later ones.
 	for _, rule := range slices.Backward(acl.rules) {
 		if rule.direction != d || !rule.traffic.Contains(packet) {
 			continue

@@ -14,6 +14,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// A class is the part of a tier whose attachments have the same security groups, and thus the same rules.
+// An attachment with security groups is a "member", and its addresses are "filtered". For example:
+//
+//	class            addresses
+//	app              those of the attachments without groups, and all free ones
+//	app[admin+web]   those of the attachments with exactly these two groups
+//	app[web]         those of the attachments with only that group
+//
+// Each class is an endpoint. The first half of this file builds the classes of a Policy. The second half,
+// from matchClasses on, pairs the classes of two policies for Diff.
+
 // maxClasses limits the classes of members in a VPC, because queries compare all pairs of them.
 const maxClasses = 1000
 
@@ -39,6 +50,7 @@ func (b *policyBuilder) ensureClass(r *model.Resource, tier *endpoint) (*endpoin
 	if found {
 		return tier.classes[i], nil
 	}
+
 	groups, err := b.compileGroups(r.ID(), names)
 	if err != nil {
 		return nil, err
@@ -47,6 +59,7 @@ func (b *policyBuilder) ensureClass(r *model.Resource, tier *endpoint) (*endpoin
 	if b.classes > maxClasses {
 		return nil, &TooComplexError{ID: model.VPCID(b.policy.vpc), classes: true}
 	}
+
 	class := &endpoint{kind: kindGuest, label: tier.label, class: key, guest: guestEndpoint{tier: tier.guest.tier}}
 	class.label.Groups = key
 	tier.classes = slices.Insert(tier.classes, i, class)
@@ -61,6 +74,8 @@ func (b *policyBuilder) ensureClass(r *model.Resource, tier *endpoint) (*endpoin
 func (b *policyBuilder) fillClasses(tier *endpoint) {
 	var filtered, unfiltered []netip.Addr
 	usable := tier.dstAddrs
+
+	// A class with security groups has only the addresses of its members.
 	for _, class := range tier.classes[1:] {
 		sources, assigned := b.collectAddresses(class)
 		class.srcAddrs = newExactSpace(sources)
@@ -71,6 +86,7 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 			unusable: iputil.Intersect(sources, usable.unusable),
 		}
 		class.guest.assigned = assigned
+
 		var enabled []string
 		for _, g := range b.guests[class] {
 			filtered = append(filtered, g.listAddresses()...)
@@ -83,17 +99,21 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 			class.guest.attachment = enabled[0]
 		}
 	}
+
+	// The first class is the tier's own endpoint. It keeps all addresses except those that only members have.
 	for _, g := range b.guests[tier] {
 		unfiltered = append(unfiltered, g.Addresses...)
 		if g.IsEnabled() {
 			unfiltered = append(unfiltered, g.virtual...)
 		}
 	}
+
 	usage := &tier.guest.usage
 	usage.unfiltered = newHostSpace(unfiltered...).addrs
 	usage.filtered = iputil.Subtract(newHostSpace(filtered...).addrs, usage.unfiltered)
 	sources, assigned := b.collectAddresses(tier)
 	usage.sources = sources
+
 	tier.dstAddrs = usable.without(usage.filtered)
 	tier.srcAddrs = tier.dstAddrs.union(newExactSpace(sources))
 	tier.guest.assigned = assigned
@@ -324,8 +344,10 @@ func (e *endpoint) remove(other *endpoint) *endpoint {
 	return rest
 }
 
-// matchOwnClasses is matchClasses for the addresses that are neither routed nor floating. An address
-// that a member releases has no guest afterwards, so it does not count as unfiltered.
+// matchOwnClasses is matchClasses for the addresses that are neither routed nor floating.
+//
+// When a member is deleted, its address becomes free, and so moves to the class without groups. That would
+// look as if the deletion opened traffic, although no guest has the address. Such addresses are left out.
 func (v *endpointVersions) matchOwnClasses() []*endpointVersions {
 	after := slices.Clone(v.after.listClasses())
 	isKeptTier := v.before != nil && v.after != nil && v.after.label.Kind == api.EndpointTier

@@ -13,6 +13,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file has the queries of package lint, which examine one ACL and not a pair of endpoints. For example,
+// an ACL whose only prefix is 10.0.0.0/8 has at most three remote classes: that prefix, the rest of IPv4,
+// and IPv6. A rule that is the first match in none of the classes has no effect.
+
 // RemoteClass is a set of remote addresses of one family that an ACL treats identically.
 type RemoteClass struct {
 	Family    traffic.Family
@@ -30,6 +34,7 @@ func (p *Policy) ClassifyRemotes(ctx context.Context, aclName string, d model.Di
 	if acl == nil || ctx.Err() != nil {
 		return nil
 	}
+
 	remotes := iputil.SetOf(defaultPrefixes())
 	var out []RemoteClass
 	forward, _ := acl.buildTables(remotes, d)
@@ -37,10 +42,12 @@ func (p *Policy) ClassifyRemotes(ctx context.Context, aclName string, d model.Di
 	if acl.stateless && ctx.Err() == nil {
 		reverse, _ = acl.buildTables(remotes, reverseDirection(d))
 	}
+
 	for _, f := range traffic.Families() {
 		if ctx.Err() != nil {
 			return nil
 		}
+
 		t := forward[f]
 		all := []table.Table[int]{t}
 		if acl.stateless {
@@ -49,6 +56,7 @@ func (p *Policy) ClassifyRemotes(ctx context.Context, aclName string, d model.Di
 		if len(t.Atoms) == 0 {
 			continue
 		}
+
 		classes, representatives := table.ClassifyAtoms(all...)
 		atoms := classes.ByValue()
 		rules := t.ExtractColumns(representatives)
@@ -59,9 +67,11 @@ func (p *Policy) ClassifyRemotes(ctx context.Context, aclName string, d model.Di
 				Rules:     rules[class],
 			})
 		}
+
 		if acl.stateless {
+			ofFamily := out[len(out)-len(representatives):]
 			for class, rules := range reverse[f].ExtractColumns(representatives) {
-				out[len(out)-len(representatives)+class].ReverseRules = rules
+				ofFamily[class].ReverseRules = rules
 			}
 		}
 	}
@@ -75,7 +85,8 @@ type AdmissionFinder func(tier string) traffic.Set
 // NewAdmissionFinder returns an AdmissionFinder for all sources that are not excluded. It evaluates
 // each ACL once, however many tiers share that ACL. Its results are incomplete if the context ends.
 func (p *Policy) NewAdmissionFinder(ctx context.Context, excluded []netip.Prefix) AdmissionFinder {
-	from := &endpoint{srcAddrs: newExactSpace(iputil.Subtract(iputil.SetOf(defaultPrefixes()), iputil.SetOf(excluded)))}
+	sources := iputil.Subtract(iputil.SetOf(defaultPrefixes()), iputil.SetOf(excluded))
+	from := &endpoint{srcAddrs: newExactSpace(sources)}
 	ev := newEvaluator(false, worklimit.MeterOf(ctx))
 
 	return func(tier string) (admitted traffic.Set) {

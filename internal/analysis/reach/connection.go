@@ -15,16 +15,27 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file handles the pairs of endpoints that have a gateway or NAT between them (wayConnections). The
+// evaluator knows only rules, so findConnections first rewrites the query into what the rules see.
+//
+// Take a query from 198.51.100.7 to port 80 of a load balancer, which forwards to port 8080 of web-1 and web-2.
+// It becomes two connections, one to each backend, with the headers "tcp 8080" and the offset 8000. A query
+// for port 81 has no connection but a "loss": a sentence that says why the packets are lost, whatever the rules.
+//
+// Reach enters this file at buildConnectionPath, and Verify at verifyConnections.
+
 // connection is one way through a gateway or a frontend, with the addresses and headers that the rules see.
 type connection struct {
 	from, to *endpoint
 	headers  traffic.Set
 	offset   int    // port in headers minus port in the query
 	via      string // empty without destination NAT, a tier route or the resolver
+
 	// sender and receiver name the attachments at the ends, if a tier route or a frontend has chosen them.
 	sender, receiver string
 	// sources and destinations are set if only some addresses of the queried endpoints take this way.
 	sources, destinations *addrSubset
+
 	// isPrerequisite marks one leg of a way through the next hop of a tier route. An expectation of allowed
 	// traffic needs it, but its packets are not between the queried endpoints.
 	isPrerequisite bool
@@ -54,6 +65,8 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 	case p.frontends[to.address] != nil:
 		return p.findFrontendConnections(from, to, wanted)
 	}
+
+	// There is no destination NAT. One end is a guest, and the other is an external address.
 	c := connection{from: from, to: to, headers: wanted}
 	remote := to.address
 	if from.kind == kindOutside {
@@ -69,12 +82,15 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 	case from.kind == kindGuest:
 		return []connection{c.restrictSources(g.listAccepted(), f)}, g.explainOutboundLoss(from, f)
 	}
+
+	// Inbound packets reach only the private addresses that the gateway routes.
 	if lost := iputil.Subtract(to.dstAddrs.ofFamily(f), g.routed); !iputil.IsEmpty(lost) {
 		loss = fmt.Sprintf("gateway %s does not route %s; use a public address as the destination",
 			g.Gateway.Metadata.Name, to.dstAddrs.describeSubset(lost))
 		c.to = &endpoint{acl: to.acl}
 		c.to.dstAddrs, c.destinations = to.dstAddrs.restrict(g.routed, f)
 	}
+
 	if route := p.findTierRoute(to.guest.tier, f); route != nil && g == p.public {
 		return route.listInboundLegs(c, to), cmp.Or(loss, route.loss)
 	}
@@ -107,6 +123,7 @@ func (c connection) restrictSources(sources *netipx.IPSet, f traffic.Family) con
 	return c
 }
 
+// findFrontendConnections is findConnections for a destination such as a floating IP or a load balancer.
 func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	unserved := wanted
 	for _, t := range p.frontends[to.address].targets {
@@ -114,6 +131,7 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 		if public.Empty() {
 			continue
 		}
+
 		connections, reason := p.connectTarget(from, t, shiftPorts(public, t.offset))
 		found = append(found, connections...)
 		loss = cmp.Or(loss, reason)
@@ -121,6 +139,7 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 			unserved = unserved.Minus(public)
 		}
 	}
+
 	if !unserved.Empty() {
 		loss = describeUnserved(from, to, unserved)
 	}
@@ -133,22 +152,28 @@ func describeUnserved(from, to *endpoint, headers traffic.Set) string {
 
 // connectTarget is like findConnections for one target and translated headers.
 func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
+	// A tier route takes only packets that pass the gateway. A guest's call to a service is balanced before that.
 	passesGateway := from.kind == kindOutside || t.isFloating()
 	if t.nextHopOf != nil && !passesGateway {
 		return nil, ""
 	}
+
 	found, loss = p.connectDirectly(from, t, headers)
 	if t.through == nil || !passesGateway || len(found) == 0 {
 		return found, loss
 	}
-	// The next hop has a target of its own for the first leg.
+
+	// A tier route splits the way into two legs. The next hop has a target of its own for the first leg, so this
+	// target contributes only the second: from the next hop to the guest.
 	c := found[0]
 	c.to = &endpoint{acl: c.to.acl, dstAddrs: newHostSpace(t.private)}
+
 	loss = cmp.Or(loss, t.through.loss)
 	if from.kind == kindGuest && from.srcAddrs.addrs.Overlaps(p.public.shared) {
 		loss = cmp.Or(loss, fmt.Sprintf("a guest without a floating IP calls %s from the gateway's address, "+
 			"and the router does not accept that source from the next hop of route %s", t.address, t.through.name))
 	}
+
 	return t.through.listLegsFromNextHop(c), loss
 }
 
@@ -156,6 +181,7 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
 	c := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String(), receiver: t.attachment}
 	f := iputil.FamilyOf(t.address)
+
 	switch {
 	case t.to == nil:
 		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
@@ -167,7 +193,8 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 	case t.isFloating():
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
 		// The packets of an untranslated source may arrive, but the replies bypass the NAT.
-		if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), iputil.Subtract(p.public.outbound, p.public.routed)); !iputil.IsEmpty(lost) {
+		translated := iputil.Subtract(p.public.outbound, p.public.routed)
+		if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), translated); !iputil.IsEmpty(lost) {
 			loss = fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(lost))
 		}
 	case from.acl.stateless:
@@ -177,7 +204,8 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 		self := c.restrictSources(t.to.dstAddrs.addrs, f)
 		self.from = self.from.withoutRules()
 		self.to = self.to.withoutRules()
-		return []connection{self, c.restrictSources(iputil.Subtract(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)}, ""
+		others := c.restrictSources(iputil.Subtract(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)
+		return []connection{self, others}, ""
 	case from.guest.tier != t.tier && from.validSources != nil:
 		c = c.restrictSources(from.validSources, f)
 	}
@@ -200,6 +228,8 @@ func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set)
 			found = append(found, connections...)
 		}
 	}
+
+	// The query names the guest and its own ports, so the results must not be shifted to the public ports.
 	for i := range found {
 		found[i].offset = 0
 	}
@@ -208,6 +238,7 @@ func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set)
 
 // verifyConnections is verifyPair for wayConnections.
 func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
+	// Allowed traffic must work on the way that the expectation names. Denied traffic must not arrive on any way.
 	var connections []connection
 	if v.Expect == model.Allow {
 		var loss string
@@ -216,6 +247,7 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 	} else {
 		connections = p.findDeliveries(from, to, wanted)
 	}
+
 	for _, c := range connections {
 		for _, found := range ev.findViolations(c.from, c.to, c.headers, v.Expect == model.Allow) {
 			found.From = cmp.Or(found.From, c.sources.apiAddresses())
@@ -230,6 +262,7 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	path := api.ReachPath{From: from.label, To: to.label}
 	possible := commonFamilies(from, to)
+
 	var terms []string
 	for _, c := range p.findDeliveries(from, to, wanted) {
 		prod := ev.buildProduct(c.from, c.to)
@@ -240,6 +273,7 @@ func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted t
 			terms = append(terms, c.adjustPart(part, possible).String())
 		}
 	}
+
 	path.Traffic = strings.Join(terms, api.TermSeparator)
 	return path
 }

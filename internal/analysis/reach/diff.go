@@ -18,6 +18,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file compares two policies. Diff pairs the old and the new version of each endpoint, and diffPair
+// evaluates both versions of a source and a destination together. If an ingress rule of the tier "db" changes
+// from tcp 5432 to tcp 6432, the pair "app" to "db" has two changes: tcp 6432 opens, and tcp 5432 closes.
+// See "Differences" in doc.go.
+
 // change describes how the outcome of a packet differs between two policies.
 type change struct {
 	opens, closes   bool
@@ -43,6 +48,7 @@ func compareOutcomes(before, after outcome) change {
 	c.opens = !before.isAllowed() && after.isAllowed()
 	c.closes = before.isAllowed() && !after.isAllowed()
 	c.repliesChanged = before.isAllowed() && after.isAllowed() && before.replies != after.replies
+
 	blocked := after
 	if c.opens {
 		blocked = before
@@ -65,6 +71,7 @@ func compareOutcomes(before, after outcome) change {
 // nil for a new VPC, and after is nil for a deleted VPC. It may return resultsize.ErrTooLarge.
 func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api.Difference, error) {
 	d := newDiffer(worklimit.MeterOf(ctx))
+
 	endpoints := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
 	if before != nil && after != nil {
 		// Compare only addresses that are outside in both policies. An address that moves into or out
@@ -74,6 +81,8 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		outside.dstAddrs = outside.srcAddrs
 		endpoints[len(endpoints)-1] = &endpointVersions{before: &outside, after: &outside}
 	}
+
+	// The addresses behind next hops and the floating IPs are endpoints of their own, but only as destinations.
 	var sources, routed, floating []*endpointVersions
 	for _, v := range endpoints {
 		sources = append(sources, v.matchOwnClasses()...)
@@ -81,10 +90,12 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		floating = append(floating, v.matchFloating(before, after)...)
 	}
 	destinations := slices.Concat(sources, routed, floating)
+
 	paths := listChangedPaths(before, after)
 	for _, to := range destinations {
 		to.unchanged = to.isUnchanged()
 	}
+
 	for _, from := range sources {
 		d.before.dropSourceCaches()
 		d.after.dropSourceCaches()
@@ -92,6 +103,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		if from.hasGroups() {
 			clear(d.dstAxes)
 		}
+
 		for _, to := range destinations {
 			if err := ctx.Err(); err != nil {
 				return nil, err
@@ -101,6 +113,8 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 				return nil, err
 			}
 		}
+
+		// Traffic also changes if it gains or loses its way through a gateway.
 		for _, path := range paths[from.latest().guest.tier] {
 			d.diffPath(from, path)
 			if err := d.countNewChanges(ctx); err != nil {
@@ -111,10 +125,13 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	if err := ctx.Err(); err != nil { // the work limit may have cut the last step short
 		return nil, err
 	}
-	// The addresses that enter or leave a class are paired with each other, even if they are those of one guest.
+
+	// A new member that joins a class can seem to open traffic from its address to the same address, and likewise
+	// for a member that leaves. Such traffic never leaves the guest.
 	staysInGuest := func(c api.ReachChange) bool { return before.staysInGuest(c) || after.staysInGuest(c) }
 	d.result.Opens = slices.DeleteFunc(d.result.Opens, staysInGuest)
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, staysInGuest)
+
 	for _, v := range endpoints {
 		if v.latest().kind == kindPeer {
 			for _, changes := range []*[]api.ReachChange{&d.result.Opens, &d.result.Closes, &d.result.Replies} {
@@ -122,9 +139,11 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 			}
 		}
 	}
+
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return isTakenByResolver(c.Packets, before, after) })
 	d.result.Opens = append(d.result.Opens, after.listNewForwarding(before)...)
 	d.result.Closes = append(d.result.Closes, before.listNewForwarding(after)...)
+
 	d.result.ClosingClasses, d.result.OpeningClasses = listComparedClasses(sources)
 	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
 	return d.result, nil
@@ -156,6 +175,7 @@ func (p *Policy) staysInGuest(c api.ReachChange) bool {
 	if p == nil || c.Via != "" || c.FromEndpoint != c.ToEndpoint {
 		return false
 	}
+
 	both := iputil.Union(c.Packets.From, c.Packets.To)
 	return slices.ContainsFunc(p.holders[both.Ranges()[0].From()], func(name string) bool {
 		own := newHostSpace(p.guests[name].Addresses...).addrs
@@ -178,6 +198,7 @@ func (v *endpointVersions) mergePeerChanges(changes []api.ReachChange) []api.Rea
 			others = append(others, c)
 		}
 	}
+
 	oldest := cmp.Or(v.before, v.after).peer
 	latest := v.latest().peer
 	outbound = mergeClasses(outbound, oldest.destinations.union(latest.destinations),
@@ -206,6 +227,7 @@ func matchEndpoints(before, after []*endpoint) []*endpointVersions {
 		default:
 			order = compareEndpoints(before[0], after[0])
 		}
+
 		switch {
 		case order < 0: // deleted
 			out = append(out, &endpointVersions{before: before[0]})
@@ -285,6 +307,7 @@ func mayDiffer(from, to *endpointVersions) bool {
 	case isSameGuest(src, dst) && isSameGuest(cmp.Or(from.before, src), cmp.Or(to.before, dst)):
 		return false
 	}
+
 	if !staysInTier(src, dst) {
 		return true
 	}
@@ -306,6 +329,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	if !mayDiffer(from, to) {
 		return
 	}
+
 	src := *from
 	dst := *to
 	if from.before != nil && to.before != nil {
@@ -336,14 +360,17 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 			crossesPeering(from.latest(), to.latest())
 		c.From = f.from.apiAddresses()
 		c.To = f.to.apiAddresses()
+
 		// An endpoint has other addresses too: those of its other classes, or those behind it.
 		c.Packets.From = cmp.Or(c.Packets.From, prod.src.space.addrs)
 		c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
+
 		c.By = src.after.describeDecision(f.value.egress, model.Egress)
 		c.By = append(c.By, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
 		if f.value.opens && from.after.hasOwnForgers() && needsForgery(c.Packets, regular()) {
 			c.ForgedBy = diag.Abbreviate(from.after.guest.forgers)
 		}
+
 		d.uncounted = append(d.uncounted, c)
 		switch {
 		case f.value.opens:
@@ -383,6 +410,7 @@ func (d *differ) listChanges(prod *product[[2]cell, change], from, to *endpointV
 	if to.latest().kind != kindFloating {
 		return flows
 	}
+
 	before := sync.OnceValue(func() traffic.Set { return d.before.findBypassable(from.before, to.before.owner) })
 	after := sync.OnceValue(func() traffic.Set { return d.after.findBypassable(from.after, to.after.owner) })
 	for i, f := range flows {
@@ -406,11 +434,14 @@ func (d *differ) buildProduct(from, to *endpointVersions) *product[[2]cell, chan
 	if from.after != nil && to.after != nil {
 		ingress[1], egress[1], replies[1] = d.after.buildFilters(from.after, to.after)
 	}
+
 	prod := &product[[2]cell, change]{
 		src:   zipFilters(d.srcAxes, ingress, from.srcAddrs),
 		dst:   zipFilters(d.dstAxes, egress, to.dstAddrs),
 		meter: d.after.meter,
 	}
+
+	// Number each combination of an old and a new reply case, because a product takes a single number.
 	var casePairs [2][][2]int
 	for f := range prod.replyCases {
 		prod.replyCases[f] = traffic.Join(replies[0].cases[f], replies[1].cases[f], func(b, a int) int {
@@ -418,6 +449,7 @@ func (d *differ) buildProduct(from, to *endpointVersions) *product[[2]cell, chan
 			return len(casePairs[f]) - 1
 		})
 	}
+
 	prod.combine = func(f traffic.Family, src, dst [2]cell, replyCase int) change {
 		var outcomes [2]outcome
 		for i, r := range replies {
@@ -437,6 +469,7 @@ func zipFilters(cache map[[2]*filter]*axis[[2]cell], filters [2]*filter, address
 	if cached := cache[filters]; cached != nil {
 		return cached
 	}
+
 	missing := cell{replyClass: missingAddress}
 	var tables [2]table.Table[[2]cell]
 	for f := range tables {
@@ -449,11 +482,13 @@ func zipFilters(cache map[[2]*filter]*axis[[2]cell], filters [2]*filter, address
 		}
 		tables[f] = table.Zip(versions[0], versions[1], missing)
 	}
+
 	x := &axis[[2]cell]{tables: tables, space: addresses()}
 	// The endpoint may have other addresses in a version without a filter.
 	if only := cmp.Or(filters[0], filters[1]); only != nil && slices.Contains(filters[:], nil) {
 		x.space = x.space.narrow(only.space.addrs)
 	}
+
 	cache[filters] = x
 	return x
 }
@@ -488,7 +523,10 @@ func (v *endpointVersions) isUnchanged() bool {
 	if a == nil || b == nil {
 		return false
 	}
-	if !cmp.Or(a.validSources, a.srcAddrs.addrs).Equal(cmp.Or(b.validSources, b.srcAddrs.addrs)) {
+
+	sourcesBefore := cmp.Or(a.validSources, a.srcAddrs.addrs)
+	sourcesAfter := cmp.Or(b.validSources, b.srcAddrs.addrs)
+	if !sourcesBefore.Equal(sourcesAfter) {
 		return false
 	}
 	if a.forger.forgesMAC != b.forger.forgesMAC || !a.senders.isEqual(b.senders) {
@@ -500,5 +538,6 @@ func (v *endpointVersions) isUnchanged() bool {
 			return false
 		}
 	}
+
 	return a.srcAddrs.addrs.Equal(b.srcAddrs.addrs) && a.dstAddrs.addrs.Equal(b.dstAddrs.addrs) && a.acl.hasSameRules(b.acl)
 }

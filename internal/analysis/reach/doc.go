@@ -5,6 +5,41 @@
 // checks expectations, and [Diff] compares two policies. [Policy.Exposure] and [DiffExposure] cover
 // traffic from external networks.
 //
+// # Example
+//
+// The tier "web" allows all egress. The tier "db" allows tcp 5432 from 10.0.1.0/25, which is half of web.
+// To find out what web can send to db, [Policy.Reach] takes these steps:
+//
+//  1. Look up the endpoints, each of which has addresses and rules (selectEndpoints).
+//  2. Decide what lies between them. Here it is only the router, and no NAT or peering (findWay).
+//  3. Evaluate the egress rules of web and the ingress rules of db, for all packets at once (buildFilters).
+//  4. List the packets that both allow (listFlows). The answer is "tcp 5432 from 10.0.1.0/25".
+//
+// Verify does the same, but lists the packets that contradict an expectation. Diff evaluates two versions
+// of the rules, and lists the packets whose outcome differs.
+//
+// # Terms
+//
+//   - A header is a protocol with its destination port or ICMP type, such as tcp 5432.
+//   - The remote address is the one that a rule matches: the source for ingress, the destination for egress.
+//   - A flow is a set of packets with one outcome: some headers, from some sources to some destinations.
+//   - A member is an attachment with security groups. A class is the part of a tier with the same groups.
+//   - A holder is an attachment that may answer for an address, such as a virtual IP.
+//   - A frontend is an address such as a floating IP or a load balancer's VIP. A target is an attachment
+//     that a frontend leads to.
+//   - A loss is a sentence that says why packets are lost whatever the rules, for example for lack of a route.
+//
+// An array of two is indexed by [traffic.Family], or in a difference by 0 for before and 1 for after.
+//
+// # Reading order
+//
+//	endpoint.go, address.go, acl.go, policy.go    the model, and how New builds it
+//	reach.go, resolve.go, way.go                  a query, and steps 1 and 2 of the example
+//	evaluator.go, sweep.go, product.go, axis.go   steps 3 and 4; see "Algorithm"
+//	verify.go, diff.go, exposure.go               the other main queries
+//
+// Most other files add one feature each. The sections below name them.
+//
 // # Model
 //
 // An endpoint is a tier, an attachment, a peer, or "outside", which means all addresses that are in

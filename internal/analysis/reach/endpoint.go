@@ -45,6 +45,7 @@ type endpoint struct {
 	acl      *compiledACL // nil if no rules apply
 	srcAddrs addrSpace    // addresses that the endpoint can send from
 	dstAddrs addrSpace    // addresses that are delivered to the endpoint
+
 	// validSources is set if the router drops some of srcAddrs as spoofed.
 	validSources *netipx.IPSet
 	forger       forger // zero unless a guest can forge srcAddrs
@@ -64,14 +65,15 @@ type endpoint struct {
 // guestEndpoint holds the fields of kindGuest.
 type guestEndpoint struct {
 	tier       string
-	attachment string        // set if all traffic passes one attachment
-	nextHop    string        // name of the attachment, if the endpoint is a single routed or virtual address
-	linkLocal  bool          // the addresses are valid only inside the tier; see forgery.go
-	assigned   *netipx.IPSet // the own addresses of the enabled attachments; set for the classes of a tier
-	members    int           // the number of enabled attachments; set for a class with security groups
-	forgers    []string      // the names of the enabled attachments without port security
-	isVacant   bool          // the address has no enabled attachment, so only the next hop of a tier route gets its packets
-	usage      tierUsage     // set for the first class of a tier
+	attachment string // set if all traffic passes one attachment
+	nextHop    string // name of the attachment, if the endpoint is a single routed or virtual address
+	linkLocal  bool   // the addresses are valid only inside the tier; see forgery.go
+
+	assigned *netipx.IPSet // the own addresses of the enabled attachments; set for the classes of a tier
+	members  int           // the number of enabled attachments; set for a class with security groups
+	forgers  []string      // the names of the enabled attachments without port security
+	isVacant bool          // the address has no enabled attachment, so only the next hop of a tier route gets its packets
+	usage    tierUsage     // set for the first class of a tier
 
 	// These endpoints describe the same guests in another way.
 	routed   *endpoint    // the addresses that static routes forward to them, or nil

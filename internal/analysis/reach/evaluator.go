@@ -11,6 +11,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file applies the rules to one pair of endpoints, which all queries need. For traffic from the tier
+// "web" to the tier "db":
+//
+//  1. connect selects the rules and addresses that apply. Within a tier, for example, no ACL does.
+//  2. buildFilters evaluates the egress rules of web for the addresses of db, and the ingress rules of db for
+//     the addresses of web. Each result is a filter: a table of decisions, by header and remote address.
+//  3. buildProduct combines both filters. The caller lists the flows of that product (product.go).
+
 // decision packs the index of the matching rule and whether it allows the packet. It is compact
 // because tables hold many decisions.
 type decision int32
@@ -65,10 +73,12 @@ type evaluator struct {
 	// traffic that different rules allow is merged.
 	trackRules bool
 	// meter may be nil. After its limit, filters and products are placeholders, and the query must fail.
-	meter     *worklimit.Meter
+	meter *worklimit.Meter
+
 	filters   map[model.Direction]map[filterKey]*filter
 	allowAll  *filter                 // template for endpoints without an ACL
 	wildcards map[wildcardKey]*filter // templates for addresses that no rule names
+
 	// replyCache holds the results of combineReverse by the identity of its arguments.
 	replyCache map[[2]*traffic.Step[bool]]traffic.Map[string]
 	// narrowed holds the results of narrow in the same way, so that their filters can be cached.
@@ -107,6 +117,7 @@ func (ev *evaluator) connect(from, to *endpoint) (_, _ *endpoint) {
 
 // connectBySwitch is connect for traffic that does not pass the router.
 func connectBySwitch(from, to *endpoint) (_, _ *endpoint) {
+	// A guest without port security can pose as OVN's health monitor, which passes the receiver's groups.
 	if from.forger.forgesMAC {
 		return from.withOnlyGroups(), to.withoutRules()
 	}
@@ -117,24 +128,29 @@ func connectBySwitch(from, to *endpoint) (_, _ *endpoint) {
 func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
 	src := *from
 	dst := *to
+
 	// The router validates sources only on the way to another tier or a peer. A floating IP is behind the gateway.
 	entersOtherTier := to.kind == kindGuest && !sharesTier(from, to)
 	isValidated := entersOtherTier || to.kind == kindPeer
 	if from.validSources != nil && isValidated {
 		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
 	}
+
 	if accepted := to.senders.findAccepted(from.guest.tier); accepted != nil {
 		src.srcAddrs = ev.narrow(src.srcAddrs, accepted)
 	}
 	if from.forger.forgesResolver {
-		src.srcAddrs = newHostSpace()
+		src.srcAddrs = newHostSpace() // the router drops all of these packets
 	}
+
+	// A peering carries only the addresses that this VPC offers.
 	if to.kind == kindPeer {
 		src.srcAddrs = ev.narrow(src.srcAddrs, to.peer.offered)
 	}
 	if from.kind == kindPeer {
 		dst.dstAddrs = ev.narrow(dst.dstAddrs, from.peer.inbound)
 	}
+
 	return &src, &dst
 }
 
@@ -182,10 +198,13 @@ func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d mo
 	if acl == nil || !ev.spendOnTables(acl) {
 		return ev.allowAll.withAddresses(remotes)
 	}
+
 	rules, wildcard := acl.buildTables(remotes, d)
 	if !wildcard {
 		return ev.convertTables(acl, remotes, d, rules)
 	}
+
+	// No rule names any of the addresses, so the rows are the same as for all other such endpoints.
 	key := wildcardKey{acl, d}
 	if ev.wildcards[key] == nil {
 		ev.wildcards[key] = ev.convertTables(acl, remotes, d, rules)
@@ -207,6 +226,7 @@ func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d mo
 	if acl.stateless {
 		reverseRules, _ = acl.buildTables(remotes, reverseDirection(d))
 	}
+
 	newCell := func(rule, replyClass int) cell {
 		allow := acl.allows(rule, d)
 		if !ev.trackRules || acl.redacted || len(acl.ruleAt(rule, d).origins) == 0 {
@@ -214,6 +234,7 @@ func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d mo
 		}
 		return cell{newDecision(rule, allow), int32(replyClass)}
 	}
+
 	fl := &filter{}
 	for f := range rules {
 		classes := traffic.Constant(0)

@@ -18,6 +18,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// The exposure is the traffic from external networks that reaches guests. It is computed in two steps:
+//
+//  1. List the entrances. An entrance is one way in, such as a routed tier, a floating IP, or port 80 of a
+//     load balancer that leads to port 8080 of web-1.
+//  2. Apply the guest's ingress rules to the clients behind the gateway, and keep the entrance's headers.
+//
+// There is only code for the difference between two policies. Exposure is the difference from no policy.
+
 // maxExposureFlows limits the flows that are examined for one VPC, summed over its entrances.
 const maxExposureFlows = 1 << 19
 
@@ -81,6 +89,7 @@ func listRoutedParts(before, after *Policy) (parts []routedPart) {
 			label := v.latest().label
 			a := old.dstAddrs
 			b := current.dstAddrs
+
 			// The addresses that stay, those that are removed, and those that are added.
 			parts = append(parts,
 				routedPart{label, b.narrow(a.addrs), [2]*compiledACL{old.acl, current.acl}},
@@ -97,11 +106,14 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 	if p == nil {
 		return nil
 	}
+
 	entrances := map[entranceKey]entrance{}
 	for _, g := range p.gateways {
 		p.addRoutedEntrances(entrances, g, parts, version)
 		p.addTargetEntrances(entrances, g)
 	}
+
+	// The next hop of a tier route is exposed too: it gets the packets for the routed tiers behind it.
 	for _, t := range p.transits {
 		f := iputil.FamilyOf(t.prefix.Addr())
 		key := entranceKey{
@@ -121,6 +133,7 @@ func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]
 	return entrances
 }
 
+// addRoutedEntrances adds the entrances without NAT: those to the prefixes that a gateway routes.
 func (p *Policy) addRoutedEntrances(entrances map[entranceKey]entrance, g *gateway, parts []routedPart, version int) {
 	for _, prefix := range g.RoutedPrefixes() {
 		f := iputil.FamilyOf(prefix.Addr())
@@ -128,10 +141,11 @@ func (p *Policy) addRoutedEntrances(entrances map[entranceKey]entrance, g *gatew
 			if part.acls[version] == nil || !part.space.addrs.OverlapsPrefix(prefix) {
 				continue
 			}
+
 			e := entrance{admission: admission{g, f, part.acls[version]}, headers: traffic.All().Only(f)}
 			if route := p.findTierRoute(part.Name, f); route != nil && g == p.public {
 				if len(route.hops) == 0 {
-					continue
+					continue // the route drops all packets
 				}
 				e.through = route.name
 			}
@@ -140,6 +154,7 @@ func (p *Policy) addRoutedEntrances(entrances map[entranceKey]entrance, g *gatew
 	}
 }
 
+// addTargetEntrances adds the entrances through floating IPs, load balancers and port forwards.
 func (p *Policy) addTargetEntrances(entrances map[entranceKey]entrance, g *gateway) {
 	for _, class := range expandTiers(p.tiers) {
 		for _, t := range p.findTargets(class) {
@@ -147,6 +162,7 @@ func (p *Policy) addTargetEntrances(entrances map[entranceKey]entrance, g *gatew
 			if !p.serves(g, t.address) || isDropped {
 				continue
 			}
+
 			key := entranceKey{
 				network:    g.Spec.Network,
 				address:    iputil.HostPrefix(t.address),
@@ -156,6 +172,7 @@ func (p *Policy) addTargetEntrances(entrances map[entranceKey]entrance, g *gatew
 				private:    t.private,
 				offset:     t.offset,
 			}
+
 			e := entrance{admission: admission{g, iputil.FamilyOf(t.address), class.acl}, headers: t.headers, groups: class.class}
 			if t.through != nil {
 				e.through = t.through.name
@@ -183,6 +200,7 @@ func (a admission) buildEndpoints() (from, to *endpoint) {
 	if a.gateway == nil {
 		return nil, nil
 	}
+
 	all := newExactSpace(iputil.SetOf(defaultPrefixes()))
 	sources := newExactSpace(iputil.Intersect(a.gateway.remote, all.ofFamily(a.family)))
 	if a.gateway.Spec.Type == model.GatewayPublic { // descriptions need not exclude the VPC's own addresses
@@ -211,18 +229,24 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 		parts: listRoutedParts(before, after),
 		meter: worklimit.MeterOf(ctx),
 	}
+
 	old := before.listEntrances(d.parts, 0)
 	current := after.listEntrances(d.parts, 1)
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(current))
 	slices.SortFunc(keys, compareEntrances)
+
 	for _, key := range slices.Compact(keys) {
 		if err := ctx.Err(); err != nil {
 			return api.ExposureDifference{}, err
 		}
+
 		a := old[key]
 		b := current[key]
 		opens := len(d.result.Opens)
 		closes := len(d.result.Closes)
+
+		// The headers that the entrance has in both policies change only if the rules or the clients do. The
+		// other headers are compared with no entrance at all.
 		kept := a.headers.Intersect(b.headers)
 		if a.through != "" && b.through == "" {
 			kept = traffic.Set{} // the next hop may have blocked any of the traffic
@@ -230,6 +254,7 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 		d.addChanges(key, a, b, kept)
 		d.addChanges(key, a, entrance{}, a.headers.Minus(kept))
 		d.addChanges(key, entrance{}, b, b.headers.Minus(kept))
+
 		if d.examined > maxExposureFlows {
 			return api.ExposureDifference{}, ErrExposureTooLarge
 		}
@@ -241,6 +266,7 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 	if err := ctx.Err(); err != nil { // the work limit may have cut the last step short
 		return api.ExposureDifference{}, err
 	}
+
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(e api.Exposure) bool { return isTakenByResolver(e.Packets, before, after) })
 	return d.result, nil
 }
@@ -260,6 +286,7 @@ func (d *exposureDiffer) ensureFlows(before, after admission) []flow[change] {
 	if flows, ok := d.flows[key]; ok {
 		return flows
 	}
+
 	var from, to endpointVersions
 	from.before, to.before = before.buildEndpoints()
 	from.after, to.after = after.buildEndpoints()
@@ -269,6 +296,8 @@ func (d *exposureDiffer) ensureFlows(before, after admission) []flow[change] {
 	}
 
 	flows := newDiffer(d.meter).buildProduct(&from, &to).listFlows(func(c change) bool { return c.opens || c.closes })
+
+	// A flow from all clients has no sources yet. Reports list them only for a private gateway.
 	all := &addrSubset{set: from.srcAddrs().addrs}
 	if cmp.Or(after.gateway, before.gateway).Spec.Type == model.GatewayPrivate {
 		all.description.In = all.set.Prefixes()
@@ -276,10 +305,12 @@ func (d *exposureDiffer) ensureFlows(before, after admission) []flow[change] {
 	for i := range flows {
 		flows[i].from = cmp.Or(flows[i].from, all)
 	}
+
 	d.flows[key] = flows
 	return flows
 }
 
+// addChanges adds the exposure that opens or closes between two versions of an entrance, for some headers.
 func (d *exposureDiffer) addChanges(key entranceKey, before, after entrance, headers traffic.Set) {
 	if headers.Empty() {
 		return
@@ -289,10 +320,12 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after entrance, hea
 			return
 		}
 		d.examined++
+
 		f.traffic = f.traffic.Intersect(headers)
 		if f.traffic.Empty() {
 			continue
 		}
+
 		e := key.describeFlow(f)
 		to := &endpoint{acl: after.acl}
 		e.Rule, e.GroupRule = splitDecisions(to.describeDecision(f.value.ingress, model.Ingress))
@@ -318,6 +351,7 @@ func (k entranceKey) describeFlow(f flow[change]) api.Exposure {
 	public := shiftPorts(f.traffic, -k.offset)
 	possible := traffic.All().Only(iputil.FamilyOf(k.address.Addr()))
 	address := api.Addresses{In: []netip.Prefix{k.address}}
+
 	e := api.Exposure{
 		VPC:           k.resource.VPC,
 		Network:       k.network,
@@ -332,6 +366,7 @@ func (k entranceKey) describeFlow(f flow[change]) api.Exposure {
 		Replies:       f.value.replies,
 		Packets:       api.PacketSet{Traffic: public, From: f.from.set, To: iputil.SetOf(address.In)},
 	}
+
 	e.Protocols.Set = public
 	e.TargetProtocols.Set = f.traffic
 	if len(f.from.description.In) > 0 {

@@ -13,6 +13,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file models floating IPs, and above all the "hairpin": a guest calls the floating IP of another guest
+// in the same VPC. That can get around the rules between their private addresses.
+//
+// Suppose that the tier "db" denies 10.0.0.0/16 and allows everyone else. If web-1 calls the floating IP of db-1,
+// the gateway replaces its source by a public address, which db allows. Queries therefore also evaluate a
+// floating endpoint for db, and report the traffic that passes only this way.
+
 // sourceNAT maps private addresses to the public addresses that they send from.
 type sourceNAT struct {
 	floating   map[netip.Addr]netip.Addr // floating IPs by private address
@@ -21,6 +28,7 @@ type sourceNAT struct {
 	translated *netipx.IPSet             // shared, and the keys of floating
 }
 
+// addFloatingIPs adds a target for each assigned floating IP, and the floating endpoints of their guests.
 func (p *Policy) addFloatingIPs(view model.View) error {
 	nat := sourceNAT{floating: map[netip.Addr]netip.Addr{}, address: p.public.Spec.Address(model.IPv4)}
 	for _, r := range model.List(view, p.vpc, model.KindFloatingIP) {
@@ -29,6 +37,7 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 		if !spec.Address.IsValid() || assigned == nil || !assigned.Address.IsValid() {
 			continue
 		}
+
 		nat.floating[assigned.Address] = spec.Address
 		common := target{
 			resource: r.ID(),
@@ -46,12 +55,15 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 		}
 		p.addNextHopTargets(common, spec.Address)
 	}
+
+	// A guest sends from its floating IP if it has one, and otherwise from the gateway's address if it has SNAT.
 	holders := newHostSpace(slices.Collect(maps.Keys(nat.floating))...).addrs
 	snat := iputil.SetOf(p.public.SNATPrefixes())
 	nat.shared = iputil.Subtract(snat, holders)
 	nat.translated = iputil.Union(snat, holders)
 	p.public.shared = nat.shared
 	p.public.outbound = iputil.Union(p.public.outbound, holders)
+
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
 			e.acl.hairpin = nat.rewriteACL(e.acl)
@@ -64,11 +76,13 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 	return nil
 }
 
-// rewriteACL returns an ACL that treats each private address as acl treats its public address.
+// rewriteACL returns an ACL that treats each private address as acl treats its public address. If 10.0.1.10
+// has the floating IP 203.0.113.5, a rule for 203.0.113.0/24 then matches it, and a rule for 10.0.1.0/24 does not.
 func (n sourceNAT) rewriteACL(acl *compiledACL) *compiledACL {
 	rewritten := *acl
 	rewritten.rules = slices.Clone(acl.rules)
 	public := newHostSpace(slices.Collect(maps.Values(n.floating))...).addrs
+
 	for i, rule := range acl.rules {
 		var b netipx.IPSetBuilder
 		remotes := iputil.SetOfRanges(rule.remotes)
@@ -99,6 +113,7 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 	if len(addrs) == 0 {
 		return nil
 	}
+
 	s := newHostSpace(addrs...)
 	s.routed = true
 	return &endpoint{
@@ -132,6 +147,7 @@ func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersi
 		if v.before == nil || v.after == nil {
 			continue
 		}
+
 		var moved []netip.Addr
 		for _, t := range after.findTargets(v.after.owner) {
 			existedBefore := t.isFloating() && v.before.dstAddrs.addrs.Contains(t.address)
@@ -139,6 +155,7 @@ func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersi
 				moved = append(moved, t.address)
 			}
 		}
+
 		if len(moved) > 0 {
 			kept := *v.before
 			removed := *v.before
@@ -160,7 +177,9 @@ func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {
 	if from.validSources != nil && !sharesTier(from, to) {
 		return traffic.All() // the router drops some of the sources, but not on their way to a floating IP
 	}
-	for _, f := range reduceToAllowed(ev.buildProduct(ev.connect(from, to))).listFlows(func(allowed bool) bool { return !allowed }) {
+
+	direct := reduceToAllowed(ev.buildProduct(ev.connect(from, to)))
+	for _, f := range direct.listFlows(func(allowed bool) bool { return !allowed }) {
 		blocked = blocked.Union(f.traffic)
 	}
 	return blocked
@@ -171,7 +190,9 @@ func (ev *evaluator) addFloatingParts(path api.ReachPath, from, to *endpoint, wa
 	if to.guest.floating == nil {
 		return path
 	}
-	return mergePaths(path, ev.buildPath(from, to.guest.floating, wanted.Intersect(ev.findBypassable(from, to))), to)
+
+	bypassable := wanted.Intersect(ev.findBypassable(from, to))
+	return mergePaths(path, ev.buildPath(from, to.guest.floating, bypassable), to)
 }
 
 // DependsOnHairpin reports whether calls from guests to floating IPs could decide an expectation,
@@ -181,25 +202,31 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 	if p.public == nil {
 		return false
 	}
+
 	spec := expectation.Spec.(*model.ExpectationSpec)
 	network := iputil.SetOf(p.public.Network.CIDRs)
 	snat := iputil.SetOf(p.public.SNATPrefixes())
+
 	for _, from := range p.resolveEndpoint(spec.From, Source).listAll() {
 		for _, to := range p.resolveEndpoint(spec.To, Destination).listAll() {
 			switch {
 			case from.kind != kindGuest, to.kind == kindPeer, from.guest.linkLocal, to.guest.linkLocal:
 				// Such a pair cannot be a call between the VPC's guests through a floating IP.
 			case network.Contains(to.address):
+				// The destination is a floating IP, or could become one.
 				f := p.frontends[to.address]
 				return f == nil || len(f.targets) == 0 || f.targets[0].isFloating()
 			case to.kind == kindGuest && spec.Expect == model.Deny:
+				// Assume that both guests can get any address of the network, and see whether the rules allow a call.
 				untranslated := iputil.Subtract(from.srcAddrs.addrs, snat)
 				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(iputil.Union(network, untranslated))}
 				callee := &endpoint{acl: to.acl, dstAddrs: newExactSpace(network)}
 				if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 { // the groups may name members that the policy lacks
 					callee.acl = findEndpoint(p.tiers, to.guest.tier).acl
 				}
-				if len(newEvaluator(false, nil).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)) > 0 {
+
+				violations := newEvaluator(false, nil).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)
+				if len(violations) > 0 {
 					return true
 				}
 			}

@@ -32,11 +32,13 @@ func (b *policyBuilder) addGuestsWithoutPortSecurity() {
 		e.srcAddrs = all
 		e.forger = forger{name: g.describe(), forgesMAC: true}
 	}
+
 	for _, e := range p.attachments {
 		g := p.guests[e.label.Name]
 		if g.HasPortSecurity() {
 			continue
 		}
+
 		tier := g.class // a member always has port security
 		widen(e, g)
 		e.dstAddrs = e.dstAddrs.union(tier.dstAddrs) // it can answer ARP for any free address
@@ -44,6 +46,7 @@ func (b *policyBuilder) addGuestsWithoutPortSecurity() {
 			widen(tier, g)
 			tier.guest.usage.sources = all.addrs
 		}
+
 		name := p.nameUnambiguously(e.label)
 		e.guest.forgers = []string{name}
 		tier.guest.forgers = append(tier.guest.forgers, name)
@@ -61,7 +64,8 @@ func (p *Policy) nameUnambiguously(attachment api.Endpoint) string {
 // listRegularTraffic returns the packets that would be allowed between two endpoints if all guests of the source had port security.
 func (ev *evaluator) listRegularTraffic(from, to *endpoint) (allowed []api.PacketSet) {
 	src, dst := ev.connect(from.guest.regular, to)
-	for _, f := range reduceToAllowed(ev.buildProduct(src, dst)).listFlows(func(isAllowed bool) bool { return isAllowed }) {
+	prod := reduceToAllowed(ev.buildProduct(src, dst))
+	for _, f := range prod.listFlows(func(isAllowed bool) bool { return isAllowed }) {
 		packets := f.packetSet()
 		packets.From = cmp.Or(packets.From, src.srcAddrs.addrs)
 		packets.To = cmp.Or(packets.To, dst.dstAddrs.addrs)
@@ -100,11 +104,13 @@ func (b *policyBuilder) addSourceValidation() {
 			prefixes = append(prefixes, tier.dstAddrs.prefixes...)
 		}
 	}
+
 	protected := iputil.SetOf(prefixes)
 	p.spoofed = map[string]*netipx.IPSet{}
 	for _, tier := range p.tiers {
 		p.spoofed[tier.label.Name] = iputil.Subtract(protected, iputil.SetOf(tier.dstAddrs.prefixes))
 	}
+
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		p.validateSources(e)
 		if e.guest.regular != nil {
@@ -120,7 +126,8 @@ func (p *Policy) validateSources(e *endpoint) {
 	}
 }
 
-// splitIrregular returns the resolution of a tier's classes or of an attachment.
+// splitIrregular returns the resolution of a tier's classes or of an attachment. It separates the traffic
+// that the specs intend from the irregular traffic, which uses forged or link-local addresses.
 func splitIrregular(endpoints ...*endpoint) resolution {
 	var r resolution
 	for _, e := range endpoints {
@@ -130,6 +137,8 @@ func splitIrregular(endpoints ...*endpoint) resolution {
 		} else {
 			r.endpoints = append(r.endpoints, e)
 		}
+
+		// With IPv6, the guests also have link-local addresses.
 		if e.dstAddrs.addrs.OverlapsPrefix(netip.MustParsePrefix("::/0")) {
 			r.irregular = append(r.irregular, e.withLinkLocalAddresses())
 		}
@@ -167,11 +176,14 @@ func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
 	if regular != nil && regular.standsFor(g) && !e.forger.forgesMAC {
 		return
 	}
+
 	other := findSameClass(r.irregular, e)
 	if other == nil {
 		r.irregular = append(r.irregular, e)
 		return
 	}
+
+	// The endpoint now stands for several guests. It names the one that can forge the most.
 	other.guest.attachment = ""
 	if e.forger.forgesMAC && !other.forger.forgesMAC {
 		other.forger = e.forger
@@ -192,6 +204,7 @@ func (p *Policy) canExchange(from, to *endpoint) bool {
 	if to.guest.isVacant {
 		return p.isPublicClient(from)
 	}
+
 	// A forger does not send to itself. isSameGuest cannot tell, because an unfiltered address has no attachment.
 	if sender := p.guests[from.guest.attachment]; sender != nil && from.forger.name != "" {
 		return !slices.Contains(sender.Addresses, to.address)

@@ -10,8 +10,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// changedPath is outbound traffic of one family that gains or loses its way through a gateway. The
-// comparison of the rules misses it, because outside ignores routes.
+// changedPath is outbound traffic of one family that gains or loses its way through a gateway.
+//
+// Suppose that the tier "web" allows all egress, and a change adds a gateway with SNAT. No rule changes, and
+// the endpoint outside ignores routes, so comparing the rules finds nothing. Yet web can now reach the internet.
+// Diff therefore also calls listChangedPaths, and then diffPath for each source.
 type changedPath struct {
 	opens   bool
 	sources *netipx.IPSet
@@ -30,6 +33,7 @@ func listChangedPaths(before, after *Policy) map[string][]changedPath {
 
 	paths := map[string][]changedPath{}
 	for _, versions := range matchGateways(before.gateways, after.gateways) {
+		// All tiers without a tier route see the same gateway, and share one comparison.
 		common := compare(versions.before, versions.after)
 		for _, tier := range after.tiers {
 			name := tier.label.Name
@@ -99,13 +103,17 @@ func (p *Policy) listExtraPaths(g, other *gateway, opens bool) []changedPath {
 			if iputil.IsEmpty(addrs) || !sources.Overlaps(family) {
 				continue
 			}
+
 			to := *p.outside
 			to.dstAddrs = to.dstAddrs.without(iputil.SetOf(model.UnroutablePrefixes())).narrow(addrs)
 			to.via = DescribeGateway(g.Gateway.Metadata.Name)
+
 			// Keeping the other family spares reports from listing the sources of a dual-stack tier.
-			paths = append(paths, changedPath{opens: opens, sources: iputil.Union(sources, iputil.Complement(family)), to: &to})
+			withOtherFamily := iputil.Union(sources, iputil.Complement(family))
+			paths = append(paths, changedPath{opens: opens, sources: withOtherFamily, to: &to})
 		}
 	}
+
 	// A route leads more destinations to the gateway.
 	add(g.listAccepted(), iputil.Subtract(g.remote, other.remote))
 	// More sources have SNAT, a floating IP or a routed tier.
@@ -125,11 +133,13 @@ func (d *differ) diffPath(from *endpointVersions, path changedPath) {
 	if from.before == nil || from.after == nil {
 		return
 	}
+
 	src := *from.before
 	if path.opens {
 		src = *from.after
 	}
 	src.srcAddrs = src.srcAddrs.narrow(path.sources)
+
 	if path.opens {
 		d.diffPair(&endpointVersions{after: &src}, &endpointVersions{after: path.to})
 	} else {

@@ -10,6 +10,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file has two parts. The first compiles the security groups of a class together with its tier's ACL, so
+// that the evaluator needs only one list of rules for each endpoint. The second, from FindCounterparts on, lets
+// a caller verify a change of a few attachments without reading all members of all groups.
+
 // maxGroupWork limits the rules and prefixes that are processed to compile the groups of one VPC.
 const maxGroupWork = 10_000_000
 
@@ -23,6 +27,7 @@ func (b *policyBuilder) compileGroups(member model.ID, names []string) (*compile
 		if r == nil {
 			return nil, &MissingError{member, id}
 		}
+
 		if b.groupRules[name] == nil {
 			rules, err := b.compileRules(id, r.Spec.(*model.SecurityGroupSpec).ResolveRules(b.view, id.VPC))
 			if err != nil {
@@ -33,6 +38,7 @@ func (b *policyBuilder) compileGroups(member model.ID, names []string) (*compile
 		acl.rules = append(acl.rules, b.groupRules[name]...)
 		defaults = append(defaults, origin{id: id, resource: r})
 	}
+
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		acl.defaults[d] = compiledRule{direction: d, action: model.Deny, origins: defaults}
 	}
@@ -41,6 +47,12 @@ func (b *policyBuilder) compileGroups(member model.ID, names []string) (*compile
 
 // combineRules returns one list of rules that allows the packets that both an ACL and the groups allow.
 // Each allow rule of the ACL becomes its intersections with the groups' rules, and a denial of the remainder.
+// For example:
+//
+//	ACL              groups             combined
+//	deny  tcp 22     allow tcp 22, 80   deny  tcp 22
+//	allow tcp                           allow tcp 22, 80
+//	                                    deny  tcp
 func (b *policyBuilder) combineRules(acl, groups *compiledACL) (*compiledACL, error) {
 	intersections := len(groups.rules)*countRanges(acl.rules...) + (1+len(acl.rules))*countRanges(groups.rules...)
 	if !b.meter.Spend(intersections * ruleSteps) {
@@ -49,20 +61,26 @@ func (b *policyBuilder) combineRules(acl, groups *compiledACL) (*compiledACL, er
 	if estimateCost(slices.Concat(acl.rules, groups.rules)) > maxCost {
 		return nil, &TooComplexError{ID: groups.id}
 	}
+
 	combined := newCompiledACL(groups.id)
 	combined.groups = groups
 	combined.defaults = groups.defaults
-	for _, rule := range append(slices.Clip(acl.rules), acl.defaults[model.Ingress], acl.defaults[model.Egress]) {
+
+	rulesAndDefaults := append(slices.Clip(acl.rules), acl.defaults[model.Ingress], acl.defaults[model.Egress])
+	for _, rule := range rulesAndDefaults {
 		if rule.action == model.Allow {
 			for _, groupRule := range groups.rules {
 				if both, overlap := b.intersectRules(rule, groupRule); overlap {
 					combined.rules = append(combined.rules, both)
 				}
 			}
+
+			// No group allows the remainder. Without origins, reports attribute it to the groups' default.
 			rule.action = model.Deny
 			rule.origins = nil
 		}
 		combined.rules = append(combined.rules, rule)
+
 		b.work += 1 + len(groups.rules)
 		if b.work > maxGroupWork {
 			return nil, &TooComplexError{ID: groups.id}
@@ -75,6 +93,7 @@ func (b *policyBuilder) intersectRules(rule, other compiledRule) (both compiledR
 	if rule.direction != other.direction {
 		return both, false
 	}
+
 	both = rule
 	both.traffic = rule.traffic.Intersect(other.traffic)
 	switch {
@@ -88,6 +107,7 @@ func (b *policyBuilder) intersectRules(rule, other compiledRule) (both compiledR
 		both.remotes = iputil.Intersect(iputil.SetOfRanges(rule.remotes), iputil.SetOfRanges(nearby)).Ranges()
 		b.work += len(rule.remotes) + len(nearby)
 	}
+
 	both.origins = slices.Concat(rule.origins, other.origins)
 	return both, both.anyRemote || len(both.remotes) > 0
 }
@@ -177,6 +197,7 @@ func (p *Policy) listBorrowedTiers(e *endpoint) (tiers []string) {
 		if !isInClass && e.guest.attachment != g.name {
 			continue
 		}
+
 		borrowed := iputil.SetOf(g.ExtraSources())
 		for _, tier := range p.tiers {
 			if slices.ContainsFunc(tier.dstAddrs.prefixes, borrowed.OverlapsPrefix) {

@@ -14,6 +14,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file adds gateways and destination NAT to a Policy; connection.go and exposure.go query them.
+//
+// A frontend is an address that clients call, and a target is one attachment that it leads to. A load balancer
+// on 203.0.113.5 that forwards port 80 to port 8080 of web-1 and web-2 is one frontend with two targets. Each
+// has the headers "tcp 8080" and the offset 8000.
+
 // gateway holds the addresses that can pass a Gateway.
 type gateway struct {
 	*model.Uplink
@@ -44,6 +50,7 @@ type target struct {
 	resource         model.ID
 	address, private netip.Addr
 	attachment, tier string
+
 	// to has the address that the client's egress rules see. It is nil for a disabled attachment.
 	to      *endpoint
 	headers traffic.Set // after the translation
@@ -84,6 +91,7 @@ func (b *policyBuilder) addGateways() error {
 	for addr, f := range p.table.Frontends() {
 		p.frontends[addr] = &frontend{Frontend: f}
 	}
+
 	for _, u := range model.Uplinks(b.view, p.vpc) {
 		p.addGateway(u)
 	}
@@ -99,6 +107,7 @@ func (b *policyBuilder) addNAT() error {
 			p.addService(s)
 		}
 	}
+
 	if p.public == nil {
 		return nil
 	}
@@ -113,6 +122,7 @@ func (p *Policy) addGateway(u *model.Uplink) {
 			public = append(public, addr)
 		}
 	}
+
 	g := &gateway{
 		Uplink:   u,
 		behind:   iputil.Subtract(u.RemoteAddresses(), iputil.SetOf(model.UnroutablePrefixes())),
@@ -134,14 +144,17 @@ func (p *Policy) addService(s *model.Service) {
 		offset := l.TargetPort - l.Port
 		byOffset[offset] = byOffset[offset].Union(TargetTraffic(l).Only(iputil.FamilyOf(s.Address)))
 	}
+
 	front := p.frontends[s.Address]
 	for offset, headers := range byOffset {
 		front.balanced = front.balanced.Union(shiftPorts(headers, -offset))
 	}
+
 	backends := s.EnabledBackends()
 	if len(backends) == 0 {
 		backends = s.Backends // their targets lead nowhere, but explain why
 	}
+
 	for _, backend := range backends {
 		to := p.newTargetEndpoint(backend.Name, backend.Address)
 		for _, offset := range slices.Sorted(maps.Keys(byOffset)) {
@@ -178,6 +191,8 @@ func (p *Policy) newTargetEndpoint(attachment string, addr netip.Addr) *endpoint
 	return &endpoint{acl: g.class.acl, dstAddrs: newHostSpace(addr)}
 }
 
+// addTarget adds a target to its frontend. If the attachment is enabled, findTargets can then find the target
+// by the attachment or by its class.
 func (p *Policy) addTarget(t *target) {
 	p.frontends[t.address].targets = append(p.frontends[t.address].targets, t)
 	if t.to != nil {
@@ -217,6 +232,7 @@ func (p *Policy) isOnPublicNetwork(addr netip.Addr) bool {
 
 // serves reports whether clients behind a gateway, which may be nil, can use a frontend.
 func (p *Policy) serves(g *gateway, addr netip.Addr) bool {
+	// An internal load balancer is reached only through a private gateway that routes its address.
 	if p.frontends[addr].Tier != "" {
 		return g != nil && g != p.public && g.routed.Contains(addr)
 	}

@@ -18,6 +18,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// Traffic across a peering must pass the rules of both VPCs. So when a query in "shop" needs the peer "bank",
+// loadPeer loads the policy of bank, and imports each class of its tiers as an endpoint of shop. Those
+// endpoints are evaluated like any other. Afterward, mergeClasses folds the results into one endpoint,
+// "peer/bank", so that reports do not show how bank is divided.
+
 // Peers gives a policy access to the peers of its VPC.
 type Peers struct {
 	// Load returns a peer's policy. It is called only when a query needs the peer.
@@ -30,7 +35,7 @@ type Peers struct {
 type peering struct {
 	name              string        // of the peer
 	offered, received *netipx.IPSet // by this VPC, and from the peer
-	outbound          *netipx.IPSet // received addresses that no longer route diverts
+	outbound          *netipx.IPSet // the received addresses, except those that a more specific route leads elsewhere
 	load              func() *endpoint
 }
 
@@ -84,10 +89,12 @@ func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
 	}
 	label := api.Endpoint{Kind: api.EndpointPeer, Name: link.name}
 	e := remote.importEndpoint(label, &endpoint{srcAddrs: received, dstAddrs: received.narrow(link.outbound)})
+
 	policy, err := peers.Load(link.name)
 	if err != nil || policy == nil || policy.findPeeringWith(p.vpc) == nil {
 		return e
 	}
+
 	remote.policy = policy
 	remote.inbound = iputil.Intersect(remote.inbound, policy.findPeeringWith(p.vpc).outbound)
 	remote.hideUnusedAddresses()
@@ -121,6 +128,7 @@ func (r *peer) hideUnusedAddresses() {
 	for _, tier := range r.policy.tiers {
 		reserved = append(reserved, iputil.Subtract(tier.dstAddrs.unusable, tier.guest.usage.filtered))
 	}
+
 	unusable := iputil.Intersect(iputil.Union(reserved...), r.received)
 	space := newExactSpace(r.received)
 	space.prefixes = iputil.Intersect(iputil.SetOf(used), r.received).Prefixes()
@@ -142,6 +150,7 @@ func (r *peer) importEndpoint(label api.Endpoint, e *endpoint) *endpoint {
 		address:      e.address,
 	}
 	imported.dstAddrs.routed = false
+
 	if e.forger.name != "" {
 		imported.forger.name = "a guest of VPC " + r.name
 	}
@@ -168,6 +177,7 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 		}
 		return resolution{endpoints: []*endpoint{r.importEndpoint(label, e)}, loss: r.describeFailure()}
 	}
+
 	found := r.policy.resolveDestination(addr)
 	isGuestAddress := r.policy.frontends[addr] == nil && r.destinations.addrs.Contains(addr)
 	if role == Source {
@@ -175,11 +185,13 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 		// allowedAddresses may include an address that no guest could be assigned.
 		isGuestAddress = isGuestAddress || len(r.policy.table.Senders(addr).Guests) > 0
 	}
+
 	for _, e := range found.endpoints {
 		if e.leadsToTier() && isGuestAddress {
 			out.endpoints = append(out.endpoints, r.importEndpoint(label, e))
 		}
 	}
+
 	// As a destination, only a vacant address is irregular. The next hop of a tier route gets its
 	// packets from the peer's public gateway, but not those from the peering.
 	if role == Source {
@@ -187,6 +199,7 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 			out.irregular = append(out.irregular, r.importEndpoint(label, e))
 		}
 	}
+
 	if found.loss != "" || len(out.endpoints) == 0 {
 		out.loss = "denied by VPC " + r.name
 		if !r.redacted {
@@ -207,10 +220,13 @@ func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoin
 	if from.kind != kindPeer {
 		inPeer = to
 	}
+
 	loss := "a peering carries only traffic between the guests of its two VPCs"
 	if crossesPeering(from, to) && p.frontends[to.address] == nil {
 		src, dst := ev.connect(from, to)
 		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, v.Expect == model.Allow)...)
+
+		// The rules aside, the peering must carry all addresses of the local endpoint.
 		f := iputil.FamilyOf(inPeer.address)
 		local := to.dstAddrs
 		carried := iputil.Union(inPeer.peer.inbound, p.listFrontends())
@@ -224,6 +240,8 @@ func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoin
 		}
 		loss = fmt.Sprintf("the peering with VPC %s does not carry traffic for %s", inPeer.peer.name, local.describeSubset(lost))
 	}
+
+	// Lost packets cannot violate an expectation of denied traffic.
 	if v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, loss)
 	}
@@ -240,6 +258,7 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 	if to.guest.routed != nil {
 		destinations = append(destinations, to.guest.routed)
 	}
+
 	var parts, summary []api.ReachPart
 	for _, source := range sources {
 		for _, destination := range destinations {
@@ -252,6 +271,7 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 			summary = append(summary, summarizeParts(prod, dst, wanted)...)
 		}
 	}
+
 	peerSide := func(part *api.ReachPart) (**api.Addresses, **netipx.IPSet) {
 		if from.kind == kindPeer {
 			return &part.From, &part.Packets.From
@@ -262,6 +282,7 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 	if from.kind == kindPeer {
 		space = from.srcAddrs
 	}
+
 	return api.ReachPath{
 		From:    from.label,
 		To:      to.label,
@@ -273,13 +294,15 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 // mergeClasses merges the items that differ only in a peer's addresses, which peerSide selects.
 // The result does not show which of these addresses share a tier or security group.
 func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) (**api.Addresses, **netipx.IPSet)) (merged []T) {
-	var sets [][]*netipx.IPSet // parallel to merged
-	indexes := map[string][]int{}
+	// Group the items that are equal once the peer's addresses are cleared.
+	var sets [][]*netipx.IPSet    // parallel to merged
+	indexes := map[string][]int{} // in merged, by the item's text
 	for _, item := range items {
 		description, addrs := peerSide(&item)
 		set := cmp.Or(*addrs, space.addrs)
 		*description = nil
 		*addrs = nil
+
 		key := item.String()
 		i := slices.IndexFunc(indexes[key], func(i int) bool { return reflect.DeepEqual(merged[i], item) })
 		if i < 0 {
@@ -290,6 +313,8 @@ func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) 
 		}
 		sets[indexes[key][i]] = append(sets[indexes[key][i]], set)
 	}
+
+	// Give each group the addresses of all its items. They need no description if they are the whole peer.
 	for i := range merged {
 		description, addrs := peerSide(&merged[i])
 		*addrs = iputil.Union(sets[i]...)

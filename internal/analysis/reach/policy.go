@@ -59,20 +59,22 @@ func (e *TooComplexError) Fix() string {
 // immutable and safe for concurrent use. If the context of a query ends, the query returns its error
 // before the next pair of endpoints. The work for one pair is limited by maxCost.
 type Policy struct {
-	vpc         string
-	resources   *model.Graph
+	vpc       string
+	resources *model.Graph
+
 	tiers       []*endpoint             // sorted by name
 	attachments []*endpoint             // enabled attachments, sorted by name
 	guests      map[string]*guest       // all attachments
 	borrowers   []*guest                // the attachments with extra sources
 	holders     map[netip.Addr][]string // names of attachments, for the addresses of members and virtual IPs
 	virtualIPs  map[string]*model.VirtualIPSpec
-	table       *model.RoutingTable
-	spoofed     map[string]*netipx.IPSet // sources that the router does not accept from a tier
-	outside     *endpoint
-	acls        map[string]*compiledACL
-	notes       []string   // caveats to include in reports
-	peerings    []*peering // active ones, sorted by peer
+
+	table    *model.RoutingTable
+	spoofed  map[string]*netipx.IPSet // sources that the router does not accept from a tier
+	outside  *endpoint
+	acls     map[string]*compiledACL
+	notes    []string   // caveats to include in reports
+	peerings []*peering // active ones, sorted by peer
 
 	gateways  []*gateway
 	public    *gateway // nil if there is none
@@ -103,6 +105,7 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 	if !meter.Spend(len(resources) * resourceSteps) {
 		return nil, worklimit.ErrExceeded
 	}
+
 	p := &Policy{
 		vpc:        vpc,
 		acls:       map[string]*compiledACL{},
@@ -110,10 +113,12 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 		holders:    map[netip.Addr][]string{},
 		virtualIPs: map[string]*model.VirtualIPSpec{},
 	}
+
 	relevant := slices.DeleteFunc(slices.Clone(resources), func(r *model.Resource) bool {
 		return r.Metadata.VPC != vpc && !r.Kind.Global() && r.Kind != model.KindPeering
 	})
 	p.resources = model.NewGraph(relevant...)
+
 	b := &policyBuilder{
 		policy:        p,
 		meter:         meter,
@@ -127,6 +132,8 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 	p.hasResolver = model.DNSDomain(b.view.Get(model.VPCID(vpc))) != ""
 	p.forwarders = model.DNSForwarders(b.view, vpc)
 	b.addPeerings(peers)
+
+	// The order matters: attachments need their tiers, tier routes the gateways, and NAT the tier routes.
 	steps := []func() error{b.addTiers, b.addVirtualIPs, b.addAttachments, b.addGateways, b.addTierRoutes, b.addNAT, b.addRoutes}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -135,6 +142,7 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 	}
 	b.addGuestsWithoutPortSecurity()
 	b.addSourceValidation()
+
 	slices.Sort(p.notes)
 	return p, nil
 }
@@ -144,14 +152,16 @@ func (p *Policy) CloneResources() *model.Graph { return p.resources.Clone() }
 
 // policyBuilder holds the indexes that are needed while a Policy is built.
 type policyBuilder struct {
-	policy        *Policy
-	meter         *worklimit.Meter
-	view          model.View
+	policy *Policy
+	meter  *worklimit.Meter
+	view   model.View
+
 	tierPrefixes  []netip.Prefix
 	groupPrefixes map[model.ID][]netip.Prefix // content of address groups and security groups
 	groupRules    map[string][]compiledRule
 	guests        map[*endpoint][]*guest // by class
-	classes, work int                    // limited by maxClasses and maxGroupWork
+
+	classes, work int // limited by maxClasses and maxGroupWork
 }
 
 func (b *policyBuilder) list(kind model.Kind) []*model.Resource {
@@ -162,6 +172,7 @@ func (b *policyBuilder) newID(kind model.Kind, name string) model.ID {
 	return model.ID{Kind: kind, VPC: b.policy.vpc, Name: name}
 }
 
+// indexGroups finds the addresses that a rule means when it names an address group or a security group.
 func (b *policyBuilder) indexGroups() {
 	for _, r := range b.list(model.KindAddressGroup) {
 		b.groupPrefixes[r.ID()] = r.Spec.(*model.AddressGroupSpec).CIDRs
@@ -182,6 +193,7 @@ func (b *policyBuilder) addTiers() error {
 			return err
 		}
 	}
+
 	for _, r := range b.list(model.KindTier) {
 		name := r.Metadata.Name
 		spec := r.Spec.(*model.TierSpec)
@@ -194,6 +206,7 @@ func (b *policyBuilder) addTiers() error {
 		if tier.acl == nil {
 			return &MissingError{r.ID(), b.newID(model.KindACL, spec.ACL)}
 		}
+
 		usable, err := newAddrSpace(spec.CIDRs, reservedAddresses(spec)...)
 		if err != nil {
 			return fmt.Errorf("tier %s: %w", name, err)
@@ -203,6 +216,7 @@ func (b *policyBuilder) addTiers() error {
 		b.policy.tiers = append(b.policy.tiers, tier)
 		b.tierPrefixes = append(b.tierPrefixes, spec.CIDRs...)
 	}
+
 	external := newExactSpace(iputil.SetOf(defaultPrefixes())).without(iputil.SetOf(b.tierPrefixes))
 	b.policy.outside = &endpoint{
 		kind:     kindOutside,
@@ -230,6 +244,7 @@ func (b *policyBuilder) addVirtualIPs() error {
 				return &MissingError{r.ID(), ref.To}
 			}
 		}
+
 		spec := r.Spec.(*model.VirtualIPSpec)
 		b.policy.virtualIPs[r.Metadata.Name] = spec
 		for _, addr := range spec.Addresses {
@@ -247,6 +262,7 @@ func (b *policyBuilder) addAttachments() error {
 			name:           r.Metadata.Name,
 			virtual:        model.VirtualAddressesOf(b.view, r.ID()),
 		}
+
 		tier := findEndpoint(p.tiers, g.Tier)
 		if tier == nil {
 			return &MissingError{r.ID(), b.newID(model.KindTier, g.Tier)}
@@ -255,21 +271,24 @@ func (b *policyBuilder) addAttachments() error {
 		if err != nil {
 			return err
 		}
+
 		g.class = class
 		p.guests[g.name] = g
 		if len(g.ExtraSources()) > 0 {
 			p.borrowers = append(p.borrowers, g)
 		}
 		b.guests[g.class] = append(b.guests[g.class], g)
-		if g.class != tier {
+		if g.class != tier { // it has security groups
 			for _, addr := range g.Addresses {
 				p.holders[addr] = []string{g.name}
 			}
 		}
+
 		if err := p.addAttachment(g, tier); err != nil {
 			return fmt.Errorf("attachment %s: %w", g.name, err)
 		}
 	}
+
 	for _, tier := range p.tiers {
 		b.fillClasses(tier)
 	}
@@ -286,6 +305,7 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 	if !g.HasPortSecurity() {
 		p.addNote("attachment %s has portSecurity false, so it and tier %s can send from any address", g.name, g.Tier)
 	}
+
 	sources, err := newPrefixSet(g.listSources())
 	if err != nil {
 		return err
@@ -304,6 +324,7 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 	} else {
 		e.srcAddrs = e.srcAddrs.union(newExactSpace(sources))
 	}
+
 	p.attachments = append(p.attachments, e)
 	return nil
 }
@@ -326,6 +347,7 @@ func (p *Policy) listEndpoints(by api.EndpointKind) []*endpoint {
 	if p == nil {
 		return nil
 	}
+
 	endpoints := slices.Clip(p.tiers)
 	if by == api.EndpointAttachment {
 		endpoints = slices.Clip(p.attachments)

@@ -10,6 +10,20 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file combines the ingress and the egress filter of two endpoints, and describes the result in few flows.
+// It implements steps 4 and 5 of "Algorithm" in doc.go.
+//
+// For one header, each filter has one row of values over the atoms, or address ranges, of the other endpoint.
+// Crossing the two rows gives the result for all pairs of addresses. For tcp 22, that might be:
+//
+//	                                     to 10.0.2.0/25   to 10.0.2.128/25
+//	                                     egress allows    egress denies
+//	from 10.0.1.0/25, ingress allows     allowed          denied
+//	from 10.0.1.128/25, ingress denies   denied           denied
+//
+// The allowed pairs form one rectangle (crossRows). If tcp 80 has the same rectangle, both headers share a
+// headerGroup (groupHeaders). The group becomes the flow "tcp 22, 80 from 10.0.1.0/25 to 10.0.2.0/25" (mergeFamilies).
+
 // product maps each source address, destination address and header to a result of type V. It is
 // evaluated lazily from two axes with values of type A.
 type product[A, V comparable] struct {
@@ -59,6 +73,7 @@ func (p *product[A, V]) listFlows(keep func(V) bool) []flow[V] {
 			byValue[g.value][f] = append(byValue[g.value][f], g)
 		}
 	}
+
 	var flows []flow[V]
 	for _, v := range order {
 		flows = append(flows, p.mergeFamilies(v, *byValue[v])...)
@@ -90,6 +105,7 @@ func (p *product[A, V]) groupHeaders(f traffic.Family, keep func(V) bool) []*hea
 	if !p.meter.Spend(intervals * intervalSteps) {
 		return nil
 	}
+
 	b := &groupBuilder[A, V]{
 		product:      p,
 		family:       f,
@@ -99,9 +115,13 @@ func (p *product[A, V]) groupHeaders(f traffic.Family, keep func(V) bool) []*hea
 		unrestricted: map[V][]*headerGroup[V]{},
 		byRows:       map[[3]int][]*headerGroup[V]{},
 	}
+
 	byHeader := []traffic.Map[int]{p.src.tables[f].RowIndex, p.dst.tables[f].RowIndex, p.replyCases[f]}
 	traffic.Sweep(byHeader, func(s traffic.Span, indexes []int) {
-		for _, g := range b.findGroups(indexes[0], indexes[1], indexes[2]) {
+		srcRow := indexes[0]
+		dstRow := indexes[1]
+		replyCase := indexes[2]
+		for _, g := range b.findGroups(srcRow, dstRow, replyCase) {
 			g.headers = appendSpan(g.headers, s)
 		}
 	})
@@ -126,6 +146,8 @@ type groupBuilder[A, V comparable] struct {
 func (b *groupBuilder[A, V]) findGroups(srcRow, dstRow, replyCase int) []*headerGroup[V] {
 	src := b.product.src.tables[b.family].Rows[srcRow]
 	dst := b.product.dst.tables[b.family].Rows[dstRow]
+
+	// If neither row depends on the address, all pairs have the same result.
 	if len(src) == 1 && len(dst) == 1 {
 		v := b.product.combine(b.family, src[0].Value, dst[0].Value, replyCase)
 		if !b.keep(v) {
@@ -136,10 +158,13 @@ func (b *groupBuilder[A, V]) findGroups(srcRow, dstRow, replyCase int) []*header
 		}
 		return b.unrestricted[v]
 	}
+
 	key := [3]int{srcRow, dstRow, replyCase}
 	found, ok := b.byRows[key]
 	if !ok {
-		found = b.crossRows(b.product.src.groupAtoms(b.family, srcRow), b.product.dst.groupAtoms(b.family, dstRow), replyCase)
+		sources := b.product.src.groupAtoms(b.family, srcRow)
+		destinations := b.product.dst.groupAtoms(b.family, dstRow)
+		found = b.crossRows(sources, destinations, replyCase)
 		b.byRows[key] = found
 	}
 	return found
@@ -152,9 +177,12 @@ func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], rep
 		destinations []int // indexes of the destination groups that have the result
 		sources      [][]table.AtomSpan
 	}
+
 	if !b.product.meter.Spend(len(sources) * len(destinations) * rectangleSteps) {
 		return nil
 	}
+
+	// For each result, collect the sources that have it for the same destinations in one block.
 	var order []V
 	blocks := map[V][]*block{}
 	for _, src := range sources {
@@ -169,6 +197,7 @@ func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], rep
 			}
 			dstsByValue[v] = append(dstsByValue[v], k)
 		}
+
 		for v, dsts := range dstsByValue {
 			i := slices.IndexFunc(blocks[v], func(p *block) bool { return slices.Equal(p.destinations, dsts) })
 			if i < 0 {
@@ -178,11 +207,14 @@ func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], rep
 			blocks[v][i].sources = append(blocks[v][i].sources, src.atoms)
 		}
 	}
+
+	// Each block becomes a rectangle.
 	var out []*headerGroup[V]
 	for _, v := range order {
 		if !b.product.meter.Spend(len(blocks[v]) * flowSteps) {
 			return nil
 		}
+
 		var rects []rect
 		for _, p := range blocks[v] {
 			to := make([][]table.AtomSpan, len(p.destinations))
@@ -206,6 +238,7 @@ func (b *groupBuilder[A, V]) internGroup(v V, rects []rect) *headerGroup[V] {
 		id = len(b.valueIDs)
 		b.valueIDs[v] = id
 	}
+
 	key := binary.AppendUvarint(nil, uint64(id))
 	for _, r := range rects {
 		key = binary.AppendUvarint(key, uint64(r.from))
@@ -214,6 +247,7 @@ func (b *groupBuilder[A, V]) internGroup(v V, rects []rect) *headerGroup[V] {
 	if existing := b.byKey[string(key)]; existing != nil {
 		return existing
 	}
+
 	g := &headerGroup[V]{value: v, rects: rects}
 	b.byKey[string(key)] = g
 	b.groups = append(b.groups, g)
@@ -233,6 +267,8 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 	if !p.meter.Spend(flowSteps + len(groups[traffic.IPv4])*len(groups[traffic.IPv6])*intervalSteps) {
 		return nil
 	}
+
+	// Separate the traffic between all addresses from the traffic between only some.
 	all := flow[V]{value: v}
 	families := subsetKey{noAtomsID, noAtomsID}
 	var restricted [2][]restrictedTraffic
@@ -250,12 +286,14 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 			restricted[f] = append(restricted[f], t)
 		}
 	}
+
 	var out []flow[V]
 	if !all.traffic.Empty() {
 		all.from = p.src.resolveSubset(families)
 		all.to = p.dst.resolveSubset(families)
 		out = append(out, all)
 	}
+
 	// Move the headers that both families have into dual-stack flows.
 	for i := range restricted[traffic.IPv4] {
 		for k := range restricted[traffic.IPv6] {
@@ -264,11 +302,13 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 			if len(a.rects) > 1 || len(b.rects) > 1 {
 				continue
 			}
+
 			common := a.traffic.Intersect(b.traffic.SwapFamilies())
 			common = common.Union(common.SwapFamilies())
 			if common.Empty() {
 				continue
 			}
+
 			from := subsetKey{a.rects[0].from, b.rects[0].from}
 			to := subsetKey{a.rects[0].to, b.rects[0].to}
 			out = append(out, flow[V]{v, common, p.src.resolveSubset(from), p.dst.resolveSubset(to)})
@@ -276,6 +316,7 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 			b.traffic = b.traffic.Minus(common)
 		}
 	}
+
 	// The remaining headers apply to one family only.
 	for f := range restricted {
 		for _, t := range restricted[f] {

@@ -46,6 +46,7 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 	if o.By == "" {
 		o.By = api.EndpointTier
 	}
+
 	from, err := p.selectEndpoints(o.By, o.From, Source)
 	if err != nil {
 		return nil, err
@@ -54,17 +55,20 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 	if err != nil {
 		return nil, err
 	}
+
 	sources := countClasses(from)
 	destinations := countClasses(to)
 	if sources*destinations > maxPairs {
 		return nil, &TooManyPairsError{sources, destinations}
 	}
+
 	r := &api.ReachResult{VPC: p.vpc, By: o.By, Paths: []api.ReachPath{}, Notes: slices.Clone(p.notes)}
 	r.Classes = describeClasses(expandTiers(p.tiers))
 	wanted := traffic.All()
 	if o.Traffic != nil {
 		wanted = *o.Traffic
 	}
+
 	ev := newEvaluator(o.Rules, nil)
 	for _, src := range from {
 		ev.dropSourceCaches()
@@ -72,10 +76,12 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
+
 			path := p.findPath(ev, src, dst, wanted)
 			if len(path.Parts) == 0 {
 				continue
 			}
+
 			if src.address.IsValid() {
 				path.Forger = src.forger.name
 			}
@@ -88,9 +94,12 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 			r.Paths = append(r.Paths, path)
 		}
 	}
-	if slices.ContainsFunc(r.Paths, func(p api.ReachPath) bool {
+
+	// Add the caveats that apply to this result.
+	involvesOutside := func(p api.ReachPath) bool {
 		return p.From.Kind == api.EndpointOutside || p.To.Kind == api.EndpointOutside
-	}) {
+	}
+	if slices.ContainsFunc(r.Paths, involvesOutside) {
 		r.Notes = append(r.Notes, "results for outside show what the rules allow; see ovn-vpc exposure for what is reachable")
 	}
 	if note := p.describeForwarding(from, to, wanted); note != "" {
@@ -127,6 +136,7 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 	if len(wanted) == 0 {
 		return expandTiers(p.listEndpoints(by)), nil
 	}
+
 	var out []*endpoint
 	for _, e := range wanted {
 		var found *endpoint
@@ -153,12 +163,14 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 		case api.EndpointAttachment:
 			found = findEndpoint(p.attachments, e.Name)
 		}
+
 		if found == nil && e.Kind == api.EndpointAttachment && p.guests[e.Name] != nil {
 			continue // the attachment is disabled
 		}
 		if found == nil {
 			return nil, fmt.Errorf("%s %q not found in VPC %s", e.Kind, e.Name, p.vpc)
 		}
+
 		classes := slices.DeleteFunc(expandTiers([]*endpoint{found}), func(class *endpoint) bool { return !e.Contains(class.label) })
 		if len(classes) == 0 {
 			return nil, fmt.Errorf("no attachment in tier %s has exactly the security groups %s", e.Name, e.Groups)
@@ -173,6 +185,7 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 	if !p.canExchange(from, to) {
 		return api.ReachPath{}
 	}
+
 	switch p.findWay(from, to) {
 	case wayPeering:
 		return ev.buildPeerPath(from, to, wanted)
@@ -181,7 +194,9 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 	case wayBeyondPeering, wayOutside:
 		return api.ReachPath{}
 	case wayDirect:
+		// Handled below.
 	}
+
 	if from.label.Kind == api.EndpointAttachment && from == to {
 		return api.ReachPath{}
 	}
@@ -190,14 +205,16 @@ func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set)
 	return ev.addFloatingParts(path, from, to, wanted)
 }
 
-// buildPath returns the part of the wanted traffic that is allowed between two endpoints.
+// buildPath is findPath for the destination's own addresses, if only rules lie between the endpoints.
 func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	path := api.ReachPath{From: from.label, To: to.label, Parts: []api.ReachPart{}}
 	if isSameGuest(from, to) {
 		return path
 	}
+
 	from, to = ev.connect(from, to)
-	if staysInTier(from, to) && from.acl == nil && to.acl == nil {
+	isUnfiltered := staysInTier(from, to) && from.acl == nil && to.acl == nil
+	if isUnfiltered {
 		possible := commonFamilies(from, to)
 		if set := wanted.Intersect(possible); !set.Empty() {
 			path.InTier = true
@@ -206,6 +223,7 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 		}
 		return path
 	}
+
 	prod := ev.buildProduct(from, to)
 	path.Parts = ev.buildParts(prod, from, to, wanted)
 
@@ -261,6 +279,7 @@ func (ev *evaluator) buildParts(prod *product[cell, outcome], from, to *endpoint
 		if f.traffic.Empty() {
 			continue
 		}
+
 		part := newPart(f, possible, to)
 		part.Replies = f.value.replies
 		if ev.trackRules {
@@ -269,6 +288,7 @@ func (ev *evaluator) buildParts(prod *product[cell, outcome], from, to *endpoint
 		}
 		parts = append(parts, part)
 	}
+
 	slices.SortStableFunc(parts, func(a, b api.ReachPart) int {
 		return cmp.Or(compareDecisions(a.Ingress, b.Ingress), compareDecisions(a.Egress, b.Egress))
 	})

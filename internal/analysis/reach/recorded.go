@@ -13,12 +13,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file tells whether a change would break connections that guests have really made. Suppose that a client
+// was seen calling a load balancer, and the change adds a backend whose rules deny that client. call.go finds
+// the paths of the call under each policy, one for each backend. This file compares them, and reports the new one.
+
 // FindDenied returns the recorded connections that work under one policy, but not under the other.
 // Both policies must know all attachments. It ignores the connections of a client that the change removes.
 //
 // A connection stands for the calls that its client will make, so every path that those can take must work.
 // FindDenied errs on the side of listing a connection. If an outside client can have used several public
-// addresses or ports, or if an endpoint is merged, the loss of one possibility is enough.
+// addresses or ports, or if an endpoint is merged from many addresses, the loss of one possibility is enough.
 func FindDenied(ctx context.Context, before, after *Policy, connections []api.Connection) ([]api.DeniedConnection, error) {
 	c := recordedChecker{before: newCallEvaluator(ctx, before), after: newCallEvaluator(ctx, after), denials: map[call][]denial{}}
 	denied := []api.DeniedConnection{}
@@ -47,11 +51,13 @@ func describeDenial(recorded api.Connection, denials []denial) api.DeniedConnect
 	listOtherGuests := func(d denial) []string {
 		return slices.DeleteFunc(slices.Clone(d.guests), func(name string) bool { return slices.Contains(shown, name) })
 	}
+
 	for _, d := range denials {
 		if len(listOtherGuests(d)) == 0 {
 			return api.DeniedConnection{Connection: recorded, By: d.by, Reason: d.reason}
 		}
 	}
+
 	d := denials[0]
 	reason := d.reason + " on the path through " + strings.Join(listOtherGuests(d), ", ")
 	return api.DeniedConnection{Connection: recorded, By: d.by, Reason: reason}
@@ -78,6 +84,7 @@ func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 	if c.removesClient(recorded.Client) {
 		return nil
 	}
+
 	for _, call := range c.before.listCalls(recorded) {
 		if _, isChecked := c.denials[call]; !isChecked {
 			c.denials[call] = c.checkCall(call)
@@ -103,6 +110,7 @@ func (c recordedChecker) checkCall(call call) []denial {
 	if len(denials) > 0 || slices.ContainsFunc(before.paths, callPath.allowsReply) {
 		return denials
 	}
+
 	// The server cannot answer the call, but a transparent proxy on the way can.
 	call.isProxied = true
 	return c.compareResults(call, c.before.evaluate(call), c.evaluateAfter(call))
@@ -125,6 +133,7 @@ func (c recordedChecker) compareResults(call call, before, after callResult) (de
 	oldPaths := indexPaths(before.paths)
 	newPaths := indexPaths(after.paths)
 	removed := slices.DeleteFunc(slices.Clone(before.paths), func(p callPath) bool { return newPaths[p.id] != nil })
+
 	for _, path := range after.paths {
 		// A new path can get the packets of any former path. A path that stays gets its own, and those of the removed paths.
 		// So a backend that is already denied does not count again, unless it replaces one that works.
@@ -168,18 +177,22 @@ func (c recordedChecker) comparePaths(call call, former []callPath, path callPat
 	if len(path.replyBy) > 0 && slices.ContainsFunc(former, callPath.allowsReply) {
 		return path.replyBy, joinNames(path.replyBy) + " (the replies)"
 	}
+
 	by = slices.Concat(
 		c.listMergedDenials(call.client, model.Ingress, former, path),
 		c.listMergedDenials(call.server, model.Egress, former, path))
 	return by, joinNames(by) + " (for some addresses)"
 }
 
+// removesClient reports whether the change removes a client, so that nobody will miss its connections.
 func (c recordedChecker) removesClient(client api.ConnectionEndpoint) bool {
 	// A renamed attachment, or another holder of a virtual IP, continues the connections.
 	removesGuest := c.before.isEnabled(client.Attachment) && !c.after.isEnabled(client.Attachment) && !c.after.isAssigned(client.Address)
 	removesTier := findEndpoint(c.before.tiers, client.Tier) != nil && findEndpoint(c.after.tiers, client.Tier) == nil
-	// The clients behind a next hop outlive it.
-	return c.before.lookUpType(client.Address) == model.RouteTier && (removesGuest || removesTier)
+	isRemoved := removesGuest || removesTier
+
+	// The address must be in a tier: the clients behind a next hop remain if that next hop is removed.
+	return c.before.lookUpType(client.Address) == model.RouteTier && isRemoved
 }
 
 // findLostEnd reports whether the change separates one end of a call from its address, and how. The rules
@@ -237,6 +250,7 @@ func (c recordedChecker) listMergedDenials(
 	if !remote.Merged {
 		return nil
 	}
+
 	candidates := iputil.Subtract(remote.ListMergeable(), c.before.table.OwnAddresses())
 	allowed := path.selectAllowedRemotes(d, candidates)
 	for _, old := range former {
@@ -245,6 +259,7 @@ func (c recordedChecker) listMergedDenials(
 		if len(closed) == 0 {
 			continue
 		}
+
 		var by []api.Decision
 		for _, leg := range path.legs {
 			by = appendNew(by, c.after.listDenials(leg.findFilter(d), d, closed[0].From(), leg.packet()))

@@ -9,6 +9,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file finds out whether the replies to an allowed request get back. A stateless ACL treats a reply as a
+// new packet, which is addressed to the client's port. For a TCP request into a stateless tier:
+//
+//	the tier's egress rules allow   reply status
+//	all TCP ports                   ""
+//	tcp 1024-65535                  "to ports 1024-65535"
+//	no TCP                          "dropped"
+//
+// Those rules can depend on the remote address. A reply class is a set of addresses for which they allow the
+// same headers. evaluator.buildFilters builds a replyTable for each pair of endpoints.
+
 // repliesDropped is the reply status of a request whose replies are all dropped.
 const repliesDropped = "dropped"
 
@@ -38,6 +49,8 @@ func (ev *evaluator) buildReplyTable(ingress, egress *filter) *replyTable {
 			r.statuses[f] = [][]string{{""}}
 			continue
 		}
+
+		// A reply must leave the destination's tier and enter the source's, so combine each pair of classes.
 		if !ev.meter.Spend(len(ingress.reverse[f]) * len(egress.reverse[f]) * replySteps) {
 			return emptyReplyTable()
 		}
@@ -47,6 +60,8 @@ func (ev *evaluator) buildReplyTable(ingress, egress *filter) *replyTable {
 				all = append(all, ev.combineReverse(f, leaving, entering))
 			}
 		}
+
+		// Headers that have the same status in all of these combinations share a case.
 		caseIndexes := map[string]int{}
 		var key []byte
 		traffic.Sweep(all, func(s traffic.Span, statuses []string) {
@@ -70,7 +85,8 @@ func (ev *evaluator) buildReplyTable(ingress, egress *filter) *replyTable {
 func (r *replyTable) combineCells(f traffic.Family, ingress, egress cell, replyCase int) outcome {
 	out := outcome{egress: egress.decision, ingress: ingress.decision}
 	if out.isAllowed() {
-		out.replies = r.statuses[f][replyCase][int(ingress.replyClass)*r.dstClasses[f]+int(egress.replyClass)]
+		classPair := int(ingress.replyClass)*r.dstClasses[f] + int(egress.replyClass)
+		out.replies = r.statuses[f][replyCase][classPair]
 	}
 	return out
 }
@@ -82,6 +98,7 @@ func (ev *evaluator) combineReverse(f traffic.Family, leaving, entering traffic.
 	if cached, ok := ev.replyCache[key]; ok {
 		return cached
 	}
+
 	m := computeReplyStatus(f, traffic.Join(leaving, entering, func(a, b bool) bool { return a && b }))
 	ev.replyCache[key] = m
 	return m
@@ -109,17 +126,19 @@ func computeReplyStatus(f traffic.Family, reverse traffic.Map[bool]) traffic.Map
 	add := func(requests traffic.Set, status string) {
 		layers = append(layers, traffic.Layer[string]{Spans: requests.Spans(f), Value: status})
 	}
+
 	icmp, replyTypes := icmpReplyTypes(f)
 	for request, reply := range replyTypes {
 		if !allowed.Contains(traffic.Packet{Family: f, Protocol: icmp, Type: reply}) {
 			add(traffic.ICMPTypes(f, request, request), repliesDropped)
 		}
 	}
+
 	for p := range 256 {
 		protocol := uint8(p)
 		all := traffic.Protocol(protocol).Only(f)
 		switch {
-		case protocol == icmp:
+		case protocol == icmp: // handled above
 		case traffic.HasPorts(protocol):
 			// Port 0 is reserved, so no request comes from it (RFC 6335).
 			ports := traffic.Ports(protocol, 1, 65535).Only(f)
@@ -135,6 +154,7 @@ func computeReplyStatus(f traffic.Family, reverse traffic.Map[bool]) traffic.Map
 			add(all, repliesDropped)
 		}
 	}
+
 	return traffic.FirstMatch(layers, "")
 }
 

@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file turns the source or destination of a query, such as "web" or "10.0.1.10", into endpoints. There can
+// be several, because all addresses of an endpoint have the same rules. A tier has one endpoint for each set of
+// security groups in it (a class), and a virtual IP has one for each class of the guests that may hold it.
+
 // Role distinguishes the two endpoints of a packet.
 type Role int
 
@@ -28,9 +32,10 @@ type resolution struct {
 	// irregular has the endpoints for forged and link-local addresses; see forgery.go. Nobody relies on
 	// their traffic, but an expectation of denied traffic must hold for them too.
 	irregular []*endpoint
-	loss      string // why traffic is lost regardless of rules
-	problem   string // why the endpoint is invalid
-	vacancy   string // why there are no endpoints, if that satisfies any expectation
+
+	loss    string // why traffic is lost regardless of rules
+	problem string // why the endpoint is invalid
+	vacancy string // why there are no endpoints, if that satisfies any expectation
 }
 
 func (r resolution) listAll() []*endpoint { return slices.Concat(r.endpoints, r.irregular) }
@@ -53,10 +58,12 @@ func (p *Policy) resolveName(text string) resolution {
 	if name, isGroup := model.CutGroupEndpoint(text); isGroup {
 		return p.resolveGroup(name)
 	}
+
 	e, err := api.ParseEndpoint(text)
 	if err != nil {
 		return resolution{problem: err.Error()}
 	}
+
 	tier := findEndpoint(p.tiers, e.Name)
 	g := p.guests[e.Name]
 	switch {
@@ -78,6 +85,7 @@ func (p *Policy) resolveGroup(name string) resolution {
 		hasGroup := slices.Contains(strings.Split(class.class, api.GroupSeparator), name)
 		return !hasGroup || iputil.IsEmpty(class.srcAddrs.addrs)
 	})
+
 	r := splitIrregular(classes...)
 	if len(classes) == 0 {
 		r.vacancy = fmt.Sprintf("security group %s has no enabled members yet", name)
@@ -91,17 +99,21 @@ func (p *Policy) resolveDestination(addr netip.Addr) resolution {
 	if !routed || p.frontends[addr] != nil {
 		return resolution{endpoints: []*endpoint{p.newAddressEndpoint(addr)}}
 	}
+
 	r := p.resolveEntry(entry, addr, Destination)
 	if entry.Type == model.RouteTier {
 		if err := iputil.CheckHostAddr(entry.Prefix, addr); err != nil {
 			r.loss = err.Error() + ", so no guest has it"
 		}
 	}
+
+	// Unless a member or a virtual IP has the address, guests can answer for it through their allowedAddresses.
 	if _, hasOwner := p.holders[addr]; !hasOwner {
 		for _, holder := range p.table.Holders(addr) {
 			r.addCandidate(newUnassignedEndpoint(addr), p.guests[holder.Metadata.Name])
 		}
 	}
+
 	// The next hop of a tier route gets the packets for an address even if no enabled attachment has it.
 	if len(r.endpoints) == 0 && p.isInTransit(addr) {
 		vacant := p.newAddressEndpoint(addr)
@@ -124,6 +136,8 @@ func (p *Policy) resolveSource(addr netip.Addr) resolution {
 			r.loss = found.loss
 		}
 	}
+
+	// senders.Guests have the address in their allowedAddresses. If a member or a virtual IP has it, they forge it.
 	forgers := senders.Forgers
 	if _, hasOwner := p.holders[addr]; hasOwner {
 		forgers = slices.Concat(senders.Guests, forgers)
@@ -135,6 +149,7 @@ func (p *Policy) resolveSource(addr netip.Addr) resolution {
 	if len(senders.Entries) == 0 && len(senders.Guests) == 0 {
 		r.endpoints = []*endpoint{p.newAddressEndpoint(addr)} // findConnections reports that it has no path
 	}
+
 	for _, attachment := range forgers {
 		p.addForger(&r, addr, p.guests[attachment.Metadata.Name])
 	}
@@ -190,18 +205,21 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 	if len(holders) == 0 {
 		r.loss = fmt.Sprintf("virtual IP %s has no attachments", e.address)
 	}
+
 	for _, name := range holders {
 		g := p.guests[name]
 		if !g.IsEnabled() {
 			r.loss = fmt.Sprintf("attachment %s is disabled and cannot send or receive traffic", name)
 			continue
 		}
+
 		held := *e
 		if slices.Contains(g.virtual, e.address) {
 			held.guest.nextHop = name
 		}
 		r.addCandidate(&held, g)
 	}
+
 	for _, held := range r.endpoints {
 		held.guest.floating = p.newFloatingEndpoint(held)
 	}
@@ -212,7 +230,7 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 func (r *resolution) addCandidate(e *endpoint, g *guest) {
 	e.assignTo(g)
 	if other := findSameClass(r.endpoints, e); other != nil {
-		other.guest.attachment = ""
+		other.guest.attachment = "" // the endpoint now stands for several attachments
 		return
 	}
 	r.endpoints = append(r.endpoints, e)
@@ -225,6 +243,7 @@ func (e *endpoint) assignTo(g *guest) {
 	e.class = g.class.class
 	e.acl = g.class.acl
 	e.guest.attachment = g.name
+
 	// Reports must tell the candidates apart, if an address can have several.
 	if !slices.Contains(g.Addresses, e.address) {
 		e.label.Groups = e.class

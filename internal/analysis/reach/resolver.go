@@ -14,6 +14,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file models the DNS resolver of a VPC. Guests reach it on a link of its own, whatever their rules say.
+// If the resolver forwards queries, even a tier that denies all egress can thus get data to an outside server.
+// Reach and Verify mention that in a note (describeForwarding), and Diff as a change (listNewForwarding).
+
 // The reasons why a packet from or to the link of a VPC's resolver is lost.
 const (
 	ResolverSourceLoss  = "the VPC's resolver only answers queries, and the router accepts its addresses from nobody else"
@@ -43,6 +47,7 @@ func (p *Policy) findResolverConnections(from, to *endpoint, wanted traffic.Set)
 	case from.kind != kindGuest:
 		return nil, ResolverClientLoss
 	}
+
 	f := iputil.FamilyOf(to.address)
 	own := iputil.SetOf(findEndpoint(p.tiers, from.guest.tier).dstAddrs.prefixes)
 	if !wanted.Minus(DNSTraffic()).Empty() {
@@ -50,6 +55,7 @@ func (p *Policy) findResolverConnections(from, to *endpoint, wanted traffic.Set)
 	} else if !iputil.IsEmpty(iputil.Subtract(from.srcAddrs.ofFamily(f), own)) {
 		loss = ResolverClientLoss
 	}
+
 	c := connection{from: from.withoutRules(), to: to, headers: wanted.Intersect(DNSTraffic()), via: api.ViaResolver}
 	return []connection{c.restrictSources(own, f)}, loss
 }
@@ -69,6 +75,7 @@ func (p *Policy) describeForwarding(from, to []*endpoint, wanted traffic.Set) st
 	getsQueries := func(e *endpoint) bool {
 		return e == p.outside || slices.Contains(p.forwarders, e.address) || slices.Contains(model.ResolverAddresses(), e.address)
 	}
+
 	if forwards && slices.ContainsFunc(from, isGuest) && slices.ContainsFunc(to, getsQueries) && !wanted.Intersect(DNSTraffic()).Empty() {
 		return forwarding.String()
 	}
@@ -81,6 +88,7 @@ func (p *Policy) listNewForwarding(other *Policy) (changes []api.ReachChange) {
 	if _, forwards := p.DNSForwarding(); !forwards {
 		return nil
 	}
+
 	for _, tier := range p.tiers {
 		servers := newHostSpace(p.forwarders...).addrs
 		if other != nil && findEndpoint(other.tiers, tier.label.Name) != nil {
@@ -89,6 +97,7 @@ func (p *Policy) listNewForwarding(other *Policy) (changes []api.ReachChange) {
 		if iputil.IsEmpty(servers) {
 			continue
 		}
+
 		to := &api.Addresses{}
 		for _, server := range p.forwarders {
 			if servers.Contains(server) {
@@ -116,6 +125,7 @@ func isTakenByResolver(packets api.PacketSet, before, after *Policy) bool {
 	if before == nil || after == nil || before.hasResolver || !after.hasResolver {
 		return false
 	}
+
 	isOnLink := func(addrs *netipx.IPSet) bool {
 		return addrs != nil && iputil.IsEmpty(iputil.Subtract(addrs, iputil.SetOf(model.ResolverPrefixes())))
 	}

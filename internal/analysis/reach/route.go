@@ -14,6 +14,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file models static routes. Suppose that a Route leads 10.8.0.0/24 to the attachment vpn-1. Packets for
+// that prefix pass the rules of vpn-1, so reports show them as traffic to vpn-1. The endpoints of vpn-1 and of
+// its class each get a "routed counterpart": an endpoint with the same name and rules, but with 10.8.0.0/24
+// as its addresses. Routes with tiers are in tier_route.go.
+
 func routeSpec(r *model.Resource) *model.RouteSpec { return r.Spec.(*model.RouteSpec) }
 
 // addRoutes assigns the addresses behind each enabled next hop to it and to its class.
@@ -26,6 +31,7 @@ func (b *policyBuilder) addRoutes() error {
 		if spec.IsTierRoute() {
 			continue
 		}
+
 		addrs := p.table.Destinations(r.ID())
 		for _, hop := range spec.NextHops {
 			if b.view.Get(hop.ID(p.vpc)) == nil {
@@ -37,6 +43,7 @@ func (b *policyBuilder) addRoutes() error {
 			}
 		}
 	}
+
 	// Reports do not mention that a route excludes these addresses.
 	neverRouted := iputil.SetOf(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes(), p.listResolverPrefixes()))
 	for e := range prefixes {
@@ -129,10 +136,13 @@ func mergePaths(path, routed api.ReachPath, to *endpoint) api.ReachPath {
 	if len(path.Parts) == 0 {
 		return routed
 	}
+
+	// A nil To means all addresses of the destination, which is ambiguous now that it has further addresses.
 	for i := range path.Parts {
 		packets := &path.Parts[i].Packets
 		packets.To = cmp.Or(packets.To, to.dstAddrs.addrs)
 	}
+
 	if len(routed.Parts) > 0 {
 		path.Parts = append(path.Parts, routed.Parts...)
 		path.Traffic = path.Traffic + api.TermSeparator + routed.Traffic

@@ -10,6 +10,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file compiles an ACL into a list of rules, and matches single packets against that list. Package live
+// uses it to name the rule behind a denied packet. Queries about sets of packets use tables instead (sweep.go).
+
 // ACLMatcher returns the rule or default of an ACL that is the first match for a packet.
 // remote is the source for ingress, and the destination for egress.
 type ACLMatcher func(d model.Direction, remote netip.Addr, packet traffic.Packet) api.Decision
@@ -22,6 +25,7 @@ func NewACLMatcher(view model.View, id model.ID) (ACLMatcher, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return func(d model.Direction, remote netip.Addr, packet traffic.Packet) api.Decision {
 		rule := acl.ruleAt(acl.matchPacket(d, remote, packet), d)
 		if len(rule.origins) == 0 {
@@ -57,14 +61,16 @@ func (b *policyBuilder) compileACL(id model.ID) (*compiledACL, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	acl := newCompiledACL(id)
 	for i, rule := range rules {
-		if resolved[i].Number == 0 {
+		if resolved[i].Number == 0 { // a default action
 			acl.defaults[rule.direction] = rule
 		} else {
 			acl.rules = append(acl.rules, rule)
 		}
 	}
+
 	if estimateCost(acl.rules) > maxCost {
 		return nil, &TooComplexError{ID: id}
 	}

@@ -47,6 +47,7 @@ func (acl *compiledACL) buildTables(remotes *netipx.IPSet, d model.Direction) (t
 		}
 		return acl.sweepRules(atoms, d), false
 	}
+
 	tables = acl.wildcardTables[d]()
 	for f := range tables {
 		tables[f].Atoms = atoms[f]
@@ -65,6 +66,7 @@ func (acl *compiledACL) findBoundaries(remotes *netipx.IPSet, d model.Direction)
 		if r.anyRemote || !applies {
 			continue
 		}
+
 		remaining := ranges
 		for _, matched := range clipRanges(r.remotes, ranges) {
 			remaining = skipRanges(remaining, matched.From())
@@ -77,6 +79,7 @@ func (acl *compiledACL) findBoundaries(remotes *netipx.IPSet, d model.Direction)
 			}
 		}
 	}
+
 	slices.SortFunc(boundaries, netip.Addr.Compare)
 	return slices.Compact(boundaries)
 }
@@ -156,6 +159,7 @@ func findAtoms(atoms, ranges []netipx.IPRange) []table.AtomSpan {
 		if first >= end {
 			continue
 		}
+
 		span := table.AtomSpan{First: table.AtomIndex(first), Last: table.AtomIndex(end - 1)}
 		if end == len(atoms) {
 			span.Last = table.MaxAtomIndex // the last atom owns all higher indexes
@@ -204,14 +208,16 @@ func (sw *ruleSweep) buildRows(acl *compiledACL, f traffic.Family) traffic.Map[i
 	var rowIndex traffic.Map[int]
 	for at := traffic.Point(0); at <= traffic.MaxPoint; {
 		for len(events) > 0 && events[0].at == at {
-			i, isActive := slices.BinarySearch(sw.active, events[0].rule)
-			if events[0].starts && !isActive {
-				sw.active = slices.Insert(sw.active, i, events[0].rule)
-			} else if !events[0].starts {
+			event := events[0]
+			i, isActive := slices.BinarySearch(sw.active, event.rule)
+			if event.starts && !isActive {
+				sw.active = slices.Insert(sw.active, i, event.rule)
+			} else if !event.starts {
 				sw.active = slices.Delete(sw.active, i, i+1)
 			}
 			events = events[1:]
 		}
+
 		// The same rules are active up to the next event.
 		last := traffic.MaxPoint
 		if len(events) > 0 {
@@ -240,6 +246,7 @@ func (sw *ruleSweep) internCurrentRow() int {
 	if cached, ok := sw.rowCache[key]; ok {
 		return cached
 	}
+
 	sw.layers = sw.layers[:0]
 	for _, r := range reachable {
 		sw.layers = append(sw.layers, traffic.Layer[int]{Spans: sw.rules[r].atoms, Value: sw.rules[r].index})

@@ -16,6 +16,22 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// A tier route sends all traffic between some tiers and the public gateway through a next hop, such as the
+// firewall fw-1. Each direction then has two "legs":
+//
+//	outbound   app-1 --> fw-1, and fw-1 --> internet
+//	inbound    internet --> fw-1, and fw-1 --> app-1
+//
+// The specs do not say what fw-1 forwards, so a packet normally counts as delivered after the first leg. While
+// a Policy is built, fw-1 is therefore made a receiver of three kinds of packets:
+//
+//   - those from the tiers to the internet, which are "diverted" (addDiverted);
+//   - those from the internet to a routed tier, which are in "transit" (addTransits);
+//   - those from the internet that NAT translates to a guest in the tiers (addNextHopTargets).
+//
+// The functions from findOutboundRoute on give connection.go the legs for a query that names an address.
+// "Tier routes" in doc.go says which results include the second leg.
+
 // tierRoute is a Route that takes the packets between some tiers and the public gateway.
 type tierRoute struct {
 	name string
@@ -74,6 +90,7 @@ func (b *policyBuilder) addTierRoutes() error {
 	if p.public == nil {
 		return nil
 	}
+
 	p.tierRoutes = map[tierFamily]*tierRoute{}
 	for _, r := range model.ListTierRoutes(b.view, p.vpc) {
 		spec := routeSpec(r)
@@ -83,6 +100,7 @@ func (b *policyBuilder) addTierRoutes() error {
 		if id, missing := r.MissingRef(b.view); missing {
 			return &MissingError{r.ID(), id}
 		}
+
 		route := b.newTierRoute(r)
 		family := iputil.FamilyOf(spec.Destination.Addr())
 		for _, tier := range spec.Tiers {
@@ -94,6 +112,7 @@ func (b *policyBuilder) addTierRoutes() error {
 		}
 		p.notes = append(p.notes, route.note)
 	}
+
 	b.addTransits()
 	return nil
 }
@@ -104,6 +123,7 @@ func describeTierRoute(r *model.Resource) string {
 	if spec.Destination.Addr().Is4() {
 		family = model.IPv4
 	}
+
 	taken := fmt.Sprintf("all %s traffic between tier %s and the public gateway", family, strings.Join(spec.Tiers, ", "))
 	if spec.Blackhole {
 		return fmt.Sprintf("blackhole route %s drops %s", r.Metadata.Name, taken)
@@ -123,6 +143,7 @@ func (b *policyBuilder) newTierRoute(r *model.Resource) *tierRoute {
 		route.loss = describeTierRoute(r)
 		return route
 	}
+
 	route.hops, route.loss = p.listNextHops(r)
 	for _, name := range spec.Tiers {
 		route.sources[name] = p.table.AddressesBehind(name)
@@ -135,14 +156,17 @@ func (b *policyBuilder) addDiverted(e *endpoint, route *tierRoute, f traffic.Fam
 	if e.guest.diverted[f] == nil {
 		space := newExactSpace(iputil.SetOf(defaultPrefixes()[f : f+1]))
 		addrs := iputil.Intersect(b.policy.public.behind, space.addrs)
+
 		// Reports do not mention that the gateway leads to none of these addresses.
 		own := b.view.Get(model.VPCID(b.policy.vpc)).Spec.(*model.VPCSpec).CIDRs
 		obvious := slices.Concat(own, model.UnroutablePrefixes(), b.policy.listResolverPrefixes(), []netip.Prefix{model.LinkLocalIPv4()})
 		space = space.without(iputil.Intersect(space.addrs, iputil.SetOf(obvious)))
 		space.addrs = addrs
+
 		e.guest.diverted[f] = e.newRouted(space)
 		e.guest.diverted[f].senders = sourceFilter{byTier: map[string]*netipx.IPSet{}, onlyListed: true}
 	}
+
 	maps.Copy(e.guest.diverted[f].senders.byTier, route.sources)
 }
 
@@ -169,16 +193,20 @@ func (p *Policy) explainOpenedOutside(opens []api.ReachChange) (notes []string) 
 	if p == nil {
 		return nil
 	}
+
 	for _, c := range opens {
+		// Find the end of the change that is not outside.
 		tier := c.FromEndpoint
 		if tier == p.outside.label {
 			tier = c.ToEndpoint
 		} else if c.ToEndpoint != p.outside.label {
 			continue
 		}
+
 		if len(p.gateways) == 0 && c.Via == "" {
 			return []string{"the VPC has no gateway, so it is not connected to the internet; the lines with outside show what the rules allow"}
 		}
+
 		for _, f := range traffic.Families() {
 			route := p.findTierRoute(tier.Name, f)
 			showsOnlyRules := tier.Kind == api.EndpointTier && c.Via == ""
@@ -217,6 +245,7 @@ func (p *Policy) addNextHopTargets(t target, seen netip.Addr) {
 	if t.through == nil {
 		return
 	}
+
 	t.nextHopOf = t.through
 	t.through = nil
 	for _, hop := range t.nextHopOf.hops {
@@ -250,16 +279,19 @@ func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, w
 	if wanted.Empty() {
 		return found, loss
 	}
+
 	loss = cmp.Or(loss, route.loss)
 	if len(route.hops) == 0 {
 		return found, loss
 	}
+
 	f := iputil.FamilyOf(to.address)
 	accepted := route.sources[from.guest.tier]
 	if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), accepted); !iputil.IsEmpty(lost) {
 		loss = cmp.Or(loss, fmt.Sprintf("route %s drops the packets from %s, which are not addresses of tier %s",
 			route.name, from.srcAddrs.describeSubset(lost), from.guest.tier))
 	}
+
 	c := connection{from: from, to: to, headers: wanted}.restrictSources(accepted, f)
 	return append(found, route.listLegsToNextHop(c)...), loss
 }
@@ -293,7 +325,9 @@ func (r *tierRoute) listLegsFromNextHop(c connection) (legs []connection) {
 }
 
 // listInboundLegs returns the two legs of a connection from an external address to a routed tier.
-// Packets to an address count as delivered when the next hop has them, but a named guest has not got them yet.
+//
+// If the query names an address, the first leg delivers its packets: they have that destination. If the query
+// names a guest or a tier, the first leg ends at somebody else, so it is only a prerequisite.
 func (r *tierRoute) listInboundLegs(c connection, to *endpoint) []connection {
 	legs := r.listLegsToNextHop(c)
 	for i := range legs {
@@ -317,10 +351,12 @@ func (p *Policy) findTransitConnections(from, to *endpoint, wanted traffic.Set) 
 	if !p.isPublicClient(from) {
 		return nil
 	}
+
 	for _, t := range p.transits {
 		isReceiver := to.label == t.hop.class.label || to.label == api.Endpoint{Kind: api.EndpointAttachment, Name: t.hop.name}
 		// The public gateway does not serve an internal load balancer, so its address is routed like any other.
 		isInternalService := p.frontends[to.address] != nil && t.addresses.Contains(to.address)
+
 		switch {
 		case isInternalService:
 			found = append(found, t.route.newLegToNextHop(connection{from: from, to: to, headers: wanted}, t.hop))

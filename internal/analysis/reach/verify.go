@@ -26,6 +26,7 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 		if !ok || r.Metadata.VPC != p.vpc {
 			continue
 		}
+
 		v := api.Verdict{
 			VPC:       p.vpc,
 			Name:      r.Metadata.Name,
@@ -39,13 +40,17 @@ func (p *Policy) Verify(ctx context.Context, expectations []*model.Resource) ([]
 			v.File = r.Source.File
 			v.Line, _ = r.Source.Pos("")
 		}
+
 		if err := p.verifyExpectation(ctx, &v, ev, spec.Traffic); err != nil {
 			return nil, err
 		}
 		if err := ctx.Err(); err != nil { // the work limit may have cut the last step short
 			return nil, err
 		}
+
 		v.Holds = v.Problem == "" && len(v.Violations) == 0
+
+		// A denial can hold although the resolver forwards the source's DNS queries to the destination.
 		if v.Holds && v.Expect == model.Deny && len(p.forwarders) > 0 {
 			from := p.resolveEndpoint(v.From, Source)
 			to := p.resolveEndpoint(v.To, Destination)
@@ -67,6 +72,7 @@ func (p *Policy) verifyExpectation(ctx context.Context, v *api.Verdict, ev *eval
 	if v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, from.loss, to.loss)
 	}
+
 	hasPackets, err := p.verifyPairs(ctx, v, ev, from.endpoints, to.endpoints, wanted)
 	if err != nil {
 		return err
@@ -77,7 +83,9 @@ func (p *Policy) verifyExpectation(ctx context.Context, v *api.Verdict, ev *eval
 		}
 		return nil
 	}
-	// Irregular endpoints include the regular addresses, so they would repeat the violations.
+
+	// Denied traffic must also be denied with forged and link-local addresses. Their endpoints include the
+	// regular addresses, so checking them after a violation would only repeat it.
 	if v.Problem != "" || len(v.Violations) > 0 {
 		return nil
 	}
@@ -100,6 +108,7 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 			if err := ctx.Err(); err != nil {
 				return false, err
 			}
+
 			possible := wanted.Intersect(commonFamilies(src, dst))
 			if possible.Empty() || !p.canExchange(src, dst) {
 				continue
@@ -108,8 +117,10 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 			if p.isOutOfFocus(src) && p.isOutOfFocus(dst) {
 				continue
 			}
+
 			addRemoteScope(v, src)
 			addRemoteScope(v, dst)
+
 			first := len(v.Violations)
 			p.verifyPair(v, ev, src, dst, possible)
 			for i := first; i < len(v.Violations); i++ {
@@ -117,6 +128,8 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 				v.Violations[i].ToGroups = dst.label.Groups
 				v.Violations[i].Forger = cmp.Or(src.forger.name, dst.forger.name)
 			}
+
+			// If the result grows too large, one violation is enough to show that the expectation fails.
 			if err := resultsize.Add(ctx, v.Violations[first:]...); err != nil && len(v.Violations) > 0 {
 				v.Violations = []api.Violation{v.Violations[0]}
 				return true, nil
@@ -142,9 +155,11 @@ func addRemoteScope(v *api.Verdict, e *endpoint) {
 	}
 }
 
+// verifyPair adds the violations between two endpoints to a verdict, or sets its problem.
 func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
 	expectAllow := v.Expect == model.Allow
 	isUnfiltered := sharesTier(from, to) && !from.hasGroups() && !to.hasGroups()
+
 	switch way := p.findWay(from, to); {
 	case way == wayPeering, way == wayBeyondPeering:
 		p.verifyPeerPair(v, ev, from, to, wanted)
@@ -159,6 +174,7 @@ func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, w
 	case isUnfiltered && !expectAllow && from.forger.name == "":
 		v.Problem = fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.guest.tier)
 	case isSameGuest(from, to):
+		// The traffic never leaves the guest, so there is nothing to check.
 	case expectAllow:
 		src, dst := ev.connect(from, to)
 		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, true)...)
@@ -178,20 +194,25 @@ func (ev *evaluator) findAllowed(from, to *endpoint, wanted traffic.Set) []api.V
 	if to.guest.floating == nil {
 		return violations
 	}
+
+	// The source may get around the rules by calling a floating IP of the destination.
 	src, dst = ev.connect(from, to.guest.floating)
-	return append(violations, ev.findViolations(src, dst, wanted.Intersect(ev.findBypassable(from, to)), false)...)
+	bypassable := wanted.Intersect(ev.findBypassable(from, to))
+	return append(violations, ev.findViolations(src, dst, bypassable, false)...)
 }
 
 // findViolations returns the part of the wanted traffic whose outcome contradicts the expectation.
 func (ev *evaluator) findViolations(from, to *endpoint, wanted traffic.Set, expectAllow bool) []api.Violation {
 	prod := ev.buildProduct(from, to)
 	possible := prod.possibleTraffic()
+
 	var out []api.Violation
 	for _, f := range prod.listFlows(func(f outcome) bool { return f.isAllowed() != expectAllow }) {
 		set := f.traffic.Intersect(wanted)
 		if set.Empty() {
 			continue
 		}
+
 		v := api.Violation{
 			Traffic: set.Describe(possible),
 			From:    f.from.apiAddresses(),
@@ -200,6 +221,8 @@ func (ev *evaluator) findViolations(from, to *endpoint, wanted traffic.Set, expe
 		}
 		v.Protocols.Set = set
 		v.Via = to.via
+
+		// Name only the rules that contradict the expectation.
 		if f.value.egress.isAllowed() != expectAllow {
 			v.By = append(v.By, from.describeDecision(f.value.egress, model.Egress)...)
 		}

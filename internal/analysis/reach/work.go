@@ -2,8 +2,10 @@ package reach
 
 import "github.com/ovn-vpc/ovn-vpc/model/traffic"
 
-// The cost of each operation whose count a VPC's editor can multiply, in the steps of package worklimit.
-// The values come from profiles, and are good to a small factor.
+// Whoever may edit a VPC can make its analysis slow, for example with thousands of rules. Each loop that grows
+// with the specs therefore spends steps on a worklimit.Meter, which ends the query at its limit.
+//
+// These are the steps that each operation costs. They come from profiles, and are good to a small factor.
 const (
 	resourceSteps  = 5000 // adding a resource to a policy
 	ruleSteps      = 10   // compiling or intersecting one range of a rule's addresses or headers

@@ -113,6 +113,7 @@ func (ri *RowInterner[V]) Intern(row Row[V]) int {
 		ri.key = binary.AppendUvarint(ri.key, uint64(step.Last))
 		ri.key = binary.AppendUvarint(ri.key, uint64(id))
 	}
+
 	if i, ok := ri.indexes[string(ri.key)]; ok {
 		return i
 	}
@@ -128,6 +129,7 @@ func MapRows[A, V comparable](t Table[A], convert func(row Row[A]) Row[V]) Table
 	for i, row := range t.Rows {
 		indexes[i] = rows.Intern(convert(row))
 	}
+
 	out := Table[V]{Atoms: t.Atoms}
 	for _, step := range t.RowIndex {
 		out.RowIndex = out.RowIndex.Extend(step.Last, indexes[step.Value])
@@ -158,12 +160,14 @@ func ClassifyAtoms[V comparable](tables ...Table[V]) (classes Row[int], represen
 			current = current.add(changes[0].delta)
 			changes = changes[1:]
 		}
+
 		class, ok := classOf[current]
 		if !ok {
 			class = len(representatives)
 			classOf[current] = class
 			representatives = append(representatives, at)
 		}
+
 		// The columns are the same up to the next change.
 		last := MaxAtomIndex
 		if len(changes) > 0 {
@@ -187,6 +191,7 @@ func listFingerprintChanges[V comparable](tables []Table[V]) []fingerprintChange
 		table, row int
 		value      V
 	}
+
 	seeds := NewHashSeeds()
 	var changes []fingerprintChange
 	for i, t := range tables {
@@ -202,12 +207,14 @@ func listFingerprintChanges[V comparable](tables []Table[V]) []fingerprintChange
 			}
 		}
 	}
+
 	slices.SortFunc(changes, func(a, b fingerprintChange) int { return cmp.Compare(a.at, b.at) })
 	return changes
 }
 
 // ExtractColumns returns the mapping from header to value for each of the sorted atoms.
 func (t Table[V]) ExtractColumns(atoms []AtomIndex) []Column[V] {
+	// List the atoms at which each row changes its value.
 	type change struct {
 		at    AtomIndex
 		row   int
@@ -222,6 +229,8 @@ func (t Table[V]) ExtractColumns(atoms []AtomIndex) []Column[V] {
 		}
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.at, b.at) })
+
+	// Replay these changes from left to right, and read off a column at each wanted atom.
 	values := make([]V, len(t.Rows)) // of each row at the current atom
 	out := make([]Column[V], len(atoms))
 	for i, atom := range atoms {
@@ -294,6 +303,7 @@ func projectRow[V comparable](row Row[V], parents []int, missing V) Row[V] {
 	if len(parents) == 0 {
 		return traffic.Constant(missing)
 	}
+
 	var out Row[V]
 	for atom, parent := range parents {
 		value := missing
@@ -304,6 +314,7 @@ func projectRow[V comparable](row Row[V], parents []int, missing V) Row[V] {
 			}
 			value = row[0].Value
 		}
+
 		last := AtomIndex(atom)
 		if atom == len(parents)-1 {
 			last = MaxAtomIndex
@@ -337,6 +348,8 @@ func refineAtoms(before, after []netipx.IPRange) (atoms []netipx.IPRange, parent
 	}
 	slices.SortFunc(boundaries, netip.Addr.Compare)
 	boundaries = slices.Compact(boundaries)
+
+	// A new atom starts at each boundary that is inside an atom of either list.
 	cursor := [2]int{}
 	for i, from := range boundaries {
 		var parent [2]int
@@ -354,6 +367,7 @@ func refineAtoms(before, after []netipx.IPRange) (atoms []netipx.IPRange, parent
 		if parent == [2]int{noParent, noParent} {
 			continue // a gap in both lists
 		}
+
 		if i+1 < len(boundaries) {
 			to = boundaries[i+1].Prev()
 		}

@@ -30,6 +30,7 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 	case "":
 		return nil, reject.Query("source and destination are required", "use "+traceEndpointForms)
 	}
+
 	if a, err := netip.ParseAddr(text); err == nil {
 		a = a.Unmap()
 		if iputil.ContainsAddr(model.UnroutablePrefixes(), a.WithZone("")) {
@@ -38,10 +39,12 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 		}
 		return t.resolveAddress(a, role)
 	}
+
 	r, err := t.findEndpoint(text)
 	if err != nil {
 		return nil, err
 	}
+
 	var hosts []host
 	switch spec := r.Spec.(type) {
 	case *model.AttachmentSpec:
@@ -56,7 +59,7 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 		return t.resolveAddress(spec.Address, role)
 	case *model.LoadBalancerSpec, *model.PortForwardSpec:
 		return t.resolveAddress(model.ServiceOf(t.graph, r).Address, role)
-	default:
+	default: // a tier
 		return t.pickTierHosts(r, dst)
 	}
 	return hosts, nil
@@ -91,6 +94,7 @@ func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
 	get := func(kind model.Kind) *model.Resource {
 		return t.graph.Get(model.ID{Kind: kind, VPC: t.vpc, Name: id.Name})
 	}
+
 	var found *model.Resource
 	switch kind, name, qualified := strings.Cut(text, "/"); {
 	case qualified && kinds[kind] == "":
@@ -107,6 +111,7 @@ func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
 		found = cmp.Or(get(model.KindAttachment), get(model.KindTier), get(model.KindVirtualIP),
 			get(model.KindLoadBalancer), get(model.KindPortForward), get(model.KindFloatingIP))
 	}
+
 	if found == nil && strings.Contains(text, ".") {
 		return nil, reject.Query(fmt.Sprintf("invalid endpoint %q", text), "use "+traceEndpointForms+"; trace does not look up DNS names")
 	}
@@ -136,6 +141,7 @@ func (t *tracer) listHolders(vip *model.Resource, a netip.Addr) (hosts []host) {
 			hosts = append(hosts, h)
 		}
 	}
+
 	if len(hosts) == 0 {
 		return []host{{kind: hostUnheld, addr: a, tier: spec.Tier, virtualIP: vip.Metadata.Name}}
 	}
@@ -146,6 +152,7 @@ func (t *tracer) listHolders(vip *model.Resource, a netip.Addr) (hosts []host) {
 func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
 	prefixes := t.rulePrefixes(t.listGatewayPrefixes()...)
 	translated := t.listTranslatedSources(dst)
+
 	var out []host
 	classes := map[addressClass]int{} // index in out
 	for _, r := range t.attachments {
@@ -163,6 +170,7 @@ func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
 			out = append(out, newGuestHost(r, a))
 		}
 	}
+
 	if len(out) == 0 {
 		return nil, reject.Query(fmt.Sprintf("tier %s has no attachments", tier.Metadata.Name),
 			"specify an IP address, or use ovn-vpc reach")
@@ -188,6 +196,7 @@ func (t *tracer) classifyAddress(spec *model.AttachmentSpec, a netip.Addr, prefi
 	if t.peer != nil || slices.Contains(translated, a) {
 		return addressClass{single: a}
 	}
+
 	class := addressClass{
 		family:       iputil.FamilyOf(a),
 		enabled:      spec.IsEnabled(),
@@ -218,12 +227,14 @@ func (t *tracer) rulePrefixes(extra ...netip.Prefix) []netip.Prefix {
 	for _, group := range model.List(t.graph, t.vpc, model.KindAddressGroup) {
 		prefixes = append(prefixes, group.Spec.(*model.AddressGroupSpec).CIDRs...)
 	}
+
 	slices.SortFunc(prefixes, netip.Prefix.Compare)
 	return slices.Compact(prefixes)
 }
 
 // pickOutsideHosts returns one host for each class of external addresses that no rule distinguishes.
 func (t *tracer) pickOutsideHosts(dst host) []host {
+	// Collect the addresses that cannot stand for outside.
 	excluded := reach.NonUnicastPrefixes()
 	for _, tier := range t.tiers {
 		excluded = append(excluded, tier.Spec.(*model.TierSpec).CIDRs...)
@@ -237,10 +248,14 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 	for a := range t.frontends {
 		excluded = append(excluded, iputil.HostPrefix(a))
 	}
+
 	var clients *netipx.IPSet
 	if dst.gateway != nil {
 		clients = dst.gateway.listClients(dst.addr)
 	}
+
+	// Each prefix of a rule is one class, without the longer prefixes inside it. A single rule for
+	// 198.51.100.0/24 gives three classes: that prefix, the rest of IPv4, and all of IPv6.
 	prefixes := t.rulePrefixes(netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0"))
 	var hosts []host
 	for _, p := range prefixes {
@@ -257,10 +272,12 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 		if dst.gateway != nil {
 			b.Intersect(clients)
 		}
+
 		set, err := b.IPSet()
 		if err != nil || len(set.Ranges()) == 0 {
 			continue
 		}
+
 		// Only the real path leads to the resolver or to a public address, so routes apply to their clients.
 		switch a := pickAddress(set); {
 		case dst.kind == hostResolverLink:
@@ -282,6 +299,7 @@ func pickAddress(set *netipx.IPSet) netip.Addr {
 			return a
 		}
 	}
+
 	first := set.Ranges()[0].From()
 	if set.Contains(first.Next()) {
 		return first.Next()

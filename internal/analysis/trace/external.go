@@ -9,6 +9,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
+// This file has the tracer's lookups for traffic through gateways and NAT. Suppose that the client
+// 198.51.100.7 calls the floating IP 203.0.113.5. The client is "behind" the public gateway, which is the
+// packet's "entry". The floating IP is a "frontend": an address of the VPC that no guest has.
+
 // gateway is a Gateway with the external addresses that are behind it.
 type gateway struct {
 	*model.Uplink
@@ -19,12 +23,19 @@ type gateway struct {
 // addFrontends indexes the gateways, and the addresses of the VPC that no guest has.
 func (t *tracer) addFrontends() {
 	for _, u := range model.Uplinks(t.graph, t.vpc) {
-		t.gateways = append(t.gateways, &gateway{Uplink: u, name: u.Gateway.Metadata.Name, remote: t.table.Destinations(u.Gateway.ID())})
+		t.gateways = append(t.gateways, &gateway{
+			Uplink: u,
+			name:   u.Gateway.Metadata.Name,
+			remote: t.table.Destinations(u.Gateway.ID()),
+		})
 	}
+
+	// Several services can share an address. The largest number of backends bounds the size of a query.
 	backends := map[netip.Addr]int{}
 	for _, s := range t.services {
 		backends[s.Address] = max(backends[s.Address], len(s.EnabledBackends()))
 	}
+
 	t.frontends = map[netip.Addr]host{}
 	for a, f := range t.table.Frontends() {
 		t.frontends[a] = host{
@@ -79,9 +90,11 @@ func (t *tracer) findGatewayTo(a netip.Addr) *gateway {
 }
 
 // listClients returns the addresses that stand for "outside" as the source of packets to a public address.
-// They are blocked addresses only if the network blocks the whole family, so that the trace shows that drop.
+// These are normally the addresses that the network does not block. If it blocks the whole family, the blocked
+// addresses are used instead, so that there is a packet to trace and the user sees the drop.
 func (g *gateway) listClients(dst netip.Addr) *netipx.IPSet {
-	if g.remote.OverlapsPrefix(netip.PrefixFrom(dst, 0).Masked()) {
+	wholeFamily := netip.PrefixFrom(dst, 0).Masked()
+	if g.remote.OverlapsPrefix(wholeFamily) {
 		return g.remote
 	}
 	return g.RemoteAddresses()
@@ -109,6 +122,8 @@ func (t *tracer) listTranslatedSources(dst host) (addrs []netip.Addr) {
 	if dst.gateway == nil && dst.kind != hostFrontend {
 		return nil
 	}
+
+	// A backend that calls its own service can be balanced to itself, which changes its source.
 	for _, s := range t.services {
 		if s.Address != dst.addr {
 			continue
@@ -117,6 +132,7 @@ func (t *tracer) listTranslatedSources(dst host) (addrs []netip.Addr) {
 			addrs = append(addrs, backend.Address)
 		}
 	}
+
 	for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
 		if target := model.FloatingTargetOf(t.graph, r); target != nil {
 			addrs = append(addrs, target.Address)

@@ -12,8 +12,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// buildFailureNotes names the hops on the paths that are known to have failed. The verdicts ignore
-// failures, because they tell what the rows allow.
+// buildFailureNotes names the hops on the paths that are known to have failed. A path shows only what the rows
+// allow, so a packet to a stopped guest is still "delivered". Trace adds these notes to warn about that.
 func (t *tracer) buildFailureNotes(walks []*walk) (notes []string) {
 	for _, w := range walks {
 		for _, part := range w.listParts() {
@@ -40,11 +40,13 @@ func (t *tracer) listFailures(w *walk) (failures []string) {
 			failures = append(failures, fmt.Sprintf(format+": %s", name, reason))
 		}
 	}
+
 	add("attachment %s is down", w.From.Attachment, t.explainUnbound(w.From.Attachment))
 	add("attachment %s may be down", w.From.Attachment, t.health.ExplainFailure(w.From.Chassis))
 	if w.verdict.Routed {
 		add("router %s may be down", t.vpc, t.health.ExplainFailure(t.chassis.router))
 	}
+
 	if ip := t.findDistributedIP(w); ip != nil { // it bypasses the gateway chassis
 		add("floating IP %s is down", ip.Metadata.Name, t.health.StateOf(t.stored, ip).Reason)
 	} else {
@@ -54,10 +56,13 @@ func (t *tracer) listFailures(w *walk) (failures []string) {
 			}
 		}
 	}
+
 	if w.Passes && w.To.Resource == api.ResolverResource {
 		add("the resolver of VPC %s will not answer", t.vpc, t.explainMissingAgent(w))
-		add("the resolver of VPC %s cannot forward", t.vpc, t.health.ExplainUpstreamFailure(cmp.Or(t.chassis.router, w.From.Chassis), t.vpc))
+		routingChassis := cmp.Or(t.chassis.router, w.From.Chassis)
+		add("the resolver of VPC %s cannot forward", t.vpc, t.health.ExplainUpstreamFailure(routingChassis, t.vpc))
 	}
+
 	receiver := cmp.Or(w.Target, &w.To)
 	if reason := t.explainBackendFailure(w, receiver.Attachment); reason != "" {
 		add("backend %s cannot serve", receiver.Attachment, reason)
@@ -65,6 +70,7 @@ func (t *tracer) listFailures(w *walk) (failures []string) {
 		add("attachment %s is down", receiver.Attachment, t.explainUnbound(receiver.Attachment))
 		add("attachment %s may be down", receiver.Attachment, t.health.ExplainFailure(receiver.Chassis))
 	}
+
 	return failures
 }
 
@@ -103,6 +109,7 @@ func (t *tracer) describeGatewayFailure(g *gateway) []string {
 	if stored == nil {
 		return nil
 	}
+
 	switch state := t.health.StateOf(t.stored, stored); {
 	case state.Chassis != "" && state.Gateway.State == model.PathDown:
 		return []string{fmt.Sprintf("gateway %s is down: %s", g.name, state.Reason)}
@@ -128,16 +135,19 @@ func (t *tracer) explainBackendFailure(w *walk, attachment string) string {
 	if w.verdict.Balancer == nil {
 		return ""
 	}
+
 	id, _ := translate.ResourceOf(w.verdict.Balancer) // the simulator ignores unmanaged rows
 	stored := t.stored.Get(id)
 	if stored == nil || id.Kind != model.KindLoadBalancer {
 		return ""
 	}
+
 	service := model.ServiceOf(t.stored, stored)
 	i := slices.IndexFunc(service.Backends, func(b model.Backend) bool { return b.Name == attachment })
 	if i < 0 {
 		return ""
 	}
+
 	if state := t.health.Backend(service, service.Backends[i]); state.HasFailed() {
 		return state.Reason
 	}

@@ -37,9 +37,10 @@ const (
 //	a stop on a switch                      one
 type hopFormatter struct {
 	*tracer
-	verdict   simulate.Verdict
-	src, dst  host
-	receiver  host                 // the result of findTarget, or src if the router replies
+	verdict  simulate.Verdict
+	src, dst host
+	receiver host // the result of findTarget, or src if the router replies
+
 	egress    *simulate.ACLStep    // the step that decides in the sender's tier, or nil
 	ingress   *simulate.ACLStep    // the step that decides in the receiver's tier, or nil
 	tierRoute *simulate.PolicyStep // the step with which a tier route takes the packet, or nil
@@ -70,6 +71,7 @@ func (t *tracer) formatHops(src, dst host, v simulate.Verdict) []api.TraceHop {
 	if t.staysInTier(src, dst) {
 		return t.formatSwitchedHops(src, dst, v)
 	}
+
 	f := t.newHopFormatter(src, dst, v)
 	for _, step := range v.Steps {
 		f.addStep(step)
@@ -80,6 +82,7 @@ func (t *tracer) formatHops(src, dst host, v simulate.Verdict) []api.TraceHop {
 	return f.hops
 }
 
+// endsPath reports whether a packet goes no further than a hop.
 func endsPath(h api.TraceHop) bool {
 	return h.Verdict != string(model.Allow) && h.Verdict != verdictRouted && h.Verdict != verdictTranslated
 }
@@ -91,12 +94,15 @@ func (t *tracer) findTierStep(v simulate.Verdict, tier, direction string) *simul
 		if s.Datapath != translate.SwitchName(t.vpc, tier) {
 			continue
 		}
-		if s.Port != translate.SwitchRouterPortName(t.vpc, tier) {
+
+		isAtRouterPort := s.Port == translate.SwitchRouterPortName(t.vpc, tier)
+		if !isAtRouterPort {
 			if s.Direction == direction {
 				return s
 			}
 			continue
 		}
+
 		// At the router's port the directions are reversed, and only a drop matters, such as the DHCP guard's.
 		if s.Direction != direction && explain.RuleAction(s.Action) != model.Allow {
 			return s
@@ -114,7 +120,8 @@ func (f *hopFormatter) addStep(step simulate.Step) {
 	case *simulate.NoBackendsStep:
 		f.hops = append(f.hops, f.formatNoBackends(s))
 	case *simulate.RouteStep, *simulate.PolicyStep, *simulate.ReplyStep:
-		// A tier route takes a call to a floating IP only after NAT, when the packet is routed again.
+		// The first step in a router normally adds the hop. With a tier route, the hop waits for the route's
+		// own step, so that a call to a floating IP shows NAT first and then the route.
 		if f.tierRoute == nil || step == f.tierRoute {
 			f.addRouterHop()
 		}
@@ -133,6 +140,7 @@ func (f *hopFormatter) addACLStep(s *simulate.ACLStep) {
 	if translate.IsBlockedSourceDrop(s.Key) { // the row drops the packet at the localnet port, before it reaches the gateway
 		g = f.findEntry(f.src, f.dst)
 	}
+
 	switch {
 	case g != nil:
 		hop := formatACLRow(gatewayPrefix+g.name, s.MatchedRow)
@@ -159,6 +167,7 @@ func (f *hopFormatter) describeBlocked(g *gateway, s *simulate.ACLStep) string {
 	default:
 		return ""
 	}
+
 	i := iputil.FindPrefix(g.Network.BlockedPrefixes, remote)
 	if i < 0 {
 		return ""
@@ -185,6 +194,7 @@ func formatACLRow(location string, row simulate.MatchedRow) api.TraceHop {
 		Row:      row.UUID,
 		Match:    row.Match,
 	}
+
 	switch {
 	case row.Key == "":
 		hop.Text = "unmanaged ACL row"
@@ -205,6 +215,7 @@ func (f *hopFormatter) formatTranslation(s *simulate.TranslationStep) api.TraceH
 	if s.Source {
 		change.Field = "source"
 	}
+
 	hop := api.TraceHop{
 		Location:    f.formatOrigin(),
 		Chassis:     f.chassis.attachments[f.src.guest.attachment],
@@ -277,6 +288,7 @@ func (f *hopFormatter) formatRouterHop() api.TraceHop {
 	if stop != nil {
 		hop.Verdict = string(stop.Outcome)
 	}
+
 	policy := findDroppingPolicy(v)
 	route := describeRoute(v)
 	switch {
@@ -360,6 +372,18 @@ func (f *hopFormatter) describeStop(s *simulate.StopStep) string {
 	return s.Reason
 }
 
+// describeAbsentNextHop explains why the router finds no port for the next hop of a tier route.
+func describeAbsentNextHop(hop host) string {
+	switch hop.kind {
+	case hostGuest:
+		return "attachment " + hop.guest.attachment + " is disabled"
+	case hostUnheld:
+		return "virtual IP " + hop.virtualIP + " has no attachments"
+	default:
+		return "no attachment has that address"
+	}
+}
+
 // formatOrigin returns the location from which the packet comes to the router.
 func (f *hopFormatter) formatOrigin() string {
 	if entry := f.findEntry(f.src, f.dst); entry != nil {
@@ -379,6 +403,7 @@ func (f *hopFormatter) formatNextLocation() string {
 	if f.dst.isResolver() {
 		return api.ViaResolver
 	}
+
 	// A guest's packet for a public load balancer is translated on its switch, and never reaches the gateway.
 	goesToGateway := f.dst.gateway != nil && f.src.tier != "" && f.verdict.Balancer == nil
 	if goesToGateway {
@@ -402,6 +427,7 @@ func (f *hopFormatter) describeUpstream() string {
 		}
 		return "routed by the gateway's chassis"
 	}
+
 	if v.NextHop.IsLinkLocalUnicast() { // the link to a private gateway's router
 		return "next hop " + f.dst.addr.String()
 	}

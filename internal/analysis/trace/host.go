@@ -112,6 +112,7 @@ func (h host) traceEndpoint() api.TraceEndpoint {
 	if h.isResolver() {
 		resource = api.ResolverResource
 	}
+
 	return api.TraceEndpoint{
 		Attachment: h.guest.attachment,
 		Tier:       h.tier,
@@ -164,11 +165,13 @@ func (h host) listMembers() []host {
 	return append([]host{h}, others...)
 }
 
-// pickPair returns one of the n pairs of distinct addresses that two hosts represent.
+// pickPair returns one of the n pairs of distinct addresses that two hosts represent. In a trace from a tier
+// to itself, s and d may both be web-1, which also represents web-2. The result is then web-1 to web-2, and n is 2.
 func pickPair(s, d host) (from, to host, n int) {
 	if s.tier != d.tier {
 		return s, d, (1 + len(s.others)) * (1 + len(d.others))
 	}
+
 	for _, a := range append([]host{s}, s.others...) {
 		for _, b := range append([]host{d}, d.others...) {
 			if a.addr == b.addr || a.isSameGuest(b) {
@@ -203,6 +206,8 @@ func (t *tracer) staysInTier(src, dst host) bool {
 	if isBehindRouter || src.kind == hostPeer || src.tier == "" || src.tier != dst.tier {
 		return false
 	}
+
+	// The tier's gateway address is in the subnet, but belongs to the router.
 	return !slices.ContainsFunc(t.tiers, func(r *model.Resource) bool {
 		return slices.Contains(r.Spec.(*model.TierSpec).GatewayAddresses, dst.addr)
 	})

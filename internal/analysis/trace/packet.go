@@ -15,6 +15,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// This file builds the packets that the simulator walks. parseHeaders turns the traffic of a query, such as
+// "tcp/443", into headers. buildPacket adds the addresses, and the port at which the packet enters OVN.
+
 const (
 	maxHeaders       = 16 // per trace query
 	codesPerICMPType = 256
@@ -27,6 +30,7 @@ func parseHeaders(text string) ([]traffic.Packet, traffic.Set, error) {
 	if _, err := strconv.ParseUint(strings.TrimSpace(text), 10, 64); err == nil { // a port without a protocol
 		text = "tcp/" + strings.TrimSpace(text)
 	}
+
 	// Without a type, ICMP means a ping.
 	switch strings.TrimSpace(text) {
 	case "":
@@ -34,10 +38,13 @@ func parseHeaders(text string) ([]traffic.Packet, traffic.Set, error) {
 	case "icmp", "icmpv6":
 		text = strings.TrimSpace(text) + " echo"
 	}
+
 	set, err := traffic.Parse(text)
 	if err != nil {
 		return nil, traffic.Set{}, reject.Query(err.Error(), "use a value such as tcp/443, udp/53, icmp/3 or protocol/47")
 	}
+
+	// An ICMP type expands to all of its codes, but needs only one packet.
 	headers, complete := set.Headers(maxHeaders * codesPerICMPType)
 	headers = slices.DeleteFunc(headers, func(p traffic.Packet) bool {
 		code0 := p
@@ -48,16 +55,19 @@ func parseHeaders(text string) ([]traffic.Packet, traffic.Set, error) {
 		return nil, traffic.Set{}, reject.Query(fmt.Sprintf("traffic %q covers more than %d different packets", text, maxHeaders),
 			"specify ports or ICMP types, or use ovn-vpc reach for ranges")
 	}
+
 	// Fragments are traced only if the query asks for nothing else.
 	unfragmented := func(p traffic.Packet) bool { return !p.Fragment }
 	if slices.ContainsFunc(headers, unfragmented) {
 		headers = slices.DeleteFunc(headers, func(p traffic.Packet) bool { return p.Fragment })
 	}
+
 	for i := range headers {
 		if h := &headers[i]; h.Fragment && h.Family == traffic.IPv6 {
 			h.Protocol = protoFragment
 		}
 	}
+
 	return slices.Compact(headers), set, nil
 }
 
@@ -74,22 +84,26 @@ func keepTracedFamilies(set traffic.Set, walks []*walk) (kept traffic.Set) {
 // buildPacket returns a packet as its sender would transmit it.
 func (t *tracer) buildPacket(src, dst host, h traffic.Packet) match.Packet {
 	p := simulate.NewPacket(src.addr, dst.addr, h)
+
 	if g := t.findEntry(src, dst); g != nil {
 		p.Inport = translate.LocalnetPortName(g.Spec.Network)
 		p.EthSrc = simulate.UpstreamMAC()
 		p.EthDst = t.network.ResolveMAC(translate.GatewayPortName(t.vpc, g.name), dst.addr)
 		return p
 	}
+
 	if src.kind == hostPeer {
 		p.Inport = translate.PeeringPortName(t.vpc, src.peer.vpc)
 		p.EthSrc = simulate.UpstreamMAC()
 		p.EthDst = t.network.ResolveMAC(p.Inport, dst.addr)
 		return p
 	}
+
 	if src.tier == "" {
 		// The packet has no real path into the VPC, so it starts at the router.
 		return t.sendFromOutside(p, dst.tier)
 	}
+
 	p = t.sendFromHost(p, src)
 	if t.staysInTier(src, dst) {
 		p.EthDst = dst.guest.mac

@@ -15,8 +15,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// A packet that crosses a peering is traced in two halves, each by the tracer of its own VPC. The local
-// half never sees the peer's rows, so hiding the peer means replacing the remote half.
+// A packet that crosses a peering is traced in two halves, each by the tracer of its own VPC. For a query in
+// the VPC "shop", tracePacket calls traceAcrossPeering, which joins these halves:
+//
+//	web-1 --> router shop --> | --> router bank --> db-1
+//	   the local half, by t   |   the remote half, by t.peer
+//
+// The local half never sees the peer's rows. If the caller may not view "bank", it is therefore enough to
+// replace the remote half by "allowed by VPC bank" or "denied by VPC bank".
 
 // findPeer returns the VPC to which an address is routed, or "".
 func (t *tracer) findPeer(destination netip.Addr) string {
@@ -36,6 +42,7 @@ func (t *tracer) loadPeer(ctx context.Context, in Input, source, destination str
 	if name == "" {
 		return nil
 	}
+
 	t.hidesPeer = in.CanView != nil && !in.CanView(name)
 	remote, err := in.LoadPeer(name)
 	if err == nil {
@@ -72,6 +79,7 @@ func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) ([]*walk, e
 	if err != nil {
 		return nil, err
 	}
+
 	inbound := src.kind == hostPeer
 	var remote []*walk
 	if inbound {
@@ -82,12 +90,15 @@ func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) ([]*walk, e
 	if err != nil {
 		return nil, t.redactError(t.peer.vpc, err)
 	}
+
+	// If the address has another regular user, it is no failure that no guest of the peer sends from it.
 	if src.peer.optional {
 		remote = slices.DeleteFunc(remote, func(w *walk) bool { return w.noSender })
 	}
 	if t.hidesPeer {
 		remote = t.peer.redactWalks(remote)
 	}
+
 	var walks []*walk
 	for _, half := range remote {
 		half.setVPC(t.peer.vpc)
@@ -109,27 +120,32 @@ func (t *tracer) traceFromPeer(peer string, src, dst netip.Addr, h traffic.Packe
 	return walks, err
 }
 
-// traceToPeer returns the first halves of a packet's paths.
+// traceToPeer returns the first halves of a packet's paths. It runs on the tracer of the remote VPC, so peer
+// is the VPC of the query.
 func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet) ([]*walk, error) {
 	senders, err := t.resolveSource(src)
 	if err != nil {
 		return nil, err
 	}
+
 	hasUnheld := slices.ContainsFunc(senders, func(h host) bool { return h.kind == hostUnheld })
 	senders = slices.DeleteFunc(senders, func(h host) bool { return h.kind != hostGuest })
 	isRegular := func(h host) bool { return !h.isForged() }
 	isActive := func(h host) bool { return isRegular(h) && t.isEnabled(h.guest.attachment) }
+
 	if t.findPeer(dst) != peer {
 		unsent := t.newUnsentWalk(host{addr: src}, host{}, h, fmt.Sprintf("%s is not routed across the peering", dst))
 		unsent.noSender = !slices.ContainsFunc(senders, isActive)
 		return []*walk{unsent}, nil
 	}
+
 	var walks []*walk
 	if hasUnheld || !slices.ContainsFunc(senders, isRegular) {
 		unsent := t.newUnsentWalk(host{addr: src}, host{}, h, fmt.Sprintf("no attachment has the source address %s", src))
 		unsent.noSender = true
 		walks = append(walks, unsent)
 	}
+
 	for _, sender := range senders {
 		paths, err := t.traceInVPC(sender, newPeerHost(peer, dst), h)
 		if err != nil {
@@ -157,12 +173,14 @@ func (t *tracer) redactWalks(walks []*walk) []*walk {
 		}
 		return []api.TraceHop{{Location: vpcPrefix + t.vpc, Verdict: string(model.Deny), Text: "denied by VPC " + t.vpc}}
 	}
+
 	var redacted []*walk
 	for _, passes := range []bool{false, true} {
 		merged := slices.DeleteFunc(slices.Clone(walks), func(w *walk) bool { return w.Passes != passes })
 		if len(merged) == 0 {
 			continue
 		}
+
 		first := merged[0] // regular senders come first
 		p := api.TracePath{
 			From:    api.TraceEndpoint{Address: first.From.Address, Forged: first.From.Forged},
@@ -172,9 +190,9 @@ func (t *tracer) redactWalks(walks []*walk) []*walk {
 			Hops:    buildHops(passes),
 		}
 		if passes {
-			replies := !slices.ContainsFunc(merged, func(w *walk) bool { return w.Reply != nil && !w.Reply.Passes })
+			repliesPass := !slices.ContainsFunc(merged, func(w *walk) bool { return w.Reply != nil && !w.Reply.Passes })
 			p.Outcome = api.OutcomeDelivered
-			p.Reply = &api.TraceReply{Passes: replies, Hops: buildHops(replies)}
+			p.Reply = &api.TraceReply{Passes: repliesPass, Hops: buildHops(repliesPass)}
 		}
 		redacted = append(redacted, &walk{TracePath: p})
 	}
@@ -200,6 +218,7 @@ func joinHalves(local, remote *walk, inbound bool) *walk {
 		first = remote
 		second = local
 	}
+
 	w := &walk{
 		TracePath: first.TracePath,
 		packet:    local.packet,
@@ -212,11 +231,13 @@ func joinHalves(local, remote *walk, inbound bool) *walk {
 	if !first.Passes {
 		return w
 	}
+
 	w.halves = append(w.halves, second)
 	w.Hops = slices.Concat(first.Hops, second.Hops)
 	w.Passes = second.Passes
 	w.Outcome = second.Outcome
 	w.Reason = second.Reason
+
 	switch {
 	case first.Reply == nil || second.Reply == nil:
 		// The reply is known only if both halves have one.

@@ -14,6 +14,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file handles a trace from an address on the internet to a named guest, such as 198.51.100.7 to web-1
+// on tcp/8080. The user wants to know whether that client can reach the guest at all, and the private address
+// usually cannot tell. So traceAll calls traceFromPublicClient, which tries each way in which the guest is
+// "published": port 8080 of its floating IP, or port 80 of a load balancer that forwards to 8080.
+
 // publicEntry is a packet to a public address that NAT may turn into a packet to a guest.
 type publicEntry struct {
 	address netip.Addr
@@ -102,7 +107,8 @@ func (t *tracer) tracePrivateAddresses(
 	return walks, nil
 }
 
-// newMissFilter returns a function that reports whether NAT has sent a packet to none of the guests.
+// newMissFilter returns a function that reports whether NAT has sent a packet to none of the guests. For
+// example, a load balancer for web-1 and web-2 has two paths, but a query about web-1 needs only the first.
 func newMissFilter(guests []host) func(*walk) bool {
 	attachments := map[string]bool{}
 	addresses := map[string]bool{}
@@ -172,13 +178,15 @@ func (t *tracer) listPublicEntries(guests []host, h traffic.Packet) (entries []p
 
 	for _, s := range t.services {
 		backends := slices.DeleteFunc(s.ActiveBackends(), func(b model.Backend) bool { return !canBeBackend[b.Name] })
-		if s.Tier != "" || len(backends) == 0 || iputil.FamilyOf(s.Address) != h.Family {
+		isInternal := s.Tier != ""
+		if isInternal || len(backends) == 0 || iputil.FamilyOf(s.Address) != h.Family {
 			continue
 		}
 		for _, listener := range s.Listeners {
 			if h.Fragment || !reach.TargetTraffic(listener).Contains(h) {
 				continue
 			}
+
 			public := h
 			public.Port = uint16(listener.Port)
 			entries = append(entries, publicEntry{s.Address, public})
@@ -217,7 +225,7 @@ func (t *tracer) listAddressOwners(guest host) []model.ID {
 // selectService names the service that listens for a header, because several can share an address.
 func (t *tracer) selectService(dst host, h traffic.Packet) host {
 	listens := func(l model.Listener) bool {
-		l.TargetPort = l.Port
+		l.TargetPort = l.Port // makes TargetTraffic return the port that clients call
 		return reach.TargetTraffic(l).Contains(h)
 	}
 	for _, s := range t.services {

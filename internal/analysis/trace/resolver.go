@@ -12,6 +12,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// A VPC with DNS has a resolver, which is connected to the router by a small switch of its own: the
+// resolver's link. A router policy, the guard, lets only DNS queries in and only the resolver's answers out.
+// This file has the special cases that walk.go and hop.go need for the addresses of that link.
+
 // isResolver reports whether the host is the VPC's resolver, and not a guest that forges its address.
 func (h host) isResolver() bool {
 	return h.kind == hostResolverLink && slices.Contains(model.ResolverAddresses(), h.addr)

@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file finds out who has an IP address that a query names. The VPC's routing table says where the address
+// leads, such as to a tier, a gateway or a next hop, and the functions here turn that answer into hosts.
+
 // resolveAddress returns one host for each possible sender or receiver of an address.
 func (t *tracer) resolveAddress(a netip.Addr, role reach.Role) ([]host, error) {
 	if role == reach.Destination {
@@ -29,6 +32,7 @@ func (t *tracer) resolveDestination(a netip.Addr) ([]host, error) {
 	if h, ok := t.frontends[a]; ok {
 		return t.splitByHolder(h), nil
 	}
+
 	entry, routed := t.table.Lookup(a)
 	if !routed {
 		return []host{newExternalHost(a)}, nil
@@ -37,6 +41,8 @@ func (t *tracer) resolveDestination(a netip.Addr) ([]host, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// No attachment owns the address, but some may answer for it through their allowedAddresses.
 	if holders := t.table.Holders(a); len(holders) > 0 && hosts[0].kind == hostUnassigned {
 		return listAllowedHosts(holders, a), nil
 	}
@@ -55,6 +61,9 @@ func (t *tracer) resolveSource(a netip.Addr) ([]host, error) {
 		found[0].peer.optional = i > 0 // only a peer follows another entry
 		hosts = append(hosts, found...)
 	}
+
+	// senders.Guests have the address in their allowedAddresses. They are its regular senders if nobody else
+	// has the address, and otherwise they forge it.
 	forgers := senders.Forgers
 	hasUser := len(hosts) > 0 && hosts[0].kind != hostUnassigned
 	switch {
@@ -65,6 +74,7 @@ func (t *tracer) resolveSource(a netip.Addr) ([]host, error) {
 	case len(hosts) == 0:
 		hosts = []host{newExternalHost(a)}
 	}
+
 	return append(hosts, t.listForgers(forgers, hosts, a)...), nil
 }
 
@@ -87,6 +97,7 @@ func (t *tracer) resolveEntry(entry model.RouteEntry, a netip.Addr) ([]host, err
 	case model.RouteNextHop:
 		return t.resolveNextHops(entry.Owner, a)
 	case model.RouteBlackhole, model.RouteUnused, model.RouteLinkLocal:
+		// These lead to nobody. The walk over the rows shows the drop.
 	}
 	return []host{newExternalHost(a)}, nil
 }
@@ -95,12 +106,27 @@ func (t *tracer) resolveNextHops(route *model.Resource, a netip.Addr) ([]host, e
 	if id, missing := route.MissingRef(t.graph); missing {
 		return nil, reject.Missing(route.ID(), id)
 	}
+
 	var hosts []host
 	spec := route.Spec.(*model.RouteSpec)
 	for _, hop := range spec.NextHops {
 		hosts = append(hosts, t.listRoutedHosts(spec, t.graph.Get(hop.ID(t.vpc)), a)...)
 	}
 	return hosts, nil
+}
+
+// listTierRouteHops returns the attachments that are, or may hold, the next hop of a tier route.
+func (t *tracer) listTierRouteHops() (attachments []string) {
+	for _, r := range model.ListTierRoutes(t.graph, t.vpc) {
+		spec := r.Spec.(*model.RouteSpec)
+		hosts, _ := t.resolveNextHops(r, spec.Destination.Addr()) // a missing next hop is no attachment
+		for _, h := range hosts {
+			if h.kind == hostGuest {
+				attachments = append(attachments, h.guest.attachment)
+			}
+		}
+	}
+	return attachments
 }
 
 // listAllowedHosts returns a host for each attachment that has an address in its allowedAddresses.
@@ -122,6 +148,7 @@ func (t *tracer) listForgers(attachments []*model.Resource, regular []host, a ne
 		tier, groups string
 		portSecurity bool
 	}
+
 	var forgers []host
 	classes := map[forgerClass]int{} // index in forgers
 	for _, r := range attachments {
@@ -134,6 +161,7 @@ func (t *tracer) listForgers(attachments []*model.Resource, regular []host, a ne
 			forgers = append(forgers, h)
 			continue
 		}
+
 		class := forgerClass{h.tier, strings.Join(h.guest.groups, api.GroupSeparator), attachmentSpec(r).HasPortSecurity()}
 		if i, ok := classes[class]; ok {
 			forgers[i].others = append(forgers[i].others, h)
@@ -163,6 +191,7 @@ func describeRoute(v simulate.Verdict) string {
 	if v.Route == nil {
 		return ""
 	}
+
 	id, _ := translate.ResourceOf(v.Route)
 	switch {
 	case id.Kind == model.KindVPC && v.Route.IPPrefix == model.LinkLocalIPv4().String():
@@ -172,6 +201,7 @@ func describeRoute(v simulate.Verdict) string {
 	case id.Kind != model.KindRoute:
 		return ""
 	}
+
 	text := "route " + id.Name + ": " + v.Route.IPPrefix
 	if !v.NextHop.IsValid() {
 		return text + " is a blackhole"

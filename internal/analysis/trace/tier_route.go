@@ -10,13 +10,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// Whether a tier route takes a packet depends on the sender and on NAT, so only a walk over the rows
-// can tell. The path then ends at the route's next hop, which is the path's Target:
+// A tier route is a Route with tiers. It sends all traffic between those tiers and the public gateway through
+// a next hop, such as the firewall fw-1. In OVN, it is a set of router policies that reroute or drop packets.
 //
-//	app-1 --> router --> fw-1     the path of app-1's packet: forwarded to fw-1
-//	fw-1  --> router --> gateway  another path, on which fw-1 "forges" the address of app-1
+// The rows do not say what fw-1 does with a packet. The way from app-1 to the internet is therefore two paths:
 //
-// The reply of each path returns to its own sender, so the two replies pass fw-1 as well.
+//	path 1   app-1 --> router --> fw-1      ends as "forwarded", with fw-1 as its Target
+//	path 2   fw-1  --> router --> gateway   fw-1 keeps the source address of app-1, so it counts as a forger
+//
+// A tier route changes three steps of a trace, and this file has one function for each:
+//
+//  1. Before the request is traced, splitByNextHop finds out that fw-1 will get the packet.
+//  2. When the hops are formatted, formatTierRouteHop describes what the router did.
+//  3. When the reply is traced, finishReplyAtTierRoute checks that the route leads it back to the sender.
 
 // findTierRoutePolicy returns the policy with which a tier route reroutes or drops a packet, or nil.
 func findTierRoutePolicy(v simulate.Verdict) *simulate.PolicyStep {
@@ -28,43 +34,33 @@ func findTierRoutePolicy(v simulate.Verdict) *simulate.PolicyStep {
 	return nil
 }
 
-// listTierRouteHops returns the attachments that are, or may hold, the next hop of a tier route.
-func (t *tracer) listTierRouteHops() (attachments []string) {
-	for _, r := range model.ListTierRoutes(t.graph, t.vpc) {
-		spec := r.Spec.(*model.RouteSpec)
-		hosts, _ := t.resolveNextHops(r, spec.Destination.Addr()) // a missing next hop is no attachment
-		for _, h := range hosts {
-			if h.kind == hostGuest {
-				attachments = append(attachments, h.guest.attachment)
-			}
-		}
-	}
-	return attachments
-}
-
-// isReroutedFromGateway reports whether a next hop gets a packet that has the public gateway's address as its source.
-func (t *tracer) isReroutedFromGateway(w *walk) bool {
-	gateway := model.PublicGateway(t.graph, t.vpc)
-	return gateway != nil && w.IsForwardedToNextHop() && w.verdict.Packet.Src == gateway.Spec.(*model.GatewaySpec).Address(model.IPv4)
-}
-
-// splitByNextHop returns one copy of dst for each attachment that may hold the next hop of the tier route that
-// takes a packet. It returns dst as it is if there is no such route.
+// splitByNextHop returns the destinations that traceInVPC must trace for a packet. That is just dst, unless a
+// tier route reroutes the packet. Then it is a copy of dst with the next hop in reroutedTo. If the next hop is
+// a virtual IP that fw-1 or fw-2 may hold, there is one copy for each of them.
 func (t *tracer) splitByNextHop(src, dst host, h traffic.Packet, backend int) ([]host, error) {
-	v, err := t.walkRequest(src, dst, t.buildPacket(src, dst, h), backend)
+	// Whether the route applies depends on the sender and on NAT, so a trial walk has to find out.
+	packet := t.buildPacket(src, dst, h)
+	v, err := t.walkRequest(src, dst, packet, backend)
 	if err != nil {
 		return nil, err
 	}
+
+	// If the router answered the packet itself, Rerouted is about that answer, not about the request.
 	if !v.Rerouted || v.Replied {
 		return []host{dst}, nil
 	}
+
 	hops, err := t.resolveDestination(v.NextHop)
 	if err != nil {
 		return nil, err
 	}
+
+	// A path to "outside" ignores routes, so it would look the same for all holders. The comparison with
+	// ovn-trace does follow the route, and needs one of them.
 	if dst.kind == hostOutsideSample {
-		hops = hops[:1] // only the cross-check follows the route
+		hops = hops[:1]
 	}
+
 	var copies []host
 	for _, hop := range hops {
 		dst.reroutedTo = &hop
@@ -73,7 +69,8 @@ func (t *tracer) splitByNextHop(src, dst host, h traffic.Packet, backend int) ([
 	return copies, nil
 }
 
-// formatTierRouteHop describes what a tier route does with a packet. The hop has no chassis.
+// formatTierRouteHop returns the router's hop for a request or a reply that matches the policy of a tier route.
+// The hop names the next hop, or says why the packet is dropped. The caller fills in the chassis.
 func (t *tracer) formatTierRouteHop(policy *simulate.PolicyStep, v simulate.Verdict) api.TraceHop {
 	hop := api.TraceHop{
 		Location: routerPrefix + t.vpc,
@@ -82,13 +79,15 @@ func (t *tracer) formatTierRouteHop(policy *simulate.PolicyStep, v simulate.Verd
 		Row:      policy.UUID,
 		Match:    policy.Match,
 	}
+
 	name, _ := translate.TierRouteOf(policy.Key)
-	route := t.graph.Get(t.makeID(model.KindRoute, name)) // nil if the row is an orphan
+	route := t.graph.Get(t.makeID(model.KindRoute, name))
 	switch {
 	case v.Rerouted:
 		hop.Verdict = verdictRouted
 		hop.Text += ": next hop " + v.NextHop.String()
 	case route == nil:
+		// The row is left over from a Route that no longer exists, so no spec can explain the drop.
 	case route.Spec.(*model.RouteSpec).Blackhole:
 		hop.Text += ": it is a blackhole"
 	default:
@@ -97,25 +96,18 @@ func (t *tracer) formatTierRouteHop(policy *simulate.PolicyStep, v simulate.Verd
 	return hop
 }
 
-// describeAbsentNextHop explains why the router finds no port for a next hop.
-func describeAbsentNextHop(hop host) string {
-	switch hop.kind {
-	case hostGuest:
-		return "attachment " + hop.guest.attachment + " is disabled"
-	case hostUnheld:
-		return "virtual IP " + hop.virtualIP + " has no attachments"
-	default:
-		return "no attachment has that address"
-	}
-}
-
-// finishReplyAtTierRoute completes a reply that a tier route takes. The reply arrives only if the
-// route's next hop is src, the sender of the request.
+// finishReplyAtTierRoute adds the last hops to the reply r, after traceReply has found that a tier route takes
+// it. src has sent the request. request and reply are the simulator's verdicts on the two packets.
+//
+// On path 2 above, the reply from the internet is addressed to app-1, but the route delivers it to fw-1.
+// The reply passes if the rules let it in, because fw-1 has sent the request. If another guest had forged the
+// address of app-1, the reply would still go to fw-1, and that guest would never see it.
 func (t *tracer) finishReplyAtTierRoute(r *api.TraceReply, src host, request, reply simulate.Verdict) (*api.TraceReply, error) {
 	hop := t.formatTierRouteHop(findTierRoutePolicy(reply), reply)
-	if !reply.Rerouted {
+	if !reply.Rerouted { // the policy drops the reply
 		return t.stopReply(r, hop), nil
 	}
+
 	receivers, err := t.resolveDestination(reply.NextHop)
 	if err != nil {
 		return nil, err
@@ -125,6 +117,8 @@ func (t *tracer) finishReplyAtTierRoute(r *api.TraceReply, src host, request, re
 		hop.Text += ", which did not send the request"
 		return t.stopReply(r, hop), nil
 	}
+
+	// The reply arrives at the sender's tier, whose rules have the last word.
 	hop.Chassis = t.chassis.locateRouter(r.Hops)
 	r.Hops = append(r.Hops, hop)
 	t.addReplyHop(r, src, toPort, request, reply)

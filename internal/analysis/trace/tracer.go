@@ -1,6 +1,3 @@
-// Package trace answers trace queries in terms of resources. It turns endpoints into packets, has
-// package simulate walk them over the rows, and reports the hops. It also compares results with
-// ovn-trace(8). It reads no database.
 package trace
 
 import (
@@ -32,10 +29,12 @@ type Input struct {
 	VPC   string
 	Graph *model.Graph // includes the VPC's peers and external networks
 	Rows  *nbdb.State
+
 	// Stored differs from Graph if the trace is about a planned state. Health covers its resources.
 	// Both may be nil.
 	Stored *model.Graph
 	Health *health.Snapshot
+
 	// LoadPeer is called when an endpoint is in another VPC.
 	LoadPeer func(vpc string) (Input, error)
 	// CanView reports whether results may name the resources of a peer. nil allows that for all peers.
@@ -48,14 +47,17 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	if err != nil {
 		return nil, err
 	}
+
 	q.Traffic = cmp.Or(q.Traffic, t.describeFirstListener(q.To))
 	headers, set, err := parseHeaders(q.Traffic)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := t.loadPeer(ctx, in, q.From, q.To); err != nil {
 		return nil, err
 	}
+
 	r := &api.TraceReport{
 		VPC:       in.VPC,
 		From:      q.From,
@@ -65,6 +67,7 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 		Reachable: true,
 	}
 	r.Protocols.Set = set
+
 	walks, err := t.traceAll(ctx, r, headers)
 	if err != nil {
 		return nil, err
@@ -73,6 +76,7 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 		r.Protocols.Set = keepTracedFamilies(set, walks)
 		r.Traffic = r.Protocols.String()
 	}
+
 	for _, w := range walks {
 		if err := resultsize.Add(ctx, w.TracePath); err != nil {
 			return nil, reject.Query(err.Error(), "trace between single attachments, or trace fewer ports")
@@ -80,6 +84,7 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 		r.Paths = append(r.Paths, w.TracePath)
 		r.Reachable = r.Reachable && w.Passes
 	}
+
 	r.Notes = slices.Concat(t.buildNotes(q, walks), t.buildResolverNotes(walks), t.buildChassisNotes(walks), t.buildFailureNotes(walks))
 	r.CrossCheck = &traceCheck{t, r, walks}
 	return r, nil
@@ -90,19 +95,23 @@ type tracer struct {
 	vpc                string
 	graph              *model.Graph
 	tiers, attachments []*model.Resource
-	rows               map[rowName]nbdb.Row
-	network            *simulate.Network
-	table              *model.RoutingTable
-	gateways           []*gateway
-	services           []*model.Service
-	frontends          map[netip.Addr]host // VIPs and public addresses
-	tierRouteHops      []string            // see listTierRouteHops
-	chassis            placement
-	stored             *model.Graph
-	health             *health.Snapshot
-	links              []model.PeerLink
-	peer               *tracer // set if an endpoint is in a peer
-	hidesPeer          bool    // the caller may not view that peer
+
+	rows    map[rowName]nbdb.Row
+	network *simulate.Network
+
+	table         *model.RoutingTable
+	gateways      []*gateway
+	services      []*model.Service
+	frontends     map[netip.Addr]host // VIPs and public addresses
+	tierRouteHops []string            // see listTierRouteHops
+
+	chassis placement
+	stored  *model.Graph
+	health  *health.Snapshot
+
+	links     []model.PeerLink
+	peer      *tracer // set if an endpoint is in a peer
+	hidesPeer bool    // the caller may not view that peer
 }
 
 type rowName struct{ table, name string }
@@ -112,6 +121,7 @@ func newTracer(in Input) (*tracer, error) {
 	if err != nil {
 		return nil, rejectUnsupportedRow(in.VPC, err)
 	}
+
 	in.Stored = cmp.Or(in.Stored, in.Graph)
 	in.Health = cmp.Or(in.Health, &health.Snapshot{})
 	t := &tracer{
@@ -128,8 +138,10 @@ func newTracer(in Input) (*tracer, error) {
 		health:      in.Health,
 		links:       model.PeerLinks(in.Graph, in.VPC),
 	}
+
 	t.addFrontends()
 	t.tierRouteHops = t.listTierRouteHops()
+
 	for _, table := range translate.Tables() {
 		for _, row := range in.Rows.Rows(table) {
 			t.rows[rowName{table, nbdb.NameOf(row)}] = row
@@ -154,6 +166,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 	if err := cmp.Or(fromErr, toErr); err != nil {
 		return nil, err
 	}
+
 	if n := len(from) * len(to) * len(headers) * max(1, firstDst.frontend.backends); n > maxWalks {
 		return nil, reject.Query(
 			fmt.Sprintf("query too large: tracing %s to %s needs %d packets, the limit is %d", r.From, r.To, n, maxWalks),
@@ -172,6 +185,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 			walks = append(walks, paths...)
 			continue
 		}
+
 		for _, d := range to {
 			paths, err := t.traceHosts(ctx, s, d, headers)
 			if err != nil {
@@ -211,15 +225,18 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 	if pairs == 0 || family != iputil.FamilyOf(to.addr) || areBothOutside(from, to) {
 		return nil, nil
 	}
+
 	var walks []*walk
 	for _, h := range headers {
 		if h.Family != family {
 			continue
 		}
+
 		paths, err := t.tracePacket(src, t.selectService(dst, h), h)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
+
 		// A query with the resolver's address as its source can only be about forged packets.
 		if !t.sendsFromResolverLink(src) {
 			paths = omitBlockedForgeries(paths)
@@ -245,6 +262,7 @@ func checkWalks(r *api.TraceReport, from []host, dst host, walks []*walk) error 
 	if len(from) > 0 {
 		src = from[0]
 	}
+
 	isForged := func(w *walk) bool { return w.From.Forged }
 	hasSender := src.kind != hostUnassigned || slices.ContainsFunc(walks, isForged)
 	switch {
@@ -255,6 +273,7 @@ func checkWalks(r *api.TraceReport, from []host, dst host, walks []*walk) error 
 	case src.addr.IsValid() && dst.addr.IsValid() && areBothOutside(src, dst):
 		return reject.Query("both endpoints are outside the VPC", "specify at least one attachment or tier")
 	}
+
 	fix := "the endpoints and the traffic must have an address family in common"
 	if r.From == r.To || src.isSameGuest(dst) {
 		fix = "source and destination must differ"
@@ -270,6 +289,7 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 			notes = append(notes, text)
 		}
 	}
+
 	if q.Traffic == "" {
 		notes = append(notes, "no traffic specified: tracing ICMP echo (ping)")
 	}
@@ -278,27 +298,43 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 		"on the kernel datapath, stateful ACLs see the reassembled packet: trace its port or ICMP type instead")
 	add(isTrackedPingToOtherGateway,
 		"on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
+
 	add(func(w *walk) bool { return w.backends > 1 }, "one path is shown for each backend; a connection takes one of them")
 	add(func(w *walk) bool { return w.verdict.Balancer != nil && len(w.verdict.Balancer.HealthCheck) > 0 },
 		"backends are traced even if their health checks fail")
 	add(func(w *walk) bool { return w.From.VirtualIP != "" || cmp.Or(w.Target, &w.To).VirtualIP != "" },
 		"one path is shown for each attachment that may hold the virtual IP")
+
 	add(func(w *walk) bool { return w.IsForwardedToNextHop() },
 		"the trace ends at the next hop, which also returns the reply; for the rest of the path, "+
 			"trace again with the source's IP address in place of its name, and read the paths that start at the next hop")
 	add(t.isReroutedFromGateway,
 		"the next hop gets the packet from the gateway's address, and can forward it only if it translates that source")
+
 	add(func(w *walk) bool { return w.From.Forged },
 		"a guest can forge the source address, because it has wide allowedAddresses or no port security")
-	add(func(w *walk) bool {
+	isSentByNextHop := func(w *walk) bool {
 		return w.From.Forged && w.From.VPC == "" && slices.Contains(t.tierRouteHops, w.From.Attachment)
-	},
+	}
+	add(isSentByNextHop,
 		"forged is normal for the next hop of a Route with tiers: a forwarded packet keeps the source address of its sender")
-	if _, err := netip.ParseAddr(q.From); err != nil {
+
+	if _, err := netip.ParseAddr(q.From); err != nil { // the source is a name, so only its own addresses were traced
 		add(func(w *walk) bool { return !w.Passes && t.hasExtraSources(w.From.Attachment) },
 			"the sender can also use other source addresses: trace one of them, or use ovn-vpc reach")
 	}
+
 	return append(notes, t.buildRouteNotes(q, walks)...)
+}
+
+// isReroutedFromGateway reports whether a next hop gets a packet that has the public gateway's address as its
+// source. That happens when a guest with SNAT calls the floating IP of a guest behind a tier route.
+func (t *tracer) isReroutedFromGateway(w *walk) bool {
+	gateway := model.PublicGateway(t.graph, t.vpc)
+	if gateway == nil || !w.IsForwardedToNextHop() {
+		return false
+	}
+	return w.verdict.Packet.Src == gateway.Spec.(*model.GatewaySpec).Address(model.IPv4)
 }
 
 // hasExtraSources reports whether an attachment, which need not exist, can send from addresses that are not its own.
@@ -314,9 +350,11 @@ func (t *tracer) buildRouteNotes(q api.TraceQuery, walks []*walk) []string {
 	if comesFromOutside || q.To == string(api.EndpointOutside) {
 		return []string{"outside shows only what the rules allow: specify an IP address to follow routes, gateways and NAT"}
 	}
+
 	if t.peer != nil || !slices.ContainsFunc(walks, func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute }) {
 		return nil
 	}
+
 	var notes []string
 	if model.HasPeerings(t.graph, t.vpc) {
 		notes = append(notes, "no active peering offers the destination, so the packet reaches no peer: see ovn-vpc get peerings")
@@ -330,8 +368,12 @@ func (t *tracer) buildRouteNotes(q api.TraceQuery, walks []*walk) []string {
 // isTrackedPingToOtherGateway reports whether w is an answered ping from a
 // stateful tier to another tier's gateway.
 func isTrackedPingToOtherGateway(w *walk) bool {
-	return simulate.IsPing(w.packet) && w.Outcome == api.OutcomeAnswered && w.From.Tier != w.To.Tier &&
-		slices.ContainsFunc(simulate.StepsOf[*simulate.ACLStep](w.verdict), func(s *simulate.ACLStep) bool { return s.Action == "allow-related" })
+	if !simulate.IsPing(w.packet) || w.Outcome != api.OutcomeAnswered || w.From.Tier == w.To.Tier {
+		return false
+	}
+
+	isStateful := func(s *simulate.ACLStep) bool { return s.Action == "allow-related" }
+	return slices.ContainsFunc(simulate.StepsOf[*simulate.ACLStep](w.verdict), isStateful)
 }
 
 // buildChassisNotes lists the candidates for each gateway on the paths whose active chassis is unknown.

@@ -17,6 +17,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// This file traces one packet between two hosts. Each function narrows the choices, and calls the next:
+//
+//	tracePacket   rules out a packet that nobody can send, and hands a peer's packet to peer.go
+//	traceInVPC    tries each backend of a load balancer, and each holder of a tier route's next hop
+//	tracePath     has the simulator walk the request, and builds the path
+//	traceReply    does the same for the reply
+
 // The directions of ACL rows.
 const (
 	fromPort = "from-lport"
@@ -30,9 +37,10 @@ type walk struct {
 	verdict  simulate.Verdict // follows routes, even if the path ignores them
 	backends int              // number of alternatives, if the packet is addressed to a VIP
 	choices  string           // identifies the forger, the next hops and the holders of virtual IPs
-	tracer   *tracer          // nil if the path was not walked over the rows of one VPC
-	noSender bool             // no enabled guest of the peer has the source address
-	halves   []*walk          // those that the packet reaches, if it crosses a peering
+
+	tracer   *tracer // nil if the path was not walked over the rows of one VPC
+	noSender bool    // no enabled guest of the peer has the source address
+	halves   []*walk // those that the packet reaches, if it crosses a peering
 }
 
 // listParts returns the part of the path in each VPC.
@@ -76,7 +84,8 @@ func (w *walk) isAtAttachment(h api.TraceHop) bool {
 func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 	switch {
 	case src.kind == hostUnassigned || src.kind == hostUnheld:
-		return []*walk{t.newUnsentWalk(src, dst, h, fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr))}, nil
+		reason := fmt.Sprintf("no attachment in tier %s has the source address %s", src.tier, src.addr)
+		return []*walk{t.newUnsentWalk(src, dst, h, reason)}, nil
 	case src.kind == hostResolverLink:
 		return []*walk{t.newUnsentWalk(src, dst, h, reach.ResolverSourceLoss)}, nil
 	case src.kind == hostPeer || dst.kind == hostPeer:
@@ -113,6 +122,7 @@ func (t *tracer) traceInVPC(src, dst host, h traffic.Packet) ([]*walk, error) {
 	if err := cmp.Or(t.checkRows(src), t.checkRows(dst), t.checkResolverRows(dst), t.checkGatewayRows(gateway)); err != nil {
 		return nil, err
 	}
+
 	var walks []*walk
 	// The first walk reveals the number of backends.
 	for backend := 0; backend == 0 || backend < walks[0].backends; backend++ {
@@ -150,6 +160,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	if err != nil {
 		return nil, err
 	}
+
 	// The report shows v. The cross-check needs actual, because ovn-trace always follows routes.
 	v := actual
 	if dst.kind == hostOutsideSample {
@@ -158,6 +169,8 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 			return nil, err
 		}
 	}
+
+	// The simulator knows only ports. Correct its outcome where the resources say more.
 	if isUnserved(dst, v) || isUnheld(dst, v) {
 		v.Outcome = api.OutcomeNoHost
 		v.Reason = ""
@@ -165,6 +178,8 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 	if v.Rerouted && v.Outcome == api.OutcomeDelivered {
 		v.Outcome = api.OutcomeForwarded
 	}
+
+	// A packet to outside is walked without routes, so "no route" means that the rules have let it out.
 	isAllowedOut := dst.kind == hostOutsideSample && v.Outcome == api.OutcomeNoRoute
 	passesOn := v.Outcome == api.OutcomeForwarded || isAllowedOut
 	w := &walk{
@@ -182,12 +197,14 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 		choices: fmt.Sprintln(src.forger(), src.nextHop, src.holder(), dst.nextHop, dst.holder()),
 		tracer:  t,
 	}
+
 	if step := t.findTierStep(v, src.tier, fromPort); step != nil && translate.IsEarlyDrop(step.Key) {
 		if err := t.explainEarlyDrop(w, src, backend); err != nil {
 			return nil, err
 		}
 		return w, nil
 	}
+
 	target := t.findTarget(dst, v)
 	if err := t.checkRows(target); err != nil {
 		return nil, err
@@ -196,6 +213,7 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 		w.Target = new(target.traceEndpoint())
 		w.backends = v.Backends
 	}
+
 	// Only a reply that is routed can meet a stateless ACL.
 	isRoutedToGuest := v.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) && !v.IsSelfBalanced()
 	if isRoutedToGuest || passesOn {
@@ -242,13 +260,16 @@ func isUnheld(dst host, v simulate.Verdict) bool {
 	return dst.kind == hostUnheld && v.Outcome == api.OutcomeDelivered && !v.Rerouted
 }
 
-// explainEarlyDrop finds the cause of a drop before load balancing, by tracing without such rows.
+// explainEarlyDrop replaces the hops of a packet that an early drop has stopped. An early drop is a row that
+// drops a call to a service before load balancing, for example because the client's egress rules deny all
+// backends. The row does not name those rules, so a second walk without early drops finds them.
 func (t *tracer) explainEarlyDrop(w *walk, src host, backend int) error {
 	hop := &w.Hops[len(w.Hops)-1]
 	if model.ACLOf(t.graph, t.graph.Get(t.makeID(model.KindTier, w.From.Tier))).Stateless {
 		hop.Text = "a stateless tier cannot use the VPC's load balancers and port forwards"
 		return nil
 	}
+
 	v, err := t.walkRows(w.packet, simulate.WalkOptions{Backend: backend, IgnoreEarlyDrops: true})
 	if err != nil {
 		return err
@@ -257,6 +278,8 @@ func (t *tracer) explainEarlyDrop(w *walk, src host, backend int) error {
 	if v.Backends == 0 || !slices.ContainsFunc(causes, endsPath) {
 		return nil // no rule is the cause, so the row's own description stays
 	}
+
+	// The hops name the rules that are the cause, but the row that OVN really applies.
 	for i := range causes {
 		cause := &causes[i]
 		cause.Row = hop.Row
@@ -266,6 +289,7 @@ func (t *tracer) explainEarlyDrop(w *walk, src host, backend int) error {
 			cause.Text = strings.TrimPrefix(cause.Text+"; dropped before load balancing, because all backends are denied", "; ")
 		}
 	}
+
 	w.Hops = causes
 	w.Target = new(t.findOwner(v.Target().Addr()).traceEndpoint())
 	w.backends = v.Backends
@@ -294,6 +318,8 @@ func (t *tracer) checkGatewayRows(g *gateway) error {
 		t.checkRow(g.Gateway.ID(), nbdb.LogicalSwitchPortTable, translate.GatewaySwitchPortName(t.vpc, g.name)))
 }
 
+// checkRow returns an error if a row of the resource id is missing. An id without a name, such as the tier
+// of an external host, needs no row.
 func (t *tracer) checkRow(id model.ID, table, name string) error {
 	if id.Name == "" || t.rows[rowName{table, name}] != nil {
 		return nil
@@ -326,6 +352,7 @@ func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.Trac
 	if !ok {
 		return nil, nil
 	}
+
 	sent := received
 	opts := simulate.WalkOptions{
 		NextHop:      src.nextHop,
@@ -334,6 +361,7 @@ func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.Trac
 	}
 	r := &api.TraceReply{Passes: true}
 
+	// The reply leaves the receiver's tier.
 	var routed simulate.Verdict // shows whether a tier route takes the reply
 	var err error
 	if dst.tier != "" {
@@ -344,7 +372,9 @@ func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.Trac
 		}
 		t.addReplyHop(r, dst, fromPort, request.verdict, routed)
 	}
-	// The walk cannot undo source NAT, so the reply starts again behind it.
+
+	// A tier route may lead the reply from a gateway back to a forger; see tier_route.go. The simulator cannot
+	// undo source NAT, so this walk starts at the gateway, with the addresses already restored.
 	returnsThroughGateway := g != nil && (dst.tier == "" || sent.Dst != src.addr)
 	if src.isForged() && returnsThroughGateway {
 		routed, err = t.walkRows(t.sendFromGateway(received, g), opts)
@@ -352,6 +382,7 @@ func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.Trac
 			return nil, err
 		}
 	}
+
 	if r.Passes && findTierRoutePolicy(routed) != nil {
 		return t.finishReplyAtTierRoute(r, src, request.verdict, routed)
 	}
@@ -363,6 +394,7 @@ func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.Trac
 		}), nil
 	}
 
+	// The reply is routed, and enters the sender's tier.
 	if r.Passes && src.tier != "" {
 		toFloatingIP := request.verdict.Target().IsValid() && request.backends == 0
 		if toFloatingIP && sent.Dst == src.addr {
@@ -372,6 +404,7 @@ func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.Trac
 				Text:    "the reply bypasses NAT, because the caller has no SNAT or floating IP",
 			}), nil
 		}
+
 		frame := t.sendFromOutside(received, src.tier)
 		if dst.isResolver() {
 			frame = t.sendFromResolver(received)
@@ -380,6 +413,7 @@ func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.Trac
 		if err != nil {
 			return nil, err
 		}
+
 		// Only the resolver's reply enters the router at its real port, which policies depend on.
 		isDroppedByPolicy := dst.isResolver() && findDroppingPolicy(v) != nil
 		if v.Reason == simulate.Blackhole || v.Outcome == api.OutcomeNoRoute || isDroppedByPolicy {
@@ -406,6 +440,7 @@ func (t *tracer) addReplyHop(r *api.TraceReply, h host, direction string, reques
 	}
 	requestStep := t.findTierStep(request, h.tier, requestDirection)
 	replyStep := t.findTierStep(reply, h.tier, direction)
+
 	hop := api.TraceHop{Location: tierLabel(h.tier)}
 	switch {
 	case requestStep != nil && requestStep.Action == nbdb.ACLActionAllowRelated:
@@ -417,6 +452,7 @@ func (t *tracer) addReplyHop(r *api.TraceReply, h host, direction string, reques
 		hop.Verdict = string(reply.Outcome)
 		hop.Text = reply.Reason
 	}
+
 	hop.Chassis = t.chassis.attachments[h.guest.attachment]
 	r.Hops = append(r.Hops, hop)
 	r.Passes = hop.Verdict == string(model.Allow)

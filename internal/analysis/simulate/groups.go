@@ -11,7 +11,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// addGroups adds the address sets and port groups, after the switches.
+// addGroups adds the address sets and port groups, which matches refer to as $name and @name. NewNetwork
+// calls it last, because a port group needs the ports of the switches.
 func (n *Network) addGroups(state *nbdb.State) error {
 	n.sets = match.Sets{
 		// ovn-northd defines svc_monitor_mac for health checks, which are not traced.
@@ -19,6 +20,7 @@ func (n *Network) addGroups(state *nbdb.State) error {
 		MACs:      map[string][][6]byte{},
 		Ports:     map[string]map[string]bool{},
 	}
+
 	for _, row := range nbdb.All[*nbdb.AddressSet](state) {
 		var prefixes []netip.Prefix
 		for _, text := range row.Addresses {
@@ -34,6 +36,7 @@ func (n *Network) addGroups(state *nbdb.State) error {
 		}
 		n.sets.Addresses[row.Name] = prefixes
 	}
+
 	for _, row := range nbdb.All[*nbdb.PortGroup](state) {
 		n.addPortGroup(state, row)
 	}
@@ -58,30 +61,37 @@ func (n *Network) addPortGroup(state *nbdb.State, row *nbdb.PortGroup) {
 			addrs = append(addrs, entry.addrs...)
 		}
 	}
+
 	n.sets.Ports[row.Name] = names
 	// A field never matches the addresses of the other family, so the two sets can be the same.
 	n.sets.Addresses[row.Name+"_ip4"] = addrs
 	n.sets.Addresses[row.Name+"_ip6"] = addrs
+
 	for sw := range switches {
 		sw.addACLs(state, row.ACLs)
 	}
 }
 
-// findHolder returns the port that the WalkOptions name as the holder, if it can hold an address behind
-// a router port: as a virtual IP, or because its port security lets it answer ARP for an address that no port has.
+// findHolder returns the guest that answers when the router asks for the MAC of an address on the port out.
+// The rows do not say who holds a virtual IP at the moment, so the WalkOptions name a guest. findHolder
+// returns nil if they name none, or if that guest cannot hold the address.
 func (w *walker) findHolder(out *routerPort, a netip.Addr) *switchPort {
 	name := w.opts.Holder
 	if w.verdict.Replied {
 		name = w.opts.SourceHolder
 	}
+
 	holder := w.network.switchPorts[name]
 	if holder == nil || out.peer == nil || isFalse(holder.row.Enabled) || len(holder.addresses) == 0 {
 		return nil
 	}
+
 	parents := strings.Split(out.peer.sw.virtualParents[a.String()], ",")
 	if slices.Contains(parents, name) {
 		return holder
 	}
+
+	// The guest can also answer for an address that its port security allows, unless a port has that address.
 	isAllowed := slices.ContainsFunc(holder.security, func(entry addressEntry) bool { return entry.allowsAddr(a) })
 	if isAllowed && holder.sw == out.peer.sw && out.findNeighbor(a) == nil {
 		return holder

@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// This file simulates NAT and load balancers. The pipelines of switches (walk.go) and routers (router.go) call
+// it where OVN translates a packet. Each translation changes the packet, and adds a TranslationStep.
+
 // natRule is a NAT row.
 type natRule struct {
 	row      *nbdb.NAT
@@ -47,6 +50,7 @@ func parseNATRules(rows []*nbdb.NAT) ([]natRule, error) {
 		}
 		rules = append(rules, rule)
 	}
+
 	slices.SortStableFunc(rules, func(a, b natRule) int { return cmp.Compare(b.logical.Bits(), a.logical.Bits()) })
 	return rules, nil
 }
@@ -60,6 +64,7 @@ func parseNATRule(row *nbdb.NAT) (natRule, error) {
 	if err != nil {
 		return natRule{}, err
 	}
+
 	rule := natRule{row: row, external: external, logical: logical}
 	if row.ExternalMAC != nil {
 		if rule.mac, err = iputil.ParseMAC(*row.ExternalMAC); err != nil {
@@ -138,9 +143,11 @@ func (w *walker) leaveGateway(out *routerPort, p match.Packet) api.Outcome {
 			break
 		}
 	}
+
 	if out.router.findDNAT(p.Dst) != nil {
 		return w.translateAndForward(out, p)
 	}
+
 	p.Inport = out.peer.row.Name
 	p.Outport = ""
 	p.EthDst = UpstreamMAC()
@@ -161,6 +168,7 @@ func (w *walker) balancePacket(at Place, balancers []*nbdb.LoadBalancer, p *matc
 	if row == nil {
 		return true
 	}
+
 	w.verdict.Balancer = row
 	vip := netip.AddrPortFrom(p.Dst, p.DstPort)
 	list := row.Vips[vip.String()]
@@ -168,12 +176,14 @@ func (w *walker) balancePacket(at Place, balancers []*nbdb.LoadBalancer, p *matc
 		w.addStep(&NoBackendsStep{Place: at, Row: row})
 		return false
 	}
+
 	backends := strings.Split(list, ",")
 	backend, err := netip.ParseAddrPort(backends[w.opts.Backend%len(backends)])
 	if err != nil {
 		w.fail(fmt.Errorf("invalid backend in Load_Balancer %s: %w", row.UUID, err))
 		return false
 	}
+
 	w.addStep(&TranslationStep{Place: at, Row: row, From: vip, To: backend})
 	w.verdict.Backends = len(backends)
 	p.Dst = backend.Addr()
@@ -186,6 +196,7 @@ func findBalancer(balancers []*nbdb.LoadBalancer, p match.Packet) *nbdb.LoadBala
 	if p.Frag {
 		return nil // a later fragment has no ports
 	}
+
 	vip := netip.AddrPortFrom(p.Dst, p.DstPort).String()
 	for _, row := range balancers {
 		protocol := nbdb.LoadBalancerProtocolTCP // OVN's default
@@ -214,6 +225,7 @@ func (w *walker) returnToSender(sender *switchPort, p match.Packet, vip netip.Ad
 	if err != nil {
 		source = vip // OVN's default
 	}
+
 	w.translateSource(sender.place(), w.verdict.Balancer, &p, source)
 	p.EthSrc, p.EthDst = p.EthDst, p.EthSrc
 	p.Loopback = 1

@@ -10,6 +10,21 @@
 // It does not model the ARP, neighbor discovery and DHCP responders, health checks, learned MACs,
 // dynamic addresses, unmanaged routes, reroutes, NAT and load balancers, or port types other than VIF,
 // router, localnet, localport and virtual.
+//
+// # Reading order
+//
+// [NewNetwork] links the rows into switches, routers and ports (network.go, groups.go). [Network.Walk] then
+// passes a packet from one pipeline to the next. Between guests in two tiers, the main calls are:
+//
+//	the sender's switch     receiveFromGuest, switchFrame, deliverToRouter   walk.go
+//	the router              routePacket, forwardPacket, sendToNextHop        router.go
+//	the receiver's switch   receiveFromRouter, deliverToGuest                walk.go
+//
+// Single stages are in nat.go, static_route.go and policy.go. packet.go builds the input of a walk, and
+// step.go defines its output.
+//
+// The other files deal with ovn-trace: ovn_trace.go runs it, summary.go parses its output, and ovn_nat.go
+// compares the result with that of a walk.
 package simulate
 
 import (
@@ -33,9 +48,11 @@ type Network struct {
 	switchPorts map[string]*switchPort // guest and localnet ports, by name
 	routerPorts map[string]*routerPort
 	routerNames map[string]string // by UUID
-	balancers   []*nbdb.LoadBalancer
-	sets        match.Sets
-	matches     sync.Map // parsed expressions, by text
+
+	balancers []*nbdb.LoadBalancer
+	sets      match.Sets
+
+	matches sync.Map // parsed expressions, by text
 }
 
 // logicalSwitch is a Logical_Switch with its ports and ACLs.
@@ -44,8 +61,9 @@ type logicalSwitch struct {
 	stateful  bool // has an allow-related ACL, so OVN tracks connections
 	external  bool // has a localnet port
 	balancers []*nbdb.LoadBalancer
-	ports     []*switchPort
-	acls      map[string][]*nbdb.ACL // by stage, highest priority first
+
+	ports []*switchPort
+	acls  map[string][]*nbdb.ACL // by stage, highest priority first
 	// virtualParents holds the comma-separated ports that may hold each virtual IP.
 	virtualParents map[string]string
 }
@@ -71,11 +89,12 @@ type logicalRouter struct {
 	name       string
 	disabled   bool
 	hasGateway bool // the router, or one of its ports, is bound to a chassis
-	nat        []natRule
-	balancers  []*nbdb.LoadBalancer
-	policies   []*nbdb.LogicalRouterPolicy // highest priority first
-	routes     []staticRoute
-	ports      []*routerPort
+
+	nat       []natRule
+	balancers []*nbdb.LoadBalancer
+	policies  []*nbdb.LogicalRouterPolicy // highest priority first
+	routes    []staticRoute
+	ports     []*routerPort
 }
 
 // routerPort is a Logical_Router_Port.
@@ -100,6 +119,7 @@ func NewNetwork(state *nbdb.State) (*Network, error) {
 			n.balancers = append(n.balancers, row)
 		}
 	}
+
 	// Switches refer to the ports of routers, and groups to those of switches.
 	for _, row := range nbdb.All[*nbdb.LogicalRouter](state) {
 		if err := n.addRouter(state, row); err != nil {
@@ -111,6 +131,7 @@ func NewNetwork(state *nbdb.State) (*Network, error) {
 			return nil, fmt.Errorf("switch %q: %w", row.Name, err)
 		}
 	}
+
 	if err := n.addGroups(state); err != nil {
 		return nil, err
 	}
@@ -122,6 +143,7 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 	if err != nil {
 		return err
 	}
+
 	n.routerNames[row.UUID] = row.Name
 	r := &logicalRouter{
 		name:       row.Name,
@@ -130,17 +152,20 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 		nat:        nat,
 		balancers:  lookupManaged[*nbdb.LoadBalancer](state, nbdb.LoadBalancerTable, row.LoadBalancer),
 	}
+
 	for _, uuid := range row.Policies {
 		if p := nbdb.Lookup[*nbdb.LogicalRouterPolicy](state, uuid); p != nil {
 			r.policies = append(r.policies, p)
 		}
 	}
 	slices.SortStableFunc(r.policies, func(a, b *nbdb.LogicalRouterPolicy) int { return cmp.Compare(b.Priority, a.Priority) })
+
 	for _, uuid := range row.StaticRoutes {
 		if err := r.addRoute(nbdb.Lookup[*nbdb.LogicalRouterStaticRoute](state, uuid)); err != nil {
 			return err
 		}
 	}
+
 	for _, uuid := range row.Ports {
 		lrp := nbdb.Lookup[*nbdb.LogicalRouterPort](state, uuid)
 		if lrp == nil {
@@ -150,6 +175,7 @@ func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
 		if err != nil {
 			return fmt.Errorf("port %s: %w", lrp.Name, err)
 		}
+
 		if lrp.HaChassisGroup != nil {
 			r.hasGateway = true
 		}
@@ -164,6 +190,7 @@ func newRouterPort(r *logicalRouter, row *nbdb.LogicalRouterPort) (*routerPort, 
 	if err != nil {
 		return nil, err
 	}
+
 	owner, _ := translate.ResourceOf(row) // an unmanaged port has none
 	rp := &routerPort{
 		name:      row.Name,
@@ -176,6 +203,7 @@ func newRouterPort(r *logicalRouter, row *nbdb.LogicalRouterPort) (*routerPort, 
 	if row.Peer != nil {
 		rp.link = *row.Peer
 	}
+
 	for _, text := range row.Networks {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
@@ -194,11 +222,13 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 		virtualParents: map[string]string{},
 	}
 	sw.addACLs(state, row.ACLs)
+
 	for _, uuid := range row.Ports {
 		lsp := nbdb.Lookup[*nbdb.LogicalSwitchPort](state, uuid)
 		if lsp == nil {
 			continue
 		}
+
 		p := &switchPort{row: lsp, sw: sw}
 		switch lsp.Type {
 		case "", "localport": // a guest, or the VPC's resolver
@@ -219,6 +249,7 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 		default:
 			continue // not modeled
 		}
+
 		n.switchPorts[lsp.Name] = p
 		var err error
 		if p.addresses, err = parseAddressEntries(lsp.Addresses); err != nil {
@@ -237,6 +268,7 @@ func (sw *logicalSwitch) addACLs(state *nbdb.State, uuids []string) {
 		if acl == nil {
 			continue
 		}
+
 		stage := acl.Direction
 		if stage == fromLport && acl.Options[afterLB] == "true" {
 			stage = afterLB
@@ -246,6 +278,7 @@ func (sw *logicalSwitch) addACLs(state *nbdb.State, uuids []string) {
 			sw.stateful = true
 		}
 	}
+
 	for _, acls := range sw.acls {
 		slices.SortFunc(acls, func(a, b *nbdb.ACL) int {
 			if a.Priority != b.Priority {
@@ -266,6 +299,7 @@ func parseAddressEntries(texts []string) ([]addressEntry, error) {
 		if len(words) == 0 {
 			continue
 		}
+
 		mac, err := iputil.ParseMAC(words[0])
 		if err != nil {
 			return nil, err

@@ -12,6 +12,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// This file checks a verdict of Walk, called want, against the verdict of ovn-trace, called got. One run of
+// ovn-trace is often not enough, above all with NAT:
+//
+//   - It chooses a load balancer's backend at random, so compareBackend repeats the trace.
+//   - It stops where OVN has not learned a MAC, such as that of the upstream router or of a virtual IP's
+//     holder. A second trace then continues behind that point.
+//   - It cannot evaluate some packets at all; see findLimitation.
+
 // These limits make the chance of missing a backend about one in a billion.
 const (
 	attemptsPerBackend = 21
@@ -36,6 +44,7 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 	if want.Backends > 0 {
 		return o.compareBackend(p, want)
 	}
+
 	got, err := o.Trace(p, want.NextHop)
 	if err != nil {
 		return Comparison{}, err
@@ -43,12 +52,14 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 	if o.isUnresolvedHairpin(got, p.Dst) {
 		return Comparison{Skipped: "a floating IP that is not on the gateway's link: OVN has not learned the next hop's MAC"}, nil
 	}
+
 	if want.reachesHolder() {
 		return o.compareHolder(got, want)
 	}
 	if !o.isUnresolved(got, want) {
 		return Comparison{Verdict: got, Agrees: want.Agrees(got)}, nil
 	}
+
 	// Without a MAC binding, ovn-trace stops before SNAT. A second trace covers the external switch.
 	rest, err := o.Trace(want.Packet, netip.Addr{})
 	if err != nil {
@@ -58,6 +69,7 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 	if got.Replied && got.Outcome == api.OutcomeForwarded {
 		got.Outcome = api.OutcomeAnswered
 	}
+
 	got.Steps = want.Steps // neither trace shows the translations, so they are assumed
 	isTranslated := len(StepsOf[*TranslationStep](want)) > 0
 	return Comparison{Verdict: got, Agrees: want.Agrees(got), AssumedSNAT: isTranslated}, nil
@@ -69,6 +81,13 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 	fromGuest := sender != nil && !sender.sw.external
 	isAdvertisement := p.Proto == traffic.ICMPv6 && p.ICMPType == neighborAdvertisement && !p.Frag
 	_, needsSubstitute := sender.findSubstitute(p.Src)
+
+	isBalanced := func() bool { return want.Backends > 0 || findBalancer(sender.sw.balancers, p) != nil }
+	isForRouter := func() bool {
+		router := o.Network.routerPorts[want.toHolder.Outport].router
+		return router.hasAddress(want.toHolder.Dst)
+	}
+
 	switch {
 	case fromGuest && isAdvertisement:
 		return "ICMPv6 type 136: ovn-trace always drops it"
@@ -78,13 +97,13 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 		return "IPv6 session affinity before OVN 25.03: ovn-trace stops where OVN remembers the backend"
 	case want.IsSelfBalanced():
 		return "a backend that is balanced to itself: ovn-trace does not translate its source"
-	case needsSubstitute && (want.Backends > 0 || findBalancer(sender.sw.balancers, p) != nil):
+	case needsSubstitute && isBalanced():
 		return "a load balancer's client in allowedAddresses: ovn-trace ignores prefixes in port security"
 	case needsSubstitute && matchesPredicate(match.EthMcast, p):
 		return "a multicast frame from an address in allowedAddresses: ovn-trace ignores prefixes in port security"
 	case want.Backends == 0 && want.reachesHolder() && want.Replied:
 		return "the router's reply to a virtual IP: ovn-trace cannot select the holder"
-	case want.Rerouted && want.reachesHolder() && o.Network.routerPorts[want.toHolder.Outport].router.hasAddress(want.toHolder.Dst):
+	case want.Rerouted && want.reachesHolder() && isForRouter():
 		return "the gateway's own address through a virtual IP: depending on its version, OVN drops the packet instead"
 	case want.filtersReset && p.Proto == traffic.SCTP:
 		return "the router's SCTP abort: ovn-trace treats it as a TCP reset"
@@ -105,6 +124,7 @@ func (o *OVN) compareHolder(got, want Verdict) (Comparison, error) {
 	if !stoppedBeforeSwitch && !enteredSwitch {
 		return Comparison{Verdict: got}, nil // OVN took another path
 	}
+
 	rest, err := o.Trace(want.toHolder, netip.Addr{})
 	if err != nil {
 		return Comparison{}, err
@@ -155,6 +175,7 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 		if got, err = o.getAttempt(p, attempt); err != nil {
 			return Comparison{}, err
 		}
+
 		if !slices.Contains(got.candidates, backend) {
 			// OVN rejects the packet if all backends are offline.
 			reachedBalancer := len(got.candidates) > 0 || got.Outcome == api.OutcomeRejected
@@ -163,6 +184,7 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 			}
 			break // no attempt can select the backend
 		}
+
 		if want.Rerouted {
 			// All backends behind a next hop have its port, so any attempt that agrees counts.
 			comparison, err := o.compareRerouted(p, got, want)
@@ -171,6 +193,7 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 			}
 			continue
 		}
+
 		if o.Network.switchPorts[got.lastPort] == nil {
 			got.lastPort = "" // not a guest
 		}
@@ -204,6 +227,7 @@ func (o *OVN) getAttempt(p match.Packet, n int) (Verdict, error) {
 		o.repeated = p
 		o.attempts = nil
 	}
+
 	if n == len(o.attempts) {
 		v, err := o.Trace(p, netip.Addr{})
 		// ovn-trace 23.03 can crash if it selects the sender as the backend, and a rule rejects the packet.

@@ -17,8 +17,9 @@ const maxECMPAttempts = 320
 
 // OVN obtains the verdicts of ovn-trace(8) for a network. It is not safe for concurrent use.
 //
-// Unlike ovn-controller, ovn-trace ignores prefix lengths in port_security. For an
-// address inside such a prefix, that one check is taken from the network's rows.
+// Unlike ovn-controller, ovn-trace ignores prefix lengths in port_security. If a port allows 10.0.1.10 and
+// 10.8.0.0/24, ovn-trace wrongly drops its packets from and to 10.8.0.5. Trace works around that: it sends
+// from a "substitute" such as 10.0.1.10 to get past the check, and undoes such a drop at the receiver.
 type OVN struct {
 	Network *Network
 	Router  string
@@ -36,6 +37,7 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	if !ok {
 		return o.traceVia(p, nextHop)
 	}
+
 	// Egress rules do not match the source, so a substitute can take the packet to the router.
 	substituted := p
 	substituted.Src = substitute
@@ -43,12 +45,15 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
+
 	i := slices.IndexFunc(sender.sw.ports, func(sp *switchPort) bool { return sp.routerPort != nil })
 	if i < 0 {
 		return first, nil // no other port can send the real source
 	}
 	toRouter := sender.sw.ports[i]
-	if !first.Routed && o.Network.switchPorts[first.lastPort] != nil {
+
+	staysOnSwitch := !first.Routed && o.Network.switchPorts[first.lastPort] != nil
+	if staysOnSwitch {
 		// A neighbor's security groups must see the real source. The router's port has no port security.
 		p.Inport = toRouter.row.Name
 		p.EthSrc = [6]byte{} // a tier drops a member's MAC on any other port
@@ -57,6 +62,7 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	if !first.Routed || !toRouter.hasRouterMAC(p.EthDst) {
 		return first, nil
 	}
+
 	// The second trace continues from the router, with the real source.
 	p.Inport = toRouter.routerPort.name
 	second, err := o.traceVia(p, nextHop)
@@ -78,15 +84,18 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		if err != nil {
 			return Verdict{}, fmt.Errorf("running ovn-trace for %s: %w", flow, err)
 		}
+
 		v = o.ParseSummary(summary, p.Inport)
 		out := o.Network.routerPorts[v.lastPort]
 		if v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
 			v.Outcome = v.outcomeOfLeaving() // a router with a gateway learns the peer's MAC only with the first packet
 		}
+
 		v.checkedPort = findCheckedPort(summary)
 		if len(v.candidates) == 0 { // otherwise only compareBackend knows the destination
 			v = o.correctPortSecurity(v, p.EthDst, cmp.Or(v.Target().Addr(), p.Dst))
 		}
+
 		choseOtherHop := nextHop.IsValid() && v.NextHop != nextHop && strings.Contains(summary, "select(")
 		if !choseOtherHop {
 			break
@@ -101,8 +110,10 @@ func (o *OVN) correctPortSecurity(v Verdict, ethDst [6]byte, dst netip.Addr) Ver
 	receiver := o.Network.switchPorts[v.checkedPort]
 	_, allowedByPrefix := receiver.findSubstitute(dst)
 	isForReceiver := allowedByPrefix && (v.Routed || receiver.hasMAC(ethDst))
+
 	switch {
 	case !isForReceiver || v.Outcome != api.OutcomeDropped:
+		// There is no wrong drop to undo.
 	case v.Replied:
 		v.Outcome = api.OutcomeAnswered
 	default:

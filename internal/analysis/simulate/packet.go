@@ -104,6 +104,7 @@ func BuildReply(p match.Packet) (reply match.Packet, ok bool) {
 	if p.Frag {
 		return match.Packet{}, false
 	}
+
 	reply = reverseEndpoints(p)
 	if !isICMP(p) {
 		return reply, true
@@ -111,6 +112,7 @@ func BuildReply(p match.Packet) (reply match.Packet, ok bool) {
 	if !IsPing(p) {
 		return match.Packet{}, false
 	}
+
 	reply.ICMPCode = 0 // the only code of an echo reply (RFC 792, RFC 4443)
 	reply.ICMPType = echoReply
 	if p.Src.Is6() {

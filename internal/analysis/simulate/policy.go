@@ -8,6 +8,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// This file simulates Logical_Router_Policy rows. A router applies them after it has selected a route (see
+// sendToNextHop), so a policy can match the output port, and can drop the packet or choose another next hop.
+
 // applyPolicies takes the output port and the next hop that routing has selected, and returns those that
 // the packet uses. The port is nil if a policy drops the packet. The first match applies, and the default is to allow.
 func (w *walker) applyPolicies(in, out *routerPort, nextHop netip.Addr, p match.Packet) (*routerPort, netip.Addr) {
@@ -15,6 +18,7 @@ func (w *walker) applyPolicies(in, out *routerPort, nextHop netip.Addr, p match.
 		if !w.evalMatch(row, row.Match, p) {
 			continue
 		}
+
 		step := &PolicyStep{
 			Place:      in.place(),
 			MatchedRow: MatchedRow{UUID: row.UUID, Key: keyOf(row), Match: row.Match, Action: row.Action},
@@ -27,6 +31,7 @@ func (w *walker) applyPolicies(in, out *routerPort, nextHop netip.Addr, p match.
 			w.addStep(step)
 			return nil, netip.Addr{}
 		}
+
 		newHop, err := parseReroute(row)
 		if err != nil {
 			w.fail(err)
@@ -36,6 +41,7 @@ func (w *walker) applyPolicies(in, out *routerPort, nextHop netip.Addr, p match.
 		if newOut == nil {
 			continue // ovn-northd omits a policy whose next hop is in no connected network
 		}
+
 		w.addStep(step)
 		w.verdict.Rerouted = true
 		w.verdict.NextHop = newHop
@@ -50,6 +56,8 @@ func (w *walker) reroutesLocalPacket(in *routerPort, p match.Packet) bool {
 	if !in.router.translates(p.Dst) || isEchoRequest(p) || p.TTL <= 1 {
 		return false
 	}
+
+	// A separate walker keeps the steps of this trial out of the verdict.
 	trial := &walker{network: w.network, opts: w.opts}
 	trial.forwardPacket(in, p)
 	return trial.verdict.Rerouted

@@ -11,9 +11,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
+// This file simulates a router. A packet passes routePacket, translateAndForward, forwardPacket and
+// sendToNextHop, in that order. If the router answers the packet itself, as it does for a ping to its own
+// address, the walk continues with that reply.
+
 // routePacket runs the router's ingress pipeline (ovn-northd(8), Logical Router Datapaths).
 func (w *walker) routePacket(in *routerPort, p match.Packet) api.Outcome {
 	w.verdict.Routed = true
+
 	if in.router.disabled || in.disabled {
 		return w.dropPacket(in.place(), "the router is disabled")
 	}
@@ -33,6 +38,7 @@ func (w *walker) routePacket(in *routerPort, p match.Packet) api.Outcome {
 	if matchesPredicate(match.NDRS, p) || matchesPredicate(match.NDRA, p) {
 		return w.dropPacket(in.place(), "router discovery is not routed")
 	}
+
 	return w.translateAndForward(in, p)
 }
 
@@ -44,6 +50,7 @@ func (w *walker) translateAndForward(in *routerPort, p match.Packet) api.Outcome
 	if rule := in.router.findDNAT(p.Dst); rule != nil && in.isExternal() {
 		w.translateDestination(in.place(), rule.row, &p, rule.logical.Addr())
 	}
+
 	if in.router.hasAddress(p.Dst) && !w.reroutesLocalPacket(in, p) {
 		return w.handleLocalPacket(in, p)
 	}
@@ -78,9 +85,11 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 	if out == nil {
 		return api.OutcomeDropped
 	}
+
 	// A policy may have rerouted the packet.
 	p.Outport = out.name
 	p.EthSrc = out.mac
+
 	if link := w.network.routerPorts[out.link]; link != nil {
 		p.EthDst = link.mac
 		return w.routePacket(link, p)
@@ -91,6 +100,8 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 	if out.peering {
 		return w.verdict.outcomeOfLeaving() // the peer's rows are not part of this network
 	}
+
+	// The next hop is on a switch of the VPC. Find its port and MAC.
 	to := out.findNeighbor(nextHop)
 	switch holder := w.findHolder(out, nextHop); {
 	case holder != nil:
@@ -106,6 +117,7 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 	default:
 		return w.stopPacket(in.place(), api.OutcomeNoHost)
 	}
+
 	if w.verdict.Replied {
 		return w.deliverReply(out, to, p)
 	}
@@ -120,6 +132,7 @@ func (w *walker) sendTimeExceeded(in *routerPort, p match.Packet) api.Outcome {
 	if p.Frag || isRemoteIPv6 {
 		return w.dropPacket(in.place(), "TTL exceeded")
 	}
+
 	reply := p
 	reply.Src = from
 	reply.Dst = p.Src
@@ -129,6 +142,7 @@ func (w *walker) sendTimeExceeded(in *routerPort, p match.Packet) api.Outcome {
 		reply.ICMPType = timeExceededV6
 		return w.routeReply(in, reply)
 	}
+
 	reply.Proto = traffic.ICMP
 	reply.ICMPType = timeExceeded
 	// The IPv4 error is not routed: it returns to the sender's MAC.
@@ -152,6 +166,7 @@ func (w *walker) handleLocalPacket(in *routerPort, p match.Packet) api.Outcome {
 	if p.Frag {
 		return w.dropPacket(in.place(), "the router does not accept fragments")
 	}
+
 	reply := reverseEndpoints(p)
 	switch {
 	case isEchoRequest(p) && p.Dst.Is6():
@@ -187,9 +202,11 @@ func (w *walker) routeReply(in *routerPort, p match.Packet) api.Outcome {
 	if w.verdict.Replied {
 		return w.dropPacket(in.place(), "routing loop")
 	}
+
 	w.addStep(&ReplyStep{Place: in.place()})
 	w.verdict.Replied = true
 	p.TTL = 255
+
 	out, nextHop := w.selectRoute(in, p.Dst)
 	if out == nil {
 		return w.dropPacket(in.place(), "no route for the router's reply")
@@ -203,6 +220,7 @@ func (w *walker) deliverReply(out *routerPort, to *switchPort, p match.Packet) a
 	if w.tracked == to {
 		return api.OutcomeAnswered
 	}
+
 	w.verdict.filtersReset = p.Proto == traffic.TCP || p.Proto == traffic.SCTP
 	outcome := w.receiveFromRouter(out, to, p)
 	w.verdict.Ports = nil // the guest receives the reply, not the traced packet
@@ -249,6 +267,7 @@ func (r *logicalRouter) findConnectedRoute(in *routerPort, a netip.Addr) (out *r
 	if netip.MustParsePrefix("fe80::/64").Contains(a) {
 		return in, 64
 	}
+
 	longest = -1
 	for _, rp := range r.ports {
 		for _, p := range rp.networks {

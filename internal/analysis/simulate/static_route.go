@@ -12,6 +12,7 @@ import (
 // Blackhole is the Reason for a packet that a static route discards.
 const Blackhole = "blackhole"
 
+// staticRoute is a parsed Logical_Router_Static_Route. selectRoute chooses between these and the connected networks.
 type staticRoute struct {
 	row     *nbdb.LogicalRouterStaticRoute
 	prefix  netip.Prefix
@@ -25,7 +26,7 @@ func (r *logicalRouter) addRoute(row *nbdb.LogicalRouterStaticRoute) error {
 		return nil
 	}
 	if row.RouteTable == translate.UnusedRouteTable {
-		return nil
+		return nil // no port selects this table, so its routes carry no traffic
 	}
 
 	route, ok := parseStaticRoute(row)
@@ -45,6 +46,7 @@ func parseStaticRoute(row *nbdb.LogicalRouterStaticRoute) (route staticRoute, ok
 	if err != nil {
 		return staticRoute{}, false
 	}
+
 	if row.Nexthop == "discard" {
 		return staticRoute{row: row, prefix: prefix}, true
 	}
@@ -62,12 +64,14 @@ func (w *walker) selectRoute(in *routerPort, dst netip.Addr) (*routerPort, netip
 	if group := in.router.findStaticRoutes(dst, connectedBits); len(group) > 0 && !w.opts.IgnoreRoutes {
 		return w.followStaticRoute(in, group)
 	}
+
 	if connected == nil {
 		return nil, dst
 	}
 	if w.opts.IgnoreRoutes && connected.isExternal() {
 		return nil, dst
 	}
+
 	w.addStep(&RouteStep{Place: in.place(), NextHop: dst})
 	return connected, dst
 }
@@ -81,6 +85,7 @@ func (r *logicalRouter) findStaticRoutes(dst netip.Addr, connectedBits int) []st
 		if bits <= connectedBits || !route.prefix.Contains(dst) {
 			continue
 		}
+
 		switch {
 		case len(group) == 0 || bits > group[0].prefix.Bits():
 			group = []staticRoute{route}
@@ -97,9 +102,11 @@ func (w *walker) followStaticRoute(in *routerPort, group []staticRoute) (*router
 	if i := slices.IndexFunc(group, func(r staticRoute) bool { return r.nextHop == w.opts.NextHop }); i >= 0 {
 		route = group[i]
 	}
+
 	w.addStep(&RouteStep{Place: in.place(), Static: route.row, NextHop: route.nextHop})
 	w.verdict.Route = route.row
 	w.verdict.NextHop = route.nextHop
+
 	if name := route.row.OutputPort; name != nil {
 		return w.network.routerPorts[*name], route.nextHop
 	}

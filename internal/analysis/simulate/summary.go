@@ -17,6 +17,7 @@ func (v Verdict) Agrees(ovn Verdict) bool {
 	if passes && !slices.Equal(v.listNATAddresses(), ovn.listNATAddresses()) {
 		return false
 	}
+
 	return normalizeDrop(v.Outcome) == normalizeDrop(ovn.Outcome) && v.Routed == ovn.Routed && slices.Equal(v.Ports, ovn.Ports)
 }
 
@@ -38,7 +39,16 @@ func normalizeDrop(o api.Outcome) api.Outcome {
 }
 
 // ParseSummary converts the output of ovn-trace --summary --no-friendly-names to a Verdict. That
-// output has the full names of ports, and the northbound UUIDs of switches and routers.
+// output has the full names of ports, and the northbound UUIDs of switches and routers. It has one action
+// on each line, and a nested block for each pipeline. In short:
+//
+//	ingress(dp="0a", inport="web-1") {
+//	    outport = "web-2";
+//	    output;
+//	    egress(dp="0a", inport="web-1", outport="web-2") {
+//	        /* output to "web-2", type "" */;
+//	    };
+//	};
 //
 // sender is the name of the input port. Parsing ends when the packet leaves a gateway or reaches a
 // peer, because ovn-trace may follow it into another VPC.
@@ -52,6 +62,7 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 		outputs []string // the guest ports that receive the packet
 		tracked bool     // the request has a conntrack entry
 	)
+
 	for line := range strings.Lines(summary) {
 		line = strings.TrimSpace(line)
 		inRouter := o.isOwnRouter(o.Network.routerNames[currentDatapath(stack)])
@@ -59,6 +70,7 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 			v.Routed = true
 		}
 		v.parseAssignment(line, inRouter)
+
 		switch {
 		case strings.HasPrefix(line, "reject {"):
 			v.Outcome = api.OutcomeRejected
@@ -83,6 +95,7 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 		case reachesReceiver(line):
 			outputs = append(outputs, firstQuoted(line))
 		}
+
 		switch {
 		case opensBlock(line):
 			stack = append(stack, line)
@@ -90,6 +103,7 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 			stack = stack[:len(stack)-1]
 		}
 	}
+
 	slices.Sort(outputs)
 	switch {
 	case len(outputs) == 0:
@@ -105,11 +119,14 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 
 // parseAssignment records an action that selects a next hop, an output port, backends or a NAT address.
 func (v *Verdict) parseAssignment(line string, inRouter bool) {
+	// For "reg0 = 10.0.1.1;", name is "reg0 " with its space. For "ct_snat(ip4.src=203.0.113.5)", it is "ct_snat(ip4.src".
 	name, value, _ := strings.Cut(line, "=")
 	value, _, _ = strings.Cut(value, ";")
 	value, _, _ = strings.Cut(strings.TrimSpace(value), ")")
+
+	isNextHopRegister := name == "reg0 " || name == "xxreg0 "
 	switch {
-	case inRouter && (name == "reg0 " || name == "xxreg0 "):
+	case inRouter && isNextHopRegister:
 		// For a connected network the value is a field name, which leaves NextHop invalid.
 		v.NextHop, _ = netip.ParseAddr(value)
 	case name == "outport ":
@@ -156,6 +173,7 @@ func (o *OVN) leavesGateway(line string) bool {
 	if !strings.HasPrefix(line, "egress(") {
 		return false
 	}
+
 	inport := parseInport(line)
 	for _, port := range o.Network.routerPorts {
 		if port.isExternal() && port.peer.row.Name == inport {

@@ -40,19 +40,24 @@ type Verdict struct {
 	Ports   []string // guest ports that receive the packet, sorted
 	Reason  string   // cause of a drop, unless it was an ACL or policy
 	Routed  bool     // whether the packet reached a router
+
 	// Route and NextHop are set if the packet, or the router's reply, takes a static route.
 	Route   *nbdb.LogicalRouterStaticRoute
 	NextHop netip.Addr
 	// Rerouted is true if a policy overrode the route. NextHop is then the next hop of that policy.
 	Rerouted bool
+
 	// Replied is true if a router generated a reply, whose outcome the verdict describes.
 	Replied bool
+
 	// Balancer is set if the packet matches a VIP, and Backends is the number of the VIP's backends.
 	Balancer *nbdb.LoadBalancer
 	Backends int
+
 	// Packet is the packet as it arrives at a guest's port or leaves a gateway.
 	Packet match.Packet
 
+	// The remaining fields serve only the comparison with ovn-trace.
 	lastPort    string       // the last output port; Walk records only those of guests
 	checkedPort string       // the last output port, if ovn-trace got as far as its port security
 	candidates  []string     // the backends that ovn-trace chose from
@@ -96,6 +101,7 @@ func (n *Network) Walk(opts WalkOptions, p match.Packet) (Verdict, error) {
 	if w.err != nil {
 		return Verdict{}, w.err
 	}
+
 	slices.Sort(w.verdict.Ports)
 	w.verdict.Outcome = outcome
 	if outcome != api.OutcomeDropped {
@@ -104,7 +110,8 @@ func (n *Network) Walk(opts WalkOptions, p match.Packet) (Verdict, error) {
 	return w.verdict, nil
 }
 
-// walker holds the state of one call to Walk.
+// walker holds the state of one call to Walk. Its methods are the stages of OVN's pipelines: each either ends
+// the path or calls the next stage, and returns the final outcome. This file has the stages of a switch.
 type walker struct {
 	network *Network
 	opts    WalkOptions
@@ -143,12 +150,14 @@ func (w *walker) receiveFromGuest(from *switchPort, p match.Packet) api.Outcome 
 	if !from.maySend(p) {
 		return w.dropPacket(from.place(), PortSecurity)
 	}
+
 	p.Inport = from.row.Name
 	p.Outport = ""
 	action := w.applyACLs(from, fromLport, p)
 	if outcome, stopped := terminalOutcome(action); stopped {
 		return outcome
 	}
+
 	// Load balancing needs connection tracking.
 	if from.sw.stateful && action != nbdb.ACLActionAllowStateless {
 		w.tracked = from
@@ -156,10 +165,12 @@ func (w *walker) receiveFromGuest(from *switchPort, p match.Packet) api.Outcome 
 		if !w.balancePacket(from.place(), from.sw.balancers, &p) {
 			return api.OutcomeRejected
 		}
-		if p.Dst != vip && p.Dst == p.Src {
+		isBalancedToSender := p.Dst != vip && p.Dst == p.Src
+		if isBalancedToSender {
 			return w.returnToSender(from, p, vip)
 		}
 	}
+
 	if outcome, stopped := terminalOutcome(w.applyACLs(from, afterLB, p)); stopped {
 		return outcome
 	}
@@ -172,6 +183,7 @@ func (w *walker) switchFrame(from *switchPort, p match.Packet) api.Outcome {
 	isKnownMAC := slices.ContainsFunc(from.sw.ports, func(to *switchPort) bool {
 		return to.hasMAC(p.EthDst) || to.hasRouterMAC(p.EthDst)
 	})
+
 	outcomes := map[api.Outcome]bool{}
 	for _, to := range from.sw.ports {
 		if to == from {
@@ -183,12 +195,14 @@ func (w *walker) switchFrame(from *switchPort, p match.Packet) api.Outcome {
 			}
 			continue
 		}
+
 		// A port with the address "unknown" receives the frames for MACs that no port has.
 		isFallback := !isKnownMAC && slices.Contains(to.row.Addresses, "unknown")
 		if flood || to.hasMAC(p.EthDst) || isFallback {
 			outcomes[w.deliverToGuest(to, p)] = true
 		}
 	}
+
 	// The copies of a flooded frame can have different outcomes. Report the most successful.
 	for _, o := range []api.Outcome{
 		api.OutcomeDelivered, api.OutcomeForwarded, api.OutcomeAnswered,
@@ -206,15 +220,18 @@ func (w *walker) deliverToGuest(to *switchPort, p match.Packet) api.Outcome {
 	if isFalse(to.row.Enabled) {
 		return w.dropPacket(to.place(), "the port is disabled")
 	}
+
 	p.Outport = to.row.Name
 	w.verdict.Packet = p
 	w.verdict.lastPort = to.row.Name
+
 	if outcome, stopped := terminalOutcome(w.applyACLs(to, toLport, p)); stopped {
 		return outcome
 	}
 	if !to.mayReceive(p) {
 		return w.dropPacket(to.place(), PortSecurity)
 	}
+
 	w.verdict.Ports = append(w.verdict.Ports, to.row.Name)
 	return api.OutcomeDelivered
 }
@@ -251,6 +268,7 @@ func (w *walker) applyACLs(port *switchPort, stage string, p match.Packet) nbdb.
 	if bypassesACLs(p) {
 		return nbdb.ACLActionAllow
 	}
+
 	var step *ACLStep
 	for _, row := range port.sw.acls[stage] {
 		key := keyOf(row)
@@ -260,6 +278,7 @@ func (w *walker) applyACLs(port *switchPort, stage string, p match.Packet) nbdb.
 		if !w.evalMatch(row, row.Match, p) {
 			continue
 		}
+
 		matched := MatchedRow{UUID: row.UUID, Key: key, Match: row.Match, Action: row.Action}
 		if step == nil {
 			step = &ACLStep{Place: port.place(), MatchedRow: matched, Direction: row.Direction}
@@ -269,6 +288,7 @@ func (w *walker) applyACLs(port *switchPort, stage string, p match.Packet) nbdb.
 		}
 		step.Matching = append(step.Matching, matched)
 	}
+
 	if step == nil {
 		return nbdb.ACLActionAllow
 	}
@@ -304,6 +324,7 @@ func (n *Network) evalMatch(text string, p match.Packet) (bool, error) {
 	if cached, ok := n.matches.Load(text); ok {
 		return n.sets.Eval(cached.(match.Expr), p)
 	}
+
 	expr, err := match.Parse(text)
 	if err != nil {
 		return false, err
@@ -334,6 +355,7 @@ func bypassesACLs(p match.Packet) bool {
 			return true
 		}
 	}
+
 	if !matchesPredicate(match.ICMP6, p) || p.Frag {
 		return false
 	}
@@ -359,10 +381,12 @@ func (p *switchPort) maySend(pkt match.Packet) bool {
 	if len(p.security) == 0 {
 		return true
 	}
+
 	isDHCP := matchesPredicate(match.IP4, pkt) && pkt.Proto == traffic.UDP &&
 		pkt.SrcPort == dhcpClientPort && pkt.DstPort == dhcpServerPort
 	isICMPv6 := matchesPredicate(match.IP6, pkt) && pkt.Proto == traffic.ICMPv6
 	needsNoAddress := pkt.Src.IsUnspecified() && (isDHCP || isICMPv6)
+
 	return slices.ContainsFunc(p.security, func(entry addressEntry) bool {
 		isAllowedSource := needsNoAddress || entry.allowsAddr(pkt.Src)
 		return entry.mac == pkt.EthSrc && isAllowedSource

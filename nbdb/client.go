@@ -41,16 +41,22 @@ type Database interface {
 
 // Client accesses one database. It reconnects on demand, and is safe for
 // concurrent use. Every call returns when its context ends.
+//
+// All selects and commits share one session, which the first of them opens. Each monitor has its own.
+// If a monitor finds that no server responds, it marks the client as unavailable. Calls then fail at
+// once, instead of each waiting for its own timeout.
 type Client struct {
 	options    Options
 	remotes    []string
 	tls        *tls.Config
 	connecting chan struct{} // held by the goroutine that connects
 
-	mu        sync.Mutex
-	session   *session        // the most recent session, which may have ended
-	available context.Context // canceled while a monitor knows that no server responds
-	failCalls context.CancelFunc
+	mu      sync.Mutex
+	session *session // the most recent session, which may have ended
+
+	available context.Context    // canceled while a monitor knows that no server responds
+	failCalls context.CancelFunc // cancels available
+
 	// electingUntil is in the future while the search for a leader finds members that are still in their cluster.
 	electingUntil time.Time
 	leaderChanges int
@@ -79,6 +85,7 @@ func New(o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o.Database = cmp.Or(o.Database, Northbound)
 	o.leaderOnly = len(remotes) > 1 && !o.AnyMember
 	if o.AnyMember {
@@ -86,6 +93,7 @@ func New(o Options) (*Client, error) {
 	}
 	o.InactivityTimeout = cmp.Or(o.InactivityTimeout, defaultInactivityTimeout)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+
 	c := &Client{options: o, remotes: remotes, tls: config, connecting: make(chan struct{}, 1)}
 	c.markAvailable()
 	return c, nil
@@ -148,7 +156,8 @@ func (c *Client) markUnavailable(remote string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.session; s != nil {
-		if s.ctx.Err() == nil && s.remote != remote {
+		hasMoved := s.ctx.Err() == nil && s.remote != remote
+		if hasMoved {
 			return
 		}
 		s.end(errUnavailable)
@@ -172,14 +181,17 @@ func (c *Client) connectIfAvailable(ctx context.Context) (*session, error) {
 	if available.Err() != nil {
 		return nil, c.wrapConnectError(errUnavailable)
 	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(available, func() { cancel(errUnavailable) })()
+	stop := context.AfterFunc(available, func() { cancel(errUnavailable) })
+	defer stop()
 	return c.connect(ctx)
 }
 
 // connect returns the session for transactions, and opens it if necessary.
 func (c *Client) connect(ctx context.Context) (*session, error) {
+	// One goroutine connects, and the others then use its session. Unlike a mutex, a channel lets them give up.
 	select {
 	case c.connecting <- struct{}{}:
 		defer func() { <-c.connecting }()
@@ -188,12 +200,14 @@ func (c *Client) connect(ctx context.Context) (*session, error) {
 	if ctx.Err() != nil {
 		return nil, c.wrapConnectError(context.Cause(ctx))
 	}
+
 	if s := c.lastSession(); s != nil {
 		if s.ctx.Err() == nil {
 			return s, nil
 		}
 		c.options.Logger.DebugContext(ctx, "reconnecting", "remote", s.remote, "error", context.Cause(s.ctx))
 	}
+
 	s, err := c.findServer(ctx)
 	if err != nil {
 		return nil, c.wrapConnectError(err)
@@ -202,6 +216,7 @@ func (c *Client) connect(ctx context.Context) (*session, error) {
 		go s.sendKeepalives()
 		s.conn.setTimeout(c.options.InactivityTimeout)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.countLeaderChange(s)
@@ -235,18 +250,22 @@ func (c *Client) transact(ctx context.Context, build buildFunc) (results []resul
 		if err != nil {
 			return nil, false, err
 		}
+
 		results, sent, err := c.transactOn(ctx, s, build)
-		if err == nil || sent || retried || s.ctx.Err() == nil {
+		brokeBeforeSending := err != nil && !sent && s.ctx.Err() != nil
+		if !brokeBeforeSending || retried {
 			return results, sent, err
 		}
 	}
 }
 
+// transactOn is one attempt of transact, and has the same results.
 func (c *Client) transactOn(ctx context.Context, s *session, build buildFunc) ([]result, bool, error) {
 	ops, err := build(s.schema)
 	if err != nil || len(ops) == 0 {
 		return nil, false, err
 	}
+
 	params, err := json.Marshal(ovsdb.NewTransactArgs(c.options.Database, ops...))
 	if err != nil {
 		return nil, false, err
@@ -254,11 +273,13 @@ func (c *Client) transactOn(ctx context.Context, s *session, build buildFunc) ([
 	if containsNUL(params) {
 		return nil, false, errors.New("a string contains the character U+0000, which the database cannot store")
 	}
+
 	var results []result
 	sent, err := s.call(ctx, "transact", json.RawMessage(params), &results)
 	if err == nil && c.options.leaderOnly && findFailure(results) >= 0 {
-		// A deposed leader runs its pending transactions again, and can then reject
-		// one that has committed (ovsdb/trigger.c). Only a current leader is reliable.
+		// The failure may be false. A server that loses its leadership runs its pending transactions again
+		// (ovsdb/trigger.c). If ours has already committed, its preconditions fail in that second run. The
+		// round trip fails if the server is no longer the leader, and the outcome then counts as unknown.
 		err = s.sync(ctx)
 	}
 	if err == nil && len(results) < len(ops) {
@@ -276,6 +297,7 @@ func (c *Client) transactReadOnly(ctx context.Context, build buildFunc) ([]resul
 	if err != nil && sent && ctx.Err() == nil {
 		results, _, err = c.transact(ctx, build)
 	}
+
 	if i := findFailure(results); i >= 0 {
 		err = fmt.Errorf("%s: %s", results[i].Error, results[i].Details)
 	}

@@ -21,6 +21,7 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 	if t.Empty() && !bump {
 		return 0, nil
 	}
+
 	var labels []label
 	results, sent, err := c.transact(ctx, func(s *schema) (ops []ovsdb.Operation, err error) {
 		ops, labels, err = buildOperations(s, t)
@@ -38,11 +39,16 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 	if err != nil {
 		return 0, err
 	}
-	if i := findFailure(results); i >= len(labels) {
-		return 0, classifyFailure(results[i], label{})
-	} else if i >= 0 {
+
+	if i := findFailure(results); i >= 0 {
+		// The operations that were appended above have no label. Nor does the extra result with which
+		// the server reports that the commit itself has failed.
+		if i >= len(labels) {
+			return 0, classifyFailure(results[i], label{})
+		}
 		return 0, classifyFailure(results[i], labels[i])
 	}
+
 	if !bump {
 		return 0, nil
 	}
@@ -84,8 +90,10 @@ func (c *Client) WaitCfg(ctx context.Context, column string, target int) error {
 		if err == nil && value >= target {
 			return nil
 		}
+
 		if err == nil {
-			last, err = value, c.waitForCfgChange(ctx, column, value)
+			last = value
+			err = c.waitForCfgChange(ctx, column, value)
 		}
 		if err != nil {
 			return fmt.Errorf("waiting for %s to reach %d, at %d: %w", column, target, last, err)
@@ -103,16 +111,19 @@ func (c *Client) readCfg(ctx context.Context, column string) (int, error) {
 	return decodeCfg(results[0], column)
 }
 
-// waitForCfgChange returns when the column may no longer have the value. The
-// server ends the wait before an abandoned call would make it look unresponsive.
+// waitForCfgChange returns when the column may no longer have the value. The caller must read it again.
 func (c *Client) waitForCfgChange(ctx context.Context, column string, value int) error {
+	// If ctx ends, the session still expects the response within InactivityTimeout (see expectResponse).
+	// The server must therefore give up the wait sooner.
+	timeout := c.options.InactivityTimeout / 2
 	results, sent, err := c.transact(ctx, func(*schema) ([]ovsdb.Operation, error) {
 		return []ovsdb.Operation{{
-			Op: ovsdb.OperationWait, Table: NBGlobalTable, Timeout: new(int(c.options.InactivityTimeout / 2 / time.Millisecond)),
+			Op: ovsdb.OperationWait, Table: NBGlobalTable, Timeout: new(int(timeout / time.Millisecond)),
 			Where:   []ovsdb.Condition{ovsdb.NewCondition(column, ovsdb.ConditionEqual, value)},
 			Columns: []string{column}, Until: string(ovsdb.WaitConditionNotEqual), Rows: []ovsdb.Row{{column: value}},
 		}}, nil
 	})
+
 	switch {
 	case err != nil && !sent:
 		return err

@@ -13,14 +13,20 @@ import (
 // Managed lists the data that Diff compares: by table and column, the managed keys of a map, or nil
 // for the whole column. In a listed map, the keys that the wanted row sets are managed too. The
 // external_ids keys that start with KeyPrefix are always managed.
+//
+// For example, with this value Diff compares a port's addresses and one of its options. An option that an
+// administrator has added is no difference, and stays:
+//
+//	Managed{"Logical_Switch_Port": {"addresses": nil, "options": {"requested-chassis"}}}
 type Managed map[string]map[string][]string
 
 // AbsentKey is a value for a key in a listed map of a wanted row. It makes the key managed in
 // that row, and requires that the map does not have it.
 const AbsentKey = "<absent>"
 
-// KeyBorrowed is the external_ids key of a row that sets keys which otherwise belong to the administrator.
-// It lists those keys with spaces. They stay managed until the label is removed, so Diff removes them with it.
+// KeyBorrowed is an external_ids key. Its value lists, separated by spaces, the map keys that are managed in
+// this row although Managed leaves them to the administrator, such as the option gateway_mtu of a router port.
+// When the wanted row no longer sets such a key, the list tells Diff that the key was ours and must be removed.
 const KeyBorrowed = KeyPrefix + "borrowed"
 
 // managedValue returns the managed part of a column, or nil if there is none.
@@ -33,9 +39,11 @@ func (m Managed) managedValue(r, want Row, column string) (value any, partial bo
 	case !listed && column != columnExternalIDs:
 		return nil, false
 	}
+
 	all, _ := columnValue(r, column).(map[string]string)
 	wanted, _ := columnValue(want, column).(map[string]string)
 	borrowed := strings.Fields(r.IDs()[KeyBorrowed])
+
 	pairs := maps.Clone(all)
 	maps.DeleteFunc(pairs, func(key, value string) bool {
 		if column == columnExternalIDs {
@@ -56,17 +64,22 @@ func (m Managed) managedValue(r, want Row, column string) (value any, partial bo
 // them; use EdgesOf to list those of a row that was read.
 func Diff(have, want Fragment, m Managed) txn.Transaction {
 	var t txn.Transaction
-	haveRows, wantRows := indexRows(have.Rows), indexRows(want.Rows)
-	haveEdges, wantEdges := groupEdges(have.Edges), groupEdges(want.Edges)
+	haveRows := indexRows(have.Rows)
+	wantRows := indexRows(want.Rows)
+	haveEdges := groupEdges(have.Edges)
+	wantEdges := groupEdges(want.Edges)
+
 	addChange := func(op txn.Op, r Row, columns []txn.ColumnChange) {
 		t.Rows = append(t.Rows, txn.RowChange{
 			Op: op, Table: r.Table(), UUID: r.ID(), Key: r.IDs()[keyLabel], Name: NameOf(r), Columns: columns,
 		})
+		// An insert includes the row's edges, and a deletion removes them, so diffEdges must not see them.
 		if op != txn.Update {
 			delete(haveEdges, idOf(r))
 			delete(wantEdges, idOf(r))
 		}
 	}
+
 	for id, r := range wantRows {
 		if old := haveRows[id]; old == nil {
 			addChange(txn.Insert, r, insertedColumns(r, wantEdges[id]))
@@ -79,6 +92,7 @@ func Diff(have, want Fragment, m Managed) txn.Transaction {
 			addChange(txn.Delete, r, deletedColumns(r, m))
 		}
 	}
+
 	slices.SortFunc(t.Rows, func(a, b txn.RowChange) int {
 		return cmp.Or(compareTables(a.Table, b.Table), cmp.Compare(a.Key, b.Key), cmp.Compare(a.UUID, b.UUID))
 	})
@@ -102,15 +116,17 @@ func presentColumns(r Row) map[string]any {
 	return values
 }
 
+// insertedColumns returns the columns of a new row. edges has further elements for its sets, by column.
 func insertedColumns(r Row, edges map[string][]string) []txn.ColumnChange {
 	values := presentColumns(r)
 	for column, targets := range edges {
 		set := sortedSet(append(elementsOf(values[column]), targets...))
 		values[column] = set
 		if len(set) == 1 && fieldOf(r, column).Kind() == reflect.Pointer {
-			values[column] = set[0]
+			values[column] = set[0] // an optional column holds a single value, not a set
 		}
 	}
+
 	var changes []txn.ColumnChange
 	for _, column := range sortedColumns(values) {
 		changes = append(changes, txn.ColumnChange{Column: column, New: values[column]})
@@ -126,6 +142,7 @@ func updatedColumns(have, want Row, m Managed) []txn.ColumnChange {
 		if reflect.DeepEqual(before, after) {
 			continue
 		}
+
 		if partial {
 			removeCommonPairs(before.(map[string]string), after.(map[string]string))
 		}
@@ -160,11 +177,15 @@ func diffEdges(have, want edgeSets) []txn.EdgeChange {
 			changes = append(changes, txn.EdgeChange{Table: id.table, From: id.uuid, Column: column, Add: add, Remove: remove})
 		}
 	}
+
 	for id, columns := range want {
 		for column, targets := range columns {
-			addChange(id, column, subtractSet(targets, have[id][column]), subtractSet(have[id][column], targets))
+			present := have[id][column]
+			addChange(id, column, subtractSet(targets, present), subtractSet(present, targets))
 		}
 	}
+
+	// The loop above has not seen the columns that lose all their edges.
 	for id, columns := range have {
 		for column, targets := range columns {
 			if want[id][column] == nil {
@@ -172,6 +193,7 @@ func diffEdges(have, want edgeSets) []txn.EdgeChange {
 			}
 		}
 	}
+
 	slices.SortFunc(changes, func(a, b txn.EdgeChange) int {
 		return cmp.Or(compareTables(a.Table, b.Table), cmp.Compare(a.From, b.From), cmp.Compare(a.Column, b.Column))
 	})

@@ -2,6 +2,8 @@ package nbdb
 
 // Edge is one element of a set column: the row From of Table holds Target in
 // Column. Edges are written as mutations, so that writers of one set do not conflict.
+//
+// For example, a port is on its switch by Edge{"Logical_Switch", switchUUID, "ports", portUUID}.
 type Edge struct{ Table, From, Column, Target string }
 
 // TargetTable returns the table of Target, or "" if the column holds no references.
@@ -45,6 +47,7 @@ func groupEdges(edges []Edge) edgeSets {
 		}
 		sets[id][e.Column] = append(sets[id][e.Column], e.Target)
 	}
+
 	for _, columns := range sets {
 		for column, targets := range columns {
 			columns[column] = sortedSet(targets)

@@ -15,14 +15,16 @@ func (c *Client) IsLocked(ctx context.Context, name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	options := c.options
 	options.leaderOnly = true
-	// The end of a separate session releases the lock after any error.
+	// The test may acquire the lock. With a separate session, closing it releases the lock even after an error.
 	s, err := openSession(ctx, shared.remote, options, c.tls)
 	if err != nil {
 		return false, c.wrapConnectError(err)
 	}
 	defer s.end(errClosedByClient)
+
 	locked, err := s.isLocked(ctx, name)
 	if err != nil {
 		return false, fmt.Errorf("testing the lock %s of %s at %s: %w", name, c.options.Database, shared.remote, err)
@@ -36,6 +38,7 @@ func (s *session) isLocked(ctx context.Context, name string) (bool, error) {
 	if s.isRelay.Load() {
 		return false, errors.New("the server is a relay")
 	}
+
 	var reply struct {
 		Acquired bool `json:"locked"`
 	}

@@ -76,6 +76,7 @@ func (c *Client) readMember(ctx context.Context, remote string) (Member, error) 
 		return Member{}, err
 	}
 	defer s.end(errClosedByClient)
+
 	query := ovsdb.Operation{
 		Op:      ovsdb.OperationSelect,
 		Table:   "Database",
@@ -89,6 +90,7 @@ func (c *Client) readMember(ctx context.Context, remote string) (Member, error) 
 	if len(results) == 0 || len(results[0].Rows) == 0 {
 		return Member{}, fmt.Errorf("the server has no database %s", c.options.Database)
 	}
+
 	member, err := decodeMember(results[0].Rows[0])
 	if err != nil {
 		return Member{}, err
@@ -108,6 +110,7 @@ func decodeMember(data json.RawMessage) (Member, error) {
 	if !ok {
 		return Member{}, errors.New("the server has not named its service model")
 	}
+
 	// An optional column without a value is an empty set, which has none of these types.
 	_, hasSchema := row["schema"].(string)
 	clusterID, _ := row["cid"].(ovsdb.UUID)

@@ -69,18 +69,21 @@ func (c *Client) Monitor(ctx context.Context, h Handler, queries ...Query) error
 	m := &monitor{client: c, handler: h, position: noTransaction, replaced: make(chan struct{}), ended: make(chan struct{})}
 	defer close(m.ended)
 	err := m.run(ctx, queries)
+
 	// With several remotes, an isolated server only means that the cluster is elsewhere.
 	isolated := errors.Is(err, errNoCluster) && len(c.remotes) == 1
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
-	if ctx.Err() == nil && (isolated || isTimeout(err)) {
+	hasNoUsableServer := isolated || isTimeout(err)
+	if ctx.Err() == nil && hasNoUsableServer {
 		c.markUnavailable(m.remote)
 	} else {
 		c.markAvailable()
 	}
+
 	if m.remote == "" {
-		return err
+		return err // the error of the search already names the database and the remotes
 	}
 	return fmt.Errorf("monitoring %s at %s: %w", c.options.Database, c.options.Remotes, err)
 }
@@ -129,8 +132,10 @@ func (m *monitor) run(ctx context.Context, queries []Query) error {
 	if err := m.load(s, queries); err != nil {
 		return s.close(err)
 	}
+
 	m.setSession(s)
 	defer func() { _ = m.session.close(errClosedByClient) }() // The handler can panic.
+
 	m.handler.Ready(m.sync)
 	if dynamic, ok := m.handler.(DynamicHandler); ok {
 		return s.close(dynamic.Run(s.ctx, s.replaceQueries))
@@ -151,6 +156,7 @@ func (m *monitor) connect(ctx context.Context, deadline time.Time) (s *session, 
 			return nil, err
 		}
 	}
+
 	c.markAvailable()
 	stop := context.AfterFunc(ctx, func() { s.end(ctx.Err()) })
 	context.AfterFunc(s.ctx, func() { stop() })
@@ -177,6 +183,7 @@ func (m *monitor) load(s *session, queries []Query) error {
 	if err != nil {
 		return err
 	}
+
 	m.client.markAvailable() // A probe may have failed during the load.
 	s.conn.setTimeout(s.options.InactivityTimeout)
 	return nil
@@ -190,12 +197,14 @@ func (m *monitor) start(s *session, since string) error {
 	if _, err := s.call(context.Background(), "set_db_change_aware", []any{true}, nil); err != nil {
 		return err
 	}
+
 	params := monitorParams{id: s.options.Database, database: s.options.Database, requests: m.requests, since: since}
 	return s.startMonitor(context.Background(), params, func(u monitorUpdate) error {
 		m.setPosition(noTransaction) // An update that fails leaves a part of its changes in the cache.
 		if since != noTransaction && !u.isDifference {
 			return errHistoryLost
 		}
+
 		if err := m.cache.applyUpdates(u.tables); err != nil {
 			return err
 		}
@@ -231,10 +240,13 @@ func (m *monitor) sync(ctx context.Context) error {
 		s := m.session
 		replaced := m.replaced
 		m.mu.Unlock()
+
 		err := s.sync(ctx)
 		if err == nil {
 			return nil
 		}
+
+		// The session has probably ended. Try again when the monitor has resumed on another one.
 		select {
 		case <-replaced:
 		case <-m.ended:
@@ -247,9 +259,13 @@ func (m *monitor) sync(ctx context.Context) error {
 
 // probeDuringLoad tracks whether a server responds, until ctx ends.
 //
-// A server that prepares many rows is as silent as one that hangs, and a load that always
-// started again would never finish. The load therefore has no time limit. Silence ends it only
-// while the probes succeed, and sooner if transactions have moved to another server.
+// A server that prepares many rows is as silent as one that hangs. If a timeout restarted the load, a
+// large database might never be loaded. So a probe opens another session at intervals:
+//
+//   - The probe times out too. The server may just be busy, so the load gets more time. Other calls
+//     fail meanwhile, unless the cluster is electing its leader.
+//   - The same server answers. It is not busy, so the load ends if it stays silent for its long timeout.
+//   - Another server answers, so transactions have moved there. The load gets only the normal timeout.
 func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
 	ticker := time.NewTicker(c.options.InactivityTimeout / 2)
 	defer ticker.Stop()
@@ -259,6 +275,7 @@ func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
 			return
 		case <-ticker.C:
 		}
+
 		probe, remote, err := c.openExtraSession(ctx, c.options.InactivityTimeout)
 		if err != nil {
 			if ctx.Err() == nil && isTimeout(err) {
@@ -269,6 +286,7 @@ func (c *Client) probeDuringLoad(ctx context.Context, loading *session) {
 			}
 			continue
 		}
+
 		probe.end(errClosedByClient)
 		c.markAvailable()
 		if remote != loading.remote {
@@ -286,11 +304,13 @@ func (s *session) replaceQueries(queries ...Query) error {
 	if err != nil {
 		return err
 	}
+
 	changes := map[string][]map[string][]ovsdb.Condition{}
 	for table, request := range requests {
 		where := append([]ovsdb.Condition{}, request.Where...) // An empty list matches all rows; null is invalid.
 		changes[table] = []map[string][]ovsdb.Condition{{"where": where}}
 	}
+
 	ctx, cancel := context.WithTimeout(s.ctx, loadTimeoutFactor*s.options.InactivityTimeout)
 	defer cancel()
 	id := s.options.Database
@@ -305,19 +325,26 @@ func prepareMonitor(s *schema, queries []Query) (map[string]ovsdb.MonitorRequest
 	if err != nil {
 		return nil, model.DatabaseModel{}, err
 	}
-	requests, types := map[string]ovsdb.MonitorRequest{}, map[string]model.Model{}
+
+	requests := map[string]ovsdb.MonitorRequest{}
+	types := map[string]model.Model{}
 	for _, sel := range selections {
 		table := sel.model.Table()
 		previous, repeated := requests[table]
-		if len(sel.where) > 1 || repeated && !slices.Equal(previous.Columns, sel.columns) {
+		hasOtherColumns := repeated && !slices.Equal(previous.Columns, sel.columns)
+		if len(sel.where) > 1 || hasOtherColumns {
 			return nil, model.DatabaseModel{}, fmt.Errorf("table %s: queries must have at most one condition and the same columns", table)
 		}
+
 		where := append(previous.Where, sel.where...)
-		if repeated && (previous.Where == nil || sel.where == nil) {
+		wantsAllRows := previous.Where == nil || sel.where == nil
+		if repeated && wantsAllRows {
 			where = nil
 		}
-		requests[table], types[table] = ovsdb.MonitorRequest{Columns: sel.columns, Where: where}, sel.model
+		requests[table] = ovsdb.MonitorRequest{Columns: sel.columns, Where: where}
+		types[table] = sel.model
 	}
+
 	if s.Name == Northbound {
 		s = modelSchema() // libovsdb requires a schema with all columns of the models.
 	}
@@ -354,6 +381,7 @@ func (c *rowCache) applyUpdates(tables tableUpdates) error {
 			changes = append(changes, change)
 		}
 	}
+
 	c.handler.Update(changes)
 	return nil
 }
@@ -369,6 +397,7 @@ func (c *rowCache) decodeChange(table, uuid string, data []byte) (Change, error)
 		Insert:  (*ovsdb.Row)(decoded.Insert),
 		Modify:  (*ovsdb.Row)(decoded.Modify),
 	}
+
 	old := c.rows.Get(table, uuid)
 	if old == nil && update.Initial == nil && update.Insert == nil {
 		return Change{}, errors.New("unknown row")
@@ -376,6 +405,7 @@ func (c *rowCache) decodeChange(table, uuid string, data []byte) (Change, error)
 	if group, ok := togglePorts(old, decoded.Modify); ok {
 		return Change{Old: old, New: group}, nil
 	}
+
 	var applied updates.ModelUpdates
 	if err := applied.AddRowUpdate2(c.model, table, uuid, old, update); err != nil {
 		return Change{}, err

@@ -21,6 +21,7 @@ func (r *wireRow) UnmarshalJSON(data []byte) error {
 	if !ok {
 		return fmt.Errorf("invalid row %.100s", data)
 	}
+
 	for column, notation := range columns {
 		value, ok := parseValue(notation)
 		if !ok {

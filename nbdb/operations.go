@@ -30,6 +30,9 @@ type label struct {
 }
 
 // builder converts a transaction to operations (RFC 7047, 5.2). It keeps its first error.
+//
+// Client.Commit sends the operations, and uses the labels to say which one has failed. A precondition
+// becomes a "wait" operation with a timeout of 0, which aborts the transaction at once unless it holds.
 type builder struct {
 	schema  *schema
 	ops     []ovsdb.Operation
@@ -42,10 +45,13 @@ type builder struct {
 // updates, mutations, deletions.
 func buildOperations(s *schema, t txn.Transaction) (ops []ovsdb.Operation, labels []label, err error) {
 	b := &builder{schema: s, mutates: map[rowID]int{}}
+
+	// A guard requires its Defaults, so these are inserted first. An insert keeps the value of an existing key.
 	for _, g := range t.Guards {
 		b.addMutation(target{rowID{g.Table, g.Row}, g.Name}, columnExternalIDs, ovsdb.MutateOperationInsert, g.Defaults)
 	}
 	clear(b.mutates) // All other mutations must follow the preconditions.
+
 	for _, g := range t.Guards {
 		b.addGuard(g)
 	}
@@ -54,17 +60,20 @@ func buildOperations(s *schema, t txn.Transaction) (ops []ovsdb.Operation, label
 			b.requireOldValues(c)
 		}
 	}
+
 	for _, c := range t.Rows {
 		if c.Op != txn.Delete {
 			b.addWrite(c)
 		}
 	}
+
 	for _, e := range t.Edges {
 		b.addEdges(e)
 	}
 	for _, e := range t.Entries {
 		b.replaceKeys(target{rowID: rowID{e.Table, e.Row}}, columnExternalIDs, e.Remove, e.Set)
 	}
+
 	for _, c := range t.Rows {
 		if c.Op == txn.Delete {
 			b.addDelete(c)
@@ -79,19 +88,22 @@ func (b *builder) recordError(t target, err error) {
 	}
 }
 
-// addOperation addresses the row by UUID. The server looks a row up only if
-// that is the first condition; otherwise it scans the table.
+// addOperation appends an operation on a row. If it fails, the error has the row's name followed by problem.
 func (b *builder) addOperation(t target, problem string, op ovsdb.Operation) {
 	b.recordError(t, b.schema.checkTable(t.table))
 	if t.uuid == "" {
 		b.recordError(t, errors.New("missing UUID"))
 	}
+
 	op.Table = t.table
 	if op.Op == ovsdb.OperationInsert {
 		op.UUID = t.uuid
 	} else {
-		op.Where = slices.Insert(op.Where, 0, ovsdb.NewCondition(columnUUID, ovsdb.ConditionEqual, ovsdb.UUID{GoUUID: t.uuid}))
+		// The server looks the row up only if its UUID is the first condition. Otherwise it scans the table.
+		hasUUID := ovsdb.NewCondition(columnUUID, ovsdb.ConditionEqual, ovsdb.UUID{GoUUID: t.uuid})
+		op.Where = slices.Insert(op.Where, 0, hasUUID)
 	}
+
 	b.ops = append(b.ops, op)
 	b.labels = append(b.labels, label{text: t.String() + problem, row: t.name})
 }
@@ -135,7 +147,8 @@ func (b *builder) requireOldValues(c txn.RowChange) {
 
 // addWrite adds an insert or an update.
 func (b *builder) addWrite(c txn.RowChange) {
-	t, row := targetOf(c), ovsdb.Row{}
+	t := targetOf(c)
+	row := ovsdb.Row{}
 	for _, column := range c.Columns {
 		if column.Partial && c.Op == txn.Update {
 			before, _ := column.Old.(map[string]string)
@@ -145,6 +158,7 @@ func (b *builder) addWrite(c txn.RowChange) {
 			row[column.Column] = value
 		}
 	}
+
 	switch c.Op {
 	case txn.Insert:
 		if len(row) == 0 { // libovsdb omits an empty row, but the server requires one.
@@ -169,9 +183,13 @@ func (b *builder) encodeValue(t target, column string, value any) any {
 // addMutation collects the mutations of a row in one operation, because the
 // server copies the whole row for each operation.
 func (b *builder) addMutation(t target, column string, mutator ovsdb.Mutator, value any) {
-	if isEmpty(reflect.ValueOf(value)) || mutator == ovsdb.MutateOperationDelete && b.schema.findColumn(t.table, column) == nil {
+	if isEmpty(reflect.ValueOf(value)) {
 		return
 	}
+	if mutator == ovsdb.MutateOperationDelete && b.schema.findColumn(t.table, column) == nil {
+		return // an older server lacks the column, so there is nothing to delete
+	}
+
 	i, ok := b.mutates[t.rowID]
 	if !ok {
 		i = len(b.ops)
@@ -181,9 +199,11 @@ func (b *builder) addMutation(t target, column string, mutator ovsdb.Mutator, va
 	b.ops[i].Mutations = append(b.ops[i].Mutations, *ovsdb.NewMutation(column, mutator, b.encodeValue(t, column, value)))
 }
 
-// replaceKeys also deletes the keys to set, because an insert does not overwrite.
+// replaceKeys removes keys from a map column and sets others.
 func (b *builder) replaceKeys(t target, column string, remove []string, set map[string]string) {
-	b.addMutation(t, column, ovsdb.MutateOperationDelete, sortedSet(append(slices.Collect(maps.Keys(set)), remove...)))
+	// An insert does not overwrite, so the keys to set are deleted too.
+	deleted := append(slices.Collect(maps.Keys(set)), remove...)
+	b.addMutation(t, column, ovsdb.MutateOperationDelete, sortedSet(deleted))
 	b.addMutation(t, column, ovsdb.MutateOperationInsert, set)
 }
 
@@ -195,8 +215,11 @@ func (b *builder) requiresElement(table, column string) bool {
 }
 
 func (b *builder) addEdges(e txn.EdgeChange) {
-	t, add := target{rowID: rowID{e.Table, e.From}}, sortedSet(e.Add)
+	t := target{rowID: rowID{e.Table, e.From}}
+	add := sortedSet(e.Add)
 	remove := subtractSet(sortedSet(e.Remove), add)
+
+	// Between the two mutations, a required set must not be empty, and an optional column must not have two values.
 	if b.requiresElement(e.Table, e.Column) {
 		b.addMutation(t, e.Column, ovsdb.MutateOperationInsert, add)
 		b.addMutation(t, e.Column, ovsdb.MutateOperationDelete, remove)
@@ -206,8 +229,10 @@ func (b *builder) addEdges(e txn.EdgeChange) {
 	}
 }
 
-// addDelete removes the listed children and requires that no others remain,
-// because OVSDB has no subset test.
+// addDelete deletes a row, provided that it has no other children than c.Children.
+//
+// OVSDB has no subset test. So the listed children are removed first, and the column must then be empty.
+// A column that cannot be empty must have exactly the listed children instead.
 func (b *builder) addDelete(c txn.RowChange) {
 	t := targetOf(c)
 	var conditions []condition
@@ -219,6 +244,7 @@ func (b *builder) addDelete(c txn.RowChange) {
 		}
 		conditions = append(conditions, condition{column, ovsdb.ConditionEqual, children})
 	}
+
 	if len(conditions) > 0 {
 		b.addWait(t, " was deleted or has new child rows", ovsdb.WaitConditionEqual, conditions...)
 	}

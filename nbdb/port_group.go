@@ -12,6 +12,7 @@ func togglePorts(old Row, modification *wireRow) (*PortGroup, bool) {
 	if !isGroup || modification == nil || len(*modification) != 1 {
 		return nil, false
 	}
+
 	value := (*modification)["ports"]
 	elements := []any{value} // a set with one element is sent as that element
 	if set, isSet := value.(ovsdb.OvsSet); isSet {

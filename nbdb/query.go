@@ -56,16 +56,19 @@ func prepareQueries(s *schema, queries []Query) ([]selection, error) {
 			}
 			q.Model = models[modelIndex(q.Table)]
 		}
+
 		table := q.Model.Table()
 		where, err := s.encodeConditions(table, q.listConditions())
 		if s.checkTable(table) != nil || errors.As(err, new(*FeatureError)) {
-			continue
+			continue // the server lacks the table, or a column in which the query expects a value
 		}
 		if err != nil {
 			return nil, err
 		}
+
 		columns := slices.DeleteFunc(slices.Clone(layoutOf(q.Model).columns), func(column string) bool {
-			return s.findColumn(table, column) == nil || q.Columns != nil && !slices.Contains(q.Columns, column)
+			isRequested := q.Columns == nil || slices.Contains(q.Columns, column)
+			return s.findColumn(table, column) == nil || !isRequested
 		})
 		selections = append(selections, selection{position: i, model: q.Model, schema: s, columns: columns, where: where})
 	}
@@ -99,6 +102,7 @@ func (c *Client) Select(ctx context.Context, queries ...Query) ([][]Row, error) 
 	if len(queries) == 0 {
 		return nil, nil
 	}
+
 	var selections []selection
 	results, err := c.transactReadOnly(ctx, func(s *schema) (ops []ovsdb.Operation, err error) {
 		selections, err = prepareQueries(s, queries)
@@ -114,6 +118,7 @@ func (c *Client) Select(ctx context.Context, queries ...Query) ([][]Row, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	rows := make([][]Row, len(queries))
 	for i, sel := range selections {
 		for j, data := range results[i].Rows {
@@ -133,15 +138,22 @@ func (s selection) decodeRow(data []byte) (Row, error) {
 	if err := columns.UnmarshalJSON(data); err != nil {
 		return nil, err
 	}
+
 	// Empty sets and maps stay nil, as in the rows of a monitor.
 	maps.DeleteFunc(columns, func(_ string, value any) bool {
-		set, isSet := value.(ovsdb.OvsSet)
-		pairs, isMap := value.(ovsdb.OvsMap)
-		return isSet && len(set.GoSet) == 0 || isMap && len(pairs.GoMap) == 0
+		switch value := value.(type) {
+		case ovsdb.OvsSet:
+			return len(value.GoSet) == 0
+		case ovsdb.OvsMap:
+			return len(value.GoMap) == 0
+		}
+		return false
 	})
+
 	row := reflect.New(reflect.TypeOf(s.model).Elem()).Interface().(Row)
 	uuid, _ := columns[columnUUID].(ovsdb.UUID)
 	fieldOf(row, columnUUID).SetString(uuid.GoUUID)
+
 	// mapper.NewInfo would reject a model with a column that the server lacks.
 	info := &mapper.Info{Obj: row, Metadata: mapper.Metadata{
 		Fields: layoutOf(row).names, TableName: row.Table(), TableSchema: s.schema.Table(row.Table()),

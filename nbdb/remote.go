@@ -64,6 +64,7 @@ func parseRemotes(remotes string) ([]string, error) {
 		}
 		parsed = append(parsed, p)
 	}
+
 	if len(parsed) == 0 {
 		return nil, &RemoteError{fmt.Errorf("no remote given (%s)", formHint)}
 	}
@@ -75,6 +76,7 @@ func parseRemote(remote string) (string, error) {
 	if !ok {
 		return "", errors.New("no connection method")
 	}
+
 	switch method {
 	case "unix":
 		if rest == "" {
@@ -120,12 +122,14 @@ func (o Options) tlsConfig(remotes []string) (*tls.Config, error) {
 	if o.PrivateKey == "" || o.Certificate == "" || o.CACert == "" {
 		return nil, &RemoteError{errors.New("an ssl remote needs -p KEY, -c CERTIFICATE and -C CACERT (or -C none)")}
 	}
+
 	// The host's name isn't checked, so Go's own verification is off and the
 	// chain is verified by hand.
 	config := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
 	if err := tlsfiles.SetClientCertificate(config, o.Certificate, o.PrivateKey); err != nil {
 		return nil, &RemoteError{err}
 	}
+
 	if o.CACert == "none" {
 		return config, nil
 	}
@@ -146,7 +150,8 @@ func (o Options) tlsConfig(remotes []string) (*tls.Config, error) {
 // comma-separated lists. As in ovn-controller's ovn-remote, ports are optional.
 func RemoteHosts(lists ...string) []string {
 	var hosts []string
-	for _, remote := range strings.Fields(strings.ReplaceAll(strings.Join(lists, " "), ",", " ")) {
+	remotes := strings.ReplaceAll(strings.Join(lists, " "), ",", " ")
+	for _, remote := range strings.Fields(remotes) {
 		if method, address, _ := strings.Cut(remote, ":"); method == "tcp" || method == "ssl" {
 			hosts = append(hosts, (&url.URL{Host: address}).Hostname())
 		}

@@ -8,20 +8,29 @@ import (
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 )
 
+// This file continues Client.Monitor (monitor.go) after the initial rows have been loaded.
+//
+// A member of a cluster keeps a history of its latest transactions. The monitor remembers its position, which
+// is the ID of the last transaction that it has seen. When its session ends, it asks the next server for only
+// the changes since then. Loading all rows again could keep a new leader so busy that another election starts.
+
 // maxHistoryQueries limits how often a server is asked for a transaction that it may not have applied yet.
 const maxHistoryQueries = 20
 
-// errHistoryLost has several causes. A server keeps at most its last 100 transactions, and a restored cluster has none of the old ones.
+// errHistoryLost means that the new server does not know the position. A server keeps at most its last 100
+// transactions, and a restored cluster has none of the old ones.
 var errHistoryLost = errors.New("the new server does not have the changes since the last connection, so all rows must be loaded again")
 
 // follow replaces each session that ends, until that fails.
 func (m *monitor) follow(ctx context.Context) error {
 	for {
 		lost := m.session
-		cause := lost.close(m.trackPosition(lost))
+		trackErr := m.trackPosition(lost) // blocks for as long as the session works
+		cause := lost.close(trackErr)
 		if m.getPosition() == noTransaction || ctx.Err() != nil {
 			return cause
 		}
+
 		if err := m.reconnect(ctx, cause); err != nil {
 			return err
 		}
@@ -60,6 +69,8 @@ func (m *monitor) reconnect(ctx context.Context, cause error) error {
 			m.setSession(s)
 			return nil
 		}
+
+		// Another attempt is useless if the search has found no server, or if there is no position to resume from.
 		isFinal := m.remote == "" || m.getPosition() == noTransaction || errors.Is(err, errHistoryLost)
 		if isFinal || time.Now().After(deadline) || !sleep(ctx, electionRetryDelay) {
 			return err

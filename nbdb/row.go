@@ -1,10 +1,3 @@
-// Package nbdb reads, monitors and changes OVN's northbound database (ovn-nb(5))
-// with libovsdb. It knows nothing of VPCs. Its Client also works with other
-// OVSDB databases: see Query.Model.
-//
-// The models are generated from the newest supported schema. On an older server,
-// a missing column reads as its default, and writing another value to it fails
-// with a FeatureError.
 package nbdb
 
 import (
@@ -16,6 +9,9 @@ import (
 )
 
 //go:generate go run ../hack/modelgen
+
+// This file gives access to the columns of any model by their names, with reflection. The "txn form" of a
+// value is its Go type in package txn: for example, a sorted []string for a set.
 
 // KeyPrefix starts the external_ids keys that this project manages.
 const KeyPrefix = "ovn-vpc:"
@@ -76,9 +72,9 @@ func sortedColumns[V any](columns map[string]V) []string {
 
 // layout maps the columns of a model to its struct fields.
 type layout struct {
-	columns []string // in display order, without _uuid
-	names   map[string]string
-	indexes map[string][]int
+	columns []string          // in display order, without _uuid
+	names   map[string]string // the name of each column's field
+	indexes map[string][]int  // the index of that field, for reflect.Value.FieldByIndex
 }
 
 // layouts maps each reflect.Type to its *layout.
@@ -89,13 +85,16 @@ func layoutOf(r Row) *layout {
 	if l, ok := layouts().Load(typ); ok {
 		return l.(*layout)
 	}
+
 	l := &layout{names: map[string]string{}, indexes: map[string][]int{}}
 	for _, f := range reflect.VisibleFields(typ.Elem()) {
 		if column := f.Tag.Get("ovsdb"); column != "" {
-			l.names[column], l.indexes[column] = f.Name, f.Index
+			l.names[column] = f.Name
+			l.indexes[column] = f.Index
 		}
 	}
 	l.columns = slices.DeleteFunc(sortedColumns(l.names), func(c string) bool { return c == columnUUID })
+
 	layouts().Store(typ, l)
 	return l
 }
@@ -115,6 +114,7 @@ func columnValue(r Row, column string) any {
 	if !field.IsValid() {
 		return nil
 	}
+
 	value := field.Interface()
 	if set, ok := value.([]string); ok {
 		return sortedSet(set)

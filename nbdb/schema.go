@@ -72,7 +72,8 @@ func findReference(table, column string) Reference {
 	return Reference{}
 }
 
-// schema is the schema of one database.
+// schema is the schema of one database. Each session has that of its server, which can be older than
+// modelSchema. Its methods encode values for that server, from their "txn form": the Go types of package txn.
 type schema struct{ ovsdb.DatabaseSchema }
 
 // findColumn returns nil if the table or the column is missing.
@@ -98,10 +99,13 @@ func (s *schema) encodeValue(table, column string, value any) (any, error) {
 		}
 		return nil, &FeatureError{Table: table, Column: column, Schema: s.Version}
 	}
+
+	// For a set or a map, this is the type of the elements or keys.
 	atom := c.Type
 	if c.TypeObj != nil {
 		atom = c.TypeObj.Key.Type
 	}
+
 	var encoded any
 	var err error
 	switch v := value.(type) {
@@ -145,8 +149,11 @@ type condition struct {
 	value    any
 }
 
-// encodeConditions omits conditions that always hold: those that include or
-// exclude nothing, that expect the default in a missing column, or an element in a set that cannot be empty.
+// encodeConditions converts conditions to libovsdb's notation. It omits those that always hold:
+//
+//   - a column includes or excludes an empty list of elements;
+//   - a set is not empty, and the schema requires an element anyway;
+//   - a column that the server lacks has its default value.
 func (s *schema) encodeConditions(table string, conditions []condition) ([]ovsdb.Condition, error) {
 	var where []ovsdb.Condition
 	for _, c := range conditions {
@@ -154,9 +161,11 @@ func (s *schema) encodeConditions(table string, conditions []condition) ([]ovsdb
 		if testsElements && isEmpty(reflect.ValueOf(c.value)) {
 			continue
 		}
-		if c.function == ovsdb.ConditionNotEqual && isEmpty(reflect.ValueOf(c.value)) && s.findColumn(table, c.column).TypeObj.Min() > 0 {
+		requiresElement := c.function == ovsdb.ConditionNotEqual && isEmpty(reflect.ValueOf(c.value))
+		if requiresElement && s.findColumn(table, c.column).TypeObj.Min() > 0 {
 			continue // the server would reject the empty value
 		}
+
 		value, err := s.encodeValue(table, c.column, c.value)
 		if err != nil {
 			return nil, err

@@ -32,15 +32,18 @@ type attempt struct {
 func (c *Client) findServer(ctx context.Context) (*session, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	attempts := make(chan attempt)
 	failures := slices.Repeat([]error{errNoResponse}, len(c.remotes)) // the latest of each remote
 	for started := 0; ; {
+		// Each iteration starts one more remote: after nextRemoteDelay, or as soon as an attempt has failed.
 		var startNext <-chan time.Time
 		if started < len(c.remotes) {
 			go c.pollRemote(ctx, started, attempts)
 			started++
 			startNext = time.After(nextRemoteDelay)
 		}
+
 		select {
 		case <-startNext:
 		case <-ctx.Done():
@@ -50,8 +53,11 @@ func (c *Client) findServer(ctx context.Context) (*session, error) {
 				c.setElectingUntil(time.Now())
 				return a.session, nil
 			}
+
 			failures[a.remote] = a.err
-			if errors.Is(a.err, errNotLeader) { // Once an election has failed, a member reports errNoCluster instead.
+			// A follower answers, so the cluster has a leader or is electing one. Once an election has failed,
+			// a member reports errNoCluster instead.
+			if errors.Is(a.err, errNotLeader) {
 				c.setElectingUntil(time.Now().Add(remoteTimeout))
 			}
 			if !slices.ContainsFunc(failures, isTemporary) {
@@ -71,6 +77,7 @@ func (c *Client) pollRemote(ctx context.Context, remote int, attempts chan<- att
 		if err != nil && ctx.Err() != nil { // An interrupted attempt explains less than the previous one.
 			return
 		}
+
 		select {
 		case attempts <- attempt{remote: remote, session: s, err: err}:
 		case <-ctx.Done():

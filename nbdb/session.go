@@ -37,15 +37,17 @@ var (
 // when the server can no longer be trusted. docs/design/libovsdb.md explains why
 // it replaces libovsdb's client.
 type session struct {
-	remote   string
-	options  Options
-	schema   *schema
+	remote  string
+	options Options
+	schema  *schema
+
 	conn     *timeoutConn
 	rpc      *rpc2.Client
 	isRelay  atomic.Bool
-	monitors sync.Map        // monitor ID to *updateReceiver
-	ctx      context.Context // its cause is the reason why the session ended
-	end      context.CancelCauseFunc
+	monitors sync.Map // monitor ID to *updateReceiver
+
+	ctx context.Context // its cause is the reason why the session ended
+	end context.CancelCauseFunc
 }
 
 // openSession connects to a remote. ctx limits only the connection attempt.
@@ -55,13 +57,16 @@ func openSession(ctx context.Context, remote string, o Options, config *tls.Conf
 			err = errNoResponse
 		}
 	}()
+
 	conn, err := dialRemote(ctx, remote, config)
 	if err != nil {
 		return nil, err
 	}
+
 	s := &session{remote: remote, options: o, schema: &schema{}, conn: &timeoutConn{Conn: conn}}
 	s.ctx, s.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(s.ctx, func() { _ = conn.Close() }) // This interrupts reads and writes.
+
 	s.rpc = rpc2.NewClientWithCodec(&sessionCodec{Codec: jsonrpc.NewJSONCodec(s.conn), end: s.end})
 	s.rpc.SetBlocking(true) // One goroutine handles notifications and responses in order.
 	s.rpc.Handle("update3", s.handleUpdate)
@@ -74,10 +79,12 @@ func openSession(ctx context.Context, remote string, o Options, config *tls.Conf
 		*reply = params
 		return nil
 	})
+
 	go func() {
 		s.rpc.Run()
 		s.end(errors.New("the server sent an invalid message")) // All other causes are already set.
 	}()
+
 	if err := s.handshake(ctx); err != nil {
 		s.end(err)
 		return nil, err
@@ -96,12 +103,14 @@ func (s *session) handshake(ctx context.Context) error {
 	if !slices.Contains(names, s.options.Database) {
 		return fmt.Errorf("target database %s not found", s.options.Database)
 	}
+
 	// This comes first, because a server that is joining its cluster has no schema.
 	if s.options.leaderOnly || slices.Contains(names, serverDatabase) {
 		if err := s.monitorClusterStatus(ctx); err != nil {
 			return err
 		}
 	}
+
 	_, err := s.call(ctx, "get_schema", ovsdb.NewGetSchemaArgs(s.options.Database), s.schema)
 	return err
 }
@@ -119,8 +128,10 @@ func (s *session) monitorClusterStatus(ctx context.Context) error {
 		Where:   []ovsdb.Condition{ovsdb.NewCondition("name", ovsdb.ConditionEqual, s.options.Database)},
 	}}
 	params := monitorParams{id: serverDatabase, database: serverDatabase, requests: requests, since: noTransaction}
+
 	return s.startMonitor(ctx, params, func(u monitorUpdate) error {
 		for _, data := range u.tables["Database"] {
+			// All three pointers lead to current, so a modification overwrites only the columns that it has.
 			update := struct {
 				Initial, Insert, Modify *status
 				Delete                  json.RawMessage
@@ -132,6 +143,7 @@ func (s *session) monitorClusterStatus(ctx context.Context) error {
 				return errNoCluster
 			}
 		}
+
 		s.isRelay.Store(current.Model == "relay")
 		switch {
 		case !current.Connected:
@@ -149,6 +161,7 @@ func (s *session) call(ctx context.Context, method string, params, reply any) (s
 	if err := cmp.Or(ctx.Err(), context.Cause(s.ctx)); err != nil {
 		return false, err
 	}
+
 	done := make(chan *rpc2.Call, 1)
 	go s.rpc.Go(method, params, reply, done) // Go blocks while it writes.
 	select {

@@ -37,6 +37,7 @@ func StateOf(fragments ...Fragment) (*State, error) {
 			return nil, fmt.Errorf("an edge starts at the missing row %s %s", e.Table, e.From)
 		}
 	}
+
 	for id, columns := range groupEdges(all.Edges) {
 		row := model.Clone(s.Get(id.table, id.uuid)).(Row)
 		for column, targets := range columns {

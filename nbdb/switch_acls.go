@@ -11,6 +11,7 @@ func ListSwitchACLs(state *State) map[string][]string {
 			switchOf[port] = sw.Name
 		}
 	}
+
 	for _, group := range All[*PortGroup](state) {
 		seen := map[string]bool{}
 		for _, port := range group.Ports {

@@ -17,11 +17,21 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
+// This file has the two layers below a session (session.go), which openSession puts together:
+//
+//	rpc2.Client --> sessionCodec --> timeoutConn --> socket
+
 // containsNUL reports whether a string in encoded JSON contains U+0000, which makes
 // ovsdb-server close the connection.
 func containsNUL(data []byte) bool {
 	nul := []byte(`\u0000`)
-	return bytes.Contains(data, nul) && bytes.Contains(bytes.ReplaceAll(data, []byte(`\\`), nil), nul)
+	if !bytes.Contains(data, nul) {
+		return false
+	}
+
+	// In `\\u0000`, an escaped backslash is followed by harmless text.
+	withoutBackslashes := bytes.ReplaceAll(data, []byte(`\\`), nil)
+	return bytes.Contains(withoutBackslashes, nul)
 }
 
 // timeoutConn is a connection whose reads fail after a period of inactivity.

@@ -8,12 +8,13 @@ import (
 
 // UnmarshalJSON restores the value forms that the package comment lists.
 func (c *ColumnChange) UnmarshalJSON(data []byte) error {
-	type plain ColumnChange
+	type plain ColumnChange // lacks this method, which would otherwise call itself
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
 	if err := d.Decode((*plain)(c)); err != nil {
 		return err
 	}
+
 	for _, value := range []*any{&c.Old, &c.New} {
 		var err error
 		switch (*value).(type) {

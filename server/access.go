@@ -27,12 +27,14 @@ func requireAuthentication(a *auth.Authenticator) negroni.HandlerFunc {
 			next(w, r)
 			return
 		}
+
 		caller, ok := a.Authenticate(r)
 		if !ok {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			problem.Write(w, problem.New(problem.Unauthenticated, "a valid bearer token or client certificate is required"))
 			return
 		}
+
 		r, info := withRequestInfo(r)
 		info.caller = caller
 		next(w, r)

@@ -32,6 +32,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 	keepParam := queryParam("keepConnections",
 		"fail with 422 if the changes would deny a recorded connection, or if that cannot be verified", boolSchema())
 	problems := problemStatuses(bodyProblems(http.StatusNotFound)...)
+
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/validate", id: "validate", tag: "apply", analyzes: true,
 		summary: "Validate documents on their own and against the stored resources",
@@ -44,6 +45,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		problems:  problemStatuses(bodyProblems()...),
 		handle:    s.handleValidate,
 	})
+
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/plan", id: "plan", tag: "apply", analyzes: true,
 		summary:     "Preview the changes that applying documents would make",
@@ -54,6 +56,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 		problems:    problems,
 		handle:      s.handlePlan,
 	})
+
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "apply",
 		summary:     "Create or update resources from documents",
@@ -77,6 +80,7 @@ func (s *Server) handleValidate(c *requestContext) (*response, error) {
 	if diags.HasFatal() { // the diagnostics are not a complete result
 		return nil, &api.InvalidError{Diagnostics: diags}
 	}
+
 	if !diags.HasErrors() {
 		warnings, err := s.engine.Analyzer().Lint(c, set)
 		if err != nil {
@@ -96,6 +100,7 @@ func (s *Server) handlePlan(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e := s.planEngine(c)
 	if err := c.parseApplyOptions(&e.ChangeOptions); err != nil {
 		return nil, err
@@ -103,6 +108,7 @@ func (s *Server) handlePlan(c *requestContext) (*response, error) {
 	if c.boolParam("connections") {
 		e.ConnectionCheck = api.ReportConnections
 	}
+
 	p, err := e.Plan(c, set, c.boolParam("prune"))
 	if err != nil {
 		return nil, err
@@ -115,6 +121,7 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
 		return nil, err
 	}
+
 	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err
@@ -125,10 +132,12 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 	if c.boolParam("keepConnections") {
 		e.ConnectionCheck = api.KeepConnections
 	}
+
 	set, diags, err := s.readValidDocuments(c, auth.Editor)
 	if err != nil {
 		return nil, err
 	}
+
 	result, err := e.Apply(c, set, c.boolParam("prune"), api.WaitNone)
 	if result != nil {
 		result.Diagnostics = append(diags, result.Diagnostics...)
@@ -136,8 +145,8 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 	return s.resultResponse(c, result, err)
 }
 
-// resultResponse converts the outcome of an engine write to a response, waiting for propagation if
-// requested.
+// resultResponse converts the outcome of an engine write to a response. It waits for propagation if requested.
+// Handlers therefore pass api.WaitNone to the engine: see wait.go.
 func (s *Server) resultResponse(c *requestContext, result *api.Result, err error) (*response, error) {
 	c.recordResult(result)
 	if err != nil {
@@ -152,8 +161,9 @@ func withPartialResult(err error, result *api.Result) error {
 	if result == nil || len(result.VPCs) == 0 {
 		return err
 	}
+
 	p := problem.FromError(err)
 	p.VPCs = result.VPCs
 	p.Unconfirmed = result.Unconfirmed
-	return errors.Join(p, err)
+	return errors.Join(p, err) // the client gets p, and the log keeps the cause
 }

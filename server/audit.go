@@ -13,6 +13,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
+// The access log is also the audit trail. While a handler runs, it notes what it has changed with the record
+// methods below. When the request ends, requestLogger (middleware.go) adds describeWrite's attributes to its line.
+
 // isWrite reports whether a route can change resources. The method does not tell, because plans and
 // analyses also use POST. But exactly the writes offer a dry run.
 func (rt *route) isWrite() bool {
@@ -52,6 +55,7 @@ func describeWrite(r *http.Request, info *requestInfo, status int) (attrs []any)
 		write.Result = *info.result
 	}
 	write.Result.DryRun = r.URL.Query().Get("dryRun") == "true"
+
 	switch {
 	case status == http.StatusInternalServerError || status == http.StatusGatewayTimeout:
 		write.Ending = auditlog.Uncertain
@@ -60,6 +64,7 @@ func describeWrite(r *http.Request, info *requestInfo, status int) (attrs []any)
 	case info.result == nil: // better than to claim that nothing has changed
 		write.Ending = auditlog.Uncertain
 	}
+
 	if write.Result.DryRun {
 		attrs = append(attrs, "dryRun", true)
 	}

@@ -19,6 +19,7 @@ import (
 // readBody returns the request body, which must be non-empty and have one of the media types. It
 // checks the syntax of JSON bodies.
 func (c *requestContext) readBody(types ...string) (data []byte, err error) {
+	// A body without a type, or with the type that curl -d sends by default, is read as JSON.
 	mediaType := formType
 	hint := ""
 	if header := c.request.Header.Get("Content-Type"); header != "" {
@@ -32,12 +33,14 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 			hint = " (to send YAML, set the header Content-Type: " + yamlType + "; with curl, also use --data-binary instead of -d)"
 		}
 	}
+
 	if !slices.Contains(types, mediaType) {
 		return nil, problem.New(problem.UnsupportedMedia, "unsupported Content-Type %s: must be %s", mediaType, strings.Join(types, " or "))
 	}
 	if c.request.Header.Get("Content-Encoding") != "" {
 		return nil, problem.New(problem.UnsupportedMedia, "Content-Encoding is not supported (send the body uncompressed)")
 	}
+
 	data, err = io.ReadAll(c.request.Body)
 	var tooLarge *http.MaxBytesError
 	switch {
@@ -52,8 +55,9 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 	case mediaType == yamlType && countComments(data) > maxBodyComments:
 		return nil, problem.New(problem.TooLarge, "request body has more than %d comments (remove them)", maxBodyComments)
 	}
+
 	if mediaType != yamlType && !json.Valid(data) {
-		err := json.Unmarshal(data, new(json.RawMessage))
+		err := json.Unmarshal(data, new(json.RawMessage)) // json.Valid does not say what is wrong
 		return nil, problem.New(problem.Malformed, "invalid JSON: %s%s%s", syntaxErrorPosition(err, data), err, hint)
 	}
 	return data, nil
@@ -66,8 +70,10 @@ func syntaxErrorPosition(err error, text []byte) string {
 		return ""
 	}
 	read := text[:min(int(syntax.Offset), len(text))]
-	column := utf8.RuneCount(read[bytes.LastIndexByte(read, '\n')+1:])
-	return fmt.Sprintf("line %d, column %d: ", 1+bytes.Count(read, []byte("\n")), column)
+	line := 1 + bytes.Count(read, []byte("\n"))
+	lineStart := bytes.LastIndexByte(read, '\n') + 1
+	column := utf8.RuneCount(read[lineStart:])
+	return fmt.Sprintf("line %d, column %d: ", line, column)
 }
 
 // decodeBody decodes a JSON body into value. Resource documents use the model's loader instead.
@@ -84,6 +90,7 @@ func decodeStrict(data []byte, value any) error {
 	if err := rejectDuplicateKeys(data); err != nil {
 		return err
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(value)
@@ -108,9 +115,13 @@ func rejectDuplicateKeys(data []byte) error {
 // scanForDuplicateKeys consumes one JSON value.
 func scanForDuplicateKeys(d *json.Decoder) error {
 	token, err := d.Token()
-	if err != nil || token != json.Delim('{') && token != json.Delim('[') {
+	if err != nil {
 		return err
 	}
+	if token != json.Delim('{') && token != json.Delim('[') {
+		return nil
+	}
+
 	seen := map[string]bool{}
 	for d.More() {
 		if token == json.Delim('{') {
@@ -128,6 +139,7 @@ func scanForDuplicateKeys(d *json.Decoder) error {
 			return err
 		}
 	}
+
 	_, err = d.Token() // closing delimiter
 	return err
 }

@@ -34,6 +34,7 @@ func (s *Server) addCreateRoute(routes *router, col collection) {
 	if col.Kind != model.KindVPC {
 		role = auth.Editor
 	}
+
 	routes.add(route{
 		method: http.MethodPost, path: col.listPattern(), id: "create" + string(col.Kind), tag: col.Path, role: role,
 		summary: "Create a new " + string(col.Kind),
@@ -52,12 +53,16 @@ func (s *Server) createResource(c *requestContext, col collection) (*response, e
 	if err := c.requireRoleInAnyVPC(auth.Editor); err != nil {
 		return nil, err
 	}
+
+	// The generated name applies only if the body has none. It derives from the idempotency key, so that
+	// a repeated request finds the resource of the first one.
 	id := col.resourceID(c)
 	key, err := idempotencyKey(c, col.listPattern())
 	if err != nil {
 		return nil, err
 	}
 	id.Name = col.NamePrefix + "-" + s.nameSuffix(key)
+
 	data, err := c.readBody(jsonType, yamlType)
 	if err != nil {
 		return nil, err
@@ -69,6 +74,7 @@ func (s *Server) createResource(c *requestContext, col collection) (*response, e
 	if !c.principal.HasRole(auth.Editor, r.Scope()) {
 		return nil, roleRequired(auth.Editor, r.Scope())
 	}
+
 	if r.Request, err = requestFingerprint(key, r); err != nil {
 		return nil, err
 	}
@@ -78,6 +84,7 @@ func (s *Server) createResource(c *requestContext, col collection) (*response, e
 	if err != nil {
 		return nil, err
 	}
+
 	resp := c.resourceResponse(edited, http.StatusCreated, pending)
 	resp.header["Location"] = resourcePath(r.ID())
 	if edited.Existed {
@@ -92,6 +99,7 @@ func resolveCreate(current, r *model.Resource) (*model.Resource, error) {
 	if current == nil {
 		return r, nil
 	}
+
 	key, body, _ := strings.Cut(r.Request, " ")
 	storedKey, storedBody, _ := strings.Cut(current.Request, " ")
 	switch {
@@ -110,6 +118,7 @@ func idempotencyKey(c *requestContext, pattern string) (string, error) {
 	if len(values) == 0 {
 		return "", nil
 	}
+
 	key := values[0]
 	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
 	if len(values) > 1 || key == "" || len(key) > maxKeyLength || strings.ContainsFunc(key, isUnprintable) {
@@ -141,7 +150,9 @@ func (s *Server) nameSuffix(key string) string {
 	} else {
 		n.SetString(key, 16)
 	}
-	n.Mod(n, new(big.Int).Exp(big.NewInt(suffixBase), big.NewInt(suffixLength), nil))
+
+	suffixCount := new(big.Int).Exp(big.NewInt(suffixBase), big.NewInt(suffixLength), nil)
+	n.Mod(n, suffixCount)
 	text := n.Text(suffixBase)
 	return strings.Repeat("0", suffixLength-len(text)) + text
 }

@@ -44,6 +44,7 @@ func (s *Server) handleBulkDelete(c *requestContext) (*response, error) {
 	if len(request.Items) > manifest.MaxRequestDocuments {
 		return nil, problem.New(problem.Invalid, "the request has more than %d items (split it)", manifest.MaxRequestDocuments)
 	}
+
 	unique := map[model.ID]bool{}
 	scopes := map[string]bool{}
 	for _, item := range request.Items {
@@ -61,12 +62,14 @@ func (s *Server) handleBulkDelete(c *requestContext) (*response, error) {
 		if max(len(item.Name), len(item.VPC)) > maxParamBytes {
 			return nil, problem.New(problem.Invalid, "the name or vpc of an item exceeds %d bytes", maxParamBytes)
 		}
+
 		unique[r.ID()] = true
 		scopes[r.Scope()] = true
 	}
 	if err := c.checkVPCCount(len(scopes), maxDeletionVPCs); err != nil {
 		return nil, err
 	}
+
 	ids := slices.SortedFunc(maps.Keys(unique), model.CompareIDs)
 	if len(ids) == 0 {
 		return s.resultResponse(c, &api.Result{VPCs: []api.VPCResult{}, DryRun: c.boolParam("dryRun")}, nil)
@@ -81,6 +84,7 @@ func (s *Server) deleteResource(c *requestContext, col collection) (*response, e
 	if err != nil {
 		return nil, err
 	}
+
 	remove := func(current *model.Resource) (*model.Resource, error) {
 		if err := conditions.check(current); err != nil {
 			return nil, err
@@ -88,12 +92,15 @@ func (s *Server) deleteResource(c *requestContext, col collection) (*response, e
 		if current == nil {
 			return nil, &api.NotFoundError{ID: id}
 		}
-		return nil, nil
+		return nil, nil // no resource, which deletes it
 	}
 	edited, pending, err := s.executeEdit(c, engine.Edit{ID: id, Cascade: c.boolParam("cascade"), Change: remove})
-	// Finding the rows of a lost record takes table scans. Repeated deletions of
-	// Runtime resources are routine, so they scan only on request.
-	if errors.As(err, new(*api.NotFoundError)) && (col.Lifecycle != model.Runtime || c.boolParam("overwriteCorrupt")) {
+
+	// A resource whose record is lost is not found, but may still have rows. deleteResources finds those by
+	// scanning the tables. It is routine to delete a Runtime resource, such as an attachment, that is already
+	// gone, so for those kinds the client must ask for the scan.
+	mayScan := col.Lifecycle != model.Runtime || c.boolParam("overwriteCorrupt")
+	if errors.As(err, new(*api.NotFoundError)) && mayScan {
 		return s.deleteResources(c, id)
 	}
 	if err != nil {

@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
+// A document is one resource in JSON or YAML. The handlers use this file to read documents from a request:
+// one for the routes of a single resource (resource.go), and many for apply.go and the analyses.
+
 // readResource parses the body as the resource with the given ID.
 func (c *requestContext) readResource(id model.ID) (*model.Resource, error) {
 	data, err := c.readBody(jsonType, yamlType)
@@ -30,6 +33,7 @@ func parseResource(data []byte, id model.ID, matchName bool) (*model.Resource, e
 	if r == nil {
 		return nil, loadError(diags)
 	}
+
 	var field, inBody, inPath string
 	switch {
 	case r.Kind != id.Kind:
@@ -48,6 +52,7 @@ func parseResource(data []byte, id model.ID, matchName bool) (*model.Resource, e
 	if field != "" {
 		diags = diag.Diagnostics{r.FieldError(field, fmt.Sprintf("%q does not match %q in the URL", inBody, inPath), "omit the field")}
 	}
+
 	if diags.HasErrors() {
 		return nil, loadError(diags)
 	}
@@ -82,11 +87,14 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 	if err != nil {
 		return nil, nil, err
 	}
-	if diags.HasFatal() || slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return d.Code == diag.CodeSyntax }) {
+	hasSyntaxError := slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return d.Code == diag.CodeSyntax })
+	if diags.HasFatal() || hasSyntaxError {
 		return nil, nil, loadError(diags)
 	}
+
 	for _, r := range set.Resources {
-		if r.Kind.Lifecycle() == model.Shared && !c.principal.HasRole(role, model.SharedScope) {
+		isShared := r.Kind.Lifecycle() == model.Shared
+		if isShared && !c.principal.HasRole(role, model.SharedScope) {
 			return nil, nil, problem.New(problem.Forbidden,
 				"%s: the role %s is required in all VPCs (remove it from the documents)", r.ID(), auth.Admin)
 		}
@@ -94,7 +102,7 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 			return nil, nil, problem.New(problem.Forbidden, "%s: the role %s is required in every VPC of the request", r.ID(), role)
 		}
 		// A Shared resource is validated against all VPCs, and the diagnostics name them.
-		if r.Kind.Lifecycle() == model.Shared && !c.principal.HasGlobalRole(role) {
+		if isShared && !c.principal.HasGlobalRole(role) {
 			return nil, nil, problem.New(problem.Forbidden,
 				"%s: the role %s is required in all VPCs (remove it from the documents)", r.ID(), role)
 		}
@@ -109,11 +117,14 @@ func (s *Server) validateAgainstStore(c *requestContext, set *model.Set, diags d
 	if err != nil {
 		return nil, err
 	}
-	// Validation has no authorizer, so it must not allow probing for the names in other VPCs.
+
+	// The engine validates without knowing the caller. A diagnostic about a VPC that the caller may not view
+	// would let a tenant find out which names are in use there.
 	stored = slices.DeleteFunc(stored, func(d diag.Diagnostic) bool { return d.RevealedVPC != "" && !c.principal.CanView(d.RevealedVPC) })
 	if diags.HasErrors() {
 		stored = stored.Errors()
 	}
+
 	all := append(diag.Diagnostics{}, append(diags, stored...)...)
 	all.Sort()
 	return all, nil
@@ -161,6 +172,7 @@ func (s *Server) loadInlineDocuments(c *requestContext, items json.RawMessage) (
 	if len(items) == 0 || string(items) == "null" || string(items) == "[]" {
 		return nil, nil, nil
 	}
+
 	list, err := json.Marshal(map[string]json.RawMessage{"items": items})
 	if err != nil {
 		return nil, nil, problem.New(problem.Invalid, "invalid items: %s", err)

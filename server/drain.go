@@ -22,6 +22,7 @@ func (s *Server) addDrainRoutes(routes *router) {
 		chassis := queryParam("chassis", "name of the chassis, as in spec.chassis of an external network", stringSchema())
 		chassis.Required = true
 		chassis.Schema.Examples = []any{"hv1"}
+
 		rt.method = http.MethodPost
 		rt.tag = "maintenance"
 		rt.description += " Requires the role admin in all VPCs. Repeating the request changes nothing."
@@ -31,6 +32,7 @@ func (s *Server) addDrainRoutes(routes *router) {
 		rt.handle = func(c *requestContext) (*response, error) { return s.changeDrain(c, change) }
 		routes.add(rt)
 	}
+
 	add(route{
 		path: "/v1/drain", id: "drainChassis",
 		summary: "Move all gateways away from a chassis",
@@ -54,6 +56,7 @@ func (s *Server) changeDrain(c *requestContext, change drainFunc) (*response, er
 	if chassis == "" {
 		return nil, problem.New(problem.Malformed, "query parameter chassis is required")
 	}
+
 	e, err := s.writeEngine(c)
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ func (s *Server) addDriftRoutes(routes *router) {
 		problems:    problemStatuses(http.StatusNotFound),
 		handle:      s.getDrift,
 	})
+
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/drift/repair", id: "repairDrift", tag: "drift",
 		summary:     "Repair OVN rows that differ from the stored specs",
@@ -30,6 +31,7 @@ func (s *Server) addDriftRoutes(routes *router) {
 		problems:    problemStatuses(http.StatusNotFound, http.StatusUnprocessableEntity),
 		handle:      s.repairDrift,
 	})
+
 	routes.add(route{
 		method: http.MethodGet, path: "/v1/drift/summary", id: "getDriftSummary", tag: "drift",
 		summary:     "Get the latest result of the periodic drift check for each VPC",
@@ -54,6 +56,7 @@ func (s *Server) driftReport(c *requestContext, role auth.Role, repair bool) (*r
 	if err := c.requireRole(role, c.stringParam("vpc")); err != nil {
 		return nil, err
 	}
+
 	options := s.engine.Options
 	options.DryRun = c.boolParam("dryRun")
 	report, err := s.engine.With(options).Drift(c, c.stringParam("vpc"), repair, api.WaitNone)
@@ -63,11 +66,14 @@ func (s *Server) driftReport(c *requestContext, role auth.Role, repair bool) (*r
 	if err != nil {
 		return nil, err
 	}
+
+	// A VPC that does not exist has no findings either.
 	if vpc := c.stringParam("vpc"); vpc != "" && len(report.Findings) == 0 {
 		if err := s.checkVPCExists(c, vpc); err != nil {
 			return nil, err
 		}
 	}
+
 	pending := s.bumpAndAwait(c, engine.ScopeOfDrift(c.stringParam("vpc"), report))
 	return &response{status: acceptedIfPending(pending, http.StatusOK), body: api.DriftBody{DriftReport: *report, Pending: pending}}, nil
 }

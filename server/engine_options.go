@@ -16,6 +16,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
+// The server has one engine. For each request, a handler gets a copy from this file, with the caller's
+// permissions and the options of the query. The query parameters for those options are defined here too.
+
 // previewAnalyzer returns the analyzer for requests that may include documents.
 func (s *Server) previewAnalyzer(c *requestContext) *analysis.Analyzer {
 	return s.engine.With(s.engineOptions(c, auth.PreviewAuthorizer{Principal: c.principal})).Analyzer()
@@ -45,6 +48,7 @@ func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 		return nil, problem.New(problem.Malformed, "invalid query parameter message: %s", err)
 	}
 	o.AwaitsChassis = c.waitStage() == api.WaitHV
+
 	openings, err := c.parseAllowedOpenings()
 	if err != nil {
 		return nil, err
@@ -52,14 +56,19 @@ func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 	if c.boolParam("keepClosed") || len(openings) > 0 {
 		o.Openings = &openings
 	}
+
 	o.ConfirmWithin, err = c.parseConfirmWithin()
 	return s.engine.With(o), err
 }
 
 func (s *Server) engineOptions(c *requestContext, a plan.Authorizer) engine.Options {
-	return engine.Options{Manager: cmp.Or(c.stringParam("manager"), s.engine.Manager), Authorizer: a,
+	return engine.Options{
+		Manager:              cmp.Or(c.stringParam("manager"), s.engine.Manager),
+		Authorizer:           a,
 		HideHosts:            !c.principal.HasGlobalRole(auth.Viewer),
-		OverrideExpectations: c.boolParam("overrideExpectations"), OverwriteCorrupt: c.boolParam("overwriteCorrupt")}
+		OverrideExpectations: c.boolParam("overrideExpectations"),
+		OverwriteCorrupt:     c.boolParam("overwriteCorrupt"),
+	}
 }
 
 // listEngine returns an engine that lists only the caller's VPCs. It appends to warnings for each
@@ -113,6 +122,7 @@ func (c *requestContext) parseApplyOptions(o *api.ChangeOptions) error {
 	if c.stringParam("delete") == "" {
 		return nil
 	}
+
 	for item := range strings.SplitSeq(c.stringParam("delete"), ",") {
 		word, path, _ := strings.Cut(item, "/")
 		vpc, name, _ := strings.Cut(path, "/")
@@ -139,6 +149,7 @@ func (c *requestContext) parseAllowedOpenings() ([]api.Opening, error) {
 		if err != nil {
 			return nil, problem.New(problem.Malformed, "invalid query parameter allowOpen: %s", err)
 		}
+
 		names += len(o.From) + len(o.To)
 		if names > maxOpeningNames {
 			return nil, problem.New(problem.Malformed, "query parameter allowOpen must have at most %d sources and destinations", maxOpeningNames)

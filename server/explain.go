@@ -19,6 +19,7 @@ func (s *Server) addExplainRoute(routes *router) {
 		"vpc":   {Type: huma.TypeString, Description: "search only the rows of this VPC"},
 		"items": documentsSchema("documents whose rows are searched in addition to the stored resources"),
 	}}
+
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/explain", id: "explain", tag: "analysis", analyzes: true,
 		summary:     "Find the resource and rule behind an OVN row, flow or log line",
@@ -44,10 +45,12 @@ func (s *Server) handleExplain(c *requestContext) (*response, error) {
 			return nil, err
 		}
 	}
+
 	set, _, err := s.loadInlineDocuments(c, request.Items)
 	if err != nil {
 		return nil, err
 	}
+
 	analyzer := s.previewAnalyzer(c)
 	var explanations []api.Explanation
 	if request.VPC == model.AllVPCs && !c.principal.HasGlobalRole(auth.Viewer) {
@@ -58,6 +61,7 @@ func (s *Server) handleExplain(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	explanations = slices.DeleteFunc(explanations, func(x api.Explanation) bool { return !c.principal.CanView(x.VPC) })
 	return &response{body: api.ExplainBody{Items: explanations}}, nil
 }

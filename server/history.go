@@ -28,6 +28,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 	preconditions := []*huma.Param{
 		revisionParam("unconfirmed", "fail with 409 unless this revision is awaiting confirmation"), planDigestParam()}
 	problems := problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity)
+
 	for _, rt := range []route{
 		{
 			method: http.MethodGet, path: "/v1/vpcs/{vpc}/history", id: "getHistory", role: auth.Viewer,
@@ -87,9 +88,11 @@ func (s *Server) getRevision(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, problem.New(problem.NotFound, "invalid revision number %q", c.pathParam("number"))
 	}
+
 	state, err := s.engine.HistoryState(c, c.pathParam("vpc"), number)
 	var invalid *api.InvalidError
 	if errors.As(err, &invalid) {
+		// The number is a part of the path, so an unknown revision is a 404 instead of a 422.
 		p := problem.New(problem.NotFound, "%s", invalid)
 		p.Diagnostics = invalid.Diagnostics
 		return nil, p
@@ -97,6 +100,7 @@ func (s *Server) getRevision(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	list := api.ResourceList{Items: []model.Document{}}
 	for _, r := range state {
 		list.Items = append(list.Items, model.NewDocument(r))
@@ -132,6 +136,7 @@ func (s *Server) handleConfirm(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// A confirmation commits a transaction, but changes no resource.
 	c.recordResult(&api.Result{VPCs: []api.VPCResult{{VPC: c.pathParam("vpc"), Committed: 1}}})
 	return &response{body: confirmed}, nil
@@ -143,6 +148,7 @@ func (c *requestContext) parseConfirmWithin() (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
+
 	within, err := time.ParseDuration(text)
 	if err != nil || within < api.MinConfirm || within > api.MaxConfirm {
 		return 0, problem.New(problem.Malformed, "invalid confirmWithin %q: must be between %s and %s",

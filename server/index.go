@@ -19,6 +19,7 @@ func addIndexRoute(routes *router) {
 	for _, kind := range model.Kinds() {
 		index.Collections[kind] = collectionOf(kind).listPattern()
 	}
+
 	routes.add(route{
 		method: http.MethodGet, path: "/v1", id: "getIndex", tag: "server",
 		summary:     "List the collections and the location of the documentation",

@@ -15,7 +15,7 @@ const (
 	maxBodyComments = 100_000
 	// maxParamBytes limits a query parameter, or a field of the body with the same purpose.
 	maxParamBytes   = 4096
-	maxOpenings     = 1000
+	maxOpenings     = 1000 // the lines of the parameter allowOpen
 	maxOpeningNames = 4000 // the sources and destinations of all openings together
 
 	// maxAnalysisBytes limits the results of the analyses of a request, as compact JSON.

@@ -39,6 +39,7 @@ func (s *Server) addListRoutes(routes *router) {
 		if col.Kind == model.KindAttachment {
 			params = append(params, attachmentParams()...)
 		}
+
 		routes.add(route{
 			method: http.MethodGet, path: col.listPattern(), id: "list" + string(kind) + "s", tag: col.Path, role: role,
 			summary:     "List " + kind.Noun() + "s",
@@ -48,6 +49,8 @@ func (s *Server) addListRoutes(routes *router) {
 			responses:   responsesWith(kindListSchema(kind), http.StatusOK),
 			handle:      func(c *requestContext) (*response, error) { return s.listCollection(c, col) },
 		})
+
+		// A kind that belongs to a VPC can also be listed across VPCs.
 		if !col.Global {
 			routes.add(route{
 				method: http.MethodGet, path: "/v1/" + col.Path, id: "listAll" + string(kind) + "s", tag: col.Path,
@@ -60,6 +63,7 @@ func (s *Server) addListRoutes(routes *router) {
 			})
 		}
 	}
+
 	s.addResourceListRoute(routes)
 }
 
@@ -125,6 +129,7 @@ func (c *requestContext) parseFilter() (api.Filter, error) {
 		}
 		f.Kind = kind
 	}
+
 	var err error
 	if f.Selector, err = api.ParseSelector(c.stringParam("labels")); err != nil {
 		return f, problem.New(problem.Malformed, "%s", err)
@@ -132,6 +137,7 @@ func (c *requestContext) parseFilter() (api.Filter, error) {
 	if c.stringParam("labels") != "" && len(f.Selector) == 0 {
 		return f, problem.New(problem.Malformed, "query parameter labels must not be blank (omit it to select all resources)")
 	}
+
 	if address := c.stringParam("address"); address != "" {
 		if f.Address, err = api.ParseAddress(address); err != nil {
 			return f, problem.New(problem.Malformed, "%s", err)
@@ -148,10 +154,13 @@ func (s *Server) listCollection(c *requestContext, col collection) (*response, e
 	}
 	f.Kind = col.Kind
 	f.VPC = c.pathParam("vpc")
+
 	list, err := s.listPage(c, f)
 	if err != nil {
 		return nil, err
 	}
+
+	// An empty list may mean that the VPC does not exist, which is a 404.
 	if len(list.Items) == 0 && f.VPC != "" {
 		if err := s.checkVPCExists(c, f.VPC); err != nil {
 			return nil, err
@@ -179,6 +188,7 @@ func (s *Server) listResources(c *requestContext, kind model.Kind) (*response, e
 	if f.VPC != "" && !c.principal.CanView(f.VPC) {
 		return nil, roleRequired(auth.Viewer, f.VPC)
 	}
+
 	list, err := s.listPage(c, f)
 	return &response{body: list}, err
 }
@@ -190,25 +200,30 @@ func (s *Server) listPage(c *requestContext, f api.Filter) (api.ResourceList, er
 	if err != nil {
 		return list, err
 	}
+
 	page := engine.Page{After: after, Limit: math.MaxInt, Includes: func(r *model.Resource) bool {
-		return c.principal.CanViewResource(r) && (c.boolParam("builtins") || !isBuiltin(r.ID()))
+		isRequested := c.boolParam("builtins") || !isBuiltin(r.ID())
+		return c.principal.CanViewResource(r) && isRequested
 	}}
 	limit := c.intParam("limit")
 	if limit > 0 {
 		page.Limit = limit + 1 // the extra item shows that there is another page
 	}
+
 	var warnings diag.Diagnostics
 	objects, err := s.listEngine(c, &warnings).GetPage(c, f, page)
 	if err != nil {
 		return list, err
 	}
-	if after == (model.ID{}) {
+
+	if isFirstPage := after == (model.ID{}); isFirstPage {
 		list.Diagnostics = warnings
 	}
 	if len(objects) == page.Limit {
 		objects = objects[:limit]
 		list.Continue = continueToken(objects[limit-1].Resource.ID())
 	}
+
 	for _, o := range objects {
 		list.Items = append(list.Items, c.principal.Redact(&o))
 		if c.boolParam("managers") {
@@ -230,6 +245,7 @@ func (c *requestContext) parseContinueToken() (model.ID, error) {
 	if token == "" {
 		return model.ID{}, nil
 	}
+
 	data, err := base64.RawURLEncoding.DecodeString(token)
 	parts := strings.Split(string(data), "/")
 	if err != nil || len(parts) != 3 || !slices.Contains(model.Kinds(), model.Kind(parts[0])) {
@@ -254,6 +270,7 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 	if err := c.requireRole(auth.Viewer, c.stringParam("vpc")); err != nil {
 		return nil, err
 	}
+
 	list := api.ResourceList{Items: []model.Document{}}
 	resources, err := s.listEngine(c, &list.Diagnostics).Export(c, c.stringParam("vpc"))
 	if err != nil {
@@ -262,6 +279,7 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 	if vpc := c.stringParam("vpc"); vpc != "" && len(resources) == 0 {
 		return nil, &api.NotFoundError{ID: model.VPCID(vpc)}
 	}
+
 	for _, r := range resources {
 		if r.Kind.Lifecycle() == model.Shared && !c.principal.HasGlobalRole(auth.Viewer) {
 			continue // a tenant could not apply it

@@ -17,6 +17,7 @@ import (
 func (s *Server) addLiveRoutes(routes *router) {
 	const source = "The data come from the agents of the hypervisors with guests of the VPC. The server needs the southbound database."
 	problems := problemStatuses(http.StatusNotFound, http.StatusUnprocessableEntity)
+
 	routes.add(route{
 		method: http.MethodGet, path: "/v1/vpcs/{vpc}/drops", id: "listDrops", tag: "analysis", role: auth.Viewer,
 		summary: "List the latest denied packets",
@@ -27,6 +28,7 @@ func (s *Server) addLiveRoutes(routes *router) {
 		problems:  problems,
 		handle:    s.handleDrops,
 	})
+
 	routes.add(route{
 		method: http.MethodGet, path: "/v1/vpcs/{vpc}/connections", id: "listConnections", tag: "analysis", role: auth.Viewer,
 		summary: "List the recorded connections",
@@ -37,6 +39,7 @@ func (s *Server) addLiveRoutes(routes *router) {
 		problems:  problems,
 		handle:    s.handleConnections,
 	})
+
 	routes.add(route{
 		method: http.MethodGet, path: "/v1/vpcs/{vpc}/hits", id: "listHits", tag: "analysis", role: auth.Viewer,
 		summary:     "Get the connections, packets and bytes of each rule",
@@ -107,6 +110,7 @@ func (c *requestContext) parseTrafficFilters() (api.TrafficFilter, error) {
 		Direction:  model.Direction(c.stringParam("direction")),
 		Port:       uint16(c.intParam("port")),
 	}
+
 	var err error
 	if text := c.stringParam("since"); text != "" {
 		if q.Since, err = api.ParseAge(text); err != nil {

@@ -26,6 +26,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/throttle"
 )
 
+// This file has middleware that every request passes before the router. New (server.go) sets the order.
+
 const (
 	// defaultRequestTimeout is the default of Options.RequestTimeout. See also progressForwarder.
 	defaultRequestTimeout = 30 * time.Second
@@ -39,10 +41,11 @@ type requestInfo struct {
 	route  string           // matched pattern without the method, if any
 	caller auth.Caller      // zero on public paths
 	ticket *throttle.Ticket // nil on public paths
-	result *api.Result      // of a write, if it got as far as the engine
-	target model.ID         // of a write of one resource
 
-	chassis string // of a drain or its end
+	// The handler of a write sets these for the audit trail (audit.go).
+	result  *api.Result // if the write got as far as the engine
+	target  model.ID    // of a write of one resource
+	chassis string      // of a drain or an undrain
 
 	// restartTimeout grants the request its whole time again.
 	restartTimeout func()
@@ -83,9 +86,11 @@ func recordMetrics(recorder *metrics.Recorder) negroni.HandlerFunc {
 			rw = negroni.NewResponseWriter(w)
 		}
 		r, info := withRequestInfo(r)
+
 		status := http.StatusInternalServerError // recorded if next panics
 		finish := recorder.StartRequest(r.Method, r.URL.Path == watchPath)
 		defer func() { finish(info.route, status) }()
+
 		next(rw, r)
 		status = cmp.Or(rw.Status(), http.StatusOK)
 		if status >= http.StatusInternalServerError && errors.Is(r.Context().Err(), context.Canceled) {
@@ -98,10 +103,12 @@ func recordMetrics(recorder *metrics.Recorder) negroni.HandlerFunc {
 func serveConsole(files map[string]http.Handler) negroni.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
 		file, ok := files[r.URL.Path]
-		if !ok || r.Method != http.MethodGet && r.Method != http.MethodHead {
+		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+		if !ok || !isRead {
 			next(w, r)
 			return
 		}
+
 		r, info := withRequestInfo(r)
 		info.route = r.URL.Path
 		file.ServeHTTP(w, r)
@@ -126,6 +133,7 @@ func (l *requestLogger) ServeHTTP(w http.ResponseWriter, r *http.Request, next h
 	}
 	w.Header().Set(api.HeaderRequestID, id)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+
 	r, info := withRequestInfo(r)
 	rw := negroni.NewResponseWriter(w)
 	defer func() { // also runs if recoverRequest aborts the connection
@@ -137,6 +145,7 @@ func (l *requestLogger) ServeHTTP(w http.ResponseWriter, r *http.Request, next h
 		}
 		l.log.InfoContext(r.Context(), "request", attrs...)
 	}()
+
 	next(rw, r)
 }
 
@@ -148,6 +157,7 @@ func (s *Server) recoverRequest(w http.ResponseWriter, r *http.Request, next htt
 	if err == nil {
 		return
 	}
+
 	s.log.ErrorContext(r.Context(), "request failed", "error", err, "request", requestID(w))
 	if rw.Written() {
 		panic(http.ErrAbortHandler)
@@ -191,10 +201,12 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 		problem.Write(w, problem.New(problem.Forbidden, "host %q is not allowed while authentication is disabled (use localhost)", r.Host))
 		return
 	}
+
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	r = r.WithContext(resultsize.WithLimit(r.Context(), maxAnalysisBytes))
 	r, info := withRequestInfo(r)
 
+	// The work has a time limit, which progressForwarder may restart. The connection's deadlines follow it.
 	control := http.NewResponseController(w)
 	untimed := r.Context()
 	timeout := cmp.Or(g.timeout, defaultRequestTimeout)
@@ -207,6 +219,8 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 	}
 	info.restartTimeout()
 
+	// A write may wait for propagation after its work (wait.go). A context cannot outlive its parent, so the
+	// context for that wait derives from untimed instead of ctx.
 	cancelExtended := func() {}
 	defer func() { cancelExtended() }()
 	info.extendDeadline = sync.OnceValue(func() (extendedCtx context.Context) {
@@ -234,6 +248,10 @@ func isLoopbackHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
+	if host == "localhost" {
+		return true
+	}
+
 	addr, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	return host == "localhost" || err == nil && addr.IsLoopback()
+	return err == nil && addr.IsLoopback()
 }

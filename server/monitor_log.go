@@ -36,10 +36,12 @@ func newMonitorLogger(next engine.EventHandler, log *slog.Logger) *monitorLogger
 // Lost implements engine.EventHandler.
 func (m *monitorLogger) Lost(err error) {
 	m.EventHandler.Lost(err)
+
 	isRepeated := m.logged != nil && m.logged.Error() == err.Error()
 	if isRepeated || !m.limiter.Allow() {
 		return
 	}
+
 	m.logged = err
 	attributes := []any{"error", err}
 	if strings.Contains(err.Error(), syscall.EACCES.Error()) { // nbdb joins the errors of its remotes as text

@@ -24,7 +24,8 @@ const unstable = " Not covered by the compatibility promise: it can change in an
 
 const schemaPrefix = "#/components/schemas/"
 
-// openAPIDocument accumulates routes and their schemas.
+// openAPIDocument accumulates routes and their schemas. The router adds each route that it registers, and
+// the result is served at /openapi.json. A component is a named schema that other schemas refer to.
 type openAPIDocument struct {
 	*huma.OpenAPI
 	registry huma.Registry
@@ -59,12 +60,14 @@ func listTags() []*huma.Tag {
 	var shared []*huma.Tag
 	for _, kind := range model.Kinds() {
 		col := collectionOf(kind)
-		if tag := (&huma.Tag{Name: col.Path, Description: col.Doc}); col.Lifecycle == model.Shared {
+		tag := &huma.Tag{Name: col.Path, Description: col.Doc}
+		if col.Lifecycle == model.Shared {
 			shared = append(shared, tag)
 		} else {
 			tags = append(tags, tag)
 		}
 	}
+
 	return slices.Concat(tags, shared, []*huma.Tag{
 		{Name: "rules", Description: "Read and change single rules of an ACL."},
 		{Name: "resources", Description: "List and watch resources of all kinds."},
@@ -101,7 +104,9 @@ func (d *openAPIDocument) addKinds() {
 		}
 		components["Resource"+string(variant)] = union
 	}
-	// Each kind gets the fields of this component, which nothing refers to.
+
+	// The response to a write has the fields of api.WriteReport beside those of the resource. So each kind gets
+	// these fields, and the component that schemaOf has registered is not needed.
 	writeReport := d.registry.SchemaFromRef(schemaOf[api.WriteReport](d).Ref).Properties
 	delete(components, "WriteReport")
 	for _, property := range writeReport {
@@ -111,6 +116,7 @@ func (d *openAPIDocument) addKinds() {
 		maps.Copy(components[string(kind)].Properties, writeReport)
 		components[string(kind)+"List"] = listSchema(kindSchema(kind))
 	}
+
 	components["ResourceList"] = listSchema(schemaRef("Resource"))
 	components["ResourceList"].Properties["managers"] = &huma.Schema{Type: huma.TypeArray, Items: stringSchema(),
 		Description: "The manager of each item, in the same order. Only with managers=true." + unstable}
@@ -147,6 +153,7 @@ func (d *openAPIDocument) watchEventSchema() *huma.Schema {
 		d.registry.Map()[name] = event
 		union.OneOf = append(union.OneOf, schemaRef(name))
 	}
+
 	object := schemaRef("ResourceWatched")
 	object.Description = "The resource after the change, or before its deletion."
 	reason := &huma.Schema{Type: huma.TypeString, Description: "Why the stream cannot be resumed."}
@@ -155,6 +162,7 @@ func (d *openAPIDocument) watchEventSchema() *huma.Schema {
 	add("SyncedEvent", "The current state has been sent.", map[string]*huma.Schema{}, api.EventSynced)
 	add("ResetEvent", "The client must discard its state, because the stream starts over.", map[string]*huma.Schema{"reason": reason},
 		api.EventReset)
+
 	d.registry.Map()["WatchEvent"] = union
 	return schemaRef("WatchEvent")
 }
@@ -169,6 +177,7 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 	} else {
 		rt.problems = append(slices.Clone(rt.problems), http.StatusTooManyRequests)
 	}
+
 	for _, p := range rt.params {
 		p.Schema.PrecomputeMessages()
 	}
@@ -178,6 +187,7 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 			op.RequestBody.Content[mediaType] = &huma.MediaType{Schema: schema}
 		}
 	}
+
 	for _, status := range slices.Sorted(maps.Keys(rt.responses)) {
 		r := &huma.Response{Description: http.StatusText(status), Content: map[string]*huma.MediaType{},
 			Headers: map[string]*huma.Param{api.HeaderRequestID: responseHeader("request ID")}}
@@ -193,6 +203,7 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 		}
 		op.Responses[strconv.Itoa(status)] = r
 	}
+
 	for _, status := range rt.problems {
 		r := &huma.Response{Description: http.StatusText(status),
 			Content: map[string]*huma.MediaType{api.MediaTypeProblem: {Schema: schemaOf[api.Problem](d)}}}
@@ -201,6 +212,7 @@ func (d *openAPIDocument) addRoute(rt route) *huma.Operation {
 		}
 		op.Responses[strconv.Itoa(status)] = r
 	}
+
 	d.AddOperation(op)
 	return op
 }
@@ -216,6 +228,7 @@ func describeHeader(name string) string {
 	case "Location":
 		return "path of the created resource"
 	}
+	// The only other header of a route is api.HeaderIdempotencyReplayed.
 	return "true if the idempotency key was used before; the body is then the current state of the resource"
 }
 

@@ -12,12 +12,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
+// patchResource handles PATCH of a single resource. Its route is in resource.go.
 func (s *Server) patchResource(c *requestContext, col collection) (*response, error) {
 	id := col.resourceID(c)
 	conditions, err := parsePreconditions(c.request.Header)
 	if err != nil {
 		return nil, err
 	}
+
 	data, err := c.readBody(api.MediaTypeMergePatch, jsonType)
 	if err != nil {
 		return nil, err
@@ -26,6 +28,8 @@ func (s *Server) patchResource(c *requestContext, col collection) (*response, er
 	if err != nil {
 		return nil, err
 	}
+
+	// If another writer changes the resource first, the engine calls Change again, so that change is not lost.
 	return s.writeResource(c, engine.Edit{ID: id, Change: func(current *model.Resource) (*model.Resource, error) {
 		if err := conditions.check(current); err != nil {
 			return nil, err
@@ -62,10 +66,12 @@ func decodeObject(data []byte) (map[string]any, error) {
 
 // applyTo returns the patched resource, checked like the body of a PUT.
 func (p mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
+	// A stored external network has values that its other mode rejects. A patch of the mode must not inherit them.
 	spec, _ := p["spec"].(map[string]any)
 	if mode, ok := spec["mode"].(string); ok {
 		r = r.PrepareForMode(model.NetworkMode(mode))
 	}
+
 	original, err := model.MarshalDocument(r)
 	if err != nil {
 		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)
@@ -74,6 +80,7 @@ func (p mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
 	if err != nil {
 		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)
 	}
+
 	p.mergeInto(document)
 	patched, err := json.Marshal(document)
 	if err != nil {

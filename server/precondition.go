@@ -25,6 +25,7 @@ type preconditions struct {
 	match, noneMatch condition
 }
 
+// entityTag matches a tag such as "abc", or the weak tag W/"abc". Its group is the text between the quotes.
 const entityTag = `(?:W/)?"([^"\x00-\x20\x7f]*)"`
 
 var (
@@ -41,6 +42,7 @@ func parseCondition(h http.Header, name string, weakComparison bool) (condition,
 	if len(h.Values(name)) == 0 {
 		return condition{}, nil
 	}
+
 	text := strings.TrimSpace(strings.Join(h.Values(name), ", "))
 	if text == "*" {
 		return condition{present: true, wildcard: true}, nil
@@ -48,9 +50,11 @@ func parseCondition(h http.Header, name string, weakComparison bool) (condition,
 	if !tagList().MatchString(text) {
 		return condition{}, problem.New(problem.Malformed, `%s must be * or a list of entity tags such as "abc", "def"`, name)
 	}
+
 	c := condition{present: true}
 	for _, tag := range entityTags().FindAllStringSubmatch(text, -1) {
-		if weakComparison || !strings.HasPrefix(tag[0], "W/") {
+		isWeak := strings.HasPrefix(tag[0], "W/")
+		if weakComparison || !isWeak {
 			c.tags = append(c.tags, tag[1])
 		}
 	}

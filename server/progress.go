@@ -13,13 +13,14 @@ import (
 // progressInterval is the minimum time before each interim response, so most requests have none.
 const progressInterval = time.Second
 
-// progressForwarder lets a request about the whole cloud run for as long as it advances. After
-// each step it restarts the request's time limit, and tells a client that has asked for it.
+// progressForwarder lets a long request, such as a drift check of all VPCs, run for as long as it advances.
+// Whenever the engine reports a step, the forwarder restarts the request's time limit. If the client has asked
+// for it, the forwarder also sends an interim response with status 102.
 type progressForwarder struct {
 	writer         http.ResponseWriter
 	now            func() time.Time
 	restartTimeout func()
-	isRequested    bool
+	isRequested    bool // the client wants interim responses
 
 	mu       sync.Mutex
 	lastSent time.Time
@@ -32,6 +33,7 @@ func (routes *router) handleWithProgress(rt *route, c *requestContext, w http.Re
 	if !c.principal.HasGlobalRole(auth.Viewer) {
 		return rt.handle(c)
 	}
+
 	_, info := withRequestInfo(c.request)
 	f := &progressForwarder{
 		writer:         w,
@@ -41,6 +43,7 @@ func (routes *router) handleWithProgress(rt *route, c *requestContext, w http.Re
 		isRequested: c.request.Header.Get(api.HeaderPrefer) == api.PreferProcessing && c.request.ProtoAtLeast(1, 1),
 		lastSent:    routes.now(),
 	}
+
 	defer f.stop()
 	c.Context = progress.WithObserver(c.Context, f.forward)
 	return rt.handle(c)
@@ -52,6 +55,7 @@ func (f *progressForwarder) forward(status string) {
 	if f.stopped {
 		return
 	}
+
 	f.restartTimeout()
 	if now := f.now(); f.isRequested && now.Sub(f.lastSent) >= progressInterval {
 		f.lastSent = now

@@ -23,6 +23,7 @@ func (s *Server) addReachRoutes(routes *router) {
 		queryParam("rules", "include the matching rules", boolSchema()),
 		queryParam("omitProtocols", "give traffic only as text, which makes the response much smaller", boolSchema()),
 	}
+
 	routes.addReport(route{
 		id:          "reach",
 		summary:     "Show which endpoints can reach each other",
@@ -42,6 +43,7 @@ func (s *Server) handleReach(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	report, err := s.previewAnalyzer(c).Reach(c, set, o)
 	if err != nil {
 		return nil, err
@@ -53,6 +55,7 @@ func (s *Server) handleReach(c *requestContext) (*response, error) {
 func (c *requestContext) parseReachOptions() (api.ReachOptions, error) {
 	o := api.ReachOptions{VPC: c.stringParam("vpc"), By: api.EndpointKind(c.stringParam("by")), Rules: c.boolParam("rules")}
 	o.OmitProtocols = c.boolParam("omitProtocols")
+
 	for name, endpoints := range map[string]*[]api.Endpoint{"from": &o.From, "to": &o.To} {
 		if c.stringParam(name) == "" {
 			continue
@@ -65,6 +68,7 @@ func (c *requestContext) parseReachOptions() (api.ReachOptions, error) {
 			*endpoints = append(*endpoints, endpoint)
 		}
 	}
+
 	if text := c.stringParam("traffic"); text != "" {
 		set, err := traffic.Parse(text)
 		if err != nil {

@@ -17,6 +17,7 @@ func (s *Server) addReplaceRoute(routes *router) {
 	version := queryParam("version", "the resource's ETag without quotes, or "+model.NoVersion+
 		" to create a resource that does not exist; fails with 412 unless that matches", stringSchema())
 	version.Required = true
+
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/replace", id: "replaceResource", tag: "apply",
 		summary:     "Replace one resource of any kind if it is unchanged",
@@ -37,6 +38,7 @@ func (s *Server) handleReplace(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	set, warnings, err := s.readValidDocuments(c, auth.Editor)
 	if err != nil {
 		return nil, err
@@ -48,6 +50,7 @@ func (s *Server) handleReplace(c *requestContext) (*response, error) {
 	if version == "" {
 		return nil, problem.New(problem.Malformed, "query parameter version is required (use the resource's ETag)")
 	}
+
 	c.recordTarget(set.Resources[0].ID())
 	result, err := e.Replace(c, set.Resources[0], version, api.WaitNone)
 	if errors.Is(err, api.ErrModified) && version == model.NoVersion {
@@ -56,6 +59,7 @@ func (s *Server) handleReplace(c *requestContext) (*response, error) {
 	if errors.Is(err, api.ErrModified) {
 		return nil, problem.New(problem.Precondition, "%s", err)
 	}
+
 	result.Diagnostics = append(warnings, result.Diagnostics...)
 	return s.resultResponse(c, result, err)
 }

@@ -38,8 +38,9 @@ type requestContext struct {
 	principal auth.Principal
 	id        string         // request ID, for logs
 	query     map[string]any // values are string, bool or int64
-	wantsYAML bool           // respond with YAML instead of JSON
-	compact   bool           // do not indent JSON
+
+	wantsYAML bool // respond with YAML instead of JSON
+	compact   bool // do not indent JSON
 }
 
 // response is the result of a successful handler.
@@ -79,10 +80,12 @@ func (rt *route) newRequestContext(r *http.Request, id string) (*requestContext,
 			return nil, problem.New(problem.NotAcceptable, "the Accept header must allow %s or %s", jsonType, yamlType)
 		}
 	}
+
 	var err error
 	if c.query, err = parseQuery(r.URL.RawQuery, rt.params); err != nil {
 		return nil, err
 	}
+
 	if r.Method == http.MethodPost && len(r.Header.Values("If-Match")) > 0 {
 		return nil, problem.New(problem.Malformed, "If-Match is only supported for PUT, PATCH and DELETE of a resource (remove the header)")
 	}
@@ -98,6 +101,7 @@ func parseQuery(raw string, params []*huma.Param) (map[string]any, error) {
 	if err != nil {
 		return nil, problem.New(problem.Malformed, "invalid query string: %s", err)
 	}
+
 	query := map[string]any{}
 	for name, given := range values {
 		i := slices.IndexFunc(params, func(p *huma.Param) bool { return p.In == "query" && p.Name == name })
@@ -110,6 +114,7 @@ func parseQuery(raw string, params []*huma.Param) (map[string]any, error) {
 		if len(given[0]) > maxParamBytes && !isListParam(name) {
 			return nil, problem.New(problem.Malformed, "query parameter %s exceeds %d bytes", name, maxParamBytes)
 		}
+
 		if query[name], err = parseQueryValue(params[i], given[0]); err != nil {
 			return nil, err
 		}
@@ -125,7 +130,8 @@ func parseQueryValue(p *huma.Param, text string) (value any, err error) {
 			err = errors.New("must be an integer")
 		}
 	case huma.TypeBoolean:
-		if value = text == "true"; text != "true" && text != "false" {
+		value = text == "true"
+		if text != "true" && text != "false" {
 			err = errors.New("must be true or false")
 		}
 	default:
@@ -134,6 +140,7 @@ func parseQueryValue(p *huma.Param, text string) (value any, err error) {
 	if err != nil {
 		return nil, problem.New(problem.Malformed, "invalid value %q for query parameter %s: %s", text, p.Name, err)
 	}
+
 	result := &huma.ValidateResult{}
 	huma.Validate(nil, p.Schema, huma.NewPathBuffer(nil, 0), huma.ModeWriteToServer, value, result)
 	var detail *huma.ErrorDetail
@@ -167,6 +174,7 @@ func (c *requestContext) writeResponse(w http.ResponseWriter, resp *response) er
 	if err != nil {
 		return fmt.Errorf("encoding response: %w", err)
 	}
+
 	header := w.Header()
 	for name, value := range resp.header {
 		header.Set(name, value)
@@ -174,6 +182,7 @@ func (c *requestContext) writeResponse(w http.ResponseWriter, resp *response) er
 	header.Set("Content-Type", mediaType)
 	header.Set("Cache-Control", "no-store")
 	header.Set("Content-Length", strconv.Itoa(body.Len()))
+
 	w.WriteHeader(max(resp.status, http.StatusOK))
 	_, _ = body.WriteTo(w) // fails only if the client has disconnected
 	return nil
@@ -193,6 +202,7 @@ func encodeYAML[T any](body *bytes.Buffer, documents ...T) error {
 		if i > 0 {
 			body.WriteString("---\n")
 		}
+
 		start := body.Len()
 		if err := encodeJSON(body, document); err != nil {
 			return err
@@ -200,6 +210,8 @@ func encodeYAML[T any](body *bytes.Buffer, documents ...T) error {
 		if body.Len()-start > maxFormattedBytes {
 			continue
 		}
+
+		// Replace the JSON that was just appended with its YAML form.
 		compact := json.RawMessage(bytes.Clone(body.Bytes()[start:]))
 		body.Truncate(start)
 		if err := manifest.EncodeYAML(body, compact); err != nil {

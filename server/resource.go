@@ -65,6 +65,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 	name := col.Path
 	kind := string(col.Kind)
 	writeProblems := []int{http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed}
+
 	routes.add(route{
 		method: http.MethodGet, path: col.itemPattern(), id: "get" + kind, tag: name, role: auth.Viewer,
 		summary:     "Get the specified " + kind,
@@ -74,6 +75,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		problems:    problemStatuses(http.StatusNotFound, http.StatusConflict),
 		handle:      func(c *requestContext) (*response, error) { return s.getResource(c, col) },
 	})
+
 	routes.add(route{
 		method: http.MethodPut, path: col.itemPattern(), id: "put" + kind, tag: name, role: auth.Editor,
 		summary:     "Create or replace the specified " + kind,
@@ -85,6 +87,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		problems:    problemStatuses(bodyProblems(writeProblems...)...),
 		handle:      func(c *requestContext) (*response, error) { return s.putResource(c, col) },
 	})
+
 	routes.add(route{
 		method: http.MethodPatch, path: col.itemPattern(), id: "patch" + kind, tag: name, role: auth.Editor,
 		summary: "Partially update the specified " + kind,
@@ -97,6 +100,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		problems:  problemStatuses(bodyProblems(writeProblems...)...),
 		handle:    func(c *requestContext) (*response, error) { return s.patchResource(c, col) },
 	})
+
 	routes.add(route{
 		method: http.MethodDelete, path: col.itemPattern(), id: "delete" + kind, tag: name, role: auth.Editor,
 		summary:     "Delete the specified " + kind,
@@ -106,6 +110,7 @@ func (s *Server) addResourceRoutes(routes *router, col collection) {
 		problems:    problemStatuses(append(writeProblems, http.StatusUnprocessableEntity)...),
 		handle:      func(c *requestContext) (*response, error) { return s.deleteResource(c, col) },
 	})
+
 	s.addCreateRoute(routes, col)
 }
 
@@ -132,8 +137,11 @@ func (s *Server) loadObject(c *requestContext, id model.ID) (api.Object, error) 
 func (c *requestContext) resourceResponse(edited engine.Edited, status int, pending *api.Pending) *response {
 	o := edited.Object
 	document := c.principal.Redact(&o)
-	return &response{status: acceptedIfPending(pending, status), header: map[string]string{"ETag": `"` + document.Metadata.Version + `"`},
-		body: api.ResourceBody{Document: document, WriteReport: newWriteReport(edited, pending)}}
+	return &response{
+		status: acceptedIfPending(pending, status),
+		header: map[string]string{"ETag": `"` + document.Metadata.Version + `"`},
+		body:   api.ResourceBody{Document: document, WriteReport: newWriteReport(edited, pending)},
+	}
 }
 
 func newWriteReport(edited engine.Edited, pending *api.Pending) api.WriteReport {
@@ -150,6 +158,7 @@ func (s *Server) putResource(c *requestContext, col collection) (*response, erro
 	if err != nil {
 		return nil, err
 	}
+
 	return s.writeResource(c, engine.Edit{ID: id, Change: func(current *model.Resource) (*model.Resource, error) {
 		if err := conditions.check(current); err != nil {
 			return nil, err
@@ -164,6 +173,7 @@ func (s *Server) writeResource(c *requestContext, e engine.Edit) (*response, err
 	if err != nil {
 		return nil, err
 	}
+
 	if edited.Existed || hasAdoptedRows(edited) {
 		return c.resourceResponse(edited, http.StatusOK, pending), nil
 	}
@@ -172,7 +182,8 @@ func (s *Server) writeResource(c *requestContext, e engine.Edit) (*response, err
 	return resp, nil
 }
 
-// hasAdoptedRows reports whether an edit restored the lost record of existing rows.
+// hasAdoptedRows reports whether the resource still had its OVN rows, and the edit has only restored its
+// lost record. That does not count as a creation.
 func hasAdoptedRows(edited engine.Edited) bool {
 	return slices.ContainsFunc(edited.Result.VPCs, func(v api.VPCResult) bool {
 		return slices.ContainsFunc(v.Changes, func(c api.ResourceChange) bool {
@@ -188,11 +199,14 @@ func (s *Server) refreshStatus(c *requestContext, o *api.Object) {
 	if !health.ChangesWithPropagation(o.Resource) {
 		return
 	}
+
 	current, err := s.engine.With(engine.Options{SkipAgents: true}).Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
 	if err != nil {
 		s.log.InfoContext(c, "failed to refresh status after waiting", "request", c.id, "error", err)
 		return
 	}
+
+	// If another writer has changed the resource during the wait, the response must still show this request's version.
 	if len(current) == 1 && model.Version(current[0].Resource) == model.Version(o.Resource) {
 		*o = current[0]
 	}
@@ -205,6 +219,7 @@ func (s *Server) executeEdit(c *requestContext, edit engine.Edit) (engine.Edited
 		return engine.Edited{}, nil, api.Invalid(diag.Diagnostics{
 			model.Placeholder(edit.ID).FieldError("metadata.name", "is built in and cannot be changed", "choose another name")})
 	}
+
 	e, err := s.writeEngine(c)
 	if err != nil {
 		return engine.Edited{}, nil, err
@@ -215,6 +230,7 @@ func (s *Server) executeEdit(c *requestContext, edit engine.Edit) (engine.Edited
 	if err != nil {
 		return edited, nil, withPartialResult(err, &edited.Result)
 	}
+
 	if !edit.Bump {
 		return edited, nil, nil
 	}

@@ -26,11 +26,13 @@ type route struct {
 	id, summary  string
 	description  string
 	tag          string
+
 	// role is required in the VPC named by the path, or for shared resources if the path names no
 	// VPC. If role is empty, the handler must authorize the request.
 	role auth.Role
 	// analyzes is set if the handler only reads, and can spend all its time on an analysis of traffic.
-	analyzes   bool
+	analyzes bool
+
 	pathParams []*huma.Param // derived from path by router.add
 	params     []*huma.Param
 	body       map[string]*huma.Schema // by media type
@@ -38,15 +40,18 @@ type route struct {
 	mediaTypes []string // of successful responses; defaults to JSON and YAML
 	headers    []string // of successful responses
 	problems   []int    // statuses of error responses
-	handle     func(*requestContext) (*response, error)
+
+	handle func(*requestContext) (*response, error)
 }
 
 // router dispatches requests to routes and builds the OpenAPI document.
 type router struct {
-	mux        *http.ServeMux
-	adapter    huma.Adapter
-	doc        *openAPIDocument
-	writes     map[string]bool // by pattern
+	mux     *http.ServeMux
+	adapter huma.Adapter
+	doc     *openAPIDocument
+	writes  map[string]bool // by pattern
+
+	// The remaining fields come from the Server.
 	writeError func(http.ResponseWriter, *http.Request, error)
 	now        func() time.Time
 	checkVPC   func(c *requestContext, vpc string) error
@@ -61,6 +66,7 @@ func (s *Server) newRouter() *router {
 	routes.now = s.now
 	routes.checkVPC = s.checkVPCExists
 	routes.pingDatabase = s.pingDatabase
+
 	for _, kind := range model.Kinds() {
 		s.addResourceRoutes(routes, collectionOf(kind))
 	}
@@ -106,6 +112,8 @@ func (routes *router) addRaw(rt route, handler http.HandlerFunc) {
 	routes.mux.Handle(rt.method+" "+rt.path, handler)
 }
 
+// serve authorizes and validates a request, calls the route's handler and sends its response. The caller
+// sends an error.
 func (routes *router) serve(rt *route, w http.ResponseWriter, r *http.Request) error {
 	if err := rt.validatePathNames(r); err != nil {
 		return err
@@ -116,10 +124,12 @@ func (routes *router) serve(rt *route, w http.ResponseWriter, r *http.Request) e
 		}
 		return roleRequired(rt.role, vpc)
 	}
+
 	c, err := rt.newRequestContext(r, requestID(w))
 	if err != nil {
 		return err
 	}
+
 	resp, err := routes.handleWithProgress(rt, c, w)
 	if err != nil {
 		return routes.blameMissingVPC(c, err)
@@ -136,14 +146,17 @@ func (routes *router) blameMissingVPC(c *requestContext, err error) error {
 	if vpc == "" || createsVPC || !slices.Contains(rejections, problem.FromError(err).Type) {
 		return err
 	}
+
 	if missing := routes.checkVPC(c, vpc); errors.As(missing, new(*api.NotFoundError)) {
 		return missing
 	}
 	return err
 }
 
-// blameSlowAnalysis replaces the error of an analysis that has used up the request's time. That error comes from
-// the step that notices the deadline, which is often a read from a database that works well.
+// blameSlowAnalysis replaces the error of an analysis that has used up the request's time.
+//
+// Suppose that an analysis computes until the deadline, and then reads from the database. That read fails,
+// and the client would be told that the database is unavailable. A ping shows whether it really is.
 func (routes *router) blameSlowAnalysis(rt *route, r *http.Request, err error) error {
 	isLate := errors.Is(r.Context().Err(), context.DeadlineExceeded) && errors.Is(err, context.DeadlineExceeded)
 	if !rt.analyzes || !isLate {
@@ -152,6 +165,7 @@ func (routes *router) blameSlowAnalysis(rt *route, r *http.Request, err error) e
 	if routes.pingDatabase(context.WithoutCancel(r.Context())) != nil {
 		return err
 	}
+
 	p := problem.New(problem.Timeout, "the analysis took too long for the server's time limit "+
 		"(narrow the request, or run the command with direct access to the database and a longer --timeout)")
 	return fmt.Errorf("%w: %v", p, err) // the log keeps the cause
@@ -173,7 +187,7 @@ func (rt *route) rewordTimeout(r *http.Request, err error) error {
 func (rt *route) validatePathNames(r *http.Request) error {
 	for _, p := range rt.pathParams {
 		switch name := r.PathValue(p.Name); {
-		case model.VPCID(name).HasValidNames():
+		case model.VPCID(name).HasValidNames(): // all names have the syntax of a VPC's name
 		case rt.method == http.MethodPut:
 			return problem.New(problem.Invalid,
 				"invalid name %q: must be a DNS label (RFC 1123) of 1 to 63 lowercase letters, digits or hyphens", name)
@@ -190,11 +204,12 @@ func (routes *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	escaped := r.URL.EscapedPath()
 	handler, pattern := routes.mux.Handler(r)
 	switch {
-	case path.Clean(escaped) != escaped:
+	case path.Clean(escaped) != escaped: // such as /v1//vpcs, which the mux would redirect
 		problem.Write(w, pathNotFound())
 	case pattern != "":
 		routes.mux.ServeHTTP(w, r)
 	default:
+		// No route matches. Only the mux's own response tells whether the path or the method is wrong.
 		recorder := headerRecorder{header: http.Header{}}
 		handler.ServeHTTP(&recorder, r)
 		if recorder.status == http.StatusMethodNotAllowed {

@@ -27,6 +27,7 @@ func (s *Server) addRuleRoutes(routes *router) {
 	result := schemaOf[api.ResultBody](routes.doc)
 	body := jsonOrYAML(inputSchemaOf[model.Rule](routes.doc))
 	writeProblems := bodyProblems(http.StatusNotFound, http.StatusConflict)
+
 	for _, rt := range []route{
 		{
 			method: http.MethodGet, path: rulesPattern, id: "listRules", role: auth.Viewer,
@@ -121,6 +122,7 @@ func (s *Server) getRule(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	i, exists := model.FindRule(rules, number)
 	if !exists {
 		return nil, ruleNotFound(aclID(c), number)
@@ -139,6 +141,7 @@ func (c *requestContext) readRule(number int) (*model.Rule, error) {
 	if diags.HasErrors() {
 		return nil, loadError(diags)
 	}
+
 	if number != 0 && rule.Number != 0 && rule.Number != number {
 		return nil, problem.New(problem.Invalid, "number %d does not match %d in the URL (omit the field)", rule.Number, number)
 	}
@@ -155,6 +158,8 @@ func (s *Server) createRule(c *requestContext) (*response, error) {
 		return nil, problem.New(problem.Malformed,
 			"%s is not supported for rules (set a rule number to make retries safe)", api.HeaderIdempotencyKey)
 	}
+
+	// The rule's number and index depend on the stored ACL, so they are known only inside the edit.
 	var rule model.Rule
 	index := 0
 	edited, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
@@ -178,6 +183,8 @@ func (s *Server) putRule(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The edit may run several times. Its last run decides the status.
 	status := http.StatusOK
 	index := 0
 	edited, pending, err := s.editRules(c, func(acl *model.Resource) (changed *model.Resource, err error) {
@@ -201,6 +208,7 @@ func relativeToRule(err error, index int) error {
 	if !errors.As(err, &invalid) || errors.As(err, new(*api.Problem)) {
 		return err
 	}
+
 	diags := slices.Clone(invalid.Diagnostics)
 	for i := range diags {
 		diags[i].Field = strings.TrimPrefix(diags[i].Field, fmt.Sprintf("spec.rules[%d].", index))
@@ -237,10 +245,12 @@ func (s *Server) editRules(c *requestContext, change func(*model.Resource) (*mod
 				"%s is not supported for rules (remove it, or PUT the whole ACL)", name)
 		}
 	}
+
 	return s.executeEdit(c, engine.Edit{ID: id, SkipRepair: true, Change: func(current *model.Resource) (*model.Resource, error) {
 		if current == nil {
 			return nil, &api.NotFoundError{ID: id}
 		}
+
 		changed, err := change(current)
 		switch {
 		case errors.Is(err, aclrules.ErrExists):

@@ -1,8 +1,3 @@
-// Package server implements the REST API. Its handlers decode and authorize requests, call the
-// engine and encode the results. See docs/reference/api.md for the routes.
-//
-// The engine is internal to this module. Other programs run "ovn-vpc serve" and connect with
-// package [github.com/ovn-vpc/ovn-vpc/server/client].
 package server
 
 import (
@@ -72,15 +67,18 @@ type Server struct {
 	engine        *engine.Engine
 	hub           *watch.Hub
 	authenticator *auth.Authenticator
+
 	driftLoop     *reconcile.Loop
 	failoverLoop  *failover.Loop
 	probeInterval time.Duration
-	recorder      *metrics.Recorder
-	registry      *prometheus.Registry
-	version       api.BuildInfo
-	log           *slog.Logger
-	now           func() time.Time
-	rand          func() uint64
+
+	recorder *metrics.Recorder
+	registry *prometheus.Registry
+	version  api.BuildInfo
+
+	log  *slog.Logger
+	now  func() time.Time
+	rand func() uint64
 }
 
 // New loads the token file, registers the metrics and returns a server. It does not access the
@@ -94,9 +92,11 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e := *o.Engine // a copy, so that the caller's engine does not get the cache, the observer and the guard
 	e.Panics = &panics.Guard{}
 	e.LatestAgents = &probe.LatestAgents{}
+
 	hub := watch.NewHub(o.Rand(), o.Now)
 	recorder, err := metrics.Register(o.Metrics, metrics.Options{Hub: hub, Engine: &e, Panics: e.Panics, Log: o.Log, Now: o.Now})
 	if err != nil {
@@ -104,6 +104,7 @@ func New(o Options) (*Server, error) {
 	}
 	e.Observer = recorder
 	e.Cache = &store.Cache{}
+
 	s := &Server{
 		engine:        &e,
 		hub:           hub,
@@ -116,6 +117,7 @@ func New(o Options) (*Server, error) {
 		now:           o.Now,
 		rand:          o.Rand,
 	}
+
 	s.driftLoop = reconcile.New(reconcile.Options{Mode: cmp.Or(o.Drift, api.DriftModeOff), Interval: o.DriftInterval,
 		Engine: &e, Ready: hub.Ready, Panics: e.Panics, Log: o.Log, Now: o.Now})
 	if err := o.Metrics.Register(s.driftLoop); err != nil {
@@ -125,10 +127,13 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	limiter, err := throttle.New(throttle.Options{Tenants: o.TenantLimits, Operators: o.OperatorLimits}, o.Metrics)
 	if err != nil {
 		return nil, err
 	}
+
+	// A request passes the middleware from top to bottom.
 	routes := s.newRouter()
 	s.Handler = negroni.New(
 		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand, isWrite: routes.isWrite},
@@ -156,6 +161,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.probeInterval > 0 && s.engine.SB != nil {
 		loops.Go(func() { s.keepRunning(ctx, panics.Probe, s.monitorLiveness) })
 	}
+
 	defer loops.Wait()
 	defer s.hub.Close()
 	return s.engine.Watch(ctx, newMonitorLogger(s.hub, s.log))

@@ -30,15 +30,18 @@ func (s *Server) addStatusRoutes(routes *router) {
 		}
 		routes.add(rt)
 	}
+
 	probeParam := queryParam("probe", "send a probe; use false for polling, which relies on earlier probes", withDefault(boolSchema(), true))
 	add(route{path: "/v1/chassis", id: "listChassis", summary: "List the chassis and probe their liveness",
 		params: []*huma.Param{probeParam}, problems: []int{http.StatusUnprocessableEntity}},
 		schemaOf[api.ChassisList](routes.doc), s.listChassis)
+
 	add(route{path: "/v1/capacity", id: "getCapacity", summary: "Get the usage of OVN's tunnel keys"}, schemaOf[api.Capacity](routes.doc),
 		func(c *requestContext) (any, error) {
 			used, limit, err := s.engine.Capacity(c)
 			return api.Capacity{Datapaths: api.Usage{Used: used, Limit: limit}}, err
 		})
+
 	add(route{path: "/v1/doctor", id: "doctor", summary: "Check the installation and suggest fixes"}, schemaOf[api.DoctorReport](routes.doc),
 		func(c *requestContext) (any, error) {
 			return doctor.Run(c, s.engine, doctor.Options{Credentials: s.listCredentials(), DriftPass: s.driftLoop.LastPass()}), nil

@@ -25,6 +25,7 @@ func (s *Server) addSystemRoutes(routes *router) {
 		rt.problems = append(rt.problems, http.StatusForbidden) // for a foreign Host or Origin
 		routes.addRaw(rt, handler)
 	}
+
 	health := schemaOf[healthBody](routes.doc)
 	add(route{path: "/healthz", id: "getHealth", summary: "Check that the process is running",
 		description: "A liveness probe. It does not use the database."}, jsonType, health, serveHealthz)
@@ -62,8 +63,10 @@ func (s *Server) checkReady(ctx context.Context) error {
 	if s.engine.NB.AwaitsElection() {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
+	// An election may also begin during the read.
 	if err := s.engine.CheckReadable(ctx); err != nil && !s.engine.NB.AwaitsElection() {
 		return err
 	}

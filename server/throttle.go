@@ -28,12 +28,14 @@ func limitRequests(t *throttle.Throttle, pingDatabase func(context.Context)) neg
 			next(w, r)
 			return
 		}
+
 		admit := t.Admit
 		rejection := problem.TooManyRequests
 		if r.URL.Path == watchPath {
 			admit = t.AdmitWatch
 			rejection = problem.TooManyWatches
 		}
+
 		r, info := withRequestInfo(r)
 		ticket, err := admit(r.Context(), info.caller.Principal)
 		if err != nil {
@@ -42,6 +44,7 @@ func limitRequests(t *throttle.Throttle, pingDatabase func(context.Context)) neg
 		}
 		defer ticket.Close()
 		info.ticket = ticket
+
 		next(w, r)
 		if ticket.HasSlot() && r.Context().Err() != nil {
 			// The database still executes the queries of a request that has ended, and answers in order.

@@ -13,6 +13,7 @@ import (
 func (s *Server) addTraceRoute(routes *router) {
 	body := inputSchemaOf[api.TraceRequest](routes.doc)
 	routes.doc.registry.SchemaFromRef(body.Ref).Properties["items"] = documentsSchema("Trace as if these documents were applied.")
+
 	routes.add(route{
 		method: http.MethodPost, path: "/v1/trace", id: "trace", tag: "analysis", analyzes: true,
 		summary: "Trace a packet and show the rules that match it",
@@ -38,16 +39,20 @@ func (s *Server) handleTrace(c *requestContext) (*response, error) {
 	if max(len(request.VPC), len(request.From), len(request.To), len(request.Traffic)) > maxParamBytes {
 		return nil, problem.New(problem.Invalid, "vpc, from, to and traffic must not exceed %d bytes", maxParamBytes)
 	}
+
 	set, diags, err := s.loadInlineDocuments(c, request.Items)
 	if err != nil {
 		return nil, err
 	}
+
+	// Without a VPC, the trace looks for one among all VPCs, unless the documents have exactly one.
 	switch q := request.TraceQuery; {
 	case q.VPC == "" && set != nil && len(set.VPCs()) == 1:
 		request.VPC = set.VPCs()[0]
 	case q.VPC == "" && !c.principal.HasGlobalRole(auth.Viewer):
 		return nil, problem.New(problem.Forbidden, "the role %s is required in the VPC", auth.Viewer)
 	}
+
 	request.Set = set
 	report, err := s.previewAnalyzer(c).Trace(c, request.TraceQuery)
 	if err != nil {

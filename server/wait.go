@@ -13,6 +13,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// A write with the parameter wait=sb or wait=hv responds only when its change has propagated to the southbound
+// database or to the hypervisors. OVN tracks that with a counter: a writer increments ("bumps") nb_cfg, and OVN
+// reports which value each stage has reached (ovn-nb(5), NB_Global).
+//
+// The handlers wait here, after the engine has returned. The wait thus gets extra time, and rarely holds up
+// the caller's other requests. If it times out, the status is 202 and an api.Pending describes the progress.
+
 const (
 	defaultWaitTimeout = 10 * time.Second
 	maxWaitTimeout     = 60 * time.Second
@@ -26,11 +33,13 @@ func (s *Server) awaitPropagation(c *requestContext, nbCfg int, scope api.WaitSc
 	if nbCfg == 0 { // the connection was lost after the commit
 		return &api.Pending{For: wait}
 	}
+
 	ctx, cancel := context.WithTimeout(c, waitTimeout(c.request.URL.Query()))
 	defer cancel()
 	if names := c.stringParam("waitChassis"); names != "" {
 		scope.Chassis = slices.Concat(scope.Chassis, strings.Split(names, ","))
 	}
+
 	pending, err := s.engine.Await(ctx, wait, nbCfg, scope)
 	if err != nil {
 		s.log.WarnContext(c, "failed to wait for propagation", "request", c.id, "error", err)
@@ -55,6 +64,7 @@ func (s *Server) bumpAndAwait(c *requestContext, scope api.WaitScope) *api.Pendi
 	if c.waitStage() == api.WaitNone {
 		return nil
 	}
+
 	nbCfg, err := s.engine.Bump(c)
 	if err != nil {
 		s.log.WarnContext(c, "failed to wait for propagation", "request", c.id, "error", err)
@@ -80,7 +90,7 @@ func (c *requestContext) waitStage() api.Wait {
 }
 
 // waitTimeout returns how long a request may wait for propagation. It tolerates invalid values,
-// because middleware calls it before the query is validated.
+// because requestGuard passes it the raw query.
 func waitTimeout(query url.Values) time.Duration {
 	if wait := query.Get("wait"); wait == "" || wait == string(api.WaitNone) {
 		return 0

@@ -22,6 +22,7 @@ func (s *Server) addWatchRoute(routes *router) {
 		queryParam("lastEventId", "alternative to the Last-Event-ID header", stringSchema()),
 		headerParam("Last-Event-ID", "resume after the event with this ID"),
 	}
+
 	routes.addRaw(route{
 		method: http.MethodGet, path: watchPath, id: "watch", tag: "resources",
 		summary: "Watch resources as server-sent events",
@@ -43,12 +44,14 @@ func (s *Server) serveWatch(w http.ResponseWriter, r *http.Request, params []*hu
 		return
 	}
 	defer subscription.Close()
+
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // an nginx proxy would otherwise delay events
 	if r.Method == http.MethodHead {
 		return
 	}
+
 	caller := callerOf(r)
 	if err := subscription.Stream(r.Context(), w, caller.Revoked); !errors.Is(err, watch.ErrDisconnected) {
 		s.log.Info("watch closed", "principal", caller.Name, "reason", err)
@@ -69,9 +72,9 @@ func (s *Server) openSubscription(r *http.Request, params []*huma.Param) (*watch
 	if f.VPC != "" && !c.principal.CanView(f.VPC) {
 		return nil, roleRequired(auth.Viewer, f.VPC)
 	}
-	subscription, err := s.hub.Subscribe(
-		watch.Filter{Principal: c.principal, Resources: f},
-		cmp.Or(r.Header.Get("Last-Event-ID"), c.stringParam("lastEventId")))
+
+	lastEventID := cmp.Or(r.Header.Get("Last-Event-ID"), c.stringParam("lastEventId"))
+	subscription, err := s.hub.Subscribe(watch.Filter{Principal: c.principal, Resources: f}, lastEventID)
 	if err != nil {
 		return nil, problem.New(problem.Unavailable, "%s", err)
 	}

@@ -53,12 +53,14 @@ func NewAuthenticator(o Options) (*Authenticator, error) {
 	if a.now == nil {
 		a.now = time.Now
 	}
+
 	if a.path == "" {
 		if !o.Insecure {
 			return nil, errors.New("a token file is required unless insecure mode is enabled")
 		}
 		return a, nil
 	}
+
 	if err := a.loadTokenFile(); err != nil {
 		return nil, err
 	}
@@ -75,9 +77,12 @@ func (a *Authenticator) Authenticate(r *http.Request) (Caller, bool) {
 	if a.path == "" {
 		return Caller{Principal: Principal{Name: "anonymous", Role: Admin, VPCs: []string{AllVPCs}}}, true
 	}
+
 	grants := *a.grants.Load()
 	var grant *activeGrant
-	if header := r.Header.Get("Authorization"); header == "" && r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
+	header := r.Header.Get("Authorization")
+	hasCertificate := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
+	if header == "" && hasCertificate {
 		grant = findByCertificate(grants, r.TLS.VerifiedChains[0][0])
 	} else {
 		scheme, token, _ := strings.Cut(header, " ")
@@ -86,6 +91,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (Caller, bool) {
 			grant = nil
 		}
 	}
+
 	if grant == nil || grant.isExpired(a.now()) {
 		return Caller{}, false
 	}
@@ -113,6 +119,7 @@ func (a *Authenticator) Run(ctx context.Context) {
 		<-ctx.Done()
 		return
 	}
+
 	ticker := time.NewTicker(reloadInterval)
 	defer ticker.Stop()
 	for {
@@ -134,6 +141,7 @@ func (a *Authenticator) refreshGrants() {
 		}
 	}
 	a.lastError = message
+
 	for _, g := range *a.grants.Load() {
 		if g.isExpired(a.now()) {
 			g.revoke()
@@ -151,11 +159,13 @@ func (a *Authenticator) loadTokenFile() error {
 	if a.lastContent != nil && bytes.Equal(data, a.lastContent) {
 		return nil
 	}
+
 	a.lastContent = data
 	grants, err := ParseGrants(a.path, data)
 	if err != nil {
 		return err
 	}
+
 	previous := map[string]*activeGrant{}
 	if old := a.grants.Load(); old != nil {
 		for _, g := range *old {
@@ -163,6 +173,8 @@ func (a *Authenticator) loadTokenFile() error {
 		}
 		a.log.Info("reloaded token file", "file", a.path, "entries", len(grants))
 	}
+
+	// An unchanged line keeps its activeGrant, so that the watches of its callers stay open.
 	active := make([]*activeGrant, len(grants))
 	for i, g := range grants {
 		if unchanged := previous[g.String()]; unchanged != nil {
@@ -172,6 +184,7 @@ func (a *Authenticator) loadTokenFile() error {
 			active[i] = newActiveGrant(g)
 		}
 	}
+
 	a.grants.Store(&active)
 	for _, removed := range previous {
 		removed.revoke()

@@ -16,7 +16,7 @@ type requirement struct {
 	field  string
 	action string // subject of the error message, such as "changing this field"
 	role   Role
-	vpc    string // where the role is needed; for model.SharedScope, see Principal.HasRole
+	vpc    string // where the role is needed; if omitted (model.SharedScope), a change needs an admin of all VPCs
 	fix    string // an alternative to obtaining the role, if there is one
 }
 
@@ -30,10 +30,15 @@ func (p Principal) Authorize(before, after *model.Resource) diag.Diagnostics {
 	if r.Kind.Lifecycle() == model.Shared {
 		needs[0].role = Admin
 	}
-	if before != nil && before.Spec == nil && (r.Kind == model.KindVPC || r.Kind == model.KindAttachment) {
-		// The record may have had an offering or an internal plug.
+
+	// Without the stored spec, nobody knows whether a VPC had an offering, or an attachment an internal plug.
+	// Changing either needs an admin.
+	isSpecUnknown := before != nil && before.Spec == nil
+	mayNeedAdmin := r.Kind == model.KindVPC || r.Kind == model.KindAttachment
+	if isSpecUnknown && mayNeedAdmin {
 		return p.checkRequirements(r, []requirement{{action: "replacing or deleting a lost or corrupt record of this kind", role: Admin}})
 	}
+
 	switch r.Kind {
 	case model.KindVPC:
 		needs = append(needs, offeringRequirements(p.Offering, before, after)...)
@@ -52,6 +57,7 @@ func (p Principal) Default(before, after *model.Resource) *model.Resource {
 	if after.Kind != model.KindVPC {
 		return after
 	}
+
 	r := *after
 	spec := specOf[model.VPCSpec](after)
 	if before == nil || specOf[model.VPCSpec](before).Offering == p.Offering {
@@ -68,6 +74,7 @@ func (p Principal) checkRequirements(r *model.Resource, needs []requirement) dia
 		if p.HasRole(n.role, n.vpc) {
 			continue
 		}
+
 		scope := "all VPCs"
 		if n.vpc != model.SharedScope {
 			scope = fmt.Sprintf("VPC %q", n.vpc)
@@ -84,6 +91,7 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 	if after == nil {
 		return nil
 	}
+
 	const action = "setting, changing or removing this field"
 	var needs []requirement
 	restrict := func(field string, changed bool) {
@@ -91,6 +99,7 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 			needs = append(needs, requirement{field: field, action: action, role: Operator, vpc: after.Scope()})
 		}
 	}
+
 	switch after.Kind {
 	case model.KindVPC:
 		restrict("spec.chassis", specOf[model.VPCSpec](before).Chassis != specOf[model.VPCSpec](after).Chassis)
@@ -113,6 +122,7 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 func offeringRequirements(granted string, before, after *model.Resource) []requirement {
 	old := specOf[model.VPCSpec](before).Offering
 	next := specOf[model.VPCSpec](after).Offering
+
 	n := requirement{field: "spec.offering", role: Admin}
 	switch {
 	case before != nil && after != nil && old != next:
@@ -127,7 +137,10 @@ func offeringRequirements(granted string, before, after *model.Resource) []requi
 	default:
 		return nil
 	}
-	if granted == "" { // orchestrators delete VPCs of any offering
+
+	// Only a deletion gets here without a granted offering. Orchestrators have such credentials, and must be able
+	// to delete VPCs of any offering.
+	if granted == "" {
 		n.role = Operator
 		n.vpc = cmp.Or(after, before).Scope()
 	}
@@ -146,6 +159,7 @@ func nameRequirements(role Role, before, after *model.Resource) []requirement {
 				action: fmt.Sprintf("using the reserved name %q", next)})
 		}
 	}
+
 	old := specOf[model.AttachmentSpec](before)
 	next := specOf[model.AttachmentSpec](after)
 	restrict("spec.interfaceID", "/", old.InterfaceID, next.InterfaceID)

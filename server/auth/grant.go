@@ -89,6 +89,7 @@ func ParseGrants(file string, data []byte) ([]Grant, error) {
 		if line == "" || line[0] == '#' {
 			continue
 		}
+
 		g, err := parseGrant(strings.Fields(line))
 		if first, duplicate := seen[g.Credential]; err == nil && duplicate {
 			err = fmt.Errorf("line %d has the same credential (remove one of them)", first)
@@ -97,6 +98,7 @@ func ParseGrants(file string, data []byte) ([]Grant, error) {
 			errs = append(errs, fmt.Errorf("%s:%d: %w", file, number, err))
 			continue
 		}
+
 		seen[g.Credential] = number
 		grants = append(grants, g)
 	}
@@ -108,10 +110,12 @@ func parseGrant(fields []string) (Grant, error) {
 		return Grant{}, fmt.Errorf("found %d fields, expected NAME ROLE PATTERN[,PATTERN...] CREDENTIAL [EXPIRES] [offering=NAME] "+
 			"(generate a line with ovn-vpc token new)", len(fields))
 	}
+
 	g := Grant{
 		Principal:  Principal{Name: fields[0], Role: Role(fields[1]), VPCs: strings.Split(fields[2], ",")},
 		Credential: normalizeCredential(fields[3]),
 	}
+
 	for i, field := range fields[4:] {
 		offering, isOffering := strings.CutPrefix(field, offeringPrefix)
 		expires, err := time.Parse(time.RFC3339, field)
@@ -155,11 +159,13 @@ func (g Grant) Check() error {
 	if g.Offering != "" && !isResourceName(g.Offering) {
 		errs = append(errs, errors.New("invalid offering name: must be 1 to 63 lowercase letters, digits or hyphens"))
 	}
-	pattern := regexp.MustCompile(`^[]a-z0-9*?[^-]+$`)
-	if len(g.VPCs) == 0 || slices.ContainsFunc(g.VPCs, func(p string) bool {
+
+	pattern := regexp.MustCompile(`^[]a-z0-9*?[^-]+$`) // the characters of names and of globs
+	isInvalid := func(p string) bool {
 		_, err := path.Match(p, "")
 		return err != nil || !pattern.MatchString(p)
-	}) {
+	}
+	if len(g.VPCs) == 0 || slices.ContainsFunc(g.VPCs, isInvalid) {
 		errs = append(errs, errors.New("invalid VPC pattern: must be a name or glob such as shop, shop-*, team[12]-? or *"))
 	}
 	return errors.Join(append(errs, checkCredential(g.Credential))...)
@@ -170,12 +176,14 @@ func checkCredential(credential string) error {
 		return errors.New("credential is a plaintext token: store its SHA-256 instead (printf %s TOKEN | sha256sum) " +
 			"and replace the token if others could read the file")
 	}
+
 	if name, ok := strings.CutPrefix(credential, commonNamePrefix); ok {
 		if name == "" || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' }) {
 			return errors.New("common name is empty or contains whitespace (use cert:sha256:FINGERPRINT instead)")
 		}
 		return nil
 	}
+
 	digits := strings.TrimPrefix(credential, fingerprintPrefix)
 	sum, err := hex.DecodeString(digits)
 	if err != nil || len(sum) != sha256.Size {
@@ -198,6 +206,7 @@ type activeGrant struct {
 
 func newActiveGrant(g Grant) *activeGrant {
 	active := &activeGrant{Grant: g, revoked: make(chan struct{})}
+	// The credential of a certificate starts with "cert:", so it is not hexadecimal.
 	if sum, err := hex.DecodeString(g.Credential); err == nil {
 		active.tokenHash = [sha256.Size]byte(sum)
 		active.isToken = true
@@ -228,6 +237,7 @@ func findByToken(grants []*activeGrant, token string) *activeGrant {
 			found = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(sum[:], g.tokenHash[:]), i, found)
 		}
 	}
+
 	if found < 0 {
 		return nil
 	}

@@ -17,7 +17,11 @@ import (
 func (p Principal) CanViewResource(r *model.Resource) bool {
 	if r.Kind == model.KindExternalNetwork && !p.HasGlobalRole(Viewer) {
 		spec, ok := r.Spec.(*model.ExternalNetworkSpec)
-		if !ok || spec.VPCs != nil && len(p.narrowPatterns(spec.VPCs)) == 0 {
+		if !ok {
+			return false
+		}
+		admitsAllVPCs := spec.VPCs == nil
+		if !admitsAllVPCs && len(p.narrowPatterns(spec.VPCs)) == 0 {
 			return false
 		}
 	}
@@ -33,8 +37,11 @@ func (p Principal) Redact(o *api.Object) model.Document {
 	r := o.Resource
 	if network := specOf[model.ExternalNetworkSpec](r); network.VPCs != nil && !p.HasGlobalRole(Viewer) {
 		network.VPCs = p.narrowPatterns(network.VPCs)
-		r = r.WithSpec(&network) // also for the version: a hash of redacted names would confirm guesses
+		// The document's version is a hash, which must cover only the narrowed list too. Otherwise a tenant
+		// could guess a hidden name, and compare the hashes.
+		r = r.WithSpec(&network)
 	}
+
 	d := model.NewStoredDocument(r, o.Status)
 	if offering, ok := o.Status.(*model.OfferingStatus); ok {
 		visible := slices.DeleteFunc(slices.Clone(offering.UsedBy), func(vpc string) bool { return !p.CanView(vpc) })
@@ -53,8 +60,9 @@ func (p Principal) Redact(o *api.Object) model.Document {
 	return d
 }
 
-// narrowPatterns returns the patterns that match a VPC of the principal, or the VPC's name if the
-// principal lists it literally. The result is never nil, which would mean all VPCs.
+// narrowPatterns returns the part of an external network's spec.vpcs that concerns the principal. For example,
+// of ["shop-*", "bank"], a principal with the VPC "shop-1" sees ["shop-1"], and one with the pattern "s*" sees
+// ["shop-*"]. The result is never nil, which would mean all VPCs.
 func (p Principal) narrowPatterns(patterns []string) []string {
 	visible := []string{}
 	for _, own := range p.VPCs {
@@ -67,6 +75,7 @@ func (p Principal) narrowPatterns(patterns []string) []string {
 			}
 		}
 	}
+
 	slices.Sort(visible)
 	return slices.Compact(visible)
 }
@@ -79,11 +88,17 @@ func matchesPattern(pattern, name string) bool {
 // patternTerm matches a character class or one other character of a path.Match pattern.
 var patternTerm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\[[^]]*]|.`) })
 
-// patternsOverlap reports whether some name matches both patterns.
+// patternsOverlap reports whether some name matches both patterns. For example, "shop-*" and "*-dev" both
+// match "shop-dev".
 func patternsOverlap(first, second string) bool {
 	const nameCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-"
+
+	// Split each pattern into its terms. An empty term marks the end.
 	a := append(patternTerm().FindAllString(first, -1), "")
 	b := append(patternTerm().FindAllString(second, -1), "")
+
+	// overlapFrom reports whether some text matches both a[i:] and b[j:]. A pair that was visited before has
+	// failed, because a success ends the search.
 	visited := map[[2]int]bool{}
 	var overlapFrom func(i, j int) bool
 	overlapFrom = func(i, j int) bool {
@@ -91,11 +106,15 @@ func patternsOverlap(first, second string) bool {
 			return false
 		}
 		visited[[2]int{i, j}] = true
+
 		if a[i] == "*" || b[j] == "*" { // the star ends here, or covers the other pattern's term
 			return overlapFrom(i+1, j) || overlapFrom(i, j+1)
 		}
+		if a[i] == "" && b[j] == "" {
+			return true
+		}
 		inBoth := func(c rune) bool { return matchesPattern(a[i], string(c)) && matchesPattern(b[j], string(c)) }
-		return a[i] == "" && b[j] == "" || strings.ContainsFunc(nameCharacters, inBoth) && overlapFrom(i+1, j+1)
+		return strings.ContainsFunc(nameCharacters, inBoth) && overlapFrom(i+1, j+1)
 	}
 	return overlapFrom(0, 0)
 }

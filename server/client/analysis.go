@@ -23,11 +23,13 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport,
 	if err != nil {
 		return nil, err
 	}
+
 	report := &api.TraceReport{}
 	req := request{method: http.MethodPost, path: "/v1/trace", body: body, readOnly: true}
 	if err := c.sendAndDecode(ctx, req, report); err != nil {
 		return nil, locateError(set, err)
 	}
+
 	report.Diagnostics = locateDiagnostics(set, report.Diagnostics)
 	report.Locate(set)
 	return report, nil
@@ -48,11 +50,13 @@ func (c *Client) Explain(ctx context.Context, vpc, text string, set *model.Set) 
 	if err != nil {
 		return nil, err
 	}
+
 	var found api.ExplainBody
 	req := request{method: http.MethodPost, path: "/v1/explain", body: body, readOnly: true}
 	if err := c.sendAndDecode(ctx, req, &found); err != nil {
 		return nil, locateError(set, err)
 	}
+
 	for i := range found.Items {
 		found.Items[i].Locate(set)
 	}
@@ -84,11 +88,13 @@ func (c *Client) Reach(ctx context.Context, set *model.Set, opts api.ReachOption
 	if opts.OmitProtocols {
 		query.Set("omitProtocols", "true")
 	}
+
 	r := &api.ReachReport{}
 	set, err := c.fetchReport(ctx, "/v1/reach", query, set, r)
 	if err != nil {
 		return nil, err
 	}
+
 	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
 	for _, result := range r.VPCs {
 		result.Locate(set.Get)

@@ -22,11 +22,13 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 	if c.change.ConnectionCheck != api.IgnoreConnections {
 		query.Set("connections", "true")
 	}
+
 	p := &api.Plan{}
 	req := request{method: http.MethodPost, path: "/v1/plan", query: query, body: body, readOnly: true}
 	if err := c.sendAndDecode(ctx, req, p); err != nil {
 		return nil, locateError(set, err)
 	}
+
 	p.Diagnostics = locateDiagnostics(set, p.Diagnostics)
 	for _, part := range p.VPCs {
 		locateImpacts(set, part.Impacts())
@@ -46,6 +48,7 @@ func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	if err != nil {
 		return nil, err
 	}
+
 	if prune && c.change.ApprovePrune {
 		query.Set("yes", "true")
 	}
@@ -55,6 +58,7 @@ func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	if within := c.options.ConfirmWithin; within != 0 {
 		query.Set("confirmWithin", strconv.Itoa(int(within.Seconds()))+"s")
 	}
+
 	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, wait: wait, overridable: true}
 	r, err := c.sendWrite(ctx, req)
 	r.Diagnostics = locateDiagnostics(set, r.Diagnostics)
@@ -62,6 +66,8 @@ func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 	return r, locateError(set, err)
 }
 
+// locateImpacts adds the positions in the set's files to the rules that the impacts name. The server does not
+// know these files.
 func locateImpacts(set *model.Set, impacts []api.Impact) {
 	for _, impact := range impacts {
 		if impact.Reach != nil {
@@ -84,6 +90,7 @@ func (c *Client) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 	if err != nil {
 		return nil, err
 	}
+
 	query := url.Values{"cascade": {strconv.FormatBool(cascade)}}
 	c.setManager(query)
 	c.setOverwriteCorrupt(query)
@@ -100,6 +107,7 @@ func (c *Client) Replace(ctx context.Context, r *model.Resource, version string,
 	if err != nil {
 		return nil, err
 	}
+
 	query := url.Values{}
 	c.setOverwriteCorrupt(query)
 	c.setManager(query)
@@ -109,6 +117,8 @@ func (c *Client) Replace(ctx context.Context, r *model.Resource, version string,
 	if errors.As(err, new(*PreconditionError)) {
 		err = api.Modified(r.ID())
 	}
+
+	// The server does not know r's file, so the positions are added here.
 	set := &model.Set{}
 	set.Add(r)
 	result.Diagnostics = locateDiagnostics(set, result.Diagnostics)
@@ -123,10 +133,12 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 	if repair {
 		req = request{method: http.MethodPost, path: "/v1/drift/repair", query: vpcQuery(vpc), wait: wait}
 	}
+
 	var r api.DriftBody
 	if err := c.sendAndDecode(ctx, req, &r); err != nil {
 		return nil, err
 	}
+
 	if !repair && wait.Enabled() {
 		return &r.DriftReport, c.waitForEarlierChanges(ctx, wait)
 	}
@@ -142,6 +154,7 @@ func (c *Client) applyQuery(prune bool) url.Values {
 	if c.change.CreateOnly {
 		query.Set("createOnly", "true")
 	}
+
 	var deleted []string
 	for _, id := range c.change.Delete {
 		deleted = append(deleted, strings.ToLower(string(id.Kind))+"/"+id.VPC+"/"+id.Name)
@@ -149,6 +162,7 @@ func (c *Client) applyQuery(prune bool) url.Values {
 	if len(deleted) > 0 {
 		query.Set("delete", strings.Join(deleted, ","))
 	}
+
 	c.setOverwriteCorrupt(query)
 	c.setManager(query)
 	return query

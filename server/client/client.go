@@ -74,11 +74,13 @@ type Options struct {
 // Client is a client for one ovn-vpc server. It is safe for concurrent use. Use [New] to create
 // one.
 type Client struct {
-	options     Options
-	change      api.ChangeOptions
-	base        *url.URL
-	http        *http.Client
-	log         *slog.Logger
+	options Options
+	change  api.ChangeOptions
+
+	base *url.URL
+	http *http.Client
+	log  *slog.Logger
+
 	retryDelay  time.Duration // before the first retry
 	idleTimeout time.Duration // a watch reconnects if it receives nothing for this long
 }
@@ -101,6 +103,7 @@ func TokenFile(path string) func() (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("reading the token: %w", err)
 		}
+
 		token := strings.TrimSpace(string(data))
 		if token == "" {
 			return "", fmt.Errorf("reading the token: %s is empty (the file is read for every request, so it cannot be a pipe)", path)
@@ -127,15 +130,18 @@ func New(opts Options) (*Client, error) {
 			return nil, err
 		}
 	}
+
 	tlsConfig, err := newTLSConfig(opts, base.Hostname())
 	if err != nil {
 		return nil, err
 	}
+
 	opts.UserAgent = cmp.Or(opts.UserAgent, defaultUserAgent)
 	opts.MaxAttempts = cmp.Or(opts.MaxAttempts, defaultAttempts)
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
+
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = tlsConfig
 	return &Client{
@@ -171,15 +177,21 @@ func parseURL(rawURL string) (*url.URL, error) {
 		return nil, errors.New("invalid server URL: expected https://HOST:PORT")
 	case base.User != nil:
 		return nil, fmt.Errorf("invalid server URL %q: must not contain a user name or password (use a token instead)", base.Redacted())
-	case base.Scheme != "http" && base.Scheme != "https" || base.Hostname() == "" || base.RawQuery != "" || base.Fragment != "":
+	}
+
+	isHTTP := base.Scheme == "http" || base.Scheme == "https"
+	if !isHTTP || base.Hostname() == "" || base.RawQuery != "" || base.Fragment != "" {
 		return nil, fmt.Errorf("invalid server URL %q: expected https://HOST:PORT", rawURL)
 	}
 	return base, nil
 }
 
 func isLoopback(host string) bool {
+	if host == "localhost" {
+		return true
+	}
 	addr, err := netip.ParseAddr(host)
-	return err == nil && addr.Unmap().IsLoopback() || host == "localhost"
+	return err == nil && addr.Unmap().IsLoopback()
 }
 
 func newTLSConfig(opts Options, host string) (*tls.Config, error) {
@@ -188,13 +200,14 @@ func newTLSConfig(opts Options, host string) (*tls.Config, error) {
 		if _, err := tlsfiles.ReadPool(opts.CACert); err != nil {
 			return nil, err
 		}
-		// RootCAs cannot change, so VerifyConnection replaces the built-in check.
+		// The CA file may be replaced, but RootCAs cannot change. So VerifyConnection replaces the built-in check.
 		// ServerName is empty if the host is an IP address.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			return tlsfiles.VerifyServer(state, opts.CACert, cmp.Or(state.ServerName, host))
 		}
 	}
+
 	if opts.Certificate == "" && opts.Key == "" {
 		return config, nil
 	}

@@ -47,6 +47,7 @@ func (c Collection[Spec, Status]) List(ctx context.Context, filter api.Filter) (
 	if err != nil {
 		return nil, err
 	}
+
 	var items []*Item[Spec, Status]
 	for _, o := range objects {
 		if item, ok := c.FromObject(o); ok {
@@ -93,6 +94,7 @@ func (c Collection[Spec, Status]) FromObject(o api.Object) (*Item[Spec, Status],
 	if !ok {
 		return nil, false
 	}
+
 	status, _ := o.Status.(Status)
 	return &Item[Spec, Status]{
 		Metadata:     o.Resource.Metadata,
@@ -112,6 +114,7 @@ func (c Collection[Spec, Status]) fromResponse(stored *StoredResource, err error
 	if !ok {
 		return nil, fmt.Errorf("decoding the response: expected kind %s, got %s", c.kind, stored.Resource.Kind)
 	}
+
 	item.Version = stored.Version
 	item.Created = stored.Created
 	item.Replayed = stored.Replayed

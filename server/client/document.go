@@ -24,6 +24,8 @@ func (c *Client) toObjects(list api.ResourceList) []api.Object {
 			}
 			continue
 		}
+
+		// The server sends the managers only on request.
 		if len(list.Managers) == len(list.Items) {
 			o.Resource.Manager = list.Managers[i]
 		}

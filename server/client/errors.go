@@ -92,12 +92,14 @@ func errorFromResponse(resp *response) error {
 			p.Detail = "invalid problem details: " + err.Error()
 		}
 	}
+
 	generic := &Error{Status: resp.status, Title: p.Title, Detail: p.Detail, RequestID: resp.header.Get(api.HeaderRequestID)}
 	generic.RetryAfter = parseRetryAfter(resp.header)
 	if !strings.HasPrefix(p.Type, api.ProblemPrefix) {
-		return generic
+		return generic // not a problem of ovn-vpc; for example, the error page of a proxy
 	}
 	generic.Type = p.Type
+
 	for reason, problemType := range api.ConflictProblems() {
 		if p.Type == problemType {
 			return &api.ConflictError{Reason: reason, Err: errors.New(p.Detail)}
@@ -141,6 +143,9 @@ func isPermanent(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	var dns *net.DNSError
 	var op *net.OpError
-	return errors.Is(err, errTooLarge) || errors.Is(err, http.ErrSchemeMismatch) || errors.As(err, &certificate) ||
-		errors.As(err, &dns) && dns.IsNotFound || errors.As(err, &op) && op.Op == "remote error" // a TLS alert
+	isUntrusted := errors.As(err, &certificate)
+	isUnknownHost := errors.As(err, &dns) && dns.IsNotFound
+	isTLSAlert := errors.As(err, &op) && op.Op == "remote error"
+
+	return errors.Is(err, errTooLarge) || errors.Is(err, http.ErrSchemeMismatch) || isUntrusted || isUnknownHost || isTLSAlert
 }

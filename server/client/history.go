@@ -40,6 +40,7 @@ func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOpti
 	if err != nil {
 		return nil, err
 	}
+
 	query := rollbackQuery(opts)
 	if opts.Unconfirmed != 0 {
 		query.Set("unconfirmed", strconv.Itoa(opts.Unconfirmed))

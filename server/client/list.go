@@ -41,12 +41,14 @@ func (c *Client) listAll(ctx context.Context, query url.Values) (out []api.Objec
 	if !hasValidVPC(query) {
 		return nil, nil, nil
 	}
+
 	for {
 		var page api.ResourceList
 		err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/resources", query: query, readOnly: true}, &page)
 		if err != nil {
 			return nil, nil, err
 		}
+
 		diags = append(diags, page.Diagnostics...)
 		out = append(out, c.toObjects(page)...)
 		if page.Continue == "" {
@@ -71,6 +73,7 @@ func filterQuery(filter api.Filter) url.Values {
 			query.Set(name, value)
 		}
 	}
+
 	set("kind", strings.ToLower(string(filter.Kind)))
 	set("vpc", filter.VPC)
 	set("name", filter.Name)

@@ -38,6 +38,7 @@ func trafficFilterQuery(q api.TrafficFilter) url.Values {
 		"protocol":   {string(q.Protocol)},
 	}
 	maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
+
 	if q.Limit != 0 {
 		query.Set("limit", strconv.Itoa(q.Limit))
 	}

@@ -16,6 +16,7 @@ func requestProgress(req *http.Request) *http.Request {
 	if !progress.IsObserved(ctx) {
 		return req
 	}
+
 	req.Header.Set(api.HeaderPrefer, api.PreferProcessing)
 	report := func(status int, header textproto.MIMEHeader) error {
 		if text := header.Get(api.HeaderProgress); status == http.StatusProcessing && text != "" {

@@ -75,15 +75,18 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		defer cancel()
 		ctx = bounded
 	}
+
 	mayCommit := !req.readOnly && !c.change.DryRun
 	outcomeUnknown := false // a write was sent, but its response was lost or reports a timeout
-	// No later failure shows whether that write was committed.
+	// Suppose that the first attempt loses its response, and the second cannot connect. The first may have
+	// committed, so every later error must say that the outcome is unknown.
 	wrap := func(err error) error {
 		if outcomeUnknown && !errors.As(err, new(*UnknownOutcomeError)) {
 			return &UnknownOutcomeError{err}
 		}
 		return err
 	}
+
 	delays := c.newBackOff()
 	throttled := 0 // responses with status 429, which do not count against MaxAttempts
 	for attempt := 1; ; attempt++ {
@@ -91,6 +94,7 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 		if err != nil {
 			return nil, wrap(err)
 		}
+
 		resp, err := c.sendOnce(httpReq)
 		minDelay := time.Duration(0)
 		switch {
@@ -100,20 +104,22 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 			err = errorFromResponse(resp)
 			throttled++
 			minDelay = parseRetryAfter(resp.header)
-		case err == nil:
+		case err == nil: // any other error status
 			err = errorFromResponse(resp)
 			if mayCommit && isServerTimeout(err) {
 				outcomeUnknown = true
 			}
-			if resp.status != http.StatusServiceUnavailable || !req.idempotent && !req.readOnly {
+			isRepeatable := req.idempotent || req.readOnly
+			if resp.status != http.StatusServiceUnavailable || !isRepeatable {
 				return resp, wrap(err)
 			}
 			minDelay = min(parseRetryAfter(resp.header), maxRetryDelay)
 		case isPermanent(err):
 			return nil, wrap(err)
-		case !isDialError(err):
+		case !isDialError(err): // the server may have received the request
 			outcomeUnknown = outcomeUnknown || mayCommit
 		}
+
 		isUnsafe := outcomeUnknown && !req.idempotent
 		isExhausted := attempt-throttled >= c.options.MaxAttempts || throttled > maxThrottledRetries
 		if isUnsafe || isExhausted || !sleepContext(ctx, max(minDelay, delays.NextBackOff())) {
@@ -144,6 +150,7 @@ func sleepContext(ctx context.Context, wait time.Duration) bool {
 	if remaining, ok := progress.Remaining(ctx); ok && remaining < wait {
 		return false
 	}
+
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
@@ -161,6 +168,7 @@ func (c *Client) sendOnce(httpReq *http.Request) (*response, error) {
 		return nil, c.wrapTransportError(err)
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if err != nil {
 		return nil, c.wrapTransportError(err)
@@ -188,12 +196,14 @@ func (c *Client) newHTTPRequest(ctx context.Context, req request) (*http.Request
 		query.Set("wait", string(req.wait))
 		query.Set("timeout", strconv.FormatInt(waitTimeout(ctx).Milliseconds(), 10)+"ms")
 	}
+
 	target := c.base.JoinPath(req.path)
 	target.RawQuery = query.Encode()
 	httpReq, err := http.NewRequestWithContext(ctx, req.method, target.String(), bytes.NewReader(req.body))
 	if err != nil {
 		return nil, fmt.Errorf("creating the request: %w", err)
 	}
+
 	maps.Copy(httpReq.Header, req.header)
 	httpReq.Header.Set("User-Agent", c.options.UserAgent)
 	if httpReq.Header.Get("Accept") == "" {
@@ -202,6 +212,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, req request) (*http.Request
 	if req.body != nil {
 		httpReq.Header.Set("Content-Type", cmp.Or(req.contentType, mediaJSON))
 	}
+
 	if c.options.Token != nil {
 		token, err := c.options.Token()
 		if err != nil {
@@ -209,6 +220,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, req request) (*http.Request
 		}
 		httpReq.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	return requestProgress(httpReq), nil
 }
 

@@ -61,6 +61,7 @@ func (opts WriteOptions) newRequest(method, path string, body []byte) request {
 	if opts.CreateOnly {
 		header.Set("If-None-Match", "*")
 	}
+
 	// A conditional write is not retried: the first attempt may have invalidated the precondition.
 	idempotent := opts.Version == "" && !opts.CreateOnly
 	return request{method: method, path: path, header: header, body: body, wait: opts.Wait, idempotent: idempotent, overridable: true}
@@ -80,6 +81,7 @@ func (c *Client) Create(ctx context.Context, r *model.Resource, opts CreateOptio
 	if err != nil {
 		return nil, err
 	}
+
 	req := request{method: http.MethodPost, path: path, body: body, header: http.Header{}, wait: opts.Wait, overridable: true}
 	if opts.IdempotencyKey != "" {
 		req.idempotent = true
@@ -100,8 +102,10 @@ func (c *Client) Put(ctx context.Context, r *model.Resource, opts WriteOptions) 
 	if err != nil {
 		return nil, err
 	}
+
 	stored, err := c.sendForResource(ctx, opts.newRequest(http.MethodPut, path, body))
 	if failed, ok := errors.AsType[*PreconditionError](err); ok {
+		// With both preconditions, the status 412 does not tell which has failed.
 		failed.exists = opts.CreateOnly && opts.Version == ""
 	}
 	return stored, err
@@ -123,6 +127,7 @@ func (c *Client) Patch(ctx context.Context, id model.ID, patch any, opts WriteOp
 	if err != nil {
 		return nil, err
 	}
+
 	req := opts.newRequest(http.MethodPatch, path, body)
 	req.contentType = api.MediaTypeMergePatch
 	return c.sendForResource(ctx, req)
@@ -165,11 +170,14 @@ func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResou
 	if err := decodeJSON(resp, &body); err != nil {
 		return nil, err
 	}
+
 	replayed := resp.header.Get(api.HeaderIdempotencyReplayed) == "true"
-	stored := &StoredResource{WriteReport: body.WriteReport, Created: resp.header.Get("Location") != "" && !replayed, Replayed: replayed}
+	created := resp.header.Get("Location") != "" && !replayed
+	stored := &StoredResource{WriteReport: body.WriteReport, Created: created, Replayed: replayed}
 	if stored.Version, err = strconv.Unquote(resp.header.Get("ETag")); err != nil {
 		return nil, fmt.Errorf("decoding the response: invalid ETag %q: %w", resp.header.Get("ETag"), err)
 	}
+
 	var known bool
 	if stored.Object, known = toObject(body.Document); !known {
 		return nil, fmt.Errorf("decoding the response: unknown kind %q", body.Kind)

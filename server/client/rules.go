@@ -54,6 +54,7 @@ func (c *Client) writeRule(ctx context.Context, acl model.ID, req request, rule 
 	if req.body, err = encodeJSON(rule); err != nil {
 		return nil, err
 	}
+
 	resp, err := c.send(ctx, req)
 	if err != nil {
 		return nil, err

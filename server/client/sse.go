@@ -30,7 +30,7 @@ func (s *sseReader) readEvent() (sseEvent, error) {
 		switch {
 		case err != nil:
 			return sseEvent{}, err
-		case line == "" && data != nil:
+		case line == "" && data != nil: // an empty line ends an event
 			ev.data = strings.Join(data, "\n")
 			s.size = 0
 			return ev, nil
@@ -39,6 +39,7 @@ func (s *sseReader) readEvent() (sseEvent, error) {
 			s.size = 0
 			continue
 		}
+
 		name, value, _ := strings.Cut(line, ":")
 		value = strings.TrimPrefix(value, " ")
 		switch name {
@@ -57,7 +58,8 @@ func (s *sseReader) readLine() (string, error) {
 	for {
 		part, err := s.r.ReadSlice('\n')
 		line = append(line, part...)
-		if s.size += len(part); s.size > maxResponseBytes {
+		s.size += len(part)
+		if s.size > maxResponseBytes {
 			return "", errTooLarge
 		}
 		if errors.Is(err, bufio.ErrBufferFull) {

@@ -17,7 +17,8 @@ import (
 // Resources that were built in Go are sent to the server, which fills in their defaults and also
 // warns about configuration that is probably unintended.
 func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error) {
-	if slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Source == nil }) {
+	isBuiltInGo := func(r *model.Resource) bool { return r.Source == nil }
+	if slices.ContainsFunc(set.Resources, isBuiltInGo) {
 		var body api.ValidationBody
 		_, err := c.fetchReport(ctx, "/v1/validate", nil, set, &body)
 		if invalid, ok := errors.AsType[*api.InvalidError](err); ok { // the set is far over a limit
@@ -28,6 +29,8 @@ func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics
 		}
 		return locateDiagnostics(set, body.Diagnostics), nil
 	}
+
+	// Validation in the client needs the stored resources. Start with the shared ones and the set's own VPCs.
 	var needed []api.Filter
 	for _, kind := range model.Kinds() {
 		if kind.Lifecycle() == model.Shared {
@@ -39,12 +42,15 @@ func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics
 		view.vpcs[vpc] = true
 		needed = append(needed, api.Filter{VPC: vpc})
 	}
-	// Like the engine, repeat the validation until it reads nothing that is not loaded.
+
+	// Validation may look into a VPC that is not loaded, such as a peer. The view notes that, and the next
+	// iteration loads the VPC and validates again, as the engine does.
 	stored := model.NewGraph()
 	for {
 		if err := c.loadInto(ctx, stored, needed, set); err != nil {
 			return nil, err
 		}
+
 		view.missing = nil
 		diags, err := model.ValidateSet(ctx, set, stored, func(desired *model.Graph) model.View {
 			view.graph = desired
@@ -53,6 +59,7 @@ func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics
 		if err != nil {
 			return nil, err
 		}
+
 		if len(view.missing) == 0 {
 			return diags, nil
 		}
@@ -73,6 +80,7 @@ func (c *Client) loadInto(ctx context.Context, graph *model.Graph, filters []api
 		if err != nil {
 			return err
 		}
+
 		for _, o := range objects {
 			graph.Put(o.Resource)
 		}
@@ -112,7 +120,7 @@ func (v *recordingView) Holders(claim model.Claim) []model.ID {
 func (v *recordingView) requireUsers(id model.ID) {
 	if id.Kind.Lifecycle() == model.Shared && !v.all {
 		v.all = true
-		v.missing = []api.Filter{{}}
+		v.missing = []api.Filter{{}} // the empty filter selects everything
 	}
 	v.requireVPC(id.Scope())
 }

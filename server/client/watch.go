@@ -68,6 +68,7 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 	return func(yield func(Event, error) bool) {
 		w := &watcher{client: c, delays: c.newBackOff(), filter: opts.Filter, lastID: opts.LastEventID, synced: opts.LastEventID != ""}
 		w.yield = func(e Event) bool { return yield(e, nil) }
+
 		for {
 			err := w.streamEvents(ctx)
 			switch {
@@ -80,13 +81,14 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 				yield(Event{}, err)
 				return
 			}
+
 			c.log.Info("reconnecting watch", "error", err)
 			delay := w.delays.NextBackOff()
 			if response, ok := errors.AsType[*Error](err); ok && response.Status == http.StatusTooManyRequests {
 				delay = max(delay, response.RetryAfter)
 			}
 			if !sleepContext(ctx, delay) {
-				<-ctx.Done()
+				<-ctx.Done() // sleepContext may return before the deadline; the next iteration yields ctx.Err()
 			}
 		}
 	}
@@ -104,6 +106,7 @@ func IsFatal(err error) bool {
 	if errors.As(err, &httpErr) {
 		return httpErr.Status < 500 && httpErr.Status != http.StatusTooManyRequests
 	}
+
 	var invalid *api.InvalidError
 	var notFound *api.NotFoundError
 	return isPermanent(err) || errors.Is(err, errInvalidEvent) || errors.As(err, &invalid) || errors.As(err, &notFound) ||
@@ -124,22 +127,27 @@ type watcher struct {
 // streamEvents connects and delivers events until the connection breaks. It never returns nil.
 func (w *watcher) streamEvents(ctx context.Context) error {
 	if w.lastID == "" && w.delivered {
-		// The server will resend the initial state.
+		// There is no ID to resume from, so the server will send the initial state again. The caller must
+		// first discard the part that it has.
 		w.synced = false
 		w.delivered = false
 		if !w.yield(Event{Type: Reset, Reason: "connection lost with no event ID to resume from"}) {
 			return errStopped
 		}
 	}
+
+	// The server sends heartbeats, so a long silence means that the connection is dead.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	idleTimer := time.AfterFunc(w.client.idleTimeout, cancel)
 	defer idleTimer.Stop()
+
 	body, err := w.openStream(ctx)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
+
 	events := newSSEReader(&idleReader{body, idleTimer, w.client.idleTimeout})
 	for {
 		raw, err := events.readEvent()
@@ -163,6 +171,7 @@ func (w *watcher) openStream(ctx context.Context) (io.ReadCloser, error) {
 	if w.lastID != "" {
 		req.header.Set("Last-Event-ID", w.lastID)
 	}
+
 	r, err := w.client.newHTTPRequest(ctx, req)
 	if err != nil {
 		return nil, err
@@ -171,9 +180,11 @@ func (w *watcher) openStream(ctx context.Context) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, w.client.wrapTransportError(err)
 	}
+
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
 	}
+
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
@@ -189,10 +200,12 @@ func (w *watcher) deliverEvent(raw sseEvent) error {
 	if !slices.Contains([]EventType{Added, Modified, Deleted, Synced, Reset}, e.Type) {
 		return nil
 	}
+
 	var data api.WatchEvent
 	if err := json.Unmarshal([]byte(raw.data), &data); err != nil {
 		return fmt.Errorf("%w: %w", errInvalidEvent, err)
 	}
+
 	switch {
 	case e.Type == Synced:
 		w.synced = true
@@ -209,11 +222,13 @@ func (w *watcher) deliverEvent(raw sseEvent) error {
 			return nil
 		}
 	}
+
 	if w.synced {
 		e.ID = raw.id
 	}
 	w.delivered = e.Type != Reset
 	w.delays.Reset()
+
 	if !w.yield(e) {
 		return errStopped
 	}

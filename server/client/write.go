@@ -11,17 +11,23 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file has what the methods that write have in common: their options, and the wait for a committed change
+// to propagate to the southbound database or the hypervisors. If the server's own wait times out, its response
+// has an api.Pending, and the client continues to wait with further requests.
+
 // setChangeOptions adds the query parameters of a write.
 func (c *Client) setChangeOptions(query url.Values, req request) {
 	if req.readOnly {
 		return
 	}
+
 	if c.change.DryRun {
 		query.Set("dryRun", "true")
 	}
 	if c.change.PlanDigest != "" {
 		query.Set("planDigest", c.change.PlanDigest)
 	}
+
 	if !req.overridable {
 		return
 	}
@@ -56,6 +62,7 @@ func (c *Client) sendWrite(ctx context.Context, req request) (*api.Result, error
 		}
 		r.Diagnostics = nil
 	}
+
 	if r.VPCs == nil {
 		r.VPCs = []api.VPCResult{}
 	}
@@ -89,6 +96,7 @@ func (c *Client) sendEmptyWrite(ctx context.Context, wait api.Wait, query url.Va
 	if err != nil {
 		return nil, err
 	}
+
 	var r api.ResultBody
 	req := request{method: http.MethodPost, path: "/v1/apply", query: query, body: body, wait: wait, readOnly: true}
 	if err := c.sendAndDecode(ctx, req, &r); err != nil {
@@ -103,13 +111,17 @@ func (c *Client) pollPropagation(ctx context.Context, wait api.Wait, p *api.Pend
 		if waitTimeout(ctx) < minWait || !sleepContext(ctx, c.retryDelay) {
 			return fmt.Errorf("%s: %w", p, context.DeadlineExceeded)
 		}
+
+		// A selective wait concerns only some chassis, but an empty write would wait for all. So name the chassis
+		// that are still behind. If there are none, only the southbound database is left to wait for.
 		stage := wait
 		var query url.Values
-		if p.Selective && len(p.Chassis) > 0 { // an empty set would concern all chassis
+		if p.Selective && len(p.Chassis) > 0 {
 			query = url.Values{"waitChassis": {strings.Join(p.Chassis, ",")}}
 		} else if p.Selective {
 			stage = api.WaitSB
 		}
+
 		latest, err := c.sendEmptyWrite(ctx, stage, query)
 		if err != nil {
 			return err
@@ -117,7 +129,11 @@ func (c *Client) pollPropagation(ctx context.Context, wait api.Wait, p *api.Pend
 		if latest == nil {
 			return nil
 		}
-		if latest.For == wait && (p.Northd || !latest.Northd) { // a short poll must not blame ovn-northd for its own increment
+
+		// Each poll increments nb_cfg, and a short one can end before ovn-northd has seen that. If ovn-northd
+		// had already processed the real change, keep the earlier report, which does not blame it.
+		blamesNorthdForPoll := latest.Northd && !p.Northd
+		if latest.For == wait && !blamesNorthdForPoll {
 			p = latest
 		}
 	}

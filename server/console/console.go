@@ -32,6 +32,7 @@ func newHandlers(files fs.FS) (map[string]http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	names := map[string]string{"/": "static/index.html", "/docs": "static/docs.html"}
 	if len(assets) == 0 {
 		names["/"] = "static/missing.html"
@@ -40,6 +41,7 @@ func newHandlers(files fs.FS) (map[string]http.Handler, error) {
 	for _, name := range assets {
 		names["/assets/"+path.Base(name)] = name
 	}
+
 	handlers := map[string]http.Handler{}
 	for url, name := range names {
 		data, err := fs.ReadFile(files, name)

@@ -19,18 +19,23 @@ const (
 	maxLogged = 100
 )
 
-// reactToBackends sets the status of the health checks that no chassis runs. It uses one
-// transaction, because each makes ovn-northd recompute everything.
+// reactToBackends is the step of a round that sets the status of the health checks that no chassis runs.
+//
+// Only a backend's own chassis probes it. If that chassis dies, the backend's Service_Monitor row stays
+// "online", and the load balancer keeps sending it connections. The updates share one transaction, because
+// each transaction makes ovn-northd recompute everything.
 func (l *Loop) reactToBackends(ctx context.Context, state *sbdb.MirrorState) error {
 	updates, err := l.decideBackends(ctx, state.Monitors)
 	if err != nil || len(updates) == 0 {
 		return err
 	}
+
 	updates = updates[:min(len(updates), maxUpdates)]
 	var writes []sbdb.MonitorUpdate
 	for _, u := range updates {
 		writes = append(writes, u.MonitorUpdate)
 	}
+
 	err = l.opts.Engine.SB.UpdateServiceMonitors(ctx, writes)
 	if errors.As(err, new(*nbdb.ConflictError)) {
 		return nil // the concurrent change starts the next round
@@ -43,6 +48,7 @@ func (l *Loop) reactToBackends(ctx context.Context, state *sbdb.MirrorState) err
 	if err != nil {
 		return err
 	}
+
 	l.recordBackendUpdates(updates)
 	return nil
 }
@@ -54,11 +60,14 @@ func (l *Loop) decideBackends(ctx context.Context, monitors []sbdb.ServiceMonito
 	if !health.MayNeedUpdate(f.Monitors, f.Missed) {
 		return nil, nil
 	}
+
 	var err error
 	if f.Services, err = l.opts.Engine.ListCheckedServices(ctx); err != nil {
 		return nil, err
 	}
-	// The results of the last probe would not do: servers with older and newer ones would undo each other's writes.
+
+	// Read the liveness again instead of using this server's last probe. Otherwise server A, which has seen hv1
+	// fail, would mark its backends offline, and server B, whose last probe is older, would undo that.
 	if f.Liveness, err = l.opts.Engine.Prober().ReadLiveness(ctx); err != nil {
 		return nil, err
 	}
@@ -70,11 +79,13 @@ func (l *Loop) recordBackendUpdates(updates []health.BackendUpdate) {
 	for _, u := range updates {
 		l.metrics.backendActions.WithLabelValues(string(u.Action)).Inc()
 	}
+
 	var changes auditlog.ChangeList
 	for _, u := range updates[:min(len(updates), maxLogged)] {
 		probe := u.Monitor.Probe
 		changes = append(changes, fmt.Sprintf("%s %s %s %s/%d", u.Action, probe.InterfaceID, probe.Address, probe.Protocol, probe.Port))
 	}
+
 	attrs := []any{"reason", "backend", "outcome", string(auditlog.Committed), "changes", changes}
 	if omitted := len(updates) - len(changes); omitted > 0 {
 		attrs = append(attrs, "omitted", omitted)

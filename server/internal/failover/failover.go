@@ -5,6 +5,13 @@
 //
 // Servers need no coordination. Each decision is based on a fresh read and each write is guarded, so
 // only one of several concurrent reactions commits, and the others then find nothing to do.
+//
+// The loop works in rounds, on the mirror: a copy of some southbound tables that a monitor keeps current.
+// A change of the mirror, a probe or a timer starts a round, which has up to three steps:
+//
+//  1. uplinks.go drains the chassis that cannot carry gateways. Gateways avoid a drained chassis.
+//  2. backends.go sets the status of the health checks that no chassis runs.
+//  3. tunnels.go drains the backends that their gateway cannot reach. A drained backend gets no new connections.
 package failover
 
 import (
@@ -61,7 +68,8 @@ type Loop struct {
 	mirror  *sbdb.Mirror
 	wake    chan struct{}
 	metrics metrics
-	pending pendingUplinks
+
+	pending pendingUplinks // used only by the goroutine that runs the rounds
 	// evidence is nil unless the agents have been asked since the last round.
 	evidence atomic.Pointer[tunnelEvidence]
 
@@ -104,23 +112,30 @@ func (l *Loop) Run(ctx context.Context) {
 	defer monitoring.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // also ends the monitor after a panic
+
+	// Keep the mirror current.
 	monitoring.Go(func() {
 		for ctx.Err() == nil {
-			l.recordResult(ctx, stepMonitor, l.runGuarded(func() error { return l.opts.Engine.SB.RunMirror(ctx, l.mirror) }))
+			err := l.runGuarded(func() error { return l.opts.Engine.SB.RunMirror(ctx, l.mirror) })
+			l.recordResult(ctx, stepMonitor, err)
 			sleep(ctx, reconnectDelay)
 		}
 	})
+
 	monitoring.Go(func() {
 		for pause := minPause; ctx.Err() == nil; {
 			sleep(ctx, pause)
 			_ = l.opts.Engine.Panics.Do(l.opts.Log, panics.Failover, func() { pause = l.askAgents(ctx) }) // Do logs a panic
 		}
 	})
+
 	for sleep(ctx, minPause); ctx.Err() == nil; sleep(ctx, minPause) {
 		if l.opts.Ready() != nil || !l.mirror.IsReady() {
-			l.pending = nil // the reports may change unseen
+			// A decision must hold for settleTime, and the loop cannot see whether it does meanwhile.
+			l.pending = nil
 			continue
 		}
+
 		l.runRound(ctx)
 		select {
 		case <-ctx.Done():
@@ -152,6 +167,7 @@ func (l *Loop) runRound(ctx context.Context) {
 func (l *Loop) runStep(ctx context.Context, s step, react func(context.Context, *sbdb.MirrorState) error) {
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
+
 	state, err := l.mirror.Read(limited)
 	if errors.Is(err, sbdb.ErrMirrorNotReady) {
 		return // RunMirror has returned the cause
@@ -171,9 +187,11 @@ func (l *Loop) recordResult(ctx context.Context, s step, err error) {
 	if ctx.Err() != nil {
 		return // the server is stopping
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.metrics.recordResult(s, err)
+
 	previous, wasFailing := l.logged[s]
 	switch {
 	case err == nil && wasFailing:

@@ -9,7 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 )
 
-// The actions of the metric for uplinks. The metric for backends has the first and the last too.
+// The values of the label "action" of the metric for uplinks. The metric for backends also uses actionDrain and actionUndrain.
 const (
 	actionDrain             = "drain"
 	actionDrainUnresponsive = "drain-unresponsive"
@@ -32,6 +32,7 @@ func registerMetrics(registry prometheus.Registerer, mirror *sbdb.Mirror) (metri
 	newGaugeOpts := func(name, help string) prometheus.GaugeOpts {
 		return prometheus.GaugeOpts{Name: prefix + name, Help: help}
 	}
+
 	m := metrics{
 		uplinkActions:  newCounter("uplink_actions_total", "Number of chassis that this server has drained or undrained.", "action"),
 		backendActions: newCounter("backend_actions_total", "Number of backends and health checks that this server has updated.", "action"),

@@ -15,6 +15,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// A backend can pass its health check, which its own chassis runs, while the tunnel from its gateway's chassis
+// is down. Only the agents know the state of the tunnels. Loop.Run therefore calls askAgents at intervals, and
+// the next round passes the answers to reactToTunnels, which takes such backends out of their load balancers.
+
 // The time between two requests to an agent is agentInterval, plus agentIntervalPerChassis for each chassis.
 const (
 	agentInterval           = 3 * time.Second
@@ -27,8 +31,11 @@ const maxDrainWrites = 100
 
 // tunnelEvidence is the input of one call of reactToTunnels.
 type tunnelEvidence struct {
-	// services were read before the agents were asked. A write that rests on older answers than
-	// those of another server thus finds that the load balancer has changed, and is dropped.
+	// services must be read before the agents are asked, so that old answers cannot undo a newer decision:
+	//
+	//  1. Server A reads a load balancer, and then hears that the tunnel is up.
+	//  2. The tunnel fails. Server B hears that, and drains the backend.
+	//  3. A decides. Any write of A is dropped, because the load balancer has changed since step 1.
 	services []*model.Service
 	agents   health.Agents
 }
@@ -39,12 +46,15 @@ func (l *Loop) askAgents(ctx context.Context) (pause time.Duration) {
 	var evidence tunnelEvidence
 	defer func() {
 		previous := l.opts.Engine.LatestAgents.Load()
-		l.opts.Engine.LatestAgents.Store(evidence.agents) // old answers are no evidence, even after a panic
+		// After an error or a panic, this stores no answers. The previous ones may no longer be true.
+		l.opts.Engine.LatestAgents.Store(evidence.agents)
+
 		haveSameChassis := maps.EqualFunc(previous.Statuses, evidence.agents.Statuses, func(_, _ api.AgentStatus) bool { return true })
 		if !haveSameChassis {
 			l.requestRound() // gateways may wait for an agent
 		}
 	}()
+
 	l.evidence.Store(nil)
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -52,10 +62,12 @@ func (l *Loop) askAgents(ctx context.Context) (pause time.Duration) {
 	if err != nil {
 		return minPause // the rounds report the error
 	}
+
 	if l.opts.Ready() == nil {
 		evidence.services, err = l.opts.Engine.ListCheckedServices(limited)
 	}
 	evidence.agents = l.opts.Engine.Prober().AskAgents(limited, state.Configs)
+
 	if err != nil || len(evidence.services) == 0 {
 		l.recordResult(ctx, stepTunnels, err)
 	} else {
@@ -71,11 +83,13 @@ func (l *Loop) reactToTunnels(ctx context.Context, state *sbdb.MirrorState, evid
 	if len(services) == 0 {
 		return nil
 	}
+
 	snapshot, err := l.opts.Engine.Prober().ReadHealth(ctx, health.NewServiceQuery(services))
 	if err != nil {
 		return err
 	}
 	snapshot.Agents = evidence.agents
+
 	var errs []error
 	writes := 0
 	for _, service := range services {
@@ -83,6 +97,7 @@ func (l *Loop) reactToTunnels(ctx context.Context, state *sbdb.MirrorState, evid
 		if slices.Equal(drained, service.Resource.State.DrainedBackends) || writes == maxDrainWrites {
 			continue
 		}
+
 		writes++
 		if err := l.storeDrainedBackends(ctx, service, drained); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", service.Resource.ID(), err))
@@ -96,9 +111,11 @@ func (l *Loop) storeDrainedBackends(ctx context.Context, service *model.Service,
 	if err != nil || !result.Changed() { // another server may have been faster
 		return err
 	}
+
 	for _, backend := range service.Backends {
 		log := l.opts.Log.With("loadBalancer", service.Resource.ID().String(), "backend", backend.Name)
-		if isDrained := slices.Contains(drained, backend.Name); isDrained && !backend.IsDrained {
+		isDrained := slices.Contains(drained, backend.Name)
+		if isDrained && !backend.IsDrained {
 			l.metrics.backendActions.WithLabelValues(actionDrain).Inc()
 			log.Warn("a backend is drained, because the tunnel from its gateway is down")
 		} else if backend.IsDrained && !isDrained {

@@ -46,17 +46,21 @@ func (p pendingUplinks) limitPause(pause time.Duration, now time.Time) time.Dura
 	return pause
 }
 
-// reactToUplinks drains the chassis that cannot carry gateways, and undrains those that work again.
+// reactToUplinks is the step of a round that drains the chassis that cannot carry gateways, and undrains those
+// that work again. For each external network, package health decides which chassis the gateways should avoid.
+// A new decision waits in l.pending, and is stored if the rounds still come to it after settleTime.
 func (l *Loop) reactToUplinks(ctx context.Context, state *sbdb.MirrorState) error {
 	if len(state.Configs) == 0 {
 		l.pending = nil
 		return nil
 	}
+
 	now := time.Now()
 	networks, err := l.opts.Engine.ListNetworkChassis(ctx)
 	if err != nil {
 		return err
 	}
+
 	readLiveness := sync.OnceValues(func() (*health.Liveness, error) { return l.opts.Engine.Prober().ReadLiveness(ctx) })
 	pending := pendingUplinks{}
 	var errs []error
@@ -70,6 +74,7 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *sbdb.MirrorState) erro
 		if drains.Equal(network.AutomaticDrains()) {
 			continue
 		}
+
 		decision := l.pending.schedule(network.Name(), drains, now)
 		if now.Before(decision.due) {
 			pending[network.Name()] = decision
@@ -78,6 +83,7 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *sbdb.MirrorState) erro
 			errs = append(errs, fmt.Errorf("external network %q: %w", network.Name(), err))
 		}
 	}
+
 	l.pending = pending
 	return errors.Join(errs...)
 }
@@ -91,13 +97,18 @@ func (l *Loop) readNetwork(ctx context.Context, state *sbdb.MirrorState, network
 		Unanswered: l.listUnanswered(ctx, state, network),
 		Now:        l.opts.Engine.Now(),
 	}
+
+	// If a chassis or its agent may be dead, the decision depends on which chassis has claimed each gateway,
+	// that is, has bound its port in the southbound database.
 	present := network.AutomaticDrains()
 	needsClaims := len(present.Unresponsive) > 0 || slices.ContainsFunc(network.Chassis, l.hasMissedProbe) || f.MissesAnyAgent()
-	if needsClaims || slices.ContainsFunc(network.Chassis, present.Has) || f.HasFailedUplink(network.Network) {
+	needsLiveness := needsClaims || slices.ContainsFunc(network.Chassis, present.Has) || f.HasFailedUplink(network.Network)
+	if needsLiveness {
 		if f.Liveness, err = readLiveness(); err != nil {
 			return f, err
 		}
 	}
+
 	if !needsClaims {
 		return f, nil
 	}
@@ -113,12 +124,15 @@ func (l *Loop) listUnanswered(ctx context.Context, state *sbdb.MirrorState, netw
 	if !network.IsRouted() {
 		return nil
 	}
+
 	e := l.opts.Engine
 	urls := health.FindAgentURLs(state.Configs, e.Owner)
 	answers := e.LatestAgents.Load().Statuses
 	for _, chassis := range network.Chassis {
 		url, hasAPI := urls[chassis]
-		if _, hasAnswered := answers[chassis]; hasAPI && !hasAnswered && e.Agents.CheckAccess(ctx, chassis, url) == nil {
+		_, hasAnswered := answers[chassis]
+		// Silence means nothing if this server is not able to ask the agent.
+		if hasAPI && !hasAnswered && e.Agents.CheckAccess(ctx, chassis, url) == nil {
 			unanswered = append(unanswered, chassis)
 		}
 	}
@@ -132,6 +146,7 @@ func (l *Loop) hasMissedProbe(chassis string) bool {
 	return hasMissed
 }
 
+// storeDrains commits a decision. It then logs and counts each chassis whose drain has started or ended.
 func (l *Loop) storeDrains(ctx context.Context, snapshot *health.Snapshot, network model.NetworkChassis, next model.AutomaticDrains) error {
 	present := network.AutomaticDrains()
 	result, err := l.opts.Engine.SetAutomaticDrains(ctx, drain.Decision{Network: network.Name(), Present: present, Next: next})
@@ -141,12 +156,14 @@ func (l *Loop) storeDrains(ctx context.Context, snapshot *health.Snapshot, netwo
 	if !result.Changed() {
 		return nil // another server was faster
 	}
+
 	log := l.opts.Log.With("network", network.Name())
 	for _, warning := range result.Diagnostics {
 		if warning.Code != diag.CodeDisruption { // the audit trail has the gateways that move
 			log.Warn("failover needs attention", "problem", warning.String())
 		}
 	}
+
 	for _, chassis := range network.Chassis {
 		isAdded := func(before, after []string) bool {
 			return slices.Contains(after, chassis) && !slices.Contains(before, chassis)

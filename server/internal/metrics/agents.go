@@ -38,6 +38,7 @@ func (c *agentCollector) Collect(ch chan<- prometheus.Metric) {
 	if c.Hub.Ready() != nil || c.Engine.LatestAgents == nil {
 		return
 	}
+
 	snapshot := &health.Snapshot{Liveness: c.liveness.Load(), Agents: c.Engine.LatestAgents.Load()}
 	for chassis := range snapshot.Agents.Statuses {
 		ch <- prometheus.MustNewConstMetric(c.answering, prometheus.GaugeValue, 1, chassis)
@@ -45,6 +46,7 @@ func (c *agentCollector) Collect(ch chan<- prometheus.Metric) {
 	for chassis := range snapshot.Agents.Silent {
 		ch <- prometheus.MustNewConstMetric(c.answering, prometheus.GaugeValue, 0, chassis)
 	}
+
 	for _, chassis := range snapshot.Agents.ListChassis() {
 		for conditionType, isDown := range snapshot.SummarizeConditions(chassis) {
 			ch <- prometheus.MustNewConstMetric(c.failing, prometheus.GaugeValue, float64(oneIf(isDown)), chassis, string(conditionType))

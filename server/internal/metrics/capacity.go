@@ -58,6 +58,7 @@ func (c *capacityCollector) Collect(ch chan<- prometheus.Metric) {
 	if c.Hub.Ready() != nil {
 		return
 	}
+
 	if now := c.Now(); now.Sub(c.cachedAt) >= capacityTTL {
 		c.cachedAt = now
 		c.cached = append(c.countFreeAddresses(), c.countDatapaths()...)
@@ -75,6 +76,7 @@ func (c *capacityCollector) countFreeAddresses() []prometheus.Metric {
 			referrers[ref.To] = append(referrers[ref.To], o.Resource)
 		}
 	}
+
 	var metrics []prometheus.Metric
 	for _, o := range objects {
 		id := o.Resource.ID()
@@ -83,7 +85,7 @@ func (c *capacityCollector) countFreeAddresses() []prometheus.Metric {
 			labels := []string{id.VPC, id.Name, pool.CIDR.String()}
 			if id.Kind == model.KindExternalNetwork {
 				desc = c.freeExternalAddresses
-				labels = labels[1:]
+				labels = labels[1:] // an external network is in no VPC
 			}
 			metrics = append(metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(pool.Free), labels...))
 		}
@@ -95,6 +97,7 @@ func (c *capacityCollector) countFreeAddresses() []prometheus.Metric {
 func (c *capacityCollector) countDatapaths() []prometheus.Metric {
 	ctx, cancel := context.WithTimeout(context.Background(), capacityTimeout) // Collect has no context
 	defer cancel()
+
 	used, limit, err := c.Engine.Capacity(ctx)
 	if err != nil {
 		c.Log.Warn("failed to collect datapath metrics", "error", err)

@@ -16,8 +16,9 @@ import (
 const (
 	// minHealthTTL is the shortest time for which the health metrics are cached.
 	minHealthTTL = 5 * time.Second
-	// healthTTLFactor is that time in durations of the last survey. A survey of 1,000 VPCs reads
-	// all port bindings, and should not keep the southbound database busy.
+	// healthTTLFactor makes the cache last longer if the survey, which reads the health of everything, is slow:
+	// after a survey of 1 second, it lasts 30 seconds. A survey of 1,000 VPCs reads all port bindings, and should
+	// not keep the southbound database busy.
 	healthTTLFactor = 30
 	// maxHealthTTL limits the time, because a survey that timed out says nothing about its cost.
 	maxHealthTTL = time.Minute
@@ -77,6 +78,7 @@ func (c *healthCollector) Collect(ch chan<- prometheus.Metric) {
 	if c.Hub.Ready() != nil {
 		return
 	}
+
 	if start := c.Now(); !start.Before(c.expires) {
 		c.refresh()
 		ttl := healthTTLFactor * c.Now().Sub(start)
@@ -91,12 +93,14 @@ func (c *healthCollector) Collect(ch chan<- prometheus.Metric) {
 func (c *healthCollector) refresh() {
 	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout) // Collect has no context
 	defer cancel()
+
 	c.cached = nil
 	var inventory *health.Inventory
 	if err := c.Engine.ReadAll(ctx, func(graph *model.Graph) { inventory = health.NewInventory(graph) }); err != nil {
 		c.Log.Warn("failed to collect health metrics", "error", err)
 		return
 	}
+
 	survey := c.Engine.ReadOptionalHealth(ctx, inventory.Query).Survey(inventory)
 	for _, network := range survey.Networks {
 		c.addNetwork(network)
@@ -119,12 +123,14 @@ func (c *healthCollector) addNetwork(network *health.NetworkSurvey) {
 		}
 	}
 	c.add(c.withoutStandby, withoutStandby, name)
+
 	for _, state := range []model.PathState{model.PathUp, model.PathDown, model.PathUnknown} {
 		c.add(c.gateways, gateways[state], name, string(state))
 		for _, uplink := range network.Uplinks {
 			c.add(c.uplinks, oneIf(uplink.State == state), name, uplink.Chassis, string(state))
 		}
 	}
+
 	for _, uplink := range network.Uplinks {
 		c.add(c.withoutAgent, oneIf(uplink.Cause.LacksAgent()), name, uplink.Chassis)
 	}
@@ -144,6 +150,7 @@ func (c *healthCollector) addBackends(balancers []health.LoadBalancerSurvey) {
 			losing[backend.Health != model.HealthUnchecked] += oneIf(backend.LosesConnections)
 		}
 	}
+
 	for _, h := range []model.Health{model.Healthy, model.Unhealthy, model.HealthUnknown, model.HealthUnchecked} {
 		c.add(c.backends, byHealth[h], string(h))
 	}

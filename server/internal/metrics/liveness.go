@@ -32,11 +32,13 @@ func newLivenessGauges() livenessGauges {
 // Probed records the result of the periodic probe.
 func (r *Recorder) Probed(report probe.LivenessReport) {
 	r.agents.liveness.Store(report.Liveness)
+
 	gauges := r.liveness
 	for _, state := range []health.NorthdState{health.NorthdResponsive, health.NorthdBusy, health.NorthdFailed, health.NorthdUnknown} {
 		gauges.northdState.WithLabelValues(string(state)).Set(float64(oneIf(state == report.Northd.State)))
 	}
 	gauges.northdBehind.Set(report.Northd.Behind.Seconds())
+
 	for _, liveness := range []api.Liveness{api.LivenessAlive, api.LivenessLagging, api.LivenessUnresponsive, api.LivenessUnknown} {
 		gauges.chassis.WithLabelValues(string(liveness)).Set(float64(report.Chassis[liveness]))
 	}

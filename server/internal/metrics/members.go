@@ -44,6 +44,7 @@ func (c memberCollector) Collect(ch chan<- prometheus.Metric) {
 	if c.Engine.SB != nil {
 		clusters["southbound"] = c.Engine.SB
 	}
+
 	var group sync.WaitGroup
 	for database, cluster := range clusters {
 		group.Go(func() {
@@ -56,13 +57,16 @@ func (c memberCollector) Collect(ch chan<- prometheus.Metric) {
 func (c memberCollector) collectMembers(ch chan<- prometheus.Metric, database string, cluster nbdb.Cluster) {
 	ctx, cancel := context.WithTimeout(context.Background(), memberTimeout) // Collect has no context
 	defer cancel()
+
 	seen := map[string]bool{} // An address that is listed twice would fail the whole scrape.
 	for _, m := range cluster.ReadMembers(ctx) {
 		if seen[m.Remote] {
 			continue
 		}
 		seen[m.Remote] = true
+
+		expiry := max(m.CertificateExpiry.Unix(), 0) // the zero time is negative
 		ch <- prometheus.MustNewConstMetric(c.connected, prometheus.GaugeValue, float64(oneIf(m.Connected)), database, m.Remote)
-		ch <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, float64(max(m.CertificateExpiry.Unix(), 0)), database, m.Remote)
+		ch <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, float64(expiry), database, m.Remote)
 	}
 }

@@ -1,4 +1,7 @@
 // Package metrics defines the Prometheus metrics of the REST server.
+//
+// A [Recorder] counts events as they happen (metrics.go, liveness.go). Each other file has a collector, which
+// computes its metrics during a scrape. [Register] adds all of them to the server's registry.
 package metrics
 
 import (
@@ -38,17 +41,21 @@ type Recorder struct {
 	requests        *prometheus.CounterVec
 	requestDuration *prometheus.HistogramVec
 	inFlight        prometheus.Gauge
-	batchSize       prometheus.Histogram
-	batchDuration   prometheus.Histogram
-	plans           prometheus.Counter
-	replans         prometheus.Counter
-	conflicts       prometheus.Counter
-	transactions    *prometheus.CounterVec
-	commitSize      prometheus.Histogram
-	commitDuration  prometheus.Histogram
-	propagation     *prometheus.HistogramVec
-	liveness        livenessGauges
-	agents          *agentCollector
+
+	batchSize     prometheus.Histogram
+	batchDuration prometheus.Histogram
+
+	plans     prometheus.Counter
+	replans   prometheus.Counter
+	conflicts prometheus.Counter
+
+	transactions   *prometheus.CounterVec
+	commitSize     prometheus.Histogram
+	commitDuration prometheus.Histogram
+	propagation    *prometheus.HistogramVec
+
+	liveness livenessGauges
+	agents   *agentCollector
 }
 
 // Register adds the server, Go runtime and process metrics to a registry. It fails if they are
@@ -60,6 +67,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 		r.transactions.WithLabelValues(string(result)) // export zero before the first transaction
 	}
 	r.Probed(probe.LivenessReport{Northd: health.Northd{State: health.NorthdUnknown}})
+
 	connected := prometheus.NewGaugeFunc(gaugeOpts("nb_connected", "Whether the northbound database is monitored (1) or not (0)."),
 		func() float64 { return float64(oneIf(o.Hub.Connected())) })
 	subscribers := prometheus.NewGaugeFunc(gaugeOpts("watch_subscribers", "Number of open watches."),
@@ -72,6 +80,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 			}
 			return float64(last.Unix())
 		})
+
 	var errs []error
 	for _, c := range []prometheus.Collector{
 		r.requests, r.requestDuration, r.inFlight, r.batchSize, r.batchDuration, r.plans, r.replans, r.conflicts,
@@ -83,6 +92,7 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	} {
 		errs = append(errs, registry.Register(c))
 	}
+
 	for _, task := range panics.ListServerTasks() {
 		opts := counterOpts("panics_total", "Number of panics that the server has recovered from, by task.")
 		opts.ConstLabels = prometheus.Labels{"task": string(task)}

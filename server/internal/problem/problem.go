@@ -139,6 +139,7 @@ func FromError(err error) *api.Problem {
 	var repeated *api.RepeatedError
 	var conflict *api.ConflictError
 	var corrupt *api.CorruptError
+
 	switch {
 	case hasType[*nbdb.UnknownOutcomeError](err): // must be first: the change may have been committed
 		return New(Timeout, "%s", err)
@@ -189,6 +190,7 @@ func fromDiagnostics(diags diag.Diagnostics) *api.Problem {
 		p.Diagnostics = denied
 		return p
 	}
+
 	hasCode := func(codes ...diag.Code) func(diag.Diagnostic) bool {
 		return func(d diag.Diagnostic) bool { return slices.Contains(codes, d.Code) }
 	}
@@ -197,11 +199,13 @@ func fromDiagnostics(diags diag.Diagnostics) *api.Problem {
 	errs := diags.Errors()
 	switch {
 	case slices.ContainsFunc(errs, func(d diag.Diagnostic) bool { return !isConflict(d) }):
+		// The input would be invalid even without the conflicts.
 	case slices.ContainsFunc(errs, hasCode(diag.CodeInUse)):
 		kind = InUse
 	case len(errs) > 0:
 		kind = Taken
 	}
+
 	diags = diags.Limit()
 	p := New(kind, "%s", (&api.InvalidError{Diagnostics: diags}).Error())
 	p.Diagnostics = diags
@@ -214,6 +218,7 @@ func Redact(p *api.Problem, canView func(vpc string) bool) {
 	if !slices.ContainsFunc(p.Diagnostics, reveals) {
 		return
 	}
+
 	p.Diagnostics = slices.Clone(p.Diagnostics)
 	for i, d := range p.Diagnostics {
 		if reveals(d) {
@@ -230,11 +235,13 @@ func Write(w http.ResponseWriter, p *api.Problem) {
 	if err != nil {
 		panic(fmt.Errorf("encoding a problem: %w", err)) // a Problem is always encodable
 	}
+
 	if Kind(p.Type) == TooManyRequests || Kind(p.Type) == Contention {
 		w.Header().Set("Retry-After", strconv.Itoa(retryRequestAfterSeconds))
 	} else if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", strconv.Itoa(retryAfterSeconds))
 	}
+
 	w.Header().Set("Content-Type", api.MediaTypeProblem)
 	w.WriteHeader(p.Status)
 	_, _ = w.Write(append(data, '\n')) // fails only if the client has disconnected

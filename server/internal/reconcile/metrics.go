@@ -36,12 +36,14 @@ func (l *Loop) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	gauge(timestampDesc, float64(max(l.completedAt.Unix(), 0)))
+	gauge(timestampDesc, float64(max(l.completedAt.Unix(), 0))) // the zero time is negative
 	gauge(durationDesc, l.duration.Seconds())
 	gauge(intervalDesc, l.opts.Interval.Seconds())
 	ch <- prometheus.MustNewConstMetric(errorsDesc, prometheus.CounterValue, float64(l.failures))
+
 	for scope, state := range l.scopes {
 		failing := 0.0
 		if state.err != nil {

@@ -1,6 +1,8 @@
 // Package reconcile checks the database for drift at an interval, one VPC at a time. It logs the
 // findings, exports them as metrics and optionally repairs them.
 //
+// A scope is a VPC, or the shared resources. A pass checks each scope once.
+//
 // Servers need no coordination. A repair is an ordinary guarded transaction, so only one of several
 // concurrent repairs commits, and the others find nothing to do when they plan again.
 package reconcile
@@ -113,10 +115,12 @@ func (l *Loop) runPass(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.recordError(l.opts.Log, l.passErr, err)
-	if l.passErr = err; err == nil {
+	l.passErr = err
+	if err == nil {
 		l.completedAt = l.opts.Now()
 		l.duration = l.completedAt.Sub(start)
 	}
@@ -134,14 +138,19 @@ func (l *Loop) checkAll(ctx context.Context) error {
 		return err
 	}
 	l.forgetOthers(scopes)
+
 	for _, scope := range scopes { // VPCs may need the rows of the Shared resources, which are first
 		var result *engine.ScopeDrift
 		err := l.runStep(ctx, func(ctx context.Context) (err error) {
-			if result, err = l.opts.Engine.ReconcileScope(ctx, inventory, scope, l.opts.Mode == api.DriftModeRepair); result != nil {
+			repair := l.opts.Mode == api.DriftModeRepair
+			result, err = l.opts.Engine.ReconcileScope(ctx, inventory, scope, repair)
+			if result != nil {
 				l.recordResult(scope, result)
 			}
 			return err
 		})
+
+		// The check itself has failed. If the whole database is the cause, the other scopes would fail too.
 		if result == nil && ctx.Err() == nil {
 			if err := l.runStep(ctx, l.opts.Engine.CheckWritable); err != nil {
 				return err
@@ -161,7 +170,9 @@ func (l *Loop) runStep(ctx context.Context, fn func(context.Context) error) erro
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	err := l.opts.Panics.Run(l.opts.Log, panics.Drift, func() error { return fn(limited) })
-	sleep(ctx, min(pauseFactor*l.opts.Now().Sub(start), maxPause))
+
+	elapsed := l.opts.Now().Sub(start)
+	sleep(ctx, min(pauseFactor*elapsed, maxPause))
 	return err
 }
 
@@ -184,6 +195,7 @@ func (l *Loop) recordResult(scope string, result *engine.ScopeDrift) {
 	defer l.mu.Unlock()
 	log := l.opts.Log.With("vpc", scope)
 	state := l.scopes[scope]
+
 	if len(result.Found) > 0 && digestOf(result.Found) != state.digest {
 		log.Warn("drift detected", "findings", len(result.Found))
 		for _, f := range result.Found[:min(len(result.Found), maxLogged)] {
@@ -191,12 +203,15 @@ func (l *Loop) recordResult(scope string, result *engine.ScopeDrift) {
 				"problem", f.Problem)
 		}
 	}
+
+	hadFindings := state.findings+len(result.Found) > 0
 	if result.Repaired {
 		state.repairs++
 		log.Info("drift repaired", "findings", len(result.Found), "remaining", len(result.Remaining))
-	} else if len(result.Remaining) == 0 && state.findings+len(result.Found) > 0 {
+	} else if len(result.Remaining) == 0 && hadFindings {
 		log.Info("drift cleared")
 	}
+
 	state.findings = len(result.Remaining)
 	state.digest = digestOf(result.Remaining)
 	state.checkedAt = l.opts.Now()
@@ -225,13 +240,15 @@ func (l *Loop) recordScopeError(scope string, err error) {
 
 // recordError counts err, which may be nil, and logs it if it differs from the previous one. The caller must hold l.mu.
 func (l *Loop) recordError(log *slog.Logger, previous, err error) {
-	if err != nil {
-		l.failures++
+	if err == nil {
+		if previous != nil {
+			log.Info("drift check recovered")
+		}
+		return
 	}
-	switch {
-	case err == nil && previous != nil:
-		log.Info("drift check recovered")
-	case err != nil && (previous == nil || previous.Error() != err.Error()):
+
+	l.failures++
+	if previous == nil || previous.Error() != err.Error() {
 		log.Warn("drift check failed", "error", err)
 	}
 }
@@ -240,6 +257,7 @@ func (l *Loop) recordError(log *slog.Logger, previous, err error) {
 func (l *Loop) Summary(caller auth.Principal) api.DriftSummary {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	summary := api.DriftSummary{Mode: l.opts.Mode, CheckedAt: l.completedAt.UTC(), Error: describeError(l.passErr, caller),
 		VPCs: []api.DriftStatus{}}
 	for _, scope := range slices.Sorted(maps.Keys(l.scopes)) {
@@ -266,6 +284,7 @@ func (l *Loop) LastPass() *doctor.DriftPass {
 	case l.completedAt.IsZero():
 		return &doctor.DriftPass{Unusable: "the server has not completed its first pass"}
 	}
+
 	pass := &doctor.DriftPass{Age: l.opts.Now().Sub(l.completedAt)}
 	for _, scope := range slices.Sorted(maps.Keys(l.scopes)) {
 		if state := l.scopes[scope]; state.findings > 0 || state.affectsTraffic || state.err != nil {
@@ -280,6 +299,7 @@ func describeError(err error, caller auth.Principal) string {
 	if err == nil {
 		return ""
 	}
+
 	p := problem.FromError(err)
 	if p.Type == api.ProblemInternal {
 		return "internal error: see the server log"

@@ -125,6 +125,7 @@ func New(o Options, registry prometheus.Registerer) (*Throttle, error) {
 			Help: "Time by which the limits of credentials have delayed requests.",
 		}),
 	}
+
 	for _, limit := range []Limit{Concurrency, Rate, Watches} {
 		t.rejected.WithLabelValues(string(limit)) // export zero before the first rejection
 	}
@@ -157,6 +158,7 @@ func (t *Throttle) Admit(ctx context.Context, p auth.Principal) (*Ticket, error)
 		ticket.Close()
 		return nil, err
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ticket.hasSlot = c.slots != nil
@@ -191,6 +193,7 @@ func (t *Throttle) waitForTurn(ctx context.Context, c *caller, slots *semaphore.
 		t.queued.Dec()
 		t.delay.Add(time.Since(start).Seconds())
 	}()
+
 	ctx, cancel := context.WithTimeout(ctx, maxDelay)
 	defer cancel()
 	if c.limits.Rate != Unlimited && c.bucket.Wait(ctx) != nil {
@@ -207,8 +210,7 @@ func (t *Throttle) reject(err *Error) error {
 	return err
 }
 
-// findCallerLocked returns the state of a caller. Before it adds a state, it drops those that equal
-// a new one, so that names which have left the token file do not accumulate.
+// findCallerLocked returns the state of a caller, and creates it if necessary.
 func (t *Throttle) findCallerLocked(p auth.Principal) *caller {
 	key := callerKey{p.Name, t.options.Tenants}
 	if p.Role.Includes(auth.Operator) {
@@ -217,7 +219,11 @@ func (t *Throttle) findCallerLocked(p auth.Principal) *caller {
 	if c := t.callers[key]; c != nil {
 		return c
 	}
+
+	// Names that have left the token file must not accumulate. An idle caller loses nothing by being dropped,
+	// because its next request creates the same state again.
 	maps.DeleteFunc(t.callers, func(_ callerKey, c *caller) bool { return c.isIdle() })
+
 	c := &caller{
 		limits: key.limits,
 		bucket: rate.NewLimiter(rate.Limit(key.limits.Rate), burstSeconds*key.limits.Rate),

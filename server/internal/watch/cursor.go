@@ -11,6 +11,10 @@ import (
 // A single number is not enough, because a batch merges the changes in (from, to] into one event
 // per resource. The client has received all changes up to from, and the batch's events for the
 // resources whose last change is at most sequence. Between batches, the three numbers are equal.
+//
+// For example, change 11 is to resource A, 12 to B, and 13 to A again. The batch (10, 13] has two events:
+// B (12) and A (13). A client that has received only the first has seen change 12, but not 11. Its cursor is
+// {sequence: 12, from: 10, to: 13}, from which the hub can build the same batch again.
 type cursor struct {
 	sequence, from, to uint64
 }
@@ -38,6 +42,7 @@ func parseEventID(id string) (epoch string, c cursor) {
 		}
 		numbers = append(numbers, n)
 	}
+
 	switch len(numbers) {
 	case 1:
 		return epoch, cursorAfter(numbers[0])

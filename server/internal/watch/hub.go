@@ -2,6 +2,12 @@
 //
 // A Hub receives changes from the engine, numbers them and adds them to a queue per client. It
 // retains the most recent changes, so that a client can resume after a disconnect.
+//
+//	engine --> Hub --> queue --> Subscription.Stream --> client
+//	          hub.go  queue.go        stream.go
+//
+// A batch is the events that Stream takes from the queue at once. Each event's ID has the hub's epoch, which is
+// random, and the client's position (cursor.go). subscription.go starts a watch, or resumes it from such an ID.
 package watch
 
 import (
@@ -44,11 +50,12 @@ type Hub struct {
 	now   func() time.Time
 	done  chan struct{} // closed by Close
 
-	mu              sync.Mutex
-	state           map[model.ID]*api.Object
-	sequence        uint64   // of the latest change; the first change is 1
-	history         []change // ring buffer, indexed by sequence number modulo length
-	queues          map[*queue]struct{}
+	mu       sync.Mutex
+	state    map[model.ID]*api.Object
+	sequence uint64   // of the latest change; the first change is 1
+	history  []change // ring buffer, indexed by sequence number modulo length
+	queues   map[*queue]struct{}
+
 	monitorErr      error // nil while the database is monitored
 	hasLoaded       bool  // set by the first Reset
 	monitorFailures int   // since the last Reset, except failures to connect
@@ -81,6 +88,7 @@ func NewHub(epoch uint64, now func() time.Time) *Hub {
 func (h *Hub) Reset(all []api.Object) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	removed := maps.Clone(h.state)
 	for _, o := range all {
 		id := o.Resource.ID()
@@ -92,6 +100,7 @@ func (h *Hub) Reset(all []api.Object) {
 	for id := range removed {
 		h.publishLocked(id, nil)
 	}
+
 	h.monitorErr = nil
 	h.hasLoaded = true
 	h.monitorFailures = 0
@@ -129,6 +138,7 @@ func (h *Hub) publishLocked(id model.ID, after *api.Object) {
 	if before == nil && after == nil {
 		return
 	}
+
 	h.sequence++
 	c := change{Event: api.Event{Before: before, After: after}, sequence: h.sequence}
 	h.history[c.sequence%uint64(len(h.history))] = c

@@ -16,8 +16,8 @@ type event struct {
 	cursor
 }
 
-// queue holds the unsent changes of one subscription. It keeps only the newest state of each
-// resource.
+// queue holds the unsent changes of one subscription. The hub adds to it, and Subscription.Stream drains it.
+// It keeps only the newest state of each resource, so a slow client skips states and never blocks the hub.
 type queue struct {
 	filter   Filter
 	capacity int           // maximum size of pending
@@ -31,7 +31,7 @@ type queue struct {
 
 // pendingChange merges the unsent changes of one resource.
 type pendingChange struct {
-	knownToClient bool
+	knownToClient bool        // the resource existed and matched the filter before the first of the changes
 	previous      *api.Object // latest earlier state that matched the filter
 	current       *api.Object // nil if the resource is deleted or no longer matches
 	sequence      uint64      // of the latest change
@@ -52,12 +52,14 @@ func newQueue(filter Filter, capacity int, start uint64) *queue {
 // add queues a change without blocking.
 func (q *queue) add(c change) {
 	visible := c.Restrict(q.filter.matches)
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lastAdded = c.sequence
 	if visible == (api.Event{}) || q.pending == nil {
 		return
 	}
+
 	id := cmp.Or(visible.After, visible.Before).Resource.ID()
 	p := q.pending[id]
 	if p == nil {
@@ -69,12 +71,14 @@ func (q *queue) add(c change) {
 	if visible.Before != nil {
 		p.previous = visible.Before
 	}
+
 	switch {
 	case !p.knownToClient && p.current == nil:
 		delete(q.pending, id) // added and deleted within one batch
 	case len(q.pending) > q.capacity:
-		q.pending = nil
+		q.pending = nil // an overflow, which ends the stream
 	}
+
 	select {
 	case q.wake <- struct{}{}:
 	default:
@@ -88,6 +92,7 @@ func (q *queue) drain() ([]event, bool) {
 	if pending == nil {
 		return nil, false
 	}
+
 	batch := make([]event, 0, len(pending))
 	for _, p := range pending {
 		name := api.EventModified
@@ -101,8 +106,10 @@ func (q *queue) drain() ([]event, bool) {
 		}
 		batch = append(batch, event{name, object, cursor{p.sequence, from, to}})
 	}
+
 	slices.SortFunc(batch, func(a, b event) int { return cmp.Compare(a.sequence, b.sequence) })
 	if len(batch) > 0 {
+		// A client that receives the last event has the whole batch.
 		batch[len(batch)-1].cursor = cursorAfter(to)
 	}
 	return batch, true

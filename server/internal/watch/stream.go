@@ -45,6 +45,7 @@ func (s *Subscription) Stream(ctx context.Context, w http.ResponseWriter, revoke
 	if err := s.writeInitialEvents(out); err != nil {
 		return err
 	}
+
 	heartbeat := time.NewTicker(s.hub.Limits.HeartbeatInterval)
 	defer heartbeat.Stop()
 	for {
@@ -55,6 +56,7 @@ func (s *Subscription) Stream(ctx context.Context, w http.ResponseWriter, revoke
 		if err := s.writeBatch(out, batch); err != nil {
 			return err
 		}
+
 		select {
 		case <-s.queue.wake:
 			continue
@@ -76,11 +78,13 @@ func (s *Subscription) writeInitialEvents(out *eventWriter) error {
 	if s.resumed {
 		return s.writeBatch(out, s.remainder)
 	}
+
 	if s.resetReason != "" {
 		if err := out.writeEvent(resetID, api.WatchEvent{Type: api.EventReset, Reason: s.resetReason}); err != nil {
 			return err
 		}
 	}
+
 	slices.SortFunc(s.initial, func(a, b *api.Object) int { return model.CompareIDs(a.Resource.ID(), b.Resource.ID()) })
 	for _, o := range s.initial {
 		if err := out.writeEvent(resetID, s.describe(api.EventAdded, o)); err != nil {
@@ -88,7 +92,9 @@ func (s *Subscription) writeInitialEvents(out *eventWriter) error {
 		}
 	}
 	s.initial = nil
-	if err := out.writeEvent(formatEventID(s.hub.epoch, cursorAfter(s.queue.lastDrained)), api.WatchEvent{Type: api.EventSynced}); err != nil {
+
+	syncedID := formatEventID(s.hub.epoch, cursorAfter(s.queue.lastDrained))
+	if err := out.writeEvent(syncedID, api.WatchEvent{Type: api.EventSynced}); err != nil {
 		return err
 	}
 	return out.flush()
@@ -125,6 +131,7 @@ func (e *eventWriter) writeEvent(id string, data api.WatchEvent) error {
 		return fmt.Errorf("encoding %s event: %w", data.Type, err)
 	}
 	e.buffer.WriteByte('\n')
+
 	if e.buffer.Len() < chunkSize {
 		return nil
 	}
@@ -143,6 +150,7 @@ func (e *eventWriter) flush() error {
 	if e.buffer.Len() == 0 {
 		return nil
 	}
+
 	defer e.buffer.Reset()
 	if err := e.control.SetWriteDeadline(e.hub.now().Add(e.hub.Limits.WriteTimeout)); err != nil {
 		return fmt.Errorf("setting write deadline: %w", err)
@@ -153,6 +161,7 @@ func (e *eventWriter) flush() error {
 	if err := e.control.Flush(); err != nil {
 		return classifyWriteError(err)
 	}
+
 	// An expired write deadline resets an HTTP/2 stream even while it is idle.
 	if err := e.control.SetWriteDeadline(time.Time{}); err != nil {
 		return fmt.Errorf("clearing write deadline: %w", err)

@@ -39,8 +39,11 @@ func (h *Hub) Subscribe(filter Filter, lastEventID string) (*Subscription, error
 	if err := h.readyLocked(); err != nil {
 		return nil, err
 	}
+
 	// The queue must fit a full replay. Otherwise it would overflow on every attempt to resume.
-	s := &Subscription{hub: h, queue: newQueue(filter, max(h.Limits.MaxPending, len(h.history)), h.sequence)}
+	capacity := max(h.Limits.MaxPending, len(h.history))
+	s := &Subscription{hub: h, queue: newQueue(filter, capacity, h.sequence)}
+
 	if lastEventID == resetID {
 		s.resetReason = "the initial state was not complete"
 	} else if lastEventID != "" {
@@ -50,6 +53,7 @@ func (h *Hub) Subscribe(filter Filter, lastEventID string) (*Subscription, error
 			s.remainder = h.replayLocked(s.queue, last)
 		}
 	}
+
 	if !s.resumed {
 		for _, object := range h.state {
 			if filter.matches(*object) {
@@ -57,6 +61,7 @@ func (h *Hub) Subscribe(filter Filter, lastEventID string) (*Subscription, error
 			}
 		}
 	}
+
 	h.queues[s.queue] = struct{}{}
 	return s, nil
 }
@@ -88,6 +93,7 @@ func (h *Hub) replayLocked(q *queue, last cursor) []event {
 			q.add(c)
 		}
 	}
+
 	batch, _ := interrupted.drain()
 	return slices.DeleteFunc(batch, func(e event) bool { return e.sequence <= last.sequence })
 }

@@ -60,9 +60,11 @@ func (a *app) newACLRuleAddCommand() *cobra.Command {
 		Args:              a.requireArgs(1, 1, "expected one ACL, such as shop/web"),
 		ValidArgsFunction: completeFirstArgs(1, a.completeACLs),
 	}
+
 	vpc := a.addVPCFlag(cmd, "VPC of the ACL")
 	document := addRuleFlags(cmd)
 	w := a.newWriteCommand(cmd)
+
 	w.setRun(func(ctx context.Context, args []string) error {
 		filter, err := parseNamedFilter([]string{string(model.KindACL), args[0]}, *vpc)
 		if err != nil {
@@ -72,6 +74,7 @@ func (a *app) newACLRuleAddCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		return a.changeRules(ctx, w, filter, func(acl *model.Resource) (*model.Resource, error) {
 			changed, _, err := aclrules.Add(acl, *rule)
 			switch {
@@ -96,13 +99,16 @@ func (a *app) newACLRuleRemoveCommand() *cobra.Command {
 		Args:              a.requireArgs(2, 1+2*model.MaxRules, "expected ACL NUMBER..., such as shop/web 20"),
 		ValidArgsFunction: completeFirstArgs(1, a.completeACLs),
 	}
+
 	vpc := a.addVPCFlag(cmd, "VPC of the ACL")
 	w := a.newWriteCommand(cmd)
+
 	w.setRun(func(ctx context.Context, args []string) error {
 		filter, err := parseNamedFilter([]string{string(model.KindACL), args[0]}, *vpc)
 		if err != nil {
 			return err
 		}
+
 		var numbers []int
 		for _, arg := range args[1:] {
 			number, err := strconv.Atoi(arg)
@@ -111,7 +117,10 @@ func (a *app) newACLRuleRemoveCommand() *cobra.Command {
 			}
 			numbers = append(numbers, number)
 		}
-		return a.changeRules(ctx, w, filter, func(acl *model.Resource) (*model.Resource, error) { return aclrules.Remove(acl, numbers...) })
+
+		return a.changeRules(ctx, w, filter, func(acl *model.Resource) (*model.Resource, error) {
+			return aclrules.Remove(acl, numbers...)
+		})
 	})
 	return cmd
 }
@@ -123,6 +132,7 @@ func (a *app) changeRules(ctx context.Context, w *writeCommand, f api.Filter, mo
 		return err
 	}
 	defer b.Close()
+
 	_, err = w.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
 		return a.retryIfModified(ctx, b, f, func(stored *model.Resource) (*api.Result, error) {
 			changed, err := modify(stored)
@@ -140,6 +150,7 @@ func (a *app) completeACLs(cmd *cobra.Command, _ []string, prefix string) ([]str
 }
 
 // ruleDocument collects flags as the fields of a rule, so that they are parsed and checked like a file.
+// For example, "--protocol tcp --ports 80,443" becomes {"protocol": "tcp", "ports": ["80", "443"]}.
 type ruleDocument map[string]any
 
 func addRuleFlags(cmd *cobra.Command) ruleDocument {
@@ -154,6 +165,7 @@ func addRuleFlags(cmd *cobra.Command) ruleDocument {
 			return icmp.setInteger(field)(text)
 		}
 	}
+
 	add("number", "Position in the order of evaluation (default: the highest number plus 1)", rule.setInteger("number"))
 	add("action", "allow, deny or reject (default allow)", rule.setText("action"), "allow", "deny", "reject")
 	add("direction", "ingress or egress (default ingress)", rule.setText("direction"), "ingress", "egress")
@@ -208,17 +220,21 @@ func (d ruleDocument) appendList(field string) func(string) error {
 
 // load returns the rule. Its number is 0 if --number is not set.
 func (d ruleDocument) load(acl model.ID) (*model.Rule, error) {
+	// With only its defaults, a rule allows all traffic. The user must ask for that explicitly.
 	describesRule := func(field string) bool {
 		return !slices.Contains([]string{"number", "direction", "log", "description"}, field)
 	}
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(d)), describesRule) {
 		return nil, usageErrorf("describe the rule with flags, such as --protocol tcp --ports 443; to allow everything, use --protocol all")
 	}
+
 	data, err := json.Marshal(d)
 	if err != nil {
 		return nil, err
 	}
+
 	rule, diags := manifest.LoadRule(manifest.Input{Data: data}, acl)
+	// The positions refer to the generated JSON, which the user has never seen.
 	for i := range diags {
 		diags[i].Line, diags[i].Column = 0, 0
 	}

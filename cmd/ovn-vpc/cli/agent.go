@@ -96,6 +96,7 @@ func (a *app) newAgentCommand() *cobra.Command {
 		Args:    a.requireNoArgs(),
 	}
 	cmd.AddCommand(a.newAgentStatusCommand())
+
 	var opts agent.Options
 	addOVSFlag(cmd, &opts.OVS)
 	flags := cmd.Flags()
@@ -115,14 +116,17 @@ func (a *app) newAgentCommand() *cobra.Command {
 	dnsFlags := addDNSLimitFlags(cmd, &opts.DNSLimits)
 	var apiFlags agentAPIFlags
 	apiFlags.register(cmd)
+
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		a.started, a.commandPath = true, cmd.CommandPath()
+		a.started = true
+		a.commandPath = cmd.CommandPath()
 		if err := errors.Join(a.flags.validate(), validateAgentOptions(opts), dnsFlags.validate()); err != nil {
 			return err
 		}
 		if err := a.resolveConnection(roleAgent); err != nil {
 			return err
 		}
+
 		var err error
 		if opts.API, err = a.newAgentAPIOptions(apiFlags); err != nil {
 			return err
@@ -147,6 +151,7 @@ func validateAgentOptions(opts agent.Options) error {
 			return usageErrorf("invalid --services %q: must be one of %s", service, services)
 		}
 	}
+
 	if opts.UplinkRecoveryTime <= 0 {
 		return usageErrorf("invalid --uplink-recovery-time %s: must be positive", opts.UplinkRecoveryTime)
 	}
@@ -158,6 +163,7 @@ func validateAgentOptions(opts agent.Options) error {
 	if opts.HookTimeout <= 0 {
 		return usageErrorf("invalid --hook-timeout %s: must be positive", opts.HookTimeout)
 	}
+
 	if !filepath.IsAbs(opts.NetnsDir) {
 		return usageErrorf("invalid --netns-dir %q: must be an absolute path", opts.NetnsDir)
 	}
@@ -171,13 +177,18 @@ func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress s
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(agentGCPercent)
 	}
+
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	opts.Southbound = a.southboundOptions(nil)
 	opts.Northbound = a.northboundOptions(nil).Remotes
-	opts.Owner, opts.Timeout, opts.Registerer, opts.Now = a.flags.owner, a.flags.timeout, registry, time.Now
+	opts.Owner = a.flags.owner
+	opts.Timeout = a.flags.timeout
+	opts.Registerer = registry
+	opts.Now = time.Now
 	opts.Log = a.newServiceLogger(outputText)
 	opts.Ready = func() { notifyReady(opts.Log) }
+
 	service, err := agent.New(opts)
 	if err != nil {
 		return err
@@ -185,12 +196,14 @@ func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress s
 	if metricsAddress == "" {
 		return service.Run(ctx)
 	}
+
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	metrics, err := listenHTTP(ctx, metricsAddress, mux, nil, opts.Log)
 	if err != nil {
 		return fmt.Errorf("--metrics-listen: %w", err)
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	serveErr := make(chan error, 1)
@@ -198,6 +211,7 @@ func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress s
 		serveErr <- metrics.serveUntilClosed()
 		cancel() // stop the agent rather than run it unmonitored
 	}()
+
 	runErr := service.Run(ctx)
 	closeErr := metrics.Close()
 	return errors.Join(runErr, <-serveErr, closeErr)

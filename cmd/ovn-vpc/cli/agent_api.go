@@ -38,9 +38,11 @@ func (a *app) newAgentAPIOptions(f agentAPIFlags) (agent.APIOptions, error) {
 	if f.listen == apiOff {
 		return agent.APIOptions{Transport: agent.APIOff}, nil
 	}
+
 	files := vswitchdb.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
 	hasCA := files.CACert != "" && files.CACert != noCACert
 	hasTLS := files.PrivateKey != "" && files.Certificate != "" && hasCA
+
 	opts := agent.APIOptions{Transport: agent.APISocket, SocketDir: a.findSocketDir(), Clients: f.clients, Version: readBuildInfo().Version}
 	if hasTLS || f.allowHTTP {
 		opts.Transport = agent.APITCP
@@ -48,6 +50,7 @@ func (a *app) newAgentAPIOptions(f agentAPIFlags) (agent.APIOptions, error) {
 	if hasTLS {
 		opts.TLS = files
 	}
+
 	if f.listen == "" {
 		return opts, nil
 	}

@@ -36,6 +36,7 @@ func addDNSLimitFlags(cmd *cobra.Command, limits *resolver.Limits) dnsLimitFlags
 		{"dns-vpc-forwards", &limits.Forwards.VPC, "DNS queries of each VPC that may wait for upstream servers"},
 		{"dns-total-forwards", &limits.Forwards.Total, "DNS queries of all VPCs together that may wait for upstream servers"},
 	}}
+
 	for _, group := range groups {
 		for _, f := range group {
 			cmd.Flags().IntVar(f.value, f.name, *f.value, f.usage)

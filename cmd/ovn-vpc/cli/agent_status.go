@@ -42,13 +42,16 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 		Example: agentStatusExample,
 		Args:    a.requireNoArgs(),
 	}
+
 	var remote string
 	addOVSFlag(cmd, &remote)
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputYAML)
+
 	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
 		if err := a.resolveConnection(roleAgent); err != nil {
 			return err
 		}
+
 		c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: remote, Database: nbdb.OpenVSwitch, Logger: a.newLogger()})
 		if err != nil {
 			return err
@@ -58,9 +61,11 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		statuses := plug.ListStatus(vswitch, a.flags.owner)
 		uplinks := uplink.ListStatus(vswitch.ExternalIDs)
 		hostRoutes := a.readHostRoutes(ctx, vswitchdb.OpenVSwitch{Client: c})
+
 		switch a.output {
 		case outputYAML:
 			var documents []any
@@ -86,10 +91,12 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 	return cmd
 }
 
-// readHostRoutes only warns about an error, because the rest of the status must not depend on the southbound database.
+// readHostRoutes returns this host's routes for routed networks. It only warns about an error, because
+// the rest of the status must not depend on the southbound database.
 func (a *app) readHostRoutes(ctx context.Context, vswitch vswitchdb.OpenVSwitch) []api.AgentRoute {
 	ctx, cancel := context.WithTimeout(ctx, hostRoutesTimeout)
 	defer cancel()
+
 	found, err := routes.ReadStatus(ctx, vswitch, a.southboundOptions(nil), a.flags.owner)
 	if err != nil {
 		a.printer.Noticef("warning: cannot check the routes: %s", err)

@@ -18,8 +18,8 @@ type analysisInput struct {
 	warnings diag.Diagnostics
 }
 
-// runAnalysis loads the files in paths, if any, opens a backend and calls analyze. With files, a
-// database is optional.
+// runAnalysis is the common start of reach, exposure, verify, trace and explain. It loads the files in
+// paths, if any, opens a backend and calls analyze. With files, a database is optional.
 func (a *app) runAnalysis(ctx context.Context, paths []string, dbs databases, analyze func(backend, analysisInput) error) error {
 	var in analysisInput
 	open := a.openBackend
@@ -30,6 +30,7 @@ func (a *app) runAnalysis(ctx context.Context, paths []string, dbs databases, an
 		}
 		open = a.openBackendOrEmpty
 	}
+
 	b, err := open(ctx, dbs)
 	if err != nil {
 		return err

@@ -28,15 +28,17 @@ type app struct {
 	status   *statusLine
 	terminal io.Writer // shows prompts; nil if the command is not interactive
 
-	flags         globalFlags
-	configPaths   []string          // the default configuration files
-	sources       map[string]string // the origins of the connection settings; nil before resolveConnection
-	output        string            // value of -o
-	commandPath   string            // current command, for the usage hint in errors
-	started       bool              // the command line was parsed successfully
-	awaitsChassis bool              // --wait hv, which needs the southbound database
-	skipped       diag.Diagnostics  // corrupt records that were already reported
-	unknownKinds  []model.Kind      // already reported by warnUnknownKind
+	flags       globalFlags
+	configPaths []string          // the default configuration files
+	sources     map[string]string // the origins of the connection settings; nil before resolveConnection
+
+	output        string // value of -o
+	commandPath   string // current command, for the usage hint in errors
+	started       bool   // the command line was parsed successfully
+	awaitsChassis bool   // --wait hv, which needs the southbound database
+
+	skipped      diag.Diagnostics // corrupt records that were already reported
+	unknownKinds []model.Kind     // already reported by warnUnknownKind
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) *app {
@@ -56,7 +58,8 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// runWithTimeout is like runOffline, but resolves the connection settings before it calls fn.
+// runWithTimeout returns the RunE function of a command that uses a server or a database. It is like
+// runOffline, but resolves the connection settings before it calls fn.
 func (a *app) runWithTimeout(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return a.runPrepared(func() error { return a.resolveConnection(roleClient) }, fn)
 }
@@ -71,7 +74,8 @@ func (a *app) runOffline(fn func(ctx context.Context, args []string) error) func
 // runPrepared implements runWithTimeout and runOffline. It calls prepare before the time limit starts.
 func (a *app) runPrepared(prepare func() error, fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		a.started, a.commandPath = true, cmd.CommandPath()
+		a.started = true
+		a.commandPath = cmd.CommandPath()
 		if err := cmp.Or(a.flags.validate(), rejectEmptyFlags(cmd)); err != nil {
 			return err
 		}
@@ -81,6 +85,7 @@ func (a *app) runPrepared(prepare func() error, fn func(ctx context.Context, arg
 
 		wait := cmd.Flags().Lookup("wait")
 		a.awaitsChassis = wait != nil && wait.Value.String() == string(api.WaitHV)
+
 		a.status.start(a.commandPath)
 		defer a.status.stop()
 		ctx, cancel := a.withTimeout(cmd.Context())
@@ -105,20 +110,24 @@ func (a *app) withTimeout(parent context.Context) (context.Context, context.Canc
 	if a.flags.server != "" {
 		timeout += serverGrace
 	}
+
 	ctx, cancel := progress.WithTimeout(parent, timeout)
 	return progress.WithObserver(ctx, func(string) { ctx.Restart() }), cancel
 }
 
+// logLevelStep is the distance between two adjacent levels of package slog, such as warn and info.
+const logLevelStep = 4
+
 // newLogger returns the logger for commands. It logs warnings; each -v adds one level.
 func (a *app) newLogger() *slog.Logger {
-	level := slog.LevelWarn - slog.Level(4*min(a.flags.verbose, 2))
+	level := slog.LevelWarn - slog.Level(logLevelStep*min(a.flags.verbose, 2))
 	return slog.New(slog.NewTextHandler(a.printer.Err, &slog.HandlerOptions{Level: level}))
 }
 
 // newServiceLogger returns the logger for the server and the agent. They run unattended, so it logs
 // at info level by default.
 func (a *app) newServiceLogger(format string) *slog.Logger {
-	options := &slog.HandlerOptions{Level: slog.LevelInfo - slog.Level(4*min(a.flags.verbose, 1))}
+	options := &slog.HandlerOptions{Level: slog.LevelInfo - slog.Level(logLevelStep*min(a.flags.verbose, 1))}
 	if format == outputJSON {
 		return slog.New(slog.NewJSONHandler(a.printer.Err, options))
 	}

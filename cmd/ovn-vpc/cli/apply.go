@@ -83,6 +83,7 @@ func (a *app) newApplyCommand() *cobra.Command {
 		Example: applyExample,
 		Args:    a.requireNoFileArgs(),
 	}
+
 	var prune bool
 	w := a.newWriteCommand(cmd)
 	w.addYesFlag()
@@ -94,6 +95,7 @@ func (a *app) newApplyCommand() *cobra.Command {
 		"Roll back the change unless it is confirmed within this time, such as 60s")
 	registerCompletion(cmd, "confirm-within", cobra.NoFileCompletions)
 	keepConnections := cmd.Flags().Bool("keep-connections", false, "Reject the change if it would break a recorded connection")
+
 	w.setRun(func(ctx context.Context, _ []string) error {
 		if *keepConnections {
 			w.options.ConnectionCheck = api.KeepConnections
@@ -112,22 +114,32 @@ func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, p
 	if len(set.Resources) == 0 {
 		return w.reportNoChanges(warnings)
 	}
+
 	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
+
 	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
 		return b.Apply(ctx, set, prune, w.wait)
 	}}
 	if prune {
 		c.ask = askAboutDeletions
 	}
+
 	result, err := w.run(ctx, b, c)
 	if err == nil {
 		a.noteNewImplicitDeny(set.Resources, listResultChanges(result))
 	}
-	if a.flags.confirmWithin == 0 || w.options.DryRun || err != nil && (result == nil || len(result.Unconfirmed) == 0) {
+
+	if a.flags.confirmWithin == 0 || w.options.DryRun {
+		return err
+	}
+
+	// An apply that has failed may have committed some VPCs. Those still need a confirmation or a rollback.
+	hasUnconfirmed := result != nil && len(result.Unconfirmed) > 0
+	if err != nil && !hasUnconfirmed {
 		return err
 	}
 	confirmErr := a.awaitConfirmations(w.cmd.Context(), b, result.Unconfirmed)

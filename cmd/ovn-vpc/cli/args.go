@@ -39,7 +39,10 @@ func (a *app) addVPCArg(cmd *cobra.Command, usage string) *string {
 		case cmd.Flags().Lookup("filename") != nil && looksLikeFile(args[0]):
 			return errors.New(fileArgMessage)
 		}
-		return mergeVPC(vpc, cmp.Or(strings.TrimPrefix(args[0], "vpc/"), args[0])) // as "get -o name" prints it
+
+		// Accept "vpc/shop" too, which is how "get -o name" prints a VPC.
+		name := cmp.Or(strings.TrimPrefix(args[0], "vpc/"), args[0])
+		return mergeVPC(vpc, name)
 	})
 	return vpc
 }
@@ -66,8 +69,9 @@ func (a *app) requireNoFileArgs() cobra.PositionalArgs {
 	}
 }
 
-// acceptFileArgs makes "-f dir/*.yaml" work in cmd and all commands below it. The shell expands the
-// pattern to one value of -f and further arguments, which the commands do not get to see.
+// acceptFileArgs makes "-f dir/*.yaml" work in cmd and all commands below it. The shell expands that to
+// "-f dir/a.yaml dir/b.yaml", where only the first file is a value of -f. acceptFileArgs moves the other
+// files to -f before the command sees its arguments.
 func acceptFileArgs(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		acceptFileArgs(sub)
@@ -75,6 +79,7 @@ func acceptFileArgs(cmd *cobra.Command) {
 	if cmd.Flags().Lookup("filename") == nil {
 		return
 	}
+
 	validate, run := cmd.Args, cmd.RunE
 	var remaining []string
 	cmd.Args = func(cmd *cobra.Command, args []string) (err error) {
@@ -102,7 +107,8 @@ func takeFileArgs(cmd *cobra.Command, args []string, isFile func(string) bool) (
 // directories are often named after VPCs.
 func looksLikeFile(arg string) bool {
 	_, err := os.Stat(arg)
-	return manifest.HasSpecExtension(arg) || err == nil && strings.Contains(arg, "/")
+	isExistingPath := err == nil && strings.Contains(arg, "/")
+	return manifest.HasSpecExtension(arg) || isExistingPath
 }
 
 // expandBareWait replaces a --wait that has no value with --wait=sb. pflag's NoOptDefVal cannot do
@@ -117,14 +123,21 @@ func expandBareWait(args []string) []string {
 	return args
 }
 
-// isBareWait reports whether a --wait between two parts of the command line has no value. The next
-// word is its value, so that a misspelled one is reported, unless the command still lacks its input.
+// isBareWait reports whether a --wait between two parts of the command line has no value:
+//
+//	apply -f shop.yaml --wait      bare: nothing follows
+//	apply --wait -f shop.yaml      bare: a flag follows
+//	delete --wait hv tier web      "hv" is the value
+//	delete --wait tier web         bare: "tier" is no valid value, and the command still lacks its input
+//	delete tier web --wait hvv     "hvv" is the value, so that the misspelling is reported
 func isBareWait(before, after []string) bool {
+	// Parsing sets flags, so use a command tree of our own.
 	root := newApp(nil, io.Discard, io.Discard, os.Getenv).newRootCommand()
 	cmd, rest, err := root.Find(before)
 	if err != nil || cmd.ParseFlags(rest) != nil || cmd.ArgsLenAtDash() >= 0 {
 		return false
 	}
+
 	flags := cmd.Flags()
 	switch wait := flags.Lookup("wait"); {
 	case wait == nil:
@@ -132,6 +145,8 @@ func isBareWait(before, after []string) bool {
 	case len(after) == 0 || strings.HasPrefix(after[0], "-"):
 		return true
 	default:
-		return after[0] != "" && wait.Value.Set(after[0]) != nil && flags.NArg() == 0 && !flags.Changed("filename")
+		isOtherWord := after[0] != "" && wait.Value.Set(after[0]) != nil
+		lacksInput := flags.NArg() == 0 && !flags.Changed("filename")
+		return isOtherWord && lacksInput
 	}
 }

@@ -30,7 +30,13 @@ An empty VALUE is an error, so that an unset shell variable cannot widen access.
 The usual report then goes to standard error. If libvirt could not use the
 attachment, nothing is written. A dry run prints no interface.`
 
-// assignCommand is the part that create and patch share.
+// assignCommand is the part that create and patch share. Both build a resource from flags such as
+// "--set tier=web", and call these methods in order:
+//
+//  1. parseChanges parses --set and --unset.
+//  2. load applies the changes to an empty resource (create) or to the stored resource (patch).
+//  3. write stores the result.
+//  4. finish prints notes, and the libvirt interface if -o asks for it.
 type assignCommand struct {
 	*writeCommand
 	vpc   *string
@@ -55,13 +61,14 @@ type resourceChanges struct {
 	rejected diag.Diagnostics
 }
 
-// parseChanges puts --unset first, so that a field can be cleared and then set.
+// parseChanges parses --set and --unset. It puts --unset first, so that a field can be cleared and then set.
 func (c *assignCommand) parseChanges(kind model.Kind) resourceChanges {
 	var changes resourceChanges
 	reject := func(origin string, err error) {
 		problem, fix := diag.SplitError(err)
 		changes.rejected = append(changes.rejected, diag.Diagnostic{Severity: diag.LevelError, File: origin, Problem: problem, Fix: fix})
 	}
+
 	for _, path := range c.unset {
 		origin := "--unset " + diag.TruncateValue(path)
 		field, err := schema.FindAssignable(kind, path)
@@ -71,6 +78,7 @@ func (c *assignCommand) parseChanges(kind model.Kind) resourceChanges {
 		}
 		changes.assignments = append(changes.assignments, manifest.Assignment{Origin: origin, Path: field.Path, Unset: true})
 	}
+
 	isSet := map[string]bool{}
 	for _, arg := range c.set {
 		origin := "--set " + diag.TruncateValue(arg)
@@ -95,9 +103,10 @@ func (c *assignCommand) parseChanges(kind model.Kind) resourceChanges {
 // load returns base with the changes, and warnings. It fails if -o cannot print the result.
 func (c *assignCommand) load(base *model.Resource, changes resourceChanges) (*model.Resource, diag.Diagnostics, error) {
 	r, diags := changes.assignments.Load(base)
-	if base.Spec != nil {
+	if base.Spec != nil { // a patch: the base of create has no spec
 		suggestUnset(diags)
 	}
+
 	diags = slices.Concat(changes.rejected, diags)
 	if !diags.HasErrors() && isInterfaceFormat(c.app.output) {
 		diags = append(diags, changes.assignments.Locate(r.ID(), checkInterface(r))...)
@@ -108,8 +117,9 @@ func (c *assignCommand) load(base *model.Resource, changes resourceChanges) (*mo
 	return r, diags, nil
 }
 
-// suggestUnset extends the fix of errors in stored fields. Those may hold defaults that follow
-// from a changed field, such as the gateways of a tier.
+// suggestUnset adds a hint to the errors in fields that no flag has set. For example, a stored tier has
+// default gateway addresses in its CIDRs. After "--set cidrs=...", those are invalid, and
+// "--unset gatewayAddresses" lets them follow the new CIDRs.
 func suggestUnset(diags diag.Diagnostics) {
 	for i, d := range diags {
 		field, isInSpec := strings.CutPrefix(d.Field, "spec.")
@@ -120,7 +130,7 @@ func suggestUnset(diags diag.Diagnostics) {
 	}
 }
 
-// locateResult points the diagnostics of a write, in its result and its error, at the flags.
+// locateResult makes the diagnostics of a write, in its result and its error, name the flag that set the field.
 func (changes resourceChanges) locateResult(id model.ID, result *api.Result, err error) {
 	if result != nil {
 		result.Diagnostics = changes.assignments.Locate(id, result.Diagnostics)
@@ -145,6 +155,7 @@ func (c *assignCommand) write(ctx context.Context, b backend, r *model.Resource,
 func (c *assignCommand) finish(ctx context.Context, b backend, r *model.Resource, result *api.Result) error {
 	a := c.app
 	a.noteNewImplicitDeny([]*model.Resource{r}, listResultChanges(result))
+
 	if !isInterfaceFormat(a.output) {
 		return nil
 	}
@@ -170,6 +181,7 @@ func completeSet(_ *cobra.Command, args []string, prefix string) ([]string, cobr
 	if !ok {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
+
 	if path, _, hasValue := strings.Cut(prefix, "="); hasValue {
 		field, err := schema.FindAssignable(kind, path)
 		if err != nil {
@@ -181,6 +193,7 @@ func completeSet(_ *cobra.Command, args []string, prefix string) ([]string, cobr
 		}
 		return prependToEach(path+"=", values), cobra.ShellCompDirectiveNoFileComp
 	}
+
 	var words []string
 	for _, field := range schema.ListAssignable(kind) {
 		separator := "="

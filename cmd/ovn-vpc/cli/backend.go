@@ -26,26 +26,32 @@ type backend interface {
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
 	Watch(ctx context.Context, opts client.WatchOptions) iter.Seq2[client.Event, error]
 	Export(ctx context.Context, vpc string) ([]*model.Resource, error)
+
 	Validate(ctx context.Context, set *model.Set) (diag.Diagnostics, error)
 	Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error)
 	Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error)
 	Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error)
 	Replace(ctx context.Context, r *model.Resource, version string, wait api.Wait) (*api.Result, error)
+
 	History(ctx context.Context, vpc string) (*api.History, error)
 	HistoryState(ctx context.Context, vpc string, number int) ([]*model.Resource, error)
 	Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error)
 	Confirm(ctx context.Context, vpc string) (*api.Unconfirmed, error)
+
 	Drain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error)
 	Undrain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error)
+
 	Reach(ctx context.Context, set *model.Set, o api.ReachOptions) (*api.ReachReport, error)
 	Exposure(ctx context.Context, set *model.Set, vpc string) (*api.ExposureReport, error)
 	Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error)
 	Drift(ctx context.Context, vpc string, repair bool, wait api.Wait) (*api.DriftReport, error)
 	Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport, error)
 	Explain(ctx context.Context, vpc, text string, set *model.Set) ([]api.Explanation, error)
+
 	Drops(ctx context.Context, q api.TrafficFilter, after string) (*api.DropList, error)
 	Connections(ctx context.Context, q api.TrafficFilter) (*api.ConnectionList, error)
 	Hits(ctx context.Context, vpc string) (*api.HitReport, error)
+
 	Close()
 }
 
@@ -55,6 +61,7 @@ func withOptions(b backend, o api.ChangeOptions) backend {
 	if !isLocal {
 		return b.(*client.Client).With(o)
 	}
+
 	options := local.Options
 	options.ChangeOptions = o
 	local.Engine = local.With(options)
@@ -76,6 +83,7 @@ func (a *app) openBackend(ctx context.Context, dbs databases) (backend, error) {
 	if a.flags.server == "" {
 		return a.openLocalBackend(ctx, dbs)
 	}
+
 	progress.Report(ctx, "waiting for the server")
 	c, err := a.newClient()
 	if err != nil {
@@ -90,6 +98,7 @@ func (a *app) openBackendOrEmpty(ctx context.Context, dbs databases) (backend, e
 	if a.flags.server != "" || a.isNorthboundConfigured() {
 		return a.openBackend(ctx, dbs)
 	}
+
 	ctx, cancel := a.withOptionalDialTimeout(ctx)
 	defer cancel()
 	b, err := a.openLocalBackend(ctx, dbs)
@@ -110,6 +119,7 @@ func (a *app) newClient() (*client.Client, error) {
 	if a.flags.caCert == noCACert {
 		return nil, usageErrorf("--ca-cert none cannot be used with a server: specify its CA certificate, or omit the flag")
 	}
+
 	opts := client.Options{
 		URL:                  a.flags.server,
 		CACert:               a.flags.caCert,
@@ -128,6 +138,7 @@ func (a *app) newClient() (*client.Client, error) {
 	if a.flags.tokenFile != "" {
 		opts.Token = client.TokenFile(a.flags.tokenFile)
 	}
+
 	c, err := client.New(opts)
 	if err != nil {
 		return nil, &usageError{err}
@@ -164,8 +175,10 @@ func (a *app) newAgentClient() agentclient.Client {
 const maxAgentTimeout = 10 * time.Second
 
 // deriveAgentTimeout returns the time that an agent has to answer, for a value of --timeout.
+// That time is the agents' default for the default --timeout, and grows in proportion to a longer --timeout.
 func deriveAgentTimeout(timeout time.Duration) time.Duration {
-	share := max(timeout/(defaultTimeout/agentclient.DefaultTimeout), agentclient.DefaultTimeout)
+	const ratio = defaultTimeout / agentclient.DefaultTimeout
+	share := max(timeout/ratio, agentclient.DefaultTimeout)
 	return min(share, timeout/3, maxAgentTimeout) // a silent agent must not use up a short --timeout
 }
 

@@ -65,19 +65,23 @@ func (a *app) addChassisCommand(get *cobra.Command) *cobra.Command {
 		Args:              a.requireArgs(0, math.MaxInt, "expected [NAME...]"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
+
 	noHeaders := cmd.Flags().Bool("no-headers", false, "Omit the header line of the table")
 	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputJSONPath)
 	output := acceptTemplates(cmd)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, names []string) error {
 		tmpl, err := a.parseTemplate(output)
 		if err != nil {
 			return err
 		}
+
 		in, err := a.openInspector()
 		if err != nil {
 			return err
 		}
 		defer in.Close()
+
 		chassis, err := in.Chassis(ctx)
 		if err == nil && len(names) > 0 {
 			chassis, err = selectChassis(chassis, names)
@@ -87,10 +91,12 @@ func (a *app) addChassisCommand(get *cobra.Command) *cobra.Command {
 		}
 		return a.printChassis(chassis, len(names) == 1, getOptions{noHeaders: *noHeaders, template: tmpl})
 	})
+
 	get.AddCommand(cmd)
 	return get
 }
 
+// selectChassis returns the chassis for each name. If no chassis has that name, it tries the hostnames.
 func selectChassis(all []api.Chassis, names []string) (selected []api.Chassis, err error) {
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(c api.Chassis) bool { return c.Name == name })
@@ -105,6 +111,7 @@ func selectChassis(all []api.Chassis, names []string) (selected []api.Chassis, e
 	return selected, nil
 }
 
+// printChassis prints in the format of -o. If single is set, JSON and templates get one object instead of a list.
 func (a *app) printChassis(chassis []api.Chassis, single bool, opts getOptions) error {
 	switch {
 	case opts.template != nil && single:

@@ -24,7 +24,7 @@ func registerCompletion(cmd *cobra.Command, flag string, fn cobra.CompletionFunc
 	}
 }
 
-// listObjects returns a kind's resources. It discards errors and warnings, which
+// listObjects returns a kind's resources for shell completion. It discards errors and warnings, which
 // would garble the shell's prompt.
 func (a *app) listObjects(cmd *cobra.Command, kind model.Kind, vpc string) []api.Object {
 	ctx := cmd.Context()
@@ -33,6 +33,7 @@ func (a *app) listObjects(cmd *cobra.Command, kind model.Kind, vpc string) []api
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(completionTimeout, a.flags.timeout))
 	defer cancel()
+
 	if err := a.resolveConnection(roleClient); err != nil {
 		return nil
 	}
@@ -41,6 +42,7 @@ func (a *app) listObjects(cmd *cobra.Command, kind model.Kind, vpc string) []api
 		return nil
 	}
 	defer b.Close()
+
 	a.printer.Err = io.Discard
 	objects, err := b.Get(ctx, api.Filter{Kind: kind, VPC: vpc})
 	if err != nil {
@@ -49,7 +51,7 @@ func (a *app) listObjects(cmd *cobra.Command, kind model.Kind, vpc string) []api
 	return objects
 }
 
-// listNames returns the sorted names of the listObjects.
+// listNames is like listObjects, but returns the distinct names in sorted order.
 func (a *app) listNames(cmd *cobra.Command, kind model.Kind, vpc string) []string {
 	var names []string
 	for _, o := range a.listObjects(cmd, kind, vpc) {
@@ -83,15 +85,18 @@ func (a *app) completeKindsAndNames(kinds []string) cobra.CompletionFunc {
 			}
 			return nil
 		}
+
 		var words []string
 		switch word, rest, hasSlash := strings.Cut(prefix, "/"); {
-		case len(args) > 0 && !strings.Contains(args[0], "/"):
+		case len(args) > 0 && !strings.Contains(args[0], "/"): // get tier we<TAB>
 			words = listNames(args[0], prefix)
-		case hasSlash:
+		case hasSlash: // get tier/we<TAB>
 			words = prependToEach(word+"/", listNames(word, rest))
-		default:
-			words = prependToEach(prefix[:strings.LastIndex(prefix, ",")+1], kinds)
+		default: // get ti<TAB>, or get acl,ti<TAB>
+			earlierKinds := prefix[:strings.LastIndex(prefix, ",")+1]
+			words = prependToEach(earlierKinds, kinds)
 		}
+
 		isTyped := func(word string) bool { return len(args) > 0 && slices.Contains(args[1:], word) }
 		return slices.DeleteFunc(words, isTyped), cobra.ShellCompDirectiveNoFileComp
 	}

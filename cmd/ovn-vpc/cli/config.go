@@ -36,13 +36,15 @@ func (a *app) newConfigCommand() *cobra.Command {
 		Args:    a.requireNoArgs(),
 	}
 	a.addOutputFlag(cmd, outputTable, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(context.Context, []string) error {
 		if a.flags.server != "" {
-			// This rejects a URL that contains a password.
+			// client.New rejects a URL that contains a password, which must not be printed.
 			if _, err := client.New(client.Options{URL: a.flags.server}); err != nil {
 				return &usageError{err}
 			}
 		}
+
 		settings := a.describeConnection()
 		if a.output == outputJSON {
 			a.printer.PrintJSONList(settings)

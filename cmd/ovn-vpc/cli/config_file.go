@@ -54,6 +54,7 @@ func readConfigFile(path string, keys []string) (configFile, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	settings, diags := manifest.LoadSettings(manifest.Input{Name: path, Data: data}, keys)
 	file := configFile{}
 	for _, s := range settings {
@@ -62,6 +63,8 @@ func readConfigFile(path string, keys []string) (configFile, error) {
 			file[s.Key] = filepath.Join(dir, s.Value)
 		}
 	}
+
+	// Validate in a second pass, because some settings depend on others.
 	for _, s := range settings {
 		if err := file.validateSetting(s); err != nil {
 			diags = append(diags, s.Reject(diag.SplitError(err)))
@@ -89,6 +92,7 @@ func (file configFile) validateSetting(s manifest.Setting) error {
 	if looksLikeSecret(s.Value) {
 		return diag.NewError("looks like a secret", "store it in a file of its own, and name that in token-file or private-key")
 	}
+
 	hasServer := file["server"] != ""
 	switch s.Key {
 	case "ca-cert":

@@ -32,20 +32,24 @@ func (a *app) newConfirmCommand() *cobra.Command {
 		Long:    confirmLong,
 		Example: confirmExample,
 	}
+
 	vpc := a.addRequiredVPCArg(cmd)
 	var options api.ChangeOptions
 	addDryRunFlag(cmd, &options.DryRun)
 	a.addOutputFlag(cmd, outputText, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
+
 		change, err := withOptions(b, options).Confirm(ctx, *vpc)
 		if err != nil {
 			return err
 		}
+
 		outcome := "confirmed."
 		if options.DryRun {
 			outcome = "would be confirmed.\n" + view.DryRunNotice
@@ -84,6 +88,7 @@ func (a *app) awaitConfirmations(ctx context.Context, b backend, changes []api.U
 		a.printer.Noticef("No changes require confirmation.")
 		return nil
 	}
+
 	// The rollback must happen even if the output is closed. finishCommand handles write errors.
 	signal.Ignore(syscall.SIGPIPE)
 	_ = a.printer.Out.Flush()
@@ -91,6 +96,7 @@ func (a *app) awaitConfirmations(ctx context.Context, b backend, changes []api.U
 		a.printer.Noticef("VPC %s: revision %d will be rolled back in %s unless you run: ovn-vpc confirm %s",
 			change.VPC, change.Number, a.flags.confirmWithin, change.VPC)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, a.flags.confirmWithin)
 	defer cancel()
 	var errs []error
@@ -113,12 +119,15 @@ func (a *app) awaitOrRollBack(ctx context.Context, b backend, change api.Unconfi
 			}
 		}
 	}
+
+	// The deadline has passed, or the user has interrupted. The rollback needs a context that is not done.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.flags.timeout)
 	defer cancel()
 	_, rollbackErr := b.Rollback(ctx, change.VPC, api.RollbackOptions{Unconfirmed: change.Number}, api.WaitNone)
 	if rollbackErr == nil {
 		return newRolledBackError(change)
 	}
+
 	// Another client may have confirmed or rolled back the change since the last poll.
 	if resolved, err := a.pollConfirmation(ctx, b, change); resolved {
 		return err
@@ -142,6 +151,7 @@ func (a *app) pollConfirmation(ctx context.Context, b backend, change api.Unconf
 	case history.RolledBack(&change):
 		return true, newRolledBackError(change)
 	}
+
 	a.printer.Noticef("VPC %s: revision %d confirmed.", change.VPC, change.Number)
 	return true, nil
 }

@@ -43,9 +43,10 @@ func (f *globalFlags) listSettings() []setting {
 // resolveConnection completes the connection settings in a.flags, and records their sources. Flags
 // override variables, which override the configuration file. A command calls it before it connects.
 func (a *app) resolveConnection(r role) error {
-	if a.sources != nil { // completion lists several kinds
+	if a.sources != nil { // already resolved: shell completion connects once for each kind that it lists
 		return nil
 	}
+
 	f := &a.flags
 	path, file, err := a.loadConfig(r)
 	if err != nil {
@@ -62,6 +63,7 @@ func (a *app) resolveConnection(r role) error {
 			a.sources[s.name] = "$" + s.variable
 		}
 	}
+
 	requiresDatabases := r != roleClient || slices.ContainsFunc(directAccessFlags(), f.isSet)
 	if requiresDatabases {
 		f.server = ""
@@ -75,6 +77,7 @@ func (a *app) resolveConnection(r role) error {
 		}
 	}
 
+	// The local southbound socket is a good guess only if the northbound database is the local one too.
 	usesDefaultNB := cmp.Or(f.nb, defaultNB) == defaultNB
 	if usesDefaultNB && a.sources["sb"] == "" && r != roleAgent {
 		f.sb = defaultSB
@@ -91,6 +94,7 @@ func (a *app) loadConfig(r role) (string, configFile, error) {
 	if path == "" {
 		return "", nil, nil
 	}
+
 	var keys []string
 	for _, s := range a.flags.listSettings() {
 		keys = append(keys, s.name)
@@ -100,7 +104,8 @@ func (a *app) loadConfig(r role) (string, configFile, error) {
 }
 
 // selectApplicable returns the part of file that fits the server or the databases that flags and
-// variables have chosen. In particular, the credentials for a server go to no other peer.
+// variables have chosen. Suppose that the file names the production server and its token, and the user
+// passes --server with a test server. The file is then ignored, so that the token is not sent there.
 func (f *globalFlags) selectApplicable(file configFile, requiresDatabases bool) configFile {
 	isForServer := file["server"] != ""
 	isForDatabases := file["nb"] != "" || file["sb"] != ""
@@ -126,6 +131,7 @@ func (a *app) describeConnection() []view.Setting {
 	if a.flags.server != "" {
 		unused = directAccessFlags()
 	}
+
 	var settings []view.Setting
 	for _, s := range a.flags.listSettings() {
 		value := *s.value

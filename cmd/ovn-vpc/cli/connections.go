@@ -53,6 +53,7 @@ func (a *app) newConnectionsCommand() *cobra.Command {
 		Long:    connectionsLong,
 		Example: connectionsExample,
 	}
+
 	vpc := a.addRequiredVPCArg(cmd)
 	filters := a.addTrafficFilters(cmd, vpc, trafficFilterOptions{
 		noun: "connections", maxLimit: api.MaxConnectionLimit, maxAge: api.ConnectionRetention,
@@ -60,6 +61,7 @@ func (a *app) newConnectionsCommand() *cobra.Command {
 		portUsage: "Show only connections to this port, before or after NAT",
 	})
 	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputACL)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		query, err := filters.buildQuery()
 		if err != nil {
@@ -68,6 +70,7 @@ func (a *app) newConnectionsCommand() *cobra.Command {
 		if name, found := filters.findSetExceptSince(); found && a.output == outputACL {
 			return usageErrorf("--%s cannot be used with -o acl: the ACLs would deny the other connections", name)
 		}
+
 		b, err := a.openBackend(ctx, withLazySouthbound)
 		if err != nil {
 			return err
@@ -88,6 +91,7 @@ func (a *app) newConnectionsCommand() *cobra.Command {
 			a.printer.WarnUnanswered(coverage.Unanswered)
 			return errNoAgentAnswered
 		}
+
 		now := time.Now()
 		defer a.printer.NoteCoverage(coverage, now)
 		switch a.output {
@@ -111,10 +115,12 @@ func (a *app) printGeneratedACLs(ctx context.Context, b backend, q api.TrafficFi
 	if list.Coverage.Since.IsZero() {
 		return fmt.Errorf("cannot generate ACLs: no guest of VPC %s is being recorded", q.VPC)
 	}
+
 	stored, err := b.Export(ctx, q.VPC)
 	if err != nil {
 		return err
 	}
+
 	input := aclgen.Input{VPC: q.VPC, Stored: stored, List: list}
 	if q.Since > 0 {
 		input.Start = time.Now().Add(-q.Since)
@@ -123,6 +129,7 @@ func (a *app) printGeneratedACLs(ctx context.Context, b backend, q api.TrafficFi
 	if err != nil {
 		return err
 	}
+
 	a.status.stop()
 	a.printer.Printf("%s", result.YAML)
 	if err := a.printer.Out.Flush(); err != nil {

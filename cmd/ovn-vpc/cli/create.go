@@ -42,6 +42,7 @@ func (a *app) newCreateCommand() *cobra.Command {
 		ValidArgsFunction: completeFirstArgs(1, cobra.FixedCompletions(kindNames(), cobra.ShellCompDirectiveNoFileComp)),
 	}
 	c := a.newAssignCommand(cmd)
+
 	c.setRun(func(ctx context.Context, args []string) error {
 		filter, err := parseNamedFilter(args, *c.vpc)
 		if err != nil {
@@ -64,6 +65,7 @@ func (a *app) createResource(ctx context.Context, c *assignCommand, id model.ID)
 	if err != nil {
 		return err
 	}
+
 	if !a.flags.isSet("manager") {
 		a.flags.manager = createManager
 	}
@@ -72,7 +74,9 @@ func (a *app) createResource(ctx context.Context, c *assignCommand, id model.ID)
 		return err
 	}
 	defer b.Close()
+
 	result, err := c.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
+		// With NoVersion, the write succeeds only if the resource does not exist.
 		result, err := c.write(ctx, b, r, model.NoVersion, changes, warnings)
 		if errors.Is(err, api.ErrModified) {
 			return nil, &api.ConflictError{Err: fmt.Errorf("%s already exists (choose another name, or change it with ovn-vpc patch)", id)}

@@ -80,15 +80,18 @@ func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) chan
 	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
 		return o.deleteIDs(ctx, b, ids)
 	}}
+
 	deletesVPC := slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC })
-	if o.cascade || deletesVPC && len(ids) > 1 {
+	deletesVPCAndMore := deletesVPC && len(ids) > 1
+	if o.cascade || deletesVPCAndMore {
 		c.ask = askAboutDeletions
 	}
 	return c
 }
 
 // deleteIDs deletes resources. With ignoreNotFound, it tries again without each one that does not exist.
-// Only the deletion can tell: a resource without a record may still have rows, or may have just been deleted.
+// Looking the resources up first would not do: a resource without a stored record may still have rows to
+// delete, and someone else may delete a resource after the lookup.
 func (o deleteOptions) deleteIDs(ctx context.Context, b backend, ids []model.ID) (*api.Result, error) {
 	for {
 		result, err := b.Delete(ctx, ids, o.cascade, o.wait)
@@ -110,6 +113,7 @@ func (a *app) newDeleteCommand() *cobra.Command {
 		Args:              a.requireArgs(0, math.MaxInt, expectedArgs),
 		ValidArgsFunction: a.completeKindsAndNames(kindNames()),
 	}
+
 	opts := deleteOptions{writeCommand: a.newWriteCommand(cmd)}
 	opts.addYesFlag()
 	paths := addFilenameFlag(cmd)
@@ -118,6 +122,7 @@ func (a *app) newDeleteCommand() *cobra.Command {
 	selector := addSelectorFlag(cmd)
 	cmd.Flags().BoolVar(&opts.ignoreNotFound, "ignore-not-found", false, "Skip resources that do not exist")
 	a.addOverwriteCorruptFlag(cmd, "Allow deleting corrupt records")
+
 	opts.setRun(func(ctx context.Context, args []string) error {
 		hasSelector := cmd.Flags().Changed("selector")
 		switch {
@@ -134,6 +139,7 @@ func (a *app) newDeleteCommand() *cobra.Command {
 		case len(args) == 0:
 			return usageErrorf(expectedArgs)
 		}
+
 		filters, err := parseNamedFilters(args, *vpc)
 		if err != nil {
 			return err
@@ -154,11 +160,13 @@ func (a *app) deleteByLabel(ctx context.Context, args []string, vpc, selector st
 	if err != nil {
 		return err
 	}
+
 	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
+
 	found, err := lookUp(ctx, b, filters)
 	if err != nil {
 		return err
@@ -168,6 +176,7 @@ func (a *app) deleteByLabel(ctx context.Context, args []string, vpc, selector st
 			return err
 		}
 	}
+
 	var ids []model.ID
 	for _, o := range found.objects {
 		ids = append(ids, o.Resource.ID())
@@ -185,10 +194,12 @@ func (a *app) deleteByName(ctx context.Context, filters []api.Filter, opts delet
 		return err
 	}
 	defer b.Close()
+
 	ids, missing, err := a.resolveNames(ctx, b, filters, opts)
 	if err != nil {
 		return err
 	}
+
 	_, err = opts.run(ctx, b, opts.newChange(ids, nil))
 	if notFound, ok := errors.AsType[*api.NotFoundError](err); ok && missing[notFound.ID] != nil {
 		return missing[notFound.ID] // includes suggestions
@@ -196,16 +207,19 @@ func (a *app) deleteByName(ctx context.Context, filters []api.Filter, opts delet
 	return err
 }
 
-// resolveNames returns the distinct IDs that the filters name. They include the missing resources whose
-// VPC is known, because those may still have rows or a corrupt record.
+// resolveNames returns the distinct IDs that the filters name. A resource that is not found is included if
+// its ID is complete, because it may still have rows or a corrupt record. missing holds the error to show
+// for each such ID if the deletion finds nothing either.
 func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter,
 	opts deleteOptions) (ids []model.ID, missing map[model.ID]error, err error) {
 	missing = map[model.ID]error{}
+
 	type listKey struct {
 		kind model.Kind
 		vpc  string
 	}
 	listed := map[listKey][]api.Object{}
+
 	for _, f := range filters {
 		key := listKey{f.Kind, f.VPC}
 		candidates, isListed := listed[key]
@@ -220,6 +234,7 @@ func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter,
 		if err != nil {
 			return nil, nil, err
 		}
+
 		id := filterToID(f)
 		switch object, err := matchObject(f, candidates); {
 		case err == nil:
@@ -229,17 +244,20 @@ func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter,
 		case f.VPC != "" || f.Kind.Global():
 			missing[id] = err
 		case len(a.skipped) > 0:
+			// The VPC is unknown, and the list has left out corrupt records. The name may be one of those.
 			return nil, nil, fmt.Errorf("%w; to delete a resource with a corrupt record, specify VPC/NAME", err)
 		case opts.ignoreNotFound:
 			continue
 		default:
 			return nil, nil, err
 		}
+
 		if isBuiltin(id) {
 			return nil, nil, usageErrorf("%s is built in and cannot be deleted", id)
 		}
 		ids = append(ids, id)
 	}
+
 	slices.SortFunc(ids, model.CompareIDs)
 	return slices.Compact(ids), missing, nil
 }
@@ -271,15 +289,19 @@ func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOp
 	if len(set.Resources) == 0 {
 		return opts.reportNoChanges(warnings)
 	}
+
 	b, err := a.openBackend(ctx, northboundOnly)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
+
 	stored, err := listStoredIn(ctx, b, set)
 	if err != nil {
 		return err
 	}
+
+	// A resource with a corrupt record exists too, but the list has reported it in a.skipped instead.
 	var ids []model.ID
 	for _, r := range set.Resources {
 		corrupt := slices.ContainsFunc(a.skipped, func(d diag.Diagnostic) bool { return d.Resource == r.ID().String() })
@@ -289,6 +311,7 @@ func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOp
 			warnings = append(warnings, r.FieldWarning("metadata.name", "not found", "nothing to delete"))
 		}
 	}
+
 	_, err = opts.run(ctx, b, opts.newChange(ids, warnings))
 	return err
 }

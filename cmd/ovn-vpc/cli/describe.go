@@ -40,8 +40,10 @@ func (a *app) newDescribeCommand() *cobra.Command {
 		Args:              a.requireArgs(1, math.MaxInt, "expected KIND NAME"),
 		ValidArgsFunction: a.completeKindsAndNames(kindNames()),
 	}
+
 	vpc := a.addVPCFlag(cmd, "VPC of the resource")
 	a.addOutputFlag(cmd, outputText, outputJSON, outputYAML)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		filters, err := parseLookup(args, *vpc, "", kindNames())
 		if err != nil {
@@ -61,6 +63,7 @@ func (a *app) runDescribe(ctx context.Context, filters []api.Filter) error {
 		return err
 	}
 	defer b.Close()
+
 	if err := resolveAddresses(ctx, b, filters); err != nil {
 		return err
 	}
@@ -71,10 +74,12 @@ func (a *app) runDescribe(ctx context.Context, filters []api.Filter) error {
 	if err != nil {
 		return err
 	}
+
 	missing := found.checkMissing(ctx, b)
 	if a.output != outputText {
 		return a.printFound(found.objects, missing, filters, getOptions{})
 	}
+
 	related := map[string][]api.Object{} // by scope
 	for i, o := range found.objects {
 		scope := o.Resource.Scope()
@@ -87,6 +92,7 @@ func (a *app) runDescribe(ctx context.Context, filters []api.Filter) error {
 				return err
 			}
 		}
+
 		if i > 0 {
 			a.printer.Printf("\n\n")
 		}

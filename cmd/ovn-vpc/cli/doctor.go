@@ -118,12 +118,14 @@ func (a *app) newDoctorCommand() *cobra.Command {
 		Args:    a.requireNoArgs(),
 	}
 	a.addOutputFlag(cmd, outputText, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		in, err := a.openInspector()
 		if err != nil {
 			return err
 		}
 		defer in.Close()
+
 		report, err := in.Doctor(ctx)
 		if err != nil {
 			return err
@@ -161,6 +163,7 @@ func (a *app) openInspector() (inspector, error) {
 		}
 		return c, nil
 	}
+
 	e, closeEngine, err := a.newLazyEngine(a.newLogger())
 	return localInspector{Engine: e, closeEngine: closeEngine, runDir: a.findOVNRunDir()}, err
 }

@@ -30,12 +30,14 @@ func (a *app) addHostCheck(cmd *cobra.Command) {
 		opts.TLS = vswitchdb.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
 		opts.Owner = a.flags.owner
 		opts.Now = time.Now()
+
 		report := hostcheck.Run(ctx, opts)
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return ctx.Err()
 		}
 		return a.printDoctorReport(report)
 	})
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch isSet := cmd.Flags().Changed; {
 		case *isHost && isSet("server"):

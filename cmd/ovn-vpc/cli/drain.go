@@ -76,11 +76,13 @@ func (a *app) newUndrainCommand() *cobra.Command {
 func (a *app) setUpDrainCommand(change drainFunc, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = a.requireArgs(1, 1, "expected CHASSIS")
 	cmd.ValidArgsFunction = completeFirstArgs(1, a.completeGatewayChassis)
+
 	var options api.ChangeOptions
 	var wait api.Wait
 	addDryRunFlag(cmd, &options.DryRun)
 	addWaitFlag(cmd, &wait)
 	a.addOutputFlag(cmd, outputText, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		b, err := a.openBackend(ctx, withLazySouthbound)
 		if err != nil {

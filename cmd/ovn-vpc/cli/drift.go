@@ -37,6 +37,7 @@ func (a *app) newDriftCommand() *cobra.Command {
 		Long:    driftLong,
 		Example: driftExample,
 	}
+
 	vpc := a.addVPCArg(cmd, "Check only this VPC")
 	repair := cmd.Flags().Bool("repair", false, "Rebuild the rows from the stored specs")
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there is unrepaired drift")
@@ -45,24 +46,29 @@ func (a *app) newDriftCommand() *cobra.Command {
 	var wait api.Wait
 	addWaitFlag(cmd, &wait)
 	a.addOutputFlag(cmd, outputText, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		if options.DryRun && !*repair {
 			return usageErrorf("--dry-run requires --repair")
 		}
+
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
+
 		report, err := withOptions(b, options).Drift(ctx, *vpc, *repair, wait)
 		if err != nil {
 			return err
 		}
+		// A VPC that does not exist has no findings either. A misspelled name must not look like success.
 		if *vpc != "" && len(report.Findings) == 0 {
 			if err := checkExists(ctx, b, model.VPCID(*vpc)); err != nil {
 				return err
 			}
 		}
+
 		unresolved := len(report.Findings) > 0 && !report.Repaired
 		if unresolved && *repair {
 			return a.reportIncompleteRepair(ctx, b, *vpc, report)
@@ -85,6 +91,8 @@ func (a *app) reportIncompleteRepair(ctx context.Context, b backend, vpc string,
 		a.suppressJSONError()
 		return incomplete
 	}
+
+	// The report does not say which findings were repaired, so check again and compare.
 	after, err := b.Drift(ctx, vpc, false, api.WaitNone)
 	if err != nil {
 		return errors.Join(incomplete, err)
@@ -94,6 +102,7 @@ func (a *app) reportIncompleteRepair(ctx context.Context, b backend, vpc string,
 		remains[fmt.Sprint(f)] = true
 	}
 	repaired := slices.DeleteFunc(before.Findings, func(f api.DriftFinding) bool { return remains[fmt.Sprint(f)] })
+
 	if len(repaired) > 0 {
 		a.printer.PrintDrift(&api.DriftReport{Findings: repaired, Repaired: true})
 	}

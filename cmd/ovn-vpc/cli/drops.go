@@ -50,6 +50,7 @@ func (a *app) newDropsCommand() *cobra.Command {
 		Long:    dropsLong,
 		Example: dropsExample,
 	}
+
 	vpc := a.addRequiredVPCArg(cmd)
 	filters := a.addTrafficFilters(cmd, vpc, trafficFilterOptions{
 		noun: "packets", defaultLimit: api.DefaultDropLimit, maxLimit: api.MaxDropLimit, maxAge: maxDropAge,
@@ -58,11 +59,13 @@ func (a *app) newDropsCommand() *cobra.Command {
 	})
 	follow := cmd.Flags().BoolP("follow", "f", false, "Also print new packets, until interrupted")
 	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		query, err := filters.buildQuery()
 		if err != nil {
 			return err
 		}
+
 		b, err := a.openBackend(ctx, withLazySouthbound)
 		if err != nil {
 			return err
@@ -103,6 +106,7 @@ func (a *app) followDrops(ctx context.Context, b backend, q api.TrafficFilter, c
 			return nil
 		case <-time.After(followInterval):
 		}
+
 		requestCtx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 		list, err := b.Drops(requestCtx, q, cursor)
 		cancel()
@@ -114,7 +118,7 @@ func (a *app) followDrops(ctx context.Context, b backend, q api.TrafficFilter, c
 		case err == nil:
 			printer.Print(list, time.Now())
 			cursor = list.Cursor
-		case !isFailing:
+		case !isFailing: // warn once for each outage
 			a.printer.Noticef("warning: %s; retrying", a.formatError(err))
 		}
 		isFailing = err != nil

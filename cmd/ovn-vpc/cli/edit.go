@@ -51,13 +51,16 @@ func (a *app) newEditCommand() *cobra.Command {
 		Args:              a.requireArgs(1, 2, "expected KIND NAME"),
 		ValidArgsFunction: completeFirstArgs(2, a.completeKindsAndNames(kindNames())),
 	}
+
 	vpc := a.addVPCFlag(cmd, "VPC of the resource")
 	w := a.newWriteCommand(cmd)
+
 	w.setRun(func(ctx context.Context, args []string) error {
 		filter, err := parseNamedFilter(args, *vpc)
 		if err != nil {
 			return err
 		}
+
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
@@ -77,6 +80,7 @@ func findEditable(ctx context.Context, b backend, f api.Filter) (*model.Resource
 	if isBuiltin(filterToID(f)) {
 		return nil, usageErrorf("%s is built in and cannot be changed", filterToID(f))
 	}
+
 	objects, err := b.Get(ctx, f)
 	if err != nil {
 		return nil, err
@@ -84,6 +88,7 @@ func findEditable(ctx context.Context, b backend, f api.Filter) (*model.Resource
 	if len(objects) == 1 {
 		return objects[0].Resource, nil
 	}
+
 	if objects, err = b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC}); err != nil { // to suggest names
 		return nil, err
 	}
@@ -94,8 +99,9 @@ func findEditable(ctx context.Context, b backend, f api.Filter) (*model.Resource
 // maxRetryDelay limits the random delay of retryIfModified.
 const maxRetryDelay = 100 * time.Millisecond
 
-// maxRejections limits the attempts with one version of a resource. Other writers rarely return to the
-// same version that often, but a CLI that does not know all fields never computes the right one.
+// maxRejections limits how often retryIfModified tries with the same version of a resource. The CLI computes
+// the version from the fields that it knows. If a newer server stores more fields, the versions never match,
+// and retrying cannot help. A real conflict looks different: the next read nearly always has a new version.
 const maxRejections = 10
 
 // retryIfModified reads the resource that a filter names, and passes it to a conditional write.
@@ -108,16 +114,19 @@ func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
 		if err != nil {
 			return nil, err
 		}
-		f.VPC = stored.Metadata.VPC
+		f.VPC = stored.Metadata.VPC // a retry must not find the same name in another VPC
+
 		result, err := write(stored)
 		if !errors.Is(err, api.ErrModified) {
 			return result, err
 		}
+
 		version := model.Version(stored)
 		rejections[version]++
 		if rejections[version] == maxRejections {
 			return nil, fmt.Errorf("%s seems to have fields that this CLI does not know (upgrade it to the server's version)", stored.ID())
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil, err
@@ -137,6 +146,7 @@ func (a *app) editResource(w *writeCommand, stored *model.Resource) error {
 	if err != nil {
 		return err
 	}
+
 	err = a.editUntilValid(w, stored, d)
 	if err != nil && d.body != original.String() && d.body != "" {
 		a.printer.Noticef("Your changes are in %s", d.path)
@@ -146,6 +156,8 @@ func (a *app) editResource(w *writeCommand, stored *model.Resource) error {
 	return err
 }
 
+// editUntilValid opens the editor and applies the draft. As long as the draft is rejected as invalid, it
+// opens the editor again, with the errors at the top of the file.
 func (a *app) editUntilValid(w *writeCommand, stored *model.Resource, d *draft) error {
 	original := d.body
 	var rejected diag.Diagnostics
@@ -158,9 +170,10 @@ func (a *app) editUntilValid(w *writeCommand, stored *model.Resource, d *draft) 
 			a.printer.Noticef("Edit canceled.")
 			return w.reportNoChanges(nil)
 		}
-		if d.body == previous {
+		if d.body == previous { // the user has seen the errors, and gives up
 			break
 		}
+
 		err := a.applyDraft(w, stored, d)
 		invalid, ok := errors.AsType[*api.InvalidError](err)
 		if !ok {
@@ -185,6 +198,7 @@ func (a *app) applyDraft(w *writeCommand, stored *model.Resource, d *draft) erro
 	if diags.HasErrors() {
 		return &api.InvalidError{Diagnostics: diags}
 	}
+
 	ctx, cancel := a.withTimeout(w.cmd.Context())
 	defer cancel()
 	b, err := a.openBackend(ctx, withSouthbound)
@@ -192,6 +206,7 @@ func (a *app) applyDraft(w *writeCommand, stored *model.Resource, d *draft) erro
 		return err
 	}
 	defer b.Close()
+
 	result, err := w.run(ctx, b, change{warnings: diags, execute: func(ctx context.Context, b backend) (*api.Result, error) {
 		return b.Replace(ctx, edited, model.Version(stored), w.wait)
 	}})

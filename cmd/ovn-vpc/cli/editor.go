@@ -19,7 +19,7 @@ const draftHeader = `# Edit the resource, then save the file and close the edito
 # To cancel, leave the file unchanged or empty it.
 `
 
-// draft is a temporary file in which the user edits a resource.
+// draft is a temporary file in which the user of "ovn-vpc edit" changes a resource; see editUntilValid.
 type draft struct {
 	path string
 	// header holds the comments and blank lines at the top of the file, and body the rest.
@@ -42,7 +42,10 @@ func (d *draft) load() error {
 	if err != nil {
 		return err
 	}
-	d.header = string(regexp.MustCompile(`\A(\s*#.*)*\s*(\n|\z)|\A`).Find(data))
+
+	// This matches the comment lines and blank lines at the start of the file, or else the empty string.
+	leadingComments := regexp.MustCompile(`\A(\s*#.*)*\s*(\n|\z)|\A`)
+	d.header = string(leadingComments.Find(data))
 	d.body = string(data[len(d.header):])
 	return nil
 }
@@ -50,15 +53,21 @@ func (d *draft) load() error {
 // annotate replaces the header with a list of errors. It returns the errors with their new positions.
 func (d *draft) annotate(diags diag.Diagnostics) (diag.Diagnostics, error) {
 	const intro = "# The resource was not changed. Fix these errors, or close the editor to give up:\n"
+
+	// The new header has the intro and one line for each error, so the lines of the body move.
 	shift := 1 + len(diags) - strings.Count(d.header, "\n")
-	diags, d.header = slices.Clone(diags), intro
+
+	diags = slices.Clone(diags)
+	d.header = intro
 	for i, found := range diags {
 		position := ""
 		if found.Line > 0 {
-			diags[i].File, diags[i].Line = d.path, found.Line+shift
+			diags[i].File = d.path
+			diags[i].Line = found.Line + shift
 			position = fmt.Sprintf("line %d: ", diags[i].Line)
 		}
-		d.header += "#   " + position + strings.Join(strings.Fields(found.String()), " ") + "\n"
+		oneLine := strings.Join(strings.Fields(found.String()), " ")
+		d.header += "#   " + position + oneLine + "\n"
 	}
 	return diags, d.save()
 }
@@ -67,13 +76,19 @@ func (d *draft) annotate(diags diag.Diagnostics) (diag.Diagnostics, error) {
 func (a *app) runEditor(ctx context.Context, d *draft) error {
 	editor := cmp.Or(a.getenv("OVN_VPC_EDITOR"), a.getenv("VISUAL"), a.getenv("EDITOR"), defaultEditor)
 	cmd := newEditorCommand(ctx, editor, d.path)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stderr, os.Stderr // standard output is for the result
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, time.Second
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stderr // standard output is for the result
+	cmd.Stderr = os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = time.Second
+
 	resume := a.status.pause()
 	defer resume()
 	err := cmd.Run()
 	if err != nil {
 		err = fmt.Errorf("the editor %q failed: %w (choose one with $EDITOR)", editor, err)
 	}
+
+	// Load the file even if the editor has failed, so that editResource keeps what the user has saved.
 	return errors.Join(err, d.load())
 }

@@ -76,6 +76,7 @@ func (a *app) finishCommand(err error) int {
 	if code != exitOK && code != exitCheckFailed {
 		a.printError(err)
 	}
+
 	if err := a.printer.Out.Flush(); err != nil && code != exitFailure {
 		a.printer.Noticef("error: writing the output: %v", err)
 		return exitFailure
@@ -91,12 +92,14 @@ func (a *app) printError(err error) {
 	if partial, ok := errors.AsType[*partialError](err); ok {
 		out.VPCs = partial.result.VPCs
 	}
+
 	if a.output == outputJSON {
 		a.printer.PrintJSON(out)
 	} else if len(out.Diagnostics) > 0 {
 		a.printer.PrintDiagnostics(out.Diagnostics)
 		return
 	}
+
 	a.printer.Noticef("error: %s", out.Error)
 	if errors.As(err, new(*usageError)) && a.commandPath != "" {
 		a.printer.Noticef("Run '%s --help' for usage.", a.commandPath)
@@ -108,12 +111,14 @@ func (a *app) formatError(err error) string {
 	if invalid, ok := errors.AsType[*api.InvalidError](err); ok {
 		return "invalid input: " + view.SummarizeDiagnostics(invalid.Diagnostics)
 	}
+
 	var lines []string
 	for line := range strings.SplitSeq(err.Error(), "\n") {
 		if line = strings.TrimSpace(line); line != "" {
 			lines = append(lines, line)
 		}
 	}
+
 	text := strings.Join(lines, "; ") + suggestConnectionFix(err)
 	if errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, errInterrupted) {
 		text += fmt.Sprintf(" (--timeout is %s)", a.flags.timeout)

@@ -58,10 +58,12 @@ func (a *app) newExplainCommand() *cobra.Command {
 			"the kinds are "+strings.Join(kindNames(), ", ")),
 	}
 	cmd.ValidArgsFunction = completeFirstArgs(1, completeFieldPath)
+
 	recursive := cmd.Flags().Bool("recursive", false, "List all nested fields of a kind, without descriptions")
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCFlag(cmd, "Search only the rows of this VPC")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
+
 	cmd.RunE = a.runOffline(func(ctx context.Context, args []string) error {
 		text := args[0]
 		switch {
@@ -76,6 +78,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 			}
 			text = string(data)
 		}
+
 		if err := a.resolveConnection(roleClient); err != nil {
 			return err
 		}
@@ -85,6 +88,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if len(explanations) == 0 && *vpc != "" {
 				return fmt.Errorf("no managed OVN row of VPC %q matches the input (omit --vpc to search all VPCs)", *vpc)
 			}

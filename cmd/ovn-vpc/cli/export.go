@@ -28,14 +28,17 @@ func (a *app) newExportCommand() *cobra.Command {
 		Long:    exportLong,
 		Example: exportExample,
 	}
+
 	vpc := a.addVPCArg(cmd, "Export only this VPC, with its offering and external networks")
 	a.addOutputFlag(cmd, outputYAML, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
+
 		resources, err := b.Export(ctx, *vpc)
 		if err != nil {
 			return err

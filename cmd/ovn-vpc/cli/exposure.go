@@ -34,9 +34,11 @@ func (a *app) newExposureCommand() *cobra.Command {
 		Long:    exposureLong,
 		Example: exposureExample,
 	}
+
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCArg(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		return a.runAnalysis(ctx, *paths, northboundOnly, func(b backend, in analysisInput) error {
 			report, err := b.Exposure(ctx, in.set, *vpc)

@@ -56,21 +56,25 @@ func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.manager, "manager", "cli", "Name recorded with changes; --prune deletes only resources of the same manager")
 	flags.DurationVar(&f.timeout, "timeout", defaultTimeout, "Time limit for the command; without this flag, for each step of a long command")
 	flags.CountVarP(&f.verbose, "verbose", "v", "Log retries to standard error; repeat for debug output")
+
 	flags.StringVarP(&f.key, "private-key", "p", "", "Client private key file (PEM) for ssl: databases or --server")
 	flags.StringVarP(&f.certificate, "certificate", "c", "", "Client certificate file (PEM) for ssl: databases or --server")
 	flags.StringVar(&f.agentCACert, "agent-ca-cert", "", "CA certificate of the hypervisors; needed to ask their agents over TLS")
 	flags.StringVarP(&f.caCert, "ca-cert", "C", "",
 		`CA certificate file (PEM) for --server (default: the system's CAs) or ssl: databases ("none" skips their verification)`)
+
 	flags.StringVar(&f.server, "server", "", "URL of an ovn-vpc server (default $OVN_VPC_SERVER, unless --nb, --sb or --owner is set)")
 	flags.StringVar(&f.tokenFile, "token-file", "", "File that contains the bearer token for --server (default $OVN_VPC_TOKEN_FILE)")
 	flags.StringVar(&f.config, "config", "",
 		"File with connection settings (default $OVN_VPC_CONFIG, ~/.config/ovn-vpc/config.yaml or "+systemConfigPath+")")
+
 	cmd.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "db" { // as in ovn-nbctl
 			return "nb"
 		}
 		return pflag.NormalizedName(name)
 	})
+
 	f.isSet = flags.Changed
 	for _, name := range []string{"server", "nb", "sb", "owner", "manager", "timeout"} {
 		registerCompletion(cmd, name, cobra.NoFileCompletions)
@@ -87,12 +91,14 @@ func (f *globalFlags) validate() error {
 			return usageErrorf("invalid --%s %q: %s", name, value, identityRule)
 		}
 	}
+
 	nonEmpty := map[string]string{"nb": f.nb, "server": f.server, "token-file": f.tokenFile, "ca-cert": f.caCert, "config": f.config}
 	for name, value := range nonEmpty {
 		if f.isSet(name) && value == "" {
 			return usageErrorf("--%s must not be empty: omit the flag to use the default", name)
 		}
 	}
+
 	for _, name := range directAccessFlags() {
 		if f.isSet("server") && f.isSet(name) {
 			return usageErrorf("--server and --%s cannot be used together: the server has its own databases and owner", name)
@@ -149,6 +155,8 @@ func (a *app) addOutputFlag(cmd *cobra.Command, formats ...string) {
 		flag := cmd.Flags().Lookup("output")
 		flag.Value = plainOutputValue{Value: flag.Value, name: output}
 	}
+
+	// All commands share a.output, but their defaults differ. So only the command that runs may set it.
 	cmd.PreRun = func(*cobra.Command, []string) { a.output = output }
 }
 

@@ -84,6 +84,7 @@ func (a *app) newGetCommand() *cobra.Command {
 		Args:              a.requireArgs(1, math.MaxInt, "expected KIND [NAME]"),
 		ValidArgsFunction: a.completeKindsAndNames(kinds),
 	}
+
 	vpc := a.addVPCFlag(cmd, "List only resources of this VPC")
 	selector := addSelectorFlag(cmd)
 	watch := cmd.Flags().BoolP("watch", "w", false, "Print each change after the current state")
@@ -92,6 +93,7 @@ func (a *app) newGetCommand() *cobra.Command {
 	a.addOutputFlag(cmd, outputTable, outputWide, outputJSON, outputYAML, outputName, outputTemplate, outputJSONPath,
 		outputLibvirt, outputVirtInstall)
 	output := acceptTemplates(cmd)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		filters, err := parseLookup(args, *vpc, *selector, kinds)
 		if err != nil {
@@ -108,11 +110,13 @@ func (a *app) newGetCommand() *cobra.Command {
 		if opts.template, err = a.parseTemplate(output); err != nil {
 			return err
 		}
+
 		b, err := a.openBackend(ctx, withSouthbound)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
+
 		if err := resolveAddresses(ctx, b, filters); err != nil {
 			return err
 		}
@@ -123,6 +127,8 @@ func (a *app) newGetCommand() *cobra.Command {
 		if missing := found.checkMissing(ctx, b); missing != nil || !*watch {
 			return a.printFound(found.objects, missing, filters, opts)
 		}
+
+		// A watch has no time limit by default. Unlike ctx, the command's own context ends only on a signal.
 		if !a.flags.isSet("timeout") {
 			ctx = cmd.Context()
 		}
@@ -176,10 +182,15 @@ func (a *app) printObjects(objects []api.Object, filters []api.Filter, opts getO
 	for i, o := range objects {
 		documents[i] = model.NewStoredDocument(o.Resource, o.Status)
 	}
+
 	var value any = map[string]any{"items": documents}
-	if f := filters[0]; len(filters) == 1 && f.Kind != "" && (f.Name != "" || f.Address != "") && len(documents) == 1 {
+	first := filters[0]
+	hasNameOrAddress := first.Name != "" || first.Address != ""
+	asksForOne := len(filters) == 1 && first.Kind != "" && hasNameOrAddress
+	if asksForOne && len(documents) == 1 {
 		value = documents[0]
 	}
+
 	switch a.output {
 	case outputJSON:
 		a.printer.PrintJSON(value)

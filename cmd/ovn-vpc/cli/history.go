@@ -28,19 +28,23 @@ func (a *app) newHistoryCommand() *cobra.Command {
 		Long:    historyLong,
 		Example: historyExample,
 	}
+
 	vpc := a.addRequiredVPCArg(cmd)
 	revision := cmd.Flags().Int("show", 0, "Print the specs of this revision as YAML")
 	registerCompletion(cmd, "show", cobra.NoFileCompletions)
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputYAML)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		if cmd.Flags().Changed("show") && *revision < 1 {
 			return usageErrorf("invalid --show %d: revisions are numbered from 1", *revision)
 		}
+
 		b, err := a.openBackend(ctx, northboundOnly)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
+
 		if *revision > 0 {
 			resources, err := b.HistoryState(ctx, *vpc, *revision)
 			if err != nil {
@@ -48,6 +52,7 @@ func (a *app) newHistoryCommand() *cobra.Command {
 			}
 			return manifest.EncodeYAML(a.printer.Out, toDocuments(resources)...)
 		}
+
 		history, err := b.History(ctx, *vpc)
 		if err != nil {
 			return err

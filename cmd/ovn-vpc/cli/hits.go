@@ -49,23 +49,28 @@ func (a *app) newHitsCommand() *cobra.Command {
 		Long:    hitsLong,
 		Example: hitsExample,
 	}
+
 	vpc := a.addRequiredVPCArg(cmd)
 	onlyUnused := cmd.Flags().Bool("unused", false, "List only the rules without hits, and omit the rows for default actions")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		b, err := a.openBackend(ctx, withLazySouthbound)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
+
 		report, err := b.Hits(ctx, *vpc)
 		if err != nil {
 			return err
 		}
+
 		a.printer.WarnUnanswered(report.Unanswered)
 		if len(report.Unanswered) > 0 && report.Answered == 0 {
 			return errNoAgentAnswered
 		}
+
 		if *onlyUnused {
 			if unknown := report.KeepUnused(); unknown > 0 {
 				a.printer.Noticef("warning: the list omits %s whose use is unknown, because no guest is running or an agent did not answer",

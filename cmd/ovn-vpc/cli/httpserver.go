@@ -26,7 +26,8 @@ const (
 	connectionWindowBytes = 63 * streamWindowBytes // net/http requires less than 4 MiB
 )
 
-// httpServer is an HTTP server with a bound listener.
+// httpServer is an HTTP server with a bound listener. "serve" uses it for the API and the metrics, and
+// "agent" for the metrics.
 type httpServer struct {
 	*http.Server
 	listener net.Listener
@@ -38,6 +39,7 @@ func listenHTTP(ctx context.Context, address string, handler http.Handler, tlsCo
 	if err != nil {
 		return nil, err
 	}
+
 	// WriteTimeout would cut off watches. The other handlers set their own deadlines.
 	return &httpServer{listener: listener, Server: &http.Server{
 		Handler:           handler,
@@ -77,6 +79,7 @@ func (s *httpServer) serveUntilClosed() error {
 func runServers(ctx context.Context, background func(context.Context) error, servers []*httpServer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	results := make(chan error, len(servers)+1)
 	start := func(fn func() error) {
 		go func() {
@@ -85,6 +88,7 @@ func runServers(ctx context.Context, background func(context.Context) error, ser
 			results <- err
 		}()
 	}
+
 	start(func() error {
 		if err := background(ctx); err != nil && ctx.Err() == nil {
 			return err
@@ -94,6 +98,7 @@ func runServers(ctx context.Context, background func(context.Context) error, ser
 	for _, s := range servers {
 		start(s.serveUntilClosed)
 	}
+
 	<-ctx.Done()
 	shutdownCtx, stop := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer stop()
@@ -103,6 +108,7 @@ func runServers(ctx context.Context, background func(context.Context) error, ser
 			errs = append(errs, s.Close())
 		}
 	}
+
 	for range len(servers) + 1 {
 		errs = append(errs, <-results)
 	}

@@ -44,9 +44,11 @@ func (a *app) newInitCommand() *cobra.Command {
 		Long:    initLong,
 		Example: initExample,
 	}
+
 	vpc := a.addVPCArg(cmd, "Name of the VPC, instead of the argument")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	out := cmd.Flags().String("out", "", "File to create, or - for standard output (default NAME.yaml)")
+
 	cmd.RunE = a.runOffline(func(context.Context, []string) error {
 		name := cmp.Or(*vpc, "example")
 		spec, err := renderStarter(name)
@@ -67,6 +69,7 @@ func renderStarter(vpc string) (string, error) {
 	if !model.VPCID(vpc).HasValidNames() {
 		return "", usageErrorf("invalid VPC name %q: must be 1 to 63 lowercase letters, digits or hyphens (to choose the file, use --out)", vpc)
 	}
+
 	var scalar strings.Builder // quoted if YAML would read the name as a number or a boolean
 	if err := manifest.EncodeYAML(&scalar, vpc); err != nil {
 		return "", err
@@ -78,6 +81,7 @@ func renderStarter(vpc string) (string, error) {
 	return spec, nil
 }
 
+// writeStarter creates the spec at path, and the schema next to it unless that exists. It then prints the next steps.
 func (a *app) writeStarter(path, vpc, spec string) error {
 	err := createFile(path, []byte(spec))
 	if errors.Is(err, fs.ErrExist) {
@@ -86,10 +90,12 @@ func (a *app) writeStarter(path, vpc, spec string) error {
 	if err != nil {
 		return fmt.Errorf("writing the spec: %w", err)
 	}
+
 	var data bytes.Buffer
 	printer := view.Printer{Out: bufio.NewWriter(&data), Err: a.printer.Err}
 	printer.PrintJSON(schema.ForEditors())
-	_ = printer.Out.Flush()                                                // writing to a buffer cannot fail
+	_ = printer.Out.Flush() // writing to a buffer cannot fail
+
 	schemaPath := filepath.Join(filepath.Dir(path), "ovn-vpc.schema.json") // as in starter.yaml
 	switch err := createFile(schemaPath, data.Bytes()); {
 	case err == nil:
@@ -97,6 +103,7 @@ func (a *app) writeStarter(path, vpc, spec string) error {
 	case !errors.Is(err, fs.ErrExist):
 		return fmt.Errorf("writing the schema: %w", err)
 	}
+
 	a.printer.Printf(`Created %[1]s. Edit it, then run:
 
   ovn-vpc validate -f %[1]s

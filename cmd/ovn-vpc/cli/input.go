@@ -19,16 +19,19 @@ func (a *app) loadFiles(paths []string, validate validator) (*model.Set, diag.Di
 	if len(paths) == 0 || slices.Contains(paths, "") {
 		return nil, nil, usageErrorf("-f is required: specify a file, a directory, or - for standard input")
 	}
+
 	a.status.set("reading the input")
 	defer a.status.set(defaultStatus)
 	inputs, diags := manifest.ReadPaths(paths, a.stdin)
 	set, loadDiags := manifest.Load(inputs...)
 	diags = append(diags, loadDiags...)
+
 	if diags.HasErrors() {
 		diags = append(diags, validate(set).Errors()...)
 		diags.Sort()
 		return nil, nil, &api.InvalidError{Diagnostics: diags}
 	}
+
 	if len(set.Resources) == 0 {
 		diags = append(diags, diag.Diagnostic{Severity: diag.LevelWarning, Problem: "the input contains no resources"})
 	}

@@ -35,6 +35,7 @@ func checkInterface(attachment *model.Resource) diag.Diagnostics {
 	reject := func(field, problem, fix string) diag.Diagnostics {
 		return diag.Diagnostics{attachment.FieldError(field, problem, fix)}
 	}
+
 	spec := attachment.Spec.(*model.AttachmentSpec)
 	switch {
 	case spec.Plug == nil:
@@ -87,6 +88,7 @@ func (a *app) printInterface(objects []api.Object) error {
 	if !ok || status.MTU == 0 {
 		return fmt.Errorf("the status of %s has no MTU (upgrade the server, or check the VPC with ovn-vpc drift)", attachment.ID())
 	}
+
 	device := newLibvirtInterface(attachment.Spec.(*model.AttachmentSpec), status.MTU)
 	if a.output == outputVirtInstall {
 		a.printer.Printf("%s\n", device.formatVirtInstall())
@@ -141,11 +143,13 @@ func newLibvirtInterface(spec *model.AttachmentSpec, mtu int) libvirtInterface {
 	device.MAC.Address = spec.MAC
 	device.Model.Type = "virtio"
 	device.MTU.Size = mtu
+
 	if spec.Plug != nil {
 		device.Type = "ethernet"
 		device.Target = &libvirtTarget{Device: spec.Plug.Name, Managed: "no"}
 		return device
 	}
+
 	device.Type = "bridge"
 	device.Source = &libvirtSource{Bridge: vswitchdb.DefaultBridge}
 	device.VirtualPort = &libvirtVirtualPort{Type: "openvswitch"}

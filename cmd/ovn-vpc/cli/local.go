@@ -40,6 +40,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 		}
 		return nil, err
 	}
+
 	e := a.newEngine(nb, log)
 	e.User = a.findUser()
 	e.Skipped = func(_ string, d diag.Diagnostic) { a.warnSkipped(d) }
@@ -48,9 +49,11 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	e.OverwriteCorrupt = a.flags.overwriteCorrupt
 
 	opts := a.southboundOptions(log)
-	if dbs == northboundOnly && !a.awaitsChassis || opts.Remotes == "" {
+	needsSouthbound := dbs != northboundOnly || a.awaitsChassis
+	if !needsSouthbound || opts.Remotes == "" {
 		return newLocalBackend(e, nb), nil
 	}
+
 	if dbs == withLazySouthbound {
 		sb, err := nbdb.New(opts)
 		if err != nil {
@@ -60,6 +63,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 		e.SB = sbdb.Southbound{Client: sb}
 		return newLocalBackend(e, nb, sb), nil
 	}
+
 	ctx, cancel := a.withOptionalDialTimeout(ctx)
 	defer cancel()
 	a.status.set("connecting to the southbound database")
@@ -82,6 +86,7 @@ func (a *app) newLazyEngine(log *slog.Logger) (e *engine.Engine, closeEngine fun
 	if a.flags.sb == "" {
 		return e, nb.Close, nil
 	}
+
 	sb, err := nbdb.New(a.southboundOptions(log))
 	if err != nil {
 		return nil, nil, err

@@ -9,14 +9,17 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
-// Watch yields the same events as client.Client.Watch, but without IDs.
+// Watch yields the same events as client.Client.Watch, but without IDs. It lets "get --watch" and "wait"
+// work without a server: the engine calls an eventSender, which passes each event to the iterator.
 func (b localBackend) Watch(ctx context.Context, opts client.WatchOptions) iter.Seq2[client.Event, error] {
 	return func(yield func(client.Event, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
+
 		sender := &eventSender{filter: opts.Filter, log: b.Log, events: make(chan client.Event), done: ctx.Done()}
 		result := make(chan error, 1)
 		go func() { result <- b.WatchVPC(ctx, opts.Filter.VPC, sender) }()
+
 		for {
 			select {
 			case event := <-sender.events:
@@ -31,8 +34,9 @@ func (b localBackend) Watch(ctx context.Context, opts client.WatchOptions) iter.
 	}
 }
 
-// eventSender is the engine.EventHandler of a local watch. A slow reader delays the monitor, which
-// serves nobody else. At worst the monitor reconnects.
+// eventSender is the engine.EventHandler of a local watch. It blocks until the reader takes each event.
+// A slow reader therefore delays the OVSDB monitor. That is acceptable, because only this command uses the
+// monitor, and at worst the monitor reconnects.
 type eventSender struct {
 	filter api.Filter
 	log    *slog.Logger
@@ -48,6 +52,7 @@ func (s *eventSender) send(event client.Event) {
 	}
 }
 
+// Reset sends the complete state, after the first connection and after each reconnection.
 func (s *eventSender) Reset(all []api.Object) {
 	if s.synced {
 		s.send(client.Event{Type: client.Reset, Reason: "reconnected to the database"})
@@ -59,6 +64,7 @@ func (s *eventSender) Reset(all []api.Object) {
 	s.synced = true
 }
 
+// Change sends the changes that concern the filter. A resource that stops matching it counts as deleted.
 func (s *eventSender) Change(events []api.Event) {
 	for _, e := range events {
 		e = e.Restrict(s.filter.Matches)

@@ -11,6 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file finds the resources that the arguments of get, describe and wait select. Those commands call
+// parseLookup, resolveAddresses and lookUp, and then checkMissing to report what was not found.
+
 func isAddress(text string) bool {
 	_, err := api.ParseAddress(text)
 	return err == nil
@@ -22,9 +25,13 @@ func parseLookup(args []string, vpc, selector string, validKinds []string) ([]ap
 	if isAddress(args[0]) {
 		args = slices.Concat([]string{kindAll}, args)
 	}
-	if len(args) > 1 && isAddress(args[1][strings.LastIndex(args[1], "/")+1:]) && !slices.Contains(validKinds, kindAll) {
-		validKinds = append(validKinds, kindAll)
+	if len(args) > 1 {
+		name := args[1][strings.LastIndex(args[1], "/")+1:] // without "VPC/"
+		if isAddress(name) && !slices.Contains(validKinds, kindAll) {
+			validKinds = append(validKinds, kindAll)
+		}
 	}
+
 	labels, err := api.ParseSelector(selector)
 	if err != nil {
 		return nil, &usageError{err}
@@ -44,6 +51,7 @@ func resolveAddresses(ctx context.Context, b backend, filters []api.Filter) erro
 		if err != nil {
 			continue
 		}
+
 		if f.Kind != "" && model.VPCID(f.Name).HasValidNames() {
 			named, err := b.Get(ctx, f)
 			if err != nil {
@@ -53,7 +61,9 @@ func resolveAddresses(ctx context.Context, b backend, filters []api.Filter) erro
 				continue
 			}
 		}
-		filters[i].Name, filters[i].Address = "", address
+
+		filters[i].Name = ""
+		filters[i].Address = address
 	}
 	return nil
 }
@@ -66,7 +76,8 @@ type lookupResult struct {
 
 // lookUp reads the resources of each filter. Built-in ACLs are selected only by name.
 func lookUp(ctx context.Context, b backend, filters []api.Filter) (result lookupResult, err error) {
-	seen, ranks := map[model.ID]bool{}, map[model.Kind]int{}
+	seen := map[model.ID]bool{}
+	ranks := map[model.Kind]int{} // the order in which the kinds first appear
 	for _, f := range filters {
 		objects, err := b.Get(ctx, f)
 		if err != nil {
@@ -75,17 +86,22 @@ func lookUp(ctx context.Context, b backend, filters []api.Filter) (result lookup
 		if len(objects) == 0 {
 			result.unmatched = append(result.unmatched, f)
 		}
+
 		for _, o := range objects {
 			id := o.Resource.ID()
-			if seen[id] || f.Name == "" && isBuiltin(id) {
+			isHidden := f.Name == "" && isBuiltin(id)
+			if seen[id] || isHidden {
 				continue
 			}
+
 			if _, ranked := ranks[id.Kind]; !ranked {
 				ranks[id.Kind] = len(ranks)
 			}
-			seen[id], result.objects = true, append(result.objects, o)
+			seen[id] = true
+			result.objects = append(result.objects, o)
 		}
 	}
+
 	slices.SortStableFunc(result.objects, func(x, y api.Object) int { return ranks[x.Resource.Kind] - ranks[y.Resource.Kind] })
 	return result, nil
 }
@@ -111,6 +127,8 @@ func checkEmptyResult(ctx context.Context, b backend, filter api.Filter) error {
 	if filter.Address != "" {
 		return newAddressNotFoundError(filter)
 	}
+
+	// An empty list is no error, unless its VPC does not exist. Then the VPC is reported as not found.
 	if filter.Name == "" {
 		if filter.VPC == "" {
 			return nil
@@ -120,6 +138,8 @@ func checkEmptyResult(ctx context.Context, b backend, filter api.Filter) error {
 			return err
 		}
 	}
+
+	// List the other resources of the kind, to suggest a name.
 	all, err := b.Get(ctx, api.Filter{Kind: filter.Kind, VPC: filter.VPC})
 	if err != nil {
 		return err

@@ -1,5 +1,3 @@
-// Package cli implements the ovn-vpc command line. Commands run against a backend, which is either
-// an in-process engine or a client of "ovn-vpc serve". Package view renders their results.
 package cli
 
 import (
@@ -30,13 +28,17 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
+
 	a := newApp(&interruptibleReader{ctx, stdin}, stdout, stderr, os.Getenv)
 	a.configPaths = listConfigPaths()
 	a.terminal = findTerminal(stdin, stdout, stderr)
+
 	root := a.newRootCommand()
 	a.addCompletionCommand(root)
 	root.SetArgs(expandBareWait(args))
 	err := root.ExecuteContext(ctx)
+
+	// An error before the command has started is about the command line, and -o has not taken effect yet.
 	if err != nil && !a.started {
 		err = &usageError{err}
 		if requestsJSON(args) {
@@ -72,11 +74,13 @@ func (r *interruptibleReader) Read(p []byte) (int, error) {
 	var n int
 	var err error
 	// The goroutine may outlive this call, so it must not write to p.
-	buf, done := make([]byte, min(len(p), 64<<10)), make(chan struct{})
+	buf := make([]byte, min(len(p), 64<<10))
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		n, err = r.source.Read(buf)
 	}()
+
 	select {
 	case <-done:
 		return copy(p, buf[:n]), err

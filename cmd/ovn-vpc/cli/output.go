@@ -57,7 +57,7 @@ func (a *app) reportResult(result *api.Result, err error) error {
 }
 
 // printResultText prints the result of a change. It uses standard error if standard output is reserved
-// for an interface.
+// for the interface of a VM, as with -o libvirt.
 func (a *app) printResultText(result *api.Result, err error) {
 	if !isInterfaceFormat(a.output) {
 		a.printer.PrintResult(result, err)
@@ -65,7 +65,7 @@ func (a *app) printResultText(result *api.Result, err error) {
 	}
 	printer := &view.Printer{Out: bufio.NewWriter(a.printer.Err), Err: a.printer.Err}
 	printer.PrintResult(result, err)
-	_ = printer.Out.Flush() // like all notices
+	_ = printer.Out.Flush() // as for all notices, a failed write to standard error is ignored
 }
 
 // printDocuments prints resources as a YAML stream or a JSON list.

@@ -13,6 +13,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file implements "trace --ovn", which compares the result of a trace with that of OVN's own ovn-trace.
+
 // maxConntrackLookups exceeds the number of connection tracking lookups on any packet's path.
 // ovn-trace consumes one --ct option per lookup.
 const maxConntrackLookups = 32
@@ -35,11 +37,13 @@ func (a *app) crossCheck(ctx context.Context, checker api.CrossChecker) error {
 	if a.flags.sb == "" {
 		return usageErrorf("--ovn requires the southbound database: specify it with --sb")
 	}
+
 	a.status.set("running ovn-trace")
 	binaries, err := sandbox.FindBinaries("", "ovn-trace")
 	if err != nil {
 		return err
 	}
+
 	dbArgs := []string{"--db=" + a.flags.sb}
 	for option, file := range map[string]string{"-p": a.flags.key, "-c": a.flags.certificate, "-C": a.flags.caCert} {
 		if file != "" {
@@ -49,11 +53,13 @@ func (a *app) crossCheck(ctx context.Context, checker api.CrossChecker) error {
 	conntrackArgs := slices.Repeat([]string{"--ct=new"}, maxConntrackLookups)
 	// Friendly names are ambiguous: ovn-trace cuts a UUID in a name to six characters.
 	formatArgs := []string{"--summary", "--no-friendly-names"}
+
 	return checker.AskOVN(func(microflow string) (string, error) {
 		cmd := binaries.Command(ctx, "ovn-trace", slices.Concat(dbArgs, conntrackArgs, formatArgs, []string{microflow})...)
 		var stderr bytes.Buffer
 		cmd.Stderr = &stderr
 		out, err := cmd.Output()
+
 		firstLine, _, _ := strings.Cut(strings.TrimSpace(stderr.String()), "\n")
 		if err != nil {
 			return "", fmt.Errorf("ovn-trace: %w: %s", err, firstLine)

@@ -44,9 +44,11 @@ func (a *app) newPatchCommand() *cobra.Command {
 		Example:           patchExample,
 		ValidArgsFunction: completeFirstArgs(2, a.completeKindsAndNames(kindNames())),
 	}
+
 	c := a.newAssignCommand(cmd)
 	cmd.Flags().StringArrayVar(&c.unset, "unset", nil, "Remove a `FIELD`, so that its default applies; can be repeated")
 	registerCompletion(cmd, "unset", completeUnset)
+
 	c.setRun(func(ctx context.Context, args []string) error {
 		filter, err := parseNamedFilter(args, *c.vpc)
 		if err != nil {
@@ -70,6 +72,7 @@ func (a *app) patchResource(ctx context.Context, c *assignCommand, f api.Filter)
 		return err
 	}
 	defer b.Close()
+
 	var patched *model.Resource
 	result, err := c.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
 		return a.retryIfModified(ctx, b, f, func(stored *model.Resource) (*api.Result, error) {

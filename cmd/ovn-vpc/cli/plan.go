@@ -50,6 +50,7 @@ func (a *app) newPlanCommand() *cobra.Command {
 		Example: planExample,
 		Args:    a.requireNoFileArgs(),
 	}
+
 	paths := addFilenameFlag(cmd)
 	var opts planOptions
 	addPruneFlag(cmd, &opts.prune)
@@ -58,6 +59,7 @@ func (a *app) newPlanCommand() *cobra.Command {
 	a.addOverwriteCorruptFlag(cmd, "Allow the plan to overwrite corrupt records")
 	showRows := cmd.Flags().Bool("rows", false, "Also show the changes to OVN rows and columns")
 	a.addOutputFlag(cmd, outputText, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		plan, err := a.buildPlan(ctx, *paths, opts)
 		if err != nil {
@@ -80,11 +82,13 @@ func (a *app) buildPlan(ctx context.Context, paths []string, opts planOptions) (
 	if err != nil {
 		return nil, err
 	}
+
 	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {
 		return nil, err
 	}
 	defer b.Close()
+
 	if opts.connections {
 		b = withOptions(b, api.ChangeOptions{ConnectionCheck: api.ReportConnections})
 	}
@@ -93,6 +97,7 @@ func (a *app) buildPlan(ctx context.Context, paths []string, opts planOptions) (
 		return nil, prependWarnings(warnings, err)
 	}
 	plan.Diagnostics = mergeDiagnostics(warnings, plan.Diagnostics)
+
 	var changes []api.ResourceChange
 	for _, vpc := range plan.VPCs {
 		changes = append(changes, vpc.Changes...)

@@ -13,6 +13,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file asks the user to approve a change on a terminal. writeCommand.run (write.go) decides when.
+
 var errDeclined = errors.New("canceled: nothing was changed")
 
 // findTerminal returns the stream for prompts, or nil if nobody can see and answer them.
@@ -36,6 +38,7 @@ func (w *writeCommand) askApproval(planned *api.Result, question string) error {
 	if question == "" {
 		return nil
 	}
+
 	resume := w.app.status.pause()
 	defer resume()
 	printer := &view.Printer{Out: bufio.NewWriter(w.app.terminal), Err: w.app.terminal, Color: w.app.printer.Color}
@@ -44,11 +47,14 @@ func (w *writeCommand) askApproval(planned *api.Result, question string) error {
 	if err := printer.Out.Flush(); err != nil {
 		return fmt.Errorf("showing the plan: %w", err)
 	}
+
 	line, err := bufio.NewReader(w.app.stdin).ReadString('\n')
 	if err != nil { // the end of input, or Ctrl-C
 		printer.Noticef("")
 	}
-	if answer := strings.ToLower(strings.TrimSpace(line)); err != nil || answer != "y" && answer != "yes" {
+	answer := strings.ToLower(strings.TrimSpace(line))
+	isYes := answer == "y" || answer == "yes"
+	if err != nil || !isYes {
 		return errDeclined
 	}
 	return nil

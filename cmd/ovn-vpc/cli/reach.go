@@ -59,6 +59,7 @@ func (a *app) newReachCommand() *cobra.Command {
 		Long:    reachLong,
 		Example: reachExample,
 	}
+
 	opts := api.ReachOptions{By: api.EndpointTier}
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCArg(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
@@ -71,6 +72,7 @@ func (a *app) newReachCommand() *cobra.Command {
 	registerCompletion(cmd, "to", a.completeEndpoints)
 	registerCompletion(cmd, "traffic", cobra.NoFileCompletions)
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputMermaid, outputDOT)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		opts.VPC = *vpc
 		opts.OmitProtocols = a.output != outputJSON
@@ -125,6 +127,7 @@ func (a *app) printReachReport(report *api.ReachReport, showRules bool) {
 	if len(report.VPCs) == 0 {
 		a.printer.Noticef("No VPCs found.")
 	}
+
 	switch a.output {
 	case outputMermaid:
 		a.printer.Printf("%s", view.FormatMermaid(report.VPCs...))

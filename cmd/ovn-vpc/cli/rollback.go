@@ -35,6 +35,7 @@ func (a *app) newRollbackCommand() *cobra.Command {
 		Long:    rollbackLong,
 		Example: rollbackExample,
 	}
+
 	vpc := a.addRequiredVPCArg(cmd)
 	var opts api.RollbackOptions
 	w := a.newWriteCommand(cmd)
@@ -42,15 +43,18 @@ func (a *app) newRollbackCommand() *cobra.Command {
 	cmd.Flags().IntVar(&opts.To, "to", 0, "Revision to restore (default: the revision before the latest change)")
 	registerCompletion(cmd, "to", cobra.NoFileCompletions)
 	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments and floating IPs that depend on deleted resources")
+
 	w.setRun(func(ctx context.Context, _ []string) error {
 		if cmd.Flags().Changed("to") && opts.To < 1 {
 			return usageErrorf("invalid --to %d: revisions are numbered from 1", opts.To)
 		}
+
 		b, err := a.openBackend(ctx, withSouthbound)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
+
 		_, err = w.run(ctx, b, change{
 			execute: func(ctx context.Context, b backend) (*api.Result, error) {
 				return b.Rollback(ctx, *vpc, opts, w.wait)

@@ -45,11 +45,14 @@ const rootExample = `  # Start a private OVN for experiments
 // newRootCommand builds the command tree.
 func (a *app) newRootCommand() *cobra.Command {
 	root := a.newParentCommand("ovn-vpc", "Declarative VPCs on OVN", a.newConfigCommand(), a.newVersionCommand())
-	root.Long, root.Example = rootLong, rootExample
-	root.SilenceErrors, root.SilenceUsage = true, true
+	root.Long = rootLong
+	root.Example = rootExample
+	root.SilenceErrors = true // finishCommand prints them
+	root.SilenceUsage = true
 	root.Version = formatBuildInfo(root.Name(), readBuildInfo())
 	root.SetVersionTemplate("{{.Version}}")
 	root.SetHelpCommand(newHelpCommand())
+
 	root.SetIn(a.stdin)
 	root.SetOut(a.printer.Out)
 	root.SetErr(a.printer.Err)
@@ -73,6 +76,7 @@ func (a *app) newRootCommand() *cobra.Command {
 		a.newReachCommand(), a.newExposureCommand(), a.newVerifyCommand(), a.newTraceCommand(), a.newExplainCommand(),
 		a.newConnectionsCommand(), a.newDropsCommand(), a.newHitsCommand())
 	addHelpGroup(root, "Service Commands:", a.newServeCommand(), a.newTokenCommand(), a.newAgentCommand(), a.newSandboxCommand())
+
 	acceptFileArgs(root)
 	addForeignCommandNames(root)
 	return root

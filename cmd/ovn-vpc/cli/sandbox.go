@@ -59,6 +59,7 @@ func (a *app) newSandboxUpCommand() *cobra.Command {
 		Args:    a.requireNoArgs(),
 	}
 	vxlan := cmd.Flags().Bool("vxlan", false, "Enforce OVN's VXLAN limits: 4095 switches and routers, with 2047 ports each")
+
 	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
 		dir, err := a.resolveSandboxDir(cmd)
 		if err != nil {
@@ -84,6 +85,7 @@ func (a *app) newSandboxDownCommand() *cobra.Command {
 		Args:    a.requireNoArgs(),
 	}
 	purge := cmd.Flags().Bool("purge", false, "Also delete the databases and the directory")
+
 	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
 		s, err := a.openSandbox(cmd)
 		if err != nil {
@@ -110,6 +112,7 @@ func (a *app) newSandboxEnvCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		running, err := s.Running()
 		if err != nil {
 			return err
@@ -137,6 +140,7 @@ func (a *app) resolveSandboxDir(cmd *cobra.Command) (string, error) {
 	if err != nil || dir != "" {
 		return dir, err
 	}
+
 	if runtimeDir := a.getenv("XDG_RUNTIME_DIR"); runtimeDir != "" {
 		return filepath.Join(runtimeDir, sandboxDirName), nil
 	}
@@ -154,8 +158,11 @@ func checkPrivateDir(dir string) error {
 	if err != nil {
 		return fmt.Errorf("checking the sandbox directory: %w", err)
 	}
+
 	stat, ok := info.Sys().(*syscall.Stat_t)
-	if !info.IsDir() || info.Mode().Perm()&0o022 != 0 || ok && int(stat.Uid) != os.Geteuid() {
+	hasOtherOwner := ok && int(stat.Uid) != os.Geteuid()
+	isWritableByOthers := info.Mode().Perm()&0o022 != 0
+	if !info.IsDir() || isWritableByOthers || hasOtherOwner {
 		return fmt.Errorf("%s must be a directory that only the current user owns and can write to: remove it, or use --dir", dir)
 	}
 	return nil

@@ -36,9 +36,11 @@ func (a *app) newSchemaCommand() *cobra.Command {
 	}
 }
 
+// The rest of this file implements "explain KIND.FIELD" (explain.go), which shows the same schema to people.
+
 var (
-	fieldPath = regexp.MustCompile(`^[A-Za-z][A-Za-z-]*(\.[][\w.-]*)?$`)
-	listIndex = regexp.MustCompile(`\[\d*]`)
+	fieldPath = regexp.MustCompile(`^[A-Za-z][A-Za-z-]*(\.[][\w.-]*)?$`) // such as tier or acl.spec.rules[0].ports
+	listIndex = regexp.MustCompile(`\[\d*]`)                             // such as [0] or []
 )
 
 // isFieldPath reports whether the argument of explain is meant as a kind or a field, possibly misspelled.
@@ -53,13 +55,15 @@ func isFieldPath(text string) bool {
 
 // lookupField resolves a path such as tier.spec.cidrs. It ignores list indexes, so that the path of a diagnostic works too.
 func lookupField(text string) (model.Kind, []string, schema.Field, error) {
-	words := strings.Split(listIndex.ReplaceAllString(strings.TrimSuffix(text, "."), ""), ".")
+	path := listIndex.ReplaceAllString(strings.TrimSuffix(text, "."), "")
+	words := strings.Split(path, ".")
 	kind, ok := model.ParseKind(words[0])
 	if !ok {
 		kinds := kindNames()
 		return "", nil, schema.Field{}, usageErrorf("unknown kind %q (%s)", words[0],
 			diag.Suggest(words[0], kinds, "use one of "+strings.Join(kinds, ", ")))
 	}
+
 	field, err := schema.Describe(kind).Lookup(words[1:]...)
 	if err != nil {
 		err = &usageError{err}
@@ -88,6 +92,7 @@ func completeFieldPath(_ *cobra.Command, _ []string, prefix string) ([]string, c
 			}
 		}
 	}
-	return slices.DeleteFunc(words, func(word string) bool { return !strings.HasPrefix(word, prefix) }),
-		cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+
+	words = slices.DeleteFunc(words, func(word string) bool { return !strings.HasPrefix(word, prefix) })
+	return words, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// This file parses the arguments with which commands such as get, patch and delete select resources,
+// and builds the errors for unknown and ambiguous names.
+
 // kindAll is the KIND argument that selects every kind.
 const kindAll = "all"
 
@@ -30,6 +33,7 @@ func parseFilters(args []string, vpc string, validKinds []string) ([]api.Filter,
 	if err != nil {
 		return nil, err
 	}
+
 	var filters []api.Filter
 	for _, pair := range pairs {
 		f, err := parseKindAndName(pair[0], pair[1], vpc, validKinds)
@@ -40,10 +44,14 @@ func parseFilters(args []string, vpc string, validKinds []string) ([]api.Filter,
 			if err := mergeVPC(&vpc, f.Name); err != nil {
 				return nil, err
 			}
-			f.VPC, f.Name = "", vpc
+			f.VPC = ""
+			f.Name = vpc
 		}
 		filters = append(filters, f)
 	}
+
+	// A global kind belongs to no VPC, so "get offerings --vpc shop" is a mistake. But in
+	// "get offerings,tiers --vpc shop", the flag is meant for the tiers, and the offerings ignore it.
 	hasScoped := slices.ContainsFunc(filters, func(f api.Filter) bool { return !f.Kind.Global() })
 	var unique []api.Filter
 	for _, f := range filters {
@@ -51,10 +59,12 @@ func parseFilters(args []string, vpc string, validKinds []string) ([]api.Filter,
 			if !hasScoped || vpc == "" {
 				return nil, usageErrorf("kind %s is not scoped to a VPC: specify only its name", f.Kind)
 			}
-			if f.Kind != model.KindVPC || f.Name != "" {
-				f.VPC = "" // --vpc is meant for the other kinds
+			isVPCList := f.Kind == model.KindVPC && f.Name == "" // --vpc narrows this list to one VPC
+			if !isVPCList {
+				f.VPC = ""
 			}
 		}
+
 		if !slices.ContainsFunc(unique, func(other api.Filter) bool { return filterToID(other) == filterToID(f) }) {
 			unique = append(unique, f)
 		}
@@ -64,6 +74,7 @@ func parseFilters(args []string, vpc string, validKinds []string) ([]api.Filter,
 
 // splitArgs returns a pair of KIND and [VPC/]NAME for each selection. The name may be empty.
 func splitArgs(args []string) (pairs [][2]string, err error) {
+	// The form "tier/web acl/shop/db".
 	if strings.Contains(args[0], "/") {
 		for _, arg := range args {
 			kind, name, hasSlash := strings.Cut(arg, "/")
@@ -77,6 +88,8 @@ func splitArgs(args []string) (pairs [][2]string, err error) {
 		}
 		return pairs, nil
 	}
+
+	// The form "tier,acl web db", which selects each name in each kind.
 	for kind := range strings.SplitSeq(args[0], ",") {
 		if len(args) == 1 {
 			pairs = append(pairs, [2]string{kind, ""})
@@ -88,6 +101,7 @@ func splitArgs(args []string) (pairs [][2]string, err error) {
 	return pairs, nil
 }
 
+// parseKindAndName returns the filter for one pair of splitArgs. For kindAll, the filter's Kind is empty.
 func parseKindAndName(kindArg, name, vpc string, validKinds []string) (api.Filter, error) {
 	f := api.Filter{VPC: vpc, Name: name}
 	if kindArg != kindAll || !slices.Contains(validKinds, kindAll) {
@@ -97,6 +111,7 @@ func parseKindAndName(kindArg, name, vpc string, validKinds []string) (api.Filte
 		}
 		f.Kind = kind
 	}
+
 	if scope, rest, ok := strings.Cut(name, "/"); ok {
 		if scope == "" || rest == "" || strings.Contains(rest, "/") {
 			return f, usageErrorf("invalid name %q: must be NAME or VPC/NAME", name)
@@ -104,8 +119,10 @@ func parseKindAndName(kindArg, name, vpc string, validKinds []string) (api.Filte
 		if vpc != "" && vpc != scope {
 			return f, usageErrorf("the VPC in %q does not match --vpc %s", name, vpc)
 		}
-		f.VPC, f.Name = scope, rest
+		f.VPC = scope
+		f.Name = rest
 	}
+
 	if f.Kind == "" && f.Name != "" && !isAddress(f.Name) {
 		return f, usageErrorf("a name requires a specific kind: one of %s", strings.Join(kindNames(), ", "))
 	}
@@ -116,10 +133,12 @@ func newUnknownKindError(word string, validKinds []string) error {
 	if isChassisWord(word) {
 		return usageErrorf("unknown kind %q: chassis are not stored resources; list them with ovn-vpc get chassis", word)
 	}
+
 	var words []string
 	for _, kind := range model.Kinds() {
 		info, _ := kind.Info()
-		words = append(append(words, strings.ToLower(string(kind)), info.Plural), info.Aliases...)
+		words = append(words, strings.ToLower(string(kind)), info.Plural)
+		words = append(words, info.Aliases...)
 	}
 	if word == kindAll { // not a misspelling
 		words = nil
@@ -192,9 +211,14 @@ func newNotFoundError(f api.Filter, all []api.Object) error {
 	if isAddress(f.Name) {
 		return fmt.Errorf("%w (this command needs a name; to find it, run: ovn-vpc get all %s)", err, f.Name)
 	}
+
 	var names, qualified []string
 	for _, o := range all {
-		if id := o.Resource.ID(); id.Kind == f.Kind && (f.VPC == "" || id.Kind.Global() || id.VPC == f.VPC) {
+		id := o.Resource.ID()
+		if id.Kind != f.Kind {
+			continue
+		}
+		if f.VPC == "" || id.Kind.Global() || id.VPC == f.VPC {
 			names = append(names, id.Name)
 			qualified = append(qualified, qualifiedName(id))
 		}

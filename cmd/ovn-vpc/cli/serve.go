@@ -79,11 +79,12 @@ type serveFlags struct {
 	cert, key, clientCA   string
 	tokens                string
 	insecure              bool
-	logFormat             string
-	drift                 api.DriftMode
-	driftInterval         time.Duration
-	probeInterval         time.Duration
-	tenants, operators    server.Limits
+
+	logFormat          string
+	drift              api.DriftMode
+	driftInterval      time.Duration
+	probeInterval      time.Duration
+	tenants, operators server.Limits
 }
 
 func (a *app) newServeCommand() *cobra.Command {
@@ -94,6 +95,7 @@ func (a *app) newServeCommand() *cobra.Command {
 		Example: serveExample,
 		Args:    a.requireNoArgs(),
 	}
+
 	f := serveFlags{logFormat: outputText, drift: api.DriftModeReport, tenants: server.DefaultTenantLimits()}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "",
@@ -113,8 +115,11 @@ func (a *app) newServeCommand() *cobra.Command {
 	flags.DurationVar(&f.probeInterval, "probe-interval", defaultProbeInterval,
 		"Shortest time between two liveness probes of ovn-northd and the chassis, from 1s to 10m; 0 disables them")
 	addEnumFlag(cmd, &f.logFormat, "log-format", "", "Format of the log on standard error", outputText, outputJSON)
+
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		a.started, a.commandPath = true, cmd.CommandPath()
+		a.started = true
+		a.commandPath = cmd.CommandPath()
+
 		if !cmd.Flags().Changed("listen") {
 			f.listen = f.chooseDefaultListen()
 		}
@@ -122,6 +127,7 @@ func (a *app) newServeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		if !cmd.Flags().Changed("manager") {
 			a.flags.manager = "server"
 		}
@@ -159,6 +165,9 @@ func (f *serveFlags) chooseDefaultListen() string {
 }
 
 func (f *serveFlags) validate() error {
+	isProbeOutOfRange := f.probeInterval < probe.MinInterval || f.probeInterval > health.MaxProbeInterval
+	hasTLSAndTokens := f.cert != "" && f.tokens != ""
+
 	host, _, err := net.SplitHostPort(f.listen)
 	switch {
 	case err != nil:
@@ -166,24 +175,27 @@ func (f *serveFlags) validate() error {
 	case f.driftInterval < minDriftInterval:
 		return usageErrorf("invalid --drift-interval %s: must be at least %s (use --drift=off to disable the check)",
 			f.driftInterval, minDriftInterval)
-	case f.probeInterval != 0 && (f.probeInterval < probe.MinInterval || f.probeInterval > health.MaxProbeInterval):
+	case f.probeInterval != 0 && isProbeOutOfRange:
 		return usageErrorf("invalid --probe-interval %s: must be at least %s and at most %s (use 0 to disable the probe)",
 			f.probeInterval, probe.MinInterval, health.MaxProbeInterval)
 	case (f.cert == "") != (f.key == ""):
 		return usageErrorf("--tls-cert and --tls-key must be used together")
-	case f.clientCA != "" && (f.cert == "" || f.tokens == ""):
+	case f.clientCA != "" && !hasTLSAndTokens:
 		return usageErrorf("--client-ca requires --tls-cert and --tokens")
 	case isLoopback(host) || f.insecure:
 		return nil
-	case f.cert == "" || f.tokens == "":
+	case !hasTLSAndTokens:
 		return usageErrorf("--listen %s is not a loopback address: specify --tls-cert, --tls-key and --tokens, or --insecure", f.listen)
 	}
 	return nil
 }
 
 func isLoopback(host string) bool {
+	if host == "localhost" {
+		return true
+	}
 	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && addr.IsLoopback()
+	return err == nil && addr.IsLoopback()
 }
 
 // newTLSConfig returns nil if TLS is disabled. The files are read for each connection, so they can
@@ -192,6 +204,8 @@ func (f *serveFlags) newTLSConfig() (*tls.Config, error) {
 	if f.cert == "" {
 		return nil, nil
 	}
+
+	// Read the files once now, so that a mistake stops the start rather than each connection.
 	if _, err := f.readTLSConfig(nil); err != nil {
 		return nil, &usageError{err}
 	}
@@ -207,8 +221,10 @@ func (f *serveFlags) readTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
 	if f.clientCA == "" {
 		return config, nil
 	}
+
+	config.ClientAuth = tls.VerifyClientCertIfGiven
 	// A resumed session must not outlive the CA that signed its client certificate.
-	config.ClientAuth, config.SessionTicketsDisabled = tls.VerifyClientCertIfGiven, true
+	config.SessionTicketsDisabled = true
 	if config.ClientCAs, err = tlsfiles.ReadPool(f.clientCA); err != nil {
 		return nil, fmt.Errorf("--client-ca: %w", err)
 	}
@@ -221,11 +237,13 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 	if err != nil {
 		return err
 	}
+
 	e, closeEngine, err := a.newLazyEngine(log)
 	if err != nil {
 		return err
 	}
 	defer closeEngine()
+
 	noAuth := f.tokens == ""
 	handler, err := server.New(server.Options{
 		Engine: e, TokenFile: f.tokens, Insecure: noAuth, LoopbackOnly: noAuth && !f.insecure,
@@ -239,6 +257,7 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 	if noAuth {
 		log.Warn("authentication is disabled: without --tokens, every client has the admin role", "listen", f.listen)
 	}
+
 	apiServer, err := listenHTTP(ctx, f.listen, handler, tlsConfig, log)
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
@@ -251,6 +270,7 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 		}
 		servers = append(servers, metricsServer)
 	}
+
 	log.Info("listening", "url", apiServer.formatURL(), "address", apiServer.listener.Addr().String(),
 		"tls", tlsConfig != nil, "drift", f.drift)
 	// The databases may still be down. Waiting for them would make an outage block the boot of this host.

@@ -55,11 +55,13 @@ func (s *statusLine) start(command string) {
 	if s.terminal == nil {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running = true
 	s.command = command
 	s.since = s.now()
+
 	go func() {
 		for s.update() {
 			time.Sleep(statusInterval)
@@ -104,6 +106,7 @@ func (s *statusLine) update() bool {
 	if !s.running || s.pauses > 0 || elapsed < statusDelay || isInBackground(s.terminal) {
 		return s.running
 	}
+
 	line := fmt.Sprintf("%s: %s (%s)", s.command, strings.Map(toPrintableASCII, s.status), elapsed.Truncate(time.Second))
 	line = line[:min(len(line), countColumns(s.terminal)-1)] // a carriage return cannot reach a line that has wrapped
 	_, _ = fmt.Fprintf(s.terminal, "\r%-*s", s.shown, line)
@@ -119,7 +122,8 @@ func (s *statusLine) erase() {
 	}
 }
 
-// toPrintableASCII defuses a status that comes from a server.
+// toPrintableASCII replaces other characters with "?". A status may come from a server, and must not send
+// control characters to the terminal.
 func toPrintableASCII(r rune) rune {
 	if r > unicode.MaxASCII || !unicode.IsPrint(r) {
 		return '?'

@@ -36,7 +36,9 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 		return err
 	}
 	name := unknown.GetSpecifiedName()
-	equivalent := map[string]struct{ flag, fix string }{ // fix applies to commands that have flag
+
+	// Flags that users know from kubectl or terraform. Each fix is offered only if the command has the given flag.
+	equivalent := map[string]struct{ flag, fix string }{
 		"n":              {"vpc", "select a VPC with --vpc"},
 		"namespace":      {"vpc", "select a VPC with --vpc"},
 		"A":              {"selector", "omit it: all VPCs are the default"},
@@ -51,6 +53,7 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 	if cmd.Flags().Lookup(equivalent.flag) != nil {
 		return fmt.Errorf("%w (%s)", err, equivalent.fix)
 	}
+
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	if closest := diag.Closest(name, names); closest != "" && len(name) > 2 {

@@ -60,7 +60,8 @@ func (t jsonPathTemplate) parse() (*jsonpath.JSONPath, error) {
 	return parsed, nil
 }
 
-// Execute parses the template each time, because the library consumes a range when it executes one.
+// Execute parses the template each time. A watch executes it for each change, but the library cannot
+// execute a parsed template twice if it has a {range}.
 func (t jsonPathTemplate) Execute(w io.Writer, data any) error {
 	parsed, err := t.parse()
 	if err != nil {
@@ -102,6 +103,7 @@ func (a *app) printTemplate(t executor, v any) error {
 	if err := decoder.Decode(&generic); err != nil {
 		return err
 	}
+
 	var out strings.Builder
 	if err := t.Execute(&out, convertIntegers(generic)); err != nil {
 		return usageErrorf("invalid %w (-o json shows the fields)", err)

@@ -71,6 +71,7 @@ func (a *app) newTokenNewCommand() *cobra.Command {
 		Example: tokenNewExample,
 		Args:    a.requireNoArgs(),
 	}
+
 	var grant auth.Grant
 	flags := cmd.Flags()
 	flags.StringVar(&grant.Name, "name", "", "Name of the client, as shown in logs (required)")
@@ -85,6 +86,7 @@ func (a *app) newTokenNewCommand() *cobra.Command {
 	registerCompletion(cmd, "offering", cobra.NoFileCompletions)
 	registerCompletion(cmd, "vpc", a.completeVPCs)
 	a.addOutputFlag(cmd, outputText, outputJSON)
+
 	cmd.RunE = a.runOffline(func(context.Context, []string) error {
 		if flags.Changed("offering") && grant.Offering == "" {
 			return usageErrorf("--offering must not be empty: omit the flag for a token without limits")
@@ -111,12 +113,14 @@ func (a *app) issueToken(grant auth.Grant, tokenFile string) error {
 	if err := grant.Check(); err != nil {
 		return usageErrorf("invalid --name, --role, --vpc or --offering: %w", err)
 	}
+
 	line := grant.String()
 	if tokenFile != "" {
 		if err := appendToTokenFile(tokenFile, line); err != nil {
 			return err
 		}
 	}
+
 	a.printOutput(tokenOutput{Token: token, Line: line}, func() {
 		a.printer.Printf("%s\n", token)
 		if tokenFile == "" {
@@ -135,6 +139,7 @@ func appendToTokenFile(path, line string) (err error) {
 		return fmt.Errorf("opening the token file: %w", err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	data, err := io.ReadAll(f)
 	if err != nil {
 		return fmt.Errorf("reading the token file: %w", err)
@@ -142,6 +147,7 @@ func appendToTokenFile(path, line string) (err error) {
 	if _, err := auth.ParseGrants(path, data); err != nil {
 		return usageErrorf("cannot append to an invalid token file: %w", err)
 	}
+
 	if len(data) > 0 && !bytes.HasSuffix(data, []byte("\n")) {
 		line = "\n" + line
 	}

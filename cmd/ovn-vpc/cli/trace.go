@@ -69,21 +69,25 @@ func (a *app) newTraceCommand() *cobra.Command {
 		Args:              a.requireArgs(2, 3, "expected FROM TO [TRAFFIC], such as web-1 db-1 tcp/443"),
 		ValidArgsFunction: completeFirstArgs(2, a.completeEndpoints),
 	}
+
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCFlag(cmd, "VPC to trace in; optional if there is only one, or if only one has the traced address")
 	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check with ovn-trace, and fail if it disagrees")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		if *useOVN {
 			if err := a.validateOVNFlag(*paths); err != nil {
 				return err
 			}
 		}
+
 		from, fromErr := cutEndpointVPC(args[0], vpc)
 		to, toErr := cutEndpointVPC(args[1], vpc)
 		if err := cmp.Or(fromErr, toErr); err != nil {
 			return err
 		}
+
 		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
 			query := api.TraceQuery{VPC: *vpc, From: from, To: to, Set: in.set}
 			if len(args) > 2 {
@@ -94,6 +98,7 @@ func (a *app) newTraceCommand() *cobra.Command {
 				return prependWarnings(in.warnings, err)
 			}
 			report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
+
 			if *useOVN {
 				if err := a.crossCheck(ctx, report.CrossCheck); err != nil {
 					return err
@@ -106,15 +111,21 @@ func (a *app) newTraceCommand() *cobra.Command {
 }
 
 // cutEndpointVPC removes the VPC from an endpoint of the form [KIND/]VPC/NAME, and merges it into *vpc.
+// For example, "tier/shop/web" becomes "tier/web". Other endpoints are returned unchanged.
 func cutEndpointVPC(endpoint string, vpc *string) (string, error) {
 	parts := strings.Split(endpoint, "/")
-	i := len(parts) - 2
+	i := len(parts) - 2 // the index of the VPC, if there is one
 	if i < 0 || i > 1 || !model.VPCID(parts[i]).HasValidNames() {
 		return endpoint, nil
 	}
-	if _, isKind := model.ParseKind(parts[0]); i == 0 && (isKind || parts[0] == "peer") {
+
+	// With two parts, the first may be a kind instead, as in "tier/web" or "peer/ops".
+	_, isKind := model.ParseKind(parts[0])
+	startsWithKind := isKind || parts[0] == "peer"
+	if i == 0 && startsWithKind {
 		return endpoint, nil
 	}
+
 	if err := mergeVPC(vpc, parts[i]); err != nil {
 		return "", usageErrorf("endpoint %q is not in VPC %s: to cross a peering, specify an IP address in the peer", endpoint, *vpc)
 	}
@@ -124,12 +135,14 @@ func cutEndpointVPC(endpoint string, vpc *string) (string, error) {
 // reportTrace prints a trace and returns the error that determines the exit code.
 func (a *app) reportTrace(report *api.TraceReport) error {
 	a.printOutput(report, func() { a.printer.PrintTrace(report) })
+
 	mismatches := 0
 	for _, path := range report.Paths {
 		if path.OVN != nil && !path.OVN.Agrees {
 			mismatches++
 		}
 	}
+
 	if mismatches > 0 {
 		a.suppressJSONError()
 		return fmt.Errorf("ovn-trace disagrees on %d of %s: possible causes are a lagging ovn-northd, unmanaged rows, or a bug in ovn-vpc",

@@ -45,6 +45,7 @@ func (v *ageValue) Set(text string) error {
 func (a *app) addTrafficFilters(cmd *cobra.Command, vpc *string, options trafficFilterOptions) *trafficFilters {
 	flags := cmd.Flags()
 	f := &trafficFilters{options: options, flags: flags, vpc: vpc}
+
 	only := "Show only " + options.noun
 	flags.IntVar(&f.query.Limit, "last", options.defaultLimit, "Show only this many "+options.noun+", those that were seen last")
 	flags.Var((*ageValue)(&f.query.Since), "since", only+" that were seen at most this long ago, such as 5m or 7d")
@@ -86,12 +87,15 @@ func (f *trafficFilters) findSetExceptSince() (name string, found bool) {
 func (f *trafficFilters) buildQuery() (q api.TrafficFilter, err error) {
 	q = f.query
 	q.VPC = *f.vpc
-	if f.flags.Changed("last") && (q.Limit < 1 || q.Limit > f.options.maxLimit) {
+
+	isLimitInRange := q.Limit >= 1 && q.Limit <= f.options.maxLimit
+	if f.flags.Changed("last") && !isLimitInRange {
 		return q, usageErrorf("invalid --last %d: must be from 1 to %d", q.Limit, f.options.maxLimit)
 	}
 	if q.Since > f.options.maxAge {
 		return q, usageErrorf("invalid --since: must be at most %d days", f.options.maxAge/(24*time.Hour))
 	}
+
 	if f.address != "" {
 		if q.Address, err = api.ParseAddressFilter(f.address); err != nil {
 			return q, usageErrorf("invalid --address %q: %w", f.address, err)

@@ -50,14 +50,17 @@ func (a *app) newValidateCommand() *cobra.Command {
 		Example: validateExample,
 		Args:    a.requireNoFileArgs(),
 	}
+
 	paths := addFilenameFlag(cmd)
 	strict := cmd.Flags().Bool("strict", false, "Treat likely mistakes as errors")
 	a.addOutputFlag(cmd, outputText, outputJSON)
+
 	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
 		set, diags, err := a.loadFiles(*paths, validateCompleteVPCs)
 		if err != nil {
 			return err
 		}
+
 		diags = append(diags, validateCompleteVPCs(set)...)
 		if !diags.HasErrors() {
 			findings, err := lintVPCs(ctx, set, *strict)
@@ -70,6 +73,7 @@ func (a *app) newValidateCommand() *cobra.Command {
 		if diags.HasErrors() {
 			return &api.InvalidError{Diagnostics: diags}
 		}
+
 		a.printOutput(newValidateOutput(set, diags), func() {
 			a.printer.PrintDiagnostics(diags)
 			a.noteImplicitDeny(set.Resources)
@@ -88,13 +92,16 @@ func lintVPCs(ctx context.Context, set *model.Set, strict bool) (diag.Diagnostic
 		if r.Kind != model.KindVPC {
 			continue
 		}
+
 		vpc := r.Metadata.Name
-		findings, err := lint.Check(ctx, vpc, slices.Concat(byVPC[vpc], byVPC[model.SharedScope]), lint.CountAddresses(vpc, byVPC[vpc]))
+		resources := slices.Concat(byVPC[vpc], byVPC[model.SharedScope])
+		findings, err := lint.Check(ctx, vpc, resources, lint.CountAddresses(vpc, byVPC[vpc]))
 		if err != nil {
 			return nil, err
 		}
 		diags = append(diags, findings...)
 	}
+
 	if strict {
 		diags = diags.AsErrors()
 	}

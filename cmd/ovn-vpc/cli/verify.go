@@ -42,9 +42,11 @@ func (a *app) newVerifyCommand() *cobra.Command {
 		Long:    verifyLong,
 		Example: verifyExample,
 	}
+
 	paths := addFilenameFlag(cmd)
 	vpc := a.addVPCArg(cmd, "Verify only this VPC (default: all VPCs, or with -f the VPCs in the files)")
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputJUnit)
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		dbs := northboundOnly
 		if len(*paths) == 0 {
@@ -63,6 +65,7 @@ func (a *app) runVerify(ctx context.Context, b backend, in analysisInput, vpc st
 		return prependWarnings(in.warnings, err)
 	}
 	report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
+
 	if err := a.printVerifyReport(report); err != nil {
 		return err
 	}
@@ -77,6 +80,7 @@ func (a *app) printVerifyReport(report *api.VerifyReport) error {
 		a.printer.PrintJSON(report)
 		return nil
 	}
+
 	a.printer.PrintDiagnostics(report.Diagnostics)
 	if len(report.Expectations) == 0 {
 		a.printer.Noticef("No expectations found.")

@@ -40,13 +40,17 @@ func (a *app) newVersionCommand() *cobra.Command {
 		Example: versionExample,
 		Args:    a.requireNoArgs(),
 	}
+
 	clientOnly := cmd.Flags().Bool("client", false, "Do not ask the server for its version")
 	a.addOutputFlag(cmd, outputText, outputJSON)
+
 	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) (err error) {
 		report := versionReport{BuildInfo: readBuildInfo()}
 		if !*clientOnly {
 			report.Server, err = a.readServerVersion(ctx)
 		}
+
+		// Print this binary's version even if the server has not answered.
 		a.printOutput(report, func() {
 			a.printer.Printf("%s", formatBuildInfo("ovn-vpc", report.BuildInfo))
 			if report.Server != nil {
@@ -68,6 +72,7 @@ func (a *app) readServerVersion(ctx context.Context) (*api.BuildInfo, error) {
 	if a.flags.server == "" {
 		return nil, nil
 	}
+
 	c, err := a.newClient()
 	if err != nil {
 		return nil, err
@@ -97,6 +102,7 @@ func readBuildInfo() api.BuildInfo {
 	if !ok {
 		embedded = &debug.BuildInfo{}
 	}
+
 	info := api.BuildInfo{Version: formatVersion(embedded.Main.Version), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	for _, s := range embedded.Settings {
 		switch s.Key {
@@ -117,6 +123,7 @@ var pseudoVersion = regexp.MustCompile(`^(v[\d.]+)-(?:(.+\.)?0\.)?(\d{14})-[0-9a
 
 // formatVersion returns the tag of a release. For other builds it returns a pre-release that package
 // managers sort after the last tag, and then by commit time.
+// For example, "v1.2.4-0.20260102150405-0123456789ab" becomes "v1.2.4-dev.20260102150405".
 func formatVersion(moduleVersion string) string {
 	if match := pseudoVersion.FindStringSubmatch(moduleVersion); match != nil {
 		release, preRelease, commitTime := match[1], match[2], match[3]

@@ -56,11 +56,13 @@ func (a *app) newWaitCommand() *cobra.Command {
 		Args:              a.requireArgs(1, math.MaxInt, "expected KIND NAME..."),
 		ValidArgsFunction: a.completeKindsAndNames(kindNames()),
 	}
+
 	condition := conditionUp
 	addEnumFlag(cmd, &condition, "for", "", "Condition to wait for", conditionUp, conditionDelete, conditionCreate)
 	vpc := a.addVPCFlag(cmd, "VPC of the resources")
 	selector := addSelectorFlag(cmd)
 	all := cmd.Flags().Bool("all", false, "Select all resources of the kind")
+
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		filters, err := parseLookup(args, *vpc, *selector, kindNames())
 		if err != nil {
@@ -72,17 +74,20 @@ func (a *app) newWaitCommand() *cobra.Command {
 		case !hasName && !*all && len(filters[0].Selector) == 0:
 			return usageErrorf("expected a name after %q, -l or --all", args[0])
 		}
+
 		for _, f := range filters {
 			if condition == conditionUp && !canBeUp(f.Kind) {
 				kinds := slices.DeleteFunc(model.Kinds(), func(kind model.Kind) bool { return !canBeUp(kind) })
 				return usageErrorf("--for=up requires one of the kinds %s: use --for=create to wait for others", formatKinds(kinds))
 			}
 		}
+
 		b, err := a.openBackend(ctx, withSouthbound)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
+
 		w := &waiter{backend: b, condition: condition, filters: filters}
 		if err := w.selectTargets(ctx); err != nil {
 			return err
@@ -117,6 +122,7 @@ func (a *app) runWait(ctx context.Context, w *waiter) error {
 	if readErr != nil {
 		return readErr
 	}
+
 	if len(progress.pending) > 0 {
 		for _, err := range watchBatches(ctx, w.backend, w.filters) {
 			if err != nil {
@@ -126,23 +132,28 @@ func (a *app) runWait(ctx context.Context, w *waiter) error {
 			if errors.As(err, new(*api.NotFoundError)) {
 				return err
 			}
+
+			// Other errors do not end the wait, because the connection may come back. Remember the last
+			// error for the timeout message, unless the end of the wait has caused it.
 			if err == nil {
 				progress = latest
 			}
 			if ctx.Err() == nil {
-				readErr = err // the connection may come back
+				readErr = err
 			}
 			if len(progress.pending) == 0 {
 				break
 			}
 		}
 	}
+
 	for _, id := range progress.met {
 		a.printer.Printf("%s condition met\n", formatRef(id))
 	}
 	if len(progress.pending) == 0 {
 		return nil
 	}
+
 	pending := progress.pending
 	if more := len(pending) - maxPendingShown; more > 0 {
 		pending = append(pending[:maxPendingShown], fmt.Sprintf("and %d more", more))
@@ -172,16 +183,23 @@ type waitProgress struct {
 
 // selectTargets finds the resources to wait for.
 func (w *waiter) selectTargets(ctx context.Context) error {
-	if err := resolveAddresses(ctx, w.backend, w.filters); err != nil || w.condition == conditionCreate {
+	if err := resolveAddresses(ctx, w.backend, w.filters); err != nil {
 		return err
 	}
+	if w.condition == conditionCreate { // the resources need not exist yet
+		return nil
+	}
+
 	found, err := lookUp(ctx, w.backend, w.filters)
 	if err != nil {
 		return err
 	}
+
 	for i, f := range w.filters {
-		// A target is not deleted when it loses its label or address.
-		w.filters[i].Selector, w.filters[i].Address = nil, ""
+		// Later checks must still find a target that has lost its label or address. It would otherwise
+		// look deleted.
+		w.filters[i].Selector = nil
+		w.filters[i].Address = ""
 		if err := checkUnambiguous(f, found.objects); err != nil {
 			return err
 		}
@@ -189,13 +207,17 @@ func (w *waiter) selectTargets(ctx context.Context) error {
 	for _, o := range found.objects {
 		w.targets = append(w.targets, o.Resource.ID())
 	}
-	if w.condition == conditionDelete {
+
+	if w.condition == conditionDelete { // a missing resource already meets the condition
 		return nil
 	}
-	if err := found.checkMissing(ctx, w.backend); err != nil || len(w.targets) > 0 {
+	if err := found.checkMissing(ctx, w.backend); err != nil {
 		return err
 	}
-	return errors.New("no matching resources found")
+	if len(w.targets) == 0 {
+		return errors.New("no matching resources found")
+	}
+	return nil
 }
 
 // check reads the current state. It returns an *api.NotFoundError if a target can no longer come up.
@@ -204,10 +226,12 @@ func (w *waiter) check(ctx context.Context) (progress waitProgress, err error) {
 	if err != nil || w.condition == conditionCreate {
 		return checkCreated(found), err
 	}
+
 	statuses := map[model.ID]any{}
 	for _, o := range found.objects {
 		statuses[o.Resource.ID()] = o.Status
 	}
+
 	for _, id := range w.targets {
 		status, exists := statuses[id]
 		problem := ""
@@ -218,6 +242,7 @@ func (w *waiter) check(ctx context.Context) (progress waitProgress, err error) {
 		} else if reporter, ok := status.(model.UpReporter); ok && reporter.DownReason() != "" {
 			problem = "is not up: " + reporter.DownReason()
 		}
+
 		if problem == "" {
 			progress.met = append(progress.met, id)
 		} else {

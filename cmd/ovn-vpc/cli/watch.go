@@ -17,6 +17,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
+// This file implements "get --watch". runWatch takes events from watchBatches, which "wait" uses too, lets
+// a changeTracker pick those that are news to the user, and prints them.
+
 const (
 	// recheckInterval is the longest time between two batches of watchBatches.
 	recheckInterval = time.Second
@@ -28,6 +31,7 @@ const (
 // yields an empty batch after recheckInterval, so that the caller can retry a read. It ends when the
 // context ends, or after it has yielded an error that reconnecting cannot fix.
 func watchBatches(ctx context.Context, b backend, filters []api.Filter) iter.Seq2[[]client.Event, error] {
+	// A watch takes a single filter, so keep only what all filters have in common.
 	common := api.Filter{Kind: filters[0].Kind, VPC: findVPC(filters[0]), Selector: filters[0].Selector}
 	for _, f := range filters {
 		if f.Kind != common.Kind {
@@ -37,11 +41,15 @@ func watchBatches(ctx context.Context, b backend, filters []api.Filter) iter.Seq
 			common.VPC = ""
 		}
 	}
+
 	return func(yield func([]client.Event, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		events, failed := make(chan client.Event, maxQueuedEvents), make(chan error, 1)
+
+		events := make(chan client.Event, maxQueuedEvents)
+		failed := make(chan error, 1)
 		go forwardEvents(ctx, b.Watch(ctx, client.WatchOptions{Filter: common}), events, failed)
+
 		for ctx.Err() == nil {
 			var batch []client.Event
 			select {
@@ -93,6 +101,7 @@ func (a *app) runWatch(ctx context.Context, b backend, filters []api.Filter, ini
 	a.status.stop()
 	tracker := &changeTracker{filters: filters, printed: map[model.ID]api.Object{}}
 	table := a.printer.NewEventTable(a.tableOptions(filters, opts))
+
 	var changes []view.Event
 	for _, o := range initial {
 		changes = append(changes, tracker.update(o)...)
@@ -100,8 +109,10 @@ func (a *app) runWatch(ctx context.Context, b backend, filters []api.Filter, ini
 	if err := a.printChanges(changes, table, opts); err != nil {
 		return err
 	}
+
+	// The watch begins by repeating the current state, which may already differ from the printed state.
 	tracker.startSync()
-	var pending []client.Event
+	var pending []client.Event // kept until their statuses can be read
 	for batch, err := range watchBatches(ctx, b, filters) {
 		if err != nil {
 			return err
@@ -112,6 +123,7 @@ func (a *app) runWatch(ctx context.Context, b backend, filters []api.Filter, ini
 			a.newLogger().Info("retrying to read the status", "error", err)
 			continue
 		}
+
 		changes = nil
 		for _, event := range pending {
 			changes = append(changes, tracker.apply(event, statuses)...)
@@ -129,13 +141,17 @@ func (a *app) runWatch(ctx context.Context, b backend, filters []api.Filter, ini
 func (a *app) readStatuses(ctx context.Context, b backend, filters []api.Filter, events []client.Event) (map[model.ID]any, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.flags.timeout)
 	defer cancel()
+
 	statuses := map[model.ID]any{}
 	for _, f := range filters {
-		if !slices.ContainsFunc(events, func(e client.Event) bool {
-			return (e.Type == client.Added || e.Type == client.Modified) && f.Matches(e.Object)
-		}) {
+		needsStatus := func(e client.Event) bool {
+			exists := e.Type == client.Added || e.Type == client.Modified
+			return exists && f.Matches(e.Object)
+		}
+		if !slices.ContainsFunc(events, needsStatus) {
 			continue
 		}
+
 		objects, err := b.Get(ctx, f)
 		if err != nil && !errors.As(err, new(*api.CorruptError)) { // the watch reports a corrupt record as deleted
 			return nil, err
@@ -149,6 +165,10 @@ func (a *app) readStatuses(ctx context.Context, b backend, filters []api.Filter,
 
 // changeTracker turns watch events into the changes to print. It drops the events that repeat the
 // printed state, and detects the deletions that happened while the watch was not connected.
+//
+// For example, web-1 and web-2 have been printed, and web-2 is deleted during an outage. The watch then
+// sends Reset, Added for web-1, and Synced. The tracker reports nothing for web-1. At Synced, web-2 is still
+// unseen, so the tracker reports it as deleted.
 type changeTracker struct {
 	filters []api.Filter
 	printed map[model.ID]api.Object
@@ -157,6 +177,7 @@ type changeTracker struct {
 
 func (t *changeTracker) startSync() { t.unseen = maps.Clone(t.printed) }
 
+// apply records an event, and returns the changes to print. statuses is the result of readStatuses.
 func (t *changeTracker) apply(event client.Event, statuses map[model.ID]any) (changes []view.Event) {
 	switch event.Type {
 	case client.Reset:
@@ -171,11 +192,14 @@ func (t *changeTracker) apply(event client.Event, statuses map[model.ID]any) (ch
 		t.unseen = nil
 		return changes
 	}
-	o, id := event.Object, event.Object.Resource.ID()
+
+	o := event.Object
+	id := o.Resource.ID()
 	delete(t.unseen, id)
 	if event.Type == client.Deleted || !slices.ContainsFunc(t.filters, func(f api.Filter) bool { return f.Matches(o) }) {
 		return t.remove(id)
 	}
+
 	if status, exists := statuses[id]; exists {
 		o.Status = status
 	} else if last, ok := t.printed[id]; ok && o.Status == nil {
@@ -217,6 +241,7 @@ func (a *app) printChanges(changes []view.Event, table *view.EventTable, opts ge
 		table.Print(changes)
 		return a.printer.Out.Flush()
 	}
+
 	for _, c := range changes {
 		document := eventDocument{strings.ToUpper(c.Type), model.NewStoredDocument(c.Object.Resource, c.Object.Status)}
 		switch {

@@ -95,6 +95,7 @@ func (w *writeCommand) parseFlags() error {
 	if err := api.CheckMessage(w.options.Message); err != nil {
 		return usageErrorf("invalid --message: %w", err)
 	}
+
 	var allowed []api.Opening
 	for _, value := range w.allowOpen {
 		opening, err := api.ParseOpening(value)
@@ -111,6 +112,9 @@ func (w *writeCommand) parseFlags() error {
 
 // run asks for approval if necessary, makes the change with the shared flags, and prints its result.
 // The result may be nil, and may accompany an error.
+//
+// For an approval, it shows a dry run first, and then passes the digest of that plan with the real change.
+// If someone else's write has altered the plan while the user was reading it, the change fails.
 func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Result, error) {
 	options := w.options
 	options.ApprovePrune = w.yes
@@ -124,12 +128,16 @@ func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Resul
 		if err != nil {
 			return nil, err
 		}
+
 		options.DryRun = false
 		options.PlanDigest = planned.PlanDigest
-		var cancel context.CancelFunc // the user's time does not count
+
+		// Start a new time limit, because the time at the prompt must not count.
+		var cancel context.CancelFunc
 		ctx, cancel = w.app.withTimeout(w.cmd.Context())
 		defer cancel()
 	}
+
 	result, err := c.executeWith(ctx, b, options)
 	return result, w.app.reportResult(result, err)
 }

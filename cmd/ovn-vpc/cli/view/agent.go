@@ -17,6 +17,7 @@ func (p *Printer) PrintAgentStatus(statuses []plug.Status) {
 		p.Noticef("No attachments found.")
 		return
 	}
+
 	rows := [][]string{{"ATTACHMENT", "INTERFACE", "NETNS", "TYPE", "STATE", "SINCE", "ADDRESSES", "HOOKS", "ERROR"}}
 	for _, s := range statuses {
 		rows = append(rows, []string{
@@ -33,6 +34,7 @@ func (p *Printer) PrintUplinkStatus(statuses []uplink.Status) {
 	if len(statuses) == 0 {
 		return
 	}
+
 	rows := [][]string{{"NETWORK", "UPLINK", "REASON"}}
 	for _, s := range statuses {
 		rows = append(rows, []string{stripControl(s.Network), s.State, s.Reason})
@@ -46,6 +48,7 @@ func (p *Printer) PrintAgentRoutes(routes []api.AgentRoute) {
 	if len(routes) == 0 {
 		return
 	}
+
 	rows := [][]string{{"ROUTE", "NETWORK", "GATEWAY", "PORT", "STATE", "ERROR"}}
 	for _, r := range routes {
 		state := "installed"
@@ -100,7 +103,8 @@ func formatHook(hook *plug.Execution) string {
 func lastLine(text string) string {
 	const maxWidth = 40
 	text = strings.TrimSpace(text)
-	line := []rune(stripControl(text[strings.LastIndexByte(text, '\n')+1:]))
+	lineStart := strings.LastIndexByte(text, '\n') + 1
+	line := []rune(stripControl(text[lineStart:]))
 	if len(line) > maxWidth {
 		return "..." + string(line[len(line)-maxWidth:])
 	}

@@ -11,6 +11,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file prints the change of one resource, for both plans (plan.go) and results (result.go):
+//
+//	~ Tier shop/web
+//	    spec.acl: web -> maintenance
+
 // maxListElements is the length above which a list field is shown as a diff instead of in full.
 const maxListElements = 8
 
@@ -44,6 +49,7 @@ func summarizeChanges(changes []api.ResourceChange, verb func(api.Action) string
 	for _, c := range changes {
 		counts[c.Action]++
 	}
+
 	var parts []string
 	for _, action := range []api.Action{api.ActionCreate, api.ActionUpdate, api.ActionDelete, api.ActionRepair} {
 		if n := counts[action]; n > 0 || action != api.ActionRepair {
@@ -71,7 +77,9 @@ func (p *Printer) printChange(prefix string, c api.ResourceChange) {
 		p.Printf(" (dependent update)")
 	}
 	p.Printf("\n")
+
 	for _, f := range c.Fields {
+		// The values are decoded JSON. An object that only one side has, such as a new rule, gets a sign.
 		before, _ := f.Old.([]any)
 		after, _ := f.New.([]any)
 		removed, _ := f.Old.(map[string]any)
@@ -113,6 +121,7 @@ func formatListDiff(before, after []any) string {
 			parts = append(parts, sign+"["+strings.Join(elements, ", ")+"]")
 		}
 	}
+
 	addPart("+", subtractValues(after, before))
 	addPart("-", subtractValues(before, after))
 	return cmp.Or(strings.Join(parts, " "), "(reordered)")

@@ -27,6 +27,7 @@ func columnsFor(kind model.Kind) []column {
 	if !kind.Global() {
 		columns = []column{{title: "VPC", cell: func(o api.Object) string { return o.Resource.Metadata.VPC }}, name}
 	}
+
 	switch kind {
 	case model.KindVPC:
 		columns = append(columns, vpcColumns()...)
@@ -64,7 +65,8 @@ func columnsFor(kind model.Kind) []column {
 	return append(columns, labels)
 }
 
-// typedCell adapts a function of a typed spec and status to column.cell.
+// typedCell adapts a function of a typed spec and status to column.cell. The cell is empty if the object
+// has no status of that type.
 func typedCell[Spec, Status any](format func(*Spec, *Status) string) func(api.Object) string {
 	return func(o api.Object) string {
 		spec, isSpec := any(o.Resource.Spec).(*Spec)

@@ -27,10 +27,12 @@ func (p *Printer) PrintConnections(connections []api.Connection, wide bool, now 
 		p.printTable("", listWideConnectionRows(connections, now))
 		return
 	}
+
 	var rows []connectionRow
 	for _, c := range connections {
 		rows = append(rows, connectionRow{Connection: c, client: c.Client.Name(), server: formatServer(c), traffic: formatConnectionTraffic(c)})
 	}
+
 	serverCell := func(r *connectionRow) *string { return &r.server }
 	trafficCell := func(r *connectionRow) *string { return &r.traffic }
 	rows = joinFailed(rows, serverCell, trafficCell) // many ports of one server
@@ -43,7 +45,9 @@ func (p *Printer) PrintConnections(connections []api.Connection, wide bool, now 
 	p.printTable("", table)
 }
 
-// joinFailed joins the failed attempts of a client that have a common cell, and counts them in the varying cell.
+// joinFailed replaces a client's failed attempts that agree in one cell with a single row, if there are more
+// than maxFailedRows. common selects that cell, and varying the cell that gets the count. For example, a scan
+// of 100 ports of one server becomes one row, whose traffic is the first port followed by "and 99 more".
 func joinFailed(rows []connectionRow, common, varying func(*connectionRow) *string) (joined []connectionRow) {
 	keyOf := func(r connectionRow) [2]string { return [2]string{r.client, *common(&r)} }
 	counts := map[[2]string]int{}
@@ -52,7 +56,8 @@ func joinFailed(rows []connectionRow, common, varying func(*connectionRow) *stri
 			counts[keyOf(r)]++
 		}
 	}
-	positions := map[[2]string]int{}
+
+	positions := map[[2]string]int{} // the index in joined of the row that stands for a group
 	for _, r := range rows {
 		key := keyOf(r)
 		i, hasRow := positions[key]

@@ -36,7 +36,7 @@ func titleToLabel(title string) string {
 	words := strings.Split(title, "-")
 	for i, w := range words {
 		switch w {
-		case "ACL", "CIDR", "DHCP", "DNS", "ID", "IP", "MAC", "MTU", "NAT", "SNAT", "VLAN", "VPC":
+		case "ACL", "CIDR", "DHCP", "DNS", "ID", "IP", "MAC", "MTU", "NAT", "SNAT", "VLAN", "VPC": // acronyms stay as they are
 		case "ACLS", "CIDRS", "IPS", "VPCS":
 			words[i] = strings.TrimSuffix(w, "S") + "s"
 		default:
@@ -139,12 +139,14 @@ func describeResolver(props *properties, spec *model.VPCSpec, status *model.DNSS
 	default:
 		props.add("DNS forwarding", "none; other names are refused (needs a public gateway on a network with dnsServers)")
 	}
+
 	switch missing := status.ChassisWithoutAgent; {
 	case missing == nil:
 		props.add("DNS agents", "unknown without the southbound database")
 	case len(missing) > 0:
 		props.add("DNS agents", "missing on "+strings.Join(missing, ",")+", so guests get no answers there")
 	}
+
 	if failing := status.ChassisWithoutUpstream; len(failing) > 0 {
 		props.add("DNS problem", "no upstream server answers "+strings.Join(failing, ",")+", so guests there cannot resolve other names")
 	}
@@ -152,6 +154,7 @@ func describeResolver(props *properties, spec *model.VPCSpec, status *model.DNSS
 
 // describeVPC always lists tiers and ACLs, and other kinds if the VPC has any. The attachments come last.
 func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.Object) {
+	spec := o.Resource.Spec.(*model.VPCSpec)
 	if status, ok := o.Status.(*model.VPCStatus); ok && status.Expectations > 0 {
 		text := strconv.Itoa(status.Expectations)
 		if status.ExpectationsHeld != nil {
@@ -160,20 +163,21 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 		props.add("Expectations", text)
 	}
 	props.addColumns(o)
-	if limit := o.Resource.Spec.(*model.VPCSpec).ConnectionLimit; limit != nil {
+	if limit := spec.ConnectionLimit; limit != nil {
 		props.add("Connection limit", strconv.Itoa(*limit))
 	}
-	if o.Resource.Spec.(*model.VPCSpec).DeletionProtection {
+	if spec.DeletionProtection {
 		props.add("Protected", "yes (spec.deletionProtection)")
 	}
+
 	if domain := model.DNSDomain(o.Resource); domain != "" {
 		props.add("DNS domain", domain)
-		for _, record := range o.Resource.Spec.(*model.VPCSpec).DNS.Records {
+		for _, record := range spec.DNS.Records {
 			props.add("DNS record", record.FullName(domain)+"="+formatList(record.Addresses))
 		}
 	}
 	if status, ok := o.Status.(*model.VPCStatus); ok && status.DNS != nil {
-		describeResolver(&props, o.Resource.Spec.(*model.VPCSpec), status.DNS)
+		describeResolver(&props, spec, status.DNS)
 	}
 	p.printTable("", props)
 
@@ -184,6 +188,7 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 			kinds = append(kinds, r.Kind)
 		}
 	}
+
 	for _, kind := range kinds {
 		p.printChildren(kind, candidates, inVPC)
 	}
@@ -207,21 +212,26 @@ func (p *Printer) printChildren(kind model.Kind, candidates []api.Object, isChil
 			children = append(children, o)
 		}
 	}
+
 	if len(children) == 0 {
 		p.Printf("\n%s: none\n", pluralizeKind(kind))
 		return
 	}
+
 	p.Printf("\n%s:\n", pluralizeKind(kind))
 	columns := slices.DeleteFunc(columnsFor(kind), func(c column) bool { return c.wide || c.title == "VPC" })
 	p.printTable("", formatTable(columns, children))
 }
 
 func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierSpec, candidates []api.Object) {
-	meta, dhcp := o.Resource.Metadata, spec.DHCP
+	meta := o.Resource.Metadata
+	dhcp := spec.DHCP
+
 	props.add("ACL", spec.ACL)
 	props.add("Reserved", formatList(spec.Reserved))
 	props.add("DHCP", formatBool(dhcp.IsEnabled()))
 	props.add("DHCP guard", formatBool(dhcp.HasGuard()))
+
 	if dhcp.IsEnabled() {
 		props.add("Lease time", strconv.Itoa(dhcp.LeaseTime)+"s")
 		if status, ok := o.Status.(*model.TierStatus); ok {
@@ -237,6 +247,7 @@ func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierS
 	if dhcp.IPv6Mode != "" {
 		props.add("IPv6 mode", string(dhcp.IPv6Mode))
 	}
+
 	status, hasStatus := o.Status.(*model.TierStatus)
 	if hasStatus {
 		props.add("Router MAC", string(status.RouterMAC))
@@ -252,6 +263,7 @@ func (p *Printer) describeTier(props properties, o api.Object, spec *model.TierS
 		p.Printf("\nPrefixes:\n")
 		p.printTable("", rows)
 	}
+
 	p.printChildren(model.KindAttachment, candidates, func(r *model.Resource) bool {
 		attachment, ok := r.Spec.(*model.AttachmentSpec)
 		return ok && r.Metadata.VPC == meta.VPC && attachment.Tier == meta.Name
@@ -276,6 +288,7 @@ func (p *Printer) describeACL(props properties, o api.Object, spec *model.ACLSpe
 	}
 	addRules(model.Ingress, spec.Defaults.Ingress)
 	addRules(model.Egress, spec.Defaults.Egress)
+
 	p.Printf("\nRules:\n")
 	p.printTable("", rows)
 }
@@ -326,6 +339,7 @@ func (p *Printer) describeAttachment(props properties, o api.Object, spec *model
 		props.add("Ingress limit", string(spec.Bandwidth.Ingress))
 		props.add("Egress limit", string(spec.Bandwidth.Egress))
 	}
+
 	props.addColumns(o)
 	if status, ok := o.Status.(*model.AttachmentStatus); ok {
 		props.add("Prefix lengths", joinFunc(status.PrefixLengths, strconv.Itoa))

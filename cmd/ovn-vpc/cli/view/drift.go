@@ -15,6 +15,7 @@ func (p *Printer) PrintDrift(report *api.DriftReport) {
 	for _, f := range report.Notes {
 		p.printFinding(p.colorize(cyan, "note: "+string(f.Kind)), f)
 	}
+
 	switch n := len(report.Findings); {
 	case n == 0:
 		p.Printf("No drift.\n")
@@ -38,6 +39,7 @@ func (p *Printer) PrintTrafficDrift(findings []api.DriftFinding) {
 	if len(findings) == 0 {
 		return
 	}
+
 	p.Printf("\nDrift that can affect traffic:\n")
 	var fixes []string
 	for i, f := range findings {
@@ -51,6 +53,7 @@ func (p *Printer) PrintTrafficDrift(findings []api.DriftFinding) {
 	if more := len(findings) - maxTrafficFindings; more > 0 {
 		p.Printf("  and %d more, which ovn-vpc drift lists\n", more)
 	}
+
 	for _, fix := range fixes {
 		p.Printf("Fix: %s\n", stripControl(fix))
 	}
@@ -69,6 +72,7 @@ func (p *Printer) printFinding(label string, f api.DriftFinding) {
 		p.Printf("; to repair it:")
 	}
 	p.Printf("\n")
+
 	for _, c := range f.Columns {
 		p.printColumnChange("    ", c, txn.Update, nil)
 	}

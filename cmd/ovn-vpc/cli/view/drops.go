@@ -73,11 +73,13 @@ func (p *DropPrinter) printRows(drops []api.Drop) {
 		rows = append(rows, p.selectCells(formatTime(d.Time), d.Chassis, d.Tier, d.Attachment, string(d.Direction),
 			formatDropProtocol(d.PacketHeader), source, destination, string(d.Action), d.Reason))
 	}
+
 	for _, cells := range rows {
 		for i, cell := range cells {
 			p.widths[i] = max(p.widths[i], utf8.RuneCountInString(cell))
 		}
 	}
+
 	for _, cells := range rows {
 		last := len(cells) - 1
 		for i, cell := range cells[:last] {
@@ -87,6 +89,7 @@ func (p *DropPrinter) printRows(drops []api.Drop) {
 	}
 }
 
+// selectCells returns the cells of a row. Only a wide table has the chassis and the tier.
 func (p *DropPrinter) selectCells(when, chassis, tier string, rest ...string) []string {
 	if p.options.Wide {
 		return append([]string{when, chassis, tier}, rest...)

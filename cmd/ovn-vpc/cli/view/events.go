@@ -31,6 +31,7 @@ func (p *Printer) NewEventTable(opts TableOptions) *EventTable {
 
 // Print prints one row for each event, and a header wherever the kind changes.
 func (t *EventTable) Print(events []Event) {
+	// Format all rows before printing any, so that the columns fit the whole batch.
 	tables := make([][][]string, len(events)) // the header and the row of each event
 	for i, e := range events {
 		kind := e.Object.Resource.Kind
@@ -42,6 +43,7 @@ func (t *EventTable) Print(events []Event) {
 			t.widen(kind, cells)
 		}
 	}
+
 	for i, e := range events {
 		if kind := e.Object.Resource.Kind; kind != t.kind {
 			t.printer.printTableTitle(kind, t.kind == "", t.options)

@@ -12,14 +12,17 @@ import (
 func (p *Printer) PrintExplanations(explanations []api.Explanation) {
 	rows := [][]string{{"ROW", "TABLE", "RESOURCE", "DETAIL", "SOURCE"}}
 	for _, e := range explanations {
-		detail, source := cmp.Or(e.Description, e.Name, e.Key), ""
+		detail := cmp.Or(e.Description, e.Name, e.Key)
 		if e.Decision != nil {
 			detail = strings.TrimSuffix(fmt.Sprintf("%s: %s, %s", e.Decision.Name(), e.Decision.Action, e.Description), ", ")
 		}
+
+		source := ""
 		if e.File != "" {
 			source = fmt.Sprintf("%s:%d", e.File, e.Line)
 		}
 		rows = append(rows, []string{e.Row, e.Table, e.Resource, detail, source})
 	}
+
 	p.printTable("", rows)
 }

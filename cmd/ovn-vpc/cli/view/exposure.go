@@ -23,18 +23,22 @@ func (p *Printer) PrintExposure(report *api.ExposureReport) {
 func (p *Printer) printExposureTable(items []api.Exposure) {
 	rows := [][]string{{"VPC", "NETWORK", "ADDRESS", "TRAFFIC", "SOURCES", "VIA", "TARGET", "RULE"}}
 	for _, e := range items {
-		sources, rule := "any", api.JoinDecisions(api.ListDecisions(e.Rule, e.GroupRule))
+		sources := "any"
 		if e.Sources != nil {
 			sources = e.Sources.String()
 		}
+
+		rule := api.JoinDecisions(api.ListDecisions(e.Rule, e.GroupRule))
 		if e.Replies != "" {
 			rule += ", replies " + e.Replies
 		}
+
 		tier := api.Endpoint{Kind: api.EndpointTier, Name: e.Tier, Groups: e.Groups}
 		target := cmp.Or(e.Attachment, tier.Reference()) + " " + e.TargetTraffic
 		if route := e.DescribeRoute(); route != "" {
 			target += " (" + route + ")"
 		}
+
 		rows = append(rows, []string{e.VPC, e.Network, e.Address, e.Traffic, sources, string(e.Kind) + " " + e.Name, target, rule})
 	}
 	p.printTable("", rows)

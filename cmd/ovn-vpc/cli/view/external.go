@@ -11,6 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file has the columns for "get", and the details for "describe", of external networks and the kinds
+// that use them. Each column is {title, only with -o wide, cell}; see columns.go.
+
 func externalNetworkColumns() []column {
 	type spec = model.ExternalNetworkSpec
 	type status = model.ExternalNetworkStatus
@@ -158,6 +161,7 @@ func summarizeHealth(backends []model.BackendStatus) string {
 	for _, backend := range backends {
 		counts[backend.Health]++
 	}
+
 	var parts []string
 	for _, health := range []model.Health{model.Healthy, model.Unhealthy, model.HealthUnknown, model.HealthUnchecked} {
 		if counts[health] > 0 {
@@ -173,6 +177,7 @@ func summarizeUplinks(uplinks []model.UplinkStatus) string {
 	for _, uplink := range uplinks {
 		counts[uplink.State]++
 	}
+
 	var parts []string
 	for _, state := range []model.PathState{model.PathUp, model.PathDown, model.PathUnknown} {
 		if counts[state] > 0 {
@@ -185,6 +190,7 @@ func summarizeUplinks(uplinks []model.UplinkStatus) string {
 func (p *Printer) describeExternalNetwork(props properties, o api.Object) {
 	props.addColumns(o)
 	p.printTable("", props)
+
 	if status, ok := o.Status.(*model.ExternalNetworkStatus); ok && len(status.Uplinks) > 0 {
 		rows := [][]string{{"CHASSIS", "STATE", "REASON"}}
 		for _, uplink := range status.Uplinks {
@@ -225,6 +231,7 @@ func (p *Printer) describeLoadBalancer(props properties, o api.Object, spec *mod
 		props.add("Probe sources", joinFunc(h.Sources, func(s model.ProbeSource) string { return s.Address.String() }))
 	}
 	p.printTable("", props)
+
 	if status, ok := o.Status.(*model.LoadBalancerStatus); ok && len(status.Backends) > 0 {
 		rows := [][]string{{"ATTACHMENT", "ADDRESS", "HEALTH", "REASON"}}
 		for _, backend := range status.Backends {

@@ -31,11 +31,13 @@ func (p *Printer) PrintField(kind model.Kind, path []string, field schema.Field,
 	case field.Absent != "":
 		p.Printf("EMPTY:    rejected; omitting the field means %s\n", field.Absent)
 	}
+
 	p.Printf("\nDESCRIPTION:\n")
 	p.printWrapped("    ", field.Description)
 	if len(field.Fields) == 0 {
 		return
 	}
+
 	p.Printf("\nFIELDS:\n")
 	if recursive {
 		p.printFieldTree("  ", field.Fields)

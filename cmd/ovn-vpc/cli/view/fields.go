@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file builds table columns from the fields of a struct, by reflection. columns.go uses it for the
+// limits of an offering, and for the kinds that have no columns of their own.
+
 // specColumns returns a column for each top-level field of a kind's spec.
 func specColumns(kind model.Kind) []column {
 	return fieldColumns(reflect.TypeOf(model.NewSpec(kind)).Elem(), "", func(s model.Spec) any { return s })
@@ -20,7 +23,7 @@ func specColumns(kind model.Kind) []column {
 // fieldColumns returns a column for each JSON field of the struct type t. extract returns that
 // struct, or a pointer to it, from a spec. Empty fields are shown as placeholder.
 func fieldColumns(t reflect.Type, placeholder string, extract func(model.Spec) any) (columns []column) {
-	wordStart := regexp.MustCompile(`([a-z0-9])([A-Z])`)
+	wordStart := regexp.MustCompile(`([a-z0-9])([A-Z])`) // "aclRules" gets the title "ACL-RULES"
 	for field := range t.Fields() {
 		name := jsonName(field)
 		if name == "" {
@@ -46,14 +49,18 @@ func jsonName(field reflect.StructField) string {
 
 // formatField formats a spec field on one line. It returns "" for an unset field.
 func formatField(v reflect.Value) string {
-	if v = reflect.Indirect(v); !v.IsValid() || v.Kind() == reflect.Struct && v.IsZero() {
+	v = reflect.Indirect(v)
+	isZeroStruct := v.Kind() == reflect.Struct && v.IsZero()
+	if !v.IsValid() || isZeroStruct {
 		return ""
 	}
+
 	pointer := reflect.New(v.Type()) // String may have a pointer receiver
 	pointer.Elem().Set(v)
 	if s, ok := pointer.Interface().(fmt.Stringer); ok {
 		return quoteIfNeeded(s.String())
 	}
+
 	var parts []string
 	switch v.Kind() {
 	case reflect.Bool:

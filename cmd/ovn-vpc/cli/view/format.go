@@ -33,6 +33,7 @@ func SummarizeKinds(set *model.Set) string {
 	for _, r := range set.Resources {
 		counts[r.Kind]++
 	}
+
 	var parts []string
 	for _, kind := range model.Kinds() {
 		if n := counts[kind]; n > 0 {
@@ -52,7 +53,9 @@ func formatKindCount(n int, kind model.Kind) string {
 
 // pluralizeKind returns the kind's plural with the kind's capitalization, such as "ACLs".
 func pluralizeKind(kind model.Kind) string {
-	stem, plural := string(kind), kind.Plural()
+	// Kind.Plural is in lower case. Take the part that both words share from the kind, and only the ending from the plural.
+	stem := string(kind)
+	plural := kind.Plural()
 	for !strings.HasPrefix(plural, strings.ToLower(stem)) {
 		stem = stem[:len(stem)-1]
 	}

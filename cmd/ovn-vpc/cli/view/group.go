@@ -9,6 +9,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file has the columns for "get", and the details for "describe", of security groups and address
+// groups. Each column is {title, only with -o wide, cell}; see columns.go.
+
 func securityGroupColumns() []column {
 	type spec = model.SecurityGroupSpec
 	type status = model.SecurityGroupStatus
@@ -32,6 +35,7 @@ func addressGroupColumns() []column {
 func (p *Printer) describeSecurityGroup(props properties, o api.Object, spec *model.SecurityGroupSpec, candidates []api.Object) {
 	referrers := findReferrers(o, candidates)
 	groups := slices.DeleteFunc(slices.Clone(referrers), func(r api.Object) bool { return r.Resource.Kind != model.KindSecurityGroup })
+
 	props.addColumns(o)
 	props.add("Used by groups", joinFunc(groups, func(group api.Object) string { return group.Resource.Metadata.Name }))
 	p.printTable("", props)
@@ -45,6 +49,7 @@ func (p *Printer) describeSecurityGroup(props properties, o api.Object, spec *mo
 		p.Printf("\nRules:\n")
 		p.printTable("", rows)
 	}
+
 	p.printChildren(model.KindAttachment, referrers, func(*model.Resource) bool { return true })
 }
 

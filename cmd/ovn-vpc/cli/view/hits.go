@@ -21,6 +21,7 @@ func (p *Printer) PrintHits(report *api.HitReport, onlyUnused bool, now time.Tim
 		p.Noticef("No rules.")
 		return
 	}
+
 	rows := [][]string{append([]string{"RULE", "ACTION", "TRAFFIC"}, listCounterHeaders()...)}
 	for _, rule := range report.Rules {
 		rows = append(rows, append([]string{rule.Name(), string(rule.Action), rule.Traffic}, formatCounters(rule, now)...))
@@ -55,6 +56,7 @@ func formatCounters(rule api.RuleHits, now time.Time) []string {
 	if !rule.IsCounted() {
 		return make([]string, len(listCounterHeaders()))
 	}
+
 	var connections, lastHit string
 	if rule.Connections != nil {
 		connections = strconv.FormatUint(*rule.Connections, 10)

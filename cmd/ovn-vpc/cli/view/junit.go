@@ -46,6 +46,7 @@ func (p *Printer) PrintJUnit(verdicts []api.Verdict) error {
 			report.Suites = append(report.Suites, junitSuite{Name: v.VPC})
 		}
 		suite := &report.Suites[i]
+
 		testCase := junitCase{Class: v.VPC, Name: v.Name, File: v.File, Line: v.Line}
 		if !v.Holds {
 			testCase.Failure = &junitFailure{Message: v.Summary(), Text: strings.Join(v.Reasons(), "\n")}
@@ -55,6 +56,7 @@ func (p *Printer) PrintJUnit(verdicts []api.Verdict) error {
 		suite.Tests++
 		suite.Cases = append(suite.Cases, testCase)
 	}
+
 	text, err := xml.MarshalIndent(report, "", "  ")
 	if err != nil {
 		return fmt.Errorf("writing XML: %w", err)

@@ -15,11 +15,13 @@ func (p *Printer) PrintPlan(plan *api.Plan, showRows bool) {
 		p.Printf("No changes.\n")
 		return
 	}
+
 	var impacts []api.Impact
 	for _, vpc := range plan.VPCs {
 		impacts = append(impacts, vpc.Impacts()...)
 	}
 	p.printExposureDiffs(impacts)
+
 	var changes []api.ResourceChange
 	for _, vpc := range plan.VPCs {
 		p.Printf("%s:\n", formatScope(vpc.VPC))
@@ -34,6 +36,7 @@ func (p *Printer) PrintPlan(plan *api.Plan, showRows bool) {
 		changes = append(changes, vpc.Changes...)
 	}
 	p.Printf("Plan: %s.\n", summarizeChanges(changes, plannedVerb))
+
 	for _, impact := range impacts {
 		p.printReachDiff(impact)
 	}
@@ -69,6 +72,7 @@ func (p *Printer) printReachDiff(plan api.Impact) {
 	}
 }
 
+// printDiffLines prints up to maxReachLines lines of a traffic diff, and colors the sign that starts each.
 func (p *Printer) printDiffLines(text string) {
 	colors := map[byte]string{'+': green, '-': red, '~': yellow}
 	lines, rest := api.CutChanges(text, maxReachLines)

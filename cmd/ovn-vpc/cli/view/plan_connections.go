@@ -37,6 +37,7 @@ func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, no
 		p.Printf("The change would break %d of the %s in VPC %s:\n", len(predicted.Denied), checked, vpc)
 		p.printDenied(predicted.Denied, now)
 	}
+
 	p.Printf("  %s\n", describeCoverage(predicted.Coverage, now))
 	for _, warning := range predicted.Coverage.ListWarnings() {
 		p.Printf("  Warning: %s\n", stripControl(warning))
@@ -68,11 +69,14 @@ func describeCoverage(coverage api.Coverage, now time.Time) string {
 	case coverage.CompleteSince.IsZero():
 		return fmt.Sprintf("The recording began %s, and is incomplete.", formatAge(now.Sub(coverage.Since)))
 	}
+
 	since := coverage.CompleteSince
 	complete := fmt.Sprintf("has run without a break since %s (%s)", since.UTC().Format(time.RFC3339), formatAge(now.Sub(since)))
-	if slices.ContainsFunc(coverage.Gaps, func(gap api.Gap) bool { return gap.Until.IsZero() }) {
+	hasOngoingGap := slices.ContainsFunc(coverage.Gaps, func(gap api.Gap) bool { return gap.Until.IsZero() })
+	if hasOngoingGap {
 		complete += ", except as noted below"
 	}
+
 	if since.Sub(coverage.Since) < startSkew {
 		return fmt.Sprintf("The recording %s.", complete)
 	}

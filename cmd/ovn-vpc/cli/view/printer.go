@@ -1,5 +1,13 @@
 // Package view renders resources, plans and reports for the command line. It performs no I/O other
 // than writing its output; the caller selects the format.
+//
+// Start with [Printer], and the helpers in format.go. Most other files print the result of the command
+// that they are named after. Two kinds of output span several files:
+//
+//   - Resources: resources.go prints the tables of "get" from the columns in columns.go, and describe.go
+//     prints the details. external.go, group.go and routing.go add more kinds.
+//   - Changes: plan.go prints what would change, and result.go what has changed. change.go prints one
+//     resource, and rows.go the rows of OVN.
 package view
 
 import (

@@ -16,14 +16,18 @@ func (p *Printer) PrintReach(results []*api.ReachResult, showRules bool) {
 		if len(results) > 1 {
 			p.Printf("VPC %s:\n", result.VPC)
 		}
+
+		// A path with NewGuestsOnly concerns no guest that exists now.
+		hasTraffic := slices.ContainsFunc(result.Paths, func(path api.ReachPath) bool { return !path.NewGuestsOnly })
 		switch {
-		case !slices.ContainsFunc(result.Paths, func(p api.ReachPath) bool { return !p.NewGuestsOnly }):
+		case !hasTraffic:
 			p.Printf("No traffic is allowed.\n")
 		case showRules:
 			p.Printf("%s", FormatReachRuleTable(result))
 		default:
 			p.Printf("%s", FormatReachTable(result))
 		}
+
 		for _, note := range result.Notes {
 			p.Printf("note: %s\n", note)
 		}

@@ -60,12 +60,15 @@ func FormatMermaid(results ...*api.ReachResult) string {
 		if len(results) > 1 {
 			fmt.Fprintf(&b, "  subgraph v%d[\"%s\"]\n", i, r.VPC)
 		}
-		names := declareNodes(r, nodePrefix(i, results), func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s[\"%s\"]\n", id, e) })
+
+		declare := func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s[\"%s\"]\n", id, e) }
+		names := declareNodes(r, nodePrefix(i, results), declare)
 		for _, p := range r.Paths {
 			if !p.InTier && !p.NewGuestsOnly {
 				fmt.Fprintf(&b, "  %s -->|\"%s\"| %s\n", names[p.From], strings.Join(p.Terms(), "<br>"), names[p.To])
 			}
 		}
+
 		if len(results) > 1 {
 			b.WriteString("  end\n")
 		}
@@ -82,16 +85,20 @@ func FormatDOT(results ...*api.ReachResult) string {
 		name = results[0].VPC
 	}
 	fmt.Fprintf(&b, "digraph %q {\n  rankdir=LR;\n", name)
+
 	for i, r := range results {
 		if len(results) > 1 {
 			fmt.Fprintf(&b, "  subgraph %q {\n  label=%q;\n", "cluster_"+r.VPC, r.VPC)
 		}
-		names := declareNodes(r, nodePrefix(i, results), func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s [label=%q];\n", id, e) })
+
+		declare := func(id string, e api.Endpoint) { fmt.Fprintf(&b, "  %s [label=%q];\n", id, e) }
+		names := declareNodes(r, nodePrefix(i, results), declare)
 		for _, p := range r.Paths {
 			if !p.InTier && !p.NewGuestsOnly {
 				fmt.Fprintf(&b, "  %s -> %s [label=%q];\n", names[p.From], names[p.To], strings.Join(p.Terms(), "\n"))
 			}
 		}
+
 		if len(results) > 1 {
 			b.WriteString("  }\n")
 		}
@@ -126,7 +133,9 @@ func declareNodes(r *api.ReachResult, prefix string, declare func(id string, e a
 	return names
 }
 
-// labelClass returns an endpoint as a diagram names it. The name of a tier alone would stand for its members of groups too.
+// labelClass returns an endpoint as a diagram names it. If some guests of the tier app have a security group,
+// they get a node such as "app[web]". The rest of the tier is then labeled "app[no groups]", because a reader
+// would take "app" for the whole tier.
 func labelClass(r *api.ReachResult, e api.Endpoint) api.Endpoint {
 	hasMembers := slices.ContainsFunc(r.Classes, func(class api.Class) bool { return class.Endpoint != e && e.Contains(class.Endpoint) })
 	if hasMembers {

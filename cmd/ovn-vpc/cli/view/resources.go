@@ -21,11 +21,14 @@ func (p *Printer) PrintResources(objects []api.Object, opts TableOptions) {
 		p.Noticef("No resources found.")
 		return
 	}
+
 	for start := 0; start < len(objects); {
-		kind, end := objects[start].Resource.Kind, start
+		kind := objects[start].Resource.Kind
+		end := start
 		for end < len(objects) && objects[end].Resource.Kind == kind {
 			end++
 		}
+
 		p.printTableTitle(kind, start == 0, opts)
 		rows := formatTable(opts.columns(kind), objects[start:end])
 		if opts.NoHeaders {

@@ -16,6 +16,7 @@ const DryRunNotice = "Dry run: nothing was changed."
 func (p *Printer) PrintPlannedResult(result *api.Result) {
 	plan := &api.Plan{Diagnostics: result.Diagnostics}
 	for _, r := range result.VPCs {
+		// A result has only the number of transactions. Empty ones suffice, because the rows are not shown.
 		plan.VPCs = append(plan.VPCs, api.VPCPlan{VPC: r.VPC, Changes: r.Changes, Transactions: make([]txn.Transaction, r.Planned),
 			Reach: r.Reach, ReachSkipped: r.ReachSkipped, Affected: r.Affected})
 	}
@@ -41,6 +42,7 @@ func (p *Printer) PrintResult(result *api.Result, err error) {
 		p.Printf("%s\n", DryRunNotice)
 		return
 	}
+
 	p.PrintDiagnostics(result.Diagnostics)
 	var completed []api.ResourceChange
 	var impacts []api.Impact
@@ -56,12 +58,15 @@ func (p *Printer) PrintResult(result *api.Result, err error) {
 			failed = true
 		}
 	}
+
 	p.printExposureDiffs(impacts)
 	for _, impact := range impacts {
+		// Unlike a plan, a result does not say "No reachability changes".
 		if impact.Reach == nil || !impact.Reach.Empty() {
 			p.printReachDiff(impact)
 		}
 	}
+
 	switch {
 	case failed && isUnknownOutcome(err):
 		if result.Changed() {

@@ -7,6 +7,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file has the columns for "get" of routes, virtual IPs and peerings. Each column is
+// {title, only with -o wide, cell}; see columns.go.
+
 func routeColumns() []column {
 	specOf := func(o api.Object) *model.RouteSpec { return o.Resource.Spec.(*model.RouteSpec) }
 	return []column{

@@ -10,6 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
+// This file prints changes to OVN's rows and columns, for "plan --rows" and for the findings of "drift".
+
 // rowNames maps row UUIDs to display names.
 type rowNames map[string]string
 
@@ -36,7 +38,7 @@ func formatRowName(key, name, uuid string) string {
 func (p *Printer) printTransactions(transactions []txn.Transaction) {
 	names := rowNames{}
 	for _, tx := range transactions {
-		// A row that only gains or loses references is named only by its guard.
+		// A row that only gains or loses references is not in tx.Rows. Its name is in a guard (a precondition).
 		for _, g := range tx.Guards {
 			names[g.Row] = cmp.Or(names[g.Row], g.Name)
 		}
@@ -44,7 +46,9 @@ func (p *Printer) printTransactions(transactions []txn.Transaction) {
 			names[r.UUID] = formatRowName(r.Key, r.Name, r.UUID)
 		}
 	}
-	isEntry := func(r txn.RowChange) bool { return r.Table == store.Table && r.Name == "" } // an entry has only a key
+
+	// The store keeps its records in rows of store.Table that have a key but no name.
+	isEntry := func(r txn.RowChange) bool { return r.Table == store.Table && r.Name == "" }
 	for i, tx := range transactions {
 		tx.Rows = slices.DeleteFunc(slices.Clone(tx.Rows), isEntry)
 		tx.Entries = slices.DeleteFunc(slices.Clone(tx.Entries), func(e txn.EntryChange) bool { return e.Table == store.Table })
@@ -55,6 +59,7 @@ func (p *Printer) printTransactions(transactions []txn.Transaction) {
 
 func (p *Printer) printRowChanges(tx txn.Transaction, names rowNames) {
 	actions := map[txn.Op]api.Action{txn.Insert: api.ActionCreate, txn.Update: api.ActionUpdate, txn.Delete: api.ActionDelete}
+
 	for _, r := range tx.Rows {
 		style := styleFor(actions[r.Op])
 		p.Printf("    %s %s %s\n", p.colorize(style.color, style.symbol), r.Table, names.resolve(r.UUID))
@@ -65,10 +70,13 @@ func (p *Printer) printRowChanges(tx txn.Transaction, names rowNames) {
 			p.printColumnChange("        ", c, r.Op, names)
 		}
 	}
+
+	// An edge changes a set column, such as the ports of a switch.
 	for _, edge := range tx.Edges {
 		p.Printf("    %s %s %s\n", p.colorize(yellow, "~"), edge.Table, names.resolve(edge.From))
 		p.printSetDiff("        "+edge.Column, edge.Remove, edge.Add, names)
 	}
+
 	for _, entry := range tx.Entries {
 		p.Printf("    %s %s %s\n", p.colorize(yellow, "~"), entry.Table, names.resolve(entry.Row))
 		p.printSetDiff("        external_ids", entry.Remove, nil, names)
@@ -115,6 +123,7 @@ func (p *Printer) printMapDiff(label string, before, after map[string]string) {
 	union := map[string]string{}
 	maps.Copy(union, before)
 	maps.Copy(union, after)
+
 	for _, key := range slices.Sorted(maps.Keys(union)) {
 		oldValue, existed := before[key]
 		newValue, exists := after[key]

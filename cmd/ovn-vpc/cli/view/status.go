@@ -16,6 +16,7 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 		p.Noticef("No chassis found.")
 		return
 	}
+
 	var rows [][]string
 	add := func(cells ...string) {
 		const narrowColumns = 9
@@ -27,10 +28,12 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 	if headers {
 		add("NAME", "HOSTNAME", "ENCAP", "IP", "BRIDGE-MAPPINGS", "LIVENESS", "UPLINKS", "DRAINED", "CONDITIONS", "NB-CFG", "LAST-SEEN", "REASON")
 	}
+
 	for _, c := range all {
 		var types, addresses, mappings []string
 		for _, encap := range c.Encaps {
-			types, addresses = append(types, encap.Type), append(addresses, encap.IP)
+			types = append(types, encap.Type)
+			addresses = append(addresses, encap.IP)
 		}
 		for network, bridge := range c.BridgeMappings {
 			mappings = append(mappings, network+":"+bridge)
@@ -40,6 +43,7 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 			strconv.Itoa(c.NBCfg), formatTime(c.LastSeen), c.Reason)
 	}
 	p.printTable("", rows)
+
 	for _, c := range all {
 		if !wide && c.Reason != "" {
 			p.Noticef("warning: chassis %s: %s", quoteIfNeeded(c.Name), c.Reason)
@@ -49,8 +53,10 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 				p.Noticef("warning: external network %s: %s", uplink.Network, uplink.Reason)
 			}
 		}
-		// The first is enough for each type. A host that is cut off has one tunnel for each gateway chassis.
-		for _, condition := range slices.CompactFunc(listDown(c.Conditions), func(a, b api.Condition) bool { return a.Type == b.Type }) {
+
+		// Warn once for each type. A host that is cut off would otherwise get a warning for each of its tunnels.
+		isSameType := func(a, b api.Condition) bool { return a.Type == b.Type }
+		for _, condition := range slices.CompactFunc(listDown(c.Conditions), isSameType) {
 			p.Noticef("warning: chassis %s: %s is down: %s", quoteIfNeeded(c.Name), condition.Type, condition.Message)
 		}
 	}
@@ -68,11 +74,14 @@ func formatConditions(conditions []api.Condition) string {
 			problems = append(problems, string(c.Type)+":"+string(c.State))
 		}
 	}
-	// Without an answer of the chassis' own agent, only the other ends of its tunnels have reported.
+
+	// Only the chassis' own agent reports on forwarding. Without that report, the conditions come from the
+	// other ends of its tunnels, which is not enough to say "ok".
 	hasOwnReport := slices.ContainsFunc(conditions, func(c api.Condition) bool { return c.Type == api.ConditionForwarding })
 	if len(conditions) > 0 && !hasOwnReport {
 		problems = append(problems, string(api.ConditionForwarding)+":"+string(model.PathUnknown))
 	}
+
 	if hasOwnReport && len(problems) == 0 {
 		return "ok"
 	}
@@ -124,6 +133,7 @@ func (p *Printer) PrintDoctorReport(report *api.DoctorReport) {
 		for _, f := range check.Findings {
 			p.Printf("  problem: %s\n      fix: %s\n", stripControl(f.Problem), stripControl(f.Fix))
 		}
+
 		switch check.Status {
 		case api.CheckFailed:
 			problems += len(check.Findings)
@@ -133,6 +143,7 @@ func (p *Printer) PrintDoctorReport(report *api.DoctorReport) {
 			skipped++
 		}
 	}
+
 	summary := "No problems found"
 	if problems > 0 {
 		summary = FormatCount(problems, "problem") + " found"

@@ -19,6 +19,7 @@ func (p *Printer) PrintTrace(report *api.TraceReport) {
 			}
 		}
 	}
+
 	verdict, color := "reachable", green
 	switch {
 	case passing == 0:
@@ -29,12 +30,15 @@ func (p *Printer) PrintTrace(report *api.TraceReport) {
 		verdict, color = "partially reachable", yellow
 	}
 	if len(report.Drift) > 0 {
-		verdict, color = verdict+", but drift can affect this result", yellow
+		verdict += ", but drift can affect this result"
+		color = yellow
 	}
 	p.Printf("%s -> %s  %s: %s\n", report.From, report.To, report.Traffic, p.colorize(color, verdict))
+
 	for _, path := range report.Paths {
 		p.printTracePath(path)
 	}
+
 	if len(report.Notes) > 0 {
 		p.Printf("\n")
 	}
@@ -66,6 +70,8 @@ func (p *Printer) printTracePath(path api.TracePath) {
 			if hop.Decision != nil {
 				reason = strings.TrimSuffix(hop.Decision.String()+": "+hop.Text, ": ")
 			}
+
+			// In the peer ops, "tier web" becomes "tier ops/web". "router ops" and "VPC ops" name the peer already.
 			location := hop.Location
 			if kind, name, _ := strings.Cut(location, " "); hop.VPC != "" && kind != "router" && kind != "VPC" {
 				location = kind + " " + hop.VPC + "/" + name
@@ -78,6 +84,7 @@ func (p *Printer) printTracePath(path api.TracePath) {
 		addHops("reply", path.Reply.Hops)
 	}
 	p.printTable("  ", rows)
+
 	if path.OVN != nil {
 		p.printOVNVerdict(path)
 	}
@@ -95,6 +102,7 @@ func (p *Printer) printOVNVerdict(path api.TracePath) {
 	case path.OVN.Outcome == api.OutcomeDropped && path.OVN.Routed:
 		outcome += " at or after the router"
 	}
+
 	if path.OVN.Agrees {
 		p.Printf("  ovn-trace agrees: %s\n", outcome)
 	} else {
@@ -128,6 +136,7 @@ func formatEndpoint(e api.TraceEndpoint) string {
 	if e.Forged {
 		e.Address += " (forged)"
 	}
+
 	switch {
 	case e.VPC != "" && e.Attachment != "":
 		return fmt.Sprintf("%s/%s %s", e.VPC, e.Attachment, e.Address)

@@ -7,6 +7,7 @@ func (p *Printer) PrintVerdicts(verdicts []api.Verdict) {
 	if len(verdicts) == 0 {
 		return
 	}
+
 	rows := [][]string{{"VPC", "NAME", "EXPECT", "FROM", "TO", "TRAFFIC", "HOLDS"}}
 	for _, v := range verdicts {
 		row := []string{v.VPC, v.Name, string(v.Expect), v.From, v.To, v.Traffic, formatBool(v.Holds)}
@@ -16,6 +17,7 @@ func (p *Printer) PrintVerdicts(verdicts []api.Verdict) {
 		rows = append(rows, row)
 	}
 	p.printTable("", rows)
+
 	for _, v := range verdicts {
 		name := v.VPC + "/" + v.Name
 		for _, reason := range v.Reasons() {

@@ -20,7 +20,9 @@ const (
 	shapeObject
 )
 
-// attribute describes an attribute, or the items of one.
+// attribute describes an attribute, or the items of one. Attributes form a tree that mirrors the fields of a
+// kind: the rules of an ACL are a list, whose item is an object, whose children are action, ports and so on.
+// schema.go turns the tree into OpenTofu's schema, and value.go follows it to convert values.
 type attribute struct {
 	// Field.Name is the key in values. Field.Fields is replaced by item and children.
 	schema.Field
@@ -68,6 +70,7 @@ func (a attribute) asOutput() attribute {
 	a.Required = false
 	a.ReadOnly = true
 	a.isComputed = true
+
 	if a.item != nil {
 		a.item = new(a.item.asOutput())
 	}

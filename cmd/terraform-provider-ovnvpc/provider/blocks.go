@@ -7,8 +7,9 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 )
 
-// Every object that a user can write is a block, because OpenTofu rejects an unknown name in a block. In the
-// value of an attribute it drops the name silently, and a rule without its misspelled cidrs matches every address.
+// Every object that a user can write is a block, not an attribute. Suppose that a user writes "cidr" instead of
+// "cidrs" in a rule. In a block, OpenTofu rejects the unknown name. In the value of an attribute, it would drop the
+// name silently, and the rule would match every address.
 //
 //	Field              Configuration       Value in OpenTofu
 //	map of objects     tier "web" { ... }  a map, which is empty without blocks
@@ -23,7 +24,8 @@ import (
 
 // isBlock reports whether a configuration writes the attribute as blocks.
 func (a attribute) isBlock() bool {
-	return !a.ReadOnly && (a.shape == shapeObject || a.hasObjectItems())
+	holdsObjects := a.shape == shapeObject || a.hasObjectItems()
+	return !a.ReadOnly && holdsObjects
 }
 
 // isSingleBlock reports whether the attribute is an object that OpenTofu has as a list.
@@ -51,6 +53,7 @@ func (s blockServer) GetProviderSchema(ctx context.Context, req *tfprotov6.GetPr
 	if err != nil {
 		return nil, err
 	}
+
 	for _, r := range s.resources {
 		if schema := resp.ResourceSchemas[typeNameOf(r.root.kind)]; schema != nil { // otherwise resp has an error
 			convertToBlocks(schema.Block, r.schema)
@@ -65,6 +68,7 @@ func convertToBlocks(schema *tfprotov6.SchemaBlock, object attribute) {
 		if !a.isBlock() {
 			continue
 		}
+
 		i := slices.IndexFunc(schema.Attributes, func(nested *tfprotov6.SchemaAttribute) bool { return nested.Name == a.hclName() })
 		block := &tfprotov6.SchemaNestedBlock{
 			TypeName: a.hclName(),
@@ -80,6 +84,7 @@ func convertToBlocks(schema *tfprotov6.SchemaBlock, object attribute) {
 		if a.isSingleBlock() {
 			block.MaxItems = 1
 		}
+
 		convertToBlocks(block.Block, a.body())
 		schema.Attributes = slices.Delete(schema.Attributes, i, i+1)
 		schema.BlockTypes = append(schema.BlockTypes, block)

@@ -38,12 +38,14 @@ func listDataSources(s *session) []*dataSource {
 func newKindSource(kind model.Kind) *dataSource {
 	t := newObjectType(kind)
 	source := &dataSource{name: typeNameOf(kind), description: docOf(kind), inputs: listIdentityAttributes(kind), outputs: t.listAttributes()}
+
 	var status attribute
 	if field := lookupField(kind, "status"); field.Name != "" {
 		status = newAttribute(field)
 		status.Description = "Observed state of the " + kind.Noun() + "."
 		source.outputs = append(source.outputs, status)
 	}
+
 	source.read = func(ctx context.Context, c *client.Client, inputs values) (values, error) {
 		o, err := readObject(ctx, c, identify(kind, inputs))
 		if err != nil {
@@ -61,7 +63,9 @@ func newKindSource(kind model.Kind) *dataSource {
 func newTraceSource() *dataSource {
 	report := newAttribute(schema.DescribeType[api.TraceReport]())
 	inputs := newAttribute(schema.DescribeType[api.TraceQuery]()).children
-	inputs[slices.IndexFunc(inputs, func(a attribute) bool { return a.Name == vpcKey })] = newVPCInput()
+	vpcIndex := slices.IndexFunc(inputs, func(a attribute) bool { return a.Name == vpcKey })
+	inputs[vpcIndex] = newVPCInput() // a trace query may omit the VPC, but the data source requires it
+
 	return &dataSource{
 		name:        typeName + "_trace",
 		description: "Traces packets through the stored state of a VPC, like `ovn-vpc trace`.",
@@ -127,7 +131,8 @@ func listReportOutputs(report attribute, inputs []attribute) []attribute {
 }
 
 func (d *dataSource) describeSchema() attribute {
-	return newObjectAttribute(slices.Concat(d.inputs, newObjectAttribute(d.outputs).asOutput().children))
+	outputs := newObjectAttribute(d.outputs).asOutput().children
+	return newObjectAttribute(slices.Concat(d.inputs, outputs))
 }
 
 // Metadata implements datasource.DataSource.
@@ -150,6 +155,7 @@ func (d *dataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 			return
 		}
 	}
+
 	var state values
 	err := d.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		state, err = d.read(ctx, c, inputs)
@@ -159,6 +165,7 @@ func (d *dataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 		resp.Diagnostics.AddError("Cannot read "+d.name, describeError(err))
 		return
 	}
+
 	for _, input := range d.inputs {
 		setValue(state, input.Name, inputs[input.Name])
 	}

@@ -17,6 +17,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
+// This file converts the errors and warnings of ovn-vpc to those of OpenTofu. The server names fields as in a
+// YAML spec, such as spec.rules[2].addressGroups. The user has written rule[2].address_groups, and must read that.
+
 // The fixes that replace those of the server, which name flags of the CLI.
 const (
 	removeMemberFix = "OpenTofu changes a VPC before the resources in it. So change the users in one apply, and remove the member in the next."
@@ -37,7 +40,8 @@ func findProblems(err error) diag.Diagnostics {
 	return nil
 }
 
-// describeError omits the positions of diagnostics, which refer to JSON that the user has never seen.
+// describeError returns an error as text, with one line for each diagnostic. It omits their positions, which
+// refer to JSON that the user has never seen.
 func describeError(err error) string {
 	var lines []string
 	for _, d := range findProblems(err) {
@@ -70,10 +74,12 @@ func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.D
 		if d.Code == diag.CodeNotPruned { // the provider never prunes, and sends a VPC without its separate resources
 			continue
 		}
+
 		subject := identify(r.root.kind, v)
 		if d.Resource != "" {
 			subject, _ = model.ParseID(d.Resource)
 		}
+
 		fix := translateText(subject.Kind, d.Fix)
 		switch {
 		case d.Code == diag.CodeInUse && strings.Contains(fix, "--cascade"):
@@ -81,11 +87,13 @@ func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.D
 		case d.Code == diag.CodeExpectation:
 			fix = expectationFix
 		}
+
 		block, isInResource := r.locate(v, subject)
 		at, field := translateField(subject.Kind, block, d.Field)
 		problem := translateText(subject.Kind, inputPosition.ReplaceAllString(d.Problem, ""))
 		// OpenTofu merges warnings with the same summary, so that must be specific.
 		summary := strings.TrimSpace(cmp.Or(d.Resource, subject.String())+" "+field) + ": " + problem
+
 		var converted tfdiag.Diagnostic = tfdiag.NewWarningDiagnostic(summary, fix)
 		if d.Severity == diag.LevelError {
 			converted = tfdiag.NewErrorDiagnostic(summary, fix)
@@ -126,6 +134,7 @@ func translateField(kind model.Kind, block path.Path, field string) (at path.Pat
 	if _, isKnown := kind.Info(); isKnown {
 		object = newObjectAttribute(slices.Concat(listIdentityAttributes(kind), newObjectType(kind).listAttributes()))
 	}
+
 	at = block
 	rest := strings.TrimPrefix(strings.TrimPrefix(field, "spec"), "metadata")
 	for object.shape == shapeObject {
@@ -133,15 +142,17 @@ func translateField(kind model.Kind, block path.Path, field string) (at path.Pat
 		if step == nil {
 			break
 		}
-		a, ok := object.findChild(step[1])
+		name, indexText := step[1], step[2]
+		a, ok := object.findChild(name)
 		if !ok {
 			break
 		}
+
 		rest = strings.TrimPrefix(rest, step[0])
 		written += "." + a.hclName()
 		at = at.AtName(a.hclName())
-		if index, err := strconv.Atoi(step[2]); err == nil {
-			written += "[" + step[2] + "]"
+		if index, err := strconv.Atoi(indexText); err == nil {
+			written += "[" + indexText + "]"
 			at = at.AtListIndex(index)
 		} else if a.isSingleBlock() {
 			at = at.AtListIndex(0)

@@ -15,6 +15,12 @@ const unknownLabelFix = "Make for_each a map from the names to the settings, and
 
 // labelFunction is provider::ovnvpc::label, which lets the labels of a dynamic block come from a variable.
 //
+//	dynamic "tier" {
+//	  for_each = var.tiers
+//	  labels   = [provider::ovnvpc::label(tier.key)]
+//	  ...
+//	}
+//
 // If for_each is not known, OpenTofu evaluates labels once with an unknown iterator, and fails unless the result is known.
 // It then discards the label, and makes the whole map of blocks unknown. Every variable is unknown in the validation
 // that precedes a plan, and no built-in function turns an unknown value into a known one.

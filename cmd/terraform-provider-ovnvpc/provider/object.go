@@ -14,8 +14,11 @@ import (
 // objectType maps the resources of one kind to objects. Their attributes are the fields of the metadata
 // and of the spec, side by side. The name and the VPC are not among them, because a member has neither.
 //
-// The server normalizes values, but OpenTofu requires that the state repeats the configuration. So the
-// state keeps the user's spelling for as long as it means the same as the stored resource.
+// The server normalizes values: for example, it numbers the rules of an ACL and fills in their defaults. But
+// OpenTofu requires that the state repeats the configuration. So the state keeps the user's spelling for as
+// long as it means the same as the stored resource. To compare two spellings, normalize both.
+//
+// Read calls refresh, ModifyPlan calls plan, and Create and Update call load and then complete.
 type objectType struct {
 	kind           model.Kind
 	metadata, spec attribute
@@ -27,7 +30,8 @@ func newObjectType(kind model.Kind) objectType {
 		return a.ReadOnly || a.Name == nameKey || a.Name == vpcKey
 	})
 	for i, a := range t.spec.children {
-		t.spec.children[i].isComputed = !a.Required && (a.Default != nil || a.Computed != "")
+		hasDefault := a.Default != nil || a.Computed != ""
+		t.spec.children[i].isComputed = !a.Required && hasDefault
 	}
 	return t
 }
@@ -54,6 +58,7 @@ func (t objectType) load(id model.ID, object values) (*model.Resource, diag.Diag
 		}
 		return picked
 	}
+
 	data, _ := json.Marshal(values{"metadata": pick(t.metadata), "spec": pick(t.spec)}) // values come from JSON types
 	r, problems := manifest.LoadOne(manifest.Input{Data: data}, id)
 	if r != nil && !problems.HasErrors() && isOpenByOmission(r) {
@@ -97,14 +102,16 @@ func (t objectType) refresh(prior values, stored *model.Resource) values {
 	expected := t.normalize(stored.ID(), prior, stored)
 	var shortest values
 	state := values{}
+
 	for _, a := range t.listAttributes() {
 		isUnchanged := expected != nil && isEqual(expected[a.Name], current[a.Name])
+		canKeepComputed := isUnchanged && prior[a.Name] != nil
 		switch {
-		case a.isComputed && (!isUnchanged || prior[a.Name] == nil):
+		case a.isComputed && !canKeepComputed:
 			setValue(state, a.Name, current[a.Name])
-		case isUnchanged:
+		case isUnchanged: // keep the user's spelling
 			setValue(state, a.Name, prior[a.Name])
-		default:
+		default: // imported, or changed by someone else: guess how a user would write it
 			if shortest == nil {
 				shortest = t.shorten(stored)
 			}
@@ -129,11 +136,14 @@ func removeRedundant(object values, attributes []attribute, isEquivalent func() 
 		if value == nil || a.isComputed {
 			continue
 		}
+
 		delete(object, a.Name)
 		if !a.Required && isEquivalent() {
 			continue
 		}
 		object[a.Name] = value
+
+		// The attribute is needed, but parts of it may not be.
 		if a.shape == shapeObject {
 			removeRedundant(value.(values), a.children, isEquivalent)
 		}
@@ -157,6 +167,7 @@ func removeRedundantInItems(object values, list attribute, isEquivalent func() b
 			object[list.Name] = before
 		}
 	}
+
 	try(list.item.withoutDefaults)
 	for _, child := range list.item.children { // such as the numbers of rules, if they count from 1
 		try(func(item values) values {
@@ -202,7 +213,8 @@ func (t objectType) listReplacing(config, prior values) (changed []attribute) {
 // plan returns the planned state for a configuration. prior is nil if the object is created or replaced.
 // Resolved attributes keep their values; see listResolved.
 func (t objectType) plan(id model.ID, config, prior values) values {
-	// The attributes that are not known yet must not hide the values that do not depend on them.
+	// normalize fails if any attribute is unknown. Assume that such attributes keep their prior values, so that
+	// an unknown description, for example, does not make the gateway addresses of a tier unknown too.
 	assumed := maps.Clone(config)
 	for name, value := range config {
 		if hasUnknown(value) && prior != nil {
@@ -211,6 +223,7 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 	}
 	wanted := t.normalize(id, assumed, nil)
 	had := t.normalize(id, prior, nil)
+
 	isUnknown := func(name string) bool { return hasUnknown(config[name]) }
 	mayChange := func(name string) bool {
 		if slices.Contains(t.listResolved(config, prior), name) { // such as the offering that a token supplies
@@ -227,12 +240,12 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 		switch {
 		case config[a.Name] != nil || !a.isComputed:
 			value = config[a.Name]
-		case a.Computed == "":
+		case a.Computed == "": // the default is a constant
 			value = a.convert(a.Default)
 		case a.Computed == schema.Derived && canDerive:
 			value = wanted[a.Name]
 		case a.Computed != schema.Derived && canKeep:
-			value = prior[a.Name] // an unknown address or MAC could replace a VM
+			value = prior[a.Name] // if an address or MAC became unknown, OpenTofu might replace the VM that uses it
 		default:
 			value = unknown{}
 		}

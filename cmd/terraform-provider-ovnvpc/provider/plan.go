@@ -36,24 +36,30 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		p.reportDeletion(ctx)
 		return
 	}
+
 	change := r.planChange(ctx, config, prior)
 	resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), change.planned)
 	resp.RequiresReplace = change.replacing
 	resp.Diagnostics.Append(change.diagnostics...)
 
+	// For a replacement, OpenTofu calls ModifyPlan first with the prior state, and then without it.
 	earlier := r.session.recordPlan(identify(r.root.kind, config), change)
 	if prior == nil && earlier.prior != nil {
 		r.checkReplacement(ctx, earlier, config, &resp.Diagnostics)
 	}
 }
 
+// planChange plans a creation, an update or a replacement, and previews it unless nothing changes.
 func (r *kindResource) planChange(ctx context.Context, config, prior values) plannedChange {
 	change := plannedChange{config: config, prior: prior}
 	p := &preview{resource: r, prior: prior, diagnostics: &change.diagnostics}
 	if prior != nil {
 		change.replacing = r.listReplacingPaths(config, prior)
 	}
-	if len(change.replacing) > 0 { // OpenTofu plans the new resource in a second call, but discards the warnings of that
+
+	// Preview a replacement as a creation now. OpenTofu plans the new resource in a second call, but
+	// discards the warnings of that call.
+	if len(change.replacing) > 0 {
 		p.predecessor = identify(r.root.kind, prior)
 		if !isInSameVPC(p.predecessor, identify(r.root.kind, config)) { // one preview cannot have both the deletion and the creation
 			p.reportDeletion(ctx)
@@ -63,10 +69,13 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 
 	p.planned = r.plan(config, p.prior)
 	isChanged := !isEqual(p.planned, p.prior) && !r.isOnlyRespelled(config, p.prior)
+
+	// The server chooses these values on each write. That is no change in itself, so the comparison comes first.
 	p.planned[versionKey] = unknown{}
 	for _, name := range r.root.listResolved(config, p.planned) {
 		p.planned[name] = unknown{}
 	}
+
 	if !isChanged && r.canChangeByItself(config, prior) {
 		isChanged = p.findsUpdate(ctx)
 	}
@@ -74,6 +83,7 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 		change.planned = prior
 		return change
 	}
+
 	p.report(ctx, config)
 	change.planned = p.planned
 	change.traffic = p.traffic
@@ -84,6 +94,9 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 //
 // OpenTofu plans a replacement twice. It shows the warnings of the first plan, to which ignore_changes applies.
 // But it creates the resource from the second plan, which has the configuration as it is written and can report only errors.
+//
+// Suppose that ignore_changes has security_groups, and someone has added a group to an attachment. The first plan
+// keeps the group, and shows no new traffic. The new attachment would lack the group, and nobody would be warned.
 func (r *kindResource) checkReplacement(ctx context.Context, first plannedChange, config values, out *tfdiag.Diagnostics) {
 	if isEqual(config, first.config) {
 		return
@@ -92,6 +105,7 @@ func (r *kindResource) checkReplacement(ctx context.Context, first plannedChange
 	if reflect.DeepEqual(traffic, first.traffic) {
 		return
 	}
+
 	var texts []string
 	for _, impact := range traffic {
 		texts = append(texts, describeImpact(impact))
@@ -103,12 +117,13 @@ func (r *kindResource) checkReplacement(ctx context.Context, first plannedChange
 
 // isOnlyRespelled reports whether a configuration differs from the state in nothing but its spelling, as after an import.
 //
-// OpenTofu plans an update again during the apply, and requires the same values. That second plan must
-// keep the configured spelling, and is the one without an earlier Read.
+// It returns false unless this run has read the resource. OpenTofu plans an update a second time during the
+// apply, without a Read, and requires the same values as in the first plan. Those have the configured spelling.
 func (r *kindResource) isOnlyRespelled(config, prior values) bool {
 	if _, wasRead := r.session.read.Load(identify(r.root.kind, config)); !wasRead || prior == nil {
 		return false
 	}
+
 	planned := r.plan(config, prior)
 	for _, o := range r.listObjects(planned) {
 		if o.kind == r.root.kind {
@@ -138,6 +153,7 @@ func (r *kindResource) plan(config, prior values) values {
 	planned := r.root.plan(id, r.withoutMembers(config), r.withoutMembers(prior))
 	setValue(planned, nameKey, config[nameKey])
 	setValue(planned, vpcKey, config[vpcKey])
+
 	for _, key := range []string{idKey, managerKey, versionKey} {
 		planned[key] = unknown{}
 		if prior != nil {
@@ -152,6 +168,8 @@ func (r *kindResource) plan(config, prior values) values {
 			planned[key] = maps.Clone(byName)
 		}
 	}
+
+	// Plan each member like a resource of its own. The first object is the resource itself.
 	replaced := r.listReplacedMembers(config, prior)
 	for _, o := range r.listObjects(config)[1:] {
 		before := findMember(prior, o.id)
@@ -163,7 +181,8 @@ func (r *kindResource) plan(config, prior values) values {
 	return planned
 }
 
-// withoutMembers keeps an unknown value in a member from making the VPC's own defaults unknown.
+// withoutMembers returns a VPC's own attributes. An unknown value in a member would otherwise make the
+// defaults of the VPC unknown too.
 func (r *kindResource) withoutMembers(v values) values {
 	own := maps.Clone(v)
 	for _, member := range r.members {

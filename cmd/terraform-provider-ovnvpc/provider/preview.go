@@ -21,7 +21,8 @@ const maxTrafficLines = 100
 // notChecked ends the warnings about a preview that is missing.
 const notChecked = "So this plan does not show which traffic opens and closes. The apply still checks the expectations."
 
-// preview asks the server about the planned change of one resource.
+// preview asks the server about the planned change of one resource, so that "tofu plan" can show which traffic
+// opens and closes. ModifyPlan (plan.go) calls report or reportDeletion, which add their results to diagnostics.
 type preview struct {
 	resource *kindResource
 	// planned has the values that Create or Update will write. It is nil for a deletion, and prior is nil for a creation.
@@ -70,12 +71,16 @@ func (p *preview) report(ctx context.Context, config values) {
 		p.warnOfUnknownValues()
 		return
 	}
+
 	set, problems := p.resource.loadSet(p.planned)
 	if problems.HasErrors() {
 		p.resource.report(p.diagnostics, p.planned, problems.Errors())
 		return
 	}
-	// The preview of a VPC includes the changes that it depends on. That of another resource cannot.
+
+	// Suppose that one run adds a tier, and an attachment in it. The server does not have the tier yet, so it
+	// rejects the preview of the attachment, although the apply will work. Such a preview is incomplete.
+	// A VPC does not have this problem: it is sent together with the changes that it depends on.
 	isIncomplete := !isVPC && session.followsChange(set.Resources[0])
 	session.recordChange(p.id(), set.Resources[0])
 
@@ -88,7 +93,9 @@ func (p *preview) report(ctx context.Context, config values) {
 		options.Delete = []model.ID{p.predecessor}
 		replaced = options.Delete
 	}
-	plan, err := p.send(ctx, session.addPlannedShared(withTemporaryNames(set, replaced)), options)
+
+	previewed := session.addPlannedShared(withTemporaryNames(set, replaced))
+	plan, err := p.send(ctx, previewed, options)
 	isRejected := errors.As(err, new(*api.InvalidError)) || client.IsNotFound(err)
 	switch {
 	case err == nil:
@@ -124,11 +131,13 @@ func (p *preview) reportDeletion(ctx context.Context) {
 	for _, o := range p.resource.listObjects(p.prior) {
 		ids = append(ids, o.id)
 	}
+
 	var result *api.Result
 	err := p.resource.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		result, err = c.With(api.ChangeOptions{DryRun: true}).Delete(ctx, ids, false, api.WaitNone)
 		return err
 	})
+
 	if violations := findProblems(err).FilterByCode(diag.CodeExpectation); len(violations) > 0 {
 		p.diagnostics.AddWarning("Deleting "+id.String()+" violates an expectation",
 			describeError(api.Invalid(violations))+"\n\nUnless this run deletes the expectation first, the apply fails.")
@@ -147,11 +156,13 @@ func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *
 			"An immutable attribute changes in: %s. The apply first replaces each with a new one under a temporary name, "+
 				"and then renames that in a second transaction.", joinIDs(replaced)))
 	}
+
 	removed := append(r.listMissing(p.prior, p.planned), replaced...)
 	if p.prior != nil && len(removed) == 0 {
 		return true
 	}
 
+	// Read the stored VPC to see whether the name of a new VPC is taken, or who uses the removed members.
 	var stored *model.Graph
 	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		stored, err = r.readStored(ctx, c, p.id())
@@ -169,6 +180,7 @@ func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *
 				"To manage it here, import it.", stored.Get(p.id()).Manager))
 		return false
 	}
+
 	users := p.listSeparateUsers(stored, removed)
 	if len(users) > 0 {
 		p.diagnostics.AddWarning("Removed members of "+p.id().String()+" are in use", fmt.Sprintf(
@@ -235,6 +247,7 @@ func describeImpact(impact api.Impact) string {
 	if impact.Reach == nil {
 		return ""
 	}
+
 	var sections []string
 	addSection := func(title, text string) {
 		lines, rest := api.CutChanges(text, maxTrafficLines)
@@ -245,6 +258,7 @@ func describeImpact(impact api.Impact) string {
 			sections = append(sections, title+" (+ opened, - closed):\n  "+strings.Join(lines, "  "))
 		}
 	}
+
 	addSection("Exposure to external networks", impact.Reach.Exposure.String())
 	addSection("Reachability", impact.Reach.String())
 	return strings.TrimSpace(strings.Join(sections, "\n"))

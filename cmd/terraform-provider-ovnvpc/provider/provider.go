@@ -8,6 +8,24 @@
 //
 // The resource ovnvpc_vpc holds a VPC and its nested kinds, the members, and changes them in one
 // transaction. Each other kind is a resource without members.
+//
+// # Terms
+//
+//   - config, prior and planned are OpenTofu's three views of a resource: what the user wrote, the state
+//     before a change, and the state after it. stored is what the server has.
+//   - A member is a block in ovnvpc_vpc, such as a tier. A separate resource, such as an attachment,
+//     belongs to a VPC but is a resource of its own in OpenTofu.
+//   - A spelling is one of several ways to write the same spec, such as with or without a default.
+//   - A computed attribute gets a value if the user omits it. That value is a constant, or derived from other
+//     attributes (a tier's gateway addresses), or allocated once (a MAC address), or resolved by the server on
+//     each write (the gateway of a floating IP).
+//   - The manager is the name of a resource's creator, which the server stores.
+//   - A preview is a dry run on the server during "tofu plan".
+//
+// # Files
+//
+// Start with resource.go. Then follow a run of OpenTofu through read.go, plan.go, preview.go and write.go,
+// which share session.go. attribute.go, schema.go and blocks.go build the schemas.
 package provider
 
 import (
@@ -106,6 +124,7 @@ func (p *ovnVPCProvider) Configure(ctx context.Context, req provider.ConfigureRe
 			"The provider needs its server to plan. Create the server in an earlier apply, for example with -target.")
 		return
 	}
+
 	var s settings
 	resp.Diagnostics.Append(req.Config.Get(ctx, &s)...)
 	if resp.Diagnostics.HasError() {
@@ -123,6 +142,7 @@ func (p *ovnVPCProvider) Configure(ctx context.Context, req provider.ConfigureRe
 		resp.Diagnostics.AddError("Cannot reach the ovn-vpc server", err.Error())
 		return
 	}
+
 	if semver.MajorMinor(server.Version) != semver.MajorMinor(p.version) {
 		resp.Diagnostics.AddWarning("The provider and the server have different versions", fmt.Sprintf(
 			"The provider has version %s, and the server %s. An update resets the fields that the provider does not know. "+
@@ -137,11 +157,13 @@ func (p *ovnVPCProvider) connect(s settings) (err error) {
 	if err != nil || session.timeout <= 0 {
 		return fmt.Errorf(`invalid timeout %s: must be a duration such as "5m"`, s.Timeout)
 	}
+
 	session.manager = s.Manager.ValueString()
 	if session.manager != "" && !managerPattern.MatchString(session.manager) {
 		return fmt.Errorf("invalid manager %s: must have up to 50 letters, digits and characters of ._/@-, and start with a letter or digit",
 			s.Manager)
 	}
+
 	session.options = client.Options{
 		URL:         cmp.Or(s.Server.ValueString(), os.Getenv("OVN_VPC_SERVER")),
 		CACert:      s.CACert.ValueString(),
@@ -155,6 +177,7 @@ func (p *ovnVPCProvider) connect(s settings) (err error) {
 	if session.options.Token, err = findToken(s); err != nil {
 		return err
 	}
+
 	session.client, err = client.New(session.options)
 	return err
 }
@@ -165,12 +188,14 @@ func findToken(s settings) (func() (string, error), error) {
 	if token != "" && file != "" {
 		return nil, errors.New("token and token_file cannot be used together")
 	}
+
 	if token == "" {
 		file = cmp.Or(file, os.Getenv("OVN_VPC_TOKEN_FILE"))
 	}
 	if file != "" {
 		return client.TokenFile(file), nil
 	}
+
 	token = strings.TrimSpace(cmp.Or(token, os.Getenv("OVN_VPC_TOKEN")))
 	if token == "" {
 		return nil, nil

@@ -23,9 +23,11 @@ func (r *kindResource) readStored(ctx context.Context, c *client.Client, id mode
 	if err != nil {
 		return nil, err
 	}
+
 	graph := model.NewGraph()
 	for _, o := range objects {
-		if isBuiltin := o.Resource.Kind == model.KindACL && model.IsBuiltinACL(o.Resource.Metadata.Name); !isBuiltin {
+		isBuiltin := o.Resource.Kind == model.KindACL && model.IsBuiltinACL(o.Resource.Metadata.Name)
+		if !isBuiltin {
 			graph.Put(o.Resource)
 		}
 	}
@@ -37,6 +39,7 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	prior := r.schema.decodeObject(req.State.Raw)
 	id := identify(r.root.kind, prior)
 	r.session.read.Store(id, true)
+
 	var stored *model.Graph
 	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		stored, err = r.readStored(ctx, c, id)
@@ -51,6 +54,7 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		return
 	}
 
+	// Another manager means that someone has deleted our resource, and created another with the same name.
 	manager, isKnown := prior[managerKey].(string) // an import has none yet
 	if current := stored.Get(id).Manager; isKnown && current != manager {
 		resp.Diagnostics.AddWarning(id.String()+" was replaced outside of this state", fmt.Sprintf(
@@ -58,6 +62,7 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		resp.State.RemoveResource(ctx)
 		return
 	}
+
 	if !isKnown {
 		prior = nil
 	}
@@ -73,6 +78,7 @@ func (r *kindResource) refresh(id model.ID, prior values, stored *model.Graph) v
 	if !id.Kind.Global() {
 		state[vpcKey] = id.VPC
 	}
+
 	for _, member := range r.members {
 		byName := values{}
 		for _, current := range model.List(stored, id.Name, member.kind) {
@@ -82,6 +88,7 @@ func (r *kindResource) refresh(id model.ID, prior values, stored *model.Graph) v
 		}
 		state[mapKeyOf(member.kind)] = byName
 	}
+
 	state[versionKey] = r.computeVersion(state, stored)
 	return state
 }
@@ -92,9 +99,13 @@ func isMember(current *model.Resource, prior values, stored *model.Graph) bool {
 	if nestingOf(current.Kind) == model.Nested {
 		return true
 	}
+
+	// The other kinds, such as expectations, can be members or separate resources. The state says which.
 	if prior != nil {
 		return findMember(prior, current.ID()) != nil
 	}
+
+	// An import has no state yet. It takes all that can be members, unless they were created as separate resources.
 	_, mustBeSeparate := findSeparateRef(stored, current)
 	return !mustBeSeparate && !strings.HasSuffix(current.Manager, separateSuffix)
 }

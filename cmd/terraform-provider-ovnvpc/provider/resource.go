@@ -23,11 +23,13 @@ const (
 	vpcKey     = "vpc"
 	idKey      = "id"
 	versionKey = "version"
-	// managerKey is not in the private state, which OpenTofu does not pass when it deletes a tainted resource.
+	// managerKey is a visible attribute, because Delete needs the manager. OpenTofu's private state would not do:
+	// OpenTofu does not pass it when it deletes a tainted resource.
 	managerKey = "manager"
 )
 
-// kindResource is the resource type for one kind. It is safe for concurrent use.
+// kindResource is the resource type for one kind, such as ovnvpc_attachment. This file has its schema,
+// validation and import; read.go, plan.go and write.go have the other operations. It is safe for concurrent use.
 type kindResource struct {
 	session *session
 	// root is the type of the resource itself. members has the nested kinds, and is empty unless that is a VPC.
@@ -51,6 +53,8 @@ func newKindResource(s *session, kind model.Kind) *kindResource {
 			shapeString),
 		newOutput(versionKey, "An opaque value that changes with the stored resource.", shapeString),
 	})
+
+	// A VPC also has a map of blocks for each kind of member.
 	for _, nested := range model.Kinds() {
 		if kind != model.KindVPC || nestingOf(nested) == model.Separate {
 			continue
@@ -63,6 +67,7 @@ func newKindResource(s *session, kind model.Kind) *kindResource {
 			item:  new(newObjectAttribute(member.listAttributes())),
 		})
 	}
+
 	r.schema = newObjectAttribute(attributes)
 	return r
 }
@@ -173,6 +178,7 @@ func (r *kindResource) ValidateConfig(_ context.Context, req resource.ValidateCo
 	if config == nil || hasUnknown(config) {
 		return
 	}
+
 	set, problems := r.loadSet(config)
 	if len(r.members) > 0 && !problems.HasErrors() {
 		problems = validateMembers(set)
@@ -193,12 +199,15 @@ func validateMembers(set *model.Set) diag.Diagnostics {
 	if len(problems) > 0 {
 		return problems
 	}
-	return model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(scope string) bool {
-		return scope != model.SharedScope
-	})
+
+	// There is no server to ask. The VPC is complete in the set, but offerings and external networks are not in it.
+	findStored := func(model.ID) *model.Resource { return nil }
+	isComplete := func(scope string) bool { return scope != model.SharedScope }
+	return model.Validate(set.Resources, findStored, isComplete)
 }
 
 // findSeparateRef returns a reference of a member to a resource in its VPC that cannot be a member.
+// For example, an expectation may name "web", which means an attachment unless a tier has that name (ShadowedBy).
 func findSeparateRef(graph *model.Graph, member *model.Resource) (model.Ref, bool) {
 	for _, ref := range member.Refs() {
 		if !ref.To.Kind.Global() && nestingOf(ref.To.Kind) == model.Separate && graph.Get(ref.ShadowedBy) == nil {
@@ -216,6 +225,7 @@ func (r *kindResource) ImportState(_ context.Context, req resource.ImportStateRe
 		state[vpcKey], state[nameKey], _ = strings.Cut(req.ID, "/")
 		format = "VPC/NAME"
 	}
+
 	if id := identify(r.root.kind, state); !id.HasValidNames() || state[vpcKey] == "" {
 		resp.Diagnostics.AddError("Invalid import ID", fmt.Sprintf("%q must have the form %s.", req.ID, format))
 		return

@@ -7,6 +7,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
+// This file converts the provider's attributes (attribute.go) to the schema types of the plugin framework.
+
 // frameworkType returns the type of an attribute that contains no object.
 func (a attribute) frameworkType() attr.Type {
 	switch a.shape {

@@ -5,9 +5,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// A security group without rules allows all egress. A file must confirm that with defaults if it has "rules: []",
-// because a template may have produced the empty list. A dynamic block that yields no rule looks like
-// no block at all, so a configuration must confirm it for every group without rules.
+// A security group without rules allows all egress. That can happen by accident: the rules come from a dynamic
+// block, and its for_each is empty. In a YAML file, that accident shows as "rules: []", which is rejected unless
+// the group sets defaults. The provider cannot tell an empty dynamic block from no block at all. So objectType.load
+// requires defaults in every group without rules.
 
 // isOpenByOmission reports whether a resource is a security group with neither rules nor defaults.
 func isOpenByOmission(r *model.Resource) bool {

@@ -18,7 +18,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
-// separateSuffix ends the manager of a resource without members. An import of the VPC leaves such expectations out.
+// separateSuffix ends the manager of every resource that the provider creates outside of an ovnvpc_vpc. An import
+// of the VPC can thus tell a separate expectation from a member, and leave it out.
 const separateSuffix = ":separate"
 
 // noManager is the manager of requests that write nothing.
@@ -87,11 +88,13 @@ func (s *session) retry(ctx context.Context, manager string, attempt func(contex
 	}
 	defer c.Close()
 
+	// Both contexts end at the deadline, but an interrupt ends only ctx, and with it the wait between attempts.
 	deadline := time.Now().Add(s.timeout)
 	attemptCtx, cancelAttempt := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	defer cancelAttempt()
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+
 	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(200*time.Millisecond), backoff.WithMaxInterval(5*time.Second),
 		backoff.WithMaxElapsedTime(0))
 	for {
@@ -138,11 +141,13 @@ func readObjects(ctx context.Context, c *client.Client, id model.ID, filter api.
 			return objects, nil
 		}
 	}
-	// A list skips a corrupt record, which must not look like a deletion.
+
+	// The resource is not in the list. But a list also skips a corrupt record, which must not look like a
+	// deletion. Asking for the resource itself returns the right error.
 	if _, err := c.GetOne(ctx, id); err != nil {
 		return nil, err
 	}
-	return nil, api.Modified(id)
+	return nil, api.Modified(id) // it was created between the two requests
 }
 
 // recordChange notes a planned change of a resource. r is nil if its values are not known yet.
@@ -178,7 +183,9 @@ func (s *session) hasReported(id model.ID, d tfdiag.Diagnostic) bool {
 func (s *session) followsChange(r *model.Resource) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if nestingOf(r.Kind) == model.NestedOrSeparate { // it is separate because it depends on resources that it does not name
+
+	// An expectation can depend on resources that it does not name, so any change in its VPC counts.
+	if nestingOf(r.Kind) == model.NestedOrSeparate {
 		return s.changedScopes[r.Scope()]
 	}
 	return slices.ContainsFunc(r.Refs(), func(ref model.Ref) bool { return s.changed[ref.To] })

@@ -67,6 +67,7 @@ func (r *kindResource) isOnlyDetached(prior values, current *model.Resource) boo
 	if problems.HasErrors() {
 		return false
 	}
+
 	for _, ref := range expected.Refs() {
 		_, isDeleted := r.session.deleted.Load(ref.To)
 		remains := slices.ContainsFunc(current.Refs(), func(other model.Ref) bool { return other.To == ref.To })
@@ -79,7 +80,9 @@ func (r *kindResource) isOnlyDetached(prior values, current *model.Resource) boo
 
 // writer makes the writes of one Create or Update, and remembers their outcome across its attempts.
 type writer struct {
-	resource         *kindResource
+	resource *kindResource
+	// mayHaveCommitted is set once a write has changed something, or its response was lost. A later
+	// attempt may then read our own change, and must not take it for someone else's.
 	mayHaveCommitted bool
 	warnings         diag.Diagnostics
 }
@@ -89,6 +92,7 @@ func (w *writer) write(ctx context.Context, c *client.Client, set *model.Set, cu
 	for _, id := range removed {
 		w.resource.session.deleted.Store(id, true)
 	}
+
 	var result *api.Result
 	switch {
 	case len(w.resource.members) > 0:
@@ -98,6 +102,7 @@ func (w *writer) write(ctx context.Context, c *client.Client, set *model.Set, cu
 	default:
 		result, err = c.Replace(ctx, set.Resources[0], model.Version(current), api.WaitNone)
 	}
+
 	hasChanged := result != nil && result.Changed()
 	if err == nil || hasChanged || errors.As(err, new(*client.UnknownOutcomeError)) {
 		w.mayHaveCommitted = true
@@ -150,17 +155,22 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 		} else if !client.IsNotFound(err) {
 			return err
 		}
+
+		// The resource has our manager, but this call has not written it. For example, an earlier run was
+		// killed before it saved the state.
 		if current != nil && !w.mayHaveCommitted {
 			r.session.takenOver.Store(id, true)
 			resp.Diagnostics.AddWarning("Taking over "+id.String(),
 				fmt.Sprintf("It was not in the state, but was created under the provider's manager %q.", r.session.manager))
 		}
+
 		if err := w.write(ctx, c, set, current, nil); err != nil {
 			return err
 		}
 		stored, err = r.readOwned(ctx, c, id, manager)
 		return err
 	})
+
 	w.reportWarnings(&resp.Diagnostics, planned)
 	if err != nil {
 		r.reportError(&resp.Diagnostics, planned, "Cannot create "+id.String(), err)
@@ -170,6 +180,7 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 		// OpenTofu marks this state as tainted. The next run finds out whether the resource exists, and replaces it.
 		stored = model.NewGraph()
 	}
+
 	state := r.complete(planned, stored)
 	state[managerKey] = manager
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), state)
@@ -201,23 +212,30 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 		if err := r.checkNewMembers(planned, prior, stored); err != nil {
 			return err
 		}
+
 		set := r.keepUnchangedMembers(set, planned, prior, stored)
 		removed := r.listMissing(prior, planned)
 		replaced := r.listReplacedMembers(planned, prior)
+
+		// Replacing a member takes two writes. The first swaps it for the new member under a temporary name.
 		if r.mustReplace(planned, replaced, stored) { // otherwise an earlier attempt has replaced them
 			if err := w.write(ctx, c, withTemporaryNames(set, replaced), stored.Get(id), slices.Concat(removed, replaced)); err != nil {
 				return err
 			}
 		}
+
+		// The final write, usually the only one, stores all members under their real names.
 		for _, member := range replaced {
 			removed = append(removed, toTemporaryID(member))
 		}
 		if err := w.write(ctx, c, set, stored.Get(id), removed); err != nil {
 			return err
 		}
+
 		stored, err = r.readOwned(ctx, c, id, manager)
 		return err
 	})
+
 	w.reportWarnings(&resp.Diagnostics, planned)
 	if err != nil {
 		r.reportError(&resp.Diagnostics, planned, "Cannot update "+id.String(), err)
@@ -260,8 +278,9 @@ func (r *kindResource) mustReplace(planned values, ids []model.ID, stored *model
 	})
 }
 
-// withTemporaryNames returns a set in which some members have other names. One transaction cannot delete and create
-// the same name. With two renames, the server checks the new member before the old one is gone.
+// withTemporaryNames returns a set in which some members have other names. One transaction cannot delete and
+// create the same name. So to replace the member "a", one write deletes "a" and creates "a-replacement", and
+// the next does the reverse. If the server rejects the new member, the first write fails and the old one stays.
 func withTemporaryNames(set *model.Set, ids []model.ID) *model.Set {
 	renamed := &model.Set{}
 	for _, r := range set.Resources {
@@ -285,14 +304,17 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 	prior := r.schema.decodeObject(req.State.Raw)
 	id := identify(r.root.kind, prior)
 	manager, _ := prior[managerKey].(string)
-	if _, isTakenOver := r.session.takenOver.Load(id); isTakenOver { // as with create_before_destroy: the stored resource is the new one
+
+	// With create_before_destroy, Create may have just taken over the stored resource. It is now the new one, and must stay.
+	if _, isTakenOver := r.session.takenOver.Load(id); isTakenOver {
 		return
 	}
+
 	result := &api.Result{}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) error {
 		stored, err := r.readOwned(ctx, c, id, manager)
 		if client.IsNotFound(err) || errors.As(err, new(*ownershipError)) {
-			return nil
+			return nil // our resource is already gone
 		}
 		if err != nil {
 			return err
@@ -300,6 +322,7 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 		if err := r.checkUnchanged(prior, stored); err != nil {
 			return err
 		}
+
 		r.session.deleted.Store(id, true)
 		var ids []model.ID
 		for _, o := range r.listObjects(prior) {
@@ -307,11 +330,13 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 				ids = append(ids, o.id)
 			}
 		}
-		if result, err = c.With(api.ChangeOptions{Report: true}).Delete(ctx, ids, false, api.WaitNone); client.IsNotFound(err) {
+		result, err = c.With(api.ChangeOptions{Report: true}).Delete(ctx, ids, false, api.WaitNone)
+		if client.IsNotFound(err) { // someone has deleted one of them since the read
 			return api.Modified(id)
 		}
 		return err
 	})
+
 	if len(findProblems(err).FilterByCode(diag.CodeInUse)) > 0 {
 		resp.Diagnostics.AddError("Cannot delete "+id.String(), describeError(err)+"\n\n"+deleteInUseFix)
 		return
@@ -320,6 +345,7 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 		r.reportError(&resp.Diagnostics, prior, "Cannot delete "+id.String(), err)
 		return
 	}
+
 	// OpenTofu does not plan a deletion again during the apply, and the first plan may have had no preview.
 	r.report(&resp.Diagnostics, prior, result.Diagnostics)
 	reportImpacts(&resp.Diagnostics, "Deleting "+id.String(), result.Impacts())

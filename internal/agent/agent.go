@@ -1,4 +1,5 @@
-// Package agent runs the services of a hypervisor. Each service is a subpackage, and can fail without stopping the others:
+// Package agent runs the services of a hypervisor, for the command "ovn-vpc agent". Each service is a subpackage,
+// and can fail without stopping the others:
 //
 //	plug      creates the interfaces of attachments
 //	uplink    checks the uplinks to external networks
@@ -7,7 +8,11 @@
 //	observe   records denied packets, hits and connections
 //	httpapi   serves the results, which package client pulls
 //
-// This package holds the agent's lock, and announces the agent to OVN.
+// A chassis is OVN's name for a hypervisor. Several installations of ovn-vpc can share one OVN; the owner is the
+// name of an installation. Each owner has its own agent on a chassis.
+//
+// Start with Agent.Run in agent.go. It takes the lock for the owner and the chassis (lock.go), announces the agent
+// to OVN (announce.go), and starts the services and the API (api.go, conditions.go).
 package agent
 
 import (
@@ -55,6 +60,7 @@ func ListServices() []string {
 type Options struct {
 	// Services lists the services to run.
 	Services []string
+
 	// Southbound configures the connection to the southbound database. Remotes defaults to
 	// external_ids:ovn-remote in the Open_vSwitch table, which ovn-controller also uses.
 	Southbound nbdb.Options
@@ -64,12 +70,14 @@ type Options struct {
 	// AllowInternalPlugs permits plugs of type internal, which connect the
 	// hypervisor's own network stack to a VPC.
 	AllowInternalPlugs bool
+
 	// OVS is the remote of the hypervisor's Open vSwitch database.
 	OVS string
 	// Host overrides the settings of ovn-controller.
 	Host vswitchdb.Host
 	// Owner is the installation whose attachments are plugged.
 	Owner string
+
 	// NetnsDir is the directory of named network namespaces (ip-netns(8)).
 	NetnsDir string
 	// StateDir is the directory for the file of recorded connections.
@@ -78,12 +86,14 @@ type Options struct {
 	AllowedPrograms []string
 	// HookTimeout is how long a hook may run before it is killed.
 	HookTimeout time.Duration
+
 	// UplinkRecoveryTime is how long a failed uplink must work before it is reported as up.
 	UplinkRecoveryTime time.Duration
 	// DNSLimits says what guests may use of the resolvers.
 	DNSLimits resolver.Limits
 	// API configures the HTTP API.
 	API APIOptions
+
 	// Timeout limits each database request.
 	Timeout time.Duration
 	// Ready is called once, when the first plugs exist or the agent has stopped waiting for them.
@@ -109,8 +119,9 @@ const (
 
 // Agent runs the services of one installation on one hypervisor. Use New to create it.
 type Agent struct {
-	opts     Options
-	panics   *panics.Guard
+	opts   Options
+	panics *panics.Guard
+
 	plugs    *plug.Service // nil if it does not run
 	uplinks  *uplink.Checker
 	routes   *routes.Service
@@ -135,17 +146,22 @@ func New(opts Options) (*Agent, error) {
 	a.opts.Southbound.AnyMember = true // The agent only reads, and all agents together would overload the leader.
 	a.opts.Southbound.Logger = opts.Log
 	a.opts.Southbound.InactivityTimeout = southboundInactivityTimeout
+
 	if err := registerPanicCounters(opts.Registerer, a.panics); err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
 	if err := opts.Registerer.Register(newCertificateGauge(opts.Southbound)); err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
+
 	var err error
 	a.ovs, err = nbdb.New(nbdb.Options{Remotes: opts.OVS, Database: nbdb.OpenVSwitch, Logger: opts.Log})
 	if err != nil {
 		return nil, err
 	}
+
+	// The services routes, uplinks and dns exist even if they are disabled, because they must then remove the ports
+	// of an earlier run.
 	a.routes, err = routes.New(routes.Options{
 		Disabled:   !slices.Contains(opts.Services, ServiceRoutes),
 		Southbound: a.opts.Southbound,
@@ -159,6 +175,7 @@ func New(opts Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if slices.Contains(opts.Services, ServicePlugs) {
 		a.plugs, err = plug.New(plug.Options{
 			Southbound:         a.opts.Southbound,
@@ -182,6 +199,7 @@ func New(opts Options) (*Agent, error) {
 			return nil, err
 		}
 	}
+
 	a.uplinks, err = uplink.New(uplink.Options{
 		Disabled:     !slices.Contains(opts.Services, ServiceUplinks),
 		Southbound:   a.opts.Southbound,
@@ -199,6 +217,7 @@ func New(opts Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a.dns, err = dns.New(dns.Options{
 		Disabled:   !slices.Contains(opts.Services, ServiceDNS),
 		Southbound: a.opts.Southbound,
@@ -215,6 +234,8 @@ func New(opts Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Without the API, nobody could read the observations.
 	if opts.API.Transport != APIOff && slices.Contains(opts.Services, ServiceObserve) {
 		a.observer, err = observe.New(observe.Options{
 			Southbound: a.opts.Southbound,
@@ -232,6 +253,7 @@ func New(opts Options) (*Agent, error) {
 			return nil, err
 		}
 	}
+
 	a.api = a.newAPIServer()
 	return a, nil
 }
@@ -242,8 +264,11 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer a.close()
 	var services sync.WaitGroup
 	defer services.Wait()
+
 	locked := make(chan struct{})
 	services.Go(func() { _ = a.panics.Do(a.opts.Log, panics.Startup, func() { a.reportReady(ctx, locked) }) })
+
+	// No service may start before the agent has its lock.
 	var host vswitchdb.Host
 	a.retry(ctx, panics.Startup, "cannot start, retrying", func(ctx context.Context) (err error) {
 		host, err = a.lockChassis(ctx)
@@ -253,17 +278,20 @@ func (a *Agent) Run(ctx context.Context) error {
 		return nil
 	}
 	close(locked)
+
 	services.Go(func() {
 		a.retry(ctx, panics.Startup, "cannot announce the agent, retrying", func(ctx context.Context) error {
 			return a.keepAnnounced(ctx, host.Chassis)
 		})
 	})
+
 	services.Go(func() { a.uplinks.Run(ctx) })
 	services.Go(func() { a.routes.Run(ctx) })
 	services.Go(func() { a.dns.Run(ctx) })
 	if a.observer != nil {
 		services.Go(func() { a.observer.Run(ctx) })
 	}
+
 	if a.opts.API.Transport != APIOff {
 		services.Go(func() { a.runAPI(ctx, host.Chassis) })
 		services.Go(func() {
@@ -272,16 +300,18 @@ func (a *Agent) Run(ctx context.Context) error {
 			})
 		})
 	}
+
 	if a.plugs != nil {
 		services.Go(func() { a.retry(ctx, panics.Plugs, "cannot watch ports, retrying", a.plugs.RunSession) })
 	}
-	return nil
+	return nil // after the deferred services.Wait
 }
 
 // reportReady calls Options.Ready when the agent has its lock and has tried each plug, or after readyTimeout.
 func (a *Agent) reportReady(ctx context.Context, locked <-chan struct{}) {
 	waitCtx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
+
 	var err error
 	select {
 	case <-waitCtx.Done():
@@ -291,6 +321,7 @@ func (a *Agent) reportReady(ctx context.Context, locked <-chan struct{}) {
 			err = a.plugs.WaitForFirstTasks(waitCtx)
 		}
 	}
+
 	if ctx.Err() != nil {
 		return
 	}
@@ -309,6 +340,7 @@ func (a *Agent) retry(ctx context.Context, task panics.Task, message string, att
 		if err == nil || ctx.Err() != nil {
 			break
 		}
+
 		if a.opts.Now().Sub(startedAt) > stableRunTime {
 			delay = initialBackoff
 		}

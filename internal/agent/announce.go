@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// The announcement tells the server and the CLI that a chassis has an agent, which services it runs, and where its
+// API is. The agent writes it to the setting ovn-cms-options of the local Open vSwitch. From there, ovn-controller
+// copies it to the Chassis row in the southbound database.
+
 // announceInterval is the time between two checks of the announcement.
 const announceInterval = 10 * time.Second
 
@@ -25,6 +29,7 @@ func (a *Agent) keepAnnounced(ctx context.Context, chassis string) error {
 		if err != nil {
 			return fmt.Errorf("updating %s: %w", sbdb.CMSOptions, err)
 		}
+
 		if err := sleepContext(ctx, announceInterval); err != nil {
 			return err
 		}
@@ -35,6 +40,7 @@ func (a *Agent) keepAnnounced(ctx context.Context, chassis string) error {
 func (a *Agent) announce(ctx context.Context, chassis string) error {
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
 	defer cancel()
+
 	vswitch := vswitchdb.OpenVSwitch{Client: a.ovs}
 	settings, err := vswitch.ReadSettings(ctx)
 	if err != nil {
@@ -44,6 +50,7 @@ func (a *Agent) announce(ctx context.Context, chassis string) error {
 	if err != nil {
 		return err
 	}
+
 	key := vswitchdb.SettingKey(settings, chassis, sbdb.CMSOptions)
 	options := sbdb.AgentAnnouncement{Owner: a.opts.Owner, Services: a.opts.Services, URL: url}.MergeInto(settings[key])
 	if options == settings[key] {

@@ -49,6 +49,7 @@ func (a *Agent) newAPIServer() *httpapi.Server {
 		Panics:     a.panics,
 		Log:        a.opts.Log.With("service", "api"),
 	}
+
 	if slices.Contains(a.opts.Services, ServiceRoutes) {
 		server.ReadRoutes = a.routes.ReadRoutes
 	}
@@ -66,6 +67,7 @@ func (a *Agent) runAPI(ctx context.Context, chassis string) {
 		if err != nil {
 			return err
 		}
+
 		var listener net.Listener
 		if a.opts.API.Transport == APISocket {
 			listener, err = a.api.ListenOnSocket(ctx, sbdb.AgentSocketPath(a.opts.API.SocketDir, chassis, url))
@@ -75,6 +77,7 @@ func (a *Agent) runAPI(ctx context.Context, chassis string) {
 		if err != nil {
 			return err
 		}
+
 		a.opts.Log.InfoContext(ctx, "serving the API", "address", listener.Addr().String())
 		return a.api.Serve(ctx, listener)
 	})
@@ -84,14 +87,17 @@ func (a *Agent) runAPI(ctx context.Context, chassis string) {
 func (a *Agent) chooseAPIURL(ctx context.Context, chassis string) (string, error) {
 	a.apiURLMu.Lock()
 	defer a.apiURLMu.Unlock()
+
 	if a.apiURL != sbdb.NoAgentAPI {
 		return a.apiURL, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, a.opts.Timeout)
 	defer cancel()
 	switch a.opts.API.Transport {
 	case APIOff:
 	case APISocket:
+		// The UUID differs between hosts, so a client on another host finds no socket with this name.
 		host, err := vswitchdb.OpenVSwitch{Client: a.ovs}.ReadUUID(ctx)
 		if err != nil {
 			return "", err
@@ -111,10 +117,12 @@ func (a *Agent) findAPIAddress(ctx context.Context, chassis string) (netip.AddrP
 	if a.opts.API.Address.IsValid() {
 		return a.opts.API.Address, nil
 	}
+
 	settings, err := vswitchdb.OpenVSwitch{Client: a.ovs}.ReadSettings(ctx)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
+
 	first, _, _ := strings.Cut(vswitchdb.Setting(settings, chassis, "ovn-encap-ip"), ",")
 	ip, err := netip.ParseAddr(strings.TrimSpace(first))
 	if err != nil || ip.Unmap().IsUnspecified() {
@@ -135,11 +143,13 @@ func (a *Agent) findAPIURL(ctx context.Context, chassis string) (string, error) 
 	return url, err
 }
 
+// readAPIStatus answers a request for api.AgentStatusPath.
 func (a *Agent) readAPIStatus(ctx context.Context) (api.AgentStatus, error) {
 	vswitch, err := vswitchdb.OpenVSwitch{Client: a.ovs}.ReadVSwitch(ctx)
 	if err != nil {
 		return api.AgentStatus{}, err
 	}
+
 	status := api.AgentStatus{Version: a.opts.API.Version, Services: a.opts.Services, Plugs: []api.AgentPlug{}, Conditions: a.listConditions()}
 	status.RefusedRoutes = a.routes.ListRefused()
 	if a.observer != nil {
@@ -147,6 +157,7 @@ func (a *Agent) readAPIStatus(ctx context.Context) (api.AgentStatus, error) {
 			status.SouthboundError = err.Error()
 		}
 	}
+
 	for _, s := range plug.ListStatus(vswitch, a.opts.Owner) {
 		if s.State != plug.StateUnplugged {
 			status.Plugs = append(status.Plugs, api.AgentPlug{

@@ -34,10 +34,13 @@ func (a *Agent) acquireLock(chassis string) error {
 	if chassis == "" {
 		return errors.New("chassis name is required: set external_ids:system-id in Open vSwitch or use --chassis")
 	}
+
 	path := lockPath(a.opts.NetnsDir, a.opts.Owner, chassis)
+	// Each session of the plug service calls acquireLock again, usually with the same name.
 	if a.lockFile != nil && a.lockFile.Name() == path {
 		return nil
 	}
+
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("creating lock directory: %w", err)
 	}
@@ -45,6 +48,7 @@ func (a *Agent) acquireLock(chassis string) error {
 	if err != nil {
 		return fmt.Errorf("opening lock file: %w", err)
 	}
+
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		err = errors.New("another agent is already running for this owner and chassis")
@@ -52,6 +56,8 @@ func (a *Agent) acquireLock(chassis string) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("locking %s: %w", path, err), f.Close())
 	}
+
+	// If the chassis has been renamed, release the lock for its old name.
 	if a.lockFile != nil {
 		err = a.lockFile.Close()
 	}
@@ -80,6 +86,8 @@ func IsRunning(netnsDir, owner, chassis string) (bool, error) {
 		return false, err
 	}
 	defer f.Close()
+
+	// A shared lock fails only while an agent holds the exclusive lock. Closing the file releases it again.
 	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return true, nil

@@ -72,12 +72,15 @@ func (c *Client) ReadStatus(ctx context.Context, urls map[string]string) Answers
 	})
 }
 
+// checkStatus makes the texts of a status safe to show, and removes the conditions that this version does not
+// know.
 func checkStatus(status *api.AgentStatus) error {
 	status.SouthboundError = sanitize(status.SouthboundError)
 	for i, plug := range status.Plugs {
 		status.Plugs[i].Attachment = sanitize(plug.Attachment)
 		status.Plugs[i].Error = sanitize(plug.Error)
 	}
+
 	// A later version of the agent may know more types and states.
 	status.Conditions = slices.DeleteFunc(status.Conditions, func(c api.Condition) bool {
 		states := []model.PathState{model.PathUp, model.PathDown, model.PathUnknown}
@@ -103,11 +106,14 @@ func (c *Client) CheckAccess(ctx context.Context, chassis, url string) error {
 	case !strings.HasPrefix(url, sbdb.AgentSocketScheme):
 		return nil
 	}
+
+	// The agent has a Unix socket. That file exists only on the agent's own host.
 	path := sbdb.AgentSocketPath(c.SocketDir, chassis, url)
 	if _, err := os.Stat(path); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return errors.New("the agent has no certificate, so it answers only on its own host; " +
 			"run the command there while the agent runs, or set a certificate in /etc/default/ovn-vpc-agent")
 	}
+
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if errors.Is(err, fs.ErrPermission) {
 		return errors.New("only root and the group ovn-vpc may use the agent's socket; use sudo, or --server")
@@ -127,11 +133,13 @@ type request[T any] struct {
 	check func(*T) error
 }
 
+// getAll sends a request to several agents concurrently. urls has the announced URL of each chassis.
 func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req request[T]) Answers[T] {
 	answers := Answers[T]{Values: map[string]T{}, Failures: map[string]string{}}
 	var mu sync.Mutex
 	var requests errgroup.Group
 	requests.SetLimit(maxConcurrent)
+
 	for chassis, url := range urls {
 		if c.CheckAccess(ctx, chassis, url) != nil {
 			continue
@@ -139,6 +147,7 @@ func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req r
 		requests.Go(func() error {
 			return panics.Catch(func() error {
 				value, err := req.send(ctx, c, chassis, url)
+
 				mu.Lock()
 				defer mu.Unlock()
 				if err == nil {
@@ -150,12 +159,14 @@ func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req r
 			})
 		})
 	}
+
 	if caught := requests.Wait(); caught != nil {
 		panic(caught) // in the caller's goroutine, whose guard reports it
 	}
 	return answers
 }
 
+// send asks the agent of one chassis, and returns its checked answer.
 func (r request[T]) send(ctx context.Context, c *Client, chassis, url string) (value T, err error) {
 	timeout := cmp.Or(c.Timeout, DefaultTimeout)
 	if r.isSlow {
@@ -163,6 +174,7 @@ func (r request[T]) send(ctx context.Context, c *Client, chassis, url string) (v
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	body, err := c.open(ctx, chassis, url, r.path(chassis))
 	if err == nil {
 		defer body.Close()
@@ -182,6 +194,7 @@ func (r request[T]) decode(body io.Reader, value *T) error {
 	if len(data) > r.maxBytes {
 		return fmt.Errorf("the response is larger than %d bytes", r.maxBytes)
 	}
+
 	if err := json.Unmarshal(data, value); err != nil {
 		return fmt.Errorf("invalid response: %w", err)
 	}
@@ -195,6 +208,8 @@ func (r request[T]) decode(body io.Reader, value *T) error {
 func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCloser, error) {
 	// Used directly, a Transport follows no redirects. This one uses no proxy either.
 	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: time.Minute}
+
+	// The URL selects a Unix socket, TLS or plain HTTP.
 	scheme, hostPort, _ := strings.Cut(url, "://")
 	address, err := netip.ParseAddrPort(hostPort)
 	isHTTP := scheme == "http" || scheme == "https"
@@ -214,6 +229,7 @@ func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCl
 	case c.TLS.Certificate != "":
 		return nil, errors.New("the agent offers only plain HTTP, which a client with a certificate does not use")
 	}
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+path, nil)
 	if err != nil {
 		return nil, err
@@ -223,6 +239,7 @@ func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCl
 		transport.CloseIdleConnections() // also cancels a pending dial
 		return nil, err
 	}
+
 	if response.StatusCode != http.StatusOK {
 		defer response.Body.Close()
 		reason, _ := io.ReadAll(io.LimitReader(response.Body, maxTextLength)) // the status is enough without it

@@ -31,16 +31,19 @@ func (c *Client) ReadDrops(
 	})
 }
 
-// checkDrops relies on the decoder to reject invalid values of the enumerations of package model.
+// checkDrops rejects incomplete packets, and makes the texts safe to show. For an enumeration of package model, it
+// only checks that a value is present, because the JSON decoder has rejected invalid values.
 func checkDrops(drops *api.AgentDrops) error {
 	for i, drop := range drops.Items {
-		hasAddresses := drop.Source.IsValid() && drop.Destination.IsValid() && drop.Source.Zone()+drop.Destination.Zone() == ""
-		if !hasAddresses || drop.Protocol == "" || drop.Direction == "" || drop.Action == "" {
+		hasAddresses := drop.Source.IsValid() && drop.Destination.IsValid()
+		hasZone := drop.Source.Zone()+drop.Destination.Zone() != "" // as in fe80::1%eth0
+		if !hasAddresses || hasZone || drop.Protocol == "" || drop.Direction == "" || drop.Action == "" {
 			return errors.New("a packet is incomplete")
 		}
 		drops.Items[i].Attachment = sanitize(drop.Attachment)
 		drops.Items[i].Row = sanitize(drop.Row)
 	}
+
 	for _, loss := range drops.Lost {
 		if !slices.Contains([]api.LossReason{api.LossRateLimit, api.LossOverflow, api.LossInterrupted}, loss.Reason) {
 			return errors.New("a loss has an unknown reason")

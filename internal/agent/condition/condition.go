@@ -27,7 +27,8 @@ const requestTimeout = 3 * time.Second
 // fullPercent is the usage from which a connection tracking table is nearly full.
 const fullPercent = 90
 
-// stuckInFlowRestore is the message for an ovs-vswitchd that waits for its flows.
+// stuckInFlowRestore is the message for an ovs-vswitchd that was started with other_config:flow-restore-wait. It
+// then handles no new flows until that key is cleared.
 const stuckInFlowRestore = "ovs-vswitchd is stuck in flow-restore-wait, " +
 	"which OVN 24.03.8, 25.03.3, 25.09.3 and 26.03.1 cause when it restarts on a gateway chassis"
 
@@ -45,6 +46,7 @@ type Datapath struct {
 func (d Datapath) Read(ctx context.Context) ([]api.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	datapathType, exists, err := d.DB.ReadDatapathType(limited, d.Bridge)
 	if err != nil {
 		return nil, err
@@ -52,10 +54,12 @@ func (d Datapath) Read(ctx context.Context) ([]api.Condition, error) {
 	if !exists {
 		return []api.Condition{{Type: api.ConditionForwarding, State: model.PathDown, Message: "bridge " + d.Bridge + " does not exist"}}, nil
 	}
+
 	tunnels, err := d.DB.ReadTunnels(limited)
 	if err != nil {
 		return nil, err
 	}
+
 	datapathType = cmp.Or(datapathType, "system")
 	forwarding := d.checkForwarding(ctx, datapathType)
 	conditions := []api.Condition{forwarding}
@@ -71,11 +75,13 @@ func (d Datapath) checkForwarding(ctx context.Context, datapathType string) api.
 	describe := func(state model.PathState, message string) api.Condition {
 		return api.Condition{Type: api.ConditionForwarding, State: state, Message: message}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := vswitchdb.ProbeBridge(ctx, d.Remote, d.Bridge); err != nil {
 		return describe(model.PathDown, fmt.Sprintf("ovs-vswitchd does not run bridge %s: %s", d.Bridge, err))
 	}
+
 	upcalls, err := d.callVSwitchd(ctx, "upcall/show")
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return describe(model.PathDown, fmt.Sprintf("ovs-vswitchd hangs: it has not answered within %s", requestTimeout))
@@ -83,6 +89,7 @@ func (d Datapath) checkForwarding(ctx context.Context, datapathType string) api.
 	if err != nil {
 		return describe(model.PathUnknown, "cannot ask ovs-vswitchd: "+err.Error())
 	}
+
 	if !hasRevalidators(upcalls, datapathType) {
 		return describe(model.PathDown, stuckInFlowRestore)
 	}
@@ -111,6 +118,7 @@ func hasRevalidators(upcalls, datapathType string) bool {
 func (d Datapath) checkConntrack(ctx context.Context, datapathType string) api.Condition {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	used, limit, err := d.readConntrackUsage(ctx, datapathType)
 	switch {
 	case err != nil:
@@ -138,6 +146,7 @@ func (d Datapath) readConntrackUsage(ctx context.Context, datapathType string) (
 	if err != nil {
 		return 0, 0, err
 	}
+
 	if used, err = strconv.Atoi(usedText); err != nil {
 		return 0, 0, err
 	}
@@ -155,6 +164,7 @@ func (d Datapath) callVSwitchd(ctx context.Context, command string, args ...stri
 	if !isLocal {
 		return "", fmt.Errorf("its control socket is unknown, because %s is not a Unix socket", d.Remote)
 	}
+
 	// The usual name is ovs-vswitchd.PID.ctl.
 	reply, err := vswitchdb.CallDaemon(ctx, filepath.Join(filepath.Dir(socket), "*vswitchd*.ctl"), command, args...)
 	return reply.Text, err
@@ -172,10 +182,12 @@ func describeTunnels(tunnels []vswitchdb.Tunnel, forwarding api.Condition) (cond
 			c.State = model.PathDown
 			c.Message = "BFD gets no answer from " + tunnel.RemoteIP
 		}
+
 		if byChassis[tunnel.Chassis].State != model.PathUp {
 			byChassis[tunnel.Chassis] = c
 		}
 	}
+
 	for _, chassis := range slices.Sorted(maps.Keys(byChassis)) {
 		conditions = append(conditions, byChassis[chassis])
 	}

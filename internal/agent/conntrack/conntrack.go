@@ -1,5 +1,11 @@
 // Package conntrack reads the connection tracking table of an Open vSwitch datapath: the kernel's table
 // through netlink, and that of a userspace datapath through the control socket of ovs-vswitchd.
+//
+// The table is divided into zones, and OVN gives each local port its own zone. Package observe/connections uses
+// the zone to find the port of an entry.
+//
+// This file has the interface. kernel.go and userspace.go implement it, and kernel_message.go and
+// userspace_line.go decode one entry for them.
 package conntrack
 
 import (
@@ -76,6 +82,7 @@ func newEntry(zone uint16, protocol uint8, original, reply tuple, state api.Conn
 		serverPort = reply.sourcePort
 		destinationPort = original.destinationPort
 	}
+
 	return Entry{
 		Zone:        zone,
 		Protocol:    protocol,

@@ -33,12 +33,14 @@ const attributesOffset = unix.NLMSG_HDRLEN + nl.SizeofNfgenmsg
 // 30 seconds, so a dump shows them. The extensions look for the attribute of type X at the offset A.
 // They set A to the attribute's offset, or to 0 if it is missing.
 var eventFilter = []bpf.Instruction{
+	// Drop an event without a zone.
 	bpf.LoadConstant{Dst: bpf.RegA, Val: attributesOffset},
 	bpf.LoadConstant{Dst: bpf.RegX, Val: nl.CTA_ZONE},
 	bpf.LoadExtension{Num: bpf.ExtNetlinkAttr},
 	bpf.JumpIf{Val: 0, SkipFalse: 1},
 	bpf.RetConstant{Val: 0},
 
+	// Load the protocol of the original direction, and drop the event unless that is TCP or SCTP.
 	bpf.LoadConstant{Dst: bpf.RegA, Val: attributesOffset},
 	bpf.LoadConstant{Dst: bpf.RegX, Val: nl.CTA_TUPLE_ORIG},
 	bpf.LoadExtension{Num: bpf.ExtNetlinkAttr},
@@ -83,6 +85,7 @@ func subscribeToEvents() (*netlink.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {
 		return nil, err
@@ -114,14 +117,17 @@ func (t *kernelTable) listen() {
 func (t *kernelTable) handleEvents(messages []netlink.Message, err error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if errors.Is(err, unix.ENOBUFS) {
 		t.endedErr = ErrOverrun
 	} else if err != nil {
 		t.listenErr = fmt.Errorf("listen for connection tracking events: %w", err)
 		return false
 	}
+
 	for _, message := range messages {
-		// A process has deleted this entry. ovn-controller has a zone flushed when it gives the zone to another port.
+		// With a PID, the entry has not ended by itself: a process has deleted it. That happens when ovn-controller
+		// gives a zone to another port, and the new port must not inherit the old connections.
 		if message.Header.PID != 0 {
 			continue
 		}
@@ -132,12 +138,14 @@ func (t *kernelTable) handleEvents(messages []netlink.Message, err error) bool {
 	return true
 }
 
+// addEnded keeps an entry for the next Read, if there is room. The caller holds t.mu.
 func (t *kernelTable) addEnded(entry Entry) {
+	// Without the client's port, many short connections to one service need only one entry.
 	entry.Client = netip.AddrPortFrom(entry.Client.Addr(), 0)
 	_, exists := t.ended[entry]
 	switch {
 	case exists:
-	case entry.State == api.ConnectionFailed && len(t.ended) >= maxEndedFailures:
+	case entry.State == api.ConnectionFailed && len(t.ended) >= maxEndedFailures: // dropped, but not an overrun
 	case len(t.ended) >= maxEnded:
 		t.endedErr = ErrOverrun
 	default:
@@ -150,12 +158,14 @@ func (t *kernelTable) Read(ctx context.Context, visit func(Entry)) error {
 	if err := dumpKernelTable(ctx, visit); err != nil {
 		return fmt.Errorf("read the kernel's connection tracking table: %w", err)
 	}
+
 	t.mu.Lock()
 	ended := t.ended
 	err := cmp.Or(t.listenErr, t.endedErr)
 	t.ended = map[Entry]struct{}{}
 	t.endedErr = nil
 	t.mu.Unlock()
+
 	for entry := range ended {
 		visit(entry)
 	}

@@ -10,6 +10,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file decodes the netlink messages that kernelTable receives, from a dump or as events. A message describes
+// one connection as a tree of attributes:
+//
+//	CTA_ZONE, CTA_STATUS, CTA_MARK
+//	CTA_TUPLE_ORIG, CTA_TUPLE_REPLY    one for each direction
+//	    CTA_TUPLE_IP                   the addresses
+//	    CTA_TUPLE_PROTO                the protocol, and the ports or the ICMP type and code
+//	CTA_PROTOINFO                      the state of TCP or SCTP
+
 // Constants of the kernel's headers in linux/netfilter that package nl lacks.
 const (
 	ctaProtoICMPType      = 5
@@ -30,12 +39,16 @@ func decodeMessage(message []byte) (Entry, bool) {
 	if len(message) < nl.SizeofNfgenmsg {
 		return Entry{}, false
 	}
+
 	all := attribute(message[nl.SizeofNfgenmsg:])
 	zone := uint16(all.find(nl.CTA_ZONE).number())
 	status := all.find(nl.CTA_STATUS).number()
-	if all.find(nl.CTA_MARK).number()&blockedMark != 0 || status&statusExpected != 0 {
+	isBlocked := all.find(nl.CTA_MARK).number()&blockedMark != 0
+	isRelated := status&statusExpected != 0 // such as FTP data
+	if isBlocked || isRelated {
 		return Entry{}, false
 	}
+
 	protocol, original := decodeTuple(all.find(nl.CTA_TUPLE_ORIG))
 	_, reply := decodeTuple(all.find(nl.CTA_TUPLE_REPLY))
 	state := judgeKernelEntry(protocol, status, all.find(nl.CTA_PROTOINFO))
@@ -51,6 +64,7 @@ func decodeTuple(a attribute) (protocol uint8, t tuple) {
 		t.source = addresses.find(nl.CTA_IP_V6_SRC).address()
 		t.destination = addresses.find(nl.CTA_IP_V6_DST).address()
 	}
+
 	transport := a.find(nl.CTA_TUPLE_PROTO)
 	protocol = uint8(transport.find(nl.CTA_PROTO_NUM).number())
 	switch protocol {
@@ -84,6 +98,7 @@ func judgeKernelEntry(protocol uint8, status uint32, protocolInfo attribute) api
 		}
 		return api.ConnectionUnconfirmed
 	}
+
 	switch {
 	case status&statusAssured != 0:
 		return api.ConnectionEstablished
@@ -107,6 +122,7 @@ func (a attribute) find(attributeType uint16) attribute {
 		if binary.NativeEndian.Uint16(a[2:])&nl.NLA_TYPE_MASK == attributeType {
 			return a[unix.NLA_HDRLEN:length]
 		}
+
 		paddedLength := (length + unix.NLA_ALIGNTO - 1) &^ (unix.NLA_ALIGNTO - 1)
 		a = a[min(paddedLength, len(a)):]
 	}

@@ -28,7 +28,8 @@ const (
 	timeoutPrecision = 2 * time.Second
 )
 
-// userspaceTable is the table in ovs-vswitchd.
+// userspaceTable is the Table of a userspace datapath, which ovs-vswitchd keeps in its own memory. Each Read
+// parses a dump, which is the output of "ovs-appctl dpctl/dump-conntrack".
 type userspaceTable struct {
 	datapath     string
 	scanVSwitchd ScanFunc
@@ -58,14 +59,17 @@ func (t *userspaceTable) Read(ctx context.Context, visit func(Entry)) error {
 	if err := t.checkSize(ctx); err != nil {
 		return err
 	}
+
 	start := time.Now()
 	maps.DeleteFunc(t.unconfirmed, func(_ uint64, expiry time.Time) bool { return expiry.Before(start) })
+
 	var end time.Time
 	var parseErr error
 	err := t.scanVSwitchd(ctx, func(text string) {
 		if end.IsZero() {
 			end = time.Now() // ovs-vswitchd answers when the dump is complete
 		}
+
 		line, err := parseDumpLine(text)
 		if err != nil {
 			parseErr = fmt.Errorf("ovs-vswitchd shows the connection %q: %w", text, err)
@@ -78,6 +82,7 @@ func (t *userspaceTable) Read(ctx context.Context, visit func(Entry)) error {
 	if err != nil {
 		return fmt.Errorf("read the connection tracking table of ovs-vswitchd: %w", err)
 	}
+
 	t.previousStart = start
 	return parseErr
 }
@@ -91,12 +96,14 @@ func (t *userspaceTable) checkSize(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("count the connections of ovs-vswitchd: %w", err)
 	}
+
 	if size > maxUserspaceEntries {
 		return fmt.Errorf("ovs-vswitchd tracks %d connections, and reading more than %d would block it for too long", size, maxUserspaceEntries)
 	}
 	return nil
 }
 
+// judge decides whether the server of a connection has answered. The dump was made between start and end.
 func (t *userspaceTable) judge(line dumpLine, start, end time.Time) api.ConnectionState {
 	switch line.protocol {
 	case unix.IPPROTO_TCP:
@@ -115,14 +122,18 @@ func (t *userspaceTable) judge(line dumpLine, start, end time.Time) api.Connecti
 // previous dump has shown the entry with the same time of expiry.
 func (t *userspaceTable) judgeByTimeout(line dumpLine, start, end time.Time) api.ConnectionState {
 	key := maphash.Comparable(t.seed, line.connectionKey)
-	isActive := end.Sub(t.previousStart) < maxDumpDistance && start.Add(line.timeout).After(t.unconfirmed[key])
+	isPreviousDumpRecent := end.Sub(t.previousStart) < maxDumpDistance
+	hasNewPacket := start.Add(line.timeout).After(t.unconfirmed[key]) // each packet postpones the expiry
+	isActive := isPreviousDumpRecent && hasNewPacket
 	if isActive && line.timeout <= answeredTimeout {
 		return api.ConnectionEstablished
 	}
+
 	t.unconfirmed[key] = end.Add(line.timeout + timeoutPrecision)
 	return api.ConnectionUnconfirmed
 }
 
+// judge decides whether the handshake of a TCP connection has succeeded.
 func (i tcpInfo) judge() api.ConnectionState {
 	switch i.serverState {
 	case "ESTABLISHED", "CLOSING", "FIN_WAIT_2":

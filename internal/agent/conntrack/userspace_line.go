@@ -59,6 +59,7 @@ func parseDumpLine(text string) (dumpLine, error) {
 	} else if line.protocol, err = parseNumber[uint8](name); err != nil {
 		return dumpLine{}, err
 	}
+
 	for fields != "" {
 		var key, value string
 		key, value, fields = cutField(fields)
@@ -84,6 +85,7 @@ func parseDumpLine(text string) (dumpLine, error) {
 			return dumpLine{}, err
 		}
 	}
+
 	if !line.original.isValid() || !line.reply.isValid() {
 		return dumpLine{}, errors.New("an address is missing")
 	}

@@ -32,8 +32,10 @@ func (s *Service) publishForwarders() {
 	s.forwarders.Store(&forwarders)
 }
 
-// probeUpstreams takes several seconds if a server is silent.
+// probeUpstreams tests the upstream servers of all VPCs, for Conditions. It takes several seconds if a server is
+// silent.
 func (s *Service) probeUpstreams(ctx context.Context) {
-	servers := slices.Concat(slices.Collect(maps.Values(*s.forwarders.Load()))...)
+	byVPC := *s.forwarders.Load()
+	servers := slices.Concat(slices.Collect(maps.Values(byVPC))...)
 	_ = s.runGuarded(func() error { return s.upstreams.Probe(ctx, servers) }) // The only error is a panic, which is logged.
 }

@@ -52,6 +52,7 @@ func startEndpoint(ctx context.Context, server *resolver.Server) (*endpoint, err
 	if err := nsthread.Run(func() error { return e.createNamespace(ctx) }); err != nil {
 		return nil, errors.Join(fmt.Errorf("creating the network namespace: %w", err), e.closeSockets())
 	}
+
 	ctx, e.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer close(e.stopped)
@@ -67,6 +68,7 @@ func (e *endpoint) createNamespace(ctx context.Context) error {
 		return err
 	}
 	defer host.Close()
+
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return err
 	}
@@ -74,6 +76,7 @@ func (e *endpoint) createNamespace(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("creating interface %s: %w", e.name, err)
 	}
+
 	for i, address := range model.ResolverAddresses() {
 		if address.Is6() && !kernelHasIPv6() {
 			continue
@@ -102,10 +105,12 @@ func createVeth(hostName string, host netns.NsHandle) (netlink.Link, error) {
 	if err := netlink.LinkAdd(link); err != nil {
 		return nil, err
 	}
+
 	// Only the userspace datapath needs complete checksums, but they cost a resolver next to nothing.
 	if err := errors.Join(netdev.ConfigureIPv6(innerName), netdev.DisableChecksumOffload(innerName)); err != nil {
 		return nil, err
 	}
+
 	// Package net tests once per process whether IPv6 works, on the loopback interface of any namespace.
 	loopback, err := netlink.LinkByName("lo")
 	if err != nil {
@@ -136,6 +141,7 @@ func (e *endpoint) listen(ctx context.Context, address netip.AddrPort) error {
 		return err
 	}
 	e.packets = append(e.packets, packets)
+
 	// Package net would accept Multipath TCP, which has no TCP_USER_TIMEOUT and exposes more of the kernel to guests.
 	config.SetMultipathTCP(false)
 	config.Control = setDeliveryTimeout
@@ -176,6 +182,7 @@ func (e *endpoint) maintain() error {
 		return fmt.Errorf("the server has stopped: %w", e.err)
 	default:
 	}
+
 	if _, err := netdev.SetUpIsolated(e.name); err != nil {
 		return fmt.Errorf("interface %s: %w", e.name, err)
 	}

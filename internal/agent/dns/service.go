@@ -4,8 +4,9 @@
 //	                                        |
 //	guest -- router -- localport -- veth -- sockets in an unnamed network namespace
 //
-// The zones are kept in memory, so the resolvers keep answering while a database is unreachable.
-// Package resolver implements the protocol.
+// A zone has the names and addresses of one VPC (zone.go). The zones are kept in memory, so the resolvers keep
+// answering while a database is unreachable. An endpoint is the namespace with the veth pair and the sockets
+// (endpoint.go). Service.Run keeps both up to date, and package resolver implements the protocol.
 package dns
 
 import (
@@ -104,6 +105,7 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Service{
 		opts:   opts,
 		ovs:    vswitchdb.OpenVSwitch{Client: client},
@@ -113,10 +115,12 @@ func New(opts Options) (*Service, error) {
 	s.limiter = resolver.NewLimiter(opts.Limits)
 	s.upstreams = resolver.NewUpstreams(model.DNSPort, opts.Now)
 	s.publishForwarders()
+
 	s.metrics, err = newMetrics(opts.Registerer)
 	if err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
+
 	selector := &zoneSelector{owner: opts.Owner, now: opts.Now, leftAt: map[string]time.Time{}}
 	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
 		return s.runGuarded(func() error { return selector.watch(ctx, sb, s.chassis.Load().(string), s.offerZones) })
@@ -133,6 +137,7 @@ func (s *Service) runGuarded(work func() error) error {
 
 // offerZones passes zones to Run without blocking. It has only one caller at a time.
 func (s *Service) offerZones(zones map[string]zoneData) {
+	// Discard the older zones if Run has not taken them yet, so that the channel has room.
 	select {
 	case <-s.loaded:
 	default:
@@ -145,6 +150,7 @@ func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
 	defer s.probes.Wait()
 	defer func() { _ = s.opts.Panics.Do(s.opts.Log, panics.DNS, func() { s.stop(context.WithoutCancel(ctx)) }) }()
+
 	check := time.NewTimer(0)
 	defer check.Stop()
 	var lastError string
@@ -175,9 +181,11 @@ func (s *Service) Run(ctx context.Context) {
 // stop ends all resolvers and removes their ports.
 func (s *Service) stop(ctx context.Context) {
 	s.watcher.Stop()
+	// Without zones, updateVPCs stops all resolvers. If there were none, there is nothing to clean up.
 	if !s.updateVPCs(ctx, nil) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	host, err := s.readHost(ctx)
@@ -192,6 +200,7 @@ func (s *Service) stop(ctx context.Context) {
 // updateVPCs passes the zones to the servers. It reports whether it has added or removed a VPC.
 func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (changed bool) {
 	defer s.publishForwarders()
+
 	for name, v := range s.vpcs {
 		if _, isNeeded := zones[name]; !isNeeded {
 			v.closeEndpoint()
@@ -200,6 +209,7 @@ func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (ch
 			changed = true
 		}
 	}
+
 	for name, z := range zones {
 		v := s.vpcs[name]
 		if v == nil {
@@ -211,6 +221,7 @@ func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (ch
 				Panics:    s.opts.Panics,
 				Log:       s.opts.Log,
 			})}
+
 			s.setZone(v, z)
 			s.vpcs[name] = v
 			changed = true
@@ -221,6 +232,7 @@ func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (ch
 	return changed
 }
 
+// setZone passes a zone to the server of a VPC. It keeps an error in v.zoneErr, which connectVPC reports.
 func (s *Service) setZone(v *servedVPC, z zoneData) {
 	v.zone = z
 	v.zoneErr = s.runGuarded(func() error {
@@ -253,12 +265,15 @@ func (s *Service) readHost(ctx context.Context) (vswitchdb.Host, error) {
 func (s *Service) checkInterfaces(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
+
 	failing := len(s.vpcs) // until the resolvers are known to have their ports
 	defer func() { s.metrics.setVPCs(len(s.vpcs), failing) }()
+
 	host, err := s.readHost(ctx)
 	if err != nil {
 		return err
 	}
+
 	if !s.opts.Disabled {
 		s.chassis.Store(host.Chassis)
 		s.watcher.Start(host.Southbound)
@@ -273,6 +288,7 @@ func (s *Service) syncPorts(ctx context.Context, bridge string) (failing int, er
 	if len(s.vpcs) == 0 && s.isClean {
 		return 0, nil
 	}
+
 	s.isClean = false
 	ports, err := s.readPorts(ctx, bridge)
 	if err != nil {
@@ -305,6 +321,7 @@ func (s *Service) syncPorts(ctx context.Context, bridge string) (failing int, er
 			failing++
 		}
 	}
+
 	s.isClean = len(s.vpcs) == 0 && len(errs) == 0
 	return failing, errors.Join(errs...)
 }
@@ -315,6 +332,7 @@ func (s *Service) readPorts(ctx context.Context, name string) (map[string]vswitc
 	if err != nil || bridge == nil {
 		return nil, err
 	}
+
 	ports := map[string]vswitchdb.Interface{}
 	for _, i := range bridge.Interfaces {
 		if i.ExternalIDs[keyOwner] == s.opts.Owner {
@@ -330,6 +348,7 @@ func (s *Service) connectVPC(ctx context.Context, name, bridge string, ports map
 	if v.zoneErr != nil {
 		return fmt.Errorf("invalid external_ids:%s of port %s: %w", translate.KeyDNS, translate.ResolverPortName(name), v.zoneErr)
 	}
+
 	if v.endpoint == nil {
 		e, err := startEndpoint(ctx, v.server)
 		if err != nil {
@@ -341,6 +360,7 @@ func (s *Service) connectVPC(ctx context.Context, name, bridge string, ports map
 		}
 		s.opts.Log.InfoContext(ctx, "started resolver", "vpc", name, "interface", e.name)
 	}
+
 	port, exists := ports[v.endpoint.name]
 	if !exists {
 		return s.ovs.AddInterface(ctx, bridge, vswitchdb.NewInterface{

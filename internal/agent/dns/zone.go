@@ -27,7 +27,9 @@ func (z zoneData) equal(other zoneData) bool {
 	return z.config == other.config && maps.EqualFunc(z.attachments, other.attachments, slices.Equal)
 }
 
-// zoneSelector decides which VPCs a chassis serves. Its state outlasts a connection.
+// zoneSelector decides which VPCs need a resolver on this chassis, and builds their zones from the ports in the
+// southbound database. The watcher of the Service calls watch for each connection to that database. The state
+// outlasts a connection.
 type zoneSelector struct {
 	owner string
 	now   func() time.Time
@@ -54,6 +56,7 @@ func (s *zoneSelector) selectPorts(ports []sbdb.Port, isRegistered bool) (select
 	return selection
 }
 
+// updateLocalVPCs updates leftAt. isRegistered is false while the southbound database has no row for this chassis.
 func (s *zoneSelector) updateLocalVPCs(ports []sbdb.Port, isRegistered bool) {
 	local := map[string]bool{}
 	for _, port := range ports {
@@ -61,6 +64,8 @@ func (s *zoneSelector) updateLocalVPCs(ports []sbdb.Port, isRegistered bool) {
 			local[port.ExternalIDs[translate.KeyVPC]] = true
 		}
 	}
+
+	// Treat each known VPC as if it had left. The last loop undoes that for the VPCs that are still here.
 	for vpc, leftAt := range s.leftAt {
 		switch {
 		case !isRegistered: // Deleting a chassis clears all references to it, but its guests are still there.
@@ -71,6 +76,7 @@ func (s *zoneSelector) updateLocalVPCs(ports []sbdb.Port, isRegistered bool) {
 			delete(s.leftAt, vpc)
 		}
 	}
+
 	for vpc := range local {
 		s.leftAt[vpc] = time.Time{}
 	}
@@ -94,6 +100,7 @@ func (s *zoneSelector) buildZones(ports []sbdb.Port) map[string]zoneData {
 	for vpc, config := range s.findConfigs(ports) {
 		zones[vpc] = zoneData{config: config, attachments: map[string][]netip.Addr{}}
 	}
+
 	for _, port := range ports {
 		z, isServed := zones[port.ExternalIDs[translate.KeyVPC]]
 		if !isServed || port.ExternalIDs[translate.KeyOwner] != s.owner {

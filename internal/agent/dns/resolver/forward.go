@@ -64,10 +64,12 @@ type attempt struct {
 func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dns.Msg, overTCP bool) (*message, error) {
 	attemptCtx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
+
 	unasked := f.orderServers(servers)
 	var waiting []netip.Addr // in the order in which they were asked
 	var failures []error
 	finished := make(chan attempt, len(servers))
+
 	for len(failures) < len(servers) {
 		var delayEnded <-chan time.Time
 		if len(unasked) > 0 {
@@ -77,6 +79,7 @@ func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dn
 			go func() { finished <- f.tryServer(attemptCtx, server, query, overTCP) }()
 			delayEnded = time.After(f.delay)
 		}
+
 		var a attempt
 		select {
 		case <-delayEnded:
@@ -84,24 +87,29 @@ func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dn
 		case a = <-finished:
 		}
 
+		// Pass a panic on to this goroutine, whose guard reports it.
 		if caught, ok := errors.AsType[*panics.Error](a.err); ok {
 			panic(caught)
 		}
 		if ctx.Err() != nil { // The servers are not to blame.
 			return nil, ctx.Err()
 		}
+
 		position := slices.Index(waiting, a.server)
 		if a.err == nil {
 			f.current.Store(&a.server)
+			// The servers that were asked earlier and are still silent count as failed.
 			for _, slower := range waiting[:position] {
 				f.countFailure(slower)
 			}
 			return a.response, nil
 		}
+
 		waiting = slices.Delete(waiting, position, position+1)
 		failures = append(failures, fmt.Errorf("%s: %w", a.server, a.err))
 		f.countFailure(a.server)
 	}
+
 	err := errors.Join(failures...)
 	f.logLimit.Do(func() { f.log.WarnContext(ctx, "no upstream DNS server has answered a query", "error", err) })
 	return nil, err

@@ -80,7 +80,7 @@ func NewLimiter(limits Limits) *Limiter {
 	}
 }
 
-// budget holds what a guest or a VPC uses.
+// budget tracks how much of its limits a guest or a VPC uses: its rate of queries, and its share of each pool.
 type budget struct {
 	queries *rate.Limiter
 	shares  map[limit]*share

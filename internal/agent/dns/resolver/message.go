@@ -51,6 +51,7 @@ func (m *message) parse(packet []byte) error {
 	if len(packet) < headerSize {
 		return errMalformed
 	}
+
 	m.packet = packet
 	if err := m.Unpack(packet[:headerSize]); err != nil {
 		return err
@@ -58,6 +59,7 @@ func (m *message) parse(packet []byte) error {
 	if m.count(questionCountOffset) != 1 {
 		return nil
 	}
+
 	offset, err := m.parseQuestion()
 	if err != nil {
 		return err
@@ -75,16 +77,19 @@ func (m *message) parseQuestion() (end int, err error) {
 	if isCompressed || end > len(m.packet) {
 		return 0, errMalformed
 	}
+
 	name, _, err := dns.UnpackDomainName(m.packet, headerSize)
 	if err != nil {
 		return 0, err
 	}
+
 	fields := m.packet[nameEnd:end]
 	m.Question = []dns.Question{{Name: name, Qtype: binary.BigEndian.Uint16(fields), Qclass: binary.BigEndian.Uint16(fields[2:])}}
 	m.ends = []uint16{uint16(end)}
 	return end, nil
 }
 
+// parseRecords finds the ends of the records, which start at an offset. It decodes only the OPT record (EDNS).
 func (m *message) parseRecords(offset int) error {
 	firstAdditional := m.count(answerCountOffset) + m.count(authorityCountOffset)
 	isRelayed := true
@@ -93,6 +98,7 @@ func (m *message) parseRecords(offset int) error {
 		if err != nil {
 			return err
 		}
+
 		switch header.Rrtype {
 		case dns.TypeOPT:
 			if i < firstAdditional || m.IsEdns0() != nil { // RFC 6891, 6.1.1
@@ -105,6 +111,7 @@ func (m *message) parseRecords(offset int) error {
 		case dns.TypeTSIG:
 			isRelayed = false
 		}
+
 		if isRelayed {
 			m.ends = append(m.ends, uint16(end))
 		}
@@ -119,6 +126,7 @@ func skipRecord(packet []byte, offset int) (header dns.RR_Header, end int, err e
 	if nameEnd+recordFieldsSize > len(packet) {
 		return header, 0, errMalformed
 	}
+
 	fields := packet[nameEnd:]
 	header = dns.RR_Header{
 		Rrtype:   binary.BigEndian.Uint16(fields),
@@ -126,6 +134,7 @@ func skipRecord(packet []byte, offset int) (header dns.RR_Header, end int, err e
 		Ttl:      binary.BigEndian.Uint32(fields[4:]),
 		Rdlength: binary.BigEndian.Uint16(fields[8:]),
 	}
+
 	end = nameEnd + recordFieldsSize + int(header.Rdlength)
 	if end > len(packet) {
 		return header, 0, errMalformed
@@ -156,6 +165,7 @@ func skipName(packet []byte, offset int) (end int, isCompressed bool) {
 //
 // The records keep their offsets, and are only removed from the end, so their pointers stay valid.
 func (m *message) relay(query *dns.Msg, limit int) []byte {
+	// Keep the records that fit, and leave room for an OPT record if the guest uses EDNS.
 	optRecords := 0
 	if query.IsEdns0() != nil {
 		optRecords = 1
@@ -167,14 +177,17 @@ func (m *message) relay(query *dns.Msg, limit int) []byte {
 	reply.Truncated = m.Truncated || len(ends) < len(m.ends)
 	reply.AuthenticatedData = m.AuthenticatedData
 	frame := packReply(query, reply, limit)
-	head, opt := frame[:ends[0]], frame[ends[0]:]
+	head := frame[:ends[0]] // the header and the question
+	opt := frame[ends[0]:]
 
+	// Count the remaining records of each section in the header.
 	records := len(ends) - 1
 	answers := min(records, m.count(answerCountOffset))
 	authorities := min(records-answers, m.count(authorityCountOffset))
 	binary.BigEndian.PutUint16(head[answerCountOffset:], uint16(answers))
 	binary.BigEndian.PutUint16(head[authorityCountOffset:], uint16(authorities))
 	binary.BigEndian.PutUint16(head[additionalCountOffset:], uint16(records-answers-authorities+optRecords))
+
 	copy(m.packet, head)
 	return append(m.packet[:ends[records]], opt...)
 }

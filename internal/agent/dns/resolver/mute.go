@@ -30,6 +30,7 @@ const (
 
 // muter makes the kernel drop the datagrams of some sources before they enter a socket's queue. All
 // guests share that queue, so a flood that the reader has to discard would displace the others' queries.
+// Server.serveUDP mutes a guest that exceeds its rate.
 type muter struct {
 	setFilter func([]bpf.RawInstruction) error
 
@@ -50,11 +51,13 @@ func (m *muter) mute(source netip.Addr) {
 	if m.muted[source] || len(m.muted) == maxMuted {
 		return
 	}
+
 	m.muted[source] = true
 	if m.updateFilter() != nil { // The reader still enforces the limit.
 		delete(m.muted, source)
 		return
 	}
+
 	time.AfterFunc(muteTime, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -78,6 +81,7 @@ func buildFilter(sources []netip.Addr) (program []bpf.Instruction) {
 		if source.Is6() {
 			offset = networkHeader + sourceOffsetV6
 		}
+
 		words := slices.Collect(slices.Chunk(source.AsSlice(), 4))
 		for i, word := range words {
 			toNextSource := uint8(2*(len(words)-1-i) + 1) // skips the remaining comparisons and the drop

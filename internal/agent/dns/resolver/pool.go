@@ -32,6 +32,7 @@ type slot struct {
 func (p *pool) acquire(guest, vpc *share, evict func()) (release func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	s := &slot{guest: guest, vpc: vpc, evict: evict}
 	guest.slots = append(guest.slots, s)
 	vpc.slots = append(vpc.slots, s)
@@ -40,6 +41,7 @@ func (p *pool) acquire(guest, vpc *share, evict func()) (release func()) {
 	p.trim(guest, p.size.Guest)
 	p.trim(vpc, p.size.VPC)
 	p.trim(&p.total, p.size.Total)
+
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -52,9 +54,12 @@ func (p *pool) trim(full *share, size int) {
 	if len(full.slots) <= size {
 		return
 	}
+
+	// Find the VPC with the most slots, and its guest with the most slots.
 	largest := slices.MaxFunc(full.slots, func(a, b *slot) int {
 		return cmp.Or(cmp.Compare(len(a.vpc.slots), len(b.vpc.slots)), cmp.Compare(len(a.guest.slots), len(b.guest.slots)))
 	}).guest
+
 	// Taking the newest slot would let a guest's queries for a dead domain block its other queries. Taking the
 	// oldest would end every query early if all answers are slow. With the middle one, both kinds get through.
 	victim := largest.slots[len(largest.slots)/2]

@@ -8,6 +8,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
 
+// This file decides the reply to one query. The readers of the UDP and TCP sockets in server.go call handle for
+// each message that is within the limits.
+
 const (
 	// maxUDPSize is the largest DNS message that fits the smallest IPv6 MTU.
 	maxUDPSize = 1280 - udpOverhead
@@ -34,6 +37,7 @@ func (s *Server) handle(r request) (reply []byte, forward func(context.Context) 
 	if askUpstream == nil {
 		return reply, nil
 	}
+
 	return nil, func(ctx context.Context) (reply []byte) {
 		if !s.runGuarded(func() { reply = askUpstream(ctx) }) {
 			return s.failQuery(&query.Msg)
@@ -53,6 +57,7 @@ func (s *Server) failQuery(query *dns.Msg) (reply []byte) {
 	if query.Response {
 		return nil
 	}
+
 	s.runGuarded(func() {
 		s.countQuery(resultFailed)
 		query := &dns.Msg{MsgHdr: query.MsgHdr, Question: query.Question}
@@ -69,6 +74,7 @@ func (s *Server) resolve(r request, parsed *message) (reply []byte, forward func
 		s.countQuery(resultInvalid)
 		return nil, nil
 	}
+
 	z := s.zone.Load()
 	maxSize := dns.MaxMsgSize
 	if !r.overTCP {
@@ -89,19 +95,24 @@ func (s *Server) resolve(r request, parsed *message) (reply []byte, forward func
 	if !isOrdinaryQuestion(query.Question[0]) {
 		return finish(resultRefused, newReply(query, dns.RcodeRefused)), nil
 	}
+
+	// Answer the VPC's own names here. All other names need an upstream server.
 	if answer, ok := z.answer(query); ok {
 		return finish(resultLocal, answer), nil
 	}
 	if len(z.config.Forwarders) == 0 {
 		return finish(resultRefused, newReply(query, dns.RcodeRefused)), nil
 	}
+
 	return nil, func(ctx context.Context) []byte {
 		ctx, release := s.acquire(ctx, r.guest, limitForwards)
 		defer release()
+
 		response, err := s.forwarder.forward(ctx, z.config.Forwarders, query, r.overTCP)
 		if err != nil {
 			return finish(resultFailed, newReply(query, dns.RcodeServerFailure))
 		}
+
 		s.countQuery(resultForwarded)
 		return response.relay(query, maxSize)
 	}
@@ -139,8 +150,8 @@ func newReply(query *dns.Msg, rcode int) *dns.Msg {
 	return reply
 }
 
-// limitUDPSize returns the size of the largest reply to a query over UDP. The reply is never
-// fragmented, because the rows that admit it to a stateless tier match its port.
+// limitUDPSize returns the size of the largest reply to a query over UDP. The reply must fit into one packet: a
+// tier with a stateless ACL admits the reply by its UDP port, which only the first fragment would have.
 func (z *zone) limitUDPSize(query *dns.Msg) int {
 	edns := query.IsEdns0()
 	if edns == nil {

@@ -3,6 +3,13 @@
 //
 // The package runs as root and parses the input of tenants. Everything that a guest can make it do
 // is bounded, for each guest, for the VPC and for all VPCs together; see limits.go.
+//
+// Read the files in the order in which a query passes them:
+//
+//	server.go    reads the query from a socket, within the limits (limits.go, pool.go, mute.go)
+//	query.go     parses it (message.go), and decides what to do
+//	zone.go      answers it, if the name belongs to the VPC
+//	forward.go   otherwise asks the upstream servers, which are the VPC's forwarders (upstream.go)
 package resolver
 
 import (
@@ -71,6 +78,7 @@ func (s *Server) Update(config translate.DNSConfig, attachments map[string][]net
 func (s *Server) Serve(ctx context.Context, packets []net.PacketConn, streams []net.Listener) error {
 	defer s.opts.Metrics.forgetVPC(s.opts.VPC)
 	defer s.handlers.Wait()
+
 	group, groupCtx := errgroup.WithContext(ctx)
 	start := func(serve func() error) {
 		group.Go(func() error { return s.opts.Panics.Run(s.opts.Log, panics.DNS, serve) })
@@ -81,6 +89,7 @@ func (s *Server) Serve(ctx context.Context, packets []net.PacketConn, streams []
 	for _, listener := range streams {
 		start(func() error { return s.serveTCP(groupCtx, listener) })
 	}
+
 	if err := group.Wait(); ctx.Err() == nil {
 		return err
 	}
@@ -104,6 +113,7 @@ func (s *Server) serveUDP(ctx context.Context, conn net.PacketConn) error {
 			return fmt.Errorf("setting the receive buffer: %w", err)
 		}
 	}
+
 	floods := newMuter(conn)
 	buffer := make([]byte, maxQuerySize+1) // the extra byte reveals a longer datagram
 	for {
@@ -111,6 +121,7 @@ func (s *Server) serveUDP(ctx context.Context, conn net.PacketConn) error {
 		if err != nil {
 			return fmt.Errorf("reading a query: %w", err)
 		}
+
 		guest := s.findGuest(source)
 		if !s.admitRate(guest) {
 			floods.mute(addressOf(source))
@@ -119,11 +130,14 @@ func (s *Server) serveUDP(ctx context.Context, conn net.PacketConn) error {
 		if !s.admitSize(size) {
 			continue
 		}
+
 		send := func(reply []byte) {
 			// A reply that cannot be sent is like a lost one: the guest asks again.
 			_ = conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 			_, _ = conn.WriteTo(reply, source)
 		}
+
+		// A forwarded query waits in its own goroutine, so that it does not delay the next queries.
 		reply, forward := s.handle(request{guest: guest, packet: buffer[:size]})
 		if forward != nil {
 			s.handlers.Go(func() { send(forward(ctx)) })
@@ -149,11 +163,13 @@ func (s *Server) serveTCP(ctx context.Context, listener net.Listener) error {
 		if err != nil {
 			return fmt.Errorf("accepting a connection: %w", err)
 		}
+
 		guest := s.findGuest(conn.RemoteAddr())
 		if !s.admitRate(guest) { // A new connection counts as a query.
 			_ = conn.Close() // nothing was written
 			continue
 		}
+
 		ctx, release := s.acquire(ctx, guest, limitConnections)
 		s.handlers.Go(func() {
 			defer release()
@@ -170,6 +186,7 @@ func (s *Server) serveConnection(ctx context.Context, conn *net.TCPConn) {
 	if errors.Join(conn.SetReadBuffer(tcpBufferSize), conn.SetWriteBuffer(tcpBufferSize), conn.SetLinger(0)) != nil {
 		return
 	}
+
 	s.answerQueries(ctx, conn)
 	if waitForDelivery(ctx, conn) {
 		_ = conn.SetLinger(-1) // fails only if the connection is closed
@@ -184,6 +201,7 @@ func waitForDelivery(ctx context.Context, conn *net.TCPConn) bool {
 	if err != nil {
 		return false
 	}
+
 	for {
 		var unacknowledged int
 		var ioctlErr error
@@ -194,6 +212,7 @@ func waitForDelivery(ctx context.Context, conn *net.TCPConn) bool {
 		if unacknowledged == 0 {
 			return true
 		}
+
 		select {
 		case <-ctx.Done():
 			return false
@@ -205,10 +224,12 @@ func waitForDelivery(ctx context.Context, conn *net.TCPConn) bool {
 // answerQueries answers the queries of a TCP connection in order (RFC 7766), until it is idle or exceeds a limit.
 func (s *Server) answerQueries(ctx context.Context, conn net.Conn) {
 	for {
+		// Over TCP, each message follows its length.
 		var size uint16
 		if conn.SetReadDeadline(time.Now().Add(idleTimeout)) != nil || binary.Read(conn, binary.BigEndian, &size) != nil {
 			return
 		}
+
 		guest := s.findGuest(conn.RemoteAddr())
 		if !s.admitRate(guest) || !s.admitSize(int(size)) {
 			return
@@ -217,10 +238,12 @@ func (s *Server) answerQueries(ctx context.Context, conn net.Conn) {
 		if _, err := io.ReadFull(conn, packet); err != nil {
 			return
 		}
+
 		reply, forward := s.handle(request{guest: guest, packet: packet, overTCP: true})
 		if forward != nil {
 			reply = forward(ctx)
 		}
+
 		if reply == nil || conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil {
 			return
 		}

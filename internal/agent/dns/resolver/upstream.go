@@ -65,6 +65,7 @@ func NewUpstreams(port uint16, now func() time.Time) *Upstreams {
 func (u *Upstreams) State(servers []netip.Addr) (state model.PathState, reason string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	isRecent := func(t time.Time) bool { return u.now().Sub(t) < evidenceTime }
 	var names []string
 	var failed []*upstream
@@ -80,6 +81,7 @@ func (u *Upstreams) State(servers []netip.Addr) (state model.PathState, reason s
 			return model.PathUp, ""
 		}
 	}
+
 	if len(failed) < len(servers) {
 		return model.PathUnknown, "waiting for an answer from " + strings.Join(names, ", ")
 	}
@@ -92,6 +94,7 @@ func (u *Upstreams) State(servers []netip.Addr) (state model.PathState, reason s
 func (u *Upstreams) Probe(ctx context.Context, servers []netip.Addr) error {
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
+
 	var probes errgroup.Group
 	startedAt := u.now()
 	for _, address := range u.selectQuietServers(servers, startedAt) {
@@ -115,6 +118,7 @@ func (u *Upstreams) selectQuietServers(servers []netip.Addr, now time.Time) (qui
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	maps.DeleteFunc(u.servers, func(address netip.Addr, _ *upstream) bool { return !slices.Contains(servers, address) })
+
 	for _, address := range servers {
 		if u.servers[address] == nil {
 			u.servers[address] = &upstream{}
@@ -155,6 +159,7 @@ func (u *Upstreams) exchange(ctx context.Context, network string, server netip.A
 	if err != nil {
 		return nil, err
 	}
+
 	send := exchangeUDP
 	if network == "tcp" {
 		send = exchangeTCP
@@ -163,6 +168,7 @@ func (u *Upstreams) exchange(ctx context.Context, network string, server netip.A
 	if err != nil {
 		return nil, findCause(ctx, err)
 	}
+
 	u.recordResponse(server)
 	return response, nil
 }
@@ -184,9 +190,11 @@ func exchangeUDP(ctx context.Context, server netip.AddrPort, query []byte) ([]by
 		return nil, err
 	}
 	defer closeWhenDone(ctx, conn)()
+
 	if _, err := conn.Write(query); err != nil {
 		return nil, err
 	}
+
 	buffer := make([]byte, maxUDPSize)
 	for {
 		size, err := conn.Read(buffer)
@@ -206,13 +214,16 @@ func exchangeTCP(ctx context.Context, server netip.AddrPort, query []byte) ([]by
 		return nil, err
 	}
 	defer closeWhenDone(ctx, conn)()
+
 	// In TIME_WAIT, the connections of one guest could use up the hypervisor's ports.
 	if err := conn.SetLinger(0); err != nil {
 		return nil, err
 	}
+
 	if err := writeTCPMessage(conn, query); err != nil {
 		return nil, err
 	}
+
 	var size uint16
 	if err := binary.Read(conn, binary.BigEndian, &size); err != nil {
 		return nil, err

@@ -39,6 +39,7 @@ func newZone(config translate.DNSConfig, attachments map[string][]netip.Addr) *z
 		holders:   map[netip.Addr]string{},
 		prefixes:  slices.Concat(config.Prefixes, model.ResolverPrefixes()),
 	}
+
 	z.addresses[z.domain] = nil
 	for name, addresses := range config.Records {
 		z.addRecord(dns.Fqdn(name), addresses)
@@ -106,7 +107,8 @@ func (z *zone) answer(query *dns.Msg) (*dns.Msg, bool) {
 	case exists:
 		records = z.listRecords(question.Name)
 	case len(z.config.Forwarders) == 0 && isUnqualifiedHost(question) && !dns.IsSubDomain(name, z.domain):
-		// The guest has already tried its search domain. musl would wait out a refusal.
+		// A guest asks for a bare name such as "db", after it has tried "db" in its search domain. Answer that the
+		// name does not exist, because after a refusal the C library musl would wait until its timeout.
 		apex = "."
 	default:
 		return nil, false
@@ -135,6 +137,7 @@ func (z *zone) listRecords(name string) (records []dns.RR) {
 			records = append(records, &dns.AAAA{Hdr: newHeader(name, dns.TypeAAAA), AAAA: addr.AsSlice()})
 		}
 	}
+
 	if dns.CanonicalName(name) == z.domain {
 		records = append(records, newSOA(z.domain))
 	}
@@ -169,10 +172,12 @@ func parseReverseName(name string) (netip.Addr, bool) {
 		slices.Reverse(labels)
 		return labels
 	}
+
 	if rest, ok := strings.CutSuffix(name, ".in-addr.arpa."); ok {
 		addr, err := netip.ParseAddr(strings.Join(reverseLabels(rest), "."))
 		return addr, err == nil && addr.Is4()
 	}
+
 	if rest, ok := strings.CutSuffix(name, ".ip6.arpa."); ok {
 		nibbles := reverseLabels(rest)
 		bytes, err := hex.DecodeString(strings.Join(nibbles, ""))

@@ -16,6 +16,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file has the checks "bridge", "datapath" and "uplinks" of Run. The integration bridge connects the guests.
+// A mapped bridge connects OVN to a physical network, as ovn-bridge-mappings says.
+
 const readVSwitchdLog = "start ovs-vswitchd, or read /var/log/openvswitch/ovs-vswitchd.log"
 
 func datapathType(bridge vswitchdb.Bridge) string { return cmp.Or(bridge.Datapath, "system") }
@@ -26,6 +29,7 @@ func (h *host) checkIntegrationBridge(ctx context.Context, c *check.Result) {
 		c.AddFinding("start ovn-controller, which creates the bridge, or "+readControllerLog, "bridge %s does not exist", h.bridge)
 		return
 	}
+
 	c.Summary = fmt.Sprintf("%s, datapath type %s", h.bridge, datapathType(bridge))
 	if err := h.probeBridge(ctx, h.bridge); err != nil {
 		fix := readVSwitchdLog
@@ -43,6 +47,7 @@ func (h *host) probeBridge(ctx context.Context, name string) error {
 			return fmt.Errorf("ovs-vswitchd reports: %s", i.Error)
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := vswitchdb.ProbeBridge(ctx, h.opts.OVS, name); err != nil {
@@ -73,24 +78,28 @@ func (h *host) checkDatapath(c *check.Result) {
 			c.Skip(condition.Message)
 		}
 	}
+
 	if c.Status == api.CheckOK {
 		c.Summary = fmt.Sprintf("forwards packets and can track more connections; %d of %d tunnels with BFD are up", up, total)
 	}
 }
 
-// isForwardingDown reports whether the datapath explains any failure of an uplink.
+// isForwardingDown reports whether ovs-vswitchd does not forward packets. checkUplinks then omits failed uplinks,
+// because checkDatapath reports the cause.
 func (h *host) isForwardingDown() bool {
 	return slices.ContainsFunc(h.conditions, func(c api.Condition) bool {
 		return c.Type == api.ConditionForwarding && c.State == model.PathDown
 	})
 }
 
+// checkUplinks checks each mapped bridge, and reports the uplinks that the agent has found down.
 func (h *host) checkUplinks(ctx context.Context, c *check.Result) {
 	mappings := sbdb.ParseBridgeMappings(h.setting("ovn-bridge-mappings"))
 	c.Summary = cmp.Or(h.setting("ovn-bridge-mappings"), "no physical network is mapped")
 	for _, network := range slices.Sorted(maps.Keys(mappings)) {
 		h.checkMappedBridge(ctx, c, network, mappings[network])
 	}
+
 	for _, status := range uplink.ListStatus(h.vswitch.ExternalIDs) {
 		if status.Reason != "" && !h.isForwardingDown() {
 			fix := "check the bridge mapping, the NIC, the network's VLAN and the upstream router"
@@ -108,6 +117,7 @@ func (h *host) checkMappedBridge(ctx context.Context, c *check.Result, network, 
 	setDatapath := fmt.Sprintf("set Bridge %s datapath_type=%s", name, datapathType(integration))
 	bridge, exists := h.vswitch.Bridges[name]
 	isRouted := h.isRoutedBridge(network, bridge)
+
 	if !exists {
 		fix := fmt.Sprintf("run ovs-vsctl add-br %s -- %s", name, setDatapath)
 		if !isRouted {
@@ -116,16 +126,18 @@ func (h *host) checkMappedBridge(ctx context.Context, c *check.Result, network, 
 		c.AddFinding(fix, "bridge %s of physical network %q does not exist", name, network)
 		return
 	}
+
 	if hasIntegration && datapathType(bridge) != datapathType(integration) {
 		c.AddFinding("run ovs-vsctl "+setDatapath,
 			"bridge %s has datapath type %s, but %s has %s", name, datapathType(bridge), h.bridge, datapathType(integration))
 		return
 	}
+
 	if err := h.probeBridge(ctx, name); err != nil {
 		c.AddFinding(readVSwitchdLog, "bridge %s does not work: %s", name, err)
 		return
 	}
-	if !isRouted { // checkRoutes requires the opposite
+	if !isRouted { // the bridge of a routed network must have no NIC; see checkRoutedNetwork
 		checkNICs(c, name, bridge)
 	}
 }
@@ -138,6 +150,7 @@ func checkNICs(c *check.Result, name string, bridge vswitchdb.Bridge) {
 			nics = append(nics, i)
 		}
 	}
+
 	if len(nics) == 0 && !hasHostAddress(bridge) {
 		// A patch port to another bridge can also lead to the network.
 		c.AddWarning(fmt.Sprintf("for a routed network, the bridge needs no NIC, so just create the ExternalNetwork; "+
@@ -145,6 +158,7 @@ func checkNICs(c *check.Result, name string, bridge vswitchdb.Bridge) {
 			"if this host is the upstream router, give the bridge the router's address and bring the bridge up", name),
 			"bridge %s has no NIC, and this host has no address on it", name)
 	}
+
 	report := c.AddFinding
 	if slices.ContainsFunc(nics, func(i vswitchdb.Interface) bool { return i.LinkUp }) {
 		report = c.AddWarning // for example one member of a bond

@@ -12,12 +12,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// This file has the checks "chassis" and "monitor-all" of Run, and reads the southbound database for all checks.
+
 const readControllerLog = "read /var/log/ovn/ovn-controller.log"
 
 // southbound holds the part of the southbound database that concerns this host.
 type southbound struct {
-	chassis  *sbdb.Chassis // nil if it is not registered
-	requests []sbdb.Request
+	chassis  *sbdb.Chassis                 // nil if it is not registered
+	requests []sbdb.Request                // the ports that ask to be on this chassis
 	macs     map[string][]net.HardwareAddr // of the guests' logical ports that exist
 	dnsVPCs  []string                      // the VPCs whose resolver must run on this host
 	networks []sbdb.ExternalNetwork
@@ -26,6 +28,7 @@ type southbound struct {
 func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	client, err := nbdb.Dial(ctx, nbdb.Options{
 		Remotes: h.remotes, Database: nbdb.Southbound, AnyMember: true,
 		PrivateKey: h.tls.PrivateKey, Certificate: h.tls.Certificate, CACert: h.tls.CACert,
@@ -40,6 +43,7 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	for _, guest := range h.listGuests() {
 		ports = append(ports, logicalPort(guest))
 	}
+
 	state := &southbound{}
 	if state.macs, err = db.ReadMACs(ctx, ports); err != nil {
 		return nil, err
@@ -50,6 +54,7 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	if state.networks, err = db.ReadExternalNetworks(ctx); err != nil {
 		return nil, err
 	}
+
 	all, err := db.ReadChassis(ctx)
 	if err != nil {
 		return nil, err
@@ -57,6 +62,8 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	if i := slices.IndexFunc(all, func(c sbdb.Chassis) bool { return c.Name == h.chassis }); i >= 0 {
 		state.chassis = &all[i]
 	}
+
+	// Only the first result of the watch is needed. checkChassis reports a missing chassis.
 	requests, err := db.WatchRequests(ctx, h.chassis, func() {})
 	if errors.Is(err, sbdb.ErrNoChassis) {
 		return state, nil
@@ -69,6 +76,7 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	return state, err
 }
 
+// checkChassis checks that ovn-controller is configured, is connected, and has registered this host.
 func (h *host) checkChassis(c *check.Result) {
 	for _, required := range []struct{ key, value string }{
 		{"system-id", "NAME"}, {"ovn-remote", "ssl:ADDRESS:6642"}, {"ovn-encap-type", "vxlan"}, {"ovn-encap-ip", "ADDRESS"},
@@ -80,6 +88,7 @@ func (h *host) checkChassis(c *check.Result) {
 	if len(c.Findings) > 0 {
 		return
 	}
+
 	switch {
 	case h.controllerErr != nil:
 		c.AddFinding("start or restart ovn-controller; set $OVN_RUNDIR if its socket is elsewhere",
@@ -88,6 +97,7 @@ func (h *host) checkChassis(c *check.Result) {
 		c.AddFinding("check ovn-remote, the TLS files and the firewall, and "+readControllerLog,
 			"ovn-controller is not connected to %s", h.setting("ovn-remote"))
 	}
+
 	switch {
 	case h.southboundErr != nil:
 		c.AddFinding("start the database, or correct ovn-remote, the TLS files or the firewall",
@@ -113,6 +123,7 @@ func (h *host) compareEncaps(c *check.Result) {
 	for _, encap := range h.southbound.chassis.Encaps {
 		registered = append(registered, encap.Type+" "+encap.IP)
 	}
+
 	slices.Sort(configured)
 	slices.Sort(registered)
 	if !slices.Equal(configured, registered) {

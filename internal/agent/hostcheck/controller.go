@@ -23,10 +23,13 @@ func queryController(ctx context.Context, dir string) (*controller, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The socket is named ovn-controller.PID.ctl.
 	pid := strings.Split(filepath.Base(reply.Socket), ".")[1]
 	// The process is not visible if it runs in a container. Its TLS files then remain unknown.
 	commandLine, _ := os.ReadFile(filepath.Join("/proc", pid, "cmdline"))
-	return &controller{isConnected: reply.Text == "connected", tls: parseTLSOptions(strings.Split(string(commandLine), "\x00"))}, nil
+	args := strings.Split(string(commandLine), "\x00")
+	return &controller{isConnected: reply.Text == "connected", tls: parseTLSOptions(args)}, nil
 }
 
 // parseTLSOptions returns the files in the arguments of ovn-controller(8).
@@ -37,6 +40,7 @@ func parseTLSOptions(args []string) vswitchdb.TLSFiles {
 		if !hasValue && i+1 < len(args) {
 			value = args[i+1]
 		}
+
 		switch option {
 		case "-p", "--private-key":
 			files.PrivateKey = value

@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// The playbook writes the table firewallTable, of the family inet, to firewallFile.
+// The Ansible playbook writes the nftables table firewallTable, of the family inet, to firewallFile.
 const (
 	firewallFile  = "/etc/ovn-vpc/firewall.nft"
 	firewallTable = "ovn-vpc-host"
@@ -24,6 +24,7 @@ func checkFirewall() api.DoctorCheck {
 		c.Summary = "the playbook does not manage the firewall of this host"
 		return c.DoctorCheck
 	}
+
 	switch _, err := new(nftables.Conn).ListTableOfFamily(firewallTable, nftables.TableFamilyINet); {
 	case errors.Is(err, fs.ErrNotExist):
 		c.AddFinding("run systemctl reload ovn-vpc-firewall, and find the program that deletes nftables tables",

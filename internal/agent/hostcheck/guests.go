@@ -15,6 +15,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file has the checks "agent" and "interfaces" of Run. A plug is the interface that the agent creates for an
+// attachment with spec.plug.
+
 const (
 	readAgentLog = "read journalctl -u ovn-vpc-agent"
 	startAgent   = "run systemctl enable --now ovn-vpc-agent, or " + readAgentLog
@@ -23,6 +26,7 @@ const (
 // isPlug reports whether the external_ids of an interface show that the agent has created it.
 func (h *host) isPlug(ids map[string]string) bool { return ids[translate.KeyOwner] == h.opts.Owner }
 
+// checkAgent checks that the agent runs if a plug or a resolver needs it, and reports the plugs that have failed.
 func (h *host) checkAgent(c *check.Result) {
 	isRunning, err := agent.IsRunning(h.opts.NetnsDir, h.opts.Owner, h.chassis)
 	if err != nil {
@@ -59,6 +63,7 @@ func (h *host) checkAgent(c *check.Result) {
 	case !h.needsResolver():
 		c.Summary = "not running, and no attachment is known to need it"
 	}
+
 	if h.needsResolver() {
 		h.checkDNSService(c, isRunning)
 	}
@@ -71,6 +76,7 @@ func (h *host) checkDNSService(c *check.Result, isRunning bool) {
 	for _, name := range h.southbound.dnsVPCs {
 		vpcs = append(vpcs, model.VPCID(name).String())
 	}
+
 	announcement, _ := sbdb.FindAgent(h.setting(sbdb.CMSOptions), h.opts.Owner)
 	switch {
 	case !isRunning:
@@ -86,10 +92,12 @@ func (h *host) listMissingPlugs() []string {
 	if h.southbound == nil {
 		return nil
 	}
+
 	present := map[string]bool{}
 	for _, guest := range h.listGuests() {
 		present[logicalPort(guest)] = true
 	}
+
 	var missing []string
 	for _, request := range h.southbound.requests {
 		attachment, hasPlug := plug.FindAttachment(request, h.opts.Owner, h.chassis)
@@ -100,8 +108,9 @@ func (h *host) listMissingPlugs() []string {
 	return missing
 }
 
-// checkInterfaces only warns. A tenant can delete the attachment of a running guest or change its MAC,
-// and a guest that stops can take its device with it.
+// checkInterfaces checks that each guest's interface works, and matches its port in OVN. It only warns, because
+// the host need not be at fault. A tenant can delete the attachment of a running guest or change its MAC, and a
+// guest that stops can take its device with it.
 func (h *host) checkInterfaces(c *check.Result) {
 	guests := h.listGuests()
 	withoutCarrier, withoutMAC := 0, 0
@@ -119,6 +128,7 @@ func (h *host) checkInterfaces(c *check.Result) {
 			h.compareWithBinding(c, guest)
 		}
 	}
+
 	c.Summary = fmt.Sprintf("%d on %s", len(guests), h.bridge)
 	if withoutCarrier > 0 {
 		c.Summary += fmt.Sprintf(", %d without carrier", withoutCarrier)
@@ -139,6 +149,7 @@ func (h *host) compareWithBinding(c *check.Result, guest vswitchdb.Interface) {
 			"interface %s has iface-id %s, but OVN has no such port", guest.Name, port)
 		return
 	}
+
 	text := guest.ExternalIDs[vswitchdb.KeyAttachedMAC]
 	if text == "" || len(macs) == 0 {
 		return

@@ -1,5 +1,9 @@
 // Package hostcheck checks the hypervisor on which it runs, and suggests a fix for each problem.
 // It changes nothing, and does not use the northbound database.
+//
+// It implements "ovn-vpc doctor --host". Run first collects the facts in a host, and then lists all checks. A
+// check records each problem in a check.Result, as a finding or as a mere warning. The first argument of
+// AddFinding and AddWarning is the fix, and the others describe the problem.
 package hostcheck
 
 import (
@@ -68,6 +72,8 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 		h.tls = cmp.Or(h.tls, opts.TLS)
 		h.southbound, h.southboundErr = h.readSouthbound(ctx)
 	}
+
+	// These checks need Open vSwitch. If it cannot be read, only the first of them reports that.
 	run := func(name string, step func(*check.Result)) api.DoctorCheck {
 		c := check.New(name)
 		switch {
@@ -83,6 +89,7 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 		}
 		return c.DoctorCheck
 	}
+
 	return &api.DoctorReport{Checks: []api.DoctorCheck{
 		run("bridge", func(c *check.Result) { h.checkIntegrationBridge(ctx, c) }),
 		run("datapath", h.checkDatapath),
@@ -111,19 +118,23 @@ func isOnlyCentral(dir string) bool {
 func (h *host) readVSwitch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	client, err := nbdb.Dial(ctx, nbdb.Options{Remotes: h.opts.OVS, Database: nbdb.OpenVSwitch})
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+
 	db := vswitchdb.OpenVSwitch{Client: client}
 	if h.vswitch, err = db.ReadVSwitch(ctx); err != nil {
 		return err
 	}
+
 	settings := vswitchdb.Host{Southbound: h.opts.Southbound}.WithDefaults(h.vswitch.ExternalIDs)
 	h.chassis = settings.Chassis
 	h.bridge = settings.Bridge
 	h.remotes = settings.Southbound
+
 	if h.tls, err = db.ReadTLSFiles(ctx); err != nil {
 		return err
 	}

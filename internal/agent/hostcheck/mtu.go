@@ -18,6 +18,9 @@ const (
 	ethernetMTU    = 1500
 )
 
+// checkTunnelMTU is the check "tunnel-mtu" of Run. The largest packet of a guest, with the tunnel's headers, must
+// fit the interface that has the tunnel address. For example, VXLAN on IPv4 and an MTU of 1500 leave 1450 for
+// guests.
 func (h *host) checkTunnelMTU(c *check.Result) {
 	addresses := h.listSetting("ovn-encap-ip")
 	if len(addresses) == 0 {
@@ -29,11 +32,13 @@ func (h *host) checkTunnelMTU(c *check.Result) {
 		c.AddFinding("run the command as root", "cannot list the interfaces: %s", err)
 		return
 	}
+
 	guestMTU, guest := h.findLargestGuestMTU(links)
 	if guestMTU == 0 {
 		guestMTU = model.DefaultMTU
 		guest = "a VPC by default"
 	}
+
 	var summaries []string
 	isIncomplete := false
 	for _, address := range addresses {
@@ -50,6 +55,7 @@ func (h *host) checkTunnelMTU(c *check.Result) {
 			isIncomplete = true
 			continue
 		}
+
 		overhead := h.tunnelOverhead(ip)
 		limit := link.MTU - overhead
 		summaries = append(summaries, fmt.Sprintf("%s carries a guest MTU of up to %d", link.Name, limit))
@@ -59,6 +65,7 @@ func (h *host) checkTunnelMTU(c *check.Result) {
 			c.AddWarning(fix, "%s has MTU %d and tunnels add %d bytes, but %s has MTU %d", link.Name, link.MTU, overhead, guest, guestMTU)
 		}
 	}
+
 	c.Summary = strings.Join(summaries, "; ")
 	if isIncomplete {
 		c.Skip(c.Summary)
@@ -84,6 +91,7 @@ func (h *host) findLargestGuestMTU(links []net.Interface) (mtu int, port string)
 		if i < 0 {
 			continue
 		}
+
 		// Others may leave the kernel's default on the interface, while the guest gets its MTU by DHCP.
 		isKnown := links[i].MTU != ethernetMTU || h.isPlug(guest.ExternalIDs)
 		if isKnown && links[i].MTU > mtu {

@@ -18,6 +18,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
+// This file has the check "routes" of Run. For a routed external network, the hypervisor itself is the upstream
+// router: its kernel forwards between OVN and the NICs. Package routes sets that up.
+
 // listRoutedNetworks returns the routed networks of this installation, as far as they are known.
 func (h *host) listRoutedNetworks() (networks []sbdb.ExternalNetwork) {
 	if h.southbound == nil {
@@ -67,12 +70,14 @@ func (h *host) checkRoutes(c *check.Result) {
 		c.Skip("the southbound database is not available")
 		return
 	}
+
 	c.Summary = "this host has no routed network"
 	for _, network := range h.listServedNetworks() {
 		if bridge, isMapped := mappings[network.PhysicalNetwork]; isMapped {
 			h.checkRoutedNetwork(c, network, bridge)
 			continue
 		}
+
 		c.Summary = network.Name + " is not mapped"
 		report := c.AddWarning // only distributed floating IPs would fail here
 		if slices.Contains(network.Chassis, h.chassis) {
@@ -164,6 +169,7 @@ func checkDefaultRoute(c *check.Result, family model.IPFamily) []string {
 func checkStaticDefaultRoutes(c *check.Result, family model.IPFamily) {
 	const frrStatic = 196 // see /etc/iproute2/rt_protos.d/frr.conf
 	static := []netlink.RouteProtocol{unix.RTPROT_KERNEL, unix.RTPROT_BOOT, unix.RTPROT_STATIC, unix.RTPROT_RA, unix.RTPROT_DHCP, frrStatic}
+
 	addressFamily := netlink.FAMILY_V4
 	if family == model.IPv6 {
 		addressFamily = netlink.FAMILY_V6
@@ -174,10 +180,12 @@ func checkStaticDefaultRoutes(c *check.Result, family model.IPFamily) {
 	if err != nil {
 		c.AddWarning("run the command again", "cannot list the %s default routes: %s", family, err)
 	}
+
 	for _, route := range defaults {
 		if !slices.Contains(static, route.Protocol) {
 			continue
 		}
+
 		name := "several interfaces"
 		if link, err := netlink.LinkByIndex(route.LinkIndex); err == nil {
 			name = link.Attrs().Name
@@ -195,6 +203,7 @@ func checkHostNetworks(c *check.Result, network sbdb.ExternalNetwork) {
 	if err != nil {
 		c.AddWarning("run the command again", "%s", err)
 	}
+
 	blocked := iputil.SetOf(network.BlockedPrefixes)
 	isReported := map[netip.Prefix]bool{}
 	for _, own := range connected {
@@ -204,6 +213,8 @@ func checkHostNetworks(c *check.Result, network sbdb.ExternalNetwork) {
 			continue
 		}
 		isReported[prefix] = true
+
+		// Look for a CIDR of the routed network that lies inside this network of the host.
 		covered := slices.IndexFunc(network.CIDRs, func(p netip.Prefix) bool { return p.Bits() >= prefix.Bits() && p.Overlaps(prefix) })
 		// The filter protects this host's address only from the guests that leave through this host.
 		isFiltered := prefix.IsSingleIP() && len(network.Chassis) == 1 && !network.IsDistributed

@@ -10,11 +10,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 )
 
+// checkTLS is the check "tls" of Run. It checks the key and the certificates with which ovn-controller connects to
+// the southbound database.
 func (h *host) checkTLS(c *check.Result) {
 	if !strings.Contains(h.remotes, "ssl:") {
 		c.Summary = "the southbound connection does not use TLS"
 		return
 	}
+
 	files := h.tls
 	if files.PrivateKey == "" || files.Certificate == "" || files.CACert == "" {
 		if h.controller == nil {
@@ -25,12 +28,14 @@ func (h *host) checkTLS(c *check.Result) {
 			"in /etc/default/ovn-host, and restart ovn-host", "ovn-controller lacks a private key, a certificate or a CA certificate")
 		return
 	}
+
 	pair, err := tls.LoadX509KeyPair(files.Certificate, files.PrivateKey)
 	if err != nil {
 		c.AddFinding("install this host's certificate together with its own private key",
 			"cannot use %s with %s: %s", files.Certificate, files.PrivateKey, err)
 		return
 	}
+
 	leaf := pair.Leaf
 	expiry := leaf.NotAfter.UTC().Format(time.DateOnly)
 	c.Summary = fmt.Sprintf("%s, valid until %s", files.Certificate, expiry)
@@ -40,6 +45,7 @@ func (h *host) checkTLS(c *check.Result) {
 		// Without RBAC any name works. With it, the chassis check fails too.
 		c.AddWarning(reissue, "%s has the common name %q, but southbound RBAC requires the chassis name %q", files.Certificate, name, h.chassis)
 	}
+
 	switch now := h.opts.Now; {
 	case now.After(leaf.NotAfter):
 		c.AddFinding(reissue, "%s expired on %s", files.Certificate, expiry)
@@ -50,6 +56,7 @@ func (h *host) checkTLS(c *check.Result) {
 	case now.Add(tlsfiles.ExpiryWarning).After(leaf.NotAfter):
 		c.AddWarning(reissue, "%s expires on %s", files.Certificate, expiry)
 	}
+
 	// The CA file identifies the database. Another CA may have signed this host's certificate.
 	if files.CACert == "none" {
 		c.AddWarning("give ovn-controller the CA certificate", "the certificate of the southbound database is not verified")

@@ -37,14 +37,16 @@ type Server struct {
 	// TLS has the certificate of the chassis and the CA of the clients. The zero value selects plain HTTP.
 	TLS vswitchdb.TLSFiles
 	// Clients lists the permitted common names of client certificates.
-	Clients    []string
+	Clients []string
+
 	ReadStatus func(context.Context) (api.AgentStatus, error)
 	// ReadRoutes is nil if the agent does not serve routed networks.
 	ReadRoutes func() (api.AgentRoutes, error)
 	// Observer is nil if the agent does not observe traffic.
 	Observer Observer
-	Panics   *panics.Guard
-	Log      *slog.Logger
+
+	Panics *panics.Guard
+	Log    *slog.Logger
 }
 
 // Scheme returns the scheme of the API's URL.
@@ -67,6 +69,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		mux.HandleFunc("GET "+api.AgentHitsPath, s.serveHits)
 		mux.HandleFunc("GET "+api.AgentConnectionsPath, s.serveConnections)
 	}
+
 	server := &http.Server{
 		Handler:        s.recoverRequests(mux),
 		ReadTimeout:    requestTimeout,
@@ -78,6 +81,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	defer server.Close()
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports the result
 	defer stop()
+
 	listener = newFairListener(listener, maxConnections)
 	if s.Scheme() == "https" {
 		listener = tls.NewListener(listener, s.newTLSConfig())
@@ -108,6 +112,7 @@ func (s *Server) newTLSConfig() *tls.Config {
 		if err != nil {
 			return nil, err
 		}
+
 		return &tls.Config{
 			MinVersion:             tls.VersionTLS13,
 			Certificates:           []tls.Certificate{pair},
@@ -146,6 +151,7 @@ func (s *Server) respond(w http.ResponseWriter, r *http.Request, result any, err
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(result) // fails only if the client has left
 }

@@ -35,12 +35,14 @@ func (l *fairListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		source, _, _ := net.SplitHostPort(accepted.RemoteAddr().String()) // all clients of a Unix socket are one source
 		conn := &fairConn{Conn: accepted, listener: l, source: source}
 		excess := l.add(conn)
 		if excess != nil {
 			_ = excess.Close() // fails only if the server has just closed the connection
 		}
+		// If the new connection itself had to go, wait for the next one.
 		if excess != conn {
 			return conn, nil
 		}
@@ -51,11 +53,13 @@ func (l *fairListener) Accept() (net.Conn, error) {
 func (l *fairListener) add(conn *fairConn) *fairConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.bySource[conn.source] = append(l.bySource[conn.source], conn)
 	l.count++
 	if l.count <= l.limit {
 		return nil
 	}
+
 	var most []*fairConn
 	for _, conns := range l.bySource {
 		if len(conns) > len(most) {
@@ -69,11 +73,13 @@ func (l *fairListener) add(conn *fairConn) *fairConn {
 func (l *fairListener) remove(conn *fairConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	conns := l.bySource[conn.source]
 	i := slices.Index(conns, conn)
 	if i < 0 {
 		return
 	}
+
 	l.count--
 	if len(conns) == 1 {
 		delete(l.bySource, conn.source)

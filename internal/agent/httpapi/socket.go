@@ -24,6 +24,7 @@ func (s *Server) ListenOnSocket(ctx context.Context, path string) (net.Listener,
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	// Linux gives the file the mode of the socket. So no other user can connect in the meantime, whatever the umask is.
 	config := net.ListenConfig{Control: func(_, _ string, conn syscall.RawConn) error {
 		var chmodErr error
@@ -35,6 +36,7 @@ func (s *Server) ListenOnSocket(ctx context.Context, path string) (net.Listener,
 		return nil, err
 	}
 	listener.(*net.UnixListener).SetUnlinkOnClose(false)
+
 	if err := shareWithGroup(path, socketGroup); err != nil {
 		s.Log.WarnContext(ctx, "only root can use the socket of the API", "group", socketGroup, "error", err)
 	}
@@ -54,6 +56,7 @@ func shareWithGroup(path, name string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.Chown(path, -1, gid); err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ func DropIngress(name string) error {
 	if err != nil {
 		return err
 	}
+
 	filters, err := netlink.FilterList(link, netlink.HANDLE_MIN_INGRESS)
 	if err != nil {
 		return fmt.Errorf("listing the ingress filters: %w", err)
@@ -62,6 +63,7 @@ func addDropFilter(linkIndex int) error {
 	if err != nil {
 		return err
 	}
+
 	options := nl.NewRtAttr(nl.TCA_OPTIONS, nil)
 	options.AddRtAttr(nl.TCA_BPF_OPS_LEN, nl.Uint16Attr(1))
 	options.AddRtAttr(nl.TCA_BPF_OPS, program)

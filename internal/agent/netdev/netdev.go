@@ -44,6 +44,7 @@ func SetUpIsolated(name string) (*net.Interface, error) {
 	if err := isolate(name); err != nil {
 		return nil, errors.Join(err, netlink.LinkSetDown(link))
 	}
+
 	attrs := link.Attrs()
 	if attrs.Flags&net.FlagUp == 0 {
 		if err := netlink.LinkSetUp(link); err != nil {
@@ -66,6 +67,7 @@ func isolate(name string) error {
 		if parameter.family == "ipv6" && errors.Is(err, fs.ErrNotExist) {
 			continue // a kernel without IPv6
 		}
+
 		if err == nil && strings.TrimSpace(string(value)) != parameter.value {
 			err = os.WriteFile(path, []byte(parameter.value), 0o644)
 		}
@@ -95,6 +97,7 @@ func ConfigureIPv6(name string) error {
 // namespace. The userspace datapath forwards frames as they are and does not fill in offloaded
 // checksums.
 func DisableChecksumOffload(name string) error {
+	// These mirror struct ethtool_value and struct ifreq of the kernel.
 	type ethtoolValue struct{ command, data uint32 }
 	type ifreq struct {
 		name [unix.IFNAMSIZ]byte
@@ -104,16 +107,19 @@ func DisableChecksumOffload(name string) error {
 	off := ethtoolValue{command: unix.ETHTOOL_STXCSUM}
 	req := ifreq{data: unsafe.Pointer(&off)}
 	copy(req.name[:unix.IFNAMSIZ-1], name)
+
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("disabling checksum offload on %s: %w", name, err)
 	}
+
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(&req)))
 	runtime.KeepAlive(&off)
 	err = unix.Close(fd)
 	if errno != 0 {
 		err = errno
 	}
+
 	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
 		return fmt.Errorf("disabling checksum offload on %s: %w", name, err)
 	}

@@ -24,6 +24,7 @@ func Run(f func() error) error {
 			return
 		}
 		defer original.Close()
+
 		err = panics.Catch(f)
 		if netns.Set(original) == nil {
 			runtime.UnlockOSThread()

@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file connects the recorder of package connections to the host. It gives the recorder access to Open
+// vSwitch, runs its timers, and answers the API's requests for connections.
+
 const (
 	// recorderTick is how often the recorder may decide to read the table.
 	recorderTick = time.Second
@@ -48,6 +51,7 @@ func (s *Service) ReadConnections(ctx context.Context, vpc string) (api.AgentCon
 			return nil
 		})
 	})
+
 	select {
 	case <-ctx.Done():
 		return api.AgentConnections{}, ctx.Err()
@@ -73,6 +77,7 @@ func (s *Service) recordConnections(ctx context.Context) {
 	})
 	s.repeat(ctx, recorderTick, "cannot record connections", func(context.Context) error { return s.recorder.Poll(readCtx) })
 	saver.Wait()
+
 	if err := s.runGuarded(func() error { return s.recorder.Close(readCtx) }); err != nil {
 		s.opts.Log.WarnContext(ctx, "cannot save the recorded connections", "error", err)
 	}
@@ -81,6 +86,7 @@ func (s *Service) recordConnections(ctx context.Context) {
 func (s *Service) readBridge(ctx context.Context) (*vswitchdb.Bridge, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
+
 	name := s.currentHost().Bridge
 	bridge, err := s.ovs.ReadBridge(ctx, name)
 	if err == nil && bridge == nil {
@@ -105,6 +111,7 @@ func (s *Service) hasFlows(ctx context.Context, bindingUUID string, datapathKey 
 	if err != nil {
 		return false, err
 	}
+
 	cookie := cookieOf(bindingUUID)
 	err = openflow.DumpFlows(ctx, socket, uint64(datapathKey), func(flow openflow.Flow) { found = found || flow.Cookie == cookie })
 	return found, err

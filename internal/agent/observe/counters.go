@@ -19,6 +19,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file turns the counters of OpenFlow flows into those of ACL rows; start with switchCounters. It does no
+// I/O. Service.updateCounters passes each dump of the flows to addDump. If the dump has an unknown cookie, it then
+// reads the logical flows, and passes them to replaceRows.
+
 const (
 	// maxACLPriority is the highest priority of an ACL row (ovn-nb(5)).
 	maxACLPriority = 32767
@@ -69,21 +73,25 @@ func (d *flowDump) add(flow openflow.Flow) {
 // OVN replaces the flows of a row when a rule is inserted before it, and when ovn-controller restarts.
 // The new flows count from zero, so the row keeps the sum of the differences between the dumps.
 //
-// The stage hint of a logical flow cannot identify the row: ovn-northd merges the identical flows of
-// different switches, so the hint may name a row of another VPC.
+// The cookie of an OpenFlow flow is the start of the UUID of its logical flow. A logical flow names an ACL row in
+// external_ids:stage-hint, but that is of no use: ovn-northd merges the identical flows of different switches, so
+// the hint may name a row of another VPC.
 type switchCounters struct {
 	mu      sync.Mutex
 	rows    []*rowCounters // highest priority first
 	cookies map[uint64]cookieOwner
+
 	// counted has the last reading of each flow with packets, by its ID.
 	counted map[uint64]countedFlow
 	// latest is the newest dump. isComplete says whether all its cookies are known, so that it has been counted.
 	latest     *flowDump
 	isComplete bool
+
 	// rowsAt is the time of the dump that caused the last call of replaceRows.
 	rowsAt time.Time
-	// lostUntil is the last hit of a row for members of security groups that no longer exists. Such a row
-	// also counts for a rule of the ACL, which remains.
+	// lostUntil is the time up to which hits are missing. A row for the members of a security group also counts hits
+	// for a rule of the tier's ACL. If that row is deleted, the rule remains but loses those hits. lostUntil is then
+	// the row's last hit.
 	lostUntil time.Time
 }
 
@@ -135,7 +143,8 @@ func (c *switchCounters) addDump(dump *flowDump) (isComplete bool) {
 	return c.isComplete
 }
 
-// countLatest does not count a packet twice if it is called again.
+// countLatest adds the new packets of the latest dump to the rows, if all its cookies are known. It does not count
+// a packet twice if it is called again.
 func (c *switchCounters) countLatest() {
 	dump := c.latest
 	c.isComplete = !slices.ContainsFunc(dump.flows, func(flow flowReading) bool {
@@ -145,6 +154,7 @@ func (c *switchCounters) countLatest() {
 	if !c.isComplete { // the rules have changed, so a known cookie may belong to another row too
 		return
 	}
+
 	counted := map[uint64]countedFlow{}
 	for _, flow := range dump.flows {
 		owner := c.cookies[flow.cookie]
@@ -153,17 +163,21 @@ func (c *switchCounters) countLatest() {
 			owner.addFlow(flow, previous.subtrahend(flow, dump), dump)
 			counted[flow.id] = countedFlow{flowReading: flow, addedBy: dump.endedAt.Add(-flow.age)}
 		} else if wasCounted && flow.packets > 0 {
+			// The flow has no row at present. Keep its reading, in case it gets one again.
 			counted[flow.id] = previous
 		}
 	}
 	c.counted = counted
 }
 
-// subtrahend returns the part of a later reading that has been counted: none if the flow has started again from zero.
+// subtrahend returns the part of a later reading that has already been counted. If f had 10 packets and later has
+// 15, that is f, and 5 packets are new. But if the flow has started again from zero in between, all 15 are new,
+// and the result is empty.
 func (f countedFlow) subtrahend(later flowReading, dump *flowDump) flowReading {
 	wasAddedAgain := dump.startedAt.Add(-later.age).After(f.addedBy.Add(clockTolerance))
-	// To change a cookie, ovn-controller either deletes the flow or overwrites it, which keeps its counters.
-	// If both are possible, assuming the latter can lose packets but cannot count any twice.
+	// To change a cookie, ovn-controller either deletes the flow or overwrites it. Both reset the age, but
+	// overwriting keeps the counters. If both are possible, assume overwriting: that can lose packets, but cannot
+	// count any twice. It is ruled out if the new flow has had a packet and still shows the old count.
 	hidesNewPacket := later.idleTime <= later.age && later.packets == f.packets
 	wasDeleted := wasAddedAgain && (later.cookie == f.cookie || hidesNewPacket)
 	if wasDeleted || later.packets < f.packets || later.bytes < f.bytes {
@@ -172,16 +186,19 @@ func (f countedFlow) subtrahend(later flowReading, dump *flowDump) flowReading {
 	return f.flowReading
 }
 
+// addFlow adds the difference between a reading and its counted part to the row.
 func (o cookieOwner) addFlow(flow, counted flowReading, dump *flowDump) {
 	packets := flow.packets - counted.packets
 	if packets == 0 {
 		return
 	}
+
 	o.row.Packets += packets
 	o.row.Bytes += flow.bytes - counted.bytes
 	if o.countsConnection {
 		o.row.Connections += packets
 	}
+
 	if addedAt := dump.startedAt.Add(-flow.age); counted.packets == 0 && addedAt.Before(o.row.Since) {
 		o.row.Since = addedAt.UTC()
 	}
@@ -199,10 +216,14 @@ func (c *switchCounters) replaceRows(flows []sbdb.LogicalFlow, dump *flowDump) {
 		return
 	}
 	c.rowsAt = dump.startedAt
+
+	// Set the old rows aside, so that the new rows can take over their counters.
 	earlier := map[[sha256.Size]byte][]*rowCounters{}
 	for _, row := range c.rows {
 		earlier[row.signature] = append(earlier[row.signature], row)
 	}
+
+	// Group the logical flows by row. Their cookies are now known, even those that belong to no row.
 	c.rows = nil
 	c.cookies = c.assumeCookiesMissing(dump)
 	byRow := map[api.ACLRowID][]aclFlow{}
@@ -220,6 +241,7 @@ func (c *switchCounters) replaceRows(flows []sbdb.LogicalFlow, dump *flowDump) {
 			row = same[0]
 			earlier[row.signature] = same[1:]
 		}
+
 		row.ACLRowID = id
 		row.hasPortGroup = byRow[id][0].hasPortGroup
 		c.rows = append(c.rows, row)
@@ -227,6 +249,8 @@ func (c *switchCounters) replaceRows(flows []sbdb.LogicalFlow, dump *flowDump) {
 			c.cookies[flow.cookie] = cookieOwner{row: row, countsConnection: strings.Contains(flow.conditions, newConnectionHint)}
 		}
 	}
+
+	// The old rows that nobody has taken over were deleted.
 	for _, row := range slices.Concat(slices.Collect(maps.Values(earlier))...) {
 		if row.hasPortGroup && row.LastHit.After(c.lostUntil) {
 			c.lostUntil = row.LastHit
@@ -254,6 +278,7 @@ func compareRowIDs(a, b api.ACLRowID) int {
 // describe returns the counters of a switch at which a guest has last arrived at the given time.
 func (c *switchCounters) describe(datapath string, lastArrival time.Time) api.AgentSwitchHits {
 	hits := api.AgentSwitchHits{Datapath: datapath, Rows: c.listRows(), CompleteSince: lastArrival.UTC()}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	isMissing := func(flow flowReading) bool { return c.cookies[flow.cookie].isMissing && !flow.mayBeLearned }
@@ -298,6 +323,7 @@ func parseACLFlow(flow sbdb.LogicalFlow) (aclFlow, bool) {
 	if !stagePattern().MatchString(flow.Stage) {
 		return aclFlow{}, false
 	}
+
 	direction := nbdb.ACLDirectionToLport
 	if strings.HasPrefix(flow.Stage, "ls_in_") {
 		direction = nbdb.ACLDirectionFromLport

@@ -11,8 +11,9 @@ import (
 // logCapacity is the number of events that are kept for each VPC. They take about 100 kB.
 const logCapacity = 1000
 
-// A meter discards packets only after it has passed model.LogRate of them in a second. The tolerance
-// covers the delays on the way to the agent.
+// OVN limits the logged packets with a meter, and does not report what the meter discards. But it discards packets
+// only after it has passed model.LogRate of them in a second. So a log with nearly that many events in a second is
+// reported as incomplete. The tolerance covers the delays on the way to the agent.
 const (
 	rateLimitEvents = model.LogRate * 9 / 10
 	rateLimitWindow = time.Second
@@ -28,7 +29,8 @@ type event struct {
 	isInterruption            bool // only time is set
 }
 
-// dropLog is a ring buffer with the latest events of one VPC.
+// dropLog is a ring buffer with the latest events of one VPC. Service.recordPacket adds to it, and
+// Service.ReadDrops reads it. A client passes the position of its previous result to get only newer events.
 //
 // Events have consecutive positions. They start at the time of the log's creation in microseconds, so
 // that a position from before a restart of the agent is lower than all new ones.
@@ -67,12 +69,15 @@ func (l *dropLog) read(after uint64) api.AgentDrops {
 	result := api.AgentDrops{Items: []api.AgentDrop{}, Since: l.createdAt.UTC(), Position: start + l.count}
 	var interruptedUntil, limitedUntil time.Time
 
+	// Find the index of the first event that the client has not seen.
 	var next uint64
 	if start <= after && after <= result.Position {
 		next = after - start
 	} else if after != 0 { // the position is from an earlier log
 		interruptedUntil = l.createdAt
 	}
+
+	// The ring may have overwritten that event.
 	oldest := l.count - uint64(len(l.events))
 	if next < oldest {
 		result.Lost = append(result.Lost, api.AgentLoss{Reason: api.LossOverflow, Count: oldest - next, Until: l.at(oldest).at()})
@@ -85,11 +90,13 @@ func (l *dropLog) read(after uint64) api.AgentDrops {
 			interruptedUntil = e.at()
 			continue
 		}
+
 		result.Items = append(result.Items, e.describe())
 		if i-oldest >= rateLimitEvents && e.at().Sub(l.at(i-rateLimitEvents).at()) <= rateLimitWindow {
 			limitedUntil = e.at()
 		}
 	}
+
 	if !interruptedUntil.IsZero() {
 		result.Lost = append(result.Lost, api.AgentLoss{Reason: api.LossInterrupted, Until: interruptedUntil})
 	}
@@ -111,6 +118,7 @@ func (e event) describe() api.AgentDrop {
 		Action:       model.Deny,
 		Row:          e.row.Value(),
 	}
+
 	if e.isIngress {
 		drop.Direction = model.Ingress
 	}

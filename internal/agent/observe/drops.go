@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// When an ACL row that logs denies a packet, the integration bridge sends the packet to its OpenFlow controllers.
+// This file listens as one more controller, and keeps the packet's header in the dropLog of its VPC.
+
 // The userdata of a logged packet has an opcode, 4 bytes of padding, the verdict, the severity and the
 // row's name (struct action_header and struct log_pin_header in OVN).
 const (
@@ -28,6 +31,7 @@ const (
 func (s *Service) ReadDrops(vpc string, after uint64) (api.AgentDrops, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch {
 	case s.listenErr != nil:
 		return api.AgentDrops{}, s.listenErr
@@ -46,6 +50,7 @@ func (s *Service) listen(ctx context.Context) error {
 		listener := openflow.Listener{Ready: s.startListening, Packet: s.receivePacket, Overflow: s.recordLoss}
 		err = s.runGuarded(func() error { return openflow.Listen(ctx, socket, listener) })
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.listenErr = fmt.Errorf("the agent cannot receive denied packets: %w", err)
@@ -56,6 +61,7 @@ func (s *Service) listen(ctx context.Context) error {
 func (s *Service) startListening() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if errors.Is(s.listenErr, errStarting) { // nothing has been recorded or read
 		for vpc := range s.logs {
 			s.logs[vpc] = newDropLog(s.opts.Now())
@@ -63,6 +69,7 @@ func (s *Service) startListening() {
 	} else {
 		s.markInterruption()
 	}
+
 	s.listenErr = nil
 	s.metrics.listening.Set(1)
 }
@@ -73,6 +80,8 @@ func (s *Service) recordLoss() {
 	s.markInterruption()
 }
 
+// markInterruption notes in the logs of all VPCs that packets may have been missed until now. The caller holds
+// s.mu.
 func (s *Service) markInterruption() {
 	for _, log := range s.logs {
 		log.addInterruption(s.opts.Now())
@@ -100,6 +109,7 @@ func (s *Service) recordPacket(packet openflow.PacketIn) {
 	if !isIP {
 		return
 	}
+
 	// reg14 is the logical input port, and reg15 the output port (ovn-architecture(7)). A switch chooses
 	// the output port after it has applied the egress rules of the sender.
 	isIngress := packet.Reg15 != 0
@@ -114,6 +124,7 @@ func (s *Service) recordPacket(packet openflow.PacketIn) {
 	if sw == nil {
 		return
 	}
+
 	s.logs[sw.vpc].add(event{
 		time:       s.opts.Now().UnixNano(),
 		datapath:   unique.Make(sw.datapath),

@@ -20,7 +20,8 @@ const (
 	minExtensionLength = 8
 )
 
-// header has the fields of a packet that rules can match.
+// header has the fields of a denied packet that rules can match. Service.recordPacket keeps it instead of the
+// packet.
 type header struct {
 	source, destination netip.Addr
 	protocol            uint8
@@ -49,6 +50,7 @@ func parseIPv4(packet []byte) (header, bool) {
 	if err != nil {
 		return header{}, false
 	}
+
 	h := header{protocol: uint8(ip.Protocol), isFragment: ip.FragOff > 0 || ip.Flags&ipv4.MoreFragments != 0}
 	h.source, _ = netip.AddrFromSlice(ip.Src.To4())
 	h.destination, _ = netip.AddrFromSlice(ip.Dst.To4())
@@ -64,9 +66,13 @@ func parseIPv6(packet []byte) (header, bool) {
 	if err != nil {
 		return header{}, false
 	}
+
 	h := header{protocol: uint8(ip.NextHeader)}
 	h.source, _ = netip.AddrFromSlice(ip.Src)
 	h.destination, _ = netip.AddrFromSlice(ip.Dst)
+
+	// An extension header starts with the next protocol (byte 0) and, unless it is a fragment header, its length
+	// (byte 1).
 	rest := packet[ipv6.HeaderLen:]
 	for len(rest) >= minExtensionLength {
 		length := minExtensionLength
@@ -101,6 +107,7 @@ func (h header) describe() api.PacketHeader {
 		Protocol:    model.ProtocolOf(h.protocol),
 		Fragment:    h.isFragment,
 	}
+
 	switch {
 	case !h.hasTransport:
 	case traffic.HasPorts(h.protocol):

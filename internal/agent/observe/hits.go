@@ -13,6 +13,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// A hit is a packet that has matched an ACL row. This file reads the flow counters from the integration bridge,
+// periodically and for each request of the API. counters.go assigns them to the rows.
+//
+// Each tier is a logical switch. Its flows match its tunnel key in the OpenFlow field metadata.
+
 const (
 	// pollInterval is the time between two reads of all counters. The packets since the last read are
 	// lost when ovn-controller replaces a flow.
@@ -54,9 +59,11 @@ func (s *Service) updateVPC(ctx context.Context, vpc string) error {
 	if sb == nil {
 		return errNoSouthbound
 	}
+
 	switches = slices.DeleteFunc(switches, func(sw localSwitch) bool {
 		return sw.vpc != vpc || sw.counters.isCompleteAt(s.opts.Now().Add(-maxCounterAge))
 	})
+
 	var keys []uint64
 	for _, sw := range switches {
 		keys = append(keys, sw.key)
@@ -89,12 +96,14 @@ func (s *Service) updateCounters(ctx context.Context, sb *sbdb.Southbound, switc
 	if len(switches) == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
 	dumps, err := s.dumpFlows(ctx, switches, keys)
 	if err != nil {
 		return err
 	}
+
 	changed := map[string]localSwitch{}
 	for _, sw := range switches {
 		if isComplete := sw.counters.addDump(dumps[sw.key]); !isComplete {
@@ -105,6 +114,7 @@ func (s *Service) updateCounters(ctx context.Context, sb *sbdb.Southbound, switc
 		return nil
 	}
 
+	// These switches have flows with unknown cookies. The logical flows show to which rows those belong.
 	if sb == nil {
 		return errNoSouthbound
 	}
@@ -112,6 +122,7 @@ func (s *Service) updateCounters(ctx context.Context, sb *sbdb.Southbound, switc
 	if err != nil {
 		return fmt.Errorf("reading logical flows: %w", err)
 	}
+
 	for datapath, own := range flows {
 		sw := changed[datapath]
 		sw.counters.replaceRows(own, dumps[sw.key])
@@ -128,10 +139,12 @@ func (s *Service) dumpFlows(ctx context.Context, switches []localSwitch, keys []
 	if err != nil {
 		return nil, err
 	}
+
 	dumps := map[uint64]*flowDump{}
 	for _, sw := range switches {
 		dumps[sw.key] = &flowDump{startedAt: s.opts.Now()}
 	}
+
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
 		err := openflow.DumpFlows(ctx, socket, key, func(flow openflow.Flow) {
 			// The clauses of a conjunction have no cookie, and count no packets.
@@ -143,6 +156,7 @@ func (s *Service) dumpFlows(ctx context.Context, switches []localSwitch, keys []
 			return nil, err
 		}
 	}
+
 	for _, dump := range dumps {
 		dump.endedAt = s.opts.Now()
 	}

@@ -8,6 +8,9 @@
 // The bridge names datapaths and ports by their tunnel keys, which OVN gives to others after a
 // deletion. The service therefore resolves them at once, with the southbound database. It only reads
 // from the bridge, so it cannot affect forwarding. Denied packets and counters are kept only in memory.
+//
+// This file follows the local ports and runs the loops. Denied packets are in drops.go, header.go and drop_log.go,
+// hits in hits.go and counters.go, and connections in connections.go.
 package observe
 
 import (
@@ -68,6 +71,7 @@ type Service struct {
 	metrics  *metrics
 	ovs      vswitchdb.OpenVSwitch
 	recorder *connections.Recorder
+
 	// requests lets concurrent requests about a VPC share one update of its counters.
 	requests singleflight.Group
 	// refreshes does the same for its connections.
@@ -79,10 +83,11 @@ type Service struct {
 	// watchFailures counts the attempts to watch the ports that have failed in a row, and watchErr is the last error.
 	watchFailures int
 	watchErr      error
-	listenErr     error                   // nil while packets are being received
-	switches      map[string]*localSwitch // by datapath
-	byKey         map[uint64]*localSwitch // the same, by tunnel key
-	logs          map[string]*dropLog     // by VPC
+
+	listenErr error                   // nil while packets are being received
+	switches  map[string]*localSwitch // by datapath
+	byKey     map[uint64]*localSwitch // the same, by tunnel key
+	logs      map[string]*dropLog     // by VPC
 }
 
 // localSwitch is the switch of a tier that has or recently had a port on this chassis.
@@ -92,9 +97,10 @@ type localSwitch struct {
 	counters *switchCounters
 
 	// The other fields are guarded by Service.mu.
-	key                   uint64
-	attachments           map[uint32]string // names by tunnel key
-	lastArrival, lastSeen time.Time
+	key         uint64
+	attachments map[uint32]string // names by tunnel key
+	lastArrival time.Time         // when an attachment last came to this chassis
+	lastSeen    time.Time         // when the switch last had a local port
 }
 
 // New returns a Service and registers its metrics. It does not connect to anything.
@@ -107,6 +113,7 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
+
 	s := &Service{
 		opts:      opts,
 		metrics:   m,
@@ -125,6 +132,7 @@ func (s *Service) Run(ctx context.Context) {
 	if err := s.runGuarded(s.recorder.Load); err != nil {
 		s.opts.Log.WarnContext(ctx, "cannot load the recorded connections, starting without them", "error", err)
 	}
+
 	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
 		return s.runGuarded(func() error { return s.watchPorts(ctx, sb) })
 	}
@@ -136,6 +144,8 @@ func (s *Service) Run(ctx context.Context) {
 		s.watchErr = err
 	})
 	defer watcher.Stop()
+
+	// The loops need the name of the bridge, so they start after the first successful read of the settings.
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	start := sync.OnceFunc(func() {
@@ -143,6 +153,7 @@ func (s *Service) Run(ctx context.Context) {
 		loops.Go(func() { s.repeat(ctx, pollInterval, "cannot read the counters", s.pollCounters) })
 		loops.Go(func() { s.recordConnections(ctx) })
 	})
+
 	s.repeat(ctx, checkInterval, "cannot read the settings of the host", func(ctx context.Context) error {
 		host, err := s.followHost(ctx)
 		if err != nil {
@@ -177,6 +188,7 @@ func (s *Service) repeat(ctx context.Context, interval time.Duration, problem st
 			s.opts.Log.WarnContext(ctx, problem+", retrying", "error", err)
 			lastError = err.Error()
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(interval):
@@ -195,6 +207,7 @@ func (s *Service) followHost(ctx context.Context) (vswitchdb.Host, error) {
 	if err != nil {
 		return vswitchdb.Host{}, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.host = s.opts.Host.WithDefaults(settings)
@@ -223,6 +236,7 @@ func (s *Service) watchPorts(ctx context.Context, sb sbdb.Southbound) error {
 		defer s.mu.Unlock()
 		s.sb = nil
 	}()
+
 	return sb.WatchPorts(ctx, sbdb.PortWatch{
 		Chassis:   s.currentHost().Chassis,
 		Select:    func([]sbdb.Port, bool) sbdb.PortSelection { return s.recorder.SelectPorts() },
@@ -232,10 +246,11 @@ func (s *Service) watchPorts(ctx context.Context, sb sbdb.Southbound) error {
 			if s.opts.Panics.Do(s.opts.Log, panics.Observe, func() { s.recorder.SetPorts(state) }) != nil {
 				s.recorder.Suspend()
 			}
+
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.forgetOldSwitches(state.DatapathKeys)
-			if s.sb == nil {
+			if s.sb == nil { // the first result of this connection
 				s.markMissedSwitches(state.Ports)
 			}
 			s.updateSwitches(state.Ports, state.DatapathKeys)
@@ -245,8 +260,9 @@ func (s *Service) watchPorts(ctx context.Context, sb sbdb.Southbound) error {
 	})
 }
 
-// markMissedSwitches records that packets were discarded, in the VPCs that have got a further local
-// switch while the southbound database was unreachable.
+// markMissedSwitches is called after the southbound database was unreachable. If the first guest of a tier has
+// arrived in that time, its switch was unknown, and recordPacket has discarded its packets. The log of its VPC
+// therefore gets an interruption.
 func (s *Service) markMissedSwitches(ports []sbdb.Port) {
 	for _, port := range ports {
 		if id, ok := s.findAttachment(port); ok && s.switches[port.Datapath] == nil && s.logs[id.VPC] != nil {
@@ -270,16 +286,19 @@ func (s *Service) updateSwitches(ports []sbdb.Port, keys map[string]int) {
 		if !ok {
 			continue
 		}
+
 		sw := s.ensureSwitch(port.Datapath, id.VPC)
 		sw.lastSeen = now
 		if sw.attachments[uint32(port.Key)] != id.Name {
 			sw.lastArrival = now
 		}
+
 		if attachments[sw] == nil {
 			attachments[sw] = map[uint32]string{}
 		}
 		attachments[sw][uint32(port.Key)] = id.Name
 	}
+
 	s.byKey = map[uint64]*localSwitch{}
 	for _, sw := range s.switches {
 		sw.attachments = attachments[sw]
@@ -311,6 +330,7 @@ func (s *Service) forgetOldSwitches(keys map[string]int) {
 			isObserved[sw.vpc] = true
 		}
 	}
+
 	for vpc := range s.logs {
 		if !isObserved[vpc] {
 			delete(s.logs, vpc)

@@ -18,6 +18,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file keeps the records of a Recorder in a file, so that they survive a restart of the agent. Package
+// observe calls Load at the start, SaveIfDue periodically, and Close at the end.
+
 const (
 	saveInterval = time.Minute
 	// restPerSavedRecord limits how often a change of the ports causes an earlier save.
@@ -65,6 +68,7 @@ func (r *Recorder) Load() error {
 		return err
 	}
 	defer file.Close()
+
 	if info, err := file.Stat(); err == nil && info.Size() > maxFileSize {
 		return fmt.Errorf("%s is larger than %d MB", r.path(), maxFileSize>>20)
 	}
@@ -82,6 +86,7 @@ func (r *Recorder) decode(decoder *json.Decoder) error {
 	if header.Version != fileVersion {
 		return fmt.Errorf("unknown version %d", header.Version)
 	}
+
 	summaries := map[string]*summary{}
 	for {
 		var saved savedVPC
@@ -90,10 +95,12 @@ func (r *Recorder) decode(decoder *json.Decoder) error {
 		} else if err != nil {
 			return err
 		}
+
 		s, err := restoreSummary(saved.AgentConnections)
 		if err != nil {
 			return fmt.Errorf("VPC %q: %w", saved.Name, err)
 		}
+		// After a crash, readAt stays zero, so that the next read reports a gap.
 		if header.IsFinal {
 			s.readAt = saved.ReadAt
 		}
@@ -139,6 +146,7 @@ func (r *Recorder) SaveIfDue() error {
 	age := r.opts.Now().Sub(r.savedAt)
 	isDueEarly := r.needsSave && age >= rest
 	r.mu.Unlock()
+
 	if isDueEarly || age >= saveInterval {
 		r.saveErr = r.save(fileHeader{Version: fileVersion})
 	}
@@ -149,6 +157,7 @@ func (r *Recorder) SaveIfDue() error {
 func (r *Recorder) Close(ctx context.Context) error {
 	r.readMu.Lock()
 	defer r.readMu.Unlock()
+
 	r.read(ctx)
 	r.closeTable()
 	r.isClosed = true
@@ -161,10 +170,12 @@ func (r *Recorder) prepareSave() (vpcs []string, bindings map[string]savedBindin
 	defer r.mu.Unlock()
 	r.savedAt = r.opts.Now()
 	r.needsSave = false
+
 	for _, s := range r.summaries {
 		s.prune(r.now())
 	}
 	r.shareLimit()
+
 	bindings = map[string]savedBinding{}
 	for name, b := range r.bindings {
 		bindings[name] = savedBinding{Datapath: b.datapath, HasLeftovers: b.leftovers != nil}
@@ -176,6 +187,7 @@ func (r *Recorder) prepareSave() (vpcs []string, bindings map[string]savedBindin
 func (r *Recorder) save(header fileHeader) error {
 	var vpcs []string
 	vpcs, header.Bindings = r.prepareSave()
+
 	var err error
 	if len(vpcs) == 0 {
 		err = removeFile(r.path())
@@ -221,6 +233,7 @@ func replaceFile(path string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
+
 	buffer := bufio.NewWriter(file)
 	if err := errors.Join(write(buffer), buffer.Flush(), file.Sync(), file.Close()); err != nil {
 		return errors.Join(err, os.Remove(file.Name()))

@@ -10,6 +10,16 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file reads the connection tracking table for a Recorder. Poll and Refresh decide when. A read has these
+// steps:
+//
+//	startRead    selects the VPCs that have a recorded port on this chassis
+//	readTable    finds out which port holds each zone, and reads the entries of these zones
+//	addBatch     checks that no zone has gone to another port meanwhile, and records the entries
+//	finishRead   notes a gap in the VPCs that may have missed connections
+//
+// The top of zones.go explains the checks.
+
 const (
 	// pollInterval is the time between two reads without a request.
 	pollInterval = 10 * time.Second
@@ -21,8 +31,9 @@ const (
 	// agent and ovs-vswitchd each below 10% of a core. A table with 100,000 entries is read every 10 seconds.
 	restPerEntry     = 100 * time.Microsecond
 	restPerInterface = 2 * time.Millisecond
-	// shortestLifetime is how long the kernel keeps the entry of a connection that was reset. An open table
-	// also reports the entries that have ended, so then userspaceLifetime is the shortest.
+	// shortestLifetime and userspaceLifetime are the values of Recorder.maxPause. The kernel forgets a connection
+	// that was reset after shortestLifetime, which limits the pause before the first read. Once the table is open,
+	// the kernel also reports the entries that end. The limit is then how long a userspace datapath keeps an entry.
 	shortestLifetime  = 10 * time.Second
 	userspaceLifetime = 30 * time.Second
 	// batchSize limits the entries that wait for the check of their zones.
@@ -53,6 +64,7 @@ func (r *Recorder) isRecording(vpc string) bool {
 func (r *Recorder) readIfOlder(ctx context.Context, age time.Duration) {
 	r.readMu.Lock()
 	defer r.readMu.Unlock()
+
 	r.mu.Lock()
 	isDue := r.needsRead || r.opts.Now().Sub(r.startedAt) >= age
 	r.mu.Unlock()
@@ -66,6 +78,7 @@ func (r *Recorder) read(ctx context.Context) {
 	summaries, needsBridge := r.startRead()
 	err := errors.New("internal error") // stays after a panic
 	defer func() { r.finishRead(summaries, err) }()
+
 	switch {
 	case len(summaries) > 0:
 		err = r.readTable(ctx)
@@ -78,17 +91,20 @@ func (r *Recorder) read(ctx context.Context) {
 	}
 }
 
-// startRead returns the summaries that need the table. needsBridge is true if the past of a name is
-// remembered, which only a look at the bridge can end.
+// startRead returns the summaries that need the table. needsBridge is true if a binding has left the chassis or
+// has leftovers. The bridge must then be read even without a summary, so that readHolders can forget these once
+// their zone is released.
 func (r *Recorder) startRead() (summaries []*summary, needsBridge bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.needsRead = false
 	r.startedAt = r.opts.Now()
 	r.restUntil = r.startedAt
 	if r.isSuspended {
 		return nil, false
 	}
+
 	for _, s := range r.summaries {
 		if s.hasLocalPorts() {
 			summaries = append(summaries, s)
@@ -104,10 +120,13 @@ func (r *Recorder) startRead() (summaries []*summary, needsBridge bool) {
 func (r *Recorder) finishRead(summaries []*summary, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	now := r.now()
 	if err != nil {
 		r.metrics.failures.Inc()
 	}
+
+	// After an overrun, only some entries are missing. After any other error, open the table again and retry.
 	if err != nil && !errors.Is(err, conntrack.ErrOverrun) {
 		r.readErr = fmt.Errorf("the agent cannot record connections: %w", err)
 		r.needsRead = true
@@ -119,10 +138,12 @@ func (r *Recorder) finishRead(summaries []*summary, err error) {
 		}
 		return
 	}
+
 	r.readErr = nil
 	if r.isSuspended { // the entries were discarded
 		return
 	}
+
 	for _, s := range summaries {
 		if err != nil || r.startedAt.Sub(s.readAt) >= r.maxPause {
 			s.gaps[api.GapInterrupted] = now
@@ -140,8 +161,8 @@ func (r *Recorder) closeTable() {
 	}
 }
 
-// readTable reads the table once, or twice if a recorded port has got a zone: the first read then
-// disposes of the entries that have ended before.
+// readTable reads the table once, or twice if a recorded port has just got its zone. The first read then ignores
+// that zone, because it also delivers the ended connections of the zone's previous holder.
 func (r *Recorder) readTable(ctx context.Context) error {
 	var overrun error
 	for range 2 {
@@ -149,6 +170,7 @@ func (r *Recorder) readTable(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		if r.table == nil || r.datapathType != bridge.Datapath {
 			r.closeTable()
 			if r.table, err = r.opts.OpenTable(bridge.Datapath); err != nil {
@@ -157,18 +179,21 @@ func (r *Recorder) readTable(ctx context.Context) error {
 			r.datapathType = bridge.Datapath
 			r.holders = holders
 		}
+
 		stable, hasNewZones := r.selectStable(holders)
 		r.holders = holders
 		installed, err := r.findInstalled(ctx, stable)
 		if err != nil {
 			return err
 		}
+
 		if err := r.readZones(ctx, stable); errors.Is(err, conntrack.ErrOverrun) {
 			overrun = err
 		} else if err != nil {
 			return err
 		}
 		r.updateLeftovers(installed, r.startedAt)
+
 		if !hasNewZones {
 			break
 		}
@@ -180,10 +205,11 @@ func (r *Recorder) readTable(ctx context.Context) error {
 func (r *Recorder) selectStable(holders zoneHolders) (stable zoneHolders, hasOthers bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	stable = zoneHolders{}
 	for zone, holder := range holders {
 		switch {
-		case holder.binding.port == nil:
+		case holder.binding.port == nil: // not recorded
 		case holder == r.holders[zone]:
 			stable[zone] = holder
 		default:
@@ -208,6 +234,7 @@ func (r *Recorder) readZones(ctx context.Context, zones zoneHolders) error {
 			batch = batch[:0]
 		}
 	})
+
 	if batchErr == nil {
 		batchErr = r.addBatch(ctx, zones, batch)
 	}
@@ -224,14 +251,17 @@ func (r *Recorder) addBatch(ctx context.Context, expected zoneHolders, batch []c
 		return err
 	}
 	r.restUntil = r.restUntil.Add(time.Duration(len(bridge.Interfaces)) * restPerInterface)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// If a zone has changed hands during the read, its entries could belong to either port.
 	for zone, holder := range r.holders {
 		if holders[zone] != holder {
 			delete(r.holders, zone)
 			delete(expected, zone)
 		}
 	}
+
 	now := r.now()
 	for _, entry := range batch {
 		b := expected[entry.Zone].binding
@@ -242,6 +272,7 @@ func (r *Recorder) addBatch(ctx context.Context, expected zoneHolders, batch []c
 			b.port.summary.gaps[api.GapInterrupted] = now // it may be the port's own connection
 			continue
 		}
+
 		key := recordKey{
 			port:       b.port,
 			peers:      peers{client: entry.Client.Addr(), server: entry.Server.Addr()},

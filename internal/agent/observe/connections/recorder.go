@@ -3,8 +3,17 @@
 //	                 bridge                southbound database
 //	entry's zone  ---------->  port name  -------------------->  recordedPort  -->  summary of the VPC  -->  file
 //
-// Zones and port names both pass from one VPC to another. zones.go has the rules that keep their
-// connections apart. Without a recorded port on the chassis, the table is not opened.
+// The package uses these words:
+//
+//   - An entry is one connection in the table.
+//   - A zone is the part of the table that OVN uses for one port. That port is the zone's holder.
+//   - A record stands for all connections of a port with the same client, server and service.
+//   - A summary has the records of one VPC.
+//   - A gap says that connections may be missing from a summary, up to some time.
+//
+// Read recorder.go first, which follows the ports, and then read.go, summary.go and file.go. Zones and port names
+// both pass from one VPC to another. zones.go has the rules that keep their connections apart. Without a recorded
+// port on the chassis, the table is not opened.
 package connections
 
 import (
@@ -118,9 +127,12 @@ func (r *Recorder) SetPorts(state sbdb.PortState) {
 			tiers[port.Datapath] = parseRecording(port.ExternalIDs)
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.isSuspended = false
+
+	// Record the local attachments of these tiers.
 	local := r.updateBindings(state)
 	isLocal := map[*recordedPort]bool{}
 	for b, port := range local {
@@ -131,6 +143,7 @@ func (r *Recorder) SetPorts(state sbdb.PortState) {
 		}
 	}
 
+	// Forget the ports that are no longer recorded. A port that has only left the chassis keeps its records.
 	now := r.now()
 	for _, s := range r.summaries {
 		hasChanged := false
@@ -147,6 +160,7 @@ func (r *Recorder) SetPorts(state sbdb.PortState) {
 				hasChanged = true
 			}
 		}
+
 		if hasChanged {
 			s.prune(now)
 			r.needsSave = true
@@ -155,7 +169,8 @@ func (r *Recorder) SetPorts(state sbdb.PortState) {
 	r.shareLimit()
 }
 
-// parseRecording ignores invalid values. The server accepts no records with a wrong time.
+// parseRecording reads the external_ids of a recorded tier's port. It ignores invalid values. A wrong time does no
+// harm, because the server then rejects the records.
 func parseRecording(labels map[string]string) (parsed recording) {
 	parsed.recordingSince, _ = time.Parse(time.RFC3339Nano, labels[translate.KeyRecordingSince])
 	for text := range strings.SplitSeq(labels[translate.KeyVPCCIDRs], ",") {
@@ -166,11 +181,14 @@ func parseRecording(labels map[string]string) (parsed recording) {
 	return parsed
 }
 
+// addLocalPort returns the recordedPort of a local attachment, and starts to record it if it has just arrived.
 func (r *Recorder) addLocalPort(attachment model.ID, datapath string, tier recording) *recordedPort {
+	// With another recordingSince, the old records are from an earlier recording, or an earlier VPC with this name.
 	if s := r.summaries[attachment.VPC]; s == nil || !s.recordingSince.Equal(tier.recordingSince) {
 		r.summaries[attachment.VPC] = newSummary()
 		r.summaries[attachment.VPC].recording = tier
 	}
+
 	s := r.summaries[attachment.VPC]
 	port := s.ensurePort(portID{datapath: datapath, attachment: attachment.Name})
 	if port.since.IsZero() {
@@ -198,6 +216,7 @@ func (r *Recorder) shareLimit() {
 func (r *Recorder) Describe(vpc string) (api.AgentConnections, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	s := r.summaries[vpc]
 	switch {
 	case r.isSuspended:

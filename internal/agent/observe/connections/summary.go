@@ -18,7 +18,7 @@ const (
 	fewPeers = 16
 )
 
-// states lists the states, the weakest first.
+// states lists the states, the weakest first. The rank of a state is its index here.
 var states = [...]api.ConnectionState{api.ConnectionFailed, api.ConnectionUnconfirmed, api.ConnectionEstablished}
 
 func rankOf(state api.ConnectionState) int { return slices.Index(states[:], state) }
@@ -30,17 +30,27 @@ type recording struct {
 	cidrs          []netip.Prefix
 }
 
-// summary has the records of one VPC.
+// summary has the records of one VPC. Recorder.mu guards it.
+//
+// The number of records is limited. To make room, a summary merges the records that differ only in addresses
+// outside the VPC, and keeps one of these addresses as a sample:
+//
+//	198.51.100.1 -> 10.0.1.5 tcp 443
+//	198.51.100.2 -> 10.0.1.5 tcp 443    become    (outside, such as 198.51.100.1) -> 10.0.1.5 tcp 443
+//
+// If that is not enough, it drops records, those with the weakest state first.
 type summary struct {
 	recording
 	// ports has the local ports, and the others that have records. So the limit bounds them too.
 	ports map[portID]*recordedPort
+
 	// byState has a map for each element of states, so that a weak record is found without a search.
 	byState [len(states)]map[recordKey]record
 	limit   int
 	// isCrowded means that makeRoom has left little room, so that new outside addresses are merged at once.
 	isCrowded bool
-	gaps      map[api.GapReason]time.Time
+
+	gaps map[api.GapReason]time.Time
 	// readAt is the time up to which the table has been read without a loss. It is zero after a loss.
 	readAt time.Time
 	// awaitsRead is true until the present connections of a newly recorded VPC have been read.
@@ -59,7 +69,7 @@ type recordedPort struct {
 type recordKey struct {
 	port *recordedPort
 	peers
-	via                          netip.AddrPort
+	via                          netip.AddrPort // the destination before NAT, if that is not the server
 	serverPort                   uint16
 	protocol, icmpType, icmpCode uint8
 	mergedClient, mergedServer   bool
@@ -123,16 +133,21 @@ func (s *summary) add(key recordKey, r record, now time.Time) {
 		s.put(key, r)
 		return
 	}
+
 	if s.size() >= s.limit && !s.isCrowded {
 		s.makeRoom()
 	}
+
 	merged, hasOutside := s.mergeKey(key)
 	_, hasMerged := s.find(merged)
-	if hasOutside && (hasMerged || s.isCrowded) {
+	shouldMerge := hasMerged || s.isCrowded
+	if hasOutside && shouldMerge {
 		r.sample = new(key.peers)
 		key = merged
 	}
-	if !hasMerged && s.size() >= s.limit && !s.dropWeakerThan(r.rank, now) {
+
+	needsRoom := !hasMerged && s.size() >= s.limit
+	if needsRoom && !s.dropWeakerThan(r.rank, now) {
 		s.reportLoss(r.rank, now)
 		return
 	}
@@ -144,6 +159,7 @@ func (s *summary) put(key recordKey, r record) {
 	weaker, exists := s.find(key)
 	if exists {
 		delete(s.byState[weaker.rank], key)
+		// Let r be the record with the stronger state, or the existing one if the states are equal.
 		if weaker.rank >= r.rank {
 			weaker, r = r, weaker
 		}
@@ -170,13 +186,15 @@ func (s *summary) mergeKey(key recordKey) (recordKey, bool) {
 	return merged, merged != key
 }
 
-// isOutside is false for link-local and multicast addresses. The server omits their records, so such an
-// address must not become the sample of others.
+// isOutside reports whether an address is outside the VPC, and so may be merged. It is false for link-local and
+// multicast addresses. The server omits their records, so such an address must not become the sample of others.
 func (s *summary) isOutside(address netip.Addr) bool {
 	return address.IsGlobalUnicast() && !slices.ContainsFunc(s.cidrs, func(cidr netip.Prefix) bool { return cidr.Contains(address) })
 }
 
-// choosePlaceholder returns the same address for all that are merged; see api.ConnectionEndpoint.ListMergeable.
+// choosePlaceholder returns the address that replaces a merged address in a key: 0.0.0.1 or ::1 for a private
+// address, and 0.0.0.0 or :: for a public one. So the two kinds stay apart; see
+// api.ConnectionEndpoint.ListMergeable.
 func choosePlaceholder(address netip.Addr) netip.Addr {
 	unspecified := netip.PrefixFrom(address, 0).Masked().Addr()
 	if address.IsPrivate() {
@@ -198,7 +216,7 @@ func (s *summary) makeRoom() {
 	s.isCrowded = s.isNearLimit()
 }
 
-// mergeOutside merges the outside addresses of the services that have more than some records for them.
+// mergeOutside merges each group of more than tolerated records that differ only in their outside addresses.
 func (s *summary) mergeOutside(tolerated int) {
 	groups := map[recordKey][]recordKey{}
 	for _, records := range s.byState {
@@ -208,6 +226,7 @@ func (s *summary) mergeOutside(tolerated int) {
 			}
 		}
 	}
+
 	for merged, keys := range groups {
 		if len(keys) > tolerated {
 			s.mergeRecords(merged, keys)
@@ -240,6 +259,7 @@ func (s *summary) dropWeakerThan(rank int, now time.Time) bool {
 	return false
 }
 
+// reportLoss notes the gap that the loss of a record with this rank leaves.
 func (s *summary) reportLoss(rank int, now time.Time) {
 	switch states[rank] {
 	case api.ConnectionUnconfirmed:
@@ -257,6 +277,7 @@ func (s *summary) setLimit(limit int, now time.Time) {
 	if s.size() <= limit {
 		return
 	}
+
 	s.makeRoom()
 	for s.size() > limit {
 		s.dropWeakerThan(len(states), now)
@@ -267,6 +288,7 @@ func (s *summary) setLimit(limit int, now time.Time) {
 func (s *summary) prune(now time.Time) {
 	oldest := now.Add(-api.ConnectionRetention)
 	maps.DeleteFunc(s.gaps, func(_ api.GapReason, until time.Time) bool { return until.Before(oldest) })
+
 	hasRecords := map[*recordedPort]bool{}
 	for rank, records := range s.byState {
 		kept := map[recordKey]record{} // a map never shrinks
@@ -278,6 +300,7 @@ func (s *summary) prune(now time.Time) {
 		}
 		s.byState[rank] = kept
 	}
+
 	maps.DeleteFunc(s.ports, func(_ portID, port *recordedPort) bool { return port.since.IsZero() && !hasRecords[port] })
 	s.isCrowded = s.isCrowded && s.isNearLimit()
 }
@@ -290,6 +313,7 @@ func (s *summary) describe() api.AgentConnections {
 			items[key.port] = append(items[key.port], describeRecord(key, r))
 		}
 	}
+
 	result := api.AgentConnections{RecordingSince: s.recordingSince, Ports: []api.AgentPortConnections{}, Gaps: maps.Clone(s.gaps)}
 	for _, port := range s.ports {
 		described := api.AgentPortConnections{Datapath: port.datapath, Attachment: port.attachment, Since: port.since, Items: items[port]}
@@ -332,6 +356,7 @@ func parseRecord(port *recordedPort, c api.AgentConnection) (recordKey, record) 
 		mergedClient: c.MergedClient,
 		mergedServer: c.MergedServer,
 	}
+
 	r := record{rank: rankOf(c.State), firstSeen: c.FirstSeen.UnixNano(), lastSeen: c.LastSeen.UnixNano()}
 	if c.MergedClient || c.MergedServer {
 		r.sample = new(key.peers)

@@ -13,13 +13,24 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// ovn-controller gives each port name a zone. It flushes a zone when it assigns or releases it, then changes
-// the flows, and only then publishes the change in the bridge's external_ids. Two rules follow:
+// This file keeps one VPC from seeing the connections of another. An entry of the connection tracking table names
+// only a zone, and ovn-controller gives each port name a zone. It flushes a zone when it assigns or releases it,
+// then changes the flows, and only then publishes the change in the bridge's external_ids. Two things can go
+// wrong.
 //
-//  1. An entry belongs to a port only if the port held the zone from the start of the previous read until
-//     after the entry was read. The previous read matters because of the entries that have ended since.
-//  2. A name that goes to another tier may keep its zone without a flush. The entries that exist until
-//     ovn-controller has installed the new port are then leftovers, and are ignored while they last.
+// First, a zone can go to another port:
+//
+//  1. The agent reads from the bridge that zone 7 belongs to a port of the VPC "shop".
+//  2. ovn-controller gives zone 7 to a port of "bank", whose guest opens a connection.
+//  3. The agent reads that entry, and would record it for "shop".
+//
+// So an entry counts only if the port held the zone from the start of the previous read until after the entry was
+// read (selectStable, addBatch). The previous read matters, because a read also delivers the entries that have
+// ended since then.
+//
+// Second, a port name can go from a tier of "shop" to a tier of "bank", and keep its zone without a flush. The
+// entries that exist until ovn-controller has installed the new port may be those of "shop". They are called
+// leftovers, and are ignored while they last.
 
 const (
 	zoneKeyPrefix = "ct-zone-"
@@ -39,8 +50,9 @@ type binding struct {
 	leftovers *leftovers
 }
 
-// zoneHolder changes when a zone may have changed hands. It includes the interface and the binding,
-// because their removal is a cause of that, and so is visible before ovn-controller publishes anything.
+// zoneHolder identifies the user of a zone. If it differs between two reads, the zone may have changed hands.
+// ovn-controller releases a zone after its interface or its binding has gone, so these two reveal a change before
+// ovn-controller publishes it.
 type zoneHolder struct {
 	binding       *binding
 	interfaceUUID string
@@ -55,6 +67,7 @@ func (r *Recorder) updateBindings(state sbdb.PortState) map[*binding]sbdb.Port {
 		if !port.IsLocal {
 			continue
 		}
+
 		b := r.bindings[port.Name]
 		if b == nil || !b.isLocal || b.datapath != port.Datapath {
 			b = replaceBinding(b, port.Datapath)
@@ -66,6 +79,7 @@ func (r *Recorder) updateBindings(state sbdb.PortState) map[*binding]sbdb.Port {
 		b.datapathKey = state.DatapathKeys[port.Datapath]
 		local[b] = port
 	}
+
 	for _, b := range r.bindings {
 		_, isLocal := local[b]
 		r.needsRead = r.needsRead || isLocal != b.isLocal
@@ -81,6 +95,7 @@ func replaceBinding(previous *binding, datapath string) *binding {
 	if previous == nil {
 		return b
 	}
+
 	previous.isLocal = false
 	b.leftovers = previous.leftovers
 	if previous.datapath != datapath {
@@ -89,12 +104,14 @@ func replaceBinding(previous *binding, datapath string) *binding {
 	return b
 }
 
-// readHolders returns the holders of the zones, and the bridge. It forgets the past of the names without a zone.
+// readHolders returns the holders of the zones, and the bridge. If a port name has no zone, its entries have been
+// flushed. readHolders then forgets its leftovers, and also its binding if the port has left.
 func (r *Recorder) readHolders(ctx context.Context) (zoneHolders, *vswitchdb.Bridge, error) {
 	bridge, err := r.opts.ReadBridge(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for name, b := range r.bindings {
@@ -105,6 +122,7 @@ func (r *Recorder) readHolders(ctx context.Context) (zoneHolders, *vswitchdb.Bri
 			}
 		}
 	}
+
 	holders := zoneHolders{}
 	for _, iface := range bridge.Interfaces {
 		name := iface.ExternalIDs[vswitchdb.KeyIfaceID]
@@ -113,6 +131,7 @@ func (r *Recorder) readHolders(ctx context.Context) (zoneHolders, *vswitchdb.Bri
 		if err != nil || b == nil || !b.isLocal || iface.OFPort <= 0 {
 			continue
 		}
+
 		// Of several interfaces with one iface-id, always take the same.
 		if iface.UUID > holders[uint16(zone)].interfaceUUID {
 			holders[uint16(zone)] = zoneHolder{binding: b, interfaceUUID: iface.UUID}
@@ -138,7 +157,8 @@ func (l *leftovers) claim(entry conntrack.Entry, now time.Time) bool {
 	if traffic.HasPorts(entry.Protocol) && entry.Client.Port() == 0 { // it has ended, and cannot be recognized
 		return true
 	}
-	entry.State = ""
+
+	entry.State = "" // the state can change between two reads
 	hash := maphash.Comparable(leftoverSeed, entry)
 	if _, isKnown := l.lastRead[hash]; l.isComplete && !isKnown {
 		return false
@@ -147,7 +167,8 @@ func (l *leftovers) claim(entry conntrack.Entry, now time.Time) bool {
 	return true
 }
 
-// findInstalled returns the incomplete leftovers of the recorded ports that ovn-controller has installed.
+// findInstalled checks each recorded port whose leftovers are incomplete. The result says whether ovn-controller
+// has installed the port's flows, after which the previous tier can add no more entries.
 func (r *Recorder) findInstalled(ctx context.Context, holders zoneHolders) (map[*leftovers]bool, error) {
 	var waiting []binding
 	r.mu.Lock()
@@ -157,6 +178,7 @@ func (r *Recorder) findInstalled(ctx context.Context, holders zoneHolders) (map[
 		}
 	}
 	r.mu.Unlock()
+
 	installed := map[*leftovers]bool{}
 	for _, b := range waiting {
 		hasFlows, err := r.opts.HasFlows(ctx, b.uuid, b.datapathKey)
@@ -177,9 +199,13 @@ func (r *Recorder) updateLeftovers(installed map[*leftovers]bool, now time.Time)
 		if l == nil || b.port == nil {
 			continue
 		}
+
 		hasFlows, wasChecked := installed[l]
 		l.isComplete = l.isComplete || hasFlows
-		r.needsRead = r.needsRead || (wasChecked && !hasFlows)
+		if wasChecked && !hasFlows {
+			r.needsRead = true // check again soon: until then, all connections of the port count as leftovers
+		}
+
 		maps.DeleteFunc(l.lastRead, func(_ uint64, t time.Time) bool { return now.Sub(t) > leftoverMemory })
 		if l.isComplete && len(l.lastRead) == 0 {
 			b.leftovers = nil

@@ -2,6 +2,9 @@
 // delete one kind of flow. It implements only the messages for that.
 //
 // It speaks OpenFlow 1.5.1, as ovn-controller does, with the extensions in Open vSwitch's nicira-ext.h.
+//
+// The entry points are Listen (packet_in.go), DumpFlows (flow.go), and AddRedirect and DeleteFlows (flow_mod.go).
+// Each call has its own connection (conn.go).
 package openflow
 
 import (
@@ -73,6 +76,7 @@ func withConn(ctx context.Context, path string, use func(*conn) error) error {
 	if _, err = c.exchange(typeHello, message{kind: typeHello}); err == nil {
 		err = use(c)
 	}
+
 	if err != nil && ctx.Err() != nil {
 		err = ctx.Err()
 	}
@@ -87,11 +91,13 @@ func (c *conn) exchange(expected uint8, requests ...message) (message, error) {
 	if err := c.socket.SetReadDeadline(time.Now().Add(setupTimeout)); err != nil {
 		return message{}, err
 	}
+
 	for _, request := range requests {
 		if err := c.send(request); err != nil {
 			return message{}, err
 		}
 	}
+
 	reply, err := c.receive(expected)
 	if err != nil {
 		return message{}, err
@@ -103,6 +109,7 @@ func (c *conn) send(m message) error {
 	data := []byte{version, m.kind}
 	data = binary.BigEndian.AppendUint16(data, uint16(headerLength+len(m.body)))
 	data = binary.BigEndian.AppendUint32(data, m.id)
+
 	if err := c.socket.SetWriteDeadline(time.Now().Add(setupTimeout)); err != nil {
 		return err
 	}
@@ -117,6 +124,7 @@ func (c *conn) receive(kind uint8) (message, error) {
 		if err != nil {
 			return message{}, err
 		}
+
 		switch m.kind {
 		case kind:
 			return m, nil
@@ -142,6 +150,7 @@ func (c *conn) readMessage() (message, error) {
 	if length < headerLength {
 		return message{}, errTruncated
 	}
+
 	m := message{kind: header[1], id: binary.BigEndian.Uint32(header[4:]), body: c.buffer[headerLength:length]}
 	_, err := io.ReadFull(c.reader, m.body)
 	return m, err

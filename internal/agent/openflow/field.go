@@ -5,6 +5,11 @@ import (
 	"slices"
 )
 
+// This file encodes the two parts of which the messages are made: fields, and padded blocks (see cutBlock). A
+// field has a header of 32 bits:
+//
+//	| class: 16 | number: 7 | has mask: 1 | length: 8 | value | mask, if any |
+
 // fieldID is the class and the number of a match or statistics field, as the first three bytes of
 // its header encode them (OpenFlow 1.5.1, 7.2.3.2 and 7.2.4.2).
 type fieldID uint32

@@ -53,6 +53,7 @@ func encodeFlowRequest(metadata uint64) []byte {
 	body = binary.BigEndian.AppendUint32(body, anyPortOrGroup)
 	body = binary.BigEndian.AppendUint32(body, anyPortOrGroup)
 	body = append(body, make([]byte, 20)...) // padding, cookie and cookie mask
+
 	var fields []byte
 	if metadata != AnyMetadata {
 		fields = appendField(fields, fieldMetadata, binary.BigEndian.AppendUint64(nil, metadata))
@@ -60,6 +61,7 @@ func encodeFlowRequest(metadata uint64) []byte {
 	return appendBlock(body, matchTypeOXM, fields)
 }
 
+// receiveFlows reads the reply to a request for flows. The reply can have several messages, each with many flows.
 func (c *conn) receiveFlows(visit func(Flow)) error {
 	for {
 		m, err := c.receive(typeMultipartReply)
@@ -69,6 +71,7 @@ func (c *conn) receiveFlows(visit func(Flow)) error {
 		if len(m.body) < multipartHeaderLength {
 			return errTruncated
 		}
+
 		for entries := m.body[multipartHeaderLength:]; len(entries) > 0; {
 			var flow Flow
 			if flow, entries, err = cutFlow(entries); err != nil {
@@ -76,6 +79,7 @@ func (c *conn) receiveFlows(visit func(Flow)) error {
 			}
 			visit(flow)
 		}
+
 		if flags := binary.BigEndian.Uint16(m.body[2:]); flags&multipartFlagMore == 0 {
 			return nil
 		}
@@ -91,6 +95,7 @@ func cutFlow(entries []byte) (flow Flow, rest []byte, err error) {
 	if length < flowHeaderLength || length > len(entries) {
 		return Flow{}, nil, errTruncated
 	}
+
 	_, match, afterMatch, err := cutBlock(entries[flowHeaderLength:length])
 	if err != nil {
 		return Flow{}, nil, err
@@ -99,6 +104,7 @@ func cutFlow(entries []byte) (flow Flow, rest []byte, err error) {
 	if err != nil {
 		return Flow{}, nil, err
 	}
+
 	return Flow{
 		Table:    entries[4],
 		Priority: binary.BigEndian.Uint16(entries[6:]),

@@ -43,9 +43,11 @@ func AddRedirect(ctx context.Context, path string, r Redirect) error {
 	match = appendMaskedField(match, fieldEthernetSource, r.From.First, r.From.Mask)
 
 	setField := appendField(nil, fieldEthernetDestination, r.To)
-	actions := appendBlock(nil, actionSetField, append(setField, 0, 0)) // the length of an action includes its padding
-	actions = appendBlock(actions, actionOutput, append(binary.BigEndian.AppendUint32(nil, portNormal), make([]byte, 8)...))
+	actions := appendBlock(nil, actionSetField, append(setField, 0, 0))                  // the length of an action includes its padding
+	output := append(binary.BigEndian.AppendUint32(nil, portNormal), make([]byte, 8)...) // the port, max_len and padding
+	actions = appendBlock(actions, actionOutput, output)
 	instructions := appendBlock(nil, instructionApplyActions, slices.Concat(make([]byte, 4), actions))
+
 	return modifyFlows(ctx, path, commandAdd, r.Cookie, match, instructions)
 }
 
@@ -66,6 +68,7 @@ func modifyFlows(ctx context.Context, path string, command uint8, cookie uint64,
 	body = binary.BigEndian.AppendUint32(body, anyPortOrGroup)
 	body = append(body, make([]byte, 4)...) // flags and importance
 	body = append(appendBlock(body, matchTypeOXM, match), instructions...)
+
 	return withConn(ctx, path, func(c *conn) error {
 		_, err := c.exchange(typeBarrierReply, message{kind: typeFlowMod, body: body}, message{kind: typeBarrierRequest})
 		return err

@@ -78,6 +78,7 @@ func (c *conn) subscribe() error {
 	if len(config.body) < flagsLength {
 		return errTruncated
 	}
+
 	setConfig := binary.BigEndian.AppendUint16(bytes.Clone(config.body[:flagsLength]), sendWholePacket)
 	setFormat := binary.BigEndian.AppendUint32(newNiciraHeader(subtypeSetPacketInFormat), formatPacketIn2)
 	_, err = c.exchange(typeBarrierReply,
@@ -99,12 +100,14 @@ func (c *conn) receivePackets(listener Listener) error {
 		if !isPacketIn {
 			continue
 		}
+
 		packet, err := decodePacketIn(properties)
 		if err != nil {
 			return err
 		}
 		listener.Packet(packet)
 
+		// Estimate how full the socket's buffer was, from the messages since the reader was last empty.
 		backlog += len(m.body) + messageOverhead
 		if backlog > maxBacklog {
 			listener.Overflow()
@@ -126,6 +129,7 @@ func decodePacketIn(properties []byte) (PacketIn, error) {
 		if err != nil {
 			return PacketIn{}, err
 		}
+
 		switch kind {
 		case propertyPacket:
 			packet.Frame = value

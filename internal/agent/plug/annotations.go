@@ -66,6 +66,7 @@ func (t *task) recordError(ctx context.Context, cause error) error {
 		}
 		return t.setExternalIDs(ctx, t.have[0], map[string]string{keyError: cause.Error()})
 	}
+
 	key := failedKeyPrefix + t.want.Attachment
 	annotation := decodeAnnotation[failureAnnotation](t.vs.Bridges[t.bridge].ExternalIDs[key])
 	if annotation.Owner == t.opts.Owner && annotation.Error == cause.Error() {
@@ -75,6 +76,7 @@ func (t *task) recordError(ctx context.Context, cause error) error {
 		annotation = failureAnnotation{Owner: t.opts.Owner, Since: t.opts.Now().UTC().Truncate(time.Second)}
 	}
 	annotation.Error = cause.Error()
+
 	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
 	defer cancel()
 	if err := t.ovs.SetBridge(ctx, t.bridge, map[string]string{key: encodeAnnotation(annotation)}); err != nil {
@@ -103,7 +105,8 @@ func (s *session) pruneAnnotations(
 	for port, plug := range want {
 		failing[plug.Attachment] = len(have[port]) == 0
 	}
-	drop := map[string]string{}
+
+	drop := map[string]string{} // SetBridge deletes the keys with an empty value
 	var removals []string
 	for key, text := range ids {
 		name, isFailure := strings.CutPrefix(key, failedKeyPrefix)
@@ -114,13 +117,17 @@ func (s *session) pruneAnnotations(
 			removals = append(removals, key)
 		}
 	}
+
+	// Sort the newest removals to the front.
 	slices.SortFunc(removals, func(a, b string) int {
-		timeA, timeB := decodeAnnotation[removalAnnotation](ids[a]).At, decodeAnnotation[removalAnnotation](ids[b]).At
+		timeA := decodeAnnotation[removalAnnotation](ids[a]).At
+		timeB := decodeAnnotation[removalAnnotation](ids[b]).At
 		return cmp.Or(timeB.Compare(timeA), strings.Compare(a, b))
 	})
 	for _, key := range removals[min(maxRemovalAnnotations, len(removals)):] {
 		drop[key] = ""
 	}
+
 	if len(drop) == 0 {
 		return nil
 	}

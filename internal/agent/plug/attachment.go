@@ -17,6 +17,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file has the two sides that a task compares: a desiredPlug comes from the southbound database, and a
+// managedInterface from Open vSwitch. Both contain a plugConfig.
+
 // Keys in the external_ids of the Open vSwitch interfaces that the agent creates.
 const (
 	keyOVNInstalled = "ovn-installed" // ovn-controller(8): set once the port's flows are installed
@@ -64,9 +67,12 @@ func parseDesiredPlug(request sbdb.Request, owner, chassis string) *desiredPlug 
 	if ids[translate.KeyOwner] != owner || ids[translate.KeySpec] == "" {
 		return nil
 	}
+
 	want := &desiredPlug{digest: ids[translate.KeyDigest]}
 	want.Chassis = chassis
-	want.InterfaceID, want.Attachment = request.LogicalPort, request.LogicalPort // placeholder name until the spec is parsed
+	want.InterfaceID = request.LogicalPort
+	want.Attachment = request.LogicalPort // placeholder name until the spec is parsed
+
 	stored, err := model.ParseStored(model.KindAttachment, []byte(ids[translate.KeySpec]))
 	if err != nil {
 		want.err = fmt.Errorf("port %s: invalid attachment spec: %s", diag.Truncate(request.LogicalPort), diag.Truncate(err.Error()))
@@ -76,16 +82,20 @@ func parseDesiredPlug(request sbdb.Request, owner, chassis string) *desiredPlug 
 	if spec.Plug == nil {
 		return nil
 	}
+
 	want.Attachment = stored.Metadata.VPC + "/" + stored.Metadata.Name
-	want.MAC, want.Plug = spec.MAC, *spec.Plug
+	want.MAC = spec.MAC
+	want.Plug = *spec.Plug
 	if want.Plug.Name == "" && want.Plug.Type == model.PlugNetns {
 		want.Plug.Name = stored.Metadata.VPC + "." + stored.Metadata.Name // unambiguous: names cannot contain dots
 	}
+
 	if err := json.Unmarshal([]byte(ids[translate.KeyNet]), &want.Net); err != nil {
 		want.err = fmt.Errorf("attachment %q: invalid network configuration: %w", want.Attachment, err)
 	} else if len(want.Net.Addresses) == 0 {
 		want.err = fmt.Errorf("attachment %q: invalid network configuration: an address is required", want.Attachment)
 	}
+
 	// Validation rejects such names, but the database may have been edited by hand.
 	if strings.Contains(want.Plug.Name, "/") || strings.HasPrefix(want.Plug.Name, ".") {
 		want.err = fmt.Errorf("attachment %q: invalid spec.plug.name %s", want.Attachment, diag.Quote(want.Plug.Name))
@@ -131,10 +141,17 @@ func (iface managedInterface) ownershipLabels() map[string]string {
 
 // needsRecreate reports whether the interface cannot be updated in place to match want.
 func (iface managedInterface) needsRecreate(want *desiredPlug) bool {
-	old, next := iface.config, want.plugConfig
-	return old.Plug.Type != next.Plug.Type || old.Plug.Name != next.Plug.Name ||
-		old.Attachment != next.Attachment || old.Chassis != next.Chassis ||
-		next.Plug.Type == model.PlugInternal && (old.MAC != next.MAC || old.Net.MTU != next.Net.MTU)
+	old := iface.config
+	next := want.plugConfig
+	isOtherDevice := old.Plug.Type != next.Plug.Type || old.Plug.Name != next.Plug.Name
+	hasOtherLabels := old.Attachment != next.Attachment || old.Chassis != next.Chassis
+	if isOtherDevice || hasOtherLabels {
+		return true
+	}
+
+	// The MAC and the MTU of an internal port are also in its Open vSwitch row, where only addToBridge sets them.
+	hasOtherSettings := old.MAC != next.MAC || old.Net.MTU != next.Net.MTU
+	return next.Plug.Type == model.PlugInternal && hasOtherSettings
 }
 
 // matchesSpec reports whether the interface was last configured from want.

@@ -15,6 +15,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
+// A hook is a program that an attachment names in spec.plug, for example to start its guest. A task runs it after
+// it has created or removed the interface; see runPostCreateHook and runPostDeleteHook.
+
 // Execution is the state and result of one run of a hook. It is stored as JSON in the interface's
 // external_ids.
 type Execution struct {
@@ -64,19 +67,26 @@ func (h hookRunner) run(ctx context.Context, argv []string, cfg plugConfig, ifna
 	if !slices.Contains(h.allowed, argv[0]) {
 		return Execution{State: hookNotAllowed, Error: fmt.Sprintf("program %s is not in --allowed-programs", argv[0])}
 	}
+
 	started := h.now()
 	hookCtx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
+
 	output := &tailBuffer{}
 	cmd := exec.CommandContext(hookCtx, argv[0], expandHookArgs(argv[1:], cfg, ifname)...)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8"}
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", output, output, hookWaitDelay
+	cmd.Dir = "/"
+	cmd.Stdout = output
+	cmd.Stderr = output
+	cmd.WaitDelay = hookWaitDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+
 	// Pdeathsig is sent when the parent thread exits, so keep this thread alive.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	err := cmd.Run()
+
 	result := Execution{
 		Started: started.UTC().Format(time.RFC3339),
 		Seconds: h.now().Sub(started).Round(time.Millisecond).Seconds(),
@@ -85,20 +95,24 @@ func (h hookRunner) run(ctx context.Context, argv []string, cfg plugConfig, ifna
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		result.State, result.Error = hookInterrupted, "the agent was stopped"
+		result.State = hookInterrupted
+		result.Error = "the agent was stopped"
 	case hookCtx.Err() != nil:
-		result.State, result.Error = hookTimeout, fmt.Sprintf("timed out after %s", h.timeout)
+		result.State = hookTimeout
+		result.Error = fmt.Sprintf("timed out after %s", h.timeout)
 	case errors.As(err, &exit):
-		code := exit.ExitCode()
-		if result.State = hookFailed; code < 0 {
+		result.State = hookFailed
+		if code := exit.ExitCode(); code < 0 {
 			result.Error = exit.Error() // killed by a signal
 		} else {
 			result.Exit = &code
 		}
 	case err != nil && !errors.Is(err, exec.ErrWaitDelay):
-		result.State, result.Error = hookFailed, err.Error()
+		result.State = hookFailed
+		result.Error = err.Error()
 	default:
-		result.State, result.Exit = HookDone, new(int)
+		result.State = HookDone
+		result.Exit = new(0)
 	}
 	return result
 }

@@ -20,6 +20,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// An internal plug gives the hypervisor itself an address in a VPC, and routes to the VPC's prefixes. A tenant
+// chooses those prefixes. If a VPC has 10.0.0.0/16 and the southbound database is at 10.0.5.1, the plug would
+// divert the host's connection to the database into the VPC. This file rejects such plugs for task.reconcile, and
+// sets the routes of the others for kernel.ensureInternalPlug.
+
 const (
 	// hostRouteProtocol marks the routes that the agent creates in the host's
 	// namespace. The number is not assigned in linux/rtnetlink.h.
@@ -50,9 +55,13 @@ func (t *task) enforceHostPolicy(ctx context.Context, releaseSlot func()) (remov
 	if t.want == nil || t.want.err != nil {
 		return false, nil
 	}
+
 	err = t.checkInternalPlug(ctx, t.want.plugConfig)
-	if errors.Is(err, errRejected) && len(t.have) > 0 && errors.Is(t.checkInternalPlug(ctx, t.have[0].config), errRejected) {
-		return true, t.unplugAll(ctx, t.have, releaseSlot)
+	if errors.Is(err, errRejected) && len(t.have) > 0 {
+		existingErr := t.checkInternalPlug(ctx, t.have[0].config)
+		if errors.Is(existingErr, errRejected) {
+			return true, t.unplugAll(ctx, t.have, releaseSlot)
+		}
 	}
 	return false, err
 }
@@ -81,6 +90,7 @@ func (t *task) checkInternalPlug(ctx context.Context, cfg plugConfig) error {
 		return fmt.Errorf("%w: it connects the hypervisor to the VPC; start the agent with --allow-internal-plugs to permit that",
 			errRejected)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
 	defer cancel()
 	routes, err := t.reservedRoutes(ctx, cfg)
@@ -91,6 +101,7 @@ func (t *task) checkInternalPlug(ctx context.Context, cfg plugConfig) error {
 	if err != nil {
 		return err
 	}
+
 	prefixes := slices.Clone(cfg.Net.Addresses)
 	for _, r := range hostRoutes(cfg) {
 		prefixes = append(prefixes, r.To)
@@ -112,6 +123,7 @@ func (t *task) reservedRoutes(ctx context.Context, cfg plugConfig) ([]reservatio
 	if err != nil {
 		return nil, fmt.Errorf("listing the host's routes: %w", err)
 	}
+
 	// Plugs come and go concurrently, so use Open vSwitch's state from both
 	// before and after the routes were listed.
 	vs, err := t.ovs.ReadVSwitch(ctx)
@@ -125,6 +137,7 @@ func (t *task) reservedRoutes(ctx context.Context, cfg plugConfig) ([]reservatio
 			sameVPC[s.Interface] = strings.HasPrefix(s.Attachment, vpc+"/")
 		}
 	}
+
 	links, err := net.Interfaces()
 	if err != nil {
 		return nil, fmt.Errorf("listing the host's interfaces: %w", err)
@@ -133,14 +146,17 @@ func (t *task) reservedRoutes(ctx context.Context, cfg plugConfig) ([]reservatio
 	for _, link := range links {
 		names[link.Index] = link.Name
 	}
+
 	var reserved []reservation
 	for _, r := range routes {
 		name, exists := names[r.LinkIndex]
 		if !exists || sameVPC[name] {
 			continue
 		}
+
 		if to := routeDestination(r); to.Bits() > 0 {
-			reserved = append(reserved, reservation{to, strings.TrimSuffix(fmt.Sprintf("host route %s on %s", to, name), " on ")})
+			description := strings.TrimSuffix(fmt.Sprintf("host route %s on %s", to, name), " on ") // name may be empty
+			reserved = append(reserved, reservation{to, description})
 		}
 		for _, hop := range append(r.MultiPath, &netlink.NexthopInfo{Gw: r.Gw}) {
 			if hop.Gw != nil {
@@ -165,10 +181,12 @@ func (t *task) reservedEndpoints(ctx context.Context) ([]reservation, error) {
 			reserved = append(reserved, reserveAddress("tunnel address", a))
 		}
 	}
+
 	// The route of a plug would attract the packets for the public addresses of other VPCs.
 	for _, p := range t.opts.ListPublicPrefixes() {
 		reserved = append(reserved, reservation{p, "prefix " + p.String() + " of a routed network"})
 	}
+
 	controllerRemotes := vswitchdb.Setting(t.vs.ExternalIDs, t.chassis, "ovn-remote")
 	for _, host := range nbdb.RemoteHosts(t.opts.Southbound.Remotes, controllerRemotes, t.opts.Northbound, t.opts.OVS) {
 		addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -194,12 +212,14 @@ func routeDestination(r netlink.Route) netip.Prefix {
 // setHostRoutes adds the given routes to link and deletes the agent's other routes from it. It
 // never replaces a route, and deletes only routes with the agent's protocol number.
 func setHostRoutes(link netlink.Link, routes []route) error {
-	name, index := link.Attrs().Name, link.Attrs().Index
+	name := link.Attrs().Name
+	index := link.Attrs().Index
 	existing, err := netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{LinkIndex: index, Protocol: hostRouteProtocol},
 		netlink.RT_FILTER_OIF|netlink.RT_FILTER_PROTOCOL)
 	if err != nil {
 		return fmt.Errorf("listing the routes of %s: %w", name, err)
 	}
+
 	for _, x := range existing {
 		if slices.Contains(routes, route{To: routeDestination(x), Via: toAddr(x.Gw)}) {
 			continue
@@ -208,9 +228,11 @@ func setHostRoutes(link netlink.Link, routes []route) error {
 			return fmt.Errorf("deleting the route to %s from %s: %w", x.Dst, name, err)
 		}
 	}
+
 	for _, r := range routes {
 		x := r.toNetlink(link)
-		x.Protocol, x.Priority = hostRouteProtocol, hostRouteMetric+index
+		x.Protocol = hostRouteProtocol
+		x.Priority = hostRouteMetric + index
 		if err := netlink.RouteAdd(x); err != nil && !errors.Is(err, unix.EEXIST) {
 			return fmt.Errorf("adding route to %s on %s: %w", r.To, name, err)
 		}
@@ -222,7 +244,8 @@ func setHostRoutes(link netlink.Link, routes []route) error {
 // host's traffic, to route through the host or to pose as other hosts (Linux,
 // networking/ip-sysctl).
 func restrictInternal(name string) error {
-	v4, v6 := "net/ipv4/conf/"+name, "net/ipv6/conf/"+name
+	v4 := "net/ipv4/conf/" + name
+	v6 := "net/ipv6/conf/" + name
 	return netdev.WriteSysctls(
 		netdev.Sysctl{Path: v4 + "/accept_redirects", Value: "0"},
 		netdev.Sysctl{Path: v6 + "/accept_redirects", Value: "0"},
@@ -239,6 +262,7 @@ func shutDownInternal(name, alias string) error {
 	if err != nil || link == nil || link.Attrs().Alias != alias {
 		return err
 	}
+
 	// The local routes of IPv4 addresses remain on a link that is down.
 	addresses, err := netlink.AddrList(link, netlink.FAMILY_V4)
 	for _, a := range slices.Backward(addresses) { // secondary addresses first

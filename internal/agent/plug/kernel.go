@@ -18,6 +18,9 @@ import (
 
 // kernel creates and removes interfaces in the Linux kernel. Its operations are idempotent and can
 // be repeated after an interruption at any point.
+//
+// A task calls ensurePlug and removePlug. The agent recognizes its own interfaces by their link alias (see
+// ownershipAlias), and calls all others unmanaged. An empty netlink.Handle works in the host's namespace.
 type kernel struct {
 	owner     string
 	netnsDir  string
@@ -61,11 +64,13 @@ func (k kernel) guestLinkExists(cfg plugConfig) (bool, error) {
 		return false, err
 	}
 	defer ns.Close()
+
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
 		return false, fmt.Errorf("inspecting network namespace: %w", err)
 	}
 	defer h.Close()
+
 	link, err := findLink(h, guestIfname)
 	return link != nil, err
 }
@@ -86,7 +91,8 @@ func (k kernel) ensurePlug(ctx context.Context, cfg plugConfig, ifname string, o
 
 // ensureNetnsPlug creates a network namespace and connects it to the host with a veth pair.
 func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) error {
-	path, alias := cfg.netnsPath(k.netnsDir), k.aliasFor(cfg)
+	path := cfg.netnsPath(k.netnsDir)
+	alias := k.aliasFor(cfg)
 	ns, err := openNetns(path, alias)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err = createNetns(path, alias); err == nil {
@@ -97,8 +103,10 @@ func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) 
 		return err
 	}
 	defer ns.Close()
+
 	// The guest needs its network even without the file. The next reconciliation reports the error.
 	_ = k.syncResolvConf(cfg)
+
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
 		return fmt.Errorf("inspecting network namespace %s: %w", path, err)
@@ -107,6 +115,7 @@ func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) 
 	if err := k.ensureVeth(h, int(ns), cfg, ifname, alias); err != nil {
 		return err
 	}
+
 	err = nsthread.RunIn(ns, func() error {
 		return errors.Join(netdev.ConfigureIPv6(guestIfname), k.configureOffload(guestIfname))
 	})
@@ -131,12 +140,14 @@ func (k kernel) ensureVeth(h *netlink.Handle, ns int, cfg plugConfig, ifname, al
 	if err != nil {
 		return err
 	}
+
 	if host != nil && guest == nil {
 		if err := removeLink(&netlink.Handle{}, ifname, alias); err != nil {
 			return err
 		}
 		host = nil
 	}
+
 	switch {
 	case host == nil && guest != nil:
 		return fmt.Errorf("interface %s in the namespace: %w", guestIfname, errUnmanaged)
@@ -152,6 +163,8 @@ func (k kernel) ensureVeth(h *netlink.Handle, ns int, cfg plugConfig, ifname, al
 			return fmt.Errorf("looking up interface %s: %w", ifname, err)
 		}
 	}
+
+	// The pair is new, or an earlier attempt was interrupted before this step.
 	if err := netlink.LinkSetAlias(host, alias); err != nil {
 		return fmt.Errorf("setting alias of interface %s: %w", ifname, err)
 	}
@@ -184,6 +197,7 @@ func (k kernel) configureHostLink(ifname string, mtu int) error {
 	if err != nil {
 		return fmt.Errorf("looking up interface %s: %w", ifname, err)
 	}
+
 	if link.Attrs().MTU != mtu {
 		if err := netlink.LinkSetMTU(link, mtu); err != nil {
 			return fmt.Errorf("interface %s: setting MTU %d: %w", ifname, mtu, err)
@@ -225,6 +239,7 @@ func (k kernel) ensureTapPlug(cfg plugConfig, ifname string) error {
 	if err != nil {
 		return err
 	}
+
 	if link == nil {
 		tap := &netlink.Tuntap{LinkAttrs: netlink.LinkAttrs{Name: ifname}, Mode: netlink.TUNTAP_MODE_TAP,
 			Flags: netlink.TUNTAP_NO_PI | netlink.TUNTAP_VNET_HDR | netlink.TUNTAP_ONE_QUEUE, Queues: 1}
@@ -236,6 +251,7 @@ func (k kernel) ensureTapPlug(cfg plugConfig, ifname string) error {
 			return fmt.Errorf("creating tap %s: %w", ifname, err)
 		}
 	}
+
 	if err := k.adoptTap(ifname, alias); err != nil {
 		return err
 	}
@@ -245,6 +261,7 @@ func (k kernel) ensureTapPlug(cfg plugConfig, ifname string) error {
 	if link.Attrs().Alias != alias {
 		return fmt.Errorf("interface %s: %w", ifname, errUnmanaged)
 	}
+
 	return k.configureHostLink(ifname, cfg.Net.MTU)
 }
 
@@ -277,6 +294,7 @@ func (k kernel) ensureInternalPlug(ctx context.Context, cfg plugConfig, ifname s
 	if err != nil {
 		return fmt.Errorf("waiting for ovs-vswitchd to create port %s: %w", ifname, err)
 	}
+
 	if err := errors.Join(netdev.ConfigureIPv6(ifname), restrictInternal(ifname), k.configureOffload(ifname)); err != nil {
 		return fmt.Errorf("configuring interface %s: %w", ifname, err)
 	}
@@ -284,6 +302,7 @@ func (k kernel) ensureInternalPlug(ctx context.Context, cfg plugConfig, ifname s
 	if err := configureLink(&netlink.Handle{}, ifname, cfg.MAC, cfg.linkSettings(noRoutes), old.linkSettings(noRoutes)); err != nil {
 		return err
 	}
+
 	link, err := netlink.LinkByName(ifname)
 	if err != nil {
 		return fmt.Errorf("looking up interface %s: %w", ifname, err)
@@ -291,6 +310,7 @@ func (k kernel) ensureInternalPlug(ctx context.Context, cfg plugConfig, ifname s
 	if err := setHostRoutes(link, hostRoutes(cfg)); err != nil {
 		return err
 	}
+
 	if err := netlink.LinkSetAlias(link, k.aliasFor(cfg)); err != nil {
 		return fmt.Errorf("setting alias of interface %s: %w", ifname, err)
 	}
@@ -301,7 +321,9 @@ func (k kernel) ensureInternalPlug(ctx context.Context, cfg plugConfig, ifname s
 // implements internal ports as taps.
 func isInternalPort(link netlink.Link, alias string) bool {
 	actual := link.Attrs().Alias
-	return (actual == "" || actual == alias) && (link.Type() == "openvswitch" || link.Type() == "tuntap")
+	hasForeignAlias := actual != "" && actual != alias
+	hasInternalType := link.Type() == "openvswitch" || link.Type() == "tuntap"
+	return !hasForeignAlias && hasInternalType
 }
 
 // pollUntil calls condition repeatedly until it returns true or an error, or ctx is done.
@@ -327,8 +349,12 @@ func (k kernel) removePlug(cfg plugConfig, ifname string) error {
 	switch cfg.Plug.Type {
 	case model.PlugNetns:
 		path := cfg.netnsPath(k.netnsDir)
-		return errors.Join(ignoreUnmanaged(removeGuestLink(path, alias)), ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)),
-			removeResolvConf(k.resolvConfPath(cfg.Plug.Name), alias), ignoreUnmanaged(removeNetns(path, alias)))
+		return errors.Join(
+			ignoreUnmanaged(removeGuestLink(path, alias)),
+			ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)),
+			removeResolvConf(k.resolvConfPath(cfg.Plug.Name), alias),
+			ignoreUnmanaged(removeNetns(path, alias)),
+		)
 	case model.PlugTap:
 		return errors.Join(k.adoptTap(ifname, alias), ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)))
 	case model.PlugInternal:
@@ -348,11 +374,13 @@ func removeGuestLink(path, alias string) error {
 		return err
 	}
 	defer ns.Close()
+
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
 		return fmt.Errorf("inspecting network namespace %s: %w", path, err)
 	}
 	defer h.Close()
+
 	link, err := findLink(h, guestIfname)
 	if err != nil || link == nil {
 		return err

@@ -84,6 +84,7 @@ func configureLink(h *netlink.Handle, name string, address model.MAC, desired, o
 	if err != nil {
 		return fmt.Errorf("parsing MAC address: %w", err)
 	}
+
 	if link.Attrs().HardwareAddr.String() != mac.String() {
 		if err := h.LinkSetHardwareAddr(link, mac); err != nil {
 			return fmt.Errorf("interface %s: setting MAC address %s: %w", name, mac, err)
@@ -94,6 +95,7 @@ func configureLink(h *netlink.Handle, name string, address model.MAC, desired, o
 			return fmt.Errorf("interface %s: setting MTU %d: %w", name, desired.mtu, err)
 		}
 	}
+
 	if err := h.LinkSetUp(link); err != nil {
 		return fmt.Errorf("setting %s up: %w", name, err)
 	}
@@ -109,6 +111,7 @@ func setAddresses(h *netlink.Handle, link netlink.Link, addresses, old []netip.P
 			return fmt.Errorf("interface %s: adding address %s: %w", link.Attrs().Name, a, err)
 		}
 	}
+
 	for _, a := range old {
 		if slices.Contains(addresses, a) {
 			continue

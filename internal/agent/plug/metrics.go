@@ -27,6 +27,7 @@ func newMetrics() *metrics {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help})
 	}
+
 	return &metrics{
 		plugged:   gauge("interfaces", "Number of plugged interfaces."),
 		failing:   gauge("failing", "Number of attachments that failed to reconcile and are being retried."),

@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/nsthread"
 )
 
+// This file manages the network namespaces of netns plugs. As with "ip netns add", a namespace gets its name by
+// being mounted on a file. The agent marks its namespaces with an ownershipAlias on their loopback interface.
+
 // createNetns creates a named network namespace. It sets alias on the loopback interface before it
 // mounts the namespace, so the namespace is never visible without it. It returns fs.ErrExist if
 // path exists.
@@ -21,6 +24,7 @@ func createNetns(path, alias string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return fmt.Errorf("creating network namespace directory: %w", err)
 	}
+
 	err := nsthread.Run(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
@@ -32,6 +36,7 @@ func createNetns(path, alias string) error {
 		if err := errors.Join(netlink.LinkSetAlias(lo, alias), netlink.LinkSetUp(lo)); err != nil {
 			return err
 		}
+
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL, 0o444)
 		if err != nil {
 			return err
@@ -55,6 +60,7 @@ func openNetns(path, alias string) (netns.NsHandle, error) {
 	if err := unix.Statfs(path, &st); err != nil {
 		return netns.None(), fmt.Errorf("opening network namespace: %w", &fs.PathError{Op: "statfs", Path: path, Err: err})
 	}
+
 	if st.Type != unix.NSFS_MAGIC {
 		if info, err := os.Lstat(path); err != nil || info.Size() != 0 || !info.Mode().IsRegular() {
 			return netns.None(), fmt.Errorf("network namespace %s: %w", path, errUnmanaged)
@@ -64,6 +70,7 @@ func openNetns(path, alias string) (netns.NsHandle, error) {
 		}
 		return netns.None(), fmt.Errorf("opening network namespace %s: %w", path, fs.ErrNotExist)
 	}
+
 	ns, err := netns.GetFromPath(path)
 	if err != nil {
 		return netns.None(), fmt.Errorf("opening network namespace %s: %w", path, err)
@@ -84,6 +91,7 @@ func loopbackAlias(ns netns.NsHandle) (string, error) {
 		return "", fmt.Errorf("inspecting network namespace: %w", err)
 	}
 	defer h.Close()
+
 	lo, err := h.LinkByName("lo")
 	if err != nil {
 		return "", fmt.Errorf("inspecting network namespace: %w", err)
@@ -101,6 +109,7 @@ func removeNetns(path, alias string) error {
 	if err != nil {
 		return err
 	}
+
 	err = ns.Close()
 	if err == nil {
 		err = unix.Unmount(path, unix.MNT_DETACH)

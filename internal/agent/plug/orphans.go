@@ -24,10 +24,13 @@ func (s *session) removeOrphans(ctx context.Context, want map[string]*desiredPlu
 		if !managed || want[port] != nil || len(have[port]) > 0 || s.queue.busyPorts()[port] {
 			return false
 		}
+
+		// The monitor may have missed the port, so ask the database before deleting anything.
 		err := (&task{session: s, port: port}).confirmRemoval(ctx)
 		errs = append(errs, err)
 		return err == nil
 	}
+
 	links, err := netlink.LinkList()
 	if err != nil {
 		return fmt.Errorf("listing interfaces: %w", err)
@@ -38,6 +41,7 @@ func (s *session) removeOrphans(ctx context.Context, want map[string]*desiredPlu
 			errs = append(errs, netlink.LinkDel(link))
 		}
 	}
+
 	entries, err := os.ReadDir(s.kernel.netnsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		errs = append(errs, fmt.Errorf("listing network namespaces: %w", err))
@@ -49,6 +53,7 @@ func (s *session) removeOrphans(ctx context.Context, want map[string]*desiredPlu
 			errs = append(errs, removeNetns(path, alias))
 		}
 	}
+
 	entries, err = os.ReadDir(s.kernel.netnsEtcDir())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		errs = append(errs, fmt.Errorf("listing the files of network namespaces: %w", err))
@@ -60,6 +65,7 @@ func (s *session) removeOrphans(ctx context.Context, want map[string]*desiredPlu
 			errs = append(errs, removeResolvConf(path, alias))
 		}
 	}
+
 	return errors.Join(errs...)
 }
 
@@ -69,11 +75,13 @@ func readNetnsAlias(path string) string {
 	if unix.Statfs(path, &st) != nil || st.Type != unix.NSFS_MAGIC {
 		return ""
 	}
+
 	ns, err := netns.GetFromPath(path)
 	if err != nil {
 		return ""
 	}
 	defer ns.Close()
+
 	alias, err := loopbackAlias(ns)
 	if err != nil {
 		return "" // not a network namespace

@@ -8,6 +8,8 @@ import (
 
 // workQueue runs at most one job per port and limits the number of concurrent jobs. It applies
 // exponential backoff to ports whose last job failed. It is safe for concurrent use.
+//
+// session.syncPorts starts the jobs. The queue repeats none by itself: RunSession syncs again after nextRetry.
 type workQueue struct {
 	now      func() time.Time
 	slots    chan struct{} // semaphore of maxWorkers worker slots
@@ -74,6 +76,7 @@ func (q *workQueue) retainPorts(ports []string) {
 	for _, port := range ports {
 		retained[port] = true
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for port, p := range q.ports {
@@ -88,14 +91,21 @@ func (q *workQueue) retainPorts(ports []string) {
 func (q *workQueue) startJob(ctx context.Context, port, version string, do job) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	p := q.ports[port]
-	if p.running || p.failures > 0 && p.version == version && q.now().Before(p.retryAt) {
+	if p.running {
 		return
 	}
+	isBackingOff := p.failures > 0 && p.version == version && q.now().Before(p.retryAt)
+	if isBackingOff {
+		return
+	}
+
 	p.running = true
 	if p.failures == 0 {
 		p.queuedAt = q.now()
 	}
+
 	q.jobs.Go(func() {
 		q.slots <- struct{}{}
 		releaseSlot := sync.OnceFunc(func() { <-q.slots })
@@ -111,11 +121,14 @@ func (q *workQueue) finishJob(p *portState, version string, changed bool, err er
 	if err == nil {
 		p.failures = 0
 	} else {
-		p.retryAt = q.now().Add(min(initialBackoff<<min(p.failures, 10), maxBackoff))
+		backoff := initialBackoff << min(p.failures, 10) // a larger shift could overflow
+		p.retryAt = q.now().Add(min(backoff, maxBackoff))
 		p.failures++
 		p.version = version
 	}
 	q.mu.Unlock()
+
+	// After a change or a failure, wake up RunSession, which schedules the next step or the retry.
 	if !changed && err == nil {
 		return
 	}

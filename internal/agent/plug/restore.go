@@ -16,12 +16,14 @@ func (s *session) restorePlugs(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("restoring plugs: %w", err)
 	}
+
 	offline := *s // the tasks keep running while s connects to the southbound database
 	offline.kernel.userspace = vs.Bridges[s.bridge].Datapath == "netdev"
 	for port, have := range s.interfacesByPort(vs) {
 		if busy[port] || !s.needsRestore(have[0]) {
 			continue
 		}
+
 		want := &desiredPlug{plugConfig: have[0].config, digest: have[0].ExternalIDs[keyDigest]}
 		t := &task{session: &offline, kernel: offline.kernel, port: port, want: want, have: have[:1], vs: vs}
 		s.queue.trackPort(port)

@@ -27,6 +27,7 @@ func guestRoutes(cfg plugConfig) []route {
 	for _, extra := range cfg.Net.Routes {
 		routes = append(routes, route{To: extra.Destination, Via: extra.NextHop})
 	}
+
 	if cfg.Net.NoDefaultRoute {
 		return routes
 	}
@@ -49,9 +50,13 @@ func hostRoutes(cfg plugConfig) []route {
 	for _, p := range cfg.Net.OnLink {
 		routes = append(routes, route{To: p})
 	}
+
+	// Route each prefix of the VPC through the first gateway of its family. The interface's own subnet needs no
+	// route.
 	for _, p := range cfg.Net.VPC {
+		isOwnSubnet := slices.ContainsFunc(cfg.Net.Addresses, func(a netip.Prefix) bool { return a.Masked() == p })
 		for _, gw := range cfg.Net.Gateways {
-			if gw.Is4() == p.Addr().Is4() && !slices.ContainsFunc(cfg.Net.Addresses, func(a netip.Prefix) bool { return a.Masked() == p }) {
+			if gw.Is4() == p.Addr().Is4() && !isOwnSubnet {
 				routes = append(routes, route{To: p, Via: gw})
 				break
 			}
@@ -78,6 +83,7 @@ func setRoutes(h *netlink.Handle, link netlink.Link, routes, old []route) error 
 			return fmt.Errorf("interface %s: adding route to %s: %w", link.Attrs().Name, r.To, err)
 		}
 	}
+
 	for _, r := range old {
 		if slices.ContainsFunc(routes, func(x route) bool { return x.To == r.To }) {
 			continue

@@ -4,6 +4,15 @@
 // The service has no state file. It labels everything it creates, using external_ids in Open vSwitch
 // and link aliases in the kernel, and finds its interfaces by those labels after a restart. After a
 // reboot, it restores them from the Open vSwitch database. Stopping the service leaves them in place.
+//
+// A plug is such an interface: a veth pair into a network namespace, a tap for a virtual machine, or an internal
+// port of the host itself. Read the files in this order:
+//
+//	service.go      runs a session, which lasts as long as one monitor of the southbound database
+//	session.go      makes a sync, which compares the desired plugs ("want") with the existing ones ("have")
+//	attachment.go   has the types of these two sides
+//	task.go         creates, updates or removes the plug of one port; queue.go runs the tasks
+//	kernel.go       makes the changes in the kernel
 package plug
 
 import (
@@ -90,6 +99,7 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	svc := &Service{
 		opts:    opts,
 		metrics: newMetrics(),
@@ -112,9 +122,11 @@ func (svc *Service) RunSession(ctx context.Context) error {
 		return err
 	}
 	defer s.requests.Close()
+
 	svc.opts.Log.InfoContext(ctx, "watching", "chassis", s.chassis, "bridge", s.bridge)
 	svc.metrics.connected.Set(1)
 	defer svc.metrics.connected.Set(0)
+
 	tick := time.NewTicker(resyncInterval)
 	defer tick.Stop()
 	for full := true; ; {
@@ -123,6 +135,8 @@ func (svc *Service) RunSession(ctx context.Context) error {
 			return err
 		}
 		svc.firstTasksStarted.Store(true)
+
+		// Wait for a reason to sync again. Only the first and the periodic syncs are full.
 		full = false
 		retry := time.NewTimer(next)
 		select {
@@ -153,15 +167,18 @@ func (svc *Service) connectSouthbound(ctx context.Context, controllerRemotes str
 	if svc.sb != nil && svc.sbRemotes == opts.Remotes {
 		return nil
 	}
+
 	if svc.sb != nil {
 		svc.sb.Close()
 		svc.sb = nil
 	}
+
 	sb, err := nbdb.Dial(ctx, opts)
 	if err != nil {
 		return err
 	}
-	svc.sb, svc.sbRemotes = sb, opts.Remotes
+	svc.sb = sb
+	svc.sbRemotes = opts.Remotes
 	return nil
 }
 

@@ -16,13 +16,15 @@ import (
 // session holds the state that lasts as long as one monitor of the southbound database.
 type session struct {
 	*Service
-	ovs            vswitchdb.OpenVSwitch
-	sb             sbdb.Southbound // has no client in the tasks of restorePlugs
-	requests       *sbdb.Requests
-	kernel         kernel
-	bridge         string
-	chassis        string
-	chassisNames   []string // chassis name and hostname; requested-chassis may use either
+	ovs      vswitchdb.OpenVSwitch
+	sb       sbdb.Southbound // has no client in the tasks of restorePlugs
+	requests *sbdb.Requests
+
+	kernel       kernel
+	bridge       string
+	chassis      string
+	chassisNames []string // chassis name and hostname; requested-chassis may use either
+
 	syncRequested  chan struct{}
 	startedAt      time.Time
 	orphansRemoved bool            // whether removeOrphans has run
@@ -38,10 +40,12 @@ func (svc *Service) openSession(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	host := svc.opts.Host.WithDefaults(settings)
 	if err := svc.opts.LockChassis(host.Chassis); err != nil {
 		return nil, err
 	}
+
 	s := &session{
 		Service: svc, ovs: vswitchdb.OpenVSwitch{Client: svc.ovs}, syncRequested: make(chan struct{}, 1),
 		startedAt: svc.opts.Now(), seenPorts: map[string]bool{},
@@ -49,9 +53,12 @@ func (svc *Service) openSession(ctx context.Context) (*session, error) {
 	if err := s.resolveIdentity(host, settings); err != nil {
 		return nil, err
 	}
+
+	// Restore the plugs first, because that also works while the southbound database is unreachable.
 	if err := s.restorePlugs(ctx); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, svc.opts.Timeout)
 	defer cancel()
 	if err := svc.connectSouthbound(ctx, host.Southbound); err != nil {
@@ -71,6 +78,7 @@ func (s *session) resolveIdentity(host vswitchdb.Host, settings map[string]strin
 			return fmt.Errorf("reading the hostname: %w", err)
 		}
 	}
+
 	s.bridge = host.Bridge
 	s.chassis = host.Chassis
 	s.chassisNames = []string{host.Chassis, hostname}
@@ -92,6 +100,7 @@ func (s *session) requestSync() {
 func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, error) {
 	readCtx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
+
 	requests, err := s.requests.List()
 	if err != nil {
 		return 0, err
@@ -103,8 +112,11 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 			s.seenPorts[request.LogicalPort] = true
 		}
 	}
-	// Find the busy ports before reading Open vSwitch. Otherwise a task could finish in between,
-	// and the next task for its port would start from stale data.
+
+	// Find the busy ports before reading Open vSwitch. In the other order, this could happen:
+	//  1. The sync reads Open vSwitch, where a port has no interface yet.
+	//  2. The port's task adds the interface, and ends.
+	//  3. The sync finds the port idle, and starts a task that adds the interface again.
 	busy := s.queue.busyPorts()
 	vs, err := s.ovs.ReadVSwitch(readCtx)
 	if err != nil {
@@ -116,10 +128,13 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 	}
 	s.kernel.userspace = bridge.Datapath == "netdev"
 	have := s.interfacesByPort(vs)
+
 	graceExpired := s.opts.Now().Sub(s.startedAt) >= startupGracePeriod
 	if graceExpired {
 		s.collectGarbage(ctx, bridge.ExternalIDs, want, have)
 	}
+
+	// Visit the desired ports, and those whose interfaces are due for removal.
 	ports := slices.Sorted(maps.Keys(want))
 	for port := range have {
 		if want[port] == nil && graceExpired && !s.mayBeTooNew(port) {
@@ -127,6 +142,7 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 		}
 	}
 	maps.DeleteFunc(s.seenPorts, func(port string, _ bool) bool { return want[port] == nil && have[port] == nil && !busy[port] })
+
 	plugged := 0
 	for _, port := range ports {
 		t := &task{session: s, kernel: s.kernel, port: port, want: want[port], have: have[port], vs: vs}
@@ -136,8 +152,10 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 		s.scheduleTask(ctx, t, busy, full)
 	}
 	s.queue.retainPorts(ports)
+
 	s.metrics.plugged.Set(float64(plugged))
 	s.metrics.failing.Set(float64(s.queue.countFailing()))
+
 	next := s.queue.nextRetry(resyncInterval)
 	if !graceExpired {
 		next = min(next, startupGracePeriod)
@@ -146,7 +164,8 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 }
 
 // mayBeTooNew reports whether a port may be missing only because the server has not received it yet.
-// With several remotes, this session's server can be behind the server that has requested the plug.
+// For example, the agent learns of a port from server A and plugs it. Then it reconnects to server B, which is
+// behind A and does not have the port. The guest must keep its interface.
 func (s *session) mayBeTooNew(port string) bool {
 	hasSeveralRemotes := strings.Contains(s.sbRemotes, ",")
 	return hasSeveralRemotes && !s.seenPorts[port] && s.opts.Now().Sub(s.startedAt) < maxServerLag
@@ -170,7 +189,10 @@ func (s *session) collectGarbage(
 // scheduleTask starts t if its port is idle and may need work.
 func (s *session) scheduleTask(ctx context.Context, t *task, busy map[string]bool, full bool) {
 	s.queue.trackPort(t.port)
-	if !busy[t.port] && (full || !t.isUpToDate()) {
+	if busy[t.port] {
+		return
+	}
+	if full || !t.isUpToDate() {
 		s.queue.startJob(ctx, t.port, t.inputVersion(), t.run)
 	}
 }

@@ -47,6 +47,8 @@ func ListStatus(vs *vswitchdb.VSwitch, owner string) []Status {
 				all = append(all, iface.status())
 			}
 		}
+
+		// Attachments without an interface have their status on the bridge; see annotations.go.
 		for key, text := range bridge.ExternalIDs {
 			if attachment, ok := strings.CutPrefix(key, failedKeyPrefix); ok {
 				if failure := decodeAnnotation[failureAnnotation](text); failure.Owner == owner {
@@ -63,6 +65,7 @@ func ListStatus(vs *vswitchdb.VSwitch, owner string) []Status {
 			}
 		}
 	}
+
 	slices.SortFunc(all, func(a, b Status) int {
 		return cmp.Or(strings.Compare(a.Attachment, b.Attachment), b.Since.Compare(a.Since), strings.Compare(a.State, b.State))
 	})
@@ -80,6 +83,7 @@ func (iface managedInterface) status() Status {
 		Error:      ids[keyError],
 		PostCreate: parseOptionalExecution(ids[keyPostCreate]),
 	}
+
 	s.NoCarrier = s.State == statePlugged && iface.OFPort > 0 && !iface.LinkUp
 	if s.Type == model.PlugNetns {
 		s.Netns = iface.config.Plug.Name

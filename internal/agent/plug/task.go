@@ -16,6 +16,11 @@ import (
 
 // task reconciles one logical port. Its snapshot of the port stays valid while it runs, because the
 // queue runs only one task per port at a time.
+//
+// session.syncPorts creates the tasks; start reading at reconcile. A task stores its progress in the interface's
+// external_ids, so that the agent can continue after a crash:
+//
+//	addToBridge --> plugging --plugInterface--> plugged --unplugInterface--> unplugging --> row deleted
 type task struct {
 	*session
 	kernel kernel
@@ -44,9 +49,11 @@ func (t *task) isUpToDate() bool {
 	if t.want == nil || t.want.err != nil || len(t.have) != 1 {
 		return false
 	}
+
 	iface := t.have[0]
-	return iface.state() == statePlugged && iface.matchesSpec(t.want) && iface.bridge == t.bridge &&
-		iface.ExternalIDs[keyError] == "" && !isHookUnfinished(iface.ExternalIDs[keyPostCreate])
+	isPlugged := iface.state() == statePlugged && iface.matchesSpec(t.want) && iface.bridge == t.bridge
+	hasError := iface.ExternalIDs[keyError] != ""
+	return isPlugged && !hasError && !isHookUnfinished(iface.ExternalIDs[keyPostCreate])
 }
 
 func isHookUnfinished(text string) bool {
@@ -64,6 +71,7 @@ func (t *task) run(ctx context.Context, releaseSlot func()) (changed bool, err e
 	if err == nil || ctx.Err() != nil {
 		return changed, err
 	}
+
 	t.metrics.failures.Inc()
 	log.WarnContext(ctx, "failed to reconcile port, retrying", "error", err)
 	if recordErr := t.opts.Panics.Run(log, panics.Plugs, func() error { return t.recordError(ctx, err) }); recordErr != nil {
@@ -78,6 +86,7 @@ func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool,
 	if removed, err := t.enforceHostPolicy(ctx, releaseSlot); removed || err != nil {
 		return removed, err
 	}
+
 	switch {
 	case t.want == nil:
 		if err := t.confirmRemoval(ctx); err != nil {
@@ -96,10 +105,14 @@ func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool,
 	case len(t.have) > 1:
 		return true, t.unplugAll(ctx, t.have[1:], releaseSlot)
 	}
+
+	// The port is desired, and has exactly one interface. Remove that interface if it cannot be kept.
 	iface := t.have[0]
 	if iface.state() == stateUnplugging || iface.needsRecreate(t.want) || iface.bridge != t.bridge {
 		return true, t.unplugAll(ctx, t.have, releaseSlot)
 	}
+
+	// Repair what is missing in the kernel.
 	resolvConfErr := t.kernel.syncResolvConf(t.want.plugConfig) // must not keep the interface from being repaired
 	exists, err := t.kernel.plugExists(t.want.plugConfig, iface.Name)
 	if err != nil {
@@ -111,12 +124,15 @@ func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool,
 	if err := t.kernel.ensureLinkUp(t.want.plugConfig, iface.Name); err != nil {
 		return false, err
 	}
+
 	if !iface.matchesSpec(t.want) {
 		return true, t.updateInterface(ctx, iface, releaseSlot)
 	}
 	if resolvConfErr != nil {
 		return false, resolvConfErr
 	}
+
+	// The interface is as desired. An old error or the hook may be left.
 	if iface.ExternalIDs[keyError] != "" {
 		if err := t.setExternalIDs(ctx, iface, map[string]string{keyError: ""}); err != nil {
 			return false, err
@@ -133,6 +149,7 @@ func (t *task) reconcile(ctx context.Context, releaseSlot func()) (changed bool,
 func (t *task) confirmRemoval(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
 	defer cancel()
+
 	request, chassis, err := t.sb.ReadRequest(ctx, t.port)
 	if err != nil {
 		return err
@@ -143,6 +160,7 @@ func (t *task) confirmRemoval(ctx context.Context) error {
 	if w := parseDesiredPlug(*request, t.opts.Owner, t.chassis); w == nil {
 		return nil
 	}
+
 	for _, name := range t.chassisNames {
 		if slices.Contains(chassis, name) {
 			return errors.New("port requests this chassis but has not appeared in the southbound monitor yet")
@@ -187,21 +205,29 @@ func (t *task) addToBridge(ctx context.Context) (managedInterface, error) {
 	if err != nil {
 		return managedInterface{}, err
 	}
+
 	ids, err := t.desiredExternalIDs()
 	if err != nil {
 		return managedInterface{}, err
 	}
-	ids[keyState], ids[keySince] = statePlugging, t.formatNow()
+	ids[keyState] = statePlugging
+	ids[keySince] = t.formatNow()
 	delete(ids, vswitchdb.KeyIfaceID) // see plugInterface
+
 	i := vswitchdb.NewInterface{Name: name, ExternalIDs: ids}
 	if t.want.Plug.Type == model.PlugInternal {
-		i.Type, i.MAC, i.MTU = "internal", string(t.want.MAC), t.want.Net.MTU
+		i.Type = "internal"
+		i.MAC = string(t.want.MAC)
+		i.MTU = t.want.Net.MTU
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
 	defer cancel()
 	if err := t.ovs.AddInterface(ctx, t.bridge, i); err != nil {
 		return managedInterface{}, fmt.Errorf("adding interface %s to bridge %s: %w", name, t.bridge, err)
 	}
+
+	// Read the interface back, because the next steps need its UUID.
 	vs, err := t.ovs.ReadVSwitch(ctx)
 	if err != nil {
 		return managedInterface{}, err
@@ -226,6 +252,7 @@ func (t *task) chooseInterfaceName() (string, error) {
 			}
 		}
 	}
+
 	const attempts = 100
 	for attempt := range attempts {
 		name := interfaceName(t.opts.Owner, t.want.plugConfig, attempt)
@@ -236,7 +263,7 @@ func (t *task) chooseInterfaceName() (string, error) {
 		if !taken && !used[name] {
 			return name, nil
 		}
-		if name == t.want.Plug.Name {
+		if name == t.want.Plug.Name { // the spec sets the name, so there is no other to try
 			return "", fmt.Errorf("interface %s: %w", name, errUnmanaged)
 		}
 	}
@@ -253,32 +280,40 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 		if err != nil {
 			return err
 		}
-		ids[keyState], ids[keySince], ids[keyPostCreate] = statePlugging, t.formatNow(), ""
+		ids[keyState] = statePlugging
+		ids[keySince] = t.formatNow()
+		ids[keyPostCreate] = ""
 		if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 			return err
 		}
 	}
+
 	if err := t.configureInterface(ctx, iface.Name, old); err != nil {
 		return err
 	}
 	if err := t.waitUntilOpened(ctx, iface); err != nil {
 		return err
 	}
+
 	// The iface-id makes OVN report the port as up, so it comes last.
 	ids, err := t.desiredExternalIDs()
 	if err != nil {
 		return err
 	}
-	ids[keyState], ids[keySince], ids[keyError] = statePlugged, t.formatNow(), ""
+	ids[keyState] = statePlugged
+	ids[keySince] = t.formatNow()
+	ids[keyError] = ""
 	if len(t.want.Plug.PostCreateExec) > 0 {
 		ids[keyPostCreate] = Execution{State: hookPending}.String()
 	}
 	if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 		return err
 	}
+
 	t.metrics.plugs.Inc()
 	t.metrics.plugDuration.Observe(t.opts.Now().Sub(t.queue.queuedAt(t.port)).Seconds())
 	t.opts.Log.InfoContext(ctx, "plugged", "attachment", t.want.Attachment, "interface", iface.Name, "type", t.want.Plug.Type)
+
 	if t.isOffline() {
 		return nil // The hook stays pending: it could start a guest that has moved to another chassis.
 	}
@@ -308,6 +343,7 @@ func (t *task) updateInterface(ctx context.Context, iface managedInterface, rele
 	if err := t.configureInterface(ctx, iface.Name, &iface.config); err != nil {
 		return err
 	}
+
 	ids, err := t.desiredExternalIDs()
 	if err != nil {
 		return err
@@ -316,6 +352,7 @@ func (t *task) updateInterface(ctx context.Context, iface managedInterface, rele
 	if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 		return err
 	}
+
 	t.opts.Log.InfoContext(ctx, "updated", "attachment", t.want.Attachment, "interface", iface.Name)
 	_, err = t.runPostCreateHook(ctx, iface, releaseSlot)
 	return err
@@ -328,15 +365,17 @@ func (t *task) runPostCreateHook(ctx context.Context, iface managedInterface, re
 	result := parseExecution(iface.ExternalIDs[keyPostCreate])
 	switch result.State {
 	case hookPending:
-		if len(t.want.Plug.PostCreateExec) == 0 {
+		if len(t.want.Plug.PostCreateExec) == 0 { // the spec no longer has the hook
 			return true, t.setExternalIDs(ctx, iface, map[string]string{keyPostCreate: ""})
 		}
 	case hookRunning:
-		result.State, result.Error = hookInterrupted, "the agent was stopped"
+		result.State = hookInterrupted
+		result.Error = "the agent was stopped"
 		return true, t.setExternalIDs(ctx, iface, map[string]string{keyPostCreate: result.String()})
 	default:
 		return false, nil
 	}
+
 	running := Execution{State: hookRunning, Started: t.formatNow()}
 	if err := t.setExternalIDs(ctx, iface, map[string]string{keyPostCreate: running.String()}); err != nil {
 		return true, err
@@ -352,6 +391,7 @@ func (t *task) runHook(ctx context.Context, name string, argv []string, cfg plug
 	startedAt := t.opts.Now()
 	result := t.hooks.run(ctx, argv, cfg, ifname)
 	t.metrics.hookDuration.WithLabelValues(name, result.State).Observe(t.opts.Now().Sub(startedAt).Seconds())
+
 	log := t.opts.Log.InfoContext
 	if result.State != HookDone {
 		log = t.opts.Log.WarnContext
@@ -372,6 +412,7 @@ func (t *task) unplugAll(ctx context.Context, interfaces []managedInterface, rel
 // post-delete hook. The Open vSwitch row is deleted last, so that the agent can resume after a
 // crash.
 func (t *task) unplugInterface(ctx context.Context, iface managedInterface, releaseSlot func()) error {
+	// The first attempt stores a state for the hook, even if the plug has none. A later attempt skips this step.
 	stored := parseExecution(iface.ExternalIDs[keyPostDelete])
 	if stored.State == "" {
 		stored.State = hookPending
@@ -385,6 +426,7 @@ func (t *task) unplugInterface(ctx context.Context, iface managedInterface, rele
 		}
 		t.waitForPortRelease(ctx, iface)
 	}
+
 	if err := t.kernel.removePlug(iface.config, iface.Name); err != nil {
 		return err
 	}
@@ -392,12 +434,14 @@ func (t *task) unplugInterface(ctx context.Context, iface managedInterface, rele
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.opts.Timeout)
 	defer cancel()
 	bridgeIDs := t.removalExternalIDs(iface, result)
 	if err := t.ovs.RemoveInterface(ctx, iface.Interface, iface.ownershipLabels(), t.bridge, bridgeIDs); err != nil {
 		return fmt.Errorf("removing interface %s: %w", iface.Name, err)
 	}
+
 	t.metrics.unplugs.Inc()
 	t.opts.Log.InfoContext(ctx, "unplugged", "attachment", iface.config.Attachment, "interface", iface.Name)
 	return nil
@@ -411,9 +455,11 @@ func (t *task) runPostDeleteHook(ctx context.Context, iface managedInterface, st
 		return nil, nil
 	}
 	if stored.State != hookPending {
-		stored.State, stored.Error = hookInterrupted, "the agent was stopped"
+		stored.State = hookInterrupted
+		stored.Error = "the agent was stopped"
 		return &stored, nil
 	}
+
 	running := Execution{State: hookRunning, Started: t.formatNow()}
 	if err := t.setExternalIDs(ctx, iface, map[string]string{keyPostDelete: running.String()}); err != nil {
 		return nil, err

@@ -11,6 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// The packets of guests enter the host's network stack through the port PortName. The host must forward them, but
+// guests must not reach its own services, such as SSH. An nftables table, the filter, ensures that.
+// Service.checkHost restores the filter if it is missing.
+
 // FilterTable is the name of the nftables table that protects the host. Its family is inet.
 const FilterTable = "ovn-vpc"
 
@@ -53,6 +57,7 @@ func listFilterChains() []filterChain {
 	compare := func(load expr.Any, op expr.CmpOp, value ...byte) []expr.Any {
 		return []expr.Any{load, &expr.Cmp{Op: op, Register: 1, Data: value}}
 	}
+
 	name := append([]byte(PortName), make([]byte, unix.IFNAMSIZ-len(PortName))...)
 	fromPort := compare(&expr.Meta{Key: expr.MetaKeyIIFNAME, Register: 1}, expr.CmpOpEq, name...)
 	toPort := compare(&expr.Fib{FlagDADDR: true, ResultOIFNAME: true, Register: 1}, expr.CmpOpEq, name...)
@@ -69,6 +74,7 @@ func listFilterChains() []filterChain {
 		compare(&expr.Payload{Base: expr.PayloadBaseTransportHeader, Len: 1, DestRegister: 1}, expr.CmpOpEq, neighborSolicitation),
 		compare(&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: hopLimitOffset, Len: 1, DestRegister: 1}, expr.CmpOpEq, 255),
 	)
+
 	none := make([]byte, 4)
 	states := binary.NativeEndian.AppendUint32(nil, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED)
 	isReply := slices.Concat(
@@ -109,9 +115,11 @@ func HasFilter() (bool, error) {
 
 // ensureFilter loads the filter unless it is in place. If that fails, it sets the port down and returns errNoFilter.
 func (s *Service) ensureFilter() error {
+	// Replace the table of an earlier run once, because it may be from another version of the agent.
 	if isPresent, _ := HasFilter(); isPresent && s.isFilterLoaded { // loadFilter reports an error too
 		return nil
 	}
+
 	if err := loadFilter(); err != nil {
 		return errors.Join(fmt.Errorf("%w: %w", errNoFilter, err), setPortDown())
 	}
@@ -124,6 +132,7 @@ func (s *Service) ensureFilter() error {
 func loadFilter() error {
 	conn := &nftables.Conn{}
 	conn.DelTable(conn.AddTable(newFilterTable())) // the deletion needs an existing table
+
 	table := conn.AddTable(newFilterTable())
 	for _, c := range listFilterChains() {
 		chain := conn.AddChain(&nftables.Chain{
@@ -141,6 +150,7 @@ func (s *Service) deleteFilter() error {
 	if err := setPortDown(); err != nil {
 		return fmt.Errorf("setting port %s down: %w", PortName, err)
 	}
+
 	conn := &nftables.Conn{}
 	conn.DelTable(conn.AddTable(newFilterTable()))
 	if err := conn.Flush(); err != nil {

@@ -18,6 +18,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
+// This file reads the host's own network configuration, for the Service and for package hostcheck.
+
 // ListFamilies returns the IP families of a routed network.
 func ListFamilies(network sbdb.ExternalNetwork) (families []model.IPFamily) {
 	if slices.ContainsFunc(network.CIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() }) {
@@ -56,15 +58,17 @@ func FindDefaultRoute(family model.IPFamily) (interfaces []string, err error) {
 	if family == model.IPv6 {
 		reserved = net.ParseIP("4000::1")
 	}
+
 	routes, err := netlink.RouteGetWithOptions(reserved, &netlink.RouteGetOptions{FIBMatch: true})
 	// These are the answers without a route, and for the types unreachable, prohibit and blackhole.
-	if errno, ok := errors.AsType[unix.Errno](err); ok &&
-		slices.Contains([]unix.Errno{unix.ENETUNREACH, unix.EHOSTUNREACH, unix.EACCES, unix.EINVAL}, errno) {
+	noRoute := []unix.Errno{unix.ENETUNREACH, unix.EHOSTUNREACH, unix.EACCES, unix.EINVAL}
+	if errno, ok := errors.AsType[unix.Errno](err); ok && slices.Contains(noRoute, errno) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("looking up the %s default route: %w", family, err)
 	}
+
 	for _, r := range routes {
 		nextHops := r.MultiPath
 		if len(nextHops) == 0 {
@@ -92,6 +96,7 @@ func ListHostNetworks() (networks []HostNetwork, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing the host's addresses: %w", err)
 	}
+
 	for _, addr := range addresses {
 		prefix, ok := netipx.FromStdIPNet(addr.IPNet)
 		if !ok || !prefix.Addr().IsGlobalUnicast() {

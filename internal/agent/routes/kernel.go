@@ -27,7 +27,10 @@ const (
 // kernel changes the routes and neighbors of the port.
 //
 // The next hop of a route is the link-local address of the MAC that OVN expects, in both IP families (Linux 5.2).
-// A permanent neighbor resolves the next hop, so the host never has to ask OVN.
+// A permanent neighbor resolves the next hop, so the host never has to ask OVN. In the syntax of ip(8):
+//
+//	203.0.113.5 via inet6 fe80::c5a:ff:fe00:1 dev vpcr-0 proto 201 metric 10
+//	fe80::c5a:ff:fe00:1 dev vpcr-0 lladdr 0e:5a:00:00:00:01 PERMANENT
 type kernel struct {
 	*netlink.Handle
 	port int // the index of the interface
@@ -54,6 +57,8 @@ func (s *Service) syncKernel(ctx context.Context, routes []route) ([]route, erro
 		return failRoutes(routes, cmp.Or(err, errPortPending)), err
 	}
 	defer k.Close()
+
+	// Each existing route counts as stale until the loop below finds that it is wanted.
 	staleRoutes, err := k.listRoutes()
 	if err != nil {
 		return failRoutes(routes, err), err
@@ -68,6 +73,7 @@ func (s *Service) syncKernel(ctx context.Context, routes []route) ([]route, erro
 		if r.err != nil {
 			continue
 		}
+
 		nextHop := translate.LinkLocal(r.MAC)
 		isNeeded[nextHop] = true
 		if neighbors[nextHop] != r.MAC {
@@ -76,6 +82,7 @@ func (s *Service) syncKernel(ctx context.Context, routes []route) ([]route, erro
 			}
 			neighbors[nextHop] = r.MAC
 		}
+
 		oldNextHop, exists := staleRoutes[r.Prefix]
 		delete(staleRoutes, r.Prefix)
 		if oldNextHop == nextHop {
@@ -86,6 +93,7 @@ func (s *Service) syncKernel(ctx context.Context, routes []route) ([]route, erro
 		}
 	}
 
+	// Delete the routes and the neighbors that are left over.
 	var errs []error
 	for prefix, nextHop := range staleRoutes {
 		if err := k.RouteDel(k.newRoute(prefix, nextHop)); err != nil && !errors.Is(err, unix.ESRCH) {
@@ -120,6 +128,7 @@ func (k *kernel) listRoutes() (map[netip.Prefix]netip.Addr, error) {
 		return nil, err
 	}
 	defer func() { _ = k.SetStrictCheck(false) }() // other requests then report the failure
+
 	filter := &netlink.Route{LinkIndex: k.port, Protocol: routeProtocol}
 	nextHops := map[netip.Prefix]netip.Addr{}
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
@@ -150,7 +159,8 @@ func (k *kernel) newRoute(prefix netip.Prefix, nextHop netip.Addr) *netlink.Rout
 	return r
 }
 
-// setRoute never replaces the route of another program.
+// setRoute adds a route, or replaces it if the agent's own route exists. It never replaces the route of another
+// program.
 func (k *kernel) setRoute(prefix netip.Prefix, nextHop netip.Addr, exists bool) error {
 	write := k.RouteAdd
 	if exists {
@@ -168,6 +178,7 @@ func (k *kernel) listNeighbors() (map[netip.Addr]model.MAC, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing the neighbors: %w", err)
 	}
+
 	neighbors := map[netip.Addr]model.MAC{}
 	for _, n := range all {
 		if addr, ok := netipx.FromStdIP(n.IP); ok && n.State == netlink.NUD_PERMANENT {

@@ -10,6 +10,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file decides which routed network the host serves, and which routes it needs. It changes nothing. The
+// Service applies the result, and ReadStatus compares it with the kernel.
+
 var (
 	errOverlap = errors.New("refused, because it overlaps the host's network")
 	errCutOff  = errors.New("withdrawn, because all tunnels of this chassis are down and another chassis takes over the gateway")
@@ -38,7 +41,9 @@ func choosePort(networks []sbdb.RoutedNetwork, bridges map[string]string, served
 	if len(candidates) == 0 {
 		return noPort, problems
 	}
-	chosen := candidates[max(0, slices.IndexFunc(candidates, func(c portConfig) bool { return c.network == served }))]
+
+	servedIndex := slices.IndexFunc(candidates, func(c portConfig) bool { return c.network == served })
+	chosen := candidates[max(0, servedIndex)] // the first one, if none is being served
 	for _, other := range candidates {
 		if other != chosen {
 			problems[other.network] = fmt.Errorf("the host already serves the routed network %q", chosen.network)
@@ -68,8 +73,10 @@ func decideRoutes(networks []sbdb.RoutedNetwork, host hostState, connected []Hos
 				continue
 			}
 			isListed[resident.Prefix] = true
+
 			r := route{ResidentPrefix: resident, network: n.Name}
-			switch i := slices.IndexFunc(connected, func(own HostNetwork) bool { return own.Prefix.Overlaps(r.Prefix) }); {
+			i := slices.IndexFunc(connected, func(own HostNetwork) bool { return own.Prefix.Overlaps(r.Prefix) })
+			switch {
 			case i >= 0:
 				r.err = fmt.Errorf("%w %s on %s", errOverlap, connected[i].Prefix, connected[i].Interface)
 			case host.isCutOff && r.CanFailOver:
@@ -80,6 +87,7 @@ func decideRoutes(networks []sbdb.RoutedNetwork, host hostState, connected []Hos
 			routes = append(routes, r)
 		}
 	}
+
 	slices.SortStableFunc(routes, func(a, b route) int { return a.Prefix.Compare(b.Prefix) })
 	return routes
 }

@@ -20,6 +20,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// This file maintains the port through which OVN's gateways reach the host, their next hop. Service.checkHost
+// calls ensurePort, ensureMTU and ensureFlow every second, or removePort if the host serves no routed network.
+
 // PortName is the internal port that connects the host to the mapped bridge of its routed network.
 const PortName = "vpcr-0"
 
@@ -86,10 +89,11 @@ func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *vs
 	if err := s.ensureFilter(); err != nil {
 		return err
 	}
+
 	if present == nil {
 		return cmp.Or(s.addPort(ctx, wanted), errPortPending)
 	}
-	if present.OFPort == 0 {
+	if present.OFPort == 0 { // ovs-vswitchd has not opened the port yet
 		return errPortPending
 	}
 
@@ -97,6 +101,8 @@ func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *vs
 	if err != nil {
 		return err
 	}
+
+	// Remove a port that is broken or is for another network, bridge or VLAN. The next check adds a new one.
 	config := parsePortConfig(present, s.opts.Owner)
 	isReusable := config.network == wanted.network && config.bridge == wanted.bridge && config.vlan == wanted.vlan
 	if link == nil || !isReusable {
@@ -108,6 +114,7 @@ func (s *Service) ensurePort(ctx context.Context, wanted portConfig, present *vs
 		}
 		return errPortPending
 	}
+
 	if err := configureLink(link, wanted.bridge); err != nil {
 		return fmt.Errorf("port %s: %w", PortName, err)
 	}
@@ -188,6 +195,7 @@ func configureLink(link netlink.Link, bridge string) error {
 	if err != nil {
 		return err
 	}
+
 	if isUserspace := link.Type() == "tuntap"; isUserspace {
 		if err := netdev.DisableChecksumOffload(PortName); err != nil {
 			return err
@@ -198,6 +206,7 @@ func configureLink(link netlink.Link, bridge string) error {
 			return fmt.Errorf("setting the MAC address: %w", err)
 		}
 	}
+
 	if err := netlink.LinkSetUp(link); err != nil {
 		return fmt.Errorf("setting the link up: %w", err)
 	}
@@ -217,6 +226,7 @@ func (s *Service) ensureFlow(ctx context.Context, config portConfig) error {
 	if !isLocal {
 		return fmt.Errorf("cannot add a flow to bridge %s, because %s is not a Unix socket", config.bridge, s.opts.OVS)
 	}
+
 	// Adding the flow again would make ovs-vswitchd revalidate its whole cache.
 	exists := false
 	err := openflow.DumpFlows(ctx, socket, openflow.AnyMetadata, func(f openflow.Flow) { exists = exists || f.Cookie == flowCookie })
@@ -236,6 +246,7 @@ func (s *Service) removePort(ctx context.Context, present *vswitchdb.Interface) 
 	if config == noPort {
 		return nil
 	}
+
 	if err := s.deleteFilter(); err != nil {
 		return err
 	}
@@ -246,6 +257,7 @@ func (s *Service) removePort(ctx context.Context, present *vswitchdb.Interface) 
 			return err
 		}
 	}
+
 	if err := s.ovs.RemoveInterface(ctx, *present, map[string]string{keyOwner: s.opts.Owner}, config.bridge, nil); err != nil {
 		return fmt.Errorf("removing port %s: %w", PortName, err)
 	}

@@ -7,6 +7,9 @@
 // The routes, the port and the filter stay when the agent stops, so a restart loses no packet.
 //
 // A host serves at most one routed network, because two would share its routing table.
+//
+// Start with Service.Run. It checks the host, which means the port (port.go) and the nftables filter that protects
+// the host (filter.go). Then it decides the routes (plan.go), and writes them (kernel.go).
 package routes
 
 import (
@@ -93,11 +96,13 @@ func New(opts Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Service{opts: opts, ovs: vswitchdb.OpenVSwitch{Client: client}, changed: make(chan struct{}, 1)}
 	s.metrics, err = newMetrics(opts.Registerer)
 	if err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)
 	}
+
 	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
 		return s.runGuarded(func() error { return sb.WatchRoutedNetworks(ctx, opts.Owner, s.chassis.Load().(string), s.setNetworks) })
 	}
@@ -126,12 +131,14 @@ func (s *Service) Run(ctx context.Context) {
 	defer s.watcher.Stop()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
+
 	var checkErr error
 	var lastError string
 	for isCheckDue := true; ; {
 		if isCheckDue {
 			checkErr = s.runGuarded(func() error { return s.checkHost(ctx) })
 		}
+
 		// The routes do not wait for a failed check, because they must also be withdrawn while Open vSwitch is down.
 		err := errors.Join(checkErr, s.runGuarded(func() error { return s.updateRoutes(ctx) }))
 		if err == nil {
@@ -140,11 +147,13 @@ func (s *Service) Run(ctx context.Context) {
 			s.opts.Log.WarnContext(ctx, "cannot serve a routed network, retrying", "error", err)
 			lastError = err.Error()
 		}
+
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.changed:
-			isCheckDue = s.host.isCutOff // The change may be a gateway that has come with the first working tunnel.
+			// A tunnel may just have recovered and brought a gateway back. Check now, or its routes would wait for the ticker.
+			isCheckDue = s.host.isCutOff
 		case <-ticker.C:
 			isCheckDue = true
 		}
@@ -169,34 +178,42 @@ func (s *Service) checkHost(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(filterErr, err)
 	}
+
 	host := s.opts.Host.WithDefaults(settings)
 	bridges := sbdb.ParseBridgeMappings(vswitchdb.Setting(settings, host.Chassis, "ovn-bridge-mappings"))
 	wanted := parsePortConfig(present, s.opts.Owner)
+
 	// Most hosts have no external network, and need not load the southbound database with another monitor.
-	if needsNetworks := len(bridges) > 0 || wanted != noPort; needsNetworks && !s.opts.Disabled {
+	needsNetworks := len(bridges) > 0 || wanted != noPort
+	if needsNetworks && !s.opts.Disabled {
 		s.chassis.Store(host.Chassis)
 		s.watcher.Start(host.Southbound)
 	} else {
 		s.latest.CompareAndSwap(nil, &report{routes: describeRoutes(nil)})
 	}
 
+	// Decide which port the host needs.
 	problems := map[string]error{}
 	if s.opts.Disabled {
 		wanted = noPort
 	} else if networks := s.networks.Load(); networks != nil { // Until then, the port of an earlier run stays.
 		wanted, problems = choosePort(*networks, bridges, wanted.network)
 	}
-	if isForeign := present != nil && parsePortConfig(present, s.opts.Owner) == noPort; isForeign && wanted != noPort {
+
+	isForeign := present != nil && parsePortConfig(present, s.opts.Owner) == noPort
+	if isForeign && wanted != noPort {
 		problems[wanted.network] = fmt.Errorf("port %s belongs to the installation %q, and a host can serve only one routed network",
 			PortName, present.ExternalIDs[keyOwner])
 		wanted = noPort
 	}
+
 	s.host.port = wanted
 	s.host.problems = problems
 	if wanted == noPort {
 		s.host.isCutOff = false // no route depends on it
 		return s.removePort(ctx, present)
 	}
+
 	tunnelErr := s.checkTunnels(ctx)
 	if err := s.ensurePort(ctx, wanted, present); err != nil {
 		problems[wanted.network] = err
@@ -206,12 +223,14 @@ func (s *Service) checkHost(ctx context.Context) error {
 }
 
 // checkTunnels finds out whether the chassis is cut off. ovn-controller then gives up the gateways that another
-// chassis can take over. The southbound database may be unreachable too, or a stale member of a cluster.
+// chassis can take over, so their routes must go. The agent cannot wait for the southbound database to show that:
+// its server may be unreachable too, or be a stale member of a cluster.
 func (s *Service) checkTunnels(ctx context.Context) error {
 	tunnels, err := s.ovs.ReadTunnels(ctx)
 	if err != nil {
 		return err
 	}
+
 	wasCutOff := s.host.isCutOff
 	s.host.isCutOff = isCutOff(tunnels)
 	if s.host.isCutOff && !wasCutOff {
@@ -230,6 +249,7 @@ func (s *Service) updateRoutes(ctx context.Context) error {
 	if networks == nil {
 		return nil // The routes of an earlier run may still be needed.
 	}
+
 	routes, err := planRoutes(*networks, s.host)
 	if err != nil {
 		return err
@@ -237,6 +257,7 @@ func (s *Service) updateRoutes(ctx context.Context) error {
 	if s.host.port != noPort {
 		routes, err = s.syncKernel(ctx, routes)
 	}
+
 	described := describeRoutes(routes)
 	s.logFailures(ctx, described)
 	s.metrics.setRoutes(described)
@@ -252,6 +273,7 @@ func (s *Service) logFailures(ctx context.Context, routes []api.AgentRoute) {
 			logged[r] = true
 		}
 	}
+
 	for _, r := range routes {
 		isLoggedByCheck := r.Error == errPortPending.Error() || r.Error == errCutOff.Error()
 		if r.Error != "" && !isLoggedByCheck && !logged[r] {
@@ -297,6 +319,7 @@ func (s *Service) CheckUplink(network sbdb.ExternalNetwork) (sbdb.UplinkResult, 
 	if latest == nil {
 		return sbdb.UplinkUnchecked, nil
 	}
+
 	switch problem := latest.host.findProblem(network.Name); {
 	case errors.Is(problem, errPortPending):
 		return sbdb.UplinkUnchecked, nil
@@ -305,6 +328,7 @@ func (s *Service) CheckUplink(network sbdb.ExternalNetwork) (sbdb.UplinkResult, 
 	case problem != nil:
 		return sbdb.UplinkNoCarrier, nil
 	}
+
 	for _, family := range ListFamilies(network) {
 		isForwarding, err := IsForwarding(family)
 		if err != nil {

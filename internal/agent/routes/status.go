@@ -28,6 +28,7 @@ func ReadStatus(ctx context.Context, vswitch vswitchdb.OpenVSwitch, southbound n
 	if err != nil || parsePortConfig(port, owner) == noPort {
 		return nil, err
 	}
+
 	settings, err := vswitch.ReadSettings(ctx)
 	if err != nil {
 		return nil, err
@@ -54,6 +55,8 @@ func ReadStatus(ctx context.Context, vswitch vswitchdb.OpenVSwitch, southbound n
 		southbound.CACert = files.CACert
 	}
 	networks, southboundErr := readNetworks(ctx, southbound, owner, host.Chassis)
+
+	// Plan the routes as the agent would.
 	state := hostState{isCutOff: isCutOff(tunnels)}
 	served := parsePortConfig(port, owner).network
 	bridges := sbdb.ParseBridgeMappings(vswitchdb.Setting(settings, host.Chassis, "ovn-bridge-mappings"))
@@ -62,6 +65,9 @@ func ReadStatus(ctx context.Context, vswitch vswitchdb.OpenVSwitch, southbound n
 	if err != nil {
 		return nil, err
 	}
+
+	// Compare them with the kernel. The routes that remain in installed are those that the database does not
+	// explain.
 	for i, r := range routes {
 		if installed[r.Prefix] == translate.LinkLocal(r.MAC) {
 			routes[i].err = nil
@@ -70,6 +76,7 @@ func ReadStatus(ctx context.Context, vswitch vswitchdb.OpenVSwitch, southbound n
 			routes[i].err = cmp.Or(r.err, errMissing)
 		}
 	}
+
 	described := describeRoutes(routes)
 	for _, prefix := range slices.SortedFunc(maps.Keys(installed), netip.Prefix.Compare) {
 		described = append(described, api.AgentRoute{Prefix: prefix, Network: served})
@@ -93,6 +100,7 @@ func readNetworks(ctx context.Context, options nbdb.Options, owner, chassis stri
 		return nil, err
 	}
 	defer client.Close()
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	isLoaded := false

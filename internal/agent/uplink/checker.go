@@ -12,6 +12,10 @@
 // A routed network has no upstream router to probe, and package routes checks the host instead.
 //
 // The Checker only reports. The server reads the Chassis rows and moves the gateways.
+//
+// A round makes one check of each uplink; start with Checker.runRound. A probe asks the routers for their MAC
+// addresses (probe.go), from a port that the agent adds to the bridge (port.go). A damper turns the results of the
+// checks into a stable result (damper.go), which goes into the report (report.go).
 package uplink
 
 import (
@@ -145,6 +149,7 @@ func (c *Checker) Run(ctx context.Context) {
 	defer c.watch.Stop()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
+
 	var lastError string
 	for ctx.Err() == nil {
 		err := c.runGuardedRound(ctx)
@@ -159,11 +164,13 @@ func (c *Checker) Run(ctx context.Context) {
 			}
 			lastError = err.Error()
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
 		}
 	}
+
 	if err := c.runGuarded(func() error { return c.withdraw(context.WithoutCancel(ctx)) }); err != nil {
 		c.opts.Log.WarnContext(ctx, "failed to end the uplink checks", "error", err)
 	}
@@ -179,6 +186,7 @@ func (c *Checker) runGuardedRound(ctx context.Context) (err error) {
 	if panicErr == nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
 	reportErr := c.runGuarded(func() error {
@@ -208,9 +216,11 @@ func (c *Checker) runRound(ctx context.Context) error {
 	if needsNetworks && networks == nil {
 		return nil // The results and the probe ports of an earlier run may still be needed.
 	}
+
 	c.updateUplinks(host, networks)
 	checkErr := c.checkUplinks(ctx)
 	reportErr := c.updateReport(ctx, func(report sbdb.UplinkReport) {
+		// Drop the results for networks that are no longer checked, unless the list of networks may be outdated.
 		if isCurrent {
 			c.removeOwnResults(report, networks)
 		}
@@ -239,6 +249,7 @@ func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) 
 		if c.opts.Disabled || n.Owner != c.opts.Owner || !n.isCheckedOn(host.Chassis, bridge) {
 			continue
 		}
+
 		u := c.uplinks[name]
 		if u == nil {
 			// A restart of the agent must not shorten the recovery time.
@@ -250,6 +261,7 @@ func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) 
 		u.port = nameProbePort(host.Chassis, bridge, n)
 		current[name] = u
 	}
+
 	for name := range c.uplinks {
 		if current[name] == nil {
 			c.metrics.removeNetwork(name)
@@ -260,6 +272,7 @@ func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) 
 
 // checkUplinks checks all uplinks concurrently, because each may wait for an answer.
 func (c *Checker) checkUplinks(ctx context.Context) error {
+	// Several networks can share a bridge, which is then read only once.
 	readBridge := map[string]func() (*vswitchdb.Bridge, error){
 		noBridge: func() (*vswitchdb.Bridge, error) { return nil, nil },
 	}
@@ -268,6 +281,7 @@ func (c *Checker) checkUplinks(ctx context.Context) error {
 			readBridge[u.bridge] = sync.OnceValues(func() (*vswitchdb.Bridge, error) { return c.ovs.ReadBridge(ctx, u.bridge) })
 		}
 	}
+
 	names := slices.Sorted(maps.Keys(c.uplinks))
 	results := slices.Repeat([]sbdb.UplinkResult{sbdb.UplinkUnchecked}, len(names))
 	errs := make([]error, len(names))
@@ -292,6 +306,7 @@ func (c *Checker) checkUplinks(ctx context.Context) error {
 		})
 	}
 	checks.Wait()
+
 	if !errors.Is(ctx.Err(), context.Canceled) { // A probe that was interrupted proves nothing.
 		for i, name := range names {
 			c.recordResult(ctx, c.uplinks[name], results[i])
@@ -307,6 +322,7 @@ func (c *Checker) checkUplink(ctx context.Context, u *uplink, bridge *vswitchdb.
 	if bridge == nil || len(u.network.Routers) == 0 {
 		return carrier, nil
 	}
+
 	result, err := c.probeRouters(ctx, u, bridge, carrier)
 	if carrier == sbdb.UplinkNoCarrier && result != sbdb.UplinkUp {
 		return sbdb.UplinkNoCarrier, err
@@ -324,6 +340,7 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *vswitchdb
 	if err != nil {
 		return sbdb.UplinkUnchecked, err
 	}
+
 	if carrier == sbdb.UplinkNoCarrier {
 		// A router can still answer if the path does not use the bridge's NICs, for example because
 		// this host is the router. That is rare, and must not delay the failover much.
@@ -332,6 +349,7 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *vswitchdb
 		defer cancel()
 		u.pause = 0
 	}
+
 	if u.pause > 0 {
 		u.pause--
 		return u.prober.result(), nil
@@ -339,6 +357,7 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *vswitchdb
 	if err := u.prober.probe(ctx, link, u.network.Routers, u.pace); err != nil {
 		return sbdb.UplinkUnchecked, fmt.Errorf("probing from %s: %w", u.port, err)
 	}
+
 	result := u.prober.result()
 	isClear := result == sbdb.UplinkUp || u.prober.hasGivenUp()
 	if isClear && carrier != sbdb.UplinkNoCarrier {
@@ -353,6 +372,7 @@ func checkCarrier(bridge *vswitchdb.Bridge) sbdb.UplinkResult {
 	if bridge == nil {
 		return sbdb.UplinkNoCarrier
 	}
+
 	result := sbdb.UplinkUnchecked
 	for _, i := range bridge.Interfaces {
 		if !i.IsNIC() {
@@ -374,6 +394,7 @@ func (c *Checker) recordResult(ctx context.Context, u *uplink, result sbdb.Uplin
 	if u.damper.result == previous {
 		return
 	}
+
 	log := c.opts.Log.With("network", u.network.Name, "physicalNetwork", u.network.PhysicalNetwork, "bridge", u.bridge)
 	switch u.damper.result {
 	case sbdb.UplinkUp:
@@ -390,6 +411,7 @@ func (c *Checker) withdraw(ctx context.Context) error {
 	if len(c.uplinks) == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	err := c.updateReport(ctx, func(report sbdb.UplinkReport) {

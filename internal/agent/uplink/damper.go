@@ -15,12 +15,17 @@ const (
 // damper turns the results of single checks into the result to report. A result gets worse after a
 // few checks, and better only after the recovery time, because each change makes OVN recompute its
 // flows and may break connections.
+//
+//	check:     up  no answer  no answer  no answer  up         ... recoveryTime ...  up
+//	reported:  up  up         up         no answer  no answer                        up
 type damper struct {
 	recoveryTime time.Duration
 	result       sbdb.UplinkResult
 
-	localFailures, failures, notUp int       // the numbers of consecutive checks
-	upSince, locallyUpSince        time.Time // zero if the last check did not show that
+	// The numbers of consecutive checks with a local failure, with any failure, and with any result but up.
+	localFailures, failures, notUp int
+	// The times since which all checks were up, and had no local failure. Each is zero if the last check differed.
+	upSince, locallyUpSince time.Time
 }
 
 // observe adds the result of a check. UplinkUnchecked stands for a check that could not be made.
@@ -40,11 +45,13 @@ func (d *damper) observe(check sbdb.UplinkResult, now time.Time) {
 	case d.localFailures >= checksWithLocalFailure:
 		d.result = check
 	case d.failures >= checksWithoutAnswer:
+		// "No answer" counts as better than a local failure, so that change waits for the recovery time too.
 		if !isLocalFailure(d.result) || isStable(d.locallyUpSince) {
 			d.result = sbdb.UplinkNoAnswer
 		}
 	case check == sbdb.UplinkUnchecked && d.notUp >= checksWithoutAnswer:
-		// "Up" needs evidence, and so does the end of a failure. For a local failure, that needs no probe.
+		// The checks cannot be made, so stop claiming that the uplink is up. "No answer" stays until a router answers.
+		// A local failure can end without a probe, for example when the carrier returns.
 		hasLocalFailureEnded := isLocalFailure(d.result) && isStable(d.locallyUpSince)
 		if d.result == sbdb.UplinkUp || hasLocalFailureEnded {
 			d.result = sbdb.UplinkUnchecked

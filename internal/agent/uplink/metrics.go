@@ -33,6 +33,7 @@ func (m *metrics) recordCheck(network string, check, reported sbdb.UplinkResult)
 	if check.IsFailure() {
 		m.failedChecks.WithLabelValues(network, describeFailure(check)).Inc()
 	}
+
 	switch reported {
 	case sbdb.UplinkUnchecked:
 		m.up.DeleteLabelValues(network)

@@ -22,7 +22,8 @@ func (n network) isCheckedOn(chassis, bridge string) bool {
 	if slices.Contains(n.Chassis, chassis) {
 		return true
 	}
-	return bridge != noBridge && (n.IsDistributed || len(n.Chassis) == 0)
+	concernsAllChassis := n.IsDistributed || len(n.Chassis) == 0
+	return bridge != noBridge && concernsAllChassis
 }
 
 func (n network) paceOn(chassis string) pace {
@@ -88,6 +89,7 @@ func (w *networkWatch) monitor(ctx context.Context, sb sbdb.Southbound) error {
 		w.networks = parseNetworks(ports, gateways)
 		w.isCurrent = true
 	})
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.isCurrent = false

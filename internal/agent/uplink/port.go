@@ -14,6 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// A probe port is an internal port that the Checker adds to the mapped bridge of an external network, in the
+// network's VLAN. It has no IP address. The prober sends its requests to the upstream routers from there.
+
 // The external_ids of a probe port's interface.
 const (
 	keyProbeOwner   = nbdb.KeyPrefix + "probe-owner"   // the installation
@@ -50,12 +53,14 @@ func (c *Checker) ensureProbePort(ctx context.Context, u *uplink, bridge *vswitc
 		}
 		return nil, errPortPending
 	}
+
 	switch port := bridge.Interfaces[index]; {
 	case port.OFPort == 0:
 		return nil, errPortPending
 	case port.OFPort < 0:
 		return nil, fmt.Errorf("probe port %s: Open vSwitch: %s", u.port, port.Error)
 	}
+
 	// Any external host can send to the port, and reverse path filtering admits broadcasts from 0.0.0.0.
 	if err := netdev.DropIngress(u.port); err != nil {
 		return nil, fmt.Errorf("probe port %s: %w", u.port, err)
@@ -83,6 +88,7 @@ func (c *Checker) removeUnusedPorts(ctx context.Context) error {
 	if c.keptPorts != nil && maps.Equal(needed, c.keptPorts) {
 		return nil
 	}
+
 	c.keptPorts = nil
 	vswitch, err := c.ovs.ReadVSwitch(ctx)
 	if err != nil {
@@ -98,6 +104,7 @@ func (c *Checker) removeUnusedPorts(ctx context.Context) error {
 			}
 		}
 	}
+
 	c.keptPorts = needed
 	return nil
 }

@@ -16,7 +16,8 @@ const (
 	broadcastTimeout = 550 * time.Millisecond
 )
 
-// prober probes the upstream routers of one network.
+// prober probes the upstream routers of one network, with ARP or neighbor solicitations. Checker.probeRouters
+// calls it.
 //
 // A full queue drops most requests or answers, and a failed uplink drops all. To tell them apart, a
 // probe repeats its requests until the first answer:
@@ -69,6 +70,7 @@ func (p *prober) record(router *neighbor) {
 		p.misses = 0
 		return
 	}
+
 	p.misses++
 	if p.hasGivenUp() {
 		p.last = nil
@@ -99,6 +101,7 @@ func (p *prober) askRouters(s socket, routers []netip.Addr, pace pace) (*neighbo
 		schedules = append(schedules, &schedule{targets: []neighbor{*p.last}, interval: pace.unicastIntervals[p.misses]})
 	}
 
+	// Send the requests that are due, and wait for an answer until the next request is due.
 	end := time.Now().Add(broadcastTimeout)
 	for {
 		deadline := end
@@ -110,6 +113,7 @@ func (p *prober) askRouters(s socket, routers []netip.Addr, pace pace) (*neighbo
 				deadline = requests.next
 			}
 		}
+
 		router, err := s.waitForAnswer(routers, deadline)
 		if router != nil || err != nil || !time.Now().Before(end) {
 			return router, err

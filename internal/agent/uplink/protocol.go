@@ -90,6 +90,7 @@ func (ndProtocol) buildRequest(sender net.HardwareAddr, router netip.Addr) ([]by
 	if err != nil {
 		return nil, err
 	}
+
 	packet := []byte{6 << 4, 0, 0, 0} // version, traffic class and flow label
 	packet = binary.BigEndian.AppendUint16(packet, uint16(len(message)))
 	packet = append(packet, unix.IPPROTO_ICMPV6, ndp.HopLimit)
@@ -102,11 +103,13 @@ func (ndProtocol) isAnswer(packet []byte, router netip.Addr) bool {
 	if len(packet) < ipv6HeaderSize+advertisementSize || packet[ipv6NextHeaderOffset] != unix.IPPROTO_ICMPV6 {
 		return false
 	}
+
 	// Any external host can send to the port, so parse neither options nor other messages.
 	data := packet[ipv6HeaderSize:][:advertisementSize]
 	if data[0] != advertisementType {
 		return false
 	}
+
 	message, err := ndp.ParseMessage(data)
 	if err != nil {
 		return false

@@ -11,6 +11,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
+// The report has the result for each external network. The Checker keeps it in the setting ovn-cms-options of Open
+// vSwitch. ovn-controller copies that setting to the Chassis row, where the server reads it.
+
 // noBridge is the bridge of a physical network that the host does not map.
 const noBridge = ""
 
@@ -51,12 +54,14 @@ func (c *Checker) updateReport(ctx context.Context, edit func(sbdb.UplinkReport)
 		if err != nil {
 			return err
 		}
+
 		report := host.report()
 		edit(report)
 		maps.DeleteFunc(report, func(_ string, result sbdb.UplinkResult) bool { return result == sbdb.UplinkUnchecked })
 		if maps.Equal(report, host.report()) {
 			return nil
 		}
+
 		err = c.ovs.ReplaceSetting(ctx, host.optionsKey, host.options, report.MergeInto(host.options))
 		if errors.As(err, new(*nbdb.ConflictError)) {
 			continue

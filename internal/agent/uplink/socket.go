@@ -46,19 +46,21 @@ type socket interface {
 
 // answerFilter passes only ARP replies and neighbor advertisements, so that other packets cannot fill the socket's buffer.
 var answerFilter = []bpf.Instruction{
+	// Pass an ARP reply, and drop other ARP packets.
 	bpf.LoadAbsolute{Off: etherTypeOffset, Size: 2},
 	bpf.JumpIf{Val: unix.ETH_P_ARP, SkipFalse: 2},
 	bpf.LoadAbsolute{Off: ethernetHeaderSize + arpOperationOffset, Size: 2},
 	bpf.JumpIf{Val: uint32(arp.OperationReply), SkipTrue: 5, SkipFalse: 6},
 
+	// Pass an ICMPv6 neighbor advertisement, and drop everything else.
 	bpf.JumpIf{Val: unix.ETH_P_IPV6, SkipFalse: 5},
 	bpf.LoadAbsolute{Off: ethernetHeaderSize + ipv6NextHeaderOffset, Size: 1},
 	bpf.JumpIf{Val: unix.IPPROTO_ICMPV6, SkipFalse: 3},
 	bpf.LoadAbsolute{Off: ethernetHeaderSize + ipv6HeaderSize, Size: 1},
 	bpf.JumpIf{Val: advertisementType, SkipFalse: 1},
 
-	bpf.RetConstant{Val: maxAnswerSize},
-	bpf.RetConstant{Val: 0},
+	bpf.RetConstant{Val: maxAnswerSize}, // pass
+	bpf.RetConstant{Val: 0},             // drop
 }
 
 // packetSocket is the socket of a probe port.
@@ -87,6 +89,7 @@ func (s *packetSocket) ask(router neighbor) error {
 		return fmt.Errorf("building a probe for %s: %w", router.address, err)
 	}
 	header := binary.BigEndian.AppendUint16(slices.Concat(router.mac, s.mac), protocol.etherType())
+
 	if err := s.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
 		return err
 	}
@@ -101,6 +104,7 @@ func (s *packetSocket) waitForAnswer(routers []netip.Addr, deadline time.Time) (
 	if err := s.SetReadDeadline(deadline); err != nil {
 		return nil, err
 	}
+
 	frame := make([]byte, maxAnswerSize)
 	for {
 		size, from, err := s.ReadFrom(frame)
@@ -110,6 +114,7 @@ func (s *packetSocket) waitForAnswer(routers []netip.Addr, deadline time.Time) (
 		if err != nil {
 			return nil, err
 		}
+
 		for _, router := range routers {
 			if protocolOf(router).isAnswer(frame[ethernetHeaderSize:size], router) {
 				return &neighbor{address: router, mac: from.(*packet.Addr).HardwareAddr}, nil

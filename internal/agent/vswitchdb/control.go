@@ -28,6 +28,7 @@ func CallDaemon(ctx context.Context, pattern, command string, args ...string) (C
 		return ControlReply{Socket: socket}, err
 	}
 	defer conn.Close()
+
 	var reply struct{ Result, Error string }
 	if err := json.NewDecoder(conn).Decode(&reply); err != nil {
 		return ControlReply{Socket: socket}, err
@@ -58,6 +59,7 @@ func ScanDaemon(ctx context.Context, pattern string, visit func(line string), co
 		}
 		head += part
 	}
+
 	isError := strings.HasSuffix(head, `"error":"`)
 	var messages []string
 	if isError {
@@ -81,7 +83,7 @@ func scanJSONString(reader io.Reader, visit func(line string)) error {
 			switch {
 			case data[i] == '"':
 				return i + 1, data[:i], bufio.ErrFinalToken
-			case data[i] != '\\':
+			case data[i] != '\\': // an ordinary character
 			case bytes.HasPrefix(data[i:], []byte(`\n`)):
 				return i + 2, data[:i], nil
 			default:
@@ -91,8 +93,9 @@ func scanJSONString(reader io.Reader, visit func(line string)) error {
 		if isAtEOF {
 			return 0, nil, io.ErrUnexpectedEOF
 		}
-		return 0, nil, nil
+		return 0, nil, nil // asks the scanner for more data
 	})
+
 	for scanner.Scan() {
 		if line := scanner.Text(); line != "" {
 			visit(line)
@@ -107,6 +110,7 @@ func sendCommand(ctx context.Context, pattern, command string, args []string) (c
 	if err != nil {
 		return nil, "", err
 	}
+
 	for _, socket := range sockets {
 		conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 		if errors.Is(err, syscall.ECONNREFUSED) {
@@ -115,6 +119,7 @@ func sendCommand(ctx context.Context, pattern, command string, args []string) (c
 		if err != nil {
 			return nil, socket, err
 		}
+
 		deadline, _ := ctx.Deadline()
 		if err = conn.SetDeadline(deadline); err == nil {
 			params := append([]string{}, args...) // null is not valid

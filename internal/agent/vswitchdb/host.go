@@ -47,6 +47,7 @@ func ProbeBridge(ctx context.Context, remote, bridge string) error {
 	if !isKnown {
 		return nil
 	}
+
 	// ovs-vswitchd logs a warning for each connection that ends without an OpenFlow handshake. A datagram
 	// socket opens none: the kernel answers EPROTOTYPE if a process still has the stream socket (unix(7)).
 	conn, err := new(net.Dialer).DialContext(ctx, "unixgram", socket)

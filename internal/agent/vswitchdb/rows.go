@@ -1,5 +1,8 @@
 // Package vswitchdb accesses the database of a hypervisor's Open vSwitch (ovs-vswitchd.conf.db(5))
 // through an nbdb.Client, and the control sockets of the daemons on that host.
+//
+// Start with OpenVSwitch in vswitch.go. The "settings" are the external_ids of the table Open_vSwitch, which
+// configure ovn-controller.
 package vswitchdb
 
 // The models in this file have only the columns that the package reads.

@@ -28,6 +28,8 @@ func (o OpenVSwitch) ReadTunnels(ctx context.Context) ([]Tunnel, error) {
 	if len(interfaces) == 0 {
 		return nil, nil
 	}
+
+	// The chassis at the other end is in the Port row, which has the same name as the interface.
 	ports, err := o.Select(ctx, nbdb.Query{Model: &labeledPortRow{}})
 	if err != nil {
 		return nil, err
@@ -38,6 +40,7 @@ func (o OpenVSwitch) ReadTunnels(ctx context.Context) ([]Tunnel, error) {
 		// The value is CHASSIS@ADDRESS.
 		chassisByPort[port.Name], _, _ = strings.Cut(port.ExternalIDs["ovn-chassis-id"], "@")
 	}
+
 	var tunnels []Tunnel
 	for _, row := range interfaces {
 		i := row.(*tunnelRow)

@@ -35,11 +35,12 @@ const (
 
 // Interface is an interface of a bridge.
 type Interface struct {
-	UUID         string
-	Port         string // the UUID of its port
-	Name         string
-	Type         string // "" for a kernel device, or "internal"
-	ExternalIDs  map[string]string
+	UUID        string
+	Port        string // the UUID of its port
+	Name        string
+	Type        string // "" for a kernel device, or "internal"
+	ExternalIDs map[string]string
+
 	OFPort       int    // 0 until ovs-vswitchd opens the interface; negative if that failed
 	Error        string // the reason for the failure
 	RequestedMTU int    // in bytes, or 0
@@ -60,6 +61,7 @@ func (o OpenVSwitch) ReadVSwitch(ctx context.Context) (*VSwitch, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	v := &VSwitch{ExternalIDs: root.ExternalIDs, Bridges: map[string]Bridge{}}
 	for _, b := range nbdb.All[*bridgeRow](state) {
 		v.Bridges[b.Name] = buildBridge(b, state)
@@ -123,6 +125,8 @@ func (o OpenVSwitch) ReadBridge(ctx context.Context, name string) (*Bridge, erro
 	if err != nil {
 		return nil, err
 	}
+
+	// Read the ports again together with their interfaces, so that one state has both.
 	for _, port := range nbdb.All[*portRow](ports) {
 		for _, id := range port.Interfaces {
 			queries = append(queries, nbdb.Query{Model: &interfaceRow{}, UUID: id})
@@ -189,12 +193,14 @@ func (o OpenVSwitch) ReplaceSetting(ctx context.Context, key, old, value string)
 	if err != nil {
 		return err
 	}
+
 	guard := txn.Guard{Table: vswitchTable, Row: root.UUID, Name: "external_ids:" + key}
 	if old == "" {
 		guard.Defaults = map[string]string{key: old}
 	} else {
 		guard.Includes = map[string]string{key: old}
 	}
+
 	return o.commit(ctx, txn.Transaction{
 		Guards:  []txn.Guard{guard},
 		Entries: buildEntries(vswitchTable, root.UUID, map[string]string{key: value}),
@@ -247,6 +253,7 @@ func (o OpenVSwitch) AddInterface(ctx context.Context, bridge string, i NewInter
 	if bridges[bridge] == "" {
 		return &nbdb.ConflictError{What: "bridge " + bridge + " does not exist"}
 	}
+
 	name := txn.ColumnChange{Column: "name", New: i.Name}
 	columns := []txn.ColumnChange{name, {Column: "type", New: i.Type}, {Column: "external_ids", New: i.ExternalIDs}}
 	if i.MAC != "" {
@@ -255,11 +262,14 @@ func (o OpenVSwitch) AddInterface(ctx context.Context, bridge string, i NewInter
 	if i.MTU > 0 {
 		columns = append(columns, txn.ColumnChange{Column: "mtu_request", New: i.MTU})
 	}
-	id, port := uuid.NewString(), uuid.NewString()
+
+	id := uuid.NewString()
+	port := uuid.NewString()
 	portColumns := []txn.ColumnChange{name, {Column: "interfaces", New: []string{id}}}
 	if i.VLAN != nil {
 		portColumns = append(portColumns, txn.ColumnChange{Column: "tag", New: *i.VLAN})
 	}
+
 	return o.commit(ctx, txn.Transaction{
 		Guards: []txn.Guard{{Table: bridgeTable, Row: bridges[bridge], Name: bridge}},
 		Rows: []txn.RowChange{
@@ -308,6 +318,7 @@ func (o OpenVSwitch) RemoveInterface(ctx context.Context, i Interface, expected 
 	if err != nil {
 		return err
 	}
+
 	t := txn.Transaction{
 		Guards:  []txn.Guard{{Table: interfaceTable, Row: i.UUID, Name: i.Name, Includes: expected}},
 		Entries: buildEntries(bridgeTable, bridges[bridge], set),
@@ -335,11 +346,13 @@ func (o OpenVSwitch) commit(ctx context.Context, t txn.Transaction) error {
 	return err
 }
 
-// buildEntries returns no change if row is empty.
+// buildEntries returns the change that sets keys in the external_ids of a row; an empty value removes the key. row
+// is a UUID. If it is empty, because the row does not exist, there is no change.
 func buildEntries(table, row string, set map[string]string) []txn.EntryChange {
 	if row == "" {
 		return nil
 	}
+
 	change := txn.EntryChange{Table: table, Row: row, Set: map[string]string{}}
 	for key, value := range set {
 		if value == "" {

@@ -123,6 +123,6 @@ linters:
     rules:
       - {linters: [forbidigo], text: must not name a kind, path-except: ^internal/(store|plan|drift|engine)/}
       - {linters: [forbidigo], text: must not name a kind, path: _test\.go$}
-      - {linters: [errcheck, forbidigo, gochecknoinits], path: ^test/testflag/}
+      - {linters: [errcheck, forbidigo, gochecknoinits], path: ^test/support/testflag/}
       - {linters: [errcheck, lll], path: _test\.go$}
       - {linters: [lll], source: 'doc:"'} # struct tags cannot be wrapped

@@ -59,7 +59,7 @@ with-ovn = $(if $(SUITE),[ $$UID = 0 ] || { echo 'make $@: OVN $(OVN) needs root
 	version=$$($${OVN_VPC_TEST_ROOT:+chroot "$$OVN_VPC_TEST_ROOT"} ovn-northd --version); \
 	echo "== $@ on OVN $$(awk 'NR == 1 {print $$2}' <<<"$$version")";
 
-# SEED=N, LONG=1 and SLOWDOWN=N apply to all test targets: see test/testflag.
+# SEED=N, LONG=1 and SLOWDOWN=N apply to all test targets: see test/support/testflag.
 SEED := $(OVN_VPC_TEST_SEED)
 LONG := $(OVN_VPC_TEST_LONG)
 export OVN_VPC_TEST_SEED := $(SEED)

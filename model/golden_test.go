@@ -12,7 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
-	"github.com/ovn-vpc/ovn-vpc/test/golden"
+	"github.com/ovn-vpc/ovn-vpc/test/support/golden"
 )
 
 // TestGolden loads and validates each archive. Files under stored/ represent the database, and the

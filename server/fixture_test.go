@@ -27,8 +27,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // countingDatabase counts transactions, table scans and the rows that queries return.

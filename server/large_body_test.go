@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // Worst-case bodies just below the size limit must be rejected rather than time out.

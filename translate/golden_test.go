@@ -11,8 +11,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/test/golden"
-	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
+	"github.com/ovn-vpc/ovn-vpc/test/support/golden"
+	"github.com/ovn-vpc/ovn-vpc/test/support/nbdump"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/test/program"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/program"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 var scaleFlag = flag.Float64("scale", 1, "factor for sizes and repetitions; the targets apply to 1")

@@ -26,8 +26,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // churnSpecs has a small tier for the guests that come and go. The observer pings them from another tier.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/nsthread"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
 )
 
 func newRecordedAgent(t *testing.T, registry *prometheus.Registry) (*Agent, *panictest.Recorder) {

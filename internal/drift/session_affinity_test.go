@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func TestRepairRestoresSessionAffinityAndSNATPorts(t *testing.T) {

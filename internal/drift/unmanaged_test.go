@@ -6,7 +6,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/test/held"
+	"github.com/ovn-vpc/ovn-vpc/test/support/held"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

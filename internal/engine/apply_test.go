@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/test/held"
+	"github.com/ovn-vpc/ovn-vpc/test/support/held"
 )
 
 func TestApplyCommitsOnceAndIsIdempotent(t *testing.T) {

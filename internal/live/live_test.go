@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // Real packets and agents are tested by TestLiveTraffic in test/wire.

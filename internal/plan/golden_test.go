@@ -19,7 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
-	"github.com/ovn-vpc/ovn-vpc/test/golden"
+	"github.com/ovn-vpc/ovn-vpc/test/support/golden"
 )
 
 // TestPlanGolden applies an archive's before*.yaml and plans its after*.yaml,

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/test/ovsdbtest"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/ovsdbtest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func TestWatchPortsLoadsOnlyLocalAndSelectedPorts(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/test/ovsdbtest"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/ovsdbtest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // routedRows has a routed network with one gateway, which is active on h1 and could move to h2. Port a is on h1, and b on no chassis.

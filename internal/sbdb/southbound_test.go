@@ -14,7 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/test/ovsdbtest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/ovsdbtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/schema"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 const formatAdvice = `The stored fields differ from %s, which -update deliberately does not write.

@@ -5,7 +5,7 @@ import (
 	"log"
 
 	"github.com/ovn-vpc/ovn-vpc/model/dhcpopt"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func ExampleParse() {

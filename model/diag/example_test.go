@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func ExampleDiagnostics() {

@@ -8,7 +8,7 @@ import (
 	"go4.org/netipx"
 	"pgregory.net/rapid"
 
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func mustAddr(s string) netip.Addr { return netip.MustParseAddr(s) }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func readPages(t *testing.T) fstest.MapFS {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // testRestartsLoseNoPackets kills and restarts the agents repeatedly during a ping.

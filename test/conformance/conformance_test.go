@@ -29,10 +29,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
-	"github.com/ovn-vpc/ovn-vpc/test/held"
-	"github.com/ovn-vpc/ovn-vpc/test/nbdump"
-	"github.com/ovn-vpc/ovn-vpc/test/program"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/held"
+	"github.com/ovn-vpc/ovn-vpc/test/support/nbdump"
+	"github.com/ovn-vpc/ovn-vpc/test/support/program"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/compose"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/demo"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
-	"github.com/ovn-vpc/ovn-vpc/test/program"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/program"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 const repoRoot = "../.."

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
 )
 
 // A Host is a Debian 13 machine with systemd and SSH, but without Python, OVN and libvirt.

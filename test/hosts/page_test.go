@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/test/hosts"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // clusterPages are the guides that TestCluster follows.

@@ -25,8 +25,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
-	"github.com/ovn-vpc/ovn-vpc/test/informer"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/informer"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 var calls = flag.Int("calls", testflag.Size(600, 1500), "number of attach and detach calls; use 5000 for a full run")

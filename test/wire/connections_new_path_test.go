@@ -14,7 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // The guests of newPathSpec. No call passes job-1 or fw-2 yet.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // specGenerator draws rules from the traffic of shopCalls. It also draws the addresses and ports that

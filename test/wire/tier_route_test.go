@@ -14,7 +14,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // TestTierRoutes sends the public traffic of some tiers through a stateful firewall, and keeps another tier private.

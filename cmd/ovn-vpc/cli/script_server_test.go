@@ -19,8 +19,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // TestScriptThroughServer checks that the scripts of TestScript produce the same results through a

@@ -18,8 +18,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func TestClientDistrustsHypervisors(t *testing.T) {

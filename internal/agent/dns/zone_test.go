@@ -9,7 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // startPlainServer serves the API on the loopback interface, and returns its address.

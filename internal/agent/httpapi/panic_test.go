@@ -11,7 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
 )
 
 func TestPanicFailsOnlyItsRequest(t *testing.T) {

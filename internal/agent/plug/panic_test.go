@@ -10,7 +10,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
 )
 
 func TestPanicFailsOnlyItsPort(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func newNetwork(name, physicalNetwork string, prefixes ...sbdb.ResidentPrefix) sbdb.RoutedNetwork {

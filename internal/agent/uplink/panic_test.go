@@ -11,8 +11,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func newRecordedChecker(t *testing.T, remote string) (*Checker, *panictest.Recorder) {

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/test/ovsdbtest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/ovsdbtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

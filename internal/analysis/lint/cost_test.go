@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
-	"github.com/ovn-vpc/ovn-vpc/test/golden"
+	"github.com/ovn-vpc/ovn-vpc/test/support/golden"
 )
 
 // loadScatteredACL returns a VPC with a stateless ACL. n of its rules have scattered ports, and n more have one address each.

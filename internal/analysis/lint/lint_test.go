@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
-	"github.com/ovn-vpc/ovn-vpc/test/golden"
+	"github.com/ovn-vpc/ovn-vpc/test/support/golden"
 )
 
 // TestGolden lints VPC v of each archive. The optional file "used" gives the address usage in lines

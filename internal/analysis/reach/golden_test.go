@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
-	"github.com/ovn-vpc/ovn-vpc/test/golden"
+	"github.com/ovn-vpc/ovn-vpc/test/support/golden"
 )
 
 // TestGolden analyzes VPC v of each archive. Keywords in the archive's comment select the output:

@@ -12,7 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/summary"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // parseClasses parses texts such as "app[web]". A trailing "1" marks a class with a single guest.

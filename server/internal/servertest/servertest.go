@@ -18,7 +18,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag" // registers the shared test flags
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag" // registers the shared test flags
 )
 
 // Timeout limits how long a test waits for a condition.

@@ -21,8 +21,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/audit"
 	"github.com/ovn-vpc/ovn-vpc/test/faults"
-	"github.com/ovn-vpc/ovn-vpc/test/held"
-	"github.com/ovn-vpc/ovn-vpc/test/informer"
+	"github.com/ovn-vpc/ovn-vpc/test/support/held"
+	"github.com/ovn-vpc/ovn-vpc/test/support/informer"
 )
 
 // After the database file is replaced by an older one, reads, watches and new

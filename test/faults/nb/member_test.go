@@ -9,8 +9,8 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
-	"github.com/ovn-vpc/ovn-vpc/test/program"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/program"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // A partitioned member has stale data. A command that names only this member must

@@ -17,7 +17,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
-	"github.com/ovn-vpc/ovn-vpc/test/informer"
+	"github.com/ovn-vpc/ovn-vpc/test/support/informer"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
 )
 
 func recordPanics(s *Server) *panictest.Recorder {

@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	_ "github.com/ovn-vpc/ovn-vpc/test/testflag"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 

@@ -21,8 +21,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/ovn-vpc/ovn-vpc/test/panictest"
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // startTimeout limits the startup of a server, which loads up to 1,000 VPCs on a machine that may be busy.

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/ovn-vpc/ovn-vpc/test/testflag"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func TestLongModeSelectsSize(t *testing.T) {
@@ -85,7 +85,7 @@ func TestEveryTestKnowsTheFlags(t *testing.T) {
 		require.NoError(t, err)
 		if strings.HasSuffix(p.ImportPath, ".test") {
 			tests++
-			require.Truef(t, slices.Contains(p.Deps, module+"/test/testflag"),
+			require.Truef(t, slices.Contains(p.Deps, module+"/test/support/testflag"),
 				"the tests of %s import no testflag: import it, if only for its flags", strings.TrimSuffix(p.ImportPath, ".test"))
 		}
 	}

@@ -15,7 +15,7 @@ stages=("$@")
 results=bin/test-all.results
 
 # The READMEs in examples/ count as code, because most stages run them.
-documentation=(docs ':(glob)*.md')
+documentation=(docs test/README.md ':(glob)*.md')
 
 # list_pages prints the documentation that stage $1 reads, as one pathspec of git in each line.
 list_pages() {
@@ -39,7 +39,7 @@ sum_files() {
 	done | xargs -0 -r sha256sum -- | sha256sum | cut -c 1-12
 }
 
-sum_code() { sum_files . ':(exclude)docs' ':(exclude,glob)*.md'; }
+sum_code() { sum_files . ':(exclude)docs' ':(exclude)test/README.md' ':(exclude,glob)*.md'; }
 
 # sum_pages prints a checksum of the documentation that stage $1 reads.
 sum_pages() {

@@ -26,7 +26,7 @@ const (
 
 // pagePatterns select the pages of the site.
 var pagePatterns = []string{
-	"*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md",
+	"*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "test/README.md",
 	"examples/*.md", "examples/*/*.md", providerDocs + "/*.md", providerDocs + "/*/*.md",
 }
 

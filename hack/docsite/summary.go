@@ -15,7 +15,7 @@ type summary struct {
 	unlisted site
 }
 
-// buildSummary returns the navigation: the headings and links of contentsPage, and then the pages outside docs.
+// buildSummary returns the navigation: the headings and links of contentsPage, and then the remaining pages outside docs.
 // It fails if that leaves out a page.
 func buildSummary(pages site) (string, error) {
 	s := &summary{unlisted: maps.Clone(pages)}
@@ -39,7 +39,7 @@ func buildSummary(pages site) (string, error) {
 	return "# Summary\n\n" + s.text.String(), nil
 }
 
-// addContents adds the headings of contentsPage, and its first link to each page in docs.
+// addContents adds the headings of contentsPage, and its first link to each page. The examples have their own list.
 // A link to a section does not count. The pages of an indented line go below the page before them.
 func (s *summary) addContents(contents string) {
 	for line := range strings.SplitSeq(contents, "\n") {
@@ -55,7 +55,7 @@ func (s *summary) addContents(contents string) {
 				continue
 			}
 			page, found := s.unlisted.findPage(path.Join("docs", match[3]))
-			if found && strings.HasPrefix(page, "docs/") {
+			if found && !strings.HasPrefix(page, "examples/") {
 				s.addPage(depth, page)
 			}
 		}

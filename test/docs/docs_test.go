@@ -63,7 +63,7 @@ func TestCommandsPrintDocumentedOutput(t *testing.T) {
 }
 
 func TestRelativeLinksResolve(t *testing.T) {
-	pages := readPages(t, "*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "examples/*.md", "examples/*/*.md")
+	pages := readPages(t, "*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "examples/*.md", "examples/*/*.md", "test/README.md")
 	for path, page := range pages {
 		for _, match := range link.FindAllStringSubmatch(page, -1) {
 			target, anchor := path, match[2]

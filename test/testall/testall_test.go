@@ -183,9 +183,11 @@ func TestDocumentationRepeatsOnlyTheStagesThatReadIt(t *testing.T) {
 	r.stages = []string{"lint", "docs-site", "test-sid"}
 	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "docs/how-to"), 0o700))
 	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "examples"), 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "test"), 0o700))
 	seed := r.runAll().seed
 	for page, want := range map[string][]string{
 		"README.md":              {"docs-site"},
+		"test/README.md":         {"docs-site"},
 		"docs/how-to/dns.md":     {"docs-site"},
 		"docs/how-to/upgrade.md": {"docs-site", "test-sid"},
 	} {

@@ -1,5 +1,5 @@
 // Package store keeps resources in the northbound database, and turns reads into the preconditions of
-// optimistic transactions. Only member_mac.go depends on specific resource kinds.
+// optimistic transactions. Only member_mac.go and offer.go depend on specific resource kinds.
 //
 // [Store.Read] provides a [Snapshot]. A [ReadSet] tracks what a caller reads from it, and a [Writer] builds
 // transactions that fail if any of that has changed.

@@ -19,11 +19,14 @@ func (a *app) newSandboxCommand() *cobra.Command { return a.newLinuxOnlyCommand(
 
 func (a *app) addHostCheck(cmd *cobra.Command) {
 	isHost := cmd.Flags().Bool("host", false, "Available only on Linux")
-	cmd.PreRunE = func(*cobra.Command, []string) error {
+
+	// A PreRunE would make cobra skip the PreRun that applies --output.
+	checkInstallation := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *isHost {
 			return newLinuxOnlyError("--host")
 		}
-		return nil
+		return checkInstallation(cmd, args)
 	}
 }
 

@@ -163,10 +163,11 @@ func (w *watcher) streamEvents(ctx context.Context) error {
 // openStream requests the events after lastID.
 func (w *watcher) openStream(ctx context.Context) (io.ReadCloser, error) {
 	req := request{
-		method: http.MethodGet,
-		path:   "/v1/watch",
-		query:  filterQuery(w.filter),
-		header: http.Header{"Accept": {"text/event-stream"}},
+		method:   http.MethodGet,
+		path:     "/v1/watch",
+		query:    filterQuery(w.filter),
+		header:   http.Header{"Accept": {"text/event-stream"}},
+		readOnly: true,
 	}
 	if w.lastID != "" {
 		req.header.Set("Last-Event-ID", w.lastID)

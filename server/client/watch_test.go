@@ -212,3 +212,17 @@ func TestSSEReaderHandlesAnyChunkingAndLineEnding(t *testing.T) {
 		require.True(t, errors.Is(err, io.EOF))
 	})
 }
+
+func TestWatchSendsNoOptionsOfChanges(t *testing.T) {
+	c := newStubClient(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
+		writeResponse(w, http.StatusOK, r.URL.RawQuery)
+	})
+	w := &watcher{client: c.With(api.ChangeOptions{DryRun: true})}
+
+	stream, err := w.openStream(testContext(t))
+	require.NoError(t, err)
+	defer stream.Close()
+	query, err := io.ReadAll(stream)
+	require.NoError(t, err)
+	require.Empty(t, string(query))
+}

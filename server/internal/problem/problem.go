@@ -142,7 +142,12 @@ func FromError(err error) *api.Problem {
 
 	switch {
 	case hasType[*nbdb.UnknownOutcomeError](err): // must be first: the change may have been committed
-		return New(Timeout, "%s", err)
+		// A timeout that has been converted before may list the VPCs that are known to be committed.
+		timeout := New(Timeout, "%s", err)
+		if errors.As(err, &problem) && problem.Type == timeout.Type {
+			*timeout = *problem
+		}
+		return timeout
 	case errors.As(err, &problem):
 		clone := *problem
 		return &clone

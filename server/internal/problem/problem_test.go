@@ -27,6 +27,14 @@ func TestUnknownOutcomeIsNeverReportedAsARejection(t *testing.T) {
 	}
 }
 
+func TestUnknownOutcomeKeepsTheChangesThatAwaitConfirmation(t *testing.T) {
+	unknown := &nbdb.UnknownOutcomeError{Err: errors.New("no response")}
+	partial := FromError(unknown)
+	partial.Unconfirmed = []api.Unconfirmed{{VPC: "shop"}}
+
+	require.Equal(t, partial, FromError(errors.Join(partial, unknown)))
+}
+
 func TestTimeoutBeforeTheCommitDoesNotBlameTheDatabase(t *testing.T) {
 	p := FromError(&api.TimeoutError{Err: &nbdb.UnreachableError{Err: context.DeadlineExceeded}})
 	require.Equal(t, api.ProblemNotCommitted, p.Type)

@@ -45,6 +45,7 @@ func (p *Prober) AddConditions(ctx context.Context, s *health.Snapshot, q *healt
 		s.Agents = p.Latest.Load()
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout+p.Agents.Timeout)
 	defer cancel()
 	configs, err := p.readAgentConfigs(ctx, s, q)
@@ -62,6 +63,7 @@ func (p *Prober) readAgentConfigs(ctx context.Context, s *health.Snapshot, q *he
 	if len(names) == 0 {
 		return nil, nil
 	}
+
 	err := p.Store.Read(ctx, store.Selection{Scopes: []string{model.SharedScope}}, func(snap *store.Snapshot) error {
 		for _, network := range model.ListNetworkChassis(snap.Graph) {
 			names = append(names, network.Chassis...)
@@ -71,11 +73,13 @@ func (p *Prober) readAgentConfigs(ctx context.Context, s *health.Snapshot, q *he
 	if err != nil {
 		return nil, err
 	}
+
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	configs, err := p.SB.ReadChassisConfigs(ctx, names)
 	if err != nil || len(health.FindAgentURLs(configs, p.Owner)) == 0 {
 		return nil, err
 	}
+
 	liveness, err := p.ReadLiveness(ctx, names...)
 	if err != nil {
 		return nil, err
@@ -95,6 +99,7 @@ func (p *Prober) ReadPlugError(ctx context.Context, r *model.Resource, state mod
 	if _, isSilent := known.Silent[chassis]; isSilent {
 		return known.ExplainPlug(chassis, r.ID())
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout+p.Agents.Timeout)
 	defer cancel()
 	configs, err := p.SB.ReadChassisConfigs(ctx, []string{chassis})

@@ -23,6 +23,7 @@ func (p *Prober) ReadLiveness(ctx context.Context, chassis ...string) (*health.L
 	if err != nil {
 		return nil, err
 	}
+
 	h := health.NewLiveness(global, p.Limits, now)
 	if p.SB != nil {
 		h.Progress, err = p.SB.ReadProgress(ctx, chassis...)
@@ -45,6 +46,7 @@ func (p *Prober) listChassis(ctx context.Context,
 	if p.SB == nil {
 		return nil, ErrNoSouthbound
 	}
+
 	described := []api.Chassis{}
 	all, err := p.SB.ReadChassis(ctx)
 	if err != nil || len(all) == 0 {
@@ -54,12 +56,14 @@ func (p *Prober) listChassis(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
+
 	var agents health.Agents
 	if p.Latest != nil {
 		agents = p.Latest.Load()
 	} else {
 		agents = p.AskAgents(ctx, sbdb.ConfigsOf(all))
 	}
+
 	err = p.Store.Read(ctx, store.Selection{Scopes: []string{model.SharedScope}}, func(snap *store.Snapshot) error {
 		described = health.DescribeChassis(snap.Graph, all, p.Owner, liveness, agents)
 		return nil
@@ -75,12 +79,15 @@ func (p *Prober) Probe(ctx context.Context) (*health.Liveness, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	progress.Report(ctx, "waiting for ovn-northd and the chassis")
 	h, err := p.probeAll(ctx, before, reuseNoAnswer, p.chooseNorthdDeadline(ctx))
 	if err != nil {
 		return nil, err
 	}
-	if h.Northd.IsBehind() { // the caller asks about the present
+
+	// The caller asks about the present, but this probe has not reached the chassis.
+	if h.Northd.IsBehind() {
 		h.DiscardEarlierAnswers()
 	}
 	return h, nil
@@ -102,6 +109,8 @@ func (p *Prober) probeAll(ctx context.Context, before *health.Liveness, maxAge t
 	if err != nil {
 		return nil, fmt.Errorf("probing ovn-northd: %w", err)
 	}
+
+	// The chassis see the increment only if ovn-northd has passed it on.
 	isChassisLate := false
 	if !answer.northd.IsBehind() {
 		isChassisLate, err = exceedsTimeout(ctx, p.Limits.Response, func(ctx context.Context) error {
@@ -115,6 +124,7 @@ func (p *Prober) probeAll(ctx context.Context, before *health.Liveness, maxAge t
 		}
 	}
 
+	// Read the answers, and add the facts that only this probe knows.
 	h, err := p.ReadLiveness(ctx)
 	if err != nil {
 		return nil, err
@@ -124,6 +134,8 @@ func (p *Prober) probeAll(ctx context.Context, before *health.Liveness, maxAge t
 	}
 	h.ReadOnly = answer.readOnly
 	h.HypervisorsBehind = isChassisLate && p.SB == nil
+
+	// The new increment must not give more time to a chassis that was late already.
 	h.DueCfg = max(h.DueCfg, before.DueCfg)
 	if isChassisLate {
 		h.DueCfg = max(h.DueCfg, answer.nbCfg)

@@ -11,6 +11,7 @@ func (p *Prober) ReadHealth(ctx context.Context, q *health.Query) (*health.Snaps
 	if p.SB == nil {
 		return nil, ErrNoSouthbound
 	}
+
 	s := health.Snapshot{Owner: p.Owner}
 	var err error
 	if s.Probes, err = p.SB.ReadProbes(ctx, q.ProbedPorts); err != nil {
@@ -22,6 +23,8 @@ func (p *Prober) ReadHealth(ctx context.Context, q *health.Query) (*health.Snaps
 	if s.Configs, err = p.SB.ReadChassisConfigs(ctx, q.ListConfigChassis(s.Bindings)); err != nil {
 		return nil, err
 	}
+
+	// Without names, ReadLiveness would read all chassis. But a nil Liveness would mark the snapshot as unavailable.
 	s.Liveness = &health.Liveness{}
 	if chassis := q.ListChassis(s.Bindings); len(chassis) > 0 {
 		if s.Liveness, err = p.ReadLiveness(ctx, chassis...); err != nil {
@@ -37,6 +40,7 @@ func (p *Prober) ReadOptionalHealth(ctx context.Context, q *health.Query) *healt
 	if p.SB == nil {
 		return &health.Snapshot{}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
 	defer cancel()
 	s, err := p.ReadHealth(ctx, q)

@@ -54,6 +54,7 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 		return LivenessReport{Northd: health.Northd{State: health.NorthdUnknown, Reason: err.Error()}, Interval: m.interval}, m.interval
 	}
 	m.logChanges(h)
+
 	report := LivenessReport{Northd: h.Northd, Chassis: map[api.Liveness]int{}, Liveness: h}
 	if len(h.Progress) == 0 {
 		return report, m.interval
@@ -61,6 +62,7 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 	for name := range h.Progress {
 		report.Chassis[h.Of(name)]++
 	}
+
 	report.Interval = health.BackOff(h.Global, m.interval)
 	if untilDue := report.Interval - health.MeasureAnswerAge(h.Global, m.prober.Now()); untilDue > 0 {
 		// Rounds without a probe go on meanwhile. They see the increments of other clients.
@@ -72,12 +74,15 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 func (m *livenessMonitor) probeIfDue(ctx context.Context) (*health.Liveness, error) {
 	ctx, cancel := context.WithTimeout(ctx, livenessRoundTimeout)
 	defer cancel()
+
 	p := m.prober
 	h, err := p.ReadLiveness(ctx)
 	if err != nil || len(h.Progress) == 0 {
 		return h, err
 	}
-	northdDeadline := time.Now().Add(p.Limits.Response) // a later round sees a later answer
+
+	// Do not wait long for a busy ovn-northd: a later round will see its answer.
+	northdDeadline := time.Now().Add(p.Limits.Response)
 	return p.probeAll(ctx, h, health.BackOff(h.Global, m.interval), northdDeadline)
 }
 
@@ -90,6 +95,7 @@ func (m *livenessMonitor) logChanges(h *health.Liveness) {
 		m.northdFailed = false
 		log.Info("ovn-northd is responsive again")
 	}
+
 	for name := range h.Progress {
 		liveness := h.Of(name)
 		if liveness == api.LivenessUnresponsive && !m.failedChassis[name] {

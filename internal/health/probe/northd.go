@@ -46,6 +46,7 @@ func (p *Prober) probeNorthd(ctx context.Context, r request) (outcome, error) {
 	if err != nil || northd.IsBehind() || !r.increment {
 		return outcome{nbCfg: r.seen, northd: northd}, err
 	}
+
 	nbCfg, err := p.increment(ctx, r.seen)
 	if errors.As(err, new(*nbdb.RejectedError)) {
 		return outcome{nbCfg: r.seen, northd: northd, readOnly: err}, nil
@@ -53,6 +54,7 @@ func (p *Prober) probeNorthd(ctx context.Context, r request) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
+
 	northd, err = p.waitForNorthd(ctx, nbCfg, r.deadline)
 	return outcome{nbCfg: nbCfg, northd: northd}, err
 }
@@ -80,6 +82,7 @@ func (p *Prober) waitForNorthd(ctx context.Context, nbCfg int, deadline time.Tim
 		if !isLate {
 			return health.Northd{State: health.NorthdResponsive}, nil
 		}
+
 		northd, err := p.diagnoseNorthd(ctx, nbCfg, start)
 		if err != nil || northd.State != health.NorthdBusy || time.Now().After(deadline) {
 			return northd, err
@@ -96,6 +99,8 @@ func (p *Prober) diagnoseNorthd(ctx context.Context, nbCfg int, since time.Time)
 	if global.SbCfg >= min(nbCfg, global.NbCfg) { // the answer has just arrived, or nb_cfg was reset
 		return health.Northd{State: health.NorthdResponsive}, nil
 	}
+
+	// Find out how long ovn-northd has been behind. Another process may have started to wait earlier.
 	if record := health.ReadProbeRecord(global); record.NBCfg <= global.SbCfg {
 		// The increment is not from a probe. Record it, so that later calls know how long it has waited.
 		if _, err := p.NB.Commit(ctx, health.ReplaceProbeRecord(global, nbCfg, since), false); err != nil {
@@ -105,6 +110,8 @@ func (p *Prober) diagnoseNorthd(ctx context.Context, nbCfg int, since time.Time)
 		since = record.Sent
 	}
 	northd := p.Limits.DescribeLateNorthd(p.Now().Sub(since))
+
+	// The southbound lock tells a busy instance from a stopped one.
 	isActive, err := p.hasActiveNorthd(ctx)
 	switch {
 	case err != nil:
@@ -139,15 +146,17 @@ func (p *Prober) increment(ctx context.Context, seen int) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if global.NbCfg > seen {
+		if global.NbCfg > seen { // another client has incremented it
 			return global.NbCfg, nil
 		}
+
 		if age := health.MeasureAnswerAge(global, p.Now()); age < MinInterval && !waited {
 			if err := sleep(ctx, MinInterval-age); err != nil {
 				return 0, err
 			}
 			continue
 		}
+
 		nbCfg, err := p.NB.Commit(ctx, health.ReplaceProbeRecord(global, global.NbCfg+1, p.Now()), true)
 		if errors.As(err, new(*nbdb.ConflictError)) { // another probe was first
 			continue

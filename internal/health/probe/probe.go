@@ -10,6 +10,10 @@
 //
 // A probe can cost ovn-northd a full recompute. All processes together therefore send at most one
 // in MinInterval, and none while an earlier increment is unanswered.
+//
+// northd.go sends a probe, chassis.go waits for the answers of the chassis, and monitor.go repeats both in a server.
+// southbound.go uses a probe to show that the southbound database is up to date. health.go and agents.go fill a
+// health.Snapshot, without a probe.
 package probe
 
 import (
@@ -52,12 +56,14 @@ type Southbound interface {
 // Prober probes one OVN deployment. All its state is in the databases, so it is safe for concurrent
 // use, also with probers in other processes.
 type Prober struct {
-	NB     nbdb.Database
-	SB     Southbound  // optional
-	Store  store.Store // has the external networks, for the uplinks of chassis
+	NB    nbdb.Database
+	SB    Southbound  // optional
+	Store store.Store // has the external networks, for the uplinks of chassis
+
 	Agents *agentclient.Client
 	// Latest is set in a server, which asks all agents at an interval, and not for each request.
 	Latest *LatestAgents
+
 	Owner  string
 	Limits health.Limits
 	Log    *slog.Logger

@@ -25,6 +25,7 @@ func (p *Prober) CheckSouthbound(ctx context.Context) (analysis.SouthboundCheck,
 	if _, _, err := p.SB.ReadCfg(limited); err != nil { // a probe would be wasted
 		return p.reportUnreadableSouthbound(ctx, err)
 	}
+
 	global, err := store.ReadGlobal(ctx, p.NB)
 	if err != nil {
 		return analysis.SouthboundCheck{}, err
@@ -63,6 +64,8 @@ func (p *Prober) pollSouthboundCfg(ctx context.Context, nbCfg int) error {
 		if err != nil {
 			return err
 		}
+
+		// A value above the northbound nb_cfg cannot be a copy of the present northbound database.
 		if initialized && nbCfg <= copied && copied <= global.NbCfg {
 			return nil
 		}

@@ -17,7 +17,7 @@ type Agents struct {
 	// Silent has the reason for each agent that announces an API but gave no valid answer.
 	Silent map[string]string
 
-	// tunnels has the state of each tunnel under both of its ends.
+	// tunnels has the state of each tunnel under both of its ends: tunnels["hv1"]["hv2"] and tunnels["hv2"]["hv1"].
 	tunnels map[string]map[string]api.Condition
 }
 
@@ -32,6 +32,8 @@ func NewAgents(statuses map[string]api.AgentStatus, silent map[string]string) Ag
 			if report.Message != "" {
 				report.Message = fmt.Sprintf("on %s, %s", chassis, report.Message)
 			}
+
+			// A report from one end also counts for the other end, whose agent may be unreachable.
 			a.addTunnel(chassis, report)
 			peer := report.Subject
 			report.Subject = chassis

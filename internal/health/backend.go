@@ -53,9 +53,12 @@ func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backen
 	results := s.summarizeProbes(service, backend)
 	var b Backend
 	b.Cause, b.Reason = s.diagnoseBackend(service, backend, results)
+
 	isActive := !backend.IsDrained || slices.Contains(service.ActiveBackends(), backend)
+	// OVN stops selecting a backend whose probes fail, but it does not notice these causes by itself.
 	isUnnoticed := slices.Contains([]BackendCause{BackendUnbound, BackendUnresponsive, BackendUnreachable}, b.Cause)
 	b.LosesConnections = isActive && results.isSelected && isUnnoticed
+
 	switch {
 	case service.HealthCheck == nil:
 		b.Health = model.HealthUnchecked
@@ -69,6 +72,7 @@ func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backen
 	return b
 }
 
+// diagnoseBackend returns the first cause that applies and its explanation, or two empty strings.
 func (s *Snapshot) diagnoseBackend(service *model.Service, backend model.Backend, results probeResults) (BackendCause, string) {
 	attachment := backend.Attachment
 	if !attachment.IsEnabled() {
@@ -77,10 +81,12 @@ func (s *Snapshot) diagnoseBackend(service *model.Service, backend model.Backend
 	if !s.IsAvailable() {
 		return BackendUnverified, noSouthbound
 	}
-	// The up column would not do: it stays true when the chassis is deleted.
+
+	// Look at the chassis of the binding, not at its up column, which stays true when the chassis is deleted.
 	binding, hasBinding := s.Bindings[attachment.InterfaceID]
 	host := findHost(binding)
 	unreachable := s.explainUnreachable(service, backend)
+
 	switch liveness := s.Liveness.Of(host); {
 	case hasBinding && host == "" && attachment.Chassis != "":
 		return BackendUnbound, fmt.Sprintf("chassis %q is not registered with OVN", attachment.Chassis)
@@ -114,6 +120,7 @@ func (s *Snapshot) explainUnreachable(service *model.Service, backend model.Back
 	case s.findGatewayTunnel(service, backend) == model.PathDown:
 		return fmt.Sprintf("the tunnel between chassis %q and the gateway's chassis %q is down", host, s.locateGateway(service))
 	case service.Gateway == "" && s.isCauseOfCutOff(host):
+		// The clients of an internal service can be on any chassis, so no single tunnel decides.
 		return fault.Reason
 	}
 	return ""
@@ -135,6 +142,7 @@ func (s *Snapshot) summarizeProbes(service *model.Service, backend model.Backend
 	if service.HealthCheck == nil {
 		return probeResults{isSelected: true}
 	}
+
 	var results probeResults
 	for _, listener := range service.Listeners {
 		port := fmt.Sprintf("%s/%d", listener.Protocol, listener.TargetPort)

@@ -8,6 +8,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file handles a backend that passes its health checks, but that the clients of a public load balancer
+// cannot reach. The server's failover loop calls it, and stores the result in the load balancer's state.
+//
+//	client --> chassis of the gateway --X tunnel X--> chassis of the backend, which runs the health checks
+
 // SelectDrainCandidates returns the services for which ChooseDrainedBackends could change something.
 // While all tunnels work there are none, and a dead gateway chassis does not make the backends of all its peers candidates.
 func SelectDrainCandidates(services []*model.Service, monitors []sbdb.ServiceMonitor, agents Agents) (candidates []*model.Service) {
@@ -16,6 +21,7 @@ func SelectDrainCandidates(services []*model.Service, monitors []sbdb.ServiceMon
 	for _, m := range monitors {
 		mayBeUnreachable[m.Probe.InterfaceID] = len(observed.listBlamedTunnels(m.Chassis)) > 0
 	}
+
 	isSuspect := func(b model.Backend) bool { return mayBeUnreachable[b.Attachment.InterfaceID] }
 	for _, service := range services {
 		hasSuspect := service.Gateway != "" && slices.ContainsFunc(service.Backends, isSuspect)
@@ -46,13 +52,17 @@ func (s *Snapshot) ChooseDrainedBackends(service *model.Service) (drained []stri
 			others = append(others, s.Backend(service, backend).Health)
 		}
 	}
+
+	// A new drain needs another backend that is known to be healthy. An existing drain only needs one that may be.
 	canReplace := slices.Contains(others, model.Healthy)
 	mayReplace := canReplace || slices.Contains(others, model.HealthUnknown)
 	for _, backend := range unreachable {
-		if canReplace || backend.IsDrained && mayReplace {
+		staysDrained := backend.IsDrained && mayReplace
+		if canReplace || staysDrained {
 			drained = append(drained, backend.Name)
 		}
 	}
+
 	slices.Sort(drained)
 	return drained
 }
@@ -67,10 +77,13 @@ func (s *Snapshot) findGatewayTunnel(service *model.Service, backend model.Backe
 	if service.Gateway == "" || host == "" || host == gateway {
 		return noTunnel
 	}
+
 	if tunnel, isReported := s.Agents.tunnels[gateway][host]; isReported {
 		return tunnel.State
 	}
-	if s.Agents.Find(gateway, api.ConditionForwarding, "").State == model.PathUp { // its agent would report a BFD session
+
+	// The gateway's agent can read Open vSwitch, so it would have reported the tunnel if that had a BFD session.
+	if s.Agents.Find(gateway, api.ConditionForwarding, "").State == model.PathUp {
 		return noTunnel
 	}
 	return model.PathUnknown

@@ -37,11 +37,18 @@ type BackendUpdate struct {
 
 // BackendFailover decides the status of the health checks that OVN does not run. Only the chassis of
 // a backend probes it, so the status is missing if there is no chassis, and stale if the chassis has failed.
+//
+// For example, hv1 loses power while its backend is online. The Service_Monitor row (the "monitor") stays online,
+// and the backend keeps getting connections. After hv1 has missed two increments of nb_cfg, Decide sets the monitor
+// to offline if another backend can take over. It also marks the monitor as suspected, so that every server can
+// tell this status from a real result, and can undo it.
+//
 // See docs/design/failover.md.
 type BackendFailover struct {
 	// Services are the load balancers of the installation. The monitors of others are left alone.
 	Services []*model.Service
 	Monitors []sbdb.ServiceMonitor
+
 	// Liveness must cover all chassis.
 	Liveness *Liveness
 	Missed   MissedProbes
@@ -54,15 +61,19 @@ type BackendFailover struct {
 func MayNeedUpdate(monitors []sbdb.ServiceMonitor, missed MissedProbes) bool {
 	return slices.ContainsFunc(monitors, func(m sbdb.ServiceMonitor) bool {
 		lacksProber := m.Chassis == sbdb.NoChassis || missed[m.Chassis].isRepeated
-		return m.IsSuspected() || lacksProber && m.Status.GetsConnections()
+		mayLoseConnections := lacksProber && m.Status.GetsConnections()
+		return m.IsSuspected() || mayLoseConnections
 	})
 }
 
 // Decide returns the updates, in the order of the monitors. It never sets a status to online.
 func (f BackendFailover) Decide() (updates []BackendUpdate) {
 	replaceable := f.findReplaceable()
-	// The remaining backends could not carry the load, and the cause is more likely the control plane.
+
+	// If most chassis are unresponsive, suspect none of them. The cause is more likely the control plane,
+	// and the remaining backends could not carry the load.
 	isWidespread := f.areMostUnresponsive()
+
 	for _, m := range f.Monitors {
 		others, isOurs := replaceable[m.Probe]
 		if !isOurs {
@@ -79,10 +90,12 @@ func (f BackendFailover) Decide() (updates []BackendUpdate) {
 	return updates
 }
 
+// decideMonitor returns the update of one monitor. others says whether another backend could take its connections.
 func (f BackendFailover) decideMonitor(m sbdb.ServiceMonitor, others replacement) (_ BackendUpdate, isNeeded bool) {
 	set := func(action BackendAction, status sbdb.MonitorStatus) (BackendUpdate, bool) {
 		return BackendUpdate{Action: action, MonitorUpdate: sbdb.MonitorUpdate{Status: status}}, true
 	}
+
 	liveness := f.Liveness.Of(m.Chassis)
 	switch {
 	case m.Chassis == sbdb.NoChassis && m.Status.GetsConnections():
@@ -96,7 +109,9 @@ func (f BackendFailover) decideMonitor(m sbdb.ServiceMonitor, others replacement
 		// ovn-controller corrects the status as soon as it has a result.
 		return set(ReleaseSuspected, m.Status)
 	case liveness != api.LivenessUnresponsive:
+		// Nothing to do. The remaining cases are about an unresponsive chassis.
 	case others == noReplacement && m.IsSuspected() && m.Status == sbdb.MonitorOffline:
+		// The chassis may still forward, so trying its backend is better than having none.
 		return set(RestoreSuspected, sbdb.MonitorUnprobed)
 	case others == aliveReplacement && f.mayExclude(m):
 		update := sbdb.MonitorUpdate{Status: sbdb.MonitorOffline, SuspectedAt: f.Now}
@@ -105,6 +120,7 @@ func (f BackendFailover) decideMonitor(m sbdb.ServiceMonitor, others replacement
 	return BackendUpdate{}, false
 }
 
+// mayExclude reports whether a monitor on an unresponsive chassis may be set to offline now.
 func (f BackendFailover) mayExclude(m sbdb.ServiceMonitor) bool {
 	// A time in the future counts like one in the past, so that a wrong clock does not prolong the wait.
 	isBackingOff := m.IsSuspected() && f.Now.Sub(m.SuspectedAt).Abs() < overwriteBackoff
@@ -131,8 +147,10 @@ const (
 	aliveReplacement
 )
 
-// findReplaceable has an entry for each probe of the services. Listeners can share a probe, and then the worst of them counts.
+// findReplaceable returns, for each probe of the services, the best online backend of the probe's listener.
+// Listeners can share a probe, and then the worst of them counts.
 func (f BackendFailover) findReplaceable() map[model.Probe]replacement {
+	// Rate each online backend by the state of its chassis.
 	online := map[model.Probe]replacement{}
 	observed := &Snapshot{Liveness: f.Liveness, Agents: f.Agents}
 	for _, m := range f.Monitors {
@@ -146,12 +164,14 @@ func (f BackendFailover) findReplaceable() map[model.Probe]replacement {
 			online[m.Probe] = laggingReplacement
 		}
 	}
+
 	replaceable := map[model.Probe]replacement{}
 	for _, probes := range listProbesByListener(f.Services) {
 		best := noReplacement
 		for _, probe := range probes.active {
 			best = max(best, online[probe])
 		}
+
 		for _, probe := range slices.Concat(probes.active, probes.drained) {
 			if previous, isShared := replaceable[probe]; !isShared || best < previous {
 				replaceable[probe] = best
@@ -203,6 +223,8 @@ func (m MissedProbes) After(round *Liveness) MissedProbes {
 		if round.Of(chassis) != api.LivenessUnresponsive {
 			continue
 		}
+
+		// A chassis that has made any progress starts again with its first miss.
 		missed, isKnown := m[chassis]
 		if !isKnown || missed.appliedCfg != applied.NBCfg {
 			missed = missedProbe{appliedCfg: applied.NBCfg, firstCfg: round.Global.SbCfg}

@@ -10,6 +10,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// This file interprets the conditions that agents report. Most of it decides which end of a failed tunnel is to
+// blame. If hv1 loses its network, hv2 and hv3 each report that their tunnel to hv1 is down. The tunnel between
+// hv2 and hv3 still works, so only hv1 is cut off, and only hv1 gets a fault.
+
 // Fault is a condition that makes a chassis lose traffic.
 type Fault struct {
 	Type api.ConditionType
@@ -26,9 +30,11 @@ func (s *Snapshot) ListFaults(chassis string) (faults []Fault) {
 	add := func(c api.Condition, extent model.FaultExtent, format string, args ...any) {
 		faults = append(faults, Fault{Type: c.Type, Extent: extent, Reason: fmt.Sprintf(format, args...), Detail: c.Message})
 	}
+
 	if c := s.Agents.Find(chassis, api.ConditionForwarding, ""); c.State == model.PathDown {
 		add(c, model.FaultTotal, "Open vSwitch on chassis %q forwards no packets", chassis)
 	}
+
 	switch peers := s.listBlamedTunnels(chassis); {
 	case len(peers) == 1:
 		add(s.Agents.tunnels[chassis][peers[0]], model.FaultPartial,
@@ -37,6 +43,7 @@ func (s *Snapshot) ListFaults(chassis string) (faults []Fault) {
 		add(s.Agents.tunnels[chassis][peers[0]], model.FaultPartial,
 			"the tunnels between chassis %q and %s are down", chassis, diag.Abbreviate(peers))
 	}
+
 	if c := s.Agents.Find(chassis, api.ConditionConntrack, ""); c.State == model.PathDown {
 		add(c, model.FaultPartial, "the connection tracking table of chassis %q is nearly full, so new connections may fail", chassis)
 	}
@@ -56,6 +63,7 @@ func (s *Snapshot) listBlamedTunnels(chassis string) (peers []string) {
 	if s.isOutOfService(chassis) {
 		return nil
 	}
+
 	own := s.Agents.rateIsolation(chassis)
 	for peer, tunnel := range s.Agents.tunnels[chassis] {
 		if tunnel.State == model.PathDown && !s.isOutOfService(peer) && s.Agents.rateIsolation(peer) <= own {
@@ -71,7 +79,7 @@ func (s *Snapshot) isCauseOfCutOff(chassis string) bool {
 	return s.Agents.IsCutOff(chassis) && len(s.listBlamedTunnels(chassis)) > 0
 }
 
-// isolation is how much speaks for a chassis as the cause of its failed tunnels.
+// isolation ranks the ends of a failed tunnel. The end with the higher value is blamed, or both if they are equal.
 type isolation int
 
 const (
@@ -124,6 +132,7 @@ func (s *Snapshot) SummarizeConditions(chassis string) map[api.ConditionType]boo
 			isDown[c.Type] = isDown[c.Type] || c.State == model.PathDown
 		}
 	}
+
 	if isDown[api.ConditionTunnel] {
 		isDown[api.ConditionTunnel] = len(s.listBlamedTunnels(chassis)) > 0
 	}
@@ -145,8 +154,10 @@ func (a *Agents) addTunnel(chassis string, report api.Condition) {
 	if a.tunnels[chassis] == nil {
 		a.tunnels[chassis] = map[string]api.Condition{}
 	}
+
 	ranks := []model.PathState{model.PathUnknown, model.PathUp, model.PathDown}
-	if slices.Index(ranks, report.State) > slices.Index(ranks, a.tunnels[chassis][report.Subject].State) {
+	earlier := a.tunnels[chassis][report.Subject]
+	if slices.Index(ranks, report.State) > slices.Index(ranks, earlier.State) {
 		a.tunnels[chassis][report.Subject] = report
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file evaluates the resources that use an uplink, Gateways and FloatingIPs, for StateOf and Survey.
+
 // gateway is the part of the specs on which the state of a Gateway depends.
 type gateway struct {
 	id      model.ID
@@ -27,12 +29,14 @@ func newGateway(v model.View, r *model.Resource) gateway {
 // evaluateGateway returns the state of a gateway. On a bridged network, an uplink that no agent checks counts as working.
 func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
 	state := s.evaluatePort(g.port)
+
 	var uplink model.UplinkStatus
 	if s.IsAvailable() && g.network != nil {
 		uplink = s.Uplink(g.network, state.Chassis)
 		isStandby := func(chassis string) bool { return chassis != state.Chassis && IsUsable(s.Uplink(g.network, chassis)) }
 		state.Gateway.HasStandby = new(slices.ContainsFunc(g.chassis, isStandby))
 	}
+
 	switch refusal := s.explainRefusedRoute(g.port); {
 	case !s.IsAvailable():
 		state.Gateway.State = model.PathUnknown
@@ -48,6 +52,7 @@ func (s *Snapshot) evaluateGateway(g gateway) model.OVNState {
 			state.Reason = "no chassis has claimed the gateway, because its preferred " + explainUnresponsive(blockers[0])
 		}
 	case state.Unresponsive || state.Fault == model.FaultTotal:
+		// evaluatePort has set the reason.
 		state.Gateway.State = model.PathDown
 	case uplink.State == model.PathDown:
 		state.Gateway.State = model.PathDown

@@ -38,9 +38,11 @@ type GatewayFailover struct {
 	//	Gateways and their Bindings   a chassis has missed a probe or is in Unresponsive, or MissesAnyAgent
 	//	Liveness                      the same, or an uplink is down, or a chassis is not in service
 	*Snapshot
+
 	Network model.NetworkChassis
 	// Gateways are those of the network.
 	Gateways []*model.Resource
+
 	// Unanswered has the chassis whose agent the caller can ask, but has no answer from. Only missesAgent uses it.
 	// Snapshot.Agents must be empty, because a firewall in front of the agents must not turn off the failover.
 	Unanswered []string
@@ -90,6 +92,7 @@ func (f GatewayFailover) isPassedOver(chassis string) bool {
 	return slices.ContainsFunc(f.Gateways, func(gateway *model.Resource) bool {
 		order := f.Network.OrderFor(gateway)
 		active := f.Locate(gateway)
+
 		// A gateway on a drained chassis is about to move.
 		isInService := active != "" && f.Network.IsAvailable(active)
 		return isInService && slices.Contains(order, chassis) && slices.Index(order, chassis) < slices.Index(order, active)
@@ -97,7 +100,9 @@ func (f GatewayFailover) isPassedOver(chassis string) bool {
 }
 
 func (f GatewayFailover) hasNewFailure(present, next model.AutomaticDrains) bool {
-	return slices.ContainsFunc(f.Network.Chassis, func(chassis string) bool { return next.HasFailed(chassis) && !present.HasFailed(chassis) })
+	return slices.ContainsFunc(f.Network.Chassis, func(chassis string) bool {
+		return next.HasFailed(chassis) && !present.HasFailed(chassis)
+	})
 }
 
 // chooseBypassed returns the chassis that the gateways of a newly failed chassis should pass over, because no agent would add their
@@ -108,6 +113,7 @@ func (f GatewayFailover) chooseBypassed(present, next model.AutomaticDrains) (by
 	if !f.hasNewFailure(present, next) || !slices.ContainsFunc(uplinks, isAlternative) {
 		return nil
 	}
+
 	for _, uplink := range uplinks {
 		isActiveThere := func(gateway *model.Resource) bool { return f.Locate(gateway) == uplink.Chassis }
 		hasRoutes := uplink.Cause == model.UplinkNoReport && slices.ContainsFunc(f.Gateways, isActiveThere)
@@ -140,17 +146,22 @@ func (s *Snapshot) ElectChassis(network *model.Resource, order []string) string 
 	return ""
 }
 
-// chooseUnresponsive returns the sorted chassis that keep a gateway unclaimed, or did so and are not alive yet.
-// On a routed network, it adds those that have failed and have no agent. OVN would return their gateways after a reboot.
+// chooseUnresponsive returns the sorted chassis to drain as unresponsive. present has those that are drained now.
 func (f GatewayFailover) chooseUnresponsive(present []string) []string {
-	// Lagging is not enough, because an increment of nb_cfg can make a dead chassis look so.
+	// A drained chassis stays drained until it is alive. Lagging is not enough, because an increment of nb_cfg
+	// can make a dead chassis look so.
 	drained := slices.DeleteFunc(slices.Clone(present), func(chassis string) bool { return f.Liveness.Of(chassis) == api.LivenessAlive })
+
+	// On a routed network, drain a failed chassis until its agent is back. Otherwise OVN would return the gateways
+	// after a reboot, although their routes are gone.
 	for _, chassis := range f.Network.Chassis {
 		hasFailed := slices.Contains(present, chassis) || f.Liveness.Of(chassis) == api.LivenessUnresponsive || f.isPassedOver(chassis)
 		if hasFailed && f.missesAgent(chassis) {
 			drained = append(drained, chassis)
 		}
 	}
+
+	// Drain the chassis that keep a gateway unclaimed, unless no other chassis could claim it either.
 	if !slices.ContainsFunc(f.Network.Chassis, f.IsResponsive) {
 		return sortNames(drained)
 	}
@@ -193,6 +204,8 @@ func (f GatewayFailover) chooseKept(present model.AutomaticDrains, unresponsive 
 	for _, gateway := range f.Gateways {
 		id := gateway.ID().String()
 		chassis := f.Bindings[translate.BindingName(gateway)].Chassis
+
+		// An earlier decision drained the chassis without keeping this gateway. Do not bring the gateway back.
 		hasLeft := slices.Contains(present.Unresponsive, chassis) && present.Kept[id] != chassis
 		if slices.Contains(unresponsive, chassis) && !hasLeft {
 			kept[id] = chassis
@@ -208,13 +221,15 @@ func (f GatewayFailover) chooseHeldDown(present, next model.AutomaticDrains) (he
 		isDrained := present.Has(chassis) || next.Has(chassis) || f.Network.IsDrained(chassis, model.DrainMaintenance)
 		return !isDrained && isUsable(chassis)
 	})
+
 	for _, chassis := range f.Network.Chassis {
 		failures := f.Network.Network.State.Failures[chassis]
 		isHeld := false
 		switch {
 		case next.HasFailed(chassis):
+			// The failure goes on.
 		case present.HasFailed(chassis):
-			// A hold-down would move the gateways that have stayed on the chassis.
+			// The chassis has just recovered. If gateways have stayed on it, a hold-down would move them.
 			hasGateways := slices.Contains(slices.Collect(maps.Values(present.Kept)), chassis)
 			isHeld = failures.HoldDown() > 0 && hasAlternative && !hasGateways
 		case slices.Contains(present.HoldDown, chassis):
@@ -225,6 +240,7 @@ func (f GatewayFailover) chooseHeldDown(present, next model.AutomaticDrains) (he
 			held = append(held, chassis)
 		}
 	}
+
 	slices.Sort(held)
 	return held
 }

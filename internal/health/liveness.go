@@ -15,14 +15,19 @@ import (
 // Without it, each increment would give a failed chassis more time.
 const keyMissedCfg = nbdb.KeyPrefix + "missed-nb-cfg"
 
-// Liveness is the state of ovn-northd and the chassis.
+// Liveness is the state of ovn-northd and the chassis, as their answers to increments of nb_cfg show it.
+//
+// Suppose that ovn-northd has just answered nb_cfg 8, and the time to apply 7 has run out, so DueCfg is 7.
+// A chassis that has applied 8 is then alive, one at 7 is lagging, and one at 6 is unresponsive.
 type Liveness struct {
 	Global *nbdb.NBGlobal
 	Northd Northd
+
 	// Progress has an entry for each chassis whose ovn-controller has reported.
 	Progress map[string]sbdb.Progress
 	// DueCfg is the nb_cfg that a chassis must have applied, or else it is unresponsive.
 	DueCfg int
+
 	// ReadOnly is the error with which the database rejected the probe, or nil.
 	ReadOnly error
 	// HypervisorsBehind is set if there is no southbound database, and hv_cfg did not follow in time.
@@ -37,7 +42,8 @@ type Liveness struct {
 func NewLiveness(global *nbdb.NBGlobal, limits Limits, now time.Time) *Liveness {
 	l := &Liveness{Global: global, DueCfg: readMissedCfg(global)}
 	l.SetNorthd(limits.describeNorthd(global, now), now)
-	// The time of the chassis starts with the answer of ovn-northd, however late that was.
+
+	// A chassis sees an increment only after ovn-northd has answered it, so its time limit starts with that answer.
 	if now.Sub(time.UnixMilli(int64(global.SbCfgTimestamp))) > limits.Response {
 		l.DueCfg = global.SbCfg
 	}
@@ -69,10 +75,12 @@ func readMissedCfg(global *nbdb.NBGlobal) int {
 func (l *Liveness) RecordMissedCfg() (t txn.Transaction, isNeeded bool) {
 	recorded := readMissedCfg(l.Global)
 	for _, applied := range l.Progress {
-		if recorded <= applied.NBCfg && applied.NBCfg < l.DueCfg {
+		isNewlyUnresponsive := recorded <= applied.NBCfg && applied.NBCfg < l.DueCfg
+		if isNewlyUnresponsive {
 			isNeeded = l.ReadOnly == nil
 		}
 	}
+
 	change := txn.EntryChange{
 		Table: nbdb.NBGlobalTable,
 		Row:   l.Global.UUID,

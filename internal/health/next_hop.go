@@ -37,6 +37,7 @@ func (s *Snapshot) evaluateNextHop(r *model.Resource) NextHopSurvey {
 	hop := NextHopSurvey{ID: r.ID()}
 	state := s.evaluatePort(translate.BindingName(r))
 	attachment, isAttachment := r.Spec.(*model.AttachmentSpec)
+
 	switch {
 	case isAttachment && !attachment.IsEnabled():
 		hop.Failure = "is disabled"

@@ -79,10 +79,12 @@ func ReadProbeRecord(global *nbdb.NBGlobal) ProbeRecord {
 		value, _ := strconv.Atoi(global.ExternalIDs[key]) // an invalid value counts as 0
 		return value
 	}
+
 	nbCfg := read(keyProbeCfg)
 	if wasReset := nbCfg > global.NbCfg; wasReset || nbCfg == 0 {
 		return ProbeRecord{}
 	}
+
 	return ProbeRecord{
 		NBCfg:            nbCfg,
 		Sent:             time.UnixMilli(int64(read(keyProbeTimestamp))),
@@ -119,6 +121,7 @@ func measureResponse(global *nbdb.NBGlobal) time.Duration {
 	if global.SbCfg == 0 {
 		return 0
 	}
+
 	start := time.UnixMilli(int64(global.NbCfgTimestamp))
 	if record := ReadProbeRecord(global); record.NBCfg == global.SbCfg && record.Sent.Before(start) {
 		start = record.Sent
@@ -146,9 +149,11 @@ func MeasureAnswerAge(global *nbdb.NBGlobal, now time.Time) time.Duration {
 // describeNorthd returns the state that earlier increments have revealed.
 func (l Limits) describeNorthd(global *nbdb.NBGlobal, now time.Time) Northd {
 	record := ReadProbeRecord(global)
-	if behind := now.Sub(record.Sent); record.NBCfg > global.SbCfg && behind > l.Response {
+	isUnanswered := record.NBCfg > global.SbCfg
+	if behind := now.Sub(record.Sent); isUnanswered && behind > l.Response {
 		return l.DescribeLateNorthd(behind)
 	}
+
 	if MeasureAnswerAge(global, now) > maxEvidenceAge {
 		return Northd{State: NorthdUnknown, Reason: fmt.Sprintf("there was no probe in the last %.0f minutes", maxEvidenceAge.Minutes())}
 	}
@@ -168,8 +173,8 @@ func (l Limits) DescribeLateNorthd(behind time.Duration) Northd {
 
 // ReviseNorthd decides that a busy ovn-northd has failed if the size of the deployment cannot explain its delay.
 //
-// Nothing else tells it from an instance that cannot reach the northbound leader. That instance also holds the
-// southbound lock, and neither writes anything meanwhile: even nb_cfg_timestamp is committed after the recompute.
+// Only the delay tells a busy instance from one that cannot reach the northbound leader. Both hold the southbound
+// lock, and neither writes anything meanwhile: even nb_cfg_timestamp is committed after the recompute.
 func (l Limits) ReviseNorthd(northd Northd, size Size) Northd {
 	limit := l.MinBusy + time.Duration(size)*busyTimePerVPC
 	if northd.State != NorthdBusy || northd.Behind <= limit {

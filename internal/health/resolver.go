@@ -26,6 +26,7 @@ func ResolverOf(v model.View, r *model.Resource) *Resolver {
 	if r.Kind != model.KindVPC || model.DNSDomain(r) == "" {
 		return nil
 	}
+
 	resolver := &Resolver{VPC: r.ID(), routerChassis: r.Spec.(*model.VPCSpec).Chassis}
 	for _, attachment := range model.List(v, r.Scope(), model.KindAttachment) {
 		resolver.guestPorts = append(resolver.guestPorts, translate.BindingName(attachment))
@@ -44,6 +45,7 @@ func (r *Resolver) listChassis(bindings map[string]sbdb.Binding) []string {
 		names = append(names, bindings[port].AdditionalChassis...)
 	}
 	names = sortNames(names)
+
 	if len(names) > 0 && r.routerChassis != "" {
 		return []string{r.routerChassis}
 	}
@@ -56,6 +58,7 @@ func (s *Snapshot) ListChassisWithoutAgent(r *Resolver) []string {
 	if !s.IsAvailable() {
 		return nil
 	}
+
 	missing := []string{}
 	for _, name := range r.listChassis(s.Bindings) {
 		if s.LacksDNSAgent(name) {

@@ -13,6 +13,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// This file checks the kernel routes that agents keep for routed external networks. They have nothing to do with
+// the kind Route, whose state is in next_hop.go.
+
 // route is a prefix of a routed network. It needs a kernel route on the chassis that has bound its port, and on no other.
 type route struct {
 	prefix netip.Prefix
@@ -28,6 +31,7 @@ func listRoutes(v model.View, gateway *model.Resource) (routes []route) {
 	if uplink == nil || !uplink.Network.IsRouted() {
 		return nil
 	}
+
 	prefixes := uplink.RoutedPrefixes()
 	addresses := slices.Clone(uplink.Spec.Addresses)
 	for _, service := range model.Services(v, gateway.Scope()) {
@@ -35,6 +39,8 @@ func listRoutes(v model.View, gateway *model.Resource) (routes []route) {
 			addresses = append(addresses, service.Address)
 		}
 	}
+
+	// A distributed floating IP is routed to the chassis of its guest, and everything else to that of the gateway.
 	for _, r := range model.List(v, gateway.Scope(), model.KindFloatingIP) {
 		spec := r.Spec.(*model.FloatingIPSpec)
 		if spec.Gateway != gateway.Metadata.Name || model.FloatingTargetOf(v, r) == nil {
@@ -46,6 +52,7 @@ func listRoutes(v model.View, gateway *model.Resource) (routes []route) {
 			addresses = append(addresses, spec.Address)
 		}
 	}
+
 	slices.SortFunc(addresses, netip.Addr.Compare)
 	for _, address := range slices.Compact(addresses) { // services can share an address
 		prefixes = append(prefixes, iputil.HostPrefix(address))
@@ -86,11 +93,13 @@ func (s *Snapshot) CompareRoutes(in *Inventory, agents map[string]api.AgentRoute
 		chassis := s.Bindings[r.port].Chassis
 		wanted[chassis] = append(wanted[chassis], r)
 	}
+
 	for _, chassis := range slices.Sorted(maps.Keys(agents)) {
 		listed := map[netip.Prefix]api.AgentRoute{}
 		for _, item := range agents[chassis].Items {
 			listed[item.Prefix] = item
 		}
+
 		isWanted := map[netip.Prefix]bool{}
 		for _, r := range wanted[chassis] {
 			isWanted[r.prefix] = true
@@ -102,6 +111,7 @@ func (s *Snapshot) CompareRoutes(in *Inventory, agents map[string]api.AgentRoute
 				})
 			}
 		}
+
 		for _, item := range agents[chassis].Items {
 			if !isWanted[item.Prefix] && item.Error == "" {
 				faults = append(faults, RouteFault{Kind: RouteStale, Chassis: chassis, Prefix: item.Prefix})
@@ -132,6 +142,7 @@ func (s *Snapshot) ExplainStaleRoutes(network *model.Resource, chassis string) s
 	if !model.NetworkChassisOf(network).IsRouted() || !s.IsAvailable() || !s.HasService(chassis, sbdb.ServiceRoutes) {
 		return ""
 	}
+
 	const consequence = "so it may keep stale routes that attract the traffic of gateways on other chassis"
 	if s.Liveness.Of(chassis) == api.LivenessUnresponsive {
 		return fmt.Sprintf("chassis %q is unresponsive, %s", chassis, consequence)

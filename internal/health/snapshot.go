@@ -1,9 +1,3 @@
-// Package health decides whether ovn-northd, chassis, tunnels, uplinks, gateways and backends work, and gives
-// the reason if they do not. It does no I/O:
-//
-//	resources --NewQuery--> Query --the engine reads--> Snapshot --> Uplink, Backend, StateOf, Survey
-//
-// The status of resources, doctor, trace, the metrics and the server's failover all use its answers.
 package health
 
 import (
@@ -23,12 +17,14 @@ type Snapshot struct {
 	// Owner is the installation. Only its agents count.
 	Owner    string
 	Liveness *Liveness
+
 	// Configs has an entry for each registered chassis whose uplinks or agent matter.
 	Configs map[string]sbdb.ChassisConfig
 	// Bindings is indexed by the name of the logical port.
 	Bindings map[string]sbdb.Binding
 	// Probes reports whether each health check succeeds. It omits those that have no result yet.
 	Probes map[model.Probe]bool
+
 	// Agents is the zero value if the agents were not asked.
 	Agents Agents
 }
@@ -56,6 +52,7 @@ func NewQuery(v model.View, resources []*model.Resource) *Query {
 		if port := translate.BindingName(r); port != "" {
 			q.addPort(r, port)
 		}
+
 		switch spec := r.Spec.(type) {
 		case *model.VPCSpec:
 			if resolver := ResolverOf(v, r); resolver != nil {

@@ -58,12 +58,14 @@ func (s *Snapshot) evaluatePort(port string) model.OVNState {
 	if !s.IsAvailable() {
 		return model.OVNState{}
 	}
+
 	binding, hasBinding := s.Bindings[port]
 	// When a migrated guest has left its source, the destination remains an additional chassis until the spec changes.
 	hasMigrated := binding.Chassis == "" && binding.ActivatedChassis != ""
 	if hasMigrated {
 		binding.Chassis = binding.ActivatedChassis
 	}
+
 	state := model.OVNState{
 		HasMigrated:      hasMigrated,
 		SouthboundKnown:  true,
@@ -72,6 +74,7 @@ func (s *Snapshot) evaluatePort(port string) model.OVNState {
 		RequestedChassis: binding.RequestedChassis,
 		VirtualParent:    binding.VirtualParent,
 	}
+
 	host := findHost(binding)
 	switch liveness := s.Liveness.Of(host); {
 	case liveness == api.LivenessUnresponsive:
@@ -81,6 +84,7 @@ func (s *Snapshot) evaluatePort(port string) model.OVNState {
 		state.Unverified = true
 		state.Reason = s.Liveness.explainUnverified(host)
 	}
+
 	if fault := s.findWorstFault(binding.Chassis); fault.Extent != model.FaultNone && !state.Unresponsive {
 		state.Fault = fault.Extent
 		state.Reason = fault.Reason
@@ -98,7 +102,8 @@ func (s *Snapshot) describeBackends(service *model.Service) (backends []model.Ba
 			LosesConnections: state.LosesConnections,
 			Drained:          backend.IsDrained,
 		}
-		// Without a health check, it needs no explanation that little is known.
+
+		// Without a health check, nobody expects the state to be known, so only a failure needs a reason.
 		if state.HasFailed() || service.HealthCheck != nil {
 			status.Reason = state.Reason
 		}
@@ -111,6 +116,7 @@ func (s *Snapshot) describeBackends(service *model.Service) (backends []model.Ba
 func DescribeChassis(v model.View, chassis []sbdb.Chassis, owner string, liveness *Liveness, agents Agents) []api.Chassis {
 	s := &Snapshot{Owner: owner, Liveness: liveness, Agents: agents, Configs: map[string]sbdb.ChassisConfig{}}
 	networks := model.List(v, model.SharedScope, model.KindExternalNetwork)
+
 	described := []api.Chassis{}
 	for _, c := range chassis {
 		s.Configs[c.Name] = c.Config

@@ -30,16 +30,19 @@ func NewInventory(g *model.Graph) *Inventory {
 			in.routes = append(in.routes, listRoutes(g, r)...)
 			resources = append(resources, r)
 		}
+
 		for _, r := range model.List(g, vpc, model.KindFloatingIP) {
 			if ip := findDistributedIP(g, r); ip != nil {
 				in.distributedIPs = append(in.distributedIPs, ip)
 				resources = append(resources, r)
 			}
 		}
+
 		for _, r := range model.List(g, vpc, model.KindLoadBalancer) {
 			in.balancers = append(in.balancers, model.ServiceOf(g, r))
 			resources = append(resources, r)
 		}
+
 		for _, r := range model.List(g, vpc, model.KindRoute) {
 			if hops := listNextHops(g, r); len(hops) > 0 {
 				in.nextHops[r.ID()] = hops
@@ -47,6 +50,7 @@ func NewInventory(g *model.Graph) *Inventory {
 			}
 		}
 	}
+
 	in.Query = NewQuery(g, resources)
 	return in
 }
@@ -55,6 +59,7 @@ func NewInventory(g *model.Graph) *Inventory {
 func (in *Inventory) IsEmpty() bool { return len(in.networks)+len(in.balancers)+len(in.nextHops) == 0 }
 
 // Survey is the state of all uplinks, gateways, backends and next hops of an installation.
+// Doctor and the metrics report it.
 type Survey struct {
 	Networks      []*NetworkSurvey
 	LoadBalancers []LoadBalancerSurvey
@@ -105,6 +110,7 @@ func (s *Snapshot) Survey(in *Inventory) *Survey {
 		networks[r.Metadata.Name] = network
 		survey.Networks = append(survey.Networks, network)
 	}
+
 	for _, g := range in.gateways {
 		if g.network == nil {
 			continue
@@ -120,15 +126,18 @@ func (s *Snapshot) Survey(in *Inventory) *Survey {
 			uplink.Gateways = append(uplink.Gateways, g.id)
 		}
 	}
+
 	for _, ip := range in.distributedIPs {
 		if chassis := s.Bindings[ip.port].Chassis; chassis != "" {
 			uplink := s.ensureUplink(networks[ip.network.Metadata.Name], chassis)
 			uplink.DistributedIPs = append(uplink.DistributedIPs, ip.id)
 		}
 	}
+
 	for _, service := range in.balancers {
 		survey.LoadBalancers = append(survey.LoadBalancers, LoadBalancerSurvey{service.Resource.ID(), s.describeBackends(service)})
 	}
+
 	for _, id := range slices.SortedFunc(maps.Keys(in.nextHops), model.CompareIDs) {
 		route := RouteSurvey{ID: id}
 		for _, hop := range in.nextHops[id] {

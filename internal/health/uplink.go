@@ -29,20 +29,25 @@ func (s *Snapshot) Uplink(network *model.Resource, chassis string) model.UplinkS
 			drained = append(drained, drain.Reason)
 		}
 	}
+
 	describe := func(state model.PathState, cause model.UplinkCause, reason string) model.UplinkStatus {
 		return model.UplinkStatus{Network: network.Metadata.Name, Chassis: chassis, State: state, Cause: cause, Reason: reason, Drained: drained}
 	}
 	describeFailure := func(cause model.UplinkCause, detail string) model.UplinkStatus {
 		return describe(model.PathDown, cause, fmt.Sprintf("the uplink of chassis %q is down: %s", chassis, detail))
 	}
+
 	if !s.IsAvailable() {
 		return describe(model.PathUnknown, model.UplinkUnverified, noSouthbound)
 	}
+
 	config, isRegistered := s.Configs[chassis]
 	spec := network.Spec.(*model.ExternalNetworkSpec)
 	_, isSilent := s.Agents.Silent[chassis]
 	result := sbdb.ParseUplinkReport(config[sbdb.CMSOptions])[network.Metadata.Name]
 	fault := s.findWorstFault(chassis)
+
+	// The first cause that applies is reported, so the order of the cases matters.
 	switch liveness := s.Liveness.Of(chassis); {
 	case !isRegistered:
 		return describe(model.PathUnknown, model.UplinkUnregistered, fmt.Sprintf("chassis %q is not registered with OVN", chassis))

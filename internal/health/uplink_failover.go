@@ -7,6 +7,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file compares the uplinks of one external network, for step 1 of GatewayFailover.Decide. For example, if
+// hv1 has no carrier and hv2 works, the gateways leave hv1. If neither has a carrier, the gateways stay.
+
 // uplinkRank orders uplinks from best to worst.
 type uplinkRank int
 
@@ -27,9 +30,9 @@ func rankUplink(uplink model.UplinkStatus) uplinkRank {
 	return rankWorking
 }
 
-// lacksReport reports whether an uplink is neither an alternative to a failed one, nor a reason to move gateways.
-// A restart of ovn-controller deletes the Chassis row, and the report returns with the new row. A stopped agent
-// keeps its routes, so its gateways still work where they are.
+// lacksReport reports whether an uplink's chassis is not registered, or lacks the agent that a routed network needs.
+// Gateways should not move to such a chassis, but they need not leave it either. A restart of ovn-controller
+// deletes the Chassis row only briefly. A stopped agent keeps its routes, so its gateways still work where they are.
 func lacksReport(uplink model.UplinkStatus) bool {
 	return uplink.Cause == model.UplinkUnregistered || uplink.Cause.LacksAgent()
 }
@@ -59,6 +62,7 @@ func (s *Snapshot) ChooseFailedUplinks(network *model.Resource, present []string
 	if len(usable) == 0 {
 		return present
 	}
+
 	best := slices.Min(usable)
 	if allFailedEqually := best != rankWorking && slices.Max(usable) == best; allFailedEqually {
 		return present

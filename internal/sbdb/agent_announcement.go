@@ -68,13 +68,16 @@ func (a AgentAnnouncement) MergeInto(options string) string {
 	if a.URL != NoAgentAPI {
 		own += "@" + a.URL
 	}
+
 	entries := strings.Split(options, ",")
 	if slices.Contains(entries, own) {
 		return options
 	}
+
 	entries = slices.DeleteFunc(entries, func(entry string) bool {
 		earlier, isAnnouncement := parseAnnouncement(entry)
-		return entry == "" || isAnnouncement && earlier.Owner == a.Owner
+		isReplaced := isAnnouncement && earlier.Owner == a.Owner
+		return entry == "" || isReplaced
 	})
 	return strings.Join(append(entries, own), ",")
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// The agent never reads the northbound database. It learns about an external network from the external_ids of
+// the network's localnet port, which package translate writes and ovn-northd copies to the Port_Binding.
+
 // Localnet is a logical port that connects a switch to a physical network.
 type Localnet struct {
 	PhysicalNetwork string // as in ovn-bridge-mappings
@@ -78,6 +81,7 @@ func (s Southbound) ReadExternalNetworks(ctx context.Context) (networks []Extern
 	if err != nil {
 		return nil, err
 	}
+
 	for _, row := range nbdb.All[*externalPortRow](state) {
 		if network, ok := newLocalnet(row.Options, row.Tag, row.ExternalIDs).ParseNetwork(); ok {
 			networks = append(networks, network)

@@ -33,10 +33,12 @@ func (s Southbound) FindDatapaths(ctx context.Context, names []string) (map[stri
 	if len(queries) > maxNameQueries {
 		queries = []nbdb.Query{{Model: &namedDatapathRow{}}}
 	}
+
 	state, err := nbdb.Read(ctx, s, queries...)
 	if err != nil {
 		return nil, err
 	}
+
 	byUUID := map[string]string{}
 	for _, row := range nbdb.All[*namedDatapathRow](state) {
 		if name := row.ExternalIDs["name"]; wanted[name] {
@@ -54,7 +56,8 @@ func (s Southbound) FindDatapaths(ctx context.Context, names []string) (map[stri
 func (s Southbound) ReadLogicalFlows(
 	ctx context.Context, datapaths []string, hasPriority func(int) bool,
 ) (map[string][]LogicalFlow, error) {
-	// A select has no "or", so it would scan the table for each datapath and each group. A monitor does not.
+	// First find the UUIDs of the flows, with a short-lived monitor. A select has no "or", so it would scan
+	// the table once for each datapath and each group.
 	finder := &flowFinder{monitoredRows: newMonitoredRows(), datapaths: datapaths, hasPriority: hasPriority}
 	if err := s.Monitor(ctx, finder, finder.listQueries(nil)...); !errors.Is(err, errFlowsFound) {
 		return nil, err
@@ -64,7 +67,9 @@ func (s Southbound) ReadLogicalFlows(
 	for _, datapath := range datapaths {
 		flows[datapath] = nil
 	}
-	var changed []string
+
+	// Then read the flows by UUID, which needs no scan.
+	var changed []string // the datapaths that have lost a flow since the monitor ended
 	for uuids := range slices.Chunk(slices.Sorted(maps.Keys(finder.found)), maxFlowQueries) {
 		var queries []nbdb.Query
 		for _, uuid := range uuids {
@@ -74,11 +79,13 @@ func (s Southbound) ReadLogicalFlows(
 		if err != nil {
 			return nil, err
 		}
+
 		for i, rows := range results {
 			if len(rows) == 0 {
 				changed = append(changed, finder.found[uuids[i]]...)
 				continue
 			}
+
 			row := rows[0].(*flowRow)
 			flow := LogicalFlow{UUID: row.UUID, Stage: row.ExternalIDs["stage-name"], Priority: row.Priority, Match: row.Match, Actions: row.Actions}
 			for _, datapath := range finder.found[row.UUID] {
@@ -86,6 +93,7 @@ func (s Southbound) ReadLogicalFlows(
 			}
 		}
 	}
+
 	for _, datapath := range changed {
 		delete(flows, datapath)
 	}
@@ -135,7 +143,8 @@ func (f *flowFinder) listQueries(groups []string) (queries []nbdb.Query) {
 func (f *flowFinder) collectFlows() (groups []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	members := map[string][]string{}
+
+	members := map[string][]string{} // the wanted datapaths of each group
 	for _, group := range nbdb.All[*datapathGroupRow](f.rows) {
 		for _, datapath := range group.Datapaths {
 			if slices.Contains(f.datapaths, datapath) {
@@ -143,6 +152,7 @@ func (f *flowFinder) collectFlows() (groups []string) {
 			}
 		}
 	}
+
 	f.found = map[string][]string{}
 	for _, flow := range nbdb.All[*flowOwnerRow](f.rows) {
 		switch {

@@ -13,6 +13,7 @@ var ErrMirrorNotReady = errors.New("the southbound database is not monitored")
 
 // Mirror is a live copy of the southbound columns that show failures: the configuration of the
 // chassis, the results of health checks, and the chassis of each guest. It is safe for concurrent use.
+// The server's failover loop reads it in each round.
 type Mirror struct {
 	changed func()
 
@@ -61,6 +62,7 @@ func (s Southbound) RunMirror(ctx context.Context, m *Mirror) error {
 func (m *Mirror) Update(changes []nbdb.Change) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	matters := false
 	// A port name can move to another row in one update, so all old rows go first.
 	for _, c := range changes {
@@ -69,6 +71,7 @@ func (m *Mirror) Update(changes []nbdb.Change) {
 	for _, c := range changes {
 		matters = m.add(c.New) || matters
 	}
+
 	if matters {
 		m.changed()
 	}
@@ -125,6 +128,7 @@ func (m *Mirror) IsReady() bool {
 // Read returns a state that includes every change committed before the call. It sends no transaction.
 // The error is ErrMirrorNotReady unless the rows are loaded.
 func (m *Mirror) Read(ctx context.Context) (*MirrorState, error) {
+	// Wait for the pending updates without the lock, which Update needs.
 	m.mu.Lock()
 	sync := m.sync
 	m.mu.Unlock()
@@ -137,9 +141,10 @@ func (m *Mirror) Read(ctx context.Context) (*MirrorState, error) {
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.sync == nil {
+	if m.sync == nil { // the monitor has ended meanwhile
 		return nil, ErrMirrorNotReady
 	}
+
 	state := &MirrorState{Configs: map[string]ChassisConfig{}}
 	for _, row := range nbdb.All[*chassisRow](m.rows) {
 		state.Configs[row.Name] = row.OtherConfig

@@ -66,7 +66,9 @@ type portHandler struct {
 
 var _ nbdb.DynamicHandler = (*portHandler)(nil)
 
-// Run implements nbdb.DynamicHandler. It adapts the queries to the rows until they agree.
+// Run implements nbdb.DynamicHandler. The queries depend on the rows that they load: the Chassis row has the UUID
+// that selects the local ports, and those decide which other ports are selected. Run therefore replaces the queries
+// until they no longer change, and only then reports the ports.
 func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error) error {
 	current := h.listQueries(unregisteredUUID, PortSelection{})
 	for {
@@ -79,6 +81,7 @@ func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error
 			current = wanted
 			continue
 		}
+
 		h.watch.Loaded(PortState{Ports: ports, DatapathKeys: datapaths})
 		select {
 		case <-ctx.Done():
@@ -111,10 +114,12 @@ func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) [
 func (h *portHandler) listRows() (chassis string, ports []Port, datapaths map[string]int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	chassis = unregisteredUUID
 	if rows := nbdb.All[*chassisRow](h.rows); len(rows) > 0 {
 		chassis = rows[0].UUID
 	}
+
 	for _, row := range nbdb.All[*placedBindingRow](h.rows) {
 		isBound := valueOrZero(row.Chassis) == chassis || slices.Contains(row.Additional, chassis)
 		isRequested := valueOrZero(row.Requested) == chassis || slices.Contains(row.RequestedAdditional, chassis)
@@ -123,6 +128,7 @@ func (h *portHandler) listRows() (chassis string, ports []Port, datapaths map[st
 			UUID: row.UUID, Datapath: row.Datapath, Key: row.TunnelKey,
 		})
 	}
+
 	datapaths = map[string]int{}
 	for _, row := range nbdb.All[*datapathRow](h.rows) {
 		datapaths[row.UUID] = row.TunnelKey

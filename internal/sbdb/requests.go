@@ -36,9 +36,11 @@ func (s Southbound) ReadRequest(ctx context.Context, port string) (r *Request, c
 
 // Requests is a live copy of the ports that one chassis is asked to bind. The
 // server sends it no other ports. It is safe for concurrent use.
+// The agent's plug service learns from it which ports to plug.
 type Requests struct {
-	chassisUUID    string
-	changed        func()
+	chassisUUID string
+	changed     func()
+
 	ctx            context.Context // its cause is the reason why the watch ended
 	cancel         context.CancelCauseFunc
 	ready, stopped chan struct{}
@@ -59,9 +61,12 @@ func (s Southbound) WatchRequests(ctx context.Context, chassis string, changed f
 	if len(rows[0]) == 0 {
 		return nil, fmt.Errorf("chassis %q: %w", chassis, ErrNoChassis)
 	}
-	uuid, columns := rows[0][0].ID(), []string{"logical_port", "external_ids"}
+
+	uuid := rows[0][0].ID()
+	columns := []string{"logical_port", "external_ids"}
 	r := &Requests{chassisUUID: uuid, changed: changed, rows: nbdb.NewState(), ready: make(chan struct{}), stopped: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
+
 	go func() {
 		defer close(r.stopped)
 		err := panics.Catch(func() error {
@@ -74,6 +79,8 @@ func (s Southbound) WatchRequests(ctx context.Context, chassis string, changed f
 		}
 		r.cancel(err)
 	}()
+
+	// Wait for the first rows. Each of the other two cases leaves its error in r.ctx.
 	select {
 	case <-r.ready:
 	case <-r.stopped:
@@ -93,6 +100,7 @@ func (r *Requests) Update(changes []nbdb.Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	applyChanges(r.rows, changes)
+
 	// Deleting the chassis clears all references to it. List must not report that
 	// as "no ports", or the agent would unplug them all.
 	if nbdb.Lookup[*chassisRow](r.rows, r.chassisUUID) == nil {
@@ -122,6 +130,7 @@ func (r *Requests) List() ([]Request, error) {
 	if err := r.Err(); err != nil {
 		return nil, fmt.Errorf("listing requested ports: %w", err)
 	}
+
 	var requests []Request
 	for _, row := range nbdb.All[*requestRow](r.rows) {
 		requests = append(requests, Request{row.LogicalPort, row.ExternalIDs})

@@ -16,6 +16,8 @@ func (s Southbound) ReadResolverVPCs(ctx context.Context, chassis, owner string)
 	if err != nil || len(rows[0]) == 0 {
 		return nil, err
 	}
+
+	// Find the VPCs that have a port on the chassis which needs a resolver.
 	rows, err = s.Select(ctx, nbdb.Query{
 		Model:    &requestRow{},
 		Where:    map[string]any{"chassis": rows[0][0].ID()},
@@ -25,6 +27,8 @@ func (s Southbound) ReadResolverVPCs(ctx context.Context, chassis, owner string)
 	if err != nil {
 		return nil, err
 	}
+
+	// Leave out the VPCs whose traffic, and thus whose queries, another chassis routes.
 	routerPorts := map[string][]string{} // by VPC
 	for _, port := range rows[0] {
 		vpc := port.IDs()[translate.KeyVPC]
@@ -34,6 +38,7 @@ func (s Southbound) ReadResolverVPCs(ctx context.Context, chassis, owner string)
 	if err != nil {
 		return nil, err
 	}
+
 	var vpcs []string
 	for _, vpc := range slices.Sorted(maps.Keys(routerPorts)) {
 		// A chassis binds the router port only if it routes all of the VPC's traffic.

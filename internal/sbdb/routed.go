@@ -14,6 +14,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
+// On a routed external network, a host needs a kernel route for each public prefix that OVN serves on it. This
+// file finds those prefixes for the agent's routes service. It follows these Port_Binding rows:
+//
+//	localnet port   describes the network; its datapath is the network's switch
+//	patch port      connects that switch to one gateway, and lists the gateway's prefixes and NAT addresses
+//	bound port      decides the chassis: the gateway's chassisredirect port, or a guest's port for a distributed IP
+
 // RoutedNetwork is a routed external network, as one chassis sees it.
 type RoutedNetwork struct {
 	ExternalNetwork
@@ -47,7 +54,8 @@ type routedHandler struct {
 
 var _ nbdb.DynamicHandler = (*routedHandler)(nil)
 
-// Run implements nbdb.DynamicHandler. It adapts the queries to the rows until they agree.
+// Run implements nbdb.DynamicHandler. The queries depend on the rows that they load, so Run replaces the queries
+// until they no longer change, and only then reports the networks.
 func (h *routedHandler) Run(ctx context.Context, replace func(...nbdb.Query) error) error {
 	current := h.listQueries(nil, unregisteredUUID)
 	for {
@@ -59,6 +67,7 @@ func (h *routedHandler) Run(ctx context.Context, replace func(...nbdb.Query) err
 			current = wanted
 			continue
 		}
+
 		h.loaded(networks)
 		select {
 		case <-ctx.Done():
@@ -79,6 +88,7 @@ func (h *routedHandler) listQueries(switches []string, chassisUUID string) []nbd
 		return append(queries,
 			nbdb.Query{Model: &chassisGroupRow{}, UUID: unregisteredUUID}, nbdb.Query{Model: &groupMemberRow{}, UUID: unregisteredUUID})
 	}
+
 	for _, datapath := range switches {
 		queries = append(queries, nbdb.Query{Model: port, Where: map[string]any{"datapath": datapath}})
 	}
@@ -91,10 +101,12 @@ func (h *routedHandler) listQueries(switches []string, chassisUUID string) []nbd
 func (h *routedHandler) readRows() (networks []RoutedNetwork, queries []nbdb.Query) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	chassisUUID := unregisteredUUID
 	if rows := nbdb.All[*chassisRow](h.rows); len(rows) > 0 {
 		chassisUUID = rows[0].UUID
 	}
+
 	ports := nbdb.All[*routedBindingRow](h.rows)
 	bound := map[string]*routedBindingRow{}
 	for _, port := range ports {
@@ -113,6 +125,7 @@ func (h *routedHandler) readRows() (networks []RoutedNetwork, queries []nbdb.Que
 		if !ok || !network.IsRouted || network.Owner != h.owner || !concernsChassis {
 			continue
 		}
+
 		routed := RoutedNetwork{ExternalNetwork: network}
 		for _, port := range ports {
 			if port.Type == "patch" && port.Datapath == localnet.Datapath {
@@ -122,6 +135,7 @@ func (h *routedHandler) readRows() (networks []RoutedNetwork, queries []nbdb.Que
 		networks = append(networks, routed)
 		switches = append(switches, localnet.Datapath)
 	}
+
 	slices.SortFunc(networks, func(a, b RoutedNetwork) int { return strings.Compare(a.Name, b.Name) })
 	slices.Sort(switches)
 	return networks, h.listQueries(switches, chassisUUID)
@@ -134,17 +148,20 @@ func (h *routedHandler) listResidentPrefixes(switchPort *routedBindingRow, netwo
 	if !isLabeled {
 		return nil
 	}
+
 	add := func(prefix netip.Prefix, mac model.MAC, port *routedBindingRow) {
 		prefixes = append(prefixes,
 			ResidentPrefix{Prefix: prefix, MAC: mac, Gateway: gateway, Port: port.LogicalPort, CanFailOver: h.countCandidates(port) > 1})
 	}
 
+	// The prefixes in the label follow the gateway's chassisredirect port, which ovn-northd names "cr-ROUTERPORT".
 	if redirect := bound["cr-"+switchPort.Options["peer"]]; redirect != nil && len(redirect.MAC) > 0 {
 		mac, _ := parseAddresses(redirect.MAC[0])
 		for _, prefix := range parseList(switchPort.ExternalIDs[translate.KeyPrefixes], netip.ParsePrefix) {
 			add(prefix, mac, redirect)
 		}
 	}
+
 	// ovn-northd lists the addresses of NAT rows and load balancers as: MAC IP... is_chassis_resident("PORT")
 	for _, entry := range switchPort.NATAddresses {
 		list, condition, _ := strings.Cut(entry, " is_chassis_resident(")
@@ -152,6 +169,7 @@ func (h *routedHandler) listResidentPrefixes(switchPort *routedBindingRow, netwo
 		if bound[name] == nil {
 			continue
 		}
+
 		mac, addresses := parseAddresses(list)
 		for _, addr := range addresses {
 			// Even drifted rows must not attract the traffic of an address that the network did not allocate.
@@ -160,6 +178,7 @@ func (h *routedHandler) listResidentPrefixes(switchPort *routedBindingRow, netwo
 			}
 		}
 	}
+
 	return slices.DeleteFunc(prefixes, func(p ResidentPrefix) bool { return p.MAC == "" })
 }
 

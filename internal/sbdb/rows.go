@@ -1,8 +1,7 @@
-// Package sbdb accesses OVN's southbound database (ovn-sb(5)) through an nbdb.Client. It also has the
-// format of the entries that agents publish there, in ovn-cms-options.
 package sbdb
 
-// The models in this file have only the columns that the package reads.
+// The models in this file implement nbdb.Row. A table such as Port_Binding has several models, each with only
+// the columns that its readers need, so that the server sends no others.
 
 const (
 	bindingTable  = "Port_Binding"

@@ -86,10 +86,12 @@ func (u MonitorUpdate) buildRowChange() txn.RowChange {
 	if value, ok := row.ExternalIDs[keySuspectedAt]; ok {
 		oldIDs[keySuspectedAt] = value
 	}
+
 	newIDs := map[string]string{}
 	if !u.SuspectedAt.IsZero() {
 		newIDs[keySuspectedAt] = u.SuspectedAt.UTC().Format(time.RFC3339)
 	}
+
 	return txn.RowChange{Op: txn.Update, Table: row.Table(), UUID: row.UUID, Name: row.LogicalPort, Columns: []txn.ColumnChange{
 		{Column: "status", Old: encodeOptional(string(u.Monitor.Status)), New: encodeOptional(string(u.Status))},
 		{Column: "external_ids", Old: oldIDs, New: newIDs, Partial: true},

@@ -122,24 +122,28 @@ func (s Southbound) resolveBindings(ctx context.Context, rows []*bindingRow) (ma
 	if err != nil {
 		return nil, err
 	}
+
 	chassisName := func(uuid *string) string {
 		if row := nbdb.Lookup[*chassisRow](chassis, valueOrZero(uuid)); row != nil {
 			return row.Name
 		}
 		return "" // A chassis that was deleted since has also lost its bindings.
 	}
+
 	bindings := map[string]Binding{}
 	for _, row := range rows {
 		b := Binding{
 			LogicalPort: row.LogicalPort, Up: valueOrZero(row.Up), VirtualParent: valueOrZero(row.VirtualParent),
 			Chassis: chassisName(row.Chassis), RequestedChassis: chassisName(row.Requested),
 		}
+
 		for _, uuid := range row.Additional {
 			if name := chassisName(&uuid); name != "" {
 				b.AdditionalChassis = append(b.AdditionalChassis, name)
 			}
 		}
 		slices.Sort(b.AdditionalChassis)
+
 		for name := range strings.SplitSeq(row.Options["additional-chassis-activated"], ",") {
 			if slices.Contains(b.AdditionalChassis, name) {
 				b.ActivatedChassis = name
@@ -159,6 +163,7 @@ func (s Southbound) readBindingRows(ctx context.Context, portsByVPC map[string][
 			remaining[port] = true
 		}
 	}
+
 	read := func(queries []nbdb.Query) error {
 		results, err := s.Select(ctx, queries...)
 		if err != nil {
@@ -173,7 +178,8 @@ func (s Southbound) readBindingRows(ctx context.Context, portsByVPC map[string][
 		return nil
 	}
 
-	if len(remaining) > maxPortQueries*len(portsByVPC) && len(portsByVPC) <= maxLabelQueries {
+	areLabelsCheaper := len(remaining) > maxPortQueries*len(portsByVPC) && len(portsByVPC) <= maxLabelQueries
+	if areLabelsCheaper {
 		var queries []nbdb.Query
 		for vpc := range portsByVPC {
 			queries = append(queries, nbdb.Query{Model: &bindingRow{}, Includes: map[string]string{translate.KeyVPC: vpc}})
@@ -182,6 +188,7 @@ func (s Southbound) readBindingRows(ctx context.Context, portsByVPC map[string][
 			return nil, err
 		}
 	}
+
 	if err := read(selectByName(&bindingRow{}, "logical_port", slices.Collect(maps.Keys(remaining)))); err != nil {
 		return nil, err
 	}
@@ -209,6 +216,7 @@ func (s Southbound) ReadMACs(ctx context.Context, ports []string) (map[string][]
 	if err != nil {
 		return nil, err
 	}
+
 	byPort := map[string][]net.HardwareAddr{}
 	for _, row := range nbdb.All[*macRow](state) {
 		var macs []net.HardwareAddr
@@ -230,6 +238,7 @@ func (s Southbound) ReadProbes(ctx context.Context, ports []string) (map[model.P
 	if err != nil {
 		return nil, err
 	}
+
 	probes := map[model.Probe]bool{}
 	for _, row := range nbdb.All[*serviceMonitorRow](state) {
 		if probe := row.toProbe(); probe.Address.IsValid() && row.Status != nil {
@@ -245,6 +254,7 @@ func (s Southbound) ReadChassis(ctx context.Context) ([]Chassis, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := []Chassis{}
 	for _, row := range nbdb.All[*chassisRow](state) {
 		var encaps []Encap
@@ -255,6 +265,7 @@ func (s Southbound) ReadChassis(ctx context.Context) ([]Chassis, error) {
 		slices.SortFunc(encaps, func(a, b Encap) int { return cmp.Or(strings.Compare(a.Type, b.Type), strings.Compare(a.IP, b.IP)) })
 		all = append(all, Chassis{Name: row.Name, Hostname: row.Hostname, Encaps: encaps, Config: row.OtherConfig})
 	}
+
 	slices.SortFunc(all, func(a, b Chassis) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
 }
@@ -269,6 +280,7 @@ func (s Southbound) ReadChassisConfigs(ctx context.Context, chassis []string) (m
 	if err != nil {
 		return nil, err
 	}
+
 	configs := map[string]ChassisConfig{}
 	for _, row := range nbdb.All[*chassisRow](state) {
 		configs[row.Name] = row.OtherConfig
@@ -282,6 +294,7 @@ func (s Southbound) ReadHostnames(ctx context.Context) (map[string]string, error
 	if err != nil {
 		return nil, err
 	}
+
 	hostnames := map[string]string{}
 	for _, row := range nbdb.All[*chassisRow](state) {
 		hostnames[row.Name] = row.Hostname
@@ -295,6 +308,7 @@ func (s Southbound) ReadTunnelAddresses(ctx context.Context) ([]netip.Addr, erro
 	if err != nil {
 		return nil, err
 	}
+
 	var addresses []netip.Addr
 	for _, row := range nbdb.All[*encapRow](state) {
 		if address, err := netip.ParseAddr(row.IP); err == nil {
@@ -332,6 +346,7 @@ func (s Southbound) ReadProgress(ctx context.Context, chassis ...string) (map[st
 	if err != nil {
 		return nil, err
 	}
+
 	all := map[string]Progress{}
 	for _, row := range nbdb.All[*chassisPrivateRow](state) {
 		progress := Progress{NBCfg: row.NbCfg}

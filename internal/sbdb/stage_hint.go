@@ -9,6 +9,9 @@ import (
 )
 
 // HintedFlow is a logical flow with a stage hint, on one logical switch.
+//
+// A stage hint is the first 8 digits of the UUID of the northbound row, such as an ACL, from which ovn-northd has
+// made the flow. "ovn-vpc explain" reads these flows when it does not have the row for a hint.
 type HintedFlow struct {
 	Hint      string
 	Switch    string
@@ -43,6 +46,8 @@ func (s Southbound) ReadHintedFlows(ctx context.Context, hints, switches []strin
 	if len(rows) == 0 {
 		return nil, nil
 	}
+
+	// A flow does not name its switch. It refers to a datapath, or to a group of datapaths.
 	datapaths, err := s.FindDatapaths(ctx, switches)
 	if err != nil {
 		return nil, err

@@ -85,6 +85,7 @@ func (r UplinkReport) MergeInto(options string) string {
 		_, isReport := parseUplinkOption(key)
 		return entry == "" || isReport
 	})
+
 	for result := UplinkUp; int(result) < len(uplinkOptions); result++ {
 		key := uplinkOptions[result]
 		var networks []string

@@ -37,10 +37,12 @@ func (w *Watcher) Start(controllerRemotes string) {
 	if w.cancel != nil && options.Remotes == w.remotes {
 		return
 	}
+
 	w.Stop()
 	ctx, cancel := context.WithCancel(context.Background())
 	w.cancel = cancel
 	w.remotes = options.Remotes
+
 	w.running.Go(func() {
 		for ctx.Err() == nil {
 			if err := w.connectAndMonitor(ctx, options); ctx.Err() == nil {

@@ -21,12 +21,14 @@ func (d *doctor) checkAgents(ctx context.Context, c *check.Result) {
 		c.Skip(noSouthbound)
 		return
 	}
+
 	asked := len(d.agents.Statuses) + len(d.agents.Silent)
-	unknown := len(d.registered) - asked
+	unknown := len(d.registered) - asked // chassis without an agent that this process can ask
 	if asked == 0 && unknown > 0 {
 		c.Skip("no agent can be asked; " + d.explainUnknownAgent(ctx))
 		return
 	}
+
 	for _, chassis := range slices.Sorted(maps.Keys(d.agents.Silent)) {
 		c.AddFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer: %s", chassis, d.agents.Silent[chassis])
 	}
@@ -37,13 +39,15 @@ func (d *doctor) checkAgents(ctx context.Context, c *check.Result) {
 		}
 		reportFailedPlugs(c, chassis, d.agents.Statuses[chassis].Plugs)
 	}
+
 	c.Summary = fmt.Sprintf("%d answering", len(d.agents.Statuses))
 	if unknown > 0 {
 		c.Summary += fmt.Sprintf(", %d cannot be asked; %s", unknown, d.explainUnknownAgent(ctx))
 	}
 }
 
-// reportFailedPlugs only warns if guests may have caused all errors.
+// reportFailedPlugs reports the attachments that an agent cannot plug. If guests may have caused all of the errors,
+// the report is only a warning, because a guest must not be able to fail the check.
 func reportFailedPlugs(c *check.Result, chassis string, plugs []api.AgentPlug) {
 	var failures []string
 	report := c.AddWarning

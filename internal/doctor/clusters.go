@@ -23,6 +23,7 @@ type database struct {
 	name   string // in messages
 	flag   string // the option that lists its addresses
 	schema string
+
 	// controlSocket is the name that ovn-ctl gives the control socket of its server.
 	controlSocket    string
 	recommendedTimer time.Duration
@@ -40,7 +41,8 @@ func newSouthbound() *database {
 		controlSocket: "ovnsb_db.ctl", recommendedTimer: 16 * time.Second}
 }
 
-// askMembers starts to fill d.databases. The other checks need not wait for a member that hangs.
+// askMembers fills d.databases in the background, so that the other checks need not wait for a member that hangs.
+// Call wait before reading the members.
 func (d *doctor) askMembers(ctx context.Context) (wait func()) {
 	e := d.engine
 	var group sync.WaitGroup
@@ -53,6 +55,7 @@ func (d *doctor) askMembers(ctx context.Context) (wait func()) {
 			_ = e.Panics.Do(e.Log, panics.Probe, func() { db.members = cluster.ReadMembers(ctx) })
 		})
 	}
+
 	ask(newNorthbound(), e.NB)
 	if e.SB != nil {
 		ask(newSouthbound(), e.SB)
@@ -75,12 +78,14 @@ func (d *doctor) listClusters() []*database {
 	return slices.DeleteFunc(slices.Clone(d.databases), func(db *database) bool { return len(db.listJoined()) == 0 })
 }
 
+// checkClusters checks the server at each address of --nb and --sb, and whether those servers form a healthy cluster.
 func (d *doctor) checkClusters(_ context.Context, c *check.Result) {
 	for _, db := range d.databases {
 		if db.isUnknown() { // The check of the databases has reported the error.
 			extendSummary(c, db.name+": not available")
 			continue
 		}
+
 		extendSummary(c, db.name+": "+db.summarize())
 		for _, m := range db.members {
 			db.checkMember(c, m)
@@ -90,6 +95,7 @@ func (d *doctor) checkClusters(_ context.Context, c *check.Result) {
 		db.checkLeader(c)
 		db.checkRedundancy(c)
 	}
+
 	if c.Status == api.CheckOK && slices.ContainsFunc(d.databases, (*database).isUnknown) {
 		c.Status = api.CheckSkipped
 	}
@@ -99,6 +105,7 @@ func (db *database) summarize() string {
 	if len(db.members) == 1 && db.members[0].Model == nbdb.Standalone {
 		return "standalone"
 	}
+
 	connected := 0
 	detail := ""
 	for _, m := range db.members {
@@ -157,6 +164,7 @@ func (db *database) checkIdentities(c *check.Result) {
 			"and replace the other nodes as in docs/how-to/production.md",
 			"the addresses of %s belong to %d different clusters: %v", db.flag, len(clusters), clusters)
 	}
+
 	for _, remotes := range groupRemotes(joined, func(m nbdb.Member) string { return m.ServerID }) {
 		if len(remotes) > 1 {
 			c.AddFinding("list each member once, with an address of its own",
@@ -182,7 +190,10 @@ func groupRemotes(members []nbdb.Member, key func(nbdb.Member) string) (groups [
 
 // checkLeader reports a list without a server that the client would use. With one address, any member will do.
 func (db *database) checkLeader(c *check.Result) {
-	isUsable := func(m nbdb.Member) bool { return m.Connected && (m.Leader || m.Model == nbdb.Relay) }
+	isUsable := func(m nbdb.Member) bool {
+		isLeaderOrRelay := m.Leader || m.Model == nbdb.Relay
+		return m.Connected && isLeaderOrRelay
+	}
 	if len(db.members) > 1 && len(db.listJoined()) > 0 && !slices.ContainsFunc(db.members, isUsable) {
 		c.AddFinding("list all members, and make sure that more than half of them run; during an election, run the command again",
 			"no address of %s is the leader of the cluster", db.flag)

@@ -24,11 +24,13 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check.Result) {
 		c.Skip("no agent has answered, so the state of Open vSwitch and its tunnels is unknown")
 		return
 	}
+
 	snapshot := &health.Snapshot{Liveness: d.liveness, Agents: d.agents}
 	counts := map[api.ConditionType]map[model.PathState]int{}
 	for _, conditionType := range api.ConditionTypes() {
 		counts[conditionType] = map[model.PathState]int{}
 	}
+
 	isReported := map[string]bool{} // by reason, because both ends of a tunnel can have its fault
 	for _, chassis := range d.chassis {
 		for _, fault := range snapshot.ListFaults(chassis.Name) {
@@ -41,10 +43,13 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check.Result) {
 			}
 			isReported[fault.Reason] = true
 		}
+
 		for _, condition := range d.agents.ListConditions(chassis.Name) {
 			counts[condition.Type][condition.State]++
 		}
 	}
+
+	// Each tunnel was counted at both of its ends.
 	const endsOfTunnel = 2
 	c.Summary = fmt.Sprintf("of %d chassis, %d report that they forward packets and %d that they can track more connections; "+
 		"%d tunnels with BFD are up",

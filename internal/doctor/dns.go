@@ -23,13 +23,16 @@ func (d *doctor) checkDNS(ctx context.Context, c *check.Result) {
 		c.Skip(noSouthbound)
 		return
 	}
+
 	snapshot, err := d.engine.Prober().ReadHealth(ctx, d.specs.resolverQuery)
 	if err != nil {
 		c.AddFinding("check the logs of the databases, or increase --timeout", "cannot read where the guests run: %s", err)
 		return
 	}
 	snapshot.Agents = d.agents
-	vpcs := map[string][]string{} // by chassis
+
+	// Each map has the affected VPCs, by chassis.
+	withoutAgent := map[string][]string{}
 	unanswered := map[string][]string{}
 	withoutUpstream := map[string][]string{}
 	for _, resolver := range d.specs.resolvers {
@@ -37,15 +40,16 @@ func (d *doctor) checkDNS(ctx context.Context, c *check.Result) {
 			withoutUpstream[chassis] = append(withoutUpstream[chassis], resolver.VPC.Name)
 		}
 		for _, chassis := range snapshot.ListChassisWithoutAgent(resolver) {
-			vpcs[chassis] = append(vpcs[chassis], resolver.VPC.String())
+			withoutAgent[chassis] = append(withoutAgent[chassis], resolver.VPC.String())
 		}
 		for _, chassis := range snapshot.ListChassisWithSilentAgent(resolver) {
 			unanswered[chassis] = append(unanswered[chassis], resolver.VPC.String())
 		}
 	}
-	for _, chassis := range slices.Sorted(maps.Keys(vpcs)) {
+
+	for _, chassis := range slices.Sorted(maps.Keys(withoutAgent)) {
 		c.AddFinding("on that host, run systemctl enable --now ovn-vpc-agent, and check that its --services include dns",
-			"chassis %q has no agent that answers the DNS queries of %s", chassis, diag.Abbreviate(vpcs[chassis]))
+			"chassis %q has no agent that answers the DNS queries of %s", chassis, diag.Abbreviate(withoutAgent[chassis]))
 	}
 	for _, chassis := range slices.Sorted(maps.Keys(unanswered)) {
 		c.AddFinding(d.suggestAgentFix(chassis), "the agent on chassis %q does not answer, so the DNS queries of %s may get no answer",
@@ -58,6 +62,7 @@ func (d *doctor) checkDNS(ctx context.Context, c *check.Result) {
 		c.AddWarning(api.ConditionDNSUpstream.Fix(), "%s, so its guests in VPC %s cannot resolve public names (%s)",
 			snapshot.ExplainUpstreamFailure(chassis, names[0]), diag.Abbreviate(names), detail)
 	}
+
 	if len(c.Findings) == 0 {
 		c.Summary = "an agent is registered on each chassis that needs DNS (the resolvers were not tested)"
 	}

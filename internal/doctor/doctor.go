@@ -1,5 +1,12 @@
 // Package doctor checks an installation and the OVN deployment below it, and suggests a fix for
 // each problem. It repairs nothing.
+//
+// Start with [Run], which reads the evidence that the checks share and then lists all checks. The other files
+// hold the checks, by subject. Whether a chassis, a gateway or a backend works is decided in package health.
+// This package adds the advice.
+//
+// A check writes to a [check.Result]. A finding fails the check, and a warning does not. A check whose evidence
+// is missing is skipped.
 package doctor
 
 import (
@@ -36,13 +43,16 @@ type doctor struct {
 	databases  []*database
 	datapaths  int // the number of logical switches and routers
 	registered []sbdb.Chassis
-	probed     chan probeResult // receives one value
-	liveness   *health.Liveness
-	chassis    []api.Chassis
-	specs      *specs
-	specsErr   error // why specs is nil although the northbound database is available
-	survey     *health.Survey
-	agents     health.Agents
+
+	probed   chan probeResult // receives one value
+	liveness *health.Liveness
+	chassis  []api.Chassis
+
+	specs    *specs
+	specsErr error // why specs is nil although the northbound database is available
+
+	survey *health.Survey
+	agents health.Agents
 	// unrouted has the gateways whose routes the check "routes" has not all found on their chassis.
 	unrouted []model.ID
 
@@ -71,6 +81,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	databases := check.New("databases")
 	d.checkDatabases(ctx, databases)
 	checkBackup(databases, LatestBackup, e.Now())
+
 	run := func(name string, isPossible bool, step func(context.Context, *check.Result)) api.DoctorCheck {
 		c := check.New(name)
 		if isPossible {
@@ -81,12 +92,16 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		}
 		return c.DoctorCheck
 	}
+
+	// If the northbound database is readable, checkDatabases has started the probe. These checks run meanwhile,
+	// so that a busy ovn-northd does not use up their time.
 	isReadable := d.probed != nil
-	// These checks run during the probe, so that a busy ovn-northd does not use up their time.
 	capacity := run("capacity", isReadable, d.checkCapacity)
 	quotas := run("quotas", isReadable, d.checkQuotas)
 	pools := run("pools", isReadable, d.checkPools)
 	driftCheck := run("drift", isReadable, d.checkDrift)
+
+	// Collect the evidence for the remaining checks.
 	awaitMembers()
 	if isReadable {
 		progress.Report(ctx, "asking the agents")
@@ -95,6 +110,8 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		d.awaitProbe(databases)
 		d.readSurvey(ctx, databases)
 	}
+
+	// The order matters beyond the report: "gateways" uses d.unrouted, which "routes" fills.
 	isProbed := d.liveness != nil
 	checks := []api.DoctorCheck{
 		databases.DoctorCheck,
@@ -137,7 +154,8 @@ func (d *doctor) checkPanics(_ context.Context, c *check.Result) {
 	}
 }
 
-// checkDatabases also starts the probe, and reads the state for the other checks.
+// checkDatabases reports the databases that cannot be read. If the northbound database is readable, it also
+// starts the probe of ovn-northd and the chassis, and reads the resources for the other checks.
 func (d *doctor) checkDatabases(ctx context.Context, c *check.Result) {
 	e := d.engine
 	limited, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -151,6 +169,7 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check.Result) {
 			"to check a hypervisor, run ovn-vpc doctor --host there")
 		c.AddFinding(fix, "cannot read the northbound database: %s", nbErr)
 	}
+
 	if e.SB != nil {
 		limited, cancel := context.WithTimeout(ctx, connectTimeout)
 		defer cancel()
@@ -158,12 +177,13 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check.Result) {
 		if d.registered, err = e.SB.ReadChassis(limited); err != nil {
 			fix := suggestDatabaseFix(err, "start the database, or correct --sb or $OVN_SB_DB")
 			c.AddFinding(fix, "cannot read the southbound database: %s", err)
-			e.SB = nil
+			e.SB = nil // only in doctor's own copy of the engine
 		}
 	}
 	if nbErr != nil {
 		return
 	}
+
 	d.probed = make(chan probeResult, 1)
 	go func() {
 		var result probeResult
@@ -173,6 +193,7 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check.Result) {
 		})
 		d.probed <- result
 	}()
+
 	progress.Report(ctx, "reading the resources")
 	d.specsErr = e.ReadAll(ctx, func(graph *model.Graph) { d.specs = extractSpecs(graph) })
 }
@@ -193,18 +214,22 @@ func (d *doctor) awaitProbe(c *check.Result) {
 		return
 	}
 	d.liveness = result.liveness
+
+	// With a cluster, an ovn-northd that cannot reach the leader looks busy. Check whether the size explains its delay.
 	hasLeaders := len(d.listClusters()) > 0
 	if size, isKnown := d.estimateSize(); isKnown && hasLeaders && d.liveness.Northd.IsBehind() {
 		d.liveness.SetNorthd(d.engine.ProbeLimits.ReviseNorthd(d.liveness.Northd, size), d.engine.Now())
 	}
+
 	if d.liveness.ReadOnly != nil {
 		c.AddFinding("connect to the active server, and check its disk space and the client's role",
 			"the northbound database is not writable: %s", d.liveness.ReadOnly)
 	}
+
 	c.Summary = "northbound schema " + d.engine.NB.SchemaVersion()
 	if d.engine.SB != nil {
 		c.Summary += ", southbound reachable"
-		d.chassis = []api.Chassis{}
+		d.chassis = []api.Chassis{} // nil would mean that the chassis are unknown
 	}
 	for _, chassis := range d.registered {
 		if chassis.Config["is-remote"] != "true" { // belongs to another availability zone
@@ -243,6 +268,7 @@ func (d *doctor) checkCapacity(ctx context.Context, c *check.Result) {
 		c.AddFinding("check the northbound database, or increase --timeout", "cannot count the datapaths: %s", err)
 		return
 	}
+
 	c.Summary = fmt.Sprintf("%d of at most %d logical switches and routers", used, limit)
 	if plan.IsNearLimit(used, limit) {
 		report := c.AddWarning // tenants may create tiers up to the limit
@@ -252,6 +278,7 @@ func (d *doctor) checkCapacity(ctx context.Context, c *check.Result) {
 		report("delete unused tiers and VPCs, or move all hypervisors from VXLAN to Geneve",
 			"%d of the %d tunnel keys for logical switches and routers are in use", used, limit)
 	}
+
 	if d.specs != nil {
 		d.checkGatewayLoad(c)
 	}

@@ -21,6 +21,7 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check.Result) {
 		c.Summary = "nothing to check: --nb and --sb name no cluster"
 		return
 	}
+
 	size, isKnown := d.estimateSize()
 	if !isKnown {
 		c.Skip(noResources)
@@ -30,6 +31,7 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check.Result) {
 		c.Summary = "the databases are small enough for any election timer"
 		return
 	}
+
 	for _, db := range clusters {
 		timer, isRead := db.readElectionTimer(ctx, d.options.RunDir)
 		if !isRead {
@@ -39,6 +41,7 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check.Result) {
 					"the timer cannot be read from here", size, db.name, db.recommendedTimer)
 			continue
 		}
+
 		extendSummary(c, fmt.Sprintf("%s: %s", db.name, timer))
 		if timer < size.ScaleElectionTimer(db.recommendedTimer) {
 			fix := fmt.Sprintf("on the leader, run ovn-appctl -t /var/run/ovn/%s cluster/change-election-timer %s MS; "+
@@ -62,6 +65,7 @@ func (db *database) readElectionTimer(ctx context.Context, runDir string) (timer
 			sockets = append(sockets, strings.TrimSuffix(path, ".sock")+".ctl") // as ovn-ctl names them
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	for _, socket := range sockets {

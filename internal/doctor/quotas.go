@@ -26,11 +26,13 @@ func (d *doctor) checkQuotas(_ context.Context, c *check.Result) {
 		c.Skip(noResources)
 		return
 	}
+
 	exists := map[string]bool{}
 	for _, offering := range d.specs.offerings {
 		name := offering.Metadata.Name
 		exists[name] = true
 		limits := offering.Spec.(*model.VPCOfferingSpec).Limits
+
 		isNamed := slices.ContainsFunc(d.options.Credentials, func(credential Credential) bool { return credential.Offering == name })
 		isForTenants := limits.VPCs != nil || isNamed
 		if missing := limits.Missing(d.engine.NB.SchemaVersion()); isForTenants && len(missing) > 0 {
@@ -38,6 +40,7 @@ func (d *doctor) checkQuotas(_ context.Context, c *check.Result) {
 				"%s leaves shared resources unlimited for its tenants: %s", offering.ID(), strings.Join(missing, ", "))
 		}
 	}
+
 	seen := map[Credential]bool{} // a token that is being rotated has two lines
 	for _, credential := range d.options.Credentials {
 		switch {
@@ -51,6 +54,7 @@ func (d *doctor) checkQuotas(_ context.Context, c *check.Result) {
 		}
 		seen[credential] = true
 	}
+
 	if len(c.Findings) == 0 {
 		c.Summary = "all offerings for tenants set every limit"
 	}

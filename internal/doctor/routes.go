@@ -35,6 +35,7 @@ func (d *doctor) checkRoutes(ctx context.Context, c *check.Result) {
 		c.Skip(noSouthbound)
 		return
 	}
+
 	hosts := &health.Snapshot{Owner: d.engine.Owner, Liveness: d.liveness, Configs: sbdb.ConfigsOf(d.registered), Agents: d.agents}
 	for _, network := range d.survey.Networks {
 		if isRouted(network.Network) {
@@ -62,6 +63,7 @@ func (d *doctor) checkTunnelsAreBlocked(c *check.Result, network *model.Resource
 			}
 		}
 	}
+
 	if len(exposed) > 0 {
 		c.AddFinding("add the tunnel network to spec.blockedPrefixes",
 			"%s: guests can send packets to tunnel addresses that are outside blockedPrefixes: %s",
@@ -73,11 +75,13 @@ func (d *doctor) checkTunnelsAreBlocked(c *check.Result, network *model.Resource
 func (d *doctor) checkRouteKeepers(c *check.Result, hosts *health.Snapshot, network *health.NetworkSurvey) {
 	for _, uplink := range network.Uplinks {
 		if !uplink.Cause.LacksAgent() {
+			// The chassis has an agent, which may still have missed that a drain has moved the gateways away.
 			if problem := hosts.ExplainStaleRoutes(network.Network, uplink.Chassis); problem != "" && len(uplink.Drained) > 0 {
 				c.AddWarning(health.StaleRoutesFix, "%s: %s", network.Network.ID(), problem)
 			}
 			continue
 		}
+
 		problem := fmt.Sprintf("%s: %s, so its routes may be missing or stale", network.Network.ID(), uplink.Reason)
 		if carried := slices.Concat(uplink.Gateways, uplink.DistributedIPs); len(carried) > 0 {
 			problem += "; active there: " + abbreviateIDs(carried)
@@ -116,6 +120,7 @@ func (d *doctor) checkAgentRoutes(ctx context.Context, c *check.Result, hosts *h
 			delete(urls, chassis)
 		}
 	}
+
 	leaveUncompared := func(reason string) { c.Skip("the routes are not compared, because " + reason) }
 	if len(urls) == 0 {
 		leaveUncompared("no agent with the routes service can be asked")
@@ -125,11 +130,13 @@ func (d *doctor) checkAgentRoutes(ctx context.Context, c *check.Result, hosts *h
 		leaveUncompared("ovn-northd has not processed all changes")
 		return
 	}
+
 	faults, answers, err := d.findLastingFaults(ctx, urls)
 	if err != nil {
 		c.AddFinding("check the logs of the databases, or increase --timeout", "cannot compare the routes: %s", err)
 		return
 	}
+
 	for _, chassis := range slices.Sorted(maps.Keys(answers.Failures)) {
 		c.AddFinding(fixAgentView, "the agent on chassis %q does not list its routes: %s", chassis, answers.Failures[chassis])
 	}
@@ -149,10 +156,13 @@ func (d *doctor) findLastingFaults(ctx context.Context, urls map[string]string) 
 		answers = d.engine.Agents.ReadRoutes(ctx, urls)
 		return snapshot.CompareRoutes(inventory, answers.Values), ctx.Err()
 	}
+
 	first, err := compare(d.specs.inventory)
 	if err != nil || len(first)+len(answers.Failures) == 0 {
 		return nil, answers, err
 	}
+
+	// The difference may be due to a change that has not reached the agents yet. Wait, and compare again with fresh specs.
 	select {
 	case <-ctx.Done(): // the next read fails
 	case <-time.After(routeSettleTime):
@@ -165,6 +175,7 @@ func (d *doctor) findLastingFaults(ctx context.Context, urls map[string]string) 
 	if err != nil {
 		return nil, answers, err
 	}
+
 	wasFound := map[health.RouteFault]bool{}
 	for _, fault := range first {
 		wasFound[fault] = true
@@ -191,6 +202,7 @@ func (d *doctor) reportRouteFaults(c *check.Result, faults []health.RouteFault) 
 				hasHostError[fault.Chassis] = true
 			}
 		}
+
 		if texts[fault.Chassis] == nil {
 			texts[fault.Chassis] = map[health.RouteFaultKind][]string{}
 		}

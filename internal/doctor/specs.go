@@ -11,10 +11,12 @@ type specs struct {
 	resources int // the number of all resources
 	offerings []*model.Resource
 	networks  []*model.Resource
+
 	// chassisUsers lists, by the name of a chassis, the resources that request it.
 	chassisUsers map[string][]model.ID
 	// overloads describes the networks with too many gateways.
 	overloads []string
+
 	inventory *health.Inventory
 	// resolvers has one element for each VPC with DNS, and resolverQuery reads their state.
 	resolvers     []*health.Resolver
@@ -30,12 +32,14 @@ func extractSpecs(graph *model.Graph) *specs {
 		chassisUsers: map[string][]model.ID{},
 		inventory:    health.NewInventory(graph),
 	}
+
 	var vpcsWithDNS []*model.Resource
 	for _, r := range all {
 		if resolver := health.ResolverOf(graph, r); resolver != nil {
 			s.resolvers = append(s.resolvers, resolver)
 			vpcsWithDNS = append(vpcsWithDNS, r)
 		}
+
 		requested := translate.RequestedChassis(graph, r)
 		if network, ok := r.Spec.(*model.ExternalNetworkSpec); ok {
 			requested = network.Chassis
@@ -45,8 +49,10 @@ func extractSpecs(graph *model.Graph) *specs {
 		}
 	}
 	s.resolverQuery = health.NewQuery(graph, vpcsWithDNS)
+
 	for _, network := range s.networks {
-		if problem := model.DescribeGatewayOverload(network, graph.Count(network.ID(), model.IndexOf(model.KindGateway))); problem != "" {
+		gateways := graph.Count(network.ID(), model.IndexOf(model.KindGateway))
+		if problem := model.DescribeGatewayOverload(network, gateways); problem != "" {
 			s.overloads = append(s.overloads, problem)
 		}
 	}

@@ -14,17 +14,22 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// This file has the checks of everything that carries the guests' traffic: "uplinks", "drains", "gateways", "backends"
+// and "next-hops". All but "drains" report from one health.Survey, which Run reads before it calls them.
+
 // readSurvey evaluates the uplinks, gateways and backends with the result of the probe. It reports an error in c.
 func (d *doctor) readSurvey(ctx context.Context, c *check.Result) {
 	if d.liveness == nil || d.specs == nil || d.engine.SB == nil {
 		return
 	}
+
 	progress.Report(ctx, "reading the state of gateways and backends")
 	snapshot, err := d.engine.Prober().ReadHealth(ctx, d.specs.inventory.Query)
 	if err != nil {
 		c.AddFinding("check the logs of the databases, or increase --timeout", "cannot read the state of gateways and backends: %s", err)
 		return
 	}
+
 	snapshot.Liveness = d.liveness
 	snapshot.Agents = d.agents
 	d.survey = snapshot.Survey(d.specs.inventory)
@@ -46,8 +51,8 @@ func (d *doctor) withSurvey(run func(*health.Survey, *check.Result)) func(contex
 	}
 }
 
-// checkUplinks reports the failures that agents have found. A missing bridge mapping has a check of its own,
-// which does not know the floating IPs that depend on the mapping.
+// checkUplinks reports the failures that agents have found. It leaves a missing bridge mapping to checkBridgeMappings,
+// unless distributed floating IPs depend on the mapping, because only the survey can name those.
 func checkUplinks(survey *health.Survey, c *check.Result) {
 	counts := map[model.PathState]int{}
 	unmapped := 0
@@ -62,6 +67,7 @@ func checkUplinks(survey *health.Survey, c *check.Result) {
 			}
 		}
 	}
+
 	c.Summary = summarizeStates(counts)
 	if unmapped > 0 {
 		c.Summary += fmt.Sprintf("; %d without a bridge mapping (see the bridge-mappings check)", unmapped)
@@ -86,6 +92,7 @@ func reportFailedUplink(c *check.Result, network *health.NetworkSurvey, uplink *
 	if len(uplink.DistributedIPs) > 0 {
 		problem += "; floating IPs that need this uplink: " + abbreviateIDs(uplink.DistributedIPs)
 	}
+
 	canMove := func(g health.GatewaySurvey) bool { return g.ActiveChassis == uplink.Chassis && *g.HasStandby }
 	if slices.ContainsFunc(network.Gateways, canMove) {
 		fix = fmt.Sprintf("move the gateways with ovn-vpc drain %s, or run ovn-vpc serve with --sb, which moves them automatically; then %s",
@@ -113,6 +120,8 @@ func (d *doctor) checkDrains(_ context.Context, c *check.Result) {
 		c.Skip(noResources)
 		return
 	}
+
+	// Report a drain that several networks have only once.
 	var drains []model.Drain
 	networks := map[model.Drain][]model.ID{}
 	for _, network := range d.specs.networks {
@@ -123,6 +132,7 @@ func (d *doctor) checkDrains(_ context.Context, c *check.Result) {
 			networks[drain] = append(networks[drain], network.ID())
 		}
 	}
+
 	for _, drain := range drains {
 		problem := fmt.Sprintf("chassis %q is drained (%s) on %s", drain.Chassis, drain.Reason, abbreviateIDs(networks[drain]))
 		var fix string
@@ -142,6 +152,7 @@ func (d *doctor) checkDrains(_ context.Context, c *check.Result) {
 		}
 		c.AddWarning(fix, "%s", problem)
 	}
+
 	if len(drains) == 0 {
 		c.Summary = "no chassis is drained"
 	}
@@ -162,10 +173,12 @@ func (d *doctor) checkGateways(survey *health.Survey, c *check.Result) {
 			}
 			counts[g.State]++
 		}
+
 		for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 			reportFailedGateways(c, byReason[reason])
 		}
 	}
+
 	if len(unrouted) > 0 {
 		// The routes check knows the cause, and fails if the host is at fault.
 		c.AddWarning("see the routes check", "no route leads to some or all addresses of %s", abbreviateIDs(unrouted))
@@ -181,6 +194,7 @@ func reportFailedGateways(c *check.Result, gateways []health.GatewaySurvey) {
 		ids = append(ids, g.ID)
 		hasStandby = hasStandby || *g.HasStandby
 	}
+
 	fix := "no standby can take over, so repair a chassis of the external network, or add a working chassis"
 	switch chassis := gateways[0].ActiveChassis; {
 	case gateways[0].BlockedBy != "" && hasStandby:
@@ -194,7 +208,8 @@ func reportFailedGateways(c *check.Result, gateways []health.GatewaySurvey) {
 	c.AddFinding(fix, "no working path for %s: %s", abbreviateIDs(ids), gateways[0].Reason)
 }
 
-// checkBackends only warns, because a stopped guest does not make the installation unhealthy.
+// checkBackends reports the backends that lose connections or are drained. It only warns, because a stopped guest
+// does not make the installation unhealthy.
 func checkBackends(survey *health.Survey, c *check.Result) {
 	total := 0
 	losing := 0
@@ -211,6 +226,7 @@ func checkBackends(survey *health.Survey, c *check.Result) {
 				fix = "start or disable the backends, or add spec.healthCheck and run ovn-vpc serve with --sb"
 			}
 		}
+
 		total += len(balancer.Backends)
 		losing += len(problems)
 		if len(problems) > 0 {
@@ -221,6 +237,7 @@ func checkBackends(survey *health.Survey, c *check.Result) {
 				"%s has drained backends: %s", balancer.ID, diag.Abbreviate(drained))
 		}
 	}
+
 	c.Summary = fmt.Sprintf("%d of %d get connections that they cannot serve", losing, total)
 	if total == 0 {
 		c.Summary = nothingToCheck
@@ -245,6 +262,7 @@ func checkNextHops(survey *health.Survey, c *check.Result) {
 				fix = suggestVirtualIPFix(hop)
 			}
 		}
+
 		if len(problems) == len(route.NextHops) {
 			failed++
 			c.AddWarning(fix, "%s loses its traffic: %s", route.ID, diag.Abbreviate(problems))
@@ -252,6 +270,7 @@ func checkNextHops(survey *health.Survey, c *check.Result) {
 			c.AddWarning(fix, "%s loses some of its traffic: %s", route.ID, diag.Abbreviate(problems))
 		}
 	}
+
 	c.Summary = fmt.Sprintf("%d of %d Routes have a working next hop", len(survey.Routes)-failed, len(survey.Routes))
 	if len(survey.Routes) == 0 {
 		c.Summary = nothingToCheck

@@ -38,16 +38,19 @@ func leaksControllerMemory(version string) bool {
 	return release < "25.03" || patch < firstFixedPatch[release]
 }
 
+// checkVersions checks the storage format, the release of ovn-northd, and that no ovn-controller is older than ovn-northd.
 func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
 	if errors.As(d.specsErr, new(*api.FormatError)) {
 		c.AddFinding("see docs/how-to/upgrade.md", "%s", d.specsErr)
 	}
+
 	version, _, _ := strings.Cut(d.liveness.Global.Options["northd_internal_version"], "-")
 	release := regexp.MustCompile(`^\d\d\.\d\d`).FindString(version)
 	if release == "" {
 		c.Skip("ovn-northd has not reported its version")
 		return
 	}
+
 	c.Summary = "ovn-northd " + version
 	switch {
 	case release < oldestRelease:
@@ -55,6 +58,7 @@ func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
 	case release > newestRelease:
 		c.AddFinding("upgrade ovn-vpc", "OVN %s is newer than the newest supported release, %s", version, newestRelease)
 	}
+
 	hasTenants := slices.ContainsFunc(d.options.Credentials, func(credential Credential) bool { return credential.IsTenant })
 	if hasTenants && leaksControllerMemory(version) {
 		// This is only a warning, because a distribution can fix the bugs without changing the version.
@@ -62,9 +66,11 @@ func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
 			"the server has tenants, and on OVN %s a guest can read the memory of ovn-controller "+
 				"(CVE-2026-5367, CVE-2026-5265; fixed in 25.03.3, 25.09.3 and 26.03.1)", version)
 	}
+
 	features := controllerFeatures()
 	for _, chassis := range d.chassis {
-		if chassis.Config["port-up-notif"] == "" { // every supported ovn-controller sets it
+		// Every supported ovn-controller sets this key. Without it, the chassis reports no features to go by.
+		if chassis.Config["port-up-notif"] == "" {
 			continue
 		}
 		for _, since := range slices.Sorted(maps.Keys(features)) {

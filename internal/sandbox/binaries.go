@@ -46,6 +46,7 @@ func (b *Binaries) lookPath(program string) (string, error) {
 			return path, nil
 		}
 	}
+
 	for _, dir := range systemDirs {
 		path := b.followLinks(filepath.Join(b.Root, dir, program))
 		if info, err := os.Stat(path); err == nil && info.Mode()&0o111 != 0 && !info.IsDir() {
@@ -79,6 +80,7 @@ func (b *Binaries) Argv(program string, args ...string) ([]string, error) {
 	if b.Root == "" {
 		return argv, nil
 	}
+
 	// The program needs the C library of its root, and so also that root's dynamic linker; see ld.so(8).
 	linkers, _ := filepath.Glob(filepath.Join(b.Root, "usr/lib/*/ld-linux*.so.*")) // an invalid pattern matches nothing
 	if len(linkers) == 0 {
@@ -135,6 +137,7 @@ func (e *MissingError) Error() string {
 	}
 	sort.Strings(names)
 	install := "apt-get install --no-install-recommends " + strings.Join(names, " ")
+
 	if e.Root != "" {
 		return fmt.Sprintf("%s not found under %s; install with: chroot %s %s", strings.Join(e.Programs, ", "), e.Root, e.Root, install)
 	}

@@ -25,6 +25,7 @@ type Daemon struct {
 	Args []string
 	// NoUnixctl omits the --unixctl option, which ovn-controller 23.03 does not support.
 	NoUnixctl bool
+
 	// Prepare, if set, runs before the process starts, for example to create its database.
 	Prepare func(ctx context.Context) error
 	// Dir holds the daemon's PID file, log and sockets.
@@ -66,16 +67,19 @@ func (d *Daemon) Start(ctx context.Context) error {
 			return fmt.Errorf("prepare %s: %w", d.Name, err)
 		}
 	}
+
 	args := append([]string{"--detach", d.pidFileArg(), "--log-file=" + d.filePath(".log"), "-vconsole:off"}, d.Args...)
 	if !d.NoUnixctl {
 		args = append([]string{"--unixctl=" + d.filePath(".ctl")}, args...)
 	}
 	cmd := d.Binaries.Command(ctx, d.Program, args...)
+
 	// Override the default directories, which belong to the host's own OVN and Open vSwitch.
 	cmd.Env = os.Environ()
 	for _, name := range []string{"OVN_RUNDIR", "OVS_RUNDIR", "OVN_LOGDIR", "OVS_LOGDIR", "OVN_DBDIR", "OVS_DBDIR"} {
 		cmd.Env = append(cmd.Env, name+"="+d.Dir)
 	}
+
 	if _, err := RunCommand(cmd, d.Program, args); err != nil {
 		return fmt.Errorf("%w (see %s)", err, d.filePath(".log"))
 	}
@@ -92,10 +96,12 @@ func (d *Daemon) findProcess() (*os.Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read PID file of %s: %w", d.Name, err)
 	}
+
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil || pid <= 1 {
 		return nil, fmt.Errorf("%s: invalid PID %q", d.filePath(".pid"), text)
 	}
+
 	// Open the handle before checking the process, so that the handle cannot refer to an unrelated
 	// process if the PID is reused after the check.
 	process, err := os.FindProcess(pid)
@@ -137,6 +143,7 @@ func (d *Daemon) Stop(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if process != nil {
 		if err := terminateProcess(ctx, process); err != nil {
 			return errors.Join(fmt.Errorf("stop process %d (%s): %w", process.Pid, d.Name, err), process.Release())
@@ -145,6 +152,7 @@ func (d *Daemon) Stop(ctx context.Context) error {
 			return fmt.Errorf("release process %d (%s): %w", process.Pid, d.Name, err)
 		}
 	}
+
 	return d.removeRuntimeFiles()
 }
 

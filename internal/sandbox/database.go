@@ -41,6 +41,7 @@ func (s *Sandbox) newDatabaseServer(name, schema string) Daemon {
 				_, err = s.bin.Run(ctx, "ovsdb-tool", "convert", db, schema)
 				return err
 			}
+
 			_, err := s.bin.Run(ctx, "ovsdb-tool", "create", db, schema)
 			return err
 		},
@@ -50,11 +51,13 @@ func (s *Sandbox) newDatabaseServer(name, schema string) Daemon {
 // prepareClusterMember returns a function that creates the database file of northbound server i.
 // Server 0 creates the cluster and the others join it.
 func (s *Sandbox) prepareClusterMember(i int) func(context.Context) error {
-	db, local := s.filePath(s.NBServers()[i]+".db"), s.raftAddress(i)
+	db := s.filePath(s.NBServers()[i] + ".db")
+	local := s.raftAddress(i)
 	args := []string{"join-cluster", db, "OVN_Northbound", local, s.raftAddress(0)}
 	if i == 0 {
 		args = []string{"create-cluster", db, s.bin.Root + schemaNB, local}
 	}
+
 	return func(ctx context.Context) error {
 		if fileExists(db) {
 			return nil
@@ -84,15 +87,18 @@ func (s *Sandbox) initDatabases(ctx context.Context) error {
 	if s.options.NoNorthd {
 		return nil
 	}
+
 	if s.options.VXLAN {
 		// The address is reserved for documentation (RFC 5737), so no real host has it.
 		if _, err := s.SBCtl(ctx, "--may-exist", "chassis-add", "sandbox", "vxlan", "192.0.2.1"); err != nil {
 			return err
 		}
+		// ovn-northd lowers this limit when it has seen the VXLAN chassis.
 		if _, err := s.NBCtl(ctx, "wait-until", "NB_Global", ".", "options:max_tunid=4095"); err != nil {
 			return err
 		}
 	}
+
 	_, err := s.NBCtl(ctx, "--wait=sb", "sync")
 	return err
 }

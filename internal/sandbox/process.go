@@ -17,6 +17,7 @@ func KillProcess(ctx context.Context, process *os.Process) error {
 	if errors.Is(err, os.ErrProcessDone) {
 		return process.Release()
 	}
+
 	pid := process.Pid // Release resets the field
 	exited := false
 	if err == nil {
@@ -25,6 +26,7 @@ func KillProcess(ctx context.Context, process *os.Process) error {
 	if err == nil && !exited {
 		err = fmt.Errorf("still running %v after SIGKILL", exitTimeout)
 	}
+
 	if err = errors.Join(err, process.Release()); err != nil {
 		return fmt.Errorf("kill process %d: %w", pid, err)
 	}
@@ -50,6 +52,7 @@ func terminateProcess(ctx context.Context, process *os.Process) error {
 func waitForExit(ctx context.Context, process *os.Process, timeout time.Duration) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	for ctx.Err() == nil {
 		var n int
 		var err error

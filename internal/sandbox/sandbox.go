@@ -3,6 +3,9 @@
 //
 // A sandbox has no hypervisors, does not require root, and does not affect the host's own OVN or
 // Open vSwitch. Package lab adds hypervisors and guests.
+//
+// This file has the life cycle of a [Sandbox], and database.go creates its databases. A [Daemon] is one of
+// its processes, and [Binaries] finds the programs.
 package sandbox
 
 import (
@@ -81,6 +84,7 @@ func UpInNetwork(ctx context.Context, o Options, network Network) (*Sandbox, err
 		return nil, fmt.Errorf("start sandbox: %w", err)
 	}
 	s.network = network
+
 	if err := s.initDir(); err != nil {
 		return nil, fmt.Errorf("start sandbox in %s: %w", s.dir, err)
 	}
@@ -99,11 +103,13 @@ func Open(dir string) (*Sandbox, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open sandbox in %s: %w", dir, err)
 	}
+
 	o := Options{}
 	if err := json.Unmarshal(data, &o); err != nil {
 		return nil, fmt.Errorf("open sandbox in %s: read %s: %w", dir, optionsFile, err)
 	}
 	o.Dir = dir
+
 	s, err := newSandbox(o)
 	if err != nil {
 		return nil, fmt.Errorf("open sandbox in %s: %w", dir, err)
@@ -127,9 +133,11 @@ func newSandbox(o Options) (*Sandbox, error) {
 	if strings.ContainsAny(dir, ",;") {
 		return nil, fmt.Errorf("directory %s: path must not contain a comma or semicolon", dir)
 	}
+
 	if o.NBServers < 1 {
 		o.NBServers = 1
 	}
+
 	programs := []string{"ovsdb-server", "ovsdb-tool", "ovsdb-client", "ovn-nbctl"}
 	if !o.NoNorthd {
 		programs = append(programs, "ovn-northd", "ovn-sbctl")
@@ -138,6 +146,7 @@ func newSandbox(o Options) (*Sandbox, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o.Dir = dir
 	return &Sandbox{dir: dir, options: o, bin: bin}, nil
 }
@@ -153,13 +162,15 @@ func (s *Sandbox) initDir() error {
 		return err
 	}
 	defer unlock()
+
 	switch old, err := os.ReadFile(s.filePath(optionsFile)); {
 	case err == nil:
 		o := Options{}
 		if err := json.Unmarshal(old, &o); err != nil {
 			return fmt.Errorf("read %s: %w", optionsFile, err)
 		}
-		if o.Dir = s.dir; o != s.options {
+		o.Dir = s.dir // the file does not have it
+		if o != s.options {
 			return fmt.Errorf(`the existing sandbox was created %s; run "ovn-vpc sandbox down --purge" or use a different --dir`,
 				describeMismatch(o, s.options))
 		}
@@ -167,6 +178,7 @@ func (s *Sandbox) initDir() error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("read %s: %w", optionsFile, err)
 	}
+
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return fmt.Errorf("read directory: %w", err)
@@ -174,6 +186,7 @@ func (s *Sandbox) initDir() error {
 	if len(entries) > 0 {
 		return fmt.Errorf("directory is not empty (contains %q); use a new or empty directory", entries[0].Name())
 	}
+
 	data, err := json.Marshal(s.options)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", optionsFile, err)
@@ -221,6 +234,7 @@ func (s *Sandbox) listDaemons() []Daemon {
 	if s.options.NoNorthd {
 		return daemons
 	}
+
 	sb := s.newDatabaseServer("sb", s.bin.Root+schemaSB)
 	if s.network.SBListener != "" {
 		sb.Args = append([]string{"--remote=" + s.network.SBListener}, sb.Args...)
@@ -238,11 +252,13 @@ func (s *Sandbox) listDaemons() []Daemon {
 func (s *Sandbox) Start(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+
 	unlock, err := s.lock()
 	if err != nil {
 		return fmt.Errorf("start sandbox in %s: %w", s.dir, err)
 	}
 	defer unlock()
+
 	var started []Daemon
 	defer func() {
 		if err != nil {
@@ -252,6 +268,7 @@ func (s *Sandbox) Start(ctx context.Context) (err error) {
 			}
 		}
 	}()
+
 	for _, d := range s.listDaemons() {
 		running, err := d.Running()
 		if err != nil {
@@ -265,6 +282,7 @@ func (s *Sandbox) Start(ctx context.Context) (err error) {
 		}
 		started = append(started, d)
 	}
+
 	return s.initDatabases(ctx)
 }
 
@@ -289,17 +307,20 @@ func (s *Sandbox) Stop(ctx context.Context, names ...string) error {
 	if !fileExists(s.dir) {
 		return nil
 	}
+
 	unlock, err := s.lock()
 	if err != nil {
 		return fmt.Errorf("stop sandbox in %s: %w", s.dir, err)
 	}
 	defer unlock()
+
 	known := s.listDaemons()
 	for _, name := range names {
 		if !slices.ContainsFunc(known, func(d Daemon) bool { return d.Name == name }) {
 			return fmt.Errorf("stop sandbox in %s: daemon %q not found", s.dir, name)
 		}
 	}
+
 	var errs []error
 	for _, d := range slices.Backward(known) {
 		if slices.Contains(names, d.Name) {
@@ -319,6 +340,7 @@ func (s *Sandbox) Signal(ctx context.Context, name string, signal syscall.Signal
 		if d.Name != name {
 			continue
 		}
+
 		process, err := d.findProcess()
 		if err == nil && process == nil {
 			err = os.ErrProcessDone
@@ -329,6 +351,7 @@ func (s *Sandbox) Signal(ctx context.Context, name string, signal syscall.Signal
 		if err == nil && signal == syscall.SIGKILL {
 			_, err = waitForExit(ctx, process, exitTimeout)
 		}
+
 		if process != nil {
 			err = errors.Join(err, process.Release())
 		}
@@ -346,6 +369,7 @@ func (s *Sandbox) Purge(ctx context.Context) error {
 	if err := s.Down(ctx); err != nil {
 		return err
 	}
+
 	for _, d := range s.listDaemons() {
 		for _, file := range d.allFiles() {
 			if err := removeIfExists(file); err != nil {
@@ -353,6 +377,7 @@ func (s *Sandbox) Purge(ctx context.Context) error {
 			}
 		}
 	}
+
 	if err := removeIfExists(s.filePath(optionsFile)); err != nil {
 		return fmt.Errorf("purge sandbox in %s: %w", s.dir, err)
 	}

@@ -18,6 +18,7 @@ type ChangeOptions struct {
 	Report bool
 	// Message is recorded in the history. See CheckMessage.
 	Message string
+
 	// Openings, if not nil, lists all the traffic that the change may open.
 	Openings *[]Opening
 	// PlanDigest, if not empty, is Result.PlanDigest of a dry run of the same apply, deletion or
@@ -28,6 +29,7 @@ type ChangeOptions struct {
 	ApprovePrune bool
 	// CreateOnly makes an apply or its plan fail with an *ExistsError if any of its resources exists.
 	CreateOnly bool
+
 	// Delete lists resources that an apply or its plan deletes in the same transaction, whatever their
 	// manager. They must belong to the VPCs of the applied resources. Those that do not exist are ignored.
 	Delete []model.ID

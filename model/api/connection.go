@@ -166,6 +166,7 @@ func NewGap(reason GapReason, names []string, until time.Time) Gap {
 	list := diag.Abbreviate(names)
 	end := until.UTC().Format(time.RFC3339)
 	gap := Gap{Reason: reason, Names: names, Until: until}
+
 	switch reason {
 	case GapStateless:
 		gap.Message = fmt.Sprintf("stateless tiers (%s) do not track connections, so their connections are missing, "+

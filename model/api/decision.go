@@ -38,12 +38,13 @@ func (d Decision) Name() string {
 	if d.SecurityGroup != "" {
 		owner = "group " + d.SecurityGroup
 	}
-	if owner == "" {
+	if owner == "" { // a rule of a peer that the caller may not view
 		return "VPC " + d.VPC
 	}
 	if d.VPC != "" {
 		owner = "VPC " + d.VPC + ": " + owner
 	}
+
 	if d.Rule == 0 {
 		return fmt.Sprintf("%s/%s default", owner, d.Direction)
 	}
@@ -60,10 +61,12 @@ func (d Decision) ID(vpc string) model.ID {
 
 // Field returns the path of the rule in its ACL or security group, such as "spec.rules[2]".
 func (d *Decision) Field(owner *model.Resource) string {
+	// Rule is a position in a security group, but a rule's number in an ACL. For a default it is 0, and i becomes -1.
 	i := d.Rule - 1
 	if acl, ok := owner.Spec.(*model.ACLSpec); ok {
 		i = slices.IndexFunc(acl.Rules, func(r model.Rule) bool { return r.Number == d.Rule })
 	}
+
 	if i >= 0 {
 		return fmt.Sprintf("spec.rules[%d]", i)
 	}

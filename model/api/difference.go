@@ -18,8 +18,9 @@ type Difference struct {
 	Lines    []ChangeLine       `json:"lines,omitempty" doc:"opens, closes and replies for people to read: merged, with the most dangerous first, and without the entries that have newGuestsOnly. Not covered by the compatibility promise: it can change in any release."`
 	Notes    []string           `json:"notes,omitempty" doc:"Remarks on the result. For example, they name the Routes with tiers that restrict opened traffic."`
 
-	// ClosingClasses and OpeningClasses list the classes that a line about closed or opened traffic must hold for, to
-	// name their tier or group. A server does not send them.
+	// ClosingClasses and OpeningClasses are the input for merging Closes and Opens into Lines. For example, a line
+	// may say "app" instead of "app[web]" only if it is true for each class of that tier in the list.
+	// A server does not send them.
 	ClosingClasses []Class `json:"-"`
 	OpeningClasses []Class `json:"-"`
 }
@@ -49,11 +50,14 @@ func (d *Difference) Locate(vpc string, find func(model.ID) *model.Resource) {
 }
 
 // Uncovered returns the new exposure and opened traffic that the allowed openings do not cover.
+// For example, if the change opens "app -> db tcp 22, 3306" and "app -> db tcp 3306" is allowed, it returns
+// "app -> db tcp 22".
 func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 	var exposed, out []ReachChange
 	for _, e := range d.Exposure.Opens {
 		exposed = append(exposed, e.AsChange())
 	}
+
 	for _, c := range append(exposed, d.Opens...) {
 		set := c.Packets.Traffic
 		possible := c.Possible
@@ -62,15 +66,18 @@ func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
 			set, err = traffic.Parse(c.Traffic)
 			possible = traffic.All()
 		}
+
 		rest := set
 		for _, o := range allowed {
 			if o.containsEnds(c) {
 				rest = rest.Minus(o.Traffic)
 			}
 		}
+		// Traffic that cannot be parsed never counts as covered.
 		if err == nil && rest.Empty() {
 			continue
 		}
+
 		if !rest.Equal(set) {
 			c.Packets.Traffic = rest
 			c.Traffic = rest.Describe(possible)

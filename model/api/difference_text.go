@@ -144,6 +144,7 @@ func countOmitted(lines []string) string {
 	if len(lines) == 0 {
 		return ""
 	}
+
 	count := func(prefix string) (n int) {
 		for _, line := range lines {
 			if strings.HasPrefix(line, prefix) {

@@ -74,18 +74,21 @@ func ParseEndpoint(text string) (Endpoint, error) {
 	if addr, err := netip.ParseAddr(text); err == nil {
 		return Endpoint{Kind: EndpointAddress, Name: addr.WithZone("").Unmap().String()}, nil
 	}
+
 	for _, kind := range []EndpointKind{EndpointPeer, EndpointGroup} {
 		name, hasKind := strings.CutPrefix(text, string(kind)+"/")
 		if hasKind && name != "" && !strings.ContainsAny(name, "/, [") {
 			return Endpoint{Kind: kind, Name: name}, nil
 		}
 	}
+
 	base, groups, hasGroups := strings.Cut(text, "[")
 	kind, name, ok := model.SplitEndpoint(base)
 	e := Endpoint{Kind: EndpointKind(kind), Name: name}
 	if hasGroups {
 		groups, closed := strings.CutSuffix(groups, "]")
-		ok = ok && closed && groups != "" && (e.Kind == "" || e.Kind == EndpointTier)
+		canBeTier := e.Kind == "" || e.Kind == EndpointTier
+		ok = ok && closed && groups != "" && canBeTier
 		e.Kind = EndpointTier
 		e.Groups = strings.Join(slices.Sorted(strings.SplitSeq(groups, GroupSeparator)), GroupSeparator)
 	}
@@ -157,10 +160,12 @@ const minRangePrefixes = 4
 func joinRanges(prefixes []netip.Prefix) string {
 	var texts []string
 	for len(prefixes) > 0 {
+		// Count the leading prefixes that follow each other without a gap.
 		n := 1
 		for n < len(prefixes) && netipx.PrefixLastIP(prefixes[n-1]).Next() == prefixes[n].Addr() {
 			n++
 		}
+
 		if n < minRangePrefixes {
 			texts = append(texts, joinPrefixes(prefixes[:n]))
 		} else {

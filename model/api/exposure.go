@@ -46,18 +46,22 @@ type Exposure struct {
 	TargetAddress   netip.Addr `json:"targetAddress,omitzero" doc:"Destination address after NAT. Absent for a routed tier."`
 	TargetTraffic   string     `json:"targetTraffic" doc:"Protocols and ports as the guest receives them."`
 	TargetProtocols Protocols  `json:"targetProtocols" doc:"targetTraffic as lists of protocols and port ranges."`
+
 	// A Route with spec.tiers gives two kinds of entries: for its next hop, and for the guests behind the next hop.
 	NextHopOf string `json:"nextHopOf,omitempty" doc:"Name of a Route, if the receiver is its next hop and gets the traffic for another guest."`
 	Through   string `json:"through,omitempty" doc:"Name of a Route, if the traffic arrives only if the next hop of that Route forwards it."`
+
 	// Groups is as in Endpoint.
 	Groups        string     `json:"groups,omitempty" doc:"The security groups of the attachment, such as admin+web. In a routed tier, it selects the members with exactly these groups."`
 	Destinations  *Addresses `json:"destinations,omitempty" doc:"Set if a plan affects only some addresses of a routed tier."`
 	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"Set in a plan if this concerns no existing guest, because all guests of the routed tier have security groups."`
+
 	// Rule and GroupRule are the matching ingress rules of the ACL and, for a member, of a security group.
 	// For traffic that a plan closes, only the one that blocks it is set, or neither if the path is removed.
 	Rule      *Decision `json:"rule,omitempty" doc:"The matching ingress rule of the ACL."`
 	GroupRule *Decision `json:"groupRule,omitempty" doc:"The matching ingress rule of a security group."`
 	Replies   string    `json:"replies,omitempty" doc:"Absent if replies are allowed. Otherwise dropped, or the source ports that get replies, as in 'to ports 1024-65535'."`
+
 	// Packets holds the packets as clients send them. From and To are not nil unless it was decoded.
 	Packets PacketSet `json:"-"`
 }
@@ -87,6 +91,7 @@ func (e *Exposure) AsChange() ReachChange {
 		NewGuestsOnly: e.NewGuestsOnly,
 		Exposure:      e,
 	}
+
 	if set, err := traffic.Parse(e.TargetTraffic); err == nil { // otherwise no Opening covers the change
 		c.Packets.Traffic = set.Only(e.Family())
 		c.Possible = traffic.All().Only(e.Family())

@@ -14,9 +14,10 @@ type History struct {
 	Unconfirmed *Unconfirmed   `json:"unconfirmed,omitempty" doc:"Set if the newest change awaits confirmation."`
 }
 
-// RolledBack reports whether a change that no longer awaits confirmation was
-// undone: by a rollback to an earlier state, or together with its VPC, which was
-// then created again after the deadline.
+// RolledBack reports whether a change that no longer awaits confirmation was undone, and not confirmed.
+//
+// Usually a later entry shows the rollback. But if the change had created the VPC, the rollback has deleted the VPC
+// with its history. If the VPC was then created again, the entry with the change's number dates from after the deadline.
 func (h *History) RolledBack(u *Unconfirmed) bool {
 	return slices.ContainsFunc(h.Entries, func(e HistoryEntry) bool {
 		undone := e.Number > u.Number && e.To != nil && *e.To < u.Number

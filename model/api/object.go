@@ -1,6 +1,3 @@
-// Package api defines the queries, results and errors that the engine, the REST
-// server and the Go client share. JSON field names and values are part of the
-// REST API.
 package api
 
 import (
@@ -56,6 +53,7 @@ func (f Filter) Matches(o Object) bool {
 	if !f.MatchesResource(o.Resource) {
 		return false
 	}
+
 	spec, ok := o.Resource.Spec.(*model.AttachmentSpec)
 	if !ok {
 		return true
@@ -64,23 +62,39 @@ func (f Filter) Matches(o Object) bool {
 	if !ok {
 		status = &model.AttachmentStatus{}
 	}
-	return (f.Chassis == "" || f.Chassis == spec.Chassis || f.Chassis == spec.MigratingTo || f.Chassis == status.Chassis) &&
-		(f.Up == nil || *f.Up == (status.Up != nil && *status.Up))
+
+	isOnChassis := f.Chassis == spec.Chassis || f.Chassis == spec.MigratingTo || f.Chassis == status.Chassis
+	if f.Chassis != "" && !isOnChassis {
+		return false
+	}
+	isUp := status.Up != nil && *status.Up
+	return f.Up == nil || *f.Up == isUp
 }
 
 // MatchesResource is like Matches, but skips the comparisons that need a status.
 func (f Filter) MatchesResource(r *model.Resource) bool {
 	if f.Tier != "" || f.Chassis != "" || f.Up != nil {
 		spec, ok := r.Spec.(*model.AttachmentSpec)
-		if !ok || f.Tier != "" && f.Tier != spec.Tier {
+		if !ok {
+			return false
+		}
+		if f.Tier != "" && f.Tier != spec.Tier {
 			return false
 		}
 	}
+
 	id := r.ID()
-	if f.Kind != "" && id.Kind != f.Kind || f.Name != "" && id.Name != f.Name || f.VPC != "" && id.Scope() != f.VPC {
+	switch {
+	case f.Kind != "" && id.Kind != f.Kind:
+		return false
+	case f.Name != "" && id.Name != f.Name:
+		return false
+	case f.VPC != "" && id.Scope() != f.VPC:
+		return false
+	case !f.Selector.Matches(r.Metadata.Labels):
 		return false
 	}
-	return f.Selector.Matches(r.Metadata.Labels) && (f.Address == "" || r.HasAddress(f.Address))
+	return f.Address == "" || r.HasAddress(f.Address)
 }
 
 // ParseAddress parses an IP or MAC address in any notation, and returns the form for Filter.Address.

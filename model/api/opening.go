@@ -10,6 +10,7 @@ import (
 )
 
 // Opening is traffic that a change may open, from all addresses of each source to all addresses of each destination.
+// A user lists openings in ChangeOptions, so that a change which opens anything else fails.
 type Opening struct {
 	From, To []Endpoint
 	Traffic  traffic.Set
@@ -70,7 +71,9 @@ func (o Opening) String() string {
 // containsEnds reports whether the opening includes the source and the destination of a change.
 func (o Opening) containsEnds(c ReachChange) bool {
 	containsSource := func(e Endpoint) bool {
-		if c.Via == ViaResolver { // it forwards for the whole tier, and not only for the guests without groups
+		// In a result, "app" usually means only the guests without groups. But the resolver forwards for the
+		// whole tier, so an opening for "app[no groups]" is not enough.
+		if c.Via == ViaResolver {
 			return e == c.FromEndpoint
 		}
 		return e.Contains(c.FromEndpoint)

@@ -113,6 +113,7 @@ type VPCResult struct {
 	Planned   int              `json:"planned" doc:"Number of planned transactions."`
 	Done      bool             `json:"done" doc:"Whether all transactions were committed."`
 	Error     string           `json:"error,omitempty" doc:"Why a transaction failed."`
+
 	// Reach, ReachSkipped and Affected are as in VPCPlan. See ChangeOptions.Report.
 	Reach        *Difference `json:"reach,omitempty" doc:"Traffic that the changes open and close. Absent if it cannot change, or if reachSkipped is set."`
 	ReachSkipped string      `json:"reachSkipped,omitempty" doc:"Why reach was not computed, although traffic may change."`

@@ -139,5 +139,11 @@ type PacketSet struct {
 
 // Contains reports whether a packet between the two endpoints is in the set.
 func (s PacketSet) Contains(src, dst netip.Addr, packet traffic.Packet) bool {
-	return s.Traffic.Contains(packet) && (s.From == nil || s.From.Contains(src)) && (s.To == nil || s.To.Contains(dst))
+	if !s.Traffic.Contains(packet) {
+		return false
+	}
+	if s.From != nil && !s.From.Contains(src) {
+		return false
+	}
+	return s.To == nil || s.To.Contains(dst)
 }

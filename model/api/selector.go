@@ -25,6 +25,12 @@ const (
 )
 
 // requirementPattern matches the first requirement of a selector and the comma after it.
+// Its groups are:
+//
+//	!old                 1: old
+//	app                  2: app
+//	app!=db              2: app   3: !=   4: db
+//	env in (dev,test)    2: env   5: in   6: dev,test
 var requirementPattern = regexp.MustCompile(`^\s*(?:!\s*` + keyPattern + `|` + keyPattern + `(?:` +
 	`\s*(==?|!=)\s*(` + valuePattern + `)|` +
 	`\s+(in|notin)\s*\(((?:\s*` + valuePattern + `\s*,)*\s*` + valuePattern + `)\s*\)` +
@@ -42,10 +48,13 @@ func ParseSelector(text string) (Selector, error) {
 				"key or !key, separated by commas", text)
 		}
 		rest = rest[len(match[0]):]
+
+		// The groups of the other forms are empty, so concatenation picks the one that has matched.
 		absentKey := match[1]
 		key := match[2]
 		operator := match[3] + match[5]
 		values := match[4] + match[6]
+
 		r := Requirement{Key: absentKey + key, Negate: absentKey != "" || operator == "!=" || operator == "notin"}
 		if operator != "" {
 			for value := range strings.SplitSeq(values, ",") {
@@ -61,7 +70,11 @@ func ParseSelector(text string) (Selector, error) {
 func (s Selector) Matches(labels map[string]string) bool {
 	for _, r := range s {
 		value, exists := labels[r.Key]
-		if found := exists && (len(r.Values) == 0 || slices.Contains(r.Values, value)); found == r.Negate {
+		found := exists
+		if exists && len(r.Values) > 0 {
+			found = slices.Contains(r.Values, value)
+		}
+		if found == r.Negate {
 			return false
 		}
 	}
@@ -78,6 +91,7 @@ func (s Selector) String() string {
 			not = "!"
 			in = "notin"
 		}
+
 		switch len(r.Values) {
 		case 0:
 			parts[i] = not + r.Key

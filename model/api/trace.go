@@ -170,6 +170,7 @@ func (x *Explanation) Locate(set *model.Set) {
 		x.File = r.Source.File
 		x.Line, _ = r.Source.Pos("metadata.name")
 	}
+
 	if d := x.Decision; d != nil {
 		d.Locate(findInFiles(set, d.ID(x.VPC)))
 		if d.File != "" {

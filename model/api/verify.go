@@ -66,10 +66,12 @@ func (v *Verdict) Reasons() []string {
 	if v.Problem != "" {
 		return []string{v.Problem}
 	}
+
 	actual := "is allowed"
 	if v.Expect == model.Allow {
 		actual = "is blocked"
 	}
+
 	var out []string
 	for _, violation := range v.Violations {
 		text := formatTraffic(violation.Traffic, violation.From, violation.To, violation.Via, joinPrefixes)
@@ -101,6 +103,7 @@ func (v Violation) describeCause() string {
 	default:
 		cause = "inside the tier"
 	}
+
 	if v.Forger != "" {
 		cause += ", if " + v.Forger + " forges an address"
 	}
@@ -116,6 +119,7 @@ func (v *Verdict) Locate(find func(model.ID) *model.Resource) {
 		v.File = r.Source.File
 		v.Line, _ = r.Source.Pos("")
 	}
+
 	for _, violation := range v.Violations {
 		for i := range violation.By {
 			violation.By[i].Locate(find(violation.By[i].ID(v.VPC)))

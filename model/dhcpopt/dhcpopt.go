@@ -106,6 +106,7 @@ func lookupType(name string) (Type, error) {
 	if field, ok := derivedOptions()[name]; ok {
 		return "", diag.NewError("option "+name+" cannot be set directly", "use "+field)
 	}
+
 	names := slices.Sorted(maps.Keys(types))
 	fix := diag.Suggest(name, names, "use one of "+strings.Join(names, ", "))
 	return "", diag.NewError("unsupported DHCP option "+diag.Quote(name), fix)
@@ -124,6 +125,7 @@ func Parse(name, text string) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
+
 	canonical, ok := typ.canonicalize(text)
 	if !ok {
 		fix := "expected " + string(typ)
@@ -132,6 +134,7 @@ func Parse(name, text string) (Value, error) {
 		}
 		return Value{}, diag.NewError("invalid value "+diag.Quote(text), fix)
 	}
+
 	if size := typ.Size(canonical); size > MaxValueSize {
 		return Value{}, diag.NewError(fmt.Sprintf("takes %d bytes, but a DHCP option holds at most %d", size, MaxValueSize),
 			"shorten the value")
@@ -175,9 +178,10 @@ func (t Type) Size(value string) int {
 	case String, Host:
 		return len(value)
 	case Domains:
+		// Dots become length bytes. Each name also gets a first length byte and a final zero, and the commas go away.
 		return len(value) + items + 1
 	}
-	return 4 * items
+	return 4 * items // addresses and 32-bit integers
 }
 
 // canonicalize returns the canonical form of text, and whether text is a valid value of the type.
@@ -219,9 +223,13 @@ func (t Type) canonicalize(text string) (string, bool) {
 
 func (t Type) canonicalizeAddresses(text string) (string, bool) {
 	items := strings.Split(text, ",")
-	if t == Address && len(items) != 1 || t == AddressPairs && len(items)%2 != 0 {
+	if t == Address && len(items) != 1 {
 		return "", false
 	}
+	if t == AddressPairs && len(items)%2 != 0 {
+		return "", false
+	}
+
 	for i, item := range items {
 		addr, err := netip.ParseAddr(strings.TrimSpace(item))
 		if err != nil || !addr.Is4() {

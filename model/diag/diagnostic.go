@@ -48,10 +48,12 @@ type Diagnostic struct {
 	Problem  string `json:"problem" doc:"Description of the problem."`
 	Fix      string `json:"fix,omitempty" doc:"Suggested fix."`
 	Code     Code   `json:"code,omitempty" doc:"One of in-use, taken, immutable, expectation, protected, corrupt, limit, forbidden, syntax, disruption or not-pruned."`
+
 	// RevealedVPC is set if Problem names another VPC, which the caller may not be authorized to
 	// see. Problem must contain it in the form "VPC name".
 	RevealedVPC string `json:"-"`
-	// Fatal is set on an error because of which other checks were skipped, to bound their work.
+	// Fatal is set if the error has made loading or validation skip other checks, to bound their work.
+	// The input may then have more problems than were reported.
 	Fatal bool `json:"-"`
 }
 
@@ -82,6 +84,7 @@ func (d Diagnostic) String() string {
 		}
 		b.WriteByte(' ')
 	}
+
 	b.WriteString(string(d.Severity))
 	for _, part := range []string{d.Resource, d.Field, d.Problem} {
 		if part != "" {
@@ -146,16 +149,18 @@ func (ds Diagnostics) FilterByCode(code Code) Diagnostics {
 const MaxReported = 1000
 
 // Limit returns at most MaxReported of the diagnostics, errors before warnings, and a warning that there
-// are more. It returns ds itself if that is no longer.
+// are more. It returns ds itself if the result would not be shorter.
 func (ds Diagnostics) Limit() Diagnostics {
 	if len(ds) <= MaxReported+1 {
 		return ds
 	}
+
 	summary := Diagnostic{
 		Severity: LevelWarning,
 		Problem:  fmt.Sprintf("too many problems: showing only %d", MaxReported),
 		Fix:      "fix the problems above and try again",
 	}
+
 	kept := ds.Errors()
 	for _, d := range ds {
 		if d.Severity != LevelError {

@@ -20,6 +20,7 @@ func Closest(text string, candidates []string) string {
 	if len(text) > maxTypoBytes {
 		return ""
 	}
+
 	text = strings.ToLower(text)
 	best := ""
 	bestDistance := 2 + len(text)/4
@@ -34,10 +35,12 @@ func Closest(text string, candidates []string) string {
 
 // editDistance returns the Levenshtein distance between a and b, in bytes.
 func editDistance(a, b string) int {
+	// Only one row of the usual table is kept: after i bytes of a, row[j] is the distance between a[:i] and b[:j].
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := range len(a) {
 		diagonal := row[0]
 		row[0] = i + 1

@@ -19,8 +19,13 @@ func Index(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]
 // Key returns the path of a key in the mapping at path. It quotes the key if necessary.
 func Key(path, key string) string {
 	unprintable := func(r rune) bool { return !strconv.IsPrint(r) }
+	needsQuotes := key == "" ||
+		strings.ContainsAny(key, ".[]\"/ ") ||
+		len(key) > maxPlainKeyBytes ||
+		strings.ContainsFunc(key, unprintable)
+
 	switch {
-	case key == "" || strings.ContainsAny(key, ".[]\"/ ") || len(key) > maxPlainKeyBytes || strings.ContainsFunc(key, unprintable):
+	case needsQuotes:
 		return path + "[" + diag.Quote(key) + "]"
 	case path == "":
 		return key
@@ -33,9 +38,13 @@ func OverlapsAny(path string, others []string) bool {
 	return slices.ContainsFunc(others, func(other string) bool { return isWithin(path, other) || isWithin(other, path) })
 }
 
+// isWithin reports whether path is ancestor or lies below it. "spec.rules[2]" is within "spec.rules", but not "spec.rule".
 func isWithin(path, ancestor string) bool {
 	rest, ok := strings.CutPrefix(path, ancestor)
-	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
+	if !ok {
+		return false
+	}
+	return rest == "" || rest[0] == '.' || rest[0] == '['
 }
 
 // Step is one component of a path: a mapping key or a list index.
@@ -45,6 +54,7 @@ type Step struct {
 }
 
 // Split returns the steps of a path, up to the first malformed step.
+// The steps of spec.rules[2] are the keys "spec" and "rules", and the index 2.
 func Split(path string) []Step {
 	var steps []Step
 	for path != "" {

@@ -49,7 +49,8 @@ func IsHostLabel(text string) bool {
 // IsDecimal reports whether text is an unsigned decimal number. It rejects leading zeros, because
 // YAML 1.1 reads such numbers as octal.
 func IsDecimal(text string) bool {
-	if text == "" || len(text) > 1 && text[0] == '0' {
+	hasLeadingZero := len(text) > 1 && text[0] == '0'
+	if text == "" || hasLeadingZero {
 		return false
 	}
 	return !strings.ContainsFunc(text, func(r rune) bool { return !isDigit(r) })
@@ -89,8 +90,8 @@ func ChassisName(text string) error { return OVNIdentifier(text, "chassis name")
 // quote in OVN's expressions and lists. The noun describes the value in the error.
 func OVNIdentifier(text, noun string) error {
 	const forbidden = "\"'`\\,;{}()"
-	if text == "" || len(text) > maxIdentifierLen || strings.ContainsAny(text, forbidden) ||
-		strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	isUnprintable := func(r rune) bool { return r <= ' ' || r > '~' }
+	if text == "" || len(text) > maxIdentifierLen || strings.ContainsAny(text, forbidden) || strings.ContainsFunc(text, isUnprintable) {
 		return diag.NewError("invalid "+noun+" "+diag.Quote(text),
 			fmt.Sprintf("use 1 to %d printable ASCII characters other than spaces and %s", maxIdentifierLen, forbidden))
 	}
@@ -112,6 +113,7 @@ func checkQualifiedName(text, noun string) error {
 		}
 		name = rest
 	}
+
 	if len(name) > maxLabelLen || !IsName(name) {
 		return diag.NewError("invalid "+noun+" "+diag.Quote(text), "use 1 to 63 "+NameFormat)
 	}
@@ -120,7 +122,10 @@ func checkQualifiedName(text, noun string) error {
 
 // LabelValue checks a label value against the Kubernetes syntax. The value may be empty.
 func LabelValue(text string) error {
-	if text != "" && (len(text) > maxLabelLen || !IsName(text)) {
+	if text == "" {
+		return nil
+	}
+	if len(text) > maxLabelLen || !IsName(text) {
 		return diag.NewError("invalid label value "+diag.Quote(text), "use at most 63 "+NameFormat)
 	}
 	return nil

@@ -17,6 +17,7 @@ func MAC(vpc string, first netip.Addr) string {
 		b := first.As4()
 		return fmt.Sprintf("0a:58:%02x:%02x:%02x:%02x", b[0], b[1], b[2], b[3])
 	}
+
 	a := first.As16()
 	sum := sha256.Sum256(append([]byte(vpc+"\x00"), a[:12]...))
 	h := permute32(low32(first) ^ binary.BigEndian.Uint32(sum[:4]))
@@ -58,6 +59,7 @@ func RouterMAC(vpc string, gateways []netip.Addr) string {
 			return fmt.Sprintf("0e:58:%02x:%02x:%02x:%02x", b[0], b[1], b[2], b[3])
 		}
 	}
+
 	sum := sha256.Sum256([]byte(vpc + "\x00" + gateways[0].String()))
 	return fmt.Sprintf("0e:59:%02x:%02x:%02x:%02x", sum[0], sum[1], sum[2], sum[3])
 }

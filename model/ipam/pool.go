@@ -28,6 +28,7 @@ func NewPool(prefix netip.Prefix, excluded []netipx.IPRange) *Pool {
 		whole = netipx.IPRangeFrom(whole.From(), lastPoolAddr(prefix))
 	}
 	b.AddRange(whole)
+
 	b.Remove(prefix.Addr())
 	if prefix.Addr().Is4() {
 		b.Remove(whole.To())
@@ -35,6 +36,7 @@ func NewPool(prefix netip.Prefix, excluded []netipx.IPRange) *Pool {
 	for _, r := range excluded {
 		b.RemoveRange(r)
 	}
+
 	set, _ := b.IPSet() // invalid ranges are ignored
 	return NewPoolOf(prefix, set)
 }
@@ -45,6 +47,7 @@ func NewPoolOf(prefix netip.Prefix, set *netipx.IPSet) *Pool {
 	p := &Pool{Prefix: prefix}
 	var total uint64
 	for _, r := range set.Ranges() {
+		// The size below, and addrAt, calculate with only the low 32 bits of an address.
 		if end := withLow32(r.From(), math.MaxUint32); end.Less(r.To()) {
 			r = netipx.IPRangeFrom(r.From(), end)
 		}
@@ -75,6 +78,7 @@ func (p *Pool) Pick(seed uint64, skip func(netip.Addr) bool) (a netip.Addr, ok b
 	if size == 0 {
 		return netip.Addr{}, false
 	}
+
 	start := seed % size
 	for n := range size {
 		a = p.addrAt((start + n) % size)
@@ -87,6 +91,7 @@ func (p *Pool) Pick(seed uint64, skip func(netip.Addr) bool) (a netip.Addr, ok b
 
 // addrAt returns the address at index i, which must be less than Size.
 func (p *Pool) addrAt(i uint64) netip.Addr {
+	// Find the range that has the address, and make i relative to the start of that range.
 	k := 0
 	for p.cumulativeSizes[k] <= i {
 		k++
@@ -94,6 +99,7 @@ func (p *Pool) addrAt(i uint64) netip.Addr {
 	if k > 0 {
 		i -= p.cumulativeSizes[k-1]
 	}
+
 	from := p.ranges[k].From()
 	return withLow32(from, low32(from)+uint32(i))
 }

@@ -44,17 +44,22 @@ type Assignment struct {
 }
 
 // Assignments are changes to one document. They take effect in order.
+//
+// They come from flags such as --set. Load edits the YAML tree of the resource and then decodes it like a file,
+// so a flag gets the same defaults, checks and messages as a field in a file.
 type Assignments []Assignment
 
 // Load changes a resource's document, and loads the result like LoadOne. For a new resource, base is a
 // model.Placeholder. An object is merged into the existing one, and any other value replaces it.
 // The result must not be used if there are errors.
 func (as Assignments) Load(base *model.Resource) (*model.Resource, diag.Diagnostics) {
+	// A stored external network has values that its other mode rejects, so drop those first.
 	for _, a := range as {
 		if a.field() == "spec.mode" {
 			base = base.PrepareForMode(model.NetworkMode(a.Text))
 		}
 	}
+
 	data, err := model.MarshalDocument(base)
 	if err != nil {
 		return nil, diag.Diagnostics{base.FieldError("", "cannot be encoded: "+err.Error(), "")}
@@ -87,12 +92,15 @@ func (as Assignments) Load(base *model.Resource) (*model.Resource, diag.Diagnost
 
 	l := newLoader()
 	l.loadResource(doc, "")
+
+	// A rejected assignment has its error already. Do not also report, for example, that its field is missing.
 	isConsequence := func(d diag.Diagnostic) bool { return fieldpath.OverlapsAny(d.Field, rejected) }
 	loadDiags := slices.DeleteFunc(l.finish(), isConsequence)
 	for i := range loadDiags {
 		loadDiags[i].Resource = cmp.Or(loadDiags[i].Resource, base.ID().String()) // unknown while metadata is decoded
 	}
 	diags = append(diags, as.Locate(base.ID(), loadDiags)...)
+
 	if len(l.set.Resources) == 0 {
 		return nil, diags
 	}
@@ -108,6 +116,7 @@ func (as Assignments) Locate(id model.ID, diags diag.Diagnostics) diag.Diagnosti
 		d.File = ""
 		d.Line = 0
 		d.Column = 0
+
 		isAboutField := d.Resource == id.String() && len(fieldpath.Split(d.Field)) > 1
 		for _, a := range as {
 			if isAboutField && fieldpath.OverlapsAny(d.Field, []string{a.field()}) {
@@ -131,6 +140,7 @@ func (a Assignment) parseValue() (*yaml.Node, error) {
 	errEmpty := diag.NewError("must not be empty", "set a value; to use the default, omit the field or unset it")
 	text := strings.TrimSpace(a.Text)
 	isList := a.Syntax == SyntaxList || a.Syntax == SyntaxStringList
+
 	switch {
 	case text == "":
 		return nil, errEmpty
@@ -184,6 +194,7 @@ func parseFlow(text string) (*yaml.Node, error) {
 	if diags != nil {
 		return nil, diag.NewError(diags[0].Problem, "check brackets and quotes; write a list as [a, b] and an object as {key: value}")
 	}
+
 	l := newLoader()
 	if !l.newDecoder(doc).checkComplexity() {
 		return nil, diag.NewError(l.diags[0].Problem, l.diags[0].Fix)
@@ -203,6 +214,7 @@ func findOwnKey(mapping *yaml.Node, name string) int {
 
 // setField merges a value into the mapping at a path, and creates the missing parents.
 func setField(mapping *yaml.Node, path []PathElement, value *yaml.Node) {
+	// For the path spec.plug, build {spec: {plug: value}} from the inside out.
 	for _, element := range slices.Backward(path) {
 		value = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{newScalar("!!str", element.Name), value}}
 	}
@@ -214,6 +226,7 @@ func mergeNodes(earlier, later *yaml.Node) *yaml.Node {
 	if earlier.Kind != yaml.MappingNode || later.Kind != yaml.MappingNode {
 		return later
 	}
+
 	merged := *later
 	merged.Content = slices.Clone(later.Content)
 	for i := 0; i+1 < len(earlier.Content); i += 2 {
@@ -235,6 +248,7 @@ func removeField(mapping *yaml.Node, path []PathElement) {
 	if i < 0 {
 		return
 	}
+
 	if len(path) > 1 {
 		child := mapping.Content[i+1]
 		removeField(child, path[1:])
@@ -242,5 +256,6 @@ func removeField(mapping *yaml.Node, path []PathElement) {
 			return
 		}
 	}
+
 	mapping.Content = slices.Delete(mapping.Content, i, i+2)
 }

@@ -69,6 +69,7 @@ func (m *treeMeasurer) reject(n *yaml.Node, problem, fix string) {
 	m.fix = fix
 }
 
+// measure returns the size of a node. If the node or a descendant exceeds a limit, it sets m.culprit.
 func (m *treeMeasurer) measure(n *yaml.Node) treeSize {
 	if n.Kind == yaml.AliasNode {
 		return m.measureAlias(n)
@@ -76,6 +77,7 @@ func (m *treeMeasurer) measure(n *yaml.Node) treeSize {
 	if n.Anchor != "" {
 		m.anchors[n] = treeSize{}
 	}
+
 	size := treeSize{volume: volume{nodes: 1, bytes: len(n.Value)}}
 	for i, child := range n.Content {
 		childSize := m.measure(child)
@@ -84,6 +86,8 @@ func (m *treeMeasurer) measure(n *yaml.Node) treeSize {
 		}
 		size.add(childSize.volume)
 		size.depth = max(size.depth, childSize.depth)
+
+		// The children of a mapping alternate between keys and values.
 		switch {
 		case n.Kind == yaml.SequenceNode:
 			size.keys += max(childSize.keys, 1)
@@ -94,6 +98,7 @@ func (m *treeMeasurer) measure(n *yaml.Node) treeSize {
 		}
 	}
 	size.depth++
+
 	switch {
 	case size.depth > maxDepth:
 		m.reject(n, fmt.Sprintf("document is nested more than %d levels deep", maxDepth), "check the brackets")
@@ -111,7 +116,7 @@ func (m *treeMeasurer) measureAlias(n *yaml.Node) treeSize {
 	switch {
 	case !known: // yaml.v3 keeps the anchors of earlier documents, contrary to YAML 1.2.2, 7.1
 		m.reject(n, fmt.Sprintf("alias %s refers to another document", diag.Quote(n.Value)), "define the anchor in this document")
-	case size.depth == 0:
+	case size.depth == 0: // the anchored node is still being measured, so it contains this alias
 		m.reject(n, fmt.Sprintf("alias %s refers to itself", diag.Quote(n.Value)), "replace the alias with a value")
 	case m.aliased.nodes > maxAliasNodes:
 		m.reject(n, fmt.Sprintf("aliases expand to more than %d values", maxAliasNodes), "use fewer aliases")

@@ -50,6 +50,10 @@ var (
 
 // decoder decodes the nodes of one resource into Go values, using their json tags. A value that
 // cannot be decoded keeps its default, so that later list items keep their indexes.
+//
+// decodeResource in load.go starts it, and decodeValue chooses the method for each type. The methods take a node n,
+// its path for diagnostics, such as "spec.rules[2]", and the Go value v to fill. They return no errors: they call
+// reject and go on, so that one run finds all problems.
 type decoder struct {
 	loader    *loader
 	doc       document
@@ -60,6 +64,7 @@ type decoder struct {
 
 func (l *loader) newDecoder(doc document) *decoder { return &decoder{loader: l, doc: doc} }
 
+// reject reports an error at the position of n, and records that the field at path was not decoded.
 func (d *decoder) reject(n *yaml.Node, path, problem, fix string) {
 	if d.loader.limitReached() {
 		return
@@ -134,6 +139,8 @@ func (d *decoder) appendEntries(entries []entry, n *yaml.Node, path string, defi
 			}
 		}
 	}
+
+	// The mappings behind "<<" come last, so that the keys of n override theirs.
 	for _, source := range merged {
 		if resolveAlias(source).Kind != yaml.MappingNode {
 			d.rejectType(source, fieldpath.Key(path, "<<"), "a mapping or a list of mappings",
@@ -163,6 +170,7 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, v reflect.Value) {
 		}
 		return
 	}
+
 	switch pointer := v.Addr().Interface().(type) {
 	case *model.Severity:
 		d.decodeSeverity(n, path, v)
@@ -210,6 +218,7 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 		d.rejectType(n, path, "a mapping", hinter.SyntaxHint())
 		return
 	}
+
 	names := d.loader.fieldNames(v.Type())
 	entries := d.mappingEntries(n, path)
 	for _, e := range entries {
@@ -218,6 +227,7 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 			d.rejectUnknownField(e, path, names)
 			continue
 		}
+
 		tag := v.Type().Field(i).Tag
 		switch restriction, isRestriction := model.RestrictionOf(tag); {
 		case isOutsideEnum(e.value, v.Field(i), tag):
@@ -226,7 +236,8 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 		case !isRestriction:
 			d.decodeValue(e.value, fieldpath.Key(path, e.name), v.Field(i))
 		case restriction.IsRemote && isEmptyList(e.value) && d.hasRemote(entries, v.Type()):
-			// The list adds nothing to the other remotes, so it is the same as an absent one.
+			// The rule names remotes in another list, so this empty list cannot make it match everyone.
+			// Treat the list as absent.
 		default:
 			d.decodeRestriction(e.value, fieldpath.Key(path, e.name), v.Field(i), restriction)
 		}
@@ -234,7 +245,7 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 }
 
 // isOutsideEnum reports whether a field accepts only some values of its type, and the text is no value of that type at all.
-// The type's own error would suggest values that the field rejects.
+// The type's own error would suggest values that the field rejects, so the caller lists those of the enum tag instead.
 func isOutsideEnum(n *yaml.Node, field reflect.Value, tag reflect.StructTag) bool {
 	if tag.Get("enum") == "" || n.Kind != yaml.ScalarNode || n.ShortTag() != "!!str" || n.Value == "" {
 		return false
@@ -260,6 +271,7 @@ func (d *decoder) decodeList(n *yaml.Node, path string, v reflect.Value) {
 	if !d.expectList(n, path) {
 		return
 	}
+
 	limit := maxListItems
 	if v.Type() == reflect.TypeFor[[]model.Rule]() {
 		limit = maxRuleItems
@@ -268,10 +280,12 @@ func (d *decoder) decodeList(n *yaml.Node, path string, v reflect.Value) {
 		d.reject(n, path, fmt.Sprintf("has %d elements", len(n.Content)), fmt.Sprintf("use at most %d", limit))
 		return
 	}
+
 	if len(n.Content) == 0 && !d.strict {
 		v.SetZero()
 		return
 	}
+
 	v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
 	for i, item := range n.Content {
 		setDefaults(v.Index(i).Addr())
@@ -293,6 +307,7 @@ func (d *decoder) decodeText(n *yaml.Node, path string, v reflect.Value) {
 		d.reject(n, path, fmt.Sprintf("has %d bytes", len(n.Value)), "use a shorter value")
 		return
 	}
+
 	var err error
 	parsed := reflect.New(v.Type()) // v must keep its default on failure
 	switch pointer := parsed.Interface().(type) {
@@ -308,6 +323,7 @@ func (d *decoder) decodeText(n *yaml.Node, path string, v reflect.Value) {
 		d.reject(n, path, problem, fix)
 		return
 	}
+
 	v.Set(parsed.Elem())
 }
 
@@ -340,6 +356,7 @@ func (d *decoder) decodeInt(n *yaml.Node, path string, v reflect.Value) {
 		d.rejectType(n, path, "an integer", "use decimal digits, without leading zeros")
 		return
 	}
+
 	value, err := strconv.ParseInt(n.Value, 10, 64)
 	if err != nil || value < -math.MaxUint32 || value > math.MaxUint32 {
 		d.reject(n, path, diag.Quote(n.Value)+" is out of range", "use a smaller number")
@@ -368,6 +385,7 @@ func (d *decoder) decodeStringMap(n *yaml.Node, path string, out *map[string]str
 	if len(entries) == 0 {
 		return
 	}
+
 	values := make(map[string]string, len(entries))
 	for _, e := range entries {
 		entryPath := fieldpath.Key(path, e.name)
@@ -392,6 +410,7 @@ func (d *decoder) joinScalars(n *yaml.Node, path string) (string, bool) {
 		d.rejectType(n, path, "a single value or a non-empty list", "set a value, or remove the option")
 		return "", false
 	}
+
 	values := make([]string, len(n.Content))
 	for i, item := range n.Content {
 		if item = resolveAlias(item); item.Kind != yaml.ScalarNode || isNull(item) {

@@ -8,6 +8,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
+// This file navigates the node trees of yaml.v3, which keep three things as they were written. The Content of a
+// mapping alternates between keys and values. An alias ("*name") is a node that points to its anchor ("&name").
+// A merge key ("<<: *name") is an entry whose value has further entries for the mapping.
+
 // document is a parsed YAML or JSON document.
 type document struct {
 	file       string
@@ -17,7 +21,7 @@ type document struct {
 
 func (doc document) newSource() *model.Source { return &model.Source{File: doc.file, Locator: doc} }
 
-// Locate implements model.Locator.
+// Locate implements model.Locator. For a field that the document omits, it returns the position of the closest parent.
 func (doc document) Locate(field string) (line, column int) {
 	node := doc.root
 	for _, step := range fieldpath.Split(field) {
@@ -47,6 +51,8 @@ func lookupKey(node *yaml.Node, name string) *yaml.Node {
 	if node = resolveAlias(node); node.Kind != yaml.MappingNode {
 		return nil
 	}
+
+	// The mapping's own key wins, even if it comes after the merge key.
 	var merged *yaml.Node
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := node.Content[i]
@@ -96,6 +102,7 @@ func describeNode(n *yaml.Node) string {
 	case isNull(n):
 		return "null"
 	}
+
 	types := map[string]string{"!!str": "string", "!!int": "number", "!!float": "number", "!!bool": "boolean", "!!timestamp": "date"}
 	if name, ok := types[n.ShortTag()]; ok {
 		return name + " " + diag.Quote(n.Value)

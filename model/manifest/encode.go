@@ -21,6 +21,7 @@ func EncodeYAML[T any](w io.Writer, values ...T) error {
 				return fmt.Errorf("write YAML: %w", err)
 			}
 		}
+
 		node, err := buildNode(value)
 		if err != nil {
 			return err
@@ -39,8 +40,10 @@ func EncodeCommentedACL(w io.Writer, acl *model.Resource, comments []string) err
 	if err != nil {
 		return err
 	}
+
 	findValue := func(mapping *yaml.Node, key string) *yaml.Node {
-		return mapping.Content[1+slices.IndexFunc(mapping.Content, func(n *yaml.Node) bool { return n.Value == key })]
+		keyIndex := slices.IndexFunc(mapping.Content, func(n *yaml.Node) bool { return n.Value == key })
+		return mapping.Content[1+keyIndex]
 	}
 	for i, comment := range comments {
 		rule := findValue(findValue(document, "spec"), "rules").Content[i]
@@ -50,6 +53,7 @@ func EncodeCommentedACL(w io.Writer, acl *model.Resource, comments []string) err
 	return writeNode(w, document)
 }
 
+// buildNode converts a value to a YAML tree by way of JSON, so that its json tags and marshalers apply.
 func buildNode(value any) (*yaml.Node, error) {
 	data, err := json.Marshal(value)
 	if err != nil {

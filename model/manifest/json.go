@@ -19,6 +19,7 @@ func parseJSON(data []byte) ([]*yaml.Node, bool) {
 	if !mayBeJSON(data) {
 		return nil, false
 	}
+
 	p := newJSONParser(data)
 	var roots []*yaml.Node
 	for {
@@ -45,15 +46,18 @@ func findJSONError(data []byte) (line, column int, problem string) {
 	if !regexp.MustCompile(`^\s*(\[\s*)?\{\s*"`).Match(data) {
 		return 0, 0, ""
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	for decoder.Decode(new(json.RawMessage)) == nil {
 		continue // skip the valid values
 	}
 	validBytes := int(decoder.InputOffset())
+
 	var syntaxErr *json.SyntaxError
 	if !errors.As(json.Unmarshal(data[validBytes:], new(json.RawMessage)), &syntaxErr) {
 		return 0, 0, ""
 	}
+
 	p := newJSONParser(data)
 	p.advanceTo(max(validBytes+int(syntaxErr.Offset)-1, 0))
 	return p.line, p.column, syntaxErr.Error()
@@ -84,10 +88,13 @@ func (p *jsonParser) parseValue() (*yaml.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// start is the end of the previous token. Skip the separators to get the position of this one.
 	for bytes.IndexByte([]byte(" \t\r\n:,"), p.data[start]) >= 0 {
 		start++
 	}
 	p.advanceTo(start)
+
 	node := &yaml.Node{Kind: yaml.ScalarNode, Line: p.line, Column: p.column}
 	switch value := token.(type) {
 	case json.Delim:
@@ -113,14 +120,17 @@ func (p *jsonParser) parseValue() (*yaml.Node, error) {
 // parseCollection parses the rest of an object or array. It gives lists of scalars the flow style,
 // so that EncodeYAML writes them on one line.
 func (p *jsonParser) parseCollection(node *yaml.Node, open json.Delim) error {
-	if p.depth++; p.depth > maxJSONDepth {
+	p.depth++
+	if p.depth > maxJSONDepth {
 		return errors.New("nested too deeply")
 	}
 	defer func() { p.depth-- }()
+
 	node.Kind = yaml.MappingNode
 	if open == '[' {
 		node.Kind = yaml.SequenceNode
 	}
+
 	allScalars := true
 	for p.decoder.More() {
 		element, err := p.parseValue()
@@ -133,9 +143,12 @@ func (p *jsonParser) parseCollection(node *yaml.Node, open json.Delim) error {
 		allScalars = allScalars && element.Kind == yaml.ScalarNode
 		node.Content = append(node.Content, element)
 	}
-	if node.Kind == yaml.SequenceNode && allScalars || len(node.Content) == 0 {
+
+	isScalarList := node.Kind == yaml.SequenceNode && allScalars
+	if isScalarList || len(node.Content) == 0 {
 		node.Style = yaml.FlowStyle
 	}
+
 	_, err := p.decoder.Token() // the closing bracket
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

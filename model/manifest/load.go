@@ -3,6 +3,16 @@
 // Unlike a general-purpose decoder, it continues after an error and reports every problem with its
 // file, line, column and field path. It limits nesting, alias expansion and the number of
 // diagnostics, so it can be used on untrusted input.
+//
+// Start with [Load]. An input, such as a file from read.go, passes these steps:
+//
+//  1. It is split at "---" into chunks, and each chunk is parsed into a tree of YAML nodes, which is called a
+//     document (parse.go, json.go, document.go).
+//  2. A document that would be too expensive to traverse is rejected (complexity.go).
+//  3. A decoder fills a resource from the tree (decode.go, restriction.go).
+//  4. Package model checks the resource on its own.
+//
+// load_one.go and assignment.go use the same steps for a single resource, from a request or from --set flags.
 package manifest
 
 import (
@@ -119,11 +129,13 @@ func (l *loader) loadInput(input Input) {
 		l.report(diags...)
 		return
 	}
+
 	before := len(l.set.Resources) + len(l.diags)
 	chunks := splitChunks(input)
 	if !l.checkDocumentCount(input.Name, len(chunks)) {
 		return
 	}
+
 	for _, c := range chunks {
 		if l.shouldStop() {
 			return
@@ -134,6 +146,7 @@ func (l *loader) loadInput(input Input) {
 		}
 		l.report(diags...)
 	}
+
 	if len(l.set.Resources)+len(l.diags) == before {
 		l.report(diag.Diagnostic{
 			Severity: diag.LevelWarning, File: input.Name, Line: 1, Column: 1,
@@ -148,13 +161,16 @@ func (l *loader) loadDocument(doc document) {
 	if l.shouldStop() || !d.checkComplexity() {
 		return
 	}
+
 	items := lookupKey(doc.root, "items")
-	if items == nil || lookupKey(doc.root, "kind") != nil {
+	isSingleResource := items == nil || lookupKey(doc.root, "kind") != nil
+	if isSingleResource {
 		if l.checkDocumentCount(doc.file, len(l.set.Resources)+1) {
 			l.loadResource(doc, "")
 		}
 		return
 	}
+
 	for _, e := range d.mappingEntries(doc.root, "") {
 		if e.name != "items" {
 			d.rejectUnknownField(e, "", []string{"items"})
@@ -166,6 +182,7 @@ func (l *loader) loadDocument(doc document) {
 	if !l.checkDocumentCount(doc.file, len(l.set.Resources)+len(items.Content)) {
 		return
 	}
+
 	for i, item := range items.Content {
 		if l.shouldStop() {
 			return
@@ -183,11 +200,13 @@ func (l *loader) loadResource(doc document, itemPath string) {
 		d.rejectType(doc.root, itemPath, "a resource", "start with apiVersion: "+model.APIVersion)
 		return
 	}
+
 	r := d.decodeResource()
 	if r == nil || l.limitReached() { // at the limit, r is only partly decoded
 		return
 	}
 	l.report(r.FinishDecoding(d.undecoded)...)
+
 	if r.Metadata.Name == "" {
 		return
 	}
@@ -207,6 +226,7 @@ func withoutKeys(n *yaml.Node, keys ...string) *yaml.Node {
 	if n == nil || n.Kind != yaml.MappingNode {
 		return n
 	}
+
 	rest := *n
 	rest.Content = nil
 	for entry := range slices.Chunk(n.Content, 2) {
@@ -230,14 +250,18 @@ func (d *decoder) decodeResource() *model.Resource {
 			fields[e.name] = value
 		}
 	}
+
+	// Decode the kind and the name first, so that the later diagnostics can name the resource.
 	r := &model.Resource{Kind: d.decodeKind(fields["kind"]), Source: d.doc.newSource()}
 	d.decodeInto(withoutKeys(fields["metadata"], "creationTimestamp", "version"), "metadata", &r.Metadata)
-	// Every diagnostic repeats the names. A truncated name is still too long to be valid.
+
+	// Every diagnostic repeats the names, so cut off huge ones. A truncated name is still too long to be valid.
 	r.Metadata.Name = diag.Truncate(r.Metadata.Name)
 	r.Metadata.VPC = diag.Truncate(r.Metadata.VPC)
 	if r.Kind != "" && r.Metadata.Name != "" {
 		d.resource = r.ID().String()
 	}
+
 	if r.Kind.Global() && r.Metadata.VPC != "" {
 		r.Metadata.VPC = ""
 		d.resource = r.ID().String()
@@ -245,6 +269,7 @@ func (d *decoder) decodeResource() *model.Resource {
 		d.reject(lookupKey(fields["metadata"], "vpc"), "metadata.vpc", problem, "remove the field")
 	}
 	d.checkAPIVersion(fields["apiVersion"])
+
 	info, ok := r.Kind.Info()
 	if !ok {
 		return nil
@@ -262,6 +287,7 @@ func (d *decoder) decodeKind(n *yaml.Node) model.Kind {
 	if info, ok := model.Kind(name).Info(); ok {
 		return info.Kind
 	}
+
 	var names []string
 	for _, kind := range model.Kinds() {
 		names = append(names, string(kind))
@@ -270,6 +296,8 @@ func (d *decoder) decodeKind(n *yaml.Node) model.Kind {
 	if kind, ok := model.ParseKind(name); ok {
 		fix = "use " + string(kind)
 	}
+
+	// If no case applies, the value is not a string, and decodeInto has reported that.
 	switch {
 	case n == nil:
 		d.reject(d.doc.root, "kind", "is required", fix)

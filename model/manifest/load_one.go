@@ -20,11 +20,13 @@ func LoadOne(input Input, id model.ID) (*model.Resource, diag.Diagnostics) {
 	if diags != nil {
 		return nil, diags
 	}
+
 	l := newLoader()
 	if l.newDecoder(doc).checkComplexity() {
 		addDefaultIdentity(doc.root, id)
 		l.loadResource(doc, "")
 	}
+
 	if len(l.set.Resources) == 0 {
 		return nil, l.finish()
 	}
@@ -38,10 +40,12 @@ func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
 	if diags != nil {
 		return nil, diags
 	}
+
 	l := newLoader()
 	d := l.newDecoder(doc)
 	d.resource = acl.String()
 	d.strict = true
+
 	rule := &model.Rule{}
 	rule.SetDefaults()
 	if d.checkComplexity() {
@@ -72,6 +76,7 @@ func parseAllDocuments(input Input) ([]document, diag.Diagnostics) {
 	if len(chunks) > MaxRequestDocuments {
 		return nil, rejectDocumentCount(input, len(chunks))
 	}
+
 	var all []document
 	for _, c := range chunks {
 		docs, diags := c.parseDocuments()
@@ -95,6 +100,7 @@ func addDefaultIdentity(root *yaml.Node, id model.ID) {
 	if root.Kind != yaml.MappingNode {
 		return
 	}
+
 	addDefaultString(root, "apiVersion", model.APIVersion)
 	addDefaultString(root, "kind", string(id.Kind))
 	addDefault(root, "metadata", &yaml.Node{Kind: yaml.MappingNode})
@@ -115,14 +121,18 @@ func addDefault(mapping *yaml.Node, key string, value *yaml.Node) {
 	if current := lookupKey(mapping, key); current != nil && !isNull(resolveAlias(current)) {
 		return
 	}
+
 	value.Line = mapping.Line
 	value.Column = mapping.Column
+
+	// If the mapping has the key with a null value, replace the value. A second key would be a duplicate.
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
 		if k := mapping.Content[i]; resolveAlias(k).Value == key && !isMergeKey(k) {
 			mapping.Content[i+1] = value
 			return
 		}
 	}
+
 	keyNode := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key, Line: mapping.Line, Column: mapping.Column}
 	mapping.Content = append(mapping.Content, keyNode, value)
 }

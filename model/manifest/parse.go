@@ -15,6 +15,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// This file is the first step of loading: it turns the bytes of an input into documents. Callers use checkEncoding,
+// splitChunks and parseDocuments, in that order. The checks here stop input that would harm the YAML parser itself.
+
 // checkEncoding returns an error if the input is not UTF-8 text, and nil otherwise.
 func checkEncoding(input Input) diag.Diagnostics {
 	allowsDEL := mayBeJSON(input.Data) // JSON encoders do not escape it (RFC 8259, 7)
@@ -22,11 +25,14 @@ func checkEncoding(input Input) diag.Diagnostics {
 	column := 1
 	for offset := 0; offset < len(input.Data); {
 		r, size := utf8.DecodeRune(input.Data[offset:])
+		isControl := r < ' ' && r != '\n' && r != '\r' && r != '\t'
+		isForbiddenDEL := r == 0x7f && !allowsDEL
+
 		problem := ""
 		switch {
 		case r == utf8.RuneError && size == 1:
 			problem = fmt.Sprintf("invalid UTF-8 byte %#02x", input.Data[offset])
-		case r < ' ' && r != '\n' && r != '\r' && r != '\t' || r == 0x7f && !allowsDEL:
+		case isControl || isForbiddenDEL:
 			problem = fmt.Sprintf("control character %#02x", input.Data[offset])
 		}
 		if problem != "" {
@@ -35,6 +41,7 @@ func checkEncoding(input Input) diag.Diagnostics {
 				Problem: "input is not text: " + problem, Fix: "provide YAML or JSON encoded as UTF-8",
 			}}
 		}
+
 		offset = offset + size
 		column = column + 1
 		if r == '\n' {
@@ -63,8 +70,9 @@ func splitChunks(input Input) []chunk {
 		start, startLine       int // of the current chunk
 		inDocument, hasContent bool
 	)
+
 	for text := range bytes.Lines(data) {
-		isMarker := bytes.HasPrefix(text, []byte("---")) && (len(text) == 3 || strings.IndexByte(" \t\r\n", text[3]) >= 0)
+		isMarker := isDocumentMarker(text)
 		if isMarker && inDocument {
 			if hasContent {
 				chunks = append(chunks, chunk{input.Name, startLine, data[start:offset]})
@@ -73,18 +81,29 @@ func splitChunks(input Input) []chunk {
 			startLine = line
 			hasContent = false
 		}
+
 		// Blank lines, comments and directives neither start a document nor count as content.
 		if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && trimmed[0] != '#' && text[0] != '%' {
 			inDocument = true
-			hasContent = hasContent || !isMarker || len(trimmed) > 3
+			hasContent = hasContent || !isMarker || len(trimmed) > 3 // content can follow a marker, as in "--- {a: b}"
 		}
+
 		offset = offset + len(text)
 		line = line + 1
 	}
+
 	if hasContent {
 		chunks = append(chunks, chunk{input.Name, startLine, data[start:]})
 	}
 	return chunks
+}
+
+// isDocumentMarker reports whether a line starts with "---" as a word of its own.
+func isDocumentMarker(line []byte) bool {
+	if !bytes.HasPrefix(line, []byte("---")) {
+		return false
+	}
+	return len(line) == 3 || strings.IndexByte(" \t\r\n", line[3]) >= 0
 }
 
 // stripByteOrderMarks removes the byte order marks that concatenating files leaves at the start of
@@ -107,11 +126,13 @@ func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 		if diags := c.checkIndentation(); diags != nil {
 			return nil, diags
 		}
+
 		var err error
 		if roots, err = parseYAML(c.data); err != nil {
 			diags = diag.Diagnostics{c.diagnoseSyntaxError(err)}
 		}
 	}
+
 	for _, root := range roots {
 		if !isNull(root) {
 			docs = append(docs, document{file: c.file, root: root, lineOffset: c.lineOffset})
@@ -134,9 +155,11 @@ func (c chunk) checkTagDirectives() diag.Diagnostics {
 			return nil
 		}
 		offset += distance
+
 		before := bytes.TrimRight(c.data[:offset], "\ufeff")
 		previous, _ := utf8.DecodeLastRune(before)
-		if len(before) == 0 || strings.ContainsRune(yamlLineBreaks, previous) {
+		startsLine := len(before) == 0 || strings.ContainsRune(yamlLineBreaks, previous)
+		if startsLine {
 			line := c.lineOffset + bytes.Count(before, []byte("\n")) + 1
 			return diag.Diagnostics{{
 				Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: line, Column: 1,
@@ -171,6 +194,7 @@ func (c chunk) checkIndentation() diag.Diagnostics {
 		default:
 			inIndentation = false
 		}
+
 		if columns > maxIndentation {
 			return diag.Diagnostics{{
 				Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: line, Column: 1,
@@ -189,6 +213,7 @@ func parseYAML(data []byte) (roots []*yaml.Node, err error) {
 			err = fmt.Errorf("yaml: %v", recovered)
 		}
 	}()
+
 	stream := yaml.NewDecoder(bytes.NewReader(data))
 	for {
 		var node yaml.Node
@@ -214,10 +239,12 @@ func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostic {
 			problem = match[2]
 		}
 	}
+
 	d := diag.Diagnostic{
 		Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: c.lineOffset + line, Column: 1,
 		Problem: "invalid YAML: " + diag.TruncateValue(problem), Fix: "check indentation, brackets and quotes near this line",
 	}
+
 	if line, column, jsonProblem := findJSONError(c.data); jsonProblem != "" {
 		d.Line = c.lineOffset + line
 		d.Column = column

@@ -47,6 +47,7 @@ func (r *pathReader) readPath(path string) {
 		r.stdin = nil
 		return
 	}
+
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
@@ -105,6 +106,7 @@ func (r *pathReader) readDirectory(root string) {
 			}
 			return nil
 		}
+
 		if HasSpecExtension(name) && isRegularFile(fullPath, entry) {
 			r.readFile(fullPath)
 		}
@@ -113,6 +115,7 @@ func (r *pathReader) readDirectory(root string) {
 	if err != nil {
 		r.reportError(root, err)
 	}
+
 	if len(r.inputs)+len(r.diags) == before {
 		r.report(diag.LevelWarning, root, "no *.yaml, *.yml or *.json files found", "check that this is the intended directory")
 	}

@@ -11,6 +11,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
+// A restriction is a field that allows more if it is absent, such as the cidrs of a rule (see model.Restriction).
+// If a template leaves "cidrs: []" behind, the rule must not silently match every address. Decoding would make an
+// empty field look like an absent one, so this file rejects empty values while they are still YAML nodes.
+
 // describeEmptyValue returns the problem with n as the value of a restriction. It returns false if
 // n is not empty.
 func describeEmptyValue(n *yaml.Node, restriction model.Restriction) (problem string, isEmpty bool) {
@@ -32,6 +36,7 @@ func isEmptyMapping(n *yaml.Node) bool {
 	if n = resolveAlias(n); n.Kind != yaml.MappingNode {
 		return false
 	}
+
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		if !isMergeKey(resolveAlias(n.Content[i])) {
 			return false
@@ -80,6 +85,7 @@ func (d *decoder) decodeItem(n *yaml.Node, path string, v reflect.Value) {
 	if d.loader.diags[reported:].HasErrors() { // the error of a field is more precise
 		return
 	}
+
 	if hasRestrictions(v.Type()) && d.hasOnlyEmptyFields(n, v.Type()) {
 		d.reject(n, path, "must have at least one field that is not empty", "describe the traffic; to match everything, set protocol to all")
 	}
@@ -120,6 +126,7 @@ func CheckPatch(patch Input, r *model.Resource) diag.Diagnostics {
 	if diags != nil {
 		return diags
 	}
+
 	l := newLoader()
 	d := l.newDecoder(doc)
 	d.resource = r.ID().String()
@@ -128,6 +135,7 @@ func CheckPatch(patch Input, r *model.Resource) diag.Diagnostics {
 	if !d.checkComplexity() {
 		return l.diags
 	}
+
 	if spec := lookupKey(doc.root, "spec"); spec != nil {
 		d.checkObjectPatch(spec, "spec", reflect.ValueOf(r.Spec).Elem())
 	}
@@ -143,15 +151,18 @@ func (d *decoder) checkObjectPatch(n *yaml.Node, path string, current reflect.Va
 		}
 		return
 	}
+
 	for i, name := range d.loader.fieldNames(current.Type()) {
 		value := lookupKey(n, name)
 		if value == nil || name == "" {
 			continue
 		}
+
 		field := current.Type().Field(i)
 		fieldPath := fieldpath.Key(path, name)
 		restriction, isRestriction := model.RestrictionOf(field.Tag)
 		problem, isEmpty := describeEmptyValue(value, restriction)
+
 		switch {
 		case isRestriction && isEmpty:
 			d.reject(value, fieldPath, problem, "set a value, or omit the field in a PUT, which means "+restriction.Absent)

@@ -31,6 +31,8 @@ func LoadSettings(input Input, keys []string) ([]Setting, diag.Diagnostics) {
 	if len(docs) == 0 {
 		return nil, diags
 	}
+
+	// If there are several documents, the error points to the last one.
 	doc := docs[len(docs)-1]
 	locate := func(key string, n *yaml.Node) Setting {
 		return Setting{Key: key, Value: n.Value, File: doc.file, Line: doc.lineOffset + n.Line, Column: n.Column}

@@ -7,6 +7,10 @@ import (
 	"strings"
 )
 
+// This file writes a Set in the syntax of Parse. A text consists of clauses, which consist of items:
+// "tcp 80, 443; icmp echo" has two clauses and three items. The functions count the items, so that formatShortest
+// can choose between the text of a set and that of its complement.
+
 // String returns the canonical text of the set, such as "tcp 8080, 8443; icmp echo" or
 // "all but tcp 22". Stored expectations contain this text, so its form must not change.
 func (s Set) String() string {
@@ -43,8 +47,10 @@ func (s Set) formatShortest(universe Set) (text string, isComplement bool) {
 	case s.Equal(universe):
 		return "all", false
 	}
+
 	families := slices.DeleteFunc(Families(), func(f Family) bool { return len(universe.spans[f]) == 0 })
 	text, items := formatClauses(s, families)
+
 	// A complement reads naturally only if the set includes the protocols that rules never name.
 	// The reserved protocol 255 represents those.
 	for _, f := range families {
@@ -67,6 +73,8 @@ type clauseWriter struct {
 // formatClauses returns the clauses for s and the number of items in them.
 func formatClauses(s Set, families []Family) (string, int) {
 	w := &clauseWriter{}
+
+	// A complete family is one clause, such as "ipv6".
 	if len(families) == 2 {
 		for _, f := range families {
 			if full := (Span{0, MaxPoint}); len(s.spans[f]) == 1 && s.spans[f][0] == full {
@@ -75,6 +83,8 @@ func formatClauses(s Set, families []Family) (string, int) {
 			}
 		}
 	}
+
+	// If both families have the same ports, format them only once.
 	for _, p := range []uint8{TCP, UDP, SCTP} {
 		distinct := families
 		if len(families) == 2 && slices.Equal(findProtocolSpans(s.spans[IPv4], p), findProtocolSpans(s.spans[IPv6], p)) {
@@ -82,18 +92,20 @@ func formatClauses(s Set, families []Family) (string, int) {
 		}
 		w.addPerFamily(distinct, func(f Family) (string, int) { return formatPorts(s.spans[f], p) })
 	}
+
 	for _, f := range families {
 		text, items := formatICMP(s.spans[f], f)
 		w.addClause(text, "")
 		w.items += max(0, items-1)
 	}
+
 	for _, c := range []coverage{coversAll, coversFragments, coversUnfragmented} {
 		w.addPerFamily(families, func(f Family) (string, int) { return formatOtherProtocols(s.spans[f], f, c) })
 	}
 	return strings.Join(w.clauses, "; "), w.items
 }
 
-// addClause appends a clause unless text is empty.
+// addClause appends a clause unless text is empty. It counts one item, and the caller adds any further ones.
 func (w *clauseWriter) addClause(text, prefix string) {
 	if text != "" {
 		w.clauses = append(w.clauses, prefix+text)
@@ -110,12 +122,14 @@ func (w *clauseWriter) addPerFamily(families []Family, format func(Family) (stri
 		w.items += max(0, items-1)
 		return
 	}
+
 	second, secondItems := format(families[1])
 	if first == second {
 		w.addClause(first, "")
 		w.items += max(0, items-1)
 		return
 	}
+
 	w.addClause(first, families[0].String()+" ")
 	w.addClause(second, families[1].String()+" ")
 	w.items += max(0, items-1) + max(0, secondItems-1)
@@ -126,13 +140,17 @@ func (w *clauseWriter) addPerFamily(families []Family, format func(Family) (stri
 func extractValues(spans []Span, protocol uint8) (found []Span, fragments bool) {
 	first := makePoint(protocol, 0)
 	last := makePoint(protocol, numValues-1)
+	fragmentPoint := last + 1
+
 	overlapping := findProtocolSpans(spans, protocol)
 	found = make([]Span, 0, len(overlapping))
 	for _, s := range overlapping {
 		if s.First <= last && s.Last >= first {
 			found = append(found, Span{max(s.First, first) - first, min(s.Last, last) - first})
 		}
-		fragments = fragments || s.First <= last+1 && last+1 <= s.Last
+		if s.First <= fragmentPoint && fragmentPoint <= s.Last {
+			fragments = true
+		}
 	}
 	return found, fragments
 }
@@ -161,7 +179,8 @@ func (l *itemList) addRange(first, last uint32) {
 }
 
 func (l *itemList) startItem() {
-	if l.items++; l.items > 1 {
+	l.items++
+	if l.items > 1 {
 		l.text = append(l.text, ", "...)
 	}
 }
@@ -176,6 +195,7 @@ func formatClause(protocol string, spans []Span, fragments bool, addItems func(*
 	case full:
 		return protocol + " unfragmented", 1
 	}
+
 	l := &itemList{text: append([]byte(protocol), ' ')}
 	for _, s := range spans {
 		addItems(l, s)
@@ -219,22 +239,28 @@ func formatICMP(spans []Span, f Family) (string, int) {
 }
 
 // formatICMPRange formats a range of ICMP values. Codes appear only for a first or last type that
-// is partly covered.
+// is partly covered. A value has the type in its high byte and the code in its low byte, so the range
+// from 40/7 to 43/2 becomes "40/7-255", "41-42" and "43/0-2".
 func formatICMPRange(first, last uint32, f Family) []string {
 	var items []string
 	addCodes := func(t, first, last uint32) { items = append(items, icmpTypeName(t, f)+"/"+formatRange(first, last)) }
-	if first>>8 == last>>8 && last-first < 255 {
+
+	isPartOfOneType := first>>8 == last>>8 && last-first < 255
+	if isPartOfOneType {
 		addCodes(first>>8, first&0xff, last&0xff)
 		return items
 	}
+
 	if first&0xff != 0 {
 		addCodes(first>>8, first&0xff, 0xff)
 		first = (first>>8 + 1) << 8
 	}
+
 	end := (last + 1) >> 8 // one past the last fully covered type
 	if begin := first >> 8; begin < end {
 		items = append(items, formatICMPTypes(begin, end-1, f)...)
 	}
+
 	if last&0xff != 0xff {
 		addCodes(end, 0, last&0xff)
 	}
@@ -288,7 +314,9 @@ const (
 func computeCoverage(spans []Span) (byProtocol [256]coverage) {
 	for _, s := range spans {
 		for p := s.First / pointsPerProtocol; p <= s.Last/pointsPerProtocol; p++ {
-			if fragments := p*pointsPerProtocol + numValues; s.First < fragments {
+			// The point for the fragments is the last one of a protocol.
+			fragments := p*pointsPerProtocol + numValues
+			if s.First < fragments {
 				byProtocol[p] |= coversUnfragmented
 			}
 			if s.Last/pointsPerProtocol > p || s.Last%pointsPerProtocol == numValues {
@@ -303,8 +331,10 @@ func computeCoverage(spans []Span) (byProtocol [256]coverage) {
 // the wanted coverage, and its number of items.
 func formatOtherProtocols(spans []Span, f Family, wanted coverage) (string, int) {
 	var items []string
-	first := -1
+	first := -1 // the start of the current range of protocols, or -1 outside a range
 	byProtocol := computeCoverage(spans)
+
+	// The extra round after protocol 255 ends the last range.
 	for p := 0; p <= len(byProtocol); p++ {
 		listed := p < len(byProtocol) && byProtocol[p] == wanted && !HasPorts(uint8(p)) && uint8(p) != icmpProtocol(f)
 		switch {
@@ -315,6 +345,7 @@ func formatOtherProtocols(spans []Span, f Family, wanted coverage) (string, int)
 			first = -1
 		}
 	}
+
 	if len(items) == 0 {
 		return "", 0
 	}

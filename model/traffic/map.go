@@ -8,6 +8,8 @@ import (
 // Map is a run-length encoded function from every Point to a value. Its steps are sorted, the last
 // one ends at MaxPoint, and adjacent steps have different values, so equal functions have equal
 // steps.
+//
+// For example, {{21, deny}, {22, allow}, {MaxPoint, deny}} allows only point 22.
 type Map[V comparable] []Step[V]
 
 // Step is a run of points with the same value. It starts after the previous step, or at 0, and ends
@@ -38,10 +40,12 @@ func FirstMatch[V comparable](layers []Layer[V], fallback V) Map[V] {
 	}
 	slices.Sort(starts)
 	starts = slices.Compact(starts)
+
 	assigned := make([]V, len(starts))
 	for i := range assigned {
 		assigned[i] = fallback
 	}
+
 	// next is a union-find forest that skips assigned intervals, so that each is visited only once.
 	next := make([]int, len(starts)+1)
 	for i := range next {
@@ -54,6 +58,8 @@ func FirstMatch[V comparable](layers []Layer[V], fallback V) Map[V] {
 		}
 		return i
 	}
+
+	// Each layer takes those of its intervals that no earlier layer has taken.
 	for _, l := range layers {
 		for _, s := range l.Spans {
 			from, _ := slices.BinarySearch(starts, s.First)
@@ -63,13 +69,14 @@ func FirstMatch[V comparable](layers []Layer[V], fallback V) Map[V] {
 			}
 		}
 	}
+
 	var m Map[V]
 	for i, value := range assigned {
 		last := MaxPoint
 		if i+1 < len(starts) {
 			last = starts[i+1] - 1
 		}
-		if starts[i] <= MaxPoint {
+		if starts[i] <= MaxPoint { // a span that ends at MaxPoint has added a start beyond it
 			m = m.Extend(last, value)
 		}
 	}
@@ -156,7 +163,9 @@ func Sweep[V comparable](maps []Map[V], visit func(s Span, values []V)) {
 			values[i] = m[cursor[i]].Value
 			last = min(last, m[cursor[i]].Last)
 		}
+
 		visit(Span{first, last}, values)
+
 		for i, m := range maps {
 			if m[cursor[i]].Last == last {
 				cursor[i]++

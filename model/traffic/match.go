@@ -81,6 +81,7 @@ func (s Set) Matches() []ProtocolMatch {
 			if len(values) == 0 {
 				continue
 			}
+
 			m := ProtocolMatch{Family: f.fieldValue(), Protocol: p.name}
 			for _, span := range values {
 				if HasPorts(p.number) {
@@ -91,6 +92,7 @@ func (s Set) Matches() []ProtocolMatch {
 			}
 			matches = append(matches, m)
 		}
+
 		if numbers := listCovered(byProtocol, coversUnfragmented); len(numbers) > 0 {
 			matches = append(matches, ProtocolMatch{Family: f.fieldValue(), Protocol: MatchOther, Numbers: numbers})
 		}
@@ -103,12 +105,14 @@ func (s Set) Matches() []ProtocolMatch {
 
 // splitICMPValues splits a range of ICMP values into a partly covered first type, the fully covered
 // types, and a partly covered last type. Each of the three may be absent.
+// A value has the type in its high byte and the code in its low byte.
 func splitICMPValues(values Span) (matches []ICMPMatch) {
 	first := int(values.First)
 	end := int(values.Last) + 1
 	for first < end {
 		last := end&^0xff - 1 // the end of the last fully covered type
 		if first&0xff != 0 || last < first {
+			// Only some codes of this type are covered, so it gets an entry of its own.
 			last = min(first|0xff, end-1)
 		}
 		matches = append(matches, ICMPMatch{Type: NumberRange{first >> 8, last >> 8}, Code: NumberRange{first & 0xff, last & 0xff}})
@@ -143,6 +147,7 @@ func FromMatches(matches []ProtocolMatch) (Set, error) {
 			return Set{}, fmt.Errorf("invalid traffic: %q is listed twice", name)
 		}
 		seen[name] = true
+
 		headers, err := m.toSet()
 		if err != nil {
 			return Set{}, fmt.Errorf("invalid traffic %q: %w", name, err)
@@ -158,6 +163,7 @@ func (m ProtocolMatch) toSet() (Set, error) {
 		return Set{}, errors.New("the family must be ipv4 or ipv6")
 	}
 	f := Families()[i]
+
 	if m.Protocol == MatchOther || m.Protocol == MatchFragment {
 		return m.convertNumbers(f)
 	}
@@ -193,6 +199,7 @@ func (m ProtocolMatch) convertICMP(f Family) (Set, error) {
 		if r.Type.First != r.Type.Last && r.Code != allCodes() {
 			return Set{}, errors.New("a range of ICMP types must have all codes")
 		}
+
 		first := makePoint(icmpProtocol(f), uint32(r.Type.First<<8|r.Code.First))
 		last := makePoint(icmpProtocol(f), uint32(r.Type.Last<<8|r.Code.Last))
 		spans = append(spans, Span{first, last})
@@ -210,6 +217,7 @@ func (m ProtocolMatch) convertNumbers(f Family) (Set, error) {
 			listed[p] = true
 		}
 	}
+
 	var spans []Span
 	for p, isListed := range listed {
 		protocol := uint8(p)

@@ -37,14 +37,19 @@ func parseSet(text string) (Set, error) {
 	case "none":
 		return Set{}, nil
 	}
+
 	rest, isComplement := strings.CutPrefix(text, "all")
 	if !isComplement {
 		return parseClauses(text)
 	}
+
 	keyword, rest, _ := strings.Cut(strings.TrimSpace(rest), " ")
-	if rest = strings.TrimSpace(rest); keyword != "except" && keyword != "but" || rest == "" {
+	rest = strings.TrimSpace(rest)
+	hasKeyword := keyword == "except" || keyword == "but"
+	if !hasKeyword || rest == "" {
 		return Set{}, errors.New(`expected "all" or "all except TRAFFIC"`)
 	}
+
 	if strings.HasPrefix(rest, "(") && strings.HasSuffix(rest, ")") {
 		rest = rest[1 : len(rest)-1]
 	}
@@ -82,6 +87,7 @@ func (s *Set) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
+// parseClause parses one clause, such as "ipv6", "ipv4 tcp 22" or "tcp/80".
 func parseClause(text string) (Set, error) {
 	for _, f := range Families() {
 		rest, ok := strings.CutPrefix(text, f.String())
@@ -93,6 +99,7 @@ func parseClause(text string) (Set, error) {
 			return s.Only(f), err
 		}
 	}
+
 	name := text
 	rest := ""
 	if i := strings.IndexAny(text, " /"); i >= 0 {
@@ -102,6 +109,7 @@ func parseClause(text string) (Set, error) {
 			return Set{}, fmt.Errorf("a value is required after %q", text)
 		}
 	}
+
 	switch name {
 	case "tcp":
 		return parseItems(TCP, Protocol(TCP), rest, newPortParser(TCP))
@@ -128,6 +136,7 @@ func parseItems(protocol uint8, all Set, text string, parseItem func(string) (Se
 	case "unfragmented":
 		return all.Minus(Fragments(protocol)), nil
 	}
+
 	var items []Set
 	for word := range strings.SplitSeq(text, ",") {
 		word = strings.TrimSpace(word)
@@ -165,6 +174,7 @@ func newICMPParser(f Family) func(string) (Set, error) {
 			first = uint8(a)
 			last = uint8(b)
 		}
+
 		if !hasCode {
 			return ICMPTypes(f, first, last), nil
 		}
@@ -184,6 +194,7 @@ func parseProtocols(text string) (Set, error) {
 		suffix = words[n-1]
 		text = strings.TrimSuffix(strings.TrimSpace(text), suffix)
 	}
+
 	var listed [256]bool
 	for word := range strings.SplitSeq(text, ",") {
 		first, last, err := parseRange(strings.TrimSpace(word), "protocol number", 255)
@@ -194,6 +205,7 @@ func parseProtocols(text string) (Set, error) {
 			listed[p] = true
 		}
 	}
+
 	firstValue := uint32(0)
 	lastValue := uint32(numValues) // stands for the fragments
 	switch suffix {
@@ -202,6 +214,7 @@ func parseProtocols(text string) (Set, error) {
 	case "unfragmented":
 		lastValue = numValues - 1
 	}
+
 	var spans []Span
 	for p, isListed := range listed {
 		if isListed {
@@ -217,6 +230,7 @@ func parseRange(text, noun string, limit uint64) (first, last uint64, err error)
 	if !isRange {
 		high = low
 	}
+
 	first, err = strconv.ParseUint(low, 10, 32)
 	if err == nil {
 		last, err = strconv.ParseUint(high, 10, 32)

@@ -7,6 +7,9 @@
 //
 // Fragments are modeled as Open vSwitch sees them: they have a protocol, but no port or ICMP type.
 // Later fragments of an IPv6 packet always have protocol 44 (IPv6-Frag).
+//
+// Read [Point] first: it turns headers into integers, and everything else works on intervals of those.
+// parse.go and format.go convert a Set from and to text, and match.go from and to the lists in JSON results.
 package traffic
 
 import "slices"
@@ -45,6 +48,8 @@ const (
 // Points are ordered by protocol number. Each protocol has 65536 values, followed by one point for
 // its fragments. A value is a destination port, or ICMP type * 256 + code. For any other protocol
 // the values are indistinguishable, and a Set contains all of them or none.
+//
+//	... | tcp 0 ... tcp 65535 | tcp fragments | the values of protocol 7 | its fragments | ...
 type Point uint32
 
 const (
@@ -90,6 +95,7 @@ func (p Packet) Set() Set {
 	span := Span{p.Point(), p.Point()}
 	hasValue := HasPorts(p.Protocol) || p.Protocol == icmpProtocol(p.Family)
 	if !p.Fragment && !hasValue {
+		// The values of such a protocol are indistinguishable, so the set must have all of them.
 		span.Last = makePoint(p.Protocol, numValues-1)
 	}
 	return FromSpans(p.Family, []Span{span})
@@ -124,6 +130,8 @@ func All() Set { return newDualStackSet(Span{0, MaxPoint}) }
 func FromSpans(f Family, spans []Span) Set {
 	var s Set
 	s.spans[f] = spans
+
+	// A Set has no adjacent spans. If there are any, a union with nothing joins them.
 	for i := 1; i < len(spans); i++ {
 		if spans[i-1].Last+1 == spans[i].First {
 			s.spans[f] = combineSpans(spans, nil, inEither)
@@ -226,6 +234,7 @@ func (s Set) filterBy(t Set, keep func(inS, inT bool) bool) (out Set) {
 	for _, f := range Families() {
 		switch full := (Span{0, MaxPoint}); {
 		case len(t.spans[f]) == 0 || t.spans[f][0] == full:
+			// t has no point of this family or all of them, so one decision holds for all of s.
 			if keep(true, len(t.spans[f]) > 0) {
 				out.spans[f] = s.spans[f]
 			}
@@ -245,6 +254,7 @@ func combineSpans(a, b []Span, keep func(a, b bool) bool) []Span {
 		inA, nextA := nextBoundary(a, pos)
 		inB, nextB := nextBoundary(b, pos)
 		next := min(nextA, nextB)
+
 		if keep(inA, inB) {
 			if n := len(out); n > 0 && out[n-1].Last+1 == pos {
 				out[n-1].Last = next - 1
@@ -252,6 +262,7 @@ func combineSpans(a, b []Span, keep func(a, b bool) bool) []Span {
 				out = append(out, Span{pos, next - 1})
 			}
 		}
+
 		pos = next
 		a = advanceSpans(a, pos)
 		b = advanceSpans(b, pos)
@@ -290,7 +301,10 @@ func (s Set) Headers(limit int) (headers []Packet, complete bool) {
 				}
 				p := pos.Packet(f)
 				headers = append(headers, p)
-				if pos++; !p.Fragment && !HasPorts(p.Protocol) && p.Protocol != icmpProtocol(f) {
+
+				pos++
+				if !p.Fragment && !HasPorts(p.Protocol) && p.Protocol != icmpProtocol(f) {
+					// All values of this protocol are the same header, so skip to its fragments.
 					pos = makePoint(p.Protocol, numValues)
 				}
 			}

@@ -224,6 +224,7 @@ func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 		}
 		return []Disruption{t.warn(field, "so that UDP flows recover, "+flush,
 			"%s no longer leads to %s: its established connections break", old.Address, before.Resource.ID())}
+
 	case after.Address != before.Address:
 		found := []Disruption{t.warn(field, "to end them, "+flush,
 			"established connections of %s stay with %s, and do not move to %s", old.Address, before.Address, after.Address)}
@@ -236,21 +237,25 @@ func (t Transition) listLostTranslations(before *FloatingTarget) []Disruption {
 				old.Address, after.Resource.ID()))
 		}
 		return found
+
 	case after.Distributed == before.Distributed:
 		// The address keeps its target, and the NAT stays where it is. In all cases below, the NAT moves between
 		// the gateway chassis and the guest's hypervisor.
 		return nil
 	case after.Distributed && old.Distributed: // the end of a migration needs no second warning
 		return nil
+
 	case t.isRouted(old.Network):
 		return []Disruption{t.warn("spec.distributed", noFix,
 			"the route of %s can move to another chassis: its traffic can pause, and connections can break", old.Address)}
+
 	case after.Distributed:
 		fix := "to end that, run: ovn-sbctl --no-leader-only --bare --columns=_uuid find MAC_Binding ip=" + old.Address.String() +
 			" | xargs -r ovn-sbctl --no-leader-only destroy MAC_Binding"
 		return []Disruption{t.warn("spec.distributed", fix,
 			"%s gets another MAC: its traffic can pause for about a second, and connections can break; "+
 				"on OVN 26.03, other VPCs can keep the old MAC and not reach the address for up to 5 minutes", old.Address)}
+
 	case successor.Spec.(*FloatingIPSpec).Distributed:
 		// The spec still says distributed, but the gateway chassis does the NAT during a migration.
 		return []Disruption{t.warn("spec.distributed", formatReassignment(successor),

@@ -156,7 +156,6 @@ func (v *Validator) checkQuotas(name string) {
 		joining = fieldRef{vpc, "spec.offering"}
 	}
 
-	// The numbers of resources.
 	v.checkQuota(offering, quota{limitField(KindVPC), joining,
 		func() int { return v.view.Count(offering.ID(), IndexOf(KindVPC)) }, "%d VPCs would use the offering"})
 	for _, kind := range Kinds() {
@@ -171,7 +170,6 @@ func (v *Validator) checkQuotas(name string) {
 			func() int { return v.view.Count(vpc.ID(), IndexOf(kind)) }, vpc.ID().String() + " would have %d " + kind.Noun() + "s"})
 	}
 
-	// The quotas that count something else.
 	v.checkQuota(offering, quota{logRateField, cmp.Or(v.logRateCause(name), joining),
 		func() int { return LoggingOf(v.view, vpc).rate() },
 		vpc.ID().String() + " would log up to %d packets per second" +

@@ -199,7 +199,7 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 		}
 	}
 
-	// So is the traffic inside the tier.
+	// Traffic inside the tier is always allowed.
 	if b.tracksInTier(acl) {
 		applyAfterLoadBalancing(gateway...)
 		rows = append(rows, b.buildTrackedInTierACLs(spec)...)

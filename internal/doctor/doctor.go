@@ -101,7 +101,6 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	pools := run("pools", isReadable, d.checkPools)
 	driftCheck := run("drift", isReadable, d.checkDrift)
 
-	// Collect the evidence for the remaining checks.
 	awaitMembers()
 	if isReadable {
 		progress.Report(ctx, "asking the agents")

@@ -114,7 +114,6 @@ func (p *planner) scanForNames(ctx context.Context, table string, names []string
 		}
 	}
 
-	// Look up a few names one by one.
 	if len(names) <= maxNameLookups {
 		var queries []nbdb.Query
 		for _, name := range names {

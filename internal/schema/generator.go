@@ -234,6 +234,7 @@ func (g *Generator) valueSchema(f Field, t reflect.Type, v Variant) *huma.Schema
 		return &huma.Schema{}
 	case t.Kind() == reflect.Pointer:
 		return g.valueSchema(f, t.Elem(), v)
+
 	case t.Kind() == reflect.Slice:
 		if v == Patch {
 			v = Input // a patch replaces a list as a whole
@@ -245,6 +246,7 @@ func (g *Generator) valueSchema(f Field, t reflect.Type, v Variant) *huma.Schema
 			s.MinItems = new(1)
 		}
 		return s
+
 	case t.Kind() == reflect.Map:
 		value := g.valueSchema(f, t.Elem(), v)
 		if v != Output && f.Name == "options" { // the decoder converts the values of DHCP options to strings
@@ -255,6 +257,7 @@ func (g *Generator) valueSchema(f Field, t reflect.Type, v Variant) *huma.Schema
 			value = allowNull(value)
 		}
 		return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: value}
+
 	case isObject(t):
 		name := strings.TrimSuffix(huma.DefaultSchemaNamer(t, ""), "Body") + string(v)
 		ref := g.define(name, t, func() *huma.Schema { return g.objectSchema(f.Fields, v) })

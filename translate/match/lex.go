@@ -221,6 +221,7 @@ func scanNumber(s string, i int) (token, int, error) {
 		mac, _ := net.ParseMAC(t.text)
 		t.notation = macAddress
 		t.value = fromBytes(mac)
+
 	case t.text != "" && countLeading(t.text, digits) == len(t.text):
 		hasLeadingZero := t.text[0] == '0' && len(t.text) > 1
 		n, err := strconv.ParseUint(t.text, 10, 64)
@@ -229,6 +230,7 @@ func scanNumber(s string, i int) (token, int, error) {
 		}
 		t.notation = decimal
 		t.value = uint128{lo: n}
+
 	case strings.HasPrefix(t.text, "0x") || strings.HasPrefix(t.text, "0X"):
 		hex := strings.TrimLeft(t.text[2:], "0")
 		if len(t.text) == 2 || countLeading(hex, hexDigits) != len(hex) || len(hex) > 32 {
@@ -240,6 +242,7 @@ func scanNumber(s string, i int) (token, int, error) {
 			t.value.lo |= d
 		}
 		t.notation = hexadecimal
+
 	default:
 		a, err := netip.ParseAddr(t.text)
 		if err != nil {

@@ -95,7 +95,6 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 		}
 	}
 
-	// Add the caveats that apply to this result.
 	involvesOutside := func(p api.ReachPath) bool {
 		return p.From.Kind == api.EndpointOutside || p.To.Kind == api.EndpointOutside
 	}

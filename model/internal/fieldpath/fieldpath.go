@@ -61,7 +61,8 @@ func Split(path string) []Step {
 		switch {
 		case path[0] == '.':
 			path = path[1:]
-		case strings.HasPrefix(path, `["`):
+
+		case strings.HasPrefix(path, `["`): // a quoted key, such as ["example.org/team"]
 			quoted, err := strconv.QuotedPrefix(path[1:])
 			if err != nil {
 				return steps
@@ -72,7 +73,8 @@ func Split(path string) []Step {
 			}
 			steps = append(steps, Step{Key: key, Index: -1})
 			path = strings.TrimPrefix(path[1+len(quoted):], "]")
-		case path[0] == '[':
+
+		case path[0] == '[': // an index, such as [2]
 			digits, rest, _ := strings.Cut(path[1:], "]")
 			i, err := strconv.Atoi(digits)
 			if err != nil {
@@ -80,7 +82,8 @@ func Split(path string) []Step {
 			}
 			steps = append(steps, Step{Index: i})
 			path = rest
-		default:
+
+		default: // a plain key, such as rules
 			end := strings.IndexAny(path, ".[")
 			if end < 0 {
 				end = len(path)

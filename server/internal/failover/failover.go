@@ -113,7 +113,6 @@ func (l *Loop) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // also ends the monitor after a panic
 
-	// Keep the mirror current.
 	monitoring.Go(func() {
 		for ctx.Err() == nil {
 			err := l.runGuarded(func() error { return l.opts.Engine.SB.RunMirror(ctx, l.mirror) })

@@ -219,7 +219,7 @@ func (r *Rule) checkFields(c *checker, field string) {
 
 // checkSelectors checks the fields that the rules of security groups have too.
 func (r *Rule) checkSelectors(c *checker, field string) {
-	if len(r.Ports) > 0 && !r.Protocol.HasPorts() && c.isDecoded(fieldpath.Key(field, "protocol")) {
+	if len(r.Ports) > 0 && !r.Protocol.HasPorts() && c.decodedWithoutError(fieldpath.Key(field, "protocol")) {
 		c.reject(fieldpath.Key(field, "ports"), fmt.Sprintf("must not be set with protocol %s", r.Protocol),
 			"set protocol to tcp, udp or sctp, or remove the ports")
 	}
@@ -249,7 +249,7 @@ func (r *Rule) hasUsableRemote() bool {
 }
 
 func (r *Rule) checkICMP(c *checker, field string) {
-	if r.ICMP == nil || !c.isDecoded(fieldpath.Key(field, "protocol")) {
+	if r.ICMP == nil || !c.decodedWithoutError(fieldpath.Key(field, "protocol")) {
 		return
 	}
 
@@ -265,7 +265,7 @@ func (r *Rule) checkICMP(c *checker, field string) {
 	if r.ICMP.CodeOrAny() < -1 || r.ICMP.CodeOrAny() > 255 {
 		c.reject(field+".code", fmt.Sprintf("%d is out of range", r.ICMP.CodeOrAny()), "must be between 0 and 255, or -1 for any")
 	}
-	if r.ICMP.CodeOrAny() >= 0 && r.ICMP.TypeOrAny() == AnyICMP && c.isDecoded(field+".type") {
+	if r.ICMP.CodeOrAny() >= 0 && r.ICMP.TypeOrAny() == AnyICMP && c.decodedWithoutError(field+".type") {
 		c.reject(field+".code", "requires an ICMP type", "set icmp.type, or remove the code")
 	}
 }
@@ -276,7 +276,8 @@ func (r *Rule) checkFamily(c *checker, field string) {
 	if !allValid(r.CIDRs) || r.hasUsableRemote() {
 		return
 	}
-	if !c.isDecoded(fieldpath.Key(field, "tiers"), fieldpath.Key(field, "addressGroups"), fieldpath.Key(field, "securityGroups")) {
+	// A malformed list looks empty, but may name a remote side that the protocol can match.
+	if !c.decodedWithoutError(fieldpath.Key(field, "tiers"), fieldpath.Key(field, "addressGroups"), fieldpath.Key(field, "securityGroups")) {
 		return
 	}
 
@@ -340,6 +341,7 @@ func (s *ACLSpec) refs(r *Resource) (refs []Ref) {
 		refs = append(refs, r.refsTo(KindAddressGroup, field+".addressGroups", rule.AddressGroups)...)
 	}
 
+	// This reference only lists the ACL in the VPC's index of stateless ACLs.
 	if s.Stateless {
 		refs = append(refs, Ref{To: VPCID(r.Metadata.VPC), Field: "metadata.vpc", Index: indexStateless})
 	}

@@ -46,7 +46,7 @@ type Allocator struct {
 	View View
 	// Previous returns the stored version of a resource, or nil.
 	Previous func(ID) *Resource
-	// Released returns the recently released values in a resource, with Unix times.
+	// Released maps the recently released addresses of a tier or an external network to the Unix time of the release.
 	Released func(within ID) map[string]int64
 	// Held optionally lists the stored claims of each holder, as strings that end with Claim.Key. A
 	// resource whose record was lost gets those addresses again.
@@ -88,7 +88,8 @@ func (a *Allocator) Allocate(r, written *Resource) (*Resource, diag.Diagnostics)
 	return r.WithSpec(allocated), diags
 }
 
-// isTaken reports whether a resource other than r holds the claim. An advisory claim counts even if r holds it.
+// isTaken reports whether a resource other than r holds the claim. An advisory claim counts even if r holds it:
+// an attachment must not be allocated an address from its own allowedAddresses.
 func (a *Allocator) isTaken(r *Resource, c Claim) bool {
 	return slices.ContainsFunc(a.View.Holders(c), func(id ID) bool { return c.Advisory || id != r.ID() })
 }
@@ -98,7 +99,8 @@ func (a *Allocator) isTaken(r *Resource, c Claim) bool {
 func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, error) {
 	// A resource whose record was lost gets its old address back.
 	for _, claim := range a.Held[r.ID()] {
-		if addr, ok := parseAvailable(path.Base(claim), pools, taken); ok {
+		value := path.Base(claim) // a key such as "address/shop/web/10.0.1.5" ends with the value
+		if addr, ok := parseAvailable(value, pools, taken); ok {
 			return addr, nil
 		}
 	}

@@ -101,7 +101,7 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 	c.checkOptional("spec.hostname", s.Hostname, syntax.DNSName)
 
 	switch {
-	case s.MigratingTo != "" && s.Chassis == "" && c.isDecoded("spec.chassis"):
+	case s.MigratingTo != "" && s.Chassis == "" && c.decodedWithoutError("spec.chassis"):
 		c.reject("spec.migratingTo", "requires spec.chassis", "set spec.chassis to the source of the migration")
 	case s.MigratingTo != "" && s.MigratingTo == s.Chassis:
 		c.reject("spec.migratingTo", "must differ from spec.chassis", "name the destination chassis, or remove the field")
@@ -111,7 +111,8 @@ func (s *AttachmentSpec) checkFields(c *checker) {
 		s.Plug.checkFields(c, s.Chassis)
 	}
 
-	// Another MAC has an effect even without port security: see IsReservedForMembers.
+	// An entry with another MAC has an effect even without port security. The tier may drop that MAC as one of a
+	// member of security groups, unless the attachment lists it: see IsReservedForMembers.
 	if !s.HasPortSecurity() && len(s.AllowedAddresses) > 0 && len(s.listOtherMACs()) == 0 {
 		c.warn("spec.allowedAddresses", "has no effect when portSecurity is false", "remove the field")
 	}

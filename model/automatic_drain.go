@@ -11,6 +11,11 @@ import (
 //
 // A chassis that fails again and again would move its gateways back and forth. From its second failure on, it
 // therefore stays drained for a while after it has recovered. That wait is the hold-down.
+//
+// An unresponsive chassis no longer applies changes, but it need not be dead. Suppose that a gateway is active on
+// hv1, and hv1 loses only its connection to the southbound database. hv1 still forwards the gateway's packets, and
+// would not learn that it should stop. If the gateway moved to hv2, both chassis would answer for its addresses.
+// So that gateway is "kept": it ignores the drain of hv1, while all other gateways avoid hv1.
 
 const (
 	// minHoldDown is the hold-down after the second failure of a chassis. Each further failure doubles it.
@@ -26,7 +31,9 @@ type AutomaticDrains struct {
 	UplinkDown   []string
 	Unresponsive []string
 	HoldDown     []string
-	// Kept is the network's State.Kept. It must not be modified.
+
+	// Kept has the gateways that stay on a chassis in Unresponsive, because they are already active there. It maps
+	// the ID of each gateway to that chassis. The map is shared with the network's State, and must not be modified.
 	Kept map[string]string
 }
 
@@ -104,8 +111,10 @@ func (n NetworkChassis) WithAutomaticDrains(next AutomaticDrains, now time.Time)
 		}
 	}
 
+	// Every call of WithDrained removes the entries of Kept whose chassis is not drained as unresponsive. Those
+	// drains must therefore be set first, or a chassis that has just failed would lose its kept gateways.
 	return NetworkChassisOf(n.Network.WithState(state)).
-		WithDrained(DrainUnresponsive, next.Unresponsive). // first, because WithDrained drops the Kept of other chassis
+		WithDrained(DrainUnresponsive, next.Unresponsive).
 		WithDrained(DrainUplinkDown, next.UplinkDown).
 		WithDrained(DrainHoldDown, next.HoldDown)
 }
@@ -117,21 +126,23 @@ func (n NetworkChassis) WithoutFailures(chassis string) NetworkChassis {
 	return NetworkChassisOf(n.Network.WithState(state)).WithoutDrain(chassis, DrainHoldDown)
 }
 
-// forGateway returns a copy whose Drains lack the drain that does not apply to a gateway. See State.Kept.
+// forGateway returns a copy with only the Drains that apply to a gateway. Usually all do. If the gateway is kept on
+// hv1, the copy lacks the drain "hv1 (unresponsive)", so that this drain does not move the gateway.
 func (n NetworkChassis) forGateway(gateway *Resource) NetworkChassis {
 	if chassis, isKept := n.Network.State.Kept[gateway.ID().String()]; isKept {
-		// WithoutDrain would copy the whole state for each gateway.
-		n.Drains = slices.DeleteFunc(slices.Clone(n.Drains), func(d Drain) bool { return d.Chassis == chassis && d.Reason == DrainUnresponsive })
+		// This runs for each gateway, so it avoids WithoutDrain, which copies the network's whole State.
+		isIgnored := func(d Drain) bool { return d.Chassis == chassis && d.Reason == DrainUnresponsive }
+		n.Drains = slices.DeleteFunc(slices.Clone(n.Drains), isIgnored)
 	}
 	return n
 }
 
 // keepEntries returns a copy of a map with the selected entries. The copy is nil if it has none, as in the zero State.
 func keepEntries[V any](m map[string]V, isSelected func(string, V) bool) map[string]V {
-	kept := maps.Clone(m)
-	maps.DeleteFunc(kept, func(key string, value V) bool { return !isSelected(key, value) })
-	if len(kept) == 0 {
+	selected := maps.Clone(m)
+	maps.DeleteFunc(selected, func(key string, value V) bool { return !isSelected(key, value) })
+	if len(selected) == 0 {
 		return nil
 	}
-	return kept
+	return selected
 }

@@ -16,8 +16,11 @@ func BridgeMappingFix(physicalNetwork string) string {
 }
 
 // checkBridgeMappings warns about the chassis of a network or gateway that lack the physical network. OVN
-// makes gateways active on them nonetheless. listed is the resource's spec.chassis. An operation gets
-// one warning for each missing mapping, however many gateways it affects.
+// makes gateways active on them nonetheless. An operation gets one warning for each missing mapping, however many
+// gateways it affects.
+//
+// chassis has the names to check. listed is the resource's spec.chassis, and only serves to point the warning at an
+// entry. The two differ for a gateway that leaves the choice of chassis to its network.
 func (v *Validator) checkBridgeMappings(r *Resource, physicalNetwork string, chassis, listed []string) {
 	if v.FindUnmapped == nil || !isInput(r) || !isValid(r, "spec") {
 		return

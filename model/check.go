@@ -51,7 +51,7 @@ type checker struct {
 	resource  *Resource
 	undecoded []string // paths of the fields that could not be decoded
 	diags     diag.Diagnostics
-	oversized bool // see Source.oversized
+	oversized bool // a field is so far over its size limit that validating the relations would be too slow
 }
 
 // report adds a diagnostic, unless it may be a consequence of a decoding error.
@@ -73,9 +73,11 @@ func (c *checker) warn(field, problem, fix string) {
 	c.report(c.resource.FieldWarning(field, problem, fix))
 }
 
-// isDecoded reports whether the decoder has accepted all of some fields. A field that it has rejected has
-// its default, so a check must not reject another field for being in conflict with that value.
-func (c *checker) isDecoded(fields ...string) bool {
+// decodedWithoutError reports whether the decoder has rejected none of the fields. An omitted field has no error.
+//
+// Checks use it to avoid a misleading second error. Suppose that a rule has "protocol: tpc" and ports. The decoder
+// reports the typo, and leaves the default protocol, all. The user must not also be told to remove the ports.
+func (c *checker) decodedWithoutError(fields ...string) bool {
 	return !slices.ContainsFunc(fields, func(field string) bool { return fieldpath.OverlapsAny(c.originalPath(field), c.undecoded) })
 }
 

@@ -7,7 +7,7 @@ import (
 
 // Claim is a value that only one resource may hold, such as an IP address.
 //
-// Each kind lists its claims in the hook of claimer. A Validator rejects a value that another resource holds.
+// Each kind lists its claims in its method claims. A Validator rejects a value that another resource holds.
 // The store also inserts a row whose UUID follows from the value, so if two writers take the same value at the
 // same moment, the second transaction fails.
 type Claim struct {
@@ -74,7 +74,7 @@ func (r *Resource) HasAddress(address string) bool {
 
 // RequestClaim returns the claim on the resource's idempotency key.
 func (r *Resource) RequestClaim() Claim {
-	key, _, _ := strings.Cut(r.Request, " ")
+	key, _, _ := strings.Cut(r.Request, " ") // the key is the first word
 	return Claim{Type: "request", Value: r.Kind.Plural() + "/" + r.Metadata.VPC + "/" + key,
 		problem: "idempotency key %s was already used to create", fix: "use another idempotency key"}
 }

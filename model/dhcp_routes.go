@@ -95,7 +95,7 @@ func (s *TierSpec) checkDestination(c *checker, field string, p netip.Prefix) {
 		c.reject(field, fmt.Sprintf("the tier has no prefix in the address family of %s", p), "remove the route, or add a prefix")
 	case iputil.CoveredBy(p, s.CIDRs):
 		c.reject(field, fmt.Sprintf("%s is inside the tier, which guests reach directly", p), "remove the route")
-	case p.Bits() == 0 && s.DHCP.HasDefaultRoute() && c.isDecoded("spec.dhcp.defaultRoute"):
+	case p.Bits() == 0 && s.DHCP.HasDefaultRoute() && c.decodedWithoutError("spec.dhcp.defaultRoute"):
 		c.reject(field, fmt.Sprintf("%s is a second default route", p), "set spec.dhcp.defaultRoute to false, or remove the route")
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // This file computes the size of a tier's DHCP replies, so that the validation of tiers and attachments can
-// reject settings that do not fit. The table above noHostname lists the checks.
+// reject settings that do not fit. A table further down lists the checks.
 
 // Size limits for DHCP replies and router advertisements. OVN checks none of them, never splits an
 // option and never fragments a reply.

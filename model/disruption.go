@@ -22,11 +22,12 @@ type Transition struct {
 	// Before and After are the states around the whole plan.
 	Before, After View
 
-	// Released is like Allocator.Released, without the values that the plan itself releases.
+	// Released maps the recently released addresses of a tier or an external network to the Unix time of the
+	// release. It omits those that the plan itself releases.
 	Released func(within ID) map[string]int64
 	// Now is the time of the plan.
 	Now time.Time
-	// IsPortUp is used only through isRunning.
+	// IsPortUp tells whether OVN reports an attachment's port as up. Call isRunning, which also allows for migrations.
 	IsPortUp PortStates
 }
 

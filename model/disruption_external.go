@@ -358,6 +358,7 @@ func (t Transition) listChangedProbeSources() (found []Disruption) {
 		// The old address may belong to another load balancer, which this one replaces.
 		for _, previous := range List(t.Before, t.New.Scope(), KindLoadBalancer) {
 			old := previous.Spec.(*LoadBalancerSpec).HealthCheck.Source(source.Tier)
+			// Skip an address that is unchanged, absent, or of the other IP family.
 			if old == source.Address || old.BitLen() != source.Address.BitLen() {
 				continue
 			}

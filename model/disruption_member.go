@@ -21,6 +21,7 @@ func (t Transition) listEgressLeak(old *AttachmentSpec) []Disruption {
 	}
 
 	for _, use := range ListMACUses(t.Old) {
+		// other is an attachment without groups that uses the MAC after the plan. It may be this attachment itself.
 		// A guest that leaves its last group has no rules left to bypass.
 		if _, other := findMACUsers(t.After, use.Tier, use.MAC); other != nil && other.ID() != t.Old.ID() {
 			leak := t.warn(field, "first stop the guest",

@@ -206,6 +206,7 @@ func (d *DNSSpec) validateRelations(v *Validator, vpc *Resource) {
 
 	for i, record := range d.Records {
 		label := strings.TrimSuffix(record.Name, "."+domain)
+		// A VPC has no DNS name, so the exception KindVPC leaves out nothing.
 		if holder := v.findDNSHolder(vpc.Metadata.Name, label, KindVPC); holder != nil {
 			v.reject(fieldRef{vpc, dnsRecordField(i) + ".name"}, diag.CodeTaken,
 				fmt.Sprintf("DNS name %s is already used by %s", record.FullName(domain), holder.ID()), dnsCollisionFix)

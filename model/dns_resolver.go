@@ -204,6 +204,7 @@ func listResolverEntries(vpc *Resource) (entries []RouteEntry) {
 func (v *Validator) checkResolverLink(vpc *Resource) {
 	for _, link := range listResolverEntries(vpc) {
 		for _, other := range v.routingTable(vpc.Scope()).entries {
+			// The table has an entry of type RouteUnused for each prefix in the VPC's spec.cidrs.
 			isOwnPrefix := other.Type == RouteUnused && other.Prefix.Overlaps(link.Prefix) && isValid(vpc, "spec.cidrs")
 			isHidingRoute := other.isStatic() && other.hides(link)
 			if isOwnPrefix || isHidingRoute {

@@ -14,7 +14,7 @@
 //
 // Code that serves all kinds reaches a kind through the unexported methods of its spec, the hooks. Every kind
 // has the five hooks of [Spec]. The others belong to optional interfaces. The main file of each kind has a table
-// of its hooks.
+// of its hooks. (The exec hooks of plug.go are something else: commands that the agent runs for an interface.)
 //
 // When package manifest loads a document, or the store reads a record:
 //

@@ -121,7 +121,8 @@ func (n NetworkChassis) WithDrained(reason DrainReason, chassis []string) Networ
 	})
 	state.Drains = slices.Compact(drains)
 
-	// Forget the failures of chassis that have left, and the exemptions from drains that have ended.
+	// Forget the failures of chassis that have left. Kept maps a gateway to the unresponsive chassis on which it
+	// stays despite the drain, so an entry ends with that drain.
 	state.Failures = keepEntries(state.Failures, func(name string, _ Failures) bool { return n.Has(name) })
 	state.Kept = keepEntries(state.Kept, func(_, name string) bool {
 		return slices.Contains(state.Drains, Drain{Chassis: name, Reason: DrainUnresponsive})

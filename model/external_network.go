@@ -225,7 +225,7 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 	if c.checkSizePerFamily("spec.cidrs", "prefixes", iputil.NetworkAddrs(s.CIDRs), maxNetworkPrefixes, maxNetworkPrefixes) {
 		c.checkCIDRs(s.CIDRs, s.prefixLengths(c))
 	}
-	if c.isDecoded("spec.mode") {
+	if c.decodedWithoutError("spec.mode") {
 		s.checkFieldsOfMode(c)
 	}
 	c.checkUpstreamDNSServers(s.DNSServers)
@@ -248,7 +248,7 @@ func (s *ExternalNetworkSpec) checkFields(c *checker) {
 
 // prefixLengths returns the limits for spec.cidrs. A routed network needs no room for an upstream router.
 func (s *ExternalNetworkSpec) prefixLengths(c *checker) prefixLengths {
-	if s.IsRouted() || !c.isDecoded("spec.mode") {
+	if s.IsRouted() || !c.decodedWithoutError("spec.mode") {
 		return prefixLengths{maxV4: 32, maxV6: 128}
 	}
 	return subnetLengths(minTierBitsV4, minTierBitsV6)
@@ -258,7 +258,7 @@ func (s *ExternalNetworkSpec) prefixLengths(c *checker) prefixLengths {
 func (s *ExternalNetworkSpec) checkFieldsOfMode(c *checker) {
 	if !s.IsRouted() {
 		c.checkGateways("network", s.CIDRs, s.GatewayAddresses)
-		if s.BlockedPrefixes != nil && len(s.BlockedPrefixes) == 0 { // see Restriction
+		if s.BlockedPrefixes != nil && len(s.BlockedPrefixes) == 0 { // [] may be a template's mistake: see Restriction
 			c.reject("spec.blockedPrefixes", "must not be empty", "set a value; to block nothing on a bridged network, remove the field")
 		}
 		return

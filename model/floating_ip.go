@@ -112,6 +112,7 @@ func (s *FloatingIPSpec) publicAddress() publicAddress {
 	return publicAddress{s.Address, s.Gateway, s.Network}
 }
 
+// externalPort describes the floating IP's own MAC on the external network. Only a distributed one has such a MAC.
 func (s *FloatingIPSpec) externalPort() externalPort {
 	if !s.Distributed {
 		return externalPort{}
@@ -143,7 +144,7 @@ func (s *FloatingIPSpec) checkFields(c *checker) {
 	}
 	if s.TargetAddress.Is6() {
 		c.reject("spec.targetAddress", "must be an IPv4 address", fix)
-	} else if s.TargetAddress.IsValid() && s.IsHeld() && c.isDecoded("spec.attachment", "spec.virtualIP") {
+	} else if s.TargetAddress.IsValid() && s.IsHeld() && c.decodedWithoutError("spec.attachment", "spec.virtualIP") {
 		c.reject("spec.targetAddress", "requires spec.attachment or spec.virtualIP", "name the target, or remove the field")
 	}
 }

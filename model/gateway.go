@@ -107,7 +107,7 @@ func (s *GatewaySpec) checkFields(c *checker) {
 	}
 	c.checkNames("spec.chassis", s.Chassis, MaxGatewayChassis, syntax.ChassisName)
 
-	if s.Type == GatewayPublic && len(s.Routes) > 0 && c.isDecoded("spec.type") {
+	if s.Type == GatewayPublic && len(s.Routes) > 0 && c.decodedWithoutError("spec.type") {
 		c.reject("spec.routes", "is not allowed on a public gateway, which has the default route",
 			"remove the field, or set spec.type to private")
 	}
@@ -123,6 +123,7 @@ func (s *GatewaySpec) checkFields(c *checker) {
 func (s *GatewaySpec) refs(r *Resource) []Ref {
 	refs := []Ref{{To: NetworkID(s.Network), Field: "spec.network"}}
 	if len(s.RoutedTiers) > 0 || s.routesAllTiers() {
+		// This second reference only lists the gateway in an index, where other VPCs look for overlapping prefixes.
 		refs = append(refs, Ref{To: NetworkID(s.Network), Field: "spec.network", Index: indexRoutedGateways, Optional: true})
 	}
 	for i, tier := range s.RoutedTiers {

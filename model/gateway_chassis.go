@@ -20,13 +20,15 @@ import (
 // The gateway's own chassis are its spec.chassis, or else the first five of the default order. Drained chassis
 // come last, and the network's better chassis stand in for them, because the remaining own ones may be dead.
 func (n NetworkChassis) OrderFor(gateway *Resource) []string {
-	n = n.forGateway(gateway)
+	n = n.forGateway(gateway) // a gateway that is active on an unresponsive chassis may be exempt from that drain
 
 	all := n.orderByDefault(gateway)
 	own := gateway.Spec.(*GatewaySpec).Chassis
 	if len(own) == 0 {
 		own = all[:min(len(all), MaxGatewayChassis)]
 	}
+
+	// A lower rank is better, and a chassis without a drain has the lowest.
 	byRank := func(a, b string) int { return cmp.Compare(n.rank(a), n.rank(b)) }
 	own = slices.SortedStableFunc(slices.Values(own), byRank)
 

@@ -161,7 +161,7 @@ func (g gatewayValidator) checkRoutesLeaveVPC() {
 	table := g.v.routingTable(g.vpc.Scope())
 	for _, entry := range g.listStaticEntries() {
 		for _, other := range table.findConflicts(entry) {
-			if other.Type == RouteUnused {
+			if other.Type == RouteUnused { // a prefix in the VPC's spec.cidrs
 				g.v.rejectFirstInput(fmt.Sprintf("destination %s of %s is inside %s", entry.Prefix, g.Gateway.ID(), g.vpc.ID()),
 					"change one of the two prefixes", entry.cause(), other.cause())
 			}

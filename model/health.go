@@ -85,7 +85,7 @@ type GatewayHealth struct {
 	State PathState
 	// UplinkFailure is empty unless the uplink of the active chassis is down.
 	UplinkFailure UplinkCause
-	// BlockedBy is empty unless no chassis has claimed the gateway, and the preferred one is unresponsive.
+	// BlockedBy names the preferred chassis if that is unresponsive, and no chassis has claimed the gateway.
 	BlockedBy string
 	// HasStandby reports whether another chassis could take over. It is nil without the southbound database.
 	HasStandby *bool

@@ -105,7 +105,8 @@ func (h *HealthCheck) checkFields(c *checker, listeners []Listener) {
 }
 
 // allocateProbeSources returns a load balancer's health check with a source for each backend's tier.
-// It replaces inherited sources that no longer fit, because no guest depends on their address.
+// It replaces inherited sources that no longer fit, because no guest depends on their address. written is the
+// health check as the user wrote it. Its sources always stay, so that validation can report a wrong one.
 func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*HealthCheck, diag.Diagnostics) {
 	service := ServiceOf(a.View, r)
 	family := familyOf(service.Address)
@@ -155,7 +156,8 @@ func validateProbeSources(v *Validator, r *Resource, s *LoadBalancerSpec) {
 		}
 		for _, other := range List(v.view, r.Scope(), KindLoadBalancer) {
 			used := other.Spec.(*LoadBalancerSpec).HealthCheck.Source(source.Tier)
-			if used.BitLen() == source.Address.BitLen() && used != source.Address {
+			isSameFamily := used.BitLen() == source.Address.BitLen()
+			if isSameFamily && used != source.Address {
 				v.reject(at, "", fmt.Sprintf("%s probes tier %s from %s", other.ID(), source.Tier, used), "use the same address")
 				break
 			}

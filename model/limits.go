@@ -25,7 +25,7 @@ const (
 	MaxReserved         = 1024     // addresses or ranges per tier
 	MaxAddresses        = 64       // per attachment
 	MaxAllowedAddresses = 256      // per attachment
-	MaxHookBytes        = 4096     // a hook's arguments, joined by spaces
+	MaxHookBytes        = 4096     // a plug's postCreateExec or postDeleteExec, joined by spaces
 	MaxTrafficBytes     = 1024     // an expectation's traffic, in canonical form
 	MaxRulePorts        = 256      // ports or ranges per rule
 
@@ -135,7 +135,8 @@ func (v *Validator) checkVPCSize(vpc string) {
 }
 
 // checkStructureSize applies MaxStructureBytes. A VPC that is stored above the limit may change, as long as
-// it does not grow. Changes of the structure are serialized (concurrency rule 4), even those of metadata.
+// it does not grow. Two writers cannot exceed the limit together: all changes of a VPC's Versioned resources
+// conflict with each other, even those of metadata, so the second writer plans again.
 func (v *Validator) checkStructureSize(vpc string) {
 	if v.Stored == nil {
 		return

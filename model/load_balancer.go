@@ -165,7 +165,7 @@ func (s *LoadBalancerSpec) checkListeners(c *checker) {
 		if l.TargetPort != l.Port {
 			c.checkRange(field+".targetPort", l.TargetPort, 1, 65535)
 		}
-		if c.isDecoded(field+".protocol", field+".port") {
+		if c.decodedWithoutError(field+".protocol", field+".port") {
 			ports[i] = fmt.Sprintf("%s/%d", l.Protocol, l.Port)
 		}
 	}

@@ -34,7 +34,8 @@ const (
 	spareAddresses = 2 * growthStep
 )
 
-// indexGrowth has no referrers. Only its token on the VPC is used; see checkMemberLimits.
+// indexGrowth lists no resources. It exists for its token, a value that is stored with the VPC. A plan that reads an
+// index "guards" its token: the commit fails if another writer has replaced the token. See checkMemberLimits.
 const indexGrowth Index = "growth"
 
 // indexMemberAddresses counts the addresses of a security group's members. allowedAddresses and

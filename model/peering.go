@@ -87,6 +87,8 @@ func FindPeering(v View, vpc, peer string) *Resource {
 	return nil
 }
 
+// guardOffer makes the plan's transaction fail if another writer changes what a VPC offers to a peer: the Peering's
+// existence, its prefixes or the VPC's MTU. It does nothing if the view records no preconditions.
 func guardOffer(v View, vpc, peer string) {
 	if guarding, ok := v.(GuardingView); ok {
 		guarding.GuardOffer(vpc, peer)

@@ -35,7 +35,8 @@ const (
 	maxNetnsLen  = 127 // two DNS labels and a dot
 )
 
-// HookVariables returns the variables that hook arguments may use as ${name}.
+// HookVariables returns the variables that the arguments of an exec hook may use as ${name}. An exec hook is the
+// user's command in PostCreateExec or PostDeleteExec. It is unrelated to the methods of a Spec that are called hooks.
 func HookVariables() []string { return []string{"ifname", "address", "mac"} }
 
 // normalizePlug returns nil for a plug that requests nothing.
@@ -69,9 +70,11 @@ func (p *PlugSpec) checkFields(c *checker, chassis string) {
 		return
 	}
 
-	checkHook(c, field+".postCreateExec", p.PostCreateExec)
-	checkHook(c, field+".postDeleteExec", p.PostDeleteExec)
-	if chassis == "" && c.isDecoded("spec.chassis") {
+	checkExecHook(c, field+".postCreateExec", p.PostCreateExec)
+	checkExecHook(c, field+".postDeleteExec", p.PostDeleteExec)
+
+	// chassis is also empty if the document has a malformed value, which already has its own error.
+	if chassis == "" && c.decodedWithoutError("spec.chassis") {
 		c.warn(field, "has no effect without spec.chassis", "set spec.chassis to the hypervisor that should create the interface")
 	}
 }
@@ -79,7 +82,7 @@ func (p *PlugSpec) checkFields(c *checker, chassis string) {
 // checkUnused rejects the fields that have no effect without a plug type.
 func (p *PlugSpec) checkUnused(c *checker) {
 	rejectIfSet := func(name string, isSet bool) {
-		if isSet && c.isDecoded("spec.plug.type") {
+		if isSet && c.decodedWithoutError("spec.plug.type") {
 			c.reject("spec.plug."+name, "requires a plug type", "set spec.plug.type to netns, tap or internal, or remove the field")
 		}
 	}
@@ -101,24 +104,25 @@ func plugNameSyntax(noun string, maxLen int) syntax.Rule {
 	}
 }
 
-// checkHook checks the command line of a hook. The agent runs hooks without a shell.
-func checkHook(c *checker, field string, argv []string) {
+// checkExecHook checks the command in postCreateExec or postDeleteExec. The agent runs it without a shell.
+func checkExecHook(c *checker, field string, argv []string) {
 	c.checkSize(field, len(strings.Join(argv, " ")), MaxHookBytes, "bytes")
 
 	variablePattern := regexp.MustCompile(`\$\{[^}]*\}?`)
 	for i, arg := range argv {
 		argField := fieldpath.Index(field, i)
+		isProgram := i == 0
 		switch err := syntax.SingleLine(arg); {
 		case err != nil:
 			c.rejectOnError(argField, err)
 		case arg == "":
 			c.reject(argField, "must not be empty", "set a value, or remove the argument")
-		case i == 0 && !isCleanAbsolutePath(arg):
+		case isProgram && !isCleanAbsolutePath(arg):
 			c.reject(argField, "invalid program path "+diag.Quote(arg), `use an absolute path without ".", ".." or extra slashes`)
 		default:
 			for _, variable := range variablePattern.FindAllString(arg, -1) {
 				name, closed := strings.CutSuffix(variable[len("${"):], "}")
-				if !closed || !slices.Contains(HookVariables(), name) || i == 0 {
+				if !closed || !slices.Contains(HookVariables(), name) || isProgram {
 					c.reject(argField, "cannot expand "+diag.Quote(variable), "use ${ifname}, ${address} or ${mac}, and only in arguments")
 				}
 			}

@@ -100,7 +100,7 @@ func (s *PortForwardSpec) checkFields(c *checker) {
 		c.reject("spec.ports", "lists a port more than once", "remove the overlap")
 	}
 
-	if targets := countPorts(s.TargetPorts); s.TargetPorts != nil && targets != count && c.isDecoded("spec.ports") {
+	if targets := countPorts(s.TargetPorts); s.TargetPorts != nil && targets != count && c.decodedWithoutError("spec.ports") {
 		c.reject("spec.targetPorts", fmt.Sprintf("has %d ports, but spec.ports has %d", targets, count), "list one target port for each port")
 	}
 }

@@ -208,9 +208,10 @@ type OVNState struct {
 	Gateway  GatewayHealth
 	Uplinks  []UplinkStatus  // of an external network
 	Backends []BackendStatus // of a load balancer
-	// PlugError is as in AttachmentStatus.
+	// PlugError says why the agent cannot create an attachment's interface, or that the agent does not answer.
 	PlugError string
-	// ChassisWithoutAgent and ChassisWithoutUpstream are as in DNSStatus.
+	// ChassisWithoutAgent and ChassisWithoutUpstream list the chassis on which a VPC's resolver is impaired: no agent
+	// has announced its DNS service, or none of the upstream servers answers.
 	ChassisWithoutAgent, ChassisWithoutUpstream []string
 }
 

@@ -92,7 +92,7 @@ func (s *RouteSpec) checkFields(c *checker) {
 	switch {
 	case s.Blackhole && s.NextHops != nil:
 		c.reject("spec.nextHops", "cannot be combined with spec.blackhole", "remove one of them")
-	case !s.Blackhole && len(s.NextHops) == 0 && c.isDecoded("spec.blackhole"):
+	case !s.Blackhole && len(s.NextHops) == 0 && c.decodedWithoutError("spec.blackhole"):
 		c.reject("spec.nextHops", "at least one next hop is required", "add a next hop, or set spec.blackhole to true")
 	}
 
@@ -104,7 +104,8 @@ func (s *RouteSpec) checkFields(c *checker) {
 
 	checkUnique(c, "spec.nextHops", s.NextHops)
 	for i, hop := range s.NextHops {
-		if !c.isDecoded(fieldpath.Index("spec.nextHops", i) + ".virtualIP") {
+		// A malformed virtualIP looks absent, and would cause a second error about a missing attachment.
+		if !c.decodedWithoutError(fieldpath.Index("spec.nextHops", i) + ".virtualIP") {
 			continue
 		}
 		c.checkRequired(s.nextHopField(i), hop.String(), syntax.DNSLabel)
@@ -172,7 +173,7 @@ func destinationClaim(r *Resource, destination netip.Prefix, field string) Claim
 
 func (s *RouteSpec) routeEntries(_ View, r *Resource) []RouteEntry {
 	if !s.isOrdinary(r) {
-		return nil // see RoutingTable.LookupFrom
+		return nil // a route with spec.tiers applies after the lookup in the table: see RoutingTable.LookupFrom
 	}
 	return []RouteEntry{s.newRouteEntry(r)}
 }

@@ -120,7 +120,7 @@ func (s *SecurityGroupSpec) normalize(*Resource) {
 
 func (s *SecurityGroupSpec) checkFields(c *checker) {
 	c.checkSize("spec.rules", len(s.Rules), MaxGroupRules, "rules")
-	if s.Rules != nil && len(s.Rules) == 0 && s.Defaults.Egress == "" && c.isDecoded("spec.defaults") {
+	if s.Rules != nil && len(s.Rules) == 0 && s.Defaults.Egress == "" && c.decodedWithoutError("spec.defaults") {
 		c.reject("spec.rules", "must not be empty without spec.defaults.egress, because the group would allow all egress",
 			"add a rule, or set spec.defaults.egress to deny or allow")
 	}

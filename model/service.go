@@ -41,7 +41,7 @@ type Backend struct {
 	Attachment *AttachmentSpec
 	// Address is the attachment's first address in the family of the VIP.
 	Address netip.Addr
-	// IsDrained is set if the backend is in State.DrainedBackends.
+	// IsDrained is set if the server has taken the backend out, because the gateway cannot reach it.
 	IsDrained bool
 }
 
@@ -55,7 +55,7 @@ func (s *Service) EnabledBackends() []Backend {
 // cannot reach. If a user then removes all other backends, only drained ones are left, and those count as
 // active.
 //
-// Drains are brief, so only the rows follow them. The analysis of specs ignores them.
+// Drains are brief, so they affect only the load balancer's rows in OVN. The analysis of specs ignores them.
 func (s *Service) ActiveBackends() []Backend {
 	if active := slices.DeleteFunc(s.EnabledBackends(), func(b Backend) bool { return b.IsDrained }); len(active) > 0 {
 		return active
@@ -106,7 +106,7 @@ func ServiceOf(v View, r *Resource) *Service {
 }
 
 // EndsConnections reports whether the established connections of a protocol end when their listener or
-// backend is removed. A TCP load balancer keeps them, so that removing a backend drains it.
+// backend is removed. A TCP load balancer keeps them, so that a removed backend can finish its work.
 func (s *Service) EndsConnections(protocol Protocol) bool {
 	return s.Resource.Kind == KindPortForward || protocol == ProtoUDP
 }

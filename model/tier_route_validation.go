@@ -67,7 +67,8 @@ func (s *RouteSpec) listTierClaims(r *Resource) (claims []Claim) {
 	return claims
 }
 
-// findTierRoute returns the valid tier route of a family that lists a tier, and the field that does so.
+// findTierRoute returns the valid tier route of a family that lists a tier. listed.r is that Route, and
+// listed.field is the tier's entry in it, such as "spec.tiers[1]".
 // Unlike a RoutingTable, it reads only the routes of that tier.
 func findTierRoute(v View, tier ID, family IPFamily) (listed fieldRef, found bool) {
 	for _, r := range v.Referrers(tier, IndexOf(KindRoute)) {

@@ -61,12 +61,12 @@ type Validator struct {
 
 	view    View
 	tables  map[string]*RoutingTable // of the view, by VPC
-	holders map[string][]ID          // see listHolders
+	holders map[string][]ID          // the cached results of listHolders, by Claim.Key
 	diags   diag.Diagnostics
 
 	errors       int  // found in all calls of Validate; see addDiagnostics
 	suggested    int  // names that were compared to suggest one, in all calls
-	farOverLimit bool // see ToleratedExcess
+	farOverLimit bool // a count exceeds its limit by more than ToleratedExcess, so the slow checks are skipped
 }
 
 // maxSuggestionCandidates is the number of compared names after which a Validator makes no more suggestions.
@@ -420,7 +420,8 @@ func (v *Validator) checkClaims(r *Resource) {
 		}
 
 		d := r.FieldError(c.Field, fmt.Sprintf(c.problem, c.Value), c.fix).WithCode(diag.CodeTaken)
-		if v.position[holder] == 0 && holder.Scope() != r.Scope() {
+		isOnlyStored := v.position[holder] == 0
+		if isOnlyStored && holder.Scope() != r.Scope() {
 			// The holder may belong to another tenant, so do not name it.
 			d.Problem = d.Problem + " a resource of VPC " + holder.Scope()
 			d.RevealedVPC = holder.Scope()
@@ -442,6 +443,7 @@ func (v *Validator) earlierHolder(r *Resource, c Claim) (ID, bool) {
 		if c.Shareable && id.Scope() == r.Scope() && v.sharesClaim(id, c) {
 			continue
 		}
+		// The holders are sorted, so the first one that does not share the value decides.
 		return id, id != r.ID() && v.position[id] <= v.position[r.ID()]
 	}
 	return ID{}, false

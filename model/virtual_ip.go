@@ -71,8 +71,8 @@ func (s *VirtualIPSpec) checkFields(c *checker) {
 func (s *VirtualIPSpec) refs(r *Resource) []Ref {
 	refs := r.refsTo(KindAttachment, "spec.attachments", s.Attachments)
 	for i := range refs {
-		refs[i].Weak = true
-		refs[i].AffectsTarget = true
+		refs[i].Weak = true          // deleting the attachment only removes it from the list
+		refs[i].AffectsTarget = true // the attachment's port security must admit the addresses
 	}
 	return append(refs, Ref{To: r.siblingID(KindTier, s.Tier), Field: "spec.tier"})
 }

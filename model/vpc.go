@@ -74,7 +74,7 @@ func (s *VPCSpec) checkFields(c *checker) {
 		c.reject("spec.cidrs", "is required", "add at least one prefix, such as 10.0.0.0/16")
 	}
 	c.checkSize("spec.cidrs", len(s.CIDRs), MaxVPCPrefixes, "prefixes")
-	if !c.oversized {
+	if !c.oversized { // comparing all pairs of a huge list would take too long
 		c.checkCIDRs(s.CIDRs, subnetLengths(1, 1))
 	}
 
@@ -83,10 +83,10 @@ func (s *VPCSpec) checkFields(c *checker) {
 			"choose another name")
 	}
 
-	if s.IsDistributed() && s.Chassis != "" && c.isDecoded("spec.distributedRouting") {
+	if s.IsDistributed() && s.Chassis != "" && c.decodedWithoutError("spec.distributedRouting") {
 		c.reject("spec.chassis", "must not be set when distributedRouting is true", "remove the field, or set distributedRouting to false")
 	}
-	if !s.IsDistributed() && s.Chassis == "" && c.isDecoded("spec.distributedRouting") {
+	if !s.IsDistributed() && s.Chassis == "" && c.decodedWithoutError("spec.distributedRouting") {
 		c.reject("spec.chassis", "is required when distributedRouting is false", "name the chassis that should route the VPC's traffic")
 	}
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
@@ -127,6 +127,8 @@ func (s *VPCSpec) affectedReferrers(old Spec) Index {
 	return indexNone
 }
 
+// routeEntries adds the VPC's own prefixes to its routing table. Their type is RouteUnused, because tiers take
+// precedence. If the router has no discard routes, these entries only reserve the prefixes, for finding conflicts.
 func (s *VPCSpec) routeEntries(v View, r *Resource) []RouteEntry {
 	var entries []RouteEntry
 	discards := DiscardsUnusedAddresses(v, r.Scope())

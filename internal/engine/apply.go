@@ -181,7 +181,8 @@ func idsOf(resources []*model.Resource) (ids []model.ID) {
 // Delete removes resources, or the rows that remain of a resource without a record.
 // A resource that is in use is rejected, unless cascade deletes its users too.
 func (e *Engine) Delete(ctx context.Context, ids []model.ID, cascade bool, wait api.Wait) (*api.Result, error) {
-	firstPlan := true // a later attempt may find that this operation has deleted the resource
+	// A missing resource is an error only until a plan has succeeded. After that, this operation may itself have deleted it.
+	firstPlan := true
 	op := e.newOperation(api.OperationDelete, ids, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 		for _, id := range ids {
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: id, Cascade: cascade, MustExist: firstPlan, Authorizer: e.Authorizer})
@@ -202,6 +203,7 @@ func (e *Engine) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 // ones. It allocates nothing, so the set may already have errors.
 func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagnostics, err error) {
 	err = e.store().Read(ctx, selectScopes(idsOf(set.Resources)), func(snap *store.Snapshot) (err error) {
+		// ValidateSet passes the stored resources plus the set to newView. Keep that graph for the second step.
 		var desired *model.Graph
 		newView := func(g *model.Graph) model.View {
 			desired = g
@@ -232,7 +234,8 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 	return found, err
 }
 
-// Preview implements analysis.Source. It returns an *api.CorruptError if the
+// Preview implements analysis.Source. It returns the resources as they would be after applying the set, which may
+// be nil. They cover the set's VPCs, vpc, and their peers. It returns an *api.CorruptError if the
 // structure of a requested VPC has a corrupt record, and warns about its other corrupt records.
 func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph *model.Graph, warnings diag.Diagnostics, err error) {
 	resources := cmp.Or(set, &model.Set{}).Resources

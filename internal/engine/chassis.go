@@ -8,10 +8,10 @@ import (
 )
 
 // The planner does not read the southbound database itself. An operation passes it these two functions,
-// with which it checks the chassis that a spec names.
+// with which it checks the chassis that a spec names. If a function is nil, the planner skips that check.
 
 // chassisReader returns a plan.Request.ReadChassis, which maps the name of each chassis to its hostname.
-// It reads the chassis on first use.
+// It reads the chassis on first use, and its second result is false if that has failed.
 func (e *Engine) chassisReader(ctx context.Context) func() (map[string]string, bool) {
 	if e.SB == nil {
 		return nil
@@ -29,6 +29,8 @@ func (e *Engine) chassisReader(ctx context.Context) func() (map[string]string, b
 // physical network. After an error it stops reading, so that an unreachable southbound database delays an
 // operation only once.
 func (e *Engine) mappingChecker(ctx context.Context) func(string, []string) []string {
+	// HideHosts is set for a caller who may not list the chassis, such as a tenant. The result is only used for
+	// warnings, which would tell that caller the names of hosts and how they are configured.
 	if e.SB == nil || e.HideHosts {
 		return nil
 	}

@@ -47,6 +47,8 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 			return err
 		}
 
+		// Some changes must make ovn-northd recompute everything (northd_bugs.go). If the caller waits for OVN,
+		// the last transaction increments nb_cfg, the counter by which OVN reports its progress (wait.go).
 		t := s.transaction()
 		t.Recompute = op.needsRecompute(s)
 		callerWaits := op.bump && s.number == len(steps)-1

@@ -60,7 +60,7 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconf
 			return plan.Build(ctx, e.NB, snap, r)
 		})
 	op.checkExpiry = nil // checkConfirmable deals with an expired change
-	op.isUrgent = true
+	op.isUrgent = true   // the deadline could pass while another change has paused the writers
 
 	err = op.execute(ctx)
 	return confirmed, err
@@ -70,6 +70,7 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconf
 // it back. A change that cannot be rolled back stays confirmable.
 func (e *Engine) checkConfirmable(ctx context.Context, u *api.Unconfirmed) error {
 	if u.Expired(e.Now()) {
+		// It is too late, so a rollback that succeeds makes the confirmation fail.
 		err := e.rollBackUnconfirmed(ctx, u)
 		if err == nil && e.DryRun {
 			return &api.ConflictError{Err: fmt.Errorf("VPC %s: the confirmation is too late: revision %d would be rolled back", u.VPC, u.Number)}
@@ -179,7 +180,7 @@ func (op *operation) checkStillProvisional(p *plan.Plan) error {
 }
 
 // rollBackFirst tries once to roll back an expired change. If that fails, the
-// planner still allows Runtime changes.
+// planner still allows changes of Runtime resources, such as attachments.
 func (op *operation) rollBackFirst(ctx context.Context, u *api.Unconfirmed) {
 	op.checkExpiry = slices.DeleteFunc(op.checkExpiry, func(vpc string) bool { return vpc == u.VPC })
 	if err := op.rollBackUnconfirmed(ctx, u); err == nil {

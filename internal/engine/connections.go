@@ -55,6 +55,7 @@ func (op *operation) loadConnections(ctx context.Context, set *model.Set) error 
 
 // checkConnections is the part of the gate that compares a change with the result of loadConnections.
 func (op *operation) checkConnections(ctx context.Context, part *api.VPCPlan, change analysis.Change) diag.Diagnostics {
+	// There is nothing to compare if the caller has not asked for the check, or if the VPC is new.
 	if op.connections == nil || change.Before.Get(model.VPCID(part.VPC)) == nil {
 		return nil
 	}

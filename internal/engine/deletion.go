@@ -26,6 +26,7 @@ import (
 //     he returns to step 2 (commitAfterDeletion).
 //
 // The entry point is orderedCommitter.commit, through which commitSteps sends every transaction of a plan.
+// nb_cfg is a counter in NB_Global, which ovn-northd copies to sb_cfg once it has processed that state.
 
 // maxDeletionWaits limits the deletions that one creation waits for, so that other writers cannot starve it.
 const maxDeletionWaits = 3

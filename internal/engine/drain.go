@@ -36,7 +36,7 @@ func (e *Engine) ListGateways(ctx context.Context, network model.NetworkChassis)
 
 // Drain moves the gateways of all external networks away from a chassis, for maintenance. It returns an *api.InvalidError
 // if no network names the chassis, if it is the last usable or working chassis of one, or if the routes of a routed network
-// could not follow. It bypasses the Authorizer.
+// could not follow. It checks no permission: the server lets only an administrator of all VPCs call it.
 func (e *Engine) Drain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
 	return e.drainOperation(drain.StartMaintenance(chassis, e.readUplinksOnce(ctx))).executeAndWait(ctx, wait)
 }
@@ -52,7 +52,8 @@ func (e *Engine) readUplinksOnce(ctx context.Context) drain.ReadHealth {
 	}
 }
 
-// readUplinks returns the zero Snapshot if the southbound database is not available.
+// readUplinks reads which chassis have a working connection to the networks. It returns the zero Snapshot
+// if the southbound database is not available.
 func (e *Engine) readUplinks(ctx context.Context, networks []model.NetworkChassis) *health.Snapshot {
 	query := health.NewUplinkQuery(networks)
 	if !slices.ContainsFunc(networks, model.NetworkChassis.IsRouted) {
@@ -62,7 +63,7 @@ func (e *Engine) readUplinks(ctx context.Context, networks []model.NetworkChassi
 	// On a routed network, the agents must move the routes with the gateways. So a drain also
 	// needs the state of the agents, and the chassis on which each gateway is active.
 	prober := e.Prober()
-	prober.Latest = nil // an agent may have been killed since the server last asked
+	prober.Latest = nil // use no cached answers: an agent may have been killed since the server last asked
 	observed := prober.ReadOptionalHealth(ctx, query)
 	if !observed.IsAvailable() {
 		return observed
@@ -78,7 +79,8 @@ func (e *Engine) readUplinks(ctx context.Context, networks []model.NetworkChassi
 	return observed
 }
 
-// Undrain undoes Drain, and ends a hold-down. An automatic drain stays while its cause lasts.
+// Undrain undoes Drain. It also ends a hold-down: the time for which a chassis that has failed repeatedly
+// stays drained after it has recovered. An automatic drain stays while its cause lasts.
 func (e *Engine) Undrain(ctx context.Context, chassis string, wait api.Wait) (*api.Result, error) {
 	return e.drainOperation(drain.EndMaintenance(chassis, e.readUplinksOnce(ctx))).executeAndWait(ctx, wait)
 }
@@ -88,7 +90,7 @@ func (e *Engine) Undrain(ctx context.Context, chassis string, wait api.Wait) (*a
 // The error is an *api.NotFoundError if the network has no readable record.
 func (e *Engine) SetAutomaticDrains(ctx context.Context, decision drain.Decision) (*api.Result, error) {
 	op := e.drainOperation(drain.StoreDecision(decision, e.Now()))
-	op.isUrgent = true // traffic is being lost
+	op.isUrgent = true // traffic is being lost, so do not wait if another change has paused the writers
 	result, err := op.executeAndWait(ctx, api.WaitNone)
 	e.logAutomaticWrite("uplink", model.SharedScope, result, err)
 	return result, err

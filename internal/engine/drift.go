@@ -172,7 +172,10 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 	if err != nil {
 		return nil, err
 	}
-	if only := &batches[0]; only.inventory == nil { // one search serves the repair and the check after it
+
+	// A batch without an inventory (a list of its rows) is the only batch. Scan for its rows here,
+	// so that the repair and the check after it do not both scan.
+	if only := &batches[0]; only.inventory == nil {
 		only.inventory, err = e.store().SearchScopes(ctx, only.scopes)
 		if err != nil {
 			return nil, err
@@ -274,9 +277,9 @@ func (e *Engine) newDriftOperation(scopes []string, detect detectFunc) *driftOpe
 	}
 
 	op.operation = e.With(options).newOperation(noRevision, ids, build)
-	op.selection.Tables = translate.Tables()
-	op.checkExpiry = nil
+	op.selection.Tables = translate.Tables() // read the OVN rows too, not only the records
+	op.checkExpiry = nil                     // a repair does not roll back expired changes
 	op.request.Scopes = scopes
-	op.request.Checks.Referrers = true
+	op.request.Checks.Referrers = true // name the rows that would prevent a deletion
 	return op
 }

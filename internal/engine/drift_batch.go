@@ -30,7 +30,8 @@ const maxUnbatchedScopes = model.MaxPeerings + 2
 // would take gigabytes, and a snapshot for each VPC would repeat the reads that they share.
 type driftBatch struct {
 	scopes []string
-	// inventory is shared by all batches. It is nil for a few scopes, which are cheaper to search.
+	// inventory lists the UUIDs of each scope's rows, from one scan of the database that all batches share.
+	// It is nil if only a few scopes are checked, because a scan for each of them is then cheaper.
 	inventory *store.Inventory
 }
 
@@ -129,7 +130,7 @@ func (e *Engine) newBatchOperation(batch driftBatch) *driftOperation {
 // driftCheck is the combined drift of some batches. Unlike drift.Result, it keeps no plan.
 type driftCheck struct {
 	report  api.DriftReport
-	traffic map[string][]api.DriftFinding // see drift.Result
+	traffic map[string][]api.DriftFinding // by scope, the findings that can change which packets pass
 	drifted []driftBatch                  // the batches that need a repair
 }
 
@@ -158,8 +159,8 @@ type driftRepair struct {
 	report     api.DriftReport
 	compared   bool  // at least one batch got as far as the comparison
 	retried    bool  // an attempt has lost to another writer
-	repairable int   // see drift.Result
-	blocked    error // see drift.Result
+	repairable int   // the number of findings that a repair removes, unless it is blocked
+	blocked    error // why some VPCs cannot be repaired, or nil
 	nbCfg      int   // for Await
 }
 
@@ -210,7 +211,7 @@ func (e *Engine) planWithShared(ctx context.Context, batch driftBatch, blocked *
 
 // add adds the outcome of an operation that has ended.
 func (r *driftRepair) add(op *driftOperation) {
-	if op.report == nil {
+	if op.report == nil { // it has failed before comparing any rows
 		return
 	}
 

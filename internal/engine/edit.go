@@ -27,9 +27,9 @@ type Edit struct {
 	// Returning nil deletes the resource, and returning the argument changes nothing.
 	// It may be called several times, and must not block or modify its argument.
 	Change func(stored *model.Resource) (*model.Resource, error)
-	// Cascade and SkipRepair are as in plan.Mutation.
+	// Cascade also deletes the users of a deleted resource. SkipRepair does not check the unchanged OVN rows for drift.
 	Cascade, SkipRepair bool
-	// Bump requests Edited.NBCfg.
+	// Bump increments nb_cfg and sets Edited.NBCfg, so that the caller can wait until OVN has applied the edit.
 	Bump bool
 }
 
@@ -47,9 +47,9 @@ type Edited struct {
 // editOutcome is the outcome of an edit in one attempt.
 type editOutcome struct {
 	Edited
-	before, after *model.Resource
+	before, after *model.Resource // nil if the resource does not exist then
 	snap          *store.Snapshot
-	desired       *model.Graph
+	desired       *model.Graph // the resources of snap, with the attempt's changes
 	err           error
 }
 
@@ -100,7 +100,7 @@ func (e *Engine) Replace(ctx context.Context, r *model.Resource, version string,
 		return r, nil
 	}
 
-	e = e.With(e.Options)
+	e = e.With(e.Options) // a copy, because other callers share the engine
 	e.AwaitsChassis = e.AwaitsChassis || wait == api.WaitHV
 	o := e.queues.submit(ctx, e, Edit{ID: r.ID(), Change: replace, Bump: wait.Enabled()})
 	if o.err != nil {
@@ -123,12 +123,12 @@ func newEditBatch(edits []*queuedEdit) *editBatch {
 	first := edits[0]
 	b := &editBatch{edits: edits, outcomes: map[*plan.Plan][]editOutcome{}}
 	b.operation = first.engine.newOperation(api.OperationEdit, []model.ID{first.ID}, b.buildPlan)
-	b.selection.All = first.ID.Scope() == model.SharedScope // for the status
+	b.selection.All = first.ID.Scope() == model.SharedScope // its status depends on the VPCs that use it
 	if first.ID.Kind.Lifecycle() == model.Versioned {
 		b.attemptLimit = maxSerializedAttempts
 	}
 
-	b.request.Checks.Tables = false
+	b.request.Checks.Tables = false // saves scans for duplicate names; a retry scans if the database rejects one
 	b.request.Batched = len(edits) > 1
 	b.request.Authorizers = nil
 	for _, edit := range edits {
@@ -268,7 +268,9 @@ func (q *queuedEdit) applyChange(snap *store.Snapshot, stored *model.Resource) (
 		return r, fmt.Errorf("an edit of %s returned %s", q.ID, r.ID())
 	}
 
-	if stored == nil && r.Request != "" { // the same request may have created a resource with another name
+	// r.Request has the client's idempotency key. If the client repeats a request, the first one may
+	// already have created a resource, under another name.
+	if stored == nil && r.Request != "" {
 		for _, holder := range snap.Graph.Holders(r.RequestClaim()) {
 			err = &api.RepeatedError{ID: holder}
 		}

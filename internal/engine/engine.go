@@ -28,11 +28,11 @@ import (
 type Engine struct {
 	NB    nbdb.Database
 	SB    Southbound // optional
-	Owner string
+	Owner string     // the name of the installation, with which all of its rows are labeled
 
-	// Agents asks the agents. The zero value asks only those that use plain HTTP.
+	// Agents is the client for the agents on the hypervisors. The zero value asks only those that use plain HTTP.
 	Agents agentclient.Client
-	// LatestAgents is optional. It replaces asking the agents for the status of resources.
+	// LatestAgents is optional. It has the agents' latest answers, so that a read of a status need not ask them.
 	LatestAgents *probe.LatestAgents
 
 	// Cache is optional. It serves reads while Watch is running.
@@ -49,6 +49,7 @@ type Engine struct {
 
 	Options
 
+	// queues has the calls of Edit that wait for their turn.
 	queues *queues
 	// northdTimeout limits a wait for OVN that the caller has not asked for.
 	northdTimeout time.Duration

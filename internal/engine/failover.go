@@ -20,15 +20,15 @@ func (e *Engine) SetDrainedBackends(ctx context.Context, decision drain.BackendD
 	op := e.newOperation(noRevision, []model.ID{id}, func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 		return drain.BuildBackends(ctx, e.NB, snap, decision, r.Now)
 	})
-	op.isUrgent = true // traffic is being lost
+	op.isUrgent = true // traffic is being lost, so do not wait if another change has paused the writers
 
 	result, err := op.executeAndWait(ctx, api.WaitNone)
 	e.logAutomaticWrite("backend", id.Scope(), result, err)
 	return result, err
 }
 
-// ListCheckedServices returns the load balancers of all VPCs that have a health check. It bypasses the Authorizer,
-// and reads all records unless the Cache is ready.
+// ListCheckedServices returns the load balancers of all VPCs that have a health check. It checks no permission,
+// because the loop acts for no user. It reads all records unless the Cache is ready.
 func (e *Engine) ListCheckedServices(ctx context.Context) (services []*model.Service, err error) {
 	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
 		services = nil // store.Read may call again

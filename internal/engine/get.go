@@ -62,7 +62,8 @@ func (e *Engine) GetPage(ctx context.Context, f api.Filter, page Page) (objects 
 // readObjects adds the status to resources, and returns those that match the filter.
 // The result is meaningless if the snapshot is incomplete afterward.
 func (e *Engine) readObjects(ctx context.Context, snap *store.Snapshot, f api.Filter, resources []*model.Resource) ([]api.Object, error) {
-	if namesOneResource(f) && len(resources) == 1 && e.portUUID(resources[0]) != "" {
+	isSinglePort := namesOneResource(f) && len(resources) == 1 && e.portUUID(resources[0]) != ""
+	if isSinglePort {
 		// The status of a port depends on its subnet. Reading that by ID avoids a scan of the whole VPC.
 		for _, ref := range resources[0].Refs() {
 			snap.RequireResource(ref.To)

@@ -13,6 +13,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// The structure of a VPC is its tiers, ACLs and other Versioned resources. Each change of it is a numbered revision.
+// Runtime resources, such as attachments, have no history. A revision is pending, or unconfirmed, while it
+// awaits the confirmation without which it is rolled back (confirm.go).
+
 // History returns the recent changes to a VPC's structure.
 func (e *Engine) History(ctx context.Context, vpc string) (*api.History, error) {
 	log, err := e.readLog(ctx, vpc)
@@ -93,8 +97,8 @@ type rollback struct {
 func (e *Engine) rollbackOperation(vpc string, o api.RollbackOptions) *operation {
 	b := &rollback{RollbackOptions: o, vpc: vpc}
 	b.operation = e.newOperation(api.OperationRollback, []model.ID{model.VPCID(vpc)}, b.buildPlan)
-	b.checkExpiry = nil
-	b.isUrgent = o.Unconfirmed != 0
+	b.checkExpiry = nil             // buildPlan deals with an expired change itself
+	b.isUrgent = o.Unconfirmed != 0 // undoing an unconfirmed change does not wait for a pause
 	return b.operation
 }
 
@@ -188,7 +192,7 @@ func (b *rollback) chooseTarget(log *history.Log) (int, error) {
 
 	hasOtherWriter := log.OperationID != b.first.OperationID && log.OperationID != b.request.OperationID
 	switch newest := b.first.Newest(); {
-	case b.To != 0:
+	case b.To != 0: // the user has named a revision
 		return b.To, nil
 	case hasOtherWriter:
 		return 0, &api.ConflictError{Err: fmt.Errorf("VPC %s has changed concurrently, to revision %d", b.vpc, log.Newest().Number)}

@@ -9,7 +9,9 @@ import (
 )
 
 // Drops returns the packets that the agents have seen being denied in a VPC. It needs the southbound
-// database, and bypasses the Authorizer.
+// database. after is the Cursor of an earlier list, from which to continue, or "".
+//
+// It checks no permission. The server checks that the user may view the VPC before it calls.
 func (e *Engine) Drops(ctx context.Context, q api.TrafficFilter, after string) (*api.DropList, error) {
 	if e.SB == nil {
 		return nil, probe.ErrNoSouthbound

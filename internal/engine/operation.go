@@ -65,11 +65,12 @@ type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (
 type operation struct {
 	*Engine
 
+	// Each attempt reads a snapshot of selection, and passes it to build with a copy of request.
 	selection store.Selection
 	request   plan.Request
 	build     buildFunc
 
-	// bump increments nb_cfg in the last transaction, for waiting.
+	// bump increments nb_cfg in the last transaction, so that the caller can wait until OVN has applied it.
 	bump bool
 	// ids lists the requested resources, and awaitsChassis requests a WaitScope for them.
 	ids           []model.ID
@@ -87,8 +88,8 @@ type operation struct {
 	violations   int              // constraint violations so far
 	warnings     diag.Diagnostics // about rollbacks of expired changes, and gaps in the recorded connections
 	uncertain    []step           // transactions whose reply was lost
-	lostReply    error
-	budgets      analysisBudgets // of the current plan
+	lostReply    error            // the error of the latest of those, or nil
+	budgets      analysisBudgets  // of the current plan
 
 	snapshot    *store.Snapshot           // of the current plan
 	pauses      map[store.Pause]time.Time // those that this operation has begun, with their ends
@@ -260,7 +261,7 @@ func (op *operation) execute(ctx context.Context) error {
 		backoff.WithMaxInterval(320*time.Millisecond), backoff.WithRandomizationFactor(1), backoff.WithMaxElapsedTime(0))
 	defer func() { op.endPauses(ctx, slices.Collect(maps.Keys(op.pauses))...) }()
 
-	var awaited *pausedError // of the last round, or nil
+	var awaited *pausedError // the pause of another operation that has stopped the last round, or nil
 	err := backoff.Retry(func() error {
 		op.pausePeers(ctx)
 		var err error
@@ -301,7 +302,7 @@ func (op *operation) execute(ctx context.Context) error {
 		op.clearFailures()
 		invalid.Diagnostics = slices.Concat(op.warnings, invalid.Diagnostics)
 	case op.request.Mode != plan.ModePreview && op.lostReply == nil && op.request.Operation != noRevision:
-		// A confirmation has no revision. It is left out because it may have run a rollback instead.
+		// Nothing was committed. That is not certain with noRevision: a late Confirm may have run a rollback.
 		return reportUnchanged(ctx, err)
 	}
 	return err

@@ -81,7 +81,8 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 		return
 	}
 
-	// Most conflicts of an attach are bad luck. But the first member with its tier and groups can depend on all members too.
+	// A change that is known to read all members pauses at once. An attach normally succeeds on a retry, so it pauses
+	// only after several. It can need that: the first guest with some combination of tier and groups may read all members too.
 	readsAllMembers := s.changesStructure(vpc) || op.Openings != nil
 	if !readsAllMembers && op.attempt+1 < attemptsBeforePause {
 		return
@@ -138,7 +139,7 @@ func (op *operation) endPausesAfter(ctx context.Context, s step) {
 }
 
 func (op *operation) endPausesOfVPCs(ctx context.Context) {
-	for _, vpc := range op.selection.Search {
+	for _, vpc := range op.selection.Search { // the scopes that the request names
 		op.endPauses(ctx, store.PauseOfVPC(vpc))
 	}
 }

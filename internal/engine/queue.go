@@ -16,7 +16,7 @@ import (
 const maxBatch = 64
 
 // queues keep the edits of one process from conflicting with each other. They
-// only save work: correctness rests on the guards of each transaction.
+// only save work: correctness rests on the preconditions of each transaction.
 //
 // Each queue has one worker, which runs while there are edits. If 20 attaches arrive while the worker is
 // committing, it then takes all 20 as one batch, and executes them together (see executeEdits).
@@ -25,7 +25,8 @@ type queues struct {
 	waiting map[queueKey][]*queuedEdit // has a key for each running worker
 }
 
-// queueKey separates lifecycles, so that a slow policy check does not delay Runtime edits.
+// queueKey identifies a queue. A VPC has one for Versioned resources, such as ACLs, and one for Runtime
+// resources, such as attachments. The slow check of an ACL thus does not delay an attach.
 type queueKey struct {
 	scope     string
 	lifecycle model.Lifecycle
@@ -120,14 +121,15 @@ func (q *queuedEdit) canJoin(batch []*queuedEdit) bool {
 	return q.engine.Manager == batch[0].engine.Manager && !slices.ContainsFunc(batch, hasSameResource)
 }
 
-// isBatchable excludes the options that apply to a whole plan.
+// isBatchable reports whether the edit is of a Runtime resource, and has no option that applies to a
+// whole plan. Such an option, for example DryRun, would affect the edits of the other callers too.
 func (q *queuedEdit) isBatchable() bool {
 	o := q.engine.Options
 	return q.ID.Kind.Lifecycle() == model.Runtime && !q.Cascade && !o.OverrideExpectations && !o.OverwriteCorrupt &&
 		o.Openings == nil && !o.DryRun && !o.Report && o.PlanDigest == ""
 }
 
-// executeGuarded fails all edits of a batch after a panic.
+// executeGuarded is executeBatch, but recovers from a panic, which then fails all edits of the batch.
 func executeGuarded(batch []*queuedEdit) (outcomes []editOutcome) {
 	e := batch[0].engine
 	if err := e.Panics.Do(e.Log, panics.Edit, func() { outcomes = executeBatch(batch) }); err != nil {

@@ -27,7 +27,8 @@ func (e *Engine) CheckWritable(ctx context.Context) error {
 }
 
 // ListDriftScopes returns the arguments for ReconcileScope. The sorted scopes are model.SharedScope and every VPC
-// that has records or rows. It scans the database once, so that ReconcileScope need not.
+// that has records or rows. The inventory lists the rows of each scope, from one scan of the database,
+// so that ReconcileScope need not scan.
 func (e *Engine) ListDriftScopes(ctx context.Context) ([]string, *store.Inventory, error) {
 	if err := e.CheckWritable(ctx); err != nil {
 		return nil, nil, err
@@ -40,7 +41,7 @@ func (e *Engine) ListDriftScopes(ctx context.Context) ([]string, *store.Inventor
 }
 
 // ReconcileScope is Drift for unattended use. It covers one VPC, or model.SharedScope. Without an inventory it scans all tables.
-// It never recovers from store.ErrRestored, and writes only if a finding can be repaired.
+// It never recovers a database that was restored from a backup (store.ErrRestored), and writes only if a finding can be repaired.
 // The result is nil if the check failed. Otherwise an error concerns the repair.
 func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory, scope string, repair bool) (*ScopeDrift, error) {
 	batch := driftBatch{scopes: []string{scope}, inventory: inventory}

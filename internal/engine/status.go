@@ -51,7 +51,7 @@ func (e *Engine) logSouthboundError(err error) {
 	}
 }
 
-// portUUID returns "" if r is nil or its status does not depend on a switch port.
+// portUUID returns the UUID of the switch port on which the status of r depends, or "" if there is none or r is nil.
 func (e *Engine) portUUID(r *model.Resource) string {
 	if r == nil {
 		return ""

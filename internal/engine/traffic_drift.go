@@ -20,7 +20,8 @@ type DriftInspection struct {
 }
 
 // InspectDrift finds the drift of the scopes, or of all if there are none, and classifies it by its
-// effect on traffic. It writes nothing, and bypasses the Authorizer.
+// effect on traffic. A scope is a VPC, or model.SharedScope. It writes nothing, and checks no permission,
+// so the caller must be allowed to view all of those scopes.
 func (e *Engine) InspectDrift(ctx context.Context, scopes []string) (*DriftInspection, error) {
 	return e.inspectDrift(ctx, scopes, e.newInspection)
 }
@@ -44,11 +45,13 @@ func (e *Engine) newInspection(batch driftBatch) *driftOperation {
 	return op
 }
 
-// TrafficDrift implements analysis.Source.
+// TrafficDrift implements analysis.Source. It returns DriftInspection.Traffic, but with fewer reads than InspectDrift.
 func (e *Engine) TrafficDrift(ctx context.Context, scopes []string) (map[string][]api.DriftFinding, error) {
 	found, err := e.inspectDrift(ctx, scopes, func(batch driftBatch) *driftOperation {
 		op := e.newInspection(batch)
-		op.selection.Search = nil // the rows of other VPCs and tools are not on the path of the scopes' packets
+		// Do not scan all tables for stray rows, which have a scope's labels but hang on a switch or router
+		// of another VPC or tool. The scope's packets do not pass there.
+		op.selection.Search = nil
 		return op
 	})
 	if errors.Is(err, store.ErrRestored) {

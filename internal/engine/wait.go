@@ -151,9 +151,10 @@ func (e *Engine) addLaggingChassis(ctx context.Context, pending *api.Pending, sc
 		return err
 	}
 
-	pending.Selective = true
+	pending.Selective = true // the wait covers only the scope's chassis
 	for _, name := range probe.ListLagging(progress, pending.Target, isConcerned) {
 		pending.Chassis = append(pending.Chassis, name)
+		// While ovn-northd itself is behind, Reached keeps showing its progress.
 		if !pending.Northd {
 			pending.Reached = min(pending.Reached, progress[name].NBCfg)
 		}

@@ -67,7 +67,7 @@ func reduceToVPCs(ids []model.ID) (reduced []model.ID) {
 		if id.Scope() != model.SharedScope {
 			id = model.VPCID(id.Scope())
 		}
-		if id.Name != "" {
+		if id.Name != "" { // model.AllVPCs and model.SharedScope name no VPC
 			reduced = append(reduced, id)
 		}
 	}
@@ -121,7 +121,7 @@ func (e *Engine) listConcernedChassis(ctx context.Context, ids []model.ID) (name
 		}
 		for _, b := range bindings {
 			for _, name := range append(b.AdditionalChassis, b.Chassis, b.RequestedChassis) {
-				concerned[name] = name != ""
+				concerned[name] = name != "" // an unbound port must not match a chassis without a hostname
 			}
 		}
 	}

@@ -47,6 +47,8 @@ func (sp *scopePlanner) describeChanges() error {
 			continue
 		}
 
+		// validateDesired has authorized the changed records. It could not know that a seemingly new
+		// resource already exists, or that the rows of an unchanged one need a write.
 		if sp.hadUnreadableRecord(c) {
 			sp.planner.authorizeChange(c, model.Placeholder(c.id))
 		} else if !c.modified && sp.isRequested() {
@@ -75,7 +77,8 @@ func (sp *scopePlanner) hadUnreadableRecord(c *change) bool {
 //
 //   - Only some rows of a resource were read, and they have drifted. The next round reads all of its rows,
 //     because restoring only some rules could leave a policy with holes.
-//   - A resource turns out to be kept. The next round leaves it out, so that its edges belong to no one.
+//   - A resource turns out to be kept: its rows may depend on an unreadable record, and must stay as they are.
+//     The next round leaves it out, so that none of its edges is removed.
 func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 	for again := true; again; {
 		if err := sp.translateAffected(ctx); err != nil {

@@ -43,7 +43,8 @@ func compareValues(path string, old, value any, changes *[]api.FieldChange) {
 		return
 	}
 
-	if members["[0]"] != nil { // omit the elements that an insertion or removal has only shifted
+	isKeyedByPosition := members["[0]"] != nil
+	if isKeyedByPosition { // omit the elements that an insertion or removal has only shifted
 		removed := subtractMembers(oldMembers, members)
 		added := subtractMembers(members, oldMembers)
 		if len(removed)+len(added) > 0 {

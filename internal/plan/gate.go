@@ -17,8 +17,9 @@ import (
 // on traffic is acceptable, for example whether the VPC's expectations still hold. checkPending protects
 // the rollback of a provisional change, which is undone unless the user confirms it in time.
 
-// runGate checks each VPC once against all changes that affect it: in its own scope if the plan
-// modifies the VPC or its links, and otherwise with the Shared resources that it depends on.
+// runGate calls the Gate so that it sees each VPC once, with all changes that affect it. If a request changes both
+// "shop" and its external network, the scope of "shop" checks both changes. The other VPCs on that network
+// have no changes of their own, so the Shared scope checks them.
 func (sp *scopePlanner) runGate(ctx context.Context) {
 	changed := sp.listModified()
 	for _, peer := range sp.changedPeers {

@@ -8,10 +8,14 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// A translation does not have the addresses of a tier's set of member MACs, because the store writes
+// A member is an attachment in a security group. While its port is being deleted, its groups no longer filter it.
+// So a tier has an OVN address set with the MACs of its present and recent members, and drops such packets.
+//
+// The translation of the tier has that set without its addresses, because the store writes
 // them one by one. This file fits that set into the comparison. See docs/design/released-ports.md.
 
-// markFormerMembers gives the tiers in which a member gives up a MAC the state that the store will write.
+// markFormerMembers sets State.HasFormerMembers in each desired tier in which a member gives up a MAC.
+// The store sets it anyway when it writes the change, and the translation must see the same state.
 func (p *planner) markFormerMembers() {
 	for _, c := range p.changes {
 		for _, use := range model.ListReleasedMACs(c.before, c.after) {
@@ -48,7 +52,7 @@ func (sp *scopePlanner) listExpectedMACs(tier model.ID, stored *nbdb.AddressSet)
 
 	macs := sp.snap.ListMemberMACs(tier)
 	if stored != nil && sp.keepsUnreadableRuntime() {
-		macs = append(macs, stored.Addresses...) // any of them may belong to that resource
+		macs = append(macs, stored.Addresses...) // any of them may belong to the unreadable attachment
 		slices.Sort(macs)
 		macs = slices.Compact(macs)
 	}

@@ -17,7 +17,8 @@ import (
 // port's resource. It is a weak reference, so a port that loses it stays connected, but unfiltered.
 func isMembership(e nbdb.Edge) bool { return e.Table == nbdb.PortGroupTable && e.Column == "ports" }
 
-// findMembershipRemover is findRemover for a membership that no fragment has.
+// findMembershipRemover decides about a membership that is in the database, but that no translation asks for. It returns
+// the resource whose repair removes it, or nil if it stays. owners has the resource of each compared row, by UUID.
 func (sp *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*change) *change {
 	if portOwner := owners[e.Target]; portOwner != nil {
 		return portOwner
@@ -63,6 +64,7 @@ func (k *rowChecker) checkMembers(ctx context.Context) error {
 		if port.Row.IDs()[translate.KeyOwner] != k.sp.snap.Owner() || reported[port.Target] {
 			continue
 		}
+		// The port is ours. A plan that compares all rows of the VPC may account for it.
 		if !k.sp.snap.Full() {
 			return ErrNeedFull
 		}

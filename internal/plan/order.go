@@ -66,6 +66,7 @@ func (p *planner) sortedScopes() []*scopePlanner {
 // chooseCommitOrder ensures that the states between the commits of the scopes are valid, because an
 // operation can end at any of them. For example, a VPC must release an address before another takes it.
 func (p *planner) chooseCommitOrder(ctx context.Context) error {
+	// The order matters only if a later group changes or deletes something, and so may free what an earlier one needs.
 	mayRelease := func(g *commitGroup) bool {
 		return slices.ContainsFunc(g.listAffected(), func(c *change) bool { return c.modified && c.before != nil })
 	}

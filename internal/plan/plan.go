@@ -77,7 +77,8 @@ type Request struct {
 	Report func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID)
 	// OnWithdrawal, if not nil, is called for each VPC that ends a link, even if planning then meets a conflict.
 	OnWithdrawal func(vpc string)
-	// ReadChassis and FindUnmapped are passed to model.Validator.
+	// ReadChassis returns the hostname of each chassis by name, or false if they are unknown. FindUnmapped returns those
+	// of the chassis that have no bridge mapping for a physical network. Both serve warnings, and may be nil.
 	ReadChassis  func() (map[string]string, bool)
 	FindUnmapped func(physicalNetwork string, chassis []string) []string
 
@@ -104,7 +105,7 @@ type Request struct {
 	// ApprovePrune turns diag.CodeProtected errors into warnings.
 	ApprovePrune bool
 
-	// Salt is passed to model.Allocator.
+	// Salt varies the allocated addresses, so that two writers that have collided choose different ones next time.
 	Salt uint64
 	// Checks selects the reads that serve only to explain a failure in advance.
 	Checks Checks
@@ -158,14 +159,15 @@ type planner struct {
 	scopes    map[string]*scopePlanner
 	changes   map[model.ID]*change // of all scopes
 	inputs    []*model.Resource    // the written resources, with their allocated values
-	reversed  bool                 // see sortedScopes
+	reversed  bool                 // the scopes commit in reverse order; see chooseCommitOrder
 
-	unreadable       []model.ID // see listUnreadable
-	isRejectedByGate bool       // see confirmRejection
+	unreadable       []model.ID // the resources whose records stay lost or corrupt after the plan
+	isRejectedByGate bool       // Request.Gate has returned an error
 
-	names       map[string]map[string][]nbdb.Row // tables that were read completely, by name
-	usedNames   map[string]map[string]bool       // by table; see removeUnusedNames
-	nameLookups map[string]int                   // by table; see maxNameLookups
+	// These save scans in the search for duplicate names (names.go). The first key of each is a table.
+	names       map[string]map[string][]nbdb.Row // all rows of the table, by name
+	usedNames   map[string]map[string]bool       // all names in the table
+	nameLookups map[string]int                   // how many names were looked up so far
 
 	// inserted holds the Shared rows that the plan inserts, and unlinked the edges that it removes,
 	// for the checks of the scopes that commit later.
@@ -193,7 +195,7 @@ type scopePlanner struct {
 
 	affected    []*change
 	dependents  []*model.Resource // to validate here, even if another scope writes them
-	invalidated []model.Ref       // see model.Validator.Invalidated
+	invalidated []model.Ref       // lists of referrers; concurrent plans that have read one must fail
 	result      api.VPCPlan
 	overridden  []string // the names of the overridden expectations
 
@@ -204,12 +206,12 @@ type scopePlanner struct {
 
 	// rows holds the rows that were read. labeled and claimRows are set only with repairsAll.
 	rows      *nbdb.State
-	labeled   []nbdb.Row
-	claimRows map[model.ID][]string
+	labeled   []nbdb.Row            // the rows whose external_ids name this scope
+	claimRows map[model.ID][]string // the keys of the stored claims, by holder
 
 	// kept holds the resources whose rows are left alone, with the reason.
 	kept    map[model.ID]error
-	orphans []nbdb.Row
+	orphans []nbdb.Row // the rows of resources without a readable record
 }
 
 // change is the effect of a plan on one resource.

@@ -179,7 +179,8 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 		}
 	}
 
-	// Thousands of Runtime resources may be written in other transactions. Each is guarded in its own.
+	// A split plan may write thousands of attachments in its other transactions, each of which guards those that
+	// it writes. Do not repeat such a guard here, unless another resource refers to the attachment.
 	skip := func(id model.ID) bool {
 		c := g.planner.changes[id]
 		isWrittenElsewhere := c != nil && c.modified && !members[id]

@@ -15,7 +15,7 @@ import (
 type Cache struct {
 	mu     sync.Mutex
 	latest *Snapshot
-	sync   func(context.Context) error // nil unless the monitor is running
+	sync   func(context.Context) error // waits until latest has caught up; nil unless the monitor is running
 }
 
 // Ready reports whether the cache is serving reads.

@@ -11,7 +11,8 @@ import (
 // 10.0.1.5 to an attachment, both insert the same row, and the database rejects the second transaction.
 // Several resources can hold a shareable claim. Its row then names the first of them.
 
-// writeClaims releases and takes the claims of the batch's records.
+// writeClaims releases and takes the claims of the batch's records. before has the resources without
+// the batch's changes, and b.graph has them with those changes.
 func (b *Batch) writeClaims(before *model.Graph) {
 	var ids []model.ID
 	for _, u := range b.updates {

@@ -87,7 +87,8 @@ func (s *Snapshot) CheckWritable() error {
 	case s.unknown.Len() > 0:
 		e, _ := s.unknown.Min()
 		err = fmt.Errorf("the database has %q, whose kind this version does not know: upgrade ovn-vpc", e.key)
-	case exists && !s.hasFormat(), s.Full() && slices.ContainsFunc(s.entries.Items(), s.store.isMisplaced):
+	case exists && !s.hasFormat(), // the format entry has a wrong UUID, or another entry does
+		s.Full() && slices.ContainsFunc(s.entries.Items(), s.store.isMisplaced):
 		err = ErrRestored
 	default:
 		return nil

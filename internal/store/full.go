@@ -266,7 +266,8 @@ func listChildren(row nbdb.Row) (children []rowRef) {
 	return children
 }
 
-// findChangedScopes is step 3. A new resource shows in a token of its VPC's record.
+// findChangedScopes is step 3. It need not search for new records, because creating a resource also changes a field
+// (an index token) of its VPC's record.
 func (r *fullReader) findChangedScopes(ctx context.Context) (changed []string, err error) {
 	scopes := map[string]string{} // the scope that depends on an entry, by key
 	for scope, entries := range r.snap.groupEntries(append([]string{model.SharedScope}, r.byUUID...)) {

@@ -37,13 +37,14 @@ func (v trackedView) GuardOffer(vpc, peer string) {
 		return
 	}
 
-	// If the entry was lost, only the record shows that the offer is withdrawn.
+	// If the entry was deleted by hand, a withdrawal of the offer would not change it. So require that the Peering still exists.
 	if peering := model.FindPeering(snap.Graph, vpc, peer); peering != nil {
 		v.set.add(recordKey(peering.ID()), fieldExists)
 	}
 }
 
-// ForgetOffers removes the reads of GuardOffer so far.
+// ForgetOffers removes the reads of GuardOffer so far: the offer entries, and fieldExists, which nothing else reads.
+// The planner calls it for a change that does not depend on the offers, so that a peer cannot make it fail.
 func (r *ReadSet) ForgetOffers() {
 	for key, fields := range r.reads {
 		r.reads[key] = slices.DeleteFunc(fields, func(field string) bool { return field == fieldExists })

@@ -39,7 +39,8 @@ func PauseOfPeers(vpc string) Pause { return Pause{recordKey(model.VPCID(vpc)), 
 // BeginPause returns the change that makes IsPaused true until a deadline. It has no precondition.
 func (s Store) BeginPause(p Pause, until time.Time) txn.EntryChange {
 	fields := map[string]string{p.field: formatDeadline(until)}
-	if p.field == fieldWritersPause { // plans from before the pause must not commit, unless they were saved
+	if p.field == fieldWritersPause {
+		// A writer that is already planning has not seen the pause. The new version fails its transaction.
 		fields[fieldVersion] = newVersion()
 	}
 	return txn.EntryChange{Table: Table, Row: s.rowUUID(p.key), Set: fields}

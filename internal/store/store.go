@@ -19,7 +19,7 @@ type Store struct {
 
 // Selection specifies the contents of a snapshot.
 type Selection struct {
-	All    bool
+	All    bool       // every scope of the installation
 	Scopes []string   // VPCs, or model.SharedScope; each costs a table scan
 	IDs    []model.ID // single resources; these cost no scan
 
@@ -73,6 +73,7 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 			return err
 		}
 
+		// The first write creates the format entry. It seems to be missing if a restore has changed all UUIDs.
 		if !snap.hasFormat() {
 			if !sel.All { // the store is empty, or only a scan finds its entries
 				sel.All = true

@@ -17,6 +17,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
+// A token is a field of a record that stands for a list of its referrers, such as the attachments of a tier.
+// Writing an attachment replaces the token, which fails the concurrent plans that have read the list. See doc.go.
+
 // Writer builds a sequence of transactions from one snapshot. The guards of
 // each transaction assume that the earlier ones have committed.
 //
@@ -34,7 +37,7 @@ type Writer struct {
 	now      time.Time
 	graph    *model.Graph      // the resources after the finished batches
 	written  map[string]*entry // by finished batches; nil if deleted
-	expected *ReadSet          // see ExpectGuards
+	expected *ReadSet          // the reads that later batches will guard; see ExpectGuards
 	kinds    []model.Kind      // known to be in the format entry
 }
 
@@ -76,9 +79,9 @@ func (w *Writer) committedEntry(key string) *entry {
 // Batch collects the store's part of one transaction.
 type Batch struct {
 	*Writer
-	id      string // random; the new value of all versions and tokens
-	guarded *ReadSet
-	pending map[string]*entry // nil if deleted
+	id      string            // random; the new value of all versions and tokens
+	guarded *ReadSet          // the fields that must be unchanged for the transaction to commit
+	pending map[string]*entry // the entries that this batch writes, by key; nil if deleted
 	updates []recordUpdate
 	refs    []reference // whose tokens are replaced
 	err     error

@@ -18,8 +18,8 @@ type Log struct {
 	// OperationID identifies the operation that wrote the newest entry.
 	OperationID string
 
-	current  *model.Graph
-	previous [][]byte // for each entry
+	current  *model.Graph // the present resources, from which StateAt undoes revisions
+	previous [][]byte     // for each of Entries, the compressed resources that it has replaced or deleted
 }
 
 // Load reads the history of a VPC that the snapshot covers. Entries end at the first missing revision.
@@ -102,6 +102,7 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 // BeforePending returns the state to which the unconfirmed change would be rolled
 // back. The deletions of Runtime resources since then are cascaded into it.
 func (l *Log) BeforePending() (*model.Graph, error) {
+	// Only a rollback, whose entry has a To, may follow the unconfirmed revision.
 	if newest := l.Newest(); newest.Number != l.Unconfirmed.Number && newest.To == nil {
 		return nil, l.Errorf("the unconfirmed revision %d is not the newest; confirm it to keep the current state", l.Unconfirmed.Number)
 	}

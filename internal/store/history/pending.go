@@ -10,6 +10,7 @@ import (
 )
 
 const (
+	// A VPC has at most one entry of each: "pending/shop" holds an api.Unconfirmed, and "override/shop" an Override.
 	pendingPrefix  = "pending/"
 	overridePrefix = "override/"
 )

@@ -41,7 +41,7 @@
 // Start with tracer.go, which runs the query. Then follow the steps of the example:
 //
 //	host.go, endpoint.go, route.go   step 1: from names and addresses to hosts
-//	packet.go, walk.go               steps 2 and 4: the request and its reply
+//	packet.go, walk.go, reply.go     steps 2 and 4: the request and its reply
 //	hop.go, groups.go, chassis.go    step 3: hops, and where they run
 //	failure.go                       step 5: notes on hops that are down
 //

@@ -22,7 +22,8 @@ import (
 
 const traceEndpointForms = "NAME, KIND/NAME such as tier/web or loadbalancer/www, an IP address or outside"
 
-// resolveHosts returns the hosts for an endpoint of a trace query. For a source, dst is one of the destinations.
+// resolveHosts returns the hosts for an endpoint of a trace query. For a source, dst is one of the destinations,
+// because its gateway and NAT decide which sources are alike. For a destination, dst is zero.
 func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, error) {
 	switch text {
 	case string(api.EndpointOutside):
@@ -278,7 +279,8 @@ func (t *tracer) pickOutsideHosts(dst host) []host {
 			continue
 		}
 
-		// Only the real path leads to the resolver or to a public address, so routes apply to their clients.
+		// The packet of a hostOutsideSample starts at the router port of the destination's tier. The resolver and
+		// public addresses are in no tier, so their clients are ordinary external hosts, which use a gateway.
 		switch a := pickAddress(set); {
 		case dst.kind == hostResolverLink:
 			hosts = append(hosts, host{kind: hostExternal, addr: a, gateway: t.findGatewayTo(a)})

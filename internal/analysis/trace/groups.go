@@ -13,31 +13,38 @@ import (
 
 // This file formats the hops at which rules filter a packet; formatHops calls it.
 //
-// A member, which is an attachment with security groups, needs the consent of both its groups and its tier's
-// ACL. OVN decides that with a single row, but users want to know which of the two said no. The simulator
-// therefore also lists the matching rows of lower priority, and those become two hops:
+// A member is an attachment with security groups. Its routed packets need the consent of both its groups and
+// its tier's ACL. OVN decides that with a single row, but users want to know which of the two said no.
+// So the simulator lists all rows that match the packet, from the highest priority to the lowest:
+//
+//  1. Combined rows, which merge the ACL with the groups. They match only routed packets of members.
+//  2. Group rows: one for each rule of a security group, and then a drop. They match only members.
+//  3. The ACL's own rows, which decide about the routed packets of guests without groups.
+//
+// OVN applies the first row. The rows of kinds 2 and 3 show what each side would decide alone, and become two hops:
 //
 //	attachment web-1   allow   a rule of one of its security groups
 //	tier web           deny    a rule of the tier's ACL
 
 // formatFilterHops returns the hops for the ACL of a host's tier and for its security groups. step
-// is the result of findTierStep: if it is nil, there are no hops.
+// has the row that OVN applies in that tier. It is nil if no row matched, and then there are no hops.
 func (t *tracer) formatFilterHops(h host, direction string, step *simulate.ACLStep) []api.TraceHop {
 	if step == nil {
 		return nil
 	}
 
-	actual := formatACLRow(tierLabel(h.tier), step.MatchedRow)
-	hops := []api.TraceHop{actual}
-	if len(step.Matching) > 0 {
+	applied := formatACLRow(tierLabel(h.tier), step.MatchedRow)
+	hops := []api.TraceHop{applied}
+	groupsApply := len(step.Matching) > 0 // the simulator fills Matching only if a row of kind 1 or 2 decides
+	if groupsApply {
 		hops = splitMemberStep(h, step)
 	}
 
 	// If someone has edited the rows, the two hops can allow a packet that the applied row drops, or the
 	// reverse. The report must then show what OVN does.
-	if slices.ContainsFunc(hops, endsPath) != endsPath(actual) {
-		actual.Text = "the rows for security groups contradict each other: run ovn-vpc drift"
-		hops = []api.TraceHop{actual}
+	if slices.ContainsFunc(hops, endsPath) != endsPath(applied) {
+		applied.Text = "the rows for security groups contradict each other: run ovn-vpc drift"
+		hops = []api.TraceHop{applied}
 	}
 
 	if direction == toPort {
@@ -52,6 +59,7 @@ func (t *tracer) formatFilterHops(h host, direction string, step *simulate.ACLSt
 // splitMemberStep returns the verdict of a member's security groups, followed by that of the ACL if the
 // packet is routed. Both hops name the one row that OVN applies.
 func splitMemberStep(h host, step *simulate.ACLStep) []api.TraceHop {
+	// The groups deny the packet, unless the loop finds a rule.
 	groups := api.TraceHop{
 		Location: attachmentPrefix + h.guest.attachment,
 		Verdict:  string(model.Deny),
@@ -63,16 +71,19 @@ func splitMemberStep(h host, step *simulate.ACLStep) []api.TraceHop {
 	for _, row := range step.Matching {
 		rule, ok := translate.ParseRuleKey(row.Key)
 		if !ok {
-			continue // a built-in row
+			continue // the row implements no rule, like the drop after the group rows
 		}
 
-		isGroupRule := rule.ACL == ""
+		// A combined row is neither of these two kinds, and is skipped.
+		isGroupRow := rule.ACL == ""
+		isOwnRowOfACL := !translate.IsMemberRow(row.Key)
+		groupsHaveDecided := groups.Decision != nil
 		switch {
-		case isGroupRule && groups.Decision == nil: // the first rule of a group decides
+		case isGroupRow && !groupsHaveDecided:
 			groups.Verdict = string(explain.RuleAction(row.Action))
 			groups.Decision = explain.DecisionOf(row.Key, row.Action)
 			groups.Text = ""
-		case !translate.IsMemberRow(row.Key): // the ACL's own rows come last
+		case isOwnRowOfACL: // no group row can follow
 			acl := formatACLRow(tierLabel(h.tier), row)
 			acl.Row = step.UUID
 			acl.Match = step.Match
@@ -88,8 +99,11 @@ func splitMemberStep(h host, step *simulate.ACLStep) []api.TraceHop {
 func (t *tracer) formatSwitchedHops(src, dst host, v simulate.Verdict) []api.TraceHop {
 	formatFilter := func(h host, direction string) []api.TraceHop {
 		hops := t.formatFilterHops(h, direction, t.findTierStep(v, h.tier, direction))
-		// The tier's hop stands for the built-in rows that allow traffic inside a tier.
-		return slices.DeleteFunc(hops, func(hop api.TraceHop) bool { return hop.Decision == nil && !endsPath(hop) })
+		// ovn-vpc has built-in rows that allow traffic inside a tier. The hop "same tier" below replaces them.
+		return slices.DeleteFunc(hops, func(hop api.TraceHop) bool {
+			namesRule := hop.Decision != nil
+			return !namesRule && !endsPath(hop)
+		})
 	}
 
 	egress := formatFilter(src, fromPort)
@@ -105,9 +119,11 @@ func (t *tracer) formatSwitchedHops(src, dst host, v simulate.Verdict) []api.Tra
 	}
 
 	ingress := formatFilter(dst, toPort)
-	if len(ingress) == 0 || v.Reason != "" {
+	isDroppedWithoutRule := v.Reason != "" // for example by port security
+	if len(ingress) == 0 || isDroppedWithoutRule {
 		return append(egress, tier) // no rule of the receiver explains the outcome
 	}
+
 	tier.Verdict = string(model.Allow)
 	return slices.Concat(egress, []api.TraceHop{tier}, ingress)
 }

@@ -39,7 +39,7 @@ type hopFormatter struct {
 	*tracer
 	verdict  simulate.Verdict
 	src, dst host
-	receiver host // the result of findTarget, or src if the router replies
+	receiver host // who gets the packet after NAT and rerouting, or src if the router replies
 
 	egress    *simulate.ACLStep    // the step that decides in the sender's tier, or nil
 	ingress   *simulate.ACLStep    // the step that decides in the receiver's tier, or nil
@@ -156,7 +156,7 @@ func (f *hopFormatter) addACLStep(s *simulate.ACLStep) {
 }
 
 // describeBlocked names the blocked prefix for which a step drops the packet. It returns "" for other steps, and
-// if only the row has that prefix.
+// if the row has drifted, so that it blocks an address which the network's spec does not.
 func (f *hopFormatter) describeBlocked(g *gateway, s *simulate.ACLStep) string {
 	var remote netip.Addr
 	switch {

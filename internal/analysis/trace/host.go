@@ -123,7 +123,8 @@ func (h host) traceEndpoint() api.TraceEndpoint {
 	}
 }
 
-// holder returns the host's port if the router must learn that it has the address, or else "".
+// holder returns the port that is assumed to answer for a virtual IP or for one of its allowedAddresses. The rows
+// do not say who has such an address at the moment, so the simulator must be told. It returns "" for other addresses.
 func (h host) holder() string {
 	if h.reroutedTo != nil {
 		return h.reroutedTo.holder()
@@ -158,8 +159,8 @@ func (h host) isOnPublicNetwork() bool {
 	return h.gateway != nil && h.gateway.Spec.Type == model.GatewayPublic && iputil.ContainsAddr(h.gateway.Network.CIDRs, h.addr)
 }
 
-// listMembers returns the hosts that h represents, including itself.
-func (h host) listMembers() []host {
+// listRepresented returns the hosts that h represents, including itself.
+func (h host) listRepresented() []host {
 	others := h.others
 	h.others = nil
 	return append([]host{h}, others...)

@@ -107,7 +107,7 @@ func (t *tracer) traceAcrossPeering(src, dst host, h traffic.Packet) ([]*walk, e
 	return walks, nil
 }
 
-// traceFromPeer returns the second halves of a packet's paths.
+// traceFromPeer returns the second halves of a packet's paths. Like traceToPeer, it runs on the remote tracer.
 func (t *tracer) traceFromPeer(peer string, src, dst netip.Addr, h traffic.Packet) (walks []*walk, err error) {
 	receivers, err := t.resolveDestination(dst)
 	for _, receiver := range receivers {
@@ -128,6 +128,7 @@ func (t *tracer) traceToPeer(peer string, src, dst netip.Addr, h traffic.Packet)
 		return nil, err
 	}
 
+	// Only guests send packets. An unheld address belongs to a virtual IP without attachments.
 	hasUnheld := slices.ContainsFunc(senders, func(h host) bool { return h.kind == hostUnheld })
 	senders = slices.DeleteFunc(senders, func(h host) bool { return h.kind != hostGuest })
 	isRegular := func(h host) bool { return !h.isForged() }

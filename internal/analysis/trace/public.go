@@ -36,9 +36,10 @@ func (h host) isPublicClient() bool {
 func (t *tracer) traceFromPublicClient(
 	ctx context.Context, src host, to []host, kind model.Kind, headers []traffic.Packet,
 ) ([]*walk, error) {
+	// Each host in to represents a class of guests with the same rules, but their public addresses differ.
 	var guests []host
 	for _, class := range to {
-		guests = append(guests, class.listMembers()...)
+		guests = append(guests, class.listRepresented()...)
 	}
 	isMissed := newMissFilter(guests)
 
@@ -89,15 +90,15 @@ func (t *tracer) tracePrivateAddresses(
 	routed := src.gateway.RoutedPrefixes()
 	var walks []*walk
 	for _, class := range to {
-		members := slices.DeleteFunc(class.listMembers(), func(member host) bool {
-			return isPublished[member.guest.attachment] && !iputil.ContainsAddr(routed, member.addr)
+		guests := slices.DeleteFunc(class.listRepresented(), func(g host) bool {
+			return isPublished[g.guest.attachment] && !iputil.ContainsAddr(routed, g.addr)
 		})
-		if len(members) == 0 {
+		if len(guests) == 0 {
 			continue
 		}
 
-		dst := members[0]
-		dst.others = members[1:]
+		dst := guests[0]
+		dst.others = guests[1:]
 		paths, err := t.traceHosts(ctx, src, dst, []traffic.Packet{h})
 		if err != nil {
 			return nil, err
@@ -166,7 +167,7 @@ func (t *tracer) listPublicEntries(guests []host, h traffic.Packet) (entries []p
 	isListed := map[netip.Addr]bool{} // the holders of a virtual IP share its floating IP
 	canBeBackend := map[string]bool{}
 	for _, guest := range guests {
-		canBeBackend[guest.guest.attachment] = guest.virtualIP == ""
+		canBeBackend[guest.guest.attachment] = guest.virtualIP == "" // a service sends to a guest's own address
 		for _, address := range t.listFloatingIPs(guest, h.Family) {
 			isPublished[guest.guest.attachment] = true
 			if !isListed[address] {

@@ -58,7 +58,8 @@ func (t *tracer) resolveSource(a netip.Addr) ([]host, error) {
 		if err != nil {
 			return nil, err
 		}
-		found[0].peer.optional = i > 0 // only a peer follows another entry
+		// An entry after the first is always a peer, which may send from the address although it is routed elsewhere.
+		found[0].peer.optional = i > 0
 		hosts = append(hosts, found...)
 	}
 
@@ -102,6 +103,7 @@ func (t *tracer) resolveEntry(entry model.RouteEntry, a netip.Addr) ([]host, err
 	return []host{newExternalHost(a)}, nil
 }
 
+// resolveNextHops returns a host with the address a for each guest to which a Route can send its packets.
 func (t *tracer) resolveNextHops(route *model.Resource, a netip.Addr) ([]host, error) {
 	if id, missing := route.MissingRef(t.graph); missing {
 		return nil, reject.Missing(route.ID(), id)
@@ -129,7 +131,7 @@ func (t *tracer) listTierRouteHops() (attachments []string) {
 	return attachments
 }
 
-// listAllowedHosts returns a host for each attachment that has an address in its allowedAddresses.
+// listAllowedHosts returns a host for each of the attachments, which all have a in their allowedAddresses.
 func listAllowedHosts(attachments []*model.Resource, a netip.Addr) []host {
 	var hosts []host
 	for _, r := range attachments {

@@ -50,7 +50,7 @@ func (t *tracer) splitByNextHop(src, dst host, h traffic.Packet, backend int) ([
 		return []host{dst}, nil
 	}
 
-	hops, err := t.resolveDestination(v.NextHop)
+	receivers, err := t.resolveDestination(v.NextHop)
 	if err != nil {
 		return nil, err
 	}
@@ -58,12 +58,12 @@ func (t *tracer) splitByNextHop(src, dst host, h traffic.Packet, backend int) ([
 	// A path to "outside" ignores routes, so it would look the same for all holders. The comparison with
 	// ovn-trace does follow the route, and needs one of them.
 	if dst.kind == hostOutsideSample {
-		hops = hops[:1]
+		receivers = receivers[:1]
 	}
 
 	var copies []host
-	for _, hop := range hops {
-		dst.reroutedTo = &hop
+	for _, receiver := range receivers {
+		dst.reroutedTo = &receiver
 		copies = append(copies, dst)
 	}
 	return copies, nil
@@ -96,7 +96,7 @@ func (t *tracer) formatTierRouteHop(policy *simulate.PolicyStep, v simulate.Verd
 	return hop
 }
 
-// finishReplyAtTierRoute adds the last hops to the reply r, after traceReply has found that a tier route takes
+// finishReplyAtTierRoute returns the reply r with its last hops, after traceReply has found that a tier route takes
 // it. src has sent the request. request and reply are the simulator's verdicts on the two packets.
 //
 // On path 2 above, the reply from the internet is addressed to app-1, but the route delivers it to fw-1.
@@ -121,6 +121,5 @@ func (t *tracer) finishReplyAtTierRoute(r *api.TraceReply, src host, request, re
 	// The reply arrives at the sender's tier, whose rules have the last word.
 	hop.Chassis = t.chassis.locateRouter(r.Hops)
 	r.Hops = append(r.Hops, hop)
-	t.addReplyHop(r, src, toPort, request, reply)
-	return r, nil
+	return extendReply(r, t.formatReplyHop(src, toPort, request, reply)), nil
 }

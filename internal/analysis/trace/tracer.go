@@ -30,8 +30,8 @@ type Input struct {
 	Graph *model.Graph // includes the VPC's peers and external networks
 	Rows  *nbdb.State
 
-	// Stored differs from Graph if the trace is about a planned state. Health covers its resources.
-	// Both may be nil.
+	// Stored has the resources as they are in the database, and Health says where they run and whether they
+	// are up. Stored differs from Graph if the trace is about a planned state. Both may be nil.
 	Stored *model.Graph
 	Health *health.Snapshot
 
@@ -103,15 +103,15 @@ type tracer struct {
 	gateways      []*gateway
 	services      []*model.Service
 	frontends     map[netip.Addr]host // VIPs and public addresses
-	tierRouteHops []string            // see listTierRouteHops
+	tierRouteHops []string            // the attachments that can be the next hop of a Route with tiers
 
 	chassis placement
-	stored  *model.Graph
+	stored  *model.Graph // Input.Stored: the resources that exist now, even if graph is planned
 	health  *health.Snapshot
 
-	links     []model.PeerLink
-	peer      *tracer // set if an endpoint is in a peer
-	hidesPeer bool    // the caller may not view that peer
+	links     []model.PeerLink // the VPC's active peerings
+	peer      *tracer          // set if an endpoint is in a peer
+	hidesPeer bool             // the caller may not view that peer
 }
 
 type rowName struct{ table, name string }
@@ -158,7 +158,7 @@ func (t *tracer) makeID(kind model.Kind, name string) model.ID {
 func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []traffic.Packet) ([]*walk, error) {
 	to, toErr := t.resolveHosts(r.To, reach.Destination, host{})
 	// toErr is checked later, so that an error in the source is reported first.
-	var firstDst host
+	var firstDst host // stands for all destinations where only their gateway or service matters
 	if len(to) > 0 {
 		firstDst = to[0]
 	}

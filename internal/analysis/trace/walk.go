@@ -22,25 +22,28 @@ import (
 //	tracePacket   rules out a packet that nobody can send, and hands a peer's packet to peer.go
 //	traceInVPC    tries each backend of a load balancer, and each holder of a tier route's next hop
 //	tracePath     has the simulator walk the request, and builds the path
-//	traceReply    does the same for the reply
+//	traceReply    does the same for the reply (reply.go)
+//
+// A holder is an attachment that answers for a virtual IP. A forger is a guest that sends from an address which
+// is not its own. A tier route leads the internet traffic of some tiers through an appliance (tier_route.go).
 
 // The directions of ACL rows.
 const (
-	fromPort = "from-lport"
-	toPort   = "to-lport"
+	fromPort = "from-lport" // the packet leaves a port: egress
+	toPort   = "to-lport"   // the packet arrives at a port: ingress
 )
 
 // walk is a traced path with the details that reports omit.
 type walk struct {
 	api.TracePath
 	packet   match.Packet
-	verdict  simulate.Verdict // follows routes, even if the path ignores them
+	verdict  simulate.Verdict // what OVN does with packet; a path to "outside" differs, see tracePath
 	backends int              // number of alternatives, if the packet is addressed to a VIP
-	choices  string           // identifies the forger, the next hops and the holders of virtual IPs
+	choices  string           // the assumed forger, next hops and holders; keeps such alternatives from being merged
 
 	tracer   *tracer // nil if the path was not walked over the rows of one VPC
 	noSender bool    // no enabled guest of the peer has the source address
-	halves   []*walk // those that the packet reaches, if it crosses a peering
+	halves   []*walk // across a peering: the path in the sender's VPC and, if that passes, in the receiver's
 }
 
 // listParts returns the part of the path in each VPC.
@@ -51,7 +54,7 @@ func (w *walk) listParts() []*walk {
 	return w.halves
 }
 
-// signature is equal for walks of the same header that match the same rows.
+// signature is equal for walks of the same header that match the same rows. The report shows only one of them.
 func (w *walk) signature() string {
 	text := fmt.Sprintln(w.Packet, w.From.Tier, w.To.Tier, w.To.Resource, w.Outcome, w.Reason, w.choices, w.Target)
 	for _, h := range w.AllHops() {
@@ -156,67 +159,71 @@ func (t *tracer) walkRequest(src, dst host, p match.Packet, backend int) (simula
 // tracePath traces one packet and its reply. backend selects a load balancer's backend by index.
 func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk, error) {
 	packet := t.buildPacket(src, dst, h)
-	actual, err := t.walkRequest(src, dst, packet, backend)
+	withRoutes, err := t.walkRequest(src, dst, packet, backend)
 	if err != nil {
 		return nil, err
 	}
 
-	// The report shows v. The cross-check needs actual, because ovn-trace always follows routes.
-	v := actual
-	if dst.kind == hostOutsideSample {
-		v, err = t.walkRows(packet, simulate.WalkOptions{IgnoreRoutes: true})
+	// shown is the verdict that the report shows. If the user wrote "outside", dst is only a sample address, and
+	// the question is what the rules allow, with or without a gateway. A second walk therefore ignores the routes.
+	// withRoutes stays unchanged for the comparison with ovn-trace, which always follows them.
+	shown := withRoutes
+	isToOutside := dst.kind == hostOutsideSample
+	if isToOutside {
+		shown, err = t.walkRows(packet, simulate.WalkOptions{IgnoreRoutes: true})
 		if err != nil {
 			return nil, err
 		}
 	}
 
 	// The simulator knows only ports. Correct its outcome where the resources say more.
-	if isUnserved(dst, v) || isUnheld(dst, v) {
-		v.Outcome = api.OutcomeNoHost
-		v.Reason = ""
+	if isUnserved(dst, shown) || isUnheld(dst, shown) {
+		shown.Outcome = api.OutcomeNoHost
+		shown.Reason = ""
 	}
-	if v.Rerouted && v.Outcome == api.OutcomeDelivered {
-		v.Outcome = api.OutcomeForwarded
+	if shown.Rerouted && shown.Outcome == api.OutcomeDelivered {
+		shown.Outcome = api.OutcomeForwarded // the port belongs to a tier route's next hop, not to dst
 	}
 
 	// A packet to outside is walked without routes, so "no route" means that the rules have let it out.
-	isAllowedOut := dst.kind == hostOutsideSample && v.Outcome == api.OutcomeNoRoute
-	passesOn := v.Outcome == api.OutcomeForwarded || isAllowedOut
+	isAllowedOut := isToOutside && shown.Outcome == api.OutcomeNoRoute
+	travelsOn := shown.Outcome == api.OutcomeForwarded || isAllowedOut // beyond the end of this path
 	w := &walk{
 		TracePath: api.TracePath{
 			From:    src.traceEndpoint(),
 			To:      dst.traceEndpoint(),
 			Packet:  simulate.FormatHeader(h),
-			Passes:  v.Outcome == api.OutcomeDelivered || v.Outcome == api.OutcomeAnswered || passesOn,
-			Outcome: v.Outcome,
-			Reason:  v.Reason,
-			Hops:    t.formatHops(src, dst, v),
+			Passes:  shown.Outcome == api.OutcomeDelivered || shown.Outcome == api.OutcomeAnswered || travelsOn,
+			Outcome: shown.Outcome,
+			Reason:  shown.Reason,
+			Hops:    t.formatHops(src, dst, shown),
 		},
 		packet:  packet,
-		verdict: actual,
+		verdict: withRoutes,
 		choices: fmt.Sprintln(src.forger(), src.nextHop, src.holder(), dst.nextHop, dst.holder()),
 		tracer:  t,
 	}
 
-	if step := t.findTierStep(v, src.tier, fromPort); step != nil && translate.IsEarlyDrop(step.Key) {
+	if step := t.findTierStep(shown, src.tier, fromPort); step != nil && translate.IsEarlyDrop(step.Key) {
 		if err := t.explainEarlyDrop(w, src, backend); err != nil {
 			return nil, err
 		}
 		return w, nil
 	}
 
-	target := t.findTarget(dst, v)
+	target := t.findTarget(dst, shown)
 	if err := t.checkRows(target); err != nil {
 		return nil, err
 	}
-	if v.Target().IsValid() || isRerouted(dst, v) {
+	hasDestinationNAT := shown.Target().IsValid()
+	if hasDestinationNAT || isRerouted(dst, shown) {
 		w.Target = new(target.traceEndpoint())
-		w.backends = v.Backends
+		w.backends = shown.Backends
 	}
 
 	// Only a reply that is routed can meet a stateless ACL.
-	isRoutedToGuest := v.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) && !v.IsSelfBalanced()
-	if isRoutedToGuest || passesOn {
+	isRoutedToGuest := shown.Outcome == api.OutcomeDelivered && !t.staysInTier(src, dst) && !shown.IsSelfBalanced()
+	if isRoutedToGuest || travelsOn {
 		w.Reply, err = t.traceReply(src, target, dst.gateway, w)
 		if err != nil {
 			return nil, err
@@ -236,7 +243,7 @@ func (t *tracer) findTarget(dst host, v simulate.Verdict) host {
 	case !target.IsValid():
 		return dst
 	case dst.frontend.target != nil && dst.frontend.target.addr == target.Addr():
-		return *dst.frontend.target
+		return *dst.frontend.target // the floating IP leads to a virtual IP, and this is its assumed holder
 	default:
 		return t.findOwner(target.Addr())
 	}
@@ -327,6 +334,7 @@ func (t *tracer) checkRow(id model.ID, table, name string) error {
 	return reject.Resource(id, "", fmt.Sprintf("cannot trace: %s %q is missing", table, name), "restore it with ovn-vpc drift --repair")
 }
 
+// walkRows runs the simulator on a packet that enters OVN at p.Inport.
 func (t *tracer) walkRows(p match.Packet, opts simulate.WalkOptions) (simulate.Verdict, error) {
 	opts.Port = p.Inport
 	v, err := t.network.Walk(opts, p)
@@ -341,126 +349,4 @@ func (t *tracer) walkRows(p match.Packet, opts simulate.WalkOptions) (simulate.V
 func rejectUnsupportedRow(vpc string, err error) error {
 	return reject.Resource(model.VPCID(vpc), "", "cannot trace: "+err.Error(),
 		"check the row with ovn-vpc drift, or use ovn-trace")
-}
-
-// traceReply traces the reply to a request, or returns nil if none is expected. src and dst are
-// those of the request, so the reply leaves the tier of dst, is routed, and enters the tier of src.
-// g is the gateway that has or leads to the request's original destination, or nil.
-func (t *tracer) traceReply(src, dst host, g *gateway, request *walk) (*api.TraceReply, error) {
-	// received is the reply as src sees it, and sent as dst sends it. NAT makes them differ.
-	received, ok := simulate.BuildReply(request.packet)
-	if !ok {
-		return nil, nil
-	}
-
-	sent := received
-	opts := simulate.WalkOptions{
-		NextHop:      src.nextHop,
-		Holder:       cmp.Or(src.holder(), src.forger()), // a forger may hold the next hop of a tier route
-		IgnoreRoutes: src.kind == hostOutsideSample,
-	}
-	r := &api.TraceReply{Passes: true}
-
-	// The reply leaves the receiver's tier.
-	var routed simulate.Verdict // shows whether a tier route takes the reply
-	var err error
-	if dst.tier != "" {
-		sent, _ = simulate.BuildReply(request.verdict.Packet) // NAT keeps the protocol, so there is a reply
-		routed, err = t.walkRows(t.sendFromHost(sent, dst), opts)
-		if err != nil {
-			return nil, err
-		}
-		t.addReplyHop(r, dst, fromPort, request.verdict, routed)
-	}
-
-	// A tier route may lead the reply from a gateway back to a forger; see tier_route.go. The simulator cannot
-	// undo source NAT, so this walk starts at the gateway, with the addresses already restored.
-	returnsThroughGateway := g != nil && (dst.tier == "" || sent.Dst != src.addr)
-	if src.isForged() && returnsThroughGateway {
-		routed, err = t.walkRows(t.sendFromGateway(received, g), opts)
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	if r.Passes && findTierRoutePolicy(routed) != nil {
-		return t.finishReplyAtTierRoute(r, src, request.verdict, routed)
-	}
-
-	if r.Passes && src.isForged() {
-		return t.stopReply(r, api.TraceHop{
-			Verdict: verdictRouted,
-			Text:    "the reply does not return to a guest that forged its address",
-		}), nil
-	}
-
-	// The reply is routed, and enters the sender's tier.
-	if r.Passes && src.tier != "" {
-		toFloatingIP := request.verdict.Target().IsValid() && request.backends == 0
-		if toFloatingIP && sent.Dst == src.addr {
-			// The caller discards the reply, because it comes from an address that was not called.
-			return t.stopReply(r, api.TraceHop{
-				Verdict: verdictRouted,
-				Text:    "the reply bypasses NAT, because the caller has no SNAT or floating IP",
-			}), nil
-		}
-
-		frame := t.sendFromOutside(received, src.tier)
-		if dst.isResolver() {
-			frame = t.sendFromResolver(received)
-		}
-		v, err := t.walkRows(frame, opts)
-		if err != nil {
-			return nil, err
-		}
-
-		// Only the resolver's reply enters the router at its real port, which policies depend on.
-		isDroppedByPolicy := dst.isResolver() && findDroppingPolicy(v) != nil
-		if v.Reason == simulate.Blackhole || v.Outcome == api.OutcomeNoRoute || isDroppedByPolicy {
-			return t.stopReply(r, t.newHopFormatter(dst, src, v).formatRouterHop()), nil
-		}
-		t.addReplyHop(r, src, toPort, request.verdict, v)
-	}
-
-	if r.Passes && src.kind == hostPeer && t.findPeer(src.addr) != src.peer.vpc {
-		return t.stopReply(r, api.TraceHop{
-			Verdict: string(api.OutcomeDropped),
-			Text:    "a longer route keeps the reply from crossing the peering",
-		}), nil
-	}
-	return r, nil
-}
-
-// addReplyHop adds the hop for a reply that leaves (fromPort) or enters (toPort) a host's tier. A
-// tier that tracked the request allows the reply. Other tiers evaluate it as a new packet.
-func (t *tracer) addReplyHop(r *api.TraceReply, h host, direction string, request, reply simulate.Verdict) {
-	requestDirection := fromPort
-	if direction == fromPort {
-		requestDirection = toPort
-	}
-	requestStep := t.findTierStep(request, h.tier, requestDirection)
-	replyStep := t.findTierStep(reply, h.tier, direction)
-
-	hop := api.TraceHop{Location: tierLabel(h.tier)}
-	switch {
-	case requestStep != nil && requestStep.Action == nbdb.ACLActionAllowRelated:
-		hop.Verdict = string(model.Allow)
-		hop.Text = "established connection"
-	case replyStep != nil:
-		hop = formatACLRow(hop.Location, replyStep.MatchedRow)
-	default: // the reply ended before the tier's ACL
-		hop.Verdict = string(reply.Outcome)
-		hop.Text = reply.Reason
-	}
-
-	hop.Chassis = t.chassis.attachments[h.guest.attachment]
-	r.Hops = append(r.Hops, hop)
-	r.Passes = hop.Verdict == string(model.Allow)
-}
-
-// stopReply returns a reply that fails after the hops of r, with the given hop at the router.
-func (t *tracer) stopReply(r *api.TraceReply, hop api.TraceHop) *api.TraceReply {
-	hop.Location = routerPrefix + t.vpc
-	hop.Chassis = t.chassis.locateRouter(r.Hops)
-	return &api.TraceReply{Hops: append(r.Hops, hop)}
 }

@@ -28,6 +28,7 @@ type natRule struct {
 // isManaged reports whether ovn-vpc wrote a row.
 func isManaged(row nbdb.Row) bool { return keyOf(row) != "" }
 
+// keyOf returns the key by which ovn-vpc identifies a row, such as "tier/shop/web", or "" for another writer's row.
 func keyOf(row nbdb.Row) string { return row.IDs()[translate.KeyKey] }
 
 // lookupManaged returns the managed rows among the UUIDs.
@@ -210,8 +211,8 @@ func findBalancer(balancers []*nbdb.LoadBalancer, p match.Packet) *nbdb.LoadBala
 	return nil
 }
 
-// injectPacket routes a packet as if it had arrived from outside, by way of any load balancer
-// unless it comes from a peer.
+// injectPacket starts a walk at a router port. Such a packet has skipped the switch or gateway that would balance
+// it, so all load balancers of the network apply here. A peer's packet really enters at its port, and skips nothing.
 func (w *walker) injectPacket(in *routerPort, p match.Packet) api.Outcome {
 	if !in.peering && !w.balancePacket(in.place(), w.network.balancers, &p) {
 		return api.OutcomeRejected

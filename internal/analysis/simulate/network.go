@@ -49,8 +49,8 @@ type Network struct {
 	routerPorts map[string]*routerPort
 	routerNames map[string]string // by UUID
 
-	balancers []*nbdb.LoadBalancer
-	sets      match.Sets
+	balancers []*nbdb.LoadBalancer // of all switches and routers
+	sets      match.Sets           // the address sets and port groups that matches refer to
 
 	matches sync.Map // parsed expressions, by text
 }
@@ -105,7 +105,7 @@ type routerPort struct {
 	mac       [6]byte
 	networks  []netip.Prefix // the port's addresses, with their prefix lengths
 	linkLocal netip.Addr
-	peer      *switchPort // nil if no switch is connected
+	peer      *switchPort // the switch's end of the connection, or nil; unrelated to peering
 	link      string      // name of the directly connected port of another router
 	peering   bool        // leads to another VPC
 }

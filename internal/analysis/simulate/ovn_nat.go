@@ -80,8 +80,11 @@ func (o *OVN) findLimitation(p match.Packet, want Verdict) string {
 	sender := o.Network.switchPorts[p.Inport] // nil if the packet starts at a router port
 	fromGuest := sender != nil && !sender.sw.external
 	isAdvertisement := p.Proto == traffic.ICMPv6 && p.ICMPType == neighborAdvertisement && !p.Frag
+
+	// If port security allows the source only as part of a prefix, ovn-trace must send from another address; see OVN.
 	_, needsSubstitute := sender.findSubstitute(p.Src)
 
+	// These are functions, because sender and toHolder are set only in the cases that call them.
 	isBalanced := func() bool { return want.Backends > 0 || findBalancer(sender.sw.balancers, p) != nil }
 	isForRouter := func() bool {
 		router := o.Network.routerPorts[want.toHolder.Outport].router
@@ -221,7 +224,8 @@ func (o *OVN) compareRerouted(p match.Packet, got, want Verdict) (Comparison, er
 	return Comparison{Verdict: got, Agrees: want.Agrees(got)}, nil
 }
 
-// getAttempt returns the nth verdict on a packet. All backends share these verdicts.
+// getAttempt returns the nth verdict on a packet. It runs ovn-trace only for a new n, so that a run which
+// chose the wrong backend for one comparison can serve that of another backend.
 func (o *OVN) getAttempt(p match.Packet, n int) (Verdict, error) {
 	if o.repeated != p {
 		o.repeated = p

@@ -22,11 +22,13 @@ const maxECMPAttempts = 320
 // from a "substitute" such as 10.0.1.10 to get past the check, and undoes such a drop at the receiver.
 type OVN struct {
 	Network *Network
-	Router  string
+	Router  string // the name of the VPC's Logical_Router
 	// Run returns the output of ovn-trace --summary --no-friendly-names.
 	Run func(microflow string) (string, error)
 
-	repeated match.Packet // see getAttempt
+	// ovn-trace picks a backend at random, so getAttempt traces one packet many times. These fields cache the
+	// last such packet, and the verdict of each run.
+	repeated match.Packet
 	attempts []Verdict
 }
 
@@ -56,7 +58,7 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	if staysOnSwitch {
 		// A neighbor's security groups must see the real source. The router's port has no port security.
 		p.Inport = toRouter.row.Name
-		p.EthSrc = [6]byte{} // a tier drops a member's MAC on any other port
+		p.EthSrc = [6]byte{} // a tier drops the MAC of a guest with security groups on any other port
 		return o.traceVia(p, netip.Addr{})
 	}
 	if !first.Routed || !toRouter.hasRouterMAC(p.EthDst) {
@@ -92,7 +94,8 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		}
 
 		v.checkedPort = findCheckedPort(summary)
-		if len(v.candidates) == 0 { // otherwise only compareBackend knows the destination
+		isBalanced := len(v.candidates) > 0
+		if !isBalanced { // the summary does not say which backend became the destination
 			v = o.correctPortSecurity(v, p.EthDst, cmp.Or(v.Target().Addr(), p.Dst))
 		}
 

@@ -66,7 +66,7 @@ func (w *walker) translateAndForward(in *routerPort, p match.Packet) api.Outcome
 // forwardPacket sends a packet to a connected network or to a next hop.
 func (w *walker) forwardPacket(in *routerPort, p match.Packet) api.Outcome {
 	out, nextHop := w.selectRoute(in, p.Dst)
-	if !nextHop.IsValid() {
+	if isBlackhole := !nextHop.IsValid(); isBlackhole {
 		return w.dropPacket(in.place(), Blackhole)
 	}
 	if out == nil {
@@ -83,7 +83,7 @@ func (w *walker) sendToNextHop(in, out *routerPort, nextHop netip.Addr, p match.
 	p.EthSrc = out.mac
 	out, nextHop = w.applyPolicies(in, out, nextHop, p)
 	if out == nil {
-		return api.OutcomeDropped
+		return api.OutcomeDropped // by a policy
 	}
 
 	// A policy may have rerouted the packet.

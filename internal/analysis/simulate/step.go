@@ -36,7 +36,7 @@ func (p Place) Where() Place { return p }
 // MatchedRow describes an ACL or Logical_Router_Policy row that matches a packet.
 type MatchedRow struct {
 	UUID   string
-	Key    string // empty for an unmanaged row
+	Key    string // ovn-vpc's name for the row, such as "acl-rule/shop/db/ingress/20"; empty if unmanaged
 	Match  string
 	Action string
 }

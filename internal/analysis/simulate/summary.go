@@ -24,7 +24,7 @@ func (v Verdict) Agrees(ovn Verdict) bool {
 // listNATAddresses returns the results of all translations except load balancing.
 func (v Verdict) listNATAddresses() (addrs []netip.Addr) {
 	for _, t := range StepsOf[*TranslationStep](v) {
-		if t.To.Port() == 0 {
+		if t.To.Port() == 0 { // only a load balancer sets a port
 			addrs = append(addrs, t.To.Addr())
 		}
 	}

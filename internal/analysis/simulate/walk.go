@@ -14,8 +14,8 @@ import (
 
 // WalkOptions specifies where a packet enters the network and how it is routed.
 type WalkOptions struct {
-	// Port names a guest's switch port, a localnet port, or a router port for a packet that comes
-	// from a peer or has no real path.
+	// Port names a guest's switch port, a localnet port, or a router port. A packet starts at a router port if it
+	// comes from a peer VPC, or if the caller wants to test a tier's rules without a way through a gateway.
 	Port string
 	// NextHop selects a member of an ECMP group. The default is any member.
 	NextHop netip.Addr
@@ -269,6 +269,8 @@ func (w *walker) applyACLs(port *switchPort, stage string, p match.Packet) nbdb.
 		return nbdb.ACLActionAllow
 	}
 
+	// The first matching row decides. If that row is for the members of security groups, it may combine a group's
+	// rule with the tier's ACL. The loop then also collects the later matches, which show what each decides alone.
 	var step *ACLStep
 	for _, row := range port.sw.acls[stage] {
 		key := keyOf(row)
@@ -284,7 +286,7 @@ func (w *walker) applyACLs(port *switchPort, stage string, p match.Packet) nbdb.
 			step = &ACLStep{Place: port.place(), MatchedRow: matched, Direction: row.Direction}
 		}
 		if !translate.IsMemberRow(step.Key) {
-			break // only a row for security groups needs the rows below it as an explanation
+			break
 		}
 		step.Matching = append(step.Matching, matched)
 	}

@@ -22,12 +22,14 @@ type Source interface {
 	// ReadOptionalHealth returns the zero Snapshot if the southbound database is not available.
 	ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot
 	// ReadOptionalFlows returns the logical flows of the named switches that have one of the stage
-	// hints. It returns nil if the southbound database is not available.
+	// hints. A flow's stage hint is the first 8 digits of the UUID of the northbound row that caused the flow.
+	// It returns nil if the southbound database is not available.
 	ReadOptionalFlows(ctx context.Context, hints, switches []string) []sbdb.HintedFlow
 	// ReadRows returns the OVN rows that are labeled for a VPC, as they were at one moment. networks
 	// lists the external networks of its gateways.
 	ReadRows(ctx context.Context, vpc string, networks []model.ID) ([]nbdb.Row, error)
 	// TrafficDrift returns, by scope, the drift and the unmanaged rows that can change which packets pass.
+	// A scope is the name of a VPC, or model.SharedScope for the resources that belong to none.
 	TrafficDrift(ctx context.Context, scopes []string) (map[string][]api.DriftFinding, error)
 }
 
@@ -38,7 +40,7 @@ type Source interface {
 type Analyzer struct {
 	Source Source
 	NB     nbdb.Database
-	Owner  string
+	Owner  string // the installation's name, with which its rows are labeled
 	// CanView reports whether results may name the resources of a peer VPC. nil allows that for all peers.
 	CanView func(vpc string) bool
 	// CheckSouthbound checks that the southbound database reflects all changes that were committed

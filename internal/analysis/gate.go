@@ -18,7 +18,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// Change is the part of a plan for one VPC, as input to the gates.
+// Change is the part of a plan for one VPC, as input to the gates. A gate is a check that the engine runs
+// before it writes, such as DiffReach or CheckExpectations.
 //
 // Every read through a planner's view becomes a precondition of the transaction.
 // A gate must therefore read everything that its result depends on, to exclude
@@ -28,10 +29,10 @@ import (
 type Change struct {
 	VPC           string
 	Before, After model.View
-	// Changed lists the resources whose record changes, including Shared ones that the VPC uses, and
-	// those of a peer whose offer changes.
+	// Changed lists the created, updated and deleted resources. That includes the Shared ones that the VPC uses,
+	// such as its external network, and those of a peer VPC that changes the prefixes which it offers to this one.
 	Changed []model.ID
-	CanView func(vpc string) bool // see Analyzer.CanView
+	CanView func(vpc string) bool // whether results may name a peer's resources; nil allows all
 }
 
 func (c Change) isInPeer(id model.ID) bool {
@@ -63,7 +64,7 @@ func (c Change) affectsReach(id model.ID) bool {
 	switch {
 	case c.isInPeer(id):
 		return true
-	case isUnmodeled(id.Kind):
+	case isUnmodeled(id.Kind): // the analysis does not know this kind, so any change may matter
 		return c.changesSpec(id)
 	case id.Kind == model.KindVPC:
 		return c.changesUnusedAddresses(id) || c.changesResolver(id)
@@ -133,7 +134,7 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 		return false
 	}
 
-	involved := map[model.ID]bool{}
+	involved := map[model.ID]bool{} // the expectations, and the resources that they name
 	for _, r := range expectations {
 		involved[r.ID()] = true
 		for _, ref := range r.Refs() {
@@ -141,7 +142,7 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 		}
 	}
 
-	// Floating IPs and members change often, so they have checks that read less than the whole VPC.
+	// Floating IPs and members of security groups change often, so they have checks that read less than the whole VPC.
 	var floatingIPs, members []model.ID
 	for _, id := range changed {
 		switch {
@@ -313,8 +314,8 @@ func (c Change) findCause(vpc string, opened api.ReachChange, created createdCau
 
 // createdCauses holds the new resources that can explain opened traffic, if no rule or route has changed.
 type createdCauses struct {
-	gateways map[string]*model.Resource       // by the Via of their traffic
-	guests   map[api.Endpoint]*model.Resource // the first one of each class
+	gateways map[string]*model.Resource       // by the text that names them in ReachChange.Via
+	guests   map[api.Endpoint]*model.Resource // the first one for each combination of tier and security groups
 }
 
 func (c Change) indexCreatedCauses(vpc string) createdCauses {

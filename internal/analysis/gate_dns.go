@@ -28,9 +28,11 @@ func (c Change) changesUpstreamDNSServers() bool {
 	return !slices.Equal(before, model.UpstreamDNSServers(model.Unguarded(c.After), c.VPC))
 }
 
-// WarnAboutDNSForwarding warns that the resolver lets the tiers of a tier route send queries out of the VPC. It does
-// so if the change writes such a route, or starts the forwarding. Its reads are no preconditions.
+// WarnAboutDNSForwarding warns that forwarded queries bypass a Route with tiers, which is meant to lead all internet
+// traffic of those tiers through a next hop such as a firewall. It does so if the change writes such a route, or
+// starts the forwarding. It reads model.Unguarded views, because a warning is not worth a conflict with other writers.
 func WarnAboutDNSForwarding(c Change) (warnings diag.Diagnostics) {
+	// Runtime resources, such as attachments, affect neither routes nor forwarding.
 	isVersionedOrShared := func(id model.ID) bool { return id.Kind.Lifecycle() != model.Runtime }
 	before := model.Unguarded(c.Before)
 	after := model.Unguarded(c.After)

@@ -14,7 +14,10 @@ import (
 //
 // Take the expectation "group/web cannot reach group/db", and a new member of "web". The expectation is unsettled
 // until a step has shown that it still holds. Its counterpart is the other end, "db". The member's twins are existing
-// members that no rule can tell from it (member_profile.go).
+// members that no rule can tell from it: they have the same profile (member_profile.go).
+//
+// A read through c.Before or c.After is guarded: the transaction fails if another writer changes the result first.
+// A read through model.Unguarded is not. "An allow" and "a deny" are expectations that traffic passes or does not.
 
 func isMember(attachment *model.Resource) bool {
 	return attachment != nil && len(attachmentSpec(attachment).SecurityGroups) > 0
@@ -49,7 +52,7 @@ func (c Change) changesOnlyOwnTraffic(id model.ID) bool {
 //  2. A member that is like two existing ones changes no verdict; see hasTwins.
 //  3. The remaining members are verified against those at the other end; see holdWithCounterparts.
 func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
-	if c.onlyReleases() { // a release is never rejected, so a guard would guarantee nothing
+	if c.onlyReleases() { // deleting an attachment causes at most a warning, which is not worth a conflict
 		c.After = model.Unguarded(c.After)
 	}
 
@@ -228,7 +231,8 @@ func (c Change) listWithoutTwins(ids []model.ID, classifier *memberClassifier) (
 // for those twins then holds for the member too. It takes two, so that their traffic with each other
 // stands for the member's traffic with them.
 //
-// Only the twins are guarded. A new member at the other end lists them, and is thus verified for this member too.
+// Only the twins are guarded. Suppose that Alice adds web-3, a twin of web-1 and web-2, while Bob adds db-1.
+// Bob does not see web-3, but his check covers web-1 and web-2, so its result is true of web-3 too.
 func (c Change) hasTwins(member *model.Resource, classifier *memberClassifier) bool {
 	// A twin is in all of the member's groups, so it suffices to search the smallest.
 	unguarded := model.Unguarded(c.After)
@@ -339,7 +343,7 @@ func (c Change) keepsFamilies(group model.ID, former *model.AttachmentSpec) bool
 		}
 	}
 
-	// The guard keeps a member of another family from joining at the same time.
+	// Count adds a precondition, which keeps a member of another family from joining at the same time.
 	if isVacant {
 		c.After.Count(group, model.IndexOf(model.KindAttachment))
 	}

@@ -59,9 +59,12 @@ func (c Change) buildComparedPolicies(ctx context.Context) (before, after *reach
 	return before.WithoutFreeAddresses(iputil.SetOf(unused)), after, nil
 }
 
-// classifyNewAddresses examines the addresses that members of security groups get. further has the new members
-// whose class already had a guest, with only the fields and IP families that they have in common with such a guest.
-// unused has all other new addresses.
+// classifyNewAddresses sorts the addresses that members of security groups get into the first two cases above.
+// A class is the guests of one tier that have the same groups.
+//
+//   - further has the new members whose class already had a guest, like db-2. They are copies with only the
+//     fields and IP families that they have in common with such a guest.
+//   - unused has all other new addresses, like that of cache-1. The old policy must show no traffic for them.
 //
 // Both leave out an address that a member takes over from another guest. The plan compares those two guests.
 func (c Change) classifyNewAddresses() (further []*model.Resource, unused []netip.Prefix) {

@@ -10,7 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// LintChange returns the warnings of package lint that are new after the change. Its reads are no preconditions.
+// LintChange returns the warnings of package lint that are new after the change. Warnings block nothing, so it
+// lints model.Unguarded views, whose reads cannot make the transaction conflict with other writers.
 // It skips a change of only attachments or floating IPs, which must stay cheap.
 func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	changesStructure := func(id model.ID) bool {
@@ -30,6 +31,7 @@ func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	if err == nil && len(warnings) > 0 {
 		known, _ = c.lint(ctx, c.Before)
 	}
+
 	switch {
 	case ctx.Err() != nil && !c.IsShared():
 		vpc := model.Placeholder(model.VPCID(c.VPC))
@@ -53,7 +55,9 @@ func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 
 func (c Change) lint(ctx context.Context, v model.View) (diag.Diagnostics, error) {
 	v = model.Unguarded(v)
-	if c.IsShared() { // it may concern thousands of VPCs, and can cause no other warning
+
+	// The change of an external network may concern thousands of VPCs, and can cause only warnings about DNS servers.
+	if c.IsShared() {
 		return lint.CheckDNSServers(ctx, v, c.VPC)
 	}
 	if v.Get(model.VPCID(c.VPC)) == nil {

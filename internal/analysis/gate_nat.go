@@ -16,11 +16,12 @@ import (
 // CheckExpectations must verify the whole VPC.
 
 // changesUnusedAddresses reports whether the update of a VPC can change the addresses that pass its gateways and peerings.
+// Unused addresses are in the VPC's CIDRs, but in no tier. The router discards packets to them.
 func (c Change) changesUnusedAddresses(id model.ID) bool {
 	before := c.Before.Get(id)
 	after := c.After.Get(id)
 	if before == nil || after == nil {
-		return false // the gateways change too
+		return false // a VPC comes and goes with its gateways, whose changes are checked separately
 	}
 	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs) &&
 		model.DiscardsUnusedAddresses(c.After, c.VPC)
@@ -31,7 +32,7 @@ func (c Change) changesNATTarget(id model.ID) bool {
 	before := c.Before.Get(id)
 	after := c.After.Get(id)
 	if before == nil || after == nil {
-		return false // its users change too
+		return false // any resource that names the attachment changes too, and is checked separately
 	}
 
 	old := attachmentSpec(before)
@@ -65,6 +66,7 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 	}
 
 	// Verify the others before and after the change, with policies that have only the changed floating IPs.
+	// That is not enough for a hairpin, where a guest calls a floating IP: the floating IPs of both guests matter.
 	var verdicts [2][]api.Verdict
 	for i, v := range []model.View{c.Before, c.After} {
 		policy, err := compilePolicy(ctx, v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
@@ -131,7 +133,9 @@ func dependsOnMembersAndNAT(expectation *model.Resource) bool {
 	if !spec.NamesGroup() {
 		return false
 	}
-	// Between guests, a floating IP only adds a path. The results for outside follow from the rules alone.
+
+	// Between guests, a floating IP only adds a path, so it can break a deny but not an allow. For the
+	// endpoint "outside", only the rules count, and NAT does not.
 	outside := string(api.EndpointOutside)
 	isDeniedBetweenGuests := spec.Expect == model.Deny && spec.From != outside && spec.To != outside
 	return isDeniedBetweenGuests || len(model.ListExpectedAddresses(expectation)) > 0

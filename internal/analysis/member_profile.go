@@ -12,10 +12,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// memberProfile holds everything about a member that decides its traffic within the VPC and with outside.
-// Members with the same profile are interchangeable.
+// memberProfile holds everything about a member of security groups that decides its traffic within the VPC and with
+// outside. Members with the same profile are twins: gate_group.go verifies expectations for one in place of all.
 //
-// The class is not enough, because a rule can name a part of a tier. If the only prefix inside the tier
+// Its class (tier and groups) is not enough, because a rule can name a part of a tier. If the only prefix inside the tier
 // 10.0.1.0/24 is a rule's 10.0.1.64/26, the tier has three ranges, and each class has up to three profiles:
 //
 //	10.0.1.0 - .63    10.0.1.64 - .127    10.0.1.128 - .255
@@ -28,7 +28,7 @@ type memberProfile struct {
 // memberClassifier finds the profiles of a VPC's members.
 type memberClassifier struct {
 	boundaries []netip.Addr      // the first address of each range, sorted
-	unique     map[model.ID]bool // see isUnique
+	unique     map[model.ID]bool // the attachments that can have no twins; see isUnique
 }
 
 // newMemberClassifier returns a classifier for the inputs of a policy; see readPolicyInputs.
@@ -82,6 +82,7 @@ func (m *memberClassifier) classify(member *model.Resource) memberProfile {
 
 	var ranges []byte
 	for _, addr := range spec.Addresses {
+		// The number of a range is the count of boundaries up to and including its first address.
 		number, isFirst := slices.BinarySearchFunc(m.boundaries, addr, netip.Addr.Compare)
 		if isFirst {
 			number++

@@ -82,6 +82,7 @@ func (c Change) markNewGuestChanges(d *api.Difference) {
 		for i, change := range changes {
 			// A rule may name the address of a member that is added later. The plan of that member will not
 			// show the traffic if it has the same groups as another guest, so this plan must.
+			// From and To are nil unless the change is limited to some addresses of the endpoint.
 			fromAnyFreeAddress := tiers.hasNoGuests(change.FromEndpoint) && change.From == nil
 			toAnyFreeAddress := tiers.hasNoGuests(change.ToEndpoint) && change.To == nil
 			concernsMembers := change.Via == api.ViaResolver // the resolver forwards for the whole tier

@@ -13,6 +13,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// This file builds the reach.Policy that queries and gates analyze: the compiled rules, routes and NAT of one VPC.
+
 // modeledKinds lists the kinds whose effect on traffic package reach accounts for.
 var modeledKinds = [...]model.Kind{
 	model.KindTier, model.KindACL, model.KindAttachment, model.KindRoute,
@@ -34,6 +36,7 @@ func isUnmodeled(kind model.Kind) bool {
 // its traffic between tiers. It does not list attachments, because a gate would
 // then conflict with every concurrent attachment change.
 func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*model.Resource {
+	// Start with the VPC's tiers, ACLs and so on, and the attachments that can send from addresses besides their own.
 	resources := slices.Concat(model.Structure(v, vpc), v.Referrers(model.VPCID(vpc), model.IndexExtraSources), extra)
 
 	// A resource of an unmodeled kind is included so that compilePolicy refuses to analyze the VPC.
@@ -56,7 +59,7 @@ func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*mode
 	}
 
 	for _, link := range model.PeerLinks(v, vpc) {
-		if peer := model.Unguarded(v).Get(model.VPCID(link.Remote.VPC)); peer != nil { // only its offer is used
+		if peer := model.Unguarded(v).Get(model.VPCID(link.Remote.VPC)); peer != nil { // only for the prefixes that it offers
 			resources = append(resources, peer, link.Remote.Peering)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 type SouthboundCheck struct {
 	// Problem explains why it may not.
 	Problem string
-	// ReadOnly is set if the probe was rejected. The check then covers only the changes up to the
-	// last increment of nb_cfg.
+	// ReadOnly is set if the northbound database refused a write. The check increments nb_cfg there, and waits for
+	// ovn-northd to copy the number. Without that write, it covers only the changes up to the last increment.
 	ReadOnly bool
 }
 

@@ -51,14 +51,14 @@ type compiledRule struct {
 	traffic   traffic.Set
 	remotes   []netipx.IPRange // unused if anyRemote is set
 	anyRemote bool
-	origins   []origin // empty if the rule is reported as the default
+	origins   []origin // the rules in specs that it was made from; if there are none, reports name the default
 }
 
 // origin identifies a rule in a spec.
 type origin struct {
 	id       model.ID
 	resource *model.Resource // nil for a built-in ACL
-	number   int
+	number   int             // 0 for a default action
 }
 
 func (o origin) describe(d model.Direction, action model.Action) api.Decision {
@@ -317,7 +317,7 @@ func (r compiledRule) hasSameEffect(other compiledRule) bool {
 func (e *endpoint) describeDecision(dec decision, d model.Direction) (out []api.Decision) {
 	switch {
 	case dec.ruleIndex() == noRule || e.acl == nil:
-		return nil
+		return nil // the endpoint has no part in a change (see compareOutcomes), or has no rules
 	case e.acl.redacted && dec.isAllowed():
 		return []api.Decision{{VPC: e.peer.name, Direction: d, Action: model.Allow}}
 	case e.acl.redacted:

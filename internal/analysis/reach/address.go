@@ -31,7 +31,8 @@ type addrSpace struct {
 	// routed is set for addresses behind a next hop and for floating IPs. They are not the endpoint's
 	// own, so reports always list them.
 	routed bool
-	// whole is set if the space has only some addresses of the reported endpoint, and holds all of them.
+	// whole holds all addresses of the endpoint if addrs is only a part of them, as after narrow. If it is
+	// not nil, reports list addrs, because the endpoint's name alone would claim too much.
 	whole *netipx.IPSet
 }
 
@@ -189,7 +190,7 @@ func reservedAddresses(spec *model.TierSpec) []netip.Prefix {
 	return reserved
 }
 
-// defaultPrefixes returns 0.0.0.0/0 and ::/0.
+// defaultPrefixes returns 0.0.0.0/0 and ::/0, indexed by traffic.Family.
 func defaultPrefixes() []netip.Prefix {
 	return []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 }

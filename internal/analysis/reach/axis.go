@@ -118,9 +118,10 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 // resolveSubset returns the addresses that key identifies. It returns nil if key does not restrict
 // the addresses of any family that it includes, unless the addresses are routed or narrowed.
 func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
-	// Only the reserved IDs leave a family unrestricted.
+	// noAtomsID < allAtomsID < all other IDs, so this says: one family has all atoms, and the other all or none.
 	isUnrestricted := max(key[traffic.IPv4], key[traffic.IPv6]) == allAtomsID
-	if isUnrestricted && !x.space.routed && x.space.whole == nil {
+	mustBeListed := x.space.routed || x.space.whole != nil // the endpoint's name does not imply these addresses
+	if isUnrestricted && !mustBeListed {
 		return nil
 	}
 

@@ -117,6 +117,7 @@ func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 		return c
 	}
 
+	// If the record has the address and port that the client has called, there is nothing to guess.
 	if recorded.Via.IsValid() {
 		return []call{callFrontend(recorded.Via.Addr(), recorded.Via.Port())}
 	}
@@ -213,7 +214,8 @@ func (e *callEvaluator) resolveClient(c call) resolution {
 		if e.frontends[c.server.Address] != nil {
 			return resolution{}
 		}
-		// A guest has called a floating IP; its own half is another connection.
+		// A guest has called a floating IP, and the server has seen the guest's public address. The call is
+		// recorded separately at the caller's port, so this endpoint needs no egress rules.
 		return resolution{endpoints: []*endpoint{{kind: kindFloating, srcAddrs: newHostSpace(address)}}}
 	}
 
@@ -244,6 +246,7 @@ func (e *callEvaluator) newForwarder(c call, attachment string) *endpoint {
 func (e *callEvaluator) listPaths(result *callResult, c call, from, to *endpoint) (paths [][]connection) {
 	legs, loss := e.listLegs(from, to, c.packet.Set())
 	result.addLoss(loss)
+	// Drop the legs that do not carry this packet.
 	legs = slices.DeleteFunc(legs, func(leg connection) bool {
 		return leg.headers.Empty() || !leg.from.srcAddrs.addrs.Contains(c.client.Address) || iputil.IsEmpty(leg.to.dstAddrs.addrs)
 	})
@@ -277,6 +280,7 @@ func (e *callEvaluator) listPaths(result *callResult, c call, from, to *endpoint
 
 // joinLegs turns legs into paths. A leg from the next hop of a tier route continues a leg to that next hop.
 func joinLegs(legs []connection) (paths [][]connection) {
+	// A call names an address, so isPrerequisite marks exactly the legs that start at a next hop.
 	isNextHop := map[string]bool{}
 	for _, leg := range legs {
 		if leg.isPrerequisite {
@@ -303,7 +307,7 @@ func (e *callEvaluator) listLegs(from, to *endpoint, header traffic.Set) (legs [
 	case wayConnections:
 		return e.findConnections(from, to, header)
 	case wayPeering:
-		loss = "the peering does not carry these addresses"
+		loss = "the peering does not carry these addresses" // returned only if connect leaves no addresses
 	case wayDirect:
 	}
 

@@ -32,8 +32,8 @@ const maxClasses = 1000
 type guest struct {
 	*model.AttachmentSpec
 	name    string
-	virtual []netip.Addr
-	class   *endpoint // the tier's endpoint if the attachment has no security groups
+	virtual []netip.Addr // the virtual IPs that it may hold
+	class   *endpoint    // the tier's endpoint if the attachment has no security groups
 }
 
 func (g *guest) listAddresses() []netip.Addr { return slices.Concat(g.Addresses, g.virtual) }
@@ -48,7 +48,7 @@ func (b *policyBuilder) ensureClass(r *model.Resource, tier *endpoint) (*endpoin
 	key := strings.Join(names, api.GroupSeparator)
 	i, found := slices.BinarySearchFunc(tier.classes, key, func(e *endpoint, key string) int { return strings.Compare(e.class, key) })
 	if found {
-		return tier.classes[i], nil
+		return tier.classes[i], nil // without groups, this is the tier itself, whose key is ""
 	}
 
 	groups, err := b.compileGroups(r.ID(), names)
@@ -356,7 +356,7 @@ func (v *endpointVersions) matchOwnClasses() []*endpointVersions {
 		released := iputil.Subtract(v.before.guest.usage.filtered, v.after.guest.usage.unfiltered)
 		tier.srcAddrs = tier.srcAddrs.without(iputil.Subtract(released, tier.guest.usage.sources))
 		tier.dstAddrs = tier.dstAddrs.without(released)
-		after[0] = &tier
+		after[0] = &tier // the class without groups comes first
 	}
 	return matchClasses(v.before.listClasses(), after)
 }

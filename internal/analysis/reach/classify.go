@@ -92,7 +92,7 @@ func (p *Policy) NewAdmissionFinder(ctx context.Context, excluded []netip.Prefix
 	return func(tier string) (admitted traffic.Set) {
 		prod := ev.buildProduct(from, findEndpoint(p.tiers, tier))
 
-		// Flows would also describe their sources, which is slow if the ACL has a long block list.
+		// listFlows would also describe the sources, which is slow if the ACL has a long block list.
 		for _, f := range traffic.Families() {
 			for _, group := range prod.groupHeaders(f, outcome.isAllowed) {
 				if ctx.Err() != nil {

@@ -29,7 +29,7 @@ type connection struct {
 	from, to *endpoint
 	headers  traffic.Set
 	offset   int    // port in headers minus port in the query
-	via      string // empty without destination NAT, a tier route or the resolver
+	via      string // for reports: the destination NAT, tier route or resolver on the way, if any
 
 	// sender and receiver name the attachments at the ends, if a tier route or a frontend has chosen them.
 	sender, receiver string
@@ -191,6 +191,7 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 		return nil, fmt.Sprintf("the blockedPrefixes of %s cover all clients of %s", model.NetworkID(p.public.Spec.Network), t.address)
 	case from.kind == kindOutside: // the remaining cases apply only to guests
 	case t.isFloating():
+		// The receiver's rules see the caller's public address. The hairpin ACL accounts for that; see floating.go.
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
 		// The packets of an untranslated source may arrive, but the replies bypass the NAT.
 		translated := iputil.Subtract(p.public.outbound, p.public.routed)
@@ -207,6 +208,7 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 		others := c.restrictSources(iputil.Subtract(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)
 		return []connection{self, others}, ""
 	case from.guest.tier != t.tier && from.validSources != nil:
+		// On the way to another tier, the router drops spoofed sources.
 		c = c.restrictSources(from.validSources, f)
 	}
 	return []connection{c}, loss

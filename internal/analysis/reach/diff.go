@@ -22,6 +22,8 @@ import (
 // evaluates both versions of a source and a destination together. If an ingress rule of the tier "db" changes
 // from tcp 5432 to tcp 6432, the pair "app" to "db" has two changes: tcp 6432 opens, and tcp 5432 closes.
 // See "Differences" in doc.go.
+//
+// A "member" is an attachment with security groups, and a "class" is the part of a tier with the same groups.
 
 // change describes how the outcome of a packet differs between two policies.
 type change struct {
@@ -79,7 +81,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		outside := *after.outside
 		outside.srcAddrs = before.outside.srcAddrs.intersect(after.outside.srcAddrs)
 		outside.dstAddrs = outside.srcAddrs
-		endpoints[len(endpoints)-1] = &endpointVersions{before: &outside, after: &outside}
+		endpoints[len(endpoints)-1] = &endpointVersions{before: &outside, after: &outside} // outside is always last
 	}
 
 	// The addresses behind next hops and the floating IPs are endpoints of their own, but only as destinations.
@@ -91,7 +93,9 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	}
 	destinations := slices.Concat(sources, routed, floating)
 
-	paths := listChangedPaths(before, after)
+	gatewayPaths := listChangedPaths(before, after) // by tier
+
+	// This covers the sources too, because each of them is also a destination.
 	for _, to := range destinations {
 		to.unchanged = to.isUnchanged()
 	}
@@ -115,7 +119,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		}
 
 		// Traffic also changes if it gains or loses its way through a gateway.
-		for _, path := range paths[from.latest().guest.tier] {
+		for _, path := range gatewayPaths[from.latest().guest.tier] {
 			d.diffPath(from, path)
 			if err := d.countNewChanges(ctx); err != nil {
 				return nil, err
@@ -132,6 +136,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	d.result.Opens = slices.DeleteFunc(d.result.Opens, staysInGuest)
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, staysInGuest)
 
+	// A peer was compared class by class, but reports show it as one endpoint.
 	for _, v := range endpoints {
 		if v.latest().kind == kindPeer {
 			for _, changes := range []*[]api.ReachChange{&d.result.Opens, &d.result.Closes, &d.result.Replies} {
@@ -140,6 +145,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		}
 	}
 
+	// The VPC's DNS resolver is not among the endpoints, so account for it separately; see resolver.go.
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return isTakenByResolver(c.Packets, before, after) })
 	d.result.Opens = append(d.result.Opens, after.listNewForwarding(before)...)
 	d.result.Closes = append(d.result.Closes, before.listNewForwarding(after)...)
@@ -264,7 +270,7 @@ func (v *endpointVersions) latest() *endpoint {
 // differ holds the state of one call to Diff.
 type differ struct {
 	before, after    *evaluator
-	srcAxes, dstAxes map[[2]*filter]*axis[[2]cell]
+	srcAxes, dstAxes map[[2]*filter]*axis[[2]cell] // results of zipFilters, by the old and the new filter
 	result           *api.Difference
 	uncounted        []api.ReachChange // the changes in result that countNewChanges has not seen
 }
@@ -330,6 +336,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		return
 	}
 
+	// src and dst are from and to with only the rules and addresses that apply between them.
 	src := *from
 	dst := *to
 	if from.before != nil && to.before != nil {
@@ -361,12 +368,15 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		c.From = f.from.apiAddresses()
 		c.To = f.to.apiAddresses()
 
-		// An endpoint has other addresses too: those of its other classes, or those behind it.
+		// In a flow, nil means all compared addresses. Spell them out, because the name of the endpoint can also
+		// stand for others: those of its other classes, or those that are routed to it.
 		c.Packets.From = cmp.Or(c.Packets.From, prod.src.space.addrs)
 		c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
 
 		c.By = src.after.describeDecision(f.value.egress, model.Egress)
 		c.By = append(c.By, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
+
+		// If the traffic opens only because some guests lack port security, name those guests.
 		if f.value.opens && from.after.hasOwnForgers() && needsForgery(c.Packets, regular()) {
 			c.ForgedBy = diag.Abbreviate(from.after.guest.forgers)
 		}
@@ -484,7 +494,9 @@ func zipFilters(cache map[[2]*filter]*axis[[2]cell], filters [2]*filter, address
 	}
 
 	x := &axis[[2]cell]{tables: tables, space: addresses()}
-	// The endpoint may have other addresses in a version without a filter.
+
+	// addresses covers both versions of the endpoint. If only one version has a filter, the tables have
+	// only its addresses, and reports must not claim the others.
 	if only := cmp.Or(filters[0], filters[1]); only != nil && slices.Contains(filters[:], nil) {
 		x.space = x.space.narrow(only.space.addrs)
 	}

@@ -40,20 +40,22 @@ type endpoint struct {
 	kind    endpointKind
 	label   api.Endpoint // the name in reports
 	address netip.Addr   // valid if a query names the endpoint by its address
-	via     string       // the value of the Via fields for traffic to the endpoint
+	via     string       // how reports describe the way to the endpoint, such as "floating IP"; usually empty
 
 	acl      *compiledACL // nil if no rules apply
 	srcAddrs addrSpace    // addresses that the endpoint can send from
 	dstAddrs addrSpace    // addresses that are delivered to the endpoint
 
-	// validSources is set if the router drops some of srcAddrs as spoofed.
+	// validSources holds the sources that the router accepts from the tier. It is nil if that includes all of srcAddrs.
 	validSources *netipx.IPSet
 	forger       forger // zero unless a guest can forge srcAddrs
 	// senders is set if tier routes decide which sources reach dstAddrs.
 	senders sourceFilter
 
-	class string // identifies the class within the tier or peer
-	// classes is set for tiers and peers. The first class of a tier is this endpoint, which lacks the members.
+	// A class is the part of a tier whose attachments have the same security groups; see class.go.
+	class string // the groups, such as "admin+web", or "" for none; in a peer, with the tier: "app/admin+web"
+	// classes is set for tiers and peers. The first class of a tier is this endpoint, which has only
+	// the free addresses and those of the attachments without security groups.
 	classes []*endpoint
 
 	// Each of these fields is zero for all other kinds.
@@ -86,7 +88,7 @@ type guestEndpoint struct {
 type tierUsage struct {
 	unfiltered *netipx.IPSet // of the attachments without security groups
 	sources    *netipx.IPSet // that those attachments can send from
-	filtered   *netipx.IPSet // that only members have
+	filtered   *netipx.IPSet // that only attachments with security groups have
 }
 
 // forger is a guest that can forge the source addresses of an endpoint; see forgery.go.

@@ -136,11 +136,12 @@ func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
 		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
 	}
 
+	// A tier route decides which tiers reach the destination; see tier_route.go.
 	if accepted := to.senders.findAccepted(from.guest.tier); accepted != nil {
 		src.srcAddrs = ev.narrow(src.srcAddrs, accepted)
 	}
 	if from.forger.forgesResolver {
-		src.srcAddrs = newHostSpace() // the router drops all of these packets
+		src.srcAddrs = newHostSpace() // empty: the router accepts the resolver's addresses from no guest
 	}
 
 	// A peering carries only the addresses that this VPC offers.
@@ -215,7 +216,7 @@ func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d mo
 // spendOnTables reports whether the limit on work permits building the tables of an ACL.
 func (ev *evaluator) spendOnTables(acl *compiledACL) bool {
 	if ev.meter == nil {
-		return true // the estimate is not free
+		return true // there is no limit, so save the time that estimateCost takes
 	}
 	return ev.meter.Spend(countRanges(acl.rules...)*ruleSteps) && ev.meter.Spend(estimateCost(acl.rules))
 }
@@ -229,6 +230,7 @@ func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d mo
 
 	newCell := func(rule, replyClass int) cell {
 		allow := acl.allows(rule, d)
+		// Cells with equal indexes merge, so keep the index only if a report will name the rule.
 		if !ev.trackRules || acl.redacted || len(acl.ruleAt(rule, d).origins) == 0 {
 			rule = DefaultRule
 		}

@@ -35,12 +35,12 @@ var ErrExposureTooLarge = errors.New("the exposure is too large to list: too man
 // entranceKey identifies a way from an external network to guests, across policies.
 type entranceKey struct {
 	network          string
-	address          netip.Prefix
-	resource         model.ID
-	tier, attachment string
-	private          netip.Addr
-	offset           int // target port minus public port
-	part             int // index of the routedPart
+	address          netip.Prefix // what clients call: a routed prefix, or one address with NAT
+	resource         model.ID     // the Gateway that routes the prefix, or the resource that asks for the NAT
+	tier, attachment string       // the receiver; attachment is empty for a routed tier
+	private          netip.Addr   // the destination after NAT, if any
+	offset           int          // target port minus public port
+	part             int          // for a routed tier: the index in exposureDiffer.parts
 }
 
 func compareEntrances(a, b entranceKey) int {
@@ -60,12 +60,14 @@ func compareEntrances(a, b entranceKey) int {
 type entrance struct {
 	admission
 	headers traffic.Set // after NAT
-	groups  string      // of the attachment, if the key has one
-	// The names of tier routes; see api.Exposure.
+	groups  string      // the security groups of the attachment, if the key has one
+	// A tier route can send the traffic through a next hop, such as a firewall. The guest's entrance then has
+	// the name of that route in through, and the next hop's entrance has it in nextHopOf.
 	through, nextHopOf string
 }
 
-// admission determines the allowed sources of each header. Many entrances share one.
+// admission is all that decides which clients may send what: the gateway that they are behind, and the
+// receiver's rules. Many entrances have the same admission, which is evaluated only once.
 type admission struct {
 	gateway *gateway
 	family  traffic.Family
@@ -248,7 +250,8 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 		// The headers that the entrance has in both policies change only if the rules or the clients do. The
 		// other headers are compared with no entrance at all.
 		kept := a.headers.Intersect(b.headers)
-		if a.through != "" && b.through == "" {
+		losesNextHop := a.through != "" && b.through == ""
+		if losesNextHop {
 			kept = traffic.Set{} // the next hop may have blocked any of the traffic
 		}
 		d.addChanges(key, a, b, kept)
@@ -276,7 +279,7 @@ type exposureDiffer struct {
 	flows    map[[2]admission][]flow[change]
 	parts    []routedPart
 	meter    *worklimit.Meter
-	examined int
+	examined int // the flows so far; limited by maxExposureFlows
 	result   api.ExposureDifference
 }
 
@@ -340,7 +343,7 @@ func (d *exposureDiffer) addChanges(key entranceKey, before, after entrance, hea
 		e.Groups = open.groups
 		e.Through = open.through
 		e.NextHopOf = open.nextHopOf
-		if key.attachment == "" {
+		if isRoutedTier := key.attachment == ""; isRoutedTier {
 			d.parts[key.part].restrictExposure(&e)
 		}
 		*list = append(*list, e)

@@ -64,6 +64,7 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 	p.public.shared = nat.shared
 	p.public.outbound = iputil.Union(p.public.outbound, holders)
 
+	// Give each endpoint its floating IPs. Endpoints can share an ACL, which is rewritten only once.
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
 		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
 			e.acl.hairpin = nat.rewriteACL(e.acl)
@@ -106,6 +107,7 @@ func (n sourceNAT) rewriteACL(acl *compiledACL) *compiledACL {
 func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 	var addrs []netip.Addr
 	for _, t := range p.findTargets(e) {
+		// If a tier route takes the packets (through), they count for its next hop instead.
 		if t.isFloating() && t.through == nil {
 			addrs = append(addrs, t.address)
 		}
@@ -221,7 +223,10 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 				untranslated := iputil.Subtract(from.srcAddrs.addrs, snat)
 				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(iputil.Union(network, untranslated))}
 				callee := &endpoint{acl: to.acl, dstAddrs: newExactSpace(network)}
-				if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 { // the groups may name members that the policy lacks
+
+				// A caller without SNAT keeps its private address, which a rule can match by naming a security group.
+				// The policy may lack members of that group, so assume that the callee's groups allow the call.
+				if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 {
 					callee.acl = findEndpoint(p.tiers, to.guest.tier).acl
 				}
 

@@ -39,10 +39,10 @@ func (b *policyBuilder) addGuestsWithoutPortSecurity() {
 			continue
 		}
 
-		tier := g.class // a member always has port security
+		tier := g.class // security groups need port security, so the class is the tier itself
 		widen(e, g)
 		e.dstAddrs = e.dstAddrs.union(tier.dstAddrs) // it can answer ARP for any free address
-		if tier.guest.regular == nil {
+		if tier.guest.regular == nil {               // not widened yet
 			widen(tier, g)
 			tier.guest.usage.sources = all.addrs
 		}
@@ -172,6 +172,7 @@ func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
 	}
 	p.validateSources(e)
 
+	// If the guest is already a regular sender of the address, forging adds nothing, unless it lacks port security.
 	regular := findSameClass(r.endpoints, e)
 	if regular != nil && regular.standsFor(g) && !e.forger.forgesMAC {
 		return
@@ -201,11 +202,13 @@ func (p *Policy) canExchange(from, to *endpoint) bool {
 	if from.guest.linkLocal || to.guest.linkLocal {
 		return staysInTier(from, to)
 	}
+	// No enabled attachment has the address. Only packets from the public gateway arrive, at the next hop of a tier route.
 	if to.guest.isVacant {
 		return p.isPublicClient(from)
 	}
 
-	// A forger does not send to itself. isSameGuest cannot tell, because an unfiltered address has no attachment.
+	// A forger does not send to itself. isSameGuest cannot tell, because the endpoint for an address
+	// without security groups does not name its attachment.
 	if sender := p.guests[from.guest.attachment]; sender != nil && from.forger.name != "" {
 		return !slices.Contains(sender.Addresses, to.address)
 	}

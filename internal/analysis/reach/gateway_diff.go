@@ -80,7 +80,7 @@ func matchGateways(before, after []*gateway) (pairs []gatewayVersions) {
 }
 
 // viewGateway returns a gateway with only the addresses that a tier reaches through it. That is g
-// itself unless the tier has a tier route.
+// itself unless a tier route sends the tier's packets to a next hop, such as a firewall, instead.
 func (p *Policy) viewGateway(g *gateway, tier string) *gateway {
 	view := g
 	for _, f := range traffic.Families() {
@@ -140,6 +140,7 @@ func (d *differ) diffPath(from *endpointVersions, path changedPath) {
 	}
 	src.srcAddrs = src.srcAddrs.narrow(path.sources)
 
+	// For a pair that exists in only one version, diffPair reports all allowed traffic as opened or closed.
 	if path.opens {
 		d.diffPair(&endpointVersions{after: &src}, &endpointVersions{after: path.to})
 	} else {

@@ -13,6 +13,8 @@ import (
 // This file has two parts. The first compiles the security groups of a class together with its tier's ACL, so
 // that the evaluator needs only one list of rules for each endpoint. The second, from FindCounterparts on, lets
 // a caller verify a change of a few attachments without reading all members of all groups.
+//
+// A "member" is an attachment with security groups, and a "class" is the part of a tier with the same groups.
 
 // maxGroupWork limits the rules and prefixes that are processed to compile the groups of one VPC.
 const maxGroupWork = 10_000_000
@@ -150,6 +152,7 @@ func (p *Policy) FindCounterparts(expectation *model.Resource, addresses []netip
 		ends[role] = p.resolveEndpoint(text, Role(role)).listAll()
 	}
 
+	// If one end has one of the addresses, collect the groups and tiers at the other end.
 	for role, other := range [2]Role{Source: Destination, Destination: Source} {
 		if !slices.ContainsFunc(ends[role], hasChanged) {
 			continue

@@ -47,8 +47,8 @@ func (f *frontend) isAssignedFloatingIP() bool {
 
 // target is a destination NAT from a frontend to one attachment.
 type target struct {
-	resource         model.ID
-	address, private netip.Addr
+	resource         model.ID   // the FloatingIP, LoadBalancer or PortForward
+	address, private netip.Addr // the destination before and after the translation
 	attachment, tier string
 
 	// to has the address that the client's egress rules see. It is nil for a disabled attachment.
@@ -56,8 +56,9 @@ type target struct {
 	headers traffic.Set // after the translation
 	offset  int         // target port minus public port
 
-	// If a tier route takes the packets from the public gateway, the guest's target has it in through.
-	// Each next hop then has a copy of that target, with its own name and rules and with nextHopOf.
+	// Suppose that a tier route sends the packets from the public gateway to web-1 through the firewall fw-1.
+	// The target for web-1 then has that route in through. A second target, with the name and the rules of
+	// fw-1, has the route in nextHopOf. Without a tier route, both fields are nil.
 	through, nextHopOf *tierRoute
 }
 

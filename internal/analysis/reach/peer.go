@@ -33,10 +33,10 @@ type Peers struct {
 
 // peering is the part of an active peering that is known without the peer's policy.
 type peering struct {
-	name              string        // of the peer
-	offered, received *netipx.IPSet // by this VPC, and from the peer
-	outbound          *netipx.IPSet // the received addresses, except those that a more specific route leads elsewhere
-	load              func() *endpoint
+	name              string           // of the peer
+	offered, received *netipx.IPSet    // by this VPC, and from the peer
+	outbound          *netipx.IPSet    // the received addresses, except those that a more specific route leads elsewhere
+	load              func() *endpoint // calls loadPeer on first use
 }
 
 // peer is a peering with the peer's policy.
@@ -46,7 +46,7 @@ type peer struct {
 	inbound *netipx.IPSet // offered addresses to which the peer's packets are delivered
 	// sources and destinations describe the peer's addresses in reports.
 	sources, destinations addrSpace
-	redacted              bool
+	redacted              bool // the caller may not view the peer, so results must not name its rules
 }
 
 func (b *policyBuilder) addPeerings(peers Peers) {
@@ -92,7 +92,7 @@ func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
 
 	policy, err := peers.Load(link.name)
 	if err != nil || policy == nil || policy.findPeeringWith(p.vpc) == nil {
-		return e
+		return e // it has no rules, and remote.policy stays nil
 	}
 
 	remote.policy = policy
@@ -101,6 +101,7 @@ func (p *Policy) loadPeer(link *peering, peers Peers) *endpoint {
 	e.srcAddrs = remote.sources
 	e.dstAddrs = remote.destinations
 
+	// Import each class with the addresses that the peering leads to. That excludes frontends, such as load balancers.
 	e.classes = []*endpoint{}
 	reachable := iputil.Subtract(link.outbound, policy.listFrontends())
 	for _, class := range expandTiers(policy.tiers) {
@@ -125,6 +126,8 @@ func (r *peer) hideUnusedAddresses() {
 		used = append(used, class.srcAddrs.prefixes...)
 		sources = append(sources, class.srcAddrs.addrs)
 	}
+	// A tier's unusable addresses are the reserved ones, such as its gateway, and those that belong to its
+	// classes with security groups (filtered). Guests do use the latter.
 	for _, tier := range r.policy.tiers {
 		reserved = append(reserved, iputil.Subtract(tier.dstAddrs.unusable, tier.guest.usage.filtered))
 	}
@@ -192,8 +195,9 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 		}
 	}
 
-	// As a destination, only a vacant address is irregular. The next hop of a tier route gets its
-	// packets from the peer's public gateway, but not those from the peering.
+	// Irregular sources are the peer's guests that can forge the address. An irregular destination is left out:
+	// it is an address without an enabled attachment. The next hop of a tier route gets its packets
+	// from the peer's public gateway, but not those from the peering.
 	if role == Source {
 		for _, e := range found.irregular {
 			out.irregular = append(out.irregular, r.importEndpoint(label, e))
@@ -293,6 +297,9 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 
 // mergeClasses merges the items that differ only in a peer's addresses, which peerSide selects.
 // The result does not show which of these addresses share a tier or security group.
+//
+// peerSide returns pointers to two fields of an item: the description of those addresses, and their set.
+// space has all addresses of the peer.
 func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) (**api.Addresses, **netipx.IPSet)) (merged []T) {
 	// Group the items that are equal once the peer's addresses are cleared.
 	var sets [][]*netipx.IPSet    // parallel to merged

@@ -64,30 +64,30 @@ type Policy struct {
 
 	tiers       []*endpoint             // sorted by name
 	attachments []*endpoint             // enabled attachments, sorted by name
-	guests      map[string]*guest       // all attachments
-	borrowers   []*guest                // the attachments with extra sources
-	holders     map[netip.Addr][]string // names of attachments, for the addresses of members and virtual IPs
+	guests      map[string]*guest       // all attachments, by name
+	borrowers   []*guest                // the attachments that can send from addresses other than their own
+	holders     map[netip.Addr][]string // the attachments that may have a virtual IP, or an address with security groups
 	virtualIPs  map[string]*model.VirtualIPSpec
 
 	table    *model.RoutingTable
-	spoofed  map[string]*netipx.IPSet // sources that the router does not accept from a tier
+	spoofed  map[string]*netipx.IPSet // by tier: the sources that the router does not accept from it
 	outside  *endpoint
 	acls     map[string]*compiledACL
 	notes    []string   // caveats to include in reports
 	peerings []*peering // active ones, sorted by peer
 
 	gateways  []*gateway
-	public    *gateway // nil if there is none
-	frontends map[netip.Addr]*frontend
-	targets   map[api.Endpoint][]*target // of enabled attachments, by class and by attachment
+	public    *gateway                   // nil if there is none
+	frontends map[netip.Addr]*frontend   // addresses such as floating IPs and those of load balancers; see nat.go
+	targets   map[api.Endpoint][]*target // by class and by attachment: the NAT from frontends to enabled attachments
 
 	tierRoutes map[tierFamily]*tierRoute
-	transits   []transit
+	transits   []transit // the routed prefixes whose inbound packets go to a next hop; see tier_route.go
 
 	hasResolver bool
-	forwarders  []netip.Addr // of the resolver
+	forwarders  []netip.Addr // the DNS servers to which the resolver forwards queries
 
-	focus *netipx.IPSet // nil unless the policy comes from FocusOn
+	focus *netipx.IPSet // the changed addresses that Verify concentrates on, or nil; see FocusOn
 }
 
 // New builds the policy of a VPC. It ignores resources of other VPCs, except those of its peers. It
@@ -158,10 +158,11 @@ type policyBuilder struct {
 
 	tierPrefixes  []netip.Prefix
 	groupPrefixes map[model.ID][]netip.Prefix // content of address groups and security groups
-	groupRules    map[string][]compiledRule
-	guests        map[*endpoint][]*guest // by class
+	groupRules    map[string][]compiledRule   // by security group, so that each is compiled once
+	guests        map[*endpoint][]*guest      // by class
 
-	classes, work int // limited by maxClasses and maxGroupWork
+	classes int // the combinations of tier and security groups so far; limited by maxClasses
+	work    int // the rules and prefixes processed so far; limited by maxGroupWork
 }
 
 func (b *policyBuilder) list(kind model.Kind) []*model.Resource {

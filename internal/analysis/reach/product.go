@@ -28,7 +28,8 @@ import (
 // evaluated lazily from two axes with values of type A.
 type product[A, V comparable] struct {
 	src, dst *axis[A]
-	// replyCases maps the headers of each family to the replyCase argument of combine.
+	// replyCases maps the headers of each family to the replyCase argument of combine. Headers share
+	// a case if stateless ACLs treat their replies alike; see replyTable.
 	replyCases [2]traffic.Map[int]
 	// combine computes the result for a packet from its values on both axes.
 	combine func(f traffic.Family, src, dst A, replyCase int) V
@@ -41,7 +42,7 @@ type product[A, V comparable] struct {
 type flow[V comparable] struct {
 	value    V
 	traffic  traffic.Set
-	from, to *addrSubset
+	from, to *addrSubset // nil for all addresses of the endpoint
 }
 
 func (f flow[V]) packetSet() api.PacketSet {
@@ -135,7 +136,7 @@ type groupBuilder[A, V comparable] struct {
 	keep    func(V) bool
 	groups  []*headerGroup[V] // in order of creation
 
-	valueIDs     map[V]int
+	valueIDs     map[V]int                    // a number for each result, for the keys of byKey
 	byKey        map[string]*headerGroup[V]   // by value ID and rectangles
 	unrestricted map[V][]*headerGroup[V]      // results of findGroups for constant rows
 	byRows       map[[3]int][]*headerGroup[V] // other results of findGroups, by its arguments

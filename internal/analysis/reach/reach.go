@@ -108,7 +108,8 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 		r.Notes = append(r.Notes, "the VPC has no gateway: to see only what the rules allow, use outside instead of an address")
 	}
 	for _, e := range slices.Concat(from, to) {
-		if e.kind != kindPeer || e.peer.policy != nil {
+		isUnanalyzedPeer := e.kind == kindPeer && e.peer.policy == nil
+		if !isUnanalyzedPeer {
 			continue
 		}
 		if note := e.peer.describeFailure() + ", so it is assumed to allow everything"; !slices.Contains(r.Notes, note) {
@@ -226,7 +227,8 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 	prod := ev.buildProduct(from, to)
 	path.Parts = ev.buildParts(prod, from, to, wanted)
 
-	// The summary must not depend on rules or replies. Recompute it if they may have split the parts.
+	// path.Traffic summarizes the parts. If two rules allow tcp 22 and tcp 80, there can be two parts, but the
+	// summary must have one term for both ports. The same goes for parts that differ only in their replies.
 	summary := path.Parts
 	repliesDiffer := slices.ContainsFunc(path.Parts, func(p api.ReachPart) bool { return p.Replies != path.Parts[0].Replies })
 	mayBeSplit := ev.trackRules || repliesDiffer

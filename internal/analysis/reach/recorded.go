@@ -63,7 +63,7 @@ func describeDenial(recorded api.Connection, denials []denial) api.DeniedConnect
 	return api.DeniedConnection{Connection: recorded, By: d.by, Reason: reason}
 }
 
-// joinNames omits the positions in files, which only the client of a server knows.
+// joinNames lists the names of some rules. It omits their files and lines, which the API server does not know.
 func joinNames(decisions []api.Decision) string {
 	names := make([]string, len(decisions))
 	for i, d := range decisions {
@@ -243,7 +243,8 @@ func describeTakeover(owner *model.Resource, address netip.Addr) string {
 	return fmt.Sprintf("%s %s takes over the address %s", owner.Kind, owner.Metadata.Name, address)
 }
 
-// listMergedDenials returns the rules on a path that close an address for which a merged endpoint can stand.
+// listMergedDenials handles a merged endpoint: one record for many remote addresses, with only one as a sample.
+// If a former path allows any of the possible addresses and path does not, it returns the rules that deny one.
 func (c recordedChecker) listMergedDenials(
 	remote api.ConnectionEndpoint, d model.Direction, former []callPath, path callPath,
 ) []api.Decision {

@@ -31,7 +31,7 @@ type replyTable struct {
 	cases [2]traffic.Map[int]
 	// statuses is indexed by family, reply case, and srcClass*dstClasses[family] + dstClass.
 	statuses   [2][][]string
-	dstClasses [2]int
+	dstClasses [2]int // by family: the number of reply classes among the destination addresses
 }
 
 // emptyReplyTable returns a table with one case and no statuses, for when replies are irrelevant.
@@ -94,6 +94,7 @@ func (r *replyTable) combineCells(f traffic.Family, ingress, egress cell, replyC
 // combineReverse returns the reply status of each request, given the replies that may leave the
 // destination's tier and those that may enter the source's tier.
 func (ev *evaluator) combineReverse(f traffic.Family, leaving, entering traffic.Map[bool]) traffic.Map[string] {
+	// A slice cannot be a map key, so the address of its first element identifies it.
 	key := [2]*traffic.Step[bool]{&leaving[0], &entering[0]}
 	if cached, ok := ev.replyCache[key]; ok {
 		return cached

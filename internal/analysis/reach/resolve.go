@@ -14,6 +14,7 @@ import (
 // This file turns the source or destination of a query, such as "web" or "10.0.1.10", into endpoints. There can
 // be several, because all addresses of an endpoint have the same rules. A tier has one endpoint for each set of
 // security groups in it (a class), and a virtual IP has one for each class of the guests that may hold it.
+// A "member" is an attachment with security groups.
 
 // Role distinguishes the two endpoints of a packet.
 type Role int
@@ -35,7 +36,7 @@ type resolution struct {
 
 	loss    string // why traffic is lost regardless of rules
 	problem string // why the endpoint is invalid
-	vacancy string // why there are no endpoints, if that satisfies any expectation
+	vacancy string // set for a security group without enabled members, about which any expectation holds
 }
 
 func (r resolution) listAll() []*endpoint { return slices.Concat(r.endpoints, r.irregular) }
@@ -131,7 +132,9 @@ func (p *Policy) resolveSource(addr netip.Addr) resolution {
 		found := p.resolveEntry(entry, addr, Source)
 		r.endpoints = append(r.endpoints, found.endpoints...)
 		r.irregular = append(r.irregular, found.irregular...)
-		// A second entry is a peer whose prefix a longer route hides. It need not use the address.
+
+		// If a peer offers 10.9.0.0/16 and a Route leads 10.9.1.0/24 elsewhere, the peer is a second entry for
+		// 10.9.1.5. It can send from that address, but nothing is lost if none of its guests does.
 		if i == 0 {
 			r.loss = found.loss
 		}
@@ -226,7 +229,8 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 	return r
 }
 
-// addCandidate adds an address with the rules of an attachment, unless another attachment of its class is a candidate.
+// addCandidate records that the attachment g may have the address of e, and gives e the rules of g.
+// Attachments of one class have the same rules, so they share one endpoint.
 func (r *resolution) addCandidate(e *endpoint, g *guest) {
 	e.assignTo(g)
 	if other := findSameClass(r.endpoints, e); other != nil {

@@ -49,7 +49,9 @@ func (b *policyBuilder) addRoutes() error {
 	for e := range prefixes {
 		behind := newExactSpace(iputil.SetOf(prefixes[e]))
 		behind = behind.without(iputil.Intersect(behind.addrs, neverRouted))
-		e.srcAddrs = e.srcAddrs.union(behind) // a next hop without port security has no allowedAddresses
+
+		// A next hop also sends from these addresses. Without port security, it has no allowedAddresses that say so.
+		e.srcAddrs = e.srcAddrs.union(behind)
 
 		behind.addrs = iputil.Subtract(iputil.Union(received[e]...), iputil.SetOf(model.UnroutablePrefixes()))
 		e.guest.routed = e.newRouted(behind)
@@ -71,8 +73,8 @@ func (e *endpoint) newRouted(behind addrSpace) *endpoint {
 	}
 }
 
-// listNextHops returns the enabled attachments that may be a next hop of a route. If the route has
-// other candidates, or none, loss says why it can drop packets.
+// listNextHops returns the enabled attachments that may be a next hop of a route. If a next hop is
+// disabled, or is a virtual IP without attachments, loss says so: the route can then drop packets.
 func (p *Policy) listNextHops(route *model.Resource) (hops []*guest, loss string) {
 	for _, hop := range routeSpec(route).NextHops {
 		candidates := p.listCandidates(hop)

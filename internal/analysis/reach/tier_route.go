@@ -218,7 +218,7 @@ func (p *Policy) explainOpenedOutside(opens []api.ReachChange) (notes []string) 
 	return notes
 }
 
-// listDiverted returns the counterparts of an endpoint's classes that tier routes of a family lead to. e may be nil.
+// listDiverted returns the endpoints that addDiverted has created for the classes of e. e may be nil.
 func (e *endpoint) listDiverted(f traffic.Family) (diverted []*endpoint) {
 	for _, class := range e.listClasses() {
 		if class.guest.diverted[f] != nil {

@@ -67,8 +67,10 @@ func (p *Policy) verifyExpectation(ctx context.Context, v *api.Verdict, ev *eval
 	to := p.resolveEndpoint(v.To, Destination)
 	v.Problem = cmp.Or(from.problem, to.problem)
 	if v.Note = cmp.Or(from.vacancy, to.vacancy); v.Note != "" {
-		return nil
+		return nil // one end is a security group without enabled members, so there is no traffic to check
 	}
+
+	// Packets that are lost whatever the rules, as on a blackhole route, cannot violate a denial.
 	if v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, from.loss, to.loss)
 	}
@@ -115,7 +117,7 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 			}
 			hasPackets = true
 			if p.isOutOfFocus(src) && p.isOutOfFocus(dst) {
-				continue
+				continue // the change that the caller verifies cannot affect this pair; see FocusOn
 			}
 
 			addRemoteScope(v, src)
@@ -139,7 +141,8 @@ func (p *Policy) verifyPairs(ctx context.Context, v *api.Verdict, ev *evaluator,
 	return hasPackets, nil
 }
 
-// addRemoteScope records the scope of an endpoint that is not in a tier of the VPC.
+// addRemoteScope records what a verdict involves beyond its own VPC: the VPC of a peer, or for outside
+// the shared scope, which has the external networks.
 func addRemoteScope(v *api.Verdict, e *endpoint) {
 	var scope string
 	switch e.kind {
@@ -159,6 +162,7 @@ func addRemoteScope(v *api.Verdict, e *endpoint) {
 func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
 	expectAllow := v.Expect == model.Allow
 	isUnfiltered := sharesTier(from, to) && !from.hasGroups() && !to.hasGroups()
+	isForged := from.forger.name != ""
 
 	switch way := p.findWay(from, to); {
 	case way == wayPeering, way == wayBeyondPeering:
@@ -171,7 +175,7 @@ func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, w
 		}
 	case way == wayOutside:
 		v.Problem = "both endpoints are outside the VPC, so no ACL applies"
-	case isUnfiltered && !expectAllow && from.forger.name == "":
+	case isUnfiltered && !expectAllow && !isForged:
 		v.Problem = fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.guest.tier)
 	case isSameGuest(from, to):
 		// The traffic never leaves the guest, so there is nothing to check.

@@ -21,12 +21,14 @@ const (
 func (p *Policy) findWay(from, to *endpoint) way {
 	isInbound := from.isOutsideAddress() && to.kind == kindGuest
 	isOutbound := to.isOutsideAddress() && from.kind == kindGuest
+	callsFrontend := p.frontends[to.address] != nil // such as a floating IP or a load balancer
+
 	switch {
 	case crossesPeering(from, to):
 		return wayPeering
 	case from.kind == kindPeer, to.kind == kindPeer:
 		return wayBeyondPeering
-	case isInbound, isOutbound, p.frontends[to.address] != nil, to.kind == kindResolver:
+	case isInbound, isOutbound, callsFrontend, to.kind == kindResolver:
 		return wayConnections
 	case from.kind == kindOutside && to.kind == kindOutside:
 		return wayOutside

@@ -350,8 +350,9 @@ func refineAtoms(before, after []netipx.IPRange) (atoms []netipx.IPRange, parent
 	boundaries = slices.Compact(boundaries)
 
 	// A new atom starts at each boundary that is inside an atom of either list.
-	cursor := [2]int{}
+	cursor := [2]int{} // for each list: the first atom that does not end before the boundary
 	for i, from := range boundaries {
+		// Find the atom of each list that contains from.
 		var parent [2]int
 		to := netip.Addr{}
 		for k, list := range lists {

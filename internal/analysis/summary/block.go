@@ -19,7 +19,7 @@ type block struct {
 
 // pairSet holds the ends of all entries that have the same facts and rules.
 type pairSet struct {
-	pairs   map[[2]api.Endpoint]bool
+	pairs   map[[2]api.Endpoint]bool // by source and destination
 	classes *classIndex
 }
 
@@ -32,8 +32,9 @@ func (s pairSet) holds(from, to api.Endpoint) bool {
 
 // findBlocks divides entries that have the same facts and rules.
 //
-// An entry that concerns only new guests can complete the name of a tier in a block of existing guests.
-// Otherwise it gets into a block that has only such entries, which a report can leave out.
+// Suppose that all guests of the tier "app" have security groups. An entry for its class without groups then
+// concerns only guests that may be added later (newGuestsOnly). If the other classes have the same entry, their
+// line can say "app", which covers it. Otherwise it gets into a block of only such entries, which a report can omit.
 func findBlocks(entries []entry, classes *classIndex) []block {
 	set := pairSet{pairs: map[[2]api.Endpoint]bool{}, classes: classes}
 	var existing, newGuestsOnly []entry
@@ -47,7 +48,7 @@ func findBlocks(entries []entry, classes *classIndex) []block {
 	}
 
 	blocks := set.buildBlocks(existing)
-	sources := map[api.Endpoint][]endpointSet{} // of the blocks that name a destination
+	sources := map[api.Endpoint][]endpointSet{} // by destination: the sources of each block that has it
 	for _, b := range blocks {
 		for to := range b.to.classes {
 			sources[to] = append(sources[to], b.from.classes)
@@ -78,8 +79,8 @@ func (s pairSet) buildBlocks(entries []entry) (blocks []block) {
 
 // identifySources returns a key for each destination. Destinations with the same sources have the same key.
 func (s pairSet) identifySources(entries []entry) map[api.Endpoint]string {
-	numbers := map[api.Endpoint]int{} // of the sources
-	sources := map[api.Endpoint][]int{}
+	numbers := map[api.Endpoint]int{}   // a number for each source
+	sources := map[api.Endpoint][]int{} // by destination: the numbers of its sources
 	for _, e := range entries {
 		if _, isKnown := numbers[e.from]; !isKnown {
 			numbers[e.from] = len(numbers)

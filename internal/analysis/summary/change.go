@@ -22,7 +22,7 @@ type Line struct {
 }
 
 // AddLines sets the Lines of a difference and of its exposure. It returns the lines that it leaves
-// out because they concern only new guests, with the most dangerous first.
+// out because they concern only guests that may be added later, with the most dangerous first.
 func AddLines(d *api.Difference) (omitted []Line) {
 	keep := func(lines ...[]Line) (kept []api.ChangeLine) {
 		for _, line := range slices.Concat(lines...) {
@@ -88,6 +88,7 @@ func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Cl
 	}
 
 	if effect == api.EffectOpens {
+		// The danger is 1 for outside, 0 for a peer, and -1 for all other sources.
 		sources := []api.EndpointKind{api.EndpointPeer, api.EndpointOutside}
 		danger := func(l Line) int { return slices.Index(sources, l.First.FromEndpoint.Kind) }
 		slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(danger(b), danger(a)) })
@@ -109,15 +110,19 @@ func newChangeEntry(c api.ReachChange) entry {
 	}
 
 	switch {
-	case c.ForgedBy != "": // the guests say more than the addresses that they can forge
+	case c.ForgedBy != "": // name the guests without port security, instead of all addresses that they can forge
 		e.facts.from = side{kind: api.EndpointAttachment, naming: namedAlone, name: c.ForgedBy}
 		c.From = nil
 	case c.Via == api.ViaResolver: // the source is the whole tier
 		e.facts.from.naming = namedByLabel
 	case c.Exposure != nil:
-		if len(c.ToEndpoint.ListGroups()) > 1 { // an exposure has only the default of the first group, which may be blameless
+		// If "web" loses a rule, the exposure of app[base+web] names only the default of the first group, "base".
+		// That would blame the wrong group, so name none in particular.
+		if len(c.ToEndpoint.ListGroups()) > 1 {
 			e.by = generalize(e.by)
 		}
+
+		// This text only decides which entries merge. MergeChanges replaces it by a readable one.
 		c.Via = classifyEntrance(c.Exposure)
 	}
 
@@ -131,8 +136,8 @@ func markPartlyExposedClasses(entries []entry, changes []api.ReachChange, classe
 		line  lineKey
 		class api.Endpoint
 	}
-	keys := map[int]key{} // by the index of the entry
-	exposed := map[key]map[string]bool{}
+	keys := map[int]key{}                // by the index of the entry
+	exposed := map[key]map[string]bool{} // the names of the exposed attachments
 	for i, e := range entries {
 		if exposure := changes[i].Exposure; exposure != nil && exposure.Attachment != "" {
 			k := key{e.key(), e.to}

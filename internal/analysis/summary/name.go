@@ -80,7 +80,8 @@ func (x *classIndex) nameEnd(s side, wanted endpointSet, mayInclude func(api.End
 
 	for e := range unnamed {
 		// The name of the tier alone would stand for its members of security groups too.
-		if s.naming != namedByLabel && e.Groups == "" && len(x.members[e]) > 0 {
+		isClassWithoutGroups := e.Groups == "" && len(x.members[e]) > 0
+		if s.naming != namedByLabel && isClassWithoutGroups {
 			e.Groups = api.NoGroups
 		}
 		result.names = append(result.names, e.String())
@@ -95,7 +96,7 @@ func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude fun
 		return nil
 	}
 
-	counts := map[api.Endpoint]int{} // of the wanted classes
+	counts := map[api.Endpoint]int{} // by tier or group: how many of its classes are wanted
 	for class := range wanted {
 		for _, name := range listTierAndGroups(class) {
 			if name.Kind == api.EndpointTier || n == namedByTierOrGroup {
@@ -104,7 +105,7 @@ func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude fun
 		}
 	}
 
-	included := maps.Clone(wanted) // mayInclude is slow, and a class can have many groups
+	included := maps.Clone(wanted) // caches mayInclude, which is slow and needed for each group of a class
 	isExcluded := func(class api.Endpoint) bool {
 		if _, isKnown := included[class]; !isKnown {
 			included[class] = mayInclude(class)

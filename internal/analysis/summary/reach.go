@@ -13,19 +13,19 @@ import (
 // Row is traffic that is allowed from each of some sources to each of some destinations.
 type Row struct {
 	From, To []string // the names, as in api.ChangeLine
-	Traffic  string   // with the addresses and the way
+	Traffic  string   // such as "tcp 22 from 10.0.1.0/25", including any "via"
 	// By and Replies are set only by MergeParts.
 	By      []api.Decision
 	Replies string
 }
 
-// MergeTerms returns the rows for the terms of all paths, except for those that concern only new guests.
+// MergeTerms returns the rows for the terms of all paths, except for those that concern no existing guest.
 func MergeTerms(r *api.ReachResult) []Row {
 	var entries []entry
 	for _, path := range r.Paths {
 		for i, term := range path.Terms() {
 			e := newPathEntry(path, term)
-			if path.InTier && i == 0 { // any further terms are routed
+			if path.InTier && i == 0 { // any further terms pass the router, so ACLs do filter them
 				e.facts.traffic += " (same tier, not filtered)"
 			}
 			entries = append(entries, e)

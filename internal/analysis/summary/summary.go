@@ -30,15 +30,15 @@ import (
 type entry struct {
 	from, to      api.Endpoint
 	facts         facts
-	by            []api.Decision
-	newGuestsOnly bool
-	index         int // position in the input, which decides the order of the lines
+	by            []api.Decision // the rules that decide the traffic
+	newGuestsOnly bool           // the traffic concerns no existing guest, only those that may be added later
+	index         int            // position in the input, which decides the order of the lines
 }
 
 // facts holds everything that the entries of one line have in common, except for the rules.
 type facts struct {
-	traffic  string // with the addresses and the way
-	replies  string
+	traffic  string // such as "tcp 22 from 10.0.1.0/25", including any "via"
+	replies  string // what stateless ACLs do to the replies, such as "dropped"; empty if all pass
 	from, to side
 }
 
@@ -101,7 +101,8 @@ func generalize(decisions []api.Decision) (general []api.Decision) {
 }
 
 func generalizeOne(d api.Decision) api.Decision {
-	if d.SecurityGroup == "" || d.Rule != 0 {
+	isGroupDefault := d.SecurityGroup != "" && d.Rule == 0
+	if !isGroupDefault {
 		return d
 	}
 	return api.Decision{VPC: d.VPC, SecurityGroup: api.AnyGroup, Direction: d.Direction, Action: d.Action}

@@ -3,15 +3,19 @@
 // from backends that no chassis probes or no gateway reaches.
 // Package health makes the decisions; see docs/design/failover.md.
 //
-// Servers need no coordination. Each decision is based on a fresh read and each write is guarded, so
-// only one of several concurrent reactions commits, and the others then find nothing to do.
+// Servers need no coordination. A write commits only if the values that it replaces have not changed since they
+// were read. If two servers react to the same failure, one commits, and the other then finds nothing to do.
 //
 // The loop works in rounds, on the mirror: a copy of some southbound tables that a monitor keeps current.
-// A change of the mirror, a probe or a timer starts a round, which has up to three steps:
+// A change of the mirror, the result of a liveness probe, new answers of the agents or a timer starts a round,
+// which has up to three steps:
 //
 //  1. uplinks.go drains the chassis that cannot carry gateways. Gateways avoid a drained chassis.
 //  2. backends.go sets the status of the health checks that no chassis runs.
 //  3. tunnels.go drains the backends that their gateway cannot reach. A drained backend gets no new connections.
+//
+// Two goroutines run beside the rounds and supply their input. One keeps the mirror connected. The other asks
+// the agent on each chassis for its status, because only the agents know which tunnels are down.
 package failover
 
 import (
@@ -54,7 +58,7 @@ const (
 
 // Options configures a Loop. All fields are required.
 type Options struct {
-	// Engine must have LatestAgents, which the loop keeps current.
+	// Engine must have LatestAgents. The loop stores the agents' answers there, for the whole server.
 	Engine *engine.Engine
 	// Ready returns an error while the engine's cache is not loaded.
 	Ready   func() error
@@ -66,16 +70,21 @@ type Options struct {
 type Loop struct {
 	opts    Options
 	mirror  *sbdb.Mirror
-	wake    chan struct{}
+	wake    chan struct{} // has an element if another round is due
 	metrics metrics
 
-	pending pendingUplinks // used only by the goroutine that runs the rounds
-	// evidence is nil unless the agents have been asked since the last round.
+	// pending has, by the name of an external network, a decision about which chassis to drain that is not stored
+	// yet. Step 1 stores it only when it has stayed the same for settleTime (2 seconds), so that no gateway moves
+	// while the chassis report a common failure one after another. Only the rounds use it, so it needs no lock.
+	pending pendingUplinks
+
+	// evidence is the input of step 3: the load balancers with a health check, and the agents' reports about
+	// the tunnels. askAgents puts it here, and the next round takes it out. A round that finds nil skips step 3.
 	evidence atomic.Pointer[tunnelEvidence]
 
 	mu     sync.Mutex
-	missed health.MissedProbes
-	logged map[step]string // the last error of each failing step
+	missed health.MissedProbes // the chassis that did not answer the latest liveness probe
+	logged map[step]string     // the last error of each failing step
 }
 
 // New registers the metrics and returns a loop. It does not access the databases.
@@ -87,10 +96,10 @@ func New(o Options) (*Loop, error) {
 	return l, err
 }
 
-// Probed takes the result of a round of liveness probes. Without these calls, the loop
+// Probed takes the result of a liveness probe, which tests whether each chassis responds. Without these calls, the loop
 // moves no gateway and takes no backend out because its chassis is unresponsive.
 func (l *Loop) Probed(report probe.LivenessReport) {
-	if report.Liveness == nil {
+	if report.Liveness == nil { // the probe itself has failed
 		return
 	}
 	l.mu.Lock()
@@ -111,26 +120,38 @@ func (l *Loop) Run(ctx context.Context) {
 	var monitoring sync.WaitGroup
 	defer monitoring.Wait()
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // also ends the monitor after a panic
+	defer cancel() // if runRounds panics, this ends the two goroutines, so that Wait returns
 
-	monitoring.Go(func() {
-		for ctx.Err() == nil {
-			err := l.runGuarded(func() error { return l.opts.Engine.SB.RunMirror(ctx, l.mirror) })
-			l.recordResult(ctx, stepMonitor, err)
-			sleep(ctx, reconnectDelay)
-		}
-	})
+	monitoring.Go(func() { l.maintainMirror(ctx) })
+	monitoring.Go(func() { l.pollAgents(ctx) })
+	l.runRounds(ctx)
+}
 
-	monitoring.Go(func() {
-		for pause := minPause; ctx.Err() == nil; {
-			sleep(ctx, pause)
-			_ = l.opts.Engine.Panics.Do(l.opts.Log, panics.Failover, func() { pause = l.askAgents(ctx) }) // Do logs a panic
-		}
-	})
+// maintainMirror keeps the mirror current until the context ends, and connects again after each failure.
+func (l *Loop) maintainMirror(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := l.catchPanic(func() error { return l.opts.Engine.SB.RunMirror(ctx, l.mirror) })
+		l.recordResult(ctx, stepMonitor, err)
+		sleep(ctx, reconnectDelay)
+	}
+}
 
+// pollAgents asks the agents for their status every few seconds, until the context ends. It is not a step of
+// the rounds, because an agent that does not answer would then delay the other steps.
+func (l *Loop) pollAgents(ctx context.Context) {
+	for pause := minPause; ctx.Err() == nil; {
+		sleep(ctx, pause)
+		_ = l.opts.Engine.Panics.Do(l.opts.Log, panics.Failover, func() { pause = l.askAgents(ctx) }) // Do logs a panic
+	}
+}
+
+// runRounds runs a round when one is requested, a pending decision is due, or maxPause has passed.
+// It returns when the context ends.
+func (l *Loop) runRounds(ctx context.Context) {
 	for sleep(ctx, minPause); ctx.Err() == nil; sleep(ctx, minPause) {
 		if l.opts.Ready() != nil || !l.mirror.IsReady() {
-			// A decision must hold for settleTime, and the loop cannot see whether it does meanwhile.
+			// Without both databases, the loop cannot see whether the pending decisions stay the same.
+			// Drop them, so that their wait starts again when the databases are back.
 			l.pending = nil
 			continue
 		}
@@ -151,7 +172,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// runRound never waits for ovn-northd. Each reaction reads the mirror itself, because the previous one may have taken long.
+// runRound runs the three steps. They do not wait until ovn-northd has processed their writes.
 func (l *Loop) runRound(ctx context.Context) {
 	l.runStep(ctx, stepUplinks, l.reactToUplinks)
 	l.runStep(ctx, stepBackends, l.reactToBackends)
@@ -162,22 +183,24 @@ func (l *Loop) runRound(ctx context.Context) {
 	}
 }
 
-// runStep calls react with a deadline. A panic fails only this step.
+// runStep calls react with a deadline. A panic fails only this step. The mirror is read again for each step,
+// because the previous one may have taken long.
 func (l *Loop) runStep(ctx context.Context, s step, react func(context.Context, *sbdb.MirrorState) error) {
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 
 	state, err := l.mirror.Read(limited)
 	if errors.Is(err, sbdb.ErrMirrorNotReady) {
-		return // RunMirror has returned the cause
+		return // maintainMirror reports the cause
 	}
 	l.recordResult(ctx, stepMonitor, err)
 	if err == nil {
-		l.recordResult(ctx, s, l.runGuarded(func() error { return react(limited, state) }))
+		l.recordResult(ctx, s, l.catchPanic(func() error { return react(limited, state) }))
 	}
 }
 
-func (l *Loop) runGuarded(work func() error) error {
+// catchPanic calls work, and turns a panic into an error.
+func (l *Loop) catchPanic(work func() error) error {
 	return l.opts.Engine.Panics.Run(l.opts.Log, panics.Failover, work)
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // A backend can pass its health check, which its own chassis runs, while the tunnel from its gateway's chassis
-// is down. Only the agents know the state of the tunnels. Loop.Run therefore calls askAgents at intervals, and
+// is down. Only the agents know the state of the tunnels. pollAgents therefore calls askAgents at intervals, and
 // the next round passes the answers to reactToTunnels, which takes such backends out of their load balancers.
 
 // The time between two requests to an agent is agentInterval, plus agentIntervalPerChassis for each chassis.
@@ -29,7 +29,8 @@ const (
 // The others follow with the next answers.
 const maxDrainWrites = 100
 
-// tunnelEvidence is the input of one call of reactToTunnels.
+// tunnelEvidence has the load balancers with a health check, and the agents' answers, which say which
+// tunnels are down. askAgents collects it for one call of reactToTunnels.
 type tunnelEvidence struct {
 	// services must be read before the agents are asked, so that old answers cannot undo a newer decision:
 	//
@@ -40,8 +41,8 @@ type tunnelEvidence struct {
 	agents   health.Agents
 }
 
-// askAgents replaces the engine's LatestAgents and the loop's evidence. It runs in a loop of
-// its own, so that a silent agent delays no reaction. It returns the time until its next call.
+// askAgents asks all agents for their status once. It stores the answers in the engine's LatestAgents, for
+// the whole server, and in l.evidence, for the next round. It returns the time until its next call.
 func (l *Loop) askAgents(ctx context.Context) (pause time.Duration) {
 	var evidence tunnelEvidence
 	defer func() {
@@ -49,13 +50,15 @@ func (l *Loop) askAgents(ctx context.Context) (pause time.Duration) {
 		// After an error or a panic, this stores no answers. The previous ones may no longer be true.
 		l.opts.Engine.LatestAgents.Store(evidence.agents)
 
+		// On a routed network, a failed chassis stays drained until its agent answers again. An agent that
+		// starts or stops answering can thus change the decision of reactToUplinks.
 		haveSameChassis := maps.EqualFunc(previous.Statuses, evidence.agents.Statuses, func(_, _ api.AgentStatus) bool { return true })
 		if !haveSameChassis {
-			l.requestRound() // gateways may wait for an agent
+			l.requestRound()
 		}
 	}()
 
-	l.evidence.Store(nil)
+	l.evidence.Store(nil) // drop older answers that no round has taken
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	state, err := l.mirror.Read(limited)
@@ -69,7 +72,7 @@ func (l *Loop) askAgents(ctx context.Context) (pause time.Duration) {
 	evidence.agents = l.opts.Engine.Prober().AskAgents(limited, state.Configs)
 
 	if err != nil || len(evidence.services) == 0 {
-		l.recordResult(ctx, stepTunnels, err)
+		l.recordResult(ctx, stepTunnels, err) // no round will run the step, so record its result here
 	} else {
 		l.evidence.Store(&evidence)
 		l.requestRound()

@@ -26,8 +26,8 @@ const retryDelay = time.Second
 type pendingUplinks map[string]uplinkDecision
 
 type uplinkDecision struct {
-	drains model.AutomaticDrains
-	due    time.Time
+	drains model.AutomaticDrains // the chassis that the network's gateways should avoid
+	due    time.Time             // when to store them
 }
 
 // schedule returns a decision with its due time, which only a different decision postpones.
@@ -50,7 +50,7 @@ func (p pendingUplinks) limitPause(pause time.Duration, now time.Time) time.Dura
 // that work again. For each external network, package health decides which chassis the gateways should avoid.
 // A new decision waits in l.pending, and is stored if the rounds still come to it after settleTime.
 func (l *Loop) reactToUplinks(ctx context.Context, state *sbdb.MirrorState) error {
-	if len(state.Configs) == 0 {
+	if len(state.Configs) == 0 { // no chassis is registered
 		l.pending = nil
 		return nil
 	}
@@ -62,7 +62,7 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *sbdb.MirrorState) erro
 	}
 
 	readLiveness := sync.OnceValues(func() (*health.Liveness, error) { return l.opts.Engine.Prober().ReadLiveness(ctx) })
-	pending := pendingUplinks{}
+	stillPending := pendingUplinks{} // replaces l.pending, and so drops the decisions that no longer hold
 	var errs []error
 	for _, network := range networks {
 		decider, err := l.readNetwork(ctx, state, network, readLiveness)
@@ -77,14 +77,14 @@ func (l *Loop) reactToUplinks(ctx context.Context, state *sbdb.MirrorState) erro
 
 		decision := l.pending.schedule(network.Name(), drains, now)
 		if now.Before(decision.due) {
-			pending[network.Name()] = decision
+			stillPending[network.Name()] = decision
 		} else if err := l.storeDrains(ctx, decider.Snapshot, network, drains); err != nil {
-			pending[network.Name()] = uplinkDecision{drains: drains, due: time.Now().Add(retryDelay)}
+			stillPending[network.Name()] = uplinkDecision{drains: drains, due: time.Now().Add(retryDelay)}
 			errs = append(errs, fmt.Errorf("external network %q: %w", network.Name(), err))
 		}
 	}
 
-	l.pending = pending
+	l.pending = stillPending
 	return errors.Join(errs...)
 }
 

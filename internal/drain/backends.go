@@ -20,7 +20,7 @@ import (
 type BackendDecision struct {
 	// LoadBalancer is the resource, with its state, on which the decision is based.
 	LoadBalancer *model.Resource
-	// Drained has the sorted names of the attachments.
+	// Drained has the sorted names of the attachments that should get no new connections.
 	Drained []string
 }
 
@@ -36,7 +36,9 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	id := d.LoadBalancer.ID()
 	view := p.reads.View(snap.Graph)
 	before := view.Get(id)
-	if !model.EqualSpecs(before, d.LoadBalancer) || !slices.Equal(before.State.DrainedBackends, d.LoadBalancer.State.DrainedBackends) {
+	isDecisionStale := !model.EqualSpecs(before, d.LoadBalancer) ||
+		!slices.Equal(before.State.DrainedBackends, d.LoadBalancer.State.DrainedBackends)
+	if isDecisionStale {
 		return result, nil
 	}
 
@@ -45,7 +47,7 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	translator := translate.New(snap.Owner(), view)
 	old, oldErr := translator.Fragment(before)
 	want, wantErr := translator.Fragment(after)
-	if snap.Incomplete() { // store.Read calls again
+	if snap.Incomplete() { // the translation needs records that were not loaded, so store.Read calls again with more
 		return result, nil
 	}
 	if err := cmp.Or(oldErr, wantErr); err != nil {
@@ -63,7 +65,7 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	result.Desired.Put(after)
 	p.batch.PutRecord(id, before, after)
 	p.addChange(api.ActionUpdate, id, "status.drainedBackends", before.State.DrainedBackends, d.Drained)
-	p.batch.Guard(p.reads, func(model.ID) bool { return false })
+	p.requireUnchangedReads()
 	if err := p.batch.Finish(&t); err != nil {
 		return nil, err
 	}

@@ -65,8 +65,8 @@ func StartMaintenance(chassis string, readHealth ReadHealth) Request {
 	}
 }
 
-// EndMaintenance returns the request that undoes StartMaintenance. It also ends a hold-down, and the
-// automatic drains that are no longer needed, which no server may be there to do.
+// EndMaintenance returns the request that undoes StartMaintenance. It also ends a hold-down, which is the wait
+// after repeated failures, and the automatic drains whose cause is gone. A server would end those too, but there may be none.
 func EndMaintenance(chassis string, readHealth ReadHealth) Request {
 	return func(snap *store.Snapshot) (desired []model.NetworkChassis, diags diag.Diagnostics, err error) {
 		networks, err := findNetworks(snap, chassis)
@@ -86,7 +86,7 @@ func EndMaintenance(chassis string, readHealth ReadHealth) Request {
 			if network.IsDrained(chassis, model.DrainMaintenance) && !after.IsDrained(chassis, model.DrainUplinkDown) {
 				diags = append(diags, warnAboutFailedUplink(readHealth(networks), network.Network, chassis)...)
 			}
-			if len(after.Drains) < len(network.Drains) {
+			if endsDrain := len(after.Drains) < len(network.Drains); endsDrain {
 				diags = append(diags, checkAgents(snap, network, after, readHealth(networks))...)
 			}
 			desired = append(desired, after)
@@ -191,11 +191,11 @@ func StoreDecision(d Decision, now time.Time) Request {
 	}
 }
 
-// planner holds the state of one call of Build.
+// planner holds the state of one call of Build or BuildBackends.
 type planner struct {
 	snap     *store.Snapshot
-	reads    *store.ReadSet
-	batch    *store.Batch
+	reads    *store.ReadSet // the parts of snap on which the plan depends
+	batch    *store.Batch   // the records to write
 	groups   []chassisGroup
 	changes  []api.ResourceChange
 	warnings diag.Diagnostics
@@ -204,7 +204,7 @@ type planner struct {
 // chassisGroup is the HA_Chassis_Group of a gateway whose order of chassis changes.
 type chassisGroup struct {
 	gateway       *model.Resource
-	before, after []string      // the chassis
+	before, after []string      // the chassis, with the preferred one first
 	old, want     nbdb.Fragment // their translations, in which the group is the first row
 }
 
@@ -240,7 +240,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 	if err != nil {
 		return nil, err
 	}
-	p.batch.Guard(p.reads, func(model.ID) bool { return false })
+	p.requireUnchangedReads()
 	if err := p.batch.Finish(&t); err != nil {
 		return nil, err
 	}
@@ -248,6 +248,12 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 	result.VPCs = []api.VPCPlan{{VPC: model.SharedScope, Changes: p.changes, Transactions: []txn.Transaction{t}}}
 	result.Diagnostics = slices.Concat(result.Diagnostics, listUnreadable(snap, model.KindGateway), p.warnings)
 	return result, nil
+}
+
+// requireUnchangedReads makes the transaction fail if another writer changes anything in p.reads first.
+func (p *planner) requireUnchangedReads() {
+	skipNone := func(model.ID) bool { return false }
+	p.batch.Guard(p.reads, skipNone)
 }
 
 // listUnreadable warns about the resources of a kind that a drain must skip.
@@ -265,8 +271,9 @@ func listUnreadable(snap *store.Snapshot, kind model.Kind) (warnings diag.Diagno
 // updateNetwork writes a network's drains, and collects the groups that must follow.
 //
 // Suppose that Alice drains hv1 while Bob creates a gateway, which must not end up there. If Alice commits first,
-// Bob's guard on the network's version fails. If Bob commits first, he replaces the token that guards Alice's
-// list of gateways. Either way, the second writer plans again and sees the other's change.
+// Bob's transaction fails, because the network has a new version. If Bob commits first, he replaces a token, a random
+// value that stands for the network's list of gateways, and Alice's transaction fails, because it requires the old one.
+// Either way, the second writer plans again and sees the other's change.
 func (p *planner) updateNetwork(after model.NetworkChassis) {
 	view := p.reads.View(p.snap.Graph)
 	id := after.Network.ID()

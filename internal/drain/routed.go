@@ -23,7 +23,7 @@ func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, obser
 		return network.FieldError("spec.chassis", "cannot move gateways, because "+problem, fix).WithCode(diag.CodeInUse)
 	}
 
-	var involved []string
+	var involved []string // the chassis that lose or gain a gateway
 	for _, gateway := range before.Gateways(snap.View()) {
 		oldOrder := before.OrderFor(gateway)
 		newOrder := after.OrderFor(gateway)
@@ -35,7 +35,8 @@ func checkAgents(snap *store.Snapshot, before, after model.NetworkChassis, obser
 				"set --sb or $OVN_SB_DB, and check that the database is reachable")}
 		}
 
-		// The other chassis take over from a dead host, so this one still has its tunnels, and may have lost only the database.
+		// Suppose that the gateway is still active on an unresponsive chassis. If that host were dead, another would
+		// have taken over. It may have lost only the database, and then would not learn that it must delete the routes.
 		active := observed.Locate(gateway)
 		if active != "" && observed.Liveness.Of(active) == api.LivenessUnresponsive && newOrder[0] != active {
 			return diag.Diagnostics{reject(fmt.Sprintf("chassis %q is unresponsive but still active, and may not delete their routes", active),

@@ -54,6 +54,7 @@ func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backen
 	var b Backend
 	b.Cause, b.Reason = s.diagnoseBackend(service, backend, results)
 
+	// A drained backend stays in the load balancer if all enabled backends are drained.
 	isActive := !backend.IsDrained || slices.Contains(service.ActiveBackends(), backend)
 	// OVN stops selecting a backend whose probes fail, but it does not notice these causes by itself.
 	isUnnoticed := slices.Contains([]BackendCause{BackendUnbound, BackendUnresponsive, BackendUnreachable}, b.Cause)

@@ -14,7 +14,8 @@ import (
 //	client --> chassis of the gateway --X tunnel X--> chassis of the backend, which runs the health checks
 
 // SelectDrainCandidates returns the services for which ChooseDrainedBackends could change something.
-// While all tunnels work there are none, and a dead gateway chassis does not make the backends of all its peers candidates.
+// Those have a drained backend, or are public and have a backend whose chassis is blamed for a failed tunnel. A tunnel
+// does not count if the cause is at its other end, or else one dead gateway chassis would make all backends suspect.
 func SelectDrainCandidates(services []*model.Service, monitors []sbdb.ServiceMonitor, agents Agents) (candidates []*model.Service) {
 	observed := &Snapshot{Agents: agents}
 	mayBeUnreachable := map[string]bool{} // by logical port
@@ -39,7 +40,7 @@ func SelectDrainCandidates(services []*model.Service, monitors []sbdb.ServiceMon
 // A backend is drained only while another can serve. Without new evidence, the present decision stays, so a
 // server that cannot ask the agents does not undo the decision of another.
 func (s *Snapshot) ChooseDrainedBackends(service *model.Service) (drained []string) {
-	var others []model.Health
+	var others []model.Health // of the backends that could take over from the unreachable ones
 	var unreachable []model.Backend
 	for _, backend := range service.EnabledBackends() {
 		tunnel := s.findGatewayTunnel(service, backend)

@@ -142,8 +142,10 @@ type replacement int
 
 const (
 	noReplacement replacement = iota
-	// laggingReplacement neither causes nor undoes an exclusion, because each probe makes all chassis lag briefly.
+	// laggingReplacement neither causes nor undoes an exclusion, because its chassis has yet to apply the
+	// latest increment of nb_cfg. That is briefly true of all chassis after each increment.
 	laggingReplacement
+	// aliveReplacement is on a chassis that has applied the latest increment.
 	aliveReplacement
 )
 
@@ -207,6 +209,7 @@ func listProbes(backends []model.Backend, listener model.Listener) (probes []mod
 }
 
 // MissedProbes has an entry for each chassis that the latest round of probes found unresponsive.
+// Here a probe is an increment of nb_cfg, and not the health check of a backend.
 // One missed probe means little: ovn-controller may be restarting or reconnecting.
 type MissedProbes map[string]missedProbe
 

@@ -12,9 +12,9 @@ import (
 // gateway is the part of the specs on which the state of a Gateway depends.
 type gateway struct {
 	id      model.ID
-	port    string
+	port    string          // the logical port that the active chassis binds, or "claims"
 	network *model.Resource // nil if its record is unreadable
-	chassis []string
+	chassis []string        // where it may run, with the preferred chassis first
 }
 
 func newGateway(v model.View, r *model.Resource) gateway {

@@ -197,8 +197,10 @@ func (s *Snapshot) IsResponsive(chassis string) bool {
 	return liveness == api.LivenessAlive || liveness == api.LivenessLagging
 }
 
-// chooseKept returns the gateways that stay on the unresponsive chassis. Such a chassis may only have lost the southbound
-// database. It then still forwards for the gateways that it has claimed, and would not learn that it should stop.
+// chooseKept returns the gateways that stay on an unresponsive chassis, as a map from the gateway's ID to the chassis.
+//
+// Such a chassis may only have lost the southbound database. It then still forwards for the gateways that it has
+// claimed, and would not learn that it should stop.
 func (f GatewayFailover) chooseKept(present model.AutomaticDrains, unresponsive []string) map[string]string {
 	kept := map[string]string{}
 	for _, gateway := range f.Gateways {

@@ -92,7 +92,8 @@ func ReadProbeRecord(global *nbdb.NBGlobal) ProbeRecord {
 	}
 }
 
-// ReplaceProbeRecord returns a transaction that fails if the record has changed since global was read.
+// ReplaceProbeRecord returns a transaction that records a new probe. It fails if the record has changed since global
+// was read. The guard uses Defaults, which also accepts missing keys, because the first probe finds no record.
 func ReplaceProbeRecord(global *nbdb.NBGlobal, nbCfg int, sent time.Time) txn.Transaction {
 	return txn.Transaction{
 		Guards: []txn.Guard{{

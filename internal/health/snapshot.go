@@ -39,8 +39,8 @@ type Query struct {
 	// ProbedPorts selects the Service_Monitor rows.
 	ProbedPorts []string
 
-	routerChassis []string // only their liveness matters
-	uplinkChassis []string
+	routerChassis []string // the chassis of a VPC's central router; only their liveness matters
+	uplinkChassis []string // the chassis of external networks and gateways; their uplinks matter too
 	uplinkPorts   []string // the uplinks matter on the chassis that have bound these ports
 	resolvers     []*Resolver
 }

@@ -58,6 +58,7 @@ func (p *Prober) AddConditions(ctx context.Context, s *health.Snapshot, q *healt
 
 // readAgentConfigs returns the chassis of a query, and the gateway chassis, which know the state of the tunnels.
 // It omits those that are unresponsive, because waiting for their agents would add nothing.
+// If there are agents, it also replaces s.Liveness with one that covers the gateway chassis too.
 func (p *Prober) readAgentConfigs(ctx context.Context, s *health.Snapshot, q *health.Query) (map[string]sbdb.ChassisConfig, error) {
 	names := q.ListChassis(s.Bindings)
 	if len(names) == 0 {

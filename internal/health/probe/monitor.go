@@ -56,7 +56,7 @@ func (m *livenessMonitor) runRound(ctx context.Context) (_ LivenessReport, pause
 	m.logChanges(h)
 
 	report := LivenessReport{Northd: h.Northd, Chassis: map[api.Liveness]int{}, Liveness: h}
-	if len(h.Progress) == 0 {
+	if len(h.Progress) == 0 { // there is no chassis to probe
 		return report, m.interval
 	}
 	for name := range h.Progress {

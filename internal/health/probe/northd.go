@@ -157,7 +157,8 @@ func (p *Prober) increment(ctx context.Context, seen int) (int, error) {
 			continue
 		}
 
-		nbCfg, err := p.NB.Commit(ctx, health.ReplaceProbeRecord(global, global.NbCfg+1, p.Now()), true)
+		const incrementNbCfg = true
+		nbCfg, err := p.NB.Commit(ctx, health.ReplaceProbeRecord(global, global.NbCfg+1, p.Now()), incrementNbCfg)
 		if errors.As(err, new(*nbdb.ConflictError)) { // another probe was first
 			continue
 		}

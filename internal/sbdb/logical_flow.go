@@ -108,11 +108,12 @@ type flowFinder struct {
 	*monitoredRows
 	datapaths   []string
 	hasPriority func(int) bool
-	// found has the datapaths of each flow.
+	// found is the result: by the UUID of a flow, those of datapaths that have the flow.
 	found map[string][]string
 }
 
-// Run implements nbdb.DynamicHandler. It adds the groups to the queries until it has the flows of all.
+// Run implements nbdb.DynamicHandler. The first queries load the groups that contain the datapaths, but not the
+// flows of those groups. Run adds a query for each group, and repeats that until the groups no longer change.
 func (f *flowFinder) Run(_ context.Context, replace func(...nbdb.Query) error) error {
 	current := f.listQueries(nil)
 	for {

@@ -17,10 +17,12 @@ var ErrMirrorNotReady = errors.New("the southbound database is not monitored")
 type Mirror struct {
 	changed func()
 
-	mu             sync.Mutex
-	sync           func(context.Context) error // nil unless the rows are loaded
-	rows           *nbdb.State                 // of Chassis and Service_Monitor
-	bindings       map[string]*guestBindingRow // by logical port
+	mu       sync.Mutex
+	sync     func(context.Context) error // waits for the updates in transit; nil unless the rows are loaded
+	rows     *nbdb.State                 // of Chassis and Service_Monitor
+	bindings map[string]*guestBindingRow // by logical port
+	// monitorsByPort counts the Service_Monitor rows (health checks) of each logical port. A change of the
+	// binding of a port that has none does not affect the MirrorState.
 	monitorsByPort map[string]int
 }
 
@@ -55,7 +57,7 @@ func (s Southbound) RunMirror(ctx context.Context, m *Mirror) error {
 	return s.Monitor(ctx, m,
 		nbdb.Query{Model: &chassisRow{}, Columns: []string{"name", "other_config"}},
 		nbdb.Query{Model: &serviceMonitorRow{}},
-		nbdb.Query{Model: &guestBindingRow{}, Where: map[string]any{"type": ""}})
+		nbdb.Query{Model: &guestBindingRow{}, Where: map[string]any{"type": ""}}) // the port of a guest has the empty type
 }
 
 // Update implements nbdb.Handler.

@@ -43,7 +43,7 @@ type Requests struct {
 
 	ctx            context.Context // its cause is the reason why the watch ended
 	cancel         context.CancelCauseFunc
-	ready, stopped chan struct{}
+	ready, stopped chan struct{} // closed when the first rows are loaded, and when the monitor has returned
 
 	mu   sync.Mutex
 	rows *nbdb.State
@@ -67,6 +67,7 @@ func (s Southbound) WatchRequests(ctx context.Context, chassis string, changed f
 	r := &Requests{chassisUUID: uuid, changed: changed, rows: nbdb.NewState(), ready: make(chan struct{}), stopped: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 
+	// The monitor outlives this call. It passes each change to r.Update until the watch ends.
 	go func() {
 		defer close(r.stopped)
 		err := panics.Catch(func() error {

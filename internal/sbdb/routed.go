@@ -84,7 +84,7 @@ func (h *routedHandler) listQueries(switches []string, chassisUUID string) []nbd
 		{Model: &chassisRow{}, Where: map[string]any{"name": h.chassis}, Columns: []string{"name"}},
 		{Model: port, Where: map[string]any{"type": "localnet"}},
 	}
-	if len(switches) == 0 { // A monitor cannot add tables later, so these queries select no rows.
+	if len(switches) == 0 { // A monitor cannot add tables later, so ask them now for a UUID that no row has.
 		return append(queries,
 			nbdb.Query{Model: &chassisGroupRow{}, UUID: unregisteredUUID}, nbdb.Query{Model: &groupMemberRow{}, UUID: unregisteredUUID})
 	}
@@ -108,14 +108,14 @@ func (h *routedHandler) readRows() (networks []RoutedNetwork, queries []nbdb.Que
 	}
 
 	ports := nbdb.All[*routedBindingRow](h.rows)
-	bound := map[string]*routedBindingRow{}
+	bound := map[string]*routedBindingRow{} // the ports that this chassis has bound, by name
 	for _, port := range ports {
 		if valueOrZero(port.Chassis) == chassisUUID {
 			bound[port.LogicalPort] = port
 		}
 	}
 
-	var switches []string
+	var switches []string // the UUIDs of the networks' datapaths
 	for _, localnet := range ports {
 		if localnet.Type != "localnet" {
 			continue

@@ -29,8 +29,8 @@ func NewWatcher(options nbdb.Options, monitor func(context.Context, Southbound) 
 	return &Watcher{options: options, monitor: monitor, failed: failed}
 }
 
-// Start monitors the configured remotes, or controllerRemotes if there are none. It does nothing if
-// it already monitors them.
+// Start runs the monitor in the background until Stop. It connects to the database addresses in the options or, if
+// there are none, to controllerRemotes, which the host's ovn-controller uses. It does nothing if it already monitors them.
 func (w *Watcher) Start(controllerRemotes string) {
 	options := w.options
 	options.Remotes = cmp.Or(options.Remotes, controllerRemotes)

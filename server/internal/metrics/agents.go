@@ -13,7 +13,8 @@ import (
 type agentCollector struct {
 	Options
 	answering, failing *prometheus.Desc
-	// liveness is the result of the last probe, or nil. The tunnels of an unresponsive chassis are no fault of their own.
+	// liveness is the result of the last probe, or nil. If it shows that hv1 is unresponsive, the tunnels
+	// to hv1 are expected to be down, and the metric counts them at neither end.
 	liveness atomic.Pointer[health.Liveness]
 }
 

@@ -70,7 +70,7 @@ func (c *capacityCollector) Collect(ch chan<- prometheus.Metric) {
 
 func (c *capacityCollector) countFreeAddresses() []prometheus.Metric {
 	objects := c.Hub.Objects()
-	referrers := map[model.ID][]*model.Resource{}
+	referrers := map[model.ID][]*model.Resource{} // for each resource, those that refer to it, such as a tier's attachments
 	for _, o := range objects {
 		for _, ref := range o.Resource.Refs() {
 			referrers[ref.To] = append(referrers[ref.To], o.Resource)

@@ -1,9 +1,10 @@
 // Package reconcile checks the database for drift at an interval, one VPC at a time. It logs the
 // findings, exports them as metrics and optionally repairs them.
 //
+// Drift is a difference between the rows in OVN and those that the stored specs call for.
 // A scope is a VPC, or the shared resources. A pass checks each scope once.
 //
-// Servers need no coordination. A repair is an ordinary guarded transaction, so only one of several
+// Servers need no coordination. A repair commits only if its inputs have not changed, so only one of several
 // concurrent repairs commits, and the others find nothing to do when they plan again.
 package reconcile
 
@@ -68,13 +69,14 @@ type Loop struct {
 
 	mu          sync.Mutex
 	scopes      map[string]scopeState // by VPC; "" is for the Shared resources
-	passErr     error
+	passErr     error                 // why the last pass ended early, or nil
 	completedAt time.Time
 	duration    time.Duration // of the last completed pass
-	failures    int
+	failures    int           // failed passes, checks and repairs since the start
 }
 
-// scopeState keeps only a digest of the findings, so that its size is constant.
+// scopeState is the latest result for one scope. Of the findings that remained after any repair, it keeps only the
+// number and a hash, so that its size is constant. The hash keeps each pass from logging the same findings again.
 type scopeState struct {
 	findings  int
 	digest    [sha256.Size]byte
@@ -82,7 +84,7 @@ type scopeState struct {
 	err       error
 	repairs   int
 
-	affectsTraffic bool // see engine.ScopeDrift
+	affectsTraffic bool // the remaining drift can change which packets pass
 }
 
 // New returns a loop that has no results yet.

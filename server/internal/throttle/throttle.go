@@ -5,6 +5,9 @@
 //	queue --> token bucket --> slot --> handler --> wait for propagation
 //	maxQueued   Limits.Rate    Limits.Concurrency   maxWaiting
 //
+// A slot is the right to run one request. A request that has committed its change may go on to wait for
+// propagation, that is, until OVN has applied the change.
+//
 // A surplus request is delayed, because a browser or a parallel script sends many at once and then
 // pauses. It is rejected only if the queue is full, or after maxDelay. A watch needs a token from
 // the bucket, but counts against Limits.Watches instead of the queue and the slots.
@@ -92,7 +95,7 @@ type Throttle struct {
 }
 
 // callerKey identifies a caller by its name, which outlasts a reload of the token file and the
-// rotation of a token. Lines with the same name can have roles with different limits.
+// rotation of a token. Two lines of that file can have the same name, but roles with different limits.
 type callerKey struct {
 	name   string
 	limits Limits

@@ -27,8 +27,8 @@ import (
 // historySize is the number of changes retained for resuming clients.
 const historySize = 4096
 
-// maxMonitorFailures is the number of consecutive monitors that may fail although the database is
-// reachable. An election ends the running monitor, and can end a few of its successors.
+// maxMonitorFailures is how often in a row the engine's monitor of a reachable database may fail before
+// ReadyOrReloading fails too. A leader election ends the running monitor, and can end the next few attempts.
 const maxMonitorFailures = 5
 
 var errShuttingDown = errors.New("server is shutting down")
@@ -157,8 +157,8 @@ func (h *Hub) Lost(err error) {
 	}
 }
 
-// ReadyOrReloading is like Ready, but also succeeds while a lost state can be expected to return
-// as soon as the database is reachable.
+// ReadyOrReloading is like Ready, but also succeeds while the engine reconnects to a database that it has
+// loaded before. It fails if the database is reachable, but the attempts to monitor it keep failing.
 func (h *Hub) ReadyOrReloading() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 
 // event is a change of a resource as one client sees it.
 type event struct {
-	name   string
+	name   string      // api.EventAdded, api.EventModified or api.EventDeleted
 	object *api.Object // for api.EventDeleted, the last state that matched the filter
 	cursor
 }
@@ -56,7 +56,9 @@ func (q *queue) add(c change) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lastAdded = c.sequence
-	if visible == (api.Event{}) || q.pending == nil {
+	isFilteredOut := visible == (api.Event{})
+	hasOverflowed := q.pending == nil
+	if isFilteredOut || hasOverflowed {
 		return
 	}
 

@@ -32,8 +32,8 @@ var (
 	ErrRevoked      = errors.New("token or certificate expired or was revoked")
 )
 
-// Stream writes server-sent events (HTML Living Standard, section 9.2) to w until ctx is done,
-// revoked or the hub is closed, or the client falls behind. It always returns the reason.
+// Stream writes server-sent events (HTML Living Standard, section 9.2) to w until ctx is done, the hub is
+// closed, the client falls behind, or its credential ends, which closes revoked. It always returns the reason.
 //
 // A new stream starts with an "added" event for each resource, followed by "synced". The events before
 // "synced" have the ID resetID; all later events have an opaque ID from which a client can resume.
@@ -138,7 +138,7 @@ func (e *eventWriter) writeEvent(id string, data api.WatchEvent) error {
 	return e.flush()
 }
 
-// flush sends the buffer. It fails without sending if the grant is revoked or the hub is closed.
+// flush sends the buffer. It fails without sending if the credential is revoked or the hub is closed.
 func (e *eventWriter) flush() error {
 	select {
 	case <-e.revoked:

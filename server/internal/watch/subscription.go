@@ -44,7 +44,7 @@ func (h *Hub) Subscribe(filter Filter, lastEventID string) (*Subscription, error
 	capacity := max(h.Limits.MaxPending, len(h.history))
 	s := &Subscription{hub: h, queue: newQueue(filter, capacity, h.sequence)}
 
-	if lastEventID == resetID {
+	if lastEventID == resetID { // Stream gives this ID to all events of the initial state
 		s.resetReason = "the initial state was not complete"
 	} else if lastEventID != "" {
 		epoch, last := parseEventID(lastEventID)

@@ -5,7 +5,7 @@ import "cmp"
 // UpReporter is the status of a kind whose resources can be up or down.
 // "ovn-vpc wait --for=up" waits until DownReason is empty.
 type UpReporter interface {
-	// DownReason returns why the resource passes no traffic, or "" if it is up.
+	// DownReason returns why the resource passes no traffic or only some, or "" if it is fully up.
 	DownReason() string
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// An ACL becomes an ACL row for each rule, and for the default action of each direction:
+// An ACL becomes one or two ACL rows for each rule, and one for the default action of each direction:
 //
 //	kind: ACL
 //	metadata: {name: web, vpc: shop}

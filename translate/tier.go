@@ -199,7 +199,7 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 		}
 	}
 
-	// Traffic inside the tier is always allowed.
+	// The tier's ACL does not filter traffic inside the tier.
 	if b.tracksInTier(acl) {
 		applyAfterLoadBalancing(gateway...)
 		rows = append(rows, b.buildTrackedInTierACLs(spec)...)

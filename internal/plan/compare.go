@@ -226,7 +226,7 @@ func (c *change) chooseAction() {
 		// Rows have outlived their record, or the claims or rows do not match the stored spec.
 		c.action = api.ActionRepair
 	default:
-		// The rows follow another resource, as a tier's do when its ACL gains a rule.
+		// The fragment follows another resource, as a tier's edges do when its ACL gains a rule.
 		c.action = api.ActionDependent
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // This file finds out what the database has of the affected resources; readRows is its entry point. The translations
-// already give the UUIDs of the rows, so no table is scanned. Large sets are not transferred either: to check
+// already give the UUIDs of the rows, so reading them needs no scan. Large sets are not transferred either: to check
 // the edge of one attachment, a query asks whether the switch contains that port.
 
 // selectRows runs queries in one transaction. The first call also reads NB_Global.

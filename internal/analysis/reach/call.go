@@ -106,7 +106,7 @@ func (e *callEvaluator) findRules(local api.ConnectionEndpoint) *endpoint {
 }
 
 // listCalls returns the calls that can have caused a connection. Connections are recorded at the guest's port,
-// after the gateway's NAT. If a client on the internet is recorded at 10.0.1.10:8080, it may have called that
+// after the gateway's NAT. If a connection from the internet to 10.0.1.10:8080 is recorded, its client may have called that
 // address, the guest's floating IP, or port 80 of a load balancer. Each possibility counts.
 func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 	direct := e.newCall(recorded)

@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// A tier route sends all traffic between some tiers and the public gateway through a next hop, such as the
+// A tier route sends one IP family's traffic between some tiers and the public gateway through a next hop, such as the
 // firewall fw-1. Each direction then has two "legs":
 //
 //	outbound   app-1 --> fw-1, and fw-1 --> internet

@@ -38,9 +38,9 @@ const (
 type Class string
 
 const (
-	// ClassState entries are part of every snapshot of their VPC.
+	// ClassState entries are part of every snapshot of their VPC. Most are records, which hold the specs.
 	ClassState Class = "state"
-	// ClassArchive entries are read only by Snapshot.Fetch.
+	// ClassArchive entries, such as the revisions of a VPC, are read only by Snapshot.Fetch.
 	ClassArchive Class = "archive"
 	// classClaim entries reserve unique values, such as addresses. They are derived from the records.
 	classClaim Class = "claim"
@@ -63,7 +63,7 @@ func (e *entry) field(name string) string {
 	return e.fields[name]
 }
 
-// scope returns the scope of a claim's holder, and for other entries that in the label.
+// scope returns the VPC of an entry, or model.SharedScope. A claim belongs to the scope of the resource that holds it.
 func (e *entry) scope() string {
 	if holder, ok := model.ParseID(e.field(fieldHolder)); ok {
 		return holder.Scope()

@@ -47,13 +47,15 @@ func (s Store) loadFull(ctx context.Context, sel Selection) (*Snapshot, error) {
 // finds no change, all reads have thus seen the specs of step 1. Manual changes and the repair of a surplus
 // row may be seen in part. That is drift either way, and the guards of a repair detect it.
 type fullReader struct {
-	store   Store
-	snap    *Snapshot
-	scanned map[string]bool // by scope
+	store Store
+	snap  *Snapshot
+
+	// Each selected scope is read in one of two ways.
+	scanned map[string]bool // the set of scopes that step 1 scans, because an earlier attempt has met a change
 	byUUID  []string        // the other scopes
 
-	requested map[rowRef]bool
-	queries   []nbdb.Query // for the next transaction of step 2
+	requested map[rowRef]bool // the rows that have ever been in queries
+	queries   []nbdb.Query    // for the next transaction of step 2
 }
 
 // read fills the snapshot. The snapshot is consistent only if no scope has changed.
@@ -71,8 +73,11 @@ func (r *fullReader) read(ctx context.Context) (changed []string, err error) {
 		return nil, nil
 	}
 
-	if err := r.readRows(ctx); err != nil || len(r.byUUID) == 0 {
+	if err := r.readRows(ctx); err != nil {
 		return nil, err
+	}
+	if len(r.byUUID) == 0 { // scanned scopes need no step 3
+		return nil, nil
 	}
 
 	changed, err = r.findChangedScopes(ctx)
@@ -89,7 +94,9 @@ func (r *fullReader) readEntries(ctx context.Context) error {
 	if inventory == nil {
 		inventory = newInventory()
 	}
-	known := inventory.entries
+
+	// known has the entries that need no scan, by scope. They may be out of date, which step 3 detects.
+	known := inventory.stateEntries
 	cached := s.cachedSnapshot(ctx)
 	if cached != nil {
 		known = cached.groupEntries(r.byUUID)
@@ -174,7 +181,7 @@ func (r *fullReader) requestUnscanned(refs []rowRef) {
 
 // readRows is step 2. It ends after a few transactions, because children are nested only as deep as the schema allows.
 func (r *fullReader) readRows(ctx context.Context) error {
-	translated := r.requestTranslated()
+	expected := r.requestExpected()
 	for len(r.queries) > 0 {
 		results, err := r.store.DB.Select(ctx, r.queries...)
 		if err != nil {
@@ -183,32 +190,38 @@ func (r *fullReader) readRows(ctx context.Context) error {
 		r.queries = nil
 
 		for _, row := range slices.Concat(results...) {
-			if !isTranslatedRow(row) {
+			if isTranslatedRow(row) {
+				r.visitOVNRow(row, expected)
+			} else {
 				r.addClaim(row)
-				continue
 			}
-
-			scope, isTranslated := translated[rowRef{row.Table(), row.ID()}]
-			isLabeled := r.belongsToScopes(row)
-			if isLabeled {
-				r.snap.Rows = append(r.snap.Rows, row)
-			}
-			if !isLabeled && !isTranslated { // a translated row is followed even if it has lost its labels
-				continue
-			}
-
-			if !isTranslated {
-				scope = translate.ScopeOf(row)
-			}
-			children := listChildren(row)
-			if scope == model.SharedScope {
-				// An external switch has about ten children of each VPC. Ours are translated, unless they were added by hand.
-				children = slices.DeleteFunc(children, func(child rowRef) bool { return translate.IsDerivedUUID(child.uuid) })
-			}
-			r.request(children...)
 		}
 	}
 	return nil
+}
+
+// visitOVNRow adds a row to the snapshot if it has the right labels, and requests its children.
+// expected has the scope of each row that should exist according to the specs.
+func (r *fullReader) visitOVNRow(row nbdb.Row, expected map[rowRef]string) {
+	scope, isExpected := expected[rowRef{row.Table(), row.ID()}]
+	isLabeled := r.belongsToScopes(row)
+	if isLabeled {
+		r.snap.Rows = append(r.snap.Rows, row)
+	}
+	if !isLabeled && !isExpected { // an expected row is followed even if it has lost its labels
+		return
+	}
+
+	if !isExpected {
+		scope = translate.ScopeOf(row)
+	}
+	children := listChildren(row)
+	if scope == model.SharedScope {
+		// An external switch has about ten children for each VPC. Those of the selected VPCs are expected, and so
+		// already requested. Follow only the children that were added by hand, which have random UUIDs.
+		children = slices.DeleteFunc(children, func(child rowRef) bool { return translate.IsDerivedUUID(child.uuid) })
+	}
+	r.request(children...)
 }
 
 // addClaim adds a row of Table, unless it has lost its labels or has passed to another scope.
@@ -219,8 +232,8 @@ func (r *fullReader) addClaim(row nbdb.Row) {
 	}
 }
 
-// requestTranslated requests the claims and rows that follow from the records. It returns the scopes of the rows.
-func (r *fullReader) requestTranslated() map[rowRef]string {
+// requestExpected requests the claims and rows that follow from the records. It returns the scopes of the rows.
+func (r *fullReader) requestExpected() map[rowRef]string {
 	scopes := map[rowRef]string{}
 	for _, scope := range r.byUUID {
 		translator := translate.New(r.store.Owner, r.snap.Graph)
@@ -283,6 +296,8 @@ func (r *fullReader) findChangedScopes(ctx context.Context) (changed []string, e
 			continue
 		}
 		scopes[recordKey(model.VPCID(vpc))] = vpc // also if it is absent
+
+		// A VPC's rows also depend on what its peers offer. The loop above has not covered the scanned peers.
 		for peer := range r.scanned {
 			if r.snap.entry(offerKey(vpc, peer)) != nil {
 				scopes[offerKey(peer, vpc)] = vpc
@@ -308,7 +323,9 @@ func isUnchanged(before, after *entry) bool {
 	if before == nil || after == nil {
 		return before == after
 	}
-	if before.field(labelVPC) == model.SharedScope { // every VPC replaces its tokens
+
+	// Ignore the tokens of a Shared resource, such as an external network, because unrelated VPCs replace them too.
+	if before.field(labelVPC) == model.SharedScope {
 		return sameRecord(before, after) && before.field(fieldVersion) == after.field(fieldVersion)
 	}
 	return maps.Equal(before.fields, after.fields) && after.wrongName == nil

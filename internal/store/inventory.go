@@ -14,29 +14,35 @@ import (
 // rowRef is the address of a row.
 type rowRef struct{ table, uuid string }
 
-// Inventory lists the claims and labeled OVN rows that scopes had at one time.
+// Inventory lists the rows that carried the labels of each scope when the database was scanned. A scope is a
+// VPC, or model.SharedScope for the resources outside all VPCs.
 //
-// A full snapshot follows references: from a VPC's records to its switch, and from the switch to its
-// ports. That misses a stray row, such as a port with the VPC's labels on the switch of another VPC.
-// An inventory finds such rows by their labels, so that the snapshot can read them by UUID too.
+// A check for drift needs all rows of a VPC (a full snapshot). It finds them by following references: from the
+// VPC's specs to its switch, and from the switch to its ports. That misses a stray row, such as a port with the
+// VPC's labels on the switch of another VPC. An inventory tells the snapshot the UUIDs of such rows.
 //
-// An Inventory is immutable, and may be used for any time: a snapshot lacks only the stray rows that are newer.
+// An Inventory is immutable and does not expire, because a snapshot reads everything that it lists again.
+// With an old inventory, the snapshot misses only the stray rows that have appeared since the scan.
 type Inventory struct {
-	scopes map[string]bool // those that exist, even if the inventory lists nothing for them
+	// scopes is the set of scopes that exist, even if the maps below list nothing for them.
+	// The key of each of those maps is a scope.
+	scopes map[string]bool
 
-	rows map[string][]rowRef // the claims, and the rows of all tables but the root tables, by scope
+	// rows has the OVN rows that are not in roots, such as ports. It also has the claims: the store's
+	// own rows that reserve a value, such as an IP address.
+	rows map[string][]rowRef
 
-	// A running cache has current versions of the following, so the inventory then omits both.
-	roots   map[string][]rowRef // the rows of the root tables, by scope
-	entries map[string][]*entry // the ClassState entries, by scope
+	// These two stay empty while the Cache is running, because it has the same data, and keeps them current.
+	roots        map[string][]rowRef // the OVN rows that need no parent, such as switches and routers
+	stateEntries map[string][]*entry // the store's own rows that every snapshot has (ClassState), mainly the specs
 }
 
 func newInventory() *Inventory {
 	return &Inventory{
-		scopes:  map[string]bool{model.SharedScope: true},
-		rows:    map[string][]rowRef{},
-		roots:   map[string][]rowRef{},
-		entries: map[string][]*entry{},
+		scopes:       map[string]bool{model.SharedScope: true},
+		rows:         map[string][]rowRef{},
+		roots:        map[string][]rowRef{},
+		stateEntries: map[string][]*entry{},
 	}
 }
 
@@ -58,9 +64,9 @@ func (inv *Inventory) addRoot(scope string, ref rowRef) {
 	inv.roots[scope] = append(inv.roots[scope], ref)
 }
 
-func (inv *Inventory) addEntry(e *entry) {
+func (inv *Inventory) addStateEntry(e *entry) {
 	inv.scopes[e.scope()] = true
-	inv.entries[e.scope()] = append(inv.entries[e.scope()], e)
+	inv.stateEntries[e.scope()] = append(inv.stateEntries[e.scope()], e)
 }
 
 // TakeInventory returns the inventory of all scopes. It scans each table once, and reads only labels.
@@ -71,7 +77,7 @@ func (s Store) TakeInventory(ctx context.Context) (*Inventory, error) {
 		return nil, err
 	}
 	if cached != nil {
-		// The scan has left out records and root tables, and some scopes have nothing else.
+		// The scan has left out inv.roots and inv.stateEntries, and some scopes have nothing else.
 		for _, scope := range cached.listScopes() {
 			inv.scopes[scope] = true
 		}
@@ -84,7 +90,8 @@ func (s Store) SearchScopes(ctx context.Context, scopes []string) (*Inventory, e
 	inv := newInventory()
 	hasCache := s.cachedSnapshot(ctx) != nil
 	for _, scope := range scopes {
-		// ovsdb-server looks up each label in each row, so the owner's label would make the scans a third slower.
+		// Select by the scope alone, and let selectOwnRows drop the rows of other owners. ovsdb-server looks up
+		// each label in each row, so a second label would make the scans a third slower.
 		if err := s.addToInventory(ctx, inv, hasCache, map[string]string{labelVPC: scope}); err != nil {
 			return nil, err
 		}
@@ -92,31 +99,46 @@ func (s Store) SearchScopes(ctx context.Context, scopes []string) (*Inventory, e
 	return inv, nil
 }
 
-// addToInventory adds the owner's rows with some labels. If hasCache is set, it omits what the cache has.
+// addToInventory adds the owner's rows with some labels. If hasCache is set, it omits roots and stateEntries.
 //
-// Each table has a transaction of its own, so that other clients do not wait for the whole scan. The
-// entries are read first: if a snapshot later finds them unchanged, no spec has changed during the scan.
+// Each table has a transaction of its own, so that other clients do not wait for the whole scan. The specs
+// are read first: if a snapshot later finds them unchanged, they were also the same during the other scans.
 func (s Store) addToInventory(ctx context.Context, inv *Inventory, hasCache bool, labels map[string]string) error {
-	entries, err := s.selectOwnRows(ctx, entriesAndClaimsQuery(labels))
+	if err := s.scanStoreTable(ctx, inv, hasCache, labels); err != nil {
+		return err
+	}
+	return s.scanOVNTables(ctx, inv, hasCache, labels)
+}
+
+// scanStoreTable adds the rows of Table. That is OVN's Copp table, which the store borrows for its own rows (entries).
+func (s Store) scanStoreTable(ctx context.Context, inv *Inventory, hasCache bool, labels map[string]string) error {
+	rows, err := s.selectOwnRows(ctx, unarchivedQuery(labels))
 	if err != nil {
 		return err
 	}
-	for _, row := range entries {
+
+	for _, row := range rows {
 		e := s.parseRow(row)
-		if e == nil {
+		switch {
+		case e == nil:
+			// The row is no entry. A VPC can also have a real Copp row, for its control plane protection.
 			if isTranslatedRow(row) {
 				inv.addRow(translate.ScopeOf(row), rowRef{Table, row.ID()})
 			}
-			continue
-		}
-
-		if isClaim := e.field(labelClass) != string(ClassState); isClaim {
+		case e.field(labelClass) == string(ClassState):
+			if !hasCache {
+				inv.addStateEntry(e)
+			}
+		default:
+			// Claims are the only other class of entries that the query returns.
 			inv.addRow(e.scope(), rowRef{Table, e.uuid})
-		} else if !hasCache {
-			inv.addEntry(e)
 		}
 	}
+	return nil
+}
 
+// scanOVNTables adds the rows of all other tables in which resources have rows.
+func (s Store) scanOVNTables(ctx context.Context, inv *Inventory, hasCache bool, labels map[string]string) error {
 	for _, table := range translate.Tables() {
 		if hasCache && nbdb.IsRoot(table) {
 			continue

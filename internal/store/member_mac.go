@@ -14,28 +14,45 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// While the port of a member of security groups is being deleted, its groups no longer filter it. Each tier
-// with members therefore has an address set of their MACs, from which it drops such packets.
-// Batch.Finish keeps that set up to date, by calling writeMemberMACs.
+// A member is an attachment that is in a security group. When its port is deleted, its guest can still send for
+// a moment, but the groups no longer filter the packets. A tier therefore has an address set of reserved MACs,
+// and drops the packets from those MACs unless they come from a member's port.
 //
-// The address set of a tier has the MACs for which model.IsReservedForMembers is true. That depends
-// on the attachments, and on the released MACs in the tier's record. A batch adds and removes single
+//	The MAC is used by                        Reserved
+//	any attachment without groups             no, because its packets would be dropped
+//	members only                              yes
+//	nobody, but a member has released it      yes, while the tier's record remembers that
+//
+// A member releases a MAC when the member is deleted, or when the MAC leaves its spec.
+//
+// This file updates the set in the transaction (Batch) that writes the attachments. It adds and removes single
 // MACs, so only the writers of the same MAC conflict. See docs/design/released-ports.md.
+//
+// A plan can have several batches, so the code looks at three moments:
+//
+//	                     resources    the tier's record
+//	before the plan      -            b.snap.entry(key)
+//	before this batch    before       b.committedEntry(key)
+//	after this batch     b.graph      b.currentEntry(key), changed through b.editFields(key)
 
 const (
-	// releasedMACPrefix starts the fields of a tier's record that hold the Unix time at which a member gave up a MAC.
+	// releasedMACPrefix, followed by a MAC, names the field of a tier's record with the Unix time of the MAC's release.
 	releasedMACPrefix = "released-mac/"
-	// sharedMACPrefix starts the key of an entry that exists while a MAC is in the allowedAddresses of
-	// an attachment. Its version changes whenever those attachments do, or their membership.
-	sharedMACPrefix = "shared-mac/"
 
-	// A tier remembers its latest maxReleased MACs. It remembers up to maxRecentMACs for recentMACAge,
-	// which is far longer than a hypervisor needs to revalidate its datapath flows.
-	maxRecentMACs = 1024
-	recentMACAge  = 5 * time.Minute
+	// sharedMACPrefix starts the key of an entry that stands for all attachments that have one MAC in their
+	// allowedAddresses. Its version changes when that list does, or when one of them starts or stops being a member.
+	sharedMACPrefix = "shared-mac/"
 )
 
-// ListMemberMACs returns the sorted addresses that the set of a tier must have. See translate.MemberMACsUUID.
+// A tier normally remembers its latest maxOldMACs released MACs. A burst of deletions would then push out MACs
+// whose guests can still send, so a recent MAC is forgotten only if the tier has more than maxRecentMACs.
+const (
+	maxOldMACs    = maxReleased // as many as released IP addresses
+	maxRecentMACs = 1024
+	recentMACAge  = 5 * time.Minute // far longer than a hypervisor needs to stop the guest's packets
+)
+
+// ListMemberMACs returns the sorted reserved MACs of a tier, which its address set must have.
 func (s *Snapshot) ListMemberMACs(tier model.ID) (macs []string) {
 	record := s.entry(recordKey(tier))
 	candidates := slices.Collect(maps.Keys(releasedMACs(record)))
@@ -66,8 +83,10 @@ func releasedMACs(record *entry) map[model.MAC]int64 {
 	return released
 }
 
+// isReserved applies the rule at the top of this file. graph and the tier's record must be from the same moment.
 func isReserved(graph *model.Graph, record *entry, tier model.ID, mac model.MAC) bool {
-	return model.IsReservedForMembers(graph, tier, mac, record.field(releasedMACPrefix+string(mac)) != "")
+	isReleased := record.field(releasedMACPrefix+string(mac)) != ""
+	return model.IsReservedForMembers(graph, tier, mac, isReleased)
 }
 
 func sharedMACKey(tier model.ID, mac model.MAC) string {
@@ -76,11 +95,16 @@ func sharedMACKey(tier model.ID, mac model.MAC) string {
 
 // macChanges holds the changes of a batch to the MACs in one tier.
 type macChanges struct {
+	// A use is one attachment's permission to send from one MAC. If an attachment starts or stops being a
+	// member, its old uses are removed and new ones are added.
 	added, removed []model.MACUse
-	released       []model.MAC
+
+	// released has those MACs of removed that a member no longer uses at all.
+	released []model.MAC
 }
 
 // writeMemberMACs updates the entries about MACs, and returns the changes to the tiers' address sets.
+// Batch.Finish calls it.
 func (b *Batch) writeMemberMACs(before *model.Graph) (edges []txn.EdgeChange) {
 	byTier := b.listMACChanges()
 	for _, id := range slices.SortedFunc(maps.Keys(byTier), model.CompareIDs) {
@@ -89,8 +113,11 @@ func (b *Batch) writeMemberMACs(before *model.Graph) (edges []txn.EdgeChange) {
 
 		tier := b.graph.Get(id)
 		if tier == nil {
-			continue
+			continue // a deleted tier has no address set
 		}
+
+		// A tier normally has the set only while its VPC has security groups. But the last group can be deleted
+		// together with its members, just when the set is needed. So a release marks the tier to keep the set for good.
 		if len(changes.released) > 0 {
 			tier = tier.WithFormerMembers()
 			b.graph.Put(tier)
@@ -98,15 +125,19 @@ func (b *Batch) writeMemberMACs(before *model.Graph) (edges []txn.EdgeChange) {
 		}
 
 		if !model.ReservesMemberMACs(b.graph, tier) {
-			continue
+			continue // the tier has no address set
 		}
-		if edge := b.updateMemberMACs(before, id, changes); len(edge.Add)+len(edge.Remove) > 0 {
+
+		forgotten := b.writeReleasedMACs(id, changes)
+		edge := b.updateAddressSet(before, id, changes, forgotten)
+		if len(edge.Add)+len(edge.Remove) > 0 {
 			edges = append(edges, edge)
 		}
 	}
 	return edges
 }
 
+// listMACChanges compares the old and new specs of the batch's attachments, and groups the result by tier.
 func (b *Batch) listMACChanges() map[model.ID]*macChanges {
 	byTier := map[model.ID]*macChanges{}
 	changesOf := func(use model.MACUse) *macChanges {
@@ -136,15 +167,18 @@ func (b *Batch) listMACChanges() map[model.ID]*macChanges {
 	return byTier
 }
 
-// writeSharedMACs invalidates the plans that depend on the users of a MAC in allowedAddresses. It does
-// so in every tier, because a concurrent plan may add the first security group.
+// writeSharedMACs updates the shared-mac entry of each changed MAC in allowedAddresses: the entry gets a new version,
+// or is deleted with its last user. That fails the concurrent plans that have called guardMACUsers for the MAC.
+// Even a tier without an address set needs this, because a concurrent plan may add the first security group.
 func (b *Batch) writeSharedMACs(changes *macChanges) {
 	for _, use := range slices.Concat(changes.added, changes.removed) {
 		if !use.IsShareable {
 			continue
 		}
+
 		key := sharedMACKey(use.Tier, use.MAC)
-		if len(b.graph.Holders(model.SharedMACClaim(use.Tier, use.MAC))) > 0 {
+		users := b.graph.Holders(model.SharedMACClaim(use.Tier, use.MAC))
+		if len(users) > 0 {
 			b.editWithGuard(key, ClassState, use.Tier.VPC)
 		} else {
 			b.Delete(key, ClassState)
@@ -152,34 +186,82 @@ func (b *Batch) writeSharedMACs(changes *macChanges) {
 	}
 }
 
-// updateMemberMACs updates the released MACs of a tier, and returns the change to its address set.
-func (b *Batch) updateMemberMACs(before *model.Graph, tier model.ID, changes *macChanges) txn.EdgeChange {
+// writeReleasedMACs updates the released MACs in the record of a tier. It returns those that had to make room.
+func (b *Batch) writeReleasedMACs(tier model.ID, changes *macChanges) (forgotten []model.MAC) {
 	key := recordKey(tier)
-	affected := b.forgetOldMACs(tier, len(changes.released))
+	forgotten = b.forgetOldMACs(tier, len(changes.released))
 	for _, mac := range changes.released {
 		b.editFields(key)[releasedMACPrefix+string(mac)] = strconv.FormatInt(b.now.Unix(), 10)
 	}
 
-	isAdded := map[model.MAC]bool{}
+	// A MAC with a new user no longer counts as released.
 	for _, use := range changes.added {
-		isAdded[use.MAC] = true
 		delete(b.editFields(key), releasedMACPrefix+string(use.MAC))
 	}
+	return forgotten
+}
 
+// forgetOldMACs makes room for newCount released MACs, and returns those that it has removed from the
+// tier's record. It never removes a MAC that the same plan has released.
+func (b *Batch) forgetOldMACs(tier model.ID, newCount int) (forgotten []model.MAC) {
+	if newCount == 0 {
+		return nil
+	}
+
+	key := recordKey(tier)
+	beforePlan := releasedMACs(b.snap.entry(key))
+	current := releasedMACs(b.currentEntry(key))
+	oldestFirst := slices.SortedFunc(maps.Keys(beforePlan), func(x, y model.MAC) int {
+		return cmp.Or(cmp.Compare(beforePlan[x], beforePlan[y]), cmp.Compare(x, y))
+	})
+
+	// After a burst, hundreds of MACs grow old together. Forgetting them all would make the next deletion a large
+	// transaction. So a batch forgets at most one MAC for each new one, plus a part of that backlog.
+	maxForgotten := newCount + maxOldMACs
+
+	for _, mac := range oldestFirst {
+		limit := maxOldMACs
+		if b.now.Sub(time.Unix(beforePlan[mac], 0)) < recentMACAge {
+			limit = maxRecentMACs
+		}
+		remaining := len(current) + newCount - len(forgotten)
+		if remaining <= limit || len(forgotten) == maxForgotten {
+			break
+		}
+
+		// An earlier batch of the plan may have removed the MAC already.
+		if _, isRemembered := current[mac]; isRemembered {
+			delete(b.editFields(key), releasedMACPrefix+string(mac))
+			forgotten = append(forgotten, mac)
+		}
+	}
+	return forgotten
+}
+
+// updateAddressSet returns the change to the address set of a tier, and guards the users of the MACs that it has
+// examined. The tier's record must already be up to date.
+func (b *Batch) updateAddressSet(before *model.Graph, tier model.ID, changes *macChanges, forgotten []model.MAC) txn.EdgeChange {
+	hasNewUser := map[model.MAC]bool{}
+	for _, use := range changes.added {
+		hasNewUser[use.MAC] = true
+	}
+
+	affected := slices.Clone(forgotten)
 	for _, use := range slices.Concat(changes.added, changes.removed) {
 		affected = append(affected, use.MAC)
 	}
 	slices.Sort(affected)
 
+	key := recordKey(tier)
 	edge := txn.EdgeChange{Table: nbdb.AddressSetTable, From: translate.MemberMACsUUID(b.snap.Owner(), tier), Column: "addresses"}
 	for _, mac := range slices.Compact(affected) {
 		b.guardMACUsers(before, tier, mac)
 		reserved := isReserved(b.graph, b.currentEntry(key), tier, mac)
 
-		// A MAC with a new user is written even if the snapshot shows no need. While Alice plans an attachment
+		// Skip a MAC whose reservation stays the same, unless it has a new user. While Alice plans an attachment
 		// without groups, Bob may create and delete a member with the same MAC. That leaves the MAC in
 		// the set, and the packets of Alice's guest would be dropped.
-		if !isAdded[mac] && reserved == isReserved(before, b.committedEntry(key), tier, mac) {
+		if !hasNewUser[mac] && reserved == isReserved(before, b.committedEntry(key), tier, mac) {
 			continue
 		}
 		if reserved {
@@ -191,42 +273,12 @@ func (b *Batch) updateMemberMACs(before *model.Graph, tier model.ID, changes *ma
 	return edge
 }
 
-// forgetOldMACs makes room for new released MACs, and returns those that it has removed from the
-// tier's record. It never removes a MAC that the same plan has released.
-func (b *Batch) forgetOldMACs(tier model.ID, newMACs int) (forgotten []model.MAC) {
-	if newMACs == 0 {
-		return nil
-	}
-
-	key := recordKey(tier)
-	stored := releasedMACs(b.snap.entry(key))
-	current := releasedMACs(b.currentEntry(key))
-	oldestFirst := slices.SortedFunc(maps.Keys(stored), func(x, y model.MAC) int {
-		return cmp.Or(cmp.Compare(stored[x], stored[y]), cmp.Compare(x, y))
-	})
-
-	for _, mac := range oldestFirst {
-		limit := maxReleased
-		if b.now.Sub(time.Unix(stored[mac], 0)) < recentMACAge {
-			limit = maxRecentMACs
-		}
-		hasRoom := len(current)+newMACs-len(forgotten) <= limit
-		// A small transaction must stay small, even after a large one.
-		if hasRoom || len(forgotten) == newMACs+maxReleased {
-			break
-		}
-
-		if _, isRemembered := current[mac]; isRemembered {
-			delete(b.editFields(key), releasedMACPrefix+string(mac))
-			forgotten = append(forgotten, mac)
-		}
-	}
-	return forgotten
-}
-
 // guardMACUsers makes the transaction fail if a MAC gains or loses a user, or a user's membership changes.
 func (b *Batch) guardMACUsers(before *model.Graph, tier model.ID, mac model.MAC) {
+	// One entry covers all attachments that have the MAC in allowedAddresses.
 	b.guarded.add(sharedMACKey(tier, mac), fieldVersion)
+
+	// At most one attachment has the MAC in spec.mac. Require that it is unchanged, or else that nobody claims the MAC.
 	claim := model.OwnMACClaim(tier, mac)
 	if holders := before.Holders(claim); len(holders) > 0 {
 		b.guarded.add(recordKey(holders[0]), fieldVersion)

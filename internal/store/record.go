@@ -8,42 +8,89 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// The fields of entries.
-const (
-	fieldVersion = "version" // the ID of the last transaction that wrote the entry
-	fieldData    = "data"    // JSON, in entries other than records and claims
-	fieldTime    = "time"    // RFC 3339, in archive entries
-	fieldHolder  = "holder"  // in claims
+// The store keeps its data as entries: database rows with a key and some string fields. This file defines the
+// layout of the most important entry, the record, which holds one resource. Batch.writeRecord writes it:
+//
+//	record/Tier/shop/web
+//	  spec={...}  manager=ci  created=2026-...    the resource
+//	  version=B  spec-version=A  index/all=C      IDs of transactions, by which writers notice each other
+//	  released/10.0.1.5=1790000000                when an attachment gave up this address
 
-	fieldSpec    = "spec"
-	fieldManager = "manager"
-	fieldRequest = "request"
-	fieldState   = "state"
-	fieldCreated = "created" // RFC 3339, with nanoseconds
-	// fieldSpecVersion is like fieldVersion, but Batch.PutMetadata leaves it alone. Only Versioned records have it.
-	fieldSpecVersion = "spec-version"
-	// A record has a token for each index of its referrers, and the Unix time
-	// for each value that was recently released within it.
-	tokenPrefix    = "index/"
-	releasedPrefix = "released/"
-)
-
+// The prefixes of keys.
 const (
 	recordPrefix = "record/"
-	// A marker accompanies the record of every resource that is not Runtime, so
-	// that any snapshot shows if the record was deleted by hand.
+
+	// A marker is an entry that is created and deleted together with a record. A marker without its record thus
+	// shows that the record was deleted by hand. The numerous, short-lived kinds (model.Runtime), such as
+	// attachments, have no markers.
 	markerPrefix = "marker/"
-	claimPrefix  = "claim/"
-	// initialToken is equivalent to a missing token.
-	initialToken = "0"
-	// maxReleased limits the released values that a record remembers.
-	maxReleased = 64
+
+	// A claim is an entry that reserves a unique value, such as an IP address, for a resource.
+	claimPrefix = "claim/"
 )
 
-// recordKey returns the key of the entry with a resource's spec, such as "record/Tier/shop/web".
+// The fields of a record that hold the model.Resource.
+const (
+	fieldSpec    = "spec"    // the user's metadata and spec, as JSON
+	fieldManager = "manager" // the tool that manages the resource (apply --manager)
+	fieldRequest = "request" // optional: the idempotency key and digest of the API request that created the resource
+	fieldState   = "state"   // optional: what the system has decided, such as which chassis are drained (model.State)
+	fieldCreated = "created" // RFC 3339, with nanoseconds
+)
+
+// The fields that detect concurrent changes. Each holds the ID of a transaction. A writer requires that the
+// fields on which its plan depends still have the values that it has read.
+const (
+	// fieldVersion changes with every write of the resource. Entries with fieldData, among others, have it too.
+	fieldVersion = "version"
+
+	// fieldSpecVersion is like fieldVersion, but stays the same if neither the spec nor the OVN rows change.
+	// Suppose that Alice's plan reads Bob's VPC, while Bob edits only its labels. She requires this field
+	// instead of fieldVersion, so his edit does not fail her transaction.
+	fieldSpecVersion = "spec-version"
+
+	// tokenPrefix starts the name of a token: a field that stands for a list of resources that refer to this one.
+	// For example, writing an attachment changes "index/all" in the record of its tier.
+	tokenPrefix = "index/"
+	// initialToken is the value of a token that no transaction has written yet.
+	initialToken = "0"
+)
+
+// The record of a tier remembers the addresses that attachments have released (given up), so that allocation
+// can choose them last.
+const (
+	releasedPrefix = "released/" // followed by the address; the field holds the Unix time of the release
+	maxReleased    = 64          // such fields in one record; the oldest make room for new ones
+)
+
+// The fields of entries that are not records.
+const (
+	fieldHolder = "holder" // in a claim: the ID of the resource that has the value
+	fieldData   = "data"   // the value that Batch.Put has stored, as JSON
+	fieldTime   = "time"   // when a ClassArchive entry, such as a revision of a VPC, was written (RFC 3339)
+)
+
+// ErrLost is the reason in Snapshot.Corrupt for a record that was deleted by hand.
+var ErrLost = errors.New("its record is missing")
+
+// recordKey returns the key of a resource's record: "record/Tier/shop/web" for the ID "Tier shop/web".
 func recordKey(id model.ID) string { return recordPrefix + strings.Replace(id.String(), " ", "/", 1) }
 
-// specVersionField returns the field that changes with a record's spec, and with its resource's rows.
+// recordID is the inverse of recordKey. It returns false if the key is not that of a record of a known kind.
+func recordID(key string) (model.ID, bool) {
+	path, isRecord := strings.CutPrefix(key, recordPrefix)
+	id, ok := model.ParseID(strings.Replace(path, "/", " ", 1))
+	return id, isRecord && ok
+}
+
+func markerKey(id model.ID) string {
+	return markerPrefix + strings.TrimPrefix(recordKey(id), recordPrefix)
+}
+
+func claimKey(c model.Claim) string { return claimPrefix + c.Key() }
+
+// specVersionField returns the field that changes with a resource's spec and OVN rows. Only the kinds that form
+// the structure of a VPC (model.Versioned), such as tiers and ACLs, have a separate field for that.
 func specVersionField(id model.ID) string {
 	if id.Kind.Lifecycle() == model.Versioned {
 		return fieldSpecVersion
@@ -51,24 +98,9 @@ func specVersionField(id model.ID) string {
 	return fieldVersion
 }
 
-func markerKey(id model.ID) string {
-	return markerPrefix + strings.TrimPrefix(recordKey(id), recordPrefix)
-}
-
-// ErrLost is the reason in Snapshot.Corrupt for a record that was deleted by hand.
-var ErrLost = errors.New("its record is missing")
-
-func claimKey(c model.Claim) string { return claimPrefix + c.Key() }
-
-// recordID returns false if the key is not that of a record of a known kind.
-func recordID(key string) (model.ID, bool) {
-	path, isRecord := strings.CutPrefix(key, recordPrefix)
-	id, ok := model.ParseID(strings.Replace(path, "/", " ", 1))
-	return id, isRecord && ok
-}
-
 // decodeRecord returns the resource in a record. An error becomes the reason in Snapshot.Corrupt.
 func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
+	// Scans find a record by the name and labels of its row, so an edit of those by hand makes it corrupt.
 	if e.wrongName != nil {
 		return nil, errors.New("its name was changed")
 	}
@@ -94,11 +126,13 @@ func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
 	return r, nil
 }
 
+// hasLabels reports whether an entry has the labels by which a snapshot selects the records of a VPC.
 func (s Store) hasLabels(e *entry, vpc string) bool {
 	return e.field(labelOwner) == s.Owner && e.field(labelClass) == string(ClassState) && e.field(labelVPC) == vpc
 }
 
-// sameRecord reports whether two entries differ at most in their bookkeeping fields.
+// sameRecord reports whether two entries, which may be nil, hold the same resource and labels.
+// It ignores the other fields, such as versions and tokens.
 func sameRecord(a, b *entry) bool {
 	for _, name := range []string{fieldSpec, fieldManager, fieldRequest, fieldState, fieldCreated, labelOwner, labelClass, labelVPC} {
 		if a.field(name) != b.field(name) {

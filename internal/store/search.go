@@ -130,11 +130,13 @@ func (s Store) FindReferrers(ctx context.Context, table string, targets map[stri
 	all := nbdb.Query{Table: table, Columns: []string{}}
 	unrelated := all
 	unrelated.Lacks = targets
-	queries := []nbdb.Query{unrelated}
 
+	// The list of all rows comes from the cache, or else from a second query.
 	var candidates []string
+	var queries []nbdb.Query
 	if index != nil && isRootTable(table) {
 		candidates = index.listTable(table)
+		queries = []nbdb.Query{unrelated}
 	} else {
 		if len(targets) == 1 { // a row whose column is empty cannot be a referrer, so omit it from both lists
 			all.NotEmpty = slices.Collect(maps.Keys(targets))
@@ -147,7 +149,7 @@ func (s Store) FindReferrers(ctx context.Context, table string, targets map[stri
 	if err != nil {
 		return nil, err
 	}
-	for _, row := range slices.Concat(results[1:]...) {
+	for _, row := range slices.Concat(results[1:]...) { // the second query, if there is one
 		candidates = append(candidates, row.ID())
 	}
 

@@ -101,15 +101,7 @@ func (s *Snapshot) entriesWithPrefix(prefix string) (found []*entry) {
 
 // setEntry replaces an entry, or removes it if e is nil. It reports whether a resource has changed.
 func (s *Snapshot) setEntry(key string, e *entry) bool {
-	replace := func(tree *btree.BTreeG[*entry]) (old *entry) {
-		if e == nil {
-			old, _ = tree.Delete(&entry{key: key})
-		} else {
-			old, _ = tree.Set(e)
-		}
-		return old
-	}
-	old := replace(s.entries)
+	old := replaceEntry(s.entries, key, e)
 
 	if path, isMarker := strings.CutPrefix(key, markerPrefix); isMarker {
 		if id, known := recordID(recordPrefix + path); known {
@@ -123,7 +115,7 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 	}
 	id, known := recordID(key)
 	if !known {
-		replace(s.unknown)
+		replaceEntry(s.unknown, key, e)
 		return false
 	}
 
@@ -139,6 +131,16 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 		s.Graph.Put(r)
 	}
 	return true
+}
+
+// replaceEntry puts e in a tree, or removes the key if e is nil. It returns the previous entry, or nil.
+func replaceEntry(tree *btree.BTreeG[*entry], key string, e *entry) (old *entry) {
+	if e == nil {
+		old, _ = tree.Delete(&entry{key: key})
+	} else {
+		old, _ = tree.Set(e)
+	}
+	return old
 }
 
 // updateLost notes in Corrupt whether a resource has a marker but no record.

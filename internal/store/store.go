@@ -12,7 +12,7 @@ import (
 // Store accesses the entries of one installation.
 type Store struct {
 	DB    nbdb.Database
-	Owner string
+	Owner string // the name of the installation, which is a label of all its rows
 	// Cache is optional. It serves reads while Watch is running.
 	Cache *Cache
 }
@@ -57,6 +57,8 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 
 	for {
 		sel.All = sel.All || sel.hasTooManyScans()
+
+		// One transaction of scans reads most selections. For a full snapshot of single scopes, reading by UUID is cheaper.
 		load := s.loadSnapshot
 		if sel.Tables != nil && !sel.All {
 			load = s.loadFull
@@ -87,7 +89,9 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 			return err
 		}
 
-		if err := fn(snap); !snap.Incomplete() {
+		// If fn has read beyond the selection, even its error may be wrong, such as "not found".
+		err = fn(snap)
+		if !snap.Incomplete() {
 			return err
 		}
 
@@ -178,7 +182,7 @@ func scopeQueries(labels map[string]string, tables []string) []nbdb.Query {
 		return []nbdb.Query{entries}
 	}
 
-	entries := entriesAndClaimsQuery(labels)
+	entries := unarchivedQuery(labels)
 	entries.Columns = append(entries.Columns, "meters") // this query also finds the translated rows of Table
 	queries := []nbdb.Query{entries}
 	for _, table := range tables {
@@ -187,7 +191,8 @@ func scopeQueries(labels map[string]string, tables []string) []nbdb.Query {
 	return queries
 }
 
-func entriesAndClaimsQuery(labels map[string]string) nbdb.Query {
+// unarchivedQuery selects the rows of Table with some labels, except for the ClassArchive entries.
+func unarchivedQuery(labels map[string]string) nbdb.Query {
 	query := scanQuery(labels)
 	query.Excludes = map[string]string{labelClass: string(ClassArchive)}
 	return query

@@ -82,9 +82,10 @@ type Batch struct {
 	id      string            // random; the new value of all versions and tokens
 	guarded *ReadSet          // the fields that must be unchanged for the transaction to commit
 	pending map[string]*entry // the entries that this batch writes, by key; nil if deleted
-	updates []recordUpdate
-	refs    []reference // whose tokens are replaced
-	err     error
+
+	updates []recordUpdate // the written resources, from which Finish derives claims, offers and MACs
+	refs    []reference    // Finish replaces the tokens in the records to which these point
+	err     error          // Finish returns it
 }
 
 type reference struct {
@@ -136,6 +137,7 @@ func (b *Batch) ReplaceTokens(refs []model.Ref) {
 	}
 }
 
+// currentEntry returns an entry with the changes of this batch, or nil if it does not exist.
 func (b *Batch) currentEntry(key string) *entry {
 	if e, ok := b.pending[key]; ok {
 		return e
@@ -155,7 +157,8 @@ func (b *Batch) editFields(key string) map[string]string {
 	return b.pending[key].fields
 }
 
-// editWithGuard is editFields with a compare-and-swap of the version.
+// editWithGuard is editFields, but also sets the labels and a new version. The transaction fails if
+// another writer has changed the version first.
 func (b *Batch) editWithGuard(key string, class Class, vpc string) map[string]string {
 	b.guarded.add(key, fieldVersion)
 	fields := b.editFields(key)
@@ -185,7 +188,8 @@ func (b *Batch) Put(key string, class Class, vpc string, value any) {
 func (b *Batch) Delete(key string, class Class) {
 	if class == ClassState {
 		b.guarded.add(key, fieldVersion)
-	} else if b.committedEntry(key) == nil { // not read, so assume that it exists
+	} else if b.committedEntry(key) == nil {
+		// A snapshot normally lacks the other classes. Assume that the row exists, so that Finish deletes it.
 		b.written[key] = &entry{key: key, uuid: b.snap.store.rowUUID(key)}
 	}
 	b.pending[key] = nil
@@ -259,6 +263,8 @@ func (b *Batch) replaceToken(to model.ID, index model.Index) {
 	}
 
 	b.editFields(key)[field] = b.id
+
+	// A later batch depends on this token, so do not overwrite that of a concurrent writer; see ExpectGuards.
 	if slices.Contains(b.expected.reads[key], field) {
 		b.guarded.add(key, field)
 	}
@@ -273,7 +279,8 @@ func (b *Batch) rememberReleased(c model.Claim) {
 	}
 
 	fields := b.editFields(key)
-	for released := releasedValues(b.currentEntry(key)); len(released) >= maxReleased; {
+	released := releasedValues(b.currentEntry(key))
+	for len(released) >= maxReleased {
 		oldest := slices.MinFunc(slices.Collect(maps.Keys(released)), func(x, y string) int {
 			return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y))
 		})
@@ -285,6 +292,7 @@ func (b *Batch) rememberReleased(c model.Claim) {
 
 // Finish adds the batch's guards and changes to a transaction.
 func (b *Batch) Finish(t *txn.Transaction) error {
+	// From here on, b.graph has the resources with this batch's changes, and before has them without.
 	before := b.graph.Clone()
 	for _, u := range b.updates {
 		if u.after == nil {
@@ -307,7 +315,9 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 
 	t.ID = b.id
 	for _, key := range slices.Sorted(maps.Keys(b.guarded.reads)) {
-		if isInsert := b.committedEntry(key) == nil && b.pending[key] != nil; !isInsert { // an insert guards itself
+		// An insertion needs no guard, because it fails by itself if the row exists.
+		isInsert := b.committedEntry(key) == nil && b.pending[key] != nil
+		if !isInsert {
 			t.Guards = append(t.Guards, b.buildGuard(key))
 		}
 	}

@@ -24,10 +24,10 @@ import (
 type gateway struct {
 	*model.Uplink
 	behind   *netipx.IPSet // external addresses that the router sends to the gateway
-	remote   *netipx.IPSet // those that are not blocked
+	remote   *netipx.IPSet // the part of behind that the network does not block
 	routed   *netipx.IPSet // private addresses that are reached without NAT
 	outbound *netipx.IPSet // private addresses that can send through the gateway
-	shared   *netipx.IPSet // those that send from the gateway's own address; set for the public gateway
+	shared   *netipx.IPSet // private addresses that send from the gateway's own address; set for the public gateway
 	public   *netipx.IPSet // the VPC's addresses on the external network, which a guest could forge
 }
 
@@ -41,6 +41,7 @@ type frontend struct {
 	balanced traffic.Set // the public headers of its services' listeners, even if they have no backends
 }
 
+// isAssignedFloatingIP reports whether the frontend is a floating IP that leads to an attachment.
 func (f *frontend) isAssignedFloatingIP() bool {
 	return slices.ContainsFunc(f.targets, func(t *target) bool { return t.isFloating() && t.nextHopOf == nil })
 }
@@ -170,6 +171,8 @@ func (p *Policy) addService(s *model.Service) {
 				offset:     offset,
 			}
 			p.addTarget(t)
+
+			// The external clients of a public service pass the gateway, so a tier route can take their packets.
 			if s.Gateway != "" && to != nil {
 				t.through = p.findTierRoute(t.tier, iputil.FamilyOf(s.Address))
 				p.addNextHopTargets(*t, backend.Address)
@@ -184,6 +187,7 @@ func TargetTraffic(l model.Listener) traffic.Set {
 	return RuleTraffic(model.Rule{Action: model.Allow, Protocol: l.Protocol, Ports: ports})
 }
 
+// newTargetEndpoint returns a destination with one address and the rules of an attachment, or nil if that is disabled.
 func (p *Policy) newTargetEndpoint(attachment string, addr netip.Addr) *endpoint {
 	g := p.guests[attachment]
 	if !g.IsEnabled() {
@@ -208,6 +212,8 @@ func (p *Policy) findTargets(e *endpoint) []*target {
 	if !e.address.IsValid() {
 		return p.targets[e.label]
 	}
+
+	// The endpoint is a single address. Targets are not indexed by address, so search those of its class.
 	inTier := p.targets[api.Endpoint{Kind: api.EndpointTier, Name: e.guest.tier, Groups: e.class}]
 	return slices.DeleteFunc(slices.Clone(inTier), func(t *target) bool { return t.private != e.address })
 }

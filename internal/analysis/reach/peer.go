@@ -22,6 +22,8 @@ import (
 // loadPeer loads the policy of bank, and imports each class of its tiers as an endpoint of shop. Those
 // endpoints are evaluated like any other. Afterward, mergeClasses folds the results into one endpoint,
 // "peer/bank", so that reports do not show how bank is divided.
+//
+// A class is the part of a tier whose attachments have the same security groups, and thus the same rules.
 
 // Peers gives a policy access to the peers of its VPC.
 type Peers struct {
@@ -33,10 +35,11 @@ type Peers struct {
 
 // peering is the part of an active peering that is known without the peer's policy.
 type peering struct {
-	name              string           // of the peer
-	offered, received *netipx.IPSet    // by this VPC, and from the peer
-	outbound          *netipx.IPSet    // the received addresses, except those that a more specific route leads elsewhere
-	load              func() *endpoint // calls loadPeer on first use
+	name     string           // of the peer
+	offered  *netipx.IPSet    // the addresses of this VPC that it offers to the peer
+	received *netipx.IPSet    // the addresses of the peer that it offers to this VPC
+	outbound *netipx.IPSet    // the received addresses, except those that a more specific route leads elsewhere
+	load     func() *endpoint // calls loadPeer on first use
 }
 
 // peer is a peering with the peer's policy.
@@ -218,37 +221,47 @@ func crossesPeering(from, to *endpoint) bool {
 	return (from.kind == kindPeer) != (to.kind == kindPeer) && from.leadsToTier() && to.leadsToTier()
 }
 
-// verifyPeerPair is verifyPair for a pair with an address of a peer.
+// verifyPeerPair adds the violations between two endpoints to a verdict, or sets its problem. At least one of
+// the endpoints is an address of a peer.
 func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
-	inPeer := from
-	if from.kind != kindPeer {
-		inPeer = to
-	}
-
-	loss := "a peering carries only traffic between the guests of its two VPCs"
-	if crossesPeering(from, to) && p.frontends[to.address] == nil {
+	var loss string
+	isBetweenGuests := crossesPeering(from, to) && p.frontends[to.address] == nil
+	if isBetweenGuests {
 		src, dst := ev.connect(from, to)
 		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, v.Expect == model.Allow)...)
-
-		// The rules aside, the peering must carry all addresses of the local endpoint.
-		f := iputil.FamilyOf(inPeer.address)
-		local := to.dstAddrs
-		carried := iputil.Union(inPeer.peer.inbound, p.listFrontends())
-		if to == inPeer {
-			local = from.srcAddrs
-			carried = to.peer.offered
-		}
-		lost := iputil.Subtract(local.ofFamily(f), carried)
-		if iputil.IsEmpty(lost) {
-			return
-		}
-		loss = fmt.Sprintf("the peering with VPC %s does not carry traffic for %s", inPeer.peer.name, local.describeSubset(lost))
+		loss = p.explainPeeringLoss(from, to)
+	} else {
+		loss = "a peering carries only traffic between the guests of its two VPCs"
 	}
 
 	// Lost packets cannot violate an expectation of denied traffic.
 	if v.Expect == model.Allow {
 		v.Problem = cmp.Or(v.Problem, loss)
 	}
+}
+
+// explainPeeringLoss takes an address of a peer and a local endpoint, in either order. It says for which local
+// addresses the peering carries no traffic, whatever the rules. It returns "" if there are none.
+func (p *Policy) explainPeeringLoss(from, to *endpoint) string {
+	var inPeer *endpoint
+	var local addrSpace
+	var carried *netipx.IPSet
+	if from.kind == kindPeer {
+		inPeer = from
+		local = to.dstAddrs
+		// inbound omits the frontends, such as an internal load balancer. No guest has their addresses, so they are no loss.
+		carried = iputil.Union(from.peer.inbound, p.listFrontends())
+	} else {
+		inPeer = to
+		local = from.srcAddrs
+		carried = to.peer.offered
+	}
+
+	lost := iputil.Subtract(local.ofFamily(iputil.FamilyOf(inPeer.address)), carried)
+	if iputil.IsEmpty(lost) {
+		return ""
+	}
+	return fmt.Sprintf("the peering with VPC %s does not carry traffic for %s", inPeer.peer.name, local.describeSubset(lost))
 }
 
 // buildPeerPath is findPath for a pair that crosses a peering. It reports all classes of the peer as one endpoint.
@@ -263,6 +276,7 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 		destinations = append(destinations, to.guest.routed)
 	}
 
+	// The summary has the same traffic as the parts, but is not split by rules and replies.
 	var parts, summary []api.ReachPart
 	for _, source := range sources {
 		for _, destination := range destinations {
@@ -276,15 +290,12 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 		}
 	}
 
-	peerSide := func(part *api.ReachPart) (**api.Addresses, **netipx.IPSet) {
-		if from.kind == kindPeer {
-			return &part.From, &part.Packets.From
-		}
-		return &part.To, &part.Packets.To
-	}
+	// The peer is either the destination or the source of all parts.
 	space := to.dstAddrs
+	peerSide := func(part *api.ReachPart) (**api.Addresses, **netipx.IPSet) { return &part.To, &part.Packets.To }
 	if from.kind == kindPeer {
 		space = from.srcAddrs
+		peerSide = func(part *api.ReachPart) (**api.Addresses, **netipx.IPSet) { return &part.From, &part.Packets.From }
 	}
 
 	return api.ReachPath{
@@ -302,8 +313,8 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 // space has all addresses of the peer.
 func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) (**api.Addresses, **netipx.IPSet)) (merged []T) {
 	// Group the items that are equal once the peer's addresses are cleared.
-	var sets [][]*netipx.IPSet    // parallel to merged
-	indexes := map[string][]int{} // in merged, by the item's text
+	var sets [][]*netipx.IPSet    // for each group in merged: the peer's addresses in its items
+	indexes := map[string][]int{} // indexes in merged, by the item's text; items with one text can still differ
 	for _, item := range items {
 		description, addrs := peerSide(&item)
 		set := cmp.Or(*addrs, space.addrs)
@@ -311,14 +322,17 @@ func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) 
 		*addrs = nil
 
 		key := item.String()
-		i := slices.IndexFunc(indexes[key], func(i int) bool { return reflect.DeepEqual(merged[i], item) })
-		if i < 0 {
-			i = len(indexes[key])
-			indexes[key] = append(indexes[key], len(merged))
-			merged = append(merged, item)
-			sets = append(sets, nil)
+		sameText := indexes[key]
+		if match := slices.IndexFunc(sameText, func(i int) bool { return reflect.DeepEqual(merged[i], item) }); match >= 0 {
+			group := sameText[match]
+			sets[group] = append(sets[group], set)
+			continue
 		}
-		sets[indexes[key][i]] = append(sets[indexes[key][i]], set)
+
+		// The item starts a new group.
+		indexes[key] = append(sameText, len(merged))
+		merged = append(merged, item)
+		sets = append(sets, []*netipx.IPSet{set})
 	}
 
 	// Give each group the addresses of all its items. They need no description if they are the whole peer.

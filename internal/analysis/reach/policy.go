@@ -114,6 +114,7 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 		virtualIPs: map[string]*model.VirtualIPSpec{},
 	}
 
+	// Keep the resources of this VPC, the global ones, and all Peerings: a peering has one half in each VPC.
 	relevant := slices.DeleteFunc(slices.Clone(resources), func(r *model.Resource) bool {
 		return r.Metadata.VPC != vpc && !r.Kind.Global() && r.Kind != model.KindPeering
 	})
@@ -213,7 +214,7 @@ func (b *policyBuilder) addTiers() error {
 			return fmt.Errorf("tier %s: %w", name, err)
 		}
 		tier.dstAddrs = usable
-		tier.classes = []*endpoint{tier}
+		tier.classes = []*endpoint{tier} // the tier itself is the class without security groups
 		b.policy.tiers = append(b.policy.tiers, tier)
 		b.tierPrefixes = append(b.tierPrefixes, spec.CIDRs...)
 	}
@@ -255,6 +256,8 @@ func (b *policyBuilder) addVirtualIPs() error {
 	return nil
 }
 
+// addAttachments records each attachment as a guest, and puts it in its class: the part of its tier with the same
+// security groups. An enabled attachment also gets an endpoint of its own.
 func (b *policyBuilder) addAttachments() error {
 	p := b.policy
 	for _, r := range b.list(model.KindAttachment) {
@@ -321,6 +324,7 @@ func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 	}
 	if len(g.Addresses) > 0 {
 		e.srcAddrs = newExactSpace(sources)
+		// The guest can answer for each address of its tier that it may send from.
 		e.dstAddrs = newExactSpace(iputil.Intersect(sources, tier.dstAddrs.addrs))
 	} else {
 		e.srcAddrs = e.srcAddrs.union(newExactSpace(sources))
@@ -349,6 +353,7 @@ func (p *Policy) listEndpoints(by api.EndpointKind) []*endpoint {
 		return nil
 	}
 
+	// Clip makes append copy the slice, which concurrent queries share.
 	endpoints := slices.Clip(p.tiers)
 	if by == api.EndpointAttachment {
 		endpoints = slices.Clip(p.attachments)

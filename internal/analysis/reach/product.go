@@ -25,7 +25,9 @@ import (
 // headerGroup (groupHeaders). The group becomes the flow "tcp 22, 80 from 10.0.1.0/25 to 10.0.2.0/25" (mergeFamilies).
 
 // product maps each source address, destination address and header to a result of type V. It is
-// evaluated lazily from two axes with values of type A.
+// evaluated lazily from two axes with values of type A. The axis src has the ingress filter, because ingress rules
+// match the source address, and dst has the egress filter. Usually A is a cell, which has the decision of one
+// filter, and V is an outcome, which has the decisions of both.
 type product[A, V comparable] struct {
 	src, dst *axis[A]
 	// replyCases maps the headers of each family to the replyCase argument of combine. Headers share
@@ -174,40 +176,11 @@ func (b *groupBuilder[A, V]) findGroups(srcRow, dstRow, replyCase int) []*header
 // crossRows combines each source with each destination and returns a group for each result. Sources
 // that have a result for the same destinations are merged into one rectangle.
 func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], replyCase int) []*headerGroup[V] {
-	type block struct {
-		destinations []int // indexes of the destination groups that have the result
-		sources      [][]table.AtomSpan
-	}
-
 	if !b.product.meter.Spend(len(sources) * len(destinations) * rectangleSteps) {
 		return nil
 	}
 
-	// For each result, collect the sources that have it for the same destinations in one block.
-	var order []V
-	blocks := map[V][]*block{}
-	for _, src := range sources {
-		dstsByValue := map[V][]int{}
-		for k, dst := range destinations {
-			v := b.product.combine(b.family, src.value, dst.value, replyCase)
-			if !b.keep(v) {
-				continue
-			}
-			if blocks[v] == nil && dstsByValue[v] == nil {
-				order = append(order, v)
-			}
-			dstsByValue[v] = append(dstsByValue[v], k)
-		}
-
-		for v, dsts := range dstsByValue {
-			i := slices.IndexFunc(blocks[v], func(p *block) bool { return slices.Equal(p.destinations, dsts) })
-			if i < 0 {
-				i = len(blocks[v])
-				blocks[v] = append(blocks[v], &block{destinations: dsts})
-			}
-			blocks[v][i].sources = append(blocks[v][i].sources, src.atoms)
-		}
-	}
+	order, blocks := b.collectBlocks(sources, destinations, replyCase)
 
 	// Each block becomes a rectangle.
 	var out []*headerGroup[V]
@@ -217,19 +190,55 @@ func (b *groupBuilder[A, V]) crossRows(sources, destinations []atomGroup[A], rep
 		}
 
 		var rects []rect
-		for _, p := range blocks[v] {
-			to := make([][]table.AtomSpan, len(p.destinations))
-			for i, k := range p.destinations {
+		for _, block := range blocks[v] {
+			to := make([][]table.AtomSpan, len(block.destinations))
+			for i, k := range block.destinations {
 				to[i] = destinations[k].atoms
 			}
 			rects = append(rects, rect{
-				from: b.product.src.atomSets[b.family].intern(mergeSpans(p.sources...)),
+				from: b.product.src.atomSets[b.family].intern(mergeSpans(block.sources...)),
 				to:   b.product.dst.atomSets[b.family].intern(mergeSpans(to...)),
 			})
 		}
 		out = append(out, b.internGroup(v, rects))
 	}
 	return out
+}
+
+// resultBlock holds the sources that have one result for exactly the same destinations.
+type resultBlock struct {
+	destinations []int              // indexes of the destination groups
+	sources      [][]table.AtomSpan // the atoms of each source group
+}
+
+// collectBlocks returns the results that satisfy keep, in the order of their first occurrence, and the blocks of each.
+func (b *groupBuilder[A, V]) collectBlocks(sources, destinations []atomGroup[A], replyCase int) ([]V, map[V][]*resultBlock) {
+	var order []V
+	blocks := map[V][]*resultBlock{}
+	for _, src := range sources {
+		dstsByValue := map[V][]int{}
+		for k, dst := range destinations {
+			v := b.product.combine(b.family, src.value, dst.value, replyCase)
+			if !b.keep(v) {
+				continue
+			}
+			isNewResult := blocks[v] == nil && dstsByValue[v] == nil
+			if isNewResult {
+				order = append(order, v)
+			}
+			dstsByValue[v] = append(dstsByValue[v], k)
+		}
+
+		for v, dsts := range dstsByValue {
+			i := slices.IndexFunc(blocks[v], func(other *resultBlock) bool { return slices.Equal(other.destinations, dsts) })
+			if i < 0 {
+				i = len(blocks[v])
+				blocks[v] = append(blocks[v], &resultBlock{destinations: dsts})
+			}
+			blocks[v][i].sources = append(blocks[v][i].sources, src.atoms)
+		}
+	}
+	return order, blocks
 }
 
 // internGroup returns the group for a result and its rectangles, creating it if necessary.
@@ -271,7 +280,7 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 
 	// Separate the traffic between all addresses from the traffic between only some.
 	all := flow[V]{value: v}
-	families := subsetKey{noAtomsID, noAtomsID}
+	families := subsetKey{noAtomsID, noAtomsID} // becomes allAtomsID for each family that has traffic in all
 	var restricted [2][]restrictedTraffic
 	for _, f := range traffic.Families() {
 		for _, g := range groups[f] {
@@ -298,23 +307,24 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 	// Move the headers that both families have into dual-stack flows.
 	for i := range restricted[traffic.IPv4] {
 		for k := range restricted[traffic.IPv6] {
-			a := &restricted[traffic.IPv4][i]
-			b := &restricted[traffic.IPv6][k]
-			if len(a.rects) > 1 || len(b.rects) > 1 {
+			v4 := &restricted[traffic.IPv4][i]
+			v6 := &restricted[traffic.IPv6][k]
+			if len(v4.rects) > 1 || len(v6.rects) > 1 {
 				continue
 			}
 
-			common := a.traffic.Intersect(b.traffic.SwapFamilies())
-			common = common.Union(common.SwapFamilies())
+			// SwapFamilies turns tcp 22 over IPv6 into tcp 22 over IPv4 and back, so that the sets can be compared.
+			commonIPv4 := v4.traffic.Intersect(v6.traffic.SwapFamilies())
+			common := commonIPv4.Union(commonIPv4.SwapFamilies())
 			if common.Empty() {
 				continue
 			}
 
-			from := subsetKey{a.rects[0].from, b.rects[0].from}
-			to := subsetKey{a.rects[0].to, b.rects[0].to}
+			from := subsetKey{v4.rects[0].from, v6.rects[0].from}
+			to := subsetKey{v4.rects[0].to, v6.rects[0].to}
 			out = append(out, flow[V]{v, common, p.src.resolveSubset(from), p.dst.resolveSubset(to)})
-			a.traffic = a.traffic.Minus(common)
-			b.traffic = b.traffic.Minus(common)
+			v4.traffic = v4.traffic.Minus(common)
+			v6.traffic = v6.traffic.Minus(common)
 		}
 	}
 

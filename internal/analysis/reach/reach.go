@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -16,6 +17,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
+
+// This file answers the query "what is allowed?". The result has one path for each pair of endpoints with
+// allowed traffic, such as web to db. A path consists of parts, such as "tcp 80" and "tcp 22 from 10.0.1.0/25".
+//
+// To find the parts, the source's egress rules and the destination's ingress rules are combined into a product,
+// which has the outcome of every packet (product.go). It lists the packets in flows: sets with one outcome.
+//
+// All addresses of an endpoint have the same rules. A tier is therefore divided into classes, one endpoint for
+// each combination of security groups in it.
 
 // Options selects the traffic that Reach reports. The zero value selects all traffic between all
 // tiers and outside.
@@ -62,7 +72,7 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 		return nil, &TooManyPairsError{sources, destinations}
 	}
 
-	r := &api.ReachResult{VPC: p.vpc, By: o.By, Paths: []api.ReachPath{}, Notes: slices.Clone(p.notes)}
+	r := &api.ReachResult{VPC: p.vpc, By: o.By, Paths: []api.ReachPath{}}
 	r.Classes = describeClasses(expandTiers(p.tiers))
 	wanted := traffic.All()
 	if o.Traffic != nil {
@@ -82,6 +92,9 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 				continue
 			}
 
+			// If the query names a source address, a guest may be able to send from it only by forging it. The
+			// path then names that guest; for a regular sender, the name is empty. A tier or an attachment can
+			// have a forger too, but its path also includes regular traffic, and so is not marked.
 			if src.address.IsValid() {
 				path.Forger = src.forger.name
 			}
@@ -95,28 +108,37 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 		}
 	}
 
+	r.Notes = p.listReachNotes(r.Paths, from, to, wanted)
+	return r, nil
+}
+
+// listReachNotes returns the caveats for the result of a query.
+func (p *Policy) listReachNotes(paths []api.ReachPath, from, to []*endpoint, wanted traffic.Set) []string {
+	notes := slices.Clone(p.notes)
+
 	involvesOutside := func(p api.ReachPath) bool {
 		return p.From.Kind == api.EndpointOutside || p.To.Kind == api.EndpointOutside
 	}
-	if slices.ContainsFunc(r.Paths, involvesOutside) {
-		r.Notes = append(r.Notes, "results for outside show what the rules allow; see ovn-vpc exposure for what is reachable")
+	if slices.ContainsFunc(paths, involvesOutside) {
+		notes = append(notes, "results for outside show what the rules allow; see ovn-vpc exposure for what is reachable")
 	}
 	if note := p.describeForwarding(from, to, wanted); note != "" {
-		r.Notes = append(r.Notes, note)
+		notes = append(notes, note)
 	}
 	if len(p.gateways) == 0 && slices.ContainsFunc(slices.Concat(from, to), (*endpoint).isOutsideAddress) {
-		r.Notes = append(r.Notes, "the VPC has no gateway: to see only what the rules allow, use outside instead of an address")
+		notes = append(notes, "the VPC has no gateway: to see only what the rules allow, use outside instead of an address")
 	}
+
 	for _, e := range slices.Concat(from, to) {
 		isUnanalyzedPeer := e.kind == kindPeer && e.peer.policy == nil
 		if !isUnanalyzedPeer {
 			continue
 		}
-		if note := e.peer.describeFailure() + ", so it is assumed to allow everything"; !slices.Contains(r.Notes, note) {
-			r.Notes = append(r.Notes, note)
+		if note := e.peer.describeFailure() + ", so it is assumed to allow everything"; !slices.Contains(notes, note) {
+			notes = append(notes, note)
 		}
 	}
-	return r, nil
+	return notes
 }
 
 // countClasses counts the endpoints, and each class of a peer.
@@ -139,83 +161,118 @@ func (p *Policy) selectEndpoints(by api.EndpointKind, wanted []api.Endpoint, rol
 
 	var out []*endpoint
 	for _, e := range wanted {
-		var found *endpoint
-		switch e.Kind {
-		case api.EndpointAddress:
-			r := p.resolveEndpoint(e.Name, role)
-			if r.problem != "" {
-				return nil, errors.New(r.problem)
-			}
-			out = append(out, r.listAll()...)
-			continue
-		case api.EndpointOutside:
-			found = p.outside
-		case api.EndpointPeer:
-			if link := p.findPeeringWith(e.Name); link != nil {
-				out = append(out, link.load())
-			}
-			continue
-		case api.EndpointGroup:
-			out = append(out, slices.DeleteFunc(expandTiers(p.tiers), func(class *endpoint) bool { return !e.Contains(class.label) })...)
-			continue
-		case api.EndpointTier:
-			found = findEndpoint(p.tiers, e.Name)
-		case api.EndpointAttachment:
-			found = findEndpoint(p.attachments, e.Name)
+		selected, err := p.selectNamed(e, role)
+		if err != nil {
+			return nil, err
 		}
-
-		if found == nil && e.Kind == api.EndpointAttachment && p.guests[e.Name] != nil {
-			continue // the attachment is disabled
-		}
-		if found == nil {
-			return nil, fmt.Errorf("%s %q not found in VPC %s", e.Kind, e.Name, p.vpc)
-		}
-
-		classes := slices.DeleteFunc(expandTiers([]*endpoint{found}), func(class *endpoint) bool { return !e.Contains(class.label) })
-		if len(classes) == 0 {
-			return nil, fmt.Errorf("no attachment in tier %s has exactly the security groups %s", e.Name, e.Groups)
-		}
-		out = append(out, classes...)
+		out = append(out, selected...)
 	}
 	return out, nil
 }
 
+// selectNamed returns the endpoints that one source or destination of a query stands for. There may be none.
+func (p *Policy) selectNamed(e api.Endpoint, role Role) ([]*endpoint, error) {
+	switch e.Kind {
+	case api.EndpointAddress:
+		r := p.resolveEndpoint(e.Name, role)
+		if r.problem != "" {
+			return nil, errors.New(r.problem)
+		}
+		return r.listAll(), nil
+
+	case api.EndpointPeer:
+		link := p.findPeeringWith(e.Name)
+		if link == nil {
+			return nil, nil // no peering with that VPC is active
+		}
+		return []*endpoint{link.load()}, nil
+
+	case api.EndpointGroup:
+		return listMatchingClasses(p.tiers, e), nil
+
+	case api.EndpointOutside:
+		return requireMatchingClasses(p.outside, e)
+
+	case api.EndpointTier:
+		if tier := findEndpoint(p.tiers, e.Name); tier != nil {
+			return requireMatchingClasses(tier, e)
+		}
+
+	case api.EndpointAttachment:
+		if attachment := findEndpoint(p.attachments, e.Name); attachment != nil {
+			return requireMatchingClasses(attachment, e)
+		}
+		if p.guests[e.Name] != nil {
+			return nil, nil // the attachment exists, but is disabled
+		}
+	}
+	return nil, fmt.Errorf("%s %q not found in VPC %s", e.Kind, e.Name, p.vpc)
+}
+
+// listMatchingClasses returns the classes of some endpoints that a name includes. For example, "app" includes all
+// classes of that tier, and "app[web]" only one. An attachment and outside each count as a single class.
+func listMatchingClasses(endpoints []*endpoint, name api.Endpoint) []*endpoint {
+	return slices.DeleteFunc(expandTiers(endpoints), func(class *endpoint) bool { return !name.Contains(class.label) })
+}
+
+// requireMatchingClasses is listMatchingClasses for one endpoint. It returns an error if no class matches.
+func requireMatchingClasses(e *endpoint, name api.Endpoint) ([]*endpoint, error) {
+	classes := listMatchingClasses([]*endpoint{e}, name)
+	if len(classes) == 0 {
+		return nil, fmt.Errorf("no attachment in tier %s has exactly the security groups %s", name.Name, name.Groups)
+	}
+	return classes, nil
+}
+
 // findPath returns the part of the wanted traffic that is allowed between two endpoints, on all ways.
+// If nothing is allowed, the path has no parts.
 func (p *Policy) findPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	if !p.canExchange(from, to) {
 		return api.ReachPath{}
 	}
 
 	switch p.findWay(from, to) {
+	case wayDirect: // only rules lie between them; this includes a tier and the endpoint "outside"
+		return ev.buildDirectPath(from, to, wanted)
 	case wayPeering:
 		return ev.buildPeerPath(from, to, wanted)
-	case wayConnections:
+	case wayConnections: // through a gateway or NAT, or to the resolver
 		return p.buildConnectionPath(ev, from, to, wanted)
-	case wayBeyondPeering, wayOutside:
-		return api.ReachPath{}
-	case wayDirect:
-		// Handled below.
+	case wayBeyondPeering:
+	// One end is a peer, and the other is not in a tier of this VPC. No peering carries such packets.
+	case wayOutside:
+		// Both ends are outside, so the packets never enter the VPC.
 	}
+	return api.ReachPath{}
+}
 
+// buildDirectPath is findPath if only rules lie between the endpoints.
+func (ev *evaluator) buildDirectPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
+	// A tier has a path to itself, because its guests can call each other. A single attachment has none.
 	if from.label.Kind == api.EndpointAttachment && from == to {
 		return api.ReachPath{}
 	}
+
+	// The destination gets the packets for its own addresses, for those that are routed to it, and for its floating IPs.
 	path := ev.buildPath(from, to, wanted)
 	path = ev.addRoutedParts(path, from, to, wanted)
 	return ev.addFloatingParts(path, from, to, wanted)
 }
 
-// buildPath is findPath for the destination's own addresses, if only rules lie between the endpoints.
+// buildPath returns the part of the wanted traffic that the rules allow from a source to the addresses in to.dstAddrs.
 func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	path := api.ReachPath{From: from.label, To: to.label, Parts: []api.ReachPart{}}
 	if isSameGuest(from, to) {
 		return path
 	}
 
-	from, to = ev.connect(from, to)
-	isUnfiltered := staysInTier(from, to) && from.acl == nil && to.acl == nil
+	// src and dst are from and to with only the rules and addresses that apply between the two. Inside a tier,
+	// they keep only the rules of their security groups. Between tiers, src loses the addresses that the router drops.
+	src, dst := ev.connect(from, to)
+
+	isUnfiltered := staysInTier(src, dst) && src.acl == nil && dst.acl == nil
 	if isUnfiltered {
-		possible := commonFamilies(from, to)
+		possible := commonFamilies(src, dst)
 		if set := wanted.Intersect(possible); !set.Empty() {
 			path.InTier = true
 			path.Traffic = set.Describe(possible)
@@ -224,8 +281,8 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 		return path
 	}
 
-	prod := ev.buildProduct(from, to)
-	path.Parts = ev.buildParts(prod, from, to, wanted)
+	prod := ev.buildProduct(src, dst)
+	path.Parts = ev.buildParts(prod, src, dst, wanted)
 
 	// path.Traffic summarizes the parts. If two rules allow tcp 22 and tcp 80, there can be two parts, but the
 	// summary must have one term for both ports. The same goes for parts that differ only in their replies.
@@ -233,7 +290,7 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 	repliesDiffer := slices.ContainsFunc(path.Parts, func(p api.ReachPart) bool { return p.Replies != path.Parts[0].Replies })
 	mayBeSplit := ev.trackRules || repliesDiffer
 	if len(path.Parts) > 1 && mayBeSplit {
-		summary = summarizeParts(prod, to, wanted)
+		summary = summarizeParts(prod, dst, wanted)
 	}
 	path.Traffic = joinTerms(summary)
 	return path
@@ -301,8 +358,15 @@ func compareDecisions(d, e *api.Decision) int {
 	if d == nil || e == nil {
 		return 0
 	}
-	// The default has the number 0, which wraps around to the largest value.
-	return cmp.Compare(uint(d.Rule-1), uint(e.Rule-1))
+	return cmp.Compare(rankDecision(d), rankDecision(e))
+}
+
+// rankDecision returns the sort key for compareDecisions.
+func rankDecision(d *api.Decision) int {
+	if d.Rule == 0 { // the default action; rules are numbered from 1
+		return math.MaxInt
+	}
+	return d.Rule
 }
 
 // commonFamilies returns all headers of the families that both endpoints have.

@@ -16,6 +16,9 @@ import (
 // This file tells whether a change would break connections that guests have really made. Suppose that a client
 // was seen calling a load balancer, and the change adds a backend whose rules deny that client. call.go finds
 // the paths of the call under each policy, one for each backend. This file compares them, and reports the new one.
+//
+// A call is the first packet that a client sends, before any NAT. On each of its paths, "by" has the rules that
+// deny the request, and "replyBy" those that deny the reply. A loss says why packets are lost whatever the rules.
 
 // FindDenied returns the recorded connections that work under one policy, but not under the other.
 // Both policies must know all attachments. It ignores the connections of a client that the change removes.
@@ -40,12 +43,13 @@ func FindDenied(ctx context.Context, before, after *Policy, connections []api.Co
 
 // denial says why a call works only before a change.
 type denial struct {
-	by     []api.Decision
+	by     []api.Decision // the rules that deny the call; empty if its packets are lost for another reason
 	reason string
 	guests []string // on the path that the rules deny
 }
 
-// describeDenial prefers a denial on the recorded path. For any other, it names the guests on the path.
+// describeDenial chooses the denial to report. It prefers one that involves only the guests in the record. If
+// the denied path has other guests, such as another backend of a load balancer, the reason names them.
 func describeDenial(recorded api.Connection, denials []denial) api.DeniedConnection {
 	shown := []string{recorded.Client.Attachment, recorded.Server.Attachment, recorded.NextHop.Attachment}
 	listOtherGuests := func(d denial) []string {
@@ -116,6 +120,7 @@ func (c recordedChecker) checkCall(call call) []denial {
 	return c.compareResults(call, c.before.evaluate(call), c.evaluateAfter(call))
 }
 
+// evaluateAfter follows a call through the new policy. The call has no path if one of its ends has lost its address.
 func (c recordedChecker) evaluateAfter(call call) callResult {
 	if reason, isLost := c.findLostEnd(call); isLost {
 		return callResult{losses: []string{reason}}
@@ -145,8 +150,12 @@ func (c recordedChecker) compareResults(call call, before, after callResult) (de
 			denials = append(denials, denial{by: by, reason: reason, guests: path.guests})
 		}
 	}
-	if len(denials) > 0 || !slices.ContainsFunc(before.paths, callPath.allowsRequest) {
+	if len(denials) > 0 {
 		return denials
+	}
+
+	if !slices.ContainsFunc(before.paths, callPath.allowsRequest) {
+		return nil // the call did not work before the change either
 	}
 
 	if len(after.paths) == 0 {
@@ -170,6 +179,7 @@ func indexPaths(paths []callPath) map[string]*callPath {
 }
 
 // comparePaths returns the rules on a path that deny packets which one of the former paths allows.
+// The reason is meaningful only if there are such rules.
 func (c recordedChecker) comparePaths(call call, former []callPath, path callPath) (by []api.Decision, reason string) {
 	if len(path.by) > 0 && slices.ContainsFunc(former, callPath.allowsRequest) {
 		return path.by, joinNames(path.by)

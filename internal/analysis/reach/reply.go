@@ -39,12 +39,14 @@ func emptyReplyTable() *replyTable {
 	return &replyTable{cases: [2]traffic.Map[int]{traffic.Constant(0), traffic.Constant(0)}}
 }
 
-// buildReplyTable combines the reply classes of two filters.
+// buildReplyTable combines the reply classes of two filters: the ingress filter of the request's destination, and the
+// egress filter of its source. A filter's field "reverse" has the headers that each of its classes allows as replies.
 func (ev *evaluator) buildReplyTable(ingress, egress *filter) *replyTable {
 	r := &replyTable{}
 	for _, f := range traffic.Families() {
 		r.dstClasses[f] = len(egress.reverse[f])
 		if ingress.allowsAllReplies(f) && egress.allowsAllReplies(f) {
+			// There is one case and one pair of classes, whose status says that nothing is dropped.
 			r.cases[f] = traffic.Constant(0)
 			r.statuses[f] = [][]string{{""}}
 			continue
@@ -54,31 +56,38 @@ func (ev *evaluator) buildReplyTable(ingress, egress *filter) *replyTable {
 		if !ev.meter.Spend(len(ingress.reverse[f]) * len(egress.reverse[f]) * replySteps) {
 			return emptyReplyTable()
 		}
-		var all []traffic.Map[string]
+		var byClassPair []traffic.Map[string]
 		for _, leaving := range ingress.reverse[f] {
 			for _, entering := range egress.reverse[f] {
-				all = append(all, ev.combineReverse(f, leaving, entering))
+				byClassPair = append(byClassPair, ev.combineReverse(f, leaving, entering))
 			}
 		}
 
-		// Headers that have the same status in all of these combinations share a case.
-		caseIndexes := map[string]int{}
-		var key []byte
-		traffic.Sweep(all, func(s traffic.Span, statuses []string) {
-			key = key[:0]
-			for _, status := range statuses {
-				key = append(append(key, status...), 0)
-			}
-			n, ok := caseIndexes[string(key)]
-			if !ok {
-				n = len(r.statuses[f])
-				caseIndexes[string(key)] = n
-				r.statuses[f] = append(r.statuses[f], slices.Clone(statuses))
-			}
-			r.cases[f] = r.cases[f].Extend(s.Last, n)
-		})
+		r.cases[f], r.statuses[f] = groupReplyCases(byClassPair)
 	}
 	return r
+}
+
+// groupReplyCases takes the status of each header for each pair of reply classes. Headers that agree for all pairs
+// share a case. It returns the case of each header, and for each case the status for each pair.
+func groupReplyCases(byClassPair []traffic.Map[string]) (cases traffic.Map[int], statusesByCase [][]string) {
+	caseIndexes := map[string]int{} // by the statuses, each followed by a zero byte
+	var key []byte
+	traffic.Sweep(byClassPair, func(s traffic.Span, statuses []string) {
+		key = key[:0]
+		for _, status := range statuses {
+			key = append(append(key, status...), 0)
+		}
+
+		n, ok := caseIndexes[string(key)]
+		if !ok {
+			n = len(statusesByCase)
+			caseIndexes[string(key)] = n
+			statusesByCase = append(statusesByCase, slices.Clone(statuses))
+		}
+		cases = cases.Extend(s.Last, n)
+	})
+	return cases, statusesByCase
 }
 
 // combineCells returns the outcome of a packet, given its cells in both filters.
@@ -148,6 +157,7 @@ func computeReplyStatus(f traffic.Family, reverse traffic.Map[bool]) traffic.Map
 			case open.Empty():
 				add(all, repliesDropped)
 			case !open.Equal(ports):
+				// Remove the protocol from a description such as "tcp 1024-65535".
 				_, numbers, _ := strings.Cut(open.Describe(traffic.All().Only(f)), " ")
 				add(all, "to ports "+numbers)
 			}

@@ -55,6 +55,7 @@ func (p *Policy) resolveEndpoint(text string, role Role) resolution {
 	return p.resolveSource(addr)
 }
 
+// resolveName resolves a security group, a tier, an attachment or "outside".
 func (p *Policy) resolveName(text string) resolution {
 	if name, isGroup := model.CutGroupEndpoint(text); isGroup {
 		return p.resolveGroup(name)
@@ -65,6 +66,7 @@ func (p *Policy) resolveName(text string) resolution {
 		return resolution{problem: err.Error()}
 	}
 
+	// A bare name can mean a tier or an attachment. If both exist, the tier wins.
 	tier := findEndpoint(p.tiers, e.Name)
 	g := p.guests[e.Name]
 	switch {
@@ -96,6 +98,8 @@ func (p *Policy) resolveGroup(name string) resolution {
 
 // resolveDestination returns the receivers of an address.
 func (p *Policy) resolveDestination(addr netip.Addr) resolution {
+	// For an address without a route, and for a frontend such as a floating IP, findConnections decides later
+	// where the packets go.
 	entry, routed := p.table.Lookup(addr)
 	if !routed || p.frontends[addr] != nil {
 		return resolution{endpoints: []*endpoint{p.newAddressEndpoint(addr)}}
@@ -170,13 +174,15 @@ func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role
 		if holders, ok := p.holders[addr]; ok {
 			return p.resolveHolders(e, holders)
 		}
+		// No member or virtual IP has the address, so only the tier's ACL applies, which e already has.
 	case model.RouteResolver:
 		if role == Source {
 			return resolution{loss: ResolverSourceLoss}
 		}
 		e.kind = kindResolver
 	case model.RoutePeer:
-		return p.findPeeringWith(model.PeerOf(entry.Owner)).load().peer.resolveAddress(addr, role)
+		link := p.findPeeringWith(model.PeerOf(entry.Owner))
+		return link.load().peer.resolveAddress(addr, role)
 	case model.RouteNextHop:
 		return p.resolveNextHops(e, entry.Owner)
 	case model.RouteBlackhole:
@@ -248,7 +254,8 @@ func (e *endpoint) assignTo(g *guest) {
 	e.acl = g.class.acl
 	e.guest.attachment = g.name
 
-	// Reports must tell the candidates apart, if an address can have several.
+	// An address that is not the attachment's own, such as a virtual IP, can have endpoints in several classes.
+	// Reports tell them apart by their security groups.
 	if !slices.Contains(g.Addresses, e.address) {
 		e.label.Groups = e.class
 	}

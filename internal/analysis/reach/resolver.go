@@ -39,7 +39,8 @@ func (p *Policy) listResolverPrefixes() []netip.Prefix {
 	return model.ResolverPrefixes()
 }
 
-// findResolverConnections is findConnections for a destination on the resolver's link. No rule applies.
+// findResolverConnections returns the wanted packets that reach an address on the resolver's link: DNS queries
+// from an address of the guest's own tier. No rule applies to them. If other packets are wanted, loss says why they are lost.
 func (p *Policy) findResolverConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	switch {
 	case !slices.Contains(model.ResolverAddresses(), to.address):
@@ -83,7 +84,7 @@ func (p *Policy) describeForwarding(from, to []*endpoint, wanted traffic.Set) st
 }
 
 // listNewForwarding returns a change for each tier of p whose queries reach a server that they do not reach in
-// the other policy. Either policy may be nil.
+// the other policy. If p is the newer policy, that traffic opens, and otherwise it closes. Either policy may be nil.
 func (p *Policy) listNewForwarding(other *Policy) (changes []api.ReachChange) {
 	if _, forwards := p.DNSForwarding(); !forwards {
 		return nil

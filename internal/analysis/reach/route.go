@@ -17,14 +17,18 @@ import (
 // This file models static routes. Suppose that a Route leads 10.8.0.0/24 to the attachment vpn-1. Packets for
 // that prefix pass the rules of vpn-1, so reports show them as traffic to vpn-1. The endpoints of vpn-1 and of
 // its class each get a "routed counterpart": an endpoint with the same name and rules, but with 10.8.0.0/24
-// as its addresses. Routes with tiers are in tier_route.go.
+// as its addresses. (The class of vpn-1 is the part of its tier that has the same security groups.)
+//
+// A Route with tiers, or tier route, instead diverts those tiers' traffic with the public gateway; see tier_route.go.
 
 func routeSpec(r *model.Resource) *model.RouteSpec { return r.Spec.(*model.RouteSpec) }
 
 // addRoutes assigns the addresses behind each enabled next hop to it and to its class.
 func (b *policyBuilder) addRoutes() error {
 	p := b.policy
-	prefixes := map[*endpoint][]netip.Prefix{}  // the destinations of an endpoint's routes
+
+	// Both maps have an entry for each next hop, and for its class.
+	prefixes := map[*endpoint][]netip.Prefix{}  // the destinations in the specs of its routes
 	received := map[*endpoint][]*netipx.IPSet{} // those addresses, unless a longer prefix leads elsewhere
 	for _, r := range b.list(model.KindRoute) {
 		spec := routeSpec(r)
@@ -44,17 +48,21 @@ func (b *policyBuilder) addRoutes() error {
 		}
 	}
 
-	// Reports do not mention that a route excludes these addresses.
+	// No route gets the packets for these addresses. That goes without saying, so reports show a default route
+	// as "0.0.0.0/0", and do not list each tier as an exception.
 	neverRouted := iputil.SetOf(slices.Concat(b.tierPrefixes, model.UnroutablePrefixes(), p.listResolverPrefixes()))
 	for e := range prefixes {
-		behind := newExactSpace(iputil.SetOf(prefixes[e]))
-		behind = behind.without(iputil.Intersect(behind.addrs, neverRouted))
+		declared := newExactSpace(iputil.SetOf(prefixes[e]))
+		routable := declared.without(iputil.Intersect(declared.addrs, neverRouted))
 
 		// A next hop also sends from these addresses. Without port security, it has no allowedAddresses that say so.
-		e.srcAddrs = e.srcAddrs.union(behind)
+		e.srcAddrs = e.srcAddrs.union(routable)
 
-		behind.addrs = iputil.Subtract(iputil.Union(received[e]...), iputil.SetOf(model.UnroutablePrefixes()))
-		e.guest.routed = e.newRouted(behind)
+		// The next hop may receive fewer addresses, because another route can take 10.8.0.7 out of 10.8.0.0/24.
+		// The copy keeps the declared prefixes, so that reports can say "10.8.0.0/24 except 10.8.0.7".
+		delivered := routable
+		delivered.addrs = iputil.Subtract(iputil.Union(received[e]...), iputil.SetOf(model.UnroutablePrefixes()))
+		e.guest.routed = e.newRouted(delivered)
 	}
 	return nil
 }
@@ -92,7 +100,8 @@ func (p *Policy) listNextHops(route *model.Resource) (hops []*guest, loss string
 	return hops, loss
 }
 
-// listCandidates returns the names of the attachments that may be a next hop.
+// listCandidates returns the names of the attachments that may be a next hop: either the one that the route
+// names, or all that may hold its virtual IP.
 func (p *Policy) listCandidates(hop model.NextHop) []string {
 	if hop.VirtualIP != "" {
 		return p.virtualIPs[hop.VirtualIP].Attachments
@@ -123,7 +132,9 @@ func (e *endpoint) listRouted() (routed []*endpoint) {
 	return routed
 }
 
-// addRoutedParts extends a path by the traffic to the addresses behind its destination.
+// addRoutedParts extends a path by the traffic to the addresses behind its destination. A next hop has up to
+// three counterparts for them: "routed" has the destinations of its static routes. For each family, "diverted" has
+// the external addresses whose packets a tier route sends to the next hop instead of the public gateway.
 func (ev *evaluator) addRoutedParts(path api.ReachPath, from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	for _, behind := range []*endpoint{to.guest.routed, to.guest.diverted[traffic.IPv4], to.guest.diverted[traffic.IPv6]} {
 		if behind != nil {
@@ -133,7 +144,8 @@ func (ev *evaluator) addRoutedParts(path api.ReachPath, from, to *endpoint, want
 	return path
 }
 
-// mergePaths extends a path to an endpoint by one to other addresses that lead there.
+// mergePaths joins two paths that end at the endpoint to. path has the parts found so far, and routed has those
+// for further addresses that lead to the endpoint, such as a route's destination or a floating IP.
 func mergePaths(path, routed api.ReachPath, to *endpoint) api.ReachPath {
 	if len(path.Parts) == 0 {
 		return routed

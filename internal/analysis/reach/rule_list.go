@@ -28,6 +28,7 @@ func NewACLMatcher(view model.View, id model.ID) (ACLMatcher, error) {
 
 	return func(d model.Direction, remote netip.Addr, packet traffic.Packet) api.Decision {
 		rule := acl.ruleAt(acl.matchPacket(d, remote, packet), d)
+		// An origin is the place in a spec that a rule comes from. Without one, name only the ACL.
 		if len(rule.origins) == 0 {
 			return origin{id: id}.describe(d, rule.action)
 		}

@@ -37,7 +37,7 @@ import (
 // remote address, or DefaultRule. For a stateless ACL, both directions have the same atoms.
 //
 // wildcard reports that no rule names any of the addresses, in which case the tables share their
-// rows with acl.wildcardTables.
+// rows with acl.wildcardTables, the cached tables of the rules that match any address.
 func (acl *compiledACL) buildTables(remotes *netipx.IPSet, d model.Direction) (tables [2]table.Table[int], wildcard bool) {
 	boundaries := acl.findBoundaries(remotes, d)
 	atoms := splitByFamily(remotes)
@@ -150,6 +150,8 @@ func findAtoms(atoms, ranges []netipx.IPRange) []table.AtomSpan {
 	var out []table.AtomSpan
 	remaining := atoms
 	for _, r := range ranges {
+		// Find atoms[first:end], the atoms inside r. skipRanges drops the atoms that end before an address, so
+		// the number of dropped atoms is an index. An atom that ends exactly with r is not dropped, but is inside.
 		remaining = skipRanges(remaining, r.From())
 		first := len(atoms) - len(remaining)
 		end := len(atoms) - len(skipRanges(remaining, r.To()))
@@ -208,13 +210,7 @@ func (sw *ruleSweep) buildRows(acl *compiledACL, f traffic.Family) traffic.Map[i
 	var rowIndex traffic.Map[int]
 	for at := traffic.Point(0); at <= traffic.MaxPoint; {
 		for len(events) > 0 && events[0].at == at {
-			event := events[0]
-			i, isActive := slices.BinarySearch(sw.active, event.rule)
-			if event.starts && !isActive {
-				sw.active = slices.Insert(sw.active, i, event.rule)
-			} else if !event.starts {
-				sw.active = slices.Delete(sw.active, i, i+1)
-			}
+			sw.applyEvent(events[0])
 			events = events[1:]
 		}
 
@@ -227,6 +223,17 @@ func (sw *ruleSweep) buildRows(acl *compiledACL, f traffic.Family) traffic.Map[i
 		at = last + 1
 	}
 	return rowIndex
+}
+
+// applyEvent adds the event's rule to the active rules, or removes it. A rule always starts before it ends.
+func (sw *ruleSweep) applyEvent(event sweepEvent) {
+	i, isActive := slices.BinarySearch(sw.active, event.rule)
+	switch {
+	case !event.starts:
+		sw.active = slices.Delete(sw.active, i, i+1)
+	case !isActive:
+		sw.active = slices.Insert(sw.active, i, event.rule)
+	}
 }
 
 // internCurrentRow returns the index of the row that assigns each atom to the first active rule

@@ -52,8 +52,8 @@ type tierFamily struct {
 // sourceFilter limits the sources that reach a destination, depending on the tier that they come from.
 // The zero value has no limits.
 type sourceFilter struct {
-	byTier     map[string]*netipx.IPSet
-	onlyListed bool // nothing from other tiers, peers and outside passes
+	byTier     map[string]*netipx.IPSet // the source addresses that pass from each tier
+	onlyListed bool                     // nothing from other tiers, peers and outside passes
 }
 
 // noAddresses is shared, because the evaluator caches its results by the identity of sets.
@@ -152,21 +152,23 @@ func (b *policyBuilder) newTierRoute(r *model.Resource) *tierRoute {
 }
 
 // addDiverted lets a next hop, or its class, receive what the route's tiers send to the public gateway.
+// It creates e.guest.diverted[f], an endpoint with the rules of e and the addresses behind the gateway.
 func (b *policyBuilder) addDiverted(e *endpoint, route *tierRoute, f traffic.Family) {
 	if e.guest.diverted[f] == nil {
-		space := newExactSpace(iputil.SetOf(defaultPrefixes()[f : f+1]))
-		addrs := iputil.Intersect(b.policy.public.behind, space.addrs)
+		wholeFamily := newExactSpace(iputil.SetOf(defaultPrefixes()[f : f+1])) // 0.0.0.0/0 or ::/0
 
-		// Reports do not mention that the gateway leads to none of these addresses.
+		// The next hop gets the addresses behind the gateway. Reports describe them as the whole family with
+		// exceptions, but leave out the exceptions that go without saying.
 		own := b.view.Get(model.VPCID(b.policy.vpc)).Spec.(*model.VPCSpec).CIDRs
 		obvious := slices.Concat(own, model.UnroutablePrefixes(), b.policy.listResolverPrefixes(), []netip.Prefix{model.LinkLocalIPv4()})
-		space = space.without(iputil.Intersect(space.addrs, iputil.SetOf(obvious)))
-		space.addrs = addrs
+		external := wholeFamily.without(iputil.Intersect(wholeFamily.addrs, iputil.SetOf(obvious)))
+		external.addrs = iputil.Intersect(b.policy.public.behind, wholeFamily.addrs)
 
-		e.guest.diverted[f] = e.newRouted(space)
+		e.guest.diverted[f] = e.newRouted(external)
 		e.guest.diverted[f].senders = sourceFilter{byTier: map[string]*netipx.IPSet{}, onlyListed: true}
 	}
 
+	// Several routes can share a next hop. Each adds its tiers to the senders.
 	maps.Copy(e.guest.diverted[f].senders.byTier, route.sources)
 }
 
@@ -196,10 +198,13 @@ func (p *Policy) explainOpenedOutside(opens []api.ReachChange) (notes []string) 
 
 	for _, c := range opens {
 		// Find the end of the change that is not outside.
-		tier := c.FromEndpoint
-		if tier == p.outside.label {
-			tier = c.ToEndpoint
-		} else if c.ToEndpoint != p.outside.label {
+		var inside api.Endpoint
+		switch p.outside.label {
+		case c.FromEndpoint:
+			inside = c.ToEndpoint
+		case c.ToEndpoint:
+			inside = c.FromEndpoint
+		default:
 			continue
 		}
 
@@ -208,8 +213,8 @@ func (p *Policy) explainOpenedOutside(opens []api.ReachChange) (notes []string) 
 		}
 
 		for _, f := range traffic.Families() {
-			route := p.findTierRoute(tier.Name, f)
-			showsOnlyRules := tier.Kind == api.EndpointTier && c.Via == ""
+			route := p.findTierRoute(inside.Name, f)
+			showsOnlyRules := inside.Kind == api.EndpointTier && c.Via == ""
 			if route != nil && showsOnlyRules && !slices.Contains(notes, route.note) {
 				notes = append(notes, route.note)
 			}
@@ -239,17 +244,18 @@ func (p *Policy) excludeDivertedTiers() sourceFilter {
 	return filter
 }
 
-// addNextHopTargets adds the targets that get the packets for t instead, if those come through the
-// public gateway. seen is the destination that the client's egress rules see.
+// addNextHopTargets takes a target, which is a destination NAT to one guest. If a tier route takes that guest's packets
+// from the public gateway, it adds a copy for each next hop. seen is the destination that the client's egress rules see.
 func (p *Policy) addNextHopTargets(t target, seen netip.Addr) {
 	if t.through == nil {
 		return
 	}
 
-	t.nextHopOf = t.through
-	t.through = nil
-	for _, hop := range t.nextHopOf.hops {
+	route := t.through
+	for _, hop := range route.hops {
 		next := t
+		next.through = nil
+		next.nextHopOf = route
 		next.attachment = hop.name
 		next.tier = hop.Tier
 		next.to = p.newTargetEndpoint(hop.name, seen)
@@ -268,15 +274,17 @@ func (p *Policy) findOutboundRoute(from *endpoint, to netip.Addr) *tierRoute {
 
 // findDivertedConnections is findConnections for the packets that findOutboundRoute has a route for.
 func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+	diverted := wanted // the headers that the route takes
+
 	// The guest's switch balances the calls to a service, so the router never sees the public address.
 	if front := p.frontends[to.address]; front != nil {
 		found, loss = p.findFrontendConnections(from, to, wanted.Intersect(front.balanced))
-		wanted = wanted.Minus(front.balanced)
-		if !wanted.Empty() && !front.isAssignedFloatingIP() { // the packets are lost, even if the next hop gets them
-			loss = describeUnserved(from, to, wanted)
+		diverted = wanted.Minus(front.balanced)
+		if !diverted.Empty() && !front.isAssignedFloatingIP() { // the packets are lost, even if the next hop gets them
+			loss = describeUnserved(from, to, diverted)
 		}
 	}
-	if wanted.Empty() {
+	if diverted.Empty() {
 		return found, loss
 	}
 
@@ -292,7 +300,7 @@ func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, w
 			route.name, from.srcAddrs.describeSubset(lost), from.guest.tier))
 	}
 
-	c := connection{from: from, to: to, headers: wanted}.restrictSources(accepted, f)
+	c := connection{from: from, to: to, headers: diverted}.restrictSources(accepted, f)
 	return append(found, route.listLegsToNextHop(c)...), loss
 }
 

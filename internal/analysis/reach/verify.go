@@ -13,6 +13,12 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
+// This file checks expectations, such as "deny tcp 22 from web to db". Each end can stand for several endpoints
+// (resolve.go), and every pair of them is checked. The functions fill in one api.Verdict, which can fail in two ways:
+//
+//   - A violation is a set of packets that the rules treat in the other way than expected.
+//   - A problem is any other cause, such as an unknown endpoint or a missing route. Only one is reported.
+
 // Verify evaluates the VPC's expectations and ignores other resources. It considers only the first
 // packet of a connection, not replies.
 //
@@ -170,7 +176,9 @@ func (p *Policy) verifyPair(v *api.Verdict, ev *evaluator, from, to *endpoint, w
 	case way == wayConnections:
 		p.verifyConnections(v, ev, from, to, wanted)
 	case from.kind == kindOutside && p.isOnPublicNetwork(to.address):
-		if expectAllow { // a denial holds, so that it does not prevent the release of a public address
+		// The address is on the public network, but the VPC does not have it. A denial holds: otherwise, an
+		// expectation about a floating IP's address would block the change that releases the address.
+		if expectAllow {
 			v.Problem = fmt.Sprintf("%s is not a public address of the VPC", to.address)
 		}
 	case way == wayOutside:

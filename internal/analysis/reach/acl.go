@@ -27,16 +27,16 @@ const DefaultRule = -1
 // compiledACL is a list of rules that are converted to sets of headers and addresses. It represents
 // an ACL, some security groups, or both; see group.go.
 type compiledACL struct {
-	id        model.ID // of the ACL or the first security group
-	stateless bool
+	id        model.ID       // of the ACL or the first security group
+	stateless bool           // replies must pass the rules of the reverse direction
 	rules     []compiledRule // for an ACL alone, parallel to the rules in its spec
 	defaults  map[model.Direction]compiledRule
 
 	groups   *compiledACL // the security groups alone, or nil
 	redacted bool         // the rules belong to a peer that the caller may not view
 
-	// wildcardTables lazily builds the tables for addresses that no rule names. Only rules that
-	// match any remote address apply to those.
+	// wildcardTables lazily builds the index of the first matching rule for each header, by IP family. The tables
+	// hold for all addresses that no rule names, because only the rules with anyRemote apply to those.
 	wildcardTables map[model.Direction]func() [2]table.Table[int]
 
 	// hairpin is the ACL as it applies to the VPC's own guests when they call a floating IP; see sourceNAT.rewriteACL.
@@ -49,7 +49,7 @@ type compiledRule struct {
 	direction model.Direction
 	action    model.Action
 	traffic   traffic.Set
-	remotes   []netipx.IPRange // unused if anyRemote is set
+	remotes   []netipx.IPRange // the sources for ingress, the destinations for egress; unused if anyRemote is set
 	anyRemote bool
 	origins   []origin // the rules in specs that it was made from; if there are none, reports name the default
 }
@@ -99,6 +99,7 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 			continue
 		}
 
+		// A rule from a spec has at most one entry in Remotes, with all of its prefixes and groups.
 		prefixes := slices.Clone(r.Remotes[0].Prefixes)
 		for _, group := range r.Remotes[0].Groups {
 			if b.view.Get(group) == nil {
@@ -107,6 +108,7 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 			prefixes = append(prefixes, b.groupPrefixes[group]...)
 		}
 
+		// Two limits apply: a fixed one for each policy, and the meter of the caller's context.
 		b.work += len(prefixes)
 		if b.work > maxGroupWork {
 			return nil, &TooComplexError{ID: id}
@@ -129,8 +131,8 @@ func (b *policyBuilder) compileRules(id model.ID, rules []model.ResolvedRule) ([
 const maxCost = 150_000_000
 
 // estimateCost returns an upper bound on the work to build the rules' tables for all addresses. The
-// work grows with the number of header intervals times the number of atoms, and with the number of
-// intervals that each rule covers.
+// tables have a row for each interval of headers and a column for each range of addresses ("atom") that all rules
+// treat alike. The work grows with rows times columns, and with the number of rows that each rule covers.
 func estimateCost(rules []compiledRule) int {
 	cost := 0
 	for _, f := range traffic.Families() {
@@ -167,10 +169,10 @@ func estimateCost(rules []compiledRule) int {
 // rejects, and none if it allows.
 func RuleTraffic(r model.Rule) traffic.Set {
 	all := traffic.All()
-	var subset traffic.Set
-	restricted := false
+	var subset traffic.Set // the part of all that the rule's ports or ICMP type select
+	restricted := false    // the rule has ports or an ICMP type
 	switch r.Protocol {
-	case model.ProtoAll:
+	case model.ProtoAll: // keeps all headers of all protocols
 	case model.ProtoTCP:
 		all, subset, restricted = matchPorts(traffic.TCP, r.Ports)
 	case model.ProtoUDP:
@@ -318,6 +320,7 @@ func (e *endpoint) describeDecision(dec decision, d model.Direction) (out []api.
 	switch {
 	case dec.ruleIndex() == noRule || e.acl == nil:
 		return nil // the endpoint has no part in a change (see compareOutcomes), or has no rules
+	// For a peer that the caller may not view, name only the VPC.
 	case e.acl.redacted && dec.isAllowed():
 		return []api.Decision{{VPC: e.peer.name, Direction: d, Action: model.Allow}}
 	case e.acl.redacted:

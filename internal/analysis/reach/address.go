@@ -73,8 +73,9 @@ func (s addrSpace) ofFamily(f traffic.Family) *netipx.IPSet {
 	return iputil.SetOfRanges(splitByFamily(s.addrs)[f])
 }
 
-// restrict returns the addresses of a family that are in keep, as a space and as a subset of s.
-// If keep has all of them, it returns s and nil.
+// restrict returns the addresses of a family that are in keep, in two forms: a space to evaluate rules for,
+// and a subset that describes them in reports. If keep has all of them, it returns s and nil.
+// Unlike the result of narrow, the new space does not remember that it is only a part of s.
 func (s addrSpace) restrict(keep *netipx.IPSet, f traffic.Family) (addrSpace, *addrSubset) {
 	kept := iputil.Intersect(s.ofFamily(f), keep)
 	if kept.Equal(s.ofFamily(f)) {
@@ -115,6 +116,7 @@ func (s addrSpace) union(t addrSpace) addrSpace {
 	unusable := iputil.Subtract(iputil.Union(s.unusable, t.unusable), addrs)
 	out := addrSpace{addrs: addrs, prefixes: covered.Prefixes(), unusable: unusable, routed: s.routed}
 
+	// If s or t is only a part of an endpoint, so is the union, unless the two parts add up to all of it.
 	if s.whole != nil || t.whole != nil {
 		if whole := iputil.Union(addrs, s.whole, t.whole); !whole.Equal(addrs) {
 			out.whole = whole
@@ -146,12 +148,14 @@ func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 		in := s.coverSubset(subset, f)
 		except := s.coverSubset(iputil.Subtract(all, subset), f)
 		entire := slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return iputil.FamilyOf(p.Addr()) != f })
-		if len(in) > 0 && len(entire)+len(except) < len(in) {
+
+		isShorterWithExceptions := len(entire)+len(except) < len(in)
+		if len(in) > 0 && isShorterWithExceptions {
 			a.In = append(a.In, entire...)
 			a.Except = append(a.Except, except...)
-			continue
+		} else {
+			a.In = append(a.In, in...)
 		}
-		a.In = append(a.In, in...)
 	}
 	return a
 }
@@ -226,8 +230,9 @@ func splitByFamily(s *netipx.IPSet) [2][]netipx.IPRange {
 
 func compareRangeEnd(r netipx.IPRange, a netip.Addr) int { return r.To().Compare(a) }
 
-// skipRanges omits the sorted ranges that end before an address. It is fastest if there is at most one.
+// skipRanges omits the sorted ranges that end before an address.
 func skipRanges(ranges []netipx.IPRange, a netip.Addr) []netipx.IPRange {
+	// Avoid the binary search if at most one range must be skipped.
 	for i := range min(2, len(ranges)) {
 		if !ranges[i].To().Less(a) {
 			return ranges[i:]

@@ -12,8 +12,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// axis is the source side or the destination side of a product (see product.go). Its tables have one column
-// for each atom, which is a range of the endpoint's addresses that all rules treat alike.
+// axis is the source side or the destination side of a product, which combines the ingress and egress rules
+// between two endpoints (product.go). Its tables say what the rules decide, as a value of type V. They have a row
+// for each interval of headers, such as tcp 22, and a column for each atom, which is a range of the endpoint's
+// addresses that all rules treat alike.
 //
 // A product refers to a set of atoms by a small ID, which is cheap to compare. The axis hands out these IDs,
 // and at the end turns them back into addresses for the report:
@@ -52,9 +54,9 @@ type addrSubset struct {
 
 // atomSetInterner assigns IDs to sets of atoms, so that equal sets have equal IDs.
 type atomSetInterner struct {
-	sets [][]table.AtomSpan
-	ids  map[string]int
-	key  []byte
+	sets [][]table.AtomSpan // by ID minus 1
+	ids  map[string]int     // by the encoded spans of a set
+	key  []byte             // buffer for that encoding, reused to avoid allocations
 }
 
 // intern returns the ID of a set.
@@ -97,7 +99,8 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 		return cached
 	}
 
-	indexes := map[V]int{}
+	// A row is run-length encoded: each step has the value of the atoms after the previous step, up to step.Last.
+	indexes := map[V]int{} // in out
 	var out []atomGroup[V]
 	first := table.AtomIndex(0)
 	for _, step := range x.tables[f].Rows[row] {
@@ -115,8 +118,8 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 	return out
 }
 
-// resolveSubset returns the addresses that key identifies. It returns nil if key does not restrict
-// the addresses of any family that it includes, unless the addresses are routed or narrowed.
+// resolveSubset returns the addresses that key identifies. It returns nil if reports need not list them,
+// because they are all of the endpoint's own addresses, in one family or in both.
 func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
 	// noAtomsID < allAtomsID < all other IDs, so this says: one family has all atoms, and the other all or none.
 	isUnrestricted := max(key[traffic.IPv4], key[traffic.IPv6]) == allAtomsID

@@ -19,6 +19,10 @@ import (
 // This file answers one question for FindDenied (recorded.go): if the client of a recorded connection called
 // again under a given policy, what would happen? listCalls reconstructs the address and port that the client
 // has called. evaluate then lists all paths of that call, each with the rules that deny it.
+//
+// A "frontend" is an address with destination NAT, such as that of a load balancer. A "tier route" sends the traffic
+// between some tiers and the public gateway through a next hop, such as a firewall. A "loss" is a sentence that says
+// why packets are lost whatever the rules. The type connection is one leg of a path, not a recorded api.Connection.
 
 // assumedClientPort stands for the source port of a recorded connection, which is not kept. It is in
 // the ephemeral ranges of Linux and of RFC 6335.
@@ -30,7 +34,7 @@ type call struct {
 	client, server api.ConnectionEndpoint // without attachments and tiers
 	packet         traffic.Packet
 	serverPort     uint16 // after destination NAT
-	isProxied      bool   // the next hop of a tier route answers the call itself
+	isProxied      bool   // assume that the next hop of a tier route answers the call itself
 }
 
 // callResult says what becomes of a call under one policy.
@@ -123,6 +127,8 @@ func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 	}
 
 	calls := []call{direct}
+
+	// Otherwise, an outside client may also have called any frontend that leads to the server's address and port.
 	server := e.findRules(recorded.Server)
 	isOutsideClient := e.findGateway(direct.client.Address) != nil && e.frontends[direct.client.Address] == nil
 	if server == nil || !isOutsideClient {
@@ -246,16 +252,16 @@ func (e *callEvaluator) newForwarder(c call, attachment string) *endpoint {
 func (e *callEvaluator) listPaths(result *callResult, c call, from, to *endpoint) (paths [][]connection) {
 	legs, loss := e.listLegs(from, to, c.packet.Set())
 	result.addLoss(loss)
-	// Drop the legs that do not carry this packet.
-	legs = slices.DeleteFunc(legs, func(leg connection) bool {
-		return leg.headers.Empty() || !leg.from.srcAddrs.addrs.Contains(c.client.Address) || iputil.IsEmpty(leg.to.dstAddrs.addrs)
-	})
+	legs = slices.DeleteFunc(legs, func(leg connection) bool { return !leg.carriesPacketsFrom(c.client.Address) })
 
-	if c.isProxied { // no leg starts at the next hop
-		return joinLegs(slices.DeleteFunc(legs, func(leg connection) bool { return leg.sender != "" }))
+	// A proxy answers the call itself, so the paths end at the next hop.
+	if c.isProxied {
+		startsAtNextHop := func(leg connection) bool { return leg.sender != "" }
+		return joinLegs(slices.DeleteFunc(legs, startsAtNextHop))
 	}
 
-	// A call to a service is balanced before a tier route can take it.
+	// The legs lead all the way to the server, unless a tier route diverts an outbound call to its next hop.
+	// It cannot divert a call to a load balancer or port forward: the guest's switch has already chosen a backend.
 	front := e.frontends[to.address]
 	isBalanced := front != nil && front.balanced.Contains(c.packet)
 	isDiverted := e.findWay(from, to) == wayConnections && e.findOutboundRoute(from, to.address) != nil
@@ -278,7 +284,13 @@ func (e *callEvaluator) listPaths(result *callResult, c call, from, to *endpoint
 	return paths
 }
 
+// carriesPacketsFrom reports whether any packet from an address takes the leg.
+func (c connection) carriesPacketsFrom(source netip.Addr) bool {
+	return !c.headers.Empty() && c.from.srcAddrs.addrs.Contains(source) && !iputil.IsEmpty(c.to.dstAddrs.addrs)
+}
+
 // joinLegs turns legs into paths. A leg from the next hop of a tier route continues a leg to that next hop.
+// For example, "to app-1", "to fw" and "from fw to job-1" become the two paths in the comment on callPath.
 func joinLegs(legs []connection) (paths [][]connection) {
 	// A call names an address, so isPrerequisite marks exactly the legs that start at a next hop.
 	isNextHop := map[string]bool{}
@@ -299,7 +311,7 @@ func joinLegs(legs []connection) (paths [][]connection) {
 	return paths
 }
 
-// listLegs is findConnections for any two addresses.
+// listLegs returns the legs that a packet between two addresses can take, and the reason if it can be lost.
 func (e *callEvaluator) listLegs(from, to *endpoint, header traffic.Set) (legs []connection, loss string) {
 	switch e.findWay(from, to) {
 	case wayBeyondPeering, wayOutside:
@@ -307,10 +319,11 @@ func (e *callEvaluator) listLegs(from, to *endpoint, header traffic.Set) (legs [
 	case wayConnections:
 		return e.findConnections(from, to, header)
 	case wayPeering:
-		loss = "the peering does not carry these addresses" // returned only if connect leaves no addresses
+		loss = "the peering does not carry these addresses" // returned only if there is no leg
 	case wayDirect:
 	}
 
+	// There is no NAT, and thus at most one leg. connect removes the addresses that the router or the peering drops.
 	src, dst := e.ev.connect(from, to)
 	if iputil.IsEmpty(src.srcAddrs.addrs) || iputil.IsEmpty(dst.dstAddrs.addrs) {
 		return nil, loss
@@ -348,7 +361,8 @@ func (e *callEvaluator) judgePath(c call, from, to *endpoint, legs []connection)
 		}
 	}
 
-	// An address has one endpoint for each class of the guests that can have it.
+	// Guests with different rules can hold the same address, such as a virtual IP. Their paths must have different
+	// IDs, so the ID has the tier and the security groups (class) of both ends.
 	path.id = fmt.Sprint(from.guest.tier, "/", from.class, receivers, to.guest.tier, "/", to.class)
 
 	findName := func(e *endpoint) string { return cmp.Or(e.guest.attachment, e.guest.nextHop) }

@@ -43,6 +43,7 @@ func (g *guest) listSources() []netip.Prefix {
 }
 
 // ensureClass returns the class of an attachment. A new class has no addresses until fillClasses is called.
+// tier.classes stays sorted by the names of the groups, so the class without groups is always first.
 func (b *policyBuilder) ensureClass(r *model.Resource, tier *endpoint) (*endpoint, error) {
 	names := slices.Sorted(slices.Values(r.Spec.(*model.AttachmentSpec).SecurityGroups))
 	key := strings.Join(names, api.GroupSeparator)
@@ -77,26 +78,9 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 
 	// A class with security groups has only the addresses of its members.
 	for _, class := range tier.classes[1:] {
-		sources, assigned := b.collectAddresses(class)
-		class.srcAddrs = newExactSpace(sources)
-		class.srcAddrs.prefixes = iputil.Union(sources, iputil.SetOf(usable.prefixes)).Prefixes()
-		class.dstAddrs = addrSpace{
-			addrs:    iputil.Intersect(sources, usable.addrs),
-			prefixes: usable.prefixes,
-			unusable: iputil.Intersect(sources, usable.unusable),
-		}
-		class.guest.assigned = assigned
-
-		var enabled []string
+		b.fillMemberClass(class, usable)
 		for _, g := range b.guests[class] {
 			filtered = append(filtered, g.listAddresses()...)
-			if g.IsEnabled() {
-				enabled = append(enabled, g.name)
-			}
-		}
-		class.guest.members = len(enabled)
-		if len(enabled) == 1 {
-			class.guest.attachment = enabled[0]
 		}
 	}
 
@@ -117,6 +101,31 @@ func (b *policyBuilder) fillClasses(tier *endpoint) {
 	tier.dstAddrs = usable.without(usage.filtered)
 	tier.srcAddrs = tier.dstAddrs.union(newExactSpace(sources))
 	tier.guest.assigned = assigned
+}
+
+// fillMemberClass sets the addresses of a class with security groups, and counts its enabled members. usable has
+// all addresses of the tier. allowedAddresses outside the tier count only as sources.
+func (b *policyBuilder) fillMemberClass(class *endpoint, usable addrSpace) {
+	sources, assigned := b.collectAddresses(class)
+	class.srcAddrs = newExactSpace(sources)
+	class.srcAddrs.prefixes = iputil.Union(sources, iputil.SetOf(usable.prefixes)).Prefixes()
+	class.dstAddrs = addrSpace{
+		addrs:    iputil.Intersect(sources, usable.addrs),
+		prefixes: usable.prefixes,
+		unusable: iputil.Intersect(sources, usable.unusable),
+	}
+	class.guest.assigned = assigned
+
+	var enabled []string
+	for _, g := range b.guests[class] {
+		if g.IsEnabled() {
+			enabled = append(enabled, g.name)
+		}
+	}
+	class.guest.members = len(enabled)
+	if len(enabled) == 1 {
+		class.guest.attachment = enabled[0]
+	}
 }
 
 // collectAddresses returns the addresses that a class can send from, and the own addresses of its enabled attachments.
@@ -156,7 +165,7 @@ func expandTiers(endpoints []*endpoint) (expanded []*endpoint) {
 }
 
 // describeClasses returns the classes among some endpoints, except for those whose members are all disabled.
-// Several endpoints may be parts of one class, whose members are then not counted.
+// Diff can split a class into several endpoints. Such a class is listed once, with 0 for "members not counted".
 func describeClasses(endpoints []*endpoint) (classes []api.Class) {
 	indexes := map[api.Endpoint]int{}
 	for _, e := range endpoints {
@@ -224,13 +233,34 @@ func matchClasses(before, after []*endpoint) []*endpointVersions {
 	return separateMovedAddresses(matchEndpoints(before, after), (*endpoint).overlaps)
 }
 
-// matchRoutedClasses is matchClasses for the addresses behind next hops, which can also move between a Route and a tier route.
+// matchOwnClasses is matchClasses for the guests' own addresses, as opposed to floating IPs and routed addresses.
+//
+// When a member is deleted, its address becomes free, and so moves to the class without groups. That would
+// look as if the deletion opened traffic, although no guest has the address. Such addresses are left out.
+func (v *endpointVersions) matchOwnClasses() []*endpointVersions {
+	after := slices.Clone(v.after.listClasses())
+	isKeptTier := v.before != nil && v.after != nil && v.after.label.Kind == api.EndpointTier
+	if isKeptTier && !iputil.IsEmpty(v.before.guest.usage.filtered) {
+		tier := *v.after
+		released := iputil.Subtract(v.before.guest.usage.filtered, v.after.guest.usage.unfiltered)
+		tier.srcAddrs = tier.srcAddrs.without(iputil.Subtract(released, tier.guest.usage.sources))
+		tier.dstAddrs = tier.dstAddrs.without(released)
+		after[0] = &tier // the class without groups comes first
+	}
+	return matchClasses(v.before.listClasses(), after)
+}
+
+// matchRoutedClasses is matchClasses for the destinations that the guests get as next hops. Those are "routed" if
+// a static Route leads there, and "diverted" if a Route with tiers takes them from the public gateway. An address
+// can also move from one of these kinds to the other.
 func (v *endpointVersions) matchRoutedClasses() []*endpointVersions {
 	pairs := matchEndpoints(v.before.listRouted(), v.after.listRouted())
 	for _, f := range traffic.Families() {
 		pairs = append(pairs, matchEndpoints(v.before.listDiverted(f), v.after.listDiverted(f))...)
 	}
-	// Next hops of several classes can get the same addresses. A class that keeps them is compared only with itself.
+
+	// Next hops of several classes can get the same addresses. Take out the moves within a class first, so that a
+	// class that keeps an address is compared only with itself. The remaining moves are between classes.
 	staysInClass := func(gained, lost *endpoint) bool { return gained.class == lost.class && gained.overlaps(lost) }
 	pairs = separateMovedAddresses(pairs, staysInClass)
 	return separateMovedAddresses(pairs, (*endpoint).overlaps)
@@ -334,7 +364,8 @@ func (e *endpoint) subtract(other *endpoint) *endpoint {
 	return &rest
 }
 
-// remove is like subtract for addresses that have left the endpoint, so that reports need not exclude them.
+// remove is like subtract, but does not mark the rest as only a part of the endpoint. If .12 leaves app[web], reports
+// can call the remaining addresses "app[web]" without listing them.
 func (e *endpoint) remove(other *endpoint) *endpoint {
 	rest := e.subtract(other)
 	if rest != nil {
@@ -342,21 +373,4 @@ func (e *endpoint) remove(other *endpoint) *endpoint {
 		rest.dstAddrs.whole = e.dstAddrs.whole
 	}
 	return rest
-}
-
-// matchOwnClasses is matchClasses for the addresses that are neither routed nor floating.
-//
-// When a member is deleted, its address becomes free, and so moves to the class without groups. That would
-// look as if the deletion opened traffic, although no guest has the address. Such addresses are left out.
-func (v *endpointVersions) matchOwnClasses() []*endpointVersions {
-	after := slices.Clone(v.after.listClasses())
-	isKeptTier := v.before != nil && v.after != nil && v.after.label.Kind == api.EndpointTier
-	if isKeptTier && !iputil.IsEmpty(v.before.guest.usage.filtered) {
-		tier := *v.after
-		released := iputil.Subtract(v.before.guest.usage.filtered, v.after.guest.usage.unfiltered)
-		tier.srcAddrs = tier.srcAddrs.without(iputil.Subtract(released, tier.guest.usage.sources))
-		tier.dstAddrs = tier.dstAddrs.without(released)
-		after[0] = &tier // the class without groups comes first
-	}
-	return matchClasses(v.before.listClasses(), after)
 }

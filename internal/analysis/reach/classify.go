@@ -48,31 +48,39 @@ func (p *Policy) ClassifyRemotes(ctx context.Context, aclName string, d model.Di
 			return nil
 		}
 
-		t := forward[f]
-		all := []table.Table[int]{t}
-		if acl.stateless {
-			all = append(all, reverse[f])
-		}
-		if len(t.Atoms) == 0 {
-			continue
-		}
+		out = append(out, classifyFamily(f, forward[f], reverse[f], acl.stateless)...)
+	}
+	return out
+}
 
-		classes, representatives := table.ClassifyAtoms(all...)
-		atoms := classes.ByValue()
-		rules := t.ExtractColumns(representatives)
-		for class := range representatives {
-			out = append(out, RemoteClass{
-				Family:    f,
-				Addresses: iputil.SetOfRanges(t.AddressRanges(atoms[class])),
-				Rules:     rules[class],
-			})
-		}
+// classifyFamily returns the remote classes of one family. The tables hold the first matching rule for requests
+// (forward) and, if the ACL is stateless, for replies (reverse). Both have one column for each "atom", which is
+// a range of addresses. Atoms with equal columns form a class.
+func classifyFamily(f traffic.Family, forward, reverse table.Table[int], stateless bool) (out []RemoteClass) {
+	if len(forward.Atoms) == 0 {
+		return nil
+	}
 
-		if acl.stateless {
-			ofFamily := out[len(out)-len(representatives):]
-			for class, rules := range reverse[f].ExtractColumns(representatives) {
-				ofFamily[class].ReverseRules = rules
-			}
+	tables := []table.Table[int]{forward}
+	if stateless {
+		tables = append(tables, reverse)
+	}
+
+	// Classes are numbered from 0, and representatives has one atom of each.
+	classOfAtom, representatives := table.ClassifyAtoms(tables...)
+	atoms := classOfAtom.ByValue()
+	rules := forward.ExtractColumns(representatives)
+	for class := range representatives {
+		out = append(out, RemoteClass{
+			Family:    f,
+			Addresses: iputil.SetOfRanges(forward.AddressRanges(atoms[class])),
+			Rules:     rules[class],
+		})
+	}
+
+	if stateless {
+		for class, reverseRules := range reverse.ExtractColumns(representatives) {
+			out[class].ReverseRules = reverseRules
 		}
 	}
 	return out
@@ -92,7 +100,8 @@ func (p *Policy) NewAdmissionFinder(ctx context.Context, excluded []netip.Prefix
 	return func(tier string) (admitted traffic.Set) {
 		prod := ev.buildProduct(from, findEndpoint(p.tiers, tier))
 
-		// listFlows would also describe the sources, which is slow if the ACL has a long block list.
+		// Collect only the allowed headers. prod.listFlows would also describe their sources, which is slow
+		// if the ACL has a long block list.
 		for _, f := range traffic.Families() {
 			for _, group := range prod.groupHeaders(f, outcome.isAllowed) {
 				if ctx.Err() != nil {
@@ -127,6 +136,8 @@ func (p *Policy) SplitByReplies(ctx context.Context, aclName string, d model.Dir
 		if ctx.Err() != nil {
 			return nil
 		}
+
+		// For each header of a request, find the rule that matches it, and whether its replies are dropped.
 		reverse := traffic.Convert(class.ReverseRules, func(rule int) bool { return acl.allows(rule, reverseDirection(d)) })
 		results := traffic.Join(class.Rules, computeReplyStatus(class.Family, reverse), func(rule int, status string) ruleResult {
 			return ruleResult{rule, status == repliesDropped}

@@ -22,6 +22,10 @@ import (
 // It becomes two connections, one to each backend, with the headers "tcp 8080" and the offset 8000. A query
 // for port 81 has no connection but a "loss": a sentence that says why the packets are lost, whatever the rules.
 //
+// A "frontend" is an address with destination NAT, and a "target" is one attachment that it leads to. A "tier route"
+// sends the traffic between some tiers and the public gateway through a next hop, such as a firewall. The way
+// then has two "legs", to the next hop and from it, each of which is a connection.
+//
 // Reach enters this file at buildConnectionPath, and Verify at verifyConnections.
 
 // connection is one way through a gateway or a frontend, with the addresses and headers that the rules see.
@@ -56,17 +60,21 @@ func DescribeNoPath(addr netip.Addr) string {
 func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	outboundRoute := p.findOutboundRoute(from, to.address)
 	switch {
-	case from.forger.forgesResolver:
+	case from.forger.forgesResolver: // a guest poses as the VPC's DNS resolver
 		return nil, ResolverSourceLoss
 	case to.kind == kindResolver:
 		return p.findResolverConnections(from, to, wanted)
-	case outboundRoute != nil:
+	case outboundRoute != nil: // a tier route diverts the packets from the gateway to its next hop
 		return p.findDivertedConnections(outboundRoute, from, to, wanted)
 	case p.frontends[to.address] != nil:
 		return p.findFrontendConnections(from, to, wanted)
 	}
+	return p.findGatewayConnections(from, to, wanted)
+}
 
-	// There is no destination NAT. One end is a guest, and the other is an external address.
+// findGatewayConnections is findConnections without destination NAT. One end is a guest, and the other is an
+// external address.
+func (p *Policy) findGatewayConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
 	c := connection{from: from, to: to, headers: wanted}
 	remote := to.address
 	if from.kind == kindOutside {
@@ -79,7 +87,10 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 		return nil, DescribeNoPath(remote)
 	case g == nil:
 		return nil, cmp.Or(p.explainBlocked(remote), fmt.Sprintf("no gateway has a route to %s", remote))
-	case from.kind == kindGuest:
+	}
+
+	// Outbound packets pass only from the sources that the gateway lets out.
+	if from.kind == kindGuest {
 		return []connection{c.restrictSources(g.listAccepted(), f)}, g.explainOutboundLoss(from, f)
 	}
 
@@ -116,6 +127,7 @@ func (g *gateway) explainOutboundLoss(from *endpoint, f traffic.Family) string {
 		g.Gateway.Metadata.Name, from.srcAddrs.describeSubset(lost))
 }
 
+// restrictSources returns a copy of c that only some of its source addresses take.
 func (c connection) restrictSources(sources *netipx.IPSet, f traffic.Family) connection {
 	from := *c.from
 	from.srcAddrs, c.sources = from.srcAddrs.restrict(sources, f)
@@ -125,7 +137,7 @@ func (c connection) restrictSources(sources *netipx.IPSet, f traffic.Family) con
 
 // findFrontendConnections is findConnections for a destination such as a floating IP or a load balancer.
 func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
-	unserved := wanted
+	unserved := wanted // the headers that no target has taken so far
 	for _, t := range p.frontends[to.address].targets {
 		public := shiftPorts(t.headers, -t.offset).Intersect(wanted)
 		if public.Empty() {
@@ -150,7 +162,10 @@ func describeUnserved(from, to *endpoint, headers traffic.Set) string {
 	return fmt.Sprintf("%s does not forward %s to any attachment", to.address, headers.Describe(commonFamilies(from, to)))
 }
 
-// connectTarget is like findConnections for one target and translated headers.
+// connectTarget returns the connections from an endpoint to one target. headers have the target's ports.
+//
+// If a tier route puts the firewall fw-1 before web-1, the frontend has a target for each of them. That for fw-1
+// has the route in nextHopOf, and that for web-1 has it in through.
 func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
 	// A tier route takes only packets that pass the gateway. A guest's call to a service is balanced before that.
 	passesGateway := from.kind == kindOutside || t.isFloating()
@@ -169,7 +184,8 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	c.to = &endpoint{acl: c.to.acl, dstAddrs: newHostSpace(t.private)}
 
 	loss = cmp.Or(loss, t.through.loss)
-	if from.kind == kindGuest && from.srcAddrs.addrs.Overlaps(p.public.shared) {
+	usesGatewayAddress := from.kind == kindGuest && from.srcAddrs.addrs.Overlaps(p.public.shared)
+	if usesGatewayAddress {
 		loss = cmp.Or(loss, fmt.Sprintf("a guest without a floating IP calls %s from the gateway's address, "+
 			"and the router does not accept that source from the next hop of route %s", t.address, t.through.name))
 	}
@@ -182,6 +198,7 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 	c := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String(), receiver: t.attachment}
 	f := iputil.FamilyOf(t.address)
 
+	// Rule out the calls that cannot get to the target. p.outside stands for all external clients at once.
 	switch {
 	case t.to == nil:
 		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
@@ -189,7 +206,14 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 		return nil, cmp.Or(p.explainBlocked(from.address), fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address))
 	case from == p.outside && p.serves(p.public, t.address) && !p.public.remote.Overlaps(from.srcAddrs.ofFamily(f)):
 		return nil, fmt.Sprintf("the blockedPrefixes of %s cover all clients of %s", model.NetworkID(p.public.Spec.Network), t.address)
-	case from.kind == kindOutside: // the remaining cases apply only to guests
+	}
+
+	if from.kind == kindOutside {
+		return []connection{c}, ""
+	}
+
+	// The client is a guest. It calls a floating IP in the first case, and a load balancer or port forward in the others.
+	switch {
 	case t.isFloating():
 		// The receiver's rules see the caller's public address. The hairpin ACL accounts for that; see floating.go.
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
@@ -198,6 +222,7 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 		if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), translated); !iputil.IsEmpty(lost) {
 			loss = fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(lost))
 		}
+		return []connection{c}, loss
 	case from.acl.stateless:
 		return nil, fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.guest.tier, t.resource.Kind, t.resource.Name)
 	case from.guest.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):
@@ -209,12 +234,13 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 		return []connection{self, others}, ""
 	case from.guest.tier != t.tier && from.validSources != nil:
 		// On the way to another tier, the router drops spoofed sources.
-		c = c.restrictSources(from.validSources, f)
+		return []connection{c.restrictSources(from.validSources, f)}, ""
 	}
-	return []connection{c}, loss
+	return []connection{c}, ""
 }
 
-// findDeliveries returns all ways on which packets of one endpoint are delivered to the other.
+// findDeliveries returns all ways on which packets of one endpoint are delivered to the other: to its own addresses
+// (direct), through a frontend (indirect), or because it is the next hop of a tier route (transit).
 func (p *Policy) findDeliveries(from, to *endpoint, wanted traffic.Set) []connection {
 	direct, _ := p.findConnections(from, to, wanted.Intersect(commonFamilies(from, to)))
 	all := slices.Concat(direct, p.findIndirectConnections(from, to, wanted), p.findTransitConnections(from, to, wanted))
@@ -238,7 +264,7 @@ func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set)
 	return found
 }
 
-// verifyConnections is verifyPair for wayConnections.
+// verifyConnections checks an expectation for one pair of endpoints, and adds the violations to the verdict.
 func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
 	// Allowed traffic must work on the way that the expectation names. Denied traffic must not arrive on any way.
 	var connections []connection
@@ -260,7 +286,7 @@ func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endp
 	}
 }
 
-// buildConnectionPath is buildPath for wayConnections.
+// buildConnectionPath returns the wanted traffic that the rules allow, over all connections between two endpoints.
 func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted traffic.Set) api.ReachPath {
 	path := api.ReachPath{From: from.label, To: to.label}
 	possible := commonFamilies(from, to)

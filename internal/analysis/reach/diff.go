@@ -25,50 +25,6 @@ import (
 //
 // A "member" is an attachment with security groups, and a "class" is the part of a tier with the same groups.
 
-// change describes how the outcome of a packet differs between two policies.
-type change struct {
-	opens, closes   bool
-	repliesChanged  bool     // the packet is still allowed, but its reply status differs
-	egress, ingress decision // responsible decisions of the new policy, or noRule
-	replies         string   // the new reply status
-}
-
-// noRule is the rule index for an ACL that did not contribute to a change.
-const noRule = DefaultRule - 1
-
-// missingAddress is the reply class of an address that exists only in the other policy.
-const missingAddress = -1
-
-// missingOutcome returns the outcome of a packet whose source or destination does not exist.
-func missingOutcome() outcome {
-	return outcome{egress: newDecision(noRule, false), ingress: newDecision(noRule, false)}
-}
-
-// compareOutcomes attributes a change to the ACLs that blocked the packet before or block it now.
-func compareOutcomes(before, after outcome) change {
-	c := change{egress: newDecision(noRule, false), ingress: newDecision(noRule, false)}
-	c.opens = !before.isAllowed() && after.isAllowed()
-	c.closes = before.isAllowed() && !after.isAllowed()
-	c.repliesChanged = before.isAllowed() && after.isAllowed() && before.replies != after.replies
-
-	blocked := after
-	if c.opens {
-		blocked = before
-	}
-	if c.opens || c.repliesChanged {
-		c.replies = after.replies
-	}
-	if c.opens || c.closes {
-		if !blocked.egress.isAllowed() {
-			c.egress = after.egress
-		}
-		if !blocked.ingress.isAllowed() {
-			c.ingress = after.ingress
-		}
-	}
-	return c
-}
-
 // Diff returns the traffic that a change opens and closes between tiers or attachments. before is
 // nil for a new VPC, and after is nil for a deleted VPC. It may return resultsize.ErrTooLarge.
 func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api.Difference, error) {
@@ -95,18 +51,13 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 
 	gatewayPaths := listChangedPaths(before, after) // by tier
 
-	// This covers the sources too, because each of them is also a destination.
+	// Mark the unchanged endpoints, so that diffPair can skip their pairs. Each source is also in destinations.
 	for _, to := range destinations {
 		to.unchanged = to.isUnchanged()
 	}
 
 	for _, from := range sources {
-		d.before.dropSourceCaches()
-		d.after.dropSourceCaches()
-		clear(d.srcAxes)
-		if from.hasGroups() {
-			clear(d.dstAxes)
-		}
+		d.dropCachesBefore(from)
 
 		for _, to := range destinations {
 			if err := ctx.Err(); err != nil {
@@ -130,6 +81,58 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		return nil, err
 	}
 
+	d.adjustChanges(before, after, endpoints)
+	d.result.ClosingClasses, d.result.OpeningClasses = listComparedClasses(sources)
+	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
+	return d.result, nil
+}
+
+// differ holds the state of one call to Diff.
+type differ struct {
+	before, after    *evaluator
+	srcAxes, dstAxes map[[2]*filter]*axis[[2]cell] // results of zipFilters, by the old and the new filter
+	result           *api.Difference
+	uncounted        []api.ReachChange // the changes in result that countNewChanges has not seen
+}
+
+func newDiffer(meter *worklimit.Meter) *differ {
+	return &differ{
+		before:  newEvaluator(true, meter),
+		after:   newEvaluator(true, meter),
+		srcAxes: map[[2]*filter]*axis[[2]cell]{},
+		dstAxes: map[[2]*filter]*axis[[2]cell]{},
+		result: &api.Difference{
+			Opens:   []api.ReachChange{},
+			Closes:  []api.ReachChange{},
+			Replies: []api.ReachChange{},
+		},
+	}
+}
+
+// countNewChanges applies the limit of package resultsize to the changes since its last call.
+func (d *differ) countNewChanges(ctx context.Context) error {
+	changes := d.uncounted
+	if len(changes) == 0 {
+		return nil
+	}
+	d.uncounted = changes[:0]
+	return resultsize.Add(ctx, changes...)
+}
+
+// dropCachesBefore frees the tables of earlier sources before the next one is compared, to limit the memory in use.
+func (d *differ) dropCachesBefore(from *endpointVersions) {
+	d.before.dropSourceCaches()
+	d.after.dropSourceCaches()
+	clear(d.srcAxes)
+
+	// dstAxes hold the source's egress rules. Tiers can share an ACL, but each class of members has its own rules.
+	if from.hasGroups() {
+		clear(d.dstAxes)
+	}
+}
+
+// adjustChanges corrects the result where the comparison pair by pair is misleading or incomplete.
+func (d *differ) adjustChanges(before, after *Policy, endpoints []*endpointVersions) {
 	// A new member that joins a class can seem to open traffic from its address to the same address, and likewise
 	// for a member that leaves. Such traffic never leaves the guest.
 	staysInGuest := func(c api.ReachChange) bool { return before.staysInGuest(c) || after.staysInGuest(c) }
@@ -149,15 +152,12 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return isTakenByResolver(c.Packets, before, after) })
 	d.result.Opens = append(d.result.Opens, after.listNewForwarding(before)...)
 	d.result.Closes = append(d.result.Closes, before.listNewForwarding(after)...)
-
-	d.result.ClosingClasses, d.result.OpeningClasses = listComparedClasses(sources)
-	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
-	return d.result, nil
 }
 
-// listComparedClasses returns the classes that a line about closed traffic must hold for, and those for opened traffic.
+// listComparedClasses returns the classes that reports need to summarize changes. A line such as "- app -> group/db"
+// must hold for all classes with the group db: those in closing for closed traffic, and in opening for opened traffic.
 //
-// The former include the classes that are new. Suppose that a member of "db" in one tier replaces the member in
+// closing also has the classes that are new. Suppose that a member of "db" in one tier replaces the member in
 // another. The traffic of the old guest closes, but "- app -> group/db" would read as if app lost the database.
 func listComparedClasses(versions []*endpointVersions) (closing, opening []api.Class) {
 	var all, current []*endpoint
@@ -189,7 +189,8 @@ func (p *Policy) staysInGuest(c api.ReachChange) bool {
 	})
 }
 
-// mergePeerChanges applies mergeClasses to the changes of one peer, and moves them to the end.
+// mergePeerChanges merges the changes that differ only in the addresses of the peer v, and moves that peer's
+// changes to the end. It overwrites its argument.
 func (v *endpointVersions) mergePeerChanges(changes []api.ReachChange) []api.ReachChange {
 	label := v.latest().label
 	var inbound, outbound []api.ReachChange
@@ -267,36 +268,53 @@ func (v *endpointVersions) latest() *endpoint {
 	return v.before
 }
 
-// differ holds the state of one call to Diff.
-type differ struct {
-	before, after    *evaluator
-	srcAxes, dstAxes map[[2]*filter]*axis[[2]cell] // results of zipFilters, by the old and the new filter
-	result           *api.Difference
-	uncounted        []api.ReachChange // the changes in result that countNewChanges has not seen
+// srcAddrs returns the source addresses of both versions.
+func (v *endpointVersions) srcAddrs() addrSpace {
+	switch {
+	case v.before == nil:
+		return v.after.srcAddrs
+	case v.after == nil:
+		return v.before.srcAddrs
+	}
+	return v.before.srcAddrs.union(v.after.srcAddrs)
 }
 
-// countNewChanges applies the limit of package resultsize to the changes since its last call.
-func (d *differ) countNewChanges(ctx context.Context) error {
-	changes := d.uncounted
-	if len(changes) == 0 {
-		return nil
+// dstAddrs returns the destination addresses of both versions.
+func (v *endpointVersions) dstAddrs() addrSpace {
+	switch {
+	case v.before == nil:
+		return v.after.dstAddrs
+	case v.after == nil:
+		return v.before.dstAddrs
 	}
-	d.uncounted = changes[:0]
-	return resultsize.Add(ctx, changes...)
+	return v.before.dstAddrs.union(v.after.dstAddrs)
 }
 
-func newDiffer(meter *worklimit.Meter) *differ {
-	return &differ{
-		before:  newEvaluator(true, meter),
-		after:   newEvaluator(true, meter),
-		srcAxes: map[[2]*filter]*axis[[2]cell]{},
-		dstAxes: map[[2]*filter]*axis[[2]cell]{},
-		result: &api.Difference{
-			Opens:   []api.ReachChange{},
-			Closes:  []api.ReachChange{},
-			Replies: []api.ReachChange{},
-		},
+// isUnchanged reports whether the endpoint exists in both policies with the same addresses and
+// rules.
+func (v *endpointVersions) isUnchanged() bool {
+	a := v.before
+	b := v.after
+	if a == nil || b == nil {
+		return false
 	}
+
+	sourcesBefore := cmp.Or(a.validSources, a.srcAddrs.addrs)
+	sourcesAfter := cmp.Or(b.validSources, b.srcAddrs.addrs)
+	if !sourcesBefore.Equal(sourcesAfter) {
+		return false
+	}
+	if a.forger.forgesMAC != b.forger.forgesMAC || !a.senders.isEqual(b.senders) {
+		return false
+	}
+	if a.kind == kindPeer {
+		carriesSameAddresses := a.peer.offered.Equal(b.peer.offered) && a.peer.inbound.Equal(b.peer.inbound)
+		if !carriesSameAddresses {
+			return false
+		}
+	}
+
+	return a.srcAddrs.addrs.Equal(b.srcAddrs.addrs) && a.dstAddrs.addrs.Equal(b.dstAddrs.addrs) && a.acl.hasSameRules(b.acl)
 }
 
 // mayDiffer reports whether rules apply between two endpoints, and either endpoint has changed.
@@ -310,7 +328,7 @@ func mayDiffer(from, to *endpointVersions) bool {
 		return crossesPeering(src, dst)
 	case src.kind == kindOutside && dst.kind == kindOutside:
 		return false
-	case isSameGuest(src, dst) && isSameGuest(cmp.Or(from.before, src), cmp.Or(to.before, dst)):
+	case isSameGuest(src, dst) && isSameGuest(cmp.Or(from.before, src), cmp.Or(to.before, dst)): // in both policies
 		return false
 	}
 
@@ -321,7 +339,7 @@ func mayDiffer(from, to *endpointVersions) bool {
 	return from.hasGroups() || to.hasGroups() || from.gainsMemberAddress() || to.gainsMemberAddress()
 }
 
-// gainsMemberAddress reports whether an unfiltered guest can now hold a virtual IP that only members could hold.
+// gainsMemberAddress reports whether a guest without security groups can now hold a virtual IP that only members could hold.
 func (v *endpointVersions) gainsMemberAddress() bool {
 	if v.before == nil || v.after == nil {
 		return false
@@ -351,6 +369,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 
 	prod := d.buildProduct(&src, &dst)
 	possible := prod.possibleTraffic()
+	// regular is the traffic that would be allowed if all guests of the source had port security.
 	regular := sync.OnceValue(func() []api.PacketSet { return d.after.listRegularTraffic(from.after, to.after) })
 	for _, f := range d.listChanges(prod, from, to) {
 		c := api.ReachChange{
@@ -393,7 +412,7 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 	}
 }
 
-// hasSameFilters reports whether the traffic between two connected endpoints has the same addresses and
+// hasSameFilters reports whether the traffic between two endpoints has the same addresses and
 // meets the same rules in both policies. No packet can then change, so the pair needs no tables.
 //
 // Suppose that a group of all guests gets a rule for SSH from the bastions. The rules of every class
@@ -421,6 +440,8 @@ func (d *differ) listChanges(prod *product[[2]cell, change], from, to *endpointV
 		return flows
 	}
 
+	// The bypassable headers are those that are blocked to some private address of the floating IPs' owner. Take
+	// them from the policy that allows the flow: the endpoints may not exist in the other.
 	before := sync.OnceValue(func() traffic.Set { return d.before.findBypassable(from.before, to.before.owner) })
 	after := sync.OnceValue(func() traffic.Set { return d.after.findBypassable(from.after, to.after.owner) })
 	for i, f := range flows {
@@ -431,6 +452,51 @@ func (d *differ) listChanges(prod *product[[2]cell, change], from, to *endpointV
 		flows[i].traffic = f.traffic.Intersect(bypassable())
 	}
 	return slices.DeleteFunc(flows, func(f flow[change]) bool { return f.traffic.Empty() })
+}
+
+// change describes how the outcome of a packet differs between two policies.
+type change struct {
+	opens, closes   bool
+	repliesChanged  bool     // the packet is still allowed, but its reply status differs
+	egress, ingress decision // responsible decisions of the new policy, or noRule
+	replies         string   // the new reply status
+}
+
+// noRule is the rule index for an ACL that did not contribute to a change.
+const noRule = DefaultRule - 1
+
+// missingAddress, as the replyClass of a cell, marks an address that exists only in the other policy.
+const missingAddress = -1
+
+// missingOutcome returns the outcome of a packet whose source or destination does not exist.
+func missingOutcome() outcome {
+	return outcome{egress: newDecision(noRule, false), ingress: newDecision(noRule, false)}
+}
+
+// compareOutcomes attributes a change to the ACLs that blocked the packet before or block it now.
+func compareOutcomes(before, after outcome) change {
+	c := change{egress: newDecision(noRule, false), ingress: newDecision(noRule, false)}
+	c.opens = !before.isAllowed() && after.isAllowed()
+	c.closes = before.isAllowed() && !after.isAllowed()
+	c.repliesChanged = before.isAllowed() && after.isAllowed() && before.replies != after.replies
+
+	if c.opens || c.repliesChanged {
+		c.replies = after.replies
+	}
+
+	if c.opens || c.closes {
+		blocked := after
+		if c.opens {
+			blocked = before
+		}
+		if !blocked.egress.isAllowed() {
+			c.egress = after.egress
+		}
+		if !blocked.ingress.isAllowed() {
+			c.ingress = after.ingress
+		}
+	}
+	return c
 }
 
 // buildProduct returns the change of each packet between two endpoints. In its pairs of cells,
@@ -451,8 +517,9 @@ func (d *differ) buildProduct(from, to *endpointVersions) *product[[2]cell, chan
 		meter: d.after.meter,
 	}
 
-	// Number each combination of an old and a new reply case, because a product takes a single number.
-	var casePairs [2][][2]int
+	// A reply case numbers the headers whose replies are treated alike (reply.go). A product takes a single
+	// number, so give one to each combination of an old and a new case.
+	var casePairs [2][][2]int // by family and that number: the old and the new case
 	for f := range prod.replyCases {
 		prod.replyCases[f] = traffic.Join(replies[0].cases[f], replies[1].cases[f], func(b, a int) int {
 			casePairs[f] = append(casePairs[f], [2]int{b, a})
@@ -503,53 +570,4 @@ func zipFilters(cache map[[2]*filter]*axis[[2]cell], filters [2]*filter, address
 
 	cache[filters] = x
 	return x
-}
-
-// srcAddrs returns the source addresses of both versions.
-func (v *endpointVersions) srcAddrs() addrSpace {
-	switch {
-	case v.before == nil:
-		return v.after.srcAddrs
-	case v.after == nil:
-		return v.before.srcAddrs
-	}
-	return v.before.srcAddrs.union(v.after.srcAddrs)
-}
-
-// dstAddrs returns the destination addresses of both versions.
-func (v *endpointVersions) dstAddrs() addrSpace {
-	switch {
-	case v.before == nil:
-		return v.after.dstAddrs
-	case v.after == nil:
-		return v.before.dstAddrs
-	}
-	return v.before.dstAddrs.union(v.after.dstAddrs)
-}
-
-// isUnchanged reports whether the endpoint exists in both policies with the same addresses and
-// rules.
-func (v *endpointVersions) isUnchanged() bool {
-	a := v.before
-	b := v.after
-	if a == nil || b == nil {
-		return false
-	}
-
-	sourcesBefore := cmp.Or(a.validSources, a.srcAddrs.addrs)
-	sourcesAfter := cmp.Or(b.validSources, b.srcAddrs.addrs)
-	if !sourcesBefore.Equal(sourcesAfter) {
-		return false
-	}
-	if a.forger.forgesMAC != b.forger.forgesMAC || !a.senders.isEqual(b.senders) {
-		return false
-	}
-	if a.kind == kindPeer {
-		carriesSameAddresses := a.peer.offered.Equal(b.peer.offered) && a.peer.inbound.Equal(b.peer.inbound)
-		if !carriesSameAddresses {
-			return false
-		}
-	}
-
-	return a.srcAddrs.addrs.Equal(b.srcAddrs.addrs) && a.dstAddrs.addrs.Equal(b.dstAddrs.addrs) && a.acl.hasSameRules(b.acl)
 }

@@ -20,14 +20,44 @@
 //
 // # Terms
 //
-//   - A header is a protocol with its destination port or ICMP type, such as tcp 5432.
+// Packets and rules:
+//
+//   - A header is a protocol with its destination port or ICMP type, such as tcp 5432. The wanted headers are
+//     those that a query asks about. The possible ones are those of the IP families that both ends have.
 //   - The remote address is the one that a rule matches: the source for ingress, the destination for egress.
+//   - An atom is a range of remote addresses that all rules treat alike.
+//   - A filter is one direction of an endpoint's rules, as a table of decisions by header and atom.
+//   - A product combines the source's egress filter and the destination's ingress filter.
 //   - A flow is a set of packets with one outcome: some headers, from some sources to some destinations.
+//
+// Who sends and receives:
+//
+//   - An endpoint is a set of addresses with the same rules. A guest is an attachment.
 //   - A member is an attachment with security groups. A class is the part of a tier with the same groups.
 //   - A holder is an attachment that may answer for an address, such as a virtual IP.
+//   - A forger is a guest that can send from an address of someone else. Irregular traffic has forged or
+//     link-local addresses, and regular traffic has those that the specs intend.
+//   - A counterpart of an endpoint has its name, but other addresses that lead to the same guests. The routed
+//     counterpart has the addresses behind a next hop, and the floating one has the floating IPs.
+//     ([Policy.FindCounterparts] is unrelated: it finds the other end of an expectation.)
+//
+// What lies between them:
+//
+//   - To connect two endpoints is to copy them with only the rules and addresses that apply between them
+//     (evaluator.connect). Within a tier, for example, the copies have security groups but no ACL.
 //   - A frontend is an address such as a floating IP or a load balancer's VIP. A target is an attachment
-//     that a frontend leads to.
+//     that a frontend leads to. A service is a load balancer or a port forward.
+//   - A hairpin is a call from a guest to a floating IP of its own VPC.
+//   - The type connection is one way through a gateway or a frontend, such as that to one backend. In contrast,
+//     a recorded connection is one that a client has really opened, and a call is its first packet before NAT.
+//   - A routed tier is one whose own addresses a gateway exposes, without NAT.
+//   - A tier route sends the traffic between some tiers and the public gateway through a next hop, such as a
+//     firewall. That splits the way into two legs: to the next hop, and from it.
+//   - Diverted packets are the outbound ones that a tier route takes. The next hop's diverted counterpart has
+//     their destinations. A transit is a prefix of a routed tier whose inbound packets a tier route takes.
 //   - A loss is a sentence that says why packets are lost whatever the rules, for example for lack of a route.
+//
+// The meter counts the work of a query, and ends the query at a limit (work.go).
 //
 // An array of two is indexed by [traffic.Family], or in a difference by 0 for before and 1 for after.
 //

@@ -34,7 +34,7 @@ const (
 //	peer/shop         kindPeer       peer.name shop
 //	169.254.169.254   kindResolver   address 169.254.169.254
 //
-// The kind matters until evaluator.connect or findConnections has chosen the way between two endpoints.
+// The kind decides what lies between two endpoints, such as the router, a peering or NAT.
 // An endpoint that is built only to evaluate rules needs nothing but acl and its addresses.
 type endpoint struct {
 	kind    endpointKind
@@ -49,7 +49,8 @@ type endpoint struct {
 	// validSources holds the sources that the router accepts from the tier. It is nil if that includes all of srcAddrs.
 	validSources *netipx.IPSet
 	forger       forger // zero unless a guest can forge srcAddrs
-	// senders is set if tier routes decide which sources reach dstAddrs.
+	// senders limits, by tier, the sources that reach dstAddrs. It is needed for tier routes, which send the internet
+	// traffic of some tiers to a next hop such as a firewall. Only those tiers reach the firewall in that way.
 	senders sourceFilter
 
 	// A class is the part of a tier whose attachments have the same security groups; see class.go.
@@ -77,7 +78,8 @@ type guestEndpoint struct {
 	isVacant bool          // the address has no enabled attachment, so only the next hop of a tier route gets its packets
 	usage    tierUsage     // set for the first class of a tier
 
-	// These endpoints describe the same guests in another way.
+	// These endpoints have the same guests, but other addresses. If a Route leads 10.8.0.0/24 to fw-1, the routed
+	// endpoint of fw-1 has that prefix. If fw-1 is the next hop of a tier route, its diverted one has the internet.
 	routed   *endpoint    // the addresses that static routes forward to them, or nil
 	diverted [2]*endpoint // by family: the addresses that tier routes forward to them instead of the public gateway, or nil
 	floating *endpoint    // their floating IPs, or nil

@@ -20,7 +20,7 @@ import (
 //  3. buildProduct combines both filters. The caller lists the flows of that product (product.go).
 
 // decision packs the index of the matching rule and whether it allows the packet. It is compact
-// because tables hold many decisions.
+// because tables hold many decisions: the lowest bit means "allow", and the others hold the index.
 type decision int32
 
 func newDecision(rule int, allow bool) decision {
@@ -36,7 +36,7 @@ func (d decision) isAllowed() bool { return d&1 == 1 }
 // outcome is the result of both filters for a packet.
 type outcome struct {
 	egress, ingress decision
-	replies         string // reply status of an allowed packet; see replyTable
+	replies         string // for an allowed packet: "" if all replies pass, or a text such as "dropped"
 }
 
 func (o outcome) isAllowed() bool { return o.egress.isAllowed() && o.ingress.isAllowed() }
@@ -51,7 +51,8 @@ type cell struct {
 type filter struct {
 	axis[cell]
 	// reverse holds the headers that are allowed in the reverse direction, by family and reply
-	// class. A stateful ACL has a single class, which allows everything.
+	// class. A reply class is a set of remote addresses for which those headers are the same.
+	// A stateful ACL has a single class, which allows everything.
 	reverse [2][]traffic.Map[bool]
 }
 
@@ -72,7 +73,7 @@ type evaluator struct {
 	// trackRules keeps rule indexes in decisions. Otherwise all indexes are DefaultRule, so that
 	// traffic that different rules allow is merged.
 	trackRules bool
-	// meter may be nil. After its limit, filters and products are placeholders, and the query must fail.
+	// meter counts the work, and may be nil. After its limit, filters and products are placeholders, and the query must fail.
 	meter *worklimit.Meter
 
 	filters   map[model.Direction]map[filterKey]*filter
@@ -81,7 +82,7 @@ type evaluator struct {
 
 	// replyCache holds the results of combineReverse by the identity of its arguments.
 	replyCache map[[2]*traffic.Step[bool]]traffic.Map[string]
-	// narrowed holds the results of narrow in the same way, so that their filters can be cached.
+	// narrowed holds the results of narrow in the same way.
 	narrowed map[[2]*netipx.IPSet]addrSpace
 }
 
@@ -107,7 +108,8 @@ func (ev *evaluator) dropSourceCaches() {
 	})
 }
 
-// connect returns two endpoints with only the rules and addresses that apply to traffic between them.
+// connect returns copies of from and to with only the rules and addresses that apply to traffic between them.
+// Within a tier, the copies have no ACL. Otherwise, they lack the addresses that the router or a peering drops.
 func (ev *evaluator) connect(from, to *endpoint) (_, _ *endpoint) {
 	if staysInTier(from, to) {
 		return connectBySwitch(from, to)
@@ -136,7 +138,8 @@ func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
 		src.srcAddrs = ev.narrow(src.srcAddrs, from.validSources)
 	}
 
-	// A tier route decides which tiers reach the destination; see tier_route.go.
+	// A tier route sends the internet traffic of some tiers to a next hop. Only those tiers reach the next hop in
+	// that way, and they no longer reach floating IPs.
 	if accepted := to.senders.findAccepted(from.guest.tier); accepted != nil {
 		src.srcAddrs = ev.narrow(src.srcAddrs, accepted)
 	}
@@ -155,6 +158,7 @@ func (ev *evaluator) connectByRouter(from, to *endpoint) (_, _ *endpoint) {
 	return &src, &dst
 }
 
+// narrow is addrSpace.narrow, but returns the same set for the same arguments, because filterKey compares pointers.
 func (ev *evaluator) narrow(s addrSpace, keep *netipx.IPSet) addrSpace {
 	key := [2]*netipx.IPSet{s.addrs, keep}
 	if _, ok := ev.narrowed[key]; !ok {
@@ -239,6 +243,7 @@ func (ev *evaluator) convertTables(acl *compiledACL, remotes *netipx.IPSet, d mo
 
 	fl := &filter{}
 	for f := range rules {
+		// classes gives the reply class of each address. In a stateful ACL, all have class 0, which allows all replies.
 		classes := traffic.Constant(0)
 		fl.reverse[f] = []traffic.Map[bool]{traffic.Constant(true)}
 		if acl.stateless {

@@ -24,6 +24,9 @@ import (
 //     load balancer that leads to port 8080 of web-1.
 //  2. Apply the guest's ingress rules to the clients behind the gateway, and keep the entrance's headers.
 //
+// A "routed tier" is one whose own addresses a gateway exposes, without NAT. A "class" is the part of a tier with
+// the same security groups. A "flow" is a set of packets with the same outcome.
+//
 // There is only code for the difference between two policies. Exposure is the difference from no policy.
 
 // maxExposureFlows limits the flows that are examined for one VPC, summed over its entrances.
@@ -89,21 +92,21 @@ func listRoutedParts(before, after *Policy) (parts []routedPart) {
 			old := cmp.Or(v.before, absent)
 			current := cmp.Or(v.after, absent)
 			label := v.latest().label
-			a := old.dstAddrs
-			b := current.dstAddrs
 
-			// The addresses that stay, those that are removed, and those that are added.
+			kept := current.dstAddrs.narrow(old.dstAddrs.addrs)
+			removed := old.dstAddrs.narrow(iputil.Subtract(old.dstAddrs.addrs, current.dstAddrs.addrs))
+			added := current.dstAddrs.narrow(iputil.Subtract(current.dstAddrs.addrs, old.dstAddrs.addrs))
 			parts = append(parts,
-				routedPart{label, b.narrow(a.addrs), [2]*compiledACL{old.acl, current.acl}},
-				routedPart{label, a.narrow(iputil.Subtract(a.addrs, b.addrs)), [2]*compiledACL{old.acl, nil}},
-				routedPart{label, b.narrow(iputil.Subtract(b.addrs, a.addrs)), [2]*compiledACL{nil, current.acl}})
+				routedPart{label, kept, [2]*compiledACL{old.acl, current.acl}},
+				routedPart{label, removed, [2]*compiledACL{old.acl, nil}},
+				routedPart{label, added, [2]*compiledACL{nil, current.acl}})
 		}
 	}
 	return parts
 }
 
-// listEntrances returns all ways from external networks to guests. version is the policy's index
-// in routedPart.acls. p may be nil.
+// listEntrances returns all ways from external networks to guests. version is 0 if p is the policy
+// before the change, and 1 if it is the one after. p may be nil.
 func (p *Policy) listEntrances(parts []routedPart, version int) map[entranceKey]entrance {
 	if p == nil {
 		return nil
@@ -192,6 +195,8 @@ func (part routedPart) restrictExposure(e *api.Exposure) {
 	prefix := e.Packets.To
 	e.Groups = part.Groups
 	e.Packets.To = iputil.Intersect(prefix, part.space.addrs)
+
+	// If the class has further addresses in the prefix, its name would claim too much, so list the destinations.
 	if part.space.whole != nil && !iputil.Intersect(prefix, part.space.whole).Equal(e.Packets.To) {
 		e.Destinations = new(part.space.describeSubset(e.Packets.To))
 	}
@@ -242,26 +247,14 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 			return api.ExposureDifference{}, err
 		}
 
-		a := old[key]
-		b := current[key]
-		opens := len(d.result.Opens)
-		closes := len(d.result.Closes)
-
-		// The headers that the entrance has in both policies change only if the rules or the clients do. The
-		// other headers are compared with no entrance at all.
-		kept := a.headers.Intersect(b.headers)
-		losesNextHop := a.through != "" && b.through == ""
-		if losesNextHop {
-			kept = traffic.Set{} // the next hop may have blocked any of the traffic
-		}
-		d.addChanges(key, a, b, kept)
-		d.addChanges(key, a, entrance{}, a.headers.Minus(kept))
-		d.addChanges(key, entrance{}, b, b.headers.Minus(kept))
+		earlierOpens := len(d.result.Opens)
+		earlierCloses := len(d.result.Closes)
+		d.diffEntrance(key, old[key], current[key])
 
 		if d.examined > maxExposureFlows {
 			return api.ExposureDifference{}, ErrExposureTooLarge
 		}
-		added := slices.Concat(d.result.Opens[opens:], d.result.Closes[closes:])
+		added := slices.Concat(d.result.Opens[earlierOpens:], d.result.Closes[earlierCloses:])
 		if err := resultsize.Add(ctx, added...); err != nil {
 			return api.ExposureDifference{}, err
 		}
@@ -270,17 +263,33 @@ func DiffExposure(ctx context.Context, before, after *Policy) (api.ExposureDiffe
 		return api.ExposureDifference{}, err
 	}
 
+	// A new DNS resolver takes a few addresses that nobody else uses. That is not worth reporting.
 	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(e api.Exposure) bool { return isTakenByResolver(e.Packets, before, after) })
 	return d.result, nil
 }
 
 // exposureDiffer holds the state of one call to DiffExposure.
 type exposureDiffer struct {
-	flows    map[[2]admission][]flow[change]
+	flows    map[[2]admission][]flow[change] // results of ensureFlows, by the old and the new admission
 	parts    []routedPart
 	meter    *worklimit.Meter
 	examined int // the flows so far; limited by maxExposureFlows
 	result   api.ExposureDifference
+}
+
+// diffEntrance adds the changes between two versions of an entrance. A version that does not exist is zero.
+func (d *exposureDiffer) diffEntrance(key entranceKey, before, after entrance) {
+	// The headers that the entrance has in both policies change only if the rules or the clients do.
+	kept := before.headers.Intersect(after.headers)
+	losesNextHop := before.through != "" && after.through == ""
+	if losesNextHop {
+		kept = traffic.Set{} // the next hop may have blocked any of the traffic
+	}
+	d.addChanges(key, before, after, kept)
+
+	// The other headers are compared with no entrance at all.
+	d.addChanges(key, before, entrance{}, before.headers.Minus(kept))
+	d.addChanges(key, entrance{}, after, after.headers.Minus(kept))
 }
 
 // ensureFlows returns the flows that open or close between two admissions, computing them on first use.
@@ -300,7 +309,7 @@ func (d *exposureDiffer) ensureFlows(before, after admission) []flow[change] {
 
 	flows := newDiffer(d.meter).buildProduct(&from, &to).listFlows(func(c change) bool { return c.opens || c.closes })
 
-	// A flow from all clients has no sources yet. Reports list them only for a private gateway.
+	// In a flow, nil sources mean all clients. Fill those in. Reports list them only for a private gateway.
 	all := &addrSubset{set: from.srcAddrs().addrs}
 	if cmp.Or(after.gateway, before.gateway).Spec.Type == model.GatewayPrivate {
 		all.description.In = all.set.Prefixes()

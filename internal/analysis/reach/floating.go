@@ -28,7 +28,8 @@ type sourceNAT struct {
 	translated *netipx.IPSet             // shared, and the keys of floating
 }
 
-// addFloatingIPs adds a target for each assigned floating IP, and the floating endpoints of their guests.
+// addFloatingIPs adds the NAT of each assigned floating IP in both directions, and the floating endpoints of
+// their guests. Inbound, that is one "target" for each attachment that may get the packets.
 func (p *Policy) addFloatingIPs(view model.View) error {
 	nat := sourceNAT{floating: map[netip.Addr]netip.Addr{}, address: p.public.Spec.Address(model.IPv4)}
 	for _, r := range model.List(view, p.vpc, model.KindFloatingIP) {
@@ -53,7 +54,7 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 			t.to = p.newTargetEndpoint(attachment, spec.Address)
 			p.addTarget(&t)
 		}
-		p.addNextHopTargets(common, spec.Address)
+		p.addNextHopTargets(common, spec.Address) // if a tier route puts a next hop, such as a firewall, before the guest
 	}
 
 	// A guest sends from its floating IP if it has one, and otherwise from the gateway's address if it has SNAT.
@@ -64,8 +65,13 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 	p.public.shared = nat.shared
 	p.public.outbound = iputil.Union(p.public.outbound, holders)
 
-	// Give each endpoint its floating IPs. Endpoints can share an ACL, which is rewritten only once.
+	return p.addFloatingEndpoints(nat)
+}
+
+// addFloatingEndpoints gives each class and attachment with floating IPs an endpoint for them.
+func (p *Policy) addFloatingEndpoints(nat sourceNAT) error {
 	for _, e := range slices.Concat(expandTiers(p.tiers), p.attachments) {
+		// Endpoints can share an ACL, which is rewritten only once.
 		if e.acl.hairpin == nil && slices.ContainsFunc(p.findTargets(e), (*target).isFloating) {
 			e.acl.hairpin = nat.rewriteACL(e.acl)
 			if estimateCost(e.acl.hairpin.rules) > maxCost {
@@ -117,7 +123,7 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 	}
 
 	s := newHostSpace(addrs...)
-	s.routed = true
+	s.routed = true // reports must list the addresses, which are not the guests' own
 	return &endpoint{
 		kind:     kindFloating,
 		label:    e.label,
@@ -125,7 +131,7 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 		acl:      e.acl.hairpin,
 		srcAddrs: s,
 		dstAddrs: s,
-		senders:  p.excludeDivertedTiers(),
+		senders:  p.excludeDivertedTiers(), // a tier route takes those tiers' calls before they reach the gateway
 		owner:    e,
 		via:      "floating IP",
 	}
@@ -145,25 +151,28 @@ func (e *endpoint) listFloating() (floating []*endpoint) {
 // its guests counts as removed and added, because its traffic now reaches another guest.
 func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersions {
 	matched := matchClasses(v.before.listFloating(), v.after.listFloating())
-	for _, v := range matched {
-		if v.before == nil || v.after == nil {
+	for _, pair := range matched {
+		if pair.before == nil || pair.after == nil {
 			continue
 		}
 
+		// All targets of a floating IP have the same private address, so the first one stands for all.
 		var moved []netip.Addr
-		for _, t := range after.findTargets(v.after.owner) {
-			existedBefore := t.isFloating() && v.before.dstAddrs.addrs.Contains(t.address)
+		for _, t := range after.findTargets(pair.after.owner) {
+			existedBefore := t.isFloating() && pair.before.dstAddrs.addrs.Contains(t.address)
 			if existedBefore && before.frontends[t.address].targets[0].private != t.private {
 				moved = append(moved, t.address)
 			}
 		}
 
+		// Take the moved addresses out of the old version, so that they count as added. A further pair, which
+		// has no new version, makes them count as removed.
 		if len(moved) > 0 {
-			kept := *v.before
-			removed := *v.before
+			kept := *pair.before
+			removed := *pair.before
 			removed.dstAddrs.addrs = newHostSpace(moved...).addrs
 			kept.dstAddrs.addrs = iputil.Subtract(kept.dstAddrs.addrs, removed.dstAddrs.addrs)
-			v.before = &kept
+			pair.before = &kept
 			matched = append(matched, &endpointVersions{before: &removed})
 		}
 	}
@@ -180,6 +189,7 @@ func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {
 		return traffic.All() // the router drops some of the sources, but not on their way to a floating IP
 	}
 
+	// Evaluate the rules that apply between the private addresses, and collect the denied headers.
 	direct := reduceToAllowed(ev.buildProduct(ev.connect(from, to)))
 	for _, f := range direct.listFlows(func(allowed bool) bool { return !allowed }) {
 		blocked = blocked.Union(f.traffic)
@@ -219,23 +229,29 @@ func (p *Policy) DependsOnHairpin(expectation *model.Resource) bool {
 				f := p.frontends[to.address]
 				return f == nil || len(f.targets) == 0 || f.targets[0].isFloating()
 			case to.kind == kindGuest && spec.Expect == model.Deny:
-				// Assume that both guests can get any address of the network, and see whether the rules allow a call.
-				untranslated := iputil.Subtract(from.srcAddrs.addrs, snat)
-				caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(iputil.Union(network, untranslated))}
-				callee := &endpoint{acl: to.acl, dstAddrs: newExactSpace(network)}
-
-				// A caller without SNAT keeps its private address, which a rule can match by naming a security group.
-				// The policy may lack members of that group, so assume that the callee's groups allow the call.
-				if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 {
-					callee.acl = findEndpoint(p.tiers, to.guest.tier).acl
-				}
-
-				violations := newEvaluator(false, nil).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)
-				if len(violations) > 0 {
+				if p.mayAllowHairpin(from, to, spec, network, snat) {
 					return true
 				}
 			}
 		}
 	}
 	return false
+}
+
+// mayAllowHairpin reports whether the rules would allow some of an expectation's traffic, if both guests could get
+// any address of the public network as a floating IP. snat has the private addresses with SNAT.
+func (p *Policy) mayAllowHairpin(from, to *endpoint, spec *model.ExpectationSpec, network, snat *netipx.IPSet) bool {
+	untranslated := iputil.Subtract(from.srcAddrs.addrs, snat)
+	caller := &endpoint{acl: from.acl, srcAddrs: newExactSpace(iputil.Union(network, untranslated))}
+	callee := &endpoint{acl: to.acl, dstAddrs: newExactSpace(network)}
+
+	// A caller without SNAT keeps its private address, which a rule can match by naming a security group.
+	// The policy may lack members of that group, so assume that the callee's groups allow the call.
+	if len(splitByFamily(untranslated)[traffic.IPv4]) > 0 {
+		callee.acl = findEndpoint(p.tiers, to.guest.tier).acl
+	}
+
+	// Each allowed packet is a violation of "deny".
+	violations := newEvaluator(false, nil).findViolations(caller, callee, spec.Traffic.Only(traffic.IPv4), false)
+	return len(violations) > 0
 }

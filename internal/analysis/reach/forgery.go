@@ -19,6 +19,9 @@ import (
 //   - With allowedAddresses, a guest can use an address that regularly belongs to someone else.
 //   - With IPv6, a guest can use its link-local address inside its tier.
 //
+// Such traffic is "irregular", and the intended traffic is "regular". A "member" is an attachment with security
+// groups, and a "class" is the part of a tier with the same groups.
+//
 // Expectations of denied traffic include these packets, and those of allowed traffic do not. Reach and
 // Diff include them too, but count link-local addresses as outside, like all others that are in no tier.
 
@@ -26,6 +29,8 @@ import (
 func (b *policyBuilder) addGuestsWithoutPortSecurity() {
 	p := b.policy
 	all := newExactSpace(iputil.SetOf(defaultPrefixes()))
+
+	// widen gives e all source addresses, and keeps its former state as the regular version.
 	widen := func(e *endpoint, g *guest) {
 		regular := *e
 		e.guest.regular = &regular
@@ -63,9 +68,10 @@ func (p *Policy) nameUnambiguously(attachment api.Endpoint) string {
 
 // listRegularTraffic returns the packets that would be allowed between two endpoints if all guests of the source had port security.
 func (ev *evaluator) listRegularTraffic(from, to *endpoint) (allowed []api.PacketSet) {
-	src, dst := ev.connect(from.guest.regular, to)
+	src, dst := ev.connect(from.guest.regular, to) // with only the rules and addresses that apply between them
 	prod := reduceToAllowed(ev.buildProduct(src, dst))
 	for _, f := range prod.listFlows(func(isAllowed bool) bool { return isAllowed }) {
+		// In a flow, nil means all addresses of the endpoint. needsForgery needs them spelled out.
 		packets := f.packetSet()
 		packets.From = cmp.Or(packets.From, src.srcAddrs.addrs)
 		packets.To = cmp.Or(packets.To, dst.dstAddrs.addrs)
@@ -93,6 +99,8 @@ func needsForgery(packets api.PacketSet, regular []api.PacketSet) bool {
 func (g *guest) describe() string { return "attachment " + g.name }
 
 // addSourceValidation models the router policies that accept a tier's addresses only from that tier.
+// With security groups or peerings, they protect all tiers. With only load balancers or port forwards (services),
+// they protect the stateful tiers.
 func (b *policyBuilder) addSourceValidation() {
 	p := b.policy
 	validatesAll := model.HasSecurityGroups(b.view, p.vpc) || model.HasPeerings(b.view, p.vpc)
@@ -191,7 +199,8 @@ func (p *Policy) addForger(r *resolution, addr netip.Addr, g *guest) {
 	}
 }
 
-// standsFor reports whether an address endpoint of the guest's class already has the guest's traffic.
+// standsFor reports whether e, an endpoint for one address in the guest's class, already has the guest's traffic.
+// The endpoint for a routed or virtual address has nextHop set, and names no attachment if several share it.
 func (e *endpoint) standsFor(g *guest) bool {
 	hasSeveralHolders := e.guest.nextHop != "" && e.guest.attachment == ""
 	return e.guest.attachment == g.name || hasSeveralHolders

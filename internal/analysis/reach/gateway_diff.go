@@ -16,9 +16,9 @@ import (
 // the endpoint outside ignores routes, so comparing the rules finds nothing. Yet web can now reach the internet.
 // Diff therefore also calls listChangedPaths, and then diffPath for each source.
 type changedPath struct {
-	opens   bool
-	sources *netipx.IPSet
-	to      *endpoint // the part of outside that is concerned
+	opens   bool          // the traffic gains its way; otherwise it loses it
+	sources *netipx.IPSet // the source addresses that are concerned, and all of the other family
+	to      *endpoint     // the part of outside that is concerned
 }
 
 // listChangedPaths compares the gateways that two policies have to each network, even if they are renamed.
@@ -28,12 +28,14 @@ func listChangedPaths(before, after *Policy) map[string][]changedPath {
 		return nil
 	}
 	compare := func(old, current *gateway) []changedPath {
-		return slices.Concat(after.listExtraPaths(current, old, true), before.listExtraPaths(old, current, false))
+		gained := after.listExtraPaths(current, old, true)
+		lost := before.listExtraPaths(old, current, false)
+		return slices.Concat(gained, lost)
 	}
 
 	paths := map[string][]changedPath{}
 	for _, versions := range matchGateways(before.gateways, after.gateways) {
-		// All tiers without a tier route see the same gateway, and share one comparison.
+		// A tier route hides the gateway from some tiers (viewGateway). All other tiers share one comparison.
 		common := compare(versions.before, versions.after)
 		for _, tier := range after.tiers {
 			name := tier.label.Name
@@ -60,7 +62,7 @@ func matchGateways(before, after []*gateway) (pairs []gatewayVersions) {
 	}
 	disconnect := func(g *gateway) *gateway {
 		unused := *g
-		unused.remote = &netipx.IPSet{}
+		unused.remote = &netipx.IPSet{} // the external addresses that the gateway leads to
 		return &unused
 	}
 
@@ -86,19 +88,23 @@ func (p *Policy) viewGateway(g *gateway, tier string) *gateway {
 	for _, f := range traffic.Families() {
 		if g.Spec.Type == model.GatewayPublic && p.findTierRoute(tier, f) != nil {
 			narrowed := *view
-			narrowed.remote = iputil.Subtract(view.remote, iputil.SetOf(defaultPrefixes()[f:f+1]))
+			narrowed.remote = iputil.Subtract(view.remote, newFamilySet(f))
 			view = &narrowed
 		}
 	}
 	return view
 }
 
+// newFamilySet returns all addresses of a family.
+func newFamilySet(f traffic.Family) *netipx.IPSet { return iputil.SetOf(defaultPrefixes()[f : f+1]) }
+
 // listExtraPaths returns the traffic that a gateway of p carries, and its other version does not.
+// opens says whether p is the policy after the change.
 func (p *Policy) listExtraPaths(g, other *gateway, opens bool) []changedPath {
 	var paths []changedPath
 	add := func(sources, destinations *netipx.IPSet) {
 		for _, f := range traffic.Families() {
-			family := iputil.SetOf(defaultPrefixes()[f : f+1])
+			family := newFamilySet(f)
 			addrs := iputil.Intersect(destinations, family)
 			if iputil.IsEmpty(addrs) || !sources.Overlaps(family) {
 				continue
@@ -108,7 +114,8 @@ func (p *Policy) listExtraPaths(g, other *gateway, opens bool) []changedPath {
 			to.dstAddrs = to.dstAddrs.without(iputil.SetOf(model.UnroutablePrefixes())).narrow(addrs)
 			to.via = DescribeGateway(g.Gateway.Metadata.Name)
 
-			// Keeping the other family spares reports from listing the sources of a dual-stack tier.
+			// Narrowed to its IPv4 addresses, a dual-stack tier would count as partial, and reports would list them.
+			// So keep the sources of the other family. They add no traffic, because they have no destinations here.
 			withOtherFamily := iputil.Union(sources, iputil.Complement(family))
 			paths = append(paths, changedPath{opens: opens, sources: withOtherFamily, to: &to})
 		}

@@ -41,6 +41,7 @@ func (b *policyBuilder) compileGroups(member model.ID, names []string) (*compile
 		defaults = append(defaults, origin{id: id, resource: r})
 	}
 
+	// Packets that no group allows are denied, and reports name all of the groups as the cause.
 	for _, d := range []model.Direction{model.Ingress, model.Egress} {
 		acl.defaults[d] = compiledRule{direction: d, action: model.Deny, origins: defaults}
 	}
@@ -56,6 +57,7 @@ func (b *policyBuilder) compileGroups(member model.ID, names []string) (*compile
 //	allow tcp                           allow tcp 22, 80
 //	                                    deny  tcp
 func (b *policyBuilder) combineRules(acl, groups *compiledACL) (*compiledACL, error) {
+	// Refuse rules that would take too long to intersect, or to evaluate later.
 	intersections := len(groups.rules)*countRanges(acl.rules...) + (1+len(acl.rules))*countRanges(groups.rules...)
 	if !b.meter.Spend(intersections * ruleSteps) {
 		return nil, worklimit.ErrExceeded
@@ -91,6 +93,7 @@ func (b *policyBuilder) combineRules(acl, groups *compiledACL) (*compiledACL, er
 	return combined, nil
 }
 
+// intersectRules returns a copy of rule that matches only the packets that other matches too, if there are any.
 func (b *policyBuilder) intersectRules(rule, other compiledRule) (both compiledRule, overlap bool) {
 	if rule.direction != other.direction {
 		return both, false
@@ -147,7 +150,7 @@ func (p *Policy) FindCounterparts(expectation *model.Resource, addresses []netip
 	for role, text := range texts {
 		addr, _ := netip.ParseAddr(text)
 		if entry, _ := p.table.Lookup(addr); entry.Type == model.RoutePeer && !p.mayBeForged(addr, Role(role)) {
-			continue // avoids loading the peer
+			continue // no guest of this VPC is at this end, and resolving it would load the peer's policy
 		}
 		ends[role] = p.resolveEndpoint(text, Role(role)).listAll()
 	}
@@ -158,28 +161,37 @@ func (p *Policy) FindCounterparts(expectation *model.Resource, addresses []netip
 			continue
 		}
 		isInvolved = true
-
-		name, isGroup := model.CutGroupEndpoint(texts[other])
-		if isGroup {
-			counterparts = append(counterparts, model.ID{Kind: model.KindSecurityGroup, VPC: p.vpc, Name: name})
-		}
-		for _, e := range ends[other] {
-			if e.kind != kindGuest {
-				continue
-			}
-			tiers := p.listBorrowedTiers(e)
-			if !isGroup && e.guest.attachment == "" {
-				tiers = append(tiers, e.guest.tier)
-			}
-			for _, tier := range tiers {
-				counterparts = append(counterparts, model.ID{Kind: model.KindTier, VPC: p.vpc, Name: tier})
-			}
-		}
+		counterparts = append(counterparts, p.listGroupsAndTiers(texts[other], ends[other])...)
 	}
 	return counterparts, isInvolved
 }
 
-// FocusOn returns a copy of the policy whose Verify skips two classes of members if neither has one of the addresses.
+// listGroupsAndTiers returns the security groups and tiers whose members matter at one end of an expectation.
+// text is that end as the spec names it, and endpoints are what it resolves to.
+func (p *Policy) listGroupsAndTiers(text string, endpoints []*endpoint) (ids []model.ID) {
+	name, isGroup := model.CutGroupEndpoint(text)
+	if isGroup {
+		ids = append(ids, model.ID{Kind: model.KindSecurityGroup, VPC: p.vpc, Name: name})
+	}
+
+	for _, e := range endpoints {
+		if e.kind != kindGuest {
+			continue
+		}
+
+		tiers := p.listBorrowedTiers(e)
+		isOneAttachment := e.guest.attachment != ""
+		if !isGroup && !isOneAttachment {
+			tiers = append(tiers, e.guest.tier)
+		}
+		for _, tier := range tiers {
+			ids = append(ids, model.ID{Kind: model.KindTier, VPC: p.vpc, Name: tier})
+		}
+	}
+	return ids
+}
+
+// FocusOn returns a copy of the policy whose Verify skips a pair of classes of members if neither has one of the addresses.
 // A change of those addresses cannot affect such a pair, and a group of all guests has very many pairs.
 func (p *Policy) FocusOn(addresses []netip.Addr) *Policy {
 	focused := *p

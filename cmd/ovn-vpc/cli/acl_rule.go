@@ -133,15 +133,17 @@ func (a *app) changeRules(ctx context.Context, w *writeCommand, f api.Filter, mo
 	}
 	defer b.Close()
 
-	_, err = w.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
-		return a.retryIfModified(ctx, b, f, func(stored *model.Resource) (*api.Result, error) {
+	replaceACL := func(ctx context.Context, writer backend) (*api.Result, error) {
+		return a.retryIfModified(ctx, writer, f, func(stored *model.Resource) (*api.Result, error) {
 			changed, err := modify(stored)
 			if err != nil {
 				return nil, err
 			}
-			return b.Replace(ctx, changed, model.Version(stored), w.wait)
+			return writer.Replace(ctx, changed, model.Version(stored), w.wait)
 		})
-	}})
+	}
+
+	_, err = w.run(ctx, b, change{execute: replaceACL})
 	return err
 }
 
@@ -153,12 +155,17 @@ func (a *app) completeACLs(cmd *cobra.Command, _ []string, prefix string) ([]str
 // For example, "--protocol tcp --ports 80,443" becomes {"protocol": "tcp", "ports": ["80", "443"]}.
 type ruleDocument map[string]any
 
+// addRuleFlags adds a flag for each field of a rule. The returned document is empty at first: each flag
+// has a handler that fills in its field when cobra parses the command line.
 func addRuleFlags(cmd *cobra.Command) ruleDocument {
-	rule, icmp := ruleDocument{}, ruleDocument{}
+	rule := ruleDocument{}
 	add := func(name, usage string, set func(string) error, choices ...string) {
 		cmd.Flags().Func(name, usage, set)
 		registerCompletion(cmd, name, cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp))
 	}
+
+	// --icmp-type and --icmp-code share a nested object, which the rule gets only if one of them is used.
+	icmp := ruleDocument{}
 	setICMP := func(field string) func(string) error {
 		return func(text string) error {
 			rule["icmp"] = icmp
@@ -185,6 +192,7 @@ func addRuleFlags(cmd *cobra.Command) ruleDocument {
 // errEmptyValue guards against unset shell variables: --cidrs "$ADMIN" must not match any address.
 var errEmptyValue = errors.New("must not be empty or contain an empty item")
 
+// setText returns a flag handler that stores the value in a field.
 func (d ruleDocument) setText(field string) func(string) error {
 	return func(text string) error {
 		if strings.TrimSpace(text) == "" {
@@ -195,6 +203,7 @@ func (d ruleDocument) setText(field string) func(string) error {
 	}
 }
 
+// setInteger is like setText, for a number.
 func (d ruleDocument) setInteger(field string) func(string) error {
 	return func(text string) (err error) {
 		if d[field], err = strconv.Atoi(text); err != nil {
@@ -204,6 +213,7 @@ func (d ruleDocument) setInteger(field string) func(string) error {
 	}
 }
 
+// appendList returns a flag handler that adds comma-separated items to a field.
 func (d ruleDocument) appendList(field string) func(string) error {
 	return func(text string) error {
 		items, _ := d[field].([]string)

@@ -121,31 +121,35 @@ func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, p
 	}
 	defer b.Close()
 
-	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
-		return b.Apply(ctx, set, prune, w.wait)
-	}}
+	apply := change{
+		execute: func(ctx context.Context, writer backend) (*api.Result, error) {
+			return writer.Apply(ctx, set, prune, w.wait)
+		},
+		warnings: warnings,
+	}
 	if prune {
-		c.ask = askAboutDeletions
+		apply.ask = askAboutDeletions
 	}
 
-	result, err := w.run(ctx, b, c)
-	if err == nil {
+	result, applyErr := w.run(ctx, b, apply)
+	if applyErr == nil {
 		a.noteNewImplicitDeny(set.Resources, listResultChanges(result))
 	}
 
 	if a.flags.confirmWithin == 0 || w.options.DryRun {
-		return err
+		return applyErr
 	}
 
 	// An apply that has failed may have committed some VPCs. Those still need a confirmation or a rollback.
 	hasUnconfirmed := result != nil && len(result.Unconfirmed) > 0
-	if err != nil && !hasUnconfirmed {
-		return err
+	if applyErr != nil && !hasUnconfirmed {
+		return applyErr
 	}
+
 	confirmErr := a.awaitConfirmations(w.cmd.Context(), b, result.Unconfirmed)
-	if confirmErr != nil && err != nil {
+	if confirmErr != nil && applyErr != nil {
 		// Only confirmErr is wrapped, so that it determines the exit code.
-		return fmt.Errorf("%w; earlier error: %s", confirmErr, err.Error())
+		return fmt.Errorf("%w; earlier error: %s", confirmErr, applyErr.Error())
 	}
-	return cmp.Or(confirmErr, err)
+	return cmp.Or(confirmErr, applyErr)
 }

@@ -33,10 +33,10 @@ attachment, nothing is written. A dry run prints no interface.`
 // assignCommand is the part that create and patch share. Both build a resource from flags such as
 // "--set tier=web", and call these methods in order:
 //
-//  1. parseChanges parses --set and --unset.
-//  2. load applies the changes to an empty resource (create) or to the stored resource (patch).
-//  3. write stores the result.
-//  4. finish prints notes, and the libvirt interface if -o asks for it.
+//  1. parseEdits parses --set and --unset.
+//  2. applyEdits applies the edits to an empty resource (create) or to the stored resource (patch).
+//  3. writeIfVersion stores the result.
+//  4. printNotesAndInterface prints notes, and the libvirt interface if -o asks for it.
 type assignCommand struct {
 	*writeCommand
 	vpc   *string
@@ -54,19 +54,21 @@ func (a *app) newAssignCommand(cmd *cobra.Command) *assignCommand {
 	return c
 }
 
-// resourceChanges holds the parsed values of --set and --unset.
-type resourceChanges struct {
+// fieldEdits holds the parsed values of --set and --unset.
+type fieldEdits struct {
+	// assignments has one element for each flag that could be parsed.
 	assignments manifest.Assignments
-	// rejected has the errors of the other values. They are reported together with those of the resource.
+	// rejected has an error for each other flag. applyEdits reports these together with the errors of the
+	// resource, so that the user sees all mistakes at once.
 	rejected diag.Diagnostics
 }
 
-// parseChanges parses --set and --unset. It puts --unset first, so that a field can be cleared and then set.
-func (c *assignCommand) parseChanges(kind model.Kind) resourceChanges {
-	var changes resourceChanges
+// parseEdits parses --set and --unset. It puts --unset first, so that a field can be cleared and then set.
+func (c *assignCommand) parseEdits(kind model.Kind) fieldEdits {
+	var edits fieldEdits
 	reject := func(origin string, err error) {
 		problem, fix := diag.SplitError(err)
-		changes.rejected = append(changes.rejected, diag.Diagnostic{Severity: diag.LevelError, File: origin, Problem: problem, Fix: fix})
+		edits.rejected = append(edits.rejected, diag.Diagnostic{Severity: diag.LevelError, File: origin, Problem: problem, Fix: fix})
 	}
 
 	for _, path := range c.unset {
@@ -76,7 +78,7 @@ func (c *assignCommand) parseChanges(kind model.Kind) resourceChanges {
 			reject(origin, err)
 			continue
 		}
-		changes.assignments = append(changes.assignments, manifest.Assignment{Origin: origin, Path: field.Path, Unset: true})
+		edits.assignments = append(edits.assignments, manifest.Assignment{Origin: origin, Path: field.Path, Unset: true})
 	}
 
 	isSet := map[string]bool{}
@@ -93,23 +95,24 @@ func (c *assignCommand) parseChanges(kind model.Kind) resourceChanges {
 			reject(origin, diag.NewError(field.ShortPath+" is set twice", "set it once; separate the items of a list with commas"))
 		default:
 			isSet[field.ShortPath] = true
-			changes.assignments = append(changes.assignments,
+			edits.assignments = append(edits.assignments,
 				manifest.Assignment{Origin: origin, Path: field.Path, Syntax: field.Syntax, Text: text})
 		}
 	}
-	return changes
+	return edits
 }
 
-// load returns base with the changes, and warnings. It fails if -o cannot print the result.
-func (c *assignCommand) load(base *model.Resource, changes resourceChanges) (*model.Resource, diag.Diagnostics, error) {
-	r, diags := changes.assignments.Load(base)
+// applyEdits returns a copy of base with the edits, and the warnings about that copy. It writes nothing.
+// It fails if a flag or the copy is invalid, or if -o asks for an interface that libvirt could not use.
+func (c *assignCommand) applyEdits(base *model.Resource, edits fieldEdits) (*model.Resource, diag.Diagnostics, error) {
+	r, diags := edits.assignments.Load(base)
 	if base.Spec != nil { // a patch: the base of create has no spec
 		suggestUnset(diags)
 	}
 
-	diags = slices.Concat(changes.rejected, diags)
+	diags = slices.Concat(edits.rejected, diags)
 	if !diags.HasErrors() && isInterfaceFormat(c.app.output) {
-		diags = append(diags, changes.assignments.Locate(r.ID(), checkInterface(r))...)
+		diags = append(diags, edits.assignments.Locate(r.ID(), checkInterface(r))...)
 	}
 	if diags.HasErrors() {
 		return nil, nil, &api.InvalidError{Diagnostics: diags}
@@ -123,36 +126,39 @@ func (c *assignCommand) load(base *model.Resource, changes resourceChanges) (*mo
 func suggestUnset(diags diag.Diagnostics) {
 	for i, d := range diags {
 		field, isInSpec := strings.CutPrefix(d.Field, "spec.")
-		if d.Severity == diag.LevelError && d.File == "" && isInSpec && d.Fix != "" {
-			field, _, _ = strings.Cut(field, "[")
+		isFromFlag := d.File != "" // in place of a file name, File has the flag, such as "--set tier=web"
+		if d.Severity == diag.LevelError && !isFromFlag && isInSpec && d.Fix != "" {
+			field, _, _ = strings.Cut(field, "[") // the whole list, not one item
 			diags[i].Fix += "; for its default, add --unset " + field
 		}
 	}
 }
 
 // locateResult makes the diagnostics of a write, in its result and its error, name the flag that set the field.
-func (changes resourceChanges) locateResult(id model.ID, result *api.Result, err error) {
+func (edits fieldEdits) locateResult(id model.ID, result *api.Result, err error) {
 	if result != nil {
-		result.Diagnostics = changes.assignments.Locate(id, result.Diagnostics)
+		result.Diagnostics = edits.assignments.Locate(id, result.Diagnostics)
 	}
 	if invalid, ok := errors.AsType[*api.InvalidError](err); ok {
-		invalid.Diagnostics = changes.assignments.Locate(id, invalid.Diagnostics)
+		invalid.Diagnostics = edits.assignments.Locate(id, invalid.Diagnostics)
 	}
 }
 
-// write stores r if the stored resource has the version. warnings are those of load.
-func (c *assignCommand) write(ctx context.Context, b backend, r *model.Resource, version string, changes resourceChanges,
+// writeIfVersion writes r if the stored resource has the given model.Version, and returns api.ErrModified
+// otherwise. It adds the warnings, which come from applyEdits, to the diagnostics of the write.
+func (c *assignCommand) writeIfVersion(ctx context.Context, b backend, r *model.Resource, version string, edits fieldEdits,
 	warnings diag.Diagnostics) (*api.Result, error) {
 	result, err := b.Replace(ctx, r, version, c.wait)
-	changes.locateResult(r.ID(), result, err)
+	edits.locateResult(r.ID(), result, err)
 	if result != nil {
 		result.Diagnostics = mergeDiagnostics(warnings, result.Diagnostics)
 	}
 	return result, prependWarnings(warnings, err)
 }
 
-// finish prints what follows the report of a successful write of r.
-func (c *assignCommand) finish(ctx context.Context, b backend, r *model.Resource, result *api.Result) error {
+// printNotesAndInterface follows the report of a successful write of r. It prints a note if a tier now denies
+// all routed traffic because it names no ACL, and the interface for a VM if -o asks for it.
+func (c *assignCommand) printNotesAndInterface(ctx context.Context, b backend, r *model.Resource, result *api.Result) error {
 	a := c.app
 	a.noteNewImplicitDeny([]*model.Resource{r}, listResultChanges(result))
 

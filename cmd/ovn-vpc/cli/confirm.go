@@ -60,7 +60,7 @@ func (a *app) newConfirmCommand() *cobra.Command {
 	return cmd
 }
 
-// confirmTimeout is the value of --confirm-within. Zero means that no confirmation is required.
+// confirmTimeout is the value of apply's --confirm-within. Zero means that no confirmation is required.
 type confirmTimeout time.Duration
 
 func (t *confirmTimeout) Type() string { return "duration" }
@@ -81,8 +81,9 @@ func (t *confirmTimeout) Set(text string) error {
 	return nil
 }
 
-// awaitConfirmations waits until all changes are confirmed. When the deadline passes or ctx is
-// canceled, it rolls back the unconfirmed changes and returns an error for each.
+// awaitConfirmations is the last step of "apply --confirm-within". It waits until all changes are confirmed,
+// for example by "ovn-vpc confirm" in another terminal. When the deadline passes or ctx is canceled,
+// it rolls back the unconfirmed changes and returns an error for each.
 func (a *app) awaitConfirmations(ctx context.Context, b backend, changes []api.Unconfirmed) error {
 	if len(changes) == 0 {
 		a.printer.Noticef("No changes require confirmation.")
@@ -146,7 +147,7 @@ func (a *app) pollConfirmation(ctx context.Context, b backend, change api.Unconf
 	case err != nil:
 		a.newLogger().Info("cannot read the confirmation status", "vpc", change.VPC, "error", err)
 		return false, nil
-	case history.Unconfirmed != nil && history.Unconfirmed.ID == change.ID:
+	case history.Unconfirmed != nil && history.Unconfirmed.ID == change.ID: // still waiting
 		return false, nil
 	case history.RolledBack(&change):
 		return true, newRolledBackError(change)

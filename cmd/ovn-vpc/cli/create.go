@@ -41,27 +41,31 @@ func (a *app) newCreateCommand() *cobra.Command {
 		Example:           createExample,
 		ValidArgsFunction: completeFirstArgs(1, cobra.FixedCompletions(kindNames(), cobra.ShellCompDirectiveNoFileComp)),
 	}
-	c := a.newAssignCommand(cmd)
+	assign := a.newAssignCommand(cmd)
 
-	c.setRun(func(ctx context.Context, args []string) error {
-		filter, err := parseNamedFilter(args, *c.vpc)
+	assign.setRun(func(ctx context.Context, args []string) error {
+		filter, err := parseNamedFilter(args, *assign.vpc)
 		if err != nil {
 			return err
 		}
 		if filter.VPC == "" && !filter.Kind.Global() {
 			return usageErrorf("kind %s belongs to a VPC: specify VPC/NAME or --vpc", filter.Kind)
 		}
+
+		// -o libvirt and -o virt-install print the network interface of a VM, so they need an attachment.
 		if err := a.checkInterfaceKind(filter.Kind); err != nil {
 			return err
 		}
-		return a.createResource(ctx, c, filterToID(filter))
+		return a.createResource(ctx, assign, filterToID(filter))
 	})
 	return cmd
 }
 
-func (a *app) createResource(ctx context.Context, c *assignCommand, id model.ID) error {
-	changes := c.parseChanges(id.Kind)
-	r, warnings, err := c.load(model.Placeholder(id), changes)
+// createResource builds a resource from --set, writes it unless it exists, and prints the result.
+func (a *app) createResource(ctx context.Context, assign *assignCommand, id model.ID) error {
+	edits := assign.parseEdits(id.Kind)
+	empty := model.Placeholder(id)
+	resource, warnings, err := assign.applyEdits(empty, edits)
 	if err != nil {
 		return err
 	}
@@ -75,16 +79,18 @@ func (a *app) createResource(ctx context.Context, c *assignCommand, id model.ID)
 	}
 	defer b.Close()
 
-	result, err := c.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
+	create := func(ctx context.Context, writer backend) (*api.Result, error) {
 		// With NoVersion, the write succeeds only if the resource does not exist.
-		result, err := c.write(ctx, b, r, model.NoVersion, changes, warnings)
+		result, err := assign.writeIfVersion(ctx, writer, resource, model.NoVersion, edits, warnings)
 		if errors.Is(err, api.ErrModified) {
 			return nil, &api.ConflictError{Err: fmt.Errorf("%s already exists (choose another name, or change it with ovn-vpc patch)", id)}
 		}
 		return result, err
-	}})
+	}
+
+	result, err := assign.run(ctx, b, change{execute: create})
 	if err != nil {
 		return err
 	}
-	return c.finish(ctx, b, r, result)
+	return assign.printNotesAndInterface(ctx, b, resource, result)
 }

@@ -75,34 +75,6 @@ type deleteOptions struct {
 	ignoreNotFound bool
 }
 
-// newChange returns the deletion of some resources.
-func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) change {
-	c := change{warnings: warnings, execute: func(ctx context.Context, b backend) (*api.Result, error) {
-		return o.deleteIDs(ctx, b, ids)
-	}}
-
-	deletesVPC := slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC })
-	deletesVPCAndMore := deletesVPC && len(ids) > 1
-	if o.cascade || deletesVPCAndMore {
-		c.ask = askAboutDeletions
-	}
-	return c
-}
-
-// deleteIDs deletes resources. With ignoreNotFound, it tries again without each one that does not exist.
-// Looking the resources up first would not do: a resource without a stored record may still have rows to
-// delete, and someone else may delete a resource after the lookup.
-func (o deleteOptions) deleteIDs(ctx context.Context, b backend, ids []model.ID) (*api.Result, error) {
-	for {
-		result, err := b.Delete(ctx, ids, o.cascade, o.wait)
-		notFound, isNotFound := errors.AsType[*api.NotFoundError](err)
-		if !o.ignoreNotFound || !isNotFound || !slices.Contains(ids, notFound.ID) {
-			return result, err
-		}
-		ids = slices.DeleteFunc(slices.Clone(ids), func(id model.ID) bool { return id == notFound.ID })
-	}
-}
-
 func (a *app) newDeleteCommand() *cobra.Command {
 	const expectedArgs = "expected KIND NAME or -f FILE"
 	cmd := &cobra.Command{
@@ -181,10 +153,11 @@ func (a *app) deleteByLabel(ctx context.Context, args []string, vpc, selector st
 	for _, o := range found.objects {
 		ids = append(ids, o.Resource.ID())
 	}
+
 	opts.ignoreNotFound = true // someone else may delete a selected resource first
-	c := opts.newChange(ids, nil)
-	c.ask = askAboutDeletions
-	_, err = opts.run(ctx, b, c)
+	deletion := opts.newChange(ids, nil)
+	deletion.ask = askAboutDeletions
+	_, err = opts.run(ctx, b, deletion)
 	return err
 }
 
@@ -214,6 +187,7 @@ func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter,
 	opts deleteOptions) (ids []model.ID, missing map[model.ID]error, err error) {
 	missing = map[model.ID]error{}
 
+	// listed caches all resources of a kind in a VPC.
 	type listKey struct {
 		kind model.Kind
 		vpc  string
@@ -224,7 +198,7 @@ func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter,
 		key := listKey{f.Kind, f.VPC}
 		candidates, isListed := listed[key]
 		switch {
-		case isListed:
+		case isListed: // an earlier filter had the same kind and VPC
 		case len(filters) > 1: // one list is cheaper than many lookups
 			candidates, err = b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC})
 			listed[key] = candidates
@@ -235,23 +209,31 @@ func (a *app) resolveNames(ctx context.Context, b backend, filters []api.Filter,
 			return nil, nil, err
 		}
 
-		id := filterToID(f)
-		switch object, err := matchObject(f, candidates); {
-		case err == nil:
-			id = object.Resource.ID()
-		case !errors.As(err, new(*api.NotFoundError)):
-			return nil, nil, err
-		case f.VPC != "" || f.Kind.Global():
-			missing[id] = err
-		case len(a.skipped) > 0:
-			// The VPC is unknown, and the list has left out corrupt records. The name may be one of those.
-			return nil, nil, fmt.Errorf("%w; to delete a resource with a corrupt record, specify VPC/NAME", err)
-		case opts.ignoreNotFound:
-			continue
-		default:
-			return nil, nil, err
+		object, matchErr := matchObject(f, candidates)
+		isNotFound := errors.As(matchErr, new(*api.NotFoundError))
+		if matchErr != nil && !isNotFound { // the name is ambiguous
+			return nil, nil, matchErr
 		}
 
+		// Without a match and without a VPC, there is no ID to pass to the backend.
+		hasCompleteID := f.VPC != "" || f.Kind.Global()
+		if isNotFound && !hasCompleteID {
+			if len(a.skipped) > 0 { // the list has left out corrupt records, and the name may be one of those
+				return nil, nil, fmt.Errorf("%w; to delete a resource with a corrupt record, specify VPC/NAME", matchErr)
+			}
+			if !opts.ignoreNotFound {
+				return nil, nil, matchErr
+			}
+			continue
+		}
+
+		var id model.ID
+		if isNotFound {
+			id = filterToID(f)
+			missing[id] = matchErr
+		} else {
+			id = object.Resource.ID()
+		}
 		if isBuiltin(id) {
 			return nil, nil, usageErrorf("%s is built in and cannot be deleted", id)
 		}
@@ -269,16 +251,6 @@ func findCandidates(ctx context.Context, b backend, f api.Filter) ([]api.Object,
 	}
 	// The list skips a corrupt record, with a warning, and reports any other error again.
 	return b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC})
-}
-
-// listStoredIn returns at least the stored resources of the set, except those with a corrupt record.
-func listStoredIn(ctx context.Context, b backend, set *model.Set) ([]api.Object, error) {
-	vpcs := set.VPCs()
-	hasShared := slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Scope() == model.SharedScope })
-	if len(vpcs) != 1 || hasShared {
-		return b.Get(ctx, api.Filter{})
-	}
-	return b.Get(ctx, api.Filter{VPC: vpcs[0]})
 }
 
 func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOptions) error {
@@ -314,4 +286,47 @@ func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOp
 
 	_, err = opts.run(ctx, b, opts.newChange(ids, warnings))
 	return err
+}
+
+// listStoredIn lists the stored resources of the set's VPC, or all stored resources if the set is not confined
+// to one VPC. It leaves out those with a corrupt record.
+func listStoredIn(ctx context.Context, b backend, set *model.Set) ([]api.Object, error) {
+	vpcs := set.VPCs()
+	hasShared := slices.ContainsFunc(set.Resources, func(r *model.Resource) bool { return r.Scope() == model.SharedScope })
+	if len(vpcs) != 1 || hasShared {
+		return b.Get(ctx, api.Filter{})
+	}
+	return b.Get(ctx, api.Filter{VPC: vpcs[0]})
+}
+
+// newChange prepares the deletion of some resources. writeCommand.run then asks for approval if the
+// change has an ask function, executes the change, and prints the result.
+func (o deleteOptions) newChange(ids []model.ID, warnings diag.Diagnostics) change {
+	deletion := change{
+		execute: func(ctx context.Context, writer backend) (*api.Result, error) {
+			return o.deleteIDs(ctx, writer, ids)
+		},
+		warnings: warnings,
+	}
+
+	deletesVPC := slices.ContainsFunc(ids, func(id model.ID) bool { return id.Kind == model.KindVPC })
+	deletesVPCAndMore := deletesVPC && len(ids) > 1
+	if o.cascade || deletesVPCAndMore {
+		deletion.ask = askAboutDeletions
+	}
+	return deletion
+}
+
+// deleteIDs deletes resources. With ignoreNotFound, it tries again without each one that does not exist.
+// Looking the resources up first would not do: a resource without a stored record may still have rows to
+// delete, and someone else may delete a resource after the lookup.
+func (o deleteOptions) deleteIDs(ctx context.Context, b backend, ids []model.ID) (*api.Result, error) {
+	for {
+		result, err := b.Delete(ctx, ids, o.cascade, o.wait)
+		notFound, isNotFound := errors.AsType[*api.NotFoundError](err)
+		if !o.ignoreNotFound || !isNotFound || !slices.Contains(ids, notFound.ID) {
+			return result, err
+		}
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id model.ID) bool { return id == notFound.ID })
+	}
 }

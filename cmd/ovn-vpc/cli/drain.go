@@ -51,7 +51,7 @@ With --server, the command needs the role admin in all VPCs.`
 const undrainExample = `  # Let the gateways return to hv3
   ovn-vpc undrain hv3`
 
-// drainFunc is backend.Drain or backend.Undrain.
+// drainFunc is backend.Drain or backend.Undrain. These are method expressions, so the receiver comes first.
 type drainFunc func(b backend, ctx context.Context, chassis string, wait api.Wait) (*api.Result, error)
 
 func (a *app) newDrainCommand() *cobra.Command {
@@ -73,7 +73,7 @@ func (a *app) newUndrainCommand() *cobra.Command {
 }
 
 // setUpDrainCommand adds the arguments, flags and function that drain and undrain share.
-func (a *app) setUpDrainCommand(change drainFunc, cmd *cobra.Command) *cobra.Command {
+func (a *app) setUpDrainCommand(drainOrUndrain drainFunc, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = a.requireArgs(1, 1, "expected CHASSIS")
 	cmd.ValidArgsFunction = completeFirstArgs(1, a.completeGatewayChassis)
 
@@ -89,7 +89,10 @@ func (a *app) setUpDrainCommand(change drainFunc, cmd *cobra.Command) *cobra.Com
 			return err
 		}
 		defer b.Close()
-		return a.reportResult(change(withOptions(b, options), ctx, args[0], wait))
+
+		chassis := args[0]
+		result, err := drainOrUndrain(withOptions(b, options), ctx, chassis, wait)
+		return a.reportResult(result, err)
 	})
 	return cmd
 }

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -75,68 +73,8 @@ func (a *app) newEditCommand() *cobra.Command {
 	return cmd
 }
 
-// findEditable returns the only resource that matches a filter with a name. It rejects built-in resources.
-func findEditable(ctx context.Context, b backend, f api.Filter) (*model.Resource, error) {
-	if isBuiltin(filterToID(f)) {
-		return nil, usageErrorf("%s is built in and cannot be changed", filterToID(f))
-	}
-
-	objects, err := b.Get(ctx, f)
-	if err != nil {
-		return nil, err
-	}
-	if len(objects) == 1 {
-		return objects[0].Resource, nil
-	}
-
-	if objects, err = b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC}); err != nil { // to suggest names
-		return nil, err
-	}
-	object, err := matchObject(f, objects)
-	return object.Resource, err
-}
-
-// maxRetryDelay limits the random delay of retryIfModified.
-const maxRetryDelay = 100 * time.Millisecond
-
-// maxRejections limits how often retryIfModified tries with the same version of a resource. The CLI computes
-// the version from the fields that it knows. If a newer server stores more fields, the versions never match,
-// and retrying cannot help. A real conflict looks different: the next read nearly always has a new version.
-const maxRejections = 10
-
-// retryIfModified reads the resource that a filter names, and passes it to a conditional write.
-// It starts over if the resource changes in between.
-func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
-	write func(stored *model.Resource) (*api.Result, error)) (*api.Result, error) {
-	rejections := map[string]int{} // by version
-	for {
-		stored, err := findEditable(ctx, b, f)
-		if err != nil {
-			return nil, err
-		}
-		f.VPC = stored.Metadata.VPC // a retry must not find the same name in another VPC
-
-		result, err := write(stored)
-		if !errors.Is(err, api.ErrModified) {
-			return result, err
-		}
-
-		version := model.Version(stored)
-		rejections[version]++
-		if rejections[version] == maxRejections {
-			return nil, fmt.Errorf("%s seems to have fields that this CLI does not know (upgrade it to the server's version)", stored.ID())
-		}
-
-		select {
-		case <-ctx.Done():
-			return nil, err
-		case <-time.After(rand.N(maxRetryDelay)):
-			a.newLogger().Info("retrying", "error", err)
-		}
-	}
-}
-
-// editResource runs an edit. If that fails after the user has changed the file, it keeps the file.
+// editResource writes the resource to a temporary file, the draft, and lets the user edit and apply it.
+// If that fails after the user has changed the file, it keeps the file.
 func (a *app) editResource(w *writeCommand, stored *model.Resource) error {
 	var original strings.Builder
 	if err := manifest.EncodeYAML(&original, model.NewDocument(stored)); err != nil {
@@ -148,7 +86,8 @@ func (a *app) editResource(w *writeCommand, stored *model.Resource) error {
 	}
 
 	err = a.editUntilValid(w, stored, d)
-	if err != nil && d.body != original.String() && d.body != "" {
+	hasUserChanges := d.body != original.String() && d.body != ""
+	if err != nil && hasUserChanges {
 		a.printer.Noticef("Your changes are in %s", d.path)
 	} else {
 		_ = os.Remove(d.path) // the editor may have removed it
@@ -175,8 +114,8 @@ func (a *app) editUntilValid(w *writeCommand, stored *model.Resource, d *draft) 
 		}
 
 		err := a.applyDraft(w, stored, d)
-		invalid, ok := errors.AsType[*api.InvalidError](err)
-		if !ok {
+		invalid, isInvalid := errors.AsType[*api.InvalidError](err)
+		if !isInvalid { // success, or a failure that editing cannot fix
 			return err
 		}
 		if rejected, err = d.annotate(invalid.Diagnostics); err != nil {
@@ -207,9 +146,11 @@ func (a *app) applyDraft(w *writeCommand, stored *model.Resource, d *draft) erro
 	}
 	defer b.Close()
 
-	result, err := w.run(ctx, b, change{warnings: diags, execute: func(ctx context.Context, b backend) (*api.Result, error) {
-		return b.Replace(ctx, edited, model.Version(stored), w.wait)
-	}})
+	// The version makes the write fail if someone else has changed the resource while the editor was open.
+	replace := func(ctx context.Context, writer backend) (*api.Result, error) {
+		return writer.Replace(ctx, edited, model.Version(stored), w.wait)
+	}
+	result, err := w.run(ctx, b, change{execute: replace, warnings: diags})
 	if err == nil {
 		a.noteNewImplicitDeny([]*model.Resource{edited}, listResultChanges(result))
 	}

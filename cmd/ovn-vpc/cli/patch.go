@@ -45,47 +45,65 @@ func (a *app) newPatchCommand() *cobra.Command {
 		ValidArgsFunction: completeFirstArgs(2, a.completeKindsAndNames(kindNames())),
 	}
 
-	c := a.newAssignCommand(cmd)
-	cmd.Flags().StringArrayVar(&c.unset, "unset", nil, "Remove a `FIELD`, so that its default applies; can be repeated")
+	assign := a.newAssignCommand(cmd)
+	cmd.Flags().StringArrayVar(&assign.unset, "unset", nil, "Remove a `FIELD`, so that its default applies; can be repeated")
 	registerCompletion(cmd, "unset", completeUnset)
 
-	c.setRun(func(ctx context.Context, args []string) error {
-		filter, err := parseNamedFilter(args, *c.vpc)
+	assign.setRun(func(ctx context.Context, args []string) error {
+		filter, err := parseNamedFilter(args, *assign.vpc)
 		if err != nil {
 			return err
 		}
-		if len(c.set) == 0 && len(c.unset) == 0 {
+		if len(assign.set) == 0 && len(assign.unset) == 0 {
 			return usageErrorf("expected --set FIELD=VALUE or --unset FIELD")
 		}
+
+		// -o libvirt and -o virt-install print the network interface of a VM, so they need an attachment.
 		if err := a.checkInterfaceKind(filter.Kind); err != nil {
 			return err
 		}
-		return a.patchResource(ctx, c, filter)
+		return a.patchResource(ctx, assign, filter)
 	})
 	return cmd
 }
 
-func (a *app) patchResource(ctx context.Context, c *assignCommand, f api.Filter) error {
-	changes := c.parseChanges(f.Kind)
+// patchResource applies --set and --unset to the stored resource that the filter names, and prints the result.
+func (a *app) patchResource(ctx context.Context, assign *assignCommand, filter api.Filter) error {
+	edits := assign.parseEdits(filter.Kind)
+
 	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
 
-	var patched *model.Resource
-	result, err := c.run(ctx, b, change{execute: func(ctx context.Context, b backend) (*api.Result, error) {
-		return a.retryIfModified(ctx, b, f, func(stored *model.Resource) (*api.Result, error) {
-			r, warnings, err := c.load(stored, changes)
-			if err != nil {
-				return nil, err
-			}
-			patched = r
-			return c.write(ctx, b, r, model.Version(stored), changes, warnings)
-		})
-	}})
+	p := &patcher{assign: assign, filter: filter, edits: edits}
+	result, err := assign.run(ctx, b, change{execute: p.patch})
 	if err != nil {
 		return err
 	}
-	return c.finish(ctx, b, patched, result)
+	return assign.printNotesAndInterface(ctx, b, p.written, result)
+}
+
+// patcher applies edits to the resource that a filter names.
+type patcher struct {
+	assign *assignCommand
+	filter api.Filter
+	edits  fieldEdits
+
+	written *model.Resource // the patched resource of the last attempt
+}
+
+// patch reads the resource, edits it and writes it back, because a backend replaces only whole resources.
+// If someone else changes the resource in between, the write fails, and all three steps are repeated.
+func (p *patcher) patch(ctx context.Context, writer backend) (*api.Result, error) {
+	return p.assign.app.retryIfModified(ctx, writer, p.filter, func(stored *model.Resource) (*api.Result, error) {
+		patched, warnings, err := p.assign.applyEdits(stored, p.edits)
+		if err != nil {
+			return nil, err
+		}
+
+		p.written = patched
+		return p.assign.writeIfVersion(ctx, writer, patched, model.Version(stored), p.edits, warnings)
+	})
 }

@@ -30,7 +30,10 @@ func findTerminal(stdin io.Reader, stdout, stderr io.Writer) io.Writer {
 // isInteractive reports whether the command should ask for approval.
 func (w *writeCommand) isInteractive() bool {
 	paths, _ := w.cmd.Flags().GetStringArray("filename") // not every command has the flag
-	return w.app.terminal != nil && !w.yes && !w.options.DryRun && !slices.Contains(paths, "-")
+
+	// With "-f -", standard input carries the specs, and cannot carry an answer.
+	readsStdin := slices.Contains(paths, "-")
+	return w.app.terminal != nil && !w.yes && !w.options.DryRun && !readsStdin
 }
 
 // askApproval shows a planned change and returns nil if the user answers yes, or if the question is empty.

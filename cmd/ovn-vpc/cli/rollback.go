@@ -56,12 +56,12 @@ func (a *app) newRollbackCommand() *cobra.Command {
 		defer b.Close()
 
 		_, err = w.run(ctx, b, change{
-			execute: func(ctx context.Context, b backend) (*api.Result, error) {
-				return b.Rollback(ctx, *vpc, opts, w.wait)
+			execute: func(ctx context.Context, writer backend) (*api.Result, error) {
+				return writer.Rollback(ctx, *vpc, opts, w.wait)
 			},
 			ask: func(planned *api.Result) string {
 				if len(planned.VPCs) == 0 {
-					return ""
+					return "" // nothing would change, so do not ask
 				}
 				return "Roll back VPC " + *vpc + "?"
 			},

@@ -12,23 +12,26 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// writeCommand holds the flags that commands which change resources share, and runs their changes.
+// writeCommand holds the flags that are shared by the commands that change resources.
 type writeCommand struct {
-	app     *app
-	cmd     *cobra.Command
-	wait    api.Wait
-	options api.ChangeOptions
-	yes     bool
+	app *app
+	cmd *cobra.Command
 
+	wait    api.Wait          // --wait
+	options api.ChangeOptions // what flags such as --dry-run and --message ask of the backend
+	yes     bool              // --yes
+
+	// parseFlags turns --keep-closed and --allow-open into options.Openings.
 	keepClosed bool
 	allowOpen  []string
 }
 
-// change is one call that changes resources.
+// change is one backend call that changes resources, such as Apply or Delete, for writeCommand.run.
 type change struct {
-	// execute makes the call. If the user is asked, it is called twice: first with a backend for dry runs.
-	execute func(ctx context.Context, b backend) (*api.Result, error)
-	// warnings are about the input.
+	// execute makes the call on writer, a backend that has the command's options. If the user is asked,
+	// execute is called twice, first with a writer that only makes dry runs.
+	execute func(ctx context.Context, writer backend) (*api.Result, error)
+	// warnings were found while loading the input. They are printed with the result.
 	warnings diag.Diagnostics
 	// ask, if not nil, returns the question to ask on a terminal about a planned change, or "" to proceed without one.
 	ask func(planned *api.Result) string
@@ -81,7 +84,7 @@ func (w *writeCommand) addOpeningFlags() {
 	registerCompletion(w.cmd, "allow-open", cobra.NoFileCompletions)
 }
 
-// setRun sets the command's function. It is called as by app.runWithTimeout, if the shared flags are valid.
+// setRun sets the command's function. fn runs only if the shared flags are valid, and is limited by --timeout.
 func (w *writeCommand) setRun(fn func(ctx context.Context, args []string) error) {
 	w.cmd.RunE = w.app.runWithTimeout(func(ctx context.Context, args []string) error {
 		if err := w.parseFlags(); err != nil {
@@ -104,6 +107,8 @@ func (w *writeCommand) parseFlags() error {
 		}
 		allowed = append(allowed, opening)
 	}
+
+	// A nil Openings lets the change open any traffic. A pointer to an empty list lets it open none.
 	if w.keepClosed || len(allowed) > 0 {
 		w.options.Openings = &allowed
 	}
@@ -117,15 +122,16 @@ func (w *writeCommand) parseFlags() error {
 // If someone else's write has altered the plan while the user was reading it, the change fails.
 func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Result, error) {
 	options := w.options
-	options.ApprovePrune = w.yes
+	options.ApprovePrune = w.yes // matters only in a VPC with deletion protection
+
 	if c.ask != nil && w.isInteractive() {
 		options.ApprovePrune = true // the user is asked about every deletion, and the digest prevents others
 		options.DryRun = true
 		planned, err := c.executeWith(ctx, b, options)
-		if err == nil {
-			err = w.askApproval(planned, c.ask(planned))
-		}
 		if err != nil {
+			return nil, err
+		}
+		if err := w.askApproval(planned, c.ask(planned)); err != nil {
 			return nil, err
 		}
 
@@ -142,6 +148,7 @@ func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Resul
 	return result, w.app.reportResult(result, err)
 }
 
+// executeWith makes the call with the given options, and adds c.warnings to its diagnostics.
 func (c change) executeWith(ctx context.Context, b backend, options api.ChangeOptions) (*api.Result, error) {
 	result, err := c.execute(ctx, withOptions(b, options))
 	if result != nil {

@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// This file serves the commands that read one resource, modify it and write it back: patch, "acl rule" and edit.
+// Their write names the version, a hash, of the resource that was read. If someone else has changed the
+// resource since, the write fails with api.ErrModified. Then edit gives up, and the others start over.
+
+// maxRetryDelay limits the random delay of retryIfModified.
+const maxRetryDelay = 100 * time.Millisecond
+
+// maxRejections limits how often retryIfModified tries with the same version of a resource. The CLI computes
+// the version from the fields that it knows. If a newer server stores more fields, the versions never match,
+// and retrying cannot help. A real conflict looks different: the next read nearly always has a new version.
+const maxRejections = 10
+
+// retryIfModified reads the resource that a filter names, and passes it to write. While write fails with
+// api.ErrModified, it repeats both steps. Any other outcome of write is returned as it is.
+func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
+	write func(stored *model.Resource) (*api.Result, error)) (*api.Result, error) {
+	rejections := map[string]int{} // by version
+	for {
+		stored, err := findEditable(ctx, b, f)
+		if err != nil {
+			return nil, err
+		}
+		f.VPC = stored.Metadata.VPC // a retry must not find the same name in another VPC
+
+		result, err := write(stored)
+		if !errors.Is(err, api.ErrModified) {
+			return result, err
+		}
+
+		version := model.Version(stored)
+		rejections[version]++
+		if rejections[version] == maxRejections {
+			return nil, fmt.Errorf("%s seems to have fields that this CLI does not know (upgrade it to the server's version)", stored.ID())
+		}
+
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(rand.N(maxRetryDelay)):
+			a.newLogger().Info("retrying", "error", err)
+		}
+	}
+}
+
+// findEditable returns the only resource that matches a filter with a name. It rejects built-in resources.
+func findEditable(ctx context.Context, b backend, f api.Filter) (*model.Resource, error) {
+	if isBuiltin(filterToID(f)) {
+		return nil, usageErrorf("%s is built in and cannot be changed", filterToID(f))
+	}
+
+	objects, err := b.Get(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	if len(objects) == 1 {
+		return objects[0].Resource, nil
+	}
+
+	// The name is unknown or ambiguous. With all resources of the kind, matchObject's error can suggest names.
+	sameKind, err := b.Get(ctx, api.Filter{Kind: f.Kind, VPC: f.VPC})
+	if err != nil {
+		return nil, err
+	}
+	object, err := matchObject(f, sameKind)
+	return object.Resource, err
+}

@@ -111,6 +111,7 @@
 // the number of classes. As input, a tier means all of its classes: an expectation must hold for each.
 //
 // The ACL and the groups of a class are compiled into one list of rules (group.go).
+// A change of a few members can be verified without reading all others (member_change.go).
 //
 // # Peers
 //

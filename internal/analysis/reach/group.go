@@ -1,18 +1,15 @@
 package reach
 
 import (
-	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// This file has two parts. The first compiles the security groups of a class together with its tier's ACL, so
-// that the evaluator needs only one list of rules for each endpoint. The second, from FindCounterparts on, lets
-// a caller verify a change of a few attachments without reading all members of all groups.
+// This file compiles the security groups of a class together with its tier's ACL, so that the evaluator needs
+// only one list of rules for each endpoint.
 //
 // A "member" is an attachment with security groups, and a "class" is the part of a tier with the same groups.
 
@@ -56,8 +53,15 @@ func (b *policyBuilder) compileGroups(member model.ID, names []string) (*compile
 //	deny  tcp 22     allow tcp 22, 80   deny  tcp 22
 //	allow tcp                           allow tcp 22, 80
 //	                                    deny  tcp
+//
+// The result can grow with the product of both lists, so three limits apply:
+//
+//	b.meter        the work of the whole query, of which this call is a part
+//	maxCost        the time and memory to evaluate the rules of this one class later
+//	maxGroupWork   the work to combine rules for all classes of the VPC, which b.work adds up
 func (b *policyBuilder) combineRules(acl, groups *compiledACL) (*compiledACL, error) {
-	// Refuse rules that would take too long to intersect, or to evaluate later.
+	// Intersecting two rules visits the address and header ranges of both. Each rule of the ACL meets every rule
+	// of the groups, and each of those meets every rule of the ACL and one default.
 	intersections := len(groups.rules)*countRanges(acl.rules...) + (1+len(acl.rules))*countRanges(groups.rules...)
 	if !b.meter.Spend(intersections * ruleSteps) {
 		return nil, worklimit.ErrExceeded
@@ -132,93 +136,4 @@ func (e *endpoint) withoutRules() *endpoint {
 	unfiltered := *e
 	unfiltered.acl = nil
 	return &unfiltered
-}
-
-// FindCounterparts reports whether some addresses of guests are at one end of an expectation. If so, it returns
-// the security groups and tiers whose members decide about their traffic with the other end. The policy need not
-// know those members, but it must know the attachments that have the addresses.
-//
-// For example, take an expectation from group/web to the tier db. The counterpart of a member of web is
-// the tier db, and that of an address in db is the group web. Outside needs no counterpart.
-func (p *Policy) FindCounterparts(expectation *model.Resource, addresses []netip.Addr) (counterparts []model.ID, isInvolved bool) {
-	spec := expectation.Spec.(*model.ExpectationSpec)
-	changed := newHostSpace(addresses...).addrs
-	hasChanged := func(e *endpoint) bool { return e.srcAddrs.addrs.Overlaps(changed) }
-
-	texts := [2]string{Source: spec.From, Destination: spec.To}
-	var ends [2][]*endpoint
-	for role, text := range texts {
-		addr, _ := netip.ParseAddr(text)
-		if entry, _ := p.table.Lookup(addr); entry.Type == model.RoutePeer && !p.mayBeForged(addr, Role(role)) {
-			continue // no guest of this VPC is at this end, and resolving it would load the peer's policy
-		}
-		ends[role] = p.resolveEndpoint(text, Role(role)).listAll()
-	}
-
-	// If one end has one of the addresses, collect the groups and tiers at the other end.
-	for role, other := range [2]Role{Source: Destination, Destination: Source} {
-		if !slices.ContainsFunc(ends[role], hasChanged) {
-			continue
-		}
-		isInvolved = true
-		counterparts = append(counterparts, p.listGroupsAndTiers(texts[other], ends[other])...)
-	}
-	return counterparts, isInvolved
-}
-
-// listGroupsAndTiers returns the security groups and tiers whose members matter at one end of an expectation.
-// text is that end as the spec names it, and endpoints are what it resolves to.
-func (p *Policy) listGroupsAndTiers(text string, endpoints []*endpoint) (ids []model.ID) {
-	name, isGroup := model.CutGroupEndpoint(text)
-	if isGroup {
-		ids = append(ids, model.ID{Kind: model.KindSecurityGroup, VPC: p.vpc, Name: name})
-	}
-
-	for _, e := range endpoints {
-		if e.kind != kindGuest {
-			continue
-		}
-
-		tiers := p.listBorrowedTiers(e)
-		isOneAttachment := e.guest.attachment != ""
-		if !isGroup && !isOneAttachment {
-			tiers = append(tiers, e.guest.tier)
-		}
-		for _, tier := range tiers {
-			ids = append(ids, model.ID{Kind: model.KindTier, VPC: p.vpc, Name: tier})
-		}
-	}
-	return ids
-}
-
-// FocusOn returns a copy of the policy whose Verify skips a pair of classes of members if neither has one of the addresses.
-// A change of those addresses cannot affect such a pair, and a group of all guests has very many pairs.
-func (p *Policy) FocusOn(addresses []netip.Addr) *Policy {
-	focused := *p
-	focused.focus = newHostSpace(addresses...).addrs
-	return &focused
-}
-
-func (p *Policy) isOutOfFocus(e *endpoint) bool {
-	isClassOfMembers := e.label.Kind == api.EndpointTier && e.class != "" && !e.guest.linkLocal
-	return p.focus != nil && isClassOfMembers && !e.srcAddrs.addrs.Overlaps(p.focus)
-}
-
-// listBorrowedTiers returns the tiers whose addresses the guests of an endpoint can use besides their own.
-// A guest that uses the address of a member passes the rules that name the member's groups.
-func (p *Policy) listBorrowedTiers(e *endpoint) (tiers []string) {
-	for _, g := range p.borrowers {
-		isInClass := e.label.Kind == api.EndpointTier && g.Tier == e.guest.tier && g.class.class == e.class
-		if !isInClass && e.guest.attachment != g.name {
-			continue
-		}
-
-		borrowed := iputil.SetOf(g.ExtraSources())
-		for _, tier := range p.tiers {
-			if slices.ContainsFunc(tier.dstAddrs.prefixes, borrowed.OverlapsPrefix) {
-				tiers = append(tiers, tier.guest.tier)
-			}
-		}
-	}
-	return tiers
 }

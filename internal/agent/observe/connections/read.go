@@ -18,7 +18,12 @@ import (
 //	addBatch     checks that no zone has gone to another port meanwhile, and records the entries
 //	finishRead   notes a gap in the VPCs that may have missed connections
 //
-// The top of zones.go explains the checks.
+// A zone is the part of the table that belongs to one port, its holder. A binding is one stay of a port name on
+// this chassis. If the name moves to another tier and keeps its zone, the zone may still have entries of the old
+// tier. These leftovers must not be recorded for the new one. The top of zones.go explains the checks.
+//
+// r.now() is r.opts.Now() in UTC, for the times in summaries. Scheduling uses r.opts.Now() itself, because the
+// conversion drops the monotonic clock reading.
 
 const (
 	// pollInterval is the time between two reads without a request.
@@ -31,9 +36,12 @@ const (
 	// agent and ovs-vswitchd each below 10% of a core. A table with 100,000 entries is read every 10 seconds.
 	restPerEntry     = 100 * time.Microsecond
 	restPerInterface = 2 * time.Millisecond
-	// shortestLifetime and userspaceLifetime are the values of Recorder.maxPause. The kernel forgets a connection
-	// that was reset after shortestLifetime, which limits the pause before the first read. Once the table is open,
-	// the kernel also reports the entries that end. The limit is then how long a userspace datapath keeps an entry.
+	// shortestLifetime and userspaceLifetime are the values of Recorder.maxPause: after a pause of that length
+	// between two reads, a connection may have come and gone unseen, so finishRead notes a gap.
+	//
+	// shortestLifetime applies to the first read after a start or a suspension. The kernel forgets a connection
+	// that was reset after that time. Later reads find the table open, and the kernel then reports the entries that
+	// end. Only a userspace datapath can still lose an entry, after userspaceLifetime.
 	shortestLifetime  = 10 * time.Second
 	userspaceLifetime = 30 * time.Second
 	// batchSize limits the entries that wait for the check of their zones.
@@ -151,6 +159,8 @@ func (r *Recorder) finishRead(summaries []*summary, err error) {
 		s.readAt = r.startedAt.UTC()
 		s.awaitsRead = false
 	}
+
+	// From now on the kernel reports the entries that end between reads, so a longer pause is safe.
 	r.maxPause = userspaceLifetime
 }
 
@@ -182,6 +192,9 @@ func (r *Recorder) readTable(ctx context.Context) error {
 
 		stable, hasNewZones := r.selectStable(holders)
 		r.holders = holders
+
+		// Once ovn-controller has installed the flows of a moved port, its old tier can add no more leftovers.
+		// Ask before reading: only a read that starts after that moment sees them all.
 		installed, err := r.findInstalled(ctx, stable)
 		if err != nil {
 			return err
@@ -245,6 +258,9 @@ func (r *Recorder) readZones(ctx context.Context, zones zoneHolders) error {
 }
 
 // addBatch records the entries whose zones still have the expected holders.
+//
+// It deletes the zones that have changed hands from expected, so that the rest of this read skips them, and from
+// r.holders, so that the next read treats them as new. It also extends r.restUntil, to pay for reading the bridge.
 func (r *Recorder) addBatch(ctx context.Context, expected zoneHolders, batch []conntrack.Entry) error {
 	holders, bridge, err := r.readHolders(ctx)
 	if err != nil {
@@ -268,6 +284,8 @@ func (r *Recorder) addBatch(ctx context.Context, expected zoneHolders, batch []c
 		if b == nil || !b.isLocal || b.port == nil {
 			continue
 		}
+
+		// claim reports whether the entry may be a leftover, and if so remembers it for later reads.
 		if b.leftovers != nil && b.leftovers.claim(entry, now) {
 			b.port.summary.gaps[api.GapInterrupted] = now // it may be the port's own connection
 			continue

@@ -32,6 +32,9 @@ type memberClassifier struct {
 }
 
 // newMemberClassifier returns a classifier for the inputs of a policy; see readPolicyInputs.
+//
+// inputs has the VPC's tiers, ACLs, groups and so on, but not its ordinary attachments. An attachment is there only
+// for a special reason, for example as a backend or a next hop, so each of them counts as unique.
 func newMemberClassifier(inputs []*model.Resource) *memberClassifier {
 	m := &memberClassifier{unique: map[model.ID]bool{}}
 	for _, r := range inputs {
@@ -50,7 +53,9 @@ func newMemberClassifier(inputs []*model.Resource) *memberClassifier {
 }
 
 // listMatchedPrefixes returns the prefixes by which a resource can tell the addresses of a tier apart.
-// Those of peerings and gateways matter only for an expectation that names an address, for which twins do not count.
+//
+// It omits the prefixes of peerings and gateways. They matter only for an expectation that names an address,
+// and gate_group.go verifies such an expectation for every changed member, even one that has a twin.
 func listMatchedPrefixes(r *model.Resource) (prefixes []netip.Prefix) {
 	switch spec := r.Spec.(type) {
 	case *model.ACLSpec:
@@ -68,6 +73,7 @@ func listMatchedPrefixes(r *model.Resource) (prefixes []netip.Prefix) {
 	case *model.AttachmentSpec:
 		return spec.ExtraSources()
 	case *model.ExpectationSpec:
+		// A named address gets a range of its own, so the member that has it is the twin of no other.
 		return iputil.HostPrefixes(model.ListExpectedAddresses(r))
 	}
 	return prefixes

@@ -41,16 +41,22 @@ type builder struct {
 	err     error
 }
 
-// buildOperations orders the operations as follows: preconditions, inserts and
-// updates, mutations, deletions.
+// buildOperations converts a transaction to operations, in this order:
+//
+//  1. mutations that prepare the guards, by adding their Defaults
+//  2. preconditions: the guards, and the old values of updated rows
+//  3. inserts and updates
+//  4. mutations of edges and of external_ids
+//  5. deletions, each after a check of the row's children
 func buildOperations(s *schema, t txn.Transaction) (ops []ovsdb.Operation, labels []label, err error) {
 	b := &builder{schema: s, mutates: map[rowID]int{}}
 
-	// A guard requires its Defaults, so these are inserted first. An insert keeps the value of an existing key.
+	// A guard's Defaults are pairs of external_ids whose key must either be missing or have that value. OVSDB cannot
+	// test for a missing key. So insert the pairs, which leaves an existing key alone, and let addGuard require them.
 	for _, g := range t.Guards {
 		b.addMutation(target{rowID{g.Table, g.Row}, g.Name}, columnExternalIDs, ovsdb.MutateOperationInsert, g.Defaults)
 	}
-	clear(b.mutates) // All other mutations must follow the preconditions.
+	clear(b.mutates) // later mutations must not join these operations, which run before the preconditions
 
 	for _, g := range t.Guards {
 		b.addGuard(g)
@@ -230,6 +236,8 @@ func (b *builder) addEdges(e txn.EdgeChange) {
 }
 
 // addDelete deletes a row, provided that it has no other children than c.Children.
+// Otherwise, deleting a switch would also drop a port that someone has added since the plan was made.
+// With c.KeepEmpty, it removes and checks the children in the same way, but leaves the emptied row in place.
 //
 // OVSDB has no subset test. So the listed children are removed first, and the column must then be empty.
 // A column that cannot be empty must have exactly the listed children instead.
@@ -240,7 +248,7 @@ func (b *builder) addDelete(c txn.RowChange) {
 		children := sortedSet(c.Children[column])
 		if !b.requiresElement(c.Table, column) {
 			b.addMutation(t, column, ovsdb.MutateOperationDelete, children)
-			children = nil
+			children = nil // none may remain
 		}
 		conditions = append(conditions, condition{column, ovsdb.ConditionEqual, children})
 	}

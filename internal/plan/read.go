@@ -16,6 +16,21 @@ import (
 // This file finds out what the database has of the affected resources; readRows is its entry point. The translations
 // already give the UUIDs of the rows, so reading them needs no scan. Large sets are not transferred either: to check
 // the edge of one attachment, a query asks whether the switch contains that port.
+//
+// An edge is a reference from one row to another. How much is read depends on snap.Full():
+//
+//   - An ordinary snapshot has the records of the resources, but not their rows. The rows and edges that the
+//     translations name are read as described above.
+//   - A full snapshot, as for a repair, already has the rows that are labeled as ours. Only the missing rows are
+//     read, and the edges come from the rows' whole sets. This also finds rows and edges that nobody wants.
+//
+// These fields hold the rows. All but the first are filled only for a full snapshot:
+//
+//	sp.rows               the result for this scope (a VPC, or Shared): sp.labeled and what rowQueries finds
+//	sp.labeled            the snapshot's rows whose labels name this scope
+//	planner.labeledRows   the snapshot's rows of all scopes, to look up whose row an edge leads to
+//	planner.sharedRows    the UUIDs of the rows of the Shared scope
+//	planner.sharedEdges   the edges that start at those rows, by the UUID of their target
 
 // selectRows runs queries in one transaction. The first call also reads NB_Global.
 func (p *planner) selectRows(ctx context.Context, queries []nbdb.Query) ([][]nbdb.Row, error) {
@@ -82,11 +97,14 @@ func (sp *scopePlanner) readRows(ctx context.Context) error {
 }
 
 // readOtherScopes adds to labeledRows the edges' targets in VPCs that a full snapshot does not cover.
+// findRemover, which decides who removes an unwanted edge, needs them to tell our rows from those of others.
 func (sp *scopePlanner) readOtherScopes(ctx context.Context, edges map[nbdb.Edge]bool) error {
 	var queries []nbdb.Query
 	for e := range edges {
+		// The Shared scope leaves an edge to the scope of its target, and so need not read the target. The exception
+		// is a membership: an edge from a port group to a port.
 		if sp.scope == model.SharedScope && !isMembership(e) {
-			continue // findRemover leaves the target to its own scope
+			continue
 		}
 		if sp.snap.Full() && nbdb.HasModel(e.TargetTable()) && sp.planner.labeledRows.Get(e.TargetTable(), e.Target) == nil {
 			queries = append(queries, nbdb.Query{
@@ -111,7 +129,7 @@ func (sp *scopePlanner) readOtherScopes(ctx context.Context, edges map[nbdb.Edge
 // their edges. Large sets are read only from rows that will be deleted.
 func (sp *scopePlanner) rowQueries() []nbdb.Query {
 	var queries []nbdb.Query
-	var allColumns []string // a query without a list of columns reads all
+	var allColumns []string // nil reads all columns, whereas an empty list reads only the UUID
 	seen := map[string]bool{}
 	add := func(table, uuid string, columns []string) {
 		if seen[uuid] || sp.rows.Get(table, uuid) != nil {
@@ -180,7 +198,7 @@ func (sp *scopePlanner) edgeQueries() (queries []nbdb.Query) {
 		queries = append(queries, nbdb.Query{
 			Table:    set.Table,
 			UUID:     set.From,
-			Columns:  []string{},
+			Columns:  []string{}, // only the UUID; nil would read all columns
 			Contains: map[string][]string{set.Column: slices.Collect(maps.Keys(targets))},
 		})
 	}
@@ -267,7 +285,9 @@ func (sp *scopePlanner) checkAdoption(c *change, row nbdb.Row) error {
 	isTaken := labeled && holder != c.id
 	switch {
 	case isTaken && !sp.request.Checks.Claims:
-		// The snapshot may be out of date. The next attempt has the check, and can tell.
+		// Another writer may have created the holder after our snapshot was read, so do not blame the user yet.
+		// A ConflictError makes the engine plan again, with Checks.Claims set: that attempt looks up who has claimed
+		// the values that the resource needs. If it still finds the row taken, the next case reports that.
 		return &nbdb.ConflictError{What: fmt.Sprintf("%s was taken by %s", Describe(row), holder)}
 	case isTaken:
 		sp.before.Get(holder) // a concurrent change of the holder makes this a conflict

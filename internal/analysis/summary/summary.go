@@ -42,14 +42,21 @@ type facts struct {
 	from, to side
 }
 
-// side describes how the sources, or the destinations, of several entries can be merged.
+// side describes one end of an entry: its source or its destination. Entries can share a line only if their
+// sides are equal. The naming then says how the line may call the endpoints at that end:
+//
+//	namedByTierOrGroup   classes, by a tier or a group that stands for several: "a", "group/db"
+//	namedByTier          classes, by a tier but not by a group, because the line is not true of every member
+//	namedByLabel         each endpoint by its own name, as in a list of peers
+//	namedAlone           a single endpoint, such as an attachment, which is merged with no other
 type side struct {
 	kind   api.EndpointKind // endpoints of different kinds get different lines
 	naming naming
 	name   string // set for namedAlone
 }
 
-// newSide returns the usual side for an endpoint. isPartial says that the traffic concerns only some of its addresses.
+// newSide chooses the naming by the kind of the endpoint. isPartial says that the traffic concerns only some of its
+// addresses. Callers adjust the result for special traffic, such as that with a forged source.
 func newSide(e api.Endpoint, isPartial bool) side {
 	switch {
 	case e.Kind == api.EndpointPeer:
@@ -108,15 +115,15 @@ func generalizeOne(d api.Decision) api.Decision {
 	return api.Decision{VPC: d.VPC, SecurityGroup: api.AnyGroup, Direction: d.Direction, Action: d.Action}
 }
 
-// listDecisions returns the rules that decide all entries of a block. It uses api.AnyGroup only
-// if the entries have no group's default in common.
+// listDecisions returns the rules that decide all entries of a block. The entries have the same rules, except
+// for the defaults of security groups. Of those it lists the ones that all entries share: for web[base+web] and
+// db[base+db], the default of "base". If they share none, the default of api.AnyGroup stands in.
 func (b block) listDecisions() (decisions []api.Decision) {
 	first := b.entries[0].by
 	for _, general := range generalize(first) {
 		var common []api.Decision
 		for _, d := range first {
-			lacksDecision := func(e entry) bool { return !slices.Contains(e.by, d) }
-			if generalizeOne(d) == general && !slices.ContainsFunc(b.entries, lacksDecision) {
+			if generalizeOne(d) == general && b.allEntriesHave(d) {
 				common = append(common, d)
 			}
 		}
@@ -127,4 +134,9 @@ func (b block) listDecisions() (decisions []api.Decision) {
 		decisions = append(decisions, common...)
 	}
 	return decisions
+}
+
+func (b block) allEntriesHave(d api.Decision) bool {
+	lacksDecision := func(e entry) bool { return !slices.Contains(e.by, d) }
+	return !slices.ContainsFunc(b.entries, lacksDecision)
 }

@@ -111,11 +111,14 @@ func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 func (c recordedChecker) checkCall(call call) []denial {
 	before := c.before.evaluate(call)
 	denials := c.compareResults(call, before, c.evaluateAfter(call))
-	if len(denials) > 0 || slices.ContainsFunc(before.paths, callPath.allowsReply) {
+	reachesServer := len(before.losses) == 0 && slices.ContainsFunc(before.paths, callPath.allowsReply)
+	if len(denials) > 0 || reachesServer {
 		return denials
 	}
 
-	// The server cannot answer the call, but a transparent proxy on the way can.
+	// The call was recorded, although its packets cannot get to the server unchanged. So the next hop of a tier
+	// route must have answered them, as a transparent proxy does, or masqueraded them. No spec says what a next
+	// hop does, so this is a guess, and only the path to the next hop can be checked.
 	call.isProxied = true
 	return c.compareResults(call, c.before.evaluate(call), c.evaluateAfter(call))
 }

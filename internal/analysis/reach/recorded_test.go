@@ -389,6 +389,25 @@ FloatingIP v/job: address: 203.0.113.11, attachment: job`
 	require.Empty(t, findReasons(t, specs, onlyFromProxy, []string{"10.0.3.11/32", "10.0.3.0/24"}, recorded))
 }
 
+// The gateway has no SNAT. The next hop masquerades behind its floating IP, so its clients depend on the tier route.
+func TestFindDeniedBehindAMasqueradingNextHop(t *testing.T) {
+	specs := recordedSpecs + "\nFloatingIP v/fw: address: 203.0.113.11, attachment: fw"
+	withoutSNAT := []string{"addresses: [203.0.113.2]", "addresses: [203.0.113.2], snat: false"}
+
+	toInternet := listRecorded()["firewalled"]
+	toOwnVPC := toInternet
+	toOwnVPC.Server = api.ConnectionEndpoint{Address: netip.MustParseAddr("203.0.113.10")}
+	recorded := map[string]api.Connection{"internet": toInternet, "floating IP": toOwnVPC}
+
+	deleteRoute := []string{"Route v/inspect", "#Route v/inspect"}
+	broken := findReasons(t, specs, withoutSNAT, deleteRoute, recorded)
+	require.Contains(t, broken, "internet")
+	require.Contains(t, broken, "floating IP")
+
+	renumberOtherGuest := []string{"10.0.2.13", "10.0.2.14"}
+	require.Empty(t, findReasons(t, specs, withoutSNAT, renumberOtherGuest, recorded))
+}
+
 func TestFindDeniedWhenTheVPCTakesTheAddressOfAClient(t *testing.T) {
 	before := buildRecordedPolicy(t, recordedSpecs)
 	after := buildRecordedPolicy(t, recordedSpecs+"\nFloatingIP v/new: address: 203.0.113.99, attachment: app-2")

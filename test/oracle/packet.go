@@ -286,7 +286,7 @@ func (g *Gateway) Receive(p Packet) []Path {
 	if g.Blocks(p.Src) && !path.isBlockedError {
 		return path.end(api.OutcomeDropped)
 	}
-	if g.isBroadcast(p.Src) || p.Src.Is4() && slices.Contains(g.Addresses, p.Src) {
+	if g.IsBroadcast(p.Src) || p.Src.Is4() && slices.Contains(g.Addresses, p.Src) {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}

@@ -103,6 +103,10 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 			return
 		}
 	}
+	// A new private network can make a client's address its broadcast address. No real host has that address then.
+	if gateway := e.after.actual.FindGateway(p.Src); gateway != nil && gateway.IsBroadcast(p.Src) {
+		return
+	}
 	// The specs do not say that a guest answers for an address that it may merely send from.
 	usesForeignAddress := was.Receiver != nil && !was.NextHop.IsValid() && !slices.Contains(was.Receiver.Addresses, was.Packet.Dst)
 	if usesForeignAddress && len(after.Regular) == 1 && after.Regular[0].Receiver == nil {
@@ -112,7 +116,10 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	hasOneWay := c.Client.Attachment != "" || len(before.Translated) == 0 && !was.Translated
 	takesSameWay := hasOneWay && len(after.Regular) == 1 && after.Regular[0].String() == was.String()
 	blamesRule := len(denial.By) > 0 && !strings.Contains(denial.Reason, "(the replies)")
-	isDeniedSomewhere := slices.ContainsFunc(after.Regular, isDenied)
+	isDeniedSomewhere := slices.ContainsFunc(after.Regular, func(path oracle.Path) bool {
+		canSend := path.Sender == nil || path.Sender.Enabled // a disabled attachment never holds a virtual IP
+		return canSend && isDenied(path)
+	})
 	switch {
 	case isDeniedSomewhere && !isDenied(was) && !isPredicted:
 		e.failf(p, "%s is denied on a path, but that is not predicted: %s, then %s", c, was, after.Regular)

@@ -107,13 +107,13 @@ func (v *VPC) RefusesSource(a netip.Addr) bool {
 		return false
 	}
 	inTier := slices.ContainsFunc(v.Tiers, func(t *Tier) bool { return isBroadcast(t.Prefixes, a) })
-	onPublicNetwork := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.Public && g.isBroadcast(a) })
+	onPublicNetwork := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.Public && g.IsBroadcast(a) })
 	onResolverLink := v.hasResolver && isBroadcast(resolverSubnets, a)
 	return inTier || onPublicNetwork || onResolverLink || v.isRouterAddress(a)
 }
 
-// isBroadcast reports whether an address is the broadcast address of the gateway's link. A routed network has none.
-func (g *Gateway) isBroadcast(a netip.Addr) bool { return g.IsBridged && isBroadcast(g.subnets, a) }
+// IsBroadcast reports whether an address is the broadcast address of the gateway's link. A routed network has none.
+func (g *Gateway) IsBroadcast(a netip.Addr) bool { return g.IsBridged && isBroadcast(g.subnets, a) }
 
 // Blocks reports whether an address is in the blockedPrefixes of the gateway's network.
 func (g *Gateway) Blocks(a netip.Addr) bool { return contains(g.blocked, a) }

@@ -10,6 +10,8 @@ import (
 
 // ProtocolMatch lists headers of one address family as numbers, for programs that cannot parse the
 // text of a [Set]. Protocol determines which one of Ports, ICMP and Numbers is set.
+//
+// The values of Family and Protocol cover all packets. Never add one: [FromMatches] in older clients would reject it.
 type ProtocolMatch struct {
 	Family   string        `json:"family" enum:"IPv4,IPv6" doc:"Address family."`
 	Protocol string        `json:"protocol" enum:"tcp,udp,sctp,icmp,icmpv6,other,fragment" doc:"Name of the protocol. other stands for the protocols without ports or ICMP types, and fragment for the fragments of any protocol."`
@@ -160,7 +162,7 @@ func FromMatches(matches []ProtocolMatch) (Set, error) {
 func (m ProtocolMatch) toSet() (Set, error) {
 	i := slices.IndexFunc(Families(), func(f Family) bool { return f.fieldValue() == m.Family })
 	if i < 0 {
-		return Set{}, errors.New("the family must be ipv4 or ipv6")
+		return Set{}, errors.New("the family must be IPv4 or IPv6")
 	}
 	f := Families()[i]
 

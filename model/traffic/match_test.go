@@ -61,7 +61,7 @@ func TestFromMatchesValidatesInput(t *testing.T) {
 	for text, want := range map[string]string{
 		`[{"family": "IPv4", "protocol": "tcp", "ports": [{"first": 5, "last": 9}, {"first": 1, "last": 6}]}]`: "ipv4 tcp 1-9",
 
-		`[{"family": "ipv5", "protocol": "tcp"}]`:                                         "must be ipv4 or ipv6",
+		`[{"family": "ipv5", "protocol": "tcp"}]`:                                         "must be IPv4 or IPv6",
 		`[{"family": "IPv6", "protocol": "icmp"}]`:                                        "no such protocol",
 		`[{"family": "IPv4", "protocol": "tcp"}, {"family": "IPv4", "protocol": "tcp"}]`:  "listed twice",
 		`[{"family": "IPv4", "protocol": "tcp", "ports": [{"first": 1, "last": 65536}]}]`: "between 0 and 65535",

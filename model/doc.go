@@ -71,7 +71,7 @@
 //	resources and kinds  resource.go, registry.go, document.go, stored.go, state.go, source.go, set.go
 //	relations            reference.go, graph.go, claim.go, allocate.go
 //	validation           check.go, validate.go, limits.go, counts.go
-//	field types          values.go, address.go, restriction.go
+//	field types          values.go, enum.go, address.go, restriction.go
 //	effects of a change  disruption.go, disruption_external.go, disruption_guest.go, disruption_tier.go, disruption_member.go,
 //	                     disruption_route.go, disruption_vpc.go
 //

@@ -39,8 +39,9 @@ func NewStoredDocument(r *Resource, status any) Document {
 // UnmarshalJSON decodes a document that ovn-vpc has written, such as a response of the REST API. Use
 // package manifest for other input, which needs validation.
 //
-// Because a newer version may have written the document, unknown fields are ignored, and an unknown
-// kind is not an error but leaves Spec and Status nil.
+// Because a newer version may have written the document, unknown fields are ignored, and unknown values
+// of an [Enum] are kept. An unknown kind is not an error, but leaves Spec and Status nil. If only the spec
+// or the status cannot be decoded, Kind and Metadata are set despite the error.
 func (d *Document) UnmarshalJSON(data []byte) error {
 	// The types of the spec and the status depend on the kind, so decode the other fields first.
 	type withoutMethods Document

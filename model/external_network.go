@@ -32,9 +32,9 @@ const (
 	NetworkRouted  NetworkMode = "routed"  // each chassis is the upstream router for the addresses that it serves
 )
 
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (m *NetworkMode) UnmarshalText(text []byte) (err error) {
-	*m, err = parseEnum(string(text), "mode", NetworkBridged, NetworkRouted)
+// Parse implements [Enum].
+func (m *NetworkMode) Parse(text string) (err error) {
+	*m, err = parseEnum(text, "mode", NetworkBridged, NetworkRouted)
 	return err
 }
 

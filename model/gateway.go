@@ -27,9 +27,9 @@ const (
 	GatewayPrivate GatewayType = "private" // leads only to its subnet and its routes
 )
 
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (t *GatewayType) UnmarshalText(text []byte) (err error) {
-	*t, err = parseEnum(string(text), "gateway type", GatewayPublic, GatewayPrivate)
+// Parse implements [Enum].
+func (t *GatewayType) Parse(text string) (err error) {
+	*t, err = parseEnum(text, "gateway type", GatewayPublic, GatewayPrivate)
 	return err
 }
 

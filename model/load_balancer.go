@@ -28,9 +28,9 @@ const (
 	SchemeInternal Scheme = "internal" // in a tier
 )
 
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (s *Scheme) UnmarshalText(text []byte) (err error) {
-	*s, err = parseEnum(string(text), "scheme", SchemePublic, SchemeInternal)
+// Parse implements [Enum].
+func (s *Scheme) Parse(text string) (err error) {
+	*s, err = parseEnum(text, "scheme", SchemePublic, SchemeInternal)
 	return err
 }
 

@@ -9,9 +9,9 @@ const (
 	AffinityClientIP SessionAffinity = "client-ip"
 )
 
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (a *SessionAffinity) UnmarshalText(text []byte) (err error) {
-	*a, err = parseEnum(string(text), "session affinity", AffinityNone, AffinityClientIP)
+// Parse implements [Enum].
+func (a *SessionAffinity) Parse(text string) (err error) {
+	*a, err = parseEnum(text, "session affinity", AffinityNone, AffinityClientIP)
 	return err
 }
 

@@ -28,7 +28,7 @@ func MarshalStored(r *Resource) ([]byte, error) {
 	return data, nil
 }
 
-// ParseStored parses the result of MarshalStored. It rejects unknown fields, but
+// ParseStored parses the result of MarshalStored. It rejects unknown fields and values, but
 // does not validate the resource.
 func ParseStored(kind Kind, data []byte) (*Resource, error) {
 	document := storedResource{Spec: NewSpec(kind)}
@@ -46,6 +46,9 @@ func ParseStored(kind Kind, data []byte) (*Resource, error) {
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("decode stored %s: unexpected data after the document", kind)
+	}
+	if err := ParseEnums(document.Spec); err != nil {
+		return nil, fmt.Errorf("decode stored %s: %w", kind, err)
 	}
 
 	r := &Resource{Kind: kind, Metadata: document.Metadata, Spec: document.Spec}

@@ -14,8 +14,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// This file has the small value types of specs. Their UnmarshalText methods reject a malformed value while a
-// document is decoded. The address types are in address.go.
+// This file has the small value types of specs. Their Parse and UnmarshalText methods reject a malformed value
+// while a document is decoded. The address types are in address.go.
 
 // Action is the verdict of an ACL rule.
 type Action string
@@ -195,20 +195,6 @@ func (m MAC) hardwareAddr() net.HardwareAddr {
 	return mac[:]
 }
 
-func parseEnum[T ~string](text, noun string, values ...T) (T, error) {
-	for _, value := range values {
-		if string(value) == text {
-			return value, nil
-		}
-	}
-
-	names := make([]string, len(values))
-	for i, value := range values {
-		names[i] = string(value)
-	}
-	return "", diag.NewError("unknown "+noun+" "+diag.Quote(text), diag.Suggest(text, names, "use one of "+strings.Join(names, ", ")))
-}
-
 // ParseAction parses "allow", "deny" or "reject".
 func ParseAction(text string) (Action, error) {
 	return parseEnum(text, "action", Allow, Deny, Reject)
@@ -255,26 +241,26 @@ func (m *MAC) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// UnmarshalText implements encoding.TextUnmarshaler using ParseProtocol.
-func (p *Protocol) UnmarshalText(text []byte) (err error) {
-	*p, err = ParseProtocol(string(text))
+// Parse implements [Enum] using ParseProtocol.
+func (p *Protocol) Parse(text string) (err error) {
+	*p, err = ParseProtocol(text)
 	return err
 }
 
-// UnmarshalText implements encoding.TextUnmarshaler using ParseAction.
-func (a *Action) UnmarshalText(text []byte) (err error) {
-	*a, err = ParseAction(string(text))
+// Parse implements [Enum] using ParseAction.
+func (a *Action) Parse(text string) (err error) {
+	*a, err = ParseAction(text)
 	return err
 }
 
-// UnmarshalText implements encoding.TextUnmarshaler using ParseDirection.
-func (d *Direction) UnmarshalText(text []byte) (err error) {
-	*d, err = ParseDirection(string(text))
+// Parse implements [Enum] using ParseDirection.
+func (d *Direction) Parse(text string) (err error) {
+	*d, err = ParseDirection(text)
 	return err
 }
 
-// UnmarshalText implements encoding.TextUnmarshaler using ParseSeverity.
-func (s *Severity) UnmarshalText(text []byte) (err error) {
-	*s, err = ParseSeverity(string(text))
+// Parse implements [Enum] using ParseSeverity.
+func (s *Severity) Parse(text string) (err error) {
+	*s, err = ParseSeverity(text)
 	return err
 }

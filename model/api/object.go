@@ -12,6 +12,9 @@ type Object struct {
 	Resource *model.Resource
 	// Status is nil or has the type that the kind's model.KindInfo.NewStatus returns.
 	Status any
+	// Version is the metadata.version that a REST server has sent: an opaque value that changes with the metadata
+	// and the spec. Unlike model.Version, it covers the fields that only the server knows. Only package client sets it.
+	Version string
 }
 
 // Event is a change of one resource. Before is nil for a creation, After for a

@@ -174,7 +174,7 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, v reflect.Value) {
 	switch pointer := v.Addr().Interface().(type) {
 	case *model.Severity:
 		d.decodeSeverity(n, path, v)
-	case encoding.TextUnmarshaler:
+	case model.Enum, encoding.TextUnmarshaler:
 		d.decodeText(n, path, v)
 	case *map[string]string:
 		d.decodeStringMap(n, path, pointer)
@@ -250,8 +250,8 @@ func isOutsideEnum(n *yaml.Node, field reflect.Value, tag reflect.StructTag) boo
 	if tag.Get("enum") == "" || n.Kind != yaml.ScalarNode || n.ShortTag() != "!!str" || n.Value == "" {
 		return false
 	}
-	parser, isText := reflect.New(field.Type()).Interface().(encoding.TextUnmarshaler)
-	return isText && parser.UnmarshalText([]byte(n.Value)) != nil
+	enum, isEnum := reflect.New(field.Type()).Interface().(model.Enum)
+	return isEnum && enum.Parse(n.Value) != nil
 }
 
 // fieldNames returns the JSON names of a struct's fields, in declaration order.
@@ -297,7 +297,7 @@ func (d *decoder) decodeList(n *yaml.Node, path string, v reflect.Value) {
 	}
 }
 
-// decodeText decodes a scalar into a type that implements encoding.TextUnmarshaler.
+// decodeText decodes a scalar into a type that implements model.Enum or encoding.TextUnmarshaler.
 func (d *decoder) decodeText(n *yaml.Node, path string, v reflect.Value) {
 	if !slices.Contains([]string{"!!str", "!!int", "!!float", "!!timestamp"}, n.ShortTag()) {
 		d.rejectType(n, path, "a string", "use a single string value")
@@ -315,6 +315,8 @@ func (d *decoder) decodeText(n *yaml.Node, path string, v reflect.Value) {
 		*pointer, err = model.ParsePrefix(n.Value)
 	case *netip.Addr:
 		*pointer, err = model.ParseAddr(n.Value)
+	case model.Enum:
+		err = pointer.Parse(n.Value)
 	case encoding.TextUnmarshaler:
 		err = pointer.UnmarshalText([]byte(n.Value))
 	}

@@ -58,8 +58,8 @@ type Options struct {
 	// MaxAttempts limits how often a request is sent. The default is 4, and 1 disables retries. It
 	// does not apply to Watch, nor to attempts that the server turns away with status 429.
 	MaxAttempts int
-	// OnCorrupt, if not nil, is called for each resource that Get or Export skips because its
-	// stored data is corrupt.
+	// OnCorrupt, if not nil, is called for each resource that a list skips because its stored data is corrupt.
+	// Lists and watches also call it for a resource that this client cannot read; see "Newer servers" in the package comment.
 	OnCorrupt func(diag.Diagnostic)
 	// OnUnknownKind, if not nil, is called for each resource that a list skips because the server is
 	// newer than the client and has more kinds. Watch skips such resources without calling it.

@@ -57,7 +57,6 @@ func writeResponse(w http.ResponseWriter, status int, body string) {
 	if status >= 400 {
 		w.Header().Set("Content-Type", api.MediaTypeProblem)
 	}
-	w.Header().Set("ETag", `"v1"`)
 	w.WriteHeader(status)
 	fmt.Fprint(w, body)
 }
@@ -79,7 +78,7 @@ func newAttachment() *model.Resource {
 }
 
 // nicBody has fields named "unknown" at every level, which the client must ignore.
-const nicBody = `{"apiVersion":"ovn-vpc/v1","kind":"Attachment","metadata":{"name":"web-1","vpc":"shop","unknown":1},
+const nicBody = `{"apiVersion":"ovn-vpc/v1","kind":"Attachment","metadata":{"name":"web-1","vpc":"shop","version":"v1","unknown":1},
 	"spec":{"tier":"web","addresses":["10.0.1.5"],"interfaceID":"shop/web-1","portSecurity":false,"enabled":true,"unknown":{"a":1}},
 	"status":{"addresses":["10.0.1.5"],"interfaceID":"shop/web-1","up":true,"unknown":2},"unknown":3}`
 

@@ -40,10 +40,11 @@ func (c Collection[Spec, Status]) Get(ctx context.Context, vpc, name string) (*I
 	return c.fromResponse(c.client.GetOne(ctx, c.idOf(vpc, name)))
 }
 
-// List returns the resources that match the filter, whose Kind is ignored. See [Client.Get].
+// List returns the resources that match the filter, whose Kind is ignored. It sorts and skips resources
+// as [Client.Get] does, but uses only stable parts of the API.
 func (c Collection[Spec, Status]) List(ctx context.Context, filter api.Filter) ([]*Item[Spec, Status], error) {
 	filter.Kind = c.kind
-	objects, err := c.client.Get(ctx, filter)
+	objects, err := c.client.listWithBuiltins(ctx, filterQuery(filter))
 	if err != nil {
 		return nil, err
 	}
@@ -83,9 +84,6 @@ func (c Collection[Spec, Status]) Delete(ctx context.Context, vpc, name string, 
 
 // FromObject converts an object, such as that of a watch [Event]. It returns false if the object is
 // empty or has another kind. The item shares the spec and the status with the object.
-//
-// The item's Version is computed from the fields that this client knows. If a newer server has stored
-// others, a write with that version fails with a [*PreconditionError]. Get returns the exact version.
 func (c Collection[Spec, Status]) FromObject(o api.Object) (*Item[Spec, Status], bool) {
 	if o.Resource == nil {
 		return nil, false
@@ -101,7 +99,7 @@ func (c Collection[Spec, Status]) FromObject(o api.Object) (*Item[Spec, Status],
 		Spec:         spec,
 		Status:       status,
 		CreationTime: o.Resource.CreationTime,
-		Version:      model.Version(o.Resource),
+		Version:      o.Version,
 	}, true
 }
 
@@ -115,7 +113,6 @@ func (c Collection[Spec, Status]) fromResponse(stored *StoredResource, err error
 		return nil, fmt.Errorf("decoding the response: expected kind %s, got %s", c.kind, stored.Resource.Kind)
 	}
 
-	item.Version = stored.Version
 	item.Created = stored.Created
 	item.Replayed = stored.Replayed
 	item.WriteReport = stored.WriteReport

@@ -31,9 +31,17 @@
 //
 // # Newer servers
 //
-// Lists and watches skip kinds that the client does not know; see Options.OnUnknownKind. Unknown
-// fields are ignored, so reading a resource and writing it back with Put or Replace resets them to
-// their defaults. Use Patch to change a resource that others also write.
+// A program keeps working when its server is upgraded. The server can then send things that the client does not know:
+//
+//   - A new value, such as another [model.Action], is kept as it is. Give a switch on such a type a default case.
+//   - A new field is ignored. So reading a resource and writing it back with Put resets that field to its
+//     default, even with the right version. Use Patch to change a resource that others also write.
+//   - A resource of a new kind is skipped by lists and watches; see Options.OnUnknownKind.
+//   - A resource is also skipped if one of its values does not fit the Go type, such as a name in a
+//     [model.PortRange]; see Options.OnCorrupt. A watch still reports its deletion, with an empty spec.
+//
+// [Client.Get], [Client.Delete], [Client.Replace] and Options.Manager use unstable parts of the API. They need
+// a server of the client's version.
 //
 // # Managing sets of resources
 //

@@ -15,10 +15,18 @@ import (
 // Get returns all resources that match the filter, with their status, sorted by kind, VPC and name.
 // The result includes the built-in ACLs. Corrupt resources and unknown kinds are skipped, and reported
 // to Options.OnCorrupt and Options.OnUnknownKind.
+//
+// Get also returns the Manager of each resource, which is an unstable part of the API. A program that must
+// work with later servers uses [Collection.List] instead.
 func (c *Client) Get(ctx context.Context, filter api.Filter) ([]api.Object, error) {
 	query := filterQuery(filter)
-	query.Set("builtins", "true")
 	query.Set("managers", "true")
+	return c.listWithBuiltins(ctx, query)
+}
+
+// listWithBuiltins returns the stored and the built-in resources that match a query, and reports those that it skips.
+func (c *Client) listWithBuiltins(ctx context.Context, query url.Values) ([]api.Object, error) {
+	query.Set("builtins", "true")
 	objects, diags, err := c.listAll(ctx, query)
 	c.reportCorrupt(diags)
 	return objects, err
@@ -27,7 +35,7 @@ func (c *Client) Get(ctx context.Context, filter api.Filter) ([]api.Object, erro
 // Export returns the resources needed to recreate a VPC in an empty database. An empty vpc selects
 // all VPCs. It skips the same resources as [Client.Get], and the export is then incomplete.
 func (c *Client) Export(ctx context.Context, vpc string) ([]*model.Resource, error) {
-	var items api.ResourceList
+	var items resourceList
 	err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/export", query: vpcQuery(vpc), readOnly: true}, &items)
 	if err != nil {
 		return nil, err
@@ -43,7 +51,7 @@ func (c *Client) listAll(ctx context.Context, query url.Values) (out []api.Objec
 	}
 
 	for {
-		var page api.ResourceList
+		var page resourceList
 		err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/resources", query: query, readOnly: true}, &page)
 		if err != nil {
 			return nil, nil, err

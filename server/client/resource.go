@@ -14,11 +14,9 @@ import (
 )
 
 // StoredResource is a resource as stored by the server, including allocated values and status.
+// Pass its Version in [WriteOptions] to detect concurrent updates.
 type StoredResource struct {
 	api.Object
-	// Version is an opaque value that changes whenever the metadata or the spec changes. Pass it in
-	// [WriteOptions] to detect concurrent updates.
-	Version string
 	// Created reports whether this request created the resource.
 	Created bool
 	// Replayed reports whether an earlier request with the same idempotency key created it.
@@ -171,18 +169,14 @@ func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResou
 		return nil, err
 	}
 
-	replayed := resp.header.Get(api.HeaderIdempotencyReplayed) == "true"
-	created := resp.header.Get("Location") != "" && !replayed
-	stored := &StoredResource{WriteReport: body.WriteReport, Created: created, Replayed: replayed}
-	if stored.Version, err = strconv.Unquote(resp.header.Get("ETag")); err != nil {
-		return nil, fmt.Errorf("decoding the response: invalid ETag %q: %w", resp.header.Get("ETag"), err)
-	}
-
-	var known bool
-	if stored.Object, known = toObject(body.Document); !known {
+	object, known := toObject(body.Document)
+	if !known {
 		return nil, fmt.Errorf("decoding the response: unknown kind %q", body.Kind)
 	}
-	return stored, nil
+
+	replayed := resp.header.Get(api.HeaderIdempotencyReplayed) == "true"
+	created := resp.header.Get("Location") != "" && !replayed
+	return &StoredResource{Object: object, WriteReport: body.WriteReport, Created: created, Replayed: replayed}, nil
 }
 
 // encodeResource encodes a resource as a request body, omitting an empty name.

@@ -115,6 +115,14 @@ func asJSON(t *testing.T, v any) string {
 	return regexp.MustCompile(`\b[A-Z2-7]{16}\b|"uuid": "[^"]+",\s+"key": "revision/`).ReplaceAllString(string(data), "RANDOM")
 }
 
+// addVersions gives the engine's objects the versions that a server sends.
+func addVersions(objects []api.Object, err error) ([]api.Object, error) {
+	for i, o := range objects {
+		objects[i].Version = model.Version(o.Resource)
+	}
+	return objects, err
+}
+
 func TestClientResultsMatchTheEngine(t *testing.T) {
 	for _, example := range []string{"three-tier", "dual-stack", "shared-acl", "centralized", "migration", "offering"} {
 		t.Run(example, func(t *testing.T) {
@@ -132,7 +140,7 @@ func TestClientResultsMatchTheEngine(t *testing.T) {
 			for _, filter := range []api.Filter{
 				{}, {Kind: model.KindTier}, {VPC: set.VPCs()[0]}, {Kind: model.KindAttachment, Selector: api.Selector{{Key: "no", Values: []string{"match"}}}},
 			} {
-				sameAs(t, func() ([]api.Object, error) { return e.Get(ctx, filter) })(c.Get(ctx, filter))
+				sameAs(t, func() ([]api.Object, error) { return addVersions(e.Get(ctx, filter)) })(c.Get(ctx, filter))
 			}
 			sameAs(t, func() (*api.DriftReport, error) { return e.Drift(ctx, "", false, api.WaitNone) })(c.Drift(ctx, "", false, api.WaitNone))
 			exported, err := c.Export(ctx, "")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -57,7 +58,8 @@ type WatchOptions struct {
 }
 
 // Watch returns an iterator over resource changes. It yields the current state as [Added] events,
-// then [Synced], and then each change as it happens. It skips kinds that only the server knows.
+// then [Synced], and then each change as it happens. For kinds and values that only the server knows,
+// see "Newer servers" in the package comment.
 //
 // If the connection breaks, Watch reconnects with backoff and resumes after the last event. If that
 // is not possible, for example after a server restart, it yields [Reset] and starts over.
@@ -204,7 +206,20 @@ func (w *watcher) deliverEvent(raw sseEvent) error {
 
 	var data api.WatchEvent
 	if err := json.Unmarshal([]byte(raw.data), &data); err != nil {
-		return fmt.Errorf("%w: %w", errInvalidEvent, err)
+		namesResource := data.Object != nil && data.Object.Metadata.Name != ""
+		if !namesResource {
+			return fmt.Errorf("%w: %w", errInvalidEvent, err)
+		}
+
+		w.client.reportUnreadable(*data.Object, err)
+		if e.Type != Deleted {
+			w.skipEvent(raw)
+			return nil
+		}
+
+		// The caller may know the resource from the time when it was readable, and must learn that it is gone.
+		data.Object.Spec = model.NewSpec(data.Object.Kind)
+		data.Object.Status = nil
 	}
 
 	switch {

@@ -198,6 +198,9 @@ func (r request[T]) decode(body io.Reader, value *T) error {
 	if err := json.Unmarshal(data, value); err != nil {
 		return fmt.Errorf("invalid response: %w", err)
 	}
+	if err := model.ParseEnums(value); err != nil {
+		return fmt.Errorf("invalid response: %w", err)
+	}
 	if err := r.check(value); err != nil {
 		return fmt.Errorf("invalid response: %w", err)
 	}

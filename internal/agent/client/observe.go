@@ -32,7 +32,7 @@ func (c *Client) ReadDrops(
 }
 
 // checkDrops rejects incomplete packets, and makes the texts safe to show. For an enumeration of package model, it
-// only checks that a value is present, because the JSON decoder has rejected invalid values.
+// only checks that a value is present, because model.ParseEnums has rejected invalid values.
 func checkDrops(drops *api.AgentDrops) error {
 	for i, drop := range drops.Items {
 		hasAddresses := drop.Source.IsValid() && drop.Destination.IsValid()

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -121,6 +122,10 @@ func (r *Recorder) decode(decoder *json.Decoder) error {
 }
 
 func restoreSummary(saved api.AgentConnections) (*summary, error) {
+	if err := model.ParseEnums(&saved); err != nil {
+		return nil, err
+	}
+
 	s := newSummary()
 	s.recordingSince = saved.RecordingSince
 	s.awaitsRead = true

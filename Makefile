@@ -156,8 +156,22 @@ STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-
 	test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) test-soak fuzz
 
 .PHONY: test-all
-test-all: ## run or resume all stages in long mode; SEED=N sets the seed, STAGES=... selects (root)
+test-all: ## run or resume all stages in long mode, with a fixed seed; STAGES=... selects (root)
 	@SEED='$(SEED)' OVN=$(MAIN_OVN) hack/test-all.sh $(STAGES)
+
+# Each package searches on its own, in rounds of a few minutes. With these few cases, no test demands that every outcome occurs.
+MINUTES := 60
+SEARCH_oracle := -cases 4
+SEARCH_pipeline := -cases 8 -run TestPipelineAgreesWithOVN
+SEARCH_northd := -cases 100 -run TestRandomChangesNeedNoRecompute
+SEARCHES := search-oracle search-pipeline search-northd
+
+.PHONY: search $(SEARCHES)
+search: OVN := $(MAIN_OVN)
+search: setup ## search for bugs: run the random tests with new seeds for MINUTES=60; OVN=26.03 selects that OVN (root)
+	@$(with-ovn) $(MAKE) --no-print-directory --keep-going -j $(SEARCHES)
+$(SEARCHES): search-%:
+	@GOGC=400 hack/search.sh '$(MINUTES)' ./test/$* $(SEARCH_$*)
 
 .PHONY: test-race
 test-race: PROGRAM :=

@@ -4,8 +4,8 @@
 #   [SEED=N] [OVN=VERSION] hack/test-all.sh STAGE...
 #
 # It skips a stage that has passed with the same seed, if the files that the stage
-# reads are the same, so a repeated run resumes. Without SEED, it uses the seed
-# of the last run on this code, or a new one if there was none.
+# reads are the same, so a repeated run resumes. The default seed is fixed, so that
+# a release does not depend on luck. `make search` tries new seeds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 stages=("$@")
@@ -48,14 +48,11 @@ sum_pages() {
 	if [ ${#pages[@]} = 0 ]; then echo none; else sum_files "${pages[@]}"; fi
 }
 
-# find_last_record prints the last line of the results that starts with the given fields.
-find_last_record() {
-	awk -v prefix="$* " 'index($0, prefix) == 1 {last = $0} END {print last}' "$results"
-}
-
 # read_result prints the result and the seconds of stage $1 with the present files and seed, if it has run.
 read_result() {
-	find_last_record "$code" "$seed" "$1" "$(sum_pages "$1")" | cut -d ' ' -f 5-
+	local prefix
+	prefix="$code $seed $1 $(sum_pages "$1") "
+	awk -v prefix="$prefix" 'index($0, prefix) == 1 {last = $0} END {print last}' "$results" | cut -d ' ' -f 5-
 }
 
 has_passed() { [[ $(read_result "$1") == PASS* ]]; }
@@ -64,7 +61,7 @@ run_stage() {
 	local stage=$1 start=$SECONDS result=PASS pages
 	pages=$(sum_pages "$stage")
 	echo "== make $stage ${settings[*]}"
-	# This line keeps the seed even if the script is killed.
+	# If the stage is interrupted, the summary shows this line.
 	echo "$code $seed $stage $pages UNFINISHED" >>"$results"
 	if ! make "$stage" "${settings[@]}" --no-print-directory; then
 		result=FAIL
@@ -90,9 +87,7 @@ mkdir -p bin
 touch "$results"
 commit=$(git describe --always --dirty --abbrev=12 --exclude '*')
 code=$(sum_code)
-read -r _ last_seed _ <<<"$(find_last_record "$code")"
-new_seed=$((RANDOM * 32768 + RANDOM + 2))
-seed=${SEED:-${last_seed:-$new_seed}}
+seed=${SEED:-1}
 settings=(LONG=1 "SEED=$seed" ${OVN:+"OVN=$OVN"})
 
 trap print_summary EXIT

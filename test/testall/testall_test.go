@@ -147,9 +147,11 @@ func TestEachSeedHasItsOwnResults(t *testing.T) {
 	require.Equal(t, allStages, r.runAll("SEED=8", "ACTION=false").stages)
 	require.Empty(t, r.runAll("SEED=7").stages)
 
-	resumed := r.runAll()
-	require.Equal(t, []string{"second"}, resumed.stages)
-	require.Equal(t, "8", resumed.seed)
+	byDefault := r.runAll()
+	require.Equal(t, allStages, byDefault.stages)
+	require.Equal(t, "1", byDefault.seed)
+
+	require.Equal(t, []string{"second"}, r.runAll("SEED=8").stages)
 }
 
 func TestChangeStartsNewRun(t *testing.T) {
@@ -169,11 +171,11 @@ func TestChangeStartsNewRun(t *testing.T) {
 		{"deleted file", func() { require.NoError(t, os.Remove(filepath.Join(r.dir, "tracked"))) }},
 		{"deleted results", func() { require.NoError(t, os.Remove(filepath.Join(r.dir, "bin/test-all.results"))) }},
 	} {
-		r.runAll("SEED=1")
+		r.runAll()
 		change.apply()
 		after := r.runAll()
 		require.Equal(t, allStages, after.stages, change.name)
-		require.NotEqual(t, "1", after.seed, change.name)
+		require.Equal(t, "1", after.seed, change.name)
 		require.Empty(t, r.runAll().stages, change.name)
 	}
 }

@@ -41,6 +41,8 @@ One more guest with the same tier and groups as another opens nothing.
 that the VPC has recorded; see "ovn-vpc connections". It also rejects the change
 if it cannot tell, for example because the VPC does not set spec.logConnections,
 no guest is running, an agent does not answer, or an agent's recording is full.
+It cannot know whether the next hop of a tier route forwards, translates or
+answers a connection, so it can miss a connection through such a guest.
 
 A change that violates an existing or new expectation is rejected (exit code 3).
 --override-expectations applies it anyway and records the override.

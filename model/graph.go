@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/ovn-vpc/ovn-vpc/model/sorted"
 )
 
 // View gives read access to a set of resources. During planning, the results of
@@ -80,10 +80,10 @@ func Structure(v View, vpc string) []*Resource {
 // takes constant time. Reads and Clone are safe for concurrent use; Put and
 // Delete need exclusive access.
 type Graph struct {
-	resources *btree.BTreeG[graphItem] // by scope
-	referrers *btree.BTreeG[graphItem] // by indexKey, such as "Attachment of Tier shop/web"
-	holders   *btree.BTreeG[graphItem] // by Claim.Key
-	counts    *btree.BTreeG[countItem] // the sizes of the indexes, and the sums of memberCounts
+	resources sorted.Tree[graphItem] // by scope
+	referrers sorted.Tree[graphItem] // by indexKey, such as "Attachment of Tier shop/web"
+	holders   sorted.Tree[graphItem] // by Claim.Key
+	counts    sorted.Tree[countItem] // the sizes of the indexes, and the sums of memberCounts
 }
 
 // graphItem lists a resource under a key. Items sort by key, then by resource ID.
@@ -97,8 +97,8 @@ type countItem struct {
 	count int
 }
 
-func newGraphTree() *btree.BTreeG[graphItem] {
-	return btree.NewBTreeG(func(a, b graphItem) bool {
+func newGraphTree() sorted.Tree[graphItem] {
+	return sorted.NewTree(func(a, b graphItem) bool {
 		if order := strings.Compare(a.key, b.key); order != 0 {
 			return order < 0
 		}
@@ -113,7 +113,7 @@ func newGraphTree() *btree.BTreeG[graphItem] {
 // It is several times faster than a Put of each resource, because it fills the indexes in their order.
 func NewGraph(resources ...*Resource) *Graph {
 	g := &Graph{resources: newGraphTree(), referrers: newGraphTree(), holders: newGraphTree(),
-		counts: btree.NewBTreeG(func(a, b countItem) bool { return a.key < b.key })}
+		counts: sorted.NewTree(func(a, b countItem) bool { return a.key < b.key })}
 	for _, r := range resources {
 		g.resources.Load(graphItem{r.Scope(), r})
 	}
@@ -145,7 +145,7 @@ func NewGraph(resources ...*Resource) *Graph {
 }
 
 // loadIndex lists resources under their keys. Load accepts any order, but is fastest for an item that sorts last.
-func loadIndex(tree *btree.BTreeG[graphItem], byKey map[string][]*Resource) {
+func loadIndex(tree sorted.Tree[graphItem], byKey map[string][]*Resource) {
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		for _, r := range byKey[key] {
 			tree.Load(graphItem{key, r})
@@ -218,7 +218,7 @@ func indexKeys(r *Resource) []string {
 	return slices.Compact(keys)
 }
 
-func resourcesUnder(tree *btree.BTreeG[graphItem], key string) (found []*Resource) {
+func resourcesUnder(tree sorted.Tree[graphItem], key string) (found []*Resource) {
 	tree.Ascend(graphItem{key: key}, func(item graphItem) bool {
 		if item.key == key {
 			found = append(found, item.resource)
@@ -271,14 +271,21 @@ func (g *Graph) ListAfter(scope string, kind Kind, after ID) iter.Seq[*Resource]
 
 // Scopes returns the sorted scopes that have resources, without visiting those.
 func (g *Graph) Scopes() (scopes []string) {
-	cursor := g.resources.Iter()
-	defer cursor.Release()
-	for found := cursor.First(); found; {
-		scope := cursor.Item().key
+	for scope, found := g.findScopeFrom(""); found; {
 		scopes = append(scopes, scope)
-		found = cursor.Seek(graphItem{key: scope + "\x00"}) // the smallest greater string
+		scope, found = g.findScopeFrom(scope + "\x00") // the smallest greater string
 	}
 	return scopes
+}
+
+// findScopeFrom returns the first scope that does not sort before start.
+func (g *Graph) findScopeFrom(start string) (scope string, found bool) {
+	g.resources.Ascend(graphItem{key: start}, func(item graphItem) bool {
+		scope = item.key
+		found = true
+		return false
+	})
+	return scope, found
 }
 
 // All returns all resources, sorted by ID.

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/ovn-vpc/ovn-vpc/model/sorted"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
@@ -14,13 +13,13 @@ import (
 // of these searches, and serves nobody else meanwhile. Each tree answers one question.
 type rowIndex struct {
 	// roots has our rows in the root tables, such as switches and routers, by scope. No parent leads to them.
-	roots *btree.BTreeG[keyedRow]
+	roots sorted.Tree[keyedRow]
 	// unmanaged has the rows that lack the owner's label, by table; see hasIndexedUnmanaged.
-	unmanaged *btree.BTreeG[keyedRow]
+	unmanaged sorted.Tree[keyedRow]
 	// names has the rows of all owners, by name; see hasIndexedNames.
-	names *btree.BTreeG[keyedRow]
+	names sorted.Tree[keyedRow]
 	// groups has the port groups of all owners, by UUID.
-	groups *btree.BTreeG[*nbdb.PortGroup]
+	groups sorted.Tree[*nbdb.PortGroup]
 }
 
 // keyedRow is an item of a tree in which several rows can have the same key.
@@ -29,14 +28,14 @@ type keyedRow struct {
 	rowRef
 }
 
-func newRowTree() *btree.BTreeG[keyedRow] {
-	return btree.NewBTreeG(func(a, b keyedRow) bool {
+func newRowTree() sorted.Tree[keyedRow] {
+	return sorted.NewTree(func(a, b keyedRow) bool {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.table, b.table), cmp.Compare(a.uuid, b.uuid)) < 0
 	})
 }
 
 // findByKey returns the rows of a tree that have a key.
-func findByKey(tree *btree.BTreeG[keyedRow], key string) (refs []rowRef) {
+func findByKey(tree sorted.Tree[keyedRow], key string) (refs []rowRef) {
 	tree.Ascend(keyedRow{key: key}, func(row keyedRow) bool {
 		if row.key == key {
 			refs = append(refs, row.rowRef)
@@ -101,7 +100,7 @@ func newRowIndex() *rowIndex {
 		roots:     newRowTree(),
 		unmanaged: newRowTree(),
 		names:     newRowTree(),
-		groups:    btree.NewBTreeG(func(a, b *nbdb.PortGroup) bool { return a.UUID < b.UUID }),
+		groups:    sorted.NewTree(func(a, b *nbdb.PortGroup) bool { return a.UUID < b.UUID }),
 	}
 }
 
@@ -113,10 +112,10 @@ func (x *rowIndex) clone() *rowIndex {
 func (x *rowIndex) apply(owner string, changes []nbdb.Change) {
 	for _, c := range changes {
 		if c.Old != nil {
-			x.forEachItem(owner, c.Old, func(tree *btree.BTreeG[keyedRow], item keyedRow) { tree.Delete(item) })
+			x.forEachItem(owner, c.Old, func(tree sorted.Tree[keyedRow], item keyedRow) { tree.Delete(item) })
 		}
 		if c.New != nil {
-			x.forEachItem(owner, c.New, func(tree *btree.BTreeG[keyedRow], item keyedRow) { tree.Set(item) })
+			x.forEachItem(owner, c.New, func(tree sorted.Tree[keyedRow], item keyedRow) { tree.Set(item) })
 		}
 
 		if group, ok := c.New.(*nbdb.PortGroup); ok {
@@ -128,7 +127,7 @@ func (x *rowIndex) apply(owner string, changes []nbdb.Change) {
 }
 
 // forEachItem calls fn for each tree of keyed rows in which a row belongs.
-func (x *rowIndex) forEachItem(owner string, row nbdb.Row, fn func(*btree.BTreeG[keyedRow], keyedRow)) {
+func (x *rowIndex) forEachItem(owner string, row nbdb.Row, fn func(sorted.Tree[keyedRow], keyedRow)) {
 	ref := rowRef{row.Table(), row.ID()}
 	isOurs := hasLabel(row, labelOwner, owner)
 	if isOurs && isRootTable(ref.table) {

@@ -10,9 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/sorted"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -28,10 +27,10 @@ type Snapshot struct {
 	Rows []nbdb.Row
 
 	store   Store
-	entries *btree.BTreeG[*entry]
-	unknown *btree.BTreeG[*entry]                  // records of unknown kinds
-	ports   *btree.BTreeG[*nbdb.LogicalSwitchPort] // only from the cache
-	index   *rowIndex                              // only from the cache
+	entries sorted.Tree[*entry]
+	unknown sorted.Tree[*entry]                  // records of unknown kinds
+	ports   sorted.Tree[*nbdb.LogicalSwitchPort] // only from the cache
+	index   *rowIndex                            // only from the cache
 
 	// selected is what was loaded. missed is what readers have asked for beyond that; see Store.Read.
 	selected, missed Selection
@@ -44,8 +43,8 @@ func newSnapshot(s Store, sel Selection) *Snapshot {
 		Corrupt:  map[model.ID]error{},
 		store:    s,
 		selected: sel,
-		entries:  btree.NewBTreeG(byKey),
-		unknown:  btree.NewBTreeG(byKey),
+		entries:  sorted.NewTree(byKey),
+		unknown:  sorted.NewTree(byKey),
 	}
 }
 
@@ -134,7 +133,7 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 }
 
 // replaceEntry puts e in a tree, or removes the key if e is nil. It returns the previous entry, or nil.
-func replaceEntry(tree *btree.BTreeG[*entry], key string, e *entry) (old *entry) {
+func replaceEntry(tree sorted.Tree[*entry], key string, e *entry) (old *entry) {
 	if e == nil {
 		old, _ = tree.Delete(&entry{key: key})
 	} else {
@@ -328,6 +327,6 @@ func (s Store) portsQuery() nbdb.Query {
 	}
 }
 
-func newPortTree() *btree.BTreeG[*nbdb.LogicalSwitchPort] {
-	return btree.NewBTreeG(func(a, b *nbdb.LogicalSwitchPort) bool { return a.Name < b.Name })
+func newPortTree() sorted.Tree[*nbdb.LogicalSwitchPort] {
+	return sorted.NewTree(func(a, b *nbdb.LogicalSwitchPort) bool { return a.Name < b.Name })
 }

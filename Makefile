@@ -17,6 +17,10 @@ PROVIDER := cmd/terraform-provider-ovnvpc
 OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
 
+# The lab and the packages need these settings. Go compiles everything again for other settings, so all targets use them.
+export CGO_ENABLED := 0
+export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
+
 # npm and the console's build write these files last.
 NODE_MODULES := node_modules/.package-lock.json
 CONSOLE_ASSETS := server/console/static/assets/licenses.txt
@@ -45,6 +49,8 @@ KERNEL_STAGES := $(addprefix test-kernel-,$(KERNEL_PARTS))
 RACE := ./internal/engine ./internal/health/probe ./internal/panics ./server/... ./nbdb ./internal/agent/... ./test/agent ./test/server
 # These packages mostly wait. They start first, so that the others run meanwhile.
 SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status ./test/fabric ./test/soak
+# These packages use one core for a long time. If they started last, the other cores would be idle at the end.
+SERIAL := ./test/oracle ./test/northd ./test/pipeline
 
 # OVN=25.03 or OVN=26.03 runs the tests on the OVN of another Debian suite, which needs root. By default they use the machine's OVN.
 # The playbook installs MAIN_OVN, so CI, test-all and the VM use that version.
@@ -101,7 +107,7 @@ endif
 .PHONY: test
 test: prepare-tests ## run the tests (uses sudo unless run as root); FULL=1 adds the browser and the slower tests, OVN=25.03 selects that OVN (root)
 ifeq ($(shell id -u),0)
-	@$(call gotest,$(SLOW) ./...)
+	@$(call gotest,$(SLOW) $(SERIAL) ./...)
 else
 	@$(MAKE) --no-print-directory --keep-going -j1 test-namespaces test-internal test-rest
 endif
@@ -148,7 +154,7 @@ test-namespaces: prepare-tests
 test-internal: prepare-tests
 	@$(call gotest,./internal/...)
 test-rest: prepare-tests
-	@$(call gotest,$$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
+	@$(call gotest,$(SERIAL) $$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
 
 # An interrupted stage starts again, so each should take less than 40 minutes on two cores. Only test-soak needs an hour.
 # fuzz is last, because it changes the source when it saves a failing input.
@@ -375,8 +381,8 @@ dist: build bin/nfpm bin/cyclonedx-gomod ## build packages, archives, SBOMs and 
 
 .PHONY: image
 image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it
-	CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o bin/image/ovn-vpc ./cmd/ovn-vpc
-	CGO_ENABLED=0 GOOS=linux hack/licenses.sh cmd/ovn-vpc bin/image
+	GOOS=linux go build -ldflags '-s -w' -o bin/image/ovn-vpc ./cmd/ovn-vpc
+	GOOS=linux hack/licenses.sh cmd/ovn-vpc bin/image
 	chmod -R a+rX bin/image
 	docker build -f packaging/Dockerfile -t '$(IMAGE)' bin/image
 

@@ -96,9 +96,6 @@ trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# The lab needs static programs. With one setting, the stages share compiled packages.
-export CGO_ENABLED=0
-
 status=0
 for stage in "${stages[@]}"; do
 	if has_passed "$stage"; then

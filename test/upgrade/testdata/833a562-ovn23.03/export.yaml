@@ -71,6 +71,7 @@ spec:
   cidrs: [192.0.2.32/27]
   gatewayAddresses: [192.0.2.33]
   dnsServers: [198.51.100.53]
+  pools: [192.0.2.40-192.0.2.60]
   chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
@@ -84,6 +85,7 @@ spec:
   mtu: 1500
   cidrs: [192.0.2.192/26]
   gatewayAddresses: [192.0.2.193]
+  pools: [192.0.2.200-192.0.2.250]
   chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
@@ -127,6 +129,7 @@ spec:
   mtu: 1500
   cidrs: [198.51.100.0/24]
   gatewayAddresses: [198.51.100.1]
+  pools: [198.51.100.10-198.51.100.200]
   chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
@@ -168,6 +171,7 @@ spec:
   mtu: 1500
   cidrs: [192.0.2.128/25]
   gatewayAddresses: [192.0.2.129]
+  pools: [192.0.2.140-192.0.2.250]
   chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
@@ -2484,8 +2488,8 @@ metadata:
 spec:
   network: campus
   type: public
-  addresses: [192.0.2.43]
-  mac: 0e:5a:c0:00:02:2b
+  addresses: [192.0.2.47]
+  mac: 0e:5a:c0:00:02:2f
   snat: true
 ---
 apiVersion: ovn-vpc/v1
@@ -2533,8 +2537,8 @@ metadata:
 spec:
   network: transit
   type: public
-  addresses: [192.0.2.159]
-  mac: 0e:5a:c0:00:02:9f
+  addresses: [192.0.2.237]
+  mac: 0e:5a:c0:00:02:ed
   snat: true
 ---
 apiVersion: ovn-vpc/v1

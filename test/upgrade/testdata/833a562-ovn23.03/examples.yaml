@@ -58,6 +58,7 @@ spec:
   physicalNetwork: physnet1
   vlan: 700
   cidrs: [192.0.2.32/27]
+  pools: [192.0.2.40-192.0.2.60]
   dnsServers: [198.51.100.53] # every hypervisor must reach them
   chassis: [hv1, hv2, hv3]
 ---
@@ -206,6 +207,7 @@ spec:
   physicalNetwork: physnet1
   vlan: 60
   cidrs: [198.51.100.0/24]
+  pools: [198.51.100.10-198.51.100.200]
   chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
@@ -321,6 +323,7 @@ spec:
   physicalNetwork: physnet1 # as in ovn-bridge-mappings on the chassis
   vlan: 800
   cidrs: [192.0.2.192/26] # the upstream router has the first address
+  pools: [192.0.2.200-192.0.2.250]
   chassis: [hv1, hv2, hv3]
 ---
 apiVersion: ovn-vpc/v1
@@ -1128,6 +1131,7 @@ spec:
   physicalNetwork: physnet1
   vlan: 300
   cidrs: [192.0.2.128/25]
+  pools: [192.0.2.140-192.0.2.250]
   chassis: [hv1, hv2, hv3]
 --- # examples/vpn/vpc.yaml
 apiVersion: ovn-vpc/v1

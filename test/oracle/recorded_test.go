@@ -107,9 +107,11 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	if gateway := e.after.actual.FindGateway(p.Src); gateway != nil && gateway.IsBroadcast(p.Src) {
 		return
 	}
-	// The specs do not say that a guest answers for an address that it may merely send from.
+	// The specs do not say that a guest answers for an address that it may merely send from. So a plan
+	// does not notice if that address now leads nowhere, or to another attachment that is disabled.
 	usesForeignAddress := was.Receiver != nil && !was.NextHop.IsValid() && !slices.Contains(was.Receiver.Addresses, was.Packet.Dst)
-	if usesForeignAddress && len(after.Regular) == 1 && after.Regular[0].Receiver == nil {
+	isOtherReceiver := func(g *oracle.Guest) bool { return g == nil || !g.Enabled && g.Name != was.Receiver.Name }
+	if usesForeignAddress && len(after.Regular) == 1 && isOtherReceiver(after.Regular[0].Receiver) {
 		return
 	}
 	// An outside client with several ways to its server counts as using all of them.

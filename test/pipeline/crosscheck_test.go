@@ -160,6 +160,13 @@ func (c *checker) isCoveredByAllow(vpc string, p api.TracePath) bool {
 		}
 		return !c.ports[cmp.Or(end.VPC, vpc)].vpc.Guest(end.Attachment).Enabled
 	}
+
+	// No host has the broadcast address of an external network either.
+	src := netip.MustParseAddr(p.From.Address)
+	if gateway := c.ports[vpc].vpc.FindGateway(src); gateway != nil && gateway.IsBroadcast(src) {
+		return false
+	}
+
 	return !p.From.Forged && !lacksGuest(p.From) && !lacksGuest(p.To)
 }
 

@@ -34,7 +34,7 @@ type call struct {
 	client, server api.ConnectionEndpoint // without attachments and tiers
 	packet         traffic.Packet
 	serverPort     uint16 // after destination NAT
-	isProxied      bool   // assume that the next hop of a tier route answers the call itself
+	isProxied      bool   // assume that the next hop of a tier route answers or masquerades the call
 }
 
 // callResult says what becomes of a call under one policy.

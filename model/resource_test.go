@@ -49,6 +49,19 @@ items:
 	require.Equal(t, "[]", users(model.KindTier, "other", "web"))
 }
 
+func TestParseStoredRejectsUnknownValues(t *testing.T) {
+	for spec, kind := range map[string]model.Kind{
+		`{"defaults":{"egress":"later"}}`: model.KindACL,
+		`{"scheme":"later"}`:              model.KindLoadBalancer,
+		`{"sessionAffinity":"later"}`:     model.KindLoadBalancer,
+		`{"type":"later"}`:                model.KindGateway,
+		`{"mode":"later"}`:                model.KindExternalNetwork,
+	} {
+		_, err := model.ParseStored(kind, []byte(`{"metadata":{"name":"a"},"spec":`+spec+`}`))
+		require.ErrorContains(t, err, `"later"`, spec)
+	}
+}
+
 func TestParseStoredRejectsMalformedData(t *testing.T) {
 	for _, text := range []string{
 		``, `null`, `{}`, `{"metadata":{"name":"a"},"spec":null}`, `{"metadata":{"name":"a"},"spec":{"cidr":1}}`,

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -228,6 +229,8 @@ func TestEnumsListAllConstants(t *testing.T) {
 			item := itemType(f.goType)
 			if _, formatted := textFormats()[item]; item.Kind() == reflect.String && item.PkgPath() != "" && !formatted {
 				assert.NotEmpty(t, f.Enum, "%s %s: add %s to enumValues or textFormats", kind, path, item)
+				assert.NotImplements(t, new(encoding.TextUnmarshaler), reflect.New(item).Interface(),
+					"clients would reject later values of %s; implement model.Enum instead", item)
 			}
 		})
 	}

@@ -59,7 +59,7 @@ type Options struct {
 	// does not apply to Watch, nor to attempts that the server turns away with status 429.
 	MaxAttempts int
 	// OnCorrupt, if not nil, is called for each resource that a list skips because its stored data is corrupt.
-	// Lists and watches also call it for a resource that this client cannot read; see "Newer servers" in the package comment.
+	// Collection.List and Watch also call it for an unreadable resource; see "Newer servers" in the package comment.
 	OnCorrupt func(diag.Diagnostic)
 	// OnUnknownKind, if not nil, is called for each resource that a list skips because the server is
 	// newer than the client and has more kinds. Watch skips such resources without calling it.

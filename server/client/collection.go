@@ -40,14 +40,17 @@ func (c Collection[Spec, Status]) Get(ctx context.Context, vpc, name string) (*I
 	return c.fromResponse(c.client.GetOne(ctx, c.idOf(vpc, name)))
 }
 
-// List returns the resources that match the filter, whose Kind is ignored. It sorts and skips resources
-// as [Client.Get] does, but uses only stable parts of the API.
+// List returns the resources that match the filter, whose Kind is ignored. They are sorted by VPC and name, and
+// include the built-in ACLs. Corrupt and unreadable resources are skipped, and reported to Options.OnCorrupt.
 func (c Collection[Spec, Status]) List(ctx context.Context, filter api.Filter) ([]*Item[Spec, Status], error) {
 	filter.Kind = c.kind
-	objects, err := c.client.listWithBuiltins(ctx, filterQuery(filter))
+	query := filterQuery(filter)
+	query.Set("builtins", "true")
+	objects, skipped, err := c.client.listAll(ctx, query, decodeReadableItems)
 	if err != nil {
 		return nil, err
 	}
+	c.client.reportCorrupt(skipped...)
 
 	var items []*Item[Spec, Status]
 	for _, o := range objects {

@@ -37,11 +37,14 @@
 //   - A new field is ignored. So reading a resource and writing it back with Put resets that field to its
 //     default, even with the right version. Use Patch to change a resource that others also write.
 //   - A resource of a new kind is skipped by lists and watches; see Options.OnUnknownKind.
-//   - A resource is also skipped if one of its values does not fit the Go type, such as a name in a
-//     [model.PortRange]; see Options.OnCorrupt. A watch still reports its deletion, with an empty spec.
+//   - A resource is unreadable if one of its values does not fit the Go type, such as a name in a [model.PortRange].
+//     [Collection.List] and Watch skip it. Watch still reports its deletion, with an empty spec and perhaps without
+//     an earlier Added. Any other method that would return the resource fails, even after a successful write.
+//
+// A skipped resource still exists. If your program acts on missing resources, set Options.OnCorrupt to learn which were skipped.
 //
 // [Client.Get], [Client.Delete], [Client.Replace] and Options.Manager use unstable parts of the API. They need
-// a server of the client's version.
+// a server of the client's version. So does a complete [Client.Export].
 //
 // # Managing sets of resources
 //

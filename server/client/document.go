@@ -5,7 +5,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // toObject converts a decoded document. It returns false if the client does not know the kind.
@@ -14,22 +13,10 @@ func toObject(d model.Document) (api.Object, bool) {
 	return api.Object{Resource: r, Status: d.Status, Version: d.Metadata.Version}, d.Spec != nil
 }
 
-// resourceList is a list whose items are still encoded, so that one unreadable item does not fail the whole list.
-type resourceList struct {
-	api.ResourceList
-	Items []json.RawMessage `json:"items"`
-}
-
-// toObjects decodes the items of a list. It skips and reports those that are unreadable or have unknown kinds.
-func (c *Client) toObjects(list resourceList) []api.Object {
+// toObjects converts the items of a list. It skips and reports those of unknown kinds.
+func (c *Client) toObjects(list api.ResourceList) []api.Object {
 	var objects []api.Object
-	for i, item := range list.Items {
-		var d model.Document
-		if err := d.UnmarshalJSON(item); err != nil {
-			c.reportUnreadable(d, err)
-			continue
-		}
-
+	for i, d := range list.Items {
 		o, known := toObject(d)
 		if !known {
 			if c.options.OnUnknownKind != nil {
@@ -45,20 +32,6 @@ func (c *Client) toObjects(list resourceList) []api.Object {
 		objects = append(objects, o)
 	}
 	return objects
-}
-
-// reportUnreadable reports a document with a value that our types cannot hold. For example, a later server
-// might allow a name where this release expects a port number.
-func (c *Client) reportUnreadable(d model.Document, err error) {
-	id := model.ID{Kind: d.Kind, VPC: d.Metadata.VPC, Name: d.Metadata.Name}
-	c.log.Warn("cannot read a resource", "resource", id.String(), "error", err)
-	c.reportCorrupt(diag.Diagnostics{{
-		Severity: diag.LevelWarning,
-		Resource: id.String(),
-		Problem:  err.Error(),
-		Fix:      "upgrade this client to the server's version",
-		Code:     diag.CodeCorrupt,
-	}})
 }
 
 func resourcesOf(objects []api.Object) []*model.Resource {

@@ -20,7 +20,7 @@ func (c *Client) History(ctx context.Context, vpc string) (*api.History, error) 
 // HistoryState returns the resources that made up a VPC's structure after the change with the given
 // number. It returns an [*api.InvalidError] if the history does not have that change.
 func (c *Client) HistoryState(ctx context.Context, vpc string, number int) ([]*model.Resource, error) {
-	var page resourceList
+	var page api.ResourceList
 	req := request{method: http.MethodGet, path: "/history/" + strconv.Itoa(number), readOnly: true}
 	if err := c.sendToVPC(ctx, vpc, req, &page); err != nil {
 		return nil, err

@@ -20,39 +20,46 @@ import (
 // work with later servers uses [Collection.List] instead.
 func (c *Client) Get(ctx context.Context, filter api.Filter) ([]api.Object, error) {
 	query := filterQuery(filter)
-	query.Set("managers", "true")
-	return c.listWithBuiltins(ctx, query)
-}
-
-// listWithBuiltins returns the stored and the built-in resources that match a query, and reports those that it skips.
-func (c *Client) listWithBuiltins(ctx context.Context, query url.Values) ([]api.Object, error) {
 	query.Set("builtins", "true")
-	objects, diags, err := c.listAll(ctx, query)
-	c.reportCorrupt(diags)
+	query.Set("managers", "true")
+	objects, diags, err := c.listAll(ctx, query, decodeAllItems)
+	c.reportCorrupt(diags...)
 	return objects, err
 }
 
 // Export returns the resources needed to recreate a VPC in an empty database. An empty vpc selects
 // all VPCs. It skips the same resources as [Client.Get], and the export is then incomplete.
 func (c *Client) Export(ctx context.Context, vpc string) ([]*model.Resource, error) {
-	var items resourceList
+	var items api.ResourceList
 	err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/export", query: vpcQuery(vpc), readOnly: true}, &items)
 	if err != nil {
 		return nil, err
 	}
-	c.reportCorrupt(items.Diagnostics)
+	c.reportCorrupt(items.Diagnostics...)
 	return resourcesOf(c.toObjects(items)), nil
 }
 
+// pageDecoder decodes one page of a resource list.
+type pageDecoder func(*response) (api.ResourceList, error)
+
+// decodeAllItems is a pageDecoder that fails if any item is unreadable.
+func decodeAllItems(resp *response) (page api.ResourceList, err error) {
+	err = decodeJSON(resp, &page)
+	return page, err
+}
+
 // listAll fetches every page of a resource list. The diagnostics describe skipped resources.
-func (c *Client) listAll(ctx context.Context, query url.Values) (out []api.Object, diags diag.Diagnostics, err error) {
+func (c *Client) listAll(ctx context.Context, query url.Values, decode pageDecoder) (out []api.Object, diags diag.Diagnostics, err error) {
 	if !hasValidVPC(query) {
 		return nil, nil, nil
 	}
 
 	for {
-		var page resourceList
-		err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/resources", query: query, readOnly: true}, &page)
+		resp, err := c.send(ctx, request{method: http.MethodGet, path: "/v1/resources", query: query, readOnly: true})
+		if err != nil {
+			return nil, nil, err
+		}
+		page, err := decode(resp)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -66,7 +73,7 @@ func (c *Client) listAll(ctx context.Context, query url.Values) (out []api.Objec
 	}
 }
 
-func (c *Client) reportCorrupt(diags diag.Diagnostics) {
+func (c *Client) reportCorrupt(diags ...diag.Diagnostic) {
 	if c.options.OnCorrupt != nil {
 		for _, d := range diags {
 			c.options.OnCorrupt(d)

@@ -52,10 +52,6 @@ func TestUnknownValuesAreKept(t *testing.T) {
 			written, err := json.Marshal(listed[0].Resource.Spec)
 			require.NoError(t, err)
 			require.Equal(t, strings.Count(spec, "later"), strings.Count(string(written), "later"))
-
-			// Only clients are lenient.
-			_, err = model.ParseStored(kind, []byte(`{"metadata":{"name":"new"},"spec":`+spec+`}`))
-			require.ErrorContains(t, err, `"later"`)
 		})
 	}
 }
@@ -82,21 +78,34 @@ func TestListSendsOnlyStableParameters(t *testing.T) {
 
 func TestUnreadableResourceIsSkippedAndReported(t *testing.T) {
 	unreadable := formatDocument(model.KindACL, `{"rules":[{"number":1,"ports":["ssh"]}]}`)
+	readable := formatDocument(model.KindACL, `{}`)
 	var reported diag.Diagnostics
 	report := func(d diag.Diagnostic) { reported = append(reported, d) }
 
-	c, _ := newRecordingClient(t, Options{OnCorrupt: report}, http.StatusOK, `{"items":[`+unreadable+`,`+nicBody+`]}`)
-	objects, err := c.Get(testContext(t), api.Filter{})
+	c, _ := newRecordingClient(t, Options{OnCorrupt: report}, http.StatusOK, `{"items":[`+unreadable+`,`+readable+`]}`)
+	objects, err := c.ACLs().List(testContext(t), api.Filter{})
 	require.NoError(t, err)
 	require.Len(t, objects, 1)
 	require.Len(t, reported, 1)
 	require.Equal(t, "ACL shop/new", reported[0].Resource)
 	require.Contains(t, reported[0].Problem, `invalid port "ssh"`)
 
+	// The CLI and the provider would take a skipped resource for deleted.
+	_, err = c.Get(testContext(t), api.Filter{})
+	require.ErrorContains(t, err, `invalid port "ssh"`)
+	_, err = c.Export(testContext(t), "shop")
+	require.ErrorContains(t, err, `invalid port "ssh"`)
+
 	c, _ = newScriptedClient(t, formatEvent(Synced, "1")+formatEventOf(unreadable, Modified, "2")+formatEventOf(unreadable, Deleted, "3"))
 	c.options.OnCorrupt = report
 	require.Equal(t, []string{"synced 1", "deleted 3 new"}, collectEvents(t, c, WatchOptions{}, 2))
 	require.Len(t, reported, 3)
+}
+
+func TestListRejectsAMalformedItem(t *testing.T) {
+	c, _ := newRecordingClient(t, Options{}, http.StatusOK, `{"items":[42]}`)
+	_, err := c.ACLs().List(testContext(t), api.Filter{})
+	require.ErrorContains(t, err, "decoding the response")
 }
 
 const unknownKindBody = `{"apiVersion":"ovn-vpc/v1","kind":"Future","metadata":{"name":"f","vpc":"shop"},"spec":{"a":1},"status":{"b":2}}`

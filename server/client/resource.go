@@ -166,7 +166,7 @@ func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResou
 	}
 	var body api.ResourceBody
 	if err := decodeJSON(resp, &body); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the request has succeeded, but its result is unreadable: %w", err)
 	}
 
 	object, known := toObject(body.Document)

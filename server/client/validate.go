@@ -71,7 +71,7 @@ func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics
 // the caller may not view, such as the peer of another tenant.
 func (c *Client) loadInto(ctx context.Context, graph *model.Graph, filters []api.Filter, set *model.Set) error {
 	for _, filter := range filters {
-		objects, _, err := c.listAll(ctx, filterQuery(filter))
+		objects, _, err := c.listAll(ctx, filterQuery(filter), decodeAllItems)
 		response, isResponse := errors.AsType[*Error](err)
 		isForbidden := isResponse && response.Type == api.ProblemForbidden
 		if isForbidden && filter.VPC != "" && !slices.Contains(set.VPCs(), filter.VPC) {

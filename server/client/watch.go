@@ -206,12 +206,11 @@ func (w *watcher) deliverEvent(raw sseEvent) error {
 
 	var data api.WatchEvent
 	if err := json.Unmarshal([]byte(raw.data), &data); err != nil {
-		namesResource := data.Object != nil && data.Object.Metadata.Name != ""
-		if !namesResource {
+		if !namesResource(data.Object) {
 			return fmt.Errorf("%w: %w", errInvalidEvent, err)
 		}
 
-		w.client.reportUnreadable(*data.Object, err)
+		w.client.reportCorrupt(describeUnreadable(data.Object, err))
 		if e.Type != Deleted {
 			w.skipEvent(raw)
 			return nil

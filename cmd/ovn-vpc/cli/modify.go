@@ -21,6 +21,7 @@ const maxRetryDelay = 100 * time.Millisecond
 // maxRejections limits how often retryIfModified tries with the same version of a resource. The CLI computes
 // the version from the fields that it knows. If a newer server stores more fields, the versions never match,
 // and retrying cannot help. A real conflict looks different: the next read nearly always has a new version.
+// The server's own version would match, but the write would then erase the unknown fields.
 const maxRejections = 10
 
 // retryIfModified reads the resource that a filter names, and passes it to write. While write fails with

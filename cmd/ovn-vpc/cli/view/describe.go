@@ -289,6 +289,13 @@ func (p *Printer) describeACL(props properties, o api.Object, spec *model.ACLSpe
 	addRules(model.Ingress, spec.Defaults.Ingress)
 	addRules(model.Egress, spec.Defaults.Egress)
 
+	// A later server can know more directions. Hiding such a rule would make the ACL look stricter than it is.
+	for _, rule := range spec.Rules {
+		if rule.Direction != model.Ingress && rule.Direction != model.Egress {
+			rows = append(rows, formatRule(rule))
+		}
+	}
+
 	p.Printf("\nRules:\n")
 	p.printTable("", rows)
 }

@@ -457,6 +457,10 @@ func TestDamagedFileIsIgnored(t *testing.T) {
 		"oversized": func(path string) error { return os.Truncate(path, maxFileSize+1) },
 		"empty":     func(path string) error { return os.Truncate(path, 0) },
 		"newer":     func(path string) error { return os.WriteFile(path, []byte(`{"version": 2}`), 0o600) },
+		"unknown protocol": func(path string) error {
+			const item = `{"client": "::1", "server": "::1", "state": "established", "protocol": "x"}`
+			return os.WriteFile(path, []byte(header+`{"vpc": "shop", "ports": [{"items": [`+item+`]}]}`), 0o600)
+		},
 		"no state": func(path string) error {
 			return os.WriteFile(path, []byte(header+`{"vpc": "shop", "ports": [{"items": [{"client": "::1", "server": "::1"}]}]}`), 0o600)
 		},

@@ -13,7 +13,7 @@ output=$2
 list_packages() {
 	local go_license_dir
 	go list -C "$program" -deps -f $'{{with .Module}}{{.Path}}@{{.Version}}\t{{.Dir}}\t{{$.Dir}}{{end}}' . |
-		grep -v '^github.com/ovn-vpc/'
+		grep -v '^github.com/ovn-vpc/ovn-vpc[@/]'
 	# Distributions remove the standard library's license from GOROOT. The module x/sys has the same files.
 	go_license_dir=$(go list -C "$program" -m -f '{{.Dir}}' golang.org/x/sys)
 	printf 'std@%s\t%s\t%s\n' "$(go env GOVERSION)" "$go_license_dir" "$go_license_dir"

@@ -176,7 +176,7 @@ func listDependencies(t *testing.T, program string) []string {
 	require.NotEmpty(t, info.Deps)
 	names := []string{"std@" + info.GoVersion}
 	for _, module := range info.Deps {
-		if !strings.HasPrefix(module.Path, "github.com/ovn-vpc/") {
+		if module.Path != "github.com/ovn-vpc/ovn-vpc" {
 			names = append(names, module.Path+"@"+module.Version)
 		}
 	}

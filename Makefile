@@ -17,9 +17,10 @@ PROVIDER := cmd/terraform-provider-ovnvpc
 OVN_VPC_CACHE ?= $(HOME)/.cache/ovn-vpc
 export OVN_VPC_CACHE
 
-# The lab and the packages need these settings. Go compiles everything again for other settings, so all targets use them.
+# The lab and the packages need these settings. Go compiles everything again for other settings, so all targets use them,
+# except test-race. The flags of `go env -w` stay in effect.
 export CGO_ENABLED := 0
-export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
+export GOFLAGS := $(filter-out -trimpath,$(shell GOTOOLCHAIN=local go env GOFLAGS 2>/dev/null)) -trimpath
 
 # npm and the console's build write these files last.
 NODE_MODULES := node_modules/.package-lock.json
@@ -85,7 +86,7 @@ gotest = $(with-ovn) GOGC=400 OVN_VPC_TEST_PROGRAM='$(PROGRAM)' '$(CURDIR)/bin/g
 	--jsonfile '$(CURDIR)/bin/$@.json' -- -count=1 -vet=off -timeout 2h -p $$(($$(nproc) + 1)) $(1)
 # WITH_TOOLS lets a command find the programs of hack/install-tool.sh.
 WITH_TOOLS = export PATH="$$PATH:$(CURDIR)/bin";
-# VERSION is that of bin/ovn-vpc, without the v. Only a recipe that depends on build can use it.
+# VERSION is that of bin/ovn-vpc, without the v. Only a recipe that depends on build or build-program can use it.
 VERSION = $(shell bin/ovn-vpc --version | sed -n '1s/^ovn-vpc v//p')
 
 # help lists the targets that have a ## comment, under the headings that start with ##@.
@@ -97,6 +98,11 @@ help:
 
 .PHONY: build
 build: build-console ## build bin/ovn-vpc with the web console; installs Node.js if it is missing
+	go build -o bin/ovn-vpc ./cmd/ovn-vpc
+
+# build-program needs no Node.js. The program has the web console only if an earlier target has compiled it.
+.PHONY: build-program
+build-program:
 	go build -o bin/ovn-vpc ./cmd/ovn-vpc
 
 # The full level has the soak test, which Debian 12's OVN cannot run.
@@ -180,10 +186,11 @@ $(SEARCHES): search-%:
 	@GOGC=400 hack/search.sh '$(MINUTES)' ./test/$* $(SEARCH_$*)
 
 .PHONY: test-race
-test-race: PROGRAM :=
+test-race: PROGRAM := $(CURDIR)/bin/race/ovn-vpc
 test-race: SLOWDOWN := $(or $(SLOWDOWN),3)
 test-race: setup bin/gotestsum ## run the race detector on the concurrent packages; RACE=./... for all (root)
-	@export CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1; $(call gotest,$(RACE))
+	@export CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1; \
+		go build -o '$(PROGRAM)' ./cmd/ovn-vpc; $(call gotest,$(RACE))
 
 .PHONY: test-installed test-sid test-compat-short
 test-installed: override OVN :=
@@ -338,7 +345,7 @@ lint-console: build-console ## generate the console's API types, and check its t
 	cd server/console && npm run --silent lint
 
 .PHONY: provider
-provider: ## build the OpenTofu provider into bin/provider/
+provider: build-program ## build the OpenTofu provider into bin/provider/
 	go build -C $(PROVIDER) -ldflags '-X main.version=v$(VERSION)' -o '$(CURDIR)/bin/provider/' .
 
 .PHONY: install-provider
@@ -369,6 +376,8 @@ ARCHS := amd64 arm64
 # The other platforms of the CLI. They have no agent and no sandbox.
 CLIENTS := darwin_amd64 darwin_arm64 windows_amd64
 IMAGE := ovn-vpc
+# Release files take their version from Git, even if the user's settings turn that off.
+deb dist image: export GOFLAGS := $(GOFLAGS) -buildvcs=auto
 
 .PHONY: deb
 deb: build-console bin/nfpm ## build only the Debian package for this machine into dist/
@@ -380,7 +389,7 @@ dist: build bin/nfpm bin/cyclonedx-gomod ## build packages, archives, SBOMs and 
 	@hack/dist.sh $(addprefix linux_,$(ARCHS)) $(CLIENTS)
 
 .PHONY: image
-image: build ## build the server's container image with Docker; IMAGE=NAME:TAG names it
+image: build-console ## build the server's container image with Docker; IMAGE=NAME:TAG names it
 	GOOS=linux go build -ldflags '-s -w' -o bin/image/ovn-vpc ./cmd/ovn-vpc
 	GOOS=linux hack/licenses.sh cmd/ovn-vpc bin/image
 	chmod -R a+rX bin/image

@@ -10,5 +10,5 @@ command -v sudo >/dev/null || {
 }
 # sudo resets the environment. Keep the user's programs and the settings of the tests.
 variables=("PATH=$PATH:/usr/sbin:/sbin")
-for name in "${!OVN_VPC_TEST_@}"; do variables+=("$name=${!name}"); done
+for name in "${!OVN_VPC_TEST_@}" ${GOGC:+GOGC}; do variables+=("$name=${!name}"); done
 exec sudo env "${variables[@]}" "$@"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds release files into dist/. Run it with "make dist" or "make deb".
+# Builds release files into dist/. Run it with "make dist" or "make deb", which set the flags of Go.
 #
 #   hack/dist.sh linux_amd64 ...  all files for these platforms
 #   hack/dist.sh deb              only the Debian package for this machine
@@ -8,8 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
-# With the same settings, hack/mangen reuses the compiled packages of the program.
-export CGO_ENABLED=0 GOFLAGS="${GOFLAGS:-} -trimpath" LC_ALL=C TZ=UTC
+export LC_ALL=C TZ=UTC
 
 # All timestamps are that of the commit.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}

@@ -23,7 +23,7 @@ while ((SECONDS < minutes * 60)); do
 	command=(env ${OVN_VPC_TEST_ROOT:+"OVN_VPC_TEST_ROOT=$OVN_VPC_TEST_ROOT"} OVN_VPC_TEST_LONG=1 "OVN_VPC_TEST_SEED=$seed"
 		go test -count=1 -vet=off -timeout 1h "$package" "$@")
 
-	if ! "${command[@]}" >"$log" 2>&1; then
+	if ! "${command[@]}" >"$log" 2>&1 || grep -q 'no tests to run' "$log"; then
 		echo "FAIL $package with seed $seed. The output is in $log. To repeat the round:"
 		echo "    ${command[*]}"
 		exit 1

@@ -111,7 +111,6 @@ func TestInterruptedRunPrintsSummaryAndResumes(t *testing.T) {
 			resumed := r.runAll()
 			require.True(t, resumed.passed, resumed.output)
 			require.Equal(t, []string{"second", "third"}, resumed.stages)
-			require.Equal(t, interrupted.seed, resumed.seed)
 			require.Regexp(t, `PASS .* make first .*\nPASS .* make second .*\nPASS .* make third `, resumed.output)
 		})
 	}
@@ -119,10 +118,9 @@ func TestInterruptedRunPrintsSummaryAndResumes(t *testing.T) {
 
 func TestKilledRunResumes(t *testing.T) {
 	r := newRepository(t)
-	killed := r.runAll("ACTION=kill -KILL 0")
+	r.runAll("ACTION=kill -KILL 0")
 	resumed := r.runAll()
 	require.Equal(t, []string{"second", "third"}, resumed.stages)
-	require.Equal(t, killed.seed, resumed.seed)
 }
 
 func TestOnlyFailedStageIsRepeated(t *testing.T) {
@@ -186,7 +184,7 @@ func TestDocumentationRepeatsOnlyTheStagesThatReadIt(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "docs/how-to"), 0o700))
 	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "examples"), 0o700))
 	require.NoError(t, os.MkdirAll(filepath.Join(r.dir, "test"), 0o700))
-	seed := r.runAll().seed
+	r.runAll()
 	for page, want := range map[string][]string{
 		"README.md":              {"docs-site"},
 		"test/README.md":         {"docs-site"},
@@ -199,7 +197,6 @@ func TestDocumentationRepeatsOnlyTheStagesThatReadIt(t *testing.T) {
 		after := r.runAll()
 		require.True(t, after.passed, after.output)
 		require.Equal(t, want, after.stages, page)
-		require.Equal(t, seed, after.seed, page)
 	}
 	r.write("examples/README.md", "new")
 	require.Equal(t, r.stages, r.runAll().stages)

@@ -161,10 +161,24 @@ func (w *randomWalk) run(changes int) {
 	}
 
 	for testflag.Full() && len(w.specs) > 0 {
-		c := w.pickCandidate(func(c candidate) bool { return w.specs[c.id] != nil })
-		w.inOneRun(func() { w.tryDelete(c.id, false) })
+		w.inOneRun(w.deleteOne)
 	}
 	w.finish()
+}
+
+// deleteOne deletes a random resource that nothing uses. There may be none: for example, a tier can use an ACL
+// whose rule names that tier. Then deleteOne deletes all resources together.
+func (w *randomWalk) deleteOne() {
+	ids := slices.SortedFunc(maps.Keys(w.specs), model.CompareIDs)
+	for _, i := range w.random.Perm(len(ids)) {
+		if w.tryDelete(ids[i], false) {
+			return
+		}
+	}
+
+	w.t.Logf("these resources are all in use: %v", ids)
+	deleteAll := func() (*api.Result, error) { return w.Delete(w.ctx, ids, false, api.WaitNone) }
+	require.True(w.t, w.tryChange("delete the rest", deleteAll))
 }
 
 // runTogether gives ovn-northd several commands in each run. Many random changes cause a recompute, which hides

@@ -162,7 +162,7 @@ test-internal: prepare-tests
 test-rest: prepare-tests
 	@$(call gotest,$(SERIAL) $$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
 
-# An interrupted stage starts again, so each should take less than 40 minutes on two cores. Only test-soak needs an hour.
+# An interrupted stage starts again, so each should take at most about an hour on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
 STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-installed test-sid test-provider test-lab test-dist \
 	test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) test-soak fuzz

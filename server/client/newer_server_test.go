@@ -102,6 +102,20 @@ func TestUnreadableResourceIsSkippedAndReported(t *testing.T) {
 	require.Len(t, reported, 3)
 }
 
+func TestOnlyAResponseWithAResourceProvesSuccess(t *testing.T) {
+	patch := func(response string) error {
+		c, _ := newRecordingClient(t, Options{}, http.StatusOK, response)
+		_, err := c.ACLs().Patch(testContext(t), "shop", "new", map[string]any{}, WriteOptions{})
+		return err
+	}
+
+	require.ErrorContains(t, patch(formatDocument(model.KindACL, `{"rules":[{"ports":["ssh"]}]}`)), "has succeeded")
+
+	err := patch("<html>Please log in</html>")
+	require.Error(t, err)
+	require.NotContains(t, err.Error(), "has succeeded")
+}
+
 func TestListRejectsAMalformedItem(t *testing.T) {
 	c, _ := newRecordingClient(t, Options{}, http.StatusOK, `{"items":[42]}`)
 	_, err := c.ACLs().List(testContext(t), api.Filter{})

@@ -166,6 +166,9 @@ func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResou
 	}
 	var body api.ResourceBody
 	if err := decodeJSON(resp, &body); err != nil {
+		if !namesResource(&body.Document) {
+			return nil, err // a proxy may have answered, so the outcome is not known
+		}
 		return nil, fmt.Errorf("the request has succeeded, but its result is unreadable: %w", err)
 	}
 

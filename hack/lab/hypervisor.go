@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
@@ -83,6 +84,10 @@ func (h *Hypervisor) setUp(ctx context.Context) error {
 		externalID("ovn-monitor-all", "true"), externalID("ovn-bridge-datapath-type", h.lab.datapathType())); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
+	if err := h.avoidEndlessRecompute(ctx); err != nil {
+		return fmt.Errorf("start %s: %w", h.Name, err)
+	}
+
 	if err := h.Start(ctx, "vswitchd"); err != nil {
 		return err
 	}
@@ -96,6 +101,28 @@ func (h *Hypervisor) setUp(ctx context.Context) error {
 		return fmt.Errorf("start %s: wait for the chassis to register: %w", h.Name, err)
 	}
 	return nil
+}
+
+// avoidEndlessRecompute turns off the logical flow cache of ovn-controller 25.03.0, as the playbook does.
+// With the cache, a gateway chassis can repeat these steps for ever:
+//
+//  1. A recompute gives new conjunction IDs to the cached flows that several switches share.
+//  2. Thousands of changed flows wait to be sent to ovs-vswitchd.
+//  3. Meanwhile, a stale entry in the list of postponed port claims makes the engine node "route" recompute.
+//     That is not allowed while flows are waiting, so ovn-controller schedules a full recompute.
+//
+// OVN's commit 0a9906c82, in 25.03.1, removes step 3 for routers without dynamic routing. Older releases lack that node.
+func (h *Hypervisor) avoidEndlessRecompute(ctx context.Context) error {
+	version, err := h.lab.bin.Run(ctx, "ovn-controller", "--version")
+	if err != nil {
+		return err
+	}
+	if !strings.Contains(version, "ovn-controller 25.03.0") {
+		return nil
+	}
+
+	_, err = h.Vsctl(ctx, "--no-wait", "set", "Open_vSwitch", ".", "external_ids:ovn-enable-lflow-cache=false")
+	return err
 }
 
 // configureUnderlay assigns the tunnel address. The userspace datapath sends

@@ -2,11 +2,14 @@ package wire_test
 
 import (
 	"fmt"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -91,4 +94,31 @@ func (w *wireLab) flowCounts(t *testing.T) []int {
 		counts = append(counts, n)
 	}
 	return counts
+}
+
+// testRecomputeKeepsConjunctions checks the setting that keeps ovn-controller 25.03.0 out of an endless loop.
+// The loop itself depends on a race, but it needs new conjunction IDs in each recompute. See lab.Hypervisor.avoidEndlessRecompute.
+func (w *wireLab) testRecomputeKeepsConjunctions(t *testing.T) {
+	if w.ovnVersion != "25.03" {
+		t.Skip("only OVN 25.03 needs the setting")
+	}
+
+	// Tiers with the same rules share logical flows.
+	acl := aclSpec{rules: []string{"{number: 10, protocol: tcp, ports: [22, 80, 443], cidrs: [192.0.2.0/24, 198.51.100.0/24]}"}}
+	w.applyACLs(t, acl, acl, acl)
+
+	h := w.lab.Hypervisors[0]
+	recompute := func() []string {
+		_, err := vswitchdb.CallDaemon(w.limitWait(t), filepath.Join(w.lab.Dir(), h.Name, "ovn-controller.*.ctl"), "recompute")
+		require.NoError(t, err)
+		require.NoError(t, w.lab.WaitHV(t.Context()))
+
+		flows, err := h.Run(t.Context(), "ovs-ofctl", "--protocols=OpenFlow15", "dump-flows", "br-int")
+		require.NoError(t, err)
+		return regexp.MustCompile(`conj_id=\S+`).FindAllString(flows, -1)
+	}
+
+	first := recompute()
+	require.NotEmpty(t, first)
+	require.ElementsMatch(t, first, recompute())
 }

@@ -53,6 +53,7 @@ func TestWire(t *testing.T) {
 		{"Migration", runAtFullLevel(w.testMigration)},
 		{"StatusMatchesConnectivity", runAtFullLevel(w.testStatusMatchesConnectivity)},
 		{"FlowCountIsBounded", runAtFullLevel(w.testFlowCountIsBounded)},
+		{"RecomputeKeepsConjunctions", runAtFullLevel(w.testRecomputeKeepsConjunctions)},
 		{"RecoveryAfterRestore", runAtFullLevel(w.testRecoveryAfterRestore)},
 		{"PreservesUnmanagedRows", w.testPreservesUnmanagedRows}, // last, because it deletes the VPC "mirror"
 	} {

@@ -19,7 +19,8 @@ ovs-vsctl --no-wait set Open_vSwitch . \
 	external_ids:system-id="$LAB_CHASSIS" external_ids:hostname="$LAB_CHASSIS" \
 	external_ids:ovn-remote="\"$(list_remotes 6642)\"" \
 	external_ids:ovn-encap-type="$LAB_ENCAP" external_ids:ovn-encap-ip="$LAB_ADDRESS" \
-	external_ids:ovn-monitor-all=true external_ids:ovn-bridge-datapath-type=netdev
+	external_ids:ovn-monitor-all=true external_ids:ovn-enable-lflow-cache=false \
+	external_ids:ovn-bridge-datapath-type=netdev
 
 # Move the underlay address to br-phy, because the userspace datapath routes tunnel packets only
 # through its own bridges.

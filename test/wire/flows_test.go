@@ -99,15 +99,17 @@ func (w *wireLab) flowCounts(t *testing.T) []int {
 // testRecomputeKeepsConjunctions checks the setting that keeps ovn-controller 25.03.0 out of an endless loop.
 // The loop itself depends on a race, but it needs new conjunction IDs in each recompute. See lab.Hypervisor.avoidEndlessRecompute.
 func (w *wireLab) testRecomputeKeepsConjunctions(t *testing.T) {
+	h := w.lab.Hypervisors[0]
 	if w.ovnVersion != "25.03" {
-		t.Skip("only OVN 25.03 needs the setting")
+		// The playbook has the setting for all versions, but the lab does not.
+		setControllerOption(t, h, "ovn-enable-lflow-cache", "false")
+		defer setControllerOption(t, h, "ovn-enable-lflow-cache", "true")
 	}
 
 	// Tiers with the same rules share logical flows.
 	acl := aclSpec{rules: []string{"{number: 10, protocol: tcp, ports: [22, 80, 443], cidrs: [192.0.2.0/24, 198.51.100.0/24]}"}}
 	w.applyACLs(t, acl, acl, acl)
 
-	h := w.lab.Hypervisors[0]
 	recompute := func() []string {
 		_, err := vswitchdb.CallDaemon(w.limitWait(t), filepath.Join(w.lab.Dir(), h.Name, "ovn-controller.*.ctl"), "recompute")
 		require.NoError(t, err)

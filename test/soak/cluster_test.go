@@ -113,7 +113,14 @@ func (c *cluster) setUpHypervisor(t *testing.T, h *lab.Hypervisor) {
 	_, err = h.Vsctl(t.Context(), "set", "Open_vSwitch", ".", "other_config:flow-limit=0")
 	require.NoError(t, err)
 
-	agent, err := h.StartAgent(c.program, "--api-allow-http", "--metrics-listen", metricsAddress)
+	flags := []string{"--api-allow-http", "--metrics-listen", metricsAddress}
+	if !*realTime {
+		// The short run shares the machine with other tests. If they stall ovs-vswitchd for three seconds, the uplink checks
+		// fail. Their repeated probes then fill the queue of the uplink, and the server moves the gateways. Both lose packets.
+		flags = append(flags, "--services=plugs,routes,dns,observe")
+	}
+
+	agent, err := h.StartAgent(c.program, flags...)
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, agent.Stop()) })
 }

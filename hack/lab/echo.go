@@ -137,8 +137,13 @@ func serveUDPEcho(conn *net.UDPConn) {
 // Dial opens a connection from the guest. network is "tcp" or "udp". Unplugging the guest closes
 // the connection.
 func (g *Guest) Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
+	// UDP has no handshake to wait for, so only a pause of a busy machine could exceed the timeout.
+	if network != "udp" {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+	}
+
 	conn, err := g.dialFromNextPort(ctx, network, to)
 	if err != nil {
 		return nil, fmt.Errorf("dial from %s: %w", g.Spec.Name, err)

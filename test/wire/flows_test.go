@@ -100,7 +100,9 @@ func (w *wireLab) flowCounts(t *testing.T) []int {
 // The loop itself depends on a race, but it needs new conjunction IDs in each recompute. See lab.Hypervisor.avoidEndlessRecompute.
 func (w *wireLab) testRecomputeKeepsConjunctions(t *testing.T) {
 	h := w.lab.Hypervisors[0]
-	if w.ovnVersion != "25.03" {
+	version, err := h.Run(t.Context(), "ovn-controller", "--version")
+	require.NoError(t, err)
+	if !strings.Contains(version, "ovn-controller 25.03.0") {
 		// The playbook has the setting for all versions, but the lab does not.
 		setControllerOption(t, h, "ovn-enable-lflow-cache", "false")
 		defer setControllerOption(t, h, "ovn-enable-lflow-cache", "true")

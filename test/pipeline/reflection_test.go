@@ -84,8 +84,8 @@ func TestGatewayReplyToForgedSourceObeysACLs(t *testing.T) {
 // ovn-trace needs two runs for a source in allowedAddresses. Together they must follow the router's
 // reply along the route to that source, which need not lead back to the sender.
 func TestCrossCheckFollowsRepliesToAllowedAddresses(t *testing.T) {
-	appliance := func(name, tier string) oracle.Document {
-		return oracle.NewDocument("Attachment", "v", name, oracle.Document{"tier": tier, "allowedAddresses": []string{"10.0.0.0/8"}})
+	appliance := func(name, tier, allowed string) oracle.Document {
+		return oracle.NewDocument("Attachment", "v", name, oracle.Document{"tier": tier, "allowedAddresses": []string{allowed}})
 	}
 	route := func(name, destination string) oracle.Document {
 		return oracle.NewDocument("Route", "v", name,
@@ -96,9 +96,10 @@ func TestCrossCheckFollowsRepliesToAllowedAddresses(t *testing.T) {
 	ports := env.applyFixture(t,
 		oracle.NewDocument("ACL", "v", "egress", oracle.Document{"defaults": oracle.Document{"ingress": "deny", "egress": "allow"}}),
 		oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "egress"}),
-		appliance("sender", "d"), route("sender", "10.1.0.0/16"),
-		appliance("neighbor", "d"), route("neighbor", "10.2.0.0/16"),
-		appliance("other", "b"), route("other", "10.3.0.0/16"),
+		appliance("sender", "d", "10.0.0.0/8"), route("sender", "10.1.0.0/16"),
+		// The prefixes of these two contain the destination of the reply, but not that of the request.
+		appliance("neighbor", "d", "10.2.0.0/16"), route("neighbor", "10.2.0.0/16"),
+		appliance("other", "b", "10.3.0.0/16"), route("other", "10.3.0.0/16"),
 		oracle.NewDocument("Route", "v", "blackhole", oracle.Document{"destination": "10.4.0.0/16", "blackhole": true}),
 		oracle.NewDocument("VPC", "", "peer", oracle.Document{"cidrs": []string{"10.5.0.0/16"}}),
 		oracle.NewDocument("Tier", "peer", "a", oracle.Document{"cidrs": []string{"10.5.0.0/24"}}),

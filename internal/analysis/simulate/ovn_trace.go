@@ -96,7 +96,11 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		v.checkedPort = findCheckedPort(summary)
 		isBalanced := len(v.candidates) > 0
 		if !isBalanced { // the summary does not say which backend became the destination
-			v = o.correctPortSecurity(v, p.EthDst, cmp.Or(v.Target().Addr(), p.Dst))
+			dst := p.Dst
+			if v.Replied {
+				dst = p.Src // the port checks the router's reply, not the request
+			}
+			v = o.correctPortSecurity(v, p.EthDst, cmp.Or(v.Target().Addr(), dst))
 		}
 
 		choseOtherHop := nextHop.IsValid() && v.NextHop != nextHop && strings.Contains(summary, "select(")

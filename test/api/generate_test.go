@@ -292,10 +292,11 @@ func (g *generator) randomPatch(kind string) map[string]any {
 // randomValue returns a value that conforms to s, for a field of an OpenAPI component.
 func (g *generator) randomValue(s *schema, component, field string) any {
 	if s != nil && s.Ref != "" {
-		if s.componentName() == "Reference" {
+		typeName := strings.TrimSuffix(s.componentName(), "Input")
+		if typeName == "Reference" {
 			return g.randomReference()
 		}
-		return g.randomValue(g.doc.Components.Schemas[s.componentName()], strings.TrimSuffix(s.componentName(), "Input"), "")
+		return g.randomValue(g.doc.Components.Schemas[s.componentName()], typeName, "")
 	}
 	if s != nil && len(s.AllOf) == 1 {
 		return g.randomValue(s.AllOf[0], component, field)

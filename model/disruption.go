@@ -27,7 +27,7 @@ type Transition struct {
 	Released func(within ID) map[string]int64
 	// Now is the time of the plan.
 	Now time.Time
-	// IsPortUp tells whether OVN reports an attachment's port as up. Call isRunning, which also allows for migrations.
+	// IsPortUp reports whether an attachment's port is up in OVN. Call isRunning, which also allows for migrations.
 	IsPortUp PortStates
 }
 

@@ -209,7 +209,7 @@ func (routes *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case pattern != "":
 		routes.mux.ServeHTTP(w, r)
 	default:
-		// No route matches. Only the mux's own response tells whether the path or the method is wrong.
+		// No route matches. Only the mux's own response shows whether the path or the method is wrong.
 		recorder := headerRecorder{header: http.Header{}}
 		handler.ServeHTTP(&recorder, r)
 		if recorder.status == http.StatusMethodNotAllowed {

@@ -8,7 +8,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// SouthboundCheck tells whether the southbound database reflects the northbound database. The zero
+// SouthboundCheck reports whether the southbound database reflects the northbound database. The zero
 // value means that it does.
 type SouthboundCheck struct {
 	// Problem explains why it may not.

@@ -59,7 +59,7 @@ type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (
 //	          resolveMutations  another VPC holds an allocated value         plan.maxClaimLookups, then all records
 //	          classifyAll       a resource needs a repair, or is kept        twice for each resource
 //	    commitSteps
-//	      commitAfterDeletion   another deletion has overtaken a creation    maxDeletionWaits or northdTimeout
+//	      commitAfterDeletion   another deletion was committed first         maxDeletionWaits or northdTimeout
 //
 // Two of them take time between their rounds: execute backs off, and commitAfterDeletion waits for ovn-northd.
 type operation struct {

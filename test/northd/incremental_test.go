@@ -152,7 +152,7 @@ func (w writer) requireSameAsNewNorthd(t *testing.T, s *sandbox.Sandbox, tier st
 		require.NoError(t, err)
 		require.NoError(t, w.NB.WaitCfg(w.ctx, "sb_cfg", global.NbCfg))
 		w.requireProcessed(t, s)
-		w.requireProcessed(t, s) // the first increment may overtake the recomputes that follow a change
+		w.requireProcessed(t, s) // the first wait may end before the recomputes that follow a change
 		flows, err := s.SBCtl(w.ctx, "lflow-list")
 		require.NoError(t, err)
 		require.Contains(t, flows, `Datapath: "v/`+tier+`"`)

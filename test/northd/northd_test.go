@@ -82,7 +82,7 @@ func TestNorthdSurvivesCreationAndDeletionInOneRun(t *testing.T) {
 			require.NoError(t, w.create(document, "n0"))
 			for i := range 4 {
 				w.requireProcessed(t, s)
-				w.requireProcessed(t, s) // the first increment may overtake the recomputes that follow a change
+				w.requireProcessed(t, s) // the first wait may end before the recomputes that follow a change
 				require.NoError(t, s.Signal(w.ctx, "northd", syscall.SIGSTOP))
 				assert.NoError(t, w.create(document, fmt.Sprint("n", i+1)))
 				assert.NoError(t, w.delete(kind, fmt.Sprint("n", i)))
@@ -105,7 +105,7 @@ func TestNorthdSurvivesResolverAndTierInOneTransaction(t *testing.T) {
 		_, err := w.Apply(w.ctx, set, true, api.WaitNone)
 		require.NoError(t, err)
 		w.requireProcessed(t, s)
-		w.requireProcessed(t, s) // the first increment may overtake the recomputes that follow a change
+		w.requireProcessed(t, s) // the first wait may end before the recomputes that follow a change
 	}
 }
 

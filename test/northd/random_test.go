@@ -101,7 +101,7 @@ func newCheckedWriter(t *testing.T) checkedWriter {
 func (w checkedWriter) settle() {
 	w.t.Helper()
 	w.requireProcessed(w.t, w.sandbox)
-	w.requireProcessed(w.t, w.sandbox) // the first increment may overtake the runs that follow a change
+	w.requireProcessed(w.t, w.sandbox) // the first wait may end before the runs that follow a change
 }
 
 // recompute forces a recompute, and returns the lines of the southbound database that it has changed.

@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
-// This file tells whether a change would break connections that guests have really made. Suppose that a client
+// This file checks whether a change would break connections that guests have really made. Suppose that a client
 // was seen calling a load balancer, and the change adds a backend whose rules deny that client. call.go finds
 // the paths of the call under each policy, one for each backend. This file compares them, and reports the new one.
 //

@@ -335,7 +335,7 @@ func (r *tierRoute) listLegsFromNextHop(c connection) (legs []connection) {
 // listInboundLegs returns the two legs of a connection from an external address to a routed tier.
 //
 // If the query names an address, the first leg delivers its packets: they have that destination. If the query
-// names a guest or a tier, the first leg ends at somebody else, so it is only a prerequisite.
+// names a guest or a tier, the first leg ends at another endpoint, so it is only a prerequisite.
 func (r *tierRoute) listInboundLegs(c connection, to *endpoint) []connection {
 	legs := r.listLegsToNextHop(c)
 	for i := range legs {

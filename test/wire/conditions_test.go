@@ -103,6 +103,11 @@ func newConditionLab(t *testing.T) *conditionLab {
 
 // run runs the program beside the databases, and returns its output, or else its error message. It ignores the exit code.
 func (w *conditionLab) run(t require.TestingT, command string) string {
+	return w.runInside(t, w.lab.Do, command)
+}
+
+// runInside is like run, but starts the program in the network namespace that inside enters.
+func (w *conditionLab) runInside(t require.TestingT, inside func(func() error) error, command string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, w.program, strings.Fields(command)...)
@@ -113,7 +118,7 @@ func (w *conditionLab) run(t require.TestingT, command string) string {
 		cmd.Args = append(cmd.Args, w.tlsFlags...)
 	}
 	var out []byte
-	err := w.lab.Do(func() (err error) {
+	err := inside(func() (err error) {
 		out, err = cmd.Output()
 		return err
 	})
@@ -277,7 +282,10 @@ func (w *conditionLab) testConntrackFull(t *testing.T) {
 			require.NoError(c, err)
 		}
 		require.Regexp(c, `warning +datapaths .*\n.*the connection tracking table of chassis "hv1" is nearly full`, w.run(c, "doctor"))
-		require.Regexp(c, `warning +datapath\b.*\n.*nearly full`, w.run(c, "doctor --host --ovs "+w.hv1.DB()))
+
+		// The kernel counts the connections of each network namespace separately.
+		hostReport := w.runInside(c, w.hv1.Do, "doctor --host --ovs "+w.hv1.DB())
+		require.Regexp(c, `warning +datapath\b.*\n.*nearly full`, hostReport)
 	}, changeTimeout, 200*time.Millisecond)
 	requireNoResponse(t, w.a.Guest, "tcp", net.JoinHostPort(w.c.v4.String(), "80"))
 	w.waitForOutput(t, "get attachment shop/a", " degraded ")

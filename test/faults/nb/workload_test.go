@@ -85,6 +85,13 @@ func (w *workload) recordError(err error) {
 	}
 }
 
+func (w *workload) requireNoErrors() {
+	w.t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	require.NoError(w.t, errors.Join(w.errs...))
+}
+
 // runWriter creates and deletes attachments through the servers.
 func (w *workload) runWriter(ctx context.Context, writer int) error {
 	var owned []string
@@ -249,6 +256,8 @@ func (w *workload) stopAndVerify(nbctl func(context.Context, ...string) (string,
 	w.t.Helper()
 	w.stopping.Store(true)
 	w.workers.Wait()
+	w.requireNoErrors() // a failed writer may leave an attachment that it has not recorded
+
 	ctx := w.t.Context()
 	for i, c := range w.clients {
 		objects, err := c.Get(ctx, api.Filter{Kind: model.KindAttachment, VPC: vpc})
@@ -261,7 +270,7 @@ func (w *workload) stopAndVerify(nbctl func(context.Context, ...string) (string,
 	w.verifyInformers(w.informers)
 	w.stopWatches()
 	w.watches.Wait()
-	require.NoError(w.t, errors.Join(w.errs...))
+	w.requireNoErrors()
 	names, err := nbctl(ctx, "--bare", "--columns=name", "find", "Logical_Switch_Port", `type=""`)
 	require.NoError(w.t, err)
 	rows := slices.DeleteFunc(strings.Fields(names), func(name string) bool { return !strings.HasPrefix(name, vpc+"/") })

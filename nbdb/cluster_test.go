@@ -230,3 +230,31 @@ func TestRejectionByDeposedLeaderHasUnknownOutcome(t *testing.T) {
 	require.ErrorAs(t, err, new(*UnknownOutcomeError))
 	require.Equal(t, 1, read(t, s.dial()).Len(LogicalSwitchTable))
 }
+
+// The whole cluster stalls during a commit, as it does if the host of its VMs pauses. The leader then usually keeps
+// its role, commits the transaction, runs it again, and reports that its row already exists.
+func TestStalledCommitIsNoConflict(t *testing.T) {
+	testflag.FullOnly(t)
+	t.Parallel()
+	servers := startCluster(t)
+	leader := waitForLeader(t, servers)
+	c := dial(t, Options{Remotes: leader.remote()})
+
+	signalOthers(servers, leader, syscall.SIGSTOP)
+	outcome := make(chan error, 1)
+	go func() { outcome <- tryCommit(t, c, insertAll(numberedSwitch(1))) }()
+	require.Eventually(t, func() bool {
+		hasFailed := len(outcome) > 0 // on a busy machine, the leader can step down first
+		return hasFailed || strings.Contains(leader.status(), "Entries not yet committed: 1")
+	}, testflag.Scale(2*time.Minute), 10*time.Millisecond)
+
+	leader.signal(syscall.SIGSTOP)
+	<-time.After(raftCommandTimeout + 100*time.Millisecond)
+	leader.signal(syscall.SIGCONT)
+	leader.status() // the leader notices the timeout before the followers answer
+	signalOthers(servers, leader, syscall.SIGCONT)
+
+	if err := <-outcome; errors.As(err, new(*ConflictError)) {
+		require.ErrorAs(t, err, new(*UnknownOutcomeError))
+	}
+}

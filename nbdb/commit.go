@@ -3,6 +3,7 @@ package nbdb
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,18 +12,23 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
 )
 
+// raftCommandTimeout is how long a cluster member waits for a commit before it runs the transaction again. That is
+// twice the election timer (ovsdb/raft.c). A client cannot read that timer, so this assumes the default of 1 second.
+const raftCommandTimeout = 2 * time.Second
+
 // Commit executes a transaction. With bump it also increments nb_cfg in
 // NB_Global and returns the new value, for WaitCfg. It sends nothing for an
 // empty transaction without bump, not even the guards.
 //
-// After an UnknownOutcomeError the transaction may have committed. After a
-// FeatureError, ConflictError, ConstraintError or RejectedError it has not.
+// After an UnknownOutcomeError the transaction may have committed. Test for that type first, because it can wrap
+// a ConflictError. After any other FeatureError, ConflictError, ConstraintError or RejectedError it has not.
 func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCfg int, err error) {
 	if t.Empty() && !bump {
 		return 0, nil
 	}
 
 	var labels []label
+	var start time.Time // without the time to connect
 	results, sent, err := c.transact(ctx, func(s *schema) (ops []ovsdb.Operation, err error) {
 		ops, labels, err = buildOperations(s, t)
 		if t.Recompute {
@@ -31,6 +37,7 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 		if bump {
 			ops = append(ops, incrementCfg(), selectCfg("nb_cfg"))
 		}
+		start = time.Now()
 		return ops, err
 	})
 	if err != nil && sent {
@@ -46,7 +53,7 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 		if i >= len(labels) {
 			return 0, classifyFailure(results[i], label{})
 		}
-		return 0, classifyFailure(results[i], labels[i])
+		return 0, c.distrustLateConflict(classifyFailure(results[i], labels[i]), time.Since(start))
 	}
 
 	if !bump {
@@ -56,6 +63,22 @@ func (c *Client) Commit(ctx context.Context, t txn.Transaction, bump bool) (nbCf
 		return 0, fmt.Errorf("committed, but nb_cfg was not incremented: %w", err)
 	}
 	return nbCfg, nil
+}
+
+// distrustLateConflict turns a conflict that a cluster has reported late into an unknown outcome. It keeps other errors.
+//
+// Suppose that a cluster stalls during a commit. After raftCommandTimeout, the server decides to run the transaction
+// again (ovsdb/trigger.c), even if it is still the leader. The first run can still commit, and the second conflicts with it.
+func (c *Client) distrustLateConflict(err error, elapsed time.Duration) error {
+	if elapsed < raftCommandTimeout || !errors.As(err, new(*ConflictError)) {
+		return err
+	}
+	if s := c.lastSession(); !s.isClustered.Load() && !s.isRelay.Load() { // a relay may forward to a cluster
+		return err
+	}
+
+	elapsed = elapsed.Round(time.Second)
+	return &UnknownOutcomeError{Err: fmt.Errorf("the cluster took %s, so the transaction may conflict with itself: %w", elapsed, err)}
 }
 
 func incrementCfg() ovsdb.Operation {

@@ -20,7 +20,7 @@ func (e *FeatureError) Error() string {
 	return fmt.Sprintf("the database (schema %s) has no %s: upgrade OVN", e.Schema, missing)
 }
 
-// ConflictError reports a failed precondition. Nothing was written; plan again.
+// ConflictError reports a failed precondition. Plan again. Nothing was written, unless an UnknownOutcomeError wraps it.
 type ConflictError struct {
 	What string // describes the precondition
 	Row  string // the name of its row, as in txn.Guard; empty if unknown
@@ -83,7 +83,7 @@ func classifyFailure(r result, operation label) error {
 type UnknownOutcomeError struct{ Err error }
 
 func (e *UnknownOutcomeError) Error() string {
-	return "no response to the transaction, it may or may not have been committed: " + e.Err.Error()
+	return "no reliable response to the transaction, it may or may not have been committed: " + e.Err.Error()
 }
 
 func (e *UnknownOutcomeError) Unwrap() error { return e.Err }

@@ -43,8 +43,10 @@ type session struct {
 
 	conn     *timeoutConn
 	rpc      *rpc2.Client
-	isRelay  atomic.Bool
 	monitors sync.Map // monitor ID to *updateReceiver
+
+	// Both are false for a standalone server.
+	isClustered, isRelay atomic.Bool
 
 	ctx context.Context // its cause is the reason why the session ended
 	end context.CancelCauseFunc
@@ -144,6 +146,7 @@ func (s *session) monitorClusterStatus(ctx context.Context) error {
 			}
 		}
 
+		s.isClustered.Store(current.Model == "clustered")
 		s.isRelay.Store(current.Model == "relay")
 		switch {
 		case !current.Connected:

@@ -77,6 +77,11 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 	return nil
 }
 
+// isCertainConflict reports whether a precondition has failed, and the transaction cannot have committed (see nbdb.Client.Commit).
+func isCertainConflict(err error) bool {
+	return hasErrorType[*nbdb.ConflictError](err) && !hasErrorType[*nbdb.UnknownOutcomeError](err)
+}
+
 // clearFailures reduces the result to what earlier attempts have committed.
 func (op *operation) clearFailures() {
 	op.result.VPCs = slices.DeleteFunc(op.result.VPCs, func(v api.VPCResult) bool { return v.Committed == 0 })

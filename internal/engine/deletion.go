@@ -245,7 +245,7 @@ func (c *orderedCommitter) commitAfterDeletion(ctx context.Context, row *deletio
 		guarded := t
 		guarded.Guards = append(slices.Clip(t.Guards), row.guard(deletion))
 		nbCfg, commitErr := c.commitNow(ctx, row, guarded, bump)
-		if !hasErrorType[*nbdb.ConflictError](commitErr) {
+		if !isCertainConflict(commitErr) {
 			return nbCfg, commitErr
 		}
 

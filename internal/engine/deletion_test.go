@@ -129,6 +129,17 @@ func TestApplyPlansAgainIfAnotherVPCIsDeletedMeanwhile(t *testing.T) {
 	require.EqualValues(t, 2, f.db.sent.Load())
 }
 
+func TestDeletionDoesNotHideUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	f, _ := newFakeNorthdFixture(t)
+	f.intercept(f.followWith(conflictWithItself, deleting("VPC v0")))
+
+	edited, err := f.Edit(f.ctx, create(vpc("new", "10.0.0.0/16")))
+	require.NoError(t, err)
+	require.False(t, edited.Existed)
+	require.EqualValues(t, 1, f.db.sent.Load())
+}
+
 func TestCreationProceedsWithoutNorthd(t *testing.T) {
 	t.Parallel()
 	f, northd := newFakeNorthdFixture(t)

@@ -177,6 +177,7 @@ func TestEditIsNotRepeatedAfterLostReply(t *testing.T) {
 		"lost request, another rule":     {loseRequest, another, true, 1},
 		"lost reply, another rule":       {loseReply, another, false, 2},
 		"lost reply, rule removed":       {loseReply, applying(acl("app")), false, 0},
+		"false conflict, another rule":   {conflictWithItself, another, false, 2},
 		"conflict, equal rule":           {failWith(errConflict), editing(edit), false, 2},
 	} {
 		f.runFromEachSource(name, shop, func(t *testing.T, f *fixture) {

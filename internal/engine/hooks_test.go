@@ -110,15 +110,21 @@ func (db *hookedDB) SchemaVersion() string {
 }
 
 var (
-	errInjected = errors.New("injected failure")
-	errConflict = &nbdb.ConflictError{What: "injected conflict"}
-	errLost     = &nbdb.UnknownOutcomeError{Err: io.ErrUnexpectedEOF}
+	errInjected     = errors.New("injected failure")
+	errConflict     = &nbdb.ConflictError{What: "injected conflict"}
+	errLost         = &nbdb.UnknownOutcomeError{Err: io.ErrUnexpectedEOF}
+	errLateConflict = &nbdb.UnknownOutcomeError{Err: errConflict}
 )
 
 func pass(commit func() error) error      { return commit() }
 func loseRequest(func() error) error      { return errLost }
 func loseReply(commit func() error) error { return cmp.Or[error](commit(), errLost) }
 func failWith(err error) hook             { return func(func() error) error { return err } }
+
+// conflictWithItself commits, and then answers as a cluster does that has stalled.
+func conflictWithItself(commit func() error) error {
+	return cmp.Or[error](commit(), errLateConflict)
+}
 
 // action is something that a writer does.
 type action func(*fixture) error

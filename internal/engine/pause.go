@@ -119,7 +119,7 @@ func (op *operation) pausePeers(ctx context.Context) {
 func (op *operation) beginPause(ctx context.Context, p store.Pause, guards ...txn.Guard) {
 	until := op.Now().Add(store.PauseLifetime)
 	_, err := op.commit(ctx, txn.Transaction{Guards: guards, Entries: []txn.EntryChange{op.store().BeginPause(p, until)}}, false)
-	if hasErrorType[*nbdb.ConflictError](err) {
+	if isCertainConflict(err) {
 		return // another change was first
 	}
 	if err != nil {

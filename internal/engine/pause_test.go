@@ -116,6 +116,20 @@ func TestPauseEndsWithTheSharedChange(t *testing.T) {
 	require.True(t, tenant.tryWithoutWaiting(attaching("b", "app")), "a failed change ends the pause too")
 }
 
+func TestLateConflictsBeginAndEndThePause(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+publicNetwork(10, 29)+gateway("g"))
+	tenant := f.newPeer()
+
+	// A true conflict, the pause with a false one, and the network.
+	f.intercept(failWith(errLateConflict), conflictWithItself, func(commit func() error) error {
+		require.False(t, tenant.tryWithoutWaiting(attaching("a", "app")))
+		return commit()
+	})
+	f.apply(withThirdChassis(publicNetwork(10, 29)))
+	require.True(t, tenant.tryWithoutWaiting(attaching("a", "app")))
+}
+
 func TestPauseInvalidatesEarlierPlans(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop)

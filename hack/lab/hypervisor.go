@@ -94,6 +94,10 @@ func (h *Hypervisor) setUp(ctx context.Context) error {
 	if err := h.configureUnderlay(ctx); err != nil {
 		return fmt.Errorf("start %s: %w", h.Name, err)
 	}
+	if err := h.addIntegrationBridge(ctx); err != nil {
+		return fmt.Errorf("start %s: %w", h.Name, err)
+	}
+
 	if err := h.Start(ctx, "controller"); err != nil {
 		return err
 	}
@@ -101,6 +105,19 @@ func (h *Hypervisor) setUp(ctx context.Context) error {
 		return fmt.Errorf("start %s: wait for the chassis to register: %w", h.Name, err)
 	}
 	return nil
+}
+
+// addIntegrationBridge creates br-int with the settings that ovn-controller would choose.
+//
+// If ovn-controller created it, its pinctrl thread would try to connect before the bridge exists,
+// and again only a second later. That thread answers DHCP and resolves next hops, so a test's first packets would be lost.
+func (h *Hypervisor) addIntegrationBridge(ctx context.Context) error {
+	// Without a fixed address, the first port would change the datapath ID, which disconnects ovn-controller.
+	mac := fmt.Sprintf("02:b1:00:00:00:%02x", h.number)
+
+	_, err := h.Vsctl(ctx, "add-br", "br-int", "--", "set", "Bridge", "br-int",
+		"datapath_type="+h.lab.datapathType(), "fail_mode=secure", "other_config:disable-in-band=true", "other_config:hwaddr="+mac)
+	return err
 }
 
 // avoidEndlessRecompute turns off the logical flow cache of ovn-controller 25.03.0, as the playbook does.

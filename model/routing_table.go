@@ -169,6 +169,26 @@ func (t *RoutingTable) OwnAddresses() *netipx.IPSet {
 	return iputil.SetOf(t.view.Get(VPCID(t.vpc)).Spec.(*VPCSpec).CIDRs)
 }
 
+// UnusedAddresses returns the addresses in the VPC's CIDRs that no host can have, because the router leads
+// them neither to a tier nor to a next hop. The result is empty if the view lacks the VPC.
+func (t *RoutingTable) UnusedAddresses() *netipx.IPSet {
+	var routed netipx.IPSetBuilder
+
+	// Start with the shortest prefix, so that the entry which Lookup returns has the last word.
+	for _, e := range slices.Backward(t.entries) {
+		switch {
+		case e.reserved:
+		case e.drops():
+			routed.RemovePrefix(e.Prefix)
+		default:
+			routed.AddPrefix(e.Prefix)
+		}
+	}
+
+	own := iputil.SetOf(prefixesOf(t.view.Get(VPCID(t.vpc))))
+	return iputil.Subtract(own, iputil.BuildSet(&routed))
+}
+
 // findRoutedTo returns all addresses for which Lookup returns an entry of the owner.
 func (t *RoutingTable) findRoutedTo(owner ID) *netipx.IPSet {
 	var won []*netipx.IPSet

@@ -98,8 +98,8 @@ func writeParams() []*huma.Param {
 		queryParam("overrideExpectations", "proceed even if expectations are violated, and record that in the history", boolSchema()),
 		overwriteCorruptParam(),
 		queryParam("keepClosed", "reject the change if it opens traffic that allowOpen does not list", boolSchema()),
-		queryParam("allowOpen", "traffic that the change may open, one entry per line, "+
-			"such as `group/app -> db tcp 3306` or `outside -> web tcp 80, 443`; implies keepClosed", stringSchema()))
+		queryParam("allowOpen", "traffic that the change may open, one line of a plan per line, "+
+			"such as `group/app -> db tcp 3306` or `outside -> web tcp 22 from 192.0.2.0/24`; implies keepClosed", stringSchema()))
 }
 
 func dryRunParam() *huma.Param {
@@ -141,9 +141,8 @@ func (c *requestContext) parseAllowedOpenings() ([]api.Opening, error) {
 	var openings []api.Opening
 	names := 0
 	for line := range strings.Lines(c.stringParam("allowOpen")) {
-		if len(openings) == maxOpenings || len(line) > maxParamBytes {
-			return nil, problem.New(problem.Malformed,
-				"query parameter allowOpen must have at most %d lines of %d bytes", maxOpenings, maxParamBytes)
+		if len(openings) == maxOpenings {
+			return nil, problem.New(problem.Malformed, "query parameter allowOpen must have at most %d lines", maxOpenings)
 		}
 		o, err := api.ParseOpening(strings.TrimSpace(line))
 		if err != nil {

@@ -187,8 +187,7 @@ func TestLongQueriesAreRejected(t *testing.T) {
 	for path, problem := range map[string]string{
 		"/v1/reach?vpc=red-a&traffic=tcp/" + strings.Repeat("1,", 3000):                "traffic exceeds 4096 bytes",
 		"/v1/reach?vpc=red-a&from=" + strings.Repeat("a,", 3000):                       "from exceeds 4096 bytes",
-		"/v1/apply?keepClosed=true&allowOpen=a-%3Eb+tcp+" + strings.Repeat("1,", 3000): "at most 1000 lines of 4096 bytes",
-		"/v1/apply?keepClosed=true&allowOpen=" + strings.Repeat("a-%3Eb+tcp%0A", 1001): "at most 1000 lines of 4096 bytes",
+		"/v1/apply?keepClosed=true&allowOpen=" + strings.Repeat("a-%3Eb+tcp%0A", 1001): "at most 1000 lines",
 	} {
 		p := send(t, "POST", path, "{}").requireProblem(http.StatusBadRequest, "malformed")
 		require.Contains(t, p.Detail, problem)

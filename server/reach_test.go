@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -69,6 +70,30 @@ func TestKeepClosedAndStrictRejectRiskyChanges(t *testing.T) {
 		require.Equal(t, severity, validation.Diagnostics[0].Severity)
 		require.Contains(t, validation.Diagnostics[0].Problem, "this rule has no effect")
 	}
+}
+
+func TestLineOfAPlanApprovesOnlyItsTraffic(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.request("POST", "/v1/apply", readExample(t, "three-tier"), "Content-Type", yamlType).requireStatus(200)
+	sshFrom := func(cidrs ...string) string {
+		return `{"apiVersion": "ovn-vpc/v1", "kind": "ACL", "metadata": {"vpc": "shop", "name": "web"},
+			"spec": {"rules": [{"protocol": "tcp", "ports": [22], "cidrs": ["` + strings.Join(cidrs, `", "`) + `"]}]}}`
+	}
+
+	// With so many offices, the line is longer than other parameters may be.
+	var offices []string
+	for i := range 400 {
+		offices = append(offices, fmt.Sprintf("198.18.%d.%d/32", i/100, 2*(i%100)))
+	}
+	var plan api.Plan
+	f.request("POST", "/v1/plan", sshFrom(offices...)).requireStatus(200).decodeInto(&plan)
+	line := plan.VPCs[0].Reach.Lines[0].String()
+	require.Greater(t, len(line), 4096)
+
+	approved := "/v1/apply?allowOpen=" + url.QueryEscape(line)
+	f.request("POST", approved, sshFrom(offices...)).requireStatus(200)
+	rejected := f.request("POST", approved, sshFrom(append(offices, "192.0.2.0/24")...)).requireProblem(422, "invalid")
+	require.Contains(t, rejected.Diagnostics[0].Fix, "'outside -> web tcp 22 from 192.0.2.0/24'")
 }
 
 // Single-resource writes honor keepClosed and overrideExpectations, and overrides are recorded.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -219,9 +220,12 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 	diff.Exposure = exposure
 
 	c.markNewGuestChanges(diff)
-	omitted := summary.AddLines(diff)
+	rules := c.findChangedRules()
+	omitted := summary.AddLines(diff, rules.contains)
 	noteMissingExposure(diff, after)
 	noteOmittedLines(diff, omitted)
+	noteVacantGroups(diff, rules, after)
+	c.notePendingPeerings(diff)
 	if err := resultsize.Add(ctx, slices.Concat(diff.Exposure.Lines, diff.Lines)...); err != nil {
 		return nil, err
 	}
@@ -241,7 +245,37 @@ func noteMissingExposure(d *api.Difference, after *reach.Policy) {
 	}
 }
 
-// CheckOpenings returns an error for all traffic that a plan opens and the allowed openings do not cover.
+// noteVacantGroups adds a note if a changed rule concerns a security group without members. The plan has no line
+// for such a rule, so a reader would take it for harmless, even if it admits the internet to the first member.
+func noteVacantGroups(d *api.Difference, rules changedRules, after *reach.Policy) {
+	if after == nil { // the VPC is deleted
+		return
+	}
+
+	vacant := slices.DeleteFunc(slices.Sorted(maps.Keys(rules.groups)), after.HasMembers)
+	switch {
+	case len(vacant) == 1:
+		d.Notes = append(d.Notes, fmt.Sprintf("security group %s has no enabled members yet, so its traffic is not shown", vacant[0]))
+	case len(vacant) > 1:
+		names := strings.Join(vacant, ", ")
+		d.Notes = append(d.Notes, fmt.Sprintf("security groups %s have no enabled members yet, so their traffic is not shown", names))
+	}
+}
+
+// notePendingPeerings adds a note for each changed Peering that waits for the other VPC.
+func (c Change) notePendingPeerings(d *api.Difference) {
+	for _, r := range getExisting(c.After, c.Changed) {
+		if r.Kind != model.KindPeering || r.Scope() != c.VPC || !c.changesSpec(r.ID()) {
+			continue
+		}
+		if _, isActive := model.LinkOf(c.After, r); !isActive {
+			d.Notes = append(d.Notes, fmt.Sprintf("peering %s is pending, so its traffic is not shown; "+
+				"that traffic opens as soon as VPC %s has a Peering too", r.Metadata.Name, model.PeerOf(r)))
+		}
+	}
+}
+
+// CheckOpenings returns an error for all traffic that a plan's lines open and the allowed openings do not cover.
 // c is the change of the plan's own VPC.
 func CheckOpenings(part api.VPCPlan, c Change, allowed []api.Opening) (found diag.Diagnostics) {
 	for _, impact := range part.Impacts() {
@@ -260,27 +294,26 @@ func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnos
 		return nil
 	}
 
-	uncovered := part.Reach.Uncovered(allowed)
-	for i := range uncovered {
-		uncovered[i].ForgedBy = "" // an opening names the tier of such a guest
-	}
-
 	created := c.indexCreatedCauses(part.VPC)
 	var found diag.Diagnostics
-	for _, line := range summary.MergeChanges(api.EffectOpens, uncovered, part.Reach.OpeningClasses) {
-		opened := line.First
-		problem := "the plan opens " + line.Summary()
-		if opened.Outside {
-			problem += ", which crosses the VPC boundary"
-		}
-		if opened.NewGuestsOnly {
-			problem += "; " + concernsOnlyNewGuests
+	for _, line := range slices.Concat(part.Reach.Exposure.Lines, part.Reach.Lines) {
+		if line.Effect != api.EffectOpens {
+			continue
 		}
 
-		opening := fmt.Sprintf("%s -> %s %s", strings.Join(line.From, ", "), strings.Join(line.To, ", "), opened.Traffic)
-		fix := fmt.Sprintf("allow it with --allow-open '%s', or change the spec", opening)
-		cause, field := c.findCause(part.VPC, opened, created)
-		found = append(found, cause.FieldError(field, problem, fix))
+		// The error names only what is not approved yet, but suggests the whole line.
+		fix := fmt.Sprintf("allow it with --allow-open '%s', or change the spec", line.FormatOpening())
+		for _, rest := range summary.MergeChanges(api.EffectOpens, line.FindUnapproved(allowed), part.Reach.OpeningClasses) {
+			problem := "the plan opens " + rest.Summary()
+			if rest.Forged {
+				problem += " with forged addresses"
+			}
+			if rest.Outside {
+				problem += ", which crosses the VPC boundary"
+			}
+			cause, field := c.findCause(part.VPC, rest.Changes[0], created)
+			found = append(found, cause.FieldError(field, problem, fix))
+		}
 	}
 	return found
 }

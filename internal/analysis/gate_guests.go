@@ -156,7 +156,7 @@ func countGuests(v model.View, tier model.ID) (members, unfiltered int) {
 }
 
 // createsFirstUnfilteredGuest reports whether a resource is a new guest without groups, in a tier that had
-// no such guest, and in a VPC that has security groups.
+// no such guest, and in a VPC that has security groups before or after the change.
 //
 // Its reads are no preconditions. If another writer deletes the last such guest meanwhile, the result is
 // the same as if that deletion had come second.
@@ -165,7 +165,10 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 		return false
 	}
 	guest := c.After.Get(id)
-	if guest == nil || isMember(guest) || !model.HasSecurityGroups(model.Unguarded(c.After), c.VPC) {
+	if guest == nil || isMember(guest) {
+		return false
+	}
+	if !model.HasSecurityGroups(model.Unguarded(c.Before), c.VPC) && !model.HasSecurityGroups(model.Unguarded(c.After), c.VPC) {
 		return false
 	}
 

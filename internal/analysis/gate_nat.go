@@ -15,16 +15,15 @@ import (
 // named ...MayViolate is a shortcut: false means that no expectation breaks, and true that
 // CheckExpectations must verify the whole VPC.
 
-// changesUnusedAddresses reports whether the update of a VPC can change the addresses that pass its gateways and peerings.
-// Unused addresses are in the VPC's CIDRs, but in no tier. The router discards packets to them.
+// changesUnusedAddresses reports whether the update of a VPC can change its unused addresses, which are in its
+// CIDRs but in no tier. They do not count as outside, and do not pass its gateways and peerings.
 func (c Change) changesUnusedAddresses(id model.ID) bool {
 	before := c.Before.Get(id)
 	after := c.After.Get(id)
 	if before == nil || after == nil {
 		return false // a VPC comes and goes with its gateways, whose changes are checked separately
 	}
-	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs) &&
-		model.DiscardsUnusedAddresses(c.After, c.VPC)
+	return !slices.Equal(before.Spec.(*model.VPCSpec).CIDRs, after.Spec.(*model.VPCSpec).CIDRs)
 }
 
 // changesNATTarget reports whether the update of an attachment affects a floating IP, a service or a virtual IP.

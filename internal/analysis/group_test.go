@@ -47,9 +47,7 @@ func TestMembershipChangeNeedsOpening(t *testing.T) {
 		"app -> db": 0, "app[client+admin] -> db[sql]": 0, "group/admin -> group/sql": 0, "outside, group/client -> app, db": 0,
 		"app[client] -> db": 1, "app[no groups] -> db": 1, "app -> db[no groups]": 1, "group/sql -> db": 1, "group/app -> db": 1,
 	} {
-		opening, err := api.ParseOpening(text + " tcp 22")
-		require.NoError(t, err)
-		require.Len(t, diff.Uncovered([]api.Opening{opening}), uncovered, text)
+		require.Len(t, checkOpenings(t, c, text+" tcp 22"), uncovered, text)
 	}
 	c, _ = newChange(t, shopWithGroups(), document("Attachment", "shop", "db-1", "tier: db, addresses: [10.0.2.11]"))
 	diff, _ = analysis.DiffReach(context.Background(), c)

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/summary"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -15,7 +14,8 @@ import (
 // true of a guest that is added later without groups, but people read it as "the database is open".
 //
 // This file marks such entries as NewGuestsOnly. Output for people has one note instead of them, and
-// shows their traffic when such a guest is really added; see gate_guests.go. JSON and the gates keep all entries.
+// shows their traffic when such a guest is really added; see gate_guests.go. Only then does the traffic need
+// an approval. JSON and the expectations keep all entries.
 
 const concernsOnlyNewGuests = "this concerns only a new guest without security groups"
 
@@ -23,7 +23,7 @@ const concernsOnlyNewGuests = "this concerns only a new guest without security g
 type groupTiers map[string]bool
 
 func findGroupTiers(v model.View, vpc string) groupTiers {
-	v = model.Unguarded(v) // only the wording depends on the result
+	v = model.Unguarded(v) // see guard
 	tiers := groupTiers{}
 	for _, tier := range model.List(v, vpc, model.KindTier) {
 		if members, unfiltered := countGuests(v, tier.ID()); members > 0 && unfiltered == 0 {
@@ -31,6 +31,16 @@ func findGroupTiers(v model.View, vpc string) groupTiers {
 		}
 	}
 	return tiers
+}
+
+// guard makes the plan's transaction fail if one of the tiers gets another guest.
+//
+// Suppose that Alice opens the ACL of "data", which needs no approval because groups filter all its guests.
+// Meanwhile Bob adds a guest without groups, and his plan has the old ACL. Nobody would approve that guest's traffic.
+func (g groupTiers) guard(v model.View, vpc string) {
+	for name := range g {
+		countGuests(v, model.ID{Kind: model.KindTier, VPC: vpc, Name: name})
+	}
 }
 
 // hasNoGuests reports whether an endpoint of a result stands only for free addresses.
@@ -96,6 +106,7 @@ func (c Change) markNewGuestChanges(d *api.Difference) {
 	}
 
 	tiersAfter := findGroupTiers(c.After, c.VPC)
+	tiersAfter.guard(c.After, c.VPC)
 	markChanges(tiersAfter, d.Opens)
 	markChanges(tiersAfter, d.Replies)
 	markExposures(tiersAfter, d.Exposure.Opens)
@@ -109,10 +120,10 @@ func (c Change) markNewGuestChanges(d *api.Difference) {
 
 // noteOmittedLines adds the note about the lines that concern only new guests. The plan that adds such a guest will show
 // its traffic. So the note is needed only if that traffic comes from outside, or if the plan would otherwise be empty.
-func noteOmittedLines(d *api.Difference, omitted []summary.Line) {
+func noteOmittedLines(d *api.Difference, omitted []api.ChangeLine) {
 	hasLines := len(d.Lines)+len(d.Exposure.Lines) > 0
-	example := slices.IndexFunc(omitted, func(line summary.Line) bool {
-		opensFromOutside := line.Effect == api.EffectOpens && line.First.FromEndpoint.Kind != api.EndpointTier
+	example := slices.IndexFunc(omitted, func(line api.ChangeLine) bool {
+		opensFromOutside := line.Effect == api.EffectOpens && line.Changes[0].FromEndpoint.Kind != api.EndpointTier
 		return opensFromOutside || !hasLines
 	})
 	if example >= 0 {

@@ -39,7 +39,7 @@ func TestPlanSummarizesTiersWhoseGuestsAllHaveGroups(t *testing.T) {
 		"group/app, group/db -> outside all", "group/db -> group/app tcp 8080",
 	}, listOpened(diff))
 	require.Equal(t, []string{newGuestNote + "+ outside -> app[no groups], data[no groups] all"}, diff.Notes[1:])
-	require.Len(t, diff.Opens, 17, "JSON and the gates stay exact")
+	require.Len(t, diff.Opens, 17, "JSON stays exact")
 
 	plain := document("Attachment", "shop", "plain", "tier: data, addresses: [10.0.2.12]")
 	diff = diffAsClient(t, vpc("shop", "10.0.0.0/16"), groupsOnly()+plain)
@@ -58,7 +58,7 @@ func TestPlanKeepsWhatTheResolverForwardsForMembers(t *testing.T) {
 	stored := groupsOnly() + strings.Replace(externalNetwork("public", "203.0.113.0/24"), "cidrs:", "dnsServers: [192.0.2.53], cidrs:", 1) +
 		document("Gateway", "shop", "public", "network: public, addresses: [203.0.113.10]")
 	diff := diffAsClient(t, stored, strings.Replace(vpc("shop", "10.0.0.0/16"), "cidrs:", "dns: {enabled: true}, cidrs:", 1))
-	require.Regexp(t, `\+ app, data -> outside .* via the VPC's resolver`, diff.String())
+	require.Regexp(t, `\+ app, data -> outside .* via the DNS resolver`, diff.String())
 }
 
 func TestPlanSummarizesTheExposureOfARoutedTier(t *testing.T) {
@@ -94,13 +94,6 @@ func TestErrorsSayThatTheyConcernOnlyANewGuest(t *testing.T) {
 		require.Len(t, found, 1, spec)
 		require.Equal(t, isAboutNewGuest, strings.Contains(found[0].Problem, remark), found[0].Problem)
 	}
-
-	c, _ := newChange(t, vpc("shop", "10.0.0.0/16"), groupsOnly())
-	part := api.VPCPlan{VPC: "shop"}
-	part.Reach, _ = analysis.DiffReach(t.Context(), c)
-	errors := analysis.CheckOpenings(part, c, nil).String()
-	require.Regexp(t, `opens outside -> app\[no groups\], data\[no groups\] all, [^\n]*`+remark, errors)
-	require.Contains(t, errors, "opens outside -> group/app tcp 8080, which crosses the VPC boundary (allow")
 }
 
 func TestExpectationCoversMembersThatJoinLater(t *testing.T) {

@@ -33,7 +33,7 @@ func diffAsClient(t *testing.T, stored, put string) *api.Difference {
 func describeDiff(t *testing.T, before, after *reach.Policy) string {
 	diff := must(reach.Diff(t.Context(), before, after, api.EndpointTier))
 	diff.Exposure = must(reach.DiffExposure(t.Context(), before, after))
-	summary.AddLines(diff)
+	summary.AddLines(diff, func(api.Decision) bool { return true })
 	return diff.Exposure.String() + diff.String()
 }
 
@@ -101,7 +101,7 @@ func TestPlanBlamesPortSecurityOnlyForForgedTraffic(t *testing.T) {
 	// The same change lets all guests of the tier use SSH.
 	secure := forum() + webGuest("web-1", "10.0.1.11", "")
 	diff := diffAsClient(t, secure, insecure+document("SecurityGroup", "shop", "db", "rules: [{protocol: tcp, ports: [22, 5432]}]"))
-	require.Contains(t, diff.String(), "+ servers[no groups] -> group/db all except tcp 5432 from 10.0.1.2-10.0.1.20, 10.0.1.22-10.0.1.254\n")
+	require.Contains(t, diff.String(), "+ servers[no groups] -> group/db all except tcp 5432 from 10.0.1.0/24 (except 10.0.1.0/31, 10.0.1.21, 10.0.1.255)\n")
 
 	// One rule opens traffic for the tier's own addresses, and the other only for forged ones.
 	stored := forum() + insecure + acl("shop", "logs", "") + tierWith("shop", "logs", "cidrs: [10.0.2.0/24], acl: logs")

@@ -189,7 +189,7 @@ func TestApplyRejectsUnconfirmedOpenings(t *testing.T) {
 	opens := acl("shop", "db", "{number: 10, protocol: tcp, ports: [22, 5432, 8080], cidrs: [10.0.1.0/24, 192.0.2.0/24]}")
 	f.requireOpeningRejected(opens, []string{"app -> db tcp 22", "db -> app all"},
 		`spec.yaml:2:85: error: ACL shop/db: spec.rules[0]: the plan opens app -> db tcp 8080 `+
-			`(allow it with --allow-open 'app -> db tcp 8080', or change the spec)`,
+			`(allow it with --allow-open 'app -> db tcp 22, 8080', or change the spec)`,
 		"the plan opens outside -> db tcp 22, 5432, 8080 from 192.0.2.0/24, which crosses the VPC boundary")
 	require.NoError(t, f.applyWithOpenings(opens, "app -> db tcp 22, 8080", "outside -> db tcp"))
 	// Changes that open nothing need no confirmation.

@@ -175,11 +175,11 @@ func TestPlanShowsWhatATierRouteOpensAndCloses(t *testing.T) {
 
 	text := describe(privateRoutes(), "")
 	require.Contains(t, text, "+ outside -> db all via Gateway out (2001:db8:0:2::/64)")
-	require.Contains(t, text, "+ db -> outside all to 0.0.0.0/0 (except 10.0.0.0/16, 169.254.0.0/16, 192.0.2.0/24) via gateway out")
+	require.Contains(t, text, "+ db -> outside all to 0.0.0.0/0 (except 169.254.0.0/16, 192.0.2.0/24) via gateway out")
 	require.Equal(t, 3, strings.Count(text, "\n"), "one more line is for IPv6, and other tiers have none:\n%s", text)
 
 	text = describe(inspectRoutes(), "")
-	require.Contains(t, text, "+ app -> outside all to ::/0 (except 2001:db8::/56) via gateway out")
+	require.Contains(t, text, "+ app -> outside all to ::/0 via gateway out")
 	require.Contains(t, text, "+ outside -> app tcp 80, 443 via FloatingIP web (203.0.113.21 tcp 80, 443 to app-1)   by")
 	require.Contains(t, text, "- outside -> app tcp 80, 443 via FloatingIP web (203.0.113.21 tcp 80, 443 to app-1), through Route inspect\n")
 	require.Contains(t, text, "- app -> dmz tcp 22, 80, 443 to 0.0.0.0/0\n")

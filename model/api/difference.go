@@ -49,45 +49,6 @@ func (d *Difference) Locate(vpc string, find func(model.ID) *model.Resource) {
 	}
 }
 
-// Uncovered returns the new exposure and opened traffic that the allowed openings do not cover.
-// For example, if the change opens "app -> db tcp 22, 3306" and "app -> db tcp 3306" is allowed, it returns
-// "app -> db tcp 22".
-func (d *Difference) Uncovered(allowed []Opening) []ReachChange {
-	var exposed, out []ReachChange
-	for _, e := range d.Exposure.Opens {
-		exposed = append(exposed, e.AsChange())
-	}
-
-	for _, c := range append(exposed, d.Opens...) {
-		set := c.Packets.Traffic
-		possible := c.Possible
-		var err error
-		if set.Empty() { // decoded from JSON
-			set, err = traffic.Parse(c.Traffic)
-			possible = traffic.All()
-		}
-
-		rest := set
-		for _, o := range allowed {
-			if o.containsEnds(c) {
-				rest = rest.Minus(o.Traffic)
-			}
-		}
-		// Traffic that cannot be parsed never counts as covered.
-		if err == nil && rest.Empty() {
-			continue
-		}
-
-		if !rest.Equal(set) {
-			c.Packets.Traffic = rest
-			c.Traffic = rest.Describe(possible)
-			c.Protocols.Set = c.Protocols.Intersect(rest)
-		}
-		out = append(out, c)
-	}
-	return out
-}
-
 // ReachChange is traffic that is treated differently after a change.
 type ReachChange struct {
 	FromEndpoint  Endpoint   `json:"from" doc:"Source of the traffic."`
@@ -103,6 +64,8 @@ type ReachChange struct {
 	ForgedBy      string     `json:"forgedBy,omitempty" doc:"Up to five attachments of the source that have no port security, as in 'web-1, web-2'. Set for opened traffic, if all of it needs a forged IP or MAC address."`
 	NewGuestsOnly bool       `json:"newGuestsOnly,omitempty" doc:"True if this concerns no existing guest: an endpoint is all addresses of a tier without groups, and all guests of that tier have security groups."`
 	Packets       PacketSet  `json:"-"`
+	// Forgers has all the names of which ForgedBy has the first few.
+	Forgers []string `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`
 	// Exposure is set in the result of Exposure.AsChange.

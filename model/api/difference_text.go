@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // Effect says what a change does to some traffic.
@@ -40,20 +38,66 @@ type ChangeLine struct {
 	Replies string     `json:"replies,omitempty" doc:"What happens to the replies, if that changes or if some are dropped."`
 	Outside bool       `json:"outside,omitempty" doc:"True if one end is outside the VPC."`
 	Forged  bool       `json:"forged,omitempty" doc:"True if the sources are attachments without port security, and the traffic needs a forged address."`
+
+	// Changes has the exact changes that the line stands for, with the way that the line names as their Via.
+	// A server does not send them.
+	Changes []ReachChange `json:"-"`
+}
+
+// maxListedEnds is enough for a large VPC, such as one with six tiers in each of three zones.
+const maxListedEnds = 20
+
+// JoinEnds lists the sources or the destinations of a line. If there are more than 20, it only counts the others.
+func JoinEnds(names []string) string {
+	if len(names) <= maxListedEnds {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListedEnds], ", "), len(names)-maxListedEnds)
 }
 
 // Summary returns a text such as "group/app -> group/db tcp 3306". It shortens long lists of ends.
 func (l ChangeLine) Summary() string {
-	return fmt.Sprintf("%s -> %s %s", diag.Abbreviate(l.From), diag.Abbreviate(l.To), l.Traffic)
+	return fmt.Sprintf("%s -> %s %s", JoinEnds(l.From), JoinEnds(l.To), l.Traffic)
+}
+
+// FormatOpening returns the text of the Opening that approves the line. It is the summary with all ends.
+func (l ChangeLine) FormatOpening() string {
+	return fmt.Sprintf("%s -> %s %s", strings.Join(l.From, ", "), strings.Join(l.To, ", "), l.Traffic)
+}
+
+// FindUnapproved returns the traffic in Changes that the openings do not cover. For example, if the line is
+// "app -> db tcp 22, 3306" and "app -> db tcp 3306" is approved, it returns "app -> db tcp 22".
+//
+// Openings add up by their ends and their traffic, but a single opening must have all addresses of a change.
+func (l ChangeLine) FindUnapproved(openings []Opening) (unapproved []ReachChange) {
+	for _, c := range l.Changes {
+		rest := c.Packets.Traffic
+		for _, o := range openings {
+			if approved := o.findApproved(c); !approved.Empty() {
+				rest = rest.Minus(approved)
+			}
+		}
+		if rest.Empty() {
+			continue
+		}
+
+		if !rest.Equal(c.Packets.Traffic) {
+			c.Packets.Traffic = rest
+			c.Traffic = rest.Describe(c.Possible)
+			c.Protocols.Set = rest
+		}
+		unapproved = append(unapproved, c)
+	}
+	return unapproved
 }
 
 // String returns the sign and the summary, followed by the rules and the treatment of replies.
 func (l ChangeLine) String() string {
 	text := l.Effect.Sign() + " " + l.Summary()
 	if l.Forged {
-		subject := diag.Abbreviate(l.From)
-		if strings.Contains(subject, ",") {
-			subject = "these guests"
+		subject := "these guests"
+		if len(l.From) == 1 {
+			subject = l.From[0]
 		}
 		text += fmt.Sprintf(" (%s can forge any address: port security is off)", subject)
 	}

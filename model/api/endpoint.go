@@ -18,7 +18,7 @@ type EndpointKind string
 const (
 	EndpointTier       EndpointKind = "tier"
 	EndpointAttachment EndpointKind = "attachment"
-	EndpointOutside    EndpointKind = "outside" // all addresses that are in no tier
+	EndpointOutside    EndpointKind = "outside" // all addresses that are in no tier, except the unused ones of the VPC
 	EndpointAddress    EndpointKind = "address" // the name is an IP address
 	EndpointPeer       EndpointKind = "peer"    // the name is a VPC, which stands for the prefixes that it offers
 	EndpointGroup      EndpointKind = "group"   // all members of a security group; only in a query or an Opening

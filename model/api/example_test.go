@@ -24,23 +24,15 @@ func ExampleParseEndpoint() {
 	// invalid endpoint "vpc/shop": must be NAME, tier/NAME, TIER[GROUPS], attachment/NAME, group/NAME, peer/VPC, an IP address or outside
 }
 
-// This example finds the traffic that a plan opens without approval.
-func ExampleDifference_Uncovered() {
-	// A Difference normally comes from VPCPlan.Reach.
-	diff := &api.Difference{Opens: []api.ReachChange{{
-		FromEndpoint: api.Endpoint{Kind: api.EndpointTier, Name: "app"},
-		ToEndpoint:   api.Endpoint{Kind: api.EndpointTier, Name: "db"},
-		Traffic:      "tcp 22, 5432",
-	}}}
-	approved, err := api.ParseOpening("app -> db tcp 5432")
+// This example approves a line as a plan prints it. A list of such openings goes into ChangeOptions.
+func ExampleParseOpening() {
+	opening, err := api.ParseOpening("+ outside -> web tcp 22 from 192.0.2.0/24   by web/rule 10   OUTSIDE")
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	for _, change := range diff.Uncovered([]api.Opening{approved}) {
-		fmt.Println(change.Summary())
-	}
-	// Output: app -> db tcp 22
+	fmt.Println(opening)
+	// Output: outside -> web tcp 22 from 192.0.2.0/24
 }
 
 func ExampleFilter_Matches() {

@@ -92,10 +92,12 @@ func (e *Exposure) AsChange() ReachChange {
 		Exposure:      e,
 	}
 
-	if set, err := traffic.Parse(e.TargetTraffic); err == nil { // otherwise no Opening covers the change
-		c.Packets.Traffic = set.Only(e.Family())
-		c.Possible = traffic.All().Only(e.Family())
+	// The rules see the packets after NAT.
+	c.Packets = PacketSet{Traffic: e.TargetProtocols.Set, From: e.Packets.From, To: e.Packets.To}
+	if e.TargetAddress.IsValid() {
+		c.Packets.To = iputil.SetOf([]netip.Prefix{iputil.HostPrefix(e.TargetAddress)})
 	}
+	c.Possible = traffic.All().Only(e.Family())
 	return c
 }
 

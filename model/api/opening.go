@@ -2,50 +2,101 @@ package api
 
 import (
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
 
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
-// Opening is traffic that a change may open, from all addresses of each source to all addresses of each destination.
-// A user lists openings in ChangeOptions, so that a change which opens anything else fails.
+// Opening is traffic that a change may open. It has the parts of a line of a plan, such as
+// "outside -> web tcp 22 from 192.0.2.0/24". A user lists openings in ChangeOptions, so that a change which
+// opens anything else fails.
 type Opening struct {
+	// From and To are the ends. An attachment in From stands only for the traffic that it can forge.
 	From, To []Endpoint
 	Traffic  traffic.Set
+	// Sources and Destinations limit the addresses of the ends. As in a PacketSet, nil means all of them.
+	Sources, Destinations *netipx.IPSet
+	// Via limits the opening to the lines that have exactly this text after "via". AnyWay sets no limit.
+	Via string
 }
 
-// destinationsAndTraffic splits a text such as "web, db[no groups] tcp 80, 443". The destinations end
-// at the first space that neither follows a comma nor is in brackets.
-var destinationsAndTraffic = regexp.MustCompile(`^((?:[^\s,\[]|,\s*|\[[^\]]*\])+)\s+(.+)$`)
+// AnyWay is the Via of an Opening that covers its traffic on every way, such as through any floating IP.
+const AnyWay = ""
 
-// ParseOpening parses FROM -> TO TRAFFIC, such as "group/app -> db tcp 3306" or
-// "outside -> web, mail tcp 80, 443; icmp echo". FROM and TO are the names of a ChangeLine.
+var (
+	// lineRemarks matches the end of a line of a plan, which explains the traffic; see ChangeLine.String.
+	lineRemarks = regexp.MustCompile(`( \([^()]* can forge any address: |\s\sby |, replies |\s\sOUTSIDE$).*`)
+	// omittedEnds matches the end of a list that JoinEnds has shortened.
+	omittedEnds = regexp.MustCompile(` and \d+ more\b`)
+	// destinationsAndTraffic splits a text such as "web, db[no groups] tcp 80, 443". The destinations end
+	// at the first space that neither follows a comma nor is in brackets.
+	destinationsAndTraffic = regexp.MustCompile(`^((?:[^\s,\[]|,\s*|\[[^\]]*\])+)\s+(.+)$`)
+)
+
+// ParseOpening parses a line of a plan that opens traffic:
+//
+//	FROM -> TO TRAFFIC [from ADDRESSES] [to ADDRESSES] [via WAY]
+//
+// Examples are "group/app -> db tcp 3306" and "outside -> web, mail tcp 80, 443; icmp echo from 192.0.2.0/24".
+// It ignores the sign before the line and the remarks after it, such as the deciding rules.
 func ParseOpening(text string) (Opening, error) {
-	from, rest, _ := strings.Cut(text, "->")
+	line := strings.TrimPrefix(strings.TrimSpace(text), EffectOpens.Sign())
+	line = strings.TrimSpace(lineRemarks.ReplaceAllString(line, ""))
+
+	from, rest, _ := strings.Cut(line, "->")
 	match := destinationsAndTraffic.FindStringSubmatch(strings.TrimSpace(rest))
 	if match == nil {
 		return Opening{}, fmt.Errorf("invalid opening %q: must be FROM -> TO TRAFFIC, such as 'app -> db tcp 3306'", text)
 	}
 
-	var o Opening
+	// Take the optional parts from the end, because the way can contain the word "to".
+	rest, via, _ := strings.Cut(match[2], " via ")
+	rest, destinations, hasDestinations := strings.Cut(rest, " to ")
+	rest, sources, hasSources := strings.Cut(rest, " from ")
+
+	if omittedEnds.MatchString(from) || omittedEnds.MatchString(" "+rest) {
+		return Opening{}, fmt.Errorf("invalid opening %q: must name all ends (the error of a change that rejects the traffic has them)", text)
+	}
+
+	o := Opening{Via: strings.TrimSpace(via)}
 	var err error
 	if o.From, err = parseOpeningEndpoints(from); err != nil {
-		return o, err
+		return Opening{}, err
 	}
 	if o.To, err = parseOpeningEndpoints(match[1]); err != nil {
-		return o, err
+		return Opening{}, err
 	}
-	o.Traffic, err = traffic.Parse(match[2])
-	return o, err
+	if i := slices.IndexFunc(o.To, func(e Endpoint) bool { return e.Kind == EndpointAttachment }); i >= 0 {
+		return Opening{}, fmt.Errorf("invalid destination %q: name the attachment's tier or security group", o.To[i].Reference())
+	}
+	if o.Traffic, err = traffic.Parse(rest); err != nil {
+		return Opening{}, err
+	}
+
+	if hasSources {
+		if o.Sources, err = parseAddresses(sources); err != nil {
+			return Opening{}, err
+		}
+	}
+	if hasDestinations {
+		if o.Destinations, err = parseAddresses(destinations); err != nil {
+			return Opening{}, err
+		}
+	}
+	return o, nil
 }
 
 func parseOpeningEndpoints(list string) (endpoints []Endpoint, err error) {
 	for text := range strings.SplitSeq(list, ",") {
 		text = strings.TrimSpace(text)
 		e, err := ParseEndpoint(text)
-		if err != nil || e.Kind == EndpointAttachment || e.Kind == EndpointAddress {
+		if err != nil || e.Kind == EndpointAddress {
 			return nil, fmt.Errorf("invalid endpoint %q: must be a tier, TIER[GROUPS], group/NAME, peer/VPC or outside", text)
 		}
 		if e.Kind == "" {
@@ -56,28 +107,137 @@ func parseOpeningEndpoints(list string) (endpoints []Endpoint, err error) {
 	return endpoints, nil
 }
 
+// parseAddresses parses a text such as "10.1.0.0/24, 10.2.0.2-10.2.0.254 (except 10.1.0.7)".
+func parseAddresses(text string) (*netipx.IPSet, error) {
+	included, excluded, hasExceptions := strings.Cut(strings.TrimSpace(text), "(except ")
+	set, err := parseAddressList(included)
+	if err != nil {
+		return nil, err
+	}
+	if !hasExceptions {
+		return set, nil
+	}
+
+	exceptions, err := parseAddressList(strings.TrimSuffix(excluded, ")"))
+	if err != nil {
+		return nil, err
+	}
+	set = iputil.Subtract(set, exceptions)
+	if iputil.IsEmpty(set) {
+		return nil, fmt.Errorf("invalid addresses %q: the exceptions leave no address", text)
+	}
+	return set, nil
+}
+
+func parseAddressList(list string) (*netipx.IPSet, error) {
+	var ranges []netipx.IPRange
+	for text := range strings.SplitSeq(list, ",") {
+		text = strings.TrimSpace(text)
+		r := parseAddressRange(text)
+		if !r.IsValid() {
+			return nil, fmt.Errorf("invalid address %q: must be an IP address, a prefix without host bits, or FIRST-LAST", text)
+		}
+		ranges = append(ranges, r)
+	}
+	return iputil.SetOfRanges(ranges), nil
+}
+
+// parseAddressRange parses an address, a prefix or a range. For any other text, the result is not valid.
+func parseAddressRange(text string) netipx.IPRange {
+	if addr, err := netip.ParseAddr(text); err == nil {
+		return netipx.IPRangeFrom(addr, addr)
+	}
+	// 192.0.2.7/2 may be a mistyped 192.0.2.7/32, and must not approve a quarter of the internet.
+	if prefix, err := netip.ParsePrefix(text); err == nil && prefix == prefix.Masked() {
+		return netipx.RangeOfPrefix(prefix)
+	}
+	r, _ := netipx.ParseIPRange(text)
+	return r
+}
+
 // String returns the text that ParseOpening parses to o.
 func (o Opening) String() string {
 	join := func(endpoints []Endpoint) string {
 		var names []string
 		for _, e := range endpoints {
-			names = append(names, e.String())
+			if e.Kind == EndpointAttachment {
+				names = append(names, e.Reference())
+			} else {
+				names = append(names, e.String())
+			}
 		}
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s -> %s %s", join(o.From), join(o.To), o.Traffic)
+	describe := func(set *netipx.IPSet) *Addresses {
+		if set == nil {
+			return nil
+		}
+		return &Addresses{In: set.Prefixes()}
+	}
+
+	text := formatTraffic(o.Traffic.String(), describe(o.Sources), describe(o.Destinations), o.Via, joinRanges)
+	return fmt.Sprintf("%s -> %s %s", join(o.From), join(o.To), text)
 }
 
-// containsEnds reports whether the opening includes the source and the destination of a change.
-func (o Opening) containsEnds(c ReachChange) bool {
-	containsSource := func(e Endpoint) bool {
-		// In a result, "app" usually means only the guests without groups. But the resolver forwards for the
-		// whole tier, so an opening for "app[no groups]" is not enough.
-		if c.Via == ViaResolver {
-			return e == c.FromEndpoint
-		}
-		return e.Contains(c.FromEndpoint)
+// findApproved returns the part of a change's traffic that the opening approves for all addresses of the change.
+func (o Opening) findApproved(c ReachChange) (approved traffic.Set) {
+	hasWay := o.Via == AnyWay || o.Via == c.Via
+	hasDestination := slices.ContainsFunc(o.To, func(e Endpoint) bool { return e.Contains(c.ToEndpoint) })
+	if !hasWay || !hasDestination || !o.containsSource(c) {
+		return traffic.Set{}
 	}
-	containsDestination := func(e Endpoint) bool { return e.Contains(c.ToEndpoint) }
-	return slices.ContainsFunc(o.From, containsSource) && slices.ContainsFunc(o.To, containsDestination)
+
+	// The tier of a change can have both families, although its traffic has only one.
+	for _, f := range traffic.Families() {
+		if containsAddresses(o.Sources, c.Packets.From, f) && containsAddresses(o.Destinations, c.Packets.To, f) {
+			approved = approved.Union(o.Traffic.Only(f))
+		}
+	}
+	return approved
+}
+
+func (o Opening) containsSource(c ReachChange) bool {
+	// In a result, "app" usually means only the guests without groups. But the resolver forwards for the
+	// whole tier, so an opening for "app[no groups]" is not enough.
+	if c.Via == ViaResolver {
+		return slices.Contains(o.From, c.FromEndpoint)
+	}
+
+	// A line about forged traffic stands for all source addresses, and names the guests instead of their tier.
+	if len(c.Forgers) > 0 {
+		if o.Sources != nil {
+			return false
+		}
+		if o.namesAttachments(c.Forgers) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(o.From, func(e Endpoint) bool { return e.Contains(c.FromEndpoint) })
+}
+
+// namesAttachments reports whether the sources include all of the attachments. Their names are as in
+// a plan: "web-1", or "attachment/web" if there is a tier "web".
+func (o Opening) namesAttachments(names []string) bool {
+	if len(names) > len(o.From) {
+		return false
+	}
+
+	isSource := map[string]bool{}
+	for _, e := range o.From {
+		isSource[e.String()] = true
+		isSource[e.Reference()] = true
+	}
+	return !slices.ContainsFunc(names, func(name string) bool { return !isSource[name] })
+}
+
+// containsAddresses reports whether a set has all addresses of a subset in one family. For both, nil means all addresses.
+func containsAddresses(set, subset *netipx.IPSet, f traffic.Family) bool {
+	if set == nil {
+		return true
+	}
+	if subset == nil {
+		return false
+	}
+	isMissing := func(r netipx.IPRange) bool { return iputil.FamilyOf(r.From()) == f && !set.ContainsRange(r) }
+	return !slices.ContainsFunc(subset.Ranges(), isMissing)
 }

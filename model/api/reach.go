@@ -86,7 +86,8 @@ func (p *ReachPath) SetProtocols() {
 }
 
 // ViaResolver is the value of the Via fields for DNS queries that the VPC's resolver receives or forwards.
-const ViaResolver = "the VPC's resolver"
+// It has no apostrophe, so that a line of a plan can be quoted for the shell.
+const ViaResolver = "the DNS resolver"
 
 // TermSeparator separates the terms in ReachPath.Traffic.
 const TermSeparator = " + "

@@ -92,12 +92,12 @@ func (f *fixture) predictPairs(by api.EndpointKind, p oracle.Packet) map[pair]or
 			}
 			add(from, to, predictPair(paths, sender, receiver, by))
 		}
-		if v.FindTier(p.Dst) == nil && from.Kind != api.EndpointPeer {
+		if v.IsOutside(p.Dst) && from.Kind != api.EndpointPeer {
 			add(from, outside, predictRules(sender, model.Egress, p, p.Src))
 		}
 	}
 	for _, receiver := range v.ListReceivers(p.Dst) {
-		if to, ok := f.findEndpoint(by, receiver, p.Dst); ok && v.FindTier(p.Src) == nil {
+		if to, ok := f.findEndpoint(by, receiver, p.Dst); ok && v.IsOutside(p.Src) {
 			add(outside, to, predictRules(receiver, model.Ingress, p, p.Dst))
 		}
 	}

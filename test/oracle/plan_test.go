@@ -211,8 +211,8 @@ func (f *fixture) isNextHopFor(endpoints pair, p oracle.Packet) bool {
 
 // isCompared reports whether a plan must list a change of a packet, given the pairs of the other state.
 func (e *edit) isCompared(endpoints pair, p oracle.Packet, other map[pair]oracle.Bound) bool {
-	// An address that moves into or out of a tier is reported for that tier, and not for outside.
-	if endpoints.from == outside && e.changesTier(p.Src) || endpoints.to == outside && e.changesTier(p.Dst) {
+	// An address that moves into or out of a tier, or behind a next hop, is reported for that tier, and not for outside.
+	if endpoints.from == outside && e.changesOutside(p.Src) || endpoints.to == outside && e.changesOutside(p.Dst) {
 		return false
 	}
 	if e.isReleased(p.Src) || e.isReleased(p.Dst) {
@@ -258,6 +258,10 @@ func (e *edit) mayListUnchanged(endpoints pair, p oracle.Packet) bool {
 
 func (e *edit) changesTier(a netip.Addr) bool {
 	return (e.before.actual.FindTier(a) == nil) != (e.after.actual.FindTier(a) == nil)
+}
+
+func (e *edit) changesOutside(a netip.Addr) bool {
+	return e.before.actual.IsOutside(a) != e.after.actual.IsOutside(a)
 }
 
 // isReleased reports whether an address of a tier has no enabled guest after the edit, and was or is

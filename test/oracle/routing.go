@@ -81,6 +81,13 @@ func (v *VPC) RoutesToPeer(a netip.Addr) bool {
 	return e.peer != nil
 }
 
+// IsOutside reports whether the endpoint "outside" has an address. It has an address of the VPC only if a route
+// leads that address to a next hop.
+func (v *VPC) IsOutside(a netip.Addr) bool {
+	e, _ := v.lookUp(a)
+	return v.FindTier(a) == nil && (!contains(v.prefixes, a) || len(e.nextHops) > 0)
+}
+
 // isRouterAddress reports whether the VPC's router has an address. A private gateway has a router of its own.
 func (v *VPC) isRouterAddress(a netip.Addr) bool {
 	inTier := slices.ContainsFunc(v.Tiers, func(t *Tier) bool { return t.isRouterAddress(a) })

@@ -29,13 +29,12 @@ resources that --prune would delete.
 
 --keep-closed rejects a change (exit code 3) that allows new traffic inside the
 VPC, or with peers or outside. --allow-open does the same, except for the traffic
-that it lists. Write FROM -> TO TRAFFIC as "ovn-vpc plan" prints it, but without
-"from", "to", "via" and "by": it covers all addresses of both ends. New exposure,
-such as a floating IP, counts as traffic from outside to the target and its port.
+that it lists. Give it a "+" line of "ovn-vpc plan". A line without "from", "to"
+or "via" covers all addresses of both ends, and every way between them, such as
+a new floating IP.
 
-Both flags also check the traffic of a guest without security groups that could be
-added later. A plan leaves that traffic out, but the error says how to allow it.
-One more guest with the same tier and groups as another opens nothing.
+Both flags check only the traffic that a plan shows. One more guest with the same
+tier and security groups as another opens nothing.
 
 --keep-connections rejects a change (exit code 3) that would break a connection
 that the VPC has recorded; see "ovn-vpc connections". It also rejects the change

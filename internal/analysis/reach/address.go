@@ -3,6 +3,7 @@ package reach
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 
@@ -126,17 +127,8 @@ func (s addrSpace) union(t addrSpace) addrSpace {
 	return out
 }
 
-// intersect returns the addresses that are in both s and t, which must have the same prefixes.
-func (s addrSpace) intersect(t addrSpace) addrSpace {
-	return addrSpace{
-		addrs:    iputil.Intersect(s.addrs, t.addrs),
-		prefixes: s.prefixes,
-		unusable: iputil.Union(s.unusable, t.unusable),
-	}
-}
-
-// describeSubset returns the shorter description of a subset for each family: either its prefixes,
-// or the prefixes of the entire space with exceptions, as in "10.0.1.0/24 except 10.0.1.7".
+// describeSubset describes a subset for each family: either by its prefixes, or by wider prefixes with
+// exceptions, as in "10.0.1.0/24 except 10.0.1.7".
 func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 	var a api.Addresses
 	all := cmp.Or(s.whole, s.addrs)
@@ -146,12 +138,13 @@ func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 
 	for _, f := range traffic.Families() {
 		in := s.coverSubset(subset, f)
-		except := s.coverSubset(iputil.Subtract(all, subset), f)
-		entire := slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return iputil.FamilyOf(p.Addr()) != f })
+		wider := shrinkPrefixes(s.prefixes, splitByFamily(subset)[f])
+		except := s.coverSubset(iputil.Intersect(iputil.Subtract(all, subset), iputil.SetOf(wider)), f)
 
-		isShorterWithExceptions := len(entire)+len(except) < len(in)
-		if len(in) > 0 && isShorterWithExceptions {
-			a.In = append(a.In, entire...)
+		// People read "0.0.0.0/0 (except ...)" as "almost everything", so the exceptions must be the smaller part.
+		isShorter := len(wider)+len(except) < len(in)
+		if isShorter && countAddresses(except) < countAddresses(in) {
+			a.In = append(a.In, wider...)
 			a.Except = append(a.Except, except...)
 		} else {
 			a.In = append(a.In, in...)
@@ -160,21 +153,43 @@ func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {
 	return a
 }
 
-// describeSparseSubset is like describeSubset, but does not mention the prefixes that the subset does not overlap.
-func (s addrSpace) describeSparseSubset(subset *netipx.IPSet) api.Addresses {
-	s.prefixes = slices.DeleteFunc(slices.Clone(s.prefixes), func(p netip.Prefix) bool { return !subset.OverlapsPrefix(p) })
-	s.whole = iputil.Intersect(cmp.Or(s.whole, s.addrs), iputil.SetOf(s.prefixes))
-	return s.describeSubset(subset)
-}
-
 // coverSubset returns the fewest prefixes of a family that cover a subset. They may also cover
 // unusable addresses.
 func (s addrSpace) coverSubset(subset *netipx.IPSet, f traffic.Family) []netip.Prefix {
-	prefixes := iputil.Union(subset, s.unusable).Prefixes()
-	ranges := subset.Ranges()
-	return slices.DeleteFunc(prefixes, func(p netip.Prefix) bool {
-		return iputil.FamilyOf(p.Addr()) != f || !overlapsAny(ranges, netipx.RangeOfPrefix(p))
-	})
+	return shrinkPrefixes(iputil.Union(subset, s.unusable).Prefixes(), splitByFamily(subset)[f])
+}
+
+// shrinkPrefixes replaces each prefix by the smallest one that has the same addresses of the sorted ranges. It omits
+// a prefix that has none. For the range of 10.1.0.0/16, the prefix 10.0.0.0/15 becomes 10.1.0.0/16.
+func shrinkPrefixes(prefixes []netip.Prefix, ranges []netipx.IPRange) (shrunk []netip.Prefix) {
+	for _, p := range prefixes {
+		if !overlapsAny(ranges, netipx.RangeOfPrefix(p)) {
+			continue
+		}
+
+		// Drop a half of the prefix as long as the ranges are all in the other half.
+		for !p.IsSingleIP() {
+			lower := netip.PrefixFrom(p.Addr(), p.Bits()+1)
+			upper := netip.PrefixFrom(netipx.PrefixLastIP(lower).Next(), p.Bits()+1)
+			if !overlapsAny(ranges, netipx.RangeOfPrefix(upper)) {
+				p = lower
+			} else if !overlapsAny(ranges, netipx.RangeOfPrefix(lower)) {
+				p = upper
+			} else {
+				break
+			}
+		}
+		shrunk = append(shrunk, p)
+	}
+	return shrunk
+}
+
+// countAddresses returns the approximate number of addresses in disjoint prefixes.
+func countAddresses(prefixes []netip.Prefix) (count float64) {
+	for _, p := range prefixes {
+		count += math.Exp2(float64(p.Addr().BitLen() - p.Bits()))
+	}
+	return count
 }
 
 // reservedAddresses returns the addresses of a tier that no attachment can have: the network,

@@ -32,10 +32,10 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 
 	endpoints := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
 	if before != nil && after != nil {
-		// Compare only addresses that are outside in both policies. An address that moves into or out
-		// of a tier is reported for that tier.
+		// Compare the same addresses in both policies. An address that moves into or out of a tier is reported
+		// for that tier. An unused address that gets a route is reported for the route's gateway or next hop.
 		outside := *after.outside
-		outside.srcAddrs = before.outside.srcAddrs.intersect(after.outside.srcAddrs)
+		outside.srcAddrs = after.outside.srcAddrs.without(before.tierAddresses)
 		outside.dstAddrs = outside.srcAddrs
 		endpoints[len(endpoints)-1] = &endpointVersions{before: &outside, after: &outside} // outside is always last
 	}
@@ -397,7 +397,8 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 
 		// If the traffic opens only because some guests lack port security, name those guests.
 		if f.value.opens && from.after.hasOwnForgers() && needsForgery(c.Packets, regular()) {
-			c.ForgedBy = diag.Abbreviate(from.after.guest.forgers)
+			c.Forgers = from.after.guest.forgers
+			c.ForgedBy = diag.Abbreviate(c.Forgers)
 		}
 
 		d.uncounted = append(d.uncounted, c)

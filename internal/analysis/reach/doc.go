@@ -73,7 +73,8 @@
 // # Model
 //
 // An endpoint is a tier, an attachment, a peer, or "outside", which means all addresses that are in
-// no tier (endpoint.go). The first packet of a connection is allowed if it passes two filters:
+// no tier, except the unused ones of the VPC (endpoint.go).
+// The first packet of a connection is allowed if it passes two filters:
 //
 //	source --> egress rules of its --> router --> ingress rules of its --> destination
 //	           groups and its ACL                 ACL and its groups

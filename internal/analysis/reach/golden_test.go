@@ -32,7 +32,7 @@ func renderArchive(t *testing.T, archive *txtar.Archive) []byte {
 		require.True(t, must(reach.Diff(context.Background(), after, after, api.EndpointTier)).Empty())
 		describe := func(by api.EndpointKind) string {
 			d := must(reach.Diff(context.Background(), before, after, by))
-			summary.AddLines(d)
+			summary.AddLines(d, func(api.Decision) bool { return true })
 			return d.String()
 		}
 		return []byte(describe(api.EndpointTier) + "== by attachment\n" + describe(api.EndpointAttachment))

@@ -340,7 +340,7 @@ func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) 
 		description, addrs := peerSide(&merged[i])
 		*addrs = iputil.Union(sets[i]...)
 		if !cmp.Or(space.whole, space.addrs).Equal(*addrs) {
-			*description = new(space.describeSparseSubset(*addrs))
+			*description = new(space.describeSubset(*addrs))
 		}
 	}
 	return merged

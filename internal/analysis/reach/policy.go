@@ -62,6 +62,8 @@ type Policy struct {
 	vpc       string
 	resources *model.Graph
 
+	tierAddresses *netipx.IPSet // the prefixes of all tiers
+
 	tiers       []*endpoint             // sorted by name
 	attachments []*endpoint             // enabled attachments, sorted by name
 	guests      map[string]*guest       // all attachments, by name
@@ -218,8 +220,11 @@ func (b *policyBuilder) addTiers() error {
 		b.policy.tiers = append(b.policy.tiers, tier)
 		b.tierPrefixes = append(b.tierPrefixes, spec.CIDRs...)
 	}
+	b.policy.tierAddresses = iputil.SetOf(b.tierPrefixes)
 
-	external := newExactSpace(iputil.SetOf(defaultPrefixes())).without(iputil.SetOf(b.tierPrefixes))
+	// No host has an unused address of the VPC, so a rule for the VPC's own prefix admits nobody from outside.
+	internal := iputil.Union(b.policy.tierAddresses, b.policy.table.UnusedAddresses())
+	external := newExactSpace(iputil.SetOf(defaultPrefixes())).without(internal)
 	b.policy.outside = &endpoint{
 		kind:     kindOutside,
 		label:    api.Endpoint{Kind: api.EndpointOutside},

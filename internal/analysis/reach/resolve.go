@@ -96,6 +96,9 @@ func (p *Policy) resolveGroup(name string) resolution {
 	return r
 }
 
+// HasMembers reports whether a security group has an enabled member.
+func (p *Policy) HasMembers(group string) bool { return p.resolveGroup(group).vacancy == "" }
+
 // resolveDestination returns the receivers of an address.
 func (p *Policy) resolveDestination(addr netip.Addr) resolution {
 	// For an address without a route, and for a frontend such as a floating IP, findConnections decides later

@@ -14,37 +14,46 @@ import (
 // (summary.go), and each resulting block into a line. An exposure is traffic from an external network to a guest,
 // and its entrance is the way in, such as a floating IP or a load balancer.
 
-// Line is several changes that differ only in their ends.
-type Line struct {
-	api.ChangeLine
-	// First is the first of those changes. If it has NewGuestsOnly, they all have.
-	First api.ReachChange
-}
-
 // AddLines sets the Lines of a difference and of its exposure. It returns the lines that it leaves
 // out because they concern only guests that may be added later, with the most dangerous first.
-func AddLines(d *api.Difference) (omitted []Line) {
-	keep := func(lines ...[]Line) (kept []api.ChangeLine) {
-		for _, line := range slices.Concat(lines...) {
-			if line.First.NewGuestsOnly {
+//
+// isChanged reports whether the plan changes a rule.
+func AddLines(d *api.Difference, isChanged func(api.Decision) bool) (omitted []api.ChangeLine) {
+	list := func(effect api.Effect, changes []api.ReachChange, classes []api.Class) (kept []api.ChangeLine) {
+		for _, line := range MergeChanges(effect, omitUnchangedRules(changes, isChanged), classes) {
+			if line.Changes[0].NewGuestsOnly { // then all changes of the line are like that
 				omitted = append(omitted, line)
 			} else {
-				kept = append(kept, line.ChangeLine)
+				kept = append(kept, line)
 			}
 		}
 		return kept
 	}
 
-	d.Exposure.Lines = keep(
-		MergeChanges(api.EffectOpens, asChanges(d.Exposure.Opens), d.OpeningClasses),
-		MergeChanges(api.EffectCloses, asChanges(d.Exposure.Closes), d.ClosingClasses),
+	d.Exposure.Lines = slices.Concat(
+		list(api.EffectOpens, asChanges(d.Exposure.Opens), d.OpeningClasses),
+		list(api.EffectCloses, asChanges(d.Exposure.Closes), d.ClosingClasses),
 	)
-	d.Lines = keep(
-		MergeChanges(api.EffectOpens, omitCoveredForgeries(d.Opens), d.OpeningClasses),
-		MergeChanges(api.EffectCloses, d.Closes, d.ClosingClasses),
-		MergeChanges(api.EffectReplies, d.Replies, d.OpeningClasses),
+	d.Lines = slices.Concat(
+		list(api.EffectOpens, omitCoveredForgeries(d.Opens), d.OpeningClasses),
+		list(api.EffectCloses, d.Closes, d.ClosingClasses),
+		list(api.EffectReplies, d.Replies, d.OpeningClasses),
 	)
 	return omitted
+}
+
+// omitUnchangedRules returns copies of the changes. If a changed rule decides a change, its copy names no other rules.
+//
+// Suppose that a group in ten tiers gets a rule. Its traffic also passes an old rule in the ACL of each tier.
+// If the lines named those rules, each tier would need its own line.
+func omitUnchangedRules(changes []api.ReachChange, isChanged func(api.Decision) bool) []api.ReachChange {
+	copies := slices.Clone(changes)
+	for i, c := range copies {
+		if slices.ContainsFunc(c.By, isChanged) {
+			copies[i].By = slices.DeleteFunc(slices.Clone(c.By), func(d api.Decision) bool { return !isChanged(d) })
+		}
+	}
+	return copies
 }
 
 func asChanges(exposures []api.Exposure) (changes []api.ReachChange) {
@@ -56,7 +65,7 @@ func asChanges(exposures []api.Exposure) (changes []api.ReachChange) {
 
 // MergeChanges returns the lines for changes that have the same effect. Traffic that opens
 // from outside or from a peer comes first, because it is the most dangerous.
-func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Class) (lines []Line) {
+func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Class) (lines []api.ChangeLine) {
 	entries := make([]entry, len(changes))
 	for i, c := range changes {
 		entries[i] = newChangeEntry(c)
@@ -76,22 +85,31 @@ func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Cl
 			Outside: first.Outside,
 			Forged:  first.ForgedBy != "",
 		}
-		if first.Exposure != nil {
-			merged := first
-			merged.Via = describeEntrances(b, changes)
-			line.Traffic = merged.DescribeTraffic()
+		if line.Forged {
+			line.From = first.Forgers
 		}
 		if effect == api.EffectReplies {
 			line.Replies = cmp.Or(line.Replies, "allowed")
 		}
-		lines = append(lines, Line{ChangeLine: line, First: first})
+
+		// A line of exposures names all their entrances.
+		if first.Exposure != nil {
+			first.Via = describeEntrances(b, changes)
+			line.Traffic = first.DescribeTraffic()
+		}
+		for _, e := range b.entries {
+			c := changes[e.index]
+			c.Via = first.Via
+			line.Changes = append(line.Changes, c)
+		}
+		lines = append(lines, line)
 	}
 
 	if effect == api.EffectOpens {
 		// The danger is 1 for outside, 0 for a peer, and -1 for all other sources.
 		sources := []api.EndpointKind{api.EndpointPeer, api.EndpointOutside}
-		danger := func(l Line) int { return slices.Index(sources, l.First.FromEndpoint.Kind) }
-		slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(danger(b), danger(a)) })
+		danger := func(l api.ChangeLine) int { return slices.Index(sources, l.Changes[0].FromEndpoint.Kind) }
+		slices.SortStableFunc(lines, func(a, b api.ChangeLine) int { return cmp.Compare(danger(b), danger(a)) })
 	}
 	return lines
 }

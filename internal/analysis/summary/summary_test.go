@@ -53,7 +53,7 @@ func selectClasses(classes []api.Class, names []api.Endpoint) []api.Class {
 	})
 }
 
-func format(lines []summary.Line) (texts []string) {
+func format(lines []api.ChangeLine) (texts []string) {
 	for _, line := range lines {
 		texts = append(texts, line.String())
 	}
@@ -91,9 +91,12 @@ func TestLineWithAddressesNamesNoGroup(t *testing.T) {
 }
 
 func TestLongListOfEndsIsCounted(t *testing.T) {
-	classes := parseClasses(t, "a", "b", "c", "d", "e", "f", "g", "h")
-	lines := summary.MergeChanges(api.EffectCloses, connect(t, classes, "a, b, c, d, e, f, g -> h tcp 22"), classes)
-	require.Equal(t, []string{"- a, b, c, d, e and 2 more -> h tcp 22"}, format(lines))
+	const listed = "a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t"
+	classes := parseClasses(t, strings.Split(listed+", u, v, z", ", ")...)
+	for sources, want := range map[string]string{listed: listed, listed + ", u, v": listed + " and 2 more"} {
+		lines := summary.MergeChanges(api.EffectCloses, connect(t, classes, sources+" -> z tcp 22"), classes)
+		require.Equal(t, []string{"- " + want + " -> z tcp 22"}, format(lines))
+	}
 }
 
 func TestDefaultsOfGroupsDoNotSplitALine(t *testing.T) {
@@ -130,7 +133,7 @@ func TestExposureNamesEachEntranceOnce(t *testing.T) {
 	}
 	describe := func(exposures ...api.Exposure) string {
 		d := api.Difference{Exposure: api.ExposureDifference{Opens: exposures}}
-		summary.AddLines(&d)
+		summary.AddLines(&d, func(api.Decision) bool { return true })
 		return d.Exposure.String()
 	}
 	line := func(tiers, via string) string {
@@ -188,7 +191,7 @@ func TestLinesNeitherLoseNorInventAPair(t *testing.T) {
 			for _, c := range connect(t, classes, text) {
 				require.Contains(t, exact, c.Summary(), "%s invents a pair", text)
 				covered[c.Summary()] = true
-				shown[c.Summary()] = shown[c.Summary()] || !line.First.NewGuestsOnly
+				shown[c.Summary()] = shown[c.Summary()] || !line.Changes[0].NewGuestsOnly
 			}
 		}
 

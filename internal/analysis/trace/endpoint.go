@@ -236,7 +236,7 @@ func (t *tracer) rulePrefixes(extra ...netip.Prefix) []netip.Prefix {
 // pickOutsideHosts returns one host for each class of external addresses that no rule distinguishes.
 func (t *tracer) pickOutsideHosts(dst host) []host {
 	// Collect the addresses that cannot stand for outside.
-	excluded := reach.NonUnicastPrefixes()
+	excluded := append(reach.NonUnicastPrefixes(), t.table.UnusedAddresses().Prefixes()...)
 	for _, tier := range t.tiers {
 		excluded = append(excluded, tier.Spec.(*model.TierSpec).CIDRs...)
 	}

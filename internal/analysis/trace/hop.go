@@ -401,7 +401,7 @@ func (f *hopFormatter) formatNextLocation() string {
 		return vpcPrefix + f.dst.peer.vpc
 	}
 	if f.dst.isResolver() {
-		return api.ViaResolver
+		return "the VPC's resolver"
 	}
 
 	// A guest's packet for a public load balancer is translated on its switch, and never reaches the gateway.

@@ -62,7 +62,7 @@ func (p *Printer) printReachDiff(plan api.Impact) {
 		return
 	case plan.Reach == nil:
 		return
-	case plan.Reach.Empty():
+	case plan.Reach.Empty() && len(plan.Reach.Notes) == 0:
 		p.Printf("No reachability changes in VPC %s.\n", plan.VPC)
 		return
 	}

@@ -11,14 +11,13 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/summary"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // FormatReachTable returns a table of the allowed traffic.
 func FormatReachTable(r *api.ReachResult) string {
 	rows := [][]string{{"FROM", "TO", "TRAFFIC"}}
 	for _, row := range summary.MergeTerms(r) {
-		rows = append(rows, []string{diag.Abbreviate(row.From), diag.Abbreviate(row.To), row.Traffic})
+		rows = append(rows, []string{api.JoinEnds(row.From), api.JoinEnds(row.To), row.Traffic})
 	}
 	return alignColumns(rows)
 }
@@ -28,7 +27,7 @@ func FormatReachRuleTable(r *api.ReachResult) string {
 	rows := [][]string{{"FROM", "TO", "TRAFFIC", "EGRESS RULE", "INGRESS RULE", "REPLIES"}}
 	for _, row := range summary.MergeParts(r) {
 		rows = append(rows, []string{
-			diag.Abbreviate(row.From), diag.Abbreviate(row.To), row.Traffic,
+			api.JoinEnds(row.From), api.JoinEnds(row.To), row.Traffic,
 			formatDecisions(row.By, model.Egress), formatDecisions(row.By, model.Ingress), cmp.Or(row.Replies, "allowed"),
 		})
 	}

@@ -62,7 +62,7 @@ func (p *Printer) PrintResult(result *api.Result, err error) {
 	p.printExposureDiffs(impacts)
 	for _, impact := range impacts {
 		// Unlike a plan, a result does not say "No reachability changes".
-		if impact.Reach == nil || !impact.Reach.Empty() {
+		if impact.Reach == nil || impact.Reach.String() != "" {
 			p.printReachDiff(impact)
 		}
 	}

@@ -241,11 +241,13 @@ func (s *AttachmentSpec) validateFamilies(v *Validator, r, tier *Resource) {
 // reserved one, because reservations only restrict allocation.
 func validateAddress(v *Validator, at fieldRef, addr netip.Addr, tier *Resource) {
 	spec := tier.Spec.(*TierSpec)
+	if !spec.hasHostAddress(addr) && iputil.ContainsAddr(v.removedPrefixes(tier), addr) {
+		return // the tier reports it
+	}
+
 	prefix := iputil.FindPrefix(spec.CIDRs, addr)
 	if prefix < 0 {
-		if !iputil.ContainsAddr(v.removedPrefixes(tier), addr) { // otherwise the tier reports it
-			v.reject(at, "", fmt.Sprintf("%s is outside %s", addr, tier.ID()), "use an address in "+joinValues(spec.CIDRs))
-		}
+		v.reject(at, "", fmt.Sprintf("%s is outside %s", addr, tier.ID()), "use an address in "+joinValues(spec.CIDRs))
 		return
 	}
 

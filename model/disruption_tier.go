@@ -91,22 +91,30 @@ func describeRouterChange(before, after *TierSpec) cutoff {
 	}
 
 	// If the router also loses an address, the warning names that address instead of the MAC.
-	lost := slices.DeleteFunc(slices.Clone(before.GatewayAddresses), func(addr netip.Addr) bool { return !after.lacksGateway(addr) })
+	lost := listLostGateways(before, after)
 	if len(lost) > 0 {
 		c.field = "spec.gatewayAddresses"
 		c.cause = "lost gateway"
 		c.problem = func(guests string) string {
 			return "giving up the gateway " + joinValues(lost) + " cuts off " + guests + " from other networks"
 		}
+	}
+	if slices.ContainsFunc(lost, after.hasHostAddress) {
 		c.fix = "list it in spec.gatewayAddresses to keep it; or, " + c.fix
 	}
 	return c
 }
 
-// lacksGateway reports whether the tier has the subnet of an earlier gateway, but not that gateway.
+// listLostGateways returns the gateways that a tier gives up, although it keeps at least a part of their subnets.
 // The guests of a removed subnet get new addresses, which has a warning of its own.
-func (s *TierSpec) lacksGateway(addr netip.Addr) bool {
-	return iputil.ContainsAddr(s.CIDRs, addr) && !slices.Contains(s.GatewayAddresses, addr)
+func listLostGateways(before, after *TierSpec) (lost []netip.Addr) {
+	for i, subnet := range before.CIDRs {
+		gateway := before.GatewayAddresses[i]
+		if slices.ContainsFunc(after.CIDRs, subnet.Overlaps) && !slices.Contains(after.GatewayAddresses, gateway) {
+			lost = append(lost, gateway)
+		}
+	}
+	return lost
 }
 
 func (g guest) measureRouterChange(family IPFamily) (time.Duration, bool) {
@@ -121,8 +129,9 @@ func (g guest) measureRouterChange(family IPFamily) (time.Duration, bool) {
 	}
 
 	gateways := g.listUsedGateways(family)
+	isUsed := func(addr netip.Addr) bool { return slices.Contains(gateways, addr) }
 	switch {
-	case slices.ContainsFunc(gateways, g.after.lacksGateway):
+	case slices.ContainsFunc(listLostGateways(g.before, g.after), isUsed):
 		return g.leaseTime(family), true
 	case hasNewMAC && len(gateways) > 0:
 		return guestNeighborLifetime, true

@@ -8,7 +8,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
-	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // This file handles spec.healthCheck of a load balancer, for the hooks in load_balancer.go. Most of it concerns
@@ -113,7 +112,7 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 	fits := func(source ProbeSource) bool {
 		tier := a.View.Get(r.siblingID(KindTier, source.Tier))
 		return tier != nil && family.contains(source.Address) && source.Address != service.Address &&
-			iputil.ContainsAddr(tier.Spec.(*TierSpec).CIDRs, source.Address)
+			tier.Spec.(*TierSpec).hasHostAddress(source.Address)
 	}
 	check := service.HealthCheck.withoutSources(func(s ProbeSource) bool { return !fits(s) && !slices.Contains(written.Sources, s) })
 

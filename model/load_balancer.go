@@ -9,7 +9,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
-	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // Size limits that apply with or without an offering.
@@ -317,10 +316,9 @@ func validateVirtualAddress(v *Validator, at fieldRef, addr netip.Addr, name str
 		return
 	}
 
-	cidrs := tier.Spec.(*TierSpec).CIDRs
-	if i := iputil.FindPrefix(cidrs, addr); i < 0 || iputil.CheckHostAddr(cidrs[i], addr) != nil {
+	if spec := tier.Spec.(*TierSpec); !spec.hasHostAddress(addr) {
 		v.rejectFirstInput(fmt.Sprintf("%s of %s is not a host address of %s", addr, at.r.ID(), tier.ID()),
-			"use an address in "+joinValues(cidrs), at, fieldRef{tier, "spec.cidrs"})
+			"use an address in "+joinValues(spec.CIDRs), at, fieldRef{tier, "spec.cidrs"})
 		return
 	}
 	validateAddress(v, at, addr, tier)

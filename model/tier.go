@@ -94,6 +94,12 @@ func (s *TierSpec) hasIPv4() bool {
 	return false
 }
 
+// hasHostAddress reports whether addr is in one of the tier's prefixes, and is not its network or broadcast address.
+func (s *TierSpec) hasHostAddress(addr netip.Addr) bool {
+	i := iputil.FindPrefix(s.CIDRs, addr)
+	return i >= 0 && iputil.CheckHostAddr(s.CIDRs[i], addr) == nil
+}
+
 func (s *TierSpec) ipv6Prefixes() []netip.Prefix {
 	return slices.DeleteFunc(slices.Clone(s.CIDRs), func(p netip.Prefix) bool { return !p.Addr().Is6() })
 }
@@ -169,9 +175,10 @@ func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 	}
 
 	for _, p := range v.removedPrefixes(r) {
-		if users := v.attachmentsIn(r, p); len(users) > 0 {
+		if users := v.listDisplacedAttachments(r, p); len(users) > 0 {
 			v.reject(fieldRef{r, "spec.cidrs"}, diag.CodeInUse,
-				fmt.Sprintf("%s cannot shrink or be removed while attachments have addresses in it: %s", p, diag.Abbreviate(users)),
+				fmt.Sprintf("%s cannot shrink or be removed while attachments have addresses that would no longer fit: %s",
+					p, diag.Abbreviate(users)),
 				"keep or enlarge the prefix, or delete the attachments first")
 		}
 	}
@@ -188,13 +195,17 @@ func (v *Validator) removedPrefixes(tier *Resource) []netip.Prefix {
 	})
 }
 
-// attachmentsIn returns the names of the tier's attachments with an address in p.
-func (v *Validator) attachmentsIn(tier *Resource, p netip.Prefix) []string {
+// listDisplacedAttachments returns the names of the tier's attachments that have an address in the removed prefix,
+// unless that is also a host address of a new prefix. The other users of addresses check them in validateVirtualAddress.
+func (v *Validator) listDisplacedAttachments(tier *Resource, removed netip.Prefix) []string {
+	spec := tier.Spec.(*TierSpec)
+	isDisplaced := func(addr netip.Addr) bool { return removed.Contains(addr) && !spec.hasHostAddress(addr) }
+
 	return namesOf(slices.DeleteFunc(v.view.Referrers(tier.ID(), IndexOf(KindAttachment)), func(r *Resource) bool {
 		if old := v.Previous(r.ID()); old != nil {
 			r = r.Inherit(old) // offline validation runs without allocation
 		}
-		return !slices.ContainsFunc(r.Spec.(*AttachmentSpec).Addresses, p.Contains)
+		return !slices.ContainsFunc(r.Spec.(*AttachmentSpec).Addresses, isDisplaced)
 	}))
 }
 

@@ -121,3 +121,34 @@ func TestLinkLocalExclusionTracksRouterMAC(t *testing.T) {
 	f.apply(tier("web", "fd00::/64, 10.0.0.0/24")) // the router becomes fe80::c58:aff:fe00:1
 	require.Contains(t, f.nbctl("lsp-get-port-security", "shop/a"), " fe80::c58:aff:fe00:0 fe80::c58:aff:fe00:2/127 ")
 }
+
+func TestTierShrinksIfItsAddressesStillFit(t *testing.T) {
+	t.Parallel()
+	large := leasingVPC() + tier("app", `10.0.0.0/23, "fd00::/63"`) + attachment("fits", "app", leasedAddresses)
+	f := newFixture(t, "")
+	for name, user := range map[string]func(address string) string{
+		"attachment":    func(address string) string { return attachment("u", "app", "addresses: ["+address+"]") },
+		"virtual IP":    func(address string) string { return virtualIP("u", "app", "", "addresses: ["+address+"]") },
+		"load balancer": func(address string) string { return internalBalancer("u", "app", "address: "+address) },
+		"probe source": func(address string) string {
+			own := "address: 10.0.1.7"
+			if strings.Contains(address, ":") {
+				own = `address: "fd00:0:0:1::7"`
+			}
+			return internalBalancer("u", "app", own, "backends: [fits], healthCheck: {sources: [{tier: app, address: "+address+"}]}")
+		},
+	} {
+		f.run(name, large, func(t *testing.T, f *fixture) {
+			small := tier("app", `10.0.1.0/25, "fd00:0:0:1::/64"`)
+			// These are outside, the network address, the new gateway, and the broadcast address.
+			for _, address := range []string{"10.0.0.9", "10.0.1.0", "10.0.1.1", "10.0.1.127", `"fd00::9"`, `"fd00:0:0:1::"`, `"fd00:0:0:1::1"`} {
+				f.apply(user(address))
+				require.Len(t, f.requireRejected(small, "Tier shop/app").Diagnostics.Errors(), 1, address)
+				f.requireRejected(small + user(address))
+			}
+			f.apply(user("10.0.1.126"))
+			f.apply(small)
+			f.requireConsistent()
+		})
+	}
+}

@@ -149,7 +149,7 @@ func TestGuideMovesTierToAnotherPrefix(t *testing.T) {
 	w.apply(withPrefixes(`["10.0.4.0/24"]`, "10.0.4.10"))
 	w.apply(withPrefixes(`["10.0.4.0/23"]`, "10.0.4.10"))
 	out := w.fail(withPrefixes(`["10.0.8.0/24"]`, "10.0.8.10"), "apply", "-auto-approve")
-	require.Regexp(t, "Warning: No preview.* Error: .* cannot shrink or be removed while attachments have addresses in it", out)
+	require.Regexp(t, "Warning: No preview.* Error: .* cannot shrink or be removed while attachments have addresses that would no longer fit", out)
 
 	require.Contains(t, w.apply(withPrefixes(`["10.0.4.0/23", "10.0.8.0/24"]`, "10.0.8.10")), "0 added, 2 changed, 0 destroyed")
 	w.apply(withPrefixes(`["10.0.8.0/24"]`, "10.0.8.10"))

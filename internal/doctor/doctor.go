@@ -99,6 +99,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 	capacity := run("capacity", isReadable, d.checkCapacity)
 	quotas := run("quotas", isReadable, d.checkQuotas)
 	pools := run("pools", isReadable, d.checkPools)
+	unconfirmed := run("unconfirmed", isReadable, d.checkUnconfirmed)
 	driftCheck := run("drift", isReadable, d.checkDrift)
 
 	awaitMembers()
@@ -132,6 +133,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		capacity,
 		quotas,
 		pools,
+		unconfirmed,
 		driftCheck,
 	}
 

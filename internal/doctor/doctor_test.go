@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -59,4 +61,28 @@ func TestCapacityFailsOnlyBeyondTheLimit(t *testing.T) {
 		d.checkCapacity(t.Context(), c)
 		require.Equal(t, want, c.Status, c.Summary)
 	}
+}
+
+func TestUnconfirmedChangeIsAWarningUntilItIsRolledBack(t *testing.T) {
+	e := newEngine(t, labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB())
+	run := func() *check.Result {
+		c := check.New("unconfirmed")
+		(&doctor{engine: e, specs: &specs{}}).checkUnconfirmed(t.Context(), c)
+		return c
+	}
+	set, _ := manifest.Load(manifest.Input{Name: "shop.yaml",
+		Data: []byte("{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: shop}, spec: {cidrs: [10.0.0.0/16]}}")})
+	_, err := e.With(engine.Options{Manager: "cli", ConfirmWithin: time.Hour}).Apply(t.Context(), set, false, api.WaitNone)
+	require.NoError(t, err)
+	require.Contains(t, run().Findings[0].Problem, "VPC shop: revision 1 is in effect, and awaits confirmation")
+
+	e.Now = func() time.Time { return time.Now().Add(2 * time.Hour) }
+	expired := run()
+	require.Equal(t, api.CheckWarning, expired.Status)
+	require.Contains(t, expired.Findings[0].Problem, "VPC shop: revision 1 is still in effect")
+	require.Regexp(t, "ovn-vpc rollback shop.*ovn-vpc confirm shop", expired.Findings[0].Fix)
+
+	_, err = e.Rollback(t.Context(), "shop", api.RollbackOptions{}, api.WaitNone)
+	require.NoError(t, err)
+	require.Equal(t, api.CheckOK, run().Status)
 }

@@ -66,6 +66,15 @@ func (e *Engine) Confirm(ctx context.Context, vpc string) (confirmed *api.Unconf
 	return confirmed, err
 }
 
+// ListUnconfirmed returns the changes of all VPCs that are neither confirmed nor rolled back, even after their deadline.
+func (e *Engine) ListUnconfirmed(ctx context.Context) (pending []*api.Unconfirmed, err error) {
+	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
+		pending = history.ListPending(snap)
+		return nil
+	})
+	return pending, err
+}
+
 // checkConfirmable lets a caller confirm a change in time, if it may also roll
 // it back. A change that cannot be rolled back stays confirmable.
 func (e *Engine) checkConfirmable(ctx context.Context, u *api.Unconfirmed) error {

@@ -52,6 +52,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     quotas           each tenant has an offering that sets every limit (only a warning)
     pools            no router or port of another tool uses an address in the pools of
                      an external network
+    unconfirmed      no change of --confirm-within awaits confirmation, or is still in
+                     effect because its rollback has failed (only a warning)
     drift            OVN's rows match the specs; an unmanaged row that can affect
                      traffic is only a warning
     internal-errors  with --server, appears if that server has recovered from a panic

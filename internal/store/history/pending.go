@@ -29,14 +29,19 @@ func Pending(r Reader, vpc string) *api.Unconfirmed {
 	return &u
 }
 
-// Expired returns the changes whose confirmation deadline has passed.
-func Expired(snap *store.Snapshot, now time.Time) (expired []*api.Unconfirmed) {
+// ListPending returns the changes that await confirmation.
+func ListPending(snap *store.Snapshot) (pending []*api.Unconfirmed) {
 	for _, key := range snap.Keys(pendingPrefix) {
-		if u := Pending(snap, strings.TrimPrefix(key, pendingPrefix)); u != nil && u.Expired(now) {
-			expired = append(expired, u)
+		if u := Pending(snap, strings.TrimPrefix(key, pendingPrefix)); u != nil {
+			pending = append(pending, u)
 		}
 	}
-	return expired
+	return pending
+}
+
+// Expired returns the changes whose confirmation deadline has passed.
+func Expired(snap *store.Snapshot, now time.Time) []*api.Unconfirmed {
+	return slices.DeleteFunc(ListPending(snap), func(u *api.Unconfirmed) bool { return !u.Expired(now) })
 }
 
 // SetPending records that a change awaits confirmation.

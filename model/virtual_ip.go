@@ -150,8 +150,15 @@ func (s *VirtualIPSpec) validateRelations(v *Validator, r *Resource) {
 		if !isValid(attachment, "spec") {
 			continue
 		}
-		if tier := attachment.Spec.(*AttachmentSpec).Tier; tier != s.Tier {
-			v.reject(fieldRef{r, ref.Field}, "", fmt.Sprintf("%s is in tier %s", ref.To, tier), "list only attachments of tier "+s.Tier)
+		tier := attachment.Spec.(*AttachmentSpec).Tier
+		if tier == s.Tier {
+			continue
+		}
+
+		v.reject(fieldRef{r, ref.Field}, "", fmt.Sprintf("%s is in tier %s", ref.To, tier), "list only attachments of tier "+s.Tier)
+		// A virtual IP that a rollback would restore can list the name of a new attachment.
+		if !isInput(r) && v.Previous(ref.To) == nil {
+			v.reject(fieldRef{attachment, "spec.tier"}, diag.CodeInUse, fmt.Sprintf("%s needs it in tier %s", r.ID(), s.Tier), "use another name")
 		}
 	}
 

@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 func (f *fixture) provisional() *fixture { return f.with(engine.Options{ConfirmWithin: time.Hour}) }
@@ -367,4 +368,107 @@ func TestConfirmAndRollbackSurviveLostReplies(t *testing.T) {
 	require.NoError(t, f.tryRollback(api.RollbackOptions{Unconfirmed: f.applyProvisional(leakyACL).Number}))
 	require.Equal(t, f.state(1), f.structure())
 	require.Len(t, f.history().Entries, 5)
+}
+
+// runEachWayToRollBack runs a test once for the CLI's rollback of an unconfirmed change, and once for that of a server.
+func runEachWayToRollBack(t *testing.T, text string, test func(t *testing.T, f *fixture, rollBack func(*api.Unconfirmed))) {
+	f := newFixture(t, "")
+	for name, way := range waysToRollBack {
+		f.run(name, text, func(t *testing.T, f *fixture) {
+			test(t, f, func(u *api.Unconfirmed) { way(f, *u) })
+			f.requireConsistent()
+		})
+	}
+}
+
+func TestEnlargedTierRollsBack(t *testing.T) {
+	t.Parallel()
+	balancer := func(fields ...string) string {
+		return internalBalancer("lb", "app", append(fields, "backends: [a]")...)
+	}
+	runEachWayToRollBack(t, leasing+balancer()+virtualIP("v", "app", "a"), func(t *testing.T, f *fixture, rollBack func(*api.Unconfirmed)) {
+		u := f.applyProvisional(tier("app", `10.0.0.0/23, "fd00::/63"`))
+		for _, address := range []string{"10.0.0.9", "10.0.1.0", "10.0.1.1", "fd00::9", "fd00:0:0:1::"} {
+			f.requireRejected(attachment("new", "app", `addresses: ["`+address+`"]`), "it would prevent a rollback")
+		}
+		f.apply(attachment("new", "app", `addresses: [10.0.1.99, "fd00:0:0:1::99"]`))
+		rollBack(u)
+		require.Equal(t, f.state(1), f.structure())
+	})
+}
+
+func TestRollbackDoesNotKeepAddedProbeSources(t *testing.T) {
+	t.Parallel()
+	stored := shop + attachment("a", "app") + attachment("b", "db") + internalBalancer("lb", "app", "backends: [a], healthCheck: {}")
+	runEachWayToRollBack(t, stored, func(t *testing.T, f *fixture, rollBack func(*api.Unconfirmed)) {
+		rollBack(f.applyProvisional(tier("db", "10.0.2.0/23") +
+			internalBalancer("lb", "app", "backends: [a, b], healthCheck: {sources: [{tier: db, address: 10.0.2.255}]}")))
+		require.Equal(t, f.state(1), f.structure())
+	})
+}
+
+func TestRepairOfExpectationRollsBack(t *testing.T) {
+	t.Parallel()
+	runEachWayToRollBack(t, shop+expectClosed, func(t *testing.T, f *fixture, rollBack func(*api.Unconfirmed)) {
+		f.with(engine.Options{OverrideExpectations: true}).apply(leakyACL)
+		rollBack(f.applyProvisional(shop))
+		require.Equal(t, f.state(2), f.structure())
+		require.False(t, f.history().Entries[0].Overridden)
+
+		// An ordinary rollback still checks the expectations.
+		f.apply(shop)
+		requireCode(t, f.tryRollback(api.RollbackOptions{}), diag.CodeExpectation)
+	})
+}
+
+func TestProvisionalChangeIsRejectedIfItsOwnRollbackWouldFail(t *testing.T) {
+	t.Parallel()
+	gateways := func(ofShop, ofOps string) string {
+		return gateway("g", "addresses: [203.0.113."+ofShop+"]") + gateway("ops/g", "addresses: [203.0.113."+ofOps+"]")
+	}
+	smallerOffer := peering("shop", "ops", "cidrs: [10.0.1.0/24]")
+	f := newFixture(t, "")
+	for name, c := range map[string]struct{ stored, change, want string }{
+		"address moves to another VPC": {change: gateways("12", "10"), want: "203.0.113.10"},
+		"peer uses withdrawn prefix":   {change: smallerOffer + blackhole("ops/r", "10.0.0.0/16"), want: "overlaps addresses"},
+		"expectation of peer is repaired": {stored: expectation("ops/e", "t", "10.0.2.9", "tcp/80", "allow"), change: smallerOffer,
+			want: "expectation of the peer VPC ops"},
+	} {
+		f.run(name, shop+opsVPC+link("shop", "ops")+publicNetwork(10, 13)+gateways("10", "11"), func(t *testing.T, f *fixture) {
+			f.with(engine.Options{OverrideExpectations: true}).apply(c.stored)
+			f.provisional().requireRejected(c.change, "cannot be rolled back", c.want)
+			f.apply(c.change)
+		})
+	}
+}
+
+func TestRecreatedGuestMustNotPreventRollback(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+attachment("a", "app")+virtualIP("v", "app", "a"))
+	f.applyProvisional(virtualIP("v", "app", ""))
+	f.delete("Attachment a")
+	f.requireRejected(attachment("a", "db"), "it would prevent a rollback")
+	f.apply(attachment("a", "app"))
+	f.rollBack(0)
+}
+
+func TestRollbackNamesResourcesThatItDrops(t *testing.T) {
+	t.Parallel()
+	guests := shop + shopGateway + attachment("x", "app") + attachment("y", "app")
+	runEachWayToRollBack(t, guests, func(t *testing.T, f *fixture, rollBack func(*api.Unconfirmed)) {
+		for _, change := range []string{guests + portForward("ssh", "22", "y"), guests} { // moves the forward, or deletes it
+			f.apply(guests + portForward("ssh", "22", "x"))
+			require.NoError(t, f.provisional().tryPrune(change))
+			u := f.history().Unconfirmed
+			f.delete("Attachment x")
+
+			p, err := f.PlanRollback(f.ctx, "shop", api.RollbackOptions{})
+			require.NoError(t, err)
+			require.Contains(t, p.Diagnostics.String(), "PortForward shop/ssh: the rollback drops it, because Attachment shop/x has been deleted")
+
+			rollBack(u)
+			require.True(t, f.history().RolledBack(u))
+			require.Equal(t, []string{"PortForward shop/ssh"}, f.history().Entries[0].Dropped)
+		}
+	})
 }

@@ -124,7 +124,8 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	var state *model.Graph
 	undoesPending := pending != nil && target == pending.Number-1
 	if undoesPending {
-		state, err = log.BeforePending()
+		state, r.Dropped, err = log.BeforePending()
+		r.Gate = tolerateViolations(r.Gate, b.vpc)
 		if pending.Expired(r.Now) {
 			r.Operation = api.OperationExpiry
 			r.Manager = pending.Manager
@@ -167,6 +168,22 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	r.EndPending = pending != nil
 	b.result.RollbackTo = &target
 	return plan.Build(ctx, b.NB, snap, r)
+}
+
+// tolerateViolations returns a gate that only warns about the expectations of one VPC. An unconfirmed
+// change may have repaired a failing expectation, and that must not prevent its rollback.
+func tolerateViolations(gate plan.Gate, vpc string) plan.Gate {
+	return func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
+		found := gate(ctx, part, before, after, changed)
+		for i, d := range found {
+			if part.VPC == vpc && d.Code == diag.CodeExpectation {
+				found[i].Severity = diag.LevelWarning
+				found[i].Code = "" // with the code, the history could record an override
+				found[i].Fix = ""
+			}
+		}
+		return found
+	}
 }
 
 // checkRuntimeRefs rejects the restored resources that need a Runtime resource which has been deleted

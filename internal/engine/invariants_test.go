@@ -159,6 +159,9 @@ func (c *invariants) checkGateway(r *model.Resource, spec *model.GatewaySpec) {
 	}
 	for _, name := range routed {
 		for _, prefix := range c.resolve(r, model.KindTier, name).(*model.TierSpec).CIDRs {
+			if !slices.ContainsFunc(spec.Addresses, func(a netip.Addr) bool { return a.Is4() == prefix.Addr().Is4() }) {
+				continue // a gateway routes only the IP families in which it has an address
+			}
 			key := "network " + spec.Network
 			require.False(c.t, slices.ContainsFunc(c.subnets[key], prefix.Overlaps), "%s routes another VPC's %s", r.ID(), prefix)
 			c.subnets[key] = append(c.subnets[key], prefix)

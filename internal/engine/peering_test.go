@@ -342,7 +342,9 @@ func TestOnlyPeersOwnerOverridesItsExpectations(t *testing.T) {
 	require.NotContains(t, err.Error(), "secret")
 	require.Contains(t, f.apply(peering("shop", "ops")).Diagnostics.String(), "ops/secret")
 
+	f.delete("Expectation ops/secret")
 	require.NoError(t, f.provisional().asTenant("shop").tryPrune(shop))
+	f.apply(expected)
 	f.passDeadline()
 	require.NoError(t, confirm(f), "the automatic rollback must not override the expectation")
 	require.Empty(t, f.listLinkPorts())

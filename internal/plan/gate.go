@@ -137,7 +137,11 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 	}
 	pending := history.Pending(sp.reads, sp.scope)
 
-	// This request may be provisional itself.
+	// This request may be a rollback, or provisional itself.
+	for _, dropped := range sp.request.Dropped {
+		problem := fmt.Sprintf("the rollback drops it, because %s has been deleted", dropped.Missing)
+		sp.report(model.Placeholder(dropped.ID).FieldWarning("", problem, "if you still need it, apply it again"))
+	}
 	if sp.request.ConfirmWithin > 0 {
 		if err := sp.checkProvisional(ctx); err != nil {
 			return err
@@ -180,14 +184,24 @@ func (sp *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, er
 	if err != nil {
 		return nil, err
 	}
-	previous, err := log.BeforePending()
+
+	// A new guest can have the name of a deleted one. The rollback then restores the references to that name.
+	var created []*model.Resource
+	for _, c := range sp.affected {
+		if c.before == nil && c.after != nil && c.id.Kind.Lifecycle() == model.Runtime {
+			created = append(created, c.after)
+		}
+	}
+	log.AddRuntime(created)
+
+	previous, _, err := log.BeforePending()
 	if errors.As(err, new(*api.InvalidError)) {
 		return nil, nil
 	}
 	return previous, err
 }
 
-// checkProvisional checks the resources outside the history in a change that needs confirmation.
+// checkProvisional rejects a change that needs confirmation, if its rollback would fail or be incomplete.
 func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 	for _, c := range sp.affected {
 		// The history keeps only the previous versions of readable, Versioned resources.
@@ -210,7 +224,63 @@ func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 		}
 	}
 
+	if err := sp.checkRestorable(ctx); err != nil {
+		return err
+	}
 	return sp.checkRollbackPossible(ctx, sp.snap.Graph.Clone(), nil)
+}
+
+// checkRestorable validates the structure that the rollback of this provisional change would restore.
+//
+// Each VPC is confirmed or rolled back by itself, so the changes of the request's other VPCs may stay. Suppose that
+// a file moves a public address from "shop" to "bank". "shop" could not get it back while "bank" has it.
+func (sp *scopePlanner) checkRestorable(ctx context.Context) error {
+	if sp.scope == model.SharedScope || !sp.changesStructure() {
+		return nil
+	}
+
+	state := sp.snap.Graph.Clone()
+	for _, other := range sp.planner.sortedScopes() {
+		if other != sp {
+			other.applyTo(state)
+		}
+	}
+	var restored []*model.Resource
+	for _, c := range sp.affected {
+		if c.entersHistory() && c.before != nil {
+			r := c.before.AsInput()
+			state.Put(r)
+			restored = append(restored, r)
+		}
+	}
+
+	// These reads are not preconditions. Another writer can take what the rollback needs after the commit too.
+	view := sp.snap.NewReadSet().View(state)
+	validator := model.NewValidator(restored, sp.planner.plan.Desired.Get)
+	validator.Stored = sp.planner.plan.Desired
+	found, err := validator.Validate(ctx, view, model.Structure(state, sp.scope))
+	if err != nil {
+		return err
+	}
+
+	reject := func(problem string) {
+		sp.report(model.Placeholder(model.VPCID(sp.scope)).FieldError("", "the change cannot be rolled back: "+problem,
+			"apply it in parts, or without a confirmation deadline"))
+	}
+	for _, d := range found.Errors() {
+		reject(d.Resource + ": " + d.Problem)
+	}
+
+	// A rollback ignores the expectations of its own VPC, but not those of a peer.
+	for _, peer := range sp.group.scopes {
+		if sp.request.Gate == nil || !slices.Contains(peer.changedPeers, sp) {
+			continue
+		}
+		if sp.request.Gate(ctx, &api.VPCPlan{VPC: peer.scope}, model.Unguarded(peer.after), view, sp.listModified()).HasErrors() {
+			reject("the rollback would break an expectation of the peer VPC " + peer.scope)
+		}
+	}
+	return nil
 }
 
 // checkRollbackPossible validates the written Runtime resources against the structure

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/internal/store/history"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -91,6 +92,8 @@ type Request struct {
 	User, Message string
 	// RollbackTo is the state that a rollback restores.
 	RollbackTo *int
+	// Dropped lists the resources that a rollback cannot restore. They are reported, and recorded in the history.
+	Dropped []history.Dropped
 	// ConfirmWithin makes structural changes provisional if it is not zero.
 	ConfirmWithin time.Duration
 	// EndPending ends the wait for confirmation in the request's VPCs.

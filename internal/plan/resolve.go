@@ -133,6 +133,11 @@ func (p *planner) applyPuts() {
 		if old != nil {
 			r = r.Inherit(old)
 		}
+		if p.request.RollbackTo != nil {
+			// A revision has all of its allocated values. One that was added since, such as the source
+			// of a health check, may not fit the older tiers.
+			r = r.WithSpec(m.Resource.Spec)
+		}
 
 		p.setDesired(m.ID, r)
 	}

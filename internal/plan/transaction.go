@@ -213,7 +213,12 @@ func (sp *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last
 	}
 
 	entry, previous := sp.buildHistoryEntry(changes)
-	if len(entry.Changes) == 0 {
+	if last && sp.isRequested() {
+		for _, dropped := range sp.request.Dropped {
+			entry.Dropped = append(entry.Dropped, dropped.ID.String())
+		}
+	}
+	if len(entry.Changes) == 0 && len(entry.Dropped) == 0 {
 		return nil
 	}
 	entry, err := history.Append(batch, sp.scope, sp.request.OperationID, entry, previous)

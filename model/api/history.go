@@ -38,6 +38,7 @@ type HistoryEntry struct {
 	Overridden       bool             `json:"overridden,omitempty" doc:"True if the change overrode expectations."`
 	Summary          string           `json:"summary" doc:"The change in one line."`
 	Changes          []ResourceChange `json:"changes,omitempty" doc:"The changed resources."`
+	Dropped          []string         `json:"dropped,omitempty" doc:"Resources that a rollback did not restore, because their attachment or floating IP was deleted."`
 	NoRollbackReason string           `json:"notKept,omitempty" doc:"Why earlier states cannot be restored. changes is then absent."`
 }
 

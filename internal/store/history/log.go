@@ -58,7 +58,7 @@ func (r revision) isValid(vpc string, number int) bool {
 			return false
 		}
 	}
-	hasContent := len(r.Changes) > 0 || r.NoRollbackReason != ""
+	hasContent := len(r.Changes) > 0 || len(r.Dropped) > 0 || r.NoRollbackReason != ""
 	return r.Number == number && hasContent
 }
 
@@ -99,16 +99,27 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 	return state, nil
 }
 
-// BeforePending returns the state to which the unconfirmed change would be rolled
-// back. The deletions of Runtime resources since then are cascaded into it.
-func (l *Log) BeforePending() (*model.Graph, error) {
+// AddRuntime makes the earlier states include Runtime resources that are about to be created.
+func (l *Log) AddRuntime(resources []*model.Resource) {
+	l.current = l.current.Clone()
+	for _, r := range resources {
+		l.current.Put(r)
+	}
+}
+
+// Dropped is a resource that a rollback cannot restore, because the Runtime resource Missing has been deleted.
+type Dropped struct{ ID, Missing model.ID }
+
+// BeforePending returns the state to which the unconfirmed change would be rolled back. The deletions of
+// Runtime resources since then are cascaded into it. It also returns the resources that the state loses by that.
+func (l *Log) BeforePending() (state *model.Graph, dropped []Dropped, err error) {
 	// Only a rollback, whose entry has a To, may follow the unconfirmed revision.
 	if newest := l.Newest(); newest.Number != l.Unconfirmed.Number && newest.To == nil {
-		return nil, l.Errorf("the unconfirmed revision %d is not the newest; confirm it to keep the current state", l.Unconfirmed.Number)
+		return nil, nil, l.Errorf("the unconfirmed revision %d is not the newest; confirm it to keep the current state", l.Unconfirmed.Number)
 	}
-	state, err := l.StateAt(l.Unconfirmed.Number - 1)
+	state, err = l.StateAt(l.Unconfirmed.Number - 1)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
 	// Remove the references to deleted Runtime resources one by one. Detach returns nil for a resource that cannot
@@ -119,14 +130,18 @@ func (l *Log) BeforePending() (*model.Graph, error) {
 			if !missing || id.Kind.Lifecycle() != model.Runtime {
 				break
 			}
-			state.Delete(r.ID())
-			r = r.Detach(id)
-			if r != nil {
-				state.Put(r)
+
+			detached := r.Detach(id)
+			if detached != nil {
+				state.Put(detached)
+			} else {
+				state.Delete(r.ID())
+				dropped = append(dropped, Dropped{ID: r.ID(), Missing: id})
 			}
+			r = detached
 		}
 	}
-	return state, nil
+	return state, dropped, nil
 }
 
 // Errorf returns an *api.InvalidError about the VPC's history.

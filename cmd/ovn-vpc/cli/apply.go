@@ -48,11 +48,11 @@ A change that violates an existing or new expectation is rejected (exit code 3).
 
 --confirm-within rolls the change back unless "ovn-vpc confirm" is run in time.
 Changes to attachments and floating IPs are not rolled back. The command waits,
-and exits with 0 after a confirmation or 1 after a rollback. SIGINT and SIGTERM
-roll back immediately. If the process is killed, a running server or the next
-command that changes the VPC rolls back after the deadline. While a change is
-unconfirmed, only attachments and floating IPs can be changed; other changes to
-the VPC fail with exit code 4.
+and exits with 0 after a confirmation, 1 after a rollback, or 4 if the rollback
+fails and the change is still in effect. SIGINT and SIGTERM roll back immediately.
+If the process is killed, a running server or the next command that changes the
+VPC rolls back after the deadline. While a change is unconfirmed, only attachments
+and floating IPs can be changed; other changes to the VPC fail with exit code 4.
 
 A corrupt stored record blocks changes to its VPC (exit code 1), except to
 unrelated attachments and floating IPs. Other VPCs in the input are still

@@ -100,11 +100,17 @@ func (a *app) awaitConfirmations(ctx context.Context, b backend, changes []api.U
 
 	ctx, cancel := context.WithTimeout(ctx, a.flags.confirmWithin)
 	defer cancel()
-	var errs []error
+
+	// The changes that are still in effect come first in the error.
+	var failed, others []error
 	for _, change := range changes {
-		errs = append(errs, a.awaitOrRollBack(ctx, b, change))
+		if err := a.awaitOrRollBack(ctx, b, change); errors.Is(err, errRollbackFailed) {
+			failed = append(failed, err)
+		} else {
+			others = append(others, err)
+		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(failed, others...)...)
 }
 
 // awaitOrRollBack polls for the confirmation of a change, and rolls it back when ctx is done.
@@ -115,7 +121,7 @@ func (a *app) awaitOrRollBack(ctx context.Context, b backend, change api.Unconfi
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
-			if resolved, err := a.pollConfirmation(ctx, b, change); resolved {
+			if state, err := a.pollConfirmation(ctx, b, change); state == changeResolved {
 				return err
 			}
 		}
@@ -125,38 +131,74 @@ func (a *app) awaitOrRollBack(ctx context.Context, b backend, change api.Unconfi
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.flags.timeout)
 	defer cancel()
 	_, rollbackErr := b.Rollback(ctx, change.VPC, api.RollbackOptions{Unconfirmed: change.Number}, api.WaitNone)
+
 	if rollbackErr == nil {
-		return newRolledBackError(change)
+		history, err := b.History(ctx, change.VPC)
+		if err != nil { // for example, the rollback has deleted a new VPC
+			return newRolledBackError(change, nil)
+		}
+		return newRolledBackError(change, history.Entries)
 	}
 
 	// Another client may have confirmed or rolled back the change since the last poll.
-	if resolved, err := a.pollConfirmation(ctx, b, change); resolved {
+	state, err := a.pollConfirmation(ctx, b, change)
+	if state == changeResolved {
 		return err
 	}
-	return fmt.Errorf("VPC %s: cannot roll back revision %d (a server or the next command that changes the VPC will retry): %w",
-		change.VPC, change.Number, rollbackErr)
+	return newRollbackFailedError(change, state, rollbackErr)
 }
 
-// pollConfirmation reports whether a change was confirmed or rolled back; a rollback is returned as
-// an error. If the history cannot be read, the change counts as unresolved.
-func (a *app) pollConfirmation(ctx context.Context, b backend, change api.Unconfirmed) (resolved bool, err error) {
+// changeState is what the history says about a change that was applied with --confirm-within.
+type changeState int
+
+const (
+	changeUnknown  changeState = iota // the history cannot be read
+	changePending                     // still in effect, and not confirmed
+	changeResolved                    // confirmed or rolled back
+)
+
+// pollConfirmation returns the state of a change. It returns an error only if the change was rolled back.
+func (a *app) pollConfirmation(ctx context.Context, b backend, change api.Unconfirmed) (changeState, error) {
 	history, err := b.History(ctx, change.VPC)
 	switch {
 	case errors.As(err, new(*api.NotFoundError)): // rolling back a new VPC deletes it
-		return true, newRolledBackError(change)
+		return changeResolved, newRolledBackError(change, nil)
 	case err != nil:
 		a.newLogger().Info("cannot read the confirmation status", "vpc", change.VPC, "error", err)
-		return false, nil
-	case history.Unconfirmed != nil && history.Unconfirmed.ID == change.ID: // still waiting
-		return false, nil
+		return changeUnknown, nil
+	case history.Unconfirmed != nil && history.Unconfirmed.ID == change.ID:
+		return changePending, nil
 	case history.RolledBack(&change):
-		return true, newRolledBackError(change)
+		return changeResolved, newRolledBackError(change, history.Entries)
 	}
 
 	a.printer.Noticef("VPC %s: revision %d confirmed.", change.VPC, change.Number)
-	return true, nil
+	return changeResolved, nil
 }
 
-func newRolledBackError(change api.Unconfirmed) error {
-	return fmt.Errorf("VPC %s: revision %d was not confirmed and has been rolled back", change.VPC, change.Number)
+// newRolledBackError reports a rollback, and names the resources that it has dropped according to the VPC's history.
+func newRolledBackError(change api.Unconfirmed, entries []api.HistoryEntry) error {
+	var dropped []string
+	for _, e := range entries {
+		if e.To != nil && *e.To == change.Number-1 {
+			dropped = append(dropped, e.Dropped...)
+		}
+	}
+
+	text := fmt.Sprintf("VPC %s: revision %d was not confirmed and has been rolled back", change.VPC, change.Number)
+	if len(dropped) > 0 {
+		text += "; " + view.DescribeDropped(dropped)
+	}
+	return errors.New(text)
+}
+
+// newRollbackFailedError does not wrap the cause, because printError would then show only the diagnostics of the cause.
+func newRollbackFailedError(change api.Unconfirmed, state changeState, cause error) error {
+	verb := "is still"
+	if state == changeUnknown {
+		verb = "may still be" // a server may have rolled it back
+	}
+	fix := fmt.Sprintf(`remove the cause and run "ovn-vpc rollback %s", or keep the change with "ovn-vpc confirm %[1]s"`, change.VPC)
+	return fmt.Errorf("VPC %s: revision %d %s in effect, because %w (%s): %s",
+		change.VPC, change.Number, verb, errRollbackFailed, fix, cause.Error())
 }

@@ -22,7 +22,7 @@ const (
 	exitFailure     = 1
 	exitCheckFailed = 2 // see errCheckFailed
 	exitInvalid     = 3 // invalid input or usage
-	exitConflict    = 4 // concurrent change or stale approval
+	exitConflict    = 4 // concurrent change, stale approval or failed rollback
 )
 
 var (
@@ -30,6 +30,9 @@ var (
 	// unreachable destination or a violated expectation. It sets the exit code and is not printed.
 	errCheckFailed = errors.New("check failed")
 	errInterrupted = errors.New("interrupted")
+	// errRollbackFailed reports that an unconfirmed change stays. Its exit code takes precedence, because
+	// exitFailure would tell a script that the change was rolled back.
+	errRollbackFailed = errors.New("its rollback failed")
 )
 
 // usageError reports an invalid command line.
@@ -51,6 +54,8 @@ func exitCodeFor(err error) int {
 	switch {
 	case err == nil:
 		return exitOK
+	case errors.Is(err, errRollbackFailed):
+		return exitConflict
 	case errors.Is(err, errCheckFailed):
 		return exitCheckFailed
 	case errors.Is(err, errInterrupted):
@@ -77,8 +82,9 @@ func (a *app) finishCommand(err error) int {
 		a.printError(err)
 	}
 
-	if err := a.printer.Out.Flush(); err != nil && code != exitFailure {
-		a.printer.Noticef("error: writing the output: %v", err)
+	flushErr := a.printer.Out.Flush()
+	if flushErr != nil && code != exitFailure && !errors.Is(err, errRollbackFailed) {
+		a.printer.Noticef("error: writing the output: %v", flushErr)
 		return exitFailure
 	}
 	return code

@@ -35,8 +35,16 @@ func formatOperation(e api.HistoryEntry) string {
 
 func summarizeRevision(e api.HistoryEntry) string {
 	text := e.Summary
+	if len(e.Dropped) > 0 {
+		text += " (" + DescribeDropped(e.Dropped) + ")"
+	}
 	if e.NoRollbackReason != "" {
 		text += " (cannot be rolled back: " + joinLines(e.NoRollbackReason) + ")"
 	}
 	return strings.TrimSpace(text)
+}
+
+// DescribeDropped names the resources of api.HistoryEntry.Dropped.
+func DescribeDropped(resources []string) string {
+	return "dropped for lack of an attachment or floating IP: " + stripControl(strings.Join(resources, ", "))
 }

@@ -35,6 +35,8 @@ import (
 type countingDatabase struct {
 	*nbdb.Client
 	commits, scans, rowsRead atomic.Int64
+	// rowCommits counts the transactions that change rows. It leaves out those that only begin or end a pause.
+	rowCommits atomic.Int64
 	// beforeCommit, if set, runs once before the next transaction.
 	beforeCommit atomic.Pointer[func()]
 	// monitorGate keeps new monitors from starting while it is locked.
@@ -55,6 +57,9 @@ func (c *countingDatabase) Monitor(ctx context.Context, h nbdb.Handler, queries 
 
 func (c *countingDatabase) Commit(ctx context.Context, p txn.Transaction, bump bool) (int, error) {
 	c.commits.Add(1)
+	if len(p.Rows) > 0 {
+		c.rowCommits.Add(1)
+	}
 	if hook := c.beforeCommit.Swap(nil); hook != nil {
 		(*hook)()
 	}

@@ -404,7 +404,7 @@ func TestConcurrentRuleEditsAreNotLost(t *testing.T) {
 		}
 		return nil
 	})
-	require.Less(t, f.nb.commits.Load()+other.nb.commits.Load(), int64(2*callers*each), "too many retries: edits on the same server conflicted")
+	require.Less(t, f.nb.rowCommits.Load()+other.nb.rowCommits.Load(), int64(2*callers*each), "too many retries: edits on the same server conflicted")
 	rules := f.listRules(aclPath)
 	require.Len(t, rules, 1+callers*each)
 	ports := map[string]bool{}

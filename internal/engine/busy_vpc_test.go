@@ -30,18 +30,22 @@ func joining(name string) action { return attaching(name, "app", "securityGroups
 
 // churnMembers lets another process create or delete a member before each transaction. It returns their number.
 func (f *fixture) churnMembers(change action) (writes int) {
+	return f.churn(change, func(i int) action {
+		if i%2 == 0 {
+			return joining("job")
+		}
+		return deleting("Attachment job")
+	})
+}
+
+// churn lets another process try its next write before each transaction of a change. It returns the number of committed writes.
+func (f *fixture) churn(change action, write func(i int) action) (writes int) {
 	now := time.Now()
 	f.Now = func() time.Time { return now } // the pause must not expire on a slow machine
 	autoscaler := f.newPeer()
 	autoscaler.Now = f.Now
-	churn := func() bool {
-		if writes%2 == 0 {
-			return autoscaler.tryWithoutWaiting(joining("job"))
-		}
-		return autoscaler.tryWithoutWaiting(deleting("Attachment job"))
-	}
 	interfere := func(commit func() error) error {
-		if churn() {
+		if autoscaler.tryWithoutWaiting(write(writes)) {
 			writes++
 		}
 		return commit()
@@ -52,7 +56,7 @@ func (f *fixture) churnMembers(change action) (writes int) {
 	require.NoError(f.t, change(f))
 	f.db.hooks = nil
 
-	require.True(f.t, churn(), "the guests must continue afterwards")
+	require.True(f.t, autoscaler.tryWithoutWaiting(write(writes)), "the autoscaler must continue afterwards")
 	return writes
 }
 
@@ -73,6 +77,31 @@ func TestGuestsCannotStarveAChangeOfTheStructure(t *testing.T) {
 
 			require.Equal(t, 2, f.churnMembers(change), "one during the first attempt, and one before the pause")
 			require.EqualValues(t, 2, f.db.sent.Load())
+			f.requireConsistent()
+		})
+	}
+}
+
+// The backends of a load balancer are part of the structure, so the rule conflicts on the head of the history.
+func TestNewBackendsCannotStarveARule(t *testing.T) {
+	t.Parallel()
+	withBackend := func(i int) string { return internalBalancer("www", "app", fmt.Sprintf("backends: [vm%d]", i%2)) }
+	stored := shop + securityGroup("base") + attachment("vm0", "app") + attachment("vm1", "app") + internalBalancer("www", "app")
+
+	f := newFixture(t, "")
+	for name, c := range map[string]struct {
+		change       action
+		lostAttempts int
+	}{
+		"apply": {changeRule, 1},
+		"edit":  {editing(put(securityGroup("base", "protocol: tcp, ports: [5432]"))), 3},
+	} {
+		f.runFromEachSource(name, stored, func(t *testing.T, f *fixture) {
+			f.storeEachKind()
+
+			writes := f.churn(c.change, func(i int) action { return editing(put(withBackend(i))) })
+			require.Equal(t, c.lostAttempts+1, writes, "one during each lost attempt, and one before the pause")
+			require.EqualValues(t, c.lostAttempts+1, f.db.sent.Load())
 			f.requireConsistent()
 		})
 	}
@@ -212,6 +241,44 @@ func TestChangeThatLosesToAPauseDoesNotBeginTheNext(t *testing.T) {
 		return commit()
 	})
 	require.NoError(t, changeRule(f))
+}
+
+// Suppose that two changes both concern ops and shop, and that each has paused one of these VPCs.
+// If they kept their pauses while waiting, each would wait for the other.
+func TestWaitingChangeEndsItsOwnPauses(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+busyShop+opsVPC)
+	f.storeEachKind()
+	now := time.Now()
+	f.Now = func() time.Time { return now } // no pause expires
+	other := f.newPeer()
+	other.Now = f.Now
+	changeBoth := applying(acl("ops/l", "protocol: tcp") + securityGroup("base", "protocol: udp"))
+
+	// The change commits ops first, so let it lose in shop. While it pauses shop, its work in ops is undone, and ops is paused.
+	pauseOps := func(other *fixture) error {
+		other.delete("ACL ops/l")
+		other.pause(store.PauseOfVPC("ops"), now.Add(store.PauseLifetime))
+		return nil
+	}
+	requirePaused := func(*fixture) error {
+		require.False(t, other.tryWithoutWaiting(joining("early")), "the change must have paused shop")
+		return nil
+	}
+	f.intercept(pass, f.preempt(joining("a")), f.followWith(pass, requirePaused, pauseOps))
+
+	// Check while the change waits, because every change ends its pauses when it returns.
+	ctx, cancel := context.WithCancel(f.ctx)
+	defer cancel()
+	waiting := f.with(f.Options)
+	waiting.ctx = ctx
+	waiting.Log = onLog("another change of VPC ops", func() {
+		require.True(t, other.tryWithoutWaiting(joining("b")), "shop is still paused")
+		cancel()
+	})
+
+	require.ErrorIs(t, changeBoth(waiting), context.Canceled)
+	require.Contains(t, f.attachmentNames(), "b")
 }
 
 func TestPauseOfAVPCIsNotRenewed(t *testing.T) {

@@ -237,7 +237,9 @@ func TestRollbackUndoesConcurrentChangeOnlyWithExplicitTarget(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop)
 	f.apply(acl("one"))
-	f.intercept(f.preempt(applying(acl("two"))), f.preempt(applying(acl("three"))))
+
+	// The first rollback, its pause, the end of that pause, and the second rollback.
+	f.intercept(f.preempt(applying(acl("two"))), pass, pass, f.preempt(applying(acl("three"))))
 	requireError[*api.ConflictError](t, f.tryRollback(api.RollbackOptions{}), "to revision 3")
 	require.Zero(t, f.db.committed.Load())
 	f.rollBack(1)

@@ -37,9 +37,18 @@ func TestObserverSeesEachAttempt(t *testing.T) {
 	t.Parallel()
 	f, observer := newNorthdFixture(t), &recordingObserver{}
 	f.Observer = observer
-	f.intercept(failWith(errInjected), f.preempt(applying(leakyACL)), loseRequest)
+	f.intercept(failWith(errInjected), f.preempt(applying(leakyACL)), pass, loseRequest)
 	require.ErrorIs(t, f.tryApply(vpnGateway), errInjected)
 	f.applyAndWait(acl("more"))
 	f.apply(acl("more"))
-	require.Equal(t, []string{"plan 0", "failed", "plan 0", "conflict", "plan 1", "unknown", "plan 2", "committed", "sb", "plan 0"}, observer.calls)
+	require.Equal(t, []string{
+		"plan 0", "failed",
+		"plan 0", "conflict",
+		"committed", // the pause
+		"plan 1", "unknown",
+		"plan 2", "committed",
+		"committed", // the end of the pause
+		"sb",
+		"plan 0",
+	}, observer.calls)
 }

@@ -54,8 +54,9 @@ func (s step) changesShared() bool {
 	})
 }
 
-// changesStructure reports whether a transaction changes the structure of a VPC. Its gates may have read
-// every member of a security group, so that any attach or detach invalidates it.
+// changesStructure reports whether a transaction changes the structure of a VPC. Any other such change
+// invalidates it, even a new backend of a load balancer. So does any attach or detach, if its gates have read
+// every member of a security group.
 func (s step) changesStructure(vpc string) bool {
 	return slices.ContainsFunc(s.plan.VPCs[s.part].Changes, func(c api.ResourceChange) bool {
 		return c.ID().Scope() == vpc && c.Kind.Lifecycle() == model.Versioned
@@ -81,10 +82,15 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 		return
 	}
 
-	// A change that is known to read all members pauses at once. An attach normally succeeds on a retry, so it pauses
-	// only after several. It can need that: the first guest with some combination of tier and groups may read all members too.
-	readsAllMembers := s.changesStructure(vpc) || op.Openings != nil
-	if !readsAllMembers && op.attempt+1 < attemptsBeforePause {
+	// A change that is known to conflict with many writers pauses at once. An attach normally succeeds on a retry, so it
+	// pauses only after several. It can need that: the first guest with some combination of tier and groups may read all members.
+	//
+	// An edit that has lost to another change of the structure also tries again first. The edits of two servers
+	// collide often, and a pause for each collision would double their transactions and delay the attaches.
+	isCollidingEdit := op.request.Operation == api.OperationEdit && conflict.Row == store.HeadKey(vpc)
+	changesStructure := s.changesStructure(vpc) && !isCollidingEdit
+	conflictsWithMany := changesStructure || op.Openings != nil
+	if !conflictsWithMany && op.attempt+1 < attemptsBeforePause {
 		return
 	}
 

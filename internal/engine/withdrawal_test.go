@@ -15,12 +15,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
-// cancelOnRetry is a log destination that ends an operation instead of letting it plan again.
-type cancelOnRetry context.CancelFunc
+// onLog returns a logger that calls fn for each line that contains text.
+func onLog(text string, fn func()) *slog.Logger {
+	return slog.New(slog.NewTextHandler(logWatcher{text, fn}, nil))
+}
 
-func (cancel cancelOnRetry) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("planning again")) {
-		cancel()
+type logWatcher struct {
+	text string
+	fn   func()
+}
+
+func (w logWatcher) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(w.text)) {
+		w.fn()
 	}
 	return len(line), nil
 }
@@ -31,7 +38,7 @@ func (f *fixture) tryWithoutWaiting(act action) bool {
 	defer cancel()
 	impatient := f.with(f.Options)
 	impatient.ctx = ctx
-	impatient.Log = slog.New(slog.NewTextHandler(cancelOnRetry(cancel), nil))
+	impatient.Log = onLog("planning again", cancel)
 	err := act(impatient)
 	if err != nil {
 		require.ErrorIs(f.t, err, context.Canceled)

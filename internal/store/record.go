@@ -27,6 +27,9 @@ const (
 
 	// A claim is an entry that reserves a unique value, such as an IP address, for a resource.
 	claimPrefix = "claim/"
+
+	// A head is an entry that points to the newest revision of a VPC. Package history writes it.
+	headPrefix = "head/"
 )
 
 // The fields of a record that hold the model.Resource.
@@ -88,6 +91,9 @@ func markerKey(id model.ID) string {
 }
 
 func claimKey(c model.Claim) string { return claimPrefix + c.Key() }
+
+// HeadKey returns the key of the head of a VPC's history. Every change of the VPC's structure guards and replaces that entry.
+func HeadKey(vpc string) string { return headPrefix + vpc }
 
 // specVersionField returns the field that changes with a resource's spec and OVN rows. Only the kinds that form
 // the structure of a VPC (model.Versioned), such as tiers and ACLs, have a separate field for that.

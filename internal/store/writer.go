@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -366,10 +367,14 @@ func (b *Batch) buildGuard(key string) txn.Guard {
 	return g
 }
 
-// FindGuardedScope returns the scope of the record or offer that a guard with this name protects. It returns false for other guards.
+// FindGuardedScope returns the scope of the record, head or offer that a guard with this name protects.
+// It returns false for other guards.
 func FindGuardedScope(name string) (scope string, ok bool) {
 	if id, isRecord := recordID(name); isRecord {
 		return id.Scope(), true
+	}
+	if vpc, isHead := strings.CutPrefix(name, headPrefix); isHead {
+		return vpc, true
 	}
 	return offerScope(name)
 }

@@ -45,8 +45,6 @@ type head struct {
 	OperationID string `json:"operationID"`
 }
 
-func headKey(vpc string) string { return "head/" + vpc }
-
 func (h head) revisionKey(vpc string, number int) string {
 	return fmt.Sprintf("%s%s/%s/%d", revisionPrefix, vpc, h.Epoch, number)
 }
@@ -77,7 +75,7 @@ type storedVersion struct {
 // deleted resources. Append returns the entry with Number, Summary and NoRollbackReason set.
 func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, previous []*model.Resource) (api.HistoryEntry, error) {
 	var h head
-	if !b.Get(headKey(vpc), &h) || h.Number < 1 || h.Number >= math.MaxInt32 {
+	if !b.Get(store.HeadKey(vpc), &h) || h.Number < 1 || h.Number >= math.MaxInt32 {
 		// The VPC is new, or its head is lost or corrupt. Start a new history.
 		h = head{Epoch: operationID}
 		if first := entry.Changes[0]; first.ID() != model.VPCID(vpc) || first.Action != api.ActionCreate {
@@ -101,7 +99,7 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 		versions = nil
 	}
 
-	b.Put(headKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID})
+	b.Put(store.HeadKey(vpc), store.ClassState, vpc, head{entry.Number, h.Epoch, operationID})
 	b.Put(h.revisionKey(vpc, entry.Number), store.ClassArchive, vpc, revision{HistoryEntry: entry, Previous: versions})
 	if entry.Number > maxRevisions {
 		b.Delete(h.revisionKey(vpc, entry.Number-maxRevisions), store.ClassArchive)
@@ -112,11 +110,11 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 // Delete removes all history of a VPC.
 func Delete(b *store.Batch, vpc string) {
 	var h head
-	b.Get(headKey(vpc), &h)
+	b.Get(store.HeadKey(vpc), &h)
 	for _, key := range h.revisionKeys(vpc) {
 		b.Delete(key, store.ClassArchive)
 	}
-	for _, key := range []string{headKey(vpc), pendingPrefix + vpc, overridePrefix + vpc} {
+	for _, key := range []string{store.HeadKey(vpc), pendingPrefix + vpc, overridePrefix + vpc} {
 		b.Delete(key, store.ClassState)
 	}
 }

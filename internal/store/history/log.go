@@ -25,7 +25,7 @@ type Log struct {
 // Load reads the history of a VPC that the snapshot covers. Entries end at the first missing revision.
 func Load(ctx context.Context, snap *store.Snapshot, vpc string) (*Log, error) {
 	var h head
-	snap.Get(headKey(vpc), &h)
+	snap.Get(store.HeadKey(vpc), &h)
 	archived, err := snap.Fetch(ctx, h.revisionKeys(vpc))
 	if err != nil {
 		return nil, fmt.Errorf("reading the history: %w", err)

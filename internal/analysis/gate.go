@@ -466,7 +466,8 @@ func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
 		held[v.Name] = v.Holds
 	}
 
-	const fix = "revise the change, update or delete the expectation, or use --override-expectations; REST: ?overrideExpectations=true"
+	const fix = "revise the change, update or delete the expectation, " +
+		"or apply the change with --override-expectations; REST: ?overrideExpectations=true"
 	var found diag.Diagnostics
 	for _, v := range failing {
 		id := model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}

@@ -193,10 +193,15 @@ func (p *planner) releaseUsers(deletion Mutation, users []*model.Resource) {
 		}
 	}
 
-	if len(blocking) > 0 {
-		p.report(p.changes[id].subject().FieldError("", "still in use by "+diag.Abbreviate(blocking),
-			"change or delete those first, or use --cascade to do that automatically").WithCode(diag.CodeInUse))
+	if len(blocking) == 0 {
+		return
 	}
+
+	fix := "change or delete those first, or use --cascade to do that automatically; REST: ?cascade=true"
+	if p.request.Operation == api.OperationApply { // an apply and its plan cannot cascade
+		fix = "change or delete those first, or keep this resource"
+	}
+	p.report(p.changes[id].subject().FieldError("", "still in use by "+diag.Abbreviate(blocking), fix).WithCode(diag.CodeInUse))
 }
 
 // deleteWithUsers deletes a resource, and detaches or recursively deletes its users.
@@ -509,8 +514,10 @@ func CorruptRecord(id model.ID, cause error) diag.Diagnostic {
 		return model.Placeholder(id).FieldWarning("", cause.Error(),
 			"apply the resource again, or delete it; its rows are kept until then").WithCode(diag.CodeCorrupt)
 	}
-	return model.Placeholder(id).FieldWarning("", "its record is corrupt: "+cause.Error(),
-		"apply or delete the resource with --overwrite-corrupt; REST: ?overwriteCorrupt=true").WithCode(diag.CodeCorrupt)
+
+	// Any command can meet a corrupt record, so the fix names those that have the flag.
+	fix := "use ovn-vpc apply or ovn-vpc delete with --overwrite-corrupt; REST: apply or delete with ?overwriteCorrupt=true"
+	return model.Placeholder(id).FieldWarning("", "its record is corrupt: "+cause.Error(), fix).WithCode(diag.CodeCorrupt)
 }
 
 // CorruptError returns an *api.CorruptError for the diag.CodeCorrupt diagnostics, or nil.

@@ -82,7 +82,7 @@ func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.D
 
 		fix := translateText(subject.Kind, d.Fix)
 		switch {
-		case d.Code == diag.CodeInUse && strings.Contains(fix, "--cascade"):
+		case d.Code == diag.CodeInUse && strings.HasPrefix(d.Problem, "still in use by "):
 			fix = removeMemberFix
 		case d.Code == diag.CodeExpectation:
 			fix = expectationFix

@@ -25,6 +25,17 @@ func TestMessagesUseNamesOfConfiguration(t *testing.T) {
 	}
 }
 
+func TestFixForMemberInUseIsAboutOpenTofu(t *testing.T) {
+	r := &kindResource{root: objectType{kind: model.KindVPC}}
+	var out tfdiag.Diagnostics
+	r.report(&out, values{nameKey: "shop"}, diag.Diagnostics{
+		{Severity: diag.LevelError, Code: diag.CodeInUse, Problem: "still in use by Attachment shop/vm", Fix: "change or delete those first"},
+		{Severity: diag.LevelError, Code: diag.CodeInUse, Problem: "would no longer cover Tier shop/web", Fix: "delete the tiers first"},
+	})
+	assert.Equal(t, removeMemberFix, out[0].Detail())
+	assert.Equal(t, "delete the tiers first", out[1].Detail())
+}
+
 func TestWarningAboutPruneIsNotShown(t *testing.T) {
 	r := &kindResource{root: objectType{kind: model.KindVPC}}
 	var out tfdiag.Diagnostics

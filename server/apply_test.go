@@ -89,6 +89,26 @@ func TestOnlyBulkRoutesWarnAboutPrune(t *testing.T) {
 	require.NotContains(t, send("PUT", "/v1/vpcs/shop"), "not-pruned")
 }
 
+func TestPruneNamesResourcesOfOtherManagers(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	const vpc = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop"}, "spec": {"cidrs": ["10.10.0.0/16"]}}`
+
+	for _, path := range []string{"/v1/plan?manager=git&prune=true", "/v1/apply?manager=git&prune=true"} {
+		text := f.request("POST", path, vpc).requireStatus(200).text
+		require.Contains(t, text, `"code": "not-pruned"`)
+		require.Contains(t, text, `other managers: ACL shop/open of server, Tier shop/web of server"`)
+
+		// These routes have no parameter cascade.
+		rejected := f.request("POST", path+"&delete=ACL/shop/open", vpc)
+		rejected.requireProblem(409, "in-use")
+		require.NotContains(t, rejected.text, "cascade")
+	}
+
+	advised := "/v1/apply?manager=git&prune=true&delete=ACL/shop/open,Tier/shop/web"
+	require.NotContains(t, f.request("POST", advised, vpc).requireStatus(200).text, "not-pruned")
+}
+
 func TestBulkRoutesRejectInvalidInput(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	f.createShop()

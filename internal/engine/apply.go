@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -15,8 +16,8 @@ import (
 )
 
 // Apply creates or updates the set's resources and repairs their rows. With prune,
-// it deletes the other resources that this manager created in the set's VPCs.
-// Without prune, it warns about them if the set contains the VPC itself.
+// it deletes the other resources that this manager created in the set's VPCs, and warns about those of other managers.
+// Without prune, it warns about this manager's resources if the set contains the VPC itself.
 // Each VPC commits separately; the result reports which did, also after an error.
 func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
 	op := e.applyOperation(set, prune)
@@ -71,10 +72,16 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 			}
 
 			p, err := plan.Build(ctx, e.NB, snap, r)
-			if err == nil && !prune {
+			if err != nil {
+				return p, err
+			}
+
+			if prune {
+				p.Diagnostics = append(e.warnAboutOtherManagers(snap, set), p.Diagnostics...)
+			} else {
 				p.Diagnostics = append(e.warnAboutUnpruned(snap, set), p.Diagnostics...)
 			}
-			return p, err
+			return p, nil
 		})
 	return op
 }
@@ -126,17 +133,59 @@ func (e *Engine) putMutations(resources []*model.Resource) (mutations []plan.Mut
 	return mutations
 }
 
-// pruneMutations deletes the resources that this manager created in the set's VPCs, and that the set lacks.
-func (e *Engine) pruneMutations(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation) {
+// listOmitted returns the stored resources in the set's VPCs that the request neither applies nor lists for deletion.
+// It leaves out the VPCs themselves, which no prune deletes.
+func (e *Engine) listOmitted(snap *store.Snapshot, set *model.Set) (omitted []*model.Resource) {
 	for _, vpc := range set.VPCs() {
 		for _, stored := range snap.Graph.InScope(vpc) {
 			isListed := set.Get(stored.ID()) != nil || slices.Contains(e.ChangeOptions.Delete, stored.ID())
-			if !stored.Kind.Global() && stored.Manager == e.Manager && !isListed {
-				mutations = append(mutations, plan.Mutation{ID: stored.ID(), Pruned: true, Authorizer: e.Authorizer})
+			if !stored.Kind.Global() && !isListed {
+				omitted = append(omitted, stored)
 			}
 		}
 	}
+	return omitted
+}
+
+// pruneMutations deletes the resources that this manager created in the set's VPCs, and that the set lacks.
+func (e *Engine) pruneMutations(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation) {
+	for _, r := range e.listOmitted(snap, set) {
+		if r.Manager == e.Manager {
+			mutations = append(mutations, plan.Mutation{ID: r.ID(), Pruned: true, Authorizer: e.Authorizer})
+		}
+	}
 	return mutations
+}
+
+// warnAboutOtherManagers returns one warning that names the resources which a prune keeps, because another manager
+// created them. Those that expose a VPC come first. It leaves out the other Runtime resources, the attachments,
+// because an orchestrator normally creates many of them.
+func (e *Engine) warnAboutOtherManagers(snap *store.Snapshot, set *model.Set) diag.Diagnostics {
+	var exposing, others []string
+	for _, r := range e.listOmitted(snap, set) {
+		if r.Manager == e.Manager {
+			continue
+		}
+
+		name := r.ID().String() + " of " + r.Manager
+		switch info, _ := r.Kind.Info(); {
+		case info.Exposes:
+			exposing = append(exposing, name)
+		case info.Lifecycle != model.Runtime:
+			others = append(others, name)
+		}
+	}
+
+	kept := slices.Concat(exposing, others)
+	if len(kept) == 0 {
+		return nil
+	}
+	return diag.Diagnostics{{
+		Severity: diag.LevelWarning,
+		Code:     diag.CodeNotPruned,
+		Problem:  "the prune keeps resources that are not in the input, because they belong to other managers: " + strings.Join(kept, ", "),
+		Fix:      "to delete one, run ovn-vpc delete KIND VPC/NAME; REST: ?delete=KIND/VPC/NAME",
+	}}
 }
 
 // warnAboutUnpruned returns one warning that names the resources which a prune would delete.
@@ -153,7 +202,7 @@ func (e *Engine) warnAboutUnpruned(snap *store.Snapshot, set *model.Set) diag.Di
 		return nil
 	}
 
-	// A long list is cut. A forgotten port forward must not be hidden behind many attachments.
+	// A forgotten port forward must not be hidden, so the resources that expose a VPC come first. Only the others are cut.
 	var exposing, others []string
 	for _, m := range mutations {
 		if info, _ := m.ID.Kind.Info(); info.Exposes {
@@ -163,10 +212,14 @@ func (e *Engine) warnAboutUnpruned(snap *store.Snapshot, set *model.Set) diag.Di
 		}
 	}
 
+	kept := exposing
+	if len(others) > 0 {
+		kept = append(kept, diag.Abbreviate(others))
+	}
 	return diag.Diagnostics{{
 		Severity: diag.LevelWarning,
 		Code:     diag.CodeNotPruned,
-		Problem:  "resources that are not in the input are kept: " + diag.Abbreviate(slices.Concat(exposing, others)),
+		Problem:  "resources that are not in the input are kept: " + strings.Join(kept, ", "),
 		Fix:      "to delete them, use --prune; REST: ?prune=true",
 	}}
 }

@@ -33,7 +33,7 @@ const (
 	CodeForbidden   Code = "forbidden"   // the caller lacks the required role
 	CodeSyntax      Code = "syntax"      // the input is not valid YAML or JSON
 	CodeDisruption  Code = "disruption"  // the change interrupts traffic, or established connections outlive it
-	CodeNotPruned   Code = "not-pruned"  // an apply keeps resources that a prune would delete
+	CodeNotPruned   Code = "not-pruned"  // an apply or a prune keeps resources that are not in its input
 )
 
 // Diagnostic describes a problem, its location, and how to fix it. File, Line and Column are zero

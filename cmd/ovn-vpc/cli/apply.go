@@ -16,10 +16,11 @@ The changes to a VPC are normally committed in one transaction; "ovn-vpc plan"
 shows when more are needed. Applying the same files again changes nothing.
 The output lists the traffic that the change opened and closed.
 
---prune deletes resources that the same --manager applied earlier and that are no
-longer in the input. It affects only the VPCs that the input refers to, and never
-deletes a VPC, an offering or an external network. An empty input changes
-nothing. On a terminal, a prune that deletes shows the plan and asks first.
+--prune deletes resources that the same --manager created and that are not in the
+input. A warning names those of other managers, except attachments. A prune affects
+only the VPCs that the input refers to, and never deletes a VPC, an offering or an
+external network. An empty input changes nothing. On a terminal, a prune that
+deletes shows the plan and asks first.
 In a VPC with spec.deletionProtection, a prune that deletes attachments or
 floating IPs, or releases public addresses, is rejected (exit code 3) unless you
 answer that question or set --yes.

@@ -186,7 +186,7 @@ func addFilenameFlag(cmd *cobra.Command) *[]string {
 }
 
 func addPruneFlag(cmd *cobra.Command, prune *bool) {
-	cmd.Flags().BoolVar(prune, "prune", false, "Delete previously applied resources that are no longer in the input")
+	cmd.Flags().BoolVar(prune, "prune", false, "Delete the resources of this --manager that are not in the input")
 }
 
 func (a *app) addVPCFlag(cmd *cobra.Command, usage string) *string {

@@ -277,18 +277,21 @@ func (c Change) notePendingPeerings(d *api.Difference) {
 
 // CheckOpenings returns an error for all traffic that a plan's lines open and the allowed openings do not cover.
 // c is the change of the plan's own VPC.
-func CheckOpenings(part api.VPCPlan, c Change, allowed []api.Opening) (found diag.Diagnostics) {
+func CheckOpenings(ctx context.Context, part api.VPCPlan, c Change, allowed []api.Opening) (found diag.Diagnostics) {
 	for _, impact := range part.Impacts() {
-		found = append(found, c.checkImpact(impact, allowed)...)
+		found = append(found, c.checkImpact(ctx, impact, allowed)...)
 	}
 	return found
 }
 
 // checkImpact is CheckOpenings for one of the VPCs whose traffic the plan changes.
-func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnostics {
-	if part.ReachSkipped != "" {
+func (c Change) checkImpact(ctx context.Context, part api.Impact, allowed []api.Opening) diag.Diagnostics {
+	rejectUnverified := func(reason string) diag.Diagnostics {
 		vpc := model.Placeholder(model.VPCID(part.VPC))
-		return diag.Diagnostics{vpc.FieldError("", "cannot verify what the plan opens: "+part.ReachSkipped, "")}
+		return diag.Diagnostics{vpc.FieldError("", "cannot verify what the plan opens: "+reason, "")}
+	}
+	if part.ReachSkipped != "" {
+		return rejectUnverified(part.ReachSkipped)
 	}
 	if part.Reach == nil {
 		return nil
@@ -301,9 +304,19 @@ func (c Change) checkImpact(part api.Impact, allowed []api.Opening) diag.Diagnos
 			continue
 		}
 
+		var unapproved []api.ReachChange
+		for _, opened := range line.Changes {
+			if err := ctx.Err(); err != nil { // a client chooses the number of openings and of their addresses
+				return rejectUnverified(describeSkip(err))
+			}
+			if rest, remains := opened.WithoutApproved(allowed); remains {
+				unapproved = append(unapproved, rest)
+			}
+		}
+
 		// The error names only what is not approved yet, but suggests the whole line.
 		fix := fmt.Sprintf("allow it with --allow-open '%s', or change the spec", line.FormatOpening())
-		for _, rest := range summary.MergeChanges(api.EffectOpens, line.FindUnapproved(allowed), part.Reach.OpeningClasses) {
+		for _, rest := range summary.MergeChanges(api.EffectOpens, unapproved, part.Reach.OpeningClasses) {
 			problem := "the plan opens " + rest.Summary()
 			if rest.Forged {
 				problem += " with forged addresses"

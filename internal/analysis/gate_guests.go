@@ -172,10 +172,11 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 		return false
 	}
 
-	// A running member that leaves its groups is compared with itself. A disabled one has no traffic to compare.
+	// A running member that leaves its groups is compared with itself. That is impossible if it was
+	// disabled, or at a new address.
 	if old := c.Before.Get(id); old != nil {
-		wasDisabledMember := isMember(old) && !attachmentSpec(old).IsEnabled()
-		if !wasDisabledMember {
+		isComparable := attachmentSpec(old).IsEnabled() && slices.Equal(attachmentSpec(old).Addresses, attachmentSpec(guest).Addresses)
+		if !isMember(old) || isComparable {
 			return false
 		}
 	}

@@ -31,7 +31,7 @@ func checkOpenings(t *testing.T, c analysis.Change, allowed ...string) diag.Diag
 	}
 	part := api.VPCPlan{VPC: "shop"}
 	part.Reach, part.ReachSkipped = analysis.DiffReach(t.Context(), c)
-	return analysis.CheckOpenings(part, c, openings)
+	return analysis.CheckOpenings(t.Context(), part, c, openings)
 }
 
 func TestFurtherMemberChangesNothing(t *testing.T) {

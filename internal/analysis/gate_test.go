@@ -142,7 +142,7 @@ func TestUnmodeledKindCannotBeVerified(t *testing.T) {
 				require.Regexp(t, want, analysis.CheckExpectations(context.Background(), c).Errors().String())
 				part := api.VPCPlan{VPC: "shop"}
 				part.Reach, part.ReachSkipped = analysis.DiffReach(context.Background(), c)
-				require.Regexp(t, want, analysis.CheckOpenings(part, analysis.Change{}, nil).Errors().String())
+				require.Regexp(t, want, analysis.CheckOpenings(t.Context(), part, analysis.Change{}, nil).Errors().String())
 			}
 		})
 	}

@@ -178,7 +178,7 @@ func TestGateBlamesTheDeletedRoute(t *testing.T) {
 	c.Before, c.After = c.After, c.Before
 	part := api.VPCPlan{VPC: "shop"}
 	part.Reach, _ = analysis.DiffReach(t.Context(), c)
-	found := analysis.CheckOpenings(part, c, nil)
+	found := analysis.CheckOpenings(t.Context(), part, c, nil)
 	require.NotEmpty(t, found)
 	for _, d := range found {
 		require.Equal(t, "Route shop/hole", d.Resource, d.Problem)

@@ -88,6 +88,10 @@ func TestFirstGuestWithoutGroupsNeedsTheApproval(t *testing.T) {
 	c, _ = newChange(t, groupsOnly(), unfilteredGuest("plain", "data", "10.0.2.12"))
 	require.Contains(t, checkOpenings(t, c).String(), "opens outside -> data[no groups] all")
 
+	// A member leaves its groups, and moves to an address that no group has filtered.
+	moved, _ := newChange(t, groupsOnly(), unfilteredGuest("db-1", "data", "10.0.2.12"))
+	require.Contains(t, checkOpenings(t, moved).String(), "opens outside -> data all")
+
 	// The same change deletes all groups with their members.
 	after := model.NewGraph()
 	for _, r := range loadSpec(t, groupsOnly()).Resources {

@@ -24,7 +24,7 @@ func (d *doctor) checkUnconfirmed(ctx context.Context, c *check.Result) {
 	}
 
 	for _, u := range pending {
-		fix := fmt.Sprintf("undo it with ovn-vpc rollback %s, which names any obstacle, or keep it with ovn-vpc confirm %[1]s", u.VPC)
+		fix := fmt.Sprintf("undo it with %s, which names any obstacle, or keep it with ovn-vpc confirm %s", u.RollbackCommand(), u.VPC)
 		if u.Expired(d.engine.Now()) {
 			c.AddWarning(fix, "VPC %s: revision %d is still in effect, although it was not confirmed by %s: its rollback has failed or has not run",
 				u.VPC, u.Number, u.Until.Format(time.RFC3339))

@@ -125,7 +125,7 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	undoesPending := pending != nil && target == pending.Number-1
 	if undoesPending {
 		state, r.Dropped, err = log.BeforePending()
-		r.Gate = tolerateViolations(r.Gate, b.vpc)
+		r.Gate = warnAboutOwnExpectations(r.Gate, b.vpc)
 		if pending.Expired(r.Now) {
 			r.Operation = api.OperationExpiry
 			r.Manager = pending.Manager
@@ -170,9 +170,9 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	return plan.Build(ctx, b.NB, snap, r)
 }
 
-// tolerateViolations returns a gate that only warns about the expectations of one VPC. An unconfirmed
+// warnAboutOwnExpectations returns a gate that only warns about the expectations of one VPC. An unconfirmed
 // change may have repaired a failing expectation, and that must not prevent its rollback.
-func tolerateViolations(gate plan.Gate, vpc string) plan.Gate {
+func warnAboutOwnExpectations(gate plan.Gate, vpc string) plan.Gate {
 	return func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
 		found := gate(ctx, part, before, after, changed)
 		for i, d := range found {

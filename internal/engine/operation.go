@@ -173,7 +173,7 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 
 	found := analysis.CheckExpectations(ctx, change)
 	if op.Openings != nil {
-		found = append(found, analysis.CheckOpenings(*part, change, *op.Openings)...)
+		found = append(found, analysis.CheckOpenings(ctx, *part, change, *op.Openings)...)
 	}
 	found = append(found, op.checkConnections(ctx, part, change)...)
 

@@ -92,7 +92,8 @@ func TestEveryAcceptedProvisionalChangeRollsBack(t *testing.T) {
 				overriding := f.with(engine.Options{OverrideExpectations: true})
 				overriding.apply(rollbackBase)
 
-				for rolledBack := 0; rolledBack < changesPerRun; {
+				for rolledBack, attempts := 0, 0; rolledBack < changesPerRun; attempts++ {
+					require.Less(t, attempts, 50*changesPerRun, "too few changes are accepted")
 					text, prune := g.drawProvisional(f)
 					if g.IntN(5) == 0 { // a permanent change varies the state from which the others start
 						_, _ = overriding.Apply(f.ctx, load(text), prune, api.WaitNone)

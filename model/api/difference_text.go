@@ -65,32 +65,6 @@ func (l ChangeLine) FormatOpening() string {
 	return fmt.Sprintf("%s -> %s %s", strings.Join(l.From, ", "), strings.Join(l.To, ", "), l.Traffic)
 }
 
-// FindUnapproved returns the traffic in Changes that the openings do not cover. For example, if the line is
-// "app -> db tcp 22, 3306" and "app -> db tcp 3306" is approved, it returns "app -> db tcp 22".
-//
-// Openings add up by their ends and their traffic, but a single opening must have all addresses of a change.
-func (l ChangeLine) FindUnapproved(openings []Opening) (unapproved []ReachChange) {
-	for _, c := range l.Changes {
-		rest := c.Packets.Traffic
-		for _, o := range openings {
-			if approved := o.findApproved(c); !approved.Empty() {
-				rest = rest.Minus(approved)
-			}
-		}
-		if rest.Empty() {
-			continue
-		}
-
-		if !rest.Equal(c.Packets.Traffic) {
-			c.Packets.Traffic = rest
-			c.Traffic = rest.Describe(c.Possible)
-			c.Protocols.Set = rest
-		}
-		unapproved = append(unapproved, c)
-	}
-	return unapproved
-}
-
 // String returns the sign and the summary, followed by the rules and the treatment of replies.
 func (l ChangeLine) String() string {
 	text := l.Effect.Sign() + " " + l.Summary()

@@ -86,3 +86,12 @@ func (u *Unconfirmed) String() string {
 
 // Expired reports whether the deadline has been reached.
 func (u *Unconfirmed) Expired(now time.Time) bool { return !now.Before(u.Until) }
+
+// RollbackCommand returns the command that undoes the change. It names the revision, because a server may roll
+// the change back first, and a plain rollback would then restore the change.
+func (u *Unconfirmed) RollbackCommand() string {
+	if u.Number == 1 { // the rollback deletes the VPC, so it cannot run twice
+		return "ovn-vpc rollback " + u.VPC
+	}
+	return fmt.Sprintf("ovn-vpc rollback %s --to %d", u.VPC, u.Number-1)
+}

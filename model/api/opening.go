@@ -179,6 +179,30 @@ func (o Opening) String() string {
 	return fmt.Sprintf("%s -> %s %s", join(o.From), join(o.To), text)
 }
 
+// WithoutApproved returns a change of a ChangeLine without the traffic that the openings cover, or false if they
+// cover all of it. If the change is "app -> db tcp 22, 3306" and "app -> db tcp 3306" is approved, it
+// returns "app -> db tcp 22".
+//
+// Openings add up by their ends and their traffic, but a single opening must have all addresses of a change.
+func (c ReachChange) WithoutApproved(openings []Opening) (ReachChange, bool) {
+	rest := c.Packets.Traffic
+	for _, o := range openings {
+		if approved := o.findApproved(c); !approved.Empty() {
+			rest = rest.Minus(approved)
+		}
+		if rest.Empty() {
+			return ReachChange{}, false
+		}
+	}
+
+	if !rest.Equal(c.Packets.Traffic) {
+		c.Packets.Traffic = rest
+		c.Traffic = rest.Describe(c.Possible)
+		c.Protocols.Set = rest
+	}
+	return c, true
+}
+
 // findApproved returns the part of a change's traffic that the opening approves for all addresses of the change.
 func (o Opening) findApproved(c ReachChange) (approved traffic.Set) {
 	hasWay := o.Via == AnyWay || o.Via == c.Via

@@ -61,7 +61,7 @@ func (e *edit) checkApprovals(diff *api.Difference, lines []string) diag.Diagnos
 		require.NoError(e.t, err, line)
 		openings = append(openings, received)
 	}
-	return analysis.CheckOpenings(api.VPCPlan{VPC: e.change.VPC, Reach: diff}, e.change, openings)
+	return analysis.CheckOpenings(e.t.Context(), api.VPCPlan{VPC: e.change.VPC, Reach: diff}, e.change, openings)
 }
 
 var suggestedOpening = regexp.MustCompile(`--allow-open '([^']*)', or change the spec$`)

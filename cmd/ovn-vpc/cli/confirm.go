@@ -17,8 +17,8 @@ import (
 const confirmLong = `Confirm a change that was applied with --confirm-within, so that it is not rolled
 back.
 
-The command fails with exit code 4 if no change awaits confirmation or the
-deadline has passed.`
+The command fails with exit code 4 if no change awaits confirmation, or if the
+deadline has passed and the change can be rolled back.`
 
 const confirmExample = `  # Keep the pending change to VPC "shop"
   ovn-vpc confirm shop`
@@ -198,7 +198,7 @@ func newRollbackFailedError(change api.Unconfirmed, state changeState, cause err
 	if state == changeUnknown {
 		verb = "may still be" // a server may have rolled it back
 	}
-	fix := fmt.Sprintf(`remove the cause and run "ovn-vpc rollback %s", or keep the change with "ovn-vpc confirm %[1]s"`, change.VPC)
+	fix := fmt.Sprintf(`remove the cause and run "%s", or keep the change with "ovn-vpc confirm %s"`, change.RollbackCommand(), change.VPC)
 	return fmt.Errorf("VPC %s: revision %d %s in effect, because %w (%s): %s",
 		change.VPC, change.Number, verb, errRollbackFailed, fix, cause.Error())
 }

@@ -21,7 +21,7 @@ replaces their rows. JSON has each pair of a source and a destination separately
 Results for a peer, such as peer/ops, include the effect of the peer's rules.
 
 The result applies to the first packet of a connection. Replies are allowed unless
-the output says otherwise. "outside" means any address that is not in a tier; it
+the output says otherwise. "outside" means any host that is not in a tier; it
 reflects only the rules. "ovn-vpc exposure" shows what external networks can reach.
 
 --from and --to accept outside, tier/NAME, TIER[GROUPS], attachment/NAME, group/NAME,

@@ -17,7 +17,7 @@ import (
 const traceLong = `Trace a packet through a VPC and show the rules that match it.
 
 FROM and TO are each an attachment, a tier, a virtual IP, an IP address, or
-"outside" for the addresses that are not in a tier or a peer. If a name is
+"outside" for the hosts that are not in a tier or a peer. If a name is
 ambiguous, write KIND/NAME, such as tier/web or loadbalancer/www. A tier represents all
 its attachments: pairs that match the same rules are grouped, and one packet is
 traced for each group. A virtual IP has one path for each of its attachments. To

@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -78,7 +79,8 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 	if !b.Get(store.HeadKey(vpc), &h) || h.Number < 1 || h.Number >= math.MaxInt32 {
 		// The VPC is new, or its head is lost or corrupt. Start a new history.
 		h = head{Epoch: operationID}
-		if first := entry.Changes[0]; first.ID() != model.VPCID(vpc) || first.Action != api.ActionCreate {
+		createsVPC := func(c api.ResourceChange) bool { return c.ID() == model.VPCID(vpc) && c.Action == api.ActionCreate }
+		if !slices.ContainsFunc(entry.Changes, createsVPC) {
 			h.Number = 1 // the existing state needs a number too
 		}
 	}

@@ -117,7 +117,7 @@ func (k kernel) ensureNetnsPlug(cfg plugConfig, ifname string, old *plugConfig) 
 	}
 
 	err = nsthread.RunIn(ns, func() error {
-		return errors.Join(netdev.ConfigureIPv6(guestIfname), k.configureOffload(guestIfname))
+		return errors.Join(netdev.ConfigureIPv6(guestIfname), promoteSecondaries(guestIfname), k.configureOffload(guestIfname))
 	})
 	if err != nil {
 		return fmt.Errorf("configuring %s in %s: %w", guestIfname, path, err)
@@ -295,7 +295,8 @@ func (k kernel) ensureInternalPlug(ctx context.Context, cfg plugConfig, ifname s
 		return fmt.Errorf("waiting for ovs-vswitchd to create port %s: %w", ifname, err)
 	}
 
-	if err := errors.Join(netdev.ConfigureIPv6(ifname), restrictInternal(ifname), k.configureOffload(ifname)); err != nil {
+	err = errors.Join(netdev.ConfigureIPv6(ifname), promoteSecondaries(ifname), restrictInternal(ifname), k.configureOffload(ifname))
+	if err != nil {
 		return fmt.Errorf("configuring interface %s: %w", ifname, err)
 	}
 	noRoutes := func(plugConfig) []route { return nil }

@@ -105,17 +105,43 @@ func configureLink(h *netlink.Handle, name string, address model.MAC, desired, o
 	return setRoutes(h, link, desired.routes, old.routes)
 }
 
+// promoteSecondaries makes an IPv4 address outlive the first address of its subnet. By default,
+// deleting 10.0.1.10/24 also deletes 10.0.1.11/24 if that was added later (Linux, networking/ip-sysctl).
+func promoteSecondaries(name string) error {
+	return netdev.WriteSysctls(netdev.Sysctl{Path: "net/ipv4/conf/" + name + "/promote_secondaries", Value: "1"})
+}
+
+// setAddresses adds addresses to link, and deletes those that appear only in old. The link needs promoteSecondaries.
 func setAddresses(h *netlink.Handle, link netlink.Link, addresses, old []netip.Prefix) error {
+	var obsolete4, obsolete6 []netip.Prefix
+	for _, a := range old {
+		switch {
+		case slices.Contains(addresses, a):
+		case a.Addr().Is4():
+			obsolete4 = append(obsolete4, a)
+		default:
+			obsolete6 = append(obsolete6, a)
+		}
+	}
+
+	// IPv6 addresses are deleted first, because Linux cannot change their prefix length. While the link has
+	// fd00::10/64, adding fd00::10/63 has no effect.
+	if err := deleteAddresses(h, link, obsolete6); err != nil {
+		return err
+	}
+
 	for _, a := range addresses {
 		if err := h.AddrReplace(link, &netlink.Addr{IPNet: netdev.ToIPNet(a), Flags: unix.IFA_F_NODAD}); err != nil {
 			return fmt.Errorf("interface %s: adding address %s: %w", link.Attrs().Name, a, err)
 		}
 	}
 
-	for _, a := range old {
-		if slices.Contains(addresses, a) {
-			continue
-		}
+	// IPv4 addresses are deleted last, because a link without any loses its IPv4 routes, also those that the guest added.
+	return deleteAddresses(h, link, obsolete4)
+}
+
+func deleteAddresses(h *netlink.Handle, link netlink.Link, addresses []netip.Prefix) error {
+	for _, a := range addresses {
 		if err := h.AddrDel(link, &netlink.Addr{IPNet: netdev.ToIPNet(a)}); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
 			return fmt.Errorf("deleting address %s from %s: %w", a, link.Attrs().Name, err)
 		}

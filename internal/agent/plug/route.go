@@ -88,7 +88,12 @@ func setRoutes(h *netlink.Handle, link netlink.Link, routes, old []route) error 
 		if slices.ContainsFunc(routes, func(x route) bool { return x.To == r.To }) {
 			continue
 		}
-		if err := h.RouteDel(r.toNetlink(link)); err != nil && !errors.Is(err, unix.ESRCH) {
+
+		// If the guest has moved into the subnet r.To, the kernel has added a route to that subnet, which must stay.
+		// The protocol selects the route that RouteReplace added.
+		obsolete := r.toNetlink(link)
+		obsolete.Protocol = unix.RTPROT_BOOT
+		if err := h.RouteDel(obsolete); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("deleting route to %s from %s: %w", r.To, link.Attrs().Name, err)
 		}
 	}

@@ -2,6 +2,7 @@ package hostcheck
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 
@@ -19,8 +20,9 @@ import (
 // attachment with spec.plug.
 
 const (
-	readAgentLog = "read journalctl -u ovn-vpc-agent"
-	startAgent   = "run systemctl enable --now ovn-vpc-agent, or " + readAgentLog
+	readAgentLog  = "read journalctl -u ovn-vpc-agent"
+	startAgent    = "run systemctl enable --now ovn-vpc-agent, or " + readAgentLog
+	separateClone = "if a guest is a clone, stop it and give it its own attachment"
 )
 
 // isPlug reports whether the external_ids of an interface show that the agent has created it.
@@ -108,11 +110,13 @@ func (h *host) listMissingPlugs() []string {
 	return missing
 }
 
-// checkInterfaces checks that each guest's interface works, and matches its port in OVN. It only warns, because
-// the host need not be at fault. A tenant can delete the attachment of a running guest or change its MAC, and a
-// guest that stops can take its device with it.
+// checkInterfaces checks that each guest's interface works, and matches its port in OVN. Except for a duplicate
+// iface-id, it only warns, because the host need not be at fault. A tenant can delete the attachment of a running
+// guest or change its MAC, and a guest that stops can take its device with it.
 func (h *host) checkInterfaces(c *check.Result) {
 	guests := h.listGuests()
+	checkDuplicateIDs(c, guests)
+
 	withoutCarrier, withoutMAC := 0, 0
 	for _, guest := range guests {
 		if guest.Error != "" && !h.isPlug(guest.ExternalIDs) { // checkAgent reports plugs
@@ -141,6 +145,29 @@ func (h *host) checkInterfaces(c *check.Result) {
 	}
 }
 
+// checkDuplicateIDs reports interfaces that have the same iface-id, such as those of a VM and its copy from
+// virt-clone. ovn-controller connects only one of them. A live migration is no such case: its two interfaces
+// are on different hosts.
+func checkDuplicateIDs(c *check.Result, guests []vswitchdb.Interface) {
+	namesByPort := map[string][]string{}
+	for _, guest := range guests {
+		// ovn-controller ignores an interface that is not open, such as the row that a dead VM has left behind.
+		if guest.OFPort > 0 {
+			port := logicalPort(guest)
+			namesByPort[port] = append(namesByPort[port], guest.Name)
+		}
+	}
+
+	for _, port := range slices.Sorted(maps.Keys(namesByPort)) {
+		names := namesByPort[port]
+		if len(names) > 1 {
+			slices.Sort(names)
+			c.AddFinding(separateClone+"; remove an unused interface with ovs-vsctl del-port",
+				"interfaces %s have the same iface-id %s, so only one of them has a network", diag.Abbreviate(names), port)
+		}
+	}
+}
+
 func (h *host) compareWithBinding(c *check.Result, guest vswitchdb.Interface) {
 	port := logicalPort(guest)
 	macs, exists := h.southbound.macs[port]
@@ -156,7 +183,10 @@ func (h *host) compareWithBinding(c *check.Result, guest vswitchdb.Interface) {
 	}
 	attached, _ := net.ParseMAC(text) // an invalid address matches none
 	if !slices.ContainsFunc(macs, func(mac net.HardwareAddr) bool { return slices.Equal(mac, attached) }) {
-		c.AddWarning(fmt.Sprintf("give the guest the MAC %s and start it again, or set spec.mac of the attachment to %s", macs[0], text),
-			"interface %s has the MAC %s, but its port %s has %s", guest.Name, text, port, macs[0])
+		// A clone has a new MAC, and its original may be on another host or switched off. With matching MACs, the
+		// clone would take the original's place.
+		fix := fmt.Sprintf("%s; only if no other guest on any host has this iface-id, give the guest the MAC %s and start it again",
+			separateClone, macs[0])
+		c.AddWarning(fix, "interface %s has the MAC %s, but its port %s has %s", guest.Name, text, port, macs[0])
 	}
 }

@@ -239,6 +239,7 @@ func (r *recovery) dropForgedTunnelPacket(t *testing.T) {
 		nft 'table ip test {
 			chain before { type filter hook input priority -10; udp dport 4789 counter; }
 			chain after { type filter hook input priority 10; udp dport 4789 counter; }
+			chain untracked_only { type filter hook input priority 5; udp dport 4789 ct state untracked counter; }
 		}'
 		ip link set eth2 up
 		ip route add 198.51.100.14 dev eth2`)
@@ -249,6 +250,7 @@ func (r *recovery) dropForgedTunnelPacket(t *testing.T) {
 	r.hv2.Run(t, "ip route replace 198.51.100.14 dev eth0")
 	r.Outside.Run(t, send)
 	r.hv2.Wait(t, fmt.Sprintf(printCounter, "after")+" | grep -x 'packets 1'")
+	assert.Equal(t, "packets 1", r.hv2.Run(t, fmt.Sprintf(printCounter, "untracked_only")))
 	r.Outside.Run(t, "ip route delete 192.0.2.12; ip address delete 198.51.100.14/32 dev lo")
 }
 

@@ -45,6 +45,9 @@
   when: groups.central | length > 1
   changed_when: false
 
+- name: Limit the tracked connections
+  ansible.builtin.import_tasks: connection_limit.yml
+
 - name: Set up libvirt
   ansible.builtin.import_tasks: libvirt.yml
   when: ovn_vpc_libvirt | bool

@@ -4,6 +4,9 @@ hypervisor_datapath_type: "{{ 'netdev' if ovn_vpc_datapath == 'userspace' else '
 # Open vSwitch prints a map as ["map", [[KEY, VALUE], ...]].
 hypervisor_present_settings: "{{ dict((hypervisor_external_ids.stdout | from_json).data[0][0][1]) }}"
 
+# ovs-vsctl prints the line "Default, Limit: 20000", or no such line.
+hypervisor_present_limit: "{{ hypervisor_zone_limits.stdout | regex_findall('Default, Limit: ([0-9]+)') | first | default(0) }}"
+
 # No mapping is removed: those of other networks are the operator's, and a former gateway chassis
 # still carries traffic until the last play has changed the network.
 hypervisor_present_mappings: "{{ hypervisor_present_settings['ovn-bridge-mappings'] | default('') | split(',') | select | list }}"

@@ -33,6 +33,9 @@ ovn_vpc_external_network: {}
 # replies, the traffic of guests, and port forwards. The default is the interface of the default route.
 ovn_vpc_uplinks: "{{ [ansible_facts.default_ipv4.interface | default('')] | select | list }}"
 
+# The most connections that a hypervisor tracks for each guest, and in each NAT zone of a router. 0 means no limit.
+ovn_vpc_connection_limit: 0
+
 # Whether to install libvirt and QEMU on a hypervisor.
 ovn_vpc_libvirt: true
 

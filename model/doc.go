@@ -91,7 +91,7 @@
 //	SecurityGroup    security_group.go, security_group_limits.go, member_limits.go, member_mac.go
 //	Tier             tier.go, dhcp.go, dhcp_routes.go, dhcp_size.go, slaac.go
 //	VirtualIP        virtual_ip.go
-//	VPC              vpc.go, connection_limit.go
+//	VPC              vpc.go
 //	VPCOffering      offering.go
 //
 // Some features involve several kinds:

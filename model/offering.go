@@ -62,7 +62,7 @@ func (s *VPCOfferingSpec) normalize(*Resource) {
 
 func (s *VPCOfferingSpec) refs(*Resource) []Ref { return nil }
 
-// byField returns the limits on counts by field path. Those are all except ConnectionLimit.
+// byField returns the limits by field path.
 func (l Limits) byField() map[string]*int {
 	limits := map[string]*int{
 		logRateField:              l.LogRate,
@@ -77,13 +77,9 @@ func (l Limits) byField() map[string]*int {
 }
 
 // Missing returns the sorted names of the limits that are not set, such as "floatingIPs".
-// It omits those that the OVN of a northbound schema cannot enforce.
-func (l Limits) Missing(schemaVersion string) []string {
+func (l Limits) Missing() []string {
 	var names []string
 	limits := l.byField()
-	if CanLimitConnections(schemaVersion) {
-		limits[offeringConnectionLimitField] = l.ConnectionLimit
-	}
 	for _, field := range sortedKeys(limits) {
 		if limits[field] == nil {
 			names = append(names, strings.TrimPrefix(field, "spec.limits."))
@@ -104,7 +100,6 @@ func (s *VPCOfferingSpec) limits() map[string]int {
 }
 
 func (s *VPCOfferingSpec) checkFields(c *checker) {
-	c.checkConnectionLimit(offeringConnectionLimitField, s.Limits.ConnectionLimit)
 	limits := s.limits()
 	for _, field := range sortedKeys(limits) {
 		if limits[field] < 0 {
@@ -113,11 +108,7 @@ func (s *VPCOfferingSpec) checkFields(c *checker) {
 	}
 }
 
-func (s *VPCOfferingSpec) validateRelations(v *Validator, r *Resource) {
-	if s.Limits.ConnectionLimit != nil && isValid(r, offeringConnectionLimitField) {
-		v.requireConnectionLimits(fieldRef{r, offeringConnectionLimitField})
-	}
-}
+func (s *VPCOfferingSpec) validateRelations(*Validator, *Resource) {}
 
 func (s *VPCOfferingSpec) status(r *Resource, v View, _ OVNState) any {
 	return &OfferingStatus{UsedBy: namesOf(v.Referrers(r.ID(), IndexOf(KindVPC)))}

@@ -122,8 +122,6 @@ type Limits struct {
 
 	SecurityGroupRules   *int `json:"securityGroupRules,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of security group rules per VPC. A rule counts as for aclRules, and once per remote security group. Default: no quota."`
 	AddressGroupPrefixes *int `json:"addressGroupPrefixes,omitempty" minimum:"0" absent:"no quota" doc:"Maximum number of prefixes in all address groups of a VPC, whether or not a rule uses them. Default: no quota."`
-
-	ConnectionLimit *int `json:"connectionLimit,omitempty" minimum:"1" maximum:"2147483647" absent:"no quota" doc:"Maximum and default of a VPC's connectionLimit. Requires OVN 24.09 or newer. Default: no quota."`
 }
 
 // byKind returns the limits on the number of resources. Each is named like its kind's plural.

@@ -19,7 +19,6 @@ type VPCSpec struct {
 	DistributedRouting *bool          `json:"distributedRouting,omitzero" output:"always" default:"true" doc:"If true, every hypervisor routes between tiers locally. If false, one chassis routes all traffic. Default: true."`
 	Chassis            string         `json:"chassis,omitempty" doc:"Chassis that routes between tiers. Required if distributedRouting is false, and not allowed otherwise."`
 	Offering           string         `json:"offering,omitempty" absent:"no quotas" computed:"resolved" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
-	ConnectionLimit    *int           `json:"connectionLimit,omitempty" minimum:"1" maximum:"2147483647" absent:"the limit of the offering, or no limit" computed:"resolved" dependsOn:"offering" doc:"Maximum number of tracked connections of each attachment, and of each router of the VPC on each chassis. At most the limit of the offering. Requires OVN 24.09 or newer. Default: the offering's limit when the VPC is written, or else no limit."`
 	MTU                int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"MTU announced to guests, in bytes: 576 (1280 with IPv6) to 9000. Default: 1442, which fits Geneve or VXLAN on a 1500-byte IPv4 underlay."`
 	DNS                DNSSpec        `json:"dns,omitzero" doc:"Name resolution for the guests of the VPC. Default: disabled."`
 	LogDenied          bool           `json:"logDenied,omitempty" doc:"If true, ovn-controller logs the packets that the VPC's ACLs and security groups deny, also by default. Each hypervisor logs at most 100 denied packets of the VPC per second, including those of rules with log. Default: false."`
@@ -29,21 +28,19 @@ type VPCSpec struct {
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
 //
-//	HOOK                               CALLED BY
-//	setDefaults                        NewSpec
-//	normalize                          Resource.FinishDecoding, ParseStored
-//	checkFields                        Resource.FinishDecoding, Resource.Check
-//	refs                               Resource.Refs
-//	validateRelations                  Validator.Validate
-//	resolveRefs (connection_limit.go)  Resource.ResolveRefs
-//	nextState                          Resource.UpdateState
-//	affectedReferrers                  Dependents
-//	routeEntries                       RoutingTableOf
-//	disruptions (disruption_vpc.go)    Transition.Disruptions
-//	status                             Resource.Status
+//	HOOK                             CALLED BY
+//	setDefaults                      NewSpec
+//	normalize                        Resource.FinishDecoding, ParseStored
+//	checkFields                      Resource.FinishDecoding, Resource.Check
+//	refs                             Resource.Refs
+//	validateRelations                Validator.Validate
+//	nextState                        Resource.UpdateState
+//	affectedReferrers                Dependents
+//	routeEntries                     RoutingTableOf
+//	disruptions (disruption_vpc.go)  Transition.Disruptions
+//	status                           Resource.Status
 var (
 	_ dependencyFilter = (*VPCSpec)(nil)
-	_ refResolver      = (*VPCSpec)(nil)
 	_ stateKeeper      = (*VPCSpec)(nil)
 	_ statusReporter   = (*VPCSpec)(nil)
 )
@@ -92,7 +89,6 @@ func (s *VPCSpec) checkFields(c *checker) {
 	c.checkOptional("spec.chassis", s.Chassis, syntax.ChassisName)
 
 	c.checkOptional("spec.offering", s.Offering, syntax.DNSLabel)
-	c.checkConnectionLimit(connectionLimitField, s.ConnectionLimit)
 	c.checkMTU(s.MTU, "a VPC", s.CIDRs)
 	s.DNS.checkFields(c)
 }
@@ -145,7 +141,6 @@ func (s *VPCSpec) routeEntries(v View, r *Resource) []RouteEntry {
 
 func (s *VPCSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
-	s.validateConnectionLimit(v, r)
 	s.DNS.validateRelations(v, r)
 	v.checkResolverLink(r)
 	if isInput(r) && isValid(r, "spec.cidrs") {

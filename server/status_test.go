@@ -3,7 +3,6 @@ package server_test
 import (
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -40,18 +39,6 @@ func TestDoctorWarnsAboutOfferingsThatCredentialsName(t *testing.T) {
 	require.Regexp(t, "^VPCOffering red .* floatingIPs, .* vpcs$", check.Findings[0].Problem)
 	require.Regexp(t, `^credential "misspelled" names the offering "rde"`, check.Findings[1].Problem)
 	require.Regexp(t, `^credential "unlimited" has no offering`, check.Findings[2].Problem)
-}
-
-func TestDoctorAsksForConnectionLimitOnlyIfOVNHasIt(t *testing.T) {
-	for schemaVersion, isAsked := range map[string]bool{"7.3.0": false, "7.6.0": true} { // OVN 24.03 and 24.09
-		s := labtest.NewTestSandbox(t, sandbox.Options{}) // doctor would wait long for a missing ovn-northd
-		labtest.SetSchemaVersion(t, s, schemaVersion)
-		f := startServer(t, s, server.Options{Insecure: true})
-		f.request("PUT", "/v1/offerings/red", `{"spec": {"limits": {"vpcs": 4}}}`).requireStatus(http.StatusCreated)
-		check := f.runDoctor("quotas")
-		require.Len(t, check.Findings, 1)
-		require.Equal(t, isAsked, strings.Contains(check.Findings[0].Problem, "connectionLimit"), check.Findings[0].Problem)
-	}
 }
 
 // runDoctor returns the result of one check.

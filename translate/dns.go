@@ -60,7 +60,6 @@ func (b *builder) addResolver(spec *model.VPCSpec) {
 	vpc := b.resource.Scope()
 	key := VPCKey(vpc) + "/resolver"
 	sw := &nbdb.LogicalSwitch{UUID: b.rowUUID(nbdb.LogicalSwitchTable, key), Name: ResolverSwitchName(vpc), ExternalIDs: b.ownerLabels(key)}
-	sw.OtherConfig = withConnectionLimit(nil, spec)
 	b.addRow(sw)
 
 	routerPort := &nbdb.LogicalRouterPort{Name: ResolverRouterPortName(vpc), MAC: "0e:58:a9:fe:a9:fd"}

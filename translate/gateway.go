@@ -185,7 +185,7 @@ func (b *builder) addPrivateRouter(uplink *model.Uplink, router string) {
 		UUID:        router,
 		Name:        name,
 		Copp:        b.controlPlaneProtection(b.vpcSpec()),
-		Options:     withConnectionLimit(options, b.vpcSpec()),
+		Options:     options,
 		ExternalIDs: b.ownerLabels(b.rowKey("router")),
 	})
 

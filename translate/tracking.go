@@ -1,10 +1,8 @@
 package translate
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
-	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -12,23 +10,7 @@ import (
 )
 
 // A stateful tier normally tracks only the connections that pass the router. Once its VPC has a service or a
-// security group, it must track those inside the tier too. This file has the rows that addTier adds for that,
-// and the limit on the number of connections.
-
-// OptionConnectionLimit limits the entries in each connection tracking zone of a datapath (ovn-nb(5)).
-// On each chassis, a switch has a zone for each port, and a router has one for SNAT and one for DNAT.
-const OptionConnectionLimit = "ct-zone-limit"
-
-// withConnectionLimit adds the VPC's limit, if any, to the options of a router or the other_config of
-// a switch. Both need it: the switch protects the guest's hypervisor, and the router the gateway chassis.
-func withConnectionLimit(options map[string]string, vpc *model.VPCSpec) map[string]string {
-	if vpc.ConnectionLimit == nil {
-		return options
-	}
-	limited := map[string]string{OptionConnectionLimit: strconv.Itoa(*vpc.ConnectionLimit)}
-	maps.Copy(limited, options)
-	return limited
-}
+// security group, it must track those inside the tier too. This file has the rows that addTier adds for that.
 
 // tracksInTier reports whether the tiers with this ACL track traffic inside the tier, and evaluate
 // egress rules after load balancing. Load balancers need both: a backend's reply to a client in its

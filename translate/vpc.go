@@ -51,7 +51,6 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	if !spec.IsDistributed() {
 		router.Options["chassis"] = spec.Chassis
 	}
-	router.Options = withConnectionLimit(router.Options, spec)
 	router.Copp = b.controlPlaneProtection(spec)
 	b.addRow(router)
 

@@ -35,8 +35,8 @@ func (d *doctor) checkQuotas(_ context.Context, c *check.Result) {
 
 		isNamed := slices.ContainsFunc(d.options.Credentials, func(credential Credential) bool { return credential.Offering == name })
 		isForTenants := limits.VPCs != nil || isNamed
-		if missing := limits.Missing(d.engine.NB.SchemaVersion()); isForTenants && len(missing) > 0 {
-			c.AddWarning("set these limits in spec.limits; a count of 0 forbids a feature",
+		if missing := limits.Missing(); isForTenants && len(missing) > 0 {
+			c.AddWarning("set these limits in spec.limits; 0 forbids a feature",
 				"%s leaves shared resources unlimited for its tenants: %s", offering.ID(), strings.Join(missing, ", "))
 		}
 	}

@@ -50,8 +50,8 @@ func columnAffectsTraffic(table string, c txn.ColumnChange) bool {
 func optionsAffectTraffic(before, after map[string]string) bool {
 	harmless := []string{
 		"hostname", "mac_binding_age_threshold", "fdb_age_threshold",
-		// The analysis does not consider the size of packets or the number of connections.
-		translate.OptionGatewayMTU, translate.OptionGatewayMTUBypass, translate.OptionConnectionLimit,
+		// The analysis does not consider the size of packets.
+		translate.OptionGatewayMTU, translate.OptionGatewayMTUBypass,
 	}
 
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))

@@ -25,7 +25,6 @@ type hookedDB struct {
 	portStatesRead  atomic.Int64 // queries for the column "up"
 	beforeSelect    func()
 	beforeWait      func(ctx context.Context, target int)
-	schemaVersion   string
 
 	mu    sync.Mutex
 	hooks []hook
@@ -103,10 +102,6 @@ func (db *hookedDB) WaitCfg(ctx context.Context, column string, target int) erro
 		db.beforeWait(ctx, target)
 	}
 	return db.Database.WaitCfg(ctx, column, target)
-}
-
-func (db *hookedDB) SchemaVersion() string {
-	return cmp.Or(db.schemaVersion, db.Database.SchemaVersion())
 }
 
 var (

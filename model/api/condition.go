@@ -37,7 +37,7 @@ func (t ConditionType) Fix() string {
 			"and that firewalls pass UDP port 4789 (VXLAN) or 6081 (Geneve) in both directions"
 	case ConditionConntrack:
 		return "on that host, raise net.netfilter.nf_conntrack_max (userspace datapath: ovs-appctl dpctl/ct-set-maxconns), " +
-			"or limit the VPCs with limits.connectionLimit of their offering"
+			"or limit each guest and router with ovn_vpc_connection_limit in the inventory (ovs-vsctl set-zone-limit)"
 	case ConditionDNSUpstream:
 		return "give that host a route to the servers and open UDP and TCP port 53, or correct spec.dnsServers of the external network"
 	}

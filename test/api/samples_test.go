@@ -68,8 +68,6 @@ func specSamples() map[string][]any {
 		"Limits.tiers":              {1, 3, 100},
 		"attachments":               {3, 1000},
 		"aclRules":                  {5, 1000},
-		"connections":               {1000, 100000},
-		"connectionLimit":           {1000, 100000},
 		"log":                       {true, false, "info"},
 		"description":               anyStrings("non-ASCII: \u00e4"),
 		"ingress":                   anyStrings("allow", "deny", "reject"),

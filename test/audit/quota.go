@@ -3,7 +3,6 @@ package audit
 import (
 	"encoding/json"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 
@@ -45,11 +44,6 @@ func countUsage(v model.View, offering model.ID, vpc, limit string) (used int, k
 		return countRules(v, vpc), true
 	case limit == "securityGroupRules":
 		return countGroupRules(v, vpc), true
-	case limit == "connections":
-		if own := v.Get(model.VPCID(vpc)).Spec.(*model.VPCSpec).ConnectionLimit; own != nil {
-			return *own, true
-		}
-		return math.MaxInt, true
 	case limit == "addressGroupPrefixes":
 		for _, group := range model.List(v, vpc, model.KindAddressGroup) {
 			used += len(group.Spec.(*model.AddressGroupSpec).CIDRs)

@@ -23,7 +23,6 @@ func TestProductionGuideSetsEveryLimit(t *testing.T) {
 	set, diags := manifest.Load(manifest.Input{Name: path, Data: document[1]})
 	require.Empty(t, diags)
 
-	const newestSchema = ""
-	require.Empty(t, set.Resources[0].Spec.(*model.VPCOfferingSpec).Limits.Missing(newestSchema))
-	require.Len(t, model.Limits{}.Missing(newestSchema), reflect.TypeFor[model.Limits]().NumField(), "Limits.Missing must know every field")
+	require.Empty(t, set.Resources[0].Spec.(*model.VPCOfferingSpec).Limits.Missing())
+	require.Len(t, model.Limits{}.Missing(), reflect.TypeFor[model.Limits]().NumField(), "Limits.Missing must know every field")
 }

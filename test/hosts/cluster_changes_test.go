@@ -104,12 +104,16 @@ const printSerials = `for port in 6641 6642 6643 6644 8443 9477; do
 	{ openssl s_client -cert /etc/ovn-vpc/central.pem 192.0.2.11:$port </dev/null || true; } | openssl x509 -noout -serial
 done`
 
-// addHypervisorAndRenew makes three changes in one run. None of them may restart a service.
+const printZoneLimits = "ovs-appctl dpctl/ct-get-limits"
+
+// addHypervisorAndRenew makes four changes in one run. None of them may restart a service.
 func (d *deployment) addHypervisorAndRenew(t *testing.T) {
 	hosts.Boot(t, d.hv4)
 	d.playbook.edit(t, `s/^    hv3: \{.*/&\n    hv4: {ovn_vpc_address: 192.0.2.14}/; /^hypervisors:/,/^$/ s/^    hv3:/&\n    hv4:/`)
 	d.Follow(t, "production.md", "Renew the certificates")
 	d.addToken(t, d.Follow(t, "production.md", "Add a tenant"))
+	limit, _, _ := strings.Cut(hosts.FindBlock(t, "production.md", "Add a tenant", "yaml"), "\n")
+	d.playbook.edit(t, `s/^    ansible_user:.*/&\n`+limit+"/")
 	invocations := d.hv1.Run(t, printInvocations+" | grep -vF $(systemctl show --property InvocationID ovn-vpc-bridges)")
 	serials := strings.Fields(d.hv2.Run(t, printSerials))
 
@@ -119,6 +123,8 @@ func (d *deployment) addHypervisorAndRenew(t *testing.T) {
 	for _, node := range d.centralNodes() {
 		d.hv1.Run(t, "ovn-vpc --server https://"+node.Name+":8443 --token-file red.token -C /etc/ovn-vpc/central-ca.pem get vpcs")
 	}
+
+	assert.Contains(t, d.hv4.Run(t, printZoneLimits), "default limit=20000")
 
 	d.hv1.Run(t, "ovn-vpc patch attachment shop/app-2 --set chassis=hv4 --set plug.type=netns")
 	d.hv1.Wait(t, "ip netns exec shop.web-1 ping -c1 -W2 "+d.findAddress(t, "app-2"))

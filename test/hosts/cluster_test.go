@@ -266,6 +266,7 @@ func (d *deployment) rebootOthers(t *testing.T) {
 	d.checkTraffic(t)
 	d.waitUntilHealthy(t)
 	assertFails(t, &d.control.Shell, connect(d.hv1.Address, 16642))
+	assert.Contains(t, d.hv1.Run(t, printZoneLimits), "default limit=20000")
 }
 
 // serverCLI returns the start of a command for the control machine.

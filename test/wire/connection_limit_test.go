@@ -12,8 +12,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
@@ -31,16 +29,17 @@ type connectionLab struct {
 }
 
 // TestConnectionLimit lets one guest open more connections than the tracking table of a chassis can hold.
+// The hypervisors have the default limit for all zones that the playbook sets for ovn_vpc_connection_limit.
 func TestConnectionLimit(t *testing.T) {
 	testflag.FullOnly(t)
 	w := &connectionLab{externalLab: &externalLab{wireLab: newEmptyWireLab(t, 2, "physnet1")}}
-	if w.ovnVersion < "24.09" {
-		set, _ := manifest.Load(manifest.Input{Data: []byte(resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16], connectionLimit: 20"))})
-		_, err := w.engine.Apply(t.Context(), set, false, api.WaitNone)
-		require.ErrorContains(t, err, "requires OVN 24.09")
-		return
+	if w.ovnVersion < "25.03" {
+		t.Skip("needs Open vSwitch 3.5: in the userspace datapath of older versions, all zones share the default limit")
 	}
+
+	w.vsctlOnAll(t, "set-zone-limit", datapathType(), "default", strconv.Itoa(connectionLimit))
 	w.start(t)
+
 	// The table of the kernel datapath belongs to the whole machine, so there the test only counts entries.
 	hasSmallTable := !labtest.KernelDatapath()
 	if hasSmallTable {
@@ -55,10 +54,27 @@ func TestConnectionLimit(t *testing.T) {
 	}
 
 	t.Log("without the limit, the flood takes the whole table")
-	w.apply(t, resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16]"))
+	w.vsctlOnAll(t, "del-zone-limit", datapathType(), "default")
 	w.floodUntil(t, "203.0.113.1:80", func(entries int) bool { return entries >= trackingTableSize })
 	if hasSmallTable {
 		waitForOutcome(t, lab.TimedOut, w.blue.Guest, "tcp", "203.0.113.1:80")
+	}
+}
+
+// datapathType returns the name that ovs-vsctl(8) has for the datapath of the lab.
+func datapathType() string {
+	if labtest.KernelDatapath() {
+		return "system"
+	}
+	return "netdev"
+}
+
+// vsctlOnAll runs ovs-vsctl on each hypervisor.
+func (w *connectionLab) vsctlOnAll(t *testing.T, args ...string) {
+	t.Helper()
+	for _, h := range w.lab.Hypervisors {
+		_, err := h.Vsctl(t.Context(), args...)
+		require.NoError(t, err)
 	}
 }
 
@@ -67,8 +83,7 @@ func (w *connectionLab) start(t *testing.T) {
 	w.partner = w.addHost(t, 101, "172.21.0.1/24")
 	specs := resourceYAML("ExternalNetwork", "public", "physicalNetwork: physnet1, cidrs: [203.0.113.0/24], chassis: [hv1]") +
 		resourceYAML("ExternalNetwork", "partner", "physicalNetwork: physnet1, vlan: 101, cidrs: [172.21.0.0/24], chassis: [hv1]") +
-		resourceYAML("VPCOffering", "small", "limits: {connectionLimit: "+strconv.Itoa(connectionLimit)+"}") +
-		resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16], offering: small") +
+		resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16]") +
 		resourceYAML("Gateway", "partner, vpc: red", "type: private, network: partner, snat: true") +
 		resourceYAML("VPC", "blue", "cidrs: [10.1.0.0/16]")
 	for _, vpc := range []string{"red", "blue"} {
@@ -85,8 +100,7 @@ func (w *connectionLab) start(t *testing.T) {
 	w.requireDatapath(t)
 }
 
-// floodUntil repeats a flood until the number of entries on each chassis is as expected. Open vSwitch
-// gets a new limit through its database, which a wait for the hypervisors does not cover.
+// floodUntil repeats a flood until the number of entries on each chassis is as expected.
 func (w *connectionLab) floodUntil(t *testing.T, server string, isExpected func(entries int) bool) {
 	t.Helper()
 	for start := time.Now(); ; {

@@ -11,8 +11,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // The directories with two versions of the same resources. Each attribute must differ in some resource.
@@ -175,7 +173,7 @@ func (d differences) listPaths(schema blockSchema, prefix string, configured, st
 
 func TestEveryAttributeIsWrittenAsPlanned(t *testing.T) {
 	t.Parallel()
-	i := newInstallationOn2409(t)
+	i := newInstallation(t)
 	w := i.newWorkspace()
 	schemas := w.readResourceSchemas()
 	d := differences{fields: map[string]bool{}}
@@ -242,29 +240,4 @@ func TestEveryAttributeIsWrittenAsPlanned(t *testing.T) {
 			assert.True(t, d.fields[field], "give %s a value in %s that differs from %s", field, fullSamples, sparseSamples)
 		}
 	}
-}
-
-func TestConnectionLimitFollowsOffering(t *testing.T) {
-	testflag.LongOnly(t)
-	t.Parallel()
-	i := newInstallationOn2409(t)
-	w := i.newWorkspace()
-	applyOffering := func(limit int) {
-		i.cli(fmt.Sprintf(`{apiVersion: ovn-vpc/v1, kind: VPCOffering, metadata: {name: small},
-			spec: {limits: {connectionLimit: %d}}}`, limit), "apply", "-f", "-")
-	}
-	applyVPC := func(attribute string, want int) {
-		w.apply(fmt.Sprintf(`resource "ovnvpc_vpc" "shop" {
-			name  = "shop"
-			cidrs = ["10.0.0.0/16"]
-			%s
-		}`, attribute))
-		require.Contains(t, w.expect(0, "show"), fmt.Sprintf("connection_limit = %d ", want))
-		w.requireEmptyPlan()
-	}
-	applyOffering(100)
-	applyVPC("connection_limit = 50", 50)
-	applyVPC(`offering = "small"`, 100)
-	applyOffering(200)
-	applyVPC(`offering = "small"`, 200)
 }

@@ -50,14 +50,6 @@ func newInstallation(t *testing.T, serverFlags ...string) *installation {
 	return i
 }
 
-// newInstallationOn2409 returns an installation that accepts the fields that need OVN 24.09, whichever OVN is installed.
-func newInstallationOn2409(t *testing.T) *installation {
-	i := &installation{t: t, program: program.Build(t, root), sandbox: labtest.NewTestSandbox(t, sandbox.Options{})}
-	labtest.SetSchemaVersion(t, i.sandbox, "7.6.0")
-	i.server = program.Serve(t, i.program, "--nb", i.sandbox.NB())
-	return i
-}
-
 // cli runs ovn-vpc directly against the database, and returns its standard output.
 func (i *installation) cli(stdin string, args ...string) string {
 	i.t.Helper()

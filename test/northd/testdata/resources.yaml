@@ -12,7 +12,7 @@
   spec: {capabilities: {distributedRouting: true}}
   patches:
     - {limits: {logRate: 10}}
-    - {limits: {logRate: 20, connectionLimit: 5000}}
+    - {limits: {logRate: 20}}
     - {limits: null}
 
 - kind: ExternalNetwork
@@ -58,8 +58,6 @@
     - {logDenied: false}
     - {logConnections: true}
     - {logConnections: false}
-    - {connectionLimit: 1000}
-    - {connectionLimit: null}
     - {mtu: 1300}
     - {mtu: null}
     - {offering: standard}

@@ -163,9 +163,6 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 		props.add("Expectations", text)
 	}
 	props.addColumns(o)
-	if limit := spec.ConnectionLimit; limit != nil {
-		props.add("Connection limit", strconv.Itoa(*limit))
-	}
 	if spec.DeletionProtection {
 		props.add("Protected", "yes (spec.deletionProtection)")
 	}

@@ -10,7 +10,6 @@ spec:
     addressGroupPrefixes: 102
     addressGroups: 103
     attachments: 104
-    connectionLimit: 2000
     expectations: 121
     floatingIPs: 105
     gateways: 106
@@ -82,7 +81,6 @@ spec:
   cidrs: [10.1.0.0/16, 10.2.0.0/16]
   distributedRouting: false
   chassis: hv1
-  connectionLimit: 1000
   deletionProtection: true
   logConnections: true
   logDenied: true

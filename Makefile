@@ -39,7 +39,8 @@ KERNEL_filter := TestWire/AcrossTiersNeedsBothACLs TestWire/Stateful.* TestWire/
 	TestWire/LoggingIsRateLimited TestGroups/Revocation TestGroups/Infrastructure TestGroups/NoBypassOf.*
 KERNEL_nat := TestExternal/NATPaths TestExternal/ServicePaths TestExternal/DistributedFloatingIP TestExternal/NoBypassBy.*Fragment.* \
 	TestExternal/NoBypassByConntrack TestExternal/NoBypassFromStatelessTier TestExternal/PortForwardConnections TestExternal/SNATKeeps.* \
-	TestExternal/FloatingIPConnections TestPathMTU/VLAN0 TestTierRoutes/Filtering TestTierRoutes/PathMTU TestTierRoutes/ChangesLeakNothing
+	TestExternal/FloatingIPConnections TestExternal/UDPServiceSendsFirst \
+	TestPathMTU/VLAN0 TestTierRoutes/Filtering TestTierRoutes/PathMTU TestTierRoutes/ChangesLeakNothing
 KERNEL_routed := TestRouted/NATPaths TestRouted/DistributedFloatingIP TestRouted/HostsAreUnreachable TestRoutedPathMTU/VLAN100 \
 	TestRoutedEvents/AgentRestart TestRoutedEvents/SwitchRestart
 KERNEL_agent := TestConnections/List TestConnections/AgentRestart TestLiveTraffic/Attribution TestDNS/Dig TestDNS/OnlyPort53 \

@@ -126,7 +126,7 @@ func DescribeGatewayOverload(network *Resource, gateways int) string {
 		return ""
 	}
 	return fmt.Sprintf("%s has %d gateways; with more than %d, some miss ARP broadcasts, "+
-		"and lose their traffic for minutes if the upstream router gets a new MAC", network.ID(), gateways, maxBridgedGateways)
+		"and lose their traffic if the upstream router gets a new MAC", network.ID(), gateways, maxBridgedGateways)
 }
 
 // checkNetworkOverlaps rejects everything in the VPC's routing table that would hide the network.

@@ -44,8 +44,13 @@ func SNATPorts(v View, gateway *Resource) (ports PortRange, isRestricted bool) {
 	return findLargestGap(used), true
 }
 
-// AffectsSNATPorts reports whether r is a public service, which SNATPorts reads. r may be nil.
-func AffectsSNATPorts(r *Resource) bool {
+// CanMatchNAT reports whether the NAT rows of a northbound schema have a match and a priority. That needs
+// OVN 24.09. An unknown version, "", counts as the newest.
+func CanMatchNAT(schemaVersion string) bool { return !isSchemaOlder(schemaVersion, 7, 6) }
+
+// IsPublicService reports whether r is a port forward or a public load balancer. The rows of its gateway
+// depend on its address and ports. r may be nil.
+func IsPublicService(r *Resource) bool {
 	if r == nil {
 		return false
 	}

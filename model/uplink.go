@@ -71,6 +71,12 @@ func (u *Uplink) Subnet(family IPFamily) (subnet netip.Prefix, upstream netip.Ad
 	return u.Network.CIDRs[i], u.Network.GatewayAddresses[i]
 }
 
+// UpstreamFor returns the upstream router in the IP family of a destination; see Subnet.
+func (u *Uplink) UpstreamFor(destination netip.Prefix) netip.Addr {
+	_, upstream := u.Subnet(familyOf(destination.Addr()))
+	return upstream
+}
+
 // InterfaceAddresses returns the gateway's addresses with the lengths of their subnets.
 func (u *Uplink) InterfaceAddresses() (addresses []netip.Prefix) {
 	for _, addr := range u.Spec.Addresses {
@@ -80,6 +86,36 @@ func (u *Uplink) InterfaceAddresses() (addresses []netip.Prefix) {
 	}
 	return addresses
 }
+
+// ServiceAddressesInOtherSubnets returns the sorted addresses of the gateway's port forwards and load balancers,
+// as far as they are in a subnet of the network in which the gateway has no address.
+func (u *Uplink) ServiceAddressesInOtherSubnets() (addresses []netip.Addr) {
+	for _, r := range listPublicServices(u.view, u.Gateway.ID()) {
+		addr := r.Spec.(serviceSpec).publicAddress().address
+		if subnet, _ := u.Subnet(familyOf(addr)); !subnet.Contains(addr) {
+			addresses = append(addresses, addr)
+		}
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	return slices.Compact(addresses)
+}
+
+// IPv4Routers returns the sorted IPv4 addresses of the upstream router and of the other next hops of Routes.
+func (u *Uplink) IPv4Routers() []netip.Addr {
+	_, upstream := u.Subnet(IPv4)
+	routers := []netip.Addr{upstream}
+	for _, route := range u.Routes() {
+		routers = append(routers, route.NextHop)
+	}
+
+	routers = slices.DeleteFunc(routers, func(addr netip.Addr) bool { return !addr.Is4() })
+	slices.SortFunc(routers, netip.Addr.Compare)
+	return slices.Compact(routers)
+}
+
+// CanExemptFromAging reports whether the OVN of a northbound schema can keep the MAC bindings of some addresses,
+// and safely let others expire. That needs OVN 24.09. An unknown version, "", counts as the newest.
+func CanExemptFromAging(schemaVersion string) bool { return !isSchemaOlder(schemaVersion, 7, 6) }
 
 // Routes returns the static routes that lead to the external network, each with its next hop.
 func (u *Uplink) Routes() []GatewayRoute {
@@ -91,10 +127,40 @@ func (u *Uplink) Routes() []GatewayRoute {
 	}
 
 	for i, route := range routes {
-		_, upstream := u.Subnet(familyOf(route.Destination.Addr()))
-		routes[i].NextHop = cmp.Or(route.NextHop, upstream)
+		routes[i].NextHop = cmp.Or(route.NextHop, u.UpstreamFor(route.Destination))
 	}
 	return routes
+}
+
+// ShadowedSubnets returns the subnets of a public gateway's network that its default route would not reach,
+// because a Route or another gateway has a wider destination, such as 128.0.0.0/1. Only a subnet in which the
+// gateway has no address can be shadowed.
+//
+// Each needs a route of its own. The VPC can have public addresses there, and their packets must not reach a next hop.
+func (u *Uplink) ShadowedSubnets() (subnets []netip.Prefix) {
+	if u.Spec.Type != GatewayPublic {
+		return nil
+	}
+
+	var destinations []netip.Prefix
+	for _, r := range List(u.view, u.Gateway.Scope(), KindRoute) {
+		if spec := r.Spec.(*RouteSpec); !spec.IsTierRoute() {
+			destinations = append(destinations, spec.Destination)
+		}
+	}
+	for _, r := range List(u.view, u.Gateway.Scope(), KindGateway) {
+		for _, route := range r.Spec.(*GatewaySpec).Routes {
+			destinations = append(destinations, route.Destination)
+		}
+	}
+
+	for _, p := range u.Network.CIDRs {
+		own, _ := u.Subnet(familyOf(p.Addr()))
+		if own.IsValid() && p != own && slices.ContainsFunc(destinations, p.Overlaps) {
+			subnets = append(subnets, p)
+		}
+	}
+	return subnets
 }
 
 // Destinations returns the gateway's subnets and the destinations of its routes.
@@ -116,9 +182,10 @@ func (u *Uplink) RemoteAddresses() *netipx.IPSet {
 }
 
 // listNetworkEntries returns the routing table's entries for the network's subnets. A subnet in
-// which the gateway has no address is only reserved.
+// which the gateway has no address is only reserved, unless it is one of ShadowedSubnets.
 func (u *Uplink) listNetworkEntries() []RouteEntry {
 	var entries []RouteEntry
+	shadowed := u.ShadowedSubnets()
 	for _, p := range u.Network.CIDRs {
 		connected := slices.ContainsFunc(u.Spec.Addresses, p.Contains)
 		entries = append(entries, RouteEntry{
@@ -126,7 +193,7 @@ func (u *Uplink) listNetworkEntries() []RouteEntry {
 			Type:     RouteExternalNetwork,
 			Owner:    u.Gateway,
 			field:    "spec.network",
-			reserved: !connected,
+			reserved: !connected && !slices.Contains(shadowed, p),
 			blocked:  u.Network.BlockedPrefixes,
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // A FloatingIP becomes a NAT row on the VPC's router, and two ACL rows that let its address pass the
@@ -37,6 +38,12 @@ func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 		// With both columns set, OVN translates on the guest's chassis instead of the gateway's.
 		nat.LogicalPort = new(FloatingPortName(target))
 		nat.ExternalMAC = new(string(model.ExternalMACOf(b.resource)))
+	}
+
+	// OVN prefers every row with a match, such as that of addSNAT, to one without. It also ignores a priority without a match.
+	if model.CanMatchNAT(b.SchemaVersion) {
+		nat.Match = match.Render(match.Is(match.IP4))
+		nat.Priority = prioFloatingNAT
 	}
 	b.addNAT(RouterUUID(b.owner, b.resource.Scope()), b.rowKey("nat"), nat)
 }

@@ -3,10 +3,13 @@ package translate
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // A Gateway connects a router to the switch of an external network, here 203.0.113.0/24:
@@ -73,21 +76,34 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 	b.addUplinkRoutes(uplink, router)
 
 	for _, p := range uplink.SNATPrefixes() {
-		nat := &nbdb.NAT{
-			Type:       nbdb.NATTypeSNAT,
-			ExternalIP: spec.Address(model.IPv4).String(),
-			LogicalIP:  p.String(),
-		}
-		// A connection whose source port equals the port of a service would get no replies.
-		if ports, isRestricted := model.SNATPorts(b.view, b.resource); isRestricted {
-			nat.ExternalPortRange = ports.String()
-		}
-		b.addNAT(router, b.rowKey("snat/"+p.String()), nat)
+		b.addSNAT(uplink, router, p)
 	}
 
 	b.addGuard(uplink)
 	b.addStandbyGuard(b.resource)
 	b.addPacketTooBigRows(uplink)
+}
+
+// addSNAT translates the sources in a prefix to the gateway's IPv4 address.
+func (b *builder) addSNAT(uplink *model.Uplink, router string, sources netip.Prefix) {
+	nat := &nbdb.NAT{
+		Type:       nbdb.NATTypeSNAT,
+		ExternalIP: uplink.Spec.Address(model.IPv4).String(),
+		LogicalIP:  sources.String(),
+	}
+
+	// A connection whose source port equals the port of a service would get no replies.
+	if ports, isRestricted := model.SNATPorts(b.view, b.resource); isRestricted {
+		nat.ExternalPortRange = ports.String()
+	}
+
+	// From OVN 24.09, the row also tracks the packets that enter the prefix. Suppose that a UDP service sends to
+	// its client first, as after a failover. That packet gets an SNAT entry, with which the client's packets
+	// clash, so the kernel drops them. With this match, the row no longer applies to the client's packets.
+	if model.CanMatchNAT(b.SchemaVersion) {
+		nat.Match = match.Render(matchSource(sources))
+	}
+	b.addNAT(router, b.rowKey("snat/"+sources.String()), nat)
 }
 
 // addUplinkRoutes adds the static routes that lead to the external network.
@@ -96,12 +112,15 @@ func (b *builder) addUplinkRoutes(uplink *model.Uplink, router string) {
 		for _, route := range uplink.Routes() {
 			b.addStaticRoute(router, b.rowKey("route/"+route.Destination.String()), route.Destination, route.NextHop.String())
 		}
+		for _, subnet := range uplink.ShadowedSubnets() {
+			b.addStaticRoute(router, b.rowKey("route/"+subnet.String()), subnet, uplink.UpstreamFor(subnet).String())
+		}
 		return
 	}
 
 	// On a routed network, the port has a /32 or /128 address. So the network's own subnets need routes too,
 	// and each route must name the port, which OVN cannot derive from the next hop.
-	for _, destination := range uplink.Destinations() {
+	for _, destination := range slices.Concat(uplink.Destinations(), uplink.ShadowedSubnets()) {
 		nextHop := model.RoutedNextHop(destination.Addr())
 		route := b.addStaticRoute(router, b.rowKey("route/"+destination.String()), destination, nextHop.String())
 		route.OutputPort = new(GatewayPortName(b.resource.Scope(), b.resource.Metadata.Name))
@@ -113,14 +132,9 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 	port := &nbdb.LogicalRouterPort{
 		Name:           GatewayPortName(m.VPC, m.Name),
 		MAC:            string(model.ExternalMACOf(uplink.Gateway)),
+		Networks:       listPortNetworks(uplink),
 		HaChassisGroup: new(b.addChassisGroup(uplink.Chassis())),
 		Options:        mtuOptions(externalPortLimit(uplink)),
-	}
-	for _, addr := range uplink.InterfaceAddresses() {
-		if uplink.Network.IsRouted() { // Other VPCs are not on the link, so the chassis needs no proxy ARP.
-			addr = netip.PrefixFrom(addr.Addr(), addr.Addr().BitLen())
-		}
-		port.Networks = append(port.Networks, addr.String())
 	}
 	b.addPortToRouter(router, b.rowKey("port"), port)
 
@@ -143,6 +157,33 @@ func (b *builder) addGatewayPort(uplink *model.Uplink, router string) {
 		v4, v6 := hostPrefixesByFamily(uplink.Spec.Addresses)
 		switchPort.ExternalIDs[KeyPrefixes] = joinWithCommas(slices.Concat(v4, v6, uplink.RoutedPrefixes()))
 	}
+}
+
+// listPortNetworks returns the addresses of a gateway's port, with their prefix lengths.
+func listPortNetworks(uplink *model.Uplink) (networks []string) {
+	if uplink.Network.IsRouted() { // Other VPCs are not on the link, so the chassis needs no proxy ARP.
+		for _, addr := range uplink.InterfaceAddresses() {
+			networks = append(networks, iputil.HostPrefix(addr.Addr()).String())
+		}
+		return networks
+	}
+
+	// OVN answers ARP and neighbor solicitations for a service only if a network of the port contains its address.
+	var services []string
+	for _, addr := range uplink.ServiceAddressesInOtherSubnets() {
+		services = append(services, iputil.HostPrefix(addr).String())
+	}
+
+	// OVN sends its own ICMP errors and ARP requests from the first address of the column, which OVSDB sorts as
+	// text. A leading space, which OVN skips, keeps 203.0.113.10/24 ahead of a service's 198.51.100.50/32.
+	for _, addr := range uplink.InterfaceAddresses() {
+		text := addr.String()
+		if len(services) > 0 && slices.Min(services) < text {
+			text = " " + text
+		}
+		networks = append(networks, text)
+	}
+	return append(networks, services...)
 }
 
 // ChassisGroup returns the part of a gateway's fragment that follows from its chassis: the HA_Chassis_Group,
@@ -180,7 +221,7 @@ func (b *builder) addPrivateRouter(uplink *model.Uplink, router string) {
 	m := b.resource.Metadata
 	name := GatewayName(m.VPC, m.Name)
 	options := gatewayRouterOptions()
-	disableUnsafeAging(options, b.resource)
+	b.setGatewayAging(options, uplink)
 	b.addRow(&nbdb.LogicalRouter{
 		UUID:        router,
 		Name:        name,
@@ -234,12 +275,23 @@ func gatewayRouterOptions() map[string]string {
 	}
 }
 
-// disableUnsafeAging edits the options of the router that has a gateway's external port. Aging MAC bindings
-// make standby chassis send with the gateway's MAC, so they are safe only with addStandbyGuard.
-func disableUnsafeAging(options map[string]string, gateway *model.Resource) {
-	if !canGuardStandby(gateway) {
+// setGatewayAging decides which MAC bindings expire on the router that has a gateway's external port.
+//
+// OVN learns a MAC only through the southbound database. If the upstream router's entry expired, the VPC would be
+// offline while that database is down. So the IPv4 routers are exempt, as in "203.0.113.1/32:0;300". Any ARP request
+// of a replaced router updates its entry. Nothing like that holds for an IPv6 router, so its entry must expire.
+func (b *builder) setGatewayAging(options map[string]string, uplink *model.Uplink) {
+	// Aging MAC bindings make standby chassis send with the gateway's MAC, so they are safe only with addStandbyGuard.
+	if !canGuardStandby(uplink.Gateway) || !model.CanExemptFromAging(b.SchemaVersion) {
 		delete(options, optionMACBindingAge)
+		return
 	}
+
+	var thresholds []string
+	for _, router := range uplink.IPv4Routers() {
+		thresholds = append(thresholds, iputil.HostPrefix(router).String()+":0")
+	}
+	options[optionMACBindingAge] = strings.Join(append(thresholds, learnedMACSeconds), ";")
 }
 
 // addPortToRouter labels a port and adds it to a router.

@@ -104,3 +104,6 @@ const (
 
 // numRulePriorities is the number of priorities available to rules.
 const numRulePriorities = prioRules - prioDefault
+
+// prioFloatingNAT is the priority of a floating IP's NAT row. It overrides the gateway's SNAT rows, which have 0.
+const prioFloatingNAT = 1

@@ -126,7 +126,7 @@ var managed = sync.OnceValue(func() nbdb.Managed {
 		nbdb.MeterTable:       {"name": nil, "unit": nil, "fair": nil},
 		nbdb.MeterBandTable:   {"action": nil, "rate": nil, "burst_size": nil},
 		nbdb.NATTable: {"type": nil, "external_ip": nil, "logical_ip": nil, "external_port_range": nil, "logical_port": nil,
-			"external_mac": nil, "allowed_ext_ips": nil, "exempted_ext_ips": nil, "match": nil, "options": {"stateless"}},
+			"external_mac": nil, "allowed_ext_ips": nil, "exempted_ext_ips": nil, "match": nil, "priority": nil, "options": {"stateless"}},
 		nbdb.HAChassisGroupTable: {"name": nil},
 		nbdb.HAChassisTable:      {"chassis_name": nil, "priority": nil},
 		nbdb.LoadBalancerTable: {"name": nil, "protocol": nil, "vips": nil, "ip_port_mappings": nil, "selection_fields": nil,

@@ -26,7 +26,8 @@ import (
 // Before OVN 23.09, a switch ignores the option.
 const learnedMACSeconds = "300"
 
-// optionMACBindingAge is the option of a Logical_Router for that lifetime. Without it, a learned MAC never expires.
+// optionMACBindingAge is the option of a Logical_Router for that lifetime; see setGatewayAging for its exceptions.
+// Without the option, a learned MAC never expires.
 const optionMACBindingAge = "mac_binding_age_threshold"
 
 // addVPC adds a VPC's router and its two built-in ACLs.
@@ -38,7 +39,10 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	if model.HasGateways(b.view, name) {
 		router.Options = gatewayRouterOptions()
 		if gateway := model.PublicGateway(b.view, name); gateway != nil {
-			disableUnsafeAging(router.Options, gateway)
+			if !b.requireRefs(gateway) {
+				return
+			}
+			b.setGatewayAging(router.Options, model.UplinkOf(b.view, gateway))
 		}
 
 		// The links to peers and private gateways are in this prefix too, but their routes are longer.

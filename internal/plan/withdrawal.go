@@ -31,8 +31,8 @@ func (c *change) invalidatesWithdrawals() bool {
 	if c.changesRouting() {
 		return true
 	}
-	affectsSNAT := model.AffectsSNATPorts(c.before) || model.AffectsSNATPorts(c.after)
-	return affectsSNAT && !model.EqualSpecs(c.before, c.after)
+	isPublicService := model.IsPublicService(c.before) || model.IsPublicService(c.after)
+	return isPublicService && !model.EqualSpecs(c.before, c.after)
 }
 
 func (c *change) deletesPeering() bool {

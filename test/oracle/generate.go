@@ -24,6 +24,7 @@ const (
 // The subnets of the external networks.
 const (
 	publicSubnet  = "203.0.113.0/24"
+	secondSubnet  = "198.18.0.0/24" // of the public network
 	privateSubnet = "100.64.0.0/24"
 )
 
@@ -113,7 +114,7 @@ type virtualPlan struct {
 
 func generate(seed uint64, edits []string) *Scenario {
 	s := &Scenario{Seed: seed, Edits: edits, VPCs: []string{fmt.Sprint("a", seed), fmt.Sprint("b", seed)}, choices: map[string][]string{}}
-	public := s.addNetwork("public", publicSubnet)
+	public := s.addNetwork("public", publicSubnet, secondSubnet)
 	private := s.addNetwork("private", privateSubnet)
 	families := Pick(s.newRand("families"), "IPv4", "IPv4", "IPv6", "both", "both")
 	var generators []*generator
@@ -147,8 +148,12 @@ func generate(seed uint64, edits []string) *Scenario {
 }
 
 // addNetwork adds an external network, and returns its spec. Scenarios can share a database, one after the other.
-func (s *Scenario) addNetwork(name, subnet string) Document {
-	v4 := netip.MustParsePrefix(subnet)
+func (s *Scenario) addNetwork(name string, subnets ...string) Document {
+	var cidrs []netip.Prefix
+	for _, subnet := range subnets {
+		v4 := netip.MustParsePrefix(subnet)
+		cidrs = append(cidrs, v4, toIPv6(v4))
+	}
 	routable := netip.MustParsePrefix("10.0.0.0/8")
 	mode := "bridged"
 	if Pick(s.newRand("routed network"), "public", "public", "private", "none") == name { // a chassis can have only one
@@ -158,10 +163,10 @@ func (s *Scenario) addNetwork(name, subnet string) Document {
 		"mode":                   mode,
 		"physicalNetwork":        name,
 		"chassis":                []string{"hv1", "hv2"},
-		"cidrs":                  []netip.Prefix{v4, toIPv6(v4)},
+		"cidrs":                  cidrs,
 		"routablePrefixes":       []netip.Prefix{routable, toIPv6(routable)},
 		"distributedFloatingIPs": true,
-		"dnsServers":             []netip.Addr{hostIn(v4, 253)},
+		"dnsServers":             []netip.Addr{hostIn(cidrs[0], 253)},
 	}
 	s.Manifest = append(s.Manifest, NewDocument("ExternalNetwork", noVPC, name, spec))
 	return spec
@@ -516,11 +521,17 @@ func (g *generator) listExternalAddresses(subnet string, number int) (addresses 
 	return addresses
 }
 
+// listPublicAddresses is listExternalAddresses for the public network. It chooses the subnet for each number.
+func (g *generator) listPublicAddresses(number int) []netip.Addr {
+	r := g.choose("gateway", fmt.Sprint("subnet of address ", number))
+	return g.listExternalAddresses(Pick(r, publicSubnet, publicSubnet, secondSubnet), number)
+}
+
 func (g *generator) addGateways() {
 	g.routedPrefixes = map[string][]netip.Prefix{}
 	if g.hasPublic {
 		r := g.choose("gateway", "public settings")
-		spec := Document{"network": "public", "addresses": g.listExternalAddresses(publicSubnet, 10), "snat": g.ipv4 && Chance(r, 75)}
+		spec := Document{"network": "public", "addresses": g.listPublicAddresses(10), "snat": g.ipv4 && Chance(r, 75)}
 		g.routedTiers = filter(g.vocabulary.Tiers, func(string) bool { return Chance(r, 40) })
 		setList(spec, "routedTiers", g.routedTiers)
 		g.routedPrefixes["public"] = g.listSubnets(g.routedTiers)
@@ -567,7 +578,7 @@ func (g *generator) addFloatingIPs() {
 		if Chance(r, 35) {
 			continue
 		}
-		spec := Document{"address": g.listExternalAddresses(publicSubnet, 20+i)[0]}
+		spec := Document{"address": g.listPublicAddresses(20 + i)[0]}
 		if len(candidates) > 0 && Chance(r, 85) {
 			guest := Pick(r, candidates...)
 			candidates = filter(candidates, func(other *guestPlan) bool { return other != guest })
@@ -594,7 +605,7 @@ func (g *generator) addVirtualFloatingIP() {
 	if len(addresses) == 0 || Chance(r, 35) {
 		return
 	}
-	spec := Document{"address": g.listExternalAddresses(publicSubnet, 29)[0], "virtualIP": "shared"}
+	spec := Document{"address": g.listPublicAddresses(29)[0], "virtualIP": "shared"}
 	spec["distributed"] = Chance(r, 25) && g.canDistribute(vip.tier)
 	if Chance(r, 50) {
 		spec["targetAddress"] = Pick(r, addresses...)
@@ -619,10 +630,10 @@ func (g *generator) addServices() {
 	if r := g.choose("service", "public"); Chance(r, 50) || shared.IsValid() {
 		spec := Document{"scheme": "public"}
 		maps.Copy(spec, sharedFields)
-		g.addLoadBalancer(r, "public", cmp.Or(shared, Pick(r, g.listExternalAddresses(publicSubnet, 11)...)), spec)
+		g.addLoadBalancer(r, "public", cmp.Or(shared, Pick(r, g.listPublicAddresses(11)...)), spec)
 	}
 	if r := g.choose("service", "forward"); Chance(r, 50) || shared.IsValid() {
-		address := cmp.Or(shared, Pick(r, g.listExternalAddresses(publicSubnet, Pick(r, 10, 12))...)) // the gateway's, or its own
+		address := cmp.Or(shared, Pick(r, g.listPublicAddresses(Pick(r, 10, 12))...)) // the gateway's, or its own
 		if backends := g.drawBackends(r, address); len(backends) > 0 {
 			spec := Document{"address": address, "attachment": backends[0], "protocol": Pick(r, "tcp", "udp"),
 				"ports": []string{"8000-8001"}, "targetPorts": Pick(r, []string{"8000-8001"}, []string{"22-23"}, []string{"443", "80"})}
@@ -640,11 +651,11 @@ func (g *generator) drawSharedAddress() (address netip.Addr, fields Document) {
 	case Chance(r, 55):
 		return netip.Addr{}, nil
 	case g.ipv4 && Chance(r, 40):
-		address = g.listExternalAddresses(publicSubnet, 13)[0]
+		address = g.listPublicAddresses(13)[0]
 		g.add("FloatingIP", "services", Document{"address": address})
 		return address, Document{"floatingIP": "services"}
 	}
-	return Pick(r, g.listExternalAddresses(publicSubnet, Pick(r, 10, 10, 12))...), nil // the gateway's, or their own
+	return Pick(r, g.listPublicAddresses(Pick(r, 10, 10, 12))...), nil // the gateway's, or their own
 }
 
 func (g *generator) addLoadBalancer(r *rand.Rand, name string, address netip.Addr, spec Document) {
@@ -665,7 +676,7 @@ func (g *generator) addLoadBalancer(r *rand.Rand, name string, address netip.Add
 }
 
 func (g *generator) drawBackends(r *rand.Rand, address netip.Addr) []string {
-	isPublic := contains(g.expand(publicSubnet), address)
+	isPublic := contains(g.expand(publicSubnet, secondSubnet), address)
 	candidates := filter(g.listGuestsInFamily(address), func(guest *guestPlan) bool {
 		isCutOff := isPublic && g.findTierRoute(guest.tier.name, address).isBlackhole
 		return !guest.distributed && !isCutOff

@@ -85,7 +85,8 @@ type Gateway struct {
 
 	snat         bool
 	blocked      []netip.Prefix // of its network
-	subnets      []netip.Prefix
+	subnets      []netip.Prefix // those of its network in which it has an address
+	allSubnets   []netip.Prefix // of its network
 	destinations []netip.Prefix // of its routes
 	routed       []netip.Prefix // of the tiers that are reached without NAT
 }
@@ -245,6 +246,7 @@ func (v *VPC) addGateways(resources []*model.Resource) {
 		g.snat = *spec.SNAT && findInFamily(g.Addresses, netip.IPv4Unspecified()).IsValid()
 		g.IsBridged = network.Mode == model.NetworkBridged
 		g.blocked = network.BlockedPrefixes
+		g.allSubnets = network.CIDRs
 		for _, subnet := range network.CIDRs {
 			if slices.ContainsFunc(g.Addresses, subnet.Contains) {
 				g.subnets = append(g.subnets, subnet)
@@ -255,7 +257,9 @@ func (v *VPC) addGateways(resources []*model.Resource) {
 		}
 		if g.Public {
 			for _, a := range g.Addresses {
-				g.destinations = append(g.destinations, netip.PrefixFrom(a, 0).Masked())
+				// No wider route takes the network's other subnets.
+				subnets := filter(network.CIDRs, func(p netip.Prefix) bool { return p.Addr().Is4() == a.Is4() })
+				g.destinations = slices.Concat(g.destinations, subnets, []netip.Prefix{netip.PrefixFrom(a, 0).Masked()})
 			}
 		}
 		routesAllTiers := spec.RoutedTiers == nil && !g.Public && !*spec.SNAT

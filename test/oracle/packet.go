@@ -286,7 +286,7 @@ func (g *Gateway) Receive(p Packet) []Path {
 	if g.Blocks(p.Src) && !path.isBlockedError {
 		return path.end(api.OutcomeDropped)
 	}
-	if g.IsBroadcast(p.Src) || p.Src.Is4() && slices.Contains(g.Addresses, p.Src) {
+	if g.IsBroadcast(p.Src) || p.Src.Is4() && g.HasAddress(p.Src) {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}
@@ -310,7 +310,7 @@ func (g *Gateway) Receive(p Packet) []Path {
 
 // exposes reports whether an address of the VPC may appear on the gateway's network.
 func (g *Gateway) exposes(a netip.Addr) bool {
-	isPublic := g.Public && contains(g.subnets, a) && g.VPC.IsFrontend(a)
+	isPublic := g.Public && contains(g.allSubnets, a) && g.VPC.IsFrontend(a)
 	return isPublic || slices.Contains(g.Addresses, a) || contains(g.routed, a)
 }
 
@@ -507,7 +507,7 @@ func (g *Gateway) send(path Path) []Path {
 		return v.forward(path, link{gateway: g}, link{tier: v.FindTier(private)}, private)
 	}
 	path.Exit = g
-	if src.Is4() && slices.Contains(g.Addresses, src) {
+	if src.Is4() && g.HasAddress(src) {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}

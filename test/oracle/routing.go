@@ -91,7 +91,7 @@ func (v *VPC) IsOutside(a netip.Addr) bool {
 // isRouterAddress reports whether the VPC's router has an address. A private gateway has a router of its own.
 func (v *VPC) isRouterAddress(a netip.Addr) bool {
 	inTier := slices.ContainsFunc(v.Tiers, func(t *Tier) bool { return t.isRouterAddress(a) })
-	onPublicNetwork := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.Public && slices.Contains(g.Addresses, a) })
+	onPublicNetwork := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.Public && g.HasAddress(a) })
 	return inTier || onPublicNetwork || v.hasResolver && slices.Contains(resolverRouters, a)
 }
 
@@ -117,6 +117,14 @@ func (v *VPC) RefusesSource(a netip.Addr) bool {
 	onPublicNetwork := slices.ContainsFunc(v.Gateways, func(g *Gateway) bool { return g.Public && g.IsBroadcast(a) })
 	onResolverLink := v.hasResolver && isBroadcast(resolverSubnets, a)
 	return inTier || onPublicNetwork || onResolverLink || v.isRouterAddress(a)
+}
+
+// HasAddress reports whether the gateway's port has an address. On a bridged network, that includes the addresses
+// of the public services that are in other subnets.
+func (g *Gateway) HasAddress(a netip.Addr) bool {
+	isService := slices.ContainsFunc(g.VPC.services, func(s service) bool { return s.address == a })
+	isInOtherSubnet := contains(g.allSubnets, a) && !contains(g.subnets, a)
+	return slices.Contains(g.Addresses, a) || g.Public && g.IsBridged && isService && isInOtherSubnet
 }
 
 // IsBroadcast reports whether an address is the broadcast address of the gateway's link. A routed network has none.

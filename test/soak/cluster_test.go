@@ -126,7 +126,7 @@ func (c *cluster) setUpHypervisor(t *testing.T, h *lab.Hypervisor) {
 }
 
 func (c *cluster) plugRemoteHosts(t *testing.T) {
-	c.plugUpstreamRouter(t, "public", 0, parsePrefixes("203.0.113.1/24", "2001:db8::1/64"),
+	c.plugUpstreamRouter(t, "public", 0, parsePrefixes("203.0.113.1/24", "198.19.0.1/24", "2001:db8::1/64", "2001:db8:2::1/64"),
 		"fd00:1::/32 via 2001:db8::11", "fd00:3::/32 via 2001:db8::13", "fd00:4::/32 via 2001:db8::14", "fd00:7::/32 via 2001:db8::17")
 	c.plugUpstreamRouter(t, "office", 100, parsePrefixes("172.20.0.1/24", "fd20::1/64"),
 		"10.5.0.0/16 via 172.20.0.15", "fd00:15::/32 via fd20::15")

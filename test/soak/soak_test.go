@@ -85,7 +85,7 @@ func (c *cluster) shortenTimers(t *testing.T) (restoreAging, restoreAdvertisemen
 	var shorten []string
 	for _, router := range c.findRows(t, "Logical_Router", threshold+`!=""`) {
 		original := c.nbctl(t, "get", "Logical_Router", router, threshold)
-		shorten = append(shorten, "--", "set", "Logical_Router", router, threshold+"=24")
+		shorten = append(shorten, "--", "set", "Logical_Router", router, threshold+"="+strings.Replace(original, `300"`, `24"`, 1))
 		restoreAging = append(restoreAging, "--", "set", "Logical_Router", router, threshold+"="+original)
 	}
 	for _, port := range c.findRows(t, "Logical_Router_Port", "ipv6_ra_configs:send_periodic=true") {

@@ -68,6 +68,7 @@ var paths = []struct {
 	{"floating IP", "public", "quiet/server", []string{"203.0.113.31"}},
 	{"port forward", "public", "quiet/backend", []string{"203.0.113.13"}},
 	{"public load balancer", "public", "quiet/backend", []string{"203.0.113.32", "2001:db8::32"}},
+	{"public load balancer in a second subnet", "public", "quiet/backend", []string{"198.19.0.32", "2001:db8:2::32"}},
 	{"routed tier, dual-stack gateway", "public", "quiet/server", []string{"fd00:3:1::11"}},
 	{"routed tier, IPv6-only gateway", "public", "quiet6/server", []string{"fd00:4:1::11"}},
 	{"private gateway", "office", "branch/server", []string{"10.5.1.11", "fd00:15:1::11"}},

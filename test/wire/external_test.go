@@ -3,6 +3,7 @@ package wire_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -70,6 +71,7 @@ func TestExternal(t *testing.T) {
 		{"InfrastructureBypassesACLs", runAtFullLevel(w.testInfrastructureBypassesACLs)},
 		{"DistributedRoutingPath", w.testDistributedRoutingPath},
 		{"PortForwardConnections", runAtFullLevel(w.testPortForwardConnections)},
+		{"UDPServiceSendsFirst", runAtFullLevel(w.testUDPServiceSendsFirst)},
 		{"LoadBalancerConnections", runInLongMode(w.testLoadBalancerConnections)},
 		{"FloatingIPConnections", runAtFullLevel(w.testFloatingIPConnections)},
 		{"DistributedConnections", runInLongMode(w.testDistributedConnections)},
@@ -276,6 +278,55 @@ func (w *externalLab) testVIPObeysACLs(t *testing.T) {
 	w.applyACLs(t, allowAll(), stateless, allowAll())
 	waitForEcho(t, w.internet, "tcp", "203.0.113.50:81")
 	waitForEcho(t, w.web1.Guest, "tcp", "10.10.2.100:81")
+}
+
+// testUDPServiceSendsFirst lets a backend send to its client while the gateway knows no connection, as after
+// a drain. That packet leaves through SNAT. On the kernel datapath, it must not lock out the client.
+func (w *externalLab) testUDPServiceSendsFirst(t *testing.T) {
+	const backendPort = 51820
+	w.apply(t, resourceYAML("PortForward", "stream, vpc: shop", fmt.Sprintf("protocol: udp, ports: [%d], attachment: app-1", backendPort))+
+		resourceYAML("LoadBalancer", "stream, vpc: shop", fmt.Sprintf(
+			"scheme: public, address: 203.0.113.54, listeners: [{protocol: udp, port: %d}], backends: [app-1]", backendPort)))
+	listen := func(g *lab.Guest, address string) (socket net.PacketConn) {
+		require.NoError(t, g.Do(func() (err error) {
+			socket, err = net.ListenPacket("udp4", address)
+			return err
+		}))
+		t.Cleanup(func() { assert.NoError(t, socket.Close()) })
+		return socket
+	}
+	// send returns the source that the receiver sees. A locked-out client recovers after 30 seconds, so it gives up earlier.
+	send := func(from, to net.PacketConn, destination net.Addr) (source net.Addr) {
+		payload := w.uniquePayload()
+		for range 10 {
+			_, err := from.WriteTo(payload, destination)
+			require.NoError(t, err)
+			require.NoError(t, to.SetReadDeadline(time.Now().Add(2*time.Second)))
+
+			buffer := make([]byte, len(payload))
+			for err == nil && !slices.Equal(buffer, payload) { // skip the repetitions of earlier packets
+				_, source, err = to.ReadFrom(buffer)
+			}
+			if err == nil {
+				return source
+			}
+		}
+		require.FailNow(t, "no packet arrives", "%s -> %s", from.LocalAddr(), destination)
+		return nil
+	}
+
+	backend := listen(w.app1.Guest, fmt.Sprint(":", backendPort))
+	for _, address := range []string{snatAddress, "203.0.113.54"} {
+		client := listen(w.internet, "192.0.2.7:0")
+		service := net.UDPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(address), backendPort))
+
+		send(backend, client, client.LocalAddr())
+		require.Equal(t, client.LocalAddr().String(), send(client, backend, service).String())
+		require.Equal(t, service.String(), send(backend, client, client.LocalAddr()).String())
+	}
+
+	w.deleteUnderTraffic(t, model.KindPortForward, "stream")
+	w.deleteUnderTraffic(t, model.KindLoadBalancer, "stream")
 }
 
 func (w *externalLab) testFailover(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
@@ -105,14 +106,31 @@ func newStandbyLab(t *testing.T) *standbyLab {
 	}
 	w.calls = append(w.calls, outsideCall{w.mirrorApp, "2001:db8:f::7"}, outsideCall{mirrorOnHV3, "2001:db8:f::7"})
 
-	routers, err := w.lab.Sandbox().NBCtl(t.Context(), "--bare", "--columns=name", "find", "Logical_Router", "options:mac_binding_age_threshold=300")
-	require.NoError(t, err)
-	assert.ElementsMatch(t, []string{"shop", "shop/gateway.office"}, strings.Fields(routers), "routers whose MAC bindings age")
-	for _, router := range strings.Fields(routers) {
-		_, err := w.lab.Sandbox().NBCtl(t.Context(), "--wait=hv", "set", "Logical_Router", router, fmt.Sprint("options:mac_binding_age_threshold=", shortAging))
-		require.NoError(t, err)
+	if routers := w.shortenAging(t); labtest.Version(t) < "24.09" {
+		assert.Empty(t, routers, "routers whose MAC bindings age")
+	} else {
+		assert.ElementsMatch(t, []string{"shop", "shop/gateway.office"}, routers, "routers whose MAC bindings age")
 	}
 	return w
+}
+
+// shortenAging sets the lifetime of MAC bindings to shortAging, and keeps the exempt addresses. It returns
+// the routers of gateways whose bindings age.
+func (w *externalLab) shortenAging(t *testing.T) []string {
+	nbctl := func(args ...string) string {
+		out, err := w.lab.Sandbox().NBCtl(t.Context(), args...)
+		require.NoError(t, err)
+		return strings.TrimSpace(out)
+	}
+
+	const option = "options:mac_binding_age_threshold"
+	routers := strings.Fields(nbctl("--bare", "--columns=name", "find", "Logical_Router", option+`!=""`, "options:dynamic_neigh_routers=true"))
+	for _, router := range routers {
+		exemptions, isDefault := strings.CutSuffix(nbctl("get", "Logical_Router", router, option), `300"`)
+		require.True(t, isDefault, exemptions)
+		nbctl("--wait=hv", "set", "Logical_Router", router, fmt.Sprintf(`%s=%s%d"`, option, exemptions, shortAging))
+	}
+	return routers
 }
 
 // checkSenders waits until all gateways work on a chassis. It then requires that no other chassis sends

@@ -205,7 +205,7 @@ func newRouterPort(r *logicalRouter, row *nbdb.LogicalRouterPort) (*routerPort, 
 	}
 
 	for _, text := range row.Networks {
-		p, err := netip.ParsePrefix(text)
+		p, err := netip.ParsePrefix(strings.TrimSpace(text)) // see translate.listPortNetworks
 		if err != nil {
 			return nil, err
 		}

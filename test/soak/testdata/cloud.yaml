@@ -5,7 +5,7 @@ metadata: {name: public}
 spec:
   physicalNetwork: physnet1
   chassis: [hv1, hv2, hv3]
-  cidrs: [203.0.113.0/24, "2001:db8::/64"]
+  cidrs: [203.0.113.0/24, 198.19.0.0/24, "2001:db8::/64", "2001:db8:2::/64"]
   routablePrefixes: ["fd00::/29"]
   blockedPrefixes: [198.18.0.0/24, 100.64.0.0/10]
   distributedFloatingIPs: true
@@ -234,6 +234,25 @@ metadata: {name: www6, vpc: quiet}
 spec:
   scheme: public
   address: "2001:db8::32"
+  listeners: [{protocol: udp, port: 7}, {protocol: tcp, port: 7}]
+  backends: [backend]
+---
+# These services are in the network's second subnets.
+apiVersion: ovn-vpc/v1
+kind: LoadBalancer
+metadata: {name: second4, vpc: quiet}
+spec:
+  scheme: public
+  address: 198.19.0.32
+  listeners: [{protocol: udp, port: 7}, {protocol: tcp, port: 7}]
+  backends: [backend]
+---
+apiVersion: ovn-vpc/v1
+kind: LoadBalancer
+metadata: {name: second6, vpc: quiet}
+spec:
+  scheme: public
+  address: "2001:db8:2::32"
   listeners: [{protocol: udp, port: 7}, {protocol: tcp, port: 7}]
   backends: [backend]
 ---

@@ -62,12 +62,13 @@ func (s *Server) addHistoryRoutes(routes *router) {
 			handle:      s.handleRollback,
 		}, {
 			method: http.MethodPost, path: "/v1/vpcs/{vpc}/confirm", id: "confirm", role: auth.Editor,
-			summary:     "Confirm the pending change",
-			description: "Fails with 409 if no change is pending or the deadline has passed. An expired change is rolled back; if that fails, it is confirmed.",
-			params:      []*huma.Param{dryRunParam()},
-			responses:   responsesWith(schemaOf[api.Unconfirmed](routes.doc), http.StatusOK),
-			problems:    problems,
-			handle:      s.handleConfirm,
+			summary: "Confirm the pending change",
+			description: "Fails with 409 if no change is pending or the deadline has passed. " +
+				"An expired change is rolled back; if that fails, it is confirmed.",
+			params:    []*huma.Param{dryRunParam()},
+			responses: responsesWith(schemaOf[api.Unconfirmed](routes.doc), http.StatusOK),
+			problems:  problems,
+			handle:    s.handleConfirm,
 		},
 	} {
 		rt.tag = "history"

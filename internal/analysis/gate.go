@@ -226,6 +226,9 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 	noteOmittedLines(diff, omitted)
 	noteVacantGroups(diff, rules, after)
 	c.notePendingPeerings(diff)
+	if len(diff.Lines) > 0 && len(c.listTiersLosingTheirCheck()) > 0 {
+		diff.Notes = append(diff.Notes, "the VPC loses its last security group, so the lines include the traffic of guests that are added later")
+	}
 	if err := resultsize.Add(ctx, slices.Concat(diff.Exposure.Lines, diff.Lines)...); err != nil {
 		return nil, err
 	}

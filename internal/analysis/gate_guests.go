@@ -56,7 +56,26 @@ func (c Change) buildComparedPolicies(ctx context.Context) (before, after *reach
 			unused = append(unused, listTierPrefixes(c.Before, c.After.Get(id))...)
 		}
 	}
+	for _, tier := range c.listTiersLosingTheirCheck() {
+		unused = append(unused, tier.Spec.(*model.TierSpec).CIDRs...)
+	}
 	return before.WithoutFreeAddresses(iputil.SetOf(unused)), after, nil
+}
+
+// listTiersLosingTheirCheck returns the tiers whose first guest without groups will no longer be checked, because
+// the change deletes the VPC's last security group. Earlier plans may have left out the traffic of such a guest
+// (new_guests.go), so this plan must show it.
+func (c Change) listTiersLosingTheirCheck() []*model.Resource {
+	before := model.Unguarded(c.Before)
+	after := model.Unguarded(c.After)
+	if !model.HasSecurityGroups(before, c.VPC) || model.HasSecurityGroups(after, c.VPC) {
+		return nil
+	}
+
+	return slices.DeleteFunc(model.List(before, c.VPC, model.KindTier), func(tier *model.Resource) bool {
+		_, unfiltered := countGuests(before, tier.ID())
+		return unfiltered > 0 || after.Get(tier.ID()) == nil
+	})
 }
 
 // classifyNewAddresses sorts the addresses that members of security groups get into the first two cases above.
@@ -156,7 +175,7 @@ func countGuests(v model.View, tier model.ID) (members, unfiltered int) {
 }
 
 // createsFirstUnfilteredGuest reports whether a resource is a new guest without groups, in a tier that had
-// no such guest, and in a VPC that has security groups before or after the change.
+// no such guest, and in a VPC that has security groups.
 //
 // Its reads are no preconditions. If another writer deletes the last such guest meanwhile, the result is
 // the same as if that deletion had come second.
@@ -165,10 +184,7 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 		return false
 	}
 	guest := c.After.Get(id)
-	if guest == nil || isMember(guest) {
-		return false
-	}
-	if !model.HasSecurityGroups(model.Unguarded(c.Before), c.VPC) && !model.HasSecurityGroups(model.Unguarded(c.After), c.VPC) {
+	if guest == nil || isMember(guest) || !model.HasSecurityGroups(model.Unguarded(c.After), c.VPC) {
 		return false
 	}
 

@@ -53,6 +53,29 @@ func TestOpeningApprovesOnlyItsWay(t *testing.T) {
 	require.Empty(t, checkOpenings(t, publish("db-1"), "outside -> db tcp 22", inside), "an opening without a way covers all")
 }
 
+func TestShortenedWayApprovesNothing(t *testing.T) {
+	stored := shopWithGateway() + acl("shop", "open", "{protocol: tcp}") + tierWith("shop", "web", "cidrs: [10.0.3.0/24], acl: open")
+	stored = strings.Replace(stored, "network: public}", "network: public, addresses: [203.0.113.10]}", 1)
+	var backends []string
+	for i := range 22 {
+		backends = append(backends, fmt.Sprintf("web-%02d", i))
+		stored += unfilteredGuest(backends[i], "web", fmt.Sprint("10.0.3.", 10+i))
+	}
+	publish := func(last string) analysis.Change {
+		c, _ := newChange(t, stored, document("LoadBalancer", "shop", "www", "scheme: public, gateway: public, network: public, "+
+			"address: 203.0.113.50, listeners: [{port: 80}], backends: ["+strings.Join(backends[:20], ", ")+", "+last+"]"))
+		return c
+	}
+
+	found := checkOpenings(t, publish("web-20"))
+	require.Len(t, found, 1)
+	require.Contains(t, found[0].Problem, "web-19 and 1 more)")
+
+	suggested := strings.Split(found[0].Fix, "'")[1]
+	require.Empty(t, checkOpenings(t, publish("web-20"), suggested))
+	require.NotEmpty(t, checkOpenings(t, publish("web-21"), suggested))
+}
+
 func TestOpeningOfAForgerDoesNotApproveItsTier(t *testing.T) {
 	stored := forum() + webGuest("web-1", "10.0.1.11", "") + webGuest("web-2", "10.0.1.12", "")
 	const line = "web-1 -> group/db, outside all"
@@ -92,18 +115,17 @@ func TestFirstGuestWithoutGroupsNeedsTheApproval(t *testing.T) {
 	moved, _ := newChange(t, groupsOnly(), unfilteredGuest("db-1", "data", "10.0.2.12"))
 	require.Contains(t, checkOpenings(t, moved).String(), "opens outside -> data all")
 
-	// The same change deletes all groups with their members.
-	after := model.NewGraph()
-	for _, r := range loadSpec(t, groupsOnly()).Resources {
-		if r.Kind == model.KindVPC || r.Kind == model.KindTier {
-			after.Put(r)
-		} else {
-			c.Changed = append(c.Changed, r.ID())
+	// Without groups, no new guest is checked. So the deletion of the last group is the last chance.
+	all := loadSpec(t, groupsOnly()).Resources
+	after := model.NewGraph(all...)
+	deletion := analysis.Change{VPC: "shop", Before: model.NewGraph(all...), After: after}
+	for _, r := range all {
+		if r.Kind == model.KindSecurityGroup || r.Kind == model.KindAttachment {
+			after.Delete(r.ID())
+			deletion.Changed = append(deletion.Changed, r.ID())
 		}
 	}
-	after.Put(c.After.Get(c.Changed[0]))
-	c.After = after
-	require.Contains(t, checkOpenings(t, c).String(), "opens outside -> data all")
+	require.Contains(t, checkOpenings(t, deletion).String(), "opens outside -> app, data all")
 }
 
 func TestRuleConflictsWithTheFirstGuestWithoutGroups(t *testing.T) {

@@ -39,7 +39,7 @@ type ChangeLine struct {
 	Outside bool       `json:"outside,omitempty" doc:"True if one end is outside the VPC."`
 	Forged  bool       `json:"forged,omitempty" doc:"True if the sources are attachments without port security, and the traffic needs a forged address."`
 
-	// Changes has the exact changes that the line stands for, with the way that the line names as their Via.
+	// Changes has the exact changes that the line stands for, with the line's whole way as their Via.
 	// A server does not send them.
 	Changes []ReachChange `json:"-"`
 }
@@ -47,7 +47,7 @@ type ChangeLine struct {
 // maxListedEnds is enough for a large VPC, such as one with six tiers in each of three zones.
 const maxListedEnds = 20
 
-// JoinEnds lists the sources or the destinations of a line. If there are more than 20, it only counts the others.
+// JoinEnds lists the sources, the destinations or the backends of a line. If there are more than 20, it only counts the others.
 func JoinEnds(names []string) string {
 	if len(names) <= maxListedEnds {
 		return strings.Join(names, ", ")
@@ -60,9 +60,14 @@ func (l ChangeLine) Summary() string {
 	return fmt.Sprintf("%s -> %s %s", JoinEnds(l.From), JoinEnds(l.To), l.Traffic)
 }
 
-// FormatOpening returns the text of the Opening that approves the line. It is the summary with all ends.
+// FormatOpening returns the text of the Opening that approves the line. It is the summary, with no list shortened.
+// It needs Changes.
 func (l ChangeLine) FormatOpening() string {
-	return fmt.Sprintf("%s -> %s %s", strings.Join(l.From, ", "), strings.Join(l.To, ", "), l.Traffic)
+	first := l.Changes[0]
+	if l.Forged { // the line stands for all source addresses
+		first.From = nil
+	}
+	return fmt.Sprintf("%s -> %s %s", strings.Join(l.From, ", "), strings.Join(l.To, ", "), first.DescribeTraffic())
 }
 
 // String returns the sign and the summary, followed by the rules and the treatment of replies.

@@ -49,6 +49,10 @@ func ParseOpening(text string) (Opening, error) {
 	line := strings.TrimPrefix(strings.TrimSpace(text), EffectOpens.Sign())
 	line = strings.TrimSpace(lineRemarks.ReplaceAllString(line, ""))
 
+	if omittedEnds.MatchString(line) {
+		return Opening{}, fmt.Errorf("invalid opening %q: the line is shortened (take the whole line from the error that rejects its traffic)", text)
+	}
+
 	from, rest, _ := strings.Cut(line, "->")
 	match := destinationsAndTraffic.FindStringSubmatch(strings.TrimSpace(rest))
 	if match == nil {
@@ -59,10 +63,6 @@ func ParseOpening(text string) (Opening, error) {
 	rest, via, _ := strings.Cut(match[2], " via ")
 	rest, destinations, hasDestinations := strings.Cut(rest, " to ")
 	rest, sources, hasSources := strings.Cut(rest, " from ")
-
-	if omittedEnds.MatchString(from) || omittedEnds.MatchString(" "+rest) {
-		return Opening{}, fmt.Errorf("invalid opening %q: must name all ends (the error of a change that rejects the traffic has them)", text)
-	}
 
 	o := Opening{Via: strings.TrimSpace(via)}
 	var err error

@@ -30,7 +30,7 @@ func TestParseOpeningRoundTrips(t *testing.T) {
 		"app -> db tcp 3306", "outside -> web tcp 80, 443; icmp echo", "tier/outside -> web all but tcp 22, fragments",
 		"group/app -> group/outside tcp 22", "app[no groups], peer/ops -> db[a+b], web[no groups], group/c tcp 80, 443",
 		"outside -> web tcp 22 from 192.0.2.0/24, 2001:db8::1", "app -> outside all from 10.0.1.2-10.0.1.254 to 192.0.2.7 via gateway office",
-		"outside -> web tcp 8080 via LoadBalancer to (203.0.113.50 tcp 80 to from, via and 2 more)", "attachment/web -> db all",
+		"outside -> web tcp 8080 via LoadBalancer to (203.0.113.50 tcp 80 to from, via)", "attachment/web -> db all",
 		"from -> to tcp 22 to 10.0.0.1", "via -> by, via all",
 	} {
 		require.Equal(t, text, mustParseOpening(t, text).String())
@@ -39,7 +39,8 @@ func TestParseOpeningRoundTrips(t *testing.T) {
 	for _, text := range []string{
 		"", "app -> db", "app db tcp 22", "app -> db http", "app -> attachment/a all", "a b -> db all", "-> db all",
 		"group/ -> db all", "group/a[b] -> db all", "app, -> db all", "app -> db, tcp 22", "a, b and 3 more -> db all",
-		"a -> b and 3 more all", "- app -> db all", "app -> db all from", "app -> db all from  to 10.0.0.1", "app -> db all via", "app -> db from 10.0.0.1",
+		"a -> b and 3 more all", "a -> b all via LoadBalancer l (203.0.113.50 all to c and 3 more)",
+		"- app -> db all", "app -> db all from", "app -> db all from  to 10.0.0.1", "app -> db all via", "app -> db from 10.0.0.1",
 		"app -> db all from 10.0.0.1/8", "app -> db all from 10.0.0.9-10.0.0.1", "app -> db all to app", "app -> db all to 10.0.0.1 from 10.0.0.2",
 		"app -> db all from 10.0.0.1,", "app -> db all from (except 10.0.0.1)", "app -> db all from 10.0.0.1 (except 10.0.0.0/8)",
 	} {

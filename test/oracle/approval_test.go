@@ -161,8 +161,8 @@ func splitLine(line api.ChangeLine) lineParts {
 // describes reports whether a reader takes the line to include a packet of a change.
 func (l lineParts) describes(c api.ReachChange, p oracle.Packet) bool {
 	hasWay := l.via == "" || l.via == c.Via
-	if c.Exposure != nil { // the line can name several entrances, or count them
-		hasWay = hasWay || strings.Contains(l.via, fmt.Sprintf("%s %s (", c.Exposure.Kind, c.Exposure.Name)) || strings.HasSuffix(l.via, " more")
+	if c.Exposure != nil { // the line can name several entrances
+		hasWay = hasWay || strings.Contains(l.via, fmt.Sprintf("%s %s (", c.Exposure.Kind, c.Exposure.Name))
 	}
 	namesForger := slices.ContainsFunc(strings.Split(l.from, ", "), func(name string) bool { return slices.Contains(c.Forgers, name) })
 	hasEnds := (namesForger || namesEndpoint(l.from, c.FromEndpoint)) && namesEndpoint(l.to, c.ToEndpoint)

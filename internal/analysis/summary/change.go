@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // This file summarizes the traffic that a plan opens and closes. It turns each change into an entry for merge
@@ -92,14 +92,16 @@ func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Cl
 			line.Replies = cmp.Or(line.Replies, "allowed")
 		}
 
-		// A line of exposures names all their entrances.
+		// A line of exposures names all their entrances. Only its text for people is shortened.
+		way := first.Via
 		if first.Exposure != nil {
-			first.Via = describeEntrances(b, changes)
+			way = describeEntrances(b, changes, func(names []string) string { return strings.Join(names, ", ") })
+			first.Via = describeEntrances(b, changes, api.JoinEnds)
 			line.Traffic = first.DescribeTraffic()
 		}
 		for _, e := range b.entries {
 			c := changes[e.index]
-			c.Via = first.Via
+			c.Via = way
 			line.Changes = append(line.Changes, c)
 		}
 		lines = append(lines, line)
@@ -200,7 +202,8 @@ func classifyEntrance(e *api.Exposure) string {
 
 // describeEntrances returns the way into the VPC for a block of exposures, such as
 // "LoadBalancer www (203.0.113.50 tcp 80 to web-1, web-2)". It names each entrance once.
-func describeEntrances(b block, changes []api.ReachChange) string {
+// join lists the entrances, and the receivers of each.
+func describeEntrances(b block, changes []api.ReachChange, join func([]string) string) string {
 	var entrances []api.Exposure
 	receivers := map[string][]string{} // by the text of the entrance
 	for _, e := range b.entries {
@@ -215,9 +218,9 @@ func describeEntrances(b block, changes []api.ReachChange) string {
 	var texts []string
 	for _, entrance := range entrances {
 		names := slices.Sorted(slices.Values(receivers[describeWithReceiver(entrance, "*")]))
-		texts = append(texts, describeWithReceiver(entrance, diag.Abbreviate(slices.Compact(names))))
+		texts = append(texts, describeWithReceiver(entrance, join(slices.Compact(names))))
 	}
-	return diag.Abbreviate(texts)
+	return join(texts)
 }
 
 // describeWithReceiver describes an entrance with another text in place of the attachment, or of the prefix of a routed tier.

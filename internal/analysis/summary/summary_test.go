@@ -142,7 +142,7 @@ func TestExposureNamesEachEntranceOnce(t *testing.T) {
 	www := func(backends string) string { return "LoadBalancer www (203.0.113.50 tcp 80 to " + backends + ")" }
 
 	require.Equal(t, line("web", www("a, b, c")), describe(to("a"), to("b"), to("b"), to("c")))
-	require.Equal(t, line("web", www("a, b, c, d, e and 2 more")), describe(to("a"), to("b"), to("c"), to("d"), to("e"), to("f"), to("g")))
+	require.Equal(t, line("web", www("a, b, c, d, e, f, g")), describe(to("a"), to("b"), to("c"), to("d"), to("e"), to("f"), to("g")))
 
 	other := to("b")
 	other.Tier = "app"

@@ -177,11 +177,22 @@ func (s *ExternalNetworkSpec) listIndirectDependents(v View, before, after *Reso
 		dependents = listDNSServerUsers(v, after.ID())
 	}
 
-	// A resized subnet can hide another part of a route's destination: see RoutingTable.AddressesBehind.
-	losesSubnet := slices.ContainsFunc(previous.CIDRs, func(p netip.Prefix) bool { return !slices.Contains(s.CIDRs, p) })
-	if losesSubnet || previous.MTU != s.MTU {
+	// A new or resized subnet can hide another part of a route's destination: see RoutingTable.AddressesBehind.
+	if !slices.Equal(previous.CIDRs, s.CIDRs) || previous.MTU != s.MTU {
 		for _, gateway := range v.Referrers(after.ID(), IndexOf(KindGateway)) {
 			dependents = append(dependents, listTierRouteDependents(v, gateway.Scope())...)
+		}
+	}
+
+	// A public gateway is on the VPC's router, whose row names the IPv4 upstream router.
+	if !slices.Equal(previous.GatewayAddresses, s.GatewayAddresses) {
+		for _, gateway := range v.Referrers(after.ID(), IndexOf(KindGateway)) {
+			spec := gateway.Spec.(*GatewaySpec)
+			_, oldUpstream := (&Uplink{Spec: spec, Network: previous}).Subnet(IPv4)
+			_, newUpstream := (&Uplink{Spec: spec, Network: s}).Subnet(IPv4)
+			if vpc := v.Get(VPCID(gateway.Scope())); vpc != nil && spec.Type == GatewayPublic && oldUpstream != newUpstream {
+				dependents = append(dependents, vpc)
+			}
 		}
 	}
 	return dependents

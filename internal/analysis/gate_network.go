@@ -97,11 +97,13 @@ func reduceNetwork(network model.ExternalNetworkSpec, uplink model.Uplink) model
 	uplink.Network = &network
 	reduced := network
 
-	// The VPC has routes only to the subnets of its gateway, and uses only the routable prefixes of its own tiers.
+	// The VPC has routes only to the subnets of its gateway and to the shadowed ones. It uses only the routable
+	// prefixes of its own tiers.
 	// A blocked prefix matters only as far as the gateway has a route to it.
 	reduced.CIDRs = slices.DeleteFunc(slices.Clone(network.CIDRs), func(subnet netip.Prefix) bool {
 		return !slices.ContainsFunc(uplink.Spec.Addresses, subnet.Contains)
 	})
+	reduced.CIDRs = append(reduced.CIDRs, uplink.ShadowedSubnets()...)
 	reduced.RoutablePrefixes = uplink.RoutedPrefixes()
 	reduced.BlockedPrefixes = iputil.Intersect(iputil.SetOf(network.BlockedPrefixes), iputil.SetOf(uplink.Destinations())).Prefixes()
 

@@ -118,3 +118,9 @@ func TestLimitOnWorkNeverChangesAResult(t *testing.T) {
 		}
 	}
 }
+
+func TestNewSubnetOpensWhatAWiderRouteHasDropped(t *testing.T) {
+	stored := shopOnNetwork() + route("hole", "destination: 100.0.0.0/8, blackhole: true")
+	c, _ := newChange(t, stored, editNetwork("cidrs: [", "cidrs: [100.64.0.0/24, "))
+	require.Contains(t, checkOpenings(t, c).String(), "-> outside all to 100.64.0.0/24 via gateway g")
+}

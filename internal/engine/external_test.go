@@ -154,7 +154,12 @@ func TestNetworkChangeUpdatesAllGateways(t *testing.T) {
 	f := newFixture(t, text)
 	result := f.apply(publicNetwork(10, 250, "gatewayAddresses: [203.0.113.2]"))
 	require.Len(t, result.VPCs, 1)
-	require.Len(t, result.VPCs[0].Changes, 1+count)
+	dependents := count
+	if model.CanExemptFromAging(f.NB.SchemaVersion()) { // the VPCs' routers name the upstream router too
+		dependents += count
+	}
+	require.Len(t, result.VPCs[0].Changes, 1+dependents)
+	f.requireConsistent()
 	f.apply(strings.Replace(corpNetwork, "/24", "/23", 1)) // the public gateways must reject more sources
 	f.requireConsistent()
 
@@ -164,6 +169,14 @@ func TestNetworkChangeUpdatesAllGateways(t *testing.T) {
 	f.requireConsistent()
 	f.delete("ExternalNetwork public", "ExternalNetwork corp")
 	require.Empty(t, f.rows(nbdb.LogicalRouterPortTable, nbdb.NATTable))
+	f.requireConsistent()
+}
+
+func TestNewSubnetUpdatesTheRoutesThatItHides(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+connected+webTier+attachment("fw", "web", "allowedAddresses: [0.0.0.0/0]")+blackhole("wide", "198.0.0.0/8")+
+		document("Route inspect", "destination: 0.0.0.0/0", "tiers: [db]", "nextHops: [{attachment: fw}]"))
+	f.apply(strings.Replace(publicNetwork(10, 13), "cidrs: [", "cidrs: [198.51.100.0/24, ", 1))
 	f.requireConsistent()
 }
 

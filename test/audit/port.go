@@ -83,7 +83,7 @@ func addressesOf(port *row) (addresses []netip.Addr) {
 // networksOf omits link-local networks, which all links between routers reuse.
 func networksOf(port *row) (networks []netip.Prefix) {
 	for _, element := range sortedKeys(port.get("networks")) {
-		if network, err := netip.ParsePrefix(element); err == nil && !network.Addr().IsLinkLocalUnicast() {
+		if network, err := netip.ParsePrefix(strings.TrimSpace(element)); err == nil && !network.Addr().IsLinkLocalUnicast() {
 			networks = append(networks, network)
 		}
 	}

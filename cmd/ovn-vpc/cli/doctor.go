@@ -96,8 +96,8 @@ checks only the firewall.
                      the agent's filter, and its own networks are blocked
     agent            the agent runs if it is needed, and no plug has failed (an error
                      in a guest's network namespace is only a warning)
-    interfaces       no two interfaces have the same interface ID; each one exists,
-                     and has an attachment with its MAC (only warnings)
+    interfaces       no two interfaces have the same interface ID (a missing device or
+                     attachment, or a wrong MAC, is only a warning)
     firewall         the playbook's nftables table is loaded, if the host has one
 
 The exit code is 2 if a check has failed, and otherwise 0, also with warnings.`

@@ -41,7 +41,8 @@ func lookupManaged[T nbdb.Row](state *nbdb.State, table string, uuids []string) 
 	return rows
 }
 
-// parseNATRules returns the rules in order of precedence: longest logical prefix first.
+// parseNATRules returns the rules in order of precedence: those with a match by their priority, and then the
+// others, with the longest logical prefix first. It does not evaluate a match, which in our rows excludes no packet.
 func parseNATRules(rows []*nbdb.NAT) ([]natRule, error) {
 	var rules []natRule
 	for _, row := range rows {
@@ -52,7 +53,14 @@ func parseNATRules(rows []*nbdb.NAT) ([]natRule, error) {
 		rules = append(rules, rule)
 	}
 
-	slices.SortStableFunc(rules, func(a, b natRule) int { return cmp.Compare(b.logical.Bits(), a.logical.Bits()) })
+	rank := func(rule natRule) int {
+		const aboveAllPrefixes = 129
+		if rule.row.Match != "" {
+			return aboveAllPrefixes + rule.row.Priority
+		}
+		return rule.logical.Bits()
+	}
+	slices.SortStableFunc(rules, func(a, b natRule) int { return cmp.Compare(rank(b), rank(a)) })
 	return rules, nil
 }
 

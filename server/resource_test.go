@@ -37,7 +37,7 @@ func TestPutGetDelete(t *testing.T) {
 		"status": {"tiers": 7}}`
 	changed := f.request("PUT", "/v1/vpcs/shop", full).requireStatus(200)
 	require.NotEqual(t, first.header.Get("ETag"), changed.header.Get("ETag"))
-	require.Empty(t, changed.document().Metadata.Labels)
+	require.Empty(t, f.request("GET", "/v1/vpcs/shop", "").document().Metadata.Labels)
 
 	var result api.Result
 	f.request("DELETE", "/v1/vpcs/shop", "").requireStatus(200).decodeInto(&result)

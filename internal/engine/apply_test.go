@@ -39,7 +39,7 @@ func TestApplyRejectsConflictsWithStoredResources(t *testing.T) {
 		{tier("x", "10.0.5.0/24", "acl: ap"), "", "spec.acl", "app"},
 		{tier("x", "10.0.5.0/24", "acl: default-permit"), "", "spec.acl", "default-allow"},
 		{tier("shpo/x", "10.0.5.0/24"), "", "metadata.vpc", "shpo"},
-		{tier("app", "10.0.5.0/24"), diag.CodeInUse, "spec.cidrs", "in it: a"},
+		{tier("app", "10.0.5.0/24"), diag.CodeInUse, "spec.cidrs", "no longer fit: a"},
 		{tier("app", "10.0.1.0/24", "gatewayAddresses: [10.0.1.10]"), diag.CodeTaken, "spec.gatewayAddresses", "shop/a"},
 		{attachment("b", "app", "addresses: [10.0.1.10]"), diag.CodeTaken, "spec.addresses[0]", "shop/a"},
 		{attachment("b", "app", "addresses: [10.0.1.1]"), diag.CodeTaken, "spec.addresses[0]", "gateway"},

@@ -81,6 +81,7 @@
   error: would allow all egress
 - put: SecurityGroup shop/db
   spec: {rules: [{protocol: tcp, ports: [5432], tiers: [web]}]}
+  traffic: security group db has no enabled members yet
 - put: SecurityGroup shop/db
   spec: {rules: [{protocol: tcp, ports: [5432], securityGroups: [app]}]}
   error: SecurityGroup shop/app not found
@@ -251,6 +252,7 @@
   traffic: + outside -> cage all
 - put: Peering zoo/shop
   spec: {peer: shop}
+  traffic: peering shop is pending
 - put: Peering shop/zoo
   spec: {peer: zoo, cidrs: [10.9.0.0/24]}
   error: is outside VPC shop
@@ -291,6 +293,7 @@
   traffic: "- group/db -> outside all"
   warning: the deletion disconnects the running guest
 - delete: SecurityGroup shop/db
+  traffic: the VPC loses its last security group
 - delete: AddressGroup shop/office
 - delete: Tier shop/db
   traffic: "- db -> outside all"

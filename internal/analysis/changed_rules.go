@@ -65,7 +65,8 @@ func (c Change) findChangedRules() changedRules {
 				}
 			}
 		}
-		if previous := before.Get(owner.ID()); previous != nil && groupSpec(previous).Defaults != groupSpec(owner).Defaults {
+		previous := before.Get(owner.ID())
+		if previous != nil && groupSpec(previous).DefaultEgress() != groupSpec(owner).DefaultEgress() {
 			found.groups[owner.Metadata.Name] = true
 		}
 	}

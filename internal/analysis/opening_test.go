@@ -190,6 +190,7 @@ func TestPlanNamesGroupsWithoutMembers(t *testing.T) {
 	for put, want := range map[string]string{
 		group("batch", "rules: [{cidrs: [0.0.0.0/0]}]"):                     batchNote,
 		group("batch", "defaults: {egress: deny}, rules: ["+fromOffice+"]"): batchNote,
+		group("idle", "defaults: {egress: allow}"):                          "",
 		office("0.0.0.0/0"): batchNote,
 		group("cache", "rules: ["+fromBatch+", "+fromIdle+"]"):                           batchNote,
 		group("new", "rules: ["+fromBatch+"]"):                                           "security groups batch, new have no enabled members yet, so their traffic is not shown",

@@ -50,7 +50,7 @@ func ParseOpening(text string) (Opening, error) {
 	line = strings.TrimSpace(lineRemarks.ReplaceAllString(line, ""))
 
 	if omittedEnds.MatchString(line) {
-		return Opening{}, fmt.Errorf("invalid opening %q: the line is shortened (take the whole line from the error that rejects its traffic)", text)
+		return Opening{}, fmt.Errorf("invalid opening %q: it is shortened (take the whole line from the error that rejects its traffic)", text)
 	}
 
 	from, rest, _ := strings.Cut(line, "->")

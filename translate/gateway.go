@@ -275,14 +275,19 @@ func gatewayRouterOptions() map[string]string {
 	}
 }
 
+// AgesMACBindings reports whether any MAC binding expires on the router that has a gateway's external port.
+// Aging MAC bindings make standby chassis send with the gateway's MAC, so they are safe only with addStandbyGuard.
+func AgesMACBindings(gateway *model.Resource, schemaVersion string) bool {
+	return canGuardStandby(gateway) && model.CanExemptFromAging(schemaVersion)
+}
+
 // setGatewayAging decides which MAC bindings expire on the router that has a gateway's external port.
 //
 // OVN learns a MAC only through the southbound database. If the upstream router's entry expired, the VPC would be
 // offline while that database is down. So the IPv4 routers are exempt, as in "203.0.113.1/32:0;300". An ARP request
 // of a replaced router updates its entry. Nothing like that holds for an IPv6 router, so its entry must expire.
 func (b *builder) setGatewayAging(options map[string]string, uplink *model.Uplink) {
-	// Aging MAC bindings make standby chassis send with the gateway's MAC, so they are safe only with addStandbyGuard.
-	if !canGuardStandby(uplink.Gateway) || !model.CanExemptFromAging(b.SchemaVersion) {
+	if !AgesMACBindings(uplink.Gateway, b.SchemaVersion) {
 		delete(options, optionMACBindingAge)
 		return
 	}

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,8 @@ type Hypervisor struct {
 	port     string // underlay interface
 	underlay netip.Prefix
 	ns       *namespace
+
+	controllerBin *sandbox.Binaries // locates ovn-controller; nil means that of the lab
 }
 
 // underlayPort is the hypervisor's interface to the underlay.
@@ -65,7 +68,8 @@ func (h *Hypervisor) listDaemons() []sandbox.Daemon {
 			},
 		},
 		{Name: "vswitchd", Program: "ovs-vswitchd", Args: vswitchdArgs, Dir: h.dir, Binaries: h.lab.bin},
-		{Name: "controller", Program: "ovn-controller", Args: []string{remote}, NoUnixctl: true, Dir: h.dir, Binaries: h.lab.bin},
+		{Name: "controller", Program: "ovn-controller", Args: []string{remote}, NoUnixctl: true, Dir: h.dir,
+			Binaries: cmp.Or(h.controllerBin, h.lab.bin)},
 	}
 }
 
@@ -211,6 +215,21 @@ func (h *Hypervisor) Kill(ctx context.Context, names ...string) error {
 		return fmt.Errorf("kill daemons on %s: %w", h.Name, err)
 	}
 	return nil
+}
+
+// ReplaceController restarts ovn-controller from another OVN installation; see sandbox.Binaries. The Chassis row
+// remains, as in an upgrade with "ovn-ctl restart_controller".
+func (h *Hypervisor) ReplaceController(ctx context.Context, root string) error {
+	bin, err := sandbox.FindBinaries(root, "ovn-controller")
+	if err != nil {
+		return err
+	}
+	if err := h.Kill(ctx, "controller"); err != nil {
+		return err
+	}
+
+	h.controllerBin = bin
+	return h.Start(ctx, "controller")
 }
 
 // tearDown kills the hypervisor's processes and deletes its namespace.

@@ -196,7 +196,7 @@ func (d *doctor) checkDatabases(ctx context.Context, c *check.Result) {
 	}()
 
 	progress.Report(ctx, "reading the resources")
-	d.specsErr = e.ReadAll(ctx, func(graph *model.Graph) { d.specs = extractSpecs(graph) })
+	d.specsErr = e.ReadAll(ctx, func(graph *model.Graph) { d.specs = extractSpecs(graph, e.NB.SchemaVersion()) })
 }
 
 // suggestDatabaseFix returns usualFix, unless the process may not open the database's socket or a TLS file.

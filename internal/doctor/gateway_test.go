@@ -26,7 +26,7 @@ func TestTooManyGatewaysOnOneNetworkAreAWarning(t *testing.T) {
 		set, diags := manifest.Load(manifest.Input{Name: "specs", Data: []byte(text.String())})
 		require.Empty(t, diags)
 		var c check.Result
-		(&doctor{specs: extractSpecs(model.NewGraph(set.Resources...))}).checkGatewayLoad(&c)
+		(&doctor{specs: extractSpecs(model.NewGraph(set.Resources...), "")}).checkGatewayLoad(&c)
 		return c
 	}
 	require.Empty(t, checkLoad(150).Findings)

@@ -16,6 +16,8 @@ type specs struct {
 	chassisUsers map[string][]model.ID
 	// overloads describes the networks with too many gateways.
 	overloads []string
+	// agingDualStackGateways are the gateways that the bug ovnversion.StandbySolicits affects.
+	agingDualStackGateways []model.ID
 
 	inventory *health.Inventory
 	// resolvers has one element for each VPC with DNS, and resolverQuery reads their state.
@@ -23,7 +25,7 @@ type specs struct {
 	resolverQuery *health.Query
 }
 
-func extractSpecs(graph *model.Graph) *specs {
+func extractSpecs(graph *model.Graph, schemaVersion string) *specs {
 	all := model.Sort(graph.All())
 	s := &specs{
 		resources:    len(all),
@@ -38,6 +40,10 @@ func extractSpecs(graph *model.Graph) *specs {
 		if resolver := health.ResolverOf(graph, r); resolver != nil {
 			s.resolvers = append(s.resolvers, resolver)
 			vpcsWithDNS = append(vpcsWithDNS, r)
+		}
+
+		if r.Kind == model.KindGateway && isAgingDualStack(model.UplinkOf(graph, r), schemaVersion) {
+			s.agingDualStackGateways = append(s.agingDualStackGateways, r.ID())
 		}
 
 		requested := translate.RequestedChassis(graph, r)
@@ -57,4 +63,14 @@ func extractSpecs(graph *model.Graph) *specs {
 		}
 	}
 	return s
+}
+
+// isAgingDualStack reports whether a gateway has both IP families on a bridged network, and its MAC bindings expire.
+// On a routed network, each chassis has a link of its own, so the packets of a standby do no harm.
+func isAgingDualStack(uplink *model.Uplink, schemaVersion string) bool {
+	if uplink == nil || uplink.Network.IsRouted() {
+		return false
+	}
+	isDualStack := uplink.Spec.Address(model.IPv4).IsValid() && uplink.Spec.Address(model.IPv6).IsValid()
+	return isDualStack && translate.AgesMACBindings(uplink.Gateway, schemaVersion)
 }

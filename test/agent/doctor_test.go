@@ -168,6 +168,24 @@ func TestHostDoctorFindsFaults(t *testing.T) {
 	f.waitForFinding(t, `failed bridge: bridge br-int does not work: ovs-vswitchd does not run it`)
 }
 
+func TestHostDoctorWarnsAboutFlowCacheOnlyWhereItLoops(t *testing.T) {
+	testflag.FullOnly(t)
+	f := newFixture(t, lab.Options{Hypervisors: 1})
+	hv := f.hypervisor(1)
+	f.waitForFinding(t, noFindings)
+
+	_, err := hv.Vsctl(t.Context(), "remove", "Open_vSwitch", ".", "external_ids", "ovn-enable-lflow-cache")
+	require.NoError(t, err)
+	version, err := hv.Run(t.Context(), "ovn-controller", "--version")
+	require.NoError(t, err)
+
+	if strings.Contains(version, "ovn-controller 25.03.0") {
+		f.waitForFinding(t, `\Awarning chassis: .* logical flow cache.* external_ids:ovn-enable-lflow-cache=false\n\z`)
+	} else {
+		f.waitForFinding(t, noFindings)
+	}
+}
+
 func TestHostDoctorKnowsThatDNSNeedsTheAgent(t *testing.T) {
 	testflag.FullOnly(t)
 	f := newFixture(t, lab.Options{Hypervisors: 2})

@@ -23,8 +23,8 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
                      of the databases (only a warning)
     northd           ovn-northd processes changes (only a warning while it is busy)
     versions         OVN and the storage format are supported, and no ovn-controller
-                     is known to be older than ovn-northd; a server with tenants
-                     warns if OVN lacks the fixes of 25.03.3, 25.09.3 or 26.03.1
+                     is known to be older than ovn-northd; a newer OVN than we know,
+                     and its bugs that affect tenants or gateways, are only warnings
     chassis          all chassis (hypervisors) respond, share a tunnel type and have
                      ovn-monitor-all=true, and each chassis that a spec names exists
     datapaths        no agent reports that Open vSwitch forwards nothing or that a tunnel
@@ -87,7 +87,8 @@ checks only the firewall.
     datapath         ovs-vswitchd forwards packets; the connection tracking table has
                      room, and BFD is up on the tunnels (only warnings)
     tls              the key and certificate match, are valid, and name the chassis
-    chassis          ovn-controller is connected, and has registered this host
+    chassis          ovn-controller is connected, and has registered this host; on OVN
+                     25.03.0, its logical flow cache is off (only a warning)
     monitor-all      ovn-monitor-all is true
     tunnel-mtu       an interface has the tunnel address; it carries the guests' MTU
                      (only a warning)

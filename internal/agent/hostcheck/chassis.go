@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/ovnversion"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -109,6 +110,19 @@ func (h *host) checkChassis(c *check.Result) {
 	default:
 		c.Summary = h.chassis + " is registered"
 		h.compareEncaps(c)
+	}
+
+	if h.controller != nil {
+		h.warnAboutFlowCache(c)
+	}
+}
+
+// warnAboutFlowCache reports a logical flow cache that is on, which is the default, although this ovn-controller needs it off.
+func (h *host) warnAboutFlowCache(c *check.Result) {
+	const key = "ovn-enable-lflow-cache"
+	if h.controller.version.Has(ovnversion.RecomputesForever) && !strings.EqualFold(h.setting(key), "false") {
+		c.AddWarning("run "+setCommand(key, "false"),
+			"ovn-controller %s runs with the logical flow cache, so it can start to recompute its flows for ever", h.controller.version)
 	}
 }
 

@@ -7,10 +7,12 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/doctor/ovnversion"
 )
 
 // controller describes a running ovn-controller.
 type controller struct {
+	version     ovnversion.Version
 	isConnected bool               // to the southbound database
 	tls         vswitchdb.TLSFiles // from its command line
 }
@@ -19,17 +21,25 @@ type controller struct {
 func queryController(ctx context.Context, dir string) (*controller, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	reply, err := vswitchdb.CallDaemon(ctx, filepath.Join(dir, "ovn-controller.*.ctl"), "connection-status")
+
+	sockets := filepath.Join(dir, "ovn-controller.*.ctl")
+	reply, err := vswitchdb.CallDaemon(ctx, sockets, "connection-status")
 	if err != nil {
 		return nil, err
 	}
+
+	versionReply, err := vswitchdb.CallDaemon(ctx, sockets, "version")
+	if err != nil {
+		return nil, err
+	}
+	version, _ := ovnversion.Parse(versionReply.Text) // An unknown version has no known bugs.
 
 	// The socket is named ovn-controller.PID.ctl.
 	pid := strings.Split(filepath.Base(reply.Socket), ".")[1]
 	// The process is not visible if it runs in a container. Its TLS files then remain unknown.
 	commandLine, _ := os.ReadFile(filepath.Join("/proc", pid, "cmdline"))
 	args := strings.Split(string(commandLine), "\x00")
-	return &controller{isConnected: reply.Text == "connected", tls: parseTLSOptions(args)}, nil
+	return &controller{version: version, isConnected: reply.Text == "connected", tls: parseTLSOptions(args)}, nil
 }
 
 // parseTLSOptions returns the files in the arguments of ovn-controller(8).

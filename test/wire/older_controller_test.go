@@ -1,0 +1,64 @@
+package wire_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
+	"github.com/ovn-vpc/ovn-vpc/test/support/program"
+)
+
+// TestDoctorNamesOlderController lets a hypervisor miss an upgrade of OVN. It takes the older ovn-controllers from
+// the other roots of "make setup-compat". Up to 25.03 there are none, and only the release under test runs.
+func TestDoctorNamesOlderController(t *testing.T) {
+	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1})
+	hv1 := l.Hypervisors[0]
+	binary := program.Build(t, "../..")
+
+	const isCurrent = `(?m)^ok +versions`
+	const isOlder = `(?m)^failed +versions.*\n.*ovn-controller on chassis "hv1" is older`
+	waitForDoctor := func(pattern string) {
+		t.Helper()
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			var out []byte
+			_ = l.Do(func() (err error) { // The output shows whether doctor has failed.
+				out, err = exec.CommandContext(t.Context(), binary, "doctor", "--nb", l.NB(), "--sb", l.SB()).CombinedOutput()
+				return err
+			})
+			require.Regexp(c, pattern, string(out))
+		}, changeTimeout, 200*time.Millisecond)
+	}
+	removeKey := func(key string) {
+		_, err := l.Sandbox().SBCtl(t.Context(), "remove", "Chassis", "hv1", "other_config", key)
+		require.NoError(t, err)
+	}
+	waitForDoctor(isCurrent)
+
+	for _, older := range []struct{ release, suite string }{{"25.03", "trixie"}, {"26.03", "sid"}} {
+		if older.release >= labtest.Version(t) {
+			continue
+		}
+
+		t.Log("ovn-controller", older.release)
+		require.NoError(t, hv1.ReplaceController(t.Context(), filepath.Join(filepath.Dir(labtest.Root()), older.suite)))
+		waitForDoctor(isOlder)
+
+		require.NoError(t, hv1.ReplaceController(t.Context(), labtest.Root()))
+		waitForDoctor(isCurrent)
+	}
+
+	if labtest.Version(t) >= "25.09" {
+		t.Log("an upgraded ovn-controller does not add a key whose value is empty, but the advised command makes it do so")
+		removeKey("ovn-evpn-vxlan-ports")
+		waitForDoctor(isOlder)
+
+		removeKey("iface-types")
+		waitForDoctor(isCurrent)
+	}
+}

@@ -18,7 +18,7 @@ hypervisor_default_settings:
   ovn-remote: "{{ ovn_vpc_hypervisor_sb }}"
   ovn-remote-probe-interval: "60000"
   ovn-monitor-all: "true"
-  ovn-enable-lflow-cache: "false"
+  ovn-enable-lflow-cache: "{{ 'false' if 'ovn-controller 25.03.0' in hypervisor_version.stdout_lines else 'true' }}"
   ovn-encap-type: "{{ ovn_vpc_encapsulation }}"
   ovn-encap-ip: "{{ ovn_vpc_tunnel_address | split('/') | first }}"
   ovn-bridge-datapath-type: "{{ hypervisor_datapath_type }}"

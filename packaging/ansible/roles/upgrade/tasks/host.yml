@@ -42,6 +42,12 @@
     tasks_from: hold.yml
   when: upgrade_has_new_ovn
 
+- name: Adapt the settings to the new ovn-controller
+  ansible.builtin.include_role:
+    name: hypervisor
+    tasks_from: settings.yml
+  when: upgrade_has_new_ovn and ovn_vpc_is_hypervisor
+
 - name: Upgrade ovn-vpc
   ansible.builtin.command: dpkg --force-confold --install {{ ovn_vpc_package_copy }}
   when: upgrade_has_new_package

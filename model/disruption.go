@@ -27,6 +27,8 @@ type Transition struct {
 	Released func(within ID) map[string]int64
 	// Now is the time of the plan.
 	Now time.Time
+	// SchemaVersion is the version of the northbound schema, or "" if unknown.
+	SchemaVersion string
 	// IsPortUp reports whether an attachment's port is up in OVN. Call isRunning, which also allows for migrations.
 	IsPortUp PortStates
 }

@@ -340,7 +340,60 @@ func (s *PortForwardSpec) disruptions(t Transition) []Disruption {
 }
 
 func (s *LoadBalancerSpec) disruptions(t Transition) []Disruption {
-	return slices.Concat(t.listKeptConnections(), t.listLostSNATPorts(), t.listChangedProbeSources())
+	return slices.Concat(t.listKeptConnections(), t.listLostSNATPorts(), t.listChangedProbeSources(), t.listUnprobedListeners())
+}
+
+// skipsUnprobedBackends reports whether the OVN of a northbound schema sends no connections to a backend until it has
+// passed its first probes. OVN does so since 26.09. An unknown version, "", counts as the newest.
+func skipsUnprobedBackends(schemaVersion string) bool { return !isSchemaOlder(schemaVersion, 7, 19) }
+
+// listUnprobedListeners returns the working listeners that are left without a backend until the first probes succeed.
+// That happens if all their probes are new: the health check is new, the target port changes, or all backends are replaced.
+func (t Transition) listUnprobedListeners() []Disruption {
+	if t.New == nil || !skipsUnprobedBackends(t.SchemaVersion) {
+		return nil
+	}
+	after := ServiceOf(t.After, t.New)
+	if after.HealthCheck == nil || len(after.ActiveBackends()) == 0 {
+		return nil
+	}
+
+	// The load balancers of a VPC share equal probes. The address may belong to another one, which this one replaces.
+	before := &Service{}
+	wasProbed := map[Probe]bool{}
+	for _, r := range List(t.Before, t.New.Scope(), KindLoadBalancer) {
+		service := ServiceOf(t.Before, r)
+		if service.Address == after.Address {
+			before = service
+		}
+		for _, probe := range service.listProbes() {
+			wasProbed[probe] = true
+		}
+	}
+
+	var ports []string
+	for _, l := range after.Listeners {
+		existed := slices.ContainsFunc(before.Listeners, func(old Listener) bool { return old.Protocol == l.Protocol && old.Port == l.Port })
+		keepsProbe := slices.ContainsFunc(after.ActiveBackends(), func(b Backend) bool { return wasProbed[ProbeOf(b, l)] })
+		if existed && !keepsProbe {
+			ports = append(ports, strconv.Itoa(l.Port))
+		}
+	}
+	if len(ports) == 0 {
+		return nil
+	}
+
+	var oldBackends []string
+	for _, backend := range before.Backends {
+		oldBackends = append(oldBackends, backend.Name)
+	}
+
+	// OVN sends the first probe at once.
+	seconds := max(1, (after.HealthCheck.HealthyThreshold-1)*after.HealthCheck.Interval)
+	warning := t.warn("spec.healthCheck", "make the change when little traffic arrives; healthyThreshold: 1 shortens the wait",
+		"since OVN 26.09, a backend gets no traffic until its first probes succeed, so new connections to port %s fail for about %d s",
+		strings.Join(ports, ", "), seconds)
+	return t.keepIfRunning([]Disruption{warning}, t.findAttachments(oldBackends...)...)
 }
 
 // listChangedProbeSources returns the tiers in which running backends get their health checks from another address.

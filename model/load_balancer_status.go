@@ -41,6 +41,16 @@ type Probe struct {
 	Port        int
 }
 
+// ProbeOf returns the health check that decides whether a listener uses a backend.
+func ProbeOf(backend Backend, listener Listener) Probe {
+	return Probe{
+		InterfaceID: backend.Attachment.InterfaceID,
+		Address:     backend.Address,
+		Protocol:    listener.Protocol,
+		Port:        listener.TargetPort,
+	}
+}
+
 // status returns the backends' states as package health has found them, for Resource.Status.
 func (s *LoadBalancerSpec) status(_ *Resource, _ View, state OVNState) any {
 	return &LoadBalancerStatus{Address: s.Address, Backends: append([]BackendStatus{}, state.Backends...)}

@@ -72,6 +72,19 @@ func (s *Service) DrainedBackends() []Backend {
 	return drained
 }
 
+// listProbes returns the probes that OVN runs for the service.
+func (s *Service) listProbes() (probes []Probe) {
+	if s.HealthCheck == nil {
+		return nil
+	}
+	for _, backend := range s.EnabledBackends() {
+		for _, listener := range s.Listeners {
+			probes = append(probes, ProbeOf(backend, listener))
+		}
+	}
+	return probes
+}
+
 // ServiceOf returns the service of a valid LoadBalancer or PortForward, and nil for any other
 // resource. It omits backends that the view lacks.
 func ServiceOf(v View, r *Resource) *Service {

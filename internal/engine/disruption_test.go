@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // running adds to shop and lab a gateway for each, and to shop three guests. See also fixture.setPortsUp.
@@ -157,6 +158,55 @@ func TestNewProbeSourceIsADisruption(t *testing.T) {
 	}
 	requireDisruptions(t, rename("10.0.1.90"))
 	requireDisruptions(t, rename("10.0.1.91"), warning)
+}
+
+// databaseWithSchema claims to have another version of the northbound schema.
+type databaseWithSchema struct {
+	nbdb.Database
+	version string
+}
+
+func (d databaseWithSchema) SchemaVersion() string { return d.version }
+
+func TestListenerWithOnlyNewProbesIsADisruptionSinceOVN2609(t *testing.T) {
+	t.Parallel()
+	balancer := func(name, address, listeners, rest string) string {
+		return document("LoadBalancer "+name, "scheme: internal, tier: app", "address: "+address, "listeners: ["+listeners+"]", rest)
+	}
+	first := func(listeners, rest string) string { return balancer("first", "10.0.1.80", listeners, rest) }
+	const (
+		http      = "{port: 80}"
+		unchecked = "backends: [a]"
+		checked   = "backends: [a], healthCheck: {}"
+		warning   = "spec.healthCheck: since OVN 26.09, .* new connections to port 80 fail for about 5 s"
+	)
+
+	f := newFixture(t, shop+running+first(http, unchecked))
+	realDatabase := f.NB
+	f.NB = databaseWithSchema{realDatabase, "7.19.0"}
+	requireDisruptions(t, f.plan(first(http, checked)).Diagnostics) // no guest runs
+
+	f.setPortsUp(true)
+	requireDisruptions(t, f.plan(first(http, checked)).Diagnostics, warning)
+	requireDisruptions(t, f.plan(first(http, "backends: [a], healthCheck: {interval: 10, healthyThreshold: 3}")).Diagnostics, "about 20 s")
+	requireDisruptions(t, f.plan(balancer("second", "10.0.1.81", http, checked)).Diagnostics)
+
+	f.NB = databaseWithSchema{realDatabase, "7.18.0"}
+	requireDisruptions(t, f.plan(first(http, checked)).Diagnostics)
+
+	// Another load balancer already probes the backend.
+	f.NB = realDatabase
+	f.apply(balancer("second", "10.0.1.81", http, checked))
+	f.NB = databaseWithSchema{realDatabase, "7.19.0"}
+	requireDisruptions(t, f.plan(first(http, checked)).Diagnostics)
+
+	f.NB = realDatabase
+	f.apply(first(http, checked))
+	f.NB = databaseWithSchema{realDatabase, "7.19.0"}
+	requireDisruptions(t, f.plan(first(http, "backends: [a, b], healthCheck: {}")).Diagnostics)
+	requireDisruptions(t, f.plan(first(http+", {port: 443}", checked)).Diagnostics)
+	requireDisruptions(t, f.plan(first(http, "backends: [b], healthCheck: {}")).Diagnostics, "removed backend", warning)
+	requireDisruptions(t, f.plan(first("{port: 80, targetPort: 8080}", checked)).Diagnostics, "established tcp connections", warning)
 }
 
 func TestDeleteWarnsAboutDisruptions(t *testing.T) {

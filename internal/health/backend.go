@@ -147,7 +147,7 @@ func (s *Snapshot) summarizeProbes(service *model.Service, backend model.Backend
 	var results probeResults
 	for _, listener := range service.Listeners {
 		port := fmt.Sprintf("%s/%d", listener.Protocol, listener.TargetPort)
-		switch isOnline, hasResult := s.Probes[ProbeOf(backend, listener)]; {
+		switch isOnline, hasResult := s.Probes[model.ProbeOf(backend, listener)]; {
 		case !hasResult: // OVN counts that as online
 			results.isIncomplete = true
 			results.isSelected = true
@@ -158,14 +158,4 @@ func (s *Snapshot) summarizeProbes(service *model.Service, backend model.Backend
 		}
 	}
 	return results
-}
-
-// ProbeOf returns the health check that decides whether a listener uses a backend.
-func ProbeOf(backend model.Backend, listener model.Listener) model.Probe {
-	return model.Probe{
-		InterfaceID: backend.Attachment.InterfaceID,
-		Address:     backend.Address,
-		Protocol:    listener.Protocol,
-		Port:        listener.TargetPort,
-	}
 }

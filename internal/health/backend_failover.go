@@ -203,7 +203,7 @@ func listProbesByListener(services []*model.Service) (listeners []listenerProbes
 
 func listProbes(backends []model.Backend, listener model.Listener) (probes []model.Probe) {
 	for _, backend := range backends {
-		probes = append(probes, ProbeOf(backend, listener))
+		probes = append(probes, model.ProbeOf(backend, listener))
 	}
 	return probes
 }

@@ -51,7 +51,7 @@ func newBackendFailover(backends, loadBalancers []string) health.BackendFailover
 	for _, backend := range backends {
 		fields := strings.Fields(backend)
 		m := sbdb.ServiceMonitor{
-			Probe:   health.ProbeOf(newBackend(fields[0]), listener),
+			Probe:   model.ProbeOf(newBackend(fields[0]), listener),
 			Chassis: strings.TrimPrefix(fields[1], "-"),
 			Status:  sbdb.MonitorStatus(strings.TrimPrefix(fields[2], "-")),
 		}

@@ -124,8 +124,8 @@ func TestBackendIsDrainedOnlyWhileAnotherCanServe(t *testing.T) {
 		s.Bindings[translate.GatewayBindingName("v", "g")] = sbdb.Binding{Chassis: gateway}
 		s.Bindings["v/a"] = sbdb.Binding{Chassis: "up"}
 		s.Bindings["v/b"] = sbdb.Binding{Chassis: c.hostOfB}
-		s.Probes[health.ProbeOf(service.Backends[0], service.Listeners[0])] = true
-		s.Probes[health.ProbeOf(service.Backends[1], service.Listeners[0])] = !c.failsProbes
+		s.Probes[model.ProbeOf(service.Backends[0], service.Listeners[0])] = true
+		s.Probes[model.ProbeOf(service.Backends[1], service.Listeners[0])] = !c.failsProbes
 		require.Equal(t, c.want, strings.Join(s.ChooseDrainedBackends(service), " "), c.name)
 	}
 }

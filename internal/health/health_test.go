@@ -157,7 +157,7 @@ func TestBackendState(t *testing.T) {
 		s.Bindings[backend.Attachment.InterfaceID] = c.binding
 		for i, listener := range service.Listeners {
 			if c.probes != noCheck && c.probes[i] != '?' {
-				s.Probes[health.ProbeOf(backend, listener)] = c.probes[i] == '+'
+				s.Probes[model.ProbeOf(backend, listener)] = c.probes[i] == '+'
 			}
 		}
 		state := s.Backend(service, backend)

@@ -40,13 +40,14 @@ func (p *planner) listDisruptions(isPortUp model.PortStates) (found []model.Disr
 				continue
 			}
 			transition := model.Transition{
-				Old:      c.before,
-				New:      c.after,
-				Before:   p.snap.Graph,
-				After:    p.plan.Desired,
-				Released: p.snap.Released,
-				Now:      p.request.Now,
-				IsPortUp: isPortUp,
+				Old:           c.before,
+				New:           c.after,
+				Before:        p.snap.Graph,
+				After:         p.plan.Desired,
+				Released:      p.snap.Released,
+				Now:           p.request.Now,
+				SchemaVersion: p.db.SchemaVersion(),
+				IsPortUp:      isPortUp,
 			}
 			found = append(found, transition.Disruptions()...)
 		}

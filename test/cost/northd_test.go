@@ -115,9 +115,10 @@ func testRecomputes(t *testing.T, path string) {
 }
 
 func listExcess(t *testing.T, actual, minimum map[string]recomputes) (excess []string) {
+	release := labtest.Version(t)
 	for name, r := range actual {
 		m := minimum[name]
-		if strings.HasSuffix(name, " a rule") && labtest.Version(t) == "25.03" {
+		if strings.HasSuffix(name, " a rule") && release >= "25.03" && release < "26.03" {
 			m.northd++ // ovn-vpc forces a recompute, but the flows must not be built more often
 		}
 		if r.northd > m.northd || r.lflow > m.lflow {

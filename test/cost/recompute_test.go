@@ -2,7 +2,6 @@ package cost
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,20 +11,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 )
 
-// Sets of OVN releases. 23.03 recomputes for every transaction.
-var (
-	knownReleases = []string{"23.03", "25.03", "26.03"}
-	since2503     = []string{"25.03", "26.03"}
-	since2603     = []string{"26.03"}
-	never         = []string{}
+// The first release of OVN in which a change is known to be incremental. 23.03 recomputes for every transaction.
+const (
+	since2503 = "25.03"
+	since2603 = "26.03"
+	never     = "99.99"
 )
 
 // classifiedChange is a change from the list in docs/how-to/sizing.md.
 type classifiedChange struct {
 	name string
 	// incrementalIn lists the releases whose ovn-northd needs no full recompute for the change.
-	incrementalIn []string
-	run           func()
+	incrementalSince string
+	run              func()
 }
 
 func buildSpec(vpc, kind, name, spec string) string {
@@ -120,7 +118,6 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 func testIncrementalChanges(t *testing.T, path string) {
 	f := NewFixture(t, path, sandbox.Options{})
 	release := labtest.Version(t)
-	require.Contains(t, knownReleases, release, "the changes are not yet classified for this release of OVN")
 	changes := listClassifiedChanges(t, f)
 	f.Raw.PrepareSync()()
 
@@ -130,7 +127,7 @@ func testIncrementalChanges(t *testing.T, path string) {
 	wasIncremental := map[string]bool{}
 	listMisclassified := func() (problems []string) {
 		for _, c := range changes {
-			if actual := wasIncremental[c.name]; actual != slices.Contains(c.incrementalIn, release) {
+			if actual := wasIncremental[c.name]; actual != (release >= c.incrementalSince) {
 				problems = append(problems, fmt.Sprintf("%s: incremental is %t", c.name, actual))
 			}
 		}

@@ -227,7 +227,7 @@ func (w *randomWalk) finish() {
 
 	version := labtest.Version(w.t)
 	w.t.Logf("OVN %s: %d changes, of which %d were incremental", version, w.changes, w.incremental)
-	if version != "23.03" { // which recomputes for every change
+	if version > "23.03" { // which recomputes for every change
 		require.Greater(w.t, w.incremental, w.changes/10, "the test does not exercise the incremental engine")
 	}
 }

@@ -52,43 +52,48 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 			return document("Tier", "filtered", "cidrs: [10.0.9.0/24], acl: x") + document("ACL", "x", "rules: [{protocol: "+spec+"}]")
 		}
 	)
-	both := []string{"25.03", "26.03"}
+	var (
+		version        = labtest.Version(t)
+		since2309      = version >= "23.09"
+		since2503      = version >= "25.03"
+		since2603      = version >= "26.03"
+		from2503To2509 = since2503 && !since2603
+	)
 	cases := []struct {
 		name, before, after string
-		forcedOn            []string // releases of OVN
+		isForced            bool
 	}{
-		{"Attach", "", guest, nil},
-		{"AttachDisabled", "", disabled, both},
-		{"Disable", guest, disabled, both},
-		{"Enable", disabled, guest, both},
-		{"RenameDisabled", disabled, document("Attachment", "x", "tier: t, enabled: false, interfaceID: other"), both},
-		{"DetachDisabled", disabled, "", nil},
+		{"Attach", "", guest, false},
+		{"AttachDisabled", "", disabled, since2309},
+		{"Disable", guest, disabled, since2309},
+		{"Enable", disabled, guest, since2309},
+		{"RenameDisabled", disabled, document("Attachment", "x", "tier: t, enabled: false, interfaceID: other"), since2309},
+		{"DetachDisabled", disabled, "", false},
 
-		{"Rule", rule("tcp"), rule("udp"), []string{"25.03"}},
-		{"LoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true"), both},
-		{"AttachWithRule", rule("tcp"), rule("udp") + guest, []string{"25.03"}},
-		{"AttachWithRuleInOtherVPC", rule("tcp"), rule("udp") + inOtherVPC(guest), []string{"25.03"}},
-		{"AttachWithLoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true") + guest, both},
-		{"AttachWithNewFloatingIP", "", inOtherVPC(assignedIP + guest), []string{"25.03"}},
+		{"Rule", rule("tcp"), rule("udp"), from2503To2509},
+		{"LoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true"), since2503},
+		{"AttachWithRule", rule("tcp"), rule("udp") + guest, from2503To2509},
+		{"AttachWithRuleInOtherVPC", rule("tcp"), rule("udp") + inOtherVPC(guest), from2503To2509},
+		{"AttachWithLoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true") + guest, since2503},
+		{"AttachWithNewFloatingIP", "", inOtherVPC(assignedIP + guest), from2503To2509},
 		{"AttachWithNewGroup", document("SecurityGroup", "first", ""),
-			document("SecurityGroup", "first", "") + document("SecurityGroup", "x", "") + guest, []string{"25.03"}},
-		{"AttachWithEmptyVPC", "", guest + "---\n" + fmt.Sprintf(vpcDocument, "empty"), both},
-		{"AttachWithNAT", inOtherVPC(heldIP), inOtherVPC(assignedIP + guest), nil},
+			document("SecurityGroup", "first", "") + document("SecurityGroup", "x", "") + guest, from2503To2509},
+		{"AttachWithEmptyVPC", "", guest + "---\n" + fmt.Sprintf(vpcDocument, "empty"), since2503},
+		{"AttachWithNAT", inOtherVPC(heldIP), inOtherVPC(assignedIP + guest), false},
 
 		{"LeaveSharedAddress",
 			otherForward + forward("x", "ports: [80], address: 203.0.113.60"),
-			otherForward + forward("x", "ports: [80], address: 203.0.113.61"), both},
+			otherForward + forward("x", "ports: [80], address: 203.0.113.61"), since2309},
 		{"ChangePortOfSharedAddress",
 			otherForward + forward("x", "ports: [80], address: 203.0.113.60"),
-			otherForward + forward("x", "ports: [82], address: 203.0.113.60"), nil},
+			otherForward + forward("x", "ports: [82], address: 203.0.113.60"), false},
 
-		{"FloatingIPWithIPv6", heldIP, assignedIP, []string{"26.03"}},
-		{"PublicBackendWithIPv6", balancer("scheme: public, backends: [a]"), balancer("scheme: public, backends: [a, b]"), []string{"26.03"}},
-		{"InternalBackendWithIPv6", balancer("scheme: internal, tier: t, backends: [a]"), balancer("scheme: internal, tier: t, backends: [a, b]"), nil},
+		{"FloatingIPWithIPv6", heldIP, assignedIP, since2603},
+		{"PublicBackendWithIPv6", balancer("scheme: public, backends: [a]"), balancer("scheme: public, backends: [a, b]"), since2603},
+		{"InternalBackendWithIPv6", balancer("scheme: internal, tier: t, backends: [a]"), balancer("scheme: internal, tier: t, backends: [a, b]"), false},
 
-		{"DeleteTier", document("Tier", "x", "cidrs: [10.0.8.0/24]"), "", both},
+		{"DeleteTier", document("Tier", "x", "cidrs: [10.0.8.0/24]"), "", since2503},
 	}
-	version := labtest.Version(t)
 	w := newCheckedWriter(t)
 	w.NB = resumingDatabase{w.NB, w.sandbox}
 	for _, c := range cases {
@@ -104,7 +109,7 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 			w.replace(t, otherVPC+c.after, api.WaitSB)
 			w.settle()
 			require.Empty(t, w.recompute())
-			require.Equal(t, slices.Contains(c.forcedOn, version), w.readRecomputeUUID() != uuid, "forced on OVN %s", version)
+			require.Equal(t, c.isForced, w.readRecomputeUUID() != uuid, "forced on OVN %s", version)
 		})
 	}
 }
@@ -128,7 +133,7 @@ func TestForcedRecomputeRunsOnce(t *testing.T) {
 		return slices.Min(counts)
 	}
 	forced := countRecomputes(true)
-	if labtest.Version(t) != "23.03" { // which recomputes for every wait
+	if labtest.Version(t) > "23.03" { // which recomputes for every wait
 		require.Equal(t, 1, forced)
 		require.Zero(t, countRecomputes(false))
 	}

@@ -67,7 +67,7 @@ func (sb *southbound) decode(s snapshot) map[string][]object {
 	return rows
 }
 
-// chassisFeatures are the capabilities that ovn-controller announces, up to version 26.03.
+// chassisFeatures are the capabilities that ovn-controller announces, up to version 26.09.
 // If a chassis lacks one, ovn-northd writes the flows of an older version.
 var chassisFeatures = []string{
 	"port-up-notif", "ct-no-masked-label", "ovn-ct-lb-related", "mac-binding-timestamp", "fdb-timestamp", "ls-dpg-column",

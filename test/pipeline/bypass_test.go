@@ -192,7 +192,7 @@ func withoutFragments(key string) func(*testing.T, *nbdb.State) []string {
 func TestACLBypassesAreBlocked(t *testing.T) {
 	env := newTestEnv(t)
 	ports := env.applyFixture(t)
-	newer := env.release >= "24"
+	newer := env.release > "23.03"
 	for _, tc := range knownBypasses(ports) {
 		t.Run(tc.name, func(t *testing.T) {
 			v, output := env.evaluateProbe(t, ports, tc.packet)

@@ -13,15 +13,21 @@ import (
 
 // checkBypassIsBlocked tries an ACL bypass three times: with the row that blocks it, after remove
 // has disabled that row, and after a repair. arrives reports whether the bypass worked. It must
-// work only without the row, and only if this OVN version is vulnerable.
+// never work with the row. Without the row, it must work if this OVN version is known to be vulnerable.
 func (w *wireLab) checkBypassIsBlocked(t *testing.T, vulnerable bool, arrives func() bool, remove func()) {
 	t.Helper()
 	require.False(t, arrives(), "with the row")
 	remove()
-	require.Equal(t, vulnerable, arrives(), "without the row")
+	if vulnerable {
+		require.True(t, arrives(), "without the row")
+	}
 	w.repairDrift(t)
 	require.False(t, arrives(), "repaired")
 }
+
+// routesMulticast reports whether OVN certainly routes MLD and unicast packets in multicast frames.
+// The releases after 23.03 have stopped that, each at another patch level.
+func (w *wireLab) routesMulticast() bool { return w.ovnVersion <= "23.03" }
 
 // aclRowRemover returns a function that removes a built-in ACL row from the switch of tier web.
 func (w *wireLab) aclRowRemover(t *testing.T, direction, priority string) func() {
@@ -39,17 +45,14 @@ func (w *wireLab) testNoBypassByMulticastMAC(t *testing.T) {
 	w.applyACLs(t, aclSpec{}, allowAll(), aclSpec{})
 	broadcast, multicast4 := net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, net.HardwareAddr{0x01, 0x00, 0x5e, 0, 0, 1}
 	for _, c := range []struct {
-		name       string
-		f          family
-		mac        net.HardwareAddr
-		vulnerable bool
+		f   family
+		mac net.HardwareAddr
 	}{
-		// OVN 26.03 does not route multicast frames.
-		{"IPv4", ipv4, multicast4, w.ovnVersion < "26"},
-		{"IPv6", ipv6, net.HardwareAddr{0x33, 0x33, 0, 0, 0, 1}, w.ovnVersion < "26"},
+		{ipv4, multicast4},
+		{ipv6, net.HardwareAddr{0x33, 0x33, 0, 0, 0, 1}},
 	} {
 		for _, to := range []*guest{w.app1, w.app2} {
-			w.checkBypassIsBlocked(t, c.vulnerable, func() bool {
+			w.checkBypassIsBlocked(t, w.routesMulticast(), func() bool {
 				return w.countDelivered(t, w.web1, to, w.newUDP(w.web1, to, c.f, 80).WithMACs(w.web1.mac, c.mac)) > 0
 			}, w.aclRowRemover(t, "from-lport", "32010"))
 			w.requireDelivery(t, false, w.web1, to, w.newUDP(w.web1, to, c.f, 80).WithMACs(w.web1.mac, broadcast), "a broadcast frame")
@@ -107,8 +110,7 @@ func (w *wireLab) testNoBypassByMLD(t *testing.T) {
 	w.applyACLs(t, aclSpec{}, aclSpec{}, aclSpec{})
 	for _, kind := range []uint8{130, 131, 132} {
 		for _, to := range []*guest{w.app1, w.app2} {
-			// Newer OVN versions do not forward these packets.
-			w.checkBypassIsBlocked(t, w.ovnVersion < "25", func() bool {
+			w.checkBypassIsBlocked(t, w.routesMulticast(), func() bool {
 				p := lab.ICMP(w.web1.linkLocal, to.v6, kind, 0, append([]byte{0, 0, 0, 0}, append(make([]byte, 16), w.uniquePayload()...)...))
 				return w.countDelivered(t, w.web1, to, w.web1.viaRouter(p)) > 0
 			}, func() {

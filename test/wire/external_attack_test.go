@@ -167,7 +167,7 @@ func (w *externalLab) testNoAccessToPrivateAddresses(t *testing.T) {
 		{"floating IP's MAC", sendVia(w.internet, "203.0.113.25"), buildUDP, "192.0.2.7", "10.10.2.11:99", w.app1.Guest},
 		{"multicast MAC", sender{w.internet, "01:00:5e:00:00:01"}, buildUDP, "192.0.2.7", "10.10.2.11:99", w.app1.Guest},
 		{"private gateway with SNAT", sendVia(w.partner, "172.21.0.10"), buildUDP, "172.21.0.1", "10.10.2.11:99", w.app1.Guest},
-	}, map[string]bool{"multicast MAC": w.ovnVersion >= "25"})
+	}, map[string]bool{"multicast MAC": !w.routesMulticast()})
 }
 
 // testNoTransit checks attacks that pass a guard twice, and never meet a tier's ACL.

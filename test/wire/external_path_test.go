@@ -144,8 +144,8 @@ func (w *externalLab) testDistributedFloatingIP(t *testing.T) {
 		{w.app1.Guest, "203.0.113.25:80", edge, "203.0.113.10"},
 		{w.mirrorApp.Guest, "203.0.113.25:80", edge, "203.0.113.11"},
 	}
-	// On OVN 26.03, this path exceeds the recirculation limit of the userspace datapath.
-	if w.ovnVersion < "26" || labtest.KernelDatapath() {
+	// On OVN 25.03.3 and 26.03, this path exceeds the recirculation limit of the userspace datapath.
+	if w.ovnVersion < "25.03" || labtest.KernelDatapath() {
 		paths = append(paths, echoPath{edge, "203.0.113.25:80", edge, "203.0.113.25"})
 	}
 	w.checkPaths(t, paths)

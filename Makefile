@@ -54,13 +54,14 @@ SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status ./test/fabric ./
 # These packages use one core for a long time. If they started last, the other cores would be idle at the end.
 SERIAL := ./test/oracle ./test/northd ./test/pipeline
 
-# OVN=25.03 or OVN=26.03 runs the tests on the OVN of another Debian suite, which needs root. By default they use the machine's OVN.
+# OVN=25.03, OVN=26.03 or OVN=26.09 runs the tests on the OVN of another Debian suite, which needs root. By default they use the machine's OVN.
 # The playbook installs MAIN_OVN, so CI, test-all and the VM use that version.
 OVN :=
 MAIN_OVN := 25.03
 SUITE_25.03 := trixie
 SUITE_26.03 := sid
-SUITE = $(if $(OVN),$(or $(SUITE_$(OVN)),$(error OVN=$(OVN): must be 25.03 or 26.03)))
+SUITE_26.09 := experimental
+SUITE = $(if $(OVN),$(or $(SUITE_$(OVN)),$(error OVN=$(OVN): must be 25.03, 26.03 or 26.09)))
 # with-ovn installs that OVN, prints its version, and selects it for the rest of the recipe's line.
 with-ovn = $(if $(SUITE),[ $$UID = 0 ] || { echo 'make $@: OVN $(OVN) needs root' >&2; exit 1; }; \
 	'$(CURDIR)/hack/setup.sh' compat $(SUITE); export OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(SUITE)";) \
@@ -165,8 +166,8 @@ test-rest: prepare-tests
 
 # An interrupted stage starts again, so each should take at most about an hour on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
-STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-installed test-sid test-provider test-lab test-dist \
-	test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) test-soak fuzz
+STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-installed test-sid test-experimental \
+	test-provider test-lab test-dist test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) test-soak fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode, with a fixed seed; STAGES=... selects (root)
@@ -193,18 +194,21 @@ test-race: setup bin/gotestsum ## run the race detector on the concurrent packag
 	@export CGO_ENABLED=1 GOFLAGS=-race OVN_VPC_TEST_LONG=0 OVN_VPC_TEST_SEED=1; \
 		go build -o '$(PROGRAM)' ./cmd/ovn-vpc; $(call gotest,$(RACE))
 
-.PHONY: test-installed test-sid test-compat-short
+.PHONY: test-installed test-sid test-experimental test-compat-short
 test-installed: override OVN :=
 test-installed: prepare-tests setup-full ## run the version-dependent tests on the machine's OVN, which is 23.03 on Debian 12 (root)
 	@$(call gotest,./test/agent $(COMPAT) ./translate/match ./nbdb)
 	@$(call gotest,./test/cost -run TestCost/CommonChangesAreIncremental)
 
 test-sid test-compat-short: override OVN := 26.03
-test-sid: prepare-tests ## run the version-dependent tests on OVN 26.03 (root)
+test-experimental: override OVN := 26.09
+test-sid: ## run the version-dependent tests on OVN 26.03 (root)
+test-experimental: ## run the version-dependent tests on OVN 26.09 (root)
+test-sid test-experimental: prepare-tests setup-compat
 	@$(call gotest,./test/agent $(COMPAT) ./translate/match ./nbdb ./test/cost)
 	@$(call gotest,./internal/engine ./internal/drift ./internal/analysis -run 'Datapaths|PortLimit|TestExplain')
 
-test-compat-short: prepare-tests ## run the most version-dependent tests on OVN 26.03 (root)
+test-compat-short: prepare-tests setup-compat ## run the most version-dependent tests on OVN 26.03 (root)
 	@$(call gotest,./test/wire ./test/northd ./test/pipeline -skip '^Test(DNS|RealGuests|Connections|TierRoutes|Peering)$$')
 
 # run-in-vm runs the tests $(2) on the kernel datapath, with a deadline of $(1) minutes.

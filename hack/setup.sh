@@ -10,7 +10,8 @@
 #   hack/setup.sh download only the tools with which install-tool.sh downloads and unpacks a program
 #   hack/setup.sh dist     only the tools of dist.sh
 #   hack/setup.sh compat   also FRR, and unpacks Debian trixie and sid, with their OVN,
-#                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
+#                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc};
+#                          "compat SUITE" unpacks only trixie, sid or experimental
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
 #   hack/setup.sh kernel   also qemu, and unpacks Debian's kernel into the same cache
 #   hack/setup.sh hosts    only systemd-nspawn, and builds the images of test/hosts in the same cache
@@ -34,14 +35,13 @@ node_packages=()
 command -v node >/dev/null || node_packages+=(nodejs)
 command -v npm >/dev/null || node_packages+=(npm)
 suites=(trixie sid)
-# `compat SUITE...` unpacks only the given suites.
 if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
 suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,ethtool
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
 '' | compat | demo | dist | download | engine | full | hosts | kernel | lint | node | sandbox) ;;
-'compat trixie' | 'compat sid' | 'compat trixie sid') ;;
+'compat trixie' | 'compat sid' | 'compat experimental' | 'compat trixie sid') ;;
 *) echo "usage: $0 [compat|demo|dist|download|engine|full|hosts|kernel|lint|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
@@ -99,8 +99,25 @@ run_quietly() {
 	return $status
 }
 
-# is_unpacked succeeds if suite $1 was fully unpacked with the current package list.
-is_unpacked() { [ "$(cat "$cache/$1/.complete" 2>/dev/null)" = "$suite_packages" ]; }
+# print_expected_release prints the release of OVN for which the Makefile selects suite $1.
+print_expected_release() {
+	case $1 in
+	trixie) echo 25.03 ;;
+	sid) echo 26.03 ;;
+	experimental) echo 26.09 ;;
+	esac
+}
+
+# print_unpacked_release prints the release of OVN in the root file system of suite $1.
+print_unpacked_release() {
+	sed -nE '/^Package: ovn-common$/,/^$/s/^Version: ([0-9]+\.[0-9]+).*/\1/p' "$cache/$1/var/lib/dpkg/status"
+}
+
+# is_unpacked succeeds if suite $1 was fully unpacked with the current package list, and has the expected OVN.
+is_unpacked() {
+	[ "$(cat "$cache/$1/.complete" 2>/dev/null)" = "$suite_packages" ] &&
+		[ "$(print_unpacked_release "$1")" = "$(print_expected_release "$1")" ]
+}
 
 # has_host_images succeeds if the current hosts-images.sh built the images of test/hosts.
 has_host_images() { cmp -s "$host_images_script" "$cache/hosts/.complete"; }
@@ -326,6 +343,26 @@ list_mirrors() {
 	apt-get indextargets --format '$(REPO_URI)' 'Identifier: Packages' 'Origin: Debian' 'Label: Debian' | sort -u
 }
 
+# bootstrap installs suite $1 into the empty directory $2, from mirror $3.
+bootstrap() {
+	local suite=$1 root=$2 mirror=$3
+
+	# $mirror is unquoted so that an empty value adds no argument.
+	debootstrap --variant=minbase --include="$suite_packages" "${suite/experimental/sid}" "$root" $mirror || return
+	[ "$suite" = experimental ] || return 0
+
+	# Experimental is not a complete distribution. Its packages are installed on top of sid.
+	sed 's/ sid / experimental /' "$root/etc/apt/sources.list" >"$root/etc/apt/sources.list.d/experimental.list"
+
+	# The root starts no services, and downloads with the host's settings, such as a proxy.
+	printf '#!/bin/sh\nexit 101\n' >"$root$policy"
+	chmod 755 "$root$policy"
+	(umask 077 && apt-config dump Acquire::http Acquire::https Acquire::Check-Valid-Until >"$root/etc/apt/apt.conf")
+
+	chroot "$root" apt-get update &&
+		chroot "$root" apt-get install -y --no-install-recommends -t experimental ovn-central ovn-host
+}
+
 # unpack_suite creates a root file system for suite $1. It writes .complete last, so that an
 # interrupted run is repeated.
 unpack_suite() {
@@ -333,8 +370,7 @@ unpack_suite() {
 	while read -r mirror; do
 		rm -rf --one-file-system "$root"
 		mkdir -p "$root"
-		# $mirror is unquoted so that an empty value adds no argument.
-		if run_quietly debootstrap --variant=minbase --include="$suite_packages" "$suite" "$root" $mirror; then
+		if run_quietly bootstrap "$suite" "$root" "$mirror"; then
 			rm -rf "$root"/var/cache/apt/archives/*.deb
 			echo "$suite_packages" >"$root/.complete"
 			return
@@ -400,4 +436,10 @@ fi
 for suite in "${to_unpack[@]}"; do
 	echo "setup: unpacking Debian $suite with OVN into $cache/$suite (several minutes, first run only)"
 	unpack_suite "$suite"
+
+	if ! is_unpacked "$suite"; then
+		echo "setup: Debian $suite now has OVN $(print_unpacked_release "$suite"), but the tests expect $(print_expected_release "$suite") there" >&2
+		echo "setup: update the suites in the Makefile and in $0, or select that root with OVN_VPC_TEST_ROOT=$cache/$suite" >&2
+		exit 1
+	fi
 done

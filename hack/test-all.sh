@@ -23,7 +23,7 @@ list_pages() {
 	lint | test-internal | test-bench | test-kernel-* | test-soak | fuzz) ;;
 	test-race) echo docs/how-to/existing-ovn.md ;;
 	test-namespaces) printf '%s\n' docs/how-to/{existing-ovn,lab,physical-server}.md ;;
-	test-installed | test-sid) printf '%s\n' docs/how-to/{existing-ovn,physical-server,upgrade}.md ;;
+	test-installed | test-sid | test-experimental) printf '%s\n' docs/how-to/{existing-ovn,physical-server,upgrade}.md ;;
 	test-provider) echo docs/how-to/opentofu.md ;;
 	test-lab) printf '%s\n' docs/tutorial.md docs/how-to/{lab,least-privilege}.md ;;
 	test-hosts-*) echo docs/how-to ;;

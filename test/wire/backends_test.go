@@ -17,6 +17,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/server"
 	"github.com/ovn-vpc/ovn-vpc/test/support/panictest"
@@ -128,7 +130,9 @@ func (w *backendLab) waitForMonitors(t *testing.T, backend string, status sbdb.M
 func TestBackendThatIsNotRunningGetsNoConnections(t *testing.T) {
 	testflag.FullOnly(t)
 	w := newBackendLab(t)
-	require.Equal(t, lab.TimedOut, w.findLoss(t, checkedVIP), "OVN alone selects a backend that it has never probed")
+	if labtest.Version(t) < "26.09" {
+		require.Equal(t, lab.TimedOut, w.findLoss(t, checkedVIP), "OVN alone selects a backend that it has never probed")
+	}
 	w.runServer(t, 0)
 	w.waitForNoLoss(t, checkedVIP, checkedVIPv6)
 
@@ -145,6 +149,25 @@ func TestBackendThatIsNotRunningGetsNoConnections(t *testing.T) {
 	w.waitForNoLoss(t, checkedVIP, uncheckedVIP)
 	w.apply(t, backendYAML("b", ", enabled: false"))
 	waitForOutcome(t, lab.Refused, w.client.Guest, "tcp", checkedVIP, uncheckedVIP)
+}
+
+func TestPlanWarnsIfNewHealthCheckRefusesConnections(t *testing.T) {
+	testflag.FullOnly(t)
+	w := newBackendLab(t)
+	w.apply(t, balancerYAML("checked", checkedVIP, "b", ""))
+	w.waitForNoLoss(t, checkedVIP)
+
+	// The second probe comes after an hour, so the backend has no result during the test.
+	slowCheck := balancerYAML("checked", checkedVIP, "b", ", healthCheck: {interval: 3600}")
+	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(slowCheck)})
+	require.Empty(t, diagnostics)
+	result, err := w.engine.Apply(w.limitWait(t), set, false, api.WaitHV)
+	require.NoError(t, err)
+	w.purgeDatapathFlows(t)
+
+	hasWarned := strings.Contains(result.Diagnostics.String(), "new connections to port 81 fail")
+	require.Equal(t, labtest.Version(t) >= "26.09", hasWarned, result.Diagnostics.String())
+	require.Equal(t, hasWarned, w.findLoss(t, checkedVIP) != lab.Answered)
 }
 
 func TestBackendOnDeadHypervisorGetsNoConnections(t *testing.T) {

@@ -53,7 +53,8 @@ func TestDoctorNamesOlderController(t *testing.T) {
 		waitForDoctor(isCurrent)
 	}
 
-	if labtest.Version(t) >= "25.09" {
+	// From 26.09, another key reveals the release.
+	if version := labtest.Version(t); version >= "25.09" && version < "26.09" {
 		t.Log("an upgraded ovn-controller does not add a key whose value is empty, but the advised command makes it do so")
 		removeKey("ovn-evpn-vxlan-ports")
 		waitForDoctor(isOlder)

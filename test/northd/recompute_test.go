@@ -51,12 +51,17 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 		rule         = func(spec string) string {
 			return document("Tier", "filtered", "cidrs: [10.0.9.0/24], acl: x") + document("ACL", "x", "rules: [{protocol: "+spec+"}]")
 		}
+		route = func(nextHops string) string {
+			return document("Attachment", "hop-a", "tier: t, portSecurity: false") + document("Attachment", "hop-b", "tier: t, portSecurity: false") +
+				document("Route", "x", "destination: 172.16.0.0/24, nextHops: ["+nextHops+"]")
+		}
 	)
 	var (
 		version        = labtest.Version(t)
 		since2309      = version >= "23.09"
 		since2503      = version >= "25.03"
 		since2603      = version >= "26.03"
+		since2609      = version >= "26.09"
 		from2503To2509 = since2503 && !since2603
 	)
 	cases := []struct {
@@ -91,6 +96,9 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 		{"FloatingIPWithIPv6", heldIP, assignedIP, since2603},
 		{"PublicBackendWithIPv6", balancer("scheme: public, backends: [a]"), balancer("scheme: public, backends: [a, b]"), since2603},
 		{"InternalBackendWithIPv6", balancer("scheme: internal, tier: t, backends: [a]"), balancer("scheme: internal, tier: t, backends: [a, b]"), false},
+
+		{"AddNextHop", route("{attachment: hop-a}"), route("{attachment: hop-a}, {attachment: hop-b}"), since2609},
+		{"AddOtherNextHop", route("{attachment: hop-b}"), route("{attachment: hop-a}, {attachment: hop-b}"), since2609},
 
 		{"DeleteTier", document("Tier", "x", "cidrs: [10.0.8.0/24]"), "", since2503},
 	}

@@ -358,39 +358,40 @@ func (t Transition) listUnprobedListeners() []Disruption {
 		return nil
 	}
 
-	// The load balancers of a VPC share equal probes. The address may belong to another one, which this one replaces.
-	before := &Service{}
+	// The services of a VPC can share probes and addresses, and this load balancer may replace another service.
 	wasProbed := map[Probe]bool{}
-	for _, r := range List(t.Before, t.New.Scope(), KindLoadBalancer) {
+	var oldServices []*Service
+	for _, r := range slices.Concat(List(t.Before, t.New.Scope(), KindLoadBalancer), List(t.Before, t.New.Scope(), KindPortForward)) {
 		service := ServiceOf(t.Before, r)
-		if service.Address == after.Address {
-			before = service
-		}
 		for _, probe := range service.listProbes() {
 			wasProbed[probe] = true
 		}
+		if service.Address == after.Address {
+			oldServices = append(oldServices, service)
+		}
 	}
 
-	var ports []string
+	var ports, oldBackends []string
+	seconds := 1
 	for _, l := range after.Listeners {
-		existed := slices.ContainsFunc(before.Listeners, func(old Listener) bool { return old.Protocol == l.Protocol && old.Port == l.Port })
+		i := slices.IndexFunc(oldServices, func(s *Service) bool { return s.listensOn(l.Protocol, l.Port) })
 		keepsProbe := slices.ContainsFunc(after.ActiveBackends(), func(b Backend) bool { return wasProbed[ProbeOf(b, l)] })
-		if existed && !keepsProbe {
-			ports = append(ports, strconv.Itoa(l.Port))
+		if i < 0 || keepsProbe {
+			continue
+		}
+
+		ports = append(ports, strconv.Itoa(l.Port))
+		seconds = max(seconds, after.HealthCheck.secondsUntilHealthy(l.Protocol))
+		for _, backend := range oldServices[i].Backends {
+			oldBackends = append(oldBackends, backend.Name)
 		}
 	}
 	if len(ports) == 0 {
 		return nil
 	}
 
-	var oldBackends []string
-	for _, backend := range before.Backends {
-		oldBackends = append(oldBackends, backend.Name)
-	}
-
-	// OVN sends the first probe at once.
-	seconds := max(1, (after.HealthCheck.HealthyThreshold-1)*after.HealthCheck.Interval)
-	warning := t.warn("spec.healthCheck", "make the change when little traffic arrives; healthyThreshold: 1 shortens the wait",
+	warning := t.warn("spec.healthCheck",
+		"make the change when little traffic arrives; to replace backends, keep the old ones until the new ones are healthy",
 		"since OVN 26.09, a backend gets no traffic until its first probes succeed, so new connections to port %s fail for about %d s",
 		strings.Join(ports, ", "), seconds)
 	return t.keepIfRunning([]Disruption{warning}, t.findAttachments(oldBackends...)...)

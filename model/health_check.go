@@ -46,6 +46,16 @@ func (HealthCheck) SyntaxHint() string {
 	return "use {} for the default settings, or remove the field to turn health checks off"
 }
 
+// secondsUntilHealthy returns the time after which OVN finds a new, working backend healthy. It sends the first probe at once.
+func (h *HealthCheck) secondsUntilHealthy(protocol Protocol) int {
+	seconds := (h.HealthyThreshold - 1) * h.Interval
+	if protocol == ProtoUDP {
+		// A UDP probe succeeds only when its timeout has passed without an ICMP error.
+		seconds += h.HealthyThreshold * h.Timeout
+	}
+	return seconds
+}
+
 // Source returns the source of the probes in a tier. The result is invalid if there is none.
 func (h *HealthCheck) Source(tier string) netip.Addr {
 	for _, source := range h.listSources() {

@@ -72,6 +72,10 @@ func (s *Service) DrainedBackends() []Backend {
 	return drained
 }
 
+func (s *Service) listensOn(protocol Protocol, port int) bool {
+	return slices.ContainsFunc(s.Listeners, func(l Listener) bool { return l.Protocol == protocol && l.Port == port })
+}
+
 // listProbes returns the probes that OVN runs for the service.
 func (s *Service) listProbes() (probes []Probe) {
 	if s.HealthCheck == nil {

@@ -191,6 +191,12 @@ func TestListenerWithOnlyNewProbesIsADisruptionSinceOVN2609(t *testing.T) {
 	requireDisruptions(t, f.plan(first(http, "backends: [a], healthCheck: {interval: 10, healthyThreshold: 3}")).Diagnostics, "about 20 s")
 	requireDisruptions(t, f.plan(balancer("second", "10.0.1.81", http, checked)).Diagnostics)
 
+	const dns = "{port: 53, protocol: udp}"
+	f.NB = realDatabase
+	f.apply(balancer("dns", "10.0.1.82", dns, unchecked))
+	f.NB = databaseWithSchema{realDatabase, "7.19.0"}
+	requireDisruptions(t, f.plan(balancer("dns", "10.0.1.82", dns, checked)).Diagnostics, "port 53 fail for about 11 s")
+
 	f.NB = databaseWithSchema{realDatabase, "7.18.0"}
 	requireDisruptions(t, f.plan(first(http, checked)).Diagnostics)
 
@@ -207,6 +213,15 @@ func TestListenerWithOnlyNewProbesIsADisruptionSinceOVN2609(t *testing.T) {
 	requireDisruptions(t, f.plan(first(http+", {port: 443}", checked)).Diagnostics)
 	requireDisruptions(t, f.plan(first(http, "backends: [b], healthCheck: {}")).Diagnostics, "removed backend", warning)
 	requireDisruptions(t, f.plan(first("{port: 80, targetPort: 8080}", checked)).Diagnostics, "established tcp connections", warning)
+
+	// Two load balancers share a public address.
+	public := func(name, listener, rest string) string {
+		return document("LoadBalancer "+name, "scheme: public", address13, "listeners: ["+listener+"]", rest)
+	}
+	f.NB = realDatabase
+	f.apply(public("plain", http, "backends: [b]") + public("secure", "{port: 443}", "backends: [b]"))
+	f.NB = databaseWithSchema{realDatabase, "7.19.0"}
+	requireDisruptions(t, f.plan(public("plain", http, "backends: [b], healthCheck: {}")).Diagnostics, warning)
 }
 
 func TestDeleteWarnsAboutDisruptions(t *testing.T) {

@@ -153,6 +153,8 @@ func changesNATOfAdvertisingRouter(s step) bool {
 	})
 }
 
+// changesStaticRoute includes all routes, because a row does not show whether its destination has other next hops.
+// Earlier versions of ovn-northd recompute after any such change by themselves.
 func changesStaticRoute(s step) bool {
 	return slices.ContainsFunc(s.transaction().Rows, func(row txn.RowChange) bool {
 		return row.Table == nbdb.LogicalRouterStaticRouteTable

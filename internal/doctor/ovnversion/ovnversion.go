@@ -24,7 +24,7 @@ const (
 	RecomputesForever
 )
 
-// patches is a range of patch levels within one release.
+// patches is a range of patch levels within one release. For example, {1, 3} stands for 25.03.1 and 25.03.2 in 25.03.
 type patches struct{ since, fixedIn int }
 
 // notFixed is higher than every patch level.
@@ -116,26 +116,33 @@ func FindNewerRelease(config map[string]string) (name string, isFound bool) {
 	// Start with the newest release, and stop at the first that the chassis has reached. The keys of older
 	// releases prove nothing, because OVN removes a key after some years.
 	for _, r := range slices.Backward(releases) {
-		_, hasAddedKey := config[r.addedKey]
-		_, hasRemovedKey := config[r.removedKey]
-
-		switch {
-		case r.addedKey == "" && r.removedKey == "":
-			// The chassis may have this release or the previous one.
-		case hasAddedKey, r.removedKey != "" && !hasRemovedKey:
-			return name, name != ""
-		default:
-			name = r.name
+		if !r.changesKeys() {
+			continue
 		}
+		if r.isReachedBy(config) {
+			break
+		}
+		name = r.name
 	}
-	return name, true
+	return name, name != ""
+}
+
+func (r release) changesKeys() bool { return r.addedKey != "" || r.removedKey != "" }
+
+// isReachedBy reports whether the keys of a chassis are those of this release or of a later one.
+func (r release) isReachedBy(config map[string]string) bool {
+	if r.addedKey != "" {
+		return hasKey(config, r.addedKey)
+	}
+	return !hasKey(config, r.removedKey)
 }
 
 // reportsFeatures reports whether config has any known key. A row of "ovn-sbctl chassis-add" has none.
 func reportsFeatures(config map[string]string) bool {
-	return slices.ContainsFunc(releases, func(r release) bool {
-		_, hasAddedKey := config[r.addedKey]
-		_, hasRemovedKey := config[r.removedKey]
-		return hasAddedKey || hasRemovedKey
-	})
+	return slices.ContainsFunc(releases, func(r release) bool { return hasKey(config, r.addedKey) || hasKey(config, r.removedKey) })
+}
+
+func hasKey(config map[string]string, key string) bool {
+	_, isPresent := config[key]
+	return isPresent
 }

@@ -202,6 +202,9 @@ test-installed: prepare-tests setup-full ## run the version-dependent tests on t
 
 test-sid test-compat-short: override OVN := 26.03
 test-experimental: override OVN := 26.09
+# One test mixes the releases.
+test-sid test-compat-short: export OVN_VPC_TEST_OLDER_ROOTS := $(OVN_VPC_CACHE)/trixie
+test-experimental: export OVN_VPC_TEST_OLDER_ROOTS := $(OVN_VPC_CACHE)/trixie:$(OVN_VPC_CACHE)/sid
 test-sid: ## run the version-dependent tests on OVN 26.03 (root)
 test-experimental: ## run the version-dependent tests on OVN 26.09 (root)
 test-sid test-experimental: prepare-tests setup-compat

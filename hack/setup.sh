@@ -108,15 +108,19 @@ print_expected_release() {
 	esac
 }
 
-# print_unpacked_release prints the release of OVN in the root file system of suite $1.
-print_unpacked_release() {
-	sed -nE '/^Package: ovn-common$/,/^$/s/^Version: ([0-9]+\.[0-9]+).*/\1/p' "$cache/$1/var/lib/dpkg/status"
-}
+# is_unpacked succeeds if suite $1 was fully unpacked with the current package list.
+is_unpacked() { [ "$(cat "$cache/$1/.complete" 2>/dev/null)" = "$suite_packages" ]; }
 
-# is_unpacked succeeds if suite $1 was fully unpacked with the current package list, and has the expected OVN.
-is_unpacked() {
-	[ "$(cat "$cache/$1/.complete" 2>/dev/null)" = "$suite_packages" ] &&
-		[ "$(print_unpacked_release "$1")" = "$(print_expected_release "$1")" ]
+# require_release fails if the unpacked suite $1 has another release of OVN than the tests expect.
+require_release() {
+	local found expected
+	found=$(sed -nE '/^Package: ovn-common$/,/^$/s/^Version: ([0-9]+\.[0-9]+).*/\1/p' "$cache/$1/var/lib/dpkg/status")
+	expected=$(print_expected_release "$1")
+	[ "$found" != "$expected" ] || return 0
+
+	echo "setup: Debian $1 in $cache/$1 has OVN $found, but the tests expect $expected" >&2
+	echo "setup: if that copy is old, delete it; if Debian has moved on, update the suites in the Makefile and in $0" >&2
+	return 1
 }
 
 # has_host_images succeeds if the current hosts-images.sh built the images of test/hosts.
@@ -187,7 +191,9 @@ full)
 	;;
 compat)
 	packages+=(frr)
-	for suite in "${suites[@]}"; do is_unpacked "$suite" || to_unpack+=("$suite"); done
+	for suite in "${suites[@]}"; do
+		if is_unpacked "$suite"; then require_release "$suite"; else to_unpack+=("$suite"); fi
+	done
 	[ ${#to_unpack[@]} = 0 ] || packages+=(debootstrap debian-archive-keyring)
 	;;
 kernel)
@@ -371,7 +377,7 @@ unpack_suite() {
 		rm -rf --one-file-system "$root"
 		mkdir -p "$root"
 		if run_quietly bootstrap "$suite" "$root" "$mirror"; then
-			rm -rf "$root"/var/cache/apt/archives/*.deb
+			rm -rf "$root"/var/cache/apt/archives/*.deb "$root/etc/apt/apt.conf"
 			echo "$suite_packages" >"$root/.complete"
 			return
 		fi
@@ -436,10 +442,5 @@ fi
 for suite in "${to_unpack[@]}"; do
 	echo "setup: unpacking Debian $suite with OVN into $cache/$suite (several minutes, first run only)"
 	unpack_suite "$suite"
-
-	if ! is_unpacked "$suite"; then
-		echo "setup: Debian $suite now has OVN $(print_unpacked_release "$suite"), but the tests expect $(print_expected_release "$suite") there" >&2
-		echo "setup: update the suites in the Makefile and in $0, or select that root with OVN_VPC_TEST_ROOT=$cache/$suite" >&2
-		exit 1
-	fi
+	require_release "$suite"
 done

@@ -21,7 +21,7 @@ const (
 // classifiedChange is a change from the list in docs/how-to/sizing.md.
 type classifiedChange struct {
 	name string
-	// incrementalIn lists the releases whose ovn-northd needs no full recompute for the change.
+	// incrementalSince is the first release whose ovn-northd needs no full recompute for the change.
 	incrementalSince string
 	run              func()
 }
@@ -143,5 +143,5 @@ func testIncrementalChanges(t *testing.T, path string) {
 			break
 		}
 	}
-	require.Empty(t, listMisclassified(), "OVN %s", release)
+	require.Empty(t, listMisclassified(), "OVN %s differs from the list in docs/how-to/sizing.md", release)
 }

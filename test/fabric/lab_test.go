@@ -147,7 +147,7 @@ func (f *fabric) addSwitch(t *testing.T, name string) *lab.Router {
 
 func (f *fabric) addHost(t *testing.T, number int) *host {
 	h := &host{Hypervisor: f.lab.Hypervisors[number-1], asn: fmt.Sprint(65100 + number)}
-	if labtest.Version(t) == "23.03" {
+	if labtest.Version(t) <= "23.03" {
 		avoidUserspaceDatapathBugs(t, h.Hypervisor)
 	}
 	h.frrConfig = readExample(t, "hypervisor.conf", "65102", h.asn, "192.0.2.12", fmt.Sprint("192.0.2.", 10+number))

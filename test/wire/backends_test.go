@@ -157,7 +157,7 @@ func TestPlanWarnsIfNewHealthCheckRefusesConnections(t *testing.T) {
 	w.apply(t, balancerYAML("checked", checkedVIP, "b", ""))
 	w.waitForNoLoss(t, checkedVIP)
 
-	// The second probe comes after an hour, so the backend has no result during the test.
+	// The second probe comes after an hour, so the backend does not become healthy during the test.
 	slowCheck := balancerYAML("checked", checkedVIP, "b", ", healthCheck: {interval: 3600}")
 	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(slowCheck)})
 	require.Empty(t, diagnostics)

@@ -88,7 +88,7 @@ func (w *wireLab) requireKnownCrash(t *testing.T, h *lab.Hypervisor, status unix
 
 	var difference string
 	switch {
-	case w.ovnVersion != "23.03":
+	case w.ovnVersion > "23.03":
 		difference = "OVN " + w.ovnVersion + " has the fix"
 	case status.Signal() != unix.SIGSEGV:
 		difference = "it had no segmentation fault"

@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -15,7 +16,7 @@ import (
 )
 
 // TestDoctorNamesOlderController lets a hypervisor miss an upgrade of OVN. It takes the older ovn-controllers from
-// the other roots of "make setup-compat". Up to 25.03 there are none, and only the release under test runs.
+// the roots in $OVN_VPC_TEST_OLDER_ROOTS, which the stages for OVN 26.03 and 26.09 set. Otherwise, only the release under test runs.
 func TestDoctorNamesOlderController(t *testing.T) {
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1})
 	hv1 := l.Hypervisors[0]
@@ -40,13 +41,9 @@ func TestDoctorNamesOlderController(t *testing.T) {
 	}
 	waitForDoctor(isCurrent)
 
-	for _, older := range []struct{ release, suite string }{{"25.03", "trixie"}, {"26.03", "sid"}} {
-		if older.release >= labtest.Version(t) {
-			continue
-		}
-
-		t.Log("ovn-controller", older.release)
-		require.NoError(t, hv1.ReplaceController(t.Context(), filepath.Join(filepath.Dir(labtest.Root()), older.suite)))
+	for _, root := range filepath.SplitList(os.Getenv("OVN_VPC_TEST_OLDER_ROOTS")) {
+		t.Log("ovn-controller of", root)
+		require.NoError(t, hv1.ReplaceController(t.Context(), root))
 		waitForDoctor(isOlder)
 
 		require.NoError(t, hv1.ReplaceController(t.Context(), labtest.Root()))

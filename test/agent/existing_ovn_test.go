@@ -112,6 +112,8 @@ func TestExistingOVNGuide(t *testing.T) {
 		watchBlockedPath(t, "the filter inside the subnet", vm1, vm3, 7003),
 		watchBlockedPath(t, "the ACL of the switch", vm2, vm1, 7004),
 	}
+	unfiltered := watchBlockedPath(t, "no filter", vm1, vm2, 7005)
+	require.Eventually(t, func() bool { return unfiltered.received.Load() > 0 }, waitTimeout, 10*time.Millisecond, "the test would miss a leak")
 
 	t.Log("Check your OVN")
 	var agents []*lab.Service
@@ -169,6 +171,9 @@ func TestExistingOVNGuide(t *testing.T) {
 	g.run(t, g.takeBlock(t))
 	require.NoError(t, g.lab.Sandbox().Start(t.Context()))
 	waitForOldRouter(t, flush, vm1, vm3)
+	for _, path := range blocked {
+		path.received.Store(0) // OVN promises nothing while it replaces every row.
+	}
 	requireAllPaths()
 	require.NotRegexp(t, "ovn-?vpc", g.run(t, `ovsdb-client dump "$OVN_NB_DB"`))
 	g.waitForUplinks(t, sbdb.UplinkReport{})
@@ -196,7 +201,7 @@ func TestExistingOVNGuide(t *testing.T) {
 	require.Empty(t, g.blocks, "blocks that the test has not run")
 
 	requireAllPaths()
-	require.NotRegexp(t, "ovn-?vpc", g.run(t, `ovsdb-client dump "$OVN_NB_DB"`))
+	require.NotRegexp(t, "ovn-?vpc|_fixed", g.run(t, `ovsdb-client dump "$OVN_NB_DB"`))
 	settings := g.runOnHypervisors(t, "ovs-vsctl --columns=external_ids list Open_vSwitch -- --columns=external_ids list Interface")
 	require.NotRegexp(t, "ovn-vpc(:|-agent|-uplink)", settings)
 	require.Contains(t, settings, `ovn-cms-options="`+ownOptions+`"`)

@@ -1,9 +1,9 @@
 // Package reach computes which traffic is allowed between the endpoints of a VPC, and by which
 // rules. It works on specs alone, and its results are exact sets, not samples.
 //
-// [New] builds a [Policy] from resources. [Policy.Reach] lists the allowed traffic, [Policy.Verify]
-// checks expectations, and [Diff] compares two policies. [Policy.Exposure] and [DiffExposure] cover
-// traffic from external networks.
+// [NewWithPeers] builds a [Policy] from resources. [Policy.Reach] lists the allowed traffic,
+// [Policy.Verify] checks expectations, and [Diff] compares two policies. [Policy.Exposure] and
+// [DiffExposure] cover traffic from external networks.
 //
 // # Example
 //
@@ -63,7 +63,7 @@
 //
 // # Reading order
 //
-//	endpoint.go, address.go, acl.go, policy.go    the model, and how New builds it
+//	policy.go, endpoint.go, address.go, acl.go    NewWithPeers, and the model that it builds
 //	reach.go, resolve.go, way.go                  a query, and steps 1 and 2 of the example
 //	evaluator.go, sweep.go, product.go, axis.go   steps 3 and 4; see "Algorithm"
 //	verify.go, diff.go, exposure.go               the other main queries

@@ -92,16 +92,17 @@ type Policy struct {
 	focus *netipx.IPSet // the changed addresses that Verify concentrates on, or nil; see FocusOn
 }
 
-// New builds the policy of a VPC. It ignores resources of other VPCs, except those of its peers. It
-// returns a *MissingError if a referenced resource is not among the resources, and a *TooComplexError
-// if the rules are too expensive to analyze. Gateways count only if the VPC and their networks are among the resources.
+// New is a shortcut of NewWithPeers for tests. It finds the peers among the resources, and has no work limit.
 func New(vpc string, resources []*model.Resource) (*Policy, error) {
 	load := func(peer string) (*Policy, error) { return New(peer, resources) }
 	return NewWithPeers(context.Background(), vpc, resources, Peers{Load: load})
 }
 
-// NewWithPeers is like New, but needs only the VPC and the Peering of each peer among the resources.
-// It returns worklimit.ErrExceeded if it exceeds the limit of the context.
+// NewWithPeers builds the policy of a VPC. Of each peer, only the VPC and the Peering must be among the resources.
+// Gateways count only if the VPC and their networks are among the resources.
+//
+// It returns a *MissingError if a referenced resource is not among the resources, a *TooComplexError if the
+// rules are too expensive to analyze, and worklimit.ErrExceeded if it exceeds the limit of the context.
 func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, peers Peers) (*Policy, error) {
 	meter := worklimit.MeterOf(ctx)
 	if !meter.Spend(len(resources) * resourceSteps) {

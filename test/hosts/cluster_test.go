@@ -267,6 +267,7 @@ func (d *deployment) rebootOthers(t *testing.T) {
 	d.waitUntilHealthy(t)
 	assertFails(t, &d.control.Shell, connect(d.hv1.Address, 16642))
 	assert.Contains(t, d.hv1.Run(t, printZoneLimits), "default limit=20000")
+	assert.Contains(t, d.hv1.Run(t, "ovs-vsctl get Open_vSwitch . external_ids:ovn-enable-lflow-cache"), "false", "on OVN 25.03.0")
 }
 
 // serverCLI returns the start of a command for the control machine.

@@ -47,17 +47,40 @@ type release struct {
 }
 
 // releases lists the supported releases, from the oldest to the newest.
-var releases = []release{
-	{name: "23.03", addedKey: "ovn-ct-lb-related", bugs: map[Bug]patches{LeaksMemory: {0, notFixed}}},
-	{name: "23.06", bugs: map[Bug]patches{LeaksMemory: {0, notFixed}}},
-	{name: "23.09", addedKey: "fdb-timestamp", bugs: map[Bug]patches{LeaksMemory: {0, notFixed}}},
-	{name: "24.03", addedKey: "ct-commit-nat-v2", bugs: map[Bug]patches{LeaksMemory: {0, 8}, StandbySolicits: {6, 8}}},
-	{name: "24.09", addedKey: "ovn-sample-with-registers", bugs: map[Bug]patches{LeaksMemory: {0, notFixed}, StandbySolicits: {3, notFixed}}},
-	{name: "25.03", addedKey: "ct-label-flush", bugs: map[Bug]patches{LeaksMemory: {0, 3}, StandbySolicits: {1, 3}, RecomputesForever: {0, 1}}},
-	{name: "25.09", addedKey: "ovn-evpn-vxlan-ports", bugs: map[Bug]patches{LeaksMemory: {0, 3}, StandbySolicits: {0, 3}}},
-	{name: "26.03", bugs: map[Bug]patches{LeaksMemory: {0, 1}}},
-	{name: "26.09", removedKey: "port-up-notif"},
-}
+var releases = []release{{
+	name:     "23.03",
+	addedKey: "ovn-ct-lb-related",
+	bugs:     map[Bug]patches{LeaksMemory: {0, notFixed}},
+}, {
+	name: "23.06",
+	bugs: map[Bug]patches{LeaksMemory: {0, notFixed}},
+}, {
+	name:     "23.09",
+	addedKey: "fdb-timestamp",
+	bugs:     map[Bug]patches{LeaksMemory: {0, notFixed}},
+}, {
+	name:     "24.03",
+	addedKey: "ct-commit-nat-v2",
+	bugs:     map[Bug]patches{LeaksMemory: {0, 8}, StandbySolicits: {6, 8}},
+}, {
+	name:     "24.09",
+	addedKey: "ovn-sample-with-registers",
+	bugs:     map[Bug]patches{LeaksMemory: {0, notFixed}, StandbySolicits: {3, notFixed}},
+}, {
+	name:     "25.03",
+	addedKey: "ct-label-flush",
+	bugs:     map[Bug]patches{LeaksMemory: {0, 3}, StandbySolicits: {1, 3}, RecomputesForever: {0, 1}},
+}, {
+	name:     "25.09",
+	addedKey: "ovn-evpn-vxlan-ports",
+	bugs:     map[Bug]patches{LeaksMemory: {0, 3}, StandbySolicits: {0, 3}},
+}, {
+	name: "26.03",
+	bugs: map[Bug]patches{LeaksMemory: {0, 1}},
+}, {
+	name:       "26.09",
+	removedKey: "port-up-notif",
+}}
 
 // OldestRelease returns the oldest supported release, such as "23.03".
 func OldestRelease() string { return releases[0].name }

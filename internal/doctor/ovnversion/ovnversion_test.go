@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor/ovnversion"
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func TestVersionsHaveTheirBugs(t *testing.T) {

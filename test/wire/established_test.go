@@ -347,6 +347,10 @@ func (w *externalLab) testPublicTrafficDuringMigration(t *testing.T) {
 	log.serve(t, source.Guest, private)
 	waitForEcho(t, w.internet, "tcp", public+":80")
 
+	// The plan warns only about a port that is up, which OVN can report after the first packets.
+	_, err := w.lab.Sandbox().NBCtl(t.Context(), "wait-until", "Logical_Switch_Port", "shop/nomad", "up=true")
+	require.NoError(t, err)
+
 	require.Len(t, w.applyUnderTraffic(t, attachment("chassis: hv1, migratingTo: hv3")), 2)
 	udp := log.start(t, w.internet, "udp", public+":90")
 	target := w.startGuest(t, 2, "shop", "nomad", "nomad-target")

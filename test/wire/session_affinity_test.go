@@ -213,7 +213,10 @@ func (w *externalLab) testSessionAffinity(t *testing.T) {
 	for _, c := range cases {
 		require.EventuallyWithT(t, func(collect *assert.CollectT) {
 			status := w.readStatus(t, model.KindLoadBalancer, c.name).(*model.LoadBalancerStatus)
-			require.Equal(collect, model.Unhealthy, status.Backends[1].Health)
+			// Since OVN 26.09, all backends start as unhealthy. Each one that joins later moves some clients.
+			for i, want := range []model.Health{model.Healthy, model.Unhealthy, model.Healthy} {
+				require.Equal(collect, want, status.Backends[i].Health, status.Backends[i].Reason)
+			}
 		}, waitTimeout, 100*time.Millisecond)
 	}
 	require.NoError(t, w.lab.WaitHV(t.Context()))

@@ -11,7 +11,7 @@ require (
 	github.com/cenkalti/rpc2 v1.0.4
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/creack/pty v1.1.24
-	github.com/danielgtaylor/huma/v2 v2.40.0
+	github.com/danielgtaylor/huma/v2 v2.40.0 // 2.41 needs Go 1.26.10, and so would every program that imports the client
 	github.com/google/nftables v0.3.0
 	github.com/google/uuid v1.6.0
 	github.com/mdlayher/arp v0.0.0-20260528070854-93566ba168e9

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -202,25 +201,26 @@ func stopBeforeLoad(t *testing.T, s *server) (string, <-chan error) {
 	return remote, stopped
 }
 
-// startProxy returns the remote of a proxy that passes each message of a client through rewrite.
+// startProxy returns the remote of a proxy that passes each message, in either direction, through rewrite.
 func startProxy(t *testing.T, s *server, rewrite func(message []byte) []byte) string {
+	forward := func(from, to net.Conn) {
+		defer to.Close()
+		decoder := json.NewDecoder(from)
+		var message json.RawMessage
+		for decoder.Decode(&message) == nil {
+			if _, err := to.Write(rewrite(message)); err != nil {
+				return
+			}
+		}
+	}
+
 	return startStub(t, func(client net.Conn) {
 		upstream, err := dialRemote(t.Context(), s.remote(), nil)
 		if err != nil {
 			return
 		}
-		defer upstream.Close()
-		go func() {
-			defer client.Close()
-			_, _ = io.Copy(client, upstream)
-		}()
-		decoder := json.NewDecoder(client)
-		var message json.RawMessage
-		for decoder.Decode(&message) == nil {
-			if _, err := upstream.Write(rewrite(message)); err != nil {
-				return
-			}
-		}
+		go forward(upstream, client)
+		forward(client, upstream)
 	})
 }
 
@@ -290,17 +290,35 @@ func TestInitialLoadSurvivesTheElectionThatItCauses(t *testing.T) {
 	t.Parallel()
 	servers := startCluster(t)
 	leader := waitForLeader(t, servers)
-	proxy, stopped := stopBeforeLoad(t, leader)
+
+	// The leader must stop after it has read the request. Otherwise it can resign before it sends the rows.
+	answered, markAnswered := context.WithCancel(t.Context())
+	resumed, resume := context.WithCancel(t.Context())
+	proxy := startProxy(t, leader, func(message []byte) []byte {
+		if bytes.Contains(message, []byte(`"initial"`)) && bytes.Contains(message, []byte(`"first"`)) {
+			markAnswered()
+			<-resumed.Done()
+		}
+		return message
+	})
 	c := dial(t, Options{Remotes: strings.Replace(joinRemotes(servers), leader.remote(), proxy, 1)})
 	commitWithRetry(t, c, namedSwitch(1, "first"))
+
 	r := startLoadingRecorder(t, c, allTables()...)
-	require.NoError(t, <-stopped)
+	select {
+	case <-answered.Done():
+	case <-r.done:
+		t.Fatal(r.err)
+	}
+	leader.signal(syscall.SIGSTOP)
 	commitWithRetry(t, c, namedSwitch(2, "later"))
 	select {
 	case <-r.done:
 	case <-time.After(c.options.InactivityTimeout * 3 / 4): // includes a probe
 	}
+
 	leader.signal(syscall.SIGCONT)
+	resume()
 	r.waitForReady()
 	require.Eventually(t, func() bool { return r.sync(testContext(t)) == nil && r.countChanges(uid(2)) == 1 }, testflag.Scale(time.Minute), time.Millisecond)
 }

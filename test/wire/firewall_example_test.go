@@ -118,6 +118,8 @@ func (w *paymentsLab) waitForActiveFirewall(t *testing.T, want *guest) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		require.Equal(c, path.Base(want.port), w.readHolder(c))
 	}, waitTimeout, pulseInterval)
+	// Until the hypervisors follow, the previous holder still forwards.
+	require.NoError(t, w.lab.WaitHV(t.Context()))
 	waitForEcho(t, w.internet, "tcp", paymentsSite)
 	waitForEcho(t, w.web.Guest, "tcp", paymentsAllowed)
 }

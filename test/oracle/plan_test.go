@@ -165,7 +165,8 @@ func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen cove
 	for endpoints, now := range after {
 		listed := findChanges(opens, endpoints.equals, p)
 		isNew := now.Certainly && !beforeByTier[endpoints.dropGroups()].Possibly
-		wasOpen := before[endpoints].Certainly && !e.mayListUnchanged(endpoints, p)
+		isListedAgain := e.losesItsCheck(p.Src) || e.losesItsCheck(p.Dst)
+		wasOpen := before[endpoints].Certainly && !e.mayListUnchanged(endpoints, p) && !isListedAgain
 		switch {
 		case isNew && len(listed) == 0 && e.isCompared(endpoints, p, before):
 			e.failf(p, "%v opens, but the plan is\n%s", endpoints, diff)
@@ -254,6 +255,20 @@ func (f *fixture) arrivesUnfiltered(p oracle.Packet) bool {
 // each class of a peer separately, and counts an address that enters or leaves a tier as another address.
 func (e *edit) mayListUnchanged(endpoints pair, p oracle.Packet) bool {
 	return endpoints.hasPeer() || e.changesTier(p.Src) || e.changesTier(p.Dst)
+}
+
+// losesItsCheck reports whether an edit deletes the VPC's last security group, and an address was free in a tier whose
+// guests all had groups. No later plan checks a new guest there, so this plan lists its traffic as if it were new.
+func (e *edit) losesItsCheck(a netip.Addr) bool {
+	vpc := e.before.actual
+	deletesLastGroup := model.HasSecurityGroups(e.before.graph, vpc.Name) && !model.HasSecurityGroups(e.after.graph, vpc.Name)
+	tier := vpc.FindTier(a)
+	if !deletesLastGroup || tier == nil {
+		return false
+	}
+
+	isUnfiltered := func(g *oracle.Guest) bool { return g.Tier == tier && len(g.Groups) == 0 }
+	return len(vpc.ListReceivers(a)) == 0 && !slices.ContainsFunc(vpc.Guests, isUnfiltered)
 }
 
 func (e *edit) changesTier(a netip.Addr) bool {

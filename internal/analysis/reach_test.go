@@ -123,6 +123,29 @@ func TestPlanReportsOpenedTraffic(t *testing.T) {
 	require.Contains(t, part.Reach.String(), "+ app -> outside all from 192.0.2.0/24")
 }
 
+// Protocol 58 has ICMP types only in IPv6, and protocol 1 only in IPv4. A type of one family must not
+// split that protocol in the other, where no line could describe the parts.
+func TestPlanKeepsICMPTypesInTheirFamily(t *testing.T) {
+	const office = `cidrs: [192.0.2.0/24, "2001:db8::/32"]`
+	pings := map[string]string{
+		"icmp echo":   "protocol: icmp, icmp: {type: 8}",
+		"icmpv6 echo": "protocol: icmpv6, icmp: {type: 128}",
+	}
+
+	for text, ping := range pings {
+		t.Run(text, func(t *testing.T) {
+			f := newFixture(t)
+			f.apply(vpc("shop", `10.0.0.0/16, "fd00::/48"`) + tierWith("shop", "db", `cidrs: [10.0.2.0/24, "fd00::/64"], acl: db`) +
+				acl("shop", "db", "{number: 10, "+ping+"}"))
+
+			rules := acl("shop", "db", "{number: 10, "+ping+"}, {number: 20, "+office+"}")
+			line := "+ outside -> db all except " + text + " from 192.0.2.0/24, 2001:db8::/32   by db/rule 20 (spec.yaml:2)   OUTSIDE"
+			require.Equal(t, line+"\n"+noGatewayNote, f.planVPC(rules).Reach.String())
+			require.NoError(t, f.applyWithOpenings(rules, line))
+		})
+	}
+}
+
 func TestPlanDiffsReachAtTheTierLimit(t *testing.T) {
 	testflag.FullOnly(t)
 	f := newFixture(t)

@@ -181,7 +181,23 @@ func (s Set) Only(f Family) Set {
 }
 
 // SwapFamilies returns s with its IPv4 and IPv6 points exchanged.
-func (s Set) SwapFamilies() Set { return Set{[2][]Span{s.spans[IPv6], s.spans[IPv4]}} }
+//
+// ICMP types exist in only one family, so they become all values of their protocol in the other:
+// "icmp echo" becomes "ipv6 protocol 1 unfragmented".
+func (s Set) SwapFamilies() Set {
+	swapped := s
+	for _, f := range Families() {
+		protocol := icmpProtocol(f)
+		values, _ := extractValues(s.spans[f], protocol)
+		hasOnlySomeTypes := len(values) > 0 && values[0] != Span{0, numValues - 1}
+		if hasOnlySomeTypes {
+			swapped = swapped.Union(ICMPTypes(f, 0, 255))
+		}
+	}
+
+	swapped.spans[IPv4], swapped.spans[IPv6] = swapped.spans[IPv6], swapped.spans[IPv4]
+	return swapped
+}
 
 // Spans returns the points of one family as sorted spans that are neither overlapping nor adjacent.
 // The caller must not modify them.

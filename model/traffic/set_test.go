@@ -138,6 +138,17 @@ func TestEqualSetsHaveEqualRepresentations(t *testing.T) {
 	})
 }
 
+// A set with a part of the values of a protocol that has none would have no text of its own.
+func TestSwappedSetsHaveAText(t *testing.T) {
+	all := samplePackets()
+	rapid.Check(t, func(t *rapid.T) {
+		swapped := genSet(t, all).set.SwapFamilies()
+		parsed, err := traffic.Parse(swapped.String())
+		require.NoError(t, err)
+		require.True(t, parsed.Equal(swapped), swapped.String())
+	})
+}
+
 func TestTextRoundTrips(t *testing.T) {
 	all := samplePackets()
 	rapid.Check(t, func(t *rapid.T) {

@@ -315,10 +315,11 @@ func (p *product[A, V]) mergeFamilies(v V, groups [2][]*headerGroup[V]) []flow[V
 
 			// SwapFamilies turns tcp 22 over IPv6 into tcp 22 over IPv4 and back, so that the sets can be compared.
 			commonIPv4 := v4.traffic.Intersect(v6.traffic.SwapFamilies())
-			common := commonIPv4.Union(commonIPv4.SwapFamilies())
-			if common.Empty() {
+			if commonIPv4.Empty() {
 				continue
 			}
+			commonIPv6 := v6.traffic.Intersect(commonIPv4.SwapFamilies())
+			common := commonIPv4.Union(commonIPv6)
 
 			from := subsetKey{v4.rects[0].from, v6.rects[0].from}
 			to := subsetKey{v4.rects[0].to, v6.rects[0].to}

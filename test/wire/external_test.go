@@ -284,6 +284,7 @@ func (w *externalLab) testVIPObeysACLs(t *testing.T) {
 // a drain. That packet leaves through SNAT. On the kernel datapath, it must not lock out the client.
 func (w *externalLab) testUDPServiceSendsFirst(t *testing.T) {
 	const backendPort = 51820
+	const clientAddress = "192.0.2.7"
 	w.apply(t, resourceYAML("PortForward", "stream, vpc: shop", fmt.Sprintf("protocol: udp, ports: [%d], attachment: app-1", backendPort))+
 		resourceYAML("LoadBalancer", "stream, vpc: shop", fmt.Sprintf(
 			"scheme: public, address: 203.0.113.54, listeners: [{protocol: udp, port: %d}], backends: [app-1]", backendPort)))
@@ -317,12 +318,18 @@ func (w *externalLab) testUDPServiceSendsFirst(t *testing.T) {
 
 	backend := listen(w.app1.Guest, fmt.Sprint(":", backendPort))
 	for _, address := range []string{snatAddress, "203.0.113.54"} {
-		client := listen(w.internet, "192.0.2.7:0")
+		client := listen(w.internet, clientAddress+":0")
 		service := net.UDPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(address), backendPort))
 
 		send(backend, client, client.LocalAddr())
-		require.Equal(t, client.LocalAddr().String(), send(client, backend, service).String())
-		require.Equal(t, service.String(), send(backend, client, client.LocalAddr()).String())
+		peer := send(client, backend, service).(*net.UDPAddr)
+		require.Equal(t, clientAddress, peer.IP.String())
+		// OVN 23.03 tracks SNAT and DNAT in one conntrack zone, where the backend's packet has taken the client's port.
+		if w.ovnVersion > "23.03" {
+			require.Equal(t, client.LocalAddr().String(), peer.String())
+		}
+
+		require.Equal(t, service.String(), send(backend, client, peer).String())
 	}
 
 	w.deleteUnderTraffic(t, model.KindPortForward, "stream")

@@ -259,6 +259,7 @@ func (e *edit) mayListUnchanged(endpoints pair, p oracle.Packet) bool {
 
 // losesItsCheck reports whether an edit deletes the VPC's last security group, and an address was free in a tier whose
 // guests all had groups. No later plan checks a new guest there, so this plan lists its traffic as if it were new.
+// A virtual IP counts as free: the oracle lets a new guest take it, so its traffic can pass although its holder drops it.
 func (e *edit) losesItsCheck(a netip.Addr) bool {
 	vpc := e.before.actual
 	deletesLastGroup := model.HasSecurityGroups(e.before.graph, vpc.Name) && !model.HasSecurityGroups(e.after.graph, vpc.Name)
@@ -268,7 +269,8 @@ func (e *edit) losesItsCheck(a netip.Addr) bool {
 	}
 
 	isUnfiltered := func(g *oracle.Guest) bool { return g.Tier == tier && len(g.Groups) == 0 }
-	return len(vpc.ListReceivers(a)) == 0 && !slices.ContainsFunc(vpc.Guests, isUnfiltered)
+	isOwner := func(g *oracle.Guest) bool { return slices.Contains(g.Addresses, a) }
+	return !slices.ContainsFunc(vpc.Guests, isOwner) && !slices.ContainsFunc(vpc.Guests, isUnfiltered)
 }
 
 func (e *edit) changesTier(a netip.Addr) bool {

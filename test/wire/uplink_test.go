@@ -52,6 +52,7 @@ func TestUplinkFailover(t *testing.T) {
 		{"SilentCut", runInLongMode(w.testSilentCut)},
 		{"Flaps", runInLongMode(w.testFlaps)},
 		{"DeadRouter", runInLongMode(w.testDeadRouter)},
+		{"RouterFailover", runInLongMode(w.testRouterFailover)},
 		{"SecondUplinkFails", runInLongMode(w.testSecondUplinkFails)},
 		{"TwoServers", runInLongMode(w.testTwoServers)},
 		{"ControllerRestart", runInLongMode(w.testControllerRestart)},
@@ -323,6 +324,42 @@ func (w *uplinkLab) testDeadRouter(t *testing.T) {
 	changeRouter("delete", sbdb.UplinkNoAnswer)
 	changeRouter("add", sbdb.UplinkUp)
 	w.waitForGateway(t, w.primary)
+}
+
+// testRouterFailover checks that a single silence of the router moves no gateway, although the agents count
+// different numbers of failed checks. The agents have the default recovery time.
+func (w *uplinkLab) testRouterFailover(t *testing.T) {
+	random := testflag.Rand(t.Name())
+	chooseDelay := func(limit time.Duration) time.Duration { return time.Duration(random.Int64N(int64(limit))) }
+	gatewayChassis := []*lab.Hypervisor{w.primary, w.standby}
+	changeRouter := func(operation string) {
+		_, err := w.internet.Exec(t.Context(), "ip", "address", operation, "203.0.113.1/24", "dev", "eth0")
+		require.NoError(t, err)
+	}
+	moves := w.countTransactions(t, "central/nb.db", `"HA_Chassis":`)
+
+	// Around 3 seconds, only one of the agents may report the silence.
+	for _, silence := range []time.Duration{3 * time.Second, 3250 * time.Millisecond, 2*time.Second + chooseDelay(8*time.Second)} {
+		for _, h := range gatewayChassis {
+			time.Sleep(chooseDelay(time.Second)) // The agent's start sets the phase of its checks.
+			w.startAgent(t, h)
+		}
+		w.outlastServer(t)
+
+		changeRouter("delete")
+		time.Sleep(silence)
+		changeRouter("add")
+
+		w.outlastServer(t)
+		require.Equal(t, moves, w.countTransactions(t, "central/nb.db", `"HA_Chassis":`), "moves after a silence of %v", silence)
+		for _, h := range gatewayChassis {
+			w.waitForReport(t, h, sbdb.UplinkUp)
+		}
+	}
+
+	for _, h := range gatewayChassis {
+		w.startAgent(t, h, quickRecovery)
+	}
 }
 
 // testSecondUplinkFails checks that the gateway stays where it is while no uplink works, and then

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/compose"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
@@ -112,6 +113,27 @@ func testInternetHasNoRouteOut(t *testing.T) {
 	routes, err := runScript(t.Context(), ".", "hack/lab.sh exec internet ip route")
 	require.NoError(t, err)
 	require.Regexp(t, `^203\.0\.113\.0/24 dev br-ex .*\n$`, routes)
+}
+
+// Guests could not call out if the router had another MAC after a restart.
+func testInternetKeepsItsMAC(t *testing.T) {
+	// The router answers once its entrypoint has set up the bridge.
+	const readMAC = "hack/lab.sh exec internet sh -c 'curl -fsS -o /dev/null http://203.0.113.1 && cat /sys/class/net/br-ex/address'"
+	before, err := runScript(t.Context(), ".", readMAC)
+	require.NoError(t, err)
+
+	l, err := compose.Open(t.Context(), repoRoot)
+	require.NoError(t, err)
+	require.NoError(t, l.Close()) // The restart would break the RPC connection to the container.
+	_, err = l.Compose(t.Context(), "restart", "internet")
+	require.NoError(t, err)
+
+	var after string
+	require.Eventually(t, func() bool {
+		after, err = runScript(t.Context(), ".", readMAC)
+		return err == nil
+	}, recoveryTimeout, 100*time.Millisecond)
+	require.Equal(t, before, after)
 }
 
 // tcpdump gives its file to the user tcpdump, for which the containers need capabilities.

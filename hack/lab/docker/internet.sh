@@ -8,7 +8,8 @@ ip link set eth0 arp off
 
 # Open vSwitch handles the VLAN tag, so that the host needs no kernel module for it.
 start_openvswitch
-ovs-vsctl --timeout=30 add-br br-ex -- set Bridge br-ex datapath_type=netdev \
+# The gateways remember the router's MAC, so it must stay the same when the container restarts.
+ovs-vsctl --timeout=30 add-br br-ex -- set Bridge br-ex datapath_type=netdev other_config:hwaddr=02:00:cb:00:71:01 \
 	-- set Port br-ex tag="$provider_vlan" -- add-port br-ex eth0
 disable_checksum_offload br-ex
 ip address add 203.0.113.1/24 dev br-ex

@@ -284,8 +284,9 @@ func AgesMACBindings(gateway *model.Resource, schemaVersion string) bool {
 // setGatewayAging decides which MAC bindings expire on the router that has a gateway's external port.
 //
 // OVN learns a MAC only through the southbound database. If the upstream router's entry expired, the VPC would be
-// offline while that database is down. So the IPv4 routers are exempt, as in "203.0.113.1/32:0;300". An ARP request
-// of a replaced router updates its entry. Nothing like that holds for an IPv6 router, so its entry must expire.
+// offline while that database is down. So the IPv4 routers are exempt, as in "203.0.113.1/32:0;300". If a router gets
+// another MAC, the agent deletes its entry. Without an agent, an ARP request of the router updates the entry.
+// Nothing like that holds for an IPv6 router, so its entry must expire.
 func (b *builder) setGatewayAging(options map[string]string, uplink *model.Uplink) {
 	if !AgesMACBindings(uplink.Gateway, b.SchemaVersion) {
 		delete(options, optionMACBindingAge)

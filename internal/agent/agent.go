@@ -143,7 +143,7 @@ type Agent struct {
 func New(opts Options) (*Agent, error) {
 	a := &Agent{opts: opts, panics: &panics.Guard{}}
 	a.opts.Southbound.Database = nbdb.Southbound
-	a.opts.Southbound.AnyMember = true // The agent only reads, and all agents together would overload the leader.
+	a.opts.Southbound.AnyMember = true // All agents together would overload the leader.
 	a.opts.Southbound.Logger = opts.Log
 	a.opts.Southbound.InactivityTimeout = southboundInactivityTimeout
 

@@ -214,6 +214,15 @@ func (*guestBindingRow) Table() string          { return bindingTable }
 func (r *guestBindingRow) ID() string           { return r.UUID }
 func (*guestBindingRow) IDs() map[string]string { return nil }
 
+type macBindingRow struct {
+	baseRow
+	LogicalPort string `ovsdb:"logical_port"`
+	IP          string `ovsdb:"ip"`
+	MAC         string `ovsdb:"mac"`
+}
+
+func (*macBindingRow) Table() string { return "MAC_Binding" }
+
 type encapRow struct {
 	baseRow
 	Type string `ovsdb:"type"`

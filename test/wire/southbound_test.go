@@ -115,7 +115,7 @@ func newReconnectingLab(t *testing.T) *conditionLab {
 }
 
 // newDatabaseServer returns an ovsdb-server that has its files beside those of the lab's databases.
-func (w *conditionLab) newDatabaseServer(name string, args ...string) *sandbox.Daemon {
+func (w *wireLab) newDatabaseServer(name string, args ...string) *sandbox.Daemon {
 	central := w.lab.Sandbox()
 	socket := "--remote=punix:" + filepath.Join(central.Dir(), name+".sock")
 	return &sandbox.Daemon{

@@ -11,11 +11,14 @@
 //
 // A routed network has no upstream router to probe, and package routes checks the host instead.
 //
-// The Checker only reports. The server reads the Chassis rows and moves the gateways.
+// The Checker moves no gateway. The server reads the Chassis rows and does that.
 //
 // A round makes one check of each uplink; start with Checker.runRound. A probe asks the routers for their MAC
 // addresses (probe.go), from a port that the agent adds to the bridge (port.go). A damper turns the results of the
 // checks into a stable result (damper.go), which goes into the report (report.go).
+//
+// On a gateway chassis, the answers also show when a router has a new MAC address. The Checker then makes the
+// gateways forget the old one (router_macs.go).
 package uplink
 
 import (
@@ -25,6 +28,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -110,6 +114,8 @@ type Checker struct {
 	// keptPorts holds the names of the probe ports that the last cleanup kept. It is nil before the
 	// first cleanup, and after one has failed.
 	keptPorts map[string]bool
+	// trackers counts the running calls of trackRouterMACs.
+	trackers sync.WaitGroup
 }
 
 // uplink is the connection of this chassis to one external network.
@@ -121,6 +127,10 @@ type uplink struct {
 	pause   int // the number of checks that still reuse the result of the last probe
 	prober  prober
 	damper  damper
+
+	isGatewayChassis bool
+	link             *net.Interface // the probe port at the last check, or nil if it was not ready
+	routerMACs       routerMACs
 }
 
 // New returns a Checker and registers its metrics. It does not connect to any database.
@@ -164,6 +174,7 @@ func (c *Checker) Run(ctx context.Context) {
 			}
 			lastError = err.Error()
 		}
+		c.startTrackers(ctx)
 
 		select {
 		case <-ctx.Done():
@@ -171,6 +182,7 @@ func (c *Checker) Run(ctx context.Context) {
 		}
 	}
 
+	c.trackers.Wait()
 	if err := c.runGuarded(func() error { return c.withdraw(context.WithoutCancel(ctx)) }); err != nil {
 		c.opts.Log.WarnContext(ctx, "failed to end the uplink checks", "error", err)
 	}
@@ -257,6 +269,8 @@ func (c *Checker) updateUplinks(host hostSettings, networks map[string]network) 
 		}
 		u.network = n
 		u.bridge = bridge
+		u.isGatewayChassis = slices.Contains(n.Chassis, host.Chassis)
+		u.link = nil
 		u.pace = n.paceOn(host.Chassis)
 		u.port = nameProbePort(host.Chassis, bridge, n)
 		current[name] = u
@@ -340,6 +354,7 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *vswitchdb
 	if err != nil {
 		return sbdb.UplinkUnchecked, err
 	}
+	u.link = link
 
 	if carrier == sbdb.UplinkNoCarrier {
 		// A router can still answer if the path does not use the bridge's NICs, for example because

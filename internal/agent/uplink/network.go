@@ -2,6 +2,7 @@ package uplink
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -68,6 +69,7 @@ type networkWatch struct {
 	mu        sync.Mutex
 	networks  map[string]network
 	isCurrent bool
+	sb        sbdb.Southbound // the connection of the monitor; valid while isCurrent
 }
 
 func newNetworkWatch(options nbdb.Options, guard *panics.Guard, log *slog.Logger) *networkWatch {
@@ -88,6 +90,7 @@ func (w *networkWatch) monitor(ctx context.Context, sb sbdb.Southbound) error {
 		defer w.mu.Unlock()
 		w.networks = parseNetworks(ports, gateways)
 		w.isCurrent = true
+		w.sb = sb
 	})
 
 	w.mu.Lock()
@@ -102,4 +105,17 @@ func (w *networkWatch) list() (networks map[string]network, isCurrent bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.networks, w.isCurrent
+}
+
+// deleteStaleMACs calls sbdb.Southbound.DeleteStaleMACs with the connection of the monitor.
+func (w *networkWatch) deleteStaleMACs(ctx context.Context, n network, router neighbor) (int, error) {
+	w.mu.Lock()
+	sb := w.sb
+	isConnected := w.isCurrent
+	w.mu.Unlock()
+
+	if !isConnected {
+		return 0, errors.New("not connected to the southbound database")
+	}
+	return sb.DeleteStaleMACs(ctx, n.ExternalNetwork, router.address, router.mac)
 }

@@ -87,7 +87,7 @@ func (p *prober) askRouters(s socket, routers []netip.Addr, pace pace) (*neighbo
 		broadcast.interval = checkInterval // which leaves one request for each router
 	}
 	for _, address := range routers {
-		broadcast.targets = append(broadcast.targets, neighbor{address: address, mac: protocolOf(address).groupMAC(address)})
+		broadcast.targets = append(broadcast.targets, newUnknownNeighbor(address))
 	}
 	schedules := []*schedule{broadcast}
 

@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 var (
@@ -118,6 +121,85 @@ func TestRepetitionsEndWhenTheUplinkIsDown(t *testing.T) {
 		f = &fakeUplink{routers: []neighbor{router4}, lossFactor: 10}
 		f.runProbes(t, p, gatewayPace, 10)
 		require.False(t, f.runProbes(t, p, gatewayPace, 10))
+	})
+}
+
+// silentRouter is the socket of a router that does not answer between two times. It needs a synctest bubble.
+type silentRouter struct {
+	fakeUplink
+	from, until time.Time
+}
+
+func (r *silentRouter) ask(to neighbor) error {
+	if now := time.Now(); now.After(r.from) && now.Before(r.until) {
+		return nil
+	}
+	return r.fakeUplink.ask(to)
+}
+
+// TestChassisAgreeSoonAfterARouterFailover lets three chassis check at random phases. The server moves gateways if
+// their reports differ for two seconds.
+func TestChassisAgreeSoonAfterARouterFailover(t *testing.T) {
+	const settleTime = 2 * time.Second
+	random := testflag.Rand(t.Name())
+	for range 200 {
+		silence := 2*time.Second + time.Duration(random.Int64N(int64(8*time.Second)))
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now().Add(3 * time.Second)
+			end := start.Add(silence + 5*time.Second)
+
+			var isUp [3]atomic.Bool
+			var chassis sync.WaitGroup
+			defer chassis.Wait()
+			for i := range isUp {
+				phase := time.Duration(random.Int64N(int64(checkInterval)))
+				router := &silentRouter{fakeUplink{routers: []neighbor{router4}, lossFactor: 1}, start, start.Add(silence)}
+				chassis.Go(func() {
+					p := &prober{}
+					d := damper{recoveryTime: time.Minute}
+					for next := time.Now().Add(phase); next.Before(end); next = next.Add(checkInterval) {
+						time.Sleep(time.Until(next))
+						answer, _ := p.askRouters(router, addresses, gatewayPace) // the fake has no errors
+						p.record(answer)
+						d.observe(p.result(), time.Now())
+						isUp[i].Store(d.result == sbdb.UplinkUp)
+					}
+				})
+			}
+
+			for agreedAt := start; time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+				if isUp[0].Load() == isUp[1].Load() && isUp[1].Load() == isUp[2].Load() {
+					agreedAt = time.Now()
+				}
+				require.Less(t, time.Since(agreedAt), settleTime, "after a silence of %v", silence)
+			}
+		})
+	}
+}
+
+func TestKnownRoutersAreTrackedByUnicast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &routerMACs{}
+		f := &fakeUplink{routers: []neighbor{router6}, lossFactor: 1}
+		// runPasses returns whether an answer was new.
+		runPasses := func(count int) bool {
+			for range count {
+				require.NoError(t, m.askRouters(f, []netip.Addr{router6.address}))
+			}
+			router := m.routers[router6.address]
+			require.Equal(t, f.routers[0], router.neighbor)
+			defer func() { router.isNew = false }()
+			return router.isNew
+		}
+
+		assert.True(t, runPasses(1))
+		assert.False(t, runPasses(10))
+		assert.Equal(t, 1, f.broadcasts)
+
+		f.routers[0].mac = otherMAC
+		assert.True(t, runPasses(2))
+		assert.False(t, runPasses(10))
+		assert.Equal(t, 2, f.broadcasts)
 	})
 }
 

@@ -1,6 +1,7 @@
 package uplink
 
 import (
+	"bytes"
 	"encoding/binary"
 	"net"
 	"net/netip"
@@ -20,7 +21,9 @@ type protocol interface {
 	// groupMAC returns the destination that reaches a router whose MAC address is unknown.
 	groupMAC(router netip.Addr) net.HardwareAddr
 	buildRequest(sender net.HardwareAddr, router netip.Addr) ([]byte, error)
-	isAnswer(packet []byte, router netip.Addr) bool
+	// parseAnswer returns the MAC address that a gateway would learn from a packet, and false unless the packet is an
+	// answer of the router. A router with a virtual MAC can send its answers from another MAC (RFC 5798, section 8.1.2).
+	parseAnswer(packet []byte, frameSource net.HardwareAddr, router netip.Addr) (net.HardwareAddr, bool)
 }
 
 func protocolOf(router netip.Addr) protocol {
@@ -48,10 +51,13 @@ func (arpProtocol) buildRequest(sender net.HardwareAddr, router netip.Addr) ([]b
 	return request.MarshalBinary()
 }
 
-// isAnswer ignores the router's own requests, which do not show that the uplink can send.
-func (arpProtocol) isAnswer(packet []byte, router netip.Addr) bool {
+// parseAnswer ignores the router's own requests, which do not show that the uplink can send.
+func (arpProtocol) parseAnswer(packet []byte, _ net.HardwareAddr, router netip.Addr) (net.HardwareAddr, bool) {
 	var answer arp.Packet
-	return answer.UnmarshalBinary(packet) == nil && answer.Operation == arp.OperationReply && answer.SenderIP == router
+	if err := answer.UnmarshalBinary(packet); err != nil || answer.HardwareAddrLength != macSize {
+		return nil, false
+	}
+	return answer.SenderHardwareAddr, answer.Operation == arp.OperationReply && answer.SenderIP == router
 }
 
 // ndProtocol sends neighbor solicitations from a link-local address (RFC 4861, section 4.3). From
@@ -68,6 +74,9 @@ const (
 	advertisementType    = 136
 	advertisementSize    = 24
 )
+
+// targetMACOption is the type and the length of the option with the target's MAC address (RFC 4861, section 4.6.1).
+var targetMACOption = []byte{byte(ndp.Target), 1}
 
 func (ndProtocol) etherType() uint16 { return unix.ETH_P_IPV6 }
 
@@ -99,21 +108,30 @@ func (ndProtocol) buildRequest(sender net.HardwareAddr, router netip.Addr) ([]by
 	return append(packet, message...), nil
 }
 
-func (ndProtocol) isAnswer(packet []byte, router netip.Addr) bool {
+func (ndProtocol) parseAnswer(packet []byte, frameSource net.HardwareAddr, router netip.Addr) (net.HardwareAddr, bool) {
 	if len(packet) < ipv6HeaderSize+advertisementSize || packet[ipv6NextHeaderOffset] != unix.IPPROTO_ICMPV6 {
-		return false
+		return nil, false
 	}
 
-	// Any external host can send to the port, so parse neither options nor other messages.
+	// Any external host can send to the port, so the library parses neither options nor other messages.
 	data := packet[ipv6HeaderSize:][:advertisementSize]
 	if data[0] != advertisementType {
-		return false
+		return nil, false
 	}
 
 	message, err := ndp.ParseMessage(data)
 	if err != nil {
-		return false
+		return nil, false
 	}
 	answer, ok := message.(*ndp.NeighborAdvertisement)
-	return ok && answer.Solicited && answer.TargetAddress == router
+	if !ok || !answer.Solicited || answer.TargetAddress != router {
+		return nil, false
+	}
+
+	// An advertisement has only one option: the target's MAC address, which it may omit.
+	options := packet[ipv6HeaderSize+advertisementSize:]
+	if mac, hasOption := bytes.CutPrefix(options, targetMACOption); hasOption && len(mac) >= macSize {
+		return bytes.Clone(mac[:macSize]), true
+	}
+	return frameSource, true
 }

@@ -25,6 +25,7 @@ const (
 
 // The layouts of the Ethernet header and of an ARP packet (RFC 826).
 const (
+	macSize            = 6
 	etherTypeOffset    = 12
 	ethernetHeaderSize = 14
 	arpOperationOffset = 6
@@ -34,6 +35,11 @@ const (
 type neighbor struct {
 	address netip.Addr
 	mac     net.HardwareAddr
+}
+
+// newUnknownNeighbor returns a router with the group MAC address that reaches it, whatever its own MAC is.
+func newUnknownNeighbor(address netip.Addr) neighbor {
+	return neighbor{address: address, mac: protocolOf(address).groupMAC(address)}
 }
 
 // socket exchanges requests and answers with the routers of one network.
@@ -115,9 +121,10 @@ func (s *packetSocket) waitForAnswer(routers []netip.Addr, deadline time.Time) (
 			return nil, err
 		}
 
+		source := from.(*packet.Addr).HardwareAddr
 		for _, router := range routers {
-			if protocolOf(router).isAnswer(frame[ethernetHeaderSize:size], router) {
-				return &neighbor{address: router, mac: from.(*packet.Addr).HardwareAddr}, nil
+			if mac, isAnswer := protocolOf(router).parseAnswer(frame[ethernetHeaderSize:size], source, router); isAnswer {
+				return &neighbor{address: router, mac: mac}, nil
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package uplink
 import (
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -32,7 +33,11 @@ func TestDamperFailsQuicklyAndRecoversSlowly(t *testing.T) {
 		{"carrier lost", 'u', "uccuuuuu", "uucccccu"},
 		{"default route lost", 'u', "rurruuuuu", "uuurrrrru"},
 		{"another local failure", 'c', "rr", "cr"},
-		{"silent cut", 'u', "aaauuuuu", "uuaaaaau"},
+		{"single silence", 'u', "aaauu", "uuauu"},
+		{"rare silences", 'u', "aaauuuuaaau", "uuauuuuuuau"},
+		{"long silence", 'u', "aa" + strings.Repeat("a", 30) + "uuuuu", "uu" + strings.Repeat("a", 30) + "aaaau"},
+		{"repeated silences", 'u', "aaau" + strings.Repeat("aaauuu", 20) + "uu", "uuau" + "uu" + strings.Repeat("a", 119) + "u"},
+		{"silence with a loss of carrier", 'u', "aaaccuuuuu", "uuaacccccu"},
 		{"short losses", 'u', "cuaaucaucu", "uuuuuuuuuu"},
 		{"mixed losses", 'u', "cac", "uua"},
 		{"flaps", 'c', "uuuucuuuucuuuuu", "ccccccccccccccu"},
@@ -98,15 +103,32 @@ func TestOnlyAnswersOfTheRouterCount(t *testing.T) {
 		v4: buildARP(arp.OperationReply, v4),
 		v6: buildND(&ndp.NeighborAdvertisement{Solicited: true, TargetAddress: v6}),
 	}
+	frameSource := net.HardwareAddr{2, 0, 0, 0, 0, 2}
+	isAnswer := func(packet []byte, router netip.Addr) bool {
+		_, ok := protocolOf(router).parseAnswer(packet, frameSource, router)
+		return ok
+	}
 	for router, answer := range answers {
-		protocol := protocolOf(router)
-		assert.True(t, protocol.isAnswer(answer, router), router)
-		assert.False(t, protocol.isAnswer(answer, router.Next()), router)
+		assert.True(t, isAnswer(answer, router), router)
+		assert.False(t, isAnswer(answer, router.Next()), router)
 		for size := range answer {
-			assert.False(t, protocol.isAnswer(answer[:size], router), "%s, %d bytes", router, size)
+			assert.False(t, isAnswer(answer[:size], router), "%s, %d bytes", router, size)
 		}
 	}
-	assert.False(t, arpProtocol{}.isAnswer(buildARP(arp.OperationRequest, v4), v4))
-	assert.False(t, ndProtocol{}.isAnswer(buildND(&ndp.NeighborAdvertisement{TargetAddress: v6}), v6))
-	assert.False(t, ndProtocol{}.isAnswer(buildND(&ndp.NeighborSolicitation{TargetAddress: v6}), v6))
+	assert.False(t, isAnswer(buildARP(arp.OperationRequest, v4), v4))
+	assert.False(t, isAnswer(buildND(&ndp.NeighborAdvertisement{TargetAddress: v6}), v6))
+	assert.False(t, isAnswer(buildND(&ndp.NeighborSolicitation{TargetAddress: v6}), v6))
+
+	// A gateway learns the MAC inside the answer. The source of the frame counts only if there is none.
+	parseMAC := func(packet []byte, router netip.Addr) net.HardwareAddr {
+		learned, _ := protocolOf(router).parseAnswer(packet, frameSource, router)
+		return learned
+	}
+	withOption := buildND(&ndp.NeighborAdvertisement{
+		Solicited: true, TargetAddress: v6, Options: []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Target, Addr: mac}},
+	})
+	assert.Equal(t, mac, parseMAC(answers[v4], v4))
+	assert.Equal(t, mac, parseMAC(withOption, v6))
+	assert.Equal(t, frameSource, parseMAC(answers[v6], v6))
+	assert.Equal(t, frameSource, parseMAC(withOption[:len(withOption)-1], v6))
 }

@@ -1,0 +1,71 @@
+package sbdb
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb/txn"
+	"github.com/ovn-vpc/ovn-vpc/translate"
+)
+
+// DeleteStaleMACs deletes the MAC_Binding rows (ovn-sb(5)) in which the gateways of a network have another MAC
+// for a neighbor, and returns their number. It keeps the rows of all other router ports, because another network
+// can use the same address. The RBAC role ovn-controller may delete these rows.
+func (s Southbound) DeleteStaleMACs(ctx context.Context, network ExternalNetwork, neighbor netip.Addr, mac net.HardwareAddr) (int, error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &macBindingRow{}, Where: map[string]any{"ip": neighbor.String()}})
+	if err != nil {
+		return 0, err
+	}
+	stale := slices.DeleteFunc(nbdb.All[*macBindingRow](state), func(row *macBindingRow) bool { return row.MAC == mac.String() })
+	if len(stale) == 0 {
+		return 0, nil
+	}
+
+	isGatewayPort, err := s.readGatewayPorts(ctx, network)
+	if err != nil {
+		return 0, err
+	}
+
+	var t txn.Transaction
+	for _, row := range stale {
+		if isGatewayPort[row.LogicalPort] {
+			t.Rows = append(t.Rows, txn.RowChange{Op: txn.Delete, Table: row.Table(), UUID: row.UUID, Name: row.LogicalPort})
+		}
+	}
+	if _, err := s.Commit(ctx, t, false); err != nil {
+		return 0, err
+	}
+	return len(t.Rows), nil
+}
+
+// readGatewayPorts returns the names of the router ports that the owner of a network has connected to the network's switch.
+func (s Southbound) readGatewayPorts(ctx context.Context, network ExternalNetwork) (map[string]bool, error) {
+	// The network's own port, the localnet port, leads to the switch.
+	labels := map[string]string{translate.KeyOwner: network.Owner, translate.KeyResource: model.NetworkID(network.Name).String()}
+	localnets, err := s.Select(ctx, nbdb.Query{Model: &routedBindingRow{}, Includes: labels, Columns: []string{"datapath"}})
+	if err != nil || len(localnets[0]) == 0 {
+		return nil, err
+	}
+
+	ports, err := nbdb.Read(ctx, s, nbdb.Query{
+		Model:    &routedBindingRow{},
+		Where:    map[string]any{"datapath": localnets[0][0].(*routedBindingRow).Datapath},
+		Includes: map[string]string{translate.KeyOwner: network.Owner},
+		Columns:  []string{"options"},
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	names := map[string]bool{}
+	for _, row := range nbdb.All[*routedBindingRow](ports) {
+		if peer, hasPeer := row.Options["peer"]; hasPeer {
+			names[peer] = true
+		}
+	}
+	return names, nil
+}

@@ -15,7 +15,7 @@ import (
 
 func TestDatabaseErrorsAreLoggedWithoutFlooding(t *testing.T) {
 	var log strings.Builder
-	hub := watch.NewHub(1, time.Now)
+	hub := watch.NewHub(time.Now)
 	m := newMonitorLogger(hub, slog.New(slog.NewTextHandler(&log, nil)))
 
 	for range 100 {

@@ -97,7 +97,7 @@ func New(o Options) (*Server, error) {
 	e.Panics = &panics.Guard{}
 	e.LatestAgents = &probe.LatestAgents{}
 
-	hub := watch.NewHub(o.Rand(), o.Now)
+	hub := watch.NewHub(o.Now)
 	recorder, err := metrics.Register(o.Metrics, metrics.Options{Hub: hub, Engine: &e, Panics: e.Panics, Log: o.Log, Now: o.Now})
 	if err != nil {
 		return nil, err

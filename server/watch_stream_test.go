@@ -151,7 +151,7 @@ func TestWatchSendsStateThenChangesAndResumes(t *testing.T) {
 	require.JSONEq(t, `{"apiVersion": "ovn-vpc/v1", "kind": "Attachment", "metadata": {"vpc": "shop", "name": "a", "labels": {"l": "1"}},
 		"status": {"interfaceID": "shop/a", "addresses": null, "mac": "", "state": "unknown"}}`, withoutSpec(t, first.data))
 	synced := w.requireEvents("added b 1", "synced")
-	require.Equal(t, "0000000000000007-3", synced.id)
+	require.Regexp(t, "^[0-9a-f]{24}-3$", synced.id)
 
 	h1 := s.openWatch(t, s.token, "chassis=h1&kind=attachments&labels=l=1", "")
 	h1.requireEvents("added c 1", "added b 1", "synced")
@@ -184,7 +184,7 @@ func TestWatchSendsStateThenChangesAndResumes(t *testing.T) {
 	// A standard client sends the last ID that it has seen. If it loses the connection after it has discarded its
 	// state, that ID must not let it resume, not even on the server that it came from.
 	w = s.openWatch(t, shop, "", "0-1")
-	for _, e := range []event{w.requireEvents("reset event ID was not issued by this server"), w.requireEvents("added a 3")} {
+	for _, e := range []event{w.requireEvents("reset event ID was not issued by this server, or the credential has changed"), w.requireEvents("added a 3")} {
 		require.NotEmpty(t, e.id)
 		s.openWatch(t, shop, "", e.id).requireEvents("reset the initial state was not complete", "added a 3", "synced")
 	}

@@ -1,9 +1,13 @@
 package watch
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"fmt"
-	"strconv"
+	"slices"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
 // cursor is a client's position in the sequence of changes.
@@ -22,32 +26,42 @@ type cursor struct {
 // cursorAfter returns the cursor of a client that has received all changes up to sequence.
 func cursorAfter(sequence uint64) cursor { return cursor{sequence, sequence, sequence} }
 
-// formatEventID returns EPOCH-SEQUENCE, or EPOCH-SEQUENCE.FROM.TO inside a batch.
-func formatEventID(epoch string, c cursor) string {
-	if c.from == c.to {
-		return fmt.Sprintf("%s-%d", epoch, c.sequence)
-	}
-	return fmt.Sprintf("%s-%d.%d.%d", epoch, c.sequence, c.from, c.to)
+// signatureSize is the number of bytes of an event ID's signature.
+const signatureSize = 12
+
+// eventIDs formats and checks the event IDs of one principal on one hub.
+//
+// An ID is a cursor with a signature, for two reasons. A client whose credential gains a VPC must start again, or it
+// would never get that VPC's existing resources. And a tenant must not choose an earlier cursor, which could
+// replay the specs of the previous tenant with the same VPC name.
+type eventIDs struct{ key []byte }
+
+func newEventIDs(hubKey []byte, p auth.Principal) eventIDs {
+	identity := fmt.Sprintf("%q %q", p.Name, slices.Sorted(slices.Values(p.VPCs)))
+	return eventIDs{key: sign(hubKey, identity)}
 }
 
-// parseEventID is the inverse of formatEventID. For a malformed ID it returns an empty epoch,
-// which matches no hub.
-func parseEventID(id string) (epoch string, c cursor) {
-	epoch, rest, _ := strings.Cut(id, "-")
-	var numbers []uint64
-	for part := range strings.SplitSeq(rest, ".") {
-		n, err := strconv.ParseUint(part, 10, 64)
-		if err != nil {
-			return "", cursor{}
-		}
-		numbers = append(numbers, n)
-	}
+func sign(key []byte, text string) []byte {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(text))
+	return mac.Sum(nil)
+}
 
-	switch len(numbers) {
-	case 1:
-		return epoch, cursorAfter(numbers[0])
-	case 3:
-		return epoch, cursor{numbers[0], numbers[1], numbers[2]}
+// format returns SIGNATURE-SEQUENCE, or SIGNATURE-SEQUENCE.FROM.TO inside a batch.
+func (ids eventIDs) format(c cursor) string {
+	position := fmt.Sprintf("%d.%d.%d", c.sequence, c.from, c.to)
+	if c.from == c.to {
+		position = fmt.Sprint(c.sequence)
 	}
-	return "", cursor{}
+	return fmt.Sprintf("%x-%s", sign(ids.key, position)[:signatureSize], position)
+}
+
+// parse is the inverse of format. It returns false for any text that format would not return.
+func (ids eventIDs) parse(id string) (cursor, bool) {
+	_, position, _ := strings.Cut(id, "-")
+	var c cursor
+	if count, _ := fmt.Sscanf(position, "%d.%d.%d", &c.sequence, &c.from, &c.to); count == 1 {
+		c = cursorAfter(c.sequence)
+	}
+	return c, hmac.Equal([]byte(id), []byte(ids.format(c)))
 }

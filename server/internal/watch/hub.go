@@ -6,11 +6,12 @@
 //	engine --> Hub --> queue --> Subscription.Stream --> client
 //	          hub.go  queue.go        stream.go
 //
-// A batch is the events that Stream takes from the queue at once. Each event's ID has the hub's epoch, which is
-// random, and the client's position (cursor.go). subscription.go starts a watch, or resumes it from such an ID.
+// A batch is the events that Stream takes from the queue at once. Each event's ID has the client's
+// position, with a signature (cursor.go). subscription.go starts a watch, or resumes it from such an ID.
 package watch
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -46,9 +47,9 @@ type Hub struct {
 	// Limits must not be changed concurrently with Subscribe or Stream.
 	Limits Limits
 
-	epoch string // distinguishes this hub's sequence numbers from those of other hubs
-	now   func() time.Time
-	done  chan struct{} // closed by Close
+	key  []byte // signs the event IDs; random, so that the hub rejects those of other server processes
+	now  func() time.Time
+	done chan struct{} // closed by Close
 
 	mu       sync.Mutex
 	state    map[model.ID]*api.Object
@@ -68,12 +69,11 @@ type change struct {
 	sequence uint64
 }
 
-// NewHub returns a hub with the default limits. It is not ready until the first Reset. The epoch
-// must be random, so that the hub can recognize the event IDs of other server processes.
-func NewHub(epoch uint64, now func() time.Time) *Hub {
+// NewHub returns a hub with the default limits. It is not ready until the first Reset.
+func NewHub(now func() time.Time) *Hub {
 	return &Hub{
 		Limits:     Limits{MaxPending: 16384, HeartbeatInterval: 15 * time.Second, WriteTimeout: 10 * time.Second},
-		epoch:      fmt.Sprintf("%016x", epoch),
+		key:        []byte(rand.Text()),
 		now:        now,
 		done:       make(chan struct{}),
 		state:      map[model.ID]*api.Object{},

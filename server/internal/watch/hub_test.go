@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 
 // newTestHub returns a ready hub with no resources.
 func newTestHub(t require.TestingT) *Hub {
-	h := NewHub(7, time.Now)
+	h := NewHub(time.Now)
 	require.ErrorContains(t, h.Ready(), "not been read yet")
 	h.Reset(nil)
 	require.NoError(t, h.Ready())
@@ -57,7 +58,7 @@ func (c *fakeClient) connect() {
 	for _, o := range sub.initial {
 		c.view[o.Resource.ID()] = o
 	}
-	c.lastID, c.lastSequence = formatEventID(c.hub.epoch, cursorAfter(sub.queue.lastDrained)), sub.queue.lastDrained
+	c.lastID, c.lastSequence = sub.ids.format(cursorAfter(sub.queue.lastDrained)), sub.queue.lastDrained
 }
 
 // disconnect closes the subscription and drops the events in flight.
@@ -92,7 +93,7 @@ func (c *fakeClient) receive(n int) {
 			c.view[id] = e.object
 		}
 		require.Greater(c.t, e.sequence, c.lastSequence, "event IDs must be strictly increasing")
-		c.lastID, c.lastSequence = formatEventID(c.hub.epoch, e.cursor), e.sequence
+		c.lastID, c.lastSequence = c.sub.ids.format(e.cursor), e.sequence
 	}
 }
 
@@ -146,6 +147,16 @@ func TestClientViewsConvergeToHubState(t *testing.T) {
 			"send":  func(t *rapid.T) { rapid.SampledFrom(clients).Draw(t, "client").send() },
 			"receive": func(t *rapid.T) {
 				rapid.SampledFrom(clients).Draw(t, "client").receive(rapid.IntRange(1, 3).Draw(t, "n"))
+			},
+			"grant": func(t *rapid.T) {
+				c := clients[1]
+				c.disconnect()
+				vpcs := rapid.SampledFrom([][]string{{"a"}, {"b"}, {"a", "b"}}).Draw(t, "vpcs")
+				if !slices.Equal(vpcs, c.filter.Principal.VPCs) {
+					c.fullSyncs-- // the only reconnect that may not resume
+				}
+				c.filter.Principal.VPCs = vpcs
+				c.connect()
 			},
 			"reconnect": func(t *rapid.T) {
 				c := rapid.SampledFrom(clients).Draw(t, "client")
@@ -266,31 +277,37 @@ func TestSubscribeResumesOnlyFromRetainedEvents(t *testing.T) {
 	for i := range 10 {
 		h.Change([]api.Event{{After: servertest.Attachment("a", "n"+strconv.Itoa(i), "t", "", "")}})
 	}
-	for id, reset := range map[string]string{
-		"0000000000000007-10": "", "0000000000000007-7": "", "0000000000000007-8.7.9": "",
-		"0000000000000007-6": "too old", "0000000000000007-7.6.9": "too old",
-		"0000000000000007-11": "unknown event ID", "0000000000000007-9.10.8": "unknown event ID", "0000000000000007-18446744073709551615": "unknown event ID",
-		"0000000000000008-10": "not issued", "-": "not issued", "-1": "not issued", "0000000000000007": "not issued",
-		"0000000000000007-x": "not issued", "0000000000000007-1.2": "not issued", "0000000000000007-1.2.3.4": "not issued", "0000000000000007--1": "not issued",
+	ids := newEventIDs(h.key, globalViewer())
+	signature, _, _ := strings.Cut(ids.format(cursorAfter(10)), "-")
+	idOf := func(key []byte, name string, role auth.Role, vpcs ...string) string {
+		return newEventIDs(key, auth.Principal{Name: name, Role: role, VPCs: vpcs}).format(cursorAfter(10))
+	}
+	for _, test := range []struct{ name, id, reset string }{
+		{"latest", ids.format(cursorAfter(10)), ""},
+		{"oldest", ids.format(cursorAfter(7)), ""},
+		{"inside a batch", ids.format(cursor{8, 7, 9}), ""},
+		{"other role", idOf(h.key, "x", auth.Editor, "*"), ""},
+		{"too old", ids.format(cursorAfter(6)), "too old"},
+		{"batch too old", ids.format(cursor{7, 6, 9}), "too old"},
+		{"other server", idOf(newTestHub(t).key, "x", auth.Viewer, "*"), "not issued"},
+		{"other name", idOf(h.key, "y", auth.Viewer, "*"), "not issued"},
+		{"other VPCs", idOf(h.key, "x", auth.Viewer, "a"), "not issued"},
+		{"earlier position", signature + "-9", "not issued"},
+		{"later position", signature + "-18446744073709551615", "not issued"},
+		{"batch from an earlier position", signature + "-10.8.10", "not issued"},
+		{"no position", signature, "not issued"},
+		{"no signature", "-10", "not issued"},
+		{"text after the position", signature + "-10.x", "not issued"},
 	} {
-		sub, err := h.Subscribe(Filter{Principal: globalViewer()}, id)
+		sub, err := h.Subscribe(Filter{Principal: globalViewer()}, test.id)
 		require.NoError(t, err)
-		if reset == "" {
-			require.Empty(t, sub.resetReason, id)
-			require.Empty(t, sub.initial)
+		if test.reset == "" {
+			require.Empty(t, sub.resetReason, test.name)
+			require.Empty(t, sub.initial, test.name)
 		} else {
-			require.Contains(t, sub.resetReason, reset, id)
-			require.Len(t, sub.initial, 10)
+			require.Contains(t, sub.resetReason, test.reset, test.name)
+			require.Len(t, sub.initial, 10, test.name)
 		}
 		sub.Close()
-	}
-	for _, p := range []cursor{{3, 3, 3}, {4, 3, 9}} {
-		epoch, parsed := parseEventID(formatEventID("e", p))
-		require.Equal(t, "e", epoch)
-		require.Equal(t, p, parsed)
-	}
-	for _, id := range []string{"", "e-x"} {
-		epoch, _ := parseEventID(id)
-		require.Empty(t, epoch, id)
 	}
 }

@@ -93,7 +93,7 @@ func (s *Subscription) writeInitialEvents(out *eventWriter) error {
 	}
 	s.initial = nil
 
-	syncedID := formatEventID(s.hub.epoch, cursorAfter(s.queue.lastDrained))
+	syncedID := s.ids.format(cursorAfter(s.queue.lastDrained))
 	if err := out.writeEvent(syncedID, api.WatchEvent{Type: api.EventSynced}); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (s *Subscription) writeInitialEvents(out *eventWriter) error {
 
 func (s *Subscription) writeBatch(out *eventWriter, batch []event) error {
 	for _, e := range batch {
-		if err := out.writeEvent(formatEventID(s.hub.epoch, e.cursor), s.describe(e.name, e.object)); err != nil {
+		if err := out.writeEvent(s.ids.format(e.cursor), s.describe(e.name, e.object)); err != nil {
 			return err
 		}
 	}

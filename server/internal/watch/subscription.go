@@ -23,6 +23,7 @@ func (f *Filter) matches(o api.Object) bool {
 type Subscription struct {
 	hub   *Hub
 	queue *queue
+	ids   eventIDs
 
 	resumed     bool
 	remainder   []event       // if resumed: the unreceived events of the interrupted batch
@@ -42,16 +43,20 @@ func (h *Hub) Subscribe(filter Filter, lastEventID string) (*Subscription, error
 
 	// The queue must fit a full replay. Otherwise it would overflow on every attempt to resume.
 	capacity := max(h.Limits.MaxPending, len(h.history))
-	s := &Subscription{hub: h, queue: newQueue(filter, capacity, h.sequence)}
+	s := &Subscription{hub: h, queue: newQueue(filter, capacity, h.sequence), ids: newEventIDs(h.key, filter.Principal)}
 
-	if lastEventID == resetID { // Stream gives this ID to all events of the initial state
+	last, isValid := s.ids.parse(lastEventID)
+	switch {
+	case lastEventID == "":
+	case lastEventID == resetID: // Stream gives this ID to all events of the initial state
 		s.resetReason = "the initial state was not complete"
-	} else if lastEventID != "" {
-		epoch, last := parseEventID(lastEventID)
-		if s.resetReason = h.resetReasonLocked(epoch, last); s.resetReason == "" {
-			s.resumed = true
-			s.remainder = h.replayLocked(s.queue, last)
-		}
+	case !isValid:
+		s.resetReason = "event ID was not issued by this server, or the credential has changed"
+	case h.sequence-last.from > uint64(len(h.history)):
+		s.resetReason = "event ID is too old"
+	default:
+		s.resumed = true
+		s.remainder = h.replayLocked(s.queue, last)
 	}
 
 	if !s.resumed {
@@ -64,19 +69,6 @@ func (h *Hub) Subscribe(filter Filter, lastEventID string) (*Subscription, error
 
 	h.queues[s.queue] = struct{}{}
 	return s, nil
-}
-
-// resetReasonLocked returns why a watch cannot resume at a cursor, or "" if it can.
-func (h *Hub) resetReasonLocked(epoch string, c cursor) string {
-	switch {
-	case epoch != h.epoch:
-		return "event ID was not issued by this server"
-	case c.to > h.sequence || c.from > c.sequence || c.sequence > c.to:
-		return "unknown event ID"
-	case h.sequence-c.from > uint64(len(h.history)):
-		return "event ID is too old"
-	}
-	return ""
 }
 
 // replayLocked rebuilds the batch in which the client was interrupted and returns its events

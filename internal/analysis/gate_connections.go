@@ -40,7 +40,18 @@ func PredictDenials(ctx context.Context, c Change, recorded *api.ConnectionList)
 	}
 
 	result.Denied = denied
-	result.Checked = len(connections)
+
+	// The old addresses of an outdated connection can show that a change denies it, but not that the change keeps it.
+	for _, c := range connections {
+		if !c.Outdated {
+			result.Checked++
+		}
+	}
+	for _, c := range denied {
+		if c.Outdated {
+			result.Checked++
+		}
+	}
 	return result
 }
 

@@ -58,14 +58,19 @@ func (s sighting) key() connectionKey {
 // connectionMerger turns the sightings of a VPC into connections between named endpoints.
 type connectionMerger struct {
 	*placement
-	table *model.RoutingTable
+	table     *model.RoutingTable
+	frontends map[netip.Addr]model.Frontend
 	// recordedSince is the result of findRecordingStarts.
 	recordedSince map[string]time.Time
 }
 
-// mergeConnections returns the connections in the agents' answers, in no particular order.
-func mergeConnections(p *placement, answers map[string]api.AgentConnections, recordedSince map[string]time.Time) []api.Connection {
-	m := connectionMerger{placement: p, table: model.RoutingTableOf(p.graph, p.vpc), recordedSince: recordedSince}
+// mergeConnections returns the connections in the agents' answers, in no particular order. It also returns the
+// gap that the outdated ones leave, if there is one.
+func mergeConnections(
+	p *placement, answers map[string]api.AgentConnections, recordedSince map[string]time.Time,
+) ([]api.Connection, []api.Gap) {
+	table := model.RoutingTableOf(p.graph, p.vpc)
+	m := connectionMerger{placement: p, table: table, frontends: table.Frontends(), recordedSince: recordedSince}
 
 	groups := map[connectionKey][]sighting{}
 	for _, answer := range answers {
@@ -91,7 +96,69 @@ func mergeConnections(p *placement, answers map[string]api.AgentConnections, rec
 	for _, sightings := range groups {
 		connections = append(connections, m.mergeSightings(sightings)...)
 	}
-	return connections
+	return connections, m.listOutdatedGaps(connections)
+}
+
+// listOutdatedGaps returns a gap if an outdated connection has not been made again with the present addresses.
+//
+// Suppose that "app" has called "db" for a monthly backup, and that "db" has another address since. A plan would
+// follow the old address, find that the backup does not work anyway, and accept a change that closes its port.
+func (m connectionMerger) listOutdatedGaps(connections []api.Connection) []api.Gap {
+	// The next connection can have other addresses, but it has these names.
+	type identity struct {
+		text        string
+		is4, hasVia bool
+	}
+	identify := func(c api.Connection) identity {
+		return identity{text: c.String(), is4: c.Server.Address.Is4(), hasVia: c.Via.IsValid()}
+	}
+
+	isCurrent := map[identity]bool{}
+	for _, c := range connections {
+		if !c.Outdated && c.State != api.ConnectionFailed {
+			isCurrent[identify(c)] = true
+		}
+	}
+
+	var names []string
+	for _, c := range connections {
+		if c.Outdated && c.State != api.ConnectionFailed && !isCurrent[identify(c)] {
+			names = append(names, m.listOutdatedEnds(c)...)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	slices.Sort(names)
+	var noEnd time.Time
+	return []api.Gap{api.NewGap(api.GapOutdated, slices.Compact(names), noEnd)}
+}
+
+// listOutdatedEnds returns the guests of a connection that no longer have their recorded address, and the address
+// of a service that is gone. It omits deleted guests, which make no more connections.
+func (m connectionMerger) listOutdatedEnds(c api.Connection) (names []string) {
+	for _, end := range []api.ConnectionEndpoint{c.Client, c.Server} {
+		guest := m.graph.Get(model.ID{Kind: model.KindAttachment, VPC: m.vpc, Name: end.Attachment})
+		if guest != nil && !m.canUse(guest, end.Address) {
+			names = append(names, end.Attachment)
+		}
+	}
+
+	if _, exists := m.frontends[c.Via.Addr()]; c.Via.IsValid() && !exists {
+		names = append(names, c.Via.Addr().String())
+	}
+	return names
+}
+
+// canUse reports whether the specs give an address to an attachment, in any way.
+func (m connectionMerger) canUse(guest *model.Resource, address netip.Addr) bool {
+	name := guest.Metadata.Name
+	isAllowed := func(a model.AllowedAddress) bool { return a.Prefix.Contains(address) }
+	return m.holders[address] == name ||
+		slices.Contains(model.VirtualAddressesOf(m.graph, guest.ID()), address) ||
+		slices.Contains(m.listNextHops(address), name) ||
+		slices.ContainsFunc(guest.Spec.(*model.AttachmentSpec).AllowedAddresses, isAllowed)
 }
 
 // findHairpinSources returns the addresses from which a backend has received its own calls to a service.
@@ -125,10 +192,17 @@ func (m connectionMerger) isInfrastructure(address netip.Addr) bool {
 	return !address.IsGlobalUnicast()
 }
 
-// findRole decides whether the guest whose port has tracked a connection is its client or its server, by asking which
-// of the two addresses is the guest's own. The guest may have lost that address since, and another may have taken it.
-// So there are several tests, and the strongest comes first.
+// findRole decides whether the guest whose port has tracked a connection is its client or its server. The agent knows
+// that for the addresses of the port. Otherwise findRole asks which of the two addresses is the guest's own. The guest may
+// have lost that address since, and another may have taken it. So there are several tests, and the strongest comes first.
 func (m connectionMerger) findRole(s sighting) role {
+	switch s.GuestEnd {
+	case api.GuestIsClient:
+		return roleClient
+	case api.GuestIsServer:
+		return roleServer
+	}
+
 	id := model.ID{Kind: model.KindAttachment, VPC: m.vpc, Name: s.attachment}
 	exists := m.graph.Get(id) != nil
 	isAssigned := func(a netip.Addr) bool { return m.holders[a] == s.attachment }
@@ -215,6 +289,7 @@ func (m connectionMerger) mergeSightings(sightings []sighting) (connections []ap
 			i = len(connections)
 			connections = append(connections, common)
 			connections[i].Via = s.Via
+			connections[i].Outdated = len(m.listOutdatedEnds(connections[i])) > 0
 		}
 		addSighting(&connections[i], s)
 	}

@@ -54,11 +54,10 @@ func (r *Reader) Connections(ctx context.Context, q api.TrafficFilter) (*api.Con
 		}
 	}
 
-	connections := mergeConnections(p, answers.Values, recordedSince)
-	return &api.ConnectionList{
-		Items:    selectConnections(q, r.Now(), connections),
-		Coverage: describeCoverage(p, answers.Values, recordedSince, r.listUnanswered(p, answers.Failures, gaps), r.Now()),
-	}, nil
+	connections, outdated := mergeConnections(p, answers.Values, recordedSince)
+	coverage := describeCoverage(p, answers.Values, recordedSince, r.listUnanswered(p, answers.Failures, gaps), r.Now())
+	coverage.Gaps = append(coverage.Gaps, outdated...)
+	return &api.ConnectionList{Items: selectConnections(q, r.Now(), connections), Coverage: coverage}, nil
 }
 
 // selectConnections returns the connections that a query selects, in the order of api.ConnectionList.

@@ -3,6 +3,7 @@ package live
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,7 +106,7 @@ func TestMergeConnections(t *testing.T) {
 			}
 		}
 		starts := map[string]time.Time{"web-1": minute(0), "app-1": minute(0)}
-		merged := mergeConnections(newTestPlacement(t), map[string]api.AgentConnections{"hv1": answer}, starts)
+		merged, _ := mergeConnections(newTestPlacement(t), map[string]api.AgentConnections{"hv1": answer}, starts)
 		var got []string
 		for _, c := range selectConnections(api.TrafficFilter{}, minute(9), merged) {
 			text := fmt.Sprint(c.Client.Name(), " ", c.Server.Name(), " ", c.State)
@@ -124,8 +125,55 @@ func TestMergeConnections(t *testing.T) {
 func TestConnectionFromBeforeItsServerWasRecordedHasNotFailed(t *testing.T) {
 	answer := api.AgentConnections{Ports: []api.AgentPortConnections{parseSighting("web/web-1 10.0.1.11 10.0.2.11 unconfirmed", minute(1))}}
 	for _, starts := range []map[string]time.Time{{"app-1": minute(2)}, {}} {
-		merged := mergeConnections(newTestPlacement(t), map[string]api.AgentConnections{"hv1": answer}, starts)
+		merged, _ := mergeConnections(newTestPlacement(t), map[string]api.AgentConnections{"hv1": answer}, starts)
 		require.Equal(t, api.ConnectionUnconfirmed, merged[0].State)
+	}
+}
+
+func TestConnectionsWithFormerAddressesLeaveAGap(t *testing.T) {
+	// The specs give web-1 the address 10.0.1.11, and app-1 the address 10.0.2.11.
+	const client, server = api.GuestIsClient, api.GuestIsServer
+	type seen struct {
+		text string
+		end  api.GuestEnd
+	}
+	for name, c := range map[string]struct {
+		sightings []seen
+		outdated  int
+		gap       []string
+	}{
+		"same addresses":     {[]seen{{"app/app-1 10.0.1.11 10.0.2.11 established", server}}, 0, nil},
+		"other address":      {[]seen{{"app/app-1 10.0.1.11 10.0.2.12 established", server}}, 1, []string{"app-1"}},
+		"agent did not know": {[]seen{{"app/app-1 10.0.1.11 10.0.2.12 established", api.GuestIsNeither}}, 1, []string{"app-1"}},
+		"tier has moved":     {[]seen{{"app/app-1 10.0.1.11 10.9.0.11 unconfirmed", server}}, 1, []string{"app-1"}},
+		"swapped addresses": {
+			[]seen{{"web/web-1 10.0.2.11 10.0.1.11 established", client}, {"app/app-1 10.0.2.11 10.0.1.11 established", server}},
+			1, []string{"app-1", "web-1"},
+		},
+		"made again": {
+			[]seen{{"app/app-1 10.0.1.11 10.0.2.12 established", server}, {"app/app-1 10.0.1.11 10.0.2.11 established", server}}, 1, nil,
+		},
+		"failed again": {
+			[]seen{{"app/app-1 10.0.1.11 10.0.2.12 established", server}, {"app/app-1 10.0.1.11 10.0.2.11 failed", server}}, 1, []string{"app-1"},
+		},
+		"former service": {[]seen{{"web/web-1 10.0.1.11 10.0.2.11 established 10.0.2.100:80", client}}, 1, []string{"10.0.2.100"}},
+		"deleted guest":  {[]seen{{"app/gone 10.0.1.11 10.0.2.12 established", server}}, 0, nil},
+		"behind a route": {[]seen{{"app/app-1 10.0.1.11 172.24.0.5 established", api.GuestIsNeither}}, 0, nil},
+	} {
+		var answer api.AgentConnections
+		for _, s := range c.sightings {
+			port := parseSighting(s.text, minute(1))
+			port.Items[0].GuestEnd = s.end
+			answer.Ports = append(answer.Ports, port)
+		}
+
+		merged, gaps := mergeConnections(newTestPlacement(t), map[string]api.AgentConnections{"hv1": answer}, nil)
+		require.Len(t, slices.DeleteFunc(merged, func(c api.Connection) bool { return !c.Outdated }), c.outdated, name)
+		if c.gap == nil {
+			require.Empty(t, gaps, name)
+		} else {
+			require.Equal(t, []api.Gap{api.NewGap(api.GapOutdated, c.gap, time.Time{})}, gaps, name)
+		}
 	}
 }
 

@@ -117,10 +117,21 @@ type AgentConnection struct {
 	MergedServer bool       `json:"mergedServer,omitempty"`
 	Service
 	Via       netip.AddrPort  `json:"via,omitzero"`
+	GuestEnd  GuestEnd        `json:"guestEnd,omitempty"`
 	State     ConnectionState `json:"state"`
 	FirstSeen time.Time       `json:"firstSeen"`
 	LastSeen  time.Time       `json:"lastSeen"`
 }
+
+// GuestEnd says which address of an AgentConnection the guest's port had when the connection was first seen.
+type GuestEnd string
+
+// The values of GuestEnd.
+const (
+	GuestIsNeither GuestEnd = "" // for example, the guest has a virtual IP or forwards the connection
+	GuestIsClient  GuestEnd = "client"
+	GuestIsServer  GuestEnd = "server"
+)
 
 // AgentHits has the counters of one VPC on one hypervisor.
 type AgentHits struct {

@@ -34,6 +34,7 @@ type Connection struct {
 	Via       netip.AddrPort     `json:"via,omitzero" doc:"The address and port of the load balancer or port forward that a guest of the VPC has called. Absent if it called the server directly, and for other clients."`
 	NextHop   ConnectionEndpoint `json:"nextHop,omitzero" doc:"A guest that forwarded the connections, such as a firewall. It has no address here."`
 	State     ConnectionState    `json:"state" doc:"established: the server answered. unconfirmed: no answer was seen, as with syslog, or the datapath does not tell. failed: no attempt succeeded."`
+	Outdated  bool               `json:"outdated,omitempty" doc:"True if the client, the server or the service in via no longer has its recorded address. A plan cannot check such a connection."`
 	FirstSeen time.Time          `json:"firstSeen" doc:"When such a connection was first seen, by the clock of a hypervisor."`
 	LastSeen  time.Time          `json:"lastSeen" doc:"When such a connection was last seen. This can be up to 2 minutes after it ended."`
 }
@@ -141,8 +142,8 @@ func (c Coverage) ListWarnings() (warnings []string) {
 
 // Gap describes connections that the agents cannot have recorded.
 type Gap struct {
-	Reason  GapReason `json:"reason" doc:"stateless: tiers track nothing. in-tier: tiers do not track the traffic between their own guests. stopped: attachments are on no hypervisor. moved: attachments have started or moved since the recording began. interrupted: agents did not record for a time. unanswered-dropped: agents reached their limit, and dropped connections without an answer. full: they dropped established connections too."`
-	Names   []string  `json:"names" doc:"The tiers, attachments or hypervisors, sorted."`
+	Reason  GapReason `json:"reason" doc:"stateless: tiers track nothing. in-tier: tiers do not track the traffic between their own guests. stopped: attachments are on no hypervisor. moved: attachments have started or moved since the recording began. outdated: attachments or services have other addresses than in some connections. interrupted: agents did not record for a time. unanswered-dropped: agents reached their limit, and dropped connections without an answer. full: they dropped established connections too."`
+	Names   []string  `json:"names" doc:"The tiers, attachments, former addresses of services or hypervisors, sorted."`
 	Until   time.Time `json:"until,omitzero" doc:"The time after which no connection is missing for this reason. Absent if connections are still missing."`
 	Message string    `json:"message" doc:"The same as a sentence."`
 }
@@ -156,6 +157,7 @@ const (
 	GapInTier            GapReason = "in-tier"            // tiers
 	GapStopped           GapReason = "stopped"            // attachments
 	GapMoved             GapReason = "moved"              // attachments
+	GapOutdated          GapReason = "outdated"           // attachments, and the former addresses of services
 	GapInterrupted       GapReason = "interrupted"        // chassis
 	GapUnansweredDropped GapReason = "unanswered-dropped" // chassis
 	GapFull              GapReason = "full"               // chassis
@@ -179,6 +181,9 @@ func NewGap(reason GapReason, names []string, until time.Time) Gap {
 	case GapMoved:
 		gap.Message = fmt.Sprintf("guests have moved or started since the recording began (%s), so their connections before %s may be missing",
 			list, end)
+	case GapOutdated:
+		gap.Message = fmt.Sprintf("guests or services no longer have the addresses of some recorded connections (%s), "+
+			"so those connections are not checked until they are made again", list)
 	case GapInterrupted:
 		gap.Message = fmt.Sprintf("the recording on %s was interrupted, so connections before %s may be missing", list, end)
 	case GapUnansweredDropped:
@@ -206,7 +211,7 @@ const (
 // PlanConnections says which recorded connections of a VPC a plan would deny.
 type PlanConnections struct {
 	Denied   []DeniedConnection `json:"denied" doc:"The connections that are allowed before the change, but not after it."`
-	Checked  int                `json:"checked" doc:"Number of connections that were checked. Failed attempts are not checked."`
+	Checked  int                `json:"checked" doc:"Number of connections that were checked. Failed attempts are not checked, and an outdated connection counts only if it is denied."`
 	Skipped  string             `json:"skipped,omitempty" doc:"Why the connections could not be checked. The list is then empty."`
 	Coverage Coverage           `json:"coverage" doc:"What the recorded connections can and cannot contain."`
 }

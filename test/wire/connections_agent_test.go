@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"encoding/json"
 	"maps"
 	"net/netip"
 	"os"
@@ -178,4 +179,40 @@ func (l *recordingLab) testSwitchingOff(t *testing.T) {
 	require.Equal(t, only.listNames(), slices.Collect(maps.Keys(indexConnections(list))))
 	require.True(t, list.Coverage.Since.After(switchedAt))
 	l.waitForListed(t, l.twin, twinCalls()...)
+}
+
+// testRenumberedGuest moves the tier of db-1 to another prefix. A plan cannot check the earlier connections of db-1 then.
+func (l *recordingLab) testRenumberedGuest(t *testing.T) {
+	before := l.waitForListed(t, l.shop, shopCalls()...)
+	require.Nil(t, findGap(before, api.GapOutdated))
+
+	s := newShopSpec()
+	s.set("Tier", "db", `cidrs: [10.10.7.0/24, "fd00:10:3::/64"], acl: db`)
+	s.set("Attachment", "db-1", `tier: db, addresses: [10.10.7.11, "fd00:10:3::11"]`)
+	l.applyText(t, s.yaml())
+	defer l.restoreShop(t)
+
+	// Only the agent's file knows now that db-1 had the old address.
+	require.NoError(t, l.agents[l.hv2].Stop())
+	l.flushConntrack(t)
+	l.startAgent(t, l.hv2)
+	l.waitForRecording(t, l.shop)
+	l.waitForAgents(t)
+
+	list := l.readConnections(t, l.shop)
+	require.True(t, indexConnections(list)["app-1 -> db-1 tcp 3306"].Outdated)
+	gap := findGap(list, api.GapOutdated)
+	require.NotNil(t, gap)
+	require.Equal(t, []string{"db-1"}, gap.Names)
+
+	generated := l.requireOutput(t, "connections shop -o acl")
+	require.Contains(t, generated, "no longer have the addresses")
+	require.Contains(t, generated, "3306")
+
+	var plan api.Plan
+	s.set("ACL", "db", allowsAll+", rules: [{action: deny, protocol: tcp, ports: [3306]}]")
+	require.NoError(t, json.Unmarshal([]byte(l.requireOutput(t, "plan --connections -o json", writeSpec(t, s.yaml())...)), &plan))
+	predicted := plan.VPCs[0].Connections
+	require.Contains(t, predicted.Coverage.Gaps, *gap)
+	require.Less(t, predicted.Checked, len(indexConnections(list)))
 }

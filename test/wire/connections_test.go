@@ -35,6 +35,7 @@ func TestConnections(t *testing.T) {
 		{"Peering", runInLongMode(l.testPeerConnections)},
 		{"Firewall", runInLongMode(l.testForwardedConnections)},
 		{"MovedGuest", runInLongMode(l.testMovedGuest)},
+		{"RenumberedGuest", runInLongMode(l.testRenumberedGuest)},
 		{"ReusedInterface", runInLongMode(l.testReusedInterface)},
 		{"Scan", runInLongMode(l.testScan)},
 		{"SwitchingOff", runInLongMode(l.testSwitchingOff)},

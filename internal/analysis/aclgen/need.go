@@ -63,10 +63,15 @@ func (g *generator) listNeeds(connections []ratedConnection) map[string][]need {
 	return needs
 }
 
-// locate returns the tier whose CIDRs contain an endpoint's address, if any. exists is false for an
+// locate returns the tier that has or had an endpoint's address, if any. exists is false for an
 // address of the VPC that leads nowhere, such as one of a deleted tier.
 func (g *generator) locate(table *model.RoutingTable, e api.ConnectionEndpoint) (tier string, exists bool) {
 	entry, hasRoute := table.Lookup(e.Address)
+
+	// The guest's tier may have got another prefix since the connection was recorded.
+	if e.Attachment != "" && (entry.Type == model.RouteTier || entry.Type == model.RouteUnused) {
+		return e.Tier, true
+	}
 	if entry.Type == model.RouteTier {
 		return entry.Owner.Metadata.Name, true
 	}

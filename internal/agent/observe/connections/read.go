@@ -302,7 +302,8 @@ func (r *Recorder) addBatch(ctx context.Context, expected zoneHolders, batch []c
 		if entry.Destination != entry.Server {
 			key.via = entry.Destination
 		}
-		b.port.summary.add(key, record{rank: rankOf(entry.State), firstSeen: now.UnixNano(), lastSeen: now.UnixNano()}, now)
+		seen := record{rank: rankOf(entry.State), firstSeen: now.UnixNano(), lastSeen: now.UnixNano(), guestEnd: b.port.findEnd(key.peers, now)}
+		b.port.summary.add(key, seen, now)
 	}
 	return nil
 }

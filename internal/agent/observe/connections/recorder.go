@@ -32,6 +32,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -139,6 +140,7 @@ func (r *Recorder) SetPorts(state sbdb.PortState) {
 		id, isResource := model.ParseID(port.ExternalIDs[translate.KeyResource])
 		if tier, isRecorded := tiers[port.Datapath]; isRecorded && isResource && id.Kind == model.KindAttachment {
 			b.port = r.addLocalPort(id, port.Datapath, tier)
+			b.port.setAddresses(nbdb.ParseIPs(port.Addresses...), r.now())
 			isLocal[b.port] = true
 		}
 	}

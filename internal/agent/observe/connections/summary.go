@@ -63,6 +63,37 @@ type recordedPort struct {
 	portID
 	summary *summary
 	since   time.Time // zero if the port is not on the chassis
+
+	addresses []netip.Addr
+	// formerAddresses count until formerUntil, because a read can find connections from before their replacement.
+	formerAddresses []netip.Addr
+	formerUntil     time.Time
+}
+
+func (p *recordedPort) setAddresses(addresses []netip.Addr, now time.Time) {
+	if !slices.Equal(addresses, p.addresses) {
+		p.formerAddresses = p.addresses
+		p.formerUntil = now.Add(3 * pollInterval)
+		p.addresses = addresses
+	}
+}
+
+// findEnd returns the end of a connection that is the port's guest. The server cannot tell once the guest has another address.
+func (p *recordedPort) findEnd(ends peers, now time.Time) api.GuestEnd {
+	candidates := p.addresses
+	if now.Before(p.formerUntil) {
+		candidates = slices.Concat(p.addresses, p.formerAddresses)
+	}
+
+	for _, address := range candidates {
+		switch address {
+		case ends.server:
+			return api.GuestIsServer
+		case ends.client:
+			return api.GuestIsClient
+		}
+	}
+	return api.GuestIsNeither
 }
 
 // recordKey identifies a record. A merged address is a result of choosePlaceholder.
@@ -82,6 +113,7 @@ type record struct {
 	rank                int    // the index in states
 	firstSeen, lastSeen int64  // in Unix nanoseconds
 	sample              *peers // the addresses of one connection; nil unless the key is merged
+	guestEnd            api.GuestEnd
 }
 
 func newSummary() *summary {
@@ -159,6 +191,8 @@ func (s *summary) put(key recordKey, r record) {
 	weaker, exists := s.find(key)
 	if exists {
 		delete(s.byState[weaker.rank], key)
+		r.guestEnd = weaker.guestEnd // a connection can stay in the table after its guest has got another address
+
 		// Let r be the record with the stronger state, or the existing one if the states are equal.
 		if weaker.rank >= r.rank {
 			weaker, r = r, weaker
@@ -337,6 +371,7 @@ func describeRecord(key recordKey, r record) api.AgentConnection {
 		MergedServer: key.mergedServer,
 		Service:      api.Service{Protocol: model.ProtocolOf(key.protocol), Port: key.serverPort, ICMPType: key.icmpType, ICMPCode: key.icmpCode},
 		Via:          key.via,
+		GuestEnd:     r.guestEnd,
 		State:        states[r.rank],
 		FirstSeen:    time.Unix(0, r.firstSeen).UTC(),
 		LastSeen:     time.Unix(0, r.lastSeen).UTC(),
@@ -357,7 +392,7 @@ func parseRecord(port *recordedPort, c api.AgentConnection) (recordKey, record) 
 		mergedServer: c.MergedServer,
 	}
 
-	r := record{rank: rankOf(c.State), firstSeen: c.FirstSeen.UnixNano(), lastSeen: c.LastSeen.UnixNano()}
+	r := record{rank: rankOf(c.State), firstSeen: c.FirstSeen.UnixNano(), lastSeen: c.LastSeen.UnixNano(), guestEnd: c.GuestEnd}
 	if c.MergedClient || c.MergedServer {
 		r.sample = new(key.peers)
 	}

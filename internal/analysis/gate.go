@@ -312,13 +312,22 @@ func (c Change) checkImpact(ctx context.Context, part api.Impact, allowed []api.
 			if err := ctx.Err(); err != nil { // a client chooses the number of openings and of their addresses
 				return rejectUnverified(describeSkip(err))
 			}
-			if rest, remains := opened.WithoutApproved(allowed); remains {
-				unapproved = append(unapproved, rest)
+			rest, remains := withoutApproved(opened, allowed)
+			if !remains {
+				continue
 			}
+
+			// The plan has counted the change already. But "tcp" without 20,000 approved ports is far larger than "tcp".
+			if rest.Traffic != opened.Traffic {
+				if err := resultsize.Add(ctx, rest); err != nil {
+					return rejectUnverified(describeSkip(err))
+				}
+			}
+			unapproved = append(unapproved, rest)
 		}
 
 		// The error names only what is not approved yet, but suggests the whole line.
-		fix := fmt.Sprintf("allow it with --allow-open '%s', or change the spec", line.FormatOpening())
+		fix := fmt.Sprintf("allow it with --allow-open '%s', or change the spec", summary.FormatOpening(line))
 		for _, rest := range summary.MergeChanges(api.EffectOpens, unapproved, part.Reach.OpeningClasses) {
 			problem := "the plan opens " + rest.Summary()
 			if rest.Forged {

@@ -2,6 +2,8 @@ package analysis_test
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,4 +59,31 @@ func TestResultLimitSkipsTheReportButNotTheGates(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, result.VPCs[0].Reach)
 	require.Contains(t, result.VPCs[0].ReachSkipped, "the result is too large")
+}
+
+// The plan is small, but the approved ports split the rest of each of its changes into thousands of ranges.
+func TestResultLimitCountsTheUnapprovedTraffic(t *testing.T) {
+	f := newFixture(t)
+	specs := vpc("v", "10.0.0.0/16") + document("ACL", "v", "l", "rules: []")
+	var tiers, ports []string
+	for i := range 6 {
+		tiers = append(tiers, fmt.Sprint("t", i))
+		specs += tierWith("v", tiers[i], fmt.Sprintf("cidrs: [10.0.%d.0/24], acl: l", i))
+	}
+	f.apply(specs)
+	for port := 1; port < 8000; port += 2 {
+		ports = append(ports, fmt.Sprint(port))
+	}
+
+	approve := func(ports ...string) error {
+		ends := strings.Join(tiers, ", ")
+		opening, err := api.ParseOpening(ends + " -> " + ends + " tcp " + strings.Join(ports, ","))
+		require.NoError(t, err)
+		var options engine.Options
+		options.Openings = &[]api.Opening{opening}
+		set := loadSpec(t, document("ACL", "v", "l", "rules: [{protocol: tcp, cidrs: [10.0.0.0/16]}]"))
+		return errorOf(f.With(options).Apply(resultsize.WithLimit(f.ctx, 1<<20), set, false, api.WaitNone))
+	}
+	require.ErrorContains(t, approve("80"), "the plan opens t0")
+	require.ErrorContains(t, approve(ports...), "cannot verify what the plan opens: the result is too large")
 }

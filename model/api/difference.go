@@ -68,7 +68,7 @@ type ReachChange struct {
 	Forgers []string `json:"-"`
 	// Possible is all traffic of the address families that both endpoints have.
 	Possible traffic.Set `json:"-"`
-	// Exposure is set in the result of Exposure.AsChange.
+	// Exposure is set if the change stands for an exposure.
 	Exposure *Exposure `json:"-"`
 }
 

@@ -60,16 +60,6 @@ func (l ChangeLine) Summary() string {
 	return fmt.Sprintf("%s -> %s %s", JoinEnds(l.From), JoinEnds(l.To), l.Traffic)
 }
 
-// FormatOpening returns the text of the Opening that approves the line. It is the summary, with no list shortened.
-// It needs Changes.
-func (l ChangeLine) FormatOpening() string {
-	first := l.Changes[0]
-	if l.Forged { // the line stands for all source addresses
-		first.From = nil
-	}
-	return fmt.Sprintf("%s -> %s %s", strings.Join(l.From, ", "), strings.Join(l.To, ", "), first.DescribeTraffic())
-}
-
 // String returns the sign and the summary, followed by the rules and the treatment of replies.
 func (l ChangeLine) String() string {
 	text := l.Effect.Sign() + " " + l.Summary()

@@ -75,32 +75,6 @@ func (e *Exposure) Locate(find func(model.ID) *model.Resource) {
 	}
 }
 
-// AsChange describes the exposure as traffic from outside to its tier, which an Opening can cover.
-func (e *Exposure) AsChange() ReachChange {
-	c := ReachChange{
-		FromEndpoint:  Endpoint{Kind: EndpointOutside},
-		ToEndpoint:    Endpoint{Kind: EndpointTier, Name: e.Tier, Groups: e.Groups},
-		Traffic:       e.TargetTraffic,
-		Protocols:     e.TargetProtocols,
-		From:          e.Sources,
-		To:            e.Destinations,
-		Via:           e.DescribeEntrance(),
-		Outside:       true,
-		By:            ListDecisions(e.Rule, e.GroupRule),
-		Replies:       e.Replies,
-		NewGuestsOnly: e.NewGuestsOnly,
-		Exposure:      e,
-	}
-
-	// The rules see the packets after NAT.
-	c.Packets = PacketSet{Traffic: e.TargetProtocols.Set, From: e.Packets.From, To: e.Packets.To}
-	if e.TargetAddress.IsValid() {
-		c.Packets.To = iputil.SetOf([]netip.Prefix{iputil.HostPrefix(e.TargetAddress)})
-	}
-	c.Possible = traffic.All().Only(e.Family())
-	return c
-}
-
 // Family returns the family of Address.
 func (e *Exposure) Family() traffic.Family {
 	if strings.Contains(e.Address, ":") {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -74,17 +73,6 @@ type ReachPath struct {
 	Parts         []ReachPart `json:"parts" doc:"Subsets of the traffic that are each treated uniformly."`
 }
 
-// SetProtocols derives the Protocols of the path and of its parts from the parts' Packets.
-func (p *ReachPath) SetProtocols() {
-	var all traffic.Set
-	for i := range p.Parts {
-		part := &p.Parts[i]
-		part.Protocols.Set = part.Packets.Traffic
-		all = all.Union(part.Packets.Traffic)
-	}
-	p.Protocols.Set = all
-}
-
 // ViaResolver is the value of the Via fields for DNS queries that the VPC's resolver receives or forwards.
 // It has no apostrophe, so that a line of a plan can be quoted for the shell.
 const ViaResolver = "the DNS resolver"
@@ -95,16 +83,6 @@ const TermSeparator = " + "
 // Terms splits Traffic into terms such as "tcp 80" and "tcp 22 from 10.0.1.0/25". The path allows
 // their union. Unlike Parts, the terms do not depend on rules or replies.
 func (p ReachPath) Terms() []string { return strings.Split(p.Traffic, TermSeparator) }
-
-// Part returns the part whose Packets contain a packet.
-func (p ReachPath) Part(src, dst netip.Addr, packet traffic.Packet) (ReachPart, bool) {
-	for _, part := range p.Parts {
-		if part.Packets.Contains(src, dst, packet) {
-			return part, true
-		}
-	}
-	return ReachPart{}, false
-}
 
 // ReachPart is a subset of a path's traffic that is treated uniformly.
 type ReachPart struct {
@@ -136,15 +114,4 @@ func (p ReachPart) String() string {
 type PacketSet struct {
 	Traffic  traffic.Set
 	From, To *netipx.IPSet // nil: all addresses of the endpoint
-}
-
-// Contains reports whether a packet between the two endpoints is in the set.
-func (s PacketSet) Contains(src, dst netip.Addr, packet traffic.Packet) bool {
-	if !s.Traffic.Contains(packet) {
-		return false
-	}
-	if s.From != nil && !s.From.Contains(src) {
-		return false
-	}
-	return s.To == nil || s.To.Contains(dst)
 }

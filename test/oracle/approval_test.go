@@ -12,6 +12,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/summary"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -36,7 +37,7 @@ func TestApprovalIsALineOfThePlan(t *testing.T) {
 		own := slices.DeleteFunc(slices.Concat(diff.Exposure.Lines, diff.Lines), func(l api.ChangeLine) bool { return l.Effect != api.EffectOpens })
 		opened := slices.Clone(diff.Opens)
 		for i := range diff.Exposure.Opens {
-			opened = append(opened, diff.Exposure.Opens[i].AsChange())
+			opened = append(opened, summary.AsChange(&diff.Exposure.Opens[i]))
 		}
 		opened = slices.DeleteFunc(opened, func(c api.ReachChange) bool { return c.NewGuestsOnly })
 		for range min(len(opened), 10) {
@@ -103,7 +104,7 @@ func (e *edit) checkUndescribedPacketIsRejected(diff *api.Difference, lines []ap
 	for _, line := range lines {
 		parts := splitLine(line)
 		if !parts.describes(c, p) {
-			approved = append(approved, line.FormatOpening())
+			approved = append(approved, summary.FormatOpening(line))
 			continue
 		}
 

@@ -136,7 +136,7 @@ func predictRules(g *oracle.Guest, direction model.Direction, p oracle.Packet, l
 func (f *fixture) checkPairs(result *api.ReachResult, p oracle.Packet, seen coverage) {
 	for endpoints, want := range f.predictPairs(result.By, p) {
 		path := result.Find(endpoints.from, endpoints.to)
-		part, listed := path.Part(p.Src, p.Dst, p.Header)
+		part, listed := findPart(path, p.Src, p.Dst, p.Header)
 		want.Possibly = want.Possibly || f.mayOverstate(p.Src) || f.mayOverstate(p.Dst)
 		if !want.Admits(listed) {
 			f.failf(f.assumed, p, "listed: %t, in %s", listed, formatPaths([]api.ReachPath{path}))
@@ -220,8 +220,8 @@ func (f *fixture) checkTranslatedPaths(result *api.ReachResult, p oracle.Packet)
 			continue
 		}
 		found := result.Find(from, to)
-		_, byPublic := found.Part(p.Src, p.Dst, p.Header)
-		_, byPrivate := found.Part(p.Src, cmp.Or(path.NextHop, path.Packet.Dst), path.Packet.Header)
+		_, byPublic := findPart(found, p.Src, p.Dst, p.Header)
+		_, byPrivate := findPart(found, p.Src, cmp.Or(path.NextHop, path.Packet.Dst), path.Packet.Header)
 		if !byPublic && !byPrivate {
 			f.failf(f.assumed, p, "not listed in %s", formatPaths([]api.ReachPath{found}))
 		}
@@ -316,4 +316,21 @@ func (f *fixture) arrivesFromAnySource(receiver, sender *oracle.Guest, p oracle.
 		}
 	}
 	return false
+}
+
+// findPart returns the part of a path that has a packet.
+func findPart(path api.ReachPath, src, dst netip.Addr, packet traffic.Packet) (api.ReachPart, bool) {
+	for _, part := range path.Parts {
+		if containsPacket(part.Packets, src, dst, packet) {
+			return part, true
+		}
+	}
+	return api.ReachPart{}, false
+}
+
+// containsPacket reports whether a packet between the two endpoints of a set is in that set.
+func containsPacket(s api.PacketSet, src, dst netip.Addr, packet traffic.Packet) bool {
+	hasSource := s.From == nil || s.From.Contains(src)
+	hasDestination := s.To == nil || s.To.Contains(dst)
+	return hasSource && hasDestination && s.Traffic.Contains(packet)
 }

@@ -132,7 +132,7 @@ func mergeClasses(pairs map[pair]oracle.Bound) map[pair]oracle.Bound {
 // findChanges returns the changes that contain a packet between two endpoints.
 func findChanges(changes []api.ReachChange, matches func(pair) bool, p oracle.Packet) (found []api.ReachChange) {
 	for _, c := range changes {
-		if matches(pair{c.FromEndpoint, c.ToEndpoint}) && c.Packets.Contains(p.Src, p.Dst, p.Header) {
+		if matches(pair{c.FromEndpoint, c.ToEndpoint}) && containsPacket(c.Packets, p.Src, p.Dst, p.Header) {
 			found = append(found, c)
 		}
 	}
@@ -453,7 +453,7 @@ func (f *fixture) listDeliveries(exposures []api.Exposure, p oracle.Packet) map[
 	deliveries := map[delivery]bool{}
 	for _, e := range exposures {
 		// A routed tier is exposed as a whole, although no guest has the address of its load balancer.
-		if !e.Packets.Contains(p.Src, p.Dst, p.Header) || e.Attachment == "" && f.actual.IsFrontend(p.Dst) {
+		if !containsPacket(e.Packets, p.Src, p.Dst, p.Header) || e.Attachment == "" && f.actual.IsFrontend(p.Dst) {
 			continue
 		}
 		target, err := traffic.Parse(e.TargetTraffic)

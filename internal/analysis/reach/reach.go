@@ -99,7 +99,7 @@ func (p *Policy) Reach(ctx context.Context, o Options) (*api.ReachResult, error)
 				path.Forger = src.forger.name
 			}
 			if o.Protocols {
-				path.SetProtocols()
+				setProtocols(&path)
 			}
 			if err := resultsize.Add(ctx, path); err != nil {
 				return nil, err
@@ -393,4 +393,15 @@ func reduceToAllowed(prod *product[cell, outcome]) *product[cell, bool] {
 			return ingress.decision.isAllowed() && egress.decision.isAllowed()
 		},
 	}
+}
+
+// setProtocols derives the Protocols of a path and of its parts from the parts' Packets.
+func setProtocols(p *api.ReachPath) {
+	var all traffic.Set
+	for i := range p.Parts {
+		part := &p.Parts[i]
+		part.Protocols.Set = part.Packets.Traffic
+		all = all.Union(part.Packets.Traffic)
+	}
+	p.Protocols.Set = all
 }

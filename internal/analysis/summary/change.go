@@ -3,11 +3,14 @@ package summary
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // This file summarizes the traffic that a plan opens and closes. It turns each change into an entry for merge
@@ -58,9 +61,46 @@ func omitUnchangedRules(changes []api.ReachChange, isChanged func(api.Decision) 
 
 func asChanges(exposures []api.Exposure) (changes []api.ReachChange) {
 	for i := range exposures {
-		changes = append(changes, exposures[i].AsChange())
+		changes = append(changes, AsChange(&exposures[i]))
 	}
 	return changes
+}
+
+// AsChange describes an exposure as traffic from outside to its tier, which an api.Opening can cover.
+// The exposure must have its Packets, which a server does not send.
+func AsChange(e *api.Exposure) api.ReachChange {
+	c := api.ReachChange{
+		FromEndpoint:  api.Endpoint{Kind: api.EndpointOutside},
+		ToEndpoint:    api.Endpoint{Kind: api.EndpointTier, Name: e.Tier, Groups: e.Groups},
+		Traffic:       e.TargetTraffic,
+		Protocols:     e.TargetProtocols,
+		From:          e.Sources,
+		To:            e.Destinations,
+		Via:           e.DescribeEntrance(),
+		Outside:       true,
+		By:            api.ListDecisions(e.Rule, e.GroupRule),
+		Replies:       e.Replies,
+		NewGuestsOnly: e.NewGuestsOnly,
+		Exposure:      e,
+	}
+
+	// The rules see the packets after NAT.
+	c.Packets = api.PacketSet{Traffic: e.TargetProtocols.Set, From: e.Packets.From, To: e.Packets.To}
+	if e.TargetAddress.IsValid() {
+		c.Packets.To = iputil.SetOf([]netip.Prefix{iputil.HostPrefix(e.TargetAddress)})
+	}
+	c.Possible = traffic.All().Only(e.Family())
+	return c
+}
+
+// FormatOpening returns the text of the api.Opening that approves a line. It is the summary, with no list shortened.
+// The line must be a result of this package, because a server does not send its Changes.
+func FormatOpening(l api.ChangeLine) string {
+	first := l.Changes[0]
+	if l.Forged { // the line stands for all source addresses
+		first.From = nil
+	}
+	return fmt.Sprintf("%s -> %s %s", strings.Join(l.From, ", "), strings.Join(l.To, ", "), first.DescribeTraffic())
 }
 
 // MergeChanges returns the lines for changes that have the same effect. Traffic that opens

@@ -153,7 +153,7 @@ scenario("topology has ordered tiers and no crossing lines", "#/vpcs/shop/topolo
   for (const name of ["web", "app", "db", "admin"]) lefts.push((await card(page, `Tier ${name}`).boundingBox()).x);
   assert.deepEqual(
     lefts,
-    lefts.toSorted((a, b) => a - b),
+    [...lefts].sort((a, b) => a - b),
   );
 
   const crossings = await page.evaluate(() => {

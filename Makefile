@@ -2,6 +2,15 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 
+# These targets run OVN or create network namespaces. Elsewhere they would fail late, with errors of the compiler.
+LINUX_GOALS := $(filter demo console test test-% search bench lab-up lab-demo lab-test,$(MAKECMDGOALS))
+ifneq ($(LINUX_GOALS),)
+ifneq ($(shell uname -s),Linux)
+$(error make $(LINUX_GOALS) needs Linux. On macOS, "make build-program" builds the CLI, which analyzes files and uses a \
+	remote server, and "docker compose up" starts the lab in Docker's Linux VM)
+endif
+endif
+
 MODULE := github.com/ovn-vpc/ovn-vpc
 # hack/install-tool.sh has the same version of golangci-lint, for CI.
 GOLANGCI_LINT := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
@@ -54,17 +63,19 @@ SLOW := ./test/faults/nb ./test/wire ./test/agent ./test/status ./test/fabric ./
 # These packages use one core for a long time. If they started last, the other cores would be idle at the end.
 SERIAL := ./test/oracle ./test/northd ./test/pipeline
 
-# OVN=25.03, OVN=26.03 or OVN=26.09 runs the tests on the OVN of another Debian suite, which needs root. By default they use the machine's OVN.
-# The playbook installs MAIN_OVN, so CI, test-all and the VM use that version.
+# OVN=trixie, OVN=sid or OVN=experimental runs the tests on the OVN of that Debian suite, whatever its release, and needs root.
+# OVN=25.03, OVN=26.03 or OVN=26.09 demands that release. By default the tests use the machine's OVN.
+# The playbook installs the OVN of MAIN_OVN, so CI, test-all and the VM use that one.
 OVN :=
-MAIN_OVN := 25.03
+MAIN_OVN := trixie
 SUITE_25.03 := trixie
 SUITE_26.03 := sid
 SUITE_26.09 := experimental
-SUITE = $(if $(OVN),$(or $(SUITE_$(OVN)),$(error OVN=$(OVN): must be 25.03, 26.03 or 26.09)))
+SUITE = $(if $(OVN),$(or $(SUITE_$(OVN)),$(filter trixie sid experimental,$(OVN)),\
+	$(error OVN=$(OVN): must be 25.03, 26.03, 26.09, trixie, sid or experimental)))
 # with-ovn installs that OVN, prints its version, and selects it for the rest of the recipe's line.
-with-ovn = $(if $(SUITE),[ $$UID = 0 ] || { echo 'make $@: OVN $(OVN) needs root' >&2; exit 1; }; \
-	'$(CURDIR)/hack/setup.sh' compat $(SUITE); export OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(SUITE)";) \
+with-ovn = $(if $(SUITE),[ $$UID = 0 ] || { echo 'make $@: OVN=$(OVN) needs root' >&2; exit 1; }; \
+	'$(CURDIR)/hack/setup.sh' compat $(SUITE) $(filter-out $(SUITE),$(OVN)); export OVN_VPC_TEST_ROOT="$$OVN_VPC_CACHE/$(SUITE)";) \
 	version=$$($${OVN_VPC_TEST_ROOT:+chroot "$$OVN_VPC_TEST_ROOT"} ovn-northd --version); \
 	echo "== $@ on OVN $$(awk 'NR == 1 {print $$2}' <<<"$$version")";
 
@@ -200,18 +211,18 @@ test-installed: prepare-tests setup-full ## run the version-dependent tests on t
 	@$(call gotest,./test/agent $(COMPAT) ./translate/match ./nbdb)
 	@$(call gotest,./test/cost -run TestCost/CommonChangesAreIncremental)
 
-test-sid test-compat-short: override OVN := 26.03
-test-experimental: override OVN := 26.09
+test-sid test-compat-short: override OVN := sid
+test-experimental: override OVN := experimental
 # One test mixes the releases.
 test-sid test-compat-short: export OVN_VPC_TEST_OLDER_ROOTS := $(OVN_VPC_CACHE)/trixie
 test-experimental: export OVN_VPC_TEST_OLDER_ROOTS := $(OVN_VPC_CACHE)/trixie:$(OVN_VPC_CACHE)/sid
-test-sid: ## run the version-dependent tests on OVN 26.03 (root)
-test-experimental: ## run the version-dependent tests on OVN 26.09 (root)
+test-sid: ## run the version-dependent tests on the OVN of Debian sid (root)
+test-experimental: ## run the version-dependent tests on the OVN of Debian experimental (root)
 test-sid test-experimental: prepare-tests setup-compat
 	@$(call gotest,./test/agent $(COMPAT) ./translate/match ./nbdb ./test/cost)
 	@$(call gotest,./internal/engine ./internal/drift ./internal/analysis -run 'Datapaths|PortLimit|TestExplain')
 
-test-compat-short: prepare-tests setup-compat ## run the most version-dependent tests on OVN 26.03 (root)
+test-compat-short: prepare-tests setup-compat ## run the most version-dependent tests on the OVN of Debian sid (root)
 	@$(call gotest,./test/wire ./test/northd ./test/pipeline -skip '^Test(DNS|RealGuests|Connections|TierRoutes|Peering)$$')
 
 # run-in-vm runs the tests $(2) on the kernel datapath, with a deadline of $(1) minutes.
@@ -297,14 +308,14 @@ fuzz: ## fuzz the parsers, for FUZZTIME=10s each
 SCALE ?= 1
 
 .PHONY: bench
-bench: OVN := 26.03
-bench: setup build ## measure the performance targets on OVN 26.03; CASE=apply,start selects, SCALE=0.1 shrinks, OVN=25.03 selects that OVN (root)
+bench: OVN := sid
+bench: setup build ## measure the performance targets on the OVN of Debian sid; CASE=apply,start selects, SCALE=0.1 shrinks, OVN=25.03 selects that OVN (root)
 	@$(with-ovn) OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test ./hack/bench -vet=off -timeout 2h \
 		-bench "Targets/($$(tr , '|' <<<'$(CASE)'))" -benchtime 1x -scale $(SCALE)
 
 .PHONY: test-bench
 test-bench: ## check at a small scale that the benchmark works (root)
-	@$(MAKE) --no-print-directory bench SCALE=0.02 OVN=26.03
+	@$(MAKE) --no-print-directory bench SCALE=0.02 OVN=sid
 
 .PHONY: microbench
 microbench: ## run the Go benchmarks of single packages
@@ -403,18 +414,21 @@ image: build-console ## build the server's container image with Docker; IMAGE=NA
 	chmod -R a+rX bin/image
 	docker build -f packaging/Dockerfile -t '$(IMAGE)' bin/image
 
+# An advisory of a test tool may have no fix for months, and harms no user.
 .PHONY: audit
-audit: bin/govulncheck ## look up known vulnerabilities of both Go modules and of all npm packages
+audit: bin/govulncheck ## fail on known vulnerabilities in what we ship, and report those of test and build tools
 	@command -v npm >/dev/null || hack/setup.sh node
-	@failed=; \
-	for dir in . $(PROVIDER); do \
-		echo "== govulncheck in $$dir"; \
-		bin/govulncheck -C $$dir ./... || failed="$$failed $$dir"; \
-	done; \
-	for dir in $$(git ls-files '*package-lock.json' | xargs dirname); do \
+	@echo "== Test and build tools, which are only reported"; \
+	bin/govulncheck ./hack/... ./test/... || true; \
+	for dir in $(dir $(wildcard */*/package-lock.json)); do \
 		echo "== npm audit in $$dir"; \
-		npm audit --include=dev --prefix $$dir || failed="$$failed $$dir"; \
-	done; [ -z "$$failed" ] || { echo "make audit: failed:$$failed" >&2; exit 1; }
+		npm audit --include=dev --prefix $$dir || true; \
+	done
+	@echo "== What we ship"; failed=; \
+	bin/govulncheck ./cmd/ovn-vpc ./server/client || failed="$$failed ovn-vpc"; \
+	bin/govulncheck -C $(PROVIDER) . || failed="$$failed provider"; \
+	npm audit --omit=dev --prefix server/console || failed="$$failed console"; \
+	[ -z "$$failed" ] || { echo "make audit: failed:$$failed" >&2; exit 1; }
 
 ##@ Setup (the other targets install what they need)
 
@@ -431,7 +445,7 @@ setup-sandbox: ## install only the packages that ovn-vpc sandbox needs
 	@hack/setup.sh sandbox
 
 .PHONY: setup-compat
-setup-compat: ## also unpack OVN 25.03 and 26.03 into OVN_VPC_CACHE (root)
+setup-compat: ## also unpack the OVN of Debian trixie and sid into OVN_VPC_CACHE (root)
 	@hack/setup.sh compat
 
 .PHONY: setup-tofu

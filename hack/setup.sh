@@ -11,12 +11,13 @@
 #   hack/setup.sh dist     only the tools of dist.sh
 #   hack/setup.sh compat   also FRR, and unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc};
-#                          "compat SUITE" unpacks only trixie, sid or experimental
+#                          "compat SUITE" unpacks only trixie, sid or experimental;
+#                          "compat SUITE RELEASE" fails unless that suite has this release of OVN
 #   hack/setup.sh engine   Docker and Compose, unless they are already available
 #   hack/setup.sh kernel   also qemu, and unpacks Debian's kernel into the same cache
 #   hack/setup.sh hosts    only systemd-nspawn, and builds the images of test/hosts in the same cache
 #
-# On other distributions it installs nothing, and names the programs that are missing.
+# On other distributions it installs nothing, and names the missing programs and Fedora's packages for them.
 #
 # The script does not disturb an existing OVN or Open vSwitch installation. It never starts or
 # stops a service and never upgrades those packages. It disables the systemd units of newly
@@ -35,13 +36,15 @@ node_packages=()
 command -v node >/dev/null || node_packages+=(nodejs)
 command -v npm >/dev/null || node_packages+=(npm)
 suites=(trixie sid)
-if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("${@:2}"); fi
+if [ "${1:-}" = compat ] && [ $# -gt 1 ]; then suites=("$2"); fi
+required_release=${3:-}
 suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,ethtool
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
 '' | compat | demo | dist | download | engine | full | hosts | kernel | lint | node | sandbox) ;;
-'compat trixie' | 'compat sid' | 'compat experimental' | 'compat trixie sid') ;;
+'compat trixie' | 'compat sid' | 'compat experimental') ;;
+'compat trixie '??.?? | 'compat sid '??.?? | 'compat experimental '??.??) ;;
 *) echo "usage: $0 [compat|demo|dist|download|engine|full|hosts|kernel|lint|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
@@ -70,17 +73,36 @@ list_programs() {
 	esac
 }
 
+# name_fedora_package prints Fedora's name for the Debian package $1.
+name_fedora_package() {
+	case $1 in
+	openvswitch-switch) echo openvswitch ;;
+	iproute2) echo iproute ;;
+	iputils-ping) echo iputils ;;
+	isc-dhcp-client) echo dhcp-client ;;
+	bind9-dnsutils) echo bind-utils ;;
+	musl-tools) echo musl-gcc ;;
+	prometheus | promtool) echo /usr/bin/promtool ;; # the package's name depends on the release
+	docker.io) echo moby-engine ;;
+	ansible-lint) echo python3-ansible-lint ;;
+	*) echo "$1" ;;
+	esac
+}
+
 # require_programs fails unless the programs of the Debian packages $@ are installed.
 require_programs() {
-	local package program absent=()
+	local package program known absent=() fedora_packages=()
 	for package in "$@"; do
+		known=${#absent[@]}
 		for program in $(list_programs "$package"); do
 			PATH=$PATH:/usr/sbin:/sbin command -v "$program" >/dev/null || absent+=("$program")
 		done
+		[ ${#absent[@]} = "$known" ] || fedora_packages+=("$(name_fedora_package "$package")")
 	done
 	[ ${#absent[@]} != 0 ] || return 0
+
 	echo "setup: these programs are missing: ${absent[*]}" >&2
-	echo "setup: install them with your package manager; automatic installation needs Debian" >&2
+	echo "setup: automatic installation needs Debian; on Fedora, run: sudo dnf install ${fedora_packages[*]}" >&2
 	return 1
 }
 
@@ -99,27 +121,18 @@ run_quietly() {
 	return $status
 }
 
-# print_expected_release prints the release of OVN for which the Makefile selects suite $1.
-print_expected_release() {
-	case $1 in
-	trixie) echo 25.03 ;;
-	sid) echo 26.03 ;;
-	experimental) echo 26.09 ;;
-	esac
-}
-
 # is_unpacked succeeds if suite $1 was fully unpacked with the current package list.
 is_unpacked() { [ "$(cat "$cache/$1/.complete" 2>/dev/null)" = "$suite_packages" ]; }
 
-# require_release fails if the unpacked suite $1 has another release of OVN than the tests expect.
+# require_release fails if the caller has named a release of OVN, and the unpacked suite $1 has another one.
 require_release() {
-	local found expected
+	[ -n "$required_release" ] || return 0
+	local found
 	found=$(sed -nE '/^Package: ovn-common$/,/^$/s/^Version: ([0-9]+\.[0-9]+).*/\1/p' "$cache/$1/var/lib/dpkg/status")
-	expected=$(print_expected_release "$1")
-	[ "$found" != "$expected" ] || return 0
+	[ "$found" != "$required_release" ] || return 0
 
-	echo "setup: Debian $1 in $cache/$1 has OVN $found, but the tests expect $expected" >&2
-	echo "setup: if that copy is old, delete it; if Debian has moved on, update the suites in the Makefile and in $0" >&2
+	echo "setup: Debian $1 in $cache/$1 has OVN $found, not $required_release" >&2
+	echo "setup: if that copy is old, delete it; to use the release that it has, run make with OVN=$1" >&2
 	return 1
 }
 

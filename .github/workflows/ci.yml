@@ -20,15 +20,15 @@ jobs:
         target:
           - lint
           - docs-site
-          # Together, these three are `make test FULL=1 OVN=25.03`.
-          - test-namespaces FULL=1 OVN=25.03
-          - test-internal FULL=1 OVN=25.03
-          - test-rest FULL=1 OVN=25.03
+          # Together, these three are `make test FULL=1 OVN=trixie`.
+          - test-namespaces FULL=1 OVN=trixie
+          - test-internal FULL=1 OVN=trixie
+          - test-rest FULL=1 OVN=trixie
           - test
-          - test-race OVN=25.03
+          - test-race OVN=trixie
           - test-compat-short
           - test-kernel-short
-          - test-provider-short OVN=25.03
+          - test-provider-short OVN=trixie
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     # The make targets install Debian packages and create network namespaces.

@@ -16,7 +16,7 @@ import (
 )
 
 // TestDoctorNamesOlderController lets a hypervisor miss an upgrade of OVN. It takes the older ovn-controllers from
-// the roots in $OVN_VPC_TEST_OLDER_ROOTS, which the stages for OVN 26.03 and 26.09 set. Otherwise, only the release under test runs.
+// the roots in $OVN_VPC_TEST_OLDER_ROOTS, which the stages for sid and experimental set. Otherwise, only the release under test runs.
 func TestDoctorNamesOlderController(t *testing.T) {
 	l := labtest.NewTestLab(t, lab.Options{Hypervisors: 1})
 	hv1 := l.Hypervisors[0]
@@ -42,6 +42,11 @@ func TestDoctorNamesOlderController(t *testing.T) {
 	waitForDoctor(isCurrent)
 
 	for _, root := range filepath.SplitList(os.Getenv("OVN_VPC_TEST_OLDER_ROOTS")) {
+		if labtest.VersionIn(t, root) >= labtest.Version(t) {
+			t.Log("this suite has caught up, and is no longer older:", root)
+			continue
+		}
+
 		t.Log("ovn-controller of", root)
 		require.NoError(t, hv1.ReplaceController(t.Context(), root))
 		waitForDoctor(isOlder)

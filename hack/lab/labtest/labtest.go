@@ -28,7 +28,13 @@ func Root() string { return os.Getenv(RootEnv) }
 // Version returns the release of the OVN that tests run, such as "25.03".
 func Version(t testing.TB) string {
 	t.Helper()
-	binaries, err := sandbox.FindBinaries(Root(), "ovn-northd")
+	return VersionIn(t, Root())
+}
+
+// VersionIn is like Version, for the OVN in another root directory.
+func VersionIn(t testing.TB, root string) string {
+	t.Helper()
+	binaries, err := sandbox.FindBinaries(root, "ovn-northd")
 	require.NoError(t, err)
 	out, err := binaries.Run(t.Context(), "ovn-northd", "--version")
 	require.NoError(t, err)

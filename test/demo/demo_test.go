@@ -5,7 +5,9 @@ package demo_test
 import (
 	"context"
 	"flag"
+	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -58,8 +60,14 @@ func TestDemoScenarios(t *testing.T) {
 	} else {
 		testflag.LongOnly(t) // CI runs the same scenarios in the Compose lab.
 	}
-	report, err := demo.Run(t.Context(), openEnvironment(t), t.Output())
+	var output strings.Builder
+	report, err := demo.Run(t.Context(), openEnvironment(t), io.MultiWriter(t.Output(), &output))
 	require.NoError(t, err)
+	t.Run("README quotes the output", func(t *testing.T) {
+		quote := regexp.MustCompile("(?s)```text\n(.+?)```").FindStringSubmatch(readPage(t, "../README.md"))
+		require.NotNil(t, quote)
+		require.Contains(t, output.String(), quote[1])
+	})
 	t.Run("least privilege", func(t *testing.T) { requireLeastPrivilege(t, report.LeastPrivilege) })
 	t.Run("connectivity", func(t *testing.T) { requireConnectivity(t, report.Connectivity) })
 	t.Run("drops and hits", func(t *testing.T) {

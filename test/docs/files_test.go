@@ -43,7 +43,7 @@ func TestPagesShowCurrentFiles(t *testing.T) {
 // The README's plan against real connections needs hypervisors. The lab's test runs the guide that it quotes.
 func TestReadmeQuotesTheLeastPrivilegeGuide(t *testing.T) {
 	pages := readPages(t, "README.md", "docs/how-to/least-privilege.md")
-	quote := regexp.MustCompile("(?s)```text\n(.+?)```").FindStringSubmatch(pages[filepath.Join(root, "README.md")])
+	quote := regexp.MustCompile("(?s)```text\n(The change would.+?)```").FindStringSubmatch(pages[filepath.Join(root, "README.md")])
 	require.NotNil(t, quote)
 	assert.Contains(t, pages[filepath.Join(root, "docs/how-to/least-privilege.md")], quote[1])
 }

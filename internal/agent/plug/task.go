@@ -417,14 +417,14 @@ func (t *task) unplugInterface(ctx context.Context, iface managedInterface, rele
 	if stored.State == "" {
 		stored.State = hookPending
 		if t.want == nil {
-			t.waitForPortRelease(ctx, iface) // the port binding is gone, so a release is in progress
+			t.waitForPortRelease(ctx, iface, releaseSlot) // the port binding is gone, so a release is in progress
 		}
 		// Removing iface-id makes ovn-controller release the port.
 		ids := map[string]string{keyState: stateUnplugging, keySince: t.formatNow(), vswitchdb.KeyIfaceID: "", keyPostDelete: stored.String()}
 		if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 			return err
 		}
-		t.waitForPortRelease(ctx, iface)
+		t.waitForPortRelease(ctx, iface, releaseSlot)
 	}
 
 	if err := t.kernel.removePlug(iface.config, iface.Name); err != nil {
@@ -471,7 +471,12 @@ func (t *task) runPostDeleteHook(ctx context.Context, iface managedInterface, st
 // waitForPortRelease waits for ovn-controller to remove ovn-installed from an interface. In OVN
 // 25.03, ovn-controller aborts if the interface is changed or deleted while it does so. The wait is
 // short because ovn-controller may not be running.
-func (t *task) waitForPortRelease(ctx context.Context, iface managedInterface) {
+//
+// It releases the worker slot first. After the deletion of a VPC, the waits of all its plugs time
+// out, and would delay the plugs of other VPCs.
+func (t *task) waitForPortRelease(ctx context.Context, iface managedInterface, releaseSlot func()) {
+	releaseSlot()
+
 	ctx, cancel := context.WithTimeout(ctx, portReleaseTimeout)
 	defer cancel()
 	err := pollUntil(ctx, func() (bool, error) {

@@ -45,6 +45,8 @@ func TestAgent(t *testing.T) {
 		{"PluggedExample", f.testPluggedExample},
 		{"PreservesUnmanagedInterfaces", f.testPreservesUnmanagedInterfaces},
 		{"RepairsPlugsAndRemovesOrphans", f.testRepairsPlugsAndRemovesOrphans},
+		{"RecreatesDeletedDevices", f.testRecreatesDeletedDevices},
+		{"ResumesInterruptedRecreation", f.testResumesInterruptedRecreation},
 		{"Migration", f.testMigration},
 		{"MigratedGuestIsUp", f.testMigratedGuestIsUp},
 		{"FailedPlugIsNotUp", f.testFailedPlugIsNotUp},

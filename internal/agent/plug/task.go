@@ -288,7 +288,7 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 		}
 	}
 
-	if err := t.configureInterface(ctx, iface.Name, old); err != nil {
+	if err := t.ensureDevice(ctx, iface, old, releaseSlot); err != nil {
 		return err
 	}
 	if err := t.waitUntilOpened(ctx, iface); err != nil {

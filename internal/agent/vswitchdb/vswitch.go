@@ -299,6 +299,13 @@ func (o OpenVSwitch) SetInterfaceMTU(ctx context.Context, i Interface, mtu int) 
 	return o.commit(ctx, txn.Transaction{Rows: []txn.RowChange{{Op: txn.Update, Table: interfaceTable, UUID: i.UUID, Columns: columns}}})
 }
 
+// ReplaceInterfaceType changes the type of an interface. It returns an nbdb.ConflictError unless the
+// interface exists and has the old type.
+func (o OpenVSwitch) ReplaceInterfaceType(ctx context.Context, id, old, value string) error {
+	columns := []txn.ColumnChange{{Column: "type", Old: old, New: value}}
+	return o.commit(ctx, txn.Transaction{Rows: []txn.RowChange{{Op: txn.Update, Table: interfaceTable, UUID: id, Columns: columns}}})
+}
+
 // SetBridge sets keys in a bridge's external_ids; an empty value removes the key.
 // It does nothing if the bridge does not exist.
 func (o OpenVSwitch) SetBridge(ctx context.Context, bridge string, set map[string]string) error {

@@ -23,6 +23,7 @@ import (
 // The times after which a guest replaces a setting by itself. For DHCPv4, see guest.leaseTime.
 const (
 	// forever is the lifetime of DHCPv6 leases, and of advertised prefixes, routes and DNS settings.
+	// dhclient also keeps its gateway, routes and MTU forever: its script applies them only to a new lease, not at a renewal.
 	forever time.Duration = math.MaxInt64
 	// guestNeighborLifetime is the time in which a guest notices that a neighbor's MAC is dead (RFC 4861, 7.3).
 	guestNeighborLifetime = time.Minute

@@ -59,9 +59,18 @@ func (s *TierSpec) disruptions(t Transition) []Disruption {
 			problem: func(guests string) string {
 				return "a route is no longer announced, so " + guests + " will be cut off from its destination"
 			},
-			fix:       "list the destinations that the guests need in spec.dhcp.routes",
+			fix:       "list the destinations that the guests need in spec.dhcp.routes; dhclient keeps the route until the guest is reconnected",
 			isDelayed: true,
 			measure:   guest.measureLostRoute,
+		},
+		cutoff{
+			cause: "new route",
+			field: "spec.dhcp",
+			problem: func(guests string) string {
+				return "dhclient keeps its old routes, which can cut off " + guests + " from the destinations of the changed routes"
+			},
+			fix:     restartInterface,
+			measure: guest.measureNewRoute,
 		},
 		cutoff{
 			cause: "lost DNS servers",
@@ -132,7 +141,7 @@ func (g guest) measureRouterChange(family IPFamily) (time.Duration, bool) {
 	isUsed := func(addr netip.Addr) bool { return slices.Contains(gateways, addr) }
 	switch {
 	case slices.ContainsFunc(listLostGateways(g.before, g.after), isUsed):
-		return g.leaseTime(family), true
+		return forever, true
 	case hasNewMAC && len(gateways) > 0:
 		return guestNeighborLifetime, true
 	}
@@ -203,6 +212,55 @@ func (s *TierSpec) routedIPv4() *netipx.IPSet {
 		}
 	}
 	return iputil.SetOf(prefixes)
+}
+
+// measureNewRoute covers the destinations that get their first route, or another next hop.
+func (g guest) measureNewRoute(family IPFamily) (time.Duration, bool) {
+	if family == IPv6 || !g.before.DHCP.IsEnabled() || !g.after.DHCP.IsEnabled() {
+		return 0, false
+	}
+
+	before := g.before.listIPv4Routes()
+	after := g.after.listIPv4Routes()
+
+	// The next hop can change only at the first address of a destination, or just after its last address.
+	for _, route := range slices.Concat(before, after) {
+		for _, addr := range []netip.Addr{route.Destination.Addr(), netipx.PrefixLastIP(route.Destination).Next()} {
+			nextHop := findNextHop(after, addr)
+			if nextHop.IsValid() && nextHop != findNextHop(before, addr) {
+				return forever, true
+			}
+		}
+	}
+	return 0, false
+}
+
+// listIPv4Routes returns the IPv4 routes that DHCP announces to destinations outside the tier. The next hop
+// 0.0.0.0 stands for any address of the router, because the change of a gateway has a warning of its own.
+func (s *TierSpec) listIPv4Routes() []DHCPRoute {
+	router := netip.IPv4Unspecified()
+	routes := s.DHCP.RoutesVia(router)
+	for i, route := range routes {
+		if slices.Contains(s.GatewayAddresses, route.NextHop) {
+			routes[i].NextHop = router
+		}
+	}
+
+	if s.DHCP.HasDefaultRoute() {
+		routes = append(routes, DHCPRoute{Destination: netip.PrefixFrom(netip.IPv4Unspecified(), 0), NextHop: router})
+	}
+	return routes
+}
+
+// findNextHop returns the next hop of the most specific route to addr, or the zero address if there is no route.
+func findNextHop(routes []DHCPRoute, addr netip.Addr) netip.Addr {
+	var best DHCPRoute
+	for _, route := range routes {
+		if route.Destination.Contains(addr) && route.Destination.Bits() > best.Destination.Bits() {
+			best = route
+		}
+	}
+	return best.NextHop
 }
 
 func (t Transition) measureLostDNSServers(g guest, family IPFamily) (time.Duration, bool) {

@@ -34,10 +34,10 @@ func (t Transition) listVPCCutoffs(s *VPCSpec) []Disruption {
 			cause: "MTU",
 			field: "spec.mtu",
 			problem: func(guests string) string {
-				return "guests do not all learn the new MTU at once, which can cut off " + guests + " from large packets"
+				return "guests do not all follow the new MTU, which can cut off " + guests + " from large packets"
 			},
 			fix:     fmt.Sprintf("run ip link set eth0 mtu %d in each guest, and likewise for its interface on the hypervisor", s.MTU),
-			measure: guest.measureNewMTU,
+			measure: func(g guest, family IPFamily) (time.Duration, bool) { return g.measureNewMTU(family, old.MTU, s.MTU) },
 		})
 	}
 
@@ -72,11 +72,12 @@ func (t Transition) listVPCCutoffs(s *VPCSpec) []Disruption {
 	return t.listCutoffs(t.listGuests(t.listAttachments()...), cutoffs...)
 }
 
-func (g guest) measureNewMTU(family IPFamily) (time.Duration, bool) {
-	if family == IPv6 && g.before.DHCP.IsEnabled() {
+func (g guest) measureNewMTU(family IPFamily, oldMTU, newMTU int) (time.Duration, bool) {
+	// Linux ignores an advertised MTU that exceeds the MTU of the interface, which dhclient does not change.
+	if family == IPv6 && g.before.DHCP.IsEnabled() && newMTU < oldMTU {
 		return advertisementInterval, true
 	}
-	return g.leaseTime(family), true
+	return forever, true
 }
 
 // usesResolver reports whether the guest has learned the address of the VPC's resolver in a family.

@@ -63,6 +63,8 @@ func listGuestChanges() map[string]guestChange {
 		tap       = "chassis: a, plug: {type: tap}"
 		noDHCP    = "enabled: false"
 		ownRoute  = "defaultRoute: false, routes: [{destination: 172.16.0.0/12, nextHop: 10.0.1.12}]"
+		viaGuest  = "routes: [{destination: 172.16.0.0/12, nextHop: 10.0.1.12}]"
+		oldRoutes = "Tier shop/app: spec.dhcp: dhclient keeps its old routes, .* 2 running guests .*: IPv4 indefinitely .on each guest's console"
 		moved     = "gatewayAddresses: [10.0.1.254]"
 		ownServer = "dnsServers: [9.9.9.9]"
 	)
@@ -95,7 +97,7 @@ func listGuestChanges() map[string]guestChange {
 
 		"gateway": {change: leasingTier("", moved), options: "router server_id",
 			want: "Tier shop/app: spec.gatewayAddresses: giving up the gateway 10.0.1.1 cuts off 2 running guests from other networks: " +
-				"IPv4 for up to 1h, IPv6 for up to 10m "},
+				"IPv4 indefinitely, IPv6 for up to 10m "},
 		"unused gateway": {stored: leasingTier(ownRoute), change: leasingTier(ownRoute, moved), want: "1 running guest .*: IPv6 for up to 10m "},
 		"static gateway": {stored: leasingTier(noDHCP), change: leasingTier(noDHCP, moved), want: "IPv4 indefinitely, IPv6 for up to 1m "},
 		"IPv6 gateway":   {change: leasingTier("", `gatewayAddresses: ["fd00:0:0:1::ff"]`), want: harmless},
@@ -103,7 +105,7 @@ func listGuestChanges() map[string]guestChange {
 		"kept gateway":   {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`, "gatewayAddresses: [10.0.1.1]"), want: harmless},
 		"smaller prefix": {change: tier("app", `10.0.1.0/25, "fd00:0:0:1::/80"`), want: harmless},
 		"gateway outside smaller prefix": {change: tier("app", `10.0.1.8/29, "fd00:0:0:1::/64"`),
-			want: "giving up the gateway 10.0.1.1 cuts off 2 running guests from other networks: IPv4 for up to 1h, IPv6 for up to 10m .on each"},
+			want: "giving up the gateway 10.0.1.1 cuts off 2 running guests from other networks: IPv4 indefinitely, IPv6 for up to 10m .on each"},
 		"static gateway outside smaller prefix": {stored: leasingTier(noDHCP),
 			change: tier("app", `10.0.1.0/24, "fd00:0:0:1::10/124"`, `gatewayAddresses: ["fd00:0:0:1::1e"], dhcp: {enabled: false}`),
 			want:   "giving up the gateway fd00:0:0:1::1 cuts off 1 running guest .*: IPv6 indefinitely"},
@@ -122,8 +124,16 @@ func listGuestChanges() map[string]guestChange {
 			want: "Tier shop/app: spec.dhcp.ipv6Mode: .* 1 running guest: IPv6 indefinitely "},
 		"end of SLAAC": {stored: leasingTier("ipv6Mode: slaac") + guest() + attachment("b", "app"), change: leasingTier(""), want: harmless},
 		"no default route": {change: leasingTier("defaultRoute: false"), options: "router_preference",
-			want: "a route is no longer announced, so 2 running guests .*: IPv4 within 1h "},
-		"other default route": {change: leasingTier("defaultRoute: false, routes: [{destination: 0.0.0.0/0, nextHop: 10.0.1.12}]"), want: harmless},
+			want: "a route is no longer announced, so 2 running guests .*: IPv4 within 1h .*dhclient keeps the route"},
+		"other default route": {change: leasingTier("defaultRoute: false, routes: [{destination: 0.0.0.0/0, nextHop: 10.0.1.12}]"), want: oldRoutes},
+		"first default route": {stored: leasingTier("defaultRoute: false"), change: leasingTier(""), want: oldRoutes},
+		"new route":           {change: leasingTier(viaGuest), want: oldRoutes},
+		"other next hop":      {stored: leasingTier(viaGuest), change: leasingTier("routes: [{destination: 172.16.0.0/12, nextHop: 10.0.1.11}]"), want: oldRoutes},
+		"removed next hop":    {stored: leasingTier(viaGuest), change: leasingTier(""), want: oldRoutes},
+		"narrower route":      {stored: leasingTier(viaGuest), change: leasingTier("routes: [{destination: 172.16.0.0/16, nextHop: 10.0.1.12}]"), want: oldRoutes},
+		"route to resolver":   {stored: leasingTier("defaultRoute: false"), change: leasingVPC(withResolver), want: oldRoutes},
+		"route via gateway":   {change: leasingTier("routes: [{destination: 172.16.0.0/12}, {destination: 192.168.0.0/16, nextHop: 10.0.1.1}]"), want: harmless},
+		"route without DHCP":  {stored: leasingTier(noDHCP), change: leasingTier(noDHCP + ", " + viaGuest), want: harmless},
 		"lost route": {stored: leasingTier(ownRoute), change: leasingTier("defaultRoute: false"), options: "classless_static_route",
 			want: "a route is no longer announced"},
 		"covered route": {stored: leasingTier(`routes: [{destination: 172.16.0.0/12}, {destination: "fd01::/16"}]`), change: leasingTier(""),
@@ -145,8 +155,8 @@ func listGuestChanges() map[string]guestChange {
 		"domain of the VPC": {stored: leasingVPC(withResolver), change: leasingVPC("dns: {enabled: true, domain: new.internal}"),
 			options: "domain_name dnssl", want: "spec.dns.domain: the search domain shop.internal .*: IPv4 for up to 1h, IPv6 indefinitely "},
 		"smaller MTU": {change: leasingVPC("mtu: 1300"), options: "mtu",
-			want: "VPC shop: spec.mtu: .* 2 running guests from large packets: IPv4 for up to 1h, IPv6 for up to 10m .*mtu 1300"},
-		"larger MTU": {change: leasingVPC("mtu: 9000"), want: "large packets"},
+			want: "VPC shop: spec.mtu: .* 2 running guests from large packets: IPv4 indefinitely, IPv6 for up to 10m .*mtu 1300"},
+		"larger MTU": {change: leasingVPC("mtu: 9000"), want: "large packets: IPv4 indefinitely, IPv6 indefinitely "},
 		// The old values of these options keep working. The user knows best what the new values do.
 		"custom options": {change: leasingTier("options: {ntp_server: 10.0.1.12}"), want: harmless,
 			options: "T1 T2 arp_cache_timeout bootfile_name bootfile_name_alt default_ttl domain_search_list ethernet_encap " +

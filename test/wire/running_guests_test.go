@@ -18,7 +18,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
-// configuringScript replaces dhclient's own script, which would change the host's files.
+// configuringScript replaces dhclient's own script, which would change the host's files. Unlike that script,
+// it also applies the routes and the MTU of a renewal, as systemd-networkd does.
 const configuringScript = `#!/bin/sh
 case $reason in
 BOUND | RENEW | REBIND | REBOOT)
@@ -167,7 +168,7 @@ func (w *wireLab) testExpiredLease(t *testing.T) {
 
 func (w *wireLab) testNewTierGateway(t *testing.T) {
 	g := w.startLeasingGuest(t, "")
-	warning := g.change(t, g.tierYAML("gatewayAddresses: [10.0.1.254]"), "gateway 10.0.1.1 cuts off .*: IPv4 for up to 1h, IPv6 for up to 10m$")
+	warning := g.change(t, g.tierYAML("gatewayAddresses: [10.0.1.254]"), "gateway 10.0.1.1 cuts off .*: IPv4 indefinitely, IPv6 for up to 10m$")
 	g.requireCutOff(t, leasingServer4, leasingServer6)
 	g.runRemedy(t, warning)
 }

@@ -15,7 +15,8 @@
 //
 // Analyzing a whole VPC is slow, and reads so much that the write would conflict with every attach. So most of the
 // code decides whether a change can matter at all. Start with gate.go, which calls gate_group.go for members,
-// gate_nat.go for floating IPs, and gate_network.go for external networks.
+// gate_nat.go for floating IPs, and gate_network.go for external networks. gate_rollback.go checks the state that
+// the rollback of an unconfirmed change would leave.
 //
 // # Words
 //

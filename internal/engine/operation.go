@@ -132,6 +132,7 @@ func (e *Engine) newOperation(kind api.Operation, ids []model.ID, build buildFun
 		OverwriteCorrupt:     e.OverwriteCorrupt,
 		ApprovePrune:         e.ApprovePrune,
 		Gate:                 op.checkTraffic,
+		RollbackGate:         op.checkRollbackExposure,
 		Report:               op.reportTraffic,
 		OnWithdrawal:         op.noteWithdrawal,
 		Checks:               plan.Checks{Tables: true},
@@ -182,6 +183,12 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 	defer done()
 	return slices.Concat(found, analysis.LintChange(limited, change), analysis.WarnAboutDNSForwarding(change),
 		analysis.WarnAboutUnfilteredGuests(change))
+}
+
+// checkRollbackExposure is the plan.RollbackGate. It keeps a rollback from publishing a guest.
+func (op *operation) checkRollbackExposure(ctx context.Context, vpc string, without, with, during model.View,
+	written []model.ID) diag.Diagnostics {
+	return analysis.CheckRollbackExposure(ctx, op.describeChange(&api.VPCPlan{VPC: vpc}, without, with, written), during)
 }
 
 // reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.

@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
@@ -18,10 +20,14 @@ var rollbackBase = opsVPC + link("shop", "ops") + vpc("shop", `10.0.0.0/16, "fd0
 	tier("t4", `10.0.4.16/28, "fd00:0:0:5::/64"`) + attachment("a4", "t4") + virtualIP("v4", "t4", "a4") +
 	portForward("x0", "22", "a0") + internalBalancer("x4", "t4", "backends: [a4]") + expectation("e0", "tier/t1", "tier/t0", "tcp", "allow")
 
-// drawProvisional returns the documents of a random apply. Unlike drawSet alone, it also resizes subnets and changes a link.
+// drawProvisional returns the documents of a random apply. Unlike drawSet alone, it also publishes guests,
+// resizes subnets and changes a link.
 func (g generator) drawProvisional(f *fixture) (text string, prune bool) {
-	if g.IntN(3) > 0 {
+	switch g.IntN(5) {
+	case 0, 1:
 		return g.drawSet(f)
+	case 2, 3:
+		return g.drawPublication(f), false
 	}
 
 	cidrs := g.pick("10.0.4.16/28", "10.0.4.16/29", "10.0.4.0/27", "10.0.4.0/24") + ", " +
@@ -33,10 +39,62 @@ func (g generator) drawProvisional(f *fixture) (text string, prune bool) {
 	return g.pick(resized, resized+balancer, balancer, acl("l0", "protocol: tcp"), offer, offer+inPeer), false
 }
 
-// changeGuests tries a few random changes of the attachments and floating IPs of shop. It reports whether it has deleted any.
-func (g generator) changeGuests(f *fixture) (hasDeleted bool) {
+// drawPublication makes the guests a0 and a1 private, under loose rules. It returns a change that
+// tightens some of the rules, and may assign a floating IP.
+func (g generator) drawPublication(f *fixture) string {
+	const everyone = "cidrs: [0.0.0.0/0]"
+	private := acl("l0", everyone) + securityGroup("s0", everyone) + tier("t1", "10.0.1.0/28", "acl: default-allow") +
+		floatingIP("x0") + floatingIP("x1")
+	f.t.Log("making the guests private:", f.with(engine.Options{OverrideExpectations: true}).tryApply(private))
+
+	rule := g.pick("protocol: tcp", "protocol: udp", "cidrs: [192.0.2.0/24]")
+	rules := g.pick(acl("l0", rule), securityGroup("s0", rule), acl("l0", rule)+tier("t1", "10.0.1.0/28", "acl: l0"))
+	return rules + g.pick("", floatingIP("new", g.pick("attachment: a0", "attachment: a1")))
+}
+
+func (g generator) drawAssignment() string {
+	return floatingIP(g.pick("x0", "x1"), g.pick("attachment: a0", "attachment: a1"))
+}
+
+// publicPacket is a packet from outside, with the way on which it reaches a guest.
+type publicPacket struct {
+	address, attachment string
+	source              netip.Addr
+	traffic             traffic.Packet
+}
+
+// probeExposure returns the packets of a sample that reach a guest of shop through NAT. It leaves out
+// the routed tiers, whose new guests get the old rules.
+func (f *fixture) probeExposure() (admitted []publicPacket) {
+	report, err := f.Analyzer().Exposure(f.ctx, nil, "shop")
+	require.NoError(f.t, err)
+
+	// The sample has the protocols and ports of the random rules and services.
+	sample, err := traffic.Parse("tcp 22, 23, 80, 40000; udp 22, 23, 80, 40000")
+	require.NoError(f.t, err)
+	packets, _ := sample.Only(traffic.IPv4).Headers(100)
+
+	for _, e := range report.Items {
+		if e.Attachment == "" {
+			continue
+		}
+		for _, source := range []netip.Addr{netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("198.51.100.7")} {
+			for _, packet := range packets {
+				if e.Packets.Traffic.Contains(packet) && e.Packets.From.Contains(source) {
+					admitted = append(admitted, publicPacket{e.Address, e.Attachment, source, packet})
+				}
+			}
+		}
+	}
+	return admitted
+}
+
+// changeGuests tries a few random changes of the attachments and floating IPs of shop. It reports whether it has
+// deleted any, and which packets have reached a guest meanwhile.
+func (g generator) changeGuests(f *fixture) (hasDeleted bool, admitted []publicPacket) {
 	for range g.IntN(4) {
 		edit := put(g.pick(g.drawDocument(model.KindAttachment), g.drawDocument(model.KindFloatingIP),
+			g.drawAssignment(), attachment("a1", "t1", g.pick("", "securityGroups: [s0]")),
 			attachment(g.pick("a0", "a4", "a5"), "t4", g.pick("", "addresses: [10.0.4.31]", "addresses: [10.0.4.20]"))))
 		if edit.ID.VPC != "shop" {
 			continue // another VPC may take what the rollback needs
@@ -48,8 +106,9 @@ func (g generator) changeGuests(f *fixture) (hasDeleted bool) {
 		_, err := f.Edit(f.ctx, edit)
 		f.t.Logf("meanwhile %s, deletes: %t: %v", edit.ID, deletes, err)
 		hasDeleted = hasDeleted || deletes && err == nil
+		admitted = append(admitted, f.probeExposure()...)
 	}
-	return hasDeleted
+	return hasDeleted, admitted
 }
 
 // encodeStructures returns the specs of all VPCs, without attachments and floating IPs.
@@ -101,6 +160,7 @@ func TestEveryAcceptedProvisionalChangeRollsBack(t *testing.T) {
 					}
 
 					before := f.encodeStructures()
+					admitted := f.probeExposure()
 					result, err := f.provisional().Apply(f.ctx, load(text), prune, api.WaitNone)
 					if err != nil {
 						requireError[*api.InvalidError](t, err)
@@ -111,12 +171,19 @@ func TestEveryAcceptedProvisionalChangeRollsBack(t *testing.T) {
 					for _, vpc := range result.VPCs {
 						t.Log("provisional:", vpc.Changes)
 					}
+					admitted = append(admitted, f.probeExposure()...)
 
-					onlyShopChanges := len(result.Unconfirmed) == 1 && result.Unconfirmed[0].VPC == "shop"
-					hasDeletedGuests := onlyShopChanges && g.changeGuests(f)
+					hasDeletedGuests := false
+					if len(result.Unconfirmed) == 1 && result.Unconfirmed[0].VPC == "shop" {
+						var meanwhile []publicPacket
+						hasDeletedGuests, meanwhile = g.changeGuests(f)
+						admitted = append(admitted, meanwhile...)
+					}
+
 					for _, u := range result.Unconfirmed {
 						rollBack(f, u)
 					}
+					require.Subset(t, admitted, f.probeExposure(), "the rollback has opened new traffic")
 					if !hasDeletedGuests {
 						require.Equal(t, before, f.encodeStructures())
 					}

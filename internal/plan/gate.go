@@ -158,7 +158,8 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 	}
 
 	vpc := model.Placeholder(model.VPCID(sp.scope))
-	switch expired := pending.Expired(sp.request.Now); {
+	expired := pending.Expired(sp.request.Now)
+	switch {
 	case sp.request.Mode != ModeCommit && expired: // only an operation that commits rolls it back
 		problem := pending.String() + " and has expired: it will be rolled back first, so the result may differ from this plan"
 		sp.report(vpc.FieldWarning("", problem, "roll it back, and plan again"))
@@ -167,13 +168,17 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 		return pendingError(pending)
 	case sp.changesStructure():
 		sp.report(vpc.FieldWarning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
-	case expired:
-		return nil // its rollback has already failed
 	}
 
 	previous, err := sp.loadRollbackState(ctx)
 	if err != nil || previous == nil {
 		return err
+	}
+
+	// The gate also runs if the rollback has already failed, because a server keeps trying.
+	sp.runRollbackGate(ctx, previous, pending)
+	if expired {
+		return nil
 	}
 	return sp.checkRollbackPossible(ctx, previous, pending)
 }
@@ -226,6 +231,9 @@ func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 
 	if err := sp.checkRestorable(ctx); err != nil {
 		return err
+	}
+	if sp.changesStructure() {
+		sp.runRollbackGate(ctx, sp.snap.Graph, nil)
 	}
 	return sp.checkRollbackPossible(ctx, sp.snap.Graph.Clone(), nil)
 }
@@ -294,12 +302,7 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *mod
 			continue
 		}
 
-		reject := func(problem string) {
-			if pending != nil {
-				problem += " (" + pending.String() + ")"
-			}
-			sp.report(c.after.FieldError("", problem, "apply it after the change is confirmed").WithCode(diag.CodeInUse))
-		}
+		reject := func(problem string) { sp.rejectUntilConfirmed(c.after.FieldError("", problem, ""), pending) }
 		if host, ok := c.after.Spec.(model.HostConfigurer); ok && host.ConfiguresHost() && pending != nil {
 			reject("a rollback could change the host routes that it configures")
 		}

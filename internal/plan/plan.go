@@ -49,6 +49,11 @@ type Authorizer interface {
 // plan. Reads through the views become preconditions. If the context ends, a gate may stop early, and planning fails.
 type Gate func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics
 
+// RollbackGate inspects the Runtime resources that a plan writes while the VPC's structure is provisional.
+// without and with are the states that a rollback would leave, without and with those writes. during is the state
+// after the plan. As for a Gate, reads through the views become preconditions.
+type RollbackGate func(ctx context.Context, vpc string, without, with, during model.View, written []model.ID) diag.Diagnostics
+
 // Mode says what the caller does with a plan.
 type Mode int
 
@@ -72,8 +77,9 @@ type Request struct {
 	Scopes []string
 
 	// Authorizers restrict the changes that follow from the mutations. Elements may be nil.
-	Authorizers []Authorizer
-	Gate        Gate // may be nil
+	Authorizers  []Authorizer
+	Gate         Gate         // may be nil
+	RollbackGate RollbackGate // may be nil
 	// Report, if not nil, is called like Gate, but only informs: its reads are not preconditions.
 	Report func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID)
 	// OnWithdrawal, if not nil, is called for each VPC that ends a link, even if planning then meets a conflict.

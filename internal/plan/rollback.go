@@ -1,0 +1,82 @@
+package plan
+
+import (
+	"context"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
+)
+
+// runRollbackGate lets the caller check the traffic that the written Runtime resources would get after a rollback.
+// previous has the structure that the rollback would restore. pending is nil if this plan is the provisional change.
+func (sp *scopePlanner) runRollbackGate(ctx context.Context, previous *model.Graph, pending *api.Unconfirmed) {
+	var changes []*change
+	var written []model.ID
+	for _, c := range sp.affected {
+		if !c.modified || c.id.Kind.Lifecycle() != model.Runtime {
+			continue
+		}
+		changes = append(changes, c)
+		if c.after != nil {
+			written = append(written, c.id)
+		}
+	}
+	if sp.request.RollbackGate == nil || len(written) == 0 {
+		return
+	}
+
+	// Predict the state after a rollback, without and with the written resources.
+	without := previous.Clone()
+	with := previous.Clone()
+	for _, id := range written {
+		with.Put(sp.planner.plan.Desired.Get(id))
+	}
+	for _, c := range changes {
+		if c.before == nil || c.after == nil { // previous can have the created resources; see loadRollbackState
+			deleteCascading(without, c.id)
+		}
+		if c.after == nil {
+			deleteCascading(with, c.id)
+		}
+	}
+
+	// The rollback deletes the structure that the provisional change has created, such as a tier with its attachments.
+	for _, r := range model.Structure(sp.planner.plan.Desired, sp.scope) {
+		if previous.Get(r.ID()) == nil {
+			deleteCascading(without, r.ID())
+			deleteCascading(with, r.ID())
+		}
+	}
+
+	for _, d := range sp.request.RollbackGate(ctx, sp.scope, sp.reads.View(without), sp.reads.View(with), sp.after, written) {
+		sp.rejectUntilConfirmed(d, pending)
+	}
+}
+
+// deleteCascading predicts a cascading deletion: it deletes a resource from state, and detaches or deletes its users.
+func deleteCascading(state *model.Graph, id model.ID) {
+	users := model.Users(state, id)
+	state.Delete(id)
+
+	for _, listed := range users {
+		user := state.Get(listed.ID()) // the recursion may have changed it
+		if user == nil {
+			continue
+		}
+		if detached := user.Detach(id); detached != nil {
+			state.Put(detached)
+		} else {
+			deleteCascading(state, user.ID())
+		}
+	}
+}
+
+// rejectUntilConfirmed reports an error about a resource that does not fit a rollback. pending may be nil.
+func (sp *scopePlanner) rejectUntilConfirmed(d diag.Diagnostic, pending *api.Unconfirmed) {
+	if pending != nil {
+		d.Problem += " (" + pending.String() + ")"
+	}
+	d.Fix = "apply it after the change is confirmed"
+	sp.report(d.WithCode(diag.CodeInUse))
+}

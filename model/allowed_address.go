@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // AllowedAddress is an additional address or prefix that port security lets a
@@ -95,6 +96,37 @@ func (s *AttachmentSpec) AllowedPrefixes() []netip.Prefix {
 		prefixes = append(prefixes, a.Prefix)
 	}
 	return prefixes
+}
+
+// losesAllowedAddress reports whether an allowed address or prefix is inside a prefix that the tier has lost,
+// and does not fit into the tier's new prefixes. A prefix that covers the whole subnet is for forwarding, and never counts.
+func (s *AttachmentSpec) losesAllowedAddress(tier *TierSpec, removed netip.Prefix) bool {
+	return slices.ContainsFunc(s.AllowedPrefixes(), func(p netip.Prefix) bool {
+		if p.Bits() <= removed.Bits() || !removed.Contains(p.Addr()) {
+			return false
+		}
+		if p.IsSingleIP() {
+			return !tier.hasHostAddress(p.Addr()) || slices.Contains(tier.GatewayAddresses, p.Addr())
+		}
+		return !iputil.CoveredBy(p, tier.CIDRs)
+	})
+}
+
+// validateAllowedAfterRollback applies losesAllowedAddress to a tier that shrinks without being in the input.
+// That happens when the planner validates an attachment against the tier that a rollback would restore.
+func (s *AttachmentSpec) validateAllowedAfterRollback(v *Validator, r, tier *Resource) {
+	replaced := v.Previous(tier.ID())
+	if replaced == nil || isInput(tier) {
+		return
+	}
+
+	spec := tier.Spec.(*TierSpec)
+	for _, p := range replaced.Spec.(*TierSpec).CIDRs {
+		if !iputil.CoveredBy(p, spec.CIDRs) && s.losesAllowedAddress(spec, p) {
+			v.reject(fieldRef{r, "spec.allowedAddresses"}, "", fmt.Sprintf("an allowed address in %s does not fit into %s", p, tier.ID()),
+				"use an address in "+joinValues(spec.CIDRs))
+		}
+	}
 }
 
 // ExtraSources returns the source addresses that the guest can use besides its own and its virtual

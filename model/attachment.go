@@ -260,6 +260,7 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 		return
 	}
 	s.validateFamilies(v, r, tier)
+	s.validateAllowedAfterRollback(v, r, tier)
 	for i, addr := range s.Addresses {
 		if at := (fieldRef{r, fieldpath.Index("spec.addresses", i)}); isValid(r, at.field) {
 			validateAddress(v, at, addr, tier)

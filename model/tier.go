@@ -196,7 +196,8 @@ func (v *Validator) removedPrefixes(tier *Resource) []netip.Prefix {
 }
 
 // listDisplacedAttachments returns the names of the tier's attachments that have an address in the removed prefix,
-// unless that is also a host address of a new prefix. The other users of addresses check them in validateVirtualAddress.
+// unless that is also a host address of a new prefix. That includes their allowedAddresses.
+// The other users of addresses check them in validateVirtualAddress.
 func (v *Validator) listDisplacedAttachments(tier *Resource, removed netip.Prefix) []string {
 	spec := tier.Spec.(*TierSpec)
 	isDisplaced := func(addr netip.Addr) bool { return removed.Contains(addr) && !spec.hasHostAddress(addr) }
@@ -205,7 +206,8 @@ func (v *Validator) listDisplacedAttachments(tier *Resource, removed netip.Prefi
 		if old := v.Previous(r.ID()); old != nil {
 			r = r.Inherit(old) // offline validation runs without allocation
 		}
-		return !slices.ContainsFunc(r.Spec.(*AttachmentSpec).Addresses, isDisplaced)
+		attachment := r.Spec.(*AttachmentSpec)
+		return !slices.ContainsFunc(attachment.Addresses, isDisplaced) && !attachment.losesAllowedAddress(spec, removed)
 	}))
 }
 

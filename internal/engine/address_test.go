@@ -122,6 +122,27 @@ func TestLinkLocalExclusionTracksRouterMAC(t *testing.T) {
 	require.Contains(t, f.nbctl("lsp-get-port-security", "shop/a"), " fe80::c58:aff:fe00:0 fe80::c58:aff:fe00:2/127 ")
 }
 
+func TestTierShrinksIfItsAllowedAddressesStillFit(t *testing.T) {
+	t.Parallel()
+	guest := func(allowed string) string {
+		return attachment("a", "app", "addresses: [10.0.1.9]", "allowedAddresses: ["+allowed+"]")
+	}
+	large := tier("app", "10.0.0.0/23")
+	small := tier("app", "10.0.1.0/25")
+	f := newFixture(t, shopWith("")+large)
+
+	// These are outside, the network address, the new gateway, and the broadcast address.
+	for _, allowed := range []string{"10.0.0.77", "10.0.0.64/28", "10.0.1.0", "10.0.1.1", "10.0.1.127", "00:00:5e:00:01:07 10.0.0.77"} {
+		f.apply(guest(allowed))
+		f.requireRejected(small, "Tier shop/app", "cannot shrink")
+	}
+	f.apply(small + guest("10.0.1.77"))
+
+	// A router or a firewall also forwards addresses that are not those of its tier.
+	f.apply(large + guest("10.0.1.64/28, 10.0.0.0/23, 10.0.0.0/16, 192.0.2.7"))
+	f.apply(small)
+}
+
 func TestTierShrinksIfItsAddressesStillFit(t *testing.T) {
 	t.Parallel()
 	large := leasingVPC() + tier("app", `10.0.0.0/23, "fd00::/63"`) + attachment("fits", "app", leasedAddresses)

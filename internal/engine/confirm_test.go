@@ -387,7 +387,12 @@ func TestEnlargedTierRollsBack(t *testing.T) {
 		return internalBalancer("lb", "app", append(fields, "backends: [a]")...)
 	}
 	runEachWayToRollBack(t, leasing+balancer()+virtualIP("v", "app", "a"), func(t *testing.T, f *fixture, rollBack func(*api.Unconfirmed)) {
-		u := f.applyProvisional(tier("app", `10.0.0.0/23, "fd00::/63"`))
+		enlarged := tier("app", `10.0.0.0/23, "fd00::/63"`)
+		sharing := attachment("new", "app", `addresses: [10.0.1.99, "fd00:0:0:1::99"]`, "allowedAddresses: [10.0.0.77]")
+		f.provisional().requireRejected(enlarged+sharing, "it would prevent a rollback")
+
+		u := f.applyProvisional(enlarged)
+		f.requireRejected(sharing, "it would prevent a rollback")
 		for _, address := range []string{"10.0.0.9", "10.0.1.0", "10.0.1.1", "fd00::9", "fd00:0:0:1::"} {
 			f.requireRejected(attachment("new", "app", `addresses: ["`+address+`"]`), "it would prevent a rollback")
 		}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -297,6 +298,14 @@ func (sp *scopePlanner) checkRestorable(ctx context.Context) error {
 // Suppose that a pending change has created the tier "db". A later attachment to "db" is rejected,
 // because the rollback would have to delete it together with the tier.
 func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *model.Graph, pending *api.Unconfirmed) error {
+	// The validator must see the structure that the rollback replaces, for example to notice that a tier shrinks.
+	getReplaced := func(id model.ID) *model.Resource {
+		if id.Kind.Lifecycle() == model.Versioned {
+			return cmp.Or(sp.planner.plan.Desired.Get(id), sp.snap.Graph.Get(id))
+		}
+		return sp.snap.Graph.Get(id)
+	}
+
 	for _, c := range sp.affected {
 		if !c.modified || c.after == nil || c.id.Kind.Lifecycle() != model.Runtime {
 			continue
@@ -325,7 +334,7 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *mod
 
 		// What survives the rollback must be valid in the old structure.
 		previous.Put(survivor)
-		validator := model.NewValidator([]*model.Resource{survivor}, sp.snap.Graph.Get)
+		validator := model.NewValidator([]*model.Resource{survivor}, getReplaced)
 		resources := append(previous.Referrers(c.id, model.IndexAll), survivor)
 		found, err := validator.Validate(ctx, sp.reads.View(previous), resources)
 		if err != nil {

@@ -477,6 +477,15 @@ scenario("history shows a new revision and its diff", "#/vpcs/shop/history", asy
   await see(page, "create Tier web");
 });
 
+scenario("a change whose rollback has failed is still in effect", "#/plan", async (page) => {
+  const unconfirmed = { vpc: "shop", number: 1, until: "2020-06-15T12:00:00Z", manager: "cli", id: "x" };
+  const entries = [{ number: 1, time: "2020-06-15T11:00:00Z", manager: "cli", operation: "apply", summary: "+1 vpc" }];
+  await page.route("**/vpcs/shop/history", (route) => route.fulfill({ json: { vpc: "shop", entries, unconfirmed } }));
+  await page.goto(`${server.url}/#/`);
+  await link(page, "unconfirmed change still in effect").click();
+  await see(page, "Revision 1 is still in effect, although it was not confirmed");
+});
+
 // This adds revisions, so it must follow the scenario for the history.
 scenario("trace accepts services and ADDRESS:PORT, and shows notes", "#/vpcs/shop/trace", async (page) => {
   const forward = { ports: [2222], targetPorts: [22], attachment: "app-1" };

@@ -3,6 +3,7 @@ package view
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -18,8 +19,21 @@ func (p *Printer) PrintHistory(history *api.History) {
 	}
 	p.printTable("", rows)
 	if history.Unconfirmed != nil {
-		p.Printf("%s (by the clock of the host that applied it).\n", history.Unconfirmed)
+		p.printUnconfirmed(history.Unconfirmed)
 	}
+}
+
+// printUnconfirmed says that a change is in effect. It does so even before the deadline, because the user may
+// have interrupted the wait, and that rollback may have failed.
+func (p *Printer) printUnconfirmed(u *api.Unconfirmed) {
+	if !u.Expired(time.Now()) {
+		p.Printf("%s (by the clock of the host that applied it). It is still in effect.\n", u)
+		return
+	}
+
+	p.Printf("Revision %d is still in effect, although it was not confirmed by %s: its rollback has failed or has not run.\n",
+		u.Number, u.Until.Format(time.RFC3339))
+	p.Printf("Undo it with %q, which names any obstacle, or keep it with \"ovn-vpc confirm %s\".\n", u.RollbackCommand(), u.VPC)
 }
 
 func formatOperation(e api.HistoryEntry) string {

@@ -8,11 +8,17 @@ import { Await, Badge, Empty, formatTime, toYAML, useMore } from "../ui";
 
 type Entry = Schemas["HistoryEntry"];
 
+/** useHistory loads the history of a VPC. isOverdue is set if a change has outlived its deadline for confirmation. */
+export function useHistory(vpc: string, options?: { refetchInterval: number }) {
+  const send = (signal: AbortSignal) => client.GET("/v1/vpcs/{vpc}/history", { params: { path: { vpc } }, signal });
+  const query = useApi(["vpc", vpc, "history"], send, options);
+  const unconfirmed = query.data?.unconfirmed;
+  return { query, isOverdue: !!unconfirmed && Date.parse(unconfirmed.until) <= query.dataUpdatedAt };
+}
+
 export function HistoryView({ inventory: { vpc } }: { inventory: Inventory }) {
   const { revision } = useRoute().params;
-  const query = useApi(["vpc", vpc, "history"], (signal) =>
-    client.GET("/v1/vpcs/{vpc}/history", { params: { path: { vpc } }, signal }),
-  );
+  const { query, isOverdue } = useHistory(vpc);
   const render = ({ entries, unconfirmed }: Schemas["History"]) => {
     if (entries.length === 0) return <Empty>This VPC has no revisions.</Empty>;
     const selected = revision ? entries.find((entry) => String(entry.number) === revision) : entries[0];
@@ -36,7 +42,10 @@ export function HistoryView({ inventory: { vpc } }: { inventory: Inventory }) {
         <div className="content">
           {unconfirmed && (
             <p className="message warning">
-              Revision {unconfirmed.number} is rolled back at {formatTime(unconfirmed.until)} unless it is confirmed.
+              Revision {unconfirmed.number} is still in effect
+              {isOverdue
+                ? `, although it was not confirmed by ${formatTime(unconfirmed.until)}: its rollback has failed or has not run.`
+                : `. It is rolled back at ${formatTime(unconfirmed.until)} unless it is confirmed.`}
             </p>
           )}
           {selected ? (

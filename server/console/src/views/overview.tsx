@@ -6,6 +6,7 @@ import { nounOf } from "../resources";
 import { href, useRoute, useTitle, vpcHref } from "../route";
 import { Await, Badge, Diagnostics, Filter, formatNumber, plural, Table, Usage } from "../ui";
 import { ChassisTable } from "./chassis";
+import { useHistory } from "./history";
 
 const often = { refetchInterval: 5000 };
 /** For requests that make the server read much. */
@@ -84,6 +85,7 @@ function VPCRow({
     (signal) => client.GET("/v1/resources", { params: { query: { vpc } }, signal }),
     interval,
   );
+  const { isOverdue } = useHistory(vpc, seldom);
   const resources = query.error ? undefined : query.data?.items;
   const prefixes = resources?.flatMap((r) =>
     r.kind === "Tier" ? r.status.prefixes.map((p) => ({ ...p, tier: r.metadata.name })) : [],
@@ -105,6 +107,11 @@ function VPCRow({
           : query.error
             ? "unknown"
             : "..."}
+        {isOverdue && (
+          <a href={vpcHref(vpc, "history")}>
+            <Badge tone="bad" label="unconfirmed change still in effect" />
+          </a>
+        )}
       </td>
       <td>
         <Drift vpc={vpc} {...drift} />

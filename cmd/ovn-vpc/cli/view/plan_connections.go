@@ -20,7 +20,12 @@ func (p *Printer) PrintPlanConnections(plan *api.Plan, now time.Time) {
 }
 
 func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, now time.Time) {
-	checked := FormatCount(predicted.Checked, "recorded connection")
+	noun := "recorded connection"
+	if slices.ContainsFunc(predicted.Coverage.Gaps, func(gap api.Gap) bool { return gap.Reason == api.GapOutdated }) {
+		noun = "checked connection" // the recording has more
+	}
+	checked := FormatCount(predicted.Checked, noun)
+
 	switch {
 	case !predicted.Coverage.LogConnections:
 		p.Printf("The connections of VPC %s cannot be checked: they are not recorded. Apply spec.logConnections first.\n", vpc)
@@ -30,7 +35,7 @@ func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, no
 	case predicted.Checked == 0:
 		p.Printf("VPC %s has no recorded connections to check.\n", vpc)
 	case len(predicted.Denied) == 0 && predicted.Checked == 1:
-		p.Printf("The change would not break the only recorded connection in VPC %s.\n", vpc)
+		p.Printf("The change would not break the only %s in VPC %s.\n", noun, vpc)
 	case len(predicted.Denied) == 0:
 		p.Printf("The change would break none of the %s in VPC %s.\n", checked, vpc)
 	default:

@@ -174,7 +174,7 @@ func (d differences) listPaths(schema blockSchema, prefix string, configured, st
 func TestEveryAttributeIsWrittenAsPlanned(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
-	w := i.newWorkspace()
+	w := i.newWorkspaceAs(admin)
 	schemas := w.readResourceSchemas()
 	d := differences{fields: map[string]bool{}}
 

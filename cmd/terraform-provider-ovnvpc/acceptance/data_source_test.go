@@ -52,7 +52,7 @@ func TestDataSourceOfEachKind(t *testing.T) {
 		}
 		hcl.WriteString("}\n")
 	}
-	w := i.newWorkspace()
+	w := i.newWorkspaceAs(wideEditor)
 	data := w.readData(hcl.String())
 
 	var kinds []model.Kind
@@ -88,7 +88,7 @@ data "ovnvpc_trace" "inbound" {
 data "ovnvpc_verify" "clinic" { vpc = "clinic" }
 data "ovnvpc_exposure" "clinic" { vpc = "clinic" }
 `
-	w := i.newWorkspace()
+	w := i.newWorkspaceAs(wideEditor)
 	require.Regexp(t, `"sql" \{ tier records has no attachments`, w.fail(hcl, "plan"))
 	i.cli("{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: db-1, vpc: clinic}, spec: {tier: records}}", "apply", "-f", "-")
 	data := w.readData(hcl)

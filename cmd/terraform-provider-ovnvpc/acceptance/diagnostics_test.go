@@ -12,7 +12,7 @@ import (
 
 func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
 	t.Parallel()
-	w := newInstallation(t).newWorkspace()
+	w := newPublicInstallation(t).newWorkspace()
 	withRule := func(lines ...string) string {
 		return withBlocks(t, publicVPC, `acl "other" {}`, block(`acl "web"`,
 			block("rule", "number = 30", `protocol = "tcp"`),
@@ -22,8 +22,8 @@ func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
 	for _, c := range []struct{ name, command, hcl, summary, line string }{
 		{
 			name: "loader", command: "validate",
-			hcl:     edit(t, publicVPC, `"192.0.2.0/24"`, `"192.0.2.0/33"`),
-			summary: "ExternalNetwork internet cidrs[0]:", line: `cidrs = ["192.0.2.0/33"]`,
+			hcl:     edit(t, publicVPC, `"10.0.0.0/16"`, `"10.0.0.0/33"`),
+			summary: "VPC shop cidrs[0]:", line: `cidrs = ["10.0.0.0/33"]`,
 		},
 		{
 			name: "loader, in a member", command: "plan",
@@ -42,7 +42,7 @@ func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
 		},
 		{
 			name: "server, in a member", command: "apply -auto-approve",
-			hcl:     edit(t, publicVPC, "ovnvpc_external_network.internet.name", `"missing"`),
+			hcl:     edit(t, publicVPC, `network = "internet"`, `network = "missing"`),
 			summary: "Gateway shop/internet network:", line: `network = "missing"`,
 		},
 		{

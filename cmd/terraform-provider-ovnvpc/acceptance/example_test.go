@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
@@ -185,6 +186,17 @@ func (e *example) listImports() string {
 	return blocks.String()
 }
 
+// chooseToken returns an editor's token, unless the example has a shared resource or a restricted field.
+func (e *example) chooseToken() string {
+	editor := auth.Principal{Role: auth.Editor, VPCs: []string{auth.AllVPCs}}
+	for _, r := range e.resources {
+		if editor.Authorize(nil, r).HasErrors() {
+			return admin
+		}
+	}
+	return wideEditor
+}
+
 // listExamples returns the names of the examples that have specs.
 func listExamples(t *testing.T) (names []string) {
 	files, err := filepath.Glob(root + "/examples/*/*.yaml")
@@ -204,7 +216,7 @@ func TestExamples(t *testing.T) {
 			dir := filepath.Join(root, "examples", name)
 			e := loadExample(t, dir)
 			i := newInstallation(t)
-			w := i.newWorkspace()
+			w := i.newWorkspaceAs(e.chooseToken())
 			w.writeFile("main.tf.json", e.convert(t))
 			w.expect(0, "apply", "-auto-approve")
 			w.requireEmptyPlan()
@@ -212,7 +224,7 @@ func TestExamples(t *testing.T) {
 			require.ElementsMatch(t, slices.Collect(maps.Keys(e.documents)), slices.Collect(maps.Keys(i.export())))
 			i.cli("", "plan", "-f", dir, "--exit-code")
 
-			imported := i.newWorkspace()
+			imported := i.newWorkspaceAs(e.chooseToken())
 			imported.configure(e.listImports())
 			imported.expect(0, "plan", "-generate-config-out=generated.tf")
 			require.Contains(t, imported.apply(e.listImports()), "imported, 0 added, 0 changed, 0 destroyed")
@@ -228,7 +240,7 @@ func TestOpenTofuExample(t *testing.T) {
 	hcl, err := os.ReadFile(root + "/examples/opentofu/main.tf")
 	require.NoError(t, err)
 	i := newInstallation(t)
-	w := i.newWorkspace()
+	w := i.newWorkspaceAs(admin) // the example has an external network
 	w.writeFile("providers.tf", "")
 	out := w.apply(string(hcl))
 	require.Regexp(t, `exposed = tolist\(\[ "192\.0\.2\.\d+ tcp 443", \]\)`, out)

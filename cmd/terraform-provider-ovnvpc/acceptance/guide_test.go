@@ -64,7 +64,7 @@ func TestGuideFindsChangesMadeElsewhere(t *testing.T) {
 func TestGuideUsesAddressOfAttachmentInVPC(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	withAddress := func(address string) string {
 		return withBlocks(t, publicVPC,
@@ -88,7 +88,7 @@ func TestGuideUsesAddressOfAttachmentInVPC(t *testing.T) {
 func TestGuideRenamesSecurityGroup(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	withGroups := func(used string, names ...string) string {
 		var groups []string
@@ -110,7 +110,7 @@ func TestGuideRenamesSecurityGroup(t *testing.T) {
 func TestGuideSwapsFloatingIPs(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	const (
 		blue  = "ovnvpc_attachment.blue.id"
@@ -140,7 +140,7 @@ func TestGuideSwapsFloatingIPs(t *testing.T) {
 func TestGuideMovesTierToAnotherPrefix(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	withPrefixes := func(cidrs, address string) string {
 		return withBlocks(t, publicVPC, block(`tier "app"`, "cidrs = "+cidrs)) +
@@ -159,7 +159,7 @@ func TestGuideMovesTierToAnotherPrefix(t *testing.T) {
 func TestGuideReplacesVPC(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	withLifecycle := func(lifecycle string) string {
 		return publicVPC + attachment("vm", `tier = "web"`, lifecycle) +

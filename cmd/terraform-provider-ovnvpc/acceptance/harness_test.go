@@ -3,6 +3,7 @@ package acceptance_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -36,6 +37,18 @@ const requiredProviders = `terraform {
 }
 `
 
+// The tokens of the server. A workspace uses shopEditor, which the guide asks for, unless its test needs more.
+const (
+	shopEditor = "shop-editor"
+	// wideEditor covers the VPCs of all tests. Its pattern is not "*", which would also show the whole installation.
+	wideEditor = "wide-editor"
+	// admin is for external networks, offerings and restricted fields.
+	admin = "admin"
+)
+
+// grants has the role and the VPCs of each token.
+var grants = map[string]string{shopEditor: "editor shop", wideEditor: "editor [a-z]*", admin: "admin *"}
+
 // installation is a sandbox with a server.
 type installation struct {
 	t       *testing.T
@@ -44,9 +57,23 @@ type installation struct {
 	server  *program.Server
 }
 
-func newInstallation(t *testing.T, serverFlags ...string) *installation {
+func newInstallation(t *testing.T) *installation {
+	var lines []byte
+	for token, grant := range grants {
+		lines = fmt.Appendf(lines, "%s %s %x\n", token, grant, sha256.Sum256([]byte(token)))
+	}
+	tokens := filepath.Join(t.TempDir(), "tokens")
+	require.NoError(t, os.WriteFile(tokens, lines, 0o600))
+
 	i := &installation{t: t, program: program.Build(t, root), sandbox: labtest.NewTestSandbox(t, sandbox.Options{})}
-	i.server = program.Serve(t, i.program, append([]string{"--nb", i.sandbox.NB()}, serverFlags...)...)
+	i.server = program.Serve(t, i.program, "--nb", i.sandbox.NB(), "--tokens", tokens)
+	return i
+}
+
+// newPublicInstallation returns an installation with the external network internet.
+func newPublicInstallation(t *testing.T) *installation {
+	i := newInstallation(t)
+	i.cli("", "create", "externalnetwork", "internet", "--set=physicalNetwork=physnet1", "--set=cidrs=192.0.2.0/24", "--set=chassis=hv1")
 	return i
 }
 
@@ -73,8 +100,11 @@ type workspace struct {
 	env []string
 }
 
-// newWorkspace returns a workspace that uses the installation's server, and needs no "tofu init".
-func (i *installation) newWorkspace() *workspace {
+// newWorkspace returns a workspace with the token shopEditor.
+func (i *installation) newWorkspace() *workspace { return i.newWorkspaceAs(shopEditor) }
+
+// newWorkspaceAs returns a workspace that uses the installation's server with a token, and needs no "tofu init".
+func (i *installation) newWorkspaceAs(token string) *workspace {
 	providerDir := os.Getenv("OVN_VPC_TEST_PROVIDER_DIR")
 	require.NotEmpty(i.t, providerDir, "run make test-provider")
 	w := &workspace{t: i.t, dir: i.t.TempDir()}
@@ -82,7 +112,7 @@ func (i *installation) newWorkspace() *workspace {
 	w.writeFile("tofurc", fmt.Sprintf("provider_installation {\n  dev_overrides {\n    \"ovn-vpc/ovnvpc\" = %q\n  }\n}\n", providerDir))
 	w.env = []string{
 		"HOME=" + w.dir, "TMPDIR=" + os.TempDir(), "TF_CLI_CONFIG_FILE=" + filepath.Join(w.dir, "tofurc"),
-		"TF_CLI_ARGS=-no-color", "TF_INPUT=0", "OVN_VPC_SERVER=" + i.server.URL(),
+		"TF_CLI_ARGS=-no-color", "TF_INPUT=0", "OVN_VPC_SERVER=" + i.server.URL(), "OVN_VPC_TOKEN=" + token,
 	}
 	return w
 }

@@ -201,22 +201,16 @@ func TestPreviewSurvivesRemovalOfTierWithAttachments(t *testing.T) {
 func TestImmutableFieldReplacesOnlyItsMember(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
-	hcl := withBlocks(t, publicVPC, `peering "partner" { peer = "first" }`) + attachment("vm", `tier = "web"`) + `
-resource "ovnvpc_external_network" "other" {
-  name             = "other"
-  physical_network = "physnet2"
-  cidrs            = ["198.51.100.0/24"]
-  chassis          = ["hv1"]
-}
-`
+	hcl := withBlocks(t, publicVPC, `peering "partner" { peer = "first" }`) + attachment("vm", `tier = "web"`)
+	i.cli("", "create", "externalnetwork", "other", "--set=physicalNetwork=physnet2", "--set=cidrs=198.51.100.0/24", "--set=chassis=hv1")
 	w.apply(hcl)
 	before := i.cli("", "export")
-	require.Contains(t, w.fail(edit(t, hcl, "ovnvpc_external_network.internet.name", `"typo"`), "apply", "-auto-approve"), "typo")
+	require.Contains(t, w.fail(edit(t, hcl, `network = "internet"`, `network = "typo"`), "apply", "-auto-approve"), "typo")
 	require.Equal(t, before, i.cli("", "export"), "the gateway stays if its replacement is invalid")
 
-	out := w.apply(edit(t, hcl, "ovnvpc_external_network.internet.name", "ovnvpc_external_network.other.name", `"first"`, `"second"`))
+	out := w.apply(edit(t, hcl, `network = "internet"`, `network = "other"`, `"first"`, `"second"`))
 	require.Contains(t, out, "Warning: Members of VPC shop are replaced")
 	require.Contains(t, out, "0 added, 1 changed, 0 destroyed")
 	require.Equal(t, "other", readSpec[*model.GatewaySpec](i, model.KindGateway, "internet").Network)

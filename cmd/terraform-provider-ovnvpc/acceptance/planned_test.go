@@ -203,7 +203,7 @@ resource "ovnvpc_route" "blocked" {
   destination = "198.51.100.0/24"
   blackhole   = true
 }`
-	w := i.newWorkspace()
+	w := i.newWorkspaceAs(wideEditor)
 	w.apply(route)
 	const opened = "Deleting Route first/blocked changes the traffic of VPC first"
 	moved := edit(t, route, "first", "second")
@@ -267,7 +267,7 @@ func TestRetryDoesNotUndoConcurrentChange(t *testing.T) {
 func TestStalePlanDoesNotRestoreRemovedBackend(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	kept := publicVPC + attachment("a", `tier = "web"`)
 	w.apply(kept + attachment("b", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.a.id, ovnvpc_attachment.b.id]"))
@@ -283,7 +283,7 @@ func TestStalePlanDoesNotRestoreRemovedBackend(t *testing.T) {
 func TestApplyShowsWhatThePlanCouldNot(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	hcl := publicVPC + attachment("vm", `tier = "web"`) + inShop(model.KindFloatingIP, "vm", "attachment = ovnvpc_attachment.vm.id")
 	w.configure(hcl)

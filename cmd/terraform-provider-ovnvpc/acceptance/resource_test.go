@@ -11,13 +11,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
+// publicVPC needs the external network of newPublicInstallation.
 const publicVPC = `
-resource "ovnvpc_external_network" "internet" {
-  name             = "internet"
-  physical_network = "physnet1"
-  cidrs            = ["192.0.2.0/24"]
-  chassis          = ["hv1"]
-}
 resource "ovnvpc_vpc" "shop" {
   name  = "shop"
   cidrs = ["10.0.0.0/16"]
@@ -30,7 +25,7 @@ resource "ovnvpc_vpc" "shop" {
     acl   = "default-allow"
   }
   gateway "internet" {
-    network = ovnvpc_external_network.internet.name
+    network = "internet"
   }
 }
 `
@@ -119,7 +114,7 @@ resource "ovnvpc_vpc" "shop" {
 func TestRoutedNetworkKeepsItsEmptyList(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
-	w := i.newWorkspace()
+	w := i.newWorkspaceAs(admin)
 	network := func(attributes ...string) string {
 		common := []string{`name = "fabric"`, `physical_network = "p"`, `cidrs = ["203.0.113.0/29"]`, `chassis = ["a", "b"]`}
 		return block(`resource "ovnvpc_external_network" "fabric"`, append(common, attributes...)...)
@@ -128,7 +123,7 @@ func TestRoutedNetworkKeepsItsEmptyList(t *testing.T) {
 	w.apply(routed)
 	require.Contains(t, i.cli("", "export"), "blockedPrefixes: []")
 
-	imported := i.newWorkspace()
+	imported := i.newWorkspaceAs(admin)
 	const importBlock = "import {\n  to = ovnvpc_external_network.fabric\n  id = \"fabric\"\n}\n"
 	imported.configure(importBlock)
 	imported.expect(0, "plan", "-generate-config-out=generated.tf")
@@ -146,7 +141,7 @@ func TestRoutedNetworkKeepsItsEmptyList(t *testing.T) {
 func TestRouteKeepsItsTiers(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	route := func(tiers string) string {
 		return publicVPC + inShop(model.KindRoute, "private", `destination = "0.0.0.0/0"`, "blackhole = true", "tiers = "+tiers)
@@ -166,7 +161,7 @@ func TestRouteKeepsItsTiers(t *testing.T) {
 
 func TestAllocatedValuesStayKnown(t *testing.T) {
 	t.Parallel()
-	w := newInstallation(t).newWorkspace()
+	w := newPublicInstallation(t).newWorkspace()
 	hcl := edit(t, publicVPC, " network =", " description = local.text\n network =") +
 		attachment("vm", `tier = "web"`, "description = local.text") +
 		inShop(model.KindFloatingIP, "vm", "attachment = ovnvpc_attachment.vm.id", "description = local.text") +
@@ -202,7 +197,7 @@ func requireKept(t *testing.T, before, after object, names ...string) {
 
 func TestReplacedAttachmentKeepsItsWeakReferences(t *testing.T) {
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	hcl := publicVPC + attachment("vm", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.vm.id]") +
 		inShop(model.KindFloatingIP, "vm", "attachment = ovnvpc_attachment.vm.id")
@@ -217,13 +212,13 @@ func TestReplacedAttachmentKeepsItsWeakReferences(t *testing.T) {
 
 	t.Log("the floating IP needs the gateway, but does not name it")
 	w.expect(0, "destroy", "-auto-approve")
-	require.Empty(t, i.export())
+	require.NotContains(t, i.export(), model.VPCID("shop"))
 }
 
 func TestBackendByNameReturnsInSecondApply(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	hcl := publicVPC + attachment("vm", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.vm.name]")
 	w.apply(hcl)
@@ -237,7 +232,7 @@ func TestBackendByNameReturnsInSecondApply(t *testing.T) {
 func TestLoadBalancerIsUpdatedAfterItsBackendIsDeleted(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	kept := publicVPC + attachment("a", `tier = "web"`)
 	w.apply(kept + attachment("b", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.a.id, ovnvpc_attachment.b.id]"))
@@ -248,7 +243,7 @@ func TestLoadBalancerIsUpdatedAfterItsBackendIsDeleted(t *testing.T) {
 func TestReplacingNextHopNeedsReplaceTriggeredBy(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	w := newInstallation(t).newWorkspace()
+	w := newPublicInstallation(t).newWorkspace()
 	route := []string{`destination = "172.16.0.0/16"`, "next_hop { attachment = ovnvpc_attachment.vm.id }"}
 	vm := attachment("vm", `tier = "web"`, `allowed_addresses = ["172.16.0.0/16"]`)
 	w.apply(publicVPC + vm + inShop(model.KindRoute, "office", route...))
@@ -263,7 +258,7 @@ func TestReplacingNextHopNeedsReplaceTriggeredBy(t *testing.T) {
 func TestPortForwardReturnsToGatewayAddress(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	hcl := edit(t, publicVPC, " network =", ` addresses = ["192.0.2.10"]`+"\n network =") + attachment("vm", `tier = "web"`) +
 		inShop(model.KindPortForward, "ssh", "ports = [22]", "attachment = ovnvpc_attachment.vm.name", `address = "192.0.2.99"`)
@@ -283,7 +278,7 @@ func TestPortForwardReturnsToGatewayAddress(t *testing.T) {
 func TestRenamedTierReplacesItsAttachments(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
-	i := newInstallation(t)
+	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	hcl := publicVPC + attachment("vm", `tier = "web"`)
 	w.apply(hcl)
@@ -298,4 +293,12 @@ func TestReplacementIsPreviewed(t *testing.T) {
 	w.apply(twoTiers + attachment("vm", `tier = "web"`))
 	require.Contains(t, w.preview(twoTiers+attachment("vm", `tier = "wbe"`)), "Tier shop/wbe not found")
 	require.NotContains(t, w.preview(twoTiers+attachment("vm", `tier = "db"`)), "No preview")
+
+	t.Log("the default interface ID needs no operator, even if the configuration has it, as after an import")
+	require.NotContains(t, w.preview(twoTiers+attachment("vm", `tier = "db"`, `interface_id = "shop/vm"`)), "No preview")
+	require.Contains(t, w.fail(twoTiers+attachment("vm", `tier = "db"`, `interface_id = "other"`), "plan"), "needs the role operator")
+
+	t.Log("the pending replacement does not prevent a destroy")
+	w.configure(twoTiers + attachment("vm", `tier = "db"`))
+	w.expect(0, "destroy", "-auto-approve")
 }

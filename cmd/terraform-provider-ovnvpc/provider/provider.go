@@ -1,7 +1,7 @@
 // Package provider implements the OpenTofu provider for ovn-vpc, as a client of its REST API.
 //
-// Apart from security_group.go, it has no code for single kinds. The schemas come from the kind registry
-// and the field tags, and values are converted between three forms:
+// Apart from attachment.go and security_group.go, it has no code for single kinds. The schemas come from the
+// kind registry and the field tags, and values are converted between three forms:
 //
 //	tftypes.Value  <-- value.go -->  values  <-- object.go -->  model.Resource
 //	(OpenTofu)                      (JSON-like)                 (the server)

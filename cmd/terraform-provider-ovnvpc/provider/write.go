@@ -285,8 +285,7 @@ func withTemporaryNames(set *model.Set, ids []model.ID) *model.Set {
 	renamed := &model.Set{}
 	for _, r := range set.Resources {
 		if slices.Contains(ids, r.ID()) {
-			r = new(*r)
-			r.Metadata.Name = toTemporaryID(r.ID()).Name
+			r = rename(r, toTemporaryID(r.ID()).Name)
 		}
 		renamed.Add(r)
 	}

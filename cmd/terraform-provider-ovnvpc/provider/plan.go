@@ -32,8 +32,15 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	config := r.schema.decodeObject(req.Config.Raw)
 	prior := r.schema.decodeObject(req.State.Raw)
 	if req.Plan.Raw.IsNull() {
-		p := &preview{resource: r, prior: prior, diagnostics: &resp.Diagnostics}
-		p.reportDeletion(ctx)
+		if r.recordDeletion(ctx, prior, &resp.Diagnostics) {
+			p := &preview{resource: r, prior: prior, diagnostics: &resp.Diagnostics}
+			p.reportDeletion(ctx)
+		}
+		return
+	}
+
+	r.recordConfigured(ctx, config, prior, resp)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 
@@ -154,7 +161,7 @@ func (r *kindResource) plan(config, prior values) values {
 	setValue(planned, nameKey, config[nameKey])
 	setValue(planned, vpcKey, config[vpcKey])
 
-	for _, key := range []string{idKey, managerKey, versionKey} {
+	for _, key := range []string{idKey, managerKey, takeoversKey, versionKey} {
 		planned[key] = unknown{}
 		if prior != nil {
 			setValue(planned, key, prior[key])

@@ -25,7 +25,8 @@
 // # Files
 //
 // Start with resource.go. Then follow a run of OpenTofu through read.go, plan.go, preview.go and write.go,
-// which share session.go. attribute.go, schema.go and blocks.go build the schemas.
+// which share session.go. attribute.go, schema.go and blocks.go build the schemas. takeover.go and fate.go keep
+// a run from deleting a resource that the configuration still has.
 package provider
 
 import (

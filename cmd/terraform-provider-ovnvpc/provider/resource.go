@@ -23,9 +23,10 @@ const (
 	vpcKey     = "vpc"
 	idKey      = "id"
 	versionKey = "version"
-	// managerKey is a visible attribute, because Delete needs the manager. OpenTofu's private state would not do:
-	// OpenTofu does not pass it when it deletes a tainted resource.
-	managerKey = "manager"
+	// managerKey and takeoversKey are visible attributes, because Delete needs them. OpenTofu's private state would
+	// not do: OpenTofu does not pass it when it deletes a tainted resource.
+	managerKey   = "manager"
+	takeoversKey = "takeovers"
 )
 
 // kindResource is the resource type for one kind, such as ovnvpc_attachment. This file has its schema,
@@ -51,6 +52,7 @@ func newKindResource(s *session, kind model.Kind) *kindResource {
 			shapeString),
 		newOutput(managerKey, "Who has created the resource. A resource with the same name but another manager is not part of this state.",
 			shapeString),
+		newOutput(takeoversKey, "How often the provider has taken over the existing resource instead of creating it.", shapeNumber),
 		newOutput(versionKey, "An opaque value that changes with the stored resource.", shapeString),
 	})
 
@@ -159,6 +161,7 @@ func (r *kindResource) loadSet(v values) (*model.Set, diag.Diagnostics) {
 		loaded, found := o.load(o.id, o.values)
 		problems = append(problems, found...)
 		if loaded != nil {
+			setTakeovers(loaded, countTakeovers(o.values))
 			set.Add(loaded)
 		}
 	}
@@ -231,6 +234,14 @@ func (r *kindResource) ImportState(_ context.Context, req resource.ImportStateRe
 		return
 	}
 	resp.State.Raw = r.schema.encode(resp.State.Raw.Type(), state)
+}
+
+// formatImportID returns the ID that ImportState expects for a resource.
+func formatImportID(id model.ID) string {
+	if id.Kind.Global() {
+		return id.Name
+	}
+	return id.VPC + "/" + id.Name
 }
 
 // computeVersion returns the attribute version for a state.

@@ -42,13 +42,13 @@ type session struct {
 	changedScopes map[string]bool
 	// plans has the latest result of ModifyPlan for each resource.
 	plans map[model.ID]plannedChange
+	// fates says for each resource whether the plans so far keep or delete it.
+	fates map[model.ID]fate
 
 	// read has the IDs of the resources that Read was called for.
 	read sync.Map
 	// deleted has the IDs of the resources and members that this run has started to delete.
 	deleted sync.Map
-	// takenOver has the IDs of the resources that Create has found under the user's manager.
-	takenOver sync.Map
 	// unpreviewed has the kinds for which a warning has said that unknown values prevent a preview.
 	unpreviewed sync.Map
 }
@@ -59,6 +59,7 @@ func newSession() *session {
 		changed:       map[model.ID]bool{},
 		changedScopes: map[string]bool{},
 		plans:         map[model.ID]plannedChange{},
+		fates:         map[model.ID]fate{},
 	}
 }
 
@@ -113,7 +114,7 @@ func (s *session) retry(ctx context.Context, manager string, attempt func(contex
 // isTransient is true for a lost response, a conflict with another writer, a limit, and an unavailable server.
 func isTransient(err error) bool {
 	switch {
-	case errors.As(err, new(*ownershipError)), errors.Is(err, errStalePlan):
+	case errors.As(err, new(*ownershipError)), errors.Is(err, errStalePlan), errors.Is(err, errGone):
 		return false
 	case errors.As(err, new(*client.UnknownOutcomeError)), client.IsAlreadyExists(err): // the next attempt reads first
 		return true
@@ -167,6 +168,15 @@ func (s *session) recordPlan(id model.ID, change plannedChange) plannedChange {
 	defer s.mu.Unlock()
 	previous := s.plans[id]
 	s.plans[id] = change
+	return previous
+}
+
+// recordFate stores the fate of a resource. It returns the previous fate of this run, or fateUnplanned.
+func (s *session) recordFate(id model.ID, f fate) fate {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	previous := s.fates[id]
+	s.fates[id] = f
 	return previous
 }
 

@@ -31,12 +31,8 @@ type ownershipError struct {
 }
 
 func (e *ownershipError) Error() string {
-	importID := e.stored.Metadata.Name
-	if !e.stored.Kind.Global() {
-		importID = e.stored.Metadata.VPC + "/" + importID
-	}
 	return fmt.Sprintf("%s already exists, and was created by %q. Choose another name, or take it over with: tofu import ADDRESS %s",
-		e.stored.ID(), e.stored.Manager, importID)
+		e.stored.ID(), e.stored.Manager, formatImportID(e.stored.ID()))
 }
 
 // readOwned is like readStored, but returns an *ownershipError if the resource has another manager.
@@ -147,6 +143,7 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 
 	manager := r.session.newManager(id.Kind)
 	var stored *model.Graph
+	takeovers := 0
 	w := &writer{resource: r}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
 		var current *model.Resource
@@ -157,11 +154,12 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 		}
 
 		// The resource has our manager, but this call has not written it. For example, an earlier run was
-		// killed before it saved the state.
+		// killed before it saved the state, or this is a replacement with create_before_destroy.
 		if current != nil && !w.mayHaveCommitted {
-			r.session.takenOver.Store(id, true)
+			takeovers = countStoredTakeovers(current) + 1
+			setTakeovers(set.Resources[0], takeovers)
 			resp.Diagnostics.AddWarning("Taking over "+id.String(),
-				fmt.Sprintf("It was not in the state, but was created under the provider's manager %q.", r.session.manager))
+				fmt.Sprintf("It already exists, and was created under the provider's manager %q.", r.session.manager))
 		}
 
 		if err := w.write(ctx, c, set, current, nil); err != nil {
@@ -183,6 +181,7 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 
 	state := r.complete(planned, stored)
 	state[managerKey] = manager
+	state[takeoversKey] = toNumber(takeovers)
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), state)
 }
 
@@ -304,16 +303,11 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 	id := identify(r.root.kind, prior)
 	manager, _ := prior[managerKey].(string)
 
-	// With create_before_destroy, Create may have just taken over the stored resource. It is now the new one, and must stay.
-	if _, isTakenOver := r.session.takenOver.Load(id); isTakenOver {
-		return
-	}
-
 	result := &api.Result{}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) error {
-		stored, err := r.readOwned(ctx, c, id, manager)
-		if client.IsNotFound(err) || errors.As(err, new(*ownershipError)) {
-			return nil // our resource is already gone
+		stored, err := r.readDeletable(ctx, c, prior)
+		if errors.Is(err, errGone) {
+			return nil
 		}
 		if err != nil {
 			return err

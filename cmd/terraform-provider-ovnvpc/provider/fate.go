@@ -1,0 +1,85 @@
+package provider
+
+import (
+	"context"
+	"errors"
+
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
+)
+
+// fate is what the plan for one object of OpenTofu does with a stored resource.
+//
+// OpenTofu identifies an object by its address, and the server identifies a resource by its name. Suppose that a user
+// renames ovnvpc_attachment.a to ovnvpc_attachment.b, and keeps the name. OpenTofu would delete a and create b in
+// no particular order, and so could delete the attachment of a running guest. Such a plan must fail.
+type fate int
+
+const (
+	fateUnplanned fate = iota
+	fateKept           // created, updated, unchanged, or replaced under the same name
+	fateDeleted
+)
+
+// hasPriorKey is set in the private state by each plan that has a prior state.
+const hasPriorKey = "has_prior"
+
+// recordConfigured records the fates for an object that the configuration has. prior is nil for a creation.
+func (r *kindResource) recordConfigured(ctx context.Context, config, prior values, resp *resource.ModifyPlanResponse) {
+	// OpenTofu plans a replacement a second time without the prior state. Only the private state of the
+	// first plan tells that call from the creation of another object with the same name.
+	hadPrior, _ := resp.Private.GetKey(ctx, hasPriorKey) // the key is valid
+	if prior == nil && hadPrior != nil {
+		return
+	}
+
+	id := identify(r.root.kind, config)
+	isIDKnown := !hasUnknown(config[nameKey]) && !hasUnknown(config[vpcKey])
+	if isIDKnown {
+		r.checkFate(id, fateKept, &resp.Diagnostics)
+	}
+	if prior == nil {
+		return
+	}
+
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, hasPriorKey, []byte("true"))...)
+	if id != identify(r.root.kind, prior) {
+		r.recordDeletion(ctx, prior, &resp.Diagnostics)
+	}
+}
+
+// recordDeletion records the fate for an object that a plan deletes. It reports whether that deletes a stored resource.
+func (r *kindResource) recordDeletion(ctx context.Context, prior values, out *tfdiag.Diagnostics) bool {
+	id := identify(r.root.kind, prior)
+	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) error {
+		_, err := r.readDeletable(ctx, c, prior)
+		return err
+	})
+	if errors.Is(err, errGone) {
+		return false
+	}
+	if err != nil {
+		r.reportError(out, prior, "Cannot plan "+id.String(), err)
+		return false
+	}
+
+	r.checkFate(id, fateDeleted, out)
+	return true
+}
+
+// checkFate records the fate of a resource, and adds an error if it conflicts with the plan for another object.
+func (r *kindResource) checkFate(id model.ID, f fate, out *tfdiag.Diagnostics) {
+	switch other := r.session.recordFate(id, f); {
+	case other == fateKept && f == fateKept:
+		out.AddError("The configuration has "+id.String()+" twice", "Give each resource its own name.")
+	case other != fateUnplanned && other != f:
+		out.AddError("The plan would delete "+id.String()+", which the configuration still has",
+			"If you have changed the address of the resource, add a moved block.\n\n"+
+				"If another resource is to get this name, use two applies. Free the name in the first.\n\n"+
+				"If the state has the resource twice, run tofu state rm for each of its addresses, and then: tofu import ADDRESS "+
+				formatImportID(id))
+	}
+}

@@ -143,6 +143,24 @@ func TestReplacementOpensNothingThatThePlanHasNotShown(t *testing.T) {
 	i.requireInGroup()
 }
 
+func TestEditorReplacesAttachmentWithChassis(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	setChassis := func() { i.cli("", "patch", "attachment", "shop/vm", "--set", "chassis=hv1") }
+	w.apply(sharedVPC)
+	setChassis()
+	require.Regexp(t, "chassis: .* needs the role operator .* ignore_changes", w.fail(sharedVPC, "plan"))
+
+	w.configure(ignoring(t, "[]", "[chassis]"))
+	require.Contains(t, w.expect(0, "apply", "-auto-approve", "-replace=ovnvpc_attachment.vm"), "1 added, 0 changed, 1 destroyed")
+
+	setChassis()
+	w.apply(edit(t, sharedVPC, `tier        = "web"`, `tier = "db"`))
+	require.Equal(t, "db", readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Tier)
+}
+
 // A warning names only the first backends of a load balancer, so both previews have the same text here.
 func TestReplacementNoticesBackendThatTheWarningOmits(t *testing.T) {
 	testflag.LongOnly(t)

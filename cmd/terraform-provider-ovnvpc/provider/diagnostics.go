@@ -27,6 +27,8 @@ const (
 		"so that OpenTofu replaces them too."
 	expectationFix = "Change the rules, or change or remove the expectation. " +
 		"An expectation outside of this resource must be removed in an earlier apply."
+	restrictedFieldFix = "Use a credential with that role. If an operator has set the field, omit it and list it in ignore_changes, " +
+		"except in an apply that replaces the resource."
 )
 
 // findProblems returns the diagnostics of the server that an error has.
@@ -86,6 +88,8 @@ func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.D
 			fix = removeMemberFix
 		case d.Code == diag.CodeExpectation:
 			fix = expectationFix
+		case d.Code == diag.CodeForbidden && strings.HasPrefix(d.Problem, "setting, changing or removing "):
+			fix = restrictedFieldFix
 		}
 
 		block, isInResource := r.locate(v, subject)

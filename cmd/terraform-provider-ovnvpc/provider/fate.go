@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
-	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
@@ -24,30 +23,15 @@ const (
 	fateDeleted
 )
 
-// hasPriorKey is set in the private state by each plan that has a prior state.
-const hasPriorKey = "has_prior"
-
 // recordConfigured records the fates for an object that the configuration has. prior is nil for a creation.
-func (r *kindResource) recordConfigured(ctx context.Context, config, prior values, resp *resource.ModifyPlanResponse) {
-	// OpenTofu plans a replacement a second time without the prior state. Only the private state of the
-	// first plan tells that call from the creation of another object with the same name.
-	hadPrior, _ := resp.Private.GetKey(ctx, hasPriorKey) // the key is valid
-	if prior == nil && hadPrior != nil {
-		return
-	}
-
+func (r *kindResource) recordConfigured(ctx context.Context, config, prior values, out *tfdiag.Diagnostics) {
 	id := identify(r.root.kind, config)
 	isIDKnown := !hasUnknown(config[nameKey]) && !hasUnknown(config[vpcKey])
 	if isIDKnown {
-		r.checkFate(id, fateKept, &resp.Diagnostics)
+		r.checkFate(id, fateKept, out)
 	}
-	if prior == nil {
-		return
-	}
-
-	resp.Diagnostics.Append(resp.Private.SetKey(ctx, hasPriorKey, []byte("true"))...)
-	if id != identify(r.root.kind, prior) {
-		r.recordDeletion(ctx, prior, &resp.Diagnostics)
+	if prior != nil && id != identify(r.root.kind, prior) {
+		r.recordDeletion(ctx, prior, out)
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
+// hasPriorKey is set in the private state by each plan that has a prior state.
+const hasPriorKey = "has_prior"
+
 // plannedChange is the plan for one resource that is not deleted.
 type plannedChange struct {
 	// config has the values of prior where ignore_changes applies. prior is nil for a creation.
@@ -39,19 +42,25 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		return
 	}
 
-	r.recordConfigured(ctx, config, prior, resp)
-	if resp.Diagnostics.HasError() {
-		return
+	// For a replacement, OpenTofu calls ModifyPlan first with the prior state, and then without it. Only the
+	// private state of the first call tells the second from the creation of another object with the same name.
+	hadPrior, _ := req.Private.GetKey(ctx, hasPriorKey) // the key is valid
+	isSecondCall := prior == nil && hadPrior != nil
+	if prior != nil {
+		resp.Diagnostics.Append(resp.Private.SetKey(ctx, hasPriorKey, []byte("true"))...)
 	}
 
 	change := r.planChange(ctx, config, prior)
 	resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), change.planned)
 	resp.RequiresReplace = change.replacing
-	resp.Diagnostics.Append(change.diagnostics...)
-
-	// For a replacement, OpenTofu calls ModifyPlan first with the prior state, and then without it.
 	earlier := r.session.recordPlan(identify(r.root.kind, config), change)
-	if prior == nil && earlier.prior != nil {
+
+	// The preview of the second call is misleading, because the server takes it for an update of the old resource.
+	// For example, an editor may replace an attachment that has a chassis, but may not remove the chassis.
+	if !isSecondCall {
+		resp.Diagnostics.Append(change.diagnostics...)
+		r.recordConfigured(ctx, config, prior, &resp.Diagnostics)
+	} else if earlier.prior != nil {
 		r.checkReplacement(ctx, earlier, config, &resp.Diagnostics)
 	}
 }

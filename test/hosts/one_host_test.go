@@ -5,6 +5,7 @@ package hosts_test
 import (
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -45,6 +46,7 @@ func TestOneHost(t *testing.T) {
 	site.Step(t, "RunContainer", o.runContainer)
 	site.Step(t, "ProtectHost", o.protectHost)
 	site.Step(t, "RunHook", o.runHook)
+	site.Step(t, "LimitConnections", o.limitConnections)
 	site.Step(t, "RestartAgent", o.restartAgent)
 	site.Step(t, "ChangeAttachment", o.changeAttachment)
 	site.Step(t, "RecreateAttachment", o.recreateAttachment)
@@ -211,6 +213,8 @@ touch /run/hook-done
 func (o *oneHost) runHook(t *testing.T) {
 	o.host.WriteFile(t, "/usr/local/bin/guest-up", hook)
 	o.playbook.edit(t, `s,^  vars:,&\n    ovn_vpc_agent_options: --allowed-programs /usr/local/bin/guest-up,`)
+	// The same run sets the limit for the next step.
+	o.playbook.edit(t, fmt.Sprintf(`s/^  vars:/&\n    ovn_vpc_connection_limit: %d/`, connectionLimit))
 	o.playbook.run(t, "")
 	o.host.Run(t, `
 		chmod +x /usr/local/bin/guest-up
@@ -218,6 +222,51 @@ func (o *oneHost) runHook(t *testing.T) {
 			--set plug.type=tap --set plug.postCreateExec='/usr/local/bin/guest-up,${ifname}'`)
 	o.host.Wait(t, "ovn-vpc agent status -o json >&2; test -e /run/hook-done")
 	o.host.Run(t, "ovn-vpc delete attachment shop/hooked")
+}
+
+const connectionLimit = 500
+
+// floodingVPC has a guest that can send from three public addresses. No zone of OVN counts those packets.
+const floodingVPC = `
+	ovn-vpc create vpc red --set cidrs=10.20.0.0/16
+	ovn-vpc create acl red/open --set stateless=true --set defaults.ingress=allow --set defaults.egress=allow
+	ovn-vpc create tier red/web --set cidrs=10.20.1.0/24 --set acl=open
+	ovn-vpc create gateway red/internet --set network=public
+	ovn-vpc create attachment red/flooder --set tier=web --set chassis=hv1 --set plug.type=netns --set portSecurity=false
+	for n in 201 202 203; do
+		ovn-vpc create attachment red/port-$n --set tier=web
+		ovn-vpc create floatingip red/ip-$n --set attachment=port-$n --set address=198.19.0.$n
+	done`
+
+// limitConnections counts the entries that a guest creates in the host's own zone of the connection tracking table.
+func (o *oneHost) limitConnections(t *testing.T) {
+	const (
+		inGuest      = "ip netns exec red.flooder "
+		countEntries = "grep -c 'dst=203.0.113.1 .*dport=9 ' /proc/net/nf_conntrack"
+	)
+	flood := func(source string, minimum int) int {
+		t.Helper()
+		o.host.Run(t, fmt.Sprintf("%[1]s ip address add %[2]s dev lo; %[1]s ip route replace 203.0.113.1 via 10.20.1.1 src %[2]s", inGuest, source))
+		send := fmt.Sprintf("%s bash -c 'for _ in {1..%d}; do echo >/dev/udp/203.0.113.1/9; done'", inGuest, 2*connectionLimit)
+		o.host.Wait(t, fmt.Sprintf("%s; [ $(%s) -ge %d ]", send, countEntries, minimum))
+
+		entries, err := strconv.Atoi(o.host.Run(t, send+"; "+countEntries))
+		require.NoError(t, err)
+		return entries
+	}
+
+	o.host.Run(t, floodingVPC)
+	o.host.Wait(t, inGuest+"ping -c1 -W2 203.0.113.1")
+
+	// The kernel's count is not exact while packets arrive on several CPUs.
+	const margin = connectionLimit / 10
+	assert.Less(t, flood("198.19.0.201", connectionLimit-margin), connectionLimit+margin)
+	o.host.Run(t, inGuest+connect("9.9.9.9", 7)) // through SNAT, with another address
+
+	flood("198.19.0.202", 2*connectionLimit-margin)
+	assert.Less(t, flood("198.19.0.203", 2*connectionLimit-margin), 2*connectionLimit+margin)
+	o.host.Run(t, "ovn-vpc delete vpc red --cascade --yes")
+	o.host.Wait(t, "test ! -e /run/netns/red.flooder")
 }
 
 const printContainerID = "podman inspect --format '{{.Id}}' web-1"

@@ -132,6 +132,15 @@ func (d *deployment) addHypervisorAndRenew(t *testing.T) {
 	d.addToken(t, d.Follow(t, "libvirt.md", "Use the CLI on a hypervisor"))
 }
 
+// reportOutdatedFirewall gives hv3 the firewall that it would have after missing the run that added hv4.
+func (d *deployment) reportOutdatedFirewall(t *testing.T) {
+	d.hv3.Run(t, "nft delete element inet ovn-vpc-host tunnel_addresses { 198.51.100.14 }")
+	assert.Contains(t, d.hv3.Wait(t, "ovn-vpc doctor --host"), `the tunnel packets of chassis "hv4", because it lacks 198.51.100.14`)
+
+	d.hv3.Run(t, "systemctl reload ovn-vpc-firewall")
+	d.hv3.Wait(t, "ovn-vpc doctor --host | tee /dev/stderr | grep -E '^ok +firewall'")
+}
+
 var tokenEntry = regexp.MustCompile(`(?m)^\S+ \S+ \S+ [0-9a-f]{64}.*`)
 
 // addToken adds the entry in the output of "ovn-vpc token new" to the inventory.
@@ -195,6 +204,7 @@ func (d *deployment) runWithoutGatewayNode(t *testing.T) {
 	d.playbook.control.Run(t, "touch cloud/secrets/hv2.drained")
 	output := d.Follow(t, "production.md", "Run the playbook while a central node is down")
 	assert.Contains(t, output, "this run has left out the central node hv3")
+	assert.Contains(t, output, "this run has left out these hypervisors: hv3.")
 	assert.Len(t, upgradeTask.FindAllString(output, -1), 2, "hv2 must be drained and undrained:\n%s", output)
 	assert.NotContains(t, d.hv1.Run(t, "ovn-vpc get chassis"), "maintenance")
 	d.checkTraffic(t)

@@ -50,6 +50,7 @@ func TestCluster(t *testing.T) {
 	site.Step(t, "StopEachCentralNode", d.stopEachCentralNode)
 	site.Step(t, "StartVM", d.startVM)
 	site.Step(t, "AddHypervisorAndRenew", d.addHypervisorAndRenew)
+	site.Step(t, "ReportOutdatedFirewall", d.reportOutdatedFirewall)
 	site.Step(t, "RestrictHypervisors", d.checkHypervisorIsRestricted)
 	site.Step(t, "FailOverBackends", d.failOverBackends)
 	site.Step(t, "StartVMOnTap", d.startVMOnTap)

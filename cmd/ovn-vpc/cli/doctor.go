@@ -99,7 +99,8 @@ checks only the firewall.
                      in a guest's network namespace is only a warning)
     interfaces       no two interfaces have the same interface ID (a missing device or
                      attachment, or a wrong MAC, is only a warning)
-    firewall         the playbook's nftables table is loaded, if the host has one
+    firewall         the playbook's nftables table is loaded, if the host has one; it
+                     has the tunnel address of each chassis (only a warning)
 
 The exit code is 2 if a check has failed, and otherwise 0, also with warnings.`
 

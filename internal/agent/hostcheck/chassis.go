@@ -24,6 +24,8 @@ type southbound struct {
 	macs     map[string][]net.HardwareAddr // of the guests' logical ports that exist
 	dnsVPCs  []string                      // the VPCs whose resolver must run on this host
 	networks []sbdb.ExternalNetwork
+
+	allChassis []sbdb.Chassis
 }
 
 func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
@@ -60,6 +62,7 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 	if err != nil {
 		return nil, err
 	}
+	state.allChassis = all
 	if i := slices.IndexFunc(all, func(c sbdb.Chassis) bool { return c.Name == h.chassis }); i >= 0 {
 		state.chassis = &all[i]
 	}

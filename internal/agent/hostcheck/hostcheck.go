@@ -101,7 +101,7 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 		run("routes", h.checkRoutes),
 		run("agent", h.checkAgent),
 		run("interfaces", h.checkInterfaces),
-		checkFirewall(),
+		h.checkFirewall(),
 	}}
 }
 

@@ -1,4 +1,15 @@
 ---
+# This comes first, because the checks fail while a hypervisor is down.
+- name: Warn about the hypervisors that were left out
+  vars:
+    absent: "{{ groups.hypervisors | reject('in', ansible_play_hosts_all) | list }}"
+  ansible.builtin.debug:
+    msg:
+      - "WARNING: this run has left out these hypervisors: {{ absent | join(', ') }}."
+      - Their firewalls drop the tunnel packets of newer hypervisors, and still admit removed ones.
+      - When those hosts are back, run the playbook again, without --limit.
+  when: inventory_hostname == ovn_vpc_first_central and absent | length > 0
+
 - name: Check each host
   ansible.builtin.import_tasks: host.yml
 

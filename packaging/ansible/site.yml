@@ -44,6 +44,14 @@
   become: true
   roles: [ovn_vpc, hypervisor]
 
+# The next play checks each host, and would stop at the unused uplink of a former gateway chassis.
+- name: Disconnect former gateway chassis
+  hosts: central:hypervisors
+  gather_facts: false
+  any_errors_fatal: true
+  become: true
+  roles: [ovn_vpc, former_gateway]
+
 - name: Restart and upgrade, one host at a time
   hosts: central:hypervisors
   gather_facts: false

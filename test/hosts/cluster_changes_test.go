@@ -141,6 +141,54 @@ func (d *deployment) reportOutdatedFirewall(t *testing.T) {
 	d.hv3.Wait(t, "ovn-vpc doctor --host | tee /dev/stderr | grep -E '^ok +firewall'")
 }
 
+const printMappings = "ovs-vsctl --if-exists get Open_vSwitch . external_ids:ovn-bridge-mappings"
+
+// removeGatewayChassis makes hv4 a gateway chassis. It then takes hv4 out of the group again, as if an upgrade had stopped at its broken uplink.
+func (d *deployment) removeGatewayChassis(t *testing.T) {
+	// This run may warn about the tunnels on which BFD has just started.
+	d.playbook.edit(t, `/^gateways:/,$ s/^    hv3:/&\n    hv4:/`)
+	d.control.Run(t, d.playbook.command(""))
+	require.Contains(t, d.hv4.Run(t, printMappings), "physnet1:br-ex")
+
+	d.hv1.Run(t, "ovn-vpc drain hv4")
+	d.Outside.Run(t, "ip link set hv4-eth1 down")
+	d.control.Run(t, "touch cloud/secrets/hv4.drained")
+
+	d.playbook.edit(t, "/^gateways:/,$ {/hv4:/d}")
+	d.playbook.run(t, "")
+	assert.Empty(t, d.hv4.Run(t, "ip link show eth1 up"))
+
+	hosts.PowerOff(t, d.hv4)
+	hosts.Boot(t, d.hv4)
+	assert.NotContains(t, d.hv4.Run(t, "ovs-vsctl list-br; "+printMappings), "br-ex")
+	d.hv4.Wait(t, "ovn-vpc doctor --host | tee /dev/stderr | grep -E '^ok +uplinks +no physical network is mapped'")
+	d.hv1.Wait(t, "ip netns exec shop.web-1 ping -c1 -W2 "+d.findAddress(t, "app-2"))
+}
+
+// keepSharedBridge runs only the script that disconnects a host, because a run of the playbook for each case would take minutes.
+func (d *deployment) keepSharedBridge(t *testing.T) {
+	const (
+		setMappings = "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings="
+		addBridge   = `ovs-vsctl add-br br-ex -- set Bridge br-ex datapath_type=netdev external_ids:ovn-vpc-playbook=br-ex \
+			-- add-port br-ex eth1 -- set Port eth1 external_ids:ovn-vpc-playbook=br-ex
+			ip link set eth1 up
+			` + setMappings + "physnet1:br-ex"
+	)
+
+	for _, c := range []struct{ use, reason, mappings string }{
+		{"ip address add 198.18.9.1/24 dev br-ex", "the host has an address", `""`},
+		{"ovs-vsctl add-port br-ex storage tag=9 -- set Interface storage type=internal", "it has the port storage", `""`},
+		{setMappings + "a:br-a,physnet1:br-ex,b:br-ex", "another physical network", `"a:br-a,b:br-ex"`},
+	} {
+		d.hv4.Run(t, addBridge+"\n"+c.use)
+		assert.Contains(t, d.hv4.Run(t, "sh packaging/ansible/roles/former_gateway/files/disconnect.sh"), c.reason)
+		assert.Equal(t, c.mappings, d.hv4.Run(t, printMappings))
+		assert.Equal(t, "br-ex", d.hv4.Run(t, "ovs-vsctl port-to-br eth1"))
+		assert.NotEmpty(t, d.hv4.Run(t, "ip link show eth1 up"))
+		d.hv4.Run(t, setMappings+`'""' -- del-br br-ex; ip link set eth1 down`)
+	}
+}
+
 var tokenEntry = regexp.MustCompile(`(?m)^\S+ \S+ \S+ [0-9a-f]{64}.*`)
 
 // addToken adds the entry in the output of "ovn-vpc token new" to the inventory.

@@ -51,6 +51,8 @@ func TestCluster(t *testing.T) {
 	site.Step(t, "StartVM", d.startVM)
 	site.Step(t, "AddHypervisorAndRenew", d.addHypervisorAndRenew)
 	site.Step(t, "ReportOutdatedFirewall", d.reportOutdatedFirewall)
+	site.Step(t, "RemoveGatewayChassis", d.removeGatewayChassis)
+	site.Step(t, "KeepSharedBridge", d.keepSharedBridge)
 	site.Step(t, "RestrictHypervisors", d.checkHypervisorIsRestricted)
 	site.Step(t, "FailOverBackends", d.failOverBackends)
 	site.Step(t, "StartVMOnTap", d.startVMOnTap)

@@ -68,7 +68,13 @@ func TestRoutedNetwork(t *testing.T) {
 		p.run(t, "")
 		hv1.Run(t, routedVPC)
 		checkTraffic(t)
+
+		// hv2 has never been a gateway chassis, so this bridge is the operator's.
+		hv2.Run(t, `ovs-vsctl add-br br-ex -- set Bridge br-ex datapath_type=netdev \
+			-- set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex`)
 		p.assertUnchanged(t, "")
+		assert.Contains(t, hv2.Run(t, printMappings), "physnet1:br-ex")
+		hv2.Run(t, "ovs-vsctl del-br br-ex -- remove Open_vSwitch . external_ids ovn-bridge-mappings")
 
 		// Without the firewall, the host would send this packet back to its router.
 		assertNotForwarded(t, site, hv1, "198.18.0.3")

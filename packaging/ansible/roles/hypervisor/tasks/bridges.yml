@@ -1,4 +1,13 @@
 ---
+# The role former_gateway removes only a bridge that the playbook has made. The old script shows that, but the next task replaces it.
+- name: Mark the bridge of a former gateway chassis
+  ansible.builtin.shell: |
+    if grep -qs '^set_up_bridge br-ex ' /etc/ovn-vpc/bridges.sh; then
+      ovs-vsctl --timeout 60 --if-exists set Bridge br-ex external_ids:ovn-vpc-playbook=br-ex
+    fi
+  when: ovn_vpc_host_mode == 'none'
+  changed_when: false
+
 # A unit of its own works with ifupdown, systemd-networkd and NetworkManager alike.
 - name: Write the script of the bridges
   ansible.builtin.template:

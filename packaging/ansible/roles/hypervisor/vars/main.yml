@@ -7,8 +7,8 @@ hypervisor_present_settings: "{{ dict((hypervisor_external_ids.stdout | from_jso
 # ovs-vsctl prints the line "Default, Limit: 20000", or no such line.
 hypervisor_present_limit: "{{ hypervisor_zone_limits.stdout | regex_findall('Default, Limit: ([0-9]+)') | first | default(0) }}"
 
-# No mapping is removed: those of other networks are the operator's, and a former gateway chassis
-# still carries traffic until the last play has changed the network.
+# The mappings of other networks are the operator's. A former gateway chassis still carries traffic,
+# so it keeps its mapping until the role former_gateway has changed the network.
 hypervisor_present_mappings: "{{ hypervisor_present_settings['ovn-bridge-mappings'] | default('') | split(',') | select | list }}"
 hypervisor_mappings: "{{ (hypervisor_present_mappings + (['physnet1:br-ex'] if ovn_vpc_host_mode != 'none' else [])) | unique }}"
 

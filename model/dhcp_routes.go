@@ -120,7 +120,7 @@ func (s *TierSpec) checkNextHop(c *checker, field string, r DHCPRoute) {
 // warnAboutMissingDefaultRoute warns about a field that leads a public address into a tier without a default route.
 // Such a tier usually has the second interface of a guest, which then replies through its first one.
 func warnAboutMissingDefaultRoute(v *Validator, at fieldRef, tierName string) {
-	tier := Unguarded(v.view).Get(at.r.siblingID(KindTier, tierName)) // a warning needs no precondition
+	tier := WithoutPreconditions(v.view).Get(at.r.siblingID(KindTier, tierName)) // a warning needs no precondition
 	if !isValid(tier, "spec") {
 		return
 	}
@@ -140,7 +140,7 @@ func (s *TierSpec) warnAboutPublicAddresses(v *Validator, r *Resource) {
 		return
 	}
 
-	view := Unguarded(v.view)
+	view := WithoutPreconditions(v.view)
 	isTargeted := func(floatingIP *Resource) bool {
 		target := FloatingTargetOf(view, floatingIP)
 		return target != nil && target.Tier == r.Metadata.Name

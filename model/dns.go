@@ -152,7 +152,7 @@ func (v *Validator) findDNSHolder(vpc, name string, except Kind) *Resource {
 		view := v.view
 		if kind.Lifecycle() == Versioned {
 			v.view.Count(VPCID(vpc), IndexOf(kind))
-			view = Unguarded(v.view)
+			view = WithoutPreconditions(v.view)
 		}
 
 		if r := view.Get(ID{Kind: kind, VPC: vpc, Name: name}); hasDNSName(r) {

@@ -55,8 +55,7 @@
 //	structure   a VPC and its Versioned resources (see Lifecycle)
 //	referrer    a resource with a Ref to another; an Index selects some of the referrers
 //	claim       a value that only one resource may hold, such as an address
-//	guard       to make a transaction fail if something that its plan has read changes (see View)
-//	token       a value that changes with the referrers in an index, so that their list can be guarded
+//	token       a value that changes with the referrers in an index, so that a transaction can require an unchanged list (see View)
 //	guest       the VM or container behind an attachment
 //	member      an attachment in a security group
 //	service     a port forward or a load balancer

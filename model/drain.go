@@ -195,11 +195,11 @@ func (s *ExternalNetworkSpec) listAddedChassis(previous *Resource) []string {
 	return slices.DeleteFunc(slices.Clone(s.Chassis), NetworkChassisOf(previous).Has)
 }
 
-// listNetworksWithAny returns the networks that name any of the chassis, and guards their records.
+// listNetworksWithAny returns the networks that name any of the chassis, and adds preconditions on their records.
 func listNetworksWithAny(v View, chassis []string) (networks []NetworkChassis) {
 	for _, network := range ListNetworkChassis(v) {
 		if slices.ContainsFunc(chassis, network.Has) {
-			v.Get(network.Network.ID()) // the list of a Shared kind does not guard its records
+			v.Get(network.Network.ID()) // the list of a Shared kind adds no preconditions on its records
 			networks = append(networks, network)
 		}
 	}

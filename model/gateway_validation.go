@@ -296,13 +296,13 @@ func routesNewPrefix(before, after View, gateway ID) bool {
 
 // collectPrefixesOfOtherVPCs returns the prefixes that other VPCs route on the network.
 //
-// It guards only the list of routed gateways, so that the plan names no other VPC. That is enough. Suppose that
-// "shop" has read the list, and "bank" then adds a prefix to a routed tier. That change updates the gateway of
+// Its only precondition is on the list of routed gateways, so that the plan names no other VPC. That is enough.
+// Suppose that "shop" has read the list, and "bank" then adds a prefix to a routed tier. That change updates the gateway of
 // "bank", which replaces the token of the list. The commit of "shop" fails, and its next plan sees the prefix.
 func (g gatewayValidator) collectPrefixesOfOtherVPCs() *netipx.IPSet {
 	var prefixes []netip.Prefix
 	for _, gateway := range g.view.Referrers(g.network.ID(), indexRoutedGateways) {
-		if other := UplinkOf(Unguarded(g.view), gateway); other != nil && gateway.Scope() != g.Gateway.Scope() {
+		if other := UplinkOf(WithoutPreconditions(g.view), gateway); other != nil && gateway.Scope() != g.Gateway.Scope() {
 			prefixes = append(prefixes, other.RoutedPrefixes()...)
 		}
 	}

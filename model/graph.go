@@ -12,8 +12,8 @@ import (
 // View gives read access to a set of resources. During planning, the results of
 // Get, Referrers and Count become preconditions of the transaction.
 //
-// Get guards the version of one record. Referrers and Count guard the token of an index, which a writer of any
-// of those referrers replaces. For example:
+// Get requires that the version of one record is unchanged. Referrers and Count require the same of the token of
+// an index, which a writer of any of those referrers replaces. For example:
 //
 //  1. Alice plans to delete a tier. She lists its referrers, and finds none.
 //  2. Bob commits an attachment in that tier, which replaces the token.
@@ -34,27 +34,27 @@ type View interface {
 	Holders(Claim) []ID
 }
 
-// GuardingView is a View whose reads become preconditions. It lets a reader depend on less than a
+// PreconditionView is a View whose reads become preconditions. It lets a reader depend on less than a
 // whole record, which matters if another tenant can write that record.
-type GuardingView interface {
+type PreconditionView interface {
 	View
-	// Unguarded returns the same resources without preconditions.
-	Unguarded() View
-	// GuardOffer adds a precondition on the Offer of a VPC to a peer, or on its absence.
-	GuardOffer(vpc, peer string)
+	// WithoutPreconditions returns the same resources without preconditions.
+	WithoutPreconditions() View
+	// AddOfferPrecondition adds a precondition on the Offer of a VPC to a peer, or on its absence.
+	AddOfferPrecondition(vpc, peer string)
 }
 
-// Unguarded returns a view of the same resources whose reads add no preconditions.
-func Unguarded(v View) View {
-	if guarding, ok := v.(GuardingView); ok {
-		return guarding.Unguarded()
+// WithoutPreconditions returns a view of the same resources whose reads add no preconditions.
+func WithoutPreconditions(v View) View {
+	if view, ok := v.(PreconditionView); ok {
+		return view.WithoutPreconditions()
 	}
 	return v
 }
 
 // List returns a VPC's resources of one kind, or all resources of a Shared kind.
-// The list of a Shared kind does not guard its records, and detects a concurrent addition only if that writer
-// replaces its token: see Validator.Invalidated.
+// The list of a Shared kind adds no preconditions on its records, and detects a concurrent addition only if
+// that writer replaces its token: see Validator.Invalidated.
 func List(v View, vpc string, kind Kind) []*Resource {
 	if kind.Lifecycle() == Shared {
 		return v.Referrers(ID{}, IndexOf(kind))

@@ -13,7 +13,7 @@ import (
 
 // This file limits the OpenFlow flows that a VPC's security groups need on one hypervisor. Unlike the limits in
 // security_group_limits.go, this one grows with the members, the attachments in the groups. Validator.Validate
-// calls checkMemberLimits, which decides what to guard. memberUsage does the counting.
+// calls checkMemberLimits, which chooses the preconditions. memberUsage does the counting.
 
 // The OpenFlow flows for security groups depend on the members in two ways. A rule has flows for each
 // address behind its remote groups, and for each member that runs on the hypervisor. It has them once
@@ -30,12 +30,12 @@ const (
 	// A larger step makes conflicts rarer, but more VPCs count as near the limit, where all new members conflict.
 	growthStep = 64
 	// spareAddresses is the growth of every group for which a change must leave room, unless it
-	// guards the members. It allows for one growthStep, and as much again from writers in progress.
+	// has a precondition on the members. It allows for one growthStep, and as much again from writers in progress.
 	spareAddresses = 2 * growthStep
 )
 
 // indexGrowth lists no resources. It exists for its token, a value that is stored with the VPC. A plan that reads an
-// index "guards" its token: the commit fails if another writer has replaced the token. See checkMemberLimits.
+// index has a precondition on its token: the commit fails if another writer has replaced the token. See checkMemberLimits.
 const indexGrowth Index = "growth"
 
 // indexMemberAddresses counts the addresses of a security group's members. allowedAddresses and
@@ -69,15 +69,15 @@ func memberCounts(r *Resource) map[string]int {
 // matches do not increase.
 //
 // Suppose that Alice and Bob each add a member at the same moment. Neither plan sees the other's member, so
-// together they could exceed the limit. If both guarded all members and rules (see View), one of them would
-// always have to plan again, even in a small VPC. The guards therefore depend on the situation:
+// together they could exceed the limit. If both had preconditions on all members and rules (see View), one of them
+// would always have to plan again, even in a small VPC. The preconditions therefore depend on the situation:
 //
-//  1. Every change guards the token of indexGrowth. Usually that is all, and both commit: each has checked
-//     that the VPC would still fit if every group gained spareAddresses.
+//  1. Every change has a precondition on the token of indexGrowth. Usually that is all, and both commit: each has
+//     checked that the VPC would still fit if every group gained spareAddresses.
 //  2. If Alice takes a group past a multiple of growthStep addresses, or has an attachment with more groups
-//     than any before, she may use up the room that Bob relies on. She also guards the rules, and replaces
-//     the token, so that Bob plans again.
-//  3. If Alice leaves no room for spareAddresses, she does the same, and also guards the members.
+//     than any before, she may use up the room that Bob relies on. She also requires that the rules are
+//     unchanged, and replaces the token, so that Bob plans again.
+//  3. If Alice leaves no room for spareAddresses, she does the same, and also requires that the members are unchanged.
 func (v *Validator) checkMemberLimits(vpc string) {
 	cause := v.memberMatchesCause(vpc)
 	if cause.r == nil || v.Stored == nil {
@@ -87,7 +87,7 @@ func (v *Validator) checkMemberLimits(vpc string) {
 		return // counting could take very long in a VPC that exceeds the other limits
 	}
 
-	desired := memberUsage{view: Unguarded(v.view), vpc: vpc}
+	desired := memberUsage{view: WithoutPreconditions(v.view), vpc: vpc}
 	if !HasSecurityGroups(desired.view, vpc) {
 		return
 	}

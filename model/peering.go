@@ -64,22 +64,22 @@ func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 
 	vpc := peering.Scope()
 	peer := PeerOf(peering)
-	guardOffer(v, vpc, peer)
+	addOfferPrecondition(v, vpc, peer)
 	other := FindPeering(v, peer, vpc)
 	if other == nil {
 		return PeerLink{}, false
 	}
 
-	// Both offers are guarded now. Guarding the records too would let unrelated edits in the peer fail this plan.
-	v = Unguarded(v)
+	// Both offers have preconditions now. Preconditions on the records would let unrelated edits in the peer fail this plan.
+	v = WithoutPreconditions(v)
 	link := PeerLink{Local: newPeeringSide(v, peering), Remote: newPeeringSide(v, other)}
 	return link, v.Get(VPCID(vpc)) != nil && v.Get(VPCID(peer)) != nil
 }
 
 // FindPeering returns the Peering of a VPC that names a peer, or nil. Its only precondition is that offer.
 func FindPeering(v View, vpc, peer string) *Resource {
-	guardOffer(v, vpc, peer)
-	for _, peering := range List(Unguarded(v), vpc, KindPeering) {
+	addOfferPrecondition(v, vpc, peer)
+	for _, peering := range List(WithoutPreconditions(v), vpc, KindPeering) {
 		if isValid(peering, "spec") && PeerOf(peering) == peer {
 			return peering
 		}
@@ -87,11 +87,11 @@ func FindPeering(v View, vpc, peer string) *Resource {
 	return nil
 }
 
-// guardOffer makes the plan's transaction fail if another writer changes what a VPC offers to a peer: the Peering's
+// addOfferPrecondition makes the plan's transaction fail if another writer changes what a VPC offers to a peer: the Peering's
 // existence, its prefixes or the VPC's MTU. It does nothing if the view records no preconditions.
-func guardOffer(v View, vpc, peer string) {
-	if guarding, ok := v.(GuardingView); ok {
-		guarding.GuardOffer(vpc, peer)
+func addOfferPrecondition(v View, vpc, peer string) {
+	if view, ok := v.(PreconditionView); ok {
+		view.AddOfferPrecondition(vpc, peer)
 	}
 }
 

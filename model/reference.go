@@ -86,10 +86,10 @@ func (ref Ref) AffectsIndex(before, after View, referrer ID) bool {
 // MissingRef returns a resource that r requires and the view lacks, if there is one.
 func (r *Resource) MissingRef(v View) (ID, bool) {
 	for _, ref := range r.Refs() {
-		// The VPC is deleted only together with r. Guarding it would only add conflicts with edits of the VPC.
+		// The VPC is deleted only together with r. A precondition on the VPC would only add conflicts with edits of the VPC.
 		view := v
 		if ref.To.Kind == KindVPC {
-			view = Unguarded(v)
+			view = WithoutPreconditions(v)
 		}
 		if !ref.Optional && ref.isActive(v) && view.Get(ref.To) == nil {
 			return ref.To, true

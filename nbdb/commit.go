@@ -18,7 +18,7 @@ const raftCommandTimeout = 2 * time.Second
 
 // Commit executes a transaction. With bump it also increments nb_cfg in
 // NB_Global and returns the new value, for WaitCfg. It sends nothing for an
-// empty transaction without bump, not even the guards.
+// empty transaction without bump, not even the preconditions.
 //
 // After an UnknownOutcomeError the transaction may have committed. Test for that type first, because it can wrap
 // a ConflictError. After any other FeatureError, ConflictError, ConstraintError or RejectedError it has not.

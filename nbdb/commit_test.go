@@ -42,30 +42,30 @@ func TestCommitIncrementsCfg(t *testing.T) {
 	}
 }
 
-func TestGuardsSeeStateBeforeChanges(t *testing.T) {
+func TestPreconditionsSeeStateBeforeChanges(t *testing.T) {
 	c := startWithSample(t)
 	for _, test := range []struct {
-		guard txn.Guard
-		holds bool
+		precondition txn.Precondition
+		holds        bool
 	}{
-		{txn.Guard{Row: uid(1), Defaults: pairs{"token": "0"}}, true},
-		{txn.Guard{Row: uid(1), Defaults: pairs{"token": "0"}}, false},
-		{txn.Guard{Row: uid(1), Defaults: pairs{"token": "1"}}, true},
-		{txn.Guard{Row: uid(99), Defaults: pairs{"token": "0"}}, false},
-		{txn.Guard{Row: uid(1), Includes: pairs{"token": "1"}}, true},
-		{txn.Guard{Row: uid(1), Includes: ids("tier/shop/web")}, false},
-		{txn.Guard{Row: uid(1)}, true},
-		{txn.Guard{Row: uid(99)}, false},
-		{txn.Guard{Row: uid(1), Absent: true}, false},
-		{txn.Guard{Row: uid(99), Absent: true}, true},
+		{txn.Precondition{Row: uid(1), Defaults: pairs{"token": "0"}}, true},
+		{txn.Precondition{Row: uid(1), Defaults: pairs{"token": "0"}}, false},
+		{txn.Precondition{Row: uid(1), Defaults: pairs{"token": "1"}}, true},
+		{txn.Precondition{Row: uid(99), Defaults: pairs{"token": "0"}}, false},
+		{txn.Precondition{Row: uid(1), Includes: pairs{"token": "1"}}, true},
+		{txn.Precondition{Row: uid(1), Includes: ids("tier/shop/web")}, false},
+		{txn.Precondition{Row: uid(1)}, true},
+		{txn.Precondition{Row: uid(99)}, false},
+		{txn.Precondition{Row: uid(1), Absent: true}, false},
+		{txn.Precondition{Row: uid(99), Absent: true}, true},
 	} {
-		test.guard.Table = LogicalSwitchTable
-		err := tryCommit(t, c, txn.Transaction{Guards: []txn.Guard{test.guard},
+		test.precondition.Table = LogicalSwitchTable
+		err := tryCommit(t, c, txn.Transaction{Preconditions: []txn.Precondition{test.precondition},
 			Entries: []txn.EntryChange{{Table: LogicalSwitchTable, Row: uid(1), Set: pairs{"token": "1"}, Remove: []string{keyLabel}}}})
 		if test.holds {
-			require.NoError(t, err, "%+v", test.guard)
+			require.NoError(t, err, "%+v", test.precondition)
 		} else {
-			require.ErrorAs(t, err, new(*ConflictError), "%+v", test.guard)
+			require.ErrorAs(t, err, new(*ConflictError), "%+v", test.precondition)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (m Managed) managedValue(r, want Row, column string) (value any, partial bo
 	return pairs, true
 }
 
-// Diff returns the transaction that turns have into want, without Guards or
+// Diff returns the transaction that turns have into want, without Preconditions or
 // Children. The result does not depend on the order of rows and edges.
 //
 // An insert has all non-default columns, including the row's edges. Updates and

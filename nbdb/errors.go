@@ -23,7 +23,7 @@ func (e *FeatureError) Error() string {
 // ConflictError reports a failed precondition. Plan again. Nothing was written, unless an UnknownOutcomeError wraps it.
 type ConflictError struct {
 	What string // describes the precondition
-	Row  string // the name of its row, as in txn.Guard; empty if unknown
+	Row  string // the name of its row, as in txn.Precondition; empty if unknown
 }
 
 func (e *ConflictError) Error() string { return "concurrent change: " + e.What }

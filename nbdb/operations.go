@@ -43,23 +43,23 @@ type builder struct {
 
 // buildOperations converts a transaction to operations, in this order:
 //
-//  1. mutations that prepare the guards, by adding their Defaults
-//  2. preconditions: the guards, and the old values of updated rows
+//  1. mutations that prepare t.Preconditions, by adding their Defaults
+//  2. checks of t.Preconditions, and of the old values of updated rows
 //  3. inserts and updates
 //  4. mutations of edges and of external_ids
 //  5. deletions, each after a check of the row's children
 func buildOperations(s *schema, t txn.Transaction) (ops []ovsdb.Operation, labels []label, err error) {
 	b := &builder{schema: s, mutates: map[rowID]int{}}
 
-	// A guard's Defaults are pairs of external_ids whose key must either be missing or have that value. OVSDB cannot
-	// test for a missing key. So insert the pairs, which leaves an existing key alone, and let addGuard require them.
-	for _, g := range t.Guards {
-		b.addMutation(target{rowID{g.Table, g.Row}, g.Name}, columnExternalIDs, ovsdb.MutateOperationInsert, g.Defaults)
+	// A precondition's Defaults are pairs of external_ids whose key must either be missing or have that value. OVSDB
+	// cannot test for a missing key. So insert the pairs, which leaves an existing key alone, and let addPrecondition require them.
+	for _, p := range t.Preconditions {
+		b.addMutation(target{rowID{p.Table, p.Row}, p.Name}, columnExternalIDs, ovsdb.MutateOperationInsert, p.Defaults)
 	}
 	clear(b.mutates) // later mutations must not join these operations, which run before the preconditions
 
-	for _, g := range t.Guards {
-		b.addGuard(g)
+	for _, p := range t.Preconditions {
+		b.addPrecondition(p)
 	}
 	for _, c := range t.Rows {
 		if c.Op == txn.Update {
@@ -129,14 +129,14 @@ func (b *builder) requireRow(t target, conditions ...condition) {
 	b.addWait(t, " was deleted or changed", ovsdb.WaitConditionEqual, conditions...)
 }
 
-func (b *builder) addGuard(g txn.Guard) {
-	t := target{rowID{g.Table, g.Row}, g.Name}
-	if g.Absent {
+func (b *builder) addPrecondition(p txn.Precondition) {
+	t := target{rowID{p.Table, p.Row}, p.Name}
+	if p.Absent {
 		b.addWait(t, " already exists", ovsdb.WaitConditionNotEqual)
 		return
 	}
-	b.requireRow(t, condition{columnExternalIDs, ovsdb.ConditionIncludes, g.Includes},
-		condition{columnExternalIDs, ovsdb.ConditionIncludes, g.Defaults})
+	b.requireRow(t, condition{columnExternalIDs, ovsdb.ConditionIncludes, p.Includes},
+		condition{columnExternalIDs, ovsdb.ConditionIncludes, p.Defaults})
 }
 
 func (b *builder) requireOldValues(c txn.RowChange) {

@@ -28,8 +28,7 @@
 //   - A routed packet enters or leaves a tier through the router. An ACL filters only routed packets.
 //   - A member is an attachment with at least one security group.
 //   - A service is a LoadBalancer or a PortForward. Its address is the VIP.
-//   - A guard is a set of built-in ACL rows or router policies, such as those that protect a gateway. It is unrelated to the
-//     guards of a transaction.
+//   - A guard is a set of built-in ACL rows or router policies, such as those that protect a gateway.
 //
 // # Reading order
 //

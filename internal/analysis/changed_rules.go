@@ -27,8 +27,8 @@ func (r changedRules) contains(d api.Decision) bool { return r.current[ruleID{d.
 
 // findChangedRules compares the rules of the VPC. Its reads are no preconditions.
 func (c Change) findChangedRules() changedRules {
-	before := model.Unguarded(c.Before)
-	after := model.Unguarded(c.After)
+	before := model.WithoutPreconditions(c.Before)
+	after := model.WithoutPreconditions(c.After)
 	found := changedRules{vpc: c.VPC, current: map[ruleID]bool{}, groups: map[string]bool{}}
 
 	// Only these resources can have changed rules.

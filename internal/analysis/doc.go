@@ -26,6 +26,6 @@
 //   - An opening is traffic that is allowed after a change, but not before.
 //   - A member is an attachment with security groups. An unfiltered guest has none.
 //   - A class is the guests of one tier that have the same security groups.
-//   - A read through a planner's view is guarded: it becomes a precondition, so the transaction fails if another
-//     writer changes the result first. A read through model.Unguarded is not.
+//   - A read through a planner's view becomes a precondition, so the transaction fails if another
+//     writer changes the result first. A read through model.WithoutPreconditions does not.
 package analysis

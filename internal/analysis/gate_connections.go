@@ -58,7 +58,7 @@ func PredictDenials(ctx context.Context, c Change, recorded *api.ConnectionList)
 func (c Change) findDenied(ctx context.Context, connections []api.Connection) ([]api.DeniedConnection, error) {
 	build := func(v model.View) (*reach.Policy, error) {
 		// An attachment that another writer adds meanwhile has no recorded connections, so it need not conflict.
-		return buildPolicy(ctx, v, c.VPC, c.CanView, model.List(model.Unguarded(v), c.VPC, model.KindAttachment)...)
+		return buildPolicy(ctx, v, c.VPC, c.CanView, model.List(model.WithoutPreconditions(v), c.VPC, model.KindAttachment)...)
 	}
 
 	before, beforeErr := build(c.Before)

@@ -24,18 +24,18 @@ func (c Change) changesResolver(id model.ID) bool {
 }
 
 func (c Change) changesUpstreamDNSServers() bool {
-	before := model.UpstreamDNSServers(model.Unguarded(c.Before), c.VPC)
-	return !slices.Equal(before, model.UpstreamDNSServers(model.Unguarded(c.After), c.VPC))
+	before := model.UpstreamDNSServers(model.WithoutPreconditions(c.Before), c.VPC)
+	return !slices.Equal(before, model.UpstreamDNSServers(model.WithoutPreconditions(c.After), c.VPC))
 }
 
 // WarnAboutDNSForwarding warns that forwarded queries bypass a Route with tiers, which is meant to lead all internet
 // traffic of those tiers through a next hop such as a firewall. It does so if the change writes such a route, or
-// starts the forwarding. It reads model.Unguarded views, because a warning is not worth a conflict with other writers.
+// starts the forwarding. Its reads add no preconditions, because a warning is not worth a conflict with other writers.
 func WarnAboutDNSForwarding(c Change) (warnings diag.Diagnostics) {
 	// Runtime resources, such as attachments, affect neither routes nor forwarding.
 	isVersionedOrShared := func(id model.ID) bool { return id.Kind.Lifecycle() != model.Runtime }
-	before := model.Unguarded(c.Before)
-	after := model.Unguarded(c.After)
+	before := model.WithoutPreconditions(c.Before)
+	after := model.WithoutPreconditions(c.After)
 	if !slices.ContainsFunc(c.Changed, isVersionedOrShared) || len(model.DNSForwarders(after, c.VPC)) == 0 {
 		return nil
 	}

@@ -16,8 +16,8 @@ import (
 // until a step has shown that it still holds. Its counterpart is the other end, "db". The member's twins are existing
 // members that no rule can tell from it: they have the same profile (member_profile.go).
 //
-// A read through c.Before or c.After is guarded: the transaction fails if another writer changes the result first.
-// A read through model.Unguarded is not. "An allow" and "a deny" are expectations that traffic passes or does not.
+// A read through c.Before or c.After becomes a precondition: the transaction fails if another writer changes the result first.
+// A read through model.WithoutPreconditions does not. "An allow" and "a deny" are expectations that traffic passes or does not.
 
 func isMember(attachment *model.Resource) bool {
 	return attachment != nil && len(attachmentSpec(attachment).SecurityGroups) > 0
@@ -53,7 +53,7 @@ func (c Change) changesOnlyOwnTraffic(id model.ID) bool {
 //  3. The remaining members are verified against those at the other end; see holdWithCounterparts.
 func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
 	if c.onlyReleases() { // deleting an attachment causes at most a warning, which is not worth a conflict
-		c.After = model.Unguarded(c.After)
+		c.After = model.WithoutPreconditions(c.After)
 	}
 
 	var created, changed []model.ID
@@ -231,24 +231,24 @@ func (c Change) listWithoutTwins(ids []model.ID, classifier *memberClassifier) (
 // for those twins then holds for the member too. It takes two, so that their traffic with each other
 // stands for the member's traffic with them.
 //
-// Only the twins are guarded. Suppose that Alice adds web-3, a twin of web-1 and web-2, while Bob adds db-1.
+// Only the twins get preconditions. Suppose that Alice adds web-3, a twin of web-1 and web-2, while Bob adds db-1.
 // Bob does not see web-3, but his check covers web-1 and web-2, so its result is true of web-3 too.
 func (c Change) hasTwins(member *model.Resource, classifier *memberClassifier) bool {
 	// A twin is in all of the member's groups, so it suffices to search the smallest.
-	unguarded := model.Unguarded(c.After)
+	view := model.WithoutPreconditions(c.After)
 	attachments := model.IndexOf(model.KindAttachment)
 	smallest := slices.MinFunc(attachmentSpec(member).SecurityGroups, func(a, b string) int {
-		return unguarded.Count(c.groupID(a), attachments) - unguarded.Count(c.groupID(b), attachments)
+		return view.Count(c.groupID(a), attachments) - view.Count(c.groupID(b), attachments)
 	})
 
 	profile := classifier.classify(member)
 	var twins []model.ID
-	for _, other := range unguarded.Referrers(c.groupID(smallest), attachments) {
+	for _, other := range view.Referrers(c.groupID(smallest), attachments) {
 		id := other.ID()
 		if classifier.isUnique(id) || classifier.classify(other) != profile {
 			continue
 		}
-		if model.EqualSpecs(model.Unguarded(c.Before).Get(id), other) {
+		if model.EqualSpecs(model.WithoutPreconditions(c.Before).Get(id), other) {
 			twins = append(twins, id)
 		}
 		if len(twins) == 2 {
@@ -266,9 +266,10 @@ func (c Change) groupID(name string) model.ID {
 // holdWithCounterparts reports whether the expectations hold for the traffic of some addresses. The policy has the
 // resources, and the members of some security groups and tiers. One member of each profile stands for the others.
 //
-// The lists of those members are guarded. Suppose that "web" must not reach "db", and that both groups are empty.
+// The transaction requires that the lists of those members are unchanged.
+// Suppose that "web" must not reach "db", and that both groups are empty.
 // Alice adds a member to "web", and finds "db" empty. Bob adds one to "db", and finds "web" empty.
-// Without the guard both would commit, and nobody would have checked the pair.
+// Without that precondition both would commit, and nobody would have checked the pair.
 func (c Change) holdWithCounterparts(ctx context.Context, resources, expectations []*model.Resource,
 	addresses []netip.Addr, counterparts []model.ID) bool {
 	classifier := newMemberClassifier(resources)
@@ -327,7 +328,7 @@ func (c Change) mayRemoveFamily(ids []model.ID, expectations []*model.Resource) 
 // or no enabled member at all.
 func (c Change) keepsFamilies(group model.ID, former *model.AttachmentSpec) bool {
 	isVacant := true
-	for _, member := range model.Unguarded(c.After).Referrers(group, model.IndexOf(model.KindAttachment)) {
+	for _, member := range model.WithoutPreconditions(c.After).Referrers(group, model.IndexOf(model.KindAttachment)) {
 		spec := attachmentSpec(member)
 		if !spec.IsEnabled() {
 			continue

@@ -66,8 +66,8 @@ func (c Change) buildComparedPolicies(ctx context.Context) (before, after *reach
 // the change deletes the VPC's last security group. Earlier plans may have left out the traffic of such a guest
 // (new_guests.go), so this plan must show it.
 func (c Change) listTiersLosingTheirCheck() []*model.Resource {
-	before := model.Unguarded(c.Before)
-	after := model.Unguarded(c.After)
+	before := model.WithoutPreconditions(c.Before)
+	after := model.WithoutPreconditions(c.After)
 	if !model.HasSecurityGroups(before, c.VPC) || model.HasSecurityGroups(after, c.VPC) {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 		return false
 	}
 	guest := c.After.Get(id)
-	if guest == nil || isMember(guest) || !model.HasSecurityGroups(model.Unguarded(c.After), c.VPC) {
+	if guest == nil || isMember(guest) || !model.HasSecurityGroups(model.WithoutPreconditions(c.After), c.VPC) {
 		return false
 	}
 
@@ -197,7 +197,7 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 		}
 	}
 
-	_, unfiltered := countGuests(model.Unguarded(c.Before), tierOf(guest))
+	_, unfiltered := countGuests(model.WithoutPreconditions(c.Before), tierOf(guest))
 	return unfiltered == 0
 }
 
@@ -223,8 +223,8 @@ func WarnAboutUnfilteredGuests(c Change) (warnings diag.Diagnostics) {
 
 	for _, r := range firstGuests {
 		tier := tierOf(r)
-		membersBefore, unfilteredBefore := countGuests(model.Unguarded(c.Before), tier)
-		members, unfiltered := countGuests(model.Unguarded(c.After), tier)
+		membersBefore, unfilteredBefore := countGuests(model.WithoutPreconditions(c.Before), tier)
+		members, unfiltered := countGuests(model.WithoutPreconditions(c.After), tier)
 
 		hadGuests := membersBefore+unfilteredBefore > 0 // a tier that one change fills may mix both kinds on purpose
 		usesGroups := membersBefore+members > 0

@@ -11,7 +11,7 @@ import (
 )
 
 // LintChange returns the warnings of package lint that are new after the change. Warnings block nothing, so it
-// lints model.Unguarded views, whose reads cannot make the transaction conflict with other writers.
+// reads without preconditions, which could make the transaction conflict with other writers.
 // It skips a change of only attachments or floating IPs, which must stay cheap.
 func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	changesStructure := func(id model.ID) bool {
@@ -54,7 +54,7 @@ func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 }
 
 func (c Change) lint(ctx context.Context, v model.View) (diag.Diagnostics, error) {
-	v = model.Unguarded(v)
+	v = model.WithoutPreconditions(v)
 
 	// The change of an external network may concern thousands of VPCs, and can cause only warnings about DNS servers.
 	if c.IsShared() {
@@ -80,7 +80,7 @@ func identify(v model.View, warning diag.Diagnostic) string {
 	id, _ := model.ParseID(warning.Resource)
 	var index int
 	if _, err := fmt.Sscanf(field, "spec.rules[%d]", &index); err == nil && id.Kind == model.KindACL {
-		acl := model.Unguarded(v).Get(id)
+		acl := model.WithoutPreconditions(v).Get(id)
 		rule := acl.Spec.(*model.ACLSpec).Rules[acl.NormalizedIndex("spec.rules", index)]
 		field = fmt.Sprint("rule ", rule.Number)
 	}

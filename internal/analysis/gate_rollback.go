@@ -59,7 +59,7 @@ func (c Change) mayExpose(id model.ID) bool {
 	}
 
 	// An old port forward, for example, can name a guest that is deleted and then created again.
-	hasUsers := model.Unguarded(c.After).Count(id, model.IndexAll) > 0
+	hasUsers := model.WithoutPreconditions(c.After).Count(id, model.IndexAll) > 0
 	if floating, isFloating := r.Spec.(*model.FloatingIPSpec); isFloating {
 		return hasUsers || !floating.IsHeld()
 	}

@@ -17,9 +17,9 @@ import (
 // recorder logs the reads from a view, except those of the changed resources.
 type recorder struct {
 	model.View
-	changed     []model.ID
-	reads       *[]string
-	isUnguarded bool
+	changed            []model.ID
+	reads              *[]string
+	skipsPreconditions bool
 }
 
 func (r recorder) Get(id model.ID) *model.Resource {
@@ -36,16 +36,16 @@ func (r recorder) Referrers(to model.ID, index model.Index) []*model.Resource {
 
 // Count logs only a count that becomes a precondition. Any other count costs nothing.
 func (r recorder) Count(to model.ID, index model.Index) int {
-	if r.isUnguarded {
+	if r.skipsPreconditions {
 		return r.View.Count(to, index)
 	}
 	return len(r.Referrers(to, index))
 }
 
-func (r recorder) GuardOffer(_, _ string) {}
+func (r recorder) AddOfferPrecondition(_, _ string) {}
 
-func (r recorder) Unguarded() model.View {
-	r.isUnguarded = true
+func (r recorder) WithoutPreconditions() model.View {
+	r.skipsPreconditions = true
 	return r
 }
 

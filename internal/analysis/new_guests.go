@@ -23,7 +23,7 @@ const concernsOnlyNewGuests = "this concerns only a new guest without security g
 type groupTiers map[string]bool
 
 func findGroupTiers(v model.View, vpc string) groupTiers {
-	v = model.Unguarded(v) // see guard
+	v = model.WithoutPreconditions(v) // see addPreconditions
 	tiers := groupTiers{}
 	for _, tier := range model.List(v, vpc, model.KindTier) {
 		if members, unfiltered := countGuests(v, tier.ID()); members > 0 && unfiltered == 0 {
@@ -33,11 +33,11 @@ func findGroupTiers(v model.View, vpc string) groupTiers {
 	return tiers
 }
 
-// guard makes the plan's transaction fail if one of the tiers gets another guest.
+// addPreconditions makes the plan's transaction fail if one of the tiers gets another guest.
 //
 // Suppose that Alice opens the ACL of "data", which needs no approval because groups filter all its guests.
 // Meanwhile Bob adds a guest without groups, and his plan has the old ACL. Nobody would approve that guest's traffic.
-func (g groupTiers) guard(v model.View, vpc string) {
+func (g groupTiers) addPreconditions(v model.View, vpc string) {
 	for name := range g {
 		countGuests(v, model.ID{Kind: model.KindTier, VPC: vpc, Name: name})
 	}
@@ -106,7 +106,7 @@ func (c Change) markNewGuestChanges(d *api.Difference) {
 	}
 
 	tiersAfter := findGroupTiers(c.After, c.VPC)
-	tiersAfter.guard(c.After, c.VPC)
+	tiersAfter.addPreconditions(c.After, c.VPC)
 	markChanges(tiersAfter, d.Opens)
 	markChanges(tiersAfter, d.Replies)
 	markExposures(tiersAfter, d.Exposure.Opens)

@@ -59,7 +59,7 @@ func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*mode
 	}
 
 	for _, link := range model.PeerLinks(v, vpc) {
-		if peer := model.Unguarded(v).Get(model.VPCID(link.Remote.VPC)); peer != nil { // only for the prefixes that it offers
+		if peer := model.WithoutPreconditions(v).Get(model.VPCID(link.Remote.VPC)); peer != nil { // only for the prefixes that it offers
 			resources = append(resources, peer, link.Remote.Peering)
 		}
 	}
@@ -109,7 +109,9 @@ func compilePolicy(ctx context.Context, v model.View, vpc string, canView func(s
 
 	// A peer may change its policy right after a commit, without any check of this VPC's expectations.
 	// A precondition on that policy would thus guarantee nothing, but let the peer starve this VPC's writers.
-	load := func(peer string) (*reach.Policy, error) { return buildPolicy(ctx, model.Unguarded(v), peer, canView) }
+	load := func(peer string) (*reach.Policy, error) {
+		return buildPolicy(ctx, model.WithoutPreconditions(v), peer, canView)
+	}
 	policy, err := reach.NewWithPeers(ctx, vpc, resources, reach.Peers{Load: load, CanView: canView})
 	if e, ok := errors.AsType[*reach.TooComplexError](err); ok {
 		return nil, reject.Resource(e.ID, e.Field(), e.Problem(), e.Fix())

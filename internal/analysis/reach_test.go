@@ -221,7 +221,7 @@ func TestApplyRejectsUnconfirmedOpenings(t *testing.T) {
 }
 
 // The openings of a change depend on all tiers and ACLs, so a change to any of them must conflict.
-func TestChangeGuardsItsOpenings(t *testing.T) {
+func TestChangeAddsPreconditionsForItsOpenings(t *testing.T) {
 	f := newFixture(t)
 	f.apply(shopSpec() + acl("shop", "idle", "{number: 1}"))
 	set := loadSpec(t, acl("shop", "db", "{number: 10, protocol: tcp, ports: [22]}"))

@@ -253,7 +253,7 @@ func Build(ctx context.Context, db nbdb.Database, snap *store.Snapshot, request 
 // requireUnchangedReads makes the transaction fail if another writer changes anything in p.reads first.
 func (p *planner) requireUnchangedReads() {
 	skipNone := func(model.ID) bool { return false }
-	p.batch.Guard(p.reads, skipNone)
+	p.batch.AddPreconditions(p.reads, skipNone)
 }
 
 // listUnreadable warns about the resources of a kind that a drain must skip.
@@ -345,7 +345,7 @@ func (p *planner) updateGroups(ctx context.Context, db nbdb.Database) (txn.Trans
 
 	t := nbdb.Diff(have, want, translate.Managed())
 	for _, row := range have.Rows { // updating a row that has just been deleted would silently do nothing
-		t.Guards = append(t.Guards, txn.Guard{Table: row.Table(), Row: row.ID(), Name: row.IDs()[translate.KeyKey]})
+		t.Preconditions = append(t.Preconditions, txn.Precondition{Table: row.Table(), Row: row.ID(), Name: row.IDs()[translate.KeyKey]})
 	}
 	return t, nil
 }

@@ -177,7 +177,7 @@ func (r *recovery) suspendMembers() (transactions []txn.Transaction) {
 		var t txn.Transaction
 		for _, uuid := range chunk {
 			port := r.rows.Get(nbdb.LogicalSwitchPortTable, uuid)
-			t.Guards = append(t.Guards, guardRow(port))
+			t.Preconditions = append(t.Preconditions, buildRowPrecondition(port))
 			t.Rows = append(t.Rows, txn.RowChange{
 				Op:      txn.Update,
 				Table:   port.Table(),
@@ -242,14 +242,14 @@ func (r *recovery) prepareRows(rows []nbdb.Row, owner string) (t txn.Transaction
 			c.UUID = r.targets[row.ID()]
 			c.Columns = append(c.Columns, txn.ColumnChange{Column: "external_ids", New: map[string]string{translate.KeyOwner: owner}})
 		}
-		t.Guards = append(t.Guards, guardRow(row))
+		t.Preconditions = append(t.Preconditions, buildRowPrecondition(row))
 		t.Rows = append(t.Rows, c)
 	}
 	return t
 }
 
-func guardRow(row nbdb.Row) txn.Guard {
-	return txn.Guard{Table: row.Table(), Row: row.ID(), Name: nbdb.NameOf(row), Includes: row.IDs()}
+func buildRowPrecondition(row nbdb.Row) txn.Precondition {
+	return txn.Precondition{Table: row.Table(), Row: row.ID(), Name: nbdb.NameOf(row), Includes: row.IDs()}
 }
 
 // moveRows returns the transactions that move rows to their correct UUIDs. No move spans two transactions.
@@ -263,7 +263,7 @@ func (r *recovery) moveRows(rows []nbdb.Row) (transactions []txn.Transaction) {
 		t := &transactions[len(transactions)-1]
 
 		copied := r.copyRow(row)
-		t.Guards = append(t.Guards, guardRow(row))
+		t.Preconditions = append(t.Preconditions, buildRowPrecondition(row))
 		t.Rows = append(t.Rows, copied)
 		t.Rows = append(t.Rows, txn.RowChange{
 			Op:       txn.Delete,

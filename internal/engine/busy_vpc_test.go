@@ -325,7 +325,7 @@ func TestPauseOfAVPCEndsWithItsChange(t *testing.T) {
 	require.True(t, guest.tryWithoutWaiting(joining("d")), "a failed change ends the pause too")
 }
 
-// A process with a wrong clock does not wait, so the pause must not replace the guards.
+// A process with a wrong clock does not wait, so the pause must not replace the preconditions.
 func TestMemberThatJoinsDuringThePauseIsChecked(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+securityGroup("base", "protocol: tcp, ports: [22]")+securityGroup("sql")+member("first", "app", "base")+

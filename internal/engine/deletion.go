@@ -22,7 +22,7 @@ import (
 //
 //  1. Alice deletes a switch. Her transaction increments nb_cfg, and writes a new token to the row (commitNow).
 //  2. Bob wants to create a switch. He reads the row, and waits until ovn-northd has reached Alice's nb_cfg.
-//  3. Bob commits with a guard on Alice's token. If another deletion has replaced the token meanwhile,
+//  3. Bob commits with a precondition on Alice's token. If another deletion has replaced the token meanwhile,
 //     he returns to step 2 (commitAfterDeletion).
 //
 // The entry point is orderedCommitter.commit, through which commitSteps sends every transaction of a plan.
@@ -71,10 +71,10 @@ func (*deletionRow) Table() string            { return deletionTable }
 func (r *deletionRow) ID() string             { return r.UUID }
 func (r *deletionRow) IDs() map[string]string { return r.ExternalIDs }
 
-// guard requires that keyDeletion has a value.
-func (r *deletionRow) guard(value string) txn.Guard {
+// requireToken returns the precondition that keyDeletion has a value.
+func (r *deletionRow) requireToken(value string) txn.Precondition {
 	// Defaults also accepts a row from which the key was removed by hand.
-	return txn.Guard{Table: deletionTable, Row: r.UUID, Name: deletionChassis, Defaults: map[string]string{keyDeletion: value}}
+	return txn.Precondition{Table: deletionTable, Row: r.UUID, Name: deletionChassis, Defaults: map[string]string{keyDeletion: value}}
 }
 
 // set replaces a value in external_ids.
@@ -221,8 +221,8 @@ func (c *orderedCommitter) commitNow(ctx context.Context, row *deletionRow, t tx
 
 	// OVSDB cannot copy one column to another, so recording nb_cfg takes a second transaction.
 	record := txn.Transaction{
-		Guards:  []txn.Guard{row.guard(token)},
-		Entries: []txn.EntryChange{row.set(keyDeletionCfg, strconv.Itoa(nbCfg))},
+		Preconditions: []txn.Precondition{row.requireToken(token)},
+		Entries:       []txn.EntryChange{row.set(keyDeletionCfg, strconv.Itoa(nbCfg))},
 	}
 	_, err = c.engine.NB.Commit(ctx, record, false)
 	if err != nil && !hasErrorType[*nbdb.ConflictError](err) { // after a conflict, the row describes a later deletion
@@ -242,9 +242,9 @@ func (c *orderedCommitter) commitAfterDeletion(ctx context.Context, row *deletio
 			break
 		}
 
-		guarded := t
-		guarded.Guards = append(slices.Clip(t.Guards), row.guard(deletion))
-		nbCfg, commitErr := c.commitNow(ctx, row, guarded, bump)
+		ordered := t
+		ordered.Preconditions = append(slices.Clip(t.Preconditions), row.requireToken(deletion))
+		nbCfg, commitErr := c.commitNow(ctx, row, ordered, bump)
 		if !isCertainConflict(commitErr) {
 			return nbCfg, commitErr
 		}
@@ -254,12 +254,12 @@ func (c *orderedCommitter) commitAfterDeletion(ctx context.Context, row *deletio
 		if err != nil {
 			return 0, err
 		}
-		if row.ExternalIDs[keyDeletion] == deletion { // one of the plan's own guards has failed
+		if row.ExternalIDs[keyDeletion] == deletion { // one of the plan's own preconditions has failed
 			return 0, commitErr
 		}
 	}
 
-	// Commit without the guard, rather than starve. For switches and routers, the recompute that their deletion
+	// Commit without the precondition, rather than starve. For switches and routers, the recompute that their deletion
 	// forces still protects ovn-northd. The other tables need only the first wait, which covers every deletion
 	// that the plan has seen.
 	return c.commitNow(ctx, row, t, bump)

@@ -166,7 +166,7 @@ func TestWaitsForDeletionsShareOneTimeout(t *testing.T) {
 	f.intercept(f.preempt(deleting("VPC v1")), f.preempt(deleting("VPC v2")))
 	f.apply(webTier)
 	require.Len(t, northd.waits, 1)
-	require.EqualValues(t, 2, f.db.sent.Load(), "the second transaction has no guard")
+	require.EqualValues(t, 2, f.db.sent.Load(), "the second transaction has no precondition")
 }
 
 func TestWaitForDeletionLeavesTimeToCommit(t *testing.T) {
@@ -186,7 +186,7 @@ func TestWaitForDeletionLeavesTimeToCommit(t *testing.T) {
 	require.Less(t, endOfWait, endOfRequest)
 }
 
-func TestRecordingNumberOfDeletionKeepsGuardValid(t *testing.T) {
+func TestRecordingNumberOfDeletionKeepsPreconditionValid(t *testing.T) {
 	t.Parallel()
 	f, _ := newFakeNorthdFixture(t)
 	var record func() error

@@ -9,7 +9,7 @@
 //
 //  1. [Engine.Apply] starts an operation, whose first attempt reads a snapshot of "shop" (package store).
 //  2. Package plan validates the attachment, allocates 10.0.1.5, and returns a transaction. That has the
-//     record and the OVN rows, and guards that fail if a fact that the plan has used is no longer true.
+//     record and the OVN rows, and preconditions that fail if a fact that the plan has used is no longer true.
 //     On the way, the planner calls the engine's gate, which can reject the change (package analysis).
 //  3. Bob has chosen 10.0.1.5 too, and commits first. The database rejects Alice's whole transaction.
 //  4. After a short delay, her second attempt reads a new snapshot, allocates another address, and commits.
@@ -47,5 +47,5 @@
 //	get.go, status.go, watch.go                reads
 //	rows.go, traffic_drift.go, live.go         adapters for the packages analysis and live
 //
-// docs/design/concurrency.md explains why the guards suffice.
+// docs/design/concurrency.md explains why the preconditions suffice.
 package engine

@@ -121,7 +121,7 @@ func TestApplyReleasesAddressesBeforeTheirNextUse(t *testing.T) {
 	f.requireRejected(publicNetwork(11, 13)+gateway("g", "addresses: [203.0.113.13]"), "each VPC commits separately")
 }
 
-// One call deletes a VPC, and then its offering. The second transaction guards the token of the offering's users,
+// One call deletes a VPC, and then its offering. The second transaction has a precondition on the token of the offering's users,
 // but the first has overwritten that token. So the first must notice that a rival has begun to use the offering.
 func TestEarlierTransactionDoesNotHideAConcurrentWriter(t *testing.T) {
 	t.Parallel()

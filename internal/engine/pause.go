@@ -76,7 +76,7 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 
 	// Suppose that a peer causes a conflict in every attempt. If that began or prolonged a
 	// pause, the peer could delay this VPC's guests.
-	vpc, _ := store.FindGuardedScope(conflict.Row)
+	vpc, _ := store.FindPreconditionScope(conflict.Row)
 	if !op.isRequestedVPC(vpc) || op.servesAllVPCs() {
 		op.endPausesOfVPCs(ctx)
 		return
@@ -99,7 +99,7 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 	// could wait until they fail. So B waits like them, and must lose once more.
 	pause := store.PauseOfVPC(vpc)
 	if !op.snapshot.IsPaused(pause, op.request.Now) {
-		op.beginPause(ctx, pause, op.snapshot.GuardNoNewPause(vpc))
+		op.beginPause(ctx, pause, op.snapshot.RequireNoNewPause(vpc))
 	}
 }
 
@@ -121,10 +121,10 @@ func (op *operation) pausePeers(ctx context.Context) {
 	clear(op.withdrawing)
 }
 
-// beginPause only logs a failure, because the guards of each transaction keep the database consistent anyway.
-func (op *operation) beginPause(ctx context.Context, p store.Pause, guards ...txn.Guard) {
+// beginPause only logs a failure, because the preconditions of each transaction keep the database consistent anyway.
+func (op *operation) beginPause(ctx context.Context, p store.Pause, preconditions ...txn.Precondition) {
 	until := op.Now().Add(store.PauseLifetime)
-	_, err := op.commit(ctx, txn.Transaction{Guards: guards, Entries: []txn.EntryChange{op.store().BeginPause(p, until)}}, false)
+	_, err := op.commit(ctx, txn.Transaction{Preconditions: preconditions, Entries: []txn.EntryChange{op.store().BeginPause(p, until)}}, false)
 	if isCertainConflict(err) {
 		return // another change was first
 	}

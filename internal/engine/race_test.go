@@ -40,7 +40,7 @@ func runRaces(t *testing.T, races map[string]race, check func(*fixture, error)) 
 }
 
 // storeEachKind registers all kinds in the format entry. The first resource of a
-// kind conflicts with every other transaction, which would hide a missing guard.
+// kind conflicts with every other transaction, which would hide a missing precondition.
 func (f *fixture) storeEachKind() {
 	f.setFormat(f.readFormatVersion(), model.Kinds()...)
 }

@@ -93,10 +93,10 @@ func ReadProbeRecord(global *nbdb.NBGlobal) ProbeRecord {
 }
 
 // ReplaceProbeRecord returns a transaction that records a new probe. It fails if the record has changed since global
-// was read. The guard uses Defaults, which also accepts missing keys, because the first probe finds no record.
+// was read. The precondition uses Defaults, which also accepts missing keys, because the first probe finds no record.
 func ReplaceProbeRecord(global *nbdb.NBGlobal, nbCfg int, sent time.Time) txn.Transaction {
 	return txn.Transaction{
-		Guards: []txn.Guard{{
+		Preconditions: []txn.Precondition{{
 			Table: nbdb.NBGlobalTable,
 			Row:   global.UUID,
 			Defaults: map[string]string{

@@ -63,7 +63,7 @@ func Capacity(ctx context.Context, s store.Store) (used, limit int, err error) {
 	return used, datapathLimit(global), nil
 }
 
-// checkDatapaths checks the whole plan against the datapath limit. It adds no guard.
+// checkDatapaths checks the whole plan against the datapath limit. It adds no precondition.
 func (p *planner) checkDatapaths(ctx context.Context) error {
 	added := 0
 	var cause model.ID // the first resource that adds a datapath; it gets the diagnostic
@@ -104,8 +104,8 @@ func countFragmentDatapaths(f nbdb.Fragment) (count int) {
 	return count
 }
 
-// checkPorts checks the switches that gain ports against OVN's limit. Only near the limit does it guard
-// the number of ports, because that makes all attaches to the switch conflict with each other.
+// checkPorts checks the switches that gain ports against OVN's limit. Only near the limit does it add a precondition
+// on the number of ports, because that makes all attaches to the switch conflict with each other.
 func (k *rowChecker) checkPorts(ctx context.Context) error {
 	limit := genevePorts
 	if datapathLimit(k.sp.planner.plan.Global) <= vxlanDatapaths {

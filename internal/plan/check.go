@@ -126,7 +126,7 @@ func (k *rowChecker) checkEdges() error {
 	return nil
 }
 
-// checkPools rejects a change that would let VPCs get an address of another tool's router. It adds no guard:
+// checkPools rejects a change that would let VPCs get an address of another tool's router. It adds no precondition:
 // that tool can take the address at any later time too, which doctor reports.
 func (k *rowChecker) checkPools(ctx context.Context) error {
 	read := func(segment model.Segment) (model.UnmanagedAddresses, error) {

@@ -1,4 +1,4 @@
-// Package plan turns requested changes into guarded transactions. It is the only planner, and it never writes:
+// Package plan turns requested changes into transactions with preconditions. It is the only planner, and it never writes:
 // package engine commits the transactions, and plans again after a conflict. Of the resource kinds, the planner
 // knows only the VPC, the links between VPCs, and the MACs of the members of security groups.
 //
@@ -14,7 +14,7 @@
 //  3. read.go and edges.go find out which of the translated rows and references the database has.
 //  4. check.go checks that the difference harms no row of another tool or VPC. gate.go lets the caller check
 //     the effect on traffic.
-//  5. transaction.go encodes the difference, the ACL's record and a revision for the history. It adds guards for
+//  5. transaction.go encodes the difference, the ACL's record and a revision for the history. It adds preconditions on
 //     the records that the earlier steps have read. If another writer has changed one, the transaction fails.
 //
 // testdata/rule-added.txtar shows such a plan in full. Requests that involve several VPCs are the subject of order.go,
@@ -31,7 +31,7 @@
 //   - A fragment is the set of rows that a resource owns, plus its edges: the elements that it adds to set
 //     columns, such as a port in Logical_Switch.ports.
 //   - A full snapshot has the claims and labeled OVN rows of its scopes, not only their records.
-//   - A guard is a precondition of a transaction. A read through a scope's views adds one, so some
+//   - A read through a scope's views adds a precondition to the transaction, so some
 //     code reads a resource and ignores the result.
 //   - The gate is the caller's check of the traffic that a change allows or denies; see [Gate].
 //   - A provisional change is rolled back unless the user confirms it in time. Until then, it is pending.

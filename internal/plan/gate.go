@@ -92,7 +92,7 @@ func (sp *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed
 	}
 
 	if sp.request.Report != nil {
-		sp.request.Report(ctx, part, model.Unguarded(sp.before), model.Unguarded(sp.after), changed)
+		sp.request.Report(ctx, part, model.WithoutPreconditions(sp.before), model.WithoutPreconditions(sp.after), changed)
 	}
 	return overridden
 }
@@ -285,7 +285,7 @@ func (sp *scopePlanner) checkRestorable(ctx context.Context) error {
 		if sp.request.Gate == nil || !slices.Contains(peer.changedPeers, sp) {
 			continue
 		}
-		if sp.request.Gate(ctx, &api.VPCPlan{VPC: peer.scope}, model.Unguarded(peer.after), view, sp.listModified()).HasErrors() {
+		if sp.request.Gate(ctx, &api.VPCPlan{VPC: peer.scope}, model.WithoutPreconditions(peer.after), view, sp.listModified()).HasErrors() {
 			reject("the rollback would break an expectation of the peer VPC " + peer.scope)
 		}
 	}

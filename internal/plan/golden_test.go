@@ -99,12 +99,12 @@ func (w *printer) printPlan(p *api.Plan) string {
 
 func (w *printer) printTransaction(t txn.Transaction) {
 	w.printf("transaction")
-	for _, g := range t.Guards {
-		if g.Absent {
-			w.printf("    guard %s is absent", g.Name)
-		} else if g.Table == store.Table {
-			fields := slices.AppendSeq(slices.Collect(maps.Keys(g.Includes)), maps.Keys(g.Defaults))
-			w.printf("    guard %s %v", g.Name, slices.Sorted(slices.Values(fields)))
+	for _, p := range t.Preconditions {
+		if p.Absent {
+			w.printf("    precondition %s is absent", p.Name)
+		} else if p.Table == store.Table {
+			fields := slices.AppendSeq(slices.Collect(maps.Keys(p.Includes)), maps.Keys(p.Defaults))
+			w.printf("    precondition %s %v", p.Name, slices.Sorted(slices.Values(fields)))
 		}
 	}
 	for _, row := range t.Rows {

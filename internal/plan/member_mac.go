@@ -57,7 +57,7 @@ func (sp *scopePlanner) listExpectedMACs(tier model.ID, stored *nbdb.AddressSet)
 		macs = slices.Compact(macs)
 	}
 
-	// If the plan writes the whole set, it depends on all members. Counting them adds that guard.
+	// If the plan writes the whole set, it depends on all members. Counting them adds that precondition.
 	if stored == nil || !slices.Equal(macs, slices.Sorted(slices.Values(stored.Addresses))) {
 		sp.before.Count(tier, model.IndexMembers)
 	}

@@ -92,15 +92,15 @@ func (sp *scopePlanner) warnAboutWithdrawals() {
 	}
 }
 
-// forgetUnusedOffers drops the guards on offers, unless the group's changes depend on them.
+// forgetUnusedOffers drops the preconditions on offers, unless the group's changes depend on them.
 // It must follow all checks, because each of them may read an offer again.
 //
 // A VPC's structure is validated and translated as a whole, so even a plan that edits an ACL of "bank" has read
-// the offer of "shop". With that guard, "shop" could make the edit fail again and again, by changing its offer.
+// the offer of "shop". With a precondition on that offer, "shop" could make the edit fail again and again, by changing its offer.
 // The gate has read the offer too; invalidateGates covers the one case in which that matters.
 func (g *commitGroup) forgetUnusedOffers() {
 	usesLinks := func(c *change) bool {
-		// A new expectation about an address needs the guard. A peer that starts to offer the address
+		// A new expectation about an address needs the precondition. A peer that starts to offer the address
 		// at the same time cannot see the expectation yet, so its invalidateGates would do nothing.
 		namesAddresses := len(model.ListExpectedAddresses(c.after)) > 0
 		dependsOnOffers := c.id.Kind.MustAgreeWithLinks() || namesAddresses
@@ -120,7 +120,7 @@ func (g *commitGroup) forgetUnusedOffers() {
 //
 //  1. Alice plans to open an ACL of "bank". The expectation holds, because no route leads to that address.
 //  2. Bob makes "shop" offer 10.0.2.0/24, and commits. The expectation holds, because the ACL is still closed.
-//  3. Alice commits, without a guard on the offer. Together, the two changes would break the expectation.
+//  3. Alice commits, without a precondition on the offer. Together, the two changes would break the expectation.
 //
 // So Bob's transaction replaces the token of bank's expectations, which Alice's gate has read, and she plans again.
 // No other new prefix can change a verdict, and no expectation prevents the withdrawal of a prefix.

@@ -31,8 +31,8 @@ type Mutation struct {
 	Authorizer Authorizer
 }
 
-// Authorizer applies a caller's defaults and permissions. It sees the stored
-// state that the transaction guards, so a concurrent write cannot invalidate its
+// Authorizer applies a caller's defaults and permissions. The transaction has preconditions
+// on the stored state that the Authorizer sees, so a concurrent write cannot invalidate its
 // decision. Its methods must not modify their arguments.
 type Authorizer interface {
 	// Default returns after with the caller's defaults. before is nil for a new resource.
@@ -198,7 +198,7 @@ type scopePlanner struct {
 
 	scope string
 	// before shows the stored resources, and after the desired ones. Both note their reads in
-	// reads, from which the guards of the transaction follow.
+	// reads, from which the preconditions of the transaction follow.
 	reads         *store.ReadSet
 	before, after model.View
 
@@ -335,12 +335,12 @@ func (p *planner) planScopes(ctx context.Context) error {
 		return err
 	}
 
-	// The transactions of the first groups must not hide a concurrent write from the guards of later ones.
+	// The transactions of the first groups must not hide a concurrent write from the preconditions of later ones.
 	writer := p.snap.NewWriter(p.request.Now)
 	groups := p.sortedGroups()
 	for _, sp := range p.scopes {
 		if sp.group != groups[0] {
-			writer.ExpectGuards(sp.reads)
+			writer.ExpectPreconditions(sp.reads)
 		}
 	}
 

@@ -21,7 +21,7 @@ func isProtected(r *model.Resource) bool {
 }
 
 // checkProtection rejects the deletion of a protected VPC, whatever causes it. The
-// deletion guards the VPC's record, so it also conflicts with turning the protection on.
+// deletion requires that the VPC's record is unchanged, so it also conflicts with turning the protection on.
 func (p *planner) checkProtection(c *change) {
 	if c.after == nil && isProtected(c.before) {
 		fix := fmt.Sprintf("set it to false first, with apply or with ovn-vpc edit vpc %s", c.id.Name)
@@ -44,7 +44,7 @@ func (sp *scopePlanner) checkPruneProtection() {
 	}
 
 	id := model.VPCID(sp.scope)
-	stored := sp.before.Get(id) // the guard conflicts with turning the protection on
+	stored := sp.before.Get(id) // this precondition conflicts with turning the protection on
 	desired := sp.after.Get(id)
 	wasUnreadable := stored == nil
 	if !isProtected(stored) && !isProtected(desired) && !wasUnreadable {

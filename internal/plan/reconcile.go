@@ -30,7 +30,7 @@ type Comparison struct {
 // Difference is the drift of one resource.
 type Difference struct {
 	ID                           model.ID
-	Repair                       txn.Transaction // without guards
+	Repair                       txn.Transaction // without preconditions
 	MissingClaims, SurplusClaims []string
 }
 

@@ -56,7 +56,7 @@ func (p *planner) redactError(err error) error {
 }
 
 // redactPlan removes the resources of hidden VPCs. A preview omits the transactions that depend on
-// such a VPC, because even a guard shows whether it exists.
+// such a VPC, because even a precondition shows whether it exists.
 func (p *planner) redactPlan() {
 	for i := range p.plan.VPCs {
 		part := &p.plan.VPCs[i]
@@ -64,9 +64,10 @@ func (p *planner) redactPlan() {
 
 		readsHidden := false
 		for _, t := range part.Transactions {
-			for k, guard := range t.Guards {
-				if scope, ok := store.FindGuardedScope(guard.Name); ok && guard.Table == store.Table && p.isHidden(scope) {
-					t.Guards[k].Name = "another VPC" // a conflict reports this name
+			for k, precondition := range t.Preconditions {
+				scope, ok := store.FindPreconditionScope(precondition.Name)
+				if ok && precondition.Table == store.Table && p.isHidden(scope) {
+					t.Preconditions[k].Name = "another VPC" // a conflict reports this name
 					readsHidden = true
 				}
 			}

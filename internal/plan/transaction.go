@@ -16,7 +16,7 @@ import (
 )
 
 // This file is the last step of Build. A transaction combines the difference of the OVN rows, the changed
-// records, a revision for the history, and guards. It commits all of them or none.
+// records, a revision for the history, and preconditions. It commits all of them or none.
 
 // buildTransactions checks the compared scopes and adds their transactions to the plan.
 func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Writer) error {
@@ -53,12 +53,12 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 			}
 		}
 
-		// guardRows must see only the OVN rows, so it runs before Finish adds those of the store.
-		rowGuards := g.guardRows(t)
+		// buildRowPreconditions must see only the OVN rows, so it runs before Finish adds those of the store.
+		rowPreconditions := g.buildRowPreconditions(t)
 		if err := batch.Finish(&t); err != nil {
 			return err
 		}
-		t.Guards = append(t.Guards, rowGuards...)
+		t.Preconditions = append(t.Preconditions, rowPreconditions...)
 		result.Transactions = append(result.Transactions, t)
 	}
 
@@ -119,42 +119,42 @@ func diffAll(changes []*change) txn.Transaction {
 	return diffFragments(have, want)
 }
 
-// guardRows returns guards against manual changes to the rows that t modifies,
+// buildRowPreconditions returns preconditions that detect manual changes to the rows that t modifies,
 // and sets the children that deleted rows may have.
-func (g *commitGroup) guardRows(t txn.Transaction) (guards []txn.Guard) {
+func (g *commitGroup) buildRowPreconditions(t txn.Transaction) (preconditions []txn.Precondition) {
 	seen := map[string]bool{}
-	guard := func(table, uuid string) {
+	requireOwned := func(table, uuid string) {
 		if seen[uuid] {
 			return
 		}
 		seen[uuid] = true
 
-		owned := txn.Guard{Table: table, Row: uuid}
+		owned := txn.Precondition{Table: table, Row: uuid}
 		if row := g.findRow(table, uuid); row != nil && row.IDs()[translate.KeyOwner] != "" {
 			owned.Name = row.IDs()[translate.KeyKey]
 			owned.Includes = map[string]string{translate.KeyOwner: g.planner.snap.Owner()}
 		}
-		guards = append(guards, owned)
+		preconditions = append(preconditions, owned)
 	}
 
 	for i, row := range t.Rows {
 		if row.Op != txn.Insert {
-			guard(row.Table, row.UUID)
+			requireOwned(row.Table, row.UUID)
 		}
 		if row.Op == txn.Delete {
 			t.Rows[i].Children = ChildrenOf(row.Table, g.findRow(row.Table, row.UUID))
 		}
 	}
 	for _, edge := range t.Edges {
-		guard(edge.Table, edge.From)
+		requireOwned(edge.Table, edge.From)
 	}
 	for _, entry := range t.Entries {
-		guard(entry.Table, entry.Row)
+		requireOwned(entry.Table, entry.Row)
 	}
-	return guards
+	return preconditions
 }
 
-// writeRecords adds the records of one transaction's changes to its batch, and the guards for the group's reads.
+// writeRecords adds the records of one transaction's changes to its batch, and the preconditions for the group's reads.
 func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 	members := map[model.ID]bool{}
 	for _, c := range changes {
@@ -179,15 +179,15 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 		}
 	}
 
-	// A split plan may write thousands of attachments in its other transactions, each of which guards those that
-	// it writes. Do not repeat such a guard here, unless another resource refers to the attachment.
+	// A split plan may write thousands of attachments in its other transactions, each of which has preconditions on
+	// those that it writes. Do not repeat such a precondition here, unless another resource refers to the attachment.
 	skip := func(id model.ID) bool {
 		c := g.planner.changes[id]
 		isWrittenElsewhere := c != nil && c.modified && !members[id]
 		return isWrittenElsewhere && id.Kind.Lifecycle() == model.Runtime && g.planner.plan.Desired.Count(id, model.IndexAll) == 0
 	}
 	for _, sp := range g.scopes {
-		batch.Guard(sp.reads, skip)
+		batch.AddPreconditions(sp.reads, skip)
 		batch.ReplaceTokens(sp.invalidated)
 	}
 }

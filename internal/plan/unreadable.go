@@ -164,7 +164,7 @@ func (sp *scopePlanner) findUnreadableInput(r *model.Resource, unreadable []mode
 
 // watchedView is a view that notes the unreadable resources that its results could have included.
 //
-// It must not be a model.GuardingView. Links are read through model.Unguarded, which would
+// It must not be a model.PreconditionView. Links are read through model.WithoutPreconditions, which would
 // return the inner view, and an unreadable record of a peer would go unnoticed.
 type watchedView struct {
 	model.View

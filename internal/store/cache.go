@@ -22,7 +22,7 @@ type Cache struct {
 func (c *Cache) Ready(ctx context.Context) bool { return c.currentSnapshot(ctx) != nil }
 
 // currentSnapshot returns an up-to-date snapshot, or nil. It first waits until the monitor has caught up with the
-// database. Guards would catch a write from an old snapshot, but nothing would catch an outdated answer or rejection.
+// database. Preconditions would catch a write from an old snapshot, but nothing would catch an outdated answer or rejection.
 func (c *Cache) currentSnapshot(ctx context.Context) *Snapshot {
 	if c == nil {
 		return nil

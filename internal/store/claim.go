@@ -58,7 +58,7 @@ func subtractClaims(a, b []model.Claim) []model.Claim {
 func (b *Batch) takeClaim(holder model.ID, key string) {
 	if b.pending[key] == nil && b.currentEntry(key) != nil {
 		// The row exists, so no insertion can fail. Require that its holder is still the same.
-		b.guarded.add(key, fieldHolder)
+		b.preconditions.add(key, fieldHolder)
 	}
 
 	fields := b.editFields(key)
@@ -68,7 +68,7 @@ func (b *Batch) takeClaim(holder model.ID, key string) {
 
 // DeleteClaim removes a claim row that Snapshot.ClaimRows has returned.
 func (b *Batch) DeleteClaim(key string) {
-	b.guarded.add(key, fieldHolder)
+	b.preconditions.add(key, fieldHolder)
 	b.Delete(key, classClaim)
 }
 

@@ -32,7 +32,6 @@
 //   - An index selects resources that refer to a resource, such as the attachments of a tier. Its token is a
 //     field of the tier's record that changes when one of those attachments is written.
 //   - A marker is an entry that shows that a record should exist.
-//   - A guard is a precondition of a transaction.
 //   - A scope is a VPC, or model.SharedScope for the resources outside all VPCs.
 //   - Labels are the external_ids by which rows are selected. A row without our owner label is unmanaged.
 //   - A point read finds a row by its UUID. A scan searches a whole table, and delays all other clients.

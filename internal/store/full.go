@@ -45,7 +45,7 @@ func (s Store) loadFull(ctx context.Context, sel Selection) (*Snapshot, error) {
 //
 // Every change of a spec changes an entry of its VPC, or else a Shared resource or a peer's offer. If step 3
 // finds no change, all reads have thus seen the specs of step 1. Manual changes and the repair of a surplus
-// row may be seen in part. That is drift either way, and the guards of a repair detect it.
+// row may be seen in part. That is drift either way, and the preconditions of a repair detect it.
 type fullReader struct {
 	store Store
 	snap  *Snapshot

@@ -168,7 +168,7 @@ func (b *Batch) listMACChanges() map[model.ID]*macChanges {
 }
 
 // writeSharedMACs updates the shared-mac entry of each changed MAC in allowedAddresses: the entry gets a new version,
-// or is deleted with its last user. That fails the concurrent plans that have called guardMACUsers for the MAC.
+// or is deleted with its last user. That fails the concurrent plans that have called addMACUserPreconditions for the MAC.
 // Even a tier without an address set needs this, because a concurrent plan may add the first security group.
 func (b *Batch) writeSharedMACs(changes *macChanges) {
 	for _, use := range slices.Concat(changes.added, changes.removed) {
@@ -179,7 +179,7 @@ func (b *Batch) writeSharedMACs(changes *macChanges) {
 		key := sharedMACKey(use.Tier, use.MAC)
 		users := b.graph.Holders(model.SharedMACClaim(use.Tier, use.MAC))
 		if len(users) > 0 {
-			b.editWithGuard(key, ClassState, use.Tier.VPC)
+			b.editWithPrecondition(key, ClassState, use.Tier.VPC)
 		} else {
 			b.Delete(key, ClassState)
 		}
@@ -238,8 +238,8 @@ func (b *Batch) forgetOldMACs(tier model.ID, newCount int) (forgotten []model.MA
 	return forgotten
 }
 
-// updateAddressSet returns the change to the address set of a tier, and guards the users of the MACs that it has
-// examined. The tier's record must already be up to date.
+// updateAddressSet returns the change to the address set of a tier, and adds preconditions on the users of the MACs
+// that it has examined. The tier's record must already be up to date.
 func (b *Batch) updateAddressSet(before *model.Graph, tier model.ID, changes *macChanges, forgotten []model.MAC) txn.EdgeChange {
 	hasNewUser := map[model.MAC]bool{}
 	for _, use := range changes.added {
@@ -255,7 +255,7 @@ func (b *Batch) updateAddressSet(before *model.Graph, tier model.ID, changes *ma
 	key := recordKey(tier)
 	edge := txn.EdgeChange{Table: nbdb.AddressSetTable, From: translate.MemberMACsUUID(b.snap.Owner(), tier), Column: "addresses"}
 	for _, mac := range slices.Compact(affected) {
-		b.guardMACUsers(before, tier, mac)
+		b.addMACUserPreconditions(before, tier, mac)
 		reserved := isReserved(b.graph, b.currentEntry(key), tier, mac)
 
 		// Skip a MAC whose reservation stays the same, unless it has a new user. While Alice plans an attachment
@@ -273,16 +273,16 @@ func (b *Batch) updateAddressSet(before *model.Graph, tier model.ID, changes *ma
 	return edge
 }
 
-// guardMACUsers makes the transaction fail if a MAC gains or loses a user, or a user's membership changes.
-func (b *Batch) guardMACUsers(before *model.Graph, tier model.ID, mac model.MAC) {
+// addMACUserPreconditions makes the transaction fail if a MAC gains or loses a user, or a user's membership changes.
+func (b *Batch) addMACUserPreconditions(before *model.Graph, tier model.ID, mac model.MAC) {
 	// One entry covers all attachments that have the MAC in allowedAddresses.
-	b.guarded.add(sharedMACKey(tier, mac), fieldVersion)
+	b.preconditions.add(sharedMACKey(tier, mac), fieldVersion)
 
 	// At most one attachment has the MAC in spec.mac. Require that it is unchanged, or else that nobody claims the MAC.
 	claim := model.OwnMACClaim(tier, mac)
 	if holders := before.Holders(claim); len(holders) > 0 {
-		b.guarded.add(recordKey(holders[0]), fieldVersion)
+		b.preconditions.add(recordKey(holders[0]), fieldVersion)
 	} else {
-		b.guarded.add(claimKey(claim), fieldHolder)
+		b.preconditions.add(claimKey(claim), fieldHolder)
 	}
 }

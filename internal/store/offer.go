@@ -9,14 +9,14 @@ import (
 )
 
 // An offer is what one VPC contributes to a peering, such as its prefixes. The rows of "bank" depend on the offer of its
-// peer "shop". If the plans of "bank" guarded the records of "shop", unrelated edits by another tenant would
-// make them fail. They guard the entry offer/shop/bank instead, which holds only a version.
+// peer "shop". If the plans of "bank" had preconditions on the records of "shop", unrelated edits by another tenant
+// would make them fail. They have a precondition on the entry offer/shop/bank instead, which holds only a version.
 
 // offerPrefix starts the key of an offer entry, whose version changes whenever a model.Offer does. The
-// plans of the peer guard that entry instead of the records from which the offer follows.
+// plans of the peer have a precondition on that entry instead of on the records from which the offer follows.
 const offerPrefix = "offer/"
 
-// fieldExists is a field that never changes, so guarding it requires only that the entry exists.
+// fieldExists is a field that never changes, so a precondition on it requires only that the entry exists.
 const fieldExists = labelClass
 
 func offerKey(vpc, peer string) string { return offerPrefix + vpc + "/" + peer }
@@ -28,8 +28,8 @@ func offerScope(key string) (string, bool) {
 	return vpc, isOffer
 }
 
-// GuardOffer guards the version or absence of an offer entry (concurrency rule 5).
-func (v trackedView) GuardOffer(vpc, peer string) {
+// AddOfferPrecondition adds a precondition on the version or absence of an offer entry (concurrency rule 5).
+func (v trackedView) AddOfferPrecondition(vpc, peer string) {
 	snap := v.set.snap
 	snap.requireScope(vpc)
 	v.set.add(offerKey(vpc, peer), fieldVersion)
@@ -43,7 +43,7 @@ func (v trackedView) GuardOffer(vpc, peer string) {
 	}
 }
 
-// ForgetOffers removes the reads of GuardOffer so far: the offer entries, and fieldExists, which nothing else reads.
+// ForgetOffers removes the reads of AddOfferPrecondition so far: the offer entries, and fieldExists, which nothing else reads.
 // The planner calls it for a change that does not depend on the offers, so that a peer cannot make it fail.
 func (r *ReadSet) ForgetOffers() {
 	for key, fields := range r.reads {
@@ -70,7 +70,7 @@ func (b *Batch) writeOffers(before *model.Graph) {
 		// A new or changed offer gets a new version.
 		for peer, offer := range offers {
 			if key := offerKey(vpc, peer); !offer.Equal(old[peer]) || b.currentEntry(key) == nil {
-				b.editWithGuard(key, ClassState, vpc)
+				b.editWithPrecondition(key, ClassState, vpc)
 			}
 		}
 

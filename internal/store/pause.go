@@ -18,7 +18,7 @@ import (
 const PauseLifetime = 20 * time.Second
 
 // These fields hold the time, in RFC 3339 format, until which other writers let a change go first.
-// No plan guards them, and consistency does not depend on them.
+// No plan has a precondition on them, and consistency does not depend on them.
 const (
 	fieldWritersPause = "paused-until"
 	fieldPeersPause   = "peers-paused-until"
@@ -51,18 +51,18 @@ func (s Store) BeginPause(p Pause, until time.Time) txn.EntryChange {
 func (s Store) EndPause(p Pause, until time.Time) txn.Transaction {
 	row := s.rowUUID(p.key)
 	return txn.Transaction{
-		Guards:  []txn.Guard{{Table: Table, Row: row, Name: p.key, Includes: map[string]string{p.field: formatDeadline(until)}}},
-		Entries: []txn.EntryChange{{Table: Table, Row: row, Remove: []string{p.field}}},
+		Preconditions: []txn.Precondition{{Table: Table, Row: row, Name: p.key, Includes: map[string]string{p.field: formatDeadline(until)}}},
+		Entries:       []txn.EntryChange{{Table: Table, Row: row, Remove: []string{p.field}}},
 	}
 }
 
 func formatDeadline(until time.Time) string { return until.UTC().Format(time.RFC3339Nano) }
 
-// GuardNoNewPause returns the precondition that nobody has begun the PauseOfVPC since the snapshot.
-func (s *Snapshot) GuardNoNewPause(vpc string) txn.Guard {
+// RequireNoNewPause returns the precondition that nobody has begun the PauseOfVPC since the snapshot.
+func (s *Snapshot) RequireNoNewPause(vpc string) txn.Precondition {
 	key := PauseOfVPC(vpc).key
 	version := s.entry(key).field(fieldVersion)
-	return txn.Guard{Table: Table, Row: s.store.rowUUID(key), Name: key, Includes: map[string]string{fieldVersion: version}}
+	return txn.Precondition{Table: Table, Row: s.store.rowUUID(key), Name: key, Includes: map[string]string{fieldVersion: version}}
 }
 
 // PausedUntil returns the deadline of a pause, which also identifies the change that has begun it.

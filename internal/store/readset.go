@@ -14,11 +14,11 @@ import (
 // ReadSet tracks the reads on which a decision depends.
 //
 // For example, getting the tier "web" through its View notes the field "version" of record/Tier/shop/web.
-// Batch.Guard then makes a transaction require that each noted field still has the value in the snapshot.
+// Batch.AddPreconditions then makes a transaction require that each noted field still has the value in the snapshot.
 // The numbered concurrency rules are those of docs/design/concurrency.md.
 type ReadSet struct {
-	// IsForeign reports whether a scope may belong to another tenant. Reading a record there does not
-	// guard its metadata. It may be nil.
+	// IsForeign reports whether a scope may belong to another tenant. Reading a record there adds no
+	// precondition on its metadata. It may be nil.
 	IsForeign func(scope string) bool
 
 	snap  *Snapshot
@@ -87,12 +87,12 @@ type trackedView struct {
 	graph *model.Graph
 }
 
-var _ model.GuardingView = trackedView{}
+var _ model.PreconditionView = trackedView{}
 
-// Unguarded still makes the store load the scopes that are read.
-func (v trackedView) Unguarded() model.View { return v.set.snap.NewReadSet().View(v.graph) }
+// WithoutPreconditions still makes the store load the scopes that are read.
+func (v trackedView) WithoutPreconditions() model.View { return v.set.snap.NewReadSet().View(v.graph) }
 
-// Get guards the record's version or absence (concurrency rule 1).
+// Get adds a precondition on the record's version or absence (concurrency rule 1).
 func (v trackedView) Get(id model.ID) *model.Resource {
 	if !slices.Contains(v.set.snap.selected.IDs, id) {
 		v.set.snap.requireScope(id.Scope())
@@ -105,7 +105,7 @@ func (v trackedView) Get(id model.ID) *model.Resource {
 	return v.graph.Get(id)
 }
 
-// readIndex guards the index token (concurrency rule 2). That covers the specs of the
+// readIndex adds a precondition on the index token (concurrency rule 2). That covers the specs of the
 // referrers too, because writing one replaces the token; see model.Ref.AffectsIndex for the exceptions.
 func (v trackedView) readIndex(to model.ID, index model.Index) {
 	snap := v.set.snap
@@ -138,7 +138,7 @@ func (v trackedView) Count(to model.ID, index model.Index) int {
 	return v.graph.Count(to, index)
 }
 
-// Holders needs no guard, because inserting the claim decides (concurrency rule 3). It
+// Holders needs no precondition, because inserting the claim decides (concurrency rule 3). It
 // includes the holder in a claim row if the snapshot lacks that holder's record.
 func (v trackedView) Holders(c model.Claim) []model.ID {
 	snap := v.set.snap

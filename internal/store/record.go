@@ -92,7 +92,8 @@ func markerKey(id model.ID) string {
 
 func claimKey(c model.Claim) string { return claimPrefix + c.Key() }
 
-// HeadKey returns the key of the head of a VPC's history. Every change of the VPC's structure guards and replaces that entry.
+// HeadKey returns the key of the head of a VPC's history. Every change of the VPC's structure
+// requires that this entry is unchanged, and replaces it.
 func HeadKey(vpc string) string { return headPrefix + vpc }
 
 // specVersionField returns the field that changes with a resource's spec and OVN rows. Only the kinds that form

@@ -21,14 +21,14 @@ import (
 // A token is a field of a record that stands for a list of its referrers, such as the attachments of a tier.
 // Writing an attachment replaces the token, which fails the concurrent plans that have read the list. See doc.go.
 
-// Writer builds a sequence of transactions from one snapshot. The guards of
+// Writer builds a sequence of transactions from one snapshot. The preconditions of
 // each transaction assume that the earlier ones have committed.
 //
 // Each transaction has one Batch:
 //
 //	batch := writer.NewBatch()
 //	batch.PutRecord(id, before, after)
-//	batch.Guard(reads, skip)
+//	batch.AddPreconditions(reads, skip)
 //	err := batch.Finish(&transaction)
 //
 // An entry thus has up to three states: in the snapshot, after the finished batches (committedEntry), and with
@@ -38,7 +38,7 @@ type Writer struct {
 	now      time.Time
 	graph    *model.Graph      // the resources after the finished batches
 	written  map[string]*entry // by finished batches; nil if deleted
-	expected *ReadSet          // the reads that later batches will guard; see ExpectGuards
+	expected *ReadSet          // the reads on which later batches will have preconditions; see ExpectPreconditions
 	kinds    []model.Kind      // known to be in the format entry
 }
 
@@ -53,15 +53,15 @@ func (s *Snapshot) NewWriter(now time.Time) *Writer {
 	}
 }
 
-// ExpectGuards announces the reads of a later batch. A batch that replaces one of their index tokens
-// then guards it too. Otherwise it could hide a concurrent writer:
+// ExpectPreconditions announces the reads of a later batch. A batch that replaces one of their index tokens
+// then also requires that the token is unchanged. Otherwise it could hide a concurrent writer:
 //
 //  1. Alice plans two transactions. The first adds a gateway to a network, and the second depends on
 //     the list of that network's gateways.
 //  2. Bob adds a gateway too, which replaces the token of the list.
 //  3. Alice's first transaction overwrites Bob's token with her own.
 //  4. Her second transaction finds the token that it expects, and commits without having seen Bob's gateway.
-func (w *Writer) ExpectGuards(reads *ReadSet) {
+func (w *Writer) ExpectPreconditions(reads *ReadSet) {
 	for key, fields := range reads.reads {
 		for _, field := range fields {
 			w.expected.add(key, field)
@@ -80,9 +80,9 @@ func (w *Writer) committedEntry(key string) *entry {
 // Batch collects the store's part of one transaction.
 type Batch struct {
 	*Writer
-	id      string            // random; the new value of all versions and tokens
-	guarded *ReadSet          // the fields that must be unchanged for the transaction to commit
-	pending map[string]*entry // the entries that this batch writes, by key; nil if deleted
+	id            string            // random; the new value of all versions and tokens
+	preconditions *ReadSet          // the fields that must be unchanged for the transaction to commit
+	pending       map[string]*entry // the entries that this batch writes, by key; nil if deleted
 
 	updates []recordUpdate // the written resources, from which Finish derives claims, offers and MACs
 	refs    []reference    // Finish replaces the tokens in the records to which these point
@@ -104,26 +104,26 @@ func newVersion() string { return rand.Text()[:16] }
 
 // NewBatch starts the next transaction. The previous batch must be finished.
 func (w *Writer) NewBatch() *Batch {
-	b := &Batch{Writer: w, id: newVersion(), guarded: w.snap.NewReadSet(), pending: map[string]*entry{}}
-	b.guarded.add(formatKey, fieldVersion) // PauseOfAll replaces it
+	b := &Batch{Writer: w, id: newVersion(), preconditions: w.snap.NewReadSet(), pending: map[string]*entry{}}
+	b.preconditions.add(formatKey, fieldVersion) // PauseOfAll replaces it
 	return b
 }
 
-// Guard makes the transaction depend on reads, except on those of skipped resources.
-func (b *Batch) Guard(reads *ReadSet, skip func(model.ID) bool) {
+// AddPreconditions makes the transaction depend on reads, except on those of skipped resources.
+func (b *Batch) AddPreconditions(reads *ReadSet, skip func(model.ID) bool) {
 	for key, fields := range reads.reads {
 		if id, isRecord := recordID(key); !isRecord || !skip(id) {
 			for _, field := range fields {
-				b.guarded.add(key, field)
+				b.preconditions.add(key, field)
 			}
 		}
 	}
 }
 
-// AddDependent guards the spec of a resource whose rows change without it. It also replaces the
-// tokens on Shared resources, which is how the writers of other VPCs notice the change.
+// AddDependent adds a precondition on the spec of a resource whose rows change without it. It also replaces
+// the tokens on Shared resources, which is how the writers of other VPCs notice the change.
 func (b *Batch) AddDependent(r *model.Resource) {
-	b.guarded.add(recordKey(r.ID()), specVersionField(r.ID()))
+	b.preconditions.add(recordKey(r.ID()), specVersionField(r.ID()))
 	for _, ref := range r.Refs() {
 		if ref.To.Scope() == model.SharedScope {
 			b.refs = append(b.refs, reference{r.ID(), ref})
@@ -158,10 +158,10 @@ func (b *Batch) editFields(key string) map[string]string {
 	return b.pending[key].fields
 }
 
-// editWithGuard is editFields, but also sets the labels and a new version. The transaction fails if
+// editWithPrecondition is editFields, but also sets the labels and a new version. The transaction fails if
 // another writer has changed the version first.
-func (b *Batch) editWithGuard(key string, class Class, vpc string) map[string]string {
-	b.guarded.add(key, fieldVersion)
+func (b *Batch) editWithPrecondition(key string, class Class, vpc string) map[string]string {
+	b.preconditions.add(key, fieldVersion)
 	fields := b.editFields(key)
 	maps.Copy(fields, b.snap.store.labels(class, vpc))
 	fields[fieldVersion] = b.id
@@ -178,7 +178,7 @@ func (b *Batch) Get(key string, value any) bool {
 func (b *Batch) Put(key string, class Class, vpc string, value any) {
 	data, err := json.Marshal(value)
 	b.err = errors.Join(b.err, err)
-	fields := b.editWithGuard(key, class, vpc)
+	fields := b.editWithPrecondition(key, class, vpc)
 	fields[fieldData] = string(data)
 	if class == ClassArchive {
 		fields[fieldTime] = b.now.UTC().Format(time.RFC3339)
@@ -188,7 +188,7 @@ func (b *Batch) Put(key string, class Class, vpc string, value any) {
 // Delete removes an entry. For ClassState, the transaction fails if the entry has changed.
 func (b *Batch) Delete(key string, class Class) {
 	if class == ClassState {
-		b.guarded.add(key, fieldVersion)
+		b.preconditions.add(key, fieldVersion)
 	} else if b.committedEntry(key) == nil {
 		// A snapshot normally lacks the other classes. Assume that the row exists, so that Finish deletes it.
 		b.written[key] = &entry{key: key, uuid: b.snap.store.rowUUID(key)}
@@ -226,7 +226,7 @@ func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 	case id.Kind.Lifecycle() == model.Runtime:
 		// Runtime resources have no marker.
 	case after == nil:
-		b.Delete(markerKey(id), classClaim) // this class adds no guard; that of the record suffices
+		b.Delete(markerKey(id), classClaim) // this class adds no precondition; that of the record suffices
 	case before == nil:
 		maps.Copy(b.editFields(markerKey(id)), b.snap.store.labels(ClassState, id.Scope()))
 	}
@@ -238,7 +238,7 @@ func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 
 	spec, err := model.MarshalStored(after)
 	b.err = errors.Join(b.err, err)
-	fields := b.editWithGuard(recordKey(id), ClassState, id.Scope())
+	fields := b.editWithPrecondition(recordKey(id), ClassState, id.Scope())
 	fields[fieldSpec] = string(spec)
 	fields[fieldManager] = after.Manager
 	fields[fieldCreated] = after.CreationTime.Format(time.RFC3339Nano)
@@ -255,7 +255,7 @@ func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 }
 
 // replaceToken invalidates every read of an index (concurrency rule 2). It normally adds
-// no guard, so writers of referrers do not conflict with each other.
+// no precondition, so writers of referrers do not conflict with each other.
 func (b *Batch) replaceToken(to model.ID, index model.Index) {
 	key := tokenKey(to)
 	field := tokenPrefix + string(index)
@@ -265,9 +265,9 @@ func (b *Batch) replaceToken(to model.ID, index model.Index) {
 
 	b.editFields(key)[field] = b.id
 
-	// A later batch depends on this token, so do not overwrite that of a concurrent writer; see ExpectGuards.
+	// A later batch depends on this token, so do not overwrite that of a concurrent writer; see ExpectPreconditions.
 	if slices.Contains(b.expected.reads[key], field) {
-		b.guarded.add(key, field)
+		b.preconditions.add(key, field)
 	}
 }
 
@@ -291,7 +291,7 @@ func (b *Batch) rememberReleased(c model.Claim) {
 	fields[releasedPrefix+c.Value] = strconv.FormatInt(b.now.Unix(), 10)
 }
 
-// Finish adds the batch's guards and changes to a transaction.
+// Finish adds the batch's preconditions and changes to a transaction.
 func (b *Batch) Finish(t *txn.Transaction) error {
 	// From here on, b.graph has the resources with this batch's changes, and before has them without.
 	before := b.graph.Clone()
@@ -315,11 +315,11 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 	t.Edges = append(t.Edges, b.writeMemberMACs(before)...)
 
 	t.ID = b.id
-	for _, key := range slices.Sorted(maps.Keys(b.guarded.reads)) {
-		// An insertion needs no guard, because it fails by itself if the row exists.
+	for _, key := range slices.Sorted(maps.Keys(b.preconditions.reads)) {
+		// An insertion needs no precondition, because it fails by itself if the row exists.
 		isInsert := b.committedEntry(key) == nil && b.pending[key] != nil
 		if !isInsert {
-			t.Guards = append(t.Guards, b.buildGuard(key))
+			t.Preconditions = append(t.Preconditions, b.buildPrecondition(key))
 		}
 	}
 
@@ -344,32 +344,32 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 	return b.err
 }
 
-// buildGuard returns the precondition that an entry is still absent, or that its guarded fields are unchanged.
-func (b *Batch) buildGuard(key string) txn.Guard {
+// buildPrecondition returns the precondition that an entry is still absent, or that its fields in b.preconditions are unchanged.
+func (b *Batch) buildPrecondition(key string) txn.Precondition {
 	e := b.committedEntry(key)
-	g := txn.Guard{Table: Table, Row: b.snap.store.rowUUID(key), Name: key, Absent: e == nil}
+	p := txn.Precondition{Table: Table, Row: b.snap.store.rowUUID(key), Name: key, Absent: e == nil}
 	if e == nil {
-		return g
+		return p
 	}
-	if e.uuid != g.Row {
+	if e.uuid != p.Row {
 		b.err = &api.FormatError{Err: ErrRestored}
 	}
 
-	g.Includes = map[string]string{}
-	g.Defaults = map[string]string{}
-	for _, field := range b.guarded.reads[key] {
+	p.Includes = map[string]string{}
+	p.Defaults = map[string]string{}
+	for _, field := range b.preconditions.reads[key] {
 		if value, ok := e.fields[field]; ok {
-			g.Includes[field] = value
+			p.Includes[field] = value
 		} else {
-			g.Defaults[field] = initialToken
+			p.Defaults[field] = initialToken
 		}
 	}
-	return g
+	return p
 }
 
-// FindGuardedScope returns the scope of the record, head or offer that a guard with this name protects.
-// It returns false for other guards.
-func FindGuardedScope(name string) (scope string, ok bool) {
+// FindPreconditionScope returns the scope of the record, head or offer that a precondition with this name is about.
+// It returns false for other preconditions.
+func FindPreconditionScope(name string) (scope string, ok bool) {
 	if id, isRecord := recordID(name); isRecord {
 		return id.Scope(), true
 	}

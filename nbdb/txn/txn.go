@@ -8,25 +8,25 @@ package txn
 
 // Transaction is a set of changes that commit together or not at all.
 type Transaction struct {
-	ID      string        `json:"id,omitempty" doc:"Random value that identifies the commit after a lost reply."`
-	Guards  []Guard       `json:"guards,omitempty" doc:"Preconditions of the transaction."`
-	Rows    []RowChange   `json:"rows,omitempty" doc:"Rows to insert, update or delete."`
-	Edges   []EdgeChange  `json:"edges,omitempty" doc:"Changes to set columns."`
-	Entries []EntryChange `json:"entries,omitempty" doc:"Changes to external_ids."`
+	ID            string         `json:"id,omitempty" doc:"Random value that identifies the commit after a lost reply."`
+	Preconditions []Precondition `json:"preconditions,omitempty" doc:"Preconditions of the transaction."`
+	Rows          []RowChange    `json:"rows,omitempty" doc:"Rows to insert, update or delete."`
+	Edges         []EdgeChange   `json:"edges,omitempty" doc:"Changes to set columns."`
+	Entries       []EntryChange  `json:"entries,omitempty" doc:"Changes to external_ids."`
 	// Recompute makes ovn-northd process the transaction in a full recompute instead of incrementally.
 	// It does not count as a change: see Empty.
 	Recompute bool `json:"-"`
 }
 
-// Empty reports whether the transaction changes nothing. Guards are not changes.
+// Empty reports whether the transaction changes nothing. Preconditions are not changes.
 func (t Transaction) Empty() bool { return t.Size() == 0 }
 
 // Size returns the number of changes.
 func (t Transaction) Size() int { return len(t.Rows) + len(t.Edges) + len(t.Entries) }
 
-// Guard is a precondition on one row (RFC 7047, 5.2.6). The row must exist,
-// unless Absent is set.
-type Guard struct {
+// Precondition is a condition on one row that must hold for a transaction to commit (RFC 7047, 5.2.6).
+// The row must exist, unless Absent is set.
+type Precondition struct {
 	Table    string            `json:"table" doc:"Name of the northbound table."`
 	Row      string            `json:"row" doc:"UUID of the northbound row."`
 	Name     string            `json:"name,omitempty" doc:"Describes the row in errors."`

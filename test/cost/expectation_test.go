@@ -13,11 +13,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
-// guardingView counts the reads that become preconditions.
-type guardingView struct{ countingView }
+// preconditionView counts the reads that become preconditions.
+type preconditionView struct{ countingView }
 
-func (v *guardingView) Unguarded() model.View  { return v.Graph }
-func (v *guardingView) GuardOffer(_, _ string) {}
+func (v *preconditionView) WithoutPreconditions() model.View { return v.Graph }
+func (v *preconditionView) AddOfferPrecondition(_, _ string) {}
 
 func formatResource(kind, name, spec string) string {
 	return fmt.Sprintf("---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s, vpc: %s}, spec: {%s}}\n", kind, name, VPC, spec)
@@ -71,7 +71,7 @@ func TestExpectationsDoNotMakeAChangeAnalyzeAllMembers(t *testing.T) {
 	small := newApplicationGraph(t, 5)
 	large := newApplicationGraph(t, 300)
 
-	// measure returns the guarded reads of the gate, and the steps of its analysis. An empty put deletes web-0.
+	// measure returns the gate's reads that become preconditions, and the steps of its analysis. An empty put deletes web-0.
 	measure := func(stored *model.Graph, put string) (reads, steps int) {
 		desired := stored.Clone()
 		id := model.ID{Kind: model.KindAttachment, VPC: VPC, Name: "web-0"}
@@ -83,8 +83,8 @@ func TestExpectationsDoNotMakeAChangeAnalyzeAllMembers(t *testing.T) {
 			id = r.ID()
 		}
 
-		before := &guardingView{countingView{Graph: stored}}
-		after := &guardingView{countingView{Graph: desired}}
+		before := &preconditionView{countingView{Graph: stored}}
+		after := &preconditionView{countingView{Graph: desired}}
 		ctx, cancel := worklimit.WithLimit(t.Context(), enough)
 		defer cancel()
 		require.Empty(t, analysis.CheckExpectations(ctx, analysis.Change{VPC: VPC, Before: before, After: after, Changed: []model.ID{id}}))

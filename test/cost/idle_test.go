@@ -39,7 +39,7 @@ func testIdleServer(t *testing.T, path string) {
 	require.Zero(t, polled.RowsWritten)
 	require.Empty(t, polled.Scans, "the cache counts the datapaths")
 
-	// A probe changes only NB_Global: it prepares its guard, replaces its record and increments nb_cfg.
+	// A probe changes only NB_Global: it prepares its precondition, replaces its record and increments nb_cfg.
 	f.Raw.PrepareSync()()
 	start := readCfg()
 	require.Contains(t, get(idle, "/v1/chassis"), `"alive"`)

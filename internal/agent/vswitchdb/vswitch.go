@@ -194,16 +194,16 @@ func (o OpenVSwitch) ReplaceSetting(ctx context.Context, key, old, value string)
 		return err
 	}
 
-	guard := txn.Guard{Table: vswitchTable, Row: root.UUID, Name: "external_ids:" + key}
+	precondition := txn.Precondition{Table: vswitchTable, Row: root.UUID, Name: "external_ids:" + key}
 	if old == "" {
-		guard.Defaults = map[string]string{key: old}
+		precondition.Defaults = map[string]string{key: old}
 	} else {
-		guard.Includes = map[string]string{key: old}
+		precondition.Includes = map[string]string{key: old}
 	}
 
 	return o.commit(ctx, txn.Transaction{
-		Guards:  []txn.Guard{guard},
-		Entries: buildEntries(vswitchTable, root.UUID, map[string]string{key: value}),
+		Preconditions: []txn.Precondition{precondition},
+		Entries:       buildEntries(vswitchTable, root.UUID, map[string]string{key: value}),
 	})
 }
 
@@ -271,7 +271,7 @@ func (o OpenVSwitch) AddInterface(ctx context.Context, bridge string, i NewInter
 	}
 
 	return o.commit(ctx, txn.Transaction{
-		Guards: []txn.Guard{{Table: bridgeTable, Row: bridges[bridge], Name: bridge}},
+		Preconditions: []txn.Precondition{{Table: bridgeTable, Row: bridges[bridge], Name: bridge}},
 		Rows: []txn.RowChange{
 			{Op: txn.Insert, Table: interfaceTable, UUID: id, Name: i.Name, Columns: columns},
 			{Op: txn.Insert, Table: portTable, UUID: port, Name: i.Name, Columns: portColumns},
@@ -284,8 +284,8 @@ func (o OpenVSwitch) AddInterface(ctx context.Context, bridge string, i NewInter
 // the key. It returns an nbdb.ConflictError unless the interface has the expected pairs.
 func (o OpenVSwitch) SetInterface(ctx context.Context, id string, expected, set map[string]string) error {
 	return o.commit(ctx, txn.Transaction{
-		Guards:  []txn.Guard{{Table: interfaceTable, Row: id, Includes: expected}},
-		Entries: buildEntries(interfaceTable, id, set),
+		Preconditions: []txn.Precondition{{Table: interfaceTable, Row: id, Includes: expected}},
+		Entries:       buildEntries(interfaceTable, id, set),
 	})
 }
 
@@ -327,8 +327,8 @@ func (o OpenVSwitch) RemoveInterface(ctx context.Context, i Interface, expected 
 	}
 
 	t := txn.Transaction{
-		Guards:  []txn.Guard{{Table: interfaceTable, Row: i.UUID, Name: i.Name, Includes: expected}},
-		Entries: buildEntries(bridgeTable, bridges[bridge], set),
+		Preconditions: []txn.Precondition{{Table: interfaceTable, Row: i.UUID, Name: i.Name, Includes: expected}},
+		Entries:       buildEntries(bridgeTable, bridges[bridge], set),
 	}
 	for _, id := range bridges {
 		t.Edges = append(t.Edges, txn.EdgeChange{Table: bridgeTable, From: id, Column: "ports", Remove: []string{i.Port}})

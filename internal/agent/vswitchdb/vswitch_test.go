@@ -14,7 +14,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 type pairs = map[string]string
 
-func TestInterfaceChangesAreGuarded(t *testing.T) {
+func TestInterfaceChangesHavePreconditions(t *testing.T) {
 	c, _, transact := ovsdbtest.StartServer(t, nbdb.OpenVSwitch, "openvswitch/vswitch.ovsschema")
 	transact(ovsdbtest.InsertRow("Bridge", "b", `"name":"br"`), ovsdbtest.InsertRow("Open_vSwitch", "o", `"bridges":["named-uuid","b"]`))
 	o, ctx := OpenVSwitch{c}, t.Context()
@@ -35,7 +35,7 @@ func TestInterfaceChangesAreGuarded(t *testing.T) {
 	require.Nil(t, ovsdbtest.Must(o.ReadInterfaceIDs(ctx, i.UUID)))
 }
 
-func TestReplaceSettingIsGuarded(t *testing.T) {
+func TestReplaceSettingHasPrecondition(t *testing.T) {
 	c, _, transact := ovsdbtest.StartServer(t, nbdb.OpenVSwitch, "openvswitch/vswitch.ovsschema")
 	transact(ovsdbtest.InsertRow("Open_vSwitch", "o", `"external_ids":["map",[["other","stays"]]]`))
 	o, ctx := OpenVSwitch{c}, t.Context()

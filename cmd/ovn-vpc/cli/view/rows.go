@@ -38,9 +38,9 @@ func formatRowName(key, name, uuid string) string {
 func (p *Printer) printTransactions(transactions []txn.Transaction) {
 	names := rowNames{}
 	for _, tx := range transactions {
-		// A row that only gains or loses references is not in tx.Rows. Its name is in a guard (a precondition).
-		for _, g := range tx.Guards {
-			names[g.Row] = cmp.Or(names[g.Row], g.Name)
+		// A row that only gains or loses references is not in tx.Rows. Its name is in a precondition.
+		for _, precondition := range tx.Preconditions {
+			names[precondition.Row] = cmp.Or(names[precondition.Row], precondition.Name)
 		}
 		for _, r := range tx.Rows {
 			names[r.UUID] = formatRowName(r.Key, r.Name, r.UUID)

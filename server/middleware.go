@@ -181,23 +181,23 @@ func isValidRequestID(id string) bool {
 	return true
 }
 
-// requestGuard limits the size and duration of requests and rejects cross-origin browser requests.
+// requestFilter limits the size and duration of requests and rejects cross-origin browser requests.
 // It runs before authentication, so that unauthenticated clients cannot hold a connection open by
 // withholding the body.
-type requestGuard struct {
+type requestFilter struct {
 	timeout      time.Duration // see Options.RequestTimeout
 	loopbackOnly bool          // see Options.LoopbackOnly
 	origin       *http.CrossOriginProtection
 }
 
 // ServeHTTP implements negroni.Handler.
-func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
-	if err := g.origin.Check(r); err != nil {
+func (f *requestFilter) ServeHTTP(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+	if err := f.origin.Check(r); err != nil {
 		problem.Write(w, problem.New(problem.Forbidden, "cross-origin browser requests are not allowed"))
 		return
 	}
 	// With DNS rebinding, a hostile page passes the origin check but still sends its own Host.
-	if g.loopbackOnly && !isLoopbackHost(r.Host) {
+	if f.loopbackOnly && !isLoopbackHost(r.Host) {
 		problem.Write(w, problem.New(problem.Forbidden, "host %q is not allowed while authentication is disabled (use localhost)", r.Host))
 		return
 	}
@@ -209,7 +209,7 @@ func (g *requestGuard) ServeHTTP(w http.ResponseWriter, r *http.Request, next ht
 	// The work has a time limit, which progressForwarder may restart. The connection's deadlines follow it.
 	control := http.NewResponseController(w)
 	untimed := r.Context()
-	timeout := cmp.Or(g.timeout, defaultRequestTimeout)
+	timeout := cmp.Or(f.timeout, defaultRequestTimeout)
 	ctx, cancel := progress.WithTimeout(untimed, timeout)
 	defer cancel()
 	info.restartTimeout = func() {

@@ -107,7 +107,7 @@ func TestOnlyStartedWatchesHaveNoReadDeadline(t *testing.T) {
 func TestRequestsAreCounted(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	e := engine.New(engine.EmptyDatabase{}, "default", "server")
-	m, err := metrics.Register(registry, metrics.Options{Panics: &panics.Guard{}, Hub: watch.NewHub(time.Now), Engine: e})
+	m, err := metrics.Register(registry, metrics.Options{Panics: &panics.Recoverer{}, Hub: watch.NewHub(time.Now), Engine: e})
 	require.NoError(t, err)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/vpcs/{vpc}", func(w http.ResponseWriter, r *http.Request) {

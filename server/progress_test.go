@@ -48,8 +48,8 @@ func serveStubWithDatabase(rt route, r *http.Request, caller auth.Principal, pin
 	r, info := withRequestInfo(r)
 	info.caller.Principal = caller
 	w := &interimRecorder{deadlineRecorder: &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}}
-	guard := &requestGuard{origin: http.NewCrossOriginProtection()}
-	guard.ServeHTTP(w, r, routes.ServeHTTP)
+	filter := &requestFilter{origin: http.NewCrossOriginProtection()}
+	filter.ServeHTTP(w, r, routes.ServeHTTP)
 	return w
 }
 

@@ -182,7 +182,7 @@ func TestContentNegotiationSupportsYAMLAndJSON(t *testing.T) {
 	f.request("PUT", "/v1/vpcs/shop", `{"spec": {"cidrs": ["10.10.0.0/16"]}}`, "Content-Type", "application/x-www-form-urlencoded").requireStatus(200)
 }
 
-func TestConditionalHeadersGuardWrites(t *testing.T) {
+func TestConditionalHeadersRestrictWrites(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	const path, body, other = "/v1/vpcs/shop", `{"spec": {"cidrs": ["10.10.0.0/16"]}}`, `{"spec": {"cidrs": ["10.20.0.0/16"]}}`
 	f.request("PUT", path, body, "If-Match", "*").requireProblem(412, "precondition")

@@ -93,8 +93,8 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 
-	e := *o.Engine // a copy, so that the caller's engine does not get the cache, the observer and the guard
-	e.Panics = &panics.Guard{}
+	e := *o.Engine // a copy, so that the caller's engine does not get the cache, the observer and the recoverer
+	e.Panics = &panics.Recoverer{}
 	e.LatestAgents = &probe.LatestAgents{}
 
 	hub := watch.NewHub(o.Now)
@@ -139,7 +139,7 @@ func New(o Options) (*Server, error) {
 		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand, isWrite: routes.isWrite},
 		negroni.HandlerFunc(s.recoverRequest),
 		recordMetrics(recorder),
-		&requestGuard{timeout: o.RequestTimeout, loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
+		&requestFilter{timeout: o.RequestTimeout, loopbackOnly: o.LoopbackOnly, origin: http.NewCrossOriginProtection()},
 		serveConsole(consoleFiles),
 		requireAuthentication(authenticator),
 		limitRequests(limiter, func(ctx context.Context) { _ = s.pingDatabase(ctx) }), // only the delay matters
@@ -168,7 +168,7 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 // keepRunning calls loop, and calls it again after each panic. A loop that works on several VPCs or
-// steps also guards each of those, so that the others get their turn.
+// steps also recovers from a panic in each of those, so that the others get their turn.
 func (s *Server) keepRunning(ctx context.Context, task panics.Task, loop func(context.Context)) {
 	for s.engine.Panics.Do(s.log, task, func() { loop(ctx) }) != nil {
 		select {
@@ -198,5 +198,5 @@ func (s *Server) ProbeHandler() http.Handler {
 	mux.HandleFunc("GET /readyz", s.serveReadyz)
 	mux.HandleFunc("GET /version", s.serveVersion)
 	mux.Handle("GET /metrics", s.metricsHandler())
-	return negroni.New(negroni.HandlerFunc(s.recoverRequest), &requestGuard{origin: http.NewCrossOriginProtection()}, negroni.Wrap(mux))
+	return negroni.New(negroni.HandlerFunc(s.recoverRequest), &requestFilter{origin: http.NewCrossOriginProtection()}, negroni.Wrap(mux))
 }

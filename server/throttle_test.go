@@ -117,8 +117,8 @@ func TestOnlyWaitingExtendsTheDeadline(t *testing.T) {
 			<-r.Context().Done()
 			require.NoError(t, c.Err(), "the wait must outlast the time for the work")
 		}
-		guard := &requestGuard{origin: http.NewCrossOriginProtection()}
-		guard.ServeHTTP(w, httptest.NewRequest("POST", "/v1/apply?wait=sb&timeout=60s", nil), func(w http.ResponseWriter, r *http.Request) {
+		filter := &requestFilter{origin: http.NewCrossOriginProtection()}
+		filter.ServeHTTP(w, httptest.NewRequest("POST", "/v1/apply?wait=sb&timeout=60s", nil), func(w http.ResponseWriter, r *http.Request) {
 			limitRequests(limiter, func(context.Context) {})(w, r, handle)
 		})
 		require.Equal(t, http.StatusOK, w.Code)

@@ -90,7 +90,7 @@ func (c *requestContext) waitStage() api.Wait {
 }
 
 // waitTimeout returns how long a request may wait for propagation. It tolerates invalid values,
-// because requestGuard passes it the raw query.
+// because requestFilter passes it the raw query.
 func waitTimeout(query url.Values) time.Duration {
 	if wait := query.Get("wait"); wait == "" || wait == string(api.WaitNone) {
 		return 0

@@ -120,7 +120,7 @@ const (
 // Agent runs the services of one installation on one hypervisor. Use New to create it.
 type Agent struct {
 	opts   Options
-	panics *panics.Guard
+	panics *panics.Recoverer
 
 	plugs    *plug.Service // nil if it does not run
 	uplinks  *uplink.Checker
@@ -141,7 +141,7 @@ type Agent struct {
 
 // New returns an Agent and registers its metrics. It does not connect to any database.
 func New(opts Options) (*Agent, error) {
-	a := &Agent{opts: opts, panics: &panics.Guard{}}
+	a := &Agent{opts: opts, panics: &panics.Recoverer{}}
 	a.opts.Southbound.Database = nbdb.Southbound
 	a.opts.Southbound.AnyMember = true // All agents together would overload the leader.
 	a.opts.Southbound.Logger = opts.Log
@@ -372,13 +372,13 @@ func (a *Agent) close() {
 	}
 }
 
-// registerPanicCounters exports the counts of a guard.
-func registerPanicCounters(r prometheus.Registerer, guard *panics.Guard) error {
+// registerPanicCounters exports the counts of a Recoverer.
+func registerPanicCounters(r prometheus.Registerer, recoverer *panics.Recoverer) error {
 	var errs []error
 	for _, task := range panics.ListAgentTasks() {
 		opts := prometheus.CounterOpts{Namespace: "ovn_vpc_agent", Name: "panics_total", ConstLabels: prometheus.Labels{"task": string(task)},
 			Help: "Total number of panics that the agent has recovered from, by task."}
-		errs = append(errs, r.Register(prometheus.NewCounterFunc(opts, func() float64 { return float64(guard.Count(task)) })))
+		errs = append(errs, r.Register(prometheus.NewCounterFunc(opts, func() float64 { return float64(recoverer.Count(task)) })))
 	}
 	return errors.Join(errs...)
 }

@@ -20,7 +20,7 @@ func newRecordedAgent(t *testing.T, registry *prometheus.Registry) (*Agent, *pan
 	r := panictest.NewRecorder()
 	a, err := New(Options{OVS: "unix:unused", Registerer: registry, Log: r.Log, Now: time.Now})
 	require.NoError(t, err)
-	r.Guard = a.panics
+	r.Panics = a.panics
 	return a, r
 }
 

@@ -103,7 +103,7 @@ func TestLostExternalRecordsKeepAllRows(t *testing.T) {
 	f.Empty(f.countGuards())
 }
 
-func TestRecoveryKeepsGatewaysGuarded(t *testing.T) {
+func TestRecoveryKeepsGuardsOfGateways(t *testing.T) {
 	testflag.FullOnly(t)
 	f := newExternalFixture(t, sandbox.Options{})
 	southbound, guards := f.readSouthbound(), f.countGuards()

@@ -39,7 +39,7 @@ type Engine struct {
 	Cache *store.Cache
 
 	Observer Observer // optional
-	Panics   *panics.Guard
+	Panics   *panics.Recoverer
 	Log      *slog.Logger
 	Now      func() time.Time
 	// Rand varies the allocated addresses after a conflict.
@@ -106,7 +106,7 @@ func New(nb nbdb.Database, owner, manager string) *Engine {
 		Options:       Options{Manager: manager},
 		Now:           time.Now,
 		Rand:          rand.Uint64,
-		Panics:        &panics.Guard{},
+		Panics:        &panics.Recoverer{},
 		Log:           slog.New(slog.DiscardHandler),
 		queues:        &queues{waiting: map[queueKey][]*queuedEdit{}},
 		northdTimeout: 15 * time.Second,

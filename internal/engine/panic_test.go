@@ -17,7 +17,7 @@ import (
 
 func (f *fixture) recordPanics() *panictest.Recorder {
 	r := panictest.NewRecorder()
-	f.Panics = r.Guard
+	f.Panics = r.Panics
 	f.Log = r.Log
 	return r
 }

@@ -37,7 +37,7 @@ type queuedEdit struct {
 	ctx    context.Context
 	engine *Engine
 	done   chan editOutcome
-	// batchSize is 0 until a worker takes the edit. queues.mu guards it.
+	// batchSize is 0 until a worker takes the edit. queues.mu protects it.
 	batchSize int
 }
 
@@ -77,7 +77,7 @@ func (q *queues) runWorker(key queueKey) {
 	for batch := q.takeBatch(key); len(batch) > 0; batch = q.takeBatch(key) {
 		e := batch[0].engine
 		start := e.Now()
-		outcomes := executeGuarded(batch)
+		outcomes := executeWithRecovery(batch)
 		if e.Observer != nil && key.lifecycle == model.Runtime {
 			e.Observer.Batched(len(batch), e.Now().Sub(start))
 		}
@@ -129,8 +129,8 @@ func (q *queuedEdit) isBatchable() bool {
 		o.Openings == nil && !o.DryRun && !o.Report && o.PlanDigest == ""
 }
 
-// executeGuarded is executeBatch, but recovers from a panic, which then fails all edits of the batch.
-func executeGuarded(batch []*queuedEdit) (outcomes []editOutcome) {
+// executeWithRecovery is executeBatch, but recovers from a panic, which then fails all edits of the batch.
+func executeWithRecovery(batch []*queuedEdit) (outcomes []editOutcome) {
 	e := batch[0].engine
 	if err := e.Panics.Do(e.Log, panics.Edit, func() { outcomes = executeBatch(batch) }); err != nil {
 		return slices.Repeat([]editOutcome{{err: err}}, len(batch))

@@ -1,8 +1,8 @@
 // Package panics keeps a panic from ending more than the work in which it happened.
 //
 // The server and the agent run each unit of work, such as a request, a round of a loop or a DNS
-// query, with [Guard.Run]. A panic can be recovered only in its own goroutine. A helper goroutine
-// that has no Guard therefore uses [Catch], and passes the error on to the work that waits for it.
+// query, with [Recoverer.Run]. A panic can be recovered only in its own goroutine. A helper goroutine
+// that has no Recoverer therefore uses [Catch], and passes the error on to the work that waits for it.
 // If that work has no error result, it panics with the error.
 //
 // Work that may panic must release its locks and sockets with defer.
@@ -17,14 +17,14 @@ import (
 	"time"
 )
 
-// LogMessage is the message with which a Guard logs a panic.
+// LogMessage is the message with which a Recoverer logs a panic.
 const LogMessage = "recovered from a panic"
 
 // logInterval is the shortest time between two log messages about one task. A guest may be able to
 // cause a panic with each packet.
 const logInterval = time.Minute
 
-// Error is a panic that no Guard has reported yet.
+// Error is a panic that no Recoverer has reported yet.
 type Error struct {
 	cause any
 	stack []byte
@@ -47,8 +47,9 @@ func Catch(work func() error) (err error) {
 	return work()
 }
 
-// Guard logs and counts the panics of a process. The zero value is ready for use. It is safe for concurrent use.
-type Guard struct {
+// Recoverer recovers from the panics of a process, and logs and counts them.
+// The zero value is ready for use. It is safe for concurrent use.
+type Recoverer struct {
 	mu    sync.Mutex
 	tasks map[Task]taskState
 }
@@ -60,47 +61,47 @@ type taskState struct {
 
 // Run returns the result of work. If work panics or returns an error from Catch, Run counts the panic,
 // logs its stack at most once a minute for each task, and returns an ordinary error.
-func (g *Guard) Run(log *slog.Logger, task Task, work func() error) error {
+func (r *Recoverer) Run(log *slog.Logger, task Task, work func() error) error {
 	err := Catch(work)
 	caught, isPanic := errors.AsType[*Error](err)
 	if !isPanic {
 		return err
 	}
 
-	if shouldLog := g.record(task); shouldLog {
+	if shouldLog := r.record(task); shouldLog {
 		log.Error(LogMessage, "task", task, "cause", fmt.Sprint(caught.cause), "stack", string(caught.stack))
 	}
 	return errors.New(err.Error()) // An enclosing Run must not count the panic again.
 }
 
 // Do is Run for work that has no result. It returns an error only after a panic.
-func (g *Guard) Do(log *slog.Logger, task Task, work func()) error {
-	return g.Run(log, task, func() error {
+func (r *Recoverer) Do(log *slog.Logger, task Task, work func()) error {
+	return r.Run(log, task, func() error {
 		work()
 		return nil
 	})
 }
 
-func (g *Guard) record(task Task) (shouldLog bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.tasks == nil {
-		g.tasks = map[Task]taskState{}
+func (r *Recoverer) record(task Task) (shouldLog bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.tasks == nil {
+		r.tasks = map[Task]taskState{}
 	}
 
-	state := g.tasks[task]
+	state := r.tasks[task]
 	state.count++
 	shouldLog = time.Since(state.loggedAt) >= logInterval
 	if shouldLog {
 		state.loggedAt = time.Now()
 	}
-	g.tasks[task] = state
+	r.tasks[task] = state
 	return shouldLog
 }
 
 // Count returns the number of panics in a task so far.
-func (g *Guard) Count(task Task) int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.tasks[task].count
+func (r *Recoverer) Count(task Task) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.tasks[task].count
 }

@@ -21,9 +21,9 @@ func explode() error { panic("a defect") }
 
 func TestRunReturnsOrdinaryResults(t *testing.T) {
 	r := panictest.NewRecorder()
-	require.NoError(t, r.Guard.Run(r.Log, panics.Drift, func() error { return nil }))
-	require.Same(t, io.EOF, r.Guard.Run(r.Log, panics.Drift, func() error { return io.EOF }))
-	require.Zero(t, r.Guard.Count(panics.Drift))
+	require.NoError(t, r.Panics.Run(r.Log, panics.Drift, func() error { return nil }))
+	require.Same(t, io.EOF, r.Panics.Run(r.Log, panics.Drift, func() error { return io.EOF }))
+	require.Zero(t, r.Panics.Count(panics.Drift))
 }
 
 func TestRunReportsAPanicOnceWithItsOriginalStack(t *testing.T) {
@@ -34,26 +34,26 @@ func TestRunReportsAPanicOnceWithItsOriginalStack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := panictest.NewRecorder()
-			err := r.Guard.Run(r.Log, panics.Request, func() error { return r.Guard.Run(r.Log, panics.Edit, work) })
+			err := r.Panics.Run(r.Log, panics.Request, func() error { return r.Panics.Run(r.Log, panics.Edit, work) })
 			require.ErrorContains(t, err, "internal error: a defect")
 			require.NotContains(t, err.Error(), "explode", "clients must not see the stack")
 			r.Require(t, panics.Edit, 1, "explode")
-			require.Zero(t, r.Guard.Count(panics.Request))
+			require.Zero(t, r.Panics.Count(panics.Request))
 		})
 	}
 }
 
 func TestEachTaskLogsOneStackPerMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var guard panics.Guard
+		var recoverer panics.Recoverer
 		var text strings.Builder
 		log := slog.New(slog.NewTextHandler(&text, nil))
 		for range 150 {
-			require.Error(t, guard.Run(log, panics.DNSQuery, explode))
+			require.Error(t, recoverer.Run(log, panics.DNSQuery, explode))
 			time.Sleep(time.Second)
 		}
-		require.Error(t, guard.Run(log, panics.Plugs, explode))
-		require.Equal(t, 150, guard.Count(panics.DNSQuery))
+		require.Error(t, recoverer.Run(log, panics.Plugs, explode))
+		require.Equal(t, 150, recoverer.Count(panics.DNSQuery))
 		require.Equal(t, 3, strings.Count(text.String(), "task=dns-query"))
 		require.Equal(t, 1, strings.Count(text.String(), "task=plugs"))
 	})

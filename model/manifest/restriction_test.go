@@ -11,16 +11,16 @@ import (
 )
 
 func TestCheckPatchRejectsOnlyTheRemovalOfRestrictions(t *testing.T) {
-	const guarded = "{cidrs: [10.0.1.0/24], dhcp: {enabled: false, guard: true}}"
+	const withDHCPGuard = "{cidrs: [10.0.1.0/24], dhcp: {enabled: false, guard: true}}"
 	const closedDNS = "{cidrs: [10.0.0.0/16], dns: {enabled: true, forward: false}}"
 	for _, c := range []struct {
 		kind        model.Kind
 		spec, patch string
 		want        string // the error, if there is one
 	}{
-		{model.KindTier, guarded, `{"dhcp": null}`, "spec.dhcp: must not be null, because that would remove spec.dhcp.guard"},
-		{model.KindTier, guarded, `null`, "spec: must not be null, because that would remove spec.dhcp.guard"},
-		{model.KindTier, guarded, `{"dhcp": {"enabled": null}, "acl": null}`, ""},
+		{model.KindTier, withDHCPGuard, `{"dhcp": null}`, "spec.dhcp: must not be null, because that would remove spec.dhcp.guard"},
+		{model.KindTier, withDHCPGuard, `null`, "spec: must not be null, because that would remove spec.dhcp.guard"},
+		{model.KindTier, withDHCPGuard, `{"dhcp": {"enabled": null}, "acl": null}`, ""},
 		{model.KindTier, "{cidrs: [10.0.1.0/24], dhcp: {leaseTime: 60}}", `{"dhcp": null}`, ""},
 		{model.KindSecurityGroup, "{rules: [{direction: egress}]}", `null`, "that would remove spec.rules"},
 		{model.KindACL, "{rules: [{action: deny}]}", `{"rules": [], "defaults": {"ingress": null}}`, ""},

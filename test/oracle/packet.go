@@ -421,7 +421,7 @@ func (v *VPC) forward(path Path, in, out link, neighbor netip.Addr) []Path {
 		return path.end(api.OutcomeDropped)
 	}
 	if out.resolver || v.IsOnResolverLink(p.Src) {
-		return v.guardResolver(path, in)
+		return v.applyResolverGuard(path, in)
 	}
 	if r := findTierRoute(in, out, p.Dst); r != nil {
 		return v.divert(path, in, r)

@@ -29,9 +29,9 @@ func (v *VPC) isQuery(p Packet) bool {
 	return v.hasResolver && slices.Contains(Resolvers, p.Dst) && isDNS
 }
 
-// guardResolver ends a routed packet that has an address of the resolver's link. Only a query from
+// applyResolverGuard ends a routed packet that has an address of the resolver's link. Only a query from
 // an address of the sender's own tier passes.
-func (v *VPC) guardResolver(path Path, in link) []Path {
+func (v *VPC) applyResolverGuard(path Path, in link) []Path {
 	if in.tier == nil || !contains(in.tier.Prefixes, path.Packet.Src) || !v.isQuery(path.Packet) {
 		return path.end(api.OutcomeDropped)
 	}

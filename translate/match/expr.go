@@ -147,8 +147,8 @@ func (e predicateExpr) negate() (Expr, error) {
 	if e.pred.isNominal() {
 		return nil, fmt.Errorf("nominal predicate %s cannot be negated", e.pred)
 	}
-	if guard := e.pred.negationGuard(); guard != "" && !e.negated {
-		return And(Is(guard), predicateExpr{e.pred, true}), nil
+	if prerequisite := e.pred.negationPrerequisite(); prerequisite != "" && !e.negated {
+		return And(Is(prerequisite), predicateExpr{e.pred, true}), nil
 	}
 	return predicateExpr{e.pred, !e.negated}, nil
 }

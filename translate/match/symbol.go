@@ -52,10 +52,10 @@ func (p Predicate) isNominal() bool {
 	return false
 }
 
-// negationGuard returns the predicate that must accompany the negation of p, or "". On its own,
+// negationPrerequisite returns the predicate that must accompany the negation of p, or "". On its own,
 // "!ip.is_frag" includes non-IP packets. OpenFlow cannot express that, and ovn-controller 23.03
 // installs a flow that matches every packet.
-func (p Predicate) negationGuard() Predicate {
+func (p Predicate) negationPrerequisite() Predicate {
 	switch p {
 	case IsFrag, FirstFrag, LaterFrag:
 		return IP

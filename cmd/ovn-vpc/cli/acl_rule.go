@@ -189,7 +189,7 @@ func addRuleFlags(cmd *cobra.Command) ruleDocument {
 	return rule
 }
 
-// errEmptyValue guards against unset shell variables: --cidrs "$ADMIN" must not match any address.
+// errEmptyValue catches unset shell variables: --cidrs "$ADMIN" must not match any address.
 var errEmptyValue = errors.New("must not be empty or contain an empty item")
 
 // setText returns a flag handler that stores the value in a field.

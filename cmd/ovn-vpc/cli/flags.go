@@ -110,7 +110,7 @@ func (f *globalFlags) validate() error {
 	return nil
 }
 
-// rejectEmptyFlags guards against unset shell variables: --vpc "$VPC" must not select all VPCs.
+// rejectEmptyFlags catches unset shell variables: --vpc "$VPC" must not select all VPCs.
 func rejectEmptyFlags(cmd *cobra.Command) error {
 	for _, name := range []string{"vpc", "out"} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {

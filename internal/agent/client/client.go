@@ -161,7 +161,7 @@ func getAll[T any](ctx context.Context, c *Client, urls map[string]string, req r
 	}
 
 	if caught := requests.Wait(); caught != nil {
-		panic(caught) // in the caller's goroutine, whose guard reports it
+		panic(caught) // in the caller's goroutine, whose panics.Recoverer reports it
 	}
 	return answers
 }

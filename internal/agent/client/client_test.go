@@ -116,7 +116,7 @@ func TestSocketAnswersOnlyForItsOwnAnnouncement(t *testing.T) {
 func TestPanicInARequestReachesTheCaller(t *testing.T) {
 	r := panictest.NewRecorder()
 	broken := request[struct{}]{path: func(string) string { panic("a defect") }}
-	require.Error(t, r.Guard.Do(r.Log, panics.Request, func() {
+	require.Error(t, r.Panics.Do(r.Log, panics.Request, func() {
 		getAll(t.Context(), new(Client), map[string]string{"hv1": "http://127.0.0.1:1"}, broken)
 	}))
 	r.Require(t, panics.Request, 1, ".send(")

@@ -37,5 +37,5 @@ func (s *Service) publishForwarders() {
 func (s *Service) probeUpstreams(ctx context.Context) {
 	byVPC := *s.forwarders.Load()
 	servers := slices.Concat(slices.Collect(maps.Values(byVPC))...)
-	_ = s.runGuarded(func() error { return s.upstreams.Probe(ctx, servers) }) // The only error is a panic, which is logged.
+	_ = s.runWithRecovery(func() error { return s.upstreams.Probe(ctx, servers) }) // The only error is a panic, which is logged.
 }

@@ -21,7 +21,7 @@ func newRecordedService(t *testing.T) (*Service, *panictest.Recorder) {
 		OVS:        "unix:" + filepath.Join(t.TempDir(), "missing.sock"),
 		Timeout:    time.Second,
 		Registerer: prometheus.NewRegistry(),
-		Panics:     r.Guard,
+		Panics:     r.Panics,
 		Log:        r.Log,
 		Now:        time.Now,
 	})

@@ -64,7 +64,7 @@ type Options struct {
 	// Timeout limits the database requests of each check of the interfaces.
 	Timeout    time.Duration
 	Registerer prometheus.Registerer
-	Panics     *panics.Guard
+	Panics     *panics.Recoverer
 	Log        *slog.Logger
 	Now        func() time.Time
 }
@@ -123,7 +123,7 @@ func New(opts Options) (*Service, error) {
 
 	selector := &zoneSelector{owner: opts.Owner, now: opts.Now, leftAt: map[string]time.Time{}}
 	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
-		return s.runGuarded(func() error { return selector.watch(ctx, sb, s.chassis.Load().(string), s.offerZones) })
+		return s.runWithRecovery(func() error { return selector.watch(ctx, sb, s.chassis.Load().(string), s.offerZones) })
 	}
 	s.watcher = sbdb.NewWatcher(opts.Southbound, monitor, func(ctx context.Context, err error) {
 		opts.Log.WarnContext(ctx, "cannot watch the names of VPCs, retrying", "error", err)
@@ -131,7 +131,7 @@ func New(opts Options) (*Service, error) {
 	return s, nil
 }
 
-func (s *Service) runGuarded(work func() error) error {
+func (s *Service) runWithRecovery(work func() error) error {
 	return s.opts.Panics.Run(s.opts.Log, panics.DNS, work)
 }
 
@@ -166,7 +166,7 @@ func (s *Service) Run(ctx context.Context) {
 			}
 		case <-check.C:
 			s.probes.Go(func() { s.probeUpstreams(ctx) })
-			err := s.runGuarded(func() error { return s.checkInterfaces(ctx) })
+			err := s.runWithRecovery(func() error { return s.checkInterfaces(ctx) })
 			if err == nil {
 				lastError = ""
 			} else if ctx.Err() == nil && err.Error() != lastError {
@@ -235,7 +235,7 @@ func (s *Service) updateVPCs(ctx context.Context, zones map[string]zoneData) (ch
 // setZone passes a zone to the server of a VPC. It keeps an error in v.zoneErr, which connectVPC reports.
 func (s *Service) setZone(v *servedVPC, z zoneData) {
 	v.zone = z
-	v.zoneErr = s.runGuarded(func() error {
+	v.zoneErr = s.runWithRecovery(func() error {
 		var config translate.DNSConfig
 		if err := json.Unmarshal([]byte(z.config), &config); err != nil {
 			return err
@@ -316,7 +316,7 @@ func (s *Service) syncPorts(ctx context.Context, bridge string) (failing int, er
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(s.vpcs)) {
-		if err := s.runGuarded(func() error { return s.connectVPC(ctx, name, bridge, ports) }); err != nil {
+		if err := s.runWithRecovery(func() error { return s.connectVPC(ctx, name, bridge, ports) }); err != nil {
 			errs = append(errs, fmt.Errorf("VPC %s: %w", name, err))
 			failing++
 		}

@@ -18,7 +18,7 @@ func TestResolversFailWhileOpenVSwitchIsUnreadable(t *testing.T) {
 		OVS:        "unix:" + filepath.Join(t.TempDir(), "missing.sock"),
 		Timeout:    time.Second,
 		Registerer: prometheus.NewRegistry(),
-		Panics:     &panics.Guard{},
+		Panics:     &panics.Recoverer{},
 		Log:        slog.New(slog.DiscardHandler),
 		Now:        time.Now,
 	})

@@ -45,7 +45,7 @@ type Server struct {
 	// Observer is nil if the agent does not observe traffic.
 	Observer Observer
 
-	Panics *panics.Guard
+	Panics *panics.Recoverer
 	Log    *slog.Logger
 }
 

@@ -16,8 +16,8 @@ import (
 
 func TestPanicFailsOnlyItsRequest(t *testing.T) {
 	r := panictest.NewRecorder()
-	s := &Server{Panics: r.Guard, Log: r.Log, ReadStatus: func(context.Context) (api.AgentStatus, error) {
-		if r.Guard.Count(panics.API) == 0 {
+	s := &Server{Panics: r.Panics, Log: r.Log, ReadStatus: func(context.Context) (api.AgentStatus, error) {
+		if r.Panics.Count(panics.API) == 0 {
 			panic("a defect")
 		}
 		return api.AgentStatus{}, nil

@@ -46,7 +46,7 @@ func (s *Service) newRecorder() (*connections.Recorder, error) {
 func (s *Service) ReadConnections(ctx context.Context, vpc string) (api.AgentConnections, error) {
 	// The read outlives a client that gives up, because a canceled read would leave a gap for all VPCs.
 	refresh := s.refreshes.DoChan(vpc, func() (any, error) {
-		return nil, s.runGuarded(func() error {
+		return nil, s.runWithRecovery(func() error {
 			s.recorder.Refresh(context.WithoutCancel(ctx), vpc)
 			return nil
 		})
@@ -78,7 +78,7 @@ func (s *Service) recordConnections(ctx context.Context) {
 	s.repeat(ctx, recorderTick, "cannot record connections", func(context.Context) error { return s.recorder.Poll(readCtx) })
 	saver.Wait()
 
-	if err := s.runGuarded(func() error { return s.recorder.Close(readCtx) }); err != nil {
+	if err := s.runWithRecovery(func() error { return s.recorder.Close(readCtx) }); err != nil {
 		s.opts.Log.WarnContext(ctx, "cannot save the recorded connections", "error", err)
 	}
 }

@@ -48,7 +48,7 @@ func (s *Service) listen(ctx context.Context) error {
 	socket, err := s.findSocket()
 	if err == nil {
 		listener := openflow.Listener{Ready: s.startListening, Packet: s.receivePacket, Overflow: s.recordLoss}
-		err = s.runGuarded(func() error { return openflow.Listen(ctx, socket, listener) })
+		err = s.runWithRecovery(func() error { return openflow.Listen(ctx, socket, listener) })
 	}
 
 	s.mu.Lock()

@@ -32,7 +32,7 @@ const (
 func (s *Service) ReadHits(ctx context.Context, vpc string) (api.AgentHits, error) {
 	// The update outlives a client that gives up, so that its next request finds the result.
 	update := s.requests.DoChan(vpc, func() (any, error) {
-		return nil, s.runGuarded(func() error { return s.updateVPC(context.WithoutCancel(ctx), vpc) })
+		return nil, s.runWithRecovery(func() error { return s.updateVPC(context.WithoutCancel(ctx), vpc) })
 	})
 	select {
 	case <-ctx.Done():

@@ -19,7 +19,7 @@ import (
 // newObservingService returns a Service that observes one switch of the VPC shop, with the tunnel key 1.
 func newObservingService(t *testing.T) (*Service, *panictest.Recorder) {
 	r := panictest.NewRecorder()
-	s, err := New(Options{OVS: "unix:/missing/db.sock", Registerer: prometheus.NewRegistry(), Panics: r.Guard, Log: r.Log, Now: time.Now})
+	s, err := New(Options{OVS: "unix:/missing/db.sock", Registerer: prometheus.NewRegistry(), Panics: r.Panics, Log: r.Log, Now: time.Now})
 	require.NoError(t, err)
 	t.Cleanup(s.ovs.Close)
 	s.sb = &sbdb.Southbound{}

@@ -60,7 +60,7 @@ type Options struct {
 	// Timeout limits each read of the settings or the counters.
 	Timeout    time.Duration
 	Registerer prometheus.Registerer
-	Panics     *panics.Guard
+	Panics     *panics.Recoverer
 	Log        *slog.Logger
 	Now        func() time.Time
 }
@@ -96,7 +96,7 @@ type localSwitch struct {
 	vpc      string
 	counters *switchCounters
 
-	// The other fields are guarded by Service.mu.
+	// The other fields are protected by Service.mu.
 	key         uint64
 	attachments map[uint32]string // names by tunnel key
 	lastArrival time.Time         // when an attachment last came to this chassis
@@ -129,12 +129,12 @@ func New(opts Options) (*Service, error) {
 // Run observes until ctx is canceled. It logs errors and continues.
 func (s *Service) Run(ctx context.Context) {
 	defer s.ovs.Close()
-	if err := s.runGuarded(s.recorder.Load); err != nil {
+	if err := s.runWithRecovery(s.recorder.Load); err != nil {
 		s.opts.Log.WarnContext(ctx, "cannot load the recorded connections, starting without them", "error", err)
 	}
 
 	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
-		return s.runGuarded(func() error { return s.watchPorts(ctx, sb) })
+		return s.runWithRecovery(func() error { return s.watchPorts(ctx, sb) })
 	}
 	watcher := sbdb.NewWatcher(s.opts.Southbound, monitor, func(ctx context.Context, err error) {
 		s.opts.Log.WarnContext(ctx, "cannot watch ports, retrying", "error", err)
@@ -182,7 +182,7 @@ func (s *Service) SouthboundError() error {
 func (s *Service) repeat(ctx context.Context, interval time.Duration, problem string, step func(context.Context) error) {
 	var lastError string
 	for ctx.Err() == nil {
-		if err := s.runGuarded(func() error { return step(ctx) }); err == nil {
+		if err := s.runWithRecovery(func() error { return step(ctx) }); err == nil {
 			lastError = ""
 		} else if ctx.Err() == nil && err.Error() != lastError {
 			s.opts.Log.WarnContext(ctx, problem+", retrying", "error", err)
@@ -196,7 +196,7 @@ func (s *Service) repeat(ctx context.Context, interval time.Duration, problem st
 	}
 }
 
-func (s *Service) runGuarded(work func() error) error {
+func (s *Service) runWithRecovery(work func() error) error {
 	return s.opts.Panics.Run(s.opts.Log, panics.Observe, work)
 }
 

@@ -15,7 +15,7 @@ import (
 
 func TestPanicFailsOnlyItsPort(t *testing.T) {
 	r := panictest.NewRecorder()
-	svc, err := New(Options{OVS: "unix:unused", Registerer: prometheus.NewRegistry(), Panics: r.Guard, Log: r.Log, Now: time.Now})
+	svc, err := New(Options{OVS: "unix:unused", Registerer: prometheus.NewRegistry(), Panics: r.Panics, Log: r.Log, Now: time.Now})
 	require.NoError(t, err)
 	// The session has no database, so both the task and the recording of its error panic.
 	broken := &task{session: &session{Service: svc}, port: "broken", have: []managedInterface{{Interface: vswitchdb.Interface{UUID: "uuid"}}}}

@@ -71,7 +71,7 @@ type Options struct {
 	HookTimeout        time.Duration
 	Timeout            time.Duration
 	Registerer         prometheus.Registerer
-	Panics             *panics.Guard
+	Panics             *panics.Recoverer
 	Log                *slog.Logger
 	Now                func() time.Time
 }

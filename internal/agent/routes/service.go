@@ -52,7 +52,7 @@ type Options struct {
 	// Owner is the installation whose networks are served.
 	Owner      string
 	Registerer prometheus.Registerer
-	Panics     *panics.Guard
+	Panics     *panics.Recoverer
 	Log        *slog.Logger
 }
 
@@ -104,7 +104,7 @@ func New(opts Options) (*Service, error) {
 	}
 
 	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
-		return s.runGuarded(func() error { return sb.WatchRoutedNetworks(ctx, opts.Owner, s.chassis.Load().(string), s.setNetworks) })
+		return s.runWithRecovery(func() error { return sb.WatchRoutedNetworks(ctx, opts.Owner, s.chassis.Load().(string), s.setNetworks) })
 	}
 	s.watcher = sbdb.NewWatcher(opts.Southbound, monitor, func(ctx context.Context, err error) {
 		opts.Log.WarnContext(ctx, "cannot watch routed networks, retrying", "error", err)
@@ -112,7 +112,7 @@ func New(opts Options) (*Service, error) {
 	return s, nil
 }
 
-func (s *Service) runGuarded(work func() error) error {
+func (s *Service) runWithRecovery(work func() error) error {
 	return s.opts.Panics.Run(s.opts.Log, panics.Routes, work)
 }
 
@@ -136,11 +136,11 @@ func (s *Service) Run(ctx context.Context) {
 	var lastError string
 	for isCheckDue := true; ; {
 		if isCheckDue {
-			checkErr = s.runGuarded(func() error { return s.checkHost(ctx) })
+			checkErr = s.runWithRecovery(func() error { return s.checkHost(ctx) })
 		}
 
 		// The routes do not wait for a failed check, because they must also be withdrawn while Open vSwitch is down.
-		err := errors.Join(checkErr, s.runGuarded(func() error { return s.updateRoutes(ctx) }))
+		err := errors.Join(checkErr, s.runWithRecovery(func() error { return s.updateRoutes(ctx) }))
 		if err == nil {
 			lastError = ""
 		} else if ctx.Err() == nil && err.Error() != lastError {

@@ -98,7 +98,7 @@ type Options struct {
 	// Timeout limits the database requests of each round of checks.
 	Timeout    time.Duration
 	Registerer prometheus.Registerer
-	Panics     *panics.Guard
+	Panics     *panics.Recoverer
 	Log        *slog.Logger
 	Now        func() time.Time
 }
@@ -162,7 +162,7 @@ func (c *Checker) Run(ctx context.Context) {
 
 	var lastError string
 	for ctx.Err() == nil {
-		err := c.runGuardedRound(ctx)
+		err := c.runRoundWithRecovery(ctx)
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
@@ -183,17 +183,17 @@ func (c *Checker) Run(ctx context.Context) {
 	}
 
 	c.trackers.Wait()
-	if err := c.runGuarded(func() error { return c.withdraw(context.WithoutCancel(ctx)) }); err != nil {
+	if err := c.runWithRecovery(func() error { return c.withdraw(context.WithoutCancel(ctx)) }); err != nil {
 		c.opts.Log.WarnContext(ctx, "failed to end the uplink checks", "error", err)
 	}
 }
 
-func (c *Checker) runGuarded(work func() error) error {
+func (c *Checker) runWithRecovery(work func() error) error {
 	return c.opts.Panics.Run(c.opts.Log, panics.Uplinks, work)
 }
 
-// runGuardedRound is runRound. After a panic, all uplinks count as unchecked, so that no result stays "up" without evidence.
-func (c *Checker) runGuardedRound(ctx context.Context) (err error) {
+// runRoundWithRecovery is runRound. After a panic, all uplinks count as unchecked, so that no result stays "up" without evidence.
+func (c *Checker) runRoundWithRecovery(ctx context.Context) (err error) {
 	panicErr := c.opts.Panics.Do(c.opts.Log, panics.Uplinks, func() { err = c.runRound(ctx) })
 	if panicErr == nil {
 		return err
@@ -201,7 +201,7 @@ func (c *Checker) runGuardedRound(ctx context.Context) (err error) {
 
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
-	reportErr := c.runGuarded(func() error {
+	reportErr := c.runWithRecovery(func() error {
 		c.recordUnchecked(ctx)
 		return c.updateReport(ctx, c.addResults)
 	})
@@ -303,7 +303,7 @@ func (c *Checker) checkUplinks(ctx context.Context) error {
 	for i, name := range names {
 		u := c.uplinks[name]
 		checks.Go(func() {
-			err := c.runGuarded(func() (err error) {
+			err := c.runWithRecovery(func() (err error) {
 				if u.network.IsRouted {
 					results[i], err = c.opts.CheckRouted(u.network.ExternalNetwork)
 					return err

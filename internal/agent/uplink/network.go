@@ -72,10 +72,10 @@ type networkWatch struct {
 	sb        sbdb.Southbound // the connection of the monitor; valid while isCurrent
 }
 
-func newNetworkWatch(options nbdb.Options, guard *panics.Guard, log *slog.Logger) *networkWatch {
+func newNetworkWatch(options nbdb.Options, recoverer *panics.Recoverer, log *slog.Logger) *networkWatch {
 	w := &networkWatch{}
 	monitor := func(ctx context.Context, sb sbdb.Southbound) error {
-		return guard.Run(log, panics.Uplinks, func() error { return w.monitor(ctx, sb) })
+		return recoverer.Run(log, panics.Uplinks, func() error { return w.monitor(ctx, sb) })
 	}
 	w.Watcher = sbdb.NewWatcher(options, monitor, func(ctx context.Context, err error) {
 		log.WarnContext(ctx, "cannot watch external networks, retrying", "error", err)

@@ -17,7 +17,7 @@ import (
 
 func newRecordedChecker(t *testing.T, remote string) (*Checker, *panictest.Recorder) {
 	r := panictest.NewRecorder()
-	c, err := New(Options{OVS: remote, Timeout: time.Minute, Registerer: prometheus.NewRegistry(), Panics: r.Guard, Log: r.Log, Now: time.Now})
+	c, err := New(Options{OVS: remote, Timeout: time.Minute, Registerer: prometheus.NewRegistry(), Panics: r.Panics, Log: r.Log, Now: time.Now})
 	require.NoError(t, err)
 	t.Cleanup(c.ovs.Close)
 	return c, r
@@ -58,7 +58,7 @@ func TestRoundsThatPanicWithdrawTheResultUp(t *testing.T) {
 
 	c.watch.Watcher = nil
 	for range checksWithoutAnswer {
-		require.ErrorContains(t, c.runGuardedRound(t.Context()), "internal error")
+		require.ErrorContains(t, c.runRoundWithRecovery(t.Context()), "internal error")
 	}
 	require.Empty(t, readReport())
 	r.Require(t, panics.Uplinks, checksWithoutAnswer, "Watcher).Start")

@@ -96,7 +96,7 @@ func (g *generator) describeACL(acl tierACL) []string {
 	if len(acl.rules) == 0 {
 		text = append(text, reviewPrefix+"no connection was seen to enter or leave the tier, so everything is denied.")
 	}
-	isUsersDeny := func(r model.Rule) bool { return r.Action != model.Allow && r.Description != guardDescription }
+	isUsersDeny := func(r model.Rule) bool { return r.Action != model.Allow && r.Description != nonPublicDescription }
 	if old := model.ACLOf(g.graph, acl.tier); old != nil && slices.ContainsFunc(old.Rules, isUsersDeny) {
 		text = append(text, reviewPrefix+"the present ACL has rules that deny or reject. Copy those that must stay.")
 	}
@@ -106,7 +106,7 @@ func (g *generator) describeACL(acl tierACL) []string {
 // describe returns the paragraphs of the comment above a rule.
 func (r rule) describe() (text []string) {
 	if r.Action != model.Allow {
-		return nil // the guard has a description
+		return nil // the rule from buildNonPublicDeny has a description
 	}
 
 	var clients, servers []string

@@ -26,7 +26,7 @@ const (
 	privateAddresses       // the private addresses that were seen
 	privateNetworks        // prefixes around many private addresses
 	publicAddresses        // the public addresses that were seen
-	anywhere               // any public address; the rule follows the one from buildGuard
+	anywhere               // any public address; the rule follows the one from buildNonPublicDeny
 )
 
 // remoteSet is the remote side of a rule.

@@ -16,8 +16,8 @@ const (
 	firstEphemeralPort = 32768
 	// maxPortsPerRule keeps a rule readable, and far below model.MaxRuleMatches.
 	maxPortsPerRule = 16
-	// guardDescription marks the rule from buildGuard, so that a second run can tell it from a user's rule.
-	guardDescription = "the later rules are only for public addresses"
+	// nonPublicDescription marks the rule from buildNonPublicDeny, so that a second run can tell it from a user's rule.
+	nonPublicDescription = "the later rules are only for public addresses"
 )
 
 // rule is a generated rule, with the reasons for it.
@@ -47,7 +47,7 @@ func (g *generator) buildRules(tier *model.Resource, needs []need) (rules []rule
 		slices.SortStableFunc(allowed, compareRules)
 
 		if i := slices.IndexFunc(allowed, func(r rule) bool { return r.scope == anywhere }); i >= 0 {
-			allowed = slices.Insert(allowed, i, g.buildGuard(tier, direction))
+			allowed = slices.Insert(allowed, i, g.buildNonPublicDeny(tier, direction))
 		}
 		rules = append(rules, allowed...)
 	}
@@ -149,10 +149,10 @@ func combinePorts(rules []rule) (combined []rule) {
 	return combined
 }
 
-// buildGuard returns the rule that keeps the rules for 0.0.0.0/0 and ::/0 from applying to tiers and private
+// buildNonPublicDeny returns the rule that keeps the rules for 0.0.0.0/0 and ::/0 from applying to tiers and private
 // networks. The prefixes of all public addresses would be too many to review.
-func (g *generator) buildGuard(tier *model.Resource, direction model.Direction) rule {
+func (g *generator) buildNonPublicDeny(tier *model.Resource, direction model.Direction) rule {
 	return rule{Rule: model.Rule{
-		Action: model.Deny, Direction: direction, Protocol: model.ProtoAll, CIDRs: g.listNonPublic(tier), Description: guardDescription,
+		Action: model.Deny, Direction: direction, Protocol: model.ProtoAll, CIDRs: g.listNonPublic(tier), Description: nonPublicDescription,
 	}}
 }

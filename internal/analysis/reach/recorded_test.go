@@ -26,19 +26,19 @@ ACL v/edge: defaults: {ingress: allow, egress: allow}
 Tier v/web: cidrs: [10.0.1.0/24, "fd00:0:0:1::/64"], acl: web
 Tier v/app: cidrs: [10.0.2.0/24, "fd00:0:0:2::/64"], acl: app
 Tier v/edge: cidrs: [10.0.3.0/24], acl: edge
-Tier v/guarded: cidrs: [10.0.4.0/24], acl: default-allow
+Tier v/inspected: cidrs: [10.0.4.0/24], acl: default-allow
 SecurityGroup v/closed: rules: [{direction: egress}]
 Attachment v/web-1: tier: web, addresses: [10.0.1.11, "fd00:0:0:1::11"]
 Attachment v/app-1: tier: app, addresses: [10.0.2.11, "fd00:0:0:2::11"]
 Attachment v/app-2: tier: app, addresses: [10.0.2.12]
 Attachment v/app-3: tier: app, addresses: [10.0.2.13]
 Attachment v/fw: tier: edge, addresses: [10.0.3.11], allowedAddresses: [0.0.0.0/0]
-Attachment v/job: tier: guarded, addresses: [10.0.4.11]
+Attachment v/job: tier: inspected, addresses: [10.0.4.11]
 FloatingIP v/www: address: 203.0.113.10, attachment: web-1
 PortForward v/ssh: address: 203.0.113.2, ports: [2222], attachment: app-3, targetPorts: [22]
 LoadBalancer v/api: scheme: internal, tier: app, address: 10.0.2.100, listeners: [{port: 80, targetPort: 8080}], backends: [app-1, app-2]
 Route v/office: destination: 172.24.0.0/16, nextHops: [{attachment: fw}]
-Route v/inspect: destination: 0.0.0.0/0, tiers: [guarded], nextHops: [{attachment: fw}]
+Route v/inspect: destination: 0.0.0.0/0, tiers: [inspected], nextHops: [{attachment: fw}]
 Peering v/ops: peer: ops
 VPC ops: cidrs: [10.9.0.0/16]
 Tier ops/main: cidrs: [10.9.1.0/24], acl: default-allow
@@ -90,7 +90,7 @@ func listRecorded() map[string]api.Connection {
 		"hairpin out":  {Client: app1, Server: at("203.0.113.10", "", ""), Service: tcp(443)},
 		"hairpin in":   {Client: at("203.0.113.2", "", ""), Server: web, Service: tcp(443)},
 		"to route":     {Client: web, Server: at("172.24.0.5", "fw", "edge"), Service: tcp(389)},
-		"firewalled":   {Client: at("10.0.4.11", "job", "guarded"), Server: remote, Service: tcp(25), NextHop: api.ConnectionEndpoint{Attachment: "fw"}},
+		"firewalled":   {Client: at("10.0.4.11", "job", "inspected"), Server: remote, Service: tcp(25), NextHop: api.ConnectionEndpoint{Attachment: "fw"}},
 		"to peer":      {Client: web, Server: at("10.9.1.5", "", ""), Service: tcp(9090)},
 		"from peer":    {Client: at("10.9.1.5", "", ""), Server: app3, Service: tcp(9100)},
 		"deleted user": {Client: at("10.0.1.99", "batch", "web"), Server: app3, Service: tcp(873)},
@@ -250,7 +250,7 @@ func TestFindDeniedJudgesEveryPath(t *testing.T) {
 		backends     = "backends: [app-1, app-2]"
 		holders      = "attachments: [app-1]"
 		office       = "172.24.0.0/16, nextHops: [{attachment: fw}"
-		inspect      = "tiers: [guarded], nextHops: [{attachment: fw}"
+		inspect      = "tiers: [inspected], nextHops: [{attachment: fw}"
 		spareACL     = "ACL v/spare: defaults: {ingress: deny, egress: deny}"
 		spareIngress = "spare/ingress default on the path through spare-1"
 		spareEgress  = "spare/egress default on the path through spare-1"
@@ -294,7 +294,7 @@ func TestFindDeniedJudgesEveryPath(t *testing.T) {
 			want:    reasons{"merged": "web/rule 1 (for some addresses)"},
 		},
 		"backend behind a closed firewall": {
-			prepare: []string{inspect, "tiers: [guarded], nextHops: [{attachment: spare-1}"},
+			prepare: []string{inspect, "tiers: [inspected], nextHops: [{attachment: spare-1}"},
 			change:  []string{"backends: [app-3]", "backends: [app-3, job]"},
 			want: reasons{
 				"public":        "spare/ingress default, spare/egress default on the path through spare-1, job",
@@ -331,17 +331,17 @@ func TestFindDeniedJudgesEveryPath(t *testing.T) {
 		}},
 		"firewall cannot send": {
 			prepare: onlyIngress,
-			change:  []string{inspect, "tiers: [guarded], nextHops: [{attachment: spare-1}"},
+			change:  []string{inspect, "tiers: [inspected], nextHops: [{attachment: spare-1}"},
 			want:    reasons{"firewalled": spareEgress, "firewalled hairpin": spareEgress + ", web-1"},
 		},
 		"new firewall cannot send": {
 			prepare: append([]string{"Route v/inspect", "#Route v/inspect"}, onlyIngress...),
-			change:  []string{"#Route v/inspect", "Route v/inspect", inspect, "tiers: [guarded], nextHops: [{attachment: spare-1}"},
+			change:  []string{"#Route v/inspect", "Route v/inspect", inspect, "tiers: [inspected], nextHops: [{attachment: spare-1}"},
 			want:    reasons{"firewalled": spareEgress, "firewalled hairpin": spareEgress + ", web-1"},
 		},
 		// Only the routing table of the client leads to this next hop.
 		"next hop without a route is closed": {
-			prepare: []string{"Route v/office", "#Route v/office", "tiers: [guarded]", "tiers: [idle]", "Tier v/guarded", "Tier v/idle: cidrs: [10.0.6.0/24]\nTier v/guarded"},
+			prepare: []string{"Route v/office", "#Route v/office", "tiers: [inspected]", "tiers: [idle]", "Tier v/inspected", "Tier v/idle: cidrs: [10.0.6.0/24]\nTier v/inspected"},
 			change:  []string{"acl: edge", "acl: spare"},
 			want:    reasons{"firewalled": "spare/egress default", "firewalled hairpin": "spare/egress default"},
 		},
@@ -354,7 +354,7 @@ func TestFindDeniedJudgesEveryPath(t *testing.T) {
 
 // The next hop may not send the call on, but it can answer the call itself, as a transparent proxy does.
 func TestFindDeniedForAProxyThatMayNotReachTheServer(t *testing.T) {
-	const guarded = "[10.0.4.0/24], acl: default-allow"
+	const inspected = "[10.0.4.0/24], acl: default-allow"
 	proxy := []string{"ACL v/edge: defaults: {ingress: allow, egress: allow}", "ACL v/edge: defaults: {ingress: allow, egress: deny}"}
 	recorded := map[string]api.Connection{"proxied": listRecorded()["firewalled"]}
 	for name, c := range map[string]struct {
@@ -362,7 +362,7 @@ func TestFindDeniedForAProxyThatMayNotReachTheServer(t *testing.T) {
 		want   string
 	}{
 		"proxy cannot receive": {[]string{"ingress: allow, egress: deny", "ingress: deny, egress: deny"}, "edge/ingress default"},
-		"client cannot send":   {[]string{guarded, "[10.0.4.0/24], acl: default-deny"}, "default-deny/egress default"},
+		"client cannot send":   {[]string{inspected, "[10.0.4.0/24], acl: default-deny"}, "default-deny/egress default"},
 		"proxy is disabled":    {[]string{"v/fw: ", "v/fw: enabled: false, "}, "next hop fw of route inspect is disabled"},
 		"harmless group":       {[]string{"[10.0.4.11]", "[10.0.4.11], securityGroups: [closed]"}, ""},
 		"proxy is renamed":     {[]string{"fw", "squid"}, ""},
@@ -377,9 +377,9 @@ func TestFindDeniedForAProxyThatMayNotReachTheServer(t *testing.T) {
 // The server accepts only the proxy's own address, so the connections from outside end at the proxy.
 func TestFindDeniedForAReverseProxy(t *testing.T) {
 	specs := recordedSpecs + `
-ACL v/guarded: rules: [{number: 1, cidrs: [10.0.3.11/32]}]
+ACL v/inspected: rules: [{number: 1, cidrs: [10.0.3.11/32]}]
 FloatingIP v/job: address: 203.0.113.11, attachment: job`
-	onlyFromProxy := []string{"[10.0.4.0/24], acl: default-allow", "[10.0.4.0/24], acl: guarded"}
+	onlyFromProxy := []string{"[10.0.4.0/24], acl: default-allow", "[10.0.4.0/24], acl: inspected"}
 	c := listRecorded()["floating"]
 	c.Server = api.ConnectionEndpoint{Address: netip.MustParseAddr("10.0.4.11"), Attachment: "fw", Tier: "edge"}
 	recorded := map[string]api.Connection{"proxied": c}

@@ -50,7 +50,7 @@ func (t *tracer) sendFromResolver(p match.Packet) match.Packet {
 	return p
 }
 
-// explainResolverGuard returns why the policy that guards the resolver's link drops the packet.
+// explainResolverGuard returns why the guard of the resolver's link drops the packet.
 func (f *hopFormatter) explainResolverGuard() string {
 	switch {
 	case f.sendsFromResolverLink(f.src):

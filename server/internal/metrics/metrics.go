@@ -30,7 +30,7 @@ const namespace = "ovn_vpc"
 type Options struct {
 	Hub    *watch.Hub
 	Engine *engine.Engine
-	Panics *panics.Guard
+	Panics *panics.Recoverer
 	Log    *slog.Logger
 	Now    func() time.Time
 }
@@ -85,8 +85,8 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	for _, c := range []prometheus.Collector{
 		r.requests, r.requestDuration, r.inFlight, r.batchSize, r.batchDuration, r.plans, r.replans, r.conflicts,
 		r.transactions, r.commitSize, r.commitDuration, r.propagation, connected, subscribers, backup,
-		guardedCollector{newCapacityCollector(o), o}, guardedCollector{newHealthCollector(o), o}, guardedCollector{r.agents, o},
-		guardedCollector{newLeaderCollector(o), o}, guardedCollector{newMemberCollector(o), o},
+		recoveringCollector{newCapacityCollector(o), o}, recoveringCollector{newHealthCollector(o), o}, recoveringCollector{r.agents, o},
+		recoveringCollector{newLeaderCollector(o), o}, recoveringCollector{newMemberCollector(o), o},
 		r.liveness.northdState, r.liveness.northdBehind, r.liveness.chassis, r.liveness.probeInterval,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {
@@ -101,14 +101,14 @@ func Register(registry prometheus.Registerer, o Options) (*Recorder, error) {
 	return r, errors.Join(errs...)
 }
 
-// guardedCollector omits the metrics of a collector that panics. The registry would fail the whole scrape.
-type guardedCollector struct {
+// recoveringCollector omits the metrics of a collector that panics. The registry would fail the whole scrape.
+type recoveringCollector struct {
 	prometheus.Collector
 	opts Options
 }
 
 // Collect implements prometheus.Collector.
-func (c guardedCollector) Collect(ch chan<- prometheus.Metric) {
+func (c recoveringCollector) Collect(ch chan<- prometheus.Metric) {
 	_ = c.opts.Panics.Do(c.opts.Log, panics.Metrics, func() { c.Collector.Collect(ch) })
 }
 

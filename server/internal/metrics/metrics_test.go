@@ -24,7 +24,7 @@ import (
 func TestEngineMeasurementsAreExported(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	e := engine.New(engine.EmptyDatabase{}, "default", "server")
-	m, err := Register(registry, Options{Panics: &panics.Guard{}, Hub: watch.NewHub(time.Now), Engine: e})
+	m, err := Register(registry, Options{Panics: &panics.Recoverer{}, Hub: watch.NewHub(time.Now), Engine: e})
 	require.NoError(t, err)
 	var _ engine.Observer = m
 	m.Planned(0)
@@ -43,7 +43,7 @@ func TestEngineMeasurementsAreExported(t *testing.T) {
 	} {
 		require.Contains(t, lines, want)
 	}
-	_, err = Register(registry, Options{Panics: &panics.Guard{}, Hub: watch.NewHub(time.Now)})
+	_, err = Register(registry, Options{Panics: &panics.Recoverer{}, Hub: watch.NewHub(time.Now)})
 	require.Error(t, err, "registering twice must fail")
 }
 
@@ -54,7 +54,7 @@ func TestCapacityIsCachedAndOmittedWhileDisconnected(t *testing.T) {
 	t.Cleanup(client.Close)
 	registry, now := prometheus.NewRegistry(), time.Now()
 	h := watch.NewHub(time.Now)
-	_, err = Register(registry, Options{Panics: &panics.Guard{}, Hub: h, Engine: engine.New(client, "default", "server"), Now: func() time.Time { return now }})
+	_, err = Register(registry, Options{Panics: &panics.Recoverer{}, Hub: h, Engine: engine.New(client, "default", "server"), Now: func() time.Time { return now }})
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(servertest.Scrape(t, registry), "\n"), "addresses_free", "the database has not been read yet")
 

@@ -57,7 +57,7 @@ type Options struct {
 	Engine   Engine
 	// Ready returns an error while the database is not connected.
 	Ready  func() error
-	Panics *panics.Guard
+	Panics *panics.Recoverer
 	Log    *slog.Logger
 	Now    func() time.Time
 }

@@ -37,7 +37,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, checks map[string]check) *fixture {
 	f := &fixture{t: t, checks: checks, logs: &servertest.LogBuffer{}, registry: prometheus.NewPedanticRegistry()}
-	f.Loop = New(Options{Mode: api.DriftModeRepair, Interval: time.Minute, Engine: f, Panics: &panics.Guard{}, Log: slog.New(slog.NewTextHandler(f.logs, nil)),
+	f.Loop = New(Options{Mode: api.DriftModeRepair, Interval: time.Minute, Engine: f, Panics: &panics.Recoverer{}, Log: slog.New(slog.NewTextHandler(f.logs, nil)),
 		Now: func() time.Time { return time.Unix(1000, 0) }})
 	f.registry.MustRegister(f.Loop)
 	return f

@@ -106,7 +106,7 @@ type caller struct {
 	bucket *rate.Limiter
 	slots  *semaphore.Weighted // nil if the concurrency is unlimited
 
-	// Throttle.mu guards the numbers of requests in each stage.
+	// Throttle.mu protects the numbers of requests in each stage.
 	queued, running, waiting, watches int
 }
 

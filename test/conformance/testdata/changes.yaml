@@ -219,7 +219,7 @@
 - delete: Route shop/private
   traffic: + db -> outside all
 
-# Single rules, and an expectation that guards them.
+# Single rules, and an expectation that checks them.
 - put: Expectation shop/no-telnet
   spec: {from: db, to: web, traffic: tcp/80, expect: deny}
   error: will not hold

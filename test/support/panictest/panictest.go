@@ -54,10 +54,10 @@ func Watch(t testing.TB, log *slog.Logger) *slog.Logger {
 	return slog.New(slog.NewMultiHandler(log.Handler(), errorsOnly))
 }
 
-// Recorder has a guard and a log to pass to the code under test. It is safe for concurrent use.
+// Recorder has a panics.Recoverer and a log to pass to the code under test. It is safe for concurrent use.
 type Recorder struct {
-	Guard *panics.Guard
-	Log   *slog.Logger
+	Panics *panics.Recoverer
+	Log    *slog.Logger
 
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -65,7 +65,7 @@ type Recorder struct {
 
 // NewRecorder returns a Recorder that has seen no panic.
 func NewRecorder() *Recorder {
-	r := &Recorder{Guard: &panics.Guard{}}
+	r := &Recorder{Panics: &panics.Recoverer{}}
 	r.Log = slog.New(slog.NewTextHandler(r, nil))
 	return r
 }
@@ -83,7 +83,7 @@ func (r *Recorder) Require(t testing.TB, task panics.Task, count int, function s
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	require.Equal(t, count, r.Guard.Count(task), "%s", &r.text)
+	require.Equal(t, count, r.Panics.Count(task), "%s", &r.text)
 	stacks := regexp.MustCompile(`task=`+string(task)+` .*stack=.*`).FindAllString(r.text.String(), -1)
 	require.Len(t, stacks, 1, "%s", &r.text)
 	require.Contains(t, stacks[0], function)

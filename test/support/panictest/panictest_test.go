@@ -26,7 +26,7 @@ func (r *failureRecorder) Errorf(format string, args ...any) {
 
 func logErrorAndPanic(log *slog.Logger) {
 	log.Error("an ordinary error")
-	new(panics.Guard).Do(log, panics.Failover, func() { panic("a defect") })
+	new(panics.Recoverer).Do(log, panics.Failover, func() { panic("a defect") })
 }
 
 func TestWatchReportsAPanicThatTheLogDiscards(t *testing.T) {

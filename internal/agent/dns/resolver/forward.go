@@ -87,7 +87,7 @@ func (f *forwarder) forward(ctx context.Context, servers []netip.Addr, query *dn
 		case a = <-finished:
 		}
 
-		// Pass a panic on to this goroutine, whose guard reports it.
+		// Pass a panic on to this goroutine, whose panics.Recoverer reports it.
 		if caught, ok := errors.AsType[*panics.Error](a.err); ok {
 			panic(caught)
 		}

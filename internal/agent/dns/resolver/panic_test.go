@@ -15,7 +15,7 @@ import (
 
 func recordPanics(s *Server) *panictest.Recorder {
 	r := panictest.NewRecorder()
-	s.opts.Panics = r.Guard
+	s.opts.Panics = r.Panics
 	s.opts.Log = r.Log
 	return r
 }

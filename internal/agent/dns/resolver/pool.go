@@ -19,7 +19,7 @@ type pool struct {
 	total share
 }
 
-// share holds the slots of a guest, of a VPC or of all VPCs, the oldest first. The pool's mutex guards it.
+// share holds the slots of a guest, of a VPC or of all VPCs, the oldest first. The pool's mutex protects it.
 type share struct{ slots []*slot }
 
 type slot struct {

@@ -31,7 +31,7 @@ type request struct {
 func (s *Server) handle(r request) (reply []byte, forward func(context.Context) []byte) {
 	query := new(message)
 	var askUpstream func(context.Context) []byte
-	if !s.runGuarded(func() { reply, askUpstream = s.resolve(r, query) }) {
+	if !s.runWithRecovery(func() { reply, askUpstream = s.resolve(r, query) }) {
 		return s.failQuery(&query.Msg), nil
 	}
 	if askUpstream == nil {
@@ -39,15 +39,15 @@ func (s *Server) handle(r request) (reply []byte, forward func(context.Context) 
 	}
 
 	return nil, func(ctx context.Context) (reply []byte) {
-		if !s.runGuarded(func() { reply = askUpstream(ctx) }) {
+		if !s.runWithRecovery(func() { reply = askUpstream(ctx) }) {
 			return s.failQuery(&query.Msg)
 		}
 		return reply
 	}
 }
 
-// runGuarded reports whether work has returned without a panic.
-func (s *Server) runGuarded(work func()) bool {
+// runWithRecovery reports whether work has returned without a panic.
+func (s *Server) runWithRecovery(work func()) bool {
 	return s.opts.Panics.Do(s.opts.Log, panics.DNSQuery, work) == nil
 }
 
@@ -58,7 +58,7 @@ func (s *Server) failQuery(query *dns.Msg) (reply []byte) {
 		return nil
 	}
 
-	s.runGuarded(func() {
+	s.runWithRecovery(func() {
 		s.countQuery(resultFailed)
 		query := &dns.Msg{MsgHdr: query.MsgHdr, Question: query.Question}
 		reply = packReply(query, newReply(query, dns.RcodeServerFailure), dns.MinMsgSize)

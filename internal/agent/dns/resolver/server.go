@@ -42,7 +42,7 @@ type Options struct {
 	Upstreams *Upstreams
 	Metrics   *Metrics
 
-	Panics *panics.Guard
+	Panics *panics.Recoverer
 	Log    *slog.Logger
 }
 
@@ -174,7 +174,7 @@ func (s *Server) serveTCP(ctx context.Context, listener net.Listener) error {
 		s.handlers.Go(func() {
 			defer release()
 			defer closeWhenDone(ctx, conn)()
-			s.runGuarded(func() { s.serveConnection(ctx, conn.(*net.TCPConn)) })
+			s.runWithRecovery(func() { s.serveConnection(ctx, conn.(*net.TCPConn)) })
 		})
 	}
 }

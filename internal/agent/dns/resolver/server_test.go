@@ -58,7 +58,7 @@ func newLimitedServer(t testing.TB, limiter *Limiter, forwarders ...string) *Ser
 		Limiter:   limiter,
 		Upstreams: NewUpstreams(model.DNSPort, time.Now),
 		Metrics:   metrics,
-		Panics:    &panics.Guard{},
+		Panics:    &panics.Recoverer{},
 		Log:       panictest.Watch(t, slog.New(slog.DiscardHandler)),
 	})
 	start := time.Now()

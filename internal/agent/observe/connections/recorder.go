@@ -63,7 +63,7 @@ type Recorder struct {
 	metrics *metrics
 	saveErr error // of the last attempt in SaveIfDue
 
-	// readMu is held during a read, and guards these fields. It is locked before mu.
+	// readMu is held during a read, and protects these fields. It is locked before mu.
 	readMu       sync.Mutex
 	table        conntrack.Table // nil while it is not needed
 	datapathType string

@@ -30,7 +30,7 @@ type recording struct {
 	cidrs          []netip.Prefix
 }
 
-// summary has the records of one VPC. Recorder.mu guards it.
+// summary has the records of one VPC. Recorder.mu protects it.
 //
 // The number of records is limited. To make room, a summary merges the records that differ only in addresses
 // outside the VPC, and keeps one of these addresses as a sample:

@@ -7,7 +7,7 @@ LINUX_GOALS := $(filter demo console test test-% search bench lab-up lab-demo la
 ifneq ($(LINUX_GOALS),)
 ifneq ($(shell uname -s),Linux)
 $(error make $(LINUX_GOALS) needs Linux. On macOS, "make build-program" builds the CLI, which analyzes files and uses a \
-	remote server, and "docker compose up" starts the lab in Docker's Linux VM)
+	remote server. For the lab, try "docker compose up" or a Linux VM)
 endif
 endif
 

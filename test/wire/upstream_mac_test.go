@@ -120,8 +120,8 @@ func TestGatewaysFollowARouterThatAnnouncesNothing(t *testing.T) {
 	})
 	require.NoError(t, err)
 	w.startStandbyAgent(t)
-	// The agent sends about ten requests while it first tracks the routers. The others show that it has started again.
-	require.Eventually(t, func() bool { return len(probes.Frames()) >= 13 }, changeTimeout, 100*time.Millisecond)
+	// The agent would delete after its second pass. It sends about 14 ARP requests until then, and 6 in each further pass.
+	require.Eventually(t, func() bool { return len(probes.Frames()) >= 20 }, changeTimeout, 100*time.Millisecond)
 	_, err = probes.Stop()
 	require.NoError(t, err)
 	require.Subset(t, w.listMACBindings(t), before)

@@ -177,29 +177,35 @@ func TestChassisAgreeSoonAfterARouterFailover(t *testing.T) {
 	}
 }
 
-func TestKnownRoutersAreTrackedByUnicast(t *testing.T) {
+func TestOnlyANewMACThatStaysCausesADeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &routerMACs{}
 		f := &fakeUplink{routers: []neighbor{router6}, lossFactor: 1}
-		// runPasses returns whether an answer was new.
-		runPasses := func(count int) bool {
+		runPasses := func(count int) (deletions int) {
 			for range count {
 				require.NoError(t, m.askRouters(f, []netip.Addr{router6.address}))
+				if router := m.routers[router6.address]; router.needsDeletion() {
+					require.Equal(t, f.routers[0], router.neighbor)
+					router.isNew = false
+					deletions++
+				}
 			}
-			router := m.routers[router6.address]
-			require.Equal(t, f.routers[0], router.neighbor)
-			defer func() { router.isNew = false }()
-			return router.isNew
+			return deletions
 		}
 
-		assert.True(t, runPasses(1))
-		assert.False(t, runPasses(10))
+		assert.Equal(t, 1, runPasses(2), "after the start")
+		assert.Zero(t, runPasses(10))
 		assert.Equal(t, 1, f.broadcasts)
 
 		f.routers[0].mac = otherMAC
-		assert.True(t, runPasses(2))
-		assert.False(t, runPasses(10))
+		assert.Equal(t, 1, runPasses(3), "after a new MAC")
+		assert.Zero(t, runPasses(10))
 		assert.Equal(t, 2, f.broadcasts)
+
+		for i := range 10 {
+			f.routers[0].mac = []net.HardwareAddr{router6.mac, otherMAC}[i%2]
+			assert.Zero(t, runPasses(2), "while the MACs alternate")
+		}
 	})
 }
 

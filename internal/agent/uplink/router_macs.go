@@ -34,8 +34,13 @@ type routerMACs struct {
 type routerMAC struct {
 	neighbor
 	hasAnswered bool // in the last pass
+	hasChanged  bool // in the last pass
 	isNew       bool // whether a gateway may still have another MAC
 }
+
+// needsDeletion reports whether the router has kept a new MAC for a whole pass. A pair of routers that
+// balances the load, as with GLBP, answers with several MACs in turn, and all of them work.
+func (r *routerMAC) needsDeletion() bool { return r.isNew && r.hasAnswered && !r.hasChanged }
 
 // startTrackers starts a pass for each uplink of a gateway chassis, unless its last pass still runs.
 // The passes run beside the rounds, so that neither a silent router nor a slow database delays a probe.
@@ -93,6 +98,7 @@ func (m *routerMACs) askRouters(s socket, addresses []netip.Addr) error {
 			target = router.neighbor
 		}
 		router.hasAnswered = false
+		router.hasChanged = false
 		if err := s.ask(target); err != nil {
 			return err
 		}
@@ -109,6 +115,7 @@ func (m *routerMACs) askRouters(s socket, addresses []netip.Addr) error {
 		router.hasAnswered = true
 		if !slices.Equal(answer.mac, router.mac) {
 			router.neighbor = *answer
+			router.hasChanged = true
 			router.isNew = true
 		}
 	}
@@ -120,7 +127,7 @@ func (c *Checker) deleteStaleMACs(ctx context.Context, n network, m *routerMACs)
 	defer cancel()
 
 	for _, router := range m.routers {
-		if !router.isNew {
+		if !router.needsDeletion() {
 			continue
 		}
 

@@ -166,3 +166,16 @@ func TestTwoAddressesNeverShareResource(t *testing.T) {
 		require.Empty(t, i.export())
 	}
 }
+
+func TestResourceThatWasDeletedElsewhereIsPlannedAsNew(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	w.apply(twoTiers + attachment("vm", `tier = "web"`))
+	updated := attachment("vm", "tier = \"web\"\n hostname = \"www\"")
+	w.apply(twoTiers + updated)
+
+	i.cli("", "delete", "attachment", "vm", "--vpc", "shop")
+	require.Contains(t, w.fail(twoTiers+edit(t, updated, `"www"`, `"not a name"`), "plan"), "hostname")
+}

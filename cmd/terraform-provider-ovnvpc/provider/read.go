@@ -40,6 +40,9 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	id := identify(r.root.kind, prior)
 	r.session.read.Store(id, true)
 
+	// The state keeps the key of the last update. If the resource is gone, its creation must not look like a replacement.
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, hasPriorKey, nil)...)
+
 	var stored *model.Graph
 	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
 		stored, err = r.readStored(ctx, c, id)

@@ -21,8 +21,9 @@ func (p *Printer) PrintPlanConnections(plan *api.Plan, now time.Time) {
 
 func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, now time.Time) {
 	noun := "recorded connection"
-	if slices.ContainsFunc(predicted.Coverage.Gaps, func(gap api.Gap) bool { return gap.Reason == api.GapOutdated }) {
-		noun = "checked connection" // the recording has more
+	hasUnchecked := slices.ContainsFunc(predicted.Coverage.Gaps, func(gap api.Gap) bool { return gap.Reason == api.GapOutdated })
+	if hasUnchecked {
+		noun = "checked connection"
 	}
 	checked := FormatCount(predicted.Checked, noun)
 
@@ -32,6 +33,8 @@ func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, no
 		return
 	case predicted.Skipped != "":
 		p.Printf("The connections of VPC %s cannot be checked: %s.\n", vpc, predicted.Skipped)
+	case predicted.Checked == 0 && hasUnchecked:
+		p.Printf("None of the recorded connections in VPC %s can be checked.\n", vpc)
 	case predicted.Checked == 0:
 		p.Printf("VPC %s has no recorded connections to check.\n", vpc)
 	case len(predicted.Denied) == 0 && predicted.Checked == 1:

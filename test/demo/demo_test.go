@@ -51,7 +51,6 @@ func openEnvironment(t *testing.T) demo.Environment {
 func TestDemoScenarios(t *testing.T) {
 	if *useCompose {
 		t.Run("internet has no route out", testInternetHasNoRouteOut)
-		t.Run("internet keeps its MAC", testInternetKeepsItsMAC)
 		t.Run("tcpdump writes a file", testTcpdumpWritesFile)
 		t.Run("lab guide", func(t *testing.T) { requireDocumentedOutput(t, readPage(t, "how-to/lab.md")) })
 		t.Run("tutorial", testTutorialEndsInCurl)
@@ -83,6 +82,10 @@ func TestDemoScenarios(t *testing.T) {
 		require.Equal(t, "Hello from internet to 203.0.113.21", report.Names.InternetPage)
 	})
 	t.Run("failover", func(t *testing.T) { requireFailover(t, report.Failover) })
+
+	if *useCompose { // This comes last, because the uplinks are down for a while after it.
+		t.Run("internet keeps its MAC", testInternetKeepsItsMAC)
+	}
 }
 
 func requireLeastPrivilege(t *testing.T, r demo.LeastPrivilege) {

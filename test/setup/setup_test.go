@@ -108,6 +108,9 @@ func runMake(t *testing.T, dir string, args ...string) (string, error) {
 	testflag.SkipIfShort(t, "needs make")
 	makefile, err := filepath.Abs("../../Makefile")
 	require.NoError(t, err)
+
+	// The real go would start a process for its telemetry, which writes into the directory after make has ended.
+	writeScript(t, dir+"/bin/go", "")
 	cmd := exec.CommandContext(t.Context(), "make", append([]string{"-f", makefile}, args...)...)
 	cmd.Dir = dir
 	cmd.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "HOME=" + dir}

@@ -177,20 +177,20 @@ func TestChassisAgreeSoonAfterARouterFailover(t *testing.T) {
 	}
 }
 
-func TestOnlyANewMACThatStaysCausesADeletion(t *testing.T) {
+func TestMACBindingsAreComparedWithAMACThatStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &routerMACs{}
 		f := &fakeUplink{routers: []neighbor{router6}, lossFactor: 1}
-		runPasses := func(count int) (deletions int) {
+		runPasses := func(count int) (comparisons int) {
 			for range count {
 				require.NoError(t, m.askRouters(f, []netip.Addr{router6.address}))
-				if router := m.routers[router6.address]; router.needsDeletion() {
+				if router := m.routers[router6.address]; router.isDue() {
 					require.Equal(t, f.routers[0], router.neighbor)
-					router.isNew = false
-					deletions++
+					router.comparedAt = time.Now()
+					comparisons++
 				}
 			}
-			return deletions
+			return comparisons
 		}
 
 		assert.Equal(t, 1, runPasses(2), "after the start")
@@ -201,6 +201,7 @@ func TestOnlyANewMACThatStaysCausesADeletion(t *testing.T) {
 		assert.Equal(t, 1, runPasses(3), "after a new MAC")
 		assert.Zero(t, runPasses(10))
 		assert.Equal(t, 2, f.broadcasts)
+		assert.Equal(t, 3, runPasses(3*int(compareInterval/listenTime)), "while the MAC stays the same")
 
 		for i := range 10 {
 			f.routers[0].mac = []net.HardwareAddr{router6.mac, otherMAC}[i%2]

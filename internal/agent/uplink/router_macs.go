@@ -18,8 +18,13 @@ import (
 // gateway is offline. So each gateway chassis tracks the MACs of all routers of the network. When an answer is
 // new to the agent, it deletes the MAC bindings that differ, and the gateways ask the router again.
 
-// listenTime is the time for which a pass of the tracker collects answers.
-const listenTime = 3 * time.Second
+const (
+	// listenTime is the time for which a pass of the tracker collects answers.
+	listenTime = 3 * time.Second
+	// compareInterval is the time after which the MAC bindings are read again, although the answer is the same.
+	// A gateway can learn a MAC that the agent never hears, for example during a very short takeover.
+	compareInterval = time.Minute
+)
 
 // routerMACs holds what the agent knows about the MAC addresses of one network's routers.
 type routerMACs struct {
@@ -35,12 +40,15 @@ type routerMAC struct {
 	neighbor
 	hasAnswered bool // in the last pass
 	hasChanged  bool // in the last pass
-	isNew       bool // whether a gateway may still have another MAC
+	// comparedAt is when the MAC bindings last agreed with this MAC. It is zero while the MAC is new.
+	comparedAt time.Time
 }
 
-// needsDeletion reports whether the router has kept a new MAC for a whole pass. A pair of routers that
-// balances the load, as with GLBP, answers with several MACs in turn, and all of them work.
-func (r *routerMAC) needsDeletion() bool { return r.isNew && r.hasAnswered && !r.hasChanged }
+// isDue reports whether the MAC bindings must be compared with the router's MAC. The router must have kept that MAC for a
+// whole pass: a pair of routers that balances the load, as with GLBP, answers with several MACs in turn, and all of them work.
+func (r *routerMAC) isDue() bool {
+	return r.hasAnswered && !r.hasChanged && time.Since(r.comparedAt) >= compareInterval
+}
 
 // startTrackers starts a pass for each uplink of a gateway chassis, unless its last pass still runs.
 // The passes run beside the rounds, so that neither a silent router nor a slow database delays a probe.
@@ -116,18 +124,18 @@ func (m *routerMACs) askRouters(s socket, addresses []netip.Addr) error {
 		if !slices.Equal(answer.mac, router.mac) {
 			router.neighbor = *answer
 			router.hasChanged = true
-			router.isNew = true
+			router.comparedAt = time.Time{}
 		}
 	}
 }
 
-// deleteStaleMACs deletes the MAC bindings that differ from a new answer. After an error, that answer stays new.
+// deleteStaleMACs deletes the MAC bindings that differ from the routers' answers. After an error, the next pass tries again.
 func (c *Checker) deleteStaleMACs(ctx context.Context, n network, m *routerMACs) error {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
 
 	for _, router := range m.routers {
-		if !router.needsDeletion() {
+		if !router.isDue() {
 			continue
 		}
 
@@ -135,10 +143,10 @@ func (c *Checker) deleteStaleMACs(ctx context.Context, n network, m *routerMACs)
 		if err != nil {
 			return fmt.Errorf("router %s: %w", router.address, err)
 		}
-		router.isNew = false
+		router.comparedAt = time.Now()
 
 		if count > 0 {
-			c.opts.Log.InfoContext(ctx, "upstream router has a new MAC, deleted the stale MAC bindings",
+			c.opts.Log.InfoContext(ctx, "deleted stale MAC bindings of an upstream router",
 				"network", n.Name, "router", router.address, "mac", router.mac.String(), "gateways", count)
 		}
 	}

@@ -3,6 +3,7 @@ package model_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,7 +59,7 @@ func TestValidationSkipsRelationsFarOverQuota(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, found, 1)
 		require.Equal(t, diag.CodeLimit, found[0].Code)
-		require.Equal(t, skips, found.HasFatal())
+		require.Equal(t, skips, slices.ContainsFunc(found, func(d diag.Diagnostic) bool { return d.Fatal }))
 		require.Equal(t, skips, lookups == 0)
 	}
 }

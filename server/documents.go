@@ -88,7 +88,7 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 		return nil, nil, err
 	}
 	hasSyntaxError := slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return d.Code == diag.CodeSyntax })
-	if diags.HasFatal() || hasSyntaxError {
+	if hasFatal(diags) || hasSyntaxError {
 		return nil, nil, loadError(diags)
 	}
 
@@ -182,4 +182,9 @@ func (s *Server) loadInlineDocuments(c *requestContext, items json.RawMessage) (
 		return nil, nil, err
 	}
 	return set, diags, s.rejectInvalid(c, set, diags)
+}
+
+// hasFatal reports whether an error has made the loader or the validation skip other checks.
+func hasFatal(diags diag.Diagnostics) bool {
+	return slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return d.Fatal })
 }

@@ -108,11 +108,6 @@ func (ds Diagnostics) HasErrors() bool {
 	return slices.ContainsFunc(ds, func(d Diagnostic) bool { return d.Severity == LevelError })
 }
 
-// HasFatal reports whether checks were skipped. See Diagnostic.Fatal.
-func (ds Diagnostics) HasFatal() bool {
-	return slices.ContainsFunc(ds, func(d Diagnostic) bool { return d.Fatal })
-}
-
 // MarkFatal sets Fatal on all errors, in place.
 func (ds Diagnostics) MarkFatal() {
 	for i := range ds {

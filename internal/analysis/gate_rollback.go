@@ -31,6 +31,10 @@ import (
 //
 // A new guest of a routed tier passes, because its address is open under the old rules even without the guest.
 func CheckRollbackExposure(ctx context.Context, c Change, during model.View) diag.Diagnostics {
+	if found := c.checkRestoredNextHops(); len(found) > 0 {
+		return found
+	}
+
 	c.Changed = slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool { return !c.mayExpose(id) })
 	if len(c.Changed) == 0 {
 		return nil
@@ -48,6 +52,45 @@ func CheckRollbackExposure(ctx context.Context, c Change, during model.View) dia
 		}
 	}
 	return found
+}
+
+// checkRestoredNextHops rejects the deletion of the last next hop of a Route that a rollback would restore.
+// Without its firewall, the old rules would admit traffic that the Route has kept away, or the rollback would fail.
+func (c Change) checkRestoredNextHops() (found diag.Diagnostics) {
+	deleted := slices.DeleteFunc(slices.Clone(c.Changed), func(id model.ID) bool {
+		return id.Kind != model.KindAttachment || c.After.Get(id) != nil
+	})
+	if len(deleted) == 0 {
+		return nil
+	}
+
+	hasNextHops := func(r *model.Resource) bool { return r != nil && len(r.Spec.(*model.RouteSpec).NextHops) > 0 }
+	for _, route := range model.List(c.Before, c.VPC, model.KindRoute) {
+		if !hasNextHops(route) || hasNextHops(c.After.Get(route.ID())) {
+			continue
+		}
+		for _, id := range deleted {
+			if isNextHop(c.Before, route, id) {
+				problem := fmt.Sprintf("a rollback would restore %s, which needs it as a next hop", route.ID())
+				found = append(found, model.Placeholder(id).FieldError("", problem, ""))
+			}
+		}
+	}
+	return found
+}
+
+// isNextHop reports whether a Route leads to an attachment, directly or through a virtual IP.
+func isNextHop(v model.View, route *model.Resource, attachment model.ID) bool {
+	return slices.ContainsFunc(route.Spec.(*model.RouteSpec).NextHops, func(hop model.NextHop) bool {
+		target := v.Get(hop.ID(route.Scope()))
+		if target == nil {
+			return false
+		}
+		if virtual, isVirtual := target.Spec.(*model.VirtualIPSpec); isVirtual {
+			return slices.Contains(virtual.Attachments, attachment.Name)
+		}
+		return target.ID() == attachment
+	})
 }
 
 // mayExpose reports whether the change of an attachment or a floating IP can add traffic from outside.
@@ -167,7 +210,7 @@ func (c Change) describeOverlaps(ctx context.Context, first, second []api.Exposu
 
 			text := common.Describe(traffic.All().Only(e.Family()))
 			for _, id := range c.findExposureCauses(e, other) {
-				descriptions[id] = fmt.Sprintf("%s (%s) to the outside", cmp.Or(e.Attachment, id.Name), text)
+				descriptions[id] = fmt.Sprintf("%s (%s) to the outside", cmp.Or(e.Attachment, "tier "+e.Tier), text)
 			}
 		}
 	}
@@ -181,6 +224,14 @@ func (c Change) findExposureCauses(e api.Exposure, other api.PacketSet) (causes 
 		for _, r := range c.listUpdatedAttachments() {
 			if slices.ContainsFunc(attachmentSpec(r).Addresses, isOpened) {
 				causes = append(causes, r.ID())
+			}
+		}
+
+		// A firewall that starts to work opens the tiers behind it.
+		route := c.After.Get(model.ID{Kind: model.KindRoute, VPC: c.VPC, Name: e.Through})
+		for _, id := range c.Changed {
+			if route != nil && id.Kind == model.KindAttachment && isNextHop(c.After, route, id) {
+				causes = append(causes, id)
 			}
 		}
 		return causes

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -61,6 +62,39 @@ func TestNewFloatingIPMustNotBeOpenedByRollback(t *testing.T) {
 	} {
 		runTogetherAndDuringWait(f, name, c, func(f *fixture, text string) {
 			f.requireRejected(text, "FloatingIP shop/www: "+rollbackWouldOpen)
+		})
+	}
+}
+
+func TestFirewallMustNotBeEnabledForARollback(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, publishable)
+	f.apply(routedFront + attachment("fw", "dmz", "portSecurity: false, enabled: false") +
+		tierRoute("inspect", "front", "nextHops: [{attachment: fw}]") + tier("dmz", "10.0.9.0/24", "acl: default-allow"))
+	f.applyProvisional(strictFront)
+	f.requireRejected(attachment("fw", "dmz", "portSecurity: false"), "Attachment shop/fw: "+rollbackWouldOpen+" tier front")
+}
+
+func TestRollbackKeepsTheNextHopOfItsRoute(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, "")
+	toPartner := func(hop string) string {
+		return document("Route r", "destination: 198.51.100.0/24, nextHops: [{"+hop+"}]")
+	}
+	for name, c := range map[string]struct{ stored, change string }{
+		"route":      {toPartner("attachment: fw"), toPartner("attachment: spare")},
+		"tier route": {tierRoute("r", "front", "nextHops: [{attachment: fw}]"), tierRoute("r", "front", "nextHops: [{attachment: spare}]")},
+	} {
+		f.run(name, publishable, func(t *testing.T, f *fixture) {
+			f.apply(attachment("fw", "other", "portSecurity: false") + attachment("spare", "other", "portSecurity: false") + c.stored)
+			f.applyProvisional(strictFront + c.change)
+
+			deleteGuest := func(name string) error {
+				_, err := f.Delete(t.Context(), []model.ID{{Kind: model.KindAttachment, VPC: "shop", Name: name}}, false, api.WaitNone)
+				return err
+			}
+			require.ErrorContains(t, deleteGuest("fw"), "a rollback would restore Route shop/r, which needs it as a next hop")
+			require.NoError(t, deleteGuest("strict"))
 		})
 	}
 }

@@ -49,7 +49,7 @@ type Authorizer interface {
 // plan. Reads through the views become preconditions. If the context ends, a gate may stop early, and planning fails.
 type Gate func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics
 
-// RollbackGate inspects the Runtime resources that a plan writes while the VPC's structure is provisional.
+// RollbackGate inspects the Runtime resources that a plan writes or deletes while the VPC's structure is provisional.
 // without and with are the states that a rollback would leave, without and with those writes. during is the state
 // after the plan. As for a Gate, reads through the views become preconditions.
 type RollbackGate func(ctx context.Context, vpc string, without, with, during model.View, written []model.ID) diag.Diagnostics

@@ -14,11 +14,8 @@ func (sp *scopePlanner) runRollbackGate(ctx context.Context, previous *model.Gra
 	var changes []*change
 	var written []model.ID
 	for _, c := range sp.affected {
-		if !c.modified || c.id.Kind.Lifecycle() != model.Runtime {
-			continue
-		}
-		changes = append(changes, c)
-		if c.after != nil {
+		if c.modified && c.id.Kind.Lifecycle() == model.Runtime {
+			changes = append(changes, c)
 			written = append(written, c.id)
 		}
 	}
@@ -26,14 +23,16 @@ func (sp *scopePlanner) runRollbackGate(ctx context.Context, previous *model.Gra
 		return
 	}
 
-	// Predict the state after a rollback, without and with the written resources.
+	// Predict the state after a rollback, without and with the writes.
 	without := previous.Clone()
 	with := previous.Clone()
-	for _, id := range written {
-		with.Put(sp.planner.plan.Desired.Get(id))
+	for _, c := range changes {
+		if c.after != nil {
+			with.Put(sp.planner.plan.Desired.Get(c.id))
+		}
 	}
 	for _, c := range changes {
-		if c.before == nil || c.after == nil { // previous can have the created resources; see loadRollbackState
+		if c.before == nil { // previous can have the created resources; see loadRollbackState
 			deleteCascading(without, c.id)
 		}
 		if c.after == nil {

@@ -154,7 +154,7 @@ func (f *uplinkFixture) testReportsFailures(t *testing.T) {
 	f.startAgent(t, 1, quickRecovery, "--metrics-listen", "127.0.0.1:9476")
 	f.waitForPublic(t, sbdb.UplinkUp)
 	require.Contains(t, f.scrapeMetrics(t), `ovn_vpc_agent_uplink_up{network="public"} 1`)
-	probe := f.waitForProbes(t, 1)[0].Data
+	probe := f.waitForProbes(t, 2)[1].Data // the first can be the broadcast with which the agent begins to track the router's MAC
 	require.Equal(t, f.router.Spec.MAC, net.HardwareAddr(probe[:6]).String(), "a known router is probed by unicast")
 	require.Equal(t, []byte{0, 0, 0, 0}, probe[28:32], "sender address")
 

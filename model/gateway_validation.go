@@ -296,7 +296,7 @@ func routesNewPrefix(before, after View, gateway ID) bool {
 
 // collectPrefixesOfOtherVPCs returns the prefixes that other VPCs route on the network.
 //
-// Its only precondition is on the list of routed gateways, so that the plan names no other VPC. That is enough.
+// It adds a precondition only on the list of routed gateways, so that the plan names no other VPC. That is enough.
 // Suppose that "shop" has read the list, and "bank" then adds a prefix to a routed tier. That change updates the gateway of
 // "bank", which replaces the token of the list. The commit of "shop" fails, and its next plan sees the prefix.
 func (g gatewayValidator) collectPrefixesOfOtherVPCs() *netipx.IPSet {

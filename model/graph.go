@@ -12,7 +12,7 @@ import (
 // View gives read access to a set of resources. During planning, the results of
 // Get, Referrers and Count become preconditions of the transaction.
 //
-// Get requires that the version of one record is unchanged. Referrers and Count require the same of the token of
+// Get adds a precondition on the version of one record. Referrers and Count add a precondition on the token of
 // an index, which a writer of any of those referrers replaces. For example:
 //
 //  1. Alice plans to delete a tier. She lists its referrers, and finds none.

@@ -56,7 +56,7 @@ type PeeringSide struct {
 func (l PeerLink) Reverse() PeerLink { return PeerLink{Local: l.Remote, Remote: l.Local} }
 
 // LinkOf returns the link of a Peering, or false if the peering is pending. It is also pending
-// if the view lacks one of the VPCs. Its only preconditions are the offers of both sides.
+// if the view lacks one of the VPCs. It adds preconditions only on the offers of both sides.
 func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 	if !isValid(peering, "spec") {
 		return PeerLink{}, false
@@ -76,7 +76,7 @@ func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 	return link, v.Get(VPCID(vpc)) != nil && v.Get(VPCID(peer)) != nil
 }
 
-// FindPeering returns the Peering of a VPC that names a peer, or nil. Its only precondition is that offer.
+// FindPeering returns the Peering of a VPC that names a peer, or nil. It adds a precondition only on that offer.
 func FindPeering(v View, vpc, peer string) *Resource {
 	addOfferPrecondition(v, vpc, peer)
 	for _, peering := range List(WithoutPreconditions(v), vpc, KindPeering) {

@@ -10,8 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
-// LintChange returns the warnings of package lint that are new after the change. Warnings block nothing, so it
-// reads without preconditions, which could make the transaction conflict with other writers.
+// LintChange returns the warnings of package lint that are new after the change. Warnings block nothing, so its
+// reads add no preconditions, and cannot cause a conflict with other writers.
 // It skips a change of only attachments or floating IPs, which must stay cheap.
 func LintChange(ctx context.Context, c Change) diag.Diagnostics {
 	changesStructure := func(id model.ID) bool {

@@ -71,8 +71,8 @@ func (*deletionRow) Table() string            { return deletionTable }
 func (r *deletionRow) ID() string             { return r.UUID }
 func (r *deletionRow) IDs() map[string]string { return r.ExternalIDs }
 
-// requireToken returns the precondition that keyDeletion has a value.
-func (r *deletionRow) requireToken(value string) txn.Precondition {
+// buildPrecondition returns the precondition that keyDeletion has a value.
+func (r *deletionRow) buildPrecondition(value string) txn.Precondition {
 	// Defaults also accepts a row from which the key was removed by hand.
 	return txn.Precondition{Table: deletionTable, Row: r.UUID, Name: deletionChassis, Defaults: map[string]string{keyDeletion: value}}
 }
@@ -221,7 +221,7 @@ func (c *orderedCommitter) commitNow(ctx context.Context, row *deletionRow, t tx
 
 	// OVSDB cannot copy one column to another, so recording nb_cfg takes a second transaction.
 	record := txn.Transaction{
-		Preconditions: []txn.Precondition{row.requireToken(token)},
+		Preconditions: []txn.Precondition{row.buildPrecondition(token)},
 		Entries:       []txn.EntryChange{row.set(keyDeletionCfg, strconv.Itoa(nbCfg))},
 	}
 	_, err = c.engine.NB.Commit(ctx, record, false)
@@ -243,7 +243,7 @@ func (c *orderedCommitter) commitAfterDeletion(ctx context.Context, row *deletio
 		}
 
 		ordered := t
-		ordered.Preconditions = append(slices.Clip(t.Preconditions), row.requireToken(deletion))
+		ordered.Preconditions = append(slices.Clip(t.Preconditions), row.buildPrecondition(deletion))
 		nbCfg, commitErr := c.commitNow(ctx, row, ordered, bump)
 		if !isCertainConflict(commitErr) {
 			return nbCfg, commitErr
@@ -259,9 +259,9 @@ func (c *orderedCommitter) commitAfterDeletion(ctx context.Context, row *deletio
 		}
 	}
 
-	// Commit without the precondition, rather than starve. For switches and routers, the recompute that their deletion
-	// forces still protects ovn-northd. The other tables need only the first wait, which covers every deletion
-	// that the plan has seen.
+	// Commit without the precondition on the token, rather than starve. For switches and routers, the recompute that
+	// their deletion forces still protects ovn-northd. The other tables need only the first wait, which covers every
+	// deletion that the plan has seen.
 	return c.commitNow(ctx, row, t, bump)
 }
 

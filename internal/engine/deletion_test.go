@@ -166,7 +166,7 @@ func TestWaitsForDeletionsShareOneTimeout(t *testing.T) {
 	f.intercept(f.preempt(deleting("VPC v1")), f.preempt(deleting("VPC v2")))
 	f.apply(webTier)
 	require.Len(t, northd.waits, 1)
-	require.EqualValues(t, 2, f.db.sent.Load(), "the second transaction has no precondition")
+	require.EqualValues(t, 2, f.db.sent.Load(), "the second transaction has no precondition on the deletion token")
 }
 
 func TestWaitForDeletionLeavesTimeToCommit(t *testing.T) {

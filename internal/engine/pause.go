@@ -99,7 +99,7 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 	// could wait until they fail. So B waits like them, and must lose once more.
 	pause := store.PauseOfVPC(vpc)
 	if !op.snapshot.IsPaused(pause, op.request.Now) {
-		op.beginPause(ctx, pause, op.snapshot.RequireNoNewPause(vpc))
+		op.beginPause(ctx, pause, op.snapshot.BuildPausePrecondition(vpc))
 	}
 }
 

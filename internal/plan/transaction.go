@@ -180,7 +180,7 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 	}
 
 	// A split plan may write thousands of attachments in its other transactions, each of which has preconditions on
-	// those that it writes. Do not repeat such a precondition here, unless another resource refers to the attachment.
+	// the attachments that it writes. Do not repeat such a precondition here, unless another resource refers to the attachment.
 	skip := func(id model.ID) bool {
 		c := g.planner.changes[id]
 		isWrittenElsewhere := c != nil && c.modified && !members[id]

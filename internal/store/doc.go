@@ -28,6 +28,7 @@
 // # Terms
 //
 //   - A record is the entry with a resource's spec.
+//   - A precondition makes a transaction fail if something that its plan has read changes.
 //   - A claim is an entry that reserves a unique value, such as an IP address or the name of a port.
 //   - An index selects resources that refer to a resource, such as the attachments of a tier. Its token is a
 //     field of the tier's record that changes when one of those attachments is written.

@@ -58,8 +58,8 @@ func (s Store) EndPause(p Pause, until time.Time) txn.Transaction {
 
 func formatDeadline(until time.Time) string { return until.UTC().Format(time.RFC3339Nano) }
 
-// RequireNoNewPause returns the precondition that nobody has begun the PauseOfVPC since the snapshot.
-func (s *Snapshot) RequireNoNewPause(vpc string) txn.Precondition {
+// BuildPausePrecondition returns the precondition that nobody has begun the PauseOfVPC since the snapshot.
+func (s *Snapshot) BuildPausePrecondition(vpc string) txn.Precondition {
 	key := PauseOfVPC(vpc).key
 	version := s.entry(key).field(fieldVersion)
 	return txn.Precondition{Table: Table, Row: s.store.rowUUID(key), Name: key, Includes: map[string]string{fieldVersion: version}}

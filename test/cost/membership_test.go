@@ -62,7 +62,7 @@ func measureGroupChanges(t *testing.T, path string, n Network) (measured []traff
 		require.NoError(t, err)
 		return p.take()
 	}
-	// This traffic includes the server's start, and the creation of tokens that get their first precondition.
+	// This traffic includes the server's start, and the creation of each token by the first precondition that names it.
 	leave("vm-1")
 	patch(model.KindAttachment, "vm-1", "securityGroups", []string{"g"})
 	measured = []traffic{

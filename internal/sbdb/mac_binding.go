@@ -12,34 +12,58 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// DeleteStaleMACs deletes the MAC_Binding rows (ovn-sb(5)) in which the gateways of a network have another MAC
-// for a neighbor, and returns their number. It keeps the rows of all other router ports, because another network
-// can use the same address. The RBAC role ovn-controller may delete these rows.
-func (s Southbound) DeleteStaleMACs(ctx context.Context, network ExternalNetwork, neighbor netip.Addr, mac net.HardwareAddr) (int, error) {
-	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &macBindingRow{}, Where: map[string]any{"ip": neighbor.String()}})
+// ListOtherMACs returns the MACs that the gateways of a network have learned for a neighbor, except for a known MAC.
+// It returns each MAC once, as the MAC_Binding rows (ovn-sb(5)) spell it.
+func (s Southbound) ListOtherMACs(ctx context.Context, network ExternalNetwork, neighbor netip.Addr, known net.HardwareAddr) ([]string, error) {
+	rows, err := s.readMACBindings(ctx, network, neighbor, func(mac string) bool { return mac != known.String() })
 	if err != nil {
-		return 0, err
-	}
-	stale := slices.DeleteFunc(nbdb.All[*macBindingRow](state), func(row *macBindingRow) bool { return row.MAC == mac.String() })
-	if len(stale) == 0 {
-		return 0, nil
+		return nil, err
 	}
 
-	isGatewayPort, err := s.readGatewayPorts(ctx, network)
+	var macs []string
+	for _, row := range rows {
+		macs = append(macs, row.MAC)
+	}
+	slices.Sort(macs)
+	return slices.Compact(macs), nil
+}
+
+// DeleteMACBindings deletes the rows in which the gateways of a network have one of the MACs for a neighbor, and
+// returns their number. The RBAC role ovn-controller may delete these rows.
+func (s Southbound) DeleteMACBindings(ctx context.Context, network ExternalNetwork, neighbor netip.Addr, macs []string) (int, error) {
+	rows, err := s.readMACBindings(ctx, network, neighbor, func(mac string) bool { return slices.Contains(macs, mac) })
 	if err != nil {
 		return 0, err
 	}
 
 	var t txn.Transaction
-	for _, row := range stale {
-		if isGatewayPort[row.LogicalPort] {
-			t.Rows = append(t.Rows, txn.RowChange{Op: txn.Delete, Table: row.Table(), UUID: row.UUID, Name: row.LogicalPort})
-		}
+	for _, row := range rows {
+		t.Rows = append(t.Rows, txn.RowChange{Op: txn.Delete, Table: row.Table(), UUID: row.UUID, Name: row.LogicalPort})
 	}
 	if _, err := s.Commit(ctx, t, false); err != nil {
 		return 0, err
 	}
 	return len(t.Rows), nil
+}
+
+// readMACBindings returns the rows in which the gateways of a network have a wanted MAC for a neighbor. It omits
+// the rows of all other router ports, because another network can use the same address.
+func (s Southbound) readMACBindings(ctx context.Context, network ExternalNetwork, neighbor netip.Addr,
+	isWanted func(mac string) bool) ([]*macBindingRow, error) {
+	state, err := nbdb.Read(ctx, s, nbdb.Query{Model: &macBindingRow{}, Where: map[string]any{"ip": neighbor.String()}})
+	if err != nil {
+		return nil, err
+	}
+	rows := slices.DeleteFunc(nbdb.All[*macBindingRow](state), func(row *macBindingRow) bool { return !isWanted(row.MAC) })
+	if len(rows) == 0 {
+		return nil, nil
+	}
+
+	isGatewayPort, err := s.readGatewayPorts(ctx, network)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(rows, func(row *macBindingRow) bool { return !isGatewayPort[row.LogicalPort] }), nil
 }
 
 // readGatewayPorts returns the names of the router ports that the owner of a network has connected to the network's switch.

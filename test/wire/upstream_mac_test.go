@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,10 +87,17 @@ type routerMACLab struct {
 }
 
 // TestGatewaysFollowARouterThatAnnouncesNothing changes the MAC of the upstream router without an announcement.
+// The gateways must forget each MAC that no longer answers, and no other.
 func TestGatewaysFollowARouterThatAnnouncesNothing(t *testing.T) {
 	testflag.FullOnly(t)
 	w := newRouterMACLab(t)
-	agent := w.startStandbyAgent(t)
+
+	t.Log("the gateways know a second MAC that works")
+	second := w.addSecondRouter(t)
+	agent := w.requireSecondRouterIsKept(t, second)
+
+	t.Log("that MAC stops answering")
+	require.NoError(t, second.Unplug(t.Context()))
 	w.waitForCalls(t)
 	bystanders := w.addOtherMACBindings(t)
 
@@ -189,6 +197,66 @@ func (w *routerMACLab) waitForCalls(t *testing.T) {
 	}
 }
 
+// routerOfVPC has the upstream router of each gateway.
+var routerOfVPC = map[string]string{"first": "203.0.113.1", "second": "198.51.100.1", "six": "2001:db8:e::1"}
+
+// addSecondRouter adds a host that has the addresses of the upstream router too. The host ignores broadcasts and
+// multicasts, so an agent always takes the other MAC for the router's.
+func (w *routerMACLab) addSecondRouter(t *testing.T) *lab.Guest {
+	router, err := w.lab.PlugExternal(t.Context(), 0, lab.GuestSpec{Name: "second-router", MAC: "02:00:00:00:77:99"})
+	require.NoError(t, err)
+	out, err := router.Exec(t.Context(), "nft", `table netdev filter {
+		chain input { type filter hook ingress device eth0 priority 0; ether daddr != `+router.Spec.MAC+` drop; }
+	}`)
+	require.NoError(t, err, out)
+
+	for _, address := range []string{"203.0.113.1/24", "198.51.100.1/24", "2001:db8:e::1/64"} {
+		require.NoError(t, router.AddAddress(netip.MustParsePrefix(address)))
+	}
+	return router
+}
+
+// requireSecondRouterIsKept gives all gateways the MAC of the second router, and starts an agent, which it returns.
+// The agent must leave those MAC bindings alone.
+//
+// A busy machine can delay an answer until the agent has given up, so one of three agents is enough.
+func (w *routerMACLab) requireSecondRouterIsKept(t *testing.T, router *lab.Guest) *lab.Service {
+	for range 3 {
+		_, err := w.lab.Sandbox().SBCtl(t.Context(), "--all", "destroy", "MAC_Binding")
+		require.NoError(t, err)
+		var bindings []string
+		for vpc, address := range routerOfVPC {
+			bindings = append(bindings, w.addMACBinding(t, translate.GatewayPortName(vpc, "internet"), address, router.Spec.MAC))
+		}
+
+		answers, err := router.Capture(func(frame lab.Frame) bool {
+			isForProbePort := frame.Data[0]&1 == 0 // the router's other packets are multicasts
+			return frame.Outgoing && isForProbePort
+		})
+		require.NoError(t, err)
+		agent := w.startStandbyAgent(t)
+
+		// The agent asks for each address before it decides, and again in the next pass.
+		var areKept bool
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			hasDecided := len(answers.Frames()) >= 2*len(routerOfVPC)
+			present := w.listMACBindings(t)
+			areKept = !slices.ContainsFunc(bindings, func(uuid string) bool { return !slices.Contains(present, uuid) })
+			require.True(c, hasDecided || !areKept)
+		}, changeTimeout, 200*time.Millisecond)
+		_, err = answers.Stop()
+		require.NoError(t, err)
+
+		if areKept {
+			return agent
+		}
+		require.NoError(t, agent.Kill())
+	}
+
+	require.FailNow(t, "each agent has deleted the binding of a MAC that answers")
+	return nil
+}
+
 // addOtherMACBindings adds MAC bindings of the router's address that the agent must keep, and returns their UUIDs.
 // One belongs to a gateway on another VLAN, and one to an unmanaged router on the network's switch.
 func (w *routerMACLab) addOtherMACBindings(t *testing.T) (uuids []string) {
@@ -198,17 +266,22 @@ func (w *routerMACLab) addOtherMACBindings(t *testing.T) (uuids []string) {
 		" -- lsp-add external.public theirs-rtr -- set Logical_Switch_Port theirs-rtr type=router options:router-port=theirs-gw")...)
 	require.NoError(t, err)
 
+	for _, port := range []string{translate.GatewayPortName("first", "office"), "theirs-gw"} {
+		uuids = append(uuids, w.addMACBinding(t, port, "203.0.113.1", "02:00:00:00:66:66"))
+	}
+	return uuids
+}
+
+// addMACBinding adds a MAC binding that does not expire during the test, and returns its UUID.
+func (w *routerMACLab) addMACBinding(t *testing.T, port, address, mac string) string {
 	sbctl := func(args ...string) string {
 		out, err := w.lab.Sandbox().SBCtl(t.Context(), args...)
 		require.NoError(t, err)
 		return strings.TrimSpace(out)
 	}
-	for _, port := range []string{translate.GatewayPortName("first", "office"), "theirs-gw"} {
-		datapath := sbctl("get", "Port_Binding", port, "datapath")
-		uuids = append(uuids, sbctl("create", "MAC_Binding", "logical_port="+port, "datapath="+datapath, "ip=203.0.113.1",
-			`mac="02:00:00:00:66:66"`, fmt.Sprint("timestamp=", time.Now().Add(time.Hour).UnixMilli())))
-	}
-	return uuids
+	datapath := sbctl("get", "Port_Binding", port, "datapath")
+	return sbctl("create", "MAC_Binding", "logical_port="+port, "datapath="+datapath, fmt.Sprintf("ip=%q", address),
+		fmt.Sprintf("mac=%q", mac), fmt.Sprint("timestamp=", time.Now().Add(time.Hour).UnixMilli()))
 }
 
 // listMACBindings returns the UUIDs of all MAC bindings.

@@ -18,7 +18,7 @@
 // checks into a stable result (damper.go), which goes into the report (report.go).
 //
 // On a gateway chassis, the answers also show when a router has a new MAC address. The Checker then makes the
-// gateways forget the old one (router_macs.go).
+// gateways forget the old one, unless that MAC still answers (router_macs.go).
 package uplink
 
 import (

@@ -107,15 +107,12 @@ func (w *networkWatch) list() (networks map[string]network, isCurrent bool) {
 	return w.networks, w.isCurrent
 }
 
-// deleteStaleMACs calls sbdb.Southbound.DeleteStaleMACs with the connection of the monitor.
-func (w *networkWatch) deleteStaleMACs(ctx context.Context, n network, router neighbor) (int, error) {
+// southbound returns the connection of the monitor, or an error while there is none.
+func (w *networkWatch) southbound() (sbdb.Southbound, error) {
 	w.mu.Lock()
-	sb := w.sb
-	isConnected := w.isCurrent
-	w.mu.Unlock()
-
-	if !isConnected {
-		return 0, errors.New("not connected to the southbound database")
+	defer w.mu.Unlock()
+	if !w.isCurrent {
+		return sbdb.Southbound{}, errors.New("not connected to the southbound database")
 	}
-	return sb.DeleteStaleMACs(ctx, n.ExternalNetwork, router.address, router.mac)
+	return w.sb, nil
 }

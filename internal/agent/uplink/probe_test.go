@@ -210,6 +210,53 @@ func TestMACBindingsAreComparedWithAMACThatStays(t *testing.T) {
 	})
 }
 
+func TestOnlySilentMACsCountAsDead(t *testing.T) {
+	const silentMAC = "02:00:00:00:00:03"
+	for name, lossFactor := range map[string]int{"no loss": 1, "first request lost": 2} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := &fakeUplink{routers: []neighbor{router4, {router4.address, otherMAC}}, lossFactor: lossFactor}
+				router := &routerMAC{neighbor: router4, otherMACs: []string{otherMAC.String(), silentMAC, "invalid"}}
+
+				dead, err := router.askOtherMACs(f)
+				require.NoError(t, err)
+				assert.Equal(t, []string{silentMAC, "invalid"}, dead)
+				assert.Equal(t, []string{otherMAC.String()}, router.otherMACs)
+				assert.Zero(t, f.broadcasts)
+			})
+		})
+	}
+}
+
+// brokenPort is a socket that cannot send.
+type brokenPort struct{ fakeUplink }
+
+func (*brokenPort) ask(neighbor) error { return net.ErrClosed }
+
+func TestMACThatCannotBeAskedIsNotDead(t *testing.T) {
+	router := &routerMAC{neighbor: router4, otherMACs: []string{otherMAC.String()}}
+	dead, err := router.askOtherMACs(&brokenPort{})
+	require.ErrorIs(t, err, net.ErrClosed)
+	assert.Empty(t, dead)
+}
+
+func TestDeathOfAKeptMACStartsAComparison(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		router := &routerMAC{neighbor: router4, hasAnswered: true, comparedAt: time.Now(), otherMACs: []string{otherMAC.String()}}
+		m := &routerMACs{routers: map[netip.Addr]*routerMAC{router4.address: router}}
+		f := &fakeUplink{routers: []neighbor{router4, {router4.address, otherMAC}}, lossFactor: 1}
+		// The checker has no database, so each comparison ends with an error.
+		c := &Checker{watch: &networkWatch{}}
+
+		require.NoError(t, c.checkMACBindings(t.Context(), network{}, f, m))
+		assert.Equal(t, 1, f.unicasts)
+
+		f.routers = []neighbor{router4}
+		require.ErrorContains(t, c.checkMACBindings(t.Context(), network{}, f, m), "not connected")
+		assert.True(t, router.isDue(), "the next pass tries again")
+	})
+}
+
 func TestHypervisorsCheckOnlyNetworksWithDistributedFloatingIPs(t *testing.T) {
 	central := network{sbdb.ExternalNetwork{Chassis: []string{"gw"}}}
 	distributed := network{sbdb.ExternalNetwork{Chassis: []string{"gw"}, IsDistributed: true}}

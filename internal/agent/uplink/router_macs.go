@@ -16,7 +16,11 @@ import (
 // A gateway learns the MAC address of an upstream router once, and may then keep it for ever (see
 // translate.setGatewayAging). If the router gets another MAC and the gateway misses the announcement, the
 // gateway is offline. So each gateway chassis tracks the MACs of all routers of the network. When an answer is
-// new to the agent, it deletes the MAC bindings that differ, and the gateways ask the router again.
+// new to the agent, it looks for MAC bindings that differ.
+//
+// Such a binding is only a suspect. A router can have two MACs that both work, and a gateway can have followed
+// a takeover while the old router still answers. So the agent asks the suspect MAC, and deletes its bindings
+// only if that MAC does not answer. The gateways then ask the router again.
 
 const (
 	// listenTime is the time for which a pass of the tracker collects answers.
@@ -24,6 +28,8 @@ const (
 	// compareInterval is the time after which the MAC bindings are read again, although the answer is the same.
 	// A gateway can learn a MAC that the agent never hears, for example during a very short takeover.
 	compareInterval = time.Minute
+	// requestsPerSuspect is the number of requests that a MAC must leave unanswered to count as dead.
+	requestsPerSuspect = 2
 )
 
 // routerMACs holds what the agent knows about the MAC addresses of one network's routers.
@@ -42,6 +48,8 @@ type routerMAC struct {
 	hasChanged  bool // in the last pass
 	// comparedAt is when the MAC bindings last agreed with this MAC. It is zero while the MAC is new.
 	comparedAt time.Time
+	// otherMACs are the suspects of the last comparison that have answered. Each pass asks them again.
+	otherMACs []string
 }
 
 // isDue reports whether the MAC bindings must be compared with the router's MAC. The router must have kept that MAC for a
@@ -68,7 +76,7 @@ func (c *Checker) startTrackers(ctx context.Context) {
 	}
 }
 
-// trackRouterMACs makes one pass. It asks the routers, and deletes the MAC bindings that their new answers have made stale.
+// trackRouterMACs makes one pass. It asks the routers, and deletes the MAC bindings whose MAC is dead.
 func (c *Checker) trackRouterMACs(ctx context.Context, n network, link *net.Interface, m *routerMACs) {
 	// The probes use the same port, and report its errors.
 	s, err := openSocket(link)
@@ -81,7 +89,7 @@ func (c *Checker) trackRouterMACs(ctx context.Context, n network, link *net.Inte
 		return
 	}
 
-	err = c.deleteStaleMACs(ctx, n, m)
+	err = c.checkMACBindings(ctx, n, s, m)
 	if err != nil && ctx.Err() == nil {
 		c.metrics.errors.Inc()
 		if !m.isFailing {
@@ -129,26 +137,88 @@ func (m *routerMACs) askRouters(s socket, addresses []netip.Addr) error {
 	}
 }
 
-// deleteStaleMACs deletes the MAC bindings that differ from the routers' answers. After an error, the next pass tries again.
-func (c *Checker) deleteStaleMACs(ctx context.Context, n network, m *routerMACs) error {
+// checkMACBindings calls deleteStaleMACs for each router that is due. After an error, the next pass tries again.
+func (c *Checker) checkMACBindings(ctx context.Context, n network, s socket, m *routerMACs) error {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
 
 	for _, router := range m.routers {
+		// If a MAC dies that gateways have kept, those gateways must not wait for compareInterval.
+		dead, err := router.askOtherMACs(s)
+		if err != nil {
+			return fmt.Errorf("router %s: %w", router.address, err)
+		}
+		if len(dead) > 0 {
+			router.comparedAt = time.Time{}
+		}
 		if !router.isDue() {
 			continue
 		}
 
-		count, err := c.watch.deleteStaleMACs(ctx, n, router.neighbor)
-		if err != nil {
+		if err := c.deleteStaleMACs(ctx, n, s, router); err != nil {
 			return fmt.Errorf("router %s: %w", router.address, err)
 		}
 		router.comparedAt = time.Now()
-
-		if count > 0 {
-			c.opts.Log.InfoContext(ctx, "deleted stale MAC bindings of an upstream router",
-				"network", n.Name, "router", router.address, "mac", router.mac.String(), "gateways", count)
-		}
 	}
 	return nil
+}
+
+// deleteStaleMACs deletes the MAC bindings of a router whose MAC differs from the router's answer, and does not answer itself.
+func (c *Checker) deleteStaleMACs(ctx context.Context, n network, s socket, router *routerMAC) error {
+	sb, err := c.watch.southbound()
+	if err != nil {
+		return err
+	}
+	suspects, err := sb.ListOtherMACs(ctx, n.ExternalNetwork, router.address, router.mac)
+	if err != nil {
+		return err
+	}
+
+	router.otherMACs = suspects
+	dead, err := router.askOtherMACs(s)
+	if err != nil || len(dead) == 0 {
+		return err
+	}
+
+	count, err := sb.DeleteMACBindings(ctx, n.ExternalNetwork, router.address, dead)
+	if err != nil {
+		return err
+	}
+	if count > 0 {
+		c.opts.Log.InfoContext(ctx, "deleted stale MAC bindings of an upstream router",
+			"network", n.Name, "router", router.address, "mac", router.mac.String(), "gateways", count)
+	}
+	return nil
+}
+
+// askOtherMACs asks each of otherMACs for the router's address. It removes and returns the MACs that no answer names.
+// It asks by unicast (RFC 4861, section 7.3), because a proxy can answer a broadcast with a MAC that is dead.
+func (r *routerMAC) askOtherMACs(s socket) (dead []string, err error) {
+	silent := slices.Clone(r.otherMACs)
+	for range requestsPerSuspect {
+		for _, text := range silent {
+			mac, err := net.ParseMAC(text)
+			if err != nil {
+				continue // no router can have this MAC, so it stays silent
+			}
+			if err := s.ask(neighbor{address: r.address, mac: mac}); err != nil {
+				return nil, err
+			}
+		}
+
+		deadline := time.Now().Add(unicastTimeout)
+		for len(silent) > 0 {
+			answer, err := s.waitForAnswer([]netip.Addr{r.address}, deadline)
+			if err != nil {
+				return nil, err
+			}
+			if answer == nil {
+				break
+			}
+			silent = slices.DeleteFunc(silent, func(mac string) bool { return mac == answer.mac.String() })
+		}
+	}
+
+	r.otherMACs = slices.DeleteFunc(r.otherMACs, func(mac string) bool { return slices.Contains(silent, mac) })
+	return silent, nil
 }

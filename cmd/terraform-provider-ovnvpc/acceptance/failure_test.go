@@ -135,7 +135,7 @@ func TestWritesAreRetried(t *testing.T) {
 		}
 	}, false)
 
-	require.NotContains(t, w.apply(smallVPC(80)), "Taking over")
+	w.apply(smallVPC(80))
 	w.apply(smallVPC(8080))
 	require.NotContains(t, i.cli("", "get", "acls", "--vpc", "shop"), "web-80 ")
 	w.expect(0, "destroy", "-auto-approve")
@@ -206,27 +206,17 @@ func TestApplyConvergesAfterInterrupt(t *testing.T) {
 	require.Contains(t, w.apply(smallVPC(80)), "added, 0 changed, 0 destroyed", "the VPC has reached the state")
 }
 
-func TestApplyAfterKillNeedsManagerOrImport(t *testing.T) {
+func TestApplyAfterKillNeedsImport(t *testing.T) {
 	t.Parallel()
-	for _, manager := range []string{"", "shop-production"} {
-		i := newInstallation(t)
-		w := i.newWorkspace()
-		w.writeFile("settings.tf", fmt.Sprintf(`provider "ovnvpc" { manager = %q }`, manager))
-		w.configure(smallVPC(80))
-		interruptWrite(t, w, startProxy(t, i, w), syscall.SIGKILL)
-		if manager != "" {
-			require.Contains(t, w.apply(smallVPC(80)), "Taking over VPC shop")
+	i := newInstallation(t)
+	w := i.newWorkspace()
+	w.configure(smallVPC(80))
+	interruptWrite(t, w, startProxy(t, i, w), syscall.SIGKILL)
 
-			// The deletion that follows the takeover must not remove the attachment.
-			w.configure(strings.Replace(smallVPC(80), `hostname = "vm-80"`, "lifecycle { create_before_destroy = true }", 1))
-			w.expect(0, "apply", "-auto-approve", "-replace=ovnvpc_attachment.vm")
-			w.requireEmptyPlan()
-			continue
-		}
-		require.Contains(t, w.expect(1, "apply", "-auto-approve"), "tofu import ADDRESS shop")
-		w.expect(0, "import", "ovnvpc_vpc.shop", "shop")
-		w.apply(smallVPC(80))
-	}
+	require.Regexp(t, "VPC shop already exists.* tofu import ADDRESS shop", w.expect(1, "apply", "-auto-approve"))
+	w.expect(0, "import", "ovnvpc_vpc.shop", "shop")
+	w.apply(smallVPC(80))
+	w.requireCompleteDestroy(i)
 }
 
 func TestSecondStateNeverTakesOver(t *testing.T) {
@@ -252,6 +242,11 @@ func TestSecondStateNeverTakesOver(t *testing.T) {
 	second.expect(1, "apply", "-auto-approve")
 	second.expect(0, "destroy", "-auto-approve")
 	first.requireEmptyPlan()
+
+	t.Log("no setting lets two states share a manager")
+	second.writeFile("settings.tf", `provider "ovnvpc" { manager = "shop-production" }`)
+	require.Contains(t, second.expect(1, "plan"), "Unsupported argument")
+	second.writeFile("settings.tf", "")
 
 	t.Log("the first state gives up a VPC that was deleted and created again")
 	i.cli("", "delete", "vpc", "shop", "--cascade")

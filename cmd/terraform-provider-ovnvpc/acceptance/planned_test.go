@@ -156,9 +156,18 @@ func TestEditorReplacesAttachmentWithChassis(t *testing.T) {
 	w.configure(ignoring(t, "[]", "[chassis]"))
 	require.Contains(t, w.expect(0, "apply", "-auto-approve", "-replace=ovnvpc_attachment.vm"), "1 added, 0 changed, 1 destroyed")
 
+	t.Log("another tier needs one run without ignore_changes")
 	setChassis()
-	w.apply(edit(t, sharedVPC, `tier        = "web"`, `tier = "db"`))
+	moveToDB := func(hcl string) string { return edit(t, hcl, `tier        = "web"`, `tier = "db"`) }
+	require.Regexp(t, "Error: Attachment shop/vm chassis: .* remove it from ignore_changes for this run",
+		w.fail(moveToDB(ignoring(t, "[]", "[chassis]")), "apply", "-auto-approve"))
+	w.apply(moveToDB(sharedVPC))
 	require.Equal(t, "db", readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Tier)
+
+	setChassis()
+	w.configure(moveToDB(ignoring(t, "[]", "[chassis]")))
+	w.requireEmptyPlan()
+	w.requireCompleteDestroy(i)
 }
 
 // A warning names only the first backends of a load balancer, so both previews have the same text here.

@@ -27,9 +27,15 @@ const (
 		"so that OpenTofu replaces them too."
 	expectationFix = "Change the rules, or change or remove the expectation. " +
 		"An expectation outside of this resource must be removed in an earlier apply."
-	restrictedFieldFix = "Use a credential with that role. If an operator has set the field, omit it and list it in ignore_changes, " +
-		"except in an apply that replaces the resource."
+	restrictedFieldFix = "Use a credential with that role. If an operator has set the field, omit it and list it in ignore_changes.\n\n" +
+		"If the field is there already and you replace the resource, remove it from ignore_changes for this run. " +
+		"The new resource lacks the field until an operator sets it again."
 )
+
+// createBeforeDestroyFix follows the error about a name that is taken. OpenTofu does not tell a provider whether the name
+// belongs to the resource that a creation replaces.
+const createBeforeDestroyFix = "If the state has this resource, and create_before_destroy is replacing it, an import does not help. " +
+	"Choose a new name. Or, if the resource is tainted and you want to keep it, run: tofu untaint ADDRESS"
 
 // findProblems returns the diagnostics of the server that an error has.
 func findProblems(err error) diag.Diagnostics {
@@ -77,7 +83,11 @@ func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.D
 			continue
 		}
 
+		// The preview of a replacement has a temporary name, which the user has never seen.
 		subject := identify(r.root.kind, v)
+		if d.Resource == toTemporaryID(subject).String() {
+			d.Resource = subject.String()
+		}
 		if d.Resource != "" {
 			subject, _ = model.ParseID(d.Resource)
 		}

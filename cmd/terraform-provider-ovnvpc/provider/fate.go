@@ -23,6 +23,14 @@ const (
 	fateDeleted
 )
 
+// keptResourceFix lists the causes of a plan that both keeps and deletes a resource, because a provider cannot tell them apart.
+const keptResourceFix = "If you have changed the address of the resource, add a moved block.\n\n" +
+	"If you have added or removed an element in a list for count, change to for_each. " +
+	"Add a moved block from each element's old index to its key.\n\n" +
+	"If a replacement with create_before_destroy has failed, a deposed object still has the old name. Choose a third name.\n\n" +
+	"If you have imported the resource to a second address, run tofu state rm for the address that the configuration lacks.\n\n" +
+	"Otherwise, to give this name to another resource, use two applies. Free the name in the first."
+
 // recordConfigured records the fates for an object that the configuration has. prior is nil for a creation.
 func (r *kindResource) recordConfigured(ctx context.Context, config, prior values, out *tfdiag.Diagnostics) {
 	id := identify(r.root.kind, config)
@@ -60,10 +68,6 @@ func (r *kindResource) checkFate(id model.ID, f fate, out *tfdiag.Diagnostics) {
 	case other == fateKept && f == fateKept:
 		out.AddError("The configuration has "+id.String()+" twice", "Give each resource its own name.")
 	case other != fateUnplanned && other != f:
-		out.AddError("The plan would delete "+id.String()+", which the configuration still has",
-			"If you have changed the address of the resource, add a moved block.\n\n"+
-				"If another resource is to get this name, use two applies. Free the name in the first.\n\n"+
-				"If the state has the resource twice, run tofu state rm for each of its addresses, and then: tofu import ADDRESS "+
-				formatImportID(id))
+		out.AddError("The plan would delete "+id.String()+", which the configuration still has", keptResourceFix)
 	}
 }

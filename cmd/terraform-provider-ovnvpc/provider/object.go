@@ -70,7 +70,7 @@ func (t objectType) load(id model.ID, object values) (*model.Resource, diag.Diag
 // flatten returns the object for a resource, in the server's spelling.
 func (t objectType) flatten(r *model.Resource) values {
 	object := t.spec.convert(r.Spec).(values)
-	maps.Copy(object, t.metadata.convert(withoutTakeovers(r.Metadata)).(values))
+	maps.Copy(object, t.metadata.convert(r.Metadata).(values))
 	for _, a := range t.spec.children {
 		if object[a.Name] == nil {
 			setValue(object, a.Name, a.convert(a.Default))

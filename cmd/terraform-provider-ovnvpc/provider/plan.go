@@ -170,7 +170,7 @@ func (r *kindResource) plan(config, prior values) values {
 	setValue(planned, nameKey, config[nameKey])
 	setValue(planned, vpcKey, config[vpcKey])
 
-	for _, key := range []string{idKey, managerKey, takeoversKey, versionKey} {
+	for _, key := range []string{idKey, managerKey, versionKey} {
 		planned[key] = unknown{}
 		if prior != nil {
 			setValue(planned, key, prior[key])

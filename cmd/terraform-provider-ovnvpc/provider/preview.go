@@ -176,8 +176,8 @@ func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *
 		return false
 	case p.prior == nil:
 		p.diagnostics.AddWarning(p.id().String()+" already exists", fmt.Sprintf(
-			"It was created by %q. Unless this run deletes it first, or that is the provider's manager, the apply fails. "+
-				"To manage it here, import it.", stored.Get(p.id()).Manager))
+			"It was created by %q. Unless this run deletes it first, the apply fails. To manage it here, import it.",
+			stored.Get(p.id()).Manager))
 		return false
 	}
 

@@ -25,7 +25,7 @@
 // # Files
 //
 // Start with resource.go. Then follow a run of OpenTofu through read.go, plan.go, preview.go and write.go,
-// which share session.go. attribute.go, schema.go and blocks.go build the schemas. takeover.go and fate.go keep
+// which share session.go. attribute.go, schema.go and blocks.go build the schemas. fate.go keeps
 // a run from deleting a resource that the configuration still has.
 package provider
 
@@ -85,7 +85,6 @@ type settings struct {
 	CACert      types.String `tfsdk:"ca_cert"`
 	Certificate types.String `tfsdk:"certificate"`
 	Key         types.String `tfsdk:"private_key"`
-	Manager     types.String `tfsdk:"manager"`
 	Timeout     types.String `tfsdk:"timeout"`
 }
 
@@ -110,10 +109,7 @@ func (*ovnVPCProvider) Schema(_ context.Context, _ provider.SchemaRequest, resp 
 			"ca_cert":     optional("Path of a PEM file with the CA of the server. Default: the system's CAs."),
 			"certificate": optional("Path of a PEM file with a client certificate, for mutual TLS."),
 			"private_key": optional("Path of the private key of that certificate."),
-			"manager": optional("A name that identifies this state, and no other, such as `shop-production`. The provider takes over " +
-				"existing resources that were created under this name, which happens if OpenTofu was killed before it saved the state. " +
-				"Default: none; such resources must be imported."),
-			"timeout": optional("Time limit for each operation on a resource, including its retries. Default: `2m`."),
+			"timeout":     optional("Time limit for each operation on a resource, including its retries. Default: `2m`."),
 		},
 	}
 }
@@ -157,12 +153,6 @@ func (p *ovnVPCProvider) connect(s settings) (err error) {
 	session.timeout, err = time.ParseDuration(cmp.Or(s.Timeout.ValueString(), defaultTimeout.String()))
 	if err != nil || session.timeout <= 0 {
 		return fmt.Errorf(`invalid timeout %s: must be a duration such as "5m"`, s.Timeout)
-	}
-
-	session.manager = s.Manager.ValueString()
-	if session.manager != "" && !managerPattern.MatchString(session.manager) {
-		return fmt.Errorf("invalid manager %s: must have up to 50 letters, digits and characters of ._/@-, and start with a letter or digit",
-			s.Manager)
 	}
 
 	session.options = client.Options{

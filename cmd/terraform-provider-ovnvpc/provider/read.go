@@ -66,11 +66,6 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		return
 	}
 
-	if isKnown && isSuperseded(prior, stored.Get(id)) {
-		resp.State.RemoveResource(ctx)
-		return
-	}
-
 	if !isKnown {
 		prior = nil
 	}
@@ -83,7 +78,6 @@ func (r *kindResource) refresh(id model.ID, prior values, stored *model.Graph) v
 	state[nameKey] = id.Name
 	state[idKey] = id.Name
 	state[managerKey] = stored.Get(id).Manager
-	state[takeoversKey] = toNumber(countStoredTakeovers(stored.Get(id)))
 	if !id.Kind.Global() {
 		state[vpcKey] = id.VPC
 	}

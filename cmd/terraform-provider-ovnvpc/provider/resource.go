@@ -23,10 +23,9 @@ const (
 	vpcKey     = "vpc"
 	idKey      = "id"
 	versionKey = "version"
-	// managerKey and takeoversKey are visible attributes, because Delete needs them. OpenTofu's private state would
+	// managerKey is a visible attribute, because Delete needs it. OpenTofu's private state would
 	// not do: OpenTofu does not pass it when it deletes a tainted resource.
-	managerKey   = "manager"
-	takeoversKey = "takeovers"
+	managerKey = "manager"
 )
 
 // kindResource is the resource type for one kind, such as ovnvpc_attachment. This file has its schema,
@@ -52,7 +51,6 @@ func newKindResource(s *session, kind model.Kind) *kindResource {
 			shapeString),
 		newOutput(managerKey, "Who has created the resource. A resource with the same name but another manager is not part of this state.",
 			shapeString),
-		newOutput(takeoversKey, "How often the provider has taken over the existing resource instead of creating it.", shapeNumber),
 		newOutput(versionKey, "An opaque value that changes with the stored resource.", shapeString),
 	})
 
@@ -161,7 +159,6 @@ func (r *kindResource) loadSet(v values) (*model.Set, diag.Diagnostics) {
 		loaded, found := o.load(o.id, o.values)
 		problems = append(problems, found...)
 		if loaded != nil {
-			setTakeovers(loaded, countTakeovers(o.values))
 			set.Add(loaded)
 		}
 	}

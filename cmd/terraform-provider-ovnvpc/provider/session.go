@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -25,15 +24,11 @@ const separateSuffix = ":separate"
 // noManager is the manager of requests that write nothing.
 const noManager = ""
 
-// managerPattern leaves room for separateSuffix in the server's limit.
-var managerPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._/@-]{0,49}$`)
-
 // session holds the connection to the server, and the changes that one run of OpenTofu has planned so far.
 type session struct {
 	client  *client.Client // nil until the provider is configured
 	options client.Options
 	timeout time.Duration
-	manager string // empty unless the user has set it
 
 	// OpenTofu plans a resource after those that it refers to, so a preview can take their changes into account.
 	mu            sync.Mutex
@@ -63,13 +58,10 @@ func newSession() *session {
 	}
 }
 
-// newManager returns the manager for a new resource. The server stores it, so the provider can later tell
+// newManager returns a random manager for a new resource. The server stores it, so the provider can later tell
 // its own resource from another with the same name.
-func (s *session) newManager(kind model.Kind) string {
-	manager := s.manager
-	if manager == "" {
-		manager = "opentofu-" + strings.ToLower(rand.Text()[:12])
-	}
+func newManager(kind model.Kind) string {
+	manager := "opentofu-" + strings.ToLower(rand.Text()[:12])
 	if kind != model.KindVPC {
 		manager += separateSuffix
 	}

@@ -25,13 +25,16 @@ import (
 // errStalePlan keeps an update or a deletion from undoing changes that its plan has not shown.
 var errStalePlan = errors.New("it has changed since the state was refreshed: plan again, without -refresh=false")
 
+// errGone means that an object of the state no longer stands for a stored resource.
+var errGone = errors.New("the resource is gone")
+
 // ownershipError means that a stored resource is not the one that the state has or is creating.
 type ownershipError struct {
 	stored *model.Resource
 }
 
 func (e *ownershipError) Error() string {
-	return fmt.Sprintf("%s already exists, and was created by %q. Choose another name, or take it over with: tofu import ADDRESS %s",
+	return fmt.Sprintf("%s already exists, and was created by %q. Choose another name, or import it with: tofu import ADDRESS %s",
 		e.stored.ID(), e.stored.Manager, formatImportID(e.stored.ID()))
 }
 
@@ -40,6 +43,17 @@ func (r *kindResource) readOwned(ctx context.Context, c *client.Client, id model
 	stored, err := r.readStored(ctx, c, id)
 	if err == nil && stored.Get(id).Manager != manager {
 		return nil, &ownershipError{stored.Get(id)}
+	}
+	return stored, err
+}
+
+// readDeletable returns what the deletion of an object would delete, in the form of readStored. It returns
+// errGone if the resource does not exist, or has another manager.
+func (r *kindResource) readDeletable(ctx context.Context, c *client.Client, prior values) (*model.Graph, error) {
+	manager, _ := prior[managerKey].(string)
+	stored, err := r.readOwned(ctx, c, identify(r.root.kind, prior), manager)
+	if client.IsNotFound(err) || errors.As(err, new(*ownershipError)) {
+		return nil, errGone
 	}
 	return stored, err
 }
@@ -131,7 +145,7 @@ func (r *kindResource) complete(planned values, stored *model.Graph) values {
 	return planned
 }
 
-// Create implements resource.Resource. It never overwrites a resource that someone else has created.
+// Create implements resource.Resource. It never takes over a resource that another call has created.
 func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	planned := r.schema.decodeObject(req.Plan.Raw)
 	id := identify(r.root.kind, planned)
@@ -141,25 +155,16 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 		return
 	}
 
-	manager := r.session.newManager(id.Kind)
+	manager := newManager(id.Kind)
 	var stored *model.Graph
-	takeovers := 0
 	w := &writer{resource: r}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) (err error) {
+		// The manager is new, so the resource can have it only if an earlier attempt has committed.
 		var current *model.Resource
 		if stored, err = r.readOwned(ctx, c, id, manager); err == nil {
 			current = stored.Get(id)
 		} else if !client.IsNotFound(err) {
 			return err
-		}
-
-		// The resource has our manager, but this call has not written it. For example, an earlier run was
-		// killed before it saved the state, or this is a replacement with create_before_destroy.
-		if current != nil && !w.mayHaveCommitted {
-			takeovers = countStoredTakeovers(current) + 1
-			setTakeovers(set.Resources[0], takeovers)
-			resp.Diagnostics.AddWarning("Taking over "+id.String(),
-				fmt.Sprintf("It already exists, and was created under the provider's manager %q.", r.session.manager))
 		}
 
 		if err := w.write(ctx, c, set, current, nil); err != nil {
@@ -170,6 +175,10 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 	})
 
 	w.reportWarnings(&resp.Diagnostics, planned)
+	if errors.As(err, new(*ownershipError)) {
+		resp.Diagnostics.AddError("Cannot create "+id.String(), err.Error()+"\n\n"+createBeforeDestroyFix)
+		return
+	}
 	if err != nil {
 		r.reportError(&resp.Diagnostics, planned, "Cannot create "+id.String(), err)
 		if !w.mayHaveCommitted {
@@ -181,7 +190,6 @@ func (r *kindResource) Create(ctx context.Context, req resource.CreateRequest, r
 
 	state := r.complete(planned, stored)
 	state[managerKey] = manager
-	state[takeoversKey] = toNumber(takeovers)
 	resp.State.Raw = r.schema.encode(req.Plan.Raw.Type(), state)
 }
 

@@ -8,5 +8,4 @@ provider "ovnvpc" {
   server     = "https://192.0.2.1:8443"
   ca_cert    = "ca.pem"
   token_file = "shop.token"
-  manager    = "shop-production"
 }

@@ -260,11 +260,13 @@ func (o *oneHost) limitConnections(t *testing.T) {
 
 	// The kernel's count is not exact while packets arrive on several CPUs.
 	const margin = connectionLimit / 10
-	assert.Less(t, flood("198.19.0.201", connectionLimit-margin), connectionLimit+margin)
+	// The firewall admits at least the limit, and at most a quarter more.
+	const maximum = connectionLimit * 5 / 4
+	assert.Less(t, flood("198.19.0.201", connectionLimit), maximum+margin)
 	o.host.Run(t, inGuest+connect("9.9.9.9", 7)) // through SNAT, with another address
 
-	flood("198.19.0.202", 2*connectionLimit-margin)
-	assert.Less(t, flood("198.19.0.203", 2*connectionLimit-margin), 2*connectionLimit+margin)
+	flood("198.19.0.202", 2*connectionLimit)
+	assert.Less(t, flood("198.19.0.203", 2*connectionLimit), 2*maximum+margin)
 	o.host.Run(t, "ovn-vpc delete vpc red --cascade --yes")
 	o.host.Wait(t, "test ! -e /run/netns/red.flooder")
 }

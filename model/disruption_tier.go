@@ -25,7 +25,7 @@ func (s *TierSpec) disruptions(t Transition) []Disruption {
 
 	before := announcedTier(t.Before, t.Old.ID())
 	after := announcedTier(t.After, t.Old.ID()) // if nil, the guests may pass to another tier
-	if after != nil && slices.Equal(before.GatewayAddresses, after.GatewayAddresses) && reflect.DeepEqual(before.DHCP, after.DHCP) {
+	if after != nil && before.announcesSameAs(after) {
 		return nil
 	}
 
@@ -36,6 +36,7 @@ func (s *TierSpec) disruptions(t Transition) []Disruption {
 
 	return t.listCutoffs(guests,
 		describeRouterChange(before, guests[0].after),
+		t.describeGrowth(guests[0].after),
 		cutoff{
 			cause:   "IPv6 mode",
 			field:   "spec.dhcp.ipv6Mode",
@@ -82,6 +83,58 @@ func (s *TierSpec) disruptions(t Transition) []Disruption {
 			isDelayed: true,
 			measure:   t.measureLostDNSServers,
 		})
+}
+
+// announcesSameAs reports whether two versions of a tier give their guests the same settings.
+func (s *TierSpec) announcesSameAs(other *TierSpec) bool {
+	return slices.Equal(s.CIDRs, other.CIDRs) &&
+		slices.Equal(s.GatewayAddresses, other.GatewayAddresses) &&
+		reflect.DeepEqual(s.DHCP, other.DHCP)
+}
+
+// describeGrowth covers the addresses that a tier gains. Suppose that 10.0.4.0/24 grows to 10.0.4.0/23, and a new guest
+// gets 10.0.5.7. An old guest does not know that this address is on its link, so it sends through the router, while
+// the new guest sends directly. The tier's ACL then sees only one direction of a connection, and drops its packets.
+func (t Transition) describeGrowth(after *TierSpec) cutoff {
+	c := cutoff{
+		cause:   "new addresses",
+		field:   "spec.cidrs",
+		problem: func(guests string) string { return guests + " cannot reach the tier's new addresses" },
+		fix:     restartInterface,
+		measure: t.measureGrowth,
+	}
+	if !after.DHCP.IsEnabled() {
+		c.fix = "in each guest, correct the prefix length, or add a direct route: ip route add PREFIX dev eth0"
+	}
+	return c
+}
+
+func (t Transition) measureGrowth(g guest, family IPFamily) (time.Duration, bool) {
+	// A guest that must change its address learns the new prefixes with that address, and has a warning of its own.
+	address := family.findFirst(g.old.Addresses)
+	if slices.Contains(t.listLostAddresses(g), address) {
+		return 0, false
+	}
+
+	known := iputil.SetOf(g.before.CIDRs)
+	grown := slices.DeleteFunc(slices.Clone(g.after.CIDRs), func(p netip.Prefix) bool {
+		return !family.contains(p.Addr()) || known.ContainsPrefix(p)
+	})
+	if len(grown) == 0 {
+		return 0, false
+	}
+
+	hasDHCP := g.before.DHCP.IsEnabled() && g.after.DHCP.IsEnabled()
+	isOnlyOwnPrefix := len(grown) == 1 && grown[0].Contains(address)
+	switch {
+	case !hasDHCP:
+		return forever, true
+	case family == IPv6:
+		return advertisementInterval, true
+	case isOnlyOwnPrefix:
+		return g.leaseTime(family), true
+	}
+	return forever, true // the other prefixes are routes, which dhclient ignores in a renewal
 }
 
 // describeRouterChange covers the router's addresses, and its MAC, which follows from them.

@@ -47,6 +47,7 @@ var leasing = leasingVPC() + leasingTier("") + attachment("a", "app", leasedAddr
 type guestChange struct {
 	stored, change string
 	want           string // a regular expression, or harmless
+	also           string // a regular expression for a second warning, if there is one
 	// options names the DHCP options and settings of router advertisements for which this is the decision.
 	options string
 }
@@ -67,6 +68,8 @@ func listGuestChanges() map[string]guestChange {
 		oldRoutes = "Tier shop/app: spec.dhcp: dhclient keeps its old routes, .* 2 running guests .*: IPv4 indefinitely .on each guest's console"
 		moved     = "gatewayAddresses: [10.0.1.254]"
 		ownServer = "dnsServers: [9.9.9.9]"
+
+		cannotReach = " cannot reach the tier's new addresses: "
 	)
 	return map[string]guestChange{
 		"addresses": {change: guest(newAddresses),
@@ -101,16 +104,33 @@ func listGuestChanges() map[string]guestChange {
 		"unused gateway": {stored: leasingTier(ownRoute), change: leasingTier(ownRoute, moved), want: "1 running guest .*: IPv6 for up to 10m "},
 		"static gateway": {stored: leasingTier(noDHCP), change: leasingTier(noDHCP, moved), want: "IPv4 indefinitely, IPv6 for up to 1m "},
 		"IPv6 gateway":   {change: leasingTier("", `gatewayAddresses: ["fd00:0:0:1::ff"]`), want: harmless},
-		"larger prefix":  {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`), want: "giving up the gateway 10.0.1.1 .*list it in spec.gatewayAddresses"},
-		"kept gateway":   {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`, "gatewayAddresses: [10.0.1.1]"), want: harmless},
+		"larger prefix": {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`),
+			want: "giving up the gateway 10.0.1.1 .*list it in spec.gatewayAddresses", also: cannotReach + "IPv4 for up to 1h "},
+		"kept gateway": {change: tier("app", `10.0.0.0/23, "fd00:0:0:1::/64"`, "gatewayAddresses: [10.0.1.1]"),
+			want: "Tier shop/app: spec.cidrs: 2 running guests" + cannotReach + "IPv4 for up to 1h .on each guest's console"},
+		"larger IPv6 prefix": {change: tier("app", `10.0.1.0/24, "fd00::/63"`), want: "1 running guest" + cannotReach + "IPv6 for up to 10m "},
+		"larger static prefixes": {stored: leasingTier(noDHCP),
+			change: tier("app", `10.0.0.0/23, "fd00::/63"`, `gatewayAddresses: [10.0.1.1, "fd00:0:0:1::1"], dhcp: {enabled: false}`),
+			want:   cannotReach + "IPv4 indefinitely, IPv6 indefinitely .in each guest"},
+		"larger other prefix": {stored: tier("app", leasedCIDRs+", 10.0.4.0/24"), change: tier("app", leasedCIDRs+", 10.0.4.0/23"),
+			want: cannotReach + "IPv4 indefinitely "},
+		"joined prefixes": {stored: tier("app", leasedCIDRs+", 10.0.4.0/24, 10.0.5.0/24"), change: tier("app", leasedCIDRs+", 10.0.4.0/23"),
+			want: harmless},
+		"prefix for a moved guest": {change: tier("app", leasedCIDRs+", 10.0.5.0/24") + guest(`addresses: [10.0.5.11, "fd00:0:0:1::11"]`),
+			want: " 1 running guest" + cannotReach, also: "giving up 10.0.1.11"},
+		"prefix for namespaces": {stored: guest(agent) + attachment("b", "app", agent), change: tier("app", leasedCIDRs+", 10.0.5.0/24"),
+			want: harmless},
+		"prefix of an unused family": {stored: guest("addresses: [10.0.1.11]"), change: tier("app", leasedCIDRs+`, "fd00:0:0:5::/64"`),
+			want: harmless},
 		"smaller prefix": {change: tier("app", `10.0.1.0/25, "fd00:0:0:1::/80"`), want: harmless},
 		"gateway outside smaller prefix": {change: tier("app", `10.0.1.8/29, "fd00:0:0:1::/64"`),
 			want: "giving up the gateway 10.0.1.1 cuts off 2 running guests from other networks: IPv4 indefinitely, IPv6 for up to 10m .on each"},
 		"static gateway outside smaller prefix": {stored: leasingTier(noDHCP),
 			change: tier("app", `10.0.1.0/24, "fd00:0:0:1::10/124"`, `gatewayAddresses: ["fd00:0:0:1::1e"], dhcp: {enabled: false}`),
 			want:   "giving up the gateway fd00:0:0:1::1 cuts off 1 running guest .*: IPv6 indefinitely"},
-		"last prefix": {change: tier("app", leasedCIDRs+", 10.0.5.0/24"), want: harmless},
-		"first prefix": {change: tier("app", "10.0.5.0/24, "+leasedCIDRs), options: "server_mac",
+		"last prefix":      {change: tier("app", leasedCIDRs+", 10.0.5.0/24"), want: "2 running guests" + cannotReach + "IPv4 indefinitely "},
+		"last IPv6 prefix": {change: tier("app", leasedCIDRs+`, "fd00:0:0:5::/64"`), want: cannotReach + "IPv6 for up to 10m "},
+		"first prefix": {stored: tier("app", leasedCIDRs+", 10.0.5.0/24"), change: tier("app", "10.0.5.0/24, "+leasedCIDRs), options: "server_mac",
 			want: "spec.cidrs: the router gets another MAC, .*: IPv4 for up to 1m, IPv6 for up to 10m "},
 		"unused prefix": {stored: tier("app", leasedCIDRs+", 10.0.5.0/24"), change: leasingTier(""), want: harmless},
 		"first prefix removed": {stored: tier("app", "10.0.5.0/24, "+leasedCIDRs), change: leasingTier(""),
@@ -175,6 +195,10 @@ func TestChangesThatCutOffGuestsCauseAWarning(t *testing.T) {
 			if c.want != harmless {
 				want = []string{c.want}
 			}
+			if c.also != "" {
+				want = append(want, c.also)
+			}
+
 			f.apply(c.stored)
 			requireDisruptions(t, f.plan(c.change).Diagnostics)
 			f.setPortsUp(true)

@@ -66,6 +66,8 @@ func TestChangesUnderRunningGuests(t *testing.T) {
 	t.Run("Addresses", w.testNewAddresses)
 	t.Run("ExpiredLease", runInLongMode(w.testExpiredLease))
 	t.Run("Gateway", runInLongMode(w.testNewTierGateway))
+	t.Run("LargerPrefixes", runInLongMode(w.testLargerPrefixes))
+	t.Run("AddedIPv6Prefix", runInLongMode(w.testAddedIPv6Prefix))
 	t.Run("SLAAC", runInLongMode(w.testSwitchToSLAAC))
 	t.Run("MTU", runInLongMode(w.testLargerMTU))
 	t.Run("NoDefaultRoute", runInLongMode(w.testLostDefaultRoute))
@@ -173,6 +175,46 @@ func (w *wireLab) testNewTierGateway(t *testing.T) {
 	g.runRemedy(t, warning)
 }
 
+// growTier gives the guest's tier other prefixes, and an ACL that denies routed connections. It then starts a new guest with
+// two addresses, and returns the warning.
+func (g *leasingGuest) growTier(t *testing.T, prefixes, v4, v6, pattern string) diag.Diagnostic {
+	t.Helper()
+	acl := aclSpec{rules: []string{"{number: 10, direction: egress, tiers: [b]}"}}
+	warning := g.change(t, aclYAML(g.vpc, "to-server", acl)+resourceYAML("Tier", "a, vpc: "+g.vpc, "acl: to-server, "+prefixes), pattern)
+
+	young := g.w.addGuest(t, 0, g.vpc, "a", "young", v4, v6, "")
+	require.NoError(t, young.WaitInstalled(t.Context()))
+	require.NoError(t, young.WaitPing(g.w.limitWait(t), young.gw4))
+	return warning
+}
+
+func (w *wireLab) testLargerPrefixes(t *testing.T) {
+	g := w.startLeasingGuest(t, "")
+	warning := g.growTier(t, `cidrs: [10.0.0.0/23, "fd00::/63"], gatewayAddresses: [10.0.1.1, "fd00:0:0:1::1"]`, "10.0.0.7", "fd00::7",
+		"1 running guest cannot reach the tier's new addresses: IPv4 for up to 1h, IPv6 for up to 10m$")
+	young := []string{"10.0.0.7:80", "[fd00::7]:80"}
+	g.requireCutOff(t, young...)
+	waitForEcho(t, g.Guest, "tcp", leasingServer4, leasingServer6)
+
+	g.runRemedy(t, warning)
+	waitForEcho(t, g.Guest, "tcp", young...)
+}
+
+// testAddedIPv6Prefix checks that the next periodic router advertisement is enough for IPv6.
+func (w *wireLab) testAddedIPv6Prefix(t *testing.T) {
+	g := w.startLeasingGuest(t, "")
+	g.growTier(t, `cidrs: [10.0.1.0/24, "fd00:0:0:1::/64", "fd00:0:0:2::/64"]`, "10.0.1.7", "fd00:0:0:2::7", "addresses: IPv6 for up to 10m$")
+	const young = "[fd00:0:0:2::7]:80"
+	g.requireCutOff(t, young)
+
+	port, err := w.lab.Sandbox().NBCtl(t.Context(), "--bare", "--columns=_uuid", "find", "Logical_Router_Port", `networks{>=}"fd00:0:0:2::1/64"`)
+	require.NoError(t, err)
+	_, err = w.lab.Sandbox().NBCtl(t.Context(), "set", "Logical_Router_Port", strings.TrimSpace(port),
+		"ipv6_ra_configs:min_interval=3", "ipv6_ra_configs:max_interval=4")
+	require.NoError(t, err)
+	waitForEcho(t, g.Guest, "tcp", young)
+}
+
 func (w *wireLab) testSwitchToSLAAC(t *testing.T) {
 	g := w.startLeasingGuest(t, "")
 	warning := g.change(t, g.tierYAML("dhcp: {ipv6Mode: slaac}")+g.attachmentYAML(""), "cut off 1 running guest: IPv6 indefinitely$")
@@ -235,8 +277,7 @@ func (w *wireLab) testHarmlessChanges(t *testing.T) {
 	g := w.startLeasingGuest(t, "dnsServers: [9.9.9.9]")
 	for _, yaml := range []string{
 		g.tierYAML(`gatewayAddresses: ["fd00:0:0:1::ff"], dhcp: {leaseTime: 60, dnsServers: [1.1.1.1], domain: a.org, routes: [{destination: 172.16.0.0/12}]}`),
-		resourceYAML("Tier", "a, vpc: "+g.vpc,
-			`cidrs: [10.0.0.0/23, 10.0.2.0/24, "fd00:0:0:1::/64"], gatewayAddresses: [10.0.1.1], acl: default-allow, dhcp: {dnsServers: [1.1.1.1]}`),
+		resourceYAML("Tier", "a, vpc: "+g.vpc, `cidrs: [10.0.1.0/25, "fd00:0:0:1::/64"], acl: default-allow, dhcp: {dnsServers: [1.1.1.1]}`),
 		g.attachmentYAML(`addresses: [10.0.1.21, 10.0.1.11, "fd00:0:0:1::21", "fd00:0:0:1::11"]`),
 		g.attachmentYAML(changedAddresses + `, allowedAddresses: [10.0.1.11, "fd00:0:0:1::11"]`),
 		g.attachmentYAML(`addresses: [10.0.1.21, 10.0.1.11, "fd00:0:0:1::21", "fd00:0:0:1::11"]`),

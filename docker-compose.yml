@@ -135,7 +135,7 @@ services:
       - /tmp # clears the /tmp/applied readiness marker on restart
     environment:
       <<: *environment
-      # Remotes are tried in order, so only the first is used without the cluster profile.
+      # For ovn-nbctl and ovn-sbctl in the container, which skip the servers that do not run. translator.sh sets the server's own.
       OVN_NB_DB: "tcp:${LAB_NET:-198.18.1}.2:6641,tcp:${LAB_NET:-198.18.1}.3:6641,tcp:${LAB_NET:-198.18.1}.4:6641"
       OVN_SB_DB: "tcp:${LAB_NET:-198.18.1}.2:6642,tcp:${LAB_NET:-198.18.1}.3:6642,tcp:${LAB_NET:-198.18.1}.4:6642"
       OVN_VPC_SERVER: "http://127.0.0.1:8443" # for commands in the container

@@ -109,6 +109,14 @@ func testLeastPrivilegeGuide(t *testing.T) {
 	requireDocumentedOutput(t, strings.NewReplacer("blog", "lab-test", "203.0.113.90", "203.0.113.91").Replace(page))
 }
 
+// A new lab needs a moment until its agents have reported.
+func testDoctorPasses(t *testing.T) {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		out, err := runScript(t.Context(), ".", useLab+"ovn-vpc doctor")
+		require.NoError(c, err, out)
+	}, recoveryTimeout, time.Second)
+}
+
 func testInternetHasNoRouteOut(t *testing.T) {
 	routes, err := runScript(t.Context(), ".", "hack/lab.sh exec internet ip route")
 	require.NoError(t, err)

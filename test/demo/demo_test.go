@@ -50,6 +50,7 @@ func openEnvironment(t *testing.T) demo.Environment {
 
 func TestDemoScenarios(t *testing.T) {
 	if *useCompose {
+		t.Run("doctor finds no problem", testDoctorPasses)
 		t.Run("internet has no route out", testInternetHasNoRouteOut)
 		t.Run("tcpdump writes a file", testTcpdumpWritesFile)
 		t.Run("lab guide", func(t *testing.T) { requireDocumentedOutput(t, readPage(t, "how-to/lab.md")) })

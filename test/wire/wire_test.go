@@ -27,6 +27,7 @@ func TestWire(t *testing.T) {
 		{"AcrossTiersNeedsBothACLs", w.testAcrossTiersNeedsBothACLs},
 		{"RejectRespondsAndDenyDrops", runAtFullLevel(w.testRejectRespondsAndDenyDrops)},
 		{"StatefulAllowsReplies", w.testStatefulAllowsReplies},
+		{"StatefulPassesGuestsThatBothSend", w.testStatefulPassesGuestsThatBothSend},
 		{"StatelessNeedsReplyRules", w.testStatelessNeedsReplyRules},
 		{"DenyStopsEstablished", runAtFullLevel(w.testDenyStopsEstablished)},
 		{"RejectDropsEstablished", runAtFullLevel(w.testRejectDropsEstablished)},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mdlayher/arp"
+	"github.com/mdlayher/ndp"
 	"github.com/mdlayher/packet"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
@@ -56,12 +57,14 @@ var answerFilter = []bpf.Instruction{
 	bpf.LoadAbsolute{Off: etherTypeOffset, Size: 2},
 	bpf.JumpIf{Val: unix.ETH_P_ARP, SkipFalse: 2},
 	bpf.LoadAbsolute{Off: ethernetHeaderSize + arpOperationOffset, Size: 2},
-	bpf.JumpIf{Val: uint32(arp.OperationReply), SkipTrue: 5, SkipFalse: 6},
+	bpf.JumpIf{Val: uint32(arp.OperationReply), SkipTrue: 7, SkipFalse: 8},
 
-	// Pass an ICMPv6 neighbor advertisement, and drop everything else.
-	bpf.JumpIf{Val: unix.ETH_P_IPV6, SkipFalse: 5},
+	// Pass an ICMPv6 neighbor advertisement, unless it was routed, as that of a guest is. Drop everything else.
+	bpf.JumpIf{Val: unix.ETH_P_IPV6, SkipFalse: 7},
 	bpf.LoadAbsolute{Off: ethernetHeaderSize + ipv6NextHeaderOffset, Size: 1},
-	bpf.JumpIf{Val: unix.IPPROTO_ICMPV6, SkipFalse: 3},
+	bpf.JumpIf{Val: unix.IPPROTO_ICMPV6, SkipFalse: 5},
+	bpf.LoadAbsolute{Off: ethernetHeaderSize + ipv6HopLimitOffset, Size: 1},
+	bpf.JumpIf{Val: ndp.HopLimit, SkipFalse: 3},
 	bpf.LoadAbsolute{Off: ethernetHeaderSize + ipv6HeaderSize, Size: 1},
 	bpf.JumpIf{Val: advertisementType, SkipFalse: 1},
 

@@ -159,7 +159,7 @@ func TestEditorReplacesAttachmentWithChassis(t *testing.T) {
 	t.Log("another tier needs one run without ignore_changes")
 	setChassis()
 	moveToDB := func(hcl string) string { return edit(t, hcl, `tier        = "web"`, `tier = "db"`) }
-	require.Regexp(t, "Error: Attachment shop/vm chassis: .* remove it from ignore_changes for this run",
+	require.Regexp(t, "Error: Attachment shop/vm chassis: .* remove the field from ignore_changes for this run",
 		w.fail(moveToDB(ignoring(t, "[]", "[chassis]")), "apply", "-auto-approve"))
 	w.apply(moveToDB(sharedVPC))
 	require.Equal(t, "db", readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Tier)

@@ -28,7 +28,7 @@ const (
 	expectationFix = "Change the rules, or change or remove the expectation. " +
 		"An expectation outside of this resource must be removed in an earlier apply."
 	restrictedFieldFix = "Use a credential with that role. If an operator has set the field, omit it and list it in ignore_changes.\n\n" +
-		"If the field is there already and you replace the resource, remove it from ignore_changes for this run. " +
+		"If ignore_changes already lists the field and this run replaces the resource, remove the field from ignore_changes for this run. " +
 		"The new resource lacks the field until an operator sets it again."
 )
 
@@ -83,8 +83,8 @@ func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.D
 			continue
 		}
 
-		// The preview of a replacement has a temporary name, which the user has never seen.
 		subject := identify(r.root.kind, v)
+		// The preview of a replacement has a temporary name, which the user has never seen.
 		if d.Resource == toTemporaryID(subject).String() {
 			d.Resource = subject.String()
 		}

@@ -2,7 +2,6 @@ package provider
 
 import (
 	"context"
-	"errors"
 
 	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 
@@ -26,7 +25,7 @@ const (
 // keptResourceFix lists the causes of a plan that both keeps and deletes a resource, because a provider cannot tell them apart.
 const keptResourceFix = "If you have changed the address of the resource, add a moved block.\n\n" +
 	"If you have added or removed an element in a list for count, change to for_each. " +
-	"Add a moved block from each element's old index to its key.\n\n" +
+	"For each element that stays, add a moved block from its old index to its key.\n\n" +
 	"If a replacement with create_before_destroy has failed, a deposed object still has the old name. Choose a third name.\n\n" +
 	"If you have imported the resource to a second address, run tofu state rm for the address that the configuration lacks.\n\n" +
 	"Otherwise, to give this name to another resource, use two applies. Free the name in the first."
@@ -46,11 +45,12 @@ func (r *kindResource) recordConfigured(ctx context.Context, config, prior value
 // recordDeletion records the fate for an object that a plan deletes. It reports whether that deletes a stored resource.
 func (r *kindResource) recordDeletion(ctx context.Context, prior values, out *tfdiag.Diagnostics) bool {
 	id := identify(r.root.kind, prior)
+	manager, _ := prior[managerKey].(string)
 	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) error {
-		_, err := r.readDeletable(ctx, c, prior)
+		_, err := r.readOwned(ctx, c, id, manager)
 		return err
 	})
-	if errors.Is(err, errGone) {
+	if isGone(err) {
 		return false
 	}
 	if err != nil {

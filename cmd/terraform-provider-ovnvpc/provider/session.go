@@ -106,7 +106,7 @@ func (s *session) retry(ctx context.Context, manager string, attempt func(contex
 // isTransient is true for a lost response, a conflict with another writer, a limit, and an unavailable server.
 func isTransient(err error) bool {
 	switch {
-	case errors.As(err, new(*ownershipError)), errors.Is(err, errStalePlan), errors.Is(err, errGone):
+	case errors.As(err, new(*ownershipError)), errors.Is(err, errStalePlan):
 		return false
 	case errors.As(err, new(*client.UnknownOutcomeError)), client.IsAlreadyExists(err): // the next attempt reads first
 		return true

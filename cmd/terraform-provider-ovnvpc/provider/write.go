@@ -25,9 +25,6 @@ import (
 // errStalePlan keeps an update or a deletion from undoing changes that its plan has not shown.
 var errStalePlan = errors.New("it has changed since the state was refreshed: plan again, without -refresh=false")
 
-// errGone means that an object of the state no longer stands for a stored resource.
-var errGone = errors.New("the resource is gone")
-
 // ownershipError means that a stored resource is not the one that the state has or is creating.
 type ownershipError struct {
 	stored *model.Resource
@@ -47,15 +44,9 @@ func (r *kindResource) readOwned(ctx context.Context, c *client.Client, id model
 	return stored, err
 }
 
-// readDeletable returns what the deletion of an object would delete, in the form of readStored. It returns
-// errGone if the resource does not exist, or has another manager.
-func (r *kindResource) readDeletable(ctx context.Context, c *client.Client, prior values) (*model.Graph, error) {
-	manager, _ := prior[managerKey].(string)
-	stored, err := r.readOwned(ctx, c, identify(r.root.kind, prior), manager)
-	if client.IsNotFound(err) || errors.As(err, new(*ownershipError)) {
-		return nil, errGone
-	}
-	return stored, err
+// isGone reports whether an error of readOwned means that the resource does not exist, or that another one has its name.
+func isGone(err error) bool {
+	return client.IsNotFound(err) || errors.As(err, new(*ownershipError))
 }
 
 // checkUnchanged returns errStalePlan if someone else has changed a resource or its members since the state was refreshed.
@@ -313,8 +304,8 @@ func (r *kindResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 
 	result := &api.Result{}
 	err := r.session.retry(ctx, manager, func(ctx context.Context, c *client.Client) error {
-		stored, err := r.readDeletable(ctx, c, prior)
-		if errors.Is(err, errGone) {
+		stored, err := r.readOwned(ctx, c, id, manager)
+		if isGone(err) {
 			return nil
 		}
 		if err != nil {

@@ -109,8 +109,8 @@ func testLeastPrivilegeGuide(t *testing.T) {
 	requireDocumentedOutput(t, strings.NewReplacer("blog", "lab-test", "203.0.113.90", "203.0.113.91").Replace(page))
 }
 
-// A new lab needs a moment until its agents have reported.
 func testDoctorPasses(t *testing.T) {
+	// A new lab needs a moment until its agents have reported.
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		out, err := runScript(t.Context(), ".", useLab+"ovn-vpc doctor")
 		require.NoError(c, err, out)

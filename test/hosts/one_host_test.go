@@ -260,9 +260,11 @@ func (o *oneHost) limitConnections(t *testing.T) {
 
 	// The kernel's count is not exact while packets arrive on several CPUs.
 	const margin = connectionLimit / 10
-	// The firewall admits at least the limit, and at most a quarter more.
+	// The firewall's lists are full at a quarter more than the limit.
 	const maximum = connectionLimit * 5 / 4
 	assert.Less(t, flood("198.19.0.201", connectionLimit), maximum+margin)
+	lists := o.host.Run(t, "nft list set inet ovn-vpc-host connections_by_address")
+	assert.Equal(t, 2, strings.Count(lists, "198.19.0.201 "), "one long list would make each new connection costly:\n%s", lists)
 	o.host.Run(t, inGuest+connect("9.9.9.9", 7)) // through SNAT, with another address
 
 	flood("198.19.0.202", 2*connectionLimit)

@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"os"
@@ -119,7 +120,7 @@ func TestGatewaysFollowARouterThatAnnouncesNothing(t *testing.T) {
 	w.waitForCalls(t)
 
 	t.Log("a new agent deletes nothing while the MACs stay the same")
-	before := w.listMACBindings(t)
+	before := w.listMACBindings(t.Context(), t)
 	require.Subset(t, before, bystanders)
 	require.NoError(t, agent.Kill())
 	probes, err := w.internet.Capture(func(frame lab.Frame) bool {
@@ -132,7 +133,7 @@ func TestGatewaysFollowARouterThatAnnouncesNothing(t *testing.T) {
 	require.Eventually(t, func() bool { return len(probes.Frames()) >= 20 }, changeTimeout, 100*time.Millisecond)
 	_, err = probes.Stop()
 	require.NoError(t, err)
-	require.Subset(t, w.listMACBindings(t), before)
+	require.Subset(t, w.listMACBindings(t.Context(), t), before)
 }
 
 func newRouterMACLab(t *testing.T) *routerMACLab {
@@ -230,8 +231,10 @@ func (w *routerMACLab) requireSecondRouterIsKept(t *testing.T, router *lab.Guest
 		}
 
 		answers, err := router.Capture(func(frame lab.Frame) bool {
-			isForProbePort := frame.Data[0]&1 == 0 // the router's other packets are multicasts
-			return frame.Outgoing && isForProbePort
+			packet, err := lab.ParsePacket(frame.Data)
+			isAdvertisement := err == nil && packet.ICMPType() == 136
+			isARP := string(frame.Data[12:14]) == "\x08\x06"
+			return frame.Outgoing && (isAdvertisement || isARP)
 		})
 		require.NoError(t, err)
 		agent := w.startStandbyAgent(t)
@@ -240,7 +243,7 @@ func (w *routerMACLab) requireSecondRouterIsKept(t *testing.T, router *lab.Guest
 		var areKept bool
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			hasDecided := len(answers.Frames()) >= 2*len(routerOfVPC)
-			present := w.listMACBindings(t)
+			present := w.listMACBindings(t.Context(), c)
 			areKept = !slices.ContainsFunc(bindings, func(uuid string) bool { return !slices.Contains(present, uuid) })
 			require.True(c, hasDecided || !areKept)
 		}, changeTimeout, 200*time.Millisecond)
@@ -285,8 +288,8 @@ func (w *routerMACLab) addMACBinding(t *testing.T, port, address, mac string) st
 }
 
 // listMACBindings returns the UUIDs of all MAC bindings.
-func (w *routerMACLab) listMACBindings(t *testing.T) []string {
-	out, err := w.lab.Sandbox().SBCtl(t.Context(), "--bare", "--columns=_uuid", "list", "MAC_Binding")
+func (w *routerMACLab) listMACBindings(ctx context.Context, t require.TestingT) []string {
+	out, err := w.lab.Sandbox().SBCtl(ctx, "--bare", "--columns=_uuid", "list", "MAC_Binding")
 	require.NoError(t, err)
 	return strings.Fields(out)
 }

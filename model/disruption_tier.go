@@ -109,6 +109,7 @@ func (t Transition) describeGrowth(after *TierSpec) cutoff {
 	return c
 }
 
+// measureGrowth returns when the guest learns by itself that the tier's new addresses are on its link.
 func (t Transition) measureGrowth(g guest, family IPFamily) (time.Duration, bool) {
 	// A guest that must change its address learns the new prefixes with that address, and has a warning of its own.
 	address := family.findFirst(g.old.Addresses)
@@ -132,9 +133,9 @@ func (t Transition) measureGrowth(g guest, family IPFamily) (time.Duration, bool
 	case family == IPv6:
 		return advertisementInterval, true
 	case isOnlyOwnPrefix:
-		return g.leaseTime(family), true
+		return g.leaseTime(family), true // a renewal updates the netmask
 	}
-	return forever, true // the other prefixes are routes, which dhclient ignores in a renewal
+	return forever, true // DHCP announces the other prefixes as routes, which dhclient ignores in a renewal
 }
 
 // describeRouterChange covers the router's addresses, and its MAC, which follows from them.

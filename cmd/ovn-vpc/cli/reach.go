@@ -11,9 +11,9 @@ import (
 )
 
 const reachLong = `Show all traffic that the ACLs and security groups allow between tiers or
-attachments, and to or from peers and outside. Traffic that is not listed is blocked.
-But two guests that both send can pass each other's ingress rules: only an egress
-rule stops them.
+attachments, and to or from peers and outside. Traffic that is not listed is blocked,
+with one exception: two guests that send to each other can pass each other's ingress
+rules. An egress rule stops them.
 
 A row holds for each of its sources with each of its destinations. In a row, app
 means the whole tier, and group/web all members of a security group. app[admin+web]

@@ -46,7 +46,7 @@ type routerMAC struct {
 	neighbor
 	hasAnswered bool // in the last pass
 	hasChanged  bool // in the last pass
-	// comparedAt is when the MAC bindings last agreed with this MAC. It is zero while the MAC is new.
+	// comparedAt is the time of the last comparison with the MAC bindings. It is zero if a comparison is needed.
 	comparedAt time.Time
 	// otherMACs are the suspects of the last comparison that have answered. Each pass asks them again.
 	otherMACs []string
@@ -137,7 +137,8 @@ func (m *routerMACs) askRouters(s socket, addresses []netip.Addr) error {
 	}
 }
 
-// checkMACBindings calls deleteStaleMACs for each router that is due. After an error, the next pass tries again.
+// checkMACBindings asks the MACs again that gateways have kept, and calls deleteStaleMACs for each router that is due.
+// After an error, the next pass tries again.
 func (c *Checker) checkMACBindings(ctx context.Context, n network, s socket, m *routerMACs) error {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
@@ -163,7 +164,7 @@ func (c *Checker) checkMACBindings(ctx context.Context, n network, s socket, m *
 	return nil
 }
 
-// deleteStaleMACs deletes the MAC bindings of a router whose MAC differs from the router's answer, and does not answer itself.
+// deleteStaleMACs deletes the MAC bindings that have another MAC than the router's answer, unless that MAC answers too.
 func (c *Checker) deleteStaleMACs(ctx context.Context, n network, s socket, router *routerMAC) error {
 	sb, err := c.watch.southbound()
 	if err != nil {
@@ -191,8 +192,8 @@ func (c *Checker) deleteStaleMACs(ctx context.Context, n network, s socket, rout
 	return nil
 }
 
-// askOtherMACs asks each of otherMACs for the router's address. It removes and returns the MACs that no answer names.
-// It asks by unicast (RFC 4861, section 7.3), because a proxy can answer a broadcast with a MAC that is dead.
+// askOtherMACs asks each of otherMACs for the router's address. It returns the MACs that do not answer, and removes them
+// from otherMACs. It asks by unicast (RFC 4861, section 7.3), because a proxy can answer a broadcast with a dead MAC.
 func (r *routerMAC) askOtherMACs(s socket) (dead []string, err error) {
 	silent := slices.Clone(r.otherMACs)
 	for range requestsPerSuspect {

@@ -31,6 +31,10 @@ func (s Southbound) ListOtherMACs(ctx context.Context, network ExternalNetwork, 
 // DeleteMACBindings deletes the rows in which the gateways of a network have one of the MACs for a neighbor, and
 // returns their number. The RBAC role ovn-controller may delete these rows.
 func (s Southbound) DeleteMACBindings(ctx context.Context, network ExternalNetwork, neighbor netip.Addr, macs []string) (int, error) {
+	if len(macs) == 0 {
+		return 0, nil
+	}
+
 	rows, err := s.readMACBindings(ctx, network, neighbor, func(mac string) bool { return slices.Contains(macs, mac) })
 	if err != nil {
 		return 0, err

@@ -217,10 +217,15 @@ func TestOnlySilentMACsCountAsDead(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := &fakeUplink{routers: []neighbor{router4, {router4.address, otherMAC}}, lossFactor: lossFactor}
 				router := &routerMAC{neighbor: router4, otherMACs: []string{otherMAC.String(), silentMAC, "invalid"}}
+				// A MAC can be alive for one address, and dead for another.
+				second := &routerMAC{neighbor: router6, otherMACs: []string{otherMAC.String()}}
 
-				dead, err := router.askOtherMACs(f)
+				start := time.Now()
+				dead, err := askOtherMACs(f, []*routerMAC{router, second})
 				require.NoError(t, err)
-				assert.Equal(t, []string{silentMAC, "invalid"}, dead)
+				assert.Equal(t, []string{silentMAC, "invalid"}, dead[router4.address])
+				assert.Equal(t, []string{otherMAC.String()}, dead[router6.address])
+				assert.Equal(t, requestsPerSuspect*unicastTimeout, time.Since(start), "the routers share the waiting time")
 				assert.Equal(t, []string{otherMAC.String()}, router.otherMACs)
 				assert.Zero(t, f.broadcasts)
 			})
@@ -235,7 +240,7 @@ func (*brokenPort) ask(neighbor) error { return net.ErrClosed }
 
 func TestMACThatCannotBeAskedIsNotDead(t *testing.T) {
 	router := &routerMAC{neighbor: router4, otherMACs: []string{otherMAC.String()}}
-	dead, err := router.askOtherMACs(&brokenPort{})
+	dead, err := askOtherMACs(&brokenPort{}, []*routerMAC{router})
 	require.ErrorIs(t, err, net.ErrClosed)
 	assert.Empty(t, dead)
 }

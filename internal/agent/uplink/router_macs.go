@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -137,89 +138,116 @@ func (m *routerMACs) askRouters(s socket, addresses []netip.Addr) error {
 	}
 }
 
-// checkMACBindings asks the MACs again that gateways have kept, and calls deleteStaleMACs for each router that is due.
+// checkMACBindings asks the MACs again that gateways have kept, and calls deleteStaleMACs for the routers that are due.
 // After an error, the next pass tries again.
 func (c *Checker) checkMACBindings(ctx context.Context, n network, s socket, m *routerMACs) error {
-	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
-	defer cancel()
+	routers := slices.Collect(maps.Values(m.routers))
+	dead, err := askOtherMACs(s, routers)
+	if err != nil {
+		return err
+	}
 
-	for _, router := range m.routers {
+	var due []*routerMAC
+	for _, router := range routers {
 		// If a MAC dies that gateways have kept, those gateways must not wait for compareInterval.
-		dead, err := router.askOtherMACs(s)
-		if err != nil {
-			return fmt.Errorf("router %s: %w", router.address, err)
-		}
-		if len(dead) > 0 {
+		if len(dead[router.address]) > 0 {
 			router.comparedAt = time.Time{}
 		}
-		if !router.isDue() {
-			continue
+		if router.isDue() {
+			due = append(due, router)
 		}
-
-		if err := c.deleteStaleMACs(ctx, n, s, router); err != nil {
-			return fmt.Errorf("router %s: %w", router.address, err)
-		}
-		router.comparedAt = time.Now()
 	}
-	return nil
+	if len(due) == 0 {
+		return nil
+	}
+	return c.deleteStaleMACs(ctx, n, s, due)
 }
 
-// deleteStaleMACs deletes the MAC bindings that have another MAC than the router's answer, unless that MAC answers too.
-func (c *Checker) deleteStaleMACs(ctx context.Context, n network, s socket, router *routerMAC) error {
+// deleteStaleMACs deletes the MAC bindings that have another MAC than their router's answer, unless that MAC answers too.
+func (c *Checker) deleteStaleMACs(ctx context.Context, n network, s socket, routers []*routerMAC) error {
+	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
+	defer cancel()
 	sb, err := c.watch.southbound()
 	if err != nil {
 		return err
 	}
-	suspects, err := sb.ListOtherMACs(ctx, n.ExternalNetwork, router.address, router.mac)
+
+	for _, router := range routers {
+		router.otherMACs, err = sb.ListOtherMACs(ctx, n.ExternalNetwork, router.address, router.mac)
+		if err != nil {
+			return fmt.Errorf("router %s: %w", router.address, err)
+		}
+	}
+
+	dead, err := askOtherMACs(s, routers)
 	if err != nil {
 		return err
 	}
 
-	router.otherMACs = suspects
-	dead, err := router.askOtherMACs(s)
-	if err != nil || len(dead) == 0 {
-		return err
-	}
+	for _, router := range routers {
+		count, err := sb.DeleteMACBindings(ctx, n.ExternalNetwork, router.address, dead[router.address])
+		if err != nil {
+			return fmt.Errorf("router %s: %w", router.address, err)
+		}
+		router.comparedAt = time.Now()
 
-	count, err := sb.DeleteMACBindings(ctx, n.ExternalNetwork, router.address, dead)
-	if err != nil {
-		return err
-	}
-	if count > 0 {
-		c.opts.Log.InfoContext(ctx, "deleted stale MAC bindings of an upstream router",
-			"network", n.Name, "router", router.address, "mac", router.mac.String(), "gateways", count)
+		if count > 0 {
+			c.opts.Log.InfoContext(ctx, "deleted stale MAC bindings of an upstream router",
+				"network", n.Name, "router", router.address, "mac", router.mac.String(), "gateways", count)
+		}
 	}
 	return nil
 }
 
-// askOtherMACs asks each of otherMACs for the router's address. It returns the MACs that do not answer, and removes them
-// from otherMACs. It asks by unicast (RFC 4861, section 7.3), because a proxy can answer a broadcast with a dead MAC.
-func (r *routerMAC) askOtherMACs(s socket) (dead []string, err error) {
-	silent := slices.Clone(r.otherMACs)
+// askOtherMACs asks the otherMACs of all routers at the same time. It returns the MACs that do not answer, by the router's
+// address, and removes them from otherMACs.
+//
+// It asks by unicast (RFC 4861, section 7.3), because a proxy can answer a broadcast with a dead MAC.
+func askOtherMACs(s socket, routers []*routerMAC) (map[netip.Addr][]string, error) {
+	silent := map[netip.Addr][]string{}
+	for _, router := range routers {
+		if len(router.otherMACs) > 0 {
+			silent[router.address] = slices.Clone(router.otherMACs)
+		}
+	}
+
 	for range requestsPerSuspect {
-		for _, text := range silent {
+		if err := removeAnswering(s, silent); err != nil {
+			return nil, err
+		}
+	}
+
+	for _, router := range routers {
+		router.otherMACs = slices.DeleteFunc(router.otherMACs, func(mac string) bool { return slices.Contains(silent[router.address], mac) })
+	}
+	return silent, nil
+}
+
+// removeAnswering sends one request to each MAC of each router's address, and removes the MACs that answer in time.
+func removeAnswering(s socket, silent map[netip.Addr][]string) error {
+	for address, macs := range silent {
+		for _, text := range macs {
 			mac, err := net.ParseMAC(text)
 			if err != nil {
 				continue // no router can have this MAC, so it stays silent
 			}
-			if err := s.ask(neighbor{address: r.address, mac: mac}); err != nil {
-				return nil, err
+			if err := s.ask(neighbor{address: address, mac: mac}); err != nil {
+				return err
 			}
-		}
-
-		deadline := time.Now().Add(unicastTimeout)
-		for len(silent) > 0 {
-			answer, err := s.waitForAnswer([]netip.Addr{r.address}, deadline)
-			if err != nil {
-				return nil, err
-			}
-			if answer == nil {
-				break
-			}
-			silent = slices.DeleteFunc(silent, func(mac string) bool { return mac == answer.mac.String() })
 		}
 	}
 
-	r.otherMACs = slices.DeleteFunc(r.otherMACs, func(mac string) bool { return slices.Contains(silent, mac) })
-	return silent, nil
+	deadline := time.Now().Add(unicastTimeout)
+	for len(silent) > 0 {
+		answer, err := s.waitForAnswer(slices.Collect(maps.Keys(silent)), deadline)
+		if answer == nil {
+			return err
+		}
+
+		silent[answer.address] = slices.DeleteFunc(silent[answer.address], func(mac string) bool { return mac == answer.mac.String() })
+		if len(silent[answer.address]) == 0 {
+			delete(silent, answer.address)
+		}
+	}
+	return nil
 }

@@ -207,11 +207,14 @@ func (w *wireLab) testAddedIPv6Prefix(t *testing.T) {
 	const young = "[fd00:0:0:2::7]:80"
 	g.requireCutOff(t, young)
 
-	port, err := w.lab.Sandbox().NBCtl(t.Context(), "--bare", "--columns=_uuid", "find", "Logical_Router_Port", `networks{>=}"fd00:0:0:2::1/64"`)
-	require.NoError(t, err)
-	_, err = w.lab.Sandbox().NBCtl(t.Context(), "set", "Logical_Router_Port", strings.TrimSpace(port),
+	_, err := w.lab.Sandbox().NBCtl(t.Context(), "--wait=hv", "set", "Logical_Router_Port", g.vpc+"/a/gw",
 		"ipv6_ra_configs:min_interval=3", "ipv6_ra_configs:max_interval=4")
 	require.NoError(t, err)
+
+	// ovn-controller notices the shorter interval only when a packet wakes it, such as a neighbor solicitation.
+	g.run(t, "ip -6 neighbor flush dev eth0")
+	waitForEcho(t, g.Guest, "tcp", leasingServer6)
+	g.waitIPv6(t, "route", "fd00:0:0:2::/64 dev eth0")
 	waitForEcho(t, g.Guest, "tcp", young)
 }
 

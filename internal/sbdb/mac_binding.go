@@ -14,7 +14,8 @@ import (
 
 // ListOtherMACs returns the MACs that the gateways of a network have learned for a neighbor, except for a known MAC.
 // It returns each MAC once, as the MAC_Binding rows (ovn-sb(5)) spell it.
-func (s Southbound) ListOtherMACs(ctx context.Context, network ExternalNetwork, neighbor netip.Addr, known net.HardwareAddr) ([]string, error) {
+func (s Southbound) ListOtherMACs(ctx context.Context, network ExternalNetwork, neighbor netip.Addr,
+	known net.HardwareAddr) ([]string, error) {
 	rows, err := s.readMACBindings(ctx, network, neighbor, func(mac string) bool { return mac != known.String() })
 	if err != nil {
 		return nil, err

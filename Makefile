@@ -36,7 +36,7 @@ NODE_MODULES := node_modules/.package-lock.json
 CONSOLE_ASSETS := server/console/static/assets/licenses.txt
 
 # These tests create network namespaces, so they need root.
-WIRE := ^$(MODULE)/(hack/lab|test/(wire|fabric|demo|agent|status|soak|limits|faults/nb|console/wire).*)$$
+WIRE := ^$(MODULE)/(hack/lab|internal/agent/(conntrack|plug)|test/(wire|fabric|demo|agent|status|soak|limits|faults/nb|console/wire).*)$$
 # The packages that depend most on the OVN version.
 COMPAT := ./test/wire ./test/fabric ./test/northd ./test/pipeline ./test/conformance ./test/upgrade ./test/limits ./examples \
 	./internal/analysis/simulate ./internal/sbdb ./internal/agent/vswitchdb ./internal/sandbox
@@ -140,7 +140,7 @@ lint: bin/golangci-lint bin/actionlint lint-console lint-ansible ## run golangci
 	bin/actionlint .github/workflows/*.yml
 
 .PHONY: docs
-docs: ## regenerate the reference pages and the command output in the documentation
+docs: setup ## regenerate the reference pages and the command output in the documentation
 	go test ./cmd/ovn-vpc/cli -run '^TestDocs' -update
 	go test ./test/docs -update
 
@@ -171,7 +171,7 @@ test-namespaces: prepare-tests
 	@hack/as-root.sh true # asks for the password once, before the tests start in parallel
 	@$(call gotest,-exec "'$(CURDIR)/hack/as-root.sh'" $(SLOW) $$(go list ./... | grep -E '$(WIRE)'))
 test-internal: prepare-tests
-	@$(call gotest,./internal/...)
+	@$(call gotest,$$(go list ./internal/... | grep -Ev '$(WIRE)'))
 test-rest: prepare-tests
 	@$(call gotest,$(SERIAL) $$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
 

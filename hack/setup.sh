@@ -28,7 +28,9 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
 sandbox_packages=(ovn-central)
 demo_packages=("${sandbox_packages[@]}" ovn-host openvswitch-switch iputils-ping ethtool curl)
-packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils musl-tools nftables)
+packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils nftables)
+# A test compiles a DNS client with musl. On Debian 13, musl-tools brings no assembler.
+packages+=(musl-tools binutils)
 # busybox-static works too, and conflicts with busybox.
 command -v busybox >/dev/null || packages+=(busybox)
 # Debian's Node.js would conflict with one from another source.
@@ -63,6 +65,7 @@ list_programs() {
 	isc-dhcp-client) echo dhclient ;;
 	bind9-dnsutils) echo dig ;;
 	musl-tools) echo musl-gcc ;;
+	binutils) echo as ;;
 	nftables) echo nft ;;
 	frr) echo vtysh ;;
 	prometheus) echo promtool ;;

@@ -22,8 +22,10 @@ list_pages() {
 	case $1 in
 	lint | test-internal | test-bench | test-kernel-* | test-soak | fuzz) ;;
 	test-race) echo docs/how-to/existing-ovn.md ;;
-	test-namespaces) printf '%s\n' README.md docs/how-to/{existing-ovn,lab,physical-server}.md ;;
-	test-installed | test-sid | test-experimental) printf '%s\n' docs/how-to/{existing-ovn,physical-server,upgrade}.md ;;
+	test-namespaces) printf '%s\n' README.md docs/how-to/{existing-ovn,lab,physical-server}.md docs/reference/kinds/tier.md ;;
+	test-installed | test-sid | test-experimental)
+		printf '%s\n' docs/how-to/{existing-ovn,physical-server,upgrade}.md docs/reference/kinds/tier.md
+		;;
 	test-provider) echo docs/how-to/opentofu.md ;;
 	test-lab) printf '%s\n' README.md docs/tutorial.md docs/how-to/{lab,least-privilege}.md ;;
 	test-hosts-*) echo docs/how-to ;;

@@ -126,7 +126,7 @@ func runCommands(t *testing.T, page string) []string {
 	shell := exec.CommandContext(ctx, "bash", "-c", strings.Join(script, "\n"))
 	shell.Dir = createWorkDir(t, page)
 	shell.Env = append(os.Environ(), "API="+server.URL(), "OVN_NB_DB="+ovn.NB(), "OVN_SB_DB="+ovn.SB(), "OVN_VPC_SERVER=",
-		"PATH="+filepath.Dir(binary)+":"+labtest.WrapPrograms(t, "ovn-trace")+":"+os.Getenv("PATH"),
+		"PATH="+filepath.Dir(binary)+":"+labtest.WrapPrograms(t, "ovn-trace", "ovn-nbctl")+":"+os.Getenv("PATH"),
 		"HOME="+shell.Dir, "LC_ALL=C.UTF-8", "SUDO_USER=alice")
 	output, err := shell.CombinedOutput()
 	require.NoError(t, err, string(output))
@@ -145,8 +145,11 @@ func createWorkDir(t *testing.T, page string) string {
 	return dir
 }
 
-// normalizeOutput replaces the values that differ between runs.
+// normalizeOutput replaces the values that differ between runs, or between versions of OVN.
 func normalizeOutput(output string) string {
+	// "ovn-nbctl show" prints this line for a router port from OVN 25.03 on.
+	output = regexp.MustCompile(`(?m)^ +ipv6-lla: .*\n`).ReplaceAllString(output, "")
+
 	output = regexp.MustCompile(`"instance": "[^"]*"`).ReplaceAllString(output, `"instance": "..."`)
 	output = regexp.MustCompile(`(?m)^(\s*version: )"?[0-9a-f]{16}"?$`).ReplaceAllString(output, "${1}5d41402abc4b2a76")
 	return regexp.MustCompile(`20\d\d-\d\d-\d\dT[\d:.]+Z`).ReplaceAllString(output, "2026-01-31T12:00:00Z")

@@ -32,7 +32,7 @@ const ovnPrograms = "ovn-northd ovn-nbctl ovn-sbctl ovn-trace ovsdb-server ovsdb
 	"ovn-controller ovs-vswitchd ovs-vsctl ovs-ofctl ovs-appctl"
 
 // testPrograms are those that "make test" needs.
-const testPrograms = ovnPrograms + " ping ethtool curl ip tcpdump jq dhclient keepalived dig musl-gcc nft busybox"
+const testPrograms = ovnPrograms + " ping ethtool curl ip tcpdump jq dhclient keepalived dig musl-gcc as nft busybox"
 
 func TestSetupContinuesIfProgramsArePresent(t *testing.T) {
 	out, err := runSetup(t, "demo", ovnPrograms+" ping ethtool curl")

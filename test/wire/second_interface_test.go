@@ -1,4 +1,4 @@
-package docs_test
+package wire_test
 
 import (
 	"os"

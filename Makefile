@@ -175,9 +175,17 @@ test-internal: prepare-tests
 test-rest: prepare-tests
 	@$(call gotest,$(SERIAL) $$(go list ./... | grep -Ev -e '$(WIRE)' -e '^$(MODULE)/internal/'))
 
+DEBIAN := trixie
+
+.PHONY: test-readme
+test-readme: ## run make demo and make test in a throwaway minimal Debian 13, as a user with sudo; DEBIAN=bookworm selects Debian 12 (root)
+	@[ $$UID = 0 ] || { echo 'make $@: needs root' >&2; exit 1; }
+	@hack/setup.sh readme
+	@hack/test-readme.sh '$(DEBIAN)'
+
 # An interrupted stage starts again, so each should take at most about an hour on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
-STAGES := lint docs-site test-namespaces test-internal test-rest test-race test-installed test-sid test-experimental \
+STAGES := lint docs-site test-namespaces test-internal test-rest test-readme test-race test-installed test-sid test-experimental \
 	test-provider test-lab test-dist test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) test-soak fuzz
 
 .PHONY: test-all

@@ -9,6 +9,7 @@
 #   hack/setup.sh lint     only ansible-lint
 #   hack/setup.sh download only the tools with which install-tool.sh downloads and unpacks a program
 #   hack/setup.sh dist     only the tools of dist.sh
+#   hack/setup.sh readme   only the tools of test-readme.sh
 #   hack/setup.sh compat   also FRR, and unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc};
 #                          "compat SUITE" unpacks only trixie, sid or experimental;
@@ -44,10 +45,10 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | compat | demo | dist | download | engine | full | hosts | kernel | lint | node | sandbox) ;;
+'' | compat | demo | dist | download | engine | full | hosts | kernel | lint | node | readme | sandbox) ;;
 'compat trixie' | 'compat sid' | 'compat experimental') ;;
 'compat trixie '??.?? | 'compat sid '??.?? | 'compat experimental '??.??) ;;
-*) echo "usage: $0 [compat|demo|dist|download|engine|full|hosts|kernel|lint|node|sandbox]" >&2; exit 1 ;;
+*) echo "usage: $0 [compat|demo|dist|download|engine|full|hosts|kernel|lint|node|readme|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 host_images_script=${0%setup.sh}hosts-images.sh
@@ -193,6 +194,9 @@ dist)
 	;;
 lint)
 	packages=(ansible-lint)
+	;;
+readme)
+	packages=(mmdebstrap ca-certificates debian-archive-keyring)
 	;;
 download)
 	packages=(ca-certificates curl unzip zstd)

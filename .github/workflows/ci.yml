@@ -25,6 +25,7 @@ jobs:
           - test-internal FULL=1 OVN=trixie
           - test-rest FULL=1 OVN=trixie
           - test
+          - test-readme
           - test-race OVN=trixie
           - test-compat-short
           - test-kernel-short

@@ -341,7 +341,7 @@ lab-demo: ## run the demo in the lab
 	@hack/lab.sh demo
 
 .PHONY: lab-test
-lab-test: build bin/gotestsum ## test the tutorial, a hypervisor restart and the demo in the lab
+lab-test: build bin/gotestsum ## test the tutorial, a recreated VPC, a hypervisor restart and the demo in the lab
 	@hack/lab.sh test
 
 .PHONY: lab-down

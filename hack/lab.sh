@@ -3,7 +3,7 @@
 #
 #   hack/lab.sh up      build the image, start the containers, wait for guests
 #   hack/lab.sh demo    run the demo scenarios
-#   hack/lab.sh test    test the tutorial, hypervisor recovery and the demo scenarios
+#   hack/lab.sh test    test the tutorial, a recreated VPC, hypervisor recovery and the demo scenarios
 #   hack/lab.sh down    stop and remove the containers, but keep the database volumes
 #   hack/lab.sh purge   also remove the volumes, the image and the private Docker engine
 #   hack/lab.sh env     print the shell commands that point ovn-vpc and docker at the lab

@@ -47,6 +47,7 @@ func TestAgent(t *testing.T) {
 		{"RepairsPlugsAndRemovesOrphans", f.testRepairsPlugsAndRemovesOrphans},
 		{"RecreatesDeletedDevices", f.testRecreatesDeletedDevices},
 		{"ResumesInterruptedRecreation", f.testResumesInterruptedRecreation},
+		{"RepluggedGuestsWork", f.testRepluggedGuestsWork},
 		{"Migration", f.testMigration},
 		{"MigratedGuestIsUp", f.testMigratedGuestIsUp},
 		{"FailedPlugIsNotUp", f.testFailedPlugIsNotUp},

@@ -11,10 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
-// The tests in this file restart the agent after a deletion, so that they need not wait for its next full sync.
+// A test that deletes a device restarts the agent afterwards, so that it need not wait for the next full sync.
 
 // deleteNetns does for the namespace of an attachment on hv1 what "ip netns delete" does.
 func (f *fixture) deleteNetns(t *testing.T, name string) {
@@ -22,6 +23,14 @@ func (f *fixture) deleteNetns(t *testing.T, name string) {
 	path := filepath.Join(f.netnsDir(1), "shop."+name)
 	require.NoError(t, unix.Unmount(path, unix.MNT_DETACH))
 	require.NoError(t, os.Remove(path))
+}
+
+// pauseVSwitchd stops ovs-vswitchd on hv1, and returns a function that lets it continue.
+func (f *fixture) pauseVSwitchd(t *testing.T) (resume func()) {
+	t.Helper()
+	pid := strings.TrimSpace(f.runOnHost(t, "cat "+filepath.Join(f.lab.Dir(), "hv1", "vswitchd.pid")))
+	f.runOnHost(t, "kill -STOP "+pid)
+	return func() { f.runOnHost(t, "kill -CONT "+pid) }
 }
 
 // waitForRecreation waits until an agent on hv1 has plugged the attachments, and their hooks have finished.
@@ -88,9 +97,7 @@ func (f *fixture) testResumesInterruptedRecreation(t *testing.T) {
 	f.waitPlugged(t, 1, "ns")
 	p.kill(t)
 
-	pid := strings.TrimSpace(f.runOnHost(t, "cat "+filepath.Join(f.lab.Dir(), "hv1", "vswitchd.pid")))
-	f.runOnHost(t, "kill -STOP "+pid)
-	resume := func() { f.runOnHost(t, "kill -CONT "+pid) }
+	resume := f.pauseVSwitchd(t)
 	defer resume()
 
 	f.deleteNetns(t, "ns")
@@ -103,4 +110,57 @@ func (f *fixture) testResumesInterruptedRecreation(t *testing.T) {
 	f.waitPlugged(t, 1, "ns")
 	f.waitReachable(t, 1, "ns", netip.MustParseAddr("10.10.1.1"))
 	f.deleteAttachments(t, "ns")
+}
+
+// testRepluggedGuestsWork unplugs each type of plug and plugs it again while ovs-vswitchd is paused, as on a busy host.
+// So ovs-vswitchd sees no moment without the interface. The agent also crashes meanwhile.
+func (f *fixture) testRepluggedGuestsWork(t *testing.T) {
+	flags := []string{allowInternal, "--sb", f.lab.SB()} // the underlay stops with ovs-vswitchd
+	names := []string{"ns", "vm", "host"}
+	plugs := attachmentYAML("ns", "web", "hv1", "addresses: [10.10.1.170], plug: {type: netns}") +
+		attachmentYAML("vm", "web", "hv1", "addresses: [10.10.1.171], plug: {type: tap, name: tap-vm}") +
+		attachmentYAML("host", "db", "hv1", "addresses: [10.10.2.172], plug: {type: internal, name: vpc-host}")
+	renamed := func(netns string) string {
+		return attachmentYAML("renamed", "web", "hv1", "addresses: [10.10.1.173], plug: {type: netns, name: "+netns+"}")
+	}
+
+	f.startAgent(t, 1, flags...)
+	f.apply(t, plugs+renamed("shop.before"))
+	before := map[string]vswitchdb.Interface{}
+	for _, name := range append(names, "renamed") {
+		before[name] = f.waitPlugged(t, 1, name)
+	}
+
+	resume := f.pauseVSwitchd(t)
+	defer resume()
+	f.apply(t, renamed("shop.renamed"))
+	f.deleteAttachments(t, names...)
+	for _, name := range names {
+		f.waitUnplugged(t, 1, name)
+	}
+
+	f.apply(t, plugs)
+	for name, old := range before {
+		isReplaced := func() bool {
+			current := f.managedInterfaces(t, 1)[name]
+			return current.Name == old.Name && current.UUID != old.UUID
+		}
+		require.True(t, pollUntil(isReplaced), "%s has no new interface with the old name", name)
+	}
+	f.startAgent(t, 1, flags...)
+	resume()
+
+	for name := range before {
+		f.waitPlugged(t, 1, name)
+	}
+	mac, err := net.ParseMAC(f.waitPlugged(t, 1, "vm").ExternalIDs["attached-mac"])
+	require.NoError(t, err)
+	machine := f.openTap(t, 1, "tap-vm")
+	go serveARPAndPing(machine, mac, f.firstAddress(t, "vm"))
+	for _, name := range []string{"renamed", "vm", "host"} {
+		f.waitReachable(t, 1, "ns", f.firstAddress(t, name))
+	}
+
+	require.NoError(t, machine.Close())
+	f.deleteAttachments(t, "ns", "vm", "host", "renamed")
 }

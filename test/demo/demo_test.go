@@ -56,6 +56,7 @@ func TestDemoScenarios(t *testing.T) {
 		t.Run("lab guide", func(t *testing.T) { requireDocumentedOutput(t, readPage(t, "how-to/lab.md")) })
 		t.Run("tutorial", testTutorialEndsInCurl)
 		t.Run("least privilege guide", testLeastPrivilegeGuide)
+		t.Run("guests work in a recreated VPC", testGuestsWorkInRecreatedVPC)
 		t.Run("guests recover after hypervisor restart", testGuestsRecoverAfterRestart)
 	} else {
 		testflag.LongOnly(t) // CI runs the same scenarios in the Compose lab.

@@ -36,19 +36,48 @@ func testGuestsRecoverAfterRestart(t *testing.T) {
 				require.NoError(t, err)
 			}
 			for _, ping := range []struct{ hypervisor, from, to string }{{"hv1", "web-1", "app-2"}, {"hv2", "web-2", "app-1"}} {
-				to := getAddress(t, l, ping.to)
-				require.Eventually(t, func() bool {
-					ctx, cancel := context.WithTimeout(t.Context(), pingTimeout)
-					defer cancel()
-					_, err := l.Compose(ctx, "exec", "-T", ping.hypervisor, "ip", "netns", "exec", ping.from, "ping", "-n", "-c1", "-W1", to)
-					return err == nil
-				}, recoveryTimeout, 100*time.Millisecond, "%s on %s does not reach %s", ping.from, ping.hypervisor, ping.to)
+				waitForPing(t, l, ping.hypervisor, ping.from, getAddress(t, l, ping.to))
 			}
 			page, err := l.RunCurl(t.Context(), "-sS", "--max-time", "1", "--retry", "30", "--retry-delay", "1", "--retry-all-errors", "203.0.113.21")
 			require.NoError(t, err)
 			require.Equal(t, "Hello from www-1 to 203.0.113.1\n", page)
 		})
 	}
+}
+
+// testGuestsWorkInRecreatedVPC deletes the VPC of the demo and applies it again at once. The agents then create
+// interfaces with the names that they have just deleted.
+func testGuestsWorkInRecreatedVPC(t *testing.T) {
+	l, err := compose.Open(t.Context(), repoRoot)
+	require.NoError(t, err)
+	require.NoError(t, l.Close()) // This test needs no RPC connection.
+
+	// Once an agent has begun to unplug a guest, only the new interface can answer a ping.
+	const recreate = `
+		ovn-vpc delete vpc demo --cascade --yes
+		for hypervisor in hv1 hv2 hv3; do
+			hack/lab.sh exec $hypervisor sh -c 'while ovn-vpc agent status | grep -q "^demo/.* plugged "; do sleep 0.1; done' &
+		done
+		wait
+		ovn-vpc apply -f hack/demo/vpc.yaml`
+	out, err := runScript(t.Context(), repoRoot, useLab+recreate)
+	require.NoError(t, err, out)
+
+	waitForPing(t, l, "hv1", "web-1", "10.10.1.1")
+	waitForPing(t, l, "hv2", "web-2", "10.10.1.1")
+	waitForPing(t, l, "hv1", "app-1", "10.10.2.1")
+	waitForPing(t, l, "hv2", "app-2", "10.10.2.1")
+	waitForPing(t, l, "hv3", "db-1", "10.10.3.1")
+}
+
+func waitForPing(t *testing.T, l *compose.Lab, hypervisor, guest, address string) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), pingTimeout)
+		defer cancel()
+		_, err := l.Compose(ctx, "exec", "-T", hypervisor, "ip", "netns", "exec", guest, "ping", "-n", "-c1", "-W1", address)
+		return err == nil
+	}, recoveryTimeout, 100*time.Millisecond, "%s on %s does not reach %s", guest, hypervisor, address)
 }
 
 func getAddress(t *testing.T, l *compose.Lab, attachment string) string {

@@ -19,7 +19,7 @@ const typeClosed = "ovn-vpc-closed"
 
 // ensureDevice creates or repairs the device of a plug, and has ovs-vswitchd use that device.
 func (t *task) ensureDevice(ctx context.Context, iface managedInterface, old *plugConfig, releaseSlot func()) error {
-	isClosed := iface.Type == typeClosed // an earlier attempt was interrupted
+	isClosed := iface.Type == typeClosed // the interface is new, or an earlier attempt was interrupted
 	mayBeStale := t.kernel.userspace && iface.OFPort > 0
 
 	// The agent creates a veth pair or a tap, which ovs-vswitchd then opens.
@@ -50,13 +50,15 @@ func (t *task) ensureDevice(ctx context.Context, iface managedInterface, old *pl
 // reopenInterface makes ovs-vswitchd close an interface, and then gives the interface the type ovsType again.
 // The row stays, because it is the only record of the plug if the agent crashes.
 func (t *task) reopenInterface(ctx context.Context, iface managedInterface, ovsType string, releaseSlot func()) error {
-	if err := t.setExternalIDs(ctx, iface, map[string]string{vswitchdb.KeyIfaceID: ""}); err != nil {
-		return err
-	}
-	t.waitForPortRelease(ctx, iface, releaseSlot)
+	if iface.Type != typeClosed {
+		if err := t.setExternalIDs(ctx, iface, map[string]string{vswitchdb.KeyIfaceID: ""}); err != nil {
+			return err
+		}
+		t.waitForPortRelease(ctx, iface, releaseSlot)
 
-	if err := t.setType(ctx, iface, iface.Type, typeClosed); err != nil {
-		return err
+		if err := t.setType(ctx, iface, iface.Type, typeClosed); err != nil {
+			return err
+		}
 	}
 
 	// Without this wait, a busy ovs-vswitchd could see both changes together, and keep the old socket.

@@ -221,6 +221,12 @@ func (t *task) addToBridge(ctx context.Context) (managedInterface, error) {
 		i.MTU = t.want.Net.MTU
 	}
 
+	// The agent may just have unplugged an interface with this name. If ovs-vswitchd saw the old row go and the new
+	// row come together, it would keep its socket on the deleted device. So ensureDevice waits until it has seen this type.
+	if t.kernel.userspace {
+		i.Type = typeClosed
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, t.opts.Timeout)
 	defer cancel()
 	if err := t.ovs.AddInterface(ctx, t.bridge, i); err != nil {

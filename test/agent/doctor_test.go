@@ -113,6 +113,8 @@ func TestHostDoctorFindsFaults(t *testing.T) {
 			run("ovs-vsctl --no-wait add-port br-int vnet1 -- set Interface vnet1 external_ids:iface-id=shop/vm"), run("ovs-vsctl del-port vnet1")},
 		{`warning interfaces: interface vnet1: could not open.*\n.*iface-id typo, but OVN has no such port`,
 			run("ovs-vsctl --no-wait add-port br-int vnet1 -- set Interface vnet1 external_ids:iface-id=typo"), run("ovs-vsctl del-port vnet1")},
+		{`\Afailed bridge: Open vSwitch could not create tunnel tunnel0: .*remote_ip(?s:.*); fix: read /var/log/.*\n\z`,
+			run("ovs-vsctl --no-wait add-port br-int tunnel0 -- set Interface tunnel0 type=vxlan"), run("ovs-vsctl del-port tunnel0")},
 		{`failed monitor-all`, set("ovn-monitor-all=false"), set("ovn-monitor-all=true")},
 		{`warning tunnel-mtu: br-phy has MTU 1449 and tunnels add 50 bytes, but shop/.* has MTU 1400`,
 			run("ovs-vsctl set Interface br-phy mtu_request=1449"), run("ovs-vsctl set Interface br-phy mtu_request=1450")},

@@ -83,7 +83,7 @@ root. It uses the southbound address and the TLS files of ovn-controller, and do
 not need the northbound database. On a central node that is not a hypervisor, it
 checks only the firewall.
 
-    bridge           ovs-vswitchd runs the integration bridge
+    bridge           ovs-vswitchd runs the integration bridge, and has created its tunnels
     datapath         ovs-vswitchd forwards packets; the connection tracking table has
                      room, and BFD is up on the tunnels (only warnings)
     tls              the key and certificate match, are valid, and name the chassis

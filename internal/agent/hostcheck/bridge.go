@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
@@ -37,6 +38,27 @@ func (h *host) checkIntegrationBridge(ctx context.Context, c *check.Result) {
 			fix += "; without the openvswitch kernel module, run " + setCommand("ovn-bridge-datapath-type", "netdev")
 		}
 		c.AddFinding(fix, "bridge %s does not work: %s", h.bridge, err)
+		return
+	}
+	checkTunnels(c, bridge)
+}
+
+// tunnelPorts has the UDP port of each type of tunnel (RFC 7348 and RFC 8926).
+var tunnelPorts = map[string]int{"vxlan": 4789, "geneve": 6081}
+
+// checkTunnels reports the tunnels that ovs-vswitchd could not create. Such a tunnel has no BFD state, so checkDatapath misses it.
+func checkTunnels(c *check.Result, bridge vswitchdb.Bridge) {
+	for _, i := range bridge.Interfaces {
+		port, isTunnel := tunnelPorts[i.Type]
+		if !isTunnel || i.Error == "" {
+			continue
+		}
+
+		fix := "read /var/log/openvswitch/ovs-vswitchd.log"
+		if strings.Contains(i.Error, "Address already in use") {
+			fix = fmt.Sprintf("stop the overlay or program that uses UDP port %d; see ip -d link show type %s, and ss -ulpn", port, i.Type)
+		}
+		c.AddFinding(fix, "Open vSwitch could not create tunnel %s: %s", i.Name, i.Error)
 	}
 }
 

@@ -239,10 +239,10 @@ func (w *routerMACLab) requireSecondRouterIsKept(t *testing.T, router *lab.Guest
 		require.NoError(t, err)
 		agent := w.startStandbyAgent(t)
 
-		// The agent asks for each address before it decides, and again in the next pass.
+		// The agent asks for each address at most twice before it decides. Only an agent that has kept the MAC asks a third time.
 		var areKept bool
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			hasDecided := len(answers.Frames()) >= 2*len(routerOfVPC)
+			hasDecided := len(answers.Frames()) >= 3*len(routerOfVPC)
 			present := w.listMACBindings(t.Context(), c)
 			areKept = !slices.ContainsFunc(bindings, func(uuid string) bool { return !slices.Contains(present, uuid) })
 			require.True(c, hasDecided || !areKept)

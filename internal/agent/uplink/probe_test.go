@@ -245,7 +245,7 @@ func TestMACThatCannotBeAskedIsNotDead(t *testing.T) {
 	assert.Empty(t, dead)
 }
 
-func TestDeathOfAKeptMACStartsAComparison(t *testing.T) {
+func TestDeathOfAKeptMACStartsAComparisonInTheNextPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		router := &routerMAC{neighbor: router4, hasAnswered: true, comparedAt: time.Now(), otherMACs: []string{otherMAC.String()}}
 		m := &routerMACs{routers: map[netip.Addr]*routerMAC{router4.address: router}}
@@ -256,7 +256,14 @@ func TestDeathOfAKeptMACStartsAComparison(t *testing.T) {
 		require.NoError(t, c.checkMACBindings(t.Context(), network{}, f, m))
 		assert.Equal(t, 1, f.unicasts)
 
+		// In a failover, the whole router is silent. Neither this pass nor the next one compares.
+		f.routers = nil
+		require.NoError(t, c.checkMACBindings(t.Context(), network{}, f, m))
+		require.NoError(t, m.askRouters(f, []netip.Addr{router4.address}))
+		require.NoError(t, c.checkMACBindings(t.Context(), network{}, f, m))
+
 		f.routers = []neighbor{router4}
+		require.NoError(t, m.askRouters(f, []netip.Addr{router4.address}))
 		require.ErrorContains(t, c.checkMACBindings(t.Context(), network{}, f, m), "not connected")
 		assert.True(t, router.isDue(), "the next pass tries again")
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
@@ -65,4 +66,22 @@ func TestDiagnosticsAppearAtTheirAttribute(t *testing.T) {
 		pattern := "Error: " + regexp.QuoteMeta(c.summary) + `.* on main.tf line \d+, in resource "\w+" "\w+": \d+: ` + regexp.QuoteMeta(c.line)
 		assert.Regexp(t, pattern, out, c.name)
 	}
+}
+
+func TestRejectedReplacementIsReportedWithItsRealName(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	w := newPublicInstallation(t).newWorkspace()
+	hcl := publicVPC + attachment("vm", `tier = "web"`)
+	w.apply(hcl)
+
+	out := w.preview(edit(t, hcl, `tier = "web"`, `tier = "typo"`))
+	assert.Contains(t, out, "as things are now: Attachment shop/vm tier: Tier shop/typo not found")
+	assert.NotContains(t, out, "-replacement")
+
+	t.Log("a member of a VPC has a temporary name in the apply too")
+	out = w.fail(edit(t, hcl, `network = "internet"`, `network = "typo"`), "apply", "-auto-approve")
+	assert.Contains(t, out, "as things are now: Gateway shop/internet network: ExternalNetwork typo not found")
+	assert.Contains(t, out, "Error: Gateway shop/internet network: ExternalNetwork typo not found")
+	assert.NotContains(t, out, "-replacement")
 }

@@ -48,11 +48,32 @@ func findProblems(err error) diag.Diagnostics {
 	return nil
 }
 
-// describeError returns an error as text, with one line for each diagnostic. It omits their positions, which
-// refer to JSON that the user has never seen.
+// restoreNames returns a copy of some diagnostics in which the resource and its members have their real names.
+// The server knows a replacement under a temporary name, which the user has never seen; see withTemporaryNames.
+func (r *kindResource) restoreNames(v values, problems diag.Diagnostics) diag.Diagnostics {
+	objects := r.listObjects(v)
+	restored := slices.Clone(problems)
+	for i, d := range problems {
+		for _, o := range objects {
+			// The user may have given another member a name that only looks temporary.
+			temporary := toTemporaryID(o.id)
+			if d.Resource == temporary.String() && findMember(v, temporary) == nil {
+				restored[i].Resource = o.id.String()
+			}
+		}
+	}
+	return restored
+}
+
+// describeError returns the diagnostics of an error as text, or its message if it has none.
 func describeError(err error) string {
+	return cmp.Or(describeProblems(findProblems(err)), err.Error())
+}
+
+// describeProblems returns one line for each diagnostic. It omits their positions, which refer to JSON that the user has never seen.
+func describeProblems(problems diag.Diagnostics) string {
 	var lines []string
-	for _, d := range findProblems(err) {
+	for _, d := range problems {
 		id, _ := model.ParseID(d.Resource)
 		_, field := translateField(id.Kind, path.Empty(), d.Field)
 		line := translateText(id.Kind, d.Problem)
@@ -61,7 +82,7 @@ func describeError(err error) string {
 		}
 		lines = append(lines, line)
 	}
-	return cmp.Or(strings.Join(lines, "\n"), err.Error())
+	return strings.Join(lines, "\n")
 }
 
 // reportError adds an error of the server. v is the configuration or the state of the resource.
@@ -78,16 +99,12 @@ var inputPosition = regexp.MustCompile(` \((line \d+, column \d+|in the input)\)
 
 // report adds diagnostics of ovn-vpc, each at the attribute that has caused it.
 func (r *kindResource) report(out *tfdiag.Diagnostics, v values, problems diag.Diagnostics) {
-	for _, d := range problems {
+	for _, d := range r.restoreNames(v, problems) {
 		if d.Code == diag.CodeNotPruned { // the provider never prunes, and sends a VPC without its separate resources
 			continue
 		}
 
 		subject := identify(r.root.kind, v)
-		// The preview of a replacement has a temporary name, which the user has never seen.
-		if d.Resource == toTemporaryID(subject).String() {
-			d.Resource = subject.String()
-		}
 		if d.Resource != "" {
 			subject, _ = model.ParseID(d.Resource)
 		}

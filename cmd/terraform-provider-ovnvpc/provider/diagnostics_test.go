@@ -42,3 +42,10 @@ func TestWarningAboutPruneIsNotShown(t *testing.T) {
 	r.report(&out, values{nameKey: "shop"}, diag.Diagnostics{{Severity: diag.LevelWarning, Code: diag.CodeNotPruned}})
 	assert.Empty(t, out)
 }
+
+func TestNameThatOnlyLooksTemporaryIsKept(t *testing.T) {
+	r := &kindResource{root: objectType{kind: model.KindVPC}, members: []objectType{{kind: model.KindTier}}}
+	v := values{nameKey: "shop", mapKeyOf(model.KindTier): values{"web": values{}, "web-replacement": values{}}}
+	problems := diag.Diagnostics{{Resource: "Tier shop/web-replacement"}}
+	assert.Equal(t, problems, r.restoreNames(v, problems))
+}

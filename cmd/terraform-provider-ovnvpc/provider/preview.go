@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,8 +104,10 @@ func (p *preview) report(ctx context.Context, config values) {
 	case !isRejected:
 		p.resource.reportError(p.diagnostics, p.planned, "Cannot plan "+p.id().String(), err)
 	case !isIncomplete:
+		rejections := p.resource.restoreNames(p.planned, findProblems(err))
+		reason := cmp.Or(describeProblems(rejections), err.Error())
 		p.diagnostics.AddWarning("No preview of "+p.id().String(), fmt.Sprintf(
-			"The server rejects the change as things are now:\n\n%s\n\n%s", describeError(err), notChecked))
+			"The server rejects the change as things are now:\n\n%s\n\n%s", reason, notChecked))
 	}
 }
 

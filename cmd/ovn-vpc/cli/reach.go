@@ -12,8 +12,9 @@ import (
 
 const reachLong = `Show all traffic that the ACLs and security groups allow between tiers or
 attachments, and to or from peers and outside. Traffic that is not listed is blocked,
-with one exception: two guests that send to each other can pass each other's ingress
-rules. An egress rule stops them.
+with two exceptions. Basic traffic, such as ARP, DHCP and queries to the VPC's
+resolver, is always allowed. And two guests that send to each other can pass each
+other's ingress rules. An egress rule stops them.
 
 A row holds for each of its sources with each of its destinations. In a row, app
 means the whole tier, and group/web all members of a security group. app[admin+web]

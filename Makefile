@@ -79,14 +79,14 @@ with-ovn = $(if $(SUITE),[ $$UID = 0 ] || { echo 'make $@: OVN=$(OVN) needs root
 	version=$$($${OVN_VPC_TEST_ROOT:+chroot "$$OVN_VPC_TEST_ROOT"} ovn-northd --version); \
 	echo "== $@ on OVN $$(awk 'NR == 1 {print $$2}' <<<"$$version")";
 
-# SEED=N, LONG=1 and SLOWDOWN=N apply to all test targets: see test/support/testflag.
+# SEED=N, LONG=1 and SLOWDOWN=N apply to all test targets except test-readme: see test/support/testflag.
 SEED := $(OVN_VPC_TEST_SEED)
 LONG := $(OVN_VPC_TEST_LONG)
 export OVN_VPC_TEST_SEED := $(SEED)
 export OVN_VPC_TEST_LONG := $(LONG)
 SLOWDOWN := $(OVN_VPC_TEST_SLOWDOWN)
 export OVN_VPC_TEST_SLOWDOWN = $(SLOWDOWN)
-# FULL=1 applies to `make test`, its three parts and test-compat-short. All other targets always use the full level.
+# FULL=1 applies to `make test`, its three parts and test-compat-short. The other targets use the full level, except test-readme.
 FULL := $(OVN_VPC_TEST_FULL)
 export OVN_VPC_TEST_FULL := 1
 test test-namespaces test-internal test-rest test-compat-short: export OVN_VPC_TEST_FULL := $(FULL)

@@ -11,8 +11,9 @@ cd "$(dirname "$0")/.."
 suite=$1
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 user=reader
-# Debian gives this ID to nobody. A user of the machine with the same ID could take over our processes, and use their sudo rule.
+# Debian never assigns this ID. A user of the machine with the same ID could take over our processes, and use their sudo rule.
 user_id=65530
+unset TMPDIR # the new system lacks that directory
 
 # install_debian creates the system in $root. It downloads with the machine's settings, such as a proxy and its certificates.
 install_debian() {
@@ -37,7 +38,9 @@ add_user() {
 	git init --quiet --initial-branch=main "$home/ovn-vpc"
 
 	# Without Go's build cache, the commands would compile for minutes.
-	cp -r "$(go env GOCACHE)" "$home/.cache/go-build"
+	local go_cache
+	go_cache=$(go env GOCACHE)
+	[ ! -d "$go_cache" ] || cp -r "$go_cache" "$home/.cache/go-build"
 	chroot "$root" chown -R $user: /home/$user
 }
 

@@ -94,7 +94,9 @@ func (iface managedInterface) status() Status {
 	if since, err := time.Parse(time.RFC3339, ids[keySince]); err == nil {
 		s.Since = since
 	}
-	if s.Error == "" && iface.OFPort < 0 {
+
+	// Open vSwitch rejects typeClosed, as the agent intends.
+	if s.Error == "" && iface.OFPort < 0 && iface.Type != typeClosed {
 		s.Error = "Open vSwitch: " + iface.Error
 	}
 	return s

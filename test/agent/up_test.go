@@ -60,10 +60,10 @@ func (f *fixture) testFailedPlugIsNotUp(t *testing.T) {
 	readOnlySysctls := []string{"unshare", "--mount", "sh", "-c", `mount -o bind,ro /proc/sys /proc/sys && exec "$@"`, "sh"}
 	f.startWrappedAgent(t, 1, readOnlySysctls)
 	f.apply(t, attachmentYAML("broken", "web", "hv1", "plug: {type: tap}"))
-	require.True(t, pollUntil(func() bool {
-		i := f.managedInterfaces(t, 1)["broken"]
-		return i.OFPort > 0 && i.ExternalIDs["ovn-vpc:error"] != ""
-	}))
+	require.True(t, pollUntil(func() bool { return f.managedInterfaces(t, 1)["broken"].ExternalIDs["ovn-vpc:error"] != "" }))
+
+	// The kernel datapath would have opened the device by now, so only the missing iface-id keeps the port down there.
+	require.NotContains(t, f.managedInterfaces(t, 1)["broken"].ExternalIDs, "iface-id")
 	for range 2 { // ovn-controller reports a port as up one round after it has claimed it
 		require.NoError(t, f.lab.WaitHV(t.Context()))
 	}

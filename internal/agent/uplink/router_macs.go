@@ -149,8 +149,8 @@ func (c *Checker) checkMACBindings(ctx context.Context, n network, s socket, m *
 
 	var due []*routerMAC
 	for _, router := range routers {
-		// If a MAC dies that gateways have kept, those gateways must not wait for compareInterval. But they wait for the
-		// next pass: in a failover all MACs of the router are silent for a moment, and then work again.
+		// If a MAC dies that gateways have kept, compare in the next pass, without waiting for compareInterval. This pass
+		// would be too early: in a failover all MACs of the router are silent for a moment, and then work again.
 		if len(dead[router.address]) > 0 {
 			router.comparedAt = time.Time{}
 			continue

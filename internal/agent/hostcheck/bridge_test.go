@@ -10,14 +10,14 @@ import (
 )
 
 func TestAdviceNamesTheUDPPortOnlyIfItIsInUse(t *testing.T) {
-	// The kernel datapath reports the first error if another overlay has the port.
+	// The kernel datapath reports these errors.
 	const inUse = "could not add network device ovn-hv2-0 to ofproto (Address already in use)"
-	const other = "could not add network device ovn-hv2-0 to ofproto (Address family not supported by protocol)"
+	const other = "could not add network device ovn-hv2-0 to ofproto (Operation not permitted)"
 
 	for _, c := range []struct{ tunnelType, err, fix string }{
 		{tunnelType: "vxlan", err: inUse, fix: "UDP port 4789"},
 		{tunnelType: "geneve", err: inUse, fix: "UDP port 6081"},
-		{tunnelType: "vxlan", err: other, fix: "^read /var/log/openvswitch/ovs-vswitchd.log$"},
+		{tunnelType: "geneve", err: other, fix: "^read /var/log/openvswitch/ovs-vswitchd.log$"},
 	} {
 		var result check.Result
 		checkTunnels(&result, vswitchdb.Bridge{Interfaces: []vswitchdb.Interface{

@@ -1,6 +1,7 @@
 package plug
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -61,6 +62,8 @@ func (t *task) reopenInterface(ctx context.Context, iface managedInterface, ovsT
 		}
 	}
 
+	releaseSlot() // while ovs-vswitchd is stopped, new plugs would take all workers and delay unplugs
+
 	// Without this wait, a busy ovs-vswitchd could see both changes together, and keep the old socket.
 	waitCtx, cancel := context.WithTimeout(ctx, vswitchdTimeout)
 	defer cancel()
@@ -69,7 +72,8 @@ func (t *task) reopenInterface(ctx context.Context, iface managedInterface, ovsT
 		return ofport < 0, err
 	})
 	if err != nil {
-		return fmt.Errorf("waiting for ovs-vswitchd to close %s: %w", iface.Name, err)
+		// The deadline can interrupt a read, whose error would blame the database.
+		return fmt.Errorf("waiting for ovs-vswitchd to close %s: %w", iface.Name, cmp.Or(waitCtx.Err(), err))
 	}
 
 	return t.setType(ctx, iface, typeClosed, ovsType)

@@ -1,6 +1,7 @@
 package plug
 
 import (
+	"context"
 	"log/slog"
 	"testing"
 	"time"
@@ -38,4 +39,19 @@ func TestUnplugHoldsNoWorkerWhileItWaitsForOVN(t *testing.T) {
 	require.NoError(t, unplug.unplugInterface(ctx, iface, releaseSlot))
 	require.Equal(t, statePlugged, stateAtRelease, "the worker must be free before the first wait")
 	require.Nil(t, ovsdbtest.Must(ovs.ReadInterface(ctx, "tap")))
+}
+
+func TestPlugHoldsNoWorkerWhileItWaitsForVSwitchd(t *testing.T) {
+	client, _, transact := ovsdbtest.StartServer(t, nbdb.OpenVSwitch, "openvswitch/vswitch.ovsschema")
+	transact(ovsdbtest.InsertRow("Bridge", "b", `"name":"br"`), ovsdbtest.InsertRow("Open_vSwitch", "o", `"bridges":["named-uuid","b"]`))
+	ovs := vswitchdb.OpenVSwitch{Client: client}
+
+	// No ovs-vswitchd runs, so only the release of the worker cancels the wait.
+	ctx, releaseSlot := context.WithCancel(t.Context())
+	defer releaseSlot()
+	require.NoError(t, ovs.AddInterface(ctx, "br", vswitchdb.NewInterface{Name: "tap", Type: typeClosed}))
+	iface := managedInterface{Interface: *ovsdbtest.Must(ovs.ReadInterface(ctx, "tap"))}
+
+	plug := &task{session: &session{ovs: ovs}}
+	require.ErrorIs(t, plug.reopenInterface(ctx, iface, "", releaseSlot), context.Canceled)
 }

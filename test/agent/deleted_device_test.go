@@ -138,6 +138,7 @@ func (f *fixture) testRepluggedGuestsWork(t *testing.T) {
 	for _, name := range names {
 		f.waitUnplugged(t, 1, name)
 	}
+	require.NotContains(t, f.runOnHost(t, "ip link"), "vpc-host", "if ovs-vswitchd crashed now, the device would stay for good")
 
 	f.apply(t, plugs)
 	for name, old := range before {

@@ -344,7 +344,6 @@ func pollUntil(ctx context.Context, condition func() (bool, error)) error {
 }
 
 // removePlug removes the remaining parts of a plug. It skips unmanaged objects with the same names.
-// An internal port is only shut down; ovs-vswitchd deletes it when its row is deleted.
 func (k kernel) removePlug(cfg plugConfig, ifname string) error {
 	alias := k.aliasFor(cfg)
 	switch cfg.Plug.Type {
@@ -359,7 +358,11 @@ func (k kernel) removePlug(cfg plugConfig, ifname string) error {
 	case model.PlugTap:
 		return errors.Join(k.adoptTap(ifname, alias), ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)))
 	case model.PlugInternal:
-		return shutDownInternal(ifname, alias)
+		// The userspace datapath uses a persistent tap, which would stay for good if ovs-vswitchd were down now.
+		if k.userspace {
+			return ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias))
+		}
+		return shutDownInternal(ifname, alias) // ovs-vswitchd deletes the device when its row is deleted
 	}
 	return nil
 }

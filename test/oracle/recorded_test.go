@@ -128,6 +128,11 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	case len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives) && !isPredicted:
 		// Only the VPC of a server knows its attachment, so a plan reports the loss of that attachment there.
 		losesServerInPeer := was.Peer != nil && was.Peer != e.before.actual && after.Regular[0].Outcome == api.OutcomeNoHost
+		// If a longer route in that VPC hides the client's address, the client has never got a reply.
+		// The plan of that VPC then takes the client for a host behind the route, so it may miss the connection.
+		if losesServerInPeer && !was.Peer.RoutesToPeer(p.Src) {
+			return
+		}
 		if !losesServerInPeer || !e.isPredictedIn(was.Peer.Name, p) {
 			e.failf(p, "%s breaks, but that is not predicted: %s, then %s", c, was, after.Regular)
 		}

@@ -368,6 +368,11 @@ func (e *edit) checkFloatingIPChanges(diff *api.Difference, p oracle.Packet, see
 		if !path.Translated || path.Sender == nil || path.Sender == path.Receiver || !isCertain(path) {
 			continue
 		}
+		// A call that arrived in the same way before the edit gives no new access.
+		isSameCall := func(old oracle.Path) bool { return old.String() == path.String() && isCertain(old) }
+		if slices.ContainsFunc(e.before.listArrivals(p), isSameCall) {
+			continue
+		}
 		// If a tier route takes the call, the access in question is that to its next hop.
 		private := oracle.NewPacket(p.Src, cmp.Or(path.NextHop, path.Packet.Dst), path.Packet.Header)
 		fromSameTier := func(other oracle.Path) bool {

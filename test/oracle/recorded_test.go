@@ -122,8 +122,11 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 		canSend := path.Sender == nil || path.Sender.Enabled // a disabled attachment never holds a virtual IP
 		return canSend && isDenied(path)
 	})
+	// If no reply can return to a next hop because NAT is missing, a plan assumes that the next hop answers the call.
+	bypassesNAT := func(path oracle.Path) bool { return path.BypassesNAT }
+	endsAtNextHop := was.Diversion == oracle.DivertedOutbound && slices.ContainsFunc(was.Forward(), bypassesNAT)
 	switch {
-	case isDeniedSomewhere && !isDenied(was) && !isPredicted:
+	case isDeniedSomewhere && !isDenied(was) && !endsAtNextHop && !isPredicted:
 		e.failf(p, "%s is denied on a path, but that is not predicted: %s, then %s", c, was, after.Regular)
 	case len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives) && !isPredicted:
 		// Only the VPC of a server knows its attachment, so a plan reports the loss of that attachment there.

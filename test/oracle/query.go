@@ -162,7 +162,7 @@ func (v *VPC) Ask(p Packet) (answer Answer) {
 	// A packet that a tier route takes after NAT ends at the next hop, which does not have the private address.
 	isForDestination := func(path Path) bool { return path.Packet.Dst == p.Dst && path.Diversion == NotDiverted }
 	for _, s := range slices.Concat(regular, forging) {
-		for _, public := range v.listPublicForms(p) {
+		for _, public := range v.ListPublicForms(p) {
 			answer.Translated = append(answer.Translated, filter(v.send(s, public), isForDestination)...)
 		}
 		if s.Guest != nil && s.Guest.Tier.VPC == v {
@@ -183,8 +183,8 @@ func (v *VPC) send(s Sender, p Packet) []Path {
 	return paths
 }
 
-// listPublicForms returns the packets that a floating IP or a service may translate to a packet.
-func (v *VPC) listPublicForms(p Packet) (packets []Packet) {
+// ListPublicForms returns the packets that a floating IP or a service may translate to a packet.
+func (v *VPC) ListPublicForms(p Packet) (packets []Packet) {
 	for _, f := range v.floatingIPs {
 		if f.private == p.Dst {
 			packets = append(packets, NewPacket(p.Src, f.public, p.Header))

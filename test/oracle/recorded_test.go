@@ -115,7 +115,8 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 		return
 	}
 	// An outside client with several ways to its server counts as using all of them.
-	hasOneWay := c.Client.Attachment != "" || len(before.Translated) == 0 && !was.Translated
+	mayUseNAT := was.Translated || len(before.Translated) > 0 || e.before.isDivertedAfterNAT(p)
+	hasOneWay := c.Client.Attachment != "" || !mayUseNAT
 	takesSameWay := hasOneWay && len(after.Regular) == 1 && after.Regular[0].String() == was.String()
 	blamesRule := len(denial.By) > 0 && !strings.Contains(denial.Reason, "(the replies)")
 	isDeniedSomewhere := slices.ContainsFunc(after.Regular, func(path oracle.Path) bool {
@@ -148,6 +149,14 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	default:
 		seen["loses its path"]++
 	}
+}
+
+// isDivertedAfterNAT reports whether destination NAT turns another packet into p, and a tier route then takes it.
+// Answer.Translated omits such a path, because it ends at the next hop.
+func (f *fixture) isDivertedAfterNAT(p oracle.Packet) bool {
+	return slices.ContainsFunc(f.actual.ListPublicForms(p), func(public oracle.Packet) bool {
+		return slices.ContainsFunc(f.actual.Ask(public).Regular, isDiverted)
+	})
 }
 
 // isDenied reports whether a packet is dropped or rejected on a path, or after the next hop of a tier route has sent it on.

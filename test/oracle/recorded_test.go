@@ -52,9 +52,7 @@ func (f *fixture) recordConnection(p oracle.Packet) (api.Connection, bool) {
 	if path.ToResolver || !path.LeavesSender() || !p.Src.IsGlobalUnicast() || !p.Dst.IsGlobalUnicast() {
 		return api.Connection{}, false
 	}
-	// A peer gets no replies if a longer route hides its address, so it cannot establish a connection.
-	isFromPeer := path.Sender != nil && path.Sender.Tier.VPC != f.actual
-	if isFromPeer && !f.actual.RoutesToPeer(p.Src) {
+	if f.isFromHiddenPeer(path, p) {
 		return api.Connection{}, false
 	}
 	describe := func(a netip.Addr, g *oracle.Guest) api.ConnectionEndpoint {
@@ -92,6 +90,13 @@ func (f *fixture) recordConnection(p oracle.Packet) (api.Connection, bool) {
 	return c, true
 }
 
+// isFromHiddenPeer reports whether a path starts in a peer, although a longer route leads the packet's source elsewhere.
+// That peer gets no replies, so it cannot establish a connection.
+func (f *fixture) isFromHiddenPeer(path oracle.Path, p oracle.Packet) bool {
+	isFromPeer := path.Sender != nil && path.Sender.Tier.VPC != f.actual
+	return isFromPeer && !f.actual.RoutesToPeer(p.Src)
+}
+
 func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[api.Connection]api.DeniedConnection, seen coverage) {
 	denial, isPredicted := denials[c]
 	before := e.before.actual.Ask(p)
@@ -121,7 +126,7 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	blamesRule := len(denial.By) > 0 && !strings.Contains(denial.Reason, "(the replies)")
 	isDeniedSomewhere := slices.ContainsFunc(after.Regular, func(path oracle.Path) bool {
 		canSend := path.Sender == nil || path.Sender.Enabled // a disabled attachment never holds a virtual IP
-		return canSend && isDenied(path)
+		return canSend && !e.after.isFromHiddenPeer(path, p) && isDenied(path)
 	})
 	// If no reply can return to a next hop because NAT is missing, a plan assumes that the next hop answers the call.
 	bypassesNAT := func(path oracle.Path) bool { return path.BypassesNAT }

@@ -20,11 +20,13 @@ var recoveryTimeout = testflag.Scale(3 * time.Minute)
 var pingTimeout = testflag.Scale(20 * time.Second)
 
 // testGuestsRecoverAfterRestart restarts hv1 in several ways. Its guests must regain connectivity
-// to and from hv2, and serve HTTP again, without intervention.
+// to and from hv2, and serve HTTP again, without intervention. The server must find hv1 at the same MAC.
 func testGuestsRecoverAfterRestart(t *testing.T) {
 	l, err := compose.Open(t.Context(), repoRoot)
 	require.NoError(t, err)
 	require.NoError(t, l.Close()) // The restart would break the RPC connection to hv1.
+	originalMAC := readUnderlayMAC(t, l, "hv1")
+
 	for name, commands := range map[string][][]string{
 		"restarted":            {{"restart", "hv1"}},
 		"killed":               {{"kill", "hv1"}, {"start", "hv1"}},
@@ -41,6 +43,7 @@ func testGuestsRecoverAfterRestart(t *testing.T) {
 			page, err := l.RunCurl(t.Context(), "-sS", "--max-time", "1", "--retry", "30", "--retry-delay", "1", "--retry-all-errors", "203.0.113.21")
 			require.NoError(t, err)
 			require.Equal(t, "Hello from www-1 to 203.0.113.1\n", page)
+			require.Equal(t, originalMAC, readUnderlayMAC(t, l, "hv1"))
 		})
 	}
 }
@@ -78,6 +81,13 @@ func waitForPing(t *testing.T, l *compose.Lab, hypervisor, guest, address string
 		_, err := l.Compose(ctx, "exec", "-T", hypervisor, "ip", "netns", "exec", guest, "ping", "-n", "-c1", "-W1", address)
 		return err == nil
 	}, recoveryTimeout, 100*time.Millisecond, "%s on %s does not reach %s", guest, hypervisor, address)
+}
+
+func readUnderlayMAC(t *testing.T, l *compose.Lab, hypervisor string) string {
+	t.Helper()
+	mac, err := l.Compose(t.Context(), "exec", "-T", hypervisor, "cat", "/sys/class/net/br-phy/address")
+	require.NoError(t, err)
+	return mac
 }
 
 func getAddress(t *testing.T, l *compose.Lab, attachment string) string {

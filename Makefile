@@ -192,7 +192,7 @@ STAGES := lint docs-site test-namespaces test-internal test-rest test-readme tes
 test-all: ## run or resume all stages in long mode, with a fixed seed; STAGES=... selects (root)
 	@SEED='$(SEED)' OVN=$(MAIN_OVN) hack/test-all.sh $(STAGES)
 
-# Each package searches on its own, in rounds of a few minutes. With these few cases, no test demands that every outcome occurs.
+# Each package searches on its own. With these few cases, no test demands that every outcome occurs.
 MINUTES := 60
 SEARCH_oracle := -cases 4
 SEARCH_pipeline := -cases 8 -run TestPipelineAgreesWithOVN

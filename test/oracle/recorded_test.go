@@ -52,7 +52,7 @@ func (f *fixture) recordConnection(p oracle.Packet) (api.Connection, bool) {
 	if path.ToResolver || !path.LeavesSender() || !p.Src.IsGlobalUnicast() || !p.Dst.IsGlobalUnicast() {
 		return api.Connection{}, false
 	}
-	if f.isFromHiddenPeer(path, p) {
+	if f.isFromPeerWithoutReturnRoute(path, p) {
 		return api.Connection{}, false
 	}
 	describe := func(a netip.Addr, g *oracle.Guest) api.ConnectionEndpoint {
@@ -90,9 +90,9 @@ func (f *fixture) recordConnection(p oracle.Packet) (api.Connection, bool) {
 	return c, true
 }
 
-// isFromHiddenPeer reports whether a path starts in a peer, although a longer route leads the packet's source elsewhere.
-// That peer gets no replies, so it cannot establish a connection.
-func (f *fixture) isFromHiddenPeer(path oracle.Path, p oracle.Packet) bool {
+// isFromPeerWithoutReturnRoute reports whether a path starts in a peer, although a more specific route
+// leads the packet's source elsewhere. That peer gets no replies, so it cannot establish a connection.
+func (f *fixture) isFromPeerWithoutReturnRoute(path oracle.Path, p oracle.Packet) bool {
 	isFromPeer := path.Sender != nil && path.Sender.Tier.VPC != f.actual
 	return isFromPeer && !f.actual.RoutesToPeer(p.Src)
 }
@@ -126,7 +126,7 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	blamesRule := len(denial.By) > 0 && !strings.Contains(denial.Reason, "(the replies)")
 	isDeniedSomewhere := slices.ContainsFunc(after.Regular, func(path oracle.Path) bool {
 		canSend := path.Sender == nil || path.Sender.Enabled // a disabled attachment never holds a virtual IP
-		return canSend && !e.after.isFromHiddenPeer(path, p) && isDenied(path)
+		return canSend && !e.after.isFromPeerWithoutReturnRoute(path, p) && isDenied(path)
 	})
 	// If no reply can return to a next hop because NAT is missing, a plan assumes that the next hop answers the call.
 	bypassesNAT := func(path oracle.Path) bool { return path.BypassesNAT }
@@ -137,8 +137,8 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	case len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives) && !isPredicted:
 		// Only the VPC of a server knows its attachment, so a plan reports the loss of that attachment there.
 		losesServerInPeer := was.Peer != nil && was.Peer != e.before.actual && after.Regular[0].Outcome == api.OutcomeNoHost
-		// If a longer route in that VPC hides the client's address, the client has never got a reply.
-		// The plan of that VPC then takes the client for a host behind the route, so it may miss the connection.
+		// If the server's VPC routes the client's address elsewhere, the client has never received a reply.
+		// The plan of the server's VPC takes the client for a host behind that route, and may miss the connection.
 		if losesServerInPeer && !was.Peer.RoutesToPeer(p.Src) {
 			return
 		}
@@ -159,8 +159,9 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 // isDivertedAfterNAT reports whether destination NAT turns another packet into p, and a tier route then takes it.
 // Answer.Translated omits such a path, because it ends at the next hop.
 func (f *fixture) isDivertedAfterNAT(p oracle.Packet) bool {
+	isDivertedForDestination := func(path oracle.Path) bool { return path.Packet.Dst == p.Dst && isDiverted(path) }
 	return slices.ContainsFunc(f.actual.ListPublicForms(p), func(public oracle.Packet) bool {
-		return slices.ContainsFunc(f.actual.Ask(public).Regular, isDiverted)
+		return slices.ContainsFunc(f.actual.Ask(public).Regular, isDivertedForDestination)
 	})
 }
 

@@ -110,7 +110,7 @@ func (path Path) Bypass() []Path {
 	return path.Entry.VPC.deliver(path, path.Packet.Dst)
 }
 
-// Forward returns the paths on which the next hop of a tier route passes on an inbound packet that it has received.
+// Forward returns the paths on which the next hop of a tier route passes on a packet that it has received.
 func (path Path) Forward() []Path {
 	p := path.Packet
 	return path.Receiver.sendToRouter(Path{Sender: path.Receiver, Packet: p, source: p.Src, Routed: true, Translated: path.Translated})

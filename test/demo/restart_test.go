@@ -20,7 +20,7 @@ var recoveryTimeout = testflag.Scale(3 * time.Minute)
 var pingTimeout = testflag.Scale(20 * time.Second)
 
 // testGuestsRecoverAfterRestart restarts hv1 in several ways. Its guests must regain connectivity
-// to and from hv2, and serve HTTP again, without intervention. The server must find hv1 at the same MAC.
+// to and from hv2, and serve HTTP again, without intervention. hv1 must keep its underlay MAC.
 func testGuestsRecoverAfterRestart(t *testing.T) {
 	l, err := compose.Open(t.Context(), repoRoot)
 	require.NoError(t, err)

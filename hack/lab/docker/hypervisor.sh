@@ -27,7 +27,7 @@ ovs-vsctl --no-wait set Open_vSwitch . \
 address=$(ip -o -4 address show dev eth0 | awk '{print $4}')
 gateway=$(ip -4 route show default | awk '{print $3; exit}')
 disable_checksum_offload eth0
-# Without hwaddr, br-phy would get a new MAC at each start. The server could then keep the old MAC
+# Without hwaddr, br-phy would get a new MAC at each start. The ovn-vpc server could then keep the old MAC
 # for half a minute after a restart, and get no answer from the agent.
 mac=$(printf '02:00:00:00:00:%02x' "${LAB_ADDRESS##*.}")
 ovs-vsctl --timeout=30 add-br br-phy -- set Bridge br-phy datapath_type=netdev other_config:hwaddr="$mac" \

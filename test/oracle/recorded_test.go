@@ -125,8 +125,7 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	takesSameWay := hasOneWay && len(after.Regular) == 1 && after.Regular[0].String() == was.String()
 	blamesRule := len(denial.By) > 0 && !strings.Contains(denial.Reason, "(the replies)")
 	isDeniedSomewhere := slices.ContainsFunc(after.Regular, func(path oracle.Path) bool {
-		canSend := path.Sender == nil || path.Sender.Enabled // a disabled attachment never holds a virtual IP
-		return canSend && !e.after.isFromPeerWithoutReturnRoute(path, p) && isDenied(path)
+		return !needsDisabledHolder(path) && !e.after.isFromPeerWithoutReturnRoute(path, p) && isDenied(path)
 	})
 	// If no reply can return to a next hop because NAT is missing, a plan assumes that the next hop answers the call.
 	bypassesNAT := func(path oracle.Path) bool { return path.BypassesNAT }
@@ -154,6 +153,20 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	default:
 		seen["loses its path"]++
 	}
+}
+
+// needsDisabledHolder reports whether a disabled attachment sends on a path, or receives for an address that is not its own.
+// No packet takes such a path, because a disabled attachment never holds a virtual IP.
+func needsDisabledHolder(path oracle.Path) bool {
+	if path.Sender != nil && !path.Sender.Enabled {
+		return true
+	}
+
+	receiver := path.Receiver
+	if receiver == nil || receiver.Enabled || path.NextHop.IsValid() {
+		return false
+	}
+	return !slices.Contains(receiver.Addresses, path.Packet.Dst)
 }
 
 // isDivertedAfterNAT reports whether destination NAT turns another packet into p, and a tier route then takes it.

@@ -127,11 +127,13 @@ func (e *edit) checkPrediction(c api.Connection, p oracle.Packet, denials map[ap
 	isDeniedSomewhere := slices.ContainsFunc(after.Regular, func(path oracle.Path) bool {
 		return !needsDisabledHolder(path) && !e.after.isFromPeerWithoutReturnRoute(path, p) && isDenied(path)
 	})
-	// If no reply can return to a next hop because NAT is missing, a plan assumes that the next hop answers the call.
+	// A call that lacked NAT behind its next hop can have worked only if the next hop translated or answered it.
+	// So a plan lists nothing if the router now drops the untranslated packets.
 	bypassesNAT := func(path oracle.Path) bool { return path.BypassesNAT }
-	endsAtNextHop := was.Diversion == oracle.DivertedOutbound && slices.ContainsFunc(was.Forward(), bypassesNAT)
+	lackedNAT := was.Diversion == oracle.DivertedOutbound && slices.ContainsFunc(was.Forward(), bypassesNAT)
+	stillLacksNAT := lackedNAT && slices.ContainsFunc(after.Regular, isDroppedForMissingNAT)
 	switch {
-	case isDeniedSomewhere && !isDenied(was) && !endsAtNextHop && !isPredicted:
+	case isDeniedSomewhere && !isDenied(was) && !stillLacksNAT && !isPredicted:
 		e.failf(p, "%s is denied on a path, but that is not predicted: %s, then %s", c, was, after.Regular)
 	case len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives) && !isPredicted:
 		// Only the VPC of a server knows its attachment, so a plan reports the loss of that attachment there.
@@ -167,6 +169,17 @@ func needsDisabledHolder(path oracle.Path) bool {
 		return false
 	}
 	return !slices.Contains(receiver.Addresses, path.Packet.Dst)
+}
+
+// isDroppedForMissingNAT reports whether a next hop would pass a packet on to a floating IP with its private source,
+// which the router drops on the way to the next hop of a second tier route.
+func isDroppedForMissingNAT(path oracle.Path) bool {
+	if path.Diversion != oracle.DivertedOutbound || !path.Arrives() {
+		return false
+	}
+	return slices.ContainsFunc(path.Forward(), func(next oracle.Path) bool {
+		return next.BypassesNAT && next.Diversion == oracle.DivertedInbound && next.Receiver == nil
+	})
 }
 
 // isDivertedAfterNAT reports whether destination NAT turns another packet into p, and a tier route then takes it.

@@ -24,18 +24,6 @@ type allocatable interface {
 	isAllocated() bool
 }
 
-// Inherit returns a copy of r with the manager, request, creation time and allocated values of its stored version.
-func (r *Resource) Inherit(old *Resource) *Resource {
-	merged := *r
-	merged.Manager = old.Manager
-	merged.Request = old.Request
-	merged.CreationTime = old.CreationTime
-	if spec, ok := r.Spec.(allocatable); ok {
-		merged.Spec = spec.inherit(old)
-	}
-	return &merged
-}
-
 // Allocator chooses unclaimed addresses for the resources of one operation. The planner calls Allocate for each
 // resource that it writes, and the hook allocate of that kind calls back into helpers such as pickAddress.
 //

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"maps"
 	"strings"
 	"time"
 
@@ -147,4 +148,40 @@ func sameRecord(a, b *entry) bool {
 		}
 	}
 	return (a == nil) == (b == nil)
+}
+
+func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
+	b.updates = append(b.updates, recordUpdate{id, before, after})
+	b.updateFormat(id.Kind) // also for a deletion, whose revision holds the spec
+
+	switch {
+	case id.Kind.Lifecycle() == model.Runtime:
+		// Runtime resources have no marker.
+	case after == nil:
+		b.Delete(markerKey(id), classClaim) // this class adds no precondition; that of the record suffices
+	case before == nil:
+		maps.Copy(b.editFields(markerKey(id)), b.snap.store.labels(ClassState, id.Scope()))
+	}
+
+	if after == nil {
+		b.Delete(recordKey(id), ClassState)
+		return
+	}
+
+	spec, err := model.MarshalStored(after)
+	b.err = errors.Join(b.err, err)
+	fields := b.editWithPrecondition(recordKey(id), ClassState, id.Scope())
+	fields[fieldSpec] = string(spec)
+	fields[fieldManager] = after.Manager
+	fields[fieldCreated] = after.CreationTime.Format(time.RFC3339Nano)
+
+	// The optional fields must not keep their old values.
+	delete(fields, fieldRequest)
+	if after.Request != "" {
+		fields[fieldRequest] = after.Request
+	}
+	delete(fields, fieldState)
+	if state := after.State.Marshal(); state != "" {
+		fields[fieldState] = state
+	}
 }

@@ -18,8 +18,8 @@ const (
 	formatKey = "format"
 	// formatVersion must increase with a release that adds a field or a value to a stored kind. An older
 	// binary would otherwise report such records as corrupt.
-	formatVersion = 3
-	// firstReleasedFormat is the format of version 0.1.0. Only development builds wrote older formats.
+	formatVersion = 4
+	// firstReleasedFormat is the oldest format that this binary reads. Only development builds wrote older formats.
 	firstReleasedFormat = 3
 )
 

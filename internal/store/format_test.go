@@ -17,7 +17,6 @@ import (
 const formatAdvice = `The stored fields differ from %s, which -update deliberately does not write.
 If a release has format %d, increase formatVersion and rename the file. A new kind alone needs no new format.
 Then edit the file. Records with a removed field or value must remain readable.
-The first new format also needs a test that a write raises the format of an older database.
 
 If a new field or value affects traffic, teach it to the analysis (internal/analysis) and to the oracle (test/oracle).
 No other test notices that both ignore it. See "Adding a field" in docs/contributing/extending.md.`

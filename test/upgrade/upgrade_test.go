@@ -3,7 +3,8 @@
 // Each directory in testdata is a fixture, which make-fixture.sh has created:
 //
 //	examples.yaml     the examples of that version, which it applied before testdata/allocated-*.yaml
-//	nb.db.gz          the resulting northbound database
+//	nb.db.gz          the resulting northbound database, which also has the VPC of testdata/teams.yaml
+//	pruned.txt        the resources that its prune with teams.yaml would delete, as "MANAGER KIND NAME"
 //	export.yaml       its output of "export"
 //	history.json      its output of "history allocated -o json"
 //	revision-1.yaml   its output of "history allocated --show 1"
@@ -16,6 +17,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -35,6 +37,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/hosts"
 	"github.com/ovn-vpc/ovn-vpc/test/support/nbdump"
@@ -97,12 +100,11 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 		assertKept(t, oldRows, newRows)
 		assertKept(t, oldBindings, ovn.listPortBindings(t))
 	})
-	t.Run("RowsAndFormatEqualThoseOfANewInstallation", func(t *testing.T) {
-		fresh := newInstallation(t, binary)
+
+	fresh := newInstallation(t, binary)
+	t.Run("RowsEqualThoseOfANewInstallation", func(t *testing.T) {
 		fresh.run(t, "ovn-vpc apply -f "+writeTempFile(t, export)+" --override-expectations --wait sb")
 		assert.Equal(t, fresh.dump(t, translate.Tables()...), ovn.dump(t, translate.Tables()...))
-		const printFormat = "ovn-nbctl find Copp name=ovn-vpc/default/format | grep -oE 'version..:[0-9]+'"
-		assert.Equal(t, fresh.run(t, printFormat), ovn.run(t, printFormat))
 	})
 	t.Run("ExpectationsHold", func(t *testing.T) {
 		ovn.run(t, "ovn-vpc verify")
@@ -126,6 +128,36 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 		remaining := ovn.listStableValues(t)
 		assert.Less(t, len(remaining), len(newRows), "the rollback deletes a tier")
 		assertKept(t, remaining, newRows)
+	})
+	t.Run("ChangeRecordsTheNewFormat", func(t *testing.T) {
+		const printFormat = "ovn-nbctl find Copp name=ovn-vpc/default/format | grep -oE 'version..:[0-9]+'"
+		assert.Equal(t, fresh.run(t, printFormat), ovn.run(t, printFormat))
+	})
+	t.Run("ReleasedAddressesAreTakenLast", func(t *testing.T) {
+		ovn.run(t, "ovn-vpc create attachment teams/new --set tier=small")
+		assert.Contains(t, ovn.run(t, "ovn-vpc get attachment teams/new -o yaml"), "10.202.2.6")
+		ovn.run(t, "ovn-vpc delete attachment teams/new")
+	})
+	t.Run("FirstPruneDeletesNoMoreThanTheOldVersion", func(t *testing.T) {
+		prunedByOld := slices.Collect(strings.Lines(readFile(t, fixture, "pruned.txt")))
+		structure := writeTempFile(t, readFile(t, "testdata", "teams.yaml"))
+
+		var pruned []string
+		for _, manager := range []string{"team-b", "server", "orchestrator", "cli", "cli-create"} {
+			var result api.Result
+			output := ovn.run(t, "ovn-vpc apply --prune -o json -f "+structure+" --manager "+manager)
+			require.NoError(t, json.Unmarshal([]byte(output), &result))
+			for _, vpc := range result.VPCs {
+				for _, change := range vpc.Changes {
+					if change.Action == api.ActionDelete {
+						pruned = append(pruned, fmt.Sprintln(manager, change.Kind, change.Name))
+					}
+				}
+			}
+		}
+
+		assert.Subset(t, prunedByOld, pruned)
+		assert.Contains(t, pruned, "cli Attachment applied\n", "the files of the old version still count")
 	})
 }
 

@@ -404,6 +404,15 @@ spec:
   mtu: 1442
 ---
 apiVersion: ovn-vpc/v1
+kind: VPC
+metadata:
+  name: teams
+spec:
+  cidrs: [10.202.0.0/16]
+  distributedRouting: true
+  mtu: 1442
+---
+apiVersion: ovn-vpc/v1
 kind: AddressGroup
 metadata:
   name: offices
@@ -1466,6 +1475,32 @@ spec:
     leaseTime: 3600
 ---
 apiVersion: ovn-vpc/v1
+kind: Tier
+metadata:
+  name: app
+  vpc: teams
+spec:
+  cidrs: [10.202.1.0/24]
+  gatewayAddresses: [10.202.1.1]
+  acl: default-allow
+  dhcp:
+    enabled: true
+    leaseTime: 3600
+---
+apiVersion: ovn-vpc/v1
+kind: Tier
+metadata:
+  name: small
+  vpc: teams
+spec:
+  cidrs: [10.202.2.0/29]
+  gatewayAddresses: [10.202.2.1]
+  acl: default-allow
+  dhcp:
+    enabled: true
+    leaseTime: 3600
+---
+apiVersion: ovn-vpc/v1
 kind: SecurityGroup
 metadata:
   name: web
@@ -2285,6 +2320,97 @@ spec:
   enabled: true
 ---
 apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata:
+  name: applied
+  vpc: teams
+spec:
+  tier: app
+  addresses: [10.202.1.82]
+  mac: 0a:58:0a:ca:01:52
+  interfaceID: teams/applied
+  portSecurity: true
+  enabled: true
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata:
+  name: applied-by-b
+  vpc: teams
+spec:
+  tier: app
+  addresses: [10.202.1.66]
+  mac: 0a:58:0a:ca:01:42
+  interfaceID: teams/applied-by-b
+  portSecurity: true
+  enabled: true
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata:
+  name: applied-by-rest
+  vpc: teams
+spec:
+  tier: app
+  addresses: [10.202.1.250]
+  mac: 0a:58:0a:ca:01:fa
+  interfaceID: teams/applied-by-rest
+  portSecurity: true
+  enabled: true
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata:
+  name: created
+  vpc: teams
+spec:
+  tier: app
+  addresses: [10.202.1.228]
+  mac: 0a:58:0a:ca:01:e4
+  interfaceID: teams/created
+  portSecurity: true
+  enabled: true
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata:
+  name: orchestrated
+  vpc: teams
+spec:
+  tier: app
+  addresses: [10.202.1.207]
+  mac: 0a:58:0a:ca:01:cf
+  interfaceID: teams/orchestrated
+  portSecurity: true
+  enabled: true
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata:
+  name: posted
+  vpc: teams
+spec:
+  tier: app
+  addresses: [10.202.1.12]
+  mac: 0a:58:0a:ca:01:0c
+  interfaceID: teams/posted
+  portSecurity: true
+  enabled: true
+---
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata:
+  name: put
+  vpc: teams
+spec:
+  tier: app
+  addresses: [10.202.1.165]
+  mac: 0a:58:0a:ca:01:a5
+  interfaceID: teams/put
+  portSecurity: true
+  enabled: true
+---
+apiVersion: ovn-vpc/v1
 kind: VirtualIP
 metadata:
   name: app
@@ -2542,6 +2668,18 @@ spec:
   snat: true
 ---
 apiVersion: ovn-vpc/v1
+kind: Gateway
+metadata:
+  name: internet
+  vpc: teams
+spec:
+  network: allocated
+  type: public
+  addresses: [198.18.0.115, '2001:db8:900::de']
+  mac: 0e:5a:c6:12:00:73
+  snat: true
+---
+apiVersion: ovn-vpc/v1
 kind: FloatingIP
 metadata:
   name: mail
@@ -2639,6 +2777,17 @@ spec:
   attachment: vpn
   gateway: internet
   network: transit
+---
+apiVersion: ovn-vpc/v1
+kind: FloatingIP
+metadata:
+  name: orchestrated
+  vpc: teams
+spec:
+  address: 198.18.0.38
+  attachment: orchestrated
+  gateway: internet
+  network: allocated
 ---
 apiVersion: ovn-vpc/v1
 kind: PortForward

@@ -91,6 +91,9 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 	if hasFatal(diags) || hasSyntaxError {
 		return nil, nil, loadError(diags)
 	}
+	if c.boolParam("prune") {
+		diags = manifest.RejectEmpty(diags)
+	}
 
 	for _, r := range set.Resources {
 		isShared := r.Kind.Lifecycle() == model.Shared

@@ -130,27 +130,28 @@ func (l *loader) loadInput(input Input) {
 		return
 	}
 
-	before := len(l.set.Resources) + len(l.diags)
 	chunks := splitChunks(input)
 	if !l.checkDocumentCount(input.Name, len(chunks)) {
 		return
 	}
 
+	hasDocuments := false // "items: []" is a document, but comments are not
 	for _, c := range chunks {
 		if l.shouldStop() {
 			return
 		}
 		docs, diags := c.parseDocuments()
+		hasDocuments = hasDocuments || len(docs) > 0 || len(diags) > 0
 		for _, doc := range docs {
 			l.loadDocument(doc)
 		}
 		l.report(diags...)
 	}
 
-	if len(l.set.Resources)+len(l.diags) == before {
+	if !hasDocuments {
 		l.report(diag.Diagnostic{
 			Severity: diag.LevelWarning, File: input.Name, Line: 1, Column: 1,
-			Problem: "no resources found", Fix: "check that this is the intended file",
+			Problem: problemNoResources, Fix: "check that this is the intended file",
 		})
 	}
 }

@@ -18,7 +18,8 @@ const MaxFileSize = 64 << 20
 
 // ReadPaths reads files, directories and, for the path "-", stdin. It searches directories
 // recursively and in lexical order for *.yaml, *.yml and *.json, skipping names that start with a
-// dot and *.schema.json. It continues after an error and returns the inputs that it could read.
+// dot and *.schema.json. It follows symbolic links, and reads each file of a directory only once.
+// It continues after an error and returns the inputs that it could read.
 func ReadPaths(paths []string, stdin io.Reader) ([]Input, diag.Diagnostics) {
 	r := &pathReader{stdin: stdin}
 	for _, path := range paths {
@@ -31,6 +32,9 @@ type pathReader struct {
 	stdin  io.Reader // nil after it has been read
 	inputs []Input
 	diags  diag.Diagnostics
+
+	// visited has the real paths of the files and directories that the current directory has led to. It ends loops of links.
+	visited map[string]bool
 }
 
 func (r *pathReader) report(level diag.Level, file, problem, fix string) {
@@ -51,7 +55,7 @@ func (r *pathReader) readPath(path string) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
-		r.reportError(path, err)
+		r.reportUnresolved(path, err)
 	case info.IsDir():
 		r.readDirectory(path)
 	default:
@@ -92,46 +96,90 @@ func (r *pathReader) readAll(name string, source io.Reader) {
 
 func (r *pathReader) readDirectory(root string) {
 	before := len(r.inputs) + len(r.diags)
-	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
-		fullPath := filepath.Join(root, filepath.FromSlash(name))
-		switch {
-		case err != nil:
-			r.reportError(fullPath, err)
-			return nil
-		case name == ".", strings.HasSuffix(name, ".schema.json"):
-			return nil
-		case strings.HasPrefix(entry.Name(), "."):
-			if entry.IsDir() {
-				return fs.SkipDir
-			}
-			return nil
-		}
-
-		if HasSpecExtension(name) && isRegularFile(fullPath, entry) {
-			r.readFile(fullPath)
-		}
-		return nil
-	})
-	if err != nil {
-		r.reportError(root, err)
-	}
+	r.visited = map[string]bool{}
+	r.walk(root)
 
 	if len(r.inputs)+len(r.diags) == before {
-		r.report(diag.LevelWarning, root, "no *.yaml, *.yml or *.json files found", "check that this is the intended directory")
+		r.report(diag.LevelWarning, root, problemNoFiles, "check that this is the intended directory")
 	}
+}
+
+// walk reads the spec files at or below a path.
+func (r *pathReader) walk(path string) {
+	// A dangling link is an error whatever its name, because its target may have been a directory of specs.
+	info, err := os.Stat(path)
+	if err != nil {
+		r.reportUnresolved(path, err)
+		return
+	}
+	if !info.IsDir() && !HasSpecExtension(path) {
+		return
+	}
+
+	realPath, err := resolvePath(path)
+	if err != nil {
+		r.reportError(path, err)
+		return
+	}
+	if r.visited[realPath] {
+		return
+	}
+
+	switch {
+	case info.IsDir():
+		r.visited[realPath] = true
+		r.walkEntries(path)
+	case info.Mode().IsRegular():
+		r.visited[realPath] = true
+		r.readFile(path)
+	default: // reading a pipe or a device could block
+		r.report(diag.LevelWarning, path, problemNotRegular, "replace it with a file")
+	}
+}
+
+func (r *pathReader) walkEntries(dir string) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		r.reportError(dir, err)
+		return
+	}
+
+	// Kubernetes mounts a ConfigMap as hidden directories, such as "..data", and a visible link to each of their entries.
+	for _, entry := range entries {
+		name := entry.Name()
+		if !strings.HasPrefix(name, ".") && !strings.HasSuffix(name, ".schema.json") {
+			r.walk(filepath.Join(dir, name))
+		}
+	}
+}
+
+// reportUnresolved reports an error of os.Stat. For a symbolic link, it names the target.
+func (r *pathReader) reportUnresolved(path string, err error) {
+	target, linkErr := os.Readlink(path)
+	if linkErr != nil || !errors.Is(err, fs.ErrNotExist) {
+		r.reportError(path, err)
+		return
+	}
+	r.report(diag.LevelError, path, fmt.Sprintf("the link's target %q does not exist", target), "restore the target, or remove the link")
+}
+
+// resolvePath returns the absolute path of a file, without symbolic links.
+func resolvePath(path string) (string, error) {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil || filepath.IsAbs(resolved) {
+		return resolved, err
+	}
+
+	// The working directory may itself have been entered through a link.
+	dir, err := os.Getwd()
+	if err != nil {
+		return "", err
+	}
+	dir, err = filepath.EvalSymlinks(dir)
+	return filepath.Join(dir, resolved), err
 }
 
 // HasSpecExtension reports whether a path ends in .yaml, .yml or .json, in any case.
 func HasSpecExtension(path string) bool {
 	return slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(path)))
-}
-
-// isRegularFile reports whether entry is a regular file or a symbolic link to one. Reading a pipe or
-// device could block.
-func isRegularFile(fullPath string, entry fs.DirEntry) bool {
-	if entry.Type()&fs.ModeSymlink == 0 {
-		return entry.Type().IsRegular()
-	}
-	info, err := os.Stat(fullPath)
-	return err != nil || info.Mode().IsRegular() // a dangling link is reported when it is opened
 }

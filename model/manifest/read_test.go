@@ -56,3 +56,78 @@ func TestReadPaths(t *testing.T) {
 	_, diags = manifest.ReadPaths([]string{"-"}, iotest.ErrReader(errors.New("broken")))
 	require.Contains(t, diags.String(), "<stdin>: error: cannot read: broken")
 }
+
+func TestReadPathsFollowsLinks(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		files   []string
+		links   map[string]string // targets by path
+		want    []string
+		problem string
+	}{
+		{
+			name:  "directory",
+			files: []string{"net/vpc.yaml", "shared/web.yaml"},
+			links: map[string]string{"net/guests": "../shared"},
+			want:  []string{"net/guests/web.yaml", "net/vpc.yaml"},
+		},
+		{
+			name:  "loops and second names",
+			files: []string{"net/a/web.yaml"},
+			links: map[string]string{"net/a/up": "..", "net/a/top": "../..", "net/b": "a", "net/c.yaml": "a/web.yaml"},
+			want:  []string{"net/a/web.yaml"},
+		},
+		{
+			name:  "ConfigMap",
+			files: []string{"net/..2027_01_05/vpc.yaml", "net/..2027_01_05/guests/web.yaml"},
+			links: map[string]string{"net/..data": "..2027_01_05", "net/vpc.yaml": "..data/vpc.yaml", "net/guests": "..data/guests"},
+			want:  []string{"net/guests/web.yaml", "net/vpc.yaml"},
+		},
+		{
+			name:    "dangling",
+			files:   []string{"net/vpc.yaml"},
+			links:   map[string]string{"net/guests": "../shared", "net/.#vpc.yaml": "lock-of-an-editor"},
+			want:    []string{"net/vpc.yaml"},
+			problem: `net/guests: error: the link's target "../shared" does not exist`,
+		},
+		{
+			name:    "link to itself",
+			files:   []string{"net/vpc.yaml"},
+			links:   map[string]string{"net/guests": "guests"},
+			want:    []string{"net/vpc.yaml"},
+			problem: "net/guests: error: cannot read: too many levels of symbolic links",
+		},
+		{
+			name:    "device",
+			files:   []string{"net/vpc.yaml"},
+			links:   map[string]string{"net/guests.yaml": os.DevNull},
+			want:    []string{"net/vpc.yaml"},
+			problem: "net/guests.yaml: error: skipped, because it is not a regular file",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			for _, path := range c.files {
+				require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+				require.NoError(t, os.WriteFile(path, nil, 0o644))
+			}
+			for path, target := range c.links {
+				require.NoError(t, os.Symlink(target, path))
+			}
+
+			inputs, diags := manifest.ReadPaths([]string{"net"}, nil)
+			var names []string
+			for _, input := range inputs {
+				names = append(names, input.Name)
+			}
+			require.Equal(t, c.want, names)
+
+			if c.problem == "" {
+				require.Empty(t, diags)
+				return
+			}
+			require.Len(t, diags, 1)
+			require.Contains(t, manifest.RejectEmpty(diags).String(), c.problem)
+		})
+	}
+}

@@ -19,8 +19,9 @@ The output lists the traffic that the change opened and closed.
 --prune deletes resources that the same --manager created and that are not in the
 input. A warning names those of other managers, except attachments. A prune affects
 only the VPCs that the input refers to, and never deletes a VPC, an offering or an
-external network. An empty input changes nothing. On a terminal, a prune that
-deletes shows the plan and asks first.
+external network. It rejects a file or a -f directory without resources (exit
+code 3); write "items: []" in a file that is meant to be empty. On a terminal, a
+prune that deletes shows the plan and asks first.
 In a VPC with spec.deletionProtection, a prune that deletes attachments or
 floating IPs, or releases public addresses, is rejected (exit code 3) unless you
 answer that question or set --yes.
@@ -109,7 +110,7 @@ func (a *app) newApplyCommand() *cobra.Command {
 
 // applyFiles applies the specs in paths. The wait for confirmation is not limited by --timeout.
 func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, prune bool) error {
-	set, warnings, err := a.loadFiles(paths, a.newOnlineValidator(ctx))
+	set, warnings, err := a.loadFilesToApply(ctx, paths, prune)
 	if err != nil {
 		return err
 	}

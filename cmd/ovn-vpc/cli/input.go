@@ -16,6 +16,20 @@ type validator func(*model.Set) diag.Diagnostics
 // loadFiles reads the resources in paths and returns them with any warnings. If the files contain
 // errors, it also runs validate, so that the returned api.InvalidError lists all errors at once.
 func (a *app) loadFiles(paths []string, validate validator) (*model.Set, diag.Diagnostics, error) {
+	return a.loadInput(paths, inputOptions{validate: validate})
+}
+
+// loadFilesToApply is like loadFiles for an apply or its plan. A prune also needs resources in each file and directory.
+func (a *app) loadFilesToApply(ctx context.Context, paths []string, prune bool) (*model.Set, diag.Diagnostics, error) {
+	return a.loadInput(paths, inputOptions{validate: a.newOnlineValidator(ctx), rejectEmpty: prune})
+}
+
+type inputOptions struct {
+	validate    validator
+	rejectEmpty bool
+}
+
+func (a *app) loadInput(paths []string, opts inputOptions) (*model.Set, diag.Diagnostics, error) {
 	if len(paths) == 0 || slices.Contains(paths, "") {
 		return nil, nil, usageErrorf("-f is required: specify a file, a directory, or - for standard input")
 	}
@@ -25,9 +39,12 @@ func (a *app) loadFiles(paths []string, validate validator) (*model.Set, diag.Di
 	inputs, diags := manifest.ReadPaths(paths, a.stdin)
 	set, loadDiags := manifest.Load(inputs...)
 	diags = append(diags, loadDiags...)
+	if opts.rejectEmpty {
+		diags = manifest.RejectEmpty(diags)
+	}
 
 	if diags.HasErrors() {
-		diags = append(diags, validate(set).Errors()...)
+		diags = append(diags, opts.validate(set).Errors()...)
 		diags.Sort()
 		return nil, nil, &api.InvalidError{Diagnostics: diags}
 	}

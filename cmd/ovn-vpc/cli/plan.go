@@ -78,7 +78,7 @@ func (a *app) newPlanCommand() *cobra.Command {
 }
 
 func (a *app) buildPlan(ctx context.Context, paths []string, opts planOptions) (*api.Plan, error) {
-	set, warnings, err := a.loadFiles(paths, a.newOnlineValidator(ctx))
+	set, warnings, err := a.loadFilesToApply(ctx, paths, opts.prune)
 	if err != nil {
 		return nil, err
 	}

@@ -1,5 +1,5 @@
 // Package auditlog describes the outcome of a write as log attributes. The description names
-// resources, and never includes their contents. See "Audit trail" in docs/reference/server.md.
+// resources and their IP addresses, and never includes their other contents. See "Audit trail" in docs/reference/server.md.
 package auditlog
 
 import (

@@ -1,7 +1,12 @@
 package engine
 
 import (
+	"context"
+	"log/slog"
+	"slices"
+
 	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -18,4 +23,65 @@ func (e *Engine) logAutomaticWrite(reason, vpc string, result *api.Result, err e
 	if result.Changed() || write.Outcome() == auditlog.Unknown {
 		e.Log.With("reason", reason, "vpc", vpc).Info("automatic write", write.Attrs()...)
 	}
+}
+
+// logAddressChanges adds a line to the audit trail for each address that a transaction takes, releases or points elsewhere.
+//
+// It runs for each transaction and not for each request, because a request can fail after some
+// of its transactions, and a batch of edits can commit after one of its callers has given up.
+func (op *operation) logAddressChanges(ctx context.Context, s step, outcome auditlog.Outcome) {
+	if !op.Log.Enabled(ctx, slog.LevelInfo) {
+		return
+	}
+
+	// An address can pass from one resource to another in one transaction. Its lines must show the release first.
+	var released, others []auditlog.AddressChange
+	for _, c := range s.plan.VPCs[s.part].Changes {
+		changesOnlyRows := c.Action == api.ActionRepair || c.Action == api.ActionDependent
+		if c.Transaction != s.index || changesOnlyRows {
+			continue
+		}
+
+		for _, change := range auditlog.DiffAddresses(c.ID(), s.plan.Stored.Get(c.ID()), s.plan.Desired.Get(c.ID())) {
+			if change.Event == auditlog.Released {
+				released = append(released, change)
+			} else {
+				others = append(others, change)
+			}
+		}
+	}
+
+	for _, change := range slices.Concat(released, others) {
+		for _, author := range op.findAuthors(s, change.Holder) {
+			op.Log.InfoContext(ctx, auditlog.AddressMessage, change.Attrs(author, outcome)...)
+		}
+	}
+}
+
+// findAuthors returns the callers who have caused the change of a resource. Only a batch of edits has several callers.
+func (op *operation) findAuthors(s step, id model.ID) []auditlog.Author {
+	if author, isEdited := op.editors[id]; isEdited {
+		return []auditlog.Author{author}
+	}
+
+	// Suppose that Alice and Bob each delete a backend of a load balancer, in one batch. Both have then changed its target.
+	var authors []auditlog.Author
+	if stored := s.plan.Stored.Get(id); stored != nil && len(op.editors) > 1 {
+		for _, ref := range stored.Refs() {
+			author, isEdited := op.editors[ref.To]
+			isDeleted := s.plan.Desired.Get(ref.To) == nil
+			if isEdited && isDeleted && !slices.Contains(authors, author) {
+				authors = append(authors, author)
+			}
+		}
+	}
+
+	if len(authors) == 0 {
+		return []auditlog.Author{op.author()}
+	}
+	return authors
+}
+
+func (o Options) author() auditlog.Author {
+	return auditlog.Author{Caller: o.User, Manager: o.Manager, Message: o.Message}
 }

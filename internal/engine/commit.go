@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -59,6 +60,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
 				op.uncertain = append(op.uncertain, s)
 				op.lostReply = err
+				op.logAddressChanges(ctx, s, auditlog.Unknown)
 			}
 			if conflict, ok := errors.AsType[*nbdb.ConflictError](err); ok {
 				op.pauseAfterConflict(ctx, s, conflict)
@@ -68,7 +70,7 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 		}
 
 		op.nbCfg = nbCfg
-		op.recordCommit(s)
+		op.recordCommit(ctx, s)
 		op.endPausesAfter(ctx, s)
 		progress.Report(ctx, "committed %d of %d transactions", s.number+1, len(steps))
 	}
@@ -122,7 +124,8 @@ func (op *operation) addToResult(s step) *api.VPCResult {
 	return result
 }
 
-func (op *operation) recordCommit(s step) {
+func (op *operation) recordCommit(ctx context.Context, s step) {
+	op.logAddressChanges(ctx, s, auditlog.Committed)
 	result := op.addToResult(s)
 	result.Committed++
 

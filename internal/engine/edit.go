@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -131,7 +132,9 @@ func newEditBatch(edits []*queuedEdit) *editBatch {
 	b.request.Checks.Tables = false // saves scans for duplicate names; a retry scans if the database rejects one
 	b.request.Batched = len(edits) > 1
 	b.request.Authorizers = nil
+	b.editors = map[model.ID]auditlog.Author{}
 	for _, edit := range edits {
+		b.editors[edit.ID] = edit.engine.author()
 		b.request.Authorizers = append(b.request.Authorizers, edit.engine.Authorizer)
 		b.bump = b.bump || edit.Bump
 		b.awaitsChassis = b.awaitsChassis || edit.engine.AwaitsChassis

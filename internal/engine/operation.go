@@ -12,6 +12,7 @@ import (
 	"github.com/cenkalti/backoff/v4"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -75,6 +76,9 @@ type operation struct {
 	// ids lists the requested resources, and awaitsChassis requests a WaitScope for them.
 	ids           []model.ID
 	awaitsChassis bool
+
+	// editors has the caller of each edit in a batch, for the audit trail. It is empty for other operations.
+	editors map[model.ID]auditlog.Author
 
 	// checkExpiry lists the VPCs in which an expired change is rolled back first.
 	checkExpiry []string
@@ -383,7 +387,7 @@ func (op *operation) tryOnce(ctx context.Context) error {
 			op.uncertain = nil // the others wrote the same records, so they cannot commit
 			op.lostReply = nil
 			op.clearFailures()
-			op.recordCommit(s)
+			op.recordCommit(ctx, s)
 			return op.commitSteps(ctx, s.plan, s.number+1)
 		}
 	}

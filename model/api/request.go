@@ -21,6 +21,9 @@ const (
 	HeaderProgress            = "Progress"
 )
 
+// TokenPrefix starts every bearer token, so that secret scanners and the audit trail can recognize tokens.
+const TokenPrefix = "ovt_"
+
 // Reference is the JSON form of a model.ID. The two types can be converted to each other.
 type Reference struct {
 	Kind model.Kind `json:"kind" doc:"Kind of the resource. Required."`

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // Grant is one line of a token file. It binds a credential to a principal. Fields are separated
@@ -46,8 +47,8 @@ const (
 	offeringPrefix    = "offering="
 )
 
-// TokenPrefix starts every token that NewToken returns, so that secret scanners can recognize tokens.
-const TokenPrefix = "ovt_"
+// TokenPrefix starts every token that NewToken returns.
+const TokenPrefix = api.TokenPrefix
 
 // isResourceName reports whether a text can be the name of a VPC or an offering.
 func isResourceName(text string) bool { return model.VPCID(text).HasValidNames() }

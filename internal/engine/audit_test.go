@@ -99,11 +99,18 @@ func TestAuditTrailFollowsAddresses(t *testing.T) {
 
 func TestAuditTrailHasEveryAddressOfALargeChange(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, shop+tier("large", "10.0.128.0/17"))
+	f := newFixture(t, shop)
 	trail := f.recordAddresses()
 
-	count := testflag.Size(150, 10_100) // the long test needs several transactions
-	f.apply(attachments("vm", "large", count))
+	const tiers = 6
+	count := tiers * testflag.Size(25, 1700) // the long test needs several transactions
+	var text string
+	for i := range tiers {
+		name := fmt.Sprint("t", i)
+		text += tier(name, fmt.Sprintf("10.0.%d.0/20", 16*(i+1))) + attachments(name+"-", name, count/tiers)
+	}
+	result := f.apply(text)
+	require.Equal(t, testflag.Long(), result.VPCs[0].Committed > 1)
 
 	lines := trail.takeLines()
 	addresses := map[string]bool{}

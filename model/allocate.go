@@ -16,12 +16,17 @@ import (
 // allocatable is a Spec with fields that are allocated if the user omits them.
 // Its methods do not modify the receiver.
 type allocatable interface {
+	allocating
 	// inherit copies previously allocated values from the stored version.
 	inherit(old *Resource) Spec
-	// allocate fills in the values that are still missing. written is the spec before inherit.
-	allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics)
 	// isAllocated reports whether no value is missing.
 	isAllocated() bool
+}
+
+// allocating is a Spec that gets values from an Allocator.
+type allocating interface {
+	// allocate fills in the values that are still missing. written is the spec before Resource.Inherit.
+	allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics)
 }
 
 // Allocator chooses unclaimed addresses for the resources of one operation. The planner calls Allocate for each
@@ -34,6 +39,8 @@ type Allocator struct {
 	View View
 	// Previous returns the stored version of a resource, or nil.
 	Previous func(ID) *Resource
+	// Former returns the values that a resource, or an earlier one with its name, has released. The latest come first.
+	Former func(ID) []HeldValue
 	// Released maps the recently released addresses of a tier or an external network to the Unix time of the release.
 	Released func(within ID) map[string]int64
 	// Held optionally lists the stored claims of each holder, as strings that end with Claim.Key. A
@@ -54,11 +61,11 @@ type poolSearch struct {
 }
 
 // reuse returns the oldest released address that is available.
-func (s *poolSearch) reuse(pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, bool) {
+func (s *poolSearch) reuse(q addressRequest) (netip.Addr, bool) {
 	for len(s.reusable) > 0 {
 		text := s.reusable[0]
 		s.reusable = s.reusable[1:]
-		if addr, ok := parseAvailable(text, pools, taken); ok {
+		if addr, err := netip.ParseAddr(text); err == nil && q.isAvailable(addr) {
 			return addr, true
 		}
 	}
@@ -68,7 +75,7 @@ func (s *poolSearch) reuse(pools []*ipam.Pool, taken func(netip.Addr) bool) (net
 // Allocate returns r with all allocated fields set. written is the resource as
 // the user wrote it, and r is the same after Inherit.
 func (a *Allocator) Allocate(r, written *Resource) (*Resource, diag.Diagnostics) {
-	spec, ok := r.Spec.(allocatable)
+	spec, ok := r.Spec.(allocating)
 	if !ok {
 		return r, nil
 	}
@@ -82,35 +89,63 @@ func (a *Allocator) isTaken(r *Resource, c Claim) bool {
 	return slices.ContainsFunc(a.View.Holders(c), func(id ID) bool { return c.Advisory || id != r.ID() })
 }
 
-// pickAddress returns a free address from the pools. Recently released addresses come last, oldest
-// first, because neighbors may have cached their MACs.
-func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, error) {
-	// A resource whose record was lost gets its old address back.
+// addressRequest asks for an address of a tier or an external network.
+type addressRequest struct {
+	within ID
+	pools  []*ipam.Pool
+	taken  func(netip.Addr) bool
+	role   valueRole // roleOwn or roleProbe
+}
+
+func (q addressRequest) isInPools(addr netip.Addr) bool {
+	return slices.ContainsFunc(q.pools, func(p *ipam.Pool) bool { return p.Contains(addr) })
+}
+
+func (q addressRequest) isAvailable(addr netip.Addr) bool { return q.isInPools(addr) && !q.taken(addr) }
+
+// pickAddress returns the address that r had before, or else another free address from the pools.
+func (a *Allocator) pickAddress(r *Resource, q addressRequest) (netip.Addr, error) {
+	if addr, ok := a.recoverAddress(r, q); ok {
+		return addr, nil
+	}
+	return a.pickNewAddress(r, q)
+}
+
+// recoverAddress returns the address that r had before, if it is still free.
+func (a *Allocator) recoverAddress(r *Resource, q addressRequest) (netip.Addr, bool) {
+	// A resource whose record was lost still has its claims.
 	for _, claim := range a.Held[r.ID()] {
 		value := path.Base(claim) // a key such as "address/shop/web/10.0.1.5" ends with the value
-		if addr, ok := parseAvailable(value, pools, taken); ok {
-			return addr, nil
+		if addr, err := netip.ParseAddr(value); err == nil && q.isAvailable(addr) {
+			return addr, true
 		}
 	}
 
+	addr := a.findFormerAddress(r, q.isInPools, q.role, roleShared)
+	return addr, addr.IsValid() && !q.taken(addr)
+}
+
+// pickNewAddress returns a free address from the pools. Released addresses come last, oldest first,
+// because their resources may return, and neighbors may have cached their MACs.
+func (a *Allocator) pickNewAddress(r *Resource, q addressRequest) (netip.Addr, error) {
 	// An earlier call may have found that only released addresses are left, or none at all.
-	search := a.searchFor(within, pools)
+	search := a.searchFor(q.within, q.pools)
 	if search.exhausted {
-		return netip.Addr{}, exhaustionError(within, pools)
+		return netip.Addr{}, exhaustionError(q.within, q.pools)
 	}
-	if addr, ok := search.reuse(pools, taken); ok {
+	if addr, ok := search.reuse(q); ok {
 		return addr, nil
 	}
 
 	// The usual case: an address that is free and was not released recently.
 	hash := fnv.New64a()
 	hash.Write([]byte(r.Metadata.VPC + "/" + r.Metadata.Name))
-	released := a.Released(within)
+	released := a.Released(q.within)
 	isRecentOrTaken := func(addr netip.Addr) bool {
 		_, recent := released[addr.String()]
-		return recent || taken(addr)
+		return recent || q.taken(addr)
 	}
-	for _, pool := range pools {
+	for _, pool := range q.pools {
 		if addr, ok := pool.Pick(hash.Sum64()^a.Salt, isRecentOrTaken); ok {
 			return addr, nil
 		}
@@ -119,12 +154,12 @@ func (a *Allocator) pickAddress(r *Resource, within ID, pools []*ipam.Pool, take
 	// Only released addresses are left.
 	byAge := func(x, y string) int { return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y)) }
 	search.reusable = slices.SortedFunc(maps.Keys(released), byAge)
-	if addr, ok := search.reuse(pools, taken); ok {
+	if addr, ok := search.reuse(q); ok {
 		return addr, nil
 	}
 
 	search.exhausted = true
-	return netip.Addr{}, exhaustionError(within, pools)
+	return netip.Addr{}, exhaustionError(q.within, q.pools)
 }
 
 func (a *Allocator) searchFor(within ID, pools []*ipam.Pool) *poolSearch {
@@ -136,12 +171,6 @@ func (a *Allocator) searchFor(within ID, pools []*ipam.Pool) *poolSearch {
 		a.searches[key] = &poolSearch{}
 	}
 	return a.searches[key]
-}
-
-// parseAvailable reports whether text is an address of the pools that is not taken.
-func parseAvailable(text string, pools []*ipam.Pool, taken func(netip.Addr) bool) (netip.Addr, bool) {
-	addr, err := netip.ParseAddr(text)
-	return addr, err == nil && !taken(addr) && slices.ContainsFunc(pools, func(p *ipam.Pool) bool { return p.Contains(addr) })
 }
 
 func exhaustionError(within ID, pools []*ipam.Pool) error {

@@ -153,7 +153,8 @@ func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec
 	}
 
 	if spec.MAC == "" && len(spec.Addresses) > 0 {
-		spec.MAC = a.pickMAC(r, tier.ID(), defaultMAC(r.Metadata.VPC, spec.Addresses[0]), ipam.SpareGuestMACs)
+		first := spec.Addresses[0]
+		spec.MAC = a.pickMAC(r, tier.ID(), first, defaultMAC(r.Metadata.VPC, first), ipam.SpareGuestMACs)
 	}
 
 	// With SLAAC, the guest forms its IPv6 address from its MAC. That address replaces an allocated one, which
@@ -180,17 +181,24 @@ func (s *AttachmentSpec) allocateAddress(a *Allocator, r, tier *Resource, family
 		return a.isTaken(r, addressClaim(tier.ID(), addr)) || a.isTaken(r, sharedAddressClaim(tier.ID(), addr))
 	}
 
+	request := addressRequest{within: tier.ID(), pools: pools, taken: taken, role: roleOwn}
+	if addr, ok := a.recoverAddress(r, request); ok {
+		s.Addresses = append(s.Addresses, addr)
+		return nil
+	}
+
 	for _, pool := range pools {
 		if len(s.Addresses) == 0 {
 			break
 		}
-		if addr, ok := ipam.Embed(pool.Prefix, s.Addresses[0]); ok && pool.Contains(addr) && !taken(addr) {
+		first := s.Addresses[0]
+		if addr, ok := ipam.Embed(pool.Prefix, first); ok && request.isAvailable(addr) && !a.isAwaited(tier.ID(), addr.String(), first) {
 			s.Addresses = append(s.Addresses, addr)
 			return nil
 		}
 	}
 
-	addr, err := a.pickAddress(r, tier.ID(), pools, taken)
+	addr, err := a.pickNewAddress(r, request)
 	s.Addresses = append(s.Addresses, addr)
 	return err
 }

@@ -23,7 +23,8 @@ type Claim struct {
 	Advisory bool
 	// Shareable lets the Versioned resources of one VPC hold the value together, if all their claims on it are shareable.
 	Shareable bool
-	// DelayReuse makes the value the last choice of allocation after its release.
+	// DelayReuse makes the store remember the value after its release. Allocation then gives it back to the same
+	// resource, and to others last.
 	DelayReuse bool
 
 	// Field is the path of the field that holds the value.
@@ -31,6 +32,8 @@ type Claim struct {
 
 	// isAddress is set if Value is an IP or MAC address by which the holder can be looked up.
 	isAddress bool
+	// role says for which purpose the holder gets the value back.
+	role valueRole
 	// problem and fix describe a conflict. problem is a format with one verb for the value, and
 	// the name of the other holder is appended to it.
 	problem string

@@ -162,9 +162,6 @@ func describeRouterChange(before, after *TierSpec) cutoff {
 			return "giving up the gateway " + joinValues(lost) + " cuts off " + guests + " from other networks"
 		}
 	}
-	if slices.ContainsFunc(lost, after.hasHostAddress) {
-		c.fix = "list it in spec.gatewayAddresses to keep it; or, " + c.fix
-	}
 	return c
 }
 

@@ -36,16 +36,18 @@ func (a *Allocator) allocateExternalAddress(r *Resource, field, name string, fam
 		return netip.Addr{}, nil
 	}
 
+	taken := func(addr netip.Addr) bool {
+		c := externalAddressClaim(r, name, addr, field)
+		// A gateway whose record was lost gets its address again, even if services share it.
+		isThisClaim := func(held string) bool { return strings.HasSuffix(held, c.Key()) }
+		return a.isTaken(r, c) && !slices.ContainsFunc(a.Held[r.ID()], isThisClaim) && !a.canShareAgain(r, c)
+	}
+
 	var addr netip.Addr
 	err := fmt.Errorf("%s has no pool for %s", network.ID(), joinValues(families))
 	for _, family := range families {
 		if pools := network.Spec.(*ExternalNetworkSpec).poolsOf(family); len(pools) > 0 {
-			addr, err = a.pickAddress(r, network.ID(), pools, func(addr netip.Addr) bool {
-				c := externalAddressClaim(r, name, addr, field)
-				// A gateway whose record was lost gets its address again, even if services share it.
-				isThisClaim := func(held string) bool { return strings.HasSuffix(held, c.Key()) }
-				return a.isTaken(r, c) && !slices.ContainsFunc(a.Held[r.ID()], isThisClaim)
-			})
+			addr, err = a.pickAddress(r, addressRequest{within: network.ID(), pools: pools, taken: taken, role: roleOwn})
 			break
 		}
 	}

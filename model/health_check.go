@@ -124,7 +124,18 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 		return tier != nil && family.contains(source.Address) && source.Address != service.Address &&
 			tier.Spec.(*TierSpec).hasHostAddress(source.Address)
 	}
-	check := service.HealthCheck.withoutSources(func(s ProbeSource) bool { return !fits(s) && !slices.Contains(written.Sources, s) })
+
+	// A new list of backends also drops the sources of the tiers that it leaves. The old list then gives the old spec.
+	old := a.Previous(r.ID())
+	hasNewBackends := old != nil && !slices.Equal(old.Spec.(*LoadBalancerSpec).Backends, r.Spec.(*LoadBalancerSpec).Backends)
+	isLeft := func(source ProbeSource) bool {
+		return hasNewBackends && !slices.ContainsFunc(service.Backends, func(b Backend) bool { return b.Attachment.Tier == source.Tier })
+	}
+
+	check := service.HealthCheck.withoutSources(func(source ProbeSource) bool {
+		isObsolete := !fits(source) || isLeft(source)
+		return isObsolete && !slices.Contains(written.Sources, source)
+	})
 
 	for _, backend := range service.Backends {
 		tier := backend.Attachment.Tier
@@ -140,7 +151,7 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 		}
 
 		if !check.Source(tier).IsValid() {
-			addr, diags := a.allocateVirtualAddress(r, "spec.healthCheck", tier, family)
+			addr, diags := a.allocateVirtualAddress(r, "spec.healthCheck", tier, roleProbe, family)
 			if diags != nil {
 				return check, diags
 			}

@@ -9,5 +9,5 @@ func (r *Resource) Inherit(old *Resource) *Resource {
 	if spec, ok := r.Spec.(allocatable); ok {
 		merged.Spec = spec.inherit(old)
 	}
-	return &merged
+	return merged.KeepGateways(old)
 }

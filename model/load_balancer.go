@@ -210,6 +210,7 @@ func (s *LoadBalancerSpec) claims(r *Resource) []Claim {
 		c := addressClaim(r.siblingID(KindTier, source.Tier), source.Address)
 		c.Field = probeSourceField(i) + ".address"
 		c.Shareable = true // with the other load balancers that probe the tier
+		c.role = roleProbe
 		claims = append(claims, c)
 	}
 	return claims
@@ -253,7 +254,7 @@ func (s *LoadBalancerSpec) allocate(a *Allocator, r *Resource, written Spec) (Sp
 	case s.Scheme == SchemePublic:
 		spec.Address, diags = a.allocateExternalAddress(r, "spec.address", s.Network, IPv4, IPv6)
 	default:
-		spec.Address, diags = a.allocateVirtualAddress(r, "spec.address", s.Tier, IPv4, IPv6)
+		spec.Address, diags = a.allocateVirtualAddress(r, "spec.address", s.Tier, roleOwn, IPv4, IPv6)
 	}
 
 	if s.HealthCheck != nil && spec.Address.IsValid() {
@@ -264,7 +265,8 @@ func (s *LoadBalancerSpec) allocate(a *Allocator, r *Resource, written Spec) (Sp
 
 // allocateVirtualAddress returns a free address of the first of the families that a tier has. The
 // address is invalid if the tier is missing or lacks the families, which validation reports.
-func (a *Allocator) allocateVirtualAddress(r *Resource, field, name string, families ...IPFamily) (netip.Addr, diag.Diagnostics) {
+func (a *Allocator) allocateVirtualAddress(r *Resource, field, name string, role valueRole,
+	families ...IPFamily) (netip.Addr, diag.Diagnostics) {
 	tier := a.View.Get(r.siblingID(KindTier, name))
 	if tier == nil {
 		return netip.Addr{}, nil
@@ -278,7 +280,7 @@ func (a *Allocator) allocateVirtualAddress(r *Resource, field, name string, fami
 
 	for _, family := range families {
 		if pools := tier.Spec.(*TierSpec).poolsOf(family); len(pools) > 0 {
-			addr, err := a.pickAddress(r, tier.ID(), pools, taken)
+			addr, err := a.pickAddress(r, addressRequest{within: tier.ID(), pools: pools, taken: taken, role: role})
 			if err != nil {
 				d := r.FieldError(field, err.Error(), "add a prefix to the tier's cidrs, or delete attachments")
 				return addr, diag.Diagnostics{d.WithCode(diag.CodeLimit)}

@@ -14,17 +14,17 @@ import (
 
 // macClaim returns the claim on a MAC on the switch of a tier or an external network.
 func macClaim(within ID, mac MAC) Claim {
-	c := Claim{Within: within, Type: "mac", isAddress: true, Value: string(mac), Field: "spec.mac", problem: "%s is already used by",
-		fix: "choose another MAC"}
+	c := Claim{Within: within, Type: "mac", isAddress: true, Value: string(mac), Field: "spec.mac", DelayReuse: true,
+		problem: "%s is already used by", fix: "choose another MAC"}
 	if within.Kind == KindExternalNetwork {
 		c.Type = "external-mac"
 	}
 	return c
 }
 
-// pickMAC returns a free MAC for a resource that has none. The preferred MAC follows from an address,
-// so an earlier holder of that address may have kept it. The result is then in the spare range.
-func (a *Allocator) pickMAC(r *Resource, within ID, preferred MAC, spare ipam.SpareMACs) MAC {
+// pickMAC returns a free MAC for a resource that has none. That is the MAC that it had before, if possible.
+// The preferred MAC follows from addr, so an earlier holder of that address may have kept it. The result is then in the spare range.
+func (a *Allocator) pickMAC(r *Resource, within ID, addr netip.Addr, preferred MAC, spare ipam.SpareMACs) MAC {
 	// A resource whose record was lost gets its old MAC back.
 	for _, held := range a.Held[r.ID()] {
 		if mac, err := ParseMAC(path.Base(held)); err == nil && strings.HasSuffix(held, macClaim(within, mac).Key()) {
@@ -32,8 +32,12 @@ func (a *Allocator) pickMAC(r *Resource, within ID, preferred MAC, spare ipam.Sp
 		}
 	}
 
+	if mac := a.findFormerMAC(r); mac != "" && !a.isTaken(r, macClaim(within, mac)) {
+		return mac
+	}
+
 	mac := preferred
-	for attempt := 0; a.isTaken(r, macClaim(within, mac)); attempt++ {
+	for attempt := 0; a.isTaken(r, macClaim(within, mac)) || a.isAwaited(within, string(mac), addr); attempt++ {
 		mac = MAC(spare.Pick(fmt.Sprint(r.ID(), a.Salt, attempt)))
 	}
 	return mac
@@ -100,7 +104,7 @@ func (a *Allocator) allocateExternalMAC(r *Resource, p externalPort) MAC {
 	if p.address.Is6() { // its derived MAC is outside the range of checkExternalMAC
 		preferred = ipam.SpareExternalMACs.Pick(p.address.String())
 	}
-	return a.pickMAC(r, NetworkID(p.network), MAC(preferred), ipam.SpareExternalMACs)
+	return a.pickMAC(r, NetworkID(p.network), p.address, MAC(preferred), ipam.SpareExternalMACs)
 }
 
 // checkExternalMAC keeps a tenant from using the MAC of another host on the network, or that of a tier's router.

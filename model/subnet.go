@@ -22,7 +22,7 @@ func normalizeGateways(r *Resource, cidrs []netip.Prefix, written []netip.Addr) 
 	}
 
 	gateways := make([]netip.Addr, len(cidrs))
-	order := slices.Repeat([]int{-1}, len(cidrs)) // the index of each gateway in written, or -1 for a default
+	order := slices.Repeat([]int{gatewayOmitted}, len(cidrs)) // the index of each gateway in written
 	for i, gateway := range written {
 		prefix := iputil.FindPrefix(cidrs, gateway)
 		if prefix >= 0 && !gateways[prefix].IsValid() {
@@ -40,7 +40,7 @@ func normalizeGateways(r *Resource, cidrs []netip.Prefix, written []netip.Addr) 
 		}
 	}
 
-	r.recordOrder("spec.gatewayAddresses", order)
+	r.recordOrder(gatewaysField, order)
 	return gateways
 }
 

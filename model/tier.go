@@ -21,7 +21,7 @@ import (
 // GatewayAddresses[i] is the gateway of CIDRs[i].
 type TierSpec struct {
 	CIDRs            []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 subnets of the tier. They must be inside the VPC's cidrs and must not overlap other tiers. Required."`
-	GatewayAddresses []netip.Addr   `json:"gatewayAddresses,omitzero" output:"always" computed:"derived" dependsOn:"cidrs" doc:"Router addresses, at most one per subnet. Default: the first host address of each subnet."`
+	GatewayAddresses []netip.Addr   `json:"gatewayAddresses,omitzero" output:"always" computed:"derived" dependsOn:"cidrs" doc:"Router addresses, at most one per subnet. Default: the first host address of each subnet, which stays when the subnet grows."`
 	Reserved         []AddrRange    `json:"reserved,omitempty" doc:"Addresses or ranges (FIRST-LAST) to exclude from automatic allocation."`
 	ACL              string         `json:"acl,omitzero" output:"always" doc:"Name of the ACL that filters traffic entering and leaving the tier. Default: default-deny."`
 	DHCP             DHCPSpec       `json:"dhcp" doc:"Settings for DHCP and IPv6 router advertisements."`
@@ -34,12 +34,14 @@ type TierSpec struct {
 //	normalize                         Resource.FinishDecoding, ParseStored
 //	checkFields                       Resource.FinishDecoding, Resource.Check
 //	refs                              Resource.Refs
+//	allocate (tier_gateway.go)        Allocator.Allocate
 //	validateRelations                 Validator.Validate
 //	affectedReferrers                 Dependents
 //	routeEntries                      RoutingTableOf
 //	disruptions (disruption_tier.go)  Transition.Disruptions
 //	status                            Resource.Status
 var (
+	_ allocating       = (*TierSpec)(nil)
 	_ dependencyFilter = (*TierSpec)(nil)
 	_ statusReporter   = (*TierSpec)(nil)
 )

@@ -99,6 +99,7 @@ func (s *VirtualIPSpec) claims(r *Resource) (claims []Claim) {
 			mac.problem = "the address needs the MAC %s, which is already used by"
 			mac.fix = c.fix
 			mac.derivedFrom = &c
+			mac.DelayReuse = false // it returns with the address
 			claims = append(claims, mac)
 		}
 	}
@@ -125,7 +126,7 @@ func (s *VirtualIPSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag.
 
 	spec := *s
 	for _, family := range []IPFamily{IPv4, IPv6} {
-		addr, diags := a.allocateVirtualAddress(r, "spec.addresses", s.Tier, family)
+		addr, diags := a.allocateVirtualAddress(r, "spec.addresses", s.Tier, roleOwn, family)
 		if diags != nil {
 			return s, diags
 		}

@@ -86,7 +86,13 @@ func (p mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
 	if err != nil {
 		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)
 	}
-	return parseResource(patched, r.ID(), true)
+
+	result, err := parseResource(patched, r.ID(), true)
+	if err != nil {
+		return nil, err
+	}
+	result.ResetOmittedGateways()
+	return result, nil
 }
 
 // mergeInto changes target as in RFC 7396, section 2. An array is copied with any nulls in it, so

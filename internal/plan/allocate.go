@@ -19,7 +19,13 @@ func (p *planner) allocateValues(ctx context.Context) error {
 		}
 	}
 
-	allocator := model.Allocator{Previous: p.snap.Graph.Get, Released: p.indexReleased(), Held: p.snap.ClaimRows(), Salt: p.request.Salt}
+	allocator := model.Allocator{
+		Previous: p.snap.Graph.Get,
+		Former:   p.snap.Former,
+		Released: p.indexReleased(puts),
+		Held:     p.snap.ClaimRows(),
+		Salt:     p.request.Salt,
+	}
 	spansVPCs := countVPCs(p.sortedScopes()) > 1
 	done := 0
 	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds
@@ -55,26 +61,48 @@ func (p *planner) updateState(r *model.Resource) *model.Resource {
 	return r.UpdateState(sp.before, sp.after, isNew, p.request.Now)
 }
 
-// indexReleased returns the function for model.Allocator.Released. It adds the values that this plan
-// releases to those of the snapshot, as the most recent ones, because their guests may still be running.
-func (p *planner) indexReleased() func(within model.ID) map[string]int64 {
-	released := map[model.ID]map[string]int64{}
-	lookUp := func(within model.ID) map[string]int64 {
-		if released[within] == nil {
-			released[within] = p.snap.Released(within)
-		}
-		return released[within]
-	}
+// These times of release put some addresses behind all that the snapshot lists.
+const (
+	releasedByPlan = math.MaxInt64 - 1 // their guests may still be running
+	awaitedByPlan  = math.MaxInt64     // a resource of this plan has released them earlier, and may not have had its turn yet
+)
 
+// indexReleased returns the function for model.Allocator.Released. It adds the effects of this plan to the snapshot.
+func (p *planner) indexReleased(puts []Mutation) func(within model.ID) map[string]int64 {
+	releasing := map[model.ID][]string{}
 	for _, c := range p.changes {
 		if c.before == nil {
 			continue
 		}
 		for _, claim := range c.before.Claims() {
 			if claim.DelayReuse && len(p.plan.Desired.Holders(claim)) == 0 {
-				lookUp(claim.Within)[claim.Value] = math.MaxInt64
+				releasing[claim.Within] = append(releasing[claim.Within], claim.Value)
 			}
 		}
 	}
-	return lookUp
+
+	// A tier's addresses are awaited only in its VPC, and those of an external network in any VPC.
+	awaited := map[string][]model.HeldValue{} // by the scope of the tier or network
+	for _, m := range puts {
+		for _, scope := range []string{m.ID.Scope(), model.SharedScope} {
+			awaited[scope] = append(awaited[scope], p.snap.Former(m.ID)...)
+		}
+	}
+
+	released := map[model.ID]map[string]int64{}
+	return func(within model.ID) map[string]int64 {
+		if released[within] != nil {
+			return released[within]
+		}
+
+		times := p.snap.Released(within)
+		for _, address := range releasing[within] {
+			times[address] = releasedByPlan
+		}
+		for _, value := range awaited[within.Scope()] {
+			times[value.Address] = awaitedByPlan
+		}
+		released[within] = times
+		return times
+	}
 }

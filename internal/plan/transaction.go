@@ -46,6 +46,9 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		}
 
 		batch := writer.NewBatch()
+		if g.planner.request.Operation == api.OperationApply {
+			batch.ExpectRevert()
+		}
 		g.writeRecords(batch, changes)
 		for _, sp := range g.scopes {
 			if err := sp.writeHistory(batch, changes, i == len(transactions)-1); err != nil {

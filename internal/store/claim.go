@@ -32,7 +32,6 @@ func (b *Batch) writeClaims(before *model.Graph) {
 		current := b.graph.StoredClaims(b.graph.Get(id))
 		for _, c := range subtractClaims(old, current) {
 			b.Delete(claimKey(c), classClaim)
-			b.rememberReleased(c)
 		}
 	}
 

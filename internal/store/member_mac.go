@@ -47,7 +47,7 @@ const (
 // A tier normally remembers its latest maxOldMACs released MACs. A burst of deletions would then push out MACs
 // whose guests can still send, so a recent MAC is forgotten only if the tier has more than maxRecentMACs.
 const (
-	maxOldMACs    = maxReleased // as many as released IP addresses
+	maxOldMACs    = 64
 	maxRecentMACs = 1024
 	recentMACAge  = 5 * time.Minute // far longer than a hypervisor needs to stop the guest's packets
 )

@@ -15,7 +15,6 @@ import (
 //	record/Tier/shop/web
 //	  spec={...}  manager=ci  created=2026-...    the resource
 //	  version=B  spec-version=A  index/all=C      IDs of transactions, by which writers notice each other
-//	  released/10.0.1.5=1790000000                when an attachment gave up this address
 
 // The prefixes of keys.
 const (
@@ -23,7 +22,7 @@ const (
 
 	// A marker is an entry that is created and deleted together with a record. A marker without its record thus
 	// shows that the record was deleted by hand. The numerous, short-lived kinds (model.Runtime), such as
-	// attachments, have no markers.
+	// attachments, have no markers. Some markers also list released addresses; see released.go.
 	markerPrefix = "marker/"
 
 	// A claim is an entry that reserves a unique value, such as an IP address, for a resource.
@@ -58,13 +57,6 @@ const (
 	tokenPrefix = "index/"
 	// initialToken is the value of a token that no transaction has written yet.
 	initialToken = "0"
-)
-
-// The record of a tier remembers the addresses that attachments have released (given up), so that allocation
-// can choose them last.
-const (
-	releasedPrefix = "released/" // followed by the address; the field holds the Unix time of the release
-	maxReleased    = 64          // such fields in one record; the oldest make room for new ones
 )
 
 // The fields of entries that are not records.

@@ -218,13 +218,6 @@ func (s *Snapshot) Fetch(ctx context.Context, keys []string) ([]Archived, error)
 	return archived, nil
 }
 
-// Released returns the values that were recently released within a resource, with Unix times.
-func (s *Snapshot) Released(within model.ID) map[string]int64 {
-	return releasedValues(s.entry(recordKey(within)))
-}
-
-func releasedValues(e *entry) map[string]int64 { return listTimes(e, releasedPrefix) }
-
 // listTimes returns the Unix times in the fields with a prefix, by the rest of the field's name. e may be nil.
 func listTimes(e *entry, prefix string) map[string]int64 {
 	released := map[string]int64{}

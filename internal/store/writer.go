@@ -1,14 +1,12 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -87,6 +85,8 @@ type Batch struct {
 	updates []recordUpdate // the written resources, from which Finish derives claims, offers and MACs
 	refs    []reference    // Finish replaces the tokens in the records to which these point
 	err     error          // Finish returns it
+
+	expectsRevert bool // see ExpectRevert
 }
 
 type reference struct {
@@ -235,26 +235,6 @@ func (b *Batch) replaceToken(to model.ID, index model.Index) {
 	}
 }
 
-// rememberReleased notes when a value, such as an address, was released, so that allocation can avoid reusing it
-// at once. The note is in the record that the value belongs to, which keeps only the latest maxReleased.
-func (b *Batch) rememberReleased(c model.Claim) {
-	key := recordKey(c.Within)
-	if !c.DelayReuse || b.currentEntry(key) == nil {
-		return
-	}
-
-	fields := b.editFields(key)
-	released := releasedValues(b.currentEntry(key))
-	for len(released) >= maxReleased {
-		oldest := slices.MinFunc(slices.Collect(maps.Keys(released)), func(x, y string) int {
-			return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y))
-		})
-		delete(released, oldest)
-		delete(fields, releasedPrefix+oldest)
-	}
-	fields[releasedPrefix+c.Value] = strconv.FormatInt(b.now.Unix(), 10)
-}
-
 // Finish adds the batch's preconditions and changes to a transaction.
 func (b *Batch) Finish(t *txn.Transaction) error {
 	// From here on, b.graph has the resources with this batch's changes, and before has them without.
@@ -275,6 +255,7 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 		b.replaceToken(ref.To, model.IndexAll)
 	}
 	b.writeClaims(before)
+	b.writeReleased(before)
 	b.writeOffers(before)
 	t.Edges = append(t.Edges, b.writeMemberMACs(before)...)
 

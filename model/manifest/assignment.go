@@ -104,7 +104,11 @@ func (as Assignments) Load(base *model.Resource) (*model.Resource, diag.Diagnost
 	if len(l.set.Resources) == 0 {
 		return nil, diags
 	}
-	return l.set.Resources[0], diags
+	r := l.set.Resources[0]
+	if base.Spec != nil {
+		r.ResetOmittedGateways()
+	}
+	return r, diags
 }
 
 // Locate returns a copy of the diagnostics in which those about an assigned field of the resource have

@@ -45,7 +45,7 @@ func resourcesOf(objects []api.Object) []*model.Resource {
 func toDocuments(set *model.Set) []model.Document {
 	documents := make([]model.Document, len(set.Resources))
 	for i, r := range set.Resources {
-		documents[i] = model.NewDocument(r)
+		documents[i] = model.NewDocument(r.WithoutOmittedGateways())
 	}
 	return documents
 }

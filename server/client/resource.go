@@ -184,7 +184,7 @@ func (c *Client) sendForResource(ctx context.Context, req request) (*StoredResou
 
 // encodeResource encodes a resource as a request body, omitting an empty name.
 func encodeResource(r *model.Resource) ([]byte, error) {
-	data, err := model.MarshalDocument(r)
+	data, err := model.MarshalDocument(r.WithoutOmittedGateways())
 	if err != nil {
 		return nil, fmt.Errorf("encoding the request: %w", err)
 	}

@@ -190,7 +190,7 @@ func (g *leasingGuest) growTier(t *testing.T, prefixes, v4, v6, pattern string) 
 
 func (w *wireLab) testLargerPrefixes(t *testing.T) {
 	g := w.startLeasingGuest(t, "")
-	warning := g.growTier(t, `cidrs: [10.0.0.0/23, "fd00::/63"], gatewayAddresses: [10.0.1.1, "fd00:0:0:1::1"]`, "10.0.0.7", "fd00::7",
+	warning := g.growTier(t, `cidrs: [10.0.0.0/23, "fd00::/63"]`, "10.0.0.7", "fd00::7",
 		"1 running guest cannot reach the tier's new addresses: IPv4 for up to 1h, IPv6 for up to 10m$")
 	young := []string{"10.0.0.7:80", "[fd00::7]:80"}
 	g.requireCutOff(t, young...)

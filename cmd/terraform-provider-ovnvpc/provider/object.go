@@ -223,6 +223,9 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 	}
 	wanted := t.normalize(id, assumed, nil)
 	had := t.normalize(id, prior, nil)
+	if wanted != nil && had != nil {
+		wanted = t.keepGateways(id, assumed, prior)
+	}
 
 	isUnknown := func(name string) bool { return hasUnknown(config[name]) }
 	mayChange := func(name string) bool {
@@ -252,6 +255,13 @@ func (t objectType) plan(id model.ID, config, prior values) values {
 		setValue(planned, a.Name, value)
 	}
 	return planned
+}
+
+// keepGateways is normalize for two valid objects. A tier gets the gateways that the server would keep from prior.
+func (t objectType) keepGateways(id model.ID, object, prior values) values {
+	r, _ := t.load(id, object)
+	old, _ := t.load(id, prior)
+	return t.flatten(r.KeepGateways(old))
 }
 
 // respell gives the attributes of a plan their prior spelling if they mean the same, and OpenTofu allows it.

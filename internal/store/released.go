@@ -1,0 +1,262 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// The store remembers the IP and MAC addresses that resources have released (given up). Allocation gives them back to
+// the same resource, and to others last. The markers of VPCs and external networks hold these lists:
+//
+//	marker/VPC/shop                                TIME       KEEP SIZE VALUES
+//	  released/Attachment/web-1                  = 1790000000 1024 35   10.0.1.5 0a:58:0a:00:01:05
+//	  released/FloatingIP/www                    = 1790000000 1024 35   203.0.113.7
+//	marker/ExternalNetwork/public
+//	  released/203.0.113.7                       = 1790000000 1024 0
+//
+// A VPC's list disappears with the VPC. A network's list names no holders, and tells all VPCs what to choose last.
+//
+// A marker is in every snapshot of its scope, so a list costs no read. Unlike a record, it has no tokens, so an attach
+// does not write it. The fields have no preconditions: a wrong field can spoil a choice, but claims keep addresses unique.
+//
+// Format 3 had fields like those of a network in the records of tiers and networks. They count until the next release
+// there moves them to the marker.
+
+const releasedPrefix = "released/"
+
+// These limits bound a list. See release.countRoom.
+const (
+	keepAfterEdit  = 128
+	keepAfterApply = 1024
+	maxReleaseAge  = 30 * 24 * time.Hour
+
+	// maxEarlierValues limits the values that a resource's field keeps from earlier releases.
+	maxEarlierValues = 16
+)
+
+// release is one field of a list.
+type release struct {
+	time   int64 // Unix time
+	keep   int   // keepAfterEdit or keepAfterApply
+	size   int   // the number of resources that the VPC had left
+	values []model.HeldValue
+}
+
+// parseRelease decodes the text of a field. Missing or corrupt numbers count as 0.
+func parseRelease(text string) (r release) {
+	words := strings.Fields(text)
+	for i, word := range words {
+		switch i {
+		case 0:
+			r.time, _ = strconv.ParseInt(word, 10, 64)
+		case 1:
+			r.keep, _ = strconv.Atoi(word)
+		case 2:
+			r.size, _ = strconv.Atoi(word)
+		default:
+			r.values = append(r.values, model.ParseHeldValue(word))
+		}
+	}
+	return r
+}
+
+func (r release) String() string {
+	text := fmt.Sprint(r.time, r.keep, r.size)
+	for _, value := range r.values {
+		text += " " + value.String()
+	}
+	return text
+}
+
+// countRoom returns the number of newer fields at which a list forgets the release. size is the VPC's present size.
+//
+// A VPC that starts and stops guests all day thus has about keepAfterEdit fields, which never push out those of a
+// prune. A VPC that shrinks has room for all that it has lost, even if the guests were deleted one by one.
+func (r release) countRoom(now time.Time, size int) int {
+	if now.Sub(time.Unix(r.time, 0)) > maxReleaseAge {
+		return keepAfterEdit
+	}
+	return max(r.keep, keepAfterEdit) + max(r.size-size, 0)
+}
+
+// listReleases returns the releases in an entry, which may be nil, by the name of their field.
+func listReleases(e *entry) map[string]release {
+	if e == nil {
+		return nil
+	}
+
+	releases := make(map[string]release, len(e.fields))
+	for name, text := range e.fields {
+		if strings.HasPrefix(name, releasedPrefix) {
+			releases[name] = parseRelease(text)
+		}
+	}
+	return releases
+}
+
+// findListOwner returns the VPC or the external network whose list covers the addresses within a resource.
+func findListOwner(within model.ID) model.ID {
+	if within.Scope() == model.SharedScope {
+		return within
+	}
+	return model.VPCID(within.Scope())
+}
+
+// holderField returns the name of the field with the values that a resource has released.
+func holderField(id model.ID) string { return releasedPrefix + string(id.Kind) + "/" + id.Name }
+
+// Released returns the addresses that were released in a tier or an external network, with the Unix times of the
+// releases. The result may also have those of the VPC's other tiers, and addresses that are in use again.
+func (s *Snapshot) Released(within model.ID) map[string]int64 {
+	times := map[string]int64{}
+	for _, key := range []string{markerKey(findListOwner(within)), recordKey(within)} {
+		for name, r := range listReleases(s.entry(key)) {
+			if len(r.values) == 0 {
+				r.values = []model.HeldValue{{Address: strings.TrimPrefix(name, releasedPrefix)}}
+			}
+			for _, value := range r.values {
+				times[value.Address] = max(times[value.Address], r.time)
+			}
+		}
+	}
+	return times
+}
+
+// Former returns the values that a resource, or an earlier one with its name, has released. The latest come first.
+func (s *Snapshot) Former(id model.ID) []model.HeldValue {
+	return parseRelease(s.entry(markerKey(findListOwner(id))).field(holderField(id))).values
+}
+
+// ExpectRevert announces that the batch applies files. Somebody may revert those days later, so the addresses that
+// the batch releases are remembered for longer.
+func (b *Batch) ExpectRevert() { b.expectsRevert = true }
+
+// writeReleased updates the lists for the batch's records. before has the resources without the batch's changes.
+func (b *Batch) writeReleased(before *model.Graph) {
+	template := release{time: b.now.Unix(), keep: keepAfterEdit}
+	if b.expectsRevert {
+		template.keep = keepAfterApply
+	}
+
+	grown := map[model.ID]bool{} // the owners of the lists with new fields
+	for _, u := range b.updates {
+		if b.writeHolderField(before, u, template) {
+			grown[findListOwner(u.id)] = true
+		}
+
+		for _, c := range b.listReleasedClaims(u.before) {
+			owner := findListOwner(c.Within)
+			b.moveOldFields(c.Within)
+			if c.IsWithinShared() {
+				b.setListField(owner, releasedPrefix+c.Value, template.String())
+			}
+			grown[owner] = true
+		}
+
+		// A public address that is in use again needs no place in the list.
+		for _, c := range b.graph.StoredClaims(u.after) {
+			if c.IsWithinShared() {
+				b.deleteListField(c.Within, releasedPrefix+c.Value)
+			}
+		}
+	}
+
+	for owner := range grown {
+		b.trimList(owner)
+	}
+}
+
+// listReleasedClaims returns the addresses of a replaced resource that nobody holds any more. r may be nil.
+func (b *Batch) listReleasedClaims(r *model.Resource) []model.Claim {
+	if r == nil {
+		return nil
+	}
+	return slices.DeleteFunc(r.Claims(), func(c model.Claim) bool { return !c.DelayReuse || len(b.graph.Holders(c)) > 0 })
+}
+
+// writeHolderField adds the values that a resource releases to its field, and removes those that it has again.
+// It reports whether the resource releases any.
+func (b *Batch) writeHolderField(before *model.Graph, u recordUpdate, template release) bool {
+	owner := findListOwner(u.id)
+	name := holderField(u.id)
+	field := parseRelease(b.currentEntry(markerKey(owner)).field(name))
+
+	held := b.graph.HeldValues(u.after)
+	released := subtractValues(before.HeldValues(u.before), held)
+	earlier := subtractValues(field.values, slices.Concat(held, released))
+
+	if len(released) > 0 {
+		field = template
+		field.size = b.graph.Count(owner, model.IndexAll)
+		earlier = earlier[:min(len(earlier), maxEarlierValues)]
+	}
+	field.values = slices.Concat(released, earlier)
+
+	if len(field.values) == 0 {
+		b.deleteListField(owner, name)
+	} else {
+		b.setListField(owner, name, field.String())
+	}
+	return len(released) > 0
+}
+
+// subtractValues removes from a the addresses that b has too.
+func subtractValues(a, b []model.HeldValue) []model.HeldValue {
+	return slices.DeleteFunc(a, func(value model.HeldValue) bool {
+		return slices.ContainsFunc(b, func(other model.HeldValue) bool { return other.Address == value.Address })
+	})
+}
+
+// setListField does nothing if the owner of the list is deleted.
+func (b *Batch) setListField(owner model.ID, name, text string) {
+	key := markerKey(owner)
+	if marker := b.currentEntry(key); marker != nil && marker.field(name) != text {
+		b.editFields(key)[name] = text
+	}
+}
+
+func (b *Batch) deleteListField(owner model.ID, name string) {
+	if key := markerKey(owner); b.currentEntry(key).field(name) != "" {
+		delete(b.editFields(key), name)
+	}
+}
+
+// moveOldFields moves the fields of format 3 from the record of a tier or an external network to its list.
+func (b *Batch) moveOldFields(within model.ID) {
+	key := recordKey(within)
+	for name, r := range listReleases(b.currentEntry(key)) {
+		b.setListField(findListOwner(within), name, r.String())
+		delete(b.editFields(key), name)
+	}
+}
+
+// trimList forgets the releases for which a list has no room. Releases of the same second do not count against each
+// other, so a change never forgets what it has released itself.
+func (b *Batch) trimList(owner model.ID) {
+	releases := listReleases(b.currentEntry(markerKey(owner)))
+	newestFirst := slices.SortedFunc(maps.Keys(releases), func(x, y string) int { return cmp.Compare(releases[y].time, releases[x].time) })
+	size := b.graph.Count(owner, model.IndexAll)
+
+	kept := 0
+	newer := 0 // those of the kept releases that are newer than r
+	for i, name := range newestFirst {
+		r := releases[name]
+		if i > 0 && r.time < releases[newestFirst[i-1]].time {
+			newer = kept
+		}
+
+		// The other releases can seem newer than our own if a clock was wrong.
+		if r.time == b.now.Unix() || newer < r.countRoom(b.now, size) {
+			kept++
+		} else {
+			b.deleteListField(owner, name)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/support/program"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -24,6 +25,7 @@ func TestCost(t *testing.T) {
 		"CommonChangesAreIncremental":   testIncrementalChanges,
 		"OnlyPluggedPortsHaveSpecsInSB": testSouthboundContent,
 		"AttachIsIndependentOfSize":     testAttachTraffic,
+		"AttachIsIndependentOfHistory":  testAttachAfterReleases,
 		"FloatingIPIsIndependentOfSize": testAssignTraffic,
 		"GroupsAreIndependentOfSize":    testGroupTraffic,
 		"IdleServerWritesOnlyProbes":    testIdleServer,
@@ -87,6 +89,57 @@ func testAttachTraffic(t *testing.T, path string) {
 	require.InEpsilon(t, small.Bytes, large.Bytes, 0.05) // addresses differ in length
 	large.Bytes = small.Bytes
 	require.Equal(t, small, large)
+}
+
+// The list of released addresses must not slow down a VPC that starts and stops guests all day.
+func testAttachAfterReleases(t *testing.T, path string) {
+	f := NewFixture(t, path, sandbox.Options{NoNorthd: true})
+	network := Network{VPCs: 1, Tiers: 1, Attachments: 10, Rules: 2}
+	f.Apply(network.YAML())
+	p := startProxy(t, f)
+	server := f.Serve()
+
+	count := 0
+	startAndStopGuest := func(attach func()) traffic {
+		count++
+		awaitMonitor := func() {
+			_, err := server.GetOne(t.Context(), model.VPCID(VPC))
+			require.NoError(t, err)
+		}
+		awaitMonitor()
+		p.take()
+		attach()
+		awaitMonitor()
+		used := p.take()
+
+		_, err := server.DeleteOne(t.Context(), AttachmentID(count), client.WriteOptions{})
+		require.NoError(t, err)
+		return used
+	}
+	throughServer := func() { require.NoError(t, server.Attach(count, api.WaitNone)) }
+	directly := func() {
+		f.Run("", "create", "attachment", AttachmentID(count).Name, "--vpc", VPC, "--set", "tier="+Tier)
+	}
+	requireSame := func(want, got traffic, extraBytes int) {
+		t.Logf("at first: %+v; now: %+v", want, got)
+		require.Less(t, got.Bytes, want.Bytes+extraBytes)
+		got.Bytes = want.Bytes
+		require.Equal(t, want, got)
+	}
+
+	startAndStopGuest(throughServer) // This traffic includes the server's start.
+	served := startAndStopGuest(throughServer)
+	direct := startAndStopGuest(directly)
+	for range 200 {
+		startAndStopGuest(throughServer)
+	}
+	requireSame(served, startAndStopGuest(throughServer), 100) // names and addresses differ in length
+	requireSame(direct, startAndStopGuest(directly), 20_000)   // without a cache, a command reads the short list
+
+	f.Apply(Network{VPCs: 1, Tiers: 1, Attachments: 1200, Rules: 2}.YAML())
+	f.Run(network.YAML(), "apply", "--prune", "--yes", "-f", "-")
+	require.Len(t, server.listAttachments(VPC), network.Attachments)
+	requireSame(served, startAndStopGuest(throughServer), 100)
 }
 
 func testAssignTraffic(t *testing.T, path string) {

@@ -71,6 +71,12 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 	p := &preview{resource: r, prior: prior, diagnostics: &change.diagnostics}
 	if prior != nil {
 		change.replacing = r.listReplacingPaths(config, prior)
+
+		// The update of its VPC can need the replacement of an unchanged resource. Only the id changes then.
+		isReplaced := len(change.replacing) > 0
+		if r.followUpdate(config, prior, isReplaced, p.diagnostics) && !isReplaced {
+			change.replacing = path.Paths{path.Root(idKey)}
+		}
 	}
 
 	// Preview a replacement as a creation now. OpenTofu plans the new resource in a second call, but
@@ -101,6 +107,9 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 	}
 
 	p.report(ctx, config)
+	if isVPC := len(r.members) > 0; isVPC && p.prior != nil {
+		p.recordUpdate(ctx)
+	}
 	change.planned = p.planned
 	change.traffic = p.traffic
 	return change

@@ -166,11 +166,7 @@ func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *
 	}
 
 	// Read the stored VPC to see whether the name of a new VPC is taken, or who uses the removed members.
-	var stored *model.Graph
-	err := r.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) (err error) {
-		stored, err = r.readStored(ctx, c, p.id())
-		return err
-	})
+	stored, err := p.readVPC(ctx)
 	switch {
 	case client.IsNotFound(err):
 		return true
@@ -191,6 +187,14 @@ func (p *preview) prepareVPC(ctx context.Context, replaced []model.ID, options *
 	}
 	options.Delete = append(removed, users...)
 	return true
+}
+
+func (p *preview) readVPC(ctx context.Context) (stored *model.Graph, err error) {
+	err = p.resource.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) error {
+		stored, err = p.resource.readStored(ctx, c, p.id())
+		return err
+	})
+	return stored, err
 }
 
 // listSeparateUsers returns the resources outside the VPC's state that must go before some members can, directly or indirectly.

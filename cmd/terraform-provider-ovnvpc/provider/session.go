@@ -21,6 +21,9 @@ import (
 // of the VPC can thus tell a separate expectation from a member, and leave it out.
 const separateSuffix = ":separate"
 
+// managerPrefix starts the manager of every resource that the provider creates.
+const managerPrefix = "opentofu-"
+
 // noManager is the manager of requests that write nothing.
 const noManager = ""
 
@@ -42,6 +45,8 @@ type session struct {
 
 	// read has the IDs of the resources that Read was called for.
 	read sync.Map
+	// updates has a *vpcUpdate for the ID of each VPC that this run updates.
+	updates sync.Map
 	// deleted has the IDs of the resources and members that this run has started to delete.
 	deleted sync.Map
 	// unpreviewed has the kinds for which a warning has said that unknown values prevent a preview.
@@ -61,7 +66,7 @@ func newSession() *session {
 // newManager returns a random manager for a new resource. The server stores it, so the provider can later tell
 // its own resource from another with the same name.
 func newManager(kind model.Kind) string {
-	manager := "opentofu-" + strings.ToLower(rand.Text()[:12])
+	manager := managerPrefix + strings.ToLower(rand.Text()[:12])
 	if kind != model.KindVPC {
 		manager += separateSuffix
 	}

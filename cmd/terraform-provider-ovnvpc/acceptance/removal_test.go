@@ -1,0 +1,76 @@
+package acceptance_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
+)
+
+func TestRenamedTierReplacesItsUsers(t *testing.T) {
+	t.Parallel()
+	i := newPublicInstallation(t)
+	w := i.newWorkspace()
+	hcl := publicVPC + attachment("a", `tier = "web"`) + attachment("b", `tier = "web"`) + attachment("other", `tier = "db"`) +
+		inShop(model.KindLoadBalancer, "inner", `tier = "web"`, `scheme = "internal"`, "listener { port = 80 }",
+			"backends = [ovnvpc_attachment.a.id, ovnvpc_attachment.b.id]") +
+		loadBalancer("backends = [ovnvpc_attachment.a.id]", "health_check {}") +
+		inShop(model.KindVirtualIP, "vip", `tier = "web"`, "attachments = [ovnvpc_attachment.b.id]") +
+		inShop(model.KindFloatingIP, "ip", "virtual_ip = ovnvpc_virtual_ip.vip.id") +
+		inShop(model.KindPortForward, "ssh", "ports = [22]", "attachment = ovnvpc_attachment.a.name") +
+		inShop(model.KindExpectation, "open", `from = "db"`, `to = "web"`, `traffic = "tcp/80"`, `expect = "allow"`)
+	w.apply(hcl)
+	before := i.export()
+
+	require.Contains(t, w.apply(edit(t, hcl, `"web"`, `"front"`)), "6 added, 3 changed, 6 destroyed")
+	require.Len(t, i.export(), len(before))
+	require.Equal(t, []string{"a", "b"}, readSpec[*model.LoadBalancerSpec](i, model.KindLoadBalancer, "inner").Backends)
+	for _, id := range []model.ID{shopID(model.KindFloatingIP, "ip"), shopID(model.KindAttachment, "other")} {
+		require.Equal(t, before[id].Spec, i.export()[id].Spec)
+	}
+}
+
+func TestPlanFailsIfReplacedGuestsWouldStayDeleted(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newPublicInstallation(t)
+	w := i.newWorkspace()
+	group := block(`security_group "old"`, block("rule", `protocol = "tcp"`, "ports = [443]"))
+	hcl := withBlocks(t, publicVPC, group) + attachment("a", `tier = "web"`) + attachment("b", `tier  = "web"`) +
+		attachment("other", `tier = "db"`, `security_groups = ["old"]`) + inShop(model.KindFloatingIP, "ip")
+	w.apply(hcl)
+
+	requireRejected := func(hcl, reason string) {
+		t.Helper()
+		before := i.export()
+		out := w.fail(hcl, "apply", "-auto-approve")
+		require.Contains(t, out, "Error: The apply would delete resources of VPC shop, and then fail")
+		require.Contains(t, out, reason)
+		require.Len(t, i.export(), len(before))
+	}
+	renamed := edit(t, hcl, `"web"`, `"front"`)
+	requireRejected(edit(t, renamed, `tier  = "front"`, `tier = "web"`), "Attachment shop/b needs the missing Tier shop/web")
+	requireRejected(edit(t, renamed, `tier  = "front"`, `tier = "frnt"`), "Attachment shop/b needs the missing Tier shop/frnt")
+	requireRejected(edit(t, renamed, `"old"`, `"new"`), "Attachment shop/other would be updated only after the VPC")
+	requireRejected(edit(t, renamed, `gateway "internet"`, `gateway "up"`), "FloatingIP shop/ip would be updated only after the VPC")
+
+	i.cli("", "create", "attachment", "shop/foreign", "--set=tier=web", "--manager=orchestrator")
+	requireRejected(renamed, `Attachment shop/foreign was created by "orchestrator" instead of OpenTofu`)
+	i.cli("", "delete", "attachment", "shop/foreign")
+	w.apply(renamed)
+}
+
+func TestGuestsMoveToANewTierWithTheirPortForward(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newPublicInstallation(t)
+	w := i.newWorkspace()
+	hcl := publicVPC + attachment("a", `tier = "web"`) + attachment("b", `tier = "web"`) +
+		inShop(model.KindPortForward, "ssh", "ports = [22]", "attachment = ovnvpc_attachment.a.name")
+	w.apply(hcl)
+
+	moved := withBlocks(t, edit(t, hcl, `tier = "web"`, `tier = "new"`), block(`tier "new"`, `cidrs = ["10.0.3.0/24"]`))
+	require.Contains(t, w.apply(moved), "3 added, 1 changed, 3 destroyed")
+}

@@ -18,16 +18,16 @@ type AttachmentSpec struct {
 	Addresses        []netip.Addr     `json:"addresses,omitempty" computed:"allocated" dependsOn:"ipFamilies" doc:"Fixed IP addresses inside the tier. Default: one allocated address for each IP family of the tier."`
 	IPFamilies       []IPFamily       `json:"ipFamilies,omitempty" doc:"IPv4, IPv6 or both. An address is allocated for each listed family that has no fixed address. Default: the families in addresses, or else those of the tier."`
 	MAC              MAC              `json:"mac,omitempty" computed:"allocated" doc:"Unicast MAC address, unique within the tier. It stays when the addresses change. Default: allocated, usually derived from the first IP address."`
-	InterfaceID      string           `json:"interfaceID,omitzero" output:"always" computed:"derived" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
-	Chassis          string           `json:"chassis,omitempty" doc:"The only chassis (hypervisor) that may bind the interface. Default: any chassis."`
-	MigratingTo      string           `json:"migratingTo,omitempty" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis."`
+	InterfaceID      string           `json:"interfaceID,omitzero" output:"always" computed:"derived" kept:"unlessOwned" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
+	Chassis          string           `json:"chassis,omitempty" kept:"unlessOwned" doc:"The only chassis (hypervisor) that may bind the interface. Default: any chassis."`
+	MigratingTo      string           `json:"migratingTo,omitempty" kept:"unlessOwned" keptWhile:"chassis" doc:"Destination chassis, which may also bind the interface during a live migration. Requires chassis. Default: none."`
 	PortSecurity     *bool            `json:"portSecurity,omitzero" output:"always" default:"true" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`
 	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"Additional addresses or prefixes that port security permits. Write 'MAC ADDRESS' to permit another MAC, and fe80::/64 for RFC 7217 link-local addresses."`
 	SecurityGroups   []string         `json:"securityGroups,omitzero" absent:"that no group filters the attachment" doc:"Up to 16 security groups. The attachment passes only traffic that one of them allows. Requires port security and a stateful tier. Default: none; only the ACLs apply."`
 	Bandwidth        Bandwidth        `json:"bandwidth,omitzero" absent:"no limit" doc:"Limits on the rate of all traffic of the interface. Default: unlimited."`
 	Hostname         string           `json:"hostname,omitempty" doc:"Host name sent to the guest by DHCP. Default: none."`
 	Enabled          *bool            `json:"enabled,omitzero" output:"always" default:"true" absent:"that the interface passes traffic" doc:"If false, the interface passes no traffic. Default: true."`
-	Plug             *PlugSpec        `json:"plug,omitempty" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
+	Plug             *PlugSpec        `json:"plug,omitempty" kept:"unlessOwned" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
 }
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.

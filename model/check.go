@@ -38,6 +38,7 @@ func (r *Resource) FinishDecoding(undecoded []string) diag.Diagnostics {
 func (r *Resource) checkExcept(undecoded []string) *checker {
 	c := &checker{resource: r, undecoded: undecoded}
 	c.checkMetadata()
+	c.checkOwnership()
 	c.checkRestrictions()
 	r.Spec.checkFields(c)
 	return c

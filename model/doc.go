@@ -68,6 +68,7 @@
 // The files form four groups. The generic files provide what all kinds share:
 //
 //	resources and kinds  resource.go, registry.go, document.go, stored.go, state.go, source.go, set.go
+//	updates              ownership.go, kept.go, inherit.go
 //	relations            reference.go, graph.go, claim.go, allocate.go
 //	validation           check.go, validate.go, limits.go, counts.go
 //	field types          values.go, enum.go, address.go, restriction.go
@@ -105,6 +106,7 @@
 // The derived views combine several resources into the form that translation and analysis need:
 //
 //	selector.go       [ResolvedRule]: a rule with the addresses and groups that it selects
+//	address_use.go    [AddressUse]: an address of a resource, and where it leads
 //	service.go        [Service]: a load balancer or port forward with its backends
 //	uplink.go         [Uplink]: a gateway with its external network
 //	peering.go        [PeerLink]: both sides of a peering

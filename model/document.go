@@ -15,16 +15,52 @@ type Document struct {
 	Status     any              `json:"status,omitempty"`
 }
 
-// DocumentMetadata is the metadata of a Document: that of the resource, and read-only fields, which input ignores.
+// DocumentMetadata is the metadata of a Document: that of the resource, read-only fields, which input ignores,
+// and the managers in an export.
 type DocumentMetadata struct {
 	Metadata
 	CreationTimestamp time.Time `json:"creationTimestamp,omitzero" readOnly:"true" doc:"When the resource was created, with nanoseconds. It tells the resource from an earlier one with its name. Read-only, and absent in exports."`
 	Version           string    `json:"version,omitempty" readOnly:"true" doc:"The ETag without quotes. It changes with the metadata, the spec and the creation time. Read-only, and absent in exports. For a conditional write, send it in If-Match."`
+	Managers          *Managers `json:"managers,omitempty" doc:"The managers of the resource. Only an export has this field, so that an apply which creates the resource again restores them. Other writes ignore it. Remove it from documents that you keep as your own files."`
+}
+
+// Managers is the form of Resource.Manager and Resource.Ownership in an exported document.
+type Managers struct {
+	Creator  string       `json:"creator,omitempty" doc:"Manager that created the resource. Default: the manager of the apply."`
+	ListedBy []string     `json:"listedBy,omitempty" doc:"Up to 16 managers whose files list the resource. The prune of the last one deletes it. Default: none."`
+	Fields   []FieldOwner `json:"fields,omitempty" doc:"The fields that an apply would otherwise keep, and the managers whose files have set them. Default: none."`
+}
+
+// CopyTo sets the Manager and Ownership of a resource. It does nothing if m is nil.
+func (m *Managers) CopyTo(r *Resource) {
+	if m != nil {
+		r.Manager = m.Creator
+		r.Ownership = &Ownership{ListedBy: m.ListedBy, Fields: m.Fields}
+	}
 }
 
 // NewDocument returns the document that describes a resource in a file, without the read-only fields.
 func NewDocument(r *Resource) Document {
 	return Document{APIVersion: APIVersion, Kind: r.Kind, Metadata: DocumentMetadata{Metadata: r.Metadata}, Spec: r.Spec}
+}
+
+// NewExportedDocument is like NewDocument, but includes the managers, so that an apply can restore them.
+func NewExportedDocument(r *Resource) Document {
+	o := r.ownership()
+	d := NewDocument(r)
+	d.Metadata.Managers = &Managers{Creator: r.Manager, ListedBy: o.ListedBy, Fields: o.Fields}
+	return d
+}
+
+// NewInputDocument returns the document that passes the input of an apply on to a server. The server
+// finds the same fields omitted as the input has, and the same managers. The Spec can only be encoded.
+func NewInputDocument(r *Resource) Document {
+	d := NewDocument(r)
+	if r.Ownership != nil {
+		d = NewExportedDocument(r)
+	}
+	d.Spec = newInputSpec(r)
+	return d
 }
 
 // NewStoredDocument returns the document that shows a stored resource, with the read-only fields. The status may be nil.

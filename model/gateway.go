@@ -43,7 +43,7 @@ type GatewaySpec struct {
 	SNAT        *bool          `json:"snat,omitempty" absent:"SNAT on a public gateway, and routing without NAT on a private gateway" doc:"If true, outgoing IPv4 connections of tiers that are not routed use the gateway's address. Default: true for public, false for private."`
 	RoutedTiers []string       `json:"routedTiers,omitzero" absent:"all tiers on a private gateway without SNAT" doc:"Tiers that are reached without NAT. Their prefixes must be in the network's routablePrefixes. Default: all tiers for a private gateway without SNAT, otherwise none."`
 	Routes      []GatewayRoute `json:"routes,omitempty" doc:"Remote networks behind a private gateway. Default: none."`
-	Chassis     []string       `json:"chassis,omitzero" doc:"Up to five of the network's chassis, in order of preference. Default: a selection that spreads gateways across the chassis."`
+	Chassis     []string       `json:"chassis,omitzero" kept:"unlessOwned" doc:"Up to five of the network's chassis, in order of preference. Default: a selection that spreads gateways across the chassis."`
 }
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.

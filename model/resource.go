@@ -92,8 +92,11 @@ type Resource struct {
 	// Spec is a pointer to the kind's spec type, such as *TierSpec.
 	Spec Spec
 
-	// Manager names the tool that manages the resource (apply --manager). It is not in the document.
+	// Manager names the tool or team that created the resource (apply --manager). It never changes.
 	Manager string
+	// Ownership says whose files list the resource. Every stored resource has it. Input has it and
+	// Manager only if it comes from an export, because no other document contains them.
+	Ownership *Ownership
 	// Request identifies the request that created the resource: an idempotency
 	// key, a space and a digest of the body. It is optional and never changes.
 	Request string

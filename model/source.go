@@ -16,6 +16,9 @@ type Source struct {
 	File string
 	// Locator finds fields in the document. It is nil if there is no document.
 	Locator Locator
+	// Explicit names those of Kind.KeptFields that the document has. An apply
+	// resets such a field if the document gives it the default value.
+	Explicit []string
 
 	// invalid holds the original paths of the fields that have errors.
 	invalid []string

@@ -91,7 +91,7 @@ func Version(r *Resource) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Equal reports whether two resources have the same stored form, apart from their State and CreationTime.
+// Equal reports whether two resources have the same stored form, apart from their State, Ownership and CreationTime.
 // Either may be nil.
 func Equal(a, b *Resource) bool {
 	if a == nil || b == nil || a == b {

@@ -115,7 +115,7 @@ func ValidateSet(ctx context.Context, set *Set, stored *Graph, newView func(desi
 			return nil, err
 		}
 		if old := stored.Get(r.ID()); old != nil {
-			r = r.WithState(old.State)
+			r = r.KeepAlways(old).WithState(old.State)
 		}
 		desired.Put(r)
 	}

@@ -18,12 +18,12 @@ type VPCSpec struct {
 	CIDRs              []netip.Prefix `json:"cidrs" doc:"IPv4 and IPv6 address space of the VPC. Every tier must be inside these prefixes. Required."`
 	DistributedRouting *bool          `json:"distributedRouting,omitzero" output:"always" default:"true" doc:"If true, every hypervisor routes between tiers locally. If false, one chassis routes all traffic. Default: true."`
 	Chassis            string         `json:"chassis,omitempty" doc:"Chassis that routes between tiers. Required if distributedRouting is false, and not allowed otherwise."`
-	Offering           string         `json:"offering,omitempty" absent:"no quotas" computed:"resolved" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
+	Offering           string         `json:"offering,omitempty" absent:"no quotas" computed:"resolved" kept:"always" doc:"Name of the VPCOffering whose capabilities and quotas apply. Default: none."`
 	MTU                int            `json:"mtu,omitzero" output:"always" minimum:"576" maximum:"9000" doc:"MTU announced to guests, in bytes: 576 (1280 with IPv6) to 9000. Default: 1442, which fits Geneve or VXLAN on a 1500-byte IPv4 underlay."`
 	DNS                DNSSpec        `json:"dns,omitzero" doc:"Name resolution for the guests of the VPC. Default: disabled."`
 	LogDenied          bool           `json:"logDenied,omitempty" doc:"If true, ovn-controller logs the packets that the VPC's ACLs and security groups deny, also by default. Each hypervisor logs at most 100 denied packets of the VPC per second, including those of rules with log. Default: false."`
-	LogConnections     bool           `json:"logConnections,omitempty" doc:"If true, the agents record which client connects to which server and port, for 'ovn-vpc connections', 'plan --connections' and 'apply --keep-connections'. Setting it to false deletes the recorded connections. Default: false."`
-	DeletionProtection bool           `json:"deletionProtection,omitempty" absent:"no protection" doc:"If true, the VPC cannot be deleted, even by a cascading deletion. A prune that deletes its attachments or floating IPs, or releases its public addresses, must be approved. Default: false."`
+	LogConnections     bool           `json:"logConnections,omitempty" kept:"unlessOwned" keptByRollback:"true" doc:"If true, the agents record which client connects to which server and port, for 'ovn-vpc connections', 'plan --connections' and 'apply --keep-connections'. Setting it to false deletes the recorded connections. Default: false."`
+	DeletionProtection bool           `json:"deletionProtection,omitempty" absent:"no protection" kept:"unlessOwned" doc:"If true, the VPC cannot be deleted, even by a cascading deletion. A prune or a cascading rollback that deletes its attachments or floating IPs, or releases its public addresses, must be approved. Default: false."`
 }
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.

@@ -15,8 +15,8 @@ import (
 // addApplyRoutes registers the routes that validate, plan and apply documents.
 func (s *Server) addApplyRoutes(routes *router) {
 	planParams := []*huma.Param{
-		queryParam("prune", "in the VPCs of the documents, delete the manager's resources that the documents omit; "+
-			`resources written by single-resource requests belong to the manager "server"`, boolSchema()),
+		queryParam("prune", "in the VPCs of the documents, delete the resources that this manager's documents listed before "+
+			"and now omit, unless another manager's still list them; the manager then lists all resources in the documents", boolSchema()),
 		managerParam(),
 		queryParam("createOnly", "fail with 409 if any of the documents' resources exists", boolSchema()),
 		queryParam("delete", "resources in the VPCs of the documents to delete in the same transaction, whatever their manager; "+
@@ -26,8 +26,6 @@ func (s *Server) addApplyRoutes(routes *router) {
 	confirmParam := queryParam("confirmWithin",
 		"roll back structural changes unless they are confirmed within this time, 1s to 24h",
 		&huma.Schema{Type: huma.TypeString, Pattern: `^[0-9]{1,5}[smh]$`, Examples: []any{"60s"}})
-	yesParam := queryParam("yes", "approve a prune that deletes attachments or floating IPs, or releases public addresses, "+
-		"in a VPC with deletionProtection; without it, such a prune fails with 422", boolSchema())
 	connectionsParam := queryParam("connections", "add the recorded connections that the changes would deny", boolSchema())
 	keepParam := queryParam("keepConnections",
 		"fail with 422 if the changes would deny a recorded connection, or if that cannot be verified", boolSchema())
@@ -61,12 +59,17 @@ func (s *Server) addApplyRoutes(routes *router) {
 		method: http.MethodPost, path: "/v1/apply", id: "apply", tag: "apply",
 		summary:     "Create or update resources from documents",
 		description: "Each VPC is changed in one atomic transaction. On failure, the problem's vpcs field shows which were committed.",
-		params:      slices.Concat(planParams, []*huma.Param{yesParam, confirmParam, keepParam, planDigestParam()}, writeParams()),
+		params:      slices.Concat(planParams, []*huma.Param{yesParam(), confirmParam, keepParam, planDigestParam()}, writeParams()),
 		body:        documentsBody(),
 		responses:   responsesWith(schemaOf[api.ResultBody](routes.doc), http.StatusOK, http.StatusAccepted),
 		problems:    problems,
 		handle:      s.handleApply,
 	})
+}
+
+func yesParam() *huma.Param {
+	return queryParam("yes", "approve a prune or a cascading rollback that deletes attachments or floating IPs, or releases public "+
+		"addresses, in a VPC with deletionProtection; without it, the request fails with 422", boolSchema())
 }
 
 func (s *Server) handleValidate(c *requestContext) (*response, error) {

@@ -76,11 +76,22 @@ func TestApplyPrunesByManager(t *testing.T) {
 	f.request("POST", "/v1/apply?manager=~", one).requireProblem(400, "malformed")
 }
 
+// adoptAll makes the default manager list all resources of a VPC that has no resources of other managers.
+func (f *fixture) adoptAll(vpc string) {
+	f.t.Helper()
+	stored := f.request("GET", "/v1/resources?vpc="+vpc, "").requireStatus(200)
+	f.request("POST", "/v1/apply?prune=true", stored.text).requireStatus(200)
+}
+
 func TestOnlyBulkRoutesWarnAboutPrune(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	f.createShop()
 	const vpc = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop"}, "spec": {"cidrs": ["10.10.0.0/16"]}}`
 	send := func(method, path string) string { return f.request(method, path, vpc).requireStatus(200).text }
+
+	// No prune deletes what PUT has created, until documents list it.
+	require.NotContains(t, send("POST", "/v1/plan"), "not-pruned")
+	f.adoptAll("shop")
 
 	require.Contains(t, send("POST", "/v1/plan"), "are kept: ACL shop/open, Tier shop/web")
 	require.Contains(t, send("POST", "/v1/apply"), "are kept: ACL shop/open, Tier shop/web")

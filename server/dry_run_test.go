@@ -104,6 +104,7 @@ func TestPruneOfProtectedVPCNeedsYes(t *testing.T) {
 	const vpc = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop"},
 		"spec": {"cidrs": ["10.10.0.0/16"], "deletionProtection": true}}`
 	f.request("PUT", attachment, `{"spec": {"tier": "web"}}`).requireStatus(201)
+	f.adoptAll("shop")
 	f.request("POST", "/v1/apply", vpc).requireStatus(200)
 	for _, query := range []string{"", "&dryRun=true", "&yes=false"} {
 		rejection := f.request("POST", "/v1/apply?prune=true"+query, vpc).requireProblem(422, "invalid")

@@ -72,6 +72,20 @@ func (f tenancy) requireForbidden(caller, path, document, field string, role aut
 	require.Equal(f.t, commits, f.nb.commits.Load())
 }
 
+// requireKept submits a document that omits a restricted field. A replacement would remove the field, and an apply keeps it.
+func (f tenancy) requireKept(caller, path, document, field string, role auth.Role) {
+	f.t.Helper()
+	stored := f.requestAs(caller, "GET", path, "").requireStatus(200).document().Spec
+	f.requestAs(caller, "PUT", path, document).requireRoleError(field, role)
+	f.requestAs(caller, "PUT", path+"?overwriteCorrupt=true", document).requireRoleError(field, role)
+	for _, planner := range []string{caller, "viewer", "root"} {
+		require.NotContains(f.t, f.requestAs(planner, "POST", "/v1/plan", document).requireStatus(200).text, `"field"`)
+	}
+
+	f.requestAs(caller, "POST", "/v1/apply", document).requireStatus(200)
+	require.Equal(f.t, stored, f.requestAs(caller, "GET", path, "").requireStatus(200).document().Spec)
+}
+
 func vpcDocument(name, fields string) string {
 	return fmt.Sprintf(`{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": %q}, "spec": {%s%s}}`, name, redCIDRs, fields)
 }
@@ -110,7 +124,10 @@ func TestRestrictedAttachmentFields(t *testing.T) {
 
 		// Removing the field needs the role. Deleting the attachment needs it only for an internal
 		// plug.
-		f.requireForbidden(c.denied, vmPath, vmDocument(""), c.field, c.role)
+		f.requestAs(c.allowed, "PUT", vmPath, document).requireStatus(200)
+		f.requireKept(c.denied, vmPath, vmDocument(""), c.field, c.role)
+		reset := vmDocument(`, "chassis": "", "migratingTo": "", "interfaceID": "red/vm", "plug": null`)
+		f.requireForbidden(c.denied, vmPath, reset, c.field, c.role)
 		if c.role == auth.Operator {
 			f.requestAs(c.denied, "DELETE", vmPath, "").requireStatus(200)
 			continue
@@ -119,6 +136,9 @@ func TestRestrictedAttachmentFields(t *testing.T) {
 			f.requestAs(c.denied, "DELETE", path, "").requireRoleError(c.field, c.role)
 		}
 		f.requestAs(c.denied, "POST", "/v1/delete", `{"items": [{"kind": "Attachment", "vpc": "red", "name": "vm"}]}`).requireRoleError(c.field, c.role)
+		// The prune of a manager deletes the attachment only after that manager has listed it.
+		f.requestAs(c.denied, "POST", "/v1/apply?prune=true", document).requireRoleError(c.field, c.role)
+		f.requestAs(c.allowed, "POST", "/v1/apply?prune=true", document).requireStatus(200)
 		f.requestAs(c.denied, "POST", "/v1/apply?prune=true", vpcDocument("red", `, "offering": "small"`)).requireRoleError(c.field, c.role)
 		f.requestAs(c.denied, "POST", redPath+"/rollback?cascade=true", "").requireRoleError(c.field, c.role)
 		f.requestAs(c.allowed, "DELETE", vmPath, "").requireStatus(200)
@@ -159,7 +179,7 @@ func TestInternalPlugCannotBeReconfiguredIndirectly(t *testing.T) {
 func TestRestrictedVPCFields(t *testing.T) {
 	f := newTenancy(t)
 	for _, caller := range []string{"editor", "global-operator", "admin"} {
-		f.requireForbidden(caller, redPath, vpcDocument("red", ""), "spec.offering", auth.Admin)
+		f.requireKept(caller, redPath, vpcDocument("red", ""), "spec.offering", auth.Admin)
 		f.requireForbidden(caller, redPath, vpcDocument("red", `, "offering": "large"`), "spec.offering", auth.Admin)
 	}
 	require.Equal(t, "small", f.requestAs("tenant", "PUT", redPath, vpcDocument("red", "")).requireStatus(200).document().Spec["offering"])
@@ -191,7 +211,7 @@ func TestTokenOfferingAppliesToNewVPCs(t *testing.T) {
 		f.requestAs("tenant", "DELETE", path, "").requireStatus(200)
 	}
 	f.requestAs("editor", "PUT", path, large).requireStatus(201)
-	f.requestAs("tenant", "POST", "/v1/apply", plain).requireRoleError("spec.offering", auth.Admin)
+	f.requireKept("tenant", path, plain, "spec.offering", auth.Admin)
 	f.requestAs("tenant", "DELETE", path, "").requireRoleError("spec.offering", auth.Admin)
 	f.requestAs("operator", "DELETE", path, "").requireStatus(200)
 
@@ -253,7 +273,7 @@ func TestAuthorizationSeesConcurrentWrites(t *testing.T) {
 		f.requestAs("root", "PUT", vmPath, vmDocument("")).requireStatus(200)
 	}
 	for _, request := range [][3]string{
-		{"POST", "/v1/apply", vpcDocument("red", `, "mtu": 1300`)},
+		{"POST", "/v1/apply", vpcDocument("red", `, "offering": "small", "mtu": 1300`)},
 		{"DELETE", redPath + "?cascade=true"},
 	} {
 		race(redPath, `{"spec": {"offering": "large"}}`, request).requireRoleError("spec.offering", auth.Admin)
@@ -296,7 +316,7 @@ func TestRepairKeepsRestrictedFields(t *testing.T) {
 	f := newTenancy(t)
 	f.requestAs("operator", "PUT", vmPath, vmDocument(`, "chassis": "hv1"`)).requireStatus(201)
 	f.nbctl("lsp-del", "red/vm")
-	f.requireForbidden("editor", vmPath, vmDocument(""), "spec.chassis", auth.Operator)
+	f.requireKept("editor", vmPath, vmDocument(""), "spec.chassis", auth.Operator)
 }
 
 // An unreadable record may have had restricted fields.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -15,9 +14,9 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// Apply creates or updates the set's resources and repairs their rows. With prune,
-// it deletes the other resources that this manager created in the set's VPCs, and warns about those of other managers.
-// Without prune, it warns about this manager's resources if the set contains the VPC itself.
+// Apply creates or updates the set's resources and repairs their rows. With prune, it deletes the resources
+// in the set's VPCs that only this manager's files have listed, and that the set lacks; see prune.go.
+// Without prune, it warns about those resources if the set contains the VPC itself.
 // Each VPC commits separately; the result reports which did, also after an error.
 func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
 	op := e.applyOperation(set, prune)
@@ -67,20 +66,22 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 				return nil, err
 			}
 			r.Mutations = append(e.putMutations(set.Resources), deletions...)
+
+			var warnings diag.Diagnostics
 			if prune {
-				r.Mutations = append(r.Mutations, e.pruneMutations(snap, set)...)
+				warnings, err = e.addPrune(&r, snap, set)
+				if err != nil {
+					return nil, err
+				}
+			} else {
+				warnings = e.warnAboutUnpruned(snap, set)
 			}
 
 			p, err := plan.Build(ctx, e.NB, snap, r)
 			if err != nil {
 				return p, err
 			}
-
-			if prune {
-				p.Diagnostics = append(e.warnAboutOtherManagers(snap, set), p.Diagnostics...)
-			} else {
-				p.Diagnostics = append(e.warnAboutUnpruned(snap, set), p.Diagnostics...)
-			}
+			p.Diagnostics = append(warnings, p.Diagnostics...)
 			return p, nil
 		})
 	return op
@@ -131,97 +132,6 @@ func (e *Engine) putMutations(resources []*model.Resource) (mutations []plan.Mut
 		mutations = append(mutations, plan.Mutation{ID: r.ID(), Resource: r, Authorizer: e.Authorizer})
 	}
 	return mutations
-}
-
-// listOmitted returns the stored resources in the set's VPCs that the request neither applies nor lists for deletion.
-// It leaves out the VPCs themselves, which no prune deletes.
-func (e *Engine) listOmitted(snap *store.Snapshot, set *model.Set) (omitted []*model.Resource) {
-	for _, vpc := range set.VPCs() {
-		for _, stored := range snap.Graph.InScope(vpc) {
-			isListed := set.Get(stored.ID()) != nil || slices.Contains(e.ChangeOptions.Delete, stored.ID())
-			if !stored.Kind.Global() && !isListed {
-				omitted = append(omitted, stored)
-			}
-		}
-	}
-	return omitted
-}
-
-// pruneMutations deletes the resources that this manager created in the set's VPCs, and that the set lacks.
-func (e *Engine) pruneMutations(snap *store.Snapshot, set *model.Set) (mutations []plan.Mutation) {
-	for _, r := range e.listOmitted(snap, set) {
-		if r.Manager == e.Manager {
-			mutations = append(mutations, plan.Mutation{ID: r.ID(), Pruned: true, Authorizer: e.Authorizer})
-		}
-	}
-	return mutations
-}
-
-// warnAboutOtherManagers returns one warning that names the resources which a prune keeps, because another manager
-// created them. Those that expose a VPC come first. It leaves out the other Runtime resources, the attachments,
-// because an orchestrator normally creates many of them.
-func (e *Engine) warnAboutOtherManagers(snap *store.Snapshot, set *model.Set) diag.Diagnostics {
-	var exposing, others []string
-	for _, r := range e.listOmitted(snap, set) {
-		if r.Manager == e.Manager {
-			continue
-		}
-
-		name := r.ID().String() + " of " + r.Manager
-		switch info, _ := r.Kind.Info(); {
-		case info.Exposes:
-			exposing = append(exposing, name)
-		case info.Lifecycle != model.Runtime:
-			others = append(others, name)
-		}
-	}
-
-	kept := slices.Concat(exposing, others)
-	if len(kept) == 0 {
-		return nil
-	}
-	return diag.Diagnostics{{
-		Severity: diag.LevelWarning,
-		Code:     diag.CodeNotPruned,
-		Problem:  "the prune keeps resources that are not in the input, because they belong to other managers: " + strings.Join(kept, ", "),
-		Fix:      "to delete one, run ovn-vpc delete KIND VPC/NAME; REST: ?delete=KIND/VPC/NAME",
-	}}
-}
-
-// warnAboutUnpruned returns one warning that names the resources which a prune would delete.
-//
-// A set without the VPC itself is usually meant as a part of that VPC, such as one more attachment, so it
-// causes no warning. But if another VPC causes one, the list covers all VPCs, because the prune would too.
-func (e *Engine) warnAboutUnpruned(snap *store.Snapshot, set *model.Set) diag.Diagnostics {
-	isDefined := func(vpc string) bool { return set.Get(model.VPCID(vpc)) != nil }
-	if !slices.ContainsFunc(set.VPCs(), isDefined) {
-		return nil // without visiting every resource of a large VPC
-	}
-	mutations := e.pruneMutations(snap, set)
-	if !slices.ContainsFunc(mutations, func(m plan.Mutation) bool { return isDefined(m.ID.VPC) }) {
-		return nil
-	}
-
-	// A forgotten port forward must not be hidden, so the resources that expose a VPC come first. Only the others are cut.
-	var exposing, others []string
-	for _, m := range mutations {
-		if info, _ := m.ID.Kind.Info(); info.Exposes {
-			exposing = append(exposing, m.ID.String())
-		} else {
-			others = append(others, m.ID.String())
-		}
-	}
-
-	kept := exposing
-	if len(others) > 0 {
-		kept = append(kept, diag.Abbreviate(others))
-	}
-	return diag.Diagnostics{{
-		Severity: diag.LevelWarning,
-		Code:     diag.CodeNotPruned,
-		Problem:  "resources that are not in the input are kept: " + strings.Join(kept, ", "),
-		Fix:      "to delete them, use --prune; REST: ?prune=true",
-	}}
 }
 
 func idsOf(resources []*model.Resource) (ids []model.ID) {
@@ -301,6 +211,7 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 			Mutations:        e.putMutations(resources),
 			Operation:        api.OperationApply,
 			Manager:          e.Manager,
+			IsManagerUnknown: true,
 			OverwriteCorrupt: true,
 			ReadChassis:      e.chassisReader(ctx),
 			FindUnmapped:     e.mappingChecker(ctx),

@@ -161,7 +161,8 @@ func TestAttachmentsStayWithinQuotaThatRollbackRestores(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+vpnGateway)
 	f.apply(offering("small", "attachments: 2") + shopWith("offering: small"))
-	f.applyProvisional(shopWith(""))
+	f.apply(offering("large", "attachments: 9"))
+	f.applyProvisional(shopWith("offering: large"))
 	f.intercept(f.preempt(attaching("a", "app")))
 	f.requireRejected(attachment("b", "db"), "it would prevent a rollback", "permits 2")
 	f.rollBack(0)
@@ -387,7 +388,7 @@ func TestEnlargedTierRollsBack(t *testing.T) {
 		return internalBalancer("lb", "app", append(fields, "backends: [a]")...)
 	}
 	runEachWayToRollBack(t, leasing+balancer()+virtualIP("v", "app", "a"), func(t *testing.T, f *fixture, rollBack func(*api.Unconfirmed)) {
-		enlarged := tier("app", `10.0.0.0/23, "fd00::/63"`)
+		enlarged := tier("app", `10.0.0.0/23, "fd00::/63"`, `gatewayAddresses: [10.0.0.1, "fd00::1"]`)
 		sharing := attachment("new", "app", `addresses: [10.0.1.99, "fd00:0:0:1::99"]`, "allowedAddresses: [10.0.0.77]")
 		f.provisional().requireRejected(enlarged+sharing, "it would prevent a rollback")
 

@@ -147,7 +147,9 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 
 	// Restore the resources that have been changed or deleted since.
 	for _, old := range model.Structure(state, b.vpc) {
-		if !model.Equal(old, snap.Graph.Get(old.ID())) {
+		current := snap.Graph.Get(old.ID())
+		old = old.KeepInRollback(current)
+		if !model.Equal(old, current) {
 			r.Mutations = append(r.Mutations, plan.Mutation{ID: old.ID(), Resource: old, Authorizer: b.Authorizer})
 		}
 	}
@@ -156,10 +158,15 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	}
 
 	// Delete those that have been created since. Undoing an unconfirmed change always cascades,
-	// because only that change itself can have added their users.
+	// because only that change itself can have added their users. For that reason it needs no approval in a protected VPC.
 	for _, current := range model.Structure(snap.Graph, b.vpc) {
 		if state.Get(current.ID()) == nil {
-			r.Mutations = append(r.Mutations, plan.Mutation{ID: current.ID(), Cascade: b.Cascade || undoesPending, Authorizer: b.Authorizer})
+			r.Mutations = append(r.Mutations, plan.Mutation{
+				ID:         current.ID(),
+				Cascade:    b.Cascade || undoesPending,
+				Pruned:     b.Cascade && !undoesPending,
+				Authorizer: b.Authorizer,
+			})
 		}
 	}
 

@@ -8,8 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
+	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
 // listKept returns the list in the warning about the resources that an apply keeps. The plan must have the same warning.
@@ -61,4 +64,193 @@ func TestPruneNamesOnlyWhatItLeavesInItsVPCs(t *testing.T) {
 	input := acl("app") + acl("db", allowSQL) + tier("app", "10.0.1.0/24", "acl: app") + tier("db", "10.0.2.0/24", "acl: db")
 	git.ChangeOptions.Delete = append(git.ChangeOptions.Delete, id("ACL listed"))
 	require.Equal(t, []string{"Peering shop/ops of cli", "ACL shop/kept of cli"}, git.listKept(input, true))
+}
+
+func (f *fixture) as(manager string) *fixture { return f.with(engine.Options{Manager: manager}) }
+
+// prune applies files with prune. Doing so again must change nothing.
+func (f *fixture) prune(text string) {
+	f.t.Helper()
+	require.NoError(f.t, f.tryPrune(text))
+	p, err := f.Plan(f.ctx, load(text), true)
+	require.NoError(f.t, err)
+	require.True(f.t, p.Empty())
+}
+
+func pruning(manager, text string) action {
+	return func(f *fixture) error { return f.as(manager).tryPrune(text) }
+}
+
+func (f *fixture) listManagers(resource string) []string {
+	return f.get(id(resource)).Resource.Ownership.ListedBy
+}
+
+func TestPruneDeletesWhatNoManagerListsAnyMore(t *testing.T) {
+	t.Parallel()
+	guest := attachment("a", "app")
+	other := acl("other")
+	f := newFixture(t, "")
+
+	f.run("handed over", shop+guest, func(t *testing.T, f *fixture) {
+		f.as("app").prune(guest + other)
+		f.prune(shop)
+		require.Equal(t, []string{"app"}, f.listManagers("Attachment a"))
+		require.Equal(t, "cli", f.get(id("Attachment a")).Resource.Manager, "the creator stays")
+
+		f.as("app").prune(other)
+		require.Empty(t, f.attachmentNames())
+	})
+
+	f.run("moved into the files", shop, func(t *testing.T, f *fixture) {
+		require.NoError(t, attaching("a", "app")(f))
+		f.prune(shop)
+		require.Len(t, f.attachmentNames(), 1, "the creator has never listed it")
+
+		f.prune(shop + guest)
+		f.prune(shop)
+		require.Empty(t, f.attachmentNames())
+	})
+
+	f.run("applied once without prune", shop+guest, func(t *testing.T, f *fixture) {
+		admin := f.as("admin")
+		require.False(t, admin.apply(guest).Changed())
+		admin.apply(attachment("a", "app", "hostname: fixed"))
+		admin.prune(other)
+		require.Len(t, f.attachmentNames(), 1)
+
+		f.prune(shop)
+		require.Empty(t, f.attachmentNames())
+	})
+
+	f.run("refers to a pruned resource", shop+guest, func(t *testing.T, f *fixture) {
+		remaining := attachment("b", "app")
+		balancer := virtualIP("v", "app", "a, b")
+		f.apply(remaining + balancer)
+		f.as("app").prune(balancer)
+
+		f.prune(shop + remaining)
+		require.Equal(t, []string{"b"}, f.attachmentNames())
+		require.Equal(t, []string{"app"}, f.listManagers("VirtualIP v"))
+	})
+}
+
+func TestPruneNeedsTheVPCThatItsManagerDeclared(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+opsVPC)
+	requireError[*api.InvalidError](t, f.tryPrune(acl("app")), "lacks VPC shop", `"cli"`)
+	requireError[*api.InvalidError](t, errorOf(f.Plan(f.ctx, load(opsVPC+acl("app")), true)), "lacks VPC shop")
+
+	f.prune(opsVPC)
+	f.as("app").prune(acl("app"))
+	require.Len(t, f.names(api.Filter{Kind: model.KindTier, VPC: "shop"}), 2)
+
+	// It does not matter who has created the VPC.
+	f.as("app").prune(shopWith(""))
+	requireError[*api.InvalidError](t, f.as("app").tryPrune(acl("app")), "lacks VPC shop", `"app"`)
+}
+
+func TestConcurrentPrunesAgreeOnTheManagers(t *testing.T) {
+	t.Parallel()
+	guest := attachment("a", "app")
+	f := newFixture(t, "")
+
+	f.run("adopted during a prune", shop+guest, func(t *testing.T, f *fixture) {
+		f.storeEachKind()
+		f.intercept(f.preempt(pruning("app", guest)))
+		f.prune(shop)
+		require.Equal(t, []string{"app"}, f.listManagers("Attachment a"))
+	})
+
+	f.run("dropped by both", shop+guest, func(t *testing.T, f *fixture) {
+		f.as("app").prune(guest + acl("other"))
+		f.storeEachKind()
+		f.intercept(f.preempt(pruning("app", acl("other"))))
+		f.prune(shop)
+		require.Empty(t, f.attachmentNames())
+	})
+}
+
+func TestListingIsNoRevision(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+acl("spare"))
+	require.NoError(t, attaching("a", "app")(f))
+
+	// The adoption of an attachment does not keep a change from being provisional, and a pending change does not block one.
+	require.NoError(t, f.provisional().tryPrune(shop+attachment("a", "app")))
+	f.as("app").prune(acl("app"))
+	history, err := f.History(f.ctx, "shop")
+	require.NoError(t, err)
+	require.Len(t, history.Entries, 2)
+	require.NotNil(t, history.Unconfirmed)
+
+	// A rollback does not change the files. A restored resource has the managers that it had.
+	f.rollBack(0)
+	require.Equal(t, []string{"app", "cli"}, f.listManagers("ACL app"))
+	require.Equal(t, []string{"cli"}, f.listManagers("ACL spare"))
+}
+
+func TestManagersOfAResourceAreLimited(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop)
+	for i := range model.MaxManagers - 1 {
+		require.NoError(t, f.as(fmt.Sprint("team-", i)).tryPrune(acl("app")))
+	}
+
+	for _, isDryRun := range []bool{true, false} {
+		late := f.with(engine.Options{Manager: "late", ChangeOptions: api.ChangeOptions{DryRun: isDryRun}})
+		requireCode(t, late.tryPrune(acl("app")), diag.CodeLimit, "too many managers")
+	}
+}
+
+func TestRecordsWithoutOwnershipAreListedByTheirCreators(t *testing.T) {
+	t.Parallel()
+	placed := attachment("placed", "app", "chassis: hv1")
+	f := newFixture(t, shop+placed+attachment("dropped", "app"))
+	f.as("git").apply(attachment("theirs", "app"))
+	require.NoError(t, attaching("created", "app")(f.as(model.CreateManager)))
+	require.NoError(t, editing(putWithKey(attachment("posted", "app"), "key digest"))(f))
+	for _, row := range f.entries("record/") {
+		f.nbctl("remove", store.Table, row.ID(), "external_ids", "ownership")
+	}
+
+	require.True(t, f.plan(shop+placed).Empty())
+	f.prune(shop + attachment("placed", "app") + attachment("created", "app") + attachment("theirs", "app"))
+	require.Equal(t, []string{"created", "placed", "posted", "theirs"}, f.attachmentNames())
+	require.Empty(t, f.attachment("placed").Chassis)
+
+	f.prune(shop)
+	require.Equal(t, []string{"posted", "theirs"}, f.attachmentNames())
+}
+
+func encodeExport(t *testing.T, resources ...*model.Resource) string {
+	var text strings.Builder
+	for _, r := range resources {
+		text.WriteString("---\n")
+		require.NoError(t, manifest.EncodeYAML(&text, model.NewExportedDocument(r)))
+	}
+	return text.String()
+}
+
+func TestExportedDocumentsRestoreTheirManagers(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+attachment("own", "app", "chassis: hv1"))
+	require.NoError(t, attaching("theirs", "app", "chassis: hv2")(f.as("orchestrator")))
+	export := encodeExport(t, f.export()...)
+
+	// The first prune creates the resources, and the second finds them.
+	f.clear()
+	f.as("admin").prune(export)
+	require.Equal(t, export, encodeExport(t, f.export()...))
+
+	// A document that is copied into the files belongs to them like any other.
+	f.prune(shop + encodeExport(t, f.get(id("Attachment theirs")).Resource))
+	f.prune(shop)
+	require.Empty(t, f.attachmentNames())
+
+	// Only an apply restores managers.
+	f.apply(attachment("own", "app"))
+	document := encodeExport(t, f.get(id("Attachment own")).Resource)
+	f.delete("Attachment own")
+	require.NoError(t, editing(put(document))(f))
+	require.Empty(t, f.listManagers("Attachment own"))
 }

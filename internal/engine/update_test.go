@@ -65,12 +65,16 @@ func TestUpdateEqualsFreshApplyOfExport(t *testing.T) {
 
 // requireStoredAsWritten compares two resources, except for allocated values.
 func requireStoredAsWritten(t *rapid.T, written, stored *model.Resource) {
+	written = written.KeepGateways(stored)
 	if spec, ok := written.Spec.(*model.AttachmentSpec); ok {
 		allocated := stored.Spec.(*model.AttachmentSpec)
 		spec.MAC = cmp.Or(spec.MAC, allocated.MAC)
 		if spec.Addresses == nil {
 			spec.Addresses = allocated.Addresses
 		}
+	}
+	if spec, ok := written.Spec.(*model.VPCSpec); ok { // a file that omits the offering keeps it
+		spec.Offering = cmp.Or(spec.Offering, stored.Spec.(*model.VPCSpec).Offering)
 	}
 	require.Equal(t, encode(t, []*model.Resource{written}), encode(t, []*model.Resource{stored}))
 }

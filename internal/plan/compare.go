@@ -214,6 +214,8 @@ func diffFragments(have, want nbdb.Fragment) txn.Transaction {
 func (c *change) chooseAction() {
 	claimsDiffer := len(c.missingClaims)+len(c.surplusClaims) > 0
 	switch {
+	case c.changesOwnership():
+		c.action = api.ActionUpdate
 	case !c.modified && !claimsDiffer && diffFragments(c.have, c.want).Empty():
 		c.action = actionNone
 	case c.after == nil:

@@ -17,6 +17,15 @@ import (
 // It compares their JSON forms. A path looks like "spec.mtu" or "spec.rules[number=20].action".
 func changedFields(before, after *model.Resource) (changes []api.FieldChange) {
 	compareValues("", toTree(before), toTree(after), &changes)
+
+	// The owners of fields change with the values, so they are worth a line only if nothing else explains the update.
+	old := model.NewExportedDocument(before).Metadata.Managers
+	managers := model.NewExportedDocument(after).Metadata.Managers
+	compareValues("metadata.managers.listedBy", toJSONValue(old.ListedBy), toJSONValue(managers.ListedBy), &changes)
+	if len(changes) == 0 {
+		compareValues("metadata.managers.fields", toJSONValue(old.Fields), toJSONValue(managers.Fields), &changes)
+	}
+
 	slices.SortFunc(changes, func(a, b api.FieldChange) int { return strings.Compare(a.Field, b.Field) })
 	return changes
 }
@@ -25,6 +34,12 @@ func toTree(r *model.Resource) (tree any) {
 	if data, err := model.MarshalStored(r); err == nil { // writing the record reports the error
 		_ = json.Unmarshal(data, &tree)
 	}
+	return tree
+}
+
+func toJSONValue(value any) (tree any) {
+	data, _ := json.Marshal(value) // the callers pass only strings and structs of strings
+	_ = json.Unmarshal(data, &tree)
 	return tree
 }
 

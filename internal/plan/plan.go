@@ -23,8 +23,10 @@ type Mutation struct {
 	Cascade bool
 	// MustExist makes the deletion of a resource without record and rows an *api.NotFoundError.
 	MustExist bool
-	// Pruned marks the deletion of a resource that the user has omitted instead of naming it.
+	// Pruned marks the deletion of a resource that the user has not named, in a prune or a cascading rollback.
 	Pruned bool
+	// Adopt makes the manager of an apply list the resource, even if it exists. See model.Resource.Apply.
+	Adopt bool
 	// SkipRepair leaves rows unread unless their translation changes.
 	SkipRepair bool
 	// Authorizer restricts this mutation. It may be nil.
@@ -73,6 +75,8 @@ const (
 type Request struct {
 	Mode      Mode
 	Mutations []Mutation
+	// Unlisted has resources without a mutation, which stay although the files of Manager no longer list them.
+	Unlisted []model.ID
 	// Scopes adds VPCs that have no mutation.
 	Scopes []string
 
@@ -94,6 +98,8 @@ type Request struct {
 	Operation   api.Operation
 	Manager     string
 	Now         time.Time
+	// IsManagerUnknown is set for the analysis of files that any manager may apply later.
+	IsManagerUnknown bool
 	// User and Message are recorded in the history.
 	User, Message string
 	// RollbackTo is the state that a rollback restores.
@@ -232,7 +238,7 @@ type scopePlanner struct {
 type change struct {
 	id            model.ID
 	before, after *model.Resource // nil if there is no readable record
-	modified      bool            // the record changes
+	modified      bool            // the resource changes; see also changesOwnership
 	// detached is set if the record only loses weak references to Runtime resources. That is
 	// always allowed, and has no revision.
 	detached bool
@@ -414,7 +420,7 @@ func (p *planner) confirmRejection(ctx context.Context, err error) error {
 
 	for _, sp := range p.scopes {
 		for _, c := range sp.affected {
-			if c.modified || p.mutations[c.id] != nil {
+			if c.modified || c.changesOwnership() || p.mutations[c.id] != nil {
 				sp.reads.AddRecord(c.id)
 			}
 		}

@@ -31,14 +31,9 @@ func (p *planner) checkProtection(c *change) {
 
 // checkPruneProtection requires approval if a prune deletes something that a rollback cannot restore, and the VPC
 // is protected. A prune deletes the resources that the user's file omits. A truncated file may omit the
-// protection too, so the stored VPC counts as well as the desired one.
+// protection too, so the stored VPC counts as well as the desired one. A cascading rollback needs the same approval.
 func (sp *scopePlanner) checkPruneProtection() {
-	var losses []string
-	for _, c := range sp.affected {
-		if m := sp.planner.mutations[c.id]; m != nil && m.Pruned && sp.isIrreversibleDeletion(c) {
-			losses = append(losses, c.id.String())
-		}
-	}
+	losses := sp.listPruneLosses()
 	if len(losses) == 0 {
 		return
 	}
@@ -51,9 +46,15 @@ func (sp *scopePlanner) checkPruneProtection() {
 		return
 	}
 
-	problem := "the VPC is protected, and the prune deletes resources whose addresses a rollback may not restore: " + diag.Abbreviate(losses)
-	d := cmp.Or(desired, model.Placeholder(id)).FieldError(protectionField, problem,
-		"check that the input is complete, and apply with --yes; REST: ?yes=true").WithCode(diag.CodeProtected)
+	problem := "the VPC is protected, and the prune deletes resources whose addresses a rollback may not restore: "
+	fix := "check that the input is complete, and apply with --yes; REST: ?yes=true"
+	if sp.request.RollbackTo != nil {
+		problem = "the VPC is protected, and the rollback deletes resources that another rollback may not restore: "
+		fix = "check the revision, and roll back with --yes; REST: ?yes=true"
+	}
+
+	vpc := cmp.Or(desired, model.Placeholder(id))
+	d := vpc.FieldError(protectionField, problem+diag.Abbreviate(losses), fix).WithCode(diag.CodeProtected)
 	if sp.request.ApprovePrune {
 		d.Fix = ""
 	}
@@ -61,6 +62,25 @@ func (sp *scopePlanner) checkPruneProtection() {
 		d.Severity = diag.LevelWarning
 	}
 	sp.report(d)
+}
+
+// listPruneLosses names the resources that a Mutation.Pruned deletes irreversibly, by itself or by its cascade.
+func (sp *scopePlanner) listPruneLosses() (losses []string) {
+	cascades := slices.ContainsFunc(sp.affected, func(c *change) bool {
+		m := sp.planner.mutations[c.id]
+		return m != nil && m.Pruned && m.Cascade
+	})
+
+	for _, c := range sp.affected {
+		isPruned := cascades && c.before != nil && c.after == nil
+		if m := sp.planner.mutations[c.id]; m != nil {
+			isPruned = m.Pruned
+		}
+		if isPruned && sp.isIrreversibleDeletion(c) {
+			losses = append(losses, c.id.String())
+		}
+	}
+	return losses
 }
 
 // isIrreversibleDeletion reports whether a deleted resource is outside the history, like an

@@ -29,6 +29,7 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 		p := newPlanner(db, snap, r)
 		p.applyPuts()
 		p.applyDeletions()
+		p.applyUnlisted()
 		if err := p.checkCounts(); err != nil {
 			return p, err
 		}
@@ -122,8 +123,7 @@ func (p *planner) applyPuts() {
 		}
 
 		// Add what the user does not write, mostly from the stored version.
-		r = r.AsInput()
-		r.Manager = cmp.Or(r.Manager, p.request.Manager)
+		r = p.mergeOwnership(m, r.AsInput(), old)
 		r.State = p.snap.State(m.ID)
 		r.CreationTime = p.request.Now.UTC()
 		if created, exists := p.snap.CreationTime(m.ID); exists { // a corrupt record is not a new resource

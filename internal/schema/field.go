@@ -14,6 +14,7 @@
 //	immutable:"true"  an update cannot change the field
 //	computed          how an omitted field gets its value; see Computation
 //	dependsOn         comma-separated fields of the same object whose change can change that value
+//	kept              when an apply keeps the stored value of an omitted field; see model.Keeping
 //	pattern           a regular expression for a string
 //	output:"always"   responses contain the field, although the json tag lets a Go literal omit it
 //	readOnly:"true"   input ignores the field
@@ -65,6 +66,8 @@ type Field struct {
 	// Computed is empty unless the field has a value that is not constant when it is omitted.
 	Computed  Computation `json:"computed,omitempty"`
 	DependsOn []string    `json:"dependsOn,omitempty"`
+	// Kept is empty if an apply that omits the field resets it.
+	Kept model.Keeping `json:"kept,omitempty"`
 
 	goType    reflect.Type // never a pointer
 	tag       reflect.StructTag
@@ -172,6 +175,10 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 	if names := tag.Get("dependsOn"); names != "" {
 		f.DependsOn = strings.Split(names, ",")
 	}
+	f.Kept = model.Keeping(tag.Get("kept"))
+	if f.Kept != "" { // the default stays the last sentence
+		f.Description = strings.Replace(doc, " Default:", describeKeeping(f.Kept, tag)+" Default:", 1)
+	}
 	if restriction, ok := model.RestrictionOf(tag); ok {
 		f.Absent = restriction.Absent
 		f.AllowsEmptyList = restriction.AllowsEmptyList
@@ -198,6 +205,24 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 	}
 	f.Fields = listFields(item, defaults)
 	return f
+}
+
+// describeKeeping returns the sentences that the tag kept and its companions add to the description of a field.
+func describeKeeping(keeping model.Keeping, tag reflect.StructTag) (text string) {
+	switch keeping {
+	case model.KeptAlways:
+		text = " An apply that omits the field keeps its value."
+	case model.KeptUnlessOwned:
+		text = " An apply that omits the field keeps a value that another command or manager has set."
+	}
+
+	if other := tag.Get("keptWhile"); other != "" {
+		text += " It does not if it changes " + other + "."
+	}
+	if tag.Get("keptByRollback") == "true" {
+		text += " A rollback does not reset it."
+	}
+	return text
 }
 
 // listFields returns the fields of a struct as encoding/json sees them. The type must not be recursive.

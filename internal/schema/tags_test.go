@@ -54,6 +54,27 @@ func TestImmutableTagsMatchDescriptions(t *testing.T) {
 	})
 }
 
+// An apply must close what a patch has opened. Add a field here only if it has no effect on which packets pass.
+func TestOnlyPlacementAndProtectionAreKept(t *testing.T) {
+	var kept []string
+	visitSpecFields(t, func(path string, field, _ Field) {
+		if field.Kept == "" {
+			return
+		}
+		kept = append(kept, path)
+		assert.Contains(t, []model.Keeping{model.KeptAlways, model.KeptUnlessOwned}, field.Kept, path)
+		assert.Contains(t, field.Description, "An apply that omits the field keeps", path)
+
+		if other := field.tag.Get("keptWhile"); other != "" {
+			kind, _, _ := strings.Cut(path, ".")
+			names := model.Kind(kind).KeptFields()
+			assert.Contains(t, names[:slices.Index(names, field.Name)], other, "%s must follow the field that it depends on", path)
+		}
+	})
+	assert.ElementsMatch(t, []string{"VPC.offering", "VPC.logConnections", "VPC.deletionProtection", "Gateway.chassis",
+		"Attachment.interfaceID", "Attachment.chassis", "Attachment.migratingTo", "Attachment.plug"}, kept)
+}
+
 func TestValidationRejectsChangesOfImmutableFields(t *testing.T) {
 	specs := map[string]struct{ before, after string }{
 		"Attachment.tier": {"{tier: a}", "{tier: b}"},

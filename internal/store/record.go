@@ -34,11 +34,12 @@ const (
 
 // The fields of a record that hold the model.Resource.
 const (
-	fieldSpec    = "spec"    // the user's metadata and spec, as JSON
-	fieldManager = "manager" // the tool that manages the resource (apply --manager)
-	fieldRequest = "request" // optional: the idempotency key and digest of the API request that created the resource
-	fieldState   = "state"   // optional: what the system has decided, such as which chassis are drained (model.State)
-	fieldCreated = "created" // RFC 3339, with nanoseconds
+	fieldSpec      = "spec"      // the user's metadata and spec, as JSON
+	fieldManager   = "manager"   // the manager that created the resource (apply --manager)
+	fieldOwnership = "ownership" // the managers whose files list the resource (model.Ownership); absent in format 3
+	fieldRequest   = "request"   // optional: the idempotency key and digest of the API request that created the resource
+	fieldState     = "state"     // optional: what the system has decided, such as which chassis are drained (model.State)
+	fieldCreated   = "created"   // RFC 3339, with nanoseconds
 )
 
 // The fields that detect concurrent changes. Each holds the ID of a transaction. A writer requires that the
@@ -119,6 +120,10 @@ func (s Store) decodeRecord(id model.ID, e *entry) (*model.Resource, error) {
 	if err != nil {
 		return nil, errors.New("its creation time is invalid")
 	}
+	r.Ownership, err = model.ParseOwnership(r, e.field(fieldOwnership))
+	if err != nil {
+		return nil, err
+	}
 	r.State, err = model.ParseState(e.field(fieldState))
 	if err != nil {
 		return nil, err
@@ -134,7 +139,8 @@ func (s Store) hasLabels(e *entry, vpc string) bool {
 // sameRecord reports whether two entries, which may be nil, hold the same resource and labels.
 // It ignores the other fields, such as versions and tokens.
 func sameRecord(a, b *entry) bool {
-	for _, name := range []string{fieldSpec, fieldManager, fieldRequest, fieldState, fieldCreated, labelOwner, labelClass, labelVPC} {
+	names := []string{fieldSpec, fieldManager, fieldOwnership, fieldRequest, fieldState, fieldCreated, labelOwner, labelClass, labelVPC}
+	for _, name := range names {
 		if a.field(name) != b.field(name) {
 			return false
 		}
@@ -165,6 +171,7 @@ func (b *Batch) writeRecord(id model.ID, before, after *model.Resource) {
 	fields := b.editWithPrecondition(recordKey(id), ClassState, id.Scope())
 	fields[fieldSpec] = string(spec)
 	fields[fieldManager] = after.Manager
+	fields[fieldOwnership] = after.Ownership.Marshal()
 	fields[fieldCreated] = after.CreationTime.Format(time.RFC3339Nano)
 
 	// The optional fields must not keep their old values.

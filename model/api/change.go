@@ -24,7 +24,7 @@ type ChangeOptions struct {
 	// PlanDigest, if not empty, is Result.PlanDigest of a dry run of the same apply, deletion or
 	// rollback. The change fails with a *ConflictError if it would now delete or overwrite something else.
 	PlanDigest string
-	// ApprovePrune lets an apply prune attachments, floating IPs and public
+	// ApprovePrune lets a prune or a cascading rollback delete attachments, floating IPs and public
 	// addresses of a VPC with deletion protection. Without it, the change fails with an *InvalidError.
 	ApprovePrune bool
 	// CreateOnly makes an apply or its plan fail with an *ExistsError if any of its resources exists.

@@ -254,7 +254,7 @@ func (d *decoder) decodeResource() *model.Resource {
 
 	// Decode the kind and the name first, so that the later diagnostics can name the resource.
 	r := &model.Resource{Kind: d.decodeKind(fields["kind"]), Source: d.doc.newSource()}
-	d.decodeInto(withoutKeys(fields["metadata"], "creationTimestamp", "version"), "metadata", &r.Metadata)
+	d.decodeInto(withoutKeys(fields["metadata"], "creationTimestamp", "version", "managers"), "metadata", &r.Metadata)
 
 	// Every diagnostic repeats the names, so cut off huge ones. A truncated name is still too long to be valid.
 	r.Metadata.Name = diag.Truncate(r.Metadata.Name)
@@ -270,6 +270,7 @@ func (d *decoder) decodeResource() *model.Resource {
 		d.reject(lookupKey(fields["metadata"], "vpc"), "metadata.vpc", problem, "remove the field")
 	}
 	d.checkAPIVersion(fields["apiVersion"])
+	d.decodeManagers(fields["metadata"], r)
 
 	info, ok := r.Kind.Info()
 	if !ok {
@@ -278,6 +279,7 @@ func (d *decoder) decodeResource() *model.Resource {
 	r.Spec = info.NewSpec()
 	d.strict = info.Strict
 	d.decodeInto(fields["spec"], "spec", r.Spec)
+	r.Source.Explicit = listExplicit(r.Kind, fields["spec"])
 	return r
 }
 

@@ -37,8 +37,10 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 }
 
 // Apply creates or updates the resources of a set. With prune, it also deletes resources in the
-// set's VPCs that have the same manager and are missing from the set. In a VPC with deletion
-// protection, that may need [api.ChangeOptions].ApprovePrune.
+// set's VPCs that the set lacks, if the sets of this manager have listed them and no other manager lists them.
+// In a VPC with deletion protection, that may need [api.ChangeOptions].ApprovePrune.
+//
+// A field that a resource omits gets its default, except for the [model.Kind.KeptFields].
 //
 // Apply can take several transactions. If one fails, the result is returned along with the error
 // and shows which were committed.

@@ -10,6 +10,7 @@ import (
 // toObject converts a decoded document. It returns false if the client does not know the kind.
 func toObject(d model.Document) (api.Object, bool) {
 	r := &model.Resource{Kind: d.Kind, Metadata: d.Metadata.Metadata, Spec: d.Spec, CreationTime: d.Metadata.CreationTimestamp}
+	d.Metadata.Managers.CopyTo(r)
 	return api.Object{Resource: r, Status: d.Status, Version: d.Metadata.Version}, d.Spec != nil
 }
 
@@ -45,7 +46,7 @@ func resourcesOf(objects []api.Object) []*model.Resource {
 func toDocuments(set *model.Set) []model.Document {
 	documents := make([]model.Document, len(set.Resources))
 	for i, r := range set.Resources {
-		documents[i] = model.NewDocument(r.WithoutOmittedGateways())
+		documents[i] = model.NewInputDocument(r.WithoutOmittedGateways())
 	}
 	return documents
 }

@@ -35,6 +35,7 @@ func (c *Client) PlanRollback(ctx context.Context, vpc string, opts api.Rollback
 }
 
 // Rollback restores an earlier state of a VPC's structure. Attachments and floating IPs are not rolled back.
+// In a VPC with deletion protection, a cascade may need [api.ChangeOptions].ApprovePrune.
 func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOptions, wait api.Wait) (*api.Result, error) {
 	path, err := resourcePathOrNotFound(model.VPCID(vpc))
 	if err != nil {
@@ -44,6 +45,9 @@ func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOpti
 	query := rollbackQuery(opts)
 	if opts.Unconfirmed != 0 {
 		query.Set("unconfirmed", strconv.Itoa(opts.Unconfirmed))
+	}
+	if opts.Cascade && c.change.ApprovePrune {
+		query.Set("yes", "true")
 	}
 	c.setManager(query)
 	return c.sendWrite(ctx, request{method: http.MethodPost, path: path + "/rollback", query: query, wait: wait, overridable: true})

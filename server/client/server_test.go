@@ -119,6 +119,10 @@ func asJSON(t *testing.T, v any) string {
 func addVersions(objects []api.Object, err error) ([]api.Object, error) {
 	for i, o := range objects {
 		objects[i].Version = model.Version(o.Resource)
+
+		listed := *o.Resource
+		listed.Ownership = nil // a server sends it only in an export
+		objects[i].Resource = &listed
 	}
 	return objects, err
 }

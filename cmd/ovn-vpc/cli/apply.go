@@ -16,12 +16,21 @@ The changes to a VPC are normally committed in one transaction; "ovn-vpc plan"
 shows when more are needed. Applying the same files again changes nothing.
 The output lists the traffic that the change opened and closed.
 
---prune deletes resources that the same --manager created and that are not in the
-input. A warning names those of other managers, except attachments. A prune affects
-only the VPCs that the input refers to, and never deletes a VPC, an offering or an
-external network. It rejects a file or a -f directory without resources (exit
-code 3); write "items: []" in a file that is meant to be empty. On a terminal, a
-prune that deletes shows the plan and asks first.
+A field that the input omits returns to its default, with these exceptions. A VPC
+keeps its offering. deletionProtection and logConnections of a VPC, chassis of a
+gateway, and chassis, migratingTo, interfaceID and plug of an attachment keep a
+value that another command or manager has set.
+
+--prune deletes the resources that the files of the same --manager listed before,
+and that are not in the input. It keeps those that the files of another manager
+still list. A warning names the kept resources, except attachments. A manager
+lists what its apply creates, and everything that it applies with --prune.
+If the manager has listed a VPC, a prune in that VPC needs the VPC's own document.
+
+A prune affects only the VPCs that the input refers to, and never deletes a VPC,
+an offering or an external network. It rejects a file or a -f directory without
+resources (exit code 3); write "items: []" in a file that is meant to be empty. On
+a terminal, a prune that deletes shows the plan and asks first.
 In a VPC with spec.deletionProtection, a prune that deletes attachments or
 floating IPs, or releases public addresses, is rejected (exit code 3) unless you
 answer that question or set --yes.

@@ -11,14 +11,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// createManager is the default --manager of create. It differs from that of apply, so that
-// "apply --prune" does not delete the resources that were never in a file.
-const createManager = "cli-create"
-
 const createLong = `Create one resource from the fields in --set. The change is checked like an apply.
 If the name exists, nothing is written (exit code 4).
 
-The default --manager is ` + createManager + `, so "apply --prune" keeps the resource.
+"apply --prune" keeps the resource, unless your files have listed it since.
+The default --manager is ` + model.CreateManager + `.
 
 ` + assignmentHelp
 
@@ -71,7 +68,7 @@ func (a *app) createResource(ctx context.Context, assign *assignCommand, id mode
 	}
 
 	if !a.flags.isSet("manager") {
-		a.flags.manager = createManager
+		a.flags.manager = model.CreateManager
 	}
 	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {

@@ -29,7 +29,8 @@ kind, name and VPC cannot be changed.
 If someone else changes the resource meanwhile, nothing is written (exit code 4).
 After a failure, the command names a file that contains your changes.
 
-The resource keeps its manager. Applying its original file again undoes the edit.`
+Applying the resource's original file again undoes the edit, except for the fields
+that an apply keeps; see "ovn-vpc apply --help".`
 
 const editExample = `  # Edit the ACL "web" of VPC "shop"
   ovn-vpc edit acl shop/web

@@ -16,7 +16,8 @@ All other fields keep their values, also if someone changes them at the same tim
 --unset returns a field to its default, even if that lifts a restriction such as
 securityGroups. It takes effect before --set. An allocated address or MAC stays.
 
-The resource keeps its manager. Applying its original file again undoes the patch.
+Applying the resource's original file again undoes the patch, except for the fields
+that an apply keeps; see "ovn-vpc apply --help".
 
 ` + assignmentHelp
 

@@ -66,9 +66,10 @@ type revision struct {
 
 // storedVersion is the version of a resource before it was updated or deleted.
 type storedVersion struct {
-	Stored  json.RawMessage `json:"stored"`
-	Manager string          `json:"manager,omitempty"`
-	Request string          `json:"request,omitempty"`
+	Stored    json.RawMessage `json:"stored"`
+	Manager   string          `json:"manager,omitempty"`
+	Request   string          `json:"request,omitempty"`
+	Ownership string          `json:"ownership,omitempty"` // see model.ParseOwnership
 }
 
 // Append adds a revision and swaps the VPC's head, which serializes the changes
@@ -156,7 +157,7 @@ func compress(resources []*model.Resource) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		versions[r.ID().String()] = storedVersion{stored, r.Manager, r.Request}
+		versions[r.ID().String()] = storedVersion{stored, r.Manager, r.Request, r.Ownership.Marshal()}
 	}
 
 	var buffer bytes.Buffer

@@ -172,6 +172,10 @@ func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) erro
 		}
 		r.Manager = old.Manager
 		r.Request = old.Request
+		r.Ownership, err = model.ParseOwnership(r, old.Ownership)
+		if err != nil {
+			return err
+		}
 		state.Put(r)
 	}
 	return nil

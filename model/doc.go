@@ -69,7 +69,7 @@
 //
 //	resources and kinds  resource.go, registry.go, document.go, stored.go, state.go, source.go, set.go
 //	updates              ownership.go, kept.go, inherit.go
-//	relations            reference.go, graph.go, claim.go, allocate.go
+//	relations            reference.go, graph.go, claim.go, allocate.go, former.go
 //	validation           check.go, validate.go, limits.go, counts.go
 //	field types          values.go, enum.go, address.go, restriction.go
 //	effects of a change  disruption.go, disruption_external.go, disruption_guest.go, disruption_tier.go, disruption_member.go,
@@ -89,7 +89,7 @@
 //	PortForward      port_forward.go
 //	Route            route.go, tier_route.go, tier_route_validation.go
 //	SecurityGroup    security_group.go, security_group_limits.go, member_limits.go, member_mac.go
-//	Tier             tier.go, dhcp.go, dhcp_routes.go, dhcp_size.go, slaac.go
+//	Tier             tier.go, tier_gateway.go, dhcp.go, dhcp_routes.go, dhcp_size.go, slaac.go
 //	VirtualIP        virtual_ip.go
 //	VPC              vpc.go
 //	VPCOffering      offering.go

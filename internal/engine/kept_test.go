@@ -67,8 +67,8 @@ func TestApplyResetsAKeptFieldOnlyIfItsFilesHadSetIt(t *testing.T) {
 			if resource.Kind != model.KindVPC {
 				rest = shop
 			}
-			f.prune(rest + setting)
-			f.prune(rest + omitting)
+			f.pruneOnce(rest + setting)
+			f.pruneOnce(rest + omitting)
 			require.False(t, isSet())
 		})
 	}
@@ -100,11 +100,11 @@ func TestFieldBelongsToWhoeverChangedItLast(t *testing.T) {
 	require.False(t, f.apply(attachment("a", "app")).Changed())
 
 	// A field stays while the files of any manager set it.
-	f.prune(shop + on("hv3"))
-	f.as("app").prune(on("hv3"))
-	f.prune(shop + attachment("a", "app"))
+	f.pruneOnce(shop + on("hv3"))
+	f.as("app").pruneOnce(on("hv3"))
+	f.pruneOnce(shop + attachment("a", "app"))
 	require.Equal(t, "hv3", f.attachment("a").Chassis)
-	f.as("app").prune(attachment("a", "app"))
+	f.as("app").pruneOnce(attachment("a", "app"))
 	require.Empty(t, f.attachment("a").Chassis)
 }
 

@@ -68,8 +68,8 @@ func TestPruneNamesOnlyWhatItLeavesInItsVPCs(t *testing.T) {
 
 func (f *fixture) as(manager string) *fixture { return f.with(engine.Options{Manager: manager}) }
 
-// prune applies files with prune. Doing so again must change nothing.
-func (f *fixture) prune(text string) {
+// pruneOnce applies files with prune. Doing so again must change nothing.
+func (f *fixture) pruneOnce(text string) {
 	f.t.Helper()
 	require.NoError(f.t, f.tryPrune(text))
 	p, err := f.Plan(f.ctx, load(text), true)
@@ -92,22 +92,22 @@ func TestPruneDeletesWhatNoManagerListsAnyMore(t *testing.T) {
 	f := newFixture(t, "")
 
 	f.run("handed over", shop+guest, func(t *testing.T, f *fixture) {
-		f.as("app").prune(guest + other)
-		f.prune(shop)
+		f.as("app").pruneOnce(guest + other)
+		f.pruneOnce(shop)
 		require.Equal(t, []string{"app"}, f.listManagers("Attachment a"))
 		require.Equal(t, "cli", f.get(id("Attachment a")).Resource.Manager, "the creator stays")
 
-		f.as("app").prune(other)
+		f.as("app").pruneOnce(other)
 		require.Empty(t, f.attachmentNames())
 	})
 
 	f.run("moved into the files", shop, func(t *testing.T, f *fixture) {
 		require.NoError(t, attaching("a", "app")(f))
-		f.prune(shop)
+		f.pruneOnce(shop)
 		require.Len(t, f.attachmentNames(), 1, "the creator has never listed it")
 
-		f.prune(shop + guest)
-		f.prune(shop)
+		f.pruneOnce(shop + guest)
+		f.pruneOnce(shop)
 		require.Empty(t, f.attachmentNames())
 	})
 
@@ -115,10 +115,10 @@ func TestPruneDeletesWhatNoManagerListsAnyMore(t *testing.T) {
 		admin := f.as("admin")
 		require.False(t, admin.apply(guest).Changed())
 		admin.apply(attachment("a", "app", "hostname: fixed"))
-		admin.prune(other)
+		admin.pruneOnce(other)
 		require.Len(t, f.attachmentNames(), 1)
 
-		f.prune(shop)
+		f.pruneOnce(shop)
 		require.Empty(t, f.attachmentNames())
 	})
 
@@ -126,9 +126,9 @@ func TestPruneDeletesWhatNoManagerListsAnyMore(t *testing.T) {
 		remaining := attachment("b", "app")
 		balancer := virtualIP("v", "app", "a, b")
 		f.apply(remaining + balancer)
-		f.as("app").prune(balancer)
+		f.as("app").pruneOnce(balancer)
 
-		f.prune(shop + remaining)
+		f.pruneOnce(shop + remaining)
 		require.Equal(t, []string{"b"}, f.attachmentNames())
 		require.Equal(t, []string{"app"}, f.listManagers("VirtualIP v"))
 	})
@@ -140,12 +140,12 @@ func TestPruneNeedsTheVPCThatItsManagerDeclared(t *testing.T) {
 	requireError[*api.InvalidError](t, f.tryPrune(acl("app")), "lacks VPC shop", `"cli"`)
 	requireError[*api.InvalidError](t, errorOf(f.Plan(f.ctx, load(opsVPC+acl("app")), true)), "lacks VPC shop")
 
-	f.prune(opsVPC)
-	f.as("app").prune(acl("app"))
+	f.pruneOnce(opsVPC)
+	f.as("app").pruneOnce(acl("app"))
 	require.Len(t, f.names(api.Filter{Kind: model.KindTier, VPC: "shop"}), 2)
 
 	// It does not matter who has created the VPC.
-	f.as("app").prune(shopWith(""))
+	f.as("app").pruneOnce(shopWith(""))
 	requireError[*api.InvalidError](t, f.as("app").tryPrune(acl("app")), "lacks VPC shop", `"app"`)
 }
 
@@ -157,15 +157,15 @@ func TestConcurrentPrunesAgreeOnTheManagers(t *testing.T) {
 	f.run("adopted during a prune", shop+guest, func(t *testing.T, f *fixture) {
 		f.storeEachKind()
 		f.intercept(f.preempt(pruning("app", guest)))
-		f.prune(shop)
+		f.pruneOnce(shop)
 		require.Equal(t, []string{"app"}, f.listManagers("Attachment a"))
 	})
 
 	f.run("dropped by both", shop+guest, func(t *testing.T, f *fixture) {
-		f.as("app").prune(guest + acl("other"))
+		f.as("app").pruneOnce(guest + acl("other"))
 		f.storeEachKind()
 		f.intercept(f.preempt(pruning("app", acl("other"))))
-		f.prune(shop)
+		f.pruneOnce(shop)
 		require.Empty(t, f.attachmentNames())
 	})
 }
@@ -177,7 +177,7 @@ func TestListingIsNoRevision(t *testing.T) {
 
 	// The adoption of an attachment does not keep a change from being provisional, and a pending change does not block one.
 	require.NoError(t, f.provisional().tryPrune(shop+attachment("a", "app")))
-	f.as("app").prune(acl("app"))
+	f.as("app").pruneOnce(acl("app"))
 	history, err := f.History(f.ctx, "shop")
 	require.NoError(t, err)
 	require.Len(t, history.Entries, 2)
@@ -214,11 +214,11 @@ func TestRecordsWithoutOwnershipAreListedByTheirCreators(t *testing.T) {
 	}
 
 	require.True(t, f.plan(shop+placed).Empty())
-	f.prune(shop + attachment("placed", "app") + attachment("created", "app") + attachment("theirs", "app"))
+	f.pruneOnce(shop + attachment("placed", "app") + attachment("created", "app") + attachment("theirs", "app"))
 	require.Equal(t, []string{"created", "placed", "posted", "theirs"}, f.attachmentNames())
 	require.Empty(t, f.attachment("placed").Chassis)
 
-	f.prune(shop)
+	f.pruneOnce(shop)
 	require.Equal(t, []string{"posted", "theirs"}, f.attachmentNames())
 }
 
@@ -239,12 +239,12 @@ func TestExportedDocumentsRestoreTheirManagers(t *testing.T) {
 
 	// The first prune creates the resources, and the second finds them.
 	f.clear()
-	f.as("admin").prune(export)
+	f.as("admin").pruneOnce(export)
 	require.Equal(t, export, encodeExport(t, f.export()...))
 
 	// A document that is copied into the files belongs to them like any other.
-	f.prune(shop + encodeExport(t, f.get(id("Attachment theirs")).Resource))
-	f.prune(shop)
+	f.pruneOnce(shop + encodeExport(t, f.get(id("Attachment theirs")).Resource))
+	f.pruneOnce(shop)
 	require.Empty(t, f.attachmentNames())
 
 	// Only an apply restores managers.

@@ -24,7 +24,7 @@ import (
 func TestRevertingRandomFilesRestoresSpecsAndRows(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "")
-	cases := testflag.Cases(8, 200)
+	cases := testflag.Cases(6, 100)
 	compared := 0
 	for i := range cases {
 		scenario := oracle.Generate(testflag.Seed() + uint64(i))

@@ -158,7 +158,7 @@ func TestListsWarnAboutCorruptRecords(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(f.request("GET", path, "", as(caller)...).requireStatus(200).text), &l))
 		return l
 	}
-	for _, path := range []string{"/v1/vpcs/shop/acls", "/v1/resources?kind=acls", "/v1/resources", "/v1/resources?limit=1", "/v1/export?vpc=shop"} {
+	for _, path := range []string{"/v1/vpcs/shop/acls", "/v1/resources?kind=acls", "/v1/resources", "/v1/resources?limit=1"} {
 		for _, caller := range []string{"ours", "all"} {
 			diags := getList(path, caller).Diagnostics
 			require.Len(t, diags, 1, path)
@@ -171,4 +171,8 @@ func TestListsWarnAboutCorruptRecords(t *testing.T) {
 	require.Empty(t, getList("/v1/resources?limit=1&continue="+getList("/v1/resources?limit=1", "ours").Continue, "ours").Diagnostics)
 	require.Empty(t, getList("/v1/vpcs/shop/tiers", "ours").Diagnostics)
 	require.Empty(t, getList("/v1/resources", "theirs").Diagnostics)
+
+	// An export must be complete.
+	export := f.request("GET", "/v1/export?vpc=shop", "", as("ours")...).requireStatus(409)
+	require.Contains(t, export.text, "ACL shop/open: its record is corrupt")
 }

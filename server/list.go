@@ -257,12 +257,13 @@ func (c *requestContext) parseContinueToken() (model.ID, error) {
 func (s *Server) addExportRoute(routes *router) {
 	routes.add(route{
 		method: http.MethodGet, path: "/v1/export", id: "exportResources", tag: "apply",
-		summary:     "Export documents that recreate the stored resources",
-		description: "The YAML response is a multi-document stream. It has offerings and external networks only for a viewer of all VPCs.",
-		params:      []*huma.Param{vpcParam()},
-		responses:   responsesWith(listSchema(schemaRef("ResourceWatched")), http.StatusOK),
-		problems:    problemStatuses(http.StatusNotFound),
-		handle:      s.handleExport,
+		summary: "Export documents that recreate the stored resources",
+		description: "The YAML response is a multi-document stream. It has offerings and external networks only for a viewer of all VPCs. " +
+			"The request fails with 409 if a record cannot be read.",
+		params:    []*huma.Param{vpcParam()},
+		responses: responsesWith(listSchema(schemaRef("ResourceWatched")), http.StatusOK),
+		problems:  problemStatuses(http.StatusNotFound, http.StatusConflict),
+		handle:    s.handleExport,
 	})
 }
 
@@ -271,8 +272,8 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 		return nil, err
 	}
 
-	list := api.ResourceList{Items: []model.Document{}}
-	resources, err := s.listEngine(c, &list.Diagnostics).Export(c, c.stringParam("vpc"))
+	e := s.engine.With(engine.Options{OmitShared: !c.principal.HasGlobalRole(auth.Viewer)})
+	resources, err := e.Export(c, c.stringParam("vpc"))
 	if err != nil {
 		return nil, err
 	}
@@ -280,11 +281,9 @@ func (s *Server) handleExport(c *requestContext) (*response, error) {
 		return nil, &api.NotFoundError{ID: model.VPCID(vpc)}
 	}
 
+	list := api.ResourceList{Items: []model.Document{}}
 	for _, r := range resources {
-		if r.Kind.Lifecycle() == model.Shared && !c.principal.HasGlobalRole(auth.Viewer) {
-			continue // a tenant could not apply it
-		}
-		list.Items = append(list.Items, model.NewDocument(r))
+		list.Items = append(list.Items, model.NewExportedDocument(r))
 	}
 	return &response{body: list, yamlDocuments: list.Items}, nil
 }

@@ -132,11 +132,8 @@ func TestLostRecordBlocksWhatDependsOnIt(t *testing.T) {
 			_, err := f.Analyzer().Verify(f.ctx, nil, "v")
 			f.ErrorContains(err, id)
 
-			var skipped []string
-			f.Skipped = func(_ string, d diag.Diagnostic) { skipped = append(skipped, d.Resource) }
 			_, err = f.Export(f.ctx, "")
-			f.NoError(err)
-			f.Equal([]string{id}, skipped)
+			f.ErrorContains(err, id+": its record is missing")
 
 			f.ConfirmWithin = time.Minute
 			f.ErrorContains(f.apply(document(id, resources[id])), "cannot be rolled back")

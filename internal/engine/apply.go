@@ -57,6 +57,7 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 	var op *operation
 	op = e.newOperation(api.OperationApply, idsOf(set.Resources),
 		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
+			set, unwritten := resolveIfMissing(snap, set)
 			if err := op.checkCreateOnly(snap, set); err != nil {
 				return nil, err
 			}
@@ -81,7 +82,7 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 			if err != nil {
 				return p, err
 			}
-			p.Diagnostics = append(warnings, p.Diagnostics...)
+			p.Diagnostics = slices.Concat(unwritten, warnings, p.Diagnostics)
 			return p, nil
 		})
 	return op
@@ -166,6 +167,8 @@ func (e *Engine) Delete(ctx context.Context, ids []model.ID, cascade bool, wait 
 // ones. It allocates nothing, so the set may already have errors.
 func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagnostics, err error) {
 	err = e.store().Read(ctx, selectScopes(idsOf(set.Resources)), func(snap *store.Snapshot) (err error) {
+		set, _ := resolveIfMissing(snap, set)
+
 		// ValidateSet passes the stored resources plus the set to newView. Keep that graph for the second step.
 		var desired *model.Graph
 		newView := func(g *model.Graph) model.View {
@@ -201,14 +204,16 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 // be nil. They cover the set's VPCs, vpc, and their peers. It returns an *api.CorruptError if the
 // structure of a requested VPC has a corrupt record, and warns about its other corrupt records.
 func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph *model.Graph, warnings diag.Diagnostics, err error) {
-	resources := cmp.Or(set, &model.Set{}).Resources
-	selection := selectScopes(append(idsOf(resources), model.VPCID(vpc)))
+	input := cmp.Or(set, &model.Set{})
+	selection := selectScopes(append(idsOf(input.Resources), model.VPCID(vpc)))
 	selection.All = set == nil && vpc == model.AllVPCs
 
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
+		written, _ := resolveIfMissing(snap, input)
+
 		// The error is returned last: an unknown kind or a corrupt record is the more likely cause.
 		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{
-			Mutations:        e.putMutations(resources),
+			Mutations:        e.putMutations(written.Resources),
 			Operation:        api.OperationApply,
 			Manager:          e.Manager,
 			IsManagerUnknown: true,

@@ -69,6 +69,8 @@ type Options struct {
 
 	// HideHosts omits the warnings about the configuration of hosts, for a caller who may not list the chassis.
 	HideHosts bool
+	// OmitShared makes the export of a VPC omit its offering and external networks, for a tenant, who could not apply them.
+	OmitShared bool
 	// SkipAgents makes Get omit what only the agents know, so that it does not wait for an agent.
 	SkipAgents bool
 
@@ -82,7 +84,7 @@ type Options struct {
 	ConfirmWithin time.Duration
 	// AwaitsChassis requests the WaitScope of results, for a caller that calls Await with api.WaitHV.
 	AwaitsChassis bool
-	// Skipped, if not nil, is called for each corrupt record that Get or Export omits.
+	// Skipped, if not nil, is called for each corrupt record that Get omits.
 	Skipped func(vpc string, d diag.Diagnostic)
 }
 

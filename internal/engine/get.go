@@ -223,29 +223,3 @@ func (e *Engine) ReadAll(ctx context.Context, fn func(*model.Graph)) error {
 		return nil
 	})
 }
-
-// Export returns the resources of a VPC, or of model.AllVPCs, with their allocated
-// values and the Shared resources they need. Applying them reproduces the state.
-func (e *Engine) Export(ctx context.Context, vpc string) (resources []*model.Resource, err error) {
-	selection := store.Selection{All: vpc == model.AllVPCs, Scopes: []string{model.SharedScope, vpc}}
-	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) error {
-		if err := snap.CheckKnown(); err != nil {
-			return err
-		}
-
-		if vpc == model.AllVPCs {
-			resources = snap.Graph.All()
-			return e.reportCorrupt(snap, api.Filter{})
-		}
-
-		resources = snap.Graph.InScope(vpc)
-		isInVPC := func(r *model.Resource) bool { return r.Scope() == vpc }
-		for _, shared := range snap.Graph.InScope(model.SharedScope) {
-			if slices.ContainsFunc(snap.Graph.Referrers(shared.ID(), model.IndexAll), isInVPC) {
-				resources = append(resources, shared)
-			}
-		}
-		return e.reportCorrupt(snap, api.Filter{VPC: vpc})
-	})
-	return model.Sort(resources), err
-}

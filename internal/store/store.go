@@ -212,11 +212,17 @@ func (s Store) fetchEntries(ctx context.Context, keys []string) ([]*entry, error
 	entries := make([]*entry, len(keys))
 	for i, rows := range results {
 		for _, row := range rows {
-			entries[i] = &entry{key: keys[i], uuid: row.ID(), fields: row.IDs()}
-			if name := nbdb.NameOf(row); name != s.rowName(keys[i]) {
-				entries[i].wrongName = &name
-			}
+			entries[i] = s.parseFetchedRow(keys[i], row)
 		}
 	}
 	return entries, nil
+}
+
+// parseFetchedRow returns the entry in the result of a pointQuery.
+func (s Store) parseFetchedRow(key string, row nbdb.Row) *entry {
+	e := &entry{key: key, uuid: row.ID(), fields: row.IDs()}
+	if name := nbdb.NameOf(row); name != s.rowName(key) {
+		e.wrongName = &name
+	}
+	return e
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -28,15 +29,23 @@ func (c *Client) Get(ctx context.Context, filter api.Filter) ([]api.Object, erro
 }
 
 // Export returns the resources needed to recreate a VPC in an empty database. An empty vpc selects
-// all VPCs. It skips the same resources as [Client.Get], and the export is then incomplete.
+// all VPCs. It fails if a record is corrupt, or if the client does not know a kind.
 func (c *Client) Export(ctx context.Context, vpc string) ([]*model.Resource, error) {
 	var items api.ResourceList
 	err := c.sendAndDecode(ctx, request{method: http.MethodGet, path: "/v1/export", query: vpcQuery(vpc), readOnly: true}, &items)
 	if err != nil {
 		return nil, err
 	}
-	c.reportCorrupt(items.Diagnostics...)
-	return resourcesOf(c.toObjects(items)), nil
+
+	var resources []*model.Resource
+	for _, d := range items.Items {
+		o, isKnown := toObject(d)
+		if !isKnown {
+			return nil, fmt.Errorf("cannot export %s, because its kind is unknown: upgrade to the server's version", o.Resource.ID())
+		}
+		resources = append(resources, o.Resource)
+	}
+	return resources, nil
 }
 
 // pageDecoder decodes one page of a resource list.

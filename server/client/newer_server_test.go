@@ -135,14 +135,13 @@ func TestListsSkipUnknownKinds(t *testing.T) {
 	require.Equal(t, nic, objects[0].Resource.ID())
 	require.Equal(t, "second", objects[0].Resource.Manager)
 
-	exported, err := c.Export(testContext(t), "shop")
-	require.NoError(t, err)
-	require.Equal(t, resourcesOf(objects), exported)
+	_, err = c.Export(testContext(t), "shop")
+	require.ErrorContains(t, err, "cannot export Future shop/f")
 
 	state, err := c.HistoryState(testContext(t), "shop", 1)
 	require.NoError(t, err)
 	require.Equal(t, resourcesOf(objects), state)
-	require.Equal(t, "Future shop/f, Future shop/f, Future shop/f", strings.Join(skipped, ", "))
+	require.Equal(t, "Future shop/f, Future shop/f", strings.Join(skipped, ", "))
 }
 
 func TestWatchSkipsUnknownKinds(t *testing.T) {

@@ -12,8 +12,13 @@ import (
 const exportLong = `Print the stored resources as specs. Applying the output to an empty database
 recreates the same resources.
 
-The output includes allocated IP and MAC addresses. It omits status and the
-built-in ACLs.`
+The output includes allocated IP and MAC addresses, and the managers of each
+resource. It omits status and the built-in ACLs. The command fails if it cannot
+read a stored record.
+
+The export of one VPC has the annotation "ovn-vpc/apply: if-missing" on its
+offering and external networks. An apply creates those if they are missing, but
+does not change them, because other VPCs may share them.`
 
 const exportExample = `  # Back up all resources
   ovn-vpc export > all.yaml
@@ -46,7 +51,12 @@ func (a *app) newExportCommand() *cobra.Command {
 		if *vpc != "" && len(resources) == 0 {
 			return &api.NotFoundError{ID: model.VPCID(*vpc)}
 		}
-		return a.printDocuments(toDocuments(resources))
+
+		documents := make([]model.Document, len(resources))
+		for i, r := range resources {
+			documents[i] = model.NewExportedDocument(r)
+		}
+		return a.printDocuments(documents)
 	})
 	return cmd
 }

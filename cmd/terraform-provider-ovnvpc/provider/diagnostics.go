@@ -27,9 +27,7 @@ const (
 		"so that OpenTofu replaces them too."
 	expectationFix = "Change the rules, or change or remove the expectation. " +
 		"An expectation outside of this resource must be removed in an earlier apply."
-	restrictedFieldFix = "Use a credential with that role. If an operator has set the field, omit it and list it in ignore_changes.\n\n" +
-		"If ignore_changes already lists the field and this run replaces the resource, remove the field from ignore_changes for this run. " +
-		"The new resource lacks the field until an operator sets it again."
+	restrictedFieldFix = "Use a credential with that role, or leave the field to an operator."
 )
 
 // createBeforeDestroyFix follows the error about a name that is taken. OpenTofu does not tell a provider whether the name

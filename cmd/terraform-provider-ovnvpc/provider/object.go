@@ -27,7 +27,8 @@ type objectType struct {
 func newObjectType(kind model.Kind) objectType {
 	t := objectType{kind: kind, metadata: newAttribute(lookupField(kind, "metadata")), spec: newAttribute(lookupField(kind, "spec"))}
 	t.metadata.children = slices.DeleteFunc(t.metadata.children, func(a attribute) bool {
-		return a.ReadOnly || a.Name == nameKey || a.Name == vpcKey
+		isOnlyInExports := a.Name == "managers"
+		return a.ReadOnly || isOnlyInExports || a.Name == nameKey || a.Name == vpcKey
 	})
 	for i, a := range t.spec.children {
 		hasDefault := a.Default != nil || a.Computed != ""
@@ -107,6 +108,8 @@ func (t objectType) refresh(prior values, stored *model.Resource) values {
 		isUnchanged := expected != nil && isEqual(expected[a.Name], current[a.Name])
 		canKeepComputed := isUnchanged && prior[a.Name] != nil
 		switch {
+		case a.isLeftToOthers(prior):
+			// The attribute stays null; see kept.go.
 		case a.isComputed && !canKeepComputed:
 			setValue(state, a.Name, current[a.Name])
 		case isUnchanged: // keep the user's spelling

@@ -50,7 +50,10 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		resp.Diagnostics.Append(resp.Private.SetKey(ctx, hasPriorKey, []byte("true"))...)
 	}
 
-	change := r.planChange(ctx, config, prior)
+	kept, problems := r.root.planConfigured(ctx, resp.Private, config)
+	resp.Diagnostics.Append(problems...)
+
+	change := r.planChange(ctx, config, prior, kept)
 	resp.Plan.Raw = r.schema.encode(req.Plan.Raw.Type(), change.planned)
 	resp.RequiresReplace = change.replacing
 	earlier := r.session.recordPlan(identify(r.root.kind, config), change)
@@ -66,7 +69,8 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 }
 
 // planChange plans a creation, an update or a replacement, and previews it unless nothing changes.
-func (r *kindResource) planChange(ctx context.Context, config, prior values) plannedChange {
+// In an update, the attributes in kept have their prior values.
+func (r *kindResource) planChange(ctx context.Context, config, prior values, kept []string) plannedChange {
 	change := plannedChange{config: config, prior: prior}
 	p := &preview{resource: r, prior: prior, diagnostics: &change.diagnostics}
 	if prior != nil {
@@ -87,6 +91,9 @@ func (r *kindResource) planChange(ctx context.Context, config, prior values) pla
 			p.reportDeletion(ctx)
 		}
 		p.prior = nil
+	}
+	if p.prior != nil {
+		config = withPriorValues(config, prior, kept)
 	}
 
 	p.planned = r.plan(config, p.prior)
@@ -126,7 +133,7 @@ func (r *kindResource) checkReplacement(ctx context.Context, first plannedChange
 	if isEqual(config, first.config) {
 		return
 	}
-	traffic := r.planChange(ctx, config, first.prior).traffic
+	traffic := r.planChange(ctx, config, first.prior, nil).traffic
 	if reflect.DeepEqual(traffic, first.traffic) {
 		return
 	}

@@ -73,7 +73,7 @@ func (p *preview) report(ctx context.Context, config values) {
 		return
 	}
 
-	set, problems := p.resource.loadSet(p.planned)
+	set, problems := p.resource.loadUpdate(p.planned, p.prior)
 	if problems.HasErrors() {
 		p.resource.report(p.diagnostics, p.planned, problems.Errors())
 		return

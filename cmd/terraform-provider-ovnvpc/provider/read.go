@@ -69,6 +69,7 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	if !isKnown {
 		prior = nil
 	}
+	resp.Diagnostics.Append(r.root.refreshConfigured(ctx, resp.Private, prior, stored.Get(id))...)
 	resp.State.Raw = r.schema.encode(req.State.Raw.Type(), r.refresh(id, prior, stored))
 }
 

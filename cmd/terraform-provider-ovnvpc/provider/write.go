@@ -76,7 +76,7 @@ func (r *kindResource) isOnlyDetached(prior values, current *model.Resource) boo
 			expected = cmp.Or(expected.Detach(ref.To), expected)
 		}
 	}
-	return isEqual(r.root.flatten(expected.Inherit(current)), r.root.flatten(current))
+	return isEqual(r.root.flatten(expected.KeepOmitted(current).Inherit(current)), r.root.flatten(current))
 }
 
 // writer makes the writes of one Create or Update, and remembers their outcome across its attempts.
@@ -101,7 +101,7 @@ func (w *writer) write(ctx context.Context, c *client.Client, set *model.Set, cu
 	case current == nil:
 		result, err = c.Replace(ctx, set.Resources[0], model.NoVersion, api.WaitNone)
 	default:
-		result, err = c.Replace(ctx, set.Resources[0], model.Version(current), api.WaitNone)
+		result, err = c.Replace(ctx, set.Resources[0].KeepOmitted(current), model.Version(current), api.WaitNone)
 	}
 
 	hasChanged := result != nil && result.Changed()
@@ -189,7 +189,7 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 	prior := r.schema.decodeObject(req.State.Raw)
 	planned := r.schema.decodeObject(req.Plan.Raw)
 	id := identify(r.root.kind, planned)
-	set, problems := r.loadSet(planned)
+	set, problems := r.loadUpdate(planned, prior)
 	if problems.HasErrors() {
 		r.report(&resp.Diagnostics, planned, problems.Errors())
 		return

@@ -24,9 +24,8 @@ import (
 func TestRevertingRandomFilesRestoresSpecsAndRows(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, "")
-	cases := testflag.Cases(6, 100)
-	compared := 0
-	for i := range cases {
+	compared, skipped := 0, 0
+	for i := range testflag.Cases(6, 100) {
 		scenario := oracle.Generate(testflag.Seed() + uint64(i))
 		f.run(fmt.Sprint(scenario.Seed), "", func(t *testing.T, f *fixture) {
 			a := omitAddresses(scenario.Manifest).String()
@@ -40,18 +39,24 @@ func TestRevertingRandomFilesRestoresSpecsAndRows(t *testing.T) {
 					t.Logf("files A:\n%s\nfiles B:\n%s", a, b)
 				}
 			})
-			isTaken := hasTakenAddress(specs, f.export())
+			specsOfB := f.export()
 
 			require.NoError(t, f.tryPrune(a))
 			require.True(t, f.plan(a).Empty())
-			if !isTaken {
-				compared++
-				require.Equal(t, encode(t, specs), encode(t, f.export()))
+			if hasTakenAddress(specs, specsOfB) {
+				skipped++
+				return
+			}
+			compared++
+			require.Equal(t, encode(t, specs), encode(t, f.export()))
+
+			// A tier keeps dropping the packets of a deleted member of a security group: see docs/design/released-ports.md.
+			if !hasNewMember(specs, specsOfB) {
 				require.Equal(t, rows, f.dumpRows())
 			}
 		})
 	}
-	require.GreaterOrEqual(t, compared, cases/2, "B has taken an address too often to prove anything")
+	require.GreaterOrEqual(t, compared, skipped, "B has taken an address too often to prove anything")
 }
 
 // omitAddresses returns the documents without the addresses that ovn-vpc can choose. The generator fixes all of them.
@@ -169,6 +174,15 @@ func hasTakenAddress(first, second []*model.Resource) bool {
 		}
 	}
 	return false
+}
+
+// hasNewMember reports whether the second resources have a member of a security group that the first lack.
+func hasNewMember(first, second []*model.Resource) bool {
+	return slices.ContainsFunc(second, func(r *model.Resource) bool {
+		spec, isAttachment := r.Spec.(*model.AttachmentSpec)
+		isSame := func(other *model.Resource) bool { return other.ID() == r.ID() }
+		return isAttachment && len(spec.SecurityGroups) > 0 && !slices.ContainsFunc(first, isSame)
+	})
 }
 
 // dumpRows returns the OVN rows as text.

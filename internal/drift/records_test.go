@@ -10,7 +10,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // recordDamage has commands that make a record unreadable.

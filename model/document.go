@@ -21,7 +21,7 @@ type DocumentMetadata struct {
 	Metadata
 	CreationTimestamp time.Time `json:"creationTimestamp,omitzero" readOnly:"true" doc:"When the resource was created, with nanoseconds. It tells the resource from an earlier one with its name. Read-only, and absent in exports."`
 	Version           string    `json:"version,omitempty" readOnly:"true" doc:"The ETag without quotes. It changes with the metadata, the spec and the creation time. Read-only, and absent in exports. For a conditional write, send it in If-Match."`
-	Managers          *Managers `json:"managers,omitempty" doc:"The managers of the resource. Only an export has this field, so that an apply which creates the resource again restores them. Other writes ignore it. Remove it from documents that you keep as your own files."`
+	Managers          *Managers `json:"managers,omitempty" exportOnly:"true" doc:"The managers of the resource. Only an export has this field, so that an apply which creates the resource again restores them. Other writes ignore it. Remove it from documents that you keep as your own files."`
 }
 
 // Managers is the form of Resource.Manager and Resource.Ownership in an exported document.

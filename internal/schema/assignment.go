@@ -25,7 +25,7 @@ type AssignableField struct {
 func (f Field) IsMap() bool { return f.goType.Kind() == reflect.Map }
 
 // ListAssignable returns the fields of a kind's spec and metadata, each object before its own fields.
-// It omits the name, the VPC and the fields of list items. The kind must be registered.
+// It omits the name, the VPC, the fields of exports and those of list items. The kind must be registered.
 func ListAssignable(kind model.Kind) []AssignableField {
 	var fields []AssignableField
 	var addChildren func(parent Field, prefix string, path []manifest.PathElement)
@@ -50,6 +50,8 @@ func ListAssignable(kind model.Kind) []AssignableField {
 	root := Describe(kind)
 	spec, _ := root.Lookup("spec")
 	metadata, _ := root.Lookup("metadata")
+	metadata.Fields = slices.DeleteFunc(metadata.Fields, func(f Field) bool { return f.IsExportOnly })
+
 	addChildren(spec, "", []manifest.PathElement{{Name: "spec"}})
 	addChildren(metadata, "metadata.", []manifest.PathElement{{Name: "metadata"}})
 	return fields

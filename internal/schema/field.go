@@ -18,6 +18,7 @@
 //	pattern           a regular expression for a string
 //	output:"always"   responses contain the field, although the json tag lets a Go literal omit it
 //	readOnly:"true"   input ignores the field
+//	exportOnly:"true" an export writes the field, and only an apply reads it
 //	local:"true"      a server never fills the field, so no schema has it
 //	nullable:"true"   responses may contain null
 package schema
@@ -68,6 +69,8 @@ type Field struct {
 	DependsOn []string    `json:"dependsOn,omitempty"`
 	// Kept is empty if an apply that omits the field resets it.
 	Kept model.Keeping `json:"kept,omitempty"`
+	// IsExportOnly is true for a field that only serves to restore an export, so that no edit can set it.
+	IsExportOnly bool `json:"-"`
 
 	goType    reflect.Type // never a pointer
 	tag       reflect.StructTag
@@ -170,6 +173,7 @@ func newField(t reflect.Type, tag reflect.StructTag, defaults reflect.Value) Fie
 	f := Field{Name: name, Type: typeName(t), Description: doc, goType: t, tag: tag, omittable: omittable,
 		Required: strings.Contains(doc, "Required.") || strings.Contains(doc, "Required and immutable.")}
 	f.ReadOnly = tag.Get("readOnly") == "true"
+	f.IsExportOnly = tag.Get("exportOnly") == "true"
 	f.Immutable = tag.Get("immutable") == "true"
 	f.Computed = Computation(tag.Get("computed"))
 	if names := tag.Get("dependsOn"); names != "" {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -148,7 +149,8 @@ func (g *Generator) envelopeSchema(kind model.Kind, f Field, v Variant) *huma.Sc
 		name = "GlobalMetadata"
 	}
 	return g.define(name+string(v), nil, func() *huma.Schema {
-		s := g.objectSchema(f.Fields, v)
+		isUnpatchable := func(child Field) bool { return v == Patch && child.IsExportOnly }
+		s := g.objectSchema(slices.DeleteFunc(slices.Clone(f.Fields), isUnpatchable), v)
 		switch v {
 		case Input:
 			s.Required = nil

@@ -27,8 +27,7 @@ type objectType struct {
 func newObjectType(kind model.Kind) objectType {
 	t := objectType{kind: kind, metadata: newAttribute(lookupField(kind, "metadata")), spec: newAttribute(lookupField(kind, "spec"))}
 	t.metadata.children = slices.DeleteFunc(t.metadata.children, func(a attribute) bool {
-		isOnlyInExports := a.Name == "managers"
-		return a.ReadOnly || isOnlyInExports || a.Name == nameKey || a.Name == vpcKey
+		return a.ReadOnly || a.IsExportOnly || a.Name == nameKey || a.Name == vpcKey
 	})
 	for i, a := range t.spec.children {
 		hasDefault := a.Default != nil || a.Computed != ""

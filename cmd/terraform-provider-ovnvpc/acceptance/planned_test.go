@@ -151,22 +151,14 @@ func TestEditorReplacesAttachmentWithChassis(t *testing.T) {
 	setChassis := func() { i.cli("", "patch", "attachment", "shop/vm", "--set", "chassis=hv1") }
 	w.apply(sharedVPC)
 	setChassis()
-	require.Regexp(t, "chassis: .* needs the role operator .* ignore_changes", w.fail(sharedVPC, "plan"))
-
-	w.configure(ignoring(t, "[]", "[chassis]"))
+	w.requireEmptyPlan()
 	require.Contains(t, w.expect(0, "apply", "-auto-approve", "-replace=ovnvpc_attachment.vm"), "1 added, 0 changed, 1 destroyed")
 
-	t.Log("another tier needs one run without ignore_changes")
 	setChassis()
-	moveToDB := func(hcl string) string { return edit(t, hcl, `tier        = "web"`, `tier = "db"`) }
-	require.Regexp(t, "Error: Attachment shop/vm chassis: .* remove the field from ignore_changes for this run",
-		w.fail(moveToDB(ignoring(t, "[]", "[chassis]")), "apply", "-auto-approve"))
-	w.apply(moveToDB(sharedVPC))
+	w.apply(edit(t, sharedVPC, `tier        = "web"`, `tier = "db"`))
 	require.Equal(t, "db", readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Tier)
 
 	setChassis()
-	w.configure(moveToDB(ignoring(t, "[]", "[chassis]")))
-	w.requireEmptyPlan()
 	w.requireCompleteDestroy(i)
 }
 

@@ -87,8 +87,9 @@ build_provider() {
 	go run ./hack/zip "$dir"/* >"$release.zip"
 }
 
-rm -rf dist "$work"
+rm -rf "$work"
 mkdir -p dist "$work"
+find dist -maxdepth 1 -type f -delete # dist/ovn belongs to "make ovn-debs"
 copy_package_files
 # The program takes its version from Git.
 compile_program "$(go env GOHOSTOS)" "$(go env GOHOSTARCH)"
@@ -110,4 +111,4 @@ for platform in "$@"; do
 done
 
 (cd dist && sha256sum ovn-vpc* terraform-provider-* >SHA256SUMS)
-ls -1 dist/*
+find dist -maxdepth 1 -type f | sort

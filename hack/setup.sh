@@ -9,7 +9,8 @@
 #   hack/setup.sh lint     only ansible-lint
 #   hack/setup.sh download only the tools with which install-tool.sh downloads and unpacks a program
 #   hack/setup.sh dist     only the tools of dist.sh
-#   hack/setup.sh readme   only the tools of test-readme.sh
+#   hack/setup.sh mmdebstrap only mmdebstrap, with which test-readme.sh and packaging/ovn/build.sh install a throwaway Debian
+#   hack/setup.sh emulation  mmdebstrap, and qemu for a Debian of another architecture
 #   hack/setup.sh compat   also FRR, and unpacks Debian trixie and sid, with their OVN,
 #                          into ${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc};
 #                          "compat SUITE" unpacks only trixie, sid or experimental;
@@ -45,10 +46,10 @@ suite_packages=ovn-central,ovn-host,openvswitch-switch,iproute2,iputils-ping,eth
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 mode=${1:-}
 case "$*" in
-'' | compat | demo | dist | download | engine | full | hosts | kernel | lint | node | readme | sandbox) ;;
+'' | compat | demo | dist | download | emulation | engine | full | hosts | kernel | lint | mmdebstrap | node | sandbox) ;;
 'compat trixie' | 'compat sid' | 'compat experimental') ;;
 'compat trixie '??.?? | 'compat sid '??.?? | 'compat experimental '??.??) ;;
-*) echo "usage: $0 [compat|demo|dist|download|engine|full|hosts|kernel|lint|node|readme|sandbox]" >&2; exit 1 ;;
+*) echo "usage: $0 [compat|demo|dist|download|emulation|engine|full|hosts|kernel|lint|mmdebstrap|node|sandbox]" >&2; exit 1 ;;
 esac
 policy=/usr/sbin/policy-rc.d
 host_images_script=${0%setup.sh}hosts-images.sh
@@ -72,7 +73,7 @@ list_programs() {
 	prometheus) echo promtool ;;
 	nodejs) echo node ;;
 	docker.io) echo docker dockerd ;;
-	ca-certificates | debian-archive-keyring | fonts-dejavu-core) ;;
+	ca-certificates | debian-archive-keyring | fonts-dejavu-core | qemu-user-static) ;;
 	*) echo "$1" ;;
 	esac
 }
@@ -195,8 +196,9 @@ dist)
 lint)
 	packages=(ansible-lint)
 	;;
-readme)
+mmdebstrap | emulation)
 	packages=(mmdebstrap ca-certificates debian-archive-keyring)
+	[ "$mode" != emulation ] || packages+=(arch-test qemu-user-static)
 	;;
 download)
 	packages=(ca-certificates curl unzip zstd)

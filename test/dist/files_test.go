@@ -87,7 +87,7 @@ func TestEachPlatformHasAllFilesWithChecksums(t *testing.T) {
 	assert.Len(t, listArchives(t, providerName), len(archives))
 
 	out := mustRun(t, "sh", "-c", "cd dist && LC_ALL=C sha256sum -c SHA256SUMS")
-	assert.Equal(t, len(findFiles(t, "dist/*"))-1, strings.Count(out, ": OK\n"))
+	assert.Equal(t, len(findFiles(t, "dist/*.*")), strings.Count(out, ": OK\n"))
 }
 
 func TestArchivesHaveProgramLicensesAndSBOM(t *testing.T) {

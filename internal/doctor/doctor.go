@@ -119,6 +119,7 @@ func Run(ctx context.Context, e *engine.Engine, options Options) *api.DoctorRepo
 		run("election-timers", isReadable, d.checkElectionTimers),
 		run("northd", isProbed, d.checkNorthd),
 		run("versions", isProbed, d.checkVersions),
+		run("security-fixes", isProbed, d.checkSecurityFixes),
 		run("chassis", isProbed, d.checkChassis),
 		run("datapaths", isProbed, d.checkDatapaths),
 		run("bridge-mappings", isProbed, d.checkBridgeMappings),

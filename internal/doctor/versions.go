@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
@@ -34,7 +33,7 @@ func (d *doctor) checkVersions(_ context.Context, c *check.Result) {
 	}
 
 	d.checkControllerReleases(c, northd)
-	d.warnAboutBugs(c, northd)
+	d.warnAboutStandbys(c, northd)
 }
 
 // checkControllerReleases reports each chassis whose ovn-controller is older than ovn-northd. Such a chassis
@@ -55,22 +54,16 @@ func (d *doctor) checkControllerReleases(c *check.Result, northd ovnversion.Vers
 	}
 }
 
-// warnAboutBugs reports the bugs of OVN that affect this installation. The bugs are in ovn-controller, whose patch
-// level is unknown, so that of ovn-northd stands in for it. They are only warnings, because a distribution can
-// fix a bug without changing the version.
-func (d *doctor) warnAboutBugs(c *check.Result, northd ovnversion.Version) {
-	const fix = "upgrade OVN on every hypervisor and central node, unless your packages have the fixes; see docs/how-to/upgrade.md"
-	listFixes := func(bug ovnversion.Bug) string { return strings.Join(ovnversion.ListFixes(bug), ", ") }
-
-	hasTenants := slices.ContainsFunc(d.options.Credentials, func(credential Credential) bool { return credential.IsTenant })
-	if hasTenants && northd.Has(ovnversion.LeaksMemory) {
-		c.AddWarning(fix, "the server has tenants, and on OVN %s a guest can read the memory of ovn-controller "+
-			"(CVE-2026-5367, CVE-2026-5265; fixed in %s)", northd, listFixes(ovnversion.LeaksMemory))
+// warnAboutStandbys reports the gateways that the bug ovnversion.StandbySolicits affects. The bug is in ovn-controller,
+// whose patch level is unknown, so that of ovn-northd stands in for it. This is only a warning, because a distribution
+// can fix a bug without changing the version.
+func (d *doctor) warnAboutStandbys(c *check.Result, northd ovnversion.Version) {
+	if d.specs == nil || len(d.specs.agingDualStackGateways) == 0 || !northd.Has(ovnversion.StandbySolicits) {
+		return
 	}
 
-	if d.specs != nil && len(d.specs.agingDualStackGateways) > 0 && northd.Has(ovnversion.StandbySolicits) {
-		c.AddWarning(fix+"; until then, garp-max-timeout-sec on the hypervisors limits each outage",
-			"on OVN %s, gateways with IPv4 and IPv6 lose incoming traffic to their standby chassis (fixed in %s): %s",
-			northd, listFixes(ovnversion.StandbySolicits), abbreviateIDs(d.specs.agingDualStackGateways))
-	}
+	const fix = "upgrade OVN on every hypervisor and central node, unless your packages have the fixes; see docs/how-to/upgrade.md; " +
+		"until then, garp-max-timeout-sec on the hypervisors limits each outage"
+	c.AddWarning(fix, "on OVN %s, gateways with IPv4 and IPv6 lose incoming traffic to their standby chassis (fixed in %s): %s",
+		northd, strings.Join(ovnversion.ListFixes(ovnversion.StandbySolicits), ", "), abbreviateIDs(d.specs.agingDualStackGateways))
 }

@@ -29,15 +29,6 @@ func TestOnlyTooOldReleaseFails(t *testing.T) {
 	assert.Equal(t, api.CheckWarning, checkVersionsUnder(t, &doctor{}, "99.03.0"))
 }
 
-func TestOldOVNCausesWarningOnlyWithTenants(t *testing.T) {
-	withTenant := &doctor{options: Options{Credentials: []Credential{{IsTenant: true}}}}
-	withoutTenant := &doctor{options: Options{Credentials: []Credential{{}}}}
-
-	assert.Equal(t, api.CheckWarning, checkVersionsUnder(t, withTenant, "25.03.2"))
-	assert.Equal(t, api.CheckOK, checkVersionsUnder(t, withoutTenant, "25.03.2"))
-	assert.Equal(t, api.CheckOK, checkVersionsUnder(t, withTenant, "24.03.8"))
-}
-
 func TestChassisMustNotBeOlderThanNorthd(t *testing.T) {
 	d := &doctor{chassis: []api.Chassis{{Name: "on-25.03", Config: map[string]string{"port-up-notif": "true", "ct-label-flush": "true"}}}}
 

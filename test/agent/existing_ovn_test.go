@@ -155,7 +155,8 @@ func TestExistingOVNGuide(t *testing.T) {
 	// The agents' reports reach the southbound database a moment later.
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		report := g.run(c, "ovn-vpc doctor")
-		assert.NotContains(c, report, "problem:")
+		// The only problem is that Debian's OVN can lack the security fixes.
+		assert.Equal(c, strings.Count(report, "problem: a guest can read the memory"), strings.Count(report, "problem:"), report)
 		assert.Regexp(c, `(?m)^ok +uplinks`, report)
 		assert.Regexp(c, `(?m)^ok +gateways`, report)
 		assert.NotContains(c, g.runOnHypervisors(c, "ovn-vpc doctor --host"), "problem:")

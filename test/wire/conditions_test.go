@@ -137,7 +137,7 @@ func (w *conditionLab) waitForOutput(t *testing.T, command, pattern string) {
 }
 
 // waitForDoctor waits until the findings of doctor match a pattern as a whole. Each is a line of the form "CHECK: PROBLEM: FIX".
-// It ignores the check of the quotas.
+// It ignores the check of the quotas, and that of the security fixes, which Debian's OVN lacks.
 func (w *conditionLab) waitForDoctor(t *testing.T, pattern string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -146,7 +146,7 @@ func (w *conditionLab) waitForDoctor(t *testing.T, pattern string) {
 		var lines []string
 		for _, check := range report.Checks {
 			for _, finding := range check.Findings {
-				if check.Name != "quotas" {
+				if check.Name != "quotas" && check.Name != "security-fixes" {
 					lines = append(lines, check.Name+": "+finding.Problem+": "+finding.Fix)
 				}
 			}

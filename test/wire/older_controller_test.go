@@ -41,6 +41,16 @@ func TestDoctorNamesOlderController(t *testing.T) {
 	}
 	waitForDoctor(isCurrent)
 
+	// Debian's packages of 23.03 and 25.03 lack the security fixes, and the row of a 26.03 does not show its patch level.
+	switch version := labtest.Version(t); {
+	case version <= "25.03":
+		waitForDoctor(`(?m)^warning +security-fixes.*\n.*memory of ovn-controller .* on these chassis: hv1$`)
+	case version <= "26.03":
+		waitForDoctor(`(?m)^skipped +security-fixes +the patch level of OVN cannot be seen on hv1;`)
+	default:
+		waitForDoctor(`(?m)^ok +security-fixes +1 of 1`)
+	}
+
 	for _, root := range filepath.SplitList(os.Getenv("OVN_VPC_TEST_OLDER_ROOTS")) {
 		if labtest.VersionIn(t, root) >= labtest.Version(t) {
 			t.Log("this suite has caught up, and is no longer older:", root)

@@ -24,7 +24,9 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
     northd           ovn-northd processes changes (only a warning while it is busy)
     versions         OVN and the storage format are supported, and no ovn-controller
                      is known to be older than ovn-northd; a newer OVN than we know,
-                     and its bugs that affect tenants or gateways, are only warnings
+                     and its bugs that affect gateways, are only warnings
+    security-fixes   no guest can read the memory of ovn-controller (only a warning);
+                     skipped if that depends on a patch level that cannot be seen
     chassis          all chassis (hypervisors) respond, share a tunnel type and have
                      ovn-monitor-all=true, and each chassis that a spec names exists
     datapaths        no agent reports that Open vSwitch forwards nothing or that a tunnel

@@ -136,18 +136,28 @@ func FindNewerRelease(config map[string]string) (name string, isFound bool) {
 		return "", false
 	}
 
+	if _, end := findReleaseRange(config); end < len(releases) {
+		return releases[end].name, true
+	}
+	return "", false
+}
+
+// findReleaseRange returns the indexes of the releases that have the keys of a chassis, as for a slice
+// expression. The range is empty if the chassis is older than all supported releases.
+func findReleaseRange(config map[string]string) (start, end int) {
 	// Start with the newest release, and stop at the first that the chassis has reached. The keys of older
 	// releases prove nothing, because OVN removes a key after some years.
-	for _, r := range slices.Backward(releases) {
+	end = len(releases)
+	for i, r := range slices.Backward(releases) {
 		if !r.changesKeys() {
 			continue
 		}
 		if r.isReachedBy(config) {
-			break
+			return i, end
 		}
-		name = r.name
+		end = i
 	}
-	return name, name != ""
+	return 0, end
 }
 
 func (r release) changesKeys() bool { return r.addedKey != "" || r.removedKey != "" }

@@ -180,13 +180,15 @@ DEBIAN := trixie
 .PHONY: test-readme
 test-readme: ## run make demo and make test in a throwaway minimal Debian 13, as a user with sudo; DEBIAN=bookworm selects Debian 12 (root)
 	@[ $$UID = 0 ] || { echo 'make $@: needs root' >&2; exit 1; }
-	@hack/setup.sh readme
+	@hack/setup.sh mmdebstrap
 	@hack/test-readme.sh '$(DEBIAN)'
+
+HOST_STAGES := test-hosts-cluster test-hosts-recovery test-hosts-upgrade test-hosts-rest
 
 # An interrupted stage starts again, so each should take at most about an hour on two cores.
 # fuzz is last, because it changes the source when it saves a failing input.
 STAGES := lint docs-site test-namespaces test-internal test-rest test-readme test-race test-installed test-sid test-experimental \
-	test-provider test-lab test-dist test-hosts-cluster test-hosts-recovery test-hosts-rest test-bench $(KERNEL_STAGES) test-soak fuzz
+	test-provider test-lab test-dist test-hosts-ovn $(HOST_STAGES) test-bench $(KERNEL_STAGES) test-soak fuzz
 
 .PHONY: test-all
 test-all: ## run or resume all stages in long mode, with a fixed seed; STAGES=... selects (root)
@@ -282,16 +284,36 @@ test-dist: setup dist bin/gotestsum ## check the files in dist/, build them agai
 	@hack/setup.sh engine
 	@$(with-ovn) hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
 
-.PHONY: test-hosts test-hosts-cluster test-hosts-recovery test-hosts-rest
+.PHONY: test-hosts $(HOST_STAGES) test-hosts-ovn
 test-hosts: ## follow the guides on Debian hosts with systemd, the playbook and libvirt; RUN=pattern selects tests (root)
 test-hosts: HOST_TESTS = -run '$(value RUN)'
-# These three stages together run the same tests as `make test-hosts`.
+test-hosts: $(if $(value RUN),,test-hosts-ovn)
+# These stages and test-hosts-ovn together run the same tests as `make test-hosts`.
 test-hosts-cluster: HOST_TESTS = -run '^TestCluster$$'
 test-hosts-recovery: HOST_TESTS = -run '^TestRecovery$$'
-test-hosts-rest: HOST_TESTS = -skip '^Test(Cluster|Recovery)$$'
-test-hosts test-hosts-cluster test-hosts-recovery test-hosts-rest: deb
+test-hosts-upgrade: HOST_TESTS = -run '^TestUpgrade$$'
+test-hosts-rest: HOST_TESTS = -skip '^Test(Cluster|Recovery|Upgrade)$$'
+test-hosts $(HOST_STAGES): deb ovn-debs
 	@hack/setup.sh hosts
 	go test -v -count=1 -vet=off -timeout 3h -tags hosts ./test/hosts $(HOST_TESTS)
+
+test-hosts-ovn: override OVN := trixie
+test-hosts-ovn: setup ovn-debs
+	@$(with-ovn) go test -v -count=1 -vet=off -tags hosts ./test/wire -run '^TestFixedOVN'
+
+# TestUpgrade starts from a cluster that this commit has installed.
+FIRST_RELEASE := a8b5fda9
+test-hosts test-hosts-upgrade: export OVN_VPC_TEST_FIRST_RELEASE := $(CURDIR)/bin/release-$(FIRST_RELEASE)
+test-hosts test-hosts-upgrade: bin/release-$(FIRST_RELEASE)
+
+bin/release-%:
+	rm -rf $@.partial
+	git clone --quiet --no-checkout . $@.partial
+	git -C $@.partial checkout --quiet --detach $*
+	$(MAKE) -C $@.partial deb
+	mkdir $@
+	mv $(addprefix $@.partial/,ansible.cfg dist examples packaging) $@
+	rm -rf $@.partial
 
 .PHONY: lint-ansible
 lint-ansible: ## check the playbook; installs ansible-lint if it is missing
@@ -409,6 +431,12 @@ deb dist image: export GOFLAGS := $(GOFLAGS) -buildvcs=auto
 .PHONY: deb
 deb: build-console bin/nfpm ## build only the Debian package for this machine into dist/
 	@hack/dist.sh deb
+
+ARCH :=
+
+.PHONY: ovn-debs
+ovn-debs: ## build Debian 13's OVN with security fixes into dist/ovn/, for the playbook; ARCH=arm64 selects (uses sudo unless run as root)
+	@packaging/ovn/build.sh $(ARCH)
 
 .PHONY: dist
 dist: build bin/nfpm bin/cyclonedx-gomod ## build packages, archives, SBOMs and checksums into dist/; ARCHS=amd64 selects for Linux, CLIENTS= omits macOS and Windows

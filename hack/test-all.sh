@@ -20,7 +20,7 @@ documentation=(docs test/README.md ':(glob)*.md')
 # list_pages prints the documentation that stage $1 reads, as one pathspec of git in each line.
 list_pages() {
 	case $1 in
-	lint | test-internal | test-bench | test-kernel-* | test-soak | fuzz) ;;
+	lint | test-internal | test-bench | test-hosts-ovn | test-kernel-* | test-soak | fuzz) ;;
 	test-race) echo docs/how-to/existing-ovn.md ;;
 	test-namespaces) printf '%s\n' README.md docs/how-to/{existing-ovn,lab,physical-server}.md docs/reference/kinds/tier.md ;;
 	test-installed | test-sid | test-experimental)

@@ -1,7 +1,7 @@
 ---
 # Installs OVN and ovn-vpc on Debian 13. Run it again after each change of the inventory, and to upgrade:
 #
-#     make deb
+#     make deb ovn-debs
 #     ansible-playbook -i INVENTORY packaging/ansible/site.yml
 #
 # Run both commands in the top directory of the clone, because the playbook needs its ansible.cfg.

@@ -74,15 +74,22 @@ func (h *Host) destroy(t *testing.T) {
 	h.site.Outside.Run(t, fmt.Sprintf("umount %[1]s/root; rm -rf --one-file-system %[1]s", h.dir))
 }
 
+// CopyRelease copies the playbook, the packages and the examples of a clone into a directory below /root.
+func (h *Host) CopyRelease(t *testing.T, clone, dir string) {
+	h.site.Outside.Run(t, fmt.Sprintf(`
+		mkdir -p %[2]q
+		cp -r %[1]q/{ansible.cfg,dist,examples,packaging} %[2]q
+		rm -rf %[2]q/packaging/ansible/inventories/secrets`, clone, filepath.Join(h.dir, "root/root", dir)))
+}
+
 func (h *Host) createDisk(t *testing.T) {
 	s := h.site
 	s.Outside.Run(t, fmt.Sprintf(`
 		mkdir -p %[1]s/{changes,work,root}
 		mount -t overlay overlay -o lowerdir=%[2]q/root,upperdir=%[1]s/changes,workdir=%[1]s/work %[1]s/root
 		mkdir %[1]s/root/etc/libvirt
-		cp -r %[3]s/{ansible.cfg,dist,examples,packaging} %[1]s/root/root
-		rm -rf %[1]s/root/root/packaging/ansible/inventories/secrets
-		cp -rT %[4]s/ssh %[1]s/root/root/.ssh`, h.dir, s.images, repository, s.dir))
+		cp -rT %[3]s/ssh %[1]s/root/root/.ssh`, h.dir, s.images, s.dir))
+	h.CopyRelease(t, repository, ".")
 
 	for path, content := range map[string]string{
 		"etc/hostname":           h.Name + "\n",

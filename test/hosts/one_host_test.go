@@ -90,6 +90,10 @@ func (o *oneHost) refuseMistakes(t *testing.T) {
 	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_network: {cidrs: [10.1.0.0/24], gatewayAddresses: [10.1.0.1], blockedPrefix: [10.0.0.0/8]}}'`,
 		"unknown field")
 
+	o.host.Run(t, "mv dist/ovn .")
+	o.playbook.assertRefused(t, "", "Run make ovn-debs")
+	o.host.Run(t, "mv ovn dist; test ! -e /etc/apt/sources.list.d/ovn-vpc.list")
+
 	o.host.Run(t, "apt-get install openvswitch-switch ovn-central ovn-host")
 	o.host.Wait(t, "ovn-nbctl show")
 	o.playbook.assertRefused(t, "", "has an OVN that the playbook did not set up")
@@ -100,6 +104,7 @@ func (o *oneHost) install(t *testing.T) {
 	// "make demo" leaves these packages installed, but never starts them.
 	o.host.Run(t, "systemctl disable --now openvswitch-switch ovn-central ovn-host; systemctl stop 'ovn-*'; rm /var/lib/ovn/*.db")
 	assertNoWarning(t, o.Follow(t, "one-host.md", "Install"))
+	assert.Equal(t, o.host.Run(t, "cat packaging/ovn/version"), o.host.Run(t, printOVNVersion))
 	assertNoWarning(t, o.Follow(t, "one-host.md", "Create the VPC"))
 }
 
@@ -372,7 +377,7 @@ func (o *oneHost) uninstall(t *testing.T) {
 	o.Follow(t, "one-host.md", "Uninstall")
 	hosts.PowerOff(t, o.host)
 	hosts.Boot(t, o.host)
-	assert.NotContains(t, o.host.Run(t, "nft list tables; ip link; ps ax"), "ovn")
+	assert.NotContains(t, o.host.Run(t, "nft list tables; ip link; ps ax; ls /etc/apt/sources.list.d"), "ovn")
 
 	// The playbook accepts the host again.
 	o.playbook.run(t, "")

@@ -352,24 +352,9 @@ func (r *recovery) refuseToCutOffHypervisor(t *testing.T) {
 	r.hv4.Run(t, connect(r.hv1.Address, 6642))
 }
 
-// addNewerOVN adds an apt source with the installed packages of OVN, repacked with a higher version.
-const addNewerOVN = `
-	version=$(dpkg-query --show --showformat '${Version}' ovn-common)
-	mkdir /srv/newer
-	cd /srv/newer
-	for name in ovn-common ovn-central ovn-host; do
-		dpkg-deb --raw-extract /srv/mirror/${name}_$version*.deb $name
-		sed -i "s/$version/&+newer/" $name/DEBIAN/control
-		dpkg-deb -Znone --build $name
-		cat $name/DEBIAN/control
-		printf 'Filename: %s\nSize: %s\nSHA256: %s\n\n' $name.deb $(stat --format %s $name.deb) $(sha256sum <$name.deb | cut -d' ' -f1)
-	done | grep -v ^dpkg-deb: >Packages
-	echo 'deb [trusted=yes] file:/srv/newer ./' >/etc/apt/sources.list.d/newer.list
-	apt-get update`
-
 func (r *recovery) cutOffHypervisorAndUpgradeOVN(t *testing.T) {
 	const printVersions = "dpkg-query --show ovn-common ovn-central ovn-host"
-	r.hv1.Run(t, addNewerOVN)
+	r.hv1.Run(t, addOVNSource("/root/dist/ovn/amd64", "+newer"))
 	r.hv1.Run(t, "apt-get upgrade")
 	assert.NotContains(t, r.hv1.Run(t, printVersions), "+newer")
 

@@ -117,6 +117,9 @@ func TestRoutedNetwork(t *testing.T) {
 	site.Step(t, "GrowToThreeNodes", func(t *testing.T) {
 		hosts.Boot(t, hv3)
 		hv3.Run(t, addAdmin)
+		hv3.Run(t, addOVNSource("/root/dist/ovn/amd64", "+newer"))
+		// hv2 must get ovn-central in the version that it runs, although apt offers a newer one.
+		hv2.Run(t, addOVNSource("/root/dist/ovn/amd64", "+newer"))
 		// The node that has the data need not be the first.
 		p.edit(t, `/^central:/,/hosts/ s/hv1: /hv2: , hv3: , hv1: /`)
 
@@ -127,6 +130,8 @@ func TestRoutedNetwork(t *testing.T) {
 		hv1.Run(t, "ovn-vpc delete expectation blog/veto")
 
 		assert.Contains(t, hv2.Run(t, "ovn-vpc get vpcs"), "blog")
+		assert.Contains(t, hv3.Run(t, "dpkg-query --show ovn-central"), "+newer", "the user's own source has lost")
+		assert.NotContains(t, hv2.Run(t, "dpkg-query --show ovn-central ovn-host"), "+newer")
 		checkTraffic(t)
 
 		// The firewall of the last member would shut out the two others before their successors have joined.

@@ -43,3 +43,6 @@
           - "To keep the majority, this run has not restarted the databases, upgraded OVN on a central node, or removed old members."
           - "The problems that ovn-vpc doctor reports above have not failed this run. Check that they concern only that node."
       when: ovn_vpc_absent_central | length > 0
+
+- name: Check the security fixes of OVN
+  ansible.builtin.import_tasks: security_fixes.yml

@@ -75,7 +75,7 @@ ovn_vpc_cut_off_hypervisors: false
 # Whether to upgrade OVN and Open vSwitch too, which the playbook otherwise holds. That interrupts the guests of each host for some seconds.
 ovn_vpc_upgrade_ovn: false
 
-# The directory that has the package, on the control machine.
+# The directory with the results of "make deb" and "make ovn-debs", on the control machine.
 ovn_vpc_package_dir: "{{ playbook_dir }}/../../dist"
 
 # The directory for the CAs and the admin token, on the control machine.

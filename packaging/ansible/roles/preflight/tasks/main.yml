@@ -20,5 +20,8 @@
 - name: Check the package
   ansible.builtin.import_tasks: package.yml
 
+- name: Check the packages of OVN
+  ansible.builtin.import_tasks: ovn.yml
+
 - name: Check the external network
   ansible.builtin.import_tasks: network.yml

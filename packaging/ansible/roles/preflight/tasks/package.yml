@@ -1,10 +1,7 @@
 ---
 - name: Copy the package
   vars:
-    # The host reports this value, so it must not lead to another directory.
-    machine: "{{ ansible_facts.architecture | basename }}"
-    architecture: "{{ {'x86_64': 'amd64', 'aarch64': 'arm64'}[machine] | default(machine) }}"
-    pattern: "{{ ovn_vpc_package_dir | realpath }}/ovn-vpc_*_{{ architecture }}.deb"
+    pattern: "{{ ovn_vpc_package_dir | realpath }}/ovn-vpc_*_{{ ovn_vpc_architecture }}.deb"
     files: "{{ query('fileglob', pattern) }}"
   block:
     - name: Check that there is one package

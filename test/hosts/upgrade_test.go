@@ -1,0 +1,156 @@
+//go:build hosts
+
+package hosts_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/hosts"
+)
+
+// oldCluster is a cluster that the first release has installed, with Debian's plain OVN.
+// Its VPC has the guests web-1 on hv1 and app-1 on hv3.
+type oldCluster struct {
+	*deployment
+	// lostBefore is the number of packets that an upgrade of OVN by the first release has cost, for each address.
+	lostBefore map[string]int
+}
+
+// TestUpgrade brings the security fixes of OVN to a running cluster, while its guests ping.
+func TestUpgrade(t *testing.T) {
+	site := hosts.NewSite(t)
+	o := &oldCluster{deployment: &deployment{
+		Site:    site,
+		control: site.AddHost(t, "control", "192.0.2.1"),
+		hv1:     site.AddHost(t, "hv1", "192.0.2.11"),
+		hv2:     site.AddHost(t, "hv2", "192.0.2.12"),
+		hv3:     site.AddHost(t, "hv3", "192.0.2.13"),
+	}}
+	o.playbook = playbook{control: o.control, inventory: clusterInventory}
+	site.Step(t, "InstallFirstRelease", o.installFirstRelease)
+	site.Step(t, "UpgradeToRebuiltOVN", o.upgradeToRebuiltOVN)
+	site.Step(t, "UpgradeOnlyOvnVPC", o.upgradeOnlyOvnVPC)
+	site.Step(t, "UpgradeToFixedOVN", o.upgradeToFixedOVN)
+}
+
+const (
+	runFirstRelease = "cd first-release; ansible-playbook -i ../cloud/inventory.yml packaging/ansible/site.yml "
+	upgradeOVN      = "-e ovn_vpc_upgrade_ovn=true"
+
+	printOVNVersion = "dpkg-query --show --showformat '${Version}' ovn-host"
+	rebuiltOVN      = "25.03.0-1+b1"
+)
+
+const pingingVPC = `
+	ovn-vpc create vpc shop --set cidrs=10.10.0.0/16
+	ovn-vpc create tier shop/web --set cidrs=10.10.1.0/24 --set acl=default-allow
+	ovn-vpc create tier shop/app --set cidrs=10.10.2.0/24 --set acl=default-allow
+	ovn-vpc create gateway shop/internet --set network=public
+	ovn-vpc create attachment shop/web-1 --set tier=web --set chassis=hv1 --set plug.type=netns
+	ovn-vpc create attachment shop/app-1 --set tier=app --set chassis=hv3 --set plug.type=netns`
+
+func (o *oldCluster) installFirstRelease(t *testing.T) {
+	release := os.Getenv("OVN_VPC_TEST_FIRST_RELEASE")
+	require.NotEmpty(t, release, "run make test-hosts, which builds the first release")
+	o.control.CopyRelease(t, release, "first-release")
+
+	hosts.Boot(t, o.control, o.hv1, o.hv2, o.hv3)
+	o.playbook.install(t)
+	useUserspaceDatapath(t, o.control, o.centralNodes()...)
+	o.control.Run(t, "cp first-release/packaging/ansible/inventories/cluster.yml "+clusterInventory)
+	o.playbook.edit(t, `s/^    ansible_user:.*/&\n    ovn_vpc_libvirt: false/`)
+	o.control.Run(t, runFirstRelease)
+	o.hv1.Run(t, pingingVPC)
+}
+
+// countLostPackets pings another tier and the upstream router during a step, and returns the losses for each address.
+func (o *oldCluster) countLostPackets(t *testing.T, step func()) map[string]int {
+	stopPing := map[string]func() int{}
+	for _, address := range []string{o.findAddress(t, "app-1"), "203.0.113.1"} {
+		stopPing[address] = o.startPing(t, address)
+	}
+
+	step()
+
+	lost := map[string]int{}
+	for address, stop := range stopPing {
+		lost[address] = stop()
+	}
+	return lost
+}
+
+// upgradeToRebuiltOVN measures what any upgrade of OVN costs. Our packages must later replace such a rebuild by Debian.
+func (o *oldCluster) upgradeToRebuiltOVN(t *testing.T) {
+	for _, node := range o.centralNodes() {
+		node.Run(t, addOVNSource("/srv/mirror", "+b1"))
+	}
+	o.lostBefore = o.countLostPackets(t, func() { o.control.Run(t, runFirstRelease+upgradeOVN) })
+	o.assertOVN(t, rebuiltOVN)
+}
+
+func (o *oldCluster) assertOVN(t *testing.T, version string) {
+	t.Helper()
+	for _, node := range o.centralNodes() {
+		assert.Equal(t, version, node.Run(t, printOVNVersion), node.Name)
+		assert.Len(t, strings.Fields(node.Run(t, "apt-mark showhold")), 5, node.Name)
+	}
+}
+
+// upgradeOnlyOvnVPC is an ordinary run. It must not restart OVN, although the fixed packages have been built.
+func (o *oldCluster) upgradeOnlyOvnVPC(t *testing.T) {
+	o.control.Run(t, "mv dist/ovn .")
+	o.playbook.assertRefused(t, upgradeOVN, "Run make ovn-debs")
+	o.control.Run(t, "mv ovn dist")
+
+	o.Follow(t, "upgrade.md", "1. Back up the database")
+	output := o.control.Run(t, o.playbook.command(""))
+	o.Follow(t, "upgrade.md", "3. Update the rows")
+	o.assertOVN(t, rebuiltOVN)
+
+	lastTask := output[strings.LastIndex(output, "TASK ["):]
+	assert.Contains(t, lastTask, "memory of ovn-controller on these hypervisors: hv1, hv2, hv3.")
+	assert.Contains(t, lastTask, "Run make ovn-debs, and then run the playbook with "+upgradeOVN)
+	assert.Contains(t, o.hv1.Wait(t, "ovn-vpc doctor"), "on these chassis: hv1, hv2, hv3\n")
+}
+
+func (o *oldCluster) upgradeToFixedOVN(t *testing.T) {
+	var output string
+	lost := o.countLostPackets(t, func() { output = o.Follow(t, "upgrade.md", "Install the updates") })
+	assertNoWarning(t, output)
+	o.assertOVN(t, o.control.Run(t, "cat packaging/ovn/version"))
+	assert.Regexp(t, `ok +security-fixes +3 of 3 chassis`, o.hv1.Wait(t, "ovn-vpc doctor"))
+
+	// The length of a restart varies with the load of the machine. The margin is five seconds.
+	for address, count := range lost {
+		t.Logf("%s: lost %d packets, and %d in the upgrade by the first release", address, count, o.lostBefore[address])
+		assert.LessOrEqual(t, count, 2*o.lostBefore[address]+50, address)
+	}
+
+	// Hosts that have the fixes need no packages.
+	o.control.Run(t, "rm -r dist/ovn")
+	o.playbook.assertUnchanged(t, upgradeOVN)
+}
+
+// addOVNSource returns a script that adds an apt source to a host. The source has the packages
+// of OVN from a directory, repacked with a suffix after their version.
+func addOVNSource(dir, suffix string) string {
+	return fmt.Sprintf(`
+		version=$(dpkg-deb --field %[1]s/ovn-common_*.deb Version)
+		mkdir /srv/newer
+		cd /srv/newer
+		for name in ovn-common ovn-central ovn-host; do
+			dpkg-deb --raw-extract %[1]s/${name}_*.deb $name
+			sed -i "s/$version/&%[2]s/" $name/DEBIAN/control
+			dpkg-deb -Znone --build $name
+			cat $name/DEBIAN/control
+			printf 'Filename: %%s\nSize: %%s\nSHA256: %%s\n\n' $name.deb $(stat --format %%s $name.deb) $(sha256sum <$name.deb | cut -d' ' -f1)
+		done | grep -v ^dpkg-deb: >Packages
+		echo 'deb [trusted=yes] file:/srv/newer ./' >/etc/apt/sources.list.d/newer.list
+		apt-get update`, dir, suffix)
+}

@@ -121,7 +121,8 @@ func (o *oldCluster) upgradeOnlyOvnVPC(t *testing.T) {
 
 func (o *oldCluster) upgradeToFixedOVN(t *testing.T) {
 	var output string
-	lost := o.countLostPackets(t, func() { output = o.Follow(t, "upgrade.md", "Install the updates") })
+	command := hosts.FindBlock(t, "upgrade.md", "Install the updates", "sh")
+	lost := o.countLostPackets(t, func() { output = o.control.Run(t, "exec 2>&1\n"+command) })
 	assertNoWarning(t, output)
 	o.assertOVN(t, o.control.Run(t, "cat packaging/ovn/version"))
 	assert.Regexp(t, `ok +security-fixes +3 of 3 chassis`, o.hv1.Wait(t, "ovn-vpc doctor"))

@@ -49,8 +49,8 @@ func TestFixedOVNRepliesOnlyWithWhatItReceived(t *testing.T) {
 	require.NoError(t, w.lab.WaitHV(t.Context()))
 	assert.Subset(t, listLeaks(), []string{
 		"DHCPv6 with a long client ID, from front-guarded",
-		"a stateless ACL rejects, from 10.2.1.11",
-		"a stateless ACL rejects, from fd00:2:0:1::11",
+		"a stateless ACL rejects, from 10.2.1.12",
+		"a stateless ACL rejects, from fd00:2:0:1::12",
 	})
 }
 
@@ -117,7 +117,7 @@ func (w *wireLab) addLengthProbes(t *testing.T) (probes []lengthProbe) {
 
 	udp := icmpCause{proto: lab.ProtoUDP}
 	expiring := icmpCause{proto: lab.ProtoUDP, ttl: 1}
-	tooBig := icmpCause{proto: lab.ProtoUDP, size: 1350}
+	tooBig := icmpCause{proto: lab.ProtoUDP, size: 1310}
 	add := func(name string, g *guest, cause icmpCause, ipv4, ipv6 string) {
 		probes = append(probes,
 			newICMPProbe(name, g.Guest, g.gwMAC, g.v4, netip.MustParseAddr(ipv4), cause),

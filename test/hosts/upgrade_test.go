@@ -108,7 +108,6 @@ func (o *oldCluster) upgradeOnlyOvnVPC(t *testing.T) {
 	o.playbook.assertRefused(t, upgradeOVN, "Run make ovn-debs")
 	o.control.Run(t, "mv ovn dist")
 
-	o.Follow(t, "upgrade.md", "1. Back up the database")
 	output := o.control.Run(t, o.playbook.command(""))
 	o.Follow(t, "upgrade.md", "3. Update the rows")
 	o.assertOVN(t, rebuiltOVN)
@@ -127,10 +126,10 @@ func (o *oldCluster) upgradeToFixedOVN(t *testing.T) {
 	o.assertOVN(t, o.control.Run(t, "cat packaging/ovn/version"))
 	assert.Regexp(t, `ok +security-fixes +3 of 3 chassis`, o.hv1.Wait(t, "ovn-vpc doctor"))
 
-	// The length of a restart varies with the load of the machine. The margin is five seconds.
+	// The length of a restart varies with the load of the machine. The margin is three seconds.
 	for address, count := range lost {
 		t.Logf("%s: lost %d packets, and %d in the upgrade by the first release", address, count, o.lostBefore[address])
-		assert.LessOrEqual(t, count, 2*o.lostBefore[address]+50, address)
+		assert.LessOrEqual(t, count, o.lostBefore[address]+30, address)
 	}
 
 	// Hosts that have the fixes need no packages.

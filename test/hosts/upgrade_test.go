@@ -107,6 +107,7 @@ func (o *oldCluster) upgradeOnlyOvnVPC(t *testing.T) {
 	o.control.Run(t, "mv dist/ovn .")
 	o.playbook.assertRefused(t, upgradeOVN, "Run make ovn-debs")
 	o.control.Run(t, "mv ovn dist")
+	assert.Regexp(t, `Look for the fixed packages.*\nchanged: \[hv1\]`, o.control.Run(t, o.playbook.command("--check "+upgradeOVN)))
 
 	output := o.control.Run(t, o.playbook.command(""))
 	o.Follow(t, "upgrade.md", "3. Update the rows")

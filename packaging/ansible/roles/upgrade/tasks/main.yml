@@ -39,6 +39,15 @@
   check_mode: true
   register: upgrade_ovn
 
+- name: Look for the fixed packages, which --check has not offered to apt
+  ansible.builtin.command:
+    argv: [dpkg, --compare-versions, "{{ preflight_host.ovn_version }}", lt, "{{ ovn_vpc_fixed_ovn }}"]
+  when: ansible_check_mode and ovn_vpc_has_fixed_debs and upgrade_ovn is not skipped
+  register: upgrade_fixed_ovn
+  changed_when: upgrade_fixed_ovn.rc == 0
+  failed_when: upgrade_fixed_ovn.rc > 1
+  check_mode: false
+
 - name: Restart or upgrade this host
   ansible.builtin.include_tasks: host.yml
   when: upgrade_disturbs_gateways or upgrade_outdated.stdout_lines | length > 0

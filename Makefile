@@ -302,9 +302,9 @@ test-hosts-ovn: setup ovn-debs
 	@$(with-ovn) go test -v -count=1 -vet=off -tags hosts ./test/wire -run '^TestFixedOVN'
 
 # TestUpgrade starts from a cluster that this commit has installed.
-FIRST_RELEASE := a8b5fda9
-test-hosts test-hosts-upgrade: export OVN_VPC_TEST_FIRST_RELEASE := $(CURDIR)/bin/release-$(FIRST_RELEASE)
-test-hosts test-hosts-upgrade: bin/release-$(FIRST_RELEASE)
+OLD_COMMIT := a8b5fda9
+test-hosts test-hosts-upgrade: export OVN_VPC_TEST_OLD_CLONE := $(CURDIR)/bin/release-$(OLD_COMMIT)
+test-hosts test-hosts-upgrade: bin/release-$(OLD_COMMIT)
 
 bin/release-%:
 	rm -rf $@.partial

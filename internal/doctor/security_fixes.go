@@ -18,23 +18,23 @@ func (d *doctor) checkSecurityFixes(_ context.Context, c *check.Result) {
 		return
 	}
 
-	names := map[ovnversion.Leak][]string{}
+	names := map[ovnversion.FixStatus][]string{}
 	for _, chassis := range d.chassis {
-		leak := ovnversion.JudgeLeak(chassis.Config)
-		names[leak] = append(names[leak], chassis.Name)
+		status := ovnversion.FindFixStatus(chassis.Config)
+		names[status] = append(names[status], chassis.Name)
 	}
 	fixedVersions := strings.Join(ovnversion.ListFixes(ovnversion.LeaksMemory), ", ")
-	c.Summary = fmt.Sprintf("%d of %d chassis have the fixes", len(names[ovnversion.LeakFixed]), len(d.chassis))
+	c.Summary = fmt.Sprintf("%d of %d chassis have the fixes", len(names[ovnversion.FixPresent]), len(d.chassis))
 
-	if open := names[ovnversion.LeakOpen]; len(open) > 0 {
+	if unfixed := names[ovnversion.FixMissing]; len(unfixed) > 0 {
 		fix := "with the playbook, run make ovn-debs, and then the playbook with -e ovn_vpc_upgrade_ovn=true; " +
 			"otherwise install a package that has the fixes (OVN has them from " + fixedVersions + ")"
 		c.AddWarning(fix, "a guest can read the memory of ovn-controller (CVE-2026-5367, CVE-2026-5265) on these chassis: %s",
-			strings.Join(open, ", "))
+			strings.Join(unfixed, ", "))
 	}
 
-	if unknown := names[ovnversion.LeakUnknown]; len(unknown) > 0 {
-		c.Skip(fmt.Sprintf("the patch level of OVN cannot be seen on %s; compare ovn-controller --version there with the first fixed versions: %s",
-			diag.Abbreviate(unknown), fixedVersions))
+	if unknown := names[ovnversion.FixUnknown]; len(unknown) > 0 {
+		c.Skip(fmt.Sprintf("the patch level of OVN cannot be seen on %s; "+
+			"compare ovn-controller --version there with the first fixed versions: %s", diag.Abbreviate(unknown), fixedVersions))
 	}
 }

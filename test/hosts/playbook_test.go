@@ -114,3 +114,26 @@ func assertFails(t *testing.T, shell *hosts.Shell, script string) {
 	_, err := shell.Try(script)
 	assert.Error(t, err, "%s: %s", shell.Name, script)
 }
+
+const (
+	upgradeOVN      = "-e ovn_vpc_upgrade_ovn=true"
+	printOVNVersion = "dpkg-query --show --showformat '${Version}' ovn-host"
+)
+
+// addOVNSource returns a script that adds an apt source to a host. The source has the packages
+// of OVN from a directory, repacked with a suffix after their version.
+func addOVNSource(dir, suffix string) string {
+	return fmt.Sprintf(`
+		version=$(dpkg-deb --field %[1]s/ovn-common_*.deb Version)
+		mkdir /srv/newer
+		cd /srv/newer
+		for name in ovn-common ovn-central ovn-host; do
+			dpkg-deb --raw-extract %[1]s/${name}_*.deb $name
+			sed -i "s/$version/&%[2]s/" $name/DEBIAN/control
+			dpkg-deb -Znone --build $name
+			cat $name/DEBIAN/control
+			printf 'Filename: %%s\nSize: %%s\nSHA256: %%s\n\n' $name.deb $(stat --format %%s $name.deb) $(sha256sum <$name.deb | cut -d' ' -f1)
+		done | grep -v ^dpkg-deb: >Packages
+		echo 'deb [trusted=yes] file:/srv/newer ./' >/etc/apt/sources.list.d/newer.list
+		apt-get update`, dir, suffix)
+}

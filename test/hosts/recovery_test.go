@@ -367,7 +367,7 @@ func (r *recovery) cutOffHypervisorAndUpgradeOVN(t *testing.T) {
 	r.hv1.Run(t, `ovs-vsctl add-port br-int vnet0 -- set Interface vnet0 type=internal external_ids:iface-id=blog/deleted
 		ovn-vpc patch vpc blog --set mtu=9000`)
 
-	output := r.control.Run(t, r.playbook.command("-e ovn_vpc_cut_off_hypervisors=true -e ovn_vpc_upgrade_ovn=true"))
+	output := r.control.Run(t, r.playbook.command("-e ovn_vpc_cut_off_hypervisors=true "+upgradeOVN))
 	assert.Contains(t, output, "has iface-id blog/deleted, but OVN has no such port")
 	assert.Contains(t, output, "has MTU 9000")
 	assert.Len(t, warning.FindAllString(output, -1), 2)

@@ -130,7 +130,7 @@ func TestRoutedNetwork(t *testing.T) {
 		hv1.Run(t, "ovn-vpc delete expectation blog/veto")
 
 		assert.Contains(t, hv2.Run(t, "ovn-vpc get vpcs"), "blog")
-		assert.Contains(t, hv3.Run(t, "dpkg-query --show ovn-central"), "+newer", "the user's own source has lost")
+		assert.Contains(t, hv3.Run(t, "dpkg-query --show ovn-central"), "+newer", "a new host must get the newer OVN from the user's source")
 		assert.NotContains(t, hv2.Run(t, "dpkg-query --show ovn-central ovn-host"), "+newer")
 		checkTraffic(t)
 

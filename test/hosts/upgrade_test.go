@@ -3,7 +3,6 @@
 package hosts_test
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -14,11 +13,11 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/hosts"
 )
 
-// oldCluster is a cluster that the first release has installed, with Debian's plain OVN.
+// oldCluster is a cluster that commit a8b5fda9 has installed, with Debian's plain OVN.
 // Its VPC has the guests web-1 on hv1 and app-1 on hv3.
 type oldCluster struct {
 	*deployment
-	// lostBefore is the number of packets that an upgrade of OVN by the first release has cost, for each address.
+	// lostBefore is the number of packets that an upgrade of OVN by the old commit has cost, for each address.
 	lostBefore map[string]int
 }
 
@@ -33,18 +32,15 @@ func TestUpgrade(t *testing.T) {
 		hv3:     site.AddHost(t, "hv3", "192.0.2.13"),
 	}}
 	o.playbook = playbook{control: o.control, inventory: clusterInventory}
-	site.Step(t, "InstallFirstRelease", o.installFirstRelease)
+	site.Step(t, "InstallOldCommit", o.installOldCommit)
 	site.Step(t, "UpgradeToRebuiltOVN", o.upgradeToRebuiltOVN)
 	site.Step(t, "UpgradeOnlyOvnVPC", o.upgradeOnlyOvnVPC)
 	site.Step(t, "UpgradeToFixedOVN", o.upgradeToFixedOVN)
 }
 
 const (
-	runFirstRelease = "cd first-release; ansible-playbook -i ../cloud/inventory.yml packaging/ansible/site.yml "
-	upgradeOVN      = "-e ovn_vpc_upgrade_ovn=true"
-
-	printOVNVersion = "dpkg-query --show --showformat '${Version}' ovn-host"
-	rebuiltOVN      = "25.03.0-1+b1"
+	runOldPlaybook = "cd old-commit; ansible-playbook -i ../cloud/inventory.yml packaging/ansible/site.yml "
+	rebuiltOVN     = "25.03.0-1+b1"
 )
 
 const pingingVPC = `
@@ -55,17 +51,17 @@ const pingingVPC = `
 	ovn-vpc create attachment shop/web-1 --set tier=web --set chassis=hv1 --set plug.type=netns
 	ovn-vpc create attachment shop/app-1 --set tier=app --set chassis=hv3 --set plug.type=netns`
 
-func (o *oldCluster) installFirstRelease(t *testing.T) {
-	release := os.Getenv("OVN_VPC_TEST_FIRST_RELEASE")
-	require.NotEmpty(t, release, "run make test-hosts, which builds the first release")
-	o.control.CopyRelease(t, release, "first-release")
+func (o *oldCluster) installOldCommit(t *testing.T) {
+	clone := os.Getenv("OVN_VPC_TEST_OLD_CLONE")
+	require.NotEmpty(t, clone, "run make test-hosts, which builds the old commit")
+	o.control.CopyRelease(t, clone, "old-commit")
 
 	hosts.Boot(t, o.control, o.hv1, o.hv2, o.hv3)
 	o.playbook.install(t)
 	useUserspaceDatapath(t, o.control, o.centralNodes()...)
-	o.control.Run(t, "cp first-release/packaging/ansible/inventories/cluster.yml "+clusterInventory)
+	o.control.Run(t, "cp old-commit/packaging/ansible/inventories/cluster.yml "+clusterInventory)
 	o.playbook.edit(t, `s/^    ansible_user:.*/&\n    ovn_vpc_libvirt: false/`)
-	o.control.Run(t, runFirstRelease)
+	o.control.Run(t, runOldPlaybook)
 	o.hv1.Run(t, pingingVPC)
 }
 
@@ -90,7 +86,7 @@ func (o *oldCluster) upgradeToRebuiltOVN(t *testing.T) {
 	for _, node := range o.centralNodes() {
 		node.Run(t, addOVNSource("/srv/mirror", "+b1"))
 	}
-	o.lostBefore = o.countLostPackets(t, func() { o.control.Run(t, runFirstRelease+upgradeOVN) })
+	o.lostBefore = o.countLostPackets(t, func() { o.control.Run(t, runOldPlaybook+upgradeOVN) })
 	o.assertOVN(t, rebuiltOVN)
 }
 
@@ -129,29 +125,11 @@ func (o *oldCluster) upgradeToFixedOVN(t *testing.T) {
 
 	// The length of a restart varies with the load of the machine. The margin is three seconds.
 	for address, count := range lost {
-		t.Logf("%s: lost %d packets, and %d in the upgrade by the first release", address, count, o.lostBefore[address])
+		t.Logf("%s: lost %d packets, and %d in the upgrade by the old commit", address, count, o.lostBefore[address])
 		assert.LessOrEqual(t, count, o.lostBefore[address]+30, address)
 	}
 
 	// Hosts that have the fixes need no packages.
 	o.control.Run(t, "rm -r dist/ovn")
 	o.playbook.assertUnchanged(t, upgradeOVN)
-}
-
-// addOVNSource returns a script that adds an apt source to a host. The source has the packages
-// of OVN from a directory, repacked with a suffix after their version.
-func addOVNSource(dir, suffix string) string {
-	return fmt.Sprintf(`
-		version=$(dpkg-deb --field %[1]s/ovn-common_*.deb Version)
-		mkdir /srv/newer
-		cd /srv/newer
-		for name in ovn-common ovn-central ovn-host; do
-			dpkg-deb --raw-extract %[1]s/${name}_*.deb $name
-			sed -i "s/$version/&%[2]s/" $name/DEBIAN/control
-			dpkg-deb -Znone --build $name
-			cat $name/DEBIAN/control
-			printf 'Filename: %%s\nSize: %%s\nSHA256: %%s\n\n' $name.deb $(stat --format %%s $name.deb) $(sha256sum <$name.deb | cut -d' ' -f1)
-		done | grep -v ^dpkg-deb: >Packages
-		echo 'deb [trusted=yes] file:/srv/newer ./' >/etc/apt/sources.list.d/newer.list
-		apt-get update`, dir, suffix)
 }

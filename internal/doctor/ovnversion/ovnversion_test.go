@@ -49,22 +49,22 @@ func TestKeysOfAChassisRevealItsRelease(t *testing.T) {
 
 	for _, test := range []struct {
 		chassis, keys, newerRelease string
-		leak                        ovnversion.Leak
+		fix                         ovnversion.FixStatus
 	}{
-		{"22.12.0", "port-up-notif ct-no-masked-label mac-binding-timestamp", "23.03", ovnversion.LeakOpen},
-		{"23.03.1 or 23.06.0", keys2303 + removedIn2609, "23.09", ovnversion.LeakOpen},
-		{"23.09.0", keys2309 + removedIn2609, "24.03", ovnversion.LeakOpen},
-		{"24.03.0", keys2403 + removedIn2609, "24.09", ovnversion.LeakOpen},
-		{"24.03.6 to 24.03.9", keys2403 + " ct-commit-to-zone ct-next-zone ct-state-save" + removedIn2609, "24.09", ovnversion.LeakUnknown},
-		{"24.09.0", keys2409 + removedIn2609, "25.03", ovnversion.LeakOpen},
-		{"24.09.3", keys2409 + " ct-state-save" + removedIn2609, "25.03", ovnversion.LeakOpen},
-		{"25.03.0", keys2503 + removedIn2609, "25.09", ovnversion.LeakOpen},
-		{"25.03.0 with our patch", keys2503 + " ovn-vpc-length-checks" + removedIn2609, "25.09", ovnversion.LeakFixed},
-		{"25.03.1 to 25.03.3", keys2503 + " ct-state-save" + removedIn2609, "25.09", ovnversion.LeakUnknown},
-		{"25.09.0 or 26.03.1", keys2509 + removedIn2609, "26.09", ovnversion.LeakUnknown},
-		{"26.09.0", keys2509, "", ovnversion.LeakFixed},
-		{"a later release without the old keys", "ovn-evpn-vxlan-ports", "", ovnversion.LeakFixed},
-		{"a row that no ovn-controller wrote", "ovn-monitor-all", "", ovnversion.LeakUnknown},
+		{"22.12.0", "port-up-notif ct-no-masked-label mac-binding-timestamp", "23.03", ovnversion.FixMissing},
+		{"23.03.1 or 23.06.0", keys2303 + removedIn2609, "23.09", ovnversion.FixMissing},
+		{"23.09.0", keys2309 + removedIn2609, "24.03", ovnversion.FixMissing},
+		{"24.03.0", keys2403 + removedIn2609, "24.09", ovnversion.FixMissing},
+		{"24.03.6 to 24.03.9", keys2403 + " ct-commit-to-zone ct-next-zone ct-state-save" + removedIn2609, "24.09", ovnversion.FixUnknown},
+		{"24.09.0", keys2409 + removedIn2609, "25.03", ovnversion.FixMissing},
+		{"24.09.3", keys2409 + " ct-state-save" + removedIn2609, "25.03", ovnversion.FixMissing},
+		{"25.03.0", keys2503 + removedIn2609, "25.09", ovnversion.FixMissing},
+		{"25.03.0 with our patch", keys2503 + " ovn-vpc-length-checks" + removedIn2609, "25.09", ovnversion.FixPresent},
+		{"25.03.1 to 25.03.3", keys2503 + " ct-state-save" + removedIn2609, "25.09", ovnversion.FixUnknown},
+		{"25.09.0 or 26.03.1", keys2509 + removedIn2609, "26.09", ovnversion.FixUnknown},
+		{"26.09.0", keys2509, "", ovnversion.FixPresent},
+		{"a later release without the old keys", "ovn-evpn-vxlan-ports", "", ovnversion.FixPresent},
+		{"a row that no ovn-controller wrote", "ovn-monitor-all", "", ovnversion.FixUnknown},
 	} {
 		config := map[string]string{}
 		for key := range strings.FieldsSeq(test.keys) {
@@ -74,6 +74,6 @@ func TestKeysOfAChassisRevealItsRelease(t *testing.T) {
 		newer, isFound := ovnversion.FindNewerRelease(config)
 		assert.Equal(t, test.newerRelease, newer, test.chassis)
 		assert.Equal(t, test.newerRelease != "", isFound, test.chassis)
-		assert.Equal(t, test.leak, ovnversion.JudgeLeak(config), test.chassis)
+		assert.Equal(t, test.fix, ovnversion.FindFixStatus(config), test.chassis)
 	}
 }

@@ -1,6 +1,6 @@
 ---
 - name: Look for an ovn-controller without the security fixes
-  ansible.builtin.shell: dpkg --compare-versions "$(dpkg-query --show --showformat '${Version}' ovn-host)" lt {{ ovn_vpc_fixed_ovn | quote }}
+  ansible.builtin.shell: dpkg --compare-versions "$(dpkg-query --show --showformat '${Version}' ovn-host)" lt {{ ovn_vpc_fixed_version | quote }}
   when: ovn_vpc_is_hypervisor
   register: doctor_unfixed
   failed_when: doctor_unfixed.rc > 1

@@ -34,10 +34,10 @@ ovn_vpc_package_copy: /var/cache/ovn-vpc.deb
 ovn_vpc_machine: "{{ ansible_facts.architecture | regex_replace('[^a-z0-9_]', '') }}"
 ovn_vpc_architecture: "{{ {'x86_64': 'amd64', 'aarch64': 'arm64'}[ovn_vpc_machine] | default(ovn_vpc_machine) }}"
 
-# The result of "make ovn-debs".
-ovn_vpc_fixed_ovn: "{{ lookup('file', playbook_dir ~ '/../ovn/version') }}"
+# The version and the directory of the packages that "make ovn-debs" builds.
+ovn_vpc_fixed_version: "{{ lookup('file', playbook_dir ~ '/../ovn/version') }}"
 ovn_vpc_fixed_debs_dir: "{{ ovn_vpc_package_dir | realpath }}/ovn/{{ ovn_vpc_architecture }}"
-ovn_vpc_has_fixed_debs: "{{ (ovn_vpc_fixed_debs_dir ~ '/ovn-host_' ~ ovn_vpc_fixed_ovn ~ '_' ~ ovn_vpc_architecture ~ '.deb') is file }}"
+ovn_vpc_has_fixed_debs: "{{ (ovn_vpc_fixed_debs_dir ~ '/ovn-host_' ~ ovn_vpc_fixed_version ~ '_' ~ ovn_vpc_architecture ~ '.deb') is file }}"
 
 # Once the playbook has set up a host, only the role upgrade changes its version of OVN.
 ovn_vpc_keeps_ovn: "{{ ansible_local.ovn_vpc is defined and preflight_host.ovn_version != '' }}"

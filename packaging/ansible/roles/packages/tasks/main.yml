@@ -11,6 +11,10 @@
   ansible.builtin.import_tasks: ovn_source.yml
   when: ovn_vpc_has_fixed_debs
 
+- name: Prefer the fixed packages on a new host
+  ansible.builtin.import_tasks: ovn_pin.yml
+  when: not ovn_vpc_keeps_ovn
+
 # OVN's packages have rules for logrotate, but do not depend on it.
 - name: Install Open vSwitch and the tools
   ansible.builtin.apt:
@@ -32,7 +36,8 @@
     install_recommends: false
     policy_rc_d: 101
 
-# This follows the installation, so that a run which fails before it leaves a new host.
+# A host with this file keeps its version of OVN. If the file came before the installation,
+# a run that failed in between could leave Debian's plain OVN in place.
 - name: Record that the playbook manages this host
   ansible.builtin.copy:
     content: "{{ {'identity': ovn_vpc_identity, 'external_mode': ovn_vpc_external_mode} | to_nice_json }}\n"

@@ -13,15 +13,3 @@
       deb [trusted=yes] file:/var/lib/ovn-vpc-apt ./
     dest: /etc/apt/sources.list.d/ovn-vpc.list
     mode: "644"
-
-# With a setting such as APT::Default-Release, apt would prefer Debian's packages although they are older.
-- name: Let apt avoid the packages without the fixes
-  vars:
-    unfixed: "{{ ovn_vpc_fixed_ovn | split('+') | first }}"
-  ansible.builtin.copy:
-    content: |
-      Package: ovn-common ovn-central ovn-host
-      Pin: version /^{{ unfixed }}([+]b[0-9]+)?$/
-      Pin-Priority: 100
-    dest: /etc/apt/preferences.d/ovn-vpc
-    mode: "644"

@@ -4,7 +4,7 @@
   ansible.builtin.shell: |
     apt-get -qq update
     candidate=$(LC_ALL=C apt-cache policy ovn-common | awk '/Candidate:/ && $2 != "(none)" {print $2}')
-    dpkg --compare-versions "$candidate" ge {{ ovn_vpc_fixed_ovn | quote }}
+    dpkg --compare-versions "$candidate" ge {{ ovn_vpc_fixed_version | quote }}
   when:
     - not ovn_vpc_has_fixed_debs
     - not ovn_vpc_keeps_ovn or ovn_vpc_upgrade_ovn | bool

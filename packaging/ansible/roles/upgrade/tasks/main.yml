@@ -17,6 +17,12 @@
   changed_when: false
   check_mode: false
 
+- name: Prefer the fixed packages of OVN
+  ansible.builtin.include_role:
+    name: packages
+    tasks_from: ovn_pin.yml
+  when: ovn_vpc_upgrade_ovn | bool and not upgrade_must_keep_databases
+
 # A new release needs another order of the hosts, and a conversion of the databases.
 - name: Check that the newer OVN packages are of the same release  # noqa: risky-shell-pipe
   ansible.builtin.shell: |
@@ -39,9 +45,10 @@
   check_mode: true
   register: upgrade_ovn
 
+# This task only makes --check report the upgrade as a change.
 - name: Look for the fixed packages, which --check has not offered to apt
   ansible.builtin.command:
-    argv: [dpkg, --compare-versions, "{{ preflight_host.ovn_version }}", lt, "{{ ovn_vpc_fixed_ovn }}"]
+    argv: [dpkg, --compare-versions, "{{ preflight_host.ovn_version }}", lt, "{{ ovn_vpc_fixed_version }}"]
   when: ansible_check_mode and ovn_vpc_has_fixed_debs and upgrade_ovn is not skipped
   register: upgrade_fixed_ovn
   changed_when: upgrade_fixed_ovn.rc == 0

@@ -18,6 +18,8 @@ const (
 	ManagerPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
 	// CreateManager is the default manager of "ovn-vpc create".
 	CreateManager = "cli-create"
+	// ServerManager is the default manager of the REST API.
+	ServerManager = "server"
 
 	// MaxManagers limits the managers whose files list one resource.
 	MaxManagers = 16
@@ -173,21 +175,20 @@ func (o *Ownership) Marshal() string {
 
 // ParseOwnership parses the result of Ownership.Marshal for a stored resource, whose Manager and Request must be set.
 //
-// Storage format 3 had no ownership, so the text is empty. A prune then deleted what its manager had created, and an
-// apply reset every field. The files of the creator therefore count as the source of the whole resource, unless
-// "ovn-vpc create" or a request with an idempotency key has evidently created it.
+// Storage format 3 had no ownership, so the text is empty. A prune then deleted what its manager had created, so the
+// files of the creator count as listing the resource. In doubt, nothing is lost: no manager lists what "ovn-vpc create",
+// a POST or a PUT may have created, and none owns a field, because an operator may have set it.
 func ParseOwnership(r *Resource, text string) (*Ownership, error) {
+	mayHaveNoFile := r.Manager == CreateManager || r.Manager == ServerManager || r.Request != ""
+
 	var o Ownership
 	switch {
 	case text != "":
 		if err := json.Unmarshal([]byte(text), &o); err != nil {
 			return nil, errors.New("its managers are invalid")
 		}
-	case r.Manager != CreateManager && r.Request == "":
+	case !mayHaveNoFile:
 		o.ListedBy = []string{r.Manager}
-		for _, f := range keptFields()[r.Kind] {
-			o.Fields = append(o.Fields, FieldOwner{f.name, r.Manager})
-		}
 	}
 	return r.withOwnership(o).Ownership, nil
 }

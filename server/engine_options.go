@@ -94,7 +94,7 @@ func writeParams() []*huma.Param {
 	return append(waitParams(),
 		dryRunParam(),
 		queryParam("report", "respond with the traffic that the change opens and closes; dryRun and keepClosed imply it", boolSchema()),
-		queryParam("message", "reason for the change, recorded in the history; one line", message),
+		queryParam("message", "reason for the change, for the history and the audit trail; one line", message),
 		queryParam("overrideExpectations", "proceed even if expectations are violated, and record that in the history", boolSchema()),
 		overwriteCorruptParam(),
 		queryParam("keepClosed", "reject the change if it opens traffic that allowOpen does not list", boolSchema()),

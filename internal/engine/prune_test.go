@@ -216,7 +216,7 @@ func TestRecordsWithoutOwnershipAreListedByTheirCreators(t *testing.T) {
 	require.True(t, f.plan(shop+placed).Empty())
 	f.pruneOnce(shop + attachment("placed", "app") + attachment("created", "app") + attachment("theirs", "app"))
 	require.Equal(t, []string{"created", "placed", "posted", "theirs"}, f.attachmentNames())
-	require.Empty(t, f.attachment("placed").Chassis)
+	require.Equal(t, "hv1", f.attachment("placed").Chassis, "an operator may have set the field")
 
 	f.pruneOnce(shop)
 	require.Equal(t, []string{"posted", "theirs"}, f.attachmentNames())

@@ -158,6 +158,7 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 
 		assert.Subset(t, prunedByOld, pruned)
 		assert.Contains(t, pruned, "cli Attachment applied\n", "the files of the old version still count")
+		assert.NotContains(t, pruned, "server Attachment put\n", "no file has listed this resource")
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server"
 )
@@ -129,7 +130,7 @@ func (a *app) newServeCommand() *cobra.Command {
 		}
 
 		if !cmd.Flags().Changed("manager") {
-			a.flags.manager = "server"
+			a.flags.manager = model.ServerManager
 		}
 		if err := a.resolveConnection(roleServer); err != nil {
 			return err

@@ -42,7 +42,7 @@ type change struct {
 func (a *app) newWriteCommand(cmd *cobra.Command, extraFormats ...string) *writeCommand {
 	w := &writeCommand{app: a, cmd: cmd, options: api.ChangeOptions{Report: true}}
 	addDryRunFlag(cmd, &w.options.DryRun)
-	cmd.Flags().StringVarP(&w.options.Message, "message", "m", "", "Reason for the change, recorded in the history")
+	cmd.Flags().StringVarP(&w.options.Message, "message", "m", "", "Reason for the change, for the history and the audit trail")
 	registerCompletion(cmd, "message", cobra.NoFileCompletions)
 	addWaitFlag(cmd, &w.wait)
 	a.addOverrideFlag(cmd)

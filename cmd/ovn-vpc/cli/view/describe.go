@@ -125,7 +125,7 @@ func describeMetadata(r *model.Resource) properties {
 	for _, key := range slices.Sorted(maps.Keys(r.Metadata.Annotations)) {
 		props.add("Annotation", quoteIfNeeded(key)+"="+strconv.Quote(r.Metadata.Annotations[key]))
 	}
-	props.add("Manager", quoteIfNeeded(r.Manager))
+	props.add("Creator", quoteIfNeeded(r.Manager))
 	return props
 }
 

@@ -55,6 +55,7 @@ func NewExportedDocument(r *Resource) Document {
 // NewInputDocument returns the document that passes the input of an apply on to a server. The server
 // finds the same fields omitted as the input has, and the same managers. The Spec can only be encoded.
 func NewInputDocument(r *Resource) Document {
+	r = r.WithoutOmittedGateways()
 	d := NewDocument(r)
 	if r.Ownership != nil {
 		d = NewExportedDocument(r)

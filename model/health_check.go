@@ -125,7 +125,8 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 			tier.Spec.(*TierSpec).hasHostAddress(source.Address)
 	}
 
-	// A new list of backends also drops the sources of the tiers that it leaves. The old list then gives the old spec.
+	// A new list of backends also drops the sources of the tiers that it leaves. Otherwise, reverting
+	// a commit that added a backend in another tier would leave that tier's source behind.
 	old := a.Previous(r.ID())
 	hasNewBackends := old != nil && !slices.Equal(old.Spec.(*LoadBalancerSpec).Backends, r.Spec.(*LoadBalancerSpec).Backends)
 	isLeft := func(source ProbeSource) bool {

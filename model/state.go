@@ -3,6 +3,7 @@ package model
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"reflect"
 	"time"
 )
@@ -30,6 +31,8 @@ type State struct {
 
 	// HasFormerMembers is set for good once a member of security groups has given up a MAC in a tier.
 	HasFormerMembers bool `json:"hasFormerMembers,omitempty"`
+	// MovedGateways has the gateways of a tier to which a document has moved the router of an existing subnet.
+	MovedGateways []netip.Addr `json:"movedGateways,omitempty"`
 
 	// RecordingSince is when a VPC's spec.logConnections became true. It also tells the recording from
 	// that of an earlier VPC with the same name.

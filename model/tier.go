@@ -35,6 +35,7 @@ type TierSpec struct {
 //	checkFields                       Resource.FinishDecoding, Resource.Check
 //	refs                              Resource.Refs
 //	allocate (tier_gateway.go)        Allocator.Allocate
+//	nextState (tier_gateway.go)       Resource.UpdateState
 //	validateRelations                 Validator.Validate
 //	affectedReferrers                 Dependents
 //	routeEntries                      RoutingTableOf
@@ -43,6 +44,7 @@ type TierSpec struct {
 var (
 	_ allocating       = (*TierSpec)(nil)
 	_ dependencyFilter = (*TierSpec)(nil)
+	_ stateKeeper      = (*TierSpec)(nil)
 	_ statusReporter   = (*TierSpec)(nil)
 )
 

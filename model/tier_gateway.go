@@ -3,6 +3,7 @@ package model
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -17,7 +18,9 @@ import (
 //	10.0.4.0/23 at 10.0.5.1      10.0.4.0/23   10.0.5.1   the same document is applied again
 //	10.0.5.0/24 at 10.0.5.254    10.0.5.0/24   10.0.5.1   the document no longer names another address
 //
-// The choice depends only on the two specs, so it also holds for a restored export, and the provider can predict it.
+// The choice follows from the two specs, so it also holds for a restored export, and the provider can predict it.
+// But the specs cannot tell a router that was moved to 10.0.5.129 from that of a /25 which has grown. So the tier
+// remembers such a move in State.MovedGateways, and reverting the document undoes the move.
 
 const gatewaysField = "spec.gatewayAddresses"
 
@@ -73,7 +76,39 @@ func (r *Resource) KeepGateways(old *Resource) *Resource {
 	if !isTier {
 		return r
 	}
-	return r.WithSpec(tier.withKeptGateways(r, old.Spec.(*TierSpec).findGateway))
+
+	findUnmoved := func(subnet netip.Prefix) netip.Addr {
+		gateway := old.Spec.(*TierSpec).findGateway(subnet)
+		if slices.Contains(old.State.MovedGateways, gateway) {
+			return netip.Addr{}
+		}
+		return gateway
+	}
+	return r.WithSpec(tier.withKeptGateways(r, findUnmoved))
+}
+
+// nextState updates State.MovedGateways. A move to the default does not count. Resource.UpdateState calls this hook.
+func (s *TierSpec) nextState(r *Resource, before, _ View, _ bool, _ time.Time) State {
+	state := r.State
+	state.MovedGateways = nil
+	old := before.Get(r.ID())
+	if old == nil {
+		return state
+	}
+
+	previous := old.Spec.(*TierSpec)
+	for _, gateway := range s.GatewayAddresses {
+		subnet := iputil.FindPrefix(s.CIDRs, gateway)
+		if subnet < 0 || gateway == FirstUsable(s.CIDRs[subnet]) {
+			continue
+		}
+
+		movesNow := slices.Contains(previous.CIDRs, s.CIDRs[subnet]) && !slices.Contains(previous.GatewayAddresses, gateway)
+		if movesNow || slices.Contains(r.State.MovedGateways, gateway) {
+			state.MovedGateways = append(state.MovedGateways, gateway)
+		}
+	}
+	return state
 }
 
 // allocate gives a subnet that was deleted, alone or with its tier, its gateway back.

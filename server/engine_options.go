@@ -81,11 +81,9 @@ func (s *Server) listEngine(c *requestContext, warnings *diag.Diagnostics) *engi
 	}})
 }
 
-const managerPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
-
 func managerParam() *huma.Param {
 	return queryParam("manager", `name of the tool or person that makes the change (default "server").`+unstable,
-		&huma.Schema{Type: huma.TypeString, Pattern: managerPattern})
+		&huma.Schema{Type: huma.TypeString, Pattern: model.ManagerPattern})
 }
 
 // writeParams returns the parameters of every route that changes resources.

@@ -183,7 +183,6 @@ func TestAddressesReleasedInFormat3AreReusedLast(t *testing.T) {
 	require.Equal(t, "[10.0.0.6]", f.addresses("a"))
 
 	f.delete("Attachment a")
-	require.Zero(t, f.countReleased("record/Tier/shop/web"))
 	f.apply(attachment("b", "web"))
 	require.Equal(t, "[10.0.0.5]", f.addresses("b"))
 }
@@ -263,6 +262,8 @@ func TestTierKeepsGatewayWhenItGrows(t *testing.T) {
 
 		// Removing another address from the file restores the default.
 		{tier("web", small, "gatewayAddresses: [10.0.1.254]"), "[10.0.1.254 fd00:0:0:1::1]"},
+		{tier("web", small), kept},
+		{tier("web", small, "gatewayAddresses: [10.0.1.129]"), "[10.0.1.129 fd00:0:0:1::1]"},
 		{tier("web", small), kept},
 	} {
 		f.apply(step.tier)

@@ -221,7 +221,7 @@ func describeKeeping(keeping model.Keeping, tag reflect.StructTag) (text string)
 	}
 
 	if other := tag.Get("keptWhile"); other != "" {
-		text += " It does not if it changes " + other + "."
+		text += " An apply that changes " + other + " resets it."
 	}
 	if tag.Get("keptByRollback") == "true" {
 		text += " A rollback does not reset it."

@@ -26,12 +26,11 @@ import (
 // A marker is in every snapshot of its scope, so a list costs no read. Unlike a record, it has no tokens, so an attach
 // does not write it. The fields have no preconditions: a wrong field can spoil a choice, but claims keep addresses unique.
 //
-// Format 3 had fields like those of a network in the records of tiers and networks. They count until the next release
-// there moves them to the marker.
+// Format 3 had fields like those of a network in the records of tiers and networks. They still count, and are never written.
 
 const releasedPrefix = "released/"
 
-// These limits bound a list. See release.countRoom.
+// These limits bound a list. See release.maxNewerReleases.
 const (
 	keepAfterEdit  = 128
 	keepAfterApply = 1024
@@ -43,10 +42,10 @@ const (
 
 // release is one field of a list.
 type release struct {
-	time   int64 // Unix time
-	keep   int   // keepAfterEdit or keepAfterApply
-	size   int   // the number of resources that the VPC had left
-	values []model.HeldValue
+	time    int64 // Unix time
+	keep    int   // keepAfterEdit or keepAfterApply
+	vpcSize int   // the number of resources that the VPC had left
+	values  []model.HeldValue
 }
 
 // parseRelease decodes the text of a field. Missing or corrupt numbers count as 0.
@@ -59,7 +58,7 @@ func parseRelease(text string) (r release) {
 		case 1:
 			r.keep, _ = strconv.Atoi(word)
 		case 2:
-			r.size, _ = strconv.Atoi(word)
+			r.vpcSize, _ = strconv.Atoi(word)
 		default:
 			r.values = append(r.values, model.ParseHeldValue(word))
 		}
@@ -68,22 +67,22 @@ func parseRelease(text string) (r release) {
 }
 
 func (r release) String() string {
-	text := fmt.Sprint(r.time, r.keep, r.size)
+	text := fmt.Sprint(r.time, r.keep, r.vpcSize)
 	for _, value := range r.values {
 		text += " " + value.String()
 	}
 	return text
 }
 
-// countRoom returns the number of newer fields at which a list forgets the release. size is the VPC's present size.
+// maxNewerReleases returns the number of newer fields at which a list forgets the release. size is the VPC's present size.
 //
 // A VPC that starts and stops guests all day thus has about keepAfterEdit fields, which never push out those of a
 // prune. A VPC that shrinks has room for all that it has lost, even if the guests were deleted one by one.
-func (r release) countRoom(now time.Time, size int) int {
+func (r release) maxNewerReleases(now time.Time, size int) int {
 	if now.Sub(time.Unix(r.time, 0)) > maxReleaseAge {
 		return keepAfterEdit
 	}
-	return max(r.keep, keepAfterEdit) + max(r.size-size, 0)
+	return max(r.keep, keepAfterEdit) + max(r.vpcSize-size, 0)
 }
 
 // listReleases returns the releases in an entry, which may be nil, by the name of their field.
@@ -153,7 +152,6 @@ func (b *Batch) writeReleased(before *model.Graph) {
 
 		for _, c := range b.listReleasedClaims(u.before) {
 			owner := findListOwner(c.Within)
-			b.moveOldFields(c.Within)
 			if c.IsWithinShared() {
 				b.setListField(owner, releasedPrefix+c.Value, template.String())
 			}
@@ -194,7 +192,7 @@ func (b *Batch) writeHolderField(before *model.Graph, u recordUpdate, template r
 
 	if len(released) > 0 {
 		field = template
-		field.size = b.graph.Count(owner, model.IndexAll)
+		field.vpcSize = b.graph.Count(owner, model.IndexAll)
 		earlier = earlier[:min(len(earlier), maxEarlierValues)]
 	}
 	field.values = slices.Concat(released, earlier)
@@ -228,15 +226,6 @@ func (b *Batch) deleteListField(owner model.ID, name string) {
 	}
 }
 
-// moveOldFields moves the fields of format 3 from the record of a tier or an external network to its list.
-func (b *Batch) moveOldFields(within model.ID) {
-	key := recordKey(within)
-	for name, r := range listReleases(b.currentEntry(key)) {
-		b.setListField(findListOwner(within), name, r.String())
-		delete(b.editFields(key), name)
-	}
-}
-
 // trimList forgets the releases for which a list has no room. Releases of the same second do not count against each
 // other, so a change never forgets what it has released itself.
 func (b *Batch) trimList(owner model.ID) {
@@ -253,7 +242,7 @@ func (b *Batch) trimList(owner model.ID) {
 		}
 
 		// The other releases can seem newer than our own if a clock was wrong.
-		if r.time == b.now.Unix() || newer < r.countRoom(b.now, size) {
+		if r.time == b.now.Unix() || newer < r.maxNewerReleases(b.now, size) {
 			kept++
 		} else {
 			b.deleteListField(owner, name)

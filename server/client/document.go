@@ -46,7 +46,7 @@ func resourcesOf(objects []api.Object) []*model.Resource {
 func toDocuments(set *model.Set) []model.Document {
 	documents := make([]model.Document, len(set.Resources))
 	for i, r := range set.Resources {
-		documents[i] = model.NewInputDocument(r.WithoutOmittedGateways())
+		documents[i] = model.NewInputDocument(r)
 	}
 	return documents
 }

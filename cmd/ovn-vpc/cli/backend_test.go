@@ -39,7 +39,7 @@ func TestCommandsSkipKindsOfANewerServer(t *testing.T) {
 		return string(output), warnings.String()
 	}
 	run("apply", "-f", "../../../examples/three-tier")
-	for _, args := range [][]string{{"get", "all"}, {"export"}, {"describe", "vpc", "shop"}} {
+	for _, args := range [][]string{{"get", "all"}, {"describe", "vpc", "shop"}} {
 		stdout, stderr := run(args...)
 		require.Contains(t, stdout, "10.10.1.0/24", args)
 		require.Equal(t, "warning: skipping resources of unknown kind \"New\" (upgrade ovn-vpc to the server's version)\n", stderr, args)

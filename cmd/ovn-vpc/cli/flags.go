@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -19,7 +20,7 @@ const (
 	defaultTimeout = 30 * time.Second
 
 	// identityPattern matches the values of --owner and --manager.
-	identityPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
+	identityPattern = model.ManagerPattern
 	identityRule    = "must be 1 to 63 letters, digits or . _ / @ : - and start with a letter or digit"
 
 	// noCACert is the value of --ca-cert that turns off the verification of a database, as in ovn-nbctl.

@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -209,7 +210,9 @@ func TestRecordsWithoutOwnershipAreListedByTheirCreators(t *testing.T) {
 	f.as("git").apply(attachment("theirs", "app"))
 	require.NoError(t, attaching("created", "app")(f.as(model.CreateManager)))
 	require.NoError(t, editing(putWithKey(attachment("posted", "app"), "key digest"))(f))
-	for _, row := range f.entries("record/") {
+	records := slices.Concat(f.entries("record/*/*"), f.entries("record/*/*/*"))
+	require.NotEmpty(t, records)
+	for _, row := range records {
 		f.nbctl("remove", store.Table, row.ID(), "external_ids", "ownership")
 	}
 

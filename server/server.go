@@ -102,6 +102,9 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := metrics.RegisterTokenFile(o.Metrics, authenticator.IsFaulty); err != nil {
+		return nil, err
+	}
 	e.Observer = recorder
 	e.Cache = &store.Cache{}
 

@@ -59,6 +59,13 @@ groups:
           summary: The host of server {{ $labels.instance }} has missed its daily backup.
           description: See journalctl -u ovn-vpc-backup on that host.
 
+      - alert: OVNVPCTokenFileFaulty
+        expr: ovn_vpc_token_file_faulty == 1
+        labels: {severity: warning}
+        annotations:
+          summary: The token file of server {{ $labels.instance }} is unreadable or has invalid lines.
+          description: The affected credentials do not work, and the server would fail to restart. Its log names the cause.
+
       - alert: OVNVPCHighErrorRate
         expr: |
           sum by (job, instance) (rate(ovn_vpc_http_requests_total{route=~"/v1.*", code=~"5.."}[5m]))

@@ -101,6 +101,20 @@ tests:
               summary: The host of server a has missed its daily backup.
               description: See journalctl -u ovn-vpc-backup on that host.
 
+  # The token file of server a gets an invalid line.
+  - interval: 1m
+    input_series:
+      - {series: 'ovn_vpc_token_file_faulty{job="ovn-vpc-server", instance="a"}', values: 0 0 1 1}
+    alert_rule_test:
+      - {alertname: OVNVPCTokenFileFaulty, eval_time: 1m}
+      - alertname: OVNVPCTokenFileFaulty
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, instance: a, severity: warning}
+            exp_annotations:
+              summary: The token file of server a is unreadable or has invalid lines.
+              description: The affected credentials do not work, and the server would fail to restart. Its log names the cause.
+
   # Both servers see the three southbound members compact their files, one after the other.
   - interval: 1m
     input_series:

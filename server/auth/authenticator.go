@@ -14,8 +14,12 @@ import (
 	"time"
 )
 
-// reloadInterval is how often Run reads the token file.
-const reloadInterval = time.Second
+const (
+	// reloadInterval is how often Run reads the token file.
+	reloadInterval = time.Second
+	// unreadableGrace is how long the grants outlast their file. Some editors delete a file before they write it again.
+	unreadableGrace = 3 * time.Second
+)
 
 // Options configures an Authenticator. TokenFile or Insecure must be set.
 type Options struct {
@@ -41,10 +45,12 @@ type Authenticator struct {
 	now    func() time.Time
 	log    *slog.Logger
 	grants atomic.Pointer[[]*activeGrant]
+	// isFaulty is set while the token file has invalid lines, or has been unreadable for longer than unreadableGrace.
+	isFaulty atomic.Bool
 
 	// After construction, only Run accesses these fields.
-	lastContent []byte
-	lastError   string
+	lastContent []byte    // nil if the grants do not come from the file's content
+	lastRead    time.Time // of the last successful read
 }
 
 // NewAuthenticator loads the token file. It returns an error if the file is unreadable or invalid.
@@ -61,10 +67,19 @@ func NewAuthenticator(o Options) (*Authenticator, error) {
 		return a, nil
 	}
 
-	if err := a.loadTokenFile(); err != nil {
+	data, err := os.ReadFile(a.path)
+	if err != nil {
+		return nil, fmt.Errorf("reading token file: %w", err)
+	}
+	grants, err := ParseGrants(a.path, data)
+	if err != nil {
 		return nil, err
 	}
-	if len(*a.grants.Load()) == 0 {
+
+	a.lastContent = data
+	a.lastRead = a.now()
+	a.activate(grants)
+	if len(grants) == 0 {
 		a.log.Warn("token file is empty, all API requests will be rejected", "file", a.path)
 	}
 	return a, nil
@@ -112,8 +127,11 @@ func (a *Authenticator) Principals() []Principal {
 	return principals
 }
 
-// Run reloads the token file and revokes expired grants every second until ctx is done. While the
-// file is unreadable or invalid, the previous grants stay active. Calls of Run must not overlap.
+// IsFaulty reports whether the token file has invalid lines, or admits nobody because it is unreadable.
+func (a *Authenticator) IsFaulty() bool { return a.isFaulty.Load() }
+
+// Run reloads the token file and revokes expired grants every second until ctx is done. Only the valid lines of the
+// present file count, so that no mistake keeps a deleted token alive. Calls of Run must not overlap.
 func (a *Authenticator) Run(ctx context.Context) {
 	if a.path == "" {
 		<-ctx.Done()
@@ -132,15 +150,9 @@ func (a *Authenticator) Run(ctx context.Context) {
 	}
 }
 
-// refreshGrants is one iteration of Run. It logs a persistent error only once.
+// refreshGrants is one iteration of Run.
 func (a *Authenticator) refreshGrants() {
-	message := ""
-	if err := a.loadTokenFile(); err != nil {
-		if message = err.Error(); message != a.lastError {
-			a.log.Error("failed to reload token file, keeping the previous tokens", "error", err)
-		}
-	}
-	a.lastError = message
+	a.reloadTokenFile()
 
 	for _, g := range *a.grants.Load() {
 		if g.isExpired(a.now()) {
@@ -149,29 +161,42 @@ func (a *Authenticator) refreshGrants() {
 	}
 }
 
-// loadTokenFile activates the grants in the file and revokes all others. It detects changes by
-// content, because a quick edit can leave both the size and the modification time unchanged.
-func (a *Authenticator) loadTokenFile() error {
+// reloadTokenFile logs each fault once. It detects changes by content, because a quick
+// edit can leave both the size and the modification time unchanged.
+func (a *Authenticator) reloadTokenFile() {
 	data, err := os.ReadFile(a.path)
 	if err != nil {
-		return fmt.Errorf("reading token file: %w", err)
+		if a.lastContent != nil && a.now().Sub(a.lastRead) > unreadableGrace {
+			a.lastContent = nil
+			a.activate(nil)
+			a.isFaulty.Store(true)
+			a.log.Error("cannot read the token file, all API requests will be rejected", "error", err)
+		}
+		return
 	}
+
+	a.lastRead = a.now()
 	if a.lastContent != nil && bytes.Equal(data, a.lastContent) {
-		return nil
+		return
 	}
-
 	a.lastContent = data
-	grants, err := ParseGrants(a.path, data)
-	if err != nil {
-		return err
-	}
 
+	grants, err := ParseGrants(a.path, data)
+	a.activate(grants)
+	a.isFaulty.Store(err != nil)
+	a.log.Info("reloaded token file", "file", a.path, "entries", len(grants))
+	if err != nil {
+		a.log.Error("the token file has invalid lines, which admit nobody", "error", err)
+	}
+}
+
+// activate puts grants into effect, and revokes all others.
+func (a *Authenticator) activate(grants []Grant) {
 	previous := map[string]*activeGrant{}
 	if old := a.grants.Load(); old != nil {
 		for _, g := range *old {
 			previous[g.String()] = g
 		}
-		a.log.Info("reloaded token file", "file", a.path, "entries", len(grants))
 	}
 
 	// An unchanged line keeps its activeGrant, so that the watches of its callers stay open.
@@ -189,5 +214,4 @@ func (a *Authenticator) loadTokenFile() error {
 	for _, removed := range previous {
 		removed.revoke()
 	}
-	return nil
 }

@@ -151,15 +151,9 @@ func TestRunReloadsTokenFile(t *testing.T) {
 
 	servertest.WriteTokenFile(t, a.path, bobLine, "alice nonsense")
 	require.Eventually(t, func() bool { return strings.Contains(log.String(), a.path+":2: found 2 fields") }, servertest.Timeout, 10*time.Millisecond)
-	require.True(t, acceptsToken(a, alice), "an invalid file must be ignored")
+	require.False(t, acceptsToken(a, alice), "an invalid line must not keep a deleted token alive")
+	require.True(t, a.IsFaulty())
 	require.NotContains(t, log.String(), "nonsense")
-
-	require.NoError(t, os.Remove(a.path))
-	require.Eventually(t, func() bool { return strings.Contains(log.String(), "no such file") }, servertest.Timeout, 10*time.Millisecond)
-	require.True(t, acceptsToken(a, alice))
-
-	servertest.WriteTokenFile(t, a.path, "# alice is gone", bobLine)
-	require.Eventually(t, func() bool { return !acceptsToken(a, alice) }, servertest.Timeout, 10*time.Millisecond)
 	requireClosed(t, aliceRevoked)
 	require.True(t, acceptsToken(a, bob))
 	requireNotClosed(t, bobRevoked)
@@ -168,6 +162,7 @@ func TestRunReloadsTokenFile(t *testing.T) {
 	servertest.WriteTokenFile(t, a.path, strings.Replace(bobLine, "editor", "viewer", 1))
 	requireClosed(t, bobRevoked)
 	bobRevoked = revoked(bob)
+	require.Eventually(t, func() bool { return !a.IsFaulty() }, servertest.Timeout, 10*time.Millisecond)
 
 	servertest.WriteTokenFile(t, a.path)
 	requireClosed(t, bobRevoked)
@@ -175,6 +170,40 @@ func TestRunReloadsTokenFile(t *testing.T) {
 	cancel()
 	requireClosed(t, done)
 	require.Equal(t, 1, strings.Count(log.String(), "2 fields"), "the error must be logged only once")
+}
+
+func TestUnreadableTokenFileAdmitsNobody(t *testing.T) {
+	alice, line := newToken(t, "alice", Viewer, "*")
+	a, log := newTestAuthenticator(t, line)
+	now := time.Now()
+	a.now = func() time.Time { return now }
+	refreshAfter := func(delay time.Duration) {
+		now = now.Add(delay)
+		a.refreshGrants()
+	}
+	refreshAfter(0)
+	revoked := (*a.grants.Load())[0].revoked
+
+	// An editor replaces the file.
+	require.NoError(t, os.Remove(a.path))
+	refreshAfter(unreadableGrace)
+	servertest.WriteTokenFile(t, a.path, line)
+	refreshAfter(time.Second)
+	requireNotClosed(t, revoked)
+	require.False(t, a.IsFaulty())
+
+	require.NoError(t, os.Remove(a.path))
+	refreshAfter(unreadableGrace + time.Second)
+	refreshAfter(time.Second)
+	requireClosed(t, revoked)
+	require.False(t, acceptsToken(a, alice))
+	require.True(t, a.IsFaulty())
+	require.Equal(t, 1, strings.Count(log.String(), "no such file"))
+
+	servertest.WriteTokenFile(t, a.path, line)
+	refreshAfter(time.Second)
+	require.True(t, acceptsToken(a, alice))
+	require.False(t, a.IsFaulty())
 }
 
 func TestExpiredGrantIsRevoked(t *testing.T) {

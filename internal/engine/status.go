@@ -38,7 +38,13 @@ func (e *Engine) readStates(ctx context.Context, snap *store.Snapshot, view mode
 	}
 	for i, port := range ports {
 		states[positions[i]].Missing = port == nil
-		if port != nil {
+		if port == nil {
+			continue
+		}
+
+		// OVN leaves a port up when its chassis fails, and only the southbound database would show that failure.
+		isUnproven := observed.IsLost && port.Up != nil && *port.Up
+		if !isUnproven {
 			states[positions[i]].Up = port.Up
 		}
 	}

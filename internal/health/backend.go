@@ -30,7 +30,7 @@ const (
 
 // Backend is the state of one backend of a service.
 type Backend struct {
-	// Health is model.HealthUnchecked for every backend of a service without a health check.
+	// Health is model.HealthUnchecked for every backend of a service without a health check, unless the snapshot IsLost.
 	Health model.Health
 	// Cause and Reason are empty if nothing speaks against the backend.
 	Cause  BackendCause
@@ -61,6 +61,8 @@ func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backen
 	b.LosesConnections = isActive && results.isSelected && isUnnoticed
 
 	switch {
+	case s.IsLost && !b.HasFailed():
+		b.Health = model.HealthUnknown
 	case service.HealthCheck == nil:
 		b.Health = model.HealthUnchecked
 	case b.HasFailed():

@@ -124,6 +124,10 @@ func (s *Snapshot) evaluateFloatingIP(v model.View, r *model.Resource) model.OVN
 
 // explainDistributedIP returns why the guest's hypervisor cannot reach the external network or may lack the route, or "".
 func (s *Snapshot) explainDistributedIP(ip *distributedIP) string {
+	if s.IsLost {
+		return noSouthbound
+	}
+
 	host := s.Bindings[ip.port].Chassis
 	if fault := s.findWorstFault(host); fault.Extent == model.FaultTotal {
 		return fault.Reason

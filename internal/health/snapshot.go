@@ -12,7 +12,7 @@ import (
 const noSouthbound = "the southbound database is not available"
 
 // Snapshot holds what OVN reports about the resources of a Query. Its methods know nothing about other
-// resources. The zero value stands for a southbound database that is not available.
+// resources. The zero value stands for an installation that has not named a southbound database.
 type Snapshot struct {
 	// Owner is the installation. Only its agents count.
 	Owner    string
@@ -27,6 +27,10 @@ type Snapshot struct {
 
 	// Agents is the zero value if the agents were not asked.
 	Agents Agents
+
+	// IsLost is set if there is a southbound database, but it cannot be read. That database may be hiding a failure, so no
+	// state is then better than unknown. Without any southbound database, the state of the northbound port is the evidence.
+	IsLost bool
 }
 
 // IsAvailable reports whether the southbound database was read.

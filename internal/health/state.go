@@ -20,7 +20,7 @@ func (s *Snapshot) StateOf(v model.View, r *model.Resource) model.OVNState {
 			}
 		}
 	case *model.ExternalNetworkSpec:
-		if s.IsAvailable() {
+		if s.IsAvailable() || s.IsLost {
 			return model.OVNState{Uplinks: s.Uplinks(r)}
 		}
 	case *model.GatewaySpec:
@@ -55,6 +55,9 @@ func (s *Snapshot) ExplainFailure(chassis string) string {
 
 // evaluatePort returns the binding of a port, and the liveness of its chassis.
 func (s *Snapshot) evaluatePort(port string) model.OVNState {
+	if s.IsLost {
+		return model.OVNState{Reason: noSouthbound}
+	}
 	if !s.IsAvailable() {
 		return model.OVNState{}
 	}
@@ -104,7 +107,7 @@ func (s *Snapshot) describeBackends(service *model.Service) (backends []model.Ba
 		}
 
 		// Without a health check, nobody expects the state to be known, so only a failure needs a reason.
-		if state.HasFailed() || service.HealthCheck != nil {
+		if state.HasFailed() || state.Health != model.HealthUnchecked {
 			status.Reason = state.Reason
 		}
 		backends = append(backends, status)

@@ -15,6 +15,10 @@ import (
 // buildFailureNotes names the hops on the paths that are known to have failed. A path shows only what the rows
 // allow, so a packet to a stopped guest is still "delivered". Trace adds these notes to warn about that.
 func (t *tracer) buildFailureNotes(walks []*walk) (notes []string) {
+	if t.health.IsLost {
+		return []string{"the southbound database is not available, so it is unknown whether the guests and chassis on the path work"}
+	}
+
 	for _, w := range walks {
 		for _, part := range w.listParts() {
 			if part.tracer == nil { // it was not sent, or is in a peer that the caller may not view

@@ -34,8 +34,8 @@ func (p *Prober) ReadHealth(ctx context.Context, q *health.Query) (*health.Snaps
 	return &s, nil
 }
 
-// ReadOptionalHealth is ReadHealth for callers that can do without the southbound database. If that is
-// not available, it logs the error and returns the zero Snapshot.
+// ReadOptionalHealth is ReadHealth for callers that can do without the southbound database. It returns the
+// zero Snapshot if there is none. If that database cannot be read, it logs the error, and sets only IsLost.
 func (p *Prober) ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot {
 	if p.SB == nil {
 		return &health.Snapshot{}
@@ -46,7 +46,7 @@ func (p *Prober) ReadOptionalHealth(ctx context.Context, q *health.Query) *healt
 	s, err := p.ReadHealth(ctx, q)
 	if err != nil {
 		p.logSouthboundError(err)
-		return &health.Snapshot{}
+		return &health.Snapshot{IsLost: true}
 	}
 	return s
 }

@@ -64,7 +64,7 @@ export function healthOf(r: Resource): Health | undefined {
       return { tone: pathTones[state], label: state, reason: reason ?? standbyNote };
     }
     case "FloatingIP": {
-      const { state, reason } = r.status; // it has a reason only if it does not work
+      const { state, reason } = r.status; // it has a reason only if it does not work, or may not
       return { tone: reason ? "bad" : floatingIPTones[state], label: state, reason };
     }
     case "LoadBalancer":
@@ -122,6 +122,9 @@ function describeResolver(dns: Schemas["DNSStatus"] | undefined): Health | undef
   if (dns?.chassisWithoutUpstream?.length) {
     const reason = `no upstream server answers ${dns.chassisWithoutUpstream.join(", ")}`;
     return { tone: "bad", label: "DNS forwarding fails", reason };
+  }
+  if (dns && !dns.chassisWithoutAgent) {
+    return { tone: "idle", label: "DNS unknown", reason: "the southbound database is not available" };
   }
   return undefined;
 }

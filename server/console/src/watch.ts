@@ -135,16 +135,23 @@ class Watcher {
       if (this.resources) this.changed.add(`VPC/${this.vpc}`); // events may have been missed
       this.resources = this.incoming;
       this.incoming = this.error = undefined;
-      this.statuses.clear();
+      for (const key of this.statuses.keys()) this.preferStream(key);
     } else {
       const key = keyOf(event.object);
       const resources = this.incoming ?? this.resources;
       if (event.type === "deleted") resources?.delete(key);
       else resources?.set(key, event.object);
-      if (event.type === "deleted" || "status" in event.object) this.statuses.delete(key);
+      if (event.type === "deleted") this.statuses.delete(key);
+      else if ("status" in event.object) this.preferStream(key);
       if (!this.incoming) this.changed.add(key);
     }
     if (!this.incoming) this.publish();
+  }
+
+  /** preferStream forgets a polled status, unless it has a doubt that the stream cannot see and would show as "up". */
+  private preferStream(key: string) {
+    const { state } = (this.statuses.get(key) ?? {}) as { state?: string };
+    if (!["unknown", "unresponsive", "degraded"].includes(state ?? "")) this.statuses.delete(key);
   }
 
   /** publish reports the state after a short delay, which combines the events of one change. */

@@ -101,11 +101,18 @@ func (c *healthCollector) refresh() {
 		return
 	}
 
-	survey := c.Engine.ReadOptionalHealth(ctx, inventory.Query).Survey(inventory)
+	observed := c.Engine.ReadOptionalHealth(ctx, inventory.Query)
+	survey := observed.Survey(inventory)
 	for _, network := range survey.Networks {
 		c.addNetwork(network)
 	}
 	c.addBackends(survey.LoadBalancers)
+
+	// These metrics have no label for an unknown state, and 0 would claim that a problem has ended.
+	if observed.IsLost {
+		countsProblems := []*prometheus.Desc{c.withoutAgent, c.withoutStandby, c.losingBackends}
+		c.cached = slices.DeleteFunc(c.cached, func(m prometheus.Metric) bool { return slices.Contains(countsProblems, m.Desc()) })
+	}
 }
 
 func (c *healthCollector) add(desc *prometheus.Desc, value int, labels ...string) {

@@ -157,15 +157,16 @@ function listConcerns(r: Schemas["Resource"]): Concern[] {
   switch (r.kind) {
     case "Attachment":
       if (r.status.chassisUnverified) return [{ noun: "attachment", state: "unverified", tone }];
-      return isFailing(r) ? [{ noun: "attachment", state, tone }] : [];
+      return isFailing(r) || r.status.state === "unknown" ? [{ noun: "attachment", state, tone }] : [];
     case "FloatingIP":
-      return isFailing(r) ? [{ noun: "floating IP", state: "with an uplink down", tone }] : [];
+      return isFailing(r) ? [{ noun: "floating IP", state: "with an uplink down or unknown", tone }] : [];
     case "LoadBalancer":
       return r.status.backends.flatMap(listBackendConcerns);
     case "VPC":
       return [
         ...(r.status.dns?.chassisWithoutAgent ?? []).map(() => ({ noun: "DNS agent", state: "missing", tone })),
         ...(r.status.dns?.chassisWithoutUpstream ?? []).map(() => ({ noun: "resolver", state: "cut off", tone })),
+        ...(r.status.dns?.chassisWithoutAgent ? [] : [{ noun: "resolver", state: "unknown", tone }]),
       ];
     default:
       return [{ noun: nounOf(r.kind).toLowerCase(), state, tone }];

@@ -77,8 +77,8 @@ func (g Grant) String() string {
 	return strings.Join(fields, " ")
 }
 
-// ParseGrants parses the content of a token file. The error lists every invalid line by file name
-// and line number. It never quotes a line, which could contain a secret.
+// ParseGrants returns the valid lines of a token file, even with an error. The error lists every invalid line by
+// file name and line number. It never quotes a line, which could contain a secret.
 func ParseGrants(file string, data []byte) ([]Grant, error) {
 	var grants []Grant
 	var errs []error

@@ -35,7 +35,11 @@ type call struct {
 	packet         traffic.Packet
 	serverPort     uint16 // after destination NAT
 	isProxied      bool   // assume that the next hop of a tier route answers or masquerades the call
+	// oneWayPeer names the client's VPC if the client is behind a peering, and a more specific route takes its replies.
+	oneWayPeer string
 }
+
+func (c call) isOneWay() bool { return c.oneWayPeer != "" }
 
 // callResult says what becomes of a call under one policy.
 type callResult struct {
@@ -126,7 +130,7 @@ func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 		return []call{callFrontend(recorded.Via.Addr(), recorded.Via.Port())}
 	}
 
-	calls := []call{direct}
+	calls := append([]call{direct}, e.listOneWayCalls(direct)...)
 
 	// Otherwise, an outside client may also have called any frontend that leads to the server's address and port.
 	server := e.findRules(recorded.Server)
@@ -139,6 +143,25 @@ func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 		if t.private == recorded.Server.Address && t.headers.Contains(direct.packet) {
 			publicPort := uint16(int(recorded.Port) - t.offset)
 			calls = append(calls, callFrontend(t.address, publicPort))
+		}
+	}
+	return calls
+}
+
+// listOneWayCalls returns the call again as that of a peer, if the peer can have made it without getting replies.
+//
+// Suppose that the peer "shop" offers 10.2.0.0/16, and that a route leads 10.2.1.0/25 to a firewall. Syslog from
+// 10.2.1.11 can come from behind the firewall, but also from shop: a peering accepts every address that it offers.
+func (e *callEvaluator) listOneWayCalls(c call) (calls []call) {
+	needsHandshake := c.packet.Protocol == traffic.TCP || c.packet.Protocol == traffic.SCTP
+	if needsHandshake {
+		return nil
+	}
+
+	for _, link := range e.peerings {
+		if link.received.Contains(c.client.Address) && !link.outbound.Contains(c.client.Address) {
+			c.oneWayPeer = link.name
+			calls = append(calls, c)
 		}
 	}
 	return calls
@@ -193,7 +216,9 @@ func (e *callEvaluator) evaluate(c call) (result callResult) {
 	}
 
 	e.addDeadNextHops(&result, c.server.Address)
-	e.addDeadNextHops(&result, c.client.Address) // for the replies
+	if !c.isOneWay() {
+		e.addDeadNextHops(&result, c.client.Address) // for the replies
+	}
 	return result
 }
 
@@ -212,9 +237,17 @@ func (e *callEvaluator) addDeadNextHops(result *callResult, address netip.Addr) 
 	}
 }
 
-// resolveClient returns those who can have opened a connection. They must also get its replies.
+// resolveClient returns those who can have opened a connection. They must also get its replies, unless the call is one-way.
 func (e *callEvaluator) resolveClient(c call) resolution {
 	address := c.client.Address
+	if c.isOneWay() {
+		link := e.findPeeringWith(c.oneWayPeer)
+		if link == nil || !link.received.Contains(address) {
+			return resolution{loss: fmt.Sprintf("no peering with VPC %s carries traffic from %s", c.oneWayPeer, address)}
+		}
+		return link.load().peer.resolveAddress(address, Source)
+	}
+
 	if e.frontends[address] != nil {
 		// No connection runs between two frontends, so one of these addresses had another user when it was recorded.
 		if e.frontends[c.server.Address] != nil {
@@ -227,6 +260,7 @@ func (e *callEvaluator) resolveClient(c call) resolution {
 
 	found := e.resolveSource(address)
 	// A peer can send from an address that a longer route leads elsewhere, but the replies follow that route.
+	// listOneWayCalls covers such a client.
 	if e.lookUpType(address) != model.RoutePeer {
 		found.endpoints = slices.DeleteFunc(found.endpoints, func(from *endpoint) bool { return from.kind == kindPeer })
 	}
@@ -350,6 +384,10 @@ func (e *callEvaluator) judgePath(c call, from, to *endpoint, legs []connection)
 		server := leg.to.dstAddrs.addrs.Ranges()[0].From()
 		path.by = appendNew(path.by, e.listDenials(leg.from, model.Egress, server, request))
 		path.by = appendNew(path.by, e.listDenials(leg.to, model.Ingress, client, request))
+
+		if c.isOneWay() {
+			continue
+		}
 
 		// Stateful rules allow all replies.
 		reply := buildReply(request)

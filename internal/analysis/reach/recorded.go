@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"go4.org/netipx"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
@@ -96,6 +98,10 @@ func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 		if found := c.denials[call]; len(found) > 0 {
 			return found
 		}
+	}
+
+	if reason, isLost := c.findLostPeerAddresses(recorded); isLost {
+		return []denial{{reason: reason}}
 	}
 
 	// A guest can also choose a next hop itself. No spec shows that, so the recorded next hop always counts.
@@ -220,6 +226,10 @@ func (c recordedChecker) findLostEnd(call call) (reason string, isLost bool) {
 		return fmt.Sprintf("%s %s no longer has the address %s", front.Owner.Kind, front.Owner.Metadata.Name, call.server.Address), true
 	}
 
+	if call.isOneWay() {
+		return "", false
+	}
+
 	// The replies must still get to the client.
 	client := call.client.Address
 	if front := c.after.frontends[client]; front != nil && c.before.frontends[client] == nil {
@@ -254,6 +264,36 @@ func (c recordedChecker) findLostHost(address netip.Addr) (reason string, isLost
 
 func describeTakeover(owner *model.Resource, address netip.Addr) string {
 	return fmt.Sprintf("%s %s takes over the address %s", owner.Kind, owner.Metadata.Name, address)
+}
+
+// findLostPeerAddresses reports whether a peering stops carrying some addresses of a merged endpoint, and which peering.
+// The calls do not show that, because the endpoint's sample can be behind another peering, or behind a gateway.
+func (c recordedChecker) findLostPeerAddresses(recorded api.Connection) (reason string, isLost bool) {
+	remote := recorded.Client
+	local := recorded.Server
+	if recorded.Server.Merged {
+		remote = recorded.Server
+		local = recorded.Client
+	}
+	if !remote.Merged {
+		return "", false
+	}
+
+	mergeable := remote.ListMergeable()
+	loses := func(before, after *netipx.IPSet) bool { return iputil.Subtract(before, after).Overlaps(mergeable) }
+	for _, old := range c.before.peerings {
+		c.after.ev.meter.Spend(pathSteps)
+		if !old.offered.Contains(local.Address) || !old.received.Overlaps(mergeable) {
+			continue
+		}
+
+		link := c.after.findPeeringWith(old.name)
+		carriesLocal := link != nil && link.offered.Contains(local.Address)
+		if !carriesLocal || loses(old.received, link.received) || loses(old.outbound, link.outbound) {
+			return fmt.Sprintf("the peering with VPC %s no longer carries it (for some addresses)", old.name), true
+		}
+	}
+	return "", false
 }
 
 // listMergedDenials handles a merged endpoint: one record for many remote addresses, with only one as a sample.

@@ -428,3 +428,54 @@ func TestFindDeniedIgnoresAFormerClientWhoseAddressIsNowALoadBalancer(t *testing
 	require.NoError(t, err)
 	require.Empty(t, denied)
 }
+
+// A route covers the address of a client behind the peering, so that client gets no replies.
+func TestFindDeniedForAOneWayClientOfAPeer(t *testing.T) {
+	tcp := listRecorded()["from peer"]
+	syslog := tcp
+	syslog.Service = api.Service{Protocol: model.ProtoUDP, Port: 514}
+	recorded := map[string]api.Connection{"syslog": syslog}
+
+	for route, spec := range map[string]string{"blackhole": "blackhole: true", "next hop": "nextHops: [{attachment: fw}]"} {
+		specs := recordedSpecs + "\nRoute v/cover: destination: 10.9.1.0/25, " + spec
+		for name, c := range map[string]struct {
+			change []string
+			want   string
+		}{
+			"port closes":       {[]string{"ACL v/app: ", "ACL v/app: rules: [{number: 1, action: deny, protocol: udp}], "}, "app/rule 1"},
+			"other port closes": {[]string{"ACL v/app: ", "ACL v/app: rules: [{number: 1, action: deny, protocol: tcp}], "}, ""},
+			"peering goes":      {[]string{"Peering v/ops", "#Peering v/ops"}, "no peering with VPC ops carries traffic from 10.9.1.5"},
+			"offer shrinks":     {[]string{"peer: ops", "peer: ops, cidrs: [10.0.1.0/24]"}, "the peering does not carry these addresses"},
+			"server goes":       {[]string{"10.0.2.13", "10.0.2.14"}, "no enabled attachment has the address 10.0.2.13"},
+		} {
+			t.Run(route+"/"+name, func(t *testing.T) {
+				reason := findReasons(t, specs, nil, c.change, recorded)["syslog"]
+				require.Equal(t, c.want, strings.TrimSuffix(reason, " on the path through fw"))
+			})
+		}
+	}
+
+	specs := recordedSpecs + "\nRoute v/cover: destination: 10.9.1.0/25, blackhole: true"
+	require.Empty(t, findReasons(t, specs, nil, []string{"Route v/cover", "#Route v/cover"}, recorded))
+	require.Empty(t, findReasons(t, specs, nil, []string{"Peering v/ops", "#Peering v/ops"}, map[string]api.Connection{"tcp": tcp}))
+}
+
+// The sample is behind the firewall, but the record can also stand for guests of the peer.
+func TestFindDeniedForMergedAddressesOfAPeer(t *testing.T) {
+	many := api.ConnectionEndpoint{Address: netip.MustParseAddr("172.24.0.5"), Merged: true}
+	inbound := listRecorded()["from peer"]
+	inbound.Client = many
+	outbound := listRecorded()["to peer"]
+	outbound.Server = many
+	recorded := map[string]api.Connection{"inbound": inbound, "outbound": outbound, "public": listRecorded()["merged"]}
+
+	const lost = "the peering with VPC ops no longer carries it (for some addresses)"
+	both := map[string]string{"inbound": lost, "outbound": lost}
+	require.Equal(t, both, findReasons(t, recordedSpecs, nil, []string{"Peering v/ops", "#Peering v/ops"}, recorded))
+
+	addRoute := []string{"VPC ops", "Route v/cover: destination: 10.9.1.0/25, blackhole: true\nVPC ops"}
+	require.Equal(t, both, findReasons(t, recordedSpecs, nil, addRoute, recorded))
+
+	offerOnlyWeb := []string{"peer: ops", "peer: ops, cidrs: [10.0.1.0/24]"}
+	require.Equal(t, map[string]string{"inbound": lost}, findReasons(t, recordedSpecs, nil, offerOnlyWeb, recorded))
+}

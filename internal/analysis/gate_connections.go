@@ -15,10 +15,13 @@ import (
 )
 
 // This gate compares a change with the connections that the agents have recorded. For plan --connections, the engine
-// calls PredictDenials. For --keep-connections, it also calls CheckCoverage before that, and CheckConnections after.
+// calls PredictDenials and CheckGaps. For --keep-connections, it also calls CheckCoverage and CheckConnections.
 
-// maxConnectionErrors limits the errors of CheckConnections. The plan lists all connections.
+// maxConnectionErrors limits the errors of CheckConnections and of CheckGaps.
 const maxConnectionErrors = 20
+
+// cannotVerifyConnections begins the errors about missing evidence.
+const cannotVerifyConnections = "cannot verify that the change keeps the connections: "
 
 // PredictDenials returns the recorded connections of the VPC that a change would deny.
 func PredictDenials(ctx context.Context, c Change, recorded *api.ConnectionList) *api.PlanConnections {
@@ -56,6 +59,15 @@ func PredictDenials(ctx context.Context, c Change, recorded *api.ConnectionList)
 }
 
 func (c Change) findDenied(ctx context.Context, connections []api.Connection) ([]api.DeniedConnection, error) {
+	before, after, err := c.buildPoliciesWithGuests(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return reach.FindDenied(ctx, before, after, connections)
+}
+
+// buildPoliciesWithGuests returns both policies of the VPC, with all of its attachments.
+func (c Change) buildPoliciesWithGuests(ctx context.Context) (before, after *reach.Policy, err error) {
 	build := func(v model.View) (*reach.Policy, error) {
 		// An attachment that another writer adds meanwhile has no recorded connections, so it need not conflict.
 		return buildPolicy(ctx, v, c.VPC, c.CanView, model.List(model.WithoutPreconditions(v), c.VPC, model.KindAttachment)...)
@@ -64,12 +76,51 @@ func (c Change) findDenied(ctx context.Context, connections []api.Connection) ([
 	before, beforeErr := build(c.Before)
 	after, afterErr := build(c.After)
 	if err := cmp.Or(afterErr, beforeErr); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if before == nil || after == nil {
-		return nil, fmt.Errorf("VPC %s has been deleted", c.VPC)
+		return nil, nil, fmt.Errorf("VPC %s has been deleted", c.VPC)
 	}
-	return reach.FindDenied(ctx, before, after, connections)
+	return before, after, nil
+}
+
+// CheckGaps returns an error for the traffic that a change closes, and that the recording cannot see.
+func CheckGaps(ctx context.Context, c Change, recorded *api.ConnectionList) (found diag.Diagnostics) {
+	subject := model.Placeholder(model.VPCID(c.VPC))
+
+	ctx, cancel := c.limitWork(ctx)
+	defer cancel()
+	unrecorded, err := c.findUnrecorded(ctx, recorded)
+	if worklimit.IsExceeded(ctx) {
+		err = worklimit.ErrExceeded
+	}
+	if err != nil {
+		return diag.Diagnostics{subject.FieldError("", cannotVerifyConnections+describeSkip(err), "")}
+	}
+
+	const fix = "check that nothing uses this traffic, and apply without --keep-connections"
+	for i, u := range unrecorded {
+		if i == maxConnectionErrors {
+			problem := fmt.Sprintf("it restricts unrecorded traffic in %d more places", len(unrecorded)-i)
+			return append(found, subject.FieldError("", cannotVerifyConnections+problem, fix))
+		}
+		cause, field := findRule(c.After, c.VPC, u.By)
+		cause = cmp.Or(cause, subject)
+		found = append(found, cause.FieldError(field, cannotVerifyConnections+u.Problem, fix))
+	}
+	return found
+}
+
+func (c Change) findUnrecorded(ctx context.Context, recorded *api.ConnectionList) ([]reach.Unrecorded, error) {
+	if !reach.HasUntrackedTiers(recorded.Coverage) || !slices.ContainsFunc(c.Changed, c.changesSpec) {
+		return nil, nil
+	}
+
+	before, after, err := c.buildPoliciesWithGuests(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return reach.FindUnrecorded(ctx, before, after, recorded)
 }
 
 // CheckCoverage returns an error for each reason why the recorded connections of a VPC cannot show that
@@ -77,7 +128,7 @@ func (c Change) findDenied(ctx context.Context, connections []api.Connection) ([
 func CheckCoverage(vpc string, coverage api.Coverage) (found diag.Diagnostics) {
 	subject := model.Placeholder(model.VPCID(vpc))
 	reject := func(problem, fix string) {
-		found = append(found, subject.FieldError("", "cannot verify that the change keeps the connections: "+problem, fix))
+		found = append(found, subject.FieldError("", cannotVerifyConnections+problem, fix))
 	}
 	const applyAnyway = "apply without --keep-connections"
 
@@ -111,7 +162,7 @@ func CheckCoverage(vpc string, coverage api.Coverage) (found diag.Diagnostics) {
 func CheckConnections(vpc string, predicted *api.PlanConnections, after model.View) (found diag.Diagnostics) {
 	subject := model.Placeholder(model.VPCID(vpc))
 	if predicted.Skipped != "" {
-		return diag.Diagnostics{subject.FieldError("", "cannot verify that the change keeps the connections: "+predicted.Skipped, "")}
+		return diag.Diagnostics{subject.FieldError("", cannotVerifyConnections+predicted.Skipped, "")}
 	}
 
 	for i, c := range predicted.Denied {

@@ -69,10 +69,15 @@ func (op *operation) checkConnections(ctx context.Context, part *api.VPCPlan, ch
 	}
 
 	part.Connections = analysis.PredictDenials(ctx, change, list)
-	if op.ConnectionCheck != api.KeepConnections {
-		return nil
+	unverified := analysis.CheckGaps(ctx, change, list)
+	if op.ConnectionCheck == api.KeepConnections {
+		return append(analysis.CheckConnections(part.VPC, part.Connections, change.After), unverified...)
 	}
-	return analysis.CheckConnections(part.VPC, part.Connections, change.After)
+
+	for i := range unverified {
+		unverified[i].Severity = diag.LevelWarning
+	}
+	return unverified
 }
 
 func (op *operation) reportUnchecked(vpc string) diag.Diagnostic {

@@ -204,7 +204,8 @@ const (
 	// ReportConnections sets VPCPlan.Connections.
 	ReportConnections
 	// KeepConnections fails with an *InvalidError if the change would deny a recorded connection. It also
-	// fails if an existing VPC is not recorded, if an agent does not answer, or if its recording is full.
+	// fails if an existing VPC is not recorded, if an agent does not answer, if its recording is full,
+	// or if the change closes traffic that the agents cannot record, such as that of a stateless tier.
 	KeepConnections
 )
 

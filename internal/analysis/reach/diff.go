@@ -30,31 +30,8 @@ import (
 func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api.Difference, error) {
 	d := newDiffer(worklimit.MeterOf(ctx))
 
-	endpoints := matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
-	if before != nil && after != nil {
-		// Compare the same addresses in both policies. An address that moves into or out of a tier is reported
-		// for that tier. An unused address that gets a route is reported for the route's gateway or next hop.
-		outside := *after.outside
-		outside.srcAddrs = after.outside.srcAddrs.without(before.tierAddresses)
-		outside.dstAddrs = outside.srcAddrs
-		endpoints[len(endpoints)-1] = &endpointVersions{before: &outside, after: &outside} // outside is always last
-	}
-
-	// The addresses behind next hops and the floating IPs are endpoints of their own, but only as destinations.
-	var sources, routed, floating []*endpointVersions
-	for _, v := range endpoints {
-		sources = append(sources, v.matchOwnClasses()...)
-		routed = append(routed, v.matchRoutedClasses()...)
-		floating = append(floating, v.matchFloating(before, after)...)
-	}
-	destinations := slices.Concat(sources, routed, floating)
-
+	endpoints, sources, destinations := matchPolicies(before, after, by)
 	gatewayPaths := listChangedPaths(before, after) // by tier
-
-	// Mark the unchanged endpoints, so that diffPair can skip their pairs. Each source is also in destinations.
-	for _, to := range destinations {
-		to.unchanged = to.isUnchanged()
-	}
 
 	for _, from := range sources {
 		d.dropCachesBefore(from)
@@ -85,6 +62,34 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 	d.result.ClosingClasses, d.result.OpeningClasses = listComparedClasses(sources)
 	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
 	return d.result, nil
+}
+
+// matchPolicies pairs the old and the new version of each endpoint. It also splits the pairs into those that can be compared.
+func matchPolicies(before, after *Policy, by api.EndpointKind) (endpoints, sources, destinations []*endpointVersions) {
+	endpoints = matchEndpoints(before.listEndpoints(by), after.listEndpoints(by))
+	if before != nil && after != nil {
+		// Compare the same addresses in both policies. An address that moves into or out of a tier is reported
+		// for that tier. An unused address that gets a route is reported for the route's gateway or next hop.
+		outside := *after.outside
+		outside.srcAddrs = after.outside.srcAddrs.without(before.tierAddresses)
+		outside.dstAddrs = outside.srcAddrs
+		endpoints[len(endpoints)-1] = &endpointVersions{before: &outside, after: &outside} // outside is always last
+	}
+
+	// The addresses behind next hops and the floating IPs are endpoints of their own, but only as destinations.
+	var routed, floating []*endpointVersions
+	for _, v := range endpoints {
+		sources = append(sources, v.matchOwnClasses()...)
+		routed = append(routed, v.matchRoutedClasses()...)
+		floating = append(floating, v.matchFloating(before, after)...)
+	}
+	destinations = slices.Concat(sources, routed, floating)
+
+	// Mark the unchanged endpoints, so that diffPair can skip their pairs. Each source is also in destinations.
+	for _, to := range destinations {
+		to.unchanged = to.isUnchanged()
+	}
+	return endpoints, sources, destinations
 }
 
 // differ holds the state of one call to Diff.
@@ -348,26 +353,32 @@ func (v *endpointVersions) gainsMemberAddress() bool {
 	return filtered != nil && v.after.dstAddrs.addrs.Overlaps(filtered)
 }
 
-// diffPair adds the changes between two endpoints to the result.
-func (d *differ) diffPair(from, to *endpointVersions) {
+// connectPair returns from and to with only the rules and addresses that apply between them.
+// isChanged is false if no packet between them can change.
+func (d *differ) connectPair(from, to *endpointVersions) (src, dst *endpointVersions, isChanged bool) {
 	if !mayDiffer(from, to) {
-		return
+		return nil, nil, false
 	}
 
-	// src and dst are from and to with only the rules and addresses that apply between them.
-	src := *from
-	dst := *to
+	src = new(*from)
+	dst = new(*to)
 	if from.before != nil && to.before != nil {
 		src.before, dst.before = d.before.connect(from.before, to.before)
 	}
 	if from.after != nil && to.after != nil {
 		src.after, dst.after = d.after.connect(from.after, to.after)
 	}
-	if hasSameFilters(&src, &dst, d.after.meter) {
+	return src, dst, !hasSameFilters(src, dst, d.after.meter)
+}
+
+// diffPair adds the changes between two endpoints to the result.
+func (d *differ) diffPair(from, to *endpointVersions) {
+	src, dst, isChanged := d.connectPair(from, to)
+	if !isChanged {
 		return
 	}
 
-	prod := d.buildProduct(&src, &dst)
+	prod := d.buildProduct(src, dst)
 	possible := prod.possibleTraffic()
 	// regular is the traffic that would be allowed if all guests of the source had port security.
 	regular := sync.OnceValue(func() []api.PacketSet { return d.after.listRegularTraffic(from.after, to.after) })

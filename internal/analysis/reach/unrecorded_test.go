@@ -1,0 +1,137 @@
+package reach_test
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+)
+
+// The tier log is stateless. It answers its clients in ops, which cannot be called themselves.
+const unrecordedSpecs = `
+ExternalNetwork net: physicalNetwork: physnet1, cidrs: [203.0.113.0/24], chassis: [hv1]
+VPC v: cidrs: [10.0.0.0/16]
+Gateway v/internet: network: net, addresses: [203.0.113.2]
+ACL v/log: stateless: true, rules: [{number: 1, protocol: udp, ports: [514, 9]}, {number: 2, direction: egress, protocol: udp, ports: [1024-65535], cidrs: [10.9.0.0/16]}], defaults: {ingress: deny, egress: deny}
+ACL v/app: defaults: {ingress: allow, egress: allow}
+Tier v/log: cidrs: [10.0.1.0/24], acl: log
+Tier v/app: cidrs: [10.0.2.0/24], acl: app
+Attachment v/log-1: tier: log, addresses: [10.0.1.11]
+Attachment v/app-1: tier: app, addresses: [10.0.2.11]
+Attachment v/app-2: tier: app, addresses: [10.0.2.12]
+#FloatingIP v/log: address: 203.0.113.10, attachment: log-1
+#FloatingIP v/app: address: 203.0.113.11, attachment: app-1
+#SecurityGroup v/web: rules: [{direction: egress}, {protocol: tcp}]
+Peering v/ops: peer: ops
+VPC ops: cidrs: [10.9.0.0/16]
+ACL ops/main: defaults: {ingress: deny, egress: allow}
+Tier ops/main: cidrs: [10.9.1.0/24], acl: main
+Peering ops/v: peer: v`
+
+func TestFindUnrecorded(t *testing.T) {
+	const (
+		stateless = "; stateless tier log does not track connections"
+		inTier    = "; connections inside tier app are not tracked"
+	)
+	closePort := []string{"[514, 9]", "[9]"}
+	publishLog := []string{"#FloatingIP v/log", "FloatingIP v/log"}
+	callAnyone := []string{"protocol: udp, ports: [1024-65535], cidrs: [10.9.0.0/16]", "protocol: tcp, ports: [443]"}
+	joinGroup := []string{"#SecurityGroup", "SecurityGroup", "[10.0.2.11]", "[10.0.2.11], securityGroups: [web]"}
+	hairpin := api.Connection{
+		Client:  api.ConnectionEndpoint{Address: netip.MustParseAddr("203.0.113.2")},
+		Server:  api.ConnectionEndpoint{Address: netip.MustParseAddr("10.0.2.11"), Attachment: "app-1", Tier: "app"},
+		Service: api.Service{Protocol: model.ProtoTCP, Port: 443},
+	}
+
+	for name, c := range map[string]struct {
+		// prepare changes both policies, and change only the second one. Both are pairs of old and new text.
+		prepare, change []string
+		recorded        []api.Connection
+		want            []string
+	}{
+		"port closes":          {change: closePort, want: []string{"it restricts peer/ops -> log udp 514" + stateless}},
+		"port opens":           {change: []string{"[514, 9]", "[514, 9, 10]"}},
+		"only recorded client": {prepare: []string{"Peering v/ops", "#Peering v/ops", "Gateway", "#Gateway"}, change: closePort},
+		"no guest":             {prepare: []string{"Attachment v/log-1", "#Attachment v/log-1"}, change: closePort},
+		"stateful tier closes": {change: []string{"{ingress: allow, egress: allow}", "{ingress: deny, egress: deny}"}},
+		"becomes stateful":     {change: []string{"stateless: true", "stateless: false"}},
+		"peering goes": {
+			change: []string{"Peering v/ops", "#Peering v/ops"},
+			want:   []string{"it restricts peer/ops -> log udp 9, 514" + stateless},
+		},
+		"route takes the replies": {
+			change: []string{"VPC ops", "Route v/cover: destination: 10.9.1.0/25, blackhole: true\nVPC ops"},
+			want:   []string{"it restricts peer/ops -> log udp 9, 514" + stateless},
+		},
+		"server is renumbered": {
+			change: []string{"10.0.1.11", "10.0.1.12"},
+			want:   []string{"attachment log-1 loses the address 10.0.1.11" + stateless},
+		},
+		"server is renamed": {change: []string{"v/log-1", "v/log-2"}},
+
+		"more replies": {change: []string{"1024-65535", "1000-65535"}},
+		"fewer replies": {
+			change: []string{"1024-65535", "32768-65535"},
+			want:   []string{"it restricts the replies to peer/ops -> log udp 9, 514" + stateless},
+		},
+		"other replies": {
+			change: []string{"1024-65535", "1-65534"},
+			want:   []string{"it restricts the replies to peer/ops -> log udp 9, 514" + stateless},
+		},
+
+		"floating IP goes": {
+			prepare: publishLog,
+			change:  []string{"FloatingIP v/log", "#FloatingIP v/log"},
+			want:    []string{"it restricts outside -> 203.0.113.10 udp 9, 514" + stateless},
+		},
+		"gateway goes": {
+			prepare: callAnyone,
+			change:  []string{"Gateway", "#Gateway"},
+			want:    []string{"it restricts log -> outside tcp 443" + stateless},
+		},
+		"unused floating IP of a stateful guest goes": {
+			prepare: append([]string{"#FloatingIP v/app", "FloatingIP v/app"}, callAnyone...),
+			change:  []string{"FloatingIP v/app", "#FloatingIP v/app"},
+		},
+		"called floating IP of a stateful guest goes": {
+			prepare:  append([]string{"#FloatingIP v/app", "FloatingIP v/app"}, callAnyone...),
+			change:   []string{"FloatingIP v/app", "#FloatingIP v/app"},
+			recorded: []api.Connection{hairpin},
+			want:     []string{"it restricts log -> app tcp 443" + stateless},
+		},
+
+		"empty group": {change: []string{"#SecurityGroup", "SecurityGroup"}},
+		"first member": {
+			change: joinGroup,
+			want:   []string{"it restricts app -> app[web] all except tcp" + inTier},
+		},
+		"first member without neighbors": {prepare: []string{"Attachment v/app-2", "#Attachment v/app-2"}, change: joinGroup},
+		"neighbor goes": {
+			change: []string{"Attachment v/app-2", "#Attachment v/app-2"},
+			want:   []string{"attachment app-2 loses the address 10.0.2.12" + inTier},
+		},
+		"all neighbors go": {change: []string{"Attachment v/app-", "#Attachment v/app-"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			specs := strings.NewReplacer(c.prepare...).Replace(unrecordedSpecs)
+			changed := strings.NewReplacer(c.change...).Replace(specs)
+			require.NotEqual(t, specs, changed)
+
+			gaps := []api.Gap{{Reason: api.GapStateless, Names: []string{"log"}}, {Reason: api.GapInTier, Names: []string{"app"}}}
+			recorded := &api.ConnectionList{Items: c.recorded, Coverage: api.Coverage{Gaps: gaps}}
+			found, err := reach.FindUnrecorded(t.Context(), buildRecordedPolicy(t, specs), buildRecordedPolicy(t, changed), recorded)
+			require.NoError(t, err)
+
+			var problems []string
+			for _, u := range found {
+				problems = append(problems, u.Problem)
+			}
+			require.Equal(t, c.want, problems)
+		})
+	}
+}

@@ -36,7 +36,9 @@ func forEachEdit(t *testing.T, full, long int, check func(*edit)) {
 			t.Run(s.VPCs[0]+"/"+topic, func(t *testing.T) {
 				before := newFixture(t, s, graph, s.VPCs[0])
 				if edited := s.Edit(before.rand, topic); edited != nil {
-					check(newEdit(topic, before, newFixture(t, edited, loadGraph(t, edited), s.VPCs[0])))
+					e := newEdit(topic, before, newFixture(t, edited, loadGraph(t, edited), s.VPCs[0]))
+					e.packets = slices.Concat(e.before.drawPackets(100), e.after.drawPackets(100))
+					check(e)
 				}
 			})
 		}
@@ -51,12 +53,12 @@ func newEdit(topic string, before, after *fixture) *edit {
 			e.change.Changed = append(e.change.Changed, r.ID())
 		}
 	}
-	e.packets = slices.Concat(before.drawPackets(100), after.drawPackets(100))
 	return e
 }
 
 func (e *edit) failf(p oracle.Packet, format string, args ...any) {
 	e.t.Helper()
+	e.saveCase(p)
 	e.t.Fatalf("%s: %s\nchanged: %v\nbefore:\n%safter:\n%s", p, fmt.Sprintf(format, args...), e.change.Changed,
 		formatAnswer(e.before.assumed.Ask(p)), formatAnswer(e.after.assumed.Ask(p)))
 }
@@ -65,26 +67,38 @@ func (e *edit) failf(p oracle.Packet, format string, args ...any) {
 func TestPlanAgreesWithOracle(t *testing.T) {
 	seen := coverage{}
 	forEachEdit(t, 8, 100, func(e *edit) {
-		diff, skipped := analysis.DiffReach(e.t.Context(), e.change)
-		require.Empty(e.t, skipped)
-		diff = cmp.Or(diff, &api.Difference{})
+		diff := e.diffReach()
 		for _, p := range e.packets {
-			if e.mayOverstate(p.Src) || e.mayOverstate(p.Dst) {
-				continue // the plan is the difference of two results that need not be exact
-			}
-			if e.isComparedByClass(p.Src) || e.isComparedByClass(p.Dst) {
-				continue // see TestPlanShowsAllTrafficOfAFirstGuest
+			e.checkFloatingIPChanges(diff, p, seen)
+			if seen.isExempt("a packet is compared with the plan", e.exemptInexactPacket(p)...) {
+				continue
 			}
 			e.checkRuleChanges(diff, p, seen)
 			e.checkGatewayChanges(diff, p, seen)
-			e.checkFloatingIPChanges(diff, p, seen)
 			e.checkExposureChanges(diff.Exposure, p, seen)
 		}
 		e.checkLines(diff, seen)
 		e.checkExpectationGate(seen)
 	})
-	seen.require(t, "opens through a new gateway", "line with a group", "opens", "closes", "replies change", "opens through a gateway", "opens through a floating IP", "violates an expectation",
-		"exposes: direct", "exposes: next hop", "hides: behind a next hop", "opens without a tier route", "opens to the next hop of a tier route")
+	seen.require(t, "opens through a new gateway", "line with a group", "opens", "closes", "replies change", "opens through a gateway", "violates an expectation",
+		"exposes: direct", "exposes: next hop", "hides: behind a next hop", "opens without a tier route", "opens to the next hop of a tier route",
+		demandFloatingOpens)
+}
+
+func (e *edit) diffReach() *api.Difference {
+	diff, skipped := analysis.DiffReach(e.t.Context(), e.change)
+	require.Empty(e.t, skipped)
+	return cmp.Or(diff, &api.Difference{})
+}
+
+// exemptInexactPacket returns the exemptions for a packet of which a plan need not show the exact change.
+func (e *edit) exemptInexactPacket(p oracle.Packet) []exemption {
+	return []exemption{
+		// The plan is the difference of two results that need not be exact.
+		exempt("a result may overstate an address", e.mayOverstate(p.Src) || e.mayOverstate(p.Dst)),
+		// See TestPlanShowsAllTrafficOfAFirstGuest.
+		exempt("an address is compared with its class", e.isComparedByClass(p.Src) || e.isComparedByClass(p.Dst)),
+	}
 }
 
 func (e *edit) mayOverstate(a netip.Addr) bool {
@@ -165,12 +179,12 @@ func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen cove
 	for endpoints, now := range after {
 		listed := findChanges(opens, endpoints.equals, p)
 		isNew := now.Certainly && !beforeByTier[endpoints.dropGroups()].Possibly
-		isListedAgain := e.losesItsCheck(p.Src) || e.losesItsCheck(p.Dst)
-		wasOpen := before[endpoints].Certainly && !e.mayListUnchanged(endpoints, p) && !isListedAgain
+		invents := before[endpoints].Certainly && seen.violates("open traffic is not listed as opened", len(listed) == 0,
+			append(e.exemptUnchanged(endpoints, p), exempt("the last group goes", e.losesItsCheck(p.Src) || e.losesItsCheck(p.Dst)))...)
 		switch {
-		case isNew && len(listed) == 0 && e.isCompared(endpoints, p, before):
+		case isNew && seen.violates("opened traffic is listed", len(listed) > 0, e.exemptUncompared(endpoints, p, before)...):
 			e.failf(p, "%v opens, but the plan is\n%s", endpoints, diff)
-		case len(listed) > 0 && (!now.Possibly || wasOpen):
+		case invents || len(listed) > 0 && !now.Possibly:
 			e.failf(p, "%v does not open, but the plan has %s", endpoints, listed)
 		case len(listed) > 0:
 			seen["opens"]++
@@ -187,17 +201,23 @@ func (e *edit) checkRuleChanges(diff *api.Difference, p oracle.Packet, seen cove
 	for endpoints, was := range before {
 		isGone := was.Certainly && !afterByTier[endpoints.dropGroups()].Possibly
 		isUnfiltered := endpoints.from.Groups == ""
-		if endpoints.from == endpoints.to && (e.isShared(p.Dst) || isUnfiltered && e.isShared(p.Src)) {
-			isGone = false // the plan does not say that an unfiltered neighbor stops holding a virtual IP
+		if isGone {
+			// The plan does not say that an unfiltered neighbor stops holding a virtual IP.
+			usesVirtualIP := e.isShared(p.Dst) || isUnfiltered && e.isShared(p.Src)
+			exemptions := append(e.exemptUncompared(endpoints, p, after),
+				exempt("a neighbor may hold a virtual IP", endpoints.from == endpoints.to && usesVirtualIP))
+			isListed := len(findChanges(closes, endpoints.hasSameTiers, p)) > 0
+			if seen.violates("closed traffic is listed", isListed, exemptions...) {
+				e.failf(p, "%v closes, but the plan is\n%s", endpoints, diff)
+			}
 		}
-		listed := findChanges(closes, endpoints.hasSameTiers, p)
-		if isGone && len(listed) == 0 && e.isCompared(endpoints, p, after) {
-			e.failf(p, "%v closes, but the plan is\n%s", endpoints, diff)
-		}
-		isReleased := e.isReleased(p.Src) || e.isReleased(p.Dst)
-		staysOpen := after[endpoints].Certainly && !e.mayListUnchanged(endpoints, p) && !isReleased
-		if listed = findChanges(closes, endpoints.equals, p); len(listed) > 0 && staysOpen {
-			e.failf(p, "%v does not close, but the plan has %s", endpoints, listed)
+
+		listed := findChanges(closes, endpoints.equals, p)
+		if after[endpoints].Certainly {
+			exemptions := append(e.exemptUnchanged(endpoints, p), e.exemptReleased(p))
+			if seen.violates("open traffic is not listed as closed", len(listed) == 0, exemptions...) {
+				e.failf(p, "%v does not close, but the plan has %s", endpoints, listed)
+			}
 		}
 		seen["closes"] += len(listed)
 	}
@@ -210,30 +230,26 @@ func (f *fixture) isNextHopFor(endpoints pair, p oracle.Packet) bool {
 	})
 }
 
-// isCompared reports whether a plan must list a change of a packet, given the pairs of the other state.
-func (e *edit) isCompared(endpoints pair, p oracle.Packet, other map[pair]oracle.Bound) bool {
+// exemptUncompared returns the exemptions by which a plan may omit a change of a packet, given the pairs of the other state.
+func (e *edit) exemptUncompared(endpoints pair, p oracle.Packet, other map[pair]oracle.Bound) []exemption {
 	// An address that moves into or out of a tier, or behind a next hop, is reported for that tier, and not for outside.
-	if endpoints.from == outside && e.changesOutside(p.Src) || endpoints.to == outside && e.changesOutside(p.Dst) {
-		return false
-	}
-	if e.isReleased(p.Src) || e.isReleased(p.Dst) {
-		return false
-	}
-	if e.before.staysInGuest(p) || e.after.staysInGuest(p) {
-		return false
-	}
+	movesOutside := endpoints.from == outside && e.changesOutside(p.Src) || endpoints.to == outside && e.changesOutside(p.Dst)
+
 	// Inside a tier, traffic that no group filters in either state is not listed.
 	isRouted := e.before.actual.FindTier(p.Dst) == nil && e.after.actual.FindTier(p.Dst) == nil
-	if endpoints.from != endpoints.to || endpoints.from.Groups != "" || isRouted {
-		return true
+	isUnfilteredInTier := endpoints.from == endpoints.to && endpoints.from.Groups == "" && !isRouted
+	// A forged or routed source address gains nothing if no group filters the receiver.
+	hasNoRegularSender := isUnfilteredInTier && !e.before.arrivesUnfiltered(p) && !e.after.arrivesUnfiltered(p)
+	existsInOtherState := slices.ContainsFunc(slices.Collect(maps.Keys(other)), endpoints.hasSameTiers)
+
+	return []exemption{
+		exempt("an address enters or leaves outside", movesOutside),
+		e.exemptReleased(p),
+		exempt("one guest has both addresses", e.before.staysInGuest(p) || e.after.staysInGuest(p)),
+		exempt("unfiltered in a tier, without a regular sender", hasNoRegularSender),
+		exempt("switched in one state and routed in the other", isUnfilteredInTier && e.changesTier(p.Dst)),
+		exempt("unfiltered in a tier, and only in one state", isUnfilteredInTier && !existsInOtherState),
 	}
-	if !e.before.arrivesUnfiltered(p) && !e.after.arrivesUnfiltered(p) {
-		return false // a forged or routed source address gains nothing if no group filters the receiver
-	}
-	if e.changesTier(p.Dst) {
-		return false // the packet is switched in one state and routed in the other
-	}
-	return slices.ContainsFunc(slices.Collect(maps.Keys(other)), endpoints.hasSameTiers)
 }
 
 // staysInGuest reports whether one guest has both addresses of a packet.
@@ -251,10 +267,17 @@ func (f *fixture) arrivesUnfiltered(p oracle.Packet) bool {
 	})
 }
 
-// mayListUnchanged reports whether a plan may list a packet that passes in both states. It compares
+// exemptUnchanged returns the exemptions by which a plan may list a packet that passes in both states. It compares
 // each class of a peer separately, and counts an address that enters or leaves a tier as another address.
-func (e *edit) mayListUnchanged(endpoints pair, p oracle.Packet) bool {
-	return endpoints.hasPeer() || e.changesTier(p.Src) || e.changesTier(p.Dst)
+func (e *edit) exemptUnchanged(endpoints pair, p oracle.Packet) []exemption {
+	return []exemption{
+		exempt("one end is a peer", endpoints.hasPeer()),
+		exempt("an address enters or leaves a tier", e.changesTier(p.Src) || e.changesTier(p.Dst)),
+	}
+}
+
+func (e *edit) exemptReleased(p oracle.Packet) exemption {
+	return exempt("an address is released", e.isReleased(p.Src) || e.isReleased(p.Dst))
 }
 
 // losesItsCheck reports whether an edit deletes the VPC's last security group, and an address was free in a tier whose
@@ -306,7 +329,7 @@ func (e *edit) hasNoSender(p oracle.Packet) bool {
 func (e *edit) checkReplyChange(diff *api.Difference, endpoints pair, p oracle.Packet, seen coverage) {
 	reply, hasReply := p.Reply()
 	isRouted := endpoints.from.Name != endpoints.to.Name
-	if !hasReply || !isRouted || endpoints.hasPeer() {
+	if !hasReply || !isRouted || seen.isExempt("a change of replies is listed", exempt("one end is a peer", endpoints.hasPeer())) {
 		return
 	}
 	passed := oracle.AllowsReply(e.before.findTier(endpoints.from), e.before.findTier(endpoints.to), reply)
@@ -329,8 +352,9 @@ func isCertain(path oracle.Path) bool { return oracle.AnyArrives([]oracle.Path{p
 // checkGatewayChanges requires the plan to list each packet that can newly leave through a gateway.
 func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
 	// A public address that the VPC gives up is like any other on its network.
-	if e.before.actual.IsFrontend(p.Dst) || e.hasNoSender(p) {
-		return
+	exemptions := []exemption{
+		exempt("the destination was a frontend", e.before.actual.IsFrontend(p.Dst)),
+		exempt("no guest has the source", e.hasNoSender(p)),
 	}
 	for _, path := range e.after.listArrivals(p) {
 		if path.Exit == nil || !isCertain(path) {
@@ -344,8 +368,11 @@ func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen c
 		}
 		from, _ := e.after.findEndpoint(api.EndpointTier, path.Sender, p.Src)
 		listed := findChanges(diff.Opens, pair{from, outside}.equals, p)
-		if len(listed) == 0 {
+		if seen.violates("a new way through a gateway is listed", len(listed) > 0, exemptions...) {
 			e.failf(p, "%s can now use gateway %s, but the plan is\n%s", from, path.Exit.Name, diff)
+		}
+		if len(listed) == 0 {
+			continue
 		}
 		if listed[0].Via != "" {
 			seen["opens through a gateway"]++
@@ -356,41 +383,6 @@ func (e *edit) checkGatewayChanges(diff *api.Difference, p oracle.Packet, seen c
 		if slices.ContainsFunc(e.before.assumed.Ask(p).Regular, isDiverted) {
 			seen["opens without a tier route"]++
 		}
-	}
-}
-
-// checkFloatingIPChanges requires the plan to list each call to a floating IP that gives a guest new access to another.
-func (e *edit) checkFloatingIPChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
-	if e.hasNoSender(p) {
-		return
-	}
-	for _, path := range e.after.listArrivals(p) {
-		if !path.Translated || path.Sender == nil || path.Sender == path.Receiver || !isCertain(path) {
-			continue
-		}
-		// A call that arrived in the same way before the edit gives no new access.
-		isSameCall := func(old oracle.Path) bool { return old.String() == path.String() && isCertain(old) }
-		if slices.ContainsFunc(e.before.listArrivals(p), isSameCall) {
-			continue
-		}
-		// If a tier route takes the call, the access in question is that to its next hop.
-		private := oracle.NewPacket(p.Src, cmp.Or(path.NextHop, path.Packet.Dst), path.Packet.Header)
-		fromSameTier := func(other oracle.Path) bool {
-			return other.Sender != nil && other.Sender.Tier.Name == path.Sender.Tier.Name && other.Arrives()
-		}
-		old := e.before.assumed.Ask(private)
-		hadAccess := slices.ContainsFunc(slices.Concat(old.Regular, old.Forged, old.Translated, old.Switched), fromSameTier)
-		now := e.after.assumed.Ask(private)
-		isDirect := slices.ContainsFunc(slices.Concat(now.Regular, now.Forged, now.Switched), fromSameTier) // checkRuleChanges covers it
-		if hadAccess || isDirect {
-			continue
-		}
-		from, _ := e.after.findEndpoint(api.EndpointTier, path.Sender, p.Src)
-		to, _ := e.after.findEndpoint(api.EndpointTier, path.Receiver, private.Dst)
-		if len(findChanges(diff.Opens, pair{from, to}.equals, p)) == 0 {
-			e.failf(p, "%s can now reach %s, but the plan is\n%s", from, to, diff)
-		}
-		seen["opens through a floating IP"]++
 	}
 }
 
@@ -524,8 +516,9 @@ func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet
 	old := e.before.actual.FindTier(p.Dst)
 	current := e.after.actual.FindTier(p.Dst)
 	isRenumbered := old != nil && current != nil && !slices.Equal(old.Prefixes, current.Prefixes)
-	if isRenumbered || e.isReleased(p.Dst) {
-		return
+	exemptions := []exemption{
+		exempt("the tier is renumbered", isRenumbered),
+		exempt("an address is released", e.isReleased(p.Dst)),
 	}
 	before := e.before.predictDeliveries(p)
 	after := e.after.predictDeliveries(p)
@@ -534,10 +527,8 @@ func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet
 	compare := func(verb string, listed map[delivery]bool, had, has map[delivery]oracle.Bound) {
 		for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(has)), maps.Keys(listed)) {
 			want := oracle.Bound{Certainly: has[d].Certainly && !had[d].Possibly, Possibly: has[d].Possibly && !had[d].Certainly}
-			if isShared {
-				want.Possibly = has[d].Possibly
-			}
-			if !want.Admits(listed[d]) {
+			isListedAgain := exempt("another holder of a virtual IP was exposed", isShared && has[d].Possibly && !want.Possibly)
+			if seen.violates("the exposure changes as listed", want.Admits(listed[d]), append(exemptions, isListedAgain)...) {
 				e.failf(p, "the plan %s %+v: %t\n%s", verb, d, listed[d], diff)
 			}
 		}

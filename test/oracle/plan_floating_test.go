@@ -1,0 +1,117 @@
+package oracle_test
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+)
+
+// The demands of checkFloatingIPChanges.
+const (
+	demandFloatingOpens  = "new access through a floating IP is listed"
+	demandFloatingCloses = "lost access through a floating IP is listed"
+)
+
+// A random edit rarely changes what guests can do through a floating IP, and a random packet is rarely such a call.
+// So this test deletes and creates each floating IP, and lets each guest call it.
+func TestPlanListsAccessThroughFloatingIPs(t *testing.T) {
+	seen := coverage{}
+	forEachVPC(t, 16, 100, func(with *fixture) {
+		for _, r := range model.List(with.graph, with.actual.Name, model.KindFloatingIP) {
+			spec := r.Spec.(*model.FloatingIPSpec)
+			if spec.Attachment == "" && spec.VirtualIP == "" {
+				continue // the address is only held, or services use it
+			}
+
+			without := with.deleteResource(r.ID())
+			calls := with.drawCalls(spec.Address)
+			for _, e := range []*edit{newEdit("floating IP", without, with), newEdit("floating IP", with, without)} {
+				diff := e.diffReach()
+				for _, p := range calls {
+					e.checkFloatingIPChanges(diff, p, seen)
+				}
+			}
+		}
+	})
+	seen.require(t, demandFloatingOpens, demandFloatingCloses)
+}
+
+// deleteResource returns the same VPC without a resource, to which no other resource may refer.
+func (f *fixture) deleteResource(id model.ID) *fixture {
+	s := *f.scenario
+	s.Manifest = slices.DeleteFunc(slices.Clone(s.Manifest), func(d oracle.Document) bool {
+		metadata := d["metadata"].(oracle.Document)
+		return d["kind"] == string(id.Kind) && metadata["vpc"] == id.VPC && metadata["name"] == id.Name
+	})
+
+	graph := model.NewGraph()
+	for _, r := range f.graph.All() {
+		if r.ID() != id {
+			graph.Put(r)
+		}
+	}
+	return newFixture(f.t, &s, graph, f.actual.Name)
+}
+
+// drawCalls returns some packets from each guest to an address.
+func (f *fixture) drawCalls(dst netip.Addr) (calls []oracle.Packet) {
+	const callsPerGuest = 8
+	for _, src := range f.actual.ListHosts() {
+		if src.Is4() != dst.Is4() {
+			continue
+		}
+		for range callsPerGuest {
+			calls = append(calls, f.actual.DrawPacket(f.rand, src, dst))
+		}
+	}
+	return calls
+}
+
+// checkFloatingIPChanges requires the plan to list each call to a floating IP that gives a guest new access to
+// another guest, and each call whose loss ends such access.
+func (e *edit) checkFloatingIPChanges(diff *api.Difference, p oracle.Packet, seen coverage) {
+	if !e.before.actual.IsFrontend(p.Dst) && !e.after.actual.IsFrontend(p.Dst) {
+		return
+	}
+	e.checkFloatingIPAccess(demandFloatingOpens, diff.Opens, e.after, e.before, p, seen)
+	e.checkFloatingIPAccess(demandFloatingCloses, diff.Closes, e.before, e.after, p, seen)
+}
+
+// checkFloatingIPAccess requires changes to have the access that a call gives in the state with, but not in the state without.
+func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, with, without *fixture, p oracle.Packet, seen coverage) {
+	for _, path := range with.listArrivals(p) {
+		if !path.Translated || path.Sender == nil || path.Sender == path.Receiver || !isCertain(path) {
+			continue
+		}
+
+		// If a tier route takes the call, the access in question is that to its next hop.
+		private := oracle.NewPacket(p.Src, cmp.Or(path.NextHop, path.Packet.Dst), path.Packet.Header)
+		fromSameTier := func(other oracle.Path) bool {
+			return other.Sender != nil && other.Sender.Tier.Name == path.Sender.Tier.Name && other.Arrives()
+		}
+		direct := with.assumed.Ask(private)
+		if slices.ContainsFunc(slices.Concat(direct.Regular, direct.Forged, direct.Switched), fromSameTier) {
+			continue // the floating IP adds nothing, and checkRuleChanges covers the private addresses
+		}
+		other := without.assumed.Ask(private)
+		if slices.ContainsFunc(slices.Concat(other.Regular, other.Forged, other.Translated, other.Switched), fromSameTier) {
+			continue // the access exists in both states
+		}
+
+		isSameCall := func(other oracle.Path) bool { return other.String() == path.String() && isCertain(other) }
+		exemptions := append(e.exemptInexactPacket(p),
+			exempt("no guest has the source", e.hasNoSender(p)),
+			exempt("the call arrives in the same way in both states", slices.ContainsFunc(without.listArrivals(p), isSameCall)))
+
+		from, _ := with.findEndpoint(api.EndpointTier, path.Sender, p.Src)
+		to, _ := with.findEndpoint(api.EndpointTier, path.Receiver, private.Dst)
+		if seen.violates(demand, len(findChanges(changes, pair{from, to}.equals, p)) > 0, exemptions...) {
+			e.failf(p, "%s -> %s: expected that %s, but the plan has\n%s", from, to, demand, changes)
+		}
+	}
+}

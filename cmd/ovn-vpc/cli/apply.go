@@ -51,6 +51,8 @@ tier and security groups as another opens nothing.
 that the VPC has recorded; see "ovn-vpc connections". It also rejects the change
 if it cannot tell, for example because the VPC does not set spec.logConnections,
 no guest is running, an agent does not answer, or an agent's recording is full.
+It rejects a change that closes traffic which the agents cannot record, such as
+that between a stateless tier and a peer.
 It cannot know whether the next hop of a tier route forwards, translates or
 answers a connection, so it can miss a connection through such a guest.
 

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -50,6 +52,8 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 	var floatingIPs, members []model.ID
 	for _, id := range changed {
 		switch {
+		case id.Kind == model.KindAttachment && c.changesNeededAddress(id, expectations):
+			return true
 		case id.Kind == model.KindFloatingIP:
 			floatingIPs = append(floatingIPs, id)
 		case !involved[id] && c.changesOnlyOwnTraffic(id):
@@ -63,6 +67,36 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 		return true
 	}
 	return len(members) > 0 && c.membersMayViolate(ctx, members, expectations)
+}
+
+// changesNeededAddress reports whether the change of an existing attachment can take away an address that
+// allowed traffic needs: the destination of an expectation, or a router that DHCP announces.
+func (c Change) changesNeededAddress(attachment model.ID, expectations []*model.Resource) bool {
+	old := c.Before.Get(attachment)
+	if old == nil || !attachmentSpec(old).IsEnabled() {
+		return false
+	}
+
+	var kept []netip.Addr
+	if r := c.After.Get(attachment); r != nil && attachmentSpec(r).IsEnabled() {
+		kept = attachmentSpec(r).Addresses
+	}
+	for _, addr := range attachmentSpec(old).Addresses {
+		if slices.Contains(kept, addr) {
+			continue
+		}
+
+		tier := c.Before.Get(tierOf(old))
+		isRouter := tier != nil && slices.Contains(reach.ListAnnouncedRouters(tier.Spec.(*model.TierSpec)), addr)
+		for _, r := range expectations {
+			spec := r.Spec.(*model.ExpectationSpec)
+			isNeeded := isRouter || spec.To == addr.String()
+			if spec.Expect == model.Allow && isNeeded {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // receivesNewPrefixes reports whether a peer offers addresses that it did not offer before.
@@ -82,14 +116,19 @@ func (c Change) receivesNewPrefixes() bool {
 }
 
 // CheckExpectations returns an error for each expectation that fails after the
-// change, unless it is unchanged and failed before. It returns one error on the VPC
-// if the expectations cannot be verified. All errors have diag.CodeExpectation.
+// change, unless it is unchanged and already failed for all of those packets.
+// It returns one error on the VPC if the expectations cannot be verified. All errors have diag.CodeExpectation.
 //
 // A VPC must not be able to stop a change of only Shared resources by being hard to analyze. If its expectations
 // cannot be verified within the limits on work and time, the result is one warning without a code.
 //
 // It must always be possible to release a NIC or to end a peering, so those deletions cause only warnings.
 func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
+	onlyReleases := c.onlyReleases()
+	if onlyReleases { // a warning is not worth a conflict
+		c.Before = model.WithoutPreconditions(c.Before)
+		c.After = model.WithoutPreconditions(c.After)
+	}
 	if !c.affectsExpectations(ctx) {
 		return nil
 	}
@@ -104,7 +143,7 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 		found = diag.Diagnostics{vpc.FieldError("", "cannot verify expectations: "+problem, fix).WithCode(diag.CodeExpectation)}
 	}
 
-	if len(found) > 0 && c.onlyReleases() {
+	if onlyReleases {
 		for i := range found {
 			found[i].Severity = diag.LevelWarning
 			found[i].Code = ""
@@ -123,41 +162,82 @@ func CheckExpectationsForErrors(ctx context.Context, c Change) diag.Diagnostics 
 	return CheckExpectations(ctx, c)
 }
 
-// findNewFailures reports each expectation that fails after the change, and that held before or is itself changed.
+// findNewFailures reports each expectation that fails after the change, if it is itself changed or fails for new packets.
 // It returns an error if the expectations cannot be verified.
 func (c Change) findNewFailures(ctx context.Context) (diag.Diagnostics, error) {
-	verdicts, err := c.verifyWithinLimit(ctx, c.After)
+	var after *reach.Policy
+	var failing []api.Verdict
+	err := c.runWithinLimit(ctx, func(ctx context.Context) (err error) {
+		after, failing, err = verifyVPC(ctx, c.After, c.VPC, c.CanView)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 
-	failing := slices.DeleteFunc(verdicts, func(v api.Verdict) bool { return v.Holds })
+	failing = slices.DeleteFunc(failing, func(v api.Verdict) bool { return v.Holds })
 	if len(failing) == 0 {
 		return nil, nil
 	}
 
-	previous, err := c.verifyWithinLimit(ctx, c.Before)
+	var found diag.Diagnostics
+	err = c.runWithinLimit(ctx, func(ctx context.Context) (err error) {
+		found, err = c.compareFailures(ctx, after, failing)
+		return err
+	})
+	return found, err
+}
+
+// compareFailures is findNewFailures for the verdicts that fail in the policy after the change.
+func (c Change) compareFailures(ctx context.Context, after *reach.Policy, failing []api.Verdict) (found diag.Diagnostics, err error) {
+	// The change may create the VPC, or repair a state that cannot be analyzed.
+	// before is then nil, and no expectation counts as held.
+	before, err := buildExpectationPolicy(ctx, c.Before, c.VPC, c.CanView)
 	if errors.Is(err, worklimit.ErrExceeded) || errors.Is(err, context.DeadlineExceeded) {
 		return nil, err
 	}
-	// If the previous state cannot be verified at all, no expectation counts as held.
-	held := map[string]bool{}
-	for _, v := range previous {
-		held[v.Name] = v.Holds
-	}
 
-	const fix = "revise the change, update or delete the expectation, " +
-		"or apply the change with --override-expectations; REST: ?overrideExpectations=true"
-	var found diag.Diagnostics
 	for _, v := range failing {
-		id := model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name}
-		if held[v.Name] || c.changesSpec(id) {
-			problem := fmt.Sprintf("%s will not hold: %s", v.Summary(), strings.Join(v.Reasons(), "; "))
-			if v.Note != "" {
-				problem += "; " + v.Note
-			}
-			found = append(found, c.After.Get(id).FieldError("", problem, fix).WithCode(diag.CodeExpectation))
+		expectation := c.After.Get(model.ID{Kind: model.KindExpectation, VPC: c.VPC, Name: v.Name})
+		if c.changesSpec(expectation.ID()) {
+			found = append(found, describeFailure(expectation, v, "will not hold"))
+			continue
+		}
+		if before == nil {
+			continue
+		}
+
+		earlier, err := before.FindViolation(ctx, expectation)
+		if err != nil {
+			return nil, err
+		}
+		if earlier.Holds {
+			found = append(found, describeFailure(expectation, v, "will not hold"))
+			continue
+		}
+
+		later, err := after.FindViolation(ctx, expectation)
+		if err != nil {
+			return nil, err
+		}
+		isLarger, err := later.Exceeds(ctx, earlier)
+		if err != nil {
+			return nil, err
+		}
+		if isLarger {
+			found = append(found, describeFailure(expectation, v, "already fails, and will fail for more traffic"))
 		}
 	}
 	return found, nil
+}
+
+func describeFailure(expectation *model.Resource, v api.Verdict, outcome string) diag.Diagnostic {
+	const fix = "revise the change, update or delete the expectation, " +
+		"or apply the change with --override-expectations; REST: ?overrideExpectations=true"
+
+	problem := fmt.Sprintf("%s %s: %s", v.Summary(), outcome, strings.Join(v.Reasons(), "; "))
+	if v.Note != "" {
+		problem += "; " + v.Note
+	}
+	return expectation.FieldError("", problem, fix).WithCode(diag.CodeExpectation)
 }

@@ -46,16 +46,12 @@ func (c Change) changesOnlyOwnTraffic(id model.ID) bool {
 // true, the caller must verify the whole VPC, which takes long and conflicts with every attach.
 //
 // A packet between two guests depends on the groups of those two, and not on other members. A policy that
-// lacks most members therefore suffices. Each of these steps settles some expectations, and reads more than the last:
+// lacks most members therefore suffices. There are two steps:
 //
 //  1. Many expectations can be verified without any other member; see listUnsettled.
-//  2. A member that is like two existing ones changes no verdict; see hasTwins.
-//  3. The remaining members are verified against those at the other end; see holdWithCounterparts.
+//  2. The others are verified against the members at the other end; see holdWithCounterparts. Those members become
+//     preconditions, unless the changed member is like two existing ones; see hasTwins.
 func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
-	if c.onlyReleases() { // deleting an attachment causes at most a warning, which is not worth a conflict
-		c.After = model.WithoutPreconditions(c.After)
-	}
-
 	var created, changed []model.ID
 	for _, id := range ids {
 		if c.Before.Get(id) == nil {
@@ -69,14 +65,14 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 	}
 
 	// A member that other resources use, such as a backend, also gets traffic for other addresses than its own.
-	inputs := readPolicyInputs(c.After, c.VPC, model.List(c.After, c.VPC, model.KindFloatingIP))
+	inputs := readExpectationInputs(c.After, c.VPC, model.List(c.After, c.VPC, model.KindFloatingIP))
 	classifier := newMemberClassifier(inputs)
 	if slices.ContainsFunc(changed, classifier.isUnique) {
 		return true
 	}
 
 	resources := model.SortUnique(slices.Concat(inputs, getExisting(c.After, ids)))
-	policy, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, resources)
+	policy, err := compileExpectationPolicy(ctx, c.After, c.VPC, c.CanView, resources)
 	if err != nil || policy == nil {
 		return true
 	}
@@ -97,12 +93,15 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 			byName = append(byName, r)
 		}
 	}
-	byAddress, addressCounterparts := findInvolved(policy, byAddress, c.listAddresses(ids))
-	byName, nameCounterparts := findInvolved(policy, byName, c.listAddresses(c.listWithoutTwins(ids, classifier)))
+	addresses := c.listAddresses(ids)
+	_, addressCounterparts := findInvolved(policy, byAddress, addresses)
+	_, nameCounterparts := findInvolved(policy, byName, c.listAddresses(c.listWithoutTwins(ids, classifier)))
+	c.addCounterpartPreconditions(slices.Concat(addressCounterparts, nameCounterparts))
 
-	unsettled = slices.Concat(byAddress, byName)
-	counterparts := slices.Concat(addressCounterparts, nameCounterparts)
-	return len(unsettled) > 0 && !c.holdWithCounterparts(ctx, resources, unsettled, c.listAddresses(ids), counterparts)
+	// Twins spare the preconditions, but not the check. If an expectation already fails for the twins, the
+	// new member makes it fail for more packets.
+	_, counterparts := findInvolved(policy, unsettled, addresses)
+	return !c.holdWithCounterparts(ctx, resources, unsettled, addresses, counterparts)
 }
 
 // listAddresses returns the addresses that some attachments have before or after the change.
@@ -177,7 +176,7 @@ func (c Change) listUnsettled(ctx context.Context, policy *reach.Policy, resourc
 		return unsettled, nil
 	}
 
-	unfiltered, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, removeMemberships(resources))
+	unfiltered, err := compileExpectationPolicy(ctx, c.After, c.VPC, c.CanView, removeMemberships(resources))
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +201,7 @@ func listFailing(ctx context.Context, policy *reach.Policy, expectations []*mode
 	return failing, nil
 }
 
-// listWithoutTwins returns those of the changed members that can change a verdict; see hasTwins.
+// listWithoutTwins returns those of the changed members for which no twins stand; see hasTwins.
 func (c Change) listWithoutTwins(ids []model.ID, classifier *memberClassifier) (rest []model.ID) {
 	hasTwins := map[memberProfile]bool{}
 	for _, id := range ids {
@@ -263,13 +262,28 @@ func (c Change) groupID(name string) model.ID {
 	return model.ID{Kind: model.KindSecurityGroup, VPC: c.VPC, Name: name}
 }
 
-// holdWithCounterparts reports whether the expectations hold for the traffic of some addresses. The policy has the
-// resources, and the members of some security groups and tiers. One member of each profile stands for the others.
+// indexOfMembers returns the index that lists the members of a security group or a tier.
+func indexOfMembers(id model.ID) model.Index {
+	if id.Kind == model.KindTier {
+		return model.IndexMembers
+	}
+	return model.IndexOf(model.KindAttachment)
+}
+
+// addCounterpartPreconditions makes the transaction require that the members of some security groups and tiers are unchanged.
 //
-// The transaction requires that the lists of those members are unchanged.
 // Suppose that "web" must not reach "db", and that both groups are empty.
 // Alice adds a member to "web", and finds "db" empty. Bob adds one to "db", and finds "web" empty.
-// Without that precondition both would commit, and nobody would have checked the pair.
+// Without the precondition both would commit, and nobody would have checked the pair.
+func (c Change) addCounterpartPreconditions(counterparts []model.ID) {
+	for _, id := range counterparts {
+		c.After.Count(id, indexOfMembers(id))
+	}
+}
+
+// holdWithCounterparts reports whether the expectations hold for the traffic of some addresses. The policy has the
+// resources, and the members of some security groups and tiers. One member of each profile stands for the others.
+// It adds no preconditions on those members; see addCounterpartPreconditions.
 func (c Change) holdWithCounterparts(ctx context.Context, resources, expectations []*model.Resource,
 	addresses []netip.Addr, counterparts []model.ID) bool {
 	classifier := newMemberClassifier(resources)
@@ -277,11 +291,7 @@ func (c Change) holdWithCounterparts(ctx context.Context, resources, expectation
 	var representatives []*model.Resource
 	slices.SortFunc(counterparts, model.CompareIDs)
 	for _, id := range slices.Compact(counterparts) {
-		index := model.IndexOf(model.KindAttachment)
-		if id.Kind == model.KindTier {
-			index = model.IndexMembers
-		}
-		for _, member := range c.After.Referrers(id, index) {
+		for _, member := range model.WithoutPreconditions(c.After).Referrers(id, indexOfMembers(id)) {
 			if classifier.isUnique(member.ID()) {
 				continue // it is among the resources
 			}
@@ -292,7 +302,7 @@ func (c Change) holdWithCounterparts(ctx context.Context, resources, expectation
 		}
 	}
 
-	policy, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, slices.Concat(resources, representatives))
+	policy, err := compileExpectationPolicy(ctx, c.After, c.VPC, c.CanView, slices.Concat(resources, representatives))
 	if err != nil {
 		return false
 	}

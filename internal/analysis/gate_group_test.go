@@ -174,6 +174,14 @@ func TestGateAgreesWithVerificationOfAllMembers(t *testing.T) {
 	gateway, _ := previewPolicy(t, openTiers()+externalNetwork("public", "203.0.113.0/24")+
 		document("Gateway", "shop", "public", "network: public"))
 
+	findViolations := func(g *model.Graph) (found []*reach.Violation) {
+		policy := must(reach.New("shop", g.All()))
+		for _, r := range expectations {
+			found = append(found, must(policy.FindViolation(t.Context(), r)))
+		}
+		return found
+	}
+
 	violations := 0
 	for range testflag.Cases(10, 500) {
 		guests := 5 + r.IntN(8)
@@ -185,12 +193,13 @@ func TestGateAgreesWithVerificationOfAllMembers(t *testing.T) {
 		for _, resource := range loadSpec(t, stored).Resources {
 			before.Put(resource.ResolveRefs(before))
 		}
-		held := must(must(reach.New("shop", before.All())).Verify(t.Context(), expectations))
+		earlier := findViolations(before)
 
 		for range 5 {
 			after, changed := r.change(t, before, guests)
-			for i, verdict := range must(must(reach.New("shop", after.All())).Verify(t.Context(), expectations)) {
-				if !held[i].Holds || verdict.Holds {
+			for i, violation := range findViolations(after) {
+				isSampled := earlier[i].Holds || r.IntN(4) == 0 // most violations that grow are alike
+				if !isSampled || !must(violation.Exceeds(t.Context(), earlier[i])) {
 					continue
 				}
 				violations++
@@ -205,7 +214,7 @@ func TestGateAgreesWithVerificationOfAllMembers(t *testing.T) {
 							t.Logf("%s: %+v", id, resource.Spec)
 						}
 					}
-					t.Fatalf("the gate overlooks %s: %v\nchanged: %v\nbefore:\n%s", verdict.Summary(), verdict.Reasons(), changed, stored)
+					t.Fatalf("the gate overlooks %+v\nchanged: %v\nbefore:\n%s", expectations[i].Spec, changed, stored)
 				}
 			}
 		}

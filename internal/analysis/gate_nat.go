@@ -3,16 +3,15 @@ package analysis
 import (
 	"context"
 	"net/netip"
-	"reflect"
 	"slices"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // These helpers of gate.go decide whether a change matters for the traffic through gateways and NAT. A function
-// named ...MayViolate is a shortcut: false means that no expectation breaks, and true that
+// named ...MayViolate is a shortcut: false means that no expectation fails for new packets, and true that
 // CheckExpectations must verify the whole VPC.
 
 // changesUnusedAddresses reports whether the update of a VPC can change its unused addresses, which are in its
@@ -66,32 +65,53 @@ func (c Change) floatingIPsMayViolate(ctx context.Context, ids []model.ID, expec
 
 	// Verify the others before and after the change, with policies that have only the changed floating IPs.
 	// That is not enough for a hairpin, where a guest calls a floating IP: the floating IPs of both guests matter.
-	var verdicts [2][]api.Verdict
-	for i, v := range []model.View{c.Before, c.After} {
-		policy, err := compilePolicy(ctx, v, c.VPC, c.CanView, readPolicyInputs(v, c.VPC, getExisting(v, ids)))
+	known := slices.Concat(ids, c.listTargets(ids))
+	var policies []*reach.Policy
+	for _, v := range []model.View{c.Before, c.After} {
+		policy, err := compileExpectationPolicy(ctx, v, c.VPC, c.CanView, readExpectationInputs(v, c.VPC, getExisting(v, known)))
 		if err != nil || policy == nil || slices.ContainsFunc(others, policy.DependsOnHairpin) {
 			return true
 		}
-		verdicts[i], err = policy.Verify(ctx, others)
-		if err != nil || resultsize.Check(ctx) != nil { // shortened verdicts cannot be compared
-			return true
-		}
+		policies = append(policies, policy)
+	}
+	return slices.ContainsFunc(others, func(r *model.Resource) bool { return mayFailAnew(ctx, policies[0], policies[1], r) })
+}
+
+// mayFailAnew reports whether an expectation fails in a new way. It may fail in both policies only because it needs
+// a floating IP that they lack.
+func mayFailAnew(ctx context.Context, before, after *reach.Policy, expectation *model.Resource) bool {
+	later, err := after.FindViolation(ctx, expectation)
+	if err != nil || later.Holds {
+		return err != nil
+	}
+	earlier, err := before.FindViolation(ctx, expectation)
+	if err != nil {
+		return true
 	}
 
-	// An expectation may fail here only because it needs a floating IP that was left out. It then fails
-	// in the same way in both policies, so only a different failure counts.
-	return !slices.EqualFunc(verdicts[0], verdicts[1], func(before, after api.Verdict) bool {
-		return after.Holds || reflect.DeepEqual(before, after)
-	})
+	isLarger, err := later.Exceeds(ctx, earlier)
+	hasNewProblem := later.Problem != "" && later.Problem != earlier.Problem
+	return err != nil || isLarger || hasNewProblem
+}
+
+// listTargets returns the attachments that some floating IPs name before or after the change.
+func (c Change) listTargets(floatingIPs []model.ID) (targets []model.ID) {
+	for _, r := range slices.Concat(getExisting(c.Before, floatingIPs), getExisting(c.After, floatingIPs)) {
+		for _, ref := range r.Refs() {
+			if ref.To.Kind == model.KindAttachment {
+				targets = append(targets, ref.To)
+			}
+		}
+	}
+	return targets
 }
 
 // targetsMayViolate is floatingIPsMayViolate for the expectations that depend on members. A floating IP
 // changes only the traffic of its old and its new target. The other floating IPs and the members are
 // therefore read only if a target is at one end of an expectation.
 func (c Change) targetsMayViolate(ctx context.Context, ids []model.ID, expectations []*model.Resource) bool {
-	// Collect the public and private addresses of both versions, and the attachments that they lead to.
+	// Collect the public and private addresses of both versions.
 	var addresses []netip.Addr
-	known := getExisting(c.After, ids)
 	for _, v := range []model.View{c.Before, c.After} {
 		for _, r := range getExisting(v, ids) {
 			if public := r.Spec.(*model.FloatingIPSpec).Address; public.IsValid() {
@@ -100,18 +120,14 @@ func (c Change) targetsMayViolate(ctx context.Context, ids []model.ID, expectati
 			if target := model.FloatingTargetOf(v, r); target != nil && target.Address.IsValid() {
 				addresses = append(addresses, target.Address)
 			}
-			for _, ref := range r.Refs() {
-				if ref.To.Kind == model.KindAttachment {
-					known = append(known, getExisting(c.After, []model.ID{ref.To})...)
-				}
-			}
 		}
 	}
 	if namesAnyAddress(expectations, addresses) {
 		return true
 	}
 
-	policy, err := compilePolicy(ctx, c.After, c.VPC, c.CanView, readPolicyInputs(c.After, c.VPC, known))
+	known := getExisting(c.After, slices.Concat(ids, c.listTargets(ids)))
+	policy, err := compileExpectationPolicy(ctx, c.After, c.VPC, c.CanView, readExpectationInputs(c.After, c.VPC, known))
 	if err != nil || policy == nil {
 		return true
 	}
@@ -119,10 +135,11 @@ func (c Change) targetsMayViolate(ctx context.Context, ids []model.ID, expectati
 	if len(involved) == 0 {
 		return false
 	}
+	c.addCounterpartPreconditions(counterparts)
 
 	// A call to a floating IP also depends on the floating IP of the caller.
 	known = append(known, model.List(c.After, c.VPC, model.KindFloatingIP)...)
-	return !c.holdWithCounterparts(ctx, readPolicyInputs(c.After, c.VPC, known), involved, addresses, counterparts)
+	return !c.holdWithCounterparts(ctx, readExpectationInputs(c.After, c.VPC, known), involved, addresses, counterparts)
 }
 
 // dependsOnMembersAndNAT reports whether an expectation names a security group, and floating IPs could decide it.

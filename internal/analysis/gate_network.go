@@ -10,7 +10,6 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
@@ -46,15 +45,15 @@ func describeSkip(err error) string {
 	return problem
 }
 
-// verifyWithinLimit is verifyVPC with limitWork. It may return worklimit.ErrExceeded.
-func (c Change) verifyWithinLimit(ctx context.Context, v model.View) ([]api.Verdict, error) {
+// runWithinLimit runs an analysis with limitWork. It may return worklimit.ErrExceeded.
+func (c Change) runWithinLimit(ctx context.Context, analyze func(context.Context) error) error {
 	ctx, cancel := c.limitWork(ctx)
 	defer cancel()
-	verdicts, err := verifyVPC(ctx, v, c.VPC, c.CanView)
+	err := analyze(ctx)
 	if worklimit.IsExceeded(ctx) {
-		return nil, worklimit.ErrExceeded
+		return worklimit.ErrExceeded
 	}
-	return verdicts, err
+	return err
 }
 
 // warnAboutUnchecked returns the warning that the VPC's expectations could not be verified.

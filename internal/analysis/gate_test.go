@@ -102,7 +102,7 @@ func TestCheckExpectationsReportsNewFailures(t *testing.T) {
 	for put, want := range map[string][]string{
 		acl("shop", "db", "{number: 1, protocol: tcp, ports: [22]}"): {"no-ssh", "sql"},
 		allowRemoteSSH: nil,
-		allowRemoteSSH + document("Attachment", "shop", "vpn", "tier: app, allowedAddresses: [192.0.2.0/24]"): {"no-ssh"},
+		allowRemoteSSH + document("Attachment", "shop", "vpn", "tier: app, allowedAddresses: [192.0.2.0/24]"): {"failing", "no-ssh"},
 		document("Attachment", "shop", "named", "tier: app, enabled: false"):                                  {"sql"},
 		document("Attachment", "shop", "plain", "tier: app, enabled: false"):                                  nil,
 		expectation("shop", "new", "from: app, to: db, expect: deny"):                                         {"new"},

@@ -141,13 +141,8 @@ func TestFloatingIPCannotBreakAnExpectationOfAGroup(t *testing.T) {
 	stored := groupsOnly() + externalNetwork("public", "203.0.113.0/24") +
 		document("Gateway", "shop", "public", "network: public, addresses: [203.0.113.10]")
 	floatingIP := document("FloatingIP", "shop", "f", "gateway: public, network: public, address: 203.0.113.21, attachment: app-1")
-	for _, spec := range []string{
-		"from: 192.0.2.7, to: group/app, expect: deny",
-		"from: group/db, to: 203.0.113.21, traffic: tcp 22, expect: allow",
-	} {
-		c, _ := newChange(t, stored+expectation("shop", "e", spec), floatingIP)
-		require.Len(t, analysis.CheckExpectations(t.Context(), c).Errors(), 1, spec)
-	}
+	c, _ := newChange(t, stored+expectation("shop", "e", "from: 192.0.2.7, to: group/app, expect: deny"), floatingIP)
+	require.Len(t, analysis.CheckExpectations(t.Context(), c).Errors(), 1)
 }
 
 func TestPlanOmitsTheTrafficOfAGuestToItself(t *testing.T) {

@@ -67,7 +67,7 @@ func TestExpensiveTenantNeitherStopsANetworkChangeNorHidesOthers(t *testing.T) {
 	require.Len(t, invalid.Diagnostics.Errors(), 1)
 	f.with(engine.Options{OverrideExpectations: true}).apply(widerCorpNetwork)
 
-	// An expectation that already fails blocks nothing.
+	// An expectation that already fails does not block a change that keeps its violation.
 	widest := strings.Replace(corpNetwork, "192.168.0.0/24", "192.168.0.0/22", 1)
 	for _, dryRun := range []bool{true, false} {
 		result := f.with(engine.Options{ChangeOptions: api.ChangeOptions{Report: true, DryRun: dryRun}}).apply(widest)

@@ -35,7 +35,7 @@ type Verdict struct {
 	Violations []Violation  `json:"violations,omitempty" doc:"Traffic that contradicts the expectation."`
 	Unverified bool         `json:"unverified,omitempty" doc:"True if the specs satisfy the expectation, but OVN's rows differ from them, or ovn-northd has not processed them. holds is then false."`
 	Problem    string       `json:"problem,omitempty" doc:"Explains a failure that no rule causes."`
-	Note       string       `json:"note,omitempty" doc:"A remark on the result, such as that a denial holds although the VPC's resolver forwards DNS queries to the destination."`
+	Note       string       `json:"note,omitempty" doc:"A remark on the result, such as that it assumes that a guest which DHCP announces as a router forwards the packets."`
 	// RemoteScopes lists the peers that contain an endpoint, and model.SharedScope for an endpoint outside.
 	// A server does not send it.
 	RemoteScopes []string `json:"-"`
@@ -49,6 +49,7 @@ type Violation struct {
 	To        *Addresses `json:"toAddresses,omitempty" doc:"Destination addresses. Absent for all addresses of the endpoint."`
 	Via       string     `json:"via,omitempty" doc:"The destination NAT or the Route with tiers that the traffic passes, if any, or the VPC's resolver."`
 	By        []Decision `json:"by" doc:"The responsible rules."`
+	Reply     bool       `json:"reply,omitempty" doc:"True if the traffic passes, but the rules of a stateless ACL block its replies."`
 	Forger    string     `json:"forger,omitempty" doc:"A guest that can cause this traffic by forging an address, such as attachment web-1. Absent for regular traffic."`
 	// FromGroups and ToGroups select the members of a tier or the holders of an address; see Endpoint.Groups.
 	FromGroups string `json:"fromGroups,omitempty" doc:"Selects the sources by their security groups, such as admin+web."`
@@ -78,7 +79,11 @@ func (v *Verdict) Reasons() []string {
 		if violation.FromGroups != "" || violation.ToGroups != "" {
 			text = fmt.Sprintf("%s -> %s %s", selectMembers(v.From, violation.FromGroups), selectMembers(v.To, violation.ToGroups), text)
 		}
-		out = append(out, fmt.Sprintf("%s %s %s", text, actual, violation.describeCause()))
+		verb := actual
+		if violation.Reply {
+			verb = "gets no reply, which is blocked"
+		}
+		out = append(out, fmt.Sprintf("%s %s %s", text, verb, violation.describeCause()))
 	}
 	return out
 }
@@ -96,6 +101,8 @@ func (v Violation) describeCause() string {
 	switch {
 	case len(v.By) > 0:
 		cause = "by " + JoinDecisions(v.By)
+	case v.Via == ViaResolver && v.To != nil: // To has the servers that get the forwarded queries
+		cause = "whatever the rules say, unless spec.dns.forward of the VPC is false"
 	case v.Via == ViaResolver:
 		cause = "because no rule applies to it"
 	case v.Via != "":

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 )
 
@@ -31,17 +32,46 @@ func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
 
 func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer) {
 	allow := f.verify(p.Src.String(), p.Dst.String(), p, model.Allow)
-	if !answer.SatisfiesAllow().Admits(allow.Holds) {
+	works := answer.SatisfiesAllow()
+	if f.actual.LacksHolder(p.Dst) || f.isFreePoolAddress(p.Dst) || answer.LosesHandshake(p) {
+		works = oracle.Bound{}
+	}
+	if !works.Admits(allow.Holds) {
 		f.failf(f.assumed, p, "allow holds: %t %q", allow.Holds, allow.Reasons())
 	}
 	deny := f.verify(p.Src.String(), p.Dst.String(), p, model.Deny)
-	if !answer.BreaksDeny().Admits(!deny.Holds) {
+	arrives := answer.BreaksDeny()
+	if slices.Contains(model.DNSForwarders(f.graph, f.assumed.Name), p.Dst) {
+		arrives = arrives.Or(f.assumed.MaySendQuery(p))
+	}
+	if !arrives.Admits(!deny.Holds) {
 		f.failf(f.assumed, p, "deny holds: %t %q", deny.Holds, deny.Reasons())
 	}
 	// The assumed guests must only add traffic.
 	if deny.Holds && f.actual.Ask(p).BreaksDeny().Certainly {
 		f.failf(f.actual, p, "deny holds")
 	}
+}
+
+// isFreePoolAddress reports whether the VPC sends the packets for an address to a gateway, and any VPC could still get
+// that address. The generated networks have the default pools.
+func (f *fixture) isFreePoolAddress(a netip.Addr) bool {
+	for _, r := range f.graph.All() {
+		if r.Scope() != model.SharedScope && r.HasAddress(a.String()) {
+			return false
+		}
+	}
+
+	for _, uplink := range model.Uplinks(f.graph, f.actual.Name) {
+		for _, subnet := range uplink.Network.CIDRs {
+			isHost := iputil.CheckHostAddr(subnet, a) == nil && !slices.Contains(uplink.Network.GatewayAddresses, a)
+			isInPool := subnet.Contains(a) && (isHost || uplink.Network.Mode != model.NetworkBridged)
+			if isInPool && f.actual.FindGateway(a) != nil {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (f *fixture) checkReach(p oracle.Packet, answer oracle.Answer) {

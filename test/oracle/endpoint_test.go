@@ -260,10 +260,11 @@ func TestVerifyAgreesWithOracleOnNamedEndpoints(t *testing.T) {
 func (f *fixture) checkNamedExpectations(sender, receiver *oracle.Guest, p oracle.Packet, seen coverage) {
 	arrives := f.arrivesAt(receiver, sender, p)
 	anyArrives := f.arrivesFromAnySource(receiver, sender, p)
+	works := arrives && !(oracle.Answer{Regular: oracle.Sender{Guest: sender}.Send(p)}).LosesHandshake(p)
 	for _, from := range []string{"attachment/" + sender.Name, "tier/" + sender.Tier.Name} {
 		for _, to := range []string{"attachment/" + receiver.Name, "tier/" + receiver.Tier.Name} {
 			// A tier stands for its enabled guests only.
-			if !arrives && sender.Enabled && receiver.Enabled && f.verify(from, to, p, model.Allow).Holds {
+			if !works && sender.Enabled && receiver.Enabled && f.verify(from, to, p, model.Allow).Holds {
 				f.failf(f.actual, p, "allow from %s to %s holds", from, to)
 			}
 			if anyArrives && f.verify(from, to, p, model.Deny).Holds {
@@ -285,7 +286,7 @@ func (f *fixture) checkNamedExpectations(sender, receiver *oracle.Guest, p oracl
 	allow := f.verify("attachment/"+sender.Name, "attachment/"+receiver.Name, p, model.Allow)
 	deny := f.verify("attachment/"+sender.Name, "attachment/"+receiver.Name, p, model.Deny)
 	mayCallFloatingIP := slices.ContainsFunc(f.assumed.Ask(p).Translated, func(path oracle.Path) bool { return path.BypassesNAT && path.Arrives() })
-	if allow.Holds != arrives || !deny.Holds && !anyArrives && !mayCallFloatingIP {
+	if allow.Holds != works || !deny.Holds && !anyArrives && !mayCallFloatingIP {
 		f.failf(f.actual, p, "from %s to %s: allow: %q, deny: %q", sender, receiver, allow.Reasons(), deny.Reasons())
 	}
 	seen[map[bool]string{true: "allow holds", false: "allow fails"}[allow.Holds]]++

@@ -40,9 +40,34 @@ type connection struct {
 	// sources and destinations are set if only some addresses of the queried endpoints take this way.
 	sources, destinations *addrSubset
 
+	// private is the destination after the NAT of a frontend. It is invalid if there is no such NAT.
+	private netip.Addr
+
 	// isPrerequisite marks one leg of a way through the next hop of a tier route. An expectation of allowed
 	// traffic needs it, but its packets are not between the queried endpoints.
 	isPrerequisite bool
+}
+
+// loss is the part of the packets between two endpoints that is lost whatever the rules.
+type loss struct {
+	reason  string
+	packets api.PacketSet // with the ports of the query
+}
+
+// losses lists the reasons why packets are lost, the most helpful one first.
+type losses []loss
+
+// loseAll returns the loss of some headers between all addresses. If the reason is "", nothing is lost.
+func loseAll(headers traffic.Set, reason string) losses {
+	if reason == "" {
+		return nil
+	}
+	return losses{{reason, api.PacketSet{Traffic: headers}}}
+}
+
+// loseFrom returns the loss of some headers from some of the sources.
+func loseFrom(sources *netipx.IPSet, headers traffic.Set, reason string) losses {
+	return losses{{reason, api.PacketSet{Traffic: headers, From: sources}}}
 }
 
 // isOutsideAddress reports whether an endpoint is a single address that only a gateway could lead to.
@@ -58,10 +83,19 @@ func DescribeNoPath(addr netip.Addr) string {
 // findConnections returns the ways that packets to the destination's addresses take. If some of
 // the wanted packets have no way, loss gives the reason.
 func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+	found, lost := p.followPackets(from, to, wanted)
+	if len(lost) == 0 {
+		return found, ""
+	}
+	return found, lost[0].reason
+}
+
+// followPackets is findConnections with all losses and their packets.
+func (p *Policy) followPackets(from, to *endpoint, wanted traffic.Set) ([]connection, losses) {
 	outboundRoute := p.findOutboundRoute(from, to.address)
 	switch {
 	case from.forger.forgesResolver: // a guest poses as the VPC's DNS resolver
-		return nil, ResolverSourceLoss
+		return nil, loseAll(wanted, ResolverSourceLoss)
 	case to.kind == kindResolver:
 		return p.findResolverConnections(from, to, wanted)
 	case outboundRoute != nil: // a tier route diverts the packets from the gateway to its next hop
@@ -72,9 +106,9 @@ func (p *Policy) findConnections(from, to *endpoint, wanted traffic.Set) (found 
 	return p.findGatewayConnections(from, to, wanted)
 }
 
-// findGatewayConnections is findConnections without destination NAT. One end is a guest, and the other is an
+// findGatewayConnections is followPackets without destination NAT. One end is a guest, and the other is an
 // external address.
-func (p *Policy) findGatewayConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+func (p *Policy) findGatewayConnections(from, to *endpoint, wanted traffic.Set) (found []connection, lost losses) {
 	c := connection{from: from, to: to, headers: wanted}
 	remote := to.address
 	if from.kind == kindOutside {
@@ -84,28 +118,29 @@ func (p *Policy) findGatewayConnections(from, to *endpoint, wanted traffic.Set) 
 	f := iputil.FamilyOf(remote)
 	switch {
 	case len(p.gateways) == 0:
-		return nil, DescribeNoPath(remote)
+		return nil, loseAll(wanted, DescribeNoPath(remote))
 	case g == nil:
-		return nil, cmp.Or(p.explainBlocked(remote), fmt.Sprintf("no gateway has a route to %s", remote))
+		return nil, loseAll(wanted, cmp.Or(p.explainBlocked(remote), fmt.Sprintf("no gateway has a route to %s", remote)))
 	}
 
 	// Outbound packets pass only from the sources that the gateway lets out.
 	if from.kind == kindGuest {
-		return []connection{c.restrictSources(g.listAccepted(), f)}, g.explainOutboundLoss(from, f)
+		return []connection{c.restrictSources(g.listAccepted(), f)}, g.findOutboundLoss(from, wanted, f)
 	}
 
 	// Inbound packets reach only the private addresses that the gateway routes.
-	if lost := iputil.Subtract(to.dstAddrs.ofFamily(f), g.routed); !iputil.IsEmpty(lost) {
-		loss = fmt.Sprintf("gateway %s does not route %s; use a public address as the destination",
-			g.Gateway.Metadata.Name, to.dstAddrs.describeSubset(lost))
+	if unrouted := iputil.Subtract(to.dstAddrs.ofFamily(f), g.routed); !iputil.IsEmpty(unrouted) {
+		reason := fmt.Sprintf("gateway %s does not route %s; use a public address as the destination",
+			g.Gateway.Metadata.Name, to.dstAddrs.describeSubset(unrouted))
+		lost = losses{{reason, api.PacketSet{Traffic: wanted, To: unrouted}}}
 		c.to = &endpoint{acl: to.acl}
 		c.to.dstAddrs, c.destinations = to.dstAddrs.restrict(g.routed, f)
 	}
 
 	if route := p.findTierRoute(to.guest.tier, f); route != nil && g == p.public {
-		return route.listInboundLegs(c, to), cmp.Or(loss, route.loss)
+		return route.listInboundLegs(c, to), append(lost, loseAll(wanted, route.loss)...)
 	}
-	return []connection{c}, loss
+	return []connection{c}, lost
 }
 
 // explainBlocked returns "" unless an address leads to a gateway whose network blocks it.
@@ -117,14 +152,14 @@ func (p *Policy) explainBlocked(addr netip.Addr) string {
 	return model.DescribeBlocked(entry.Owner, entry.Prefix)
 }
 
-// explainOutboundLoss returns "" if all addresses of a family can send through the gateway.
-func (g *gateway) explainOutboundLoss(from *endpoint, f traffic.Family) string {
-	lost := iputil.Subtract(from.srcAddrs.ofFamily(f), g.outbound)
-	if iputil.IsEmpty(lost) {
-		return ""
+// findOutboundLoss returns nil if all addresses of a family can send through the gateway.
+func (g *gateway) findOutboundLoss(from *endpoint, wanted traffic.Set, f traffic.Family) losses {
+	refused := iputil.Subtract(from.srcAddrs.ofFamily(f), g.outbound)
+	if iputil.IsEmpty(refused) {
+		return nil
 	}
-	return fmt.Sprintf("gateway %s has no SNAT, floating IP or routed tier for %s",
-		g.Gateway.Metadata.Name, from.srcAddrs.describeSubset(lost))
+	return loseFrom(refused, wanted, fmt.Sprintf("gateway %s has no SNAT, floating IP or routed tier for %s",
+		g.Gateway.Metadata.Name, from.srcAddrs.describeSubset(refused)))
 }
 
 // restrictSources returns a copy of c that only some of its source addresses take.
@@ -135,8 +170,8 @@ func (c connection) restrictSources(sources *netipx.IPSet, f traffic.Family) con
 	return c
 }
 
-// findFrontendConnections is findConnections for a destination such as a floating IP or a load balancer.
-func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+// findFrontendConnections is followPackets for a destination such as a floating IP or a load balancer.
+func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set) (found []connection, lost losses) {
 	unserved := wanted // the headers that no target has taken so far
 	for _, t := range p.frontends[to.address].targets {
 		public := shiftPorts(t.headers, -t.offset).Intersect(wanted)
@@ -144,18 +179,18 @@ func (p *Policy) findFrontendConnections(from, to *endpoint, wanted traffic.Set)
 			continue
 		}
 
-		connections, reason := p.connectTarget(from, t, shiftPorts(public, t.offset))
+		connections, lostToTarget := p.connectTarget(from, t, shiftPorts(public, t.offset))
 		found = append(found, connections...)
-		loss = cmp.Or(loss, reason)
+		lost = append(lost, lostToTarget...)
 		if t.nextHopOf == nil { // a next hop is only on the way to a guest
 			unserved = unserved.Minus(public)
 		}
 	}
 
 	if !unserved.Empty() {
-		loss = describeUnserved(from, to, unserved)
+		lost = append(loseAll(unserved, describeUnserved(from, to, unserved)), lost...)
 	}
-	return found, loss
+	return found, lost
 }
 
 func describeUnserved(from, to *endpoint, headers traffic.Set) string {
@@ -166,16 +201,16 @@ func describeUnserved(from, to *endpoint, headers traffic.Set) string {
 //
 // If a tier route puts the firewall fw-1 before web-1, the frontend has a target for each of them. That for fw-1
 // has the route in nextHopOf, and that for web-1 has it in through.
-func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
+func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (found []connection, lost losses) {
 	// A tier route takes only packets that pass the gateway. A guest's call to a service is balanced before that.
 	passesGateway := from.kind == kindOutside || t.isFloating()
 	if t.nextHopOf != nil && !passesGateway {
-		return nil, ""
+		return nil, nil
 	}
 
-	found, loss = p.connectDirectly(from, t, headers)
+	found, lost = p.connectDirectly(from, t, headers)
 	if t.through == nil || !passesGateway || len(found) == 0 {
-		return found, loss
+		return found, lost
 	}
 
 	// A tier route splits the way into two legs. The next hop has a target of its own for the first leg, so this
@@ -183,33 +218,29 @@ func (p *Policy) connectTarget(from *endpoint, t *target, headers traffic.Set) (
 	c := found[0]
 	c.to = &endpoint{acl: c.to.acl, dstAddrs: newHostSpace(t.private)}
 
-	loss = cmp.Or(loss, t.through.loss)
+	public := shiftPorts(headers, -t.offset)
+	lost = append(lost, loseAll(public, t.through.loss)...)
 	usesGatewayAddress := from.kind == kindGuest && from.srcAddrs.addrs.Overlaps(p.public.shared)
 	if usesGatewayAddress {
-		loss = cmp.Or(loss, fmt.Sprintf("a guest without a floating IP calls %s from the gateway's address, "+
-			"and the router does not accept that source from the next hop of route %s", t.address, t.through.name))
+		reason := fmt.Sprintf("a guest without a floating IP calls %s from the gateway's address, "+
+			"and the router does not accept that source from the next hop of route %s", t.address, t.through.name)
+		lost = append(lost, loseFrom(iputil.Intersect(from.srcAddrs.addrs, p.public.shared), public, reason)...)
 	}
 
-	return t.through.listLegsFromNextHop(c), loss
+	return t.through.listLegsFromNextHop(c), lost
 }
 
 // connectDirectly is connectTarget without regard to tier routes.
-func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set) (found []connection, loss string) {
-	c := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String(), receiver: t.attachment}
+func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set) (found []connection, lost losses) {
+	c := connection{from: from, to: t.to, headers: headers, offset: t.offset, via: t.String(), receiver: t.attachment, private: t.private}
 	f := iputil.FamilyOf(t.address)
+	public := shiftPorts(headers, -t.offset)
 
-	// Rule out the calls that cannot get to the target. p.outside stands for all external clients at once.
-	switch {
-	case t.to == nil:
-		return nil, fmt.Sprintf("attachment %s is disabled", t.attachment)
-	case from.isOutsideAddress() && !p.serves(p.findGateway(from.address), t.address):
-		return nil, cmp.Or(p.explainBlocked(from.address), fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address))
-	case from == p.outside && p.serves(p.public, t.address) && !p.public.remote.Overlaps(from.srcAddrs.ofFamily(f)):
-		return nil, fmt.Sprintf("the blockedPrefixes of %s cover all clients of %s", model.NetworkID(p.public.Spec.Network), t.address)
+	if reason := p.explainUnreachableTarget(from, t); reason != "" {
+		return nil, loseAll(public, reason)
 	}
-
 	if from.kind == kindOutside {
-		return []connection{c}, ""
+		return []connection{c}, nil
 	}
 
 	// The client is a guest. It calls a floating IP in the first case, and a load balancer or port forward in the others.
@@ -219,24 +250,40 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 		c.to = &endpoint{acl: t.to.acl.hairpin, dstAddrs: t.to.dstAddrs}
 		// The packets of an untranslated source may arrive, but the replies bypass the NAT.
 		translated := iputil.Subtract(p.public.outbound, p.public.routed)
-		if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), translated); !iputil.IsEmpty(lost) {
-			loss = fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(lost))
+		if others := iputil.Subtract(from.srcAddrs.ofFamily(f), translated); !iputil.IsEmpty(others) {
+			reason := fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(others))
+			lost = loseFrom(others, public, reason)
 		}
-		return []connection{c}, loss
+		return []connection{c}, lost
 	case from.acl.stateless:
-		return nil, fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.guest.tier, t.resource.Kind, t.resource.Name)
+		reason := fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.guest.tier, t.resource.Kind, t.resource.Name)
+		return nil, loseAll(public, reason)
 	case from.guest.tier == t.tier && from.srcAddrs.addrs.Contains(t.private):
 		// No rule applies to a backend that is balanced to itself.
 		self := c.restrictSources(t.to.dstAddrs.addrs, f)
 		self.from = self.from.withoutRules()
 		self.to = self.to.withoutRules()
 		others := c.restrictSources(iputil.Subtract(from.srcAddrs.addrs, t.to.dstAddrs.addrs), f)
-		return []connection{self, others}, ""
+		return []connection{self, others}, nil
 	case from.guest.tier != t.tier && from.validSources != nil:
 		// On the way to another tier, the router drops spoofed sources.
-		return []connection{c.restrictSources(from.validSources, f)}, ""
+		return []connection{c.restrictSources(from.validSources, f)}, nil
 	}
-	return []connection{c}, ""
+	return []connection{c}, nil
+}
+
+// explainUnreachableTarget returns "" unless no call gets to a target. p.outside stands for all external clients at once.
+func (p *Policy) explainUnreachableTarget(from *endpoint, t *target) string {
+	f := iputil.FamilyOf(t.address)
+	switch {
+	case t.to == nil:
+		return fmt.Sprintf("attachment %s is disabled", t.attachment)
+	case from.isOutsideAddress() && !p.serves(p.findGateway(from.address), t.address):
+		return cmp.Or(p.explainBlocked(from.address), fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address))
+	case from == p.outside && p.serves(p.public, t.address) && !p.public.remote.Overlaps(from.srcAddrs.ofFamily(f)):
+		return fmt.Sprintf("the blockedPrefixes of %s cover all clients of %s", model.NetworkID(p.public.Spec.Network), t.address)
+	}
+	return ""
 }
 
 // findDeliveries returns all ways on which packets of one endpoint are delivered to the other: to its own addresses
@@ -265,24 +312,34 @@ func (p *Policy) findIndirectConnections(from, to *endpoint, wanted traffic.Set)
 }
 
 // verifyConnections checks an expectation for one pair of endpoints, and adds the violations to the verdict.
-func (p *Policy) verifyConnections(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
+func (p *Policy) verifyConnections(v *verdict, from, to *endpoint, wanted traffic.Set) {
 	// Allowed traffic must work on the way that the expectation names. Denied traffic must not arrive on any way.
 	var connections []connection
 	if v.Expect == model.Allow {
-		var loss string
-		connections, loss = p.findConnections(from, to, wanted)
-		v.Problem = cmp.Or(v.Problem, loss)
+		var lost losses
+		connections, lost = p.followPackets(from, to, wanted)
+		v.addLosses(from, to, lost)
 	} else {
 		connections = p.findDeliveries(from, to, wanted)
 	}
 
 	for _, c := range connections {
-		for _, found := range ev.findViolations(c.from, c.to, c.headers, v.Expect == model.Allow) {
+		violations := v.findViolations(c.from, c.to, c.headers)
+		for i := range violations {
+			found := &violations[i]
 			found.From = cmp.Or(found.From, c.sources.apiAddresses())
 			found.To = cmp.Or(found.To, c.destinations.apiAddresses())
 			found.Via = c.via
-			v.Violations = append(v.Violations, found)
+
+			// Describe the packets as the expectation names them: by the frontend, or by the guest behind it.
+			found.packets.Traffic = shiftPorts(found.packets.Traffic, -c.offset)
+			if to.address.IsValid() {
+				found.packets.To = to.dstAddrs.addrs
+			} else if c.private.IsValid() {
+				found.packets.To = newHostSpace(c.private).addrs
+			}
 		}
+		v.addViolations(violations)
 	}
 }
 

@@ -212,8 +212,14 @@
 // # The resolver
 //
 // A VPC's resolver is an endpoint only if a query names its address, and no rule applies on the way
-// there (resolver.go). A query that it forwards is not a packet of the guest, so it is in no path and
-// violates no expectation. Reach and Verify add a note, and Diff lists it as traffic to outside.
+// there (resolver.go). A query that it forwards is not a packet of the guest, so it is in no path, and Reach
+// adds a note. Verify and Diff treat it as traffic to outside.
+//
+// # Expectations
+//
+// Allowed traffic needs more than rules and a way: somebody who holds the destination (holder.go), the replies
+// of a handshake (reply.go), and any guest that DHCP announces as a router (announced_router.go).
+// [Policy.FindViolation] returns all packets that contradict an expectation, so that a gate can compare them (violation.go).
 //
 // # Recorded connections
 //

@@ -208,12 +208,17 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 	}
 
 	if found.loss != "" || len(out.endpoints) == 0 {
-		out.loss = "denied by VPC " + r.name
-		if !r.redacted {
-			out.loss += ": " + cmp.Or(found.loss, fmt.Sprintf("%s is not the address of a guest", addr))
-		}
+		out.loss = r.describeLoss(cmp.Or(found.loss, fmt.Sprintf("%s is not the address of a guest", addr)))
 	}
 	return out
+}
+
+// describeLoss says that packets are lost in the peer. It gives the reason only if the caller may view the peer.
+func (r *peer) describeLoss(reason string) string {
+	if r.redacted {
+		return "denied by VPC " + r.name
+	}
+	return fmt.Sprintf("denied by VPC %s: %s", r.name, reason)
 }
 
 // crossesPeering reports whether one endpoint is in a peer and the other in a tier of this VPC.
@@ -223,26 +228,26 @@ func crossesPeering(from, to *endpoint) bool {
 
 // verifyPeerPair adds the violations between two endpoints to a verdict, or sets its problem. At least one of
 // the endpoints is an address of a peer.
-func (p *Policy) verifyPeerPair(v *api.Verdict, ev *evaluator, from, to *endpoint, wanted traffic.Set) {
-	var loss string
+func (p *Policy) verifyPeerPair(v *verdict, from, to *endpoint, wanted traffic.Set) {
+	var lost losses
 	isBetweenGuests := crossesPeering(from, to) && p.frontends[to.address] == nil
 	if isBetweenGuests {
-		src, dst := ev.connect(from, to)
-		v.Violations = append(v.Violations, ev.findViolations(src, dst, wanted, v.Expect == model.Allow)...)
-		loss = p.explainPeeringLoss(from, to)
+		src, dst := v.ev.connect(from, to)
+		v.addViolations(v.findViolations(src, dst, wanted))
+		lost = p.findPeeringLoss(from, to, wanted)
 	} else {
-		loss = "a peering carries only traffic between the guests of its two VPCs"
+		lost = loseAll(wanted, "a peering carries only traffic between the guests of its two VPCs")
 	}
 
 	// Lost packets cannot violate an expectation of denied traffic.
 	if v.Expect == model.Allow {
-		v.Problem = cmp.Or(v.Problem, loss)
+		v.addLosses(from, to, lost)
 	}
 }
 
-// explainPeeringLoss takes an address of a peer and a local endpoint, in either order. It says for which local
-// addresses the peering carries no traffic, whatever the rules. It returns "" if there are none.
-func (p *Policy) explainPeeringLoss(from, to *endpoint) string {
+// findPeeringLoss takes an address of a peer and a local endpoint, in either order. It returns the packets of the local
+// addresses for which the peering carries no traffic, whatever the rules.
+func (p *Policy) findPeeringLoss(from, to *endpoint, wanted traffic.Set) losses {
 	var inPeer *endpoint
 	var local addrSpace
 	var carried *netipx.IPSet
@@ -259,9 +264,14 @@ func (p *Policy) explainPeeringLoss(from, to *endpoint) string {
 
 	lost := iputil.Subtract(local.ofFamily(iputil.FamilyOf(inPeer.address)), carried)
 	if iputil.IsEmpty(lost) {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("the peering with VPC %s does not carry traffic for %s", inPeer.peer.name, local.describeSubset(lost))
+
+	reason := fmt.Sprintf("the peering with VPC %s does not carry traffic for %s", inPeer.peer.name, local.describeSubset(lost))
+	if from.kind == kindPeer {
+		return losses{{reason, api.PacketSet{Traffic: wanted, To: lost}}}
+	}
+	return loseFrom(lost, wanted, reason)
 }
 
 // buildPeerPath is findPath for a pair that crosses a peering. It reports all classes of the peer as one endpoint.

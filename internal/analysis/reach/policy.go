@@ -89,13 +89,20 @@ type Policy struct {
 	hasResolver bool
 	forwarders  []netip.Addr // the DNS servers to which the resolver forwards queries
 
+	announcedRouters map[string][]announcedRouter // by tier
+
+	world model.View    // knows who holds an address; see WithHolders
 	focus *netipx.IPSet // the changed addresses that Verify concentrates on, or nil; see FocusOn
 }
 
 // New is a shortcut of NewWithPeers for tests. It finds the peers among the resources, and has no work limit.
 func New(vpc string, resources []*model.Resource) (*Policy, error) {
 	load := func(peer string) (*Policy, error) { return New(peer, resources) }
-	return NewWithPeers(context.Background(), vpc, resources, Peers{Load: load})
+	p, err := NewWithPeers(context.Background(), vpc, resources, Peers{Load: load})
+	if err != nil {
+		return nil, err
+	}
+	return p.WithHolders(model.NewGraph(resources...)), nil
 }
 
 // NewWithPeers builds the policy of a VPC. Of each peer, only the VPC and the Peering must be among the resources.
@@ -115,6 +122,8 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 		guests:     map[string]*guest{},
 		holders:    map[netip.Addr][]string{},
 		virtualIPs: map[string]*model.VirtualIPSpec{},
+
+		announcedRouters: map[string][]announcedRouter{},
 	}
 
 	// Keep the resources of this VPC, the global ones, and all Peerings: a peering has one half in each VPC.
@@ -122,6 +131,7 @@ func NewWithPeers(ctx context.Context, vpc string, resources []*model.Resource, 
 		return r.Metadata.VPC != vpc && !r.Kind.Global() && r.Kind != model.KindPeering
 	})
 	p.resources = model.NewGraph(relevant...)
+	p.world = p.resources
 
 	b := &policyBuilder{
 		policy:        p,
@@ -220,6 +230,7 @@ func (b *policyBuilder) addTiers() error {
 		tier.classes = []*endpoint{tier} // the tier itself is the class without security groups
 		b.policy.tiers = append(b.policy.tiers, tier)
 		b.tierPrefixes = append(b.tierPrefixes, spec.CIDRs...)
+		b.addAnnouncedRouters(name, spec)
 	}
 	b.policy.tierAddresses = iputil.SetOf(b.tierPrefixes)
 

@@ -125,6 +125,7 @@ func (p *Policy) listReachNotes(paths []api.ReachPath, from, to []*endpoint, wan
 	if note := p.describeForwarding(from, to, wanted); note != "" {
 		notes = append(notes, note)
 	}
+	notes = append(notes, p.describeAnnouncedRouters(from, to)...)
 	if len(p.gateways) == 0 && slices.ContainsFunc(slices.Concat(from, to), (*endpoint).isOutsideAddress) {
 		notes = append(notes, "the VPC has no gateway: to see only what the rules allow, use outside instead of an address")
 	}

@@ -1,11 +1,13 @@
 package reach
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
@@ -189,4 +191,81 @@ func TrafficWithReplies() traffic.Set {
 		}
 	}
 	return set
+}
+
+// The ports from which Linux opens connections by default; see ip_local_port_range in ip(7).
+const (
+	firstClientPort = 32768
+	lastClientPort  = 60999
+)
+
+// handshakeProtocols lists the protocols that deliver no data without a reply. UDP can be one-way, as for syslog.
+var handshakeProtocols = [...]uint8{traffic.TCP, traffic.SCTP}
+
+// listHandshakes returns the headers that open a connection of the handshakeProtocols.
+func listHandshakes() (headers traffic.Set) {
+	for _, protocol := range handshakeProtocols {
+		headers = headers.Union(traffic.Ports(protocol, 0, 65535))
+	}
+	return headers
+}
+
+// findUnanswered returns the wanted handshakes for which a stateless ACL drops the reply to some client port.
+// It evaluates the replies as packets of their own, so that it can name the rules.
+func (ev *evaluator) findUnanswered(from, to *endpoint, wanted traffic.Set) (found []violation) {
+	client := from.withOnlyStatelessRules()
+	server := to.withOnlyStatelessRules()
+	if client.acl == nil && server.acl == nil {
+		return nil
+	}
+	client.dstAddrs = from.srcAddrs
+	server.srcAddrs = to.dstAddrs
+
+	prod := ev.buildProduct(server, client)
+	for _, f := range prod.listFlows(func(o outcome) bool { return !o.isAllowed() }) {
+		requests := listRequestsOf(f.traffic).Intersect(wanted)
+		if requests.Empty() {
+			continue
+		}
+
+		found = append(found, violation{
+			Violation: api.Violation{
+				Traffic:   requests.Describe(prod.possibleTraffic()),
+				Protocols: api.Protocols{Set: requests},
+				From:      f.to.apiAddresses(),
+				To:        f.from.apiAddresses(),
+				Via:       to.via,
+				By:        listContradictions(server, client, f.value, true),
+				Reply:     true,
+			},
+			packets: api.PacketSet{
+				Traffic: requests,
+				From:    cmp.Or(f.to.ipSet(), from.srcAddrs.addrs),
+				To:      cmp.Or(f.from.ipSet(), to.dstAddrs.addrs),
+			},
+		})
+	}
+	return found
+}
+
+// listRequestsOf returns the handshakes that may be answered with one of the replies.
+func listRequestsOf(replies traffic.Set) (requests traffic.Set) {
+	for _, protocol := range handshakeProtocols {
+		toClients := replies.Intersect(traffic.Ports(protocol, firstClientPort, lastClientPort))
+		for _, f := range traffic.Families() {
+			if !toClients.Only(f).Empty() {
+				requests = requests.Union(traffic.Ports(protocol, 0, 65535).Only(f))
+			}
+		}
+	}
+	return requests
+}
+
+// withOnlyStatelessRules returns a copy of the endpoint with the rules that apply to replies.
+func (e *endpoint) withOnlyStatelessRules() *endpoint {
+	filtered := *e
+	if e.acl != nil && !e.acl.stateless {
+		filtered.acl = nil
+	}
+	return &filtered
 }

@@ -37,6 +37,8 @@ type resolution struct {
 	loss    string // why traffic is lost regardless of rules
 	problem string // why the endpoint is invalid
 	vacancy string // set for a security group without enabled members, about which any expectation holds
+
+	disabled *guest // set for the name of a disabled attachment, which has no endpoint
 }
 
 func (r resolution) listAll() []*endpoint { return slices.Concat(r.endpoints, r.irregular) }
@@ -77,7 +79,7 @@ func (p *Policy) resolveName(text string) resolution {
 	case g == nil || e.Kind == api.EndpointTier:
 		return resolution{problem: fmt.Sprintf("endpoint %q not found", text)}
 	case !g.IsEnabled():
-		return resolution{loss: "an attachment is disabled and cannot send or receive traffic"}
+		return resolution{loss: "an attachment is disabled and cannot send or receive traffic", disabled: g}
 	}
 	return splitIrregular(findEndpoint(p.attachments, e.Name))
 }
@@ -221,7 +223,7 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 	for _, name := range holders {
 		g := p.guests[name]
 		if !g.IsEnabled() {
-			r.loss = fmt.Sprintf("attachment %s is disabled and cannot send or receive traffic", name)
+			r.loss = describeDisabled(name)
 			continue
 		}
 

@@ -16,7 +16,8 @@ import (
 
 // This file models the DNS resolver of a VPC. Guests reach it on a link of its own, whatever their rules say.
 // If the resolver forwards queries, even a tier that denies all egress can thus get data to an outside server.
-// Reach and Verify mention that in a note (describeForwarding), and Diff as a change (listNewForwarding).
+// Reach mentions that in a note (describeForwarding), Verify as a violation (verifyForwarding), and Diff as
+// a change (listNewForwarding).
 
 // The reasons why a packet from or to the link of a VPC's resolver is lost.
 const (
@@ -40,25 +41,26 @@ func (p *Policy) listResolverPrefixes() []netip.Prefix {
 }
 
 // findResolverConnections returns the wanted packets that reach an address on the resolver's link: DNS queries
-// from an address of the guest's own tier. No rule applies to them. If other packets are wanted, loss says why they are lost.
-func (p *Policy) findResolverConnections(from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+// from an address of the guest's own tier. No rule applies to them. All other wanted packets are lost.
+func (p *Policy) findResolverConnections(from, to *endpoint, wanted traffic.Set) (found []connection, lost losses) {
 	switch {
 	case !slices.Contains(model.ResolverAddresses(), to.address):
-		return nil, ResolverAddressLoss
+		return nil, loseAll(wanted, ResolverAddressLoss)
 	case from.kind != kindGuest:
-		return nil, ResolverClientLoss
+		return nil, loseAll(wanted, ResolverClientLoss)
 	}
 
 	f := iputil.FamilyOf(to.address)
 	own := iputil.SetOf(findEndpoint(p.tiers, from.guest.tier).dstAddrs.prefixes)
-	if !wanted.Minus(DNSTraffic()).Empty() {
-		loss = ResolverTrafficLoss
-	} else if !iputil.IsEmpty(iputil.Subtract(from.srcAddrs.ofFamily(f), own)) {
-		loss = ResolverClientLoss
+	if others := wanted.Minus(DNSTraffic()); !others.Empty() {
+		lost = loseAll(others, ResolverTrafficLoss)
+	}
+	if foreign := iputil.Subtract(from.srcAddrs.ofFamily(f), own); !iputil.IsEmpty(foreign) {
+		lost = append(lost, loseFrom(foreign, wanted, ResolverClientLoss)...)
 	}
 
 	c := connection{from: from.withoutRules(), to: to, headers: wanted.Intersect(DNSTraffic()), via: api.ViaResolver}
-	return []connection{c.restrictSources(own, f)}, loss
+	return []connection{c.restrictSources(own, f)}, lost
 }
 
 // DNSForwarding returns where the VPC's resolver sends the queries for other names. It returns false if it does not.
@@ -81,6 +83,50 @@ func (p *Policy) describeForwarding(from, to []*endpoint, wanted traffic.Set) st
 		return forwarding.String()
 	}
 	return ""
+}
+
+// verifyForwarding adds the forwarded queries of some sources to the verdict on an expectation of denied traffic.
+func (p *Policy) verifyForwarding(v *verdict, from []*endpoint, wanted traffic.Set) {
+	var servers []netip.Addr
+	var queries traffic.Set
+	for _, server := range p.forwarders {
+		headers := wanted.Intersect(DNSTraffic()).Only(iputil.FamilyOf(server))
+		isDestination := v.To == string(api.EndpointOutside) || v.To == server.String()
+		if isDestination && !headers.Empty() {
+			servers = append(servers, server)
+			queries = queries.Union(headers)
+		}
+	}
+	if len(servers) == 0 {
+		return
+	}
+
+	to := newHostSpace(servers...)
+	for _, src := range from {
+		if src.kind != kindGuest {
+			continue
+		}
+		own := iputil.SetOf(findEndpoint(p.tiers, src.guest.tier).dstAddrs.prefixes)
+		clients := iputil.Intersect(src.srcAddrs.addrs, own)
+		if iputil.IsEmpty(clients) {
+			continue
+		}
+
+		// A query over IPv6 is also forwarded to an IPv4 server, so this block must not be split by family.
+		if v.exact != nil {
+			v.exact.blocks = append(v.exact.blocks, api.PacketSet{Traffic: queries, From: clients, To: to.addrs})
+			continue
+		}
+		v.Violations = append(v.Violations, api.Violation{
+			Traffic:    queries.Describe(commonFamilies(p.outside, &endpoint{dstAddrs: to})),
+			Protocols:  api.Protocols{Set: queries},
+			To:         &api.Addresses{In: iputil.HostPrefixes(servers)},
+			Via:        api.ViaResolver,
+			By:         []api.Decision{},
+			Forger:     src.forger.name,
+			FromGroups: src.label.Groups,
+		})
+	}
 }
 
 // listNewForwarding returns a change for each tier of p whose queries reach a server that they do not reach in

@@ -1,7 +1,6 @@
 package reach
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -272,36 +271,37 @@ func (p *Policy) findOutboundRoute(from *endpoint, to netip.Addr) *tierRoute {
 	return route
 }
 
-// findDivertedConnections is findConnections for the packets that findOutboundRoute has a route for.
-func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, wanted traffic.Set) (found []connection, loss string) {
+// findDivertedConnections is followPackets for the packets that findOutboundRoute has a route for.
+func (p *Policy) findDivertedConnections(route *tierRoute, from, to *endpoint, wanted traffic.Set) (found []connection, lost losses) {
 	diverted := wanted // the headers that the route takes
 
 	// The guest's switch balances the calls to a service, so the router never sees the public address.
 	if front := p.frontends[to.address]; front != nil {
-		found, loss = p.findFrontendConnections(from, to, wanted.Intersect(front.balanced))
+		found, lost = p.findFrontendConnections(from, to, wanted.Intersect(front.balanced))
 		diverted = wanted.Minus(front.balanced)
 		if !diverted.Empty() && !front.isAssignedFloatingIP() { // the packets are lost, even if the next hop gets them
-			loss = describeUnserved(from, to, diverted)
+			lost = append(loseAll(diverted, describeUnserved(from, to, diverted)), lost...)
 		}
 	}
 	if diverted.Empty() {
-		return found, loss
+		return found, lost
 	}
 
-	loss = cmp.Or(loss, route.loss)
+	lost = append(lost, loseAll(diverted, route.loss)...)
 	if len(route.hops) == 0 {
-		return found, loss
+		return found, lost
 	}
 
 	f := iputil.FamilyOf(to.address)
 	accepted := route.sources[from.guest.tier]
-	if lost := iputil.Subtract(from.srcAddrs.ofFamily(f), accepted); !iputil.IsEmpty(lost) {
-		loss = cmp.Or(loss, fmt.Sprintf("route %s drops the packets from %s, which are not addresses of tier %s",
-			route.name, from.srcAddrs.describeSubset(lost), from.guest.tier))
+	if refused := iputil.Subtract(from.srcAddrs.ofFamily(f), accepted); !iputil.IsEmpty(refused) {
+		reason := fmt.Sprintf("route %s drops the packets from %s, which are not addresses of tier %s",
+			route.name, from.srcAddrs.describeSubset(refused), from.guest.tier)
+		lost = append(lost, loseFrom(refused, diverted, reason)...)
 	}
 
 	c := connection{from: from, to: to, headers: diverted}.restrictSources(accepted, f)
-	return append(found, route.listLegsToNextHop(c)...), loss
+	return append(found, route.listLegsToNextHop(c)...), lost
 }
 
 // listLegsToNextHop returns c once for each next hop, with the rules of that next hop as the destination.

@@ -64,7 +64,8 @@ func TestVerifyExplainsFailures(t *testing.T) {
 			"tcp 22 from 10.0.1.0/25 is allowed by web/egress default (spec.yaml:20), app/rule 20 (spec.yaml:31); " +
 				"tcp 8080 is allowed by web/egress default (spec.yaml:20), app/rule 10 (spec.yaml:29)"},
 		{"tiers", "10.0.1.200", "app", "tcp 22", "deny", ""},
-		{"tiers", "10.0.1.100", "10.0.2.9", "tcp 22", "allow", ""},
+		{"tiers", "10.0.1.100", "app", "tcp 22", "allow", ""},
+		{"tiers", "10.0.1.100", "10.0.2.9", "tcp 22", "allow", "no guest has the address 10.0.2.9"},
 		{"tiers", "10.0.1.100", "10.0.2.255", "tcp 22", "allow", "10.0.2.255 is the broadcast address of 10.0.2.0/24, so no guest has it"},
 		{"tiers", "app", "outside", "udp", "allow", "udp is blocked by app/egress default (spec.yaml:33)"},
 		{"tiers", "outside", "web", "tcp 443", "allow", ""},
@@ -72,7 +73,7 @@ func TestVerifyExplainsFailures(t *testing.T) {
 		{"tiers", "192.0.2.1", "web", "tcp 443", "deny", ""},
 		{"tiers", "192.0.2.1", "198.51.100.1", "tcp 443", "allow", "both endpoints are outside the VPC, so no ACL applies"},
 		{"tiers", "web", "10.0.1.7", "all", "deny", "both endpoints are in tier web, and ACLs do not filter traffic within a tier"},
-		{"tiers", "web", "10.0.1.7", "all", "allow", ""},
+		{"tiers", "10.0.1.7", "web", "all", "allow", ""},
 		{"tiers", "2001:db8::1", "web", "all", "allow", "the endpoints have no address family in common for this traffic"},
 		{"tiers", "2001:db8::1", "web", "all", "deny", ""},
 		{"tiers", "gone", "web", "all", "deny", `endpoint "gone" not found`},

@@ -1,0 +1,79 @@
+package reach
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+)
+
+// This file finds out whether anybody holds an address. The other files treat a free address of a tier like that of
+// a guest without security groups, because such a guest may take it at any time. That is right for denied traffic.
+// But an expectation of allowed traffic to the address of a deleted load balancer must fail.
+
+// WithHolders returns a copy of the policy that looks up the holders of addresses in a view. Verify needs that if the
+// policy lacks the ordinary attachments, or the other VPCs on its external networks.
+func (p *Policy) WithHolders(v model.View) *Policy {
+	complete := *p
+	complete.world = v
+	return &complete
+}
+
+// explainUnheld says why nobody can answer for a destination, or returns "". It can tell only for the addresses that
+// ovn-vpc allocates: those of a tier of this VPC or of a peer, and those in the pools of an external network.
+func (p *Policy) explainUnheld(addr netip.Addr) string {
+	if p.frontends[addr] != nil {
+		return "" // findConnections checks its targets
+	}
+
+	entry, _ := p.table.Lookup(addr)
+	switch entry.Type {
+	case model.RouteTier:
+		return p.explainUnheldInTier(p.world, addr)
+
+	case model.RoutePeer:
+		remote := p.findPeeringWith(model.PeerOf(entry.Owner)).load().peer
+		if remote.policy == nil {
+			return "" // resolveAddress reports that
+		}
+		// As for the peer's policy, a precondition would guarantee nothing.
+		if reason := remote.policy.explainUnheldInTier(model.WithoutPreconditions(p.world), addr); reason != "" {
+			return remote.describeLoss(reason)
+		}
+
+	case model.RouteExternalNetwork, model.RouteGateway, model.RouteBlocked: // a tier route also takes blocked addresses
+		if model.IsFreePoolAddress(p.world, p.vpc, addr) {
+			return fmt.Sprintf("no VPC has %s, which is in the pools of an external network", addr)
+		}
+	}
+	return ""
+}
+
+// explainUnheldInTier is explainUnheld for the tiers of p. It returns "" for other addresses.
+func (p *Policy) explainUnheldInTier(v model.View, addr netip.Addr) string {
+	entry, _ := p.table.Lookup(addr)
+	if entry.Type != model.RouteTier {
+		return ""
+	}
+
+	if owner := model.FindAddressOwner(v, entry.Owner.ID(), addr); owner != nil {
+		switch spec := owner.Spec.(type) {
+		case *model.AttachmentSpec:
+			if !spec.IsEnabled() {
+				return describeDisabled(owner.Metadata.Name)
+			}
+			return ""
+		case *model.VirtualIPSpec:
+			return "" // resolveHolders checks its attachments
+		}
+	}
+
+	if len(p.table.Holders(addr)) > 0 { // the address is in the allowedAddresses of a guest
+		return ""
+	}
+	return fmt.Sprintf("no guest has the address %s", addr)
+}
+
+func describeDisabled(attachment string) string {
+	return fmt.Sprintf("attachment %s is disabled and cannot send or receive traffic", attachment)
+}

@@ -1,0 +1,62 @@
+package oracle
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// This file has the parts of an expectation that go beyond the way of its first packet.
+
+// LacksHolder reports whether an address is in a tier of the VPC or of a peer, and no enabled guest has it.
+// The network must have been built without Options.AssumeGuests.
+func (v *VPC) LacksHolder(a netip.Addr) bool {
+	if e, _ := v.lookUp(a); e.peer != nil {
+		v = e.peer
+	}
+	if v.FindTier(a) == nil || v.IsFrontend(a) {
+		return false
+	}
+	return !slices.ContainsFunc(v.listUsers(a), func(g *Guest) bool { return g.Enabled })
+}
+
+// LosesHandshake reports whether a stateless ACL drops the reply to a TCP or SCTP packet on one of its regular paths.
+// The generated rules treat all usual client ports alike.
+func (a Answer) LosesHandshake(p Packet) bool {
+	reply, hasReply := p.Reply()
+	if !hasReply || p.Header.Protocol != traffic.TCP && p.Header.Protocol != traffic.SCTP {
+		return false
+	}
+
+	drops := func(g *Guest, direction model.Direction, reply Packet) bool {
+		return g != nil && g.Tier.ACL.Stateless && g.Tier.Decide(direction, reply).Action != model.Allow
+	}
+	for _, path := range a.Regular {
+		if !path.Routed || path.ToResolver {
+			continue
+		}
+
+		// The server sees the addresses after NAT, and the client those before.
+		translated, _ := path.Packet.Reply()
+		if drops(path.Receiver, model.Egress, translated) || drops(path.Sender, model.Ingress, reply) {
+			return true
+		}
+		if path.Diversion == DivertedInbound && path.Arrives() && (Answer{Regular: path.Forward()}).LosesHandshake(path.Packet) {
+			return true
+		}
+	}
+	return false
+}
+
+// MaySendQuery reports whether a packet is a DNS query that a guest of the VPC can send from an address of its own tier.
+// The resolver would forward such a query, whatever the rules.
+func (v *VPC) MaySendQuery(p Packet) Bound {
+	if !matchesPort("udp", dnsPort, p.Header) && !matchesPort("tcp", dnsPort, p.Header) {
+		return Bound{}
+	}
+
+	resolver := findInFamily(Resolvers, p.Src)
+	return v.Ask(NewPacket(p.Src, resolver, p.Header)).BreaksDeny()
+}

@@ -11,8 +11,10 @@ import (
 const verifyLong = `Check that the ACLs and security groups satisfy all Expectation resources.
 
 For each expectation that does not hold, the output shows the violating traffic
-and the rules that match it. Expectations apply to the first packet of a
-connection. A tier includes its free addresses, which no security group filters.
+and the rules that match it. Denied traffic includes the DNS queries that the
+VPC forwards. Allowed traffic needs a holder of its destination address, and for
+TCP and SCTP the replies. A tier includes its free addresses, which no security
+group filters.
 
 Without -f, the command also compares OVN's rows with the specs. An expectation
 cannot be verified if drift or unmanaged rows can affect its traffic, or if

@@ -19,6 +19,7 @@ func (s *Server) addTraceRoute(routes *router) {
 		summary: "Trace a packet and show the rules that match it",
 		description: "An endpoint is an attachment, a tier, a virtual IP, an IP address or outside. " +
 			"A path in a peer that the caller may not view shows only whether the peer allows the packet. " +
+			"A path to a public address of another VPC goes on in that VPC, or has the outcome unknown if the caller may not view it. " +
 			"Use attachment/NAME, tier/NAME or virtualip/NAME if a name is ambiguous. Traffic has the form tcp/443 and defaults to ping. " +
 			"A caller who may view all VPCs can omit the VPC if there is only one, or if only one has the traced address.",
 		body:      map[string]*huma.Schema{jsonType: body},

@@ -79,3 +79,47 @@ func TestTraceHidesThePeerFromTenants(t *testing.T) {
 	f.nbctl("lsp-del", "blue/secret-1")
 	require.NotContains(t, trace("viewer", "vm", "10.1.1.11", "tcp/22").requireStatus(422).text, "secret")
 }
+
+func TestTraceNamesNothingOfAHiddenNeighbor(t *testing.T) {
+	f := newTenancy(t)
+	f.requestAs("root", "PUT", redPath, vpcDocument("red", "")).requireStatus(200)
+	f.requestAs("root", "PATCH", redPath+"/tiers/a", `{"spec": {"acl": "default-allow"}}`).requireStatus(200)
+	for _, resource := range [][2]string{
+		{"externalnetworks/public", `"physicalNetwork": "p", "cidrs": ["203.0.113.0/24"], "chassis": ["a"]`},
+		{"vpcs/red/attachments/vm", `"tier": "a"`},
+		{"vpcs/red/gateways/out", `"network": "public"`},
+		{"vpcs/blue", `"cidrs": ["10.1.0.0/16"]`},
+		{"vpcs/blue/acls/secret", `"rules": [{"protocol": "tcp", "ports": [22]}]`},
+		{"vpcs/blue/tiers/secret", `"cidrs": ["10.1.1.0/24"], "acl": "secret"`},
+		{"vpcs/blue/gateways/secret", `"network": "public"`},
+		{"vpcs/blue/attachments/secret", `"tier": "secret"`},
+		{"vpcs/blue/floatingips/secret", `"address": "203.0.113.50", "attachment": "secret"`},
+	} {
+		f.requestAs("root", "PUT", "/v1/"+resource[0], `{"spec": {`+resource[1]+`}}`).requireStatus(201)
+	}
+	trace := func(caller, traffic string) (report api.TraceReport, text string) {
+		body := fmt.Sprintf(`{"vpc": "red", "from": "vm", "to": "203.0.113.50", "traffic": %q}`, traffic)
+		r := f.requestAs(caller, "POST", "/v1/trace", body).requireStatus(200)
+		r.decodeInto(&report)
+		return report, r.text
+	}
+
+	for traffic, reachable := range map[string]bool{"tcp/22": true, "tcp/23": false} {
+		report, text := trace("root", traffic)
+		require.Equal(t, reachable, report.Reachable)
+		require.False(t, report.Unknown)
+		require.Contains(t, text, `"acl": "secret"`)
+
+		report, text = trace("viewer", traffic)
+		require.False(t, report.Reachable)
+		require.True(t, report.Unknown)
+		require.Equal(t, api.OutcomeUnknown, report.Paths[0].Outcome)
+		require.NotRegexp(t, `blue|secret|10\.1\.1\.`, text)
+	}
+
+	// Not even the neighbor's drift shows.
+	_, before := trace("viewer", "tcp/22")
+	f.nbctl("lsp-del", "blue/secret")
+	_, after := trace("viewer", "tcp/22")
+	require.Equal(t, before, after)
+}

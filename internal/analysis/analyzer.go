@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"context"
+	"net/netip"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
@@ -19,6 +20,8 @@ type Source interface {
 	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, diag.Diagnostics, error)
 	// Get returns stored resources with their status.
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
+	// FindNeighbor is model.FindNeighbor for the stored resources of all VPCs.
+	FindNeighbor(ctx context.Context, exit *model.Resource, destination netip.Addr) (model.Neighbor, error)
 	// ReadOptionalHealth returns the zero Snapshot if the southbound database is not available.
 	ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot
 	// ReadOptionalFlows returns the logical flows of the named switches that have one of the stage
@@ -41,7 +44,7 @@ type Analyzer struct {
 	Source Source
 	NB     nbdb.Database
 	Owner  string // the installation's name, with which its rows are labeled
-	// CanView reports whether results may name the resources of a peer VPC. nil allows that for all peers.
+	// CanView reports whether results may name the resources of another VPC. nil allows that for all VPCs.
 	CanView func(vpc string) bool
 	// CheckSouthbound checks that the southbound database reflects all changes that were committed
 	// before the call. It is nil if there is no southbound database.

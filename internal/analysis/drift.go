@@ -3,6 +3,7 @@ package analysis
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -121,17 +122,45 @@ func (a *Analyzer) findTraceDrift(ctx context.Context, g *model.Graph, r *api.Tr
 		}
 	}
 
-	all, err := a.readDrift(ctx, append(remoteScopes, r.VPC))
+	scopes := append(slices.Clone(remoteScopes), r.VPC)
+	crossed := listCrossedNetworks(g, r)
+	if len(crossed) > 0 {
+		scopes = append(scopes, model.SharedScope)
+	}
+	all, err := a.readDrift(ctx, scopes)
 	if err != nil {
 		return nil, err
 	}
-	return a.selectDrift(all, g, r.VPC, remoteScopes), nil
+
+	found := a.selectDrift(all, g, r.VPC, remoteScopes)
+	for _, f := range selectNetworkDrift(all[model.SharedScope], crossed) {
+		if !slices.ContainsFunc(found, func(other api.DriftFinding) bool { return other.Resource == f.Resource }) {
+			found = append(found, f)
+		}
+	}
+	return found, nil
+}
+
+// listCrossedNetworks returns the external networks that may lie between the two VPCs of a trace to a model.Neighbor.
+// It returns nil for any other trace.
+func listCrossedNetworks(g *model.Graph, r *api.TraceReport) []*model.Resource {
+	i := slices.IndexFunc(r.Paths, func(p api.TracePath) bool { return p.To.VPC != "" })
+	if i < 0 {
+		return nil
+	}
+
+	destination, _ := netip.ParseAddr(r.Paths[i].To.Address) // the zero address has no route
+	entry, routed := model.RoutingTableOf(g, r.VPC).Lookup(destination)
+	if !routed || entry.Owner.Kind != model.KindGateway {
+		return nil
+	}
+	return model.SortUnique(append(model.ListNetworks(g, r.VPC), model.ListNeighborNetworks(g, entry.Owner, destination)...))
 }
 
 // scopeOfEndpoint returns the scope whose rows lead to an endpoint of a trace in a VPC.
 func scopeOfEndpoint(end api.TraceEndpoint, vpc string) string {
 	switch {
-	case end.VPC != "": // in a peer
+	case end.VPC != "": // in a peer or a neighbor
 		return end.VPC
 	case end.Tier != "", end.Resource == api.ResolverResource:
 		return vpc

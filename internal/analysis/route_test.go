@@ -55,7 +55,9 @@ func TestTraceAndVerifyFollowRoutes(t *testing.T) {
 			}
 		}
 		assert.Regexp(t, c.hops, strings.Join(hops, " "), query)
-		assert.Equal(t, c.passes, traced.Reachable, query)
+		assert.Equal(t, c.passes, traced.Paths[0].Passes, query)
+		losesReplies := c.from == "172.16.66.5" // to the blackhole
+		assert.Equal(t, c.passes && !losesReplies, traced.Reachable, query)
 		verified, err := offlineAnalyzer().Verify(t.Context(), set, "")
 		require.NoError(t, err)
 		assert.Equal(t, c.passes, verified.Expectations[0].Holds, query)

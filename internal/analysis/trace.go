@@ -176,9 +176,12 @@ func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc strin
 	}
 
 	in := trace.Input{VPC: vpc, Graph: g, CanView: a.CanView}
-	in.LoadPeer = func(peer string) (trace.Input, error) {
-		remote, _, err := a.readTraceInput(ctx, set, peer)
+	in.LoadVPC = func(other string) (trace.Input, error) {
+		remote, _, err := a.readTraceInput(ctx, set, other)
 		return remote, err
+	}
+	in.FindNeighbor = func(exit *model.Resource, destination netip.Addr) (model.Neighbor, error) {
+		return a.findNeighbor(ctx, set, g, exit, destination)
 	}
 
 	if set != nil {
@@ -200,6 +203,28 @@ func (a *Analyzer) readTraceInput(ctx context.Context, set *model.Set, vpc strin
 	in.Stored = stored
 	in.Health = a.Source.ReadOptionalHealth(ctx, health.NewVPCQuery(stored, vpc))
 	return in, warnings, nil
+}
+
+// findNeighbor is model.FindNeighbor for the state after applying the set, which may be nil. g is the result of
+// Source.Preview for that set, so it may lack the VPCs that the set does not change.
+func (a *Analyzer) findNeighbor(
+	ctx context.Context, set *model.Set, g *model.Graph, exit *model.Resource, destination netip.Addr,
+) (model.Neighbor, error) {
+	if len(model.ListNeighborNetworks(g, exit, destination)) == 0 {
+		return model.Neighbor{}, nil
+	}
+	if found := model.FindNeighbor(g, exit, destination); found != (model.Neighbor{}) {
+		return found, nil
+	}
+
+	stored, err := a.Source.FindNeighbor(ctx, exit, destination)
+	if err != nil {
+		return model.Neighbor{}, err
+	}
+	if set != nil && slices.Contains(set.VPCs(), stored.VPC) {
+		return model.Neighbor{}, nil // the set releases the address
+	}
+	return stored, nil
 }
 
 // readStored returns the stored state of a VPC that a set is about to change.

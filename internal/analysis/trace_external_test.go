@@ -68,6 +68,7 @@ func TestTraceFollowsNAT(t *testing.T) {
 	f.nbctl("acl-add", "external.public", "to-lport", "2000", "ip4.src == $other_tenant", "drop")
 	a := f.Analyzer()
 	a.Source = placedSource{Source: a.Source}
+	a.CanView = func(vpc string) bool { return vpc == "v" }
 	for query, want := range map[string][]string{
 		"192.0.2.7 203.0.113.50 tcp/80": {
 			`^delivered.*@out translated LoadBalancer www: destination 203.0.113.50:80 to 10.0.1.11:8080; router v@out .*tier a@a1 allow`,
@@ -84,8 +85,8 @@ func TestTraceFollowsNAT(t *testing.T) {
 		"a2 203.0.113.50 udp/53":        {`^dropped; tier a@a2 deny a/rule 1 dropped before`, `^dropped; tier a@a2 deny a/rule 1 dropped before`},
 		"a1 203.0.113.50 udp/53":        {`^delivered.*a backend can always reach itself$`, `^dropped.*tier a@a1 deny a/rule 1$`},
 		"tier/a 203.0.113.99 tcp/80": {
-			`^forwarded.*router v@a1 .*@out translated Gateway out: source 10.0.1.11 to 203.0.113.10`,
-			`^forwarded.*@a2 translated FloatingIP f: source 10.0.1.12 to 203.0.113.21`},
+			`^unknown.*router v@a1 .*@out translated Gateway out: source 10.0.1.11 to 203.0.113.10`,
+			`^unknown.*@a2 translated FloatingIP f: source 10.0.1.12 to 203.0.113.21`},
 	} {
 		words := strings.Fields(query)
 		r, err := a.Trace(f.ctx, api.TraceQuery{VPC: "v", From: words[0], To: words[1], Traffic: words[2]})

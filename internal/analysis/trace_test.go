@@ -142,7 +142,7 @@ func TestTraceReportsHops(t *testing.T) {
 			reachable := true
 			for _, p := range r.Paths {
 				got = append(got, formatPath(p))
-				reachable = reachable && p.Passes
+				reachable = reachable && p.IsReachable()
 			}
 			require.Equal(t, want, got)
 			require.Equal(t, reachable, r.Reachable)

@@ -50,7 +50,7 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, api.EndpointTier, api.EndpointAttachment, api.EndpointOutside, api.EndpointAddress, api.EndpointPeer, api.EndpointGroup)
 	addEnum(m, api.OperationApply, api.OperationEdit, api.OperationDelete, api.OperationRollback, api.OperationExpiry)
 	addEnum(m, api.OutcomeDelivered, api.OutcomeForwarded, api.OutcomeAnswered, api.OutcomeDropped, api.OutcomeRejected,
-		api.OutcomeNoRoute, api.OutcomeNoHost)
+		api.OutcomeNoRoute, api.OutcomeNoHost, api.OutcomeUnknown)
 	return m
 })
 

@@ -26,7 +26,8 @@ type TraceReport struct {
 	Traffic     string           `json:"traffic" doc:"Protocols and ports, such as 'tcp 80, 443; icmp echo'."`
 	Protocols   Protocols        `json:"protocols" doc:"The same traffic as lists of protocols and port ranges."`
 	Planned     bool             `json:"planned" doc:"True if the query included documents."`
-	Reachable   bool             `json:"reachable" doc:"True if all packets pass."`
+	Reachable   bool             `json:"reachable" doc:"True if all packets pass, and so do the replies that they require."`
+	Unknown     bool             `json:"unknown,omitempty" doc:"True if a packet goes on to a VPC that the caller may not view. It may arrive, although reachable is false."`
 	Paths       []TracePath      `json:"paths" doc:"One path for each set of packets that match the same rules."`
 	Drift       []DriftFinding   `json:"drift,omitempty" doc:"Drift and unmanaged rows that can affect the result."`
 	Notes       []string         `json:"notes,omitempty" doc:"Remarks on the result."`
@@ -58,7 +59,7 @@ func (r *TraceReport) Locate(set *model.Set) {
 type TracePath struct {
 	From      TraceEndpoint  `json:"from" doc:"Source of the traffic."`
 	To        TraceEndpoint  `json:"to" doc:"Destination of the traffic."`
-	Target    *TraceEndpoint `json:"target,omitempty" doc:"The attachment behind the destination, if that is translated, or the next hop, if a Route with tiers takes the packet."`
+	Target    *TraceEndpoint `json:"target,omitempty" doc:"The attachment behind the destination, if that is translated, or the next hop, if a Route with tiers or a route from DHCP takes the packet."`
 	Packet    string         `json:"packet" doc:"Protocol and port of the traced packet."`
 	Protocols Protocols      `json:"protocols" doc:"Protocol and port of the packets that the path represents, as they are sent."`
 	Passes    bool           `json:"passes" doc:"Whether the packet arrives. Also true if the ACLs allow a packet to outside."`
@@ -70,7 +71,16 @@ type TracePath struct {
 	OVN       *OVNVerdict    `json:"ovn,omitempty" local:"true" doc:"Result of ovn-trace. Absent unless the result was cross-checked."`
 }
 
-// IsForwardedToNextHop reports whether the packet arrives at the next hop of a tier route, which is the Target.
+// IsReachable reports whether the packet passes, and so does its reply if that is required.
+func (p *TracePath) IsReachable() bool {
+	if p.Reply != nil && p.Reply.Required {
+		return p.Passes && p.Reply.Passes
+	}
+	return p.Passes
+}
+
+// IsForwardedToNextHop reports whether the packet arrives at the next hop of a tier route or of a route from DHCP.
+// That next hop is the Target.
 func (p *TracePath) IsForwardedToNextHop() bool {
 	return p.Outcome == OutcomeForwarded && p.Target != nil
 }
@@ -89,12 +99,13 @@ type Outcome string
 // The outcomes.
 const (
 	OutcomeDelivered Outcome = "delivered"
-	OutcomeForwarded Outcome = "forwarded" // to an external network, or to the next hop of a tier route
+	OutcomeForwarded Outcome = "forwarded" // to an external network, or to a next hop
 	OutcomeAnswered  Outcome = "answered"  // the router itself replies
 	OutcomeDropped   Outcome = "dropped"
 	OutcomeRejected  Outcome = "rejected" // with a TCP reset or ICMP unreachable
 	OutcomeNoRoute   Outcome = "no-route"
 	OutcomeNoHost    Outcome = "no-host" // no port has the destination address
+	OutcomeUnknown   Outcome = "unknown" // the packet goes on to a VPC that the caller may not view
 )
 
 // ResolverResource is TraceEndpoint.Resource for the VPC's resolver.
@@ -102,7 +113,7 @@ const ResolverResource = "resolver"
 
 // TraceEndpoint is the source or destination of a packet.
 type TraceEndpoint struct {
-	VPC        string `json:"vpc,omitempty" doc:"Set if the endpoint is in a peer."`
+	VPC        string `json:"vpc,omitempty" doc:"Set if the endpoint is in another VPC."`
 	Attachment string `json:"attachment,omitempty" doc:"Attachment that has the address, if any."`
 	Tier       string `json:"tier,omitempty" doc:"Tier of the address. Absent for outside."`
 	Resource   string `json:"resource,omitempty" doc:"Owner of a virtual or public address, such as LoadBalancer www, or resolver for the VPC's resolver."`
@@ -114,7 +125,7 @@ type TraceEndpoint struct {
 
 // TraceHop is a tier boundary, an attachment's security groups, or a router, gateway or translation on a packet's path.
 type TraceHop struct {
-	VPC         string       `json:"vpc,omitempty" doc:"Set if the hop is in a peer."`
+	VPC         string       `json:"vpc,omitempty" doc:"Set if the hop is in another VPC."`
 	Location    string       `json:"location" doc:"Such as tier web, attachment web-1, router shop or gateway internet."`
 	Chassis     string       `json:"chassis,omitempty" doc:"Chassis on which this happens, if known."`
 	Verdict     string       `json:"verdict" doc:"One of allow, deny, reject, routed and translated, or an outcome."`
@@ -135,8 +146,9 @@ type Translation struct {
 
 // TraceReply is the path of the reply to a packet.
 type TraceReply struct {
-	Passes bool       `json:"passes" doc:"Whether the reply arrives."`
-	Hops   []TraceHop `json:"hops" doc:"The steps of the path, in order."`
+	Passes   bool       `json:"passes" doc:"Whether the reply arrives."`
+	Required bool       `json:"required,omitempty" doc:"True for TCP and SCTP, which cannot connect without the reply, unless the source is forged."`
+	Hops     []TraceHop `json:"hops" doc:"The steps of the path, in order."`
 }
 
 // OVNVerdict is the result of ovn-trace(8) for a packet.

@@ -11,6 +11,7 @@
 //	tier_route.go  the Routes with tiers, which apply after that match
 //	resolver.go    the link to the VPC's resolver
 //	packet.go      the way of one packet from one sender
+//	neighbor.go    the rest of that way, if another VPC has the destination as a public address
 //	query.go       who can send from an address, and what trace, reach and verify must answer
 //
 // [Generate] returns a random [Scenario] with resources of all kinds that affect traffic. The tests

@@ -27,6 +27,7 @@ type fixture struct {
 	graph    *model.Graph
 	policy   *reach.Policy
 
+	network    oracle.Network // has actual
 	actual     *oracle.VPC
 	assumed    *oracle.VPC // with oracle.Options.AssumeGuests
 	boundaries []netip.Addr
@@ -79,6 +80,7 @@ func newFixture(t *testing.T, s *oracle.Scenario, graph *model.Graph, vpc string
 		scenario:   s,
 		graph:      graph,
 		policy:     policy,
+		network:    actual,
 		actual:     actual[vpc],
 		assumed:    oracle.New(graph.All(), oracle.Options{AssumeGuests: true})[vpc],
 		boundaries: oracle.ListBoundaries(actual),

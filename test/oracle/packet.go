@@ -101,6 +101,7 @@ type Path struct {
 	Entry    *Gateway // the gateway at which the packet arrives, if any
 	Exit     *Gateway // the gateway to which the packet is routed, if any
 	Peer     *VPC     // the VPC into which the packet crosses, if any
+	Neighbor *VPC     // the VPC that the packet enters through an external network; see Network.FollowToNeighbors
 
 	Backend    int        // index of the backend, if the packet is balanced
 	NextHop    netip.Addr // valid if the packet follows a Route

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/trace"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -23,18 +25,30 @@ import (
 func TestTraceAgreesWithOracle(t *testing.T) {
 	seen := coverage{}
 	forEachVPC(t, 10, 100, func(f *fixture) {
-		inputs := map[string]trace.Input{}
-		for _, vpc := range f.scenario.VPCs {
-			loadPeer := func(peer string) (trace.Input, error) { return inputs[peer], nil }
-			inputs[vpc] = trace.Input{VPC: vpc, Graph: f.graph, Rows: f.translate(vpc), LoadPeer: loadPeer}
-		}
+		in := f.buildTraceInput()
 		for _, p := range f.drawPackets(40) {
-			f.checkTrace(inputs[f.actual.Name], p)
+			f.checkTrace(in, p)
 			countPaths(seen, f.actual.Ask(p))
 		}
 	})
 	seen.require(t, "from a gateway", "to a gateway", "across a peering", "to a next hop", "to the resolver", "translated", "only forged")
 	seen.require(t, tierRouteKinds...)
+}
+
+func (f *fixture) buildTraceInput() trace.Input {
+	inputs := map[string]trace.Input{}
+	for _, vpc := range f.scenario.VPCs {
+		inputs[vpc] = trace.Input{
+			VPC:     vpc,
+			Graph:   f.graph,
+			Rows:    f.translate(vpc),
+			LoadVPC: func(other string) (trace.Input, error) { return inputs[other], nil },
+			FindNeighbor: func(exit *model.Resource, destination netip.Addr) (model.Neighbor, error) {
+				return model.FindNeighbor(f.graph, exit, destination), nil
+			},
+		}
+	}
+	return inputs[f.actual.Name]
 }
 
 // translate returns the rows of a VPC and its external networks.
@@ -53,6 +67,8 @@ func (f *fixture) translate(vpc string) *nbdb.State {
 
 func (f *fixture) checkTrace(in trace.Input, p oracle.Packet) {
 	answer := f.actual.Ask(p)
+	answer.Regular = f.network.FollowToNeighbors(answer.Regular)
+	answer.Forged = f.network.FollowToNeighbors(answer.Forged)
 	want := map[string]bool{}
 	for _, path := range slices.Concat(answer.Regular, answer.Forged) {
 		if path.Arrives() && path.LeavesSender() {
@@ -88,13 +104,27 @@ func (f *fixture) checkTrace(in trace.Input, p oracle.Packet) {
 	}
 	regular := slices.DeleteFunc(answer.Regular, func(path oracle.Path) bool { return !path.LeavesSender() })
 	isBlocked := slices.ContainsFunc(regular, func(path oracle.Path) bool { return !path.Arrives() })
-	if len(regular) > 0 && !isAnswered && report.Reachable == isBlocked {
+	hasHandshake := p.Header.Protocol == traffic.TCP || p.Header.Protocol == traffic.SCTP
+	lacksReply := slices.ContainsFunc(report.Paths, func(path api.TracePath) bool {
+		return !path.From.Forged && path.Reply != nil && !path.Reply.Passes // compared with the oracle below
+	})
+	cannotConnect := isBlocked || hasHandshake && lacksReply
+	if len(regular) > 0 && !isAnswered && report.Reachable == cannotConnect {
 		fail("wrong summary")
 	}
-	if len(regular) == 1 && len(report.Paths) == 1 && regular[0].Arrives() && !regular[0].Translated {
-		if problem := f.checkHops(regular[0], p, report.Paths[0]); problem != "" {
-			fail(problem)
-		}
+
+	if len(regular) != 1 || len(report.Paths) != 1 || !regular[0].Arrives() {
+		return
+	}
+	var problem string
+	switch path := regular[0]; {
+	case path.Neighbor != nil:
+		problem = checkReplyFromNeighbor(path, p, report.Paths[0])
+	case !path.Translated:
+		problem = f.checkHops(path, p, report.Paths[0])
+	}
+	if problem != "" {
+		fail(problem)
 	}
 }
 
@@ -117,7 +147,7 @@ func describeArrival(sender, receiver *oracle.Guest) string {
 func (f *fixture) findGuest(e api.TraceEndpoint) *oracle.Guest {
 	v := f.actual
 	if e.VPC != "" {
-		v = v.Peers[0]
+		v = f.network[e.VPC]
 	}
 	if e.Attachment == "" && e.Tier != "" {
 		return v.Tier(e.Tier).Assumed

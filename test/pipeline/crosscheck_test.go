@@ -134,7 +134,10 @@ func (c *checker) checkExpectations(ctx context.Context, q api.TraceQuery, paths
 			if v.Expect == model.Allow && !c.isCoveredByAllow(q.VPC, p) {
 				continue
 			}
-			if p.Passes != (v.Expect == model.Allow) {
+			// An expectation ends at the gateway, but a trace goes on in the VPC that has the public address.
+			reachesNeighbor := p.To.VPC != "" && !c.ports[q.VPC].vpc.RoutesToPeer(netip.MustParseAddr(p.To.Address))
+			passes := p.Passes || reachesNeighbor
+			if passes != (v.Expect == model.Allow) {
 				return fmt.Sprintf("VPC %s: %s holds, but ovn-trace reports %s", v.VPC, v.Summary(), p.OVN.Outcome), nil
 			}
 			c.seen["verify "+string(v.Expect)]++
@@ -223,6 +226,10 @@ func (s *cachedSource) ReadRows(ctx context.Context, vpc string, networks []mode
 		s.rows[vpc], err = s.source.ReadRows(ctx, vpc, networks)
 	}
 	return s.rows[vpc], err
+}
+
+func (s *cachedSource) FindNeighbor(ctx context.Context, exit *model.Resource, destination netip.Addr) (model.Neighbor, error) {
+	return s.source.FindNeighbor(ctx, exit, destination)
 }
 
 // Get returns nothing, because each query names its VPC.

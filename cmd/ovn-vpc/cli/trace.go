@@ -34,6 +34,9 @@ floating IP, port forward or load balancer. The trace shows each translation, an
 one path for each backend. From an address on the internet to the name of a guest
 or a tier, the trace follows the public addresses of the guests.
 
+A trace to a public address of another VPC goes on in that VPC. If you may not
+view that VPC, the result is "unknown".
+
 If FROM is an IP address, the trace shows each regular sender of that address, and
 each guest that can forge it and whose packet passes.
 
@@ -42,8 +45,9 @@ each guest that can forge it and whose packet passes.
 --ovn cross-checks each packet with ovn-trace(8). It needs the southbound database
 (--sb), and cannot be combined with -f: apply the files to a sandbox instead.
 
-The exit code is 0 if all packets reach the destination, 2 if any does not, and 1
-if ovn-trace disagrees.`
+The exit code is 0 if all packets reach the destination, 2 if any does not or the
+result is unknown, and 1 if ovn-trace disagrees. For TCP and SCTP, the reply must
+arrive too.`
 
 const traceExample = `  # Check whether web-1 can connect to PostgreSQL on db-1
   ovn-vpc trace web-1 db-1 tcp/5432

@@ -22,9 +22,12 @@ func (c *traceCheck) AskOVN(run func(microflow string) (string, error)) error {
 	if c.peer != nil {
 		ovns[c.peer] = c.peer.newOVN(run)
 	}
+	if c.hasVisibleNeighbor() {
+		ovns[c.neighbor.tracer] = c.neighbor.tracer.newOVN(run)
+	}
 
 	for i, w := range c.walks {
-		// A path across a peering has two parts. The first part that OVN does not confirm decides.
+		// A path between two VPCs has two parts. The first part that OVN does not confirm decides.
 		for _, part := range w.listParts() {
 			verdict, err := c.compareWalk(ovns[part.tracer], part)
 			if err != nil {

@@ -46,6 +46,6 @@
 //	failure.go                       step 5: notes on hops that are down
 //
 // Each of the other files adds one feature: gateways and frontends (external.go), clients on the internet
-// (public.go), peerings (peer.go), the DNS resolver (resolver.go), routes through an appliance
-// (tier_route.go), and the comparison with ovn-trace(8) (crosscheck.go).
+// (public.go), peerings (peer.go), the public addresses of other VPCs (neighbor.go), the DNS resolver (resolver.go),
+// routes through an appliance (tier_route.go and dhcp.go), and the comparison with ovn-trace(8) (crosscheck.go).
 package trace

@@ -151,8 +151,8 @@ func (t *tracer) listHolders(vip *model.Resource, a netip.Addr) (hosts []host) {
 
 // pickTierHosts returns one host for each class of a tier's addresses that no rule or NAT distinguishes.
 func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
-	prefixes := t.rulePrefixes(t.listGatewayPrefixes()...)
-	translated := t.listTranslatedSources(dst)
+	prefixes := t.rulePrefixes(append(t.listGatewayPrefixes(), t.listAnnouncedPrefixes()...)...)
+	singles := append(t.listTranslatedSources(dst), t.listAnnouncedHopAddresses(tier.Metadata.Name)...)
 
 	var out []host
 	classes := map[addressClass]int{} // index in out
@@ -162,7 +162,7 @@ func (t *tracer) pickTierHosts(tier *model.Resource, dst host) ([]host, error) {
 			continue
 		}
 		for _, a := range spec.Addresses {
-			class := t.classifyAddress(spec, a, prefixes, translated)
+			class := t.classifyAddress(spec, a, prefixes, singles)
 			if i, ok := classes[class]; ok {
 				out[i].others = append(out[i].others, newGuestHost(r, a))
 				continue
@@ -190,11 +190,12 @@ type addressClass struct {
 	prefix       netip.Prefix // the longest that contains the address; it implies the shorter ones
 }
 
-// classifyAddress returns the class of an attachment's address. Rules and gateways distinguish the
-// prefixes, and NAT distinguishes the translated addresses.
-func (t *tracer) classifyAddress(spec *model.AttachmentSpec, a netip.Addr, prefixes []netip.Prefix, translated []netip.Addr) addressClass {
-	// The rules of a peer may distinguish any addresses.
-	if t.peer != nil || slices.Contains(translated, a) {
+// classifyAddress returns the class of an attachment's address. Rules, gateways and routes distinguish the
+// prefixes. Each of the singles has a path of its own, for example because of NAT.
+func (t *tracer) classifyAddress(spec *model.AttachmentSpec, a netip.Addr, prefixes []netip.Prefix, singles []netip.Addr) addressClass {
+	// The rules of another VPC may distinguish any addresses that arrive there without NAT.
+	isSeenByNeighbor := t.hasVisibleNeighbor() && iputil.ContainsAddr(t.listGatewayPrefixes(), a)
+	if t.peer != nil || isSeenByNeighbor || slices.Contains(singles, a) {
 		return addressClass{single: a}
 	}
 

@@ -44,7 +44,7 @@ func (t *tracer) loadPeer(ctx context.Context, in Input, source, destination str
 	}
 
 	t.hidesPeer = in.CanView != nil && !in.CanView(name)
-	remote, err := in.LoadPeer(name)
+	remote, err := in.LoadVPC(name)
 	if err == nil {
 		t.peer, err = newTracer(remote)
 	}
@@ -191,7 +191,10 @@ func (t *tracer) redactWalks(walks []*walk) []*walk {
 			Hops:    buildHops(passes),
 		}
 		if passes {
-			repliesPass := !slices.ContainsFunc(merged, func(w *walk) bool { return w.Reply != nil && !w.Reply.Passes })
+			// No reply returns to a forger. That must not hide that the regular sender gets its replies.
+			repliesPass := !slices.ContainsFunc(merged, func(w *walk) bool {
+				return w.From.Forged == first.From.Forged && w.Reply != nil && !w.Reply.Passes
+			})
 			p.Outcome = api.OutcomeDelivered
 			p.Reply = &api.TraceReply{Passes: repliesPass, Hops: buildHops(repliesPass)}
 		}
@@ -204,6 +207,9 @@ func (t *tracer) redactWalks(walks []*walk) []*walk {
 func (w *walk) setVPC(vpc string) {
 	w.From.VPC = vpc
 	w.To.VPC = vpc
+	if w.Target != nil {
+		w.Target.VPC = vpc
+	}
 	for _, hops := range [][]api.TraceHop{w.Hops, cmp.Or(w.Reply, &api.TraceReply{}).Hops} {
 		for i := range hops {
 			hops[i].VPC = vpc
@@ -211,7 +217,7 @@ func (w *walk) setVPC(vpc string) {
 	}
 }
 
-// joinHalves returns the whole path of a packet across a peering.
+// joinHalves returns the whole path of a packet between two VPCs.
 func joinHalves(local, remote *walk, inbound bool) *walk {
 	first := local
 	second := remote
@@ -244,8 +250,8 @@ func joinHalves(local, remote *walk, inbound bool) *walk {
 		// The reply is known only if both halves have one.
 	case second.Reply.Passes:
 		w.Reply = &api.TraceReply{Passes: first.Reply.Passes, Hops: slices.Concat(second.Reply.Hops, first.Reply.Hops)}
-	default: // the reply is dropped before it crosses the peering
-		w.Reply = second.Reply
+	default: // the reply is dropped before it leaves the receiver's VPC
+		w.Reply = new(*second.Reply) // a copy, because the paths of several senders share this half
 	}
 	return w
 }

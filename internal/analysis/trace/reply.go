@@ -6,6 +6,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
@@ -18,6 +19,13 @@ import (
 //	router --> client's tier --> client      the reply as the client receives it
 //
 // A host that is in no tier, such as one on the internet or in a peer VPC, has no such part.
+
+// requiresReply reports whether a path is of no use without its reply, because the protocol has a handshake.
+// A forger does not expect a reply, so its path says nothing about the connections of the address's regular user.
+func requiresReply(w *walk, h traffic.Packet) bool {
+	hasHandshake := h.Protocol == traffic.TCP || h.Protocol == traffic.SCTP
+	return hasHandshake && !w.From.Forged
+}
 
 // traceReply traces the reply to a request, or returns nil if none is expected.
 // g is the gateway that has or leads to the address that the client has called, or nil.

@@ -35,9 +35,11 @@ type Input struct {
 	Stored *model.Graph
 	Health *health.Snapshot
 
-	// LoadPeer is called when an endpoint is in another VPC.
-	LoadPeer func(vpc string) (Input, error)
-	// CanView reports whether results may name the resources of a peer. nil allows that for all peers.
+	// LoadVPC is called when an endpoint is in another VPC.
+	LoadVPC func(vpc string) (Input, error)
+	// FindNeighbor is model.FindNeighbor for all VPCs, including those that Graph lacks.
+	FindNeighbor func(exit *model.Resource, destination netip.Addr) (model.Neighbor, error)
+	// CanView reports whether results may name the resources of another VPC. nil allows that for all VPCs.
 	CanView func(vpc string) bool
 }
 
@@ -55,6 +57,9 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	}
 
 	if err := t.loadPeer(ctx, in, q.From, q.To); err != nil {
+		return nil, err
+	}
+	if err := t.loadNeighbor(in, q.To); err != nil {
 		return nil, err
 	}
 
@@ -82,10 +87,12 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 			return nil, reject.Query(err.Error(), "trace between single attachments, or trace fewer ports")
 		}
 		r.Paths = append(r.Paths, w.TracePath)
-		r.Reachable = r.Reachable && w.Passes
+		r.Reachable = r.Reachable && w.IsReachable()
+		r.Unknown = r.Unknown || w.Outcome == api.OutcomeUnknown
 	}
 
-	r.Notes = slices.Concat(t.buildNotes(q, walks), t.buildResolverNotes(walks), t.buildChassisNotes(walks), t.buildFailureNotes(walks))
+	r.Notes = slices.Concat(t.buildNotes(q, walks), buildAnnouncementNotes(walks), t.buildResolverNotes(walks),
+		t.buildChassisNotes(walks), t.buildFailureNotes(walks))
 	r.CrossCheck = &traceCheck{t, r, walks}
 	return r, nil
 }
@@ -112,6 +119,8 @@ type tracer struct {
 	links     []model.PeerLink // the VPC's active peerings
 	peer      *tracer          // set if an endpoint is in a peer
 	hidesPeer bool             // the caller may not view that peer
+
+	neighbor *neighbor // set if the destination is behind a gateway, and belongs to another VPC
 }
 
 type rowName struct{ table, name string }
@@ -167,7 +176,7 @@ func (t *tracer) traceAll(ctx context.Context, r *api.TraceReport, headers []tra
 		return nil, err
 	}
 
-	if n := len(from) * len(to) * len(headers) * max(1, firstDst.frontend.backends); n > maxWalks {
+	if n := len(from) * len(to) * len(headers) * max(1, t.countBackends(firstDst)); n > maxWalks {
 		return nil, reject.Query(
 			fmt.Sprintf("query too large: tracing %s to %s needs %d packets, the limit is %d", r.From, r.To, n, maxWalks),
 			"specify an attachment or an IP address, or use ovn-vpc reach")
@@ -232,8 +241,13 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 			continue
 		}
 
-		paths, err := t.tracePacket(src, t.selectService(dst, h), h)
+		receiver := t.selectService(dst, h)
+		paths, err := t.tracePacket(src, receiver, h)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		announced, err := t.traceAnnouncedRoute(src, receiver, h)
+		if err != nil {
 			return nil, err
 		}
 
@@ -241,9 +255,12 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 		if !t.sendsFromResolverLink(src) {
 			paths = omitBlockedForgeries(paths)
 		}
-		for _, w := range paths {
+		for _, w := range append(announced, paths...) {
 			w.Pairs = pairs
 			w.Protocols.Set = h.Set()
+			if w.Reply != nil {
+				w.Reply.Required = requiresReply(w, h)
+			}
 			walks = append(walks, w)
 		}
 	}
@@ -300,8 +317,7 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 		"on the kernel datapath, the echo reply from another tier's gateway arrives only if the sender's ingress rules allow it")
 
 	add(func(w *walk) bool { return w.backends > 1 }, "one path is shown for each backend; a connection takes one of them")
-	add(func(w *walk) bool { return w.verdict.Balancer != nil && len(w.verdict.Balancer.HealthCheck) > 0 },
-		"backends are traced even if their health checks fail")
+	add(hasHealthCheck, "backends are traced even if their health checks fail")
 	add(func(w *walk) bool { return w.From.VirtualIP != "" || cmp.Or(w.Target, &w.To).VirtualIP != "" },
 		"one path is shown for each attachment that may hold the virtual IP")
 
@@ -320,11 +336,18 @@ func (t *tracer) buildNotes(q api.TraceQuery, walks []*walk) []string {
 		"forged is normal for the next hop of a Route with tiers: a forwarded packet keeps the source address of its sender")
 
 	if _, err := netip.ParseAddr(q.From); err != nil { // the source is a name, so only its own addresses were traced
-		add(func(w *walk) bool { return !w.Passes && t.hasExtraSources(w.From.Attachment) },
+		add(func(w *walk) bool { return w.isBlocked() && t.hasExtraSources(w.From.Attachment) },
 			"the sender can also use other source addresses: trace one of them, or use ovn-vpc reach")
 	}
 
 	return append(notes, t.buildRouteNotes(q, walks)...)
+}
+
+// hasHealthCheck reports whether a load balancer with a health check is on a path, in any VPC.
+func hasHealthCheck(w *walk) bool {
+	return slices.ContainsFunc(w.listParts(), func(part *walk) bool {
+		return part.verdict.Balancer != nil && len(part.verdict.Balancer.HealthCheck) > 0
+	})
 }
 
 // isReroutedFromGateway reports whether a next hop gets a packet that has the public gateway's address as its
@@ -380,7 +403,7 @@ func isTrackedPingToOtherGateway(w *walk) bool {
 func (t *tracer) buildChassisNotes(walks []*walk) (notes []string) {
 	for _, g := range t.gateways {
 		atGateway := func(h api.TraceHop) bool {
-			return h.Location == gatewayPrefix+g.name && t.chassis.gateways[g.name] == ""
+			return h.VPC == "" && h.Location == gatewayPrefix+g.name && t.chassis.gateways[g.name] == ""
 		}
 		if slices.ContainsFunc(walks, func(w *walk) bool { return slices.ContainsFunc(w.Hops, atGateway) }) {
 			notes = append(notes, fmt.Sprintf("gateway %s has no known active chassis; its order of preference is %s",

@@ -19,7 +19,7 @@ import (
 
 // This file traces one packet between two hosts. Each function narrows the choices, and calls the next:
 //
-//	tracePacket   rules out a packet that nobody can send, and hands a peer's packet to peer.go
+//	tracePacket   rules out a packet that nobody can send, and hands one for another VPC to peer.go or neighbor.go
 //	traceInVPC    tries each backend of a load balancer, and each holder of a tier route's next hop
 //	tracePath     has the simulator walk the request, and builds the path
 //	traceReply    does the same for the reply (reply.go)
@@ -43,8 +43,13 @@ type walk struct {
 
 	tracer   *tracer // nil if the path was not walked over the rows of one VPC
 	noSender bool    // no enabled guest of the peer has the source address
-	halves   []*walk // across a peering: the path in the sender's VPC and, if that passes, in the receiver's
+	halves   []*walk // between two VPCs: the path in the sender's VPC and, if that passes, in the receiver's
+
+	isAnnounced bool // the packet follows a route from DHCP, and not the direct path; see dhcp.go
 }
+
+// isBlocked reports whether the packet is known not to arrive.
+func (w *walk) isBlocked() bool { return !w.Passes && w.Outcome != api.OutcomeUnknown }
 
 // listParts returns the part of the path in each VPC.
 func (w *walk) listParts() []*walk {
@@ -95,6 +100,8 @@ func (t *tracer) tracePacket(src, dst host, h traffic.Packet) ([]*walk, error) {
 		return t.traceAcrossPeering(src, dst, h)
 	case src.kind == hostExternal && len(t.gateways) == 0:
 		return []*walk{t.newUnsentWalk(src, dst, h, reach.DescribeNoPath(src.addr))}, nil
+	case t.neighbor != nil:
+		return t.traceToNeighbor(src, dst, h)
 	}
 	return t.traceInVPC(src, dst, h)
 }
@@ -114,7 +121,7 @@ func (t *tracer) newUnsentWalk(src, dst host, h traffic.Packet, reason string) *
 func omitBlockedForgeries(walks []*walk) []*walk {
 	return slices.DeleteFunc(walks, func(w *walk) bool {
 		// OVN returns a packet that it balances to its own source to the port that sent it.
-		isLost := !w.Passes || w.verdict.IsSelfBalanced()
+		isLost := w.isBlocked() || w.verdict.IsSelfBalanced()
 		return w.From.Forged && isLost
 	})
 }

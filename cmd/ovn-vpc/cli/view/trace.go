@@ -12,7 +12,7 @@ func (p *Printer) PrintTrace(report *api.TraceReport) {
 	p.PrintDiagnostics(report.Diagnostics)
 	var passing, forged int
 	for _, path := range report.Paths {
-		if path.Passes {
+		if path.IsReachable() {
 			passing++
 			if path.From.Forged {
 				forged++
@@ -22,6 +22,8 @@ func (p *Printer) PrintTrace(report *api.TraceReport) {
 
 	verdict, color := "reachable", green
 	switch {
+	case report.Unknown:
+		verdict, color = "unknown", yellow
 	case passing == 0:
 		verdict, color = "not reachable", red
 	case passing == forged && passing < len(report.Paths):
@@ -50,8 +52,11 @@ func (p *Printer) PrintTrace(report *api.TraceReport) {
 
 func (p *Printer) printTracePath(path api.TracePath) {
 	color := red
-	if path.Passes {
+	switch {
+	case path.IsReachable():
 		color = green
+	case path.Outcome == api.OutcomeUnknown:
+		color = yellow
 	}
 	to := formatEndpoint(path.To)
 	if path.Target != nil {
@@ -71,7 +76,7 @@ func (p *Printer) printTracePath(path api.TracePath) {
 				reason = strings.TrimSuffix(hop.Decision.String()+": "+hop.Text, ": ")
 			}
 
-			// In the peer ops, "tier web" becomes "tier ops/web". "router ops" and "VPC ops" name the peer already.
+			// In the other VPC ops, "tier web" becomes "tier ops/web". "router ops" and "VPC ops" name that VPC already.
 			location := hop.Location
 			if kind, name, _ := strings.Cut(location, " "); hop.VPC != "" && kind != "router" && kind != "VPC" {
 				location = kind + " " + hop.VPC + "/" + name
@@ -140,6 +145,9 @@ func formatEndpoint(e api.TraceEndpoint) string {
 	switch {
 	case e.VPC != "" && e.Attachment != "":
 		return fmt.Sprintf("%s/%s %s", e.VPC, e.Attachment, e.Address)
+	case e.VPC != "" && e.Resource != "":
+		kind, name, _ := strings.Cut(e.Resource, " ")
+		return fmt.Sprintf("%s %s/%s %s", kind, e.VPC, name, e.Address)
 	case e.VPC != "":
 		return fmt.Sprintf("VPC %s %s", e.VPC, e.Address)
 	case e.Attachment != "":

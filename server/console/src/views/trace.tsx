@@ -12,12 +12,29 @@ type Hop = Schemas["TraceHop"];
 
 const isBlocked = (hop: Hop) => ["deny", "reject", "dropped", "rejected", "no-route", "no-host"].includes(hop.verdict);
 
+/** isReachable is TracePath.IsReachable of the server's package api. */
+const isReachable = ({ passes, reply }: Path) => passes && (!reply?.required || reply.passes);
+
+const toneOf = (path: Path) => (isReachable(path) ? "good" : path.outcome === "unknown" ? "idle" : "bad");
+
+function describeVerdict(report: Schemas["TraceReport"]) {
+  if (report.reachable) return "Reachable";
+  if (report.unknown) return "Unknown";
+  return report.paths.some(isReachable) ? "Partly reachable" : "Not reachable";
+}
+
 /** locatePath returns the keys of the elements that a packet passes, and the decisions to show on their cards. */
 function locatePath(inventory: Inventory, path: Path) {
   const highlighted = new Set<string>();
   const callouts = new Map<string, { text: string; tone: string }>();
-  const cardOf = ({ vpc, location }: Hop) => {
+  // The topology has no card for a VPC that is reached through a gateway, so the external network stands for it.
+  const exit = inventory
+    .list("Gateway")
+    .find((r) => path.hops.some((hop) => !hop.vpc && hop.location === `gateway ${r.metadata.name}`));
+  const beyondExit = exit && `ExternalNetwork/${exit.spec.network}`;
+  const cardOf = ({ vpc, location, verdict }: Hop) => {
     const [type, name = ""] = location.split(" ");
+    if (beyondExit && (vpc || verdict === "unknown")) return beyondExit;
     if (vpc || (type === "VPC" && name !== inventory.vpc)) return keyOfPeer(inventory, vpc ?? name);
     if (type === "attachment") return `Tier/${inventory.find("Attachment", name)?.spec.tier}`;
     return type === "tier" ? `Tier/${name}` : type === "gateway" ? `Gateway/${name}` : `VPC/${inventory.vpc}`;
@@ -25,7 +42,7 @@ function locatePath(inventory: Inventory, path: Path) {
   const isDelivered = !path.hops.some(isBlocked);
   for (const hop of path.hops) {
     highlighted.add(cardOf(hop));
-    if (hop.translation) highlighted.add(hop.translation.resource.replace(" ", "/"));
+    if (hop.translation && !hop.vpc) highlighted.add(hop.translation.resource.replace(" ", "/"));
     const isAlreadyBlocked = callouts.get(cardOf(hop))?.tone === "bad"; // an ACL and the groups can both deny
     if (!isAlreadyBlocked && (hop.decision || isBlocked(hop))) {
       const text = hop.decision ? `${hop.verdict}: ${formatDecision(hop.decision)}` : hop.verdict;
@@ -33,7 +50,7 @@ function locatePath(inventory: Inventory, path: Path) {
     }
   }
   for (const endpoint of isDelivered ? [path.from, path.target ?? path.to] : [path.from]) {
-    if (endpoint.vpc) highlighted.add(keyOfPeer(inventory, endpoint.vpc));
+    if (endpoint.vpc) highlighted.add(beyondExit ?? keyOfPeer(inventory, endpoint.vpc));
     else if (endpoint.tier) highlighted.add(`Tier/${endpoint.tier}`).add(`Attachment/${endpoint.attachment}`);
     else {
       const gateways = inventory.list("Gateway").filter((r) => highlighted.has(keyOf(r)));
@@ -57,7 +74,7 @@ export function TraceView({ inventory }: { inventory: Inventory }) {
     enabled: isComplete,
   });
   const paths = (!query.error && query.data?.paths) || [];
-  const path = paths[Number(index)] ?? paths.find((p) => !p.passes) ?? paths[0];
+  const path = paths[Number(index)] ?? paths.find((p) => !isReachable(p)) ?? paths[0];
   const located = useMemo(() => path && locatePath(inventory, path), [inventory, path]);
 
   // A click fills in the missing endpoint, or starts a new trace.
@@ -154,7 +171,8 @@ function Report({
 }) {
   const nameOf = (e: Schemas["TraceEndpoint"]) => {
     const name = e.attachment ?? e.resource;
-    return name ? `${name} (${e.address}${e.forged ? ", forged" : ""})` : e.address;
+    const details = [e.address, e.vpc && `VPC ${e.vpc}`, e.forged && "forged"].filter(Boolean);
+    return name ? `${name} (${details.join(", ")})` : e.address;
   };
   // A forwarded packet has a target if a route takes it to a next hop, which does not own the address.
   const destinationOf = ({ outcome, target, to }: Path) => {
@@ -162,15 +180,10 @@ function Report({
     if (outcome === "forwarded") return `${target.address} via ${target.attachment}`;
     return to.resource ? `${nameOf(target)} via ${nameOf(to)}` : nameOf(target);
   };
-  const verdict = report.reachable
-    ? "Reachable"
-    : report.paths.some((path) => path.passes)
-      ? "Partly reachable"
-      : "Not reachable";
   return (
     <>
-      <h2 role="status" className={report.reachable ? "good" : "bad"}>
-        {verdict}
+      <h2 role="status" className={report.reachable ? "good" : report.unknown ? undefined : "bad"}>
+        {describeVerdict(report)}
       </h2>
       {!!report.drift?.length && (
         <p className="message warning">
@@ -182,8 +195,7 @@ function Report({
       {report.paths.map((path, i) => (
         <section key={i} className="path">
           <a href={withParams({ path: String(i) })} aria-current={path === selected}>
-            <Badge tone={path.passes ? "good" : "bad"} label={path.outcome} /> {nameOf(path.from)} to{" "}
-            {destinationOf(path)}{" "}
+            <Badge tone={toneOf(path)} label={path.outcome} /> {nameOf(path.from)} to {destinationOf(path)}{" "}
             {path.passes && path.reply?.passes === false && <Badge tone="bad" label="reply blocked" />}
           </a>
           {path === selected && (

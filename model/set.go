@@ -10,6 +10,9 @@ import (
 type Set struct {
 	// Resources are in input order.
 	Resources []*Resource
+	// AnalyzeWithPrune makes Reach, Exposure, Verify and Trace evaluate the state after an apply with prune.
+	// Apply and Plan ignore the field, because they have a parameter for that.
+	AnalyzeWithPrune bool
 
 	byID map[ID]*Resource
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -93,6 +95,7 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 	}
 	if c.boolParam("prune") {
 		diags = manifest.RejectEmpty(diags)
+		set.AnalyzeWithPrune = true
 	}
 
 	for _, r := range set.Resources {
@@ -153,6 +156,14 @@ func (s *Server) rejectInvalid(c *requestContext, set *model.Set, diags diag.Dia
 		return err
 	}
 	return &api.InvalidError{Diagnostics: all}
+}
+
+// analysisPruneParams returns the parameters of the routes that analyze documents as if they were applied.
+func analysisPruneParams() []*huma.Param {
+	return []*huma.Param{
+		queryParam("prune", "evaluate the state after an apply of the documents with prune=true, by the same manager", boolSchema()),
+		managerParam(),
+	}
 }
 
 // readAnalysisInput authorizes a reach or verify request. For a POST, it returns the documents to

@@ -290,6 +290,7 @@ func (routes *router) addReport(get route, postSummary string) {
 	post.id = get.id + "Documents"
 	post.summary = postSummary
 	post.description = "Like GET, but as if the documents in the body were applied. Nothing is stored."
+	post.params = slices.Concat(get.params, analysisPruneParams())
 	post.body = documentsBody()
 	post.problems = problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...)
 	routes.add(post)

@@ -22,6 +22,7 @@ func (s *Server) addTraceRoute(routes *router) {
 			"A path to a public address of another VPC goes on in that VPC, or has the outcome unknown if the caller may not view it. " +
 			"Use attachment/NAME, tier/NAME or virtualip/NAME if a name is ambiguous. Traffic has the form tcp/443 and defaults to ping. " +
 			"A caller who may view all VPCs can omit the VPC if there is only one, or if only one has the traced address.",
+		params:    analysisPruneParams(),
 		body:      map[string]*huma.Schema{jsonType: body},
 		responses: responsesWith(schemaOf[api.TraceReport](routes.doc), http.StatusOK),
 		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
@@ -44,6 +45,9 @@ func (s *Server) handleTrace(c *requestContext) (*response, error) {
 	set, diags, err := s.loadInlineDocuments(c, request.Items)
 	if err != nil {
 		return nil, err
+	}
+	if set == nil && c.boolParam("prune") {
+		return nil, problem.New(problem.Invalid, "prune=true requires documents in items")
 	}
 
 	// Without a VPC, the trace looks for one among all VPCs, unless the documents have exactly one.

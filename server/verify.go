@@ -25,7 +25,12 @@ func (s *Server) handleVerify(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	report, err := s.previewAnalyzer(c).Verify(c, set, c.stringParam("vpc"))
+
+	verify := s.previewAnalyzer(c).Verify
+	if c.boolParam("prune") {
+		verify = s.planEngine(c).VerifyApply
+	}
+	report, err := verify(c, set, c.stringParam("vpc"))
 	if err != nil {
 		return nil, err
 	}

@@ -157,6 +157,11 @@ func (a *Analyzer) warnAboutExpectations(ctx context.Context, set *model.Set, in
 	for _, r := range model.ByVPC(set.Resources)[in.VPC] {
 		change.Changed = append(change.Changed, r.ID())
 	}
+	for _, r := range stored.InScope(in.VPC) {
+		if isPruned := in.Graph.Get(r.ID()) == nil; isPruned {
+			change.Changed = append(change.Changed, r.ID())
+		}
+	}
 
 	found := CheckExpectations(ctx, change)
 	for i := range found {

@@ -203,24 +203,35 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 // Preview implements analysis.Source. It returns the resources as they would be after applying the set, which may
 // be nil. They cover the set's VPCs, vpc, and their peers. It returns an *api.CorruptError if the
 // structure of a requested VPC has a corrupt record, and warns about its other corrupt records.
+// With model.Set.AnalyzeWithPrune, it deletes and rejects what the prune of Apply would.
 func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph *model.Graph, warnings diag.Diagnostics, err error) {
 	input := cmp.Or(set, &model.Set{})
+	prune := input.AnalyzeWithPrune
 	selection := selectScopes(append(idsOf(input.Resources), model.VPCID(vpc)))
 	selection.All = set == nil && vpc == model.AllVPCs
 
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
 		written, _ := resolveIfMissing(snap, input)
-
-		// The error is returned last: an unknown kind or a corrupt record is the more likely cause.
-		graph, warnings, err = plan.Preview(ctx, e.NB, snap, plan.Request{
+		request := plan.Request{
 			Mutations:        e.putMutations(written.Resources),
 			Operation:        api.OperationApply,
 			Manager:          e.Manager,
-			IsManagerUnknown: true,
+			IsManagerUnknown: !prune,
+			ApprovePrune:     prune, // deletion protection then only warns, as in a plan
 			OverwriteCorrupt: true,
 			ReadChassis:      e.chassisReader(ctx),
 			FindUnmapped:     e.mappingChecker(ctx),
-		})
+		}
+		var pruneWarnings diag.Diagnostics
+		if prune {
+			pruneWarnings, err = e.addPrune(&request, snap, written)
+			if err != nil {
+				return err
+			}
+		}
+
+		// The error is returned last: an unknown kind or a corrupt record is the more likely cause.
+		graph, warnings, err = plan.Preview(ctx, e.NB, snap, request)
 
 		for _, scope := range selection.Scopes {
 			if scope != model.SharedScope && err == nil { // a rejected set may have any number of peerings
@@ -228,7 +239,7 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 			}
 		}
 
-		warnings = append(warnings, findCorrupt(snap, graph, selection, model.Runtime)...)
+		warnings = slices.Concat(pruneWarnings, warnings, findCorrupt(snap, graph, selection, model.Runtime))
 		return cmp.Or(snap.CheckKnown(), plan.CorruptError(findCorrupt(snap, graph, selection, model.Versioned)), err)
 	})
 	return graph, warnings, err

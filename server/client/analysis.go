@@ -24,8 +24,11 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery) (*api.TraceReport,
 		return nil, err
 	}
 
+	query := url.Values{}
+	c.setAnalysisPrune(query, set)
+
 	report := &api.TraceReport{}
-	req := request{method: http.MethodPost, path: "/v1/trace", body: body, readOnly: true}
+	req := request{method: http.MethodPost, path: "/v1/trace", query: query, body: body, readOnly: true}
 	if err := c.sendAndDecode(ctx, req, report); err != nil {
 		return nil, locateError(set, err)
 	}
@@ -118,7 +121,8 @@ func (c *Client) Exposure(ctx context.Context, set *model.Set, vpc string) (*api
 }
 
 // Verify checks the Expectation resources of a VPC, or of all VPCs if vpc is empty. If set is not
-// nil, Verify evaluates the state that applying the set would produce.
+// nil, Verify evaluates the state that applying the set would produce. With [model.Set].AnalyzeWithPrune,
+// the report's diagnostics have errors exactly if [Client.Apply] with prune would reject the set.
 func (c *Client) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {
 	r := &api.VerifyReport{}
 	set, err := c.fetchReport(ctx, "/v1/verify", vpcQuery(vpc), set, r)
@@ -130,6 +134,14 @@ func (c *Client) Verify(ctx context.Context, set *model.Set, vpc string) (*api.V
 		r.Expectations[i].Locate(set.Get)
 	}
 	return r, nil
+}
+
+// setAnalysisPrune passes on [model.Set].AnalyzeWithPrune, with the manager that decides what a prune deletes.
+func (c *Client) setAnalysisPrune(query url.Values, set *model.Set) {
+	if set.AnalyzeWithPrune {
+		query.Set("prune", "true")
+		c.setManager(query)
+	}
 }
 
 // fetchReport requests an analysis of the stored state, overlaid with set if that is not nil. It
@@ -145,6 +157,7 @@ func (c *Client) fetchReport(ctx context.Context, path string, query url.Values,
 		}
 		req.method = http.MethodPost
 		req.body = body
+		c.setAnalysisPrune(query, set)
 	}
 	return set, locateError(set, c.sendAndDecode(ctx, req, into))
 }

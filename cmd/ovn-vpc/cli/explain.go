@@ -82,7 +82,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 		if err := a.resolveConnection(roleClient); err != nil {
 			return err
 		}
-		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
+		return a.runAnalysis(ctx, &analysisFiles{paths: paths}, withSouthbound, func(b backend, in analysisInput) error {
 			a.printer.PrintDiagnostics(in.warnings)
 			explanations, err := b.Explain(ctx, *vpc, text, in.set)
 			if err != nil {

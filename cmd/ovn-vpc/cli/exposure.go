@@ -16,7 +16,7 @@ The source "any" means every address that the public gateway accepts.
 A note names each VPC whose resolver forwards DNS queries, because names can then
 leave the VPC whatever its rules say.
 
-` + analysisFilesHelp
+` + analysisFilesHelp + "\n" + analysisPruneHelp
 
 const exposureExample = `  # Show what external networks can reach in a VPC
   ovn-vpc exposure shop
@@ -35,12 +35,12 @@ func (a *app) newExposureCommand() *cobra.Command {
 		Example: exposureExample,
 	}
 
-	paths := addFilenameFlag(cmd)
+	files := addAnalysisFlags(cmd)
 	vpc := a.addVPCArg(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
-		return a.runAnalysis(ctx, *paths, northboundOnly, func(b backend, in analysisInput) error {
+		return a.runAnalysis(ctx, files, northboundOnly, func(b backend, in analysisInput) error {
 			report, err := b.Exposure(ctx, in.set, *vpc)
 			if err != nil {
 				return prependWarnings(in.warnings, err)

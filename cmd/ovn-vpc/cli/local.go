@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -26,6 +27,14 @@ type localBackend struct {
 
 func newLocalBackend(e *engine.Engine, connections ...*nbdb.Client) localBackend {
 	return localBackend{e, e.Analyzer(), connections}
+}
+
+// Verify adds the verdict of the apply if the set is analyzed with its prune, as a server does.
+func (b localBackend) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {
+	if set != nil && set.AnalyzeWithPrune {
+		return b.VerifyApply(ctx, set, vpc)
+	}
+	return b.Analyzer.Verify(ctx, set, vpc)
 }
 
 // openLocalBackend connects to the databases. An unreachable southbound database is only a warning.

@@ -35,7 +35,7 @@ values such as tcp/22, udp/53, icmp, "tcp 80, 443" or "tcp; icmp echo".
 The result includes the traffic that a guest can send with a forged source address,
 because of its allowedAddresses or because it has no port security.
 
-` + analysisFilesHelp
+` + analysisFilesHelp + "\n" + analysisPruneHelp
 
 const reachExample = `  # Show the allowed traffic between the tiers of a VPC
   ovn-vpc reach shop
@@ -64,7 +64,7 @@ func (a *app) newReachCommand() *cobra.Command {
 	}
 
 	opts := api.ReachOptions{By: api.EndpointTier}
-	paths := addFilenameFlag(cmd)
+	files := addAnalysisFlags(cmd)
 	vpc := a.addVPCArg(cmd, "Show only this VPC (default: all VPCs, or with -f the VPCs in the files)")
 	addEnumFlag(cmd, &opts.By, "by", "", "Kind of endpoint to group the result by", api.EndpointTier, api.EndpointAttachment)
 	from := cmd.Flags().StringSlice("from", nil, "Show only traffic from this endpoint; can be repeated")
@@ -93,7 +93,7 @@ func (a *app) newReachCommand() *cobra.Command {
 			}
 			opts.Traffic = &set
 		}
-		return a.runReach(ctx, *paths, opts)
+		return a.runReach(ctx, files, opts)
 	})
 	return cmd
 }
@@ -113,8 +113,8 @@ func parseEndpointFlag(cmd *cobra.Command, flag string, values []string) ([]api.
 	return endpoints, nil
 }
 
-func (a *app) runReach(ctx context.Context, paths []string, opts api.ReachOptions) error {
-	return a.runAnalysis(ctx, paths, northboundOnly, func(b backend, in analysisInput) error {
+func (a *app) runReach(ctx context.Context, files *analysisFiles, opts api.ReachOptions) error {
+	return a.runAnalysis(ctx, files, northboundOnly, func(b backend, in analysisInput) error {
 		report, err := b.Reach(ctx, in.set, opts)
 		if err != nil {
 			return prependWarnings(in.warnings, err)

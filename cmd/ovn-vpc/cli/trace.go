@@ -40,7 +40,7 @@ view that VPC, the result is "unknown".
 If FROM is an IP address, the trace shows each regular sender of that address, and
 each guest that can forge it and whose packet passes.
 
-` + analysisFilesHelp + `
+` + analysisFilesHelp + "\n" + analysisPruneHelp + `
 
 --ovn cross-checks each packet with ovn-trace(8). It needs the southbound database
 (--sb), and cannot be combined with -f: apply the files to a sandbox instead.
@@ -74,14 +74,14 @@ func (a *app) newTraceCommand() *cobra.Command {
 		ValidArgsFunction: completeFirstArgs(2, a.completeEndpoints),
 	}
 
-	paths := addFilenameFlag(cmd)
+	files := addAnalysisFlags(cmd)
 	vpc := a.addVPCFlag(cmd, "VPC to trace in; optional if there is only one, or if only one has the traced address")
 	useOVN := cmd.Flags().Bool("ovn", false, "Cross-check with ovn-trace, and fail if it disagrees")
 	a.addOutputFlag(cmd, outputTable, outputJSON)
 
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, args []string) error {
 		if *useOVN {
-			if err := a.validateOVNFlag(*paths); err != nil {
+			if err := a.validateOVNFlag(*files.paths); err != nil {
 				return err
 			}
 		}
@@ -92,7 +92,7 @@ func (a *app) newTraceCommand() *cobra.Command {
 			return err
 		}
 
-		return a.runAnalysis(ctx, *paths, withSouthbound, func(b backend, in analysisInput) error {
+		return a.runAnalysis(ctx, files, withSouthbound, func(b backend, in analysisInput) error {
 			query := api.TraceQuery{VPC: *vpc, From: from, To: to, Set: in.set}
 			if len(args) > 2 {
 				query.Traffic = args[2]

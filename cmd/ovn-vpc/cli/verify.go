@@ -23,16 +23,20 @@ increments nb_cfg and waits for up to two thirds of --timeout (20 seconds with
 --server). It warns instead if there is no southbound database (--sb), or if the
 northbound is read-only.
 
-` + analysisFilesHelp + `
+` + analysisFilesHelp + "\n" + analysisPruneHelp + `
 
 The exit code is 0 if all expectations hold, and 2 if any does not or cannot be
-verified.`
+verified. With --prune, it is 0 if apply --prune would accept the files, and 2 if
+an expectation or another check of the change would make it reject them.`
 
 const verifyExample = `  # Verify the stored expectations of a VPC
   ovn-vpc verify shop
 
   # Verify specs before applying them
   ovn-vpc verify -f examples/expectations/
+
+  # Check a pull request that is applied with --prune after the merge
+  ovn-vpc verify -f shop/ --prune
 
   # Write a JUnit report for CI
   ovn-vpc verify -f shop/ -o junit > verify.xml`
@@ -45,16 +49,16 @@ func (a *app) newVerifyCommand() *cobra.Command {
 		Example: verifyExample,
 	}
 
-	paths := addFilenameFlag(cmd)
+	files := addAnalysisFlags(cmd)
 	vpc := a.addVPCArg(cmd, "Verify only this VPC (default: all VPCs, or with -f the VPCs in the files)")
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputJUnit)
 
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
 		dbs := northboundOnly
-		if len(*paths) == 0 {
+		if len(*files.paths) == 0 {
 			dbs = withLazySouthbound // an unreachable database must make the result unknown
 		}
-		return a.runAnalysis(ctx, *paths, dbs, func(b backend, in analysisInput) error {
+		return a.runAnalysis(ctx, files, dbs, func(b backend, in analysisInput) error {
 			return a.runVerify(ctx, b, in, *vpc)
 		})
 	})
@@ -71,7 +75,11 @@ func (a *app) runVerify(ctx context.Context, b backend, in analysisInput, vpc st
 	if err := a.printVerifyReport(report); err != nil {
 		return err
 	}
-	if !report.Holds() {
+	passes := report.Holds()
+	if in.set != nil && in.set.AnalyzeWithPrune {
+		passes = !report.Diagnostics.HasErrors() // the errors are those of the apply
+	}
+	if !passes {
 		return errCheckFailed
 	}
 	return nil

@@ -122,6 +122,11 @@ func PeerLinks(v View, vpc string) (links []PeerLink) {
 	return links
 }
 
+// OfferedPrefixes returns the prefixes that a Peering offers, whether it is active or pending.
+func OfferedPrefixes(v View, peering *Resource) []netip.Prefix {
+	return newPeeringSide(v, peering).Prefixes
+}
+
 // HasPeerings reports whether a VPC has a Peering, active or pending.
 func HasPeerings(v View, vpc string) bool { return v.Count(VPCID(vpc), IndexOf(KindPeering)) > 0 }
 

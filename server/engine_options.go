@@ -97,7 +97,8 @@ func writeParams() []*huma.Param {
 		overwriteCorruptParam(),
 		queryParam("keepClosed", "reject the change if it opens traffic that allowOpen does not list", boolSchema()),
 		queryParam("allowOpen", "traffic that the change may open, one line of a plan per line, "+
-			"such as `group/app -> db tcp 3306` or `outside -> web tcp 22 from 192.0.2.0/24`; implies keepClosed", stringSchema()))
+			"such as `shop: outside -> web tcp 22 from 192.0.2.0/24`; a line may omit the VPC if the request concerns only one; "+
+			"implies keepClosed", stringSchema()))
 }
 
 func dryRunParam() *huma.Param {

@@ -51,7 +51,7 @@ func TestKeepClosedAndStrictRejectRiskyChanges(t *testing.T) {
 	f.request("DELETE", "/v1/vpcs/shop/expectations/db-is-private", "").requireStatus(200) // it would reject the change
 	var plan api.Plan
 	f.request("POST", "/v1/plan", openToWorld).requireStatus(200).decodeInto(&plan)
-	require.Contains(t, plan.VPCs[0].Reach.String(), "+ outside -> db tcp 5432   by db/rule 10   OUTSIDE\n")
+	require.Contains(t, plan.VPCs[0].Reach.String(), "+ shop: outside -> db tcp 5432   by db/rule 10   OUTSIDE\n")
 
 	rejected := f.request("POST", "/v1/apply?keepClosed=true", openToWorld).requireProblem(422, "invalid")
 	require.Equal(t, "spec.rules[0]", rejected.Diagnostics[0].Field)

@@ -127,8 +127,8 @@ func TestRemovedBlockedPrefixOpensTraffic(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"shop", "blog"} {
-		require.Contains(t, opened[name], "+ web -> outside all to 198.19.0.0/16 via gateway out")
-		require.Contains(t, opened[name], "+ outside -> web all from 198.19.0.0/16 via FloatingIP a")
+		require.Contains(t, opened[name], "+ "+name+": web -> outside all to 198.19.0.0/16 via gateway out")
+		require.Contains(t, opened[name], "+ "+name+": outside -> web all from 198.19.0.0/16 via FloatingIP a")
 	}
 }
 

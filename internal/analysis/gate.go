@@ -142,6 +142,8 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 	if err != nil {
 		return nil, err
 	}
+	pending := c.listPendingPeers()
+	before, after = reach.AssumePeers(before, after, pending)
 	diff, err := reach.Diff(ctx, before, after, api.EndpointTier)
 	if err != nil {
 		return nil, err
@@ -151,10 +153,11 @@ func (c Change) comparePolicies(ctx context.Context) (*api.Difference, error) {
 	c.markNewGuestChanges(diff)
 	rules := c.findChangedRules()
 	omitted := summary.AddLines(diff, rules.contains)
+	labelLines(diff, c.VPC)
 	noteMissingExposure(diff, after)
 	noteOmittedLines(diff, omitted)
 	noteVacantGroups(diff, rules, after)
-	c.notePendingPeerings(diff)
+	notePendingPeers(diff, pending)
 	if len(diff.Lines) > 0 && len(c.listTiersLosingTheirCheck()) > 0 {
 		diff.Notes = append(diff.Notes, "the VPC loses its last security group, so the lines include the traffic of guests that are added later")
 	}
@@ -194,15 +197,12 @@ func noteVacantGroups(d *api.Difference, rules changedRules, after *reach.Policy
 	}
 }
 
-// notePendingPeerings adds a note for each changed Peering that waits for the other VPC.
-func (c Change) notePendingPeerings(d *api.Difference) {
-	for _, r := range getExisting(c.After, c.Changed) {
-		if r.Kind != model.KindPeering || r.Scope() != c.VPC || !c.changesSpec(r.ID()) {
-			continue
-		}
-		if _, isActive := model.LinkOf(c.After, r); !isActive {
-			d.Notes = append(d.Notes, fmt.Sprintf("peering %s is pending, so its traffic is not shown; "+
-				"that traffic opens as soon as VPC %s has a Peering too", r.Metadata.Name, model.PeerOf(r)))
+// labelLines names the VPC in each line. Two VPCs often have tiers with the same names, so the approval
+// of a line for "staging" would otherwise cover "prod" too.
+func labelLines(d *api.Difference, vpc string) {
+	for _, lines := range [][]api.ChangeLine{d.Exposure.Lines, d.Lines} {
+		for i := range lines {
+			lines[i].VPC = vpc
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestFurtherMemberShowsWhatElseItCanDo(t *testing.T) {
 func TestFurtherMemberDoesNotSplitTheLineOfARule(t *testing.T) {
 	rule := document("SecurityGroup", "shop", "db", "rules: [{protocol: tcp, ports: [6432], securityGroups: [app]}]")
 	diff := diffAsClient(t, groupsOnly(), rule+member("app-2", "app", "10.0.1.12", "app")+member("db-2", "data", "10.0.2.12", "db"))
-	require.Regexp(t, `^\+ group/app -> group/db tcp 6432 .*\n- group/app -> group/db tcp 5432 .*\n$`, diff.String())
+	require.Regexp(t, `^\+ shop: group/app -> group/db tcp 6432 .*\n- shop: group/app -> group/db tcp 5432 .*\n$`, diff.String())
 }
 
 func TestFirstMemberOfAClassOpensAllItsTraffic(t *testing.T) {
@@ -63,7 +63,7 @@ func TestFirstMemberOfAClassOpensAllItsTraffic(t *testing.T) {
 		"disabled member": routedGroups() + document("SecurityGroup", "shop", "cache", "") + disabled,
 	} {
 		diff := diffAsClient(t, stored, cache)
-		require.Regexp(t, `^\+ outside -> group/cache tcp 22 .*via Gateway public.*\n$`, diff.Exposure.String(), name)
+		require.Regexp(t, `^\+ shop: outside -> group/cache tcp 22 .*via Gateway public.*\n$`, diff.Exposure.String(), name)
 		require.ElementsMatch(t, []string{
 			"outside -> group/cache tcp 22", "group/app, group/db -> group/cache tcp 22",
 			"group/cache -> group/app tcp 8080", "group/cache -> outside all",
@@ -85,14 +85,14 @@ func TestLastMemberOfAClassClosesItsTraffic(t *testing.T) {
 	c, _ := newChange(t, groupsOnly(), member("app-2", "data", "10.0.2.12", "app"))
 	c.Before, c.After = c.After, c.Before
 	diff, _ := analysis.DiffReach(t.Context(), c)
-	require.Contains(t, diff.String(), "- outside -> data[app] tcp 8080\n")
+	require.Contains(t, diff.String(), "- shop: outside -> data[app] tcp 8080\n")
 	require.Empty(t, diff.Opens)
 }
 
 func TestFirstGuestWithoutGroupsOpensItsTrafficAndGetsAWarning(t *testing.T) {
 	forgotten := unfilteredGuest("db-2", "data", "10.0.2.12")
 	diff := diffAsClient(t, routedGroups(), forgotten)
-	require.Regexp(t, `^\+ outside -> data\[no groups\] all .*via Gateway public.*\n$`, diff.Exposure.String())
+	require.Regexp(t, `^\+ shop: outside -> data\[no groups\] all .*via Gateway public.*\n$`, diff.Exposure.String())
 	require.ElementsMatch(t, []string{
 		"outside -> data[no groups] all", "group/app, group/db -> data[no groups] all",
 		"data[no groups] -> group/app tcp 8080", "data[no groups] -> outside all",
@@ -159,14 +159,14 @@ func TestOneRuleGivesOneLine(t *testing.T) {
 
 	put := groups(", {protocol: tcp, ports: [9100], securityGroups: [base]}", "6432")
 	require.Equal(t, ""+
-		"+ group/base -> group/base tcp 9100   by group base/rule 2 (spec.yaml:2)\n"+
-		"- group/base -> group/db tcp 5432   by group base/ingress default (spec.yaml:2), group db/ingress default (spec.yaml:4)\n",
+		"+ shop: group/base -> group/base tcp 9100   by group base/rule 2 (spec.yaml:2)\n"+
+		"- shop: group/base -> group/db tcp 5432   by group base/ingress default (spec.yaml:2), group db/ingress default (spec.yaml:4)\n",
 		diffAsClient(t, stored, put).String())
 
 	c, _ := newChange(t, stored, put)
 	found := checkOpenings(t, c)
 	require.Len(t, found, 1)
-	require.Contains(t, found[0].Fix, "--allow-open 'group/base -> group/base tcp 9100'")
+	require.Contains(t, found[0].Fix, "--allow-open 'shop: group/base -> group/base tcp 9100'")
 	require.Empty(t, checkOpenings(t, c, "group/base -> group/base tcp 9100"))
 }
 
@@ -247,8 +247,8 @@ func TestFirstIPv6AddressOfAClassOpensItsTraffic(t *testing.T) {
 
 func TestMemberWithAnotherAddressOpensWhatItCloses(t *testing.T) {
 	text := diffAsClient(t, groupsOnly(), member("db-1", "data", "10.0.2.19", "db")).String()
-	require.Contains(t, text, "+ group/app -> data[db] tcp 5432 to 10.0.2.19")
-	require.Contains(t, text, "- group/app -> data[db] tcp 5432 to 10.0.2.11")
+	require.Contains(t, text, "+ shop: group/app -> data[db] tcp 5432 to 10.0.2.19")
+	require.Contains(t, text, "- shop: group/app -> data[db] tcp 5432 to 10.0.2.11")
 	require.NotContains(t, text, "- outside")
 }
 
@@ -270,8 +270,8 @@ func TestReplacedMemberDoesNotCloseTheTrafficOfItsGroup(t *testing.T) {
 	after.Put(replacement)
 
 	diff, _ := analysis.DiffReach(t.Context(), analysis.Change{VPC: "shop", Before: before, After: after, Changed: []model.ID{old, replacement.ID()}})
-	require.Contains(t, diff.String(), "+ group/app -> group/db tcp 5432")
-	require.Contains(t, diff.String(), "- group/app -> data[db] tcp 5432")
+	require.Contains(t, diff.String(), "+ shop: group/app -> group/db tcp 5432")
+	require.Contains(t, diff.String(), "- shop: group/app -> data[db] tcp 5432")
 }
 
 func TestExposureNamesAGroupOnlyIfAllMembersAreExposed(t *testing.T) {
@@ -279,7 +279,7 @@ func TestExposureNamesAGroupOnlyIfAllMembersAreExposed(t *testing.T) {
 		document("Gateway", "shop", "public", "network: public, addresses: [203.0.113.10]")
 	floatingIP := document("FloatingIP", "shop", "f", "gateway: public, network: public, address: 203.0.113.21, attachment: app-1")
 
-	require.Contains(t, diffAsClient(t, stored, floatingIP).Exposure.String(), "+ outside -> group/app tcp 8080 via FloatingIP f")
+	require.Contains(t, diffAsClient(t, stored, floatingIP).Exposure.String(), "+ shop: outside -> group/app tcp 8080 via FloatingIP f")
 	stored += member("app-2", "app", "10.0.1.12", "app")
-	require.Contains(t, diffAsClient(t, stored, floatingIP).Exposure.String(), "+ outside -> app[app] tcp 8080 via FloatingIP f")
+	require.Contains(t, diffAsClient(t, stored, floatingIP).Exposure.String(), "+ shop: outside -> app[app] tcp 8080 via FloatingIP f")
 }

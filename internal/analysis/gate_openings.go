@@ -16,7 +16,7 @@ import (
 )
 
 // CheckOpenings returns an error for all traffic that a plan's lines open and the allowed openings do not cover.
-// c is the change of the plan's own VPC.
+// c is the change of the plan's own VPC. An opening with api.InputVPC counts only for that VPC.
 func CheckOpenings(ctx context.Context, part api.VPCPlan, c Change, allowed []api.Opening) (found diag.Diagnostics) {
 	for _, impact := range part.Impacts() {
 		found = append(found, c.checkImpact(ctx, impact, allowed)...)
@@ -37,6 +37,7 @@ func (c Change) checkImpact(ctx context.Context, part api.Impact, allowed []api.
 		return nil
 	}
 
+	allowed = slices.DeleteFunc(slices.Clone(allowed), func(o api.Opening) bool { return cmp.Or(o.VPC, c.VPC) != part.VPC })
 	created := c.indexCreatedCauses(part.VPC)
 	var found diag.Diagnostics
 	for _, line := range slices.Concat(part.Reach.Exposure.Lines, part.Reach.Lines) {

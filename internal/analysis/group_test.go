@@ -42,7 +42,7 @@ func TestHarmlessNewMemberDoesNotReadOtherMembers(t *testing.T) {
 func TestMembershipChangeNeedsOpening(t *testing.T) {
 	c, _ := newChange(t, shopWithGroups(), member("app-1", "app", "10.0.1.11", "client, admin"))
 	diff, _ := analysis.DiffReach(context.Background(), c)
-	require.Regexp(t, `^\+ group/admin -> group/sql tcp 22 +by db/rule 1 .*, group sql/rule 2 .*\n$`, diff.String())
+	require.Regexp(t, `^\+ shop: group/admin -> group/sql tcp 22 +by db/rule 1 .*, group sql/rule 2 .*\n$`, diff.String())
 	for text, uncovered := range map[string]int{
 		"app -> db": 0, "app[client+admin] -> db[sql]": 0, "group/admin -> group/sql": 0, "outside, group/client -> app, db": 0,
 		"app[client] -> db": 1, "app[no groups] -> db": 1, "app -> db[no groups]": 1, "group/sql -> db": 1, "group/app -> db": 1,
@@ -51,7 +51,7 @@ func TestMembershipChangeNeedsOpening(t *testing.T) {
 	}
 	c, _ = newChange(t, shopWithGroups(), document("Attachment", "shop", "db-1", "tier: db, addresses: [10.0.2.11]"))
 	diff, _ = analysis.DiffReach(context.Background(), c)
-	require.Contains(t, diff.String(), "+ outside -> db tcp 22 to 10.0.2.11 ")
+	require.Contains(t, diff.String(), "+ shop: outside -> db tcp 22 to 10.0.2.11 ")
 }
 
 func TestReleasingMemberIsNeverBlocked(t *testing.T) {

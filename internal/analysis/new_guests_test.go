@@ -24,7 +24,7 @@ const newGuestNote = "not listed: the traffic of a guest that is added later wit
 
 func listOpened(diff *api.Difference) (pairs []string) {
 	for line := range strings.Lines(diff.String()) {
-		if text, opens := strings.CutPrefix(line, "+ "); opens {
+		if text, opens := strings.CutPrefix(line, "+ shop: "); opens {
 			summary, _, _ := strings.Cut(text, "   ")
 			pairs = append(pairs, summary)
 		}
@@ -51,20 +51,20 @@ func TestPlanShowsWhatClosesForTheLastGuestWithoutGroups(t *testing.T) {
 	stored := groupsOnly() + document("Attachment", "shop", "plain", "tier: data, addresses: [10.0.2.12]")
 	diff := diffAsClient(t, stored, member("plain", "data", "10.0.2.12", "db")+
 		acl("shop", "data", "{protocol: tcp, ports: [5432]}")+tierWith("shop", "data", "cidrs: [10.0.2.0/24], acl: data"))
-	require.Contains(t, diff.String(), "- outside -> data[db] all")
+	require.Contains(t, diff.String(), "- shop: outside -> data[db] all")
 }
 
 func TestPlanKeepsWhatTheResolverForwardsForMembers(t *testing.T) {
 	stored := groupsOnly() + strings.Replace(externalNetwork("public", "203.0.113.0/24"), "cidrs:", "dnsServers: [192.0.2.53], cidrs:", 1) +
 		document("Gateway", "shop", "public", "network: public, addresses: [203.0.113.10]")
 	diff := diffAsClient(t, stored, strings.Replace(vpc("shop", "10.0.0.0/16"), "cidrs:", "dns: {enabled: true}, cidrs:", 1))
-	require.Regexp(t, `\+ app, data -> outside .* via the DNS resolver`, diff.String())
+	require.Regexp(t, `\+ shop: app, data -> outside .* via the DNS resolver`, diff.String())
 }
 
 func TestPlanSummarizesTheExposureOfARoutedTier(t *testing.T) {
 	stored := groupsOnly() + externalNetwork("public", "203.0.113.0/24")
 	diff := diffAsClient(t, stored, document("Gateway", "shop", "public", "network: public, type: private, addresses: [203.0.113.10]"))
-	require.Regexp(t, `^\+ outside -> group/app tcp 8080 [^\n]*\n$`, diff.Exposure.String())
+	require.Regexp(t, `^\+ shop: outside -> group/app tcp 8080 [^\n]*\n$`, diff.Exposure.String())
 	require.Regexp(t, newGuestNote+`\+ outside -> app\[no groups\], data\[no groups\] all .*via Gateway public`, diff.String())
 }
 
@@ -154,7 +154,7 @@ func TestPlanOmitsTheTrafficOfAGuestToItself(t *testing.T) {
 
 func TestPlanShowsWhatAGuestLosesWithItsLastGroup(t *testing.T) {
 	text := diffAsClient(t, groupsOnly(), document("Attachment", "shop", "app-1", "tier: app, addresses: [10.0.1.11]")).String()
-	require.Contains(t, text, "- app -> group/db tcp 5432 from 10.0.1.11")
+	require.Contains(t, text, "- shop: app -> group/db tcp 5432 from 10.0.1.11")
 	require.NotContains(t, text, "from 10.0.1.11 to 10.0.1.11")
 }
 

@@ -27,7 +27,7 @@ func TestOpeningApprovesOnlyItsAddresses(t *testing.T) {
 	}
 
 	c, _ := newChange(t, shopSpec(), sshFrom("192.0.2.0/24"))
-	require.Contains(t, checkOpenings(t, c).String(), "--allow-open '"+office+"'")
+	require.Contains(t, checkOpenings(t, c).String(), "--allow-open 'shop: "+office+"'")
 
 	// The line of a whole tier lists no addresses, but the tier's prefix has all of them.
 	c, _ = newChange(t, shopSpec(), sshFrom("10.0.1.0/24"))
@@ -47,7 +47,7 @@ func TestOpeningApprovesOnlyItsWay(t *testing.T) {
 
 	const line = "outside -> db tcp 22 via FloatingIP f (203.0.113.21 tcp 22 to bastion)"
 	const inside = "app, db -> db tcp 22"
-	require.Contains(t, checkOpenings(t, publish("bastion")).String(), "--allow-open '"+line+"'")
+	require.Contains(t, checkOpenings(t, publish("bastion")).String(), "--allow-open 'shop: "+line+"'")
 	require.Empty(t, checkOpenings(t, publish("bastion"), line, inside))
 	require.NotEmpty(t, checkOpenings(t, publish("db-1"), line, inside))
 	require.Empty(t, checkOpenings(t, publish("db-1"), "outside -> db tcp 22", inside), "an opening without a way covers all")
@@ -81,7 +81,7 @@ func TestOpeningOfAForgerDoesNotApproveItsTier(t *testing.T) {
 	const line = "web-1 -> group/db, outside all"
 
 	c, _ := newChange(t, stored, webGuest("web-1", "10.0.1.11", "portSecurity: false"))
-	require.Contains(t, checkOpenings(t, c).String(), "opens web-1 -> group/db all with forged addresses (allow it with --allow-open 'web-1 -> group/db all'")
+	require.Contains(t, checkOpenings(t, c).String(), "opens web-1 -> group/db all with forged addresses (allow it with --allow-open 'shop: web-1 -> group/db all'")
 	require.Empty(t, checkOpenings(t, c, line))
 
 	for _, put := range []string{webGuest("web-2", "10.0.1.12", "portSecurity: false"), document("SecurityGroup", "shop", "db", "rules: [{tiers: [servers]}]")} {
@@ -207,11 +207,13 @@ func TestPlanNamesGroupsWithoutMembers(t *testing.T) {
 	}
 }
 
-func TestPlanNamesAPendingPeering(t *testing.T) {
+func TestPlanShowsTheTrafficOfAPendingPeering(t *testing.T) {
 	peering := document("Peering", "shop", "to-ops", "peer: ops")
 	stored := shopSpec() + vpc("ops", "10.1.0.0/16")
-	require.Equal(t, "note: peering to-ops is pending, so its traffic is not shown; that traffic opens as soon as VPC ops has a Peering too\n",
-		diffAsClient(t, stored, peering).String())
+
+	text := diffAsClient(t, stored, peering).String()
+	require.Contains(t, text, "+ shop: app -> peer/ops all")
+	require.Contains(t, text, "note: the peering with VPC ops is pending")
 	require.NotContains(t, diffAsClient(t, stored+opsPeering("10.1.0.0/16"), peering).String(), "pending")
 }
 

@@ -59,26 +59,26 @@ func TestPlanNamesTheGuestThatCanForge(t *testing.T) {
 	insecure := webGuest("web-1", "10.0.1.11", "portSecurity: false")
 	diff := diffAsClient(t, forum()+secure, insecure)
 	require.Equal(t, ""+
-		"+ web-1 -> group/db all"+cause+"\n"+
-		"+ web-1 -> outside ipv6"+cause+"   by default-allow/egress default   OUTSIDE\n"+
-		"+ web-1 -> outside ipv4"+cause+"   by default-allow/egress default   OUTSIDE\n"+noGatewayNote, diff.String())
+		"+ shop: web-1 -> group/db all"+cause+"\n"+
+		"+ shop: web-1 -> outside ipv6"+cause+"   by default-allow/egress default   OUTSIDE\n"+
+		"+ shop: web-1 -> outside ipv4"+cause+"   by default-allow/egress default   OUTSIDE\n"+noGatewayNote, diff.String())
 	require.Len(t, diff.Opens, 4, "JSON keeps each part")
 	require.NotNil(t, diff.Opens[0].From)
 	require.Contains(t, diff.Opens[0].Summary(), "servers -> servers[db] ", "--allow-open needs the tier")
 
 	diff = diffAsClient(t, forum()+secure, insecure+webGuest("web-2", "10.0.1.12", "portSecurity: false"))
-	require.Contains(t, diff.String(), "+ web-1, web-2 -> group/db all (these guests can forge any address: port security is off)\n")
+	require.Contains(t, diff.String(), "+ shop: web-1, web-2 -> group/db all (these guests can forge any address: port security is off)\n")
 
 	// The guest keeps the traffic from its own address, so a closed line must list the sources.
 	diff = diffAsClient(t, forum()+insecure, secure)
-	require.Contains(t, diff.String(), "- servers[no groups] -> outside ipv4 from 0.0.0.0/0 (except 10.0.1.2-10.0.1.20, 10.0.1.22-10.0.1.254)")
+	require.Contains(t, diff.String(), "- shop: servers[no groups] -> outside ipv4 from 0.0.0.0/0 (except 10.0.1.2-10.0.1.20, 10.0.1.22-10.0.1.254)")
 	require.NotContains(t, diff.String(), "forge")
 }
 
 func TestPlanTellsAForgerFromATierWithItsName(t *testing.T) {
 	for _, name := range []string{"servers", "outside"} {
 		diff := diffAsClient(t, forum()+webGuest(name, "10.0.1.11", ""), webGuest(name, "10.0.1.11", "portSecurity: false"))
-		require.Contains(t, diff.String(), "+ attachment/"+name+" -> group/db all (")
+		require.Contains(t, diff.String(), "+ shop: attachment/"+name+" -> group/db all (")
 	}
 }
 
@@ -92,7 +92,7 @@ func TestPlanListsForgedAddressesIfTheRulesAreTooMany(t *testing.T) {
 		document("ACL", "shop", "out", "defaults: {egress: deny}, rules: ["+strings.Join(rules, ", ")+"]")
 	diff := diffAsClient(t, stored, webGuest("web-1", "10.0.1.11", "portSecurity: false"))
 	require.Len(t, diff.Opens, len(rules))
-	require.Contains(t, diff.String(), "+ servers -> outside ipv4 tcp 1000 from 0.0.0.0/0 (except ")
+	require.Contains(t, diff.String(), "+ shop: servers -> outside ipv4 tcp 1000 from 0.0.0.0/0 (except ")
 }
 
 func TestPlanBlamesPortSecurityOnlyForForgedTraffic(t *testing.T) {
@@ -101,17 +101,17 @@ func TestPlanBlamesPortSecurityOnlyForForgedTraffic(t *testing.T) {
 	// The same change lets all guests of the tier use SSH.
 	secure := forum() + webGuest("web-1", "10.0.1.11", "")
 	diff := diffAsClient(t, secure, insecure+document("SecurityGroup", "shop", "db", "rules: [{protocol: tcp, ports: [22, 5432]}]"))
-	require.Contains(t, diff.String(), "+ servers[no groups] -> group/db all except tcp 5432 from 10.0.1.0/24 (except 10.0.1.0/31, 10.0.1.21, 10.0.1.255)\n")
+	require.Contains(t, diff.String(), "+ shop: servers[no groups] -> group/db all except tcp 5432 from 10.0.1.0/24 (except 10.0.1.0/31, 10.0.1.21, 10.0.1.255)\n")
 
 	// One rule opens traffic for the tier's own addresses, and the other only for forged ones.
 	stored := forum() + insecure + acl("shop", "logs", "") + tierWith("shop", "logs", "cidrs: [10.0.2.0/24], acl: logs")
 	diff = diffAsClient(t, stored, acl("shop", "logs", "{protocol: tcp, ports: [22]}, {protocol: udp, ports: [514], cidrs: [192.0.2.0/24]}"))
-	require.Contains(t, diff.String(), "+ servers[no groups] -> logs tcp 22 ")
-	require.Contains(t, diff.String(), "+ web-1 -> logs udp 514 (web-1 can forge any address: port security is off)   by logs/rule 2")
+	require.Contains(t, diff.String(), "+ shop: servers[no groups] -> logs tcp 22 ")
+	require.Contains(t, diff.String(), "+ shop: web-1 -> logs udp 514 (web-1 can forge any address: port security is off)   by logs/rule 2")
 
 	// A guest with allowedAddresses has port security.
 	diff = diffAsClient(t, secure, webGuest("vpn", "10.0.1.11", "allowedAddresses: [0.0.0.0/0]"))
-	require.Contains(t, diff.String(), "+ servers[no groups] -> outside all from 0.0.0.0/0 (except 10.0.1.2-10.0.1.20, 10.0.1.22-10.0.1.254)")
+	require.Contains(t, diff.String(), "+ shop: servers[no groups] -> outside all from 0.0.0.0/0 (except 10.0.1.2-10.0.1.20, 10.0.1.22-10.0.1.254)")
 	require.NotContains(t, diff.String(), "forge")
 }
 

@@ -107,20 +107,20 @@ func (f *fixture) planVPC(text string) api.VPCPlan {
 
 func TestPlanReportsOpenedTraffic(t *testing.T) {
 	f := newFixture(t)
-	require.Contains(t, f.planVPC(shopSpec()).Reach.String(), "+ app -> db tcp 5432   by db/rule 10 (spec.yaml:4)\n")
+	require.Contains(t, f.planVPC(shopSpec()).Reach.String(), "+ shop: app -> db tcp 5432   by db/rule 10 (spec.yaml:4)\n")
 	f.apply(shopSpec())
 	part := f.planVPC(acl("shop", "db", "{number: 10, protocol: tcp, ports: [22], cidrs: [10.0.1.0/24, 192.0.2.0/24]}"))
 	require.Equal(t, ""+
-		"+ outside -> db tcp 22 from 192.0.2.0/24   by db/rule 10 (spec.yaml:2)   OUTSIDE\n"+
-		"+ app -> db tcp 22   by db/rule 10\n"+
-		"- app -> db tcp 5432   by db/ingress default (spec.yaml:2)\n"+noGatewayNote, part.Reach.String())
+		"+ shop: outside -> db tcp 22 from 192.0.2.0/24   by db/rule 10 (spec.yaml:2)   OUTSIDE\n"+
+		"+ shop: app -> db tcp 22   by db/rule 10\n"+
+		"- shop: app -> db tcp 5432   by db/ingress default (spec.yaml:2)\n"+noGatewayNote, part.Reach.String())
 
 	// Changes that cannot affect traffic have no diff.
 	require.Nil(t, f.planVPC(attachment("shop", "app-1", "app")).Reach)
 	require.Nil(t, f.planVPC(strings.Replace(vpc("shop", "10.0.0.0/16"), "name: shop", "name: shop, labels: {a: b}", 1)).Reach)
 	// An attachment's allowedAddresses become source addresses of its tier.
 	part = f.planVPC(document("Attachment", "shop", "vpn", "tier: app, allowedAddresses: [192.0.2.0/24]"))
-	require.Contains(t, part.Reach.String(), "+ app -> outside all from 192.0.2.0/24")
+	require.Contains(t, part.Reach.String(), "+ shop: app -> outside all from 192.0.2.0/24")
 }
 
 // Protocol 58 has ICMP types only in IPv6, and protocol 1 only in IPv4. A type of one family must not
@@ -139,7 +139,7 @@ func TestPlanKeepsICMPTypesInTheirFamily(t *testing.T) {
 				acl("shop", "db", "{number: 10, "+ping+"}"))
 
 			rules := acl("shop", "db", "{number: 10, "+ping+"}, {number: 20, "+office+"}")
-			line := "+ outside -> db all except " + text + " from 192.0.2.0/24, 2001:db8::/32   by db/rule 20 (spec.yaml:2)   OUTSIDE"
+			line := "+ shop: outside -> db all except " + text + " from 192.0.2.0/24, 2001:db8::/32   by db/rule 20 (spec.yaml:2)   OUTSIDE"
 			require.Equal(t, line+"\n"+noGatewayNote, f.planVPC(rules).Reach.String())
 			require.NoError(t, f.applyWithOpenings(rules, line))
 		})
@@ -161,7 +161,7 @@ func TestPlanDiffsReachAtTheTierLimit(t *testing.T) {
 	f.apply(strings.ReplaceAll(text, "name: t", "name: old"))
 	plan, err := f.Plan(f.ctx, loadSpec(t, text), true)
 	require.NoError(t, err)
-	require.Contains(t, plan.VPCs[0].Reach.String(), "+ t0 -> outside all")
+	require.Contains(t, plan.VPCs[0].Reach.String(), "+ shop: t0 -> outside all")
 }
 
 func TestReachLimitsEndpointPairs(t *testing.T) {
@@ -212,7 +212,7 @@ func TestApplyRejectsUnconfirmedOpenings(t *testing.T) {
 	opens := acl("shop", "db", "{number: 10, protocol: tcp, ports: [22, 5432, 8080], cidrs: [10.0.1.0/24, 192.0.2.0/24]}")
 	f.requireOpeningRejected(opens, []string{"app -> db tcp 22", "db -> app all"},
 		`spec.yaml:2:85: error: ACL shop/db: spec.rules[0]: the plan opens app -> db tcp 8080 `+
-			`(allow it with --allow-open 'app -> db tcp 22, 8080', or change the spec)`,
+			`(allow it with --allow-open 'shop: app -> db tcp 22, 8080', or change the spec)`,
 		"the plan opens outside -> db tcp 22, 5432, 8080 from 192.0.2.0/24, which crosses the VPC boundary")
 	require.NoError(t, f.applyWithOpenings(opens, "app -> db tcp 22, 8080", "outside -> db tcp"))
 	// Changes that open nothing need no confirmation.

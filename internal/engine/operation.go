@@ -77,6 +77,9 @@ type operation struct {
 	ids           []model.ID
 	awaitsChassis bool
 
+	// openings has those of the options, each with its VPC.
+	openings []api.Opening
+
 	// editors has the caller of each edit in a batch, for the audit trail. It is empty for other operations.
 	editors map[model.ID]auditlog.Author
 
@@ -178,7 +181,7 @@ func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before
 
 	found := analysis.CheckExpectations(ctx, change)
 	if op.Openings != nil {
-		found = append(found, analysis.CheckOpenings(ctx, *part, change, *op.Openings)...)
+		found = append(found, analysis.CheckOpenings(ctx, *part, change, op.openings)...)
 	}
 	found = append(found, op.checkConnections(ctx, part, change)...)
 
@@ -262,6 +265,10 @@ func (op *operation) executeAndWait(ctx context.Context, wait api.Wait) (*api.Re
 
 // execute plans and commits until a plan succeeds or is rejected.
 func (op *operation) execute(ctx context.Context) error {
+	if err := op.resolveOpenings(); err != nil {
+		return err
+	}
+
 	op.request.ReadChassis = op.chassisReader(ctx)
 	op.request.FindUnmapped = op.mappingChecker(ctx)
 	if op.request.Mode == plan.ModeDryRun { // look for everything that would make the commit fail

@@ -410,7 +410,7 @@ func TestActivationNeedsOpeningForPeer(t *testing.T) {
 		require.NoError(t, err)
 		return f.with(engine.Options{ChangeOptions: api.ChangeOptions{Openings: &[]api.Opening{opening}}}).asTenant("ops").tryApply(peering("ops", "shop"))
 	}
-	require.ErrorContains(t, activate("outside -> t all"), "--allow-open 'peer/shop -> t all from 10.0.1.0/24, 10.0.2.0/24'")
+	require.ErrorContains(t, activate("outside -> t all"), "--allow-open 'ops: peer/shop -> t all from 10.0.1.0/24, 10.0.2.0/24'")
 	require.Empty(t, f.listLinkPorts())
 	require.NoError(t, activate("peer/shop -> t all"))
 }

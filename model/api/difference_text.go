@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -31,6 +32,7 @@ func (e Effect) Sign() string {
 // source with each destination. The ends are named as in an expectation, so "app" means the whole tier.
 type ChangeLine struct {
 	Effect  Effect     `json:"effect" doc:"What happens to the traffic."`
+	VPC     string     `json:"vpc" doc:"The VPC whose tiers and groups the line names."`
 	From    []string   `json:"from" doc:"The sources, such as outside, app, group/web, app[admin+web], app[no groups] or peer/ops."`
 	To      []string   `json:"to" doc:"The destinations, named like the sources."`
 	Traffic string     `json:"trafficText" doc:"Protocols and ports, followed by the addresses and the way if only some are affected."`
@@ -60,9 +62,9 @@ func (l ChangeLine) Summary() string {
 	return fmt.Sprintf("%s -> %s %s", JoinEnds(l.From), JoinEnds(l.To), l.Traffic)
 }
 
-// String returns the sign and the summary, followed by the rules and the treatment of replies.
+// String returns the sign, the VPC and the summary, followed by the rules and the treatment of replies.
 func (l ChangeLine) String() string {
-	text := l.Effect.Sign() + " " + l.Summary()
+	text := l.Effect.Sign() + " " + PrefixVPC(l.VPC, l.Summary())
 	if l.Forged {
 		subject := "these guests"
 		if len(l.From) == 1 {
@@ -152,6 +154,9 @@ func CutChanges(text string, limit int) (lines []string, rest string) {
 	return lines, countOmitted(slices.Concat(opened[keptOpened:], others[keptOthers:]))
 }
 
+// inboundOpening matches a line that opens traffic from outside or from a peer.
+var inboundOpening = regexp.MustCompile(`^\+ (\S+: )?(outside -> |peer/)`)
+
 // countOmitted returns a text such as "and 12 more: 9 opened (2 from outside), 3 closed", or "" for no lines.
 func countOmitted(lines []string) string {
 	if len(lines) == 0 {
@@ -170,7 +175,13 @@ func countOmitted(lines []string) string {
 	var counts []string
 	if n := count(EffectOpens.Sign()); n > 0 {
 		text := fmt.Sprintf("%d opened", n)
-		if inbound := count("+ outside -> ") + count("+ peer/"); inbound > 0 {
+		inbound := 0
+		for _, line := range lines {
+			if inboundOpening.MatchString(line) {
+				inbound++
+			}
+		}
+		if inbound > 0 {
 			text += fmt.Sprintf(" (%d from outside)", inbound)
 		}
 		counts = append(counts, text)

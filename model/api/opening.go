@@ -14,9 +14,11 @@ import (
 )
 
 // Opening is traffic that a change may open. It has the parts of a line of a plan, such as
-// "outside -> web tcp 22 from 192.0.2.0/24". A user lists openings in ChangeOptions, so that a change which
+// "shop: outside -> web tcp 22 from 192.0.2.0/24". A user lists openings in ChangeOptions, so that a change which
 // opens anything else fails.
 type Opening struct {
+	// VPC is the only VPC in which the opening approves traffic, or InputVPC.
+	VPC string
 	// From and To are the ends. An attachment in From stands only for the traffic that it can forge.
 	From, To []Endpoint
 	Traffic  traffic.Set
@@ -26,10 +28,16 @@ type Opening struct {
 	Via string
 }
 
+// InputVPC is the VPC of an Opening that names none. It stands for the VPC of the change's input.
+// A change whose input has several VPCs, or none, rejects such an opening.
+const InputVPC = ""
+
 // AnyWay is the Via of an Opening that covers its traffic on every way, such as through any floating IP.
 const AnyWay = ""
 
 var (
+	// leadingVPC matches the start of a line that names its VPC. Later colons can belong to IPv6 addresses.
+	leadingVPC = regexp.MustCompile(`^([a-z0-9][-a-z0-9]*):`)
 	// lineRemarks matches the end of a line of a plan, which explains the traffic; see ChangeLine.String.
 	lineRemarks = regexp.MustCompile(`( \([^()]* can forge any address: |\s\sby |, replies |\s\sOUTSIDE$).*`)
 	// omittedEnds matches the end of a list that JoinEnds has shortened.
@@ -41,9 +49,9 @@ var (
 
 // ParseOpening parses a line of a plan that opens traffic:
 //
-//	FROM -> TO TRAFFIC [from ADDRESSES] [to ADDRESSES] [via WAY]
+//	[VPC:] FROM -> TO TRAFFIC [from ADDRESSES] [to ADDRESSES] [via WAY]
 //
-// Examples are "group/app -> db tcp 3306" and "outside -> web, mail tcp 80, 443; icmp echo from 192.0.2.0/24".
+// Examples are "group/app -> db tcp 3306" and "shop: outside -> web, mail tcp 80, 443; icmp echo from 192.0.2.0/24".
 // It ignores the sign before the line and the remarks after it, such as the deciding rules.
 func ParseOpening(text string) (Opening, error) {
 	line := strings.TrimPrefix(strings.TrimSpace(text), EffectOpens.Sign())
@@ -53,10 +61,16 @@ func ParseOpening(text string) (Opening, error) {
 		return Opening{}, fmt.Errorf("invalid opening %q: it is shortened (take the whole line from the error that rejects its traffic)", text)
 	}
 
+	vpc := InputVPC
+	if match := leadingVPC.FindStringSubmatch(line); match != nil {
+		vpc = match[1]
+		line = strings.TrimPrefix(line, match[0])
+	}
+
 	from, rest, _ := strings.Cut(line, "->")
 	match := destinationsAndTraffic.FindStringSubmatch(strings.TrimSpace(rest))
 	if match == nil {
-		return Opening{}, fmt.Errorf("invalid opening %q: must be FROM -> TO TRAFFIC, such as 'app -> db tcp 3306'", text)
+		return Opening{}, fmt.Errorf("invalid opening %q: must be [VPC:] FROM -> TO TRAFFIC, such as 'shop: app -> db tcp 3306'", text)
 	}
 
 	// Take the optional parts from the end, because the way can contain the word "to".
@@ -64,7 +78,7 @@ func ParseOpening(text string) (Opening, error) {
 	rest, destinations, hasDestinations := strings.Cut(rest, " to ")
 	rest, sources, hasSources := strings.Cut(rest, " from ")
 
-	o := Opening{Via: strings.TrimSpace(via)}
+	o := Opening{VPC: vpc, Via: strings.TrimSpace(via)}
 	var err error
 	if o.From, err = parseOpeningEndpoints(from); err != nil {
 		return Opening{}, err
@@ -176,5 +190,13 @@ func (o Opening) String() string {
 	}
 
 	text := formatTraffic(o.Traffic.String(), describe(o.Sources), describe(o.Destinations), o.Via, joinRanges)
-	return fmt.Sprintf("%s -> %s %s", join(o.From), join(o.To), text)
+	return PrefixVPC(o.VPC, fmt.Sprintf("%s -> %s %s", join(o.From), join(o.To), text))
+}
+
+// PrefixVPC puts the name of a VPC before the text of some traffic, unless the VPC is InputVPC.
+func PrefixVPC(vpc, text string) string {
+	if vpc == InputVPC {
+		return text
+	}
+	return vpc + ": " + text
 }

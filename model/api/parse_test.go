@@ -32,6 +32,7 @@ func TestParseOpeningRoundTrips(t *testing.T) {
 		"outside -> web tcp 22 from 192.0.2.0/24, 2001:db8::1", "app -> outside all from 10.0.1.2-10.0.1.254 to 192.0.2.7 via gateway office",
 		"outside -> web tcp 8080 via LoadBalancer to (203.0.113.50 tcp 80 to from, via)", "attachment/web -> db all",
 		"from -> to tcp 22 to 10.0.0.1", "via -> by, via all",
+		"shop: app -> db tcp 22", "shop-2: outside -> web all from 2001:db8::1",
 	} {
 		require.Equal(t, text, mustParseOpening(t, text).String())
 	}

@@ -116,8 +116,8 @@ func inShop(kind, name, spec string) string { return resource(kind, "vpc: shop, 
 func TestApprovalCountsOnlyForItsPullRequest(t *testing.T) {
 	testflag.FullOnly(t)
 	const (
-		staleLine   = `(?m)^- +\+ outside -> .*data`
-		missingLine = `(?m)^\+ +\+ outside -> .*via FloatingIP db`
+		staleLine   = `(?m)^- +\+ \S+: outside -> .*data`
+		missingLine = `(?m)^\+ +\+ \S+: outside -> .*via FloatingIP db`
 	)
 	r := newRepository(t)
 	group := func(source string) string {
@@ -143,7 +143,7 @@ func TestApprovalCountsOnlyForItsPullRequest(t *testing.T) {
 
 	t.Log("a pull request that opens nothing empties the file")
 	r.write("net/group.yaml", group("securityGroups: [db]"))
-	r.requireFailure(r.planJob, `(?m)^- +\+ outside -> `)
+	r.requireFailure(r.planJob, `(?m)^- +\+ \S+: outside -> `)
 	r.approveAndMerge()
 	r.requireSuccess("test ! -s net/openings.txt")
 

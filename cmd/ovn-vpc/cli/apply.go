@@ -42,7 +42,8 @@ resources that --prune would delete.
 VPC, or with peers or outside. --allow-open does the same, except for the traffic
 that it lists. Give it a "+" line of "ovn-vpc plan". A line without "from", "to"
 or "via" covers all addresses of both ends, and every way between them, such as
-a new floating IP.
+a new floating IP. A line covers only the VPC at its start. It may omit that VPC
+if the input concerns no other.
 
 Both flags check only the traffic that a plan shows. One more guest with the same
 tier and security groups as another opens nothing.

@@ -80,7 +80,7 @@ func (w *writeCommand) addOpeningFlags() {
 	flags := w.cmd.Flags()
 	flags.BoolVar(&w.keepClosed, "keep-closed", false, "Reject the change if it opens traffic that is not listed in --allow-open")
 	flags.StringArrayVar(&w.allowOpen, "allow-open", nil,
-		"Traffic that the change may open, such as 'group/app -> db tcp 3306'; implies --keep-closed; can be repeated")
+		"Traffic that the change may open, such as 'shop: group/app -> db tcp 3306'; implies --keep-closed; can be repeated")
 	registerCompletion(w.cmd, "allow-open", cobra.NoFileCompletions)
 }
 

@@ -21,7 +21,7 @@ func TestGuideHidesSensitiveValues(t *testing.T) {
 		block(`variable "admin"`, `default = "`+address+`/32"`, "sensitive = true")
 	out := w.preview(hcl)
 	require.Contains(t, out, "(sensitive value)")
-	require.Contains(t, out, "+ outside -> db, web tcp 22, 443 from "+address)
+	require.Contains(t, out, "+ shop: outside -> db, web tcp 22, 443 from "+address)
 
 	for _, args := range [][]string{{"plan", "-compact-warnings"}, {"apply", "-compact-warnings", "-auto-approve"}} {
 		out := w.expect(0, args...)

@@ -69,8 +69,8 @@ func TestMembersChangeInOneTransaction(t *testing.T) {
 	hcl := edit(t, twoTiers, "5432", "3306")
 	out := w.apply(hcl)
 	require.Contains(t, out, "Warning: Updating VPC shop changes the traffic of VPC shop")
-	require.Contains(t, out, "+ web -> db tcp 3306")
-	require.Contains(t, out, "- web -> db tcp 5432")
+	require.Contains(t, out, "+ shop: web -> db tcp 3306")
+	require.Contains(t, out, "- shop: web -> db tcp 5432")
 
 	t.Log("an ACL is renamed while a tier uses it")
 	hcl = edit(t, hcl, "back", "rear")
@@ -193,7 +193,7 @@ func TestPreviewSurvivesRemovalOfTierWithAttachments(t *testing.T) {
 	tier := block(`tier "lab"`, `cidrs = ["10.0.3.0/24"]`, `acl = "default-allow"`)
 	w.apply(withBlocks(t, twoTiers, tier) + attachment("vm", `tier = "lab"`))
 	out := w.apply(edit(t, twoTiers, "5432", "3306"))
-	require.Contains(t, out, "+ web -> db tcp 3306")
+	require.Contains(t, out, "+ shop: web -> db tcp 3306")
 	require.Contains(t, out, "also deletes or replaces: Attachment shop/vm")
 	require.NotContains(t, i.export(), shopID(model.KindTier, "lab"))
 }

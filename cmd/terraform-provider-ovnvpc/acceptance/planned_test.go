@@ -106,12 +106,12 @@ func TestPreviewUsesIgnoredValues(t *testing.T) {
 	w.apply(hcl)
 	i.cli(`{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: web, vpc: shop},
 spec: {rules: [{number: 10, protocol: tcp, ports: [22, 443], cidrs: [198.51.100.0/24]}]}}`, "apply", "-f", "-")
-	require.Contains(t, w.apply(edit(t, hcl, "[22, 443]", "[22, 80, 443]")), "+ outside -> db, web tcp 80 from 198.51.100.0/24")
+	require.Contains(t, w.apply(edit(t, hcl, "[22, 443]", "[22, 80, 443]")), "+ shop: outside -> db, web tcp 80 from 198.51.100.0/24")
 	require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "web").Rules[0].CIDRs, 1)
 
 	t.Log("a path into a list does not protect the items that someone else adds")
 	i.cli("", "acl", "rule", "add", "shop/web", "--protocol", "udp")
-	require.Contains(t, w.preview(hcl), "- outside -> db, web tcp 80")
+	require.Contains(t, w.preview(hcl), "- shop: outside -> db, web tcp 80")
 	w.apply(hcl)
 	require.Len(t, readSpec[*model.ACLSpec](i, model.KindACL, "web").Rules, 1)
 }
@@ -228,8 +228,8 @@ resource "ovnvpc_route" "blocked" {
 	moved := edit(t, route, "first", "second")
 	out := w.preview(moved)
 	require.Contains(t, out, opened)
-	require.Contains(t, out, "+ web -> outside all to 198.51.100.0/24")
-	require.Contains(t, out, "- web -> outside all to 198.51.100.0/24")
+	require.Contains(t, out, "+ shop: web -> outside all to 198.51.100.0/24")
+	require.Contains(t, out, "- shop: web -> outside all to 198.51.100.0/24")
 
 	w.expect(0, "plan", "-out=saved")
 	require.Contains(t, w.expect(0, "apply", "saved"), opened)

@@ -149,7 +149,7 @@ func TestRouteKeepsItsTiers(t *testing.T) {
 	w.apply(route(`["web", "db"]`))
 	require.ElementsMatch(t, []string{"web", "db"}, readSpec[*model.RouteSpec](i, model.KindRoute, "private").Tiers)
 	require.Contains(t, w.fail(route("[]"), "plan"), "must not be empty")
-	require.Contains(t, w.preview(route(`["db"]`)), "+ web -> outside all")
+	require.Contains(t, w.preview(route(`["db"]`)), "+ shop: web -> outside all")
 
 	require.NotContains(t, w.apply(route(`["db", "web"]`)), "changes the traffic")
 	imported := i.newWorkspace()

@@ -93,14 +93,16 @@ func AsChange(e *api.Exposure) api.ReachChange {
 	return c
 }
 
-// FormatOpening returns the text of the api.Opening that approves a line. It is the summary, with no list shortened.
+// FormatOpening returns the text of the api.Opening that approves a line. It has the VPC and the summary,
+// with no list shortened.
 // The line must be a result of this package, because a server does not send its Changes.
 func FormatOpening(l api.ChangeLine) string {
 	first := l.Changes[0]
 	if l.Forged { // the line stands for all source addresses
 		first.From = nil
 	}
-	return fmt.Sprintf("%s -> %s %s", strings.Join(l.From, ", "), strings.Join(l.To, ", "), first.DescribeTraffic())
+	text := fmt.Sprintf("%s -> %s %s", strings.Join(l.From, ", "), strings.Join(l.To, ", "), first.DescribeTraffic())
+	return api.PrefixVPC(l.VPC, text)
 }
 
 // MergeChanges returns the lines for changes that have the same effect. Traffic that opens

@@ -62,7 +62,7 @@
   spec: {rules: [{protocol: tcp, cidrs: [192.0.2.0/24], tiers: []}]}
 - put: Tier shop/web
   spec: {cidrs: [10.0.1.0/24], acl: web}
-  traffic: + outside -> web tcp 80
+  traffic: "+ shop: outside -> web tcp 80"
 - put: Tier shop/wide
   spec: {cidrs: [10.0.0.0/23]}
   error: overlaps 10.0.1.0/24
@@ -70,7 +70,7 @@
   spec: {cidrs: [10.0.2.0/24], acl: default-deny}
 - put: Tier shop/db
   spec: {cidrs: [10.0.2.0/24], acl: default-allow}
-  traffic: + web -> db all
+  traffic: "+ shop: web -> db all"
 - put: VPCOffering small
   spec: {limits: {tiers: 2, vpcs: 2}}
 - put: Tier shop/wide
@@ -90,7 +90,7 @@
 - put: Attachment shop/web-1
   spec: {tier: web}
   running: true
-  traffic: + outside -> web tcp 80
+  traffic: "+ shop: outside -> web tcp 80"
 - put: Attachment shop/web-2
   spec: {tier: web, addresses: [10.0.1.12]}
   running: true
@@ -100,19 +100,19 @@
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.11], securityGroups: [db]}
   running: true
-  traffic: + web -> group/db tcp 5432
+  traffic: "+ shop: web -> group/db tcp 5432"
 - put: Attachment shop/db-2
   spec: {tier: db, addresses: [10.0.2.12]}
-  traffic: + web -> db[no groups] all
+  traffic: "+ shop: web -> db[no groups] all"
   warning: no group filters db-2
 - delete: Attachment shop/db-2
 - put: SecurityGroup shop/db
   spec: {rules: [{protocol: tcp, ports: [5432, 6379], tiers: [web]}]}
-  traffic: + web -> group/db tcp 6379
+  traffic: "+ shop: web -> group/db tcp 6379"
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.11]}
   request: {method: PUT, path: /v1/vpcs/shop/attachments/db-1, body: {spec: {tier: db}}} # a merge patch cannot lift a restriction
-  traffic: + web -> db all except
+  traffic: "+ shop: web -> db all except"
   warning: no group filters db-1
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.21]}
@@ -120,14 +120,14 @@
   running: true # on a new port
 - put: Attachment shop/vpn
   spec: {tier: db, allowedAddresses: [172.16.0.0/16]}
-  traffic: + db -> web tcp 80 from 172.16.0.0/16
+  traffic: "+ shop: db -> web tcp 80 from 172.16.0.0/16"
 - put: Attachment shop/vpn
   spec: {tier: db, portSecurity: false}
-  traffic: "+ vpn -> outside ipv6 (vpn can forge any address: port security is off)"
+  traffic: "+ shop: vpn -> outside ipv6 (vpn can forge any address: port security is off)"
 - put: Attachment shop/vpn
   spec: {tier: db, allowedAddresses: [172.16.0.0/16]}
   labels: {role: vpn}
-  traffic: "- db -> outside ipv6"
+  traffic: "- shop: db -> outside ipv6"
 - put: VirtualIP shop/www
   spec: {tier: web, attachments: [db-1]}
   error: is in tier db
@@ -153,18 +153,18 @@
   error: outside the pools
 - put: Gateway shop/internet
   spec: {network: public}
-  traffic: + web -> outside all to 0.0.0.0/0
+  traffic: "+ shop: web -> outside all to 0.0.0.0/0"
 - put: FloatingIP shop/web-1
   spec: {attachment: web-1}
-  traffic: + outside -> web tcp 22 from 192.0.2.0/24 via FloatingIP web-1
+  traffic: "+ shop: outside -> web tcp 22 from 192.0.2.0/24 via FloatingIP web-1"
   warning: keep the SNAT address
 - put: FloatingIP shop/web-1
   spec: {attachment: web-2}
-  traffic: + outside -> web tcp 80 via FloatingIP web-1 (203.0.113.195 tcp 80 to web-2)
+  traffic: "+ shop: outside -> web tcp 80 via FloatingIP web-1 (203.0.113.195 tcp 80 to web-2)"
   warning: do not move to 10.0.1.12
 - put: PortForward shop/ssh
   spec: {ports: [2222], attachment: web-1, targetPorts: [22]}
-  traffic: + outside -> web tcp 22 from 192.0.2.0/24 via PortForward ssh
+  traffic: "+ shop: outside -> web tcp 22 from 192.0.2.0/24 via PortForward ssh"
   warning: restricts the SNAT ports to 32768-65535
 - put: PortForward shop/other
   spec: {ports: [2222], attachment: db-1, targetPorts: [22]}
@@ -174,7 +174,7 @@
   traffic: tcp 2200 to web-1
 - put: LoadBalancer shop/www
   spec: {scheme: public, listeners: [{port: 80}], backends: [web-1]}
-  traffic: + outside -> web tcp 80 via LoadBalancer www
+  traffic: "+ shop: outside -> web tcp 80 via LoadBalancer www"
 - put: LoadBalancer shop/www
   spec: {scheme: public, listeners: [{port: 80}], backends: [web-1, web-9]}
   error: Attachment shop/web-9 not found
@@ -183,14 +183,14 @@
   traffic: tcp 80 to web-2
 - put: AddressGroup shop/office
   spec: {cidrs: [192.0.2.0/24, 198.51.100.7/32]}
-  traffic: + outside -> web tcp 22 from 198.51.100.7
+  traffic: "+ shop: outside -> web tcp 22 from 198.51.100.7"
 - put: Gateway shop/internet
   spec: {network: public, snat: false}
-  traffic: "- db -> outside all"
+  traffic: "- shop: db -> outside all"
   warning: the SNAT connections of these tiers break
 - put: Gateway shop/internet
   spec: {network: public, snat: true}
-  traffic: + db -> outside all
+  traffic: "+ shop: db -> outside all"
 - put: ExternalNetwork public
   spec: {physicalNetwork: public, cidrs: [203.0.113.0/24], chassis: [gw1, gw2, gw3], routablePrefixes: [10.0.0.0/8]}
 - put: ExternalNetwork public
@@ -201,23 +201,23 @@
   error: do not cover 172.16.0.0/16
 - put: Route shop/office
   spec: {destination: 172.16.0.0/16, nextHops: [{attachment: vpn}]}
-  traffic: + db -> db all to 172.16.0.0/16
+  traffic: "+ shop: db -> db all to 172.16.0.0/16"
   warning: will stall
 - put: Route shop/office
   spec: {destination: 172.16.0.0/16, blackhole: true}
-  traffic: "- db, web -> db all to 172.16.0.0/16"
+  traffic: "- shop: db, web -> db all to 172.16.0.0/16"
 - put: Route shop/private
   spec: {destination: 0.0.0.0/0, tiers: [], blackhole: true}
   error: must not be empty
 - put: Route shop/private
   spec: {destination: 0.0.0.0/0, tiers: [db], blackhole: true}
-  traffic: "- db -> outside all"
+  traffic: "- shop: db -> outside all"
   warning: between the public gateway and these tiers break
 - put: Route shop/private
   spec: {destination: 0.0.0.0/0, tiers: [db, web], blackhole: true}
   error: would be a blackhole between tier web and the public gateway
 - delete: Route shop/private
-  traffic: + db -> outside all
+  traffic: "+ shop: db -> outside all"
 
 # Single rules, and an expectation that checks them.
 - put: Expectation shop/no-telnet
@@ -236,12 +236,12 @@
   spec: {rules: [{number: 10, protocol: tcp, ports: [80]}, {number: 20, protocol: tcp, ports: [22], addressGroups: [office]}, {number: 30, protocol: tcp, ports: [443]}]}
   command: [acl, rule, add, shop/web, --number=30, --protocol=tcp, --ports=443]
   request: {method: PUT, path: /v1/vpcs/shop/acls/web/rules/30, body: {protocol: tcp, ports: [443]}}
-  traffic: + outside -> web tcp 443
+  traffic: "+ shop: outside -> web tcp 443"
 - put: ACL shop/web
   spec: {rules: [{number: 10, protocol: tcp, ports: [80]}, {number: 30, protocol: tcp, ports: [443]}]}
   command: [acl, rule, remove, shop/web, "20"]
   request: {method: DELETE, path: /v1/vpcs/shop/acls/web/rules/20}
-  traffic: "- outside -> web tcp 22"
+  traffic: "- shop: outside -> web tcp 22"
   warning: "no external client can connect: tcp 22 is blocked by ACL web"
 
 # A peer.
@@ -249,62 +249,62 @@
   spec: {cidrs: [10.1.0.0/16]}
 - put: Tier zoo/cage
   spec: {cidrs: [10.1.1.0/24], acl: default-allow}
-  traffic: + outside -> cage all
+  traffic: "+ zoo: outside -> cage all"
 - put: Peering zoo/shop
   spec: {peer: shop}
-  traffic: peering shop is pending
+  traffic: "+ zoo: peer/shop -> cage all"
 - put: Peering shop/zoo
   spec: {peer: zoo, cidrs: [10.9.0.0/24]}
   error: is outside VPC shop
 - put: Peering shop/zoo
   spec: {peer: zoo, cidrs: [10.0.1.0/24]}
-  traffic: + peer/zoo -> web tcp 443
+  traffic: "+ shop: peer/zoo -> web tcp 443"
   warning: VPC shop has MTU 1300
 - put: Peering shop/zoo
   spec: {peer: zoo, cidrs: [10.0.1.0/24, 10.0.2.0/24]}
-  traffic: + peer/zoo -> db all
+  traffic: "+ shop: peer/zoo -> db all"
 
 # Deletions.
 - delete: ExternalNetwork public
   error: in use
 - delete: Peering shop/zoo
-  traffic: "- peer/zoo -> db all"
+  traffic: "- shop: peer/zoo -> db all"
 - delete: Expectation shop/no-telnet
 - delete: Route shop/office
-  traffic: + db -> outside all from 10.0.2.0/24 to 172.16.0.0/16
+  traffic: "+ shop: db -> outside all from 10.0.2.0/24 to 172.16.0.0/16"
 - delete: LoadBalancer shop/www
-  traffic: "- outside -> web tcp 80 via LoadBalancer www"
+  traffic: "- shop: outside -> web tcp 80 via LoadBalancer www"
   warning: may continue or stall
 - delete: PortForward shop/ssh
 - delete: FloatingIP shop/web-1
-  traffic: "- outside -> web tcp 80, 443 via FloatingIP web-1"
+  traffic: "- shop: outside -> web tcp 80, 443 via FloatingIP web-1"
   warning: no longer leads to Attachment shop/web-2
 - delete: Gateway shop/internet
-  traffic: "- web -> outside all to 0.0.0.0/0"
+  traffic: "- shop: web -> outside all to 0.0.0.0/0"
   warning: breaks all connections
 - delete: ExternalNetwork public
 - delete: VirtualIP shop/www
 - delete: Attachment shop/vpn
-  traffic: "- db -> outside all from 172.16.0.0/16"
+  traffic: "- shop: db -> outside all from 172.16.0.0/16"
 - put: Attachment shop/db-1
   spec: {tier: db, addresses: [10.0.2.21], securityGroups: [db]}
-  traffic: "- db[no groups] -> group/db all"
+  traffic: "- shop: db[no groups] -> group/db all"
 - delete: Attachment shop/db-1
-  traffic: "- group/db -> outside all"
+  traffic: "- shop: group/db -> outside all"
   warning: the deletion disconnects the running guest
 - delete: SecurityGroup shop/db
   traffic: the VPC loses its last security group
 - delete: AddressGroup shop/office
 - delete: Tier shop/db
-  traffic: "- db -> outside all"
+  traffic: "- shop: db -> outside all"
 - put: Tier shop/web
   spec: {cidrs: [10.0.1.0/24], acl: default-deny}
-  traffic: "- outside -> web tcp 80, 443"
+  traffic: "- shop: outside -> web tcp 80, 443"
   warning: ACL is not used by any tier
 - delete: ACL shop/web
 - delete: Peering zoo/shop
 - delete: Tier zoo/cage
-  traffic: "- outside -> cage all"
+  traffic: "- zoo: outside -> cage all"
 - delete: VPC zoo
 - put: VPCOffering large
   spec: {limits: {tiers: 9}}

@@ -20,9 +20,13 @@ const MaxPeerings = 64
 //
 // If "shop" has a Peering that names "bank", that peering is pending. Once "bank" has one that names "shop",
 // both are active and form a PeerLink. Each VPC then routes the prefixes that the other one offers.
+//
+// The consent covers only one VPC of that name (peering_consent.go), and only some addresses (peering_accept.go).
 type PeeringSpec struct {
 	Peer  string         `json:"peer" immutable:"true" doc:"Name of the other VPC. The peering is pending until that VPC has a Peering that names this one. Required and immutable."`
 	CIDRs []netip.Prefix `json:"cidrs,omitzero" absent:"all prefixes of the VPC" doc:"Prefixes of this VPC that can exchange traffic with the peer. Default: all of the VPC's cidrs."`
+
+	AcceptCIDRs []netip.Prefix `json:"acceptCIDRs,omitempty" doc:"Further addresses that the peer may offer. Without this field, the peer may offer only private prefixes and its routed tiers, and none that overlap a route of this VPC other than a default route. Default: none."`
 }
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
@@ -56,7 +60,7 @@ type PeeringSide struct {
 func (l PeerLink) Reverse() PeerLink { return PeerLink{Local: l.Remote, Remote: l.Local} }
 
 // LinkOf returns the link of a Peering, or false if the peering is pending. It is also pending
-// if the view lacks one of the VPCs. It adds preconditions only on the offers of both sides.
+// if the view lacks one of the VPCs, or if either side HasDeletedPeer. It adds preconditions only on the offers of both sides.
 func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 	if !isValid(peering, "spec") {
 		return PeerLink{}, false
@@ -66,7 +70,7 @@ func LinkOf(v View, peering *Resource) (PeerLink, bool) {
 	peer := PeerOf(peering)
 	addOfferPrecondition(v, vpc, peer)
 	other := FindPeering(v, peer, vpc)
-	if other == nil {
+	if other == nil || HasDeletedPeer(peering) || HasDeletedPeer(other) {
 		return PeerLink{}, false
 	}
 
@@ -88,7 +92,7 @@ func FindPeering(v View, vpc, peer string) *Resource {
 }
 
 // addOfferPrecondition makes the plan's transaction fail if another writer changes what a VPC offers to a peer: the Peering's
-// existence, its prefixes or the VPC's MTU. It does nothing if the view records no preconditions.
+// existence, its offered and accepted prefixes or the VPC's MTU. It does nothing if the view records no preconditions.
 func addOfferPrecondition(v View, vpc, peer string) {
 	if view, ok := v.(PreconditionView); ok {
 		view.AddOfferPrecondition(vpc, peer)
@@ -131,7 +135,7 @@ func OfferedPrefixes(v View, peering *Resource) []netip.Prefix {
 func HasPeerings(v View, vpc string) bool { return v.Count(VPCID(vpc), IndexOf(KindPeering)) > 0 }
 
 func (s *PeeringSpec) setDefaults()         {}
-func (s *PeeringSpec) normalize(*Resource)  {}
+func (s *PeeringSpec) normalize(*Resource)  { s.AcceptCIDRs = nilIfEmpty(s.AcceptCIDRs) }
 func (s *PeeringSpec) refs(*Resource) []Ref { return nil }
 
 func (s *PeeringSpec) checkFields(c *checker) {
@@ -141,11 +145,16 @@ func (s *PeeringSpec) checkFields(c *checker) {
 	}
 	c.checkSize("spec.cidrs", len(s.CIDRs), MaxVPCPrefixes, "prefixes")
 	checkUnique(c, "spec.cidrs", s.CIDRs)
+	c.checkSize("spec.acceptCIDRs", len(s.AcceptCIDRs), MaxVPCPrefixes, "prefixes")
+	checkUnique(c, "spec.acceptCIDRs", s.AcceptCIDRs)
 }
 
-func (s *PeeringSpec) claims(r *Resource) []Claim {
-	return []Claim{{Within: VPCID(r.Scope()), Type: "peer", Value: s.Peer, Field: "spec.peer",
-		problem: "%q is already the peer of", fix: "use one Peering for each peer"}}
+func (s *PeeringSpec) claims(r *Resource) []Claim { return []Claim{PeerClaim(r.Scope(), s.Peer)} }
+
+// PeerClaim returns the claim that the Peering of a VPC with a peer holds.
+func PeerClaim(vpc, peer string) Claim {
+	return Claim{Within: VPCID(vpc), Type: "peer", Value: peer, Field: "spec.peer",
+		problem: "%q is already the peer of", fix: "use one Peering for each peer"}
 }
 
 func (s *PeeringSpec) routeEntries(v View, r *Resource) []RouteEntry {
@@ -218,7 +227,7 @@ func validateLink(v *Validator, link PeerLink, vpc *Resource) {
 func offersNewPrefix(v *Validator, side PeeringSide) bool {
 	peering := v.Previous(side.Peering.ID())
 	vpc := v.Previous(VPCID(side.VPC))
-	if peering == nil || vpc == nil {
+	if peering == nil || vpc == nil || HasDeletedPeer(peering) {
 		return true
 	}
 	stored := peering.Spec.(*PeeringSpec).listOffered(vpc)
@@ -255,10 +264,12 @@ type PeeringStatus struct {
 	CIDRs     []netip.Prefix `json:"cidrs" doc:"The prefixes that this VPC offers."`
 	PeerCIDRs []netip.Prefix `json:"peerCIDRs,omitempty" doc:"The prefixes that the peer offers, if the peering is active."`
 	MTU       int            `json:"mtu,omitempty" doc:"Largest IP packet that passes, in bytes, if the peering is active: the smaller of the MTUs of the two VPCs."`
+
+	PeerDeleted bool `json:"peerDeleted,omitempty" doc:"True if the peer VPC was deleted. The peering stays pending even if another VPC gets that name, until the Peering is created again or one apply has the Peerings of both VPCs."`
 }
 
 func (s *PeeringSpec) status(r *Resource, v View, _ OVNState) any {
-	status := &PeeringStatus{State: PeeringPending, CIDRs: newPeeringSide(v, r).Prefixes}
+	status := &PeeringStatus{State: PeeringPending, CIDRs: OfferedPrefixes(v, r), PeerDeleted: HasDeletedPeer(r)}
 	if link, active := LinkOf(v, r); active {
 		status.State = PeeringActive
 		status.PeerCIDRs = link.Remote.Prefixes

@@ -25,11 +25,16 @@ type Offer struct {
 	Peering  ID
 	Prefixes []netip.Prefix
 	MTU      int
+
+	// These fields decide which offers of the peer can become active.
+	Accepted       []netip.Prefix
+	HasDeletedPeer bool
 }
 
 // Equal reports whether two offers are the same.
 func (o Offer) Equal(other Offer) bool {
-	return o.Peering == other.Peering && slices.Equal(o.Prefixes, other.Prefixes) && o.MTU == other.MTU
+	hasSameConsent := slices.Equal(o.Accepted, other.Accepted) && o.HasDeletedPeer == other.HasDeletedPeer
+	return o.Peering == other.Peering && slices.Equal(o.Prefixes, other.Prefixes) && o.MTU == other.MTU && hasSameConsent
 }
 
 // ListOffers returns the offers of a VPC by peer, whether active or pending.
@@ -41,7 +46,13 @@ func ListOffers(v View, vpc string) map[string]Offer {
 
 	for _, peering := range List(v, vpc, KindPeering) {
 		side := newPeeringSide(v, peering)
-		offers[PeerOf(peering)] = Offer{Peering: peering.ID(), Prefixes: side.Prefixes, MTU: side.MTU}
+		offers[PeerOf(peering)] = Offer{
+			Peering:        peering.ID(),
+			Prefixes:       side.Prefixes,
+			MTU:            side.MTU,
+			Accepted:       side.listAccepted(),
+			HasDeletedPeer: HasDeletedPeer(peering),
+		}
 	}
 	return offers
 }

@@ -10,7 +10,7 @@ import (
 
 // State is what the system has decided about a resource. It is stored beside the spec, and is not
 // part of a document, a revision or a [Version]. No input sets it, so no apply or rollback can undo it.
-// Most resources have the zero State.
+// The fields of a Peering are an exception: see peering_consent.go. Most resources have the zero State.
 type State struct {
 	// Drains lists the drained chassis of an external network, sorted by chassis and reason.
 	Drains []Drain `json:"drains,omitempty"`
@@ -37,6 +37,11 @@ type State struct {
 	// RecordingSince is when a VPC's spec.logConnections became true. It also tells the recording from
 	// that of an earlier VPC with the same name.
 	RecordingSince time.Time `json:"recordingSince,omitzero"`
+
+	// DeletedPeer is the peer of a Peering, if that VPC was deleted while the Peering named it. See HasDeletedPeer.
+	DeletedPeer string `json:"deletedPeer,omitempty"`
+	// Former is set only in a version of a Peering that the history keeps.
+	Former FormerConsent `json:"-"`
 }
 
 // Marshal returns the stored form of the state, which is "" for the zero State.

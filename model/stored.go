@@ -92,11 +92,15 @@ func Version(r *Resource) string {
 }
 
 // Equal reports whether two resources have the same stored form, apart from their State, Ownership and CreationTime.
-// Either may be nil.
+// It does compare HasDeletedPeer. Either may be nil.
 func Equal(a, b *Resource) bool {
 	if a == nil || b == nil || a == b {
 		return a == b
 	}
+	if HasDeletedPeer(a) != HasDeletedPeer(b) {
+		return false
+	}
+
 	x, errX := MarshalStored(a)
 	y, errY := MarshalStored(b)
 	return errX == nil && errY == nil && bytes.Equal(x, y) && a.Manager == b.Manager && a.Request == b.Request
@@ -107,7 +111,7 @@ func EqualSpecs(a, b *Resource) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return Equal(a, a.WithSpec(b.Spec))
+	return Equal(a, a.WithSpec(b.Spec).WithState(b.State))
 }
 
 // nilIfEmpty normalizes a list that the stored form omits when it is empty.

@@ -14,18 +14,18 @@ import (
 // to approve the traffic. The same holds for each rule that "shop" opens in between.
 
 // listPendingPeers returns the peers whose Peering is pending after the change. It omits a peer whose link
-// the change ends, so that the plan shows that traffic as closed.
+// the change ends, so that the plan shows that traffic as closed. It also omits a deleted peer, which cannot answer.
 func (c Change) listPendingPeers() (pending []reach.PendingPeer) {
 	for _, peering := range model.List(c.After, c.VPC, model.KindPeering) {
 		old := model.FindPeering(c.Before, c.VPC, model.PeerOf(peering))
 		_, wasActive := model.LinkOf(c.Before, old)
 		_, isActive := model.LinkOf(c.After, peering)
-		if wasActive || isActive {
+		if wasActive || isActive || model.HasDeletedPeer(peering) {
 			continue
 		}
 
 		peer := reach.PendingPeer{Name: model.PeerOf(peering), OfferedAfter: model.OfferedPrefixes(c.After, peering)}
-		if old != nil {
+		if old != nil && !model.HasDeletedPeer(old) {
 			peer.OfferedBefore = model.OfferedPrefixes(c.Before, old)
 		}
 		pending = append(pending, peer)

@@ -59,6 +59,10 @@ func (e *Engine) Export(ctx context.Context, vpc string) (resources []*model.Res
 	if err != nil {
 		return nil, err
 	}
+
+	for i, r := range resources {
+		resources[i] = model.ExportDeletedPeer(r)
+	}
 	return model.Sort(resources), nil
 }
 

@@ -286,6 +286,10 @@ func TestDriftOfPeerIsLeftToItsOwner(t *testing.T) {
 	f.asTenant("shop").delete("VPC shop")
 	require.Empty(t, f.rows(nbdb.LogicalSwitchTable))
 
+	// ops agrees to a new VPC shop, and then drifts again.
+	f.apply(opsVPC)
+	f.delete("Peering ops/shop")
+	f.apply(peering("ops", "shop"))
 	f.nbctl("lr-del", "ops")
 	require.ErrorContains(t, f.asTenant("shop").tryApply(shop+peering("shop", "ops")), "the peer VPC ops needs a repair")
 }

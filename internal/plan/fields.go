@@ -17,6 +17,7 @@ import (
 // It compares their JSON forms. A path looks like "spec.mtu" or "spec.rules[number=20].action".
 func changedFields(before, after *model.Resource) (changes []api.FieldChange) {
 	compareValues("", toTree(before), toTree(after), &changes)
+	compareValues("status.peerDeleted", model.HasDeletedPeer(before), model.HasDeletedPeer(after), &changes)
 
 	// The owners of fields change with the values, so they are worth a line only if nothing else explains the update.
 	old := model.NewExportedDocument(before).Metadata.Managers

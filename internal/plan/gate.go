@@ -280,6 +280,15 @@ func (sp *scopePlanner) checkRestorable(ctx context.Context) error {
 		reject(d.Resource + ": " + d.Problem)
 	}
 
+	// The other VPCs of the request may keep their changes, or be rolled back too.
+	for _, restoredState := range []*model.Graph{state, sp.snap.Graph} {
+		if unaccepted := sp.checkAcceptanceInRollback(restoredState); len(unaccepted) > 0 {
+			sp.report(model.Placeholder(model.VPCID(sp.scope)).FieldError("", "the change cannot be rolled back: "+unaccepted[0].Problem,
+				"first list the prefix in spec.acceptCIDRs, or apply the change without a confirmation deadline"))
+			break
+		}
+	}
+
 	// A rollback ignores the expectations of its own VPC, but not those of a peer.
 	for _, peer := range sp.group.scopes {
 		if sp.request.Gate == nil || !slices.Contains(peer.changedPeers, sp) {

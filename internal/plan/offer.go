@@ -62,12 +62,21 @@ func (sp *scopePlanner) checkRollbackWithOffer(ctx context.Context, cause *model
 	}
 
 	offering := sp.planner.scopes[cause.Scope()]
+	withoutOffer := sp.reads.View(previous.Clone())
 	written := offering.applyTo(previous)
 	validator := model.NewValidator(written, sp.snap.Graph.Get)
 	found, err := validator.Validate(ctx, sp.reads.View(previous), model.ListLinkEnds(previous, cause.Scope()))
 	if err != nil {
 		return err
 	}
+
+	// "bank" may also have accepted the prefix only in its unconfirmed change.
+	transition := model.LinkTransition{Before: withoutOffer, After: sp.reads.View(previous)}
+	link, isActive := model.LinkOf(transition.After, model.FindPeering(transition.After, cause.Scope(), sp.scope))
+	if isActive && !sp.planner.mayEditBothSides(link) {
+		found = append(found, transition.CheckAcceptance(link)...)
+	}
+
 	if found.HasErrors() {
 		sp.report(cause.FieldError("", "it would prevent the rollback of an unconfirmed change in the peer VPC "+sp.scope,
 			"apply it after that change is confirmed"))

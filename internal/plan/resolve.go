@@ -30,6 +30,7 @@ func resolveMutations(ctx context.Context, db nbdb.Database, snap *store.Snapsho
 		p.applyPuts()
 		p.applyDeletions()
 		p.applyUnlisted()
+		p.resolveConsent()
 		if err := p.checkCounts(); err != nil {
 			return p, err
 		}
@@ -408,6 +409,9 @@ func (p *planner) validateDesired(ctx context.Context) error {
 			}
 		}
 		sp.invalidated = validator.Invalidated
+	}
+	for _, sp := range scopes {
+		sp.checkAcceptance()
 	}
 
 	if p.snap.Incomplete() {

@@ -61,6 +61,9 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 		if err := batch.Finish(&t); err != nil {
 			return err
 		}
+		if err := g.planner.markDeletedPeers(ctx, &t, changes); err != nil {
+			return err
+		}
 		t.Preconditions = append(t.Preconditions, rowPreconditions...)
 		result.Transactions = append(result.Transactions, t)
 	}
@@ -256,7 +259,7 @@ func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryE
 
 		entry.Changes = append(entry.Changes, c.toResourceChange())
 		if c.before != nil {
-			previous = append(previous, c.before)
+			previous = append(previous, model.WithFormerConsent(sp.before, c.before))
 		} else if c.after == nil {
 			entry.NoRollbackReason = fmt.Sprintf("the record of %s was unreadable", c.id)
 		}

@@ -70,6 +70,8 @@ type storedVersion struct {
 	Manager   string          `json:"manager,omitempty"`
 	Request   string          `json:"request,omitempty"`
 	Ownership string          `json:"ownership,omitempty"` // see model.ParseOwnership
+
+	Consent model.FormerConsent `json:"consent,omitzero"`
 }
 
 // Append adds a revision and swaps the VPC's head, which serializes the changes
@@ -157,7 +159,7 @@ func compress(resources []*model.Resource) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		versions[r.ID().String()] = storedVersion{stored, r.Manager, r.Request, r.Ownership.Marshal()}
+		versions[r.ID().String()] = storedVersion{stored, r.Manager, r.Request, r.Ownership.Marshal(), r.State.Former}
 	}
 
 	var buffer bytes.Buffer

@@ -176,7 +176,9 @@ func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) erro
 		if err != nil {
 			return err
 		}
-		state.Put(r)
+
+		old.Consent.Replaced = entry.Time
+		state.Put(model.RestoreFormerConsent(r, old.Consent))
 	}
 	return nil
 }

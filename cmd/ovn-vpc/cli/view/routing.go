@@ -43,9 +43,16 @@ func peeringColumns() []column {
 	type status = model.PeeringStatus
 	return []column{
 		{"PEER", false, typedCell(func(s *spec, _ *status) string { return s.Peer })},
-		{"STATE", false, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
+		{"STATE", false, typedCell(func(_ *spec, s *status) string { return formatPeeringState(s) })},
 		{"CIDRS", false, typedCell(func(_ *spec, s *status) string { return formatList(s.CIDRs) })},
 		{"PEER-CIDRS", false, typedCell(func(_ *spec, s *status) string { return formatList(s.PeerCIDRs) })},
 		{"MTU", true, typedCell(func(_ *spec, s *status) string { return formatMTU(s.MTU) })},
 	}
+}
+
+func formatPeeringState(s *model.PeeringStatus) string {
+	if s.PeerDeleted {
+		return string(s.State) + " (peer deleted)"
+	}
+	return string(s.State)
 }

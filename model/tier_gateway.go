@@ -91,7 +91,7 @@ func (r *Resource) KeepGateways(old *Resource) *Resource {
 func (s *TierSpec) nextState(r *Resource, before, _ View, _ bool, _ time.Time) State {
 	state := r.State
 	state.MovedGateways = nil
-	old := before.Get(r.ID())
+	old := WithoutPreconditions(before).Get(r.ID()) // a write of the tier already depends on its record
 	if old == nil {
 		return state
 	}

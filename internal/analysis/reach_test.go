@@ -161,7 +161,7 @@ func TestPlanDiffsReachAtTheTierLimit(t *testing.T) {
 	f.apply(strings.ReplaceAll(text, "name: t", "name: old"))
 	plan, err := f.Plan(f.ctx, loadSpec(t, text), true)
 	require.NoError(t, err)
-	require.Contains(t, plan.VPCs[0].Reach.String(), "+ shop: t0 -> outside all")
+	require.Contains(t, plan.VPCs[0].Reach.String(), "+ big: t0 -> outside all")
 }
 
 func TestReachLimitsEndpointPairs(t *testing.T) {

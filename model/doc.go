@@ -85,7 +85,7 @@
 //	FloatingIP       floating_ip.go
 //	Gateway          gateway.go, gateway_chassis.go, gateway_validation.go, snat.go
 //	LoadBalancer     load_balancer.go, health_check.go, load_balancer_status.go, session_affinity.go
-//	Peering          peering.go, peering_change.go
+//	Peering          peering.go, peering_accept.go, peering_change.go, peering_consent.go
 //	PortForward      port_forward.go
 //	Route            route.go, tier_route.go, tier_route_validation.go
 //	SecurityGroup    security_group.go, security_group_limits.go, member_limits.go, member_mac.go
@@ -107,6 +107,8 @@
 //
 //	selector.go       [ResolvedRule]: a rule with the addresses and groups that it selects
 //	address_use.go    [AddressUse]: an address of a resource, and where it leads
+//	address_holder.go who has an address
+//	neighbor.go       [Neighbor]: the other VPC behind a public address
 //	service.go        [Service]: a load balancer or port forward with its backends
 //	uplink.go         [Uplink]: a gateway with its external network
 //	peering.go        [PeerLink]: both sides of a peering

@@ -21,7 +21,7 @@ type Neighbor struct {
 func FindNeighbor(v View, exit *Resource, destination netip.Addr) Neighbor {
 	for _, network := range ListNeighborNetworks(v, exit, destination) {
 		name := network.Metadata.Name
-		vpc := findAddressOwner(v, network, destination)
+		vpc := findVPCWithAddress(v, network, destination)
 		if vpc == "" || vpc == exit.Scope() {
 			continue
 		}
@@ -67,8 +67,8 @@ func PublicAddressClaim(network *Resource, addr netip.Addr) Claim {
 	return externalAddressClaim(network, network.Metadata.Name, addr, "")
 }
 
-// findAddressOwner returns the VPC that holds or routes an address on an external network, or "".
-func findAddressOwner(v View, network *Resource, addr netip.Addr) string {
+// findVPCWithAddress returns the VPC that holds or routes an address on an external network, or "".
+func findVPCWithAddress(v View, network *Resource, addr netip.Addr) string {
 	if iputil.ContainsAddr(network.Spec.(*ExternalNetworkSpec).CIDRs, addr) {
 		if holders := v.Holders(PublicAddressClaim(network, addr)); len(holders) > 0 {
 			return holders[0].Scope() // all holders are in one VPC

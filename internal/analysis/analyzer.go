@@ -22,7 +22,7 @@ type Source interface {
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
 	// FindNeighbor is model.FindNeighbor for the stored resources of all VPCs.
 	FindNeighbor(ctx context.Context, exit *model.Resource, destination netip.Addr) (model.Neighbor, error)
-	// ReadOptionalHealth returns the zero Snapshot if the southbound database is not available.
+	// ReadOptionalHealth returns a Snapshot that is not available if the southbound database cannot be read.
 	ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot
 	// ReadOptionalFlows returns the logical flows of the named switches that have one of the stage
 	// hints. A flow's stage hint is the first 8 digits of the UUID of the northbound row that caused the flow.

@@ -176,7 +176,10 @@ func TestAllowNeedsTheAnnouncedRouter(t *testing.T) {
 	const route = "{destination: 10.0.0.0/8, nextHop: 10.0.1.9}"
 	base := vpc("shop", "10.0.0.0/16") + tierWith("shop", "db", "cidrs: [10.0.2.0/24], acl: default-allow") + securityGroup("closed", "")
 	kept := base + announces(route)
-	firewall := func(fields string) string { return plainGuest("fw", "app", "10.0.1.9", fields) }
+	guarded := plainGuest("fw", "app", "10.0.1.9", "")
+	firewall := func(fields string) string {
+		return plainGuest("fw", "app", "10.0.1.9", strings.TrimSuffix("allowedAddresses: [10.0.0.0/8], "+fields, ", "))
+	}
 	const (
 		request = "from: app, to: db, traffic: tcp 80, expect: allow"
 		dead    = "DHCP in tier app announces 10.0.1.9 as the router for 10.0.0.0/8, but "
@@ -187,6 +190,7 @@ func TestAllowNeedsTheAnnouncedRouter(t *testing.T) {
 		"nobody":       {request, base, announces(""), announces(route), dead + "no guest"},
 		"longer route": {request, base, announces(""), announces(route + ", {destination: 10.0.2.0/24}"), passes},
 		"disabled":     {request, kept, firewall(""), firewall("enabled: false"), dead + "attachment fw is disabled"},
+		"guarded":      {request, kept, firewall(""), guarded, dead + "the port security of attachment fw"},
 		"filtered":     {request, kept, firewall(""), firewall("securityGroups: [closed]"), "via the announced router 10.0.1.9 is blocked"},
 		"replies":      {"from: db, to: app, traffic: tcp 80, expect: allow", kept, firewall(""), firewall("enabled: false"), dead},
 	})

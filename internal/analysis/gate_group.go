@@ -98,7 +98,7 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 	_, nameCounterparts := findInvolved(policy, byName, c.listAddresses(c.listWithoutTwins(ids, classifier)))
 	c.addCounterpartPreconditions(slices.Concat(addressCounterparts, nameCounterparts))
 
-	// Twins spare the preconditions, but not the check. If an expectation already fails for the twins, the
+	// A member with twins needs no preconditions, but must be checked. If an expectation already fails for the twins, the
 	// new member makes it fail for more packets.
 	_, counterparts := findInvolved(policy, unsettled, addresses)
 	return !c.holdWithCounterparts(ctx, resources, unsettled, addresses, counterparts)
@@ -201,7 +201,7 @@ func listFailing(ctx context.Context, policy *reach.Policy, expectations []*mode
 	return failing, nil
 }
 
-// listWithoutTwins returns those of the changed members for which no twins stand; see hasTwins.
+// listWithoutTwins returns those of the changed members that are not like two existing members; see hasTwins.
 func (c Change) listWithoutTwins(ids []model.ID, classifier *memberClassifier) (rest []model.ID) {
 	hasTwins := map[memberProfile]bool{}
 	for _, id := range ids {

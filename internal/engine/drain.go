@@ -52,8 +52,8 @@ func (e *Engine) readUplinksOnce(ctx context.Context) drain.ReadHealth {
 	}
 }
 
-// readUplinks reads which chassis have a working connection to the networks. It returns the zero Snapshot
-// if the southbound database is not available.
+// readUplinks reads which chassis have a working connection to the networks. The Snapshot is not
+// available if the southbound database cannot be read.
 func (e *Engine) readUplinks(ctx context.Context, networks []model.NetworkChassis) *health.Snapshot {
 	query := health.NewUplinkQuery(networks)
 	if !slices.ContainsFunc(networks, model.NetworkChassis.IsRouted) {

@@ -29,6 +29,8 @@ type Engine struct {
 	NB    nbdb.Database
 	SB    Southbound // optional
 	Owner string     // the name of the installation, with which all of its rows are labeled
+	// HasLostSB is set if SB is nil because the connection to that database has failed.
+	HasLostSB bool
 
 	// Agents is the client for the agents on the hypervisors. The zero value asks only those that use plain HTTP.
 	Agents agentclient.Client
@@ -133,8 +135,10 @@ func (e *Engine) Prober() *probe.Prober {
 		Latest: e.LatestAgents,
 		Owner:  e.Owner,
 		Limits: e.ProbeLimits,
-		Log:    e.Log,
-		Now:    e.Now,
+
+		HasLostSB: e.HasLostSB,
+		Log:       e.Log,
+		Now:       e.Now,
 	}
 }
 

@@ -122,6 +122,7 @@ func routingSamples() map[string][]any {
 		"virtualIP":                            anyStrings(sampleNames("VirtualIP")...),
 		"VirtualIPSpec.attachments":            attachments,
 		"peer":                                 anyStrings("v1", "v2", "missing"),
+		"PeeringSpec.acceptCIDRs":              anyStrings("198.51.100.0/24", "10.10.0.0/16"),
 		"PeeringSpec.cidrs":                    anyStrings("10.10.1.0/24", "fd00:10::/48"),
 		"backends":                             attachments,
 	}

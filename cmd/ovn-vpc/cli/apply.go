@@ -82,7 +82,7 @@ const applyExample = `  # Apply all specs in a directory
   ovn-vpc get tiers -o json | ovn-vpc apply -f -
 
   # Fail if the change opens anything but MySQL from app to db
-  ovn-vpc apply -f shop/ --allow-open 'app -> db tcp 3306'
+  ovn-vpc apply -f shop/ --allow-open 'shop: app -> db tcp 3306'
 
   # Fail if the change would break a recorded connection
   ovn-vpc apply -f shop/ --keep-connections

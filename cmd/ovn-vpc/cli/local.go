@@ -79,6 +79,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	sb, err := nbdb.Dial(ctx, opts)
 	if err != nil {
 		a.printer.Noticef("warning: continuing without the southbound database: %s", a.formatError(err))
+		e.HasLostSB = true
 		return newLocalBackend(e, nb), nil
 	}
 	e.SB = sbdb.Southbound{Client: sb}

@@ -24,8 +24,9 @@ Exit codes:
 
     0  success
     1  failure
-    2  pending changes or drift (--exit-code), destination not reachable (trace),
-       an expectation does not hold (verify), or a problem was found (doctor)
+    2  pending changes or drift (--exit-code), destination not reachable or
+       unknown (trace), an expectation does not hold or apply --prune would
+       reject the files (verify), or a problem was found (doctor)
     3  invalid input or usage
     4  conflict with another change`
 

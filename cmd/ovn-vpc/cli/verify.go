@@ -96,7 +96,7 @@ func (a *app) printVerifyReport(report *api.VerifyReport) error {
 		a.printer.Noticef("No expectations found.")
 	}
 	if a.output == outputJUnit {
-		return a.printer.PrintJUnit(report.Expectations)
+		return a.printer.PrintJUnit(report.Expectations, report.Diagnostics.Errors())
 	}
 	a.printer.PrintVerdicts(report.Expectations)
 	a.printer.PrintTrafficDrift(report.Drift)

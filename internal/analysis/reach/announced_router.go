@@ -125,7 +125,7 @@ func (p *Policy) verifyAnnouncedRouters(v *verdict, from, to *endpoint, wanted t
 		destinations := to.dstAddrs.narrow(r.destinations)
 
 		// The security groups of the router see the final destination.
-		routers := p.requireRouter(v, r, api.PacketSet{Traffic: wanted, From: src.srcAddrs.addrs, To: destinations.addrs})
+		routers := p.requireRouter(v, r, destinations.addrs, api.PacketSet{Traffic: wanted, From: src.srcAddrs.addrs, To: destinations.addrs})
 		for _, router := range routers {
 			dst := &endpoint{acl: router.acl, dstAddrs: destinations, via: "the announced router " + r.address.String()}
 			v.addViolations(v.findViolations(src.withOnlyGroups(), dst.withOnlyGroups(), wanted.Only(traffic.IPv4)))
@@ -136,7 +136,7 @@ func (p *Policy) verifyAnnouncedRouters(v *verdict, from, to *endpoint, wanted t
 	requireForReplies := func(server *endpoint, headers traffic.Set) {
 		for _, r := range p.listAnnouncedRouters(server, from.srcAddrs.addrs) {
 			clients := iputil.Intersect(from.srcAddrs.addrs, r.destinations)
-			p.requireRouter(v, r, api.PacketSet{Traffic: headers.Intersect(listHandshakes()), From: clients, To: to.dstAddrs.addrs})
+			p.requireRouter(v, r, clients, api.PacketSet{Traffic: headers.Intersect(listHandshakes()), From: clients, To: to.dstAddrs.addrs})
 		}
 	}
 	front := p.frontends[to.address]
@@ -151,17 +151,49 @@ func (p *Policy) verifyAnnouncedRouters(v *verdict, from, to *endpoint, wanted t
 }
 
 // requireRouter returns the guests that may have the address of an announced router. The verdict fails
-// for the packets that need the router, if nobody has that address.
-func (p *Policy) requireRouter(v *verdict, r announcedRouter, packets api.PacketSet) []*endpoint {
+// for the packets that need the router, if nobody has that address, or if its guest cannot receive for the forwarded addresses.
+func (p *Policy) requireRouter(v *verdict, r announcedRouter, forwarded *netipx.IPSet, packets api.PacketSet) []*endpoint {
 	if packets.Traffic.Only(traffic.IPv4).Empty() {
 		return nil
 	}
 
 	found := p.resolveDestination(r.address)
-	if reason := cmp.Or(found.loss, p.explainUnheldInTier(p.world, r.address)); reason != "" {
+	reason := cmp.Or(found.loss, p.explainUnheldInTier(p.world, r.address), p.explainPortSecurity(r.address, forwarded))
+	if reason != "" {
 		v.addProblem(fmt.Sprintf("%s, but %s", r, reason), packets)
 		return nil
 	}
 	v.Note = cmp.Or(v.Note, r.describeAssumption())
 	return found.endpoints
+}
+
+// explainPortSecurity returns "" unless a guest with the address of a router may not receive packets for some other addresses.
+func (p *Policy) explainPortSecurity(router netip.Addr, forwarded *netipx.IPSet) string {
+	entry, _ := p.table.Lookup(router)
+	if entry.Type != model.RouteTier {
+		return ""
+	}
+	owner := model.FindAddressOwner(p.world, entry.Owner.ID(), router)
+	if owner == nil {
+		return ""
+	}
+
+	guests := []*model.Resource{owner}
+	if virtual, isVirtual := owner.Spec.(*model.VirtualIPSpec); isVirtual {
+		guests = nil
+		for _, name := range virtual.Attachments {
+			guests = append(guests, p.world.Get(model.ID{Kind: model.KindAttachment, VPC: p.vpc, Name: name}))
+		}
+	}
+
+	for _, guest := range guests {
+		if guest == nil {
+			continue
+		}
+		spec, isAttachment := guest.Spec.(*model.AttachmentSpec)
+		if isAttachment && spec.IsEnabled() && !iputil.IsEmpty(iputil.Subtract(forwarded, iputil.SetOf(spec.ExtraSources()))) {
+			return fmt.Sprintf("the port security of attachment %s drops packets for addresses outside its allowedAddresses", guest.Metadata.Name)
+		}
+	}
+	return ""
 }

@@ -153,8 +153,7 @@ func (e *callEvaluator) listCalls(recorded api.Connection) []call {
 // Suppose that the peer "shop" offers 10.2.0.0/16, and that a route leads 10.2.1.0/25 to a firewall. Syslog from
 // 10.2.1.11 can come from behind the firewall, but also from shop: a peering accepts every address that it offers.
 func (e *callEvaluator) listOneWayCalls(c call) (calls []call) {
-	needsHandshake := c.packet.Protocol == traffic.TCP || c.packet.Protocol == traffic.SCTP
-	if needsHandshake {
+	if HasHandshake(c.packet.Protocol) {
 		return nil
 	}
 

@@ -3,8 +3,10 @@ package reach
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
 
 // This file finds out whether anybody holds an address. The other files treat a free address of a tier like that of
@@ -21,7 +23,7 @@ func (p *Policy) WithHolders(v model.View) *Policy {
 
 // explainUnheld says why nobody can answer for a destination, or returns "". It can tell only for the addresses that
 // ovn-vpc allocates: those of a tier of this VPC or of a peer, and those in the pools of an external network.
-func (p *Policy) explainUnheld(addr netip.Addr) string {
+func (p *Policy) explainUnheld(addr netip.Addr, wanted traffic.Set) string {
 	if p.frontends[addr] != nil {
 		return "" // findConnections checks its targets
 	}
@@ -29,6 +31,12 @@ func (p *Policy) explainUnheld(addr netip.Addr) string {
 	entry, _ := p.table.Lookup(addr)
 	switch entry.Type {
 	case model.RouteTier:
+		// The router answers pings, but serves no port.
+		isRouter := slices.Contains(entry.Owner.Spec.(*model.TierSpec).GatewayAddresses, addr)
+		isOnlyICMP := wanted.Minus(traffic.Protocol(traffic.ICMP).Union(traffic.Protocol(traffic.ICMPv6))).Empty()
+		if isRouter && isOnlyICMP {
+			return ""
+		}
 		return p.explainUnheldInTier(p.world, addr)
 
 	case model.RoutePeer:

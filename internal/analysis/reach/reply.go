@@ -202,6 +202,9 @@ const (
 // handshakeProtocols lists the protocols that deliver no data without a reply. UDP can be one-way, as for syslog.
 var handshakeProtocols = [...]uint8{traffic.TCP, traffic.SCTP}
 
+// HasHandshake reports whether an IP protocol delivers no data without a reply.
+func HasHandshake(protocol uint8) bool { return slices.Contains(handshakeProtocols[:], protocol) }
+
 // listHandshakes returns the headers that open a connection of the handshakeProtocols.
 func listHandshakes() (headers traffic.Set) {
 	for _, protocol := range handshakeProtocols {

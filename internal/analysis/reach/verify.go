@@ -145,7 +145,7 @@ func (p *Policy) verifyAllowed(ctx context.Context, v *verdict, from, to resolut
 
 	// A report shows a problem in place of the violations, so it mentions the holder only once the rules pass.
 	if addr, err := netip.ParseAddr(v.To); err == nil && len(v.Violations) == 0 {
-		if problem := p.explainUnheld(addr); problem != "" {
+		if problem := p.explainUnheld(addr, wanted); problem != "" {
 			loseEverything(problem)
 		}
 	}

@@ -66,6 +66,8 @@ func TestVerifyExplainsFailures(t *testing.T) {
 		{"tiers", "10.0.1.200", "app", "tcp 22", "deny", ""},
 		{"tiers", "10.0.1.100", "app", "tcp 22", "allow", ""},
 		{"tiers", "10.0.1.100", "10.0.2.9", "tcp 22", "allow", "no guest has the address 10.0.2.9"},
+		{"tiers", "10.0.1.100", "10.0.1.1", "icmp echo", "allow", ""},
+		{"tiers", "10.0.1.100", "10.0.1.1", "tcp 22", "allow", "no guest has the address 10.0.1.1"},
 		{"tiers", "10.0.1.100", "10.0.2.255", "tcp 22", "allow", "10.0.2.255 is the broadcast address of 10.0.2.0/24, so no guest has it"},
 		{"tiers", "app", "outside", "udp", "allow", "udp is blocked by app/egress default (spec.yaml:33)"},
 		{"tiers", "outside", "web", "tcp 443", "allow", ""},

@@ -26,7 +26,7 @@ func (t *tracer) listAnnouncedRoutes(tier string) []model.DHCPRoute {
 	if r == nil || !r.Spec.(*model.TierSpec).DHCP.IsEnabled() {
 		return nil
 	}
-	return r.Spec.(*model.TierSpec).DHCP.Routes
+	return r.Spec.(*model.TierSpec).WithDNSDefaults(t.graph, r.Scope()).DHCP.Routes // there may be a route to the resolver
 }
 
 // listAnnouncedPrefixes returns the destinations of the announced routes of all tiers.
@@ -72,6 +72,10 @@ func (t *tracer) findAnnouncedRoute(sender api.TraceEndpoint, dst netip.Addr) (m
 // listAnnouncedHopAddresses returns the addresses of the guests that may be the next hop of a tier's announced routes.
 func (t *tracer) listAnnouncedHopAddresses(tier string) (addrs []netip.Addr) {
 	for _, route := range t.listAnnouncedRoutes(tier) {
+		if !route.NextHop.IsValid() { // the route leads through the router
+			continue
+		}
+
 		hops, _ := t.resolveDestination(route.NextHop) // an address of a tier causes no error
 		for _, hop := range hops {
 			if hop.kind == hostGuest {

@@ -3,6 +3,7 @@ package trace
 import (
 	"cmp"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -23,8 +24,7 @@ import (
 // requiresReply reports whether a path is of no use without its reply, because the protocol has a handshake.
 // A forger does not expect a reply, so its path says nothing about the connections of the address's regular user.
 func requiresReply(w *walk, h traffic.Packet) bool {
-	hasHandshake := h.Protocol == traffic.TCP || h.Protocol == traffic.SCTP
-	return hasHandshake && !w.From.Forged
+	return reach.HasHandshake(h.Protocol) && !w.From.Forged
 }
 
 // traceReply traces the reply to a request, or returns nil if none is expected.

@@ -38,7 +38,7 @@ func (p *Prober) ReadHealth(ctx context.Context, q *health.Query) (*health.Snaps
 // zero Snapshot if there is none. If that database cannot be read, it logs the error, and sets only IsLost.
 func (p *Prober) ReadOptionalHealth(ctx context.Context, q *health.Query) *health.Snapshot {
 	if p.SB == nil {
-		return &health.Snapshot{}
+		return &health.Snapshot{IsLost: p.HasLostSB}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)

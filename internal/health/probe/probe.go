@@ -59,6 +59,8 @@ type Prober struct {
 	NB    nbdb.Database
 	SB    Southbound  // optional
 	Store store.Store // has the external networks, for the uplinks of chassis
+	// HasLostSB is set if SB is nil because the connection to that database has failed.
+	HasLostSB bool
 
 	Agents *agentclient.Client
 	// Latest is set in a server, which asks all agents at an interval, and not for each request.

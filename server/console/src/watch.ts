@@ -148,7 +148,7 @@ class Watcher {
     if (!this.incoming) this.publish();
   }
 
-  /** preferStream forgets a polled status, unless it has a doubt that the stream cannot see and would show as "up". */
+  /** preferStream forgets a polled status, unless the stream cannot detect its state, and would show "up". */
   private preferStream(key: string) {
     const { state } = (this.statuses.get(key) ?? {}) as { state?: string };
     if (!["unknown", "unresponsive", "degraded"].includes(state ?? "")) this.statuses.delete(key);

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // These types define the subset of the JUnit XML format that CI services read.
@@ -37,7 +38,8 @@ type (
 )
 
 // PrintJUnit prints a JUnit XML report with one suite per VPC and one test case per expectation.
-func (p *Printer) PrintJUnit(verdicts []api.Verdict) error {
+// The errors with which an apply would reject the input become one more suite.
+func (p *Printer) PrintJUnit(verdicts []api.Verdict, rejections diag.Diagnostics) error {
 	report := junitSuites{Tests: len(verdicts)}
 	for _, v := range verdicts {
 		i := slices.IndexFunc(report.Suites, func(s junitSuite) bool { return s.Name == v.VPC })
@@ -55,6 +57,14 @@ func (p *Printer) PrintJUnit(verdicts []api.Verdict) error {
 		}
 		suite.Tests++
 		suite.Cases = append(suite.Cases, testCase)
+	}
+
+	if len(rejections) > 0 {
+		failure := &junitFailure{Message: "the apply would be rejected", Text: rejections.String()}
+		cases := []junitCase{{Class: "apply", Name: "apply", Failure: failure}}
+		report.Suites = append(report.Suites, junitSuite{Name: "apply", Tests: 1, Failures: 1, Cases: cases})
+		report.Tests++
+		report.Failures++
 	}
 
 	text, err := xml.MarshalIndent(report, "", "  ")

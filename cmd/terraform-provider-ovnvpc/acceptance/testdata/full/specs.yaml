@@ -234,6 +234,7 @@ metadata: {name: partner, vpc: shop, description: sample, labels: {team: web}, a
 spec:
   peer: partner
   cidrs: [10.0.2.0/24]
+  acceptCIDRs: [198.51.100.0/24]
 ---
 apiVersion: ovn-vpc/v1
 kind: Attachment

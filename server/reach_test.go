@@ -93,7 +93,7 @@ func TestLineOfAPlanApprovesOnlyItsTraffic(t *testing.T) {
 	approved := "/v1/apply?allowOpen=" + url.QueryEscape(line)
 	f.request("POST", approved, sshFrom(offices...)).requireStatus(200)
 	rejected := f.request("POST", approved, sshFrom(append(offices, "192.0.2.0/24")...)).requireProblem(422, "invalid")
-	require.Contains(t, rejected.Diagnostics[0].Fix, "'outside -> web tcp 22 from 192.0.2.0/24'")
+	require.Contains(t, rejected.Diagnostics[0].Fix, "'shop: outside -> web tcp 22 from 192.0.2.0/24'")
 }
 
 // Single-resource writes honor keepClosed and overrideExpectations, and overrides are recorded.

@@ -17,17 +17,15 @@ const fieldMarkedBy = "marked-by"
 // Those Peerings belong to other tenants. The transaction therefore has no precondition on them, with which
 // their owners could prevent the deletion. Their own writes keep the mark, because they change only the fields that differ.
 func (s *Snapshot) MarkDeletedPeer(ctx context.Context, t *txn.Transaction, vpc string) error {
-	keys, err := s.listOfferKeys(ctx)
+	peers, err := s.listPossiblePeers(ctx, vpc)
 	if err != nil {
 		return err
 	}
 
 	// The claim of the peer's name leads to the Peering, even if its record is corrupt.
 	var claimKeys []string
-	for _, key := range keys {
-		if from, _ := offerScope(key); key == offerKey(from, vpc) {
-			claimKeys = append(claimKeys, claimKey(model.PeerClaim(from, vpc)))
-		}
+	for _, peer := range peers {
+		claimKeys = append(claimKeys, claimKey(model.PeerClaim(peer, vpc)))
 	}
 	if len(claimKeys) == 0 {
 		return nil
@@ -46,28 +44,42 @@ func (s *Snapshot) MarkDeletedPeer(ctx context.Context, t *txn.Transaction, vpc 
 	return nil
 }
 
-// listOfferKeys returns the sorted keys of the offer entries of all VPCs. Without a cache, it scans the names of the entries.
-func (s *Snapshot) listOfferKeys(ctx context.Context) ([]string, error) {
-	if s.HasAllScopes() {
-		return s.Keys(offerPrefix), nil
+// listPossiblePeers returns a sorted list that includes each VPC whose Peering names vpc.
+func (s *Snapshot) listPossiblePeers(ctx context.Context, vpc string) (peers []string, _ error) {
+	complete := s
+	if !s.HasAllScopes() {
+		complete = s.store.cachedSnapshot(ctx)
 	}
-	if cached := s.store.cachedSnapshot(ctx); cached != nil {
-		return cached.Keys(offerPrefix), nil
+	if complete == nil {
+		return s.store.listVPCsWithHistory(ctx)
 	}
 
-	query := scanQuery(map[string]string{labelOwner: s.store.Owner, labelClass: string(ClassState)})
+	for _, key := range complete.Keys(offerPrefix) {
+		if from, _ := offerScope(key); key == offerKey(from, vpc) {
+			peers = append(peers, from)
+		}
+	}
+	return peers, nil
+}
+
+// listVPCsWithHistory returns the sorted names of all VPCs. It scans the keys of the revisions, such as
+// "revision/shop/...", because each VPC has some, and their number does not grow with that of its guests.
+func (s Store) listVPCsWithHistory(ctx context.Context) ([]string, error) {
+	query := scanQuery(map[string]string{labelOwner: s.Owner, labelClass: string(ClassArchive)})
 	query.Columns = []string{"name"}
-	results, err := s.store.DB.Select(ctx, query)
+	results, err := s.DB.Select(ctx, query)
 	if err != nil {
 		return nil, err
 	}
 
-	var keys []string
+	var vpcs []string
 	for _, row := range results[0] {
-		if e := s.store.parseRow(row); e != nil && strings.HasPrefix(e.key, offerPrefix) {
-			keys = append(keys, e.key)
+		if e := s.parseRow(row); e != nil {
+			_, path, _ := strings.Cut(e.key, "/")
+			vpc, _, _ := strings.Cut(path, "/")
+			vpcs = append(vpcs, vpc)
 		}
 	}
-	slices.Sort(keys)
-	return keys, nil
+	slices.Sort(vpcs)
+	return slices.Compact(vpcs), nil
 }

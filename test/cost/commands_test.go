@@ -132,6 +132,9 @@ var searchingCommands = regexp.MustCompile(strings.Join([]string{
 	// A resource without a record may have left such rows.
 	`^delete tier vpc-0/wep`,
 	`^delete .* --ignore-not-found`,
+	// Only its claims show that the record of an attachment is lost.
+	`^export `,
+	`^GET /v1/export`,
 	// Without --vpc, the row may be in any VPC.
 	`^explain \S+ (-f \S+ )?\(server\)`,
 }, "|"))

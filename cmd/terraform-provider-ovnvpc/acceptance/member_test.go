@@ -1,6 +1,7 @@
 package acceptance_test
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -138,7 +139,10 @@ func TestChangesMadeElsewhereAreReverted(t *testing.T) {
 `, "apply", "-f", "-")
 	i.cli("", "delete", "expectation/shop/sql", "attachment/shop/deleted")
 	require.Contains(t, w.apply(hcl), "1 added, 2 changed, 0 destroyed")
-	require.Equal(t, before, i.cli("", "export"))
+
+	// The attachment that was created again has a new random manager.
+	separateManager := regexp.MustCompile(`opentofu-\w+:separate`)
+	require.Equal(t, separateManager.ReplaceAllString(before, ""), separateManager.ReplaceAllString(i.cli("", "export"), ""))
 }
 
 func TestRemovedMemberIsDeletedAfterImport(t *testing.T) {

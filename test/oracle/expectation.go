@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -10,9 +9,17 @@ import (
 
 // This file has the parts of an expectation that go beyond the way of its first packet.
 
-// LacksHolder reports whether an address is in a tier of the VPC or of a peer, and no enabled guest has it.
+// LacksHolder reports whether a packet goes to an address in a tier of the VPC or of a peer, and nobody answers it
+// there: no enabled guest has the address, and the packet is no ping to the VPC's own router.
 // The network must have been built without Options.AssumeGuests.
-func (v *VPC) LacksHolder(a netip.Addr) bool {
+func (v *VPC) LacksHolder(p Packet) bool {
+	a := p.Dst
+	isPing := p.Header == traffic.Packet{Family: traffic.IPv4, Protocol: traffic.ICMP, Type: 8} ||
+		p.Header == traffic.Packet{Family: traffic.IPv6, Protocol: traffic.ICMPv6, Type: 128}
+	if tier := v.FindTier(a); isPing && tier != nil && slices.Contains(tier.Routers, a) {
+		return false
+	}
+
 	if e, _ := v.lookUp(a); e.peer != nil {
 		v = e.peer
 	}

@@ -31,10 +31,8 @@ func (p *Policy) explainUnheld(addr netip.Addr, wanted traffic.Set) string {
 	entry, _ := p.table.Lookup(addr)
 	switch entry.Type {
 	case model.RouteTier:
-		// The router answers pings, but serves no port.
 		isRouter := slices.Contains(entry.Owner.Spec.(*model.TierSpec).GatewayAddresses, addr)
-		isOnlyICMP := wanted.Minus(traffic.Protocol(traffic.ICMP).Union(traffic.Protocol(traffic.ICMPv6))).Empty()
-		if isRouter && isOnlyICMP {
+		if isRouter && meansPing(wanted) {
 			return ""
 		}
 		return p.explainUnheldInTier(p.world, addr)
@@ -55,6 +53,13 @@ func (p *Policy) explainUnheld(addr netip.Addr, wanted traffic.Set) string {
 		}
 	}
 	return ""
+}
+
+// meansPing reports whether traffic is all ICMP and includes the echo request, which is all that a router answers.
+func meansPing(wanted traffic.Set) bool {
+	icmp := traffic.Protocol(traffic.ICMP).Union(traffic.Protocol(traffic.ICMPv6))
+	echo := traffic.ICMPCodes(traffic.IPv4, 8, 0, 0).Union(traffic.ICMPCodes(traffic.IPv6, 128, 0, 0))
+	return wanted.Minus(icmp).Empty() && !wanted.Intersect(echo).Empty()
 }
 
 // explainUnheldInTier is explainUnheld for the tiers of p. It returns "" for other addresses.

@@ -223,6 +223,11 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindPeering && reported[model.VPCID(id.VPC).String()] {
 				continue // the status of a pending peering shows the VPC's prefixes
 			}
+			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindPeering && !reported[id.String()] {
+				if peering := f.get(id).Resource; model.HasDeletedPeer(peering) && reported[model.VPCID(model.PeerOf(peering)).String()] {
+					continue // the deletion of a VPC marks the Peerings of other tenants, and must not name them
+				}
+			}
 			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindAttachment && !reported[id.String()] {
 				tier := model.ID{Kind: model.KindTier, VPC: id.VPC, Name: f.get(id).Resource.Spec.(*model.AttachmentSpec).Tier}
 				if reported[tier.String()] || reported[model.VPCID(id.VPC).String()] {

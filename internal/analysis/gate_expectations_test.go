@@ -169,6 +169,29 @@ func TestAllowNeedsTheRepliesOfAHandshake(t *testing.T) {
 	})
 }
 
+func TestAllowNeedsARouteForTheReplies(t *testing.T) {
+	shop := vpc("shop", "10.0.0.0/16") + tierWith("shop", "app", "cidrs: [10.0.1.0/24], acl: default-allow") +
+		tierWith("shop", "db", "cidrs: [10.0.2.0/24], acl: default-allow")
+	peered := shop + document("Peering", "shop", "ops", "peer: ops") + document("Peering", "ops", "shop", "peer: shop") +
+		vpc("ops", "10.9.0.0/16") + tierWith("ops", "tools", "cidrs: [10.9.1.0/24], acl: default-allow") +
+		document("Attachment", "ops", "monitor", "tier: tools, addresses: [10.9.1.5]")
+	blackhole := document("Route", "shop", "sink", "destination: 10.9.1.0/28, blackhole: true")
+	vpn := shop + plainGuest("vpn", "app", "10.0.1.9", "allowedAddresses: [192.168.0.0/24]")
+	route := document("Route", "shop", "office", "destination: 192.168.0.0/24, nextHops: [{attachment: vpn}]")
+
+	runTransitions(t, map[string]transition{
+		"blackhole":   {"from: 10.9.1.5, to: db, traffic: tcp 80, expect: allow", peered, "", blackhole, "because Route shop/sink takes them"},
+		"one-way UDP": {"from: 10.9.1.5, to: db, traffic: udp 514, expect: allow", peered, "", blackhole, passes},
+		"other guest": {"from: 10.9.1.99, to: db, traffic: tcp 80, expect: allow", peered, "", blackhole, passes},
+		"no route":    {"from: 192.168.0.7, to: db, traffic: tcp 80, expect: allow", vpn, route, "", "no route leads the replies back"},
+	})
+
+	set := loadSpec(t, peered+blackhole+expectation("ops", "e", "from: tools, to: 10.0.2.7, traffic: tcp 80, expect: allow")+
+		plainGuest("db-1", "db", "10.0.2.7", ""))
+	verdict := must(offlineAnalyzer().Verify(t.Context(), set, "ops")).Expectations[0]
+	require.Contains(t, verdict.Problem, "VPC shop does not route the replies to 10.9.1.0/28")
+}
+
 func TestAllowNeedsTheAnnouncedRouter(t *testing.T) {
 	announces := func(routes string) string {
 		return tierWith("shop", "app", "cidrs: [10.0.1.0/24], acl: default-allow, dhcp: {routes: ["+routes+"]}")

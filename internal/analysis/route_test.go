@@ -60,7 +60,7 @@ func TestTraceAndVerifyFollowRoutes(t *testing.T) {
 		assert.Equal(t, c.passes && !losesReplies, traced.Reachable, query)
 		verified, err := offlineAnalyzer().Verify(t.Context(), set, "")
 		require.NoError(t, err)
-		assert.Equal(t, c.passes, verified.Expectations[0].Holds, query)
+		assert.Equal(t, c.passes && !losesReplies, verified.Expectations[0].Holds, query)
 		assert.Equal(t, !c.passes, verified.Expectations[1].Holds, query)
 	}
 }

@@ -33,7 +33,7 @@ func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
 func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer) {
 	allow := f.verify(p.Src.String(), p.Dst.String(), p, model.Allow)
 	works := answer.SatisfiesAllow()
-	if f.actual.LacksHolder(p) || f.isFreePoolAddress(p.Dst) || answer.LosesHandshake(p) {
+	if f.actual.LacksHolder(p) || f.isFreePoolAddress(p.Dst) || answer.LosesHandshake(p) || answer.LacksReturnRoute(p) {
 		works = oracle.Bound{}
 	}
 	if !works.Admits(allow.Holds) {

@@ -57,6 +57,29 @@ func (a Answer) LosesHandshake(p Packet) bool {
 	return false
 }
 
+// LacksReturnRoute reports whether a router leads the reply to a TCP or SCTP packet away from the guest that has
+// sent it on one of its regular paths.
+func (a Answer) LacksReturnRoute(p Packet) bool {
+	if p.Header.Protocol != traffic.TCP && p.Header.Protocol != traffic.SCTP || p.Header.Fragment {
+		return false
+	}
+
+	return slices.ContainsFunc(a.Regular, func(path Path) bool {
+		if path.Sender == nil {
+			return false // a gateway accepts only the sources that are routed to it
+		}
+
+		home := path.Sender.Tier.VPC
+		if path.Peer != nil {
+			if e, _ := path.Peer.lookUp(p.Src); e.peer != home {
+				return true
+			}
+		}
+		e, _ := home.lookUp(p.Src)
+		return e.tier == nil && len(e.nextHops) == 0
+	})
+}
+
 // MaySendQuery reports whether a packet is a DNS query that a guest of the VPC can send from an address of its own tier.
 // The resolver would forward such a query, whatever the rules.
 func (v *VPC) MaySendQuery(p Packet) Bound {

@@ -210,6 +210,9 @@ func (r *peer) resolveAddress(addr netip.Addr, role Role) (out resolution) {
 	if found.loss != "" || len(out.endpoints) == 0 {
 		out.loss = r.describeLoss(cmp.Or(found.loss, fmt.Sprintf("%s is not the address of a guest", addr)))
 	}
+	if found.replyLoss != "" {
+		out.replyLoss = r.describeLoss(found.replyLoss)
+	}
 	return out
 }
 
@@ -234,7 +237,7 @@ func (p *Policy) verifyPeerPair(v *verdict, from, to *endpoint, wanted traffic.S
 	if isBetweenGuests {
 		src, dst := v.ev.connect(from, to)
 		v.addViolations(v.findViolations(src, dst, wanted))
-		lost = p.findPeeringLoss(from, to, wanted)
+		lost = slices.Concat(p.findPeeringLoss(from, to, wanted), p.findReplyLossInPeer(from, to, wanted))
 	} else {
 		lost = loseAll(wanted, "a peering carries only traffic between the guests of its two VPCs")
 	}
@@ -272,6 +275,23 @@ func (p *Policy) findPeeringLoss(from, to *endpoint, wanted traffic.Set) losses 
 		return losses{{reason, api.PacketSet{Traffic: wanted, To: lost}}}
 	}
 	return loseFrom(lost, wanted, reason)
+}
+
+// findReplyLossInPeer returns the handshakes with an address of a peer whose replies a route of that peer leads elsewhere.
+func (p *Policy) findReplyLossInPeer(from, to *endpoint, wanted traffic.Set) losses {
+	handshakes := wanted.Intersect(listHandshakes())
+	if to.kind != kindPeer || handshakes.Empty() {
+		return nil
+	}
+
+	returned := iputil.Union(to.peer.inbound, p.listFrontends()) // see findPeeringLoss
+	lost := iputil.Subtract(from.srcAddrs.ofFamily(iputil.FamilyOf(to.address)), returned)
+	if iputil.IsEmpty(lost) {
+		return nil
+	}
+
+	reason := fmt.Sprintf("VPC %s does not route the replies to %s across the peering", to.peer.name, from.srcAddrs.describeSubset(lost))
+	return loseFrom(lost, handshakes, reason)
 }
 
 // buildPeerPath is findPath for a pair that crosses a peering. It reports all classes of the peer as one endpoint.

@@ -34,9 +34,10 @@ type resolution struct {
 	// their traffic, but an expectation of denied traffic must hold for them too.
 	irregular []*endpoint
 
-	loss    string // why traffic is lost regardless of rules
-	problem string // why the endpoint is invalid
-	vacancy string // set for a security group without enabled members, about which any expectation holds
+	loss      string // why traffic is lost regardless of rules
+	replyLoss string // set for a source address if no route leads the replies back to one of its endpoints
+	problem   string // why the endpoint is invalid
+	vacancy   string // set for a security group without enabled members, about which any expectation holds
 
 	disabled *guest // set for the name of a disabled attachment, which has no endpoint
 }
@@ -136,6 +137,7 @@ func (p *Policy) resolveDestination(addr netip.Addr) resolution {
 // resolveSource returns everyone who can send from an address.
 func (p *Policy) resolveSource(addr netip.Addr) resolution {
 	senders := p.table.Senders(addr)
+	returnRoute, _ := p.table.Lookup(addr)
 	var r resolution
 	for i, entry := range senders.Entries {
 		found := p.resolveEntry(entry, addr, Source)
@@ -146,7 +148,14 @@ func (p *Policy) resolveSource(addr netip.Addr) resolution {
 		// 10.9.1.5. It can send from that address, but nothing is lost if none of its guests does.
 		if i == 0 {
 			r.loss = found.loss
+			r.replyLoss = found.replyLoss
 		}
+		if entry.Owner != returnRoute.Owner && len(found.endpoints) > 0 {
+			r.replyLoss = fmt.Sprintf("the replies to %s do not cross the peering, because %s takes them", addr, returnRoute.Owner.ID())
+		}
+	}
+	if len(senders.Entries) == 0 && len(senders.Guests) > 0 {
+		r.replyLoss = fmt.Sprintf("no route leads the replies back to %s", addr)
 	}
 
 	// senders.Guests have the address in their allowedAddresses. If a member or a virtual IP has it, they forge it.

@@ -126,13 +126,13 @@ func (p *Policy) verifyExpectation(ctx context.Context, v *verdict) error {
 
 // verifyAllowed is verifyExpectation for allowed traffic.
 func (p *Policy) verifyAllowed(ctx context.Context, v *verdict, from, to resolution, wanted traffic.Set) error {
-	loseEverything := func(problem string) {
+	lose := func(headers traffic.Set, problem string) {
 		sources := p.listAddresses(v.From, from, Source)
 		destinations := p.listAddresses(v.To, to, Destination)
-		v.addProblem(problem, api.PacketSet{Traffic: wanted, From: sources, To: destinations})
+		v.addProblem(problem, api.PacketSet{Traffic: headers, From: sources, To: destinations})
 	}
 	if problem := cmp.Or(v.Problem, from.loss, to.loss); problem != "" {
-		loseEverything(problem)
+		lose(wanted, problem)
 	}
 
 	hasPackets, err := p.verifyPairs(ctx, v, from.endpoints, to.endpoints, wanted)
@@ -140,14 +140,20 @@ func (p *Policy) verifyAllowed(ctx context.Context, v *verdict, from, to resolut
 		return err
 	}
 	if !hasPackets {
-		loseEverything("the endpoints have no address family in common for this traffic")
+		lose(wanted, "the endpoints have no address family in common for this traffic")
 	}
 
-	// A report shows a problem in place of the violations, so it mentions the holder only once the rules pass.
-	if addr, err := netip.ParseAddr(v.To); err == nil && len(v.Violations) == 0 {
+	// A report shows a problem in place of the violations, so it mentions the other needs only once the rules pass.
+	if len(v.Violations) > 0 {
+		return nil
+	}
+	if addr, err := netip.ParseAddr(v.To); err == nil {
 		if problem := p.explainUnheld(addr, wanted); problem != "" {
-			loseEverything(problem)
+			lose(wanted, problem)
 		}
+	}
+	if handshakes := wanted.Intersect(listHandshakes()); from.replyLoss != "" && !handshakes.Empty() {
+		lose(handshakes, from.replyLoss)
 	}
 	return nil
 }

@@ -72,12 +72,13 @@ func (a *app) runVerify(ctx context.Context, b backend, in analysisInput, vpc st
 	}
 	report.Diagnostics = mergeDiagnostics(in.warnings, report.Diagnostics)
 
-	if err := a.printVerifyReport(report); err != nil {
-		return err
-	}
 	passes := report.Holds()
 	if in.set != nil && in.set.AnalyzeWithPrune {
 		passes = !report.Diagnostics.HasErrors() // the errors are those of the apply
+	}
+
+	if err := a.printVerifyReport(report, passes); err != nil {
+		return err
 	}
 	if !passes {
 		return errCheckFailed
@@ -85,7 +86,7 @@ func (a *app) runVerify(ctx context.Context, b backend, in analysisInput, vpc st
 	return nil
 }
 
-func (a *app) printVerifyReport(report *api.VerifyReport) error {
+func (a *app) printVerifyReport(report *api.VerifyReport, passes bool) error {
 	if a.output == outputJSON {
 		a.printer.PrintJSON(report)
 		return nil
@@ -96,7 +97,7 @@ func (a *app) printVerifyReport(report *api.VerifyReport) error {
 		a.printer.Noticef("No expectations found.")
 	}
 	if a.output == outputJUnit {
-		return a.printer.PrintJUnit(report.Expectations, report.Diagnostics.Errors())
+		return a.printer.PrintJUnit(report, passes)
 	}
 	a.printer.PrintVerdicts(report.Expectations)
 	a.printer.PrintTrafficDrift(report.Drift)

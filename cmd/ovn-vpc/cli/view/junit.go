@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
-	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // These types define the subset of the JUnit XML format that CI services read.
@@ -25,13 +24,14 @@ type (
 		Cases    []junitCase `xml:"testcase"`
 	}
 	junitCase struct {
-		Class   string        `xml:"classname,attr"`
-		Name    string        `xml:"name,attr"`
-		File    string        `xml:"file,attr,omitempty"`
-		Line    int           `xml:"line,attr,omitempty"`
-		Failure *junitFailure `xml:"failure"`
+		Class   string       `xml:"classname,attr"`
+		Name    string       `xml:"name,attr"`
+		File    string       `xml:"file,attr,omitempty"`
+		Line    int          `xml:"line,attr,omitempty"`
+		Failure *junitReason `xml:"failure"`
+		Skipped *junitReason `xml:"skipped"`
 	}
-	junitFailure struct {
+	junitReason struct {
 		Message string `xml:"message,attr"`
 		Text    string `xml:",chardata"`
 	}
@@ -39,9 +39,11 @@ type (
 
 // PrintJUnit prints a JUnit XML report with one suite per VPC and one test case per expectation.
 // The errors with which an apply would reject the input become one more suite.
-func (p *Printer) PrintJUnit(verdicts []api.Verdict, rejections diag.Diagnostics) error {
-	report := junitSuites{Tests: len(verdicts)}
-	for _, v := range verdicts {
+//
+// passes is the result of the whole check. If the check tolerates an expectation that does not hold, its case is skipped.
+func (p *Printer) PrintJUnit(result *api.VerifyReport, passes bool) error {
+	report := junitSuites{Tests: len(result.Expectations)}
+	for _, v := range result.Expectations {
 		i := slices.IndexFunc(report.Suites, func(s junitSuite) bool { return s.Name == v.VPC })
 		if i < 0 {
 			i = len(report.Suites)
@@ -50,8 +52,13 @@ func (p *Printer) PrintJUnit(verdicts []api.Verdict, rejections diag.Diagnostics
 		suite := &report.Suites[i]
 
 		testCase := junitCase{Class: v.VPC, Name: v.Name, File: v.File, Line: v.Line}
-		if !v.Holds {
-			testCase.Failure = &junitFailure{Message: v.Summary(), Text: strings.Join(v.Reasons(), "\n")}
+		reason := &junitReason{Message: v.Summary(), Text: strings.Join(v.Reasons(), "\n")}
+		switch {
+		case v.Holds:
+		case passes:
+			testCase.Skipped = reason
+		default:
+			testCase.Failure = reason
 			suite.Failures++
 			report.Failures++
 		}
@@ -59,8 +66,8 @@ func (p *Printer) PrintJUnit(verdicts []api.Verdict, rejections diag.Diagnostics
 		suite.Cases = append(suite.Cases, testCase)
 	}
 
-	if len(rejections) > 0 {
-		failure := &junitFailure{Message: "the apply would be rejected", Text: rejections.String()}
+	if rejections := result.Diagnostics.Errors(); len(rejections) > 0 {
+		failure := &junitReason{Message: "the apply would be rejected", Text: rejections.String()}
 		cases := []junitCase{{Class: "apply", Name: "apply", Failure: failure}}
 		report.Suites = append(report.Suites, junitSuite{Name: "apply", Tests: 1, Failures: 1, Cases: cases})
 		report.Tests++

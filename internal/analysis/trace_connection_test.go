@@ -63,7 +63,14 @@ func TestTraceFollowsTheAnnouncedRouter(t *testing.T) {
 		require.Equal(t, "DHCP announces the route 0.0.0.0/0 via 10.0.1.9", r.Paths[0].Hops[0].Text)
 		require.Equal(t, api.OutcomeDelivered, r.Paths[1].Outcome, "a guest can ignore the route")
 		require.Equal(t, outcome == api.OutcomeForwarded, r.Reachable, firewall)
+
+		reverse := tracePlanned(t, announcingSpec(firewall), "sql client tcp/22")
+		require.True(t, reverse.Paths[0].Passes, firewall)
+		require.Equal(t, r.Reachable, reverse.Reachable, "the replies need the router: %s", firewall)
 	}
+
+	guarded := tracePlanned(t, announcingSpec("addresses: [10.0.1.9]"), "client sql tcp/5432")
+	require.Equal(t, "port security", guarded.Paths[0].Hops[1].Text)
 
 	spec := announcingSpec(workingFirewall)
 	require.Equal(t, "client", tracePlanned(t, spec, "tier/web sql tcp/5432").Paths[1].From.Attachment, "the firewall does not stand for it")

@@ -150,7 +150,7 @@ func TestExplainDescribesNATRows(t *testing.T) {
 func TestTraceNotesFailuresOfRoutedPathsAndVisiblePeers(t *testing.T) {
 	f := newFixture(t)
 	f.apply(`{apiVersion: ovn-vpc/v1, kind: ExternalNetwork, metadata: {name: corp}, spec: {physicalNetwork: p,
-  cidrs: [192.168.0.0/24], chassis: [hv1, hv2], routablePrefixes: [10.0.0.0/8]}}
+  cidrs: [192.168.0.0/24], pools: [192.168.0.10-192.168.0.99], chassis: [hv1, hv2], routablePrefixes: [10.0.0.0/8]}}
 ---
 {apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: w}, spec: {cidrs: [10.1.0.0/16], distributedRouting: false, chassis: central}}
 ` + vpc("v", "10.0.0.0/16") + document("Gateway", "v", "out", "network: corp, type: private") +

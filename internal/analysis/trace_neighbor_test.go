@@ -49,7 +49,8 @@ func TestTraceGoesOnInTheVPCThatHasTheAddress(t *testing.T) {
 		{"10.2.2.11", "tcp/5432", "bank", true, 1},
 		{"10.2.2.11", "tcp/22", "bank", false, 1},
 		{"198.18.0.50", "tcp/22", "far", false, 1},
-		{"203.0.113.1", "tcp/22", "", true, 1}, // the upstream router
+		{"203.0.113.1", "tcp/22", "", true, 1},   // the upstream router
+		{"203.0.113.99", "tcp/22", "", false, 1}, // a free address of the pool
 	} {
 		r, err := f.Analyzer().Trace(f.ctx, api.TraceQuery{VPC: "shop", From: "web-1", To: c.to, Traffic: c.traffic})
 		require.NoError(t, err, c)

@@ -115,7 +115,7 @@ func TestTraceReportsHops(t *testing.T) {
 				"router v routed outside to tier a; tier a allow a/rule 30 (spec.yaml:29) | tier a allow established connection"},
 		"a1 203.0.113.9 udp/53": {"10.0.1.10 203.0.113.9: no-route x1: tier a allow a/egress default (spec.yaml:26); " +
 			"router v no-route to 203.0.113.9"},
-		"a1 a2 ipv4 udp 1": {"10.0.1.10 10.0.1.20: dropped x1: tier a dropped same tier: no ACL applies"},
+		"a1 a2 ipv4 udp 1": {"10.0.1.10 10.0.1.20: dropped x1: tier a dropped the port is disabled"},
 		"a2 b1 ipv4 udp 1": {"10.0.1.20 10.0.2.10: dropped x1: tier a dropped the port is disabled"},
 		"a1 10.0.1.1":      {"10.0.1.10 10.0.1.1: answered x1: tier a allow built-in tier rule; router v answered by the router itself"},
 		"b1 10.0.1.1 tcp/40000": {"10.0.2.10 10.0.1.1: dropped x1: tier b allow b/rule 3 (spec.yaml:39); " +

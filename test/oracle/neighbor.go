@@ -47,3 +47,12 @@ func (n Network) FollowToNeighbors(paths []Path) (followed []Path) {
 	}
 	return followed
 }
+
+// EndAtGateway changes the paths that leave through a gateway, for a destination that no host has.
+func EndAtGateway(paths []Path) {
+	for i, path := range paths {
+		if path.Outcome == api.OutcomeForwarded && path.Exit != nil {
+			paths[i].Outcome = api.OutcomeNoHost
+		}
+	}
+}

@@ -69,6 +69,10 @@ func (f *fixture) checkTrace(in trace.Input, p oracle.Packet) {
 	answer := f.actual.Ask(p)
 	answer.Regular = f.network.FollowToNeighbors(answer.Regular)
 	answer.Forged = f.network.FollowToNeighbors(answer.Forged)
+	if f.isFreePoolAddress(p.Dst) {
+		oracle.EndAtGateway(answer.Regular)
+		oracle.EndAtGateway(answer.Forged)
+	}
 	want := map[string]bool{}
 	for _, path := range slices.Concat(answer.Regular, answer.Forged) {
 		if path.Arrives() && path.LeavesSender() {

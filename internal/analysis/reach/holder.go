@@ -49,10 +49,15 @@ func (p *Policy) explainUnheld(addr netip.Addr, wanted traffic.Set) string {
 
 	case model.RouteExternalNetwork, model.RouteGateway, model.RouteBlocked: // a tier route also takes blocked addresses
 		if model.IsFreePoolAddress(p.world, p.vpc, addr) {
-			return fmt.Sprintf("no VPC has %s, which is in the pools of an external network", addr)
+			return DescribeFreePoolAddress(addr)
 		}
 	}
 	return ""
+}
+
+// DescribeFreePoolAddress explains why nobody answers for an address that any VPC could still get.
+func DescribeFreePoolAddress(addr netip.Addr) string {
+	return fmt.Sprintf("no VPC has %s, which is in the pools of an external network", addr)
 }
 
 // meansPing reports whether traffic is all ICMP and includes the echo request, which is all that a router answers.

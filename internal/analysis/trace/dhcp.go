@@ -160,6 +160,36 @@ func (t *tracer) traceToAnnouncedHop(src, dst, hop host, h traffic.Packet) (*wal
 	return w, nil
 }
 
+// findReplyLossAtAnnouncedHop reports whether DHCP tells a server to give its replies to a next hop that cannot receive them.
+// The hop says why.
+func (t *tracer) findReplyLossAtAnnouncedHop(server host, client netip.Addr) (api.TraceHop, bool) {
+	route, hops, _ := t.findAnnouncedRoute(server.traceEndpoint(), client) // an address of a tier causes no error
+	for _, hop := range hops {
+		var reason string
+		switch {
+		case hop.kind != hostGuest || !t.isEnabled(hop.guest.attachment):
+			reason = describeAbsentNextHop(hop)
+		case !t.mayForwardTo(hop.guest.attachment, client):
+			reason = fmt.Sprintf("the port security of %s drops the packet", hop.guest.attachment)
+		default:
+			continue
+		}
+
+		return api.TraceHop{
+			Location: tierLabel(server.tier),
+			Chassis:  t.chassis.attachments[server.guest.attachment],
+			Verdict:  string(api.OutcomeDropped),
+			Text:     fmt.Sprintf("DHCP announces the route %s, but %s", route, reason),
+		}, true
+	}
+	return api.TraceHop{}, false
+}
+
+// mayForwardTo reports whether port security lets an existing attachment receive the packets for another host.
+func (t *tracer) mayForwardTo(attachment string, dst netip.Addr) bool {
+	return iputil.ContainsAddr(attachmentSpec(t.graph.Get(t.makeID(model.KindAttachment, attachment))).ExtraSources(), dst)
+}
+
 // buildAnnouncementNotes names each announced route that takes a request or a reply off its direct path.
 func buildAnnouncementNotes(walks []*walk) (notes []string) {
 	add := func(t *tracer, sender api.TraceEndpoint, dst netip.Addr, packets string) {

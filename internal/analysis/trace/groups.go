@@ -118,10 +118,14 @@ func (t *tracer) formatSwitchedHops(src, dst host, v simulate.Verdict) []api.Tra
 		Text:     "same tier: no ACL applies",
 	}
 
+	if v.Reason != "" { // no rule drops the packet, but for example port security
+		tier.Text = v.Reason
+		return append(egress, tier)
+	}
+
 	ingress := formatFilter(dst, toPort)
-	isDroppedWithoutRule := v.Reason != "" // for example by port security
-	if len(ingress) == 0 || isDroppedWithoutRule {
-		return append(egress, tier) // no rule of the receiver explains the outcome
+	if len(ingress) == 0 {
+		return append(egress, tier)
 	}
 
 	tier.Verdict = string(model.Allow)

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -22,12 +23,20 @@ import (
 
 // neighbor is the other VPC that has the destination of a query.
 type neighbor struct {
-	isHidden bool // the caller may not view the VPC; the other fields are then nil
-	tracer   *tracer
-	entry    *gateway // the neighbor's gateway at which the packets arrive
+	kind   neighborKind
+	tracer *tracer  // set for neighborVisible
+	entry  *gateway // set for neighborVisible: the neighbor's gateway at which the packets arrive
 }
 
-// loadNeighbor sets t.neighbor if the destination is behind a gateway, and belongs to another VPC.
+type neighborKind int
+
+const (
+	neighborVisible neighborKind = iota
+	neighborHidden               // the caller may not view the VPC
+	neighborAbsent               // the address is in the pools of an external network, but no VPC has it
+)
+
+// loadNeighbor sets t.neighbor if the destination is behind a gateway, and only another VPC can have it.
 func (t *tracer) loadNeighbor(in Input, destination string) error {
 	to, _ := netip.ParseAddr(destination) // a name parses to the zero address, which no gateway leads to
 	to = to.Unmap()
@@ -41,10 +50,13 @@ func (t *tracer) loadNeighbor(in Input, destination string) error {
 		return err
 	}
 	if found == (model.Neighbor{}) {
+		if _, isInPool := model.FindPoolClaim(t.graph, t.vpc, to); isInPool {
+			t.neighbor = &neighbor{kind: neighborAbsent}
+		}
 		return nil
 	}
 	if in.CanView != nil && !in.CanView(found.VPC) {
-		t.neighbor = &neighbor{isHidden: true}
+		t.neighbor = &neighbor{kind: neighborHidden}
 		return nil
 	}
 
@@ -62,12 +74,14 @@ func (t *tracer) loadNeighbor(in Input, destination string) error {
 		return reject.Query(fmt.Sprintf("cannot trace: VPC %s has the address %s, but no gateway on its network", found.VPC, to),
 			"check that VPC with ovn-vpc drift")
 	}
-	t.neighbor = &neighbor{tracer: remote, entry: remote.gateways[i]}
+	t.neighbor = &neighbor{kind: neighborVisible, tracer: remote, entry: remote.gateways[i]}
 	return nil
 }
 
 // hasVisibleNeighbor reports whether the paths go on in a neighbor.
-func (t *tracer) hasVisibleNeighbor() bool { return t.neighbor != nil && !t.neighbor.isHidden }
+func (t *tracer) hasVisibleNeighbor() bool {
+	return t.neighbor != nil && t.neighbor.kind == neighborVisible
+}
 
 // traceToNeighbor returns the paths of a packet to t.neighbor.
 func (t *tracer) traceToNeighbor(src, dst host, h traffic.Packet) ([]*walk, error) {
@@ -82,8 +96,10 @@ func (t *tracer) traceToNeighbor(src, dst host, h traffic.Packet) ([]*walk, erro
 		switch {
 		case !leavesGateway:
 			walks = append(walks, local)
-		case t.neighbor.isHidden:
-			walks = append(walks, endAsUnknown(local))
+		case t.neighbor.kind == neighborHidden:
+			walks = append(walks, endOutside(local, api.OutcomeUnknown, "the address belongs to a VPC that you may not view"))
+		case t.neighbor.kind == neighborAbsent:
+			walks = append(walks, endOutside(local, api.OutcomeNoHost, reach.DescribeFreePoolAddress(dst.addr)))
 		default:
 			joined, err := t.neighbor.continueWalk(local, h)
 			if err != nil {
@@ -95,16 +111,16 @@ func (t *tracer) traceToNeighbor(src, dst host, h traffic.Packet) ([]*walk, erro
 	return walks, nil
 }
 
-// endAsUnknown returns the path of a packet that leaves a gateway for a neighbor which the caller may not view.
-func endAsUnknown(local *walk) *walk {
+// endOutside returns the path of a packet that leaves a gateway, but is not known to arrive.
+func endOutside(local *walk, outcome api.Outcome, reason string) *walk {
 	w := &walk{TracePath: local.TracePath, packet: local.packet, halves: []*walk{local}, choices: local.choices}
 	w.Passes = false
-	w.Outcome = api.OutcomeUnknown
+	w.Outcome = outcome
 	w.Reply = nil
 	w.Hops = append(slices.Clone(local.Hops), api.TraceHop{
 		Location: string(api.EndpointOutside),
-		Verdict:  string(api.OutcomeUnknown),
-		Text:     "the address belongs to a VPC that you may not view",
+		Verdict:  string(outcome),
+		Text:     reason,
 	})
 	return w
 }

@@ -35,6 +35,10 @@ func (t *tracer) traceReply(client, server host, g *gateway, request *walk) (*ap
 		return nil, nil
 	}
 
+	if hop, isLost := t.findReplyLossAtAnnouncedHop(server, request.verdict.Packet.Src); isLost {
+		return &api.TraceReply{Hops: []api.TraceHop{hop}}, nil
+	}
+
 	// The reply leaves the server's tier.
 	r := &api.TraceReply{Passes: true}
 	sent := received

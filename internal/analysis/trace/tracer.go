@@ -120,7 +120,7 @@ type tracer struct {
 	peer      *tracer          // set if an endpoint is in a peer
 	hidesPeer bool             // the caller may not view that peer
 
-	neighbor *neighbor // set if the destination is behind a gateway, and belongs to another VPC
+	neighbor *neighbor // set if the destination is behind a gateway, and only another VPC can have it
 }
 
 type rowName struct{ table, name string }

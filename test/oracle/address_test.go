@@ -20,8 +20,8 @@ func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
 	forEachVPC(t, 30, 300, func(f *fixture) {
 		for _, p := range f.drawPackets(100) {
 			answer := f.assumed.Ask(p)
-			f.checkVerdicts(p, answer)
-			f.checkReach(p, answer)
+			f.checkVerdicts(p, answer, seen)
+			f.checkReach(p, answer, seen)
 			countPaths(seen, answer)
 		}
 	})
@@ -30,13 +30,13 @@ func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
 	seen.require(t, tierRouteKinds...)
 }
 
-func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer) {
+func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer, seen coverage) {
 	allow := f.verify(p.Src.String(), p.Dst.String(), p, model.Allow)
 	works := answer.SatisfiesAllow()
 	if f.actual.LacksHolder(p) || f.isFreePoolAddress(p.Dst) || answer.LosesHandshake(p) || answer.LacksReturnRoute(p) {
 		works = oracle.Bound{}
 	}
-	if !works.Admits(allow.Holds) {
+	if seen.contradicts("an allow holds if the connection works", works, allow.Holds) {
 		f.failf(f.assumed, p, "allow holds: %t %q", allow.Holds, allow.Reasons())
 	}
 	deny := f.verify(p.Src.String(), p.Dst.String(), p, model.Deny)
@@ -44,7 +44,7 @@ func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer) {
 	if slices.Contains(model.DNSForwarders(f.graph, f.assumed.Name), p.Dst) {
 		arrives = arrives.Or(f.assumed.MaySendQuery(p))
 	}
-	if !arrives.Admits(!deny.Holds) {
+	if seen.contradicts("a deny fails if the packet arrives", arrives, !deny.Holds) {
 		f.failf(f.assumed, p, "deny holds: %t %q", deny.Holds, deny.Reasons())
 	}
 	// The assumed guests must only add traffic.
@@ -74,7 +74,7 @@ func (f *fixture) isFreePoolAddress(a netip.Addr) bool {
 	return false
 }
 
-func (f *fixture) checkReach(p oracle.Packet, answer oracle.Answer) {
+func (f *fixture) checkReach(p oracle.Packet, answer oracle.Answer, seen coverage) {
 	endpoint := func(a netip.Addr) []api.Endpoint { return []api.Endpoint{newAddressEndpoint(a)} }
 	result, err := f.policy.Reach(f.t.Context(), reach.Options{From: endpoint(p.Src), To: endpoint(p.Dst), Traffic: new(p.Traffic())})
 	require.NoError(f.t, err)
@@ -83,7 +83,8 @@ func (f *fixture) checkReach(p oracle.Packet, answer oracle.Answer) {
 	if f.assumed.FindTier(p.Dst) == nil {
 		switched = nil
 	}
-	if !oracle.AnyArrives(answer.Regular, answer.Forged, answer.Translated, switched).Admits(len(result.Paths) > 0) {
+	arrives := oracle.AnyArrives(answer.Regular, answer.Forged, answer.Translated, switched)
+	if seen.contradicts("reach lists a packet that arrives", arrives, len(result.Paths) > 0) {
 		f.failf(f.assumed, p, "reach lists %s", formatPaths(result.Paths))
 	}
 }

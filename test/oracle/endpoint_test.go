@@ -137,8 +137,8 @@ func (f *fixture) checkPairs(result *api.ReachResult, p oracle.Packet, seen cove
 	for endpoints, want := range f.predictPairs(result.By, p) {
 		path := result.Find(endpoints.from, endpoints.to)
 		part, listed := findPart(path, p.Src, p.Dst, p.Header)
-		want.Possibly = want.Possibly || f.mayOverstate(p.Src) || f.mayOverstate(p.Dst)
-		if !want.Admits(listed) {
+		isOverstated := listed && (f.mayOverstate(p.Src) || f.mayOverstate(p.Dst))
+		if seen.contradicts("a pair is listed if its packet passes", want, listed, exempt("a result may overstate an address", isOverstated)) {
 			f.failf(f.assumed, p, "listed: %t, in %s", listed, formatPaths([]api.ReachPath{path}))
 		}
 		if !listed {
@@ -160,7 +160,7 @@ func (f *fixture) checkPart(endpoints pair, part api.ReachPart, p oracle.Packet,
 	client := f.findTier(endpoints.from)
 	server := f.findTier(endpoints.to)
 	isSwitched := client == server && !part.Routed
-	if isSwitched || endpoints.from.Kind == api.EndpointPeer || endpoints.to.Kind == api.EndpointPeer {
+	if isSwitched || seen.isExempt("a routed packet names its rules", exempt("one end is a peer", endpoints.hasPeer())) {
 		return
 	}
 	if client != nil && (part.Egress == nil || part.Egress.Name() != client.Decide(model.Egress, p).Name()) {

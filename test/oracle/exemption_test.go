@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 )
 
 // A demand is one thing that a test requires of the analysis for one packet. An exemption removes a demand for a stated
@@ -57,6 +59,12 @@ func (c coverage) violates(demand string, isMet bool, exemptions ...exemption) b
 		c[describeRemoval(demand, exemptions[first])+" / unmet"]++
 	}
 	return false
+}
+
+// contradicts is violates for an answer that the oracle bounds. A bound that admits both answers is one more exemption.
+func (c coverage) contradicts(demand string, want oracle.Bound, answer bool, exemptions ...exemption) bool {
+	isUndecided := exempt("the oracle admits either answer", want.Admits(true) && want.Admits(false))
+	return c.violates(demand, want.Admits(answer), append(exemptions, isUndecided)...)
 }
 
 // String returns one line for each count.

@@ -24,7 +24,7 @@ func TestTraceToNeighborAgreesWithOracle(t *testing.T) {
 				continue
 			}
 
-			f.checkTrace(in, p)
+			f.checkTrace(in, p, seen)
 			f.checkHiddenNeighbor(in, p, paths[i].Neighbor.Name)
 			seen[fmt.Sprintf("arrives: %t, translated: %t", paths[i].Arrives(), paths[i].Translated)]++
 		}

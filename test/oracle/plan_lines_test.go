@@ -117,7 +117,9 @@ func TestPlanShowsAllTrafficOfAFirstGuest(t *testing.T) {
 
 // checkTrafficIsListed requires a plan to open a packet if it passes from or to a guest's own address.
 func (f *fixture) checkTrafficIsListed(g *oracle.Guest, diff *api.Difference, p oracle.Packet, seen coverage) {
-	if f.mayOverstate(p.Src) || f.mayOverstate(p.Dst) || f.staysInGuest(p) {
+	if seen.isExempt("a packet is compared with the plan",
+		exempt("a result may overstate an address", f.mayOverstate(p.Src) || f.mayOverstate(p.Dst)),
+		exempt("one guest has both addresses", f.staysInGuest(p))) {
 		return
 	}
 	for endpoints, passes := range f.predictPairs(api.EndpointTier, p) {

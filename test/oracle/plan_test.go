@@ -496,7 +496,7 @@ func TestExposureAgreesWithOracle(t *testing.T) {
 			got := f.listDeliveries(exposures, p)
 			for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(want)), maps.Keys(got)) {
 				isOverstated := got[d] && d.attachment == "" && f.mayOverstate(p.Dst)
-				if !want[d].Admits(got[d]) && !isOverstated {
+				if seen.contradicts("a delivery is exposed", want[d], got[d], exempt("a result may overstate an address", isOverstated)) {
 					f.failf(f.assumed, p, "%+v is exposed: %t", d, got[d])
 				}
 				kind := d.network
@@ -528,7 +528,7 @@ func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet
 		for _, d := range slices.AppendSeq(slices.Collect(maps.Keys(has)), maps.Keys(listed)) {
 			want := oracle.Bound{Certainly: has[d].Certainly && !had[d].Possibly, Possibly: has[d].Possibly && !had[d].Certainly}
 			isListedAgain := exempt("another holder of a virtual IP was exposed", isShared && has[d].Possibly && !want.Possibly)
-			if seen.violates("the exposure changes as listed", want.Admits(listed[d]), append(exemptions, isListedAgain)...) {
+			if seen.contradicts("the exposure changes as listed", want, listed[d], append(exemptions, isListedAgain)...) {
 				e.failf(p, "the plan %s %+v: %t\n%s", verb, d, listed[d], diff)
 			}
 		}
@@ -543,7 +543,8 @@ func (e *edit) checkExposureChanges(diff api.ExposureDifference, p oracle.Packet
 
 // checkExpectationGate requires the gate to notice each expectation that an edit violates, although it reads as little as it can.
 func (e *edit) checkExpectationGate(seen coverage) {
-	if e.topic == "peer" { // only a larger offer is checked against the VPC's expectations
+	// Only a larger offer of a peer is checked against the VPC's expectations.
+	if seen.isExempt("the gate is checked for an edit", exempt("the peer makes the edit", e.topic == "peer")) {
 		return
 	}
 	const maxChecks = 20

@@ -20,8 +20,8 @@ func TestVerifyAndReachAgreeWithOracleOnTierRoutes(t *testing.T) {
 	forEachVPC(t, 30, 300, func(f *fixture) {
 		for _, p := range f.drawDivertedPackets(40) {
 			assumed := f.assumed.Ask(p)
-			f.checkVerdicts(p, assumed)
-			f.checkReach(p, assumed)
+			f.checkVerdicts(p, assumed, seen)
+			f.checkReach(p, assumed, seen)
 			answer := f.actual.Ask(p)
 			for _, path := range slices.Concat(answer.Regular, answer.Forged) {
 				if isDiverted(path) && isCertain(path) {

@@ -27,7 +27,7 @@ func TestTraceAgreesWithOracle(t *testing.T) {
 	forEachVPC(t, 10, 100, func(f *fixture) {
 		in := f.buildTraceInput()
 		for _, p := range f.drawPackets(40) {
-			f.checkTrace(in, p)
+			f.checkTrace(in, p, seen)
 			countPaths(seen, f.actual.Ask(p))
 		}
 	})
@@ -65,7 +65,7 @@ func (f *fixture) translate(vpc string) *nbdb.State {
 	return rows
 }
 
-func (f *fixture) checkTrace(in trace.Input, p oracle.Packet) {
+func (f *fixture) checkTrace(in trace.Input, p oracle.Packet, seen coverage) {
 	answer := f.actual.Ask(p)
 	answer.Regular = f.network.FollowToNeighbors(answer.Regular)
 	answer.Forged = f.network.FollowToNeighbors(answer.Forged)
@@ -87,7 +87,8 @@ func (f *fixture) checkTrace(in trace.Input, p oracle.Packet) {
 		}
 		return
 	}
-	if slices.ContainsFunc(slices.Concat(answer.Regular, answer.Forged), func(path oracle.Path) bool { return path.MayDropEarly }) {
+	mayDropEarly := slices.ContainsFunc(slices.Concat(answer.Regular, answer.Forged), func(path oracle.Path) bool { return path.MayDropEarly })
+	if seen.isExempt("a trace has the oracle's arrivals", exempt("an early drop may stop the packet", mayDropEarly)) {
 		return // the oracle cannot tell whether the packet arrives, but test/pipeline asks OVN
 	}
 	fail := func(problem string) {

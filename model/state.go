@@ -37,6 +37,8 @@ type State struct {
 	// RecordingSince is when a VPC's spec.logConnections became true. It also tells the recording from
 	// that of an earlier VPC with the same name.
 	RecordingSince time.Time `json:"recordingSince,omitzero"`
+	// LoggingSince is when a VPC's spec.logDenied became true. It is zero if that was at its creation, or in storage format 3.
+	LoggingSince time.Time `json:"loggingSince,omitzero"`
 
 	// DeletedPeer is the peer of a Peering, if that VPC was deleted while the Peering named it. See HasDeletedPeer.
 	DeletedPeer string `json:"deletedPeer,omitempty"`

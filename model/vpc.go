@@ -93,15 +93,24 @@ func (s *VPCSpec) checkFields(c *checker) {
 	s.DNS.checkFields(c)
 }
 
-// nextState notes when the recording of connections begins.
-func (s *VPCSpec) nextState(r *Resource, _, _ View, _ bool, now time.Time) State {
+// nextState notes when the recording of connections begins, and that of denied packets.
+func (s *VPCSpec) nextState(r *Resource, before, _ View, _ bool, now time.Time) State {
+	state := r.State
 	switch {
 	case !s.LogConnections:
-		return State{}
-	case r.State.RecordingSince.IsZero():
-		return State{RecordingSince: now.UTC()}
+		state.RecordingSince = time.Time{}
+	case state.RecordingSince.IsZero():
+		state.RecordingSince = now.UTC()
 	}
-	return r.State
+
+	// A new VPC needs no time, because it has no earlier packets.
+	switch old := before.Get(r.ID()); {
+	case !s.LogDenied:
+		state.LoggingSince = time.Time{}
+	case old != nil && !old.Spec.(*VPCSpec).LogDenied:
+		state.LoggingSince = now.UTC()
+	}
+	return state
 }
 
 func (s *VPCSpec) offeringID() ID { return ID{Kind: KindVPCOffering, Name: s.Offering} }

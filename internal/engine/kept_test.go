@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -132,6 +133,22 @@ func TestOmittedOfferingStillLimitsTheFiles(t *testing.T) {
 
 	f.replace(shopWith(""))
 	require.Empty(t, f.shopSpec().Offering)
+}
+
+func TestVPCRemembersSinceWhenItLogsDeniedPackets(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop)
+	readSince := func() time.Time { return f.get(id("VPC shop")).Resource.State.LoggingSince }
+
+	f.apply(shopWith("logDenied: true"))
+	began := readSince()
+	require.NotZero(t, began)
+
+	f.apply(shopWith("logDenied: true, mtu: 1400"))
+	require.Equal(t, began, readSince())
+
+	f.apply(shop)
+	require.Zero(t, readSince())
 }
 
 func TestRollbackKeepsTheRecordingAndRestoresTheOwnersOfFields(t *testing.T) {

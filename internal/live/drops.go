@@ -31,14 +31,18 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 		return nil, err
 	}
 
+	vpc := p.graph.Get(model.VPCID(q.VPC))
 	list := &api.DropList{
 		Answered:   len(answers.Values),
 		Unanswered: r.listUnanswered(p, answers.Failures, nil),
-		LogDenied:  p.graph.Get(model.VPCID(q.VPC)).Spec.(*model.VPCSpec).LogDenied,
+		LogDenied:  vpc.Spec.(*model.VPCSpec).LogDenied,
 	}
 	for chassis, answer := range answers.Values {
 		positions[hashChassis(chassis)] = answer.Position
 		list.Since = later(list.Since, answer.Since)
+	}
+	if !list.Since.IsZero() {
+		list.Since = later(list.Since, later(p.createdAt, vpc.State.LoggingSince))
 	}
 	list.Cursor = positions.String()
 

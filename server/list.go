@@ -74,6 +74,7 @@ func (s *Server) addResourceListRoute(routes *router) {
 		summary:     "List resources of all kinds that the caller may view",
 		description: "The items are sorted by kind, VPC and name. Use limit and continue to read them in pages.",
 		params: append(params, kindParam(), vpcParam(), queryParam("name", "filter by name", filterSchema()),
+			queryParam("search", "filter by a part of a name or address, VPC/NAME, or a CIDR that contains an address."+unstable, filterSchema()),
 			queryParam("builtins", "include built-in ACLs", boolSchema()),
 			queryParam("managers", "include the manager of each item."+unstable, boolSchema())),
 		responses: responsesWith(schemaRef("ResourceList"), http.StatusOK),
@@ -201,9 +202,10 @@ func (s *Server) listPage(c *requestContext, f api.Filter) (api.ResourceList, er
 		return list, err
 	}
 
+	search := api.ParseSearch(c.stringParam("search"))
 	page := engine.Page{After: after, Limit: math.MaxInt, Includes: func(r *model.Resource) bool {
 		isRequested := c.boolParam("builtins") || !isBuiltin(r.ID())
-		return c.principal.CanViewResource(r) && isRequested
+		return c.principal.CanViewResource(r) && isRequested && search.Matches(r)
 	}}
 	limit := c.intParam("limit")
 	if limit > 0 {

@@ -1,0 +1,98 @@
+package api
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// Search selects resources by a text that a person has typed, in upper or lower case. The zero value selects all.
+//
+//	web, 10.0.1.   a part of a name, an IP address, a CIDR or a MAC address
+//	shop/web       the same, in one VPC
+//	10.0.1.0/24    the resources with an address or a CIDR in that prefix
+type Search struct {
+	vpc    string
+	text   string
+	prefix netip.Prefix
+}
+
+// ParseSearch accepts any text.
+func ParseSearch(text string) Search {
+	text = strings.ToLower(strings.TrimSpace(text))
+	if prefix, err := netip.ParsePrefix(text); err == nil {
+		return Search{prefix: prefix.Masked()}
+	}
+	if address, err := ParseAddress(text); err == nil {
+		return Search{text: address}
+	}
+	if vpc, name, hasVPC := strings.Cut(text, "/"); hasVPC {
+		return Search{vpc: vpc, text: name}
+	}
+	return Search{text: text}
+}
+
+// Matches reports whether the search finds a resource.
+func (s Search) Matches(r *model.Resource) bool {
+	if s.vpc != "" && r.Scope() != s.vpc {
+		return false
+	}
+	if !s.prefix.IsValid() && strings.Contains(r.Metadata.Name, s.text) {
+		return true
+	}
+
+	prefixes, mac := listSearchedAddresses(r)
+	if s.prefix.IsValid() {
+		return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Bits() >= s.prefix.Bits() && s.prefix.Contains(p.Addr()) })
+	}
+	if strings.Contains(mac, strings.ReplaceAll(s.text, "-", ":")) {
+		return true
+	}
+	return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return strings.Contains(p.Addr().String(), s.text) })
+}
+
+// listSearchedAddresses returns the CIDRs and the IP addresses of a resource as prefixes, and its MAC address if it has one.
+func listSearchedAddresses(r *model.Resource) (prefixes []netip.Prefix, mac string) {
+	var addresses []netip.Addr
+	switch spec := r.Spec.(type) {
+	case *model.VPCSpec:
+		prefixes = spec.CIDRs
+	case *model.ExternalNetworkSpec:
+		prefixes = spec.CIDRs
+		addresses = spec.GatewayAddresses
+	case *model.AddressGroupSpec:
+		prefixes = spec.CIDRs
+	case *model.RouteSpec:
+		prefixes = []netip.Prefix{spec.Destination}
+	case *model.TierSpec:
+		prefixes = spec.CIDRs
+		addresses = spec.GatewayAddresses
+		mac = ipam.RouterMAC(r.Scope(), spec.GatewayAddresses)
+	case *model.AttachmentSpec:
+		addresses = spec.Addresses
+		mac = string(spec.MAC)
+	case *model.GatewaySpec:
+		addresses = spec.Addresses
+		mac = string(model.ExternalMACOf(r))
+	case *model.VirtualIPSpec:
+		addresses = spec.Addresses
+	case *model.FloatingIPSpec:
+		addresses = []netip.Addr{spec.Address}
+	case *model.PortForwardSpec:
+		addresses = []netip.Addr{spec.Address}
+	case *model.LoadBalancerSpec:
+		addresses = []netip.Addr{spec.Address}
+	}
+
+	prefixes = slices.Clone(prefixes)
+	for _, address := range addresses {
+		if address.IsValid() {
+			prefixes = append(prefixes, iputil.HostPrefix(address))
+		}
+	}
+	return prefixes, mac
+}

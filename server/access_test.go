@@ -101,6 +101,7 @@ func expectedAccess() map[string][]accessCase {
 		"GET /v1/export":                      {{"", "", globalViewers}, {"/v1/export?vpc=shop", "", viewers}},
 		"GET /v1/reach":                       {{"", "", globalViewers}, {"/v1/reach?vpc=shop", "", viewers}},
 		"POST /v1/reach":                      {{"", vpc, viewers}, {"/v1/reach?vpc=other", vpc, append([]string{"admin-of-shop"}, globalViewers...)}},
+		"GET /v1/vpcs/{vpc}/trace-sample":     {{"/v1/vpcs/shop/trace-sample?from=outside&to=tier/web", "", viewers}},
 		"GET /v1/exposure":                    {{"", "", globalViewers}, {"/v1/exposure?vpc=shop", "", viewers}},
 		"POST /v1/exposure":                   {{"", vpc, viewers}, {"/v1/exposure?vpc=other", vpc, append([]string{"admin-of-shop"}, globalViewers...)}},
 		"GET /v1/verify":                      {{"", "", globalViewers}, {"/v1/verify?vpc=shop", "", viewers}},

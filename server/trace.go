@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -28,6 +29,28 @@ func (s *Server) addTraceRoute(routes *router) {
 		problems:  problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...),
 		handle:    s.handleTrace,
 	})
+
+	const forms = ": tier/NAME for the guests without security groups, TIER[GROUPS], peer/VPC or outside"
+	routes.add(route{
+		method: http.MethodGet, path: "/v1/vpcs/{vpc}/trace-sample", id: "getTraceSample", tag: "analysis", analyzes: true, role: auth.Viewer,
+		summary:     "Get a trace query for a pair of endpoints of reach",
+		description: "The trace of that packet shows why reach lists traffic between the endpoints, or why it lists none." + unstable,
+		params:      []*huma.Param{queryParam("from", "source"+forms, filterSchema()), queryParam("to", "destination"+forms, filterSchema())},
+		responses:   responsesWith(schemaOf[api.TraceSample](routes.doc), http.StatusOK),
+		problems:    problemStatuses(http.StatusNotFound, http.StatusConflict, http.StatusUnprocessableEntity),
+		handle:      s.handleTraceSample,
+	})
+}
+
+func (s *Server) handleTraceSample(c *requestContext) (*response, error) {
+	from, fromErr := api.ParseEndpoint(c.stringParam("from"))
+	to, toErr := api.ParseEndpoint(c.stringParam("to"))
+	if err := cmp.Or(fromErr, toErr); err != nil {
+		return nil, problem.New(problem.Malformed, "%s", err)
+	}
+
+	sample, err := s.previewAnalyzer(c).SampleTrace(c, c.pathParam("vpc"), from, to)
+	return &response{body: sample}, err
 }
 
 func (s *Server) handleTrace(c *requestContext) (*response, error) {

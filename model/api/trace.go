@@ -11,11 +11,22 @@ import (
 // TraceQuery describes the packets to trace.
 type TraceQuery struct {
 	VPC     string `json:"vpc,omitempty" doc:"Name of the VPC. It may be omitted if there is only one."`
-	From    string `json:"from" doc:"Source: NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address or outside. Required."`
+	From    string `json:"from" doc:"Source: NAME, attachment/NAME, tier/NAME, virtualip/NAME, an IP address, outside or outside/ADDRESS. Required."`
 	To      string `json:"to" doc:"Destination, in the same format as from. Required."`
 	Traffic string `json:"traffic,omitempty" doc:"Protocols and ports, such as tcp/443. Default: ping."`
+	// AfterNAT is for the header of a Drop.
+	AfterNAT bool `json:"afterNAT,omitempty" doc:"If true, the addresses and the port are those that a rule has seen, as in the list of denied packets. The result has the calls that NAT and load balancing turn into that packet."`
 	// Set, if not nil, selects the state that applying the set would produce.
 	Set *model.Set `json:"-"`
+}
+
+// OutsideAddressPrefix starts an endpoint such as "outside/198.51.100.7". As for all of outside, only the rules count.
+const OutsideAddressPrefix = string(EndpointOutside) + "/"
+
+// TraceSample is the query for one packet that stands for the traffic between two endpoints of a ReachResult.
+type TraceSample struct {
+	Query  *TraceQuery `json:"query,omitempty" doc:"An allowed packet, or a ping if no traffic is allowed. Absent if there are no guests to trace between."`
+	Reason string      `json:"reason,omitempty" doc:"Why there is no query."`
 }
 
 // TraceReport is the result of a trace.

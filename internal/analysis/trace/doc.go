@@ -47,5 +47,6 @@
 //
 // Each of the other files adds one feature: gateways and frontends (external.go), clients on the internet
 // (public.go), peerings (peer.go), the public addresses of other VPCs (neighbor.go), the DNS resolver (resolver.go),
-// routes through an appliance (tier_route.go and dhcp.go), and the comparison with ovn-trace(8) (crosscheck.go).
+// routes through an appliance (tier_route.go and dhcp.go), denied packets (after_nat.go), and the comparison
+// with ovn-trace(8) (crosscheck.go).
 package trace

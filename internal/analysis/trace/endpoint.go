@@ -32,6 +32,10 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 		return nil, reject.Query("source and destination are required", "use "+traceEndpointForms)
 	}
 
+	if sample, isSample := strings.CutPrefix(text, api.OutsideAddressPrefix); isSample {
+		return t.resolveOutsideAddress(sample)
+	}
+
 	if a, err := netip.ParseAddr(text); err == nil {
 		a = a.Unmap()
 		if iputil.ContainsAddr(model.UnroutablePrefixes(), a.WithZone("")) {
@@ -66,6 +70,21 @@ func (t *tracer) resolveHosts(text string, role reach.Role, dst host) ([]host, e
 	return hosts, nil
 }
 
+// namesOutside reports whether an endpoint is "outside", or one of its addresses in the form "outside/ADDRESS".
+func namesOutside(text string) bool {
+	return text == string(api.EndpointOutside) || strings.HasPrefix(text, api.OutsideAddressPrefix)
+}
+
+// resolveOutsideAddress returns the host for one address of "outside", for which only the rules count.
+func (t *tracer) resolveOutsideAddress(text string) ([]host, error) {
+	a, err := netip.ParseAddr(text)
+	if entry, _ := t.table.Lookup(a); err != nil || entry.Type == model.RouteTier {
+		return nil, reject.Query(fmt.Sprintf("invalid endpoint %q", api.OutsideAddressPrefix+text),
+			"use an IP address that is in no tier, as in outside/198.51.100.7")
+	}
+	return []host{{kind: hostOutsideSample, addr: a.Unmap().WithZone("")}}, nil
+}
+
 // describeFirstListener returns traffic such as "tcp/443" if an endpoint names a service, and otherwise "".
 func (t *tracer) describeFirstListener(endpoint string) string {
 	named, _ := t.findEndpoint(endpoint) // resolveHosts reports the error
@@ -80,7 +99,7 @@ func (t *tracer) describeFirstListener(endpoint string) string {
 // findEndpoint returns the resource for NAME or KIND/NAME. Without a kind, a tier or attachment
 // takes precedence over the other kinds, which are often named after one of those. It returns nil for outside.
 func (t *tracer) findEndpoint(text string) (*model.Resource, error) {
-	if text == string(api.EndpointOutside) {
+	if namesOutside(text) {
 		return nil, nil
 	}
 	kinds := map[string]model.Kind{

@@ -18,6 +18,7 @@ import (
 
 const (
 	// Prefixes of TraceHop.Location.
+	tierPrefix       = "tier "
 	routerPrefix     = "router "
 	gatewayPrefix    = "gateway "
 	attachmentPrefix = "attachment "
@@ -439,5 +440,5 @@ func tierLabel(tier string) string {
 	if tier == "" {
 		return string(api.EndpointOutside)
 	}
-	return "tier " + tier
+	return tierPrefix + tier
 }

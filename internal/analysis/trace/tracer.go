@@ -73,7 +73,12 @@ func Trace(ctx context.Context, in Input, q api.TraceQuery) (*api.TraceReport, e
 	}
 	r.Protocols.Set = set
 
-	walks, err := t.traceAll(ctx, r, headers)
+	traceAll := t.traceAll
+	if q.AfterNAT {
+		t.keepsBlockedForgeries = true
+		traceAll = t.traceAfterNAT
+	}
+	walks, err := traceAll(ctx, r, headers)
 	if err != nil {
 		return nil, err
 	}
@@ -121,6 +126,8 @@ type tracer struct {
 	hidesPeer bool             // the caller may not view that peer
 
 	neighbor *neighbor // set if the destination is behind a gateway, and only another VPC can have it
+
+	keepsBlockedForgeries bool // the query is about a denied packet, whose source may be forged
 }
 
 type rowName struct{ table, name string }
@@ -252,7 +259,7 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 		}
 
 		// A query with the resolver's address as its source can only be about forged packets.
-		if !t.sendsFromResolverLink(src) {
+		if !t.sendsFromResolverLink(src) && !t.keepsBlockedForgeries {
 			paths = omitBlockedForgeries(paths)
 		}
 		for _, w := range append(announced, paths...) {
@@ -369,8 +376,8 @@ func (t *tracer) hasExtraSources(attachment string) bool {
 // buildRouteNotes explains a missing route, or that routes were ignored.
 func (t *tracer) buildRouteNotes(q api.TraceQuery, walks []*walk) []string {
 	// From outside to a public address, the packets come from ordinary addresses.
-	comesFromOutside := q.From == string(api.EndpointOutside) && walks[0].To.Tier != ""
-	if comesFromOutside || q.To == string(api.EndpointOutside) {
+	comesFromOutside := namesOutside(q.From) && walks[0].To.Tier != ""
+	if comesFromOutside || namesOutside(q.To) {
 		return []string{"outside shows only what the rules allow: specify an IP address to follow routes, gateways and NAT"}
 	}
 

@@ -1,0 +1,121 @@
+package trace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+)
+
+// This file traces a packet as a rule has seen it, which is how the list of denied packets shows it.
+//
+// Suppose that api-1 calls a load balancer, and the ACL of their tier denies the packet from api-1 to the backend api-2.
+// A trace between those two guests finds no ACL, because such a packet stays in the tier. So traceAfterNAT tries each
+// call that can turn into the packet, and keeps the paths that end with it.
+
+// traceAfterNAT is traceAll for a query with api.TraceQuery.AfterNAT. If rules deny the packet, it returns only those paths.
+func (t *tracer) traceAfterNAT(ctx context.Context, r *api.TraceReport, headers []traffic.Packet) ([]*walk, error) {
+	src, srcErr := netip.ParseAddr(r.From)
+	dst, dstErr := netip.ParseAddr(r.To)
+	if srcErr != nil || dstErr != nil {
+		return nil, reject.Query("afterNAT needs an IP address at both ends", "")
+	}
+
+	var walks []*walk
+	for _, from := range t.listSourcesBeforeNAT(src) {
+		for _, call := range t.listCallsBeforeNAT(dst, headers) {
+			found, err := t.traceAll(ctx, &api.TraceReport{From: from, To: call.address.String()}, []traffic.Packet{call.header})
+			if errors.As(err, new(*api.InvalidError)) {
+				continue // for example, the tier has no guests of that IP family
+			}
+			if err != nil {
+				return nil, err
+			}
+			walks = append(walks, slices.DeleteFunc(found, func(w *walk) bool { return !t.endsAs(w, src, dst) })...)
+		}
+	}
+
+	// A forger is to blame only if no regular sender is denied.
+	for _, isWanted := range []func(*walk) bool{
+		func(w *walk) bool { return w.isDeniedInTier() && !w.From.Forged },
+		(*walk).isDeniedInTier,
+		func(w *walk) bool { return w.Passes },
+	} {
+		if wanted := slices.DeleteFunc(slices.Clone(walks), func(w *walk) bool { return !isWanted(w) }); len(wanted) > 0 {
+			return mergeWalks(wanted, (*walk).signature), nil
+		}
+	}
+	return t.traceAll(ctx, r, headers)
+}
+
+// listSourcesBeforeNAT returns the endpoints whose packets can have a source address.
+// Any guest can have a public address of the VPC as its source, if it calls a floating IP.
+func (t *tracer) listSourcesBeforeNAT(src netip.Addr) (endpoints []string) {
+	if _, isPublic := t.frontends[src]; !isPublic {
+		return []string{src.String()}
+	}
+
+	for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
+		if target := model.FloatingTargetOf(t.graph, r); target != nil && r.Spec.(*model.FloatingIPSpec).Address == src {
+			return []string{target.Address.String()}
+		}
+	}
+	for _, tier := range t.tiers {
+		endpoints = append(endpoints, fmt.Sprintf("%s/%s", api.EndpointTier, tier.Metadata.Name))
+	}
+	return endpoints
+}
+
+// listCallsBeforeNAT returns the packets to an address, and those that a floating IP or a service turns into them.
+func (t *tracer) listCallsBeforeNAT(dst netip.Addr, headers []traffic.Packet) (calls []publicEntry) {
+	for _, h := range headers {
+		if h.Family != iputil.FamilyOf(dst) {
+			continue
+		}
+		calls = append(calls, publicEntry{dst, h})
+
+		for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
+			if target := model.FloatingTargetOf(t.graph, r); target != nil && target.Address == dst {
+				calls = append(calls, publicEntry{r.Spec.(*model.FloatingIPSpec).Address, h})
+			}
+		}
+
+		for _, s := range t.services {
+			if !slices.ContainsFunc(s.EnabledBackends(), func(b model.Backend) bool { return b.Address == dst }) {
+				continue
+			}
+			for _, listener := range s.Listeners {
+				if reach.TargetTraffic(listener).Contains(h) {
+					called := h
+					called.Port = uint16(listener.Port)
+					calls = append(calls, publicEntry{s.Address, called})
+				}
+			}
+		}
+	}
+	return calls
+}
+
+// endsAs reports whether a packet has two addresses at the end of its path in the traced VPC.
+func (t *tracer) endsAs(w *walk, src, dst netip.Addr) bool {
+	return slices.ContainsFunc(w.listParts(), func(part *walk) bool {
+		return part.tracer == t && part.verdict.Packet.Src == src && part.verdict.Packet.Dst == dst
+	})
+}
+
+// isDeniedInTier reports whether an ACL row of a tier stops the packet. Only those rows report denied packets.
+func (w *walk) isDeniedInTier() bool {
+	return slices.ContainsFunc(w.Hops, func(h api.TraceHop) bool {
+		isInTier := strings.HasPrefix(h.Location, tierPrefix) || strings.HasPrefix(h.Location, attachmentPrefix)
+		return isInTier && h.Row != "" && endsPath(h)
+	})
+}

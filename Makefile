@@ -473,7 +473,7 @@ setup: ## install OVN and the other Debian packages that make test needs (uses s
 	@hack/setup.sh
 
 .PHONY: setup-full
-setup-full: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## also install Node.js, Chromium, promtool, FRR and the npm packages of the tests
+setup-full: test/openapi/$(NODE_MODULES) test/console/$(NODE_MODULES) ## also install Node.js, Chromium, nginx, promtool, FRR and the npm packages of the tests
 	@hack/setup.sh full
 
 .PHONY: setup-sandbox

@@ -206,6 +206,7 @@ download)
 full)
 	packages+=("${node_packages[@]}" frr)
 	command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
+	[ -x /usr/sbin/nginx ] || packages+=(nginx)
 	# promtool tests the alert rules. It is part of the package prometheus until Debian 12.
 	if ! command -v promtool >/dev/null; then
 		if grep -qs '^12\.' /etc/debian_version; then packages+=(prometheus); else packages+=(promtool); fi

@@ -679,7 +679,6 @@ scenario(
   "",
   async (page) => {
     await see(row(page, "monitoring"), "0 of 1 attachment up");
-    await see(page, "Forbidden");
     assert.doesNotMatch(await page.innerText("main"), /shop/);
     await link(page, "Search").click();
     await searchFor(page, ".1.11");
@@ -1072,23 +1071,11 @@ scenario("many arrows appear only for a selection", "#/vpcs/large/topology", asy
   await seeCount(arrows(page), 2);
 });
 
-scenario("search among many resources loads only exact matches", "#/search", async (page) => {
-  const queries = [];
-  page.on(
-    "request",
-    (request) => request.url().includes("/v1/resources") && queries.push(new URL(request.url()).search),
-  );
-  await searchFor(page, "vm-49-7");
+scenario("search finds a part of a name among many resources", "#/search", async (page) => {
+  await searchFor(page, "m-49-7");
   await see(row(page, "vm-49-7"), "large");
-  await see(page, "only complete names and addresses match");
-  await searchFor(page, "10.10.2.12");
-  await see(row(page, "app-2"), "shop");
-  await searchFor(page, "0A-58-0A-14-01-0B");
-  await see(row(page, "prometheus"), "monitoring");
-  assert.deepEqual(
-    queries.filter((query) => !/name=|address=/.test(query)),
-    [],
-  );
+  await searchFor(page, "10.50.48.0/24");
+  await see(row(page, "vm-48-7"), "large");
 });
 
 await test("console", async (t) => {

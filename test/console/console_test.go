@@ -34,8 +34,13 @@ func newCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// TestConsoleInBrowser runs browser_test.js.
-func TestConsoleInBrowser(t *testing.T) {
+func TestConsoleInBrowser(t *testing.T) { runBrowserTest(t, "browser_test.js") }
+
+func TestConsoleGivesCurrentAnswers(t *testing.T) { runBrowserTest(t, "answers_test.js") }
+
+// runBrowserTest runs a script with a sandbox of its own.
+func runBrowserTest(t *testing.T, script string) {
+	t.Parallel()
 	testflag.SkipIfShort(t, "needs Chromium")
 	testflag.FullOnly(t)
 	require.DirExists(t, "node_modules", "run make setup-full")
@@ -44,7 +49,7 @@ func TestConsoleInBrowser(t *testing.T) {
 	require.NoError(t, err, "run make setup-full")
 
 	ovn := labtest.NewTestSandbox(t, sandbox.Options{})
-	cmd := newCommand(t, "node", "browser_test.js")
+	cmd := newCommand(t, "node", script)
 	cmd.Env = append(os.Environ(), "PROGRAM="+program.Build(t, root), "CHROMIUM="+chromium, "WORK_DIR="+t.TempDir(),
 		"OVN_NB_DB="+ovn.NB(), "OVN_SB_DB="+ovn.SB(), "OVN_VPC_SERVER=", fmt.Sprint("ATTACHMENTS_PER_TIER=", testflag.Cases(10, 200)))
 	out, err := cmd.CombinedOutput()

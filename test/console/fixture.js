@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
 
 const { PROGRAM, CHROMIUM, WORK_DIR } = process.env;
-const tokenFile = `${WORK_DIR}/tokens`;
+export const tokenFile = `${WORK_DIR}/tokens`;
 
 export const run = (program, args, input) => execFileSync(program, args, { input, encoding: "utf8", stdio: "pipe" });
 
@@ -46,7 +46,13 @@ export class Server {
   }
 }
 
-export const launchBrowser = () => chromium.launch({ executablePath: CHROMIUM, args: ["--disable-gpu"] });
+/** launchBrowser starts Chromium. hasPageCache keeps its back/forward cache, which Playwright turns off. */
+export const launchBrowser = ({ hasPageCache = false } = {}) =>
+  chromium.launch({
+    executablePath: CHROMIUM,
+    args: ["--disable-gpu"],
+    ignoreDefaultArgs: hasPageCache ? ["--disable-back-forward-cache"] : [],
+  });
 
 /**
  * withPage signs in at a path and calls use(page). Afterwards it checks what must hold in every view: no script error,
@@ -64,7 +70,7 @@ export async function withPage({ browser, server, token, path }, use) {
   });
   page.on("request", (request) => {
     const url = new URL(request.url());
-    const isRead = request.method() === "GET" || ["/v1/plan", "/v1/trace"].includes(url.pathname);
+    const isRead = request.method() === "GET" || /\/v1\/(plan|trace)$/.test(url.pathname);
     if (url.origin !== server.url || !isRead || url.href.includes("ovt_")) problems.push(`${request.method()} ${url}`);
   });
   try {

@@ -1,7 +1,8 @@
 // Access to the REST API with the caller's token. "make lint" generates the types from the OpenAPI document.
-import { QueryClient, useQuery, type UseQueryOptions } from "@tanstack/react-query";
+import { hashKey, QueryClient, useQuery } from "@tanstack/react-query";
 import createClient from "openapi-fetch";
 import type { components, paths } from "./openapi";
+import { getToken, hasToken } from "./session";
 
 export type Schemas = components["schemas"];
 
@@ -21,24 +22,16 @@ export class ApiError extends Error {
 export const hasStatus = (error: unknown, ...statuses: number[]) =>
   error instanceof ApiError && statuses.includes(error.status);
 
-// The token is kept only for this tab, and is sent only in the Authorization header.
-export const hasToken = () => sessionStorage.getItem("token") !== null;
-
-/** setToken signs in, or out if token is null. The reload discards everything that the previous token could see. */
-export function setToken(token: string | null) {
-  if (token === null) sessionStorage.clear();
-  else sessionStorage.setItem("token", token);
-  location.reload();
-}
-
 /** unauthenticatedEvent is dispatched on window when the server rejects the caller's credentials. */
 export const unauthenticatedEvent = "unauthenticated";
 
 export const client = createClient<paths>({
   baseUrl: ".", // also works behind a proxy that adds a path prefix
-  headers: {
-    Accept: "application/json",
-    Authorization: hasToken() ? `Bearer ${sessionStorage.getItem("token")}` : null,
+  headers: { Accept: "application/json" },
+});
+client.use({
+  onRequest({ request }) {
+    if (hasToken()) request.headers.set("Authorization", `Bearer ${getToken()}`);
   },
 });
 
@@ -56,17 +49,53 @@ export const withTimeout = (signal: AbortSignal) => AbortSignal.any([signal, Abo
 const retry = (failures: number, error: Error) => failures < 3 && hasStatus(error, 429);
 
 export const queryClient = new QueryClient({
-  // The server can be reachable while the browser considers itself offline.
-  defaultOptions: { queries: { retry, refetchOnWindowFocus: false, networkMode: "always" } },
+  defaultOptions: {
+    queries: {
+      retry,
+      refetchOnWindowFocus: false,
+      networkMode: "always", // the server can be reachable while the browser considers itself offline
+      gcTime: 0, // a view that opens again must not start with the data of its last visit
+    },
+  },
 });
 
-/** useApi sends a request, and caches the response. useWatch reloads the keys ["vpc", NAME, ...] after changes. */
+const refreshMs = 5000;
+const maxRefreshMs = 300_000;
+
+/** pauseAfter returns the time until a request is repeated. A slow request must not keep the server busy. */
+export const pauseAfter = (durationMs: number) => Math.min(Math.max(10 * durationMs, refreshMs), maxRefreshMs);
+
+/** The duration of the latest request for each key. */
+const durations = new Map<string, number>();
+
+interface ApiOptions<T> {
+  enabled?: boolean;
+  /** If true, or true for the latest result, the request is repeated for as long as the result is shown. */
+  refresh?: boolean | ((data: T) => boolean);
+}
+
+/** useApi sends a request. Components with the same key share the response. useWatch reloads the keys ["vpc", NAME, ...] after changes. */
 export function useApi<T>(
   key: unknown[],
   send: (signal: AbortSignal) => Promise<{ data?: T; error?: unknown; response: Response }>,
-  options: Pick<UseQueryOptions<T>, "enabled" | "refetchInterval" | "staleTime"> = {},
+  { enabled, refresh = false }: ApiOptions<T> = {},
 ) {
-  return useQuery({ queryKey: key, queryFn: ({ signal }) => unwrap(send(withTimeout(signal))), ...options });
+  return useQuery<T>({
+    queryKey: key,
+    queryFn: async ({ signal }) => {
+      const start = performance.now();
+      try {
+        return await unwrap(send(withTimeout(signal)));
+      } finally {
+        durations.set(hashKey(key), performance.now() - start);
+      }
+    },
+    enabled,
+    refetchInterval: ({ state: { data, error } }) => {
+      const isWanted = typeof refresh === "boolean" ? refresh : data !== undefined && refresh(data);
+      return isWanted && !hasStatus(error, 403) && pauseAfter(durations.get(hashKey(key)) ?? 0);
+    },
+  });
 }
 
 /** The server checks its database for at most five seconds. */
@@ -74,4 +103,8 @@ const readyTimeoutMs = 15_000;
 
 /** useReady reports whether the server and its database are available. */
 export const useReady = (options?: { refetchInterval: number }) =>
-  useApi(["ready"], () => client.GET("/readyz", { signal: AbortSignal.timeout(readyTimeoutMs) }), options);
+  useQuery({
+    queryKey: ["ready"],
+    queryFn: () => unwrap(client.GET("/readyz", { signal: AbortSignal.timeout(readyTimeoutMs) })),
+    ...options,
+  });

@@ -61,6 +61,7 @@ async function locateAddresses(inventory: Inventory, connections: Connection[]) 
       queryKey: ["origin", inventory.vpc, from],
       queryFn: ({ signal }) => traceOrigin(inventory, from, to, signal),
       staleTime: traceLifetimeMs,
+      gcTime: traceLifetimeMs,
     });
     cards.set(from, card);
   }
@@ -70,11 +71,12 @@ async function locateAddresses(inventory: Inventory, connections: Connection[]) 
 /** useConnections polls the connections of the element with the key select, or without one, those of the whole VPC. */
 export function useConnections(inventory: Inventory, select: string | undefined) {
   const { vpc } = inventory;
-  const isRecorded = !!inventory.find("VPC", vpc)?.spec.logConnections;
+  const { spec, metadata } = inventory.find("VPC", vpc) ?? {};
+  const isRecorded = !!spec?.logConnections;
   const enabled = isRecorded && (!select || /^(Attachment|Tier|Gateway|Peering|VPC)\//.test(select));
   const params = { path: { vpc }, query: { limit: maxConnections } };
   const query = useQuery({
-    queryKey: ["connections", vpc],
+    queryKey: ["connections", vpc, metadata?.version], // turning the recording off deletes the connections
     queryFn: async ({ signal }) => {
       const list = await unwrap(client.GET("/v1/vpcs/{vpc}/connections", { params, signal: withTimeout(signal) }));
       return { ...list, ...(await locateAddresses(inventory, list.items)) };

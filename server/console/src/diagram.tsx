@@ -7,6 +7,7 @@ import {
   Position,
   ReactFlow,
   useReactFlow,
+  useStore,
   useStoreApi,
   type Edge,
   type EdgeProps,
@@ -14,10 +15,10 @@ import {
   type NodeProps,
 } from "@xyflow/react";
 import { useEffect, useMemo, useRef, useState } from "react";
-import { client, useApi } from "./api";
 import { useDriftedKeys } from "./drift";
 import { healthOf, isFailing, isUp } from "./health";
 import { buildTopology, gap, type Card, type Link, type Topology } from "./layout";
+import { useExternalNetworks } from "./networks";
 import { addressesOf, formatListeners, keyOf, nounOf, type Inventory, type Resource } from "./resources";
 import { Badge, formatNumber, plural } from "./ui";
 
@@ -36,7 +37,7 @@ export interface DiagramProps {
   connections?: Link[];
 }
 
-type CardNode = Node<{ card: Card; props: DiagramProps; hasDrift: boolean }>;
+type CardNode = Node<{ card: Card; props: DiagramProps; hasDrift: boolean; network?: Resource }>;
 type LinkEdge = Edge<{ from: Card; to: Card; lane?: number; topology: Topology }>;
 
 const minReadableZoom = 0.6;
@@ -87,20 +88,10 @@ function MemberSummary({ card, link }: { card: Card; link: string }) {
   );
 }
 
-/** useExternalNetwork loads a network, which belongs to no VPC and is therefore not in the inventory. */
-export const useExternalNetwork = (vpc: string, name: string) =>
-  useApi(["vpc", vpc, "network", name], (signal) =>
-    client.GET("/v1/externalnetworks/{name}", { params: { path: { name } }, signal }),
-  );
-
 const Detail = ({ text }: { text?: string }) => (
   <span className="muted" title={text}>
     {text}
   </span>
-);
-
-const NetworkPrefixes = ({ vpc, name }: { vpc: string; name: string }) => (
-  <Detail text={useExternalNetwork(vpc, name).data?.spec.cidrs.join(", ")} />
 );
 
 /** listKeys returns the keys of the resources that a card stands for, including a tier's ACL. */
@@ -108,10 +99,13 @@ function listKeys({ key, members, resource: r }: Card) {
   return [key, ...members.map(keyOf), ...(r?.kind === "Tier" ? [`ACL/${r.spec.acl}`] : [])];
 }
 
-function CardView({ data: { card, props, hasDrift } }: NodeProps<CardNode>) {
+function CardView({ data: { card, props, hasDrift, network } }: NodeProps<CardNode>) {
   const { highlighted, linkTo } = props;
   const reveal = useReveal();
-  const health = card.resource && healthOf(card.resource);
+  // The uplinks of a network are shown only if one has failed, because the card has little room.
+  const failedNetwork = network && isFailing(network) ? network : undefined;
+  const resource = card.resource ?? failedNetwork;
+  const health = resource && healthOf(resource);
   const callout = props.callouts?.get(card.key);
   const isLit = highlighted?.has(card.key) || card.members.some((r) => highlighted?.has(keyOf(r)));
   const [kind] = card.key.split("/");
@@ -131,11 +125,7 @@ function CardView({ data: { card, props, hasDrift } }: NodeProps<CardNode>) {
         </span>
         {card.resource?.kind === "Tier" && <span className="acl muted">ACL {card.resource.spec.acl}</span>}
         {health && card.hasStateRow && <Badge {...health} />}
-        {kind === "ExternalNetwork" ? (
-          <NetworkPrefixes vpc={props.inventory.vpc} name={card.name} />
-        ) : (
-          <Detail text={card.detail} />
-        )}
+        <Detail text={network ? addressesOf(network).join(", ") : card.detail} />
         {card.notes.map(({ text, tone }) => (
           <span key={text} className={tone} title={text}>
             {text}
@@ -269,12 +259,13 @@ function listFramedCards({ cards, tierTops }: Topology, path: Card[] | undefined
   return path ?? cards.filter((card) => card.y < thirdRow);
 }
 
-/** Camera fits the view to the cards when they change, and reveals the selection. */
+/** Camera fits the view to the cards when they or the window change, and reveals the selection. */
 function Camera({ topology, props, onFit }: { topology: Topology; props: DiagramProps; onFit: () => void }) {
   const flow = useReactFlow();
   const reveal = useReveal();
   const shown = topology.cards.filter((card) => !props.showPath || props.highlighted?.has(card.key));
   const selected = topology.cards.find((card) => contains(card, props.selected));
+  const size = useStore(({ width, height }) => `${width} ${height}`);
   const fitted = useRef<string>(undefined);
   const viewport = () => JSON.stringify(flow.getViewport());
   // The effects depend only on keys, so that a status update does not move the view.
@@ -284,12 +275,12 @@ function Camera({ topology, props, onFit }: { topology: Topology; props: Diagram
     const nodes = listFramedCards(topology, props.showPath ? shown : undefined).map((card) => ({ id: card.key }));
     const padding = topology.tierTops.length > 2 ? paddingForMoreRows : fitOptions.padding;
     void flow.fitView({ ...fitOptions, nodes, padding }).then(() => {
-      fitted.current = viewport();
       if (selected) reveal(selected);
+      fitted.current = viewport();
       onFit();
     });
-  }, [shown.map((card) => card.key).join()]);
-  useEffect(() => void (selected && reveal(selected)), [props.selected]);
+  }, [shown.map((card) => card.key).join(), size]);
+  useEffect(() => void (selected && reveal(selected)), [props.selected, size]);
   return null;
 }
 
@@ -301,8 +292,10 @@ export function Diagram(props: DiagramProps) {
   );
   const [isFitted, setFitted] = useState(false);
   const drifted = useDriftedKeys(inventory.vpc);
+  const networks = useExternalNetworks(inventory);
   const nodes = topology.cards.map((card): CardNode => {
     const { key, x, y, width, height } = card;
+    const network = networks.find((r) => keyOf(r) === key);
     return {
       id: key,
       type: "card",
@@ -311,7 +304,7 @@ export function Diagram(props: DiagramProps) {
       width,
       height,
       measured: { width, height },
-      data: { card, props, hasDrift: listKeys(card).some((key) => drifted.has(key)) },
+      data: { card, props, network, hasDrift: listKeys(card).some((key) => drifted.has(key)) },
     };
   });
   const isOnPath = (link: Link) =>

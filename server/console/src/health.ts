@@ -1,7 +1,7 @@
 // The colors of the states that the API reports. The words are those of the API and of "ovn-vpc get".
 // Each table must have every value of its type, so a new state in the API fails the type check.
 import type { Schemas } from "./api";
-import type { Resource } from "./resources";
+import type { Resource, ResourceOf } from "./resources";
 
 /** The tone "bad" makes a state a problem. The tone "idle" is for states that are often intended, or not known. */
 export type Tone = "good" | "warning" | "bad" | "idle";
@@ -131,7 +131,15 @@ function describeResolver(dns: Schemas["DNSStatus"] | undefined): Health | undef
 
 export const isFailing = (r: Resource) => healthOf(r)?.tone === "bad";
 
-/** isUp also holds for an attachment that is plugged or migrating. */
-export const isUp = (r: Resource) => r.kind === "Attachment" && r.status?.up === true;
+/** isUp also holds for an attachment that is plugged or migrating. With the state unknown, up is only the last report. */
+export const isUp = (r: Resource) => r.kind === "Attachment" && r.status?.up === true && r.status.state !== "unknown";
+
+/** healthOfBackend returns the state of an attachment as a backend of a load balancer. */
+export function healthOfBackend(balancer: ResourceOf<"LoadBalancer">, attachment: string): Health | undefined {
+  const backend = balancer.status?.backends.find((b) => b.attachment === attachment);
+  if (!backend) return undefined;
+  const { health, reason, losesConnections } = backend;
+  return { tone: losesConnections ? "bad" : backendTones[health], label: health, reason };
+}
 
 export const isDown = (r: Resource) => r.kind === "Attachment" && r.status?.state === "down";

@@ -1,33 +1,29 @@
 // Displays how much rules have been used.
 import { useMemo } from "react";
 import { ApiError, client, useApi, type Schemas } from "./api";
-import type { Inventory } from "./resources";
+import type { Health } from "./health";
+import { summarizeRules, type Inventory } from "./resources";
 import { Badge, formatNumber, formatRecentTime, formatTime, plural } from "./ui";
 
 type RuleHits = Schemas["RuleHits"];
 type Unanswered = Schemas["Unanswered"];
 
-const intervalMs = 10_000;
-
 /** useHits polls the counters of a VPC's rules. It returns no report while they are not available. */
 export function useHits(inventory: Inventory) {
   const { vpc } = inventory;
   // A change can give a number to another rule, which must not show the old counters.
-  const rules = useMemo(
-    () => JSON.stringify([...inventory.list("ACL"), ...inventory.list("SecurityGroup")].map((r) => r.spec)),
-    [inventory],
-  );
+  const rules = useMemo(() => summarizeRules(inventory), [inventory]);
   const { data, error } = useApi(
     ["hits", vpc, rules],
     (signal) => client.GET("/v1/vpcs/{vpc}/hits", { params: { path: { vpc } }, signal }),
-    { refetchInterval: intervalMs, staleTime: intervalMs },
+    { refresh: true },
   );
   return { report: error ? undefined : data, error };
 }
 
 /** HitCount shows the connections of a rule, or its packets if it has counted no connections. */
-export function HitCount({ hits, unanswered }: { hits?: RuleHits; unanswered?: Unanswered[] }) {
-  const isPartial = !!unanswered?.length;
+export function HitCount({ hits, report }: { hits?: RuleHits; report: Schemas["HitReport"] }) {
+  const isPartial = !!report.unanswered?.length;
   if (!hits?.since) return <Unknown reason="No hypervisor reports this rule." />;
   if (hits.packets === 0 && isPartial) return <Unknown reason="Some hypervisors did not answer." />;
   const count = hits.connections ? plural(hits.connections, "connection") : plural(hits.packets, "packet");
@@ -38,16 +34,19 @@ export function HitCount({ hits, unanswered }: { hits?: RuleHits; unanswered?: U
   ];
   return (
     <div className="hits" title={details.filter(Boolean).join(", ")}>
-      {hits.packets === 0 ? (
-        <Badge tone={hits.rule ? "warning" : "idle"} label="unused" />
-      ) : (
-        `${isPartial ? "at least " : ""}${count}`
-      )}
+      {hits.packets === 0 ? <Badge {...describeNoHits(hits, report)} /> : `${isPartial ? "at least " : ""}${count}`}
       <div className="muted">
         since <time>{formatRecentTime(hits.since)}</time>
       </div>
     </div>
   );
+}
+
+/** describeNoHits calls a rule unused only if nothing speaks against that. */
+function describeNoHits({ rule, recent }: RuleHits, { stopped }: Schemas["HitReport"]): Health {
+  if (stopped) return { tone: "idle", label: "none counted", reason: "The hits of stopped guests are missing." };
+  if (recent) return { tone: "idle", label: "none yet", reason: "Less than a day of traffic was counted." };
+  return { tone: rule ? "warning" : "idle", label: "unused" };
 }
 
 const Unknown = ({ reason }: { reason: string }) => (
@@ -78,5 +77,15 @@ export function UnansweredNotice({ unanswered = [], effect }: { unanswered?: Una
 export function HitNotice({ inventory }: { inventory: Inventory }) {
   const { report, error } = useHits(inventory);
   if (error instanceof ApiError) return <p className="note">Hits are not available: {error.message}.</p>;
-  return <UnansweredNotice unanswered={report?.unanswered} effect="The hits are incomplete." />;
+  return (
+    <>
+      <UnansweredNotice unanswered={report?.unanswered} effect="The hits are incomplete." />
+      {!!report?.stopped && (
+        <p className="message warning">
+          No guest is running for {plural(report.stopped, "attachment")}, so earlier traffic may be missing from the
+          hits.
+        </p>
+      )}
+    </>
+  );
 }

@@ -3,8 +3,9 @@ import { QueryClientProvider } from "@tanstack/react-query";
 import "@xyflow/react/dist/base.css";
 import { Component, useEffect, useRef, useState, type ReactNode } from "react";
 import { createRoot } from "react-dom/client";
-import { ApiError, client, hasToken, queryClient, setToken, unauthenticatedEvent, useApi, useReady } from "./api";
+import { ApiError, client, queryClient, unauthenticatedEvent, useApi, useReady } from "./api";
 import { href, useRoute, useTitle } from "./route";
+import { forgetInput, hasToken, reloadAfterRestore, setToken } from "./session";
 import "./style.css";
 import { getTheme, setTheme, themes } from "./theme";
 import { ChassisView } from "./views/chassis";
@@ -16,7 +17,12 @@ import { NotFound, VPCView } from "./views/vpc";
 function App() {
   const { path, params } = useRoute();
   const [needsToken, setNeedsToken] = useState(false);
-  useEffect(() => addEventListener(unauthenticatedEvent, () => setNeedsToken(true)), []);
+  useEffect(() => {
+    addEventListener(unauthenticatedEvent, () => {
+      if (hasToken()) forgetInput();
+      setNeedsToken(true);
+    });
+  }, []);
   // This request finds out whether a token is needed, also for views that load nothing.
   useApi(["index"], (signal) => client.GET("/v1", { signal }));
 
@@ -124,12 +130,14 @@ class ErrorBoundary extends Component<{ children: ReactNode }, { error?: Error }
 }
 
 addEventListener("keydown", (event) => {
-  if (event.key !== "/" || (event.target as Element).matches("input, textarea, select")) return;
-  const field = document.querySelector<HTMLElement>("input[type=search]");
-  if (field) event.preventDefault();
-  field?.focus();
+  if (event.key !== "/" || (event.target as Element).matches("input:not([type=checkbox]), textarea")) return;
+  event.preventDefault();
+  const field = document.querySelector<HTMLElement>("[role=search] input");
+  if (field) field.focus();
+  else location.hash = href("search");
 });
 
+reloadAfterRestore();
 setTheme(getTheme());
 createRoot(document.getElementById("root")!).render(
   <QueryClientProvider client={queryClient}>

@@ -97,17 +97,38 @@ export function canonicalIPv6(text: string) {
   return URL.canParse(url) ? new URL(url).hostname.slice(1, -1) : text;
 }
 
+/** listTerms returns the texts by which people know a resource: its names, its addresses and its MAC address. */
+function listTerms(r: Resource) {
+  const mac = "mac" in r.spec ? r.spec.mac : r.kind === "Tier" ? r.status?.routerMAC : undefined;
+  const macs = mac ? [mac, mac.replaceAll(":", "-")] : [];
+  return [r.metadata.name, ...addressesOf(r), ...(r.kind === "Tier" ? r.spec.gatewayAddresses : []), ...macs];
+}
+
+/** normalize returns a search text in the form of the terms of a resource. It removes the VPC from "shop/web-1". */
+function normalize(text: string, r: Resource) {
+  const query = text.trim().toLowerCase();
+  const scope = `${vpcOf(r)}/`;
+  if (query.startsWith(scope)) return query.slice(scope.length);
+  return query.includes(":") ? canonicalIPv6(query) : query;
+}
+
+export const isExactMatch = (r: Resource, text: string) => listTerms(r).includes(normalize(text, r));
+
 /** search returns the resources whose name, IP address or MAC address contains the text. Exact matches come first. */
 export function search(resources: Resource[], text: string) {
-  const query = canonicalIPv6(text.trim().toLowerCase());
-  const macQuery = query.replaceAll("-", ":");
   const exact: Resource[] = [];
   const partial: Resource[] = [];
   for (const r of resources) {
-    const terms = [r.metadata.name, ...addressesOf(r), ...(r.kind === "Tier" ? r.spec.gatewayAddresses : [])];
-    const mac = "mac" in r.spec ? r.spec.mac : r.kind === "Tier" ? r.status?.routerMAC : undefined;
-    if (terms.includes(query) || mac === macQuery) exact.push(r);
-    else if (terms.some((term) => term.includes(query)) || mac?.includes(macQuery)) partial.push(r);
+    const query = normalize(text, r);
+    const terms = listTerms(r);
+    if (terms.includes(query)) exact.push(r);
+    else if (terms.some((term) => term.includes(query))) partial.push(r);
   }
   return exact.concat(partial);
+}
+
+/** summarizeRules returns a text that changes whenever a rule may decide other packets, or have another number. */
+export function summarizeRules(inventory: Inventory) {
+  const kinds = ["ACL", "SecurityGroup", "AddressGroup", "Tier"] as const;
+  return JSON.stringify(kinds.flatMap((kind) => inventory.list(kind).map((r) => r.spec)));
 }

@@ -1,4 +1,5 @@
 // Displays the rules of ACLs and security groups, and the decisions that refer to them.
+import { useEffect, useRef } from "react";
 import type { Schemas } from "./api";
 import { HitCount, useHits } from "./hits";
 import { nounOf, type Inventory } from "./resources";
@@ -100,8 +101,6 @@ export function Decisions(props: { decisions: (Decision | undefined)[]; inventor
   });
 }
 
-const scrollIntoView = (element: Element | null) => void element?.scrollIntoView({ block: "nearest" });
-
 /**
  * RuleTable shows an ACL or security group, or one direction of it, with the hits of its rules.
  * It marks the rules of some decisions, and the rule in the URL.
@@ -123,14 +122,19 @@ export function RuleTable(props: {
     return !id.vpc && ownerKind === kind && ownerName === name && isRuleOf(id, rule);
   };
   const isLinked = (rule: Rule) => params.select === `${kind}/${name}` && params.rule === formatRuleParam(rule);
+  const linkedRow = useRef<HTMLTableRowElement>(null);
+  // The column with the hits arrives later, and makes the rows taller.
+  useEffect(() => void linkedRow.current?.scrollIntoView({ block: "center" }), [params.select, params.rule, !!report]);
   const isMarked = (rule: Rule) => isLinked(rule) || marked.some((d) => identifies(d, rule));
-  const renderHits = (rule: Rule, { rules, unanswered }: Schemas["HitReport"]) => {
+  const renderHits = (rule: Rule, report: Schemas["HitReport"]) => {
     // OVN has one row for the packets that no group allows, so the groups share its counters.
     const isShared = kind === "SecurityGroup" && rule.action !== "allow";
-    const hits = rules.find((h) => (isShared ? !h.acl && !h.securityGroup && isRuleOf(h, rule) : identifies(h, rule)));
+    const hits = report.rules.find((h) =>
+      isShared ? !h.acl && !h.securityGroup && isRuleOf(h, rule) : identifies(h, rule),
+    );
     return (
       <td>
-        <HitCount hits={hits} unanswered={unanswered} />
+        <HitCount hits={hits} report={report} />
         {isShared && <div className="hits muted">for all groups</div>}
       </td>
     );
@@ -138,14 +142,17 @@ export function RuleTable(props: {
   return (props.direction ? [props.direction] : ["ingress", "egress"]).map((direction) => (
     <section key={direction}>
       <h3>{`${nounOf(kind)} ${name}: ${direction}${isStateless ? " (stateless)" : ""}`}</h3>
-      <Table columns={["Rule", "Action", "Traffic", ...(report ? ["Hits"] : [])]}>
+      <Table
+        columns={["Rule", "Action", "Traffic", ...(report ? ["Hits"] : [])]}
+        pageSize={Math.max(100, rules.findIndex(isLinked) + 1)}
+      >
         {rules
           .filter((rule) => rule.direction === direction)
           .map((rule) => (
             <tr
               key={rule.number ?? "default"}
               className={isMarked(rule) ? "marked" : undefined}
-              ref={isLinked(rule) ? scrollIntoView : undefined}
+              ref={isLinked(rule) ? linkedRow : undefined}
             >
               <td>{rule.number ?? "default"}</td>
               <td>

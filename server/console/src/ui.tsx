@@ -1,5 +1,5 @@
 // Small components that all views share.
-import { useEffect, useState, type ReactNode } from "react";
+import { useEffect, useState, type ComponentProps, type ReactNode } from "react";
 import { stringify } from "yaml";
 import { ApiError, hasStatus, type Schemas } from "./api";
 import type { Health } from "./health";
@@ -77,6 +77,19 @@ export function Await<T>({
   return query.data === undefined ? <Loading /> : children(query.data);
 }
 
+/** PermittedSection is Await with a title. It shows nothing to a caller who may not read the data. */
+export function PermittedSection<T>({ title, ...props }: { title: string } & ComponentProps<typeof Await<T>>) {
+  const { data, error } = props.query;
+  const mayBeForbidden = hasStatus(error, 403) || (!error && data === undefined);
+  if (mayBeForbidden) return null;
+  return (
+    <section>
+      <h2>{title}</h2>
+      <Await {...props} />
+    </section>
+  );
+}
+
 /** useMore limits a list to pageSize items. It also returns a button that shows more. */
 export function useMore<T>(items: T[], pageSize: number): [T[], ReactNode] {
   const [limit, setLimit] = useState(pageSize);
@@ -128,7 +141,10 @@ export function useDraft(param: string) {
   return [text, setText] as const;
 }
 
-/** Filter is a search field whose text is a parameter of the URL. The key "/" focuses the first one on a page. */
+/** matchesFilter reports whether a name contains the text of a Filter. Names have only lower case. */
+export const matchesFilter = (name: string, filter = "") => name.includes(filter.trim().toLowerCase());
+
+/** Filter is a search field whose text is a parameter of the URL. */
 export function Filter({ param, label }: { param: string; label: string }) {
   const value = useRoute().params[param] ?? "";
   return (

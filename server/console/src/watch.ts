@@ -1,7 +1,7 @@
 // Keeps the resources of a VPC up to date.
 import { createParser } from "eventsource-parser";
 import { useEffect, useState, useSyncExternalStore } from "react";
-import { client, hasStatus, queryClient, unwrap, withTimeout, type Schemas } from "./api";
+import { client, hasStatus, pauseAfter, queryClient, unwrap, withTimeout, type Schemas } from "./api";
 import { Inventory, keyOf, type Resource } from "./resources";
 
 const reconnectMs = 1000;
@@ -11,10 +11,7 @@ const throttledReconnectMs = 5000;
 const idleTimeoutMs = 40_000;
 const renderDelayMs = 100;
 const pollTickMs = 500;
-const statusIntervalMs = 5000;
 const maxPauseMs = 30_000;
-/** In a VPC with more resources, an analysis takes too long to repeat at an interval. */
-const maxRefreshedResources = 1000;
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -92,8 +89,9 @@ class Watcher {
         this.changed.clear();
         await Promise.allSettled([this.readStatuses(), reload]);
         // A large VPC must not keep the server busy. The limit is for timeouts and suspended computers.
-        await sleep(Math.min(10 * (Date.now() - start), maxPauseMs));
-        due = Date.now() + statusIntervalMs;
+        const duration = Date.now() - start;
+        due = Date.now() + pauseAfter(duration);
+        await sleep(Math.min(10 * duration, maxPauseMs));
       }
       await sleep(this.isFirstReadDone ? pollTickMs : renderDelayMs);
     }
@@ -107,7 +105,6 @@ class Watcher {
 
   /** refreshQueries picks up the changes that cause no event in this VPC, such as a new rule in a peer. */
   private async refreshQueries() {
-    if (this.resources!.size > maxRefreshedResources) return;
     await queryClient.invalidateQueries({
       queryKey: ["vpc", this.vpc],
       predicate: ({ state }) => state.data !== undefined, // a retry would make an error message flicker

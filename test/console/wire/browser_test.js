@@ -58,10 +58,13 @@ const scenario = (name, path, use) => scenarios.push({ name, path: `#/${path}`, 
 
 scenario("drops explain how to turn on logging", "vpcs/shop/drops", async (page) => {
   await see(page, "No denied packets have been reported.");
-  await see(page, "The agents have been recording since");
+  await see(page, "The agents have been recording the packets of rules with log since");
+  const start = Date.now();
   const command = page.getByText(/^ovn-vpc patch/);
   cli(...(await command.innerText()).split(" ").slice(1), "--wait=hv");
   await command.waitFor({ state: "detached" });
+  await see(page, "The agents have been recording all denied packets since");
+  assert.ok(Date.parse(await page.locator(".note time").getAttribute("datetime")) >= start);
 });
 
 scenario("each denied packet leads to its trace and its rule", "vpcs/shop/drops", async (page) => {
@@ -74,6 +77,7 @@ scenario("each denied packet leads to its trace and its rule", "vpcs/shop/drops"
     ["10.10.9.2:23", "deny: ACL admin, ingress default", () => connect("internet", "203.0.113.21:23")],
     ["10.10.2.11:22", "deny: ACL app, ingress default", () => connect("internet", "203.0.113.10:2222")],
     ["10.10.1.11:8081", "deny: ACL web, ingress default", () => connect("internet", "203.0.113.51:81")],
+    ["10.10.9.2:24", "deny: ACL admin, ingress default", () => connect("web-1", "203.0.113.21:24")],
   ];
   // The first packets on a path can be lost while neighbors are resolved.
   for (const [, , send] of packets) send();
@@ -126,7 +130,7 @@ scenario("rules show hits", "vpcs/shop/topology?select=ACL/db", async (page) => 
   await see(row(page, "reject"), /\d packets?/);
   await see(rule(page, "ACL db: egress", "default"), /\d packets/);
   await link(diagram(page), /^Attachment bastion/).click();
-  await see(rule(page, "group bastion: ingress", "tcp 22"), "unused");
+  await see(rule(page, "group bastion: ingress", "tcp 22"), "none counted");
   await see(rule(page, "group bastion: ingress", "for all groups"), /\d packets?/);
 });
 
@@ -166,7 +170,7 @@ scenario("a hypervisor without an agent makes zeros unknown", "vpcs/shop/drops",
   await see(details(page), /The connections are incomplete.*chassis hv2/);
   await card(page, "Tier web").click();
   await see(row(page, "tcp 22 from tier admin"), "unknown");
-  assert.doesNotMatch(await details(page).innerText(), /unused/);
+  assert.doesNotMatch(await details(page).innerText(), /unused|none counted/);
 });
 
 scenario("an attachment shows its plug error", "vpcs/shop/topology?select=Attachment/bad", async (page) => {

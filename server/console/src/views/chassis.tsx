@@ -3,15 +3,14 @@ import { client, hasStatus, useApi, type Schemas } from "../api";
 import { ChassisLink, FactList, ResourceTables } from "../facts";
 import { lacksAgent, livenessTones, pathTones, type Health } from "../health";
 import { useRoute, useTitle } from "../route";
-import { Await, Badge, Diagnostics, Empty, formatNumber, formatTime, Table } from "../ui";
+import { Await, Badge, Diagnostics, Empty, formatNumber, formatTime, PermittedSection, Table } from "../ui";
 
-/** These requests make the server read much. */
-const seldom = { refetchInterval: 30_000 };
+const live = { refresh: true };
 const maxGuests = 1000;
 
 function useChassis() {
   const params = { query: { probe: false } }; // a probe can make ovn-northd recompute everything
-  return useApi(["chassis"], (signal) => client.GET("/v1/chassis", { params, signal }), seldom);
+  return useApi(["chassis"], (signal) => client.GET("/v1/chassis", { params, signal }), live);
 }
 
 /** describeUplink returns a badge for the state of an uplink, and another if the chassis is drained. */
@@ -25,16 +24,26 @@ function describeUplink(uplink: Schemas["UplinkStatus"]): Health[] {
   return badges;
 }
 
-/** describeConditions returns a badge for each type of condition, with its worst state. */
-function describeConditions(conditions: Schemas["Condition"][]): Health[] {
-  const badges = new Map<string, Health>();
-  for (const worst of ["down", "unknown", "up"]) {
-    for (const { type, state, message } of conditions) {
-      if (state === worst && !badges.has(type))
-        badges.set(type, { tone: pathTones[state], label: `${type}: ${state}`, reason: message });
-    }
-  }
-  return [...badges.values()];
+/** A badge names at most this many subjects. */
+const maxSubjects = 3;
+
+/**
+ * describeConditions returns a badge for each type of condition, with its worst state and the subjects that have it.
+ * A tunnel to a chassis that has failed is no problem of this end.
+ */
+function describeConditions(conditions: Schemas["Condition"][], all: Schemas["Chassis"][]): Health[] {
+  const hasFailed = (name: string) => all.some((other) => other.name === name && other.liveness === "unresponsive");
+  return [...new Set(conditions.map((c) => c.type))].map((type) => {
+    const ofType = conditions.filter((c) => c.type === type);
+    const state = (["down", "unknown"] as const).find((worst) => ofType.some((c) => c.state === worst)) ?? "up";
+    const worst = ofType.filter((c) => c.state === state);
+    const subjects = state === "up" ? [] : worst.flatMap((c) => c.subject ?? []);
+
+    const named = subjects.slice(0, maxSubjects).join(", ") + (subjects.length > maxSubjects ? ", ..." : "");
+    const label = named ? `${type} ${type === "tunnel" ? "to" : "of"} ${named}: ${state}` : `${type}: ${state}`;
+    const isOtherEnd = type === "tunnel" && subjects.length > 0 && subjects.every(hasFailed);
+    return { tone: isOtherEnd ? "idle" : pathTones[state], label, reason: worst[0]?.message };
+  });
 }
 
 function Badges({ states }: { states: Health[] }) {
@@ -49,7 +58,7 @@ function Badges({ states }: { states: Health[] }) {
 
 const columns = ["Liveness", "Conditions", "Uplinks", "Encapsulation", "Bridge mappings", "Last seen"] as const;
 
-function listFacts(chassis: Schemas["Chassis"]) {
+function listFacts(chassis: Schemas["Chassis"], all: Schemas["Chassis"][]) {
   return {
     Liveness: (
       <>
@@ -57,7 +66,7 @@ function listFacts(chassis: Schemas["Chassis"]) {
         <span className="muted">{chassis.reason}</span>
       </>
     ),
-    Conditions: chassis.conditions && <Badges states={describeConditions(chassis.conditions)} />,
+    Conditions: chassis.conditions && <Badges states={describeConditions(chassis.conditions, all)} />,
     Uplinks: chassis.uplinks && <Badges states={chassis.uplinks.flatMap(describeUplink)} />,
     Encapsulation: chassis.encaps.map(({ type, ip }) => `${type} ${ip}`).join(", "),
     "Bridge mappings": Object.entries(chassis.bridgeMappings)
@@ -74,22 +83,22 @@ const needsAttention = ({ liveness, conditions = [], uplinks = [] }: Schemas["Ch
 
 export function ChassisTable() {
   return (
-    <Await query={useChassis()}>
+    <PermittedSection title="Chassis" query={useChassis()}>
       {({ items }) => (
         <Table columns={["Name", ...columns]} pageSize={20} empty="No hypervisor has registered with OVN.">
           {items
             .toSorted((a, b) => Number(needsAttention(b)) - Number(needsAttention(a)))
             .map((chassis) => (
-              <ChassisRow key={chassis.name} chassis={chassis} />
+              <ChassisRow key={chassis.name} chassis={chassis} all={items} />
             ))}
         </Table>
       )}
-    </Await>
+    </PermittedSection>
   );
 }
 
-function ChassisRow({ chassis }: { chassis: Schemas["Chassis"] }) {
-  const facts = listFacts(chassis);
+function ChassisRow({ chassis, all }: { chassis: Schemas["Chassis"]; all: Schemas["Chassis"][] }) {
+  const facts = listFacts(chassis, all);
   return (
     <tr>
       <td>
@@ -127,7 +136,7 @@ function State({ name }: { name: string }) {
       {({ items }) => {
         const chassis = items.find((item) => item.name === name);
         if (!chassis) return <p className="message warning">This chassis has not registered with OVN.</p>;
-        return <FactList facts={{ Hostname: chassis.hostname, ...listFacts(chassis) }} />;
+        return <FactList facts={{ Hostname: chassis.hostname, ...listFacts(chassis, items) }} />;
       }}
     </Await>
   );
@@ -136,7 +145,7 @@ function State({ name }: { name: string }) {
 /** Guests lists the attachments that are bound to a chassis, request it, or migrate to it. */
 function Guests({ chassis }: { chassis: string }) {
   const params = { query: { chassis, limit: maxGuests } };
-  const query = useApi(["guests", chassis], (signal) => client.GET("/v1/attachments", { params, signal }), seldom);
+  const query = useApi(["guests", chassis], (signal) => client.GET("/v1/attachments", { params, signal }), live);
   return (
     <Await query={query}>
       {(list) => (
@@ -153,7 +162,7 @@ function Guests({ chassis }: { chassis: string }) {
 
 /** Gateways lists the gateways that are active on a chassis. */
 function Gateways({ chassis }: { chassis: string }) {
-  const query = useApi(["gateways"], (signal) => client.GET("/v1/gateways", { signal }), seldom);
+  const query = useApi(["gateways"], (signal) => client.GET("/v1/gateways", { signal }), live);
   return (
     <Await query={query}>
       {({ items }) => <ResourceTables resources={items.filter((r) => r.status.activeChassis === chassis)} showVPC />}

@@ -5,14 +5,12 @@ import type { Inventory } from "../resources";
 import { Await, Table } from "../ui";
 
 export function DriftView({ inventory: { vpc } }: { inventory: Inventory }) {
-  const query = useDrift(vpc);
+  const query = useDrift(vpc, { refreshAlways: true });
   return (
     <div className="page">
       <div className="heading">
         <h2>Differences between the specs and OVN</h2>
-        <button onClick={() => !query.isFetching && query.refetch()}>
-          {query.isFetching ? "Checking..." : "Check again"}
-        </button>
+        <button onClick={() => query.refetch()}>Check again</button>
       </div>
       <Await query={query}>
         {({ findings, notes = [] }) => (
@@ -43,9 +41,34 @@ function FindingTable({ findings, empty }: { findings: Schemas["DriftFinding"][]
           <td>
             {finding.table} <span className="muted">{finding.name ?? finding.key ?? finding.row}</span>
           </td>
-          <td>{finding.problem}</td>
+          <td>
+            {finding.problem}
+            {finding.columns?.map((change) => (
+              <ColumnRepair key={change.column} change={change} />
+            ))}
+          </td>
         </tr>
       ))}
     </Table>
+  );
+}
+
+/** listElements returns the values of a column: the elements of a set, the pairs of a map, or a single value. */
+function listElements(value: unknown): string[] {
+  if (value === undefined || value === null) return [];
+  if (Array.isArray(value)) return value.map(String);
+  return typeof value === "object" ? Object.entries(value).map((pair) => pair.join("=")) : [String(value)];
+}
+
+/** ColumnRepair shows what a column has in OVN, and what a repair would put there instead. */
+function ColumnRepair({ change }: { change: Schemas["ColumnChange"] }) {
+  const found = listElements(change.old);
+  const wanted = listElements(change.new);
+  const format = (elements: string[], except: string[]) =>
+    elements.filter((e) => !except.includes(e)).join(", ") || "nothing";
+  return (
+    <div className="field">
+      {change.column}: <del>{format(found, wanted)}</del> in place of <ins>{format(wanted, found)}</ins>
+    </div>
   );
 }

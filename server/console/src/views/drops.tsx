@@ -1,12 +1,12 @@
 // The live list of denied packets.
 import { useQuery } from "@tanstack/react-query";
-import { useState } from "react";
+import { useMemo, useState } from "react";
 import { client, queryClient, unwrap, withTimeout, type Schemas } from "../api";
 import { ChassisLink } from "../facts";
 import { UnansweredNotice } from "../hits";
 import type { operations } from "../openapi";
 import { buildTraceQuery, formatPacket } from "../packet";
-import type { Inventory } from "../resources";
+import { summarizeRules, type Inventory } from "../resources";
 import { replaceParams, useRoute, vpcHref } from "../route";
 import { Action, Decisions } from "../rules";
 import { Choice, Failure, formatRecentTime, Loading, plural, Table, useDraft } from "../ui";
@@ -38,9 +38,14 @@ function extendFeed(feed: Feed | undefined, list: DropList): Feed {
   return { ...list, items: items.slice(0, maxDrops), lost: [...lost.values()], received: received + list.items.length };
 }
 
-/** useFeed polls for the packets after the previous response. Other filters start a new feed. */
-function useFeed(vpc: string, filters: Query, isPaused: boolean) {
-  const queryKey = ["drops", vpc, filters];
+/**
+ * useFeed polls for the packets after the previous response. Other filters start a new feed.
+ * So does a change of the rules, after which the server names other rules for the same packets.
+ */
+function useFeed(inventory: Inventory, filters: Query, isPaused: boolean) {
+  const { vpc } = inventory;
+  const rules = useMemo(() => summarizeRules(inventory), [inventory]);
+  const queryKey = ["drops", vpc, filters, rules];
   return useQuery({
     queryKey,
     queryFn: async ({ signal }) => {
@@ -52,7 +57,6 @@ function useFeed(vpc: string, filters: Query, isPaused: boolean) {
       );
     },
     refetchInterval: !isPaused && intervalMs,
-    gcTime: 0,
   });
 }
 
@@ -61,7 +65,7 @@ export function DropsView({ inventory }: { inventory: Inventory }) {
   const { attachment, tier, direction, address, protocol, port } = useRoute().params;
   const filters = { attachment, tier, direction, address, protocol, port } as Query; // the server validates them
   const [isPaused, setPaused] = useState(false);
-  const { data: feed, error } = useFeed(vpc, filters, isPaused);
+  const { data: feed, error } = useFeed(inventory, filters, isPaused);
   const togglePause = () => {
     if (feed) void queryClient.cancelQueries({ queryKey: ["drops", vpc] }); // a late response would move the rows
     setPaused(!isPaused);
@@ -105,7 +109,12 @@ export function DropsView({ inventory }: { inventory: Inventory }) {
               <DropRow key={drop.id} inventory={inventory} drop={drop} />
             ))}
           </Table>
-          {feed.since && <p className="note">The agents have been recording since {formatRecentTime(feed.since)}.</p>}
+          {feed.since && (
+            <p className="note">
+              The agents have been recording {feed.logDenied ? "all denied packets" : "the packets of rules with log"}{" "}
+              since <time dateTime={feed.since}>{formatRecentTime(feed.since)}</time>.
+            </p>
+          )}
           {feed.items.length === maxDrops && <p className="note">The list keeps the latest {maxDrops} packets.</p>}
         </>
       )}
@@ -117,7 +126,7 @@ export function DropsView({ inventory }: { inventory: Inventory }) {
 function Field({ param, label }: { param: string; label: string }) {
   const value = useRoute().params[param] ?? "";
   const [text, setText] = useDraft(value);
-  const submit = () => replaceParams({ [param]: text.trim() });
+  const submit = () => replaceParams({ [param]: text.trim().toLowerCase() });
   return (
     <input
       aria-label={label}
@@ -167,14 +176,20 @@ function formatSocket(address: string, port: number | undefined) {
 function DropRow({ inventory, drop }: { inventory: Inventory; drop: Drop }) {
   const { vpc } = inventory;
   const select = drop.attachment ? `Attachment/${drop.attachment}` : `Tier/${drop.tier}`;
-  const remote = drop.remoteAttachment && <span className="muted"> ({drop.remoteAttachment})</span>;
+  const remote = drop.remoteAttachment && (
+    <div className="brief muted" title={drop.remoteAttachment}>
+      {drop.remoteAttachment}
+    </div>
+  );
   return (
     <tr>
       <td>
         <time title={drop.time}>{formatRecentTime(drop.time)}</time>
       </td>
       <td>
-        <a href={vpcHref(vpc, "topology", { select })}>{drop.attachment ?? `tier ${drop.tier}`}</a>
+        <a className="brief" href={vpcHref(vpc, "topology", { select })} title={drop.attachment}>
+          {drop.attachment ?? `tier ${drop.tier}`}
+        </a>
       </td>
       <td>{drop.direction}</td>
       <td>
@@ -189,12 +204,14 @@ function DropRow({ inventory, drop }: { inventory: Inventory; drop: Drop }) {
       <td>
         <Action action={drop.action} />
       </td>
-      <td>{drop.by?.length ? <Decisions decisions={drop.by} inventory={inventory} isBrief /> : drop.reason}</td>
+      <td className="wraps">
+        {drop.by?.length ? <Decisions decisions={drop.by} inventory={inventory} isBrief /> : drop.reason}
+      </td>
       <td>
         <ChassisLink name={drop.chassis} />
       </td>
       <td>
-        <a href={vpcHref(vpc, "trace", buildTraceQuery(inventory, drop))}>Trace</a>
+        <a href={vpcHref(vpc, "trace", buildTraceQuery(drop))}>Trace</a>
       </td>
     </tr>
   );

@@ -9,7 +9,7 @@ import { Await, Badge, Empty, formatTime, toYAML, useMore } from "../ui";
 type Entry = Schemas["HistoryEntry"];
 
 /** useHistory loads the history of a VPC. isOverdue is set if a change has outlived its deadline for confirmation. */
-export function useHistory(vpc: string, options?: { refetchInterval: number }) {
+export function useHistory(vpc: string, options?: { refresh: boolean }) {
   const send = (signal: AbortSignal) => client.GET("/v1/vpcs/{vpc}/history", { params: { path: { vpc } }, signal });
   const query = useApi(["vpc", vpc, "history"], send, options);
   const unconfirmed = query.data?.unconfirmed;

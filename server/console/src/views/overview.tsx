@@ -4,20 +4,29 @@ import { useDrift, useDriftSummary } from "../drift";
 import { backendTones, healthOf, isFailing, isUp, type Health, type Tone } from "../health";
 import { nounOf } from "../resources";
 import { href, useRoute, useTitle, vpcHref } from "../route";
-import { Await, Badge, Diagnostics, Filter, formatNumber, plural, Table, Usage } from "../ui";
+import {
+  Await,
+  Badge,
+  Diagnostics,
+  Filter,
+  formatNumber,
+  matchesFilter,
+  PermittedSection,
+  plural,
+  Table,
+  Usage,
+} from "../ui";
 import { ChassisTable } from "./chassis";
 import { useHistory } from "./history";
 
-const often = { refetchInterval: 5000 };
-/** For requests that make the server read much. */
-const seldom = { refetchInterval: 30_000 };
+const live = { refresh: true };
 /** With more VPCs, the page relies on the server's periodic drift check instead of checking each VPC. */
 const maxDriftChecks = 10;
 
 export function OverviewView() {
   useTitle("Overview");
   const { q = "" } = useRoute().params;
-  const vpcs = useApi(["vpcs"], (signal) => client.GET("/v1/vpcs", { signal }), often);
+  const vpcs = useApi(["vpcs"], (signal) => client.GET("/v1/vpcs", { signal }), live);
   const drift = useDriftSummary();
   const noVPCs = (
     <>
@@ -41,7 +50,7 @@ export function OverviewView() {
               empty={q ? "No VPC matches the filter." : noVPCs}
             >
               {items
-                .filter((vpc) => vpc.metadata.name.includes(q.trim()))
+                .filter((vpc) => matchesFilter(vpc.metadata.name, q))
                 .map((vpc) => (
                   <VPCRow
                     key={vpc.metadata.name}
@@ -54,17 +63,10 @@ export function OverviewView() {
           </>
         )}
       </Await>
-      <h2>Chassis</h2>
       <ChassisTable />
       <div className="columns">
-        <section>
-          <h2>External addresses</h2>
-          <ExternalAddresses />
-        </section>
-        <section>
-          <h2>Tunnel keys</h2>
-          <TunnelKeys />
-        </section>
+        <ExternalAddresses />
+        <TunnelKeys />
       </div>
     </div>
   );
@@ -79,13 +81,12 @@ function VPCRow({
   checkNow: boolean;
 }) {
   const vpc = metadata.name;
-  const interval = status.attachments > 500 ? seldom : often;
   const query = useApi(
     ["resources", vpc],
     (signal) => client.GET("/v1/resources", { params: { query: { vpc } }, signal }),
-    interval,
+    live,
   );
-  const { isOverdue } = useHistory(vpc, seldom);
+  const { isOverdue } = useHistory(vpc, live);
   const resources = query.error ? undefined : query.data?.items;
   const prefixes = resources?.flatMap((r) =>
     r.kind === "Tier" ? r.status.prefixes.map((p) => ({ ...p, tier: r.metadata.name })) : [],
@@ -183,7 +184,7 @@ function listBackendConcerns({ health, losesConnections }: Schemas["BackendStatu
 
 /** Drift shows the newer of the server's periodic check and this page's own. */
 function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas["DriftStatus"]; checkNow: boolean }) {
-  const { data, dataUpdatedAt } = useDrift(vpc, checkNow);
+  const { data, dataUpdatedAt } = useDrift(vpc, { enabled: checkNow || !!lastCheck?.findings });
   const isOwnNewer = data && !(Date.parse(lastCheck?.checkedAt ?? "") > dataUpdatedAt);
   const check = isOwnNewer
     ? { findings: data.findings.length, checkedAt: new Date(dataUpdatedAt).toISOString() }
@@ -206,9 +207,9 @@ function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas[
 }
 
 function ExternalAddresses() {
-  const query = useApi(["networks"], (signal) => client.GET("/v1/externalnetworks", { signal }), often);
+  const query = useApi(["networks"], (signal) => client.GET("/v1/externalnetworks", { signal }), live);
   return (
-    <Await query={query}>
+    <PermittedSection title="External addresses" query={query}>
       {({ items }) => (
         <Table columns={["Network", "Addresses"]} empty="There are no external networks.">
           {items.map(({ metadata, status }) => (
@@ -223,14 +224,14 @@ function ExternalAddresses() {
           ))}
         </Table>
       )}
-    </Await>
+    </PermittedSection>
   );
 }
 
 function TunnelKeys() {
-  const query = useApi(["capacity"], (signal) => client.GET("/v1/capacity", { signal }), seldom);
+  const query = useApi(["capacity"], (signal) => client.GET("/v1/capacity", { signal }), live);
   return (
-    <Await query={query}>
+    <PermittedSection title="Tunnel keys" query={query}>
       {({ datapaths }) => (
         <Table columns={["Used by", "Keys"]}>
           {[
@@ -243,6 +244,6 @@ function TunnelKeys() {
           ]}
         </Table>
       )}
-    </Await>
+    </PermittedSection>
   );
 }

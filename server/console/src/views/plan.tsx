@@ -5,6 +5,7 @@ import { ChangeTable } from "../changes";
 import { ConnectionCells, connectionColumns, Coverage } from "../connections";
 import { replaceParams, useRoute, useTitle } from "../route";
 import { Decisions } from "../rules";
+import { getPlanText, savePlanText } from "../session";
 import { formatTraffic } from "../traffic";
 import { Await, Badge, Empty, formatDiagnostic, Notes, plural, Table, useMore } from "../ui";
 
@@ -19,7 +20,7 @@ const pageSize = 100;
 export function PlanView() {
   useTitle("Plan");
   const editor = useRef<HTMLTextAreaElement>(null);
-  const [text, setText] = useState(() => sessionStorage.getItem("plan") ?? "");
+  const [text, setText] = useState(getPlanText);
   const [submitted, setSubmitted] = useState("");
   const connections = useRoute().params.connections === "true";
   const query = useApi(
@@ -38,6 +39,7 @@ export function PlanView() {
   const errors = query.error instanceof ApiError ? query.error.problem?.diagnostics : undefined;
   const diagnostics = (query.error ? errors : query.data?.diagnostics) ?? [];
   const isCurrent = text === submitted;
+  const previewedAt = query.error ? query.errorUpdatedAt : query.dataUpdatedAt;
   const lines = text.split("\n");
 
   const submit = () => (isCurrent && text ? void query.refetch() : setSubmitted(text));
@@ -82,7 +84,7 @@ export function PlanView() {
             onKeyDown={(event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && submit()}
             onChange={({ target }) => {
               setText(target.value);
-              sessionStorage.setItem("plan", target.value.length < 1e6 ? target.value : ""); // browsers limit the storage
+              savePlanText(target.value);
             }}
           />
         </div>
@@ -91,6 +93,7 @@ export function PlanView() {
         {!submitted && (
           <Empty>Paste YAML and press Ctrl+Enter. Nothing is written; make the change with ovn-vpc apply.</Empty>
         )}
+        {previewedAt > 0 && <p className="muted">Previewed at {new Date(previewedAt).toLocaleString()}.</p>}
         {submitted && !isCurrent && <p className="note">The text has changed since this preview.</p>}
         <LineDiagnostics diagnostics={diagnostics} onSelect={selectLine} />
         {submitted && !errors?.length && <Await query={query}>{(plan) => <Plan plan={plan} />}</Await>}

@@ -5,7 +5,7 @@ import { compareNames, listTiers, type Inventory } from "../resources";
 import { useRoute, vpcHref, withParams } from "../route";
 import { Decisions, RuleTable } from "../rules";
 import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
-import { Await, Diagnostics, Empty, Filter, Notes, plural, Table } from "../ui";
+import { Await, Diagnostics, Empty, Filter, matchesFilter, Notes, plural, Table } from "../ui";
 
 type Endpoint = Schemas["Endpoint"];
 type Path = Schemas["ReachPath"];
@@ -68,8 +68,8 @@ function Reach({ inventory, report }: { inventory: Inventory; report: Schemas["R
   const paths = new Map(result?.paths.map((path) => [cellKey(path.from, path.to), path]));
   const endpoints = listEndpoints(inventory, result?.paths ?? []);
   const [from, to] = [params.from, params.to].map((text) => endpoints.find((e) => formatEndpoint(e) === text));
-  const [rows = [], columns = []] = [params.rows, params.columns].map((text = "") =>
-    endpoints.filter((e) => formatEndpoint(e).includes(text)),
+  const [rows = [], columns = []] = [params.rows, params.columns].map((text) =>
+    endpoints.filter((e) => matchesFilter(formatEndpoint(e), text)),
   );
   const cutInbound = columns.slice(maxEndpoints).filter((e) => paths.has(cellKey({ kind: "outside" }, e)));
   return (
@@ -225,6 +225,17 @@ function Matrix({
 const decisionsOf = (part: Schemas["ReachPart"]) =>
   [part.egressGroup, part.egress, part.ingress, part.ingressGroup].filter((d) => !!d);
 
+/** useTraceSample asks for a packet that stands for a cell. Only the server knows which guests have the cell's addresses. */
+function useTraceSample(vpc: string, from: Endpoint, to: Endpoint) {
+  const params = { path: { vpc }, query: { from: formatReference(from), to: formatReference(to) } };
+  return useApi(["vpc", vpc, "trace sample", params], (signal) =>
+    client.GET("/v1/vpcs/{vpc}/trace-sample", { params, signal }),
+  );
+}
+
+const formatReference = (e: Endpoint) =>
+  e.kind === "tier" ? `tier/${e.name}${e.groups ? `[${e.groups}]` : ""}` : formatEndpoint(e);
+
 function CellDetails({
   inventory,
   from,
@@ -255,16 +266,15 @@ function CellDetails({
       </>
     );
   };
-  const [source, destination] = [from, to].map((e) =>
-    e.kind === "tier" ? `tier/${e.name}` : e.kind === "outside" ? e.kind : undefined,
-  );
-  // The link traces the first allowed port. Without one, a trace sends a ping.
-  const traffic = path?.parts[0]?.traffic.match(/^(tcp|udp|sctp) \d+/)?.[0].replace(" ", "/");
+  const sample = useTraceSample(inventory.vpc, from, to).data;
+  const { from: source, to: destination, traffic } = sample?.query ?? {};
   return (
     <>
       <div className="heading">
         <h2>{`${formatEndpoint(from)} to ${formatEndpoint(to)}`}</h2>
-        <a href={vpcHref(inventory.vpc, "trace", { from: source, to: destination, traffic })}>Trace</a>
+        {sample?.query && (
+          <a href={vpcHref(inventory.vpc, "trace", { from: source, to: destination, traffic })}>Trace</a>
+        )}
         <a href={withParams({ from: undefined, to: undefined })}>Close</a>
       </div>
       <Table
@@ -280,6 +290,7 @@ function CellDetails({
           </tr>
         ))}
       </Table>
+      {sample?.reason && <p className="note">There is nothing to trace: {sample.reason}.</p>}
       {isSameTier && <p className="note">ACLs do not filter traffic inside a tier.</p>}
       {renderRules(from, "egress")}
       {renderRules(to, "ingress")}

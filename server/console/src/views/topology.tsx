@@ -2,12 +2,13 @@
 import { useEffect, useMemo, useRef, useState } from "react";
 import { client, useApi } from "../api";
 import { Connections, useConnections } from "../connections";
-import { Diagram, useExternalNetwork } from "../diagram";
+import { Diagram } from "../diagram";
 import { useDriftedKeys } from "../drift";
 import { ResourceFacts } from "../facts";
-import { healthOf, isDown, isFailing, isUp } from "../health";
+import { healthOf, healthOfBackend, isDown, isFailing, isUp, type Health } from "../health";
 import { HitNotice } from "../hits";
 import { parentOf } from "../layout";
+import { useExternalNetwork, useExternalNetworks } from "../networks";
 import {
   addressesOf,
   endpointOf,
@@ -31,7 +32,11 @@ export function TopologyView({ inventory }: { inventory: Inventory }) {
   const { drawn } = useConnections(inventory, select);
   const isSearching = matches && !select; // the panel then does not explain the arrows
   const details = useRef<HTMLElement>(null);
-  useEffect(() => void (rule || details.current!.scrollTo(0, 0)), [select]); // a linked rule scrolls itself into view
+  useEffect(() => {
+    if (rule) return; // a linked rule scrolls itself into view
+    details.current!.scrollTo(0, 0);
+    if (select) details.current!.scrollIntoView({ block: "nearest" }); // on a narrow screen, it is above the diagram
+  }, [select]);
   useEffect(() => {
     // The listener is on the window, because a link in the details disappears with the focus when it is followed.
     const clear = (event: KeyboardEvent) => event.key === "Escape" && replaceParams({ select: undefined });
@@ -73,18 +78,22 @@ export function TopologyView({ inventory }: { inventory: Inventory }) {
   );
 }
 
-function ResourceTable({ resources }: { resources: Resource[] }) {
+/** ResourceTable shows resources with their states. If they are backends, it shows their states in the load balancer. */
+function ResourceTable({ resources, balancer }: { resources: Resource[]; balancer?: ResourceOf<"LoadBalancer"> }) {
   return (
     <Table columns={["Name", "Address", "State"]} pageSize={50}>
       {resources.map((r) => (
-        <ResourceRow key={keyOf(r)} resource={r} />
+        <ResourceRow
+          key={keyOf(r)}
+          resource={r}
+          health={balancer ? healthOfBackend(balancer, r.metadata.name) : healthOf(r)}
+        />
       ))}
     </Table>
   );
 }
 
-function ResourceRow({ resource: r }: { resource: Resource }) {
-  const health = healthOf(r);
+function ResourceRow({ resource: r, health }: { resource: Resource; health?: Health }) {
   return (
     <tr>
       <td>
@@ -139,7 +148,8 @@ function Summary({ inventory }: { inventory: Inventory }) {
 /** Problems lists the resources that fail or have drifted, and counts the attachments that are down. */
 function Problems({ inventory }: { inventory: Inventory }) {
   const drifted = useDriftedKeys(inventory.vpc);
-  const resources = inventory.all.filter((r) => isFailing(r) || drifted.has(keyOf(r)));
+  const networks = useExternalNetworks(inventory);
+  const resources = [...networks, ...inventory.all].filter((r) => isFailing(r) || drifted.has(keyOf(r)));
   const down = inventory.all.filter(isDown).length;
   if (resources.length === 0 && down === 0) return null;
   return (
@@ -259,7 +269,7 @@ function PlugError({ attachment }: { attachment: ResourceOf<"Attachment"> }) {
   const { data } = useApi(
     ["attachment", path],
     (signal) => client.GET("/v1/vpcs/{vpc}/attachments/{name}", { params: { path }, signal }),
-    { refetchInterval: 5000 },
+    { refresh: true },
   );
   return data?.status.plugError && <p className="message error">Agent problem: {data.status.plugError}</p>;
 }
@@ -313,7 +323,7 @@ function Members({ inventory, resource: r }: { inventory: Inventory; resource: R
           onChange={(e) => setFilter(e.target.value)}
         />
       )}
-      <ResourceTable resources={search(members, filter)} />
+      <ResourceTable resources={search(members, filter)} balancer={r.kind === "LoadBalancer" ? r : undefined} />
     </details>
   );
 }

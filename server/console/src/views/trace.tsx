@@ -61,13 +61,14 @@ function locatePath(inventory: Inventory, path: Path) {
 }
 
 export function TraceView({ inventory }: { inventory: Inventory }) {
-  const { from = "", to = "", traffic = "", path: index } = useRoute().params;
+  const { from = "", to = "", traffic = "", afterNAT, path: index } = useRoute().params;
   const [port, setPort] = useDraft(traffic);
   const body = {
     vpc: inventory.vpc,
-    from,
-    to,
-    traffic: traffic || undefined,
+    from: from.toLowerCase(),
+    to: to.toLowerCase(),
+    traffic: traffic.toLowerCase() || undefined,
+    afterNAT: afterNAT === "true" || undefined,
   };
   const isComplete = from !== "" && to !== "";
   const query = useApi(["vpc", inventory.vpc, "trace", body], (signal) => client.POST("/v1/trace", { body, signal }), {
@@ -82,7 +83,7 @@ export function TraceView({ inventory }: { inventory: Inventory }) {
     const endpoint = key.startsWith("ExternalNetwork/") ? "outside" : endpointOf(inventory.get(key));
     if (!endpoint) return vpcHref(inventory.vpc, "topology", { select: key });
     const endpoints = isComplete ? { from: endpoint, to: undefined } : from ? { to: endpoint } : { from: endpoint };
-    return withParams({ ...endpoints, traffic: port.trim(), path: undefined });
+    return withParams({ ...endpoints, traffic: port.trim(), afterNAT: undefined, path: undefined });
   };
   return (
     <div className="split">

@@ -1,6 +1,7 @@
 // The frame of the views of one VPC. They share one watch.
 import { hasStatus, useReady } from "../api";
 import { useDriftCount } from "../drift";
+import { Freshness } from "../freshness";
 import { href, useTitle, vpcHref } from "../route";
 import { Badge, Empty, Failure, formatNumber, Loading } from "../ui";
 import { useWatch } from "../watch";
@@ -35,6 +36,7 @@ export function VPCView({ vpc, path }: { vpc: string; path: string }) {
   const driftCount = useDriftCount(vpc, inventory);
   const current = tabs.find((tab) => tab.path === path);
   useTitle(`${current?.title ?? "Not found"} - ${vpc}`);
+  const shownTypes = ["vpc", "drops", "hits", "connections", ...(path === "drift" ? ["drift"] : [])];
   const renderTab = () => {
     if (error && (!inventory || hasStatus(error, 403))) return <Failure error={error} />;
     if (!inventory) return <Loading />;
@@ -55,7 +57,11 @@ export function VPCView({ vpc, path }: { vpc: string; path: string }) {
         </nav>
         <span role="status">
           {inventory &&
-            (error || ready.error ? <Badge tone="bad" label="disconnected" /> : <Badge tone="good" label="live" />)}
+            (error || ready.error ? (
+              <Badge tone="bad" label="disconnected" />
+            ) : (
+              <Freshness vpc={vpc} types={shownTypes} />
+            ))}
         </span>
       </div>
       {renderTab()}

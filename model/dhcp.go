@@ -14,7 +14,7 @@ import (
 // form. Package dhcpopt lists the supported options.
 type DHCPSpec struct {
 	Enabled      *bool             `json:"enabled,omitzero" output:"always" default:"true" doc:"Whether OVN serves DHCPv4, DHCPv6 and router advertisements. Default: true."`
-	Guard        *bool             `json:"guard,omitempty" absent:"no guard if DHCP is disabled" doc:"Whether DHCP replies and IPv6 redirects from guests are dropped. Default: the value of enabled."`
+	Guard        *bool             `json:"guard,omitempty" absent:"no guard if DHCP is disabled" doc:"Whether DHCP replies, router advertisements and IPv6 redirects from guests are dropped. Default: the value of enabled."`
 	LeaseTime    int               `json:"leaseTime,omitzero" output:"always" minimum:"10" maximum:"4294967295" doc:"DHCPv4 lease time in seconds, at least 10. DHCPv6 leases never end. Default: 3600."`
 	DNSServers   []netip.Addr      `json:"dnsServers,omitempty" doc:"DNS servers announced to guests. Default: the VPC's resolver if it has DNS enabled, and otherwise the dnsServers of the public gateway's network."`
 	Domain       string            `json:"domain,omitempty" doc:"DNS domain announced to guests. Default: the VPC's domain if it has DNS enabled, and otherwise none."`
@@ -27,7 +27,7 @@ type DHCPSpec struct {
 // IsEnabled returns the value of Enabled, which is true by default.
 func (d *DHCPSpec) IsEnabled() bool { return d.Enabled == nil || *d.Enabled }
 
-// HasGuard reports whether the tier drops DHCP replies from guests.
+// HasGuard reports whether the tier drops DHCP replies and router advertisements from guests.
 func (d *DHCPSpec) HasGuard() bool {
 	if d.Guard != nil {
 		return *d.Guard

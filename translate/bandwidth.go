@@ -6,9 +6,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// prioQoS is the priority of all QoS rows. Their matches are disjoint.
-const prioQoS = 1000
-
 // addBandwidthLimits adds a QoS row for each limited direction of an attachment. Ports cannot share
 // a row, because they would share its meter. Without a burst size, Open vSwitch allows one second of traffic.
 func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
@@ -17,19 +14,26 @@ func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
 			return
 		}
 
-		key := b.rowKey("bandwidth/" + string(direction))
-		row := &nbdb.QoS{
-			UUID:        b.rowUUID(nbdb.QoSTable, key),
-			Priority:    prioQoS,
-			Direction:   ovnDirection(direction),
-			Match:       match.Render(match.Port(port, spec.InterfaceID)),
-			Bandwidth:   map[string]int{"rate": rate.Kbps()},
-			ExternalIDs: b.ownerLabels(key),
-		}
-		b.addRow(row)
-		b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, b.resource.Scope(), spec.Tier), "qos_rules", row.UUID)
+		sw := SwitchUUID(b.owner, b.resource.Scope(), spec.Tier)
+		row := b.addQoSRow(sw, "bandwidth/"+string(direction), ovnDirection(direction), prioBandwidth, match.Port(port, spec.InterfaceID))
+		row.Bandwidth = map[string]int{"rate": rate.Kbps()}
 	}
 
 	addLimit(model.Ingress, match.Outport, spec.Bandwidth.Ingress)
 	addLimit(model.Egress, match.Inport, spec.Bandwidth.Egress)
+}
+
+// addQoSRow adds a QoS row to a switch. The caller sets the row's bandwidth or action.
+func (b *builder) addQoSRow(switchUUID, purpose, direction string, priority int, m match.Expr) *nbdb.QoS {
+	key := b.rowKey(purpose)
+	row := &nbdb.QoS{
+		UUID:        b.rowUUID(nbdb.QoSTable, key),
+		Priority:    priority,
+		Direction:   direction,
+		Match:       match.Render(m),
+		ExternalIDs: b.ownerLabels(key),
+	}
+	b.addRow(row)
+	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "qos_rules", row.UUID)
+	return row
 }

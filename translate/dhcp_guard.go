@@ -4,12 +4,13 @@ import (
 	"net/netip"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // buildDHCPGuard returns the rows that drop DHCP replies and IPv6 redirects from guests. OVN's own
-// replies do not pass these rows. Router advertisements bypass all ACLs, unless they are malformed.
+// replies do not pass these rows. Of router advertisements, they see only malformed ones: see addAdvertisementGuard.
 func (b *builder) buildDHCPGuard() (rows []*nbdb.ACL) {
 	forbidden := []match.Expr{
 		match.And(match.Is(match.IP4), matchNumber(match.UDPDst, 68)),  // to a DHCP client
@@ -21,6 +22,25 @@ func (b *builder) buildDHCPGuard() (rows []*nbdb.ACL) {
 		rows = append(rows, b.newSystemACL(fromLport, prioDHCPGuard-i, m, actionDrop))
 	}
 	return rows
+}
+
+// addAdvertisementGuard drops the router advertisements of guests. OVN lets them pass before any ACL row,
+// but a QoS row still sees them, and its meter can drop them.
+//
+// Open vSwitch refills a meter for at most burst/rate, in whole milliseconds. Here that is 0, so the meter
+// passes 125 bytes in its whole life. A hypervisor has one such meter, because all tiers have the same row.
+//
+// The smallest advertisement has 70 bytes, and would fit once. So the row also matches the MLD reports that an
+// IPv6 guest sends before it has an address, and the first of them empties the meter. The guest repeats
+// these reports from its link-local address (RFC 3590, 4).
+func (b *builder) addAdvertisementGuard(switchUUID string) {
+	advertisement := match.And(match.Not(matchRouted(toLport)), match.Is(match.NDRA))
+	earlyReport := match.And(
+		match.Addrs(match.IP6Src, iputil.HostPrefix(netip.IPv6Unspecified())),
+		match.Num(match.ICMP6Type, match.Range{Lo: 131, Hi: 131}, match.Range{Lo: 143, Hi: 143})) // MLDv1 and MLDv2
+
+	row := b.addQoSRow(switchUUID, "advertisement-guard", fromLport, prioAdvertisementGuard, match.Or(advertisement, earlyReport))
+	row.Bandwidth = map[string]int{"rate": 2000, "burst": 1} // in kbit/s and kbit
 }
 
 // buildMemberDHCPRows lets members of security groups broadcast DHCP requests. With the guard, only

@@ -38,7 +38,7 @@ func portAddresses(spec *model.AttachmentSpec) []string {
 // gateway of every guest in the tier.
 func portSecurity(spec *model.AttachmentSpec, virtual []netip.Addr, routerMAC model.MAC) ([]string, error) {
 	own := slices.Concat(spec.Addresses, virtual)
-	// Any IPv6 address lets the guest send router advertisements, which no ACL
+	// Any IPv6 address lets the guest send neighbor discovery and MLD, which no ACL
 	// can stop, so an IPv4-only port does not get the link-local address.
 	if slices.ContainsFunc(own, netip.Addr.Is6) {
 		own = append(own, LinkLocal(spec.MAC))

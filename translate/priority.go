@@ -80,6 +80,14 @@ const (
 	prioGuardStandby = 999
 )
 
+// Priorities of QoS rows, highest first. In each direction, only the first matching row applies to a packet.
+const (
+	// See addAdvertisementGuard. The row must precede a guest's bandwidth limit, which would let the packets pass.
+	prioAdvertisementGuard = 1010
+	// See addBandwidthLimits. These rows have disjoint matches.
+	prioBandwidth = 1000
+)
+
 // Priorities of router policies, highest first.
 const (
 	// See addResolver.

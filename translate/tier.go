@@ -23,6 +23,7 @@ import (
 //	DHCP_Options           10.0.1.0/24   router=10.0.1.1, mtu=1442
 //	Logical_Router_Policy  two rows that keep packets from 10.0.1.1 out of other tiers
 //	ACL                    built-in rows, for example to allow traffic inside the tier
+//	QoS                    a row that drops the router advertisements of guests
 //
 // The switch also refers to the rows of the tier's ACL (acl.go). In this file, "gateway" means the guests' default
 // gateway, here 10.0.1.1, unless the code names the Gateway resource.
@@ -73,6 +74,10 @@ func (b *builder) addTier(spec *model.TierSpec) {
 
 	if spec.DHCP.IsEnabled() {
 		b.addDHCPRows(spec, vpc)
+	}
+	// A tier without IPv6 needs this guard too, because its guests would still take addresses from an advertisement.
+	if spec.DHCP.HasGuard() {
+		b.addAdvertisementGuard(sw.UUID)
 	}
 }
 

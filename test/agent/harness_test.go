@@ -51,10 +51,12 @@ type fixture struct {
 	logs   []*syncBuffer       // also of the agents that were replaced
 }
 
+// The tier web has no DHCP guard, so that testInternalIgnoresRogueRA can reach its victim.
 const networkYAML = `
 {apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: shop}, spec: {cidrs: [10.10.0.0/16, "fd00:10::/32"], mtu: 1400}}
 ---
-{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: shop}, spec: {cidrs: [10.10.1.0/24, 10.10.11.0/24, "fd00:10:1::/64"], acl: default-allow}}
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: shop},
+  spec: {cidrs: [10.10.1.0/24, 10.10.11.0/24, "fd00:10:1::/64"], acl: default-allow, dhcp: {guard: false}}}
 ---
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: db, vpc: shop}, spec: {cidrs: [10.10.2.0/24], acl: default-allow}}
 `

@@ -139,10 +139,18 @@ func (g *guest) routerAdvertisement(src netip.Addr) lab.Packet {
 	return g.viaMulticast(p)
 }
 
+// turnOffGuard lets the guests in tier web send router advertisements. It returns a function that undoes that.
+func (w *wireLab) turnOffGuard(t *testing.T) (restore func()) {
+	t.Helper()
+	w.apply(t, webTierYAML("guard: false"))
+	return func() { w.apply(t, webTierYAML("")) }
+}
+
 // testOpaqueLinkLocal checks that fe80::/64 admits RFC 7217 addresses, but not the
 // router's address.
 func (w *wireLab) testOpaqueLinkLocal(t *testing.T) {
 	w.applyACLs(t, aclSpec{}, aclSpec{}, aclSpec{})
+	defer w.turnOffGuard(t)() // the guard would hide a failure of port security
 	g, remove := w.startWebGuest(t, 1, "opaque", `addresses: [10.10.1.73, "fd00:10:1::73"], allowedAddresses: ["fe80::/64"]`)
 	defer remove()
 	router, peer := g.gatewayLinkLocal(), w.web1
@@ -166,6 +174,7 @@ func (w *wireLab) testOpaqueLinkLocal(t *testing.T) {
 // which it has no address.
 func (w *wireLab) testSingleFamilyPorts(t *testing.T) {
 	w.applyACLs(t, aclSpec{}, aclSpec{}, aclSpec{})
+	defer w.turnOffGuard(t)() // the guard would hide a failure of port security
 	peer := w.web1
 	v4, remove := w.startWebGuest(t, 1, "only-v4", "addresses: [10.10.1.74]")
 	defer remove()

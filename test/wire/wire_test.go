@@ -21,6 +21,8 @@ func TestWire(t *testing.T) {
 		{"SharedVirtualMAC", runAtFullLevel(w.testSharedVirtualMAC)},
 		{"OpaqueLinkLocal", w.testOpaqueLinkLocal},
 		{"SingleFamilyPorts", runAtFullLevel(w.testSingleFamilyPorts)},
+		{"AdvertisementGuard", w.testAdvertisementGuard},
+		{"AdvertisementGuardWithoutIPv6", runAtFullLevel(w.testAdvertisementGuardWithoutIPv6)},
 		{"MACBindingAging", runAtFullLevel(w.testMACBindingAging)},
 		{"IntraTierBypassesACL", w.testIntraTierBypassesACL},
 		{"TierWithSeveralPrefixes", w.testTierWithSeveralPrefixes},

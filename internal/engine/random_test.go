@@ -220,21 +220,22 @@ func TestConcurrentEditsChangeOnlyWhatTheyReport(t *testing.T) {
 		}
 		require.True(t, writers[0].Cache.Ready(f.ctx)) // waits for events that cancel each other out
 		for _, event := range w.catchUp() {
-			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindPeering && reported[model.VPCID(id.VPC).String()] {
+			id, _ := model.ParseID(event[1:])
+			if id.Kind == model.KindPeering && reported[model.VPCID(id.VPC).String()] {
 				continue // the status of a pending peering shows the VPC's prefixes
 			}
-			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindPeering && !reported[id.String()] {
+			if id.Kind == model.KindPeering && !reported[id.String()] {
 				if peering := f.get(id).Resource; model.HasDeletedPeer(peering) && reported[model.VPCID(model.PeerOf(peering)).String()] {
 					continue // the deletion of a VPC marks the Peerings of other tenants, and must not name them
 				}
 			}
-			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindAttachment && !reported[id.String()] {
+			if id.Kind == model.KindAttachment && !reported[id.String()] {
 				tier := model.ID{Kind: model.KindTier, VPC: id.VPC, Name: f.get(id).Resource.Spec.(*model.AttachmentSpec).Tier}
 				if reported[tier.String()] || reported[model.VPCID(id.VPC).String()] {
 					continue // its status shows the tier's gateways and the VPC's MTU
 				}
 			}
-			if id, _ := model.ParseID(event[1:]); id.Kind == model.KindTier && !reported[id.String()] && !hadFormerMembers[id] {
+			if id.Kind == model.KindTier && !reported[id.String()] && !hadFormerMembers[id] {
 				if f.get(id).Resource.State.HasFormerMembers {
 					continue // the first member that gives up a MAC changes the tier's state
 				}

@@ -29,13 +29,18 @@ func (v *VPC) LacksHolder(p Packet) bool {
 	return !slices.ContainsFunc(v.listUsers(a), func(g *Guest) bool { return g.Enabled })
 }
 
+func (p Packet) needsHandshake() bool {
+	hasHandshake := p.Header.Protocol == traffic.TCP || p.Header.Protocol == traffic.SCTP
+	return hasHandshake && !p.Header.Fragment
+}
+
 // LosesHandshake reports whether a stateless ACL drops the reply to a TCP or SCTP packet on one of its regular paths.
 // The generated rules treat all usual client ports alike.
 func (a Answer) LosesHandshake(p Packet) bool {
-	reply, hasReply := p.Reply()
-	if !hasReply || p.Header.Protocol != traffic.TCP && p.Header.Protocol != traffic.SCTP {
+	if !p.needsHandshake() {
 		return false
 	}
+	reply, _ := p.Reply()
 
 	drops := func(g *Guest, direction model.Direction, reply Packet) bool {
 		return g != nil && g.Tier.ACL.Stateless && g.Tier.Decide(direction, reply).Action != model.Allow
@@ -60,7 +65,7 @@ func (a Answer) LosesHandshake(p Packet) bool {
 // LacksReturnRoute reports whether a router leads the reply to a TCP or SCTP packet away from the guest that has
 // sent it on one of its regular paths.
 func (a Answer) LacksReturnRoute(p Packet) bool {
-	if p.Header.Protocol != traffic.TCP && p.Header.Protocol != traffic.SCTP || p.Header.Fragment {
+	if !p.needsHandshake() {
 		return false
 	}
 

@@ -43,6 +43,11 @@ func (s *Server) addTraceRoute(routes *router) {
 }
 
 func (s *Server) handleTraceSample(c *requestContext) (*response, error) {
+	// As for each route below a VPC, a missing VPC is reported first.
+	if err := s.checkVPCExists(c, c.pathParam("vpc")); err != nil {
+		return nil, err
+	}
+
 	from, fromErr := api.ParseEndpoint(c.stringParam("from"))
 	to, toErr := api.ParseEndpoint(c.stringParam("to"))
 	if err := cmp.Or(fromErr, toErr); err != nil {

@@ -47,12 +47,40 @@ func TestTraceLinksAgreeWithTheirSources(t *testing.T) {
 		})
 	}
 
+	t.Run("rules that the examples lack", func(t *testing.T) {
+		f := newFixture(t)
+		f.apply(rareLinksSpec)
+		f.checkCellLinks("shop", seen)
+		f.checkDropLinks("shop", seen)
+	})
+
 	t.Log(seen)
 	for _, kind := range []string{"allowed cell", "empty cell", "cell with groups", "cell with a peer", "cell with a prefix",
 		"drop", "drop after 1 translations", "drop after 2 translations"} {
 		require.NotZero(t, seen[kind], kind)
 	}
-	require.Less(t, seen["cell without a link"], seen["allowed cell"]/2)
+}
+
+// rareLinksSpec has egress rules that deny a call after load balancing, and rules for the addresses behind a virtual IP.
+var rareLinksSpec = vpc("shop", "10.0.0.0/16") +
+	document("ACL", "shop", "db", "defaults: {egress: deny}, rules: [{protocol: tcp, ports: [22], cidrs: [172.25.0.0/16]}, "+
+		"{direction: egress, protocol: tcp, ports: [80], tiers: [edge]}]") +
+	tierWith("shop", "db", "cidrs: [10.0.3.0/24], acl: db") + attachment("shop", "db-1", "db") + attachment("shop", "db-2", "db") +
+	tierWith("shop", "edge", "cidrs: [10.0.9.0/24], acl: default-allow") +
+	document("Attachment", "shop", "router", "tier: edge, allowedAddresses: [172.25.0.0/16]") +
+	document("VirtualIP", "shop", "hop", "tier: edge, attachments: [router]") +
+	document("Route", "shop", "office", "destination: 172.25.0.0/16, nextHops: [{virtualIP: hop}]") +
+	document("LoadBalancer", "shop", "sql", "scheme: internal, tier: db, listeners: [{port: 8080, targetPort: 80}], backends: [db-2, router]")
+
+// hasGuests reports whether a tier has an enabled guest with exactly the groups of an endpoint. It is true for other endpoints.
+func (f *fixture) hasGuests(vpc string, e api.Endpoint) bool {
+	if e.Kind != api.EndpointTier {
+		return true
+	}
+	return slices.ContainsFunc(must(f.Get(f.ctx, api.Filter{VPC: vpc, Tier: e.Name})), func(o api.Object) bool {
+		spec := o.Resource.Spec.(*model.AttachmentSpec)
+		return spec.IsEnabled() && slices.Equal(slices.Sorted(slices.Values(spec.SecurityGroups)), e.ListGroups())
+	})
 }
 
 func (f *fixture) checkCellLinks(vpc string, seen map[string]int) {
@@ -82,7 +110,8 @@ func (f *fixture) checkCellLink(vpc string, cell api.ReachPath, seen map[string]
 	sample, err := f.Analyzer().SampleTrace(f.ctx, vpc, cell.From, cell.To)
 	require.NoError(f.t, err)
 	if sample.Query == nil {
-		require.NotEmpty(f.t, sample.Reason)
+		mayLackPair := cell.From == cell.To || !f.hasGuests(vpc, cell.From) || !f.hasGuests(vpc, cell.To)
+		require.True(f.t, mayLackPair, "%s -> %s: %s has no link", cell.From, cell.To, cell.Traffic)
 		seen["cell without a link"]++
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -49,7 +50,7 @@ func (a *Analyzer) SampleTrace(ctx context.Context, vpc string, from, to api.End
 			return &api.TraceSample{Query: q}, nil
 		}
 	}
-	return &api.TraceSample{Reason: "no guests have the addresses of this traffic yet"}, nil
+	return &api.TraceSample{Reason: "a trace needs two hosts that have the addresses of this traffic"}, nil
 }
 
 // listSamplePackets returns the allowed packets between two endpoints, those with replies first. If there are none, it returns all.
@@ -88,14 +89,12 @@ const (
 func listSampleHosts(g *model.Graph, vpc string, e api.Endpoint) []sampleHost {
 	switch e.Kind {
 	case api.EndpointOutside:
-		all := []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
-		return []sampleHost{{kind: sampleOutside, addresses: iputil.SetOf(all)}}
+		return []sampleHost{{kind: sampleOutside, addresses: iputil.Complement(&netipx.IPSet{})}}
 	case api.EndpointPeer:
 		return listPeerHosts(g, vpc, e.Name)
 	}
 
 	table := model.RoutingTableOf(g, vpc)
-	routes := model.List(g, vpc, model.KindRoute)
 	var own, behind []sampleHost
 	for _, r := range model.List(g, vpc, model.KindAttachment) {
 		spec := attachmentSpec(r)
@@ -111,13 +110,24 @@ func listSampleHosts(g *model.Graph, vpc string, e api.Endpoint) []sampleHost {
 			own = append(own, host)
 		}
 
-		for _, route := range routes {
-			if slices.Contains(route.Spec.(*model.RouteSpec).NextHops, model.NextHop{Attachment: r.Metadata.Name}) {
-				behind = append(behind, sampleHost{kind: sampleAddress, guest: r.ID(), addresses: table.Destinations(route.ID())})
-			}
+		if addresses := listAddressesBehind(g, table, r.ID()); !iputil.IsEmpty(addresses) {
+			behind = append(behind, sampleHost{kind: sampleAddress, guest: r.ID(), addresses: addresses})
 		}
 	}
 	return slices.Concat(own, behind)
+}
+
+// listAddressesBehind returns the addresses that lead to an attachment or a virtual IP, other than its own.
+func listAddressesBehind(g *model.Graph, table *model.RoutingTable, id model.ID) *netipx.IPSet {
+	var sets []*netipx.IPSet
+	for _, route := range g.Referrers(id, model.IndexOf(model.KindRoute)) {
+		sets = append(sets, table.Destinations(route.ID()))
+	}
+	for _, r := range g.Referrers(id, model.IndexOf(model.KindVirtualIP)) {
+		own := iputil.SetOf(iputil.HostPrefixes(r.Spec.(*model.VirtualIPSpec).Addresses))
+		sets = append(sets, own, listAddressesBehind(g, table, r.ID()))
+	}
+	return iputil.Union(sets...)
 }
 
 // listPeerHosts returns the addresses of a peer's guests that the peering leads to.
@@ -158,14 +168,13 @@ func pickHeader(allowed traffic.Set) (traffic.Packet, bool) {
 	var listed, open traffic.Set
 	for _, protocol := range []uint8{traffic.TCP, traffic.UDP, traffic.SCTP} {
 		ports := allowed.Intersect(traffic.Ports(protocol, 2, 65535))
-		if allowed.Intersect(traffic.Ports(protocol, 0, 1)).Empty() {
+		if isList := allowed.Intersect(traffic.Ports(protocol, 0, 1)).Empty(); isList { // nobody lists the ports 0 and 1
 			listed = listed.Union(ports)
 		}
 		open = open.Union(ports)
 	}
-	ping := traffic.ICMPCodes(traffic.IPv4, 8, 0, 0).Union(traffic.ICMPCodes(traffic.IPv6, 128, 0, 0))
 
-	for _, candidates := range []traffic.Set{listed, allowed.Intersect(ping), open, allowed} {
+	for _, candidates := range []traffic.Set{listed, allowed.Intersect(reach.EchoRequests()), open, allowed} {
 		if headers, _ := candidates.Headers(1); len(headers) > 0 {
 			return headers[0], true
 		}
@@ -188,7 +197,8 @@ func pickEndpoints(hosts []sampleHost, wanted *netipx.IPSet, family traffic.Fami
 			addresses = iputil.Intersect(addresses, wanted)
 		}
 		addr, hasAddress := pickAddress(addresses, family)
-		if !hasAddress || len(endpoints) > 0 && endpoints[0].guest == host.guest {
+		isRepeated := len(endpoints) > 0 && endpoints[0].guest == host.guest
+		if !hasAddress || isRepeated {
 			continue
 		}
 

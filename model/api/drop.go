@@ -71,7 +71,7 @@ type DropList struct {
 	Lost       []DropLoss   `json:"lost,omitempty" doc:"Denied packets that are missing from the list. They may not match the filters."`
 	Answered   int          `json:"answered" doc:"Number of hypervisors whose agents answered."`
 	Unanswered []Unanswered `json:"unanswered,omitempty" doc:"Hypervisors with guests of the VPC whose packets are missing from the list."`
-	Since      time.Time    `json:"since,omitzero" doc:"The time by which all agents that answered were recording the VPC, and logDenied had its value if that is true. Earlier packets may be missing."`
+	Since      time.Time    `json:"since,omitzero" doc:"The time since which all agents that answered have recorded the VPC. If logDenied was turned on later, it is that time. Earlier packets may be missing."`
 	LogDenied  bool         `json:"logDenied" doc:"The VPC's spec.logDenied. If it is false, only rules with log report their packets."`
 	Cursor     string       `json:"cursor" doc:"Pass it as the parameter after to get only later packets. Any server accepts it."`
 }

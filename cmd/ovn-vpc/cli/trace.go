@@ -117,6 +117,10 @@ func (a *app) newTraceCommand() *cobra.Command {
 // cutEndpointVPC removes the VPC from an endpoint of the form [KIND/]VPC/NAME, and merges it into *vpc.
 // For example, "tier/shop/web" becomes "tier/web". Other endpoints are returned unchanged.
 func cutEndpointVPC(endpoint string, vpc *string) (string, error) {
+	if address, isOutside := strings.CutPrefix(endpoint, api.OutsideAddressPrefix); isOutside && strings.ContainsAny(address, ".:") {
+		return endpoint, nil // no name has these characters, so this is no resource of a VPC named "outside"
+	}
+
 	parts := strings.Split(endpoint, "/")
 	i := len(parts) - 2 // the index of the VPC, if there is one
 	if i < 0 || i > 1 || !model.VPCID(parts[i]).HasValidNames() {

@@ -63,8 +63,12 @@ func DescribeFreePoolAddress(addr netip.Addr) string {
 // meansPing reports whether traffic is all ICMP and includes the echo request, which is all that a router answers.
 func meansPing(wanted traffic.Set) bool {
 	icmp := traffic.Protocol(traffic.ICMP).Union(traffic.Protocol(traffic.ICMPv6))
-	echo := traffic.ICMPCodes(traffic.IPv4, 8, 0, 0).Union(traffic.ICMPCodes(traffic.IPv6, 128, 0, 0))
-	return wanted.Minus(icmp).Empty() && !wanted.Intersect(echo).Empty()
+	return wanted.Minus(icmp).Empty() && !wanted.Intersect(EchoRequests()).Empty()
+}
+
+// EchoRequests returns the headers of a ping in both families.
+func EchoRequests() traffic.Set {
+	return traffic.ICMPCodes(traffic.IPv4, 8, 0, 0).Union(traffic.ICMPCodes(traffic.IPv6, 128, 0, 0))
 }
 
 // explainUnheldInTier is explainUnheld for the tiers of p. It returns "" for other addresses.

@@ -8,12 +8,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reject"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // This file traces a packet as a rule has seen it, which is how the list of denied packets shows it.
@@ -32,8 +33,8 @@ func (t *tracer) traceAfterNAT(ctx context.Context, r *api.TraceReport, headers 
 
 	var walks []*walk
 	for _, from := range t.listSourcesBeforeNAT(src) {
-		for _, call := range t.listCallsBeforeNAT(dst, headers) {
-			found, err := t.traceAll(ctx, &api.TraceReport{From: from, To: call.address.String()}, []traffic.Packet{call.header})
+		for _, c := range t.listCallsBeforeNAT(dst, headers) {
+			found, err := t.traceAll(ctx, &api.TraceReport{From: from, To: c.address.String()}, []traffic.Packet{c.header})
 			if errors.As(err, new(*api.InvalidError)) {
 				continue // for example, the tier has no guests of that IP family
 			}
@@ -44,14 +45,22 @@ func (t *tracer) traceAfterNAT(ctx context.Context, r *api.TraceReport, headers 
 		}
 	}
 
-	// A forger is to blame only if no regular sender is denied.
-	for _, isWanted := range []func(*walk) bool{
-		func(w *walk) bool { return w.isDeniedInTier() && !w.From.Forged },
-		(*walk).isDeniedInTier,
-		func(w *walk) bool { return w.Passes },
-	} {
-		if wanted := slices.DeleteFunc(slices.Clone(walks), func(w *walk) bool { return !isWanted(w) }); len(wanted) > 0 {
-			return mergeWalks(wanted, (*walk).signature), nil
+	// A forger is to blame only if no regular sender is denied. If no rule denies the packet any more, its paths pass.
+	var denied, forged, passing []*walk
+	for _, w := range walks {
+		switch {
+		case w.Passes:
+			passing = append(passing, w)
+		case !w.isDeniedInTier(): // for example, the gateway drops a call to a private address
+		case w.From.Forged:
+			forged = append(forged, w)
+		default:
+			denied = append(denied, w)
+		}
+	}
+	for _, preferred := range [][]*walk{denied, forged, passing} {
+		if len(preferred) > 0 {
+			return mergeWalks(preferred, (*walk).signature), nil
 		}
 	}
 	return t.traceAll(ctx, r, headers)
@@ -76,29 +85,22 @@ func (t *tracer) listSourcesBeforeNAT(src netip.Addr) (endpoints []string) {
 }
 
 // listCallsBeforeNAT returns the packets to an address, and those that a floating IP or a service turns into them.
-func (t *tracer) listCallsBeforeNAT(dst netip.Addr, headers []traffic.Packet) (calls []publicEntry) {
+func (t *tracer) listCallsBeforeNAT(dst netip.Addr, headers []traffic.Packet) (calls []call) {
 	for _, h := range headers {
 		if h.Family != iputil.FamilyOf(dst) {
 			continue
 		}
-		calls = append(calls, publicEntry{dst, h})
+		calls = append(calls, call{dst, h})
 
 		for _, r := range model.List(t.graph, t.vpc, model.KindFloatingIP) {
 			if target := model.FloatingTargetOf(t.graph, r); target != nil && target.Address == dst {
-				calls = append(calls, publicEntry{r.Spec.(*model.FloatingIPSpec).Address, h})
+				calls = append(calls, call{r.Spec.(*model.FloatingIPSpec).Address, h})
 			}
 		}
 
 		for _, s := range t.services {
-			if !slices.ContainsFunc(s.EnabledBackends(), func(b model.Backend) bool { return b.Address == dst }) {
-				continue
-			}
-			for _, listener := range s.Listeners {
-				if reach.TargetTraffic(listener).Contains(h) {
-					called := h
-					called.Port = uint16(listener.Port)
-					calls = append(calls, publicEntry{s.Address, called})
-				}
+			if slices.ContainsFunc(s.ActiveBackends(), func(b model.Backend) bool { return b.Address == dst }) {
+				calls = append(calls, listCallsToService(s, h)...)
 			}
 		}
 	}
@@ -108,8 +110,22 @@ func (t *tracer) listCallsBeforeNAT(dst netip.Addr, headers []traffic.Packet) (c
 // endsAs reports whether a packet has two addresses at the end of its path in the traced VPC.
 func (t *tracer) endsAs(w *walk, src, dst netip.Addr) bool {
 	return slices.ContainsFunc(w.listParts(), func(part *walk) bool {
-		return part.tracer == t && part.verdict.Packet.Src == src && part.verdict.Packet.Dst == dst
+		last := part.translatePacket()
+		return part.tracer == t && last.Src == src && last.Dst == dst
 	})
+}
+
+// translatePacket returns the packet with the addresses that it has where its path ends, even if it is dropped there.
+func (w *walk) translatePacket() match.Packet {
+	packet := w.packet
+	for _, step := range simulate.StepsOf[*simulate.TranslationStep](w.verdict) {
+		if step.Source {
+			packet.Src = step.To.Addr()
+		} else {
+			packet.Dst = step.To.Addr()
+		}
+	}
+	return packet
 }
 
 // isDeniedInTier reports whether an ACL row of a tier stops the packet. Only those rows report denied packets.

@@ -161,7 +161,7 @@ func (t *tracer) traceToAnnouncedHop(src, dst, hop host, h traffic.Packet) (*wal
 }
 
 // findReplyLossAtAnnouncedHop reports whether DHCP tells a server to give its replies to a next hop that cannot receive them.
-// The hop says why.
+// The result says why.
 func (t *tracer) findReplyLossAtAnnouncedHop(server host, client netip.Addr) (api.TraceHop, bool) {
 	route, hops, _ := t.findAnnouncedRoute(server.traceEndpoint(), client) // an address of a tier causes no error
 	for _, hop := range hops {

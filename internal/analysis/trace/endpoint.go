@@ -77,12 +77,18 @@ func namesOutside(text string) bool {
 
 // resolveOutsideAddress returns the host for one address of "outside", for which only the rules count.
 func (t *tracer) resolveOutsideAddress(text string) ([]host, error) {
+	invalid := reject.Query(fmt.Sprintf("invalid endpoint %q", api.OutsideAddressPrefix+text),
+		"use an IP address that is in no tier, as in outside/198.51.100.7")
 	a, err := netip.ParseAddr(text)
-	if entry, _ := t.table.Lookup(a); err != nil || entry.Type == model.RouteTier {
-		return nil, reject.Query(fmt.Sprintf("invalid endpoint %q", api.OutsideAddressPrefix+text),
-			"use an IP address that is in no tier, as in outside/198.51.100.7")
+	if err != nil {
+		return nil, invalid
 	}
-	return []host{{kind: hostOutsideSample, addr: a.Unmap().WithZone("")}}, nil
+
+	a = a.Unmap().WithZone("")
+	if entry, _ := t.table.Lookup(a); entry.Type == model.RouteTier {
+		return nil, invalid
+	}
+	return []host{{kind: hostOutsideSample, addr: a}}, nil
 }
 
 // describeFirstListener returns traffic such as "tcp/443" if an endpoint names a service, and otherwise "".

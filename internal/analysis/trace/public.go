@@ -19,8 +19,8 @@ import (
 // usually cannot tell. So traceAll calls traceFromPublicClient, which tries each way in which the guest is
 // "published": port 8080 of its floating IP, or port 80 of a load balancer that forwards to 8080.
 
-// publicEntry is a packet to a public address that NAT may turn into a packet to a guest.
-type publicEntry struct {
+// call is a packet as a client sends it. NAT may turn it into a packet to a guest.
+type call struct {
 	address netip.Addr
 	header  traffic.Packet
 }
@@ -162,7 +162,7 @@ func putPassingFirst(walks []*walk) []*walk {
 
 // listPublicEntries returns the packets that reach any of the guests with a header, through floating IPs and
 // public services. It also returns the attachments that these packets are for.
-func (t *tracer) listPublicEntries(guests []host, h traffic.Packet) (entries []publicEntry, isPublished map[string]bool) {
+func (t *tracer) listPublicEntries(guests []host, h traffic.Packet) (entries []call, isPublished map[string]bool) {
 	isPublished = map[string]bool{}
 	isListed := map[netip.Addr]bool{} // the holders of a virtual IP share its floating IP
 	canBeBackend := map[string]bool{}
@@ -172,7 +172,7 @@ func (t *tracer) listPublicEntries(guests []host, h traffic.Packet) (entries []p
 			isPublished[guest.guest.attachment] = true
 			if !isListed[address] {
 				isListed[address] = true
-				entries = append(entries, publicEntry{address, h})
+				entries = append(entries, call{address, h})
 			}
 		}
 	}
@@ -183,20 +183,26 @@ func (t *tracer) listPublicEntries(guests []host, h traffic.Packet) (entries []p
 		if isInternal || len(backends) == 0 || iputil.FamilyOf(s.Address) != h.Family {
 			continue
 		}
-		for _, listener := range s.Listeners {
-			if h.Fragment || !reach.TargetTraffic(listener).Contains(h) {
-				continue
-			}
 
-			public := h
-			public.Port = uint16(listener.Port)
-			entries = append(entries, publicEntry{s.Address, public})
-			for _, backend := range backends {
-				isPublished[backend.Name] = true
-			}
+		calls := listCallsToService(s, h)
+		entries = append(entries, calls...)
+		for _, backend := range backends {
+			isPublished[backend.Name] = isPublished[backend.Name] || len(calls) > 0
 		}
 	}
 	return entries, isPublished
+}
+
+// listCallsToService returns the packets that a service sends to its backends with a header.
+func listCallsToService(s *model.Service, h traffic.Packet) (calls []call) {
+	for _, listener := range s.Listeners {
+		if !h.Fragment && reach.TargetTraffic(listener).Contains(h) {
+			called := h
+			called.Port = uint16(listener.Port)
+			calls = append(calls, call{s.Address, called})
+		}
+	}
+	return calls
 }
 
 // listFloatingIPs returns the addresses of a family that floating IPs translate to a guest.

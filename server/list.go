@@ -74,7 +74,7 @@ func (s *Server) addResourceListRoute(routes *router) {
 		summary:     "List resources of all kinds that the caller may view",
 		description: "The items are sorted by kind, VPC and name. Use limit and continue to read them in pages.",
 		params: append(params, kindParam(), vpcParam(), queryParam("name", "filter by name", filterSchema()),
-			queryParam("search", "filter by a part of a name or address, VPC/NAME, or a CIDR that contains an address."+unstable, filterSchema()),
+			queryParam("search", "filter by a part of a name or address, VPC/NAME, or a CIDR that overlaps an address."+unstable, filterSchema()),
 			queryParam("builtins", "include built-in ACLs", boolSchema()),
 			queryParam("managers", "include the manager of each item."+unstable, boolSchema())),
 		responses: responsesWith(schemaRef("ResourceList"), http.StatusOK),

@@ -13,8 +13,10 @@ import (
 // Search selects resources by a text that a person has typed, in upper or lower case. The zero value selects all.
 //
 //	web, 10.0.1.   a part of a name, an IP address, a CIDR or a MAC address
-//	shop/web       the same, in one VPC
-//	10.0.1.0/24    the resources with an address or a CIDR in that prefix
+//	10.0.1.0/24    the resources with an address or a CIDR that overlaps that prefix
+//	shop/web       either of those, in one VPC
+//
+// Inside one VPC, the console filters by text alone, and without a request.
 type Search struct {
 	vpc    string
 	text   string
@@ -25,15 +27,19 @@ type Search struct {
 func ParseSearch(text string) Search {
 	text = strings.ToLower(strings.TrimSpace(text))
 	if prefix, err := netip.ParsePrefix(text); err == nil {
-		return Search{prefix: prefix.Masked()}
+		return Search{prefix: prefix}
 	}
 	if address, err := ParseAddress(text); err == nil {
 		return Search{text: address}
 	}
-	if vpc, name, hasVPC := strings.Cut(text, "/"); hasVPC {
-		return Search{vpc: vpc, text: name}
+
+	vpc, rest, hasVPC := strings.Cut(text, "/")
+	if !hasVPC {
+		return Search{text: text}
 	}
-	return Search{text: text}
+	search := ParseSearch(rest)
+	search.vpc = vpc
+	return search
 }
 
 // Matches reports whether the search finds a resource.
@@ -47,7 +53,7 @@ func (s Search) Matches(r *model.Resource) bool {
 
 	prefixes, mac := listSearchedAddresses(r)
 	if s.prefix.IsValid() {
-		return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Bits() >= s.prefix.Bits() && s.prefix.Contains(p.Addr()) })
+		return slices.ContainsFunc(prefixes, s.prefix.Overlaps)
 	}
 	if strings.Contains(mac, strings.ReplaceAll(s.text, "-", ":")) {
 		return true

@@ -90,6 +90,11 @@ scenario("the trace of a drop finds the call to the load balancer", "#/vpcs/shop
   await see(details(page), "Not reachable");
   await see(details(page), "via LoadBalancer api");
   await see(diagram(page), "deny: ACL app, ingress default");
+
+  await page.getByLabel("Port").fill("8080");
+  await page.keyboard.press("Enter");
+  await page.waitForURL(/traffic=8080.*afterNAT=true/);
+  await see(details(page), "via LoadBalancer api");
 });
 
 scenario("an open list of drops follows a change of the rules", "#/vpcs/shop/topology", async (page) => {
@@ -100,9 +105,14 @@ scenario("an open list of drops follows a change of the rules", "#/vpcs/shop/top
   drop = { ...balancedDrop, by: undefined, reason: "app/rule 10 (before a change)" };
   cli("acl", "rule", "add", "shop/app", "--protocol=tcp", "--ports=9200");
   await see(row(page, "app-2"), "before a change");
+});
 
-  await page.clock.install();
-  await page.getByRole("button", { name: "Pause" }).click();
+scenario("old statuses are not live", "#/vpcs/monitoring/topology", async (page) => {
+  await page.clock.install(); // before the page starts its timers
+  await page.reload();
+  await see(page.locator(".tabs"), "live");
+  await page.route("**/v1/resources?*", (route) => route.fulfill({ status: 503 }));
+  await page.waitForResponse((response) => response.status() === 503);
   await page.clock.setSystemTime(Date.now() + 60_000);
   await see(page.locator(".tabs"), "as of");
 });
@@ -152,10 +162,13 @@ scenario("a rule without hits is not called unused without grounds", "#/vpcs/sho
 
 scenario("unknown guests, unhealthy backends and failed uplinks look so", "", async (page) => {
   sbctl("chassis-add hv1 geneve 192.0.2.1 -- create Chassis_Private name=hv1 nb_cfg=1000000");
-  await see(row(page, "geneve 192.0.2.1"), "public: no-mapping"); // as soon as the VPCs next to it would change
+  await see(row(page, "geneve 192.0.2.1"), "public: no-mapping");
 
-  await patchResponses(page, "**/v1/chassis?*", ({ items }) => ({
-    items: items.map((item) => ({ ...item, conditions: [{ type: "tunnel", subject: "hv2", state: "down" }] })),
+  await patchResponses(page, "**/v1/chassis?*", ({ items: [hv1] }) => ({
+    items: [
+      { ...hv1, conditions: [{ type: "tunnel", subject: "hv2", state: "down" }] },
+      { ...hv1, name: "hv2", encaps: [], liveness: "unresponsive" },
+    ],
   }));
   await patchResponses(page, "**/v1/resources?*", ({ items }) => {
     for (const { kind, metadata, status } of items) {
@@ -166,7 +179,7 @@ scenario("unknown guests, unhealthy backends and failed uplinks look so", "", as
     return { items };
   });
   await page.reload();
-  await see(row(page, "geneve 192.0.2.1"), "tunnel to hv2: down");
+  await see(row(page, "geneve 192.0.2.1").locator(".badge.idle"), "tunnel to hv2: down");
   await see(row(page, "The online shop"), "1 of 8 attachments up");
 
   await link(page, "shop").click();
@@ -181,8 +194,8 @@ scenario(
   "a tenant's overview has only what the tenant may see",
   "",
   async (page) => {
-    await Promise.all([page.waitForResponse("**/v1/chassis?*"), page.waitForResponse("**/v1/capacity"), page.reload()]);
     await see(row(page, "monitoring"), "0 of 1 attachment up");
+    await page.waitForResponse("**/v1/vpcs"); // the first refresh comes seconds after the forbidden requests
     assert.doesNotMatch(await page.innerText("main"), /Forbidden|Chassis|Tunnel keys/);
   },
   tokens.tenant,

@@ -67,6 +67,7 @@ export const pauseAfter = (durationMs: number) => Math.min(Math.max(10 * duratio
 
 /** The duration of the latest request for each key. */
 const durations = new Map<string, number>();
+queryClient.getQueryCache().subscribe(({ type, query }) => type === "removed" && durations.delete(query.queryHash));
 
 interface ApiOptions<T> {
   enabled?: boolean;

@@ -7,27 +7,27 @@ const tickMs = 1000;
 /** The slowest regular refresh, that of connections, takes 15 seconds. */
 const maxLiveAgeMs = 25_000;
 
-/** findOldestUpdate returns when the oldest result was received that a view of a VPC shows, and that is no longer live. */
-function findOldestUpdate(vpc: string, types: string[]) {
-  const times = queryClient
+/** listUpdateTimes returns when the results were received that the page shows for a VPC. */
+function listUpdateTimes(vpc: string, types: string[]) {
+  return queryClient
     .getQueryCache()
     .findAll({ type: "active" })
     .filter(({ queryKey, state }) => types.includes(String(queryKey[0])) && queryKey[1] === vpc && state.data)
     .map(({ state }) => state.dataUpdatedAt);
-  const oldest = Math.min(...times);
-  return Date.now() - oldest > maxLiveAgeMs ? oldest : undefined;
 }
 
 /**
- * Freshness is the badge "live". It shows the time of the data instead if a request is repeated too rarely for that,
- * for example because it is slow or paused. types has the first elements of the keys of the requests.
+ * Freshness is the badge "live". It shows the time of the oldest data instead if a request is slow, fails or is paused.
+ * types has the first elements of the keys of the requests.
  */
-export function Freshness({ vpc, types }: { vpc: string; types: string[] }) {
-  const [oldest, setOldest] = useState<number>();
+export function Freshness({ vpc, types, statusTime }: { vpc: string; types: string[]; statusTime?: number }) {
+  const [now, setNow] = useState(Date.now);
   useEffect(() => {
-    const timer = setInterval(() => setOldest(findOldestUpdate(vpc, types)), tickMs);
+    const timer = setInterval(() => setNow(Date.now()), tickMs);
     return () => clearInterval(timer);
-  }, [vpc, types.join()]);
-  if (!oldest) return <Badge tone="good" label="live" />;
-  return <Badge tone="idle" label={`as of ${formatRecentTime(new Date(oldest).toISOString())}`} />;
+  }, []);
+
+  const oldest = Math.min(statusTime ?? now, ...listUpdateTimes(vpc, types));
+  if (now - oldest <= maxLiveAgeMs) return <Badge tone="good" label="live" />;
+  return <Badge tone="idle" label={`as of ${formatRecentTime(oldest)}`} />;
 }

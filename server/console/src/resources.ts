@@ -92,7 +92,7 @@ export function endpointOf(r: Resource | undefined) {
 }
 
 /** canonicalIPv6 returns the RFC 5952 form of an IPv6 address, in which the server sends addresses. */
-export function canonicalIPv6(text: string) {
+function canonicalIPv6(text: string) {
   const url = `http://[${text}]`;
   return URL.canParse(url) ? new URL(url).hostname.slice(1, -1) : text;
 }

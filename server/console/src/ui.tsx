@@ -9,10 +9,10 @@ export const formatNumber = (n: number) => n.toLocaleString("en", { notation: n 
 
 export const plural = (n: number, noun: string) => `${formatNumber(n)} ${noun}${n === 1 ? "" : "s"}`;
 
-export const formatTime = (time: string) => new Date(time).toLocaleString();
+export const formatTime = (time: string | number) => new Date(time).toLocaleString();
 
 /** formatRecentTime is like formatTime, but omits today's date. */
-export function formatRecentTime(time: string) {
+export function formatRecentTime(time: string | number) {
   const isToday = new Date(time).toDateString() === new Date().toDateString();
   return isToday ? new Date(time).toLocaleTimeString() : formatTime(time);
 }
@@ -92,9 +92,10 @@ export function PermittedSection<T>({ title, ...props }: { title: string } & Com
 
 /** useMore limits a list to pageSize items. It also returns a button that shows more. */
 export function useMore<T>(items: T[], pageSize: number): [T[], ReactNode] {
-  const [limit, setLimit] = useState(pageSize);
+  const [pages, setPages] = useState(1);
+  const limit = pages * pageSize;
   const button = items.length > limit && (
-    <button className="more" onClick={() => setLimit(limit + pageSize)}>
+    <button className="more" onClick={() => setPages(pages + 1)}>
       Show more ({formatNumber(items.length - limit)} remaining)
     </button>
   );

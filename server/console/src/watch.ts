@@ -18,6 +18,8 @@ const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 export interface WatchState {
   /** The latest complete snapshot. It is kept while the watch reconnects. */
   inventory?: Inventory;
+  /** When the statuses were last read. */
+  statusTime?: number;
   /** Why the watch is not connected. */
   error?: Error;
 }
@@ -60,6 +62,8 @@ class Watcher {
   private isFirstReadDone = false;
   /** The resources that have changed since the latest read of the statuses began. */
   private changed = new Set<string>();
+  private changeCount = 0;
+  private statusTime = Date.now();
   private renderTimer?: number;
   private error?: Error;
 
@@ -79,22 +83,35 @@ class Watcher {
     }
   }
 
-  /** poll reads the statuses after changes and at an interval. It also reloads the VPC's other data. */
-  async poll() {
+  /** poll reads the statuses, and reloads the VPC's other data. A slow analysis must not delay the statuses. */
+  poll() {
+    void this.repeat(() => this.readStatuses());
+    void this.repeat((hasChanged) => (hasChanged ? this.reloadQueries() : this.refreshQueries()));
+  }
+
+  /** repeat runs a task after changes and at an interval. */
+  private async repeat(task: (hasChanged: boolean) => Promise<void>) {
     let due = 0;
+    let seenChanges = 0;
     while (!this.signal.aborted) {
       const start = Date.now();
-      if (this.resources && !this.error && (this.changed.size > 0 || start >= due)) {
-        const reload = this.changed.size > 0 ? this.reloadQueries() : this.refreshQueries();
-        this.changed.clear();
-        await Promise.allSettled([this.readStatuses(), reload]);
-        // A large VPC must not keep the server busy. The limit is for timeouts and suspended computers.
+      const hasChanged = this.changeCount > seenChanges;
+      if (this.resources && !this.error && (hasChanged || start >= due)) {
+        seenChanges = this.changeCount;
+        await task(hasChanged).catch(() => {}); // the data then ages, and the badge says so
+
+        // A large VPC must not keep the server busy, but a change must not wait for minutes.
         const duration = Date.now() - start;
         due = Date.now() + pauseAfter(duration);
         await sleep(Math.min(10 * duration, maxPauseMs));
       }
       await sleep(this.isFirstReadDone ? pollTickMs : renderDelayMs);
     }
+  }
+
+  private noteChange(key: string) {
+    this.changed.add(key);
+    this.changeCount++;
   }
 
   private async reloadQueries() {
@@ -112,6 +129,7 @@ class Watcher {
   }
 
   private async readStatuses() {
+    this.changed.clear();
     try {
       const { items } = await unwrap(
         client.GET("/v1/resources", { params: { query: { vpc: this.vpc } }, signal: withTimeout(this.signal) }),
@@ -119,6 +137,7 @@ class Watcher {
       for (const r of items) {
         if ("status" in r && !this.changed.has(keyOf(r))) this.statuses.set(keyOf(r), r.status);
       }
+      this.statusTime = Date.now();
     } finally {
       this.isFirstReadDone = true;
       this.publish();
@@ -129,7 +148,7 @@ class Watcher {
     if (event.type === "reset") {
       this.incoming = new Map();
     } else if (event.type === "synced") {
-      if (this.resources) this.changed.add(`VPC/${this.vpc}`); // events may have been missed
+      if (this.resources) this.noteChange(`VPC/${this.vpc}`); // events may have been missed
       this.resources = this.incoming;
       this.incoming = this.error = undefined;
       for (const key of this.statuses.keys()) this.preferStream(key);
@@ -140,7 +159,7 @@ class Watcher {
       else resources?.set(key, event.object);
       if (event.type === "deleted") this.statuses.delete(key);
       else if ("status" in event.object) this.preferStream(key);
-      if (!this.incoming) this.changed.add(key);
+      if (!this.incoming) this.noteChange(key);
     }
     if (!this.incoming) this.publish();
   }
@@ -160,7 +179,7 @@ class Watcher {
         this.statuses.has(key) ? ({ ...r, status: this.statuses.get(key) } as Resource) : r;
       const resources = this.isFirstReadDone ? this.resources : undefined;
       const inventory = resources && new Inventory(this.vpc, Array.from(resources, withStatus));
-      this.onChange({ inventory, error: this.error });
+      this.onChange({ inventory, error: this.error, statusTime: this.statusTime });
     }, renderDelayMs);
   }
 }
@@ -181,7 +200,7 @@ export function useWatch(vpc: string) {
       setState((previous) => ({ ...next, inventory: next.inventory ?? previous.inventory })),
     );
     void watcher.watch();
-    void watcher.poll();
+    watcher.poll();
     void queryClient.invalidateQueries({ queryKey: ["vpc", vpc] }, { cancelRefetch: false });
     return () => stop.abort();
   }, [vpc, hidden]);

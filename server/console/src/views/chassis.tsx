@@ -5,12 +5,11 @@ import { lacksAgent, livenessTones, pathTones, type Health } from "../health";
 import { useRoute, useTitle } from "../route";
 import { Await, Badge, Diagnostics, Empty, formatNumber, formatTime, PermittedSection, Table } from "../ui";
 
-const live = { refresh: true };
 const maxGuests = 1000;
 
 function useChassis() {
   const params = { query: { probe: false } }; // a probe can make ovn-northd recompute everything
-  return useApi(["chassis"], (signal) => client.GET("/v1/chassis", { params, signal }), live);
+  return useApi(["chassis"], (signal) => client.GET("/v1/chassis", { params, signal }), { refresh: true });
 }
 
 /** describeUplink returns a badge for the state of an uplink, and another if the chassis is drained. */
@@ -27,6 +26,13 @@ function describeUplink(uplink: Schemas["UplinkStatus"]): Health[] {
 /** A badge names at most this many subjects. */
 const maxSubjects = 3;
 
+/** nameCondition returns a text such as "conntrack" or "tunnel to hv2". */
+function nameCondition(type: string, subjects: string[]) {
+  if (subjects.length === 0) return type;
+  const names = subjects.length > maxSubjects ? [...subjects.slice(0, maxSubjects), "..."] : subjects;
+  return `${type} ${type === "tunnel" ? "to" : "of"} ${names.join(", ")}`;
+}
+
 /**
  * describeConditions returns a badge for each type of condition, with its worst state and the subjects that have it.
  * A tunnel to a chassis that has failed is no problem of this end.
@@ -39,8 +45,7 @@ function describeConditions(conditions: Schemas["Condition"][], all: Schemas["Ch
     const worst = ofType.filter((c) => c.state === state);
     const subjects = state === "up" ? [] : worst.flatMap((c) => c.subject ?? []);
 
-    const named = subjects.slice(0, maxSubjects).join(", ") + (subjects.length > maxSubjects ? ", ..." : "");
-    const label = named ? `${type} ${type === "tunnel" ? "to" : "of"} ${named}: ${state}` : `${type}: ${state}`;
+    const label = `${nameCondition(type, subjects)}: ${state}`;
     const isOtherEnd = type === "tunnel" && subjects.length > 0 && subjects.every(hasFailed);
     return { tone: isOtherEnd ? "idle" : pathTones[state], label, reason: worst[0]?.message };
   });
@@ -145,7 +150,9 @@ function State({ name }: { name: string }) {
 /** Guests lists the attachments that are bound to a chassis, request it, or migrate to it. */
 function Guests({ chassis }: { chassis: string }) {
   const params = { query: { chassis, limit: maxGuests } };
-  const query = useApi(["guests", chassis], (signal) => client.GET("/v1/attachments", { params, signal }), live);
+  const query = useApi(["guests", chassis], (signal) => client.GET("/v1/attachments", { params, signal }), {
+    refresh: true,
+  });
   return (
     <Await query={query}>
       {(list) => (
@@ -162,7 +169,7 @@ function Guests({ chassis }: { chassis: string }) {
 
 /** Gateways lists the gateways that are active on a chassis. */
 function Gateways({ chassis }: { chassis: string }) {
-  const query = useApi(["gateways"], (signal) => client.GET("/v1/gateways", { signal }), live);
+  const query = useApi(["gateways"], (signal) => client.GET("/v1/gateways", { signal }), { refresh: true });
   return (
     <Await query={query}>
       {({ items }) => <ResourceTables resources={items.filter((r) => r.status.activeChassis === chassis)} showVPC />}

@@ -42,9 +42,7 @@ function extendFeed(feed: Feed | undefined, list: DropList): Feed {
  * useFeed polls for the packets after the previous response. Other filters start a new feed.
  * So does a change of the rules, after which the server names other rules for the same packets.
  */
-function useFeed(inventory: Inventory, filters: Query, isPaused: boolean) {
-  const { vpc } = inventory;
-  const rules = useMemo(() => summarizeRules(inventory), [inventory]);
+function useFeed(vpc: string, filters: Query, rules: string, isPaused: boolean) {
   const queryKey = ["drops", vpc, filters, rules];
   return useQuery({
     queryKey,
@@ -64,11 +62,14 @@ export function DropsView({ inventory }: { inventory: Inventory }) {
   const { vpc } = inventory;
   const { attachment, tier, direction, address, protocol, port } = useRoute().params;
   const filters = { attachment, tier, direction, address, protocol, port } as Query; // the server validates them
-  const [isPaused, setPaused] = useState(false);
-  const { data: feed, error } = useFeed(inventory, filters, isPaused);
+  const rules = useMemo(() => summarizeRules(inventory), [inventory]);
+  const [rulesAtPause, setRulesAtPause] = useState<string>();
+  const isPaused = rulesAtPause !== undefined;
+  const hasOldRules = isPaused && rulesAtPause !== rules;
+  const { data: feed, error } = useFeed(vpc, filters, rulesAtPause ?? rules, isPaused);
   const togglePause = () => {
     if (feed) void queryClient.cancelQueries({ queryKey: ["drops", vpc] }); // a late response would move the rows
-    setPaused(!isPaused);
+    setRulesAtPause(isPaused ? undefined : rules);
   };
   const isFiltered = Object.values(filters).some(Boolean);
   return (
@@ -106,7 +107,7 @@ export function DropsView({ inventory }: { inventory: Inventory }) {
             empty={isFiltered ? "No reported packet matches the filters." : "No denied packets have been reported."}
           >
             {feed.items.map((drop) => (
-              <DropRow key={drop.id} inventory={inventory} drop={drop} />
+              <DropRow key={drop.id} inventory={inventory} drop={hasOldRules ? withoutLinks(drop) : drop} />
             ))}
           </Table>
           {feed.since && (
@@ -167,6 +168,10 @@ function Notices({ vpc, feed }: { vpc: string; feed: Feed }) {
     </>
   );
 }
+
+/** withoutLinks returns a packet without its rules, because their numbers may belong to other rules by now. */
+const withoutLinks = (drop: Drop): Drop =>
+  drop.by ? { ...drop, by: undefined, reason: `${drop.reason} (before a change)` } : drop;
 
 function formatSocket(address: string, port: number | undefined) {
   if (port === undefined) return address;

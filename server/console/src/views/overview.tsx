@@ -19,14 +19,13 @@ import {
 import { ChassisTable } from "./chassis";
 import { useHistory } from "./history";
 
-const live = { refresh: true };
-/** With more VPCs, the page relies on the server's periodic drift check instead of checking each VPC. */
+/** With more VPCs, the page checks only those in which the server's periodic check has found drift. */
 const maxDriftChecks = 10;
 
 export function OverviewView() {
   useTitle("Overview");
   const { q = "" } = useRoute().params;
-  const vpcs = useApi(["vpcs"], (signal) => client.GET("/v1/vpcs", { signal }), live);
+  const vpcs = useApi(["vpcs"], (signal) => client.GET("/v1/vpcs", { signal }), { refresh: true });
   const drift = useDriftSummary();
   const noVPCs = (
     <>
@@ -84,9 +83,9 @@ function VPCRow({
   const query = useApi(
     ["resources", vpc],
     (signal) => client.GET("/v1/resources", { params: { query: { vpc } }, signal }),
-    live,
+    { refresh: true },
   );
-  const { isOverdue } = useHistory(vpc, live);
+  const { isOverdue } = useHistory(vpc, { refresh: true });
   const resources = query.error ? undefined : query.data?.items;
   const prefixes = resources?.flatMap((r) =>
     r.kind === "Tier" ? r.status.prefixes.map((p) => ({ ...p, tier: r.metadata.name })) : [],
@@ -207,7 +206,7 @@ function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas[
 }
 
 function ExternalAddresses() {
-  const query = useApi(["networks"], (signal) => client.GET("/v1/externalnetworks", { signal }), live);
+  const query = useApi(["networks"], (signal) => client.GET("/v1/externalnetworks", { signal }), { refresh: true });
   return (
     <PermittedSection title="External addresses" query={query}>
       {({ items }) => (
@@ -229,7 +228,7 @@ function ExternalAddresses() {
 }
 
 function TunnelKeys() {
-  const query = useApi(["capacity"], (signal) => client.GET("/v1/capacity", { signal }), live);
+  const query = useApi(["capacity"], (signal) => client.GET("/v1/capacity", { signal }), { refresh: true });
   return (
     <PermittedSection title="Tunnel keys" query={query}>
       {({ datapaths }) => (

@@ -7,7 +7,7 @@ import { replaceParams, useRoute, useTitle } from "../route";
 import { Decisions } from "../rules";
 import { getPlanText, savePlanText } from "../session";
 import { formatTraffic } from "../traffic";
-import { Await, Badge, Empty, formatDiagnostic, Notes, plural, Table, useMore } from "../ui";
+import { Await, Badge, Empty, formatDiagnostic, formatTime, Notes, plural, Table, useMore } from "../ui";
 
 const placeholder = `apiVersion: ovn-vpc/v1
 kind: VPC
@@ -93,7 +93,7 @@ export function PlanView() {
         {!submitted && (
           <Empty>Paste YAML and press Ctrl+Enter. Nothing is written; make the change with ovn-vpc apply.</Empty>
         )}
-        {previewedAt > 0 && <p className="muted">Previewed at {new Date(previewedAt).toLocaleString()}.</p>}
+        {previewedAt > 0 && <p className="muted">Previewed at {formatTime(previewedAt)}.</p>}
         {submitted && !isCurrent && <p className="note">The text has changed since this preview.</p>}
         <LineDiagnostics diagnostics={diagnostics} onSelect={selectLine} />
         {submitted && !errors?.length && <Await query={query}>{(plan) => <Plan plan={plan} />}</Await>}

@@ -112,6 +112,11 @@ export function TraceView({ inventory }: { inventory: Inventory }) {
             onChange={(event) => setPort(event.target.value)}
             placeholder="443 or udp/53; optional"
           />
+          {afterNAT && (
+            <label className="option">
+              <input type="checkbox" name="afterNAT" value="true" defaultChecked /> The addresses are those after NAT
+            </label>
+          )}
           <button className="primary">Trace</button>
         </form>
         {isComplete ? (

@@ -31,7 +31,7 @@ export const NotFound = ({ children }: { children: string }) => (
 );
 
 export function VPCView({ vpc, path }: { vpc: string; path: string }) {
-  const { inventory, error } = useWatch(vpc);
+  const { inventory, error, statusTime } = useWatch(vpc);
   const ready = useReady(); // the watch stays open while the database is unavailable
   const driftCount = useDriftCount(vpc, inventory);
   const current = tabs.find((tab) => tab.path === path);
@@ -60,7 +60,7 @@ export function VPCView({ vpc, path }: { vpc: string; path: string }) {
             (error || ready.error ? (
               <Badge tone="bad" label="disconnected" />
             ) : (
-              <Freshness vpc={vpc} types={shownTypes} />
+              <Freshness vpc={vpc} types={shownTypes} statusTime={statusTime} />
             ))}
         </span>
       </div>

@@ -41,6 +41,9 @@ type Allocator struct {
 	Previous func(ID) *Resource
 	// Former returns the values that a resource, or an earlier one with its name, has released. The latest come first.
 	Former func(ID) []HeldValue
+	// FormerOfKind is like Former for all resources of a kind in a VPC. It starts with the stored values of those
+	// that the operation changes or deletes.
+	FormerOfKind func(vpc string, kind Kind) []HeldValue
 	// Released maps the recently released addresses of a tier or an external network to the Unix time of the release.
 	Released func(within ID) map[string]int64
 	// Held optionally lists the stored claims of each holder, as strings that end with Claim.Key. A
@@ -121,7 +124,15 @@ func (a *Allocator) recoverAddress(r *Resource, q addressRequest) (netip.Addr, b
 		}
 	}
 
-	addr := a.findFormerAddress(r, q.isInPools, q.role, roleShared)
+	// The source of probes belongs to the tier, whichever load balancer has used it last. Suppose that "www" is
+	// renamed to "web". ovn-controller 25.03.0 would keep probing from the source of "www". If "web" had another
+	// source, nothing would answer ARP for the old one, and all backends would become unhealthy.
+	former := a.Former(r.ID())
+	if q.role == roleProbe {
+		former = a.FormerOfKind(r.Scope(), r.Kind)
+	}
+
+	addr := findFormerAddress(former, q.isInPools, q.role, roleShared)
 	return addr, addr.IsValid() && !q.taken(addr)
 }
 

@@ -63,12 +63,12 @@ func (g *Graph) HeldValues(r *Resource) (values []HeldValue) {
 	return values
 }
 
-// findFormerAddress returns the last address that r has released among those that fit, or an invalid address.
+// findFormerAddress returns the first of the former values that has one of the roles and fits, or an invalid address.
 //
 // Earlier addresses are no alternative if that one is taken. No running guest has them, and they may be the last
 // addresses of other resources.
-func (a *Allocator) findFormerAddress(r *Resource, fits func(netip.Addr) bool, roles ...valueRole) netip.Addr {
-	for _, value := range a.Former(r.ID()) {
+func findFormerAddress(former []HeldValue, fits func(netip.Addr) bool, roles ...valueRole) netip.Addr {
+	for _, value := range former {
 		addr, err := netip.ParseAddr(value.Address)
 		if err == nil && slices.Contains(roles, value.role) && fits(addr) {
 			return addr

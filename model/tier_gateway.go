@@ -118,7 +118,7 @@ func (s *TierSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag.Diagn
 		if old != nil && old.Spec.(*TierSpec).findGateway(subnet).IsValid() {
 			return netip.Addr{} // KeepGateways has decided
 		}
-		former := a.findFormerAddress(r, subnet.Contains, roleOwn)
+		former := findFormerAddress(a.Former(r.ID()), subnet.Contains, roleOwn)
 		if a.isTaken(r, addressClaim(r.ID(), former)) {
 			return netip.Addr{}
 		}

@@ -150,14 +150,15 @@ func TestNewProbeSourceIsADisruption(t *testing.T) {
 	requireDisruptions(t, f.plan(checked("first", "a", "10.0.1.91")).Diagnostics, warning)
 	requireDisruptions(t, f.plan(checked("first", "b", "10.0.1.91")).Diagnostics)
 
-	// A new name for the load balancer is harmless only with the old source.
-	rename := func(source string) diag.Diagnostics {
-		result, err := f.dryRun().Apply(f.ctx, load(shop+running+checked("second", "a", source)), true, api.WaitNone)
+	// A new name for the load balancer is harmless, unless the file names another source.
+	rename := func(balancer string) diag.Diagnostics {
+		result, err := f.dryRun().Apply(f.ctx, load(shop+running+balancer), true, api.WaitNone)
 		require.NoError(t, err)
 		return result.Diagnostics
 	}
-	requireDisruptions(t, rename("10.0.1.90"))
-	requireDisruptions(t, rename("10.0.1.91"), warning)
+	requireDisruptions(t, rename(internalBalancer("second", "app", "backends: [a], healthCheck: {}")))
+	requireDisruptions(t, rename(checked("second", "a", "10.0.1.90")))
+	requireDisruptions(t, rename(checked("second", "a", "10.0.1.91")), warning)
 }
 
 // databaseWithSchema claims to have another version of the northbound schema.

@@ -112,6 +112,82 @@ func TestRevertRestoresAllocatedValues(t *testing.T) {
 	}
 }
 
+// ovn-controller 25.03.0 keeps probing a backend from the first source that it has seen.
+func TestTierKeepsItsProbeSourceWhenLoadBalancersAreReplaced(t *testing.T) {
+	t.Parallel()
+	base := dualStackVPC + tier("web", "10.0.0.0/24, fd00::/64") + tier("db", "10.0.2.0/24") + attachment("a", "web") + attachment("c", "db")
+	probing := func(name, address, backends string) string {
+		return internalBalancer(name, "db", "address: "+address, "backends: ["+backends+"]", "healthCheck: {}")
+	}
+	old := probing("old", "10.0.2.50", "a, c")
+	renamed := probing("new", "10.0.2.50", "a, c")
+	const unchecked = "address: 10.0.2.50, backends: [a, c]"
+	const fixedSource = "backends: [a], healthCheck: {sources: [{tier: web, address: 10.0.0.99}]}"
+	const ipv6 = `address: "fd00::50", backends: [a], healthCheck: {}`
+
+	// Each case prunes with its files in turn. "new" must end with the sources that "old" had last.
+	for name, steps := range map[string][]string{
+		"renamed":            {base + old, base + renamed},
+		"deleted first":      {base + old, base, base + renamed},
+		"created first":      {base + old, base + old + probing("new", "10.0.2.51", "a, c"), base + renamed},
+		"health check moves": {base + old, base + internalBalancer("old", "db", unchecked) + probing("new", "10.0.2.51", "a, c")},
+		"health check later": {base + old, base + internalBalancer("new", "db", unchecked), base + renamed},
+		"backend later":      {base + old, base + probing("new", "10.0.2.50", "c"), base + renamed},
+		"IPv6":               {base + old + internalBalancer("old6", "web", ipv6), base, base + renamed + internalBalancer("new6", "web", ipv6)},
+		"earlier name": {base + probing("new", "10.0.2.50", "a"), base + internalBalancer("old", "db", fixedSource), base,
+			base + probing("new", "10.0.2.50", "a")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, "")
+			f.stepClock()
+
+			var want []string
+			for _, files := range steps {
+				f.prune(files)
+				if sources := f.probeSources("old"); len(sources) > 0 {
+					want = sources
+				}
+			}
+			require.NotEmpty(t, want)
+			require.ElementsMatch(t, want, f.probeSources("new"))
+			f.requireConsistent()
+		})
+	}
+
+	// The OpenTofu provider replaces a resource with these two requests.
+	t.Run("delete and put", func(t *testing.T) {
+		t.Parallel()
+		f := newFixture(t, base+old)
+		want := f.probeSources("old")
+		f.delete("LoadBalancer old")
+		require.NoError(t, errorOf(f.Edit(f.ctx, put(renamed))))
+		require.ElementsMatch(t, want, f.probeSources("new"))
+	})
+
+	t.Run("source is taken", func(t *testing.T) {
+		t.Parallel()
+		f := newFixture(t, base+internalBalancer("old", "db", fixedSource))
+		f.prune(base + attachment("b", "web", "addresses: [10.0.0.99]") + renamed)
+		require.NotContains(t, f.probeSources("new"), "10.0.0.99")
+		f.requireConsistent()
+	})
+}
+
+// probeSources returns the sources of the load balancers whose names start with a prefix.
+func (f *fixture) probeSources(prefix string) (addresses []string) {
+	for _, r := range f.export() {
+		spec, isBalancer := r.Spec.(*model.LoadBalancerSpec)
+		if !isBalancer || spec.HealthCheck == nil || !strings.HasPrefix(r.Metadata.Name, prefix) {
+			continue
+		}
+		for _, source := range spec.HealthCheck.Sources {
+			addresses = append(addresses, source.Address.String())
+		}
+	}
+	return addresses
+}
+
 func TestNewResourcesLeaveAddressesToThoseThatReturn(t *testing.T) {
 	t.Parallel()
 	network := shopWith("") + tier("web", "10.0.0.0/28") // 13 addresses

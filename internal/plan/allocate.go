@@ -20,11 +20,12 @@ func (p *planner) allocateValues(ctx context.Context) error {
 	}
 
 	allocator := model.Allocator{
-		Previous: p.snap.Graph.Get,
-		Former:   p.snap.Former,
-		Released: p.indexReleased(puts),
-		Held:     p.snap.ClaimRows(),
-		Salt:     p.request.Salt,
+		Previous:     p.snap.Graph.Get,
+		Former:       p.snap.Former,
+		FormerOfKind: p.listFormerOfKind,
+		Released:     p.indexReleased(puts),
+		Held:         p.snap.ClaimRows(),
+		Salt:         p.request.Salt,
 	}
 	spansVPCs := countVPCs(p.sortedScopes()) > 1
 	done := 0
@@ -52,6 +53,16 @@ func (p *planner) allocateValues(ctx context.Context) error {
 		p.inputs = append(p.inputs, p.changes[m.ID].after)
 	}
 	return nil
+}
+
+// listFormerOfKind implements model.Allocator.FormerOfKind. The snapshot does not know yet what this plan releases.
+func (p *planner) listFormerOfKind(vpc string, kind model.Kind) (values []model.HeldValue) {
+	for _, c := range p.scopes[vpc].affected {
+		if c.id.Kind == kind {
+			values = append(values, p.snap.Graph.HeldValues(c.before)...)
+		}
+	}
+	return append(values, p.snap.FormerOfKind(vpc, kind)...)
 }
 
 // updateState returns a written resource with its next model.State.

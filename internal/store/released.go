@@ -133,6 +133,24 @@ func (s *Snapshot) Former(id model.ID) []model.HeldValue {
 	return parseRelease(s.entry(markerKey(findListOwner(id))).field(holderField(id))).values
 }
 
+// FormerOfKind returns the values that the resources of a kind have released in a VPC. The latest come first.
+func (s *Snapshot) FormerOfKind(vpc string, kind model.Kind) (values []model.HeldValue) {
+	releases := listReleases(s.entry(markerKey(model.VPCID(vpc))))
+	for _, name := range sortNewestFirst(releases) {
+		if strings.HasPrefix(name, holderField(model.ID{Kind: kind})) {
+			values = append(values, releases[name].values...)
+		}
+	}
+	return values
+}
+
+// sortNewestFirst returns the names of the releases by time. Those of the same second are in alphabetical order.
+func sortNewestFirst(releases map[string]release) []string {
+	return slices.SortedFunc(maps.Keys(releases), func(x, y string) int {
+		return cmp.Or(cmp.Compare(releases[y].time, releases[x].time), cmp.Compare(x, y))
+	})
+}
+
 // ExpectRevert announces that the batch applies files. Somebody may revert those days later, so the addresses that
 // the batch releases are remembered for longer.
 func (b *Batch) ExpectRevert() { b.expectsRevert = true }
@@ -230,7 +248,7 @@ func (b *Batch) deleteListField(owner model.ID, name string) {
 // other, so a change never forgets what it has released itself.
 func (b *Batch) trimList(owner model.ID) {
 	releases := listReleases(b.currentEntry(markerKey(owner)))
-	newestFirst := slices.SortedFunc(maps.Keys(releases), func(x, y string) int { return cmp.Compare(releases[y].time, releases[x].time) })
+	newestFirst := sortNewestFirst(releases)
 	size := b.graph.Count(owner, model.IndexAll)
 
 	kept := 0

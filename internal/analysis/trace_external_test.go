@@ -111,6 +111,27 @@ func TestTraceFollowsNAT(t *testing.T) {
 	require.ErrorContains(t, err, `"external.public/localnet" is missing`)
 }
 
+func TestRowsForFragmentedRepliesForwardNothing(t *testing.T) {
+	f := newFixture(t)
+	f.apply(natTraceSpec + document("PortForward", "v", "vpn", "protocol: udp, ports: [51820], attachment: a1"))
+	a := f.Analyzer()
+
+	for _, traffic := range []string{"tcp/80", "udp/7", "udp fragments"} {
+		r, err := a.Trace(f.ctx, api.TraceQuery{VPC: "v", From: "192.0.2.7", To: "203.0.113.10", Traffic: traffic})
+		require.NoError(t, err)
+		require.Len(t, r.Paths, 1)
+		require.Nil(t, r.Paths[0].Target, traffic)
+		require.False(t, r.Paths[0].Passes, traffic)
+	}
+
+	row := translate.RowUUID(a.Owner, nbdb.NATTable, "portforward/v/vpn/reassembly/out/a1")
+	found, err := a.Explain(f.ctx, "v", row, nil)
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	require.Equal(t, "PortForward v/vpn", found[0].Resource)
+	require.Equal(t, "reassembles the fragmented UDP replies of 10.0.1.11", found[0].Description)
+}
+
 func TestTraceCoversEveryHolderOfAFloatingIP(t *testing.T) {
 	set := loadSpec(t, natTraceSpec+document("SecurityGroup", "v", "ssh", "rules: [{protocol: tcp, ports: [22]}]")+
 		document("Attachment", "v", "a3", "tier: a, addresses: [10.0.1.13], securityGroups: [ssh]")+

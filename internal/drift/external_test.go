@@ -22,6 +22,7 @@ var externalResources = map[string]string{
 	"Gateway v/corp":       `network: corp, type: private, snat: true, routes: [{destination: 172.16.0.0/16}]`,
 	"FloatingIP v/f":       `attachment: w`,
 	"PortForward v/p":      `ports: [22], attachment: w`,
+	"PortForward v/dns":    `protocol: udp, ports: [53], attachment: w`,
 	"LoadBalancer v/b":     `scheme: public, listeners: [{port: 80}], backends: [w], healthCheck: {}`,
 	"Gateway other/g":      `network: net`,
 	"LoadBalancer other/b": `scheme: internal, tier: web, listeners: [{port: 80}]`,
@@ -61,6 +62,28 @@ func TestRepairRestoresTheExternalSwitch(t *testing.T) {
 		"clear Logical_Switch external.net external_ids", "add Logical_Switch external.corp ports <gateway/other/g/switch-port>",
 	} {
 		f.nbctl(command)
+		f.True(f.repair(), command)
+		f.Equal(good, f.dumpOVN(), command)
+	}
+}
+
+// Only an empty address set keeps these NAT rows from forwarding every port of the gateway's address.
+func TestRepairRestoresTheRowsForFragmentedReplies(t *testing.T) {
+	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	good := f.dumpOVN()
+
+	const set, nat = "<portforward/v/dns/reassembly/g>", "<portforward/v/dns/reassembly/g/w>"
+	for _, command := range []string{
+		"add Address_Set " + set + " addresses 192.0.2.7",
+		"clear NAT " + nat + " allowed_ext_ips",
+		"lr-nat-del v dnat",
+		"clear NAT " + nat + " allowed_ext_ips -- destroy Address_Set " + set,
+	} {
+		f.nbctl(command)
+		found, err := f.TrafficDrift(f.ctx, []string{"v"})
+		f.NoError(err)
+		f.NotEmpty(found["v"], command)
+
 		f.True(f.repair(), command)
 		f.Equal(good, f.dumpOVN(), command)
 	}

@@ -36,6 +36,7 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		oneRule  = "rules: [{number: 20, protocol: tcp, ports: [80]}]"
 		twoRules = "rules: [{number: 10, protocol: tcp, ports: [%d]}, {number: 20, protocol: tcp, ports: [80]}]"
 		balance  = "scheme: public, listeners: [{port: 443}], backends: [%s]"
+		udp      = "scheme: public, listeners: [{protocol: udp, port: 53}], backends: [%s]"
 		checked  = "scheme: internal, tier: web, listeners: [{port: 443}], healthCheck: {}, backends: [%s]"
 	)
 	apply := func(kind, name, spec string, args ...any) func() {
@@ -59,6 +60,7 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 
 	f.Apply(CloudNetworkSpec + CloudSpecs(0, 1) +
 		buildSpec(VPC, "Attachment", "appliance", "tier: db, allowedAddresses: [172.16.0.0/24]") +
+		buildSpec(VPC, "LoadBalancer", "dns", fmt.Sprintf(udp, "vm-3")) +
 		buildSpec(VPC, "LoadBalancer", "checked", fmt.Sprintf(checked, "vm-9")))
 	apply("ACL", "db", oneRule)()
 	f.Apply(strings.Replace(CloudSpecs(1, 2), "spec: {cidrs:", "spec: {dns: {enabled: true}, cidrs:", 1))
@@ -77,6 +79,8 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		{"delete a floating IP", since2603, remove("floatingip", "vpc-0/new")},
 		{"add a backend", since2503, apply("LoadBalancer", "www", balance, "vm-3, vm-6, new")},
 		{"remove a backend", since2503, apply("LoadBalancer", "www", balance, "vm-3, vm-6")},
+		{"add a UDP backend", since2503, apply("LoadBalancer", "dns", udp, "vm-3, new")},
+		{"remove a UDP backend", since2503, apply("LoadBalancer", "dns", udp, "vm-3")},
 		{"detach", since2503, detach},
 		{"attach with DNS", since2503, func() { f.Apply(buildSpec("vpc-1", "Attachment", "new", "tier: web")) }},
 		{"detach with DNS", since2503, remove("attachment", "vpc-1/new")},

@@ -73,7 +73,10 @@ func TestUpgradeKeepsNetworksAndHistory(t *testing.T) {
 			continue
 		}
 		numTested++
-		t.Run(filepath.Base(fixture), func(t *testing.T) { testUpgrade(t, binary, fixture) })
+		t.Run(filepath.Base(fixture), func(t *testing.T) {
+			testUpgrade(t, binary, fixture)
+			t.Run("WritesWorkBeforeTheRepair", func(t *testing.T) { testWritesBeforeRepair(t, binary, fixture) })
+		})
 	}
 	require.NotZero(t, numTested)
 }
@@ -160,6 +163,23 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 		assert.Contains(t, pruned, "cli Attachment applied\n", "the files of the old version still count")
 		assert.NotContains(t, pruned, "server Attachment put\n", "no file has listed this resource")
 	})
+}
+
+// testWritesBeforeRepair makes changes whose rows refer to rows that the earlier version has not written.
+func testWritesBeforeRepair(t *testing.T, binary, fixture string) {
+	ovn := newInstallation(t, binary)
+	ovn.restore(t, filepath.Join(fixture, "nb.db.gz"))
+
+	for _, command := range []string{
+		// The UDP services lack the address set of their NAT rows.
+		"patch attachment agency/server-1 --set addresses=10.110.1.99",
+		"delete attachment allocated/app-2",
+	} {
+		ovn.run(t, "ovn-vpc "+command)
+	}
+
+	ovn.run(t, "ovn-vpc drift --repair --wait sb")
+	ovn.run(t, "ovn-vpc drift --exit-code")
 }
 
 // installation is a sandbox with the new version of ovn-vpc.

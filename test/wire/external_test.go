@@ -72,6 +72,8 @@ func TestExternal(t *testing.T) {
 		{"DistributedRoutingPath", w.testDistributedRoutingPath},
 		{"PortForwardConnections", runAtFullLevel(w.testPortForwardConnections)},
 		{"UDPServiceSendsFirst", runAtFullLevel(w.testUDPServiceSendsFirst)},
+		{"FragmentedReplies", w.testFragmentedReplies},
+		{"UpgradeLosesNoPacket", runAtFullLevel(w.testUpgradeLosesNoPacket)},
 		{"LoadBalancerConnections", runInLongMode(w.testLoadBalancerConnections)},
 		{"FloatingIPConnections", runAtFullLevel(w.testFloatingIPConnections)},
 		{"DistributedConnections", runInLongMode(w.testDistributedConnections)},

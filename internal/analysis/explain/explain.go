@@ -280,6 +280,9 @@ func describeRow(row nbdb.Row) string {
 			return string(RuleAction(row.Action)) + ": " + text
 		}
 	case *nbdb.NAT:
+		if translate.IsReassemblyRow(row.IDs()[translate.KeyKey]) {
+			return "reassembles the fragmented UDP replies of " + row.LogicalIP
+		}
 		return fmt.Sprintf("%s: %s for %s", row.Type, row.ExternalIP, row.LogicalIP)
 	case *nbdb.LoadBalancer:
 		return *cmp.Or(row.Protocol, new("tcp")) + " " + diag.Abbreviate(slices.Sorted(maps.Keys(row.Vips)))

@@ -41,6 +41,16 @@ func lookupManaged[T nbdb.Row](state *nbdb.State, table string, uuids []string) 
 	return rows
 }
 
+// allowsNoSource reports whether a NAT row is limited to the addresses of an empty set, and so translates no packet.
+// UDP services have such rows for the sake of their fragmented replies.
+func allowsNoSource(state *nbdb.State, row *nbdb.NAT) bool {
+	if row.AllowedExtIPs == nil {
+		return false
+	}
+	set := nbdb.Lookup[*nbdb.AddressSet](state, *row.AllowedExtIPs)
+	return set != nil && len(set.Addresses) == 0
+}
+
 // parseNATRules returns the rules in order of precedence: those with a match by their priority, and then the
 // others, with the longest logical prefix first. It does not evaluate a match, which in our rows excludes no packet.
 func parseNATRules(rows []*nbdb.NAT) ([]natRule, error) {

@@ -139,7 +139,8 @@ func NewNetwork(state *nbdb.State) (*Network, error) {
 }
 
 func (n *Network) addRouter(state *nbdb.State, row *nbdb.LogicalRouter) error {
-	nat, err := parseNATRules(lookupManaged[*nbdb.NAT](state, nbdb.NATTable, row.Nat))
+	natRows := lookupManaged[*nbdb.NAT](state, nbdb.NATTable, row.Nat)
+	nat, err := parseNATRules(slices.DeleteFunc(natRows, func(nat *nbdb.NAT) bool { return allowsNoSource(state, nat) }))
 	if err != nil {
 		return err
 	}

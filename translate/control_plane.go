@@ -5,13 +5,19 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
-// controlPacketRate limits the packets per second that one meter of a VPC passes to the ovn-controller of one chassis.
-const controlPacketRate = 100
+// These rates limit the packets per second that one meter of a VPC passes to the ovn-controller of one chassis.
+//
+// A scan of unused addresses uses up the same meter as the VPC's own DHCP, so the default rate leaves room for both.
+// A tenant's VPC gets less. Like the quotas, that limit comes with an offering, which a tenant cannot remove.
+const (
+	defaultControlPacketRate = 1000
+	tenantControlPacketRate  = 100
+)
 
 // addControlPlaneProtection adds a VPC's Copp row (ovn-nb(5)) and its two meters. ovn-controller handles the
 // packets of all VPCs in one queue, so one guest's flood would otherwise stop DHCP and next hop resolution
 // for all. Errors have a meter of their own, so that a busy reject rule does not stop the VPC's own DHCP.
-func (b *builder) addControlPlaneProtection() {
+func (b *builder) addControlPlaneProtection(spec *model.VPCSpec) {
 	vpc := b.resource.Scope()
 	key := controlPlaneKey(vpc)
 	copp := &nbdb.Copp{
@@ -22,9 +28,14 @@ func (b *builder) addControlPlaneProtection() {
 	}
 	b.addRow(copp)
 
+	rate := defaultControlPacketRate
+	if spec.Offering != "" {
+		rate = tenantControlPacketRate
+	}
+
 	meter := func(class string, protocols ...string) {
 		name := copp.Name + "." + class
-		b.addMeter(name, key+"/"+class, controlPacketRate)
+		b.addMeter(name, key+"/"+class, rate)
 		for _, protocol := range protocols {
 			copp.Meters[protocol] = name
 		}
@@ -35,11 +46,9 @@ func (b *builder) addControlPlaneProtection() {
 
 func controlPlaneKey(vpc string) string { return VPCKey(vpc) + "/control-plane" }
 
-// controlPlaneProtection returns the copp column of a tier's switch or a router. It is nil unless the VPC
-// is a tenant's: like the quotas, the protection comes with an offering, which a tenant cannot remove.
-func (b *builder) controlPlaneProtection(vpc *model.VPCSpec) *string {
-	if vpc.Offering == "" {
-		return nil
-	}
+// controlPlaneProtection returns the copp column of a tier's switch or a router.
+//
+// The reference is weak. If the Copp row is missing, as after an upgrade, OVSDB drops the reference and commits the rest.
+func (b *builder) controlPlaneProtection() *string {
 	return new(b.rowUUID(nbdb.CoppTable, controlPlaneKey(b.resource.Scope())))
 }

@@ -225,7 +225,7 @@ func (b *builder) addPrivateRouter(uplink *model.Uplink, router string) {
 	b.addRow(&nbdb.LogicalRouter{
 		UUID:        router,
 		Name:        name,
-		Copp:        b.controlPlaneProtection(b.vpcSpec()),
+		Copp:        b.controlPlaneProtection(),
 		Options:     options,
 		ExternalIDs: b.ownerLabels(b.rowKey("router")),
 	})

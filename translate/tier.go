@@ -40,7 +40,7 @@ func (b *builder) addTier(spec *model.TierSpec) {
 	sw := &nbdb.LogicalSwitch{
 		UUID:        SwitchUUID(b.owner, m.VPC, m.Name),
 		Name:        SwitchName(m.VPC, m.Name),
-		Copp:        b.controlPlaneProtection(vpc),
+		Copp:        b.controlPlaneProtection(),
 		OtherConfig: map[string]string{"fdb_age_threshold": learnedMACSeconds},
 		ExternalIDs: b.ownerLabels(TierKey(m.VPC, m.Name)),
 	}

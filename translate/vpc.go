@@ -20,7 +20,7 @@ import (
 //	Port_Group      ovnvpc.shop.default_deny   likewise
 //
 // Tiers, gateways and peerings add their own ports to the router. The VPC also owns the rows that its resources
-// share, such as the meters for logging.
+// share, such as the meters for logging and for ovn-controller.
 
 // learnedMACSeconds is the lifetime of a MAC that a router or a switch has learned.
 // Before OVN 23.09, a switch ignores the option.
@@ -55,12 +55,10 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 	if !spec.IsDistributed() {
 		router.Options["chassis"] = spec.Chassis
 	}
-	router.Copp = b.controlPlaneProtection(spec)
+	router.Copp = b.controlPlaneProtection()
 	b.addRow(router)
 
-	if router.Copp != nil {
-		b.addControlPlaneProtection()
-	}
+	b.addControlPlaneProtection(spec)
 	if spec.DNS.Enabled {
 		b.addResolver(spec)
 	}

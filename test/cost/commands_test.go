@@ -145,7 +145,7 @@ func listScannableTables(name string) []string {
 	switch {
 	case strings.Contains(name, "--dry-run"): // for the rows that would block a deletion
 		return append(tables, nbdb.LogicalSwitchTable)
-	case strings.Contains(name, "new-vpc"): // for the name of the control plane protection, because the VPC has an offering
+	case strings.Contains(name, "new-vpc"): // for the name of the control plane protection
 		return append(tables, nbdb.CoppTable)
 	}
 	return tables

@@ -105,8 +105,12 @@ func (o *oldCluster) upgradeOnlyOvnVPC(t *testing.T) {
 	o.control.Run(t, "mv ovn dist")
 	assert.Regexp(t, `Look for the fixed packages.*\nchanged: \[hv1\]`, o.control.Run(t, o.playbook.command("--check "+upgradeOVN)))
 
-	output := o.control.Run(t, o.playbook.command(""))
+	// The new version writes more rows, so the playbook's last check fails until they are added.
+	_, err := o.control.Try(o.playbook.command(""))
+	assert.ErrorContains(t, err, "drift --repair")
 	o.Follow(t, "upgrade.md", "3. Update the rows")
+
+	output := o.control.Run(t, o.playbook.command(""))
 	o.assertOVN(t, rebuiltOVN)
 
 	lastTask := output[strings.LastIndex(output, "TASK ["):]

@@ -174,6 +174,13 @@ func testWritesBeforeRepair(t *testing.T, binary, fixture string) {
 		// The UDP services lack the address set of their NAT rows.
 		"patch attachment agency/server-1 --set addresses=10.110.1.99",
 		"delete attachment allocated/app-2",
+
+		// The VPCs without an offering lack the Copp row of their switches and routers, and its meters.
+		"create tier agency/new --set cidrs=10.110.9.0/24",
+		"patch tier agency/servers --set acl=default-deny",
+		"create gateway allocated-routed/office --set type=private --set network=allocated --set snat=true",
+		"patch vpc allocated-routed --set offering=large",
+		"delete vpc edge --cascade --yes",
 	} {
 		ovn.run(t, "ovn-vpc "+command)
 	}

@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"encoding/hex"
 	"maps"
 	"net"
 	"net/netip"
@@ -29,7 +30,7 @@ type floodLab struct {
 	nextHop   netip.Addr // the next of those addresses that has not been used
 }
 
-// TestControllerFlood sends as many packets to ovn-controller as one guest can.
+// TestControllerFlood sends as many packets to ovn-controller as one guest can. Its VPC has no offering, and thus the higher rate.
 func TestControllerFlood(t *testing.T) {
 	testflag.LongOnly(t)
 	w := newFloodLab(t)
@@ -51,17 +52,38 @@ func TestControllerFlood(t *testing.T) {
 		})
 	}
 	if labtest.KernelDatapath() { // the userspace datapath is too slow to overload ovn-controller
-		w.apply(t, resourceYAML("VPC", "red", "cidrs: [10.1.0.0/16]"))
+		_, err := w.lab.Sandbox().NBCtl(t.Context(), "--wait=hv", "copp-del", "ovnvpc.red._control")
+		require.NoError(t, err)
+		w.purgeDatapathFlows(t)
+
 		offers, _ := w.probeDuringFlood(t, discover)
-		require.Less(t, offers, probesPerFlood, "without an offering, the flood must harm the neighbor")
+		require.Less(t, offers, probesPerFlood, "without meters, the flood must harm the neighbor")
+	}
+}
+
+// TestVPCWithoutOfferingHasMeters checks that the hypervisor passes the packets for ovn-controller through the VPC's meters.
+// Unlike TestControllerFlood, it does not depend on the speed of the machine.
+func TestVPCWithoutOfferingHasMeters(t *testing.T) {
+	testflag.FullOnly(t)
+	w := newFloodLab(t)
+	hypervisor := w.lab.Hypervisors[0]
+	port, err := hypervisor.Vsctl(t.Context(), "--bare", "--columns=ofport", "find", "Interface", "external_ids:iface-id=red/vm")
+	require.NoError(t, err)
+
+	for name, frame := range map[string][]byte{
+		"rejected packet": w.red.newDatagram(netip.MustParseAddr("10.1.17.0"), 9).Frame(),
+		"DHCP request":    w.red.newDiscover(1),
+	} {
+		trace := w.appctl(t, hypervisor, "ofproto/trace", "br-int", "in_port="+strings.TrimSpace(port), hex.EncodeToString(frame))
+		require.Regexp(t, `controller\(.*meter_id=\d+`, trace, name)
 	}
 }
 
 func newFloodLab(t *testing.T) *floodLab {
 	w := &floodLab{wireLab: newEmptyWireLab(t, 1, ""), nextHop: netip.MustParseAddr("10.1.24.1")}
-	specs := resourceYAML("VPCOffering", "tenant", "capabilities: {distributedRouting: true}")
+	var specs string
 	for _, vpc := range []string{"red", "blue"} {
-		specs += resourceYAML("VPC", vpc, "cidrs: [10.1.0.0/16], offering: tenant") +
+		specs += resourceYAML("VPC", vpc, "cidrs: [10.1.0.0/16]") +
 			resourceYAML("ACL", "open, vpc: "+vpc, `defaults: {ingress: allow, egress: allow},
 				rules: [{number: 10, direction: egress, action: reject, protocol: udp, ports: [9]}]`) +
 			resourceYAML("Tier", "near, vpc: "+vpc, "cidrs: [10.1.1.0/24], acl: open") +

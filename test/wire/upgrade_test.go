@@ -17,11 +17,15 @@ import (
 
 // testUpgradeLosesNoPacket removes rows that earlier versions of ovn-vpc did not write, and repairs that under traffic.
 func (w *externalLab) testUpgradeLosesNoPacket(t *testing.T) {
-	const largeReplies = "203.0.113.10:5353"
-	w.apply(t, resourceYAML("PortForward", "large, vpc: shop", "protocol: udp, ports: [5353], attachment: app-1"))
+	const largeReplies = "[2001:db8::55]:5353"
+	w.apply(t, resourceYAML("LoadBalancer", "large, vpc: shop",
+		`scheme: public, address: "2001:db8::55", listeners: [{protocol: udp, port: 5353}], backends: [app-1]`))
 	serveLargeReplies(t, w.app1)
+	w.waitForLargeReply(t, w.internet, largeReplies)
 
-	w.injectDrift(t, "lr-nat-del", "shop", "dnat")
+	const control = "ovnvpc.shop._control"
+	w.injectDrift(t, "lr-nat-del", "shop", "dnat",
+		"--", "copp-del", control, "--", "meter-del", control+".addresses", "--", "meter-del", control+".errors")
 	requireNoResponse(t, w.internet, "udp", largeReplies)
 
 	var conns []net.Conn
@@ -43,7 +47,7 @@ func (w *externalLab) testUpgradeLosesNoPacket(t *testing.T) {
 		w.repairDrift(t)
 		w.waitForLargeReply(t, w.internet, largeReplies)
 	})
-	w.deleteResources(t, model.KindPortForward, "large")
+	w.deleteResources(t, model.KindLoadBalancer, "large")
 }
 
 // requireEchoesDuring exchanges datagrams on each connection until change returns, and once more afterwards. None may be lost.

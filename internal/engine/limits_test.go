@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -54,14 +55,20 @@ func TestVPCSharesTwoLogMeters(t *testing.T) {
 	t.Parallel()
 	logging := func(name string) string { return acl(name, "protocol: tcp, log: true", "action: deny, log: true") }
 	f := newFixture(t, shop)
+	listLogMeters := func() (names []string) {
+		for _, meter := range f.rows(nbdb.MeterTable) {
+			if name := nbdb.NameOf(meter); !strings.Contains(name, "._control.") {
+				names = append(names, name)
+			}
+		}
+		return names
+	}
+
 	f.edit(appendRule("app", "log: true"))
-	require.Len(t, f.rows(nbdb.MeterTable), 1)
+	require.Len(t, listLogMeters(), 1)
 
 	f.apply(shopWith("logDenied: true") + logging("app") + logging("db") + securityGroup("g", "protocol: tcp"))
-	var existing []string
-	for _, meter := range f.rows(nbdb.MeterTable) {
-		existing = append(existing, meter.(*nbdb.Meter).Name)
-	}
+	existing := listLogMeters()
 	require.Len(t, existing, 2)
 	for _, row := range f.rows(nbdb.ACLTable) {
 		if rule := row.(*nbdb.ACL); rule.Log {
@@ -73,9 +80,9 @@ func TestVPCSharesTwoLogMeters(t *testing.T) {
 	f.apply(shopWith("") + acl("app"))
 	f.destroyEntry("record/ACL/shop/db")
 	f.repair()
-	require.Len(t, f.rows(nbdb.MeterTable), 2)
+	require.Len(t, listLogMeters(), 2)
 	f.apply(acl("db"))
-	require.Empty(t, f.rows(nbdb.MeterTable))
+	require.Empty(t, listLogMeters())
 	f.requireConsistent()
 }
 

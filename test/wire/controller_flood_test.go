@@ -30,10 +30,10 @@ type floodLab struct {
 	nextHop   netip.Addr // the next of those addresses that has not been used
 }
 
-// TestControllerFlood sends as many packets to ovn-controller as one guest can. Its VPC has no offering, and thus the higher rate.
+// TestControllerFlood sends as many packets to ovn-controller as one guest can.
 func TestControllerFlood(t *testing.T) {
 	testflag.LongOnly(t)
-	w := newFloodLab(t)
+	w := newFloodLab(t, "cidrs: [10.1.0.0/16], offering: tenant")
 	unknown := netip.MustParseAddr("10.1.17.0")
 	expiring := w.red.newDatagram(unknown, echoPort)
 	expiring.TTL = 1
@@ -65,7 +65,7 @@ func TestControllerFlood(t *testing.T) {
 // Unlike TestControllerFlood, it does not depend on the speed of the machine.
 func TestVPCWithoutOfferingHasMeters(t *testing.T) {
 	testflag.FullOnly(t)
-	w := newFloodLab(t)
+	w := newFloodLab(t, "cidrs: [10.1.0.0/16]")
 	hypervisor := w.lab.Hypervisors[0]
 	port, err := hypervisor.Vsctl(t.Context(), "--bare", "--columns=ofport", "find", "Interface", "external_ids:iface-id=red/vm")
 	require.NoError(t, err)
@@ -79,11 +79,11 @@ func TestVPCWithoutOfferingHasMeters(t *testing.T) {
 	}
 }
 
-func newFloodLab(t *testing.T) *floodLab {
+func newFloodLab(t *testing.T, vpcSpec string) *floodLab {
 	w := &floodLab{wireLab: newEmptyWireLab(t, 1, ""), nextHop: netip.MustParseAddr("10.1.24.1")}
-	var specs string
+	specs := resourceYAML("VPCOffering", "tenant", "capabilities: {distributedRouting: true}")
 	for _, vpc := range []string{"red", "blue"} {
-		specs += resourceYAML("VPC", vpc, "cidrs: [10.1.0.0/16]") +
+		specs += resourceYAML("VPC", vpc, vpcSpec) +
 			resourceYAML("ACL", "open, vpc: "+vpc, `defaults: {ingress: allow, egress: allow},
 				rules: [{number: 10, direction: egress, action: reject, protocol: udp, ports: [9]}]`) +
 			resourceYAML("Tier", "near, vpc: "+vpc, "cidrs: [10.1.1.0/24], acl: open") +

@@ -127,6 +127,12 @@ func (s Store) FindReferrers(ctx context.Context, table string, targets map[stri
 		return index.findGroups(slices.Concat(targets["ports"], targets["acls"])), nil
 	}
 
+	isListCached := index != nil && isRootTable(table)
+	if queries := queryEachTarget(table, targets); !isListCached && len(queries) <= 2 {
+		// This takes no more scans, and transfers only the referrers. The two meters of a VPC are such a case.
+		return s.selectUUIDs(ctx, queries)
+	}
+
 	all := nbdb.Query{Table: table, Columns: []string{}}
 	unrelated := all
 	unrelated.Lacks = targets
@@ -134,7 +140,7 @@ func (s Store) FindReferrers(ctx context.Context, table string, targets map[stri
 	// The list of all rows comes from the cache, or else from a second query.
 	var candidates []string
 	var queries []nbdb.Query
-	if index != nil && isRootTable(table) {
+	if isListCached {
 		candidates = index.listTable(table)
 		queries = []nbdb.Query{unrelated}
 	} else {
@@ -155,4 +161,27 @@ func (s Store) FindReferrers(ctx context.Context, table string, targets map[stri
 
 	excluded := nbdb.NewState(results[0]...)
 	return slices.DeleteFunc(candidates, func(uuid string) bool { return excluded.Get(table, uuid) != nil }), nil
+}
+
+// queryEachTarget returns a query for the referrers of each of the targets, which are given by column.
+func queryEachTarget(table string, targets map[string][]string) (queries []nbdb.Query) {
+	for column, uuids := range targets {
+		for _, uuid := range uuids {
+			queries = append(queries, nbdb.Query{Table: table, Columns: []string{}, Contains: map[string][]string{column: {uuid}}})
+		}
+	}
+	return queries
+}
+
+// selectUUIDs returns the sorted UUIDs of the rows that any of the queries finds.
+func (s Store) selectUUIDs(ctx context.Context, queries []nbdb.Query) (uuids []string, err error) {
+	results, err := s.DB.Select(ctx, queries...)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range slices.Concat(results...) {
+		uuids = append(uuids, row.ID())
+	}
+	slices.Sort(uuids)
+	return slices.Compact(uuids), nil
 }

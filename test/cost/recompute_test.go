@@ -36,11 +36,13 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		oneRule  = "rules: [{number: 20, protocol: tcp, ports: [80]}]"
 		twoRules = "rules: [{number: 10, protocol: tcp, ports: [%d]}, {number: 20, protocol: tcp, ports: [80]}]"
 		balance  = "scheme: public, listeners: [{port: 443}], backends: [%s]"
-		udp      = "scheme: public, listeners: [{protocol: udp, port: 53}], backends: [%s]"
 		checked  = "scheme: internal, tier: web, listeners: [{port: 443}], healthCheck: {}, backends: [%s]"
 	)
 	apply := func(kind, name, spec string, args ...any) func() {
 		return func() { f.Apply(buildSpec(VPC, kind, name, fmt.Sprintf(spec, args...))) }
+	}
+	udpBalancer := func(backends string) string {
+		return buildSpec("no-groups", "LoadBalancer", "dns", "scheme: public, listeners: [{protocol: udp, port: 53}], backends: ["+backends+"]")
 	}
 	remove := func(args ...string) func() {
 		return func() { f.Run("", append([]string{"delete", "--wait=sb"}, args...)...) }
@@ -60,7 +62,12 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 
 	f.Apply(CloudNetworkSpec + CloudSpecs(0, 1) +
 		buildSpec(VPC, "Attachment", "appliance", "tier: db, allowedAddresses: [172.16.0.0/24]") +
-		buildSpec(VPC, "LoadBalancer", "dns", fmt.Sprintf(udp, "vm-3")) +
+		// With security groups, an ACL row would list the backends of a UDP service too.
+		"---\n{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: no-groups}, spec: {cidrs: [10.0.0.0/16]}}\n" +
+		buildSpec("no-groups", "Tier", "dns", "cidrs: [10.0.0.0/24], acl: default-allow") +
+		buildSpec("no-groups", "Gateway", "internet", "network: public") +
+		buildSpec("no-groups", "Attachment", "a", "tier: dns") + buildSpec("no-groups", "Attachment", "b", "tier: dns") +
+		udpBalancer("a") +
 		buildSpec(VPC, "LoadBalancer", "checked", fmt.Sprintf(checked, "vm-9")))
 	apply("ACL", "db", oneRule)()
 	f.Apply(strings.Replace(CloudSpecs(1, 2), "spec: {cidrs:", "spec: {dns: {enabled: true}, cidrs:", 1))
@@ -79,8 +86,8 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		{"delete a floating IP", since2603, remove("floatingip", "vpc-0/new")},
 		{"add a backend", since2503, apply("LoadBalancer", "www", balance, "vm-3, vm-6, new")},
 		{"remove a backend", since2503, apply("LoadBalancer", "www", balance, "vm-3, vm-6")},
-		{"add a UDP backend", since2503, apply("LoadBalancer", "dns", udp, "vm-3, new")},
-		{"remove a UDP backend", since2503, apply("LoadBalancer", "dns", udp, "vm-3")},
+		{"add a UDP backend", since2503, func() { f.Apply(udpBalancer("a, b")) }},
+		{"remove a UDP backend", since2503, func() { f.Apply(udpBalancer("a")) }},
 		{"detach", since2503, detach},
 		{"attach with DNS", since2503, func() { f.Apply(buildSpec("vpc-1", "Attachment", "new", "tier: web")) }},
 		{"detach with DNS", since2503, remove("attachment", "vpc-1/new")},

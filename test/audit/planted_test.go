@@ -90,7 +90,8 @@ func (d *database) rowPlants() []plant {
 		{"switch without rules", ops(update(switches, named("ward/old"), object{"acls": setOf()})), "acls lacks", kinds(audit.Membership, audit.Rows)},
 		{"empty port group", ops(update(nbdb.PortGroupTable, named("ovnvpc.ward.loose"), object{"acls": setOf()})), "acls lacks", kinds(audit.Membership)},
 		{"changed match", ops(update(nbdb.ACLTable, row(defaultRule("loose")), object{"match": "ip"})), "match is [ip]", kinds(audit.Rows)},
-		{"changed meter", ops(update(nbdb.MeterBandTable, []any{}, object{"rate": 7})), "rate is [7]", kinds(audit.Rows)},
+		{"changed meter", ops(update(nbdb.MeterBandTable, []any{[]any{"external_ids", "includes", pair(translate.KeyOwner, "default")}},
+			object{"rate": 7})), "rate is [7]", kinds(audit.Rows)},
 		{"orphan row", ops(
 			object{"op": "insert", "table": ports, "uuid-name": "p", "row": object{"name": "orphan", "external_ids": pair(translate.KeyOwner, "default")}},
 			mutate(switches, named("ward/stay"), "ports", "insert", []any{"named-uuid", "p"})),

@@ -133,7 +133,9 @@ func checkRESTAndWatch(f *fixture) {
 // checkRepair deletes each row of the resource by hand, and repairs it in both ways.
 func checkRepair(f *fixture) {
 	f.apply(f.created)
-	intact, rows, deleted := f.dump(translate.Tables()...), f.rows(translate.Tables()...), 0
+	intact := f.dump(translate.Tables()...)
+	rows := f.rows(append(translate.Tables(), nbdb.CoppTable)...) // a VPC has a row among those of the store
+	deleted := 0
 	for _, row := range rows {
 		if id, _ := translate.ResourceOf(row); id != f.id {
 			continue

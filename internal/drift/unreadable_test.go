@@ -14,6 +14,7 @@ func (f *fixture) corruptRecord(id string) {
 
 func TestRepairCorrectsDriftBesideUnreadableRecord(t *testing.T) {
 	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	f.NoError(f.cascade("PortForward v/dns")) // it has a NAT row, and a service is not repaired without the ACLs
 	good := f.dumpOVN()
 	f.corruptRecord("Expectation v/e")
 	f.nbctl("set Logical_Router v options:chassis=h9")
@@ -65,6 +66,7 @@ func TestUpdateKeepsValuesOfUnreadableRecord(t *testing.T) {
 
 func TestRepairFlagKeepsRowsThatAnUnreadableRecordNeeds(t *testing.T) {
 	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	f.NoError(f.cascade("PortForward v/dns")) // p must be the last readable service
 	good := f.dumpOVN()
 	f.corruptRecord("LoadBalancer v/b")
 	f.OverwriteCorrupt = true

@@ -125,6 +125,8 @@ func (f *fuzzer) coverAllOperations() {
 				f.sendAndCheck(g, g.unconfirmedRequest(path.Base(path.Dir(request.path))))
 			case "drainChassis":
 				request.query = []string{"chassis=" + spareChassis}
+			case "getTraceSample":
+				request.query = []string{"from=outside", "to=outside"}
 			case "replaceResource":
 				f.sendAndCheck(g, g.vpcRequest("get", "v1", ""))
 				request = g.replaceVPCRequest(op, "v1")

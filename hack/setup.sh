@@ -2,7 +2,7 @@
 # Installs missing Debian packages that the project needs.
 #
 #   hack/setup.sh          OVN, Open vSwitch and the tools of "make test"
-#   hack/setup.sh full     also Node.js, Chromium, promtool and FRR, for "make test FULL=1"
+#   hack/setup.sh full     also Node.js, Chromium, nginx, promtool and FRR, for "make test FULL=1"
 #   hack/setup.sh sandbox  only OVN's databases and ovn-northd
 #   hack/setup.sh demo     only OVN, Open vSwitch and the tools of the demo
 #   hack/setup.sh node     only Node.js and npm, which build the web console
@@ -204,9 +204,8 @@ download)
 	packages=(ca-certificates curl unzip zstd)
 	;;
 full)
-	packages+=("${node_packages[@]}" frr)
+	packages+=("${node_packages[@]}" frr nginx)
 	command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
-	[ -x /usr/sbin/nginx ] || packages+=(nginx)
 	# promtool tests the alert rules. It is part of the package prometheus until Debian 12.
 	if ! command -v promtool >/dev/null; then
 		if grep -qs '^12\.' /etc/debian_version; then packages+=(prometheus); else packages+=(promtool); fi

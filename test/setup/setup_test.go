@@ -44,7 +44,8 @@ func TestOnlyFullLevelNeedsBrowserAndPrometheus(t *testing.T) {
 	out, err := runSetup(t, "", testPrograms)
 	require.NoError(t, err, out)
 
-	out, err = runSetup(t, "full", testPrograms)
+	// The script also looks in /usr/sbin, so whether nginx is missing would depend on this machine.
+	out, err = runSetup(t, "full", testPrograms+" nginx")
 	require.Error(t, err)
 	require.Contains(t, out, "setup: these programs are missing: node npm vtysh chromium promtool\n")
 }

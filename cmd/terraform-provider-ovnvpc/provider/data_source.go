@@ -63,6 +63,7 @@ func newKindSource(kind model.Kind) *dataSource {
 func newTraceSource() *dataSource {
 	report := newAttribute(schema.DescribeType[api.TraceReport]())
 	inputs := newAttribute(schema.DescribeType[api.TraceQuery]()).children
+	inputs = slices.DeleteFunc(inputs, func(a attribute) bool { return a.Name == "afterNAT" }) // it is for denied packets
 	vpcIndex := slices.IndexFunc(inputs, func(a attribute) bool { return a.Name == vpcKey })
 	inputs[vpcIndex] = newVPCInput() // a trace query may omit the VPC, but the data source requires it
 

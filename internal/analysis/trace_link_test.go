@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // The console links each cell of its matrix and each denied packet to a trace. That trace must give the same answer.
@@ -248,4 +249,18 @@ func TestTraceSampleHidesTheGuestsOfAPeer(t *testing.T) {
 	require.Equal(t, "10.9.1.5", must(a.SampleTrace(f.ctx, "shop", web, peer)).Query.To)
 	a.CanView = func(vpc string) bool { return vpc == "shop" }
 	require.Nil(t, must(a.SampleTrace(f.ctx, "shop", web, peer)).Query)
+}
+
+func TestTraceOfADropFailsIfACallCannotBeTraced(t *testing.T) {
+	f := newFixture(t)
+	f.apply(vpc("shop", "10.0.0.0/16") + tierWith("shop", "db", "cidrs: [10.0.3.0/24], acl: default-deny") + publicGateway("") +
+		plainGuest("db-1", "db", "10.0.3.11", "") + plainGuest("db-2", "db", "10.0.3.12", "") +
+		document("PortForward", "shop", "sql", "ports: [5432], attachment: db-2"))
+	drop := api.TraceQuery{VPC: "shop", From: "10.0.3.11", To: "10.0.3.12", Traffic: "tcp/5432", AfterNAT: true}
+	require.False(t, must(f.Analyzer().Trace(f.ctx, drop)).Reachable)
+
+	// The direct packet stays in the tier and passes, but it is not the one that was denied.
+	f.nbctl("lsp-del", translate.GatewaySwitchPortName("shop", "public"))
+	_, err := f.Analyzer().Trace(f.ctx, drop)
+	require.ErrorContains(t, err, "is missing")
 }

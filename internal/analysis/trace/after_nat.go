@@ -32,11 +32,15 @@ func (t *tracer) traceAfterNAT(ctx context.Context, r *api.TraceReport, headers 
 	}
 
 	var walks []*walk
+	var untraced error // why a call that may be the denied one cannot be traced, such as a missing row
 	for _, from := range t.listSourcesBeforeNAT(src) {
 		for _, c := range t.listCallsBeforeNAT(dst, headers) {
 			found, err := t.traceAll(ctx, &api.TraceReport{From: from, To: c.address.String()}, []traffic.Packet{c.header})
 			if errors.As(err, new(*api.InvalidError)) {
-				continue // for example, the tier has no guests of that IP family
+				if isTier := strings.Contains(from, "/"); !isTier { // a tier may simply have no guests of that IP family
+					untraced = err
+				}
+				continue
 			}
 			if err != nil {
 				return nil, err
@@ -57,6 +61,9 @@ func (t *tracer) traceAfterNAT(ctx context.Context, r *api.TraceReport, headers 
 		default:
 			denied = append(denied, w)
 		}
+	}
+	if len(denied)+len(forged) == 0 && untraced != nil {
+		return nil, untraced
 	}
 	for _, preferred := range [][]*walk{denied, forged, passing} {
 		if len(preferred) > 0 {

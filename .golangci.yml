@@ -35,6 +35,7 @@ linters:
           allow:
             - github.com/ovn-vpc/ovn-vpc/nbdb
             - github.com/ovn-vpc/ovn-vpc/internal/panics
+            - github.com/ovn-vpc/ovn-vpc/internal/sleep
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: &upward
             - {pkg: github.com/ovn-vpc/ovn-vpc, desc: a package may import only the layers below it}
@@ -45,6 +46,7 @@ linters:
             - github.com/ovn-vpc/ovn-vpc/model
             - github.com/ovn-vpc/ovn-vpc/nbdb/txn
             - github.com/ovn-vpc/ovn-vpc/internal/progress
+            - github.com/ovn-vpc/ovn-vpc/internal/sleep
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: *upward
         panics:

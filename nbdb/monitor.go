@@ -12,6 +12,8 @@ import (
 	"github.com/ovn-kubernetes/libovsdb/model"
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 	"github.com/ovn-kubernetes/libovsdb/updates"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 )
 
 const (
@@ -152,7 +154,7 @@ func (m *monitor) connect(ctx context.Context, deadline time.Time) (s *session, 
 		if err == nil {
 			break
 		}
-		if !c.isElecting() || time.Now().After(deadline) || !sleep(ctx, electionRetryDelay) {
+		if !c.isElecting() || time.Now().After(deadline) || !sleep.For(ctx, electionRetryDelay) {
 			return nil, err
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 )
 
 // This file continues Client.Monitor (monitor.go) after the initial rows have been loaded.
@@ -43,7 +45,7 @@ func (m *monitor) follow(ctx context.Context) error {
 // A server sends the ID of a transaction only with a change of the monitored rows. Other transactions,
 // such as the increments of nb_cfg, would push the position out of its history.
 func (m *monitor) trackPosition(s *session) error {
-	for sleep(s.ctx, s.options.InactivityTimeout/2) {
+	for sleep.For(s.ctx, s.options.InactivityTimeout/2) {
 		if m.getPosition() == noTransaction {
 			continue
 		}
@@ -72,7 +74,7 @@ func (m *monitor) reconnect(ctx context.Context, cause error) error {
 
 		// Another attempt is useless if the search has found no server, or if there is no position to resume from.
 		isFinal := m.remote == "" || m.getPosition() == noTransaction || errors.Is(err, errHistoryLost)
-		if isFinal || time.Now().After(deadline) || !sleep(ctx, electionRetryDelay) {
+		if isFinal || time.Now().After(deadline) || !sleep.For(ctx, electionRetryDelay) {
 			return err
 		}
 		cause = err
@@ -105,7 +107,7 @@ func (s *session) waitForTransaction(transaction string) error {
 		if isKnown {
 			return nil
 		}
-		sleep(s.ctx, electionRetryDelay)
+		sleep.For(s.ctx, electionRetryDelay)
 	}
 	return errHistoryLost
 }

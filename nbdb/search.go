@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 )
 
 const (
@@ -85,7 +87,7 @@ func (c *Client) pollRemote(ctx context.Context, remote int, attempts chan<- att
 				s.end(errClosedByClient)
 			}
 		}
-		if err == nil || !sleep(ctx, electionRetryDelay) {
+		if err == nil || !sleep.For(ctx, electionRetryDelay) {
 			return
 		}
 	}
@@ -115,14 +117,4 @@ func (c *Client) joinFailures(failures []error) error {
 		causes = append(causes, fmt.Sprintf("%s: %s", c.remotes[i], err))
 	}
 	return errors.New(strings.Join(causes, "; "))
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

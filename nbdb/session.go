@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-kubernetes/libovsdb/ovsdb"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 )
 
 // serverDatabase describes the other databases of a server (ovsdb-server(5)).
@@ -206,13 +207,8 @@ func (s *session) sync(ctx context.Context) error {
 
 // sendKeepalives sends echo requests until the session ends.
 func (s *session) sendKeepalives() {
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-time.After(s.options.InactivityTimeout / 2):
-			s.rpc.Go("echo", []any{}, nil, nil)
-		}
+	for sleep.For(s.ctx, s.options.InactivityTimeout/2) {
+		s.rpc.Go("echo", []any{}, nil, nil)
 	}
 }
 

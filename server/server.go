@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
@@ -174,10 +175,8 @@ func (s *Server) Run(ctx context.Context) error {
 // steps also recovers from a panic in each of those, so that the others get their turn.
 func (s *Server) keepRunning(ctx context.Context, task panics.Task, loop func(context.Context)) {
 	for s.engine.Panics.Do(s.log, task, func() { loop(ctx) }) != nil {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, restartDelay) {
 			return
-		case <-time.After(restartDelay):
 		}
 	}
 }

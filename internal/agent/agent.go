@@ -26,6 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v4"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/dns"
@@ -38,6 +39,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -333,7 +335,9 @@ func (a *Agent) reportReady(ctx context.Context, locked <-chan struct{}) {
 
 // retry calls attempt with backoff until it succeeds or ctx is canceled. A panic counts as a failure.
 func (a *Agent) retry(ctx context.Context, task panics.Task, message string, attempt func(context.Context) error) {
-	delay := initialBackoff
+	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(initialBackoff), backoff.WithMultiplier(2),
+		backoff.WithMaxInterval(maxBackoff), backoff.WithRandomizationFactor(0), backoff.WithMaxElapsedTime(0))
+
 	for ctx.Err() == nil {
 		startedAt := a.opts.Now()
 		err := a.panics.Run(a.opts.Log, task, func() error { return attempt(ctx) })
@@ -342,23 +346,11 @@ func (a *Agent) retry(ctx context.Context, task panics.Task, message string, att
 		}
 
 		if a.opts.Now().Sub(startedAt) > stableRunTime {
-			delay = initialBackoff
+			delays.Reset()
 		}
+		delay := delays.NextBackOff()
 		a.opts.Log.WarnContext(ctx, message, "error", err, "backoff", delay)
-		if sleepContext(ctx, delay) != nil {
-			break
-		}
-		delay = min(2*delay, maxBackoff)
-	}
-}
-
-// sleepContext sleeps for d. It returns the context's error if ctx is done first.
-func sleepContext(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
+		sleep.For(ctx, delay)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -30,8 +31,8 @@ func (a *Agent) keepAnnounced(ctx context.Context, chassis string) error {
 			return fmt.Errorf("updating %s: %w", sbdb.CMSOptions, err)
 		}
 
-		if err := sleepContext(ctx, announceInterval); err != nil {
-			return err
+		if !sleep.For(ctx, announceInterval) {
+			return ctx.Err()
 		}
 	}
 }

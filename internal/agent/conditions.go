@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/condition"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -29,8 +30,8 @@ func (a *Agent) watchConditions(ctx context.Context, bridge string) error {
 		}
 		a.datapathConditions.Store(new(damper.Observe(read)))
 
-		if err := sleepContext(ctx, conditionInterval); err != nil {
-			return err
+		if !sleep.For(ctx, conditionInterval) {
+			return ctx.Err()
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor/check"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -163,10 +164,7 @@ func (d *doctor) findLastingFaults(ctx context.Context, urls map[string]string) 
 	}
 
 	// The difference may be due to a change that has not reached the agents yet. Wait, and compare again with fresh specs.
-	select {
-	case <-ctx.Done(): // the next read fails
-	case <-time.After(routeSettleTime):
-	}
+	sleep.For(ctx, routeSettleTime) // if ctx ends, the next read fails
 	var inventory *health.Inventory
 	if err := d.engine.ReadAll(ctx, func(graph *model.Graph) { inventory = health.NewInventory(graph) }); err != nil {
 		return nil, answers, err

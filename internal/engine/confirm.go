@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/internal/store/history"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -287,8 +288,5 @@ func (l *expiryLoop) tryRollback(ctx context.Context, u *api.Unconfirmed) {
 	}
 
 	// A failure usually recurs, and no request limit applies here. Without a rest, each such VPC could keep a core busy.
-	select {
-	case <-ctx.Done():
-	case <-time.After(min(restFactor*time.Since(start), maxRest)):
-	}
+	sleep.For(ctx, min(restFactor*time.Since(start), maxRest))
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -48,10 +49,7 @@ func (w *Watcher) Start(controllerRemotes string) {
 			if err := w.connectAndMonitor(ctx, options); ctx.Err() == nil {
 				w.failed(ctx, err)
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(reconnectDelay):
-			}
+			sleep.For(ctx, reconnectDelay)
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/cenkalti/backoff/v4"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -122,7 +123,7 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 
 		isUnsafe := outcomeUnknown && !req.idempotent
 		isExhausted := attempt-throttled >= c.options.MaxAttempts || throttled > maxThrottledRetries
-		if isUnsafe || isExhausted || !sleepContext(ctx, max(minDelay, delays.NextBackOff())) {
+		if isUnsafe || isExhausted || !waitToRetry(ctx, max(minDelay, delays.NextBackOff())) {
 			return resp, wrap(err)
 		}
 		c.log.Info("retrying request", "method", req.method, "path", req.path, "error", err)
@@ -144,21 +145,13 @@ func (c *Client) newBackOff() backoff.BackOff {
 		backoff.WithMaxInterval(maxRetryDelay), backoff.WithMaxElapsedTime(0))
 }
 
-// sleepContext waits and reports whether the context is still active. It returns false immediately
+// waitToRetry waits and reports whether the context is still active. It returns false immediately
 // if the context's deadline would pass first.
-func sleepContext(ctx context.Context, wait time.Duration) bool {
+func waitToRetry(ctx context.Context, wait time.Duration) bool {
 	if remaining, ok := progress.Remaining(ctx); ok && remaining < wait {
 		return false
 	}
-
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return sleep.For(ctx, wait)
 }
 
 // sendOnce makes a single attempt and reads the response body.

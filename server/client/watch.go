@@ -89,8 +89,8 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 			if response, ok := errors.AsType[*Error](err); ok && response.Status == http.StatusTooManyRequests {
 				delay = max(delay, response.RetryAfter)
 			}
-			if !sleepContext(ctx, delay) {
-				<-ctx.Done() // sleepContext may return before the deadline; the next iteration yields ctx.Err()
+			if !waitToRetry(ctx, delay) {
+				<-ctx.Done() // waitToRetry may return before the deadline; the next iteration yields ctx.Err()
 			}
 		}
 	}

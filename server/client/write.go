@@ -108,7 +108,7 @@ func (c *Client) sendEmptyWrite(ctx context.Context, wait api.Wait, query url.Va
 // pollPropagation sends empty writes until p has propagated, because the server limits the wait per request.
 func (c *Client) pollPropagation(ctx context.Context, wait api.Wait, p *api.Pending) error {
 	for p != nil {
-		if waitTimeout(ctx) < minWait || !sleepContext(ctx, c.retryDelay) {
+		if waitTimeout(ctx) < minWait || !waitToRetry(ctx, c.retryDelay) {
 			return fmt.Errorf("%s: %w", p, context.DeadlineExceeded)
 		}
 

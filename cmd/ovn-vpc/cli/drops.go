@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
@@ -101,10 +102,8 @@ func (a *app) followDrops(ctx context.Context, b backend, q api.TrafficFilter, c
 		if err := a.printer.Out.Flush(); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, followInterval) {
 			return nil
-		case <-time.After(followInterval):
 		}
 
 		requestCtx, cancel := context.WithTimeout(ctx, a.flags.timeout)

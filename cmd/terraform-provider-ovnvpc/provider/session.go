@@ -12,6 +12,7 @@ import (
 	"github.com/cenkalti/backoff/v4"
 	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
@@ -100,10 +101,8 @@ func (s *session) retry(ctx context.Context, manager string, attempt func(contex
 		if err == nil || !isTransient(err) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, delays.NextBackOff()) {
 			return err
-		case <-time.After(delays.NextBackOff()):
 		}
 	}
 }

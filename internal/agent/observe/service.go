@@ -28,6 +28,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate"
@@ -189,10 +190,7 @@ func (s *Service) repeat(ctx context.Context, interval time.Duration, problem st
 			lastError = err.Error()
 		}
 
-		select {
-		case <-ctx.Done():
-		case <-time.After(interval):
-		}
+		sleep.For(ctx, interval)
 	}
 }
 

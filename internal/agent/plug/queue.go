@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/cenkalti/backoff/v4"
 )
 
 // workQueue runs at most one job per port and limits the number of concurrent jobs. It applies
@@ -27,6 +29,7 @@ type portState struct {
 	failures int
 	version  string // input version of the last failed job
 	retryAt  time.Time
+	delays   backoff.BackOff
 }
 
 func newWorkQueue(now func() time.Time) *workQueue {
@@ -42,7 +45,9 @@ func (q *workQueue) trackPort(port string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.ports[port] == nil {
-		q.ports[port] = &portState{}
+		delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(initialBackoff), backoff.WithMultiplier(2),
+			backoff.WithMaxInterval(maxBackoff), backoff.WithRandomizationFactor(0), backoff.WithMaxElapsedTime(0))
+		q.ports[port] = &portState{delays: delays}
 	}
 }
 
@@ -120,9 +125,9 @@ func (q *workQueue) finishJob(p *portState, version string, changed bool, err er
 	p.running = false
 	if err == nil {
 		p.failures = 0
+		p.delays.Reset()
 	} else {
-		backoff := initialBackoff << min(p.failures, 10) // a larger shift could overflow
-		p.retryAt = q.now().Add(min(backoff, maxBackoff))
+		p.retryAt = q.now().Add(p.delays.NextBackOff())
 		p.failures++
 		p.version = version
 	}

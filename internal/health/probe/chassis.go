@@ -7,9 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cenkalti/backoff/v4"
+
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -157,15 +160,18 @@ func (p *Prober) recordMissedCfg(ctx context.Context, h *health.Liveness) {
 
 // WaitForChassis waits until the selected chassis have applied nbCfg. p.SB must not be nil.
 func (p *Prober) WaitForChassis(ctx context.Context, nbCfg int, isSelected func(string) bool) error {
-	for delay := 5 * time.Millisecond; ; delay = min(delay*3/2, 250*time.Millisecond) {
+	delays := backoff.NewExponentialBackOff(backoff.WithInitialInterval(5*time.Millisecond), backoff.WithMaxInterval(250*time.Millisecond),
+		backoff.WithRandomizationFactor(0), backoff.WithMaxElapsedTime(0))
+
+	for {
 		limited, cancel := context.WithTimeout(ctx, southboundTimeout)
 		applied, err := p.SB.ReadProgress(limited)
 		cancel()
 		if err != nil || len(ListLagging(applied, nbCfg, isSelected)) == 0 {
 			return err
 		}
-		if err := sleep(ctx, delay); err != nil {
-			return err
+		if !sleep.For(ctx, delays.NextBackOff()) {
+			return ctx.Err()
 		}
 	}
 }

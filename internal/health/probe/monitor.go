@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -29,7 +30,7 @@ type LivenessReport struct {
 // All processes together send one probe per interval, and fewer while ovn-northd is slow.
 func (p *Prober) MonitorLiveness(ctx context.Context, interval time.Duration, report func(LivenessReport)) {
 	m := &livenessMonitor{prober: p, interval: interval, failedChassis: map[string]bool{}}
-	for pause := interval; sleep(ctx, pause) == nil; {
+	for pause := interval; sleep.For(ctx, pause); {
 		var result LivenessReport
 		result, pause = m.runRound(ctx)
 		report(result)

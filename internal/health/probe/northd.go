@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
@@ -151,8 +152,8 @@ func (p *Prober) increment(ctx context.Context, seen int) (int, error) {
 		}
 
 		if age := health.MeasureAnswerAge(global, p.Now()); age < MinInterval && !waited {
-			if err := sleep(ctx, MinInterval-age); err != nil {
-				return 0, err
+			if !sleep.For(ctx, MinInterval-age) {
+				return 0, ctx.Err()
 			}
 			continue
 		}

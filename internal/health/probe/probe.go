@@ -86,12 +86,3 @@ func exceedsTimeout(ctx context.Context, timeout time.Duration, wait func(contex
 	}
 	return false, err
 }
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

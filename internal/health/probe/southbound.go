@@ -7,6 +7,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 )
 
@@ -69,8 +70,8 @@ func (p *Prober) pollSouthboundCfg(ctx context.Context, nbCfg int) error {
 		if initialized && nbCfg <= copied && copied <= global.NbCfg {
 			return nil
 		}
-		if err := sleep(ctx, southboundPollInterval); err != nil {
-			return err
+		if !sleep.For(ctx, southboundPollInterval) {
+			return ctx.Err()
 		}
 	}
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 )
 
 const (
@@ -132,7 +133,7 @@ func (l *Loop) maintainMirror(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := l.catchPanic(func() error { return l.opts.Engine.SB.RunMirror(ctx, l.mirror) })
 		l.recordResult(ctx, stepMonitor, err)
-		sleep(ctx, reconnectDelay)
+		sleep.For(ctx, reconnectDelay)
 	}
 }
 
@@ -140,7 +141,7 @@ func (l *Loop) maintainMirror(ctx context.Context) {
 // the rounds, because an agent that does not answer would then delay the other steps.
 func (l *Loop) pollAgents(ctx context.Context) {
 	for pause := minPause; ctx.Err() == nil; {
-		sleep(ctx, pause)
+		sleep.For(ctx, pause)
 		_ = l.opts.Engine.Panics.Do(l.opts.Log, panics.Failover, func() { pause = l.askAgents(ctx) }) // Do logs a panic
 	}
 }
@@ -148,7 +149,7 @@ func (l *Loop) pollAgents(ctx context.Context) {
 // runRounds runs a round when one is requested, a pending decision is due, or maxPause has passed.
 // It returns when the context ends.
 func (l *Loop) runRounds(ctx context.Context) {
-	for sleep(ctx, minPause); ctx.Err() == nil; sleep(ctx, minPause) {
+	for sleep.For(ctx, minPause); ctx.Err() == nil; sleep.For(ctx, minPause) {
 		if l.opts.Ready() != nil || !l.mirror.IsReady() {
 			// Without both databases, the loop cannot see whether the pending decisions stay the same.
 			// Drop them, so that their wait starts again when the databases are back.
@@ -162,13 +163,6 @@ func (l *Loop) runRounds(ctx context.Context) {
 		case <-l.wake:
 		case <-time.After(l.pending.limitPause(maxPause, time.Now())):
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/doctor"
 	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -95,18 +96,11 @@ func New(o Options) *Loop { return &Loop{opts: o, scopes: map[string]scopeState{
 func (l *Loop) Run(ctx context.Context) {
 	for l.opts.Mode != api.DriftModeOff && ctx.Err() == nil {
 		if l.opts.Ready() != nil {
-			sleep(ctx, readyInterval)
+			sleep.For(ctx, readyInterval)
 			continue
 		}
 		l.runPass(ctx)
-		sleep(ctx, l.opts.Interval)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		sleep.For(ctx, l.opts.Interval)
 	}
 }
 
@@ -174,7 +168,7 @@ func (l *Loop) runStep(ctx context.Context, fn func(context.Context) error) erro
 	err := l.opts.Panics.Run(l.opts.Log, panics.Drift, func() error { return fn(limited) })
 
 	elapsed := l.opts.Now().Sub(start)
-	sleep(ctx, min(pauseFactor*elapsed, maxPause))
+	sleep.For(ctx, min(pauseFactor*elapsed, maxPause))
 	return err
 }
 

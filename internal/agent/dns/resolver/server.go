@@ -30,6 +30,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -154,10 +155,7 @@ func (s *Server) serveTCP(ctx context.Context, listener net.Listener) error {
 		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 			// Other connections will end. Until then, UDP still works.
 			s.countDrop(limitConnections)
-			select {
-			case <-ctx.Done():
-			case <-time.After(acceptRetryDelay):
-			}
+			sleep.For(ctx, acceptRetryDelay)
 			continue
 		}
 		if err != nil {
@@ -213,10 +211,8 @@ func waitForDelivery(ctx context.Context, conn *net.TCPConn) bool {
 			return true
 		}
 
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, deliveryCheckInterval) {
 			return false
-		case <-time.After(deliveryCheckInterval):
 		}
 	}
 }

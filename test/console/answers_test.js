@@ -201,10 +201,14 @@ scenario(
   tokens.tenant,
 );
 
-/** goBack waits for no event, because a page from the back/forward cache has none that Playwright knows. */
-async function goBack(page, url) {
-  await page.evaluate(() => history.back());
-  await page.waitForURL(url, { waitUntil: "commit" });
+/**
+ * goBack presses the browser's Back button, and does not wait. page.goBack would wait for events that a page from the
+ * back/forward cache does not send, and a script that calls history.back can end before it has returned.
+ */
+async function goBack(page) {
+  const session = await page.context().newCDPSession(page);
+  const { currentIndex, entries } = await session.send("Page.getNavigationHistory");
+  await session.send("Page.navigateToHistoryEntry", { entryId: entries[currentIndex - 1].id });
 }
 
 scenario("the Back button does not undo signing out", "#/vpcs/shop/resources", async (page) => {
@@ -215,10 +219,11 @@ scenario("the Back button does not undo signing out", "#/vpcs/shop/resources", a
 
   const authorized = [];
   page.on("request", (request) => request.headers().authorization && authorized.push(request.url()));
-  await goBack(page, /docs/);
+  await goBack(page);
   await link(page, "Back to the console").waitFor();
-  await goBack(page, /resources/);
+  await goBack(page);
   await page.getByLabel("API token").waitFor();
+  assert.match(page.url(), /resources/);
   assert.deepEqual(authorized, []);
 });
 

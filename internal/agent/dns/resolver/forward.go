@@ -26,6 +26,13 @@ const (
 	logInterval = time.Minute
 )
 
+var (
+	// errNotUnderstood is the response of a server without EDNS to a query with an OPT record.
+	errNotUnderstood = errors.New("the server does not understand the query")
+	// errBareTruncation is a truncated response that cannot be relayed, because nothing shows which question it answers.
+	errBareTruncation = errors.New("the response is truncated before the end of its question")
+)
+
 // forwarder sends queries to upstream servers. It starts with the server that answered last, so
 // that a dead server delays few queries. It is safe for concurrent use.
 type forwarder struct {
@@ -128,17 +135,37 @@ func (f *forwarder) countFailure(server netip.Addr) {
 	f.metrics.upstreamFailures.WithLabelValues(server.String()).Inc()
 }
 
-// tryServer sends a guest's query to one server, first over UDP and then, if needed, over TCP.
+// tryServer sends a guest's query to one server, and turns a panic into an error.
 func (f *forwarder) tryServer(ctx context.Context, server netip.Addr, query *dns.Msg, overTCP bool) attempt {
 	a := attempt{server: server}
 	a.err = panics.Catch(func() (err error) {
-		a.response, err = f.ask(ctx, "udp", server, newUpstreamQuery(query))
-		if err == nil && a.response.Truncated && overTCP {
-			a.response, err = f.ask(ctx, "tcp", server, newUpstreamQuery(query))
-		}
+		a.response, err = f.negotiate(ctx, server, query, overTCP)
 		return err
 	})
 	return a
+}
+
+// negotiate asks a server over UDP with EDNS. If the response requires it, negotiate asks again
+// without EDNS (RFC 6891, 6.2.2), or over TCP (RFC 2181, 9). So it sends at most three queries.
+func (f *forwarder) negotiate(ctx context.Context, server netip.Addr, query *dns.Msg, overTCP bool) (*message, error) {
+	network := "udp"
+	useEDNS := true
+	for {
+		response, err := f.ask(ctx, network, server, newUpstreamQuery(query, useEDNS))
+
+		// A guest that uses UDP gets a truncated response, and decides for itself whether to use TCP.
+		isIncomplete := err == nil && response.Truncated && overTCP
+		needsTCP := isIncomplete || errors.Is(err, errBareTruncation)
+
+		switch {
+		case useEDNS && errors.Is(err, errNotUnderstood):
+			useEDNS = false
+		case network == "udp" && needsTCP:
+			network = "tcp"
+		default:
+			return response, err
+		}
+	}
 }
 
 func (f *forwarder) ask(ctx context.Context, network string, server netip.Addr, query *dns.Msg) (*message, error) {
@@ -153,7 +180,15 @@ func (f *forwarder) ask(ctx context.Context, network string, server netip.Addr, 
 func parseResponse(query *dns.Msg, packet []byte) (*message, error) {
 	response := new(message)
 	err := response.parse(packet)
+
+	// RFC 6891, 7 demands FORMERR from a server without EDNS. Its predecessor RFC 2671, 5.3 also expects NOTIMP.
+	isRejected := response.Rcode == dns.RcodeFormatError || response.Rcode == dns.RcodeNotImplemented
+
 	switch {
+	case isRejected && response.IsEdns0() == nil:
+		return nil, fmt.Errorf("%w (%s)", errNotUnderstood, dns.RcodeToString[response.Rcode])
+	case response.Truncated && len(response.Question) == 0:
+		return nil, errBareTruncation
 	case err != nil && !response.Truncated: // Some servers truncate in the middle of a record.
 		return nil, err
 	case !slices.Contains([]int{dns.RcodeSuccess, dns.RcodeNameError, dns.RcodeYXDomain}, response.Rcode):
@@ -167,10 +202,14 @@ func parseResponse(query *dns.Msg, packet []byte) (*message, error) {
 
 // newUpstreamQuery copies only the question and the flags. A server trusts the hypervisor, so the
 // guest's own options and records must not appear to come from there.
-func newUpstreamQuery(query *dns.Msg) *dns.Msg {
+func newUpstreamQuery(query *dns.Msg, useEDNS bool) *dns.Msg {
 	upstream := new(dns.Msg).SetQuestion(query.Question[0].Name, query.Question[0].Qtype)
 	upstream.CheckingDisabled = query.CheckingDisabled
 	upstream.AuthenticatedData = query.AuthenticatedData
+	if !useEDNS {
+		return upstream
+	}
+
 	edns := query.IsEdns0()
 	return upstream.SetEdns0(maxUDPSize, edns != nil && edns.Do())
 }

@@ -121,3 +121,104 @@ func TestQueriesForADeadDomainMakeRoomForOthers(t *testing.T) {
 	assert.EqualValues(t, 2, testutil.ToFloat64(s.opts.Metrics.limited.WithLabelValues("v", string(limitForwards))))
 	assert.Zero(t, testutil.CollectAndCount(s.opts.Metrics.upstreamFailures))
 }
+
+// exchangeLog records how a server was asked, as in "udp+edns" or "tcp".
+type exchangeLog chan string
+
+func (l exchangeLog) record(w dns.ResponseWriter, query *dns.Msg) {
+	entry := w.LocalAddr().Network()
+	if query.IsEdns0() != nil {
+		entry += "+edns"
+	}
+	l <- entry
+}
+
+func (l exchangeLog) drain() (entries []string) {
+	for len(l) > 0 {
+		entries = append(entries, <-l)
+	}
+	return entries
+}
+
+// newBareResponse returns a response that is only a header.
+func newBareResponse(query *dns.Msg, rcode int) *dns.Msg {
+	return &dns.Msg{MsgHdr: dns.MsgHdr{Id: query.Id, Response: true, Rcode: rcode}}
+}
+
+func TestServerWithoutEDNSIsAskedAgainWithoutIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		reject    func(query *dns.Msg) *dns.Msg
+		want      string
+		exchanges []string
+	}{
+		"FORMERR": {
+			reject: func(query *dns.Msg) *dns.Msg { return new(dns.Msg).SetRcode(query, dns.RcodeFormatError) },
+			want:   "NOERROR 192.0.2.1", exchanges: []string{"udp+edns", "udp"},
+		},
+		"NOTIMP without the question": {
+			reject: func(query *dns.Msg) *dns.Msg { return newBareResponse(query, dns.RcodeNotImplemented) },
+			want:   "NOERROR 192.0.2.1", exchanges: []string{"udp+edns", "udp"},
+		},
+		"FORMERR from a server that has EDNS": {
+			reject: func(query *dns.Msg) *dns.Msg {
+				return new(dns.Msg).SetRcode(query, dns.RcodeFormatError).SetEdns0(maxUDPSize, false)
+			},
+			want: "SERVFAIL", exchanges: []string{"udp+edns"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newPatientServer(t, DefaultLimits(), "127.0.0.1")
+			log := make(exchangeLog, 10)
+			serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
+				log.record(w, query)
+				if query.IsEdns0() != nil {
+					_ = w.WriteMsg(c.reject(query))
+				} else {
+					writeAddresses(w, query, 1)
+				}
+			})
+
+			assert.Equal(t, c.want, startForward(t, s, "example.com")())
+			assert.Equal(t, c.exchanges, log.drain())
+		})
+	}
+}
+
+func TestLongAnswerOfAServerWithoutEDNSArrivesOverTCP(t *testing.T) {
+	s := newPatientServer(t, DefaultLimits(), "127.0.0.1")
+	log := make(exchangeLog, 10)
+	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
+		log.record(w, query)
+		if query.IsEdns0() != nil {
+			_ = w.WriteMsg(newBareResponse(query, dns.RcodeFormatError))
+		} else {
+			writeAddresses(w, query, 100)
+		}
+	})
+
+	f := serve(t, s)
+	reply := f.ask(f.dial("tcp", guestAddress(0)), newQuery("example.com", dns.TypeA).SetEdns0(4096, false))
+	assert.Len(t, reply.Answer, 100)
+	assert.NotNil(t, reply.IsEdns0())
+	assert.Equal(t, []string{"udp+edns", "udp", "tcp"}, log.drain())
+}
+
+func TestResponseTruncatedToItsHeaderIsFetchedOverTCP(t *testing.T) {
+	s := newPatientServer(t, DefaultLimits(), "127.0.0.1")
+	log := make(exchangeLog, 10)
+	serveUpstream(t, s, func(w dns.ResponseWriter, query *dns.Msg) {
+		log.record(w, query)
+		if w.LocalAddr().Network() == "tcp" && query.Question[0].Name == "example.com." {
+			writeAddresses(w, query, 1)
+			return
+		}
+		response := newBareResponse(query, dns.RcodeSuccess)
+		response.Truncated = true
+		_ = w.WriteMsg(response)
+	})
+
+	for name, want := range map[string]string{"example.com": "NOERROR 192.0.2.1", "always-truncated.example": "SERVFAIL"} {
+		assert.Equal(t, want, startForward(t, s, name)())
+		assert.Equal(t, []string{"udp+edns", "tcp+edns"}, log.drain())
+	}
+}

@@ -172,9 +172,16 @@ func (m *message) relay(query *dns.Msg, limit int) []byte {
 	}
 	ends := slices.DeleteFunc(slices.Clone(m.ends), func(end uint16) bool { return int(end)+optRecords*emptyOPTSize > limit })
 
+	// Additional records are optional, so a reply without them is not truncated (RFC 2181, 9). All of them
+	// are removed together, because a guest would take a part of a record set for the whole set.
+	requiredEnds := min(len(m.ends), 1+m.count(answerCountOffset)+m.count(authorityCountOffset))
+	if len(ends) < len(m.ends) {
+		ends = ends[:min(len(ends), requiredEnds)]
+	}
+
 	// The reply starts as one without records, so that it has the guest's ID and spelling of the name.
 	reply := newReply(query, m.Rcode)
-	reply.Truncated = m.Truncated || len(ends) < len(m.ends)
+	reply.Truncated = m.Truncated || len(ends) < requiredEnds
 	reply.AuthenticatedData = m.AuthenticatedData
 	frame := packReply(query, reply, limit)
 	head := frame[:ends[0]] // the header and the question

@@ -126,10 +126,32 @@ func TestRelayKeepsTheRecordsThatFit(t *testing.T) {
 
 	for limit := 500; limit < 520; limit++ {
 		reply := relayPacket(t, query, packet, limit)
-		assert.True(t, reply.Truncated)
-		assert.Len(t, reply.Answer, 2)
+		assert.False(t, reply.Truncated, "only additional records are missing")
+		assert.Equal(t, "NOERROR cdn.example.com. 192.0.2.1 +SOA", summarize(reply))
+		assert.Len(t, reply.Extra, 1, "no part of the record set")
 		assert.True(t, reply.IsEdns0().Do())
 	}
+}
+
+func TestRelayTruncatesIfAnAnswerOrAuthorityDoesNotFit(t *testing.T) {
+	query := newQuery("example.com", dns.TypeA)
+	address := &dns.A{Hdr: newHeader("example.com.", dns.TypeA), A: net.IP{192, 0, 2, 1}}
+	longAnswer := newResponse(query, slices.Repeat([]dns.RR{address}, 40)...)
+	longAuthority := newResponse(query)
+	longAuthority.Ns = slices.Repeat([]dns.RR{newSOA("example.com.")}, 40)
+
+	for _, response := range []*dns.Msg{longAnswer, longAuthority} {
+		packet := pack(t, response)
+		assert.False(t, relayPacket(t, query, packet, len(packet)).Truncated)
+		assert.True(t, relayPacket(t, query, packet, len(packet)-1).Truncated)
+	}
+}
+
+func TestFormatErrorHasAnOPTRecordIfTheQueryHasOne(t *testing.T) {
+	f := serve(t, newServer(t))
+	reply := f.ask(f.dial("udp", guestAddress(0)), newQueryWithOptions().SetEdns0(512, false))
+	assert.Equal(t, "FORMERR", summarize(reply))
+	assert.Len(t, reply.Extra, 1)
 }
 
 func TestResponseMayEndInARecordOnlyIfItIsTruncated(t *testing.T) {

@@ -86,7 +86,8 @@ func (s *Server) resolve(r request, parsed *message) (reply []byte, forward func
 	}
 
 	if err != nil {
-		query = &dns.Msg{MsgHdr: query.MsgHdr}
+		// The reply keeps an OPT record, or the guest would conclude that the resolver has no EDNS (RFC 6891, 7).
+		query = &dns.Msg{MsgHdr: query.MsgHdr, Extra: query.Extra}
 		return finish(resultInvalid, newReply(query, dns.RcodeFormatError)), nil
 	}
 	if rcode := checkQuery(query); rcode != dns.RcodeSuccess {

@@ -431,9 +431,13 @@ func writeAddresses(w dns.ResponseWriter, query *dns.Msg, count int) {
 	for n := range count {
 		reply.Answer = append(reply.Answer, &dns.A{Hdr: newHeader(query.Question[0].Name, dns.TypeA), A: net.IP{192, 0, 2, byte(n + 1)}})
 	}
-	reply.SetEdns0(4096, false)
+	size := dns.MinMsgSize
+	if edns := query.IsEdns0(); edns != nil {
+		reply.SetEdns0(4096, false)
+		size = int(edns.UDPSize())
+	}
 	if w.LocalAddr().Network() == "udp" {
-		reply.Truncate(int(query.IsEdns0().UDPSize()))
+		reply.Truncate(size)
 	}
 	_ = w.WriteMsg(reply)
 }

@@ -1,4 +1,4 @@
-// Package nsthread runs functions on OS threads that may switch network namespaces.
+// Package nsthread runs functions on OS threads that may switch namespaces.
 package nsthread
 
 import (
@@ -6,6 +6,7 @@ import (
 	"runtime"
 
 	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 )
@@ -42,4 +43,32 @@ func RunIn(ns netns.NsHandle, f func() error) error {
 		}
 		return f()
 	})
+}
+
+// RunWithPrivateMounts runs f in a temporary copy of the mount namespace, so that its mounts and unmounts
+// affect nobody else. A panic in f is returned as a *panics.Error.
+func RunWithPrivateMounts(f func() error) error {
+	result := make(chan error, 1)
+	go func() {
+		// The thread stays locked, so the runtime ends it, and the namespace with it.
+		runtime.LockOSThread()
+
+		// The runtime cannot end the main thread. While this goroutine occupies it, the next one gets another.
+		if unix.Gettid() == unix.Getpid() {
+			defer runtime.UnlockOSThread()
+			result <- RunWithPrivateMounts(f)
+			return
+		}
+
+		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+			result <- fmt.Errorf("creating a mount namespace: %w", err)
+			return
+		}
+		if err := unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, ""); err != nil {
+			result <- fmt.Errorf("making the mounts private: %w", err)
+			return
+		}
+		result <- panics.Catch(f)
+	}()
+	return <-result
 }

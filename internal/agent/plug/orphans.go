@@ -14,6 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// searchState is the progress of a session's search for orphans.
+type searchState int
+
+const (
+	searchPending searchState = iota
+	searchFailed              // each full sync searches again
+	searchDone
+)
+
 // removeOrphans deletes kernel interfaces, network namespaces and resolv.conf files that have the
 // agent's alias but are neither desired nor present in Open vSwitch. Deleting a port from Open
 // vSwitch manually leaves such orphans behind.
@@ -31,9 +40,11 @@ func (s *session) removeOrphans(ctx context.Context, want map[string]*desiredPlu
 		return err == nil
 	}
 
+	// If an interface comes or goes during the dump, LinkList returns an incomplete list and ErrDumpInterrupted.
+	// The orphans in that list can go now, and the error makes the caller search again.
 	links, err := netlink.LinkList()
 	if err != nil {
-		return fmt.Errorf("listing interfaces: %w", err)
+		errs = append(errs, fmt.Errorf("listing interfaces: %w", err))
 	}
 	for _, link := range links {
 		if a := link.Attrs(); isOrphan(a.Alias) {

@@ -25,10 +25,10 @@ type session struct {
 	chassis      string
 	chassisNames []string // chassis name and hostname; requested-chassis may use either
 
-	syncRequested  chan struct{}
-	startedAt      time.Time
-	orphansRemoved bool            // whether removeOrphans has run
-	seenPorts      map[string]bool // the ports that have requested a plug during this session, until they are unplugged
+	syncRequested chan struct{}
+	startedAt     time.Time
+	orphanSearch  searchState
+	seenPorts     map[string]bool // the ports that have requested a plug during this session, until they are unplugged
 }
 
 // openSession connects to both databases, acquires the agent lock, restores missing plugs and starts
@@ -131,7 +131,7 @@ func (s *session) syncPorts(ctx context.Context, full bool) (time.Duration, erro
 
 	graceExpired := s.opts.Now().Sub(s.startedAt) >= startupGracePeriod
 	if graceExpired {
-		s.collectGarbage(ctx, bridge.ExternalIDs, want, have)
+		s.collectGarbage(ctx, bridge.ExternalIDs, want, have, full)
 	}
 
 	// Visit the desired ports, and those whose interfaces are due for removal.
@@ -171,16 +171,19 @@ func (s *session) mayBeTooNew(port string) bool {
 	return hasSeveralRemotes && !s.seenPorts[port] && s.opts.Now().Sub(s.startedAt) < maxServerLag
 }
 
-// collectGarbage removes stale bridge annotations and, once per session, orphans in the kernel.
+// collectGarbage removes stale bridge annotations and, until that has succeeded once, orphans in the kernel.
 func (s *session) collectGarbage(
-	ctx context.Context, bridgeIDs map[string]string, want map[string]*desiredPlug, have map[string][]managedInterface,
+	ctx context.Context, bridgeIDs map[string]string, want map[string]*desiredPlug, have map[string][]managedInterface, full bool,
 ) {
-	if !s.orphansRemoved {
+	isRetryDue := s.orphanSearch == searchFailed && full
+	if s.orphanSearch == searchPending || isRetryDue {
+		s.orphanSearch = searchDone
 		if err := s.removeOrphans(ctx, want, have); err != nil {
-			s.opts.Log.WarnContext(ctx, "failed to remove orphans", "error", err)
+			s.opts.Log.WarnContext(ctx, "failed to remove orphans, retrying", "error", err)
+			s.orphanSearch = searchFailed
 		}
-		s.orphansRemoved = true
 	}
+
 	if err := s.pruneAnnotations(ctx, bridgeIDs, want, have); err != nil {
 		s.opts.Log.WarnContext(ctx, "failed to prune bridge annotations", "error", err)
 	}

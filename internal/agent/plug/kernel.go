@@ -356,15 +356,23 @@ func (k kernel) removePlug(cfg plugConfig, ifname string) error {
 			ignoreUnmanaged(removeNetns(path, alias)),
 		)
 	case model.PlugTap:
-		return errors.Join(k.adoptTap(ifname, alias), ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias)))
+		return k.removeTap(ifname, alias)
 	case model.PlugInternal:
 		// The userspace datapath uses a persistent tap, which would stay for good if ovs-vswitchd were down now.
 		if k.userspace {
-			return ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias))
+			return k.removeTap(ifname, alias)
 		}
 		return shutDownInternal(ifname, alias) // ovs-vswitchd deletes the device when its row is deleted
 	}
 	return nil
+}
+
+// removeTap deletes the tap of a plug, also if the agent was stopped before it could set the alias.
+func (k kernel) removeTap(ifname, alias string) error {
+	if err := k.adoptTap(ifname, alias); err != nil {
+		return err
+	}
+	return ignoreUnmanaged(removeLink(&netlink.Handle{}, ifname, alias))
 }
 
 // removeGuestLink deletes the interface in a network namespace. This also deletes its veth peer,

@@ -237,6 +237,7 @@ func (s *AttachmentSpec) ConfiguresHost() bool { return s.Plug != nil && s.Plug.
 func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
 	v.checkChassis(fieldRef{r, "spec.migratingTo"}, s.MigratingTo)
+	s.validatePluggedInterfaceID(v, r)
 
 	if !isValid(r, "spec.tier") {
 		return

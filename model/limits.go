@@ -29,6 +29,10 @@ const (
 	MaxTrafficBytes     = 1024     // an expectation's traffic, in canonical form
 	MaxRulePorts        = 256      // ports or ranges per rule
 
+	// MaxPluggedInterfaceID limits the interface ID of an attachment with a plug. The agent writes
+	// the ID into the alias of a link, after a prefix of 21 bytes, and Linux permits 255 bytes there.
+	MaxPluggedInterfaceID = 234
+
 	// MaxStructureBytes limits the stored form of a VPC and its Versioned resources together.
 	// An ACL with MaxRules rules of one prefix each takes about 3 MB.
 	MaxStructureBytes = 4 << 20

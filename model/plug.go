@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -77,6 +78,22 @@ func (p *PlugSpec) checkFields(c *checker, chassis string) {
 	if chassis == "" && c.decodedWithoutError("spec.chassis") {
 		c.warn(field, "has no effect without spec.chassis", "set spec.chassis to the hypervisor that should create the interface")
 	}
+}
+
+// validatePluggedInterfaceID rejects an interface ID that the agent cannot plug. A stored attachment
+// may keep such an ID. So this is no part of checkFields, whose errors would make its record count as corrupt.
+func (s *AttachmentSpec) validatePluggedInterfaceID(v *Validator, r *Resource) {
+	if s.Plug == nil || len(s.InterfaceID) <= MaxPluggedInterfaceID || !isValid(r, "spec.interfaceID") {
+		return
+	}
+	if old := v.Previous(r.ID()); old != nil {
+		if previous := old.Spec.(*AttachmentSpec); previous.Plug != nil && previous.InterfaceID == s.InterfaceID {
+			return
+		}
+	}
+
+	v.reject(fieldRef{r, "spec.interfaceID"}, "", fmt.Sprintf("has %d characters, too many for the agent to plug", len(s.InterfaceID)),
+		fmt.Sprintf("use at most %d characters, or remove spec.plug", MaxPluggedInterfaceID))
 }
 
 // checkUnused rejects the fields that have no effect without a plug type.

@@ -142,3 +142,34 @@ func TestRenumberedPlugKeepsTheRoutesOfItsGuest(t *testing.T) {
 	require.Contains(t, p.show(t), "172.16.0.0/16 via 10.10.2.9")
 	require.Contains(t, p.show(t), "fd77::/48 via fd00:2::9")
 }
+
+func TestLongestInterfaceIDCanBePlugged(t *testing.T) {
+	for _, plugType := range []model.PlugType{model.PlugNetns, model.PlugTap, model.PlugInternal} {
+		t.Run(string(plugType), func(t *testing.T) {
+			p := newTestPlug(t, model.PlugTap, guestNet("10.10.2.10/24", ""))
+			p.remove(t)
+
+			p.config.Plug.Type = plugType
+			p.config.InterfaceID = strings.Repeat("x", model.MaxPluggedInterfaceID)
+			if plugType == model.PlugInternal {
+				p.run(t, "ip tuntap add eth0 mode tap") // as ovs-vswitchd does
+			}
+			require.NoError(t, p.kernel.ensurePlug(t.Context(), p.config, "eth0", nil))
+			p.remove(t)
+		})
+	}
+}
+
+// The agent sets the alias of an internal plug last, so the tap has none if the agent was stopped before.
+func TestUnplugRemovesAnInternalTapUnlessItHasAForeignAlias(t *testing.T) {
+	p := newTestPlug(t, model.PlugInternal, guestNet("10.10.2.10/24", ""))
+	p.kernel.userspace = true
+
+	p.run(t, "ip link set eth0 alias foreign")
+	p.remove(t)
+	require.Contains(t, p.run(t, "ip link"), "eth0")
+
+	p.run(t, "ip link set eth0 alias ''")
+	p.remove(t)
+	require.NotContains(t, p.run(t, "ip link"), "eth0")
+}

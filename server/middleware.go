@@ -41,6 +41,7 @@ type requestInfo struct {
 	route  string           // matched pattern without the method, if any
 	caller auth.Caller      // zero on public paths
 	ticket *throttle.Ticket // nil on public paths
+	stream *progressStream  // nil unless the client has asked for progress
 
 	// The handler of a write sets these for the audit trail (audit.go).
 	result  *api.Result // if the write got as far as the engine
@@ -115,7 +116,7 @@ func serveConsole(files map[string]http.Handler) negroni.HandlerFunc {
 	}
 }
 
-// requestLogger is the outermost middleware. It assigns a request ID and
+// requestLogger is middleware that assigns a request ID and
 // writes the access log, which is also the audit trail.
 type requestLogger struct {
 	log     *slog.Logger

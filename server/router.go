@@ -130,7 +130,7 @@ func (routes *router) serve(rt *route, w http.ResponseWriter, r *http.Request) e
 		return err
 	}
 
-	resp, err := routes.handleWithProgress(rt, c, w)
+	resp, err := routes.handleWithProgress(rt, c)
 	if err != nil {
 		return routes.blameMissingVPC(c, err)
 	}

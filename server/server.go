@@ -140,6 +140,7 @@ func New(o Options) (*Server, error) {
 	// A request passes the middleware from top to bottom.
 	routes := s.newRouter()
 	s.Handler = negroni.New(
+		negroni.HandlerFunc(offerProgressStream),
 		&requestLogger{log: o.Log, now: o.Now, rand: o.Rand, isWrite: routes.isWrite},
 		negroni.HandlerFunc(s.recoverRequest),
 		recordMetrics(recorder),

@@ -21,9 +21,6 @@ func WithObserver(parent context.Context, observe func(status string)) context.C
 	})
 }
 
-// IsObserved reports whether the context has an observer.
-func IsObserved(ctx context.Context) bool { return ctx.Value(observerKey{}) != nil }
-
 // Report passes a short status, such as "waiting for ovn-northd", to the context's observers.
 // It extends time limits, so a loop that waits or retries without a bound must not call it.
 func Report(ctx context.Context, format string, args ...any) {

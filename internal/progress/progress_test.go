@@ -13,7 +13,6 @@ import (
 
 func TestReportReachesAllObservers(t *testing.T) {
 	Report(t.Context(), "nobody listens")
-	require.False(t, IsObserved(t.Context()))
 
 	var seen []string
 	ctx := WithObserver(t.Context(), func(status string) { seen = append(seen, "outer: "+status) })

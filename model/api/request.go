@@ -10,6 +10,7 @@ import (
 const (
 	MediaTypeProblem    = "application/problem+json"     // a Problem
 	MediaTypeMergePatch = "application/merge-patch+json" // RFC 7396
+	MediaTypeHTTP       = "application/http"             // a sequence of responses (RFC 9112); see PreferProgress
 )
 
 // The HTTP headers of the REST API that RFC 9110 does not define.
@@ -53,6 +54,7 @@ type ExplainRequest struct {
 	Items json.RawMessage `json:"items,omitempty"`
 }
 
-// PreferProcessing is the value of HeaderPrefer that asks for interim responses with the status 102
-// during a long request. Each describes the current step in HeaderProgress.
-const PreferProcessing = "processing"
+// PreferProgress is the value of HeaderPrefer that asks for the progress of a long request. The server may then
+// answer with status 200 and MediaTypeHTTP. That body has interim responses with status 102, and then the final
+// response. An interim response describes the current step in HeaderProgress, unless it is a mere heartbeat.
+const PreferProgress = "progress"

@@ -57,8 +57,8 @@ type PreconditionError struct {
 func (e *PreconditionError) Unwrap() error { return e.ConflictError }
 
 // UnknownOutcomeError reports that a write may or may not have been committed, because the response
-// was lost or the server timed out. Read the resource to find out, or repeat the request if it is
-// idempotent.
+// was lost, the server timed out, or a proxy answered with status 502 or 504. Read the resource to
+// find out, or repeat the request if it is idempotent.
 type UnknownOutcomeError struct{ Err error }
 
 // Error describes the failure and its cause.
@@ -123,10 +123,14 @@ func errorFromResponse(resp *response) error {
 	return generic
 }
 
-// isServerTimeout reports whether the server has answered that it ran out of time.
-func isServerTimeout(err error) bool {
+// hidesOutcome reports whether an error response leaves open if a write was committed: the server has run out
+// of time, or a proxy has lost the server or stopped waiting for it.
+func hidesOutcome(err error) bool {
 	response, ok := errors.AsType[*Error](err)
-	return ok && response.Type == api.ProblemTimeout
+	if !ok || response.Type == api.ProblemNotCommitted {
+		return false
+	}
+	return response.Status == http.StatusBadGateway || response.Status == http.StatusGatewayTimeout
 }
 
 // errTooLarge reports a response or event that exceeds maxResponseBytes.

@@ -1,28 +1,40 @@
 package client
 
 import (
+	"bufio"
+	"context"
+	"io"
+	"mime"
 	"net/http"
-	"net/http/httptrace"
-	"net/textproto"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// requestProgress asks the server for interim responses if the request's context has an observer,
-// and reports them to it.
-func requestProgress(req *http.Request) *http.Request {
-	ctx := req.Context()
-	if !progress.IsObserved(ctx) {
-		return req
+// maxStreamBytes limits the size of the interim responses and the final response together.
+const maxStreamBytes = 2 * maxResponseBytes
+
+// awaitFinalResponse returns the final response to a request with api.PreferProgress. That is resp itself
+// if the server has answered quickly. Otherwise the body of resp has interim responses, whose steps are reported
+// to the observers of ctx, and then the final response. In both cases, the caller must close only resp.Body.
+func awaitFinalResponse(ctx context.Context, resp *http.Response) (*http.Response, error) {
+	if mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); mediaType != api.MediaTypeHTTP {
+		return resp, nil
 	}
 
-	req.Header.Set(api.HeaderPrefer, api.PreferProcessing)
-	report := func(status int, header textproto.MIMEHeader) error {
-		if text := header.Get(api.HeaderProgress); status == http.StatusProcessing && text != "" {
-			progress.Report(ctx, "%s", text)
+	stream := bufio.NewReader(io.LimitReader(resp.Body, maxStreamBytes))
+	for {
+		enclosed, err := http.ReadResponse(stream, resp.Request)
+		if err != nil {
+			return nil, err
 		}
-		return nil
+		if enclosed.StatusCode != http.StatusProcessing {
+			return enclosed, nil
+		}
+
+		// A heartbeat has no step. It must not extend the caller's time limit.
+		if step := enclosed.Header.Get(api.HeaderProgress); step != "" {
+			progress.Report(ctx, "%s", step)
+		}
 	}
-	return req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: report}))
 }

@@ -107,7 +107,7 @@ func (c *Client) send(ctx context.Context, req request) (*response, error) {
 			minDelay = parseRetryAfter(resp.header)
 		case err == nil: // any other error status
 			err = errorFromResponse(resp)
-			if mayCommit && isServerTimeout(err) {
+			if mayCommit && hidesOutcome(err) {
 				outcomeUnknown = true
 			}
 			isRepeatable := req.idempotent || req.readOnly
@@ -156,11 +156,18 @@ func waitToRetry(ctx context.Context, wait time.Duration) bool {
 
 // sendOnce makes a single attempt and reads the response body.
 func (c *Client) sendOnce(httpReq *http.Request) (*response, error) {
-	resp, err := c.http.Do(httpReq)
+	// Even if nobody observes the progress, it keeps a reverse proxy from giving up on a long request.
+	httpReq.Header.Set(api.HeaderPrefer, api.PreferProgress)
+	first, err := c.http.Do(httpReq)
 	if err != nil {
 		return nil, c.wrapTransportError(err)
 	}
-	defer resp.Body.Close()
+	defer first.Body.Close()
+
+	resp, err := awaitFinalResponse(httpReq.Context(), first)
+	if err != nil {
+		return nil, c.wrapTransportError(err)
+	}
 
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if err != nil {
@@ -214,7 +221,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, req request) (*http.Request
 		httpReq.Header.Set("Authorization", "Bearer "+token)
 	}
 
-	return requestProgress(httpReq), nil
+	return httpReq, nil
 }
 
 // waitTimeout returns how long the server may wait for propagation. It leaves a margin so that the

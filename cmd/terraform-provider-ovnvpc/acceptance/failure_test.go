@@ -74,6 +74,7 @@ func startProxy(t *testing.T, i *installation, w *workspace) *proxy {
 		case isDown:
 			panic(http.ErrAbortHandler)
 		case isWrite && onWrite != nil:
+			r.Header.Del(api.HeaderPrefer) // a fault needs a plain response, even if the server is slow
 			onWrite(w, r, forward)
 		default:
 			forward.ServeHTTP(w, r)

@@ -240,6 +240,7 @@ func Write(w http.ResponseWriter, p *api.Problem) {
 	if err != nil {
 		panic(fmt.Errorf("encoding a problem: %w", err)) // a Problem is always encodable
 	}
+	data = append(data, '\n')
 
 	if Kind(p.Type) == TooManyRequests || Kind(p.Type) == Contention {
 		w.Header().Set("Retry-After", strconv.Itoa(retryRequestAfterSeconds))
@@ -248,6 +249,7 @@ func Write(w http.ResponseWriter, p *api.Problem) {
 	}
 
 	w.Header().Set("Content-Type", api.MediaTypeProblem)
+	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 	w.WriteHeader(p.Status)
-	_, _ = w.Write(append(data, '\n')) // fails only if the client has disconnected
+	_, _ = w.Write(data) // fails only if the client has disconnected
 }

@@ -36,6 +36,7 @@ linters:
             - github.com/ovn-vpc/ovn-vpc/nbdb
             - github.com/ovn-vpc/ovn-vpc/internal/panics
             - github.com/ovn-vpc/ovn-vpc/internal/sleep
+            - github.com/ovn-vpc/ovn-vpc/internal/textfile
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: &upward
             - {pkg: github.com/ovn-vpc/ovn-vpc, desc: a package may import only the layers below it}
@@ -47,6 +48,7 @@ linters:
             - github.com/ovn-vpc/ovn-vpc/nbdb/txn
             - github.com/ovn-vpc/ovn-vpc/internal/progress
             - github.com/ovn-vpc/ovn-vpc/internal/sleep
+            - github.com/ovn-vpc/ovn-vpc/internal/textfile
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: *upward
         panics:

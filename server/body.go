@@ -13,6 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
@@ -48,6 +49,10 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 		return nil, problem.New(problem.TooLarge, "request body exceeds %d bytes", tooLarge.Limit)
 	case err != nil:
 		return nil, problem.New(problem.Malformed, "incomplete request body: %s", err)
+	}
+
+	data = textfile.Decode(data) // curl sends a file as it was saved
+	switch {
 	case len(bytes.TrimSpace(data)) == 0:
 		return nil, problem.New(problem.Malformed, "request body is empty")
 	case countElements(data) > maxBodyElements:

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/unicode"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -166,6 +167,11 @@ func TestContentNegotiationSupportsYAMLAndJSON(t *testing.T) {
 	require.Equal(t, "application/yaml", r.header.Get("Content-Type"))
 	require.Contains(t, r.text, "apiVersion: ovn-vpc/v1\nkind: VPC\nmetadata:\n  name: shop\n")
 	f.request("PUT", "/v1/vpcs/shop", r.text, "Content-Type", "application/yaml; charset=utf-8").requireStatus(200)
+	for _, mediaType := range []string{"application/json", "application/yaml"} {
+		utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(`{"spec": {"cidrs": ["10.10.0.0/16"]}}`)
+		require.NoError(t, err)
+		f.request("PUT", "/v1/vpcs/shop", utf16, "Content-Type", mediaType).requireStatus(200)
+	}
 	require.Contains(t, f.request("GET", "/v1/vpcs", "", "Accept", "application/yaml").requireStatus(200).text, "items:\n  - apiVersion")
 	export := f.request("GET", "/v1/export", "", "Accept", "application/yaml").requireStatus(200).text
 	require.NotContains(t, export, "items")

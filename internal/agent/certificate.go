@@ -1,10 +1,9 @@
 package agent
 
 import (
-	"crypto/tls"
-
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
@@ -14,7 +13,7 @@ func newCertificateGauge(southbound nbdb.Options) prometheus.GaugeFunc {
 		Name: "ovn_vpc_agent_certificate_expiry_timestamp_seconds",
 		Help: "Time at which the agent's certificate expires, or 0 if it has no usable certificate.",
 	}, func() float64 {
-		pair, err := tls.LoadX509KeyPair(southbound.Certificate, southbound.PrivateKey)
+		pair, err := tlsfiles.ReadKeyPair(southbound.Certificate, southbound.PrivateKey)
 		if err != nil {
 			return 0
 		}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 )
 
 // ExpiryWarning is how long before its expiry a certificate causes a warning. The alert rules use the same time.
@@ -22,17 +24,30 @@ func ReadPool(path string) (*x509.CertPool, error) {
 	}
 
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
+	if !pool.AppendCertsFromPEM(textfile.Decode(pem)) {
 		return nil, fmt.Errorf("no certificate in %s", path)
 	}
 	return pool, nil
+}
+
+// ReadKeyPair returns the certificate and the private key in two PEM files.
+func ReadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := os.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := os.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(textfile.Decode(cert), textfile.Decode(key))
 }
 
 // SetClientCertificate makes config read the client's certificate and key at
 // each handshake. It returns an error if they cannot be read now.
 func SetClientCertificate(config *tls.Config, certFile, keyFile string) error {
 	config.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+		pair, err := ReadKeyPair(certFile, keyFile)
 		if err != nil {
 			return nil, fmt.Errorf("reading certificate %s and its private key: %w", certFile, err)
 		}

@@ -25,12 +25,13 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
-// Input is the content of a file or request body, in YAML or JSON.
+// Input is the content of a file or request body, in YAML or JSON. Its encoding is UTF-8, or UTF-16 with a byte order mark.
 type Input struct {
 	Name string // shown in diagnostics: a path, "<stdin>", or empty
 	Data []byte
@@ -125,6 +126,7 @@ func (l *loader) checkDocumentCount(file string, count int) bool {
 }
 
 func (l *loader) loadInput(input Input) {
+	input.Data = textfile.Decode(input.Data)
 	if diags := checkEncoding(input); diags != nil {
 		l.report(diags...)
 		return

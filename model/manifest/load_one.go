@@ -6,6 +6,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
@@ -69,6 +70,7 @@ func parseSingleDocument(input Input) (document, diag.Diagnostics) {
 
 // parseAllDocuments returns the documents of the input, or the first error.
 func parseAllDocuments(input Input) ([]document, diag.Diagnostics) {
+	input.Data = textfile.Decode(input.Data)
 	if diags := checkEncoding(input); diags != nil {
 		return nil, diags
 	}

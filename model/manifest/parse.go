@@ -38,7 +38,7 @@ func checkEncoding(input Input) diag.Diagnostics {
 		if problem != "" {
 			return diag.Diagnostics{{
 				Severity: diag.LevelError, Code: diag.CodeSyntax, File: input.Name, Line: line, Column: column,
-				Problem: "input is not text: " + problem, Fix: "provide YAML or JSON encoded as UTF-8",
+				Problem: "input is not text: " + problem, Fix: "provide YAML or JSON encoded as UTF-8, or as UTF-16 with a byte order mark",
 			}}
 		}
 

@@ -78,7 +78,7 @@ func TestTagDirectivesAreRejected(t *testing.T) {
 		utf16 = append(utf16, c, 0)
 	}
 	_, diags := manifest.Load(manifest.Input{Data: utf16})
-	require.Contains(t, diags.String(), "input is not text")
+	require.Contains(t, diags.String(), "%TAG is not supported")
 
 	_, diags = manifest.LoadOne(manifest.Input{Data: []byte("# %TAG\nmetadata:\n  description: >-\n    %TAG\nspec: {}\n")}, id)
 	require.Empty(t, diags)

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -84,7 +85,7 @@ func ParseGrants(file string, data []byte) ([]Grant, error) {
 	var errs []error
 	seen := map[string]int{} // line number by credential
 	number := 0
-	for line := range strings.Lines(string(data)) {
+	for line := range strings.Lines(string(textfile.Decode(data))) {
 		number++
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {

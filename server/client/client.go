@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -104,7 +105,7 @@ func TokenFile(path string) func() (string, error) {
 			return "", fmt.Errorf("reading the token: %w", err)
 		}
 
-		token := strings.TrimSpace(string(data))
+		token := strings.TrimSpace(string(textfile.Decode(data)))
 		if token == "" {
 			return "", fmt.Errorf("reading the token: %s is empty (the file is read for every request, so it cannot be a pipe)", path)
 		}

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
@@ -16,7 +17,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
-const systemConfigPath = "/etc/ovn-vpc/config.yaml"
+const (
+	systemConfigPath = "/etc/ovn-vpc/config.yaml"
+	maxConfigBytes   = 1 << 20
+)
 
 // configFile holds the values of a configuration file by flag name. Its paths are absolute.
 type configFile map[string]string
@@ -46,7 +50,7 @@ func findConfigFile(paths []string) string {
 
 // readConfigFile reads and validates a configuration file that may have the given keys.
 func readConfigFile(path string, keys []string) (configFile, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path, maxConfigBytes)
 	if err != nil {
 		return nil, usageErrorf("reading the configuration file: %w (choose another one with --config or $OVN_VPC_CONFIG)", err)
 	}

@@ -80,6 +80,11 @@ func TestConnectionSettingsFollowPrecedence(t *testing.T) {
 	}
 }
 
+func TestLargeConfigFileIsRejected(t *testing.T) {
+	_, err := readConfigFile(writeConfig(t, strings.Repeat("\n", maxConfigBytes+1)), nil)
+	require.ErrorContains(t, err, "config.yaml is larger than 1 MiB")
+}
+
 func TestOnlyOneConfigFileIsUsed(t *testing.T) {
 	absent := filepath.Join(t.TempDir(), "config.yaml")
 	user := writeConfig(t, "nb: unix:/user")

@@ -12,7 +12,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
 const draftHeader = `# Edit the resource, then save the file and close the editor.
@@ -38,7 +40,7 @@ func newDraft(body string) (*draft, error) {
 func (d *draft) save() error { return os.WriteFile(d.path, []byte(d.header+d.body), 0o600) }
 
 func (d *draft) load() error {
-	data, err := os.ReadFile(d.path)
+	data, err := textfile.Read(d.path, manifest.MaxFileSize)
 	if err != nil {
 		return err
 	}

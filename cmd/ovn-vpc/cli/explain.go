@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 )
 
 const explainLong = `Describe the fields of a kind, or find the resource and rule that an OVN row,
@@ -76,7 +78,7 @@ func (a *app) newExplainCommand() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("reading standard input: %w", err)
 			}
-			text = string(data)
+			text = string(textfile.Decode(data))
 		}
 
 		if err := a.resolveConnection(roleClient); err != nil {

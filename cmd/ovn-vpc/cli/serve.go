@@ -214,7 +214,7 @@ func (f *serveFlags) newTLSConfig() (*tls.Config, error) {
 }
 
 func (f *serveFlags) readTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
-	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
+	pair, err := tlsfiles.ReadKeyPair(f.cert, f.key)
 	if err != nil {
 		return nil, fmt.Errorf("reading the server's certificate: %w", err)
 	}

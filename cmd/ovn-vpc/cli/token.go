@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
@@ -131,8 +132,8 @@ func (a *app) issueToken(grant auth.Grant, tokenFile string) error {
 }
 
 // appendToTokenFile appends a line in a single write, so that concurrent readers and writers see
-// only complete lines. The file keeps its mode and owner. An invalid file is left unchanged, because
-// the server would not load it.
+// only complete lines. The file keeps its mode, owner and encoding. An invalid file is left unchanged,
+// because the server would not load it.
 func appendToTokenFile(path, line string) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -148,10 +149,15 @@ func appendToTokenFile(path, line string) (err error) {
 		return usageErrorf("cannot append to an invalid token file: %w", err)
 	}
 
-	if len(data) > 0 && !bytes.HasSuffix(data, []byte("\n")) {
+	if text := textfile.Decode(data); len(text) > 0 && !bytes.HasSuffix(text, []byte("\n")) {
 		line = "\n" + line
 	}
-	if _, err := f.WriteString(line + "\n"); err != nil {
+	encoded, err := textfile.EncodeLike(data, line+"\n")
+	if err != nil {
+		return fmt.Errorf("appending to the token file: %w", err)
+	}
+
+	if _, err := f.Write(encoded); err != nil {
 		return fmt.Errorf("appending to the token file: %w", err)
 	}
 	if err := f.Sync(); err != nil {

@@ -104,7 +104,7 @@ func (s *Server) recoverRequests(next http.Handler) http.Handler {
 // newTLSConfig reads the files at each handshake, so that they can be rotated.
 func (s *Server) newTLSConfig() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		pair, err := tls.LoadX509KeyPair(s.TLS.Certificate, s.TLS.PrivateKey)
+		pair, err := tlsfiles.ReadKeyPair(s.TLS.Certificate, s.TLS.PrivateKey)
 		if err != nil {
 			return nil, fmt.Errorf("reading the agent's certificate: %w", err)
 		}

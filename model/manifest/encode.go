@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
+	"strings"
 
 	"gopkg.in/yaml.v3"
 
@@ -63,7 +65,34 @@ func buildNode(value any) (*yaml.Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode YAML: %w", err)
 	}
+	adaptToYAML11(node)
 	return node, nil
+}
+
+// typedInYAML11 matches the plain scalars that are not strings in YAML 1.1 (https://yaml.org/type/).
+var typedInYAML11 = regexp.MustCompile(`^(` + strings.Join([]string{
+	`[yYnN]|[yY]es|YES|[nN]o|NO|[oO]n|ON|[oO]ff|OFF`,                // booleans, besides true and false
+	`[-+]?(0b[01_]+|0x[0-9a-fA-F_]+|\d[\d_]*)`,                      // integers
+	`[-+]?(\d[\d_]*)?\.[\d_]*([eE][-+]\d+)?`,                        // floats
+	`[-+]?\d[\d_]*(:[0-5]?\d)+(\.[\d_]*)?`,                          // numbers in base 60
+	`\d{4}-\d\d?-\d\d?(([Tt]|[ \t]+)\d\d?:\d\d:\d\d[-+:.Z\d \t]*)?`, // timestamps
+	`<<|=`, // the keys for merging and for a default value
+}, "|") + `)$`)
+
+// adaptToYAML11 makes a tree mean the same in YAML 1.1, which Ansible reads. yaml.v3 quotes only the strings that
+// it would misread itself. Without quotes, Ansible reads the MAC 52:54:00:00:01:11 as a number, and "no" as false.
+func adaptToYAML11(n *yaml.Node) {
+	isNumber := n.Kind == yaml.ScalarNode && n.Tag == ""
+	switch {
+	case n.Tag == "!!str" && typedInYAML11.MatchString(n.Value):
+		n.Style = yaml.DoubleQuotedStyle
+	case isNumber && !strings.Contains(n.Value, "."):
+		n.Value = strings.Replace(n.Value, "e", ".0e", 1) // 1e-7 would be a string
+	}
+
+	for _, child := range n.Content {
+		adaptToYAML11(child)
+	}
 }
 
 // writeNode uses a new encoder, because an encoder retains everything that it has written.

@@ -188,3 +188,22 @@ func TestMergeKeyAsStringValueRoundTrips(t *testing.T) {
 	require.Empty(t, diags)
 	requireRoundTrip(t, set)
 }
+
+func TestOutputMeansTheSameInYAML11(t *testing.T) {
+	encode := func(value any) string {
+		var out bytes.Buffer
+		require.NoError(t, manifest.EncodeYAML(&out, value))
+		return out.String()
+	}
+
+	for _, text := range []string{
+		"no", "Yes", "ON", "off", "y", "true", "~", "=", "<<", "52:54:00:00:01:11", "2001:0:0:1:2:3:4:5", "1:30.5", "0_", "1_0.5",
+		"0x52540000011152540000", "2027-13-45", "2027-01-05 10:00:00 -5",
+	} {
+		require.Equal(t, fmt.Sprintf("%q: %q\n", text, text), encode(map[string]string{text: text}))
+	}
+	for _, text := range []string{"none", "10.0.0.1", "10.0.0.0/8", "0a:00:00:00:01:11", "8000-9000"} {
+		require.Equal(t, text+"\n", encode(text))
+	}
+	require.Equal(t, "[1.0e-7, 1.5e-7, 1.0e+21, 3, true]\n", encode([]any{1e-7, 1.5e-7, 1e21, 3, true}))
+}

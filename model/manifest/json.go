@@ -102,9 +102,6 @@ func (p *jsonParser) parseValue() (*yaml.Node, error) {
 	case string:
 		node.Tag = "!!str"
 		node.Value = value
-		if value == "<<" {
-			node.Style = yaml.DoubleQuotedStyle // unquoted, this is YAML's merge key
-		}
 	case json.Number:
 		node.Value = value.String()
 	case bool:

@@ -80,7 +80,7 @@ func (s *Server) handleValidate(c *requestContext) (*response, error) {
 	if diags, err = s.validateAgainstStore(c, set, diags); err != nil {
 		return nil, err
 	}
-	if hasFatal(diags) { // the diagnostics are not a complete result
+	if diags.HasFatal() { // the diagnostics are not a complete result
 		return nil, &api.InvalidError{Diagnostics: diags}
 	}
 

@@ -89,8 +89,7 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 	if err != nil {
 		return nil, nil, err
 	}
-	hasSyntaxError := slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return d.Code == diag.CodeSyntax })
-	if hasFatal(diags) || hasSyntaxError {
+	if diags.HasFatal() {
 		return nil, nil, loadError(diags)
 	}
 	if c.boolParam("prune") {
@@ -196,9 +195,4 @@ func (s *Server) loadInlineDocuments(c *requestContext, items json.RawMessage) (
 		return nil, nil, err
 	}
 	return set, diags, s.rejectInvalid(c, set, diags)
-}
-
-// hasFatal reports whether an error has made the loader or the validation skip other checks.
-func hasFatal(diags diag.Diagnostics) bool {
-	return slices.ContainsFunc(diags, func(d diag.Diagnostic) bool { return d.Fatal })
 }

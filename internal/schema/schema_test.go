@@ -74,6 +74,8 @@ func TestEditorSchemaAcceptsExamplesAndExports(t *testing.T) {
 		require.NoError(t, manifest.EncodeYAML(&exported, documents...))
 		assert.NoError(t, validateYAML(t, s, exported.Bytes()), path)
 		assert.NoError(t, s.Validate(toJSON(t, map[string]any{"items": documents})), path)
+		assert.NoError(t, s.Validate(toJSON(t, map[string]any{"apiVersion": "v1", "kind": "List", "items": documents})), path)
+		assert.NoError(t, s.Validate(toJSON(t, documents)), path)
 	}
 }
 

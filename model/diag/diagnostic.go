@@ -52,7 +52,7 @@ type Diagnostic struct {
 	// RevealedVPC is set if Problem names another VPC, which the caller may not be authorized to
 	// see. Problem must contain it in the form "VPC name".
 	RevealedVPC string `json:"-"`
-	// Fatal is set if the error has made loading or validation skip other checks, to bound their work.
+	// Fatal is set if the error has made loading or validation skip other checks, or a part of the input.
 	// The input may then have more problems than were reported.
 	Fatal bool `json:"-"`
 }
@@ -106,6 +106,11 @@ type Diagnostics []Diagnostic
 // HasErrors reports whether any of the diagnostics is an error.
 func (ds Diagnostics) HasErrors() bool {
 	return slices.ContainsFunc(ds, func(d Diagnostic) bool { return d.Severity == LevelError })
+}
+
+// HasFatal reports whether any of the diagnostics is fatal.
+func (ds Diagnostics) HasFatal() bool {
+	return slices.ContainsFunc(ds, func(d Diagnostic) bool { return d.Fatal })
 }
 
 // MarkFatal sets Fatal on all errors, in place.

@@ -131,7 +131,11 @@ func (d *decoder) appendEntries(entries []entry, n *yaml.Node, path string, defi
 			d.rejectType(e.key, path, "a string as key", "use a plain name as the key")
 		case first.mapping == n && first.key != e.key: // the same key is seen again if n is merged twice
 			problem := fmt.Sprintf("duplicate key, first defined at line %d, column %d", first.key.Line+d.doc.lineOffset, first.key.Column)
-			d.reject(e.key, fieldpath.Key(path, e.name), problem, "remove one of them")
+			fix := "remove one of them"
+			if isListItem := strings.HasSuffix(path, "]"); isListItem {
+				fix = "start a new item of the list here, or remove one of them"
+			}
+			d.reject(e.key, fieldpath.Key(path, e.name), problem, fix)
 		default:
 			defined[e.name] = definition{key: e.key, mapping: n}
 			if !exists {

@@ -7,9 +7,9 @@
 // Start with [Load]. An input, such as a file from read.go, passes these steps:
 //
 //  1. It is split at "---" into chunks, and each chunk is parsed into a tree of YAML nodes, which is called a
-//     document (parse.go, json.go, document.go).
+//     document (parse.go, json.go, syntax_error.go, document.go).
 //  2. A document that would be too expensive to traverse is rejected (complexity.go).
-//  3. A decoder fills a resource from the tree (decode.go, restriction.go).
+//  3. A decoder fills each resource from the tree (list.go, decode.go, restriction.go).
 //  4. Package model checks the resource on its own.
 //
 // load_one.go and assignment.go use the same steps for a single resource, from a request or from --set flags.
@@ -41,10 +41,11 @@ type Input struct {
 const MaxRequestDocuments = 50_000
 
 // Load decodes resources, applies their defaults and checks each of them individually. A document is
-// either a resource or a list of the form {"items": [...]}. The diagnostics are sorted by position.
+// either a resource or a list: [...], {"items": [...]}, or the kind List of Kubernetes. The diagnostics are sorted by position.
 //
 // The set is never nil. It includes invalid resources, so that model.Validate can find the remaining
-// problems. If there are errors, the set must not be used for anything else.
+// problems. If there are errors, the set must not be used for anything else. After a fatal diagnostic,
+// the set may lack resources and should not be validated.
 func Load(inputs ...Input) (*model.Set, diag.Diagnostics) {
 	l := newLoader()
 	for _, input := range inputs {
@@ -55,8 +56,6 @@ func Load(inputs ...Input) (*model.Set, diag.Diagnostics) {
 
 // LoadRequest is like Load for the body of a request. It accepts at most MaxRequestDocuments, and
 // returns an error if the context ends.
-//
-// After a fatal diagnostic, the set may lack resources and should not be validated.
 func LoadRequest(ctx context.Context, input Input) (*model.Set, diag.Diagnostics, error) {
 	l := newLoader()
 	l.maxDocuments = MaxRequestDocuments
@@ -165,33 +164,27 @@ func (l *loader) loadDocument(doc document) {
 		return
 	}
 
-	items := lookupKey(doc.root, "items")
-	isSingleResource := items == nil || lookupKey(doc.root, "kind") != nil
-	if isSingleResource {
+	if !isList(doc.root) {
 		if l.checkDocumentCount(doc.file, len(l.set.Resources)+1) {
 			l.loadResource(doc, "")
 		}
 		return
 	}
 
-	for _, e := range d.mappingEntries(doc.root, "") {
-		if e.name != "items" {
-			d.rejectUnknownField(e, "", []string{"items"})
-		}
-	}
-	if items = resolveAlias(items); !d.expectList(items, "items") {
+	if !d.checkSeparated("") {
 		return
 	}
-	if !l.checkDocumentCount(doc.file, len(l.set.Resources)+len(items.Content)) {
+	items, path := d.decodeListItems()
+	if !l.checkDocumentCount(doc.file, len(l.set.Resources)+len(items)) {
 		return
 	}
 
-	for i, item := range items.Content {
+	for i, item := range items {
 		if l.shouldStop() {
 			return
 		}
 		doc.root = resolveAlias(item)
-		l.loadResource(doc, fieldpath.Index("items", i))
+		l.loadResource(doc, fieldpath.Index(path, i))
 	}
 }
 
@@ -201,6 +194,9 @@ func (l *loader) loadResource(doc document, itemPath string) {
 	d := l.newDecoder(doc)
 	if doc.root.Kind != yaml.MappingNode {
 		d.rejectType(doc.root, itemPath, "a resource", "start with apiVersion: "+model.APIVersion)
+		return
+	}
+	if !d.checkSeparated(itemPath) {
 		return
 	}
 

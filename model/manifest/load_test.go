@@ -174,7 +174,7 @@ func FuzzLoad(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		set, diags := manifest.Load(manifest.Input{Name: "fuzz", Data: data})
 		if len(set.Resources)+len(diags) == 0 {
-			require.Regexp(t, `(?s):.*\[.*\]`, string(data), `only "items: []" has neither a resource nor a diagnostic`)
+			require.Regexp(t, `(?s)\[.*\]`, string(data), `only an empty list has neither a resource nor a diagnostic`)
 		}
 		checked := model.Validate(set.Resources, set.Get, func(string) bool { return true })
 		requireValidPositions(t, data, append(checked, diags...))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -36,10 +35,8 @@ func checkEncoding(input Input) diag.Diagnostics {
 			problem = fmt.Sprintf("control character %#02x", input.Data[offset])
 		}
 		if problem != "" {
-			return diag.Diagnostics{{
-				Severity: diag.LevelError, Code: diag.CodeSyntax, File: input.Name, Line: line, Column: column,
-				Problem: "input is not text: " + problem, Fix: "provide YAML or JSON encoded as UTF-8, or as UTF-16 with a byte order mark",
-			}}
+			const fix = "provide YAML or JSON encoded as UTF-8, or as UTF-16 with a byte order mark"
+			return diag.Diagnostics{newSyntaxError(input.Name, line, column, "input is not text: "+problem, fix)}
 		}
 
 		offset = offset + size
@@ -63,7 +60,7 @@ type chunk struct {
 // not hide the errors in the next. This is safe because such a line always starts a document, even
 // inside a scalar (YAML 1.2.2, 9.1.2 and 9.2). Chunks without content are omitted.
 func splitChunks(input Input) []chunk {
-	data := stripByteOrderMarks(input.Data)
+	data := stripVersionDirectives(stripByteOrderMarks(input.Data))
 	var (
 		chunks                 []chunk
 		offset, line           int // of the current line
@@ -116,6 +113,18 @@ func stripByteOrderMarks(data []byte) []byte {
 	return bytes.ReplaceAll(data, mark, []byte("\n"))
 }
 
+// versionDirective matches a line such as "%YAML 1.2". Its group is the rest, up to the "---" that must follow.
+var versionDirective = regexp.MustCompile(`(?m)^%YAML[ \t]+1\.\d+((?:\s+#.*)*\s*\n---)`)
+
+// stripVersionDirectives removes the %YAML directives, and keeps the line numbers. yaml.v3 rejects
+// version 1.2, and splitChunks would leave a directive at the end of the preceding document.
+func stripVersionDirectives(data []byte) []byte {
+	if !bytes.Contains(data, []byte("%YAML")) {
+		return data // avoid a copy
+	}
+	return versionDirective.ReplaceAll(data, []byte("$1"))
+}
+
 // parseDocuments returns the non-null documents up to the first syntax error, and that error.
 func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 	roots, isJSON := parseJSON(c.data)
@@ -128,8 +137,8 @@ func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 		}
 
 		var err error
-		if roots, err = parseYAML(c.data); err != nil {
-			diags = diag.Diagnostics{c.diagnoseSyntaxError(err)}
+		if roots, err = parseYAML(bytes.NewReader(c.data)); err != nil {
+			diags = c.diagnoseSyntaxError(err)
 		}
 	}
 
@@ -160,11 +169,8 @@ func (c chunk) checkTagDirectives() diag.Diagnostics {
 		previous, _ := utf8.DecodeLastRune(before)
 		startsLine := len(before) == 0 || strings.ContainsRune(yamlLineBreaks, previous)
 		if startsLine {
-			line := c.lineOffset + bytes.Count(before, []byte("\n")) + 1
-			return diag.Diagnostics{{
-				Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: line, Column: 1,
-				Problem: "the YAML directive %TAG is not supported", Fix: "remove the directive and the tags that use it",
-			}}
+			line := bytes.Count(before, []byte("\n")) + 1
+			return c.reject(line, 1, "the YAML directive %TAG is not supported", "remove the directive and the tags that use it")
 		}
 	}
 }
@@ -176,7 +182,7 @@ const maxIndentation = 4 * maxDepth
 // nesting of blocks before parsing: yaml.v3 searches the preceding comments for each block that ends.
 // Indicators count as indentation, because "- - - a" is nested three levels deep.
 func (c chunk) checkIndentation() diag.Diagnostics {
-	line := c.lineOffset + 1
+	line := 1
 	columns := 0
 	inIndentation := true
 	for _, r := range string(c.data) {
@@ -196,17 +202,14 @@ func (c chunk) checkIndentation() diag.Diagnostics {
 		}
 
 		if columns > maxIndentation {
-			return diag.Diagnostics{{
-				Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: line, Column: 1,
-				Problem: fmt.Sprintf("line is indented by more than %d columns", maxIndentation), Fix: "check the indentation",
-			}}
+			return c.reject(line, 1, fmt.Sprintf("line is indented by more than %d columns", maxIndentation), "check the indentation")
 		}
 	}
 	return nil
 }
 
 // parseYAML returns the root node of each document up to the first error.
-func parseYAML(data []byte) (roots []*yaml.Node, err error) {
+func parseYAML(source io.Reader) (roots []*yaml.Node, err error) {
 	// yaml.v3 panics on some malformed input that its scanner accepts.
 	defer func() {
 		if recovered := recover(); recovered != nil {
@@ -214,7 +217,7 @@ func parseYAML(data []byte) (roots []*yaml.Node, err error) {
 		}
 	}()
 
-	stream := yaml.NewDecoder(bytes.NewReader(data))
+	stream := yaml.NewDecoder(source)
 	for {
 		var node yaml.Node
 		switch err := stream.Decode(&node); {
@@ -226,47 +229,4 @@ func parseYAML(data []byte) (roots []*yaml.Node, err error) {
 			roots = append(roots, node.Content[0])
 		}
 	}
-}
-
-// diagnoseSyntaxError converts a yaml.v3 error, which has a line number at best. It finds the exact
-// position for two common cases: malformed JSON, and tabs used for indentation.
-func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostic {
-	line := 1
-	problem := strings.TrimPrefix(err.Error(), "yaml: ")
-	if match := regexp.MustCompile(`(?s)^line (\d+): (.*)$`).FindStringSubmatch(problem); match != nil {
-		if n, err := strconv.Atoi(match[1]); err == nil {
-			line = n
-			problem = match[2]
-		}
-	}
-
-	d := diag.Diagnostic{
-		Severity: diag.LevelError, Code: diag.CodeSyntax, File: c.file, Line: c.lineOffset + line, Column: 1,
-		Problem: "invalid YAML: " + diag.TruncateValue(problem), Fix: "check indentation, brackets and quotes near this line",
-	}
-
-	if line, column, jsonProblem := findJSONError(c.data); jsonProblem != "" {
-		d.Line = c.lineOffset + line
-		d.Column = column
-		d.Problem = "invalid JSON: " + jsonProblem
-	} else if strings.Contains(problem, "cannot start any token") {
-		if line, column := findIndentationTab(c.data); line > 0 {
-			d.Line = c.lineOffset + line
-			d.Column = column
-			d.Problem = "invalid YAML: tab used for indentation"
-			d.Fix = "indent with spaces"
-		}
-	}
-	return d
-}
-
-// findIndentationTab returns the position of the first tab that indents a non-blank line, or 0, 0.
-func findIndentationTab(data []byte) (line, column int) {
-	for i, text := range bytes.Split(data, []byte("\n")) {
-		indent := text[:len(text)-len(bytes.TrimLeft(text, " \t"))]
-		if tab := bytes.IndexByte(indent, '\t'); tab >= 0 && len(indent) < len(text) {
-			return i + 1, tab + 1
-		}
-	}
-	return 0, 0
 }

@@ -37,8 +37,9 @@ type pathReader struct {
 	visited map[string]bool
 }
 
+// report adds a diagnostic. An error is fatal, because the resources of the file are missing.
 func (r *pathReader) report(level diag.Level, file, problem, fix string) {
-	r.diags = append(r.diags, diag.Diagnostic{Severity: level, File: file, Problem: problem, Fix: fix})
+	r.diags = append(r.diags, diag.Diagnostic{Severity: level, File: file, Problem: problem, Fix: fix, Fatal: level == diag.LevelError})
 }
 
 func (r *pathReader) readPath(path string) {

@@ -44,7 +44,10 @@ func (a *app) loadInput(paths []string, opts inputOptions) (*model.Set, diag.Dia
 	}
 
 	if diags.HasErrors() {
-		diags = append(diags, opts.validate(set).Errors()...)
+		// After a syntax error in the document of a VPC, validation would tell the user to create that VPC.
+		if !diags.HasFatal() {
+			diags = append(diags, opts.validate(set).Errors()...)
+		}
 		diags.Sort()
 		return nil, nil, &api.InvalidError{Diagnostics: diags}
 	}

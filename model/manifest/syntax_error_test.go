@@ -1,0 +1,70 @@
+package manifest_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
+)
+
+// TestSyntaxErrorHasItsLine puts each mistake into the middle and at the end of a long ACL. The line with the
+// mistake is marked with "#!".
+func TestSyntaxErrorHasItsLine(t *testing.T) {
+	const head = "apiVersion: ovn-vpc/v1\nkind: ACL\nmetadata: {name: web, vpc: shop}\nspec:\n  rules:\n"
+	const rule = "    - protocol: tcp\n      ports: [80]\n"
+	const lastRule = "    - description: \"last\"\n"
+
+	for _, c := range []struct{ mistake, problem string }{
+		{"   - protocol: udp #!\n", "did not find expected key"},
+		{"     cidrs: [10.0.0.0/8] #!\n", "did not find expected '-' indicator"},
+		{"     action: deny #!\n" + strings.Repeat("\n# comment\n", 100), "did not find expected '-' indicator"},
+		{"       action: deny #!\n", "did not find expected key"},
+		{"      action:deny #!\n", "could not find expected ':'"},
+		{"      action: deny: true #!\n", "mapping values are not allowed"},
+		{"      cidrs: [10.0.0.0/8 #!\n", "did not find expected ',' or ']'"},
+		{"    - {protocol: udp, ports: [53} #!\n", "did not find expected ',' or ']'"},
+		{"      description: \"open #!\n", "a quote is not closed"},
+		{"      cidrs: *office #!\n", "unknown anchor"},
+		{"\taction: deny #!\n", "tab used for indentation"},
+		{"      cidrs: [0.0.0.0/0, ::/0] #!\n", "starts with a colon"},
+		{"      cidrs: [::/0] #!\n", "starts with a colon"},
+		{"      cidrs: [\n        0.0.0.0/0,\n        ::/0, #!\n      ]\n", "starts with a colon"},
+	} {
+		for _, before := range []string{"", "items: []\n---\n"} {
+			for _, after := range []string{"", strings.Repeat(rule, 40) + lastRule} {
+				for _, newline := range []string{"\n", "\r\n"} {
+					text := before + head + strings.Repeat(rule, 27) + c.mistake + after
+					line := 1 + strings.Count(text[:strings.Index(text, "#!")], "\n")
+
+					_, diags := manifest.Load(manifest.Input{Name: "acl", Data: []byte(strings.ReplaceAll(text, "\n", newline))})
+					require.Len(t, diags, 1, c.mistake)
+					assert.Contains(t, diags.String(), fmt.Sprintf("acl:%d:", line), c.mistake)
+					assert.Contains(t, diags.String(), c.problem, c.mistake)
+					assert.True(t, diags.HasFatal(), c.mistake)
+				}
+			}
+		}
+	}
+}
+
+// TestLocatingSyntaxErrorHasBoundedCost uses an error that the parser notices only after many lines.
+func TestLocatingSyntaxErrorHasBoundedCost(t *testing.T) {
+	countAllocations := func(text string) float64 {
+		return testing.AllocsPerRun(1, func() { manifest.Load(manifest.Input{Data: []byte(text)}) })
+	}
+	valid := "items: []\nstatus:\n" + strings.Repeat("  - a\n", 2000)
+	invalid := valid + "  - [a\n" + strings.Repeat("    b\n", 2000)
+	require.Less(t, countAllocations(invalid), 11*countAllocations(valid))
+}
+
+func TestSyntaxErrorOnFirstLine(t *testing.T) {
+	for _, first := range []string{`apiVersion: "ovn-vpc/v1`, "metadata: {name: shop", "a: b: c"} {
+		_, diags := manifest.Load(manifest.Input{Data: []byte(first + "\nkind: VPC\nspec: {}\n")})
+		require.Len(t, diags, 1, first)
+		assert.Equal(t, 1, diags[0].Line, first)
+	}
+}

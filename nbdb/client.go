@@ -77,7 +77,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 
 // New returns a client that connects when it is first used.
 func New(o Options) (*Client, error) {
-	remotes, err := parseRemotes(o.Remotes)
+	remotes, clusterID, err := parseRemotes(o.Remotes)
 	if err != nil {
 		return nil, err
 	}
@@ -87,6 +87,7 @@ func New(o Options) (*Client, error) {
 	}
 
 	o.Database = cmp.Or(o.Database, Northbound)
+	o.clusterID = clusterID
 	o.leaderOnly = len(remotes) > 1 && !o.AnyMember
 	if o.AnyMember {
 		rand.Shuffle(len(remotes), func(i, k int) { remotes[i], remotes[k] = remotes[k], remotes[i] })

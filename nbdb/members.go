@@ -71,6 +71,7 @@ func (c *Client) readMember(ctx context.Context, remote string) (Member, error) 
 	// A session with the database itself would end if the server had lost its cluster.
 	options := c.options
 	options.Database = serverDatabase
+	options.clusterID = "" // _Server belongs to no cluster
 	s, err := openSession(ctx, remote, options, c.tls)
 	if err != nil {
 		return Member{}, err

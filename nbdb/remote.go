@@ -9,11 +9,14 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 )
@@ -21,7 +24,8 @@ import (
 // Options configures a Client.
 type Options struct {
 	// Remotes lists servers, separated by commas: unix:FILE, tcp:HOST:PORT or
-	// ssl:HOST:PORT, with IPv6 addresses in brackets (ovsdb(7)).
+	// ssl:HOST:PORT, with IPv6 addresses in brackets (ovsdb(7)). The default PORT is 6640. A relative FILE
+	// starts at $OVS_RUNDIR, if that is set. An element cid:UUID rejects the servers of other clusters.
 	Remotes string
 	// Database is the name of the database. The default is Northbound.
 	Database string
@@ -39,36 +43,50 @@ type Options struct {
 	// Logger receives debug messages, and a line for each monitor that resumes. It may be nil.
 	Logger *slog.Logger
 
-	leaderOnly bool // rejects cluster members other than the leader
+	leaderOnly bool   // rejects cluster members other than the leader
+	clusterID  string // if not empty, rejects servers of other clusters
 }
+
+// defaultPort is the port of a remote that names none (ovsdb(7)). OVN's databases usually listen on other ports.
+const defaultPort = "6640"
 
 const formHint = "a remote reads unix:FILE, tcp:HOST:PORT or ssl:HOST:PORT, IPv6 addresses in brackets; separate several by commas"
 
 // CheckRemotes returns a *RemoteError unless remotes is valid as Options.Remotes.
 func CheckRemotes(remotes string) error {
-	_, err := parseRemotes(remotes)
+	_, _, err := parseRemotes(remotes)
 	return err
 }
 
-// parseRemotes splits and validates remotes, and makes socket paths absolute.
-func parseRemotes(remotes string) ([]string, error) {
-	var parsed []string
+// parseRemotes splits and validates remotes, makes socket paths absolute and adds missing ports.
+// clusterID is empty unless the list has an element cid:UUID.
+func parseRemotes(remotes string) (parsed []string, clusterID string, err error) {
 	for remote := range strings.SplitSeq(remotes, ",") {
 		remote = strings.TrimSpace(remote)
 		if remote == "" {
 			continue
 		}
+
+		if text, isClusterID := strings.CutPrefix(remote, "cid:"); isClusterID {
+			id, err := uuid.Parse(text)
+			if err != nil || clusterID != "" {
+				return nil, "", &RemoteError{fmt.Errorf("remote %q: expected one cid:UUID, with the output of ovsdb-tool db-cid", remote)}
+			}
+			clusterID = id.String()
+			continue
+		}
+
 		p, err := parseRemote(remote)
 		if err != nil {
-			return nil, &RemoteError{fmt.Errorf("remote %q: %w (%s)", remote, err, formHint)}
+			return nil, "", &RemoteError{fmt.Errorf("remote %q: %w (%s)", remote, err, formHint)}
 		}
 		parsed = append(parsed, p)
 	}
 
 	if len(parsed) == 0 {
-		return nil, &RemoteError{fmt.Errorf("no remote given (%s)", formHint)}
+		return nil, "", &RemoteError{fmt.Errorf("no remote given (%s)", formHint)}
 	}
-	return parsed, nil
+	return parsed, clusterID, nil
 }
 
 func parseRemote(remote string) (string, error) {
@@ -82,9 +100,17 @@ func parseRemote(remote string) (string, error) {
 		if rest == "" {
 			return "", errors.New("no file")
 		}
+		if !filepath.IsAbs(rest) {
+			rest = filepath.Join(os.Getenv("OVS_RUNDIR"), rest)
+		}
 		path, err := filepath.Abs(rest)
 		return "unix:" + path, err
 	case "tcp", "ssl":
+		hasPort := strings.Contains(rest, ":") && !strings.HasSuffix(rest, "]")
+		if !hasPort {
+			rest += ":" + defaultPort
+		}
+
 		host, port, err := net.SplitHostPort(rest)
 		if err != nil {
 			if address, ok := errors.AsType[*net.AddrError](err); ok {

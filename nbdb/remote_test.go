@@ -20,17 +20,21 @@ import (
 )
 
 func TestParseRemotes(t *testing.T) {
+	t.Setenv("OVS_RUNDIR", "")
 	cwd, err := os.Getwd()
 	require.NoError(t, err)
 	good := map[string][]string{
 		"unix:/run/ovn/nb.sock":               {"unix:/run/ovn/nb.sock"},
 		"unix:nb.sock":                        {"unix:" + cwd + "/nb.sock"},
 		"unix:/a b/50%.sock":                  {"unix:/a b/50%.sock"},
+		"tcp:127.0.0.1,ssl:nb.example":        {"tcp:127.0.0.1:6640", "ssl:nb.example:6640"},
+		"ssl:[fe80::1%eth0]":                  {"ssl:[fe80::1%eth0]:6640"},
+		"tcp:h:1, cid:" + uid(1):              {"tcp:h:1"},
 		"tcp:127.0.0.1:6641":                  {"tcp:127.0.0.1:6641"},
 		"tcp:[::1]:6641, ssl:nb.example:6641": {"tcp:[::1]:6641", "ssl:nb.example:6641"},
 	}
 	for in, want := range good {
-		got, err := parseRemotes(in)
+		got, _, err := parseRemotes(in)
 		require.NoError(t, err, in)
 		require.Equal(t, want, got)
 	}
@@ -38,7 +42,8 @@ func TestParseRemotes(t *testing.T) {
 		"":                "no remote given",
 		"/run/nb.sock":    "no connection method",
 		"unix:":           "no file",
-		"tcp:127.0.0.1":   "missing port",
+		"tcp:":            "no host",
+		"cid:" + uid(1):   "no remote given",
 		"tcp:::1:6641":    "too many colons",
 		"tcp:h:0":         "1..65535",
 		"tcp::6641":       "no host",
@@ -51,6 +56,36 @@ func TestParseRemotes(t *testing.T) {
 		require.ErrorContains(t, err, message, in)
 		require.ErrorContains(t, err, "a remote reads unix:FILE")
 		require.NotContains(t, err.Error(), "\n")
+	}
+}
+
+func TestRelativeSocketIsInOVSRunDir(t *testing.T) {
+	t.Setenv("OVS_RUNDIR", "/ovs")
+	got, _, err := parseRemotes("unix:db.sock,unix:/db.sock")
+	require.NoError(t, err)
+	require.Equal(t, []string{"unix:/ovs/db.sock", "unix:/db.sock"}, got)
+}
+
+func TestClusterIDRejectsOtherServers(t *testing.T) {
+	t.Parallel()
+	member := &server{t: t, dir: newDir(t)}
+	run(t, "ovsdb-tool", "create-cluster", member.dir+"/db", copySchema(t, installedSchema()), "unix:"+member.dir+"/raft")
+	member.args = []string{"--unixctl=" + member.dir + "/ctl", "--remote=punix:" + member.dir + "/db.sock", member.dir + "/db"}
+	member.start()
+	member.waitForDatabase()
+	id := strings.TrimSpace(run(t, "ovsdb-tool", "db-cid", member.dir+"/db"))
+
+	c := dial(t, Options{Remotes: "cid:" + strings.ToUpper(id) + "," + member.remote()})
+	require.Equal(t, id, c.ReadMembers(testContext(t))[0].ClusterID)
+
+	for remotes, message := range map[string]string{
+		member.remote() + ",cid:" + uid(1):                        "not a member of the cluster cid:" + uid(1),
+		startServer(t, installedSchema()).remote() + ",cid:" + id: "not a member of the cluster cid:" + id,
+		member.remote() + ",cid:" + id[:4]:                        "expected one cid:UUID",
+		member.remote() + ",cid:" + id + ",cid:" + uid(1):         "expected one cid:UUID",
+	} {
+		_, err := Dial(testContext(t), Options{Remotes: remotes})
+		require.ErrorContains(t, err, message, remotes)
 	}
 }
 

@@ -108,7 +108,7 @@ func (s *session) handshake(ctx context.Context) error {
 	}
 
 	// This comes first, because a server that is joining its cluster has no schema.
-	if s.options.leaderOnly || slices.Contains(names, serverDatabase) {
+	if s.options.leaderOnly || s.options.clusterID != "" || slices.Contains(names, serverDatabase) {
 		if err := s.monitorClusterStatus(ctx); err != nil {
 			return err
 		}
@@ -120,14 +120,16 @@ func (s *session) handshake(ctx context.Context) error {
 
 // monitorClusterStatus ends the session when the server loses its cluster or a
 // required leadership. Such a server returns stale data and never completes a write.
+// It also rejects a server that is not in the cluster of Options.Remotes.
 func (s *session) monitorClusterStatus(ctx context.Context) error {
 	type status struct {
 		Model             string
 		Connected, Leader bool
+		ClusterID         [2]any `json:"cid"` // ["uuid", UUID], or the empty set
 	}
 	var current status
 	requests := map[string]ovsdb.MonitorRequest{"Database": {
-		Columns: []string{"model", "connected", "leader"},
+		Columns: []string{"model", "connected", "leader", "cid"},
 		Where:   []ovsdb.Condition{ovsdb.NewCondition("name", ovsdb.ConditionEqual, s.options.Database)},
 	}}
 	params := monitorParams{id: serverDatabase, database: serverDatabase, requests: requests, since: noTransaction}
@@ -152,6 +154,8 @@ func (s *session) monitorClusterStatus(ctx context.Context) error {
 		switch {
 		case !current.Connected:
 			return errNoCluster
+		case s.options.clusterID != "" && current.ClusterID[1] != s.options.clusterID:
+			return fmt.Errorf("the server is not a member of the cluster cid:%s", s.options.clusterID)
 		case s.options.leaderOnly && current.Model == "clustered" && !current.Leader:
 			return errNotLeader
 		}

@@ -30,7 +30,7 @@ type Service struct {
 func (h *Hypervisor) StartAgent(program string, flags ...string) (*Service, error) {
 	args := append([]string{"agent", "--ovs", h.db, "--netns-dir", filepath.Join(h.dir, "netns"), "--state-dir", h.StateDir()}, flags...)
 	cmd := exec.Command(program, args...)
-	cmd.Env = []string{"OVN_VPC_RUNDIR=" + h.dir}
+	cmd.Env = []string{"OVN_VPC_RUNDIR=" + h.dir, "OVN_RUNDIR=" + h.dir}
 	return h.ns.startService(cmd, filepath.Join(h.dir, agentLog))
 }
 

@@ -82,7 +82,7 @@ type Options struct {
 
 	// NetnsDir is the directory of named network namespaces (ip-netns(8)).
 	NetnsDir string
-	// StateDir is the directory for the file of recorded connections.
+	// StateDir is the directory for the files of recorded connections and of ResolveChassisOverride.
 	StateDir string
 	// AllowedPrograms lists the absolute paths of the programs that hooks may run.
 	AllowedPrograms []string

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -44,9 +45,9 @@ func (d *doctor) checkElectionTimers(ctx context.Context, c *check.Result) {
 
 		extendSummary(c, fmt.Sprintf("%s: %s", db.name, timer))
 		if timer < size.ScaleElectionTimer(db.recommendedTimer) {
-			fix := fmt.Sprintf("on the leader, run ovn-appctl -t /var/run/ovn/%s cluster/change-election-timer %s MS; "+
+			fix := fmt.Sprintf("on the leader, run ovn-appctl -t %s cluster/change-election-timer %s MS; "+
 				"MS is in milliseconds and can at most double each time, so repeat the command until MS is %d",
-				db.controlSocket, db.schema, db.recommendedTimer.Milliseconds())
+				filepath.Join(cmp.Or(d.options.RunDir, "/var/run/ovn"), db.controlSocket), db.schema, db.recommendedTimer.Milliseconds())
 			c.AddWarning(fix, "the %s election timer of %s is too short for databases as large as %d typical VPCs: "+
 				"a client that connects can make the cluster lose its leader", db.name, timer, size)
 		}

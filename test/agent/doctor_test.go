@@ -250,3 +250,21 @@ func TestGuestThatBreaksItsNamespaceIsOnlyAWarning(t *testing.T) {
 	f.apply(t, attachmentYAML("late", "web", "hv1", "plug: {type: tap}"))
 	f.waitForFinding(t, `failed agent: the agent has not plugged shop/late;`)
 }
+
+func TestAgentAndHostDoctorUseChassisNameOfController(t *testing.T) {
+	testflag.FullOnly(t)
+	f := newFixture(t, lab.Options{Hypervisors: 1})
+	hv := f.hypervisor(1)
+
+	require.NoError(t, hv.Kill(t.Context(), "controller"))
+	_, err := hv.Vsctl(t.Context(), "set", "Open_vSwitch", ".", "external_ids:system-id=unused")
+	require.NoError(t, err)
+	_, err = hv.Run(t.Context(), "ovn-controller", "--detach", "-n", "hv1", hv.DB())
+	require.NoError(t, err)
+	f.waitForFinding(t, noFindings)
+
+	f.startAgent(t, 1)
+	f.apply(t, attachmentYAML("vm", "web", "hv1", "plug: {type: netns}"))
+	f.waitPlugged(t, 1, "vm")
+	f.waitForFinding(t, noFindings)
+}

@@ -227,7 +227,7 @@ func (f *fixture) startWrappedAgent(t *testing.T, hv int, wrapper []string, args
 		"setpriv", "--no-new-privs", "--bounding-set", f.unitCapabilities(t), f.binary, "agent", "-v",
 		"--ovs", f.ovsRemote(hv), "--netns-dir", f.netnsDir(hv), "--state-dir", filepath.Join(f.lab.Dir(), name, "state")}, args)
 	p := &process{cmd: exec.Command("nsenter", args...), log: &syncBuffer{}, done: make(chan struct{})}
-	p.cmd.Env = append(os.Environ(), "OVN_VPC_RUNDIR="+f.runDir(hv))
+	p.cmd.Env = append(os.Environ(), "OVN_VPC_RUNDIR="+f.runDir(hv), "OVN_RUNDIR="+filepath.Join(f.lab.Dir(), name))
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	require.NoError(t, p.cmd.Start())
 	go func() {

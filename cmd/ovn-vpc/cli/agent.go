@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +79,6 @@ const agentExample = `  # Run with the settings of the local ovn-controller
   ovn-vpc agent --sb ssl:[2001:db8::1]:6642 -p key.pem -c cert.pem -C ca.pem --metrics-listen 127.0.0.1:9476`
 
 const (
-	defaultOVS                = "unix:/var/run/openvswitch/db.sock"
 	defaultNetnsDir           = "/run/netns"
 	defaultStateDir           = "/var/lib/ovn-vpc"
 	defaultHookTimeout        = 30 * time.Second
@@ -104,9 +104,9 @@ func (a *app) newAgentCommand() *cobra.Command {
 	flags.DurationVar(&opts.UplinkRecoveryTime, "uplink-recovery-time", defaultUplinkRecoveryTime,
 		"Time for which a failed uplink must work before it is reported as up")
 	flags.StringVar(&opts.Host.Bridge, "bridge", "", "Integration bridge (default: external_ids:ovn-bridge in Open vSwitch, or br-int)")
-	flags.StringVar(&opts.Host.Chassis, "chassis", "", "Chassis name of this hypervisor (default: external_ids:system-id in Open vSwitch)")
+	flags.StringVar(&opts.Host.Chassis, "chassis", "", "Chassis name of this hypervisor (default: the name that ovn-controller uses)")
 	flags.StringVar(&opts.NetnsDir, "netns-dir", defaultNetnsDir, "Directory of named network namespaces")
-	flags.StringVar(&opts.StateDir, "state-dir", defaultStateDir, "Directory for the file of recorded connections")
+	flags.StringVar(&opts.StateDir, "state-dir", defaultStateDir, "Directory for the recorded connections and the chassis name")
 	flags.StringSliceVar(&opts.AllowedPrograms, "allowed-programs", nil,
 		"Comma-separated absolute paths of the programs that hooks may run; can be repeated")
 	flags.BoolVar(&opts.AllowInternalPlugs, "allow-internal-plugs", false,
@@ -137,7 +137,7 @@ func (a *app) newAgentCommand() *cobra.Command {
 }
 
 func addOVSFlag(cmd *cobra.Command, remote *string) {
-	cmd.Flags().StringVar(remote, "ovs", defaultOVS, "Open vSwitch database of this hypervisor")
+	cmd.Flags().StringVar(remote, "ovs", "", "Open vSwitch database of this hypervisor (default: db.sock in $OVS_RUNDIR or /var/run/openvswitch)")
 	registerCompletion(cmd, "ovs", cobra.NoFileCompletions)
 }
 
@@ -180,6 +180,7 @@ func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress s
 
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	opts.OVS = cmp.Or(opts.OVS, a.findDefaultOVS())
 	opts.Southbound = a.southboundOptions(nil)
 	opts.Northbound = a.northboundOptions(nil).Remotes
 	opts.Owner = a.flags.owner
@@ -188,6 +189,14 @@ func (a *app) runAgent(ctx context.Context, opts agent.Options, metricsAddress s
 	opts.Now = time.Now
 	opts.Log = a.newServiceLogger(outputText)
 	opts.Ready = func() { notifyReady(opts.Log) }
+
+	if opts.Host.Chassis == "" {
+		chassis, err := agent.ResolveChassisOverride(a.findControllerDirs(), opts.StateDir)
+		if err != nil { // a full disk must not stop the guests' DNS
+			opts.Log.WarnContext(ctx, "cannot remember the chassis name of ovn-controller", "error", err)
+		}
+		opts.Host.Chassis = chassis
+	}
 
 	service, err := agent.New(opts)
 	if err != nil {

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -52,6 +53,7 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 			return err
 		}
 
+		remote = cmp.Or(remote, a.findDefaultOVS())
 		c, err := nbdb.Dial(ctx, nbdb.Options{Remotes: remote, Database: nbdb.OpenVSwitch, Logger: a.newLogger()})
 		if err != nil {
 			return err
@@ -62,9 +64,11 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 			return err
 		}
 
+		chassis, _ := a.findControllerDirs().FindChassisOverride()
+		overrides := vswitchdb.Host{Chassis: chassis}
 		statuses := plug.ListStatus(vswitch, a.flags.owner)
-		uplinks := uplink.ListStatus(vswitch.ExternalIDs)
-		hostRoutes := a.readHostRoutes(ctx, vswitchdb.OpenVSwitch{Client: c})
+		uplinks := uplink.ListStatus(vswitch.ExternalIDs, overrides)
+		hostRoutes := a.readHostRoutes(ctx, vswitchdb.OpenVSwitch{Client: c}, overrides)
 
 		switch a.output {
 		case outputYAML:
@@ -93,11 +97,11 @@ func (a *app) newAgentStatusCommand() *cobra.Command {
 
 // readHostRoutes returns this host's routes for routed networks. It only warns about an error, because
 // the rest of the status must not depend on the southbound database.
-func (a *app) readHostRoutes(ctx context.Context, vswitch vswitchdb.OpenVSwitch) []api.AgentRoute {
+func (a *app) readHostRoutes(ctx context.Context, vswitch vswitchdb.OpenVSwitch, overrides vswitchdb.Host) []api.AgentRoute {
 	ctx, cancel := context.WithTimeout(ctx, hostRoutesTimeout)
 	defer cancel()
 
-	found, err := routes.ReadStatus(ctx, vswitch, a.southboundOptions(nil), a.flags.owner)
+	found, err := routes.ReadStatus(ctx, vswitch, overrides, a.southboundOptions(nil), a.flags.owner)
 	if err != nil {
 		a.printer.Noticef("warning: cannot check the routes: %s", err)
 	}

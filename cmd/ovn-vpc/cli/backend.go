@@ -149,7 +149,7 @@ func (a *app) newClient() (*client.Client, error) {
 func (a *app) isNorthboundConfigured() bool { return a.flags.nb != "" }
 
 func (a *app) northboundOptions(log *slog.Logger) nbdb.Options {
-	return nbdb.Options{Remotes: cmp.Or(a.flags.nb, defaultNB), PrivateKey: a.flags.key,
+	return nbdb.Options{Remotes: cmp.Or(a.flags.nb, a.findDefaultNB()), PrivateKey: a.flags.key,
 		Certificate: a.flags.certificate, CACert: a.flags.caCert, Logger: log}
 }
 

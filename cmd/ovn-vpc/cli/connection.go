@@ -69,7 +69,8 @@ func (a *app) resolveConnection(r role) error {
 		f.server = ""
 	}
 
-	file = f.selectApplicable(file, requiresDatabases)
+	defaultNB := a.findDefaultNB()
+	file = f.selectApplicable(file, requiresDatabases, defaultNB)
 	for _, s := range f.listSettings() {
 		if value := file[s.name]; value != "" && a.sources[s.name] == "" {
 			*s.value = value
@@ -80,7 +81,7 @@ func (a *app) resolveConnection(r role) error {
 	// The local southbound socket is a good guess only if the northbound database is the local one too.
 	usesDefaultNB := cmp.Or(f.nb, defaultNB) == defaultNB
 	if usesDefaultNB && a.sources["sb"] == "" && r != roleAgent {
-		f.sb = defaultSB
+		f.sb = a.findDefaultSB()
 	}
 	return nil
 }
@@ -106,7 +107,7 @@ func (a *app) loadConfig(r role) (string, configFile, error) {
 // selectApplicable returns the part of file that fits the server or the databases that flags and
 // variables have chosen. Suppose that the file names the production server and its token, and the user
 // passes --server with a test server. The file is then ignored, so that the token is not sent there.
-func (f *globalFlags) selectApplicable(file configFile, requiresDatabases bool) configFile {
+func (f *globalFlags) selectApplicable(file configFile, requiresDatabases bool, defaultNB string) configFile {
 	isForServer := file["server"] != ""
 	isForDatabases := file["nb"] != "" || file["sb"] != ""
 	switch {
@@ -136,7 +137,7 @@ func (a *app) describeConnection() []view.Setting {
 	for _, s := range a.flags.listSettings() {
 		value := *s.value
 		if s.name == "nb" {
-			value = cmp.Or(value, defaultNB)
+			value = cmp.Or(value, a.findDefaultNB())
 		}
 		if value != "" && !slices.Contains(unused, s.name) {
 			settings = append(settings, view.Setting{Name: s.name, Value: value, Source: cmp.Or(a.sources[s.name], sourceDefault)})

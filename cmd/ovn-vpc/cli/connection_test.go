@@ -37,6 +37,9 @@ func TestConnectionSettingsFollowPrecedence(t *testing.T) {
 		fromServer   = "server=https://a token-file=/token private-key=/key certificate=/cert ca-cert=/ca"
 		databaseFile = "{nb: 'ssl:a:1', sb: 'ssl:a:2', owner: prod, ca-cert: /ca}"
 		fromDatabase = "nb=ssl:a:1 sb=ssl:a:2 owner=prod ca-cert=/ca"
+		defaultNB    = "unix:/var/run/ovn/ovnnb_db.sock"
+		defaultSB    = "unix:/var/run/ovn/ovnsb_db.sock"
+		movedSockets = "nb=unix:/ovn/ovnnb_db.sock sb=unix:/ovn/ovnsb_db.sock"
 		sockets      = "nb=" + defaultNB + " sb=" + defaultSB
 	)
 	type env = map[string]string
@@ -52,6 +55,11 @@ func TestConnectionSettingsFollowPrecedence(t *testing.T) {
 		"another nb has no default sb":     {args: "--nb unix:/nb", want: "nb=unix:/nb"},
 		"an empty flag turns sb off":       {args: "--sb=", env: env{"OVN_SB_DB": "unix:/sb"}, want: "nb=" + defaultNB},
 		"an empty flag overrides the file": {file: databaseFile, args: "--sb=", want: "nb=ssl:a:1 owner=prod ca-cert=/ca"},
+
+		"OVN_RUNDIR moves both sockets":   {env: env{"OVN_RUNDIR": "/ovn/"}, want: movedSockets},
+		"OVN_RUNDIR moves those of serve": {role: roleServer, env: env{"OVN_RUNDIR": "/ovn"}, want: movedSockets},
+		"OVN_NB_DB beats OVN_RUNDIR":      {env: env{"OVN_RUNDIR": "/ovn", "OVN_NB_DB": defaultNB}, want: "nb=" + defaultNB},
+		"the file beats OVN_RUNDIR":       {file: serverFile, env: env{"OVN_RUNDIR": "/ovn"}, want: fromServer},
 
 		"the file names a server":      {file: serverFile, want: fromServer},
 		"a flag names the same server": {file: serverFile, args: "--server https://a", want: fromServer},

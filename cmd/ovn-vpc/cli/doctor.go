@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -194,8 +193,3 @@ func (in localInspector) Doctor(ctx context.Context) (*api.DoctorReport, error) 
 	}
 	return report, nil
 }
-
-const defaultOVNRunDir = "/var/run/ovn"
-
-// findOVNRunDir returns the directory with the control sockets of OVN's daemons.
-func (a *app) findOVNRunDir() string { return cmp.Or(a.getenv("OVN_RUNDIR"), defaultOVNRunDir) }

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -25,7 +26,8 @@ func (a *app) addHostCheck(cmd *cobra.Command) {
 		if err := a.resolveConnection(roleAgent); err != nil {
 			return err
 		}
-		opts.ControllerDir = a.findOVNRunDir()
+		opts.OVS = cmp.Or(opts.OVS, a.findDefaultOVS())
+		opts.Controller = a.findControllerDirs()
 		opts.Southbound = a.flags.sb // the default is the database that ovn-controller uses
 		opts.TLS = vswitchdb.TLSFiles{PrivateKey: a.flags.key, Certificate: a.flags.certificate, CACert: a.flags.caCert}
 		opts.Owner = a.flags.owner

@@ -15,8 +15,6 @@ import (
 )
 
 const (
-	defaultNB      = "unix:/var/run/ovn/ovnnb_db.sock"
-	defaultSB      = "unix:/var/run/ovn/ovnsb_db.sock"
 	defaultTimeout = 30 * time.Second
 
 	// identityPattern matches the values of --owner and --manager.
@@ -50,7 +48,8 @@ type globalFlags struct {
 
 func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	f, flags := &a.flags, cmd.PersistentFlags()
-	flags.StringVar(&f.nb, "nb", "", "Northbound database, as in ovn-nbctl; also --db (default $OVN_NB_DB or "+defaultNB+")")
+	flags.StringVar(&f.nb, "nb", "",
+		"Northbound database, as in ovn-nbctl; also --db (default $OVN_NB_DB, or ovnnb_db.sock in $OVN_RUNDIR or /var/run/ovn)")
 	flags.StringVar(&f.sb, "sb", "",
 		"Southbound database, for chassis, port bindings and backend health (default $OVN_SB_DB, or the socket beside the default --nb)")
 	flags.StringVar(&f.owner, "owner", "default", "Name of this installation; rows of other owners are never changed")

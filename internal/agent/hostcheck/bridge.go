@@ -122,7 +122,7 @@ func (h *host) checkUplinks(ctx context.Context, c *check.Result) {
 		h.checkMappedBridge(ctx, c, network, mappings[network])
 	}
 
-	for _, status := range uplink.ListStatus(h.vswitch.ExternalIDs) {
+	for _, status := range uplink.ListStatus(h.vswitch.ExternalIDs, vswitchdb.Host{Chassis: h.chassis}) {
 		if status.Reason != "" && !h.isForwardingDown() {
 			fix := "check the bridge mapping, the NIC, the network's VLAN and the upstream router"
 			if h.isRouted(status.Network) {

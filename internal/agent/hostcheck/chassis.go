@@ -82,8 +82,11 @@ func (h *host) readSouthbound(ctx context.Context) (*southbound, error) {
 
 // checkChassis checks that ovn-controller is configured, is connected, and has registered this host.
 func (h *host) checkChassis(c *check.Result) {
+	if h.chassis == "" {
+		c.AddFinding("run "+setCommand("system-id", "NAME"), "external_ids:system-id is not set")
+	}
 	for _, required := range []struct{ key, value string }{
-		{"system-id", "NAME"}, {"ovn-remote", "ssl:ADDRESS:6642"}, {"ovn-encap-type", "vxlan"}, {"ovn-encap-ip", "ADDRESS"},
+		{"ovn-remote", "ssl:ADDRESS:6642"}, {"ovn-encap-type", "vxlan"}, {"ovn-encap-ip", "ADDRESS"},
 	} {
 		if h.setting(required.key) == "" {
 			c.AddFinding("run "+setCommand(required.key, required.value), "external_ids:%s is not set", required.key)
@@ -107,9 +110,12 @@ func (h *host) checkChassis(c *check.Result) {
 		c.AddFinding("start the database, or correct ovn-remote, the TLS files or the firewall",
 			"cannot read the southbound database: %s", h.southboundErr)
 	case h.southbound.chassis == nil:
-		c.AddFinding(readControllerLog+"; if another chassis has the same ovn-encap-ip, "+
-			"remove that chassis with ovn-sbctl --no-leader-only chassis-del",
-			"chassis %q is not registered in the southbound database", h.chassis)
+		// Without ovn-controller's command line, the other chassis could be this very host under the name of the option -n.
+		fix := readControllerLog
+		if h.isChassisCertain {
+			fix += "; if another chassis has the same ovn-encap-ip, remove that chassis with ovn-sbctl --no-leader-only chassis-del"
+		}
+		c.AddFinding(fix, "chassis %q is not registered in the southbound database", h.chassis)
 	default:
 		c.Summary = h.chassis + " is registered"
 		h.compareEncaps(c)

@@ -31,8 +31,8 @@ const requestTimeout = 5 * time.Second
 type Options struct {
 	// OVS is the remote of the Open vSwitch database.
 	OVS string
-	// ControllerDir is the directory that has the control socket of ovn-controller.
-	ControllerDir string
+	// Controller has the directories of ovn-controller.
+	Controller vswitchdb.ControllerDirs
 	// Southbound overrides ovn-remote, if it is not empty.
 	Southbound string
 	// TLS is used if the files of ovn-controller are unknown.
@@ -54,6 +54,8 @@ type host struct {
 	tls        vswitchdb.TLSFiles
 	conditions []api.Condition
 
+	isChassisCertain bool // ovn-controller's command line is visible
+
 	controller    *controller // nil if controllerErr is set
 	controllerErr error
 	southbound    *southbound // nil if southboundErr is set
@@ -65,7 +67,7 @@ func Run(ctx context.Context, opts Options) *api.DoctorReport {
 	h := &host{opts: opts}
 	vswitchErr := h.readVSwitch(ctx)
 	if vswitchErr == nil {
-		h.controller, h.controllerErr = queryController(ctx, opts.ControllerDir)
+		h.controller, h.controllerErr = queryController(ctx, opts.Controller.SocketPattern())
 		if h.controller != nil {
 			h.tls = cmp.Or(h.tls, h.controller.tls) // the SSL table overrides ovn-controller's options
 		}
@@ -130,8 +132,10 @@ func (h *host) readVSwitch(ctx context.Context) error {
 		return err
 	}
 
-	settings := vswitchdb.Host{Southbound: h.opts.Southbound}.WithDefaults(h.vswitch.ExternalIDs)
+	chassis, isCertain := h.opts.Controller.FindChassisOverride()
+	settings := vswitchdb.Host{Chassis: chassis, Southbound: h.opts.Southbound}.WithDefaults(h.vswitch.ExternalIDs)
 	h.chassis = settings.Chassis
+	h.isChassisCertain = isCertain
 	h.bridge = settings.Bridge
 	h.remotes = settings.Southbound
 

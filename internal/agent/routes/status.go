@@ -23,7 +23,9 @@ var errMissing = errors.New("the kernel does not have the route; see the log of 
 // all of the kernel's routes in that way, together with the error. It returns nothing for a host without the port.
 //
 // The remotes of southbound default to external_ids:ovn-remote, and its TLS files to those of "ovs-vsctl set-ssl".
-func ReadStatus(ctx context.Context, vswitch vswitchdb.OpenVSwitch, southbound nbdb.Options, owner string) ([]api.AgentRoute, error) {
+func ReadStatus(
+	ctx context.Context, vswitch vswitchdb.OpenVSwitch, overrides vswitchdb.Host, southbound nbdb.Options, owner string,
+) ([]api.AgentRoute, error) {
 	port, err := vswitch.ReadInterface(ctx, PortName)
 	if err != nil || parsePortConfig(port, owner) == noPort {
 		return nil, err
@@ -42,7 +44,7 @@ func ReadStatus(ctx context.Context, vswitch vswitchdb.OpenVSwitch, southbound n
 		return nil, err
 	}
 
-	host := vswitchdb.Host{}.WithDefaults(settings)
+	host := overrides.WithDefaults(settings)
 	southbound.Remotes = cmp.Or(southbound.Remotes, host.Southbound)
 	southbound.AnyMember = true
 	if southbound.PrivateKey == "" {

@@ -17,8 +17,8 @@ type Status struct {
 
 // ListStatus returns the results in the external_ids of Open_vSwitch, sorted by network. The agent
 // does not have to be running.
-func ListStatus(externalIDs map[string]string) []Status {
-	report := parseHostSettings(externalIDs, vswitchdb.Host{}).report()
+func ListStatus(externalIDs map[string]string, overrides vswitchdb.Host) []Status {
+	report := parseHostSettings(externalIDs, overrides).report()
 	all := []Status{}
 	for _, name := range slices.Sorted(maps.Keys(report)) {
 		if report[name].IsFailure() {

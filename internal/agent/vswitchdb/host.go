@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -30,9 +31,13 @@ func (h Host) WithDefaults(settings map[string]string) Host {
 	return h
 }
 
-// FindManagementSocket returns the path of a bridge's OpenFlow socket, which is next to the socket of
-// the Open vSwitch database. It returns false if that remote is not a Unix socket.
+// FindManagementSocket returns the path of a bridge's OpenFlow socket. That socket is in $OVS_RUNDIR, or else next to
+// the socket of the Open vSwitch database. It returns false if the variable is not set and remote is not a Unix socket.
 func FindManagementSocket(remote, bridge string) (string, bool) {
+	if dir := os.Getenv("OVS_RUNDIR"); dir != "" {
+		return filepath.Join(dir, bridge+".mgmt"), true
+	}
+
 	socket, isLocal := strings.CutPrefix(remote, "unix:")
 	if !isLocal {
 		return "", false

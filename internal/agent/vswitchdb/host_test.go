@@ -11,6 +11,7 @@ import (
 
 // listenAsBridge creates the OpenFlow socket of br-int, and returns the remote of the database next to it.
 func listenAsBridge(t *testing.T) (listener *net.UnixListener, remote string) {
+	t.Setenv("OVS_RUNDIR", "")
 	t.Chdir(t.TempDir()) // the paths of sockets are limited in length
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: "br-int.mgmt"})
 	require.NoError(t, err)
@@ -42,4 +43,13 @@ func TestProbeBridgeFailsForStaleOrMissingSocket(t *testing.T) {
 	require.NoError(t, listener.Close())
 	require.ErrorIs(t, ProbeBridge(t.Context(), remote, "br-int"), syscall.ECONNREFUSED)
 	require.ErrorIs(t, ProbeBridge(t.Context(), remote, "br-ex"), syscall.ENOENT)
+}
+
+func TestManagementSocketIsInOVSRunDir(t *testing.T) {
+	t.Setenv("OVS_RUNDIR", "/ovs")
+	for _, remote := range []string{"unix:/elsewhere/db.sock", "tcp:127.0.0.1"} {
+		socket, isKnown := FindManagementSocket(remote, "br-int")
+		require.True(t, isKnown)
+		require.Equal(t, "/ovs/br-int.mgmt", socket)
+	}
 }

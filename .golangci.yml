@@ -36,7 +36,6 @@ linters:
             - github.com/ovn-vpc/ovn-vpc/nbdb
             - github.com/ovn-vpc/ovn-vpc/internal/panics
             - github.com/ovn-vpc/ovn-vpc/internal/sleep
-            - github.com/ovn-vpc/ovn-vpc/internal/textfile
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: &upward
             - {pkg: github.com/ovn-vpc/ovn-vpc, desc: a package may import only the layers below it}

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
+	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
 
@@ -55,10 +56,10 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 	switch {
 	case len(bytes.TrimSpace(data)) == 0:
 		return nil, problem.New(problem.Malformed, "request body is empty")
-	case countElements(data) > maxBodyElements:
-		return nil, problem.New(problem.TooLarge, "request body has more than %d list items and keys (split the request)", maxBodyElements)
-	case mediaType == yamlType && countComments(data) > maxBodyComments:
-		return nil, problem.New(problem.TooLarge, "request body has more than %d comments (remove them)", maxBodyComments)
+	case manifest.CountElements(data) > manifest.MaxElements:
+		return nil, problem.New(problem.TooLarge, "request body has more than %d list items and keys (split the request)", manifest.MaxElements)
+	case mediaType == yamlType && manifest.CountComments(data) > manifest.MaxComments:
+		return nil, problem.New(problem.TooLarge, "request body has more than %d comments (remove them)", manifest.MaxComments)
 	}
 
 	if mediaType != yamlType && !json.Valid(data) {

@@ -8,11 +8,6 @@ import (
 // The limits on one request. Package manifest has those on documents, and docs/reference/api.md lists all.
 const (
 	maxBodyBytes = 8 << 20
-	// maxBodyElements limits the memory for parsing. A parsed value takes about 200 bytes, but can be
-	// written with two.
-	maxBodyElements = 1_000_000
-	// maxBodyComments does the same for YAML comments. The parser also searches them whenever a block ends.
-	maxBodyComments = 100_000
 	// maxParamBytes limits a query parameter, or a field of the body with the same purpose.
 	maxParamBytes   = 4096
 	maxOpenings     = 1000 // the lines of the parameter allowOpen
@@ -34,38 +29,6 @@ const (
 // isListParam reports whether a query parameter is a list or a cursor that only the size of the header limits.
 func isListParam(name string) bool {
 	return name == "allowOpen" || name == "waitChassis" || name == "delete" || name == "after"
-}
-
-// countElements estimates the list items and keys in JSON or YAML, without parsing it. Each follows
-// or precedes one of the counted indicators. Indicators inside strings make the estimate too high.
-func countElements(data []byte) (count int) {
-	for i, c := range data {
-		switch c {
-		case ',', '[', '{':
-			count++
-		case '-', '?', ':':
-			// These are indicators only before white space, which includes line breaks outside ASCII.
-			if i+1 == len(data) || data[i+1] <= ' ' || data[i+1] > '~' {
-				count++
-			}
-		}
-	}
-	return count
-}
-
-// countComments estimates the comments in YAML as the lines that contain "#".
-func countComments(data []byte) (count int) {
-	inComment := false
-	for _, c := range data {
-		switch {
-		case c == '#' && !inComment:
-			inComment = true
-			count++
-		case c < ' ' || c > '~': // includes the line breaks outside ASCII
-			inComment = false
-		}
-	}
-	return count
 }
 
 // checkVPCCount limits the VPCs of a request, unless the caller may view all VPCs.

@@ -3,9 +3,7 @@ package manifest
 import (
 	"gopkg.in/yaml.v3"
 
-	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
-	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
 )
 
 // This file navigates the node trees of yaml.v3, which keep three things as they were written. The Content of a
@@ -17,32 +15,6 @@ type document struct {
 	file       string
 	root       *yaml.Node
 	lineOffset int // converts the line of a node to a line of the file
-}
-
-func (doc document) newSource() *model.Source { return &model.Source{File: doc.file, Locator: doc} }
-
-// Locate implements model.Locator. For a field that the document omits, it returns the position of the closest parent.
-func (doc document) Locate(field string) (line, column int) {
-	node := doc.root
-	for _, step := range fieldpath.Split(field) {
-		next := lookupStep(node, step)
-		if next == nil {
-			break
-		}
-		node = next
-	}
-	return node.Line + doc.lineOffset, node.Column
-}
-
-// lookupStep returns the child of node that step selects, or nil.
-func lookupStep(node *yaml.Node, step fieldpath.Step) *yaml.Node {
-	if step.Index < 0 {
-		return lookupKey(node, step.Key)
-	}
-	if node = resolveAlias(node); node.Kind != yaml.SequenceNode || step.Index >= len(node.Content) {
-		return nil
-	}
-	return node.Content[step.Index]
 }
 
 // lookupKey returns the value of a key, following merge keys. It returns nil if the key is absent or

@@ -16,10 +16,6 @@ import (
 // returns false if data is not JSON. yaml.v3 cannot be used for this, because it does not support
 // the `\/` escape or surrogate pairs.
 func parseJSON(data []byte) ([]*yaml.Node, bool) {
-	if !mayBeJSON(data) {
-		return nil, false
-	}
-
 	p := newJSONParser(data)
 	var roots []*yaml.Node
 	for {

@@ -8,8 +8,8 @@
 //
 //  1. It is split at "---" into chunks, and each chunk is parsed into a tree of YAML nodes, which is called a
 //     document (parse.go, json.go, syntax_error.go, document.go).
-//  2. A document that would be too expensive to traverse is rejected (complexity.go).
-//  3. A decoder fills each resource from the tree (list.go, decode.go, restriction.go).
+//  2. A document that would be too expensive to parse or traverse is rejected (size.go, complexity.go).
+//  3. A decoder fills each resource from the tree (list.go, decode.go, restriction.go), and keeps its positions (position.go).
 //  4. Package model checks the resource on its own.
 //
 // load_one.go and assignment.go use the same steps for a single resource, from a request or from --set flags.
@@ -18,7 +18,6 @@ package manifest
 import (
 	"context"
 	"fmt"
-	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -37,8 +36,12 @@ type Input struct {
 	Data []byte
 }
 
-// MaxRequestDocuments limits the documents of a request, and the resources in them.
-const MaxRequestDocuments = 50_000
+const (
+	// MaxRequestDocuments limits the documents of a request, and the resources in them.
+	MaxRequestDocuments = 50_000
+	// maxFileDocuments does the same for the inputs of Load. An export of MaxFileSize has about as many.
+	maxFileDocuments = 150_000
+)
 
 // Load decodes resources, applies their defaults and checks each of them individually. A document is
 // either a resource or a list: [...], {"items": [...]}, or the kind List of Kubernetes. The diagnostics are sorted by position.
@@ -97,7 +100,7 @@ func newLoader() *loader {
 	return &loader{
 		set:          &model.Set{},
 		fieldCache:   make(map[reflect.Type][]string),
-		maxDocuments: math.MaxInt,
+		maxDocuments: maxFileDocuments,
 		canceled:     func() bool { return false },
 	}
 }
@@ -119,7 +122,7 @@ func (l *loader) checkDocumentCount(file string, count int) bool {
 	l.tooManyDocuments = true
 	l.report(diag.Diagnostic{
 		Severity: diag.LevelError, Code: diag.CodeLimit, File: file, Fatal: true,
-		Problem: fmt.Sprintf("input has more than %d documents", l.maxDocuments), Fix: "split it into several requests",
+		Problem: fmt.Sprintf("input has more than %d documents", l.maxDocuments), Fix: "split it, and apply the parts separately",
 	})
 	return false
 }
@@ -184,6 +187,7 @@ func (l *loader) loadDocument(doc document) {
 			return
 		}
 		doc.root = resolveAlias(item)
+		items[i] = nil // frees the nodes of a long list while its resources are built
 		l.loadResource(doc, fieldpath.Index(path, i))
 	}
 }

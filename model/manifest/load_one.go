@@ -51,8 +51,8 @@ func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
 	rule.SetDefaults()
 	if d.checkComplexity() {
 		d.decodeItem(withoutKeys(doc.root, writeReportKeys()...), "", reflect.ValueOf(rule).Elem())
+		l.report(rule.FinishDecoding(acl, doc.newSource(), d.undecoded)...)
 	}
-	l.report(rule.FinishDecoding(acl, doc.newSource(), d.undecoded)...)
 	return rule, l.finish()
 }
 

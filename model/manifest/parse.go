@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -127,27 +128,36 @@ func stripVersionDirectives(data []byte) []byte {
 
 // parseDocuments returns the non-null documents up to the first syntax error, and that error.
 func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
-	roots, isJSON := parseJSON(c.data)
-	if !isJSON {
-		if diags := c.checkTagDirectives(); diags != nil {
-			return nil, diags
-		}
-		if diags := c.checkIndentation(); diags != nil {
-			return nil, diags
-		}
-
-		var err error
-		if roots, err = parseYAML(bytes.NewReader(c.data)); err != nil {
-			diags = c.diagnoseSyntaxError(err)
-		}
-	}
-
+	roots, diags := c.parseRoots()
 	for _, root := range roots {
 		if !isNull(root) {
 			docs = append(docs, document{file: c.file, root: root, lineOffset: c.lineOffset})
 		}
 	}
 	return docs, diags
+}
+
+// parseRoots parses the chunk as JSON, or else as YAML.
+func (c chunk) parseRoots() ([]*yaml.Node, diag.Diagnostics) {
+	if mayBeJSON(c.data) {
+		if diags := c.checkElements(maxJSONElements); diags != nil {
+			return nil, diags
+		}
+		if roots, isJSON := parseJSON(c.data); isJSON {
+			return roots, nil
+		}
+	}
+
+	rejections := slices.Concat(c.checkElements(MaxElements), c.checkComments(), c.checkTagDirectives(), c.checkIndentation())
+	if len(rejections) > 0 {
+		return nil, rejections
+	}
+
+	roots, err := parseYAML(bytes.NewReader(c.data))
+	if err != nil {
+		return roots, c.diagnoseSyntaxError(err)
+	}
+	return roots, nil
 }
 
 // yamlLineBreaks are the characters that end a line for yaml.v3, which follows YAML 1.1 in this.

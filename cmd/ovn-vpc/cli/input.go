@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"runtime/debug"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -37,6 +38,7 @@ func (a *app) loadInput(paths []string, opts inputOptions) (*model.Set, diag.Dia
 	a.status.set("reading the input")
 	defer a.status.set(defaultStatus)
 	inputs, diags := manifest.ReadPaths(paths, a.stdin)
+	a.limitGarbage(inputs)
 	set, loadDiags := manifest.Load(inputs...)
 	diags = append(diags, loadDiags...)
 	if opts.rejectEmpty {
@@ -56,6 +58,23 @@ func (a *app) loadInput(paths []string, opts inputOptions) (*model.Set, diag.Dia
 		diags = append(diags, diag.Diagnostic{Severity: diag.LevelWarning, Problem: "the input contains no resources"})
 	}
 	return set, diags, nil
+}
+
+// limitGarbage makes the garbage collector run more often if the input is large. By default, the heap grows to twice
+// the size of the live data, which is a gigabyte for an export of 30 MB.
+func (a *app) limitGarbage(inputs []manifest.Input) {
+	const (
+		largeInputBytes = 16 << 20
+		gcPercent       = 50
+	)
+
+	size := 0
+	for _, input := range inputs {
+		size += len(input.Data)
+	}
+	if size > largeInputBytes && a.getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+	}
 }
 
 // validateOffline validates without a database. It assumes that unresolved references may exist there.

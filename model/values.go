@@ -77,6 +77,9 @@ func ParseProtocol(text string) (Protocol, error) {
 		}
 	}
 
+	if number, ok := syntax.LookupProtocol(text); ok {
+		return "", diag.NewError("unknown protocol "+diag.Quote(text), fmt.Sprintf("use its number, %d", number))
+	}
 	if !syntax.IsDecimal(text) {
 		var names []string
 		for _, p := range named {

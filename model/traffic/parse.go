@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/internal/syntax"
 )
 
 // Parse parses a set of headers. It accepts the output of [Set.String] and [Set.Describe].
@@ -124,7 +126,19 @@ func parseClause(text string) (Set, error) {
 	case "protocol":
 		return parseProtocols(rest)
 	}
+
+	if err := rejectProtocolName(name); err != nil {
+		return Set{}, err
+	}
 	return Set{}, fmt.Errorf("unknown protocol %q: must be tcp, udp, sctp, icmp, icmpv6, protocol NUMBER, ipv4 or ipv6", name)
+}
+
+// rejectProtocolName returns an error with the protocol's number for a name such as esp, and nil for other text.
+func rejectProtocolName(name string) error {
+	if number, ok := syntax.LookupProtocol(name); ok {
+		return fmt.Errorf(`unknown protocol %q: write "protocol %d"`, name, number)
+	}
+	return nil
 }
 
 // parseItems parses the comma-separated items after a protocol name. all is the protocol's entire
@@ -197,7 +211,11 @@ func parseProtocols(text string) (Set, error) {
 
 	var listed [256]bool
 	for word := range strings.SplitSeq(text, ",") {
-		first, last, err := parseRange(strings.TrimSpace(word), "protocol number", 255)
+		word = strings.TrimSpace(word)
+		if err := rejectProtocolName(word); err != nil {
+			return Set{}, err
+		}
+		first, last, err := parseRange(word, "protocol number", 255)
 		if err != nil {
 			return Set{}, err
 		}

@@ -68,6 +68,7 @@ func (s *TierSpec) checkDHCP(c *checker) {
 	}
 	checkUnique(c, "spec.dhcp.dnsServers", d.DNSServers)
 	c.checkOptional("spec.dhcp.domain", d.Domain, checkDomainName)
+	c.checkUnicastDomain("spec.dhcp.domain", d.Domain)
 
 	for _, name := range sortedKeys(d.Options) {
 		_, err := dhcpopt.Parse(name, d.Options[name])

@@ -87,11 +87,15 @@ func (d *DNSSpec) checkFields(c *checker) {
 
 	c.checkOptional("spec.dns.domain", d.Domain, checkForwardName)
 	c.checkSize("spec.dns.domain", len(d.Domain), maxDNSDomainLength, "characters")
+	c.checkUnicastDomain("spec.dns.domain", d.Domain)
 
 	c.checkSize("spec.dns.records", len(d.Records), MaxDNSRecords, "records")
 	names := make([]string, len(d.Records))
 	for i, record := range d.Records {
 		c.checkRequired(dnsRecordField(i)+".name", record.Name, checkForwardName)
+		if isFullName := strings.Contains(record.Name, "."); isFullName {
+			c.checkUnicastDomain(dnsRecordField(i)+".name", record.Name)
+		}
 
 		field := dnsRecordField(i) + ".addresses"
 		if len(record.Addresses) == 0 {
@@ -105,6 +109,14 @@ func (d *DNSSpec) checkFields(c *checker) {
 		}
 	}
 	checkUnique(c, "spec.dns.records", names)
+}
+
+// checkUnicastDomain warns about a domain or a full name under .local, which belongs to multicast DNS (RFC 6762, 3).
+func (c *checker) checkUnicastDomain(field, domain string) {
+	if strings.HasSuffix("."+domain, ".local") {
+		c.warn(field, "names under .local are for multicast DNS, so guests with systemd-resolved may not ask a DNS server for them",
+			"use a domain under .internal")
+	}
 }
 
 // checkForwardName rejects names that could collide with those of PTR records.

@@ -46,7 +46,8 @@ func (f IPFamily) findFirst(addrs []netip.Addr) netip.Addr {
 // value, and Resource.Claims omits it.
 func addressClaim(tier ID, addr netip.Addr) Claim {
 	c := Claim{Within: tier, Type: "address", isAddress: true, DelayReuse: true,
-		problem: "%s is already used by", fix: "choose another address"}
+		problem: "%s is already used by",
+		fix:     "choose another address; to keep fixed addresses from being allocated, list them in the tier's spec.reserved"}
 	if addr.IsValid() {
 		c.Value = addr.String()
 	}

@@ -25,6 +25,7 @@ func externalAddressClaim(r *Resource, network string, addr netip.Addr, field st
 	c := addressClaim(within, addr)
 	c.Type = "external-address"
 	c.Field = field
+	c.fix = "choose another address"
 	return c
 }
 

@@ -12,12 +12,17 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Decode returns text as UTF-8, without a byte order mark at its start. Data without a mark is
-// unchanged, even if it is not valid UTF-8.
+// Decode returns text as UTF-8, without a byte order mark at its start, and with "\n" as its line breaks.
+// It does not check that data without a mark is valid UTF-8.
 func Decode(data []byte) []byte {
 	// There is no error to handle: the decoder replaces invalid UTF-16 with U+FFFD.
 	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-	return text
+	if !bytes.ContainsRune(text, '\r') {
+		return text // avoid two copies
+	}
+
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
+	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 }
 
 // Read returns the decoded content of a file. It returns an error if the file has more than maxBytes,

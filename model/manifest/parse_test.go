@@ -122,3 +122,12 @@ func TestLoadIgnoresByteOrderMarks(t *testing.T) {
 	require.Equal(t, []int{16, 16}, []int{diags[0].Line, diags[1].Line})
 	require.Equal(t, []int{1, 7}, []int{diags[0].Column, diags[1].Column})
 }
+
+func TestLoadAcceptsAllLineBreaks(t *testing.T) {
+	const text = "# comment\n---\napiVersion: ovn-vpc/v1\nkind: VPC\nmetadata: {name: a}\nspec: {cidrs: [10.0.0.0/16]}\n"
+	for _, lineBreak := range []string{"\r\n", "\r"} {
+		set, diags := manifest.Load(manifest.Input{Name: "x", Data: []byte(strings.ReplaceAll(text, "\n", lineBreak))})
+		require.Empty(t, diags)
+		require.Equal(t, "x:5:18", set.Resources[0].Source.String())
+	}
+}

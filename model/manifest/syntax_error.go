@@ -18,6 +18,9 @@ const (
 	problemOpenQuote    = "found unexpected end of stream"
 )
 
+// noBreakSpace comes with text from web pages. It looks like a space, but YAML reads it like a letter.
+const noBreakSpace = '\u00a0'
+
 var (
 	yamlErrorLine = regexp.MustCompile(`(?s)^line (\d+): (.*)$`)
 	// leadingColons matches up to the start of a value such as ::/0. YAML 1.2 allows that value
@@ -40,13 +43,19 @@ func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostics {
 
 	line, problem := locateYAMLError(c.data)
 	problem = cmp.Or(problem, strings.TrimPrefix(err.Error(), "yaml: ")) // empty if only the last line break is missing
-	if problem == problemNoValue && leadingColons.Match(getLine(c.data, line)) {
-		return c.reject(line, 1, "invalid YAML: a value inside brackets starts with a colon", `quote the IPv6 address, as in "::/0"`)
+
+	fix := checkSyntax
+	switch text := getLine(c.data, line); {
+	case problem == problemNoValue && leadingColons.Match(text):
+		problem = "a value inside brackets starts with a colon"
+		fix = `quote the IPv6 address, as in "::/0"`
+	case problem == problemOpenQuote:
+		problem = "a quote is not closed"
+		fix = "add the closing quote"
+	case bytes.ContainsRune(text, noBreakSpace), bytes.ContainsRune(getLine(c.data, line-1), noBreakSpace):
+		fix = "replace the no-break space, U+00A0, in this line or the one above with a space"
 	}
-	if problem == problemOpenQuote {
-		return c.reject(line, 1, "invalid YAML: a quote is not closed", "add the closing quote")
-	}
-	return c.reject(line, 1, "invalid YAML: "+diag.TruncateValue(problem), checkSyntax)
+	return c.reject(line, 1, "invalid YAML: "+diag.TruncateValue(problem), fix)
 }
 
 // newSyntaxError returns an error that is fatal, because the set lacks the resources of the malformed document.
@@ -174,7 +183,7 @@ func getLine(data []byte, number int) []byte {
 func findIndentationTab(data []byte) (line, column int) {
 	for text := range bytes.Lines(data) {
 		line++
-		text = bytes.TrimRight(text, "\r\n")
+		text = bytes.TrimSuffix(text, []byte("\n"))
 		indent := text[:len(text)-len(bytes.TrimLeft(text, " \t"))]
 		if tab := bytes.IndexByte(indent, '\t'); tab >= 0 && len(indent) < len(text) {
 			return line, tab + 1

@@ -29,6 +29,8 @@ func TestSyntaxErrorHasItsLine(t *testing.T) {
 		{"    - {protocol: udp, ports: [53} #!\n", "did not find expected ',' or ']'"},
 		{"      description: \"open #!\n", "a quote is not closed"},
 		{"      cidrs: *office #!\n", "unknown anchor"},
+		{"      action:\u00a0deny #!\n", "no-break space"},
+		{"    - action:\u00a0deny\n      protocol: udp #!\n", "no-break space"},
 		{"\taction: deny #!\n", "tab used for indentation"},
 		{"      cidrs: [0.0.0.0/0, ::/0] #!\n", "starts with a colon"},
 		{"      cidrs: [::/0] #!\n", "starts with a colon"},
@@ -36,7 +38,7 @@ func TestSyntaxErrorHasItsLine(t *testing.T) {
 	} {
 		for _, before := range []string{"", "items: []\n---\n"} {
 			for _, after := range []string{"", strings.Repeat(rule, 40) + lastRule} {
-				for _, newline := range []string{"\n", "\r\n"} {
+				for _, newline := range []string{"\n", "\r\n", "\r"} {
 					text := before + head + strings.Repeat(rule, 27) + c.mistake + after
 					line := 1 + strings.Count(text[:strings.Index(text, "#!")], "\n")
 

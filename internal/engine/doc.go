@@ -39,6 +39,7 @@
 //	edit.go, queue.go                          changes of single resources, in batches
 //	wait.go, wait_scope.go                     step 5
 //	pause.go                                   progress against busy writers
+//	gate.go                                    the gate and the report
 //	dry_run.go, connections.go, budget.go      approved plans, and the inputs and limits of the gate
 //	history.go, confirm.go                     rollbacks, and changes that need confirmation
 //	deletion.go, northd_bugs.go                workarounds for ovn-northd

@@ -11,7 +11,6 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -35,9 +34,6 @@ const maxViolations = 3
 
 // noRevision is the kind of the operations that change no spec, and so do not enter the history.
 const noRevision api.Operation = ""
-
-// reportNotRequested is the reason for a missing report of traffic if the caller has not set api.ChangeOptions.Report.
-const reportNotRequested = "no report was requested (set report=true)"
 
 // buildFunc plans one attempt of an operation. It completes the request and calls the planner.
 type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error)
@@ -160,87 +156,6 @@ func selectScopes(ids []model.ID) store.Selection {
 	requested = slices.Compact(requested)
 	scopes := slices.Compact(append([]string{model.SharedScope}, requested...))
 	return store.Selection{Scopes: scopes, Search: requested}
-}
-
-// checkTraffic is the plan.Gate for expectations, openings and recorded connections.
-func (op *operation) checkTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
-	change := op.describeChange(part, before, after, changed)
-	if onlyPeerChanges(part, changed) {
-		return analysis.CheckExpectations(ctx, change)
-	}
-
-	if change.IsShared() {
-		var done func()
-		ctx, done = op.budgets.sharedChecks.spend(ctx)
-		defer done()
-	}
-
-	if op.gateComparesReach() {
-		part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
-	}
-
-	found := analysis.CheckExpectations(ctx, change)
-	if op.Openings != nil {
-		found = append(found, analysis.CheckOpenings(ctx, *part, change, op.openings)...)
-	}
-	found = append(found, op.checkConnections(ctx, part, change)...)
-
-	// The remaining checks only warn. The lint can be slow, so it gets the time limit of a report.
-	limited, done := new(newReportBudget(ctx)).spend(ctx)
-	defer done()
-	return slices.Concat(found, analysis.LintChange(limited, change), analysis.WarnAboutDNSForwarding(change),
-		analysis.WarnAboutUnfilteredGuests(change))
-}
-
-// checkRollbackExposure is the plan.RollbackGate. It keeps a rollback from publishing a guest.
-func (op *operation) checkRollbackExposure(ctx context.Context, vpc string, without, with, during model.View,
-	written []model.ID) diag.Diagnostics {
-	return analysis.CheckRollbackExposure(ctx, op.describeChange(&api.VPCPlan{VPC: vpc}, without, with, written), during)
-}
-
-// reportTraffic is the plan.Request.Report that adds the opened and closed traffic to a result.
-func (op *operation) reportTraffic(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) {
-	if op.gateComparesReach() || onlyPeerChanges(part, changed) {
-		return
-	}
-
-	change := op.describeChange(part, before, after, changed)
-	if !change.AffectsReach() {
-		return
-	}
-	if !op.Report && !op.DryRun {
-		part.ReachSkipped = reportNotRequested
-		return
-	}
-
-	budget := &op.budgets.sharedReports
-	if !change.IsShared() {
-		budget = new(newReportBudget(ctx))
-	}
-	ctx, done := budget.spend(ctx)
-	defer done()
-	part.Reach, part.ReachSkipped = analysis.DiffReach(ctx, change)
-}
-
-func (op *operation) describeChange(part *api.VPCPlan, before, after model.View, changed []model.ID) analysis.Change {
-	return analysis.Change{
-		VPC:     part.VPC,
-		Before:  before,
-		After:   after,
-		Changed: changed,
-		CanView: op.request.CanView,
-	}
-}
-
-// gateComparesReach reports whether the gate computes the opened traffic, instead of the report. A check of
-// openings needs the gate's preconditions, and a preview must not be cut short by the time limit of a report.
-func (op *operation) gateComparesReach() bool {
-	return op.request.Mode == plan.ModePreview || op.Openings != nil
-}
-
-// onlyPeerChanges reports whether all changes are in a peer, whose own plan shows the openings.
-func onlyPeerChanges(part *api.VPCPlan, changed []model.ID) bool {
-	return !slices.ContainsFunc(changed, func(id model.ID) bool { return id.Scope() == part.VPC || id.Scope() == model.SharedScope })
 }
 
 // preview returns the operation's plan. Unlike a dry run, it

@@ -1,12 +1,10 @@
 package view
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 	"time"
-	"unicode/utf8"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -30,7 +28,8 @@ type DropPrinter struct {
 	printer *Printer
 	options DropOptions
 
-	widths          []int // nil until the header is printed
+	table           streamingTable
+	hasHeader       bool
 	unanswered      []api.Unanswered
 	warnedOfLogging bool
 	warnedOfRate    map[string]time.Time // by chassis
@@ -63,10 +62,10 @@ func (p *DropPrinter) PrintEmpty(list *api.DropList) {
 
 func (p *DropPrinter) printRows(drops []api.Drop) {
 	var rows [][]string
-	if p.widths == nil {
+	if !p.hasHeader {
 		rows = append(rows, p.selectCells("TIME", "CHASSIS", "TIER", "ATTACHMENT", "DIRECTION", "PROTOCOL", "SOURCE", "DESTINATION",
 			"ACTION", "BY"))
-		p.widths = make([]int, len(rows[0]))
+		p.hasHeader = true
 	}
 	for _, d := range drops {
 		source, destination := formatEnds(d)
@@ -74,18 +73,9 @@ func (p *DropPrinter) printRows(drops []api.Drop) {
 			formatDropProtocol(d.PacketHeader), source, destination, string(d.Action), d.Reason))
 	}
 
+	p.table.widen(rows...)
 	for _, cells := range rows {
-		for i, cell := range cells {
-			p.widths[i] = max(p.widths[i], utf8.RuneCountInString(cell))
-		}
-	}
-
-	for _, cells := range rows {
-		last := len(cells) - 1
-		for i, cell := range cells[:last] {
-			p.printer.Printf("%-*s   ", p.widths[i], stripControl(cmp.Or(cell, "-")))
-		}
-		p.printer.Printf("%s\n", stripControl(cells[last]))
+		p.table.printRow(p.printer, cells)
 	}
 }
 

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -18,17 +17,10 @@ import (
 // maxRetryDelay limits the random delay of retryIfModified.
 const maxRetryDelay = 100 * time.Millisecond
 
-// maxRejections limits how often retryIfModified tries with the same version of a resource. The CLI computes
-// the version from the fields that it knows. If a newer server stores more fields, the versions never match,
-// and retrying cannot help. A real conflict looks different: the next read nearly always has a new version.
-// The server's own version would match, but the write would then erase the unknown fields.
-const maxRejections = 10
-
 // retryIfModified reads the resource that a filter names, and passes it to write. While write fails with
 // api.ErrModified, it repeats both steps. Any other outcome of write is returned as it is.
 func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
 	write func(stored *model.Resource) (*api.Result, error)) (*api.Result, error) {
-	rejections := map[string]int{} // by version
 	for {
 		stored, err := findEditable(ctx, b, f)
 		if err != nil {
@@ -39,12 +31,6 @@ func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
 		result, err := write(stored)
 		if !errors.Is(err, api.ErrModified) {
 			return result, err
-		}
-
-		version := model.Version(stored)
-		rejections[version]++
-		if rejections[version] == maxRejections {
-			return nil, fmt.Errorf("%s seems to have fields that this CLI does not know (upgrade it to the server's version)", stored.ID())
 		}
 
 		select {

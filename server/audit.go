@@ -10,11 +10,15 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 )
 
 // The access log is also the audit trail. While a handler runs, it notes what it has changed with the record
 // methods below. When the request ends, requestLogger (middleware.go) adds describeWrite's attributes to its line.
+
+// maxLoggedBytes limits a text whose length a client controls. It exceeds the length of every valid path and resource ID.
+const maxLoggedBytes = 256
 
 // isWrite reports whether a route can change resources. The method does not tell, because plans and
 // analyses also use POST. But exactly the writes offer a dry run.
@@ -69,7 +73,7 @@ func describeWrite(r *http.Request, info *requestInfo, status int) (attrs []any)
 		attrs = append(attrs, "dryRun", true)
 	}
 	if info.target != (model.ID{}) {
-		attrs = append(attrs, "resource", auditlog.Truncate(info.target.String()))
+		attrs = append(attrs, "resource", diag.TruncateTo(info.target.String(), maxLoggedBytes))
 	}
 	if info.chassis != "" {
 		attrs = append(attrs, "chassis", sanitize(info.chassis))
@@ -82,5 +86,5 @@ func sanitize(text string) string {
 	if before, _, found := strings.Cut(text, auth.TokenPrefix); found {
 		text = before + auth.TokenPrefix + "..."
 	}
-	return auditlog.Truncate(text)
+	return diag.TruncateTo(text, maxLoggedBytes)
 }

@@ -141,6 +141,14 @@ func TestAutomaticWritesAreLogged(t *testing.T) {
 	require.Contains(t, line.Changes, "update ACL shop/open")
 }
 
+func TestLongNamesAreLoggedWithWholeCharacters(t *testing.T) {
+	f := startAuditedServer(t, server.Options{Insecure: true})
+	for _, prefix := range []string{"", "a"} {
+		line := f.logRequest("POST", "/v1/drain?chassis="+prefix+strings.Repeat("%D0%B6", 200), "")
+		require.Regexp(t, `^a?ж+\.\.\.$`, line.Chassis)
+	}
+}
+
 func TestRejectedWritesAreLoggedWithoutSecrets(t *testing.T) {
 	token, credential, err := auth.NewToken(strings.NewReader(strings.Repeat("a", 64)))
 	require.NoError(t, err)

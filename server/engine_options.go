@@ -128,7 +128,7 @@ func (c *requestContext) parseApplyOptions(o *api.ChangeOptions) error {
 		kind, isKnown := model.ParseKind(word)
 		id := model.ID{Kind: kind, VPC: vpc, Name: name}
 		if !isKnown || vpc == "" || !id.HasValidNames() {
-			return problem.New(problem.Malformed, "invalid item %.200q in query parameter delete: must be KIND/VPC/NAME", item)
+			return problem.New(problem.Malformed, "invalid item %q in query parameter delete: must be KIND/VPC/NAME", diag.Truncate(item))
 		}
 		o.Delete = append(o.Delete, id)
 	}

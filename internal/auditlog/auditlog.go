@@ -10,12 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-const (
-	// maxChanges keeps a line below the 48 KiB at which journald splits it.
-	maxChanges = 100
-	// maxTextBytes exceeds the length of every valid path and change.
-	maxTextBytes = 256
-)
+// maxChanges keeps a line below the 48 KiB at which journald splits it.
+const maxChanges = 100
 
 // Ending is the way in which a write returned.
 type Ending int
@@ -111,11 +107,3 @@ func (w Write) listChanges() []api.ResourceChange {
 type ChangeList []string
 
 func (l ChangeList) String() string { return strings.Join(l, ", ") }
-
-// Truncate shortens a text whose length a client controls. The log's handler escapes its characters.
-func Truncate(text string) string {
-	if len(text) <= maxTextBytes {
-		return text
-	}
-	return text[:maxTextBytes] + "..."
-}

@@ -17,13 +17,14 @@ const (
 func Quote(value string) string { return strconv.Quote(TruncateValue(value)) }
 
 // TruncateValue truncates a user-supplied value to 60 bytes and an ellipsis.
-func TruncateValue(value string) string { return truncateTo(value, maxValueBytes) }
+func TruncateValue(value string) string { return TruncateTo(value, maxValueBytes) }
 
 // Truncate truncates untrusted text, such as a column written by another tool or an error that
 // quotes one, to 300 bytes and an ellipsis.
-func Truncate(text string) string { return truncateTo(text, maxMessageBytes) }
+func Truncate(text string) string { return TruncateTo(text, maxMessageBytes) }
 
-func truncateTo(text string, limit int) string {
+// TruncateTo truncates a text to at most limit bytes and an ellipsis. It never splits a character.
+func TruncateTo(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}

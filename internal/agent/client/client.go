@@ -4,7 +4,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -31,6 +30,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/tlsfiles"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // DefaultTimeout is the default of Client.Timeout.
@@ -41,8 +41,8 @@ const (
 	maxConcurrent  = 64
 	maxHeaderBytes = 8 << 10
 	maxBodyBytes   = 1 << 20
-	// maxTextLength limits a text from an agent that is shown to users, in characters.
-	maxTextLength = 500
+	// maxTextBytes limits a text from an agent that is shown to users.
+	maxTextBytes = 500
 )
 
 // Client asks agents. It keeps no connections, and is safe for concurrent use.
@@ -245,8 +245,8 @@ func (c *Client) open(ctx context.Context, chassis, url, path string) (io.ReadCl
 
 	if response.StatusCode != http.StatusOK {
 		defer response.Body.Close()
-		reason, _ := io.ReadAll(io.LimitReader(response.Body, maxTextLength)) // the status is enough without it
-		return nil, fmt.Errorf("HTTP status %d: %s", response.StatusCode, bytes.TrimSpace(reason))
+		reason, _ := io.ReadAll(io.LimitReader(response.Body, maxTextBytes+1)) // the status is enough without it
+		return nil, fmt.Errorf("HTTP status %d: %s", response.StatusCode, strings.TrimSpace(diag.TruncateTo(string(reason), maxTextBytes)))
 	}
 	return response.Body, nil
 }
@@ -273,5 +273,5 @@ func sanitize(text string) string {
 			return r
 		}
 		return ' '
-	}, fmt.Sprintf("%.*s", maxTextLength, text))
+	}, diag.TruncateTo(text, maxTextBytes))
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -151,6 +152,9 @@ func (t *tailBuffer) Write(p []byte) (int, error) {
 	defer t.mu.Unlock()
 	t.data = append(t.data, p...)
 	if surplus := len(t.data) - maxHookOutput; surplus > 0 {
+		for surplus < len(t.data) && !utf8.RuneStart(t.data[surplus]) { // keep whole characters
+			surplus++
+		}
 		t.data = append([]byte(nil), t.data[surplus:]...)
 	}
 	return len(p), nil

@@ -49,3 +49,10 @@ func TestTailBufferKeepsLastBytes(t *testing.T) {
 		require.Equal(t, all[max(0, len(all)-maxHookOutput):], out.String())
 	})
 }
+
+func TestTailBufferKeepsWholeCharacters(t *testing.T) {
+	out := &tailBuffer{}
+	_, err := out.Write([]byte(strings.Repeat("ж", maxHookOutput) + "!"))
+	require.NoError(t, err)
+	require.Regexp(t, "^ж+!$", out.String())
+}

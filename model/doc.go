@@ -92,7 +92,7 @@
 //	Tier             tier.go, tier_gateway.go, dhcp.go, dhcp_routes.go, dhcp_size.go, slaac.go
 //	VirtualIP        virtual_ip.go
 //	VPC              vpc.go
-//	VPCOffering      offering.go
+//	VPCOffering      offering.go, quota.go
 //
 // Some features involve several kinds:
 //

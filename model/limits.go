@@ -8,7 +8,7 @@ import (
 )
 
 // This file has the fixed size limits of a VPC, which a Validator applies with checkVPCSize. For the quotas that
-// an operator can set, see offering.go.
+// an operator can set, see quota.go.
 //
 // Several limits count matches, as an estimate of OpenFlow flows. A rule with 3 prefixes and 2 ports has 6 matches.
 

@@ -200,6 +200,8 @@ type VPCStatus struct {
 	Expectations     int        `json:"expectations,omitempty" doc:"Number of expectations."`
 	ExpectationsHeld *int       `json:"expectationsHeld,omitempty" doc:"Number of expectations that hold. Set only when a single VPC is requested."`
 	DNS              *DNSStatus `json:"dns,omitempty" doc:"State of the VPC's resolver, if DNS is enabled."`
+
+	Quotas []QuotaStatus `json:"quotas,omitempty" doc:"Usage of each limit that the VPC's offering sets. Set only when the VPC is requested by its name."`
 }
 
 func (s *VPCSpec) status(r *Resource, v View, state OVNState) any {

@@ -172,7 +172,7 @@ func (s *Server) listCollection(c *requestContext, col collection) (*response, e
 
 // checkVPCExists returns an *api.NotFoundError if the VPC does not exist.
 func (s *Server) checkVPCExists(c *requestContext, vpc string) error {
-	vpcs, err := s.engine.Get(c, api.Filter{Kind: model.KindVPC, Name: vpc})
+	vpcs, err := s.engine.With(engine.Options{SkipQuotas: true}).Get(c, api.Filter{Kind: model.KindVPC, Name: vpc})
 	if err == nil && len(vpcs) == 0 {
 		err = &api.NotFoundError{ID: model.VPCID(vpc)}
 	}

@@ -200,7 +200,8 @@ func (s *Server) refreshStatus(c *requestContext, o *api.Object) {
 		return
 	}
 
-	current, err := s.engine.With(engine.Options{SkipAgents: true}).Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
+	reader := s.engine.With(engine.Options{SkipAgents: true, SkipQuotas: true})
+	current, err := reader.Get(c, api.Filter{Kind: id.Kind, VPC: id.VPC, Name: id.Name})
 	if err != nil {
 		s.log.InfoContext(c, "failed to refresh status after waiting", "request", c.id, "error", err)
 		return

@@ -75,6 +75,8 @@ type Options struct {
 	OmitShared bool
 	// SkipAgents makes Get omit what only the agents know, so that it does not wait for an agent.
 	SkipAgents bool
+	// SkipQuotas makes Get omit the quotas of a VPC. Without a cache, counting them can read the records of all VPCs.
+	SkipQuotas bool
 
 	// OverrideExpectations allows changes that break expectations.
 	OverrideExpectations bool

@@ -75,6 +75,13 @@ func (e *Engine) readObjects(ctx context.Context, snap *store.Snapshot, f api.Fi
 
 	view := snap.View()
 	query := health.NewQuery(view, resources)
+
+	// Counting the quotas is too slow for a list.
+	var quotas []model.QuotaStatus
+	if f.Kind == model.KindVPC && namesOneResource(f) && len(resources) == 1 && !e.SkipQuotas {
+		quotas = model.QuotasOf(view, resources[0])
+	}
+
 	if snap.Incomplete() {
 		return nil, nil // the agents should be asked only once
 	}
@@ -96,6 +103,9 @@ func (e *Engine) readObjects(ctx context.Context, snap *store.Snapshot, f api.Fi
 			return nil, err
 		}
 		o := api.Object{Resource: r, Status: r.Status(view, states[i])}
+		if status, ok := o.Status.(*model.VPCStatus); ok {
+			status.Quotas = quotas
+		}
 		if !f.Matches(o) {
 			continue
 		}

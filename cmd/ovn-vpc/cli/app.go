@@ -36,6 +36,7 @@ type app struct {
 	commandPath   string // current command, for the usage hint in errors
 	started       bool   // the command line was parsed successfully
 	awaitsChassis bool   // --wait hv, which needs the southbound database
+	showsQuotas   bool   // the command prints the status of a VPC, so a local backend must count its quotas
 
 	skipped      diag.Diagnostics // corrupt records that were already reported
 	unknownKinds []model.Kind     // already reported by warnUnknownKind

@@ -58,6 +58,7 @@ func (a *app) newDescribeCommand() *cobra.Command {
 }
 
 func (a *app) runDescribe(ctx context.Context, filters []api.Filter) error {
+	a.showsQuotas = true
 	b, err := a.openBackend(ctx, withSouthbound)
 	if err != nil {
 		return err

@@ -111,6 +111,7 @@ func (a *app) newGetCommand() *cobra.Command {
 			return err
 		}
 
+		a.showsQuotas = true
 		b, err := a.openBackend(ctx, withSouthbound)
 		if err != nil {
 			return err

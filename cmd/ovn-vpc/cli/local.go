@@ -56,6 +56,7 @@ func (a *app) openLocalBackend(ctx context.Context, dbs databases) (backend, err
 	e.OverrideExpectations = a.flags.overrideExpectations
 	e.ConfirmWithin = a.flags.confirmWithin
 	e.OverwriteCorrupt = a.flags.overwriteCorrupt
+	e.SkipQuotas = !a.showsQuotas
 
 	opts := a.southboundOptions(log)
 	needsSouthbound := dbs != northboundOnly || a.awaitsChassis

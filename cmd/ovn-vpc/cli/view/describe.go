@@ -178,6 +178,10 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 	}
 	p.printTable("", props)
 
+	if status, ok := o.Status.(*model.VPCStatus); ok && len(status.Quotas) > 0 {
+		p.printQuotas(status.Quotas)
+	}
+
 	inVPC := func(r *model.Resource) bool { return r.Metadata.VPC == o.Resource.Metadata.Name }
 	kinds := []model.Kind{model.KindTier, model.KindACL}
 	for _, candidate := range candidates {
@@ -199,6 +203,15 @@ func (p *Printer) describeVPC(props properties, o api.Object, candidates []api.O
 	if omitted := len(attachments) - maxVPCAttachments; omitted > 0 {
 		p.Printf("... and %d more; to list all, run: ovn-vpc get attachments --vpc %s\n", omitted, o.Resource.Metadata.Name)
 	}
+}
+
+func (p *Printer) printQuotas(quotas []model.QuotaStatus) {
+	rows := [][]string{{"NAME", "USED", "LIMIT"}}
+	for _, quota := range quotas {
+		rows = append(rows, []string{quota.Name, strconv.Itoa(quota.Used), strconv.Itoa(quota.Limit)})
+	}
+	p.Printf("\nQuotas:\n")
+	p.printTable("", rows)
 }
 
 // printChildren prints a table of the candidates of one kind for which isChild returns true.

@@ -137,7 +137,8 @@ func (a *app) newAgentCommand() *cobra.Command {
 }
 
 func addOVSFlag(cmd *cobra.Command, remote *string) {
-	cmd.Flags().StringVar(remote, "ovs", "", "Open vSwitch database of this hypervisor (default: db.sock in $OVS_RUNDIR or /var/run/openvswitch)")
+	cmd.Flags().StringVar(remote, "ovs", "",
+		"Open vSwitch database of this hypervisor (default: db.sock in $OVS_RUNDIR or /var/run/openvswitch)")
 	registerCompletion(cmd, "ovs", cobra.NoFileCompletions)
 }
 

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -33,12 +34,10 @@ func (a *app) retryIfModified(ctx context.Context, b backend, f api.Filter,
 			return result, err
 		}
 
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, rand.N(maxRetryDelay)) {
 			return nil, err
-		case <-time.After(rand.N(maxRetryDelay)):
-			a.newLogger().Info("retrying", "error", err)
 		}
+		a.newLogger().Info("retrying", "error", err)
 	}
 }
 

@@ -71,9 +71,12 @@ func (d *doctor) checkSuspects(ctx context.Context, c *check.Result, pass *Drift
 	}
 
 	var findings []api.DriftFinding
-	for i, scope := range pass.Suspects {
-		progress.ReportVPCs(ctx, "checking for drift", i, len(pass.Suspects))
-		found, err := d.engine.InspectDrift(ctx, []string{scope})
+	checked := 0
+	// Suspects that are checked together share the reads of their peers. One such chunk usually fills the list.
+	for scopes := range slices.Chunk(pass.Suspects, maxDriftFindings+1) {
+		progress.ReportVPCs(ctx, "checking for drift", checked, len(pass.Suspects))
+		checked += len(scopes)
+		found, err := d.engine.InspectDrift(ctx, scopes)
 		if err != nil {
 			addDriftFindings(c, findings)
 			addDriftError(c, err)

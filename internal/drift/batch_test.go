@@ -184,5 +184,5 @@ func TestBatchesAreBoundedAndReportProgress(t *testing.T) {
 	f.True(f.repair())
 	f.Positive(maxVPCs)
 	f.LessOrEqual(maxVPCs, 16, "including the peers")
-	f.Subset(statuses, []string{"checking for drift: 0 of 20 VPCs", "checking for drift: 7 of 20 VPCs"})
+	f.Subset(statuses, []string{"checking for drift: 0 of 20 VPCs", "checking for drift: 16 of 20 VPCs"})
 }

@@ -31,6 +31,15 @@ type Result struct {
 	Repairable int
 	// Traffic lists, by scope, the findings and notes that can change which packets pass. Each has a Fix.
 	Traffic map[string][]api.DriftFinding
+	// Scopes divides the Report by scope.
+	Scopes map[string]ScopeResult
+}
+
+// ScopeResult is the drift of one scope.
+type ScopeResult struct {
+	Findings, Notes []api.DriftFinding
+	// NeedsRepair is set if rows or claims differ from the records, or if something would block a repair.
+	NeedsRepair bool
 }
 
 // Detect compares rows with records in the request's scopes. The snapshot must be full.
@@ -59,8 +68,11 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 	d := &detector{snap: snap}
 	d.Report.Findings = []api.DriftFinding{}
 	d.Traffic = map[string][]api.DriftFinding{}
+	d.Scopes = map[string]ScopeResult{}
 	repair, err := plan.Reconcile(ctx, db, snap, r, func(c plan.Comparison) error {
 		d.scope = c.Scope
+		firstFinding := len(d.Report.Findings)
+		firstNote := len(d.Report.Notes)
 		d.reportRecords(c)
 
 		// A repair removes only the findings of reportDifferences.
@@ -79,7 +91,16 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 			d.reportForeignGroups(c, others)
 		}
 		d.reportConflictingSets(c, sets)
-		return d.reportUnmanaged(ctx, c)
+		if err := d.reportUnmanaged(ctx, c); err != nil {
+			return err
+		}
+
+		d.Scopes[c.Scope] = ScopeResult{
+			Findings:    slices.Clone(d.Report.Findings[firstFinding:]),
+			Notes:       slices.Clone(d.Report.Notes[firstNote:]),
+			NeedsRepair: len(c.Differences) > 0 || c.Blocked != nil,
+		}
+		return nil
 	})
 	if err != nil {
 		return nil, err

@@ -15,15 +15,23 @@ import (
 // reconcileScopes repairs every scope as a server does. It returns the scopes with remaining
 // findings, and those with an error.
 func (f *fixture) reconcileScopes() (drifted, failed []string) {
-	scopes, inventory, err := f.ListDriftScopes(f.ctx)
+	batches, err := f.ListDriftBatches(f.ctx)
 	f.NoError(err)
-	for _, scope := range scopes {
-		result, err := f.ReconcileScope(f.ctx, inventory, scope, true)
-		if err != nil {
-			failed = append(failed, scope)
-		}
-		if result != nil && len(result.Remaining) > 0 {
-			drifted = append(drifted, scope)
+	for _, batch := range batches {
+		for _, scope := range batch.Scopes {
+			together, err := f.CheckDriftBatch(f.ctx, batch)
+			f.NoError(err)
+			result, err := f.ReconcileScope(f.ctx, batch.Inventory, scope, true)
+			if err != nil {
+				failed = append(failed, scope)
+			}
+			if len(result.Remaining) > 0 {
+				drifted = append(drifted, scope)
+			}
+
+			// A server relies on the batch for the findings, and for the decision to repair.
+			f.ElementsMatch(result.Found, together[scope].Found)
+			f.Equal(result.Repaired || err != nil, together[scope].NeedsRepair, "scope %q", scope)
 		}
 	}
 	return drifted, failed
@@ -81,7 +89,7 @@ func TestUnattendedRepairDoesNotRecoverARestore(t *testing.T) {
 	f := newFixture(t)
 	f.restore()
 	before := f.dumpAll()
-	_, _, err := f.ListDriftScopes(f.ctx)
+	_, err := f.ListDriftBatches(f.ctx)
 	f.ErrorIs(err, store.ErrRestored)
 	_, err = f.ReconcileScope(f.ctx, nil, "v", true)
 	f.ErrorIs(err, store.ErrRestored)

@@ -52,11 +52,11 @@ func runDirectAndCached(t *testing.T, test func(f, direct *fixture)) {
 func (f *fixture) checkInEachWay(vpc string) (command, pass, analysis string) {
 	report, err := f.Drift(f.ctx, vpc, false, api.WaitNone)
 	f.NoError(err)
-	_, inventory, err := f.ListDriftScopes(f.ctx)
+	batches, err := f.ListDriftBatches(f.ctx)
 	f.NoError(err)
-	result, err := f.ReconcileScope(f.ctx, inventory, vpc, false)
+	results, err := f.CheckDriftBatch(f.ctx, batches[0])
 	f.NoError(err)
-	return formatFindings(report.Findings), formatFindings(result.Found), f.trafficDrift(vpc, vpc, model.SharedScope)
+	return formatFindings(report.Findings), formatFindings(results[vpc].Found), f.trafficDrift(vpc, vpc, model.SharedScope)
 }
 
 // trafficDrift returns the findings in one scope of an analysis that covers some scopes.
@@ -112,16 +112,16 @@ func TestCheckOfOneVPCFindsItsSurplusRows(t *testing.T) {
 func TestCheckOfBusyVPCFindsRowsWithoutItsLabel(t *testing.T) {
 	runDirectAndCached(t, func(f, writer *fixture) {
 		f.nbctl("create DHCP_Options " + strings.Replace(tierLabels, `"ovn-vpc:vpc"=v,`, "", 1))
-		_, inventory, err := f.ListDriftScopes(f.ctx)
+		batches, err := f.ListDriftBatches(f.ctx)
 		f.NoError(err)
 		var writes int
 		busy := f.beforeEachRead(func() {
 			writes++
 			f.NoError(writer.apply(document(fmt.Sprint("Attachment v/new", writes), "tier: db")))
 		})
-		result, err := busy.ReconcileScope(f.ctx, inventory, "v", false)
+		results, err := busy.CheckDriftBatch(f.ctx, batches[0])
 		f.NoError(err)
-		f.Contains(formatFindings(result.Found), "orphan Tier v/web: the row belongs to no spec")
+		f.Contains(formatFindings(results["v"].Found), "orphan Tier v/web: the row belongs to no spec")
 	})
 }
 

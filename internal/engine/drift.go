@@ -175,8 +175,8 @@ func (e *Engine) repairDrift(ctx context.Context, vpc string, wait api.Wait) (*a
 
 	// A batch without an inventory (a list of its rows) is the only batch. Scan for its rows here,
 	// so that the repair and the check after it do not both scan.
-	if only := &batches[0]; only.inventory == nil {
-		only.inventory, err = e.store().SearchScopes(ctx, only.scopes)
+	if only := &batches[0]; only.Inventory == nil {
+		only.Inventory, err = e.store().SearchScopes(ctx, only.Scopes)
 		if err != nil {
 			return nil, err
 		}
@@ -241,8 +241,8 @@ func scopesOf(vpc string) []string {
 // Its own fields are nil until an attempt has compared the rows.
 type driftOperation struct {
 	*operation
-	report *api.DriftReport // of the first attempt, so it precedes all repairs
-	latest *drift.Result    // of the latest attempt
+	found  map[string]drift.ScopeResult // by the first attempt, so it precedes all repairs
+	latest *drift.Result                // of the latest attempt
 }
 
 // check returns the drift without repairing it.
@@ -262,7 +262,9 @@ func (e *Engine) newDriftOperation(scopes []string, detect detectFunc) *driftOpe
 		if err != nil {
 			return nil, err
 		}
-		op.report = cmp.Or(op.report, &found.Report)
+		if op.found == nil {
+			op.found = found.Scopes
+		}
 		op.latest = found
 		return found.Repair, nil
 	}

@@ -13,87 +13,57 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// This file checks and repairs the drift of many VPCs, a few at a time, for Drift and InspectDrift.
+// This file checks and repairs the drift of many VPCs, a few at a time, for Drift, InspectDrift and the server.
 // A scope is the name of a VPC, or model.SharedScope for the resources that belong to no VPC.
-
-// These limit the snapshot of a batch, which includes the peers of its VPCs. A single VPC may exceed them.
-const (
-	maxBatchScopes    = 16
-	maxBatchResources = 2000
-)
 
 // maxUnbatchedScopes is the number of scopes that always form a single batch: the Shared resources and a VPC
 // with all its peers. Splitting reads the whole cloud, which a question about one VPC must not do.
 const maxUnbatchedScopes = model.MaxPeerings + 2
 
-// driftBatch lists the scopes whose drift is checked with one snapshot. The rows of a whole cloud
+// DriftBatch lists the scopes whose drift is checked with one snapshot. The rows of a whole cloud
 // would take gigabytes, and a snapshot for each VPC would repeat the reads that they share.
-type driftBatch struct {
-	scopes []string
-	// inventory lists the UUIDs of each scope's rows, from one scan of the database that all batches share.
+type DriftBatch struct {
+	Scopes []string // sorted, if the batch is one of several
+	// Inventory lists the UUIDs of each scope's rows, from one scan of the database that all batches share.
 	// It is nil if only a few scopes are checked, because a scan for each of them is then cheaper.
-	inventory *store.Inventory
+	Inventory *store.Inventory
 }
 
 // listDriftBatches returns the batches for some scopes, or for all if there are none.
-func (e *Engine) listDriftBatches(ctx context.Context, scopes []string) (batches []driftBatch, err error) {
+func (e *Engine) listDriftBatches(ctx context.Context, scopes []string) (batches []DriftBatch, err error) {
 	if len(scopes) > 0 && len(scopes) <= maxUnbatchedScopes {
-		return []driftBatch{{scopes: scopes}}, nil
+		return []DriftBatch{{Scopes: scopes}}, nil
 	}
 
 	progress.Report(ctx, "listing the VPCs")
-	all, inventory, err := e.ListDriftScopes(ctx)
+	inventory, err := e.takeInventory(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if len(scopes) == 0 {
-		scopes = all
+		scopes = inventory.Scopes()
 	}
 
 	progress.Report(ctx, "reading the resources")
 	err = e.store().Read(ctx, store.Selection{All: true}, func(snap *store.Snapshot) error {
-		for _, part := range splitScopes(snap, scopes) {
-			batches = append(batches, driftBatch{scopes: part, inventory: inventory})
+		for _, part := range splitScopes(findReadSets(snap, scopes)) {
+			batches = append(batches, DriftBatch{Scopes: part, Inventory: inventory})
 		}
 		return nil
 	})
 	return batches, err
 }
 
-// splitScopes returns the scopes of each batch, in their original order. The snapshot must have all records.
-func splitScopes(snap *store.Snapshot, scopes []string) (parts [][]string) {
-	view := snap.View()
-	var sizes map[string]int // the number of resources in each scope that the last part reads
-	for _, scope := range scopes {
-		needed := map[string]int{}
-		for _, vpc := range append(model.ListPeers(scope, view), scope) {
-			needed[vpc] = len(snap.Graph.InScope(vpc))
-		}
-
-		// Add the scope to the last part if it fits, or else begin a new part.
-		combined := maps.Clone(needed)
-		maps.Copy(combined, sizes)
-		if last := len(parts) - 1; last >= 0 && fitsInBatch(combined) {
-			parts[last] = append(parts[last], scope)
-			sizes = combined
-		} else {
-			parts = append(parts, []string{scope})
-			sizes = needed
-		}
+// takeInventory lists the rows of each scope, from one scan of the database.
+func (e *Engine) takeInventory(ctx context.Context) (*store.Inventory, error) {
+	if err := e.CheckWritable(ctx); err != nil {
+		return nil, err
 	}
-	return parts
-}
-
-func fitsInBatch(sizes map[string]int) bool {
-	resources := 0
-	for _, size := range sizes {
-		resources += size
-	}
-	return len(sizes) <= maxBatchScopes && resources <= maxBatchResources
+	return e.store().TakeInventory(ctx)
 }
 
 // forEachBatch calls fn until it fails, and reports the progress.
-func forEachBatch(ctx context.Context, activity string, batches []driftBatch, fn func(driftBatch) error) error {
+func forEachBatch(ctx context.Context, activity string, batches []DriftBatch, fn func(DriftBatch) error) error {
 	total := 0
 	for _, batch := range batches {
 		total += batch.countVPCs()
@@ -110,20 +80,20 @@ func forEachBatch(ctx context.Context, activity string, batches []driftBatch, fn
 	return nil
 }
 
-func (b driftBatch) countVPCs() int {
-	if slices.Contains(b.scopes, model.SharedScope) {
-		return len(b.scopes) - 1
+func (b DriftBatch) countVPCs() int {
+	if slices.Contains(b.Scopes, model.SharedScope) {
+		return len(b.Scopes) - 1
 	}
-	return len(b.scopes)
+	return len(b.Scopes)
 }
 
 // newDriftFunc returns the operation that checks a batch.
-type newDriftFunc func(driftBatch) *driftOperation
+type newDriftFunc func(DriftBatch) *driftOperation
 
 // newBatchOperation returns the repair of a batch.
-func (e *Engine) newBatchOperation(batch driftBatch) *driftOperation {
-	op := e.newDriftOperation(batch.scopes, drift.Detect)
-	op.selection.Inventory = batch.inventory
+func (e *Engine) newBatchOperation(batch DriftBatch) *driftOperation {
+	op := e.newDriftOperation(batch.Scopes, drift.Detect)
+	op.selection.Inventory = batch.Inventory
 	return op
 }
 
@@ -131,25 +101,28 @@ func (e *Engine) newBatchOperation(batch driftBatch) *driftOperation {
 type driftCheck struct {
 	report  api.DriftReport
 	traffic map[string][]api.DriftFinding // by scope, the findings that can change which packets pass
-	drifted []driftBatch                  // the batches that need a repair
+	drifted []DriftBatch                  // the batches that need a repair
 }
 
 // checkBatches finds the drift of the batches. It writes nothing.
-func checkBatches(ctx context.Context, batches []driftBatch, newOperation newDriftFunc) (*driftCheck, error) {
-	check := &driftCheck{report: newDriftReport(), traffic: map[string][]api.DriftFinding{}}
-	err := forEachBatch(ctx, "checking for drift", batches, func(batch driftBatch) error {
+func checkBatches(ctx context.Context, batches []DriftBatch, newOperation newDriftFunc) (*driftCheck, error) {
+	check := &driftCheck{traffic: map[string][]api.DriftFinding{}}
+	results := map[string]drift.ScopeResult{}
+	err := forEachBatch(ctx, "checking for drift", batches, func(batch DriftBatch) error {
 		found, err := newOperation(batch).check(ctx)
 		if err != nil {
 			return err
 		}
 
-		appendFindings(&check.report, &found.Report)
+		maps.Copy(results, found.Scopes)
 		maps.Copy(check.traffic, found.Traffic)
 		if len(found.Report.Findings) > 0 || len(found.Repair.VPCs) > 0 || found.Blocked != nil {
 			check.drifted = append(check.drifted, batch)
 		}
 		return nil
 	})
+
+	check.report.Findings, check.report.Notes = listInScopeOrder(results)
 	return check, err
 }
 
@@ -157,20 +130,21 @@ func checkBatches(ctx context.Context, batches []driftBatch, newOperation newDri
 type driftRepair struct {
 	// report has the findings that each batch had before its own repair.
 	report     api.DriftReport
-	compared   bool  // at least one batch got as far as the comparison
-	retried    bool  // an attempt has lost to another writer
-	repairable int   // the number of findings that a repair removes, unless it is blocked
-	blocked    error // why some VPCs cannot be repaired, or nil
-	nbCfg      int   // for Await
+	found      map[string]drift.ScopeResult // the findings of report, by scope
+	compared   bool                         // at least one batch got as far as the comparison
+	retried    bool                         // an attempt has lost to another writer
+	repairable int                          // the number of findings that a repair removes, unless it is blocked
+	blocked    error                        // why some VPCs cannot be repaired, or nil
+	nbCfg      int                          // for Await
 }
 
 // repairBatches repairs the batches in order. It continues after a VPC whose repair is blocked,
 // but not after any other error. The result is never nil.
-func (e *Engine) repairBatches(ctx context.Context, vpc string, batches []driftBatch, wait api.Wait) (*driftRepair, error) {
-	repair := &driftRepair{report: newDriftReport()}
+func (e *Engine) repairBatches(ctx context.Context, vpc string, batches []DriftBatch, wait api.Wait) (*driftRepair, error) {
+	repair := &driftRepair{found: map[string]drift.ScopeResult{}}
 	repair.report.Result = api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun}
 
-	err := forEachBatch(ctx, "repairing", batches, func(batch driftBatch) error {
+	err := forEachBatch(ctx, "repairing", batches, func(batch DriftBatch) error {
 		op := e.newBatchOperation(batch)
 		if vpc == model.AllVPCs {
 			op.ids = nil // only the changed VPCs decide which chassis to wait for
@@ -191,6 +165,8 @@ func (e *Engine) repairBatches(ctx context.Context, vpc string, batches []driftB
 		repair.add(op)
 		return err
 	})
+
+	repair.report.Findings, repair.report.Notes = listInScopeOrder(repair.found)
 	return repair, err
 }
 
@@ -198,8 +174,8 @@ func isShared(result api.VPCResult) bool { return result.VPC == model.SharedScop
 
 // planWithShared corrects the dry run of a blocked batch. The batch may only need rows of the Shared
 // resources, which a real repair would have restored by now.
-func (e *Engine) planWithShared(ctx context.Context, batch driftBatch, blocked *driftOperation) error {
-	batch.scopes = append([]string{model.SharedScope}, batch.scopes...)
+func (e *Engine) planWithShared(ctx context.Context, batch DriftBatch, blocked *driftOperation) error {
+	batch.Scopes = append([]string{model.SharedScope}, batch.Scopes...)
 	op := e.newBatchOperation(batch)
 	if err := op.execute(ctx); err != nil {
 		return err
@@ -211,11 +187,11 @@ func (e *Engine) planWithShared(ctx context.Context, batch driftBatch, blocked *
 
 // add adds the outcome of an operation that has ended.
 func (r *driftRepair) add(op *driftOperation) {
-	if op.report == nil { // it has failed before comparing any rows
+	if op.found == nil { // it has failed before comparing any rows
 		return
 	}
 
-	appendFindings(&r.report, op.report)
+	maps.Copy(r.found, op.found)
 	r.compared = true
 	r.retried = r.retried || op.attempt > 0
 	r.repairable += op.latest.Repairable
@@ -230,9 +206,12 @@ func (r *driftRepair) add(op *driftOperation) {
 	result.WaitScope.Chassis = append(result.WaitScope.Chassis, op.result.WaitScope.Chassis...)
 }
 
-func newDriftReport() api.DriftReport { return api.DriftReport{Findings: []api.DriftFinding{}} }
-
-func appendFindings(report, more *api.DriftReport) {
-	report.Findings = append(report.Findings, more.Findings...)
-	report.Notes = append(report.Notes, more.Notes...)
+// listInScopeOrder returns the findings and notes of all scopes, in an order that does not depend on the batches.
+func listInScopeOrder(results map[string]drift.ScopeResult) (findings, notes []api.DriftFinding) {
+	findings = []api.DriftFinding{} // never nil, so that JSON has a list
+	for _, scope := range slices.Sorted(maps.Keys(results)) {
+		findings = append(findings, results[scope].Findings...)
+		notes = append(notes, results[scope].Notes...)
+	}
+	return findings, notes
 }

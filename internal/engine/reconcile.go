@@ -9,9 +9,10 @@ import (
 )
 
 // The server's reconcile loop uses this file to find and repair drift in the background. In each round it calls
-// ListDriftScopes once, and then ReconcileScope for each scope.
+// ListDriftBatches once, and CheckDriftBatch for each batch. It calls ReconcileScope only for a scope that needs
+// a repair, or whose batch has failed.
 
-// ScopeDrift is the result of ReconcileScope.
+// ScopeDrift is the result of CheckDriftBatch or ReconcileScope for one scope.
 type ScopeDrift struct {
 	// Found lists the findings before the repair, and Remaining those after it.
 	Found, Remaining []api.DriftFinding
@@ -19,6 +20,8 @@ type ScopeDrift struct {
 	Repaired bool
 	// AffectsTraffic is set if a remaining finding or note can change which packets pass.
 	AffectsTraffic bool
+	// NeedsRepair is set by CheckDriftBatch if ReconcileScope would try a repair, or report why it cannot.
+	NeedsRepair bool
 }
 
 // CheckWritable returns the error with which every change would fail, if any.
@@ -26,25 +29,37 @@ func (e *Engine) CheckWritable(ctx context.Context) error {
 	return e.store().Read(ctx, store.Selection{}, (*store.Snapshot).CheckWritable)
 }
 
-// ListDriftScopes returns the arguments for ReconcileScope. The sorted scopes are model.SharedScope and every VPC
-// that has records or rows. The inventory lists the rows of each scope, from one scan of the database,
-// so that ReconcileScope need not scan.
-func (e *Engine) ListDriftScopes(ctx context.Context) ([]string, *store.Inventory, error) {
-	if err := e.CheckWritable(ctx); err != nil {
-		return nil, nil, err
-	}
-	inventory, err := e.store().TakeInventory(ctx)
+// ListDriftBatches divides all scopes into batches. The scopes are every VPC that has records or rows, and
+// model.SharedScope, which is the first scope of the first batch. The batches share one scan of the database.
+func (e *Engine) ListDriftBatches(ctx context.Context) ([]DriftBatch, error) {
+	return e.listDriftBatches(ctx, nil)
+}
+
+// CheckDriftBatch returns the drift of each scope of a batch. It writes nothing.
+func (e *Engine) CheckDriftBatch(ctx context.Context, batch DriftBatch) (map[string]*ScopeDrift, error) {
+	found, err := e.newBatchOperation(batch).check(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return inventory.Scopes(), inventory, nil
+
+	results := map[string]*ScopeDrift{}
+	for _, scope := range batch.Scopes {
+		own := found.Scopes[scope]
+		results[scope] = &ScopeDrift{
+			Found:          own.Findings,
+			Remaining:      own.Findings,
+			AffectsTraffic: len(found.Traffic[scope]) > 0,
+			NeedsRepair:    own.NeedsRepair,
+		}
+	}
+	return results, nil
 }
 
 // ReconcileScope is Drift for unattended use. It covers one VPC, or model.SharedScope. Without an inventory it scans all tables.
 // It never recovers a database that was restored from a backup (store.ErrRestored), and writes only if a finding can be repaired.
 // The result is nil if the check failed. Otherwise an error concerns the repair.
 func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory, scope string, repair bool) (*ScopeDrift, error) {
-	batch := driftBatch{scopes: []string{scope}, inventory: inventory}
+	batch := DriftBatch{Scopes: []string{scope}, Inventory: inventory}
 	before, err := e.newBatchOperation(batch).check(ctx)
 	if err != nil {
 		return nil, err

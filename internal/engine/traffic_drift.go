@@ -38,16 +38,16 @@ func (e *Engine) inspectDrift(ctx context.Context, scopes []string, newOperation
 	return &DriftInspection{Findings: check.report.Findings, Traffic: check.traffic}, nil
 }
 
-func (e *Engine) newInspection(batch driftBatch) *driftOperation {
-	op := e.newDriftOperation(batch.scopes, drift.DetectWithAllGroups)
-	op.selection.Inventory = batch.inventory
+func (e *Engine) newInspection(batch DriftBatch) *driftOperation {
+	op := e.newDriftOperation(batch.Scopes, drift.DetectWithAllGroups)
+	op.selection.Inventory = batch.Inventory
 	op.request.Checks.Referrers = false // the check only finds the rows that would block a repair
 	return op
 }
 
 // TrafficDrift implements analysis.Source. It returns DriftInspection.Traffic, but with fewer reads than InspectDrift.
 func (e *Engine) TrafficDrift(ctx context.Context, scopes []string) (map[string][]api.DriftFinding, error) {
-	found, err := e.inspectDrift(ctx, scopes, func(batch driftBatch) *driftOperation {
+	found, err := e.inspectDrift(ctx, scopes, func(batch DriftBatch) *driftOperation {
 		op := e.newInspection(batch)
 		// Do not scan all tables for stray rows, which have a scope's labels but hang on a switch or router
 		// of another VPC or tool. The scope's packets do not pass there.

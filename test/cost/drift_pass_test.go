@@ -39,21 +39,25 @@ func testDriftPass(t *testing.T, path string) {
 		require.Eventually(t, func() bool { return e.Cache.Ready(ctx) }, testflag.Scale(time.Minute), 10*time.Millisecond)
 		sizes := readTableSizes(t, f)
 		p.take()
-		scopes, inventory, err := e.ListDriftScopes(ctx)
+		batches, err := e.ListDriftBatches(ctx)
 		require.NoError(t, err)
-		require.Len(t, scopes, vpcs+1)
+		require.Len(t, batches, 1)
+		require.Len(t, batches[0].Scopes, vpcs+1)
 		scans := sizes.countScans(p.take())
 		require.LessOrEqual(t, scans, 1.0)
-		for _, scope := range scopes {
-			result, err := e.ReconcileScope(ctx, inventory, scope, true)
-			require.NoError(t, err)
+
+		results, err := e.CheckDriftBatch(ctx, batches[0])
+		require.NoError(t, err)
+		for _, result := range results {
 			require.Empty(t, result.Found)
-			counted := p.take()
-			scans += sizes.countScans(counted)
-			if scope == VPC {
-				bytes = counted.Bytes
-			}
 		}
+		scans += sizes.countScans(p.take())
+
+		// A VPC that needs a repair is checked again by itself.
+		_, err = e.ReconcileScope(ctx, batches[0].Inventory, VPC, true)
+		require.NoError(t, err)
+		bytes = p.take().Bytes
+
 		t.Logf("%d VPCs: %.2f scans for each, and %d bytes for %s", vpcs, scans/float64(vpcs), bytes, VPC)
 		require.LessOrEqual(t, scans/float64(vpcs), maxScansPerVPC)
 		return bytes

@@ -34,7 +34,7 @@ requires TLS and --tokens, unless --insecure is set.
 The server limits the requests of each viewer and editor. A surplus request waits
 for up to 10 seconds, and then gets status 429.
 
-The server checks for drift in the background, one VPC at a time. It logs the
+The server checks for drift in the background, a few VPCs at a time. It logs the
 findings and exports them as metrics. With --drift=repair it also restores the
 rows, but keeps unmanaged rows and those whose record is missing or corrupt.
 

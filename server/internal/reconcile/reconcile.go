@@ -1,8 +1,9 @@
-// Package reconcile checks the database for drift at an interval, one VPC at a time. It logs the
+// Package reconcile checks the database for drift at an interval, a few VPCs at a time. It logs the
 // findings, exports them as metrics and optionally repairs them.
 //
 // Drift is a difference between the rows in OVN and those that the stored specs call for.
-// A scope is a VPC, or the shared resources. A pass checks each scope once.
+// A scope is a VPC, or the shared resources. A pass checks each scope once, in a batch with others.
+// It repairs one scope at a time.
 //
 // Servers need no coordination. A repair commits only if its inputs have not changed, so only one of several
 // concurrent repairs commits, and the others find nothing to do when they plan again.
@@ -31,7 +32,7 @@ import (
 )
 
 const (
-	// checkTimeout limits the listing of the VPCs, and the check and repair of each.
+	// checkTimeout limits the listing of the VPCs, the check of a batch, and the repair of a VPC.
 	checkTimeout = 2 * time.Minute
 	// Each check keeps the single-threaded ovsdb-server busy. A pause of pauseFactor times
 	// its duration, but at most maxPause, leaves most of the database's time to other clients.
@@ -46,7 +47,8 @@ const (
 // Engine is the part of engine.Engine that a Loop uses.
 type Engine interface {
 	CheckWritable(ctx context.Context) error
-	ListDriftScopes(ctx context.Context) ([]string, *store.Inventory, error)
+	ListDriftBatches(ctx context.Context) ([]engine.DriftBatch, error)
+	CheckDriftBatch(ctx context.Context, batch engine.DriftBatch) (map[string]*engine.ScopeDrift, error)
 	ReconcileScope(ctx context.Context, inventory *store.Inventory, scope string, repair bool) (*engine.ScopeDrift, error)
 }
 
@@ -124,39 +126,75 @@ func (l *Loop) runPass(ctx context.Context) {
 
 // checkAll continues after a VPC has failed, unless the cause affects the whole database.
 func (l *Loop) checkAll(ctx context.Context) error {
-	var scopes []string
-	var inventory *store.Inventory
+	var batches []engine.DriftBatch
 	err := l.runStep(ctx, func(ctx context.Context) (err error) {
-		scopes, inventory, err = l.opts.Engine.ListDriftScopes(ctx)
+		batches, err = l.opts.Engine.ListDriftBatches(ctx)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	l.forgetOthers(scopes)
+	l.forgetOthers(batches)
 
-	for _, scope := range scopes { // VPCs may need the rows of the Shared resources, which are first
-		var result *engine.ScopeDrift
-		err := l.runStep(ctx, func(ctx context.Context) (err error) {
-			repair := l.opts.Mode == api.DriftModeRepair
-			result, err = l.opts.Engine.ReconcileScope(ctx, inventory, scope, repair)
-			if result != nil {
-				l.recordResult(scope, result)
-			}
+	for _, batch := range batches { // VPCs may need the rows of the Shared resources, which are first
+		if err := l.checkBatch(ctx, batch); err != nil {
 			return err
-		})
-
-		// The check itself has failed. If the whole database is the cause, the other scopes would fail too.
-		if result == nil && ctx.Err() == nil {
-			if err := l.runStep(ctx, l.opts.Engine.CheckWritable); err != nil {
-				return err
-			}
 		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		l.recordScopeError(scope, err)
 	}
+	return nil
+}
+
+// checkBatch checks the scopes of a batch together, and repairs them one by one. Its error ends the pass.
+func (l *Loop) checkBatch(ctx context.Context, batch engine.DriftBatch) error {
+	var results map[string]*engine.ScopeDrift
+	batchErr := l.runStep(ctx, func(ctx context.Context) (err error) {
+		results, err = l.opts.Engine.CheckDriftBatch(ctx, batch)
+		return err
+	})
+
+	// One VPC can make its whole batch fail. Checking each scope alone gives the error only to that VPC.
+	checksAlone := batchErr != nil
+	for _, scope := range batch.Scopes {
+		needsRepair := !checksAlone && results[scope].NeedsRepair && l.opts.Mode == api.DriftModeRepair
+		if !checksAlone && !needsRepair {
+			l.recordResult(scope, results[scope])
+			l.recordScopeError(scope, nil)
+			continue
+		}
+
+		if err := l.reconcileScope(ctx, batch.Inventory, scope); err != nil {
+			return err
+		}
+		if scope == model.SharedScope { // its repair can change the findings of the VPCs
+			checksAlone = true
+		}
+	}
+	return nil
+}
+
+// reconcileScope checks one scope, and repairs it if the mode says so. Its error ends the pass.
+func (l *Loop) reconcileScope(ctx context.Context, inventory *store.Inventory, scope string) error {
+	var result *engine.ScopeDrift
+	err := l.runStep(ctx, func(ctx context.Context) (err error) {
+		repair := l.opts.Mode == api.DriftModeRepair
+		result, err = l.opts.Engine.ReconcileScope(ctx, inventory, scope, repair)
+		if result != nil {
+			l.recordResult(scope, result)
+		}
+		return err
+	})
+
+	// The check itself has failed. If the whole database is the cause, the other scopes would fail too.
+	if result == nil && ctx.Err() == nil {
+		if err := l.runStep(ctx, l.opts.Engine.CheckWritable); err != nil {
+			return err
+		}
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	l.recordScopeError(scope, err)
 	return nil
 }
 
@@ -172,8 +210,14 @@ func (l *Loop) runStep(ctx context.Context, fn func(context.Context) error) erro
 	return err
 }
 
-// forgetOthers drops the results of deleted VPCs. The scopes must be sorted.
-func (l *Loop) forgetOthers(scopes []string) {
+// forgetOthers drops the results of deleted VPCs.
+func (l *Loop) forgetOthers(batches []engine.DriftBatch) {
+	var scopes []string
+	for _, batch := range batches {
+		scopes = append(scopes, batch.Scopes...)
+	}
+	slices.Sort(scopes)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.scopes, func(scope string, state scopeState) bool {

@@ -31,6 +31,7 @@ type fixture struct {
 	t        *testing.T
 	checks   map[string]check
 	writable error
+	alone    []string // the scopes of all calls of ReconcileScope
 	logs     *servertest.LogBuffer
 	registry *prometheus.Registry
 }
@@ -45,13 +46,30 @@ func newFixture(t *testing.T, checks map[string]check) *fixture {
 
 func (f *fixture) CheckWritable(context.Context) error { return f.writable }
 
-func (f *fixture) ListDriftScopes(context.Context) ([]string, *store.Inventory, error) {
-	return slices.Sorted(maps.Keys(f.checks)), nil, nil
+func (f *fixture) ListDriftBatches(context.Context) ([]engine.DriftBatch, error) {
+	return []engine.DriftBatch{{Scopes: slices.Sorted(maps.Keys(f.checks))}}, nil
+}
+
+func (f *fixture) CheckDriftBatch(ctx context.Context, batch engine.DriftBatch) (map[string]*engine.ScopeDrift, error) {
+	_, hasDeadline := ctx.Deadline()
+	require.True(f.t, hasDeadline)
+
+	results := map[string]*engine.ScopeDrift{}
+	for _, scope := range batch.Scopes {
+		result, err := f.checks[scope]()
+		if err != nil {
+			return nil, err
+		}
+		result.NeedsRepair = result.Repaired
+		results[scope] = result
+	}
+	return results, nil
 }
 
 func (f *fixture) ReconcileScope(ctx context.Context, _ *store.Inventory, scope string, _ bool) (*engine.ScopeDrift, error) {
 	_, hasDeadline := ctx.Deadline()
 	require.True(f.t, hasDeadline)
+	f.alone = append(f.alone, scope)
 	return f.checks[scope]()
 }
 
@@ -104,6 +122,32 @@ func TestOnlyChangesAreLogged(t *testing.T) {
 	}
 	require.Subset(t, servertest.Scrape(t, f.registry), []string{`ovn_vpc_drift_repairs_total{vpc="shop"} 2`,
 		"ovn_vpc_drift_check_errors_total 2", `ovn_vpc_drift_check_failing{vpc="shop"} 0`, "ovn_vpc_drift_last_check_timestamp_seconds 1000"})
+}
+
+func TestOnlySomeScopesAreCheckedAlone(t *testing.T) {
+	repairable := func() (*engine.ScopeDrift, error) {
+		return &engine.ScopeDrift{Found: []api.DriftFinding{{}}, Repaired: true}, nil
+	}
+	for name, c := range map[string]struct {
+		mode      api.DriftMode
+		shared, b check
+		alone     []string
+	}{
+		"no drift":            {api.DriftModeRepair, finding(), finding(), nil},
+		"nothing to repair":   {api.DriftModeRepair, finding("x"), finding("x"), nil},
+		"no repairs":          {api.DriftModeReport, repairable, repairable, nil},
+		"repair of a VPC":     {api.DriftModeRepair, finding(), repairable, []string{"b"}},
+		"repair of the first": {api.DriftModeRepair, repairable, finding(), []string{"", "a", "b", "c"}},
+		"failure":             {api.DriftModeReport, finding(), failing(errors.New("x")), []string{"", "a", "b", "c"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, map[string]check{"": c.shared, "a": finding(), "b": c.b, "c": finding()})
+			f.opts.Mode = c.mode
+			f.runPass(t.Context())
+			require.Equal(t, c.alone, f.alone)
+			require.Len(t, f.scopes, 4)
+		})
+	}
 }
 
 func TestFailingVPCDoesNotStopOthers(t *testing.T) {

@@ -74,6 +74,15 @@ func (s addrSpace) ofFamily(f traffic.Family) *netipx.IPSet {
 	return iputil.SetOfRanges(splitByFamily(s.addrs)[f])
 }
 
+// hasFamily reports whether s has an address of a family.
+func (s addrSpace) hasFamily(f traffic.Family) bool { return len(splitByFamily(s.addrs)[f]) > 0 }
+
+// isSame reports whether two spaces have the same addresses.
+func (s addrSpace) isSame(t addrSpace) bool { return s.addrs == t.addrs || s.addrs.Equal(t.addrs) }
+
+// mustBeListed reports whether the name of the endpoint does not imply these addresses.
+func (s addrSpace) mustBeListed() bool { return s.routed || s.whole != nil }
+
 // restrict returns the addresses of a family that are in keep, in two forms: a space to evaluate rules for,
 // and a subset that describes them in reports. If keep has all of them, it returns s and nil.
 // Unlike the result of narrow, the new space does not remember that it is only a part of s.

@@ -123,8 +123,7 @@ func (x *axis[V]) groupAtoms(f traffic.Family, row int) []atomGroup[V] {
 func (x *axis[V]) resolveSubset(key subsetKey) *addrSubset {
 	// noAtomsID < allAtomsID < all other IDs, so this says: one family has all atoms, and the other all or none.
 	isUnrestricted := max(key[traffic.IPv4], key[traffic.IPv6]) == allAtomsID
-	mustBeListed := x.space.routed || x.space.whole != nil // the endpoint's name does not imply these addresses
-	if isUnrestricted && !mustBeListed {
+	if isUnrestricted && !x.space.mustBeListed() {
 		return nil
 	}
 

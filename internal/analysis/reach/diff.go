@@ -58,10 +58,15 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		return nil, err
 	}
 
-	d.adjustChanges(before, after, endpoints)
-	d.result.ClosingClasses, d.result.OpeningClasses = listComparedClasses(sources)
-	d.result.Notes = after.explainOpenedOutside(d.result.Opens)
-	return d.result, nil
+	result := &api.Difference{
+		Opens:   d.listEffect(api.EffectOpens),
+		Closes:  d.listEffect(api.EffectCloses),
+		Replies: d.listEffect(api.EffectReplies),
+	}
+	adjustChanges(result, before, after, endpoints)
+	result.ClosingClasses, result.OpeningClasses = listComparedClasses(sources)
+	result.Notes = after.explainOpenedOutside(result.Opens)
+	return result, nil
 }
 
 // matchPolicies pairs the old and the new version of each endpoint. It also splits the pairs into those that can be compared.
@@ -96,22 +101,33 @@ func matchPolicies(before, after *Policy, by api.EndpointKind) (endpoints, sourc
 type differ struct {
 	before, after    *evaluator
 	srcAxes, dstAxes map[[2]*filter]*axis[[2]cell] // results of zipFilters, by the old and the new filter
-	result           *api.Difference
-	uncounted        []api.ReachChange // the changes in result that countNewChanges has not seen
+	patterns         patternCache
+	described        map[decisionKey][]api.Decision // results of describe
+
+	// found holds pointers, because a long list of the large changes would be copied each time it grows.
+	found     map[api.Effect][]*api.ReachChange
+	uncounted []*api.ReachChange // the changes in found that countNewChanges has not seen
 }
 
 func newDiffer(meter *worklimit.Meter) *differ {
 	return &differ{
-		before:  newEvaluator(true, meter),
-		after:   newEvaluator(true, meter),
-		srcAxes: map[[2]*filter]*axis[[2]cell]{},
-		dstAxes: map[[2]*filter]*axis[[2]cell]{},
-		result: &api.Difference{
-			Opens:   []api.ReachChange{},
-			Closes:  []api.ReachChange{},
-			Replies: []api.ReachChange{},
-		},
+		before:    newEvaluator(true, meter),
+		after:     newEvaluator(true, meter),
+		srcAxes:   map[[2]*filter]*axis[[2]cell]{},
+		dstAxes:   map[[2]*filter]*axis[[2]cell]{},
+		patterns:  newPatternCache(),
+		described: map[decisionKey][]api.Decision{},
+		found:     map[api.Effect][]*api.ReachChange{},
 	}
+}
+
+// listEffect returns the changes that have an effect. The result is never nil, so that JSON has a list.
+func (d *differ) listEffect(effect api.Effect) []api.ReachChange {
+	changes := make([]api.ReachChange, len(d.found[effect]))
+	for i, c := range d.found[effect] {
+		changes[i] = *c
+	}
+	return changes
 }
 
 // countNewChanges applies the limit of package resultsize to the changes since its last call.
@@ -137,26 +153,26 @@ func (d *differ) dropCachesBefore(from *endpointVersions) {
 }
 
 // adjustChanges corrects the result where the comparison pair by pair is misleading or incomplete.
-func (d *differ) adjustChanges(before, after *Policy, endpoints []*endpointVersions) {
+func adjustChanges(result *api.Difference, before, after *Policy, endpoints []*endpointVersions) {
 	// A new member that joins a class can seem to open traffic from its address to the same address, and likewise
 	// for a member that leaves. Such traffic never leaves the guest.
 	staysInGuest := func(c api.ReachChange) bool { return before.staysInGuest(c) || after.staysInGuest(c) }
-	d.result.Opens = slices.DeleteFunc(d.result.Opens, staysInGuest)
-	d.result.Closes = slices.DeleteFunc(d.result.Closes, staysInGuest)
+	result.Opens = slices.DeleteFunc(result.Opens, staysInGuest)
+	result.Closes = slices.DeleteFunc(result.Closes, staysInGuest)
 
 	// A peer was compared class by class, but reports show it as one endpoint.
 	for _, v := range endpoints {
 		if v.latest().kind == kindPeer {
-			for _, changes := range []*[]api.ReachChange{&d.result.Opens, &d.result.Closes, &d.result.Replies} {
+			for _, changes := range []*[]api.ReachChange{&result.Opens, &result.Closes, &result.Replies} {
 				*changes = v.mergePeerChanges(*changes)
 			}
 		}
 	}
 
 	// The VPC's DNS resolver is not among the endpoints, so account for it separately; see resolver.go.
-	d.result.Closes = slices.DeleteFunc(d.result.Closes, func(c api.ReachChange) bool { return isTakenByResolver(c.Packets, before, after) })
-	d.result.Opens = append(d.result.Opens, after.listNewForwarding(before)...)
-	d.result.Closes = append(d.result.Closes, before.listNewForwarding(after)...)
+	result.Closes = slices.DeleteFunc(result.Closes, func(c api.ReachChange) bool { return isTakenByResolver(c.Packets, before, after) })
+	result.Opens = append(result.Opens, after.listNewForwarding(before)...)
+	result.Closes = append(result.Closes, before.listNewForwarding(after)...)
 }
 
 // listComparedClasses returns the classes that reports need to summarize changes. A line such as "- app -> group/db"
@@ -378,18 +394,21 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		return
 	}
 
-	prod := d.buildProduct(src, dst)
-	possible := prod.possibleTraffic()
+	changes := d.findChanges(from, to, src, dst)
+	if len(changes.flows) == 0 {
+		return
+	}
+
 	// regular is the traffic that would be allowed if all guests of the source had port security.
 	regular := sync.OnceValue(func() []api.PacketSet { return d.after.listRegularTraffic(from.after, to.after) })
-	for _, f := range d.listChanges(prod, from, to) {
-		c := api.ReachChange{
+	for i, f := range changes.flows {
+		c := &api.ReachChange{
 			FromEndpoint: from.latest().label,
 			ToEndpoint:   to.latest().label,
-			Traffic:      f.traffic.Describe(possible),
+			Traffic:      changes.texts[i],
 			Replies:      f.value.replies,
 			Packets:      f.packetSet(),
-			Possible:     possible,
+			Possible:     changes.possible,
 			Via:          to.latest().via,
 		}
 		c.Protocols.Set = f.traffic
@@ -400,11 +419,10 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 
 		// In a flow, nil means all compared addresses. Spell them out, because the name of the endpoint can also
 		// stand for others: those of its other classes, or those that are routed to it.
-		c.Packets.From = cmp.Or(c.Packets.From, prod.src.space.addrs)
-		c.Packets.To = cmp.Or(c.Packets.To, prod.dst.space.addrs)
+		c.Packets.From = cmp.Or(c.Packets.From, changes.sources)
+		c.Packets.To = cmp.Or(c.Packets.To, changes.destinations)
 
-		c.By = src.after.describeDecision(f.value.egress, model.Egress)
-		c.By = append(c.By, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
+		c.By = slices.Concat(d.describe(src.after, f.value.egress, model.Egress), d.describe(dst.after, f.value.ingress, model.Ingress))
 
 		// If the traffic opens only because some guests lack port security, name those guests.
 		if f.value.opens && from.after.hasOwnForgers() && needsForgery(c.Packets, regular()) {
@@ -413,15 +431,47 @@ func (d *differ) diffPair(from, to *endpointVersions) {
 		}
 
 		d.uncounted = append(d.uncounted, c)
-		switch {
-		case f.value.opens:
-			d.result.Opens = append(d.result.Opens, c)
-		case f.value.closes:
-			d.result.Closes = append(d.result.Closes, c)
-		default:
-			d.result.Replies = append(d.result.Replies, c)
-		}
+		d.found[f.value.effect()] = append(d.found[f.value.effect()], c)
 	}
+}
+
+// decisionKey identifies a result of endpoint.describeDecision.
+type decisionKey struct {
+	acl       *compiledACL
+	peer      *peer
+	decision  decision
+	direction model.Direction
+}
+
+// describe is endpoint.describeDecision with a cache, because finding the line of a rule in its file is slow.
+// The caller must not modify the result.
+func (d *differ) describe(e *endpoint, dec decision, direction model.Direction) []api.Decision {
+	if dec.ruleIndex() == noRule { // e is then nil for a deleted endpoint
+		return nil
+	}
+
+	key := decisionKey{e.acl, e.peer, dec, direction}
+	described, ok := d.described[key]
+	if !ok {
+		described = e.describeDecision(dec, direction)
+		d.described[key] = described
+	}
+	return described
+}
+
+// computeChanges returns the traffic that changes between two endpoints. src and dst are their results of connectPair.
+func (d *differ) computeChanges(from, to, src, dst *endpointVersions) pairChanges {
+	prod := d.buildProduct(src, dst)
+	changes := pairChanges{
+		flows:        d.listChanges(prod, from, to),
+		possible:     prod.possibleTraffic(),
+		sources:      prod.src.space.addrs,
+		destinations: prod.dst.space.addrs,
+	}
+	for _, f := range changes.flows {
+		changes.texts = append(changes.texts, f.traffic.Describe(changes.possible))
+	}
+	return changes
 }
 
 // hasSameFilters reports whether the traffic between two endpoints has the same addresses and
@@ -472,6 +522,16 @@ type change struct {
 	repliesChanged  bool     // the packet is still allowed, but its reply status differs
 	egress, ingress decision // responsible decisions of the new policy, or noRule
 	replies         string   // the new reply status
+}
+
+func (c change) effect() api.Effect {
+	switch {
+	case c.opens:
+		return api.EffectOpens
+	case c.closes:
+		return api.EffectCloses
+	}
+	return api.EffectReplies
 }
 
 // noRule is the rule index for an ACL that did not contribute to a change.

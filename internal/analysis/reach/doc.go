@@ -178,6 +178,7 @@
 //
 // Most pairs need no tables. Diff skips a pair if neither endpoint has changed (mayDiffer), or if the rules
 // that have changed do not match the other endpoint's addresses (hasSameFilters). DiffExposure does the latter too.
+// Pairs whose rules name no address of the other end are evaluated once for all that are alike (diff_pattern.go).
 //
 // Outside ignores routes, so this comparison misses traffic that gains or loses its way through a
 // gateway, for example by a new gateway, route or SNAT. Diff compares the gateways to find these

@@ -1,8 +1,6 @@
 package reach
 
 import (
-	"maps"
-
 	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach/table"
@@ -56,10 +54,21 @@ type filter struct {
 	reverse [2][]traffic.Map[bool]
 }
 
-// filterKey identifies a filter of a given direction. Address sets are compared by identity.
+// filterKey identifies a filter. Address sets are compared by identity.
 type filterKey struct {
-	acl     *compiledACL
-	remotes *netipx.IPSet
+	acl       *compiledACL
+	direction model.Direction
+	remotes   *netipx.IPSet
+}
+
+// filterCache holds the results of evaluating rules for sets of addresses.
+type filterCache struct {
+	filters map[filterKey]*filter
+	isNamed map[filterKey]bool // whether a rule names any of the addresses
+}
+
+func newFilterCache() filterCache {
+	return filterCache{filters: map[filterKey]*filter{}, isNamed: map[filterKey]bool{}}
 }
 
 // wildcardKey identifies the filter for addresses that no rule names.
@@ -76,7 +85,11 @@ type evaluator struct {
 	// meter counts the work, and may be nil. After its limit, filters and products are placeholders, and the query must fail.
 	meter *worklimit.Meter
 
-	filters   map[model.Direction]map[filterKey]*filter
+	// sourceCache is for the rules that only the current source needs: all ingress rules, and the egress rules of
+	// its class. sharedCache is for the egress rules of ACLs, which the next source may have too.
+	sourceCache filterCache
+	sharedCache filterCache
+
 	allowAll  *filter                 // template for endpoints without an ACL
 	wildcards map[wildcardKey]*filter // templates for addresses that no rule names
 
@@ -88,13 +101,14 @@ type evaluator struct {
 
 func newEvaluator(trackRules bool, meter *worklimit.Meter) *evaluator {
 	return &evaluator{
-		meter:      meter,
-		trackRules: trackRules,
-		filters:    map[model.Direction]map[filterKey]*filter{model.Ingress: {}, model.Egress: {}},
-		allowAll:   newAllowAllFilter(),
-		wildcards:  map[wildcardKey]*filter{},
-		replyCache: map[[2]*traffic.Step[bool]]traffic.Map[string]{},
-		narrowed:   map[[2]*netipx.IPSet]addrSpace{},
+		meter:       meter,
+		trackRules:  trackRules,
+		sourceCache: newFilterCache(),
+		sharedCache: newFilterCache(),
+		allowAll:    newAllowAllFilter(),
+		wildcards:   map[wildcardKey]*filter{},
+		replyCache:  map[[2]*traffic.Step[bool]]traffic.Map[string]{},
+		narrowed:    map[[2]*netipx.IPSet]addrSpace{},
 	}
 }
 
@@ -102,10 +116,8 @@ func newEvaluator(trackRules bool, meter *worklimit.Meter) *evaluator {
 // for all sources would take too much memory.
 func (ev *evaluator) dropSourceCaches() {
 	clear(ev.replyCache)
-	clear(ev.filters[model.Ingress])
-	maps.DeleteFunc(ev.filters[model.Egress], func(key filterKey, _ *filter) bool {
-		return key.acl != nil && key.acl.id.Kind == model.KindSecurityGroup // these rules belong to one class
-	})
+	clear(ev.sourceCache.filters)
+	clear(ev.sourceCache.isNamed)
 }
 
 // connect returns copies of from and to with only the rules and addresses that apply to traffic between them.
@@ -189,14 +201,23 @@ func (ev *evaluator) buildFilters(from, to *endpoint) (ingress, egress *filter, 
 
 // ensureFilter returns a cached filter or computes it. A nil ACL allows everything.
 func (ev *evaluator) ensureFilter(acl *compiledACL, remotes addrSpace, d model.Direction) *filter {
-	key := filterKey{acl, remotes.addrs}
-	fl := ev.filters[d][key]
+	cache := ev.selectCache(acl, d)
+	key := filterKey{acl, d, remotes.addrs}
+	fl := cache.filters[key]
 	if fl == nil {
 		fl = ev.computeFilter(acl, remotes.addrs, d)
 		fl.space = remotes
-		ev.filters[d][key] = fl
+		cache.filters[key] = fl
 	}
 	return fl
+}
+
+func (ev *evaluator) selectCache(acl *compiledACL, d model.Direction) filterCache {
+	belongsToClass := acl != nil && acl.id.Kind == model.KindSecurityGroup
+	if d == model.Ingress || belongsToClass {
+		return ev.sourceCache
+	}
+	return ev.sharedCache
 }
 
 func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d model.Direction) *filter {
@@ -215,6 +236,33 @@ func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d mo
 		ev.wildcards[key] = ev.convertTables(acl, remotes, d, rules)
 	}
 	return ev.wildcards[key].withAddresses(remotes)
+}
+
+// findTemplate returns a filter that has the same rows as the result of ensureFilter, but other addresses.
+// It returns nil if a rule names any of the addresses, because the rows then depend on them.
+func (ev *evaluator) findTemplate(acl *compiledACL, remotes addrSpace, d model.Direction) *filter {
+	if acl == nil {
+		return ev.allowAll
+	}
+
+	cache := ev.selectCache(acl, d)
+	key := filterKey{acl, d, remotes.addrs}
+	isNamed, isKnown := cache.isNamed[key]
+	if !isKnown {
+		if !ev.meter.Spend(len(acl.rules) * ruleSteps) {
+			return nil
+		}
+		isNamed = len(acl.findBoundaries(remotes.addrs, d)) > 0
+		cache.isNamed[key] = isNamed
+	}
+	if isNamed {
+		return nil
+	}
+
+	if ev.wildcards[wildcardKey{acl, d}] == nil {
+		ev.ensureFilter(acl, remotes, d) // this also creates the template
+	}
+	return ev.wildcards[wildcardKey{acl, d}]
 }
 
 // spendOnTables reports whether the limit on work permits building the tables of an ACL.

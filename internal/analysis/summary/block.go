@@ -13,7 +13,7 @@ import (
 
 // block holds the entries of one line. The line is true for each of its sources with each of its destinations.
 type block struct {
-	entries  []entry
+	entries  []*entry
 	from, to end
 }
 
@@ -35,9 +35,14 @@ func (s pairSet) holds(from, to api.Endpoint) bool {
 // Suppose that all guests of the tier "app" have security groups. An entry for its class without groups then
 // concerns only guests that may be added later (newGuestsOnly). If the other classes have the same entry, their
 // line can say "app", which covers it. Otherwise it gets into a block of only such entries, which a report can omit.
-func findBlocks(entries []entry, classes *classIndex) []block {
-	set := pairSet{pairs: map[[2]api.Endpoint]bool{}, classes: classes}
-	var existing, newGuestsOnly []entry
+func findBlocks(entries []*entry, classes *classIndex) []block {
+	// In a list by attachment, each pair has a block of its own. That is worth a way without any sets.
+	if sides := entries[0].facts; len(entries) == 1 && sides.from.naming == namedAlone && sides.to.naming == namedAlone {
+		return []block{{entries: entries, from: end{names: []string{sides.from.name}}, to: end{names: []string{sides.to.name}}}}
+	}
+
+	set := pairSet{pairs: make(map[[2]api.Endpoint]bool, len(entries)), classes: classes}
+	var existing, newGuestsOnly []*entry
 	for _, e := range entries {
 		set.pairs[[2]api.Endpoint{e.from, e.to}] = true
 		if e.newGuestsOnly {
@@ -48,6 +53,10 @@ func findBlocks(entries []entry, classes *classIndex) []block {
 	}
 
 	blocks := set.buildBlocks(existing)
+	if len(newGuestsOnly) == 0 {
+		return blocks
+	}
+
 	sources := map[api.Endpoint][]endpointSet{} // by destination: the sources of each block that has it
 	for _, b := range blocks {
 		for to := range b.to.classes {
@@ -56,16 +65,16 @@ func findBlocks(entries []entry, classes *classIndex) []block {
 	}
 
 	// Drop the entries that the names of those blocks already cover.
-	newGuestsOnly = slices.DeleteFunc(newGuestsOnly, func(e entry) bool {
+	newGuestsOnly = slices.DeleteFunc(newGuestsOnly, func(e *entry) bool {
 		return slices.ContainsFunc(sources[e.to], func(from endpointSet) bool { return from[e.from] })
 	})
 	return append(blocks, set.buildBlocks(newGuestsOnly)...)
 }
 
 // buildBlocks returns one block for all destinations that have the same sources.
-func (s pairSet) buildBlocks(entries []entry) (blocks []block) {
+func (s pairSet) buildBlocks(entries []*entry) (blocks []block) {
 	sourceKeys := s.identifySources(entries)
-	groups := map[string][]entry{}
+	groups := map[string][]*entry{}
 	for _, e := range entries {
 		key := sourceKeys[e.to]
 		groups[key] = append(groups[key], e)
@@ -78,7 +87,7 @@ func (s pairSet) buildBlocks(entries []entry) (blocks []block) {
 }
 
 // identifySources returns a key for each destination. Destinations with the same sources have the same key.
-func (s pairSet) identifySources(entries []entry) map[api.Endpoint]string {
+func (s pairSet) identifySources(entries []*entry) map[api.Endpoint]string {
 	numbers := map[api.Endpoint]int{}   // a number for each source
 	sources := map[api.Endpoint][]int{} // by destination: the numbers of its sources
 	for _, e := range entries {
@@ -115,7 +124,7 @@ func formatSet(numbers []int) string {
 }
 
 // nameEnds returns the block of some entries whose destinations all have the same sources.
-func (s pairSet) nameEnds(entries []entry) block {
+func (s pairSet) nameEnds(entries []*entry) block {
 	sources := endpointSet{}
 	destinations := endpointSet{}
 	for _, e := range entries {

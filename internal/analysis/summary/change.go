@@ -108,7 +108,7 @@ func FormatOpening(l api.ChangeLine) string {
 // MergeChanges returns the lines for changes that have the same effect. Traffic that opens
 // from outside or from a peer comes first, because it is the most dangerous.
 func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Class) (lines []api.ChangeLine) {
-	entries := make([]entry, len(changes))
+	entries := make([]*entry, len(changes))
 	for i, c := range changes {
 		entries[i] = newChangeEntry(c)
 		entries[i].index = i
@@ -141,10 +141,10 @@ func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Cl
 			first.Via = describeEntrances(b, changes, api.JoinEnds)
 			line.Traffic = first.DescribeTraffic()
 		}
-		for _, e := range b.entries {
-			c := changes[e.index]
-			c.Via = way
-			line.Changes = append(line.Changes, c)
+		line.Changes = make([]api.ReachChange, len(b.entries))
+		for i, e := range b.entries {
+			line.Changes[i] = changes[e.index]
+			line.Changes[i].Via = way
 		}
 		lines = append(lines, line)
 	}
@@ -158,8 +158,8 @@ func MergeChanges(effect api.Effect, changes []api.ReachChange, classes []api.Cl
 	return lines
 }
 
-func newChangeEntry(c api.ReachChange) entry {
-	e := entry{
+func newChangeEntry(c api.ReachChange) *entry {
+	e := &entry{
 		from:          c.FromEndpoint,
 		to:            c.ToEndpoint,
 		by:            omitAllowingDefaults(c.By),
@@ -193,7 +193,7 @@ func newChangeEntry(c api.ReachChange) entry {
 }
 
 // markPartlyExposedClasses keeps a line from naming a group, if only some of its members are backends or have a floating IP.
-func markPartlyExposedClasses(entries []entry, changes []api.ReachChange, classes []api.Class) {
+func markPartlyExposedClasses(entries []*entry, changes []api.ReachChange, classes []api.Class) {
 	type key struct {
 		line  lineKey
 		class api.Endpoint
@@ -278,6 +278,10 @@ func describeWithReceiver(e api.Exposure, receiver string) string {
 // omitCoveredForgeries omits each forged change whose line would say nothing new. Such lines have
 // no source addresses, so "all except tcp 443" from some addresses adds nothing to "all" from others.
 func omitCoveredForgeries(changes []api.ReachChange) []api.ReachChange {
+	if !slices.ContainsFunc(changes, func(c api.ReachChange) bool { return c.ForgedBy != "" }) {
+		return changes
+	}
+
 	keys := make([]string, len(changes)) // all but the traffic and the source addresses
 	similar := map[string][]int{}
 	for i, c := range changes {

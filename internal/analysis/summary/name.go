@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -28,7 +29,7 @@ const (
 // end is the sources, or the destinations, of a line.
 type end struct {
 	names   []string    // sorted
-	classes endpointSet // everything that the names stand for
+	classes endpointSet // everything that the names stand for; only findBlocks uses it
 }
 
 // classIndex finds the classes of one VPC.
@@ -66,13 +67,12 @@ func (x *classIndex) nameEnd(s side, wanted endpointSet, mayInclude func(api.End
 
 	result := end{classes: maps.Clone(wanted)}
 	unnamed := maps.Clone(wanted)
-	for _, candidate := range x.listCandidates(s.naming, wanted, mayInclude) {
-		members := x.members[candidate]
-		if !slices.ContainsFunc(members, func(class api.Endpoint) bool { return unnamed[class] }) {
+	for _, c := range x.listCandidates(s.naming, wanted, mayInclude) {
+		if !slices.ContainsFunc(c.classes, func(class api.Endpoint) bool { return unnamed[class] }) {
 			continue
 		}
-		result.names = append(result.names, candidate.String())
-		for _, class := range members {
+		result.names = append(result.names, c.name.String())
+		for _, class := range c.classes {
 			result.classes[class] = true
 			delete(unnamed, class)
 		}
@@ -90,13 +90,20 @@ func (x *classIndex) nameEnd(s side, wanted endpointSet, mayInclude func(api.End
 	return result
 }
 
+// candidate is a tier or a group that may stand for some of the wanted endpoints.
+type candidate struct {
+	name    api.Endpoint
+	classes []api.Endpoint
+	wanted  int // how many of the classes are wanted
+}
+
 // listCandidates returns the tiers and groups for which a line holds, starting with those that have the most wanted classes.
-func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude func(api.Endpoint) bool) (candidates []api.Endpoint) {
+func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude func(api.Endpoint) bool) []candidate {
 	if n == namedByLabel {
 		return nil
 	}
 
-	counts := map[api.Endpoint]int{} // by tier or group: how many of its classes are wanted
+	counts := make(map[api.Endpoint]int, len(wanted)) // by tier or group: how many of its classes are wanted
 	for class := range wanted {
 		for _, name := range listTierAndGroups(class) {
 			if name.Kind == api.EndpointTier || n == namedByTierOrGroup {
@@ -112,23 +119,24 @@ func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude fun
 		}
 		return !included[class]
 	}
+	var found []candidate
 	for name, count := range counts {
 		classes := x.members[name]
 		isVague := count == 1 && len(classes) > 1 // the name of the class is as short, and says more
 		if !isVague && !slices.ContainsFunc(classes, isExcluded) {
-			candidates = append(candidates, name)
+			found = append(found, candidate{name: name, wanted: count, classes: classes})
 		}
 	}
 
 	// If a tier and a group have the same guests, the group is preferred, so that those guests have one name in all lines.
 	kinds := []api.EndpointKind{api.EndpointGroup, api.EndpointTier}
-	slices.SortFunc(candidates, func(a, b api.Endpoint) int {
+	slices.SortFunc(found, func(a, b candidate) int {
 		return cmp.Or(
-			cmp.Compare(counts[b], counts[a]),
-			cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)),
-			cmp.Compare(len(x.members[a]), len(x.members[b])),
-			cmp.Compare(a.Name, b.Name),
+			cmp.Compare(b.wanted, a.wanted),
+			cmp.Compare(slices.Index(kinds, a.name.Kind), slices.Index(kinds, b.name.Kind)),
+			cmp.Compare(len(a.classes), len(b.classes)),
+			strings.Compare(a.name.Name, b.name.Name),
 		)
 	})
-	return candidates
+	return found
 }

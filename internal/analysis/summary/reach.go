@@ -21,7 +21,7 @@ type Row struct {
 
 // MergeTerms returns the rows for the terms of all paths, except for those that concern no existing guest.
 func MergeTerms(r *api.ReachResult) []Row {
-	var entries []entry
+	var entries []*entry
 	for _, path := range r.Paths {
 		for i, term := range path.Terms() {
 			e := newPathEntry(path, term)
@@ -36,7 +36,7 @@ func MergeTerms(r *api.ReachResult) []Row {
 
 // MergeParts is like MergeTerms for the parts of the paths. It merges only parts that the same rules allow.
 func MergeParts(r *api.ReachResult) []Row {
-	var entries []entry
+	var entries []*entry
 	for _, path := range r.Paths {
 		for _, part := range path.Parts {
 			e := newPathEntry(path, part.String())
@@ -51,8 +51,8 @@ func MergeParts(r *api.ReachResult) []Row {
 }
 
 // newPathEntry returns the entry for a text such as "tcp 22 from 10.0.1.0/25".
-func newPathEntry(path api.ReachPath, traffic string) entry {
-	e := entry{
+func newPathEntry(path api.ReachPath, traffic string) *entry {
+	e := &entry{
 		from:          path.From,
 		to:            path.To,
 		newGuestsOnly: path.NewGuestsOnly,
@@ -68,7 +68,7 @@ func newPathEntry(path api.ReachPath, traffic string) entry {
 	return e
 }
 
-func mergeRows(entries []entry, classes []api.Class) (rows []Row) {
+func mergeRows(entries []*entry, classes []api.Class) (rows []Row) {
 	for i := range entries {
 		entries[i].index = i
 	}

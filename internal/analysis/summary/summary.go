@@ -20,8 +20,8 @@ package summary
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -75,13 +75,20 @@ type lineKey struct {
 	rules string
 }
 
-func (e entry) key() lineKey {
-	return lineKey{e.facts, fmt.Sprintf("%#v", generalize(e.by))} // the usual text of a decision omits some fields
+func (e *entry) key() lineKey {
+	// The usual text of a decision omits some fields. Its position in a file follows from the others.
+	var rules []byte
+	for _, d := range generalize(e.by) {
+		for _, field := range []string{d.VPC, d.ACL, d.SecurityGroup, string(d.Direction), strconv.Itoa(d.Rule), string(d.Action)} {
+			rules = append(append(rules, field...), 0)
+		}
+	}
+	return lineKey{e.facts, string(rules)}
 }
 
 // merge divides entries into blocks, and names their ends. The blocks are in the order of their first entries.
-func merge(entries []entry, classes []api.Class) []block {
-	similar := map[lineKey][]entry{}
+func merge(entries []*entry, classes []api.Class) []block {
+	similar := map[lineKey][]*entry{}
 	for _, e := range entries {
 		key := e.key()
 		similar[key] = append(similar[key], e)
@@ -137,6 +144,6 @@ func (b block) listDecisions() (decisions []api.Decision) {
 }
 
 func (b block) allEntriesHave(d api.Decision) bool {
-	lacksDecision := func(e entry) bool { return !slices.Contains(e.by, d) }
+	lacksDecision := func(e *entry) bool { return !slices.Contains(e.by, d) }
 	return !slices.ContainsFunc(b.entries, lacksDecision)
 }

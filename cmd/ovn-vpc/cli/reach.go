@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/resultsize"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -113,7 +114,12 @@ func parseEndpointFlag(cmd *cobra.Command, flag string, values []string) ([]api.
 	return endpoints, nil
 }
 
+// maxReachBytes limits the result of a query without a server, as compact JSON. Building and printing
+// a result takes up to 14 times as much memory, so the command stays below 1 GB.
+const maxReachBytes = 64 << 20
+
 func (a *app) runReach(ctx context.Context, files *analysisFiles, opts api.ReachOptions) error {
+	ctx = resultsize.WithLimit(ctx, maxReachBytes)
 	return a.runAnalysis(ctx, files, northboundOnly, func(b backend, in analysisInput) error {
 		report, err := b.Reach(ctx, in.set, opts)
 		if err != nil {

@@ -38,8 +38,8 @@ type Options struct {
 	Protocols bool
 }
 
-// maxPairs limits a query to about 2000 sources and 2000 destinations, which take a few seconds and
-// two gigabytes.
+// maxPairs limits a query to about 2000 sources and 2000 destinations, which take a few seconds.
+// The memory depends on the allowed traffic, so package resultsize limits that.
 const maxPairs = 1 << 22
 
 // TooManyPairsError reports that a query is too large. From and To are the numbers of sources and

@@ -52,7 +52,7 @@ func Add[T any](ctx context.Context, items ...T) error {
 func Check(ctx context.Context) error {
 	c, ok := ctx.Value(counterKey{}).(*counter)
 	if ok && c.used.Load() > c.limit {
-		return fmt.Errorf("%w: the server's limit is %d MiB", ErrTooLarge, c.limit>>20)
+		return fmt.Errorf("%w: the limit is %d MiB", ErrTooLarge, c.limit>>20)
 	}
 	return nil
 }

@@ -66,6 +66,7 @@ func (c Change) checkImpact(ctx context.Context, part api.Impact, allowed []api.
 
 		// The error names only what is not approved yet, but suggests the whole line.
 		fix := fmt.Sprintf("allow it with --allow-open '%s', or change the spec", summary.FormatOpening(line))
+		unapproved = summary.JoinPeerAddresses(unapproved, part.Reach.Peers)
 		for _, rest := range summary.MergeChanges(api.EffectOpens, unapproved, part.Reach.OpeningClasses) {
 			problem := "the plan opens " + rest.Summary()
 			if rest.Forged {

@@ -82,7 +82,7 @@ func markNewGuestPaths(r *api.ReachResult, v model.View, o api.ReachOptions) {
 			e.Groups = api.NoGroups
 		}
 	}
-	note := formatNewGuestNote(fmt.Sprintf("%s -> %s %s", example.From, example.To, example.Traffic))
+	note := formatNewGuestNote(fmt.Sprintf("%s -> %s %s", example.From, example.To, api.ShortenAddresses(example.Traffic)))
 	r.Notes = slices.Insert(r.Notes, 0, note)
 }
 

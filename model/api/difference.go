@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"go4.org/netipx"
+
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 )
@@ -23,6 +25,17 @@ type Difference struct {
 	// A server does not send them.
 	ClosingClasses []Class `json:"-"`
 	OpeningClasses []Class `json:"-"`
+	// Peers is such an input too. It lets a line say "peer/ops" instead of listing the addresses of that peer.
+	Peers map[Endpoint]PeerAddresses `json:"-"`
+}
+
+// PeerAddresses describes parts of the addresses that a peer has as a source and as a destination.
+type PeerAddresses struct{ Sources, Destinations AddressDescriber }
+
+// AddressDescriber describes some addresses of an endpoint.
+type AddressDescriber interface {
+	// Describe returns nil if the addresses are all of the endpoint.
+	Describe(addrs *netipx.IPSet) *Addresses
 }
 
 // Empty reports whether reachability and exposure are unchanged.

@@ -57,9 +57,9 @@ func JoinEnds(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListedEnds], ", "), len(names)-maxListedEnds)
 }
 
-// Summary returns a text such as "group/app -> group/db tcp 3306". It shortens long lists of ends.
+// Summary returns a text such as "group/app -> group/db tcp 3306". It shortens long lists of ends and of addresses.
 func (l ChangeLine) Summary() string {
-	return fmt.Sprintf("%s -> %s %s", JoinEnds(l.From), JoinEnds(l.To), l.Traffic)
+	return fmt.Sprintf("%s -> %s %s", JoinEnds(l.From), JoinEnds(l.To), ShortenAddresses(l.Traffic))
 }
 
 // String returns the sign, the VPC and the summary, followed by the rules and the treatment of replies.

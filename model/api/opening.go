@@ -40,7 +40,7 @@ var (
 	leadingVPC = regexp.MustCompile(`^([a-z0-9][-a-z0-9]*):`)
 	// lineRemarks matches the end of a line of a plan, which explains the traffic; see ChangeLine.String.
 	lineRemarks = regexp.MustCompile(`( \([^()]* can forge any address: |\s\sby |, replies |\s\sOUTSIDE$).*`)
-	// omittedEnds matches the end of a list that JoinEnds has shortened.
+	// omittedEnds matches the end of a list that JoinEnds or ShortenAddresses has shortened.
 	omittedEnds = regexp.MustCompile(` and \d+ more\b`)
 	// destinationsAndTraffic splits a text such as "web, db[no groups] tcp 80, 443". The destinations end
 	// at the first space that neither follows a comma nor is in brackets.

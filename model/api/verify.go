@@ -62,7 +62,7 @@ func (v *Verdict) Summary() string {
 }
 
 // Reasons explains why the expectation does not hold, in lines such as "tcp 22 is allowed by
-// web/rule 20 (acls.yaml:9)".
+// web/rule 20 (acls.yaml:9)". It shortens long lists of addresses.
 func (v *Verdict) Reasons() []string {
 	if v.Problem != "" {
 		return []string{v.Problem}
@@ -75,7 +75,7 @@ func (v *Verdict) Reasons() []string {
 
 	var out []string
 	for _, violation := range v.Violations {
-		text := formatTraffic(violation.Traffic, violation.From, violation.To, violation.Via, joinPrefixes)
+		text := ShortenAddresses(formatTraffic(violation.Traffic, violation.From, violation.To, violation.Via, joinPrefixes))
 		if violation.FromGroups != "" || violation.ToGroups != "" {
 			text = fmt.Sprintf("%s -> %s %s", selectMembers(v.From, violation.FromGroups), selectMembers(v.To, violation.ToGroups), text)
 		}

@@ -136,6 +136,14 @@ func (s addrSpace) union(t addrSpace) addrSpace {
 	return out
 }
 
+// Describe implements api.AddressDescriber.
+func (s addrSpace) Describe(addrs *netipx.IPSet) *api.Addresses {
+	if cmp.Or(s.whole, s.addrs).Equal(addrs) {
+		return nil
+	}
+	return new(s.describeSubset(addrs))
+}
+
 // describeSubset describes a subset for each family: either by its prefixes, or by wider prefixes with
 // exceptions, as in "10.0.1.0/24 except 10.0.1.7".
 func (s addrSpace) describeSubset(subset *netipx.IPSet) api.Addresses {

@@ -62,6 +62,7 @@ func Diff(ctx context.Context, before, after *Policy, by api.EndpointKind) (*api
 		Opens:   d.listEffect(api.EffectOpens),
 		Closes:  d.listEffect(api.EffectCloses),
 		Replies: d.listEffect(api.EffectReplies),
+		Peers:   map[api.Endpoint]api.PeerAddresses{},
 	}
 	adjustChanges(result, before, after, endpoints)
 	result.ClosingClasses, result.OpeningClasses = listComparedClasses(sources)
@@ -163,6 +164,8 @@ func adjustChanges(result *api.Difference, before, after *Policy, endpoints []*e
 	// A peer was compared class by class, but reports show it as one endpoint.
 	for _, v := range endpoints {
 		if v.latest().kind == kindPeer {
+			sources, destinations := v.peerAddresses()
+			result.Peers[v.latest().label] = api.PeerAddresses{Sources: sources, Destinations: destinations}
 			for _, changes := range []*[]api.ReachChange{&result.Opens, &result.Closes, &result.Replies} {
 				*changes = v.mergePeerChanges(*changes)
 			}
@@ -227,13 +230,19 @@ func (v *endpointVersions) mergePeerChanges(changes []api.ReachChange) []api.Rea
 		}
 	}
 
-	oldest := cmp.Or(v.before, v.after).peer
-	latest := v.latest().peer
-	outbound = mergeClasses(outbound, oldest.destinations.union(latest.destinations),
+	sources, destinations := v.peerAddresses()
+	outbound = mergeClasses(outbound, destinations,
 		func(c *api.ReachChange) (**api.Addresses, **netipx.IPSet) { return &c.To, &c.Packets.To })
-	inbound = mergeClasses(inbound, oldest.sources.union(latest.sources),
+	inbound = mergeClasses(inbound, sources,
 		func(c *api.ReachChange) (**api.Addresses, **netipx.IPSet) { return &c.From, &c.Packets.From })
 	return append(others, slices.Concat(outbound, inbound)...) // never nil, so that JSON has a list
+}
+
+// peerAddresses returns the addresses of all classes of the peer v, in both versions.
+func (v *endpointVersions) peerAddresses() (sources, destinations addrSpace) {
+	oldest := cmp.Or(v.before, v.after).peer
+	latest := v.latest().peer
+	return oldest.sources.union(latest.sources), oldest.destinations.union(latest.destinations)
 }
 
 // endpointVersions holds one endpoint before and after a change.

@@ -67,3 +67,26 @@ func TestDiffSkipsPairsThatAChangedRuleCannotMatch(t *testing.T) {
 		require.Empty(t, d.Closes)
 	})
 }
+
+// In a new VPC every pair changes, but most pairs meet the same rules, or equal rules of different owners.
+func TestDiffBuildsTablesOnceForEqualPairs(t *testing.T) {
+	const count = 40
+	const document = "---\n{apiVersion: ovn-vpc/v1, kind: %s, metadata: {name: %s}, spec: {%s}}\n"
+	for name, format := range map[string]string{
+		"tiers": fmt.Sprintf(document, "ACL", "l%[1]d, vpc: v", "rules: [{protocol: tcp, ports: [8%[1]d]}]") +
+			fmt.Sprintf(document, "Tier", "t%[1]d, vpc: v", "cidrs: [10.1.%[1]d.0/24], acl: l%[1]d"),
+		"groups": fmt.Sprintf(document, "SecurityGroup", "g%[1]d, vpc: v", "rules: [{protocol: tcp, ports: [8%[1]d]}]") +
+			fmt.Sprintf(document, "Attachment", "a%[1]d, vpc: v", "tier: all, addresses: [10.0.0.1%[1]d], securityGroups: [g%[1]d]"),
+	} {
+		text := fmt.Sprintf(document, "VPC", "v", "cidrs: [10.0.0.0/8]") + fmt.Sprintf(document, "Tier", "all, vpc: v", "cidrs: [10.0.0.0/24]")
+		for i := range count {
+			text += fmt.Sprintf(format, i)
+		}
+		after := loadPolicy(t, manifest.Input{Name: "vpc.yaml", Data: []byte(text)})
+
+		var d *api.Difference
+		allocations := testing.AllocsPerRun(1, func() { d = must(reach.Diff(t.Context(), nil, after, api.EndpointTier)) })
+		require.GreaterOrEqual(t, len(d.Opens), count*(count-1), name)
+		require.Less(t, allocations/count/count, 50.0, "%s: tables for each pair take over 100 allocations", name)
+	}
+}

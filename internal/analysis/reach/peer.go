@@ -369,9 +369,7 @@ func mergeClasses[T fmt.Stringer](items []T, space addrSpace, peerSide func(*T) 
 	for i := range merged {
 		description, addrs := peerSide(&merged[i])
 		*addrs = iputil.Union(sets[i]...)
-		if !cmp.Or(space.whole, space.addrs).Equal(*addrs) {
-			*description = new(space.describeSubset(*addrs))
-		}
+		*description = space.Describe(*addrs)
 	}
 	return merged
 }

@@ -23,7 +23,8 @@ import (
 // isChanged reports whether the plan changes a rule.
 func AddLines(d *api.Difference, isChanged func(api.Decision) bool) (omitted []api.ChangeLine) {
 	list := func(effect api.Effect, changes []api.ReachChange, classes []api.Class) (kept []api.ChangeLine) {
-		for _, line := range MergeChanges(effect, omitUnchangedRules(changes, isChanged), classes) {
+		changes = JoinPeerAddresses(omitUnchangedRules(changes, isChanged), d.Peers)
+		for _, line := range MergeChanges(effect, changes, classes) {
 			if line.Changes[0].NewGuestsOnly { // then all changes of the line are like that
 				omitted = append(omitted, line)
 			} else {

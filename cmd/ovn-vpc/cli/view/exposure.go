@@ -25,7 +25,7 @@ func (p *Printer) printExposureTable(items []api.Exposure) {
 	for _, e := range items {
 		sources := "any"
 		if e.Sources != nil {
-			sources = e.Sources.String()
+			sources = api.ShortenAddresses(e.Sources.String())
 		}
 
 		rule := api.JoinDecisions(api.ListDecisions(e.Rule, e.GroupRule))

@@ -17,7 +17,7 @@ import (
 func FormatReachTable(r *api.ReachResult) string {
 	rows := [][]string{{"FROM", "TO", "TRAFFIC"}}
 	for _, row := range summary.MergeTerms(r) {
-		rows = append(rows, []string{api.JoinEnds(row.From), api.JoinEnds(row.To), row.Traffic})
+		rows = append(rows, []string{api.JoinEnds(row.From), api.JoinEnds(row.To), api.ShortenAddresses(row.Traffic)})
 	}
 	return alignColumns(rows)
 }
@@ -27,7 +27,7 @@ func FormatReachRuleTable(r *api.ReachResult) string {
 	rows := [][]string{{"FROM", "TO", "TRAFFIC", "EGRESS RULE", "INGRESS RULE", "REPLIES"}}
 	for _, row := range summary.MergeParts(r) {
 		rows = append(rows, []string{
-			api.JoinEnds(row.From), api.JoinEnds(row.To), row.Traffic,
+			api.JoinEnds(row.From), api.JoinEnds(row.To), api.ShortenAddresses(row.Traffic),
 			formatDecisions(row.By, model.Egress), formatDecisions(row.By, model.Ingress), cmp.Or(row.Replies, "allowed"),
 		})
 	}
@@ -64,7 +64,7 @@ func FormatMermaid(results ...*api.ReachResult) string {
 		names := declareNodes(r, nodePrefix(i, results), declare)
 		for _, p := range r.Paths {
 			if !p.InTier && !p.NewGuestsOnly {
-				fmt.Fprintf(&b, "  %s -->|\"%s\"| %s\n", names[p.From], strings.Join(p.Terms(), "<br>"), names[p.To])
+				fmt.Fprintf(&b, "  %s -->|\"%s\"| %s\n", names[p.From], joinTerms(p, "<br>"), names[p.To])
 			}
 		}
 
@@ -94,7 +94,7 @@ func FormatDOT(results ...*api.ReachResult) string {
 		names := declareNodes(r, nodePrefix(i, results), declare)
 		for _, p := range r.Paths {
 			if !p.InTier && !p.NewGuestsOnly {
-				fmt.Fprintf(&b, "  %s -> %s [label=%q];\n", names[p.From], names[p.To], strings.Join(p.Terms(), "\n"))
+				fmt.Fprintf(&b, "  %s -> %s [label=%q];\n", names[p.From], names[p.To], joinTerms(p, "\n"))
 			}
 		}
 
@@ -104,6 +104,11 @@ func FormatDOT(results ...*api.ReachResult) string {
 	}
 	b.WriteString("}\n")
 	return b.String()
+}
+
+// joinTerms returns the label of a path's arrow.
+func joinTerms(p api.ReachPath, separator string) string {
+	return api.ShortenAddresses(strings.Join(p.Terms(), separator))
 }
 
 // nodePrefix returns the prefix for the node IDs of results[i].

@@ -67,6 +67,8 @@ func (e *edit) checkApprovals(diff *api.Difference, lines []string) diag.Diagnos
 
 var suggestedOpening = regexp.MustCompile(`--allow-open '([^']*)', or change the spec$`)
 
+var omittedAddresses = regexp.MustCompile(`[.:/][0-9a-f]* and \d+ more`)
+
 // checkOwnLinesSuffice approves a plan by its printed lines, and by the suggestions in the gate's errors.
 func (e *edit) checkOwnLinesSuffice(diff *api.Difference, seen coverage) {
 	text := diff.Exposure.String() + diff.String()
@@ -75,9 +77,21 @@ func (e *edit) checkOwnLinesSuffice(diff *api.Difference, seen coverage) {
 		if !strings.HasPrefix(line, "+ ") {
 			continue
 		}
+		if omittedAddresses.MatchString(line) {
+			_, err := api.ParseOpening(line)
+			require.ErrorContains(e.t, err, "it is shortened")
+			continue
+		}
 		printed = append(printed, line)
 		for _, part := range []string{" from ", " to ", " via ", "(except ", "can forge", "group/"} {
 			seen["line with "+part] += strings.Count(line, part)
+		}
+	}
+
+	// In place of a shortened line, a user takes the whole line from the error.
+	for _, line := range slices.Concat(diff.Exposure.Lines, diff.Lines) {
+		if line.Effect == api.EffectOpens && omittedAddresses.MatchString(line.Summary()) {
+			printed = append(printed, summary.FormatOpening(line))
 		}
 	}
 	require.Empty(e.t, e.checkApprovals(diff, printed), text)
@@ -86,7 +100,7 @@ func (e *edit) checkOwnLinesSuffice(diff *api.Difference, seen coverage) {
 	for _, d := range e.checkApprovals(diff, nil) {
 		match := suggestedOpening.FindStringSubmatch(d.Fix)
 		require.NotNil(e.t, match, d.Fix)
-		require.Contains(e.t, text, "+ "+match[1])
+		require.Contains(e.t, text, "+ "+api.ShortenAddresses(match[1]))
 		suggested = append(suggested, match[1])
 	}
 	require.Empty(e.t, e.checkApprovals(diff, suggested), text)
@@ -129,20 +143,15 @@ func (e *edit) checkUndescribedPacketIsRejected(diff *api.Difference, lines []ap
 func (e *edit) pickPacket(c api.ReachChange) (oracle.Packet, bool) {
 	headers, _ := c.Packets.Traffic.Headers(50)
 	header := oracle.Pick(e.before.rand, headers...)
-	listBorders := func(set *netipx.IPSet) (borders []netip.Addr) {
+	listOfFamily := func(set *netipx.IPSet) []netip.Addr {
 		if set == nil { // the resolver forwards for the whole tier
 			set = iputil.SetOf(e.after.actual.Tier(c.FromEndpoint.Name).Prefixes)
 		}
-		for _, r := range set.Ranges() {
-			if iputil.FamilyOf(r.From()) == header.Family {
-				borders = append(borders, r.From(), r.To())
-			}
-		}
-		return borders
+		return slices.DeleteFunc(listBorders(set), func(a netip.Addr) bool { return iputil.FamilyOf(a) != header.Family })
 	}
 
-	sources := listBorders(c.Packets.From)
-	destinations := listBorders(c.Packets.To)
+	sources := listOfFamily(c.Packets.From)
+	destinations := listOfFamily(c.Packets.To)
 	if len(sources) == 0 || len(destinations) == 0 {
 		return oracle.Packet{}, false
 	}

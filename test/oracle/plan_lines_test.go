@@ -2,15 +2,18 @@ package oracle_test
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go4.org/netipx"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 )
 
@@ -25,6 +28,7 @@ func (e *edit) checkLines(diff *api.Difference, seen coverage) {
 			require.NoError(e.t, err)
 			ends = append(ends, o)
 			e.checkLineInventsNothing(line, o, exact)
+			e.checkLineInventsNoPeerAddress(line, exact)
 			if strings.Contains(o.String(), "group/") {
 				seen["line with a group"]++
 			}
@@ -34,10 +38,79 @@ func (e *edit) checkLines(diff *api.Difference, seen coverage) {
 			isShown := c.NewGuestsOnly || c.ForgedBy != "" // these have a note, or a line that names the guests
 			for i, line := range lines {
 				hasEnds := containsEndpoint(ends[i].From, c.FromEndpoint) && containsEndpoint(ends[i].To, c.ToEndpoint)
-				isShown = isShown || hasEnds && line.Traffic == c.DescribeTraffic()
+				isShown = isShown || hasEnds && showsTraffic(line, c)
 			}
 			require.True(e.t, isShown, "no line has %s %s:\n%s", effect, c, diff)
 		}
+	}
+}
+
+// showsTraffic reports whether a line has the traffic of a change. Only for a peer, it may have more addresses.
+func showsTraffic(line api.ChangeLine, c api.ReachChange) bool {
+	shown := splitLine(line)
+	exact := splitLine(api.ChangeLine{Traffic: c.DescribeTraffic()})
+	if shown.traffic != exact.traffic || shown.via != exact.via {
+		return false
+	}
+
+	peerAddresses, isPeerChange := selectPeerAddresses(c)
+	if !isPeerChange {
+		return line.Traffic == c.DescribeTraffic()
+	}
+	hasOwnAddresses := shown.sources == exact.sources
+	if c.FromEndpoint.Kind == api.EndpointPeer {
+		hasOwnAddresses = shown.destinations == exact.destinations
+	}
+	isMissing := func(a netip.Addr) bool { return !showsPeerAddress(line, c, a) }
+	return hasOwnAddresses && !slices.ContainsFunc(listBorders(peerAddresses), isMissing)
+}
+
+// selectPeerAddresses returns the addresses of the end of a change that is a peer, if there is one.
+func selectPeerAddresses(c api.ReachChange) (*netipx.IPSet, bool) {
+	if c.FromEndpoint.Kind == api.EndpointPeer {
+		return c.Packets.From, true
+	}
+	return c.Packets.To, c.ToEndpoint.Kind == api.EndpointPeer
+}
+
+// showsPeerAddress reports whether a line includes an address at the end where a change has its peer.
+func showsPeerAddress(line api.ChangeLine, c api.ReachChange, a netip.Addr) bool {
+	if c.FromEndpoint.Kind == api.EndpointPeer {
+		return describesAddress(splitLine(line).sources, a)
+	}
+	return describesAddress(splitLine(line).destinations, a)
+}
+
+func listBorders(set *netipx.IPSet) (borders []netip.Addr) {
+	for _, r := range set.Ranges() {
+		borders = append(borders, r.From(), r.To())
+	}
+	return borders
+}
+
+// checkLineInventsNoPeerAddress tries the addresses that any change has for the peer of a line. If the line
+// includes such an address, a change with the line's traffic must have it.
+func (e *edit) checkLineInventsNoPeerAddress(line api.ChangeLine, exact []api.ReachChange) {
+	first := line.Changes[0]
+	if _, isPeerChange := selectPeerAddresses(first); !isPeerChange {
+		return
+	}
+
+	var candidates []netip.Addr
+	var changed []*netipx.IPSet
+	for _, c := range exact {
+		if c.FromEndpoint != first.FromEndpoint || c.ToEndpoint != first.ToEndpoint {
+			continue
+		}
+		addresses, _ := selectPeerAddresses(c)
+		candidates = append(candidates, listBorders(addresses)...)
+		if showsTraffic(line, c) {
+			changed = append(changed, addresses)
+		}
+	}
+
+	for _, a := range candidates {
+		require.True(e.t, !showsPeerAddress(line, first, a) || iputil.Union(changed...).Contains(a), "%s does not hold for %s", line, a)
 	}
 }
 
@@ -52,7 +125,7 @@ func (e *edit) checkLineInventsNothing(line api.ChangeLine, ends api.Opening, ex
 	}
 	listed := map[pair]bool{}
 	for _, c := range exact {
-		if c.DescribeTraffic() == line.Traffic {
+		if showsTraffic(line, c) {
 			listed[pair{c.FromEndpoint, c.ToEndpoint}] = true
 		}
 	}

@@ -39,6 +39,7 @@ func BenchmarkTargets(b *testing.B) {
 	b.Run("attach", s.measureAttach)
 	b.Run("tenants", s.measureTenants)
 	b.Run("reach", s.measureReach)
+	b.Run("growth", s.measureGrowth)
 	b.Run("start", s.measureStart)
 	b.Run("cloud", s.measureCloud)
 	b.Run("company", s.measureCompany)

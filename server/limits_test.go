@@ -66,7 +66,7 @@ func listAttacks() []attack {
 			unit:  "--- {apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: l#, vpc: red-a}, " + manyNodes + "}\n",
 			count: 300, status: 422, problem: "aliases expand to more than 1000000 values"},
 		{name: "alias of another document", path: "/v1/validate",
-			head: "--- &a {<<: *a}", unit: "\r--- *a", count: 10,
+			head: "--- &a {<<: *a}", unit: "\u2028--- *a", count: 10,
 			status: 422, problem: "refers to another document"},
 		{name: "tag prefix", path: "/v1/validate",
 			head: "%TAG !e! @@@@@@@@@@\n--- [", unit: "!e!a b,", tail: "]", count: 9000,

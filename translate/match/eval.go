@@ -3,6 +3,7 @@ package match
 import "net/netip"
 
 // Packet holds the header fields and logical ports that an expression can match.
+// It has no TCP flags, no mark and no state of connection tracking, so those fields are 0.
 type Packet struct {
 	EthSrc, EthDst     [6]byte
 	EthType            uint16     // 0x800 IPv4, 0x86dd IPv6, 0x806 ARP
@@ -177,6 +178,8 @@ func (p *Packet) numericValue(f Field) uint64 {
 		return uint64(p.Loopback)
 	case IPTTL:
 		return uint64(p.TTL)
+	case TCPFlags, CTNew, Mark: // see Packet
+		return 0
 	}
 
 	// The remaining fields are in the transport header; see Packet.Frag.

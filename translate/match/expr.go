@@ -335,6 +335,15 @@ func mergeRanges(ranges []Range, limit uint32) []Range {
 	return out
 }
 
+// Masked matches packets whose field f equals value in the bits set in mask. It panics if f is not a field of flags.
+func Masked(f Field, value, mask uint32) Expr {
+	if f != TCPFlags && f != Mark {
+		panic(fmt.Sprintf("match.Masked: unsupported field %q", f))
+	}
+	bits := uint128{lo: uint64(mask)}.and(lowBits(f.lookupSymbol().bits))
+	return compareExpr{f, eq, []constant{{value: uint128{lo: uint64(value)}.and(bits), mask: bits}}}
+}
+
 // EthMasked matches packets whose field f equals value in the bits set in mask. If equal is false,
 // it matches all other packets instead. It panics if value or mask is not a MAC address, or if f is
 // not an Ethernet address field.

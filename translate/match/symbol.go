@@ -96,6 +96,11 @@ const (
 	Outport   Field = "outport"
 	// Loopback is 1 if OVN may send the packet back through its input port.
 	Loopback Field = "flags.loopback"
+	TCPFlags Field = "tcp.flags"
+	// CTNew is 1 if connection tracking has seen no reply in the packet's connection.
+	CTNew Field = "ct.new"
+	// Mark is a number that stays with the packet on one hypervisor.
+	Mark Field = "pkt.mark"
 )
 
 // fieldKind determines the notation of a field's constants.
@@ -145,7 +150,11 @@ func (f Field) lookupSymbol() symbol {
 		return symbol{kindDecimal, 8, true, ICMP4}
 	case ICMP6Type, ICMP6Code:
 		return symbol{kindDecimal, 8, true, ICMP6}
-	case Loopback:
+	case TCPFlags:
+		return symbol{kindHex, 12, false, TCP}
+	case Mark:
+		return symbol{kindHex, 32, false, ""}
+	case Loopback, CTNew:
 		return symbol{kindDecimal, 1, false, ""}
 	case Inport, Outport:
 		return symbol{kindPort, 0, true, ""}

@@ -475,6 +475,10 @@ func isSchemaOlder(version string, major, minor int) bool {
 	return err == nil && cmp.Or(cmp.Compare(hasMajor, major), cmp.Compare(hasMinor, minor)) < 0
 }
 
+// CanMarkPackets reports whether the QoS rows of a northbound schema can set the mark of a packet. That needs
+// OVN 24.03. An unknown version, "", counts as the newest.
+func CanMarkPackets(schemaVersion string) bool { return !isSchemaOlder(schemaVersion, 7, 3) }
+
 // checkChassis warns about an unregistered chassis, which OVN accepts silently.
 func (v *Validator) checkChassis(at fieldRef, name string) {
 	if name == "" || !isInput(at.r) || v.ReadChassis == nil {

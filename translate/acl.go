@@ -21,7 +21,7 @@ import (
 //	ACL         from-lport    100  eth.dst == ROUTER && ip                     allow-related
 //
 // ROUTER stands for the range of MACs below. The rows name no tier: addTier adds the same rows to the switch of
-// each tier that uses the ACL.
+// each tier that uses the ACL. A stateful ACL also has copies of its to-lport rows; see opening.go.
 
 // All router ports have a MAC in this range, which is how ACLs recognize routed packets. Guests
 // cannot forge it, because the router rewrites the MAC. Matching on inport would not work with
@@ -43,6 +43,7 @@ const (
 	actionReject    = "reject"
 	actionTracked   = "allow-related"
 	actionUntracked = "allow-stateless"
+	actionPass      = "pass" // continue with the next tier of ACL rows
 )
 
 // matchRouted matches packets that leave the tier for the router (from-lport) or enter the tier
@@ -104,9 +105,9 @@ func (b *builder) aclRowUUIDs(name string, spec *model.ACLSpec) []string {
 	return b.aclUUIDs[id]
 }
 
-// buildACLRows returns the rows of the rules, followed by those of the defaults.
+// buildACLRows returns the rows of the rules, followed by those of the defaults, and by the copies for opening packets.
 func (b *builder) buildACLRows(vpc, name string, spec *model.ACLSpec) []*nbdb.ACL {
-	var rows []*nbdb.ACL
+	var rows, copies []*nbdb.ACL
 	for i, rule := range spec.ResolveRules(b.view, vpc) {
 		priority := prioRules - i
 		switch {
@@ -120,12 +121,15 @@ func (b *builder) buildACLRows(vpc, name string, spec *model.ACLSpec) []*nbdb.AC
 		ruleRows := b.buildRuleRows(aclRuleKey(vpc, name, rule), priority, routed, rule, ovnAction(rule.Action, spec.Stateless))
 		b.applyLogging(ruleRows, name, rule)
 		rows = append(rows, ruleRows...)
+		if !spec.Stateless && appliesToOpenings(rule) {
+			copies = append(copies, b.copyForOpenings(ruleRows)...)
+		}
 	}
 
 	if b.tracksInTier(spec) {
 		applyAfterLoadBalancing(rows...)
 	}
-	return rows
+	return append(rows, trimAllowingCopies(copies)...)
 }
 
 // buildRuleRows returns the ACL rows that apply a rule to the packets in scope.

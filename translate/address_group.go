@@ -25,6 +25,11 @@ func AddressSetName(group model.ID, family model.IPFamily) string {
 	if group.Kind == model.KindSecurityGroup {
 		name = securityGroupPorts(group.VPC, group.Name).name
 	}
+	return addressSetName(name, family)
+}
+
+// addressSetName adds the suffix with which ovn-northd names the address sets of a port group.
+func addressSetName(name string, family model.IPFamily) string {
 	if family == model.IPv4 {
 		return name + "_ip4"
 	}

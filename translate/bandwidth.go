@@ -15,7 +15,7 @@ func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
 		}
 
 		sw := SwitchUUID(b.owner, b.resource.Scope(), spec.Tier)
-		row := b.addQoSRow(sw, "bandwidth/"+string(direction), ovnDirection(direction), prioBandwidth, match.Port(port, spec.InterfaceID))
+		row := b.addQoSRow("bandwidth/"+string(direction), ovnDirection(direction), prioBandwidth, match.Port(port, spec.InterfaceID), sw)
 		row.Bandwidth = map[string]int{"rate": rate.Kbps()}
 	}
 
@@ -23,8 +23,8 @@ func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
 	addLimit(model.Egress, match.Inport, spec.Bandwidth.Egress)
 }
 
-// addQoSRow adds a QoS row to a switch. The caller sets the row's bandwidth or action.
-func (b *builder) addQoSRow(switchUUID, purpose, direction string, priority int, m match.Expr) *nbdb.QoS {
+// addQoSRow adds a QoS row to at least one switch. The caller sets the row's bandwidth or action.
+func (b *builder) addQoSRow(purpose, direction string, priority int, m match.Expr, switches ...string) *nbdb.QoS {
 	key := b.rowKey(purpose)
 	row := &nbdb.QoS{
 		UUID:        b.rowUUID(nbdb.QoSTable, key),
@@ -34,6 +34,8 @@ func (b *builder) addQoSRow(switchUUID, purpose, direction string, priority int,
 		ExternalIDs: b.ownerLabels(key),
 	}
 	b.addRow(row)
-	b.addEdge(nbdb.LogicalSwitchTable, switchUUID, "qos_rules", row.UUID)
+	for _, uuid := range switches {
+		b.addEdge(nbdb.LogicalSwitchTable, uuid, "qos_rules", row.UUID)
+	}
 	return row
 }

@@ -126,7 +126,7 @@ func IsRoutedMemberDefault(key string) bool {
 
 // IsMemberDefault reports whether a key is that of an ACL row that denies the packets of members that no rule allows.
 func IsMemberDefault(key string) bool {
-	parts := strings.Split(key, "/")
+	parts := strings.Split(strings.TrimPrefix(key, openingKeyPrefix), "/")
 	return len(parts) > 3 && parts[0] == "vpc" && parts[2] == "members-default"
 }
 

@@ -39,7 +39,7 @@ func (b *builder) addAdvertisementGuard(switchUUID string) {
 		match.Addrs(match.IP6Src, iputil.HostPrefix(netip.IPv6Unspecified())),
 		match.Num(match.ICMP6Type, match.Range{Lo: 131, Hi: 131}, match.Range{Lo: 143, Hi: 143})) // MLDv1 and MLDv2
 
-	row := b.addQoSRow(switchUUID, "advertisement-guard", fromLport, prioAdvertisementGuard, match.Or(advertisement, earlyReport))
+	row := b.addQoSRow("advertisement-guard", fromLport, prioAdvertisementGuard, match.Or(advertisement, earlyReport), switchUUID)
 	row.Bandwidth = map[string]int{"rate": 2000, "burst": 1} // in kbit/s and kbit
 }
 

@@ -46,6 +46,8 @@ spec:
 	// to-lport 30000 (eth.src == 0e:58:00:00:00:00/ff:fe:00:00:00:00 && tcp && tcp.dst == {80, 443}) allow-related
 	// to-lport 100 (eth.src == 0e:58:00:00:00:00/ff:fe:00:00:00:00 && ip) drop
 	// from-lport 100 (eth.dst == 0e:58:00:00:00:00/ff:fe:00:00:00:00 && ip) allow-related
+	// from-lport 30000 (pkt.mark == 0xe580 && eth.src == 0e:58:00:00:00:00/ff:fe:00:00:00:00 && tcp && tcp.dst == {80, 443}) pass
+	// from-lport 100 (pkt.mark == 0xe580 && eth.src == 0e:58:00:00:00:00/ff:fe:00:00:00:00 && ip) drop
 }
 
 func ExampleParseRuleKey() {

@@ -104,6 +104,12 @@ func RouterName(vpc string) string { return vpc }
 // SwitchName returns the name of a tier's Logical_Switch.
 func SwitchName(vpc, tier string) string { return vpc + "/" + tier }
 
+// ParseSwitchName returns the VPC of a tier's Logical_Switch. It returns false for the names of other switches.
+func ParseSwitchName(name string) (vpc string, isTier bool) {
+	vpc, tier, _ := strings.Cut(name, "/")
+	return vpc, model.ID{Kind: model.KindTier, VPC: vpc, Name: tier}.HasValidNames()
+}
+
 // RouterPortName returns the name of a tier's Logical_Router_Port.
 func RouterPortName(vpc, tier string) string { return vpc + "/" + tier + "/gw" }
 
@@ -223,8 +229,10 @@ type RuleKey struct {
 //	member-rule/VPC/ACL/DIRECTION/NUMBER/tier/TIER
 //	group-rule/VPC/sg.GROUP/DIRECTION/POSITION
 //	group-rule/VPC/sg.GROUP/DIRECTION/POSITION/acl/ACL/NUMBER
+//
+// The key of a copy for opening packets has "opening/" before that.
 func ParseRuleKey(key string) (row RuleKey, ok bool) {
-	parts := strings.Split(key, "/")
+	parts := strings.Split(strings.TrimPrefix(key, openingKeyPrefix), "/")
 	if len(parts) < 4 {
 		return RuleKey{}, false
 	}

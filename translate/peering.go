@@ -2,6 +2,7 @@ package translate
 
 import (
 	"net/netip"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -33,6 +34,11 @@ func PeeringSwitchPortName(vpc, peer string) string { return peeringName(vpc, pe
 
 // peeringName has a dot to keep it distinct from the names of tiers.
 func peeringName(vpc, peer string) string { return vpc + "/peer." + peer }
+
+// ParseTransitSwitchName returns the two VPCs that a transit switch connects. It returns false for the names of other switches.
+func ParseTransitSwitchName(name string) (vpc, peer string, isTransit bool) {
+	return strings.Cut(name, "/peer.")
+}
 
 // transitAddresses returns the addresses of the local router port of a link. All links can use the
 // same ones, because their routes name the output port.
@@ -77,6 +83,7 @@ func (b *builder) addPeering() {
 	b.addPolicy(vpc, b.rowKey("offered"), prioOfferedPolicy, "allow", match.And(fromPeer, offered))
 	b.addPolicy(vpc, b.rowKey("not-offered"), prioNotOfferedPolicy, "drop", fromPeer)
 
+	b.addPeerMarker(link)
 	if ownsTransitSwitch(link) {
 		b.addTransitSwitch(link)
 	}

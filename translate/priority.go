@@ -41,6 +41,8 @@ const (
 	prioMemberDefault       = 30010
 	// See addReleasedPortDrop.
 	prioReleasedPort = 30005
+	// See addOpeningRows.
+	prioNotOpening = 30003
 	// See addMemberEarlyDrop.
 	prioMemberEarlyPass = 30002
 	prioMemberEarlyDrop = 30001
@@ -49,6 +51,14 @@ const (
 	prioRules = 30000
 	// An ACL's default actions apply if no rule matches.
 	prioDefault = 100
+	// See addOpeningRows.
+	prioOpeningAllowed = 99
+
+	// These rows apply security groups to opening packets. They are in OVN's second tier of ACL rows, which
+	// follows the first whatever the priorities. See addMemberOpeningRows.
+	prioMemberNotOpening  = 92
+	prioGroupOpeningRules = 91
+	prioMemberOpeningDrop = 90
 
 	// The remaining rows replace those at prioInTier: see buildTrackedInTierACLs. allow-stateless
 	// bypasses connection tracking whatever its priority.
@@ -86,6 +96,9 @@ const (
 	prioAdvertisementGuard = 1010
 	// See addBandwidthLimits. These rows have disjoint matches.
 	prioBandwidth = 1000
+	// See opening.go. These rows must not hide a bandwidth limit.
+	prioRemoveMark = 901
+	prioSetMark    = 900
 )
 
 // Priorities of router policies, highest first.

@@ -35,6 +35,7 @@ func TestACLPrioritiesAreUnique(t *testing.T) {
 			from      string
 			direction string
 			priority  int
+			isMarked  bool // a marked packet comes from the router, and the egress rules see only packets for the router
 		}
 		taken := map[slot]string{}
 		for _, e := range f.Edges {
@@ -46,7 +47,7 @@ func TestACLPrioritiesAreUnique(t *testing.T) {
 			require.LessOrEqual(t, acl.Priority, 32767, "the schema's limit")
 			require.GreaterOrEqual(t, acl.Priority, 0)
 			key := acl.ExternalIDs[translate.KeyKey]
-			at := slot{e.From, acl.Direction, acl.Priority}
+			at := slot{e.From, acl.Direction, acl.Priority, translate.IsOpeningRow(key)}
 			other, duplicate := taken[at]
 			taken[at] = key
 			if duplicate {

@@ -141,6 +141,7 @@ func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
 		rows = append(rows, b.buildRuleRows(groupRuleKey(vpc, name, rule), prioGroupRules, members, rule, actionTracked)...)
 	}
 	applyAfterLoadBalancing(rows...)
+	rows = append(rows, b.buildGroupOpeningRows(rules)...)
 	b.addPortGroupACLs(rows, b.addPortGroup(ports))
 
 	// A routed packet needs the consent of the ACL too. Tiers with the same ACL share these rows.

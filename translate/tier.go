@@ -23,7 +23,7 @@ import (
 //	DHCP_Options           10.0.1.0/24   router=10.0.1.1, mtu=1442
 //	Logical_Router_Policy  two rows that keep packets from 10.0.1.1 out of other tiers
 //	ACL                    built-in rows, for example to allow traffic inside the tier
-//	QoS                    a row that drops the router advertisements of guests
+//	QoS                    a row that drops the router advertisements of guests, and those of opening.go
 //
 // The switch also refers to the rows of the tier's ACL (acl.go). In this file, "gateway" means the guests' default
 // gateway, here 10.0.1.1, unless the code names the Gateway resource.
@@ -59,9 +59,15 @@ func (b *builder) addTier(spec *model.TierSpec) {
 
 	if !acl.Stateless && b.hasSecurityGroups() {
 		b.addTierMembers(spec.ACL, acl)
+		b.addMemberOpeningRows(sw.UUID, spec)
 	}
 	if model.ReservesMemberMACs(b.view, b.resource) {
 		b.addReleasedPortDrop(sw.UUID)
+	}
+
+	b.addMarkRows(sw.UUID)
+	if !acl.Stateless {
+		b.addOpeningRows(sw.UUID)
 	}
 
 	b.addSwitchRouterPort(sw.UUID, spec)
@@ -209,8 +215,12 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 		applyAfterLoadBalancing(gateway...)
 		rows = append(rows, b.buildTrackedInTierACLs(spec)...)
 	} else {
+		notToRouter := matchInTier(fromLport)
+		if !acl.Stateless {
+			notToRouter = match.And(notToRouter, b.matchUnmarked()) // marked packets must get to the rows below
+		}
 		rows = append(rows,
-			b.newSystemACL(fromLport, prioInTier, matchInTier(fromLport), actionUntracked),
+			b.newSystemACL(fromLport, prioInTier, notToRouter, actionUntracked),
 			b.newSystemACL(toLport, prioInTier, matchInTier(toLport), actionUntracked))
 	}
 

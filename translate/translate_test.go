@@ -49,15 +49,19 @@ func TestLargestACLFitsPriorityRange(t *testing.T) {
 	}
 	r := &model.Resource{Kind: model.KindACL, Metadata: model.Metadata{Name: "large", VPC: "shop"}, Spec: spec}
 	require.Empty(t, r.Check())
-	last := map[string]int{"from-lport": 30001, "to-lport": 30001}
+	last := map[string]int{"from-lport": 30001, "to-lport": 30001, "copy": 30001}
 	for _, row := range translateOne(t, r, newTranslator([]*model.Resource{model.Placeholder(model.VPCID("shop")).WithSpec(&model.VPCSpec{})})).Rows {
 		if acl, ok := row.(*nbdb.ACL); ok {
-			require.Less(t, acl.Priority, last[acl.Direction])
+			list := acl.Direction
+			if translate.IsOpeningRow(acl.ExternalIDs[translate.KeyKey]) {
+				list = "copy"
+			}
+			require.Less(t, acl.Priority, last[list])
 			require.GreaterOrEqual(t, acl.Priority, 100)
-			last[acl.Direction] = acl.Priority
+			last[list] = acl.Priority
 		}
 	}
-	require.Equal(t, map[string]int{"from-lport": 100, "to-lport": 100}, last)
+	require.Equal(t, map[string]int{"from-lport": 100, "to-lport": 100, "copy": 100}, last)
 }
 
 func TestParseRuleKey(t *testing.T) {

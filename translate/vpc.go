@@ -70,6 +70,7 @@ func (b *builder) addVPC(spec *model.VPCSpec) {
 		b.addACL(acl, model.BuiltinACL(acl))
 	}
 	b.addLogMeters()
+	b.addTierSets(spec)
 	if b.hasSecurityGroups() {
 		b.addMemberDefaults()
 	}

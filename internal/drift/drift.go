@@ -117,7 +117,9 @@ type detector struct {
 	scope string // of the current comparison
 }
 
-func (d *detector) add(f api.DriftFinding) { d.addFinding(f, affectsTraffic(f.Table, f.Columns)) }
+func (d *detector) add(f api.DriftFinding) {
+	d.addFinding(f, affectsTraffic(f.Table, f.Columns) || translate.IsMarkRow(f.Key))
+}
 
 func (d *detector) addFinding(f api.DriftFinding, canAffectTraffic bool) {
 	d.Report.Findings = append(d.Report.Findings, f)
@@ -281,7 +283,7 @@ func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, mis
 		f.Kind = api.DriftMissing
 		f.Problem = fmt.Sprintf("column %s is missing %s", e.Column, target)
 	}
-	d.addFinding(f, affectsTraffic(e.TargetTable(), nil))
+	d.addFinding(f, affectsTraffic(e.TargetTable(), nil) || translate.IsMarkRow(target))
 }
 
 func (d *detector) reportBlocked(c plan.Comparison) {

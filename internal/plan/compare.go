@@ -88,6 +88,9 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 		if err := sp.readRows(ctx); err != nil {
 			return err
 		}
+		if sp.lacksOpeningRows() && !sp.snap.Full() {
+			return ErrNeedFull
+		}
 		sp.fillMemberMACs()
 
 		again = false
@@ -106,6 +109,19 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// lacksOpeningRows reports whether the plan affects the structure of a VPC that an earlier version has written.
+// Such a VPC must get all rows for opening packets at once. For example, the copy of a new deny rule would drop
+// allowed packets if the copies of the allow rules before it were missing.
+func (sp *scopePlanner) lacksOpeningRows() bool {
+	return sp.comparesStoredVPC() && sp.rows.Get(nbdb.AddressSetTable, translate.TierSetUUID(sp.snap.Owner(), sp.scope)) == nil
+}
+
+// comparesStoredVPC reports whether the scope's VPC exists and is affected, as it is by every change of its structure.
+func (sp *scopePlanner) comparesStoredVPC() bool {
+	c := sp.planner.changes[model.VPCID(sp.scope)]
+	return c != nil && c.before != nil && sp.isRequested()
 }
 
 // translateAffected translates the affected resources before and after the change.

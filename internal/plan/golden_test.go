@@ -29,7 +29,7 @@ func TestPlanGolden(t *testing.T) {
 		db, err := nbdb.Dial(t.Context(), nbdb.Options{Remotes: labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true}).NB()})
 		require.NoError(t, err)
 		defer db.Close()
-		e, out := engine.New(db, "default", "cli"), &printer{keys: map[string]string{}}
+		e, out := engine.New(oldestSchema{db}, "default", "cli"), &printer{keys: map[string]string{}}
 		prune := strings.Contains(string(archive.Comment), "prune")
 		printPlan := func(set *model.Set) string {
 			p, err := e.Plan(t.Context(), set, prune)
@@ -56,6 +56,11 @@ func TestPlanGolden(t *testing.T) {
 		return []byte(text)
 	})
 }
+
+// oldestSchema makes the plans those for OVN 23.03, which every version accepts. Otherwise they would depend on the installed OVN.
+type oldestSchema struct{ *nbdb.Client }
+
+func (oldestSchema) SchemaVersion() string { return "7.0.0" }
 
 func loadFiles(t *testing.T, archive *txtar.Archive, prefix string) *model.Set {
 	var inputs []manifest.Input

@@ -157,6 +157,10 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 		}
 	}
 
+	if sp.comparesStoredVPC() { // see lacksOpeningRows
+		add(nbdb.AddressSetTable, translate.TierSetUUID(sp.snap.Owner(), sp.scope), []string{"external_ids"})
+	}
+
 	// At the ends of edges, only the existence and the labels of a row matter.
 	for _, c := range sp.affected {
 		for _, e := range slices.Concat(c.old.Edges, c.want.Edges) {

@@ -96,10 +96,10 @@ func (x *rowIndex) add(state *nbdb.State) {
 func listRowNames(row nbdb.Row) []string {
 	switch row := row.(type) {
 	case *nbdb.ACL:
-		// The rows for members log under the name of an ACL's rule, which identifies only that rule.
+		// The rows for members and for opening packets log under the name of a rule, which identifies only that rule.
 		key := row.IDs()[translate.KeyKey]
 		borrowsName := translate.IsMemberRow(key) && nbdb.NameOf(row) != translate.ACLName(key)
-		if row.Name != nil && !borrowsName {
+		if row.Name != nil && !borrowsName && !translate.IsOpeningRow(key) {
 			return []string{*row.Name}
 		}
 	case *nbdb.PortGroup:
@@ -273,6 +273,9 @@ func describeRow(row nbdb.Row) string {
 			return row.Action + ": " + text
 		}
 	case *nbdb.ACL:
+		if translate.IsOpeningRow(row.IDs()[translate.KeyKey]) {
+			return "applies ingress rules to the first packets of a connection, on the sender's hypervisor"
+		}
 		if rule, _ := translate.ParseRuleKey(row.IDs()[translate.KeyKey]); rule.ACL != "" && rule.SecurityGroup != "" {
 			return "combined with " + api.Decision{SecurityGroup: rule.SecurityGroup, Direction: rule.Direction, Rule: rule.GroupRule}.Name()
 		}

@@ -266,7 +266,8 @@ func (n *Network) addSwitch(state *nbdb.State, row *nbdb.LogicalSwitch) error {
 func (sw *logicalSwitch) addACLs(state *nbdb.State, uuids []string) {
 	for _, uuid := range uuids {
 		acl := nbdb.Lookup[*nbdb.ACL](state, uuid)
-		if acl == nil {
+		// A row for opening packets decides like the to-lport rows that follow, only on another hypervisor.
+		if acl == nil || translate.IsOpeningRow(keyOf(acl)) {
 			continue
 		}
 

@@ -1,0 +1,327 @@
+package translate
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go4.org/netipx"
+
+	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
+)
+
+// OVN tracks the connections of each port separately. Suppose that the guests "red" and "blue" deny each other, but
+// both send UDP from and to port 500. Each port then has a connection, and takes the other guest's packets for
+// replies, which pass before any to-lport row.
+//
+// Only the sender's port knows that such a packet is no reply, but opens a connection. The sender's hypervisor also
+// routes the packet, and runs the from-lport stages of the receiver's tier. So the ingress rules apply there too:
+//
+//	red's tier                         blue's tier, still on red's hypervisor             blue's hypervisor
+//	QoS: mark if new  ->  router  ->   copies of the ingress rules  ->  QoS: unmark  ->   the ingress rules
+//
+// A copy that denies drops, logs and counts the packet in the name of its rule. A copy that allows leaves all
+// that to the original row. See docs/design/opening-packets.md.
+
+const (
+	// openingMark is the mark of a packet that opens a connection.
+	openingMark = 0xe580
+	// openingMarkBit is one bit of that mark. To exclude the whole mark would take a flow for each of its 32 bits.
+	openingMarkBit = 0x8000
+
+	// groupOpeningTier is the value of the tier column for the copies of the rules of security groups.
+	// A packet that a copy of the ACL's rules has passed continues with those.
+	groupOpeningTier = 1
+
+	openingKeyPrefix = "opening/"
+)
+
+// The flags in a TCP header (RFC 9293, 3.1).
+const (
+	tcpSYN = 0x02
+	tcpACK = 0x10
+)
+
+// IsOpeningRow reports whether a key is that of an ACL row that applies ingress rules on the sender's hypervisor.
+func IsOpeningRow(key string) bool { return strings.HasPrefix(key, openingKeyPrefix) }
+
+// IsMarkRow reports whether a key is that of a QoS row that sets or removes the mark. Unlike other QoS rows, it decides which packets pass.
+func IsMarkRow(key string) bool { return strings.HasPrefix(purposeOf(key), "mark/") }
+
+// IsIngressRuleName reports whether an ACL row that logs with this name applies ingress rules. The direction of
+// the row does not tell, because the copies of those rules are from-lport rows.
+func IsIngressRuleName(name string) bool { return ingressRuleName.MatchString(name) }
+
+var ingressRuleName = regexp.MustCompile(`/(ingress/(\d+|default)|members-default/to-lport)$`)
+
+// canMark reports whether OVN has marks. If not, the rows of this file exist too, but match no packet.
+func (b *builder) canMark() bool { return model.CanMarkPackets(b.SchemaVersion) }
+
+func matchMarked() match.Expr { return matchNumber(match.Mark, openingMark) }
+
+func (b *builder) matchUnmarked() match.Expr {
+	if !b.canMark() {
+		return match.And()
+	}
+	return match.Masked(match.Mark, 0, openingMarkBit)
+}
+
+// TierSetUUID returns the UUID of the Address_Set with the IPv4 addresses of a VPC's tiers. Every VPC has this row,
+// unless an earlier version has written the VPC, which then has none of the rows for opening packets.
+func TierSetUUID(owner, vpc string) string {
+	return RowUUID(owner, nbdb.AddressSetTable, tierSetKey(vpc, model.IPv4))
+}
+
+func tierSetKey(vpc string, family model.IPFamily) string {
+	return VPCKey(vpc) + "/tiers/" + string(family)
+}
+
+func tierSetName(vpc string, family model.IPFamily) string {
+	return addressSetName(PortGroupName(vpc, "_tiers"), family)
+}
+
+// addTierSets adds the sets of the addresses between which packets are marked.
+//
+// The mark must be removed before the packet enters a tunnel, because the userspace datapath finds no route for
+// a marked packet. In a centralized VPC the tunnel comes before the router, so its sets are empty.
+func (b *builder) addTierSets(spec *model.VPCSpec) {
+	vpc := b.resource.Scope()
+	var prefixes []netip.Prefix
+	if spec.IsDistributed() {
+		prefixes = b.listTierSpace(spec)
+	}
+
+	for _, family := range []model.IPFamily{model.IPv4, model.IPv6} {
+		key := tierSetKey(vpc, family)
+		row := &nbdb.AddressSet{UUID: b.rowUUID(nbdb.AddressSetTable, key), Name: tierSetName(vpc, family), ExternalIDs: b.ownerLabels(key)}
+		for _, p := range prefixes {
+			if isInFamily(p, family) {
+				row.Addresses = append(row.Addresses, p.String())
+			}
+		}
+		slices.Sort(row.Addresses)
+		b.addRow(row)
+	}
+}
+
+// listTierSpace returns the addresses of a VPC, except those that a Route takes. They include the unused addresses,
+// which the router drops. So a new tier does not change the result, which is usually one prefix for each family.
+func (b *builder) listTierSpace(spec *model.VPCSpec) []netip.Prefix {
+	vpc := b.resource.Scope()
+	own := iputil.SetOf(spec.CIDRs)
+
+	var space netipx.IPSetBuilder
+	space.AddSet(own)
+	for _, route := range model.List(b.view, vpc, model.KindRoute) {
+		if destination := route.Spec.(*model.RouteSpec).Destination; own.ContainsPrefix(destination) {
+			space.RemovePrefix(destination)
+		}
+	}
+	for _, tier := range model.List(b.view, vpc, model.KindTier) { // a tier can be inside the destination of a Route
+		space.AddSet(iputil.SetOf(tier.Spec.(*model.TierSpec).CIDRs))
+	}
+	return iputil.BuildSet(&space).Prefixes()
+}
+
+// matchNewRouted matches the packets with which a guest of the builder's VPC opens a connection to a tier of a VPC.
+//
+// It leaves out the packets that a guest forwards for others. A VPN guest, for example, may see only the replies
+// of a connection, because its twin has forwarded the requests.
+func (b *builder) matchNewRouted(vpc string) match.Expr {
+	inTiers := func(field match.Field, vpc string, family model.IPFamily) match.Expr {
+		return match.AddrsOrSets(field, nil, withoutIncrementalUpdates([]string{tierSetName(vpc, family)})...)
+	}
+	v4 := match.And(inTiers(match.IP4Src, b.resource.Scope(), model.IPv4), inTiers(match.IP4Dst, vpc, model.IPv4))
+	v6 := match.And(inTiers(match.IP6Src, b.resource.Scope(), model.IPv6), inTiers(match.IP6Dst, vpc, model.IPv6))
+	return match.And(matchNumber(match.CTNew, 1), matchRouted(fromLport), match.Or(v4, v6))
+}
+
+// addMarkRows adds the QoS rows that set and remove the mark in a tier. A stateless tier has them too, although
+// none of its packets is new, because a change of a QoS row makes ovn-northd recompute everything.
+func (b *builder) addMarkRows(switchUUID string) {
+	m := b.resource.Metadata
+	b.addMarkRow("mark/set", fromLport, prioSetMark, b.matchNewRouted(m.VPC), openingMark, switchUUID)
+	b.addMarkRow("mark/remove", fromLport, prioRemoveMark, matchMarked(), 0, switchUUID)
+
+	// If a copy rejects a packet, the answer has the packet's mark, and skips the from-lport stages.
+	rejection := match.And(matchMarked(), match.Port(match.Inport, SwitchRouterPortName(m.VPC, m.Name)))
+	b.addMarkRow("mark/remove-from-rejection", toLport, prioRemoveMark, rejection, 0, switchUUID)
+}
+
+// addPeerMarker marks the packets that open a connection to a tier of a peer. If the peer lacks the rows
+// that remove the mark, it also lacks its sets, and OVN then ignores this row.
+func (b *builder) addPeerMarker(link model.PeerLink) {
+	vpc := link.Local.VPC
+	var switches []string
+	for _, tier := range model.List(b.view, vpc, model.KindTier) {
+		switches = append(switches, SwitchUUID(b.owner, vpc, tier.Metadata.Name))
+	}
+	if len(switches) == 0 {
+		return
+	}
+
+	// A longer route can take some of the offered addresses to a gateway, and thus into a tunnel.
+	routed := model.RoutingTableOf(b.view, vpc).Destinations(b.resource.ID())
+	m := match.And(b.matchNewRouted(link.Remote.VPC), matchDestination(routed.Prefixes()...))
+	b.addMarkRow("mark/set", fromLport, prioSetMark, m, openingMark, switches...)
+}
+
+func (b *builder) addMarkRow(purpose, direction string, priority int, m match.Expr, mark int, switches ...string) {
+	if !b.canMark() {
+		b.addQoSRow(purpose, direction, priority, match.Or(), switches...)
+		return
+	}
+	b.addQoSRow(purpose, direction, priority, m, switches...).Action = map[string]int{"mark": mark}
+}
+
+// matchNotOpening matches the packets that can be new for a port although they open no connection:
+//
+//   - ICMP. The router's errors keep the mark of their cause, and a guest's echo request is never taken for a reply.
+//   - TCP other than the first segment. A server must go on sending after a live migration has lost its connections.
+func matchNotOpening() match.Expr {
+	return match.Or(match.Is(match.ICMP), match.Not(match.Masked(match.TCPFlags, tcpSYN, tcpSYN|tcpACK)))
+}
+
+// appliesToOpenings reports whether a rule needs a copy.
+func appliesToOpenings(rule model.ResolvedRule) bool {
+	isICMP := rule.Protocol == model.ProtoICMP || rule.Protocol == model.ProtoICMPv6
+	return rule.Direction == model.Ingress && !isICMP
+}
+
+// addOpeningRows adds the rows that precede and follow the copies of a stateful tier's ACL.
+func (b *builder) addOpeningRows(switchUUID string) {
+	b.addSwitchACL(b.newPassRow(prioNotOpening, match.And(matchMarked(), matchNotOpening())), switchUUID)
+	b.addSwitchACL(b.newPassRow(prioOpeningAllowed, matchMarked()), switchUUID)
+}
+
+// copyForOpenings returns from-lport copies of the rows of an ACL's ingress rule.
+func (b *builder) copyForOpenings(rows []*nbdb.ACL) (copies []*nbdb.ACL) {
+	for _, row := range rows {
+		action := row.Action
+		if action == actionTracked {
+			action = actionPass
+		}
+
+		duplicate := b.newOpeningRow(row.ExternalIDs[KeyKey], row.Priority, matchMarked(), action)
+		if b.canMark() {
+			duplicate.Match += " && " + row.Match // which is a conjunction, because it starts with matchRouted
+		}
+		if action != actionPass {
+			duplicate.Log = row.Log
+			duplicate.Severity = row.Severity
+			duplicate.Meter = row.Meter
+		}
+		copies = append(copies, duplicate)
+	}
+	return copies
+}
+
+// trimAllowingCopies removes the copies after the last one that denies. The row at prioOpeningAllowed does their work.
+func trimAllowingCopies(copies []*nbdb.ACL) []*nbdb.ACL {
+	for i, row := range slices.Backward(copies) {
+		if row.Action == actionDrop || row.Action == actionReject {
+			return copies[:i+1]
+		}
+	}
+	return nil
+}
+
+// addMemberOpeningRows drops the opening packets for a tier's members that no row of buildGroupOpeningRows lets pass.
+// Packets inside the tier need no mark, because the sender's port is on the same switch.
+//
+// The output port is not known yet, so the rows recognize a member by its own addresses.
+func (b *builder) addMemberOpeningRows(switchUUID string, spec *model.TierSpec) {
+	// A packet for the router returns with a mark, and must first pass the ACL.
+	exempt := b.newPassRow(prioMemberNotOpening, match.Or(matchNotOpening(), matchRouted(fromLport)))
+	b.applyAfterACL(exempt)
+	b.addSwitchACL(exempt, switchUUID)
+
+	all := memberPorts(b.resource.Scope())
+	members := all.inTier(b.resource.Metadata.Name)
+	isOpening := match.Or(matchMarked(), matchNumber(match.CTNew, 1))
+	for _, family := range listFamilies(spec.CIDRs) {
+		original := all.key + "-default/" + toLport
+		key := fmt.Sprintf("%s/%s/%s", original, b.resource.Metadata.Name, family)
+		toMember := matchDestinationSets(family, addressSetName(members.name, family))
+
+		row := b.newOpeningRow(key, prioMemberOpeningDrop, match.And(isOpening, toMember), actionDrop)
+		row.Name = new(ACLName(original))
+		b.applyAfterACL(row)
+		b.addPortGroupACLs([]*nbdb.ACL{row}, b.portGroupUUID(members))
+	}
+}
+
+// buildGroupOpeningRows returns the copies of the ingress rules of the builder's security group.
+func (b *builder) buildGroupOpeningRows(rules []model.ResolvedRule) (rows []*nbdb.ACL) {
+	group := b.resource.ID()
+	families := listFamilies(b.vpcSpec().CIDRs)
+	for _, rule := range rules {
+		for _, family := range rule.Families() {
+			if !appliesToOpenings(rule) || !slices.Contains(families, family) {
+				continue
+			}
+
+			members := []string{AddressSetName(group, family)}
+			if slices.ContainsFunc(rule.Remotes, func(r model.Remote) bool { return slices.Contains(r.Groups, group) }) {
+				members = withoutIncrementalUpdates(members) // the set is the source too
+			}
+
+			key := groupRuleKey(group.VPC, group.Name, rule) + "/" + string(family)
+			m := match.And(matchDestinationSets(family, members...), matchRemote(rule.Selector, family), matchProtocol(rule))
+			row := b.newOpeningRow(key, prioGroupOpeningRules, m, actionPass)
+			b.applyAfterACL(row)
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// applyAfterACL makes a row apply only to the packets on which no copy of the ACL's rules has decided.
+func (b *builder) applyAfterACL(row *nbdb.ACL) {
+	if b.canMark() {
+		row.Tier = groupOpeningTier
+	}
+}
+
+// newPassRow returns a row of the builder's tier that exempts packets from the copies below it.
+func (b *builder) newPassRow(priority int, m match.Expr) *nbdb.ACL {
+	meta := b.resource.Metadata
+	return b.newOpeningRow(tierACLKey(meta.VPC, meta.Name, fromLport, priority), priority, m, actionPass)
+}
+
+// newOpeningRow returns a from-lport row that has the name of the row with the given key.
+func (b *builder) newOpeningRow(key string, priority int, m match.Expr, action string) *nbdb.ACL {
+	if !b.canMark() {
+		m = match.Or()
+		if action == actionPass { // which OVN 23.03 lacks
+			action = actionTracked
+		}
+	}
+
+	row := b.newACLRow(openingKeyPrefix+key, fromLport, priority, m, action)
+	row.Name = new(ACLName(key))
+	return row
+}
+
+func matchDestinationSets(family model.IPFamily, sets ...string) match.Expr {
+	if family == model.IPv4 {
+		return match.AddrsOrSets(match.IP4Dst, nil, sets...)
+	}
+	return match.AddrsOrSets(match.IP6Dst, nil, sets...)
+}
+
+// listFamilies returns the IP families of some prefixes.
+func listFamilies(prefixes []netip.Prefix) []model.IPFamily {
+	return slices.DeleteFunc([]model.IPFamily{model.IPv4, model.IPv6}, func(family model.IPFamily) bool {
+		return !slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return isInFamily(p, family) })
+	})
+}
+
+func isInFamily(p netip.Prefix, family model.IPFamily) bool {
+	return p.Addr().Is4() == (family == model.IPv4)
+}

@@ -98,6 +98,7 @@ type Southbound interface {
 	nbdb.Cluster
 	ReadHintedFlows(ctx context.Context, hints, switches []string) ([]sbdb.HintedFlow, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
+	ListGuestChassis(ctx context.Context, vpcs []string) ([]string, error)
 	ReadGatewayBindings(ctx context.Context) (map[string]sbdb.Binding, error)
 	ReadHostnames(ctx context.Context) (map[string]string, error)
 	RunMirror(ctx context.Context, m *sbdb.Mirror) error

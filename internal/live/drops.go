@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // Drops returns the latest denied packets that match a filter. after is the Cursor of an earlier list, or "".
@@ -79,6 +80,11 @@ func selectDrops(
 			drop := api.Drop{
 				Time: item.Time, Chassis: chassis, Tier: tier, Attachment: item.Attachment, Direction: item.Direction,
 				PacketHeader: item.PacketHeader, Action: item.Action, Row: item.Row,
+			}
+			if drop.Direction == model.Egress && translate.IsIngressRuleName(drop.Row) {
+				// The sender's chassis has applied the receiver's rule, before OVN has chosen the receiver's port.
+				drop.Direction = model.Ingress
+				drop.Attachment = p.holders[drop.Destination]
 			}
 			drop.RemoteAttachment = p.holders[drop.RemoteAddress()]
 			if isCurrent && !drop.Time.Before(start) && matches(q, drop) {

@@ -62,10 +62,14 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	}
 
 	// A rule must not look unused if its hits may be on a chassis that has not answered.
-	for tier := range p.findTiersOn(report.Unanswered) {
+	hasUnansweredGuest := p.findTiersOn(report.Unanswered)
+	for _, tier := range p.tiers {
 		for _, row := range switches[translate.SwitchName(vpc, tier)] {
+			hasUnansweredSender := row.countsAtSender && len(report.Unanswered) > 0
 			for _, id := range row.rules {
-				totals[id] = totals[id].markPartial()
+				if hasUnansweredGuest[tier] || hasUnansweredSender {
+					totals[id] = totals[id].markPartial()
+				}
 			}
 		}
 	}
@@ -104,6 +108,8 @@ type rowRules struct {
 	rules []ruleID
 	// isEverywhere is true if each chassis with the switch has flows for the row, whatever the content of sets and groups.
 	isEverywhere bool
+	// countsAtSender is true for the copy of an ingress rule, which counts on the chassis of any sender.
+	countsAtSender bool
 }
 
 // indexRules returns the rows of each switch, by its name.
@@ -116,7 +122,11 @@ func indexRules(rows *nbdb.State) map[string]switchRules {
 				rules := listRulesOfRow(row)
 				id := api.NewACLRowID(row.Direction, row.Priority, row.Match)
 				namesSetOrGroup := strings.ContainsAny(row.Match, "$@") // $address_set or @port_group
-				index[name][id] = rowRules{rules: rules, isEverywhere: len(rules) > 0 && !namesSetOrGroup}
+				index[name][id] = rowRules{
+					rules:          rules,
+					isEverywhere:   len(rules) > 0 && !namesSetOrGroup,
+					countsAtSender: translate.IsOpeningRow(row.ExternalIDs[translate.KeyKey]),
+				}
 			}
 		}
 	}
@@ -159,8 +169,14 @@ func (s switchRules) isAheadOf(hits api.AgentSwitchHits) bool {
 // listRulesOfRow returns two rules for the intersection of an ACL's rule with that of a group, and none for a built-in row.
 func listRulesOfRow(row *nbdb.ACL) (ids []ruleID) {
 	key := row.ExternalIDs[translate.KeyKey]
+	isCopy := translate.IsOpeningRow(key)
+	denies := row.Action == nbdb.ACLActionDrop || row.Action == nbdb.ACLActionReject
+	if isCopy && !denies {
+		return nil // the original row counts the packet
+	}
+
 	if translate.IsMemberDefault(key) {
-		if row.Direction == nbdb.ACLDirectionFromLport {
+		if row.Direction == nbdb.ACLDirectionFromLport && !isCopy {
 			return []ruleID{{direction: model.Egress}}
 		}
 		return []ruleID{{direction: model.Ingress}}

@@ -21,6 +21,7 @@ import (
 // Southbound is the part of the southbound database that says where a VPC runs.
 type Southbound interface {
 	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]sbdb.Binding, error)
+	ListGuestChassis(ctx context.Context, vpcs []string) ([]string, error)
 	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]sbdb.ChassisConfig, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
 }
@@ -54,7 +55,7 @@ type placement struct {
 	chassisOf map[string]string
 	stopped   []string
 
-	// agents has the URL of the agent of each chassis with a guest. withoutAgent has the other such chassis.
+	// agents has the URL of the agent of each chassis with a guest of the VPC or of a peer. withoutAgent has the other such chassis.
 	agents       map[string]string
 	withoutAgent []api.Unanswered
 }
@@ -123,6 +124,7 @@ func (r *Reader) findDatapaths(ctx context.Context, p *placement) error {
 }
 
 // findAgents finds the chassis of the attachments. OVN applies the rules there, in both directions.
+// It adds the chassis of the peers' guests, on which the ingress rules deny the first packet of a connection.
 func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 	attachments := map[string]*model.Resource{} // by the name of the port
 	for _, resource := range p.graph.InScope(p.vpc) {
@@ -155,8 +157,19 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 	}
 	delete(p.guestTiers, "") // of the ports that are not bound
 
+	var peers []string
+	for _, link := range model.PeerLinks(p.graph, p.vpc) {
+		peers = append(peers, link.Remote.VPC)
+	}
+	names, err := r.SB.ListGuestChassis(ctx, peers)
+	if err != nil {
+		return err
+	}
+	names = slices.AppendSeq(names, maps.Keys(p.guestTiers))
+	slices.Sort(names)
+	names = slices.Compact(names)
+
 	// Find out whose agents can be asked.
-	names := slices.Sorted(maps.Keys(p.guestTiers))
 	configs, err := r.SB.ReadChassisConfigs(ctx, names)
 	if err != nil {
 		return err

@@ -47,6 +47,8 @@ type PortState struct {
 	Ports []Port
 	// DatapathKeys has the tunnel keys of the datapaths, by UUID. It needs PortWatch.Datapaths.
 	DatapathKeys map[string]int
+	// SwitchNames has the names of the datapaths that are switches, by UUID. It needs PortWatch.Datapaths.
+	SwitchNames map[string]string
 }
 
 // WatchPorts runs a watch on one connection. The server sends it no other ports than the local and the
@@ -72,8 +74,8 @@ var _ nbdb.DynamicHandler = (*portHandler)(nil)
 func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error) error {
 	current := h.listQueries(unregisteredUUID, PortSelection{})
 	for {
-		chassis, ports, datapaths := h.listRows()
-		wanted := h.listQueries(chassis, h.watch.Select(ports, chassis != unregisteredUUID))
+		chassis, state := h.listRows()
+		wanted := h.listQueries(chassis, h.watch.Select(state.Ports, chassis != unregisteredUUID))
 		if !reflect.DeepEqual(wanted, current) {
 			if err := replace(wanted...); err != nil {
 				return err
@@ -82,7 +84,7 @@ func (h *portHandler) Run(ctx context.Context, replace func(...nbdb.Query) error
 			continue
 		}
 
-		h.watch.Loaded(PortState{Ports: ports, DatapathKeys: datapaths})
+		h.watch.Loaded(state)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -110,8 +112,8 @@ func (h *portHandler) listQueries(chassisUUID string, selection PortSelection) [
 	return queries
 }
 
-// listRows returns the UUID of the chassis or unregisteredUUID, the loaded ports, and the keys of the loaded datapaths.
-func (h *portHandler) listRows() (chassis string, ports []Port, datapaths map[string]int) {
+// listRows returns the UUID of the chassis or unregisteredUUID, and the loaded ports and datapaths.
+func (h *portHandler) listRows() (chassis string, state PortState) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -123,15 +125,19 @@ func (h *portHandler) listRows() (chassis string, ports []Port, datapaths map[st
 	for _, row := range nbdb.All[*placedBindingRow](h.rows) {
 		isBound := valueOrZero(row.Chassis) == chassis || slices.Contains(row.Additional, chassis)
 		isRequested := valueOrZero(row.Requested) == chassis || slices.Contains(row.RequestedAdditional, chassis)
-		ports = append(ports, Port{
+		state.Ports = append(state.Ports, Port{
 			Name: row.LogicalPort, Addresses: row.MAC, ExternalIDs: row.ExternalIDs, IsLocal: isBound || isRequested,
 			UUID: row.UUID, Datapath: row.Datapath, Key: row.TunnelKey,
 		})
 	}
 
-	datapaths = map[string]int{}
+	state.DatapathKeys = map[string]int{}
+	state.SwitchNames = map[string]string{}
 	for _, row := range nbdb.All[*datapathRow](h.rows) {
-		datapaths[row.UUID] = row.TunnelKey
+		state.DatapathKeys[row.UUID] = row.TunnelKey
+		if row.ExternalIDs["logical-switch"] != "" {
+			state.SwitchNames[row.UUID] = row.ExternalIDs["name"]
+		}
 	}
-	return chassis, ports, datapaths
+	return chassis, state
 }

@@ -68,8 +68,9 @@ func (r *placedBindingRow) ID() string             { return r.UUID }
 func (r *placedBindingRow) IDs() map[string]string { return r.ExternalIDs }
 
 type datapathRow struct {
-	UUID      string `ovsdb:"_uuid"`
-	TunnelKey int    `ovsdb:"tunnel_key"`
+	UUID        string            `ovsdb:"_uuid"`
+	TunnelKey   int               `ovsdb:"tunnel_key"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
 }
 
 func (*datapathRow) Table() string          { return datapathTable }

@@ -116,6 +116,34 @@ func (s Southbound) ReadGatewayBindings(ctx context.Context) (map[string]Binding
 	return s.resolveBindings(ctx, nbdb.All[*bindingRow](state))
 }
 
+// ListGuestChassis returns the sorted names of the chassis that bind a guest's port in some VPCs, or are asked to.
+func (s Southbound) ListGuestChassis(ctx context.Context, vpcs []string) (names []string, err error) {
+	if len(vpcs) == 0 {
+		return nil, nil
+	}
+
+	var queries []nbdb.Query
+	for _, vpc := range vpcs {
+		queries = append(queries,
+			nbdb.Query{Model: &bindingRow{}, Where: map[string]any{"type": ""}, Includes: map[string]string{translate.KeyVPC: vpc}})
+	}
+	state, err := nbdb.Read(ctx, s, queries...)
+	if err != nil {
+		return nil, err
+	}
+	bindings, err := s.resolveBindings(ctx, nbdb.All[*bindingRow](state))
+	if err != nil {
+		return nil, err
+	}
+
+	for _, b := range bindings {
+		names = append(append(names, b.Chassis, b.RequestedChassis), b.AdditionalChassis...)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
 // resolveBindings reads the names of the chassis to which rows refer.
 func (s Southbound) resolveBindings(ctx context.Context, rows []*bindingRow) (map[string]Binding, error) {
 	chassis, err := s.readChassisOf(ctx, rows)

@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -37,7 +38,7 @@ import (
 const (
 	// checkInterval is the time between two reads of the host's settings, and between two attempts to listen.
 	checkInterval = 2 * time.Second
-	// lingerTime is how long the results of a tier are kept after its last port has left the chassis.
+	// lingerTime is how long the results of a tier are kept after the last guest that can send to it has left the chassis.
 	lingerTime = time.Hour
 )
 
@@ -91,7 +92,7 @@ type Service struct {
 	logs      map[string]*dropLog     // by VPC
 }
 
-// localSwitch is the switch of a tier that has or recently had a port on this chassis.
+// localSwitch is the switch of a tier to which a guest on this chassis can send, or recently could.
 type localSwitch struct {
 	datapath string // UUID of the Datapath_Binding
 	vpc      string
@@ -101,7 +102,7 @@ type localSwitch struct {
 	key         uint64
 	attachments map[uint32]string // names by tunnel key
 	lastArrival time.Time         // when an attachment last came to this chassis
-	lastSeen    time.Time         // when the switch last had a local port
+	lastSeen    time.Time         // when a local guest last could send to the tier
 }
 
 // New returns a Service and registers its metrics. It does not connect to anything.
@@ -251,6 +252,7 @@ func (s *Service) watchPorts(ctx context.Context, sb sbdb.Southbound) error {
 			if s.sb == nil { // the first result of this connection
 				s.markMissedSwitches(state.Ports)
 			}
+			s.addReceivingSwitches(state)
 			s.updateSwitches(state.Ports, state.DatapathKeys)
 			s.sb = &sb
 			s.watchFailures = 0
@@ -273,6 +275,33 @@ func (s *Service) markMissedSwitches(ports []sbdb.Port) {
 func (s *Service) findAttachment(port sbdb.Port) (model.ID, bool) {
 	id, ok := model.ParseID(port.ExternalIDs[translate.KeyResource])
 	return id, ok && id.Kind == model.KindAttachment && port.ExternalIDs[translate.KeyOwner] == s.opts.Owner
+}
+
+// addReceivingSwitches observes all tiers to which a local guest can send: those of its VPC and of that VPC's peers.
+// Their ingress rules deny the first packet of a connection on the sender's chassis.
+func (s *Service) addReceivingSwitches(state sbdb.PortState) {
+	hasGuest := map[string]bool{}
+	for _, port := range state.Ports {
+		if id, ok := s.findAttachment(port); ok {
+			hasGuest[id.VPC] = true
+		}
+	}
+
+	isReceiver := maps.Clone(hasGuest)
+	for _, name := range state.SwitchNames {
+		vpc, peer, isTransit := translate.ParseTransitSwitchName(name)
+		if isTransit && (hasGuest[vpc] || hasGuest[peer]) {
+			isReceiver[vpc] = true
+			isReceiver[peer] = true
+		}
+	}
+
+	now := s.opts.Now()
+	for datapath, name := range state.SwitchNames {
+		if vpc, isTier := translate.ParseSwitchName(name); isTier && isReceiver[vpc] {
+			s.ensureSwitch(datapath, vpc).lastSeen = now
+		}
+	}
 }
 
 // updateSwitches records the tiers and attachments behind the tunnel keys of the local ports.

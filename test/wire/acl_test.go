@@ -145,39 +145,6 @@ func (w *wireLab) testStatefulAllowsReplies(t *testing.T) {
 	}
 }
 
-// testStatefulPassesGuestsThatBothSend pins what docs/reference/packet-flow.md says about guests that both send.
-// Each tier tracks its own guest's packet, and then takes the other guest's packets for replies.
-func (w *wireLab) testStatefulPassesGuestsThatBothSend(t *testing.T) {
-	ingressOnly := aclSpec{ingress: "deny", egress: "allow"}
-	withEgressRule := ingressOnly
-	withEgressRule.rules = []string{"{number: 10, direction: egress, action: deny, tiers: [app]}"}
-
-	for _, c := range []struct {
-		name   string
-		web    aclSpec
-		passes bool
-	}{
-		{name: "only ingress is denied", web: ingressOnly, passes: true},
-		{name: "one tier also denies egress", web: withEgressRule, passes: false},
-	} {
-		w.applyACLs(t, c.web, ingressOnly, aclSpec{})
-		for _, app := range []*guest{w.app1, w.app2} {
-			for _, f := range []family{ipv4, ipv6} {
-				port := w.nextPort()
-				send := func(want bool, from, to *guest) {
-					t.Helper()
-					p := lab.UDP(netip.AddrPortFrom(from.addr(f), port), netip.AddrPortFrom(to.addr(f), port), w.uniquePayload())
-					w.requireDelivery(t, want, from, to, from.frameTo(to, p), c.name)
-				}
-
-				send(false, w.web1, app)
-				send(c.passes, app, w.web1)
-				send(c.passes, w.web1, app)
-			}
-		}
-	}
-}
-
 // testStatelessNeedsReplyRules checks that a stateless ACL drops replies unless a rule allows them.
 func (w *wireLab) testStatelessNeedsReplyRules(t *testing.T) {
 	in := aclSpec{stateless: true, rules: []string{"{number: 10, protocol: tcp, ports: [80]}", "{number: 20, protocol: udp, ports: [80]}"}}

@@ -25,6 +25,15 @@ func (w *wireLab) checkBypassIsBlocked(t *testing.T, vulnerable bool, arrives fu
 	require.False(t, arrives(), "repaired")
 }
 
+// checkUnmarkedBypassIsBlocked is checkBypassIsBlocked for a bypass that the copies of the ingress rules would stop too.
+// The row must do that alone, because some senders do not mark their packets. So the VPC shop stops marking until the repair.
+func (w *wireLab) checkUnmarkedBypassIsBlocked(t *testing.T, arrives func() bool, remove func()) {
+	t.Helper()
+	w.injectDrift(t, "clear", "Address_Set", "ovnvpc.shop._tiers_ip4", "addresses",
+		"--", "clear", "Address_Set", "ovnvpc.shop._tiers_ip6", "addresses")
+	w.checkBypassIsBlocked(t, true, arrives, remove)
+}
+
 // routesMulticast reports whether OVN certainly routes MLD and unicast packets in multicast frames.
 // The releases after 23.03 have stopped that, each at another patch level.
 func (w *wireLab) routesMulticast() bool { return w.ovnVersion <= "23.03" }
@@ -83,10 +92,10 @@ func (w *wireLab) checkConntrackBypass(t *testing.T, priorities map[family]strin
 	w.applyACLs(t, aclSpec{}, aclSpec{egress: "allow"}, aclSpec{})
 	for _, f := range []family{ipv4, ipv6} {
 		// A guest opens a path to itself, using its own addresses.
-		w.checkBypassIsBlocked(t, true, func() bool { return w.opensReturnPath(t, w.web1, w.web1, w.web2, w.app1, f) },
+		w.checkUnmarkedBypassIsBlocked(t, func() bool { return w.opensReturnPath(t, w.web1, w.web1, w.web2, w.app1, f) },
 			w.aclRowRemover(t, "from-lport", priorities[f]))
 		// A guest without port security opens a path to its neighbor.
-		w.checkBypassIsBlocked(t, true, func() bool { return w.opensReturnPath(t, w.rogue, w.web2, w.web2, w.app2, f) },
+		w.checkUnmarkedBypassIsBlocked(t, func() bool { return w.opensReturnPath(t, w.rogue, w.web2, w.web2, w.app2, f) },
 			w.aclRowRemover(t, "to-lport", priorities[f]))
 	}
 }
@@ -139,7 +148,7 @@ func (w *wireLab) testNoBypassByFragmentation(t *testing.T) {
 		web := aclSpec{stateless: stateless, ingress: "allow", egress: "allow"}
 		w.applyACLs(t, web, aclSpec{stateless: stateless, ingress: "allow", rules: rules}, aclSpec{})
 		for _, to := range []*guest{w.app1, w.app2} {
-			w.checkBypassIsBlocked(t, true, func() bool {
+			w.checkUnmarkedBypassIsBlocked(t, func() bool {
 				return w.countDelivered(t, w.web1, to, w.newFragments(w.web1, to, ipv4, c.kind, 22)...) > 0
 			}, func() {
 				row := w.findRow(t, "ACL", "acl-rule/shop/app/ingress/10")

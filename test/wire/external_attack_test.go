@@ -278,7 +278,7 @@ func (w *externalLab) testNoReturnPathThroughVIP(t *testing.T) {
 		reply := w.app1.viaRouter(lab.UDP(netip.AddrPortFrom(w.app1.v4, echoPort), client, payload))
 		return w.countCaptured(t, w.app1, w.web2, w.web2, matchPayload(payload), reply.Frame()) > 0
 	}
-	w.checkBypassIsBlocked(t, true, func() bool { return opensPath(buildUDP) },
+	w.checkUnmarkedBypassIsBlocked(t, func() bool { return opensPath(buildUDP) },
 		func() { w.disableRows(t, "ACL", "loadbalancer/shop/api/early-drop/web") })
 	require.False(t, opensPath(buildFragments), "fragments")
 }
@@ -287,7 +287,7 @@ func (w *externalLab) testNoReturnPathThroughVIP(t *testing.T) {
 func (w *externalLab) testSourcePolicies(t *testing.T) {
 	w.applyACLs(t, allowAll(), aclSpec{}, allowAll())
 	for _, f := range []family{ipv4, ipv6} {
-		w.checkBypassIsBlocked(t, true, func() bool {
+		w.checkUnmarkedBypassIsBlocked(t, func() bool {
 			client, server := netip.AddrPortFrom(w.app1.addr(f), w.nextPort()), netip.AddrPortFrom(w.app2.addr(f), echoPort)
 			w.requireDelivery(t, true, w.app1, w.app2, w.app1.frameTo(w.app2, lab.UDP(client, server, w.uniquePayload())), "request")
 			return w.countDelivered(t, w.rogue, w.app1, w.rogue.viaRouter(lab.UDP(server, client, w.uniquePayload()))) > 0

@@ -29,8 +29,8 @@ const (
 //
 // A match that names no logical port costs (L4 ports * prefixes) flows per switch, once for new and
 // once for established connections, regardless of the number of attachments. The same rules took at
-// least 24,502 flows with port groups. A hypervisor without guests in the VPC gets no flows for it
-// (four in OVN 26.03).
+// least 24,502 flows with port groups. The copy of an ingress rule for opening packets costs them once more.
+// A hypervisor without guests in the VPC gets no flows for it (four in OVN 26.03).
 func (w *wireLab) testFlowCountIsBounded(t *testing.T) {
 	h := w.lab.Hypervisors[2]
 	before := w.flowCounts(t)
@@ -75,7 +75,11 @@ func (w *wireLab) testFlowCountIsBounded(t *testing.T) {
 	t.Logf("flows for %d x %d x %d: %d with default-allow, %d with the ACL", tierCount, attachmentsPerTier, ruleCount,
 		withoutRules[2]-before[2], withRules[2]-before[2])
 	slack := 20 * tierCount // allowance for the different default actions of the two ACLs
-	require.LessOrEqual(t, withRules[2]-withoutRules[2], 2*tierCount*ruleCount*portsPerRule*prefixesPerRule+slack)
+	rows := 2 * ruleCount
+	if w.marksPackets() {
+		rows += ruleCount / 2
+	}
+	require.LessOrEqual(t, withRules[2]-withoutRules[2], tierCount*rows*portsPerRule*prefixesPerRule+slack)
 	require.Less(t, withRules[2]-before[2], 24502)
 	require.InDeltaSlice(t, before[:2], withRules[:2], tierCount, "hypervisors without a guest of the VPC")
 }

@@ -82,7 +82,7 @@ func (w *wireLab) testNoBypassOfGroups(t *testing.T) {
 
 	// A forged reply from another tier to a connection inside the tier.
 	for _, f := range []family{ipv4, ipv6} {
-		w.checkBypassIsBlocked(t, true, func() bool {
+		w.checkUnmarkedBypassIsBlocked(t, func() bool {
 			client, server := netip.AddrPortFrom(w.app1.addr(f), w.nextPort()), netip.AddrPortFrom(w.app2.addr(f), markerPort)
 			w.requireDelivery(t, true, w.app1, w.app2, w.app1.frameTo(w.app2, lab.UDP(client, server, w.uniquePayload())), "request")
 			return w.countDelivered(t, w.rogue, w.app1, w.rogue.viaRouter(lab.UDP(server, client, w.uniquePayload()))) > 0

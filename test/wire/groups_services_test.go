@@ -86,7 +86,7 @@ func (w *wireLab) testMemberEarlyDrop(t *testing.T) {
 	w.applyMembers(t, memberships{w.web1: "closed", w.web2: "closed, open"})
 	for f, vip := range map[family]string{ipv4: "10.10.2.100:81", ipv6: "[fd00:10:2::100]:81"} {
 		waitForEcho(t, w.web2.Guest, "udp", vip)
-		w.checkBypassIsBlocked(t, true, func() bool {
+		w.checkUnmarkedBypassIsBlocked(t, func() bool {
 			client := netip.AddrPortFrom(w.web1.addr(f), w.nextPort())
 			require.False(t, w.reachesBackend(t, w.web1, client.Port(), vip))
 			reply := w.app1.viaRouter(w.newUDPToEndpoint(w.app1.addr(f), echoPort, client.String()))

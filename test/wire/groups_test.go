@@ -32,6 +32,7 @@ func TestGroups(t *testing.T) {
 		{"FirstGroup", w.testFirstGroup},
 		{"Matrix", w.testGroupMatrix},
 		{"RandomPolicies", w.testRandomPolicies},
+		{"MembersThatBothSend", runAtFullLevel(w.testMembersThatBothSend)},
 		{"AddressGroupChanges", runAtFullLevel(w.testAddressGroupChanges)},
 		{"EntriesWithSameFlow", runAtFullLevel(w.testEntriesWithSameFlow)},
 		{"Revocation", runAtFullLevel(w.testRevocation)},
@@ -296,7 +297,11 @@ func (w *wireLab) testMemberLogging(t *testing.T) {
 		for number, verdict := range map[uint16]string{10: "allow", 20: "drop"} {
 			w.requireDelivery(t, verdict == "allow", w.web1, to, w.newUDP(w.web1, to, ipv4, 7000+number), verdict)
 			line := regexp.MustCompile(fmt.Sprintf(`name="shop/app/ingress/%d", verdict=%s, severity=alert.*nw_dst=%s`, number, verdict, to.v4))
-			isLogged := func() bool { return line.MatchString(w.readControllerLog(t, to.Hypervisor())) }
+			logger := to.Hypervisor()
+			if verdict == "drop" {
+				logger = w.findDenier(w.web1, to)
+			}
+			isLogged := func() bool { return line.MatchString(w.readControllerLog(t, logger)) }
 			require.Eventually(t, isLogged, waitTimeout, 10*time.Millisecond, line.String())
 		}
 	}

@@ -62,11 +62,16 @@ func shopHits() map[string]uint64 {
 	}
 }
 
-func twinHits() map[string]uint64 {
-	return map[string]uint64{
+func (l *liveLab) twinHits() map[string]uint64 {
+	hits := map[string]uint64{
 		"db/rule 10": 1, "db/rule 20": 7 + 2, "db/rule 30": 8, "web/egress default": 1 + 7 + 2 + 8 + 3 + 4,
 		"group backend/rule 1": 2, "group backend/rule 2": 6, "all groups/ingress default": 3 + 4 + 5,
 	}
+	if l.marksPackets() { // the copies tell the ACL's default from that of the groups
+		hits["db/ingress default"] = 4
+		hits["all groups/ingress default"] = 3 + 5
+	}
+	return hits
 }
 
 // testAttribution sends a different number of packets to each rule of both VPCs.
@@ -89,7 +94,7 @@ func (l *liveLab) testAttribution(t *testing.T) {
 	l.sendUDP(t, 5, twin.db, l.member, 7)
 
 	l.requireHits(t, shop, shopHits())
-	l.requireHits(t, twin, twinHits())
+	l.requireHits(t, twin, l.twinHits())
 	requireNoLoss(t, l.requireDrops(t, shop, map[string]int{
 		"db-1 ingress udp 2000 deny db/rule 30":      5,
 		"db-1 ingress tcp 23 reject db/rule 40":      1,
@@ -175,7 +180,7 @@ func (l *liveLab) testCountsSurviveChanges(t *testing.T) {
 		want["db/rule 30"] += 2
 		want["web/egress default"] += added + 2
 		l.requireHits(t, l.shop, want)
-		l.requireHits(t, l.twin, twinHits())
+		l.requireHits(t, l.twin, l.twinHits())
 	}
 
 	t.Log("a rule starts again if its action changes")
@@ -236,13 +241,15 @@ func (l *liveLab) testFlood(t *testing.T) {
 	}
 	requireNoLoss(t, l.requireDrops(t, l.twin, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": rounds}))
 	list := l.readDrops(t, l.shop, l.shop.cursor)
+	rateLimit := api.DropLoss{Chassis: l.findDenier(l.shop.web, l.shop.db).Name, Reason: api.LossRateLimit}
 	isComplete := len(list.Items) == rounds*roundSize // on a machine that is too slow to exceed the limit
-	require.True(t, isComplete || slices.Contains(list.Lost, api.DropLoss{Chassis: "hv2", Reason: api.LossRateLimit}), "%d packets", len(list.Items))
+	require.True(t, isComplete || slices.Contains(list.Lost, rateLimit), "%d packets", len(list.Items))
 }
 
 func (l *liveLab) testFrozenAgent(t *testing.T) {
+	denier := l.findDenier(l.shop.web, l.shop.db)
 	l.skipDrops(t)
-	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGSTOP))
+	require.NoError(t, l.agents[denier].Signal(syscall.SIGSTOP))
 	syn := l.newSYN(l.twin.web, l.twin.db, ipv4, 23)
 	require.True(t, l.getsResponse(t, true, l.twin.web, matchRejection(syn), syn.Frame()), "ovn-controller sends the reset")
 	for range 40 { // the packets of another VPC overflow the agent's socket
@@ -254,25 +261,27 @@ func (l *liveLab) testFrozenAgent(t *testing.T) {
 	for command, want := range map[string]string{"drops": "web-1", "hits": "web/rule 10"} {
 		stdout, stderr, err := l.run(command, "shop", "--timeout=75s")
 		require.NoError(t, err, stderr)
-		require.Regexp(t, `warning: no data from chassis "hv2": no answer from http://\S+ within 5s`, stderr)
-		require.Contains(t, stdout, want, "hv1 answers")
+		require.Regexp(t, `warning: no data from chassis "`+denier.Name+`": no answer from http://\S+ within 5s`, stderr)
+		require.Contains(t, stdout, want, "the other hypervisor answers")
 	}
-	require.Empty(t, l.requireOutput(t, "hits shop --unused --timeout=30s"), "hv2 may have hits of the rules of tier db")
-	require.Equal(t, []api.Unanswered{{Chassis: "hv2", Reason: "the agent is not available"}}, l.readDrops(t, l.twin, "").Unanswered)
+	require.Empty(t, l.requireOutput(t, "hits shop --unused --timeout=30s"), "the frozen agent may have hits of the rules of tier db")
+	require.Equal(t, []api.Unanswered{{Chassis: denier.Name, Reason: "the agent is not available"}}, l.readDrops(t, l.twin, "").Unanswered)
 
-	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGCONT))
+	require.NoError(t, l.agents[denier].Signal(syscall.SIGCONT))
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		require.Contains(c, l.readDrops(c, l.twin, l.twin.cursor).Lost, api.DropLoss{Chassis: "hv2", Reason: api.LossInterrupted})
+		require.Contains(c, l.readDrops(c, l.twin, l.twin.cursor).Lost, api.DropLoss{Chassis: denier.Name, Reason: api.LossInterrupted})
 	}, waitTimeout, 200*time.Millisecond)
 	l.requireDrops(t, l.twin, map[string]int{"db-1 ingress tcp 23 reject db/rule 40": 1})
 }
 
 func (l *liveLab) testAgentRestart(t *testing.T) {
-	l.startAgent(t, l.hv2)
+	denier := l.findDenier(l.twin.web, l.twin.db)
+	l.startAgent(t, denier)
+	l.startAgent(t, l.hv2) // which counts the allowed packets
 	l.waitForAgents(t)
 	l.sendUDP(t, 2, l.twin.web, l.twin.db, 2000)
 	lost := l.requireDrops(t, l.twin, map[string]int{"db-1 ingress udp 2000 deny db/rule 30": 2})
-	require.Contains(t, lost, api.DropLoss{Chassis: "hv2", Reason: api.LossInterrupted})
+	require.Contains(t, lost, api.DropLoss{Chassis: denier.Name, Reason: api.LossInterrupted})
 
 	// The new agent starts with the counters of the flows, which ovn-controller has installed at its restart.
 	rules := l.readHits(t, l.twin).Rules

@@ -38,6 +38,8 @@ func TestPeering(t *testing.T) {
 	t.Run("Paths", w.testPeerPaths)
 	t.Run("NeedsConsent", w.testPeerNeedsConsent)
 	t.Run("BothACLsApply", w.testBothACLsApply)
+	t.Run("PeersThatBothSend", runAtFullLevel(w.testPeersThatBothSend))
+	t.Run("UpgradeLosesNothing", runAtFullLevel(w.testUpgradeLosesNothing))
 	t.Run("NoTransitOrSpoofing", w.testNoTransitOrSpoofing)
 	t.Run("NoInternalVIP", w.testNoInternalVIP)
 	t.Run("BothGroupsApply", w.testBothGroupsApply)

@@ -39,6 +39,7 @@ func TestLiveTraffic(t *testing.T) {
 		{"AgentRestart", l.testAgentRestart},
 		{"UsedRuleNeverLooksUnused", l.testUsedRuleNeverLooksUnused},
 		{"Stateless", l.testStateless},
+		{"Peer", l.testPeer},
 		{"RecreatedVPC", l.testRecreatedVPC},
 		{"VSwitchRestart", runInLongMode(l.testVSwitchRestart)},
 	} {
@@ -264,7 +265,6 @@ func (l *liveLab) testFrozenAgent(t *testing.T) {
 		require.Regexp(t, `warning: no data from chassis "`+denier.Name+`": no answer from http://\S+ within 5s`, stderr)
 		require.Contains(t, stdout, want, "the other hypervisor answers")
 	}
-	require.Empty(t, l.requireOutput(t, "hits shop --unused --timeout=30s"), "the frozen agent may have hits of the rules of tier db")
 	require.Equal(t, []api.Unanswered{{Chassis: denier.Name, Reason: "the agent is not available"}}, l.readDrops(t, l.twin, "").Unanswered)
 
 	require.NoError(t, l.agents[denier].Signal(syscall.SIGCONT))
@@ -272,6 +272,10 @@ func (l *liveLab) testFrozenAgent(t *testing.T) {
 		require.Contains(c, l.readDrops(c, l.twin, l.twin.cursor).Lost, api.DropLoss{Chassis: denier.Name, Reason: api.LossInterrupted})
 	}, waitTimeout, 200*time.Millisecond)
 	l.requireDrops(t, l.twin, map[string]int{"db-1 ingress tcp 23 reject db/rule 40": 1})
+
+	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGSTOP))
+	require.Empty(t, l.requireOutput(t, "hits shop --unused --timeout=30s"), "hv2 may have hits of the rules of tier db")
+	require.NoError(t, l.agents[l.hv2].Signal(syscall.SIGCONT))
 }
 
 func (l *liveLab) testAgentRestart(t *testing.T) {
@@ -372,6 +376,38 @@ func (l *liveLab) testStateless(t *testing.T) {
 		stdout, stderr, err := l.run("hits", "plain")
 		require.NoError(c, err, stderr)
 		require.Regexp(c, want, stdout)
+	}, changeTimeout, 200*time.Millisecond)
+}
+
+// testPeer checks that a peer's packet is reported once, for the receiver's rule.
+// The receiver's VPC has no guest on the sender's hypervisor.
+func (l *liveLab) testPeer(t *testing.T) {
+	rules := fmt.Sprintf("{number: 10, protocol: udp, ports: [%d]}, {number: 30, action: deny, protocol: udp, ports: [2000]}", markerPort)
+	l.apply(t, peerVPCYAML("left", 20, "")+peeringYAML("left", "right", "")+
+		resourceYAML("VPC", "right", `cidrs: [10.30.0.0/16, "fd00:30::/32"], logDenied: true`)+dbACLYAML("right", rules)+
+		resourceYAML("Tier", "db, vpc: right", `cidrs: [10.30.1.0/24, "fd00:30:1::/64"], acl: db`)+peeringYAML("right", "left", ""))
+	sender := l.addGuest(t, 0, "left", "main", "client", "10.20.1.11", "fd00:20:1::11", "")
+	receiver := l.addGuest(t, 1, "right", "db", "db-1", "10.30.1.11", "fd00:30:1::11", "")
+	l.sendMarker(t, sender, receiver)
+
+	// The agents discard packets until they know the new tier.
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		stdout, stderr, err := l.run("drops", "right", "-o", "json", "--port", "2001")
+		require.NoError(c, err, stderr)
+		if !assert.NotEmpty(c, stdout) {
+			require.NoError(c, sender.Send(l.newUDP(sender, receiver, ipv4, 2001).Frame()))
+		}
+	}, changeTimeout, 200*time.Millisecond)
+
+	l.sendUDP(t, 3, sender, receiver, 2000)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		drops, stderr, err := l.run("drops", "right", "--port", "2000")
+		require.NoError(c, err, stderr)
+		require.Regexp(c, `^TIME.*\n(\S+ +db-1 +ingress +udp .* deny +db/rule 30\n){3}$`, drops)
+
+		hits, stderr, err := l.run("hits", "right")
+		require.NoError(c, err, stderr)
+		require.Regexp(c, `\ndb/rule 30 +deny +udp 2000 from anywhere +- +3 `, hits)
 	}, changeTimeout, 200*time.Millisecond)
 }
 

@@ -247,32 +247,28 @@ func (b *builder) addMemberOpeningRows(switchUUID string, spec *model.TierSpec) 
 	for _, family := range listFamilies(spec.CIDRs) {
 		original := all.key + "-default/" + toLport
 		key := fmt.Sprintf("%s/%s/%s", original, b.resource.Metadata.Name, family)
-		toMember := matchDestinationSets(family, addressSetName(members.name, family))
-
-		row := b.newOpeningRow(key, prioMemberOpeningDrop, match.And(isOpening, toMember), actionDrop)
+		row := b.newOpeningRow(key, prioMemberOpeningDrop, match.And(isOpening, members.matchDestination(family)), actionDrop)
 		row.Name = new(ACLName(original))
 		b.applyAfterACL(row)
 		b.addPortGroupACLs([]*nbdb.ACL{row}, b.portGroupUUID(members))
 	}
 }
 
-// buildGroupOpeningRows returns the copies of the ingress rules of the builder's security group.
-func (b *builder) buildGroupOpeningRows(rules []model.ResolvedRule) (rows []*nbdb.ACL) {
-	group := b.resource.ID()
-	families := listFamilies(b.vpcSpec().CIDRs)
-	for _, rule := range rules {
-		for _, family := range rule.Families() {
-			if !appliesToOpenings(rule) || !slices.Contains(families, family) {
+// buildGroupOpeningRows returns the copies of a security group's ingress rules for its members in one tier.
+// If the tiers shared these rows, each would get a flow for every member in the whole VPC.
+func (b *builder) buildGroupOpeningRows(rules []model.ResolvedRule, tier *model.Resource) (rows []*nbdb.ACL) {
+	vpc := b.resource.Scope()
+	group := b.resource.Metadata.Name
+	members := securityGroupPorts(vpc, group).inTier(tier.Metadata.Name)
+
+	for _, family := range listFamilies(tier.Spec.(*model.TierSpec).CIDRs) {
+		for _, rule := range rules {
+			if !appliesToOpenings(rule) || !slices.Contains(rule.Families(), family) {
 				continue
 			}
 
-			members := []string{AddressSetName(group, family)}
-			if slices.ContainsFunc(rule.Remotes, func(r model.Remote) bool { return slices.Contains(r.Groups, group) }) {
-				members = withoutIncrementalUpdates(members) // the set is the source too
-			}
-
-			key := groupRuleKey(group.VPC, group.Name, rule) + "/" + string(family)
-			m := match.And(matchDestinationSets(family, members...), matchRemote(rule.Selector, family), matchProtocol(rule))
+			key := fmt.Sprintf("%s/%s/%s", groupRuleKey(vpc, group, rule), tier.Metadata.Name, family)
+			m := match.And(members.matchDestination(family), matchRemote(rule.Selector, family), matchProtocol(rule))
 			row := b.newOpeningRow(key, prioGroupOpeningRules, m, actionPass)
 			b.applyAfterACL(row)
 			rows = append(rows, row)
@@ -308,11 +304,13 @@ func (b *builder) newOpeningRow(key string, priority int, m match.Expr, action s
 	return row
 }
 
-func matchDestinationSets(family model.IPFamily, sets ...string) match.Expr {
-	if family == model.IPv4 {
-		return match.AddrsOrSets(match.IP4Dst, nil, sets...)
+// matchDestination matches packets to the own addresses of the group's ports, in one family.
+func (g portGroup) matchDestination(family model.IPFamily) match.Expr {
+	field := match.IP4Dst
+	if family == model.IPv6 {
+		field = match.IP6Dst
 	}
-	return match.AddrsOrSets(match.IP6Dst, nil, sets...)
+	return match.AddrsOrSets(field, nil, addressSetName(g.name, family))
 }
 
 // listFamilies returns the IP families of some prefixes.

@@ -141,7 +141,6 @@ func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
 		rows = append(rows, b.buildRuleRows(groupRuleKey(vpc, name, rule), prioGroupRules, members, rule, actionTracked)...)
 	}
 	applyAfterLoadBalancing(rows...)
-	rows = append(rows, b.buildGroupOpeningRows(rules)...)
 	b.addPortGroupACLs(rows, b.addPortGroup(ports))
 
 	// A routed packet needs the consent of the ACL too. Tiers with the same ACL share these rows.
@@ -149,7 +148,9 @@ func (b *builder) addSecurityGroup(spec *model.SecurityGroupSpec) {
 	for _, acl := range slices.Sorted(maps.Keys(byACL)) {
 		var holders []string
 		for _, tier := range byACL[acl] {
-			holders = append(holders, b.addPortGroup(ports.inTier(tier.Metadata.Name)))
+			holder := b.addPortGroup(ports.inTier(tier.Metadata.Name))
+			b.addPortGroupACLs(b.buildGroupOpeningRows(rules, tier), holder)
+			holders = append(holders, holder)
 		}
 
 		aclRules := model.ACLOf(b.view, byACL[acl][0]).ResolveRules(b.view, vpc)

@@ -40,7 +40,10 @@ func TestExplainFindsStoredAndPlannedRows(t *testing.T) {
 	}
 	labels := 0
 	for _, row := range nbdb.All[*nbdb.ACL](state) {
-		texts := []string{row.UUID, row.UUID[:8], "0x" + row.UUID[:8], *row.Name, fmt.Sprintf(`|INFO|name="%s", verdict=drop`, *row.Name)}
+		texts := []string{row.UUID, row.UUID[:8], "0x" + row.UUID[:8]}
+		if !strings.HasPrefix(row.ExternalIDs["ovn-vpc:key"], "opening/acl-") { // the name of a copy stands for the original
+			texts = append(texts, *row.Name, fmt.Sprintf(`|INFO|name="%s", verdict=drop`, *row.Name))
+		}
 		require.LessOrEqual(t, len(*row.Name), 63)
 		if row.Label != 0 {
 			labels++

@@ -99,7 +99,9 @@ func listRowNames(row nbdb.Row) []string {
 		// The rows for members and for opening packets log under the name of a rule, which identifies only that rule.
 		key := row.IDs()[translate.KeyKey]
 		borrowsName := translate.IsMemberRow(key) && nbdb.NameOf(row) != translate.ACLName(key)
-		if row.Name != nil && !borrowsName && !translate.IsOpeningRow(key) {
+		_, isOfRule := translate.ParseRuleKey(key)
+		isCopy := translate.IsOpeningRow(key) && (isOfRule || translate.IsMemberDefault(key))
+		if row.Name != nil && !borrowsName && !isCopy {
 			return []string{*row.Name}
 		}
 	case *nbdb.PortGroup:

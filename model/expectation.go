@@ -16,7 +16,7 @@ type ExpectationSpec struct {
 	From    string      `json:"from" doc:"Source of the traffic: tier/NAME, attachment/NAME, NAME (a tier, or else an attachment), group/NAME (each present and future member of a security group), an IP address, or outside. Required."`
 	To      string      `json:"to" doc:"Destination of the traffic, in the same format as from. Required."`
 	Traffic traffic.Set `json:"traffic,omitzero" output:"always" absent:"all traffic" doc:"Protocols and ports, such as 'tcp/5432' or 'tcp 8080, 8443; icmp echo'. Default: all."`
-	Expect  Action      `json:"expect" enum:"allow,deny" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Ingress rules are enough to satisfy deny, but only an egress rule stops two guests that both send to each other, as WireGuard peers do. Required."`
+	Expect  Action      `json:"expect" enum:"allow,deny" doc:"Either allow (all of the traffic must pass between all addresses of the endpoints) or deny (none of it may pass). Ingress rules are enough to satisfy deny. The verdict then names the exceptions for two guests that both send. Required."`
 }
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.

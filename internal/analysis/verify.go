@@ -34,8 +34,11 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 	report := &api.VerifyReport{Expectations: []api.Verdict{}, Diagnostics: warnings}
 	for i, vpc := range vpcs {
 		progress.ReportVPCs(ctx, "analyzing", i, len(vpcs))
-		_, verdicts, err := verifyVPC(ctx, withHolders, vpc, a.CanView)
+		policy, verdicts, err := verifyVPC(ctx, withHolders, vpc, a.CanView)
 		if err != nil {
+			return nil, err
+		}
+		if err := noteExceptions(ctx, policy, verdicts); err != nil {
 			return nil, err
 		}
 		if err := resultsize.Check(ctx); err != nil {
@@ -55,6 +58,19 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 		return nil, err
 	}
 	return report, nil
+}
+
+// noteExceptions adds a note to each denial that holds, but that two guests can get around if both send.
+func noteExceptions(ctx context.Context, policy *reach.Policy, verdicts []api.Verdict) (err error) {
+	for i, v := range verdicts {
+		if v.Expect != model.Deny || !v.Holds || v.Note != "" {
+			continue
+		}
+		if verdicts[i].Note, err = policy.DescribeExceptions(ctx, v); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addForeignHolders returns a copy of a preview with the resources of other VPCs whose public addresses the expectations

@@ -108,7 +108,8 @@ func TestReleasedMACsOutliveTheLastGroup(t *testing.T) {
 	f := newFixture(t, shop+closedGroup()+withMAC("a", firstMAC, inGroup))
 	require.NoError(t, f.tryCascade("SecurityGroup closed"))
 	f.requireMemberMACs(firstMAC)
-	require.Len(t, f.rows(nbdb.AddressSetTable), 1, "the other tiers had no members")
+	const tierSets = 2 // one for each family
+	require.Len(t, f.rows(nbdb.AddressSetTable), tierSets+1, "the other tiers had no members")
 
 	for range 2 { // with and without the group
 		require.NoError(t, errorOf(f.Rollback(f.ctx, "shop", api.RollbackOptions{}, api.WaitNone)))

@@ -26,6 +26,9 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 	if err := p.checkNames(q.Tier, q.Attachment); err != nil && after == "" {
 		return nil, err
 	}
+	if err := r.addPeerChassis(ctx, p); err != nil {
+		return nil, err
+	}
 
 	answers := r.Agents.ReadDrops(ctx, p.agents, q.VPC, func(chassis string) uint64 { return positions[hashChassis(chassis)] })
 	if err := ctx.Err(); err != nil {
@@ -48,6 +51,7 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 	list.Cursor = positions.String()
 
 	list.Items, list.Lost = selectDrops(q, after != "", r.Now(), p, answers.Values)
+	r.hidePeerChassis(p, list)
 	if len(list.Items) == 0 {
 		return list, nil
 	}
@@ -60,6 +64,16 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 		causes.explain(&list.Items[i])
 	}
 	return list, nil
+}
+
+// hidePeerChassis removes the names of chassis that the caller may not see from the packets and losses of a list.
+func (r *Reader) hidePeerChassis(p *placement, list *api.DropList) {
+	for i, drop := range list.Items {
+		list.Items[i].Chassis = r.displayChassis(p, drop.Chassis)
+	}
+	for i, loss := range list.Lost {
+		list.Lost[i].Chassis = r.displayChassis(p, loss.Chassis)
+	}
 }
 
 // selectDrops merges the answers of the agents. It returns the packets that a query selects, and the losses during their time.

@@ -21,6 +21,9 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.addPeerChassis(ctx, p); err != nil {
+		return nil, err
+	}
 	rows, err := r.Source.ReadRows(ctx, vpc, nil)
 	if err != nil {
 		return nil, err

@@ -79,6 +79,17 @@ func TestTenantSeesWhyAnAnswerIsIncompleteButNotWhyAnAgentFailed(t *testing.T) {
 	}, (&Reader{HideHosts: true}).listUnanswered(p, failures, gaps))
 }
 
+func TestTenantDoesNotSeeWhereTheGuestsOfAPeerRun(t *testing.T) {
+	p := &placement{peerChassis: []string{"hv2"}}
+	for want, r := range map[string]*Reader{"hv2": {}, hiddenChassis: {HideHosts: true}} {
+		list := &api.DropList{Items: []api.Drop{{Chassis: "hv1"}, {Chassis: "hv2"}}, Lost: []api.DropLoss{{Chassis: "hv2"}}}
+		r.hidePeerChassis(p, list)
+		require.Equal(t, []api.Drop{{Chassis: "hv1"}, {Chassis: want}}, list.Items)
+		require.Equal(t, []api.DropLoss{{Chassis: want}}, list.Lost)
+		require.Equal(t, want, r.listUnanswered(p, map[string]string{"hv2": "connection refused"}, nil)[0].Chassis)
+	}
+}
+
 func TestDropsReportAnAgentThatStartedWithinTheRequestedTime(t *testing.T) {
 	answers := map[string]api.AgentDrops{"hv1": {Since: minute(1)}, "hv2": {Since: minute(5)}}
 	_, lost := selectDrops(api.TrafficFilter{Since: 3 * time.Minute}, false, minute(6), &placement{}, answers)

@@ -33,7 +33,8 @@ type Reader struct {
 	SB     Southbound
 	Agents *agentclient.Client
 	Owner  string
-	// HideHosts omits why an agent has failed, because that can name the addresses of hypervisors.
+	// HideHosts omits why an agent has failed, because that can name the addresses of hypervisors,
+	// and the names of the chassis that run only the guests of peers.
 	HideHosts bool
 	Now       func() time.Time
 }
@@ -55,7 +56,10 @@ type placement struct {
 	chassisOf map[string]string
 	stopped   []string
 
-	// agents has the URL of the agent of each chassis with a guest of the VPC or of a peer. withoutAgent has the other such chassis.
+	// peerChassis has the chassis that run guests of the VPC's peers, but none of its own. addPeerChassis fills it.
+	peerChassis []string
+
+	// agents has the URL of the agent of each chassis in guestTiers and peerChassis. withoutAgent has the other such chassis.
 	agents       map[string]string
 	withoutAgent []api.Unanswered
 }
@@ -79,7 +83,7 @@ func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, err
 	if err := r.findDatapaths(ctx, p); err != nil {
 		return nil, fmt.Errorf("reading the datapaths of VPC %s: %w", vpc, err)
 	}
-	if err := r.findAgents(ctx, p); err != nil {
+	if err := r.findGuests(ctx, p); err != nil {
 		return nil, fmt.Errorf("reading the chassis of VPC %s: %w", vpc, err)
 	}
 	return p, nil
@@ -123,9 +127,8 @@ func (r *Reader) findDatapaths(ctx context.Context, p *placement) error {
 	return nil
 }
 
-// findAgents finds the chassis of the attachments. OVN applies the rules there, in both directions.
-// It adds the chassis of the peers' guests, on which the ingress rules deny the first packet of a connection.
-func (r *Reader) findAgents(ctx context.Context, p *placement) error {
+// findGuests finds the chassis of the attachments, and their agents. OVN applies the rules there, in both directions.
+func (r *Reader) findGuests(ctx context.Context, p *placement) error {
 	attachments := map[string]*model.Resource{} // by the name of the port
 	for _, resource := range p.graph.InScope(p.vpc) {
 		if spec, isAttachment := resource.Spec.(*model.AttachmentSpec); isAttachment {
@@ -157,19 +160,40 @@ func (r *Reader) findAgents(ctx context.Context, p *placement) error {
 	}
 	delete(p.guestTiers, "") // of the ports that are not bound
 
+	return r.findAgents(ctx, p, slices.Sorted(maps.Keys(p.guestTiers)))
+}
+
+// addPeerChassis adds the chassis of the peers' guests, on which the VPC's ingress rules deny the first packet of a connection.
+func (r *Reader) addPeerChassis(ctx context.Context, p *placement) error {
 	var peers []string
 	for _, link := range model.PeerLinks(p.graph, p.vpc) {
 		peers = append(peers, link.Remote.VPC)
 	}
 	names, err := r.SB.ListGuestChassis(ctx, peers)
 	if err != nil {
-		return err
+		return fmt.Errorf("reading the chassis of the peers of VPC %s: %w", p.vpc, err)
 	}
-	names = slices.AppendSeq(names, maps.Keys(p.guestTiers))
-	slices.Sort(names)
-	names = slices.Compact(names)
 
-	// Find out whose agents can be asked.
+	p.peerChassis = slices.DeleteFunc(names, func(chassis string) bool { return p.guestTiers[chassis] != nil })
+	return r.findAgents(ctx, p, p.peerChassis)
+}
+
+// hiddenChassis stands for the name of a chassis that would tell a tenant where the guests of another tenant run.
+const hiddenChassis = "(of a peer)"
+
+// displayChassis returns the name that the caller may see for a chassis.
+func (r *Reader) displayChassis(p *placement, chassis string) string {
+	if r.HideHosts && slices.Contains(p.peerChassis, chassis) {
+		return hiddenChassis
+	}
+	return chassis
+}
+
+// findAgents finds out which agents can be asked on some chassis.
+func (r *Reader) findAgents(ctx context.Context, p *placement, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
 	configs, err := r.SB.ReadChassisConfigs(ctx, names)
 	if err != nil {
 		return err
@@ -220,6 +244,9 @@ func (r *Reader) listUnanswered(p *placement, failures, gaps map[string]string) 
 
 	for chassis, reason := range gaps {
 		all = append(all, api.Unanswered{Chassis: chassis, Reason: reason})
+	}
+	for i := range all {
+		all[i].Chassis = r.displayChassis(p, all[i].Chassis)
 	}
 	slices.SortFunc(all, func(a, b api.Unanswered) int { return strings.Compare(a.Chassis, b.Chassis) })
 	return all

@@ -17,10 +17,11 @@ import (
 
 // The OpenFlow flows for security groups depend on the members in two ways. A rule has flows for each
 // address behind its remote groups, and for each member that runs on the hypervisor. It has them once
-// for each tier with such a member, and none elsewhere.
+// for each tier with such a member, and none elsewhere. The copy of an ingress rule for opening packets is
+// different: every hypervisor from which a guest can send to the members has its flows.
 const (
 	// MaxHypervisorMatches limits the matches for a VPC's security groups on a hypervisor that runs
-	// any GuestsPerHypervisor of the members. A match costs two flows.
+	// any GuestsPerHypervisor of the members. A match costs two flows. The limit applies separately to the copies.
 	MaxHypervisorMatches = 200_000
 	// GuestsPerHypervisor is the number of members to which MaxHypervisorMatches applies. With more
 	// members on one hypervisor, the flows grow at most in proportion.
@@ -198,15 +199,42 @@ func (u memberUsage) countLocalMembers(of ID, index Index) int {
 	return min(u.view.Count(of, index), GuestsPerHypervisor)
 }
 
-// countMatches returns an upper bound for the matches on a hypervisor with GuestsPerHypervisor members.
-// Each of them brings the rows of its groups in its tier, and the deny rules of that tier. Members
-// share these rows, so the bound is the sum of the most expensive ones.
+// countMatches returns the usage of MaxHypervisorMatches.
 func (u memberUsage) countMatches() int {
 	groupRules := map[ID][]ResolvedRule{}
 	for _, group := range List(u.view, u.vpc, KindSecurityGroup) {
 		groupRules[group.ID()] = group.Spec.(*SecurityGroupSpec).ResolveRules(u.view, u.vpc)
 	}
+	return max(u.countLocalMatches(groupRules), u.countOpeningMatches(groupRules))
+}
 
+// countOpeningMatches returns the matches of the rows for opening packets, which do not depend on where the members run.
+// These rows see only new connections, so two of their flows make one match.
+func (u memberUsage) countOpeningMatches(groupRules map[ID][]ResolvedRule) int {
+	tiers := List(u.view, u.vpc, KindTier)
+	flows := 0
+	for group, rules := range groupRules {
+		tiersWithMembers := 0
+		for _, tier := range tiers {
+			tiersWithMembers += min(u.view.Count(group, indexMembersIn(tier.Metadata.Name)), 1)
+		}
+
+		// Each address of a member has two flows that drop packets, and one for each rule.
+		addresses := u.countAddresses(group)
+		flows += 2 * addresses
+		for _, rule := range rules {
+			if rule.Direction == Ingress {
+				flows += addresses + tiersWithMembers*(rule.countRemotes(u.countAddresses)+countPortMatches(rule.Ports))
+			}
+		}
+	}
+	return flows / 2
+}
+
+// countLocalMatches returns an upper bound for the matches on a hypervisor with GuestsPerHypervisor members.
+// Each of them brings the rows of its groups in its tier, and the deny rules of that tier. Members
+// share these rows, so the bound is the sum of the most expensive ones.
+func (u memberUsage) countLocalMatches(groupRules map[ID][]ResolvedRule) int {
 	var tierPrefixes []netip.Prefix
 	for _, tier := range List(u.view, u.vpc, KindTier) {
 		tierPrefixes = append(tierPrefixes, prefixesOf(tier)...)

@@ -22,6 +22,8 @@ const (
 	MaxGroupMatches = 200_000
 	// MaxGroupsTimesTiers limits the port groups, of which each security group has one per tier.
 	MaxGroupsTimesTiers = 5000
+	// MaxIngressRulesTimesTiers limits the rows for opening packets, of which an ingress rule has one per tier and IP family.
+	MaxIngressRulesTimesTiers = 20_000
 	// MaxRulePairs limits the groups' rules multiplied by the ACLs' rules, and so the time to intersect them.
 	// On the side where that gives the larger product, a rule counts once for each prefix outside of groups.
 	MaxRulePairs = 1_000_000
@@ -52,6 +54,10 @@ func (v *Validator) checkGroupLimits(vpc string) {
 		"pairs of a security group and a tier",
 		"merge tiers or groups, or split the VPC; each group counts for every tier, even without a member there")
 	v.checkGrowth(changed, countGroupRules, MaxVPCGroupRules, "security group rules")
+	if copies := countIngressRulesTimesTiers(v.view, vpc); v.Stored != nil && copies > countIngressRulesTimesTiers(v.Stored, vpc) {
+		v.checkDesignTotal(changed, copies, MaxIngressRulesTimesTiers, "pairs of a security group's ingress rule and a tier",
+			"merge tiers or rules, or split the VPC; each rule counts for every tier, even without a member there")
+	}
 
 	var groupRules []ResolvedRule
 	for _, group := range groups {
@@ -89,6 +95,18 @@ func countGroupRules(v View, vpc string) (count int) {
 		count += len(group.Spec.(*SecurityGroupSpec).Rules)
 	}
 	return count
+}
+
+func countIngressRulesTimesTiers(v View, vpc string) int {
+	rules := 0
+	for _, group := range List(v, vpc, KindSecurityGroup) {
+		for _, rule := range group.Spec.(*SecurityGroupSpec).Rules {
+			if rule.Direction != Egress {
+				rules++
+			}
+		}
+	}
+	return rules * v.Count(VPCID(vpc), IndexOf(KindTier))
 }
 
 // countLiteralPrefixes counts the prefixes outside of groups, and at least one for each rule.

@@ -89,6 +89,13 @@ var groupLimits = map[string]struct {
 		return formatResources(n, "Tier", "cidrs: ['fd00:#::/64'], acl: default-allow") +
 			formatGroup(30, "securityGroups: [r1001]") + formatMembers(20, 50, n)
 	}},
+	// One hypervisor has few of the members, but the copies of the rules have flows for all 6,400 addresses.
+	"would need 201661 matches on a hypervisor": {60, func(n int) string {
+		return formatTiers(1, 0) + formatGroup(n, "protocol: tcp") + formatMembers(100, 64, 1)
+	}},
+	"20100 pairs of a security group's ingress rule and a tier": {model.MaxIngressRulesTimesTiers / 100, func(n int) string {
+		return formatTiers(100, 0) + formatGroup(n, "protocol: all")
+	}},
 	// 51 ports x about 50 prefixes for each backend.
 	"matches for UDP load balancers": {18, formatUDPLoadBalancer},
 	"1801 ingress rules":             {model.MaxRulesWithGroups, func(n int) string { return formatTiers(1, n) + formatGroup(0, "") }},

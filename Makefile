@@ -45,7 +45,8 @@ COMPAT := ./test/wire ./test/fabric ./test/northd ./test/pipeline ./test/conform
 KERNEL_filter := TestWire/AcrossTiersNeedsBothACLs TestWire/Stateful.* TestWire/Stateless.* TestWire/.*Established \
 	TestWire/RulesChangeWithoutFlush TestWire/ACLReplacementIsAtomic \
 	TestWire/Fragments.* TestWire/NoBypass.* TestWire/InfrastructureBypassesACLs TestWire/Router.* TestWire/BandwidthLimits \
-	TestWire/AdvertisementGuard TestWire/LoggingIsRateLimited TestGroups/Revocation TestGroups/Infrastructure TestGroups/NoBypassOf.*
+	TestWire/AdvertisementGuard TestWire/LoggingIsRateLimited TestGroups/Revocation TestGroups/Infrastructure TestGroups/NoBypassOf.* \
+	TestGroups/MembersThatBothSend
 KERNEL_nat := TestExternal/NATPaths TestExternal/ServicePaths TestExternal/DistributedFloatingIP TestExternal/NoBypassBy.*Fragment.* \
 	TestExternal/NoBypassByConntrack TestExternal/NoBypassFromStatelessTier TestExternal/PortForwardConnections TestExternal/SNATKeeps.* \
 	TestExternal/FloatingIPConnections TestExternal/UDPServiceSendsFirst TestExternal/FragmentedReplies \

@@ -21,20 +21,23 @@ const (
 // testBandwidthLimits uses the lowest limit, which even an emulated machine can exceed.
 func (w *wireLab) testBandwidthLimits(t *testing.T) {
 	w.applyACLs(t, allowAll(), allowAll(), aclSpec{})
-	applyWith := func(fields string) {
-		w.apply(t, fmt.Sprintf(`{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: app-2, vpc: shop},
-			spec: {tier: app, addresses: [%s, "%s"], %s}}`, w.app2.v4, w.app2.v6, fields))
-	}
-	defer applyWith("")
+	defer w.applyApp2(t, "")
 
-	applyWith("bandwidth: {egress: 100kbps}")
+	w.applyApp2(t, "bandwidth: {egress: 100kbps}")
 	w.requireRateLimit(t, w.app2, w.app1)
 	require.Equal(t, packetsPerBatch, w.sendBatch(t, w.app1, w.app2), "the other direction")
 
-	applyWith("bandwidth: {ingress: 100kbps, egress: 1000Gbps}")
+	w.applyApp2(t, "bandwidth: {ingress: 100kbps, egress: 1000Gbps}")
 	w.requireRateLimit(t, w.web1, w.app2)
 	require.Equal(t, packetsPerBatch, w.sendBatch(t, w.app2, w.web1), "the raised limit")
 	require.Equal(t, packetsPerBatch, w.sendBatch(t, w.web1, w.app1), "another attachment")
+}
+
+// applyApp2 applies the attachment app-2 with further fields.
+func (w *wireLab) applyApp2(t *testing.T, fields string) {
+	t.Helper()
+	w.apply(t, fmt.Sprintf(`{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: app-2, vpc: shop},
+		spec: {tier: app, addresses: [%s, "%s"], %s}}`, w.app2.v4, w.app2.v6, fields))
 }
 
 // sendBatch sends frames of 1,250 bytes to a closed port and returns how many arrived.

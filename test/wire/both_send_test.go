@@ -115,7 +115,24 @@ func (w *wireLab) testStatefulStopsGuestsThatBothSend(t *testing.T) {
 	require.Zero(t, w.countBothSend(t, w.web1, w.app2, lab.ProtoUDP, ipv4), "with an egress rule")
 }
 
-// testMembersThatBothSend does the same for security groups, inside a tier and between tiers.
+// testStatefulExceptionsOfBothSend pins two of the cases that docs/reference/packet-flow.md lists, and their remedy.
+func (w *wireLab) testStatefulExceptionsOfBothSend(t *testing.T) {
+	closed := ingressOnly("{number: 10, direction: egress, action: deny, tiers: [app]}")
+	requireException := func(name string, app aclSpec) {
+		w.applyACLs(t, ingressOnly(), app, aclSpec{})
+		require.NotZero(t, w.countBothSend(t, w.web1, w.app2, lab.ProtoUDP, ipv4), name)
+		w.applyACLs(t, closed, app, aclSpec{})
+		require.Zero(t, w.countBothSend(t, w.web1, w.app2, lab.ProtoUDP, ipv4), "%s, with an egress rule", name)
+	}
+
+	requireException("a stateless sender", aclSpec{stateless: true, egress: "allow"})
+
+	defer w.applyApp2(t, "")
+	w.applyApp2(t, "bandwidth: {egress: 1Gbps}")
+	requireException("a sender with a bandwidth limit", ingressOnly())
+}
+
+// testMembersThatBothSend checks security groups, inside a tier and between tiers.
 func (w *wireLab) testMembersThatBothSend(t *testing.T) {
 	const allEgress = "{direction: egress, protocol: all}"
 	groups := groupYAML("shop", "mute", allEgress) + groupYAML("shop", "server", allEgress, "{protocol: udp, securityGroups: [mute, server]}")

@@ -30,6 +30,7 @@ func TestWire(t *testing.T) {
 		{"RejectRespondsAndDenyDrops", runAtFullLevel(w.testRejectRespondsAndDenyDrops)},
 		{"StatefulAllowsReplies", w.testStatefulAllowsReplies},
 		{"StatefulStopsGuestsThatBothSend", w.testStatefulStopsGuestsThatBothSend},
+		{"StatefulExceptionsOfBothSend", runAtFullLevel(w.testStatefulExceptionsOfBothSend)},
 		{"StatefulServerLosesItsConnections", runAtFullLevel(w.testServerLosesItsConnections)},
 		{"StatelessNeedsReplyRules", w.testStatelessNeedsReplyRules},
 		{"DenyStopsEstablished", runAtFullLevel(w.testDenyStopsEstablished)},

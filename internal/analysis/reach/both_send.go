@@ -39,6 +39,10 @@ func (p *Policy) DescribeExceptions(ctx context.Context, v api.Verdict) (string,
 
 // findExposedTraffic returns the part of some denied traffic that a guest can send, and that the receiver can take for replies.
 func (p *Policy) findExposedTraffic(ev *evaluator, from, to *endpoint, denied traffic.Set) traffic.Set {
+	if p.callsPublicAddress(from, to) { // any guest behind the address may have sent to the caller
+		return withoutICMP(ev.findEgress(from, to).Intersect(denied))
+	}
+
 	way := p.findWay(from, to)
 	isBetweenGuests := from.leadsToTier() && to.leadsToTier() && (way == wayDirect || way == wayPeering)
 	isTracked := to.acl != nil && !to.acl.stateless
@@ -51,13 +55,22 @@ func (p *Policy) findExposedTraffic(ev *evaluator, from, to *endpoint, denied tr
 	returned := ev.findEgress(to, from)
 	var exposed traffic.Set
 	for protocol := range 256 {
-		all := traffic.Protocol(uint8(protocol))
-		isICMP := protocol == traffic.ICMP || protocol == traffic.ICMPv6 // an echo request is never taken for a reply
-		if !isICMP && !returned.Intersect(all).Empty() {
+		if all := traffic.Protocol(uint8(protocol)); !returned.Intersect(all).Empty() {
 			exposed = exposed.Union(sent.Intersect(all))
 		}
 	}
-	return exposed
+	return withoutICMP(exposed)
+}
+
+// withoutICMP removes ICMP from some traffic, because an echo request is never taken for a reply.
+func withoutICMP(s traffic.Set) traffic.Set {
+	return s.Minus(traffic.Protocol(traffic.ICMP)).Minus(traffic.Protocol(traffic.ICMPv6))
+}
+
+// callsPublicAddress reports whether a guest calls a public address that leads to guests of the VPC.
+func (p *Policy) callsPublicAddress(from, to *endpoint) bool {
+	front := p.frontends[to.address]
+	return from.kind == kindGuest && front != nil && front.Gateway != "" && len(front.targets) > 0
 }
 
 // findEgress returns the traffic that the egress rules of one endpoint allow to any address of another.
@@ -71,6 +84,9 @@ func (ev *evaluator) findEgress(from, to *endpoint) (allowed traffic.Set) {
 
 // listExceptions names the packets between two endpoints that the sender's hypervisor does not judge.
 func (p *Policy) listExceptions(from, to *endpoint, exposed traffic.Set) string {
+	if p.callsPublicAddress(from, to) {
+		return "calls to public addresses"
+	}
 	if from.acl != nil && from.acl.stateless {
 		return "a sender in a stateless tier"
 	}
@@ -79,7 +95,7 @@ func (p *Policy) listExceptions(from, to *endpoint, exposed traffic.Set) string 
 		return "the routed packets of a centralized VPC"
 	}
 
-	var cases []string
+	cases := []string{"connections that an earlier rule allowed"}
 	if !exposed.Intersect(traffic.Protocol(traffic.TCP)).Empty() {
 		cases = append(cases, "TCP without SYN")
 	}

@@ -138,7 +138,7 @@ func (w *externalLab) checkDefense(t *testing.T, attacks []attack, ineffective m
 	}
 }
 
-// disableRows makes ACL rows or router policies match nothing.
+// disableRows makes ACL rows, QoS rows or router policies match nothing.
 func (w *wireLab) disableRows(t *testing.T, table string, keys ...string) {
 	t.Helper()
 	var args []string
@@ -208,6 +208,7 @@ func (w *externalLab) testNoLeaks(t *testing.T) {
 		{"IPv6 that is not routed", sendFromGuest(w.app1), buildUDP, "fd00:10:2::11", "[2001:db8::1]:99", w.internet},
 	}, nil)
 	w.injectDrift(t, "lr-route-del", "shop", "10.10.0.0/16", "--", "lr-route-del", "shop", "fd00:10::/32")
+	w.disableRows(t, "QoS", "tier/shop/app/mark/set", "tier/shop/web/mark/set") // no tunnel takes a marked packet
 	w.checkAttacks(t, []attack{
 		{"unused IPv4 space", sendFromGuest(w.app1), buildUDP, "10.10.2.11", "10.10.200.1:99", w.internet},
 		{"unused IPv6 space", sendFromGuest(w.web1), buildUDP, "fd00:10:1::11", "[fd00:10:200::1]:99", w.internet},

@@ -31,15 +31,16 @@ func TestLimitsBoundTheFlows(t *testing.T) {
 	for name, shape := range map[string]struct {
 		largest int // argument of build
 		matches int // the limit that it reaches
+		copies  int // flows for each match, in the rows for opening packets
 		build   func(n int) string
 	}{
-		"remote group": {15, model.MaxHypervisorMatches, func(n int) string {
+		"remote group": {15, model.MaxHypervisorMatches, 1, func(n int) string {
 			return openTiers(1) + formatDistinctRules(n, "securityGroups: [r1001]") + formatMembers(100, 64, 1)
 		}},
-		"remote group in 4 tiers": {23, model.MaxHypervisorMatches, func(n int) string {
+		"remote group in 4 tiers": {23, model.MaxHypervisorMatches, 1, func(n int) string {
 			return openTiers(4) + formatDistinctRules(n, "securityGroups: [r1001]") + formatMembers(1000, 1, 4)
 		}},
-		"deny rules": {11, model.MaxHypervisorMatches, func(n int) string {
+		"deny rules": {11, model.MaxHypervisorMatches, 0, func(n int) string {
 			var rules string
 			for i := range n {
 				rules += fmt.Sprintf("{number: %d, action: deny, protocol: tcp, ports: [%s]}, ", i+1, formatList(model.MaxRulePorts, "%d"))
@@ -47,7 +48,7 @@ func TestLimitsBoundTheFlows(t *testing.T) {
 			return formatResources(1, "Tier", "cidrs: ['fd00:#::/64'], acl: r1001") + formatResources(1, "ACL", "rules: ["+rules+"]") +
 				formatGroup(0, "") + formatMembers(model.GuestsPerHypervisor, 1, 1)
 		}},
-		"UDP load balancer": {18, model.MaxEarlyDropMatches, formatUDPLoadBalancer},
+		"UDP load balancer": {18, model.MaxEarlyDropMatches, 0, formatUDPLoadBalancer},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, diags := loadAndValidate(shape.build(shape.largest + 1))
@@ -56,7 +57,7 @@ func TestLimitsBoundTheFlows(t *testing.T) {
 			require.Empty(t, diags.String())
 			flows := measureHypervisor(t, set)
 			require.Greater(t, flows, shape.matches*flowsPerMatch/2, "the limit overestimates the flows")
-			require.Less(t, flows, shape.matches*flowsPerMatch+baseFlows)
+			require.Less(t, flows, shape.matches*(flowsPerMatch+shape.copies)+baseFlows)
 		})
 	}
 }

@@ -70,6 +70,12 @@ func ListLinkDependents(v View, vpc, peer string) []*Resource {
 	return dependents
 }
 
+// JoinsLinks reports whether a change creates a resource to which each link of its VPC adds a row: a Tier. Such a change depends
+// on the offers of the peers. A peer that activates a link at the same time would not know the tier, and leave it without that row.
+func JoinsLinks(before, after *Resource) bool {
+	return before == nil && after != nil && after.Kind == KindTier
+}
+
 // PeerOf returns the other VPC on which a resource's rows and status depend, or "". r may be nil.
 func PeerOf(r *Resource) string {
 	if r == nil || r.Kind != KindPeering {

@@ -112,9 +112,7 @@ func (g *commitGroup) forgetUnusedOffers() {
 		// A new expectation about an address needs the precondition. A peer that starts to offer the address
 		// at the same time cannot see the expectation yet, so its invalidateGates would do nothing.
 		namesAddresses := len(model.ListExpectedAddresses(c.after)) > 0
-		// So does a new tier. A peer that activates a link at the same time cannot add the link's mark to its switch.
-		createsTier := c.id.Kind == model.KindTier && c.before == nil
-		dependsOnOffers := c.id.Kind.MustAgreeWithLinks() || namesAddresses || createsTier
+		dependsOnOffers := c.id.Kind.MustAgreeWithLinks() || namesAddresses || model.JoinsLinks(c.before, c.after)
 		return c.action != actionNone && dependsOnOffers && !c.changesOnlyMetadata()
 	}
 

@@ -60,6 +60,7 @@ func (b *builder) addAttachment(spec *model.AttachmentSpec) {
 	b.addEdge(nbdb.LogicalSwitchTable, SwitchUUID(b.owner, m.VPC, spec.Tier), "ports", port.UUID)
 	b.addMemberships(spec, port.UUID)
 	b.addBandwidthLimits(spec)
+	b.addSharedAddressRows(spec, tier)
 }
 
 // addAgentData adds the data that the agent needs to plug the port. It omits

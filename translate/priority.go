@@ -97,6 +97,7 @@ const (
 	// See addBandwidthLimits. These rows have disjoint matches.
 	prioBandwidth = 1000
 	// See opening.go. These rows must not hide a bandwidth limit.
+	prioSkipMark   = 902
 	prioRemoveMark = 901
 	prioSetMark    = 900
 )

@@ -132,6 +132,22 @@ func (w *wireLab) testStatefulExceptionsOfBothSend(t *testing.T) {
 	requireException("a sender with a bandwidth limit", ingressOnly())
 }
 
+// testStatefulSharedAddresses checks the allowed packets that a guest sends or receives with another address of its tier.
+func (w *wireLab) testStatefulSharedAddresses(t *testing.T) {
+	defer w.applyApp2(t, "")
+	w.applyApp2(t, "allowedAddresses: [0.0.0.0/0]")
+	w.applyACLs(t, ingressOnly(), allowAll(), aclSpec{})
+
+	// Direct server return: the request goes to app-1, but app-2 replies from that address.
+	newDatagram := w.newMirroredFlow(lab.ProtoUDP, ipv4)
+	w.requireDelivery(t, true, w.web1, w.app1, newDatagram(w.web1, w.app1), "request")
+	w.requireDelivery(t, true, w.app2, w.web1, w.app2.viaRouter(newDatagram(w.app1, w.web1)), "reply from the shared address")
+
+	// Its own address stays subject to the ingress rules.
+	w.applyACLs(t, ingressOnly(), ingressOnly(), aclSpec{})
+	w.requireApart(t, w.web1, w.app2)
+}
+
 // testMembersThatBothSend checks security groups, inside a tier and between tiers.
 func (w *wireLab) testMembersThatBothSend(t *testing.T) {
 	const allEgress = "{direction: egress, protocol: all}"
@@ -148,6 +164,20 @@ func (w *wireLab) testMembersThatBothSend(t *testing.T) {
 	// A group that allows a packet does not override the ACL.
 	w.applyACLs(t, ingressOnly(), ingressOnly(), aclSpec{})
 	w.requireApart(t, w.web2, w.app2)
+}
+
+// testForwarderInFrontOfAMember sends the packets for the member web-1 to its neighbor web-2, as to a firewall.
+func (w *wireLab) testForwarderInFrontOfAMember(t *testing.T) {
+	w.applyMembers(t, memberships{w.web1: "closed"})
+	defer w.applyMembers(t, memberships{})
+
+	for _, groups := range []string{"", ", securityGroups: [open]"} {
+		w.apply(t, resourceYAML("Attachment", "web-2, vpc: shop",
+			fmt.Sprintf(`tier: web, addresses: [%s, "%s"], allowedAddresses: [0.0.0.0/0]%s`, w.web2.v4, w.web2.v6, groups)))
+		packet := w.newUDP(w.web3, w.web1, ipv4, echoPort)
+		w.requireDelivery(t, true, w.web3, w.web2, w.web3.frameTo(w.web2, packet), "to the forwarder"+groups)
+		w.requireDelivery(t, false, w.web3, w.web1, packet, "to the member itself")
+	}
 }
 
 func (w *peeringLab) testPeersThatBothSend(t *testing.T) {

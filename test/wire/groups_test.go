@@ -32,6 +32,7 @@ func TestGroups(t *testing.T) {
 		{"FirstGroup", w.testFirstGroup},
 		{"Matrix", w.testGroupMatrix},
 		{"RandomPolicies", w.testRandomPolicies},
+		{"ForwarderInFrontOfAMember", runAtFullLevel(w.testForwarderInFrontOfAMember)},
 		{"MembersThatBothSend", runAtFullLevel(w.testMembersThatBothSend)},
 		{"AddressGroupChanges", runAtFullLevel(w.testAddressGroupChanges)},
 		{"EntriesWithSameFlow", runAtFullLevel(w.testEntriesWithSameFlow)},

@@ -31,6 +31,7 @@ func TestWire(t *testing.T) {
 		{"StatefulAllowsReplies", w.testStatefulAllowsReplies},
 		{"StatefulStopsGuestsThatBothSend", w.testStatefulStopsGuestsThatBothSend},
 		{"StatefulExceptionsOfBothSend", runAtFullLevel(w.testStatefulExceptionsOfBothSend)},
+		{"StatefulSharedAddresses", runAtFullLevel(w.testStatefulSharedAddresses)},
 		{"StatefulServerLosesItsConnections", runAtFullLevel(w.testServerLosesItsConnections)},
 		{"StatelessNeedsReplyRules", w.testStatelessNeedsReplyRules},
 		{"DenyStopsEstablished", runAtFullLevel(w.testDenyStopsEstablished)},

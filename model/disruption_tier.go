@@ -22,7 +22,30 @@ func (s *TierSpec) disruptions(t Transition) []Disruption {
 	if t.Old == nil {
 		return nil
 	}
+	return append(t.listOutdatedSettings(), t.listUntrackedStreams()...)
+}
 
+// listUntrackedStreams warns if a tier becomes stateful. Its ports have no record of the earlier requests, so the
+// UDP replies of its guests count as new connections, which the clients' ingress rules may deny.
+func (t Transition) listUntrackedStreams() []Disruption {
+	if t.New == nil || !CanMarkPackets(t.SchemaVersion) {
+		return nil
+	}
+
+	before := ACLOf(t.Before, t.Old)
+	after := ACLOf(t.After, t.New)
+	becomesStateful := before != nil && after != nil && before.Stateless && !after.Stateless
+	if !becomesStateful {
+		return nil
+	}
+
+	found := t.warn("spec.acl", "restart the clients that only listen to a stream",
+		"the tier becomes stateful, so its guests' UDP replies to other tiers can stop until each client sends again")
+	return t.keepIfRunning([]Disruption{found}, t.Before.Referrers(t.Old.ID(), IndexOf(KindAttachment))...)
+}
+
+// listOutdatedSettings warns about the guests that keep what the tier has announced before.
+func (t Transition) listOutdatedSettings() []Disruption {
 	before := announcedTier(t.Before, t.Old.ID())
 	after := announcedTier(t.After, t.Old.ID()) // if nil, the guests may pass to another tier
 	if after != nil && before.announcesSameAs(after) {

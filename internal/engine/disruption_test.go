@@ -169,6 +169,21 @@ type databaseWithSchema struct {
 
 func (d databaseWithSchema) SchemaVersion() string { return d.version }
 
+func TestBecomingStatefulIsADisruptionSinceOVN2403(t *testing.T) {
+	t.Parallel()
+	stateful := document("ACL app", "defaults: {ingress: allow}")
+	f := newFixture(t, shop+running)
+	f.apply(document("ACL app", "stateless: true, defaults: {ingress: allow}"))
+	realDatabase := f.NB
+	f.NB = databaseWithSchema{realDatabase, "7.3.0"}
+	requireDisruptions(t, f.plan(stateful).Diagnostics) // no guest runs
+
+	f.setPortsUp(true)
+	requireDisruptions(t, f.plan(stateful).Diagnostics, "Tier shop/app: spec.acl: the tier becomes stateful")
+	f.NB = databaseWithSchema{realDatabase, "7.0.0"}
+	requireDisruptions(t, f.plan(stateful).Diagnostics)
+}
+
 func TestListenerWithOnlyNewProbesIsADisruptionSinceOVN2609(t *testing.T) {
 	t.Parallel()
 	balancer := func(name, address, listeners, rest string) string {

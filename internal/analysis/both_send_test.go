@@ -8,14 +8,14 @@ import (
 
 func TestDenialNamesTheExceptionsForGuestsThatBothSend(t *testing.T) {
 	const denyEgress = "rules: [{direction: egress, action: deny, protocol: udp}]"
-	const earlier = "connections that an earlier rule allowed, "
-	const routed = "senders with an egress bandwidth limit, calls to public addresses, or any packet before OVN 24.03"
+	const usual = "connections that an earlier rule allowed, crafted TCP or ICMP packets, addresses other than the guests' own, " +
+		"guests with an egress bandwidth limit, or any packet before OVN 24.03"
 	for _, c := range []struct {
 		name, vpc, red, blue, traffic string
 		want                          string // the exceptions, or "" for no note
 	}{
-		{name: "UDP", traffic: "udp 500", want: earlier + routed},
-		{name: "TCP", traffic: "tcp 22", want: earlier + "TCP without SYN, " + routed},
+		{name: "UDP", traffic: "udp 500", want: usual},
+		{name: "TCP", traffic: "tcp 22", want: usual},
 		{name: "centralized", vpc: ", distributedRouting: false, chassis: hv1", traffic: "udp 500", want: "the routed packets of a centralized VPC"},
 		{name: "stateless sender", red: "stateless: true, defaults: {egress: allow}", traffic: "udp 500", want: "a sender in a stateless tier"},
 		{name: "stateless receiver", blue: "stateless: true, defaults: {egress: allow}", traffic: "udp 500"},

@@ -3,7 +3,6 @@ package reach
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/worklimit"
@@ -28,9 +27,9 @@ func (p *Policy) DescribeExceptions(ctx context.Context, v api.Verdict) (string,
 				return "", err
 			}
 
-			if exposed := p.findExposedTraffic(ev, from, to, v.Protocols.Set); !exposed.Empty() {
+			if !p.findExposedTraffic(ev, from, to, v.Protocols.Set).Empty() {
 				return fmt.Sprintf("if both guests send, ingress rules do not stop %s; to close that, deny egress from %s to %s",
-					p.listExceptions(from, to, exposed), v.From, v.To), nil
+					p.listExceptions(from, to), v.From, v.To), nil
 			}
 		}
 	}
@@ -83,7 +82,7 @@ func (ev *evaluator) findEgress(from, to *endpoint) (allowed traffic.Set) {
 }
 
 // listExceptions names the packets between two endpoints that the sender's hypervisor does not judge.
-func (p *Policy) listExceptions(from, to *endpoint, exposed traffic.Set) string {
+func (p *Policy) listExceptions(from, to *endpoint) string {
 	if p.callsPublicAddress(from, to) {
 		return "calls to public addresses"
 	}
@@ -95,17 +94,11 @@ func (p *Policy) listExceptions(from, to *endpoint, exposed traffic.Set) string 
 		return "the routed packets of a centralized VPC"
 	}
 
-	cases := []string{"connections that an earlier rule allowed"}
-	if !exposed.Intersect(traffic.Protocol(traffic.TCP)).Empty() {
-		cases = append(cases, "TCP without SYN")
-	}
+	cases := []string{"connections that an earlier rule allowed", "crafted TCP or ICMP packets", "addresses other than the guests' own"}
 	if isRouted {
-		cases = append(cases, "senders with an egress bandwidth limit", "calls to public addresses")
+		cases = append(cases, "guests with an egress bandwidth limit")
 	}
-	if to.hasGroups() {
-		cases = append(cases, "packets to a member's other addresses")
-	}
-	return strings.Join(slices.Concat(cases, []string{"or any packet before OVN 24.03"}), ", ")
+	return strings.Join(append(cases, "or any packet before OVN 24.03"), ", ")
 }
 
 // isCentralized reports whether the VPC of an endpoint is known to route on one chassis.

@@ -71,13 +71,16 @@ func (b *builder) matchUnmarked() match.Expr {
 	return match.Masked(match.Mark, 0, openingMarkBit)
 }
 
-// TierSetUUID returns the UUID of the Address_Set with the IPv4 addresses of a VPC's tiers. Every VPC has this row,
-// unless an earlier version has written the VPC, which then has none of the rows for opening packets.
-func TierSetUUID(owner, vpc string) string {
-	return RowUUID(owner, nbdb.AddressSetTable, tierSetKey(vpc, model.IPv4))
+// TierSetUUID returns the UUID of the Address_Set with the IPv4 addresses of a VPC's tiers. A VPC lacks this row if it
+// was written by an earlier version, or for a schema without marks. It then has no working rows for opening packets.
+func TierSetUUID(owner, vpc, schemaVersion string) string {
+	return RowUUID(owner, nbdb.AddressSetTable, tierSetKey(vpc, model.IPv4, schemaVersion))
 }
 
-func tierSetKey(vpc string, family model.IPFamily) string {
+func tierSetKey(vpc string, family model.IPFamily, schemaVersion string) string {
+	if !model.CanMarkPackets(schemaVersion) {
+		return VPCKey(vpc) + "/tiers-unmarked/" + string(family)
+	}
 	return VPCKey(vpc) + "/tiers/" + string(family)
 }
 
@@ -89,15 +92,16 @@ func tierSetName(vpc string, family model.IPFamily) string {
 //
 // The mark must be removed before the packet enters a tunnel, because the userspace datapath finds no route for
 // a marked packet. In a centralized VPC the tunnel comes before the router, so its sets are empty.
+// They are also empty without marks, so that a peer marks nothing for this VPC after an upgrade of OVN.
 func (b *builder) addTierSets(spec *model.VPCSpec) {
 	vpc := b.resource.Scope()
 	var prefixes []netip.Prefix
-	if spec.IsDistributed() {
+	if spec.IsDistributed() && b.canMark() {
 		prefixes = b.listTierSpace(spec)
 	}
 
 	for _, family := range []model.IPFamily{model.IPv4, model.IPv6} {
-		key := tierSetKey(vpc, family)
+		key := tierSetKey(vpc, family, b.SchemaVersion)
 		row := &nbdb.AddressSet{UUID: b.rowUUID(nbdb.AddressSetTable, key), Name: tierSetName(vpc, family), ExternalIDs: b.ownerLabels(key)}
 		for _, p := range prefixes {
 			if isInFamily(p, family) {
@@ -189,8 +193,7 @@ func matchNotOpening() match.Expr {
 
 // appliesToOpenings reports whether a rule needs a copy.
 func appliesToOpenings(rule model.ResolvedRule) bool {
-	isICMP := rule.Protocol == model.ProtoICMP || rule.Protocol == model.ProtoICMPv6
-	return rule.Direction == model.Ingress && !isICMP
+	return rule.Direction == model.Ingress && !rule.Protocol.IsICMP()
 }
 
 // addOpeningRows adds the rows that precede and follow the copies of a stateful tier's ACL.

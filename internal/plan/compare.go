@@ -111,11 +111,15 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 	return nil
 }
 
-// lacksOpeningRows reports whether the plan affects the structure of a VPC that an earlier version has written.
+// lacksOpeningRows reports whether the plan affects a VPC that was written by an earlier version, or for an older OVN.
 // Such a VPC must get all rows for opening packets at once. For example, the copy of a new deny rule would drop
 // allowed packets if the copies of the allow rules before it were missing.
 func (sp *scopePlanner) lacksOpeningRows() bool {
-	return sp.comparesStoredVPC() && sp.rows.Get(nbdb.AddressSetTable, translate.TierSetUUID(sp.snap.Owner(), sp.scope)) == nil
+	return sp.comparesStoredVPC() && sp.rows.Get(nbdb.AddressSetTable, sp.tierSetUUID()) == nil
+}
+
+func (sp *scopePlanner) tierSetUUID() string {
+	return translate.TierSetUUID(sp.snap.Owner(), sp.scope, sp.planner.db.SchemaVersion())
 }
 
 // comparesStoredVPC reports whether the scope's VPC exists and is affected, as it is by every change of its structure.

@@ -158,7 +158,7 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 	}
 
 	if sp.comparesStoredVPC() { // see lacksOpeningRows
-		add(nbdb.AddressSetTable, translate.TierSetUUID(sp.snap.Owner(), sp.scope), []string{"external_ids"})
+		add(nbdb.AddressSetTable, sp.tierSetUUID(), []string{"external_ids"})
 	}
 
 	// At the ends of edges, only the existence and the labels of a row matter.

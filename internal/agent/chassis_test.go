@@ -86,6 +86,12 @@ func TestChassisOverrideOutlastsController(t *testing.T) {
 
 	stop = startFakeController(t, dirs, "ovn-controller")
 	requireOverride("")
+
+	// A name from the file is not remembered, because the agent can always read the file.
+	file := filepath.Join(dirs.Config, "system-id-override")
+	require.NoError(t, os.WriteFile(file, []byte("old"), 0o600))
+	requireOverride("old")
 	stop()
+	require.NoError(t, os.Remove(file))
 	requireOverride("")
 }

@@ -1,6 +1,7 @@
 package vswitchdb
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +23,12 @@ func (d ControllerDirs) SocketPattern() string { return filepath.Join(d.Run, "ov
 // there is none. That name comes from the option -n, or else from the file system-id-override (ovn-controller(8)).
 // isComplete is false if the option is unknown, because no ovn-controller is visible.
 func (d ControllerDirs) FindChassisOverride() (name string, isComplete bool) {
+	option, isVisible := d.FindChassisOption()
+	return cmp.Or(option, d.ReadOverrideFile()), isVisible
+}
+
+// FindChassisOption returns the value of ovn-controller's option -n, or "" if it has none or is not visible.
+func (d ControllerDirs) FindChassisOption() (name string, isVisible bool) {
 	var options []string
 	sockets, _ := filepath.Glob(d.SocketPattern()) // a directory with a malformed pattern has no match
 	for _, socket := range sockets {
@@ -34,10 +41,14 @@ func (d ControllerDirs) FindChassisOverride() (name string, isComplete bool) {
 	if len(options) > 0 && !slices.Contains(options, "") {
 		return options[0], true
 	}
+	return "", len(options) > 0
+}
 
+// ReadOverrideFile returns the chassis name in the file system-id-override, or "" if there is none.
+func (d ControllerDirs) ReadOverrideFile() string {
 	content, _ := os.ReadFile(filepath.Join(d.Config, "system-id-override")) // ovn-controller ignores errors too
-	name, _, _ = strings.Cut(string(content), "\n")
-	return name, len(options) > 0
+	name, _, _ := strings.Cut(string(content), "\n")
+	return name
 }
 
 // ControllerArgs is the command line of an ovn-controller, without the program.

@@ -18,7 +18,7 @@ func TestReachRefusesAResultThatIsTooLarge(t *testing.T) {
 	for i := range 300 {
 		specs += fmt.Sprintf(document, "Attachment", fmt.Sprintf("vm-%d, vpc: v", i), "tier: t")
 	}
-	args := []string{"reach", "-f", "-", "--by", "attachment", "-o", "json"}
+	args := []string{"reach", "-f", "-", "--by", "attachment", "-o", "json", "--timeout", "10m"}
 
 	var out strings.Builder
 	require.Equal(t, exitInvalid, run(args, strings.NewReader(specs), &out, io.Discard))

@@ -149,7 +149,7 @@ func (l *Loop) pollAgents(ctx context.Context) {
 // runRounds runs a round when one is requested, a pending decision is due, or maxPause has passed.
 // It returns when the context ends.
 func (l *Loop) runRounds(ctx context.Context) {
-	for sleep.For(ctx, minPause); ctx.Err() == nil; sleep.For(ctx, minPause) {
+	for sleep.For(ctx, minPause) {
 		if l.opts.Ready() != nil || !l.mirror.IsReady() {
 			// Without both databases, the loop cannot see whether the pending decisions stay the same.
 			// Drop them, so that their wait starts again when the databases are back.

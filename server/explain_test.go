@@ -45,7 +45,7 @@ func TestExplainFindsOwnRuleForStageHintOfAnotherVPC(t *testing.T) {
 	readMergedFlow := func() {
 		flows, err := f.sandbox.SBCtl(t.Context(), "--uuid", "lflow-list", "coral/t")
 		require.NoError(t, err)
-		flow := regexp.MustCompile(`uuid=0x([0-9a-f]{8}).*tcp.dst == 4321.*`).FindStringSubmatch(flows)
+		flow := regexp.MustCompile(`uuid=0x([0-9a-f]{8}).*ls_out_acl.*tcp.dst == 4321.*`).FindStringSubmatch(flows)
 		require.NotNil(t, flow, flows)
 		flowLine = flow[0]
 		hint, err = f.sandbox.SBCtl(t.Context(), "get", "Logical_Flow", flow[1], "external_ids:stage-hint")

@@ -87,7 +87,8 @@ func TestLineOfAPlanApprovesOnlyItsTraffic(t *testing.T) {
 	}
 	var plan api.Plan
 	f.request("POST", "/v1/plan", sshFrom(offices...)).requireStatus(200).decodeInto(&plan)
-	line := plan.VPCs[0].Reach.Lines[0].String()
+	opened := plan.VPCs[0].Reach.Lines[0] // whose String is shortened
+	line := fmt.Sprintf("%s: %s -> %s %s", opened.VPC, opened.From[0], opened.To[0], opened.Traffic)
 	require.Greater(t, len(line), 4096)
 
 	approved := "/v1/apply?allowOpen=" + url.QueryEscape(line)

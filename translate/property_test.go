@@ -26,7 +26,7 @@ func TestRowsDoNotDependOnDocumentOrder(t *testing.T) {
 }
 
 // OVN does not define the order of rows with equal priority. Only the IPv4 and IPv6 rows of a rule
-// may share a priority.
+// may share a priority, and rows that all have the action pass, whose order has no effect.
 func TestACLPrioritiesAreUnique(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := translateAll(t, loadInputs(t, newInput(genDocuments(t), "shop")))
@@ -37,7 +37,7 @@ func TestACLPrioritiesAreUnique(t *testing.T) {
 			priority  int
 			isMarked  bool // a marked packet comes from the router, and the egress rules see only packets for the router
 		}
-		taken := map[slot]string{}
+		taken := map[slot]*nbdb.ACL{}
 		for _, e := range f.Edges {
 			if e.Column != "acls" {
 				continue
@@ -49,9 +49,13 @@ func TestACLPrioritiesAreUnique(t *testing.T) {
 			key := acl.ExternalIDs[translate.KeyKey]
 			at := slot{e.From, acl.Direction, acl.Priority, translate.IsOpeningRow(key)}
 			other, duplicate := taken[at]
-			taken[at] = key
-			if duplicate {
-				require.ElementsMatch(t, []string{trimFamily(key) + "/ipv4", trimFamily(key) + "/ipv6"}, []string{key, other})
+			taken[at] = acl
+			if !duplicate {
+				continue
+			}
+			if bothPass := acl.Action == "pass" && other.Action == "pass"; !bothPass {
+				keys := []string{key, other.ExternalIDs[translate.KeyKey]}
+				require.ElementsMatch(t, []string{trimFamily(key) + "/ipv4", trimFamily(key) + "/ipv6"}, keys)
 			}
 		}
 	})

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	_ "github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 func TestSleepEndsWithItsTimeOrItsContext(t *testing.T) {

@@ -26,12 +26,18 @@ func (w *wireLab) checkBypassIsBlocked(t *testing.T, vulnerable bool, arrives fu
 }
 
 // checkUnmarkedBypassIsBlocked is checkBypassIsBlocked for a bypass that the copies of the ingress rules would stop too.
-// The row must do that alone, because some senders do not mark their packets. So the VPC shop stops marking until the repair.
+// The row must do that alone, because some senders do not mark their packets.
 func (w *wireLab) checkUnmarkedBypassIsBlocked(t *testing.T, arrives func() bool, remove func()) {
+	t.Helper()
+	w.stopMarking(t)
+	w.checkBypassIsBlocked(t, true, arrives, remove)
+}
+
+// stopMarking keeps the VPC shop from marking opening packets, until the next repair.
+func (w *wireLab) stopMarking(t *testing.T) {
 	t.Helper()
 	w.injectDrift(t, "clear", "Address_Set", "ovnvpc.shop._tiers_ip4", "addresses",
 		"--", "clear", "Address_Set", "ovnvpc.shop._tiers_ip6", "addresses")
-	w.checkBypassIsBlocked(t, true, arrives, remove)
 }
 
 // routesMulticast reports whether OVN certainly routes MLD and unicast packets in multicast frames.

@@ -121,6 +121,22 @@ func (w *externalLab) checkAttacks(t *testing.T, attacks []attack, ineffective m
 	w.checkDefense(t, attacks, ineffective, func() { w.repairDrift(t) })
 }
 
+// checkUnmarkedAttacks is checkAttacks for attacks that the mark of opening packets would stop too. The defense must do that alone.
+func (w *externalLab) checkUnmarkedAttacks(t *testing.T, attacks []attack, ineffective map[string]bool) {
+	t.Helper()
+	if !w.marksPackets() {
+		w.checkAttacks(t, attacks, ineffective)
+		return
+	}
+
+	w.stopMarking(t)
+	w.checkDefense(t, attacks, ineffective, func() {
+		w.repairDrift(t)
+		w.stopMarking(t)
+	})
+	w.repairDrift(t)
+}
+
 // checkDefense is like checkAttacks, but calls defend instead of the repair.
 func (w *externalLab) checkDefense(t *testing.T, attacks []attack, ineffective map[string]bool, defend func()) {
 	t.Helper()
@@ -138,7 +154,7 @@ func (w *externalLab) checkDefense(t *testing.T, attacks []attack, ineffective m
 	}
 }
 
-// disableRows makes ACL rows, QoS rows or router policies match nothing.
+// disableRows makes ACL rows or router policies match nothing.
 func (w *wireLab) disableRows(t *testing.T, table string, keys ...string) {
 	t.Helper()
 	var args []string
@@ -208,8 +224,7 @@ func (w *externalLab) testNoLeaks(t *testing.T) {
 		{"IPv6 that is not routed", sendFromGuest(w.app1), buildUDP, "fd00:10:2::11", "[2001:db8::1]:99", w.internet},
 	}, nil)
 	w.injectDrift(t, "lr-route-del", "shop", "10.10.0.0/16", "--", "lr-route-del", "shop", "fd00:10::/32")
-	w.disableRows(t, "QoS", "tier/shop/app/mark/set", "tier/shop/web/mark/set") // no tunnel takes a marked packet
-	w.checkAttacks(t, []attack{
+	w.checkUnmarkedAttacks(t, []attack{
 		{"unused IPv4 space", sendFromGuest(w.app1), buildUDP, "10.10.2.11", "10.10.200.1:99", w.internet},
 		{"unused IPv6 space", sendFromGuest(w.web1), buildUDP, "fd00:10:1::11", "[fd00:10:200::1]:99", w.internet},
 	}, nil)
@@ -258,7 +273,7 @@ func (w *externalLab) testNoBypassByTranslatedFragments(t *testing.T) {
 		w.injectDrift(t, "set", "ACL", w.findRow(t, "ACL", "acl-rule/shop/"+tier+"/ingress/10"), `match="udp.dst == 80"`)
 	}
 	outside := w.sendFromInternet("203.0.113.10")
-	w.checkAttacks(t, []attack{
+	w.checkUnmarkedAttacks(t, []attack{
 		{"floating IP", outside, buildFragments, "192.0.2.7", "203.0.113.21:80", w.web1.Guest},
 		{"public VIP", outside, buildFragments, "192.0.2.7", "203.0.113.50:81", w.app1.Guest},
 		{"internal VIP", sendFromGuest(w.db1), buildFragments, "10.10.3.11", "10.10.2.100:81", w.app1.Guest},

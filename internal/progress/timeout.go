@@ -46,9 +46,29 @@ func (c *TimeoutContext) Restart() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.timer.Stop() {
-		c.expiry = time.Now().Add(c.timeout)
-		c.timer.Reset(c.timeout)
+		c.start()
 	}
+}
+
+// Suspend stops the clock of the nearest TimeoutContext that ctx is derived from, if there is one.
+// resume grants the full time again.
+func Suspend(ctx context.Context) (resume func()) {
+	c, hasTimeout := ctx.Value(timeoutKey{}).(*TimeoutContext)
+	if !hasTimeout || !c.timer.Stop() {
+		return func() {}
+	}
+
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.start()
+	}
+}
+
+// start runs the stopped timer for the full time. The caller must hold mu.
+func (c *TimeoutContext) start() {
+	c.expiry = time.Now().Add(c.timeout)
+	c.timer.Reset(c.timeout)
 }
 
 // Remaining returns the time until a context ends if nothing restarts its limit: by its deadline, or by the

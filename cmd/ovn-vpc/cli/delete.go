@@ -254,7 +254,7 @@ func findCandidates(ctx context.Context, b backend, f api.Filter) ([]api.Object,
 }
 
 func (a *app) deleteFromFiles(ctx context.Context, paths []string, opts deleteOptions) error {
-	set, warnings, err := a.loadFiles(paths, validateOffline)
+	set, warnings, err := a.loadFiles(ctx, paths, validateOffline)
 	if err != nil {
 		return err
 	}

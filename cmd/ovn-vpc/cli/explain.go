@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/textfile"
 )
 
@@ -74,7 +75,9 @@ func (a *app) newExplainCommand() *cobra.Command {
 		case *recursive:
 			return usageErrorf("--recursive requires KIND[.FIELD], such as tier.spec")
 		case text == "-":
+			resume := progress.Suspend(ctx)
 			data, err := io.ReadAll(a.stdin)
+			resume()
 			if err != nil {
 				return fmt.Errorf("reading standard input: %w", err)
 			}

@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -16,13 +17,13 @@ type validator func(*model.Set) diag.Diagnostics
 
 // loadFiles reads the resources in paths and returns them with any warnings. If the files contain
 // errors, it also runs validate, so that the returned api.InvalidError lists all errors at once.
-func (a *app) loadFiles(paths []string, validate validator) (*model.Set, diag.Diagnostics, error) {
-	return a.loadInput(paths, inputOptions{validate: validate})
+func (a *app) loadFiles(ctx context.Context, paths []string, validate validator) (*model.Set, diag.Diagnostics, error) {
+	return a.loadInput(ctx, paths, inputOptions{validate: validate})
 }
 
 // loadFilesToApply is like loadFiles for an apply or its plan. A prune also needs resources in each file and directory.
 func (a *app) loadFilesToApply(ctx context.Context, paths []string, prune bool) (*model.Set, diag.Diagnostics, error) {
-	return a.loadInput(paths, inputOptions{validate: a.newOnlineValidator(ctx), rejectEmpty: prune})
+	return a.loadInput(ctx, paths, inputOptions{validate: a.newOnlineValidator(ctx), rejectEmpty: prune})
 }
 
 type inputOptions struct {
@@ -30,16 +31,21 @@ type inputOptions struct {
 	rejectEmpty bool
 }
 
-func (a *app) loadInput(paths []string, opts inputOptions) (*model.Set, diag.Diagnostics, error) {
+func (a *app) loadInput(ctx context.Context, paths []string, opts inputOptions) (*model.Set, diag.Diagnostics, error) {
 	if len(paths) == 0 || slices.Contains(paths, "") {
 		return nil, nil, usageErrorf("-f is required: specify a file, a directory, or - for standard input")
 	}
 
 	a.status.set("reading the input")
 	defer a.status.set(defaultStatus)
+
+	// The time limit is meant for a database that hangs, not for a large file or a slow program before a pipe.
+	resume := progress.Suspend(ctx)
 	inputs, diags := manifest.ReadPaths(paths, a.stdin)
 	a.limitGarbage(inputs)
 	set, loadDiags := manifest.Load(inputs...)
+	resume()
+
 	diags = append(diags, loadDiags...)
 	if opts.rejectEmpty {
 		diags = manifest.RejectEmpty(diags)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
+	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -56,7 +57,7 @@ func (a *app) newValidateCommand() *cobra.Command {
 	a.addOutputFlag(cmd, outputText, outputJSON)
 
 	cmd.RunE = a.runOffline(func(ctx context.Context, _ []string) error {
-		set, diags, err := a.loadFiles(*paths, validateCompleteVPCs)
+		set, diags, err := a.loadFiles(ctx, *paths, validateCompleteVPCs)
 		if err != nil {
 			return err
 		}
@@ -94,6 +95,7 @@ func lintVPCs(ctx context.Context, set *model.Set, strict bool) (diag.Diagnostic
 		}
 
 		vpc := r.Metadata.Name
+		progress.Report(ctx, "checking VPC %s", vpc)
 		resources := slices.Concat(byVPC[vpc], byVPC[model.SharedScope])
 		findings, err := lint.Check(ctx, vpc, resources, lint.CountAddresses(vpc, byVPC[vpc]))
 		if err != nil {

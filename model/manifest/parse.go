@@ -140,7 +140,7 @@ func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 // parseRoots parses the chunk as JSON, or else as YAML.
 func (c chunk) parseRoots() ([]*yaml.Node, diag.Diagnostics) {
 	if mayBeJSON(c.data) {
-		if diags := c.checkElements(maxJSONElements); diags != nil {
+		if diags := c.checkJSONElements(); diags != nil {
 			return nil, diags
 		}
 		if roots, isJSON := parseJSON(c.data); isJSON {
@@ -148,7 +148,7 @@ func (c chunk) parseRoots() ([]*yaml.Node, diag.Diagnostics) {
 		}
 	}
 
-	rejections := slices.Concat(c.checkElements(MaxElements), c.checkComments(), c.checkTagDirectives(), c.checkIndentation())
+	rejections := slices.Concat(c.checkElements(), c.checkComments(), c.checkTagDirectives(), c.checkIndentation())
 	if len(rejections) > 0 {
 		return nil, rejections
 	}

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -13,18 +14,31 @@ const (
 	MaxElements = 1_000_000
 	// MaxComments does the same for comments. The parser also searches them whenever a block ends.
 	MaxComments = 100_000
-	// maxJSONElements is higher, because an export in JSON is a single document. CountElements also
-	// counts most keys of JSON twice.
+	// maxJSONElements is higher, because an export in JSON is a single document. It counts keys as well as their values.
 	maxJSONElements = 4_000_000
 )
 
-// checkElements returns an error if the chunk has more elements than limit, and nil otherwise.
-func (c chunk) checkElements(limit int) diag.Diagnostics {
-	if CountElements(c.data) <= limit {
+// checkJSONElements returns an error if the chunk has too many keys and values of JSON, and nil otherwise.
+func (c chunk) checkJSONElements() diag.Diagnostics {
+	count := 0
+	for _, indicator := range []string{"[", "{", ",", `":`} {
+		count += bytes.Count(c.data, []byte(indicator))
+	}
+
+	if count <= maxJSONElements {
 		return nil
 	}
-	return c.rejectSize(fmt.Sprintf("document has more than %d list items and keys", limit),
-		`split it into several files, or into YAML documents that are separated by "---"`)
+	return c.rejectSize(fmt.Sprintf("document has more than %d keys and values", maxJSONElements), splitDocument)
+}
+
+const splitDocument = `split it into several files, or into YAML documents that are separated by "---"`
+
+// checkElements returns an error if the chunk has too many elements of YAML, and nil otherwise.
+func (c chunk) checkElements() diag.Diagnostics {
+	if CountElements(c.data) <= MaxElements {
+		return nil
+	}
+	return c.rejectSize(fmt.Sprintf("document has more than %d list items and keys", MaxElements), splitDocument)
 }
 
 // checkComments returns an error if the chunk has too many comments, and nil otherwise.

@@ -13,7 +13,7 @@ import (
 func TestLargeInputIsRejectedBeforeParsing(t *testing.T) {
 	for problem, text := range map[string]string{
 		"more than 1000000 list items and keys": "a: [" + strings.Repeat("1,", manifest.MaxElements) + "]",
-		"more than 4000000 list items and keys": "[" + strings.Repeat("1,", 4_000_000) + "1]",
+		"more than 4000000 keys and values":     "{" + strings.Repeat(`"a":1,`, 2_000_000) + `"a":1}`,
 		"more than 100000 comments":             "a: b\n" + strings.Repeat("#\n\n", manifest.MaxComments+1),
 		"more than 150000 documents":            strings.Repeat("--- a\n", 150_001),
 	} {

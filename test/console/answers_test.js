@@ -300,6 +300,20 @@ scenario("what is selected is on the screen", "#/vpcs/shop/topology", async (pag
   await seeOnScreen(details(page).getByRole("heading").first());
 });
 
+scenario("a long list of addresses takes a few lines, and is complete", "#/plan", async (page) => {
+  const cidrs = Array.from({ length: 200 }, (_, i) => `198.18.${i}.7/32`);
+  const items = [
+    shop("ACL", "listed", { rules: [{ protocol: "tcp", ports: [4321], cidrs }] }),
+    shop("Tier", "listed", { cidrs: ["10.10.200.0/24"], acl: "listed" }),
+  ];
+  await page.getByLabel("YAML documents").fill(JSON.stringify({ items }));
+  await page.keyboard.press("Control+Enter");
+
+  const line = row(section(page, "Reachability in VPC shop"), "tcp 4321");
+  await see(line, "198.18.199.7");
+  assert.ok((await line.boundingBox()).height < 200);
+});
+
 async function useConsoleBehindProxy(page) {
   await card(page, "Tier db").waitFor();
   await page.route("**/v1/resources?*", () => {}); // only the watch can bring the change

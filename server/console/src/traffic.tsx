@@ -15,7 +15,7 @@ function formatAddresses(addresses: Schemas["Addresses"]) {
   return join(addresses.in) + (addresses.except?.length ? ` (except ${join(addresses.except)})` : "");
 }
 
-export function formatTraffic(part: Schemas["ReachPart"]) {
+function formatTraffic(part: Schemas["ReachPart"]) {
   return [
     part.traffic,
     part.fromAddresses && `from ${formatAddresses(part.fromAddresses)}`,
@@ -28,6 +28,20 @@ export function formatTraffic(part: Schemas["ReachPart"]) {
     .join(" ");
 }
 
+/** maxPlainLength is about the length of 20 addresses, which the CLI also shows in full. */
+const maxPlainLength = 400;
+
+/** Traffic shows some packets. A long list of addresses scrolls, so that it cannot push the next rows out of sight. */
+export function Traffic(part: Schemas["ReachPart"]) {
+  const text = formatTraffic(part);
+  if (text.length <= maxPlainLength) return text;
+  return (
+    <div className="long-text" tabIndex={0}>
+      {text}
+    </div>
+  );
+}
+
 export const exposureColumns = ["Address", "Traffic", "Via", "Target", "Rules"];
 
 export function ExposureCells({ exposure: e, inventory }: { exposure: Schemas["Exposure"]; inventory: Inventory }) {
@@ -36,7 +50,9 @@ export function ExposureCells({ exposure: e, inventory }: { exposure: Schemas["E
       <td>
         {e.address} <span className="muted">on {e.network}</span>
       </td>
-      <td>{formatTraffic({ traffic: e.traffic, fromAddresses: e.sources, replies: e.replies })}</td>
+      <td>
+        <Traffic traffic={e.traffic} fromAddresses={e.sources} replies={e.replies} />
+      </td>
       <td>{`${nounOf(e.kind)} ${e.name}`}</td>
       <td>
         {e.attachment ?? formatEndpoint({ kind: "tier", name: e.tier, groups: e.groups })}{" "}

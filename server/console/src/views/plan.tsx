@@ -6,7 +6,7 @@ import { ConnectionCells, connectionColumns, Coverage } from "../connections";
 import { replaceParams, useRoute, useTitle } from "../route";
 import { Decisions } from "../rules";
 import { getPlanText, savePlanText } from "../session";
-import { formatTraffic } from "../traffic";
+import { Traffic } from "../traffic";
 import { Await, Badge, Empty, formatDiagnostic, formatTime, Notes, plural, Table, useMore } from "../ui";
 
 const placeholder = `apiVersion: ovn-vpc/v1
@@ -198,7 +198,9 @@ function ChangeLines({ lines }: { lines: Line[] }) {
             {line.forged && <div className="warning">can forge any address: port security is off</div>}
           </td>
           <td>{line.to.join(", ")}</td>
-          <td>{formatTraffic({ traffic: line.trafficText, replies: line.replies })}</td>
+          <td>
+            <Traffic traffic={line.trafficText} replies={line.replies} />
+          </td>
           <td>
             <Decisions decisions={line.by ?? []} />
           </td>

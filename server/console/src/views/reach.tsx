@@ -4,7 +4,7 @@ import { HitNotice } from "../hits";
 import { compareNames, listTiers, type Inventory } from "../resources";
 import { useRoute, vpcHref, withParams } from "../route";
 import { Decisions, RuleTable } from "../rules";
-import { ExposureCells, exposureColumns, formatEndpoint, formatTraffic } from "../traffic";
+import { ExposureCells, exposureColumns, formatEndpoint, Traffic } from "../traffic";
 import { Await, Diagnostics, Empty, Filter, matchesFilter, Notes, plural, Table } from "../ui";
 
 type Endpoint = Schemas["Endpoint"];
@@ -283,7 +283,9 @@ function CellDetails({
       >
         {(path?.parts ?? []).map((part, i) => (
           <tr key={i}>
-            <td>{formatTraffic(part)}</td>
+            <td>
+              <Traffic {...part} />
+            </td>
             <td>
               <Decisions decisions={decisionsOf(part)} />
             </td>

@@ -20,6 +20,7 @@ func (s *suite) measureGrowth(b *testing.B) {
 	b.Run("plan", s.measureFirstPlans)
 	b.Run("peer", s.measurePeerLines)
 	b.Run("pairs", s.measureReachByAttachment)
+	b.Run("file", s.measureLargeFiles)
 }
 
 // specBuilder collects YAML documents.
@@ -147,7 +148,6 @@ func (s *suite) measurePeerLines(b *testing.B) {
 // measureReachByAttachment asks for all pairs of one tier's guests. The first two sizes are just below
 // the limit on the result, and the third is refused.
 func (s *suite) measureReachByAttachment(b *testing.B) {
-	const exitRefused = 3
 	for _, c := range []struct {
 		guests int
 		output string
@@ -159,15 +159,42 @@ func (s *suite) measureReachByAttachment(b *testing.B) {
 			specs.add("Attachment", "v", fmt.Sprint("vm", i), "tier: web")
 		}
 
-		cmd := exec.CommandContext(b.Context(), s.path, "reach", "-f", "-", "--by", "attachment", "-o", c.output, "--timeout", "10m")
-		cmd.Stdin = strings.NewReader(specs.String())
-		outcome := "answered"
-		if err := cmd.Run(); err != nil {
-			require.Equal(b, exitRefused, cmd.ProcessState.ExitCode(), err)
-			outcome = "refused"
-		}
-
-		peakMB := float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) * 1024 / 1e6
-		s.addSize(fmt.Sprintf("reach --by attachment -o %s, %d guests, %s", c.output, c.guests, outcome), peakMB, 1000, "MB")
+		name := fmt.Sprintf("reach --by attachment -o %s, %d guests", c.output, c.guests)
+		s.measurePeakMemory(b, name, specs.String(), "reach", "--by", "attachment", "-o", c.output)
 	}
+}
+
+// measureLargeFiles validates a file of many resources, and a file with as many values as its size permits.
+func (s *suite) measureLargeFiles(b *testing.B) {
+	size := scale(30_000_000)
+	var specs specBuilder
+	for i := 0; specs.Len() < size; i++ {
+		vpc := fmt.Sprint("app-", i)
+		specs.addVPC(vpc, "10.0.0.0/16")
+		specs.add("Tier", vpc, "web", "cidrs: [10.0.0.0/20], acl: default-allow")
+		for k := range 1000 {
+			specs.add("Attachment", vpc, fmt.Sprint("virtual-machine-", k),
+				"tier: web, addresses: [10.0.%d.%d], mac: '02:00:00:00:%02x:%02x', interfaceID: 00000000-0000-4000-8000-%06d%06d",
+				1+k/250, k%250, k/256, k%256, i, k)
+		}
+	}
+
+	suffix := fmt.Sprintf(", %.1f MB", float64(size)/1e6)
+	s.measurePeakMemory(b, "validate attachments"+suffix, specs.String(), "validate")
+	s.measurePeakMemory(b, "validate one list of digits"+suffix, "a: ["+strings.Repeat("1,", size/2)+"]", "validate")
+}
+
+// measurePeakMemory runs a command on some specs, without a database. The command may refuse the specs.
+func (s *suite) measurePeakMemory(b *testing.B, name, specs string, args ...string) {
+	const exitRefused = 3
+	cmd := exec.CommandContext(b.Context(), s.path, append(args, "-f", "-", "--timeout", "10m")...)
+	cmd.Stdin = strings.NewReader(specs)
+	outcome := "answered"
+	if err := cmd.Run(); err != nil {
+		require.Equal(b, exitRefused, cmd.ProcessState.ExitCode(), err)
+		outcome = "refused"
+	}
+
+	peakMB := float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) * 1024 / 1e6
+	s.addSize(name+", "+outcome, peakMB, 1000, "MB")
 }

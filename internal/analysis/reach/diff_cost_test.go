@@ -75,6 +75,8 @@ func TestDiffBuildsTablesOnceForEqualPairs(t *testing.T) {
 	for name, format := range map[string]string{
 		"tiers": fmt.Sprintf(document, "ACL", "l%[1]d, vpc: v", "rules: [{protocol: tcp, ports: [8%[1]d]}]") +
 			fmt.Sprintf(document, "Tier", "t%[1]d, vpc: v", "cidrs: [10.1.%[1]d.0/24], acl: l%[1]d"),
+		"tiers with a prefix": fmt.Sprintf(document, "ACL", "l%[1]d, vpc: v", "rules: [{protocol: tcp, cidrs: [10.0.0.0/8]}]") +
+			fmt.Sprintf(document, "Tier", "t%[1]d, vpc: v", "cidrs: [10.1.%[1]d.0/24], acl: l%[1]d"),
 		"groups": fmt.Sprintf(document, "SecurityGroup", "g%[1]d, vpc: v", "rules: [{protocol: tcp, ports: [8%[1]d]}]") +
 			fmt.Sprintf(document, "Attachment", "a%[1]d, vpc: v", "tier: all, addresses: [10.0.0.1%[1]d], securityGroups: [g%[1]d]"),
 	} {

@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"go4.org/netipx"
@@ -11,12 +12,16 @@ import (
 
 // This file lets Diff evaluate many pairs of endpoints at the cost of one.
 //
-// A new VPC with 250 tiers has 62,500 pairs. For most of them, no rule names an address of the other end, so
-// only the rules for any address apply. Such filters have a pattern: a number that is equal for filters with equal
-// rows, even if they come from different ACLs. All pairs with the same patterns have the same flows.
+// A new VPC with 250 tiers has 62,500 pairs. For most of them, each rule names all addresses of the other end, as
+// 10.0.0.0/16 does, or none. Such filters have a pattern: a number that is equal for filters with equal rows, even
+// if they come from different ACLs. All pairs with the same patterns have the same flows.
 
 // maxCachedPairs limits the memory of patternCache if few pairs have the same patterns.
 const maxCachedPairs = 1 << 14
+
+// maxCoverages limits the patterns for one direction of an ACL. If the ACL has a rule for each tier,
+// no two tiers share a pattern, and finding their patterns would only take time.
+const maxCoverages = 8
 
 // noFilter is the pattern for a policy that lacks one of the endpoints.
 const noFilter = 0
@@ -36,33 +41,94 @@ type pairChanges struct {
 	sources, destinations *netipx.IPSet
 }
 
+// coverage says which rules of an ACL name the addresses of an endpoint. Unless it is partial, the ACL's
+// filters have the same rows for all endpoints with that coverage.
+type coverage struct {
+	rules     string // the indexes of the rules that name all addresses of a family, each with that family
+	isPartial bool   // a rule names only some addresses of a family
+}
+
+// findCoverage returns the coverage of some addresses by the rules that the filter for a direction depends on.
+func (acl *compiledACL) findCoverage(remotes *netipx.IPSet, d model.Direction) coverage {
+	var rules []byte
+	byFamily := splitByFamily(remotes)
+	for i, r := range acl.rules {
+		applies := r.direction == d || acl.stateless
+		if r.anyRemote || !applies {
+			continue
+		}
+
+		for f, ranges := range byFamily {
+			namesSome, namesAll := compareRanges(r.remotes, ranges)
+			if namesSome && !namesAll {
+				return coverage{isPartial: true}
+			}
+			if namesSome {
+				rules = append(binary.AppendUvarint(rules, uint64(i)), byte(f))
+			}
+		}
+	}
+	return coverage{rules: string(rules)}
+}
+
+// compareRanges reports whether outer overlaps inner, and whether each range of inner is inside one range of outer.
+// Both lists must be sorted.
+func compareRanges(outer, inner []netipx.IPRange) (overlaps, contains bool) {
+	contains = true
+	for _, r := range inner {
+		outer = skipRanges(outer, r.From())
+		if len(outer) == 0 {
+			return overlaps, false
+		}
+
+		startsInTime := outer[0].From().Compare(r.From()) <= 0
+		endsLateEnough := outer[0].To().Compare(r.To()) >= 0
+		overlaps = overlaps || outer[0].Overlaps(r)
+		contains = contains && startsInTime && endsLateEnough
+	}
+	return overlaps, contains
+}
+
 // patternCache numbers the patterns, and remembers the changes for each pairPattern.
 type patternCache struct {
-	byTemplate map[*filter]int
+	byCoverage map[wildcardKey]map[coverage]int
 	byRows     map[string]int
 	changes    map[pairPattern]pairChanges
 }
 
 func newPatternCache() patternCache {
-	return patternCache{byTemplate: map[*filter]int{}, byRows: map[string]int{}, changes: map[pairPattern]pairChanges{}}
+	return patternCache{byCoverage: map[wildcardKey]map[coverage]int{}, byRows: map[string]int{}, changes: map[pairPattern]pairChanges{}}
 }
 
-// identify returns the pattern of a result of evaluator.findTemplate.
-func (c patternCache) identify(template *filter) int {
-	if pattern, ok := c.byTemplate[template]; ok {
-		return pattern
+// identify returns the pattern of the result of ev.ensureFilter. It returns false if that filter has none.
+func (c patternCache) identify(ev *evaluator, acl *compiledACL, remotes addrSpace, d model.Direction) (pattern int, ok bool) {
+	covered := ev.findCoverage(acl, remotes, d)
+	if covered.isPartial {
+		return 0, false
+	}
+
+	key := wildcardKey{acl, d}
+	if pattern, ok := c.byCoverage[key][covered]; ok {
+		return pattern, true
+	}
+	if len(c.byCoverage[key]) >= maxCoverages && covered.rules != "" {
+		return 0, false
 	}
 
 	var rows string
-	for f, t := range template.tables {
-		rows += fmt.Sprintln(t.Rows, t.RowIndex, template.reverse[f])
+	fl := ev.ensureFilter(acl, remotes, d)
+	for f, t := range fl.tables {
+		rows += fmt.Sprintln(t.Rows, t.RowIndex, fl.reverse[f])
 	}
 	if _, ok := c.byRows[rows]; !ok {
 		c.byRows[rows] = len(c.byRows) + 1
 	}
 
-	c.byTemplate[template] = c.byRows[rows]
-	return c.byRows[rows]
+	if c.byCoverage[key] == nil {
+		c.byCoverage[key] = map[coverage]int{}
+	}
+	c.byCoverage[key][covered] = c.byRows[rows]
+	return c.byRows[rows], true
 }
 
 // findChanges is computeChanges, but reuses the result for an earlier pair with the same pattern.
@@ -114,13 +180,12 @@ func (d *differ) findPattern(from, to *endpointVersions) (pattern pairPattern, o
 			return pairPattern{}, false
 		}
 
-		ingress := ev.findTemplate(dst.acl, src.srcAddrs, model.Ingress)
-		egress := ev.findTemplate(src.acl, dst.dstAddrs, model.Egress)
-		if ingress == nil || egress == nil {
+		if pattern.ingress[i], ok = d.patterns.identify(ev, dst.acl, src.srcAddrs, model.Ingress); !ok {
 			return pairPattern{}, false
 		}
-		pattern.ingress[i] = d.patterns.identify(ingress)
-		pattern.egress[i] = d.patterns.identify(egress)
+		if pattern.egress[i], ok = d.patterns.identify(ev, src.acl, dst.dstAddrs, model.Egress); !ok {
+			return pairPattern{}, false
+		}
 	}
 	return pattern, true
 }

@@ -63,12 +63,12 @@ type filterKey struct {
 
 // filterCache holds the results of evaluating rules for sets of addresses.
 type filterCache struct {
-	filters map[filterKey]*filter
-	isNamed map[filterKey]bool // whether a rule names any of the addresses
+	filters   map[filterKey]*filter
+	coverages map[filterKey]coverage
 }
 
 func newFilterCache() filterCache {
-	return filterCache{filters: map[filterKey]*filter{}, isNamed: map[filterKey]bool{}}
+	return filterCache{filters: map[filterKey]*filter{}, coverages: map[filterKey]coverage{}}
 }
 
 // wildcardKey identifies the filter for addresses that no rule names.
@@ -117,7 +117,7 @@ func newEvaluator(trackRules bool, meter *worklimit.Meter) *evaluator {
 func (ev *evaluator) dropSourceCaches() {
 	clear(ev.replyCache)
 	clear(ev.sourceCache.filters)
-	clear(ev.sourceCache.isNamed)
+	clear(ev.sourceCache.coverages)
 }
 
 // connect returns copies of from and to with only the rules and addresses that apply to traffic between them.
@@ -238,31 +238,20 @@ func (ev *evaluator) computeFilter(acl *compiledACL, remotes *netipx.IPSet, d mo
 	return ev.wildcards[key].withAddresses(remotes)
 }
 
-// findTemplate returns a filter that has the same rows as the result of ensureFilter, but other addresses.
-// It returns nil if a rule names any of the addresses, because the rows then depend on them.
-func (ev *evaluator) findTemplate(acl *compiledACL, remotes addrSpace, d model.Direction) *filter {
+// findCoverage is compiledACL.findCoverage with a cache. A nil ACL has no rules.
+func (ev *evaluator) findCoverage(acl *compiledACL, remotes addrSpace, d model.Direction) coverage {
 	if acl == nil {
-		return ev.allowAll
+		return coverage{}
 	}
 
 	cache := ev.selectCache(acl, d)
 	key := filterKey{acl, d, remotes.addrs}
-	isNamed, isKnown := cache.isNamed[key]
-	if !isKnown {
-		if !ev.meter.Spend(len(acl.rules) * ruleSteps) {
-			return nil
-		}
-		isNamed = len(acl.findBoundaries(remotes.addrs, d)) > 0
-		cache.isNamed[key] = isNamed
+	found, isKnown := cache.coverages[key]
+	if !isKnown && ev.meter.Spend(len(acl.rules)*ruleSteps) {
+		found = acl.findCoverage(remotes.addrs, d)
+		cache.coverages[key] = found
 	}
-	if isNamed {
-		return nil
-	}
-
-	if ev.wildcards[wildcardKey{acl, d}] == nil {
-		ev.ensureFilter(acl, remotes, d) // this also creates the template
-	}
-	return ev.wildcards[wildcardKey{acl, d}]
+	return found
 }
 
 // spendOnTables reports whether the limit on work permits building the tables of an ACL.

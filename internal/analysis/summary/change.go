@@ -46,15 +46,24 @@ func AddLines(d *api.Difference, isChanged func(api.Decision) bool) (omitted []a
 	return omitted
 }
 
-// omitUnchangedRules returns copies of the changes. If a changed rule decides a change, its copy names no other rules.
+// omitUnchangedRules returns the changes with fewer rules: if a changed rule decides a change, the result names no
+// other rules for it. The argument is not modified.
 //
 // Suppose that a group in ten tiers gets a rule. Its traffic also passes an old rule in the ACL of each tier.
 // If the lines named those rules, each tier would need its own line.
 func omitUnchangedRules(changes []api.ReachChange, isChanged func(api.Decision) bool) []api.ReachChange {
+	isUnchanged := func(d api.Decision) bool { return !isChanged(d) }
+	hasBoth := func(c api.ReachChange) bool {
+		return slices.ContainsFunc(c.By, isChanged) && slices.ContainsFunc(c.By, isUnchanged)
+	}
+	if !slices.ContainsFunc(changes, hasBoth) {
+		return changes // the list can have 100,000 changes, so avoid a copy
+	}
+
 	copies := slices.Clone(changes)
 	for i, c := range copies {
-		if slices.ContainsFunc(c.By, isChanged) {
-			copies[i].By = slices.DeleteFunc(slices.Clone(c.By), func(d api.Decision) bool { return !isChanged(d) })
+		if hasBoth(c) {
+			copies[i].By = slices.DeleteFunc(slices.Clone(c.By), isUnchanged)
 		}
 	}
 	return copies

@@ -112,14 +112,17 @@ func (x *classIndex) listCandidates(n naming, wanted endpointSet, mayInclude fun
 		}
 	}
 
-	included := maps.Clone(wanted) // caches mayInclude, which is slow and needed for each group of a class
+	included := endpointSet{} // caches mayInclude, which is slow and needed for each group of a class
 	isExcluded := func(class api.Endpoint) bool {
+		if wanted[class] {
+			return false
+		}
 		if _, isKnown := included[class]; !isKnown {
 			included[class] = mayInclude(class)
 		}
 		return !included[class]
 	}
-	var found []candidate
+	found := make([]candidate, 0, len(counts))
 	for name, count := range counts {
 		classes := x.members[name]
 		isVague := count == 1 && len(classes) > 1 // the name of the class is as short, and says more

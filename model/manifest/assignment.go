@@ -196,7 +196,11 @@ func parseStringList(text string) (*yaml.Node, error) {
 func parseFlow(text string) (*yaml.Node, error) {
 	doc, diags := parseSingleDocument(Input{Data: []byte(text)})
 	if diags != nil {
-		return nil, diag.NewError(diags[0].Problem, "check brackets and quotes; write a list as [a, b] and an object as {key: value}")
+		fix := diags[0].Fix
+		if fix == checkSyntax {
+			fix = "check brackets and quotes; write a list as [a, b] and an object as {key: value}"
+		}
+		return nil, diag.NewError(diags[0].Problem, fix)
 	}
 
 	l := newLoader()

@@ -304,7 +304,7 @@ func (d *decoder) decodeList(n *yaml.Node, path string, v reflect.Value) {
 // decodeText decodes a scalar into a type that implements model.Enum or encoding.TextUnmarshaler.
 func (d *decoder) decodeText(n *yaml.Node, path string, v reflect.Value) {
 	if !slices.Contains([]string{"!!str", "!!int", "!!float", "!!timestamp"}, n.ShortTag()) {
-		d.rejectType(n, path, "a string", "use a single string value")
+		d.rejectType(n, path, "a string", suggestString(n))
 		return
 	}
 	if len(n.Value) > maxTextBytes {
@@ -340,8 +340,17 @@ func (d *decoder) decodeString(n *yaml.Node, path string, v reflect.Value) {
 	case "!!int", "!!float", "!!bool":
 		d.rejectType(n, path, "a string", "put the value in quotes")
 	default:
-		d.rejectType(n, path, "a string", "use a single string value")
+		d.rejectType(n, path, "a string", suggestString(n))
 	}
+}
+
+// suggestString returns the advice for a node in the place of a string. YAML reads the address fd00:: as a key without a value.
+func suggestString(n *yaml.Node) string {
+	isLoneKey := n.Kind == yaml.MappingNode && len(n.Content) == 2 && isNull(n.Content[1])
+	if isLoneKey {
+		return "quote a value that ends with a colon"
+	}
+	return "use a single string value"
 }
 
 func (d *decoder) decodeBool(n *yaml.Node, path string, v reflect.Value) {

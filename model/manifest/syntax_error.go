@@ -15,8 +15,12 @@ import (
 const (
 	problemBadCharacter = "cannot start any token"
 	problemNoValue      = "did not find expected node content"
+	problemLateColon    = "mapping values are not allowed in this context"
 	problemOpenQuote    = "found unexpected end of stream"
 )
+
+// checkSyntax is the advice for a syntax error whose cause is unknown.
+const checkSyntax = "check indentation, brackets and quotes near this line"
 
 // noBreakSpace comes with text from web pages. It looks like a space, but YAML reads it like a letter.
 const noBreakSpace = '\u00a0'
@@ -30,7 +34,6 @@ var (
 
 // diagnoseSyntaxError converts the error of yaml.v3 for the chunk.
 func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostics {
-	const checkSyntax = "check indentation, brackets and quotes near this line"
 	if line, column, problem := findJSONError(c.data); problem != "" {
 		return c.reject(line, column, "invalid JSON: "+problem, checkSyntax)
 	}
@@ -54,6 +57,8 @@ func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostics {
 		fix = "add the closing quote"
 	case bytes.ContainsRune(text, noBreakSpace), bytes.ContainsRune(getLine(c.data, line-1), noBreakSpace):
 		fix = "replace the no-break space, U+00A0, in this line or the one above with a space"
+	case problem == problemLateColon: // a line without ": " is a text, which continues in the next line
+		fix = `check the indentation, quote a value that contains ": ", or add a missing ": " to the line above`
 	}
 	return c.reject(line, 1, "invalid YAML: "+diag.TruncateValue(problem), fix)
 }

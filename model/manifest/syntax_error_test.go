@@ -25,6 +25,7 @@ func TestSyntaxErrorHasItsLine(t *testing.T) {
 		{"       action: deny #!\n", "did not find expected key"},
 		{"      action:deny #!\n", "could not find expected ':'"},
 		{"      action: deny: true #!\n", "mapping values are not allowed"},
+		{"    - protocol:udp\n      action: deny #!\n", `missing ": " to the line above`},
 		{"      cidrs: [10.0.0.0/8 #!\n", "did not find expected ',' or ']'"},
 		{"    - {protocol: udp, ports: [53} #!\n", "did not find expected ',' or ']'"},
 		{"      description: \"open #!\n", "a quote is not closed"},
@@ -61,6 +62,13 @@ func TestLocatingSyntaxErrorHasBoundedCost(t *testing.T) {
 	valid := "items: []\nstatus:\n" + strings.Repeat("  - a\n", 2000)
 	invalid := valid + "  - [a\n" + strings.Repeat("    b\n", 2000)
 	require.Less(t, countAllocations(invalid), 11*countAllocations(valid))
+}
+
+func TestAddressThatEndsWithColonGetsAdviceToQuoteIt(t *testing.T) {
+	const text = "apiVersion: ovn-vpc/v1\nkind: Attachment\nmetadata: {name: a, vpc: v}\nspec:\n  tier: t\n  addresses:\n  - fd00:1::\n"
+	_, diags := manifest.Load(manifest.Input{Data: []byte(text)})
+	require.Len(t, diags, 1)
+	require.Equal(t, "quote a value that ends with a colon", diags[0].Fix)
 }
 
 func TestSyntaxErrorOnFirstLine(t *testing.T) {

@@ -91,6 +91,8 @@ func errorFromResponse(resp *response) error {
 		if err := json.Unmarshal(resp.body, &p); err != nil {
 			p.Detail = "invalid problem details: " + err.Error()
 		}
+	} else if resp.status == http.StatusRequestEntityTooLarge {
+		p.Detail = "a proxy has refused the request: split the input, or raise its limit (client_max_body_size in nginx)"
 	}
 
 	generic := &Error{Status: resp.status, Title: p.Title, Detail: p.Detail, RequestID: resp.header.Get(api.HeaderRequestID)}

@@ -26,6 +26,14 @@ func TestErrorPageOfProxyMeansUnknownOutcome(t *testing.T) {
 	}
 }
 
+func TestSizeLimitOfProxyNamesItsSetting(t *testing.T) {
+	c := newStubClient(t, Options{}, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<html>", http.StatusRequestEntityTooLarge)
+	})
+	_, err := c.Trace(t.Context(), api.TraceQuery{})
+	require.ErrorContains(t, err, "client_max_body_size")
+}
+
 // A proxy that uses HTTP/1.0 cannot tell a dead server from the end of the body, so the stream ends without an error.
 func TestTruncatedProgressStreamMeansUnknownOutcome(t *testing.T) {
 	const interim = "HTTP/1.1 102 Processing\r\n\r\n"

@@ -1,6 +1,7 @@
 package nbdb
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -25,7 +26,7 @@ import (
 type Options struct {
 	// Remotes lists servers, separated by commas: unix:FILE, tcp:HOST:PORT or
 	// ssl:HOST:PORT, with IPv6 addresses in brackets (ovsdb(7)). The default PORT is 6640. A relative FILE
-	// starts at $OVS_RUNDIR, if that is set. An element cid:UUID rejects the servers of other clusters.
+	// starts at $OVS_RUNDIR or DefaultOVSRunDir. An element cid:UUID rejects the servers of other clusters.
 	Remotes string
 	// Database is the name of the database. The default is Northbound.
 	Database string
@@ -47,6 +48,9 @@ type Options struct {
 	clusterID  string // if not empty, rejects servers of other clusters
 }
 
+// DefaultOVSRunDir is the directory of Open vSwitch's sockets, unless $OVS_RUNDIR is set.
+const DefaultOVSRunDir = "/var/run/openvswitch"
+
 // defaultPort is the port of a remote that names none (ovsdb(7)). OVN's databases usually listen on other ports.
 const defaultPort = "6640"
 
@@ -56,6 +60,21 @@ const formHint = "a remote reads unix:FILE, tcp:HOST:PORT or ssl:HOST:PORT, IPv6
 func CheckRemotes(remotes string) error {
 	_, _, err := parseRemotes(remotes)
 	return err
+}
+
+// NormalizeRemotes returns valid remotes in a form for OVN's own programs. Those warn about a missing port,
+// and abort on a list with cid:UUID unless it is sorted.
+func NormalizeRemotes(remotes string) (string, error) {
+	parsed, clusterID, err := parseRemotes(remotes)
+	if err != nil {
+		return "", err
+	}
+
+	if clusterID != "" {
+		parsed = append(parsed, "cid:"+clusterID)
+		slices.Sort(parsed)
+	}
+	return strings.Join(parsed, ","), nil
 }
 
 // parseRemotes splits and validates remotes, makes socket paths absolute and adds missing ports.
@@ -101,7 +120,7 @@ func parseRemote(remote string) (string, error) {
 			return "", errors.New("no file")
 		}
 		if !filepath.IsAbs(rest) {
-			rest = filepath.Join(os.Getenv("OVS_RUNDIR"), rest)
+			rest = filepath.Join(cmp.Or(os.Getenv("OVS_RUNDIR"), DefaultOVSRunDir), rest)
 		}
 		path, err := filepath.Abs(rest)
 		return "unix:" + path, err

@@ -21,11 +21,9 @@ import (
 
 func TestParseRemotes(t *testing.T) {
 	t.Setenv("OVS_RUNDIR", "")
-	cwd, err := os.Getwd()
-	require.NoError(t, err)
 	good := map[string][]string{
 		"unix:/run/ovn/nb.sock":               {"unix:/run/ovn/nb.sock"},
-		"unix:nb.sock":                        {"unix:" + cwd + "/nb.sock"},
+		"unix:nb.sock":                        {"unix:/var/run/openvswitch/nb.sock"},
 		"unix:/a b/50%.sock":                  {"unix:/a b/50%.sock"},
 		"tcp:127.0.0.1,ssl:nb.example":        {"tcp:127.0.0.1:6640", "ssl:nb.example:6640"},
 		"ssl:[fe80::1%eth0]":                  {"ssl:[fe80::1%eth0]:6640"},
@@ -64,6 +62,12 @@ func TestRelativeSocketIsInOVSRunDir(t *testing.T) {
 	got, _, err := parseRemotes("unix:db.sock,unix:/db.sock")
 	require.NoError(t, err)
 	require.Equal(t, []string{"unix:/ovs/db.sock", "unix:/db.sock"}, got)
+}
+
+func TestNormalizeRemotesAddsPortsAndSorts(t *testing.T) {
+	got, err := NormalizeRemotes("tcp:b, tcp:a:6642, cid:" + uid(1))
+	require.NoError(t, err)
+	require.Equal(t, "cid:"+uid(1)+",tcp:a:6642,tcp:b:6640", got)
 }
 
 func TestClusterIDRejectsOtherServers(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // This file finds the sockets and files of OVN and Open vSwitch, with the variables that their own programs follow.
@@ -21,7 +22,7 @@ func (a *app) findDefaultSB() string {
 }
 
 func (a *app) findDefaultOVS() string {
-	dir := cmp.Or(a.getenv("OVS_RUNDIR"), "/var/run/openvswitch")
+	dir := cmp.Or(a.getenv("OVS_RUNDIR"), nbdb.DefaultOVSRunDir)
 	return "unix:" + filepath.Join(dir, "db.sock")
 }
 

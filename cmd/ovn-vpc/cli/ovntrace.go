@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // This file implements "trace --ovn", which compares the result of a trace with that of OVN's own ovn-trace.
@@ -44,7 +45,11 @@ func (a *app) crossCheck(ctx context.Context, checker api.CrossChecker) error {
 		return err
 	}
 
-	dbArgs := []string{"--db=" + a.flags.sb}
+	remotes, err := nbdb.NormalizeRemotes(a.flags.sb)
+	if err != nil {
+		return err
+	}
+	dbArgs := []string{"--db=" + remotes}
 	for option, file := range map[string]string{"-p": a.flags.key, "-c": a.flags.certificate, "-C": a.flags.caCert} {
 		if file != "" {
 			dbArgs = append(dbArgs, option, file)

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // DefaultBridge is the integration bridge unless external_ids:ovn-bridge names another (ovn-controller(8)).
@@ -41,6 +43,9 @@ func FindManagementSocket(remote, bridge string) (string, bool) {
 	socket, isLocal := strings.CutPrefix(remote, "unix:")
 	if !isLocal {
 		return "", false
+	}
+	if !filepath.IsAbs(socket) {
+		socket = filepath.Join(nbdb.DefaultOVSRunDir, socket)
 	}
 	return filepath.Join(filepath.Dir(socket), bridge+".mgmt"), true
 }

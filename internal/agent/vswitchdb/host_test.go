@@ -11,7 +11,7 @@ import (
 
 // listenAsBridge creates the OpenFlow socket of br-int, and returns the remote of the database next to it.
 func listenAsBridge(t *testing.T) (listener *net.UnixListener, remote string) {
-	t.Setenv("OVS_RUNDIR", "")
+	t.Setenv("OVS_RUNDIR", ".")
 	t.Chdir(t.TempDir()) // the paths of sockets are limited in length
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: "br-int.mgmt"})
 	require.NoError(t, err)
@@ -43,6 +43,15 @@ func TestProbeBridgeFailsForStaleOrMissingSocket(t *testing.T) {
 	require.NoError(t, listener.Close())
 	require.ErrorIs(t, ProbeBridge(t.Context(), remote, "br-int"), syscall.ECONNREFUSED)
 	require.ErrorIs(t, ProbeBridge(t.Context(), remote, "br-ex"), syscall.ENOENT)
+}
+
+func TestManagementSocketIsNextToTheDatabase(t *testing.T) {
+	t.Setenv("OVS_RUNDIR", "")
+	for remote, want := range map[string]string{"unix:/ovs/db.sock": "/ovs/br-int.mgmt", "unix:db.sock": "/var/run/openvswitch/br-int.mgmt"} {
+		socket, isKnown := FindManagementSocket(remote, "br-int")
+		require.True(t, isKnown)
+		require.Equal(t, want, socket)
+	}
 }
 
 func TestManagementSocketIsInOVSRunDir(t *testing.T) {

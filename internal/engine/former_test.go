@@ -291,7 +291,9 @@ func TestLargePruneCanBeRevertedAfterOtherGuestsHaveComeAndGone(t *testing.T) {
 	count := testflag.Size(1200, 12_000) // the larger prune takes several transactions
 	network := shopWith("") + tier("web", "10.0.0.0/17")
 	files := network + attachments("a", "web", count)
-	f := newFixture(t, files)
+	f := newFixture(t, network)
+	f.nbctl("set", "NB_Global", ".", "options:max_tunid=16711680") // VXLAN would allow only 2047 ports
+	f.apply(files)
 	f.stepClock()
 	before := encode(t, f.export())
 

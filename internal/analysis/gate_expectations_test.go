@@ -313,3 +313,24 @@ func TestFailingExpectationRejectsOnlyALargerViolation(t *testing.T) {
 		"another floating IP of the guest":  {private, openDB + publicGateway(""), floatingIP(21, "db-1"), floatingIP(22, "db-1"), passes},
 	})
 }
+
+// The packets between the members of a class include those from each member to itself, unless it has only one member.
+func TestPacketsFromAGuestToItselfEnlargeNoViolation(t *testing.T) {
+	const (
+		deny  = "from: 10.0.2.15, to: db, expect: deny"
+		allow = "from: 10.0.2.15, to: db, expect: allow"
+	)
+	open := openTiers() + securityGroup("sql", "{tiers: [db]}")
+	closed := openTiers() + securityGroup("sql", "{tiers: [db]}, {direction: egress, tiers: [app]}")
+	first := member("db-1", "db", "10.0.2.15", "sql")
+	twoAddresses := member("db-1", "db", "10.0.2.15, 10.0.2.16", "sql")
+	second := member("db-2", "db", "10.0.2.17", "sql")
+
+	runTransitions(t, map[string]transition{
+		"deny: a second member":             {deny, open + first, "", second, passes},
+		"deny: the first has two addresses": {deny, open + twoAddresses, "", second, passes},
+		"deny: the member leaves":           {deny, open, first, plainGuest("db-1", "db", "10.0.2.15", ""), passes},
+		"deny: the second takes an address": {deny, open, twoAddresses, first + member("db-2", "db", "10.0.2.16", "sql"), grows},
+		"allow: a second member":            {allow, closed + first, "", second + securityGroup("unused", ""), passes},
+	})
+}

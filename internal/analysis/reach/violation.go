@@ -38,13 +38,14 @@ type Violation struct {
 	Holds   bool
 	Problem string
 
+	policy *Policy
 	blocks []api.PacketSet // they may overlap; From and To are never nil
 }
 
 // FindViolation returns the packets that contradict an expectation of the VPC. It may return ErrViolationTooLarge.
 func (p *Policy) FindViolation(ctx context.Context, expectation *model.Resource) (*Violation, error) {
 	v := p.newVerdict(expectation, newEvaluator(false, worklimit.MeterOf(ctx)))
-	v.exact = &Violation{}
+	v.exact = &Violation{policy: p}
 	if err := p.verifyExpectation(ctx, v); err != nil {
 		return nil, err
 	}
@@ -90,11 +91,19 @@ func (v *Violation) Exceeds(ctx context.Context, earlier *Violation) (bool, erro
 		if err != nil {
 			return false, err
 		}
-		if len(rest) > 0 {
+		if slices.ContainsFunc(rest, v.leavesGuest) {
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// leavesGuest reports whether a block has other packets than those from a guest to itself. The blocks of a class
+// include such packets only if the class has several members, so they would seem new when the second member joins.
+func (v *Violation) leavesGuest(block api.PacketSet) bool {
+	both := iputil.Union(block.From, block.To).Prefixes()
+	isOneAddress := len(both) == 1 && both[0].IsSingleIP()
+	return !isOneAddress && !v.policy.staysInGuest(api.ReachChange{Packets: block})
 }
 
 // findCorner returns the lowest source and the lowest destination of a block.

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
 // For every pair of endpoints in every example, tracing the stored rows, tracing a plan against an
@@ -96,11 +97,19 @@ func (env *testEnv) traceExample(t *testing.T, dir string, counts map[bool]int) 
 }
 
 // requireExplained checks that Explain finds every row of the path in the output of ovn-trace.
+// If ingress rules deny an opening packet, ovn-trace ends at the copy of the denying rule, before the receiver's rows.
 func (env *testEnv) requireExplained(t *testing.T, output string, p api.TracePath) {
 	explanations, err := env.engine.Analyzer().Explain(t.Context(), model.AllVPCs, output, nil)
 	require.NoError(t, err)
+
+	last := p.Hops[len(p.Hops)-1]
+	endsAtCopy := last.Decision != nil && slices.ContainsFunc(explanations, func(x api.Explanation) bool {
+		return translate.IsOpeningRow(x.Key) && x.Decision != nil && x.Decision.Name() == last.Decision.Name()
+	})
+
 	for _, h := range p.Hops {
-		if h.Row != "" {
+		isReplaced := endsAtCopy && !p.Passes && h.Decision != nil && h.Decision.Direction == model.Ingress
+		if h.Row != "" && !isReplaced {
 			require.True(t, slices.ContainsFunc(explanations, func(x api.Explanation) bool { return x.Row == h.Row }), "%+v\n%s", h, output)
 		}
 	}

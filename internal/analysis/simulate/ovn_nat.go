@@ -168,7 +168,7 @@ func (o *OVN) isUnresolvedHairpin(got Verdict, dst netip.Addr) bool {
 // compareBackend repeats a trace until ovn-trace, which chooses at random, selects the wanted
 // backend. Its option --lb-dst is of no use, because it translates packets to any destination.
 //
-// Only the output port and the next hop reveal the choice. If the packet is dropped before that, any
+// Only the receiver and the next hop reveal the choice. If the packet is dropped before that, any
 // attempt that ends at the same port with the same outcome counts.
 func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 	backend := want.Target().String()
@@ -197,9 +197,7 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 			continue
 		}
 
-		if o.Network.switchPorts[got.lastPort] == nil {
-			got.lastPort = "" // not a guest
-		}
+		got.lastPort = o.findReceiver(got, want)
 		reachedGuest := got.lastPort != ""
 		reachedNextHop := reachedGuest && got.NextHop.IsValid() && !got.Replied
 		if got.lastPort != want.lastPort || reachedNextHop {
@@ -210,6 +208,19 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 		}
 	}
 	return Comparison{Verdict: got}, nil
+}
+
+// findReceiver returns the guest port to which ovn-trace has sent a packet, or "" if it did not get so far.
+func (o *OVN) findReceiver(got, want Verdict) string {
+	if o.Network.switchPorts[got.lastPort] != nil {
+		return got.lastPort
+	}
+
+	// A copy of an ingress rule stops an opening packet before the switch selects the port. Only the MAC shows the receiver.
+	if wanted := o.Network.switchPorts[want.lastPort]; wanted != nil && wanted.hasMAC(got.routedMAC) {
+		return want.lastPort
+	}
+	return ""
 }
 
 // compareRerouted compares one attempt with the path of a balanced packet that a policy sends to a next hop.

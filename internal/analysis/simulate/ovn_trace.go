@@ -54,8 +54,8 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	}
 	toRouter := sender.sw.ports[i]
 
-	staysOnSwitch := !first.Routed && o.Network.switchPorts[first.lastPort] != nil
-	if staysOnSwitch {
+	passedSender := o.Network.switchPorts[first.lastPort] != nil || o.isDroppedByReceiver(substituted)
+	if passedSender && !first.Routed {
 		// A neighbor's security groups must see the real source. The router's port has no port security.
 		p.Inport = toRouter.row.Name
 		p.EthSrc = [6]byte{} // a tier drops the MAC of a guest with security groups on any other port
@@ -75,6 +75,13 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		return first, nil // the router's reply returns to the sender, and only the first trace knows its connection
 	}
 	return second, nil
+}
+
+// isDroppedByReceiver reports whether Walk drops a packet at the port of its receiver. OVN drops an opening packet
+// earlier, by a copy of the receiver's rules. In a summary, that looks like a drop by the sender's rules.
+func (o *OVN) isDroppedByReceiver(p match.Packet) bool {
+	v, err := o.Network.Walk(WalkOptions{Port: p.Inport}, p)
+	return err == nil && v.Outcome == api.OutcomeDropped && v.lastPort != ""
 }
 
 // traceVia repeats a trace until ovn-trace, which chooses at random, selects nextHop.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
@@ -117,7 +118,7 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 	return v
 }
 
-// parseAssignment records an action that selects a next hop, an output port, backends or a NAT address.
+// parseAssignment records an action that selects a next hop, its MAC, an output port, backends or a NAT address.
 func (v *Verdict) parseAssignment(line string, inRouter bool) {
 	// For "reg0 = 10.0.1.1;", name is "reg0 " with its space. For "ct_snat(ip4.src=203.0.113.5)", it is "ct_snat(ip4.src".
 	name, value, _ := strings.Cut(line, "=")
@@ -129,6 +130,8 @@ func (v *Verdict) parseAssignment(line string, inRouter bool) {
 	case inRouter && isNextHopRegister:
 		// For a connected network the value is a field name, which leaves NextHop invalid.
 		v.NextHop, _ = netip.ParseAddr(value)
+	case inRouter && name == "eth.dst ":
+		v.routedMAC, _ = iputil.ParseMAC(value)
 	case name == "outport ":
 		v.lastPort = firstQuoted(value)
 	case strings.HasSuffix(name, "(backends"):

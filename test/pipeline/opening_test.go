@@ -1,0 +1,60 @@
+package pipeline_test
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/ovn-vpc/ovn-vpc/internal/analysis/simulate"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/traffic"
+	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+)
+
+// The copies of ingress rules stop an opening packet before the switch selects its output port.
+func TestCrossCheckOfPacketsThatMeetCopiesOfIngressRules(t *testing.T) {
+	env := newTestEnv(t)
+	ports := env.applyFixture(t,
+		oracle.NewDocument("LoadBalancer", "v", "api", oracle.Document{
+			"scheme": "internal", "tier": "b", "address": "10.0.2.100", "backends": []string{"a1", "b1"},
+			"listeners": []oracle.Document{{"port": 80, "protocol": "udp"}},
+		}),
+		oracle.NewDocument("SecurityGroup", "v", "office", oracle.Document{
+			"rules": []oracle.Document{{"cidrs": []string{"10.8.0.0/25"}}},
+		}),
+		oracle.NewDocument("Attachment", "v", "member", oracle.Document{
+			"tier": "b", "addresses": []string{"10.0.2.6"}, "securityGroups": []string{"office"},
+		}),
+		oracle.NewDocument("Attachment", "v", "vpn", oracle.Document{
+			"tier": "b", "addresses": []string{"10.0.2.7"}, "allowedAddresses": []string{"10.8.0.0/24"},
+		}))
+	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
+
+	for name, test := range map[string]struct {
+		src, dst string
+		frame    frameKind
+		backend  int
+		want     api.Outcome
+	}{
+		"a backend that denies":            {"10.0.2.7", "10.0.2.100", toRouter, 0, api.OutcomeDropped},
+		"a backend that allows":            {"10.0.2.7", "10.0.2.100", toRouter, 1, api.OutcomeDelivered},
+		"a forwarded packet is allowed":    {"10.8.0.5", "10.0.2.6", toNeighbor, 0, api.OutcomeDelivered},
+		"a forwarded packet is denied":     {"10.8.0.200", "10.0.2.6", toNeighbor, 0, api.OutcomeDropped},
+		"the forwarder's packet is denied": {"10.0.2.7", "10.0.2.6", toNeighbor, 0, api.OutcomeDropped},
+	} {
+		t.Run(name, func(t *testing.T) {
+			packet := ports.buildPacket(probe{
+				From: "vpn", Frame: test.frame, Neighbor: "member", Src: netip.MustParseAddr(test.src), Dst: netip.MustParseAddr(test.dst),
+				TTL: 64, Proto: traffic.UDP, SrcPort: 40000, DstPort: 80,
+			})
+			walked, err := ports.network.Walk(simulate.WalkOptions{Port: packet.Inport, Backend: test.backend}, packet)
+			require.NoError(t, err)
+			require.Equal(t, test.want, walked.Outcome)
+
+			got, err := ovn.Compare(packet, walked)
+			require.NoError(t, err)
+			require.True(t, got.Agrees, "ovn-trace: %s %s", got.Verdict.Outcome, got.Skipped)
+		})
+	}
+}

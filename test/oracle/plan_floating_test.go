@@ -108,10 +108,24 @@ func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, w
 			exempt("no guest has the source", e.hasNoSender(p)),
 			exempt("the call arrives in the same way in both states", slices.ContainsFunc(without.listArrivals(p), isSameCall)))
 
-		from, _ := with.findEndpoint(api.EndpointTier, path.Sender, p.Src)
-		to, _ := with.findEndpoint(api.EndpointTier, path.Receiver, private.Dst)
-		if seen.violates(demand, len(findChanges(changes, pair{from, to}.equals, p)) > 0, exemptions...) {
+		from := e.listClasses(with, path.Sender, p.Src)
+		to := e.listClasses(with, path.Receiver, private.Dst)
+		namesGuests := func(listed pair) bool { return slices.Contains(from, listed.from) && slices.Contains(to, listed.to) }
+		if seen.violates(demand, len(findChanges(changes, namesGuests, p)) > 0, exemptions...) {
 			e.failf(p, "%s -> %s: expected that %s, but the plan has\n%s", from, to, demand, changes)
 		}
 	}
+}
+
+// listClasses returns the class of a guest in one state, and its class after the edit. A plan uses the latter
+// also for the access that a guest loses when it changes its security groups.
+func (e *edit) listClasses(f *fixture, g *oracle.Guest, a netip.Addr) []api.Endpoint {
+	class, _ := f.findEndpoint(api.EndpointTier, g, a)
+	kept := e.after.assumed.Guest(g.Name)
+	if kept == nil || g.Tier.VPC != f.assumed {
+		return []api.Endpoint{class}
+	}
+
+	later, _ := e.after.findEndpoint(api.EndpointTier, kept, a)
+	return []api.Endpoint{class, later}
 }

@@ -1075,7 +1075,7 @@ scenario("search finds a part of a name among many resources", "#/search", async
   await searchFor(page, "m-49-7");
   await see(row(page, "vm-49-7"), "large");
   await searchFor(page, "10.50.48.0/24");
-  await see(row(page, "vm-48-7"), "large");
+  await see(row(page, "vm-48-0"), "large");
 });
 
 await test("console", async (t) => {

@@ -121,11 +121,18 @@ func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, w
 // also for the access that a guest loses when it changes its security groups.
 func (e *edit) listClasses(f *fixture, g *oracle.Guest, a netip.Addr) []api.Endpoint {
 	class, _ := f.findEndpoint(api.EndpointTier, g, a)
-	kept := e.after.assumed.Guest(g.Name)
-	if kept == nil || g.Tier.VPC != f.assumed {
-		return []api.Endpoint{class}
+	classes := []api.Endpoint{class}
+	if g.Tier.VPC != f.assumed {
+		return classes
 	}
 
-	later, _ := e.after.findEndpoint(api.EndpointTier, kept, a)
-	return []api.Endpoint{class, later}
+	for _, later := range e.after.assumed.Guests {
+		// An assumed guest also stands for an attachment without groups.
+		isOwner := g.IsAssumed() && slices.Contains(later.Addresses, a)
+		if later.Name == g.Name || isOwner {
+			class, _ := e.after.findEndpoint(api.EndpointTier, later, a)
+			classes = append(classes, class)
+		}
+	}
+	return classes
 }

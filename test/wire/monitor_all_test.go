@@ -183,25 +183,11 @@ func (w *wireLab) countLeaksOfNewPort(t *testing.T, c newPortCase) (received, se
 type rulePorts struct{ allowed, deniedIngress, deniedEgress uint16 }
 
 // newPortYAML returns a VPC with the attachments "peer" and "bystander", and separately the attachment "new".
-// With groups, "new" and "peer" are in one tier, and each is the only member of its group.
-// With ACLs, they are in different tiers.
+//
+// The peer's hypervisor would apply the ingress rules of the new port too, and hide a leak. It does not if the peer
+// has a bandwidth limit, and is in another tier. The peer has no group, or the two switches would share the groups' flows.
 func newPortYAML(vpc string, f filter, ports rulePorts) (network, attachment string) {
 	attachmentYAML := func(name, spec string) string { return resourceYAML("Attachment", name+", vpc: "+vpc, spec) }
-	const newSpec = `tier: app, mac: "02:00:00:00:00:40", addresses: [10.10.2.40]`
-	network = fmt.Sprintf(vpcYAML, vpc) + attachmentYAML("bystander", "tier: db")
-
-	if f == byGroup {
-		groupFor := func(name, remote string) string {
-			return groupYAML(vpc, name,
-				fmt.Sprintf("{protocol: udp, ports: [%d, %d], securityGroups: [%s]}", ports.allowed, ports.deniedEgress, remote),
-				fmt.Sprintf("{direction: egress, protocol: udp, ports: [%d, %d], securityGroups: [%s]}", ports.allowed, ports.deniedIngress, remote))
-		}
-		network += tierACLsYAML(vpc, allowAll(), allowAll(), allowAll())
-		network += groupFor("new", "peer") + groupFor("peer", "new")
-		network += attachmentYAML("peer", "tier: app, securityGroups: [peer]")
-		return network, attachmentYAML("new", newSpec+", securityGroups: [new]")
-	}
-
 	aclFor := func(remote string) aclSpec {
 		acl := allowAll()
 		acl.rules = []string{
@@ -210,7 +196,18 @@ func newPortYAML(vpc string, f filter, ports rulePorts) (network, attachment str
 		}
 		return acl
 	}
-	network += tierACLsYAML(vpc, aclFor("app"), aclFor("web"), allowAll())
-	network += attachmentYAML("peer", "tier: web")
-	return network, attachmentYAML("new", newSpec)
+
+	const newSpec = `tier: app, mac: "02:00:00:00:00:40", addresses: [10.10.2.40]`
+	network = fmt.Sprintf(vpcYAML, vpc) + attachmentYAML("bystander", "tier: db") +
+		attachmentYAML("peer", "tier: web, bandwidth: {egress: 1Gbps}")
+	if f == byACL {
+		network += tierACLsYAML(vpc, aclFor("app"), aclFor("web"), allowAll())
+		return network, attachmentYAML("new", newSpec)
+	}
+
+	network += tierACLsYAML(vpc, aclFor("app"), allowAll(), allowAll())
+	network += groupYAML(vpc, "new",
+		fmt.Sprintf("{protocol: udp, ports: [%d, %d], tiers: [web]}", ports.allowed, ports.deniedEgress),
+		fmt.Sprintf("{direction: egress, protocol: udp, ports: [%d, %d], tiers: [web]}", ports.allowed, ports.deniedIngress))
+	return network, attachmentYAML("new", newSpec+", securityGroups: [new]")
 }

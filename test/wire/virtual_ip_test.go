@@ -19,6 +19,7 @@ import (
 )
 
 // vrrpInstance is the format of a keepalived instance for a family, a priority and an address.
+// It repeats its announcement as the guide says, because OVN ignores a move that closely follows another.
 const vrrpInstance = `
 vrrp_instance ipv%[1]d {
 	version 3
@@ -26,6 +27,7 @@ vrrp_instance ipv%[1]d {
 	virtual_router_id %[1]d
 	priority %[2]d
 	advert_int 0.4
+	garp_master_refresh 5
 	virtual_ipaddress {
 		%[3]s
 	}

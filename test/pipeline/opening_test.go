@@ -58,3 +58,25 @@ func TestCrossCheckOfPacketsThatMeetCopiesOfIngressRules(t *testing.T) {
 		})
 	}
 }
+
+// ovn-trace keeps the mark of the request on the router's abort, so the abort meets the copies in the sender's own tier.
+func TestCrossCheckOfTheRoutersSCTPAbort(t *testing.T) {
+	env := newTestEnv(t)
+	ports := env.applyFixture(t,
+		oracle.NewDocument("ACL", "v", "outbound", oracle.Document{}),
+		oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "outbound"}),
+		oracle.NewDocument("Attachment", "v", "d1", oracle.Document{"tier": "d", "addresses": []string{"10.0.4.5"}}))
+	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
+
+	packet := ports.buildPacket(probe{
+		From: "d1", Frame: toRouter, Src: netip.MustParseAddr("10.0.4.5"), Dst: netip.MustParseAddr("10.0.4.1"),
+		TTL: 64, Proto: traffic.SCTP, SrcPort: 40000, DstPort: 80,
+	})
+	walked, err := ports.network.Walk(simulate.WalkOptions{Port: packet.Inport}, packet)
+	require.NoError(t, err)
+	require.Equal(t, api.OutcomeAnswered, walked.Outcome)
+
+	got, err := ovn.Compare(packet, walked)
+	require.NoError(t, err)
+	require.True(t, got.Agrees, "ovn-trace: %s %s", got.Verdict.Outcome, got.Skipped)
+}

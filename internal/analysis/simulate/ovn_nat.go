@@ -217,7 +217,7 @@ func (o *OVN) findReceiver(got, want Verdict) string {
 	}
 
 	// A copy of an ingress rule stops an opening packet before the switch selects the port. Only the MAC shows the receiver.
-	if wanted := o.Network.switchPorts[want.lastPort]; wanted != nil && wanted.hasMAC(got.routedMAC) {
+	if o.hasMAC(want.lastPort, got.routedMAC) {
 		return want.lastPort
 	}
 	return ""

@@ -56,12 +56,15 @@ func normalizeDrop(o api.Outcome) api.Outcome {
 //
 // If the packet was tracked, a router reply that reaches the sender's egress pipeline counts as
 // received. ovn-trace may show a drop there, because it treats the reply as a new connection.
+// An SCTP abort counts as soon as it has the sender's MAC. Unlike ovn-controller, ovn-trace leaves the mark
+// of an opening packet on the abort, so a copy of the sender's ingress rules could drop it.
 func (o *OVN) ParseSummary(summary, sender string) Verdict {
 	var (
 		v       Verdict
 		stack   []string // the first line of each open block
 		outputs []string // the guest ports that receive the packet
 		tracked bool     // the request has a conntrack entry
+		aborted bool     // the reply is an SCTP abort
 	)
 
 	for line := range strings.Lines(summary) {
@@ -85,7 +88,8 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 			return v
 		case inRouter && generatesReply(line):
 			v.Replied = true
-		case v.Replied && tracked && startsEgress(line, sender):
+			aborted = line == "sctp_abort {"
+		case v.Replied && tracked && startsEgress(line, sender), aborted && tracked && o.hasMAC(sender, v.routedMAC):
 			v.Outcome = api.OutcomeAnswered
 			return v
 		case o.leavesGateway(line) || o.reachesPeer(line):
@@ -163,6 +167,12 @@ func reachesReceiver(line string) bool {
 // startsEgress reports whether a line starts the egress pipeline for a port.
 func startsEgress(line, port string) bool {
 	return strings.HasPrefix(line, "egress(") && strings.Contains(line, fmt.Sprintf("outport=%q", port))
+}
+
+// hasMAC reports whether a name is that of a switch port with the MAC.
+func (o *OVN) hasMAC(name string, mac [6]byte) bool {
+	port := o.Network.switchPorts[name]
+	return port != nil && port.hasMAC(mac)
 }
 
 // isOwnRouter reports whether a name is that of the VPC's router, or of a private gateway's router.

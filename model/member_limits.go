@@ -213,15 +213,24 @@ func (u memberUsage) countMatches() int {
 func (u memberUsage) countOpeningMatches(groupRules map[ID][]ResolvedRule) int {
 	tiers := List(u.view, u.vpc, KindTier)
 	flows := 0
+
+	// The members are counted by group, so each is assumed to be in the tier with the most rejections.
+	rejectionsPerAddress := 0
+	for _, sharing := range StatefulTiers(u.view, u.vpc) {
+		rejections := u.measureDenyRules(ListShadowedRejections(ACLOf(u.view, sharing[0]).ResolveRules(u.view, u.vpc)))
+		rejectionsPerAddress = max(rejectionsPerAddress, rejections.perMember)
+		flows += len(sharing) * rejections.shared
+	}
+
 	for group, rules := range groupRules {
 		tiersWithMembers := 0
 		for _, tier := range tiers {
 			tiersWithMembers += min(u.view.Count(group, indexMembersIn(tier.Metadata.Name)), 1)
 		}
 
-		// Each address of a member has two flows that drop packets, and one for each rule.
+		// Each address of a member has two flows that drop packets, those that reject, and one for each rule.
 		addresses := u.countAddresses(group)
-		flows += 2 * addresses
+		flows += (2 + rejectionsPerAddress) * addresses
 		for _, rule := range rules {
 			if rule.Direction == Ingress {
 				flows += addresses + tiersWithMembers*(rule.countRemotes(u.countAddresses)+countPortMatches(rule.Ports))

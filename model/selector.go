@@ -61,6 +61,28 @@ func (s *ACLSpec) ResolveRules(v View, vpc string) []ResolvedRule {
 	return rules
 }
 
+// ListShadowedRejections returns the rules of an ACL that decide whether a member of security groups rejects or drops
+// a connection that an earlier rule allows, but its groups do not. These are the ingress rules that follow an allow
+// rule and do not allow, up to the last one that rejects. Rules for ICMP are left out.
+func ListShadowedRejections(aclRules []ResolvedRule) []ResolvedRule {
+	var blocking []ResolvedRule
+	needed := 0
+	followsAllow := false
+	for _, rule := range aclRules {
+		switch {
+		case rule.Direction != Ingress || rule.Protocol.IsICMP():
+		case rule.Action == Allow:
+			followsAllow = true
+		case followsAllow:
+			blocking = append(blocking, rule)
+			if rule.Action == Reject {
+				needed = len(blocking)
+			}
+		}
+	}
+	return blocking[:needed]
+}
+
 // ResolveRules returns the group's rules, followed by its default for egress if that is allow. A
 // tier that the view lacks has no prefixes.
 func (s *SecurityGroupSpec) ResolveRules(v View, vpc string) (rules []ResolvedRule) {

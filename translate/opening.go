@@ -238,7 +238,7 @@ func trimAllowingCopies(copies []*nbdb.ACL) []*nbdb.ACL {
 // Packets inside the tier need no mark, because the sender's port is on the same switch.
 //
 // The output port is not known yet, so the rows recognize a member by its own addresses.
-func (b *builder) addMemberOpeningRows(switchUUID string, spec *model.TierSpec) {
+func (b *builder) addMemberOpeningRows(switchUUID string, spec *model.TierSpec, acl *model.ACLSpec) {
 	// A packet for the router returns with a mark, and must first pass the ACL.
 	exempt := b.newPassRow(prioMemberNotOpening, match.Or(matchNotOpening(), matchRouted(fromLport)))
 	b.applyAfterACL(exempt)
@@ -246,15 +246,50 @@ func (b *builder) addMemberOpeningRows(switchUUID string, spec *model.TierSpec) 
 
 	all := memberPorts(b.resource.Scope())
 	members := all.inTier(b.resource.Metadata.Name)
+	dropPriority := b.addMemberRejections(spec, acl, members)
 	isOpening := match.Or(matchMarked(), matchNumber(match.CTNew, 1))
 	for _, family := range listFamilies(spec.CIDRs) {
 		original := all.key + "-default/" + toLport
 		key := fmt.Sprintf("%s/%s/%s", original, b.resource.Metadata.Name, family)
-		row := b.newOpeningRow(key, prioMemberOpeningDrop, match.And(isOpening, members.matchDestination(family)), actionDrop)
+		row := b.newOpeningRow(key, dropPriority, match.And(isOpening, members.matchDestination(family)), actionDrop)
 		row.Name = new(ACLName(original))
 		b.applyAfterACL(row)
 		b.addPortGroupACLs([]*nbdb.ACL{row}, b.portGroupUUID(members))
 	}
+}
+
+// addMemberRejections copies the rules of the ACL that reject what the groups deny, as addTierMembers does for the
+// member's own port. It returns the priority for the rows that drop the remaining packets.
+//
+// There are few priorities, so neighboring rules with the same action share one.
+func (b *builder) addMemberRejections(spec *model.TierSpec, acl *model.ACLSpec, members portGroup) (dropPriority int) {
+	m := b.resource.Metadata
+	rules := model.ListShadowedRejections(acl.ResolveRules(b.view, m.VPC))
+	priority := prioMemberOpeningDrop
+	for i, rule := range rules {
+		if priority == 0 {
+			break
+		}
+
+		for _, family := range listFamilies(spec.CIDRs) {
+			if !slices.Contains(rule.Families(), family) {
+				continue
+			}
+
+			key := fmt.Sprintf("%s/%s", memberRuleKey(m.VPC, spec.ACL, rule, m.Name), family)
+			packets := match.And(matchMarked(), members.matchDestination(family), matchRemote(rule.Selector, family), matchProtocol(rule))
+			row := b.newOpeningRow(key, priority, packets, ovnAction(rule.Action, false))
+			row.Name = new(ACLName(aclRuleKey(m.VPC, spec.ACL, rule)))
+			b.applyLogging([]*nbdb.ACL{row}, spec.ACL, rule)
+			b.applyAfterACL(row)
+			b.addPortGroupACLs([]*nbdb.ACL{row}, b.portGroupUUID(members))
+		}
+
+		if isLast := i == len(rules)-1; isLast || rules[i+1].Action != rule.Action {
+			priority--
+		}
+	}
+	return priority
 }
 
 // buildGroupOpeningRows returns the copies of a security group's ingress rules for its members in one tier.

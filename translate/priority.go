@@ -58,6 +58,7 @@ const (
 	// follows the first whatever the priorities. See addMemberOpeningRows.
 	prioMemberNotOpening  = 92
 	prioGroupOpeningRules = 91
+	// The rows of addMemberRejections count down from here, and the drop follows them.
 	prioMemberOpeningDrop = 90
 
 	// The remaining rows replace those at prioInTier: see buildTrackedInTierACLs. allow-stateless

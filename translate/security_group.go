@@ -213,10 +213,15 @@ func (b *builder) addTierMembers(name string, acl *model.ACLSpec) {
 	for _, rule := range acl.ResolveRules(b.view, vpc) {
 		isDefaultDeny := rule.Number == 0 && rule.Action == model.Deny // addMemberDefaults covers it
 		if rule.Action != model.Allow && !isDefaultDeny {
-			key := fmt.Sprintf("member-rule/%s/%s/%s/%d/tier/%s", vpc, name, rule.Direction, rule.Number, tier)
+			key := memberRuleKey(vpc, name, rule, tier)
 			b.addPortGroupACLs(b.buildMemberRows(key, memberPorts(vpc), name, rule), holder)
 		}
 	}
+}
+
+// memberRuleKey returns the key of the row that applies a rule of an ACL to the members in a tier.
+func memberRuleKey(vpc, acl string, rule model.ResolvedRule, tier string) string {
+	return fmt.Sprintf("member-rule/%s/%s/%s/%d/tier/%s", vpc, acl, rule.Direction, rule.Number, tier)
 }
 
 // addMemberships adds an attachment's port to its port groups. They are part of the same fragment

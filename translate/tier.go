@@ -59,7 +59,7 @@ func (b *builder) addTier(spec *model.TierSpec) {
 
 	if !acl.Stateless && b.hasSecurityGroups() {
 		b.addTierMembers(spec.ACL, acl)
-		b.addMemberOpeningRows(sw.UUID, spec)
+		b.addMemberOpeningRows(sw.UUID, spec, acl)
 	}
 	if model.ReservesMemberMACs(b.view, b.resource) {
 		b.addReleasedPortDrop(sw.UUID)

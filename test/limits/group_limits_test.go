@@ -93,6 +93,12 @@ var groupLimits = map[string]struct {
 	"would need 201661 matches on a hypervisor": {60, func(n int) string {
 		return formatTiers(1, 0) + formatGroup(n, "protocol: tcp") + formatMembers(100, 64, 1)
 	}},
+	// Each rule that rejects what the groups deny has flows for those addresses too.
+	"would need 204815 matches on a hypervisor": {30, func(n int) string {
+		rules := "{protocol: udp}" + strings.Repeat(", {action: reject, protocol: tcp}", n)
+		return formatResources(1, "ACL", "rules: ["+rules+"]") + formatResources(1, "Tier", "cidrs: ['fd00:#::/64'], acl: r1001") +
+			formatGroup(0, "") + formatMembers(100, 64, 1)
+	}},
 	"20100 pairs of a security group's ingress rule and a tier": {model.MaxIngressRulesTimesTiers / 100, func(n int) string {
 		return formatTiers(100, 0) + formatGroup(n, "protocol: all")
 	}},

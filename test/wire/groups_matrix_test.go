@@ -137,6 +137,9 @@ func (w *wireLab) testGroupMatrix(t *testing.T) {
 			"web": {
 				"{action: deny, protocol: udp, ports: [5003], addressGroups: [y]}",
 				"{protocol: all}",
+				// These two rules match only what the groups deny.
+				"{action: deny, protocol: tcp, ports: [5001]}",
+				"{action: reject, protocol: tcp, tiers: [db]}",
 				"{direction: egress, action: reject, protocol: tcp, ports: [5002], addressGroups: [y]}",
 				"{direction: egress, action: deny, protocol: icmp, icmp: {type: 13}, tiers: [db]}",
 				"{direction: egress}",

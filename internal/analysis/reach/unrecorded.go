@@ -214,7 +214,7 @@ func (g *gapChecker) comparePair(from, to *endpointVersions) {
 	if untracked.Empty() {
 		return
 	}
-	src, dst, isChanged := g.differ.connectPair(from, to)
+	src, dst, isChanged := g.differ.connectPair(withoutForgedMACs(from), to)
 	if !isChanged {
 		return
 	}
@@ -237,6 +237,19 @@ func (g *gapChecker) comparePair(from, to *endpointVersions) {
 		by = append(by, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
 		g.add(restriction{way: way, tier: tier, headers: packets.Traffic, possible: prod.possibleTraffic(), by: by})
 	}
+}
+
+// withoutForgedMACs returns a source whose packets meet the groups of their receiver after the change. A guest
+// without port security could get around those groups, but the connections that it makes today would still break.
+func withoutForgedMACs(from *endpointVersions) *endpointVersions {
+	if from.after == nil || !from.after.forger.forgesMAC {
+		return from
+	}
+
+	honest := *from
+	honest.after = new(*from.after)
+	honest.after.forger.forgesMAC = false
+	return &honest
 }
 
 func (g *gapChecker) add(r restriction) {

@@ -110,6 +110,11 @@ func TestFindUnrecorded(t *testing.T) {
 			change: joinGroup,
 			want:   []string{"it restricts app -> app[web] all except tcp" + inTier},
 		},
+		"first member, and a neighbor without port security": {
+			prepare: []string{"[10.0.2.12]", "[10.0.2.12], portSecurity: false"},
+			change:  joinGroup,
+			want:    []string{"it restricts app -> app[web] all except tcp" + inTier},
+		},
 		"first member without neighbors": {prepare: []string{"Attachment v/app-2", "#Attachment v/app-2"}, change: joinGroup},
 		"neighbor goes": {
 			change: []string{"Attachment v/app-2", "#Attachment v/app-2"},

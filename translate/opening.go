@@ -185,7 +185,7 @@ func (b *builder) addMarkRow(purpose, direction string, priority int, m match.Ex
 
 // matchNotOpening matches the packets that can be new for a port although they open no connection:
 //
-//   - ICMP. The router's errors keep the mark of their cause, and a guest's echo request is never taken for a reply.
+//   - ICMP. The router's echo reply keeps the mark of the request, and a guest's echo request is never taken for a reply.
 //   - TCP other than the first segment. A server must go on sending after a live migration has lost its connections.
 func matchNotOpening() match.Expr {
 	return match.Or(match.Is(match.ICMP), match.Not(match.Masked(match.TCPFlags, tcpSYN, tcpSYN|tcpACK)))

@@ -29,7 +29,6 @@ func TestCrossCheckOfPacketsThatMeetCopiesOfIngressRules(t *testing.T) {
 		oracle.NewDocument("Attachment", "v", "vpn", oracle.Document{
 			"tier": "b", "addresses": []string{"10.0.2.7"}, "allowedAddresses": []string{"10.8.0.0/24"},
 		}))
-	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
 
 	for name, test := range map[string]struct {
 		src, dst string
@@ -44,17 +43,10 @@ func TestCrossCheckOfPacketsThatMeetCopiesOfIngressRules(t *testing.T) {
 		"the forwarder's packet is denied": {"10.0.2.7", "10.0.2.6", toNeighbor, 0, api.OutcomeDropped},
 	} {
 		t.Run(name, func(t *testing.T) {
-			packet := ports.buildPacket(probe{
+			env.requireConfirmed(t, ports, test.want, test.backend, probe{
 				From: "vpn", Frame: test.frame, Neighbor: "member", Src: netip.MustParseAddr(test.src), Dst: netip.MustParseAddr(test.dst),
 				TTL: 64, Proto: traffic.UDP, SrcPort: 40000, DstPort: 80,
 			})
-			walked, err := ports.network.Walk(simulate.WalkOptions{Port: packet.Inport, Backend: test.backend}, packet)
-			require.NoError(t, err)
-			require.Equal(t, test.want, walked.Outcome)
-
-			got, err := ovn.Compare(packet, walked)
-			require.NoError(t, err)
-			require.True(t, got.Agrees, "ovn-trace: %s %s", got.Verdict.Outcome, got.Skipped)
 		})
 	}
 }
@@ -66,17 +58,50 @@ func TestCrossCheckOfTheRoutersSCTPAbort(t *testing.T) {
 		oracle.NewDocument("ACL", "v", "outbound", oracle.Document{}),
 		oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "outbound"}),
 		oracle.NewDocument("Attachment", "v", "d1", oracle.Document{"tier": "d", "addresses": []string{"10.0.4.5"}}))
-	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
 
-	packet := ports.buildPacket(probe{
+	env.requireConfirmed(t, ports, api.OutcomeAnswered, 0, probe{
 		From: "d1", Frame: toRouter, Src: netip.MustParseAddr("10.0.4.5"), Dst: netip.MustParseAddr("10.0.4.1"),
 		TTL: 64, Proto: traffic.SCTP, SrcPort: 40000, DstPort: 80,
 	})
-	walked, err := ports.network.Walk(simulate.WalkOptions{Port: packet.Inport}, packet)
-	require.NoError(t, err)
-	require.Equal(t, api.OutcomeAnswered, walked.Outcome)
+}
 
+// A guest with a bandwidth limit marks no packets, so only the member's own port applies the rules to
+// those that the router sends back into the same tier.
+func TestCrossCheckOfAnUnmarkedPacketForAMember(t *testing.T) {
+	env := newTestEnv(t)
+	ports := env.applyFixture(t,
+		oracle.NewDocument("ACL", "v", "rejecting", oracle.Document{"defaults": oracle.Document{"ingress": "reject"}}),
+		oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "rejecting"}),
+		oracle.NewDocument("SecurityGroup", "v", "closed", oracle.Document{}),
+		oracle.NewDocument("Attachment", "v", "member", oracle.Document{
+			"tier": "d", "addresses": []string{"10.0.4.5"}, "securityGroups": []string{"closed"},
+		}),
+		oracle.NewDocument("Attachment", "v", "limited", oracle.Document{
+			"tier": "d", "addresses": []string{"10.0.4.7"}, "bandwidth": oracle.Document{"egress": "1Gbps"},
+		}),
+		oracle.NewDocument("LoadBalancer", "v", "api", oracle.Document{
+			"scheme": "internal", "tier": "d", "address": "10.0.4.100", "backends": []string{"member"},
+			"listeners": []oracle.Document{{"port": 80, "protocol": "udp"}},
+		}))
+
+	for _, dst := range []string{"10.0.4.5", "10.0.4.100"} {
+		env.requireConfirmed(t, ports, api.OutcomeRejected, 0, probe{
+			From: "limited", Frame: toRouter, Src: netip.MustParseAddr("10.0.4.7"), Dst: netip.MustParseAddr(dst),
+			TTL: 64, Proto: traffic.UDP, SrcPort: 40000, DstPort: 80,
+		})
+	}
+}
+
+// requireConfirmed checks the outcome of a probe on its way to one backend, and that ovn-trace agrees.
+func (env *testEnv) requireConfirmed(t *testing.T, ports *portIndex, want api.Outcome, backend int, p probe) {
+	t.Helper()
+	packet := ports.buildPacket(p)
+	walked, err := ports.network.Walk(simulate.WalkOptions{Port: packet.Inport, Backend: backend}, packet)
+	require.NoError(t, err)
+	require.Equal(t, want, walked.Outcome)
+
+	ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
 	got, err := ovn.Compare(packet, walked)
 	require.NoError(t, err)
-	require.True(t, got.Agrees, "ovn-trace: %s %s", got.Verdict.Outcome, got.Skipped)
+	require.True(t, got.Agrees, "to %s: ovn-trace: %s %s", p.Dst, got.Verdict.Outcome, got.Skipped)
 }

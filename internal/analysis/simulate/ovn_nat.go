@@ -49,6 +49,9 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 	if err != nil {
 		return Comparison{}, err
 	}
+	if got, err = o.continueUnmarked(got, want); err != nil {
+		return Comparison{}, err
+	}
 	if o.isUnresolvedHairpin(got, p.Dst) {
 		return Comparison{Skipped: "a floating IP that is not on the gateway's link: OVN has not learned the next hop's MAC"}, nil
 	}
@@ -197,6 +200,9 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 			continue
 		}
 
+		if got, err = o.continueUnmarked(got, want); err != nil {
+			return Comparison{}, err
+		}
 		got.lastPort = o.findReceiver(got, want)
 		reachedGuest := got.lastPort != ""
 		reachedNextHop := reachedGuest && got.NextHop.IsValid() && !got.Replied
@@ -208,19 +214,6 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 		}
 	}
 	return Comparison{Verdict: got}, nil
-}
-
-// findReceiver returns the guest port to which ovn-trace has sent a packet, or "" if it did not get so far.
-func (o *OVN) findReceiver(got, want Verdict) string {
-	if o.Network.switchPorts[got.lastPort] != nil {
-		return got.lastPort
-	}
-
-	// A copy of an ingress rule stops an opening packet before the switch selects the port. Only the MAC shows the receiver.
-	if o.hasMAC(want.lastPort, got.routedMAC) {
-		return want.lastPort
-	}
-	return ""
 }
 
 // compareRerouted compares one attempt with the path of a balanced packet that a policy sends to a next hop.

@@ -77,13 +77,6 @@ func (o *OVN) Trace(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	return second, nil
 }
 
-// isDroppedByReceiver reports whether Walk drops a packet at the port of its receiver. OVN drops an opening packet
-// earlier, by a copy of the receiver's rules. In a summary, that looks like a drop by the sender's rules.
-func (o *OVN) isDroppedByReceiver(p match.Packet) bool {
-	v, err := o.Network.Walk(WalkOptions{Port: p.Inport}, p)
-	return err == nil && v.Outcome == api.OutcomeDropped && v.lastPort != ""
-}
-
 // traceVia repeats a trace until ovn-trace, which chooses at random, selects nextHop.
 func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 	var v Verdict

@@ -122,7 +122,7 @@ func (o *OVN) ParseSummary(summary, sender string) Verdict {
 	return v
 }
 
-// parseAssignment records an action that selects a next hop, its MAC, an output port, backends or a NAT address.
+// parseAssignment records an action that selects a next hop, its MAC, an output port, a mark, backends or a NAT address.
 func (v *Verdict) parseAssignment(line string, inRouter bool) {
 	// For "reg0 = 10.0.1.1;", name is "reg0 " with its space. For "ct_snat(ip4.src=203.0.113.5)", it is "ct_snat(ip4.src".
 	name, value, _ := strings.Cut(line, "=")
@@ -136,6 +136,8 @@ func (v *Verdict) parseAssignment(line string, inRouter bool) {
 		v.NextHop, _ = netip.ParseAddr(value)
 	case inRouter && name == "eth.dst ":
 		v.routedMAC, _ = iputil.ParseMAC(value)
+	case name == "pkt.mark ":
+		v.isMarked = value != "0"
 	case name == "outport ":
 		v.lastPort = firstQuoted(value)
 	case strings.HasSuffix(name, "(backends"):

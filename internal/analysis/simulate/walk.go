@@ -60,6 +60,7 @@ type Verdict struct {
 	// The remaining fields serve only the comparison with ovn-trace.
 	lastPort    string       // the last output port; Walk records only those of guests
 	routedMAC   [6]byte      // the last destination MAC that ovn-trace's routers selected
+	isMarked    bool         // ovn-trace's packet has the mark of an opening packet
 	checkedPort string       // the last output port, if ovn-trace got as far as its port security
 	candidates  []string     // the backends that ovn-trace chose from
 	inports     []string     // of the ingress pipelines that ovn-trace entered

@@ -175,7 +175,7 @@ type prediction struct {
 func (p prediction) check(seen coverage) {
 	before := p.before.actual.Ask(p.packet)
 	was := before.Regular[0]
-	after := p.after.actual.Ask(p.packet)
+	after := p.askAfter(was)
 	blamesRule := len(p.denial.By) > 0 && !strings.Contains(p.denial.Reason, "(the replies)")
 
 	isNewlyDenied := slices.ContainsFunc(after.Regular, isDenied) && !isDenied(was)
@@ -209,6 +209,18 @@ func (p prediction) check(seen coverage) {
 	default:
 		seen["loses its path"]++
 	}
+}
+
+// askAfter returns the answer after the edit. If the edit gives the source to another guest, the client loses only
+// its replies. So a call from a source that led to no guest is unchanged, as long as it still takes the same way.
+func (p prediction) askAfter(was oracle.Path) oracle.Answer {
+	after := p.after.actual.Ask(p.packet)
+	hadNoReplies := was.Sender != nil && len(was.Sender.Tier.VPC.ListReceivers(p.packet.Src)) == 0
+	same := slices.IndexFunc(after.Forged, func(path oracle.Path) bool { return path.String() == was.String() })
+	if hadNoReplies && same >= 0 {
+		after.Regular = after.Forged[same : same+1]
+	}
+	return after
 }
 
 // checkBroken makes the demands for a connection that no longer works on all of its paths.

@@ -342,15 +342,43 @@ func (g *gapChecker) compareExposure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	diverted, err := g.listNewlyDiverted(ctx)
+	if err != nil {
+		return err
+	}
 
-	for _, e := range exposure.Closes {
+	for _, e := range slices.Concat(exposure.Closes, diverted) {
 		if g.gaps[e.Tier] == api.GapStateless {
 			way := fmt.Sprintf("%s -> %s", api.EndpointOutside, e.Address)
-			possible := traffic.All().Only(iputil.FamilyOf(e.Packets.To.Ranges()[0].From()))
+			possible := traffic.All().Only(familyOfExposure(e))
 			g.add(restriction{way: way, tier: e.Tier, headers: e.Packets.Traffic, possible: possible})
 		}
 	}
 	return nil
+}
+
+// listNewlyDiverted returns the exposure that a tier route takes only after the change.
+// DiffExposure keeps that traffic as an upper bound, but the next hop may block any of it.
+func (g *gapChecker) listNewlyDiverted(ctx context.Context) (diverted []api.Exposure, err error) {
+	if len(g.after.tierRoutes) == 0 {
+		return nil, nil
+	}
+	exposure, err := g.before.Exposure(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, e := range exposure {
+		isDiverted := e.Network == g.after.public.Spec.Network && g.after.findTierRoute(e.Tier, familyOfExposure(e)) != nil
+		if isDiverted && e.Through == "" {
+			diverted = append(diverted, e)
+		}
+	}
+	return diverted, nil
+}
+
+func familyOfExposure(e api.Exposure) traffic.Family {
+	return iputil.FamilyOf(e.Packets.To.Ranges()[0].From())
 }
 
 // listLostAddresses finds the guests that can have unrecorded clients, and that lose an address. No rule changes then.

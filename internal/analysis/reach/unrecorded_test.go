@@ -2,6 +2,7 @@ package reach_test
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,6 +27,7 @@ Attachment v/app-1: tier: app, addresses: [10.0.2.11]
 Attachment v/app-2: tier: app, addresses: [10.0.2.12]
 #FloatingIP v/log: address: 203.0.113.10, attachment: log-1
 #FloatingIP v/app: address: 203.0.113.11, attachment: app-1
+#Route v/firewall: destination: 0.0.0.0/0, tiers: [log], nextHops: [{attachment: app-1}]
 #SecurityGroup v/web: rules: [{direction: egress}, {protocol: tcp}]
 Peering v/ops: peer: ops
 VPC ops: cidrs: [10.9.0.0/16]
@@ -42,6 +44,7 @@ func TestFindUnrecorded(t *testing.T) {
 	publishLog := []string{"#FloatingIP v/log", "FloatingIP v/log"}
 	callAnyone := []string{"protocol: udp, ports: [1024-65535], cidrs: [10.9.0.0/16]", "protocol: tcp, ports: [443]"}
 	joinGroup := []string{"#SecurityGroup", "SecurityGroup", "[10.0.2.11]", "[10.0.2.11], securityGroups: [web]"}
+	addFirewall := []string{"#Route v/firewall", "Route v/firewall", "[10.0.2.11]", "[10.0.2.11], allowedAddresses: [0.0.0.0/0]"}
 	hairpin := api.Connection{
 		Client:  api.ConnectionEndpoint{Address: netip.MustParseAddr("203.0.113.2")},
 		Server:  api.ConnectionEndpoint{Address: netip.MustParseAddr("10.0.2.11"), Attachment: "app-1", Tier: "app"},
@@ -89,6 +92,18 @@ func TestFindUnrecorded(t *testing.T) {
 			change:  []string{"FloatingIP v/log", "#FloatingIP v/log"},
 			want:    []string{"it restricts outside -> 203.0.113.10 udp 9, 514" + stateless},
 		},
+		"firewall comes before a floating IP": {
+			prepare: publishLog,
+			change:  addFirewall,
+			want:    []string{"it restricts outside -> 203.0.113.10 udp 9, 514" + stateless},
+		},
+		"firewall comes before a routed tier": {
+			prepare: []string{"[hv1]", "[hv1], routablePrefixes: [10.0.0.0/16]", "[203.0.113.2]", "[203.0.113.2], routedTiers: [log]"},
+			change:  addFirewall,
+			want:    []string{"it restricts outside -> 10.0.1.0/24 udp 9, 514" + stateless},
+		},
+		"firewall comes before a tier without public clients": {change: addFirewall},
+		"firewall stays": {prepare: slices.Concat(publishLog, addFirewall), change: []string{"[514, 9]", "[514, 9, 10]"}},
 		"gateway goes": {
 			prepare: callAnyone,
 			change:  []string{"Gateway", "#Gateway"},

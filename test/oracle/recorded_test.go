@@ -211,14 +211,21 @@ func (p prediction) check(seen coverage) {
 	}
 }
 
-// askAfter returns the answer after the edit. If the edit gives the source to another guest, the client loses only
-// its replies. So a call from a source that led to no guest is unchanged, as long as it still takes the same way.
+// askAfter returns the answer after the edit. If the edit gives the source to another host, the client loses only
+// its replies. So a client that never got any is judged by its own paths, as long as its former one is among them.
 func (p prediction) askAfter(was oracle.Path) oracle.Answer {
 	after := p.after.actual.Ask(p.packet)
-	hadNoReplies := was.Sender != nil && len(was.Sender.Tier.VPC.ListReceivers(p.packet.Src)) == 0
-	same := slices.IndexFunc(after.Forged, func(path oracle.Path) bool { return path.String() == was.String() })
-	if hadNoReplies && same >= 0 {
-		after.Regular = after.Forged[same : same+1]
+	client := was.Sender
+	if client == nil {
+		return after
+	}
+	hadNoReplies := len(client.Tier.VPC.ListReceivers(p.packet.Src)) == 0 || p.before.isFromPeerWithoutReturnRoute(was, p.packet)
+
+	own := slices.DeleteFunc(slices.Concat(after.Regular, after.Forged), func(path oracle.Path) bool {
+		return path.Sender == nil || path.Sender.Name != client.Name || path.Sender.Tier.VPC.Name != client.Tier.VPC.Name
+	})
+	if hadNoReplies && slices.ContainsFunc(own, func(path oracle.Path) bool { return path.String() == was.String() }) {
+		after.Regular = own
 	}
 	return after
 }

@@ -172,6 +172,12 @@ func (t *RoutingTable) OwnAddresses() *netipx.IPSet {
 // UnusedAddresses returns the addresses in the VPC's CIDRs that no host can have, because the router leads
 // them neither to a tier nor to a next hop. The result is empty if the view lacks the VPC.
 func (t *RoutingTable) UnusedAddresses() *netipx.IPSet {
+	own := iputil.SetOf(prefixesOf(t.view.Get(VPCID(t.vpc))))
+	return iputil.Subtract(own, t.RoutedAddresses())
+}
+
+// RoutedAddresses returns the addresses that lead to a tier, a gateway, a next hop, a peer or the resolver.
+func (t *RoutingTable) RoutedAddresses() *netipx.IPSet {
 	var routed netipx.IPSetBuilder
 
 	// Start with the shortest prefix, so that the entry which Lookup returns has the last word.
@@ -184,9 +190,7 @@ func (t *RoutingTable) UnusedAddresses() *netipx.IPSet {
 			routed.AddPrefix(e.Prefix)
 		}
 	}
-
-	own := iputil.SetOf(prefixesOf(t.view.Get(VPCID(t.vpc))))
-	return iputil.Subtract(own, iputil.BuildSet(&routed))
+	return iputil.BuildSet(&routed)
 }
 
 // findRoutedTo returns all addresses for which Lookup returns an entry of the owner.

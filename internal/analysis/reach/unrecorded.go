@@ -151,10 +151,12 @@ func (g *gapChecker) findGap(from, to *endpoint) (tier string, headers traffic.S
 	return "", traffic.Set{}
 }
 
-// compareEndpoints finds the traffic that the rules or the routes close. It visits the same pairs as Diff.
+// compareEndpoints finds the traffic that the rules or the routes close. It visits the same pairs as Diff, and the successors.
 func (g *gapChecker) compareEndpoints(ctx context.Context) error {
 	_, sources, destinations := matchPolicies(g.before.Policy, g.after.Policy, api.EndpointTier)
 	gatewayPaths := listChangedPaths(g.before.Policy, g.after.Policy) // by tier
+	sources = append(sources, pairSuccessors(g.before.listForeignSenders(), g.after.listForeignSenders())...)
+	destinations = append(destinations, pairSuccessors(g.before.listForeignReceivers(), g.after.listForeignReceivers())...)
 
 	for _, from := range sources {
 		g.differ.dropCachesBefore(from)

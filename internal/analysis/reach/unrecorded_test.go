@@ -28,6 +28,10 @@ Attachment v/app-2: tier: app, addresses: [10.0.2.12]
 #FloatingIP v/log: address: 203.0.113.10, attachment: log-1
 #FloatingIP v/app: address: 203.0.113.11, attachment: app-1
 #Route v/firewall: destination: 0.0.0.0/0, tiers: [log], nextHops: [{attachment: app-1}]
+ACL v/edge: defaults: {ingress: deny, egress: deny}
+Tier v/edge: cidrs: [10.0.3.0/24], acl: edge
+#Attachment v/edge-1: tier: edge, addresses: [10.0.3.11], allowedAddresses: [10.0.8.0/24]
+#Route v/vpn: destination: 10.0.8.0/24, nextHops: [{attachment: log-1}]
 #SecurityGroup v/web: rules: [{direction: egress}, {protocol: tcp}]
 Peering v/ops: peer: ops
 VPC ops: cidrs: [10.9.0.0/16]
@@ -45,6 +49,10 @@ func TestFindUnrecorded(t *testing.T) {
 	callAnyone := []string{"protocol: udp, ports: [1024-65535], cidrs: [10.9.0.0/16]", "protocol: tcp, ports: [443]"}
 	joinGroup := []string{"#SecurityGroup", "SecurityGroup", "[10.0.2.11]", "[10.0.2.11], securityGroups: [web]"}
 	addFirewall := []string{"#Route v/firewall", "Route v/firewall", "[10.0.2.11]", "[10.0.2.11], allowedAddresses: [0.0.0.0/0]"}
+	addVPN := []string{"#Route v/vpn", "Route v/vpn", "[10.0.1.11]", "[10.0.1.11], allowedAddresses: [10.0.8.0/24]"}
+	addEdgeGuest := []string{"#Attachment v/edge-1", "Attachment v/edge-1"}
+	addNextHop := append([]string{"[{attachment: log-1}]", "[{attachment: log-1}, {attachment: edge-1}]"}, addEdgeGuest...)
+	openTiers := []string{"acl: edge", "acl: app", "ingress: deny, egress: deny", "ingress: allow, egress: allow"}
 	hairpin := api.Connection{
 		Client:  api.ConnectionEndpoint{Address: netip.MustParseAddr("203.0.113.2")},
 		Server:  api.ConnectionEndpoint{Address: netip.MustParseAddr("10.0.2.11"), Attachment: "app-1", Tier: "app"},
@@ -118,6 +126,26 @@ func TestFindUnrecorded(t *testing.T) {
 			change:   []string{"FloatingIP v/app", "#FloatingIP v/app"},
 			recorded: []api.Connection{hairpin},
 			want:     []string{"it restricts log -> app tcp 443" + stateless},
+		},
+
+		"route gains a next hop that lets nothing through": {
+			prepare: addVPN,
+			change:  addNextHop,
+			want: []string{
+				"it restricts edge -> log all" + stateless,
+				"it restricts peer/ops -> edge udp 9, 514" + stateless,
+			},
+		},
+		"route gains an open next hop": {prepare: slices.Concat(openTiers, addVPN), change: addNextHop},
+		"unused next hop appears":      {prepare: addVPN, change: addEdgeGuest},
+		"route already has that next hop": {
+			prepare: slices.Concat(addVPN, addNextHop),
+			change:  []string{"[514, 9]", "[514, 9, 10]"},
+		},
+		"unrouted source gains a user": {
+			prepare: addVPN[2:],
+			change:  addEdgeGuest,
+			want:    []string{"it restricts edge -> log all" + stateless},
 		},
 
 		"empty group": {change: []string{"#SecurityGroup", "SecurityGroup"}},

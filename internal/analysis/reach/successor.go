@@ -1,0 +1,64 @@
+package reach
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// This file finds the addresses that get a user in another tier or class. Suppose that a Route leads 10.8.0.0/24 to
+// vpn-1, and gains the next hop vpn-2 in another tier. Diff reports only the traffic that opens for vpn-2. But the
+// connections of 10.8.0.0/24 can now take either next hop, so the rules of vpn-2 must allow what those of vpn-1 did.
+//
+// Addresses are "foreign" if they are in no tier. Those in a tier cannot leave it without a change of their guest.
+
+// pairSuccessors returns a pair for each endpoint that gains addresses, and each endpoint that had them before.
+func pairSuccessors(before, after []*endpoint) (pairs []*endpointVersions) {
+	for _, successor := range after {
+		gained := successor
+		if i := slices.IndexFunc(before, func(e *endpoint) bool { return compareEndpoints(e, successor) == 0 }); i >= 0 {
+			gained = successor.subtract(before[i])
+		}
+
+		for _, former := range before {
+			if gained != nil && former.overlaps(gained) {
+				pairs = append(pairs, pairMovedAddresses(former, gained))
+			}
+		}
+	}
+	return pairs
+}
+
+// listForeignSenders returns an endpoint for each class that sends from foreign addresses without forging them.
+// As in model.RoutingTable.Senders, these are routed to its guests, or are in their allowedAddresses and have no route.
+func (p *Policy) listForeignSenders() (senders []*endpoint) {
+	listed := map[*endpoint][]netip.Prefix{} // by class
+	for _, g := range p.guests {
+		for _, prefix := range g.ExtraSources() {
+			if prefix.Bits() > 0 {
+				listed[g.class] = append(listed[g.class], prefix)
+			}
+		}
+	}
+
+	routed := p.table.RoutedAddresses()
+	for _, class := range expandTiers(p.tiers) {
+		addrs := iputil.Subtract(iputil.SetOf(listed[class]), routed)
+		if class.guest.routed != nil {
+			addrs = iputil.Union(addrs, class.guest.routed.dstAddrs.addrs)
+		}
+		if !iputil.IsEmpty(addrs) {
+			senders = append(senders, class.newRouted(newExactSpace(addrs)))
+		}
+	}
+	return senders
+}
+
+// listForeignReceivers returns an endpoint for each class that has a next hop of a static route.
+func (p *Policy) listForeignReceivers() (receivers []*endpoint) {
+	for _, tier := range p.tiers {
+		receivers = append(receivers, tier.listRouted()...)
+	}
+	return receivers
+}

@@ -190,6 +190,10 @@ func (p prediction) check(seen coverage) {
 			exemptions = append(exemptions, p.exemptDeniedPaths(was, after.Regular)...)
 		}
 		p.checkBroken(was, after, exemptions, seen)
+	case isUnchanged && p.deniesPossibleClient(was):
+		if seen.violates(demandListed, p.isListed, p.exemptChangedEnds(was, after)...) {
+			p.failf(p.packet, "%s may come from another client and then breaks, but that is not predicted", p.connection)
+		}
 	case isUnchanged:
 		mayUseNAT := was.Translated || len(before.Translated) > 0
 		isOutsideClient := p.connection.Client.Attachment == ""
@@ -228,6 +232,25 @@ func (p prediction) askAfter(was oracle.Path) oracle.Answer {
 		after.Regular = own
 	}
 	return after
+}
+
+// deniesPossibleClient reports whether the edit denies the same call from another client. The record shows only an
+// address, which may stand for its new owner, or for a guest of a peer that gets no replies.
+func (p prediction) deniesPossibleClient(was oracle.Path) bool {
+	// A peer that had the address is still the client.
+	if !p.before.isFromPeer(was) && slices.ContainsFunc(p.after.actual.Ask(p.packet).Regular, isDenied) {
+		return true
+	}
+
+	// A VPC does not know which of a peer's addresses are in use.
+	listPeerPaths := func(f *fixture) []oracle.Path {
+		return slices.DeleteFunc(f.assumed.Ask(p.packet).Regular, func(path oracle.Path) bool {
+			return path.Sender == nil || path.Sender.Tier.VPC == f.assumed
+		})
+	}
+	isOneWay := !needsHandshake(p.packet) && !p.before.actual.RoutesToPeer(p.packet.Src)
+	return isOneWay && slices.ContainsFunc(listPeerPaths(p.before), oracle.Path.Arrives) &&
+		slices.ContainsFunc(listPeerPaths(p.after), isDenied)
 }
 
 // checkBroken makes the demands for a connection that no longer works on all of its paths.

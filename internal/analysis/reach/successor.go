@@ -1,15 +1,18 @@
 package reach
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
 // This file finds the addresses that get a user in another tier or class. Suppose that a Route leads 10.8.0.0/24 to
 // vpn-1, and gains the next hop vpn-2 in another tier. Diff reports only the traffic that opens for vpn-2. But the
 // connections of 10.8.0.0/24 can now take either next hop, so the rules of vpn-2 must allow what those of vpn-1 did.
+// The same holds for a load balancer that gains a backend.
 //
 // Addresses are "foreign" if they are in no tier. Those in a tier cannot leave it without a change of their guest.
 
@@ -62,3 +65,54 @@ func (p *Policy) listForeignReceivers() (receivers []*endpoint) {
 	}
 	return receivers
 }
+
+// pool identifies entrances that share their clients: the backends of a load balancer, or the next hops of a route.
+type pool struct {
+	network   string
+	address   netip.Prefix
+	resource  model.ID
+	offset    int
+	nextHopOf string
+}
+
+// poolMember stands for the entrances of a pool that have the same tier and the same rules.
+type poolMember struct {
+	entrance
+	pool pool
+	tier string
+}
+
+// pairNewMembers returns a pair for each member that a pool keeps, and each one that it gains.
+func pairNewMembers(before, after *Policy) (pairs [][2]poolMember) {
+	old := before.listEntrances(nil, 0)
+	current := after.listEntrances(nil, 1)
+
+	kept := map[pool][]poolMember{}
+	var added []poolMember
+	for _, key := range slices.SortedFunc(maps.Keys(current), compareEntrances) {
+		former, existed := old[key]
+		if !existed {
+			added = append(added, newPoolMember(key, current[key]))
+		} else if m := newPoolMember(key, former); !slices.ContainsFunc(kept[m.pool], m.isLike) {
+			kept[m.pool] = append(kept[m.pool], m)
+		}
+	}
+
+	paired := map[pool][]poolMember{}
+	for _, m := range added {
+		if slices.ContainsFunc(paired[m.pool], m.isLike) {
+			continue
+		}
+		paired[m.pool] = append(paired[m.pool], m)
+		for _, former := range kept[m.pool] {
+			pairs = append(pairs, [2]poolMember{former, m})
+		}
+	}
+	return pairs
+}
+
+func newPoolMember(key entranceKey, e entrance) poolMember {
+	return poolMember{entrance: e, pool: pool{key.network, key.address, key.resource, key.offset, e.nextHopOf}, tier: key.tier}
+}
+
+func (m poolMember) isLike(other poolMember) bool { return m.tier == other.tier && m.acl == other.acl }

@@ -221,24 +221,37 @@ func (g *gapChecker) comparePair(from, to *endpointVersions) {
 		return
 	}
 
+	way := fmt.Sprintf("%s -> %s", from.latest().label, to.latest().label)
+	canOccur := func(packets api.PacketSet) bool { return g.canOccur(from.before, to.before, packets) }
+	for _, r := range g.listRestrictions(src, dst, restriction{way: way, tier: tier, headers: untracked}, canOccur) {
+		g.add(r)
+	}
+}
+
+// listRestrictions returns the parts of the candidate that close between two connected endpoints, or that lose replies.
+func (g *gapChecker) listRestrictions(src, dst *endpointVersions, candidate restriction, canOccur func(api.PacketSet) bool) []restriction {
 	prod := g.differ.buildProduct(src, dst)
 	closedReplies := sync.OnceValue(func() []api.PacketSet { return g.listClosedReplies(src, dst) })
+
+	var found []restriction
 	for _, f := range prod.listFlows(func(c change) bool { return c.closes || c.repliesChanged }) {
+		r := candidate
 		packets := listPackets(prod, f)
-		packets.Traffic = packets.Traffic.Intersect(untracked)
-		way := fmt.Sprintf("%s -> %s", from.latest().label, to.latest().label)
+		packets.Traffic = packets.Traffic.Intersect(candidate.headers)
 		if f.value.repliesChanged {
 			packets.Traffic = selectUnanswered(packets, closedReplies())
-			way = "the replies to " + way
+			r.way = "the replies to " + r.way
 		}
-		if packets.Traffic.Empty() || !g.canOccur(from.before, to.before, packets) {
+		if packets.Traffic.Empty() || !canOccur(packets) {
 			continue
 		}
 
-		by := src.after.describeDecision(f.value.egress, model.Egress)
-		by = append(by, dst.after.describeDecision(f.value.ingress, model.Ingress)...)
-		g.add(restriction{way: way, tier: tier, headers: packets.Traffic, possible: prod.possibleTraffic(), by: by})
+		r.headers = packets.Traffic
+		r.possible = prod.possibleTraffic()
+		r.by = append(src.after.describeDecision(f.value.egress, model.Egress), dst.after.describeDecision(f.value.ingress, model.Ingress)...)
+		found = append(found, r)
 	}
+	return found
 }
 
 // withoutForgedMACs returns a source whose packets meet the groups of their receiver after the change. A guest
@@ -356,7 +369,27 @@ func (g *gapChecker) compareExposure(ctx context.Context) error {
 			g.add(restriction{way: way, tier: e.Tier, headers: e.Packets.Traffic, possible: possible})
 		}
 	}
-	return nil
+
+	for _, pair := range pairNewMembers(g.before.Policy, g.after.Policy) {
+		if g.gaps[pair[0].tier] == api.GapStateless && ctx.Err() == nil {
+			g.compareMembers(pair[0], pair[1])
+		}
+	}
+	return ctx.Err()
+}
+
+// compareMembers adds the traffic that a member of a pool serves before a change, and that a new member would not serve.
+func (g *gapChecker) compareMembers(former, added poolMember) {
+	var from, to endpointVersions
+	from.before, to.before = former.buildEndpoints()
+	from.after, to.after = added.buildEndpoints()
+
+	way := fmt.Sprintf("%s -> %s", api.EndpointOutside, api.Addresses{In: []netip.Prefix{former.pool.address}})
+	candidate := restriction{way: way, tier: former.tier, headers: former.headers.Intersect(added.headers)}
+	for _, r := range g.listRestrictions(&from, &to, candidate, func(api.PacketSet) bool { return true }) {
+		r.headers = shiftPorts(r.headers, -former.pool.offset)
+		g.add(r)
+	}
 }
 
 // listNewlyDiverted returns the exposure that a tier route takes only after the change.

@@ -32,6 +32,7 @@ ACL v/edge: defaults: {ingress: deny, egress: deny}
 Tier v/edge: cidrs: [10.0.3.0/24], acl: edge
 #Attachment v/edge-1: tier: edge, addresses: [10.0.3.11], allowedAddresses: [10.0.8.0/24]
 #Route v/vpn: destination: 10.0.8.0/24, nextHops: [{attachment: log-1}]
+#LoadBalancer v/log: scheme: public, address: 203.0.113.12, listeners: [{protocol: udp, port: 1514, targetPort: 514}], backends: [log-1]
 #SecurityGroup v/web: rules: [{direction: egress}, {protocol: tcp}]
 Peering v/ops: peer: ops
 VPC ops: cidrs: [10.9.0.0/16]
@@ -52,6 +53,8 @@ func TestFindUnrecorded(t *testing.T) {
 	addVPN := []string{"#Route v/vpn", "Route v/vpn", "[10.0.1.11]", "[10.0.1.11], allowedAddresses: [10.0.8.0/24]"}
 	addEdgeGuest := []string{"#Attachment v/edge-1", "Attachment v/edge-1"}
 	addNextHop := append([]string{"[{attachment: log-1}]", "[{attachment: log-1}, {attachment: edge-1}]"}, addEdgeGuest...)
+	balanceLog := append([]string{"#LoadBalancer", "LoadBalancer", ", cidrs: [10.9.0.0/16]}", "}"}, addEdgeGuest...)
+	addBackend := []string{"backends: [log-1]", "backends: [log-1, edge-1]"}
 	openTiers := []string{"acl: edge", "acl: app", "ingress: deny, egress: deny", "ingress: allow, egress: allow"}
 	hairpin := api.Connection{
 		Client:  api.ConnectionEndpoint{Address: netip.MustParseAddr("203.0.113.2")},
@@ -146,6 +149,26 @@ func TestFindUnrecorded(t *testing.T) {
 			prepare: addVPN[2:],
 			change:  addEdgeGuest,
 			want:    []string{"it restricts edge -> log all" + stateless},
+		},
+
+		"load balancer gains a backend that lets nothing in": {
+			prepare: balanceLog,
+			change:  addBackend,
+			want:    []string{"it restricts outside -> 203.0.113.12 udp 1514" + stateless},
+		},
+		"load balancer gains a backend that cannot reply": {
+			prepare: append([]string{"edge: defaults: {ingress: deny", "edge: stateless: true, defaults: {ingress: allow"}, balanceLog...),
+			change:  addBackend,
+			want:    []string{"it restricts the replies to outside -> 203.0.113.12 udp 1514" + stateless},
+		},
+		"load balancer gains an open backend": {prepare: slices.Concat(openTiers, balanceLog), change: addBackend},
+		"load balancer already has that backend": {
+			prepare: slices.Concat(balanceLog, addBackend),
+			change:  []string{"[514, 9]", "[514, 9, 10]"},
+		},
+		"load balancer with recorded clients gains a backend": {
+			prepare: append([]string{"backends: [log-1]", "backends: [app-1]"}, balanceLog...),
+			change:  []string{"backends: [app-1]", "backends: [app-1, edge-1]"},
 		},
 
 		"empty group": {change: []string{"#SecurityGroup", "SecurityGroup"}},

@@ -14,7 +14,7 @@ import (
 // connections of 10.8.0.0/24 can now take either next hop, so the rules of vpn-2 must allow what those of vpn-1 did.
 // The same holds for a load balancer that gains a backend.
 //
-// Addresses are "foreign" if they are in no tier. Those in a tier cannot leave it without a change of their guest.
+// Addresses are "foreign" if they are in no tier.
 
 // pairSuccessors returns a pair for each endpoint that gains addresses, and each endpoint that had them before.
 func pairSuccessors(before, after []*endpoint) (pairs []*endpointVersions) {
@@ -31,6 +31,25 @@ func pairSuccessors(before, after []*endpoint) (pairs []*endpointVersions) {
 		}
 	}
 	return pairs
+}
+
+// listOwnSenders returns an endpoint for each class, with only the addresses of its enabled guests. A class that can forge
+// an address never loses it, so matchClasses has no pair for a guest that leaves such a class.
+func (p *Policy) listOwnSenders() (senders []*endpoint) {
+	own := map[*endpoint][]netip.Addr{} // by class
+	for _, g := range p.guests {
+		if g.IsEnabled() {
+			own[g.class] = append(own[g.class], g.listAddresses()...)
+		}
+	}
+
+	for _, class := range expandTiers(p.tiers) {
+		sender := *class
+		sender.srcAddrs = newHostSpace(own[class]...)
+		sender.dstAddrs = sender.srcAddrs
+		senders = append(senders, &sender)
+	}
+	return senders
 }
 
 // listForeignSenders returns an endpoint for each class that sends from foreign addresses without forging them.

@@ -155,6 +155,7 @@ func (g *gapChecker) findGap(from, to *endpoint) (tier string, headers traffic.S
 func (g *gapChecker) compareEndpoints(ctx context.Context) error {
 	_, sources, destinations := matchPolicies(g.before.Policy, g.after.Policy, api.EndpointTier)
 	gatewayPaths := listChangedPaths(g.before.Policy, g.after.Policy) // by tier
+	sources = append(sources, pairSuccessors(g.before.listOwnSenders(), g.after.listOwnSenders())...)
 	sources = append(sources, pairSuccessors(g.before.listForeignSenders(), g.after.listForeignSenders())...)
 	destinations = append(destinations, pairSuccessors(g.before.listForeignReceivers(), g.after.listForeignReceivers())...)
 

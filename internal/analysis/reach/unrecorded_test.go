@@ -181,6 +181,14 @@ func TestFindUnrecorded(t *testing.T) {
 			change:  joinGroup,
 			want:    []string{"it restricts app -> app[web] all except tcp" + inTier},
 		},
+		"first member cannot send, but a neighbor can use its address": {
+			prepare: []string{
+				"[10.0.2.12]", "[10.0.2.12], portSecurity: false",
+				"rules: [{direction: egress}, {protocol: tcp}]", "defaults: {egress: deny}, rules: [{protocol: all}]",
+			},
+			change: joinGroup,
+			want:   []string{"it restricts app[web] -> app all" + inTier},
+		},
 		"first member without neighbors": {prepare: []string{"Attachment v/app-2", "#Attachment v/app-2"}, change: joinGroup},
 		"neighbor goes": {
 			change: []string{"Attachment v/app-2", "#Attachment v/app-2"},

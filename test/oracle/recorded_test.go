@@ -179,6 +179,9 @@ func (p prediction) check(seen coverage) {
 	blamesRule := len(p.denial.By) > 0 && !strings.Contains(p.denial.Reason, "(the replies)")
 
 	isNewlyDenied := slices.ContainsFunc(after.Regular, isDenied) && !isDenied(was)
+	if endsAtNextHop(was) {
+		isNewlyDenied = slices.ContainsFunc(after.Regular, isFiltered)
+	}
 	isLost := len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives)
 	takesSameWay := len(after.Regular) == 1 && after.Regular[0].String() == was.String()
 	isUnchanged := takesSameWay && after.SatisfiesAllow().Certainly && !isDenied(after.Regular[0])
@@ -379,7 +382,19 @@ func isDenied(path oracle.Path) bool {
 	if path.Diversion != oracle.NotDiverted && path.Arrives() {
 		return slices.ContainsFunc(path.Forward(), isDenied)
 	}
+	return isFiltered(path)
+}
+
+func isFiltered(path oracle.Path) bool {
 	return path.Outcome == api.OutcomeDropped || path.Outcome == api.OutcomeRejected
+}
+
+// endsAtNextHop reports whether a tier route takes a packet for which no host exists. Only the next hop can have answered it.
+func endsAtNextHop(path oracle.Path) bool {
+	if !isDiverted(path) || len(path.Forward()) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(path.Forward(), func(next oracle.Path) bool { return next.Outcome != api.OutcomeNoHost })
 }
 
 // isPredictedInPeer reports whether the prediction for the peer on a path has the connection, as that VPC records it.

@@ -118,7 +118,8 @@ func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, w
 }
 
 // listClasses returns the class of a guest in one state, and its class after the edit. A plan uses the latter
-// also for the access that a guest loses when it changes its security groups.
+// also for the access that a guest loses when it changes its security groups. If the guest gives the address to a
+// neighbor, that class is the neighbor's.
 func (e *edit) listClasses(f *fixture, g *oracle.Guest, a netip.Addr) []api.Endpoint {
 	class, _ := f.findEndpoint(api.EndpointTier, g, a)
 	classes := []api.Endpoint{class}
@@ -126,10 +127,13 @@ func (e *edit) listClasses(f *fixture, g *oracle.Guest, a netip.Addr) []api.Endp
 		return classes
 	}
 
+	kept := e.after.assumed.Guest(g.Name)
+	losesAddress := kept == nil || !kept.MayUse(a)
 	for _, later := range e.after.assumed.Guests {
 		// An assumed guest also stands for an attachment without groups.
 		isOwner := g.IsAssumed() && slices.Contains(later.Addresses, a)
-		if later.Name == g.Name || isOwner {
+		inherits := g.MayUse(a) && losesAddress && later.Tier.Name == g.Tier.Name && later.MayUse(a)
+		if later.Name == g.Name || isOwner || inherits {
 			class, _ := e.after.findEndpoint(api.EndpointTier, later, a)
 			classes = append(classes, class)
 		}

@@ -228,8 +228,8 @@ resource "ovnvpc_route" "blocked" {
 	moved := edit(t, route, "first", "second")
 	out := w.preview(moved)
 	require.Contains(t, out, opened)
-	require.Contains(t, out, "+ shop: web -> outside all to 198.51.100.0/24")
-	require.Contains(t, out, "- shop: web -> outside all to 198.51.100.0/24")
+	require.Contains(t, out, "+ first: web -> outside all to 198.51.100.0/24")
+	require.Contains(t, out, "- second: web -> outside all to 198.51.100.0/24")
 
 	w.expect(0, "plan", "-out=saved")
 	require.Contains(t, w.expect(0, "apply", "saved"), opened)

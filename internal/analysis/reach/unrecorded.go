@@ -350,6 +350,7 @@ func (g *gapChecker) canOccur(from, to *endpoint, packets api.PacketSet) bool {
 }
 
 // compareExposure finds the traffic from external networks that loses its way to a stateless tier, such as a floating IP.
+// It also finds the traffic that a new backend or next hop would not serve.
 func (g *gapChecker) compareExposure(ctx context.Context) error {
 	if !slices.ContainsFunc(g.before.tiers, g.isStateless) {
 		return nil

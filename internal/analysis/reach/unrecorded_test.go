@@ -189,6 +189,10 @@ func TestFindUnrecorded(t *testing.T) {
 			change: joinGroup,
 			want:   []string{"it restricts app[web] -> app all" + inTier},
 		},
+		"first member keeps all traffic, and a neighbor can use its address": {
+			prepare: []string{"[10.0.2.12]", "[10.0.2.12], portSecurity: false", "{protocol: tcp}]", "{protocol: all}]"},
+			change:  joinGroup,
+		},
 		"first member without neighbors": {prepare: []string{"Attachment v/app-2", "#Attachment v/app-2"}, change: joinGroup},
 		"neighbor goes": {
 			change: []string{"Attachment v/app-2", "#Attachment v/app-2"},

@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -55,9 +57,26 @@ func (tr *tracer) installMatches(matches []string) {
 	}
 	_, err := tr.sandbox.NBCtl(tr.Context(), "--wait=sb", "sync")
 	require.NoError(tr, err)
-	_, err = tr.bin.Run(tr.Context(), "ovn-trace", "--db="+tr.sandbox.SB(), "--detach", "--no-chdir",
-		"--pidfile="+filepath.Join(tr.sandbox.Dir(), "trace.pid"), "--unixctl="+tr.sock, "--log-file="+tr.log)
-	require.NoError(tr, err)
+	tr.startDaemon()
+}
+
+// startDaemon starts ovn-trace so that it logs every parse error. Since 26.03, it logs only one warning per minute
+// unless a command lifts that limit. So the database is stopped until ovn-trace has accepted that command.
+func (tr *tracer) startDaemon() {
+	require.NoError(tr, tr.sandbox.Signal(tr.Context(), "sb", syscall.SIGSTOP))
+	loaded := make(chan error, 1)
+	go func() {
+		_, err := tr.bin.Run(tr.Context(), "ovn-trace", "--db="+tr.sandbox.SB(), "--detach", "--no-chdir",
+			"--pidfile="+filepath.Join(tr.sandbox.Dir(), "trace.pid"), "--unixctl="+tr.sock, "--log-file="+tr.log)
+		loaded <- err
+	}()
+	assert.EventuallyWithT(tr, func(c *assert.CollectT) {
+		_, err := tr.bin.Run(tr.Context(), "ovs-appctl", "-t", tr.sock, "vlog/disable-rate-limit")
+		assert.NoError(c, err)
+	}, testflag.Scale(time.Minute), 10*time.Millisecond)
+	require.NoError(tr, tr.sandbox.Signal(tr.Context(), "sb", syscall.SIGCONT))
+	require.NoError(tr, <-loaded)
+
 	tr.Cleanup(func() {
 		// The test's context is canceled before cleanup functions run.
 		_, err := tr.bin.Run(context.Background(), "ovs-appctl", "-t", tr.sock, "exit")
@@ -164,13 +183,9 @@ func TestParseAgreesWithOVN(t *testing.T) {
 	tr.installMatches(tagged)
 	parseErrors := tr.readParseErrors()
 	require.NotEmpty(t, parseErrors)
-	// ovn-trace 26.03 logs only the first parse error.
-	limited := labtest.Version(t) >= "26.03" && strings.Count(parseErrors, "\n") == 1
 	for i, s := range all {
 		_, err := Parse(s)
-		if i < len(accepted) || !limited {
-			assert.Equalf(t, i >= len(accepted), strings.Contains(parseErrors, fmt.Sprintf("/*%d*/", i)), "OVN on %q", s)
-		}
+		assert.Equalf(t, i >= len(accepted), strings.Contains(parseErrors, fmt.Sprintf("/*%d*/", i)), "OVN on %q", s)
 		assert.Equalf(t, i >= len(accepted), err != nil, "Parse on %q: %v", s, err)
 	}
 	tr.requireAgreement(testflag.Size(2, packetsPerMatch/2))

@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -22,7 +23,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
-// This file has three subtests of TestUplinkFailover (uplink_test.go). They test the uplink check, in which
+// This file has four subtests of TestUplinkFailover (uplink_test.go). They test the uplink check, in which
 // an agent probes the upstream router and reports the result. They run one after another on this lab:
 //
 //	                 w.internet, the upstream router (203.0.113.1)
@@ -68,6 +69,33 @@ func (w *uplinkLab) testFullUplink(t *testing.T) {
 	w.restorePrimary(t)
 }
 
+// testRestartedAgentKnowsTheRouter checks that a new agent starts with unicast requests. It may send too few broadcasts
+// to get one through a full uplink.
+func (w *uplinkLab) testRestartedAgentKnowsTheRouter(t *testing.T) {
+	require.NoError(t, w.agents[w.primary].Kill())
+	var probePort *net.Interface
+	name := findProbePort(t, w.primary)
+	require.NoError(t, w.primary.Do(func() (err error) {
+		probePort, err = net.InterfaceByName(name)
+		return err
+	}))
+	capture, err := w.internet.Capture(func(frame lab.Frame) bool { return bytes.Equal(frame.Data[6:12], probePort.HardwareAddr) })
+	require.NoError(t, err)
+
+	w.startAgent(t, w.primary, quickRecovery)
+	require.Eventually(t, func() bool { return len(capture.Frames()) > 0 }, changeTimeout, 10*time.Millisecond)
+	requests, err := capture.Stop()
+	require.NoError(t, err)
+	require.Equal(t, w.internet.Spec.MAC, net.HardwareAddr(requests[0].Data[:6]).String())
+}
+
+// findProbePort returns the name of the interface from which a host's agent sends its probes.
+func findProbePort(t *testing.T, h *lab.Hypervisor) string {
+	name, err := h.Vsctl(t.Context(), "--bare", "--columns=name", "find", "Interface", `external_ids:"ovn-vpc:probe-network"=public`)
+	require.NoError(t, err)
+	return strings.TrimSpace(name)
+}
+
 // flood sends ten times the rate of a throttled uplink, until the end of the test.
 func flood(t *testing.T, from *lab.Guest, to string) {
 	conn, err := from.Dial(t.Context(), "udp", netip.MustParseAddrPort(to))
@@ -108,9 +136,7 @@ func (w *uplinkLab) testProbePortAdmitsNothing(t *testing.T) {
 	}
 
 	// Find the probe port. It must have no address.
-	probePort, err := w.standby.Vsctl(t.Context(), "--bare", "--columns=name", "find", "Interface", `external_ids:"ovn-vpc:probe-network"=public`)
-	require.NoError(t, err)
-	probePort = strings.TrimSpace(probePort)
+	probePort := findProbePort(t, w.standby)
 	require.Empty(t, run("ip", "-o", "address", "show", "dev", probePort))
 
 	routerMAC, err := net.ParseMAC(w.internet.Spec.MAC)

@@ -58,6 +58,7 @@ func TestUplinkFailover(t *testing.T) {
 		{"ControllerRestart", runInLongMode(w.testControllerRestart)},
 		{"AgentDeath", runInLongMode(w.testAgentDeath)},
 		{"PlannedDrain", runInLongMode(w.testPlannedDrain)},
+		{"RestartedAgentKnowsTheRouter", w.testRestartedAgentKnowsTheRouter},
 		{"FullUplink", runInLongMode(w.testFullUplink)},
 		{"ProbePortAdmitsNothing", runInLongMode(w.testProbePortAdmitsNothing)},
 		{"DistributedFloatingIP", w.testDistributedFloatingIP},

@@ -355,6 +355,9 @@ func (c *Checker) probeRouters(ctx context.Context, u *uplink, bridge *vswitchdb
 		return sbdb.UplinkUnchecked, err
 	}
 	u.link = link
+	if u.prober.isNew() {
+		u.prober.last = c.findLearnedRouter(ctx, u.network)
+	}
 
 	if carrier == sbdb.UplinkNoCarrier {
 		// A router can still answer if the path does not use the bridge's NICs, for example because

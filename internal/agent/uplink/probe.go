@@ -28,9 +28,12 @@ const (
 // A router that answers in time thus gets one request for each probe. The repetitions end with the
 // probe that makes the uplink count as down, so that they do not burden a network whose router has failed.
 type prober struct {
-	last   *neighbor // the router that answered last, or nil
+	last   *neighbor // the router that answered last, or nil; at first, one that a gateway knows
 	misses int       // the number of probes since the last answer
 }
+
+// isNew reports whether no probe has been made yet.
+func (p *prober) isNew() bool { return p.last == nil && p.misses == 0 }
 
 // hasGivenUp reports whether so many probes have failed that a full queue is no explanation.
 func (p *prober) hasGivenUp() bool { return p.misses >= checksWithoutAnswer }

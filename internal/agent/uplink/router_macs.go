@@ -59,6 +59,32 @@ func (r *routerMAC) isDue() bool {
 	return r.hasAnswered && !r.hasChanged && time.Since(r.comparedAt) >= compareInterval
 }
 
+// findLearnedRouter returns a router with a MAC that a gateway has learned for it, or nil. Without a MAC, a restarted agent
+// could only broadcast, and may not repeat a broadcast often enough to get it through a full uplink.
+//
+// Errors count as no result, because a probe must not depend on the database.
+func (c *Checker) findLearnedRouter(ctx context.Context, n network) *neighbor {
+	ctx, cancel := context.WithTimeout(ctx, checkInterval)
+	defer cancel()
+	sb, err := c.watch.southbound()
+	if err != nil {
+		return nil
+	}
+
+	for _, address := range n.Routers {
+		macs, err := sb.ListOtherMACs(ctx, n.ExternalNetwork, address, nil)
+		if err != nil {
+			return nil
+		}
+		for _, text := range macs {
+			if mac, err := net.ParseMAC(text); err == nil {
+				return &neighbor{address: address, mac: mac}
+			}
+		}
+	}
+	return nil
+}
+
 // startTrackers starts a pass for each uplink of a gateway chassis, unless its last pass still runs.
 // The passes run beside the rounds, so that neither a silent router nor a slow database delays a probe.
 func (c *Checker) startTrackers(ctx context.Context) {

@@ -15,6 +15,7 @@ import (
 const (
 	demandFloatingOpens  = "new access through a floating IP is listed"
 	demandFloatingCloses = "lost access through a floating IP is listed"
+	demandFloatingKept   = "unchanged access through a floating IP is not listed"
 )
 
 // A random edit rarely changes what guests can do through a floating IP, and a random packet is rarely such a call.
@@ -82,7 +83,8 @@ func (e *edit) checkFloatingIPChanges(diff *api.Difference, p oracle.Packet, see
 	e.checkFloatingIPAccess(demandFloatingCloses, diff.Closes, e.before, e.after, p, seen)
 }
 
-// checkFloatingIPAccess requires changes to have the access that a call gives in the state with, but not in the state without.
+// checkFloatingIPAccess requires changes to have the access that a call gives in the state with, unless it also gives
+// that access in the state without. Then changes must not have it.
 func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, with, without *fixture, p oracle.Packet, seen coverage) {
 	for _, path := range with.listArrivals(p) {
 		if !path.Translated || path.Sender == nil || path.Sender == path.Receiver || !isCertain(path) {
@@ -103,18 +105,27 @@ func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, w
 			continue // the access exists in both states
 		}
 
-		isSameCall := func(other oracle.Path) bool { return other.String() == path.String() && isCertain(other) }
-		exemptions := append(e.exemptInexactPacket(p),
-			exempt("no guest has the source", e.hasNoSender(p)),
-			exempt("the call arrives in the same way in both states", slices.ContainsFunc(without.listArrivals(p), isSameCall)))
-
 		from := e.listClasses(with, path.Sender, p.Src)
 		to := e.listClasses(with, path.Receiver, private.Dst)
 		namesGuests := func(listed pair) bool { return slices.Contains(from, listed.from) && slices.Contains(to, listed.to) }
-		if seen.violates(demand, len(findChanges(changes, namesGuests, p)) > 0, exemptions...) {
-			e.failf(p, "%s -> %s: expected that %s, but the plan has\n%s", from, to, demand, changes)
+		isListed := len(findChanges(changes, namesGuests, p)) > 0
+
+		expected, isMet := demand, isListed
+		if slices.ContainsFunc(without.listArrivals(p), func(other oracle.Path) bool { return givesSameAccess(path, other) }) {
+			expected, isMet = demandFloatingKept, !isListed
+		}
+		exemptions := append(e.exemptInexactPacket(p), exempt("no guest has the source", e.hasNoSender(p)))
+		if seen.violates(expected, isMet, exemptions...) {
+			e.failf(p, "%s -> %s: expected that %s, but the plan has\n%s", from, to, expected, changes)
 		}
 	}
+}
+
+// givesSameAccess reports whether another path certainly takes a guest's call to the same guest and address.
+// The source after NAT may differ.
+func givesSameAccess(path, other oracle.Path) bool {
+	other.Packet.Src = path.Packet.Src
+	return other.String() == path.String() && isCertain(other)
 }
 
 // listClasses returns the class of a guest in one state, and its class after the edit. A plan uses the latter

@@ -50,8 +50,8 @@ linters:
             - github.com/ovn-vpc/ovn-vpc/internal/textfile
             - github.com/ovn-vpc/ovn-vpc/internal/tlsfiles
           deny: *upward
-        panics:
-          files: ["${base-path}/internal/panics/*.go", "!$test"]
+        leaves:
+          files: ["${base-path}/internal/{panics,sleep,textfile}/*.go", "!$test"]
           deny: *upward
         translate:
           files: ["${base-path}/translate/**", "!$test"]

@@ -153,6 +153,14 @@ func (f *fixture) isFromPeerWithoutReturnRoute(path oracle.Path, p oracle.Packet
 	return f.isFromPeer(path) && !f.actual.RoutesToPeer(p.Src)
 }
 
+// deniesRoutedReplies reports whether a next hop forwards a call into its own tier, whose stateless ACL denies the
+// replies. Unlike the requests, those pass the router.
+func (f *fixture) deniesRoutedReplies(path oracle.Path, p oracle.Packet) bool {
+	tier := path.Sender.Tier
+	reply, _ := p.Reply()
+	return !path.Routed && f.actual.FindTier(p.Src) != tier && !oracle.AllowsReply(tier, tier, reply)
+}
+
 func (f *fixture) isFromPeer(path oracle.Path) bool {
 	return path.Sender != nil && path.Sender.Tier.VPC != f.actual
 }
@@ -226,7 +234,8 @@ func (p prediction) askAfter(was oracle.Path) oracle.Answer {
 	if client == nil {
 		return after
 	}
-	hadNoReplies := len(client.Tier.VPC.ListReceivers(p.packet.Src)) == 0 || p.before.isFromPeerWithoutReturnRoute(was, p.packet)
+	hadNoReplies := len(client.Tier.VPC.ListReceivers(p.packet.Src)) == 0 || p.before.isFromPeerWithoutReturnRoute(was, p.packet) ||
+		p.before.deniesRoutedReplies(was, p.packet)
 
 	own := slices.DeleteFunc(slices.Concat(after.Regular, after.Forged), func(path oracle.Path) bool {
 		return path.Sender == nil || path.Sender.Name != client.Name || path.Sender.Tier.VPC.Name != client.Tier.VPC.Name

@@ -423,7 +423,8 @@ func (g *gapChecker) listLostAddresses() (found []Unrecorded) {
 	// Inside a tier, the clients are the other guests. They do not count if the change removes them too.
 	remaining := map[string][]string{} // by tier
 	for name, guest := range g.before.guests {
-		if guest.IsEnabled() && slices.ContainsFunc(guest.Addresses, g.after.isAssigned) {
+		keepsNameOrAddress := g.after.isEnabled(name) || slices.ContainsFunc(guest.Addresses, g.after.isAssigned)
+		if guest.IsEnabled() && keepsNameOrAddress {
 			remaining[guest.Tier] = append(remaining[guest.Tier], name)
 		}
 	}

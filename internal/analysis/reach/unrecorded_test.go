@@ -199,6 +199,13 @@ func TestFindUnrecorded(t *testing.T) {
 			want:   []string{"attachment app-2 loses the address 10.0.2.12" + inTier},
 		},
 		"all neighbors go": {change: []string{"Attachment v/app-", "#Attachment v/app-"}},
+		"all neighbors are renumbered": {
+			change: []string{"10.0.2.1", "10.0.2.2"},
+			want: []string{
+				"attachment app-1 loses the address 10.0.2.11" + inTier,
+				"attachment app-2 loses the address 10.0.2.12" + inTier,
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			specs := strings.NewReplacer(c.prepare...).Replace(unrecordedSpecs)

@@ -239,6 +239,10 @@ func (w *conditionLab) testFlowRestoreWait(t *testing.T) {
 
 	require.NoError(t, w.hv3.Kill(ctx, "vswitchd"))
 	w.waitForDoctor(t, `(?s).*datapaths: Open vSwitch on chassis "hv3" forwards no packets \(ovs-vswitchd does not run.*`)
+
+	// ovn-controller 26.03.1 sometimes ends the wait by itself, but only if this key shows that it has started the wait.
+	_, err := w.hv3.Vsctl(ctx, "--no-wait", "remove", "Open_vSwitch", ".", "external_ids", "ovn-managed-flow-restore-wait")
+	require.NoError(t, err)
 	require.NoError(t, w.hv3.Start(ctx, "vswitchd"))
 	w.waitForDoctor(t, `(?s).*datapaths: Open vSwitch on chassis "hv3" forwards no packets \(ovs-vswitchd is stuck in flow-restore-wait.*`)
 	requireNoResponse(t, w.a.Guest, "tcp", net.JoinHostPort(w.c.v4.String(), "80"))

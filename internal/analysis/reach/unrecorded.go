@@ -96,21 +96,13 @@ func newGapChecker(ctx context.Context, before, after *Policy, recorded *api.Con
 		recordedChecker: recordedChecker{before: newCallEvaluator(ctx, before), after: newCallEvaluator(ctx, after)},
 		differ:          newDiffer(worklimit.MeterOf(ctx)),
 		gaps:            indexTierGaps(recorded.Coverage),
-		used:            map[string]*netipx.IPSet{},
+		used:            before.indexUsedAddresses(),
 		hairpins:        map[string]traffic.Set{},
 		restrictions:    map[string]*restriction{},
 	}
 
-	prefixes := map[string][]netip.Prefix{}
-	for _, guest := range before.guests {
-		if guest.IsEnabled() {
-			prefixes[guest.Tier] = append(prefixes[guest.Tier], iputil.HostPrefixes(guest.listAddresses())...)
-			prefixes[guest.Tier] = append(prefixes[guest.Tier], guest.ExtraSources()...)
-		}
-	}
 	for tier := range g.gaps {
-		g.used[tier] = iputil.SetOf(prefixes[tier])
-		if len(prefixes[tier]) == 0 { // a tier without guests has no connections to miss
+		if g.used[tier] == nil { // a tier without guests has no connections to miss
 			delete(g.gaps, tier)
 		}
 	}
@@ -121,6 +113,23 @@ func newGapChecker(ctx context.Context, before, after *Policy, recorded *api.Con
 		}
 	}
 	return g
+}
+
+// indexUsedAddresses returns, for each tier that has enabled guests, the addresses that those can use.
+func (p *Policy) indexUsedAddresses() map[string]*netipx.IPSet {
+	prefixes := map[string][]netip.Prefix{}
+	for _, guest := range p.guests {
+		if guest.IsEnabled() {
+			prefixes[guest.Tier] = append(prefixes[guest.Tier], iputil.HostPrefixes(guest.listAddresses())...)
+			prefixes[guest.Tier] = append(prefixes[guest.Tier], guest.ExtraSources()...)
+		}
+	}
+
+	used := map[string]*netipx.IPSet{}
+	for tier := range prefixes {
+		used[tier] = iputil.SetOf(prefixes[tier])
+	}
+	return used
 }
 
 func (g *gapChecker) describeGap(tier string) string {
@@ -429,6 +438,7 @@ func (g *gapChecker) listLostAddresses() (found []Unrecorded) {
 		}
 	}
 
+	abandoned := g.indexAbandonedAddresses()
 	for name, guest := range g.before.guests {
 		hasNeighbor := slices.ContainsFunc(remaining[guest.Tier], func(other string) bool { return other != name })
 		mayHaveClients := g.gaps[guest.Tier] == api.GapStateless || g.gaps[guest.Tier] == api.GapInTier && hasNeighbor
@@ -436,13 +446,29 @@ func (g *gapChecker) listLostAddresses() (found []Unrecorded) {
 			continue
 		}
 
-		for _, address := range guest.listAddresses() {
-			if !g.after.isAssigned(address) {
-				problem := fmt.Sprintf("attachment %s loses the address %s; %s", name, address, g.describeGap(guest.Tier))
-				found = append(found, Unrecorded{Problem: problem})
-				break
-			}
+		var loss string
+		if lost := slices.DeleteFunc(guest.listAddresses(), g.after.isAssigned); len(lost) > 0 {
+			loss = fmt.Sprintf("the address %s", lost[0])
+		} else if slices.ContainsFunc(guest.ExtraSources(), abandoned[guest.Tier].OverlapsPrefix) {
+			loss = "allowed addresses in its tier"
+		} else {
+			continue
 		}
+		found = append(found, Unrecorded{Problem: fmt.Sprintf("attachment %s loses %s; %s", name, loss, g.describeGap(guest.Tier))})
 	}
 	return found
+}
+
+// indexAbandonedAddresses returns, for each tier with a gap, those of its addresses that a guest can use only before the change.
+func (g *gapChecker) indexAbandonedAddresses() map[string]*netipx.IPSet {
+	usedAfter := g.after.indexUsedAddresses()
+	abandoned := map[string]*netipx.IPSet{}
+	for tier := range g.gaps {
+		id := model.ID{Kind: model.KindTier, VPC: g.before.vpc, Name: tier}
+		abandoned[tier] = iputil.Intersect(g.used[tier], g.before.table.Destinations(id))
+		if usedAfter[tier] != nil {
+			abandoned[tier] = iputil.Subtract(abandoned[tier], iputil.Intersect(usedAfter[tier], g.after.table.Destinations(id)))
+		}
+	}
+	return abandoned
 }

@@ -199,6 +199,21 @@ func TestFindUnrecorded(t *testing.T) {
 			want:   []string{"attachment app-2 loses the address 10.0.2.12" + inTier},
 		},
 		"all neighbors go": {change: []string{"Attachment v/app-", "#Attachment v/app-"}},
+		"the last holder of an allowed address loses it": {
+			prepare: []string{"[10.0.2.11]", "[10.0.2.11], allowedAddresses: [10.0.2.200/32]"},
+			change:  []string{", allowedAddresses: [10.0.2.200/32]", ""},
+			want:    []string{"attachment app-1 loses allowed addresses in its tier" + inTier},
+		},
+		"a neighbor keeps the allowed address": {
+			prepare: []string{"[10.0.2.11]", "[10.0.2.11], allowedAddresses: [10.0.2.200/32]", "[10.0.2.12]", "[10.0.2.12], portSecurity: false"},
+			change:  []string{", allowedAddresses: [10.0.2.200/32]", ""},
+		},
+		"the tier shrinks": {change: []string{"10.0.2.0/24", "10.0.2.0/25"}},
+		"the tier shrinks around a guest without port security": {
+			prepare: []string{"[10.0.2.12]", "[10.0.2.12], portSecurity: false"},
+			change:  []string{"10.0.2.0/24", "10.0.2.0/25"},
+			want:    []string{"attachment app-2 loses allowed addresses in its tier" + inTier},
+		},
 		"all neighbors are renumbered": {
 			change: []string{"10.0.2.1", "10.0.2.2"},
 			want: []string{

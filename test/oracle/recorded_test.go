@@ -261,8 +261,10 @@ func (p prediction) deniesPossibleClient(was oracle.Path) bool {
 		})
 	}
 	isOneWay := !needsHandshake(p.packet) && !p.before.actual.RoutesToPeer(p.packet.Src)
+	// A packet that the peer's own rules stop counts as lost.
+	isStopped := func(path oracle.Path) bool { return isDenied(path) || path.Outcome == oracle.Lost }
 	return isOneWay && slices.ContainsFunc(listPeerPaths(p.before), oracle.Path.Arrives) &&
-		slices.ContainsFunc(listPeerPaths(p.after), isDenied)
+		slices.ContainsFunc(listPeerPaths(p.after), isStopped)
 }
 
 // checkBroken makes the demands for a connection that no longer works on all of its paths.

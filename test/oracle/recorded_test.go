@@ -249,8 +249,14 @@ func (p prediction) askAfter(was oracle.Path) oracle.Answer {
 // deniesPossibleClient reports whether the edit denies the same call from another client. The record shows only an
 // address, which may stand for its new owner, or for a guest of a peer that gets no replies.
 func (p prediction) deniesPossibleClient(was oracle.Path) bool {
+	// A disabled owner of the address counts only if no running one takes its place.
+	paths := p.after.actual.Ask(p.packet).Regular
+	if slices.ContainsFunc(paths, oracle.Path.Arrives) {
+		paths = slices.DeleteFunc(paths, needsDisabledHolder)
+	}
+
 	// A peer that had the address is still the client.
-	if !p.before.isFromPeer(was) && slices.ContainsFunc(p.after.actual.Ask(p.packet).Regular, isDenied) {
+	if !p.before.isFromPeer(was) && slices.ContainsFunc(paths, isDenied) {
 		return true
 	}
 
@@ -405,7 +411,8 @@ func endsAtNextHop(path oracle.Path) bool {
 	if !isDiverted(path) || len(path.Forward()) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(path.Forward(), func(next oracle.Path) bool { return next.Outcome != api.OutcomeNoHost })
+	mayHaveHost := func(next oracle.Path) bool { return next.Outcome != api.OutcomeNoHost && !endsAtNextHop(next) }
+	return !slices.ContainsFunc(path.Forward(), mayHaveHost)
 }
 
 // isPredictedInPeer reports whether the prediction for the peer on a path has the connection, as that VPC records it.

@@ -408,7 +408,7 @@ func isFiltered(path oracle.Path) bool {
 
 // endsAtNextHop reports whether a tier route takes a packet for which no host exists. Only the next hop can have answered it.
 func endsAtNextHop(path oracle.Path) bool {
-	if !isDiverted(path) || len(path.Forward()) == 0 {
+	if !isDiverted(path) || !path.Arrives() || len(path.Forward()) == 0 {
 		return false
 	}
 	mayHaveHost := func(next oracle.Path) bool { return next.Outcome != api.OutcomeNoHost && !endsAtNextHop(next) }

@@ -111,7 +111,9 @@ func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, w
 		isListed := len(findChanges(changes, namesGuests, p)) > 0
 
 		expected, isMet := demand, isListed
-		if slices.ContainsFunc(without.listArrivals(p), func(other oracle.Path) bool { return givesSameAccess(path, other) }) {
+		access := with.describeAccess(path)
+		givesSameAccess := func(other oracle.Path) bool { return without.describeAccess(other) == access && isCertain(other) }
+		if slices.ContainsFunc(without.listArrivals(p), givesSameAccess) {
 			expected, isMet = demandFloatingKept, !isListed
 		}
 		exemptions := append(e.exemptInexactPacket(p), exempt("no guest has the source", e.hasNoSender(p)))
@@ -121,11 +123,16 @@ func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, w
 	}
 }
 
-// givesSameAccess reports whether another path certainly takes a guest's call to the same guest and address.
-// The source after NAT may differ.
-func givesSameAccess(path, other oracle.Path) bool {
-	other.Packet.Src = path.Packet.Src
-	return other.String() == path.String() && isCertain(other)
+// describeAccess returns a path as far as a plan shows it: without the source after NAT, and with the receiver's class
+// instead of its name.
+func (f *fixture) describeAccess(path oracle.Path) string {
+	var class api.Endpoint
+	if path.Receiver != nil {
+		class, _ = f.findEndpoint(api.EndpointTier, path.Receiver, cmp.Or(path.NextHop, path.Packet.Dst))
+	}
+	path.Receiver = nil
+	path.Packet.Src = netip.Addr{}
+	return class.String() + ": " + path.String()
 }
 
 // listClasses returns the class of a guest in one state, and its class after the edit. A plan uses the latter

@@ -42,8 +42,9 @@ ovn_vpc_has_fixed_debs: "{{ (ovn_vpc_fixed_debs_dir ~ '/ovn-host_' ~ ovn_vpc_fix
 # Once the playbook has set up a host, only the role upgrade changes its version of OVN.
 ovn_vpc_keeps_ovn: "{{ ansible_local.ovn_vpc is defined and preflight_host.ovn_version != '' }}"
 
+# Without vpcs, a network with private addresses would be closed to tenants.
 ovn_vpc_external_spec: >-
-  {{ ovn_vpc_external_network | combine({
+  {{ {'vpcs': ['*']} | combine(ovn_vpc_external_network, {
        'mode': 'routed' if ovn_vpc_external_mode == 'routed' else 'bridged',
        'physicalNetwork': 'physnet1',
        'chassis': ovn_vpc_gateways}) }}

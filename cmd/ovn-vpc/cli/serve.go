@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -253,7 +254,7 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 		Metrics: prometheus.NewRegistry(), Version: readBuildInfo(), Log: log, Now: time.Now, Rand: rand.Uint64,
 	})
 	if err != nil {
-		return &usageError{err} // the token file is unreadable or invalid
+		return explainTokenFileError(err, f.tokens)
 	}
 	if noAuth {
 		log.Warn("authentication is disabled: without --tokens, every client has the admin role", "listen", f.listen)
@@ -277,4 +278,17 @@ func (a *app) runServe(ctx context.Context, f serveFlags) error {
 	// The databases may still be down. Waiting for them would make an outage block the boot of this host.
 	notifyReady(log)
 	return runServers(ctx, handler.Run, servers)
+}
+
+// explainTokenFileError adds a fix to the error about an unreadable or invalid token file.
+// "token new" creates a file that only its owner can read, but the packaged service runs as another user.
+func explainTokenFileError(err error, path string) error {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return usageErrorf("%w (to create it, run: ovn-vpc token new --name admin --role admin --vpc '*' --append %[2]s && chmod 640 %[2]s)",
+			err, path)
+	case errors.Is(err, fs.ErrPermission):
+		return usageErrorf("%w (for the packaged service, run: chgrp ovn-vpc %[2]s && chmod 640 %[2]s)", err, path)
+	}
+	return &usageError{err}
 }

@@ -12,11 +12,14 @@ complete -p ovn-vpc
 
 # Run the unit's command as the unit's user, with a token file in the configuration directory.
 unit=/usr/lib/systemd/system/ovn-vpc-server.service
-ovn-vpc token new --name ops --role admin --vpc '*' --append /etc/ovn-vpc/tokens >/root/ops.token
-chmod 640 /etc/ovn-vpc/tokens
-echo 'OPTIONS="--listen 127.0.0.1:8080 --tokens /etc/ovn-vpc/tokens"' >>/etc/default/ovn-vpc-server
+serve="setpriv --reuid $(sed -n 's/^User=//p' $unit) --regid $(sed -n 's/^Group=//p' $unit) --clear-groups $(sed -n 's/^ExecStart=//p' $unit)"
+echo 'OPTIONS="--listen 127.0.0.1:8080"' >>/etc/default/ovn-vpc-server
 . /etc/default/ovn-vpc-server
-eval "setpriv --reuid $(sed -n 's/^User=//p' $unit) --regid $(sed -n 's/^Group=//p' $unit) --clear-groups $(sed -n 's/^ExecStart=//p' $unit) &"
+eval "timeout 60 $serve" 2>&1 | grep -F 'to create it, run: ovn-vpc token new'
+ovn-vpc token new --name ops --role admin --vpc '*' --append /etc/ovn-vpc/tokens >/root/ops.token
+eval "timeout 60 $serve" 2>&1 | grep -F 'chmod 640 /etc/ovn-vpc/tokens'
+chmod 640 /etc/ovn-vpc/tokens
+eval "$serve &"
 export OVN_VPC_SERVER=http://127.0.0.1:8080 OVN_VPC_TOKEN_FILE=/root/ops.token
 timeout 60 sh -c 'until ovn-vpc get vpcs; do sleep 0.1; done'
 ovn-vpc apply -f /usr/share/ovn-vpc/examples/three-tier/

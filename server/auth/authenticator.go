@@ -181,7 +181,7 @@ func (a *Authenticator) reloadTokenFile() {
 	}
 	a.lastContent = data
 
-	grants, err := ParseGrants(a.path, data)
+	grants, err := parseGrants(a.path, data, a.Principals())
 	a.activate(grants)
 	a.isFaulty.Store(err != nil)
 	a.log.Info("reloaded token file", "file", a.path, "entries", len(grants))

@@ -27,6 +27,8 @@ import (
 //
 // EXPIRES is an RFC 3339 time. The optional fields may appear in either order. Each credential must
 // be unique, but names may repeat, so that a token can be rotated without downtime.
+//
+// Two lines with different names and different offerings belong to different tenants, so their patterns must not overlap.
 type Grant struct {
 	Principal
 	// Credential is one of
@@ -79,9 +81,35 @@ func (g Grant) String() string {
 }
 
 // ParseGrants returns the valid lines of a token file, even with an error. The error lists every invalid line by
-// file name and line number. It never quotes a line, which could contain a secret.
+// file name and line number. It never quotes a malformed line, which could contain a secret.
+// If the patterns of two tenants overlap, both lines are invalid.
 func ParseGrants(file string, data []byte) ([]Grant, error) {
+	return parseGrants(file, data, nil)
+}
+
+// parseGrants is like ParseGrants, but an overlap does not invalidate the line of a principal that is already admitted.
+// Suppose that "red-team-*" is in use, and someone adds a line for "red-*" anywhere in the file. Only that new line
+// is invalid, so the mistake does not lock out red-team. The admitted principals must not overlap each other.
+func parseGrants(file string, data []byte, admitted []Principal) ([]Grant, error) {
+	lines, err := parseLines(file, data)
+	errs := []error{err}
+
 	var grants []Grant
+	for _, line := range lines {
+		if !slices.ContainsFunc(admitted, line.equal) {
+			if err := line.checkOverlap(lines); err != nil {
+				errs = append(errs, fmt.Errorf("%s:%d: %w", file, line.number, err))
+				continue
+			}
+		}
+		grants = append(grants, line.Grant)
+	}
+	return grants, errors.Join(errs...)
+}
+
+// parseLines returns the lines that are well-formed and repeat no credential, and an error for each other line.
+func parseLines(file string, data []byte) ([]grantLine, error) {
+	var lines []grantLine
 	var errs []error
 	seen := map[string]int{} // line number by credential
 	number := 0
@@ -102,9 +130,9 @@ func ParseGrants(file string, data []byte) ([]Grant, error) {
 		}
 
 		seen[g.Credential] = number
-		grants = append(grants, g)
+		lines = append(lines, grantLine{Grant: g, number: number})
 	}
-	return grants, errors.Join(errs...)
+	return lines, errors.Join(errs...)
 }
 
 func parseGrant(fields []string) (Grant, error) {

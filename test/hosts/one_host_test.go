@@ -43,6 +43,7 @@ func TestOneHost(t *testing.T) {
 	site.Step(t, "StartVM", o.startVM)
 	site.Step(t, "RunAgain", o.runAgain)
 	site.Step(t, "UseServer", o.useServer)
+	site.Step(t, "RequireTokenFile", o.requireTokenFile)
 	site.Step(t, "RunContainer", o.runContainer)
 	site.Step(t, "ProtectHost", o.protectHost)
 	site.Step(t, "RunHook", o.runHook)
@@ -84,6 +85,8 @@ func (o *oneHost) refuseMistakes(t *testing.T) {
 	o.playbook.assertRefused(t, "-e ovn_vpc_datapth=kernel -e ovn_vpc_encapsulation=gre",
 		"ovn_vpc_datapth is not a setting", "ovn_vpc_encapsulation must be one of vxlan, geneve")
 	o.playbook.assertRefused(t, "-e ovn_vpc_tokens=ops", "ovn_vpc_tokens must be a list")
+	o.playbook.assertRefused(t, `-e '{ovn_vpc_tokens: ["`+redTenant+`", "`+redTeamTenant+`"]}'`,
+		"ovn_vpc_tokens:2: pattern red-team-* of tenant red-team overlaps pattern red-* of tenant red on line 1")
 	o.playbook.assertRefused(t, "-e ovn_vpc_external_mode=bridged -e ovn_vpc_external_interface=eth0", "eth0 has an address of the host")
 	o.playbook.assertRefused(t, `-e '{ovn_vpc_external_network: {cidrs: [10.1.0.0/24], gatewayAddresses: [10.1.0.1], blockedPrefixes: [10.0.0.0/8]}}'`,
 		"10.1.0.0/24 overlaps 10.0.0.0/8")
@@ -138,6 +141,23 @@ func (o *oneHost) useServer(t *testing.T) {
 	assert.Contains(t, o.host.Run(t, "runuser -u ovn-vpc -- "+listDatabases), "OVN_Northbound")
 	_, err := o.host.Try("runuser -u nobody -- " + listDatabases)
 	assert.ErrorContains(t, err, "Permission denied")
+}
+
+// requireTokenFile starts the service with the databases as its only settings, and without a token file.
+func (o *oneHost) requireTokenFile(t *testing.T) {
+	o.host.Run(t, `
+		cp -p /etc/default/ovn-vpc-server server-settings
+		sed -i /^OPTIONS/d /etc/default/ovn-vpc-server
+		mv /etc/ovn-vpc/tokens .`)
+	assertFails(t, &o.host.Shell, "systemctl restart ovn-vpc-server")
+	o.host.Wait(t, "journalctl --unit ovn-vpc-server | grep -F 'to create it, run: ovn-vpc token new'")
+
+	o.host.Run(t, `
+		systemctl stop ovn-vpc-server
+		mv server-settings /etc/default/ovn-vpc-server
+		mv tokens /etc/ovn-vpc
+		systemctl start ovn-vpc-server`)
+	o.checkServer(t)
 }
 
 const localServerCLI = "ovn-vpc --server http://127.0.0.1:8443 --token-file /etc/ovn-vpc/admin.token "

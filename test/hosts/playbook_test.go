@@ -21,6 +21,12 @@ const (
 	clusterInventory = "cloud/inventory.yml"
 )
 
+// These lines of a token file are for two tenants whose patterns overlap.
+const (
+	redTenant     = "red editor red-* cert:CN=red offering=red"
+	redTeamTenant = "red-team editor red-team-* cert:CN=red-team offering=red-team"
+)
+
 // A playbook runs Ansible on a control machine, with one inventory.
 type playbook struct {
 	control   *hosts.Host

@@ -34,6 +34,7 @@ func TestUpgrade(t *testing.T) {
 	o.playbook = playbook{control: o.control, inventory: clusterInventory}
 	site.Step(t, "InstallOldCommit", o.installOldCommit)
 	site.Step(t, "UpgradeToRebuiltOVN", o.upgradeToRebuiltOVN)
+	site.Step(t, "FindOverlappingTenants", o.findOverlappingTenants)
 	site.Step(t, "UpgradeOnlyOvnVPC", o.upgradeOnlyOvnVPC)
 	site.Step(t, "UpgradeToFixedOVN", o.upgradeToFixedOVN)
 }
@@ -96,6 +97,22 @@ func (o *oldCluster) assertOVN(t *testing.T, version string) {
 		assert.Equal(t, version, node.Run(t, printOVNVersion), node.Name)
 		assert.Len(t, strings.Fields(node.Run(t, "apt-mark showhold")), 5, node.Name)
 	}
+}
+
+// findOverlappingTenants adds lines that only the old server accepts. The guide and the playbook must find them before the upgrade.
+func (o *oldCluster) findOverlappingTenants(t *testing.T) {
+	const overlap = "pattern red-team-* of tenant red-team overlaps pattern red-* of tenant red"
+	check := hosts.FindBlock(t, "upgrade.md", "Check the token file", "sh")
+	o.hv2.Run(t, "cp dist/ovn-vpc_*.deb .")
+	o.hv2.Run(t, check)
+
+	o.hv2.Run(t, "echo '"+redTeamTenant+"' >>/etc/ovn-vpc/tokens")
+	o.playbook.assertRefused(t, `-e '{ovn_vpc_tokens: ["`+redTenant+`"]}'`, overlap)
+
+	o.hv2.Run(t, "echo '"+redTenant+"' >>/etc/ovn-vpc/tokens")
+	_, err := o.hv2.Try(check)
+	assert.ErrorContains(t, err, overlap)
+	o.hv2.Run(t, "sed -i /^red/d /etc/ovn-vpc/tokens")
 }
 
 // upgradeOnlyOvnVPC is an ordinary run. It must not restart OVN, although the fixed packages have been built.

@@ -37,7 +37,9 @@ Patterns are shell globs that match VPC names, for example:
 
 Only an admin of all VPCs can write offerings and external networks, change a
 VPC's offering, and use internal plugs. To set quotas for a tenant, create an
-editor token with --offering.
+editor token with --offering. Entries with different names and offerings belong
+to different tenants, so their patterns must not overlap, as red-* and red-team-*
+do. --append and the server check this.
 
 To authorize a client certificate that is signed by the server's --client-ca, use
 cert:CN=NAME or cert:sha256:FINGERPRINT as the CREDENTIAL.
@@ -48,8 +50,8 @@ entry. Deleting or changing an entry also closes its open requests and watches.`
 const tokenNewExample = `  # Create a token for CI and add it to the token file
   ovn-vpc token new --name ci --role editor --vpc 'shop-*' --append tokens > ci.token
 
-  # Create a tenant token that is limited by the offering "small"
-  ovn-vpc token new --name red --role editor --vpc red --offering small
+  # Create a tenant token that is limited by the offering "red"
+  ovn-vpc token new --name red --role editor --vpc 'red--*' --offering red
 
   # Create a read-only token that expires in 90 days
   ovn-vpc token new --name monitor --role viewer --vpc '*' --valid-for 90d -o json`
@@ -132,8 +134,8 @@ func (a *app) issueToken(grant auth.Grant, tokenFile string) error {
 }
 
 // appendToTokenFile appends a line in a single write, so that concurrent readers and writers see
-// only complete lines. The file keeps its mode, owner and encoding. An invalid file is left unchanged,
-// because the server would not load it.
+// only complete lines. The file keeps its mode, owner and encoding. A file that is invalid, or would
+// become invalid, is left unchanged, because the server would not load it.
 func appendToTokenFile(path, line string) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -155,6 +157,9 @@ func appendToTokenFile(path, line string) (err error) {
 	encoded, err := textfile.EncodeLike(data, line+"\n")
 	if err != nil {
 		return fmt.Errorf("appending to the token file: %w", err)
+	}
+	if _, err := auth.ParseGrants(path, append(data, encoded...)); err != nil {
+		return usageErrorf("the new entry would make the token file invalid: %w", err)
 	}
 
 	if _, err := f.Write(encoded); err != nil {

@@ -20,6 +20,10 @@
 - name: Check the package
   ansible.builtin.import_tasks: package.yml
 
+- name: Check the tokens
+  ansible.builtin.import_tasks: tokens.yml
+  when: ovn_vpc_is_central
+
 - name: Check the packages of OVN
   ansible.builtin.import_tasks: ovn.yml
 

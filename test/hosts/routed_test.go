@@ -167,10 +167,28 @@ func TestRoutedNetwork(t *testing.T) {
 		for _, node := range nodes {
 			node.Run(t, hosts.FindBlock(t, "backup.md", "1. Stop the remaining databases", "sh"))
 		}
+		// The same run prepares the next step.
+		p.edit(t, `s|, 192.0.2.0/24, 198.51.100.0/24||`)
 		// The last check names the guests that have lost their attachments.
 		output := p.control.Run(t, p.command("-e ovn_vpc_start_empty=true"))
 		assert.Contains(t, output, "has iface-id blog/web-2, but OVN has no such port")
 		hv1.Run(t, "ovn-vpc apply -f blog.yaml")
 		hv2.Wait(t, "ip netns exec blog.web-2 ping -c1 -W2 203.0.113.1")
+	})
+
+	// The inventory no longer blocks the networks of the hosts, so a guest reaches their router, but still no host.
+	site.Step(t, "BlockHosts", func(t *testing.T) {
+		network := hv1.Run(t, "ovn-vpc get externalnetwork public -o yaml")
+		for _, prefix := range []string{"192.0.2.11/32", "192.0.2.12/31", "198.51.100.11/32", "198.51.100.12/32"} {
+			assert.Contains(t, network, prefix)
+		}
+
+		const inGuest = "ip netns exec blog.web-2 "
+		hv2.Wait(t, inGuest+"ping -c1 -W2 192.0.2.254")
+		for _, node := range []*hosts.Host{hv2, hv3} {
+			node.Run(t, "ip route add 198.18.0.0/29 via "+hv1.Address)
+			assertFails(t, &hv2.Shell, inGuest+"ping -c1 -W2 "+node.Address)
+			assertFails(t, &hv2.Shell, inGuest+connect(node.Address, 22))
+		}
 	})
 }

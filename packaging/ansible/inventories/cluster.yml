@@ -31,8 +31,8 @@ all:
       gatewayAddresses: [203.0.113.1]
       pools: [203.0.113.10-203.0.113.200]
       dnsServers: [9.9.9.9]
-      # Guests cannot reach these networks. List those of your hosts.
-      blockedPrefixes: [192.0.2.0/24, 100.64.0.0/10]
+      # Guests cannot reach these networks: that of your hosts, and all private ranges. The list must not cover the subnet above.
+      blockedPrefixes: [192.0.2.0/24, 10.0.0.0/8, 100.64.0.0/10, 172.16.0.0/12, 192.168.0.0/16]
 
     # Tokens for the REST API, as "ovn-vpc token new" prints them. The entries contain only hashes.
     ovn_vpc_tokens: []

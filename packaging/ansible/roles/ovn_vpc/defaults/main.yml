@@ -27,6 +27,7 @@ ovn_vpc_external_mode: none
 ovn_vpc_external_interface: ""
 
 # The spec of the ExternalNetwork "public", without mode, physicalNetwork and chassis.
+# On the routed network of a cluster, the playbook adds the hosts' addresses and ovn_vpc_trusted_addresses to blockedPrefixes.
 ovn_vpc_external_network: {}
 
 # A host with a masqueraded or routed network forwards packets. From these interfaces, it forwards only

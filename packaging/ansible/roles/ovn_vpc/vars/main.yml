@@ -42,9 +42,20 @@ ovn_vpc_has_fixed_debs: "{{ (ovn_vpc_fixed_debs_dir ~ '/ovn-host_' ~ ovn_vpc_fix
 # Once the playbook has set up a host, only the role upgrade changes its version of OVN.
 ovn_vpc_keeps_ovn: "{{ ansible_local.ovn_vpc is defined and preflight_host.ovn_version != '' }}"
 
+# On a routed network, the agent's filter protects only its own host, which would forward the packets of guests to the other hosts.
+# The addresses come from the inventory, not from facts: a host could lie, and --limit can leave a host out.
+ovn_vpc_members: "{{ groups.central + groups.hypervisors }}"
+ovn_vpc_host_addresses: >-
+  {{ ((ovn_vpc_members | map('extract', hostvars) | map(attribute='ovn_vpc_address', default='') | list)
+      + (ovn_vpc_members | map('extract', hostvars) | map(attribute='ovn_vpc_tunnel_address', default='') | list)
+      + (ovn_vpc_members | map('extract', hostvars) | map(attribute='ansible_host', default='') | list))
+     | map('split', '/') | map('first') | list }}
+ovn_vpc_blocked_addresses: >-
+  {{ ovn_vpc_host_addresses + ovn_vpc_trusted_addresses if ovn_vpc_external_mode == 'routed' and not ovn_vpc_single_host else [] }}
+
 # Without vpcs, a network with private addresses would be closed to tenants.
 ovn_vpc_external_spec: >-
-  {{ {'vpcs': ['*']} | combine(ovn_vpc_external_network, {
+  {{ {'vpcs': ['*']} | combine(ovn_vpc_external_network | blocking(ovn_vpc_blocked_addresses), {
        'mode': 'routed' if ovn_vpc_external_mode == 'routed' else 'bridged',
        'physicalNetwork': 'physnet1',
        'chassis': ovn_vpc_gateways}) }}

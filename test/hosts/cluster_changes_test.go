@@ -111,9 +111,9 @@ func (d *deployment) addHypervisorAndRenew(t *testing.T) {
 	hosts.Boot(t, d.hv4)
 	d.playbook.edit(t, `s/^    hv3: \{.*/&\n    hv4: {ovn_vpc_address: 192.0.2.14}/; /^hypervisors:/,/^$/ s/^    hv3:/&\n    hv4:/`)
 	d.Follow(t, "production.md", "Renew the certificates")
+	// The first tenant brings the connection limit.
+	assert.NotContains(t, d.hv1.Run(t, printZoneLimits), "default limit=20000")
 	d.addToken(t, d.Follow(t, "production.md", "Add a tenant"))
-	limit, _, _ := strings.Cut(hosts.FindBlock(t, "production.md", "Add a tenant", "yaml"), "\n")
-	d.playbook.edit(t, `s/^    ansible_user:.*/&\n`+limit+"/")
 	invocations := d.hv1.Run(t, printInvocations+" | grep -vF $(systemctl show --property InvocationID ovn-vpc-bridges)")
 	serials := strings.Fields(d.hv2.Run(t, printSerials))
 

@@ -35,7 +35,8 @@ ovn_vpc_external_network: {}
 ovn_vpc_uplinks: "{{ [ansible_facts.default_ipv4.interface | default('')] | select | list }}"
 
 # The most connections that a hypervisor tracks for each guest, and in each NAT zone of a router. 0 means no limit.
-ovn_vpc_connection_limit: 0
+# By default there is a limit as soon as there is a tenant, which is an entry of ovn_vpc_tokens with an offering.
+ovn_vpc_connection_limit: "{{ 20000 if ovn_vpc_tokens | select('search', 'offering=') | list | length > 0 else 0 }}"
 
 # Whether to install libvirt and QEMU on a hypervisor.
 ovn_vpc_libvirt: true

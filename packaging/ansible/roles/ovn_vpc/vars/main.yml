@@ -49,7 +49,7 @@ ovn_vpc_host_addresses: >-
   {{ ((ovn_vpc_members | map('extract', hostvars) | map(attribute='ovn_vpc_address', default='') | list)
       + (ovn_vpc_members | map('extract', hostvars) | map(attribute='ovn_vpc_tunnel_address', default='') | list)
       + (ovn_vpc_members | map('extract', hostvars) | map(attribute='ansible_host', default='') | list))
-     | map('split', '/') | map('first') | list }}
+     | map('string') | map('split', '/') | map('first') | list }}
 ovn_vpc_blocked_addresses: >-
   {{ ovn_vpc_host_addresses + ovn_vpc_trusted_addresses if ovn_vpc_external_mode == 'routed' and not ovn_vpc_single_host else [] }}
 

@@ -16,6 +16,7 @@ import (
 
 // The access log is also the audit trail. While a handler runs, it notes what it has changed with the record
 // methods below. When the request ends, requestLogger (middleware.go) adds describeWrite's attributes to its line.
+// A server that is killed never writes that line, so the engine also logs its intent before each commit.
 
 // maxLoggedBytes limits a text whose length a client controls. It exceeds the length of every valid path and resource ID.
 const maxLoggedBytes = 256
@@ -50,6 +51,12 @@ func (c *requestContext) recordTarget(id model.ID) {
 func (c *requestContext) recordChassis(name string) {
 	_, info := withRequestInfo(c.request)
 	info.chassis = name
+}
+
+// describeRequest returns the attributes by which a reader matches the engine's lines with the request's line.
+func (c *requestContext) describeRequest() auditlog.Request {
+	_, info := withRequestInfo(c.request)
+	return auditlog.Request{ID: c.id, Method: c.request.Method, Path: sanitize(c.request.URL.EscapedPath()), Chassis: sanitize(info.chassis)}
 }
 
 // describeWrite returns the log attributes of a write that has ended with a status.

@@ -63,9 +63,14 @@ func TestGuideAnswersAnAbuseReport(t *testing.T) {
 	require.NoError(t, err, "%s", output)
 
 	lines := slices.Collect(strings.Lines(string(output)))
-	require.Len(t, lines, 3)
-	require.Contains(t, lines[0], `event=taken holder="FloatingIP shop/www" target="Attachment shop/web-1"`)
-	require.Contains(t, lines[1], `event=retargeted holder="FloatingIP shop/www" target="Attachment shop/web-2" `+
-		`network="ExternalNetwork public" caller=anonymous manager=server message="ticket 4711" outcome=committed`)
-	require.Contains(t, lines[2], `event=released holder="FloatingIP shop/www" target="Attachment shop/web-2"`)
+	require.Len(t, lines, 6)
+	for i, change := range []string{
+		`event=taken holder="FloatingIP shop/www" target="Attachment shop/web-1"`,
+		`event=retargeted holder="FloatingIP shop/www" target="Attachment shop/web-2" ` +
+			`network="ExternalNetwork public" caller=anonymous manager=server message="ticket 4711" outcome=`,
+		`event=released holder="FloatingIP shop/www" target="Attachment shop/web-2"`,
+	} {
+		require.Regexp(t, change+".*unknown\n$", lines[2*i])
+		require.Regexp(t, change+".*committed\n$", lines[2*i+1])
+	}
 }

@@ -106,6 +106,13 @@ func TestWritesAreLoggedWithTheirChanges(t *testing.T) {
 		} else {
 			require.Contains(t, line.Changes, c.change, c)
 		}
+
+		if c.outcome == "committed" {
+			intent := f.awaitLine(func(l logLine) bool { return l.Msg == "write intent" && l.Request == line.Request })
+			require.Equal(t, logLine{
+				Msg: "write intent", Request: line.Request, Method: c.method, Path: path, Caller: "anonymous", VPC: "shop", Changes: line.Changes,
+			}, intent)
+		}
 	}
 }
 

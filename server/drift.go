@@ -58,6 +58,8 @@ func (s *Server) driftReport(c *requestContext, role auth.Role, repair bool) (*r
 	}
 
 	options := s.engine.Options
+	options.User = c.principal.Name
+	options.Request = c.describeRequest()
 	options.DryRun = c.boolParam("dryRun")
 	report, err := s.engine.With(options).Drift(c, c.stringParam("vpc"), repair, api.WaitNone)
 	if report != nil {

@@ -39,6 +39,7 @@ func (s *Server) planEngine(c *requestContext) *engine.Engine {
 func (s *Server) writeEngine(c *requestContext) (*engine.Engine, error) {
 	o := s.engineOptions(c, c.principal)
 	o.User = c.principal.Name
+	o.Request = c.describeRequest()
 	o.DryRun = c.boolParam("dryRun")
 	o.Report = c.boolParam("report")
 	o.Message = c.stringParam("message")

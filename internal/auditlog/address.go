@@ -12,6 +12,10 @@ import (
 // Quotes in a value are escaped, so no text of a user can match a search for msg="address change".
 const AddressMessage = "address change"
 
+// RejectedAddressMessage replaces AddressMessage in the line that withdraws an announced change. A program
+// that follows the lines with AddressMessage must not take such a line for the address's latest use.
+const RejectedAddressMessage = "address change rejected"
+
 // AddressEvent is what a change does with an address.
 type AddressEvent string
 
@@ -34,6 +38,8 @@ type AddressChange struct {
 type Author struct {
 	// Caller is empty for an automatic write.
 	Caller, Manager, Message string
+	// Request is zero unless a server handles a request.
+	Request Request
 }
 
 // DiffAddresses compares the addresses of two versions of a resource. A version that does not exist is nil.

@@ -1,4 +1,4 @@
-// Package auditlog describes the outcome of a write as log attributes. The description names
+// Package auditlog describes the intent and the outcome of a write as log attributes. The description names
 // resources and their IP addresses, and never includes their other contents. See "Audit trail" in docs/reference/server.md.
 package auditlog
 
@@ -65,11 +65,36 @@ func (w Write) Outcome() Outcome {
 // Attrs returns the attributes outcome, changes and omitted, as keys and values for package slog.
 // It leaves out those that are empty.
 func (w Write) Attrs() []any {
-	attrs := []any{"outcome", string(w.Outcome())}
+	return append([]any{"outcome", string(w.Outcome())}, describeChanges(w.listChanges())...)
+}
 
-	changes := w.listChanges()
+// listChanges returns the changes that were or may have been committed, or those of a dry run.
+func (w Write) listChanges() (changes []api.ResourceChange) {
+	outcome := w.Outcome()
+	for _, v := range w.Result.VPCs {
+		if outcome == DryRun || outcome == Unknown {
+			changes = append(changes, v.Changes...)
+		} else {
+			changes = append(changes, v.CommittedChanges()...)
+		}
+	}
+	return changes
+}
+
+// describeChanges returns the attributes changes and omitted, unless they are empty.
+// Changes of Runtime resources are last, so that thousands of attachments do not hide the change of an ACL.
+func describeChanges(changes []api.ResourceChange) (attrs []any) {
+	var structure, runtime []api.ResourceChange
+	for _, c := range changes {
+		if c.Kind.Lifecycle() == model.Runtime {
+			runtime = append(runtime, c)
+		} else {
+			structure = append(structure, c)
+		}
+	}
+
 	var shown ChangeList
-	for _, c := range changes[:min(len(changes), maxChanges)] {
+	for _, c := range slices.Concat(structure, runtime)[:min(len(changes), maxChanges)] {
 		shown = append(shown, c.String())
 	}
 
@@ -80,27 +105,6 @@ func (w Write) Attrs() []any {
 		attrs = append(attrs, "omitted", omitted)
 	}
 	return attrs
-}
-
-// listChanges returns the changes that were or may have been committed, or those of a dry run.
-// Changes of Runtime resources are last, so that thousands of attachments do not hide the change of an ACL.
-func (w Write) listChanges() []api.ResourceChange {
-	outcome := w.Outcome()
-	var structure, runtime []api.ResourceChange
-	for _, v := range w.Result.VPCs {
-		changes := v.Changes
-		if outcome != DryRun && outcome != Unknown {
-			changes = v.CommittedChanges()
-		}
-		for _, c := range changes {
-			if c.Kind.Lifecycle() == model.Runtime {
-				runtime = append(runtime, c)
-			} else {
-				structure = append(structure, c)
-			}
-		}
-	}
-	return slices.Concat(structure, runtime)
 }
 
 // ChangeList is an array in a JSON log, and separated by commas in a text log.

@@ -25,11 +25,54 @@ func (e *Engine) logAutomaticWrite(reason, vpc string, result *api.Result, err e
 	}
 }
 
+// logIntent announces a transaction in the audit trail. It must precede the commit: if the server is killed
+// before the database replies, the change may take effect, and no later line would mention it.
+func (op *operation) logIntent(ctx context.Context, s step) {
+	op.logChanges(ctx, s, auditlog.IntentMessage)
+	op.logAddressChanges(ctx, s, auditlog.AddressMessage, auditlog.Unknown)
+}
+
+// logRejection withdraws the lines of logIntent, for a transaction that has certainly not committed.
+func (op *operation) logRejection(ctx context.Context, s step) {
+	op.logChanges(ctx, s, auditlog.RejectedIntentMessage)
+	op.logAddressChanges(ctx, s, auditlog.RejectedAddressMessage, auditlog.Rejected)
+}
+
+// logChanges adds a line for each author of a transaction, with the changes that the author has caused.
+func (op *operation) logChanges(ctx context.Context, s step, message string) {
+	if !op.Log.Enabled(ctx, slog.LevelInfo) {
+		return
+	}
+
+	part := s.plan.VPCs[s.part]
+	var authors []auditlog.Author
+	changes := map[auditlog.Author][]api.ResourceChange{}
+	for _, c := range part.Changes {
+		if c.Transaction != s.index {
+			continue
+		}
+		for _, author := range op.findAuthors(s, c.ID()) {
+			if changes[author] == nil {
+				authors = append(authors, author)
+			}
+			changes[author] = append(changes[author], c)
+		}
+	}
+
+	if len(authors) == 0 { // a confirmation, for example, changes no resource
+		authors = append(authors, op.author())
+	}
+	for _, author := range authors {
+		intent := auditlog.Intent{Author: author, VPC: part.VPC, Changes: changes[author]}
+		op.Log.InfoContext(ctx, message, intent.Attrs()...)
+	}
+}
+
 // logAddressChanges adds a line to the audit trail for each address that a transaction takes, releases or points elsewhere.
 //
 // It runs for each transaction and not for each request, because a request can fail after some
 // of its transactions, and a batch of edits can commit after one of its callers has given up.
-func (op *operation) logAddressChanges(ctx context.Context, s step, outcome auditlog.Outcome) {
+func (op *operation) logAddressChanges(ctx context.Context, s step, message string, outcome auditlog.Outcome) {
 	if !op.Log.Enabled(ctx, slog.LevelInfo) {
 		return
 	}
@@ -52,8 +95,13 @@ func (op *operation) logAddressChanges(ctx context.Context, s step, outcome audi
 	}
 
 	for _, change := range slices.Concat(released, others) {
+		var logged []auditlog.Author
 		for _, author := range op.findAuthors(s, change.Holder) {
-			op.Log.InfoContext(ctx, auditlog.AddressMessage, change.Attrs(author, outcome)...)
+			author.Request = auditlog.Request{} // the line does not name the request, so two requests of a caller share it
+			if !slices.Contains(logged, author) {
+				logged = append(logged, author)
+				op.Log.InfoContext(ctx, message, change.Attrs(author, outcome)...)
+			}
 		}
 	}
 }
@@ -83,5 +131,5 @@ func (op *operation) findAuthors(s step, id model.ID) []auditlog.Author {
 }
 
 func (o Options) author() auditlog.Author {
-	return auditlog.Author{Caller: o.User, Manager: o.Manager, Message: o.Message}
+	return auditlog.Author{Caller: o.User, Manager: o.Manager, Message: o.Message, Request: o.Request}
 }

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -20,6 +21,8 @@ import (
 // addressLine is a line of the audit trail.
 type addressLine struct {
 	Msg, Address, Event, Holder, Target, Ports, Caller, Message, Outcome string
+	Request                                                              string
+	Changes                                                              []string
 }
 
 // addressTrail collects the log of an engine.
@@ -34,12 +37,29 @@ func (f *fixture) recordAddresses() *addressTrail {
 	return trail
 }
 
-// takeLines returns the lines about addresses since the last call. No operation may be running.
-func (a *addressTrail) takeLines() (lines []addressLine) {
+// readLines returns the lines whose message has a prefix, since the last call of takeLines.
+func (a *addressTrail) readLines(prefix string) (lines []addressLine) {
 	for text := range strings.Lines(a.log.String()) {
 		var line addressLine
 		require.NoError(a.t, json.Unmarshal([]byte(text), &line))
-		if line.Msg == auditlog.AddressMessage {
+		if strings.HasPrefix(line.Msg, prefix) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// takeLines returns the committed changes of addresses since the last call. It requires that each was
+// announced first. No operation may be running.
+func (a *addressTrail) takeLines() (lines []addressLine) {
+	announced := map[string]bool{}
+	for _, line := range a.readLines(auditlog.AddressMessage) {
+		change := fmt.Sprint(line.Address, line.Event, line.Holder, line.Target, line.Caller)
+		switch line.Outcome {
+		case "unknown":
+			announced[change] = true
+		case "committed":
+			require.True(a.t, announced[change], change)
 			lines = append(lines, line)
 		}
 	}
@@ -52,7 +72,6 @@ func (a *addressTrail) require(want ...string) {
 	a.t.Helper()
 	var got []string
 	for _, l := range a.takeLines() {
-		require.Equal(a.t, "committed", l.Outcome)
 		got = append(got, strings.TrimRight(fmt.Sprintln(l.Address, l.Event, l.Holder, ">", l.Target, l.Ports), " >\n"))
 	}
 	require.Equal(a.t, want, got)
@@ -154,11 +173,45 @@ func TestAuditTrailSaysThatAReplyWasLost(t *testing.T) {
 	f.intercept(loseReply)
 	f.apply(attachment("a", "app"))
 
-	lines := trail.takeLines()
+	lines := trail.readLines(auditlog.AddressMessage)
 	require.Len(t, lines, 2)
 	require.Equal(t, "unknown", lines[0].Outcome)
 	require.Equal(t, "committed", lines[1].Outcome)
 	require.Equal(t, f.attachment("a").Addresses[0].String(), lines[1].Address)
+}
+
+func TestAuditTrailHasTheIntentBeforeTheCommit(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop)
+	trail := f.recordAddresses()
+
+	// These lines remain if the process is killed during the commit.
+	var lines []addressLine
+	f.intercept(func(commit func() error) error {
+		lines = trail.readLines("")
+		return commit()
+	})
+	f.with(engine.Options{User: "alice", Request: auditlog.Request{ID: "7"}}).apply(attachment("a", "app", "addresses: [10.0.1.11]"))
+
+	require.Equal(t, []addressLine{
+		{Msg: "write intent", Caller: "alice", Request: "7", Changes: []string{"create Attachment shop/a"}},
+		{Msg: "address change", Address: "10.0.1.11", Event: "taken", Holder: "Attachment shop/a", Caller: "alice", Outcome: "unknown"},
+	}, lines)
+}
+
+func TestAuditTrailWithdrawsARejectedIntent(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop)
+	trail := f.recordAddresses()
+
+	f.intercept(failWith(errors.New("the disk is full")))
+	require.Error(t, f.tryApply(attachment("a", "app")))
+
+	var got []string
+	for _, line := range trail.readLines("") {
+		got = append(got, line.Msg+": "+line.Outcome)
+	}
+	require.Equal(t, []string{"write intent: ", "address change: unknown", "write intent rejected: ", "address change rejected: rejected"}, got)
 }
 
 func TestAuditTrailNamesEachCallerOfABatch(t *testing.T) {
@@ -177,6 +230,13 @@ func TestAuditTrailNamesEachCallerOfABatch(t *testing.T) {
 	require.NoError(t, alice().err)
 	require.NoError(t, bob().err)
 	require.EqualValues(t, 1, f.db.sent.Load())
+
+	intents := map[string][]string{}
+	for _, line := range trail.readLines(auditlog.IntentMessage) {
+		intents[line.Caller] = line.Changes
+	}
+	require.Equal(t, []string{"create Attachment shop/c"}, intents["alice"])
+	require.ElementsMatch(t, []string{"delete Attachment shop/b", "update FloatingIP shop/www"}, intents["bob"])
 
 	var got []string
 	for _, line := range trail.takeLines() {

@@ -54,13 +54,15 @@ func (op *operation) commitSteps(ctx context.Context, p *plan.Plan, first int) e
 		t.Recompute = op.needsRecompute(s)
 		callerWaits := op.bump && s.number == len(steps)-1
 
+		op.logIntent(ctx, s)
 		nbCfg, err := op.committer.commit(ctx, p.Global, t, callerWaits)
 		if err != nil {
 			// A transaction whose reply was lost may have committed. The next attempt finds out.
 			if hasErrorType[*nbdb.UnknownOutcomeError](err) {
 				op.uncertain = append(op.uncertain, s)
 				op.lostReply = err
-				op.logAddressChanges(ctx, s, auditlog.Unknown)
+			} else {
+				op.logRejection(ctx, s)
 			}
 			if conflict, ok := errors.AsType[*nbdb.ConflictError](err); ok {
 				op.pauseAfterConflict(ctx, s, conflict)
@@ -125,7 +127,7 @@ func (op *operation) addToResult(s step) *api.VPCResult {
 }
 
 func (op *operation) recordCommit(ctx context.Context, s step) {
-	op.logAddressChanges(ctx, s, auditlog.Committed)
+	op.logAddressChanges(ctx, s, auditlog.AddressMessage, auditlog.Committed)
 	result := op.addToResult(s)
 	result.Committed++
 

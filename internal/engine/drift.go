@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
 	"github.com/ovn-vpc/ovn-vpc/internal/drift"
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
@@ -95,6 +96,10 @@ func (e *Engine) recoverUUIDs(ctx context.Context) (committed int, _ error) {
 		step, err := drift.PlanRecovery(ctx, e.store())
 		if err != nil || len(step) == 0 {
 			return committed, err
+		}
+
+		if len(attempts) == 0 { // a recovery changes no resource, so one line announces all of its transactions
+			e.Log.InfoContext(ctx, auditlog.IntentMessage, auditlog.Intent{Author: e.author()}.Attrs()...)
 		}
 
 		err = e.waitBeforeRecoveryStep(ctx, step[0])
@@ -275,6 +280,8 @@ func (e *Engine) newDriftOperation(scopes []string, detect detectFunc) *driftOpe
 	}
 	options := Options{
 		Manager:       e.Manager,
+		User:          e.User,
+		Request:       e.Request,
 		ChangeOptions: api.ChangeOptions{DryRun: e.DryRun},
 	}
 

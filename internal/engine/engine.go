@@ -9,6 +9,7 @@ import (
 
 	agentclient "github.com/ovn-vpc/ovn-vpc/internal/agent/client"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/auditlog"
 	"github.com/ovn-vpc/ovn-vpc/internal/health"
 	"github.com/ovn-vpc/ovn-vpc/internal/health/probe"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
@@ -63,6 +64,8 @@ type Options struct {
 	Manager string
 	// User is the person or program that the history names.
 	User string
+	// Request identifies the caller's request in the audit trail.
+	Request auditlog.Request
 	api.ChangeOptions
 
 	// Authorizer restricts the caller's changes; nil allows all. Drift bypasses

@@ -26,6 +26,7 @@ func (b *builder) addControlPlaneProtection(spec *model.VPCSpec) {
 		Meters:      map[string]string{},
 		ExternalIDs: b.ownerLabels(key),
 	}
+	copp.ExternalIDs[KeyRowsVersion] = RowsVersion(b.SchemaVersion)
 	b.addRow(copp)
 
 	rate := defaultControlPacketRate
@@ -47,8 +48,6 @@ func (b *builder) addControlPlaneProtection(spec *model.VPCSpec) {
 func controlPlaneKey(vpc string) string { return VPCKey(vpc) + "/control-plane" }
 
 // controlPlaneProtection returns the copp column of a tier's switch or a router.
-//
-// The reference is weak. If the Copp row is missing, as after an upgrade, OVSDB drops the reference and commits the rest.
 func (b *builder) controlPlaneProtection() *string {
 	return new(b.rowUUID(nbdb.CoppTable, controlPlaneKey(b.resource.Scope())))
 }

@@ -71,19 +71,6 @@ func (b *builder) matchUnmarked() match.Expr {
 	return match.Masked(match.Mark, 0, openingMarkBit)
 }
 
-// TierSetUUID returns the UUID of the Address_Set with the IPv4 addresses of a VPC's tiers. A VPC lacks this row if it
-// was written by an earlier version, or for a schema without marks. It then has no working rows for opening packets.
-func TierSetUUID(owner, vpc, schemaVersion string) string {
-	return RowUUID(owner, nbdb.AddressSetTable, tierSetKey(vpc, model.IPv4, schemaVersion))
-}
-
-func tierSetKey(vpc string, family model.IPFamily, schemaVersion string) string {
-	if !model.CanMarkPackets(schemaVersion) {
-		return VPCKey(vpc) + "/tiers-unmarked/" + string(family)
-	}
-	return VPCKey(vpc) + "/tiers/" + string(family)
-}
-
 func tierSetName(vpc string, family model.IPFamily) string {
 	return addressSetName(PortGroupName(vpc, "_tiers"), family)
 }
@@ -101,7 +88,7 @@ func (b *builder) addTierSets(spec *model.VPCSpec) {
 	}
 
 	for _, family := range []model.IPFamily{model.IPv4, model.IPv6} {
-		key := tierSetKey(vpc, family, b.SchemaVersion)
+		key := VPCKey(vpc) + "/tiers/" + string(family)
 		row := &nbdb.AddressSet{UUID: b.rowUUID(nbdb.AddressSetTable, key), Name: tierSetName(vpc, family), ExternalIDs: b.ownerLabels(key)}
 		for _, p := range prefixes {
 			if isInFamily(p, family) {

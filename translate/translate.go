@@ -10,7 +10,7 @@ import (
 // Translator translates the resources of one [model.View]. It is not safe for concurrent use.
 type Translator struct {
 	// SchemaVersion is the version of the northbound schema that the rows must fit. If it is not set,
-	// they fit the newest. It affects only the values of columns, not which rows exist.
+	// they fit the newest. Each property of the schema on which rows depend must be in schemaFeatures.
 	SchemaVersion string
 
 	owner string

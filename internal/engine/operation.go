@@ -48,7 +48,7 @@ type buildFunc func(ctx context.Context, snap *store.Snapshot, r plan.Request) (
 //	                            the database rejects a row                   maxViolations
 //	                            the operation is paused                      the context; see store.PauseLifetime
 //	    planOnce                another operation had to roll back first     once for each VPC
-//	                            the planner needs a full snapshot            once
+//	                            the planner needs a full snapshot            once, and for each outdated VPC
 //	      store.Read            the planner has read beyond the snapshot,    the snapshot has everything,
 //	                            or the format entry is missing               as that of the cache always has
 //	        loadFull            a VPC changed while its rows were read       store.maxReadsByUUID, then a scan
@@ -361,6 +361,10 @@ func (op *operation) planOnce(ctx context.Context) (p *plan.Plan, err error) {
 			op.rollBackFirst(ctx, expired)
 		case errors.Is(err, plan.ErrNeedFull):
 			op.selection.Tables = translate.Tables()
+			if outdated, ok := errors.AsType[*plan.OutdatedError](err); ok {
+				op.request.Scopes = slices.Concat(op.request.Scopes, outdated.Scopes)
+				op.selection.Scopes = slices.Concat(op.selection.Scopes, outdated.Scopes)
+			}
 		default:
 			return p, err
 		}

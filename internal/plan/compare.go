@@ -48,10 +48,12 @@ func (sp *scopePlanner) describeChanges() error {
 		}
 
 		// validateDesired has authorized the changed records. It could not know that a seemingly new
-		// resource already exists, or that the rows of an unchanged one need a write.
+		// resource already exists, or that the rows of an unchanged one need a write. An upgrade needs no
+		// permission, or a caller that may only attach guests could do nothing in an outdated VPC.
+		isOnlyUpgraded := sp.isUpgrade && sp.planner.mutations[c.id] == nil
 		if sp.hadUnreadableRecord(c) {
 			sp.planner.authorizeChange(c, model.Placeholder(c.id))
-		} else if !c.modified && sp.isRequested() {
+		} else if !c.modified && sp.isRequested() && !isOnlyUpgraded {
 			sp.planner.authorizeChange(c, c.before)
 		}
 
@@ -88,9 +90,6 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 		if err := sp.readRows(ctx); err != nil {
 			return err
 		}
-		if sp.lacksOpeningRows() && !sp.snap.Full() {
-			return ErrNeedFull
-		}
 		sp.fillMemberMACs()
 
 		again = false
@@ -107,25 +106,11 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 				again = true
 			}
 		}
+		if err := sp.requireUpgrades(); err != nil {
+			return err
+		}
 	}
 	return nil
-}
-
-// lacksOpeningRows reports whether the plan affects a VPC that was written by an earlier version, or for an older OVN.
-// Such a VPC must get all rows for opening packets at once. For example, the copy of a new deny rule would drop
-// allowed packets if the copies of the allow rules before it were missing.
-func (sp *scopePlanner) lacksOpeningRows() bool {
-	return sp.comparesStoredVPC() && sp.rows.Get(nbdb.AddressSetTable, sp.tierSetUUID()) == nil
-}
-
-func (sp *scopePlanner) tierSetUUID() string {
-	return translate.TierSetUUID(sp.snap.Owner(), sp.scope, sp.planner.db.SchemaVersion())
-}
-
-// comparesStoredVPC reports whether the scope's VPC exists and is affected, as it is by every change of its structure.
-func (sp *scopePlanner) comparesStoredVPC() bool {
-	c := sp.planner.changes[model.VPCID(sp.scope)]
-	return c != nil && c.before != nil && sp.isRequested()
 }
 
 // translateAffected translates the affected resources before and after the change.

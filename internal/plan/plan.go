@@ -218,6 +218,7 @@ type scopePlanner struct {
 	changedPeers []*scopePlanner // whose changes alter their link to this scope
 	cause        *model.Resource // the peer's resource that added the scope; see isRequested
 	repairsAll   bool            // all of the scope's rows are compared, using a full snapshot
+	isUpgrade    bool            // repairsAll is set, and the VPC is outdated; see upgrade.go
 
 	// rows holds the rows that were read. labeled and claimRows are set only with repairsAll.
 	rows      *nbdb.State

@@ -157,8 +157,8 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 		}
 	}
 
-	if sp.comparesStoredVPC() { // see lacksOpeningRows
-		add(nbdb.AddressSetTable, sp.tierSetUUID(), []string{"external_ids"})
+	for _, vpc := range sp.listComparedVPCs() { // see requireUpgrades
+		add(nbdb.CoppTable, sp.planner.versionRowUUID(vpc), []string{"external_ids"})
 	}
 
 	// At the ends of edges, only the existence and the labels of a row matter.

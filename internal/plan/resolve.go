@@ -308,16 +308,20 @@ func (c *change) isVersioned() bool { return c.id.Kind.Lifecycle() == model.Vers
 // addFullSnapshot adds all resources, rows and claims in the scopes of a full snapshot.
 // A peer's drift is normally left to its owner.
 func (p *planner) addFullSnapshot() {
+	p.labeledRows = nbdb.NewState(p.snap.Rows...)
 	scopes := map[string]*scopePlanner{}
 	for scope, sp := range p.scopes {
-		if sp.isRequested() || sp.mayHaveStaleLinks() {
+		sp.isUpgrade = p.isOutdated(scope, p.labeledRows)
+		if sp.isUpgrade {
+			p.snap.RequireStrayRows(scope) // such as obsolete rows on an external switch
+		}
+		if sp.isRequested() || sp.isUpgrade || sp.mayHaveStaleLinks() {
 			scopes[scope] = sp
 			sp.repairsAll = true
 		}
 	}
 
 	// Give each scope its rows and claims.
-	p.labeledRows = nbdb.NewState(p.snap.Rows...)
 	for _, row := range p.snap.Rows {
 		if sp := scopes[translate.ScopeOf(row)]; sp != nil {
 			sp.labeled = append(sp.labeled, row)

@@ -74,6 +74,9 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 
 // runChecks checks the compared scope, whose row changes are given.
 func (sp *scopePlanner) runChecks(ctx context.Context, rows txn.Transaction) error {
+	if err := sp.checkUpgradeIsWhole(); err != nil {
+		return err
+	}
 	if err := sp.checkPending(ctx); err != nil {
 		return err
 	}

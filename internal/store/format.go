@@ -17,8 +17,9 @@ import (
 const (
 	formatKey = "format"
 	// formatVersion must increase with a release that adds a field or a value to a stored kind. An older
-	// binary would otherwise report such records as corrupt.
-	formatVersion = 4
+	// binary would otherwise report such records as corrupt. It must also increase with translate.RowsVersion,
+	// so that an older binary does not write its own rows among the newer ones.
+	formatVersion = 5
 	// firstReleasedFormat is the oldest format that this binary reads. Only development builds wrote older formats.
 	firstReleasedFormat = 3
 )

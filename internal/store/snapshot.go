@@ -62,7 +62,7 @@ func (s *Snapshot) HasAllScopes() bool { return s.selected.All }
 
 // Incomplete reports whether a ReadSet has read beyond the selection.
 func (s *Snapshot) Incomplete() bool {
-	return s.missed.All || len(s.missed.Scopes) > 0 || len(s.missed.IDs) > 0
+	return s.missed.All || len(s.missed.Scopes) > 0 || len(s.missed.IDs) > 0 || len(s.missed.Search) > 0
 }
 
 // RequireResource makes the snapshot incomplete unless it covers a resource. Unlike a read through a
@@ -76,6 +76,13 @@ func (s *Snapshot) RequireResource(id model.ID) {
 
 // RequireAll makes the snapshot incomplete unless it covers all scopes.
 func (s *Snapshot) RequireAll() { s.missed.All = !s.selected.All }
+
+// RequireStrayRows makes a full snapshot incomplete unless it has the stray rows of a scope; see Selection.Search.
+func (s *Snapshot) RequireStrayRows(scope string) {
+	if !s.selected.All && !slices.Contains(s.selected.Search, scope) && !slices.Contains(s.missed.Search, scope) {
+		s.missed.Search = append(s.missed.Search, scope)
+	}
+}
 
 func (s *Snapshot) requireScope(vpc string) {
 	if !s.selected.All && !slices.Contains(s.selected.Scopes, vpc) && !slices.Contains(s.missed.Scopes, vpc) {

@@ -99,6 +99,10 @@ func (s Store) Read(ctx context.Context, sel Selection, fn func(*Snapshot) error
 		sel.All = snap.missed.All
 		sel.Scopes = slices.Concat(sel.Scopes, snap.missed.Scopes)
 		sel.IDs = slices.Concat(sel.IDs, snap.missed.IDs)
+		if len(snap.missed.Search) > 0 {
+			sel.Search = slices.Concat(sel.Search, snap.missed.Search)
+			sel.Inventory = nil
+		}
 	}
 }
 

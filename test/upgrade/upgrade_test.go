@@ -75,7 +75,7 @@ func TestUpgradeKeepsNetworksAndHistory(t *testing.T) {
 		numTested++
 		t.Run(filepath.Base(fixture), func(t *testing.T) {
 			testUpgrade(t, binary, fixture)
-			t.Run("WritesWorkBeforeTheRepair", func(t *testing.T) { testWritesBeforeRepair(t, binary, fixture) })
+			t.Run("FirstChangeUpgradesWholeVPCs", func(t *testing.T) { testFirstChanges(t, binary, fixture) })
 		})
 	}
 	require.NotZero(t, numTested)
@@ -165,30 +165,6 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 	})
 }
 
-// testWritesBeforeRepair makes changes whose rows refer to rows that the earlier version has not written.
-func testWritesBeforeRepair(t *testing.T, binary, fixture string) {
-	ovn := newInstallation(t, binary)
-	ovn.restore(t, filepath.Join(fixture, "nb.db.gz"))
-
-	for _, command := range []string{
-		// The UDP services lack the address set of their NAT rows.
-		"patch attachment agency/server-1 --set addresses=10.110.1.99",
-		"delete attachment allocated/app-2",
-
-		// The VPCs without an offering lack the Copp row of their switches and routers, and its meters.
-		"create tier agency/new --set cidrs=10.110.9.0/24",
-		"patch tier agency/servers --set acl=default-deny",
-		"create gateway allocated-routed/office --set type=private --set network=allocated --set snat=true",
-		"patch vpc allocated-routed --set offering=large",
-		"delete vpc edge --cascade --yes",
-	} {
-		ovn.run(t, "ovn-vpc "+command)
-	}
-
-	ovn.run(t, "ovn-vpc drift --repair --wait sb")
-	ovn.run(t, "ovn-vpc drift --exit-code")
-}
-
 // installation is a sandbox with the new version of ovn-vpc.
 type installation struct {
 	*sandbox.Sandbox
@@ -213,6 +189,13 @@ func (i installation) restore(t *testing.T, path string) {
 // run runs a shell script in an empty directory, and returns its standard output. Each command must succeed.
 func (i installation) run(t *testing.T, script string) string {
 	t.Helper()
+	stdout, err := i.try(t, script)
+	require.NoError(t, err)
+	return stdout
+}
+
+// try is like run, but returns an error with the script's output if a command fails.
+func (i installation) try(t *testing.T, script string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script)
@@ -222,8 +205,10 @@ func (i installation) run(t *testing.T, script string) string {
 	var stderr bytes.Buffer
 	shell.Stderr = &stderr
 	stdout, err := shell.Output()
-	require.NoError(t, err, "%s\n%s%s", script, stdout, &stderr)
-	return string(stdout)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s%s", script, err, stdout, &stderr)
+	}
+	return string(stdout), nil
 }
 
 func (i installation) selectRows(t *testing.T, tables ...string) []nbdb.Row {

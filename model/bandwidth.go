@@ -11,7 +11,7 @@ import (
 // Bandwidth limits the traffic of an attachment. OVN drops packets above a limit; it does not queue them.
 type Bandwidth struct {
 	Ingress Rate `json:"ingress,omitempty" absent:"no limit" doc:"Highest rate at which the guest receives, such as 100Mbps or 2.5Gbps: 100kbps to 1000Gbps. Default: unlimited."`
-	Egress  Rate `json:"egress,omitempty" absent:"no limit" doc:"Highest rate at which the guest sends, in the same format. Default: unlimited."`
+	Egress  Rate `json:"egress,omitempty" absent:"no limit" doc:"Highest rate at which the guest sends, in the same format. Packets to other tiers that have had no reply count separately, so the total can be twice the rate. Default: unlimited."`
 }
 
 // SyntaxHint returns the fix to suggest if the limits are not written as a mapping.

@@ -2,25 +2,40 @@ package translate
 
 import (
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// addBandwidthLimits adds a QoS row for each limited direction of an attachment. Ports cannot share
+// addBandwidthLimits adds QoS rows for each limited direction of an attachment. Ports cannot share
 // a row, because they would share its meter. Without a burst size, Open vSwitch allows one second of traffic.
 func (b *builder) addBandwidthLimits(spec *model.AttachmentSpec) {
-	addLimit := func(direction model.Direction, port match.Field, rate model.Rate) {
-		if rate == "" {
-			return
-		}
-
-		sw := SwitchUUID(b.owner, b.resource.Scope(), spec.Tier)
-		row := b.addQoSRow("bandwidth/"+string(direction), ovnDirection(direction), prioBandwidth, match.Port(port, spec.InterfaceID), sw)
+	sw := SwitchUUID(b.owner, b.resource.Scope(), spec.Tier)
+	addLimit := func(purpose, direction string, priority int, m match.Expr, rate model.Rate) *nbdb.QoS {
+		row := b.addQoSRow(purpose, direction, priority, m, sw)
 		row.Bandwidth = map[string]int{"rate": rate.Kbps()}
+		return row
 	}
 
-	addLimit(model.Ingress, match.Outport, spec.Bandwidth.Ingress)
-	addLimit(model.Egress, match.Inport, spec.Bandwidth.Egress)
+	if spec.Bandwidth.Ingress != "" {
+		addLimit("bandwidth/ingress", toLport, prioBandwidth, match.Port(match.Outport, spec.InterfaceID), spec.Bandwidth.Ingress)
+	}
+	if spec.Bandwidth.Egress == "" {
+		return
+	}
+
+	fromGuest := match.Port(match.Inport, spec.InterfaceID)
+	limit := addLimit("bandwidth/egress", fromLport, prioBandwidth, fromGuest, spec.Bandwidth.Egress)
+	if !b.canMark() {
+		return
+	}
+
+	// Only one QoS row applies to a packet, so the limit hides the rows of opening.go, and must do their work.
+	// The row that marks has a meter of its own. It therefore matches no packet that leaves the VPC.
+	limit.Action = map[string]int{"mark": 0}
+	opening := match.And(fromGuest, matchSource(iputil.HostPrefixes(spec.Addresses)...), b.matchNewRouted(b.resource.Scope()))
+	marker := addLimit("mark/set", fromLport, prioLimitedSetMark, opening, spec.Bandwidth.Egress)
+	marker.Action = map[string]int{"mark": openingMark}
 }
 
 // addQoSRow adds a QoS row to at least one switch. The caller sets the row's bandwidth or action.

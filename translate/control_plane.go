@@ -7,16 +7,16 @@ import (
 
 // These rates limit the packets per second that one meter of a VPC passes to the ovn-controller of one chassis.
 //
-// A scan of unused addresses uses up the same meter as the VPC's own DHCP, so the default rate leaves room for both.
 // A tenant's VPC gets less. Like the quotas, that limit comes with an offering, which a tenant cannot remove.
 const (
 	defaultControlPacketRate = 1000
 	tenantControlPacketRate  = 100
 )
 
-// addControlPlaneProtection adds a VPC's Copp row (ovn-nb(5)) and its two meters. ovn-controller handles the
+// addControlPlaneProtection adds a VPC's Copp row (ovn-nb(5)) and its meters. ovn-controller handles the
 // packets of all VPCs in one queue, so one guest's flood would otherwise stop DHCP and next hop resolution
 // for all. Errors have a meter of their own, so that a busy reject rule does not stop the VPC's own DHCP.
+// So do the router's lookups of neighbors, which anyone outside can cause by scanning a routed tier.
 func (b *builder) addControlPlaneProtection(spec *model.VPCSpec) {
 	vpc := b.resource.Scope()
 	key := controlPlaneKey(vpc)
@@ -41,7 +41,8 @@ func (b *builder) addControlPlaneProtection(spec *model.VPCSpec) {
 			copp.Meters[protocol] = name
 		}
 	}
-	meter("addresses", "arp", "arp-resolve", "dhcpv4-opts", "dhcpv6-opts", "nd-na", "nd-ns", "nd-ns-resolve", "nd-ra-opts")
+	meter("addresses", "arp", "dhcpv4-opts", "dhcpv6-opts", "nd-na", "nd-ns", "nd-ra-opts")
+	meter("lookups", "arp-resolve", "nd-ns-resolve")
 	meter("errors", "icmp4-error", "icmp6-error", "reject", "tcp-reset")
 }
 

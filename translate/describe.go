@@ -55,6 +55,8 @@ func describeTierRow(purpose string) string {
 		return "security groups do not filter DHCP requests"
 	case at(fromLport, prioReleasedPort):
 		return "the source MAC belongs to a present or former member of security groups, but the port does not"
+	case at(fromLport, prioForgedRouterMAC):
+		return "the source MAC of a packet for the router is itself that of a router"
 	case at(fromLport, prioResolver):
 		return "guests can always send DNS queries to the VPC's resolver"
 	case at(toLport, prioResolver):

@@ -27,12 +27,13 @@ import (
 //
 // A copy that denies drops, logs and counts the packet in the name of its rule. A copy that allows leaves all
 // that to the original row. See docs/design/opening-packets.md.
+//
+// An internal port of Open vSwitch keeps the mark that its guest has set. The sender's QoS rows overwrite that mark,
+// but only after its own ACL rows have seen the packet. So an ACL row trusts a mark only on a packet from the router.
 
 const (
 	// openingMark is the mark of a packet that opens a connection.
 	openingMark = 0xe580
-	// openingMarkBit is one bit of that mark. To exclude the whole mark would take a flow for each of its 32 bits.
-	openingMarkBit = 0x8000
 
 	// groupOpeningTier is the value of the tier column for the copies of the rules of security groups.
 	// A packet that a copy of the ACL's rules has passed continues with those.
@@ -64,11 +65,10 @@ func (b *builder) canMark() bool { return model.CanMarkPackets(b.SchemaVersion) 
 
 func matchMarked() match.Expr { return matchNumber(match.Mark, openingMark) }
 
-func (b *builder) matchUnmarked() match.Expr {
-	if !b.canMark() {
-		return match.And()
-	}
-	return match.Masked(match.Mark, 0, openingMarkBit)
+// matchMarkedByRouter matches the marked packets that enter the builder's tier from the router.
+func (b *builder) matchMarkedByRouter() match.Expr {
+	m := b.resource.Metadata
+	return match.And(matchMarked(), match.Port(match.Inport, SwitchRouterPortName(m.VPC, m.Name)))
 }
 
 func tierSetName(vpc string, family model.IPFamily) string {
@@ -135,13 +135,11 @@ func (b *builder) matchNewRouted(vpc string) match.Expr {
 // addMarkRows adds the QoS rows that set and remove the mark in a tier. A stateless tier has them too, although
 // none of its packets is new, because a change of a QoS row makes ovn-northd recompute everything.
 func (b *builder) addMarkRows(switchUUID string) {
-	m := b.resource.Metadata
-	b.addMarkRow("mark/set", fromLport, prioSetMark, b.matchNewRouted(m.VPC), openingMark, switchUUID)
+	b.addMarkRow("mark/set", fromLport, prioSetMark, b.matchNewRouted(b.resource.Scope()), openingMark, switchUUID)
 	b.addMarkRow("mark/remove", fromLport, prioRemoveMark, matchMarked(), 0, switchUUID)
 
 	// If a copy rejects a packet, the answer has the packet's mark, and skips the from-lport stages.
-	rejection := match.And(matchMarked(), match.Port(match.Inport, SwitchRouterPortName(m.VPC, m.Name)))
-	b.addMarkRow("mark/remove-from-rejection", toLport, prioRemoveMark, rejection, 0, switchUUID)
+	b.addMarkRow("mark/remove-from-rejection", toLport, prioRemoveMark, b.matchMarkedByRouter(), 0, switchUUID)
 }
 
 // addPeerMarker marks the packets that open a connection to a tier of a peer. If the peer lacks the rows
@@ -185,8 +183,13 @@ func appliesToOpenings(rule model.ResolvedRule) bool {
 
 // addOpeningRows adds the rows that precede and follow the copies of a stateful tier's ACL.
 func (b *builder) addOpeningRows(switchUUID string) {
-	b.addSwitchACL(b.newPassRow(prioNotOpening, match.And(matchMarked(), matchNotOpening())), switchUUID)
-	b.addSwitchACL(b.newPassRow(prioOpeningAllowed, matchMarked()), switchUUID)
+	b.addSwitchACL(b.newPassRow(prioNotOpening, match.And(b.matchMarkedByRouter(), matchNotOpening())), switchUUID)
+	b.addSwitchACL(b.newPassRow(prioOpeningAllowed, b.matchMarkedByRouter()), switchUUID)
+
+	// Several tiers share the copies, which therefore know the router only by its MAC. A guest without port security
+	// can forge that MAC and the mark. A copy that allows would then let its packet skip the egress rules.
+	forged := match.And(matchRouted(toLport), matchRouted(fromLport), match.Is(match.IP))
+	b.addSwitchACL(b.newSystemACL(fromLport, prioForgedRouterMAC, forged, actionDrop), switchUUID)
 }
 
 // copyForOpenings returns from-lport copies of the rows of an ACL's ingress rule.
@@ -234,7 +237,7 @@ func (b *builder) addMemberOpeningRows(switchUUID string, spec *model.TierSpec, 
 	all := memberPorts(b.resource.Scope())
 	members := all.inTier(b.resource.Metadata.Name)
 	dropPriority := b.addMemberRejections(spec, acl, members)
-	isOpening := match.Or(matchMarked(), matchNumber(match.CTNew, 1))
+	isOpening := match.Or(b.matchMarkedByRouter(), matchNumber(match.CTNew, 1))
 	for _, family := range listFamilies(spec.CIDRs) {
 		original := all.key + "-default/" + toLport
 		key := fmt.Sprintf("%s/%s/%s", original, b.resource.Metadata.Name, family)
@@ -264,7 +267,7 @@ func (b *builder) addMemberRejections(spec *model.TierSpec, acl *model.ACLSpec, 
 			}
 
 			key := fmt.Sprintf("%s/%s", memberRuleKey(m.VPC, spec.ACL, rule, m.Name), family)
-			packets := match.And(matchMarked(), members.matchDestination(family), matchRemote(rule.Selector, family), matchProtocol(rule))
+			packets := match.And(b.matchMarkedByRouter(), members.matchDestination(family), matchRemote(rule.Selector, family), matchProtocol(rule))
 			row := b.newOpeningRow(key, priority, packets, ovnAction(rule.Action, false))
 			row.Name = new(ACLName(aclRuleKey(m.VPC, spec.ACL, rule)))
 			b.applyLogging([]*nbdb.ACL{row}, spec.ACL, rule)

@@ -42,7 +42,8 @@ const (
 	// See addReleasedPortDrop.
 	prioReleasedPort = 30005
 	// See addOpeningRows.
-	prioNotOpening = 30003
+	prioForgedRouterMAC = 30004
+	prioNotOpening      = 30003
 	// See addMemberEarlyDrop.
 	prioMemberEarlyPass = 30002
 	prioMemberEarlyDrop = 30001
@@ -61,9 +62,13 @@ const (
 	// The rows of addMemberRejections count down from here, and the drop follows them.
 	prioMemberOpeningDrop = 90
 
-	// The remaining rows replace those at prioInTier: see buildTrackedInTierACLs. allow-stateless
-	// bypasses connection tracking whatever its priority.
+	// The remaining rows replace those at prioInTier. allow-stateless bypasses connection tracking whatever its priority.
 
+	// The from-lport row for traffic within a stateful tier also matches the packets from the router,
+	// so it must be below the copies of the ingress rules.
+	prioInStatefulTier = 65
+
+	// See buildTrackedInTierACLs for the others.
 	// A packet to a VIP is not balanced unless it is sent to the router.
 	prioSwitchedVIP = 64
 	// Four rows for packets with a source or destination outside the tier count down from here.
@@ -95,12 +100,14 @@ const (
 const (
 	// See addAdvertisementGuard. The row must precede a guest's bandwidth limit, which would let the packets pass.
 	prioAdvertisementGuard = 1010
-	// See addBandwidthLimits. These rows have disjoint matches.
-	prioBandwidth = 1000
-	// See opening.go. These rows must not hide a bandwidth limit.
+	// See addBandwidthLimits. The rows of one priority have disjoint matches.
+	prioLimitedSetMark = 1001
+	prioBandwidth      = 1000
+	// See opening.go. These rows must not hide a bandwidth limit. The removal is last, because it also
+	// matches a new packet on which a guest has set the mark itself.
 	prioSkipMark   = 902
-	prioRemoveMark = 901
-	prioSetMark    = 900
+	prioSetMark    = 901
+	prioRemoveMark = 900
 )
 
 // Priorities of router policies, highest first.

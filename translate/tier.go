@@ -215,12 +215,12 @@ func (b *builder) buildSystemACLs(spec *model.TierSpec, acl *model.ACLSpec) []*n
 		applyAfterLoadBalancing(gateway...)
 		rows = append(rows, b.buildTrackedInTierACLs(spec)...)
 	} else {
-		notToRouter := matchInTier(fromLport)
+		senderPriority := prioInTier
 		if !acl.Stateless {
-			notToRouter = match.And(notToRouter, b.matchUnmarked()) // marked packets must get to the rows below
+			senderPriority = prioInStatefulTier
 		}
 		rows = append(rows,
-			b.newSystemACL(fromLport, prioInTier, notToRouter, actionUntracked),
+			b.newSystemACL(fromLport, senderPriority, matchInTier(fromLport), actionUntracked),
 			b.newSystemACL(toLport, prioInTier, matchInTier(toLport), actionUntracked))
 	}
 

@@ -128,8 +128,8 @@ func (s Store) FindReferrers(ctx context.Context, table string, targets map[stri
 	}
 
 	isListCached := index != nil && isRootTable(table)
-	if queries := queryEachTarget(table, targets); !isListCached && len(queries) <= 2 {
-		// This takes no more scans, and transfers only the referrers. The two meters of a VPC are such a case.
+	if queries := queryEachTarget(table, targets); !isListCached && len(queries) <= 3 {
+		// This takes at most one more scan, and transfers only the referrers. The three meters of a VPC are such a case.
 		return s.selectUUIDs(ctx, queries)
 	}
 

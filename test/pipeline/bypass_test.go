@@ -140,7 +140,7 @@ func knownBypasses(ports *portIndex) []bypass {
 			isDelivered, withoutACLs("v/a", 32010, 1), true},
 		{"in-tier traffic creates a conntrack entry",
 			probe{From: "a2", Frame: toNeighbor, Neighbor: "a1", Src: b[0], Dst: a[0], TTL: 64, Proto: 17, SrcPort: 1, DstPort: 2},
-			func(_ verdict, output string) bool { return strings.Contains(output, "ct_next(") }, withoutACLs("v/a", 32009, 2), false},
+			func(_ verdict, output string) bool { return strings.Contains(output, "ct_next(") }, withoutACLs("v/a", 65, 1), false},
 		{"MLD reports are routed", probe{From: "a1", Frame: toRouter, Src: oracle.LinkLocal(ports.macs["a1"]), Dst: b[1], TTL: 64, Proto: 58, Type: 131},
 			isDelivered, withoutLinkLocalPolicy, true},
 		{"fragments pass a deny with ports",

@@ -65,7 +65,7 @@ func TestCrossCheckOfTheRoutersSCTPAbort(t *testing.T) {
 	})
 }
 
-// A guest with a bandwidth limit marks no packets, so only the member's own port applies the rules to
+// A guest does not mark the packets from an allowed address, so only the member's own port applies the rules to
 // those that the router sends back into the same tier.
 func TestCrossCheckOfAnUnmarkedPacketForAMember(t *testing.T) {
 	env := newTestEnv(t)
@@ -76,8 +76,8 @@ func TestCrossCheckOfAnUnmarkedPacketForAMember(t *testing.T) {
 		oracle.NewDocument("Attachment", "v", "member", oracle.Document{
 			"tier": "d", "addresses": []string{"10.0.4.5"}, "securityGroups": []string{"closed"},
 		}),
-		oracle.NewDocument("Attachment", "v", "limited", oracle.Document{
-			"tier": "d", "addresses": []string{"10.0.4.7"}, "bandwidth": oracle.Document{"egress": "1Gbps"},
+		oracle.NewDocument("Attachment", "v", "sharing", oracle.Document{
+			"tier": "d", "addresses": []string{"10.0.4.8"}, "allowedAddresses": []string{"10.0.4.7"},
 		}),
 		oracle.NewDocument("LoadBalancer", "v", "api", oracle.Document{
 			"scheme": "internal", "tier": "d", "address": "10.0.4.100", "backends": []string{"member"},
@@ -86,7 +86,7 @@ func TestCrossCheckOfAnUnmarkedPacketForAMember(t *testing.T) {
 
 	for _, dst := range []string{"10.0.4.5", "10.0.4.100"} {
 		env.requireConfirmed(t, ports, api.OutcomeRejected, 0, probe{
-			From: "limited", Frame: toRouter, Src: netip.MustParseAddr("10.0.4.7"), Dst: netip.MustParseAddr(dst),
+			From: "sharing", Frame: toRouter, Src: netip.MustParseAddr("10.0.4.7"), Dst: netip.MustParseAddr(dst),
 			TTL: 64, Proto: traffic.UDP, SrcPort: 40000, DstPort: 80,
 		})
 	}

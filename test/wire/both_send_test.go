@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -115,24 +114,28 @@ func (w *wireLab) testStatefulStopsGuestsThatBothSend(t *testing.T) {
 	require.Zero(t, w.countBothSend(t, w.web1, w.app2, lab.ProtoUDP, ipv4), "with an egress rule")
 }
 
-// testStatefulExceptionsOfBothSend pins two of the cases that docs/reference/packet-flow.md lists, and their remedy.
+// testStatefulExceptionsOfBothSend pins one of the cases that docs/reference/packet-flow.md lists, and its remedy.
 func (w *wireLab) testStatefulExceptionsOfBothSend(t *testing.T) {
-	closed := ingressOnly("{number: 10, direction: egress, action: deny, tiers: [app]}")
-	requireException := func(name string, app aclSpec) {
-		w.applyACLs(t, ingressOnly(), app, aclSpec{})
-		require.NotZero(t, w.countBothSend(t, w.web1, w.app2, lab.ProtoUDP, ipv4), name)
-		w.applyACLs(t, closed, app, aclSpec{})
-		require.Zero(t, w.countBothSend(t, w.web1, w.app2, lab.ProtoUDP, ipv4), "%s, with an egress rule", name)
-	}
+	stateless := aclSpec{stateless: true, egress: "allow"}
+	w.applyACLs(t, ingressOnly(), stateless, aclSpec{})
+	require.NotZero(t, w.countBothSend(t, w.web1, w.app2, lab.ProtoUDP, ipv4), "a stateless sender")
 
-	requireException("a stateless sender", aclSpec{stateless: true, egress: "allow"})
-
-	defer w.applyApp2(t, "")
-	w.applyApp2(t, "bandwidth: {egress: 1Gbps}")
-	requireException("a sender with a bandwidth limit", ingressOnly())
+	w.applyACLs(t, ingressOnly("{number: 10, direction: egress, action: deny, tiers: [app]}"), stateless, aclSpec{})
+	require.Zero(t, w.countBothSend(t, w.web1, w.app2, lab.ProtoUDP, ipv4), "with an egress rule")
 }
 
-// testStatefulSharedAddresses checks the allowed packets that a guest sends or receives with another address of its tier.
+// testStatefulStopsLimitedGuests checks a sender whose bandwidth limit hides the QoS rows of its tier.
+func (w *wireLab) testStatefulStopsLimitedGuests(t *testing.T) {
+	defer w.applyApp2(t, "")
+	w.applyApp2(t, "bandwidth: {egress: 1Gbps}")
+	w.applyACLs(t, ingressOnly(), ingressOnly(), aclSpec{})
+	w.requireApart(t, w.web1, w.app2)
+
+	w.applyACLs(t, ingressOnly("{number: 10, protocol: udp, tiers: [app]}"), ingressOnly(), aclSpec{})
+	w.requireOneWay(t, w.app2, w.web1)
+}
+
+// testStatefulSharedAddresses checks the allowed packets that a guest sends or receives with another address of its VPC.
 func (w *wireLab) testStatefulSharedAddresses(t *testing.T) {
 	defer w.applyApp2(t, "")
 	w.applyApp2(t, "allowedAddresses: [0.0.0.0/0]")
@@ -142,6 +145,12 @@ func (w *wireLab) testStatefulSharedAddresses(t *testing.T) {
 	newDatagram := w.newMirroredFlow(lab.ProtoUDP, ipv4)
 	w.requireDelivery(t, true, w.web1, w.app1, newDatagram(w.web1, w.app1), "request")
 	w.requireDelivery(t, true, w.app2, w.web1, w.app2.viaRouter(newDatagram(w.app1, w.web1)), "reply from the shared address")
+
+	// A server with two interfaces gets the request in one tier, and replies through its interface in another.
+	w.applyACLs(t, allowAll(), ingressOnly(), aclSpec{})
+	newDatagram = w.newMirroredFlow(lab.ProtoUDP, ipv4)
+	w.requireDelivery(t, true, w.app1, w.web1, newDatagram(w.app1, w.web1), "request")
+	w.requireDelivery(t, true, w.app2, w.app1, w.app2.viaRouter(newDatagram(w.web1, w.app1)), "reply from an address of another tier")
 
 	// Its own address stays subject to the ingress rules.
 	w.applyACLs(t, ingressOnly(), ingressOnly(), aclSpec{})
@@ -178,6 +187,19 @@ func (w *wireLab) testForwarderInFrontOfAMember(t *testing.T) {
 		w.requireDelivery(t, true, w.web3, w.web2, w.web3.frameTo(w.web2, packet), "to the forwarder"+groups)
 		w.requireDelivery(t, false, w.web3, w.web1, packet, "to the member itself")
 	}
+}
+
+// testMemberGetsRepliesFromSecondInterface treats web-2 and web-3 as two interfaces of one server.
+func (w *wireLab) testMemberGetsRepliesFromSecondInterface(t *testing.T) {
+	w.applyMembers(t, memberships{w.web1: "mute"}, groupYAML("shop", "mute", "{direction: egress, protocol: all}"))
+	defer w.applyMembers(t, memberships{})
+	w.apply(t, resourceYAML("Attachment", "web-2, vpc: shop",
+		fmt.Sprintf(`tier: web, addresses: [%s, "%s"], allowedAddresses: ["%s"]`, w.web2.v4, w.web2.v6, w.web3.v6)))
+
+	newDatagram := w.newMirroredFlow(lab.ProtoUDP, ipv6)
+	w.requireDelivery(t, true, w.web1, w.web3, newDatagram(w.web1, w.web3), "request")
+	w.requireDelivery(t, true, w.web2, w.web1, w.web2.frameTo(w.web1, newDatagram(w.web3, w.web1)), "reply")
+	w.requireDelivery(t, false, w.web2, w.web1, w.web2.frameTo(w.web1, w.newUDP(w.web3, w.web1, ipv6, echoPort)), "no reply")
 }
 
 func (w *peeringLab) testPeersThatBothSend(t *testing.T) {
@@ -233,7 +255,8 @@ func (w *wireLab) removeOpeningRows(t *testing.T, vpc string) {
 		nbdb.Query{Table: nbdb.ACLTable}, nbdb.Query{Table: nbdb.QoSTable})
 	require.NoError(t, err)
 
-	args := []string{"--wait=hv", "destroy", "Address_Set", "ovnvpc." + vpc + "._tiers_ip4", "ovnvpc." + vpc + "._tiers_ip6"}
+	args := []string{"--wait=hv", "destroy", "Address_Set", "ovnvpc." + vpc + "._tiers_ip4", "ovnvpc." + vpc + "._tiers_ip6",
+		"--", "remove", "Copp", translate.VersionRowUUID(w.engine.Owner, vpc), "external_ids", strconv.Quote(translate.KeyRowsVersion)}
 	for _, parent := range slices.Concat(state.Rows(nbdb.LogicalSwitchTable), state.Rows(nbdb.PortGroupTable)) {
 		for _, e := range nbdb.EdgesOf(parent) {
 			row := state.Get(e.TargetTable(), e.Target)
@@ -244,9 +267,6 @@ func (w *wireLab) removeOpeningRows(t *testing.T, vpc string) {
 			key := row.IDs()[translate.KeyKey]
 			if translate.IsOpeningRow(key) || translate.IsMarkRow(key) {
 				args = append(args, "--", "remove", e.Table, e.From, e.Column, e.Target)
-			} else if acl, isACL := row.(*nbdb.ACL); isACL && strings.Contains(acl.Match, "pkt.mark") {
-				earlier, _, _ := strings.Cut(acl.Match, " && pkt.mark")
-				args = append(args, "--", "set", "ACL", acl.UUID, "match="+strconv.Quote(earlier))
 			}
 		}
 	}

@@ -90,19 +90,25 @@ func (w *wireLab) testNoBypassByMulticastMAC(t *testing.T) {
 // to a neighbor's MAC with another tier's IP address would create a conntrack entry that admits
 // packets from that address.
 func (w *wireLab) testNoBypassByConntrack(t *testing.T) {
-	w.checkConntrackBypass(t, map[family]string{ipv4: "32009", ipv6: "32009"})
+	w.checkConntrackBypass(t, map[family]string{ipv4: "65", ipv6: "65"}, map[family]string{ipv4: "32009", ipv6: "32009"})
+}
+
+// checkTrackedConntrackBypass is testNoBypassByConntrack for a tier that tracks its own traffic.
+func (w *wireLab) checkTrackedConntrackBypass(t *testing.T) {
+	priorities := map[family]string{ipv4: "62", ipv6: "60"}
+	w.checkConntrackBypass(t, priorities, priorities)
 }
 
 // checkConntrackBypass tries the bypass with and without the rows at the given priorities.
-func (w *wireLab) checkConntrackBypass(t *testing.T, priorities map[family]string) {
+func (w *wireLab) checkConntrackBypass(t *testing.T, fromLport, toLport map[family]string) {
 	w.applyACLs(t, aclSpec{}, aclSpec{egress: "allow"}, aclSpec{})
 	for _, f := range []family{ipv4, ipv6} {
 		// A guest opens a path to itself, using its own addresses.
 		w.checkUnmarkedBypassIsBlocked(t, func() bool { return w.opensReturnPath(t, w.web1, w.web1, w.web2, w.app1, f) },
-			w.aclRowRemover(t, "from-lport", priorities[f]))
+			w.aclRowRemover(t, "from-lport", fromLport[f]))
 		// A guest without port security opens a path to its neighbor.
 		w.checkUnmarkedBypassIsBlocked(t, func() bool { return w.opensReturnPath(t, w.rogue, w.web2, w.web2, w.app2, f) },
-			w.aclRowRemover(t, "to-lport", priorities[f]))
+			w.aclRowRemover(t, "to-lport", toLport[f]))
 	}
 }
 

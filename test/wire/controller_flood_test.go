@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -70,13 +71,19 @@ func TestVPCWithoutOfferingHasMeters(t *testing.T) {
 	port, err := hypervisor.Vsctl(t.Context(), "--bare", "--columns=ofport", "find", "Interface", "external_ids:iface-id=red/vm")
 	require.NoError(t, err)
 
+	// Each class of packets has a meter of its own. Otherwise a scan from outside, for example, would stop DHCP.
+	meters := map[string]bool{}
 	for name, frame := range map[string][]byte{
+		"unused address":  w.red.newDatagram(netip.MustParseAddr("10.1.17.0"), echoPort).Frame(),
 		"rejected packet": w.red.newDatagram(netip.MustParseAddr("10.1.17.0"), 9).Frame(),
 		"DHCP request":    w.red.newDiscover(1),
 	} {
 		trace := w.appctl(t, hypervisor, "ofproto/trace", "br-int", "in_port="+strings.TrimSpace(port), hex.EncodeToString(frame))
-		require.Regexp(t, `controller\(.*meter_id=\d+`, trace, name)
+		meter := regexp.MustCompile(`controller\(.*meter_id=(\d+)`).FindStringSubmatch(trace)
+		require.NotNil(t, meter, "%s:\n%s", name, trace)
+		meters[meter[1]] = true
 	}
+	require.Len(t, meters, 3)
 }
 
 func newFloodLab(t *testing.T, vpcSpec string) *floodLab {

@@ -63,7 +63,7 @@ func TestExternal(t *testing.T) {
 		{"SourcePolicies", runAtFullLevel(w.testSourcePolicies)},
 		{"NoBypassByMulticastMAC", runAtFullLevel(w.testNoBypassByMulticastMAC)},
 		{"NoBypassByConntrack", runAtFullLevel(func(t *testing.T) {
-			w.checkConntrackBypass(t, map[family]string{ipv4: "62", ipv6: "60"})
+			w.checkTrackedConntrackBypass(t)
 		})},
 		{"NoBypassByMLD", runAtFullLevel(w.testNoBypassByMLD)},
 		{"NoBypassByFragmentation", runAtFullLevel(w.testNoBypassByFragmentation)},

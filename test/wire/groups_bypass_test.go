@@ -94,6 +94,6 @@ func (w *wireLab) testNoBypassOfGroups(t *testing.T) {
 func (w *wireLab) testNoBypassOfACLsByMembers(t *testing.T) {
 	w.applyMembers(t, memberships{w.web1: "open", w.web2: "open", w.app1: "open"})
 	t.Run("MulticastMAC", w.testNoBypassByMulticastMAC)
-	t.Run("Conntrack", func(t *testing.T) { w.checkConntrackBypass(t, map[family]string{ipv4: "62", ipv6: "60"}) })
+	t.Run("Conntrack", w.checkTrackedConntrackBypass)
 	t.Run("MLD", w.testNoBypassByMLD)
 }

@@ -33,6 +33,7 @@ func TestGroups(t *testing.T) {
 		{"Matrix", w.testGroupMatrix},
 		{"RandomPolicies", w.testRandomPolicies},
 		{"ForwarderInFrontOfAMember", runAtFullLevel(w.testForwarderInFrontOfAMember)},
+		{"RepliesFromSecondInterface", runAtFullLevel(w.testMemberGetsRepliesFromSecondInterface)},
 		{"MembersThatBothSend", runAtFullLevel(w.testMembersThatBothSend)},
 		{"AddressGroupChanges", runAtFullLevel(w.testAddressGroupChanges)},
 		{"EntriesWithSameFlow", runAtFullLevel(w.testEntriesWithSameFlow)},

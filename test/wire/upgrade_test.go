@@ -25,7 +25,8 @@ func (w *externalLab) testUpgradeLosesNoPacket(t *testing.T) {
 
 	const control = "ovnvpc.shop._control"
 	w.injectDrift(t, "lr-nat-del", "shop", "dnat",
-		"--", "copp-del", control, "--", "meter-del", control+".addresses", "--", "meter-del", control+".errors")
+		"--", "copp-del", control, "--", "meter-del", control+".addresses", "--", "meter-del", control+".errors",
+		"--", "meter-del", control+".lookups")
 	requireNoResponse(t, w.internet, "udp", largeReplies)
 
 	var conns []net.Conn

@@ -95,7 +95,7 @@ func (p *Policy) listExceptions(from, to *endpoint) string {
 	}
 
 	cases := []string{"connections that an earlier rule allowed", "crafted TCP or ICMP packets", "addresses other than the guests' own"}
-	if isRouted {
+	if from.kind == kindPeer || to.kind == kindPeer {
 		cases = append(cases, "guests with an egress bandwidth limit")
 	}
 	return strings.Join(append(cases, "or any packet before OVN 24.03"), ", ")

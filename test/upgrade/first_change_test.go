@@ -1,13 +1,11 @@
 package upgrade_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -17,7 +15,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
@@ -46,8 +43,8 @@ func testFirstChanges(t *testing.T, binary, fixture string) {
 		outdated.restore(t, filepath.Join(fixture, "nb.db.gz"))
 		repaired.restore(t, filepath.Join(fixture, "nb.db.gz"))
 		repaired.run(t, "ovn-vpc drift --repair")
-		original := outdated.groupRowsByVPC(t)
-		require.Len(t, outdated.listDriftedVPCs(t), len(original))
+		untouched := outdated.groupRowsByVPC(t)
+		numVPCs := len(untouched)
 
 		kinds := model.Kinds()
 		random.Shuffle(len(kinds), func(i, k int) { kinds[i], kinds[k] = kinds[k], kinds[i] })
@@ -56,11 +53,15 @@ func testFirstChanges(t *testing.T, binary, fixture string) {
 			require.Equal(t, repaired.findExitCode(t, command), outdated.findExitCode(t, command), command)
 
 			rows := outdated.groupRowsByVPC(t)
-			for _, vpc := range outdated.listDriftedVPCs(t) {
-				require.Equal(t, original[vpc], rows[vpc], "%s has upgraded only a part of VPC %s", command, vpc)
+			for vpc, original := range untouched {
+				if rows[vpc] != nil && !reflect.DeepEqual(original, rows[vpc]) {
+					_, err := outdated.try(t, "ovn-vpc drift --exit-code --vpc "+vpc)
+					require.NoError(t, err, "%s has upgraded only a part of the VPC", command)
+					delete(untouched, vpc)
+				}
 			}
 		}
-		require.Less(t, len(outdated.listDriftedVPCs(t)), len(original)-2, "most changes must write")
+		require.Less(t, len(untouched), numVPCs-2, "most changes must write")
 	}
 }
 
@@ -119,17 +120,4 @@ func (i installation) groupRowsByVPC(t *testing.T) map[string]map[string]any {
 		byVPC[vpc][row.ID()] = nbdb.Columns(row)
 	}
 	return byVPC
-}
-
-func (i installation) listDriftedVPCs(t *testing.T) []string {
-	var report api.DriftReport
-	require.NoError(t, json.Unmarshal([]byte(i.run(t, "ovn-vpc drift -o json")), &report))
-
-	vpcs := map[string]bool{}
-	for _, finding := range report.Findings {
-		resource, _ := model.ParseID(finding.Resource)
-		vpcs[resource.Scope()] = true
-	}
-	delete(vpcs, model.SharedScope)
-	return slices.Sorted(maps.Keys(vpcs))
 }

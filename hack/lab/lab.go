@@ -287,7 +287,7 @@ func Sweep(ctx context.Context) error {
 				continue // the owner is still running
 			}
 			if dir == netnsDir {
-				errs = append(errs, deleteNamedNamespace(ctx, entry.Name()))
+				errs = append(errs, deleteNamedNamespace(ctx, filepath.Join(dir, entry.Name())))
 			} else {
 				errs = append(errs, os.RemoveAll(filepath.Join(dir, entry.Name())))
 			}

@@ -106,7 +106,7 @@ func (c closers) Close() error {
 // delete releases the namespace, kills its processes and unlinks its name. The kernel then destroys
 // the namespace and its interfaces.
 func (n *namespace) delete(ctx context.Context) error {
-	return errors.Join(n.release(), deleteNamedNamespace(ctx, n.name))
+	return errors.Join(n.release(), deleteNamedNamespace(ctx, filepath.Join(netnsDir, n.name)))
 }
 
 // release closes this process's sockets and handles without deleting the namespace.
@@ -134,35 +134,30 @@ func (n *namespace) isCurrent() (bool, error) {
 	return named.Dev == opened.Dev && named.Ino == opened.Ino, nil
 }
 
-// deleteNamedNamespace kills the processes in a namespace and deletes it, if it exists.
-func deleteNamedNamespace(ctx context.Context, name string) error {
-	members, err := listProcesses(name)
+// deleteNamedNamespace kills the processes in the namespace at path and deletes it, if it exists.
+func deleteNamedNamespace(ctx context.Context, path string) error {
+	members, err := listProcesses(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, process := range members {
 		err = errors.Join(err, sandbox.KillProcess(ctx, process))
 	}
-	path := filepath.Join(netnsDir, name)
-	// EINVAL means that the file was created but never mounted.
-	if e := unix.Unmount(path, unix.MNT_DETACH); e != nil && !errors.Is(e, unix.EINVAL) && !errors.Is(e, unix.ENOENT) {
-		err = errors.Join(err, e)
-	}
-	if e := os.Remove(path); !errors.Is(e, fs.ErrNotExist) {
+	if e := nsthread.RemoveName(path); !errors.Is(e, fs.ErrNotExist) {
 		err = errors.Join(err, e)
 	}
 	if err != nil {
-		return fmt.Errorf("delete network namespace %s: %w", name, err)
+		return fmt.Errorf("delete network namespace %s: %w", path, err)
 	}
 	return nil
 }
 
-// listProcesses returns the processes in the named namespace. It excludes the current process,
+// listProcesses returns the processes in the namespace at path. It excludes the current process,
 // whose threads enter namespaces temporarily.
-func listProcesses(name string) ([]*os.Process, error) {
+func listProcesses(path string) ([]*os.Process, error) {
 	var want unix.Stat_t
-	if err := unix.Stat(filepath.Join(netnsDir, name), &want); err != nil {
-		return nil, fmt.Errorf("stat network namespace %s: %w", name, err)
+	if err := unix.Stat(path, &want); err != nil {
+		return nil, fmt.Errorf("stat network namespace %s: %w", path, err)
 	}
 	entries, err := os.ReadDir("/proc")
 	if err != nil {

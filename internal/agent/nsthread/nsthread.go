@@ -1,4 +1,5 @@
-// Package nsthread runs functions on OS threads that may switch namespaces.
+// Package nsthread runs functions on OS threads that may switch namespaces. It also removes the names
+// of network namespaces, which can need such a thread.
 package nsthread
 
 import (
@@ -45,9 +46,9 @@ func RunIn(ns netns.NsHandle, f func() error) error {
 	})
 }
 
-// RunWithPrivateMounts runs f in a temporary copy of the mount namespace, so that its mounts and unmounts
+// runWithPrivateMounts runs f in a temporary copy of the mount namespace, so that its mounts and unmounts
 // affect nobody else. A panic in f is returned as a *panics.Error.
-func RunWithPrivateMounts(f func() error) error {
+func runWithPrivateMounts(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
 		// The thread stays locked, so the runtime ends it, and the namespace with it.
@@ -56,7 +57,7 @@ func RunWithPrivateMounts(f func() error) error {
 		// The runtime cannot end the main thread. While this goroutine occupies it, the next one gets another.
 		if unix.Gettid() == unix.Getpid() {
 			defer runtime.UnlockOSThread()
-			result <- RunWithPrivateMounts(f)
+			result <- runWithPrivateMounts(f)
 			return
 		}
 

@@ -65,7 +65,7 @@ func openNetns(path, alias string) (netns.NsHandle, error) {
 		if info, err := os.Lstat(path); err != nil || info.Size() != 0 || !info.Mode().IsRegular() {
 			return netns.None(), fmt.Errorf("network namespace %s: %w", path, errUnmanaged)
 		}
-		if err := removeMountPoint(path); err != nil {
+		if err := nsthread.RemoveName(path); err != nil {
 			return netns.None(), err
 		}
 		return netns.None(), fmt.Errorf("opening network namespace %s: %w", path, fs.ErrNotExist)
@@ -112,35 +112,10 @@ func removeNetns(path, alias string) error {
 
 	err = ns.Close()
 	if err == nil {
-		err = unix.Unmount(path, unix.MNT_DETACH)
-	}
-	if err == nil {
-		err = removeMountPoint(path)
+		err = nsthread.RemoveName(path)
 	}
 	if err != nil {
 		return fmt.Errorf("removing network namespace %s: %w", path, err)
 	}
 	return nil
-}
-
-// removeMountPoint deletes the file of a namespace that was unmounted.
-//
-// The file may still have a hidden mount. The first "ip netns add" mounts /run/netns on itself, which
-// copies the mounts of all existing namespaces and covers the originals. Unless /run is a shared mount,
-// unmounting a copy leaves its original, which no path reaches. But Linux refuses to delete a mount point only
-// in the caller's own mount namespace, and detaches the mounts in all others (mount_namespaces(7)).
-// So the file is then deleted from a temporary mount namespace, in which the original can be uncovered.
-func removeMountPoint(path string) error {
-	if err := os.Remove(path); !errors.Is(err, unix.EBUSY) {
-		return err
-	}
-
-	return nsthread.RunWithPrivateMounts(func() error {
-		for _, target := range []string{filepath.Dir(path), path} {
-			if err := unix.Unmount(target, unix.MNT_DETACH); err != nil {
-				return &fs.PathError{Op: "unmount", Path: target, Err: err}
-			}
-		}
-		return os.Remove(path)
-	})
 }

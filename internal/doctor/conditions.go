@@ -10,7 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
-// checkDatapaths reports the chassis that forward nothing, have a failed tunnel, or cannot track many more connections.
+// checkDatapaths reports the chassis that forward nothing, have a failed tunnel, cannot track many more connections,
+// or have no meters.
 func (d *doctor) checkDatapaths(_ context.Context, c *check.Result) {
 	if d.engine.SB == nil {
 		c.Skip(noSouthbound)
@@ -44,6 +45,10 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check.Result) {
 			isReported[fault.Reason] = true
 		}
 
+		if meters := d.agents.Find(chassis.Name, api.ConditionMeters, ""); meters.State == model.PathDown {
+			c.AddFinding(meters.Type.Fix(), "chassis %q has lost its meters (%s)", chassis.Name, meters.Message)
+		}
+
 		for _, condition := range d.agents.ListConditions(chassis.Name) {
 			counts[condition.Type][condition.State]++
 		}
@@ -51,8 +56,8 @@ func (d *doctor) checkDatapaths(_ context.Context, c *check.Result) {
 
 	// Each tunnel was counted at both of its ends.
 	const endsOfTunnel = 2
-	c.Summary = fmt.Sprintf("of %d chassis, %d report that they forward packets and %d that they can track more connections; "+
-		"%d tunnels with BFD are up",
+	c.Summary = fmt.Sprintf("of %d chassis, %d report that they forward packets, %d that they can track more connections "+
+		"and %d that they have meters; %d tunnels with BFD are up",
 		len(d.chassis), counts[api.ConditionForwarding][model.PathUp], counts[api.ConditionConntrack][model.PathUp],
-		counts[api.ConditionTunnel][model.PathUp]/endsOfTunnel)
+		counts[api.ConditionMeters][model.PathUp], counts[api.ConditionTunnel][model.PathUp]/endsOfTunnel)
 }

@@ -25,7 +25,8 @@ type Fault struct {
 	Detail string
 }
 
-// ListFaults returns the faults of a chassis' datapath, the worst first.
+// ListFaults returns the faults of a chassis' datapath, the worst first. Missing meters are not among them:
+// such a chassis loses no traffic, so its gateways, backends and attachments keep their states.
 func (s *Snapshot) ListFaults(chassis string) (faults []Fault) {
 	add := func(c api.Condition, extent model.FaultExtent, format string, args ...any) {
 		faults = append(faults, Fault{Type: c.Type, Extent: extent, Reason: fmt.Sprintf(format, args...), Detail: c.Message})

@@ -27,7 +27,7 @@ func parseAgents(reports string) health.Agents {
 		case "silent":
 			silent[chassis] = "timeout"
 			continue
-		case "conntrack", "forwarding":
+		case "conntrack", "forwarding", "meters":
 			c = api.Condition{Type: api.ConditionType(subject), State: c.State}
 		}
 		statuses[chassis] = api.AgentStatus{Conditions: append(statuses[chassis].Conditions, c)}
@@ -51,6 +51,7 @@ func TestFaultsNameTheChassisThatIsTheCause(t *testing.T) {
 		"a>dead:down":                                "",
 		"a>b:down b>forwarding:down b>a:unknown":     "b:forwarding",
 		"a>conntrack:down a>forwarding:down":         "a:forwarding a:conntrack",
+		"a>meters:down":                              "", // a fault could move gateways and backends
 	} {
 		s := newSnapshot()
 		s.Agents = parseAgents(reports)

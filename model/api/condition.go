@@ -18,12 +18,13 @@ const (
 	ConditionForwarding  ConditionType = "forwarding"   // ovs-vswitchd answers, and is not in flow-restore-wait
 	ConditionTunnel      ConditionType = "tunnel"       // the BFD session, which OVN runs only on the tunnels of gateway chassis
 	ConditionConntrack   ConditionType = "conntrack"    // the connection tracking table is not nearly full
+	ConditionMeters      ConditionType = "meters"       // Open vSwitch supports meters, which all rate limits need
 	ConditionDNSUpstream ConditionType = "dns-upstream" // at least one upstream DNS server of a VPC answers
 )
 
 // ConditionTypes returns all values of ConditionType.
 func ConditionTypes() []ConditionType {
-	return []ConditionType{ConditionForwarding, ConditionTunnel, ConditionConntrack, ConditionDNSUpstream}
+	return []ConditionType{ConditionForwarding, ConditionTunnel, ConditionConntrack, ConditionMeters, ConditionDNSUpstream}
 }
 
 // Fix returns the remedy for a condition of this type that is down.
@@ -38,6 +39,9 @@ func (t ConditionType) Fix() string {
 	case ConditionConntrack:
 		return "on that host, raise net.netfilter.nf_conntrack_max (userspace datapath: ovs-appctl dpctl/ct-set-maxconns), " +
 			"or limit each guest and router with ovn_vpc_connection_limit in the inventory (ovs-vsctl set-zone-limit)"
+	case ConditionMeters:
+		return "drain and reboot that host, because a restart of ovs-vswitchd does not help; " +
+			"to keep the meters after the next crash, upgrade Open vSwitch to 3.3.7, 3.4.5, 3.5.3, 3.6.1 or later"
 	case ConditionDNSUpstream:
 		return "give that host a route to the servers and open UDP and TCP port 53, or correct spec.dnsServers of the external network"
 	}

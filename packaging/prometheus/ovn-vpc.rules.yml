@@ -191,6 +191,14 @@ groups:
           summary: The connection tracking table of chassis {{ $labels.chassis }} is nearly full.
           description: Run ovn-vpc doctor.
 
+      - alert: OVNVPCChassisWithoutMeters
+        expr: max by (job, chassis) (ovn_vpc_chassis_condition_down{type="meters"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Chassis {{ $labels.chassis }} has no meters, so its rate limits do not work.
+          description: Run ovn-vpc doctor.
+
       - alert: OVNVPCChassisDNSUpstreamDown
         expr: max by (job, chassis) (ovn_vpc_chassis_condition_down{type="dns-upstream"}) == 1
         for: 2m

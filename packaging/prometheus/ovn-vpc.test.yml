@@ -521,6 +521,7 @@ tests:
       - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="forwarding"}', values: 1x60}
       - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="tunnel"}', values: 1x60}
       - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="conntrack"}', values: 1x60}
+      - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="meters"}', values: 1x60}
       - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv1", type="dns-upstream"}', values: 1x60}
       - {series: 'ovn_vpc_chassis_condition_down{job="ovn-vpc-server", instance="a", chassis="hv2", type="tunnel"}', values: 0x60}
     alert_rule_test:
@@ -545,6 +546,13 @@ tests:
           - exp_labels: {job: ovn-vpc-server, chassis: hv1, severity: warning}
             exp_annotations:
               summary: The connection tracking table of chassis hv1 is nearly full.
+              description: Run ovn-vpc doctor.
+      - alertname: OVNVPCChassisWithoutMeters
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: ovn-vpc-server, chassis: hv1, severity: warning}
+            exp_annotations:
+              summary: Chassis hv1 has no meters, so its rate limits do not work.
               description: Run ovn-vpc doctor.
       - alertname: OVNVPCChassisDNSUpstreamDown
         eval_time: 3m

@@ -70,7 +70,7 @@ func TestAPIOnSocket(t *testing.T) {
 		})
 		require.Regexp(t, pattern, out)
 	}
-	const healthy = `(?s)ok +datapaths .*ok +agents +1 answering\n`
+	const healthy = `(?s)ok +datapaths .* 1 that they have meters.*ok +agents +1 answering\n`
 
 	vpc := strings.Replace(networkYAML, "mtu: 1400", "mtu: 1400, logDenied: true, logConnections: true", 1)
 	f.apply(t, strings.ReplaceAll(vpc, "default-allow", "default-deny")+attachmentYAML("a", "web", "hv1", "plug: {type: tap}"))

@@ -28,8 +28,9 @@ const doctorLong = `Check the installation, and suggest a fix for each problem.
                      skipped if that depends on a patch level that cannot be seen
     chassis          all chassis (hypervisors) respond, share a tunnel type and have
                      ovn-monitor-all=true, and each chassis that a spec names exists
-    datapaths        no agent reports that Open vSwitch forwards nothing or that a tunnel
-                     is down; the connection tracking tables have room (only a warning)
+    datapaths        no agent reports that Open vSwitch forwards nothing or has no meters,
+                     or that a tunnel is down; the connection tracking tables have room
+                     (only a warning)
     bridge-mappings  the chassis of each external network map its physical network
     uplinks          no agent reports a failed uplink, such as a lost carrier, a silent
                      upstream router or a missing default route
@@ -85,8 +86,8 @@ not need the northbound database. On a central node that is not a hypervisor, it
 checks only the firewall.
 
     bridge           ovs-vswitchd runs the integration bridge, and has created its tunnels
-    datapath         ovs-vswitchd forwards packets; the connection tracking table has
-                     room, and BFD is up on the tunnels (only warnings)
+    datapath         ovs-vswitchd forwards packets and has meters; the connection tracking
+                     table has room, and BFD is up on the tunnels (only warnings)
     tls              the key and certificate match, are valid, and name the chassis
     chassis          ovn-controller is connected, and has registered this host; on OVN
                      25.03.0, its logical flow cache is off (only a warning)

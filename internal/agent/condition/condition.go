@@ -1,5 +1,5 @@
-// Package condition reads the state of a hypervisor's datapath: whether it forwards packets, whether
-// its tunnels work, and whether it can track more connections. It only reports; package health draws the conclusions.
+// Package condition reads the state of a hypervisor's datapath: whether it forwards packets, whether its tunnels work,
+// whether it can track more connections, and whether it has meters. It only reports; package health draws the conclusions.
 package condition
 
 import (
@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/openflow"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -32,6 +33,10 @@ const fullPercent = 90
 const stuckInFlowRestore = "ovs-vswitchd is stuck in flow-restore-wait, " +
 	"which OVN 24.03.8, 25.03.3, 25.09.3 and 26.03.1 cause when it restarts on a gateway chassis"
 
+// noMeters is the message for a bridge that supports no meters.
+const noMeters = "Open vSwitch offers no meters, " +
+	"so bandwidth limits, the limits on floods and logs, and the guard against router advertisements do not work"
+
 // Datapath is the Open vSwitch of this host.
 type Datapath struct {
 	DB vswitchdb.OpenVSwitch
@@ -41,7 +46,7 @@ type Datapath struct {
 	Bridge string
 }
 
-// Read returns the present conditions: forwarding, conntrack, and then the tunnels, sorted by chassis.
+// Read returns the present conditions: forwarding, conntrack, meters, and then the tunnels, sorted by chassis.
 // The error is that of the database.
 func (d Datapath) Read(ctx context.Context) ([]api.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -64,7 +69,7 @@ func (d Datapath) Read(ctx context.Context) ([]api.Condition, error) {
 	forwarding := d.checkForwarding(ctx, datapathType)
 	conditions := []api.Condition{forwarding}
 	if forwarding.State != model.PathDown {
-		conditions = append(conditions, d.checkConntrack(ctx, datapathType))
+		conditions = append(conditions, d.checkConntrack(ctx, datapathType), d.checkMeters(ctx))
 	}
 	return append(conditions, describeTunnels(tunnels, forwarding)...), nil
 }
@@ -159,10 +164,45 @@ func readNetfilterSetting(name string) (string, error) {
 	return strings.TrimSpace(string(data)), err
 }
 
-func (d Datapath) callVSwitchd(ctx context.Context, command string, args ...string) (string, error) {
+// checkMeters asks the bridge whether it supports meters, as ovn-controller does. If the bridge supports none,
+// ovn-controller leaves every meter out of its flows, and all packets pass without a limit.
+//
+// That happens if a crash of ovs-vswitchd leaves more than 1,017 meters in the kernel. Before 3.5.3, the next
+// ovs-vswitchd then fails to create its two test meters, and concludes that the kernel's meters are broken.
+func (d Datapath) checkMeters(ctx context.Context) api.Condition {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	maxMeters, err := d.readMaxMeters(ctx)
+	switch {
+	case err != nil:
+		return api.Condition{Type: api.ConditionMeters, State: model.PathUnknown, Message: "cannot ask ovs-vswitchd for meters: " + err.Error()}
+	case maxMeters == 0:
+		return api.Condition{Type: api.ConditionMeters, State: model.PathDown, Message: noMeters}
+	}
+	return api.Condition{Type: api.ConditionMeters, State: model.PathUp}
+}
+
+func (d Datapath) readMaxMeters(ctx context.Context) (uint32, error) {
+	socket, err := d.findManagementSocket()
+	if err != nil {
+		return 0, err
+	}
+	return openflow.ReadMaxMeters(ctx, socket)
+}
+
+func (d Datapath) findManagementSocket() (string, error) {
 	socket, isLocal := vswitchdb.FindManagementSocket(d.Remote, d.Bridge)
 	if !isLocal {
 		return "", fmt.Errorf("its control socket is unknown, because %s is not a Unix socket", d.Remote)
+	}
+	return socket, nil
+}
+
+func (d Datapath) callVSwitchd(ctx context.Context, command string, args ...string) (string, error) {
+	socket, err := d.findManagementSocket()
+	if err != nil {
+		return "", err
 	}
 
 	// The usual name is ovs-vswitchd.PID.ctl.

@@ -2,6 +2,8 @@ package condition
 
 import (
 	"context"
+	"encoding/hex"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -70,4 +72,52 @@ func TestVSwitchdThatDoesNotAnswerIsDown(t *testing.T) {
 	defer cancel()
 	forwarding := Datapath{Remote: "unix:" + filepath.Join(dir, "db.sock"), Bridge: "br-int"}.checkForwarding(ctx, "system")
 	require.Equal(t, model.PathDown, forwarding.State, forwarding.Message)
+}
+
+// newDatapathThatSends returns a datapath whose bridge sends these OpenFlow messages, in hexadecimal, to its first client.
+func newDatapathThatSends(t *testing.T, messages string) Datapath {
+	data, err := hex.DecodeString(strings.ReplaceAll(messages, " ", ""))
+	require.NoError(t, err)
+
+	dir, err := os.MkdirTemp("", "") // shorter than t.TempDir, because the paths of sockets are limited
+	require.NoError(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	listener, err := net.Listen("unix", filepath.Join(dir, "br-int.mgmt"))
+	require.NoError(t, err)
+	t.Cleanup(func() { listener.Close() })
+
+	go func() {
+		if client, err := listener.Accept(); err == nil {
+			defer client.Close()
+			client.Write(data)
+			client.(*net.UnixConn).CloseWrite()
+			io.Copy(io.Discard, client)
+		}
+	}()
+	return Datapath{Remote: "unix:" + filepath.Join(dir, "db.sock"), Bridge: "br-int"}
+}
+
+func TestMetersAreDownOnlyIfTheBridgeSaysSo(t *testing.T) {
+	t.Setenv("OVS_RUNDIR", "")
+	const (
+		hello = "0600 0008 00000000"
+		// The fields max_meter, band_types, capabilities, max_bands and max_color follow.
+		features = hello + "0613 0020 00000000 000b 0000 00000000"
+	)
+	for name, c := range map[string]struct {
+		messages string
+		want     model.PathState
+	}{
+		"200,000 meters":  {features + "00030d40 00000002 0000000f 01 00 0000", model.PathUp},
+		"no meters":       {features + "00000000 00000000 00000000 00 00 0000", model.PathDown},
+		"no reply":        {hello, model.PathUnknown},
+		"error":           {hello + "0601 000c 00000000 0001 0002", model.PathUnknown},
+		"truncated reply": {hello + "0613 0010 00000000 000b 0000 00000000", model.PathUnknown},
+	} {
+		meters := newDatapathThatSends(t, c.messages).checkMeters(t.Context())
+		require.Equal(t, c.want, meters.State, "%s: %s", name, meters.Message)
+	}
+
+	remote := Datapath{Remote: "tcp:192.0.2.1:6640", Bridge: "br-int"}
+	require.Equal(t, model.PathUnknown, remote.checkMeters(t.Context()).State)
 }

@@ -102,7 +102,7 @@ func (h *host) checkDatapath(c *check.Result) {
 	}
 
 	if c.Status == api.CheckOK {
-		c.Summary = fmt.Sprintf("forwards packets and can track more connections; %d of %d tunnels with BFD are up", up, total)
+		c.Summary = fmt.Sprintf("forwards packets, can track more connections and has meters; %d of %d tunnels with BFD are up", up, total)
 	}
 }
 

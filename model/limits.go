@@ -120,6 +120,23 @@ func (v *Validator) checkGrowth(r *Resource, measure func(v View, vpc string) in
 	}
 }
 
+// WithRecovered returns the value for Validator.Stored. unreadable has the resources that stored lacks because their
+// records are lost or corrupt. If the input writes such a resource of a VPC again, the result includes the resource.
+// Otherwise the recovery would count as growth, and a VPC above a limit could never get its record back.
+func WithRecovered(stored *Graph, input []*Resource, unreadable map[ID]error) *Graph {
+	if len(unreadable) == 0 {
+		return stored
+	}
+
+	recovered := stored.Clone()
+	for _, r := range input {
+		if unreadable[r.ID()] != nil && r.Scope() != SharedScope {
+			recovered.Put(r)
+		}
+	}
+	return recovered
+}
+
 // checkVPCSize checks the limits that span the resources of one VPC.
 func (v *Validator) checkVPCSize(vpc string) {
 	for _, info := range registry() {
@@ -147,16 +164,12 @@ func (v *Validator) checkStructureSize(vpc string) {
 	}
 
 	var cause *Resource // the input that grows most
-	var largestGrowth, recovered int
+	largestGrowth := 0
 	for _, r := range v.input[vpc] {
 		if r.Kind.Lifecycle() != Versioned {
 			continue
 		}
-		growth := storedSize(r) - storedSize(v.Previous(r.ID()))
-		if v.Unreadable[r.ID()] != nil {
-			// The resource exists, but v.Stored lacks it. Writing it again is not growth.
-			recovered += growth
-		} else if growth > largestGrowth {
+		if growth := storedSize(r) - storedSize(v.Stored.Get(r.ID())); growth > largestGrowth {
 			cause = r
 			largestGrowth = growth
 		}
@@ -166,7 +179,7 @@ func (v *Validator) checkStructureSize(vpc string) {
 	}
 
 	size := storedSize(Structure(v.view, vpc)...)
-	if size <= MaxStructureBytes || size <= storedSize(Structure(v.Stored, vpc)...)+recovered {
+	if size <= MaxStructureBytes || size <= storedSize(Structure(v.Stored, vpc)...) {
 		return
 	}
 

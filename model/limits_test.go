@@ -50,8 +50,7 @@ func TestStructureCannotGrowAboveItsLimit(t *testing.T) {
 			desired.Put(r.AsInput())
 		}
 		validator := model.NewValidator(input, stored.Get)
-		validator.Stored = stored
-		validator.Unreadable = lost
+		validator.Stored = model.WithRecovered(stored, input, lost)
 		found, err := validator.Validate(t.Context(), desired, resources{vpc})
 		assert.NoError(t, err, name)
 		if c.blamed == "" {

@@ -43,11 +43,8 @@ type Validator struct {
 	FindUnmapped func(physicalNetwork string, chassis []string) []string
 
 	// Stored is the state before the operation. It lets a VPC keep what it uses beyond a limit. If it
-	// is nil, as for intermediate states, such limits are not checked.
+	// is nil, as for intermediate states, such limits are not checked. See also WithRecovered.
 	Stored View
-	// Unreadable has the resources that Stored lacks because their records are lost or corrupt. Writing
-	// them again does not count as growth of their VPC. It may be nil.
-	Unreadable map[ID]error
 
 	// Invalidated is a result of Validate: the indexes whose tokens the change must replace, although it writes
 	// none of their referrers. Concurrent plans that have read those indexes then fail: see View.
@@ -96,7 +93,19 @@ func Validate(set []*Resource, previous func(ID) *Resource, complete func(vpc st
 		}
 	}
 	v.Stored = stored
+	return v.validateAll(set)
+}
 
+// ValidateOffline checks input resources that may or may not be stored already. So it omits the limits
+// that a stored VPC may exceed as long as it does not grow. For complete, see Validator.Complete.
+func ValidateOffline(input []*Resource, complete func(vpc string) bool) diag.Diagnostics {
+	v := NewValidator(input, func(ID) *Resource { return nil })
+	v.Complete = complete
+	return v.validateAll(input)
+}
+
+// validateAll checks every resource of a desired state.
+func (v *Validator) validateAll(set []*Resource) diag.Diagnostics {
 	desired := NewGraph(set...)
 	if found := v.CheckCounts(desired); v.farOverLimit {
 		return found

@@ -239,8 +239,7 @@ func (p *planner) checkCounts() error {
 // newValidator returns a validator for input that changes the snapshot.
 func (p *planner) newValidator(input []*model.Resource) *model.Validator {
 	validator := model.NewValidator(input, p.snap.Graph.Get)
-	validator.Stored = p.snap.Graph
-	validator.Unreadable = p.snap.Corrupt
+	validator.Stored = model.WithRecovered(p.snap.Graph, input, p.snap.Corrupt)
 	return validator
 }
 

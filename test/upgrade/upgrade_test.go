@@ -94,6 +94,7 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 	}
 	ovn.run(t, "ovn-vpc drift --exit-code")
 	export := ovn.run(t, "ovn-vpc export")
+	ovn.run(t, "ovn-vpc validate -f "+writeTempFile(t, export))
 	newRows := ovn.listStableValues(t)
 
 	t.Run("SpecsKeepTheirValues", func(t *testing.T) {

@@ -85,11 +85,11 @@ func (a *app) limitGarbage(inputs []manifest.Input) {
 
 // validateOffline validates without a database. It assumes that unresolved references may exist there.
 func validateOffline(set *model.Set) diag.Diagnostics {
-	return model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(string) bool { return false })
+	return model.ValidateOffline(set.Resources, func(string) bool { return false })
 }
 
 // validateCompleteVPCs is like validateOffline, but treats each VPC that the input defines as
-// complete, so an unresolved reference in that VPC is an error.
+// complete and new. So an unresolved reference in that VPC is an error, and all size limits apply.
 func validateCompleteVPCs(set *model.Set) diag.Diagnostics {
 	return model.Validate(set.Resources, func(model.ID) *model.Resource { return nil }, func(vpc string) bool {
 		return vpc != "" && set.Get(model.VPCID(vpc)) != nil

@@ -201,9 +201,8 @@ func validateMembers(set *model.Set) diag.Diagnostics {
 	}
 
 	// There is no server to ask. The VPC is complete in the set, but offerings and external networks are not in it.
-	findStored := func(model.ID) *model.Resource { return nil }
 	isComplete := func(scope string) bool { return scope != model.SharedScope }
-	return model.Validate(set.Resources, findStored, isComplete)
+	return model.ValidateOffline(set.Resources, isComplete)
 }
 
 // findSeparateRef returns a reference of a member to a resource in its VPC that cannot be a member.

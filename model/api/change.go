@@ -2,11 +2,10 @@ package api
 
 import (
 	"fmt"
-	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // ChangeOptions control how a change is checked and recorded.
@@ -42,8 +41,7 @@ const MaxMessageLength = 256
 
 // CheckMessage returns an error if a message is too long, or cannot be printed safely on one line.
 func CheckMessage(message string) error {
-	isUnprintable := func(r rune) bool { return !unicode.IsGraphic(r) && r != '\u200c' && r != '\u200d' } // some scripts need joiners
-	if !utf8.ValidString(message) || utf8.RuneCountInString(message) > MaxMessageLength || strings.ContainsFunc(message, isUnprintable) {
+	if !diag.IsPlainText(message) || utf8.RuneCountInString(message) > MaxMessageLength {
 		return fmt.Errorf("must be one line of at most %d characters, without control characters", MaxMessageLength)
 	}
 	return nil

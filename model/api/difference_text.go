@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // Effect says what a change does to some traffic.
@@ -84,6 +86,7 @@ func (l ChangeLine) String() string {
 // String returns the Lines and the Notes. It does not look at Opens, Closes and Replies.
 //
 // The text continues that of Exposure.String. It omits the exposure, and the file positions which that text has.
+// Each line is escaped, so that a line break in the name of a file cannot add a line.
 func (d *Difference) String() string {
 	located := locatedRules{}
 	for _, line := range d.Exposure.Lines {
@@ -92,24 +95,24 @@ func (d *Difference) String() string {
 
 	var b strings.Builder
 	for _, line := range d.Lines {
-		fmt.Fprint(&b, located.omitKnownPositions(line))
+		b.WriteString(diag.Escape(located.omitKnownPositions(line).String()))
 		if line.Outside && line.Effect == EffectOpens {
 			b.WriteString("   OUTSIDE")
 		}
 		b.WriteString("\n")
 	}
 	for _, note := range d.Notes {
-		fmt.Fprintln(&b, "note:", note)
+		fmt.Fprintln(&b, "note:", diag.Escape(note))
 	}
 	return b.String()
 }
 
-// String returns the Lines.
+// String returns the Lines, each escaped with [diag.Escape].
 func (d ExposureDifference) String() string {
 	located := locatedRules{}
 	var b strings.Builder
 	for _, line := range d.Lines {
-		fmt.Fprintln(&b, located.omitKnownPositions(line))
+		fmt.Fprintln(&b, diag.Escape(located.omitKnownPositions(line).String()))
 	}
 	return b.String()
 }

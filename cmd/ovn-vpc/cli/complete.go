@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // completionTimeout limits how long shell completion waits for the backend.
@@ -55,7 +56,7 @@ func (a *app) listObjects(cmd *cobra.Command, kind model.Kind, vpc string) []api
 func (a *app) listNames(cmd *cobra.Command, kind model.Kind, vpc string) []string {
 	var names []string
 	for _, o := range a.listObjects(cmd, kind, vpc) {
-		names = append(names, o.Resource.Metadata.Name)
+		names = append(names, diag.Escape(o.Resource.Metadata.Name))
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

@@ -50,11 +50,13 @@ func (a *app) newConfirmCommand() *cobra.Command {
 			return err
 		}
 
-		outcome := "confirmed."
-		if options.DryRun {
-			outcome = "would be confirmed.\n" + view.DryRunNotice
-		}
-		a.printOutput(change, func() { a.printer.Printf("VPC %s: revision %d %s\n", change.VPC, change.Number, outcome) })
+		a.printOutput(change, func() {
+			if options.DryRun {
+				a.printer.Printf("VPC %s: revision %d would be confirmed.\n%s\n", change.VPC, change.Number, view.DryRunNotice)
+			} else {
+				a.printer.Printf("VPC %s: revision %d confirmed.\n", change.VPC, change.Number)
+			}
+		})
 		return nil
 	})
 	return cmd

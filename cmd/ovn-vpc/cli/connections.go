@@ -131,7 +131,7 @@ func (a *app) printGeneratedACLs(ctx context.Context, b backend, q api.TrafficFi
 	}
 
 	a.status.stop()
-	a.printer.Printf("%s", result.YAML)
+	a.printer.PrintExact(string(result.YAML))
 	if err := a.printer.Out.Flush(); err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func (d *draft) annotate(diags diag.Diagnostics) (diag.Diagnostics, error) {
 			diags[i].Line = found.Line + shift
 			position = fmt.Sprintf("line %d: ", diags[i].Line)
 		}
-		oneLine := strings.Join(strings.Fields(found.String()), " ")
+		oneLine := diag.Escape(strings.Join(strings.Fields(found.String()), " "))
 		d.header += "#   " + position + oneLine + "\n"
 	}
 	return diags, d.save()

@@ -98,7 +98,7 @@ func (a *app) printInterface(objects []api.Object) error {
 	if err != nil {
 		return err
 	}
-	a.printer.Printf("%s\n", data)
+	a.printer.PrintExact(string(data) + "\n")
 	return nil
 }
 

@@ -139,9 +139,9 @@ func (a *app) printReachReport(report *api.ReachReport, showRules bool) {
 
 	switch a.output {
 	case outputMermaid:
-		a.printer.Printf("%s", view.FormatMermaid(report.VPCs...))
+		a.printer.PrintLines(view.FormatMermaid(report.VPCs...))
 	case outputDOT:
-		a.printer.Printf("%s", view.FormatDOT(report.VPCs...))
+		a.printer.PrintLines(view.FormatDOT(report.VPCs...))
 	default:
 		a.printer.PrintReach(report.VPCs, showRules)
 	}

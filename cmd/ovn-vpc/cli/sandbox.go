@@ -172,7 +172,7 @@ func checkPrivateDir(dir string) error {
 func (a *app) printExports(env []string) {
 	for _, variable := range env {
 		name, value, _ := strings.Cut(variable, "=")
-		a.printer.Printf("export %s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`))
+		a.printer.PrintExact(fmt.Sprintf("export %s='%s'\n", name, strings.ReplaceAll(value, "'", `'\''`)))
 	}
 	if os.Getenv("OVN_VPC_SERVER") != "" { // commands would otherwise keep using that server
 		a.printer.Printf("unset OVN_VPC_SERVER\n")

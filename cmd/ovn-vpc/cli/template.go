@@ -108,7 +108,7 @@ func (a *app) printTemplate(t executor, v any) error {
 	if err := t.Execute(&out, convertIntegers(generic)); err != nil {
 		return usageErrorf("invalid %w (-o json shows the fields)", err)
 	}
-	a.printer.Printf("%s", &out)
+	a.printer.PrintExact(out.String())
 	return nil
 }
 

@@ -52,9 +52,9 @@ func (a *app) newVersionCommand() *cobra.Command {
 
 		// Print this binary's version even if the server has not answered.
 		a.printOutput(report, func() {
-			a.printer.Printf("%s", formatBuildInfo("ovn-vpc", report.BuildInfo))
+			a.printer.PrintLines(formatBuildInfo("ovn-vpc", report.BuildInfo))
 			if report.Server != nil {
-				a.printer.Printf("\n%s", formatBuildInfo("server", *report.Server))
+				a.printer.PrintLines("\n" + formatBuildInfo("server", *report.Server))
 			}
 		})
 		a.suppressJSONError()

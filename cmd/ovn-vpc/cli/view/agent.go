@@ -22,7 +22,7 @@ func (p *Printer) PrintAgentStatus(statuses []plug.Status) {
 	for _, s := range statuses {
 		rows = append(rows, []string{
 			s.Attachment, s.Interface, s.Netns, string(s.Type), formatPlugState(s), formatTime(s.Since),
-			formatList(s.Addresses), formatHooks(s), stripControl(s.Error),
+			formatList(s.Addresses), formatHooks(s), s.Error,
 		})
 	}
 	p.printTable("", rows)
@@ -37,7 +37,7 @@ func (p *Printer) PrintUplinkStatus(statuses []uplink.Status) {
 
 	rows := [][]string{{"NETWORK", "UPLINK", "REASON"}}
 	for _, s := range statuses {
-		rows = append(rows, []string{stripControl(s.Network), s.State, s.Reason})
+		rows = append(rows, []string{s.Network, s.State, s.Reason})
 	}
 	p.Printf("\n")
 	p.printTable("", rows)
@@ -58,7 +58,7 @@ func (p *Printer) PrintAgentRoutes(routes []api.AgentRoute) {
 			state = "unexplained"
 		}
 		rows = append(rows, []string{
-			r.Prefix.String(), stripControl(r.Network), stripControl(r.Gateway), stripControl(r.Port), state, stripControl(r.Error),
+			r.Prefix.String(), r.Network, r.Gateway, r.Port, state, r.Error,
 		})
 	}
 	p.Printf("\n")
@@ -104,7 +104,7 @@ func lastLine(text string) string {
 	const maxWidth = 40
 	text = strings.TrimSpace(text)
 	lineStart := strings.LastIndexByte(text, '\n') + 1
-	line := []rune(stripControl(text[lineStart:]))
+	line := []rune(text[lineStart:])
 	if len(line) > maxWidth {
 		return "..." + string(line[len(line)-maxWidth:])
 	}

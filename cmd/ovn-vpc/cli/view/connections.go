@@ -134,6 +134,6 @@ func (p *Printer) NoteCoverage(coverage api.Coverage, now time.Time) {
 	_ = p.Out.Flush() // Out retains the error
 	p.Noticef("%s", describeCoverage(coverage, now))
 	for _, warning := range coverage.ListWarnings() {
-		p.Noticef("warning: %s", stripControl(warning))
+		p.Noticef("warning: %s", warning)
 	}
 }

@@ -44,7 +44,7 @@ func (p *Printer) PrintTrafficDrift(findings []api.DriftFinding) {
 	var fixes []string
 	for i, f := range findings {
 		if i < maxTrafficFindings {
-			p.Printf("  %s  %s\n", p.colorize(red, string(f.Kind)), stripControl(f.Summary()))
+			p.Printf("  %s  %s\n", p.colorize(red, string(f.Kind)), f.Summary())
 		}
 		if !slices.Contains(fixes, f.Fix) {
 			fixes = append(fixes, f.Fix)
@@ -55,19 +55,19 @@ func (p *Printer) PrintTrafficDrift(findings []api.DriftFinding) {
 	}
 
 	for _, fix := range fixes {
-		p.Printf("Fix: %s\n", stripControl(fix))
+		p.Printf("Fix: %s\n", fix)
 	}
 }
 
-func (p *Printer) printFinding(label string, f api.DriftFinding) {
+func (p *Printer) printFinding(label coloredText, f api.DriftFinding) {
 	p.Printf("%s", label)
 	if f.Resource != "" {
-		p.Printf("  %s", stripControl(f.Resource))
+		p.Printf("  %s", f.Resource)
 	}
 	if f.Table != "" {
-		p.Printf("  %s %s", f.Table, stripControl(formatRowName(f.Key, f.Name, f.Row)))
+		p.Printf("  %s %s", f.Table, formatRowName(f.Key, f.Name, f.Row))
 	}
-	p.Printf(": %s", stripControl(joinLines(f.Problem)))
+	p.Printf(": %s", joinLines(f.Problem))
 	if len(f.Columns) > 0 {
 		p.Printf("; to repair it:")
 	}

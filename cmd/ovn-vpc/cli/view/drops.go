@@ -146,6 +146,6 @@ func (p *DropPrinter) printWarnings(list *api.DropList, now time.Time) {
 // WarnUnanswered writes one warning per chassis to standard error.
 func (p *Printer) WarnUnanswered(all []api.Unanswered) {
 	for _, u := range all {
-		p.Noticef("warning: %s", stripControl(u.String()))
+		p.Noticef("warning: %s", u.String())
 	}
 }

@@ -127,23 +127,12 @@ func formatTime(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// quoteIfNeeded quotes text that could break a table or control a terminal.
+// quoteIfNeeded quotes text that has invisible characters, or white space at its ends.
 func quoteIfNeeded(text string) string {
 	if strings.TrimSpace(text) != text || strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return strconv.Quote(text)
 	}
 	return text
-}
-
-// stripControl replaces ASCII control characters with spaces, so that stored data cannot break a
-// table or control a terminal.
-func stripControl(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f {
-			return ' '
-		}
-		return r
-	}, text)
 }
 
 func joinLines(s string) string { return strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ") }

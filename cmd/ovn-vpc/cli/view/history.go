@@ -13,8 +13,8 @@ func (p *Printer) PrintHistory(history *api.History) {
 	rows := [][]string{{"REVISION", "TIME", "USER", "MANAGER", "OPERATION", "CHANGES", "MESSAGE"}}
 	for _, e := range history.Entries {
 		rows = append(rows, []string{
-			strconv.Itoa(e.Number), formatTime(e.Time), stripControl(e.User), stripControl(e.Manager),
-			stripControl(formatOperation(e)), stripControl(summarizeRevision(e)), stripControl(e.Message),
+			strconv.Itoa(e.Number), formatTime(e.Time), e.User, e.Manager,
+			formatOperation(e), summarizeRevision(e), e.Message,
 		})
 	}
 	p.printTable("", rows)
@@ -60,5 +60,5 @@ func summarizeRevision(e api.HistoryEntry) string {
 
 // DescribeDropped names the resources of api.HistoryEntry.Dropped.
 func DescribeDropped(resources []string) string {
-	return "dropped for lack of an attachment or floating IP: " + stripControl(strings.Join(resources, ", "))
+	return "dropped for lack of an attachment or floating IP: " + strings.Join(resources, ", ")
 }

@@ -78,6 +78,6 @@ func (p *Printer) PrintJUnit(result *api.VerifyReport, passes bool) error {
 	if err != nil {
 		return fmt.Errorf("writing XML: %w", err)
 	}
-	p.Printf("%s%s\n", xml.Header, text)
+	p.PrintExact(xml.Header + string(text) + "\n")
 	return nil
 }

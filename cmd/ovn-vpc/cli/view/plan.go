@@ -1,6 +1,8 @@
 package view
 
 import (
+	"strings"
+
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -77,7 +79,7 @@ func (p *Printer) printDiffLines(text string) {
 	colors := map[byte]string{'+': green, '-': red, '~': yellow}
 	lines, rest := api.CutChanges(text, maxReachLines)
 	for _, line := range lines {
-		p.Printf("  %s%s", p.colorize(colors[line[0]], line[:1]), line[1:])
+		p.Printf("  %s%s\n", p.colorize(colors[line[0]], line[:1]), strings.TrimSuffix(line[1:], "\n"))
 	}
 	if rest != "" {
 		p.Printf("  %s (use -o json to see all)\n", rest)

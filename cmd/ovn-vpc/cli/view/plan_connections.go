@@ -48,7 +48,7 @@ func (p *Printer) printPrediction(vpc string, predicted *api.PlanConnections, no
 
 	p.Printf("  %s\n", describeCoverage(predicted.Coverage, now))
 	for _, warning := range predicted.Coverage.ListWarnings() {
-		p.Printf("  Warning: %s\n", stripControl(warning))
+		p.Printf("  Warning: %s\n", warning)
 	}
 }
 
@@ -60,7 +60,7 @@ func (p *Printer) printDenied(denied []api.DeniedConnection, now time.Time) {
 			service += " (unconfirmed)"
 		}
 		lastSeen := formatAge(now.Sub(c.LastSeen))
-		rows = append(rows, []string{c.Client.Name(), formatServer(c.Connection), service, lastSeen, stripControl(c.Reason)})
+		rows = append(rows, []string{c.Client.Name(), formatServer(c.Connection), service, lastSeen, c.Reason})
 	}
 	p.printTable("  ", rows)
 	if len(denied) > maxReachLines {

@@ -23,9 +23,9 @@ func (p *Printer) PrintReach(results []*api.ReachResult, showRules bool) {
 		case !hasTraffic:
 			p.Printf("No traffic is allowed.\n")
 		case showRules:
-			p.Printf("%s", FormatReachRuleTable(result))
+			p.PrintLines(FormatReachRuleTable(result))
 		default:
-			p.Printf("%s", FormatReachTable(result))
+			p.PrintLines(FormatReachTable(result))
 		}
 
 		for _, note := range result.Notes {

@@ -103,7 +103,7 @@ func (p *Printer) printColumnChange(indent string, c txn.ColumnChange, op txn.Op
 }
 
 func (p *Printer) printSetDiff(label string, before, after []string, names rowNames) {
-	printElements := func(sign string, set, except []string) {
+	printElements := func(sign coloredText, set, except []string) {
 		var elements []string
 		for _, e := range set {
 			if !slices.Contains(except, e) {

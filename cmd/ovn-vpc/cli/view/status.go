@@ -129,9 +129,9 @@ func (p *Printer) PrintDoctorReport(report *api.DoctorReport) {
 	problems, warnings, skipped := 0, 0, 0
 	for _, check := range report.Checks {
 		status := p.colorize(colors[check.Status], fmt.Sprintf("%-7s", check.Status))
-		p.Printf("%s\n", strings.TrimSpace(fmt.Sprintf("%s  %-15s  %s", status, check.Name, stripControl(check.Summary))))
+		p.Printf("%s  %s\n", status, strings.TrimSpace(fmt.Sprintf("%-15s  %s", check.Name, check.Summary)))
 		for _, f := range check.Findings {
-			p.Printf("  problem: %s\n      fix: %s\n", stripControl(f.Problem), stripControl(f.Fix))
+			p.Printf("  problem: %s\n      fix: %s\n", f.Problem, f.Fix)
 		}
 
 		switch check.Status {

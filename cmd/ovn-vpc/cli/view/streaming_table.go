@@ -3,6 +3,8 @@ package view
 import (
 	"cmp"
 	"unicode/utf8"
+
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // streamingTable aligns rows that are printed as they arrive. Its columns keep their width between
@@ -18,7 +20,7 @@ func (t *streamingTable) widen(rows ...[]string) {
 			if i == len(t.widths) {
 				t.widths = append(t.widths, 0)
 			}
-			t.widths[i] = max(t.widths[i], utf8.RuneCountInString(cell))
+			t.widths[i] = max(t.widths[i], utf8.RuneCountInString(diag.Escape(cell)))
 		}
 	}
 }
@@ -26,7 +28,7 @@ func (t *streamingTable) widen(rows ...[]string) {
 // printRow prints a row that was passed to widen. As in Printer.printTable, empty cells are shown as "-".
 func (t *streamingTable) printRow(p *Printer, cells []string) {
 	for i, cell := range cells {
-		text := stripControl(cmp.Or(cell, "-"))
+		text := diag.Escape(cmp.Or(cell, "-"))
 		if i < len(cells)-1 {
 			p.Printf("%-*s   ", t.widths[i], text)
 		} else {
